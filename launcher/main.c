@@ -62,20 +62,23 @@ static bool run_holdfastd(struct arguments *a, const char *const *flags)
 }
 
 /* A relative path gets ./, so that holdfastd expands no ~ in it. */
+static char *anchor_path(const char *given)
+{
+	return xasprintf("%s%s", given[0] == '/' ? "" : "./", given);
+}
+
 static char *choose_data_dir(const struct settings *s)
 {
 	const char *given = s->values[FLAG_DATA_DIR];
 
-	if (given == NULL)
-		return xasprintf("./%s.etcd", settings_text(s, FLAG_NAME));
-	return xasprintf("%s%s", given[0] == '/' ? "" : "./", given);
+	return given != NULL ? anchor_path(given) : xasprintf("./%s.etcd", settings_text(s, FLAG_NAME));
 }
 
 int main(int argc, char **argv)
 {
 	struct arguments a = { 0 };
 	struct settings s = { 0 };
-	char *data_dir, *node_dir;
+	char *data_dir, *node_dir, *wal_dir;
 	bool alone;
 
 	(void)argc;
@@ -84,6 +87,7 @@ int main(int argc, char **argv)
 	command_line_read(&s, argv, environ);
 	forget_short_variables();
 	data_dir = choose_data_dir(&s);
+	wal_dir = s.values[FLAG_WAL_DIR] != NULL ? anchor_path(s.values[FLAG_WAL_DIR]) : NULL;
 	node_dir = xasprintf("%s/" MEMBER_DIR_NODE, data_dir);
 
 	arguments_add(&a, "%s", find_holdfastd());
@@ -104,6 +108,8 @@ int main(int argc, char **argv)
 	if (!member_dir_claim(data_dir)) {
 		arguments_add(&a, "--etcd-take-over=%s", data_dir);
 		arguments_add(&a, "--etcd-take-over-alone=%s", alone ? "yes" : "no");
+		if (wal_dir != NULL)
+			arguments_add(&a, "--etcd-wal-dir=%s", wal_dir);
 	} else if (alone && access(node_dir, F_OK) == 0 &&
 		   !run_holdfastd(&a, (const char *[]){ "--recover-alone", "--yes", NULL })) {
 		fatalx(EXIT_FAILURE, "--force-new-cluster has failed");
