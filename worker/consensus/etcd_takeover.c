@@ -212,7 +212,7 @@ struct etcd_takeover *etcd_takeover_begin(
 	*metric_board_taking_over(w->board) = !t->guard.done;
 	if (t->guard.done || (stage = resume_takeover(t)) == TAKEOVER_CLUSTER)
 		return t;
-	etcd_directory_open(&t->directory, &t->work, t->path, w->conf->etcd_max_learners);
+	etcd_directory_open(&t->directory, &t->work, t->path, w->conf->etcd_max_learners, NULL);
 	require_etcd_files(t);
 	if (stage == TAKEOVER_IMPORT)
 		import_as_source(t, tables);

@@ -21,10 +21,9 @@
 enum entry_type { ENTRY_REQUEST, ENTRY_CONF_CHANGE };
 
 /* Returns -1 after a failure, or if an optional file does not exist. */
-static int open_member_file(
-    struct etcd_directory *d, const char *path, const char *folder, const char *name, bool optional)
+static int open_member_file(struct etcd_directory *d, const char *folder, const char *name, bool optional)
 {
-	char *whole = xasprintf("%s/member/%s/%s", path, folder, name);
+	char *whole = xasprintf("%s/%s", folder, name);
 	const int fd = open(whole, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 
 	if (fd != -1)
@@ -54,28 +53,26 @@ static int is_wal_of_etcd(const struct dirent *e)
 	return etcd_guard_is_log(e->d_name);
 }
 
-static bool read_wal_files(struct etcd_directory *d, const char *path)
+static bool read_wal_files(struct etcd_directory *d, const char *folder)
 {
-	char *folder = xasprintf("%s/" ETCD_WAL_DIR, path);
 	struct dirent **names = NULL;
 	const int count = scandir(folder, &names, is_wal_of_etcd, alphasort);
 
 	if (count <= 0)
 		work_fail(d->work, ERR_DAMAGED, "%s has no log that can be read", folder);
 	for (int i = 0; i < count; i++) {
-		const int fd = open_member_file(d, path, "wal", names[i]->d_name, false);
+		const int fd = open_member_file(d, folder, names[i]->d_name, false);
 
 		if (fd != -1)
 			etcd_wal_add_file(&d->wal, fd, names[i]->d_name, i == count - 1);
 		free(names[i]);
 	}
 	free(names);
-	free(folder);
 	return d->work->error == ERR_OK;
 }
 
 /* As in etcd, a snapshot counts only if the log notes it, and has committed it. Without any, the log begins with the founding. */
-static struct wal_position load_newest_snapshot(struct etcd_directory *d, const char *path)
+static struct wal_position load_newest_snapshot(struct etcd_directory *d, const char *folder)
 {
 	const struct wal_position *marks = (const struct wal_position *)d->wal.marks.data;
 	struct wal_position best = { 0, 0 };
@@ -87,7 +84,7 @@ static struct wal_position load_newest_snapshot(struct etcd_directory *d, const 
 		snprintf(
 		    name, sizeof(name), "%016" PRIx64 "-%016" PRIx64 ".snap", marks[i].term, marks[i].index);
 		if (marks[i].index > best.index && marks[i].index <= MIN(d->wal.commit, INT64_MAX) &&
-		    (fd = open_member_file(d, path, "snap", name, true)) != -1) {
+		    (fd = open_member_file(d, folder, name, true)) != -1) {
 			best = marks[i];
 			newest = fd;
 		}
@@ -106,14 +103,14 @@ static bool open_database_file(struct etcd_directory *d, int fd)
 }
 
 /* etcd may have ended between receiving a database and putting it in place. */
-static bool open_database(struct etcd_directory *d, const char *path, int fd, uint64_t snapshot)
+static bool open_database(struct etcd_directory *d, const char *folder, int fd, uint64_t snapshot)
 {
 	char name[64];
 
 	if (!open_database_file(d, fd))
 		return false;
 	snprintf(name, sizeof(name), "%016" PRIx64 ".snap.db", snapshot);
-	if (d->consistent_index < snapshot && (fd = open_member_file(d, path, "snap", name, true)) != -1 &&
+	if (d->consistent_index < snapshot && (fd = open_member_file(d, folder, name, true)) != -1 &&
 	    !open_database_file(d, fd))
 		return false;
 	return (d->consistent_index >= snapshot && d->consistent_index <= INT64_MAX) ||
@@ -175,20 +172,17 @@ static void survey_entry(struct etcd_directory *d, uint64_t index)
 	message_free(entry);
 }
 
-bool etcd_directory_open(
-    struct etcd_directory *d, struct file_work *w, const char *path, uint64_t learners_max)
+static bool read_etcd_folders(struct etcd_directory *d, const char *snap_folder, const char *wal_folder)
 {
+	struct file_work *w = d->work;
 	struct wal_position snapshot;
 	int fd;
 
-	*d = (struct etcd_directory){
-		.work = w, .wal.work = w, .members = { .work = w, .learners_max = learners_max }
-	};
-	if ((fd = open_member_file(d, path, "snap", "db", false)) == -1 || !lock_database(d, fd) ||
-	    !read_wal_files(d, path))
+	if ((fd = open_member_file(d, snap_folder, "db", false)) == -1 || !lock_database(d, fd) ||
+	    !read_wal_files(d, wal_folder))
 		return false;
-	snapshot = load_newest_snapshot(d, path);
-	if (!etcd_wal_begin_after(&d->wal, snapshot) || !open_database(d, path, fd, snapshot.index))
+	snapshot = load_newest_snapshot(d, snap_folder);
+	if (!etcd_wal_begin_after(&d->wal, snapshot) || !open_database(d, snap_folder, fd, snapshot.index))
 		return false;
 	/* A follower may apply entries before it has saved them, but then nothing follows. */
 	if (d->consistent_index > d->wal.last.index && etcd_wal_has_bytes_beyond_end(&d->wal))
@@ -198,6 +192,21 @@ bool etcd_directory_open(
 	note_voter_set(d, true);
 	for (uint64_t index = snapshot.index + 1; index <= d->wal.last.index && w->error == ERR_OK; index++)
 		survey_entry(d, index);
+	return w->error == ERR_OK;
+}
+
+bool etcd_directory_open(struct etcd_directory *d, struct file_work *w, const char *path,
+    uint64_t learners_max, const char *wal_folder)
+{
+	char *snap_folder = xasprintf("%s/member/snap", path);
+	char *usual_wal_folder = xasprintf("%s/" ETCD_WAL_DIR, path);
+
+	*d = (struct etcd_directory){
+		.work = w, .wal.work = w, .members = { .work = w, .learners_max = learners_max }
+	};
+	read_etcd_folders(d, snap_folder, wal_folder != NULL ? wal_folder : usual_wal_folder);
+	free(snap_folder);
+	free(usual_wal_folder);
 	return w->error == ERR_OK;
 }
 

@@ -14,13 +14,15 @@ struct etcd_directory {
 	struct buf voter_sets;
 	struct bolt db;
 	uint64_t consistent_index;
+	uint64_t v2_keys; /* keys of the v2 API, which are not taken over */
 	bool has_more; /* the log may change what the database has */
 	struct buf files; /* their descriptors */
 };
 
-/* Takes the lock that etcd holds on its database, so etcd cannot run until the directory is closed. Close it also after a failure. */
-bool etcd_directory_open(
-    struct etcd_directory *d, struct file_work *w, const char *path, uint64_t learners_max);
+/* Takes the lock that etcd holds on its database, so etcd cannot run until the directory is closed. Close it also after a failure.
+ * The log is read in `wal_folder`; NULL: in member/wal. */
+bool etcd_directory_open(struct etcd_directory *d, struct file_work *w, const char *path,
+    uint64_t learners_max, const char *wal_folder);
 /* import_database(), and the rest of the log. */
 bool etcd_directory_import(struct etcd_directory *d, struct importer *im);
 void etcd_directory_close(struct etcd_directory *d);

@@ -240,4 +240,5 @@ void import_fini(struct importer *im)
 {
 	principals_free(im->principals);
 	buf_free(&im->alarms);
+	buf_free(&im->doubt);
 }

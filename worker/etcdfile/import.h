@@ -10,7 +10,7 @@
  *
  *	import_database(), perhaps replay_entry() for the rest of etcd's log, import_finish(), import_fini()
  *
- * Set the first four fields, and zero the rest.
+ * Set the first five fields, and zero the rest.
  */
 struct importer {
 	struct file_work *work;
@@ -19,7 +19,11 @@ struct importer {
 	/* Gets the revisions since etcd's last compaction, in order. There may be gaps. May be NULL. */
 	void (*on_revision)(void *arg, const struct window_revision *revision);
 	void *arg;
+	/* The release of the etcd that has written the log, as an operator has typed it. NULL or empty: unknown. */
+	const char *last_version;
 
+	/* The first reason why the result may differ from etcd's data, with its remedy, in whole sentences. Empty: none. The work goes on. */
+	struct buf doubt;
 	struct kv_meta meta; /* of the state so far, without its hash */
 	enum extras {
 		EXTRAS_NONE,
