@@ -17,6 +17,7 @@
 #include "daemon/preflight.h"
 #include "daemon/promote.h"
 #include "daemon/supervisor.h"
+#include "daemon/volume_fit.h"
 
 /* The Makefile defines COMMIT: "+69b4a20" in a git checkout that is not at a version's tag, otherwise "". */
 #define VERSION_LINE PACKAGE_NAME " " PACKAGE_VERSION COMMIT
@@ -90,6 +91,7 @@ int main(int argc, char **argv)
 	if (c != NULL) {
 		log_set_json(c->etcd_json_log);
 		log_set_fatal_status(c->etcd_process ? EXIT_FAILURE : 0);
+		volume_fit(c, volume_measure(c->node_data));
 	}
 	if (what == ARGS_RUN || what == ARGS_TEST || what == ARGS_RECOVER)
 		must_read_credentials(c, what == ARGS_TEST);

@@ -15,6 +15,7 @@
 #include "daemon/datadir.h"
 #include "daemon/offline.h"
 #include "daemon/spawn.h"
+#include "daemon/volume_fit.h"
 
 /* Opens the backup as standard input, because the workers' user may not be allowed to open the file. */
 static void open_backup(const char *file)
@@ -90,5 +91,6 @@ void offline_run(struct conf *c, enum args_what what, const struct args_offline 
 	else if (access(c->node_data, F_OK) == -1)
 		fatal(EX_NOINPUT, "cannot look at the data directory %s", c->node_data);
 	lock = take_lock(c->node_data, &user);
+	volume_note(c, &user);
 	spawn_instead(argv, write_conf(c), lock, &user);
 }

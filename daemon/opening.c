@@ -6,6 +6,7 @@
 #include "daemon/notify.h"
 #include "daemon/opening.h"
 #include "daemon/spawn.h"
+#include "daemon/volume_fit.h"
 
 static const char *const listen_options[] = {
 	[FOR_HTTP] = "[http] listen", [FOR_CONSUL] = "[consul] listen", [FOR_METRICS] = "[metrics] listen"
@@ -69,6 +70,7 @@ static void try_lock(void *arg)
 		return;
 	}
 	o->locked = true;
+	volume_note(o->env->conf, &o->env->user);
 	o->run_made = rundir_make(o->env->conf, &o->env->user);
 	listeners_init(&o->listeners, o->env->conf);
 	open_listeners(o);

@@ -14,6 +14,7 @@
 #include "daemon/conf_report.h"
 #include "daemon/credentials.h"
 #include "daemon/key_upkeep.h"
+#include "daemon/volume_fit.h"
 #include "daemon/workers.h"
 #include "daemon/notify.h"
 #include "daemon/opening.h"
@@ -255,6 +256,9 @@ static void reload_conf(struct supervisor *s)
 		notify_reloading();
 	valid =
 	    args_reload(s->argv, &conf, &told) == ERR_OK && credentials_read(conf, s->conf, &told) == ERR_OK;
+	/* A volume that has grown counts from the next start on, because the segment cannot change before. */
+	if (valid)
+		volume_fit(conf, s->conf->volume);
 	/* The listeners come last, because their change cannot be taken back. */
 	if (!valid || reload_plan(s->conf, conf, &plan, &told) != ERR_OK ||
 	    opening_follow(&s->opening, conf, &told) != ERR_OK) {

@@ -272,6 +272,8 @@ void conf_encode(const struct conf *c, const char *files_of, struct buf *to)
 		if (file != NULL)
 			wire_put_bytes(to, wanted ? buf_bytes(&file->content) : (struct bytes){ 0 });
 	}
+	wire_put_u64(to, c->volume.bytes);
+	wire_put_u64(to, c->volume.largest_bytes);
 	buf_free(&text);
 }
 
@@ -292,6 +294,8 @@ enum err conf_decode(struct bytes from, struct conf **out)
 			buf_append(&file->content, wire_get_bytes(&r));
 		free(text);
 	}
+	c->volume.bytes = wire_get_u64(&r);
+	c->volume.largest_bytes = wire_get_u64(&r);
 	buf_free(&why);
 	if (e != ERR_OK || !reader_done(&r)) {
 		conf_free(c);

@@ -5,6 +5,7 @@
 
 #include "common/buf.h"
 #include "common/clock.h"
+#include "common/conf/volume.h"
 #include "common/err.h"
 #include "common/report/log.h"
 
@@ -90,6 +91,7 @@ struct conf {
 #define OPT(section, name, type, preset, min, max, effect, doc) conf_##type section##_##name;
 #include "common/conf/option.def"
 #undef OPT
+	struct volume volume; /* of [node] data, at the node's start */
 	/* Where each option was set: "FILE:LINE", "--port", "PORT"; NULL: it has its default. Not encoded. */
 	char *origins[CONF_OPTIONS];
 	char *literal_id; /* [node] id as it was typed (conf_input.h), or NULL. Not encoded. */

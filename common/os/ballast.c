@@ -109,6 +109,17 @@ void ballast_close(struct ballast *b)
 	free(b);
 }
 
+uint64_t ballast_held(struct disk *d)
+{
+	struct disk_file *file = NULL;
+	uint64_t size;
+
+	if (disk_open(d, FILE_NAME, DISK_READ, &file) != ERR_OK || disk_size(file, &size) != ERR_OK)
+		size = 0;
+	disk_close(&file);
+	return size;
+}
+
 /* It is no error if there is too little space: then the ballast stays smaller. */
 static enum err make_whole(struct ballast *b)
 {

@@ -25,6 +25,9 @@ enum err ballast_open(struct ballast **out, struct disk *d, uint64_t bytes);
 /* Accepts NULL. The file stays. */
 void ballast_close(struct ballast *b);
 
+/* Returns the size of a disk's ballast, open or not; 0 if there is none. Blocks. */
+uint64_t ballast_held(struct disk *d);
+
 /* Checks the free space. Restores the ballast if at least `spare` bytes stay free afterwards. Blocks. */
 enum err ballast_look(struct ballast *b, uint64_t spare, struct ballast_space *out);
 

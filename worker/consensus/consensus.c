@@ -292,6 +292,7 @@ static enum err try_replica(
 		.window_age = conf->window_age,
 		.window_memory = conf->window_memory,
 		.window_disk = conf->window_disk,
+		.window_disk_least = volume_defaults(conf->volume).window_disk_least,
 		.login_key = make_login_key(),
 		.access_grace = conf->access_grace,
 		.image_rate = conf->raft_image_rate,

@@ -13,12 +13,13 @@ struct directory_survey {
 	bool beyond_start; /* one of them is more than the first start of a node leaves */
 };
 
-/* The supervisor makes lock and run before this program starts, and a separate filesystem has lost+found. */
+/* The supervisor makes lock, run and its note before this program starts, and a separate filesystem has lost+found. */
 static void note_foreign_name(void *arg, const char *name)
 {
 	struct directory_survey *survey = arg;
 
-	if (strcmp(name, "lock") == 0 || strcmp(name, "run") == 0 || strcmp(name, "lost+found") == 0)
+	if (strcmp(name, "lock") == 0 || strcmp(name, "run") == 0 || strcmp(name, VOLUME_NOTE) == 0 ||
+	    strcmp(name, "lost+found") == 0)
 		return;
 	buf_printf(&survey->names, "%s%s", survey->names.size > 0 ? ", " : "", name);
 	survey->beyond_start |= strcmp(name, "identity") != 0 && strcmp(name, "ballast") != 0 &&

@@ -113,6 +113,14 @@ uint32_t replica_value_file_bytes(uint64_t segment_bytes)
 	return (uint32_t)MIN(segment_bytes, space_checkpoint_bytes(segment_bytes)) / 4;
 }
 
+uint64_t replica_space_for_writes(struct disk *d, uint64_t segment_bytes, uint64_t log_budget)
+{
+	const struct space_marks m = space_marks(segment_bytes);
+
+	return m.ballast - MIN(m.ballast, ballast_held(d)) + m.again + space_checkpoint_bytes(segment_bytes) +
+	       compaction_budget_of(segment_bytes, log_budget);
+}
+
 /* The parts, in the order in which they are created. They are freed in the same order, because none needs another then. */
 static const struct part {
 	void (*init)(struct replica *r);

@@ -19,6 +19,9 @@ uint64_t replica_state_log_bytes(uint64_t segment_bytes);
 uint64_t replica_free_mark_bytes(uint64_t segment_bytes);
 /* The size of a value file. The collector must be able to empty one with the space that is kept free. */
 uint32_t replica_value_file_bytes(uint64_t segment_bytes);
+/* How many bytes must be free on this disk, beyond the state itself, for a new node to take writes and go on doing so: the part of
+ * the ballast that the disk lacks, the mark, the state's own log, and the Raft log at its budget. Blocks. */
+uint64_t replica_space_for_writes(struct disk *d, uint64_t segment_bytes, uint64_t log_budget);
 
 /* Opens the data directory and increments the start counter. Blocks on the disk. Errors: ERR_DAMAGED, ERR_IO,
  * ERR_BAD_REQUEST (wrong options; logged). */

@@ -105,7 +105,7 @@ struct replica_options {
 	struct span write_behind; /* how long the state may put off a commit; 0: it commits each batch */
 	/* The limits of the window of recent changes (worker/kv/history/window.h); 0: the default. */
 	struct span window_age;
-	uint64_t window_memory, window_disk;
+	uint64_t window_memory, window_disk, window_disk_least;
 	struct login_key {
 		bool is_set;
 		/* The time of its making, big endian, and then random bytes. */

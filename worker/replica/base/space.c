@@ -44,7 +44,8 @@ struct space_marks space_marks(uint64_t segment_bytes)
 	uint64_t checkpoint = space_checkpoint_bytes(segment_bytes), full = 2 * segment_bytes + checkpoint;
 	uint64_t start = segment_bytes + checkpoint;
 
-	return (struct space_marks){ full, full + full / 4, start, start + checkpoint };
+	return (
+	    struct space_marks){ full, full + full / 4, start, start + checkpoint, WINDOW_DISK_BYTES_LEAST };
 }
 
 enum raft_space space_judge(const struct space_marks *m, enum raft_space was, struct ballast_space seen)
@@ -159,6 +160,8 @@ void space_init(struct replica *r)
 	struct space *s = xcalloc(1, sizeof(*s));
 
 	s->view.marks = space_marks(r->o.segment_bytes);
+	if (r->o.window_disk_least != 0)
+		s->view.marks.window_least = r->o.window_disk_least;
 	/* Until the first check there is enough space. */
 	s->view.seen.free = UINT64_MAX;
 	s->view.room = space_room(&s->view.marks, RAFT_SPACE_ENOUGH, s->view.seen);
@@ -194,7 +197,7 @@ uint64_t space_window_default(const struct space_marks *m, uint64_t free, uint64
 	uint64_t spare = MIN(free - MIN(free, 2 * m->full), 2 * WINDOW_DISK_BYTES_MOST) + used;
 
 	/* A window that took all spare space would lose all of its files at once, again and again. */
-	return MIN(MIN(MAX(share, WINDOW_DISK_BYTES_LEAST), WINDOW_DISK_BYTES_MOST), spare / 4 * 3);
+	return MIN(MIN(MAX(share, m->window_least), WINDOW_DISK_BYTES_MOST), spare / 4 * 3);
 }
 
 uint64_t space_for_window(const struct replica *r, uint64_t used)

@@ -19,6 +19,7 @@ struct space_marks {
 	uint64_t spent;
 	/* `spent` and a checkpoint: what may be in progress when the last free byte is used */
 	uint64_t ballast;
+	uint64_t window_least; /* of space_window_default(), if that much is spare */
 };
 
 /* How much the state may write between two checkpoints, which is also the size of its own log files: the segment

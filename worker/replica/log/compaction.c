@@ -35,12 +35,17 @@ struct compaction {
 	size_t holder_count;
 };
 
-uint64_t compaction_budget(const struct replica *r)
+uint64_t compaction_budget_of(uint64_t segment_bytes, uint64_t log_budget)
 {
-	uint64_t budget = r->o.log_budget != 0 ? r->o.log_budget : BUDGET;
-	uint64_t least = SEGMENTS_LEAST * r->o.segment_bytes;
+	uint64_t budget = log_budget != 0 ? log_budget : BUDGET;
+	uint64_t least = SEGMENTS_LEAST * segment_bytes;
 
 	return budget > least ? budget : least;
+}
+
+uint64_t compaction_budget(const struct replica *r)
+{
+	return compaction_budget_of(r->o.segment_bytes, r->o.log_budget);
 }
 
 uint64_t compaction_budget_with_images(const struct replica *r)

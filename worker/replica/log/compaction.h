@@ -24,6 +24,7 @@ void compaction_add_holder(struct replica *r, const struct log_holder *holder);
 
 /* The budget in bytes; at least a few segments. */
 uint64_t compaction_budget(const struct replica *r);
+uint64_t compaction_budget_of(uint64_t segment_bytes, uint64_t log_budget);
 /* The limit while holders need more of the log. Beyond it, writes are throttled (requests/throttle.h). */
 uint64_t compaction_budget_with_images(const struct replica *r);
 
