@@ -28,6 +28,18 @@ static void on_snapshot_progress(void *arg, const char *doing, uint64_t done, ui
 	progress_bar_show(bar, done, done);
 }
 
+static void remark_on_alarms(const struct etcd_alarms *alarms)
+{
+	struct buf names = { 0 };
+
+	etcd_alarms_describe(alarms, ETCD__ALARM_TYPE__ANY, NULL, &names);
+	if (names.size > 0)
+		remark(IMPORT_ALARMS, buf_text(&names));
+	if (etcd_alarms_have(alarms, ETCD__ALARM_TYPE__CORRUPT))
+		remark(IMPORT_CORRUPT);
+	buf_free(&names);
+}
+
 static bool read_etcd_snapshot(struct read_snapshot *s, FILE *in, struct bytes head)
 {
 	*s = (struct read_snapshot){ .work = { .progress = on_snapshot_progress, .arg = &s->bar },
@@ -40,6 +52,8 @@ static bool read_etcd_snapshot(struct read_snapshot *s, FILE *in, struct bytes h
 	output_live("");
 	if (s->work.error == ERR_OK && s->im.extras == EXTRAS_OUTDATED)
 		remark(IMPORT_OUTDATED_EXTRAS);
+	if (s->work.error == ERR_OK)
+		remark_on_alarms(&s->im.alarms);
 	return s->work.error == ERR_OK;
 }
 

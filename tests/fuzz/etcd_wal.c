@@ -3,6 +3,7 @@
 #include "common/crc.h"
 #include "tests/fuzz/common/etcd_file.h"
 #include "tests/fuzz/common/fuzz.h"
+#include "worker/etcdfile/key_census.h"
 #include "worker/etcdfile/replay.h"
 #include "worker/etcdfile/wal_reader.h"
 #include "worker/kv/access/principals.h"
@@ -20,6 +21,7 @@ static void read_log(struct importer *im, int fd)
 	struct etcd_wal wal = { .work = im->work };
 	struct wal_position snapshot = { 0, 0 };
 
+	replay_begin(im);
 	im->principals = principals_new();
 	im->meta = (struct kv_meta){ .applied_term = 1, .revision = 1 };
 	if (etcd_wal_add_file(&wal, fd, "the log", true) && wal.marks.size > 0)
@@ -39,6 +41,19 @@ static void read_log(struct importer *im, int fd)
 		message_free(entry);
 	}
 	etcd_wal_fini(&wal);
+}
+
+/* The pass before the lock has no state, but must find every doubt that the import would. */
+static void check_and_read_log(struct importer *im, int fd)
+{
+	struct file_work w = { 0 };
+	struct importer check = { .work = &w, .census = key_census_new(NULL) };
+
+	read_log(&check, fd);
+	read_log(im, fd);
+	assert(w.error != ERR_OK || im->doubt.size == 0 || check.doubt.size > 0);
+	import_fini(&check);
+	buf_free(&w.why);
 }
 
 static void put_record(struct buf *file, const Etcd__WalRecord *record)
@@ -69,7 +84,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		else
 			put_record(&file, &record);
 	}
-	fuzz_import(fuzz_file(buf_bytes(&file)), read_log);
+	fuzz_import(fuzz_file(buf_bytes(&file)), check_and_read_log);
 	buf_free(&file);
 	return 0;
 }

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/format/etcd_guard.h"
+#include "worker/etcdfile/key_census.h"
 #include "worker/etcdfile/replay.h"
 
 #define SNAP_FILE_BYTES_MAX ((off_t)256 << 20)
@@ -92,7 +93,7 @@ static struct wal_position load_newest_snapshot(struct etcd_directory *d, const 
 	if (newest != -1 &&
 	    work_read(d->work, newest, 0,
 		(size_t)MIN(MAX(lseek(newest, 0, SEEK_END), 0), SNAP_FILE_BYTES_MAX), &content))
-		etcd_members_load(&d->members, buf_bytes(&content));
+		etcd_members_load(&d->members, buf_bytes(&content), &d->v2);
 	buf_free(&content);
 	return best;
 }
@@ -136,39 +137,56 @@ static void note_voter_set(struct etcd_directory *d, bool is_committed)
 		d->voter_sets.size = start;
 }
 
-/* Returns the request of an entry that the database lacks; otherwise NULL. It notes what a member has published. */
-static Etcd__RaftRequest *unpack_missing_request(struct etcd_directory *d, const Etcd__WalEntry *entry)
+/* Returns what an entry says about a member, for message_free(). NULL: it is no request. */
+static Etcd__MemberEntry *unpack_request_head(struct etcd_directory *d, const Etcd__WalEntry *entry)
 {
-	Etcd__MemberEntry *m;
-	bool is_v3;
+	return entry != NULL && entry->type == ENTRY_REQUEST
+		   ? message_unpack(d->work, &etcd__member_entry__descriptor, field_bytes(entry->data))
+		   : NULL;
+}
 
-	if (entry == NULL || entry->type != ENTRY_REQUEST ||
-	    (m = message_unpack(d->work, &etcd__member_entry__descriptor, field_bytes(entry->data))) == NULL)
-		return NULL;
-	etcd_members_publish(&d->members, m);
-	is_v3 = m->method.len == 0;
-	message_free(m);
-	return is_v3 && entry->index > d->consistent_index
+/* Returns the request of an entry of v3 that the database lacks; otherwise NULL. */
+static Etcd__RaftRequest *unpack_missing_request(
+    struct etcd_directory *d, const Etcd__WalEntry *entry, const Etcd__MemberEntry *head)
+{
+	return head != NULL && head->method.len == 0 && entry->index > d->consistent_index
 		   ? message_unpack(d->work, &etcd__raft_request__descriptor, field_bytes(entry->data))
 		   : NULL;
+}
+
+static void survey_request(
+    struct etcd_directory *d, const Etcd__WalEntry *entry, const Etcd__MemberEntry *head)
+{
+	Etcd__RaftRequest *q = unpack_missing_request(d, entry, head);
+	/* One that cannot be read changes only the number in a warning. */
+	Etcd__V2Request *old =
+	    head->method.len > 0 ? etcd__v2_request__unpack(NULL, entry->data.len, entry->data.data) : NULL;
+
+	etcd_members_publish(&d->members, head);
+	d->has_more |= q != NULL && replay_may_change(q);
+	if (old != NULL)
+		v2_keys_replay(&d->v2, entry->index, old);
+	message_free(old);
+	message_free(q);
 }
 
 static void survey_entry(struct etcd_directory *d, uint64_t index)
 {
 	Etcd__WalEntry *entry = etcd_wal_read(&d->wal, index);
-	Etcd__RaftRequest *q = unpack_missing_request(d, entry);
+	Etcd__MemberEntry *head = unpack_request_head(d, entry);
 	const bool is_committed = index <= MAX(d->wal.commit, d->consistent_index);
 
 	/* A leader that has only proposed its own removal has the newest log, so nobody else may get its vote. */
 	d->members.staying = is_committed ? 0 : d->wal.member_id;
-	d->has_more |= q != NULL && replay_may_change(q);
-	if (entry != NULL && entry->type == ENTRY_CONF_CHANGE &&
-	    etcd_members_change(&d->members, field_bytes(entry->data)))
+	if (head != NULL)
+		survey_request(d, entry, head);
+	else if (entry != NULL && entry->type == ENTRY_CONF_CHANGE &&
+		 etcd_members_change(&d->members, field_bytes(entry->data)))
 		note_voter_set(d, is_committed);
 	else if (entry != NULL && entry->type != ENTRY_REQUEST)
 		work_fail(d->work, ERR_VERSION, "entry %" PRIu64 " of its log has the unknown type %" PRId32,
 		    index, entry->type);
-	message_free(q);
+	message_free(head);
 	message_free(entry);
 }
 
@@ -205,24 +223,46 @@ bool etcd_directory_open(struct etcd_directory *d, struct file_work *w, const ch
 		.work = w, .wal.work = w, .members = { .work = w, .learners_max = learners_max }
 	};
 	read_etcd_folders(d, snap_folder, wal_folder != NULL ? wal_folder : usual_wal_folder);
+	d->v2_keys = v2_keys_count(&d->v2);
+	v2_keys_fini(&d->v2);
 	free(snap_folder);
 	free(usual_wal_folder);
 	return w->error == ERR_OK;
 }
 
+/* Nothing in the files of one member shows whether it is the corrupt one. If the leader is, etcd even names the sound ones. */
+static void doubt_corrupt_cluster(struct etcd_directory *d, struct importer *im)
+{
+	buf_clear(&im->doubt);
+	buf_append_text(
+	    &im->doubt, "The members of etcd may have different data, because it has raised the alarm ");
+	etcd_alarms_describe(&im->alarms, ETCD__ALARM_TYPE__CORRUPT, &d->members, &im->doubt);
+	buf_append_text(&im->doubt, ". Start etcd again, and compare the members with `etcdctl endpoint "
+				    "hashkv --cluster`. Remove the one that differs, and add "
+				    "it again with an empty directory. Then run `etcdctl alarm disarm`.");
+}
+
 bool etcd_directory_import(struct etcd_directory *d, struct importer *im)
 {
+	if (!replay_begin(im))
+		return false;
+	if (im->builder == NULL)
+		im->census = key_census_new(&d->db);
 	import_database(im, &d->db, !d->has_more);
 	for (uint64_t index = d->consistent_index + 1; index <= d->wal.last.index && d->work->error == ERR_OK;
 	     index++) {
 		Etcd__WalEntry *entry = etcd_wal_read(&d->wal, index);
-		Etcd__RaftRequest *q = unpack_missing_request(d, entry);
+		Etcd__MemberEntry *head = unpack_request_head(d, entry);
+		Etcd__RaftRequest *q = unpack_missing_request(d, entry, head);
 
 		if (q != NULL)
 			replay_entry(im, index, q);
 		message_free(q);
+		message_free(head);
 		message_free(entry);
 	}
+	if (etcd_alarms_have(&im->alarms, ETCD__ALARM_TYPE__CORRUPT))
+		doubt_corrupt_cluster(d, im);
 	return d->work->error == ERR_OK;
 }
 

@@ -16,6 +16,7 @@ struct etcd_directory {
 	uint64_t consistent_index;
 	uint64_t v2_keys; /* keys of the v2 API, which are not taken over */
 	bool has_more; /* the log may change what the database has */
+	struct v2_keys v2; /* only while it is being opened */
 	struct buf files; /* their descriptors */
 };
 
@@ -23,7 +24,7 @@ struct etcd_directory {
  * The log is read in `wal_folder`; NULL: in member/wal. */
 bool etcd_directory_open(struct etcd_directory *d, struct file_work *w, const char *path,
     uint64_t learners_max, const char *wal_folder);
-/* import_database(), and the rest of the log. */
+/* import_database(), and the rest of the log. An alarm CORRUPT that still stands after it is a doubt. */
 bool etcd_directory_import(struct etcd_directory *d, struct importer *im);
 void etcd_directory_close(struct etcd_directory *d);
 

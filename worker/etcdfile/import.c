@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <sys/param.h>
 
+#include "worker/etcdfile/key_census.h"
 #include "worker/etcdfile/import_extras.h"
 #include "worker/etcdfile/import_users.h"
 #include "worker/etcdfile/schema.h"
@@ -65,8 +66,7 @@ static void on_alarm_row(void *arg, struct bytes key, struct bytes value)
 
 	(void)value;
 	if (alarm != NULL)
-		buf_append(&im->alarms, bytes_of(&(struct raised_alarm){ alarm->member_id, alarm->alarm },
-					    sizeof(struct raised_alarm)));
+		etcd_alarms_add(&im->alarms, alarm->member_id, alarm->alarm);
 	message_free(alarm);
 }
 
@@ -81,7 +81,7 @@ void import_begin_revision(struct importer *im, uint64_t revision)
 	if (done.changes.size == 0)
 		return;
 	im->meta.revision = MAX(im->meta.revision, done.number);
-	if (im->on_revision != NULL)
+	if (im->on_revision != NULL && done.number >= im->past_from)
 		im->on_revision(im->arg, &done);
 }
 
@@ -117,21 +117,38 @@ static void import_change(struct importer *im, uint64_t revision, bool deletes, 
 	work_ok(im->work, deletes ? builder_delete(im->builder, r.key) : builder_put(im->builder, &r));
 }
 
+/* A watch may begin at the compaction, but must then get all changes of that revision. Older versions of etcd drop its deletions,
+ * which leaves gaps between the positions. Newer ones keep them without the deleted record, and the past cannot hold that. */
+static void check_compaction_row(struct importer *im, uint64_t position, bool deletes, struct bytes key)
+{
+	struct kv_record deleted;
+
+	if (position != im->compaction_rows++ ||
+	    (deletes && (key.size > KV_KEY_BYTES_MAX || builder_get(im->builder, key, &deleted) != ERR_OK)))
+		im->past_from = MAX(im->past_from, im->meta.compacted + 1);
+}
+
 static void on_key_row(void *arg, struct bytes key, struct bytes value)
 {
 	const bool deletes = key.size == REVISION_KEY_BYTES + 1 && key.data[REVISION_KEY_BYTES] == 't';
+	const uint64_t revision = big_endian_of(key);
 	struct importer *im = arg;
 	Etcd__KeyValue *kv;
 
 	if ((key.size != REVISION_KEY_BYTES && !deletes) || key.data[8] != '_')
 		work_fail(im->work, ERR_DAMAGED,
 		    "a row after revision %" PRIu64 " has no revision as its key", im->meta.revision);
-	im->meta.revision = MAX(im->meta.revision, big_endian_of(key));
+	im->meta.revision = MAX(im->meta.revision, revision);
 	im->key_bytes += key.size + value.size;
 	/* An empty row only raises the revision. */
 	if (value.size == 0 || (kv = message_unpack(im->work, &etcd__key_value__descriptor, value)) == NULL)
 		return;
-	import_change(im, big_endian_of(key), deletes, kv);
+	if (im->census != NULL)
+		key_census_add_row(im->census, kv, deletes, revision <= im->meta.compacted);
+	if (im->builder != NULL && im->work->error == ERR_OK && revision == im->meta.compacted)
+		check_compaction_row(
+		    im, big_endian_of(bytes_of(key.data + 9, 8)), deletes, field_bytes(kv->key));
+	import_change(im, revision, deletes, kv);
 	message_free(kv);
 }
 
@@ -213,7 +230,7 @@ bool import_database(struct importer *im, const struct bolt *db, bool is_final)
 	im->meta = (struct kv_meta){
 		.applied_term = 1, .revision = MAX(stored.compacted, 1), .compacted = stored.compacted
 	};
-	/* A watch may begin at the compaction. But Holdfast's files lack the deletions of that revision. */
+	/* Holdfast's files lack the deletions of the compaction's revision, and their positions do not show it. */
 	im->past_from = MAX(stored.compacted + bolt_has_bucket(db, bucket_names[BUCKET_HOLDFAST]), 2);
 	if (!import_users(im, db) || !bolt_walk(db, bucket_names[BUCKET_ALARM], on_alarm_row, im) ||
 	    !bolt_walk(db, bucket_names[BUCKET_KEY], on_key_row, im) ||
@@ -221,6 +238,11 @@ bool import_database(struct importer *im, const struct bolt *db, bool is_final)
 		return false;
 	if (im->builder != NULL)
 		import_begin_revision(im, 0);
+	if (im->census != NULL) {
+		im->digest.revision = im->meta.revision;
+		im->compacted_digest.revision = im->meta.compacted;
+		key_census_finish(im->census, &im->digest.sum, &im->compacted_digest.sum);
+	}
 	if (bolt_has_bucket(db, bucket_names[BUCKET_HOLDFAST]))
 		im->extras = is_final && import_extras(im, db) ? EXTRAS_TAKEN : EXTRAS_OUTDATED;
 	if (MAX(im->meta.revision, MAX(im->meta.applied_index, im->meta.applied_term)) > REVISION_MAX)
@@ -239,6 +261,7 @@ bool import_finish(struct importer *im)
 void import_fini(struct importer *im)
 {
 	principals_free(im->principals);
-	buf_free(&im->alarms);
+	key_census_free(im->census);
+	etcd_alarms_fini(&im->alarms);
 	buf_free(&im->doubt);
 }

@@ -1,6 +1,7 @@
 #ifndef WORKER_ETCDFILE_IMPORT_H
 #define WORKER_ETCDFILE_IMPORT_H
 
+#include "worker/etcdfile/alarms.h"
 #include "worker/etcdfile/bolt_reader.h"
 #include "worker/kv/builder.h"
 #include "worker/kv/history/window_format.h"
@@ -24,6 +25,13 @@ struct importer {
 
 	/* The first reason why the result may differ from etcd's data, with its remedy, in whole sentences. Empty: none. The work goes on. */
 	struct buf doubt;
+	/* After a pass over a directory without a builder: the keys of etcd's database, at its revision and at its last compaction.
+	 * Sound members have the same sum for the same revision, whatever their logs have. */
+	struct key_digest {
+		uint64_t revision;
+		uint64_t sum; /* 0: unknown */
+	} digest, compacted_digest;
+	struct etcd_alarms alarms;
 	struct kv_meta meta; /* of the state so far, without its hash */
 	enum extras {
 		EXTRAS_NONE,
@@ -36,18 +44,22 @@ struct importer {
 	uint64_t orphans;
 
 	struct principals *principals; /* etcd's users and roles */
-	struct buf alarms; /* of struct raised_alarm */
+	struct key_census *census; /* in place of a builder, if entries will follow */
+	bool knows_release; /* by `last_version` */
+	unsigned checks; /* those of release.h that replay makes */
+	bool has_skipped_grants; /* replay has refused a permission that early releases take */
+	uint64_t compaction_rows; /* so far, of the revision of the last compaction */
 	uint64_t past_from; /* the first revision for `on_revision` */
 	uint64_t open_revision; /* that the builder is in */
-};
-
-struct raised_alarm {
-	uint64_t member, type;
 };
 
 #define IMPORT_OUTDATED_EXTRAS                                                                               \
 	"etcd has changed this data since Holdfast wrote it, so only what etcd knows is taken: no tokens, "  \
 	"quotas, locks or content types"
+
+/* Its argument is the text of etcd_alarms_describe(). */
+#define IMPORT_ALARMS "etcd's alarms are not taken over: %s"
+#define IMPORT_CORRUPT "etcd has found that its members differ, so this data may be wrong"
 
 /* Reads the index of the last entry of etcd's log that the database has. */
 bool import_consistent_index(const struct bolt *db, uint64_t *index);

@@ -41,17 +41,23 @@ bool import_check_user(struct importer *im, struct bytes name, struct bytes hash
 	return import_check_role(im, name);
 }
 
+bool import_grant_of(const Etcd__Permission *p, struct kv_grant *g)
+{
+	*g = (struct kv_grant){ REALM_KEYS, (uint8_t)((uint32_t)p->perm_type + 1), field_bytes(p->key), true,
+		field_bytes(p->range_end) };
+	if (!users_grant_is_valid(g))
+		g->realm = REALM_VOID;
+	return (uint32_t)p->perm_type < (RIGHT_READ | RIGHT_WRITE) && g->prefix.size <= KV_KEY_BYTES_MAX &&
+	       g->end.size <= KV_KEY_BYTES_MAX + 1;
+}
+
 static void put_stored_grants(const Etcd__StoredRole *role, struct buf *grants)
 {
-	for (size_t i = 0; i < role->n_permissions; i++) {
-		const Etcd__Permission *p = role->permissions[i];
-		struct kv_grant g = { REALM_KEYS, (uint8_t)((uint32_t)p->perm_type + 1), field_bytes(p->key),
-			true, field_bytes(p->range_end) };
+	struct kv_grant g;
 
-		/* Early versions also stored permissions that cover no key. */
-		if ((uint32_t)p->perm_type < (RIGHT_READ | RIGHT_WRITE) && users_grant_is_valid(&g))
+	for (size_t i = 0; i < role->n_permissions; i++)
+		if (import_grant_of(role->permissions[i], &g))
 			kv_grant_put(grants, &g);
-	}
 }
 
 static void on_role_row(void *arg, struct bytes name, struct bytes value)
@@ -129,6 +135,19 @@ bool import_users(struct importer *im, const struct bolt *db)
 	       bolt_walk(db, bucket_names[BUCKET_USERS], on_user_row, im);
 }
 
+static void put_imported_role(struct buf *rows, const struct kv_principal *role)
+{
+	struct buf grants = { 0 };
+	struct kv_grant g;
+
+	for (struct reader r = reader_of(role->grants); kv_grant_get(&r, &g);)
+		if (g.realm != REALM_VOID)
+			kv_grant_put(&grants, &g);
+	users_put_role(
+	    rows, &(struct kv_principal){ .name = role->name, .written = 1, .grants = buf_bytes(&grants) });
+	buf_free(&grants);
+}
+
 /* The indexes of etcd's log mean nothing in the new one. */
 bool import_write_users(struct importer *im, bool enforced)
 {
@@ -136,8 +155,7 @@ bool import_write_users(struct importer *im, bool enforced)
 	struct buf rows = { 0 };
 
 	for (const struct kv_principal *role = NULL; (role = role_next(im->principals, role)) != NULL;)
-		users_put_role(&rows,
-		    &(struct kv_principal){ .name = role->name, .written = 1, .grants = role->grants });
+		put_imported_role(&rows, role);
 	for (const struct principal *p = principals_first(im->principals); p != NULL; p = p->by_name.next) {
 		struct kv_principal user = p->is;
 

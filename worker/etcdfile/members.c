@@ -102,7 +102,24 @@ static json_t *child_of_node(const json_t *node, const char *name)
 	return json_object_get(json_object_get(node, "Children"), name);
 }
 
-static void load_stored_members(struct etcd_members *all, struct bytes json)
+/* NOLINTNEXTLINE(misc-no-recursion): jansson limits the depth */
+static void load_stored_v2_keys(struct v2_keys *keys, const json_t *directory)
+{
+	const char *name;
+	json_t *node;
+
+	json_object_foreach(json_object_get(directory, "Children"), name, node)
+	{
+		if (json_is_object(json_object_get(node, "Children")))
+			load_stored_v2_keys(keys, node);
+		else
+			v2_keys_load(keys, text_of_json(json_object_get(node, "Path")),
+			    text_of_json(json_object_get(node, "Value")),
+			    (const char *)text_of_json(json_object_get(node, "ExpireTime")).data);
+	}
+}
+
+static void load_stored_members(struct etcd_members *all, struct bytes json, struct v2_keys *keys)
 {
 	json_t *store = json_loadb((const char *)json.data, json.size, JSON_FLAGS, NULL), *node;
 	const json_t *cluster = child_of_node(json_object_get(store, "Root"), "0");
@@ -122,10 +139,11 @@ static void load_stored_members(struct etcd_members *all, struct bytes json)
 		free_etcd_member(&m);
 	}
 	json_object_foreach(removed, id, node) wire_put_u64(&all->removed, strtoull(id, NULL, 16));
+	load_stored_v2_keys(keys, child_of_node(json_object_get(store, "Root"), "1"));
 	json_decref(store);
 }
 
-bool etcd_members_load(struct etcd_members *all, struct bytes file)
+bool etcd_members_load(struct etcd_members *all, struct bytes file, struct v2_keys *keys)
 {
 	Etcd__SnapFile *outer = message_unpack(all->work, &etcd__snap_file__descriptor, file);
 	Etcd__RaftSnapshot *inner = NULL;
@@ -133,7 +151,7 @@ bool etcd_members_load(struct etcd_members *all, struct bytes file)
 	if (outer != NULL && outer->crc == crc32c(0, field_bytes(outer->data)))
 		inner = message_unpack(all->work, &etcd__raft_snapshot__descriptor, field_bytes(outer->data));
 	if (inner != NULL)
-		load_stored_members(all, field_bytes(inner->data));
+		load_stored_members(all, field_bytes(inner->data), keys);
 	if (all->count == 0)
 		work_fail(
 		    all->work, ERR_DAMAGED, "its newest file .snap has a wrong checksum, or no members");

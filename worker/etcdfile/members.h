@@ -1,7 +1,7 @@
 #ifndef WORKER_ETCDFILE_MEMBERS_H
 #define WORKER_ETCDFILE_MEMBERS_H
 
-#include "worker/etcdfile/work.h"
+#include "worker/etcdfile/v2_keys.h"
 
 /* etcd's members, as its snapshot and its log have them. Set the first two fields, and zero the rest. */
 
@@ -21,8 +21,8 @@ struct etcd_members {
 	struct buf removed; /* ids */
 };
 
-/* Takes the content of a file .snap. */
-bool etcd_members_load(struct etcd_members *all, struct bytes file);
+/* Takes the content of a file .snap. The keys of the v2 API, which lie beside the members, go to `keys`. */
+bool etcd_members_load(struct etcd_members *all, struct bytes file, struct v2_keys *keys);
 /* Takes a ConfChange. One that etcd refuses changes nothing. */
 bool etcd_members_change(struct etcd_members *all, struct bytes encoded);
 /* Takes the name and the client URLs that a member has published. */

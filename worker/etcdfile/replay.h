@@ -5,20 +5,23 @@
 
 /*
  * Applies the entries of etcd's log that its database lacks. etcd judges a request only when it applies it, so its log has many that
- * it has refused. These get the verdicts of etcd 3.5, also where Holdfast's own would differ.
+ * it has refused. These get etcd's verdicts, also where Holdfast's own would differ. An entry on which etcd's releases disagree
+ * (release.def) is a doubt, unless the importer has `last_version`.
  */
 
+/* Call it before the first entry. It fails if `last_version` is no version. */
+bool replay_begin(struct importer *im);
 /* Could it change keys, leases, users or roles? */
 bool replay_may_change(const Etcd__RaftRequest *q);
-/* Without a builder, it only checks that Holdfast could take what the request writes. */
+/* Without a builder it needs a census, and only checks that Holdfast could take what the request writes. */
 bool replay_entry(struct importer *im, uint64_t index, const Etcd__RaftRequest *q);
 
 /* --- its parts --- */
 
+/* replay_verdict.c: would the rights of its user and the alarms let it pass? Without a builder, it says true if it cannot tell. */
+bool replay_admits(struct importer *im, uint64_t index, const Etcd__RaftRequest *q);
+
 /* replay_auth.c */
-bool replay_is_admin(const struct importer *im, const Etcd__RequestHeader *who);
-bool replay_permits(const struct importer *im, const Etcd__RequestHeader *who, enum kv_right right,
-    ProtobufCBinaryData key, ProtobufCBinaryData end);
 bool replay_edits_users(const Etcd__RaftRequest *q);
 void replay_user_edit(struct importer *im, uint64_t index, const Etcd__RaftRequest *q);
 

@@ -2,45 +2,12 @@
 
 #include "common/text/base64.h"
 #include "worker/etcdfile/import_users.h"
+#include "worker/etcdfile/release.h"
 #include "worker/etcdfile/replay.h"
 #include "worker/kv/access/users.h"
 #include "worker/tls/bcrypt.h"
 
 #define BCRYPT_COST 10
-
-static const struct principal *find_logged_user(const struct importer *im, const Etcd__RequestHeader *who)
-{
-	return who != NULL && who->user.len > 0 ? principal_by_name(im->principals, field_bytes(who->user))
-						: NULL;
-}
-
-bool replay_is_admin(const struct importer *im, const Etcd__RequestHeader *who)
-{
-	const struct principal *p = find_logged_user(im, who);
-
-	return principals_enforced(im->principals) == 0 || (p != NULL && p->admin);
-}
-
-bool replay_permits(const struct importer *im, const Etcd__RequestHeader *who, enum kv_right right,
-    ProtobufCBinaryData key, ProtobufCBinaryData end)
-{
-	const struct kv_grant asked = {
-		.prefix = field_bytes(key), .has_end = true, .end = field_bytes(end)
-	};
-	const struct principal *p = find_logged_user(im, who);
-	struct buf room = { 0 };
-	bool covered;
-
-	if (principals_enforced(im->principals) == 0)
-		return true;
-	/* Even root is refused if any user or role has changed since the request was taken. */
-	if (p == NULL || who->auth_revision < principals_revision(im->principals))
-		return false;
-	covered = p->admin || coverage_has_all(&(right == RIGHT_READ ? p->reads : p->writes)[REALM_KEYS],
-				  coverage_range_of(&asked, &room));
-	buf_free(&room);
-	return covered;
-}
 
 bool replay_edits_users(const Etcd__RaftRequest *q)
 {
@@ -73,19 +40,82 @@ static struct bytes hash_logged_password(
 	return buf_bytes(room);
 }
 
-static struct bytes encode_logged_grant(const Etcd__Permission *p, struct buf *room)
+static bool have_same_range(const struct kv_grant *a, const struct kv_grant *b)
 {
-	if (p != NULL && (uint32_t)p->perm_type < (RIGHT_READ | RIGHT_WRITE))
-		kv_grant_put(room, &(struct kv_grant){ REALM_KEYS, (uint8_t)(p->perm_type + 1),
-				       field_bytes(p->key), true, field_bytes(p->range_end) });
-	return buf_bytes(room);
+	return bytes_equal(a->prefix, b->prefix) && bytes_equal(a->end, b->end);
 }
 
-static struct kv_step step_of_logged_edit(const Etcd__RaftRequest *q, struct buf *room)
+/* Of the permissions that begin at the same key, etcd compares only the first. So a role may get a range twice, with both rights. */
+static void add_logged_grant(struct bytes grants, const struct kv_grant *added, struct buf *to)
+{
+	bool is_placed = false, has_met_key = false;
+	struct kv_grant g;
+
+	for (struct reader r = reader_of(grants); kv_grant_get(&r, &g);) {
+		const int order = bytes_compare(g.prefix, added->prefix);
+		const bool replaces = !has_met_key && have_same_range(&g, added);
+
+		if (!is_placed && (replaces || order > 0)) {
+			kv_grant_put(to, added);
+			is_placed = true;
+		}
+		if (!replaces)
+			kv_grant_put(to, &g);
+		has_met_key |= order >= 0;
+	}
+	if (!is_placed)
+		kv_grant_put(to, added);
+}
+
+/* Finds the permissions of a role after a grant. False: etcd has refused it, or Holdfast cannot hold it. */
+static bool grant_logged_permission(
+    struct importer *im, struct bytes grants, const Etcd__Permission *p, struct buf *to)
+{
+	struct kv_grant added;
+
+	if (p == NULL || !import_grant_of(p, &added))
+		return false;
+	if (added.realm == REALM_VOID && (im->checks >> CHECK_VOID_GRANTS & 1) != 0) {
+		im->has_skipped_grants = true;
+		return false;
+	}
+	add_logged_grant(grants, &added, to);
+	return true;
+}
+
+/* Likewise. */
+static bool revoke_logged_permission(struct bytes grants, const Etcd__RoleRequest *q, struct buf *to)
+{
+	const struct kv_grant named = { .prefix = field_bytes(q->key), .end = field_bytes(q->range_end) };
+	struct kv_grant g;
+
+	for (struct reader r = reader_of(grants); kv_grant_get(&r, &g);)
+		if (!have_same_range(&g, &named))
+			kv_grant_put(to, &g);
+	return to->size < grants.size;
+}
+
+/* Returns a step that writes the whole role, or one without a name if nothing changes. */
+static struct kv_step step_of_logged_permission(
+    struct importer *im, const Etcd__RaftRequest *q, struct buf *room)
+{
+	const struct bytes name =
+	    field_bytes(q->role_grant != NULL ? q->role_grant->name : q->role_revoke->role);
+	const struct kv_principal *role = name.size > 0 ? role_by_name(im->principals, name) : NULL;
+	const bool changes =
+	    role != NULL &&
+	    (q->role_grant != NULL ? grant_logged_permission(im, role->grants, q->role_grant->perm, room)
+				   : revoke_logged_permission(role->grants, q->role_revoke, room));
+
+	return (struct kv_step){
+		.kind = STEP_PUT_ROLE, .key = changes ? name : bytes_of(NULL, 0), .value = buf_bytes(room)
+	};
+}
+
+static struct kv_step step_of_logged_edit(struct importer *im, const Etcd__RaftRequest *q, struct buf *room)
 {
 	const Etcd__UserAddRequest *add = q->user_add;
 	const Etcd__PasswordRequest *change = q->user_password;
-	const Etcd__RoleRequest *revoke = q->role_revoke;
 	const struct bytes none = { NULL, 0 };
 
 	if (add != NULL)
@@ -107,13 +137,8 @@ static struct kv_step step_of_logged_edit(const Etcd__RaftRequest *q, struct buf
 		return step_on_name(STEP_PUT_ROLE, q->role_add->name, none);
 	if (q->role_delete != NULL)
 		return step_on_name(STEP_DELETE_ROLE, q->role_delete->role, none);
-	if (q->role_grant != NULL)
-		return step_on_name(
-		    STEP_ADD_GRANT, q->role_grant->name, encode_logged_grant(q->role_grant->perm, room));
-	if (revoke != NULL)
-		return step_on_name(STEP_REMOVE_GRANT, revoke->role,
-		    encode_logged_grant(
-			&(Etcd__Permission){ .key = revoke->key, .range_end = revoke->range_end }, room));
+	if (q->role_grant != NULL || q->role_revoke != NULL)
+		return step_of_logged_permission(im, q, room);
 	return (struct kv_step){ .kind = STEP_SET_AUTH, .number = q->auth_enable != NULL };
 }
 
@@ -129,7 +154,7 @@ static bool is_edit_applied(struct importer *im, const struct kv_step *s)
 void replay_user_edit(struct importer *im, uint64_t index, const Etcd__RaftRequest *q)
 {
 	struct buf room = { 0 }, rows = { 0 };
-	const struct kv_step s = step_of_logged_edit(q, &room);
+	const struct kv_step s = step_of_logged_edit(im, q, &room);
 	const enum err e =
 	    is_edit_applied(im, &s) ? users_edit(im->principals, &s, index, &rows) : ERR_BAD_REQUEST;
 

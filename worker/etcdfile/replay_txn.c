@@ -1,3 +1,4 @@
+#include "worker/etcdfile/key_census.h"
 #include "worker/etcdfile/replay.h"
 #include "worker/kv/access/coverage.h"
 
@@ -49,17 +50,23 @@ static bool pass_nested_txn(struct txn_replay *t, ProtobufCBinaryData encoded, t
 	return good;
 }
 
-/* --- sizes --- */
+/* --- both branches --- */
 
-static bool check_txn_sizes(struct txn_replay *t, const Etcd__TxnRequest *q)
+static void survey_logged_put(struct importer *im, const Etcd__PutRequest *q)
+{
+	if (import_check_sizes(im, field_bytes(q->key), q->value.len) && im->census != NULL)
+		key_census_attach(im->census, (uint64_t)q->lease, field_bytes(q->key));
+}
+
+static bool survey_logged_txn(struct txn_replay *t, const Etcd__TxnRequest *q)
 {
 	for (size_t i = 0; i < q->n_success + q->n_failure; i++) {
 		const Etcd__RequestOp *op = i < q->n_success ? q->success[i] : q->failure[i - q->n_success];
 
 		if (op->request_case == ETCD__REQUEST_OP__REQUEST_PUT)
-			import_check_sizes(t->im, field_bytes(op->put->key), op->put->value.len);
+			survey_logged_put(t->im, op->put);
 		else if (op->request_case == ETCD__REQUEST_OP__REQUEST_TXN)
-			pass_nested_txn(t, op->txn, check_txn_sizes);
+			pass_nested_txn(t, op->txn, survey_logged_txn);
 	}
 	return t->im->work->error == ERR_OK;
 }
@@ -200,7 +207,7 @@ void replay_txn(struct importer *im, const Etcd__TxnRequest *q)
 {
 	struct txn_replay t = { .im = im };
 
-	if (check_txn_sizes(&t, q) && im->builder != NULL && choose_txn_path(&t, q)) {
+	if (survey_logged_txn(&t, q) && im->builder != NULL && choose_txn_path(&t, q)) {
 		import_begin_revision(im, im->meta.revision + 1);
 		write_txn_path(&t, q);
 		import_begin_revision(im, 0);

@@ -70,16 +70,23 @@ static void on_loaded_revision(void *arg, const struct window_revision *revision
 
 /* --- the state --- */
 
-static void warn_of_import(const struct importer *im)
+static void warn_of_import(const struct etcd_load *l, const struct importer *im)
 {
+	struct buf alarms = { 0 };
+
 	if (im->extras == EXTRAS_OUTDATED)
 		log_warnx(IMPORT_OUTDATED_EXTRAS);
 	if (im->orphans > 0)
 		log_warnx(
 		    "some keys name a lease that etcd does not have; they stay without one keys=%" PRIu64,
 		    im->orphans);
-	if (im->alarms.size > 0)
-		log_warnx("etcd had an alarm, which is not taken over");
+	etcd_alarms_describe(&im->alarms, ETCD__ALARM_TYPE__ANY,
+	    l->directory != NULL ? &l->directory->members : NULL, &alarms);
+	if (alarms.size > 0)
+		log_warnx(IMPORT_ALARMS, buf_text(&alarms));
+	if (etcd_alarms_have(&im->alarms, ETCD__ALARM_TYPE__CORRUPT))
+		log_warnx(IMPORT_CORRUPT);
+	buf_free(&alarms);
 }
 
 bool etcd_load_state(struct etcd_load *l, const struct new_cluster *plan, struct table *t)
@@ -98,7 +105,7 @@ bool etcd_load_state(struct etcd_load *l, const struct new_cluster *plan, struct
 	    work_ok(w, segment_files_clear(&past.files, past.window)) && read_etcd_data(l, &im) &&
 	    import_finish(&im)) {
 		write_loaded_segment(&past);
-		warn_of_import(&im);
+		warn_of_import(l, &im);
 	}
 	l->meta = im.meta;
 	l->is_own = im.extras == EXTRAS_TAKEN;
