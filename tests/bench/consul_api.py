@@ -54,7 +54,7 @@ class Consul(Store):
 
         program = os.path.join(install.consul(), "consul")
         self.directory = tempfile.mkdtemp(prefix="bench-", dir=BUILD)
-        self.nodes = Nodes(self.directory)
+        self.nodes = Nodes(self.directory, http_workers=1)
         try:
             self.all = start_consul(self.nodes, program, 3)
         except BaseException:

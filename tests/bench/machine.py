@@ -43,7 +43,7 @@ class Cluster:
     def __init__(self, count=3, tls=None, **options):
         self.count, self.options = count, {"http_workers": max(1, (os.cpu_count() or 1) // 2), **options}
         os.makedirs(BUILD, exist_ok=True)
-        self.nodes = Nodes(tempfile.mkdtemp(prefix="bench-", dir=BUILD))
+        self.nodes = Nodes(tempfile.mkdtemp(prefix="bench-", dir=BUILD), http_workers=1)
         self.protect = Protection(self.nodes, tls) if tls else lambda node: node
 
     def __enter__(self):

@@ -77,7 +77,7 @@ def run(a, results):
         with Etcd(1) as etcd:
             etcd.load(keys, size)
             etcd.settle()
-            nodes = Nodes(etcd.directory)
+            nodes = Nodes(etcd.directory, http_workers=1)
             try:
                 results[f"{keys:,} x {size:,} B"] = move_once(nodes, etcd.leader())
             finally:

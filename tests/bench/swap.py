@@ -99,7 +99,7 @@ def round_trip(nodes, keys, size):
 def run(a, results):
     for keys, size in [(shape.keys, shape.size) for shape in a.shape] if a.shape else SIZES:
         with tempfile.TemporaryDirectory(prefix="bench-", dir=BUILD) as directory:
-            nodes = Nodes(directory)
+            nodes = Nodes(directory, http_workers=0)  # as many as the program chooses
             try:
                 results[f"{keys:,} x {size:,} B"] = round_trip(nodes, keys, size)
             finally:

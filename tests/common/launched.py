@@ -15,12 +15,17 @@ def flags_of(node):
             f"--listen-peer-urls={peer_url(node)}", f"--initial-advertise-peer-urls={peer_url(node)}"]
 
 
+def workers_flag(node):
+    """Real etcd does not know it."""
+    return f"--holdfast-http-workers={node.options['http-workers']}"
+
+
 def initial_cluster(members):
     return "--initial-cluster=" + ",".join(f"{n.id}={peer_url(n)}" for n in members)
 
 
 def launch(node, *flags, **variables):
-    node.command = lambda: [LAUNCHER, *flags_of(node), "--holdfast-log-segment=8MiB", *flags]
+    node.command = lambda: [LAUNCHER, *flags_of(node), "--holdfast-log-segment=8MiB", workers_flag(node), *flags]
     return node.launch(**variables)
 
 

@@ -10,6 +10,7 @@
 
 A process belongs to a test when its environment says so. What is waited for in vain is an AssertionError.
 BUILD says which build is tested (default: build); that of the sanitizers is build/asan.
+A node has two HTTP workers, as on a machine with four cores. HTTP_WORKERS gives it another number.
 """
 
 import contextlib
@@ -28,6 +29,7 @@ ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)
 BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
 SANITIZED = os.path.basename(BUILD) == "asan"
 PATIENCE = 30.0  # seconds: the end of any waiting; nothing is asserted about how long it took
+HTTP_WORKERS = int(os.environ.get("HTTP_WORKERS", "2"))  # of a node, unless its test asks for another number
 TOKEN = "HOLDFAST_TOKEN"  # the variable with the token that clients show by default (principals.py)
 
 
@@ -133,7 +135,7 @@ class Node:
         self.url = f"http://{self.http}"
         self.https = None  # HOST:PORT of a second listener, which speaks TLS (credentials.py)
         self.log_path = self.data + ".log"
-        self.options = {"http-workers": "1", **options}  # names as in [section] name, "section-name"
+        self.options = {"http-workers": str(HTTP_WORKERS), **options}  # names as in [section] name, "section-name"
         self.program = program
         self.process = None
         self.log_pipe = None  # a LogPipe: the node writes to that, and it into the log
@@ -196,6 +198,10 @@ class Node:
                 found[command.removeprefix("holdfast-worker ")] = pid
         return found
 
+    def http_workers(self):
+        """The same for the HTTP workers alone. The kernel gives a connection to any of them."""
+        return {name: pid for name, pid in self.workers().items() if name.startswith("http ")}
+
     def pids(self):
         """The pids of all its processes, the supervisor first."""
         return [self.process.pid, *self.workers().values()]
@@ -218,6 +224,12 @@ class Node:
             self.process.wait()
         wait_until(lambda: not is_alive(pid), f"the death of {pid}")
         return pid
+
+    def kill_http_workers(self):
+        """Kills (-9) all HTTP workers at once, and so ends every client's connection."""
+        pids = self.http_workers().values()
+        kill_those(pids)
+        wait_until(lambda: not any(map(is_alive, pids)), "the death of the HTTP workers")
 
     def kill_all(self):
         """Kills (-9) all processes of the node at once."""

@@ -13,7 +13,7 @@ from etcd3.etcdrpc import rpc_pb2 as pb, rpc_pb2_grpc as stubs
 
 from credentials import Authority
 from install import etcd, tell
-from launched import LAUNCHER, flags_of, initial_cluster
+from launched import LAUNCHER, flags_of, initial_cluster, workers_flag
 from nodes import PATIENCE, wait_until
 
 USERS, ROLES = ["ann", "bob", "sys:eve"], ["r1", "r2", "r3", "root"]
@@ -26,7 +26,8 @@ class Store:
     def __init__(self, node, program, authority):
         own, node.url = authority.issue("127.0.0.1"), f"https://{node.http}"
         node.command = lambda: [program, *flags_of(node), initial_cluster([node]), f"--cert-file={own}", f"--key-file={own}",
-                                f"--trusted-ca-file={authority.path}", "--client-cert-auth", "--bcrypt-cost=4"]
+                                f"--trusted-ca-file={authority.path}", "--client-cert-auth", "--bcrypt-cost=4",
+                                *[workers_flag(node)] * (program == LAUNCHER)]
         node.launch().wait_log("ready to serve|all workers are at work")
         self.methods = {}
         for name in "root", *USERS:

@@ -8,7 +8,7 @@ import pytest
 
 from etcd_members import call
 from install import container_tools, etcd, kubernetes, tell
-from launched import flags_of
+from launched import flags_of, workers_flag
 from nodes import BUILD, ROOT
 from scenario import SCENARIO_SECONDS, scenario
 
@@ -26,7 +26,7 @@ def image(tmp_path_factory):
 def test_the_image_has_all_that_a_node_needs(nodes, image):
     node = nodes.node()
     enter = 'cd $0; mkdir -p dev proc; mount --rbind /dev dev; mount --rbind /proc proc; exec chroot . /usr/local/bin/etcd "$@"'
-    node.command = lambda: ["unshare", "--mount", "sh", "-ec", enter, image, *flags_of(node)]
+    node.command = lambda: ["unshare", "--mount", "sh", "-ec", enter, image, *flags_of(node), workers_flag(node)]
     assert call(node.start(), "kv/put", key="YQ==")["header"]["revision"] == "2"
 
 

@@ -147,7 +147,7 @@ def test_a_denied_node_founds_no_cluster_and_joins_with_an_admins_token(nodes):
     wait_until(lambda: is_ready(node), "the join")
     assert status(node)["cluster"] == status(first)["cluster"]
     assert access.admin not in node.log() + offline(node, "-T")[1]
-    assert {name: has_in_memory(pid, access.admin) for name, pid in node.workers().items()} == {"consensus": True, "http 0": False}
+    assert [name for name, pid in node.workers().items() if has_in_memory(pid, access.admin)] == ["consensus"] and node.http_workers()
     node.kill_all()
     with_token(node, "hf_wrong").start().wait_log("does not tell its cluster.*does not know the token")
     assert put(node, access.admin) == 200

@@ -80,7 +80,7 @@ def test_a_slow_reader_costs_the_others_nothing_and_little_memory(nodes):
     grown = {name: now - before[name] for name, now in memory(n1).items()}
     print(f"bytes more: {grown}")
     if not SANITIZED:
-        assert grown["http 0"] < 4 * WINDOW_BYTES
+        assert max(grown[name] for name in n1.http_workers()) < 4 * WINDOW_BYTES
         # What is put aside has a cache of 8 MiB; 16 MiB were.
         assert grown["consensus"] < 12 * WINDOW_BYTES
     backup = read_backup(reader.rest(), sums=False)
@@ -121,12 +121,15 @@ def test_curl_says_so_when_it_breaks_off(nodes, tmp_path):
     for version, worker, wanted in (
         ("--http1.1", "consensus", 18),
         ("--http1.0", "consensus", 56),
-        ("--http1.1", "http 0", 18),
+        ("--http1.1", "http", 18),
     ):
         got = tmp_path / (version + worker)
         with curl(n1, version, to=got) as client:
             wait_until(lambda: got.exists() and got.stat().st_size > 0, "the backup to come")
-            n1.kill(worker)
+            if worker == "http":
+                n1.kill_http_workers()
+            else:
+                n1.kill(worker)
             said = client.communicate(timeout=PATIENCE)[1]
         assert client.returncode == wanted, said
         n1.wait_workers()

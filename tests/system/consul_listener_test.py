@@ -105,7 +105,7 @@ def test_a_listener_on_loopback_does_not_limit_the_names_of_the_other(nodes):
 
 def test_tokens_grants_and_limits_on_a_socket_of_systemd(nodes, monkeypatch):
     audit = pathlib.Path(nodes.directory, "audit")
-    node = nodes.node(audit_file=audit, log_level="debug", limits_address_failures=3)
+    node = nodes.node(audit_file=audit, log_level="debug", limits_address_failures=3, http_workers=1)  # that limit is a worker's
     monkeypatch.setenv("LISTEN_FDNAMES", "consul")
     with bound() as passed:
         passed.listen()

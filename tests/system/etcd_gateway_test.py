@@ -195,7 +195,9 @@ def test_streams_clients_and_limits(nodes):
 def test_access_control_and_the_audit_log(nodes):
     audit = os.path.join(nodes.directory, "audit")
     authority = Authority(nodes)
-    node = with_https(nodes.node(audit_file=audit, http_tls_clients="ask", http_tls_client_ca=authority.path), authority).start()
+    # With one worker, a later answer shows that it has ended the turn in which it must wipe a token.
+    node = nodes.node(audit_file=audit, http_tls_clients="ask", http_tls_client_ca=authority.path, http_workers=1)
+    with_https(node, authority).start()
     api, access = Api(node), Access(node)
     token = access.principal("app", "app/", certificate="app.example")
     access.switch(True)

@@ -228,7 +228,7 @@ def test_a_rate_limit_does_not_cut_a_range_short(nodes):
 
 
 def test_streams_without_a_message_are_limited(nodes):
-    node = nodes.node(http_connections_max="10").start()
+    node = nodes.node(http_workers=1, http_connections_max="10").start()
     watch = [(":method", "POST"), (":scheme", "http"), (":authority", "a"), (":path", "/etcdserverpb.Watch/Watch")]
 
     def open_streams(client, count):

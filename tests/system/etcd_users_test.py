@@ -69,7 +69,7 @@ def test_every_member_takes_a_token_until_its_password_changes(nodes):
 
 
 def test_an_idle_token_ends_but_its_watch_goes_on(nodes):
-    node = nodes.node(access_bcrypt_cost=4, access_login_ttl="4s").start()
+    node = nodes.node(access_bcrypt_cost=4, access_login_ttl="4s", http_workers=1).start()  # each worker knows only its own uses
     root, app = enable_auth(node), User(node, "app")
     stream = watch(app, b"r", b"")
     assert not next(stream).canceled
@@ -83,7 +83,7 @@ def test_an_idle_token_ends_but_its_watch_goes_on(nodes):
 
 
 def test_a_guesser_pauses_while_others_log_in(nodes):
-    node = nodes.node(access_bcrypt_cost=4).start()
+    node = nodes.node(access_bcrypt_cost=4, http_workers=1).start()  # each worker counts wrong passwords by itself
     enable_auth(node)
 
     def begin_login(source, password):

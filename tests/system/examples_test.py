@@ -9,7 +9,7 @@ import subprocess
 import pytest
 import requests
 
-from nodes import BUILD, PATIENCE, ROOT, Node, wait_until
+from nodes import BUILD, HTTP_WORKERS, PATIENCE, ROOT, Node, wait_until
 
 EXAMPLES = os.path.join(ROOT, "etc", "examples")
 FILES = sorted(os.path.relpath(f, EXAMPLES) for f in glob.glob(os.path.join(EXAMPLES, "*", "*.conf")))
@@ -23,7 +23,7 @@ class Configured(Node):
         with open(self.data + ".conf", encoding="utf-8") as f:
             said = re.search(r"^# +holdfastd -c \S+ (--bootstrap)$", f.read(), re.MULTILINE)
         first = [said[1]] if said and not os.path.exists(self.data) else []
-        return [self.program, "-c", self.data + ".conf", "--http-workers", "1", *first]
+        return [self.program, "-c", self.data + ".conf", "--http-workers", str(HTTP_WORKERS), *first]
 
 
 def configured(nodes, folder):

@@ -103,7 +103,7 @@ def test_lists_of_many_clients_take_a_bounded_part_of_memory(nodes):
     assert node.workers() == workers
     if not SANITIZED:
         assert grown["consensus"] < 64 * MIB, grown
-        assert grown["http 0"] < 192 * MIB, grown
+        assert sum(grown[name] for name in node.http_workers()) < 192 * MIB, grown
 
 
 def test_large_reads_through_a_follower_are_all_answered_and_the_leader_stays(nodes):

@@ -18,7 +18,7 @@ from cryptography.hazmat.primitives import serialization
 import documents
 from credentials import PEM, Authority, write_private
 from ctl_etcd_test import Etcd, wait_said
-from nodes import BUILD, PATIENCE, free_port, read_text
+from nodes import BUILD, HTTP_WORKERS, PATIENCE, free_port, read_text
 
 PAGE = documents.read("docs/move/NEW-MACHINES.md")
 ADDRESSES = ("10.0.0.4", "10.0.0.5", "10.0.0.6")
@@ -56,7 +56,7 @@ class Machine:
         self.site, self.address, self.root = site, address, f"{site.nodes.directory}/{address}"
         self.variables = ""  # what earlier commands have set in the shell
         os.makedirs(f"{self.root}/etc/conf.d")
-        ports = f"[http]\nlisten = 127.0.0.1:{free_port()}\nworkers = 1\n[peer]\nlisten = 127.0.0.1:{free_port()}\n"
+        ports = f"[http]\nlisten = 127.0.0.1:{free_port()}\nworkers = {HTTP_WORKERS}\n[peer]\nlisten = 127.0.0.1:{free_port()}\n"
         for_a_busy_machine = "[log]\nsegment = 8MiB\n[raft]\nelection = 2s\n"
         write_private(f"{self.root}/etc/holdfast.conf", f"{ports}{for_a_busy_machine}[node]\nid = host{address[-1]}\n")
         self.run("systemctl start holdfast")

@@ -200,13 +200,15 @@ def test_a_measurement_is_not_shown_to_a_caller_that_has_lost_the_right(nodes):
     assert b"secret" not in answer.read() and answer.status == 401
 
 
-@pytest.mark.parametrize("who", ["client", "http 0", "consensus"])
+@pytest.mark.parametrize("who", ["client", "http", "consensus"])
 def test_an_interrupted_measurement_leaves_nothing(nodes, who):
     node = nodes.node().start()
     client = measure(node, 60)
     assert put(node, "") == 200
     if who == "client":
         reset(client)
+    elif who == "http":
+        node.kill_http_workers()
     else:
         node.kill(who)
     if who == "consensus":

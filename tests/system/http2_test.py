@@ -149,23 +149,23 @@ def test_requests_watches_and_backups(nodes):
 def test_a_replaced_worker_finishes_its_requests(nodes):
     authority = Authority(nodes)
     node = with_https(nodes.node(http_tls_clients="ask", http_tls_client_ca=authority.path), authority).start()
-    curl, old = Curl(node, authority), node.workers()["http 0"]
+    curl, old = Curl(node, authority), set(node.http_workers().values())
     assert curl.ask("/v1/kv/a", data=b"1")[0] == 201
     node.signal(signal.SIGSTOP, "consensus")
     with curl.start("/v1/kv/a") as read:
         wait_until(lambda: gauge(node, "http_requests_in_flight") == 1, "the request")
         pathlib.Path(authority.path).write_text(authority.pem + Authority(nodes).pem)
         node.signal(signal.SIGHUP)
-        wait_until(lambda: len(node.workers()) == 3, "the new worker")
+        wait_until(lambda: set(node.http_workers().values()) - old, "a new worker")
         node.signal(signal.SIGCONT, "consensus")
         assert read.stdout.read() == b"1"
     assert read.returncode == 0
-    wait_until(lambda: old not in node.workers().values(), "the end of the old worker")
+    wait_until(lambda: old.isdisjoint(node.workers().values()), "the end of the old workers")
 
 
 def test_certificates_tokens_and_the_limit_of_connections(nodes):
     authority = Authority(nodes)
-    node = nodes.node(http_tls_clients="ask", http_tls_client_ca=authority.path, http_connections_max=4)
+    node = nodes.node(http_tls_clients="ask", http_tls_client_ca=authority.path, http_connections_max=4, http_workers=1)
     admin = Api(with_https(node, authority).start()).protect()
     curl, bearer = Curl(node, authority), admin.headers["Authorization"]
     admin.ask("PUT /v1/access/app", {"admin": True, "certificate": "app"}, 201)

@@ -25,7 +25,7 @@ def test_config_shows_what_runs_and_what_waits(nodes):
     write_private(path, "[log]\nslow = 3s\nsegment = 1MiB\n")
     node.hang_up()
     assert "[log] segment" in wait_until(lambda: get(node, "/v1/config").json()["refused"])
-    node.kill("http 0")
+    node.kill_http_workers()
     node.wait_workers()
     assert option(node, "log", "segment") == {"section": "log", "name": "segment", "value": "64MiB", "origin": None, "waiting": "1MiB"}
     assert option(node, "log", "slow")["waiting"] == "3s"

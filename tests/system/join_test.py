@@ -7,7 +7,7 @@ import pytest
 import requests
 
 from metric_text import scrape
-from nodes import PATIENCE, wait_until
+from nodes import HTTP_WORKERS, PATIENCE, wait_until
 from under_load import leader_of, status, wait_equal
 
 
@@ -445,7 +445,7 @@ def test_join_and_addresses_by_the_environment(nodes):
 
     a, b = nodes.node("a"), nodes.node("b")
     for n in (a, b):
-        n.command = lambda n=n: [n.program, "--http-workers=1"]
+        n.command = lambda n=n: [n.program, f"--http-workers={HTTP_WORKERS}"]
     a.start(**variables(a, BOOTSTRAP="True"))
     b.start(**variables(b, JOIN=a.http))
     wait_voters([a, b], a.peer, b.peer)

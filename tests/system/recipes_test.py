@@ -154,7 +154,7 @@ def compact_behind_the_followers(both, survivors):
     for recipes in both:
         recipes.follower.process.send_signal(signal.SIGSTOP)
     for node in survivors:
-        node.kill("http 0")
+        node.kill_http_workers()
     for recipes in both:
         recipes.configure(a=None, b=None)
         revision = recipes.configure(**{f"many/{i}": "" for i in range(1001)})  # more than one page

@@ -12,7 +12,7 @@ import time
 import pytest
 import requests
 
-from nodes import BUILD, ROOT, is_alive, read_text, wait_until
+from nodes import BUILD, HTTP_WORKERS, ROOT, is_alive, read_text, wait_until
 
 
 @pytest.fixture
@@ -372,7 +372,7 @@ def test_permanent_statuses_of_a_worker_end_the_node(node, role, status):
 def test_five_failed_starts_end_the_node(node):
     n = node().launch(FAKE_HTTP="exit-1")
     assert n.wait_exit() == 69
-    assert n.log().count("http 0 worker ended") == 5
+    assert max(n.log().count(f"http {number} worker ended") for number in range(HTTP_WORKERS)) == 5
 
 
 def test_a_worker_that_ends_with_0_is_started_anew(node):

@@ -12,7 +12,7 @@ import pytest
 import requests
 
 from credentials import Authority, with_https
-from nodes import BUILD, ROOT, wait_until
+from nodes import BUILD, HTTP_WORKERS, ROOT, wait_until
 
 
 class Listener:
@@ -78,7 +78,7 @@ def with_file(node, text):
 def test_a_node_says_when_it_is_ready_and_when_it_stops(nodes, listener):
     n = nodes.node().start(NOTIFY_SOCKET=listener.path)
     listener.wait("READY=1")
-    listener.wait("STATUS=at work, with 1 http workers")
+    listener.wait(f"STATUS=at work, with {HTTP_WORKERS} http workers")
     assert requests.get(n.url + "/livez", timeout=10).status_code == 200
     n.signal(signal.SIGTERM)
     listener.wait("STOPPING=1")
@@ -92,7 +92,7 @@ def test_a_manager_that_does_not_listen_holds_nobody_up_and_is_told_later(nodes,
     n.wait_log("the configuration was reloaded")
     assert n.workers()
     listener.wait("READY=1")
-    listener.wait("STATUS=at work, with 1 http workers")
+    listener.wait(f"STATUS=at work, with {HTTP_WORKERS} http workers")
     listener.stuff()
     assert n.stop() == 0
 
@@ -114,7 +114,7 @@ def test_a_start_that_takes_long_asks_for_time_and_is_not_ready(nodes, fake, lis
     for word in (r"EXTEND_TIMEOUT_USEC=30000000", "WATCHDOG=1") * 3:
         listener.wait(word)
     assert "READY=1" not in listener.listen()
-    assert len(n.workers()) == 2 and "killing" not in n.log()
+    assert len(n.workers()) == 1 + HTTP_WORKERS and "killing" not in n.log()
     n.signal(signal.SIGTERM)
     assert n.wait_exit() == 0
 
@@ -139,7 +139,7 @@ def test_a_start_says_how_far_it_is(nodes, listener):
     n.kill_all()
     n.start(NOTIFY_SOCKET=listener.path)
     listener.wait("READY=1")
-    listener.wait("STATUS=at work, with 1 http workers")
+    listener.wait(f"STATUS=at work, with {HTTP_WORKERS} http workers")
     for doing in ("recovering the state", "reading the log"):
         told = [w for w in listener.heard if w.startswith(f"STATUS=consensus worker: {doing}, ")]
         percents = [int(word.split()[-2]) for word in told]
@@ -178,7 +178,7 @@ def test_the_watchdog_is_not_fed_when_a_loop_or_a_lane_stands_still(nodes, fake,
     listener.wait("READY=1")
 
     wait_until(lambda: is_starved(listener), "a second without a word")
-    assert n.workers().keys() == {"consensus", "http 0"}
+    assert n.workers().keys() == {"consensus", *(f"http {number}" for number in range(HTTP_WORKERS))}
 
 
 def hears(listener, seconds):

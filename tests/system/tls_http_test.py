@@ -194,14 +194,14 @@ def test_a_refused_reload_leaves_even_a_new_worker_with_the_old_certificate(node
     assert "is not valid now" in with_https(node, authority, days=-1).hang_up()
     write_private(node.options["http-tls-key"], "half written")
     assert "not reloaded" in node.hang_up()
-    node.kill("http 0")
+    node.kill_http_workers()
     assert is_served(node, authority.client())
 
 
 def test_nothing_is_computed_for_a_client_that_has_given_up(nodes, authority):
     node = with_https(nodes.node(), authority).start()
     node.freeze()
-    wait_until(lambda: "(stopped)" in read_text(f"/proc/{node.workers()['http 0']}/status"), "the worker to stand still")
+    wait_until(lambda: all("(stopped)" in read_text(f"/proc/{pid}/status") for pid in node.pids()), "the workers to stand still")
     with forger.half_handshakes(node.https, 1, forger.client_hello()) as (s,):
         s.shutdown(socket.SHUT_WR)
         node.thaw()
@@ -217,7 +217,7 @@ def test_a_handshake_has_a_deadline(nodes, authority):
 
 @pytest.mark.parametrize("most, halves, given_up", [(10, 300, 150), (10000, 1500, 476)], ids=["connections", "handshakes"])
 def test_half_handshakes_are_limited_and_keep_no_client_out(nodes, authority, most, halves, given_up):
-    node = with_https(nodes.node(http_connections_max=most, http_header_timeout="1h"), authority).start()
+    node = with_https(nodes.node(http_workers=1, http_connections_max=most, http_header_timeout="1h"), authority).start()
     with connect(node, authority.client()) as bystander:
         assert ask(bystander, get("/livez"))[0] == 200
         with forger.half_handshakes(node.https, halves, forger.client_hello()) as sockets:
@@ -234,7 +234,7 @@ def test_half_handshakes_are_limited_and_keep_no_client_out(nodes, authority, mo
 
 
 def test_a_client_beyond_the_limit_is_told_so_over_tls(nodes, authority):
-    node = with_https(nodes.node(http_connections_max=1), authority).start()
+    node = with_https(nodes.node(http_workers=1, http_connections_max=1), authority).start()
     with connect(node, authority.client()) as first:
         assert ask(first, get("/livez"))[0] == 200
         with connect(node, authority.client()) as second:

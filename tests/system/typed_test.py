@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.asymmetric import rsa
 from credentials import Authority, new_secret, with_certificate, with_https
 from ctl import ready, wait_connected
 from forger import crc32c
-from nodes import BUILD, PATIENCE, ROOT
+from nodes import BUILD, HTTP_WORKERS, PATIENCE, ROOT
 from offline import offline
 
 HOLDFASTD = os.path.join(BUILD, "holdfastd")
@@ -103,7 +103,7 @@ def test_a_node_keeps_the_literal_names_that_it_has_data_under(nodes, node_id, d
     assert "exists under that literal name" in said and "the node keeps that name" in said
     assert printed(nodes, "-c", save(nodes, "b.conf", kept))[0] == kept != fresh
     command = [HOLDFASTD, "-c", conf, "--http", old.http, "--peer", old.peer, "--members", f"{node_id}={old.peer}"]
-    old.command = lambda: ["env", "-C", nodes.directory, f"HOME={nodes.directory}", *command, "--http-workers", "1"]
+    old.command = lambda: ["env", "-C", nodes.directory, f"HOME={nodes.directory}", *command, "--http-workers", str(HTTP_WORKERS)]
     old.start()
     assert requests.put(old.url + "/v1/kv/a", timeout=PATIENCE).status_code == 201
     assert not os.path.exists(nodes.directory + "/a")

@@ -196,7 +196,7 @@ def test_a_watch_misses_nothing_across_a_pause_and_a_crash(api, page):
     page.click("Resume")
     page.expect(KEYS, ["a2", "a1"])
     page.see(MARKUP)
-    api.node.kill("http 0")
+    api.node.kill_http_workers()
     api("DELETE /v1/kv/a1")
     page.expect("[data-title=Event]", ["delete", "put", "put"])
     page.shoot("watch")

@@ -11,7 +11,7 @@ import requests
 
 import forger
 from credentials import Protection
-from nodes import PATIENCE, ROOT, Node, wait_until
+from nodes import HTTP_WORKERS, PATIENCE, ROOT, Node, wait_until
 from raw_http import ask, get
 from under_load import Load, is_ready
 
@@ -102,7 +102,7 @@ def assert_clean(found):
     for command, lost, errors, report in found:
         print(f"{command}: definitely lost: {lost} bytes, {errors} errors")
         assert (lost, errors) == (0, 0), report
-    assert [command.split(" ")[0] for command, *_ in found] == ["holdfast-worker", "holdfast-worker", "holdfastd"]
+    assert [command.split(" ")[0] for command, *_ in found] == ["holdfast-worker"] * (1 + HTTP_WORKERS) + ["holdfastd"]
 
 
 def test_a_worker_that_has_lost_memory_is_told_of(nodes, fake):

@@ -17,7 +17,7 @@ BPF_RET = 6
 
 @pytest.mark.parametrize("wanted", [0, 1000])
 def test_the_limit_of_open_files_bounds_the_connections(nodes, wanted):
-    node = nodes.node(http_connections_max=wanted)
+    node = nodes.node(http_workers=1, http_connections_max=wanted)
     command = node.command()
     node.command = lambda: ["prlimit", "--nofile=100:400", *command]
     said = node.start().wait_log(r".*accepts only 144 connections.* is 400.* raise it to (\d+)")

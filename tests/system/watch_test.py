@@ -186,10 +186,10 @@ def test_the_documented_cache_is_whole_after_pages_a_lost_worker_and_a_compactio
     assert len(next(cache)) == 1001
     delete(n, prefix="k+")
     assert next(cache) == {b"k\xfe": b"v", b"k\xff": b"v"}
-    n.kill("http 0")
+    n.kill_http_workers()
     put_all(n, ["k1", "k2"])
     assert len(next(cache)) == 4
-    n.kill("http 0")
+    n.kill_http_workers()
     delete(n, prefix="k")
     revision_of(requests.post(f"{n.url}/v1/compact", json={"revision": put(n, "k")}, timeout=PATIENCE))
     assert next(cache) == {b"k": b"v"}
@@ -224,7 +224,7 @@ def test_readers_that_stop_delay_no_read_and_later_get_everything_or_compacted(n
 
 
 def test_beyond_watch_memory_only_the_reader_that_has_stopped_is_disconnected(nodes):
-    n = leader_of(nodes.cluster(1, http_watch_memory="1MiB", http_watch_buffer="4MiB"))
+    n = leader_of(nodes.cluster(1, http_workers=1, http_watch_memory="1MiB", http_watch_buffer="4MiB"))
     with Stream(n.http, key="a") as stopped:
         revisions = [put(n, "a", LARGE) for _ in range(FLOOD)]
         with Stream(n.http, key="a", since=revisions[0] - 1) as reading:
