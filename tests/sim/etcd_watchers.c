@@ -2,11 +2,13 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "tests/sim/etcd_laws.h"
 #include "tests/sim/etcd_watch_laws.h"
 #include "tests/sim/grpc_calls.h"
 #include "tests/sim/http_workers.h"
+#include "tests/sim/results.h"
 #include "tests/sim/universe.h"
 
 #define ETCD_WATCHERS 2
@@ -20,6 +22,7 @@ struct client_watch {
 	enum watch_phase phase;
 	uint64_t turn; /* among the requests to create one */
 	uint64_t known; /* the highest revision that anybody was told of at that time */
+	struct instant asked;
 	int64_t id;
 };
 
@@ -85,6 +88,7 @@ static void create_watch(struct universe *u, struct etcd_watcher *s, struct clie
 	q.create = &create;
 	w->phase = WATCH_ASKED;
 	w->turn = s->asked++;
+	w->asked = u->now;
 	w->known = s->needs_leader ? u->history.told : 1;
 	sim_call_send(s->call, &q.base);
 }
@@ -197,12 +201,25 @@ static void take_creation(struct universe *u, struct etcd_watcher *s, const Etcd
 	}
 }
 
+/* A client may resume at the revision that it is told, so that must skip no event that the node has. */
+static void check_compact_revision(
+    struct universe *u, const struct node *n, const struct client_watch *w, uint64_t told)
+{
+	const uint64_t next = w->wish.at + 1;
+
+	etcd_law(u, told > next || (told == next && replica_view(n->replica).quarantined),
+	    "compacted: the watch could not have started earlier than it is told");
+	etcd_law(u, told <= MAX(next, model_last(&u->model)->revision + 1),
+	    "compacted: the watch is told to skip a revision that does not exist yet");
+	if (told == next + 1)
+		results_check_refused_events(u, n, w->asked, next);
+}
+
 static void take_cancellation(
     struct universe *u, struct etcd_watcher *s, struct client_watch *w, const Etcd__WatchResponse *r)
 {
 	if (r->compact_revision != 0) {
-		etcd_law(u, (uint64_t)r->compact_revision > w->wish.at + 1,
-		    "compacted: the watch could not have started earlier than it is told");
+		check_compact_revision(u, s->call->node, w, (uint64_t)r->compact_revision);
 		u->deeds.cases[CASE_ETCD_COMPACTED]++;
 	} else {
 		etcd_law(u, w->phase == WATCH_CANCELING && r->cancel_reason[0] == '\0',

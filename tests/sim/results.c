@@ -7,6 +7,7 @@
 #include "worker/replica/state/apply_entry.h"
 #include "worker/kv/txn/allowance.h"
 #include "worker/kv/changes.h"
+#include "worker/kv/history/window.h"
 #include "worker/kv/removals.h"
 
 static struct kv_result decode(struct bytes encoded)
@@ -330,6 +331,21 @@ void results_check_floor(struct universe *u, const struct node *n, const struct 
 	    floor > MAX(leader->window.floor, model_last(&u->model)->compacted))
 		universe_fail(u, "n%d names the floor %" PRIu64 ", but its leader's is %" PRIu64,
 		    n->number + 1, floor, leader->window.floor);
+}
+
+void results_check_refused_events(
+    struct universe *u, const struct node *n, struct instant begun, uint64_t revision)
+{
+	const struct replica *r = n->replica;
+
+	if (!was_on_its_own(n, &(struct op){ .begun = begun }) || n->window.lowered.ns >= begun.ns ||
+	    replica_view(r).quarantined || model_last(&u->model)->level < FEATURE_LEVEL_ETCD ||
+	    u->drawn.faults[FAULT_UPGRADE])
+		return;
+	if (kv_meta(r->kv)->compacted == revision && window_extent(kv_window(r->kv)).base < revision)
+		universe_fail(u,
+		    "n%d refuses a watch the revision of its compaction at %" PRIu64 ", which it has",
+		    n->number + 1, revision);
 }
 
 /* The compaction that the answer must respect. */

@@ -24,5 +24,9 @@ void results_on_answer(struct universe *u, const struct ask *a, struct bytes res
 uint64_t results_check_read(struct universe *u, const struct node *n, struct bytes txn, struct bytes result);
 /* The node has refused a read as compacted. May it name this floor? Uses only the level and the beginning of the read. */
 void results_check_floor(struct universe *u, const struct node *n, const struct op *o, uint64_t floor);
+/* The node has refused a watch with WATCH_AT_COMPACTION the events of this revision. They must not be those that it keeps of its
+ * last compaction. `begun` is no later than the read. */
+void results_check_refused_events(
+    struct universe *u, const struct node *n, struct instant begun, uint64_t revision);
 
 #endif

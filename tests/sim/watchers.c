@@ -222,6 +222,18 @@ static bool is_awake(const struct node *n)
 	return instant_passed(n->paused_until, n->universe->now);
 }
 
+/* The node applies the last compaction while the first read waits, and that read wants the very revision of it. */
+static void aim_at_compaction(const struct universe *u, struct sim_watcher *w, const struct node *n)
+{
+	const uint64_t compacted = model_last(&u->model)->compacted;
+
+	if (u->clients.stopped || compacted <= MAX(n->replica->meta.compacted, 1))
+		return;
+	w->flags |= WATCH_AT_COMPACTION;
+	w->level = LEVEL_LINEARIZABLE;
+	w->at = (struct watch_position){ .revision = compacted - 1 };
+}
+
 static void on_connect(struct universe *u, const struct event *e)
 {
 	struct node *n = &u->nodes[random_below(&u->watchers.dice, (uint64_t)u->plan.nodes)];
@@ -234,8 +246,10 @@ static void on_connect(struct universe *u, const struct event *e)
 		connect_later(u, w);
 		return;
 	}
-	if (w->range_count == 0)
+	if (w->range_count == 0) {
 		draw_watcher(u, w);
+		aim_at_compaction(u, w, n);
+	}
 	w->node = n;
 	w->id = ++u->watchers.ids;
 	w->present = w->level == LEVEL_LINEARIZABLE ? u->history.told
@@ -334,6 +348,8 @@ static void check_compacted(struct universe *u, const struct sim_watcher *w, uin
 	    "compacted: the position is not below a possible floor");
 	results_check_floor(u, w->node,
 	    &(struct op){ .begun = w->served, .level = w->begun ? LEVEL_STALE : w->level }, floor);
+	if ((w->flags & WATCH_AT_COMPACTION) != 0 && w->at.revision + 1 == floor)
+		results_check_refused_events(u, w->node, w->served, floor);
 	u->deeds.cases[w->begun ? CASE_WATCH_OVERTAKEN : CASE_WATCH_COMPACTED]++;
 }
 

@@ -12,7 +12,8 @@
  *	credit		only the first answer needs none, and only the last event of a piece may exceed it
  *	progress	a stream with credit is not silent for longer than it has asked
  *	requested	a mark on request comes once, and is not below the revision that the node had then
- *	compacted	the position is below the floor of the node and of its leader, or the node is quarantined
+ *	compacted	the position is below the floor of the node and of its leader, or the node is quarantined; a watch that
+ *			may have the revision of the last compaction gets it
  *	no leader	a node without a leader ends its streams in time, except the stale ones; no other node does
  *	outside		a node that does not use its own state keeps no stream
  *

@@ -202,7 +202,7 @@ static void a_request_becomes_a_position_and_filters(void **state)
 	assert_true(kv_keys_get(&r, &keys) && keys.scope == SCOPE_INTERVAL && keys.key.size == 1 &&
 		    keys.to.size == 0);
 	assert_true(wanted_by(0).revision == 1 && wanted_by(0).progress_ms == 5000);
-	assert_int_equal(wanted_by(0).flags, WATCH_PUTS | WATCH_DELETES);
+	assert_int_equal(wanted_by(0).flags, WATCH_PUTS | WATCH_DELETES | WATCH_AT_COMPACTION);
 	assert_int_equal(f->flights[0].level, LEVEL_STALE);
 	give_piece(0, 1, 5);
 	CREATE(.start_revision = 4, .prev_kv = true, .n_filters = 2, .filters = filters);
@@ -350,6 +350,32 @@ static void a_compacted_watch_learns_where_it_can_start(void **state)
 			 "[2@9 created][2@0 canceled compacted=9]");
 }
 
+/* As after a quarantine, or in another cluster. */
+static void a_watch_that_ends_above_the_floor_is_not_told_to_skip_a_revision(void **state)
+{
+	(void)state;
+	open_at_5(2);
+	give_error(0, ERR_COMPACTED, 5);
+	give_error(1, ERR_OTHER_CLUSTER, 0);
+	CREATE(.key = TEXT("a"));
+	give_error(2, ERR_OTHER_CLUSTER, 0);
+	expect_responses("[0@0 canceled compacted=6][1@0 canceled compacted=6]"
+			 "[2@9 created][2@0 canceled compacted=1]");
+}
+
+static void a_start_at_1_lies_before_a_compaction_at_2(void **state)
+{
+	(void)state;
+	CREATE(.start_revision = 1);
+	give(0, 1, 0, (struct ipc_answer){ .revision = 9, .floor = 1 });
+	CREATE(.start_revision = 2);
+	give(1, 1, 0, (struct ipc_answer){ .revision = 9, .floor = 2 });
+	CREATE(.start_revision = 1);
+	give(2, 1, 0, (struct ipc_answer){ .revision = 9, .floor = 2 });
+	expect_responses("[0@9 created][1@9 created][2@9 created][2@0 canceled compacted=2]");
+	assert_false(f->flights[2].open);
+}
+
 static void a_denial_ends_one_watch_and_a_lost_leader_all(void **state)
 {
 	(void)state;
@@ -483,6 +509,8 @@ int main(void)
 		CASE(progress_is_not_below_an_event),
 		CASE(progress_is_never_in_the_future),
 		CASE(a_compacted_watch_learns_where_it_can_start),
+		CASE(a_watch_that_ends_above_the_floor_is_not_told_to_skip_a_revision),
+		CASE(a_start_at_1_lies_before_a_compaction_at_2),
 		cmocka_unit_test_prestate_setup_teardown(
 		    a_denial_ends_one_watch_and_a_lost_leader_all, open_stream, close_stream, (void *)led),
 		CASE(an_overload_ends_the_stream_of_an_open_watch_so_that_it_resumes),

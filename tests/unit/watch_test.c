@@ -29,12 +29,13 @@ static bool watches_full, watches_overdrawn;
 /* By the id of the watch. */
 static struct seen {
 	uint64_t revision, events, requested; /* the last: the position of a requested mark */
-	uint64_t shared; /* as in its last answer */
+	uint64_t shared, floor; /* as in its last answer */
 	int64_t credit;
 	enum err error;
 } seen[WATCHES];
 /* The group of new watches, and the bytes that it was charged. */
 static uint64_t group, group_bytes;
+static uint8_t watch_flags; /* of new watches */
 
 static void note_answer(void *arg, uint32_t client, const struct ipc_answer *answer)
 {
@@ -46,6 +47,7 @@ static void note_answer(void *arg, uint32_t client, const struct ipc_answer *ans
 	(void)arg;
 	(void)client;
 	assert_int_equal(s->error, ERR_OK);
+	s->floor = answer->floor;
 	if ((s->error = (enum err)answer->error) != ERR_OK)
 		return;
 	if (s->revision != 0 && group != 0) {
@@ -107,6 +109,7 @@ static int setup(void **state)
 	a->replica->env.answer = note_answer;
 	a->replica->env.unsent = say_backlog;
 	backlog = group = group_bytes = 0;
+	watch_flags = WATCH_PUTS | WATCH_RESUMED;
 	return 0;
 }
 
@@ -132,10 +135,9 @@ static void watch(uint64_t id, uint64_t since, const char *prefix, int ranges, u
 
 	for (int i = 0; i < ranges; i++)
 		kv_keys_put(&keys, &(struct kv_keys){ .scope = SCOPE_PREFIX, .key = bytes_text(prefix) });
-	kv_watch_put(&operation, &(struct kv_watch){ .revision = since,
-				     .flags = WATCH_PUTS | WATCH_RESUMED,
-				     .progress_ms = 200,
-				     .keys = buf_bytes(&keys) });
+	kv_watch_put(&operation,
+	    &(struct kv_watch){
+		.revision = since, .flags = watch_flags, .progress_ms = 200, .keys = buf_bytes(&keys) });
 	q.operation = buf_bytes(&operation);
 	q.group = group;
 	seen[id] = (struct seen){ 0 };
@@ -538,6 +540,51 @@ static void a_cached_piece_does_not_bring_back_what_was_compacted(void **state)
 	a->state_waits = false;
 }
 
+static void replicate_compaction(uint64_t revision)
+{
+	alone_replicate(
+	    a, LEADER, &(struct kv_step){ .kind = STEP_COMPACT, .flags = KV_REVISION, .revision = revision });
+}
+
+/* The state lane has the compaction in its queue when the watch makes its read. */
+static void watch_during_compaction(uint64_t since, uint64_t compacted)
+{
+	a->state_waits = true;
+	replicate_compaction(compacted);
+	watch(1, since, "k", 1, PLENTY);
+	assert_int_equal(a->replica->meta.compacted, 0);
+	a->state_waits = false;
+	alone_pass(a, 0);
+	assert_int_equal(a->replica->meta.compacted, compacted);
+}
+
+static void a_watch_that_opens_during_a_compaction_gets_its_revision(void **state)
+{
+	(void)state;
+	watch_flags = WATCH_PUTS | WATCH_AT_COMPACTION;
+	watch_during_compaction(7, 8);
+	expect_seen(1, 10, 3);
+}
+
+static void a_watch_that_catches_up_during_a_compaction_gets_its_revision(void **state)
+{
+	(void)state;
+	watch_flags |= WATCH_AT_COMPACTION;
+	watch_during_compaction(7, 8);
+	expect_seen(1, 10, 3);
+}
+
+static void a_watch_from_before_a_compaction_ends_without_asking_others(void **state)
+{
+	(void)state;
+	watch_flags |= WATCH_AT_COMPACTION;
+	alone_clear(a);
+	watch_during_compaction(6, 8);
+	assert_int_equal(seen[1].error, ERR_COMPACTED);
+	assert_int_equal(seen[1].floor, 8);
+	assert_int_equal(alone_sent(a, PEER_ASK), 0);
+}
+
 /* The leader may have revoked the grant of the second watch before that revision. */
 static void a_piece_from_beyond_this_nodes_revision_is_only_for_the_watch_that_asked(void **state)
 {
@@ -610,6 +657,12 @@ int main(void)
 		    the_full_disk_of_a_former_leader_ends_no_watch, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_requested_mark_waits_for_the_events_and_for_credit, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_watch_that_opens_during_a_compaction_gets_its_revision, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_watch_that_catches_up_during_a_compaction_gets_its_revision, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_watch_from_before_a_compaction_ends_without_asking_others, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_sweep_of_many_watches_takes_several_turns, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_thousand_watches_of_a_call_stay_live_while_it_has_credit, setup, teardown),

@@ -239,18 +239,22 @@ static void cancel_etcd_watch(struct call *c, int64_t id)
 	remove_etcd_watch(c, w);
 }
 
-/* The client may start again at `compact_revision`. A floor that is not from a compaction allows only the revision after it. */
+/*
+ * A client may start again at `compact_revision`, so that names no later revision than it must. A floor that is not from a compaction
+ * allows only the revision after it. A watch that ends above the floor, as on a quarantined node, has missed nothing.
+ */
 static void end_compacted_watch(struct call *c, struct etcd_watch *w, const struct ipc_answer *a)
 {
 	struct watch_stream *s = c->data;
-	uint64_t refused = w == s->opening ? w->start : w->events.revision + 1;
+	uint64_t refused = w == s->opening ? MAX(w->start, 1) : w->events.revision + 1;
 	Etcd__WatchResponse response;
 
 	if (w == s->opening)
 		create_etcd_watch(c, a->revision, a->revision);
 	response = notice_for(w->events.id);
 	response.canceled = true;
-	response.compact_revision = (int64_t)MAX(a->floor, MIN(refused, INT64_MAX - 1) + 1);
+	response.compact_revision =
+	    (int64_t)MIN(refused == a->floor ? refused + 1 : MAX(refused, a->floor), INT64_MAX);
 	watch_events_put_notice(c, response, 0);
 	remove_etcd_watch(c, w);
 }
@@ -326,7 +330,11 @@ static bool receive_etcd_piece(struct call *c, struct etcd_watch *w, const struc
 
 	if (!kv_events_get(&r, &piece))
 		return false;
-	if (w == s->opening) {
+	/* A start at 1 has the same position as one at 2, so the consensus worker takes it after a compaction at 2. */
+	if (w == s->opening && w->start == 1 && a->floor > 1) {
+		c->env->cancel(c, w->flight);
+		end_compacted_watch(c, w, a);
+	} else if (w == s->opening) {
 		create_etcd_watch(c, piece.revision, a->revision);
 	} else if (piece.events.size == 0) {
 		on_watch_mark(c, w, piece.revision, a);

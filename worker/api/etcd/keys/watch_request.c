@@ -20,15 +20,14 @@ static bool parse_watched_keys(const Etcd__WatchCreateRequest *q, struct kv_keys
 
 static uint8_t flags_of_watch_request(const Etcd__WatchCreateRequest *q)
 {
-	unsigned flags = WATCH_PUTS | WATCH_DELETES | (q->prev_kv ? WATCH_PREVIOUS : 0);
+	unsigned flags = WATCH_PUTS | WATCH_DELETES | WATCH_AT_COMPACTION | (q->prev_kv ? WATCH_PREVIOUS : 0);
 
 	for (size_t i = 0; i < q->n_filters; i++)
 		if (q->filters[i] == ETCD__FILTER__NOPUT)
 			flags &= ~(unsigned)WATCH_PUTS;
 		else if (q->filters[i] == ETCD__FILTER__NODELETE)
 			flags &= ~(unsigned)WATCH_DELETES;
-	/* A start at 1 has the same position as one at 2, but a compaction at 2 must refuse it. */
-	return (uint8_t)(flags | (q->start_revision != 1 ? WATCH_AT_COMPACTION : 0));
+	return (uint8_t)flags;
 }
 
 bool watch_request_parse(const Etcd__WatchCreateRequest *q, uint32_t progress_ms, struct operation *op)

@@ -44,11 +44,12 @@ static bool get_pending_watch(const struct pending *p, struct kv_watch *watch)
 	return kv_watch_get(&reader, watch);
 }
 
-static bool is_watch_at_compaction(const struct pending *p)
+static bool is_watch_at_compaction(const struct replica *r, const struct pending *p)
 {
 	struct kv_watch watch;
 
-	return get_pending_watch(p, &watch) && (watch.flags & WATCH_AT_COMPACTION) != 0;
+	return get_pending_watch(p, &watch) && (watch.flags & WATCH_AT_COMPACTION) != 0 &&
+	       watch.revision + 1 == r->meta.compacted;
 }
 
 /* No node answers below an explicit compaction, but another one may have the events of its own revision. */
@@ -56,7 +57,7 @@ bool past_may_others_have_more(const struct replica *r, const struct pending *p,
 {
 	if (!takes_part(r) || p->last_resort)
 		return false;
-	return floor > r->meta.compacted || is_watch_at_compaction(p);
+	return floor > r->meta.compacted || is_watch_at_compaction(r, p);
 }
 
 bool past_note_short_result(struct past_search *s, uint64_t from, const struct kv_result *result)
@@ -101,7 +102,7 @@ bool past_is_awaited(const struct replica *r, const struct pending *p, unsigned 
 	if (!r->o.awaits_past || instant_passed(instant_add(r->backfill_since, span_ms(AWAITED_MS)), r->now))
 		return false;
 	if (!get_pending_watch(p, &watch) ||
-	    (watch.revision < r->meta.compacted && !is_watch_at_compaction(p)))
+	    (watch.revision < r->meta.compacted && !is_watch_at_compaction(r, p)))
 		return false;
 	for (size_t i = 0; i < config->count; i++)
 		others += raft_config_find(config, config->members[i], &m) && !m.listing.unstarted &&

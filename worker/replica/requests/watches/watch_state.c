@@ -149,7 +149,8 @@ static void send_to_watcher(struct replica *r, struct watch *w, struct bytes pie
 	if (w->stream.begun)
 		answer_stream_send(r, &w->stream, piece, false);
 	else
-		answer_stream_begin(r, &w->stream, piece);
+		answer_stream_begin_with(
+		    r, &w->stream, (struct ipc_answer){ .result = piece, .floor = r->meta.compacted });
 }
 
 void watch_send_position(struct replica *r, struct watch *w)

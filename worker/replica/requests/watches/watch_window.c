@@ -79,8 +79,9 @@ static void put_watch_read(const struct replica *r, const struct watch *w, uint3
 	struct buf wants = { 0 }, steps = { 0 };
 	struct kv_watch asked = w->wants;
 
-	/* The read may go to a leader that does not know this flag, so the flag is set only where it matters. */
-	if (asked.revision + 1 != r->meta.compacted)
+	/* Below this level the read may go to a member that does not know the flag. From it on the flag always stays, because a
+	 * compaction may be applied before the read runs. */
+	if (r->meta.level < FEATURE_LEVEL_ETCD && asked.revision + 1 != r->meta.compacted)
 		asked.flags &= (uint8_t)~WATCH_AT_COMPACTION;
 	asked.flags &= (uint8_t)~WATCH_KEYS_ONLY;
 	kv_watch_put(&wants, &asked);
