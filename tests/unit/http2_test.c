@@ -305,14 +305,16 @@ static void a_malformed_request_is_refused_alone(void **state)
 		START "|:authority=a\nb", START "|Upper=1", START "|a b=1", START "|=1", START "|a=b\rc",
 		START "|connection=close", START "|transfer-encoding=chunked", START "|te=gzip",
 		START "|host=a|host=b", START "|content-length=1", START "|content-length=-0",
-		START "|content-length=0|content-length=0", START "|expect=more", START "|a= b",
-		START "|a=b\t", START "|:authority= a", START "|:authority=a|host=b",
-		START "|:authority=a:1|host=a", START "|:authority=a|host=a:443" };
+		START "|content-length=0|content-length=0", START "|expect=more", START "|connection=close ",
+		START "|:authority= a|host=b ", START "|:authority=a|host=b", START "|:authority=a:1|host=a",
+		START "|:authority=a|host=a:443" };
 	/* As etcd's clients send them. */
 	static const char *const good[] = { START "|:authority=http://127.0.0.1:2379|te=trailers",
 		START "|:authority=#initially=[http://a;http://b]", START "|:authority=/run/etcd.sock", START,
 		":method=OPTIONS|:scheme=http|:path=*",
-		START "|a=b c|empty=", START "|:authority=a.b|host=A.B:80" };
+		START "|a=b c|empty=", START "|:authority=a.b|host=A.B:80", START "|a= b", START "|a=b\t",
+		START "|a= \t ", START "|:authority= a|host=a\t", START "|content-length=\t0 ",
+		START "|te=trailers ", START "|expect= " };
 	int32_t id = 1;
 
 	(void)state;
@@ -326,6 +328,9 @@ static void a_malformed_request_is_refused_alone(void **state)
 	client_ask(c, id + 2, false, "PUT", "/a", "|content-length=1");
 	client_zeros(c, id + 2, 2, false);
 	client_await(c, ":status=400");
+	client_ask(c, id + 4, false, "PUT", "/a", "");
+	client_fields(c, id + 4, true, "checksum= 1\t|empty= ");
+	client_await(c, ":status=200");
 }
 
 static void expect_repeated(int32_t id, const char *start, const char *part, size_t times, int status)

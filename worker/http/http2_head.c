@@ -141,7 +141,7 @@ static void add_pseudo(struct http2_head *h, struct bytes name, struct bytes val
 			keep_field(h, name, h->is_asterisk ? bytes_text("/") : value);
 	} else if (is_field(name, ":authority")) {
 		if (admit_pseudo(h, FIELD_AUTHORITY))
-			keep_header(h, bytes_text("host"), value);
+			keep_header(h, bytes_text("host"), text_trim(value));
 	} else if (is_field(name, ":scheme")) {
 		if (admit_pseudo(h, FIELD_SCHEME))
 			h->is_https = text_is(value, "https");
@@ -229,13 +229,9 @@ static bool check_host_field(struct http2_head *h, struct bytes value)
 	return false;
 }
 
-/* RFC 9113 §8.2.1. */
 static bool check_value(struct http2_head *h, struct bytes value)
 {
-	if (!head_is_value(value))
-		return refuse_field(h, HEAD_BAD_VALUE_TEXT);
-	return text_trim(value).size == value.size ||
-	       refuse_field(h, "in HTTP/2 the value of a header must not begin or end with a blank");
+	return head_is_value(value) || refuse_field(h, HEAD_BAD_VALUE_TEXT);
 }
 
 /* Returns true if the header is to be kept. */
@@ -274,6 +270,8 @@ void http2_head_add(struct http2_head *h, struct bytes name, struct bytes value)
 		add_pseudo(h, name, value);
 	} else {
 		h->seen |= FIELD_REGULAR;
+		/* RFC 9113 §8.2.1 forbids blanks at the ends, but curl passes on those that a script has left there. */
+		value = text_trim(value);
 		if (check_name(h, name) && examine_header(h, name, value))
 			keep_header(h, name, value);
 	}
