@@ -50,6 +50,18 @@ def test_a_semicolon_neither_adds_nor_hides_a_parameter(node):
     assert keys_of(node) == ["d", "d/1", "e/1"]
 
 
+def test_a_semicolon_separates_the_parameters_of_a_read(node):
+    assert ask(node.consul, "GET kv/d?raw;stale")[:2] == (200, "x")
+    assert json.loads(ask(node.consul, "GET kv/?keys&separator=;")[1]) == ["d", "d/1", "e/1"]
+    assert json.loads(ask(node.consul, "GET kv/?keys;separator=/")[1]) == ["d", "d/", "e/"]
+    for path in ("session/list", "status/leader", "agent/self"):
+        assert ask(node.consul, f"GET {path}?stale;pretty")[0] == 200
+    assert ask(node.consul, "GET kv/d?raw;partition=b")[0] == 400
+    for verb, status in (("get", 200), ("delete", 500)):
+        assert ask(node.consul, "PUT txn?stale;pretty", json.dumps([{"KV": {"Verb": verb, "Key": "d"}}]))[0] == status
+    assert ask(node.consul, "PUT kv/new?x;cas=1", "x")[0] == 500 and keys_of(node) == ["d", "d/1", "e/1"]
+
+
 def test_a_transaction_has_get_or_empty_and_128_operations(node):
     def get(key):
         return {"Verb": "get-or-empty", "Key": key}

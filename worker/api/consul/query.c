@@ -51,7 +51,7 @@ static bool next_query_pair(struct query_pairs *p, struct header *out)
 	while (p->rest.size > 0) {
 		const uint8_t *begin = p->rest.data, *last = begin + p->rest.size, *end = begin, *equals;
 
-		while (end < last && *end != '&')
+		while (end < last && *end != '&' && *end != ';')
 			end++;
 		p->rest = end < last ? bytes_of(end + 1, (size_t)(last - end - 1)) : (struct bytes){ 0 };
 		equals = memchr(begin, '=', (size_t)(end - begin));
@@ -100,7 +100,16 @@ static enum err check_tenant(const struct request *q, struct operation *op, cons
 	return ERR_OK;
 }
 
-enum err consul_parse_query(const struct request *q, struct operation *op, struct consul_query *out)
+/* Consul's early versions split a query at a semicolon, and later ones do not. Either guess could drop a `cas` or add a `recurse`. */
+enum err consul_check_separators(const struct request *q, struct operation *op)
+{
+	if (q->query.size == 0 || memchr(q->query.data, ';', q->query.size) == NULL)
+		return ERR_OK;
+	return consul_refuse(
+	    op, 500, "invalid semicolon separator in query; separate parameters with &, or write %%3B");
+}
+
+enum err consul_parse_read_query(const struct request *q, struct operation *op, struct consul_query *out)
 {
 	struct query_pairs pairs = begin_pairs(q->query);
 	enum err e;
@@ -116,12 +125,15 @@ enum err consul_parse_query(const struct request *q, struct operation *op, struc
 			}
 	if (pairs.malformed)
 		return consul_refuse(op, 500, "%s", "");
-	/* Consul's early versions split a query at a semicolon, and later ones do not. Either guess could drop a `cas` or add a `recurse`. */
-	if (q->query.size > 0 && memchr(q->query.data, ';', q->query.size) != NULL)
-		return consul_refuse(op, 500,
-		    "invalid semicolon separator in query; separate parameters with &, or write %%3B");
 	op->note.pretty = consul_has(out, CONSUL_PRETTY);
 	return check_tenant(q, op, out);
+}
+
+enum err consul_parse_query(const struct request *q, struct operation *op, struct consul_query *out)
+{
+	enum err e = consul_parse_read_query(q, op, out);
+
+	return e != ERR_OK || q->method == METHOD_GET ? e : consul_check_separators(q, op);
 }
 
 /* Returns NULL, or else Go's words for what is wrong. */

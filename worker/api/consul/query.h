@@ -26,6 +26,10 @@ static inline bool consul_has(const struct consul_query *query, enum consul_para
 
 /* Every parse function begins with this. It checks the path (path.h), refuses namespaces and partitions, and notes `pretty`. */
 enum err consul_parse_query(const struct request *q, struct operation *op, struct consul_query *out);
+/* The same whatever the method, for a request whose body says whether it writes. If it does, call the next function. */
+enum err consul_parse_read_query(const struct request *q, struct operation *op, struct consul_query *out);
+/* Refuses a query with a semicolon, which separates parameters only in reads. */
+enum err consul_check_separators(const struct request *q, struct operation *op);
 /* Parses the consistency into op->level, and `index` and `wait` into op->note. */
 enum err consul_parse_read_options(struct operation *op, const struct consul_query *query);
 /* Refuses a `dc` that is not [consul] datacenter. Consul finds that after all other mistakes, so call it last. */

@@ -109,14 +109,15 @@ enum err consul_parse_txn(const struct request *q, struct bytes rest, struct ope
 	enum err e;
 
 	(void)rest;
-	if ((e = consul_parse_query(q, op, &query)) == ERR_OK &&
+	if ((e = consul_parse_read_query(q, op, &query)) == ERR_OK &&
 	    (e = consul_check_size(op, q->body.size, "txn_max_req_len")) == ERR_OK &&
 	    (e = parse_txn_body(&p, q->body)) == ERR_OK) {
 		op->kind = p.writes ? REQUEST_WRITE : REQUEST_READ;
 		op->note.write = p.writes;
 		op->patient = !p.writes;
 		op->note.list = blob_new(buf_bytes(&p.list));
-		e = check_parsed_txn(&p, op, &query);
+		if (!p.writes || (e = consul_check_separators(q, op)) == ERR_OK)
+			e = check_parsed_txn(&p, op, &query);
 	}
 	buf_free(&p.list);
 	buf_free(&p.value);
