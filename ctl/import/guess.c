@@ -11,7 +11,7 @@
 /* Random base64 of this size has letters of both cases. */
 #define OPAQUE_BYTES_LEAST 16
 
-enum looks { LOOKS_EMPTY, LOOKS_ENCODED, LOOKS_NOT_BASE64, LOOKS_WORD, LOOKS_OPAQUE };
+enum looks { LOOKS_EMPTY, LOOKS_ENCODED, LOOKS_NOT_BASE64, LOOKS_WORD, LOOKS_SHORT_TEXT, LOOKS_OPAQUE };
 
 static size_t count_characters(struct bytes text, int (*is_of_class)(int))
 {
@@ -32,7 +32,7 @@ static enum looks judge_base64(struct bytes text, struct bytes decoded)
 	if (text.size >= OPAQUE_BYTES_LEAST && count_characters(text, isupper) > 0 &&
 	    count_characters(text, islower) > 0)
 		return LOOKS_OPAQUE;
-	return LOOKS_WORD;
+	return text_is_plain(decoded) ? LOOKS_SHORT_TEXT : LOOKS_WORD;
 }
 
 /* `literal` is a value of JSON, as it is written. Some encoders escape the slash. */
@@ -69,12 +69,18 @@ void guess_add(struct guess *g, struct bytes entry)
 	g->encoded += value == LOOKS_ENCODED;
 	g->not_base64 += value == LOOKS_NOT_BASE64;
 	g->words += value == LOOKS_WORD;
+	g->short_texts += value == LOOKS_SHORT_TEXT;
 	g->opaque += value == LOOKS_OPAQUE;
 }
 
 bool guess_values_are_encoded(const struct guess *g)
 {
-	return g->encoded > 0 && g->not_base64 + g->words == 0;
+	return g->encoded + g->short_texts > 0 && g->not_base64 + g->words == 0;
+}
+
+bool guess_has_two_readings(const struct guess *g)
+{
+	return g->not_base64 == 0 && g->encoded + g->words + g->short_texts + g->opaque > 0;
 }
 
 bool guess_keys_are_encoded(const struct guess *g)
@@ -84,17 +90,18 @@ bool guess_keys_are_encoded(const struct guess *g)
 
 enum entry_form guess_form(const struct guess *g)
 {
-	const size_t plain = g->not_base64 + g->words;
-
 	if (g->others == ENTRY_HOLDFAST)
 		return ENTRY_HOLDFAST;
-	if (g->others != ENTRY_BARE)
-		return plain == 0 ? g->others : ENTRY_BARE;
+	if (g->others == ENTRY_ETCD)
+		return g->not_base64 + g->words == 0 ? ENTRY_ETCD : ENTRY_BARE;
+	if (g->others == ENTRY_CONSUL)
+		return g->not_base64 == 0 ? ENTRY_CONSUL : ENTRY_BARE;
 	/* Consul takes a file without flags, but no tool writes etcd's keys without their revisions. So that is only a suspicion. */
 	if (guess_keys_are_encoded(g))
 		return ENTRY_BARE;
-	if (plain == 0)
-		return g->encoded > 0 || g->opaque == 0 ? ENTRY_CONSUL : ENTRY_BARE;
+	/* Beside a value that is surely encoded, a word is three binary bytes. Beside a word, a short text is an accident. */
+	if (g->not_base64 == 0)
+		return g->encoded > 0 || g->words == 0 ? ENTRY_CONSUL : ENTRY_PLAIN;
 	/* A plain file may hold a few secrets in base64. A file in base64 may hold a few mistakes. */
-	return g->encoded == 0 || (g->not_base64 > 0 && plain > g->encoded) ? ENTRY_PLAIN : ENTRY_BARE;
+	return g->not_base64 + g->words + g->short_texts > g->encoded ? ENTRY_PLAIN : ENTRY_BARE;
 }

@@ -97,7 +97,10 @@ static void guess_source_form(struct source *s, struct bytes array)
 		refuse_source("it is not clear whether the values are in base64, as Consul writes them; add "
 			      "--format consul to decode "
 			      "them, or --format plain to keep them");
-	if (s->form == ENTRY_CONSUL && guess.encoded > 0)
+	if (s->form == ENTRY_PLAIN && guess_has_two_readings(&guess))
+		remark("the values are kept as they are written, although all are valid base64; --format "
+		       "consul decodes them");
+	if (s->form == ENTRY_CONSUL && guess_has_two_readings(&guess))
 		remark("the entries have no flags, but their values are read as base64, as Consul does; "
 		       "--format plain keeps them");
 }

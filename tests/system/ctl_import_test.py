@@ -78,11 +78,35 @@ def test_a_doubt_about_base64_is_settled_by_the_user(ctl):
     assert imported(ctl, lines, "--format etcd") == keys
     assert "key64 and value64" in ctl("import", stdin=lines).err and take_all(ctl)[0][0] == b64("/config/a")
 
-    mixed = {"color": "blue", "secret": b64("a secret")}
+    mixed = {"color": "light blue", "secret": b64("a secret")}
     assert "--format plain" in refusal(ctl, pairs(mixed)) and imported(ctl, pairs(mixed), "--format plain") == mixed
-    assert "--format plain" in refusal(ctl, pairs({"token": "q83vEjRWeJCrze8SNFZ4kA+/"}))
-    assert "--format plain" in refusal(ctl, [{"key": "a", "flags": 0, "value": ""}, {"key": "b", "value": "blue"}])
+    assert "--format plain" in refusal(ctl, [{"key": "a", "flags": 0, "value": ""}, {"key": "b", "value": "light blue"}])
     assert imported(ctl, pairs(keys, str, b64)) == imported(ctl, pairs(keys, str, b64), "--format consul") == keys
+
+
+def stored_with_remark(ctl, entries, options=""):
+    err = ctl("import " + options, stdin=json.dumps(entries).encode()).err
+    return [value for _, _, value in take_all(ctl)], err
+
+
+def test_an_array_of_consul_needs_no_flags(ctl):
+    word, token = base64.b64decode("blue"), bytes(range(130, 178))
+    for values in ([b"0.5"], [b"db.example.com", b"1.0"], [b"a b", b"", b"[]\n"], ["\u00e91".encode()], [token], [token, b"1.0"], [word, b"secret!"]):
+        entries = [{"key": f"k{n}", "value": base64.b64encode(value).decode()} for n, value in enumerate(values)]
+        stored, remark = stored_with_remark(ctl, entries)
+        assert stored == values and "read as base64" in remark and "--format plain" in remark
+        assert stored_with_remark(ctl, entries, "--format plain") == ([entry["value"].encode() for entry in entries], "")
+    stored, remark = stored_with_remark(ctl, [{"key": "a", "flags": 0, "value": ""}, {"key": "b", "value": "blue"}])
+    assert stored == [b"", word] and "--format plain" in remark
+
+
+def test_words_that_are_valid_base64_are_kept_with_a_remark(ctl):
+    for values in (["blue"], ["AAEC"], ["true", "MC41"]):
+        entries = [{"key": f"k{n}", "value": value} for n, value in enumerate(values)]
+        stored, remark = stored_with_remark(ctl, entries)
+        assert stored == [value.encode() for value in values] and "kept as they are written" in remark and "--format consul" in remark
+        assert stored_with_remark(ctl, entries, "--format consul") == ([base64.b64decode(value) for value in values], "")
+    assert stored_with_remark(ctl, pairs({"a": "MC41", "b": "no base64"})) == ([b"MC41", b"no base64"], "")
 
 
 def test_other_json_is_not_taken_for_settings(ctl):
