@@ -20,7 +20,7 @@ static json_t *read_lock_state(const char *name)
 	doc_set_bytes(lock, "lock", bytes_text(name));
 	if (!doc_is(lock, "held") && (other = key_locks_find(name)) != NULL) {
 		remark("this lock is the key %s of a client of Consul or etcd; to take it away, try: "
-		       "holdfastctl lease revoke %s",
+		       "holdfastctl lease revoke %s, which ends all keys and locks of that lease",
 		    doc_text(other, "key"), doc_text(other, "lease"));
 		json_object_set_new(lock, "key_lock", other);
 	}
@@ -76,7 +76,7 @@ int command_locks_list(const struct call *call)
 	}
 	for (const json_t *lock; !ferror(stdout) && (lock = pages_next(&p)) != NULL;)
 		show_listed_lock(g, lock);
-	others = p.left > 0 && !ferror(stdout) ? key_locks_list(prefix) : NULL;
+	others = p.left > 0 && !ferror(stdout) && !option_given(OPT_NATIVE) ? key_locks_list(prefix) : NULL;
 	for (size_t i = 0; i < json_array_size(others) && i < p.left; i++)
 		show_listed_lock(g, json_array_get(others, i));
 	if (g != NULL)
@@ -131,6 +131,10 @@ int command_locks_release(const struct call *call)
 	json_t *lock = read_lock_state(name), *answer;
 	struct query q;
 
+	if (wanted != NULL && doc_has(lock, "key_lock"))
+		quit(EXIT_CONDITION,
+		    "nothing is released: this command releases only the locks of /v1, which "
+		    "holdfastctl locks --native lists");
 	if (wanted != NULL && (!doc_is(lock, "held") || token != doc_number(lock, "token")))
 		quit(EXIT_CONDITION,
 		    "the token %lld does not hold the lock; try: holdfastctl locks show NAME", token);

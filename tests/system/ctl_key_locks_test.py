@@ -39,6 +39,11 @@ def test_the_locks_of_all_apis_are_in_one_list(nodes):
     assert re.search(rf"\n{deploy} .* web\\x1b\n", ctl("lease list").out)
 
     assert "lease revoke 255" in ctl("locks release cron").err and ctl("locks show cro").out == "cro is free\n"
+    refused = ctl(f"locks release cron {listed[1]['token']} --yes", 4).err
+    assert "lease revoke 255" in refused and "locks --native" in refused and "does not hold" not in refused
+    for line in ("locks --native --json", "locks list --json --native --limit 3"):
+        assert [json.loads(lock) for lock in ctl(line).out.splitlines()] == listed[:1]
+    assert "cron" not in ctl("locks --native").out and ctl("locks --native --json cr").out == ""
     ran = ctl("lock deploy -- echo ran")
     assert ran.out == "ran\n" and "do not exclude each other" in ran.err and ctl("lock other -- true").err == ""
 
