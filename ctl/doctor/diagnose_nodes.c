@@ -119,15 +119,17 @@ static bool has_option(const struct patient *p, const char *section, const char 
 	return text != NULL && strcmp(text, value) == 0;
 }
 
-/* The names in a node's certificate are not known here, so it may be that of any admin who has one. */
+/* The names in a node's certificate are not known here, so it may be that of any admin who has one. A node with peer
+ * URLs repairs itself through the peer port. */
 static void diagnose_token(const struct exam *x, const struct patient *p, json_t *found)
 {
+	const char *peer_urls = patient_option(p, "etcd", "peer_urls");
 	bool has_certificate =
 	    !has_option(p, "cluster", "tls_certificate", "") || !has_option(p, "http", "tls_certificate", "");
 
 	if (doc_is(p->site->status, "access") && doc_at(p->site->status, "members", 1) != NULL &&
 	    has_option(p, "cluster", "token_file", "") && !has_option(p, "node", "repair", "no") &&
-	    !(has_certificate && x->admin_by_certificate))
+	    (peer_urls == NULL || peer_urls[0] == '\0') && !(has_certificate && x->admin_by_certificate))
 		findings_add(found, FINDING_NO_TOKEN, p->site->name,
 		    "could not repair itself: access control is on, and it has no [cluster] token_file");
 }

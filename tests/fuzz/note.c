@@ -35,7 +35,7 @@ static void try_repair(struct disk *d)
 	assert(repair_note_write(&first, d) == ERR_OK && repair_note_read(&second, d) == ERR_OK);
 	assert(first.stage == second.stage && first.part == second.part);
 	assert(strcmp(first.why, second.why) == 0 && strcmp(first.aside, second.aside) == 0);
-	assert(strcmp(first.others, second.others) == 0);
+	assert(strcmp(first.others, second.others) == 0 && strcmp(first.peers, second.peers) == 0);
 	repair_note_free(&first);
 	repair_note_free(&second);
 }

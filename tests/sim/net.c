@@ -395,7 +395,7 @@ static void on_frame(struct universe *u, const struct event *e)
 		l->in_flight -= e->data->size;
 	if (!l->accepted_up || e->b != l->accepted || e->b <= l->deaf)
 		return;
-	if (stays_in_the_wire(u, from, to, e->data))
+	if (stays_in_the_wire(u, from, to, e->data) || !spare_laws_pass_in(here, blob_bytes(e->data)))
 		return;
 	u->deeds.frames++;
 	spoil(u, e->data);
@@ -421,9 +421,11 @@ static void sim_set_hello(struct transport *transport, const struct peer_hello *
 	struct sim_transport *t = transport_of(transport);
 	struct universe *u = t->node->universe;
 	bool again = t->hello.size > 0 && (t->cluster != hello->cluster || t->visits != hello->visits);
+	struct peer_hello said = *hello;
 
+	spare_laws_on_hello(t->node, &said);
 	buf_clear(&t->hello);
-	peer_hello_put(&t->hello, hello);
+	peer_hello_put(&t->hello, &said);
 	t->cluster = hello->cluster;
 	t->visits = hello->visits;
 	t->node->incarnation = hello->incarnation;
@@ -492,6 +494,8 @@ static bool send_flat_frame(struct transport *transport, uint64_t incarnation, s
 		if (l->in_flight + frame.size > QUEUE_BYTES_MAX)
 			break;
 		laws_on_frame(u, n, frame);
+		if (!spare_laws_pass_out(n, &u->nodes[to], incarnation, frame))
+			return true;
 		if (l->broken || (u->sabotage == SABOTAGE_HASH && frame.data[0] == PEER_HASH))
 			return true;
 		if (u->plan.in_order)

@@ -3,6 +3,7 @@
 
 #include "common/random.h"
 #include "tests/sim/plan.h"
+#include "tests/sim/spare_laws.h"
 #include "worker/peer/hello.h"
 
 /*
@@ -49,6 +50,7 @@ struct net {
 	bool cut[NODES_MAX][NODES_MAX]; /* nothing gets from [here] to [there] */
 	struct span lag[NODES_MAX][NODES_MAX]; /* and this much later than else */
 	struct hello_known known[NODES_MAX][NODES_MAX]; /* what [here] knows of [there] */
+	struct spare_laws spare;
 };
 
 void net_init(struct universe *u);

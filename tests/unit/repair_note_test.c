@@ -53,7 +53,7 @@ static int tear_down(void **state)
 static struct repair_note noted(enum repair_stage stage)
 {
 	return (struct repair_note){ stage, PART_LOG, xstrdup("it is"), xstrdup("damaged-now"),
-		xstrdup("a:1, b:2") };
+		xstrdup("a:1, b:2"), xstrdup(stage == REPAIR_JOIN ? "a:3, b:4" : "") };
 }
 
 static void a_note_is_read_as_it_was_written(void **state)
@@ -68,6 +68,7 @@ static void a_note_is_read_as_it_was_written(void **state)
 	assert_string_equal(b.why, "it is");
 	assert_string_equal(b.aside, "damaged-now");
 	assert_string_equal(b.others, "a:1, b:2");
+	assert_string_equal(b.peers, "a:3, b:4");
 	repair_note_free(&b);
 	assert_int_equal(repair_note_forget(p->disk), ERR_OK);
 	assert_int_equal(repair_note_read(&b, p->disk), ERR_NOT_FOUND);

@@ -75,7 +75,7 @@ static void find_cluster(struct cluster_search *s, const char *repair_join)
 	if (conf->cluster_bootstrap && v.cluster != 0)
 		log_warnx("bootstrap is ignored: this node belongs to the cluster %016" PRIx64 " already",
 		    v.cluster);
-	if (repair_join != NULL && v.cluster == 0) {
+	if (repair_join != NULL && repair_join[0] != '\0' && v.cluster == 0) {
 		ask_about_cluster(s, JOIN_ADD, repair_join);
 		return;
 	}
@@ -134,7 +134,10 @@ void cluster_search_begin(
 
 	s->worker = w;
 	s->replica = r;
-	say_cluster(s, &v);
+	if (repair_join == NULL || v.cluster != 0)
+		say_cluster(s, &v);
+	else
+		log_info("belongs to no cluster yet, and joins its own again to repair itself");
 	find_cluster(s, repair_join);
 }
 

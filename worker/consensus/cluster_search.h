@@ -21,7 +21,7 @@ struct cluster_search {
 
 /* Logs the cluster to which the node belongs, and begins to ask. The worker and the replica must outlive `s`, which
  * must not be moved. `repair_join` has the addresses at which a node joins again to repair itself; NULL if it
- * doesn't. */
+ * doesn't, and empty if its replica joins in etcd's way. */
 void cluster_search_begin(
     struct cluster_search *s, struct worker *w, struct replica *r, const char *repair_join);
 /* Call it at the end of each turn. The questions change when the node gets a cluster, or loses its leader. */

@@ -269,7 +269,9 @@ static enum err try_replica(
 		.peer_urls = conf->etcd_peer_urls,
 		.client_urls = conf->etcd_client_urls,
 		/* A node under repair knows the members better: its list may have shrunk to itself. */
-		.initial = c->repair.join == NULL ? *initial : (struct initial_cluster){ 0 },
+		.initial = c->repair.join == NULL
+			       ? *initial
+			       : (struct initial_cluster){ c->repair.peers.data, .exists = true },
 		.learners_max = (unsigned)conf->etcd_max_learners,
 		.awaits_past = conf->etcd_process,
 		.repairs = conf->node_repair != REPAIR_NO,
@@ -333,7 +335,7 @@ static void open_replica(struct consensus *c)
 
 	c->takeover = etcd_takeover_begin(c->worker, c->disk, c->tables, &initial);
 	c->network.initial = etcd_takeover_members(c->takeover);
-	repair_begin(&c->repair, c->worker->conf, c->disk, c->tables);
+	repair_begin(&c->repair, conf, c->disk, c->tables, c->listener);
 	/* This ends, because repair_damage() ends the process if the same part is damaged again. */
 	while ((e = try_replica(c, &initial, &damaged)) == ERR_DAMAGED && damaged != PART_NONE)
 		repair_damage(&c->repair, damaged);
@@ -345,6 +347,8 @@ static void open_replica(struct consensus *c)
 	if (!valid && initial.takeover == NULL && replica_view(c->replica).cluster == 0 &&
 	    c->repair.join == NULL)
 		fatalx(EX_CONFIG, "%s", buf_text(&why));
+	if (c->repair.peers.count > 0)
+		c->network.initial = &c->repair.peers;
 	repair_done(&c->repair);
 	blob_unref(initial.members);
 	buf_free(&why);

@@ -3,9 +3,10 @@
 #include <string.h>
 #include <sysexits.h>
 
+#include "common/net/addr.h"
 #include "common/report/log.h"
 #include "worker/consensus/spare_check.h"
-#include "worker/raft/config.h"
+#include "worker/kv/feature.h"
 #include "worker/consensus/repair.h"
 #include "worker/worker.h"
 
@@ -21,7 +22,8 @@ static void must_repair(enum err e, const char *what)
 /* Without the state, only the founders are known. The cluster may have grown since. */
 static bool knows_others(const struct repair *r, const struct repair_known *k)
 {
-	bool told = r->others[0] != '\0' || r->conf->cluster_join[0] != '\0';
+	bool told = r->others[0] != '\0' || r->conf->cluster_join[0] != '\0' ||
+		    strchr(r->conf->etcd_initial_cluster, ',') != NULL;
 	struct raft_config c;
 	bool others;
 
@@ -40,35 +42,58 @@ __attribute__((noreturn)) static void refuse(enum replica_part part, const char 
 	    repair_part_name(part), why);
 }
 
-/* Returns the addresses of the other members, which the caller frees. Ends the process if this node must not be
- * repaired. */
-static char *ask_others(const struct repair *r, enum replica_part part)
+/* Ends the process if this node must not be repaired. */
+static struct spare_answer ask_others(const struct repair *r, enum replica_part part)
 {
 	struct repair_known k;
-	struct spare_check q = { .conf = r->conf, .others = r->others };
-	char *join, *why;
+	struct spare_check q = { .conf = r->conf, .listener = r->listener, .others = r->others };
+	struct spare_answer answer;
 
 	if (r->conf->node_repair == REPAIR_NO)
 		refuse(part, "[node] repair is no");
 	repair_look(&k, r->disk, r->tables, part);
 	if (k.identity.phase == IDENTITY_REMOVED)
 		refuse(part, "it was removed from its cluster");
-	if (r->conf->node_repair == REPAIR_AUTO && !knows_others(r, &k))
+	q.seems_alone = r->conf->node_repair == REPAIR_AUTO && !knows_others(r, &k);
+	if (q.seems_alone && r->conf->etcd_peer_urls[0] == '\0')
 		refuse(part, "it knows of no other voters; if there are some, name them in [cluster] join");
 	q.cluster = k.identity.cluster;
 	q.incarnation = k.identity.incarnation;
-	q.members = blob_bytes(k.members);
+	q.members = k.members;
 	log_warnx("%s is damaged: asking the others whether they can do without this node, for at most %d s",
 	    repair_part_name(part), PATIENCE_MS / 1000);
-	if (!spare_check_passes(&q, span_ms(PATIENCE_MS), &join, &why))
-		refuse(part, why);
+	if (!spare_check_passes(&q, span_ms(PATIENCE_MS), &answer))
+		refuse(part, buf_text(&answer.why));
+	buf_free(&answer.why);
 	repair_known_free(&k);
-	return join;
+	return answer;
+}
+
+/* The node knows the others only by their addresses, and is not among them itself. */
+static void plan_join(struct repair *r, const struct repair_note *n)
+{
+	struct bytes list = bytes_text(n->peers), peer;
+	struct buf data = { 0 };
+	struct blob *members;
+
+	raft_config_begin(&data, FEATURE_LEVEL_MOST);
+	for (uint64_t number = 1; number < RAFT_MEMBERS_MAX && addr_next(&list, &peer); number++)
+		raft_config_put(&data, FEATURE_LEVEL_MOST,
+		    &(struct raft_member){ number, RAFT_VOTER, bytes_text("the member"), peer,
+			.level = FEATURE_LEVEL_MOST, .listing = { .member_id = number, .unstarted = true } });
+	members = blob_new(buf_bytes(&data));
+	raft_config_free(&r->peers);
+	raft_config_get(&r->peers, 0, members);
+	blob_unref(members);
+	buf_free(&data);
+	free(r->join);
+	r->join = xstrdup(n->others);
 }
 
 static void lose_state(struct repair *r)
 {
-	char *suffix = repair_suffix(r->disk), *join = ask_others(r, PART_STATE);
+	char *suffix = repair_suffix(r->disk);
+	struct spare_answer answer = ask_others(r, PART_STATE);
 	enum err e = tables_set_aside(r->tables, suffix);
 
 	if (e != ERR_NOT_FOUND) /* the files of the state may be missing altogether */
@@ -77,7 +102,8 @@ static void lose_state(struct repair *r)
 	log_warnx("the state is set aside with the ending %s, and another node will send a new one; remove "
 		  "the old one when all is well",
 	    suffix);
-	free(join);
+	buf_free(&answer.http);
+	buf_free(&answer.peers);
 	free(suffix);
 }
 
@@ -87,23 +113,26 @@ static void set_all_aside(struct repair *r, struct repair_note *n)
 	/* The stage changes only now. If the process ends before this, the next start renames the remaining files. */
 	n->stage = REPAIR_JOIN;
 	must_repair(repair_note_write(n, r->disk), "write its progress to DATA/repair");
-	r->join = xstrdup(n->others);
+	plan_join(r, n);
 	log_warnx("%s was damaged: log, identity and state are set aside with the ending %s, and this node "
 		  "comes back "
 		  "as another incarnation, by joining at %s; remove them when all is well",
-	    repair_part_name(n->part), n->aside, n->others);
+	    repair_part_name(n->part), n->aside, n->peers[0] != '\0' ? n->peers : n->others);
 }
 
 static void lose_everything(struct repair *r, enum replica_part part)
 {
+	struct spare_answer answer = ask_others(r, part);
 	struct repair_note n = { REPAIR_ASIDE, part, xstrdup(""), repair_suffix(r->disk),
-		ask_others(r, part) };
+		xstrdup(buf_text(&answer.http)), xstrdup(buf_text(&answer.peers)) };
 
 	/* Write the note first. After a crash between two renames, the next start must continue the repair, and not
 	 * mistake the remaining files for a new node. */
 	must_repair(repair_note_write(&n, r->disk), "write its plan to DATA/repair");
 	set_all_aside(r, &n);
 	repair_note_free(&n);
+	buf_free(&answer.http);
+	buf_free(&answer.peers);
 }
 
 void repair_damage(struct repair *r, enum replica_part part)
@@ -127,15 +156,15 @@ static void look_for_place(struct repair *r, const struct repair_note *n)
 	if (joined)
 		must_repair(repair_note_forget(r->disk), "remove DATA/repair");
 	else
-		r->join = xstrdup(n->others);
+		plan_join(r, n);
 }
 
-void repair_begin(struct repair *r, const struct conf *c, struct disk *d, struct tables *ts)
+void repair_begin(struct repair *r, const struct conf *c, struct disk *d, struct tables *ts, int listener)
 {
 	struct repair_note n;
 	enum err e = repair_note_read(&n, d);
 
-	*r = (struct repair){ .conf = c, .disk = d, .tables = ts, .others = "" };
+	*r = (struct repair){ .conf = c, .disk = d, .tables = ts, .listener = listener, .others = "" };
 	if (e == ERR_NOT_FOUND)
 		return;
 	must_repair(e, "read DATA/repair");

@@ -2,6 +2,7 @@
 #define WORKER_CONSENSUS_REPAIR_H
 
 #include "common/conf/conf.h"
+#include "worker/raft/config.h"
 #include "worker/replica/datadir/repair_note.h"
 
 /*
@@ -13,7 +14,11 @@ struct repair {
 	const struct conf *conf;
 	struct disk *disk;
 	struct tables *tables;
-	char *join; /* addresses at which this node must ask to be added again; NULL: it need not */
+	int listener; /* of the peer port; borrowed */
+	/* The node must be added again: at these addresses for clients, or if there are none, by the members in `peers`, in etcd's
+	 * way. NULL: it need not. */
+	char *join;
+	struct raft_config peers;
 	const char *others; /* the members that DATA/repair names, while it is followed; else "" */
 	char *lost; /* why the state is missing; NULL: it is not */
 	bool noted; /* DATA/repair exists, and is to be removed when this start has succeeded */
@@ -21,7 +26,7 @@ struct repair {
 };
 
 /* Call it before the state is opened. Continues a repair that an earlier process has noted. */
-void repair_begin(struct repair *r, const struct conf *c, struct disk *d, struct tables *ts);
+void repair_begin(struct repair *r, const struct conf *c, struct disk *d, struct tables *ts, int listener);
 /* Repairs a part that replica_open() found damaged. The caller then opens the replica again. */
 void repair_damage(struct repair *r, enum replica_part part);
 /* Call it when the replica is open. */

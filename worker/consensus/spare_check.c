@@ -7,11 +7,13 @@
 #include "common/net/addr.h"
 #include "common/wire.h"
 #include "worker/consensus/http_client.h"
+#include "worker/consensus/spare_call.h"
 #include "worker/consensus/spare_check.h"
 #include "worker/raft/config.h"
 
 #define ADDRESSES_MAX 64
 #define PAUSE_MS 500
+#define ALONE_MS 3000
 
 struct surveyed {
 	char *address;
@@ -47,7 +49,7 @@ static void add_address(struct survey *o, struct bytes address)
 
 static void add_known(struct survey *o)
 {
-	struct raft_members all = raft_members_of(o->q->members);
+	struct raft_members all = raft_members_of(blob_bytes(o->q->members));
 	struct bytes more = bytes_text(o->q->conf->cluster_join), address;
 	struct raft_member m;
 
@@ -197,23 +199,21 @@ static char *judge_answers(struct survey *o)
 	return text;
 }
 
-static char *list_members(const struct survey *o)
+/* Under the program etcd a node joins through the peer port, whoever has given the verdict. Every version can add it there. */
+static void list_members(const struct survey *o, struct spare_answer *out)
 {
 	const json_t *members = json_object_get(find_confirmed_leader(o), "members"), *m;
+	const bool by_peers = o->q->conf->etcd_process && o->q->conf->etcd_peer_urls[0] != '\0';
+	struct buf *list = by_peers ? &out->peers : &out->http;
 	struct survey found = { .q = o->q };
-	struct buf b = { 0 };
-	char *text;
 	size_t n;
 
 	json_array_foreach(members, n, m) if (!is_text(m, "id", o->q->conf->node_id))
-	    add_address(&found, bytes_text(text_in(m, "http")));
+	    add_address(&found, bytes_text(text_in(m, by_peers ? "peer" : "http")));
 	for (size_t i = 0; i < found.count; i++) {
-		buf_printf(&b, "%s%s", i > 0 ? ", " : "", found.list[i].address);
+		buf_printf(list, "%s%s", i > 0 ? ", " : "", found.list[i].address);
 		free(found.list[i].address);
 	}
-	text = xstrdup(buf_text(&b));
-	buf_free(&b);
-	return text;
 }
 
 static void free_others(struct survey *o)
@@ -227,26 +227,103 @@ static void free_others(struct survey *o)
 	free(o);
 }
 
-bool spare_check_passes(const struct spare_check *q, struct span timeout, char **join, char **why)
+/* --- rounds --- */
+
+static bool survey_client_ports(struct survey *o, struct spare_answer *out)
+{
+	char *why;
+
+	ask_all(o);
+	if ((why = judge_answers(o)) == NULL) {
+		list_members(o, out);
+		return true;
+	}
+	buf_append_text(&out->why, why);
+	free(why);
+	return false;
+}
+
+static bool ask_over_http(struct survey *o, struct instant until, struct spare_answer *out)
 {
 	const struct timespec pause = { .tv_nsec = PAUSE_MS * 1000000L };
+
+	while (!survey_client_ports(o, out)) {
+		/* Waiting does not help if there is nobody to ask, or if all deny access. */
+		if (o->out || o->denials == o->count || instant_passed(until, clock_now()))
+			return false;
+		buf_clear(&out->why);
+		nanosleep(&pause, NULL);
+	}
+	return true;
+}
+
+/* Returns whether the check has passed. */
+static bool follow_call(
+    struct survey *o, enum spare_outcome outcome, struct bytes text, struct spare_answer *out)
+{
+	switch (outcome) {
+	case SPARE_GRANTED:
+		buf_append(&out->peers, text);
+		return true;
+	case SPARE_REPLACED:
+		o->out = true;
+		buf_append_text(&out->why, "another incarnation of it is a member in its place");
+		break;
+	case SPARE_NEEDED:
+		buf_append(&out->why, text);
+		break;
+	case SPARE_NO_LEADER:
+		buf_append_text(&out->why, "members have called at its peer URL, but no leader");
+		break;
+	case SPARE_OLD_CALL:
+		buf_append_text(
+		    &out->why, "a member of an earlier version can only be asked at its client URL, and ");
+		return survey_client_ports(o, out);
+	case SPARE_NO_CALL:
+		buf_append_text(&out->why,
+		    "no member has called at its peer URL (the others are down, or it is the only member, "
+		    "or it was removed), and ");
+		return survey_client_ports(o, out);
+	}
+	return false;
+}
+
+static bool wait_at_peer_port(struct survey *o, struct instant until, struct spare_answer *out)
+{
+	struct instant end = o->q->seems_alone ? instant_add(clock_now(), span_ms(ALONE_MS)) : until;
+	struct buf text = { 0 };
+	bool passes = false, was_called = false;
+
+	do {
+		enum spare_outcome outcome = spare_call_await(o->q, until, &text);
+
+		/* A silent round says less than the last call. */
+		if (outcome == SPARE_NO_CALL && was_called)
+			continue;
+		if (outcome != SPARE_NO_CALL) {
+			was_called = true;
+			end = until;
+		}
+		buf_clear(&out->why);
+		passes = follow_call(o, outcome, buf_bytes(&text), out);
+	} while (!passes && !o->out && !instant_passed(end, clock_now()));
+	buf_free(&text);
+	return passes;
+}
+
+bool spare_check_passes(const struct spare_check *q, struct span timeout, struct spare_answer *out)
+{
 	struct instant until = instant_add(clock_now(), timeout);
 	struct survey *o = xcalloc(1, sizeof(*o));
+	bool passes;
 
+	*out = (struct spare_answer){ 0 };
 	http_client_init();
 	o->q = q;
 	o->keys = http_client_keys_of(q->conf);
 	add_known(o);
-	for (;;) {
-		ask_all(o);
-		*why = judge_answers(o);
-		/* Waiting does not help if there is nobody to ask, or if all deny access. */
-		if (*why == NULL || o->out || o->denials == o->count || instant_passed(until, clock_now()))
-			break;
-		free(*why);
-		nanosleep(&pause, NULL);
-	}
-	*join = *why == NULL ? list_members(o) : NULL;
+	passes = q->conf->etcd_peer_urls[0] != '\0' ? wait_at_peer_port(o, until, out)
+						    : ask_over_http(o, until, out);
 	free_others(o);
-	return *join != NULL;
+	return passes;
 }

@@ -322,6 +322,9 @@ struct raft_peer_view {
 	enum raft_space space; /* as it reported last */
 	struct instant heard; /* {0}: never in this term */
 	bool needs_image; /* it applies no further entries until it has installed one */
+	bool quarantined; /* as it reported last */
+	struct instant
+	    confirmed; /* when the last heartbeat that it has answered was sent; {0}: none in this term */
 };
 bool raft_peer_view(const struct raft *r, uint64_t peer, struct raft_peer_view *out);
 

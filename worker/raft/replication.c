@@ -421,6 +421,6 @@ bool raft_peer_view(const struct raft *r, uint64_t peer, struct raft_peer_view *
 	if (p == NULL)
 		return false;
 	*out = (struct raft_peer_view){ p->match, p->next, p->space, p->heard,
-		p->state == PROGRESS_IMAGE || p->quarantined };
+		p->state == PROGRESS_IMAGE || p->quarantined, p->quarantined, p->confirmed };
 	return true;
 }

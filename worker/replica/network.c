@@ -211,7 +211,8 @@ void replica_on_frame(struct replica *r, uint64_t incarnation, struct bytes fram
 	case PEER_FORM_ASK:
 		on_form_ask(r, incarnation);
 		return;
-	/* peer/ handles these two itself. */
+	/* These are handled outside the replica. */
+	case PEER_SPARE:
 	case PEER_HELLO:
 	case PEER_PIECE:
 		break;

@@ -18,6 +18,7 @@
 #include "worker/replica/members/membership.h"
 #include "worker/replica/members/outage.h"
 #include "worker/replica/members/removal.h"
+#include "worker/replica/members/spare.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/past/backfiller.h"
 #include "worker/replica/requests/gate.h"
@@ -96,8 +97,10 @@ void replica_tick(struct replica *r, struct instant now)
 	persist_tick(r);
 	if (takes_part(r) && instant_passed(raft_deadline(r->raft), now))
 		raft_tick(r->raft, now);
-	if (takes_part(r))
+	if (takes_part(r)) {
 		membership_tick(r);
+		spare_tick(r);
+	}
 	request_expire(r);
 	request_again(r);
 	backup_tick(r);

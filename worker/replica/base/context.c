@@ -42,7 +42,7 @@ static void put_http_addresses(const struct replica *r, struct buf *out)
  * from. The note names them, because a damaged state cannot. */
 static bool leave_to_repair(struct replica *r, const char *why)
 {
-	struct repair_note n = { REPAIR_FOUND, failed_part(r), (char *)why, (char *)"", NULL };
+	struct repair_note n = { REPAIR_FOUND, failed_part(r), (char *)why, (char *)"", NULL, (char *)"" };
 	struct buf others = { 0 };
 	enum err e;
 
@@ -117,6 +117,11 @@ bool is_known_member(const struct replica *r, uint64_t incarnation)
 {
 	return raft_config_has(raft_config(r->raft), incarnation) ||
 	       raft_config_has(raft_config_committed(r->raft), incarnation);
+}
+
+const char *join_flag(const struct replica *r)
+{
+	return r->o.peer_urls[0] != '\0' ? "--initial-cluster-state=existing" : "--join";
 }
 
 bool leads(const struct replica *r)

@@ -183,6 +183,8 @@ bool takes_part(const struct replica *r);
 /* Is it a member of the newest or the committed configuration? Another node may be one that this node does not know
  * yet. This node must have a cluster. */
 bool is_known_member(const struct replica *r, uint64_t incarnation);
+/* For advice: the flag with which a node of this one's kind joins a cluster. Static memory. */
+const char *join_flag(const struct replica *r);
 /* Is this node the leader? */
 bool leads(const struct replica *r);
 

@@ -187,6 +187,7 @@ const char *lies_in_frame(const struct replica *r, uint64_t from, struct bytes f
 		CHECK(ROOM, room, find_index_lie(m.index))
 #undef CHECK
 	case PEER_HELLO:
+	case PEER_SPARE: /* a node that waits for it has no replica */
 	case PEER_PIECE:
 		return "it is out of place";
 	case PEER_RAFT: /* lies_in_raft() */

@@ -164,6 +164,7 @@ void nodes_learn(struct replica *r, const struct peer_hello *hello, const struct
 	if (dialed != NULL) {
 		set_node_text(&n->dialed, *dialed);
 		n->reachable = true;
+		n->damaged_since = hello->damaged ? r->now : (struct instant){ 0 };
 	} else {
 		n->connected = true;
 		n->sends_for = hello->cluster;

@@ -57,7 +57,8 @@ struct unsent {
 struct initial_cluster {
 	/* A configuration of unstarted members, in the same order on all founders; NULL: there is none. */
 	struct blob *members;
-	uint64_t member_id; /* of this node among them */
+	uint64_t
+	    member_id; /* of this node among them; 0: they are only some members to ask, as in a repair */
 	bool exists; /* the node joins it, and founds none */
 	/* The members are those of an etcd, whose data the node has; borrowed for good. Or NULL. */
 	struct takeover *takeover;

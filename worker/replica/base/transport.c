@@ -59,6 +59,7 @@ enum traffic_class traffic_class(struct bytes frame)
 	case PEER_TAKEOVER:
 	case PEER_SHIPPED:
 	case PEER_COMPACTED:
+	case PEER_SPARE:
 	case PEER_PIECE:
 		break;
 	}

@@ -25,7 +25,7 @@ enum peer_type {
 /* "GONE" etc., for logs; static memory. NULL if this version does not know the type. */
 const char *peer_type_name(enum peer_type type);
 
-/* `members` of a JOIN from a takeover, whose list may be old. */
+/* `members` of a JOIN from a takeover or a repair, whose list may be old. */
 #define JOIN_ANY_MEMBERS 0
 
 /* The receiver's answer about an image. */

@@ -8,6 +8,9 @@
 #include "worker/replica/datadir/repair_note.h"
 #include "worker/replica/datadir/checked_file.h"
 
+#define REPAIR_FORMAT 1
+#define REPAIR_FORMAT_PEERS 2 /* only for a note that has some, because earlier versions cannot read it */
+
 #define WIRE_TABLE "worker/replica/datadir/repair_note.def"
 #define WIRE_PREFIX repair
 #include "common/wire_declare.h"
@@ -15,7 +18,6 @@
 #define WIRE_PREFIX repair
 #include "common/wire_define.h"
 
-#define REPAIR_FORMAT 1
 #define NOTE "repair"
 #define NOTE_BYTES_MAX 65536
 
@@ -38,8 +40,9 @@ const char *repair_part_name(enum replica_part part)
 
 enum err repair_note_write(const struct repair_note *n, struct disk *d)
 {
-	struct repair_record record = { REPAIR_FORMAT, (uint8_t)n->stage, (uint8_t)n->part,
-		bytes_text(n->why), bytes_text(n->aside), bytes_text(n->others) };
+	struct repair_record record = { n->peers[0] != '\0' ? REPAIR_FORMAT_PEERS : REPAIR_FORMAT,
+		(uint8_t)n->stage, (uint8_t)n->part, bytes_text(n->why), bytes_text(n->aside),
+		bytes_text(n->others), bytes_text(n->peers) };
 	struct buf b = { 0 };
 
 	repair_record_put(&b, &record);
@@ -51,8 +54,9 @@ static enum err take_repair_note(struct repair_note *out, struct bytes file)
 	struct repair_record record;
 	struct reader r = reader_of(file);
 
-	if (!repair_record_get(&r, &record) || !reader_done(&r) || record.format != REPAIR_FORMAT ||
-	    record.stage < REPAIR_FOUND || record.stage > REPAIR_JOIN || record.part > PART_STATE) {
+	if (!repair_record_get(&r, &record) || !reader_done(&r) || record.format < REPAIR_FORMAT ||
+	    record.format > REPAIR_FORMAT_PEERS || record.stage < REPAIR_FOUND ||
+	    record.stage > REPAIR_JOIN || record.part > PART_STATE) {
 		log_errorx("the file " NOTE " is damaged and can't be read size=%zu", file.size);
 		return ERR_DAMAGED;
 	}
@@ -62,6 +66,7 @@ static enum err take_repair_note(struct repair_note *out, struct bytes file)
 		.why = bytes_dup_text(record.why),
 		.aside = bytes_dup_text(record.aside),
 		.others = bytes_dup_text(record.others),
+		.peers = bytes_dup_text(record.peers),
 	};
 	return ERR_OK;
 }
@@ -91,6 +96,7 @@ void repair_note_free(struct repair_note *n)
 	free(n->why);
 	free(n->aside);
 	free(n->others);
+	free(n->peers);
 	*n = (struct repair_note){ 0 };
 }
 

@@ -24,7 +24,7 @@ enum repair_stage {
 struct repair_note {
 	enum repair_stage stage;
 	enum replica_part part;
-	char *why, *aside, *others; /* never NULL */
+	char *why, *aside, *others, *peers; /* never NULL */
 };
 
 /* Writes the note durably; replaces an earlier one. */

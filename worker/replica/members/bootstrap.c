@@ -83,8 +83,8 @@ size_t bootstrap_peers(const struct replica *r, struct bytes *addresses)
 /* Asks all that have a cluster, because this node does not know the leader. False if there is none. */
 static bool ask_to_join(struct replica *r)
 {
-	const struct peer_join m = { r->o.initial.takeover != NULL ? JOIN_ANY_MEMBERS
-								   : (uint8_t)r->bootstrap->initial.count };
+	const bool lists_all = r->o.initial.takeover == NULL && r->o.initial.member_id != 0;
+	const struct peer_join m = { lists_all ? (uint8_t)r->bootstrap->initial.count : JOIN_ANY_MEMBERS };
 	const struct node *n;
 	bool asked = false;
 	size_t i = 0;

@@ -222,8 +222,8 @@ static char *find_objection(const struct replica *r, const struct change_ask *a,
 	if (there != NULL &&
 	    (there->removed || raft_config_is_gone(raft_config(r->raft), there->incarnation)))
 		return xasprintf("the node %s at that address was removed from this cluster: stop it, empty "
-				 "its data directory, and start it with --join or add it again",
-		    there->id);
+				 "its data directory, and start it with %s or add it again",
+		    there->id, join_flag(r));
 	if (there != NULL && c->learner && is_name_of_voter(r, there->id))
 		return xasprintf(
 		    "the member %s is a voter, or about to be one: to make it a learner, remove it first",

@@ -48,6 +48,7 @@ static void say_hello(struct replica *r)
 		.peer_urls = bytes_text(r->o.peer_urls),
 		.client_urls = bytes_text(r->o.client_urls),
 		.founds = bootstrap_founds(r),
+		.tells_spare = 1,
 	};
 
 	if (r->raft != NULL)

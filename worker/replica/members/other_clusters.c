@@ -116,10 +116,10 @@ static void warn_of_member(struct replica *r, const struct peer_hello *hello, st
 				      ": if that one was recovered or restored, empty this node instead, and "
 				      "add it there; "
 				      "if it lost its data directory and formed a cluster of its own, stop "
-				      "it, empty its data directory and start it with --join (the data "
+				      "it, empty its data directory and start it with %s (the data "
 				      "written to it is lost)",
 				(int)dialed.size, (const char *)dialed.data, r->identity.cluster,
-				(int)m.id.size, (const char *)m.id.data, hello->cluster));
+				(int)m.id.size, (const char *)m.id.data, hello->cluster, join_flag(r)));
 }
 
 static void warn_of_caller(struct replica *r, const struct peer_hello *hello)
@@ -130,9 +130,9 @@ static void warn_of_caller(struct replica *r, const struct peer_hello *hello)
 		", but this node belongs to another cluster, %016" PRIx64
 		": if this one was recovered or restored, keep it, and empty the other; "
 		"if it lost its data directory and formed a cluster of its own, stop it, empty its data "
-		"directory and start it with --join (the data written to it is lost); else remove it there",
+		"directory and start it with %s (the data written to it is lost); else remove it there",
 		(int)hello->id.size, (const char *)hello->id.data, (int)hello->peer.size,
-		(const char *)hello->peer.data, hello->cluster, r->identity.cluster));
+		(const char *)hello->peer.data, hello->cluster, r->identity.cluster, join_flag(r)));
 }
 
 void other_clusters_hello(struct replica *r, const struct peer_hello *hello, const struct bytes *dialed)

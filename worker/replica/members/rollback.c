@@ -80,10 +80,10 @@ void rollback_hear(struct replica *r, const struct peer_hello *hello)
 	    raft_pos_compare(r->opened_at, accepted) >= 0)
 		return;
 	log_errorx("this data directory was set back to an earlier copy: its log lacks entries that this "
-		   "node has acknowledged to %.*s; unless this node repairs itself, start it with --join on "
+		   "node has acknowledged to %.*s; unless this node repairs itself, start it with %s on "
 		   "an empty data directory acknowledged=%" PRIu64 " in_term=%" PRIu64 " last=%" PRIu64
 		   " term=%" PRIu64,
-	    (int)hello->id.size, (const char *)hello->id.data, accepted.index, accepted.term,
+	    (int)hello->id.size, (const char *)hello->id.data, join_flag(r), accepted.index, accepted.term,
 	    r->opened_at.index, r->opened_at.term);
 	give_log_up(r);
 }

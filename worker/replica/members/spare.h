@@ -1,0 +1,14 @@
+#ifndef WORKER_REPLICA_MEMBERS_SPARE_H
+#define WORKER_REPLICA_MEMBERS_SPARE_H
+
+#include "worker/replica/base/context.h"
+
+/*
+ * Tells a damaged member with peer URLs whether the others can do without it (docs/decisions/0017).
+ *
+ * Such a node cannot open its replica. It only listens, and its hello says that it is damaged. The leader dials the member's
+ * address in any case, and repeats its verdict there at each tick. No other caller gets one.
+ */
+void spare_tick(struct replica *r);
+
+#endif
