@@ -37,7 +37,8 @@
  *	read I NUMBER
  *	await I PEER INDEX	a client of PEER waits for this entry of leader I
  *	transfer I [TARGET]
- *	unfit I | fit I		I's disk hangs, or works again
+ *	sync I MS | synced I	I's disk has been at one sync for this long; or has none under way
+ *	disk I			what I's core thinks of its disk
  *	crash I [KEEP [half]]	power is lost; KEEP begun writes reached the disk all the same; of the next one the state
  *				that an image brings, not the log
  *	start I
@@ -357,11 +358,20 @@ static void cmd_forge(struct cluster *c, const struct words *w)
 	node_ready(c, n);
 }
 
-static void cmd_unfit(struct cluster *c, const struct words *w)
+static void cmd_sync(struct cluster *c, const struct words *w)
 {
 	struct node *n = cluster_node(c, number(w, 1, 0));
+	struct instant since = instant_add(n->now, span_ms(-(int64_t)number(w, 2, 0)));
 
-	raft_set_unfit(n->raft, w->at[0][0] == 'u', n->now);
+	raft_set_sync(n->raft, w->count > 2 ? since : INSTANT_NEVER, n->now);
+}
+
+static void cmd_disk(struct cluster *c, const struct words *w)
+{
+	static const char *const names[] = { "works", "is slow", "hangs" };
+	struct node *n = cluster_node(c, number(w, 1, 0));
+
+	buf_printf(c->out, "the disk %s\n", names[raft_disk(n->raft, n->now)]);
 }
 
 static void cmd_room(struct cluster *c, const struct words *w)
@@ -561,8 +571,9 @@ static const struct {
 	{ "await", cmd_await },
 	{ "transfer", cmd_transfer },
 	{ "forge", cmd_forge },
-	{ "unfit", cmd_unfit },
-	{ "fit", cmd_unfit },
+	{ "sync", cmd_sync },
+	{ "synced", cmd_sync },
+	{ "disk", cmd_disk },
 	{ "full", cmd_room },
 	{ "spent", cmd_room },
 	{ "room", cmd_room },

@@ -19,6 +19,15 @@ void add_entry(struct raft *r, const struct entry *e)
 	}
 }
 
+void add_noop(struct raft *r, uint64_t time_ms)
+{
+	struct entry noop = { { r->hard.term, r->log.last.index + 1 }, time_ms, ENTRY_NOOP,
+		blob_new((struct bytes){ NULL, 0 }) };
+
+	add_entry(r, &noop);
+	blob_unref(noop.data);
+}
+
 /* A write to disk that is under way covers entries that are now removed. When it completes, it must not declare the
  * entries that replace them durable (E10). */
 void truncate_log(struct raft *r, uint64_t index)

@@ -6,6 +6,8 @@
 /* Adds entries to the log, removes them and commits them, and keeps the list of configurations in step. */
 
 void add_entry(struct raft *r, const struct entry *e);
+/* Adds an empty entry to the leader's log, whatever its limits say. */
+void add_noop(struct raft *r, uint64_t time_ms);
 /* Removes this entry and all later ones. */
 void truncate_log(struct raft *r, uint64_t index);
 /* Marks everything up to `index` as committed. A lower index than before changes nothing. */

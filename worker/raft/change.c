@@ -7,6 +7,7 @@
 #include "worker/raft/draft.h"
 #include "worker/raft/election.h"
 #include "worker/raft/outbox.h"
+#include "worker/raft/pace.h"
 #include "worker/raft/progress.h"
 #include "worker/raft/replication.h"
 #include "worker/raft/rounds.h"
@@ -293,7 +294,7 @@ static void begin_round(struct raft *r, struct progress *p, struct instant now)
 
 /* Has the learner caught up (§4.2.1)? In each round it receives what was committed when the round began. If a round
  * takes less than an election timeout, the learner lags by less than that, and can become a voter. If not, a new
- * round begins, which has less to transfer. */
+ * round begins, which has less to transfer. Where the leader's disk is as slow as the learner's, a round may take longer. */
 static bool has_caught_up(struct raft *r, uint64_t id, struct instant now)
 {
 	struct progress *p = progress_of(r, id);
@@ -304,7 +305,7 @@ static bool has_caught_up(struct raft *r, uint64_t id, struct instant now)
 		begin_round(r, p, now);
 	if (p->match < p->goal || p->round < p->goal_round || p->quarantined)
 		return false;
-	if (!instant_passed(instant_add(p->goal_at, r->o.election), now))
+	if (!instant_passed(instant_add(p->goal_at, pace_patience(r, p, now)), now))
 		return true;
 	begin_round(r, p, now);
 	return false;

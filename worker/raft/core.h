@@ -23,6 +23,14 @@ struct in_flight {
 	size_t bytes;
 };
 
+/* How long a member takes to acknowledge a new entry (pace.c). One entry is timed at a time. */
+struct answer_timing {
+	uint64_t index; /* 0: none is being timed */
+	struct instant since; /* when that entry was added */
+	struct instant last_since; /* the same for the last one that was acknowledged; {0}: none was */
+	struct span last_took;
+};
+
 struct progress {
 	uint64_t id;
 	enum progress_state state;
@@ -51,6 +59,7 @@ struct progress {
 	 * of heartbeats that began it, and the time. */
 	uint64_t goal, goal_round;
 	struct instant goal_at;
+	struct answer_timing timed;
 	struct in_flight window[WINDOW_MESSAGES]; /* a ring */
 	size_t window_head, window_count, window_bytes;
 };
@@ -60,6 +69,20 @@ struct thrift {
 	uint64_t index; /* was sent to a majority alone, and must be committed at `due` */
 	struct instant due;
 	uint64_t late_index; /* the last one that was not */
+};
+
+/* The sync that is under way on this node. */
+struct stall {
+	struct instant since;
+	struct instant noticed; /* when it was first found to be overdue; {0}: it is not */
+	bool has_tried; /* this leader has added a no-op to time the voters */
+	bool gives_way;
+};
+
+struct pace {
+	struct instant write_began, write_ended;
+	struct span write_took;
+	struct stall stall;
 };
 
 struct ticket {
@@ -106,6 +129,8 @@ struct raft {
 	enum quorum_vote votes[RAFT_MEMBERS_MAX]; /* parallel to the configuration's members */
 	struct instant stood; /* when the votes of this candidacy were requested */
 	uint64_t vote_ticket; /* a candidate's own vote counts when this ticket is durable (D2) */
+	uint64_t hard_ticket; /* term and vote are durable with it */
+	struct instant hard_since; /* when it was given */
 	uint64_t term_limit; /* no message raises the term beyond this */
 	struct instant term_limit_until;
 
@@ -119,7 +144,6 @@ struct raft {
 	/* Transfer, §3.10. */
 	uint64_t transfer_to; /* 0: none under way */
 	bool transfer_told;
-	bool unfit; /* the disk hangs, so this node must not lead */
 	struct instant transfer_until;
 
 	/* Space on the disks (space.c). */
@@ -139,6 +163,7 @@ struct raft {
 	uint64_t ticket_given, ticket_durable;
 	struct ticket *tickets;
 	size_t ticket_count, ticket_cap;
+	struct pace pace;
 
 	/* The state. */
 	bool quarantined; /* the state is not trusted */

@@ -3,11 +3,13 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "worker/raft/append.h"
 #include "worker/raft/configs.h"
 #include "worker/raft/invariants.h"
 #include "worker/raft/outbox.h"
+#include "worker/raft/pace.h"
 #include "worker/raft/progress.h"
 #include "worker/raft/read.h"
 #include "worker/raft/thrift.h"
@@ -16,6 +18,8 @@
 
 #define LOST_LEAST_MS 5
 #define LOST_SPREAD_MS 45
+/* A slow write of term and vote may have met a disk that hung, so it prolongs an election by this much at most. */
+#define PROLONGED_MS_MAX 8000
 
 static struct span random_span(struct raft *r, struct span below)
 {
@@ -65,9 +69,6 @@ static enum quorum_vote vote_of(void *arg, uint64_t id)
 
 static void start_leading(struct raft *r, struct instant now)
 {
-	struct entry noop = { { r->hard.term, r->log.last.index + 1 }, r->log.last_time_ms, ENTRY_NOOP,
-		NULL };
-
 	follow_config(r);
 	/* All members count as heard, because none has had time to answer the new leader yet. */
 	for (size_t i = 0; i < r->peer_count; i++) {
@@ -83,9 +84,7 @@ static void start_leading(struct raft *r, struct instant now)
 	r->heartbeat_at = instant_add(now, r->o.heartbeat);
 	r->quorum_check_at = instant_add(now, r->o.election);
 	/* Committing an entry of this term tells the leader which older entries are committed (§6.4). */
-	noop.data = blob_new((struct bytes){ NULL, 0 });
-	add_entry(r, &noop);
-	blob_unref(noop.data);
+	add_noop(r, r->log.last_time_ms);
 }
 
 static void stop_leading(struct raft *r)
@@ -213,10 +212,28 @@ static bool may_be_needed(const struct raft *r)
 	return is_voter(r) || quorum_has(&raft_config_committed(r)->quorum, r->o.self);
 }
 
+/* While a term or vote is being written, an election is under way, and a new one would only discard it (E17). */
+static bool waits_for_disk(const struct raft *r, struct instant now)
+{
+	return r->ticket_durable < r->hard_ticket || pace_is_stalled(r, now);
+}
+
+/* The other nodes probably need as long for their votes, and may have to finish another sync first (E17). */
+void prolong_election(struct raft *r, struct instant now)
+{
+	struct span took = instant_between(r->hard_since, now);
+
+	if (r->leader != 0 || took.ns <= r->o.heartbeat.ns)
+		return;
+	reset_election(r, now);
+	r->election_at =
+	    instant_add(r->election_at, (struct span){ MIN(2 * took.ns, span_ms(PROLONGED_MS_MAX).ns) });
+}
+
 void stand(struct raft *r, struct instant now)
 {
-	/* These nodes never become leader, but they go on voting (E12). */
-	if (!may_be_needed(r) || r->unfit || r->quarantined) {
+	/* These nodes do not become leader, but they go on voting (E12). */
+	if (!may_be_needed(r) || waits_for_disk(r, now) || r->quarantined) {
 		r->leader = 0;
 		reset_election(r, now);
 		return;
@@ -316,7 +333,7 @@ void on_vote_answer(struct raft *r, const struct raft_message *m, struct instant
 void on_timeout_now(struct raft *r, const struct raft_message *m, struct instant now)
 {
 	if (r->role != RAFT_FOLLOWER || m->term != r->hard.term || m->from != r->leader || !is_voter(r) ||
-	    r->unfit || r->quarantined)
+	    pace_is_stalled(r, now) || r->quarantined)
 		return;
 	become_candidate(r, true, now);
 }

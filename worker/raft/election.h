@@ -7,6 +7,8 @@
 
 void become_follower(struct raft *r, uint64_t term, uint64_t leader, struct instant now);
 void reset_election(struct raft *r, struct instant now);
+/* Term and vote have become durable. If that was slow, the election gets more time. */
+void prolong_election(struct raft *r, struct instant now);
 /* Starts an election with a pre-vote, if this node may become leader. */
 void stand(struct raft *r, struct instant now);
 /* Has this node heard from a leader within the election timeout? */

@@ -10,6 +10,7 @@
 #include "worker/raft/image.h"
 #include "worker/raft/invariants.h"
 #include "worker/raft/outbox.h"
+#include "worker/raft/pace.h"
 #include "worker/raft/progress.h"
 #include "worker/raft/read.h"
 #include "worker/raft/replication.h"
@@ -87,7 +88,7 @@ static void tick_leader(struct raft *r, struct instant now)
 			return;
 		}
 	}
-	if (!tick_transfer(r, now))
+	if (!tick_transfer(r, now) || !pace_tick(r, now))
 		return;
 	tick_space(r, now);
 	thrift_tick(r, now);
@@ -256,7 +257,10 @@ void raft_persisted(struct raft *r, uint64_t ticket, struct instant now)
 	if (ticket <= r->ticket_durable)
 		return;
 	r->now = now;
+	if (r->ticket_durable < r->hard_ticket && ticket >= r->hard_ticket)
+		prolong_election(r, now);
 	r->ticket_durable = ticket;
+	pace_end_write(r, now);
 	complete_tickets(r, ticket);
 	count_own_vote(r, now);
 	/* The leader's own copy counts from now on. */
@@ -278,6 +282,11 @@ static void gather_persist(struct raft *r, struct raft_ready *rd)
 	rd->persist = rd->hard_changed || rd->entry_count > 0 || rd->install;
 	if (!rd->persist)
 		return;
+	pace_begin_write(r);
+	if (rd->hard_changed) {
+		r->hard_ticket = r->ticket_given + 1;
+		r->hard_since = r->now;
+	}
 	if (rd->hard_changed || rd->install)
 		r->apply_ticket = r->ticket_given + 1;
 	r->hard_dirty = false;

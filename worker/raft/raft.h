@@ -29,7 +29,7 @@
  * parallel (§10.2.1), pipelined appends in a window (§10.2.2), fast back-off after a conflict (§3.5), a no-op at the
  * start of each term, ReadIndex on leader and followers (§6.4), leadership transfer (§3.10), learners and changes of
  * members by joint configurations (§4), and images for members that need entries which the log no longer has (§5).
- * Beyond the thesis, there are nodes whose disk hangs (raft_set_unfit()) or is full (raft_set_space()), and nodes
+ * Beyond the thesis, there are nodes whose disk is slow (raft_set_sync()) or is full (raft_set_space()), and nodes
  * whose state is not trusted (raft_quarantine()).
  */
 struct raft;
@@ -140,17 +140,19 @@ void raft_await(struct raft *r, uint64_t peer, uint64_t index);
 
 /* Transfers leadership (§3.10) to this voter, or if `target` is 0 to the most up-to-date one, preferably one with
  * free disk space. The target receives the rest of the log and is then told to start an election. Until it leads, or
- * an election timeout has passed (T2), proposals return ERR_NOT_LEADER. Errors: ERR_NOT_LEADER; ERR_BUSY: another
+ * the transfer's time is up (T2), proposals return ERR_NOT_LEADER. Errors: ERR_NOT_LEADER; ERR_BUSY: another
  * transfer is under way; ERR_NOT_FOUND: there is no such other voter, or its disk is full and this node's is not. */
 enum err raft_transfer(struct raft *r, uint64_t target, struct instant now);
 
 /* Is such a transfer under way? */
 bool raft_is_handing_over(const struct raft *r);
 
-/* Tells the core that this node's disk hangs, or works again. While it hangs, the node must not lead and starts no
- * elections. A leader transfers its leadership, and steps down if nobody has taken over within an election timeout. A
- * single voter goes on leading. */
-void raft_set_unfit(struct raft *r, bool unfit, struct instant now);
+/*
+ * Tells the core when the disk began the sync that is under way; INSTANT_NEVER: there is none. Call it before each raft_tick().
+ * While a sync takes longer than an election timeout, the node starts no election. A leader then transfers its leadership
+ * to a voter whose disk is much faster, and steps down if that fails. Without such a voter it goes on leading (E16).
+ */
+void raft_set_sync(struct raft *r, struct instant since, struct instant now);
 
 /*
  * Tells the core how much space is left on this node's disk; initially enough. While it is SHORT, a leader proposes
@@ -304,6 +306,14 @@ const struct raft_config *raft_config_committed(const struct raft *r);
 /* On a leader, how long the oldest unapplied entry has been waiting, since it was proposed or since this node began
  * to lead. An entry that is proposed now will hardly be applied sooner. 0 on other nodes, and if nothing waits. */
 struct span raft_backlog(const struct raft *r, struct instant now);
+
+/* How long the last write to this node's log took, from its own start. 0 if there was none for a minute. */
+struct span raft_write_time(const struct raft *r, struct instant now);
+
+/* What the sync under way says about the disk. SLOW: it takes longer than an election timeout. HANGS: this leader gives way
+ * for it, or it takes ten election timeouts and much longer than the last write. */
+enum raft_disk { RAFT_DISK_WORKS, RAFT_DISK_SLOW, RAFT_DISK_HANGS };
+enum raft_disk raft_disk(const struct raft *r, struct instant now);
 
 /* On a leader, the log time that an entry would get now. */
 uint64_t raft_time_ms(const struct raft *r, struct instant now);

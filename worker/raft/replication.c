@@ -9,6 +9,7 @@
 #include "worker/raft/configs.h"
 #include "worker/raft/election.h"
 #include "worker/raft/outbox.h"
+#include "worker/raft/pace.h"
 #include "worker/raft/progress.h"
 #include "worker/raft/read.h"
 #include "worker/raft/space.h"
@@ -299,6 +300,7 @@ static void on_append_accepted(struct raft *r, struct progress *p, uint64_t inde
 {
 	if (index > p->match) {
 		p->match = index;
+		pace_note_match(p, r->now);
 		count_commit(r);
 	}
 	if (p->next <= p->match)

@@ -3,6 +3,7 @@
 #include "worker/raft/configs.h"
 #include "worker/raft/election.h"
 #include "worker/raft/outbox.h"
+#include "worker/raft/pace.h"
 #include "worker/raft/progress.h"
 
 /* Leadership transfer (§3.10), so that a planned stop doesn't leave the cluster without a leader for an election
@@ -12,7 +13,7 @@ void begin_transfer(struct raft *r, const struct progress *p, struct instant now
 {
 	r->transfer_to = p->id;
 	r->transfer_told = false;
-	r->transfer_until = instant_add(now, r->o.election);
+	r->transfer_until = instant_add(now, pace_patience(r, p, now));
 }
 
 enum err raft_transfer(struct raft *r, uint64_t target, struct instant now)
@@ -36,13 +37,6 @@ enum err raft_transfer(struct raft *r, uint64_t target, struct instant now)
 	return ERR_OK;
 }
 
-void raft_set_unfit(struct raft *r, bool unfit, struct instant now)
-{
-	if (unfit && !r->unfit && r->role == RAFT_LEADER)
-		raft_transfer(r, 0, now); /* if nobody can take over, tick_transfer() steps down */
-	r->unfit = unfit;
-}
-
 /* Tells the target to start its election when it has the whole log: with less it could lose. */
 void drive_transfer(struct raft *r)
 {
@@ -54,20 +48,13 @@ void drive_transfer(struct raft *r)
 	send_now(r, RAFT_TIMEOUT_NOW, p->id);
 }
 
-/* A single voter with a hanging disk goes on leading, because there is nobody else. Without a trusted state even it
- * can't. */
-static bool must_not_lead(const struct raft *r)
-{
-	return r->quarantined || (r->unfit && !is_alone(r));
-}
-
-/* If the target is dead or lags, the transfer ends after an election timeout, and this leader goes on (T2). If it
- * must not lead, it steps down instead. Returns false if it did. */
+/* If the target is dead or lags, the transfer ends when its time is up, and this leader goes on (T2). Without a trusted
+ * state it steps down instead. Returns false if it did. */
 bool tick_transfer(struct raft *r, struct instant now)
 {
 	if (r->transfer_to != 0 && instant_passed(r->transfer_until, now))
 		r->transfer_to = 0;
-	if (r->transfer_to != 0 || !must_not_lead(r))
+	if (r->transfer_to != 0 || !r->quarantined)
 		return true;
 	become_follower(r, r->hard.term, 0, now);
 	return false;

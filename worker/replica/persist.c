@@ -4,6 +4,7 @@
 
 #include "common/report/log.h"
 #include "worker/replica/base/entry_times.h"
+#include "worker/replica/base/slow_disk.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/apply.h"
 #include "worker/replica/requests/writes/room.h"
@@ -13,6 +14,9 @@
 #include "worker/replica/base/peer_meter.h"
 
 #define MARK_CLEAN_MS 50
+/* On a slow disk, the next write would wait long behind the mark. */
+#define MARK_CLEAN_SLOW_MS 2000
+#define SLOW_LINE_MS 60000
 
 /* A message that promises something (a vote, an acknowledgement). It leaves when its ticket is durable. */
 struct promise {
@@ -24,11 +28,10 @@ struct persistence {
 	uint64_t durable; /* the last durable ticket */
 	struct promise *held;
 	size_t held_count, held_cap;
-	bool disk_hangs;
-	struct instant suspect; /* when the work that is late was submitted */
-	struct instant suspected; /* when it was first found to be late */
-	bool clean_due;
-	struct instant clean_at;
+	uint64_t given; /* the last ticket */
+	bool disk_hangs; /* as the log has said */
+	struct instant slow_line_at; /* the log does not call the disk slow again before then */
+	struct instant clean_at; /* INSTANT_NEVER: no mark is due */
 	/* Used on the log lane only: */
 	bool unsynced;
 	uint64_t entries; /* since the last sync */
@@ -130,6 +133,7 @@ enum err persist_finish(struct replica *r)
 void persist_init(struct replica *r)
 {
 	r->persistence = xcalloc(1, sizeof(*r->persistence));
+	r->persistence->clean_at = INSTANT_NEVER;
 }
 
 void persist_fini(struct replica *r)
@@ -178,6 +182,37 @@ static void release_promises(struct replica *r, uint64_t ticket)
 		p->held[i] = p->held[i + sent];
 }
 
+static void log_disk(struct replica *r, enum raft_disk disk, struct instant since)
+{
+	struct persistence *p = r->persistence;
+	long long ms = disk != RAFT_DISK_WORKS ? span_to_ms(instant_between(since, r->now)) : 0;
+
+	if (disk == RAFT_DISK_HANGS && !p->disk_hangs) {
+		log_warnx("the disk hangs: a sync has not returned for %lld ms%s", ms,
+		    raft_config(r->raft)->count == 1             ? ""
+		    : leads(r) && !raft_is_handing_over(r->raft) ? "; no other voter's disk is better"
+								 : "; this node will not lead until it does");
+	} else if (disk != RAFT_DISK_HANGS && p->disk_hangs) {
+		log_info("the disk works again");
+	} else if (disk == RAFT_DISK_SLOW && instant_passed(p->slow_line_at, r->now)) {
+		log_warnx("the disk is slow: a sync takes %lld ms or more, and writes wait for it", ms);
+		p->slow_line_at = instant_add(r->now, span_ms(SLOW_LINE_MS));
+	}
+	p->disk_hangs = disk == RAFT_DISK_HANGS;
+}
+
+/* Tells raft how long the disk has been at its sync, so that a leader can give way. The other nodes would never notice,
+ * because heartbeats need no disk. Nothing is lost, because the log is complete in memory. */
+static void watch_disk(struct replica *r)
+{
+	struct instant since = work_step_began(r->log_lane);
+
+	if (!takes_part(r))
+		return;
+	raft_set_sync(r->raft, since, r->now);
+	log_disk(r, raft_disk(r->raft, r->now), since);
+}
+
 static void take_persist(struct replica *r, struct work *work)
 {
 	struct persist_work *w = (struct persist_work *)work;
@@ -191,6 +226,10 @@ static void take_persist(struct replica *r, struct work *work)
 	/* Votes and acknowledgements leave only now: the sync has returned, so a crash can't undo them (§3.8). */
 	raft_persisted(r->raft, w->ticket, r->now);
 	release_promises(r, w->ticket);
+	watch_disk(r);
+	if (w->ticket == r->persistence->given)
+		r->persistence->clean_at =
+		    instant_add(r->now, span_ms(slow_disk_is_on(r) ? MARK_CLEAN_SLOW_MS : MARK_CLEAN_MS));
 	if (w->entries.count == 0)
 		return;
 	entry_times_durable(r, w->entries.data[w->entries.count - 1].pos.index);
@@ -219,9 +258,15 @@ static void free_fetch(struct replica *r, struct work *work)
 	free(work);
 }
 
+static void take_mark(struct replica *r, struct work *work)
+{
+	(void)work;
+	watch_disk(r);
+}
+
 static const struct work_kind persist_kind = { run_persist, take_persist, free_persist, PART_LOG, "the log" };
 static const struct work_kind fetch_kind = { run_fetch, take_fetch, free_fetch, PART_LOG, "the log" };
-static const struct work_kind clean_kind = { run_mark_clean, NULL, work_free, PART_LOG, "the log" };
+static const struct work_kind clean_kind = { run_mark_clean, take_mark, work_free, PART_LOG, "the log" };
 
 void persist_ready(struct replica *r, const struct raft_ready *rd)
 {
@@ -245,8 +290,8 @@ void persist_ready(struct replica *r, const struct raft_ready *rd)
 	if (rd->entry_count > 0)
 		entry_times_given(r, rd->entries[0].pos.index, rd->entries[rd->entry_count - 1].pos.index);
 	/* Every write postpones the mark, so a busy log doesn't get one. */
-	r->persistence->clean_due = true;
-	r->persistence->clean_at = instant_add(r->now, span_ms(MARK_CLEAN_MS));
+	r->persistence->given = rd->ticket;
+	r->persistence->clean_at = INSTANT_NEVER;
 	work_submit(r->log_lane, &persist_kind, &w->work);
 }
 
@@ -258,54 +303,16 @@ void persist_fetch(struct replica *r, const struct raft_fetch *fetch)
 	work_submit(r->log_lane, &fetch_kind, &w->work);
 }
 
-/* After 50 ms without writes the log notes that everything before is durable. The next start then knows that a broken
+/* After a pause in the writes, the log notes that everything before is durable. The next start then knows that a broken
  * record before this mark is damage, not the torn end of an interrupted write. */
 static void mark_clean(struct replica *r)
 {
 	struct persistence *p = r->persistence;
 
-	if (!p->clean_due || !instant_passed(p->clean_at, r->now))
+	if (!instant_passed(p->clean_at, r->now))
 		return;
-	p->clean_due = false;
+	p->clean_at = INSTANT_NEVER;
 	work_submit(r->log_lane, &clean_kind, xcalloc(1, sizeof(struct work)));
-}
-
-/* Looks twice, a heartbeat apart. After SIGSTOP or a suspended machine the last sync looks old, but returns in a
- * moment. */
-static bool is_hung(struct replica *r)
-{
-	const struct work *oldest = work_oldest(r->log_lane);
-	struct persistence *p = r->persistence;
-
-	if (oldest == NULL || !instant_passed(instant_add(oldest->since, r->o.election), r->now))
-		return false;
-	/* Once the disk has hung, a single late sync is enough: it must not switch back and forth. */
-	if (p->disk_hangs)
-		return true;
-	if (p->suspect.ns != oldest->since.ns) {
-		p->suspect = oldest->since;
-		p->suspected = r->now;
-	}
-	return instant_passed(instant_add(p->suspected, r->o.heartbeat), r->now);
-}
-
-/* Tells raft when the disk hangs, so that the node gives up leadership at once. The other nodes would notice only
- * after an election timeout, or never: heartbeats need no disk. Nothing is lost, because the log is complete in
- * memory. */
-static void watch_disk(struct replica *r)
-{
-	bool hangs = is_hung(r);
-
-	if (r->raft == NULL || hangs == r->persistence->disk_hangs)
-		return;
-	r->persistence->disk_hangs = hangs;
-	if (hangs)
-		log_warnx("the disk hangs: a sync has not returned for %lld ms%s",
-		    (long long)span_to_ms(instant_between(work_oldest(r->log_lane)->since, r->now)),
-		    raft_config(r->raft)->count > 1 ? "; this node will not lead until it does" : "");
-	else
-		log_info("the disk works again");
-	raft_set_unfit(r->raft, hangs, r->now);
 }
 
 void persist_tick(struct replica *r)
@@ -316,5 +323,5 @@ void persist_tick(struct replica *r)
 
 struct instant persist_deadline(const struct replica *r)
 {
-	return r->persistence->clean_due ? r->persistence->clean_at : INSTANT_NEVER;
+	return r->persistence->clean_at;
 }

@@ -20,8 +20,7 @@ void persist_promises(struct replica *r, const struct raft_ready *rd);
 void persist_fetch(struct replica *r, const struct raft_fetch *fetch);
 void send_messages(struct replica *r, const struct raft_message *messages, size_t count);
 
-/* Checks whether the disk hangs, which is when a sync takes longer than an election timeout. Then the node must not
- * lead. */
+/* Tells raft about the sync that is under way (raft_set_sync()), and logs a disk that is slow or hangs. */
 void persist_tick(struct replica *r);
 struct instant persist_deadline(const struct replica *r);
 

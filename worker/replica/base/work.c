@@ -2,6 +2,7 @@
 
 #include <assert.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "worker/replica/base/context.h"
 
@@ -16,6 +17,8 @@ struct work_lane {
 	const struct work_finish *finish;
 	struct works out; /* on the lane, oldest first */
 	struct works over; /* done, but not taken over yet */
+	struct instant returned; /* when work was last taken over */
+	atomic_int_least64_t step_ns; /* when run_as_one() last completed a work */
 	size_t count; /* of both lists */
 	size_t counts[WORK_CLASSES_MAX]; /* the same by class */
 };
@@ -42,8 +45,10 @@ static void run_as_one(struct work_lane *l, struct jobs *jobs)
 	struct job *job;
 
 	/* After an error the rest must not run: it could build on what has failed. */
-	for (job = STAILQ_FIRST(jobs); e == ERR_OK && job != NULL; job = STAILQ_NEXT(job, link))
+	for (job = STAILQ_FIRST(jobs); e == ERR_OK && job != NULL; job = STAILQ_NEXT(job, link)) {
 		e = run_work(l->r, work_of(job));
+		atomic_store_explicit(&l->step_ns, lane_now(l->r).ns, memory_order_relaxed);
+	}
 	if (e == ERR_OK && (e = l->finish->run(l->r)) != ERR_OK)
 		lanes_note(l->r, l->finish->part, l->finish->what, e);
 	STAILQ_FOREACH (job, jobs, link)
@@ -151,6 +156,7 @@ void work_take_over(struct work_lane *l)
 	/* Each work is removed before done() runs, because done() may submit more. */
 	while ((w = STAILQ_FIRST(&l->over)) != NULL) {
 		STAILQ_REMOVE_HEAD(&l->over, link);
+		l->returned = r->now;
 		l->count--;
 		l->counts[w->work_class]--;
 		/* This work may only have been refused, for the error of another. */
@@ -172,9 +178,14 @@ size_t work_count_of(const struct work_lane *l, unsigned work_class)
 	return l->counts[work_class];
 }
 
-const struct work *work_oldest(const struct work_lane *l)
+struct instant work_step_began(const struct work_lane *l)
 {
-	return STAILQ_FIRST(&l->out);
+	const struct work *oldest = STAILQ_FIRST(&l->out);
+	int64_t ns = atomic_load_explicit(&l->step_ns, memory_order_relaxed);
+
+	if (oldest == NULL || !STAILQ_EMPTY(&l->over))
+		return INSTANT_NEVER;
+	return (struct instant){ MAX(MAX(oldest->since.ns, l->returned.ns), ns) };
 }
 
 void work_free(struct replica *r, struct work *w)

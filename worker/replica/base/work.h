@@ -75,8 +75,9 @@ void work_take_over(struct work_lane *l);
 size_t work_count(const struct work_lane *l);
 /* The same for one class. */
 size_t work_count_of(const struct work_lane *l, unsigned work_class);
-/* The oldest work that is not completed; NULL if there is none. */
-const struct work *work_oldest(const struct work_lane *l);
+/* When the lane began what it is doing, which on a lane with `finish` is one work or the end of a turn. The time that work has waited
+ * behind other work does not count. INSTANT_NEVER: the lane is idle, or has just returned work. */
+struct instant work_step_began(const struct work_lane *l);
 
 /* A free() for work that owns nothing else. */
 void work_free(struct replica *r, struct work *w);

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "worker/replica/base/slow_disk.h"
 #include "worker/replica/requests/answer.h"
 
 #define SHARED_MS 100
@@ -39,9 +40,14 @@ size_t health_count(const struct replica *r)
 	return r->health->count;
 }
 
+/* A slow disk delays what is applied. It does not excuse a node that has lost its leader. */
 static struct span limit(const struct replica *r)
 {
-	return span_times(r->o.election, 2);
+	struct span usual = span_times(r->o.election, 2);
+
+	if (r->raft == NULL || raft_view(r->raft).leader == 0)
+		return usual;
+	return (struct span){ usual.ns + slow_disk_extension(r, usual).ns };
 }
 
 /* Does this node answer reads from its own state? */

@@ -1,0 +1,26 @@
+#ifndef WORKER_RAFT_PACE_H
+#define WORKER_RAFT_PACE_H
+
+#include "worker/raft/core.h"
+
+/*
+ * How fast the disks are. A fixed bound cannot tell a sick disk from a trouble that all members share, so the leader compares:
+ * it gives way only to a voter that stores an entry in a fraction of the time that its own sync has taken (E16). It times the
+ * voters' acknowledgements itself, so they need not report anything.
+ */
+
+/* raft_ready() is about to hand out something to persist. Call it before the ticket is given. */
+void pace_begin_write(struct raft *r);
+/* Further tickets have become durable. */
+void pace_end_write(struct raft *r, struct instant now);
+/* The member's `match` has risen. */
+void pace_note_match(struct progress *p, struct instant now);
+
+/* How long to wait for this member to store entries: an election timeout, and more if its disk and this node's are both slow. */
+struct span pace_patience(const struct raft *r, const struct progress *p, struct instant now);
+/* Is a sync overdue? Then this node starts no election, because its own vote would have to wait behind that sync. */
+bool pace_is_stalled(const struct raft *r, struct instant now);
+/* Lets a leader whose sync is overdue give way. Returns false if it no longer leads. */
+bool pace_tick(struct raft *r, struct instant now);
+
+#endif

@@ -1,0 +1,22 @@
+#include "worker/replica/base/slow_disk.h"
+
+#include <sys/param.h>
+
+/* A write may wait for an election or for a commit of the state, and for two syncs of the log. */
+#define SYNCS_OF_A_REQUEST 10
+#define EXTENDED_MS_MAX 60000
+
+bool slow_disk_is_on(const struct replica *r)
+{
+	return r->raft != NULL && raft_write_time(r->raft, r->now).ns > r->o.election.ns / 2;
+}
+
+struct span slow_disk_extension(const struct replica *r, struct span limit)
+{
+	struct span needed;
+
+	if (!slow_disk_is_on(r))
+		return span_ms(0);
+	needed = span_times(raft_write_time(r->raft, r->now), SYNCS_OF_A_REQUEST);
+	return (struct span){ MAX(MIN(needed.ns, span_ms(EXTENDED_MS_MAX).ns) - limit.ns, 0) };
+}
