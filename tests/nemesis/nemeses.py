@@ -504,6 +504,21 @@ def slow_disks(world, _dice, seconds):
         node.recover()
 
 
+@nemesis("disk", goes_on=False, alone=True)
+def all_disks_are_very_slow(world, dice, seconds):
+    """Each sync takes longer than an election timeout. Nobody could do better, so the leader stays."""
+    ms = dice.choice([700, 1000, 1500])
+    leader = leader_of(world)
+    term = wait_until(lambda: status(leader), f"the status of {leader.id}")["term"]
+    for node in world.all:
+        node.fall_ill(f"slower {ms}")
+    time.sleep(max(seconds, 4 * ms / 1000))
+    terms = {s["term"] for s in map(status, world.all) if s}
+    for node in world.all:
+        node.recover()
+    assert terms == {term}, f"the term went from {term} to {sorted(terms)}, because each sync took {ms} ms"
+
+
 def is_dispensable(node, path):
     """The past is also in memory, and a state that is being built fails alone. So a node gives these files up, and goes on."""
     folder = os.path.relpath(path, node.data).split(os.sep)[0]

@@ -21,7 +21,10 @@ static struct sim_lane *lane_of(struct lane *l)
 static struct span cost(struct node *n)
 {
 	const struct plan *p = &n->universe->plan;
+	const struct slow_spell *spell = &n->universe->nemesis.spell;
 
+	if (!n->universe->nemesis.stopped && spell->until.ns > n->universe->now.ns)
+		return dice_span(&n->dice, (struct span){ spell->turn.ns * 3 / 4 }, spell->turn);
 	if (n->slow_until.ns > n->universe->now.ns)
 		return dice_span_skewed(&n->dice, p->disk_least, p->disk_slow_most);
 	return dice_span_skewed(&n->dice, p->disk_least, p->disk_most);

@@ -49,6 +49,7 @@ static bool (*const strikes[FAULTS])(struct universe *u) = {
 	[FAULT_VALUE_DAMAGE] = strike_value_damage,
 	[FAULT_PURGE] = strike_purge,
 	[FAULT_LONG_ENTRY] = strike_long_entry,
+	[FAULT_ALL_SLOW] = strike_all_slow,
 };
 
 void nemesis_count(struct universe *u, enum fault f)

@@ -3,6 +3,7 @@
 
 #include "common/random.h"
 #include "tests/sim/plan.h"
+#include "tests/sim/slow_disks.h"
 
 /* Whoever breaks things: from time to time one of the faults that the plan has drawn, and its end after a while. */
 struct universe;
@@ -36,6 +37,7 @@ struct nemesis {
 	enum moment relay_moment;
 	int relay_off;
 	struct trap trap;
+	struct slow_spell spell;
 	uint64_t next; /* the fault whose turn it is */
 };
 

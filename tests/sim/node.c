@@ -147,6 +147,8 @@ bool node_is_slow(const struct node *n)
 {
 	struct instant until = n->slow_until.ns > n->hung_until.ns ? n->slow_until : n->hung_until;
 
+	if (n->universe->nemesis.spell.until.ns + n->universe->nemesis.spell.turn.ns > until.ns)
+		until = instant_add(n->universe->nemesis.spell.until, n->universe->nemesis.spell.turn);
 	if (n->state_held_until.ns > until.ns)
 		until = n->state_held_until;
 	return until.ns + n->universe->plan.disk_slow_most.ns > n->universe->now.ns;

@@ -413,6 +413,19 @@ static void draw_scarcity(struct plan *p)
 		p->amplification = dice_between(&own, 20, 1000);
 }
 
+/* One seed in twenty, and none that was kept for an earlier bug. Half of them have no other fault, so that its laws apply. */
+static void draw_all_slow(struct plan *p)
+{
+	if (p->seed % 20 != 19 || p->seed < 100)
+		return;
+	if (p->seed % 40 == 19) {
+		plan_drop(p, UINT64_MAX);
+		p->without = 0;
+		p->members = p->nodes;
+	}
+	p->faults[FAULT_ALL_SLOW] = true;
+}
+
 void plan_draw(struct plan *p, uint64_t seed, struct span length)
 {
 	struct random r = { seed * 2 + 1 };
@@ -451,6 +464,7 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 	draw_archive(p);
 	draw_delete_limits(p);
 	draw_scarcity(p);
+	draw_all_slow(p);
 	/* One seed in eight and those from 9000 to 9999, but none that was kept for an earlier bug. */
 	p->ships = (seed % 8 == 7 && seed > 200) || seed / 1000 == 9;
 	quicken(p);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 /*
@@ -14,6 +15,7 @@
  *
  *	hang	it does not come back as long as the file says so
  *	slow MS	it takes so much longer
+ *	slower MS	the same, and so does fsync(), which makes the names of files durable
  *	fail	it fails with EIO; the file is gone then, so that this happens once. SICK_DISK.failed says "PID PATH"
  *	fail P	the same, for a file whose path begins with P
  *	broken	it fails with EIO each time
@@ -69,6 +71,21 @@ static bool fails_once(int fd, const char *only)
 	return true;
 }
 
+static void delay(const char *text, const char *word)
+{
+	if (strncmp(text, word, strlen(word)) == 0)
+		usleep((useconds_t)atoi(text + strlen(word)) * 1000);
+}
+
+int fsync(int fd)
+{
+	char text[PATH_BYTES];
+
+	if (!is_spared(fd))
+		delay(illness(text, sizeof(text)), "slower ");
+	return (int)syscall(SYS_fsync, fd);
+}
+
 int fdatasync(int fd)
 {
 	char text[PATH_BYTES];
@@ -79,8 +96,8 @@ int fdatasync(int fd)
 		return real(fd);
 	while (strncmp(illness(text, sizeof(text)), "hang", 4) == 0)
 		usleep(10000);
-	if (strncmp(text, "slow ", 5) == 0)
-		usleep((useconds_t)atoi(text + 5) * 1000);
+	delay(text, "slow ");
+	delay(text, "slower ");
 	if (strncmp(text, "broken", 6) == 0 || (strncmp(text, "fail", 4) == 0 && fails_once(fd, text + 4))) {
 		errno = EIO;
 		return -1;

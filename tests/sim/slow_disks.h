@@ -1,0 +1,25 @@
+#ifndef TESTS_SIM_SLOW_DISKS_H
+#define TESTS_SIM_SLOW_DISKS_H
+
+#include "common/clock.h"
+
+/*
+ * All disks are slow for a while, as behind one SAN: each turn of a lane takes about the same time, up to four election
+ * timeouts. In a universe without other faults, these laws hold at the end of such a spell:
+ *
+ *	the cluster has the term that it had before (E16)
+ *	if the spell began with the death of the leader, there is a new one (E17)
+ */
+struct universe;
+
+struct slow_spell {
+	struct instant until;
+	struct instant next; /* no spell begins before */
+	struct span turn; /* of a lane */
+	uint64_t term; /* at its beginning */
+	bool has_killed;
+};
+
+bool strike_all_slow(struct universe *u);
+
+#endif
