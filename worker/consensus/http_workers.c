@@ -295,6 +295,7 @@ void http_workers_tell_cluster(struct http_workers *ds)
 	if (now.cluster == told.cluster && now.listed_cluster == told.listed_cluster &&
 	    now.member == told.member && now.term == told.term && now.leaderless == told.leaderless &&
 	    now.sessions_index == told.sessions_index && now.level == told.level &&
+	    now.extension_ms == told.extension_ms &&
 	    memcmp(now.login_key.data, ds->login_key, sizeof(ds->login_key)) == 0)
 		return;
 	memcpy(ds->login_key, now.login_key.data, sizeof(ds->login_key));

@@ -1,5 +1,7 @@
 #include "worker/http_worker/answers.h"
 
+#include <sys/param.h>
+
 #include "common/report/log.h"
 #include "worker/http_worker/costs.h"
 #include "worker/http_worker/credential.h"
@@ -51,6 +53,7 @@ static void on_cluster(void *arg, const struct ipc_cluster *m)
 	node->member = m->member;
 	node->term = m->term;
 	node->level = m->level;
+	h->extension_ms = m->extension_ms;
 	h->logins.has_key = m->login_key.size == sizeof(h->logins.key);
 	if (h->logins.has_key)
 		memcpy(h->logins.key, m->login_key.data, m->login_key.size);
@@ -288,8 +291,9 @@ static void sweep_flights(void *arg)
 	size_t at = 0;
 
 	while ((f = flights_next(h->flights, &at)) != NULL) {
-		struct span slack =
-		    span_ms(f->sent && !f->watch.suspended ? ANSWERS_SLACK_MS + f->overtime_ms : 0);
+		struct span slack = span_ms(f->sent && !f->watch.suspended
+						? ANSWERS_SLACK_MS + MAX(f->overtime_ms, h->extension_ms)
+						: 0);
 
 		if (instant_passed(instant_add(f->until, slack), http_now(h)))
 			expire_flight(h, f);

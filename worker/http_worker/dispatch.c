@@ -49,6 +49,14 @@ static uint64_t group_of_flight(const struct flight *f)
 	return s->credit.group;
 }
 
+/* Would the client wait for longer than [limits] request? */
+static bool is_at_limit(const struct flight *f)
+{
+	struct span most = f->call->http->worker->conf->limits_request;
+
+	return f->wait_ms == 0 && span_to_ms(instant_between(f->begun, f->until)) >= span_to_ms(most);
+}
+
 void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 {
 	struct http *h = f->call->http;
@@ -59,6 +67,7 @@ void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 		.level = (uint8_t)f->level,
 		.time_ms = flight_ms_between(instant_passed(wait_until, now) ? now : wait_until, f->until),
 		.wait_ms = f->wait_ms > 0 ? flight_ms_between(now, wait_until) : f->overtime_ms,
+		.at_limit = is_at_limit(f),
 		.min_revision = f->min_revision,
 		.spared = f->call->call.spared,
 		.cluster = f->cluster,

@@ -62,6 +62,7 @@ struct http {
 	uint64_t received; /* bytes of results from the current consensus worker */
 	struct ipc_holds holds; /* the last HOLDS message that was sent */
 	struct instant led_at; /* while the node is leaderless: since when */
+	uint32_t extension_ms; /* as in the last CLUSTER message */
 	size_t streams; /* the number of streams that have begun and not ended */
 	size_t watches; /* the same for watches, which do not count as streams */
 	enum hot_scope measuring; /* the costs that the consensus worker wants to know */

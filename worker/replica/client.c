@@ -20,6 +20,7 @@
 #include "worker/replica/requests/leases/waiters.h"
 #include "worker/replica/requests/watches/watch.h"
 #include "worker/replica/requests/reads/read_queues.h"
+#include "worker/replica/base/slow_disk.h"
 #include "worker/replica/state/state.h"
 
 /* Requests of a replica's clients. In the consensus worker these are the HTTP workers. */
@@ -36,6 +37,7 @@ static void take_request(struct replica *r, uint32_t client, const struct ipc_re
 		.credential = q->credential,
 		.token = q->token,
 		.operation = q->operation,
+		.at_limit = q->at_limit != 0,
 		.leader_only = q->leader_only != 0 };
 	struct buf limit = { 0 };
 	enum err e;
@@ -82,6 +84,7 @@ struct ipc_cluster replica_standing(const struct replica *r)
 		.listed_cluster = r->raft != NULL ? raft_config(r->raft)->cluster_id : 0,
 		.member = replica_member_id(r, r->identity.incarnation),
 		.term = v.term,
+		.extension_ms = (uint32_t)span_to_ms(slow_disk_extension(r, r->o.request)),
 		.level = (uint16_t)r->meta.level,
 		.login_key = bytes_of(r->o.login_key.bytes, sizeof(r->o.login_key.bytes)),
 		.sessions_index = relays ? UINT64_MAX : r->meta.sessions_index,

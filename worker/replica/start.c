@@ -291,8 +291,10 @@ static enum err open_identity(struct replica *r)
 
 enum err start_open(struct replica *r)
 {
+	const struct instant began = lane_now(r);
 	enum err e = say_damaged(r, PART_IDENTITY, open_identity(r));
 
+	r->identity_took = instant_between(began, lane_now(r));
 	if (e != ERR_OK || (e = say_damaged(r, PART_STATE, open_state(r))) != ERR_OK)
 		return e;
 	if (r->identity.phase == IDENTITY_REMOVED)

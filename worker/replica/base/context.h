@@ -43,6 +43,7 @@ struct replica {
 	struct raft *raft; /* NULL while the node has no cluster (replica/start.c) */
 	/* The term and the last entry with which this run began (replica/start.c). */
 	struct raft_pos opened_at;
+	struct span identity_took; /* to save the identity at the start, with two syncs (replica/start.c) */
 	struct kv_meta meta; /* as of the last apply that the loop has taken over (state/applier.c) */
 	int64_t token_growth; /* likewise */
 	struct principals *principals; /* likewise (requests/gate.c) */

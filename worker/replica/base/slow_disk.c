@@ -6,9 +6,15 @@
 #define SYNCS_OF_A_REQUEST 10
 #define EXTENDED_MS_MAX 60000
 
+/* A node without a cluster has no log yet. Its first request also waits for the founding, so two syncs count as one. */
+static struct span last_sync_time(const struct replica *r)
+{
+	return r->raft != NULL ? raft_write_time(r->raft, r->now) : r->identity_took;
+}
+
 bool slow_disk_is_on(const struct replica *r)
 {
-	return r->raft != NULL && raft_write_time(r->raft, r->now).ns > r->o.election.ns / 2;
+	return last_sync_time(r).ns > r->o.election.ns / 2;
 }
 
 struct span slow_disk_extension(const struct replica *r, struct span limit)
@@ -17,6 +23,6 @@ struct span slow_disk_extension(const struct replica *r, struct span limit)
 
 	if (!slow_disk_is_on(r))
 		return span_ms(0);
-	needed = span_times(raft_write_time(r->raft, r->now), SYNCS_OF_A_REQUEST);
+	needed = span_times(last_sync_time(r), SYNCS_OF_A_REQUEST);
 	return (struct span){ MAX(MIN(needed.ns, span_ms(EXTENDED_MS_MAX).ns) - limit.ns, 0) };
 }

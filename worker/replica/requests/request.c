@@ -14,6 +14,7 @@
 #include "worker/replica/requests/past/past_resume.h"
 #include "worker/replica/requests/reads/reads.h"
 #include "worker/replica/requests/passing/redirect.h"
+#include "worker/replica/base/slow_disk.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/requests/reads/read_queues.h"
 #include "worker/replica/requests/reads/read_asks.h"
@@ -114,9 +115,16 @@ static enum err admit_request(const struct replica *r, const struct request *q, 
 	return q->kind == REQUEST_WRITE || q->kind == REQUEST_READ ? check_operation(r, q, needs) : ERR_OK;
 }
 
+struct span request_time_most(const struct replica *r)
+{
+	return (struct span){ r->o.request.ns + slow_disk_extension(r, r->o.request).ns };
+}
+
 struct instant request_deadline(const struct replica *r, const struct request *q)
 {
-	return instant_add(r->now, q->time.ns > r->o.request.ns ? r->o.request : q->time);
+	int64_t ns = q->time.ns + (q->at_limit ? slow_disk_extension(r, r->o.request).ns : 0);
+
+	return instant_add(r->now, (struct span){ MIN(ns, request_time_most(r).ns) });
 }
 
 struct pending *request_take(
@@ -141,7 +149,8 @@ struct pending *request_take(
 	p->identified_at = r->principals_version;
 	p->begun = r->now;
 	if (q->overtime.ns > 0)
-		p->overtime_end = instant_add(p->deadline, q->overtime);
+		p->overtime_end = instant_add(instant_add(r->now, q->time), q->overtime);
+	p->at_limit = q->at_limit;
 	p->needs = needs;
 	p->kind = q->kind;
 	p->level = q->level;
@@ -423,12 +432,26 @@ static bool waits_for_state_lane(const struct replica *r, const struct pending *
 		   p->stage == STAGE_QUEUED);
 }
 
+/* The disk may have become slow while the request waited. */
+static struct instant extended_deadline(const struct replica *r, const struct pending *p)
+{
+	struct span extension = slow_disk_extension(r, r->o.request);
+
+	if (!p->at_limit || p->leader_only || extension.ns == 0)
+		return r->now;
+	return instant_add(instant_add(p->begun, r->o.request), extension);
+}
+
 void request_expire(struct replica *r)
 {
 	struct pending *p;
 
 	while ((p = pending_expired(r->pendings, r->now)) != NULL) {
-		if (!instant_passed(p->overtime_end, r->now) && waits_for_state_lane(r, p))
+		struct instant extended = extended_deadline(r, p);
+
+		if (!instant_passed(extended, r->now))
+			pending_set_deadline(r->pendings, p, extended);
+		else if (!instant_passed(p->overtime_end, r->now) && waits_for_state_lane(r, p))
 			pending_set_deadline(r->pendings, p,
 			    instant_least(p->overtime_end, instant_add(r->now, r->o.election)));
 		else

@@ -24,6 +24,7 @@ struct request {
 	uint64_t spared; /* as in struct ipc_request; it is not passed on to other nodes */
 	uint64_t flow; /* common/net/flow.h; the principal of `credential` replaces it */
 	struct bytes credential, token, operation;
+	bool at_limit; /* `time` is the node's limit and not the requester's own, so a slow disk extends it */
 	bool leader_only; /* if another node leads, refuse or redirect it (redirect.h) */
 };
 
@@ -38,7 +39,9 @@ void request_make(struct replica *r, uint32_t client, uint64_t id, const struct 
     void (*take)(struct replica *r, void *arg, const struct ipc_answer *a), void *arg);
 /* If a limit caused error `e`, appends which limit, its value, and how much was asked for. */
 void request_put_limit(const struct replica *r, const struct request *q, enum err e, struct buf *why);
-/* The time at which the request is answered at the latest, apart from its overtime. */
+/* [limits] request, or more on a slow disk. */
+struct span request_time_most(const struct replica *r);
+/* The time at which the request is answered at the latest, apart from its overtime and a disk that becomes slow. */
 struct instant request_deadline(const struct replica *r, const struct request *q);
 
 /* Call these when time has passed: the first answers requests whose time is up, the second retries those that could

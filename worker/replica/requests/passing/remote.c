@@ -71,10 +71,10 @@ static bool is_repetition(const struct forwarder *f, uint64_t start, const struc
  * so clocks need not agree. 0: not said. */
 static struct span time_here(const struct replica *r, uint32_t said_ms)
 {
-	struct span said = span_ms(said_ms);
+	struct span said = span_ms(said_ms), most = request_time_most(r);
 
-	if (said_ms == 0 || said.ns > r->o.request.ns)
-		said = r->o.request;
+	if (said_ms == 0 || said.ns > most.ns)
+		said = most;
 	return (struct span){ said.ns / 10 * 9 };
 }
 
