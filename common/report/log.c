@@ -114,11 +114,9 @@ static size_t put_printable(char *line, size_t at, const char *text)
 	return at;
 }
 
-/* Replaces the line, after its leading line feed, by JSON with its text from `head` on. Returns the new size. Scripts take the
- * level "fatal" for the end of the node, so it is not for the statuses after which a worker is started again. */
-static size_t rewrite_as_json(char *line, size_t head, size_t size, enum log_level level, int status)
+/* Replaces the line, after its leading line feed, by JSON with its text from `head` on. Returns the new size. */
+static size_t rewrite_as_json(char *line, size_t head, size_t size, enum log_level level, bool is_damage)
 {
-	bool ends_node = status != 0 && (fatal_status != 0 || (status != EX_SOFTWARE && status != EX_OSERR));
 	const char *word = level == LOG_LEVEL_WARN ? "warn" : levels[level].word;
 	char text[LINE_MAX_BYTES], now[LOG_TIME_BYTES];
 	size_t at = 1;
@@ -127,7 +125,7 @@ static size_t rewrite_as_json(char *line, size_t head, size_t size, enum log_lev
 	log_put_time(now);
 	at += (size_t)snprintf(line + at, LINE_MAX_BYTES - at,
 	    "{\"level\":\"%s\",\"ts\":\"%s\",\"logger\":\"holdfast %s\",\"msg\":\"",
-	    ends_node ? "fatal" : word, now, process_name);
+	    is_damage ? "fatal" : word, now, process_name);
 	for (size_t i = 0; i < size - head && at + 5 < LINE_MAX_BYTES; i++) {
 		if (text[i] == '"' || text[i] == '\\')
 			line[at++] = '\\';
@@ -278,9 +276,8 @@ static void copy_to_tail(enum log_level level, const char *text, size_t size)
 		    &tail->text[(at + i) % LOG_TAIL_BYTES], (uint8_t)line[i], memory_order_relaxed);
 }
 
-/* `status` is that of a process that is about to end, or else 0. */
 __attribute__((format(printf, 4, 0))) static void write_line(
-    enum log_level level, int status, int error, const char *format, va_list ap)
+    enum log_level level, bool is_damage, int error, const char *format, va_list ap)
 {
 	char line[LINE_MAX_BYTES] = "\n", text[LINE_MAX_BYTES];
 	size_t head, size;
@@ -298,7 +295,7 @@ __attribute__((format(printf, 4, 0))) static void write_line(
 	if (offer_line(level, line + 1, line + head))
 		return;
 	if (as_json && !is_journal())
-		size = rewrite_as_json(line, head, size, level, status);
+		size = rewrite_as_json(line, head, size, level, is_damage);
 	line[size++] = '\n';
 	/* The report about lost lines comes first, so that it stands where they are missing. */
 	if (!tell_lost() || !write_text(line, size))
@@ -312,7 +309,7 @@ __attribute__((format(printf, 4, 0))) static void write_line(
 		va_list ap;                                                                                  \
                                                                                                              \
 		va_start(ap, format);                                                                        \
-		write_line(level, 0, error, format, ap);                                                     \
+		write_line(level, false, error, format, ap);                                                 \
 		va_end(ap);                                                                                  \
 		errno = saved;                                                                               \
 	}
@@ -329,7 +326,7 @@ void log_end(int status, const char *format, ...)
 	va_list ap;
 
 	va_start(ap, format);
-	write_line(LOG_LEVEL_ERROR, status, 0, format, ap);
+	write_line(LOG_LEVEL_ERROR, status == EX_IOERR, 0, format, ap);
 	va_end(ap);
 }
 
@@ -341,7 +338,7 @@ void log_end(int status, const char *format, ...)
                                                                                                              \
 		(void)saved;                                                                                 \
 		va_start(ap, format);                                                                        \
-		write_line(LOG_LEVEL_ERROR, status, error, format, ap);                                      \
+		write_line(LOG_LEVEL_ERROR, false, error, format, ap);                                       \
 		va_end(ap);                                                                                  \
 		_exit(fatal_status != 0 ? fatal_status : status);                                            \
 	}

@@ -30,7 +30,8 @@ void log_set_level(enum log_level most);
 void log_set_json(bool on);
 /* fatal() and fatalx() exit with this status, whichever they are given. */
 void log_set_fatal_status(int status);
-/* Logs as fatalx() does, for a process that ends by itself. */
+/* Logs why the node's replica cannot go on; the caller ends the process with `status`. EX_IOERR says that the node's own data is
+ * damaged. No other line has the level "fatal" in JSON, because Bitnami's scripts delete the data directory when they read it. */
 void log_end(int status, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* For the supervisor, before it starts other processes. Reopens stderr if it is a pipe or a terminal. So it can be

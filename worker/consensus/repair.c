@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
+#include <unistd.h>
 
 #include "common/net/addr.h"
 #include "common/report/log.h"
@@ -37,9 +38,10 @@ static bool knows_others(const struct repair *r, const struct repair_known *k)
 /* Status 74 keeps the supervisor from starting the node again. */
 __attribute__((noreturn)) static void refuse(enum replica_part part, const char *why)
 {
-	fatalx(EX_IOERR,
+	log_end(EX_IOERR,
 	    "%s is damaged, and the node does not repair itself: %s; every file is left as it is",
 	    repair_part_name(part), why);
+	_exit(EX_IOERR);
 }
 
 /* Ends the process if this node must not be repaired. */
