@@ -1,5 +1,6 @@
 #include "launcher/ports.h"
 
+#include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -173,11 +174,87 @@ static void translate_client_ports(const struct settings *s, struct arguments *o
 		    out, "--http-advertise=%.*s", (int)first->text.size, (const char *)first->text.data);
 }
 
-/* TLS counts most, so that a plain URL beside it opens nothing. */
+/* The node waits for its first listener only. TLS counts most, because that listener never takes plain text beside TLS. */
 static int rank_peer_listener(const struct endpoint *e, const struct endpoint *dialed)
 {
 	return 8 * (e->kind == ENDPOINT_TLS) + 4 * addr_includes(&e->addr, &dialed->addr) +
 	       2 * !addr_is_loopback(&e->addr) + (strcmp(e->addr.port, dialed->addr.port) == 0);
+}
+
+/* To Go, 0.0.0.0 includes the addresses of IPv6, and other members may dial one of those. */
+static void widen_wildcard(struct endpoint *e)
+{
+	const size_t size = strlen(e->addr.host);
+
+	if (strcmp(e->addr.host, "0.0.0.0") != 0)
+		return;
+	e->bare = bytes_of(e->bare.data + size, e->bare.size - size);
+	e->addr.host[0] = '\0';
+}
+
+static bool overlaps_earlier(const struct url_list *urls, size_t n)
+{
+	for (size_t i = 0; i < n; i++)
+		if (addr_overlap(&urls->list[i].endpoint.addr, &urls->list[n].endpoint.addr))
+			return true;
+	return false;
+}
+
+static void add_peer_listeners(struct url_list urls, const struct endpoint *dialed, struct arguments *out)
+{
+	struct buf first = { 0 }, more = { 0 };
+
+	for (size_t i = 0; i < urls.count; i++) {
+		widen_wildcard(&urls.list[i].endpoint);
+		if (rank_peer_listener(&urls.list[i].endpoint, dialed) >
+		    rank_peer_listener(&urls.list[0].endpoint, dialed)) {
+			const struct listed_url better = urls.list[i];
+
+			urls.list[i] = urls.list[0];
+			urls.list[0] = better;
+		}
+	}
+	put_listen_address(&first, &urls.list[0].endpoint);
+	for (size_t i = 1; i < urls.count; i++) {
+		if (overlaps_earlier(&urls, i))
+			continue;
+		buf_printf(&more, "%s%s", more.size > 0 ? "," : "",
+		    urls.list[i].endpoint.kind == ENDPOINT_TLS ? "tls://" : "");
+		put_listen_address(&more, &urls.list[i].endpoint);
+	}
+	arguments_add(out, "--peer-listen=%s", buf_text(&first));
+	if (more.size > 0)
+		arguments_add(out, "--etcd-more-peer-listen=%s", buf_text(&more));
+	buf_free(&first);
+	buf_free(&more);
+}
+
+static bool sets_local_address(const struct settings *s)
+{
+	const struct bytes wanted = bytes_text("SetMemberLocalAddr=");
+	bool is_on = settings_is_on(s, FLAG_SET_MEMBER_LOCALADDR);
+
+	for (struct bytes rest = bytes_text(settings_text(s, FLAG_FEATURE_GATES)), gate;
+	     addr_next(&rest, &gate);)
+		if (bytes_begins(gate, wanted))
+			is_on = gate.size > wanted.size && strchr("tT1", gate.data[wanted.size]) != NULL;
+		else if (gate.size > 0)
+			log_info("the feature gate %.*s is ignored", (int)gate.size, (const char *)gate.data);
+	return is_on;
+}
+
+static void add_peer_source(const struct url_list *advertised, struct arguments *out)
+{
+	for (size_t i = 0; i < advertised->count; i++) {
+		const struct addr *a = &advertised->list[i].endpoint.addr;
+		struct in6_addr ip = IN6ADDR_ANY_INIT;
+
+		if ((inet_pton(AF_INET, a->host, &ip) == 1 || inet_pton(AF_INET6, a->host, &ip) == 1) &&
+		    !IN6_IS_ADDR_UNSPECIFIED(&ip) && !addr_is_loopback(a)) {
+			arguments_add(out, "--peer-source=%s", a->host);
+			return;
+		}
+	}
 }
 
 static void translate_peer_port(
@@ -186,18 +263,8 @@ static void translate_peer_port(
 	static const enum flag_id protections[] = { FLAG_PEER_CERT_FILE, FLAG_PEER_TRUSTED_CA_FILE,
 		FLAG_PEER_CLIENT_CERT_AUTH, FLAG_COUNT };
 	const struct url_list urls = parse_url_list(s, FLAG_LISTEN_PEER_URLS);
-	const struct endpoint *best = &urls.list[0].endpoint;
-	struct buf address = { 0 };
 
-	for (size_t i = 1; i < urls.count; i++)
-		if (rank_peer_listener(&urls.list[i].endpoint, dialed) > rank_peer_listener(best, dialed))
-			best = &urls.list[i].endpoint;
-	if (urls.count > 1)
-		log_warnx("of --listen-peer-urls, only %.*s is opened", (int)best->bare.size,
-		    (const char *)best->bare.data);
-	put_listen_address(&address, best);
-	arguments_add(out, "--peer-listen=%s", buf_text(&address));
-	buf_free(&address);
+	add_peer_listeners(urls, dialed, out);
 	arguments_add(out, "--peer-advertise=%.*s", (int)dialed->bare.size, (const char *)dialed->bare.data);
 	if (!urls.has_tls) {
 		refuse_idle_protection(s, protections, FLAG_LISTEN_PEER_URLS);
@@ -210,6 +277,8 @@ static void translate_peer_port(
 	add_needed_file(s, FLAG_PEER_KEY_FILE, "peer-tls-key", "an https:// peer URL", out);
 	add_needed_file(s, FLAG_PEER_TRUSTED_CA_FILE, "peer-tls-ca", "an https:// peer URL", out);
 	arguments_add(out, "--peer-tls-by-address=yes");
+	if (settings_is_on(s, FLAG_PEER_SKIP_CLIENT_SAN_VERIFICATION))
+		arguments_add(out, "--peer-tls-any-caller=yes");
 }
 
 void ports_translate(const struct settings *s, struct arguments *out)
@@ -218,6 +287,8 @@ void ports_translate(const struct settings *s, struct arguments *out)
 
 	translate_client_ports(s, out);
 	translate_peer_port(s, &advertised.list[0].endpoint, out);
+	if (sets_local_address(s))
+		add_peer_source(&advertised, out);
 	add_url_list(out, "etcd-peer-urls", &advertised, NULL);
 	if (s->values[FLAG_INITIAL_CLUSTER] != NULL)
 		arguments_add(out, "--etcd-initial-cluster=%s", s->values[FLAG_INITIAL_CLUSTER]);

@@ -1,4 +1,5 @@
 #define _GNU_SOURCE
+#include <arpa/inet.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -367,6 +368,21 @@ static enum err check_apart(
 	return ERR_OK;
 }
 
+static enum err check_peer_addresses(const struct conf *c, struct buf *why)
+{
+	struct in6_addr ip;
+	struct endpoint e;
+
+	for (struct bytes list = bytes_text(c->etcd_more_peer_listen); endpoint_next(&list, &e);)
+		if (e.kind == ENDPOINT_UNIX)
+			return conf_refuse(
+			    c, why, "etcd", "more_peer_listen", "nodes cannot use a Unix socket");
+	if (c->peer_source[0] != '\0' && inet_pton(AF_INET, c->peer_source, &ip) != 1 &&
+	    inet_pton(AF_INET6, c->peer_source, &ip) != 1)
+		return conf_refuse(c, why, "peer", "source", "it must be an IP address, without a port");
+	return ERR_OK;
+}
+
 static enum err check_listeners(const struct conf *c, struct buf *why)
 {
 	const struct listen_option http = { "http", c->http_listen, "HTTP clients" },
@@ -375,7 +391,8 @@ static enum err check_listeners(const struct conf *c, struct buf *why)
 				   peer = { "peer", c->peer_listen, "the other nodes" };
 	enum err e;
 
-	if ((e = check_distinct(c, "http", c->http_listen, why)) != ERR_OK ||
+	if ((e = check_peer_addresses(c, why)) != ERR_OK ||
+	    (e = check_distinct(c, "http", c->http_listen, why)) != ERR_OK ||
 	    (e = check_distinct(c, "consul", c->consul_listen, why)) != ERR_OK ||
 	    (e = check_apart(c, &http, &peer, why)) != ERR_OK ||
 	    (e = check_apart(c, &http, &consul, why)) != ERR_OK ||
@@ -488,15 +505,24 @@ static enum err check_tls_options(const struct conf *c, struct buf *why)
 	return ERR_OK;
 }
 
-const char *conf_exposure(const struct conf *c)
+static bool is_peer_port_local(const struct conf *c)
 {
+	struct endpoint e;
 	struct addr a;
 
+	for (struct bytes list = bytes_text(c->etcd_more_peer_listen); endpoint_next(&list, &e);)
+		if (!addr_is_loopback(&e.addr))
+			return false;
+	return addr_parse(bytes_text(c->peer_listen), &a) && addr_is_loopback(&a);
+}
+
+const char *conf_exposure(const struct conf *c)
+{
 	if (c->peer_protect == PROTECT_OFFER)
 		return "the peer port is not protected yet: [peer] protect is offer, which stops no active "
 		       "attacker; "
 		       "set it to require when all nodes speak TLS";
-	if (has_peer_tls(c) || (addr_parse(bytes_text(c->peer_listen), &a) && addr_is_loopback(&a)))
+	if (has_peer_tls(c) || is_peer_port_local(c))
 		return NULL;
 	return "the peer port is not protected: whoever reaches it can read and change all data, and remove "
 	       "members; set [peer] secret_file";

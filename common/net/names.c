@@ -55,6 +55,20 @@ bool address_numeric(const char *text, struct address *out)
 	return true;
 }
 
+struct address address_of_ip(const char *text)
+{
+	const struct addrinfo hints = { .ai_flags = AI_NUMERICHOST, .ai_socktype = SOCK_STREAM };
+	struct address a = { .size = 0 };
+	struct addrinfo *found;
+
+	if (getaddrinfo(text, NULL, &hints, &found) == 0) {
+		a.size = found->ai_addrlen;
+		memcpy(&a.storage, found->ai_addr, a.size);
+		freeaddrinfo(found);
+	}
+	return a;
+}
+
 struct address address_far(int fd)
 {
 	struct address a = { .size = sizeof(a.storage) };

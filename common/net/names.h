@@ -27,6 +27,9 @@ struct addresses {
 /* Converts a numeric "host:port"; false if it isn't one. Never blocks. */
 bool address_numeric(const char *text, struct address *out);
 
+/* An IP address without brackets, with the port 0; of size 0 if the text is none. */
+struct address address_of_ip(const char *text);
+
 /* The far end of a connected socket; of size 0 if it is unknown. */
 struct address address_far(int fd);
 

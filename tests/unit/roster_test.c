@@ -58,7 +58,7 @@ static enum hello_verdict shows(const char *name, const char *id, uint64_t incar
 	const struct peer_hello hello = {
 		.id = bytes_text(id), .incarnation = incarnation, .peer = bytes_text("www:9000")
 	};
-	const struct peer_evidence e = { NULL, true, tls_case_certificate(name, NULL), "192.0.2.1:5" };
+	const struct peer_evidence e = { NULL, true, tls_case_certificate(name, NULL), "192.0.2.1:5", NULL };
 	enum hello_verdict v = roster_identify(conf, &config, &hello, &e);
 
 	X509_free(e.certificate);
@@ -98,7 +98,8 @@ static enum hello_verdict answers(const char *dialed, const char *id, const char
 		.id = bytes_text(id), .incarnation = 9, .peer = bytes_text(claimed)
 	};
 
-	return roster_identify(conf, &config, &hello, &(struct peer_evidence){ dialed, true, NULL, NULL });
+	return roster_identify(
+	    conf, &config, &hello, &(struct peer_evidence){ dialed, true, NULL, NULL, dialed });
 }
 
 static void another_node_must_claim_the_address_that_was_dialed(void **state)

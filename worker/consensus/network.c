@@ -1,11 +1,38 @@
 #include <string.h>
 
 #include "common/random.h"
+#include "worker/consensus/initial_cluster.h"
+#include "worker/consensus/more_listeners.h"
 #include "worker/consensus/network.h"
+#include "worker/consensus/peer_routes.h"
 #include "worker/consensus/roster.h"
 #include "worker/peer/channel.h"
 #include "worker/peer/peer.h"
 #include "worker/raft/raft.h"
+
+/* A node that has just got its cluster may know only some of its first members. */
+static bool on_routes(void *arg, struct bytes address, struct peer_routes *out)
+{
+	const struct network *n = arg;
+	const struct conf *c = n->worker->conf;
+	const struct raft *raft = replica_raft(n->replica);
+
+	return (raft != NULL && peer_routes_to(c, raft_config(raft), address, out)) ||
+	       peer_routes_to(c, n->initial, address, out) || peer_routes_to(c, &n->listed, address, out);
+}
+
+static bool on_needs_plain(void *arg)
+{
+	const struct network *n = arg;
+	const struct conf *c = n->worker->conf;
+	const struct raft *raft = replica_raft(n->replica);
+
+	if (raft != NULL && peer_routes_need_plain(c, raft_config(raft)))
+		return true;
+	/* Later, flags that have gone stale must not open the port. */
+	return (raft == NULL || raft_view(raft).commit == 0) &&
+	       peer_routes_need_plain(c, n->initial != NULL ? n->initial : &n->listed);
+}
 
 static enum hello_verdict on_identify(
     void *arg, const struct peer_hello *hello, const struct peer_evidence *e)
@@ -73,6 +100,8 @@ static void on_unreachable(void *arg, uint64_t incarnation)
 }
 
 static const struct peer_events network_events = {
+	.routes = on_routes,
+	.needs_plain = on_needs_plain,
 	.identify = on_identify,
 	.hello = on_peer_hello,
 	.forgot = on_forgot,
@@ -91,13 +120,27 @@ static void protect_network(struct network *n)
 	peer_protect(n->transport, tls_for_peers(c), c->peer_protect == PROTECT_OFFER);
 }
 
+static void read_listed_members(struct network *n)
+{
+	struct initial_cluster initial;
+	struct buf why = { 0 };
+
+	if (initial_cluster_parse(n->worker->conf, &initial, &why))
+		raft_config_get(&n->listed, 0, initial.members);
+	blob_unref(initial.members);
+	buf_free(&why);
+}
+
 void network_open(struct network *n, struct worker *w, int listener)
 {
 	struct peer_options o = peer_options_preset();
 
 	o.seed = random_secret();
+	o.source = address_of_ip(w->conf->peer_source);
 	n->worker = w;
+	read_listed_members(n);
 	n->transport = peer_open(w->loop, listener, &o, &network_events, n);
+	more_listeners_open(w, n->transport);
 	protect_network(n);
 	handshakes_count(w->metrics->peer_tls_handshakes_total, w->metrics->peer_tls_failures_total);
 }

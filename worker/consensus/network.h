@@ -1,6 +1,7 @@
 #ifndef WORKER_CONSENSUS_NETWORK_H
 #define WORKER_CONSENSUS_NETWORK_H
 
+#include "worker/raft/config.h"
 #include "worker/replica/replica.h"
 #include "worker/worker.h"
 
@@ -12,6 +13,7 @@ struct network {
 	struct replica *replica; /* set by the owner, before the first event */
 	/* Likewise: the members while the node has no cluster; may be NULL. */
 	const struct raft_config *initial;
+	struct raft_config listed; /* the members of [etcd] initial_cluster; empty if that is not valid */
 	uint64_t received, sent; /* the bytes that the metrics already contain */
 };
 

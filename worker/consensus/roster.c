@@ -10,32 +10,33 @@
 
 struct roster {
 	struct known_node {
-		struct bytes id, peer;
+		struct bytes id, peer, urls;
 		bool expected; /* it should answer at that address */
 	} list[ROSTER_MAX];
 	size_t count;
 };
 
-static void enrol(struct roster *r, struct bytes id, struct bytes peer, bool expected)
+static void enrol(struct roster *r, struct known_node node)
 {
 	if (r->count < ROSTER_MAX)
-		r->list[r->count++] = (struct known_node){ id, peer, expected };
+		r->list[r->count++] = node;
 }
 
 static void fill_roster(struct roster *r, const struct conf *c, const struct raft_config *config)
 {
 	struct bytes listed = bytes_text(c->cluster_members), id, peer;
 
-	enrol(r, bytes_text(c->node_id), bytes_text(c->peer_advertise), false);
+	enrol(r, (struct known_node){ .id = bytes_text(c->node_id), .peer = bytes_text(c->peer_advertise) });
 	if (config != NULL) {
 		struct raft_members all = raft_members_of(blob_bytes(config->data));
 		struct raft_member m;
 
 		while (raft_members_next(&all, &m))
-			enrol(r, m.id, m.peer, (m.roles & RAFT_GONE) == 0 && !m.listing.unstarted);
+			enrol(r, (struct known_node){ m.id, m.peer, m.listing.peer_urls,
+				     (m.roles & RAFT_GONE) == 0 && !m.listing.unstarted });
 	}
 	while (addr_next_member(&listed, &id, &peer))
-		enrol(r, id, peer, config == NULL);
+		enrol(r, (struct known_node){ .id = id, .peer = peer, .expected = config == NULL });
 }
 
 /* A known id needs that node's own certificate. Any known node may use an unknown id, as --recover-alone does. */
@@ -75,9 +76,13 @@ static bool names_known_host(const struct roster *r, const struct conf *c, struc
 	struct bytes initial = bytes_text(c->etcd_initial_cluster), item, name, url;
 	struct endpoint e;
 
-	for (size_t i = 0; i < r->count; i++)
+	for (size_t i = 0; i < r->count; i++) {
 		if (names_by_dns(certificate, r->list[i].peer))
 			return true;
+		for (struct bytes rest = r->list[i].urls; member_urls_next(&rest, &url);)
+			if (endpoint_parse_url(url, &e) && names_by_dns(certificate, e.bare))
+				return true;
+	}
 	while (member_urls_next(&initial, &item))
 		if (endpoint_parse_named_url(item, &name, &url, &e) && names_by_dns(certificate, e.bare))
 			return true;
@@ -103,9 +108,9 @@ static bool is_certified(
 	if (!c->peer_tls_by_address)
 		return has_known_name(r, e->certificate, id);
 	if (e->dialed != NULL)
-		return names_host_of(e->certificate, bytes_text(e->dialed));
-	return !tls_names_some_host(e->certificate) || names_caller(e->certificate, e->from) ||
-	       names_known_host(r, c, e->certificate);
+		return names_host_of(e->certificate, bytes_text(e->route));
+	return c->peer_tls_any_caller || !tls_names_some_host(e->certificate) ||
+	       names_caller(e->certificate, e->from) || names_known_host(r, c, e->certificate);
 }
 
 /* Where a certificate vouches for a name, the name must stay with its incarnation. A node with a new name at an address that

@@ -381,6 +381,9 @@ struct channel *channel_dial(struct loop *l, const struct address *to, const str
 		channel_fail(c, "%s", strerror(error));
 		return c;
 	}
+	/* If the machine lacks that address, the one that the kernel chooses may still do. */
+	if (o->source.size > 0 && o->source.storage.ss_family == a->sa_family)
+		(void)bind(fd, (const struct sockaddr *)&o->source.storage, o->source.size);
 	if (connect(fd, a, to->size) == -1 && errno != EINPROGRESS)
 		fail_by_errno(c, errno);
 	return c;

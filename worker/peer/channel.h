@@ -36,6 +36,7 @@ struct channel_options {
 	struct tls *tls; /* NULL: plain text. The channel takes a reference */
 	struct handshakes *handshakes; /* with `tls`; must outlive the channel */
 	bool accepts_plain; /* with `tls`: an accepted connection may do without it */
+	struct address source; /* as in struct peer_options */
 };
 
 /* Takes over the connected socket. */

@@ -29,8 +29,7 @@ struct peer {
 	struct peer_hello hello; /* borrows from hello_bytes */
 	struct buf hello_bytes;
 
-	int listener;
-	struct loop_io *accept;
+	SLIST_HEAD(, peer_listener) listeners;
 	struct loop_timer *accept_again; /* ends the pause after the process ran out of descriptors */
 	TAILQ_HEAD(, inbound) inbound;
 	size_t inbound_count;

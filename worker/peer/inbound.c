@@ -16,6 +16,14 @@
  * loop would spin without the pause. */
 #define ACCEPT_PAUSE_MS 100
 
+struct peer_listener {
+	SLIST_ENTRY(peer_listener) entry;
+	struct peer *peer;
+	int fd;
+	bool is_plain;
+	struct loop_io *accept;
+};
+
 static void free_inbound(struct inbound *g)
 {
 	struct peer *p = g->peer;
@@ -138,8 +146,10 @@ static bool end_expendable(struct peer *p)
 	return true;
 }
 
-static void add_inbound(struct peer *p, int fd)
+static void add_inbound(const struct peer_listener *l, int fd)
 {
+	struct peer *p = l->peer;
+	struct channel_options o = p->channel;
 	struct inbound *g;
 
 	if (p->inbound_count >= INBOUND_MOST && !end_expendable(p)) {
@@ -150,54 +160,71 @@ static void add_inbound(struct peer *p, int fd)
 	g->peer = p;
 	TAILQ_INSERT_TAIL(&p->inbound, g, entry);
 	p->inbound_count++;
-	g->channel = channel_accepted(p->loop, fd, &p->channel, &accepted_events, g);
+	o.accepts_plain |= l->is_plain && p->events->needs_plain(p->arg);
+	g->channel = channel_accepted(p->loop, fd, &o, &accepted_events, g);
 }
 
 /* Errors that are not handled here, such as ECONNABORTED, concern a single connection. */
 static void on_peer_waiting(void *arg)
 {
-	struct peer *p = arg;
-	int fd = accept4(p->listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+	const struct peer_listener *l = arg;
+	struct peer *p = l->peer;
+	int fd = accept4(l->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
 	if (fd != -1)
-		add_inbound(p, fd);
+		add_inbound(l, fd);
 	else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
 		if (log_limit_allows(&p->refusals, loop_now(p->loop), LOG_LIMIT_REFUSALS))
 			log_warn("cannot accept a connection from another node");
-		loop_io_read(p->accept, false);
+		loop_io_read(l->accept, false);
 		loop_timer_set(p->accept_again, instant_add(loop_now(p->loop), span_ms(ACCEPT_PAUSE_MS)));
 	}
 }
 
 static void accept_again(void *arg)
 {
-	struct peer *p = arg;
-
-	loop_io_read(p->accept, true);
+	inbound_welcome(arg);
 }
 
 void inbound_open(struct peer *p)
 {
 	TAILQ_INIT(&p->inbound);
-	p->accept = loop_io_new(p->loop, p->listener, on_peer_waiting, NULL, p);
-	loop_io_read(p->accept, false);
+	SLIST_INIT(&p->listeners);
 	p->accept_again = loop_timer_new(p->loop, accept_again, p);
+}
+
+void inbound_listen(struct peer *p, int fd, bool is_plain)
+{
+	struct peer_listener *l = xmalloc(sizeof(*l));
+
+	*l = (struct peer_listener){ .peer = p, .fd = fd, .is_plain = is_plain };
+	l->accept = loop_io_new(p->loop, fd, on_peer_waiting, NULL, l);
+	loop_io_read(l->accept, p->spoken);
+	SLIST_INSERT_HEAD(&p->listeners, l, entry);
 }
 
 void inbound_close(struct peer *p)
 {
+	struct peer_listener *l;
 	struct inbound *g;
 
 	while ((g = TAILQ_FIRST(&p->inbound)) != NULL)
 		free_inbound(g);
 	loop_timer_free(p->accept_again);
-	loop_io_free(p->accept);
-	close(p->listener);
+	while ((l = SLIST_FIRST(&p->listeners)) != NULL) {
+		SLIST_REMOVE_HEAD(&p->listeners, entry);
+		loop_io_free(l->accept);
+		close(l->fd);
+		free(l);
+	}
 }
 
 void inbound_welcome(struct peer *p)
 {
-	loop_io_read(p->accept, true);
+	const struct peer_listener *l;
+
+	SLIST_FOREACH (l, &p->listeners, entry)
+		loop_io_read(l->accept, true);
 }
 
 void inbound_dismiss(struct peer *p, const char *why)

@@ -15,6 +15,8 @@ struct inbound {
 };
 
 void inbound_open(struct peer *p);
+/* Takes over a listening socket. */
+void inbound_listen(struct peer *p, int fd, bool is_plain);
 void inbound_close(struct peer *p);
 /* Begins to accept connections. May be called again. */
 void inbound_welcome(struct peer *p);

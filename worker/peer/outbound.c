@@ -18,22 +18,32 @@ static void wait_again(struct outbound *l)
 		l->retry = l->peer->options.retry_most;
 }
 
+/* After an attempt. There is no pause between the routes of one round. */
+static void try_again_soon(struct outbound *l)
+{
+	if (l->next >= l->addresses.count && l->route_number + 1 < l->route_count)
+		loop_timer_set(l->again, loop_now(l->peer->loop));
+	else
+		wait_again(l);
+}
+
 /* Logs why an address can't be reached, but not the same reason twice in a row. */
 static void log_unreachable(struct outbound *l, const char *why)
 {
 	struct bytes dialed = bytes_text(l->address);
+	char **complaint = &l->complaints[l->route_number];
 	bool allowed;
 
 	l->peer->events->unanswered(l->peer->arg, &dialed, why);
-	if (l->lost == NULL && l->complaint != NULL && strcmp(l->complaint, why) == 0)
+	if (l->lost == NULL && *complaint != NULL && strcmp(*complaint, why) == 0)
 		return;
-	free(l->complaint);
-	l->complaint = xstrdup(why);
+	free(*complaint);
+	*complaint = xstrdup(why);
 	allowed = log_limit_allows(&l->changes, loop_now(l->peer->loop), LOG_LIMIT_CHANGES);
 	if (allowed && l->lost != NULL)
-		log_warnx("lost node %s at %s: %s; dialing again: %s", l->name, l->address, l->lost, why);
+		log_warnx("lost node %s at %s: %s; dialing again: %s", l->name, l->route, l->lost, why);
 	else if (allowed)
-		log_info("cannot reach %s, dialing again: %s", l->address, why);
+		log_info("cannot reach %s, dialing again: %s", l->route, why);
 	free(l->lost);
 	l->lost = NULL;
 }
@@ -51,13 +61,13 @@ static void say_connected(struct outbound *l, const struct peer_hello *hello)
 	l->name = bytes_dup_text(hello->id);
 	l->start = hello->start;
 	if (l->tls_problem != NULL && log_limit_allows(&l->changes, l->up_since, LOG_LIMIT_CHANGES))
-		log_warnx("the connection to node %s at %s is in plain text: %s", l->name, l->address,
+		log_warnx("the connection to node %s at %s is in plain text: %s", l->name, l->route,
 		    l->tls_problem);
 	if (again)
-		log_debug("connected to node %s at %s again", l->name, l->address);
+		log_debug("connected to node %s at %s again", l->name, l->route);
 	else if (log_limit_allows(&l->changes, l->up_since, LOG_LIMIT_CHANGES))
 		log_info("connected to node %s at %s incarnation=%016" PRIx64 " start=%" PRIu64, l->name,
-		    l->address, hello->incarnation, hello->start);
+		    l->route, hello->incarnation, hello->start);
 }
 
 static void on_outbound_connected(void *arg, struct channel *c)
@@ -89,7 +99,7 @@ static void on_outbound_hello(void *arg, struct channel *c, const struct peer_he
 	struct peer_hello unsaid; /* the dialing side has already sent its hello */
 	enum hello_verdict v;
 
-	v = peer_node_judge(p, hello, c, l->address, &unsaid);
+	v = peer_node_judge(p, hello, c, l, &unsaid);
 	if (!hello_verdict_disbelieves(v))
 		l->incarnation = hello->incarnation;
 	if (v != HELLO_WELCOME) {
@@ -110,8 +120,8 @@ static void on_outbound_hello(void *arg, struct channel *c, const struct peer_he
 	l->up_since = loop_now(p->loop);
 	/* This address works, so try it first next time. */
 	l->next = (l->next + l->addresses.count - 1) % l->addresses.count;
-	free(l->complaint);
-	l->complaint = NULL;
+	free(l->complaints[l->route_number]);
+	l->complaints[l->route_number] = NULL;
 	say_connected(l, hello);
 	p->events->hello(p->arg, hello, &dialed);
 }
@@ -127,20 +137,21 @@ static void go_down(struct outbound *l)
 	 * other one closes each connection after its hello. */
 	if (instant_between(l->up_since, now).ns >= p->options.retry_most.ns)
 		l->retry = p->options.retry_least;
-	log_debug(
-	    "the connection to node %s at %s ended: %s", l->name, l->address, channel_reason(l->channel));
+	log_debug("the connection to node %s at %s ended: %s", l->name, l->route, channel_reason(l->channel));
 	free(l->lost);
 	l->lost = xstrdup(channel_reason(l->channel));
 	n->outbound = NULL;
 	p->events->unreachable(p->arg, n->incarnation);
 }
 
-/* Has this attempt failed with TLS, which is optional? A node that is only slow gets another try with TLS. */
+/* Has this attempt failed with TLS, which is optional? A node that is only slow gets another try with TLS. A certificate need
+ * not name the host of a plain route, so a refusal there is such a failure. */
 static bool may_fall_back(const struct outbound *l)
 {
-	return l->peer->channel.accepts_plain && l->tls_problem == NULL && l->node == NULL && !l->removed &&
-	       !l->refused && !l->retired && channel_was_connected(l->channel) &&
-	       !channel_timed_out(l->channel);
+	const bool is_optional = l->allows_plain || (l->peer->channel.accepts_plain && !l->refused);
+
+	return is_optional && l->tls_problem == NULL && l->node == NULL && !l->removed && !l->retired &&
+	       channel_was_connected(l->channel) && !channel_timed_out(l->channel);
 }
 
 static void open_channel(struct outbound *l);
@@ -166,7 +177,7 @@ static void on_outbound_over(void *arg, struct channel *c)
 	if (l->removed)
 		outbound_free(l);
 	else
-		wait_again(l);
+		try_again_soon(l);
 }
 
 static const struct channel_events dialed_events = {
@@ -204,7 +215,7 @@ static void on_outbound_addresses(void *arg, const struct addresses *found, cons
 		dial(l);
 	else {
 		log_unreachable(l, problem);
-		wait_again(l);
+		try_again_soon(l);
 	}
 }
 
@@ -215,6 +226,37 @@ static bool is_twin(const struct outbound *l)
 	struct peer_node *n = l->incarnation == 0 ? NULL : peer_node_find(l->peer, l->incarnation);
 
 	return n != NULL && n->outbound != NULL && n->outbound != l;
+}
+
+/* Asks for the routes each time, because they may change while the address stays. */
+static void take_next_route(struct outbound *l)
+{
+	const struct peer *p = l->peer;
+	struct peer_routes routes;
+	const bool has_routes =
+	    p->events->routes != NULL && p->events->routes(p->arg, bytes_text(l->address), &routes);
+	const char *route;
+
+	l->route_count = has_routes ? routes.count : 1;
+	l->route_number = l->route != NULL && l->route_number + 1 < l->route_count ? l->route_number + 1 : 0;
+	l->allows_plain = has_routes && routes.allows_plain;
+	route = has_routes ? routes.list[l->route_number] : l->address;
+	if (l->route != NULL && strcmp(l->route, route) == 0)
+		return;
+	free(l->route);
+	l->route = xstrdup(route);
+	l->addresses.count = 0;
+}
+
+static void dial_next_route(struct outbound *l)
+{
+	struct addresses found = { .count = 1 };
+
+	take_next_route(l);
+	if (address_numeric(l->route, &found.list[0]))
+		on_outbound_addresses(l, &found, NULL);
+	else
+		l->lookup = names_ask(l->peer->names, l->route, on_outbound_addresses, l);
 }
 
 static void redial(void *arg)
@@ -228,13 +270,11 @@ static void redial(void *arg)
 		wait_again(l);
 		return;
 	}
-	if (l->numeric)
-		l->next = 0;
 	/* Try all addresses of the last lookup before the next one. */
 	if (l->next < l->addresses.count)
 		dial(l);
 	else
-		l->lookup = names_ask(l->peer->names, l->address, on_outbound_addresses, l);
+		dial_next_route(l);
 }
 
 struct outbound *outbound_new(struct peer *p, struct bytes address)
@@ -243,8 +283,6 @@ struct outbound *outbound_new(struct peer *p, struct bytes address)
 
 	l->peer = p;
 	l->address = bytes_dup_text(address);
-	l->numeric = address_numeric(l->address, &l->addresses.list[0]);
-	l->addresses.count = l->numeric ? 1 : 0;
 	l->retry = p->options.retry_least;
 	l->again = loop_timer_new(p->loop, redial, l);
 	loop_timer_set(l->again, loop_now(p->loop));
@@ -262,7 +300,9 @@ void outbound_free(struct outbound *l)
 	loop_timer_free(l->again);
 	free(l->address);
 	free(l->name);
-	free(l->complaint);
+	free(l->route);
+	for (size_t i = 0; i < PEER_ROUTES_MOST; i++)
+		free(l->complaints[i]);
 	free(l->lost);
 	free(l->tls_problem);
 	free(l);

@@ -9,8 +9,10 @@ struct outbound {
 	TAILQ_ENTRY(outbound) entry;
 	struct peer *peer;
 	char *address;
-	bool numeric;
-	struct addresses addresses; /* the result of the last lookup */
+	char *route; /* the one that is being dialed; NULL before the first */
+	size_t route_number, route_count;
+	bool allows_plain; /* as in struct peer_routes */
+	struct addresses addresses; /* the result of the last lookup of that route */
 	size_t next; /* index of the address to dial next */
 	struct address to; /* the one that was dialed last */
 	struct lookup *lookup; /* NULL: no lookup is in progress */
@@ -30,7 +32,7 @@ struct outbound {
 	struct log_limit changes; /* limits log lines about this address */
 	char *lost; /* why the last connection ended; NULL: it was logged, or the node is back */
 	uint64_t start; /* the start number in its last hello */
-	char *complaint; /* the last logged reason why it can't be reached; NULL: none */
+	char *complaints[PEER_ROUTES_MOST]; /* the last logged reason why each route fails; NULL: none */
 };
 
 /* Dials in the next turn if this node has a hello, otherwise as soon as it has one. */

@@ -219,6 +219,9 @@ int peer_listen(const struct address *a, int *out)
 	*out = -1;
 	if (fd == -1)
 		return errno;
+	/* The wildcard of IPv6 includes IPv4, whatever net.ipv6.bindv6only says. */
+	if (a->storage.ss_family == AF_INET6)
+		setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &(int){ 0 }, sizeof(int));
 	if (setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == -1 ||
 	    bind(fd, (const struct sockaddr *)&a->storage, a->size) == -1 ||
 	    listen(fd, LISTEN_BACKLOG) == -1) {
@@ -240,16 +243,23 @@ struct transport *peer_open(
 	p->options = *o;
 	p->events = events;
 	p->arg = arg;
-	p->listener = listener;
 	p->random.state = o->seed;
-	p->channel = (struct channel_options){ .timeout = o->hello, .handshakes = handshakes_new(l) };
+	p->channel = (struct channel_options){
+		.timeout = o->hello, .source = o->source, .handshakes = handshakes_new(l)
+	};
 	p->renew = loop_timer_new(l, renew_connections, p);
 	p->names = names_new(l);
 	p->flush = loop_batch_new(l, flush_channels, p);
 	TAILQ_INIT(&p->outbound);
 	TAILQ_INIT(&p->nodes);
 	inbound_open(p);
+	inbound_listen(p, listener, false);
 	return &p->transport;
+}
+
+void peer_add_listener(struct transport *t, int listener, bool is_plain)
+{
+	inbound_listen(peer_of(t), listener, is_plain);
 }
 
 void peer_close(struct transport *t)

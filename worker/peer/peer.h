@@ -27,9 +27,24 @@ struct peer_evidence {
 	bool authentic; /* the other node has the secret, or a certificate of a trusted authority */
 	struct x509_st *certificate; /* or NULL */
 	const char *from; /* the far end of the connection, IP:PORT */
+	const char *route; /* with `dialed`: the one of its routes that was taken */
+};
+
+/* The addresses at which one node may answer. They are dialed in turn, until one leads to it. */
+#define PEER_ROUTES_MOST 16
+#define PEER_ROUTE_BYTES 272
+struct peer_routes {
+	char list[PEER_ROUTES_MOST][PEER_ROUTE_BYTES];
+	size_t count;
+	bool allows_plain; /* dial in plain text where TLS has just failed */
 };
 
 struct peer_events {
+	/* Fills `out` with the routes to an address of set_peers(). False, or NULL: the address is its only route. All other events
+	 * name that address, whichever route was taken. */
+	bool (*routes)(void *arg, struct bytes address, struct peer_routes *out);
+	/* Must a plain listener of peer_add_listener() accept plain text now, although this node has TLS? */
+	bool (*needs_plain)(void *arg);
 	/* Is the node who its hello says? Returns HELLO_WELCOME or the reason for a refusal. Comes before any other event
 	 * about that hello. */
 	enum hello_verdict (*identify)(
@@ -60,6 +75,8 @@ struct peer_options {
 	struct span retry_least, retry_most; /* the pause before dialing again: doubles, +-20 % */
 	size_t queue_bytes_max; /* the limit of each queue of a connection */
 	uint64_t seed; /* for the random part of the pauses */
+	struct address
+	    source; /* dial from this address where that is possible; of size 0: the kernel chooses */
 };
 
 /* 3 s, 10 ms, 1 s, 16 MiB, seed 0. */
@@ -72,6 +89,9 @@ int peer_listen(const struct address *a, int *out);
  * must stay valid. */
 struct transport *peer_open(
     struct loop *l, int listener, const struct peer_options *o, const struct peer_events *events, void *arg);
+
+/* Takes over a further listening socket. */
+void peer_add_listener(struct transport *t, int listener, bool is_plain);
 
 /* New connections use these TLS settings, or plain text if `tls` is NULL. Takes over the reference. If TLS is
  * `optional`, this node accepts plain connections too, and dials in plain text where TLS has just failed.

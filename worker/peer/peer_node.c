@@ -32,11 +32,12 @@ static void log_refusal(struct peer *p, struct log_limit *log_limit, const struc
 }
 
 enum hello_verdict peer_node_judge(struct peer *p, const struct peer_hello *hello, const struct channel *c,
-    const char *dialed, struct peer_hello *reply)
+    const struct outbound *dialer, struct peer_hello *reply)
 {
-	const struct peer_evidence evidence = { dialed, channel_is_protected(c), channel_certificate(c),
-		channel_far(c) };
-	const char *far = dialed != NULL ? dialed : channel_far(c);
+	const struct peer_evidence evidence = { dialer != NULL ? dialer->address : NULL,
+		channel_is_protected(c), channel_certificate(c), channel_far(c),
+		dialer != NULL ? dialer->route : NULL };
+	const char *far = dialer != NULL ? dialer->route : channel_far(c);
 	struct peer_node *n = peer_node_find(p, hello->incarnation);
 	struct hello_known known = n == NULL ? (struct hello_known){ 0 } : n->known;
 	enum hello_verdict v;

@@ -17,9 +17,9 @@ struct peer_node {
 };
 
 /* Decides whether to accept the node that sent this hello, and logs a refusal. Sets *reply to this node's hello for
- * it, which borrows from `p`. `dialed` is the address, or NULL if the other node has dialed. */
+ * it, which borrows from `p`. `dialer` is NULL if the other node has dialed. */
 enum hello_verdict peer_node_judge(struct peer *p, const struct peer_hello *hello, const struct channel *c,
-    const char *dialed, struct peer_hello *reply);
+    const struct outbound *dialer, struct peer_hello *reply);
 /* Records an accepted hello, and ends the connections of an earlier life of the node. */
 struct peer_node *peer_node_learn(struct peer *p, const struct peer_hello *hello);
 /* Returns NULL if it is not known. */

@@ -82,13 +82,15 @@ static void add_listed(const struct replica *r, struct dialed *d)
 }
 
 /* A member that is still listed with this node's own address is skipped, except for this node's former address:
- * another member may have taken that over and be found nowhere else. */
+ * another member may have taken that over and be found nowhere else. With peer URLs, that address is just another
+ * one of its own. */
 static void add_members(const struct replica *r, const struct raft_config *c, struct dialed *d)
 {
 	struct raft_member m;
 
 	for (size_t i = 0; i < c->count; i++)
-		if (raft_config_find(c, c->members[i], &m) && !bytes_equal(m.peer, bytes_text(r->o.peer)))
+		if (raft_config_find(c, c->members[i], &m) && !bytes_equal(m.peer, bytes_text(r->o.peer)) &&
+		    !(m.incarnation == r->identity.incarnation && raft_member_has_urls(&m)))
 			d->list[d->count++] = m.peer;
 }
 

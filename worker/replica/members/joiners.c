@@ -9,10 +9,15 @@
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/listed_changes.h"
 
-/* The address counts as well as the text, because the cluster may know the node's host by another name. */
+/* A node that takes etcd's directory over has read its id there, and its flags may say anything. For others the address counts as
+ * well as the text, because the cluster may know the node's host by another name. */
 static const struct raft_member *find_place(
     const struct replica *r, const struct listed_members *all, const struct node *joiner)
 {
+	for (const struct raft_member *m = all->list; m < all->list + all->count; m++)
+		if (raft_member_has_urls(m) && joiner->report.member == raft_member_id(m) &&
+		    joiner->report.cluster == raft_config(r->raft)->cluster_id)
+			return m;
 	for (const struct raft_member *m = all->list; m < all->list + all->count; m++)
 		if (raft_member_has_urls(m) &&
 		    (node_at(r, m->peer) == joiner ||

@@ -1,0 +1,22 @@
+#ifndef WORKER_CONSENSUS_PEER_ROUTES_H
+#define WORKER_CONSENSUS_PEER_ROUTES_H
+
+#include "common/conf/conf.h"
+#include "worker/peer/peer.h"
+#include "worker/raft/config.h"
+
+/*
+ * What the peer URLs of members mean for the transport. A member has one peer address, by which the replica knows it, and each of
+ * its URLs is a route there. A node with a certificate speaks plain text only if it has an http:// listener too, and only for
+ * the sake of a member that has no https:// URL. All functions are pure.
+ */
+
+/* Fills `out`, and returns the number of routes. */
+size_t peer_routes_of(const struct conf *c, const struct raft_member *m, struct peer_routes *out);
+/* The same for the member with this peer address. 0 if there is none, or if `config` is NULL. */
+size_t peer_routes_to(
+    const struct conf *c, const struct raft_config *config, struct bytes address, struct peer_routes *out);
+/* Does this node speak plain text with one of these members, although it has a certificate? Accepts NULL. */
+bool peer_routes_need_plain(const struct conf *c, const struct raft_config *config);
+
+#endif
