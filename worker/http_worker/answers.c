@@ -291,11 +291,13 @@ static void sweep_flights(void *arg)
 	size_t at = 0;
 
 	while ((f = flights_next(h->flights, &at)) != NULL) {
-		struct span slack = span_ms(f->sent && !f->watch.suspended
-						? ANSWERS_SLACK_MS + MAX(f->overtime_ms, h->extension_ms)
-						: 0);
+		int64_t slack_ms = 0;
 
-		if (instant_passed(instant_add(f->until, slack), http_now(h)))
+		/* The consensus worker does not shorten a time that it has granted. */
+		f->extension_ms = MAX(f->extension_ms, h->extension_ms);
+		if (f->sent && !f->watch.suspended)
+			slack_ms = ANSWERS_SLACK_MS + MAX(f->overtime_ms, f->extension_ms);
+		if (instant_passed(instant_add(f->until, span_ms(slack_ms)), http_now(h)))
 			expire_flight(h, f);
 	}
 	h->env.node.cut_off =
