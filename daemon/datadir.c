@@ -101,7 +101,7 @@ static bool make_directory(const char *path, const char *what, const struct user
 static bool is_own_data(const char *name, const struct conf *c)
 {
 	static const char *const own[] = { "lock", "run", "identity", "log", "state", "window", "ballast",
-		"repair", "unfinished", "standby", VOLUME_NOTE };
+		"repair", "unfinished", "standby", "source", VOLUME_NOTE };
 	size_t size = strcspn(name, ".-");
 
 	(void)c;

@@ -3,6 +3,7 @@
 #include <libgen.h>
 #include <signal.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -105,7 +106,8 @@ int main(int argc, char **argv)
 		fatalx(EXIT_FAILURE, "holdfastd refuses the options that these flags stand for");
 
 	alone = settings_is_on(&s, FLAG_FORCE_NEW_CLUSTER);
-	if (!member_dir_claim(data_dir)) {
+	if (!member_dir_claim(
+		data_dir, wal_dir, strcmp(settings_text(&s, FLAG_INITIAL_CLUSTER_STATE), "existing") == 0)) {
 		arguments_add(&a, "--etcd-take-over=%s", data_dir);
 		arguments_add(&a, "--etcd-take-over-alone=%s", alone ? "yes" : "no");
 		if (wal_dir != NULL)

@@ -43,50 +43,114 @@ static size_t count_etcd_files(struct disk *d, const char *path, const char *bel
 	return count;
 }
 
-static void guard_new_directory(struct disk *d, const char *path)
+static struct disk *open_directory(const char *path)
 {
-	char *wal_dir = xasprintf("%s/" ETCD_WAL_DIR, path), *identity = xasprintf("%s/identity", path);
+	struct disk *d;
+
+	make_directories(path);
+	if ((d = disk_posix_new_for_owner(path)) == NULL)
+		fatal(EXIT_FAILURE, "cannot open the directory %s", path);
+	return d;
+}
+
+/* What the two directories have of etcd's files and of the guards. */
+struct member_dirs {
+	const char *path, *wal_path;
+	struct disk *disk, *wal; /* the latter is NULL without a directory of its own for the log */
+	bool has_database, has_log, has_guard;
+	bool wal_has_log, wal_has_guard;
+};
+
+static bool is_usual_wal_dir(const char *path, const char *wal_path)
+{
+	char *usual = xasprintf("%s/" ETCD_WAL_DIR, path);
+	struct stat a, b;
+	const bool same =
+	    stat(usual, &a) == 0 && stat(wal_path, &b) == 0 && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
+
+	free(usual);
+	return same;
+}
+
+static void look_into_wal_dir(struct member_dirs *m)
+{
+	make_directories(m->wal_path);
+	if (is_usual_wal_dir(m->path, m->wal_path))
+		return;
+	log_warnx("Holdfast's own log lies in %s/" MEMBER_DIR_NODE ", not in --wal-dir", m->path);
+	m->wal = open_directory(m->wal_path);
+	m->wal_has_log = count_etcd_files(m->wal, m->wal_path, "") > 0;
+	if (etcd_guard_find_in_wal(m->wal, &m->wal_has_guard) != ERR_OK)
+		fatalx(EXIT_FAILURE, "cannot read %s", m->wal_path);
+}
+
+/* A log counts for nothing if it is all that a wiped data directory has left behind its guard. */
+static bool has_data_of_etcd(const struct member_dirs *m)
+{
+	return m->has_log || (m->wal_has_log && (m->has_database || !m->wal_has_guard));
+}
+
+static void guard_new_directory(const struct member_dirs *m, bool joins)
+{
+	char *identity = xasprintf("%s/identity", m->path);
 	enum err e;
 
 	if (access(identity, F_OK) == 0)
 		fatalx(EXIT_FAILURE,
 		    "%s is a directory of holdfastd; move all that it has into " MEMBER_DIR_NODE " below it",
-		    path);
-	if (count_etcd_files(d, path, "member/snap") > 0)
+		    m->path);
+	if (m->has_database && m->wal_has_guard && !joins)
 		fatalx(EXIT_FAILURE,
-		    "%s has a database of etcd without its log; nothing was changed. If etcd had --wal-dir, "
-		    "move its files to %s. "
+		    "%s has a database of etcd from before the takeover, whose log was removed; nothing was "
+		    "changed. To fetch the data from the other members, add "
+		    "--initial-cluster-state=existing. "
 		    "Otherwise make a new directory of member/snap/db with etcdutl snapshot restore "
 		    "--skip-hash-check",
-		    path, wal_dir);
-	make_directories(wal_dir);
-	if ((e = etcd_guard_write(&(struct etcd_guard){ .done = true, .had_none = true }, d)) != ERR_OK)
-		fatalx(EXIT_FAILURE, "cannot write to %s: %s", wal_dir, err_text(e));
+		    m->path);
+	if (m->has_database && !m->wal_has_guard)
+		fatalx(EXIT_FAILURE,
+		    "%s has a database of etcd without its log; nothing was changed. If etcd had --wal-dir, "
+		    "give the same here. "
+		    "Otherwise make a new directory of member/snap/db with etcdutl snapshot restore "
+		    "--skip-hash-check",
+		    m->path);
+	if ((e = etcd_guard_write(&(struct etcd_guard){ .done = true, .had_none = true }, m->disk, m->wal)) !=
+	    ERR_OK)
+		fatalx(EXIT_FAILURE, "cannot write to %s/" ETCD_WAL_DIR ": %s", m->path, err_text(e));
 	free(identity);
-	free(wal_dir);
 }
 
 /* Beside the guard, member/snap/db means nothing: etcd makes an empty one before it looks at its WAL. */
-bool member_dir_claim(const char *path)
+bool member_dir_claim(const char *path, const char *wal_path, bool joins)
 {
+	struct member_dirs m = { path, wal_path, .disk = open_directory(path) };
 	struct etcd_guard guard;
-	struct disk *d;
 	enum err e;
 
-	make_directories(path);
-	if ((d = disk_posix_new(path)) == NULL)
-		fatal(EXIT_FAILURE, "cannot open the data directory %s", path);
-	if ((e = etcd_guard_read(&guard, d)) != ERR_OK && e != ERR_NOT_FOUND)
+	if (wal_path != NULL)
+		look_into_wal_dir(&m);
+	if ((e = etcd_guard_read(&guard, m.disk)) != ERR_OK && e != ERR_NOT_FOUND)
 		fatalx(EXIT_FAILURE, "cannot read %s/" ETCD_GUARD_PATH ": %s", path, err_text(e));
-	if (guard.had_none && count_etcd_files(d, path, ETCD_WAL_DIR) > 0)
+	m.has_guard = e == ERR_OK;
+	m.has_log = count_etcd_files(m.disk, path, ETCD_WAL_DIR) > 0;
+	m.has_database = count_etcd_files(m.disk, path, "member/snap") > 0;
+	if (guard.had_none && m.has_log)
 		fatalx(EXIT_FAILURE,
 		    "files of etcd were copied over those of Holdfast in %s; restore into an empty directory",
 		    path);
-	if (e == ERR_NOT_FOUND && count_etcd_files(d, path, ETCD_WAL_DIR) == 0) {
-		guard_new_directory(d, path);
+	if (!m.has_guard && m.has_log && m.wal_has_log && m.wal_has_guard)
+		fatalx(EXIT_FAILURE,
+		    "both %s and %s/" ETCD_WAL_DIR " have a log of etcd; remove the files 0*.wal that do not "
+		    "belong to the database in member/snap",
+		    wal_path, path);
+	if (!m.has_guard && !has_data_of_etcd(&m)) {
+		guard_new_directory(&m, joins);
 		guard.done = true;
+	} else if (guard.done && m.wal != NULL && (e = etcd_guard_wal(m.wal)) != ERR_OK) {
+		fatalx(EXIT_FAILURE, "cannot write to %s: %s", wal_path, err_text(e));
 	}
-	disk_posix_free(d);
+	disk_posix_free(m.disk);
+	disk_posix_free(m.wal);
 	buf_free(&guard.founders);
 	return guard.done;
 }

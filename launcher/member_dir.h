@@ -7,7 +7,7 @@
 #define MEMBER_DIR_NODE "member/holdfast"
 
 /* Creates the directory and its guard (common/format/etcd_guard.h), durably. Returns false and changes nothing if it has data of
- * etcd that must be taken over first. */
-bool member_dir_claim(const char *path);
+ * etcd that must be taken over first. `wal_path` is --wal-dir, or NULL. With `joins` the node will found no cluster. */
+bool member_dir_claim(const char *path, const char *wal_path, bool joins);
 
 #endif

@@ -45,15 +45,43 @@ enum err etcd_guard_read(struct etcd_guard *out, struct disk *d)
 	return e;
 }
 
-enum err etcd_guard_write(const struct etcd_guard *g, struct disk *d)
+static enum err replace_guard(const struct etcd_guard *g, struct disk *d, const char *dir, const char *path)
 {
 	struct buf file = { 0 };
 	enum err e;
 
 	put_guard(&file, g);
-	e = disk_replace(d, ETCD_WAL_DIR, ETCD_GUARD_PATH, buf_bytes(&file));
+	e = disk_replace(d, dir, path, buf_bytes(&file));
 	buf_free(&file);
 	return e;
+}
+
+enum err etcd_guard_find_in_wal(struct disk *wal, bool *there)
+{
+	return disk_find(wal, "", ETCD_GUARD_NAME, there);
+}
+
+/* `wal` may be member/wal itself, whose guard must stay as it is. */
+enum err etcd_guard_wal(struct disk *wal)
+{
+	bool there;
+	const enum err e = etcd_guard_find_in_wal(wal, &there);
+
+	if (e != ERR_OK)
+		return e;
+	return there ? disk_sync_dir(wal, "")
+		     : replace_guard(&(struct etcd_guard){ .done = false }, wal, "", ETCD_GUARD_NAME);
+}
+
+enum err etcd_guard_write(const struct etcd_guard *g, struct disk *d, struct disk *wal)
+{
+	enum err e = wal != NULL ? etcd_guard_wal(wal) : ERR_OK;
+
+	if (e != ERR_OK || (e = disk_make_dir(d, "member")) != ERR_OK ||
+	    (e = disk_sync_dir(d, "")) != ERR_OK || (e = disk_make_dir(d, ETCD_WAL_DIR)) != ERR_OK ||
+	    (e = disk_sync_dir(d, "member")) != ERR_OK)
+		return e;
+	return replace_guard(g, d, ETCD_WAL_DIR, ETCD_GUARD_PATH);
 }
 
 bool etcd_guard_is_log(const char *name)

@@ -72,6 +72,8 @@ struct disk_file {
 /* Opens the directory `root`. NULL (logged) if that is no directory. Free it with disk_posix_free(), which accepts
  * NULL. */
 struct disk *disk_posix_new(const char *root);
+/* The same, but what root creates there will belong to the owner of `root`. */
+struct disk *disk_posix_new_for_owner(const char *root);
 void disk_posix_free(struct disk *d);
 
 enum err disk_open(struct disk *d, const char *path, enum disk_open how, struct disk_file **out);

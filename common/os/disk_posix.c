@@ -25,6 +25,7 @@
 struct posix_disk {
 	struct disk disk;
 	int root;
+	bool for_owner;
 };
 
 struct posix_file {
@@ -58,6 +59,16 @@ static enum err fail_file_call(const char *what, struct disk_file *f)
 	return fail_disk_call(what, file_of(f)->path);
 }
 
+/* Root in a container may lack the right to give a file away. Then everybody who can reach it may read it. */
+static void give_to_owner(const struct posix_disk *d, int fd, mode_t otherwise)
+{
+	struct stat root;
+
+	if (d->for_owner && fstat(d->root, &root) == 0 && root.st_uid != 0 &&
+	    fchown(fd, root.st_uid, root.st_gid) == -1)
+		fchmod(fd, otherwise);
+}
+
 static enum err posix_open(struct disk *d, const char *path, enum disk_open how, struct disk_file **out)
 {
 	static const int flags[] = {
@@ -73,6 +84,8 @@ static enum err posix_open(struct disk *d, const char *path, enum disk_open how,
 		fd = openat(posix_of(d)->root, path, flags[how] | O_CLOEXEC, 0600);
 	if (fd == -1)
 		return fail_disk_call("open", path);
+	if (how == DISK_CREATE)
+		give_to_owner(posix_of(d), fd, 0644);
 	f = xmalloc(sizeof(*f) + strlen(path) + 1);
 	f->file = (struct disk_file){ .disk = d };
 	f->fd = fd;
@@ -279,8 +292,16 @@ static enum err posix_unlink(struct disk *d, const char *path)
 
 static enum err posix_make_dir(struct disk *d, const char *path)
 {
-	if (mkdirat(posix_of(d)->root, path, 0700) == -1 && errno != EEXIST)
-		return fail_disk_call("make the directory", path);
+	const struct posix_disk *p = posix_of(d);
+	int fd;
+
+	if (mkdirat(p->root, path, 0700) == -1)
+		return errno == EEXIST ? ERR_OK : fail_disk_call("make the directory", path);
+	if (p->for_owner &&
+	    (fd = openat(p->root, path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)) != -1) {
+		give_to_owner(p, fd, 0755);
+		close(fd);
+	}
 	return ERR_OK;
 }
 
@@ -367,6 +388,15 @@ struct disk *disk_posix_new(const char *root)
 		return NULL;
 	}
 	return &d->disk;
+}
+
+struct disk *disk_posix_new_for_owner(const char *root)
+{
+	struct disk *d = disk_posix_new(root);
+
+	if (d != NULL)
+		posix_of(d)->for_owner = geteuid() == 0;
+	return d;
 }
 
 void disk_posix_free(struct disk *d)

@@ -56,7 +56,7 @@ void installer_configure(struct node *n, struct replica_options *o)
 			n->initial_count++;
 		}
 	o->initial = (struct initial_cluster){ blob_new(buf_bytes(&data)),
-		FIRST_MEMBER_ID + (uint64_t)n->number, exists, NULL };
+		FIRST_MEMBER_ID + (uint64_t)n->number, exists, .takeover = NULL };
 	buf_free(&data);
 }
 

@@ -134,11 +134,97 @@ static void an_uncommitted_change_needs_both_majorities_and_a_learner_is_no_sour
 	buf_free(&sets);
 }
 
+/* The pairs of an outline. */
+#define OUTLINE(b, ...)                                                                                      \
+	outline_of(b, (const uint64_t[]){ __VA_ARGS__ },                                                     \
+	    sizeof((const uint64_t[]){ __VA_ARGS__ }) / sizeof(uint64_t))
+
+static struct bytes outline_of(struct buf *b, const uint64_t *numbers, size_t count)
+{
+	buf_clear(b);
+	for (size_t i = 0; i < count; i++)
+		wire_put_u64(b, numbers[i]);
+	return buf_bytes(b);
+}
+
+static enum takeover_doubt doubt_of(struct takeover t, struct peer_takeover other)
+{
+	enum takeover_doubt doubt;
+
+	t.own.member = 1;
+	t.voter_sets = bytes_text("some");
+	doubt = takeover_hear(&t, &other);
+	assert_int_equal(t.source.size, doubt == TAKEOVER_NO_DOUBT && other.formed ? other.outline.size : 0);
+	buf_free(&t.source);
+	t.own.locked = true;
+	assert_int_equal(takeover_hear(&t, &other), TAKEOVER_NO_DOUBT);
+	buf_free(&t.source);
+	return doubt;
+}
+
+static void a_committed_entry_must_be_in_the_log_of_the_source(void **state)
+{
+	static const struct raft_pos has[] = { { 1, 3 }, { 2, 10 }, { 2, 15 }, { 5, 16 }, { 5, 20 } },
+				     lacks[] = { { 3, 10 }, { 2, 16 }, { 4, 18 }, { 6, 18 }, { 5, 15 },
+					     { 5, 21 } };
+	struct buf b = { 0 };
+	struct peer_takeover source = { .formed = 1,
+		.outline = OUTLINE(&b, 0, 0, 0, 0, 2, 10, 2, 15, 5, 20) };
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(has) / sizeof(has[0]); i++)
+		assert_int_equal(
+		    doubt_of((struct takeover){ .committed = has[i] }, source), TAKEOVER_NO_DOUBT);
+	for (size_t i = 0; i < sizeof(lacks) / sizeof(lacks[0]); i++) {
+		const struct takeover t = { .committed = lacks[i] };
+
+		assert_int_equal(doubt_of(t, source), TAKEOVER_ETCD_WENT_ON);
+		/* One that is not elected yet may lag, and an earlier version sends no outline. */
+		assert_int_equal(
+		    doubt_of(t, (struct peer_takeover){ .outline = source.outline }), TAKEOVER_NO_DOUBT);
+		assert_int_equal(doubt_of(t, (struct peer_takeover){ .formed = 1 }), TAKEOVER_NO_DOUBT);
+	}
+	buf_free(&b);
+}
+
+static void digests_count_only_at_the_same_revision(void **state)
+{
+	struct buf own = { 0 }, b = { 0 };
+	const struct takeover t = { .own.outline = OUTLINE(&own, 90, 111, 50, 222) };
+
+	(void)state;
+#define DOUBT(...) doubt_of(t, (struct peer_takeover){ .outline = OUTLINE(&b, __VA_ARGS__) })
+	assert_int_equal(DOUBT(90, 111, 50, 222), TAKEOVER_NO_DOUBT);
+	assert_int_equal(DOUBT(91, 333, 51, 444), TAKEOVER_NO_DOUBT);
+	assert_int_equal(DOUBT(90, 0, 50, 0), TAKEOVER_NO_DOUBT);
+	assert_int_equal(DOUBT(90, 333, 50, 222), TAKEOVER_KEYS_DIFFER);
+	assert_int_equal(DOUBT(91, 333, 50, 444), TAKEOVER_KEYS_DIFFER);
+	assert_int_equal(DOUBT(95, 333, 90, 444), TAKEOVER_KEYS_DIFFER);
+	buf_free(&own);
+	buf_free(&b);
+}
+
+static void a_vote_from_a_later_log_reveals_a_directory_that_was_put_back(void **state)
+{
+	const struct takeover t = { .own = { .term = 2, .index = 10 } };
+
+	(void)state;
+	assert_int_equal(
+	    doubt_of(t, (struct peer_takeover){ .term = 2, .index = 11, .vote = 1 }), TAKEOVER_PUT_BACK);
+	assert_int_equal(
+	    doubt_of(t, (struct peer_takeover){ .term = 2, .index = 9, .vote = 1 }), TAKEOVER_NO_DOUBT);
+	assert_int_equal(
+	    doubt_of(t, (struct peer_takeover){ .term = 2, .index = 11, .vote = 3 }), TAKEOVER_NO_DOUBT);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(one_source_is_elected_and_has_all_that_etcd_has_committed),
 		cmocka_unit_test(an_uncommitted_change_needs_both_majorities_and_a_learner_is_no_source),
+		cmocka_unit_test(a_committed_entry_must_be_in_the_log_of_the_source),
+		cmocka_unit_test(digests_count_only_at_the_same_revision),
+		cmocka_unit_test(a_vote_from_a_later_log_reveals_a_directory_that_was_put_back),
 	};
 
 	return cmocka_run_group_tests_name("takeover_rule", tests, NULL, NULL);

@@ -3,29 +3,30 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sysexits.h>
 
-#include "common/format/etcd_guard.h"
 #include "common/report/log.h"
 #include "worker/consensus/initial_cluster.h"
 #include "worker/consensus/membership_report.h"
 #include "worker/offline/etcd_load.h"
+#include "worker/replica/datadir/takeover_files.h"
 
 /* Nodes that are started together have found each other by then. */
 #define TELL_EVERY span_ms(3000)
+#define OUTLINE_PAIR_BYTES (2 * sizeof(uint64_t))
 
 struct etcd_takeover {
 	struct takeover rule;
+	struct takeover_files files;
 	struct worker *worker;
 	const char *path;
-	struct disk *disk; /* at that path */
-	struct etcd_guard guard;
 	struct file_work work;
 	struct etcd_directory directory; /* stays open, so that etcd cannot change what was read */
 	struct etcd_load load;
 	struct raft_config members;
-	struct new_cluster plan;
-	struct instant tell_at;
+	struct buf outline;
+	struct instant tell_at; /* 0: there has been no turn yet */
 	char *told;
 };
 
@@ -33,26 +34,44 @@ static void require_etcd_files(struct etcd_takeover *t)
 {
 	if (t->work.error != ERR_OK)
 		fatalx(EX_IOERR, "cannot take over %s: %s; %s", t->path, buf_text(&t->work.why),
-		    t->rule.own.locked ? "etcd is locked out, but its files are unchanged"
-				       : "nothing of etcd's was changed");
+		    t->files.locked ? "etcd is locked out, but its files are unchanged"
+				    : "nothing of etcd's was changed");
 }
 
-static void save_guard(const struct etcd_takeover *t)
+/* A node that has locked etcd out goes on, because no other program would start there. */
+static void refuse_if_in_doubt(struct etcd_takeover *t)
 {
-	worker_must(etcd_guard_write(&t->guard, t->disk), "write " ETCD_GUARD_PATH " in", t->path);
+	struct buf doubts = { 0 };
+
+	t->load.conf = t->worker->conf;
+	if (!etcd_load_has_room(&t->load, &doubts) && t->load.doubt != NULL)
+		buf_append_text(&doubts, " ");
+	buf_append_text(&doubts, t->load.doubt != NULL ? t->load.doubt : "");
+	if (doubts.size > 0 && !t->files.locked)
+		fatalx(EX_IOERR,
+		    "cannot take over %s, and nothing of etcd's was changed. %s If a majority has taken over "
+		    "already, empty this directory instead, and start with --initial-cluster-state=existing",
+		    t->path, buf_text(&doubts));
+	if (doubts.size > 0)
+		log_warnx("etcd is locked out already, so the takeover goes on in spite of this: %s",
+		    buf_text(&doubts));
+	buf_free(&doubts);
 }
 
-static void on_takeover_step(struct takeover *rule, struct bytes founders)
+static enum err on_takeover_step(struct takeover *rule, struct bytes founders)
 {
 	struct etcd_takeover *t = (struct etcd_takeover *)rule;
 
-	t->guard.vote = rule->own.vote;
-	buf_append(&t->guard.founders, founders);
-	save_guard(t);
+	/* The node may have waited for days, while the disk has filled. */
+	if (!t->files.locked)
+		refuse_if_in_doubt(t);
+	worker_must(takeover_files_lock(&t->files, rule->own.vote, buf_bytes(&rule->source), founders),
+	    "lock etcd out of", t->path);
 	log_info("etcd is locked out of %s vote=%" PRIx64, t->path,
 	    rule->is_source ? rule->own.member : rule->own.vote);
 	if (rule->is_source)
 		membership_report_send(t->worker, MEMBERSHIP_IMPORTS, "");
+	return ERR_OK;
 }
 
 static void on_etcd_progress(void *arg, const char *doing, uint64_t done, uint64_t total)
@@ -62,7 +81,6 @@ static void on_etcd_progress(void *arg, const char *doing, uint64_t done, uint64
 
 /* --- before the election --- */
 
-/* A vote was for a cluster that is now given up. */
 static void keep_only_own_member(struct etcd_takeover *t)
 {
 	struct etcd_directory *d = &t->directory;
@@ -70,14 +88,25 @@ static void keep_only_own_member(struct etcd_takeover *t)
 	if (!etcd_members_keep_only(&d->members, d->wal.member_id))
 		work_fail(&t->work, ERR_CONFLICT, "its log does not have it as a member");
 	buf_clear(&d->voter_sets);
-	buf_clear(&t->guard.founders);
-	t->guard.vote = 0;
+}
+
+static struct bytes make_outline(struct etcd_takeover *t)
+{
+	for (size_t i = 0; i < TAKEOVER_DIGESTS; i++) {
+		wire_put_u64(&t->outline, t->load.digests[i].revision);
+		wire_put_u64(&t->outline, t->load.digests[i].sum);
+	}
+	etcd_wal_put_terms(&t->directory.wal,
+	    TAKEOVER_OUTLINE_BYTES_MAX / OUTLINE_PAIR_BYTES - TAKEOVER_DIGESTS, &t->outline);
+	return buf_bytes(&t->outline);
 }
 
 static void stand_for_election(struct etcd_takeover *t, struct initial_cluster *initial)
 {
 	const struct conf *c = t->worker->conf;
 	struct etcd_directory *d = &t->directory;
+	const struct wal_position committed =
+	    etcd_wal_position(&d->wal, MAX(d->wal.commit, d->consistent_index));
 	const struct etcd_member *own;
 
 	if (c->etcd_take_over_alone)
@@ -86,11 +115,18 @@ static void stand_for_election(struct etcd_takeover *t, struct initial_cluster *
 	if (initial_cluster_of_etcd(c, d, initial))
 		etcd_load_check(&t->load);
 	require_etcd_files(t);
+	refuse_if_in_doubt(t);
+	if (d->v2_keys > 0)
+		log_warnx("the keys of etcd's v2 API are not taken over; copy those that you need before a "
+			  "majority "
+			  "runs Holdfast keys=%" PRIu64,
+		    d->v2_keys);
 	raft_config_get(&t->members, 0, initial->members);
 	own = etcd_members_find(&d->members, d->wal.member_id);
 	t->rule = (struct takeover){
 		.own = { d->wal.cluster_id, d->wal.member_id, d->wal.last.term, d->wal.last.index,
-		    t->guard.vote, .locked = t->rule.own.locked },
+		    t->files.guard.vote, .locked = t->files.locked, .outline = make_outline(t) },
+		.committed = { committed.term, committed.index },
 		.voter_sets = buf_bytes(&d->voter_sets),
 		.is_voter = own != NULL && !own->learner,
 		.save = on_takeover_step,
@@ -104,122 +140,102 @@ static void stand_for_election(struct etcd_takeover *t, struct initial_cluster *
 
 /* --- the source --- */
 
-/* Is this node the source of the cluster that is asked for? Then it sets *own. */
-static bool is_elected_source(const struct etcd_takeover *t, struct raft_member *own)
-{
-	struct raft_members all = raft_members_of(buf_bytes(&t->guard.founders));
-	bool found = false;
-	size_t count = 0;
-
-	for (struct raft_member m; raft_members_next(&all, &m); count++)
-		if (m.incarnation == t->plan.next.incarnation) {
-			*own = m;
-			found = true;
-		}
-	return found && (count == 1 || !t->worker->conf->etcd_take_over_alone);
-}
-
-/* Until the others have its state, they know only the source as a member. Otherwise they could elect one of themselves, without
- * any keys. */
-static void plan_cluster_of_source(struct new_cluster *plan, const struct raft_member *own)
-{
-	struct buf alone = { 0 };
-
-	raft_config_begin(&alone, own->level);
-	raft_config_put(&alone, own->level, own);
-	blob_unref(plan->next.founding);
-	plan->next.founding = blob_new(buf_bytes(&alone));
-	plan->next.cluster = identity_new_cluster();
-	plan->work = NEW_CLUSTER_RESTORE;
-	buf_free(&alone);
-}
-
 static enum err fill_from_etcd(void *arg, struct table *table)
 {
 	struct etcd_takeover *t = arg;
+	struct takeover_files *f = &t->files;
 
-	return etcd_load_state(&t->load, &t->plan, table)
-		   ? etcd_load_begin_cluster(&t->load, &t->plan, table, buf_bytes(&t->guard.founders))
+	return etcd_load_state(&t->load, &f->plan, table)
+		   ? etcd_load_begin_cluster(&t->load, &f->plan, table, buf_bytes(&f->guard.founders))
 		   : t->work.error;
 }
 
 static void import_as_source(struct etcd_takeover *t, struct tables *tables)
 {
 	log_info("this member has etcd's newest data, and imports it");
-	if (work_ok(&t->work, new_cluster_note(&t->plan, t->load.disk)) &&
-	    work_ok(&t->work, new_cluster_replace_state(tables, fill_from_etcd, t)))
-		work_ok(&t->work, new_cluster_finish(&t->plan, t->load.disk, t->worker->conf->log_segment));
+	work_ok(&t->work,
+	    takeover_files_import(&t->files, tables, fill_from_etcd, t, t->worker->conf->log_segment));
 	require_etcd_files(t);
 	log_info("etcd's data is imported revision=%" PRIu64, t->load.meta.revision);
 }
 
 /* --- the start --- */
 
-enum takeover_stage { TAKEOVER_ELECTION, TAKEOVER_IMPORT, TAKEOVER_CLUSTER };
+static struct disk *open_etcd_disk(const char *path)
+{
+	struct disk *d = disk_posix_new_for_owner(path);
 
-/* Compares the guard with the node's own files, and ends the process if they do not fit. For an import it makes the plan. */
+	worker_must(d != NULL ? ERR_OK : ERR_IO, "open", path);
+	return d;
+}
+
+/* Ends the process if the guard and the node's own files do not fit together. */
 static enum takeover_stage resume_takeover(struct etcd_takeover *t)
 {
-	const struct conf *c = t->worker->conf;
-	struct new_cluster note;
-	struct raft_member own;
-	const bool was_interrupted = new_cluster_read(&note, t->load.disk) == ERR_OK;
-	const enum err e = identity_read(&t->plan.next, t->load.disk);
-	const bool is_formed = t->plan.next.phase != IDENTITY_UNFORMED && !was_interrupted;
+	const char *data = t->worker->conf->node_data;
+	enum takeover_stage stage;
 
-	new_cluster_free(&note);
-	worker_must(e == ERR_NOT_FOUND ? ERR_OK : e, "read the identity in", c->node_data);
-	if (is_elected_source(t, &own)) {
-		plan_cluster_of_source(&t->plan, &own);
-		return is_formed ? TAKEOVER_CLUSTER : TAKEOVER_IMPORT;
-	}
-	if (is_formed && !t->rule.own.locked)
+	worker_must(takeover_files_open(&t->files, &stage), "read the files of the takeover in", t->path);
+	if (stage == TAKEOVER_MIXED)
 		fatalx(EX_CONFIG,
 		    "%s has data of both etcd and Holdfast. Remove %s to take etcd's over, or member/wal and "
 		    "member/snap to keep Holdfast's",
-		    t->path, c->node_data);
-	if (was_interrupted || (is_formed && c->etcd_take_over_alone))
+		    t->path, data);
+	if (stage == TAKEOVER_ABANDONED)
 		fatalx(EX_CONFIG,
 		    "this node has not finished an earlier takeover; to begin again with etcd's data, remove "
 		    "%s",
-		    c->node_data);
-	if (t->guard.founders.size > 0 && !c->etcd_take_over_alone)
+		    data);
+	if (stage == TAKEOVER_EMPTIED)
 		fatalx(EX_CONFIG,
 		    "%s was emptied during the takeover; docs/move/FROM-ETCD.md tells how to begin again",
-		    c->node_data);
-	return is_formed ? TAKEOVER_CLUSTER : TAKEOVER_ELECTION;
+		    data);
+	return stage;
 }
 
-struct etcd_takeover *etcd_takeover_begin(
+static struct etcd_takeover *take_over_etcd(
     struct worker *w, struct disk *disk, struct tables *tables, struct initial_cluster *initial)
 {
+	const struct conf *c = w->conf;
+	const char *wal_dir = c->etcd_wal_dir[0] != '\0' ? c->etcd_wal_dir : NULL;
+	struct etcd_takeover *t = xmalloc(sizeof(*t));
 	enum takeover_stage stage;
-	struct etcd_takeover *t;
-	enum err e;
 
-	if (w->conf->etcd_take_over[0] == '\0')
-		return NULL;
-	if (!w->conf->etcd_process || w->conf->etcd_peer_urls[0] == '\0')
+	if (!c->etcd_process || c->etcd_peer_urls[0] == '\0')
 		fatalx(EX_CONFIG, "[etcd] take_over needs process and peer_urls");
-	t = xmalloc(sizeof(*t));
-	*t = (struct etcd_takeover){ .worker = w,
-		.path = xstrdup(w->conf->etcd_take_over),
+	*t = (struct etcd_takeover){
+		.files = { disk, open_etcd_disk(c->etcd_take_over),
+		    wal_dir != NULL ? open_etcd_disk(wal_dir) : NULL, c->etcd_take_over_alone },
+		.worker = w,
+		.path = xstrdup(c->etcd_take_over),
 		.work = { .progress = on_etcd_progress, .arg = w },
-		.load = { &t->directory.db, &t->directory, disk, .window_memory = w->conf->window_memory } };
-	e = (t->disk = disk_posix_new(t->path)) != NULL ? etcd_guard_read(&t->guard, t->disk) : ERR_IO;
-	worker_must(e == ERR_NOT_FOUND ? ERR_OK : e, "read " ETCD_GUARD_PATH " in", t->path);
-	t->rule.own.locked = e == ERR_OK;
-	*metric_board_taking_over(w->board) = !t->guard.done;
-	if (t->guard.done || (stage = resume_takeover(t)) == TAKEOVER_CLUSTER)
+		.load = { &t->directory.db, &t->directory, disk, .conf = c },
+	};
+	/* A locked node must be able to vote and to finish on a full disk. */
+	t->files.etcd->relief = disk->relief;
+	stage = resume_takeover(t);
+	*metric_board_taking_over(w->board) = !t->files.guard.done;
+	if (stage == TAKEOVER_CLUSTER)
 		return t;
-	etcd_directory_open(&t->directory, &t->work, t->path, w->conf->etcd_max_learners, NULL);
+	etcd_directory_open(&t->directory, &t->work, t->path, c->etcd_max_learners, wal_dir);
 	require_etcd_files(t);
 	if (stage == TAKEOVER_IMPORT)
 		import_as_source(t, tables);
 	else
 		stand_for_election(t, initial);
 	worker_progress_end(w);
-	t->tell_at = instant_add(clock_now(), TELL_EVERY);
+	return t;
+}
+
+struct etcd_takeover *etcd_takeover_begin(
+    struct worker *w, struct disk *disk, struct tables *tables, struct initial_cluster *initial)
+{
+	static struct buf source;
+	struct etcd_takeover *t =
+	    w->conf->etcd_take_over[0] != '\0' ? take_over_etcd(w, disk, tables, initial) : NULL;
+
+	takeover_files_read_source(disk, &source);
+	initial->etcd_source = buf_bytes(&source);
 	return t;
 }
 
@@ -238,7 +254,7 @@ static void tell_takeover_wait(struct etcd_takeover *t, const struct replica *r)
 	if (t->told == NULL || strcmp(text, t->told) != 0) {
 		log_info("%s", text);
 		membership_report_send(
-		    t->worker, t->rule.own.vote == 0 ? MEMBERSHIP_WAITS : MEMBERSHIP_PENDING, text);
+		    t->worker, t->rule.lacks_members ? MEMBERSHIP_WAITS : MEMBERSHIP_PENDING, text);
 	}
 	free(t->told);
 	t->told = text;
@@ -246,11 +262,12 @@ static void tell_takeover_wait(struct etcd_takeover *t, const struct replica *r)
 
 void etcd_takeover_turn(struct etcd_takeover *t, const struct replica *r)
 {
-	if (t == NULL || t->guard.done)
+	if (t == NULL || t->files.guard.done)
 		return;
+	if (t->tell_at.ns == 0)
+		t->tell_at = instant_add(clock_now(), TELL_EVERY);
 	if (replica_is_established(r)) {
-		t->guard.done = true;
-		save_guard(t);
+		worker_must(takeover_files_finish(&t->files), "write " ETCD_GUARD_PATH " in", t->path);
 		etcd_directory_close(&t->directory);
 		*metric_board_taking_over(t->worker->board) = false;
 		log_info("this node has taken over from etcd; in %s, member/snap and member/wal/0* are no "

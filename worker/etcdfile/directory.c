@@ -54,6 +54,17 @@ static int is_wal_of_etcd(const struct dirent *e)
 	return etcd_guard_is_log(e->d_name);
 }
 
+static bool has_wal_files(const char *folder)
+{
+	struct dirent **names = NULL;
+	const int count = scandir(folder, &names, is_wal_of_etcd, NULL);
+
+	for (int i = 0; i < count; i++)
+		free(names[i]);
+	free(names);
+	return count > 0;
+}
+
 static bool read_wal_files(struct etcd_directory *d, const char *folder)
 {
 	struct dirent **names = NULL;
@@ -222,7 +233,8 @@ bool etcd_directory_open(struct etcd_directory *d, struct file_work *w, const ch
 	*d = (struct etcd_directory){
 		.work = w, .wal.work = w, .members = { .work = w, .learners_max = learners_max }
 	};
-	read_etcd_folders(d, snap_folder, wal_folder != NULL ? wal_folder : usual_wal_folder);
+	read_etcd_folders(
+	    d, snap_folder, wal_folder != NULL && has_wal_files(wal_folder) ? wal_folder : usual_wal_folder);
 	d->v2_keys = v2_keys_count(&d->v2);
 	v2_keys_fini(&d->v2);
 	free(snap_folder);

@@ -21,7 +21,7 @@ struct etcd_directory {
 };
 
 /* Takes the lock that etcd holds on its database, so etcd cannot run until the directory is closed. Close it also after a failure.
- * The log is read in `wal_folder`; NULL: in member/wal. */
+ * The log is read in `wal_folder`; if that is NULL or has none, in member/wal. */
 bool etcd_directory_open(struct etcd_directory *d, struct file_work *w, const char *path,
     uint64_t learners_max, const char *wal_folder);
 /* import_database(), and the rest of the log. An alarm CORRUPT that still stands after it is a doubt. */

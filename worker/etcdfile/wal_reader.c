@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "common/crc.h"
+#include "common/wire.h"
 
 /* A frame is a u64 with the size of a record in its low 56 bits, the record, and padding up to a multiple of 8. A zero ends the file. */
 #define FRAME_HEAD_BYTES 8
@@ -227,7 +228,7 @@ bool etcd_wal_begin_after(struct etcd_wal *w, struct wal_position snapshot)
 {
 	const uint64_t end = w->first + count_wal_entries(w);
 
-	w->last = snapshot;
+	w->last = w->snapshot = snapshot;
 	if (count_wal_entries(w) > 0 && end - 1 > snapshot.index) {
 		if (w->first > snapshot.index + 1)
 			return work_fail(w->work, ERR_DAMAGED,
@@ -242,6 +243,33 @@ bool etcd_wal_begin_after(struct etcd_wal *w, struct wal_position snapshot)
 	       work_fail(w->work, ERR_DAMAGED,
 		   "its log ends at entry %" PRIu64 ", but %" PRIu64 " was committed", w->last.index,
 		   w->commit);
+}
+
+struct wal_position etcd_wal_position(const struct etcd_wal *w, uint64_t index)
+{
+	if (index >= w->last.index)
+		return w->last;
+	return index <= w->snapshot.index ? w->snapshot
+					  : (struct wal_position){ place_of_entry(w, index)->term, index };
+}
+
+static bool ends_a_term(const struct etcd_wal *w, uint64_t index)
+{
+	return index == w->snapshot.index || index == w->last.index ||
+	       place_of_entry(w, index)->term != place_of_entry(w, index + 1)->term;
+}
+
+void etcd_wal_put_terms(const struct etcd_wal *w, size_t most, struct buf *out)
+{
+	size_t left = 0;
+
+	for (uint64_t index = w->snapshot.index; index <= w->last.index; index++)
+		left += ends_a_term(w, index);
+	for (uint64_t index = w->snapshot.index; index <= w->last.index; index++)
+		if (ends_a_term(w, index) && left-- <= most) {
+			wire_put_u64(out, etcd_wal_position(w, index).term);
+			wire_put_u64(out, index);
+		}
 }
 
 Etcd__WalEntry *etcd_wal_read(const struct etcd_wal *w, uint64_t index)

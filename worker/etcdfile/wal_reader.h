@@ -10,7 +10,7 @@ struct etcd_wal {
 	uint64_t term, commit;
 	struct wal_position {
 		uint64_t term, index;
-	} last;
+	} snapshot, last;
 	uint64_t first; /* the index of the first entry; the others follow without a gap */
 	struct buf marks; /* a struct wal_position for each snapshot that it notes, in order */
 
@@ -24,8 +24,12 @@ struct etcd_wal {
 bool etcd_wal_add_file(struct etcd_wal *w, int fd, const char *name, bool is_last);
 /* Does anything but zeros follow? That is an interrupted write, or zeros have replaced a part of the log. */
 bool etcd_wal_has_bytes_beyond_end(const struct etcd_wal *w);
-/* After the last file: lets the log begin behind this snapshot, and sets `last`. */
+/* After the last file: lets the log begin behind this snapshot, and sets `snapshot` and `last`. */
 bool etcd_wal_begin_after(struct etcd_wal *w, struct wal_position snapshot);
+/* The position of an entry. An index before the snapshot stands for the snapshot, and one beyond the log for the last entry. */
+struct wal_position etcd_wal_position(const struct etcd_wal *w, uint64_t index);
+/* Appends term and index, as u64, of the snapshot and of the last entry of each term. Beyond `most` positions it omits the first. */
+void etcd_wal_put_terms(const struct etcd_wal *w, size_t most, struct buf *out);
 /* Returns an entry after the snapshot, for message_free(); NULL after a failure. */
 Etcd__WalEntry *etcd_wal_read(const struct etcd_wal *w, uint64_t index);
 void etcd_wal_fini(struct etcd_wal *w);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "common/report/log.h"
+#include "worker/replica/replica.h"
 #include "worker/replica/state/segment_files.h"
 #include "worker/replica/state/window_dir.h"
 
@@ -11,22 +12,42 @@
 
 static bool read_etcd_data(const struct etcd_load *l, struct importer *im)
 {
+	im->last_version = l->conf->etcd_last_version;
 	return l->directory != NULL ? etcd_directory_import(l->directory, im)
 				    : import_database(im, l->db, true);
 }
 
-bool etcd_load_check(const struct etcd_load *l)
+bool etcd_load_check(struct etcd_load *l)
 {
 	struct importer im = { .work = l->db->work };
 	uint64_t space;
 
-	if (read_etcd_data(l, &im) && disk_space(l->disk, &space) == ERR_OK &&
-	    space < DISK_BYTES_PER_BYTE * im.key_bytes)
+	if (read_etcd_data(l, &im) && l->directory != NULL && im.doubt.size > 0)
+		l->doubt = xstrdup(buf_text(&im.doubt));
+	l->state_bytes = DISK_BYTES_PER_BYTE * im.key_bytes;
+	if (l->directory == NULL && disk_space(l->disk, &space) == ERR_OK && space < l->state_bytes)
 		work_fail(im.work, ERR_NO_SPACE,
 		    "it needs about %" PRIu64 " MiB, and the disk has %" PRIu64 " MiB free",
-		    (DISK_BYTES_PER_BYTE * im.key_bytes >> 20) + 1, space >> 20);
+		    (l->state_bytes >> 20) + 1, space >> 20);
+	l->digests[0] = im.digest;
+	l->digests[1] = im.compacted_digest;
 	import_fini(&im);
 	return im.work->error == ERR_OK;
+}
+
+bool etcd_load_has_room(const struct etcd_load *l, struct buf *why)
+{
+	const uint64_t needed =
+	    l->state_bytes + replica_space_for_writes(l->disk, l->conf->log_segment, l->conf->log_budget);
+	uint64_t space;
+
+	if (disk_space(l->disk, &space) != ERR_OK || space >= needed)
+		return true;
+	buf_printf(why,
+	    "To take writes it needs %" PRIu64 " MiB, and the disk has %" PRIu64
+	    " MiB free. Free some space, enlarge the volume, or compact and defragment etcd.",
+	    (needed >> 20) + 1, space >> 20);
+	return false;
 }
 
 /* --- the past --- */
@@ -99,7 +120,7 @@ bool etcd_load_state(struct etcd_load *l, const struct new_cluster *plan, struct
 		.work = w, .builder = builder_new(t), .on_revision = on_loaded_revision, .arg = &past
 	};
 
-	window_set_limit(past.window, l->window_memory);
+	window_set_limit(past.window, l->conf->window_memory);
 	segment_files_init(&past.files, l->disk);
 	if (work_ok(w, window_dir_make(l->disk)) &&
 	    work_ok(w, segment_files_clear(&past.files, past.window)) && read_etcd_data(l, &im) &&

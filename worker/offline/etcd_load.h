@@ -1,6 +1,7 @@
 #ifndef WORKER_OFFLINE_ETCD_LOAD_H
 #define WORKER_OFFLINE_ETCD_LOAD_H
 
+#include "common/conf/conf.h"
 #include "worker/etcdfile/directory.h"
 #include "worker/replica/datadir/new_cluster.h"
 
@@ -9,7 +10,12 @@ struct etcd_load {
 	const struct bolt *db;
 	struct etcd_directory *directory; /* that has it; NULL: it is a snapshot */
 	struct disk *disk; /* the node's data directory */
-	uint64_t window_memory;
+	const struct conf *conf; /* borrowed for each call; a reload replaces it */
+
+	/* After etcd_load_check(). */
+	char *doubt; /* as in struct importer, or NULL; the caller frees it */
+	uint64_t state_bytes; /* what the state and its past will take on the disk, at most */
+	struct key_digest digests[2];
 
 	/* After etcd_load_state(). */
 	struct kv_meta meta;
@@ -17,8 +23,10 @@ struct etcd_load {
 	uint64_t cluster; /* then: the one that has written it */
 };
 
-/* Reads everything and writes nothing. False: Holdfast cannot take it, or the disk is too small. */
-bool etcd_load_check(const struct etcd_load *l);
+/* Reads everything and writes nothing. False: Holdfast cannot take it, or the disk is too small for a snapshot. */
+bool etcd_load_check(struct etcd_load *l);
+/* After that: could the node take writes with the space that is free now? If not, appends cause and remedy as sentences. */
+bool etcd_load_has_room(const struct etcd_load *l, struct buf *why);
 /* Fills an empty table, and replaces the archive of the window. */
 bool etcd_load_state(struct etcd_load *l, const struct new_cluster *plan, struct table *t);
 /* Then lets the cluster begin with etcd's revision and these members. */

@@ -104,8 +104,7 @@ static enum err build_from_file(struct restoration *r, const char *name)
 	enum err e;
 
 	warn_of_future_backup(name);
-	r->etcd =
-	    (struct etcd_load){ .db = &r->in.db, .disk = o->disk, .window_memory = o->conf->window_memory };
+	r->etcd = (struct etcd_load){ .db = &r->in.db, .disk = o->disk, .conf = o->conf };
 	if ((e = backup_input_open(&r->in, name, o->conf->node_data)) == ERR_OK && r->in.is_of_etcd &&
 	    !etcd_load_check(&r->etcd))
 		e = r->in.work.error;

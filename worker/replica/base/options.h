@@ -62,6 +62,8 @@ struct initial_cluster {
 	bool exists; /* the node joins it, and founds none */
 	/* The members are those of an etcd, whose data the node has; borrowed for good. Or NULL. */
 	struct takeover *takeover;
+	/* If the node has taken over at an earlier start, `source` of that takeover; borrowed for good. */
+	struct bytes etcd_source;
 };
 
 /* Borrowed for replica_open(). */

@@ -60,21 +60,86 @@ static bool is_vote_free(const struct takeover *t, struct reports all)
 	return t->own.vote == 0 || (chosen != NULL && chosen->vote != 0);
 }
 
+static bool digests_differ(struct bytes one, struct bytes other)
+{
+	struct reader a = reader_of(one);
+
+	for (int i = 0; i < TAKEOVER_DIGESTS; i++) {
+		const uint64_t revision = wire_get_u64(&a), digest = wire_get_u64(&a);
+		struct reader b = reader_of(other);
+
+		for (int j = 0; j < TAKEOVER_DIGESTS; j++) {
+			const uint64_t other_revision = wire_get_u64(&b), other_digest = wire_get_u64(&b);
+
+			if (revision == other_revision && digest != 0 && other_digest != 0 &&
+			    digest != other_digest)
+				return true;
+		}
+	}
+	return false;
+}
+
+/* Nothing is known of the entries before the outline's first position, but that their terms are not higher. */
+static bool has_position(struct bytes outline, struct raft_pos pos)
+{
+	struct reader r = reader_of(outline);
+
+	wire_get_raw(&r, sizeof(uint64_t) * 2 * TAKEOVER_DIGESTS);
+	for (bool is_first = true; r.left > 0 && !r.bad; is_first = false) {
+		const uint64_t term = wire_get_u64(&r), index = wire_get_u64(&r);
+
+		if (index >= pos.index)
+			return is_first ? pos.term <= term : pos.term == term;
+	}
+	return false;
+}
+
+static enum takeover_doubt judge_report(const struct takeover *t, const struct peer_takeover *p)
+{
+	if (t->own.locked || t->voter_sets.size == 0)
+		return TAKEOVER_NO_DOUBT;
+	if (p->formed && p->outline.size > 0 && !has_position(p->outline, t->committed))
+		return TAKEOVER_ETCD_WENT_ON;
+	if (digests_differ(t->own.outline, p->outline))
+		return TAKEOVER_KEYS_DIFFER;
+	/* Only a locked node gets votes, and only from earlier logs. */
+	return p->vote == t->own.member && outranks(p, &t->own) ? TAKEOVER_PUT_BACK : TAKEOVER_NO_DOUBT;
+}
+
+enum takeover_doubt takeover_hear(struct takeover *t, const struct peer_takeover *p)
+{
+	const enum takeover_doubt doubt = judge_report(t, p);
+
+	if (doubt == TAKEOVER_NO_DOUBT && p->formed && t->source.size == 0 &&
+	    p->outline.size <= TAKEOVER_OUTLINE_BYTES_MAX)
+		buf_append(&t->source, p->outline);
+	return doubt;
+}
+
 bool takeover_decide(struct takeover *t, const struct peer_takeover *others, size_t count)
 {
 	const struct reports all = { others, count };
 	const uint64_t candidate = choose_candidate(t, all);
 	const struct peer_takeover before = t->own;
-	bool is_over = false;
+	const bool was_over = t->is_over;
+	bool is_led = false;
 
 	if (t->is_source)
 		return false;
-	for (size_t i = 0; i < count; i++)
-		is_over |= others[i].formed != 0;
-	t->own.has_quorum = !is_over && has_majorities(t, all, false);
-	t->own.locked = t->own.locked || t->own.has_quorum || candidate != 0 || is_over;
+	for (size_t i = 0; i < count; i++) {
+		t->is_over |= others[i].formed != 0;
+		is_led |= others[i].formed && !others[i].leaderless;
+	}
+	t->own.has_quorum = !t->is_over && has_majorities(t, all, false);
+	t->own.locked = t->own.locked || t->own.has_quorum || candidate != 0 || t->is_over;
 	if (candidate != 0 && is_vote_free(t, all))
 		t->own.vote = candidate;
 	t->is_source = t->own.has_quorum && t->own.vote == 0 && has_majorities(t, all, true);
-	return t->is_source || t->own.locked != before.locked || t->own.vote != before.vote;
+	t->lacks_members = !t->own.has_quorum && t->own.vote == 0 && !is_led;
+	if (t->is_source) {
+		buf_clear(&t->source);
+		buf_append(&t->source, t->own.outline);
+	}
+	return t->is_source || t->is_over != was_over || t->own.locked != before.locked ||
+	       t->own.vote != before.vote;
 }

@@ -7,6 +7,7 @@
 
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/members/formation.h"
+#include "worker/replica/members/outage.h"
 #include "worker/replica/members/takeover.h"
 
 #define REPEAT span_ms(100)
@@ -229,6 +230,7 @@ static const char *describe_initial_member(const struct replica *r, const struct
 static void describe_initial_wait(const struct replica *r, struct buf *text)
 {
 	const struct bootstrap *b = r->bootstrap;
+	const struct node *n;
 
 	buf_append_text(text, r->o.initial.exists ? "this node waits to join its cluster"
 						  : "this node waits for a majority of its initial cluster");
@@ -236,6 +238,11 @@ static void describe_initial_wait(const struct replica *r, struct buf *text)
 		if (!is_own_place(r, m))
 			buf_printf(text, "; %.*s at %.*s %s", (int)m->id.size, (const char *)m->id.data,
 			    (int)m->peer.size, (const char *)m->peer.data, describe_initial_member(r, m));
+	for (size_t i = 0; (n = node_next(r, &i)) != NULL;)
+		if (n->reachable && n->cluster != 0) {
+			buf_append_text(text, ". " OUTAGE_LATE_MEMBER);
+			return;
+		}
 }
 
 char *bootstrap_describe_wait(const struct replica *r)

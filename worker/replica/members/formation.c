@@ -425,7 +425,7 @@ bool formation_is_held_by_etcd(const struct replica *r)
 {
 	const struct takeover *t = r->o.initial.takeover;
 
-	return t != NULL && (!t->own.locked || t->is_source);
+	return t != NULL && !t->is_over;
 }
 
 bool formation_is_under_way(const struct replica *r)

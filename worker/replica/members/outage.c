@@ -69,7 +69,7 @@ static void put_node_name(struct buf *to, struct bytes id)
 static char *describe_missing(const struct replica *r)
 {
 	const struct raft_config *c = raft_config(r->raft);
-	size_t voters = 0, there = 0;
+	size_t voters = 0, there = 0, late = 0;
 	struct buf missing = { 0 };
 	struct raft_member m;
 	char *text;
@@ -78,13 +78,15 @@ static char *describe_missing(const struct replica *r)
 		if (!raft_config_find(c, c->members[i], &m) || (m.roles & RAFT_VOTER) == 0)
 			continue;
 		voters++;
+		late += m.listing.unstarted && node_at(r, m.peer) != NULL;
 		if (is_node_heard(r, m.incarnation))
 			there++;
 		else
 			put_node_name(&missing, m.id);
 	}
-	text = xasprintf("no leader: %zu of %zu voters answer%s%s%s", there, voters, there == 1 ? "s" : "",
-	    missing.size > 0 ? "; missing " : "", buf_text(&missing));
+	text = xasprintf("no leader: %zu of %zu voters answer%s%s%s%s", there, voters, there == 1 ? "s" : "",
+	    missing.size > 0 ? "; missing " : "", buf_text(&missing),
+	    late > 0 ? ". " OUTAGE_LATE_MEMBER : "");
 	buf_free(&missing);
 	return text;
 }

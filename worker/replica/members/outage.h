@@ -7,6 +7,12 @@
  * Warns the operator while the cluster has no leader or is not formed yet, and names the missing nodes. The first
  * warning comes after some seconds, the next one when other nodes are missing, or after some minutes.
  */
+#define OUTAGE_LATE_MEMBER                                                                                   \
+	"A member does not vote before a leader has added it. If there is no leader, start the members "     \
+	"that "                                                                                              \
+	"have been in the cluster. If those are lost for good, start one that remains with "                 \
+	"--force-new-cluster, and add the others again"
+
 void outage_init(struct replica *r);
 void outage_fini(struct replica *r);
 /* A frame has arrived from this node. */

@@ -1,11 +1,16 @@
 #include "worker/replica/members/takeover.h"
 
+#include <stdlib.h>
 #include <string.h>
+#include <sysexits.h>
 
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/members/formation.h"
+#include "worker/replica/members/outage.h"
 
 #define REPORT_COUNTS span_ms(1000)
+/* A node waits this long for the reports of all members before it locks etcd out, because any of them may bring a doubt. */
+#define LISTEN span_ms(700)
 
 static void send_report(struct replica *r, uint64_t to, const struct peer_takeover *m)
 {
@@ -14,20 +19,58 @@ static void send_report(struct replica *r, uint64_t to, const struct peer_takeov
 	send_frame(r, to);
 }
 
-void on_takeover(struct replica *r, uint64_t from, const struct peer_takeover *m)
+static void refuse_takeover(struct replica *r, const struct node *n, enum takeover_doubt doubt)
 {
-	struct node *n = node_find(r, from);
+	static const char *const causes[] = {
+		[TAKEOVER_KEYS_DIFFER] =
+		    "has other keys or values at the same revision, so etcd's data is corrupt on one "
+		    "of the two. Start etcd again, compare the members with etcdctl endpoint hashkv "
+		    "--cluster, and replace the one that differs",
+		[TAKEOVER_ETCD_WENT_ON] =
+		    "has taken over without entries that etcd has committed here. Only one of "
+		    "the two histories can go on",
+		[TAKEOVER_PUT_BACK] =
+		    "has voted for later data of this member than its directory has now. The "
+		    "takeover must begin again, and this member must come last",
+	};
+	char *why =
+	    xasprintf("the takeover is refused: %s %s; docs/move/FROM-ETCD.md has the steps; nothing of "
+		      "etcd's was changed",
+		n->id, causes[doubt]);
 
-	if (n == NULL)
-		return;
-	n->report = *m;
-	n->report_until = instant_add(r->now, REPORT_COUNTS);
-	if (m->formed || !takes_part(r))
-		return;
+	fail_with(r, EX_CONFIG, why);
+	free(why);
+}
+
+static void answer_report(struct replica *r, uint64_t from)
+{
+	const struct takeover *t = r->o.initial.takeover;
+
 	formation_dial_back(r, from);
 	send_report(r, from,
 	    &(struct peer_takeover){ raft_config(r->raft)->cluster_id,
-		replica_member_id(r, r->identity.incarnation), .formed = 1 });
+		replica_member_id(r, r->identity.incarnation), .formed = 1,
+		.leaderless = raft_view(r->raft).leader == 0,
+		.outline = t != NULL ? buf_bytes(&t->source) : r->o.initial.etcd_source });
+}
+
+void on_takeover(struct replica *r, uint64_t from, const struct peer_takeover *m)
+{
+	struct takeover *t = r->o.initial.takeover;
+	struct node *n = node_find(r, from);
+	enum takeover_doubt doubt;
+
+	if (n == NULL)
+		return;
+	if (t != NULL && m->cluster == t->own.cluster && (doubt = takeover_hear(t, m)) != TAKEOVER_NO_DOUBT) {
+		refuse_takeover(r, n, doubt);
+		return;
+	}
+	n->report = *m;
+	n->report.outline = (struct bytes){ NULL, 0 };
+	n->report_until = instant_add(r->now, REPORT_COUNTS);
+	if (!m->formed && takes_part(r))
+		answer_report(r, from);
 }
 
 static bool has_report(const struct replica *r, const struct node *n)
@@ -71,26 +114,42 @@ static bool can_take_over_with(const struct replica *r, const struct node *n)
 	return n->report.formed || (n->level == r->o.level_most && strcmp(n->id, r->identity.id) != 0);
 }
 
-void takeover_tick(struct replica *r, const struct raft_member *members, size_t count)
+static enum err decide_and_save(struct replica *r, const struct raft_member *members, size_t count)
 {
 	struct takeover *t = r->o.initial.takeover;
 	struct peer_takeover reports[NODES_MAX];
 	struct buf founders = { 0 };
 	const struct node *n;
 	size_t heard = 0;
+	enum err e;
 
 	for (size_t i = 0; (n = node_next(r, &i)) != NULL;)
 		if (has_report(r, n) && can_take_over_with(r, n))
 			reports[heard++] = n->report;
-	if (takeover_decide(t, reports, heard)) {
-		if (t->is_source)
-			put_successors(r, members, count, &founders);
-		t->save(t, buf_bytes(&founders));
-	}
+	if (t->listens_until.ns == 0)
+		t->listens_until = instant_add(r->now, LISTEN);
+	if ((heard + 1 < count && !instant_passed(t->listens_until, r->now)) ||
+	    !takeover_decide(t, reports, heard))
+		return ERR_OK;
+	if (t->is_source)
+		put_successors(r, members, count, &founders);
+	e = t->save(t, buf_bytes(&founders));
+	buf_free(&founders);
+	return e;
+}
+
+void takeover_tick(struct replica *r, const struct raft_member *members, size_t count)
+{
+	const enum err e = r->failed ? ERR_OK : decide_and_save(r, members, count);
+	const struct node *n;
+
+	if (e != ERR_OK)
+		fail_by(r, e, "the file that locks etcd out");
+	if (r->failed)
+		return;
 	for (size_t i = 0; (n = node_next(r, &i)) != NULL;)
 		if (n->reachable)
-			send_report(r, n->incarnation, &t->own);
-	buf_free(&founders);
+			send_report(r, n->incarnation, &r->o.initial.takeover->own);
 }
 
 static const char *describe_etcd_place(const struct replica *r, const struct raft_member *m)
@@ -99,8 +158,11 @@ static const char *describe_etcd_place(const struct replica *r, const struct raf
 
 	if (n != NULL && !can_take_over_with(r, n))
 		return "needs the same version of Holdfast as this node, and another --name";
+	if (n != NULL && n->report.formed)
+		return n->report.leaderless ? "has taken over, but has no leader"
+					    : "has taken over, and will send the state";
 	if (n != NULL)
-		return n->report.formed ? "has taken over, and will send the state" : "waits too";
+		return "waits too";
 	if (m->listing.member_id == r->o.initial.takeover->own.vote)
 		return "has the newest data, and is importing it or must be started";
 	return node_at(r, m->peer) != NULL ? "runs Holdfast, but has not reported this cluster's data"
@@ -110,8 +172,11 @@ static const char *describe_etcd_place(const struct replica *r, const struct raf
 void takeover_describe_wait(
     const struct replica *r, const struct raft_member *members, size_t count, struct buf *text)
 {
+	const struct takeover *t = r->o.initial.takeover;
+
 	buf_append_text(
-	    text, r->o.initial.takeover->own.locked
+	    text, t->is_over ? "this node has locked etcd out, and waits for a leader to add it"
+		  : t->own.locked
 		      ? "this node has locked etcd out, and takes over with a majority of its members"
 		      : "this node waits until a majority of etcd's members runs Holdfast, and etcd can "
 			"still be started here");
@@ -120,4 +185,6 @@ void takeover_describe_wait(
 			buf_printf(text, "; %s%.*s at %.*s %s", m->id.size > 0 ? "" : "a new member",
 			    (int)m->id.size, m->id.size > 0 ? (const char *)m->id.data : "",
 			    (int)m->peer.size, (const char *)m->peer.data, describe_etcd_place(r, m));
+	if (t->is_over && t->lacks_members)
+		buf_append_text(text, ". " OUTAGE_LATE_MEMBER);
 }

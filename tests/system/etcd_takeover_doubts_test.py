@@ -1,0 +1,235 @@
+"""A node in doubt refuses before it locks etcd out. Then etcd starts on untouched files, and the remedy lets the swap succeed."""
+
+import os
+import pathlib
+import shutil
+
+import pytest
+
+from etcd_data import GUARD, contents, files_of_etcd, launch_etcd, serving, start_etcds, unlock
+from etcd_members import call, peer_url
+from etcd_users import User, b64
+from launched import LAUNCHER, flags_of, initial_cluster, launch
+from nodes import wait_until
+from small_disks import FILLER, MIB, fill, small_fixture  # noqa: F401
+
+JOIN = "--initial-cluster-state=existing"
+
+
+def put(node, key, value=""):
+    wait_until(lambda: "header" in call(node, "kv/put", key=b64(key), value=b64(value)), f"a put at {node.id}")
+
+
+def keys(node):
+    return {kv.key.decode(): kv.value.decode() for kv in contents(User(serving(node)))["keys"]}
+
+
+def three_etcds(nodes):
+    members = start_etcds([nodes.node(name) for name in "abc"])
+    put(members[0], "first")
+    return members
+
+
+def swap_in_order(*members):
+    for node in members:
+        node.stop()
+        launch(node)
+    for node in members:
+        node.wait_log("has taken over from etcd")
+
+
+def refusal(node, *flags):
+    before = files_of_etcd(node)
+    launch(node, *flags)
+    wait_until(lambda: node.process.poll() is not None or os.path.exists(f"{node.data}/{GUARD}"), "the verdict")
+    assert files_of_etcd(node) == before and node.wait_exit() == 1 and "nothing of etcd's was changed" in node.log()
+    return node.log()
+
+
+def copy_of(node):
+    return shutil.copytree(node.data, node.data + ".copy")
+
+
+def put_back(node, copy):
+    shutil.rmtree(node.data)
+    os.rename(copy, node.data)
+
+
+def join_empty(node, members):
+    shutil.rmtree(node.data)
+    return launch(node, initial_cluster(members), JOIN)
+
+
+# --- room ---
+
+
+def test_a_swap_on_a_small_volume_takes_writes(nodes, small):
+    (node,) = start_etcds([small(nodes.node(), 400 * MIB)])
+    put(node, "old")
+    node.stop()
+    node.command = lambda: [LAUNCHER, *flags_of(node)]
+    serving(node.launch())
+    User(node).must("kv/put", key=b64("new"))
+    assert keys(node).keys() == {"old", "new"}
+
+
+def test_too_little_room_for_writes_is_refused(nodes, small):
+    (node,) = start_etcds([small(nodes.node(), 600 * MIB)])
+    put(node, "old")
+    node.stop()
+    fill(node, leave=20 * MIB)
+    assert "MiB free" in refusal(node)
+    os.unlink(f"{node.data}/{FILLER}")
+    put(launch_etcd(node), "later")
+    swap_in_order(node)
+    User(node).must("kv/put", key=b64("new"))
+    assert keys(node).keys() == {"old", "later", "new"}
+
+
+def test_a_disk_that_fills_while_the_node_waits_is_refused_but_not_once_etcd_is_locked_out(nodes, small):
+    a, b, c = start_etcds([small(nodes.node("a"), 600 * MIB), nodes.node("b"), nodes.node("c")])
+    a.stop()
+    launch(a).wait_log("can still be started here")
+    fill(a, leave=2 * MIB)
+    put(b, "first")
+    b.stop()
+    launch(b)
+    wait_until(lambda: a.process.poll() is not None or os.path.exists(f"{a.data}/{GUARD}"), "the verdict")
+    assert not os.path.exists(f"{a.data}/{GUARD}") and a.wait_exit() == 1 and "MiB free" in a.log()
+    swap_in_order(c)
+    shutil.copy(f"{nodes.directory}/{write_unfinished_guard(nodes)}", f"{a.data}/{GUARD}")
+    launch(a).wait_log("(?s)the takeover goes on in spite of this.*etcd is locked out of")
+    os.unlink(f"{a.data}/{FILLER}")
+    assert keys(a).keys() == {"first"}
+
+
+def write_unfinished_guard(nodes):
+    """The second guard of --wal-dir is one of a node that has only locked etcd out. Returns its path below the nodes' directory."""
+    launch(node := nodes.node("other"), f"--wal-dir={nodes.directory}/wal").wait_log("all workers are at work")
+    node.stop()
+    return "wal/" + os.path.basename(GUARD)
+
+
+# --- two histories ---
+
+
+def let_etcd_go_on(nodes):
+    """a and b take over. Then b is put back, and etcd takes a write on b and c."""
+    a, b, c = members = three_etcds(nodes)
+    b.stop()
+    copy = copy_of(b)
+    launch_etcd(b)
+    swap_in_order(a, serving(b))
+    put(a, "of Holdfast")
+    b.stop()
+    put_back(b, copy)
+    put(launch_etcd(b), "of etcd")
+    b.stop()
+    assert "a has taken over without entries that etcd has committed here" in refusal(b)
+    put(launch_etcd(b), "of etcd, later")
+    a.stop()
+    launch(a).wait_log("no leader")
+    wait_until(lambda: len(keys(c)) == 3, "the write at c")
+    c.kill()
+    assert "without entries that etcd has committed here" in refusal(c)
+    return members
+
+
+def test_a_member_on_which_etcd_has_gone_on_is_refused_and_its_data_can_be_kept(nodes):
+    a, b, c = members = let_etcd_go_on(nodes)
+    a.stop()
+    swap_in_order(b, serving(launch_etcd(c)))
+    assert keys(join_empty(a, members)).keys() == {"first", "of etcd", "of etcd, later"}
+
+
+def test_or_the_data_of_holdfast(nodes):
+    a, b, c = let_etcd_go_on(nodes)
+    for node in a, b:
+        node.stop()
+    User(serving(launch(a, "--force-new-cluster"))).must("cluster/member/add", peerURLs=[peer_url(b)])
+    assert keys(join_empty(b, [a, b])).keys() == {"first", "of Holdfast"}
+
+
+def test_a_source_that_is_put_back_is_not_elected_by_its_old_vote(nodes):
+    a, b, c = three_etcds(nodes)
+    b.stop()
+    copy = copy_of(b)
+    put(a, "second")
+    put(launch_etcd(b), "third")
+    a.stop()
+    put(b, "without a")
+    for node in b, c:
+        node.stop()
+    # Its import cannot begin, so a has only voted.
+    launch(a)
+    os.makedirs(f"{b.data}/member/holdfast/unfinished.new")
+    launch(b).wait_exit()
+    assert "etcd is locked out" in a.log()
+    put_back(b, copy)
+    assert "a has voted for later data of this member" in refusal(b)
+    a.stop()
+    unlock(a)
+    for node in a, c:
+        launch(node)
+    serving(a)
+    assert keys(launch(b)).keys() == {"first", "second", "third", "without a"}
+
+
+@pytest.mark.parametrize("busy", [False, True])
+def test_members_whose_keys_differ_are_refused_without_an_alarm(nodes, busy):
+    a, b, c = members = three_etcds(nodes)
+    put(a, "balance", "1000001")
+    User(a).must("kv/compaction", revision=3, physical=True)
+    wait_until(lambda: "compacted" in User(c)("kv/range", key="AA==", revision=2), "the compaction at c")
+    c.stop()
+    database = pathlib.Path(c.data, "member/snap/db")
+    database.write_bytes(database.read_bytes().replace(b"1000001", b"9000001"))
+    assert keys(launch_etcd(c))["balance"] == "9000001"
+    a.stop()
+    if busy:
+        put(c, "without a")
+    c.stop()
+    before = {node: files_of_etcd(node) for node in (a, c)}
+    launch(a).wait_log("can still be started here")
+    launch(c)
+    wait_until(lambda: any("other keys or values at the same revision" in n.log() or "locked out" in n.log() for n in before), "a verdict")
+    for node in before:
+        if node.process.poll() is None:
+            node.stop()
+    assert before == {node: files_of_etcd(node) for node in before}
+    serving(launch_etcd(a))
+    odd = next(m["ID"] for m in User(a).must("cluster/member/list")["members"] if m["name"] == "c")
+    wait_until(lambda: "members" in call(a, "cluster/member/remove", ID=odd), "the removal")
+    wait_until(lambda: "members" in call(a, "cluster/member/add", peerURLs=[peer_url(c)]), "the addition")
+    shutil.rmtree(c.data)
+    serving(launch_etcd(c, initial_cluster(members), JOIN))
+    swap_in_order(*members)
+    assert [keys(node)["balance"] for node in members] == ["1000001"] * 3
+
+
+# --- a member without a vote ---
+
+
+def test_a_late_member_says_what_it_waits_for_and_how_the_survivor_goes_on(nodes):
+    a, b, c = three_etcds(nodes)
+    swap_in_order(a, b)
+    put(a, "second")
+    b.kill_all()
+    c.stop()
+    launch(c).wait_log("waits for a leader to add it.*a at .* has taken over, but has no leader.*--force-new-cluster")
+    a.wait_log("no leader.*does not vote before a leader has added it.*--force-new-cluster")
+    for node in a, c:
+        node.stop()
+    User(serving(launch(a, "--force-new-cluster"))).must("cluster/member/add", peerURLs=[peer_url(c)])
+    assert keys(launch(c, JOIN)).keys() == {"first", "second"}
+
+
+def test_so_does_a_late_founder(nodes):
+    a, b, c = members = [nodes.node(name) for name in "abc"]
+    for node in a, b:
+        launch(node, initial_cluster(members))
+    put(serving(a), "first")
+    b.kill_all()
+    launch(c, initial_cluster(members)).wait_log("does not vote before a leader has added it")
+    launch(b)
+    assert keys(c).keys() == {"first"}
