@@ -5,6 +5,7 @@ import os
 import re
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+SEED_RANGE = r"seeds (\d+) to (\d+)"
 
 
 class Wrong(Exception):
@@ -80,9 +81,11 @@ def known_lines():
 
 
 def check_test(test):
+    if re.fullmatch(SEED_RANGE, test):
+        return
     path, _, function = test.partition("::")
     if not re.fullmatch(r"tests/unit/\w+_test\.c|tests/system/\w+\.py::\w+(\[.*\])?", test):
-        raise Wrong(f"`Caught by:` must name tests/unit/NAME_test.c or tests/system/FILE.py::FUNCTION, not {test}")
+        raise Wrong(f"`Caught by:` must name tests/unit/NAME_test.c, tests/system/FILE.py::FUNCTION or seeds, not {test}")
     text = read_source(path)
     if function and f"def {function.partition('[')[0]}(" not in text:
         raise Wrong(f"{path} has no {function}")

@@ -17,6 +17,7 @@ TIERS = CHECK, LONG = "check", "long"
 BUILDS = {"build": "", "build/asan": " (sanitized)"}  # and what the names of their jobs end with
 QUICK_UNIVERSES, CHECK_UNIVERSES, SANITIZED_UNIVERSES = 10, 50, 10
 LONG_UNIVERSES = 1000  # from this number on, the simulator checks that each of its faults and cases has occurred
+SWAP_SEED, CHECK_SWAPS, LONG_SWAPS = 20000, 20, 200  # from this seed on, a universe ends with a takeover from etcd
 SHIPPING_SEED = 9000  # this one and the next have a continuous backup
 MUTATIONS = 1000
 # Universes that showed something once. When plans are drawn in another way they are universes like any other.
@@ -62,7 +63,7 @@ LONGEST = ("crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills
 LONG_SYSTEM = ("crash", "repair", "valgrind", "image", "kills", "ipc_kills", "log_budget", "flow", "stalled_log", "consul_large",
                "etcd_takeover", "etcd_extremes", "memory_budget", "standby", "room", "reserve", "agreement", "join", "rebuild", "rolling",
                "shipping", "tls_http", "window", "etcd_differential", "etcd_operator", "systemd", "configure", "from_etcd_page",
-               "tls_rotation")
+               "tls_rotation", "etcd_takeover_doubts")
 # System tests that fail when a leader changes or a start takes seconds, which a busy machine may bring about.
 ALONE = ("flow", "stalled_log", "locks")
 # Long system tests that are not about the device. Their nodes lie in memory if there is room, which takes a seventh less processor time.
@@ -133,6 +134,9 @@ def sim_jobs():
         sim_job("build", 1, half),
         sim_job("build", half + 1, half),
         sim_job("build", SHIPPING_SEED, QUICK_UNIVERSES),
+        sim_job("build", SWAP_SEED, CHECK_SWAPS, "--seconds", "3"),
+        sim_job("build", SWAP_SEED + CHECK_SWAPS, LONG_SWAPS, "--seconds", "3", tier=LONG),
+        sim_job("build/asan", SWAP_SEED, SANITIZED_UNIVERSES, "--seconds", "3", tier=LONG),
         Job("sim", "long leases in an idle cluster", ["build/tests/sim", "--long-times"], tell=True, tier=LONG),
         *(Job("sim", name, ["build/tests/sim", *arguments.split()]) for name, arguments in KEPT_SEEDS),
         sim_job("build/asan", SHIPPING_SEED, SANITIZED_UNIVERSES // 2, tier=LONG),

@@ -1,9 +1,6 @@
 #include "tests/sim/universe.h"
 #include "worker/replica/members/listed_changes.h"
 
-#define CLUSTER_ID 77
-#define FIRST_MEMBER_ID 100
-
 /* A replica compares URLs and never parses them, so the addresses serve as URLs. */
 static bool find_member_at(const struct raft_config *c, const struct node *n, struct raft_member *out)
 {
@@ -29,8 +26,8 @@ static void put_initial_member(struct buf *out, const struct node *n)
 		.id = bytes_text(n->id),
 		.peer = bytes_text(n->address),
 		.level = FEATURE_LEVEL_MOST,
-		.listing = { FIRST_MEMBER_ID + (uint64_t)n->number, CLUSTER_ID, bytes_text(n->address),
-		    .unstarted = true } };
+		.listing = { INSTALLER_FIRST_MEMBER_ID + (uint64_t)n->number, INSTALLER_CLUSTER_ID,
+		    bytes_text(n->address), .unstarted = true } };
 
 	raft_config_put(out, FEATURE_LEVEL_MOST, &m);
 }
@@ -56,7 +53,7 @@ void installer_configure(struct node *n, struct replica_options *o)
 			n->initial_count++;
 		}
 	o->initial = (struct initial_cluster){ blob_new(buf_bytes(&data)),
-		FIRST_MEMBER_ID + (uint64_t)n->number, exists, .takeover = NULL };
+		INSTALLER_FIRST_MEMBER_ID + (uint64_t)n->number, exists, .takeover = NULL };
 	buf_free(&data);
 }
 
@@ -64,7 +61,7 @@ bool installer_starts_late(struct node *n)
 {
 	const struct plan *p = &n->universe->plan;
 
-	if (!p->installed || p->members < 3 || (uint64_t)n->number != p->seed / 10 % 4)
+	if (!p->installed || p->swapped || p->members < 3 || (uint64_t)n->number != p->seed / 10 % 4)
 		return false;
 	node_restart_later(n, dice_span(&n->dice, span_ms(1000), span_ms(6000)));
 	return true;
@@ -72,7 +69,7 @@ bool installer_starts_late(struct node *n)
 
 bool installer_is_founding(const struct universe *u)
 {
-	return u->plan.installed && u->laws.committed < 2;
+	return u->plan.installed && (u->laws.committed < 2 || swap_is_running(u));
 }
 
 bool installer_is_adding(const struct universe *u)
@@ -146,7 +143,7 @@ void installer_check_members(struct universe *u, const struct raft_config *next)
 	for (size_t i = 0; u->plan.installed && i < next->count; i++) {
 		raft_config_find(next, next->members[i], &m);
 		u->deeds.cases[CASE_LATE_FOUNDER] += next->index == 1 && m.listing.unstarted;
-		if (m.listing.cluster_id != CLUSTER_ID || m.listing.member_id == 0 ||
+		if (m.listing.cluster_id != INSTALLER_CLUSTER_ID || m.listing.member_id == 0 ||
 		    !bytes_equal(m.listing.peer_urls, m.peer))
 			universe_fail(u, "a member has lost its ids or its URL");
 		if (m.listing.unstarted && m.incarnation > NODES_MAX &&

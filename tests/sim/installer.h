@@ -10,6 +10,9 @@
  * and one may start late. For any other node churn.h reserves a place, starts it with the list of all, and asks for its promotion
  * until it is a voter. A node whose disk is lost is only started again.
  */
+#define INSTALLER_CLUSTER_ID 77
+#define INSTALLER_FIRST_MEMBER_ID 100
+
 struct universe;
 struct node;
 

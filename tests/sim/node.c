@@ -116,6 +116,8 @@ static bool bury(struct node *n)
 		upgrade_outdated(n);
 		return true;
 	}
+	if (!dead && n->denied && swap_explains_refusal(n))
+		return true;
 	if (!dead && (n->denied || value_damage_mend(n) || windows_explain_end(n))) {
 		node_crash(n, false);
 		node_restart_later(n, dice_span_skewed(&n->dice, span_ms(20), span_ms(3000)));
@@ -168,6 +170,7 @@ static void end_turn(struct node *n)
 		n->turned_asleep = u->now;
 	moves_tell(u, n);
 	replica_flush(n->replica, node_now(n));
+	swap_on_turn(n);
 	u->deeds.turns++;
 	if (bury(n))
 		return;
@@ -389,7 +392,8 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 	else if (!n->unlisted)
 		members_text(n, &members);
 	o.members = buf_text(&members);
-	e = replica_open(&n->replica, &o, &env, node_now(n));
+	if ((e = swap_open(n, &o.initial)) == ERR_OK)
+		e = replica_open(&n->replica, &o, &env, node_now(n));
 	blob_unref(o.initial.members);
 	buf_free(&members);
 	return e;
@@ -598,13 +602,14 @@ bool node_relays(const struct node *n)
 
 bool node_serves(const struct node *n)
 {
-	return node_up(n) && (replica_view(n->replica).cluster != 0 || replica_view(n->replica).visits ||
-				 (!n->wiped && n->number < n->universe->plan.members));
+	return node_up(n) && !swap_is_unfinished(n) &&
+	       (replica_view(n->replica).cluster != 0 || replica_view(n->replica).visits ||
+		   (!n->wiped && n->number < n->universe->plan.members));
 }
 
 static void on_start(struct universe *u, const struct event *e)
 {
-	if (u->nodes[e->a].replica == NULL)
+	if (u->nodes[e->a].replica == NULL && !swap_holds(&u->nodes[e->a]))
 		node_start(&u->nodes[e->a]);
 }
 

@@ -105,6 +105,11 @@ static void draw_results(struct plan *p)
 	p->taken_per_second = dice_skewed(&own, 256 * 1024, 4 * 1024 * 1024);
 }
 
+static bool ends_with_swap(const struct plan *p)
+{
+	return (p->seed % 20 == 10 && p->seed > 100) || p->seed / 10000 == 2;
+}
+
 /* Likewise. A window may be too small for a single change, or hold the whole universe. */
 static void draw_past(struct plan *p)
 {
@@ -121,7 +126,7 @@ static void draw_past(struct plan *p)
 	p->faults[FAULT_WINDOW_DEATH] = !quiet && dice_chance(&own, 200000);
 	p->faults[FAULT_WINDOW_ERROR] = !quiet && dice_chance(&own, 200000);
 	p->faults[FAULT_WINDOW_DAMAGE] = !quiet && dice_chance(&own, 400000);
-	p->faults[FAULT_RESTORE] = dice_chance(&own, 200000);
+	p->faults[FAULT_RESTORE] = dice_chance(&own, 200000) || ends_with_swap(p);
 }
 
 /* Likewise. Small slices make a rebuild last long enough to be hit by faults. */
@@ -488,6 +493,8 @@ void plan_heal(struct plan *p)
 
 /* The other nodes are added, and so get the state by image. The clients send transactions only: the history of the other
  * keys has ended. */
+#define SWAP_LENGTH span_ms(30000)
+
 void plan_restore(struct plan *p)
 {
 	static const enum fault unfit[] = { FAULT_WIPE, FAULT_COPY, FAULT_ROT, FAULT_LOST, FAULT_CLONE,
@@ -497,10 +504,12 @@ void plan_restore(struct plan *p)
 		p->faults[unfit[i]] = false;
 	p->faults[FAULT_MEMBERS] = p->nodes > 1;
 	p->restored = true;
-	p->etcd = p->installed = false;
+	p->etcd = false;
+	p->installed = p->swapped = ends_with_swap(p);
+	p->faults[FAULT_MEMBERS] &= !p->swapped || p->nodes >= rows[FAULT_MEMBERS].nodes;
 	p->seed = ~p->seed;
-	p->length.ns /= 6;
-	p->members = 1;
+	p->length.ns = p->swapped ? SWAP_LENGTH.ns : p->length.ns / 6;
+	p->members = p->swapped ? p->nodes : 1;
 	p->message_bytes = p->window_bytes = 0;
 }
 

@@ -46,6 +46,7 @@ struct plan {
 	bool idle; /* there are only the nodes */
 	struct span timer_grain; /* their timers ring only at multiples of it; 0: at once */
 	bool restored; /* the first node begins with a backup */
+	bool swapped; /* or rather all members take over from an etcd that has it (swap.h) */
 	bool ships; /* the nodes have a continuous backup */
 	bool installed; /* the members come in etcd's way (installer.h) */
 	unsigned old_level; /* the feature level that the programs know before an upgrade */
@@ -103,7 +104,7 @@ struct plan {
 };
 
 void plan_draw(struct plan *p, uint64_t seed, struct span length);
-/* Turns it into the short plan for the cluster that is restored afterwards. */
+/* Turns it into the short plan for the cluster that is restored afterwards, or that takes over from etcd. */
 void plan_restore(struct plan *p);
 /* Turns it into the plan for the time after the faults. */
 void plan_heal(struct plan *p);

@@ -31,26 +31,30 @@ static uint64_t choose_simulated_base(struct universe *u, const struct image_hea
 	return base;
 }
 
-static void fill_state(struct node *n, struct table *t, struct bytes backup, struct new_cluster *c)
+enum err restore_state(struct node *n, struct table *t, struct bytes backup, struct new_cluster *c,
+    struct bytes members, bool *is_in_model)
 {
 	struct image_load *load = image_load_begin(t, FEATURE_LEVEL_MOST);
 	struct universe *u = n->universe;
 	struct image_head head;
 	struct kv *kv;
-	uint64_t base;
+	enum err e;
 
-	must(n, image_load_frames(load, backup));
-	must(n, image_load_end(load));
-	image_load_head(load, &head);
+	if ((e = image_load_frames(load, backup)) == ERR_OK && (e = image_load_end(load)) == ERR_OK)
+		image_load_head(load, &head);
 	image_load_free(load);
-	base = choose_simulated_base(u, &head);
-	new_cluster_begin_at(c, base, head.term, head.time_ms);
-	must(n, kv_open(&kv, t));
-	must(n, new_cluster_move_state(c, kv));
+	if (e != ERR_OK || (e = kv_open(&kv, t)) != ERR_OK)
+		return e;
+	new_cluster_begin_at(c, choose_simulated_base(u, &head), head.term, head.time_ms);
+	e = kv_move(kv, c->base.term, c->base.index, members, raft_members_of(members).level);
 	kv_close(kv);
-	model_restore(&u->model, head.index, base);
+	if (*is_in_model)
+		return e;
+	*is_in_model = true;
+	model_restore(&u->model, head.index, c->base.index);
 	lease_laws_on_restore(u);
 	u->deeds.cases[head.level < FEATURE_LEVEL_REVISIONS ? CASE_RESTORE_OLD : CASE_RESTORE]++;
+	return e;
 }
 
 void restore_node(struct node *n, struct bytes backup)
@@ -63,7 +67,7 @@ void restore_node(struct node *n, struct bytes backup)
 	must(n, new_cluster_note(&c, n->disk));
 	must(n, tables_open(tables, &empty));
 	must(n, tables_make(tables, &t));
-	fill_state(n, t, backup, &c);
+	must(n, restore_state(n, t, backup, &c, blob_bytes(c.next.founding), &(bool){ false }));
 	must(n, tables_adopt(tables, t));
 	tables_close(tables, t);
 	tables_drop(tables, empty);

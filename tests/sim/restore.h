@@ -1,12 +1,16 @@
 #ifndef TESTS_SIM_RESTORE_H
 #define TESTS_SIM_RESTORE_H
 
-#include "common/mem.h"
+#include "worker/replica/datadir/new_cluster.h"
 
 struct node;
 
 /* Does what worker/offline/restore.c does, on the empty disk of a node that has not started yet. The model goes back to
  * the backup, too. */
 void restore_node(struct node *n, struct bytes backup);
+/* Its middle step: fills an empty table, and lets the cluster begin with these members. It takes the model back unless *is_in_model,
+ * which it then sets. */
+enum err restore_state(struct node *n, struct table *t, struct bytes backup, struct new_cluster *c,
+    struct bytes members, bool *is_in_model);
 
 #endif

@@ -189,6 +189,11 @@ static bool states_are_sound(struct universe *u)
 	return true;
 }
 
+static bool is_swapped(struct universe *u)
+{
+	return !swap_is_running(u);
+}
+
 static bool probed(struct universe *u)
 {
 	return clients_probed(u);
@@ -213,6 +218,7 @@ static void live(struct universe *u)
 	backups_heal(u);
 	shippers_heal(u);
 	u->healed = true;
+	run_until(u, is_swapped, "some member has not taken over from etcd");
 	run_until(u, churn_settled, "the members are not those that were wanted");
 	run_until(u, states_are_sound, "some node still has no state that is trusted");
 	run_until(u, upgrade_is_over, "the feature level has not risen");
@@ -301,7 +307,10 @@ static void begin_restored(struct universe *u)
 	u->locks = locks;
 	u->deeds = deeds;
 	u->drawn = drawn;
-	restore_node(&u->nodes[0], blob_bytes(backup));
+	if (next.swapped)
+		swap_start(u, backup);
+	else
+		restore_node(&u->nodes[0], blob_bytes(backup));
 	nemesis_count(u, FAULT_RESTORE);
 	blob_unref(backup);
 }
@@ -367,6 +376,7 @@ void universe_free(struct universe *u)
 	users_fini(u);
 	lease_laws_fini(&u->leases);
 	backups_fini(u);
+	swap_fini(u);
 	mem_files_free(&u->shippers.files);
 	history_fini(&u->history);
 	events_fini(&u->events);

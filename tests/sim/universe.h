@@ -14,6 +14,7 @@
 #include "tests/sim/shippers.h"
 #include "tests/sim/squeeze.h"
 #include "tests/sim/story.h"
+#include "tests/sim/swap.h"
 #include "tests/sim/renewal_laws.h"
 #include "tests/sim/tenants.h"
 #include "tests/sim/txns.h"
@@ -77,6 +78,7 @@ struct universe {
 	struct nemesis nemesis;
 	struct churn churn;
 	struct backups backups;
+	struct swap swap;
 	struct shippers shippers;
 	struct watchers watchers;
 	struct tenants tenants;
