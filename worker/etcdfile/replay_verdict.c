@@ -64,10 +64,9 @@ static bool txn_has_ops(struct verdict *v, const Etcd__TxnRequest *q, unsigned k
 
 /* --- keys --- */
 
-/* Even root is refused if any user or role has changed since its login. */
-static bool is_login_current(const struct verdict *v)
+static bool has_old_login(const struct verdict *v)
 {
-	return v->user != NULL && v->who->auth_revision >= principals_revision(v->im->principals);
+	return v->who->auth_revision < principals_revision(v->im->principals);
 }
 
 static bool permits_backward_range(struct verdict *v, enum kv_right right, struct bytes key, struct bytes end)
@@ -92,8 +91,11 @@ static bool permits_logged_range(
 	struct buf room = { 0 };
 	bool covered;
 
-	if (!is_login_current(v) || v->user->admin)
-		return is_login_current(v);
+	/* Even root is refused if any user or role has changed since its login. */
+	if (v->user == NULL || has_old_login(v))
+		return false;
+	if (v->user->admin)
+		return true;
 	granted = &(right == RIGHT_READ ? v->user->reads : v->user->writes)[REALM_KEYS];
 	if (end.len > 0 && !kv_end_is_open(asked.end) && bytes_compare(asked.end, asked.prefix) <= 0)
 		return coverage_has_key(granted, asked.prefix) &&
@@ -123,7 +125,7 @@ static bool permits_logged_lease(struct verdict *v, int64_t lease)
 	struct importer *im = v->im;
 	bool all;
 
-	if (lease == 0 || (is_admin && is_login_current(v)))
+	if (lease == 0 || (is_admin && !has_old_login(v)))
 		return true;
 	if (im->builder != NULL)
 		all = import_each_key(im, (uint64_t)lease, (struct range){ 0 }, permits_built_key, &v);

@@ -11,6 +11,7 @@
 
 #define KEYS_PATH "/1" /* etcd's own data is under other numbers */
 #define NS_PER_S 1000000000
+#define DELETED INT64_MIN /* as the time at which a key has expired */
 
 struct v2_key {
 	UT_hash_handle hh;
@@ -47,20 +48,12 @@ static void set_v2_key(struct v2_keys *all, struct bytes path, struct kv_hash va
 	k->expires_ns = expires_ns;
 }
 
-static void remove_v2_key(struct v2_keys *all, struct v2_key *k)
-{
-	HASH_DEL(all->by_path, k);
-	free(k);
-}
-
 static void remove_v2_directory(struct v2_keys *all, struct bytes path)
 {
-	for (struct v2_key *k = all->by_path, *next; k != NULL; k = next) {
-		next = k->hh.next;
+	for (struct v2_key *k = all->by_path; k != NULL; k = k->hh.next)
 		if (k->path_bytes > path.size && k->path[path.size] == '/' &&
 		    bytes_begins(bytes_of(k->path, k->path_bytes), path))
-			remove_v2_key(all, k);
-	}
+			k->expires_ns = DELETED;
 }
 
 /* Returns 0 for a time that is malformed or out of range. Parts of a second are dropped. */
@@ -108,7 +101,7 @@ static void replay_v2_write(struct v2_keys *all, struct bytes path, const Etcd__
 	if (has_v2_method(q, "DELETE") && old == NULL && q->recursive)
 		remove_v2_directory(all, path);
 	else if (old != NULL && (has_v2_method(q, "DELETE") || q->dir))
-		remove_v2_key(all, old);
+		old->expires_ns = DELETED;
 	else if (!has_v2_method(q, "DELETE") && !q->dir)
 		set_v2_key(all, path,
 		    old != NULL && q->refresh ? old->value : hash_bytes(field_bytes(q->value)),
