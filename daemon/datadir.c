@@ -319,22 +319,34 @@ bool datadir_lock(int fd, const char *path, bool last)
 	return false;
 }
 
-bool rundir_make(const struct conf *c, const struct user *u)
-{
-	refuse_foreign(c->node_run, "run", is_own_socket, c, u);
-	return make_private_dir(c->node_run, "run", u);
-}
-
-void rundir_clear(const struct conf *c, bool made, const struct user *u)
+/* A tool that has copied the data directory may have made empty files of the workers' sockets. */
+static void remove_worker_sockets(const struct conf *c, bool only_copied, const struct user *u)
 {
 	user_become(u);
 	for (unsigned i = 0; i <= WORKERS_HTTP_MAX; i++) {
 		char *path = i < WORKERS_HTTP_MAX ? conf_socket_path(c, i) : conf_backup_socket_path(c);
+		struct stat st;
 
-		unlink(path);
+		if (!only_copied || (lstat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size == 0))
+			unlink(path);
 		free(path);
 	}
 	user_return(u);
+}
+
+bool rundir_make(const struct conf *c, const struct user *u)
+{
+	bool made;
+
+	refuse_foreign(c->node_run, "run", is_own_socket, c, u);
+	made = make_private_dir(c->node_run, "run", u);
+	remove_worker_sockets(c, true, u);
+	return made;
+}
+
+void rundir_clear(const struct conf *c, bool made, const struct user *u)
+{
+	remove_worker_sockets(c, false, u);
 	if (made)
 		rmdir(c->node_run);
 }

@@ -620,7 +620,11 @@ static void what_is_missing_is_not_made_anew(void **state)
 	copy(whole, store_dir);
 	assert_int_equal(unlink(link), 0);
 	assert_int_equal(mkdir(link, 0700), 0);
-	assert_int_equal(verdict(), DAMAGED);
+	/* Some tools copy a link as an empty directory. That is no state, with or without the real one beside it. */
+	assert_int_equal(verdict(), INTACT);
+	assert_int_equal(unlink(link), 0);
+	assert_int_equal(mkdir(link, 0700), 0);
+	assert_int_equal(removed("state.0"), DAMAGED);
 	free(link);
 }
 

@@ -1,3 +1,4 @@
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <unistd.h>
@@ -23,5 +24,19 @@ enum err dir_sync(const char *dir)
 	bad = fsync(fd);
 	e = bad == 0 ? ERR_OK : dir_fail("sync", dir);
 	close(fd);
+	return e;
+}
+
+enum err dir_visit(const char *path, enum err (*visit)(void *arg, const char *name), void *arg)
+{
+	DIR *dir = opendir(path);
+	struct dirent *entry;
+	enum err e = ERR_OK;
+
+	if (dir == NULL)
+		return dir_fail("list", path);
+	while (e == ERR_OK && (entry = readdir(dir)) != NULL)
+		e = visit(arg, entry->d_name);
+	closedir(dir);
 	return e;
 }

@@ -5,6 +5,8 @@
 
 /* Makes the names in a directory durable. Errors are logged. */
 enum err dir_sync(const char *dir);
+/* Calls `visit` for each name in a directory, until that returns an error. Its own errors are logged. */
+enum err dir_visit(const char *path, enum err (*visit)(void *arg, const char *name), void *arg);
 /* Logs what could not be done to a file or directory, with the reason from errno, and returns that error. */
 enum err dir_fail(const char *doing, const char *path);
 

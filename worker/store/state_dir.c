@@ -1,5 +1,4 @@
 #define _GNU_SOURCE
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -18,14 +17,17 @@
 #include "worker/store/value_dir.h"
 
 #define PREFIX "state."
-#define LINK "state"
+#define LINK STATE_DIR_LINK
 #define LINK_NEW "state.new"
 
 static enum err remove_new_link(const char *data_dir)
 {
 	char *fresh = xasprintf("%s/" LINK_NEW, data_dir);
-	enum err e = unlink(fresh) == -1 && errno != ENOENT ? dir_fail("remove", fresh) : ERR_OK;
+	enum err e = ERR_OK;
 
+	/* A tool that follows links has made it a second copy of a state. */
+	if (unlink(fresh) == -1 && errno != ENOENT)
+		e = errno == EISDIR ? state_dir_remove_path(fresh) : dir_fail("remove", fresh);
 	free(fresh);
 	return e;
 }
@@ -35,9 +37,8 @@ char *state_dir_path(const char *data_dir, uint64_t number)
 	return xasprintf("%s/" PREFIX "%" PRIu64, data_dir, number);
 }
 
-/* True for exactly state.N. Names like state.01 and state.1-old must not pass, because their number would lead to
- * another directory. */
-static bool read_state_number(const char *name, uint64_t *number)
+/* Names like state.01 and state.1-old must not pass, because their number would lead to another directory. */
+bool state_dir_number(const char *name, uint64_t *number)
 {
 	char again[32];
 
@@ -58,9 +59,10 @@ enum err state_dir_find(const char *data_dir, uint64_t *number)
 		e = dir_fail("read", link);
 	} else if (size != -1 || errno == EINVAL) {
 		to[size > 0 ? size : 0] = '\0';
-		if (!read_state_number(to, number)) {
+		if (!state_dir_number(to, number)) {
 			log_errorx("the state is damaged file=" LINK
-				   " reason=\"it does not link to the directory of a state\"");
+				   " reason=\"it does not link to the directory of a state: make it a link "
+				   "to the name state.N alone, or remove it\"");
 			e = ERR_DAMAGED;
 		}
 	}
@@ -73,21 +75,6 @@ bool state_dir_owns(const char *name)
 	return strcmp(name, "state.db") == 0 || strcmp(name, "synced") == 0 ||
 	       strcmp(name, SYNCED_DRAFT) == 0 || strcmp(name, PAGE_CACHE_MARK) == 0 ||
 	       strncmp(name, "log.", 4) == 0 || strncmp(name, "__db.", 5) == 0 || value_dir_owns(name);
-}
-
-/* Calls `visit` for each name in a directory. */
-static enum err list(const char *path, enum err (*visit)(void *arg, const char *name), void *arg)
-{
-	DIR *dir = opendir(path);
-	struct dirent *entry;
-	enum err e = ERR_OK;
-
-	if (dir == NULL)
-		return dir_fail("list", path);
-	while (e == ERR_OK && (entry = readdir(dir)) != NULL)
-		e = visit(arg, entry->d_name);
-	closedir(dir);
-	return e;
 }
 
 static enum err remove_file(void *arg, const char *name)
@@ -104,13 +91,20 @@ static enum err remove_file(void *arg, const char *name)
 	return e;
 }
 
-enum err state_dir_remove(const char *data_dir, uint64_t number)
+enum err state_dir_remove_path(char *path)
 {
-	char *path = state_dir_path(data_dir, number);
-	enum err e = list(path, remove_file, path);
+	enum err e = dir_visit(path, remove_file, path);
 
 	if (e == ERR_OK && rmdir(path) == -1 && errno != ENOTEMPTY && errno != EEXIST)
 		e = dir_fail("remove", path);
+	return e;
+}
+
+enum err state_dir_remove(const char *data_dir, uint64_t number)
+{
+	char *path = state_dir_path(data_dir, number);
+	enum err e = state_dir_remove_path(path);
+
 	free(path);
 	return e;
 }
@@ -121,7 +115,7 @@ enum err state_dir_make(const char *data_dir, uint64_t number)
 	enum err e = ERR_OK;
 
 	if (mkdir(path, 0700) == -1)
-		e = errno == EEXIST ? list(path, remove_file, path) : dir_fail("make", path);
+		e = errno == EEXIST ? dir_visit(path, remove_file, path) : dir_fail("make", path);
 	if (e == ERR_OK)
 		e = dir_sync(data_dir);
 	free(path);
@@ -140,7 +134,7 @@ static enum err look_at_one(void *arg, const char *name)
 	uint64_t number;
 	char *path;
 
-	if (!read_state_number(name, &number))
+	if (!state_dir_number(name, &number))
 		return ERR_OK;
 	path = state_dir_path(g->data_dir, number);
 	if (synced_exists(path)) {
@@ -154,12 +148,13 @@ static enum err look_at_one(void *arg, const char *name)
 enum err state_dir_guess(const char *data_dir, uint64_t *number)
 {
 	struct guess g = { data_dir, STATE_DIR_NONE, 0 };
-	enum err e = list(data_dir, look_at_one, &g);
+	enum err e = dir_visit(data_dir, look_at_one, &g);
 
 	*number = g.number;
 	if (e == ERR_OK && g.count > 1) {
 		log_errorx("the state is damaged file=" LINK
-			   " reason=\"it is missing, and it may have named any of several states\"");
+			   " reason=\"it is missing, and it may have named any of several states: make it "
+			   "again as the original directory has it, with ln -s state.N state\"");
 		e = ERR_DAMAGED;
 	}
 	return e;
@@ -175,7 +170,7 @@ static enum err sweep_one(void *arg, const char *name)
 	struct sweep *s = arg;
 	uint64_t number;
 
-	if (!read_state_number(name, &number))
+	if (!state_dir_number(name, &number))
 		return ERR_OK;
 	if (number == s->keep) {
 		s->next = number + 1;
@@ -187,7 +182,7 @@ static enum err sweep_one(void *arg, const char *name)
 enum err state_dir_sweep(const char *data_dir, uint64_t number, uint64_t *next)
 {
 	struct sweep s = { data_dir, number, 0 };
-	enum err e = list(data_dir, sweep_one, &s);
+	enum err e = dir_visit(data_dir, sweep_one, &s);
 
 	if (e == ERR_OK)
 		e = remove_new_link(data_dir);
@@ -238,7 +233,7 @@ static enum err set_aside_directory(void *arg, const char *name)
 {
 	uint64_t number;
 
-	return read_state_number(name, &number) ? set_aside_one(arg, name) : ERR_OK;
+	return state_dir_number(name, &number) ? set_aside_one(arg, name) : ERR_OK;
 }
 
 /* Renames the directories first. If a crash left a directory without a link, the next start could take it for the
@@ -248,8 +243,9 @@ enum err state_dir_set_aside(const char *data_dir, const char *suffix)
 	struct aside a = { data_dir, suffix, false };
 	enum err e;
 
-	if ((e = list(data_dir, set_aside_directory, &a)) != ERR_OK || (e = dir_sync(data_dir)) != ERR_OK ||
-	    (e = set_aside_one(&a, LINK)) != ERR_OK || (e = dir_sync(data_dir)) != ERR_OK)
+	if ((e = dir_visit(data_dir, set_aside_directory, &a)) != ERR_OK ||
+	    (e = dir_sync(data_dir)) != ERR_OK || (e = set_aside_one(&a, LINK)) != ERR_OK ||
+	    (e = dir_sync(data_dir)) != ERR_OK)
 		return e;
 	return a.found ? ERR_OK : ERR_NOT_FOUND;
 }

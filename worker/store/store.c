@@ -10,6 +10,7 @@
 #include "worker/store/dir.h"
 #include "worker/store/environment.h"
 #include "worker/store/files.h"
+#include "worker/store/state_copy.h"
 #include "worker/store/state_dir.h"
 #include "worker/store/store.h"
 #include "worker/store/value_dir.h"
@@ -115,10 +116,17 @@ static enum err open_one(struct store *s, uint64_t number, struct table **out)
 	return e;
 }
 
+static enum err read_state_link(const struct store *s, uint64_t *number)
+{
+	const enum err e = state_copy_mend(s->data_dir);
+
+	return e != ERR_OK ? e : state_dir_find(s->data_dir, number);
+}
+
 /* If there is no link, there is no state yet, or a crash came before the first link, or somebody removed the link. */
 static enum err find_state(const struct store *s, uint64_t *number)
 {
-	enum err e = state_dir_find(s->data_dir, number);
+	enum err e = read_state_link(s, number);
 
 	if (e != ERR_OK || *number != STATE_DIR_NONE)
 		return e;
@@ -132,7 +140,7 @@ static bool store_exists(struct tables *ts)
 {
 	const struct store *s = store_of(ts);
 	uint64_t number;
-	enum err e = state_dir_find(s->data_dir, &number);
+	enum err e = read_state_link(s, &number);
 
 	if (e == ERR_OK && number == STATE_DIR_NONE)
 		e = state_dir_guess(s->data_dir, &number);
