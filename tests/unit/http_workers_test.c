@@ -3,7 +3,7 @@
  *
  * links: worker/consensus/http_workers.c worker/consensus/measurements.c worker/consensus/ranking.c worker/consensus/rates.c
  *	worker/consensus/etcd_snapshots.c worker/etcdfile/export.c worker/etcdfile/bolt_writer.c worker/etcdfile/schema.c
- *	worker/etcdfile/work.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c -lcrypto
+ *	worker/etcdfile/spool.c worker/etcdfile/work.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c -lcrypto
  *	worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
  *	tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/os/ballast.c common/buf.c
  *	common/clock.c common/crc.c common/os/disk.c common/err.c common/fair_queue.c common/os/lane.c common/report/log.c common/report/log_limit.c common/mem.c common/ipc/member.c

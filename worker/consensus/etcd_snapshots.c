@@ -1,13 +1,12 @@
 #include "worker/consensus/etcd_snapshots.h"
 
 #include <stdlib.h>
-#include <sys/statvfs.h>
 #include <uthash.h>
 
 #include "common/os/lane_thread.h"
 #include "worker/etcdfile/export.h"
 
-/* Each has a temporary file of the state's size. */
+/* Each takes memory for every key, and may have a temporary file of the state's size. */
 #define CONVERSIONS_MAX 2
 #define PIECE_BYTES ((uint32_t)512 * 1024)
 
@@ -18,7 +17,7 @@ struct conversion {
 	uint64_t revision;
 	int64_t credit;
 	struct buf frames; /* for the next job */
-	bool begun, has_all, busy, dropped;
+	bool begun, busy, dropped;
 
 	/* The rest belongs to the lane while it is busy. */
 	enum conversion_step { CONVERSION_OPEN, CONVERSION_PUT, CONVERSION_READ, CONVERSION_CLOSE } step;
@@ -26,6 +25,9 @@ struct conversion {
 	struct exporter *exporter;
 	struct buf piece;
 	bool is_last;
+	bool waits; /* for frames */
+	bool has_planned; /* in the last step */
+	struct buf again; /* the keys that it needs a second time */
 };
 
 struct etcd_snapshots {
@@ -34,7 +36,7 @@ struct etcd_snapshots {
 	void (*send)(void *arg, uint32_t client, const struct ipc_answer *a);
 	void *arg;
 	char *directory;
-	uint64_t reserve; /* the disk space that is left for writes */
+	uint64_t reserve; /* the free space below which the node would give up its past */
 	struct lane *lane; /* NULL until it is needed */
 	struct conversion *open;
 	unsigned begun;
@@ -44,14 +46,13 @@ struct etcd_snapshots {
 
 static void convert_piece(const struct etcd_snapshots *all, struct conversion *c)
 {
-	struct statvfs disk;
-
-	if (statvfs(all->directory, &disk) == 0 &&
-	    (uint64_t)disk.f_bavail * disk.f_frsize < all->reserve + c->piece.size)
-		work_fail(&c->work, ERR_NO_SPACE,
-		    "the disk has no room for its temporary file; holdfastctl backup needs none");
-	else
-		exporter_put(c->exporter, buf_bytes(&c->piece));
+	if (c->step == CONVERSION_OPEN)
+		c->exporter = exporter_new(&c->work, all->directory, all->reserve);
+	c->has_planned =
+	    c->step == CONVERSION_PUT && exporter_put(c->exporter, buf_bytes(&c->piece), &c->again);
+	if (c->step == CONVERSION_READ)
+		c->is_last = !exporter_read(c->exporter, PIECE_BYTES, &c->piece);
+	c->waits = exporter_waits(c->exporter);
 }
 
 static void run_conversions(void *arg, struct jobs *jobs)
@@ -62,14 +63,10 @@ static void run_conversions(void *arg, struct jobs *jobs)
 	STAILQ_FOREACH (job, jobs, link) {
 		struct conversion *c = (struct conversion *)job;
 
-		if (c->step == CONVERSION_OPEN)
-			c->exporter = exporter_new(&c->work, all->directory);
-		else if (c->step == CONVERSION_PUT)
-			convert_piece(all, c);
-		else if (c->step == CONVERSION_READ)
-			c->is_last = !exporter_read(c->exporter, PIECE_BYTES, &c->piece);
-		else
+		if (c->step == CONVERSION_CLOSE)
 			exporter_free(c->exporter);
+		else
+			convert_piece(all, c);
 	}
 }
 
@@ -83,15 +80,17 @@ static void advance_conversion(struct etcd_snapshots *all, struct conversion *c)
 		c->step = CONVERSION_CLOSE;
 	else if (c->begun && c->exporter == NULL)
 		c->step = CONVERSION_OPEN;
-	else if (c->frames.size > 0)
+	else if (c->waits && c->frames.size > 0)
 		c->step = CONVERSION_PUT;
-	else if (c->has_all && c->credit > 0)
+	else if (c->begun && !c->waits && c->credit > 0)
 		c->step = CONVERSION_READ;
 	else
 		return;
 	buf_free(&c->piece);
-	c->piece = c->frames;
-	c->frames = (struct buf){ 0 };
+	if (c->step != CONVERSION_READ) {
+		c->piece = c->frames;
+		c->frames = (struct buf){ 0 };
+	}
 	c->busy = true;
 	lane_submit(all->lane, &c->job);
 }
@@ -114,9 +113,14 @@ static void pass_converted(struct etcd_snapshots *all, struct conversion *c)
 	} else if (c->step == CONVERSION_READ) {
 		a.result = buf_bytes(&c->piece);
 		c->credit -= (int64_t)a.result.size;
+	} else if (c->step == CONVERSION_OPEN) {
+		replica_hold_backup(all->replica, client, a.id);
+		replica_credit(all->replica, client, a.id, 4 * PIECE_BYTES);
 	} else {
-		replica_credit(all->replica, client, a.id,
-		    c->step == CONVERSION_OPEN ? 4 * PIECE_BYTES : (uint32_t)c->piece.size);
+		replica_credit(all->replica, client, a.id, (uint32_t)c->piece.size);
+		if (c->has_planned)
+			replica_repeat_backup(all->replica, client, a.id, c->again);
+		c->again = (struct buf){ 0 };
 	}
 	all->send(all->arg, client, &a);
 	if (!a.more)
@@ -131,6 +135,7 @@ static void on_converted(void *arg, struct job *job)
 	if (c->step == CONVERSION_CLOSE) {
 		all->begun -= c->begun;
 		buf_free(&c->piece);
+		buf_free(&c->again);
 		buf_free(&c->work.why);
 		free(c);
 		return;
@@ -157,7 +162,7 @@ struct etcd_snapshots *etcd_snapshots_new(struct worker *w, struct replica *r,
 	struct etcd_snapshots *all = xmalloc(sizeof(*all));
 
 	*all = (struct etcd_snapshots){ w, r, send, arg, xstrdup(w->conf->node_data),
-		.reserve = 2 * replica_ballast_bytes(w->conf->log_segment) };
+		.reserve = 2 * replica_free_mark_bytes(w->conf->log_segment) };
 	return all;
 }
 
@@ -197,7 +202,6 @@ bool etcd_snapshots_answer(struct etcd_snapshots *all, uint32_t client, const st
 		c->revision = a->revision;
 	} else {
 		buf_append(&c->frames, a->result);
-		c->has_all = !a->more;
 	}
 	advance_conversion(all, c);
 	return true;

@@ -6,7 +6,7 @@
 
 /*
  * Stands between the replica and an HTTP worker, and turns the stream of a backup into a snapshot of etcd, on a lane. The whole
- * backup must be read first. Meanwhile the HTTP worker gets empty pieces.
+ * backup must be read first. Meanwhile the HTTP worker gets empty pieces. The values for which the disk has no room are then read again.
  */
 struct etcd_snapshots;
 

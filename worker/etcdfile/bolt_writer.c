@@ -4,20 +4,22 @@
 #include <openssl/evp.h>
 #include <stdlib.h>
 #include <sys/param.h>
-#include <unistd.h>
 
+#include "common/wire.h"
 #include "worker/etcdfile/bolt_format.h"
 
 #define PAGE_BYTES ((size_t)4096)
-#define SPOOLED_BYTES ((size_t)1 << 20)
 /* A node takes further pages for this many items, so that the padding of rows of a few KiB stays small. */
 #define NODE_ITEMS_LEAST 4
 
 /* A row, or the reference to a node. */
 struct bolt_item {
 	uint64_t key_at; /* in `keys` */
-	uint64_t target; /* where the spool has the value; or a page */
-	uint32_t key_bytes, value_bytes, bucket;
+	uint64_t
+	    target; /* where the spool has the value; the size of a late one's name, which follows the key; or a page */
+	uint32_t key_bytes, value_bytes;
+	uint16_t bucket;
+	bool is_late;
 };
 
 enum node_content { OF_ROWS, OF_NODES, OF_BUCKETS };
@@ -26,27 +28,27 @@ struct bolt_node {
 	struct bolt_head head;
 	size_t first; /* of its items */
 	enum node_content content;
+	size_t late_bytes;
 };
 
 struct bolt_writer {
 	struct file_work *work;
 	const char *const *buckets;
-	int spool;
-	uint64_t spool_bytes; /* with `unspooled` */
-	struct buf unspooled, keys;
+	struct spool *spool;
+	struct buf keys;
 	struct buf items, nodes; /* arrays */
-	uint64_t pages;
+	uint64_t pages, root;
+	struct buf late; /* the supplied values; the first `late_read` bytes are in the file */
+	size_t late_read, next_late; /* the latter is the first item that may lack its value */
 	size_t nodes_read;
 	EVP_MD_CTX *sha; /* NULL: the file has not begun */
 };
 
-struct bolt_writer *bolt_writer_new(struct file_work *w, const char *directory, const char *const *buckets)
+struct bolt_writer *bolt_writer_new(struct file_work *w, struct spool *spool, const char *const *buckets)
 {
 	struct bolt_writer *b = xmalloc(sizeof(*b));
 
-	*b = (struct bolt_writer){
-		.work = w, .buckets = buckets, .spool = work_open_temporary(w, directory), .pages = 2
-	};
+	*b = (struct bolt_writer){ .work = w, .buckets = buckets, .spool = spool, .pages = 2 };
 	return b;
 }
 
@@ -54,9 +56,7 @@ void bolt_writer_free(struct bolt_writer *b)
 {
 	if (b == NULL)
 		return;
-	if (b->spool != -1)
-		close(b->spool);
-	buf_free(&b->unspooled);
+	buf_free(&b->late);
 	buf_free(&b->keys);
 	buf_free(&b->items);
 	buf_free(&b->nodes);
@@ -87,21 +87,23 @@ static void add_bolt_item(struct bolt_writer *b, struct bytes key, struct bolt_i
 	buf_append(&b->items, bytes_of(&item, sizeof(item)));
 }
 
-static void flush_spool(struct bolt_writer *b)
-{
-	work_write(b->work, b->spool, buf_bytes(&b->unspooled));
-	buf_clear(&b->unspooled);
-}
-
 void bolt_writer_add(struct bolt_writer *b, unsigned bucket, struct bytes key, struct bytes value)
 {
 	add_bolt_item(b, key,
-	    (struct bolt_item){
-		.target = b->spool_bytes, .value_bytes = (uint32_t)value.size, .bucket = bucket });
-	b->spool_bytes += value.size;
-	buf_append(&b->unspooled, value);
-	if (b->unspooled.size >= SPOOLED_BYTES)
-		flush_spool(b);
+	    (struct bolt_item){ .target = spool_add(b->spool, value),
+		.value_bytes = (uint32_t)value.size,
+		.bucket = (uint16_t)bucket });
+}
+
+void bolt_writer_add_late(
+    struct bolt_writer *b, unsigned bucket, struct bytes key, size_t value_bytes, struct bytes name)
+{
+	add_bolt_item(b, key,
+	    (struct bolt_item){ .target = name.size,
+		.value_bytes = (uint32_t)value_bytes,
+		.bucket = (uint16_t)bucket,
+		.is_late = true });
+	buf_append(&b->keys, name);
 }
 
 /* --- the plan: the metas come first, and must know the root --- */
@@ -119,7 +121,7 @@ static struct bolt_node plan_bolt_node(
     struct bolt_writer *b, size_t first, size_t end, enum node_content content)
 {
 	struct bolt_node n = { { .page = b->pages, .kind = content == OF_NODES ? BOLT_BRANCH : BOLT_LEAF },
-		first, content };
+		first, content, 0 };
 	size_t bytes = sizeof(n.head);
 
 	for (size_t i = first; i < end; i++, n.head.count++) {
@@ -130,6 +132,7 @@ static struct bolt_node plan_bolt_node(
 		    i + 1 < end)
 			break;
 		bytes += more;
+		n.late_bytes += item_at(b, i)->is_late ? item_at(b, i)->value_bytes : 0;
 	}
 	n.head.overflow = (uint32_t)((bytes - 1) / PAGE_BYTES);
 	b->pages += 1 + (uint64_t)n.head.overflow;
@@ -177,16 +180,54 @@ static uint64_t plan_bolt_file(struct bolt_writer *b)
 	return plan_bolt_tree(b, rows, rows + buckets, OF_BUCKETS);
 }
 
+void bolt_writer_plan(struct bolt_writer *b, struct buf *names)
+{
+	b->root = plan_bolt_file(b);
+	for (const struct bolt_item *item = item_at(b, 0); item < item_at(b, count_items(b)); item++)
+		if (item->is_late)
+			wire_put_bytes(
+			    names, bytes_of(b->keys.data + item->key_at + item->key_bytes, item->target));
+}
+
+/* --- late values --- */
+
+void bolt_writer_supply(struct bolt_writer *b, struct bytes value)
+{
+	while (b->next_late < count_items(b) && !item_at(b, b->next_late)->is_late)
+		b->next_late++;
+	if (b->next_late == count_items(b) || item_at(b, b->next_late++)->value_bytes != value.size)
+		work_fail(b->work, ERR_DAMAGED, "a value has changed since it was first read");
+	if (b->late_read > 0) {
+		b->late.size -= b->late_read;
+		memmove(b->late.data, b->late.data + b->late_read, b->late.size);
+		b->late_read = 0;
+	}
+	buf_append(&b->late, value);
+}
+
+/* NULL after the last one. */
+static const struct bolt_node *next_bolt_node(const struct bolt_writer *b)
+{
+	return b->nodes_read < b->nodes.size / sizeof(struct bolt_node)
+		   ? (struct bolt_node *)b->nodes.data + b->nodes_read
+		   : NULL;
+}
+
+bool bolt_writer_waits(const struct bolt_writer *b)
+{
+	return next_bolt_node(b) != NULL && next_bolt_node(b)->late_bytes > b->late.size - b->late_read;
+}
+
 /* --- pages --- */
 
-static void put_bolt_metas(const struct bolt_writer *b, uint64_t root, struct buf *out)
+static void put_bolt_metas(const struct bolt_writer *b, struct buf *out)
 {
 	for (uint64_t page = 0; page < 2; page++) {
 		struct bolt_meta meta = { .head = { .page = page, .kind = BOLT_META },
 			.magic = BOLT_MAGIC,
 			.version = BOLT_VERSION,
 			.page_bytes = PAGE_BYTES,
-			.root = root,
+			.root = b->root,
 			.freelist = UINT64_MAX,
 			.pages = b->pages,
 			.txid = page };
@@ -197,7 +238,17 @@ static void put_bolt_metas(const struct bolt_writer *b, uint64_t root, struct bu
 	}
 }
 
-static void put_bolt_node(const struct bolt_writer *b, const struct bolt_node *n, struct buf *out)
+static void put_bolt_value(struct bolt_writer *b, const struct bolt_item *item, struct buf *out)
+{
+	if (item->is_late) {
+		buf_append(out, bytes_of(b->late.data + b->late_read, item->value_bytes));
+		b->late_read += item->value_bytes;
+	} else {
+		spool_read(b->spool, b->work, item->target, item->value_bytes, out);
+	}
+}
+
+static void put_bolt_node(struct bolt_writer *b, const struct bolt_node *n, struct buf *out)
 {
 	const struct bolt_item *first = item_at(b, n->first), *end = first + n->head.count;
 	const size_t size_after = out->size + (1 + (size_t)n->head.overflow) * PAGE_BYTES;
@@ -219,7 +270,7 @@ static void put_bolt_node(const struct bolt_writer *b, const struct bolt_node *n
 			buf_append(
 			    out, bytes_of(&(struct bolt_bucket){ .root = item->target }, item->value_bytes));
 		else
-			work_read(b->work, b->spool, item->target, item->value_bytes, out);
+			put_bolt_value(b, item, out);
 	}
 	buf_extend(out, size_after - out->size);
 }
@@ -232,11 +283,11 @@ bool bolt_writer_read(struct bolt_writer *b, size_t bytes, struct buf *out)
 	if (b->sha == NULL) {
 		b->sha = EVP_MD_CTX_new();
 		EVP_DigestInit(b->sha, EVP_sha256());
-		flush_spool(b);
-		put_bolt_metas(b, plan_bolt_file(b), out);
+		put_bolt_metas(b, out);
 	}
-	while ((more = b->nodes_read < b->nodes.size / sizeof(struct bolt_node)) && out->size - start < bytes)
-		put_bolt_node(b, (struct bolt_node *)b->nodes.data + b->nodes_read++, out);
+	for (; (more = next_bolt_node(b) != NULL) && !bolt_writer_waits(b) && out->size - start < bytes;
+	     b->nodes_read++)
+		put_bolt_node(b, next_bolt_node(b), out);
 	EVP_DigestUpdate(b->sha, out->data + start, out->size - start);
 	if (!more)
 		EVP_DigestFinal(b->sha, buf_extend(out, BOLT_DIGEST_BYTES), NULL);

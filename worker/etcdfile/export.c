@@ -6,6 +6,7 @@
 #include "worker/etcdfile/bolt_writer.h"
 #include "worker/etcdfile/schema.h"
 #include "worker/kv/access/principals.h"
+#include "worker/kv/hash.h"
 #include "worker/kv/image/image_frame.h"
 #include "worker/kv/lease/rows.h"
 #include "worker/kv/record.h"
@@ -14,21 +15,25 @@
 
 struct exporter {
 	struct file_work *work;
+	struct spool spool;
 	struct bolt_writer *bolt;
 	struct image_frame_head head;
+	bool has_ended; /* the image has; further records bring late values */
 	struct kv_hash digest;
+	struct kv_hash late, supplied; /* of the late values, at their first reading and at their second */
 	struct principals *principals;
 	uint64_t keys, extras_rows;
 	struct buf extras, scratch;
 };
 
-struct exporter *exporter_new(struct file_work *w, const char *directory)
+struct exporter *exporter_new(struct file_work *w, const char *directory, uint64_t reserve)
 {
 	struct exporter *x = xmalloc(sizeof(*x));
 
 	*x = (struct exporter){
-		.work = w, .bolt = bolt_writer_new(w, directory, bucket_names), .principals = principals_new()
+		.work = w, .spool = spool_of(directory, reserve), .principals = principals_new()
 	};
+	x->bolt = bolt_writer_new(w, &x->spool, bucket_names);
 	return x;
 }
 
@@ -37,6 +42,7 @@ void exporter_free(struct exporter *x)
 	if (x == NULL)
 		return;
 	bolt_writer_free(x->bolt);
+	spool_fini(&x->spool);
 	principals_free(x->principals);
 	buf_free(&x->extras);
 	buf_free(&x->scratch);
@@ -74,22 +80,48 @@ static void export_extra(struct exporter *x, const struct image_frame_record *m)
 
 /* --- keys and leases --- */
 
-static void export_key(struct exporter *x, struct image_frame_record m)
+static struct bytes pack_exported_key(struct exporter *x, struct bytes key, const struct record *r)
 {
 	Etcd__KeyValue kv = ETCD__KEY_VALUE__INIT;
+
+	kv.key = field_of(key);
+	kv.value = field_of(r->value);
+	kv.create_revision = (int64_t)r->create;
+	kv.mod_revision = (int64_t)r->modify;
+	kv.version = (int64_t)r->version;
+	kv.lease = (int64_t)r->lease;
+	return message_pack(&kv.base, &x->scratch);
+}
+
+static void supply_exported_key(struct exporter *x, const struct image_frame_record *m)
+{
+	struct bytes value;
+	struct record r;
+
+	if (!work_ok(x->work, record_get(m->record, &r)))
+		return;
+	value = pack_exported_key(x, m->key, &r);
+	bucket_digest_add(&x->supplied, BUCKET_KEY, value);
+	bolt_writer_supply(x->bolt, value);
+}
+
+static void export_key(struct exporter *x, struct image_frame_record m)
+{
 	uint8_t room[REVISION_KEY_BYTES];
+	struct bytes key, value;
 	struct record r;
 
 	if (!work_ok(x->work, record_get(m.record, &r)))
 		return;
-	kv.key = field_of(m.key);
-	kv.value = field_of(r.value);
-	kv.create_revision = (int64_t)r.create;
-	kv.mod_revision = (int64_t)r.modify;
-	kv.version = (int64_t)r.version;
-	kv.lease = (int64_t)r.lease;
-	export_row(
-	    x, BUCKET_KEY, make_revision_key(room, r.modify, x->keys++), message_pack(&kv.base, &x->scratch));
+	key = make_revision_key(room, r.modify, x->keys++);
+	value = pack_exported_key(x, m.key, &r);
+	if (x->spool.is_full) {
+		bucket_digest_add(&x->digest, BUCKET_KEY, value);
+		bucket_digest_add(&x->late, BUCKET_KEY, value);
+		bolt_writer_add_late(x->bolt, BUCKET_KEY, key, value.size, m.key);
+	} else {
+		export_row(x, BUCKET_KEY, key, value);
+	}
 	if (r.content_type.size == 0 && r.flags == 0 && r.lock_index == 0 && !r.expires)
 		return;
 	r.value.size = 0;
@@ -209,6 +241,10 @@ static void export_access(struct exporter *x, const struct image_frame_record *m
 
 static void export_record(struct exporter *x, const struct image_frame_record *m)
 {
+	if (x->has_ended) {
+		supply_exported_key(x, m);
+		return;
+	}
 	if (m->table == TABLE_KEYS) {
 		export_key(x, *m);
 		return;
@@ -243,8 +279,10 @@ static void finish_export(struct exporter *x)
 	flush_extras(x, 0);
 }
 
-void exporter_put(struct exporter *x, struct bytes frames)
+bool exporter_put(struct exporter *x, struct bytes frames, struct buf *again)
 {
+	const bool had_ended = x->has_ended;
+
 	for (struct reader all = reader_of(frames); all.left > 0 && !all.bad;) {
 		const uint32_t size = wire_get_u32(&all);
 		struct reader r = reader_of(wire_get_raw(&all, sizeof(uint32_t) + size));
@@ -257,13 +295,26 @@ void exporter_put(struct exporter *x, struct bytes frames)
 			image_frame_head_get(&r, &x->head);
 		while (mark == IMAGE_RECORD && r.left > 0 && image_frame_record_get(&r, &m))
 			export_record(x, &m);
-		if (mark == IMAGE_END)
+		if (mark == IMAGE_END) {
 			finish_export(x);
+			bolt_writer_plan(x->bolt, again);
+			x->has_ended = true;
+		}
 		assert(!r.bad);
 	}
+	return x->has_ended && !had_ended;
+}
+
+bool exporter_waits(const struct exporter *x)
+{
+	return !x->has_ended || bolt_writer_waits(x->bolt);
 }
 
 bool exporter_read(struct exporter *x, size_t bytes, struct buf *out)
 {
-	return bolt_writer_read(x->bolt, bytes, out);
+	const bool more = bolt_writer_read(x->bolt, bytes, out);
+
+	if (!more && !hash_equal(x->late, x->supplied))
+		work_fail(x->work, ERR_DAMAGED, "a value has changed since it was first read");
+	return more;
 }

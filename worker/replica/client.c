@@ -21,6 +21,7 @@
 #include "worker/replica/requests/watches/watch.h"
 #include "worker/replica/requests/reads/read_queues.h"
 #include "worker/replica/base/slow_disk.h"
+#include "worker/replica/snapshot/backup.h"
 #include "worker/replica/state/state.h"
 
 /* Requests of a replica's clients. In the consensus worker these are the HTTP workers. */
@@ -162,6 +163,16 @@ const struct kv_principal *replica_identify(const struct replica *r, struct byte
 void replica_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes)
 {
 	answer_streams_credit(r, client, id, bytes);
+}
+
+void replica_hold_backup(struct replica *r, uint32_t client, uint64_t id)
+{
+	backup_hold(r, client, id);
+}
+
+void replica_repeat_backup(struct replica *r, uint32_t client, uint64_t id, struct buf keys)
+{
+	backup_repeat(r, client, id, keys);
 }
 
 void replica_mark(struct replica *r, uint32_t client, uint64_t id)

@@ -49,6 +49,11 @@ void replica_mark(struct replica *r, uint32_t client, uint64_t id);
 void replica_suspend_watches(struct replica *r);
 /* The client does not want an answer any more. */
 void replica_cancel(struct replica *r, uint32_t client, uint64_t id);
+/* Call it between the first answer to a backup and its first credit. The stream then stays open after the image's end. */
+void replica_hold_backup(struct replica *r, uint32_t client, uint64_t id);
+/* Call it after that end. The stream goes on with the records of these keys, if there are any, and ends. Takes the list, which is
+ * that of image_scan_repeat(). */
+void replica_repeat_backup(struct replica *r, uint32_t client, uint64_t id, struct buf keys);
 /* Names the oldest revision that a list of any client still reads, or 0. Compactions spare it for those lists (docs/decisions/0071). */
 void replica_spare(struct replica *r, uint64_t revision);
 /* Forgets all requests of this client. */

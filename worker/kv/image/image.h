@@ -24,6 +24,11 @@ uint64_t image_scan_index(const struct image_scan *s);
  * earlier copy, is reported here and does the state no harm. If it orders a prefetch (values/prefetch.h), it may append
  * less, or nothing. */
 enum err image_scan_read(struct image_scan *s, size_t bytes_max, struct buf *out, bool *more);
+/* Call it before the first read, if image_scan_repeat() is to follow. The scan then also saves the old records of keys that it has passed. */
+void image_scan_hold(struct image_scan *s);
+/* After the END frame of a held scan: image_scan_read() goes on with frames of the records of these keys of TABLE_KEYS, in this order,
+ * as the image had them. *more becomes false with the last one. Takes the list, which wire_put_bytes() has made. */
+void image_scan_repeat(struct image_scan *s, struct buf keys);
 /* Did image_scan_read() fail because of the scratch table? The state is sound then. */
 bool image_scan_is_spoilt(const struct image_scan *s);
 /* Has it come to its end, with records that do not add up to the state hash? The state is damaged then. */

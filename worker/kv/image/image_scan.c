@@ -36,7 +36,9 @@ struct image_scan {
 	uint32_t crc; /* of the last frame */
 	uint64_t records, bytes;
 	struct kv_hash hash; /* of those records */
-	bool head_sent, end_sent;
+	bool head_sent, end_sent, is_held;
+	struct buf again; /* image_scan_repeat() */
+	struct reader again_left;
 	enum err aside_error; /* the scan cannot continue */
 	struct buf record;
 	struct buf batch; /* the next old records, each as key and record */
@@ -76,6 +78,7 @@ void image_scan_end(struct image_scan *s)
 	buf_free(&s->from);
 	buf_free(&s->record);
 	buf_free(&s->batch);
+	buf_free(&s->again);
 	free(s);
 }
 
@@ -83,6 +86,8 @@ void image_scan_end(struct image_scan *s)
 
 static bool has_passed(const struct image_scan *s, const struct kv_change *c)
 {
+	if (s->is_held && c->table == TABLE_KEYS)
+		return false;
 	return c->table < s->table ||
 	       (c->table == s->table && bytes_compare(c->key, buf_bytes(&s->from)) < 0);
 }
@@ -377,11 +382,97 @@ static enum err order_next_values(struct image_scan *s, size_t bytes)
 	return table_scan(s->kv->table, TABLE_KEYS, buf_bytes(&s->from), on_row_ahead, &present);
 }
 
+/* --- records for the second time --- */
+
+void image_scan_hold(struct image_scan *s)
+{
+	assert(s->is_held || !s->head_sent);
+	s->is_held = true;
+}
+
+void image_scan_repeat(struct image_scan *s, struct buf keys)
+{
+	assert(s->is_held && s->end_sent && s->again.size == 0);
+	s->again = keys;
+	s->again_left = reader_of(buf_bytes(&s->again));
+}
+
+/* Lends the row that a key had at the image's index. A key that the image lacks spoils the scan. */
+static enum err find_scanned_row(struct image_scan *s, struct bytes key, struct bytes *row, bool *is_old)
+{
+	enum err e;
+
+	buf_clear(&s->record);
+	e = table_get(s->aside, TABLE_KEYS, key, &s->record);
+	*is_old = e != ERR_NOT_FOUND;
+	if (!*is_old)
+		e = table_get(s->kv->table, TABLE_KEYS, key, &s->record);
+	else if (e == ERR_OK && s->record.data[0] == WAS_ABSENT)
+		e = ERR_NOT_FOUND;
+	if (e == ERR_OK)
+		*row = bytes_of(s->record.data + *is_old, s->record.size - *is_old);
+	else if (*is_old || e == ERR_NOT_FOUND)
+		s->aside_error = e;
+	return e;
+}
+
+static enum err order_repeated_values(struct image_scan *s, size_t bytes)
+{
+	struct lookahead ahead = { s->kv->values.prefetch, bytes };
+	enum err e = ERR_OK;
+
+	for (struct reader keys = s->again_left; e == ERR_OK && keys.left > 0 && ahead.left > 0;) {
+		const struct bytes key = wire_get_bytes(&keys);
+		struct bytes row;
+		bool is_old;
+
+		if ((e = find_scanned_row(s, key, &row, &is_old)) == ERR_OK)
+			on_row_ahead(&ahead, key, row);
+	}
+	return e;
+}
+
+static enum err put_repeated_record(struct image_scan *s, struct buf *out)
+{
+	struct reader keys = s->again_left;
+	struct image_frame_record m = { .table = TABLE_KEYS, .key = wire_get_bytes(&keys) };
+	bool is_old;
+	enum err e = find_scanned_row(s, m.key, &m.record, &is_old);
+
+	s->kv->values.damaged.file = 0;
+	if (e == ERR_OK && (e = values_load(&s->kv->values, m.key, &m.record)) == ERR_OK) {
+		image_frame_record_put(out, &m);
+		s->again_left = keys;
+	}
+	if (is_old)
+		spoil_by_old_value(s, e);
+	return e;
+}
+
+static enum err read_repeated(struct image_scan *s, size_t bytes_max, struct buf *out, bool *more)
+{
+	const size_t at = begin_image_frame(out, IMAGE_RECORD), empty = out->size;
+	enum err e = s->aside_error;
+
+	while (e == ERR_OK && s->again_left.left > 0 && out->size - empty < bytes_max)
+		e = put_repeated_record(s, out);
+	if (out->size == empty)
+		out->size = at;
+	else
+		end_image_frame(s, out, at);
+	*more = s->again_left.left > 0;
+	return e == ERR_BUSY ? order_repeated_values(s, bytes_max) : e;
+}
+
+/* --- reading --- */
+
 enum err image_scan_read(struct image_scan *s, size_t bytes_max, struct buf *out, bool *more)
 {
 	size_t before = out->size, left = bytes_max;
 	enum err e = s->aside_error;
 
+	if (s->again_left.left > 0)
+		return read_repeated(s, bytes_max, out, more);
 	assert(!s->end_sent);
 	if (e == ERR_OK && !s->head_sent)
 		put_image_head(s, out);

@@ -178,6 +178,29 @@ enum err backup_ask(struct replica *r, bool alone, enum read_level level, uint32
 	return ERR_OK;
 }
 
+/* --- records for the second time --- */
+
+void backup_hold(struct replica *r, uint32_t client, uint64_t id)
+{
+	if (answer_streams_find(r, client, id) == &r->backup->stream)
+		scan_hold(r, &r->backup->user);
+}
+
+void backup_repeat(struct replica *r, uint32_t client, uint64_t id, struct buf keys)
+{
+	struct backup *b = r->backup;
+
+	if (answer_streams_find(r, client, id) != &b->stream) {
+		buf_free(&keys);
+	} else if (keys.size > 0) {
+		scan_repeat(r, &b->user, keys);
+	} else {
+		buf_free(&keys);
+		scan_end(r, &b->user);
+		on_backup_slice(r, &b->user, (struct bytes){ 0 }, true);
+	}
+}
+
 /* --- the wait until this node is current --- */
 
 static struct instant backup_question_due(const struct replica *r)

@@ -17,6 +17,9 @@ void backup_fini(struct replica *r);
  * it could not be added to another cluster afterwards. */
 enum err backup_ask(struct replica *r, bool alone, enum read_level level, uint32_t client, uint64_t id,
     struct bytes credential, struct instant deadline, const char **why);
+/* As replica_hold_backup() and replica_repeat_backup(). */
+void backup_hold(struct replica *r, uint32_t client, uint64_t id);
+void backup_repeat(struct replica *r, uint32_t client, uint64_t id, struct buf keys);
 
 /* Before raft runs: is a question for a read index due? Then ask it, with an unused number. */
 bool backup_has_question(const struct replica *r);

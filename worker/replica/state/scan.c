@@ -19,6 +19,8 @@ struct scan {
 	uint64_t index;
 	size_t wanted; /* the size of the slice that was asked for, until its user has it; else 0 */
 	bool busy; /* a slice is on the state lane, perhaps of an earlier scan */
+	bool holds, is_held; /* it will wait after the image's end; it does */
+	struct buf keys; /* of scan_repeat(), until the next slice takes them */
 	struct prefetcher prefetcher;
 	/* Used on the state lane only: */
 	struct image_scan *image;
@@ -31,6 +33,8 @@ struct scan_work {
 	uint64_t revision; /* that it sees */
 	uint64_t cluster; /* a copy, because a node without one may get one while the lane runs */
 	size_t bytes; /* the size that was asked for */
+	bool holds;
+	struct buf keys; /* to repeat */
 	struct buf frames;
 	bool more; /* there is more to read */
 	bool spoilt; /* the scan can't go on */
@@ -63,6 +67,12 @@ static enum err run_slice(struct replica *r, struct work *work)
 	/* run_scan_begin() has failed. */
 	if (s == NULL)
 		return ERR_OK;
+	if (w->holds)
+		image_scan_hold(s);
+	if (w->keys.size > 0) {
+		image_scan_repeat(s, w->keys);
+		w->keys = (struct buf){ 0 };
+	}
 	prefetcher_begin_step(r, &r->scan->prefetcher);
 	e = image_scan_read(s, w->bytes, &w->frames, &w->more);
 	prefetcher_end_step(r, &r->scan->prefetcher);
@@ -124,6 +134,7 @@ static void free_scan_work(struct replica *r, struct work *work)
 	struct scan_work *w = (struct scan_work *)work;
 
 	tables_drop(r->env.tables, w->aside);
+	buf_free(&w->keys);
 	buf_free(&w->frames);
 	free(w);
 }
@@ -141,6 +152,9 @@ static void submit_scan(struct replica *r, const struct work_kind *kind, size_t 
 	w->index = r->scan->index;
 	w->cluster = r->identity.cluster;
 	w->bytes = bytes;
+	w->holds = r->scan->holds;
+	w->keys = r->scan->keys;
+	r->scan->keys = (struct buf){ 0 };
 	/* The beginning and the end have their exact places between the entries. */
 	state_queue_submit(r, kind == &slice_kind ? STATE_LARGE_READ : STATE_BARRIER, kind, &w->work);
 }
@@ -174,7 +188,7 @@ void scan_turn(struct replica *r)
 {
 	struct scan *s = r->scan;
 
-	if (s->wanted == 0 || s->busy || s->prefetcher.busy)
+	if (s->wanted == 0 || s->busy || s->prefetcher.busy || s->is_held)
 		return;
 	s->busy = true;
 	submit_scan(r, &slice_kind, s->wanted);
@@ -188,10 +202,25 @@ void scan_want(struct replica *r, struct scan_user *u, size_t bytes)
 	scan_turn(r);
 }
 
+void scan_hold(struct replica *r, const struct scan_user *u)
+{
+	assert(r->scan->user == u);
+	r->scan->holds = true;
+}
+
+void scan_repeat(struct replica *r, const struct scan_user *u, struct buf keys)
+{
+	assert(r->scan->user == u && r->scan->is_held && keys.size > 0);
+	r->scan->keys = keys;
+	r->scan->holds = r->scan->is_held = false;
+	scan_turn(r);
+}
+
 static void leave_scan(struct replica *r)
 {
 	submit_scan(r, &end_kind, 0);
 	r->scan->user = NULL;
+	r->scan->holds = r->scan->is_held = false;
 	r->scan->wanted = 0;
 }
 
@@ -217,6 +246,7 @@ void scan_fini(struct replica *r)
 	prefetcher_fini(&r->scan->prefetcher);
 	image_scan_end(r->scan->image);
 	tables_drop(r->env.tables, r->scan->aside);
+	buf_free(&r->scan->keys);
 	free(r->scan);
 }
 
@@ -231,6 +261,8 @@ static void take_slice(struct replica *r, struct work *work)
 	if (!is_good(r, w) || w->frames.size == 0)
 		return;
 	r->scan->wanted = 0;
+	r->scan->is_held = !w->more && w->holds;
+	w->more |= w->holds;
 	/* Before slice() is called, which may begin the next scan. */
 	if (!w->more)
 		leave_scan(r);

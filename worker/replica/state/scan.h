@@ -34,6 +34,10 @@ bool scan_begin(struct replica *r, struct scan_user *u);
 uint64_t scan_index(const struct replica *r);
 /* Asks for the next slice, of about this size. Does nothing while one is being read. */
 void scan_want(struct replica *r, struct scan_user *u, size_t bytes);
+/* Call it before the first slice. The image's end is then not the last slice, and the scan waits for scan_repeat() or scan_end(). */
+void scan_hold(struct replica *r, const struct scan_user *u);
+/* The slices go on with the records of these keys, of which there is at least one. Takes the list (image_scan_repeat()). */
+void scan_repeat(struct replica *r, const struct scan_user *u, struct buf keys);
 /* Call it once a turn. Goes on with a slice that has waited for the device. */
 void scan_turn(struct replica *r);
 /* Ends the scan without another call to its user. Does nothing if the scan is over, or belongs to another user. */
