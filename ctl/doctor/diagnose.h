@@ -10,6 +10,8 @@
 void diagnose_links(const struct exam *x, json_t *found);
 /* State, disks, certificates, clocks and processes: diagnose_nodes.c. */
 void diagnose_nodes(const struct exam *x, json_t *found);
+/* What a takeover has left of etcd: diagnose_leftovers.c. */
+void diagnose_leftovers(const struct exam *x, json_t *found);
 /* Quotas that are nearly used, the alarm, and [state] quota: diagnose_quotas.c. */
 void diagnose_quotas(const struct exam *x, json_t *found);
 /* The systemd units of this machine: diagnose_units.c. */

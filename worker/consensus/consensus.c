@@ -13,6 +13,7 @@
 #include "worker/consensus/backup_link.h"
 #include "worker/consensus/backup_schedule.h"
 #include "worker/consensus/cluster_search.h"
+#include "worker/consensus/etcd_leftover.h"
 #include "worker/consensus/etcd_takeover.h"
 #include "worker/consensus/http_workers.h"
 #include "worker/consensus/initial_cluster.h"
@@ -377,6 +378,7 @@ static void begin_serving(void *arg)
 	cluster_search_begin(&c->search, c->worker, c->replica, c->repair.join);
 	c->backups = backup_schedule_start(c->worker, c->replica);
 	c->shipper = backup_link_start(c->worker, c->replica);
+	etcd_leftover_watch(c->worker);
 	worker_ready(c->worker);
 }
 

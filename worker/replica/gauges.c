@@ -128,4 +128,5 @@ void gauges_turn(struct replica *r)
 	metric_set(m->agreed_index, agreement_last(r).index);
 	metric_set(m->disputed_index, r->disputed);
 	metric_set(m->free_bytes, r->env.ballast == NULL ? 0 : space->seen.free);
+	metric_set(m->free_mark_bytes, space->marks.full);
 }
