@@ -67,7 +67,10 @@ groups:
           runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#disk-full
 
       - alert: HoldfastDiskFilling
-        expr: predict_linear((holdfast_free_bytes > 0)[1h:1m], 4 * 3600) < 256 * 1024 * 1024
+        # Earlier versions do not show their mark.
+        expr: >-
+          predict_linear((holdfast_free_bytes > 0)[1h:1m], 4 * 3600)
+          < (holdfast_free_mark_bytes * 4 / 3 or holdfast_free_bytes * 0 + 256 * 1024 * 1024)
         for: 30m
         labels:
           severity: warning

@@ -66,6 +66,8 @@ CASES = [
     ("WorkerDied", {}, {"worker_restarts_total": "0+1"}),
     ("DiskFull", {}, {"full": "1+0"}),
     ("DiskFilling", {}, {"free_bytes": "9e9-1e8"}),
+    ("DiskFilling", {}, {"free_bytes": "15e6+0", "free_mark_bytes": "12e6+0"}),
+    ("", {}, {"free_bytes": "100e6+0", "free_mark_bytes": "12e6+0"}),
     ("QuotaAlarm", {"quota_alarm": "1+0"}, {}),
     ("QuotaNearlyUsed", {'quota_used_ratio{quota="7",prefix="app/"}': "0.9+0"}, {}),
     ("SlowDisk", {}, {'log_sync_seconds_bucket{le="0.25"}': "0+95"}),

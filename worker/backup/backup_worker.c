@@ -76,6 +76,7 @@ static struct target *open_own_target(const struct conf *c)
 	if (t == NULL)
 		fatalx(EX_CONFIG, "[backup] target: %s", buf_text(&why));
 	buf_free(&why);
+	t->data_dir = xstrdup(c->node_data);
 	return t;
 }
 

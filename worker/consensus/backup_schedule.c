@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/os/free_space.h"
 #include "common/os/lane_thread.h"
 #include "common/report/log.h"
 #include "common/report/status.h"
@@ -33,6 +34,7 @@ struct backup_schedule {
 	struct replica *replica;
 	struct loop_timer *timer;
 	struct lane *lane;
+	char *data_dir; /* a copy for the lane */
 	struct backup_files *files; /* belongs to the lane while it has jobs */
 	size_t jobs;
 	enum backup_phase phase;
@@ -58,6 +60,12 @@ static int64_t least_ms(int64_t a, int64_t b)
 
 /* --- on the lane --- */
 
+static bool append_backup_frames(const struct backup_schedule *s, const struct backup_job *j)
+{
+	return backup_files_append(s->files, blob_bytes(j->frames),
+	    free_space_beside_backups(s->files->directory, s->data_dir, j->reserve));
+}
+
 static bool run_backup_job(const struct backup_schedule *s, const struct backup_job *j)
 {
 	switch (j->task) {
@@ -66,10 +74,9 @@ static bool run_backup_job(const struct backup_schedule *s, const struct backup_
 	case TASK_BEGIN:
 		return backup_files_begin(s->files, j->keep);
 	case TASK_APPEND:
-		return backup_files_append(s->files, blob_bytes(j->frames), j->reserve);
+		return append_backup_frames(s, j);
 	case TASK_FINISH:
-		return backup_files_append(s->files, blob_bytes(j->frames), j->reserve) &&
-		       backup_files_finish(s->files, s->begun_time, j->keep);
+		return append_backup_frames(s, j) && backup_files_finish(s->files, s->begun_time, j->keep);
 	case TASK_ABANDON:
 		backup_files_abandon(s->files);
 	}
@@ -262,6 +269,7 @@ static void follow_backup_directory(struct backup_schedule *s)
 		return;
 	s->files = backup_files_new(conf->backup_directory, cluster, conf->node_id);
 	if (s->lane == NULL) {
+		s->data_dir = xstrdup(conf->node_data);
 		s->lane = lane_thread_new(
 		    s->worker->loop, "backup", (struct lane_work){ run_backup_jobs, on_backup_job_done, s });
 		lane_thread_waits_outside(s->lane);

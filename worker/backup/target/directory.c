@@ -12,6 +12,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/os/free_space.h"
+
 #define READ_BYTES ((size_t)256 * 1024)
 #define DEPTH_MAX 8 /* links may form a circle */
 #define PARTIAL_FOLDER "partial" /* in the first folder of a file's name */
@@ -205,13 +207,14 @@ static enum err begin_in_directory(struct target *t, const char *name)
 static enum err append_in_directory(struct target *t, struct bytes piece)
 {
 	struct directory_target *d = directory_of_target(t);
+	const uint64_t reserve =
+	    t->data_dir == NULL ? d->reserve : free_space_beside_backups(d->root, t->data_dir, d->reserve);
 	struct statvfs fs;
 
 	/* A filesystem without a size, as some of FUSE are, has no free blocks either. */
-	if (fstatvfs(d->fd, &fs) == 0 && fs.f_blocks > 0 &&
-	    fs.f_bavail * fs.f_frsize < d->reserve + piece.size)
+	if (fstatvfs(d->fd, &fs) == 0 && fs.f_blocks > 0 && fs.f_bavail * fs.f_frsize < reserve + piece.size)
 		return target_fail(
-		    t, ERR_IO, "less than %" PRIu64 " MiB would stay free in %s", d->reserve >> 20, d->root);
+		    t, ERR_IO, "less than %" PRIu64 " MiB would stay free in %s", reserve >> 20, d->root);
 	for (size_t done = 0; done < piece.size; t->progress++) {
 		const ssize_t size = write(d->fd, piece.data + done, piece.size - done);
 

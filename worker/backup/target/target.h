@@ -12,6 +12,8 @@
 struct target {
 	const struct target_ops *ops;
 	struct buf why;
+	const char *
+	    data_dir; /* of the node that ships; borrowed, and set before the first call. NULL: there is none */
 	_Atomic uint64_t progress; /* rises while calls get on; for any thread */
 	_Atomic bool is_hurried; /* any thread sets it: calls give up on a silent server in seconds */
 };

@@ -322,11 +322,12 @@ static uint64_t space_for_rebuild(const struct replica *r, uint64_t bytes)
 {
 	const struct rebuild_attempt *a = &r->rebuild->attempt;
 	const struct space_view *s = space_of(r);
+	const uint64_t checkpoint = space_checkpoint_bytes(r->o.segment_bytes);
 
 	if (a->defragments && r->rebuild->is_short)
 		return bytes + MIN(a->bytes / 4, UNWRITTEN_BYTES) +
 		       (s->left == RAFT_SPACE_ENOUGH ? s->marks.full : 0);
-	return bytes + UNWRITTEN_BYTES + space_checkpoint_bytes(r->o.segment_bytes) + s->marks.again;
+	return bytes + MIN(a->bytes + checkpoint, UNWRITTEN_BYTES) + checkpoint + s->marks.again;
 }
 
 /* Postpones the rebuild unless there is space for this many bytes. */
