@@ -2,7 +2,7 @@
 #define TESTS_SIM_SWAP_H
 
 #include "tests/sim/plan.h"
-#include "worker/replica/datadir/takeover_files.h"
+#include "worker/offline/takeover_files.h"
 #include "worker/replica/replica.h"
 
 /*

@@ -10,7 +10,7 @@
 #include "worker/consensus/initial_cluster.h"
 #include "worker/consensus/membership_report.h"
 #include "worker/offline/etcd_load.h"
-#include "worker/replica/datadir/takeover_files.h"
+#include "worker/offline/takeover_files.h"
 
 /* Nodes that are started together have found each other by then. */
 #define TELL_EVERY span_ms(3000)

@@ -1,5 +1,5 @@
-#ifndef WORKER_REPLICA_DATADIR_TAKEOVER_FILES_H
-#define WORKER_REPLICA_DATADIR_TAKEOVER_FILES_H
+#ifndef WORKER_OFFLINE_TAKEOVER_FILES_H
+#define WORKER_OFFLINE_TAKEOVER_FILES_H
 
 #include "common/format/etcd_guard.h"
 #include "worker/replica/datadir/new_cluster.h"

@@ -1,4 +1,4 @@
-#include "worker/replica/datadir/takeover_files.h"
+#include "worker/offline/takeover_files.h"
 
 #include "worker/replica/datadir/checked_file.h"
 
