@@ -545,6 +545,23 @@ static void a_missing_segment_ends_the_window(void **state)
 	check_all_revisions();
 }
 
+static void a_history_ends_where_its_search_for_a_deletion_meets_damage(void **state)
+{
+	uint64_t last;
+	size_t k = 0;
+
+	(void)state;
+	grow_to(150);
+	last = extent().first_segment_last;
+	while (k < KEYS && (model[last][k].value != 0 || model[last][k].changed == 0))
+		k++;
+	assert_true(k < KEYS);
+	assert_int_equal(disk_unlink(fake_disk_of(disk), FIRST), ERR_OK);
+	model[last][k].changed = 0;
+	check_versions(last, k);
+	assert_int_equal(extent().base, last);
+}
+
 static void a_lack_of_descriptors_drops_nothing(void **state)
 {
 	struct few_descriptors few = { 0 };
@@ -749,6 +766,7 @@ int main(void)
 		TEST(a_lack_of_descriptors_drops_nothing),
 		TEST(the_archive_survives_a_power_failure),
 		TEST(a_missing_segment_ends_the_window),
+		TEST(a_history_ends_where_its_search_for_a_deletion_meets_damage),
 		TEST(segments_beyond_the_state_never_come_back),
 		TEST(only_committed_revisions_are_archived),
 		TEST(the_window_may_shrink_while_a_segment_is_written),

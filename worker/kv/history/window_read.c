@@ -263,7 +263,8 @@ static enum err find_last_deletion(
 
 	if (e == ERR_OK)
 		*out = (struct window_version){ .revision = found };
-	return e;
+	/* The search goes backwards, so damage that has left this revision readable lies beyond all that is still there. */
+	return e == ERR_COMPACTED && is_readable(w, revision) ? ERR_NOT_FOUND : e;
 }
 
 /* `record` is that of the key as of `revision`. */
