@@ -391,6 +391,83 @@ static void an_unfinished_head_and_idleness_end_the_connection(void **state)
 	client_expect(c, "1 HEADERS :status=304 END\n0 GOAWAY last=1 code=0\nCLOSED\n");
 }
 
+/* --- work --- */
+
+/* Begins a request that takes more than all work may. */
+static struct exchange *begin_much_work(struct client *client, int32_t id)
+{
+	client_get(client, id, "/later");
+	client_settle(client);
+	exchange_count_work(f->later, 1024 * KIB);
+	return f->later;
+}
+
+static void a_connection_with_much_work_waits_unread_and_alone(void **state)
+{
+	struct exchange *busy;
+	struct client *other;
+	size_t buffered;
+
+	(void)state;
+	open_with(small(1024 * KIB), WIDE);
+	other = client_open(f, WIDE);
+	busy = begin_much_work(c, 1);
+	/* Together they are twice the share of a connection. */
+	for (int32_t id = 3; id < 2003; id += 2)
+		client_get(c, id, "/a");
+	client_settle(c);
+	buffered = server_buffered(f->server);
+	assert_int_equal(c->ends, 0);
+	assert_in_range(buffered, 1, 16 * KIB);
+	client_get(other, 1, "/a");
+	client_await(other, ":status=200");
+	exchange_count_work(busy, 0);
+	for (int i = 0; i < 1000 && c->ends < 1000; i++)
+		client_settle(c);
+	assert_int_equal(c->ends, 1000);
+	assert_null(strstr(buf_text(&c->lines), ":status=503"));
+	client_close(other);
+}
+
+static void a_client_that_is_not_read_is_not_slow(void **state)
+{
+	struct server_options o = impatient();
+	struct exchange *busy;
+
+	(void)state;
+	o.buffered_max = 1024 * KIB;
+	o.header = span_ms(40);
+	open_with(o, WIDE);
+	busy = begin_much_work(c, 1);
+	client_ask(c, 3, false, "PUT", "/a", "");
+	for (int32_t id = 5; id < 45; id += 2)
+		client_get(c, id, "/a");
+	client_zeros(c, 3, 1, true);
+	client_settle(c);
+	run_for(300);
+	exchange_count_work(busy, 0);
+	client_settle(c);
+	assert_int_equal(c->ends, 21);
+	assert_null(strstr(buf_text(&c->lines), ":status=408"));
+}
+
+static void credit_passes_requests_that_wait_behind_work(void **state)
+{
+	(void)state;
+	open_with(small(1024 * KIB), NGHTTP2_INITIAL_WINDOW_SIZE);
+	begin_endless(1, 100 * KIB);
+	begin_much_work(c, 3);
+	/* Those beyond a quarter of the buffers begin all the same. */
+	for (int32_t id = 5; id < 2005; id += 2)
+		client_get(c, id, "/later");
+	client_number(c, NGHTTP2_WINDOW_UPDATE, 1, WIDE);
+	client_number(c, NGHTTP2_WINDOW_UPDATE, 0, WIDE);
+	client_settle(c);
+	assert_int_equal(c->data[1], 100 * KIB);
+	assert_null(strstr(buf_text(&c->lines), ":status=503"));
+	assert_in_range(server_buffered(f->server), 200 * KIB, 300 * KIB);
+}
+
 #define TEST(name) cmocka_unit_test_teardown(name, close_all)
 
 int main(void)
@@ -404,6 +481,9 @@ int main(void)
 		TEST(a_burst_of_requests_lets_another_client_in),
 		TEST(one_connection_gets_half_of_the_memory),
 		TEST(held_requests_cannot_fill_the_memory),
+		TEST(a_connection_with_much_work_waits_unread_and_alone),
+		TEST(a_client_that_is_not_read_is_not_slow),
+		TEST(credit_passes_requests_that_wait_behind_work),
 		TEST(an_answer_that_has_no_room_is_dropped),
 		TEST(a_stopped_endless_answer_is_shed_alone),
 		TEST(a_silent_body_gets_408),

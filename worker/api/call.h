@@ -29,6 +29,9 @@ enum call_state {
 	CALL_BROKEN, /* the body is incomplete, and the client must notice that */
 };
 
+/* About what the HTTP worker needs for any call, with its exchange, its flight and the route's state. */
+#define CALL_BYTES ((size_t)3 * 1024)
+
 /* For the client of a stream that is displaced. */
 #define CALL_DISPLACED_TEXT                                                                                  \
 	"this node is at a limit of streams ([http] connections_max), and this client has most of them; "    \
@@ -110,6 +113,7 @@ struct call {
 	bool endless; /* as in struct exchange; a call that has only waited clears it for its answer */
 	bool in_lines; /* each line of the body is a piece of its own: a chunk on HTTP/1.1 */
 	bool waits; /* for a lock or a measurement, so its time says nothing about this node */
+	bool is_on_trial; /* a stream that ends soon unless its caller turns out to be known */
 	bool many_watches; /* it may have several at a time; set it before the first */
 	bool input_waits; /* it wants no input() for now */
 	/* It has begun, and wants flows() in a later turn, when the client has taken `out`. Cleared then. */

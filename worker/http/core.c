@@ -1,5 +1,7 @@
 #include "worker/http/core.h"
 
+#include "common/fair_limit.h"
+
 /* The kernel may buffer whole answers for a client with up to this many connections. */
 #define BUFFERED_CONNECTIONS_MAX 8
 
@@ -9,6 +11,9 @@
 /* A client with less than the first part of buffered_max may overdraw that by the second part. */
 #define MODEST_PART 16
 #define OVERDRAFT_PART 8
+
+/* Work may take this part of buffered_max. */
+#define WORK_PART 4
 
 /* What one client, and what all, may begin during a pause. A request counts with its body and PASSED_HEAD_BYTES. */
 #define PASSED_CLIENT_BYTES_MAX ((size_t)16 * 1024)
@@ -179,6 +184,12 @@ bool core_lacks_room(const struct server_core *s, const struct requester *r)
 	return r->buffered >= most / MODEST_PART ||
 	       (r->connections.amount == s->connections.total && s->buffered > most) ||
 	       all > most + most / OVERDRAFT_PART;
+}
+
+bool core_has_much_work(const struct server_core *s, size_t own)
+{
+	return own > 0 && !fair_limit_admits(
+			      (struct fair_limit){ s->options.buffered_max / WORK_PART, s->work, own }, 0);
 }
 
 static void recount_shared(struct server_core *s, size_t before)

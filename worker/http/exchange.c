@@ -45,6 +45,12 @@ void exchange_break(struct exchange *x)
 	x->ops->break_off(x);
 }
 
+void exchange_count_work(struct exchange *x, size_t bytes)
+{
+	if (x->ops->count_work != NULL)
+		x->ops->count_work(x, bytes);
+}
+
 size_t exchange_unsent(const struct exchange *x)
 {
 	return x->ops->unsent(x);

@@ -23,6 +23,9 @@
  */
 struct service;
 
+/* A request up to this size costs less than its exchange does. Limits of bytes let it pass where limits of numbers bound it. */
+#define EXCHANGE_SMALL_BYTES ((size_t)1024)
+
 enum http_version { HTTP_1, HTTP_2 };
 
 struct exchange {
@@ -53,6 +56,7 @@ struct exchange_ops {
 	void (*finish)(struct exchange *x, struct bytes trailers);
 	void (*break_off)(struct exchange *x);
 	void (*hold)(struct exchange *x, bool held); /* NULL if no request is streamed */
+	void (*count_work)(struct exchange *x, size_t bytes); /* NULL if a connection has one exchange */
 	size_t (*unsent)(const struct exchange *x);
 	bool (*is_plain_loopback)(const struct exchange *x);
 };
@@ -80,6 +84,9 @@ void exchange_break(struct exchange *x);
 /* For a streamed request: while it is held, body() is not called, and flow control soon stops the client on this stream
  * alone. The pieces that have waited come after the release, but never from within this call. */
 void exchange_hold(struct exchange *x, bool held);
+/* Sets the memory that the code that answers has for *work* on this request: for steps that end in time, whatever the client does.
+ * While all connections have too much, those that have some begin no further request. */
+void exchange_count_work(struct exchange *x, size_t bytes);
 /* Returns how many bytes of the answer wait in this process for the client to take them. On HTTP/2 every piece waits until
  * the end of the turn. */
 size_t exchange_unsent(const struct exchange *x);

@@ -269,7 +269,7 @@ static void flush_http2(struct connection *connection)
 	if (c->phase == HTTP2_DEAD) {
 		s->turn_again |= http2_work(c);
 		free_http2(connection);
-	} else if (c->unread || c->io.held)
+	} else if (c->unread && !c->io.held)
 		ask_http2_flush(c);
 }
 
@@ -367,6 +367,7 @@ static struct http2 *new_http2(
 	TAILQ_INIT(&c->streams);
 	TAILQ_INIT(&c->due);
 	TAILQ_INIT(&c->waiting);
+	TAILQ_INIT(&c->behind_work);
 	core_add(s, &c->connection, &ops, &source);
 	c->charge = (struct charge){ .requester = c->connection.requester, .shed = shed_http2 };
 	c->deadline = INSTANT_NEVER;

@@ -259,6 +259,11 @@ static bool is_http2_plain_loopback(const struct exchange *x)
 	return !x->tls && conn_io_is_loopback(&stream_of_exchange(x)->conn->io);
 }
 
+static void count_http2_work(struct exchange *x, size_t bytes)
+{
+	http2_stream_count_work(stream_of_exchange(x), bytes);
+}
+
 const struct exchange_ops http2_exchange_ops = {
 	.answer = answer_http2,
 	.begin = begin_http2,
@@ -267,6 +272,7 @@ const struct exchange_ops http2_exchange_ops = {
 	.finish = finish_http2,
 	.break_off = break_http2,
 	.hold = hold_http2,
+	.count_work = count_http2_work,
 	.unsent = unsent_of_http2,
 	.is_plain_loopback = is_http2_plain_loopback,
 };

@@ -51,12 +51,13 @@ struct http2_stream {
 	struct exchange exchange; /* borrows `names` from the connection */
 	struct http2 *conn;
 	TAILQ_ENTRY(http2_stream) link, in_queue;
-	struct http2_streams *queue; /* the connection's `due` or `waiting`, or NULL */
+	struct http2_streams *queue; /* the connection's `due`, `waiting` or `behind_work`, or NULL */
 	int32_t id;
 	enum http2_stream_phase phase;
 	bool given; /* the handlers have the exchange; it ends with their answer, or with a call of gone() */
 	bool closed; /* the library has forgotten the stream */
 	struct charge charge;
+	size_t work; /* exchange_count_work() */
 	struct pace pace;
 
 	struct http2_head head;
@@ -107,6 +108,8 @@ struct http2 {
 	struct http2_streams streams;
 	struct http2_streams due; /* those that http2_work() must look at */
 	struct http2_streams waiting; /* for the end of a pause or a rest */
+	struct http2_streams behind_work; /* requests that wait until core_has_much_work() is false */
+	size_t work; /* of all its streams */
 	size_t endless; /* the number of its endless exchanges */
 	uint32_t streams_max; /* as last announced */
 	bool working; /* http2_work() is running, further up the stack */
@@ -218,6 +221,8 @@ void http2_stream_release_input(struct http2_stream *st);
 void http2_stream_release_output(struct http2_stream *st);
 /* Updates the counts of buffered bytes. */
 void http2_stream_charge(struct http2_stream *st);
+/* For exchange_count_work(). */
+void http2_stream_count_work(struct http2_stream *st, size_t bytes);
 /* The library has closed the stream, or the connection ends. */
 void http2_stream_close(struct http2_stream *st);
 /* Drops what the stream holds, and queues RST_STREAM. */

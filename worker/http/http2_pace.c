@@ -20,13 +20,19 @@ static bool has_lasted(const struct http2 *c, struct instant since, struct span 
 	return instant_passed(instant_add(since, time), loop_now(c->server->loop));
 }
 
+/* The client is not to blame for frames that the server does not read. */
+static bool is_unheard(const struct http2 *c)
+{
+	return c->io.held && !TAILQ_EMPTY(&c->behind_work);
+}
+
 /* --- streams --- */
 
 /* During a pause, and while the body waits for room, the client gets no credit. */
 static void check_body_pace(struct http2_stream *st)
 {
 	struct http2 *c = st->conn;
-	bool waits = !st->ended && st->queue == NULL && !c->server->paused &&
+	bool waits = !st->ended && st->queue == NULL && !c->server->paused && !is_unheard(c) &&
 		     !memory_claim_waits(&st->body_room.claim);
 
 	if (body_room_is_late(c->server, &st->body_room))
@@ -48,8 +54,8 @@ static bool has_finite_output(const struct http2_stream *st)
 static void check_answer_pace(struct http2_stream *st)
 {
 	struct http2 *c = st->conn;
-	bool waits =
-	    has_finite_output(st) && nghttp2_session_get_stream_remote_window_size(c->session, st->id) <= 0;
+	bool waits = has_finite_output(st) && !is_unheard(c) &&
+		     nghttp2_session_get_stream_remote_window_size(c->session, st->id) <= 0;
 
 	if (check_pace(c, &st->pace, waits, st->sent) != PACE_GOOD)
 		http2_stream_cut_off(st);
@@ -135,6 +141,8 @@ void http2_check_timeouts(struct http2 *c)
 		http2_die(c);
 	if (c->phase >= HTTP2_LINGER)
 		return;
+	if (is_unheard(c))
+		c->head_begun = loop_now(c->server->loop);
 	finite = check_stream_timeouts(c);
 	if (is_socket_slow(c, finite) || is_window_slow(c, finite)) {
 		http2_cut_off(c);

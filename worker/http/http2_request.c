@@ -44,6 +44,9 @@ static void wait_for_release(struct http2_stream *st)
 
 /* --- limits --- */
 
+/* Small requests wait behind work only while the server's buffers have less than this part of their limit. */
+#define BEHIND_WORK_PART 4
+
 /* The stream itself does not count, so a connection can always have one request of any size. */
 static bool has_used_its_share(const struct http2_stream *st)
 {
@@ -157,6 +160,19 @@ static bool must_wait(const struct http2_stream *st)
 	       !s->handlers->passes(s->arg, &st->exchange, request_of_stream(st));
 }
 
+/* A connection that needs credit is read on, so thousands may wait. Small ones then begin, before they take the room of answers. */
+static bool must_wait_behind_work(const struct http2_stream *st)
+{
+	struct server_core *s = st->conn->server;
+
+	if (!core_has_much_work(s, st->conn->work))
+		return false;
+	if (st->head.fields.size + st->body.size <= EXCHANGE_SMALL_BYTES &&
+	    s->buffered + s->elsewhere > s->options.buffered_max / BEHIND_WORK_PART)
+		return false;
+	return !s->handlers->passes(s->arg, &st->exchange, request_of_stream(st));
+}
+
 static void ask_for_body(struct http2_stream *st)
 {
 	/* A client that has already begun to send the body does not wait for this answer. */
@@ -210,18 +226,20 @@ static void invite_body(struct http2_stream *st)
 static void advance_request(struct http2_stream *st)
 {
 	struct server_core *s = st->conn->server;
-	bool waits;
+	bool waits, is_ready = st->ended || st->exchange.streamed;
 
 	if (refuse_unfit(st))
 		return;
 	waits = must_wait(st);
-	if (!waits && (st->ended || st->exchange.streamed)) {
+	if (!waits && is_ready && !must_wait_behind_work(st)) {
 		ask_for_body(st);
 		give_http2_request(st);
 	} else if (core_lacks_room(s, st->charge.requester)) {
 		refuse_http2(st, ERR_BUSY, refusal_full(s));
 	} else if (waits) {
 		wait_for_release(st);
+	} else if (is_ready) {
+		http2_stream_queue(st, &st->conn->behind_work);
 	} else {
 		invite_body(st);
 	}
@@ -320,13 +338,23 @@ static bool must_yield(const struct http2_stream *st)
 	return has_input && st->conn->phase != HTTP2_DEAD && slices_is_over(&st->conn->server->slices);
 }
 
-/* No more is read while input waits, because its bytes are not charged yet. */
+static struct http2_stream *next_due_stream(const struct http2 *c)
+{
+	if (TAILQ_EMPTY(&c->behind_work) || core_has_much_work(c->server, c->work))
+		return TAILQ_FIRST(&c->due);
+	return TAILQ_FIRST(&c->behind_work);
+}
+
+/* No more is read while input waits, because its bytes are not charged yet. Requests behind work keep the next ones with their client,
+ * where none is refused. But the credit for answers comes behind those. */
 static void leave_rest_due(struct http2 *c)
 {
-	bool has_rest = !TAILQ_EMPTY(&c->due);
+	bool has_rest = next_due_stream(c) != NULL;
+	bool holds = has_rest || (!TAILQ_EMPTY(&c->behind_work) &&
+				     nghttp2_session_get_remote_window_size(c->session) > 0);
 
-	if (has_rest != c->io.held)
-		conn_io_hold(&c->io, has_rest);
+	if (holds != c->io.held)
+		conn_io_hold(&c->io, holds);
 	if (has_rest)
 		core_ask_flush(c->server, &c->connection);
 }
@@ -340,7 +368,7 @@ bool http2_work(struct http2 *c)
 		return false;
 	c->working = true;
 	credit_connection(c);
-	for (bool first = true; (st = TAILQ_FIRST(&c->due)) != NULL && (first || !must_yield(st));
+	for (bool first = true; (st = next_due_stream(c)) != NULL && (first || !must_yield(st));
 	     first = false) {
 		calls |= st->given || st->phase < HTTP2_AWAITING_ANSWER;
 		http2_stream_queue(st, NULL);

@@ -12,6 +12,8 @@
  * That also lets at most 128 requests begin, before other connections have their turn. */
 #define DECODED_BYTES_MAX ((size_t)256 * 1024)
 #define DECODED_STREAM_BYTES ((size_t)2 * 1024)
+/* While the server has much work, few may begin: they would only wait, in memory of their own. */
+#define DECODED_WAITING_STREAM_BYTES (DECODED_BYTES_MAX / 8)
 #define DECODED_FIELD_BYTES ((size_t)32)
 
 /* The library visits every stream for a SETTINGS frame. */
@@ -81,7 +83,8 @@ static int on_headers_begun(nghttp2_session *session, const nghttp2_frame *frame
 	/* The library opens streams until it has sent the GOAWAY, which promises that they were not served. */
 	if (frame->headers.cat != NGHTTP2_HCAT_REQUEST || c->phase >= HTTP2_LEAVING)
 		return 0;
-	c->decoded += DECODED_STREAM_BYTES;
+	c->decoded += core_has_much_work(c->server, c->server->work) ? DECODED_WAITING_STREAM_BYTES
+								     : DECODED_STREAM_BYTES;
 	c->head_begun = loop_now(c->server->loop);
 	http2_must(nghttp2_session_set_stream_user_data(session, id, http2_stream_new(c, id)));
 	http2_must(nghttp2_session_change_extpri_stream_priority(session, id, &in_turns, 1));

@@ -53,6 +53,17 @@ static void count_endless_stream(struct http2_stream *st, bool endless)
 	core_count_endless(st->conn->server, &st->charge, endless);
 }
 
+void http2_stream_count_work(struct http2_stream *st, size_t bytes)
+{
+	struct http2 *c = st->conn;
+
+	if (bytes < st->work && !TAILQ_EMPTY(&c->behind_work))
+		core_ask_flush(c->server, &c->connection);
+	c->work = c->work - st->work + bytes;
+	c->server->work = c->server->work - st->work + bytes;
+	st->work = bytes;
+}
+
 void http2_stream_free(struct http2_stream *st)
 {
 	struct http2 *c = st->conn;
@@ -61,6 +72,7 @@ void http2_stream_free(struct http2_stream *st)
 	http2_stream_release_output(st);
 	set_stream_charge(st, 0, 0, 0);
 	count_endless_stream(st, false);
+	http2_stream_count_work(st, 0);
 	memory_claim_release(&st->exchange.claim);
 	buf_free(&st->trailers);
 	buf_free(&st->exchange.head);
@@ -124,7 +136,7 @@ void http2_stream_release_output(struct http2_stream *st)
 	st->out_at = 0;
 }
 
-/* The handlers limit the number of exchanges that they have. The server counts a shared body by itself. */
+/* The handlers count the exchanges that they have. The server counts a shared body by itself. */
 void http2_stream_charge(struct http2_stream *st)
 {
 	size_t waiting = st->shared != NULL || st->exchange.budgeted ? 0 : http2_stream_unsent(st).size;

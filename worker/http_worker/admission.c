@@ -14,6 +14,11 @@
 /* The limit for all copies of requests that are kept for sending them later or again. Watches and locks each have as much again. */
 #define KEPT_BYTES_MAX ((size_t)32 * 1024 * 1024)
 
+/* An operation has about this many copies while its flight waits: the route's, the kept one, and the one in the queue to the
+ * consensus worker. Beyond the size below, its body has had room among the large ones. */
+#define OPERATION_COPIES 3
+#define OPERATION_BYTES_COUNTED ((size_t)48 * 1024)
+
 /* The longest time of a patient request, unless [limits] request is longer. */
 #define PATIENT_MS_MAX ((uint64_t)60000)
 
@@ -55,6 +60,14 @@ static bool is_kept(const struct flight *f)
 	return !f->call->http->here || !dispatch_is_once(f) || f->hashing || f->unproven;
 }
 
+/* Watches and waiters for locks are no work that ends in time, so only this bounds their keys. */
+static size_t most_kept_bytes(const struct flight *f, size_t bytes)
+{
+	if ((f->kind != REQUEST_WATCH && f->kind != REQUEST_LOCK) || bytes <= EXCHANGE_SMALL_BYTES)
+		return KEPT_BYTES_MAX;
+	return MIN(KEPT_BYTES_MAX, (size_t)f->call->http->worker->conf->limits_request_bytes / 2);
+}
+
 /* Returns ERR_OK, or else the error of the refusal, whose text and retry_s it may set. */
 static enum err judge_flight(struct flight *f, const struct operation *op, struct refusal *r)
 {
@@ -84,13 +97,13 @@ static enum err judge_flight(struct flight *f, const struct operation *op, struc
 		snprintf(r->text, sizeof(r->text),
 		    "%zu requests and watches are in flight at this HTTP worker, the limit; repeat it later",
 		    flights_count(h->flights));
-	else if (is_kept(f) && !fair_limit_admits((struct fair_limit){ KEPT_BYTES_MAX, kept,
+	else if (is_kept(f) && !fair_limit_admits((struct fair_limit){ most_kept_bytes(f, bytes), kept,
 						      flights_kept_by_client(h->flights, f) },
 				   bytes))
 		snprintf(r->text, sizeof(r->text),
 		    "%zu bytes of requests are waiting for the consensus worker, and this one has %zu, the "
 		    "limit is %zu; repeat it later",
-		    kept, bytes, KEPT_BYTES_MAX);
+		    kept, bytes, most_kept_bytes(f, bytes));
 	else
 		return ERR_OK;
 	return ERR_BUSY;
@@ -150,6 +163,9 @@ uint64_t admission_ask(struct call *c, void *tag)
 	LIST_INSERT_HEAD(&s->flights, f, in_call);
 	if (is_kept(f))
 		flight_keep(h->flights, f, op->token, buf_bytes(&op->txn));
+	if (op->wait_ms == 0)
+		pacing_count_work(
+		    f, CALL_BYTES + OPERATION_COPIES * MIN(op->txn.size, OPERATION_BYTES_COUNTED));
 	if (op->has_plain)
 		passwords_take(f, op, dispatch_kept);
 	if (!f->hashing && !pacing_hold_back(f) && h->here)

@@ -99,6 +99,7 @@ static struct exchange *close_call(struct served_call *s)
 		free_call(s);
 		return x;
 	}
+	exchange_count_work(x, 0);
 	s->exchange = exchange_copy(x);
 	s->detached = true;
 	all->detached++;
@@ -400,6 +401,7 @@ void calls_answer(struct http *h, struct flight *f, const struct ipc_answer *a)
 		s->answered = http_now(h);
 	s->call.note.orphaned = f->orphaned;
 	s->continues = !s->streamed && a->error == ERR_OK;
+	pacing_count_work(f, 0);
 	dispatch_note_answer(f, a);
 	s->ops->answer(enter_call(s), &given);
 	audit_release(h->audit, line, s->call.refusal);

@@ -59,6 +59,7 @@ struct flight {
 	 * sent, because a write is never sent twice. */
 	struct buf kept;
 	size_t token_bytes;
+	size_t work; /* pacing_count_work() */
 };
 
 struct flights;

@@ -120,6 +120,20 @@ void pacing_set_limits(struct http *h, size_t responses, size_t excess)
 	    MAX(MAX(memory_pool_largest(&h->responses), 2 * PAGE_ROOM_BYTES) - PAGE_ROOM_BYTES, excess);
 }
 
+/* --- work --- */
+
+static void update_work(const struct served_call *s)
+{
+	exchange_count_work(s->exchange, MAX(s->pacing.work, s->call.is_on_trial ? CALL_BYTES : 0));
+}
+
+void pacing_count_work(struct flight *f, size_t bytes)
+{
+	f->call->pacing.work += bytes - f->work;
+	f->work = bytes;
+	update_work(f->call);
+}
+
 /* --- reads --- */
 
 /* A call waits with one read at most. */
@@ -130,6 +144,7 @@ static bool can_hold_back(const struct flight *f)
 
 static void hold_flight(struct flight *f)
 {
+	pacing_count_work(f, 0);
 	f->call->pacing.flight = f->id;
 	f->call->pacing.due = f->until;
 	f->until = INSTANT_NEVER;
@@ -267,6 +282,7 @@ void pacing_advance(struct served_call *s)
 			r->taken = http_now(s->http);
 	}
 	update_claim(s);
+	update_work(s);
 	if ((r->flight == 0 && !c->has_more) || s->resumed || memory_claim_waits(&r->claim))
 		return;
 	/* The server cuts off a client that is too slow, so this wait needs no deadline. */
@@ -317,6 +333,7 @@ void pacing_finish(struct served_call *s)
 	memory_claim_cancel(&s->pacing.claim);
 	s->pacing.flight = 0;
 	s->pacing.reserved = s->pacing.promised = 0;
+	exchange_count_work(s->exchange, 0);
 	update_claim(s);
 }
 
@@ -330,5 +347,6 @@ void pacing_hand_over(struct served_call *s, size_t bytes)
 
 void pacing_release(struct served_call *s)
 {
+	exchange_count_work(s->exchange, 0);
 	memory_claim_release(&s->pacing.claim);
 }

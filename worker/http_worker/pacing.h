@@ -24,6 +24,7 @@ struct pacing {
 	struct instant taken; /* when it last did so while a read was held back */
 	size_t expected; /* the size of the last answer, if that was large; the next is taken to be alike */
 	size_t promised; /* room that is granted for the next part, which has not come yet */
+	size_t work; /* of all its flights */
 	uint64_t flight; /* the read that is held back; 0: none */
 	struct instant due; /* when its answer was due */
 	struct instant until; /* while the claim waits: the deadline */
@@ -34,6 +35,10 @@ bool pacing_reserve(struct call *c);
 size_t pacing_room(const struct call *c);
 /* Sets the limits of these two pools, and env.held_max. */
 void pacing_set_limits(struct http *h, size_t responses, size_t excess);
+
+/* Sets the memory that a flight takes until its first answer (exchange_count_work()). A read that is held back may wait for its
+ * client, so it stops counting. */
+void pacing_count_work(struct flight *f, size_t bytes);
 
 /* Call it for a new flight. Returns true if that must not be sent yet; pacing_advance() sends it. */
 bool pacing_hold_back(struct flight *f);

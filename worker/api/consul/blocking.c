@@ -4,8 +4,8 @@
 
 /* Consul adds up to this part of the wait, so that queries which began together do not return together. */
 #define JITTER_PART 16
-/* About what the HTTP worker needs for any call, with its exchange. */
-#define CALL_BYTES 2048
+/* The pager has the names, and so has the watch, or else the read that follows it and that has them twice. */
+#define NAME_COPIES 3
 /* The client of a query that returns early asks again at once. This keeps it from spinning. */
 #define HURRIED_WAIT_MS 1000
 
@@ -34,10 +34,10 @@ bool blocking_is_over(const struct call *c, const struct blocking_query *b)
 	return c->note.wait_index == 0 || c->env->node.stopping || instant_passed(b->until, c->env->now(c));
 }
 
-void blocking_wait(struct call *c, const struct blocking_query *b, size_t bytes)
+void blocking_wait(struct call *c, const struct blocking_query *b)
 {
 	c->waits = c->endless = true;
-	c->stays = CALL_BYTES + bytes + b->pager.names.cap + blob_bytes(c->note.list).size;
+	c->stays = CALL_BYTES + NAME_COPIES * b->pager.names.size + blob_bytes(c->note.list).size;
 }
 
 void blocking_end_wait(struct call *c, struct blocking_query *b)

@@ -18,8 +18,8 @@ void blocking_init(struct call *c, struct blocking_query *b, const struct kv_ste
 void blocking_ask(struct call *c, struct blocking_query *b);
 /* The wait is also over when this HTTP worker stops. */
 bool blocking_is_over(const struct call *c, const struct blocking_query *b);
-/* The query begins to wait, or goes on with that, and is counted with its memory. `bytes` is the size of the struct that has it. */
-void blocking_wait(struct call *c, const struct blocking_query *b, size_t bytes);
+/* The query begins to wait, or goes on with that, and is counted with its memory. */
+void blocking_wait(struct call *c, const struct blocking_query *b);
 /* Call it before the response begins. Cancels the watch, if there is one. */
 void blocking_end_wait(struct call *c, struct blocking_query *b);
 /* Call it first in stop(). If the HTTP worker needs the room of this query, this shortens its wait, as Consul's protocol allows. */

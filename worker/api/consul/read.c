@@ -128,7 +128,7 @@ static void note_waiting(struct call *c)
 	r->filtered = r->list.filtered;
 	r->restarts = 0;
 	drop_list(c);
-	blocking_wait(c, &r->query, sizeof(*r));
+	blocking_wait(c, &r->query);
 }
 
 /* Decides about a read that has found its index. Returns true if the call goes on, and false if the client gets what was read. */

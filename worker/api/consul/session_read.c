@@ -106,7 +106,7 @@ static bool waits_for_sessions(struct call *c, const struct answer *a)
 	}
 	if (index > c->note.wait_index || blocking_is_over(c, &r->query))
 		return false;
-	blocking_wait(c, &r->query, sizeof(*r));
+	blocking_wait(c, &r->query);
 	/* A node that does not know its index of sessions makes the query poll, so every further read waits for a pause. */
 	long_poll_pause(c, &r->query.poll);
 	return true;

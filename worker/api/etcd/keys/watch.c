@@ -289,6 +289,7 @@ static void fail_etcd_watch(struct call *c, struct etcd_watch *w, const struct c
 	} else if (w == s->opening) {
 		refuse_creation(c, buf_bytes(&reason));
 		s->opening = NULL;
+		buf_free(&s->opening_request);
 		free(w);
 	} else {
 		put_cancellation(c, notice_for(w->events.id), buf_bytes(&reason));

@@ -278,6 +278,7 @@ void contender_begin(struct call *c, struct bytes name, int64_t lease, struct by
 	}
 	c->endless = c->waits = true;
 	c->held = value.size;
+	queue_count_waiting(c, name.size, value.size);
 	buf_append(&w->value, value);
 	w->respond = respond;
 	w->prefix_bytes = w->key.size;
@@ -311,7 +312,7 @@ void contender_tick(struct call *c)
 void contender_stop(struct call *c)
 {
 	if (!((struct contender *)c->data)->detached)
-		grpc_finish(c, etcd_fail(grpc_why(c), ETCD_STOPPED));
+		queue_stop_waiting(c);
 }
 
 bool contender_detaches(struct call *c)

@@ -32,9 +32,8 @@ void grpc_stream_begin(
 	s->method = method;
 	s->grpc.request_type = method->type;
 	/* Anybody may be allowed a probe. */
-	s->judge_at = match_has(&c->match, ROUTE_PROBE)
-			  ? INSTANT_NEVER
-			  : instant_add(c->env->now(c), span_ms(JUDGE_AFTER_MS));
+	c->is_on_trial = !match_has(&c->match, ROUTE_PROBE);
+	s->judge_at = c->is_on_trial ? instant_add(c->env->now(c), span_ms(JUDGE_AFTER_MS)) : INSTANT_NEVER;
 	s->whole = q->body.size > 0;
 	if (begun && c->env->node.stopping)
 		grpc_stream_stop(c);
@@ -99,6 +98,7 @@ void grpc_stream_answer(struct call *c, const struct call_answer *a)
 	struct grpc_stream *s = c->data;
 
 	s->judged |= a->from->error == ERR_OK || a->from->error == ERR_FORBIDDEN;
+	c->is_on_trial &= !s->judged;
 	/* A judgement would meet the same limit. */
 	if (a->from->error == ERR_LIMITED && !s->judging)
 		s->judge_at =
