@@ -6,6 +6,14 @@ import h2.events
 from forger import dial
 from http2_test import Client, Curl
 
+HEADERS = [
+    ("content-type", "text/plain;", 201),
+    ("content-type", "", 201),
+    ("if-none-match", "*", 201),
+    ("if-match", '"1"', 412),
+    ("if-match", "", 400),
+]
+
 
 def test_blanks_at_the_ends_of_a_header_count_as_in_http1(nodes):
     node = nodes.node().start()
@@ -24,9 +32,7 @@ def test_blanks_at_the_ends_of_a_header_count_as_in_http1(nodes):
             connection.sendall(f"PUT {key} HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n{lines}\r\n2".encode())
             return int(answer.readline().split()[1])
 
-    for number, (name, value, status) in enumerate(
-        [("content-type", "text/plain;", 201), ("content-type", "", 201), ("if-none-match", "*", 201), ("if-match", '"1"', 412), ("if-match", "", 400)]
-    ):
+    for number, (name, value, status) in enumerate(HEADERS):
         for shape, padded in enumerate((f"{value} ", f" {value}", f"\t{value}\t ")):
             first, second = (f"/v1/kv/{version}/{number}/{shape}" for version in (1, 2))
             assert over_http1(first, [(name, padded)]) == over_http2(second, [(name, padded)]) == status, (name, padded)
