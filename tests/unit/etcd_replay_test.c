@@ -5,7 +5,7 @@
  *	worker/etcdfile/import_extras.c worker/etcdfile/import_users.c worker/etcdfile/key_census.c worker/etcdfile/members.c
  *	worker/etcdfile/permission_tree.c worker/etcdfile/release.c worker/etcdfile/replay.c worker/etcdfile/replay_auth.c
  *	worker/etcdfile/replay_txn.c worker/etcdfile/replay_verdict.c worker/etcdfile/schema.c worker/etcdfile/v2_keys.c
- *	worker/etcdfile/work.c worker/kv/ tests/common/mem_table.c common/buf.c common/clock.c common/crc.c common/err.c
+ *	worker/etcdfile/spool.c worker/etcdfile/work.c worker/kv/ tests/common/mem_table.c common/buf.c common/clock.c common/crc.c common/err.c
  *	common/text/base64.c common/text/escape.c common/text/quantity.c common/text/text.c common/text/unicode.c
  *	common/mem.c common/random.c common/wire.c common/ipc/member.c -lxxhash -ljansson -lcrypto
  */
@@ -100,6 +100,7 @@ static void begin_pass(
 	const uint64_t stored = htobe64(compacted);
 	const char *buckets[BUCKET_COUNT + 1];
 	struct buf file = { 0 };
+	struct spool spool = spool_of("/tmp", 0);
 	struct bolt_writer *b;
 	int fd;
 
@@ -107,13 +108,15 @@ static void begin_pass(
 	/* Without the bucket of Holdfast, as etcd writes it. */
 	memcpy(buckets, bucket_names, sizeof(buckets));
 	buckets[BUCKET_HOLDFAST] = "cluster";
-	b = bolt_writer_new(&p->work, "/tmp", buckets);
+	b = bolt_writer_new(&p->work, &spool, buckets);
 	for (; rows->key != NULL; rows++)
 		add_key_row(b, rows);
 	bolt_writer_add(b, BUCKET_META, bytes_text(META_FINISHED), bytes_of(&stored, sizeof(stored)));
+	bolt_writer_plan(b, &file);
 	while (bolt_writer_read(b, 1 << 20, &file))
 		continue;
 	bolt_writer_free(b);
+	spool_fini(&spool);
 	fd = work_open_temporary(&p->work, "/tmp");
 	assert_true(work_write(&p->work, fd, buf_bytes(&file)) && bolt_open(&p->db, &p->work, fd));
 	buf_free(&file);
@@ -284,6 +287,17 @@ static void delete_backward_among_equal_keys(struct pass *p)
 	apply_backward(p, "f", "a", 0);
 }
 
+/* The range is not the first of its key, so etcd adds the right to read, and does not replace that to write. */
+static void write_after_a_second_grant(struct pass *p)
+{
+	grant_writes(p, "a", "z");
+	apply_as(p, "root", 0,
+	    ENTRY(.role_grant = &(Etcd__GrantPermissionRequest){ .name = TEXT("app"),
+		      .perm =
+			  &(Etcd__Permission){ .perm_type = 0, .key = TEXT("a"), .range_end = TEXT("z") } }));
+	delete_foreign_key(p);
+}
+
 static bool is_accepted_by(void (*write)(struct pass *p), const char *version)
 {
 	struct pass p;
@@ -338,6 +352,7 @@ static void test_each_release_has_its_verdict(void **state)
 		    { "3.4.24", "3.5.7" } },
 		{ delete_backward_among_equal_keys, "begin at one key", true, { "3.6.14" }, { "3.7.0" } },
 		{ write_own_key_nested, NULL, true, { "3.4.23", "3.7.1" }, { NULL } },
+		{ write_after_a_second_grant, NULL, true, { "3.4.23", "3.7.1" }, { NULL } },
 		{ use_foreign_lease_alone, NULL, false, { NULL }, { "3.4.23", "3.7.1" } },
 		{ delete_after_alarm, NULL, false, { NULL }, { "3.4.23", "3.7.1" } },
 		{ delete_backward_past_the_root, NULL, false, { NULL }, { "3.4.23", "3.7.1" } },
