@@ -157,8 +157,7 @@ static bool relieve(struct disk_relief *relief)
 
 enum err ballast_begin(struct node *n)
 {
-	enum err e =
-	    ballast_open(&n->ballast, n->disk, replica_ballast_bytes(n->universe->plan.segment_bytes));
+	enum err e = ballast_open(&n->ballast, n->disk, replica_ballast_bytes(scarcity_sizes(n).segment));
 
 	if (e != ERR_OK)
 		return e;

@@ -9,6 +9,37 @@
 
 #define COST_MAX ((uint64_t)6 << 20)
 #define FREE_MAX ((uint64_t)16 << 20)
+#define SEEDS_KEPT 200 /* for earlier bugs; they have no volumes */
+
+/* ---- the volumes ---- */
+
+/* By dice of their own, which need no memory. 0: the node has the plan's sizes. */
+static uint64_t draw_volume(const struct node *n, bool is_second)
+{
+	const struct plan *p = &n->universe->drawn;
+	struct random own = { p->seed ^ 0x766f6c756d6573 };
+
+	/* A rotten state needs the large budget that the plan gives it. */
+	if (!p->faults[FAULT_SCARCE] || p->faults[FAULT_ROT] || p->seed <= SEEDS_KEPT ||
+	    dice_chance(&own, 500000))
+		return 0;
+	for (int i = 0; i < 2 * n->number + is_second; i++)
+		own.state = random_next(&own);
+	return dice_chance(&own, 300000) ? 0 : dice_between(&own, 32, 400) << 20;
+}
+
+struct volume_defaults scarcity_sizes(const struct node *n)
+{
+	const struct plan *p = &n->universe->plan;
+	const uint64_t first = draw_volume(n, false),
+		       now = draw_volume(n, n->universe->now.ns > p->length.ns / 2);
+
+	if (now == 0)
+		return (struct volume_defaults){
+			.segment = p->segment_bytes, .budget = p->log_budget, .image_budget = p->image_budget
+		};
+	return volume_defaults((struct volume){ now, first == 0 ? VOLUME_LARGE_BYTES : MAX(first, now) });
+}
 
 /* ---- the disks ---- */
 
@@ -48,6 +79,12 @@ void scarcity_limit(struct node *n, uint64_t free, struct span length)
 	universe_add(u, length, &unlimited_kind, NOBODY, (uint64_t)n->number, 0, NULL);
 }
 
+/* Well above twice the mark, where a node has plenty. */
+static uint64_t most_scarce_bytes(const struct node *n)
+{
+	return MAX(FREE_MAX, 3 * space_marks(scarcity_sizes(n).segment).full);
+}
+
 bool strike_scarce(struct universe *u)
 {
 	struct random *dice = &u->nemesis.dice;
@@ -59,7 +96,7 @@ bool strike_scarce(struct universe *u)
 	for (int i = 0; i < u->plan.nodes; i++) {
 		if (node_is_filled(&u->nodes[i]) || dice_chance(dice, 200000))
 			continue;
-		scarcity_limit(&u->nodes[i], random_below(dice, FREE_MAX), length);
+		scarcity_limit(&u->nodes[i], random_below(dice, most_scarce_bytes(&u->nodes[i])), length);
 		any = true;
 	}
 	return any;
