@@ -125,6 +125,7 @@ def test_nodes_start_on_slow_disks(nodes, count):
     members = launch(nodes, "holdfastd", count)
     wait_leader(members)
     wait_until(lambda: all(map(is_ready, members)), "all to be ready", PATIENCE)
+    assert put(members[0], "holdfastd", "first") == 200  # it founds the cluster of a single node
     term = terms(members)
-    assert [put(n, "holdfastd", "first") for n in members] == [200] * count
+    assert [put(n, "holdfastd", "second") for n in members] == [200] * count
     assert terms(members) == term
