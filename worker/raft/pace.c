@@ -4,10 +4,7 @@
 
 #include "worker/raft/append.h"
 #include "worker/raft/configs.h"
-#include "worker/raft/election.h"
-#include "worker/raft/invariants.h"
 #include "worker/raft/progress.h"
-#include "worker/raft/transfer.h"
 
 /* A disk is better if it is this many times faster. One step of the log has up to three syncs, and equal disks vary. */
 #define BETTER_FACTOR 4
@@ -132,40 +129,23 @@ static void try_voters(struct raft *r, struct instant now)
 	add_noop(r, raft_time_ms(r, now));
 }
 
-bool pace_tick(struct raft *r, struct instant now)
+const struct progress *pace_seek_better(struct raft *r, struct instant now)
 {
-	struct stall *s = &r->pace.stall;
-	const struct progress *better;
-
-	if (s->noticed.ns == 0 || r->transfer_to != 0)
-		return true;
+	if (r->pace.stall.noticed.ns == 0)
+		return NULL;
 	try_voters(r, now);
-	if (!pace_is_stalled(r, now) || (better = find_better(r, s->noticed, now)) == NULL)
-		return true;
-	/* The transfer has failed. The others elect a leader when they hear none. */
-	if (s->gives_way) {
-		become_follower(r, r->hard.term, 0, now);
-		return false;
-	}
-	s->gives_way = true;
-	begin_transfer(r, better, now);
-	return true;
+	return pace_is_stalled(r, now) ? find_better(r, r->pace.stall.noticed, now) : NULL;
 }
 
-void raft_set_sync(struct raft *r, struct instant since, struct instant now)
+void pace_note_sync(struct raft *r, struct instant since, struct instant now)
 {
 	struct stall *s = &r->pace.stall;
 
-	r->now = now;
 	if (since.ns != s->since.ns)
 		*s = (struct stall){ .since = since };
-	if (since.ns == INSTANT_NEVER.ns || !instant_passed(instant_add(since, r->o.election), now))
-		return;
-	if (s->noticed.ns == 0)
+	if (s->noticed.ns == 0 && since.ns != INSTANT_NEVER.ns &&
+	    instant_passed(instant_add(since, r->o.election), now))
 		s->noticed = now;
-	if (r->role == RAFT_LEADER)
-		pace_tick(r, now);
-	check(r);
 }
 
 enum raft_disk raft_disk(const struct raft *r, struct instant now)

@@ -13,6 +13,8 @@
 void pace_begin_write(struct raft *r);
 /* Further tickets have become durable. */
 void pace_end_write(struct raft *r, struct instant now);
+/* As for raft_set_sync(). */
+void pace_note_sync(struct raft *r, struct instant since, struct instant now);
 /* The member's `match` has risen. */
 void pace_note_match(struct progress *p, struct instant now);
 
@@ -20,7 +22,7 @@ void pace_note_match(struct progress *p, struct instant now);
 struct span pace_patience(const struct raft *r, const struct progress *p, struct instant now);
 /* Is a sync overdue? Then this node starts no election, because its own vote would have to wait behind that sync. */
 bool pace_is_stalled(const struct raft *r, struct instant now);
-/* Lets a leader whose sync is overdue give way. Returns false if it no longer leads. */
-bool pace_tick(struct raft *r, struct instant now);
+/* On a leader whose sync is overdue, returns a voter whose disk has proved to be better; otherwise NULL. May add a no-op. */
+const struct progress *pace_seek_better(struct raft *r, struct instant now);
 
 #endif

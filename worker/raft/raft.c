@@ -88,7 +88,7 @@ static void tick_leader(struct raft *r, struct instant now)
 			return;
 		}
 	}
-	if (!tick_transfer(r, now) || !pace_tick(r, now))
+	if (!tick_transfer(r, now))
 		return;
 	tick_space(r, now);
 	thrift_tick(r, now);

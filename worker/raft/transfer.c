@@ -37,6 +37,32 @@ enum err raft_transfer(struct raft *r, uint64_t target, struct instant now)
 	return ERR_OK;
 }
 
+/* Hands over to a voter with a better disk (E16). Returns false if this node no longer leads. */
+static bool yield_for_disk(struct raft *r, struct instant now)
+{
+	struct stall *s = &r->pace.stall;
+	const struct progress *better = r->transfer_to == 0 ? pace_seek_better(r, now) : NULL;
+
+	if (better == NULL)
+		return true;
+	/* The transfer has failed. The others elect a leader when they hear none. */
+	if (s->gives_way) {
+		become_follower(r, r->hard.term, 0, now);
+		return false;
+	}
+	s->gives_way = true;
+	begin_transfer(r, better, now);
+	return true;
+}
+
+void raft_set_sync(struct raft *r, struct instant since, struct instant now)
+{
+	r->now = now;
+	pace_note_sync(r, since, now);
+	if (r->role == RAFT_LEADER)
+		yield_for_disk(r, now);
+}
+
 /* Tells the target to start its election when it has the whole log: with less it could lose. */
 void drive_transfer(struct raft *r)
 {
@@ -55,7 +81,7 @@ bool tick_transfer(struct raft *r, struct instant now)
 	if (r->transfer_to != 0 && instant_passed(r->transfer_until, now))
 		r->transfer_to = 0;
 	if (r->transfer_to != 0 || !r->quarantined)
-		return true;
+		return yield_for_disk(r, now);
 	become_follower(r, r->hard.term, 0, now);
 	return false;
 }
