@@ -513,10 +513,10 @@ def all_disks_are_very_slow(world, dice, seconds):
     for node in world.all:
         node.fall_ill(f"slower {ms}")
     time.sleep(max(seconds, 4 * ms / 1000))
-    terms = {s["term"] for s in map(status, world.all) if s}
+    seen = {(s["term"], (s.get("leader") or {}).get("id")) for s in map(status, world.all) if s}
     for node in world.all:
         node.recover()
-    assert terms == {term}, f"the term went from {term} to {sorted(terms)}, because each sync took {ms} ms"
+    assert seen == {(term, leader.id)}, f"{leader.id} led in term {term}, but with {ms} ms for each sync the nodes see {seen}"
 
 
 def is_dispensable(node, path):

@@ -19,6 +19,15 @@ void add_entry(struct raft *r, const struct entry *e)
 	}
 }
 
+uint64_t raft_time_ms(const struct raft *r, struct instant now)
+{
+	int64_t led_ms = span_to_ms(instant_between(r->led_since, now));
+	uint64_t time_ms = r->led_from_ms + (uint64_t)(led_ms > 0 ? led_ms : 0);
+
+	/* Log time never falls, even if an earlier leader's clock was faster. */
+	return time_ms < r->log.last_time_ms ? r->log.last_time_ms : time_ms;
+}
+
 void add_noop(struct raft *r, uint64_t time_ms)
 {
 	struct entry noop = { { r->hard.term, r->log.last.index + 1 }, time_ms, ENTRY_NOOP,

@@ -28,15 +28,6 @@ static bool is_crowded(const struct raft *r)
 	return will_shrink && r->log.bytes > r->o.cache_bytes + r->o.uncommitted_bytes_max + CROWD_SLACK;
 }
 
-uint64_t raft_time_ms(const struct raft *r, struct instant now)
-{
-	int64_t led_ms = span_to_ms(instant_between(r->led_since, now));
-	uint64_t time_ms = r->led_from_ms + (uint64_t)(led_ms > 0 ? led_ms : 0);
-
-	/* Log time never falls, even if an earlier leader's clock was faster. */
-	return time_ms < r->log.last_time_ms ? r->log.last_time_ms : time_ms;
-}
-
 static enum err propose_entry(
     struct raft *r, struct entry e, bool has_space, struct instant now, struct raft_pos *pos)
 {
