@@ -188,7 +188,7 @@ $(foreach b,$(GCC_BUILDS),$(b)/obj/daemon/main.o): DEFINES += -DCOMMIT='"$(shell
 # The paths that the programs know. holdfastd also knows the way from its own directory to its worker's.
 WORKERDIR = $(libexecdir)/holdfast
 $(foreach b,$(GCC_BUILDS),$(b)/obj/daemon/%.o $(b)/obj/ctl/%.o): DEFINES += -DSYSCONFDIR='"$(sysconfdir)"'
-$(foreach b,$(GCC_BUILDS),$(b)/obj/launcher/main.o): DEFINES += -DSBINDIR='"$(sbindir)"'
+$(foreach b,$(GCC_BUILDS),$(b)/obj/launcher/holdfastd.o): DEFINES += -DSBINDIR='"$(sbindir)"'
 $(foreach b,$(GCC_BUILDS),$(b)/obj/daemon/spawn.o): DEFINES += -DWORKERDIR='"$(WORKERDIR)"' \
 	-DWORKERDIR_FROM_SBINDIR='"$(shell realpath -ms --relative-to=$(sbindir) $(WORKERDIR))"'
 

@@ -12,6 +12,7 @@ enum args_what {
 	ARGS_RUN,
 	ARGS_TEST,
 	ARGS_PRINT,
+	ARGS_CHECK_ETCD,
 	ARGS_RESTORE,
 	ARGS_RECOVER,
 	ARGS_YES, /* used together with ARGS_RECOVER */

@@ -29,6 +29,8 @@ static const struct command commands[] = {
 	    "conf.d/NAME.conf (" ARGS_CONF_PATH ", if it exists)" },
 	{ "t", "test", NULL, ARGS_TEST, "check the configuration and exit" },
 	{ "T", "print", NULL, ARGS_PRINT, "print the whole configuration as a file and exit" },
+	{ "", "check-etcd", NULL, ARGS_CHECK_ETCD,
+	    "for etcd --holdfast-check: log what would stop a takeover, and exit" },
 	{ "", "reload", "PID", ARGS_RELOAD,
 	    "make the running node PID reload; fail and say why if it refuses" },
 	{ "", "make-secret", "FILE", ARGS_MAKE_SECRET, "write a new secret for [peer] secret_file and exit" },

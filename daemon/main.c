@@ -103,6 +103,12 @@ int main(int argc, char **argv)
 		preflight_check(c);
 		puts("the configuration is good");
 		break;
+	case ARGS_CHECK_ETCD:
+		log_set_json(false);
+		must_read_credentials(c, true);
+		if (c->etcd_take_over[0] != '\0')
+			offline_check_etcd(c);
+		break;
 	case ARGS_PRINT:
 		print_conf(c);
 		break;

@@ -94,3 +94,10 @@ void offline_run(struct conf *c, enum args_what what, const struct args_offline 
 	volume_note(c, &user);
 	spawn_instead(argv, write_conf(c), lock, &user);
 }
+
+void offline_check_etcd(const struct conf *c)
+{
+	const struct user same = user_find("");
+
+	spawn_instead((const char *[]){ "holdfast-worker", "check-etcd", NULL }, write_conf(c), -1, &same);
+}

@@ -175,7 +175,7 @@ void spawn_instead(const char *const *argv, int conf, int lock, const struct use
 {
 	const char *program = spawn_program();
 
-	place_descriptors((int[]){ conf, lock }, 2);
+	place_descriptors((int[]){ conf, lock }, lock != -1 ? 2 : 1);
 	set_environment_number("HOLDFAST_CONF", FIRST_INHERITED);
 	if (!user_drop(user))
 		die("cannot become the user of the workers");

@@ -30,7 +30,7 @@ const char *spawn_program(void);
  * this process dies. */
 pid_t spawn_worker(const struct spawn *s);
 
-/* Replaces this process by holdfast-worker, which inherits the standard streams, the lock, and the descriptor `conf`,
+/* Replaces this process by holdfast-worker, which inherits the standard streams, the lock unless it is -1, and the descriptor `conf`,
  * whose number is in HOLDFAST_CONF. */
 void spawn_instead(const char *const *argv, int conf, int lock, const struct user *user)
     __attribute__((noreturn));

@@ -9,9 +9,11 @@
 #include "common/text/escape.h"
 #include "launcher/config_file.h"
 #include "launcher/manual.h"
+#include "launcher/running_etcd.h"
 
 #define VARIABLE_PREFIX "ETCD_"
 #define USAGE_STATUS 2
+#define CHECK_FLAG "--check" /* as it stands among the flags for holdfastd */
 
 /* The words are those of Go's package flag, which scripts look for. */
 __attribute__((noreturn)) static void refuse_flag(const char *problem, const char *name)
@@ -106,15 +108,26 @@ static void read_config_file(struct settings *s, const char *path)
 	buf_free(&why);
 }
 
-void command_line_read(struct settings *s, char **argv, char **environment)
+static const char *find_config_file(const struct settings *s, char **environment)
+{
+	const struct bytes prefix = bytes_text(VARIABLE_PREFIX "CONFIG_FILE=");
+
+	if (s->values[FLAG_CONFIG_FILE] != NULL)
+		return s->values[FLAG_CONFIG_FILE];
+	for (char **variable = environment; *variable != NULL; variable++)
+		if (bytes_begins(bytes_text(*variable), prefix))
+			return *variable + prefix.size;
+	return NULL;
+}
+
+static void read_flags_and_file(struct settings *s, char **argv, char **environment)
 {
 	struct settings file = { 0 };
 	const char *path;
 	bool has_file;
 
 	read_flags(s, argv);
-	path = s->values[FLAG_CONFIG_FILE] != NULL ? s->values[FLAG_CONFIG_FILE]
-						   : getenv(VARIABLE_PREFIX "CONFIG_FILE");
+	path = find_config_file(s, environment);
 	has_file = path != NULL && path[0] != '\0';
 	for (char **variable = environment; *variable != NULL; variable++)
 		if (strncmp(*variable, VARIABLE_PREFIX, strlen(VARIABLE_PREFIX)) == 0)
@@ -129,4 +142,60 @@ void command_line_read(struct settings *s, char **argv, char **environment)
 		arguments_add(&file.own, "%s", s->own.list[i]);
 	settings_free(s);
 	*s = file;
+}
+
+/* Takes --holdfast-check out of the flags for holdfastd. Returns its value, which the caller frees; NULL if it was not given. */
+static char *take_check_flag(struct arguments *own)
+{
+	const size_t size = strlen(CHECK_FLAG);
+	char *value = NULL;
+	size_t kept = 0;
+
+	for (size_t i = 0; i < own->count; i++) {
+		char *flag = own->list[i];
+
+		if (strncmp(flag, CHECK_FLAG, size) != 0 || (flag[size] != '\0' && flag[size] != '=')) {
+			own->list[kept++] = flag;
+			continue;
+		}
+		free(value);
+		value = xstrdup(flag[size] == '=' ? flag + size + 1 : "true");
+		free(flag);
+	}
+	if (value != NULL)
+		own->list[own->count = kept] = NULL;
+	return value;
+}
+
+static void read_running_etcd(struct settings *s, const char *pid)
+{
+	struct arguments command_line = { 0 }, environment = { 0 };
+	struct settings running = { 0 };
+
+	for (enum flag_id id = 0; id < FLAG_COUNT; id++)
+		if (s->values[id] != NULL)
+			log_warnx("--%s does not count beside the pid of etcd", etcd_flags[id].name);
+	running_etcd_read(pid, &command_line, &environment);
+	read_flags_and_file(&running, command_line.list, environment.list);
+	for (size_t i = 0; i < s->own.count; i++)
+		arguments_add(&running.own, "%s", s->own.list[i]);
+	arguments_free(&command_line);
+	arguments_free(&environment);
+	settings_free(s);
+	*s = running;
+}
+
+void command_line_read(struct settings *s, char **argv, char **environment)
+{
+	char *check;
+
+	read_flags_and_file(s, argv, environment);
+	if ((check = take_check_flag(&s->own)) == NULL)
+		return;
+	if (check[0] != '\0' && check[strspn(check, "0123456789")] == '\0')
+		read_running_etcd(s, check);
+	else if (strcmp(check, "true") != 0)
+		refuse_flag("invalid value, expected none or the pid of etcd for flag", OWN_PREFIX "check");
+	s->checks = true;
+	free(check);
 }

@@ -15,6 +15,9 @@ static const char *const paragraphs[] = {
 	"NAME, in all three ways, and wins over etcd's.",
 	"For example, --" OWN_PREFIX "config=FILE reads further options, and --" OWN_PREFIX
 	"restore=FILE restores a backup.",
+	"With --" OWN_PREFIX
+	"check it starts nothing, and says what would stop the swap of this member. etcd may be running.",
+	"--" OWN_PREFIX "check=PID does so with the flags, variables and file of that process of etcd.",
 	"The exit status is 2 for a flag that cannot be parsed, 1 for any other failure, and 0 for a member "
 	"that was removed.",
 };

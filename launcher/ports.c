@@ -148,7 +148,7 @@ static const struct listed_url *choose_advertised(const struct url_list *urls)
 	return best;
 }
 
-static void translate_client_ports(const struct settings *s, struct arguments *out)
+void ports_translate_clients(const struct settings *s, struct arguments *out)
 {
 	static const enum flag_id protections[] = { FLAG_CERT_FILE, FLAG_TRUSTED_CA_FILE,
 		FLAG_CLIENT_CERT_AUTH, FLAG_COUNT };
@@ -281,11 +281,10 @@ static void translate_peer_port(
 		arguments_add(out, "--peer-tls-any-caller=yes");
 }
 
-void ports_translate(const struct settings *s, struct arguments *out)
+void ports_translate_peers(const struct settings *s, struct arguments *out)
 {
 	const struct url_list advertised = parse_url_list(s, FLAG_INITIAL_ADVERTISE_PEER_URLS);
 
-	translate_client_ports(s, out);
 	translate_peer_port(s, &advertised.list[0].endpoint, out);
 	if (sets_local_address(s))
 		add_peer_source(&advertised, out);

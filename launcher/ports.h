@@ -3,7 +3,9 @@
 
 #include "launcher/settings.h"
 
-/* Appends holdfastd's options for etcd's URLs, its initial cluster and its certificates. Ends the process if they do not fit. */
-void ports_translate(const struct settings *s, struct arguments *out);
+/* Both append holdfastd's options for etcd's URLs and certificates, and end the process if those do not fit. The initial cluster
+ * comes with the peers. */
+void ports_translate_clients(const struct settings *s, struct arguments *out);
+void ports_translate_peers(const struct settings *s, struct arguments *out);
 
 #endif

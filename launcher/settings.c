@@ -53,7 +53,7 @@ void arguments_add(struct arguments *a, const char *format, ...)
 	a->list[a->count] = NULL;
 }
 
-static void free_arguments(struct arguments *a)
+void arguments_free(struct arguments *a)
 {
 	while (a->count > 0)
 		free(a->list[--a->count]);
@@ -118,7 +118,7 @@ void settings_free(struct settings *s)
 {
 	for (enum flag_id id = 0; id < FLAG_COUNT; id++)
 		free(s->values[id]);
-	free_arguments(&s->own);
+	arguments_free(&s->own);
 }
 
 const char *settings_text(const struct settings *s, enum flag_id id)

@@ -31,6 +31,7 @@ struct arguments {
 	size_t count;
 };
 void arguments_add(struct arguments *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
+void arguments_free(struct arguments *a);
 
 /* A flag that begins with this is one of holdfastd. */
 #define OWN_PREFIX "holdfast-"
@@ -39,6 +40,7 @@ void arguments_add(struct arguments *a, const char *format, ...) __attribute__((
 struct settings {
 	char *values[FLAG_COUNT]; /* NULL: not given */
 	struct arguments own; /* for holdfastd */
+	bool checks; /* --holdfast-check */
 };
 
 /* Copies the value. An empty one unsets the flag. Returns NULL, or what the value should have been, in static memory. */

@@ -56,19 +56,29 @@ static void redirect_log(const struct settings *s)
 	free(path);
 }
 
+static enum log_level choose_log_level(const struct settings *s)
+{
+	static const enum log_level levels[] = { LOG_LEVEL_DEBUG, LOG_LEVEL_INFO, LOG_LEVEL_WARN,
+		LOG_LEVEL_ERROR, LOG_LEVEL_ERROR, LOG_LEVEL_ERROR };
+
+	return settings_is_on(s, FLAG_DEBUG)
+		   ? LOG_LEVEL_DEBUG
+		   : levels[choose_word(s, FLAG_LOG_LEVEL, "debug, info, warn, error, panic, fatal")];
+}
+
+static bool is_log_json(const struct settings *s)
+{
+	return choose_word(s, FLAG_LOG_FORMAT, "console, json");
+}
+
 void translate_log_flags(const struct settings *s, struct arguments *out)
 {
 	static const char *const names[] = { [LOG_LEVEL_ERROR] = "error",
 		[LOG_LEVEL_WARN] = "warn",
 		[LOG_LEVEL_INFO] = "info",
 		[LOG_LEVEL_DEBUG] = "debug" };
-	static const enum log_level levels[] = { LOG_LEVEL_DEBUG, LOG_LEVEL_INFO, LOG_LEVEL_WARN,
-		LOG_LEVEL_ERROR, LOG_LEVEL_ERROR, LOG_LEVEL_ERROR };
-	const enum log_level level =
-	    settings_is_on(s, FLAG_DEBUG)
-		? LOG_LEVEL_DEBUG
-		: levels[choose_word(s, FLAG_LOG_LEVEL, "debug, info, warn, error, panic, fatal")];
-	const bool json = choose_word(s, FLAG_LOG_FORMAT, "console, json");
+	const enum log_level level = choose_log_level(s);
+	const bool json = is_log_json(s);
 
 	log_set_level(level);
 	log_set_json(json);
@@ -77,17 +87,33 @@ void translate_log_flags(const struct settings *s, struct arguments *out)
 	arguments_add(out, "--etcd-json-log=%s", json ? "yes" : "no");
 }
 
-/* The value is not logged, because it may be a password. */
-static void judge_flag(const struct settings *s, enum flag_id id)
+/* A check keeps its own log, so it judges these flags without following them. */
+static void judge_log_flags(const struct settings *s, struct arguments *out)
 {
-	const struct etcd_flag *f = &etcd_flags[id];
+	(void)out;
+	choose_log_level(s);
+	is_log_json(s);
+}
 
-	if (f->fate == FATE_HONOURED || strcmp(settings_text(s, id), f->preset) == 0)
-		return;
-	if (f->fate == FATE_IGNORED)
-		log_info("--%s is ignored. %s", f->name, flag_doc(id));
-	else
-		fatalx(EXIT_FAILURE, "--%s is refused. %s", f->name, flag_doc(id));
+/* Names all refused flags before it ends. No value is logged, because it may be a password. */
+static void judge_fates(const struct settings *s, struct arguments *out)
+{
+	bool is_refused = false;
+
+	(void)out;
+	for (enum flag_id id = 0; id < FLAG_COUNT; id++) {
+		const struct etcd_flag *f = &etcd_flags[id];
+
+		if (f->fate == FATE_HONOURED || strcmp(settings_text(s, id), f->preset) == 0)
+			continue;
+		if (f->fate == FATE_IGNORED)
+			log_info("--%s is ignored. %s", f->name, flag_doc(id));
+		else
+			log_errorx("--%s is refused. %s Remove the flag.", f->name, flag_doc(id));
+		is_refused |= f->fate == FATE_REFUSED;
+	}
+	if (is_refused)
+		_exit(EXIT_FAILURE);
 }
 
 /* Many configurations raise a limit far beyond their needs, so that does not stop the node. */
@@ -145,24 +171,37 @@ static void translate_auth(const struct settings *s, struct arguments *out)
 	    out, "--etcd-certificate-users=%s", settings_is_on(s, FLAG_CLIENT_CERT_AUTH) ? "yes" : "no");
 }
 
-void translate_flags(const struct settings *s, struct arguments *out)
+static void add_constant_options(const struct settings *s, struct arguments *out)
 {
 	static const char *const always[] = { "--etcd-process=yes", "--etcd-probes=yes", "--etcd-metrics=yes",
-		"--etcd-open-members=yes", "--etcd-snapshots=yes", "--http-dialects=etcd" };
-	const int64_t quota = settings_number(s, FLAG_QUOTA_BACKEND_BYTES);
+		"--etcd-open-members=yes", "--etcd-snapshots=yes", "--http-dialects=etcd",
+		/* As in etcd. After a takeover, all clients wait for the first image. */
+		"--raft-image-rate=0" };
 
-	for (enum flag_id id = 0; id < FLAG_COUNT; id++)
-		judge_flag(s, id);
+	(void)s;
 	for (size_t i = 0; i < sizeof(always) / sizeof(always[0]); i++)
 		arguments_add(out, "%s", always[i]);
-	ports_translate(s, out);
-	translate_compaction(s, out);
-	translate_auth(s, out);
+}
+
+static void translate_name(const struct settings *s, struct arguments *out)
+{
 	arguments_add(out, "--node-id=%s", settings_text(s, FLAG_NAME));
+}
+
+static void translate_cluster(const struct settings *s, struct arguments *out)
+{
 	arguments_add(out, "--etcd-initial-cluster-exists=%s",
 	    choose_word(s, FLAG_INITIAL_CLUSTER_STATE, "new, existing") ? "yes" : "no");
 	arguments_add(out, "--etcd-initial-cluster-token=%s", settings_text(s, FLAG_INITIAL_CLUSTER_TOKEN));
 	add_limit(s, FLAG_MAX_LEARNERS, 32, out);
+	arguments_add(out, "--raft-heartbeat=%sms", settings_text(s, FLAG_HEARTBEAT_INTERVAL));
+	arguments_add(out, "--raft-election=%sms", settings_text(s, FLAG_ELECTION_TIMEOUT));
+}
+
+static void translate_requests(const struct settings *s, struct arguments *out)
+{
+	const int64_t quota = settings_number(s, FLAG_QUOTA_BACKEND_BYTES);
+
 	if (settings_number(s, FLAG_MAX_REQUEST_BYTES) != 0)
 		add_limit(s, FLAG_MAX_REQUEST_BYTES, 8 << 20, out);
 	add_limit(s, FLAG_MAX_TXN_OPS, 10000, out);
@@ -170,12 +209,26 @@ void translate_flags(const struct settings *s, struct arguments *out)
 	    choose_word(s, FLAG_METRICS, "basic, extensive") ? "yes" : "no");
 	arguments_add(
 	    out, "--http-tls-min=%s", choose_word(s, FLAG_TLS_MIN_VERSION, "TLS1.2, TLS1.3") ? "1.3" : "1.2");
-	arguments_add(out, "--raft-heartbeat=%sms", settings_text(s, FLAG_HEARTBEAT_INTERVAL));
-	arguments_add(out, "--raft-election=%sms", settings_text(s, FLAG_ELECTION_TIMEOUT));
 	arguments_add(out, "--state-quota=%" PRId64, quota == 0 ? QUOTA_DEFAULT : MAX(quota, 0));
 	add_duration(
 	    out, "http-watch-progress", duration_ms_of(s, FLAG_WATCH_PROGRESS_NOTIFY_INTERVAL), 100, HOUR_MS);
 	add_duration(out, "log-slow", duration_ms_of(s, FLAG_WARNING_UNARY_REQUEST_DURATION), 10, HOUR_MS);
 	if (s->values[FLAG_CORS] != NULL && position_of_word(bytes_text("*"), s->values[FLAG_CORS]) == -1)
 		arguments_add(out, "--http-origins=%s", s->values[FLAG_CORS]);
+}
+
+const translation translations[] = { add_constant_options, judge_log_flags, judge_fates,
+	ports_translate_clients, ports_translate_peers, translate_compaction, translate_auth, translate_name,
+	translate_cluster, translate_requests, NULL };
+
+void translate_flags(const struct settings *s, struct arguments *out)
+{
+	for (const translation *part = translations; *part != NULL; part++)
+		(*part)(s, out);
+}
+
+void translate_own_flags(const struct settings *s, struct arguments *out)
+{
+	for (size_t i = 0; i < s->own.count; i++)
+		arguments_add(out, "%s", s->own.list[i]);
 }

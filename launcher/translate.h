@@ -3,10 +3,16 @@
 
 #include "launcher/settings.h"
 
+/* Each function appends options of holdfastd, and ends the process for a flag that is refused. */
+typedef void (*translation)(const struct settings *s, struct arguments *out);
+
 /* Makes this process log as the flags say. holdfastd inherits its standard error. */
 void translate_log_flags(const struct settings *s, struct arguments *out);
-/* Appends the options of holdfastd for all other flags but the data directory, and logs those that are ignored. Both functions
- * end the process for a flag that is refused. */
+/* For all other flags of etcd but the directories. It logs those that are ignored. */
 void translate_flags(const struct settings *s, struct arguments *out);
+/* The parts of that, none of which needs another. The list ends with NULL. */
+extern const translation translations[];
+/* For the flags with OWN_PREFIX. They come last, and so they win. */
+void translate_own_flags(const struct settings *s, struct arguments *out);
 
 #endif

@@ -129,6 +129,8 @@ enum err conf_read(struct conf *c, const char *path, struct buf *why);
 enum err conf_complete(struct conf *c, struct buf *why);
 /* Returns a warning if strangers on other machines could pose as nodes, else NULL. Static memory. */
 const char *conf_exposure(const struct conf *c);
+/* May a node have this name, if it is not too long? */
+bool conf_is_node_id(const char *text);
 
 /* Writes all options in the order of the table, each with its meaning as a comment. conf_read() can read the result,
  * and gives an equal configuration. */

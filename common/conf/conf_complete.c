@@ -294,9 +294,14 @@ static enum err check_own_entry(const struct conf *c, struct buf *why)
 	return e;
 }
 
+bool conf_is_node_id(const char *text)
+{
+	return text[0] != '\0' && text[strcspn(text, " =,;/")] == '\0';
+}
+
 static enum err check_node_id(const struct conf *c, struct buf *why)
 {
-	if (c->node_id[0] != '\0' && c->node_id[strcspn(c->node_id, " =,;/")] == '\0')
+	if (conf_is_node_id(c->node_id))
 		return ERR_OK;
 	return conf_refuse(c, why, "node", "id",
 	    "\"%s\" is not a valid name: it must not be empty or contain blanks or = , ; /", c->node_id);

@@ -189,6 +189,45 @@ bool initial_cluster_parse(const struct conf *c, struct initial_cluster *out, st
 
 /* --- the members of a takeover --- */
 
+/* The first URL that Holdfast can dial gives the member its peer address. */
+static bool find_peer_address(struct bytes urls, struct bytes *peer)
+{
+	struct endpoint e;
+
+	for (struct bytes url; member_urls_next(&urls, &url);)
+		if (endpoint_parse_url(url, &e)) {
+			*peer = e.bare;
+			return true;
+		}
+	return false;
+}
+
+bool initial_cluster_takes_member(const struct etcd_directory *d, size_t i)
+{
+	const struct etcd_member *m = &d->members.list[i];
+	const struct bytes name = buf_bytes(&m->name);
+	struct bytes peer;
+
+	if (name.size > NAME_BYTES_MAX)
+		return work_fail(d->work, ERR_TOO_LARGE,
+		    "member %" PRIx64
+		    " needs a name of up to 64 bytes; restart etcd there with a shorter --name",
+		    m->id);
+	if (m->peer_urls.size > MEMBER_URLS_BYTES_MAX || m->client_urls.size > MEMBER_URLS_BYTES_MAX ||
+	    !find_peer_address(buf_bytes(&m->peer_urls), &peer))
+		return work_fail(d->work, ERR_TOO_LARGE,
+		    "member %" PRIx64
+		    " needs up to 512 bytes of URLs with http:// or https://; change them with "
+		    "etcdctl member update, and with its --advertise-client-urls",
+		    m->id);
+	for (size_t other = 0; other < i; other++)
+		if (name.size > 0 && bytes_equal(name, buf_bytes(&d->members.list[other].name)))
+			return work_fail(d->work, ERR_CONFLICT,
+			    "two members have the name %.*s; restart etcd with a different --name on each",
+			    (int)name.size, (const char *)name.data);
+	return true;
+}
+
 static void put_etcd_member(const struct etcd_directory *d, size_t i, struct buf *data)
 {
 	const struct etcd_member *from = &d->members.list[i];
@@ -198,25 +237,9 @@ static void put_etcd_member(const struct etcd_directory *d, size_t i, struct buf
 		.level = FEATURE_LEVEL_MOST,
 		.listing = { from->id, d->wal.cluster_id, buf_bytes(&from->peer_urls),
 		    buf_bytes(&from->client_urls), .unstarted = true } };
-	struct bytes urls = m.listing.peer_urls, url;
-	struct endpoint e;
 
-	if (m.id.size > NAME_BYTES_MAX || urls.size > MEMBER_URLS_BYTES_MAX ||
-	    from->client_urls.size > MEMBER_URLS_BYTES_MAX || !member_urls_next(&urls, &url) ||
-	    !endpoint_parse_url(url, &e)) {
-		work_fail(d->work, ERR_TOO_LARGE,
-		    "member %" PRIx64
-		    " needs a name of up to 64 bytes, and up to 512 bytes of URLs with http:// or https://",
-		    from->id);
-		return;
-	}
-	for (size_t other = 0; other < i; other++)
-		if (m.id.size > 0 && bytes_equal(m.id, buf_bytes(&d->members.list[other].name)))
-			work_fail(d->work, ERR_CONFLICT,
-			    "two members have the name %.*s; restart etcd with a different --name on each",
-			    (int)m.id.size, (const char *)m.id.data);
-	m.peer = e.bare;
-	raft_config_put(data, FEATURE_LEVEL_MOST, &m);
+	if (initial_cluster_takes_member(d, i) && find_peer_address(m.listing.peer_urls, &m.peer))
+		raft_config_put(data, FEATURE_LEVEL_MOST, &m);
 }
 
 bool initial_cluster_of_etcd(

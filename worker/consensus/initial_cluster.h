@@ -11,5 +11,7 @@ bool initial_cluster_parse(const struct conf *c, struct initial_cluster *out, st
 struct etcd_directory;
 bool initial_cluster_of_etcd(
     const struct conf *c, const struct etcd_directory *d, struct initial_cluster *out);
+/* Judges only one of these members, in the same way. */
+bool initial_cluster_takes_member(const struct etcd_directory *d, size_t i);
 
 #endif

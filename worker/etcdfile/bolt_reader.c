@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 
 #include "worker/etcdfile/bolt_format.h"
+#include "worker/etcdfile/bolt_live.h"
 
 #define PAGE_BYTES_LEAST 512
 #define PAGE_BYTES_MOST 65536
@@ -48,6 +49,20 @@ static bool choose_bolt_meta(const struct bolt *b, struct bolt_meta *meta)
 		    "it has version %" PRIu32 " of bbolt, and Holdfast knows only %d", meta->version,
 		    BOLT_VERSION);
 	return found || work_fail(b->work, ERR_DAMAGED, "both of its meta pages are damaged or cut off");
+}
+
+uint64_t bolt_newest_commit(const struct bolt *b)
+{
+	struct file_work trial = { 0 };
+	struct bolt_meta meta = { 0 };
+	struct stat st;
+	const bool is_found =
+	    fstat(b->fd, &st) == 0 &&
+	    choose_bolt_meta(
+		&(struct bolt){ .work = &trial, .fd = b->fd, .bytes = (uint64_t)st.st_size }, &meta);
+
+	buf_free(&trial.why);
+	return is_found ? meta.txid : 0;
 }
 
 static bool check_bolt_digest(const struct bolt *b)
@@ -106,6 +121,7 @@ struct tree_walk {
 	unsigned depth;
 	uint64_t path_bytes, pages_read;
 	struct buf last_key;
+	struct bytes after; /* rows up to this key are passed over; empty: none */
 };
 
 static bool refuse_bolt_page(const struct tree_walk *t, uint64_t page, const char *problem)
@@ -130,8 +146,21 @@ static bool visit_bolt_row(struct tree_walk *t, uint64_t page, struct bytes node
 		return refuse_bolt_page(t, page, "has a key out of order, or is part of a cycle");
 	buf_clear(&t->last_key);
 	buf_append(&t->last_key, key);
-	t->visit(t->arg, key, bytes_of(key.data + key.size, e.leaf.value_bytes));
+	if (bytes_compare(key, t->after) > 0)
+		t->visit(t->arg, key, bytes_of(key.data + key.size, e.leaf.value_bytes));
 	return t->bolt->work->error == ERR_OK;
+}
+
+/* Do all keys below a branch's element come before `after`? The key of the next element is above them. */
+static bool is_branch_passed(const struct tree_walk *t, struct bytes node, size_t next, size_t end)
+{
+	union bolt_element e;
+
+	if (t->after.size == 0 || next >= end)
+		return false;
+	memcpy(&e, node.data + next, sizeof(e));
+	return (uint64_t)next + e.branch.offset + e.branch.key_bytes <= node.size &&
+	       bytes_compare(bytes_of(node.data + next + e.branch.offset, e.branch.key_bytes), t->after) <= 0;
 }
 
 /* The node has at least its head. */
@@ -151,7 +180,8 @@ static bool walk_bolt_node(struct tree_walk *t, struct bytes node)
 	for (size_t at = sizeof(head); good && at < end; at += sizeof(e)) {
 		memcpy(&e, node.data + at, sizeof(e));
 		good = head.kind == BOLT_LEAF ? visit_bolt_row(t, head.page, node, at, &used)
-					      : walk_bolt_page(t, e.branch.child);
+					      : is_branch_passed(t, node, at + sizeof(e), end) ||
+						    walk_bolt_page(t, e.branch.child);
 	}
 	return good;
 }
@@ -217,15 +247,22 @@ static void on_listed_bucket(void *arg, struct bytes name, struct bytes value)
 		work_fail(s->rows.bolt->work, ERR_DAMAGED, "its bucket %s is cut off", s->name);
 }
 
-static bool search_bolt_bucket(const struct bolt *b, const char *bucket, bolt_visitor visit, void *arg)
+bool bolt_search(const struct bolt *b, const char *bucket, struct bytes after, bolt_visitor visit, void *arg)
 {
-	struct bucket_search s = { .name = bucket, .rows = { .bolt = b, .visit = visit, .arg = arg } };
+	struct bucket_search s = { .name = bucket,
+		.rows = { .bolt = b, .visit = visit, .arg = arg, .after = after } };
 	struct tree_walk root = { .bolt = b, .visit = on_listed_bucket, .arg = &s };
 
 	walk_bolt_page(&root, b->root);
 	buf_free(&root.last_key);
 	buf_free(&s.rows.last_key);
 	return s.found;
+}
+
+static bool search_bolt_bucket(const struct bolt *b, const char *bucket, bolt_visitor visit, void *arg)
+{
+	return b->is_live ? bolt_live_search(b, bucket, visit, arg)
+			  : bolt_search(b, bucket, (struct bytes){ 0 }, visit, arg);
 }
 
 bool bolt_walk(const struct bolt *b, const char *bucket, bolt_visitor visit, void *arg)

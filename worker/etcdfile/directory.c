@@ -111,7 +111,9 @@ static struct wal_position load_newest_snapshot(struct etcd_directory *d, const 
 
 static bool open_database_file(struct etcd_directory *d, int fd)
 {
-	return bolt_open(&d->db, d->work, fd) && import_consistent_index(&d->db, &d->consistent_index);
+	d->db = (struct bolt){ .work = d->work, .fd = fd, .is_live = true };
+	return (d->is_live || bolt_open(&d->db, d->work, fd)) &&
+	       import_consistent_index(&d->db, &d->consistent_index);
 }
 
 /* etcd may have ended between receiving a database and putting it in place. */
@@ -205,16 +207,21 @@ static bool read_etcd_folders(struct etcd_directory *d, const char *snap_folder,
 {
 	struct file_work *w = d->work;
 	struct wal_position snapshot;
+	uint64_t commit;
 	int fd;
 
-	if ((fd = open_member_file(d, snap_folder, "db", false)) == -1 || !lock_database(d, fd) ||
-	    !read_wal_files(d, wal_folder))
+	if ((fd = open_member_file(d, snap_folder, "db", false)) == -1 ||
+	    !(d->is_live || lock_database(d, fd)))
+		return false;
+	commit = bolt_newest_commit(&(struct bolt){ .fd = fd });
+	if (!read_wal_files(d, wal_folder))
 		return false;
 	snapshot = load_newest_snapshot(d, snap_folder);
 	if (!etcd_wal_begin_after(&d->wal, snapshot) || !open_database(d, snap_folder, fd, snapshot.index))
 		return false;
-	/* A follower may apply entries before it has saved them, but then nothing follows. */
-	if (d->consistent_index > d->wal.last.index && etcd_wal_has_bytes_beyond_end(&d->wal))
+	/* A follower may apply entries before it has saved them, but then nothing follows. A running etcd has written on. */
+	if (d->consistent_index > d->wal.last.index && etcd_wal_has_bytes_beyond_end(&d->wal) &&
+	    !(d->is_live && bolt_newest_commit(&d->db) != commit))
 		return work_fail(w, ERR_DAMAGED,
 		    "its log has a hole after entry %" PRIu64 ", and its database is of entry %" PRIu64,
 		    d->wal.last.index, d->consistent_index);
@@ -224,15 +231,16 @@ static bool read_etcd_folders(struct etcd_directory *d, const char *snap_folder,
 	return w->error == ERR_OK;
 }
 
-bool etcd_directory_open(struct etcd_directory *d, struct file_work *w, const char *path,
-    uint64_t learners_max, const char *wal_folder)
+static bool read_etcd_directory(struct etcd_directory *d, struct file_work *w, const char *path,
+    uint64_t learners_max, const char *wal_folder, bool is_live)
 {
 	char *snap_folder = xasprintf("%s/member/snap", path);
 	char *usual_wal_folder = xasprintf("%s/" ETCD_WAL_DIR, path);
 
-	*d = (struct etcd_directory){
-		.work = w, .wal.work = w, .members = { .work = w, .learners_max = learners_max }
-	};
+	*d = (struct etcd_directory){ .work = w,
+		.wal.work = w,
+		.members = { .work = w, .learners_max = learners_max },
+		.is_live = is_live };
 	read_etcd_folders(
 	    d, snap_folder, wal_folder != NULL && has_wal_files(wal_folder) ? wal_folder : usual_wal_folder);
 	d->v2_keys = v2_keys_count(&d->v2);
@@ -240,6 +248,18 @@ bool etcd_directory_open(struct etcd_directory *d, struct file_work *w, const ch
 	free(snap_folder);
 	free(usual_wal_folder);
 	return w->error == ERR_OK;
+}
+
+bool etcd_directory_open(struct etcd_directory *d, struct file_work *w, const char *path,
+    uint64_t learners_max, const char *wal_folder)
+{
+	return read_etcd_directory(d, w, path, learners_max, wal_folder, false);
+}
+
+bool etcd_directory_peek(struct etcd_directory *d, struct file_work *w, const char *path,
+    uint64_t learners_max, const char *wal_folder)
+{
+	return read_etcd_directory(d, w, path, learners_max, wal_folder, true);
 }
 
 /* Nothing in the files of one member shows whether it is the corrupt one. If the leader is, etcd even names the sound ones. */

@@ -15,6 +15,7 @@ struct etcd_directory {
 	struct bolt db;
 	uint64_t consistent_index;
 	uint64_t v2_keys; /* keys of the v2 API, which are not taken over */
+	bool is_live; /* etcd may be running on it */
 	bool has_more; /* the log may change what the database has */
 	struct v2_keys v2; /* only while it is being opened */
 	struct buf files; /* their descriptors */
@@ -23,6 +24,10 @@ struct etcd_directory {
 /* Takes the lock that etcd holds on its database, so etcd cannot run until the directory is closed. Close it also after a failure.
  * The log is read in `wal_folder`; if that is NULL or has none, in member/wal. */
 bool etcd_directory_open(struct etcd_directory *d, struct file_work *w, const char *path,
+    uint64_t learners_max, const char *wal_folder);
+/* The same without the lock, for a pass without a builder. If etcd is running, the database may be ahead of the log, and is not of
+ * one moment (bolt_live.h). A failure may then come from a change of the log's files, and not happen again. */
+bool etcd_directory_peek(struct etcd_directory *d, struct file_work *w, const char *path,
     uint64_t learners_max, const char *wal_folder);
 /* import_database(), and the rest of the log. An alarm CORRUPT that still stands after it is a doubt. */
 bool etcd_directory_import(struct etcd_directory *d, struct importer *im);

@@ -1,6 +1,7 @@
 #include "worker/etcdfile/import.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 #include <sys/param.h>
 
 #include "worker/etcdfile/key_census.h"
@@ -12,6 +13,7 @@
 #define REVISION_MAX (UINT64_C(1) << 52)
 #define NEWEST_STORAGE "3.7"
 #define SHOWN_KEY_BYTES 100
+#define OVERSIZED_NOTED_MOST 100
 #define TTL_S_LEAST 2
 
 /* --- meta --- */
@@ -85,15 +87,34 @@ void import_begin_revision(struct importer *im, uint64_t revision)
 		im->on_revision(im->arg, &done);
 }
 
+static void note_oversized(struct importer *im, const char *text)
+{
+	for (struct reader r = reader_of(buf_bytes(im->oversized)); r.left > 0;)
+		if (bytes_equal(wire_get_bytes(&r), bytes_text(text)))
+			return;
+	if (im->oversized_count < OVERSIZED_NOTED_MOST) {
+		wire_put_bytes(im->oversized, bytes_text(text));
+		im->oversized_count++;
+	}
+}
+
 bool import_check_sizes(struct importer *im, struct bytes key, size_t value_bytes)
 {
+	char *text;
+
 	if (key.size == 0)
 		return work_fail(im->work, ERR_DAMAGED, "it has an empty key");
 	if (key.size <= KV_KEY_BYTES_MAX && value_bytes <= KV_LARGE_VALUE_BYTES_MAX)
 		return true;
-	return work_fail(im->work, ERR_TOO_LARGE, "the key %.*s %s; delete it in etcd, and compact",
+	text = xasprintf("the key %.*s %s; delete it in etcd, and compact",
 	    (int)MIN(key.size, SHOWN_KEY_BYTES), (const char *)key.data,
 	    key.size > KV_KEY_BYTES_MAX ? "is longer than 4 KiB" : "has a value of more than 8 MiB");
+	if (im->oversized != NULL)
+		note_oversized(im, text);
+	else
+		work_fail(im->work, ERR_TOO_LARGE, "%s", text);
+	free(text);
+	return false;
 }
 
 static void import_change(struct importer *im, uint64_t revision, bool deletes, const Etcd__KeyValue *kv)

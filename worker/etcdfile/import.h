@@ -11,7 +11,7 @@
  *
  *	import_database(), perhaps replay_entry() for the rest of etcd's log, import_finish(), import_fini()
  *
- * Set the first five fields, and zero the rest.
+ * Set the first six fields, and zero the rest.
  */
 struct importer {
 	struct file_work *work;
@@ -22,6 +22,9 @@ struct importer {
 	void *arg;
 	/* The release of the etcd that has written the log, as an operator has typed it. NULL or empty: unknown. */
 	const char *last_version;
+	/* Without a builder, a key or value that is too large can be noted here and fail nothing: a text of the wire format for each of
+	 * the first hundred. May be NULL. */
+	struct buf *oversized;
 
 	/* The first reason why the result may differ from etcd's data, with its remedy, in whole sentences. Empty: none. The work goes on. */
 	struct buf doubt;
@@ -43,6 +46,7 @@ struct importer {
 	/* Keys whose lease etcd has lost; it would keep them for ever, and so they get none. */
 	uint64_t orphans;
 
+	unsigned oversized_count;
 	struct principals *principals; /* etcd's users and roles */
 	struct key_census *census; /* in place of a builder, if entries will follow */
 	bool knows_release; /* by `last_version` */

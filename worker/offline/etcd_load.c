@@ -19,7 +19,8 @@ static bool read_etcd_data(const struct etcd_load *l, struct importer *im)
 
 bool etcd_load_check(struct etcd_load *l)
 {
-	struct importer im = { .work = l->db->work };
+	struct importer im = { .work = l->db->work, .oversized = l->oversized };
+	struct buf alarms = { 0 };
 	uint64_t space;
 
 	if (read_etcd_data(l, &im) && l->directory != NULL && im.doubt.size > 0)
@@ -29,6 +30,11 @@ bool etcd_load_check(struct etcd_load *l)
 		work_fail(im.work, ERR_NO_SPACE,
 		    "it needs about %" PRIu64 " MiB, and the disk has %" PRIu64 " MiB free",
 		    (l->state_bytes >> 20) + 1, space >> 20);
+	l->is_corrupt = etcd_alarms_have(&im.alarms, ETCD__ALARM_TYPE__CORRUPT);
+	if (l->oversized != NULL)
+		etcd_alarms_describe(&im.alarms, ETCD__ALARM_TYPE__NOSPACE, &l->directory->members, &alarms);
+	l->alarms = alarms.size > 0 ? xstrdup(buf_text(&alarms)) : NULL;
+	buf_free(&alarms);
 	l->digests[0] = im.digest;
 	l->digests[1] = im.compacted_digest;
 	import_fini(&im);

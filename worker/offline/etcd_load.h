@@ -11,8 +11,12 @@ struct etcd_load {
 	struct etcd_directory *directory; /* that has it; NULL: it is a snapshot */
 	struct disk *disk; /* the node's data directory */
 	const struct conf *conf; /* borrowed for each call; a reload replaces it */
+	struct buf *oversized; /* as in struct importer, for etcd_load_check() */
 
 	/* After etcd_load_check(). */
+	char *
+	    alarms; /* etcd_alarms_describe() of all that are no doubt, or NULL; only with `oversized`. The caller frees it */
+	bool is_corrupt; /* the doubt is the alarm CORRUPT */
 	char *doubt; /* as in struct importer, or NULL; the caller frees it */
 	uint64_t state_bytes; /* what the state and its past will take on the disk, at most */
 	struct key_digest digests[2];

@@ -18,7 +18,7 @@ bool offline_is_wanted(void)
 	return getenv(CONF_VARIABLE) != NULL;
 }
 
-static struct conf *take_inherited_conf(void)
+struct conf *offline_take_conf(void)
 {
 	struct buf text = { 0 };
 	struct stat st;
@@ -84,7 +84,7 @@ void offline_run(char **argv)
 	int status;
 
 	log_open(what);
-	c = take_inherited_conf();
+	c = offline_take_conf();
 	log_set_level(c->log_level);
 	log_set_json(c->etcd_json_log);
 	o = offline_open(c);

@@ -28,6 +28,8 @@ int offline_check_empty(const struct offline *o, bool *has_node);
 
 /* Was this process started for such work? */
 bool offline_is_wanted(void);
+/* Reads the configuration that it has inherited, once. The caller frees it. */
+struct conf *offline_take_conf(void);
 /* Does it; argv[1] says what, argv[2] is the revision floor, argv[3] the revision base, and argv[4] the backup's name or
  * "yes". For a target, argv[5] may be the point. */
 void offline_run(char **argv) __attribute__((noreturn));

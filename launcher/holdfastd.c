@@ -1,0 +1,92 @@
+#include "launcher/holdfastd.h"
+
+#include <fcntl.h>
+#include <libgen.h>
+#include <signal.h>
+#include <stdlib.h>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "common/report/log.h"
+#include "config.h"
+#include "launcher/member_dir.h"
+
+static char *find_holdfastd(void)
+{
+	char *self = realpath("/proc/self/exe", NULL);
+	char *path = xasprintf("%s/holdfastd", self != NULL ? dirname(self) : SBINDIR);
+
+	free(self);
+	if (access(path, X_OK) == 0)
+		return path;
+	free(path);
+	return xstrdup(SBINDIR "/holdfastd");
+}
+
+void holdfastd_become(const struct arguments *a)
+{
+	execv(a->list[0], a->list);
+	fatal(EXIT_FAILURE, "cannot run %s", a->list[0]);
+}
+
+bool holdfastd_run(struct arguments *a, const char *const *flags)
+{
+	pid_t child = fork();
+	int status;
+
+	if (child == -1)
+		fatal(EXIT_FAILURE, "cannot fork");
+	if (child == 0) {
+		prctl(PR_SET_PDEATHSIG, SIGKILL);
+		dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDOUT_FILENO);
+		for (; *flags != NULL; flags++)
+			arguments_add(a, "%s", *flags);
+		holdfastd_become(a);
+	}
+	return waitpid(child, &status, 0) == child && status == 0;
+}
+
+/* A relative path gets ./, so that holdfastd expands no ~ in it. */
+static char *anchor_path(const char *given)
+{
+	return xasprintf("%s%s", given[0] == '/' ? "" : "./", given);
+}
+
+static char *choose_data_dir(const struct settings *s)
+{
+	const char *given = s->values[FLAG_DATA_DIR];
+
+	return given != NULL ? anchor_path(given) : xasprintf("./%s.etcd", settings_text(s, FLAG_NAME));
+}
+
+struct member_paths holdfastd_paths(const struct settings *s)
+{
+	struct member_paths paths = { .data = choose_data_dir(s) };
+
+	paths.node = xasprintf("%s/" MEMBER_DIR_NODE, paths.data);
+	if (s->values[FLAG_WAL_DIR] != NULL)
+		paths.wal = anchor_path(s->values[FLAG_WAL_DIR]);
+	return paths;
+}
+
+struct arguments holdfastd_begin(const struct member_paths *paths)
+{
+	struct arguments a = { 0 };
+	char *program = find_holdfastd();
+
+	arguments_add(&a, "%s", program);
+	arguments_add(&a, "--config=/dev/null");
+	arguments_add(&a, "--node-data=%s", paths->node);
+	free(program);
+	return a;
+}
+
+void holdfastd_add_takeover(const struct settings *s, const struct member_paths *paths, struct arguments *a)
+{
+	arguments_add(a, "--etcd-take-over=%s", paths->data);
+	arguments_add(
+	    a, "--etcd-take-over-alone=%s", settings_is_on(s, FLAG_FORCE_NEW_CLUSTER) ? "yes" : "no");
+	if (paths->wal != NULL)
+		arguments_add(a, "--etcd-wal-dir=%s", paths->wal);
+}

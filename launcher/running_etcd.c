@@ -1,0 +1,38 @@
+#include "launcher/running_etcd.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#include "common/report/log.h"
+
+static void read_process_words(const char *pid, const char *name, struct arguments *out)
+{
+	char *path = xasprintf("/proc/%s/%s", pid, name), *word = NULL;
+	FILE *f = fopen(path, "re");
+	size_t room = 0;
+
+	out->list = xcalloc(1, sizeof(*out->list));
+	while (f != NULL && getdelim(&word, &room, '\0', f) > 0)
+		arguments_add(out, "%s", word);
+	if (f == NULL || ferror(f))
+		fatal(EXIT_FAILURE,
+		    "--" OWN_PREFIX "check needs the pid of etcd, and its user or root: cannot read %s",
+		    path);
+	fclose(f);
+	free(word);
+	free(path);
+}
+
+void running_etcd_read(const char *pid, struct arguments *command_line, struct arguments *environment)
+{
+	char *directory = xasprintf("/proc/%s/cwd", pid);
+
+	read_process_words(pid, "cmdline", command_line);
+	read_process_words(pid, "environ", environment);
+	if (command_line->count == 0)
+		fatalx(EXIT_FAILURE, "process %s has no command line; give the pid of etcd", pid);
+	if (chdir(directory) == -1)
+		fatal(EXIT_FAILURE, "cannot change into %s", directory);
+	free(directory);
+}

@@ -1,0 +1,248 @@
+#define _GNU_SOURCE /* strcasestr */
+#include "worker/check/probe.h"
+
+#include <errno.h>
+#include <netdb.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "worker/check/sockets.h"
+#include "worker/consensus/roster.h"
+#include "worker/peer/frame.h"
+#include "worker/tls/tls_call.h"
+
+#define ANSWER_BYTES_MOST 4096
+#define CLUSTER_HEADER "\r\nX-Etcd-Cluster-ID:"
+#define SKIP_FLAG "--peer-skip-client-san-verification"
+
+struct probe {
+	const struct probe_plan *plan;
+	struct probe_result *result;
+	struct endpoint endpoint;
+	char *address;
+	struct tls *tls; /* this node's; or NULL */
+	struct address to, from;
+};
+
+/* Returns false. */
+__attribute__((format(printf, 3, 4))) static bool fail_probe(
+    const struct probe *p, enum probe_outcome outcome, const char *format, ...)
+{
+	va_list ap;
+
+	va_start(ap, format);
+	vsnprintf(p->result->why, sizeof(p->result->why), format, ap);
+	va_end(ap);
+	p->result->outcome = outcome;
+	return false;
+}
+
+/* --- certificates --- */
+
+/* Asks the rule of a node. The other member is taken to have the same flags as this one. */
+static bool is_certificate_welcome(const struct probe *p, struct x509_st *certificate, bool is_dialed)
+{
+	char from[ADDRESS_TEXT_BYTES];
+	const char *dialed = is_dialed ? p->address : NULL;
+	const struct peer_evidence e = { dialed, true, certificate,
+		address_text(&p->from.storage, p->from.size, from), dialed };
+
+	return roster_identify(p->plan->conf, p->plan->members, &(struct peer_hello){ 0 }, &e) !=
+	       HELLO_UNNAMED;
+}
+
+static bool judge_dialed_certificate(const struct probe *p, struct x509_st *certificate)
+{
+	return is_certificate_welcome(p, certificate, true) ||
+	       fail_probe(p, PROBE_UNFIT, "its certificate does not name %s; issue one that does",
+		   p->endpoint.addr.host);
+}
+
+/* etcd also resolves the host names of a caller's certificate, and matches wildcards with the names of its address. */
+static bool may_pass_by_resolver(const struct probe *p, struct x509_st *certificate)
+{
+	struct buf hosts = { 0 };
+	bool may_pass = false;
+
+	tls_call_list_hosts(certificate, &hosts);
+	for (struct bytes rest = buf_bytes(&hosts), host; !may_pass && addr_next(&rest, &host);) {
+		char *name = bytes_dup_text(host);
+
+		may_pass = sockets_is_name_of(name, &p->from);
+		free(name);
+	}
+	buf_free(&hosts);
+	return may_pass;
+}
+
+/* If etcd takes the call for no reason that can be seen here, then it sees another address, or has the flag. So will Holdfast. */
+static bool judge_own_certificate(const struct probe *p, bool has_etcd_answered)
+{
+	struct x509_st *own = tls_call_own_certificate(p->tls);
+	char from[NI_MAXHOST];
+
+	if (p->plan->is_own || is_certificate_welcome(p, own, false) ||
+	    (has_etcd_answered && !may_pass_by_resolver(p, own)))
+		return true;
+	return fail_probe(p, PROBE_UNFIT,
+	    "calls come from %s, and --peer-cert-file names neither that address nor the host of a member; "
+	    "add "
+	    "the address to the certificate, or give all members " SKIP_FLAG,
+	    sockets_host_of(&p->from, from));
+}
+
+/* --- the call --- */
+
+/* Leaves the head of the answer in `answer`, as a text. */
+static void request_member_list(const struct probe *p, int fd, struct tls_call *tls, char *answer)
+{
+	char *request =
+	    xasprintf("GET /members HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n", p->address);
+	ssize_t n = tls != NULL ? tls_call_send(tls, bytes_text(request))
+				: send(fd, request, strlen(request), MSG_NOSIGNAL);
+	char *end = NULL;
+
+	answer[0] = '\0';
+	for (size_t size = 0;
+	     n > 0 && (end = strstr(answer, "\r\n\r\n")) == NULL && size < ANSWER_BYTES_MOST - 1;) {
+		const size_t room = ANSWER_BYTES_MOST - 1 - size;
+
+		n = tls != NULL ? tls_call_receive(tls, answer + size, room)
+				: recv(fd, answer + size, room, 0);
+		size += n > 0 ? (size_t)n : 0;
+		answer[size] = '\0';
+	}
+	if (end != NULL)
+		*end = '\0';
+	free(request);
+}
+
+/* Holdfast answers with its magic if a call begins with the wrong one of TLS and plain text. */
+static bool is_holdfast_there(const struct probe *p, bool with_tls)
+{
+	static const char tls_record[FRAME_MAGIC_BYTES] = { 0x16, 3, 1 };
+	const int fd = sockets_connect(p->plan->conf, &p->to, NULL);
+	char magic[FRAME_MAGIC_BYTES];
+	const bool is_there =
+	    fd != -1 && send(fd, with_tls ? FRAME_MAGIC : tls_record, FRAME_MAGIC_BYTES, MSG_NOSIGNAL) > 0 &&
+	    recv(fd, magic, sizeof(magic), MSG_WAITALL) == sizeof(magic) &&
+	    memcmp(magic, with_tls ? FRAME_MAGIC_TLS : FRAME_MAGIC, sizeof(magic)) == 0;
+
+	if (fd != -1)
+		close(fd);
+	return is_there;
+}
+
+static bool judge_answer(const struct probe *p, const char *answer, bool with_tls)
+{
+	const char *cluster = strcasestr(answer, CLUSTER_HEADER);
+
+	if (answer[0] == '\0' && ((with_tls && p->plan->is_own) || is_holdfast_there(p, with_tls)))
+		return true;
+	if (answer[0] == '\0' && with_tls)
+		return judge_own_certificate(p, false) && fail_probe(p, PROBE_UNFIT,
+							      "it ends the call after the handshake; give it "
+							      "the authority of --peer-cert-file, and "
+							      "behind NAT " SKIP_FLAG);
+	if (answer[0] == '\0')
+		return fail_probe(p, PROBE_SILENT, "it ends the call without an answer");
+	if (cluster == NULL)
+		return fail_probe(p, PROBE_UNFIT, "what answers there is no peer port of etcd");
+	if (strtoull(cluster + strlen(CLUSTER_HEADER), NULL, 16) != p->plan->cluster_id)
+		return fail_probe(p, PROBE_UNFIT, "a member of another cluster answers there");
+	if (strcasestr(answer, "\r\nServer:") != NULL || strcasestr(answer, "\r\nVia:") != NULL)
+		return fail_probe(p, PROBE_UNFIT,
+		    "a proxy for HTTP answers there; let it pass plain TCP, as Holdfast's peers speak no "
+		    "HTTP");
+	return !with_tls || judge_own_certificate(p, true);
+}
+
+static bool call_address(struct probe *p)
+{
+	const bool with_tls = p->endpoint.kind == ENDPOINT_TLS;
+	const int fd = sockets_connect(p->plan->conf, &p->to, &p->from);
+	char answer[ANSWER_BYTES_MOST], problem[TLS_REASON_BYTES];
+	struct tls_call *tls = NULL;
+	bool is_good = false;
+
+	if (fd == -1)
+		return fail_probe(p, PROBE_SILENT, "%s", strerror(errno));
+	if (with_tls && (tls = tls_call_open(p->tls, fd, problem)) == NULL) {
+		fail_probe(p, PROBE_UNFIT, "%s", problem);
+	} else if (!with_tls || judge_dialed_certificate(p, tls_call_certificate(tls))) {
+		request_member_list(p, fd, tls, answer);
+		is_good = judge_answer(p, answer, with_tls);
+	}
+	if (tls != NULL)
+		tls_call_close(tls);
+	close(fd);
+	return is_good;
+}
+
+/* --- the URL --- */
+
+static bool judge_scheme(const struct probe *p)
+{
+	if (p->endpoint.kind == ENDPOINT_TLS && p->tls == NULL)
+		return fail_probe(p, PROBE_UNFIT,
+		    "this member would speak no TLS; add an https:// URL to its --listen-peer-urls");
+	if (p->endpoint.kind == ENDPOINT_PLAIN && p->tls != NULL && !p->plan->allows_plain)
+		return fail_probe(p, PROBE_UNFIT,
+		    "this member would speak only TLS there; give all members an https:// peer URL, or this "
+		    "one an "
+		    "http:// URL too");
+	return p->endpoint.kind == ENDPOINT_PLAIN || !p->plan->is_own ||
+	       judge_dialed_certificate(p, tls_call_own_certificate(p->tls));
+}
+
+static bool call_addresses(struct probe *p, const struct addresses *found)
+{
+	bool is_good = false;
+
+	for (size_t i = 0; i < found->count; i++) {
+		p->result->is_local |= sockets_is_local(&found->list[i]);
+		p->result->is_listened_on |= sockets_is_listened_on(p->plan->conf, &found->list[i]);
+	}
+	if (p->result->is_listened_on)
+		return p->plan->is_own ||
+		       fail_probe(p, PROBE_UNFIT, "from here, that address leads to this member itself");
+	for (size_t i = 0; i < found->count && !is_good && p->result->outcome == PROBE_SILENT; i++) {
+		p->to = found->list[i];
+		is_good = call_address(p);
+	}
+	return is_good;
+}
+
+void probe_url(const struct probe_plan *plan, struct probe_result *out)
+{
+	struct probe p = { .plan = plan, .result = out, .tls = tls_for_peers(plan->conf) };
+	struct addresses found;
+
+	fail_probe(&p, PROBE_SILENT, "no answer in time");
+	if (!endpoint_parse_url(plan->url, &p.endpoint)) {
+		fail_probe(&p, PROBE_UNFIT, "Holdfast takes only http:// and https://");
+	} else {
+		p.address = bytes_dup_text(p.endpoint.bare);
+		if (!sockets_resolve(&p.endpoint.addr, &found))
+			fail_probe(&p, PROBE_SILENT, "its host does not resolve");
+		else if (judge_scheme(&p) && call_addresses(&p, &found))
+			out->outcome = PROBE_GOOD;
+	}
+	free(p.address);
+	tls_unref(p.tls);
+}
+
+bool probe_own_listener(const struct conf *c)
+{
+	struct addresses found;
+	struct addr a;
+	int fd = -1;
+
+	if (addr_parse(bytes_text(c->peer_listen), &a) && sockets_resolve(&a, &found))
+		for (size_t i = 0; i < found.count && fd == -1; i++)
+			fd = sockets_connect(c, &found.list[i], NULL);
+	return fd != -1 && close(fd) == 0;
+}

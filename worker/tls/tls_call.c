@@ -1,0 +1,67 @@
+#include "worker/tls/tls_call.h"
+
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+#include <stdlib.h>
+
+struct tls_call {
+	SSL *ssl;
+};
+
+struct tls_call *tls_call_open(struct tls *t, int fd, char *problem)
+{
+	struct tls_call *c = xmalloc(sizeof(*c));
+
+	c->ssl = tls_connection(t);
+	if (SSL_set_min_proto_version(c->ssl, TLS1_2_VERSION) == 1 && SSL_set_fd(c->ssl, fd) == 1 &&
+	    SSL_connect(c->ssl) == 1)
+		return c;
+	tls_explain(t, c->ssl, problem);
+	tls_call_close(c);
+	return NULL;
+}
+
+void tls_call_close(struct tls_call *c)
+{
+	SSL_free(c->ssl);
+	free(c);
+}
+
+ssize_t tls_call_send(struct tls_call *c, struct bytes data)
+{
+	return SSL_write(c->ssl, data.data, (int)data.size);
+}
+
+ssize_t tls_call_receive(struct tls_call *c, void *to, size_t size)
+{
+	return SSL_read(c->ssl, to, (int)size);
+}
+
+struct x509_st *tls_call_certificate(const struct tls_call *c)
+{
+	return SSL_get0_peer_certificate(c->ssl);
+}
+
+struct x509_st *tls_call_own_certificate(struct tls *t)
+{
+	SSL *ssl = tls_connection(t);
+	X509 *own = SSL_CTX_get0_certificate(SSL_get_SSL_CTX(ssl));
+
+	SSL_free(ssl);
+	return own;
+}
+
+void tls_call_list_hosts(struct x509_st *certificate, struct buf *out)
+{
+	GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
+
+	for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+		const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
+
+		if (name->type == GEN_DNS)
+			buf_printf(out, "%s%.*s", out->size > 0 ? "," : "",
+			    ASN1_STRING_length(name->d.dNSName),
+			    (const char *)ASN1_STRING_get0_data(name->d.dNSName));
+	}
+	GENERAL_NAMES_free(names);
+}
