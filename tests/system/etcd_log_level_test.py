@@ -52,5 +52,5 @@ def test_damage_of_the_nodes_own_data_is_fatal(nodes):
     node = serving(launch(nodes.node()))
     node.stop()
     identity = pathlib.Path(node.data, "member/holdfast/identity")
-    identity.write_bytes(identity.read_bytes()[:-1] + b"?")
+    identity.write_bytes(identity.read_bytes()[:-2])
     assert "fatal" in levels_of_refusal(launch(node), "is damaged")

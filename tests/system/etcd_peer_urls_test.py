@@ -1,5 +1,6 @@
 """Members that have several peer URLs, or call from another address than their certificate names."""
 
+import pathlib
 import re
 import socket
 import ssl
@@ -95,6 +96,17 @@ def test_members_are_founded_added_and_updated_with_several_urls(nodes):
     wire(d, "http://127.0.0.3:{q},http://127.0.0.4:{q}", "http://127.0.0.4:{q}")
     wait_until(lambda: "header" in call(b, "cluster/member/update", ID=added["ID"], peerURLs=d.urls), "the update")
     writes([launch(d, *wired_flags(d)), c])
+
+
+def test_a_damaged_member_returns_through_any_of_its_listeners(nodes):
+    """Only the last URL leads anywhere, and the listener that the node opens first is another."""
+    members = found(three(nodes, "http://127.0.0.2:{p},http://127.0.0.9:{q}", "http://127.0.0.3:{p},http://127.0.0.9:{q}"))
+    members[0].stop()
+    identity = pathlib.Path(members[0].data, "member/holdfast/identity")
+    identity.write_bytes(identity.read_bytes()[:-2])
+    writes(members[1:])
+    writes([members[0].launch()])
+    assert "set aside" in members[0].log()
 
 
 def test_members_with_both_schemes_speak_only_tls(nodes):

@@ -17,6 +17,11 @@ struct more_listener {
 	bool is_plain;
 };
 
+struct more_listeners {
+	struct more_listener list[CONF_LISTENERS_MAX];
+	size_t count;
+};
+
 /* A predecessor has given up [peer] listen by now, and so this port too. Nothing is gained by waiting for it. */
 static int try_more_listener(void *arg, const struct address *a)
 {
@@ -46,25 +51,35 @@ static void end_more_listener(void *arg)
 	struct more_listener *m = arg;
 
 	binding_free(m->binding);
-	free(m->address);
-	free(m);
+	m->binding = NULL;
 }
 
-void more_listeners_open(const struct worker *w, struct transport *t)
+struct more_listeners *more_listeners_open(struct loop *l, const struct conf *c, struct transport *t)
 {
 	static const struct binding_events events = {
 		.attempt = try_more_listener,
 		.waits = on_more_listener_waits,
 		.over = end_more_listener,
 	};
+	struct more_listeners *all = xcalloc(1, sizeof(*all));
 	struct endpoint e;
 
-	for (struct bytes list = bytes_text(w->conf->etcd_more_peer_listen); endpoint_next(&list, &e);) {
-		struct more_listener *m = xmalloc(sizeof(*m));
+	for (struct bytes list = bytes_text(c->etcd_more_peer_listen); endpoint_next(&list, &e);) {
+		struct more_listener *m = &all->list[all->count++];
 
 		*m = (struct more_listener){ .transport = t,
 			.address = bytes_dup_text(e.bare),
 			.is_plain = e.kind == ENDPOINT_PLAIN };
-		m->binding = binding_new(w->loop, m->address, MORE_OPTION, &events, m);
+		m->binding = binding_new(l, m->address, MORE_OPTION, &events, m);
 	}
+	return all;
+}
+
+void more_listeners_free(struct more_listeners *all)
+{
+	for (size_t i = 0; i < all->count; i++) {
+		binding_free(all->list[i].binding);
+		free(all->list[i].address);
+	}
+	free(all);
 }

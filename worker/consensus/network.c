@@ -140,7 +140,7 @@ void network_open(struct network *n, struct worker *w, int listener)
 	n->worker = w;
 	read_listed_members(n);
 	n->transport = peer_open(w->loop, listener, &o, &network_events, n);
-	more_listeners_open(w, n->transport);
+	n->more_listeners = more_listeners_open(w->loop, w->conf, n->transport);
 	protect_network(n);
 	handshakes_count(w->metrics->peer_tls_handshakes_total, w->metrics->peer_tls_failures_total);
 }

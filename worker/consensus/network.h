@@ -10,6 +10,7 @@
 struct network {
 	struct worker *worker;
 	struct transport *transport;
+	struct more_listeners *more_listeners;
 	struct replica *replica; /* set by the owner, before the first event */
 	/* Likewise: the members while the node has no cluster; may be NULL. */
 	const struct raft_config *initial;

@@ -22,12 +22,17 @@ static bool may_speak_plain(const struct conf *c, const struct raft_member *m)
 	return raft_member_has_urls(m) && has_plain_listener(c);
 }
 
+static bool has_peer_route(const struct peer_routes *routes, struct bytes address)
+{
+	for (size_t i = 0; i < routes->count; i++)
+		if (bytes_equal(bytes_text(routes->list[i]), address))
+			return true;
+	return false;
+}
+
 static void add_peer_route(struct peer_routes *out, struct bytes address)
 {
-	for (size_t i = 0; i < out->count; i++)
-		if (bytes_equal(bytes_text(out->list[i]), address))
-			return;
-	if (out->count < PEER_ROUTES_MOST)
+	if (out->count < PEER_ROUTES_MOST && !has_peer_route(out, address))
 		snprintf(out->list[out->count++], sizeof(out->list[0]), "%.*s", (int)address.size,
 		    (const char *)address.data);
 }
@@ -51,8 +56,9 @@ size_t peer_routes_to(
 	struct raft_member m;
 
 	for (size_t i = 0; config != NULL && i < config->count; i++)
-		if (raft_config_find(config, config->members[i], &m) && bytes_equal(m.peer, address))
-			return peer_routes_of(c, &m, out);
+		if (raft_config_find(config, config->members[i], &m) && raft_member_has_urls(&m) &&
+		    peer_routes_of(c, &m, out) > 0 && has_peer_route(out, address))
+			return out->count;
 	return 0;
 }
 

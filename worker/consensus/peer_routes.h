@@ -13,7 +13,7 @@
 
 /* Fills `out`, and returns the number of routes. */
 size_t peer_routes_of(const struct conf *c, const struct raft_member *m, struct peer_routes *out);
-/* The same for the member with this peer address. 0 if there is none, or if `config` is NULL. */
+/* The same for the member with URLs that has this address among them. 0 if there is none, or if `config` is NULL. */
 size_t peer_routes_to(
     const struct conf *c, const struct raft_config *config, struct bytes address, struct peer_routes *out);
 /* Does this node speak plain text with one of these members, although it has a certificate? Accepts NULL. */

@@ -6,6 +6,8 @@
 
 #include "config.h"
 #include "common/report/log.h"
+#include "worker/consensus/more_listeners.h"
+#include "worker/consensus/peer_routes.h"
 #include "worker/consensus/roster.h"
 #include "worker/kv/feature.h"
 #include "worker/tls/digest.h"
@@ -43,6 +45,13 @@ static enum hello_verdict identify_caller(
 	const struct spare_call *c = arg;
 
 	return roster_identify(c->q->conf, c->known.count > 0 ? &c->known : NULL, hello, e);
+}
+
+static bool may_caller_be_plain(void *arg)
+{
+	const struct spare_call *c = arg;
+
+	return peer_routes_need_plain(c->q->conf, &c->known);
 }
 
 static void on_caller_hello(void *arg, const struct peer_hello *hello, const struct bytes *dialed)
@@ -124,6 +133,7 @@ static void say_damaged_hello(struct transport *t, const struct conf *conf)
 
 /* The other events are about dialed connections, or need a cluster in this node's hello. */
 static const struct peer_events caller_events = {
+	.needs_plain = may_caller_be_plain,
 	.identify = identify_caller,
 	.hello = on_caller_hello,
 	.forgot = has_caller_forgotten,
@@ -136,15 +146,18 @@ static void take_calls(struct spare_call *c)
 	const struct conf *conf = c->q->conf;
 	const struct peer_options o = peer_options_preset();
 	int listener = fcntl(c->q->listener, F_DUPFD_CLOEXEC, 0);
+	struct more_listeners *more;
 	struct transport *t;
 
 	if (listener == -1)
 		fatal(EX_OSERR, "cannot listen for the leader");
 	t = peer_open(c->loop, listener, &o, &caller_events, c);
+	more = more_listeners_open(c->loop, conf, t);
 	peer_protect(t, tls_for_peers(conf), conf->peer_protect == PROTECT_OFFER);
 	say_damaged_hello(t, conf);
 	wait_for_verdict(c);
 	loop_run(c->loop);
+	more_listeners_free(more);
 	peer_close(t);
 }
 
