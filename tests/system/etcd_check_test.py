@@ -148,7 +148,8 @@ def test_a_member_that_is_silent_and_a_listener_elsewhere_are_problems(nodes):
 
 
 def test_one_url_that_answers_is_enough(nodes):
-    members = start_wired_etcds([wire(nodes.node(name), "http://127.0.0.2:{p},http://127.0.0.9:{p}", "http://127.0.0.9:{p}") for name in "ab"])
+    layout = "http://127.0.0.2:{p},http://127.0.0.9:{p}", "http://127.0.0.9:{p}"
+    members = start_wired_etcds([wire(nodes.node(name), *layout) for name in "ab"])
     assert f"though not at {members[1].urls[0]}" in "".join(check(members[0])["note"])
     check_and_swap(members)
 

@@ -7,7 +7,6 @@
 #include <sys/stat.h>
 
 #include "worker/etcdfile/bolt_format.h"
-#include "worker/etcdfile/bolt_live.h"
 
 #define PAGE_BYTES_LEAST 512
 #define PAGE_BYTES_MOST 65536
@@ -261,8 +260,8 @@ bool bolt_search(const struct bolt *b, const char *bucket, struct bytes after, b
 
 static bool search_bolt_bucket(const struct bolt *b, const char *bucket, bolt_visitor visit, void *arg)
 {
-	return b->is_live ? bolt_live_search(b, bucket, visit, arg)
-			  : bolt_search(b, bucket, (struct bytes){ 0 }, visit, arg);
+	return b->live_search != NULL ? b->live_search(b, bucket, visit, arg)
+				      : bolt_search(b, bucket, (struct bytes){ 0 }, visit, arg);
 }
 
 bool bolt_walk(const struct bolt *b, const char *bucket, bolt_visitor visit, void *arg)

@@ -13,8 +13,8 @@ struct bolt {
 	uint64_t page_bytes, pages, root;
 	uint64_t bytes; /* of the file */
 	bool has_digest; /* it is a snapshot, and the digest is right; a copied database has none */
-	bool
-	    is_live; /* set it with `work` and `fd` in place of bolt_open(), if etcd may be writing (bolt_live.h) */
+	/* NULL, or bolt_live_search() if etcd may be writing. Then set `work` and `fd` too, in place of bolt_open(). */
+	bool (*live_search)(const struct bolt *b, const char *bucket, bolt_visitor visit, void *arg);
 };
 
 /* Borrows the work and the descriptor. */

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/format/etcd_guard.h"
+#include "worker/etcdfile/bolt_live.h"
 #include "worker/etcdfile/key_census.h"
 #include "worker/etcdfile/replay.h"
 
@@ -111,7 +112,7 @@ static struct wal_position load_newest_snapshot(struct etcd_directory *d, const 
 
 static bool open_database_file(struct etcd_directory *d, int fd)
 {
-	d->db = (struct bolt){ .work = d->work, .fd = fd, .is_live = true };
+	d->db = (struct bolt){ .work = d->work, .fd = fd, .live_search = bolt_live_search };
 	return (d->is_live || bolt_open(&d->db, d->work, fd)) &&
 	       import_consistent_index(&d->db, &d->consistent_index);
 }
