@@ -35,8 +35,8 @@ static void judge_spell(struct universe *u, const struct event *e)
 	(void)e;
 	if (u->nemesis.stopped || !is_only_fault(&u->plan))
 		return;
-	if (s->has_killed && node_leading(u) == NULL)
-		universe_fail(u, "nobody was elected on disks that take %" PRId64 " ms", span_to_ms(s->turn));
+	if (node_leading(u) == NULL)
+		universe_fail(u, "nobody leads on disks that take %" PRId64 " ms", span_to_ms(s->turn));
 	if (!s->has_killed && highest_term(u) != s->term)
 		universe_fail(u,
 		    "the term rose from %" PRIu64 " to %" PRIu64 " because all disks take %" PRId64 " ms",

@@ -7,7 +7,7 @@
  * All disks are slow for a while, as behind one SAN: each turn of a lane takes about the same time, up to four election
  * timeouts. In a universe without other faults, these laws hold at the end of such a spell:
  *
- *	the cluster has the term that it had before (E16)
+ *	the cluster has a leader, and the term that it had before (E16)
  *	if the spell began with the death of the leader, there is a new one (E17)
  */
 struct universe;
