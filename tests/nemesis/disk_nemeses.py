@@ -9,6 +9,7 @@ import contextlib
 import itertools
 import os
 import re
+import subprocess
 import time
 import uuid
 
@@ -17,15 +18,16 @@ import requests
 import availability
 from etcd_clients import PASSING, connect, credentials, etcdrpc, grpc
 from nemeses import minority, nemesis
-from nodes import PATIENCE, bearer, is_alive, wait_until
+from nodes import BUILD, PATIENCE, bearer, is_alive, wait_until
 from past import Compacted, page_at
 from transfers import ANSWER_SECONDS, PAUSE, TIMEOUT
 from under_load import status
-from world import SECTOR_BYTES
+from world import DISK_BYTES, SECTOR_BYTES
 
 MIB = 1 << 20
 CLIENTS = 8  # of a burst
 LARGE_VALUES, LARGE_BYTES, AMPLIFIED_TXNS = 16, 256 << 10, 64  # together they ask for 256 MiB
+VOLUMES_MIB = (96, 160, 256, 400, 512)  # their segments have 1, 2, 4, 4 and 8 MiB
 FOLDERS, BATCH_KEYS, VALUE_BYTES = 16, 100, 2000
 REFUSALS = 10  # without a success between them; the first ones end when the past has given way, and the logs are cut
 
@@ -133,6 +135,51 @@ def keys_fill_the_disks(world, dice, _seconds):
         wait_until(stays_full, "the disks to stay full", ANSWER_SECONDS)
         burst(lambda folder: insist(world.all, "DELETE", f"/v1/kv?prefix=~fill/{folder}/"), range(FOLDERS))
         wait_back(world)
+
+
+def restart_with(world, node, options):
+    node.stop()
+    node.options = options
+    node.start()
+    wait_back(world)
+
+
+def check_snapshot(world, node):
+    """A change of the leader may end one."""
+
+    def save():
+        with contextlib.suppress(grpc.RpcError), connect(world, node) as channel:
+            pieces = etcdrpc.MaintenanceStub(channel).Snapshot(etcdrpc.SnapshotRequest(), PATIENCE, admin)
+            return b"".join(piece.blob for piece in pieces)
+        return None
+
+    admin = [("token", world.access.admin)] if world.access else []
+    snapshot = wait_until(save, f"a snapshot of {node.id}", ANSWER_SECONDS)
+    assert len(snapshot) > LARGE_VALUES * LARGE_BYTES
+    subprocess.run([os.path.join(BUILD, "holdfastctl"), "backup", "--verify", "-"], input=snapshot, check=True, stdout=subprocess.DEVNULL)
+
+
+@nemesis("disk", goes_on=False, alone=True)
+def defaults_on_small_volumes(world, dice, _seconds):
+    """One after the other, the nodes move to volumes of different sizes, and take their defaults. Overwrites of more than the
+    smallest one fill none. Then a node that has no room for a temporary file gives a snapshot."""
+    given = {node: node.options for node in world.all}
+    for node, size in zip(dice.sample(world.all, len(world.all)), itertools.cycle(VOLUMES_MIB)):
+        node.may_forget = True
+        node.resize_disk(size * MIB)
+        derived = {name: value for name, value in given[node].items() if name not in ("log-segment", "log-budget", "window-disk")}
+        restart_with(world, node, derived | {"etcd-snapshots": "yes"})
+    logged = {node: node.logged() for node in world.all}
+    for n in range(VOLUMES_MIB[0] * MIB // LARGE_BYTES):
+        insist(world.all, "PUT", f"/v1/kv/~large/{n % LARGE_VALUES}", data=dice.randbytes(LARGE_BYTES))
+    for node in world.all:
+        assert "the filesystem is full" not in node.log_from(logged[node]), f"overwrites have filled the volume of {node.id}"
+    with small_disks(world, {(cramped := dice.choice(world.all)): MIB}):
+        check_snapshot(world, cramped)
+    insist(world.all, "DELETE", "/v1/kv?prefix=~large/")
+    for node in world.all:
+        node.resize_disk(DISK_BYTES)
+        restart_with(world, node, given[node])
 
 
 # --- sectors that cannot be read ---
