@@ -17,7 +17,7 @@ from small_disks import MIB, empty, fill, free, small_fixture  # noqa: F401
 from under_load import Load, leader_of, metric_of, status, wait_equal
 
 LARGE = {"log-segment": "64MiB", "log-budget": "256MiB", "log-image_budget": "1GiB", "window-memory": "256MiB"}
-ON_256_MIB = {"log-segment": "4MiB", "log-budget": "16MiB", "log-image_budget": "64MiB", "window-memory": "16MiB"}
+ON_256_MIB = {"log-segment": "4MiB", "log-budget": "16MiB", "log-image_budget": "16MiB", "window-memory": "16MiB"}
 
 
 def put(node, key, value=b"1"):
@@ -67,7 +67,7 @@ def test_256_mib_take_overwrites_of_twice_their_size(nodes, small, program):
 
 def test_options_that_are_given_count_as_given(nodes, small):
     node = small(nodes.node(log_segment="64MiB", window_memory="256MiB"), 1024 * MIB).start()
-    assert sizes_of(node) == LARGE | {"log-budget": "64MiB", "log-image_budget": "256MiB"}
+    assert sizes_of(node) == LARGE | {"log-budget": "64MiB", "log-image_budget": "64MiB"}
     assert status(node)["free_mark"] == 192 * MIB
 
 
@@ -81,7 +81,7 @@ def test_a_volume_that_grows_counts_from_the_next_start_and_its_window_never_shr
     node.wait_log("the configuration was reloaded changes=0")
     node.stop()
     grown = {"log-budget": "64MiB", "window-memory": "64MiB"}
-    assert sizes_of(node.start()) == grown | {"log-segment": "16MiB", "log-image_budget": "256MiB"}
+    assert sizes_of(node.start()) == grown | {"log-segment": "16MiB", "log-image_budget": "64MiB"}
     node.stop()
     resize(node, 256 * MIB)
     assert sizes_of(node.start()) == ON_256_MIB | grown
@@ -98,7 +98,7 @@ def test_a_directory_of_an_earlier_version_keeps_its_past_and_gets_smaller_reser
     for name in LARGE:
         node.options.pop(name.replace("_", "-"))
     for _ in range(2):
-        assert sizes_of(node.start()) == LARGE | {"log-segment": "16MiB", "log-image_budget": "256MiB"}
+        assert sizes_of(node.start()) == LARGE | {"log-segment": "16MiB", "log-image_budget": "64MiB"}
         assert status(node)["free_mark"] == os.path.getsize(f"{node.data}/ballast") == 48 * MIB
         past.churn(node, 60)
         past.expect(node, past.first)

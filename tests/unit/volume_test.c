@@ -38,9 +38,9 @@ static void the_defaults_shrink_below_a_large_volume(void **state)
 	assert_defaults((struct volume){ 0 }, large);
 	assert_defaults((struct volume){ VOLUME_LARGE_BYTES, VOLUME_LARGE_BYTES }, large);
 	assert_defaults(
-	    (struct volume){ 4000 * MIB, 4000 * MIB }, (struct volume_defaults){ 32, 250, 1000, 250, 1000 });
+	    (struct volume){ 4000 * MIB, 4000 * MIB }, (struct volume_defaults){ 32, 250, 976, 250, 1000 });
 	assert_defaults(
-	    (struct volume){ 256 * MIB, 256 * MIB }, (struct volume_defaults){ 4, 16, 64, 16, 64 });
+	    (struct volume){ 256 * MIB, 256 * MIB }, (struct volume_defaults){ 4, 16, 16, 16, 64 });
 	assert_defaults((struct volume){ 4096, 4096 }, (struct volume_defaults){ 1, 1, 1, 1, 1 });
 }
 
@@ -48,9 +48,9 @@ static void a_directory_from_a_larger_volume_keeps_its_window_and_a_budget_that_
 {
 	(void)state;
 	assert_defaults((struct volume){ 1024 * MIB, VOLUME_LARGE_BYTES },
-	    (struct volume_defaults){ 16, 256, 256, 256, 1024 });
+	    (struct volume_defaults){ 16, 256, 64, 256, 1024 });
 	assert_defaults((struct volume){ 256 * MIB, VOLUME_LARGE_BYTES },
-	    (struct volume_defaults){ 4, 128, 64, 256, 1024 });
+	    (struct volume_defaults){ 4, 128, 16, 256, 1024 });
 }
 
 static void a_new_node_leaves_three_quarters_of_a_volume_to_its_data(void **state)
