@@ -183,10 +183,15 @@ static void rest_from_step(void)
 	behind.since = clock_now();
 }
 
+#define BUSY_PAGE_MS 10
+
 /* Berkeley DB calls this to yield: for a given time, or, with zeros, after each FILES_PAGES_A_STEP pages. */
 static int on_db_pause(u_long seconds, u_long us)
 {
-	if (seconds > 0 || us > 0)
+	/* A checkpoint waits a whole second for a page that is in use. Meanwhile no file is removed, and a small disk fills up. */
+	if (seconds == 1 && us == 0)
+		rest_for(span_ms(BUSY_PAGE_MS));
+	else if (seconds > 0 || us > 0)
 		rest_for(span_us((int64_t)(seconds * 1000000 + us)));
 	else if (behind.on && behind.between != NULL)
 		rest_from_step();
