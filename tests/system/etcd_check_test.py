@@ -19,6 +19,8 @@ from small_disks import MIB, FILLER, fill, small_fixture  # noqa: F401
 from wired import peer_tls, start_wired_etcds, swap_wired, wire, wired_flags, writes
 
 PLAIN, WITH_TLS = "http://127.0.0.1:{p}", "https://127.0.0.9:{p}"
+# One walk of the database then outlasts many commits, as that of a large one does.
+SLOW_READS = ["strace", "-f", "--seccomp-bpf", "-o", "/dev/null", "-e", "trace=pread64", "-e", "inject=pread64:delay_enter=300"]
 
 
 def run_check(*flags, before=(), **how):
@@ -184,7 +186,7 @@ def test_certificates_are_judged_both_ways(nodes, wrong, phrases):
 
 
 def test_files_that_change_give_no_false_finding_and_hide_no_true_one(nodes):
-    (node,) = start(nodes, "a", PLAIN, "--backend-batch-interval=2ms", "--snapshot-count=200")
+    (node,) = start(nodes, "a", PLAIN, "--backend-batch-interval=40ms", "--snapshot-count=200")
     client, done = client_of(User(node)), threading.Event()
     for i in range(400):
         client("Put", key=b"big%d" % i, value=bytes(50_000))
@@ -204,6 +206,7 @@ def test_files_that_change_give_no_false_finding_and_hide_no_true_one(nodes):
             for _ in range(8):
                 found = check(node)
                 assert_findings(found["problem"] + found["warning"])
+            assert_findings(check(node, before=SLOW_READS)["problem"])
             client("Put", key=b"z" * 5000)
             for _ in range(8):
                 assert_findings(check(node)["problem"], "the key zzz")

@@ -11,6 +11,7 @@ struct live_run {
 	struct file_work work;
 	struct buf rows; /* key and value of each */
 	size_t bytes_most;
+	uint64_t file_bytes; /* of the pages in use at the first run that counts */
 	bool is_full, has_bucket;
 };
 
@@ -29,7 +30,7 @@ static bool try_live_run(
     const struct bolt *b, const char *bucket, struct bytes after, bool wants_rows, struct live_run *run)
 {
 	const uint64_t commit = bolt_newest_commit(b);
-	struct bolt now;
+	struct bolt now = { .fd = -1 };
 
 	buf_clear(&run->rows);
 	buf_clear(&run->work.why);
@@ -37,7 +38,11 @@ static bool try_live_run(
 	run->is_full = false;
 	run->has_bucket = bolt_open(&now, &run->work, b->fd) &&
 			  bolt_search(&now, bucket, after, wants_rows ? keep_live_row : NULL, run);
-	return bolt_newest_commit(b) == commit;
+	if (bolt_newest_commit(b) != commit)
+		return false;
+	if (run->file_bytes == 0)
+		run->file_bytes = now.pages * now.page_bytes;
+	return true;
 }
 
 static bool read_live_run(
@@ -58,16 +63,19 @@ bool bolt_live_search(const struct bolt *b, const char *bucket, bolt_visitor vis
 {
 	struct live_run run = { .bytes_most = RUN_BYTES_MOST, .is_full = true };
 	struct buf last = { 0 };
+	uint64_t visited = 0;
 
-	while (run.is_full && b->work->error == ERR_OK &&
+	/* etcd may append rows faster than they are read. Those that were there at the start have no more bytes than the file had. */
+	while (run.is_full && visited <= run.file_bytes && b->work->error == ERR_OK &&
 	       read_live_run(b, bucket, buf_bytes(&last), visit != NULL, &run))
 		for (struct reader r = reader_of(buf_bytes(&run.rows));
 		     visit != NULL && r.left > 0 && b->work->error == ERR_OK;) {
-			const struct bytes key = wire_get_bytes(&r);
+			const struct bytes key = wire_get_bytes(&r), value = wire_get_bytes(&r);
 
 			buf_clear(&last);
 			buf_append(&last, key);
-			visit(arg, key, wire_get_bytes(&r));
+			visited += key.size + value.size;
+			visit(arg, key, value);
 		}
 	buf_free(&last);
 	buf_free(&run.rows);
