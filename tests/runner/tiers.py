@@ -63,7 +63,8 @@ LONGEST = ("crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills
 LONG_SYSTEM = ("crash", "repair", "valgrind", "image", "kills", "ipc_kills", "log_budget", "flow", "stalled_log", "consul_large",
                "etcd_takeover", "etcd_extremes", "memory_budget", "standby", "room", "reserve", "agreement", "join", "rebuild", "rolling",
                "shipping", "tls_http", "window", "etcd_differential", "etcd_operator", "systemd", "configure", "from_etcd_page",
-               "tls_rotation", "etcd_takeover_doubts", "etcd_replay", "etcd_repair")
+               "tls_rotation", "etcd_takeover_doubts", "etcd_replay", "etcd_repair",
+               "slow_disks", "request_memory", "etcd_log_level", "etcd_peer_urls", "etcd_check", "small_volume", "etcd_takeover_places")
 # System tests that fail when a leader changes or a start takes seconds, which a busy machine may bring about.
 ALONE = ("flow", "stalled_log", "locks")
 # Long system tests that are not about the device. Their nodes lie in memory if there is room, which takes a seventh less processor time.
