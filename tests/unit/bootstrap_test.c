@@ -56,7 +56,7 @@ static struct alone *start_initial(const char *order, bool exists)
 			.listing = { id, CLUSTER_ID, bytes_text(peer), .unstarted = true } });
 	}
 	a->level_most = a->level_said = FEATURE_LEVEL_MOST;
-	a->initial = (struct initial_cluster){ blob_new(buf_bytes(&data)), 100, exists, NULL };
+	a->initial = (struct initial_cluster){ blob_new(buf_bytes(&data)), 100, exists, .takeover = NULL };
 	alone_kill(a);
 	blob_unref(a->initial.members);
 	a->initial.members = NULL;
