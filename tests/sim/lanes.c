@@ -17,9 +17,12 @@ static struct sim_lane *lane_of(struct lane *l)
 	return (struct sim_lane *)l;
 }
 
-static bool is_in_spell(const struct universe *u)
+static bool is_in_spell(const struct node *n)
 {
-	return !u->nemesis.stopped && u->nemesis.spell.until.ns > u->now.ns;
+	const struct universe *u = n->universe;
+
+	return !u->nemesis.stopped && u->nemesis.spell.spared != n->number &&
+	       u->nemesis.spell.until.ns > u->now.ns;
 }
 
 /* What a turn costs: mostly little, on a slow disk up to seconds */
@@ -28,7 +31,7 @@ static struct span cost(struct node *n)
 	const struct plan *p = &n->universe->plan;
 	const struct slow_spell *spell = &n->universe->nemesis.spell;
 
-	if (is_in_spell(n->universe))
+	if (is_in_spell(n))
 		return dice_span(&n->dice, (struct span){ spell->turn.ns * 3 / 4 }, spell->turn);
 	if (n->slow_until.ns > n->universe->now.ns)
 		return dice_span_skewed(&n->dice, p->disk_least, p->disk_slow_most);
@@ -44,7 +47,7 @@ static void begin(struct sim_lane *l)
 	if (l->busy || STAILQ_EMPTY(&l->queued))
 		return;
 	/* A job that comes before the effect joins the turn. It would then get a quick sync from a disk that is meant to be slow. */
-	if (is_in_spell(l->node->universe))
+	if (is_in_spell(l->node))
 		before = span_us(0);
 	l->busy = true;
 	universe_add(l->node->universe, before, &work_kind, l->node->number, l->number,

@@ -37,7 +37,7 @@ static void judge_spell(struct universe *u, const struct event *e)
 		return;
 	if (node_leading(u) == NULL)
 		universe_fail(u, "nobody leads on disks that take %" PRId64 " ms", span_to_ms(s->turn));
-	if (!s->has_killed && highest_term(u) != s->term)
+	if (!s->has_killed && s->spared == NOBODY && highest_term(u) != s->term)
 		universe_fail(u,
 		    "the term rose from %" PRIu64 " to %" PRIu64 " because all disks take %" PRId64 " ms",
 		    s->term, highest_term(u), span_to_ms(s->turn));
@@ -66,6 +66,7 @@ bool strike_all_slow(struct universe *u)
 	s->next = instant_add(s->until, span_times(length, is_only_fault(&u->plan) ? 1 : 4));
 	s->term = highest_term(u);
 	s->has_killed = dice_chance(dice, 400000);
+	s->spared = dice_chance(dice, 400000) ? (leader->number + 1) % u->plan.nodes : NOBODY;
 	if (s->has_killed) {
 		node_crash(leader, false);
 		node_restart_later(

@@ -9,6 +9,7 @@
  *
  *	the cluster has a leader, and the term that it had before (E16)
  *	if the spell began with the death of the leader, there is a new one (E17)
+ *	so there is if one follower's disk stays fast, which may then take over
  */
 struct universe;
 
@@ -18,6 +19,7 @@ struct slow_spell {
 	struct span turn; /* of a lane */
 	uint64_t term; /* at its beginning */
 	bool has_killed;
+	int spared; /* the node whose disk stays fast, or NOBODY */
 };
 
 bool strike_all_slow(struct universe *u);

@@ -126,7 +126,10 @@ struct raft {
 	struct raft_pos answered; /* its last acceptance of an append on this connection */
 
 	/* Elections. */
-	enum quorum_vote votes[RAFT_MEMBERS_MAX]; /* parallel to the configuration's members */
+	enum quorum_vote prevotes[RAFT_MEMBERS_MAX],
+	    votes[RAFT_MEMBERS_MAX]; /* parallel to the configuration's members */
+	bool
+	    stands; /* `votes` still count: it has been a candidate of this term, and no follower or leader since */
 	struct instant stood; /* when the votes of this candidacy were requested */
 	uint64_t vote_ticket; /* a candidate's own vote counts when this ticket is durable (D2) */
 	uint64_t hard_ticket; /* term and vote are durable with it */

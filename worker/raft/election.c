@@ -40,11 +40,6 @@ void reset_election(struct raft *r, struct instant now)
 	r->election_at = instant_add(least, random_span(r, r->o.election));
 }
 
-static void clear_votes(struct raft *r)
-{
-	memset(r->votes, 0, sizeof(r->votes));
-}
-
 static void set_term(struct raft *r, uint64_t term, uint64_t vote)
 {
 	/* Terms never fall, and a vote is never changed within a term (§3.4). */
@@ -55,16 +50,25 @@ static void set_term(struct raft *r, uint64_t term, uint64_t vote)
 	r->hard_dirty = true;
 }
 
-/* The answer of a member to this candidacy; `arg` is the core. */
-static enum quorum_vote vote_of(void *arg, uint64_t id)
+static enum quorum_vote find_vote(const struct raft *r, const enum quorum_vote *tally, uint64_t id)
 {
-	const struct raft *r = arg;
 	const struct raft_config *c = config_now(r);
 
 	for (size_t i = 0; i < c->count; i++)
 		if (c->members[i] == id)
-			return r->votes[i];
+			return tally[i];
 	return VOTE_NONE;
+}
+
+/* The answer of a member to this candidacy; `arg` is the core. */
+static enum quorum_vote vote_of(void *arg, uint64_t id)
+{
+	return find_vote(arg, ((const struct raft *)arg)->votes, id);
+}
+
+static enum quorum_vote prevote_of(void *arg, uint64_t id)
+{
+	return find_vote(arg, ((const struct raft *)arg)->prevotes, id);
 }
 
 static void start_leading(struct raft *r, struct instant now)
@@ -105,6 +109,7 @@ void become_follower(struct raft *r, uint64_t term, uint64_t leader, struct inst
 	if (r->role != RAFT_FOLLOWER || term != r->hard.term)
 		reset_election(r, now);
 	r->role = RAFT_FOLLOWER;
+	r->stands = false;
 	if (term > r->hard.term)
 		set_term(r, term, 0);
 	r->leader = leader;
@@ -113,26 +118,22 @@ void become_follower(struct raft *r, uint64_t term, uint64_t leader, struct inst
 
 static void become_leader(struct raft *r, struct instant now)
 {
-	assert(r->role == RAFT_CANDIDATE);
+	assert(r->stands);
 	r->role = RAFT_LEADER;
+	r->stands = false;
 	r->leader = r->o.self;
 	thrift_begin(r, now);
 	start_leading(r, now);
 	check(r);
 }
 
-static void note_vote(struct raft *r, uint64_t id, bool granted)
+static void note_vote(const struct raft *r, enum quorum_vote *tally, uint64_t id, bool granted)
 {
 	const struct raft_config *c = config_now(r);
 
 	for (size_t i = 0; i < c->count; i++)
-		if (c->members[i] == id && r->votes[i] == VOTE_NONE)
-			r->votes[i] = granted ? VOTE_YES : VOTE_NO;
-}
-
-static enum quorum_verdict decide(struct raft *r)
-{
-	return quorum_decide(&config_now(r)->quorum, vote_of, r);
+		if (c->members[i] == id && tally[i] == VOTE_NONE)
+			tally[i] = granted ? VOTE_YES : VOTE_NO;
 }
 
 /* Asks for pre-votes, and repeats that soon, because a pre-vote changes nothing on any node. A node that refused
@@ -143,8 +144,8 @@ static void become_pre_candidate(struct raft *r, struct instant now)
 
 	r->role = RAFT_PRE_CANDIDATE;
 	r->leader = 0;
-	clear_votes(r);
-	note_vote(r, r->o.self, true);
+	memset(r->prevotes, 0, sizeof(r->prevotes));
+	note_vote(r, r->prevotes, r->o.self, true);
 	r->election_at = instant_add(
 	    instant_add(now, (struct span){ r->o.heartbeat.ns / 2 }), random_span(r, r->o.heartbeat));
 	for (size_t i = 0; i < c->count; i++) {
@@ -169,7 +170,8 @@ static void become_candidate(struct raft *r, bool transfer, struct instant now)
 	r->role = RAFT_CANDIDATE;
 	r->leader = 0;
 	set_term(r, r->hard.term + 1, r->o.self);
-	clear_votes(r);
+	memset(r->votes, 0, sizeof(r->votes));
+	r->stands = true;
 	/* The ticket of the next raft_ready(), which persists the new term. */
 	r->vote_ticket = r->ticket_given + 1;
 	r->stood = now;
@@ -187,22 +189,25 @@ static void become_candidate(struct raft *r, bool transfer, struct instant now)
 	check(r);
 }
 
+/* If a majority has refused, waiting for the timeout is pointless (E4). */
+static void count_prevotes(struct raft *r, struct instant now)
+{
+	const enum quorum_verdict verdict = quorum_decide(&config_now(r)->quorum, prevote_of, r);
+
+	if (verdict == QUORUM_WON)
+		become_candidate(r, false, now);
+	else if (verdict == QUORUM_LOST)
+		become_follower(r, r->hard.term, 0, now);
+}
+
 static void count_votes(struct raft *r, struct instant now)
 {
-	switch (decide(r)) {
-	case QUORUM_WON:
-		if (r->role == RAFT_PRE_CANDIDATE)
-			become_candidate(r, false, now);
-		else
-			become_leader(r, now);
-		break;
-	/* A majority has refused, so waiting for the timeout is pointless (E4). */
-	case QUORUM_LOST:
+	const enum quorum_verdict verdict = quorum_decide(&config_now(r)->quorum, vote_of, r);
+
+	if (verdict == QUORUM_WON)
+		become_leader(r, now);
+	else if (verdict == QUORUM_LOST && r->role == RAFT_CANDIDATE)
 		become_follower(r, r->hard.term, 0, now);
-		break;
-	case QUORUM_PENDING:
-		break;
-	}
 }
 
 /* A leader or voter that the newest configuration removes may have to win one more election: until that configuration
@@ -239,7 +244,7 @@ void stand(struct raft *r, struct instant now)
 		return;
 	}
 	become_pre_candidate(r, now);
-	count_votes(r, now);
+	count_prevotes(r, now);
 }
 
 bool leader_is_heard(const struct raft *r, struct instant now)
@@ -272,7 +277,7 @@ static void give_way(struct raft *r, const struct raft_message *m, struct instan
 }
 
 /* Answers without changing the term or the vote (E2). While this node hears a leader, it doesn't answer at all: the sender is
- * cut off from the leader or impatient (§4.2.3). */
+ * cut off from the leader or impatient (§4.2.3). Nor does it agree while it writes its vote, which a faster node would discard (E17). */
 void on_prevote(struct raft *r, const struct raft_message *m, struct instant now)
 {
 	struct raft_message *answer;
@@ -281,6 +286,8 @@ void on_prevote(struct raft *r, const struct raft_message *m, struct instant now
 	if (leader_is_heard(r, now))
 		return;
 	grant = m->term > r->hard.term && log_is_enough(r, m->prevote.last_term, m->prevote.last_index);
+	if (grant && r->hard.vote != 0 && r->ticket_durable < r->hard_ticket)
+		return;
 	answer = send_now(r, RAFT_PREVOTE_ANSWER, m->from);
 	answer->prevote_answer.granted = grant;
 	/* A refusal carries this node's own term, from which the sender may learn that it is behind. */
@@ -297,8 +304,8 @@ void on_prevote_answer(struct raft *r, const struct raft_message *m, struct inst
 	/* A grant carries the term that was asked for, which is one higher than the sender's. */
 	if (r->role != RAFT_PRE_CANDIDATE || m->term != r->hard.term + (granted ? 1 : 0))
 		return;
-	note_vote(r, m->from, granted);
-	count_votes(r, now);
+	note_vote(r, r->prevotes, m->from, granted);
+	count_prevotes(r, now);
 }
 
 /* The message's term is this node's own or a lower one; raft_receive() has handled a higher one. A node votes even if
@@ -320,11 +327,12 @@ void on_vote(struct raft *r, const struct raft_message *m, struct instant now)
 	}
 }
 
+/* The vote of a slow disk may come when this node asks for pre-votes again. That has changed neither its term nor its log (E17). */
 void on_vote_answer(struct raft *r, const struct raft_message *m, struct instant now)
 {
-	if (r->role != RAFT_CANDIDATE || m->term != r->hard.term)
+	if (!r->stands || m->term != r->hard.term)
 		return;
-	note_vote(r, m->from, m->vote_answer.granted);
+	note_vote(r, r->votes, m->from, m->vote_answer.granted);
 	count_votes(r, now);
 }
 
@@ -343,7 +351,7 @@ void count_own_vote(struct raft *r, struct instant now)
 {
 	if (r->role != RAFT_CANDIDATE || r->ticket_durable < r->vote_ticket)
 		return;
-	note_vote(r, r->o.self, true);
+	note_vote(r, r->votes, r->o.self, true);
 	count_votes(r, now);
 }
 

@@ -18,6 +18,8 @@ void check(const struct raft *r)
 	assert(r->role == RAFT_LEADER || r->leader != r->o.self);
 	assert(r->role != RAFT_CANDIDATE || (r->leader == 0 && r->hard.vote == r->o.self));
 	assert(r->role != RAFT_PRE_CANDIDATE || r->leader == 0);
+	assert(r->role == RAFT_PRE_CANDIDATE ? !r->stands || r->hard.vote == r->o.self
+					     : r->stands == (r->role == RAFT_CANDIDATE));
 	assert((r->role == RAFT_LEADER) == (r->peers != NULL));
 	assert(r->ticket_durable <= r->ticket_given);
 	for (size_t i = 0; i < r->peer_count; i++)

@@ -93,11 +93,18 @@ static bool is_much_shorter(const struct raft *r, struct span time, struct insta
 	return span_times(time, BETTER_FACTOR).ns < instant_between(r->pace.stall.since, now).ns;
 }
 
+static bool has_hung(const struct raft *r, struct instant now)
+{
+	return instant_passed(
+	    instant_add(r->pace.stall.since, span_times(r->o.election, HUNG_ELECTIONS)), now);
+}
+
+/* A full disk is better only than one that hangs. */
 static bool could_lead(const struct raft *r, const struct progress *p, struct instant now)
 {
 	return !p->down && is_heard(r, p, now) && !p->quarantined &&
 	       voter_set_has(&config_now(r)->quorum.incoming, p->id) &&
-	       (p->space == RAFT_SPACE_ENOUGH || r->space != RAFT_SPACE_ENOUGH);
+	       (p->space == RAFT_SPACE_ENOUGH || r->space != RAFT_SPACE_ENOUGH || has_hung(r, now));
 }
 
 /* Returns the most up-to-date voter whose disk is better, or NULL. Only entries that were added from `since` on count. */
@@ -154,9 +161,7 @@ enum raft_disk raft_disk(const struct raft *r, struct instant now)
 
 	if (!pace_is_stalled(r, now))
 		return RAFT_DISK_WORKS;
-	if (s->gives_way ||
-	    (instant_passed(instant_add(s->since, span_times(r->o.election, HUNG_ELECTIONS)), now) &&
-		is_much_shorter(r, raft_write_time(r, now), now)))
+	if (s->gives_way || (has_hung(r, now) && is_much_shorter(r, raft_write_time(r, now), now)))
 		return RAFT_DISK_HANGS;
 	return RAFT_DISK_SLOW;
 }
