@@ -429,6 +429,23 @@ static void a_connection_with_much_work_waits_unread_and_alone(void **state)
 	client_close(other);
 }
 
+static void a_client_cannot_hide_its_work_in_many_connections(void **state)
+{
+	struct client *other;
+
+	(void)state;
+	open_with(small(1024 * KIB), WIDE);
+	other = client_open(f, WIDE);
+	exchange_count_work(begin_much_work(c, 1), 260 * KIB);
+	exchange_count_work(begin_much_work(other, 1), KIB);
+	client_get(other, 3, "/a");
+	client_settle(other);
+	assert_int_equal(other->ends, 0);
+	exchange_count_work(f->later, 0);
+	client_await(other, ":status=200");
+	client_close(other);
+}
+
 static void a_client_that_is_not_read_is_not_slow(void **state)
 {
 	struct server_options o = impatient();
@@ -482,6 +499,7 @@ int main(void)
 		TEST(one_connection_gets_half_of_the_memory),
 		TEST(held_requests_cannot_fill_the_memory),
 		TEST(a_connection_with_much_work_waits_unread_and_alone),
+		TEST(a_client_cannot_hide_its_work_in_many_connections),
 		TEST(a_client_that_is_not_read_is_not_slow),
 		TEST(credit_passes_requests_that_wait_behind_work),
 		TEST(an_answer_that_has_no_room_is_dropped),

@@ -38,9 +38,11 @@ static void pass_with_voter(struct alone *a, int64_t ms, bool is_fast)
 	}
 }
 
-static void write_at_limit(struct alone *a, uint64_t id)
+static void write_at_limit(struct alone *a, uint64_t id, uint32_t patience_ms)
 {
-	struct ipc_request q = { .id = id, .kind = REQUEST_WRITE, .time_ms = 5000, .at_limit = 1 };
+	struct ipc_request q = {
+		.id = id, .kind = REQUEST_WRITE, .time_ms = 5000, .patience_ms = patience_ms
+	};
 	struct buf steps = { 0 }, operation = { 0 };
 
 	kv_put_step(&steps, bytes_text("key"), bytes_text("value"), (struct bytes){ NULL, 0 });
@@ -96,7 +98,7 @@ static void slow_sync_extends_the_limit_of_a_request_that_waits(void **state)
 	struct alone *a = leader_with_waiting_log();
 
 	(void)state;
-	write_at_limit(a, 1);
+	write_at_limit(a, 1, UINT32_MAX);
 	pass_with_voter(a, 1000, false);
 	alone_log_turn(a);
 	assert_true(still_waits(a, 1, 8500));
@@ -110,9 +112,12 @@ static void slow_sync_does_not_extend_the_time_of_a_client(void **state)
 
 	(void)state;
 	alone_write(a, 1, "key");
+	write_at_limit(a, 2, 2000);
 	pass_with_voter(a, 1000, false);
 	alone_log_turn(a);
 	assert_false(still_waits(a, 1, 4500));
+	assert_true(still_waits(a, 2, 1000));
+	assert_false(still_waits(a, 2, 1500));
 	alone_free(a);
 }
 
@@ -121,7 +126,7 @@ static void sync_that_hangs_extends_nothing(void **state)
 	struct alone *a = leader_with_waiting_log();
 
 	(void)state;
-	write_at_limit(a, 1);
+	write_at_limit(a, 1, UINT32_MAX);
 	assert_true(still_waits(a, 1, 4500));
 	assert_false(still_waits(a, 1, 1000));
 	assert_int_equal(alone_view(a).role, RAFT_LEADER);

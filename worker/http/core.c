@@ -186,10 +186,10 @@ bool core_lacks_room(const struct server_core *s, const struct requester *r)
 	       all > most + most / OVERDRAFT_PART;
 }
 
-bool core_has_much_work(const struct server_core *s, size_t own)
+bool core_has_much_work(const struct server_core *s, const struct requester *r)
 {
-	return own > 0 && !fair_limit_admits(
-			      (struct fair_limit){ s->options.buffered_max / WORK_PART, s->work, own }, 0);
+	return !fair_limit_admits(
+	    (struct fair_limit){ s->options.buffered_max / WORK_PART, s->work, r->work }, 0);
 }
 
 static void recount_shared(struct server_core *s, size_t before)

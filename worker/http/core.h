@@ -139,8 +139,8 @@ void core_charge(struct server_core *s, struct charge *c, size_t buffered, size_
 void core_count_endless(struct server_core *s, struct charge *c, bool endless);
 /* Do all connections together hold more than their limit? A client that holds little may overdraw it. */
 bool core_lacks_room(const struct server_core *s, const struct requester *r);
-/* Must a connection with this much work wait for some of it to end? One that has little may overdraw, and one without never waits. */
-bool core_has_much_work(const struct server_core *s, size_t own);
+/* Must this client's connections that have work wait for some of it to end? A client that has little may overdraw. */
+bool core_has_much_work(const struct server_core *s, const struct requester *r);
 /* Makes *shared this body, and takes the claim, which may be empty. `movable` is as in struct response. */
 void core_share(struct server_core *s, struct shared_body **shared, struct bytes body, struct buf *movable,
     struct memory_claim *claim);

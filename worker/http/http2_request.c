@@ -160,12 +160,18 @@ static bool must_wait(const struct http2_stream *st)
 	       !s->handlers->passes(s->arg, &st->exchange, request_of_stream(st));
 }
 
+/* The end of its own work wakes a connection, so one without any never waits. */
+static bool has_much_http2_work(const struct http2 *c)
+{
+	return c->work > 0 && core_has_much_work(c->server, c->connection.requester);
+}
+
 /* A connection that needs credit is read on, so thousands may wait. Small ones then begin, before they take the room of answers. */
 static bool must_wait_behind_work(const struct http2_stream *st)
 {
 	struct server_core *s = st->conn->server;
 
-	if (!core_has_much_work(s, st->conn->work))
+	if (!has_much_http2_work(st->conn))
 		return false;
 	if (st->head.fields.size + st->body.size <= EXCHANGE_SMALL_BYTES &&
 	    s->buffered + s->elsewhere > s->options.buffered_max / BEHIND_WORK_PART)
@@ -340,7 +346,7 @@ static bool must_yield(const struct http2_stream *st)
 
 static struct http2_stream *next_due_stream(const struct http2 *c)
 {
-	if (TAILQ_EMPTY(&c->behind_work) || core_has_much_work(c->server, c->work))
+	if (TAILQ_EMPTY(&c->behind_work) || has_much_http2_work(c))
 		return TAILQ_FIRST(&c->due);
 	return TAILQ_FIRST(&c->behind_work);
 }

@@ -60,6 +60,7 @@ void http2_stream_count_work(struct http2_stream *st, size_t bytes)
 	if (bytes < st->work && !TAILQ_EMPTY(&c->behind_work))
 		core_ask_flush(c->server, &c->connection);
 	c->work = c->work - st->work + bytes;
+	c->connection.requester->work = c->connection.requester->work - st->work + bytes;
 	c->server->work = c->server->work - st->work + bytes;
 	st->work = bytes;
 }

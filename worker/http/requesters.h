@@ -12,7 +12,7 @@
 struct requester {
 	struct slice_client time;
 	struct share connections, backlog; /* its parts of those in struct server_core */
-	size_t buffered, endless; /* likewise */
+	size_t buffered, endless, work; /* likewise */
 	uint64_t pause; /* the pause that `passed` is of */
 	size_t passed; /* bytes of requests that it has begun during that */
 	size_t references;

@@ -4,6 +4,7 @@
 #include "common/report/log.h"
 #include "worker/http_worker/costs.h"
 #include "worker/http_worker/credential.h"
+#include "worker/http_worker/pacing.h"
 #include "worker/http_worker/passwords.h"
 
 /* While more bytes than this wait to be sent to the consensus worker, the server begins no further requests. */
@@ -49,14 +50,6 @@ static uint64_t group_of_flight(const struct flight *f)
 	return s->credit.group;
 }
 
-/* Would the client wait for longer than [limits] request? */
-static bool is_at_limit(const struct flight *f)
-{
-	struct span most = f->call->http->worker->conf->limits_request;
-
-	return f->wait_ms == 0 && span_to_ms(instant_between(f->begun, f->until)) >= span_to_ms(most);
-}
-
 void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 {
 	struct http *h = f->call->http;
@@ -67,7 +60,7 @@ void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 		.level = (uint8_t)f->level,
 		.time_ms = flight_ms_between(instant_passed(wait_until, now) ? now : wait_until, f->until),
 		.wait_ms = f->wait_ms > 0 ? flight_ms_between(now, wait_until) : f->overtime_ms,
-		.at_limit = is_at_limit(f),
+		.patience_ms = f->patience_ms,
 		.min_revision = f->min_revision,
 		.spared = f->call->call.spared,
 		.cluster = f->cluster,
@@ -283,6 +276,8 @@ static void remove_flight(struct flight *f, bool whole)
 	if (f->stream.begun)
 		--*count_of_streams(f);
 	stop_flowing(f);
+	if (f->work > 0)
+		pacing_count_work(f, 0);
 	if (f->password != NULL)
 		passwords_drop(f);
 	LIST_REMOVE(f, in_call);

@@ -51,6 +51,7 @@ struct flight {
 		bool wants_mark; /* it has not got the progress mark that it has asked for */
 	} watch;
 	uint32_t wait_ms; /* for a lock or a measurement, from `begun` on; 0: the client is no waiter */
+	uint32_t patience_ms; /* as in struct ipc_request */
 	uint32_t extension_ms; /* the most that a slow disk has added to [limits] request while it waited */
 	uint32_t overtime_ms; /* how long after `until` a busy consensus worker may still answer */
 	struct instant begun;

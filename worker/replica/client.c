@@ -38,7 +38,7 @@ static void take_request(struct replica *r, uint32_t client, const struct ipc_re
 		.credential = q->credential,
 		.token = q->token,
 		.operation = q->operation,
-		.at_limit = q->at_limit != 0,
+		.patience = span_ms(q->patience_ms),
 		.leader_only = q->leader_only != 0 };
 	struct buf limit = { 0 };
 	enum err e;

@@ -9,7 +9,10 @@
 /* A node without a cluster has no log yet. Its first request also waits for the founding, so two syncs count as one. */
 static struct span last_sync_time(const struct replica *r)
 {
-	return r->raft != NULL ? raft_write_time(r->raft, r->now) : r->identity_took;
+	if (r->raft != NULL)
+		return raft_write_time(r->raft, r->now);
+	return instant_passed(instant_add(r->opened, span_ms(EXTENDED_MS_MAX)), r->now) ? span_ms(0)
+											: r->identity_took;
 }
 
 bool slow_disk_is_on(const struct replica *r)

@@ -85,7 +85,7 @@ struct pending {
 	enum read_level level;
 	enum stage stage;
 	struct instant deadline;
-	bool at_limit; /* as in struct request */
+	struct span patience; /* as in struct request */
 	struct instant overtime_end; /* a busy state lane may move the deadline this far */
 	struct instant begun;
 	struct instant asked; /* WRITTEN, INDEXING, ASKED: when it was sent or proposed */

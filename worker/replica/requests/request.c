@@ -122,7 +122,7 @@ struct span request_time_most(const struct replica *r)
 
 struct instant request_deadline(const struct replica *r, const struct request *q)
 {
-	int64_t ns = q->time.ns + (q->at_limit ? slow_disk_extension(r, r->o.request).ns : 0);
+	int64_t ns = q->time.ns + MIN(q->patience.ns, slow_disk_extension(r, r->o.request).ns);
 
 	return instant_add(r->now, (struct span){ MIN(ns, request_time_most(r).ns) });
 }
@@ -150,7 +150,7 @@ struct pending *request_take(
 	p->begun = r->now;
 	if (q->overtime.ns > 0)
 		p->overtime_end = instant_add(instant_add(r->now, q->time), q->overtime);
-	p->at_limit = q->at_limit;
+	p->patience = q->patience;
 	p->needs = needs;
 	p->kind = q->kind;
 	p->level = q->level;
@@ -435,9 +435,9 @@ static bool waits_for_state_lane(const struct replica *r, const struct pending *
 /* The disk may have become slow while the request waited. */
 static struct instant extended_deadline(const struct replica *r, const struct pending *p)
 {
-	struct span extension = slow_disk_extension(r, r->o.request);
+	const struct span extension = { MIN(p->patience.ns, slow_disk_extension(r, r->o.request).ns) };
 
-	if (!p->at_limit || p->leader_only || extension.ns == 0)
+	if (p->leader_only || extension.ns == 0)
 		return r->now;
 	return instant_add(instant_add(p->begun, r->o.request), extension);
 }

@@ -24,7 +24,8 @@ struct request {
 	uint64_t spared; /* as in struct ipc_request; it is not passed on to other nodes */
 	uint64_t flow; /* common/net/flow.h; the principal of `credential` replaces it */
 	struct bytes credential, token, operation;
-	bool at_limit; /* `time` is the node's limit and not the requester's own, so a slow disk extends it */
+	struct span
+	    patience; /* how much longer than `time` the requester would wait; a slow disk may use that up */
 	bool leader_only; /* if another node leads, refuse or redirect it (redirect.h) */
 };
 
