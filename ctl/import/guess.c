@@ -32,6 +32,9 @@ static enum looks judge_base64(struct bytes text, struct bytes decoded)
 	if (text.size >= OPAQUE_BYTES_LEAST && count_characters(text, isupper) > 0 &&
 	    count_characters(text, islower) > 0)
 		return LOOKS_OPAQUE;
+	/* "file" and "Disk" decode to text too. */
+	if (count_characters(bytes_of(text.data + 1, text.size - 1), islower) == text.size - 1)
+		return LOOKS_WORD;
 	return text_is_plain(decoded) ? LOOKS_SHORT_TEXT : LOOKS_WORD;
 }
 

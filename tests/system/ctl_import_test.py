@@ -101,7 +101,7 @@ def test_an_array_of_consul_needs_no_flags(ctl):
 
 
 def test_words_that_are_valid_base64_are_kept_with_a_remark(ctl):
-    for values in (["blue"], ["AAEC"], ["true", "MC41"]):
+    for values in (["blue"], ["file"], ["disk"], ["AAEC"], ["true", "MC41"]):
         entries = [{"key": f"k{n}", "value": value} for n, value in enumerate(values)]
         stored, remark = stored_with_remark(ctl, entries)
         assert stored == [value.encode() for value in values] and "kept as they are written" in remark and "--format consul" in remark
