@@ -57,14 +57,16 @@ KEPT_SEEDS = (
     ("a small revision in pieces, while others have overdrawn the memory", "--seed 1798503774917 --seconds 53"),
 )
 # System tests in the order in which they begin; the others follow. A long one that begins last would run on alone.
-LONGEST = ("crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills", "http_api", "join", "log_budget", "ui", "agreement",
+LONGEST = ("slow_disks", "crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills", "http_api", "join", "log_budget", "ui", "agreement",
            "slow_client", "members", "restore", "tls_http", "window")
 # System tests of the tier LONG.
 LONG_SYSTEM = ("crash", "repair", "valgrind", "image", "kills", "ipc_kills", "log_budget", "flow", "stalled_log", "consul_large",
                "etcd_takeover", "etcd_extremes", "memory_budget", "standby", "room", "reserve", "agreement", "join", "rebuild", "rolling",
                "shipping", "tls_http", "window", "etcd_differential", "etcd_operator", "systemd", "configure", "from_etcd_page",
                "tls_rotation", "etcd_takeover_doubts", "etcd_replay", "etcd_repair",
-               "slow_disks", "request_memory", "etcd_log_level", "etcd_peer_urls", "etcd_check", "small_volume", "etcd_takeover_places")
+               "slow_disks", "request_memory", "etcd_log_level", "etcd_peer_urls", "etcd_check", "small_volume", "etcd_takeover_places",
+               "slow_client", "shipping_s3", "hot", "half_close", "addresses", "value_damage", "backup_schedule", "recover",
+               "copied_directory", "scrub", "passing_on", "restore_target")
 # System tests that fail when a leader changes or a start takes seconds, which a busy machine may bring about.
 ALONE = ("flow", "stalled_log", "locks")
 # Long system tests that are not about the device. Their nodes lie in memory if there is room, which takes a seventh less processor time.

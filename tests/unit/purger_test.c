@@ -125,7 +125,7 @@ static void a_table_that_does_not_fit_fails_the_purge_with_its_cause(void **stat
 	const struct alone_answer *answer;
 
 	(void)state;
-	fake_disk_set_free(a->disk, 40 * MIB);
+	fake_disk_set_free(a->disk, 2 * replica_free_mark_bytes(a->replica->o.segment_bytes));
 	pass_seconds(a, 2);
 	answer = ask_and_wait(a, REQUEST_PURGE);
 	assert_int_equal(answer->error, ERR_CONFLICT);
