@@ -11,18 +11,23 @@
 #include "common/format/etcd_guard.h"
 #include "common/report/log.h"
 
-static void make_directories(const char *path)
+/* With `for_owner`, what root creates belongs to the owner of its parent. */
+static void make_directories(const char *path, bool for_owner)
 {
 	char *copy = xstrdup(path);
 	const char *parent = dirname(copy);
+	struct stat st;
 	int fd;
 
 	if (access(path, F_OK) == -1) {
 		if (errno == ENOENT && strcmp(parent, path) != 0)
-			make_directories(parent);
+			make_directories(parent, for_owner);
 		if (mkdir(path, 0700) == -1 || (fd = open(parent, O_RDONLY | O_CLOEXEC)) == -1 ||
 		    fsync(fd) == -1)
 			fatal(EXIT_FAILURE, "cannot create the directory %s", path);
+		if (for_owner && geteuid() == 0 && fstat(fd, &st) == 0 &&
+		    lchown(path, st.st_uid, st.st_gid) == -1)
+			log_warn("cannot give %s to the owner of %s", path, parent);
 		close(fd);
 	}
 	free(copy);
@@ -47,7 +52,7 @@ static struct disk *open_directory(const char *path)
 {
 	struct disk *d;
 
-	make_directories(path);
+	make_directories(path, false);
 	if ((d = disk_posix_new_for_owner(path)) == NULL)
 		fatal(EXIT_FAILURE, "cannot open the directory %s", path);
 	return d;
@@ -74,7 +79,7 @@ static bool is_usual_wal_dir(const char *path, const char *wal_path)
 
 static void look_into_wal_dir(struct member_dirs *m)
 {
-	make_directories(m->wal_path);
+	make_directories(m->wal_path, true);
 	if (is_usual_wal_dir(m->path, m->wal_path))
 		return;
 	log_warnx("Holdfast's own log lies in %s/" MEMBER_DIR_NODE ", not in --wal-dir", m->path);
@@ -84,10 +89,17 @@ static void look_into_wal_dir(struct member_dirs *m)
 		fatalx(EXIT_FAILURE, "cannot read %s", m->wal_path);
 }
 
-/* A log counts for nothing if it is all that a wiped data directory has left behind its guard. */
-static bool has_data_of_etcd(const struct member_dirs *m)
+/* A log that a wiped data directory has left counts for nothing behind a guard, or if the data is to come from other members. */
+static bool has_data_of_etcd(const struct member_dirs *m, bool joins)
 {
-	return m->has_log || (m->wal_has_log && (m->has_database || !m->wal_has_guard));
+	return m->has_log || (m->wal_has_log && (m->has_database || (!m->wal_has_guard && !joins)));
+}
+
+static bool has_node_dir(const struct member_dirs *m)
+{
+	bool there = false;
+
+	return disk_find(m->disk, "member", strchr(MEMBER_DIR_NODE, '/') + 1, &there) == ERR_OK && there;
 }
 
 static void guard_new_directory(const struct member_dirs *m, bool joins)
@@ -138,12 +150,13 @@ bool member_dir_claim(const char *path, const char *wal_path, bool joins)
 		fatalx(EXIT_FAILURE,
 		    "files of etcd were copied over those of Holdfast in %s; restore into an empty directory",
 		    path);
-	if (!m.has_guard && m.has_log && m.wal_has_log && m.wal_has_guard)
+	/* Without a node, the guard is that of an earlier directory, and the log beside it may be too. */
+	if (!m.has_guard && m.has_log && m.wal_has_log && m.wal_has_guard && !has_node_dir(&m))
 		fatalx(EXIT_FAILURE,
 		    "both %s and %s/" ETCD_WAL_DIR " have a log of etcd; remove the files 0*.wal that do not "
 		    "belong to the database in member/snap",
 		    wal_path, path);
-	if (!m.has_guard && !has_data_of_etcd(&m)) {
+	if (!m.has_guard && !has_data_of_etcd(&m, joins)) {
 		guard_new_directory(&m, joins);
 		guard.done = true;
 	} else if (guard.done && m.wal != NULL && (e = etcd_guard_wal(m.wal)) != ERR_OK) {

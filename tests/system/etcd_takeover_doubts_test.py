@@ -150,6 +150,13 @@ def test_or_the_data_of_holdfast(nodes):
     assert keys(join_empty(b, [a, b])).keys() == {"first", "of Holdfast"}
 
 
+def test_a_locked_node_only_warns_of_another_history(nodes):
+    _, b, _ = let_etcd_go_on(nodes)
+    b.stop()
+    shutil.copy(f"{nodes.directory}/{write_unfinished_guard(nodes)}", f"{b.data}/{GUARD}")
+    launch(b).wait_log("(?s)in spite of this: a has taken over without entries.*waits for a leader to add it")
+
+
 def test_a_source_that_is_put_back_is_not_elected_by_its_old_vote(nodes):
     a, b, c = three_etcds(nodes)
     b.stop()
@@ -205,6 +212,23 @@ def test_members_whose_keys_differ_are_refused_without_an_alarm(nodes, busy):
     serving(launch_etcd(c, initial_cluster(members), JOIN))
     swap_in_order(*members)
     assert [keys(node)["balance"] for node in members] == ["1000001"] * 3
+
+
+def test_a_late_member_that_differs_is_kept_and_can_be_emptied_beside_its_wal_dir(nodes):
+    a, b, c = members = [nodes.node(name) for name in "abc"]
+    flags = (initial_cluster(members), f"--wal-dir={c.data}.wal")
+    for node in members:
+        launch_etcd(node, *flags[: 1 + (node is c)])
+    put(serving(a), "balance", "1000001")
+    wait_until(lambda: keys(c), "the write at c")
+    c.stop()
+    database = pathlib.Path(c.data, "member/snap/db")
+    database.write_bytes(database.read_bytes().replace(b"1000001", b"9000001"))
+    swap_in_order(a, b)
+    assert launch(c, *flags).wait_exit() == 1 and "Either this member is corrupt or the running cluster is" in c.log()
+    assert not list(pathlib.Path(nodes.directory).glob("c*/**/ffff*"))
+    shutil.rmtree(c.data)
+    assert keys(launch(c, *flags, JOIN)) == {"balance": "1000001"}
 
 
 # --- a member without a vote ---

@@ -66,6 +66,18 @@ def test_a_log_that_was_moved_to_the_usual_place_is_guarded_in_both(nodes):
     assert etcd_is_kept_out(node, flag)
 
 
+def test_two_logs_stop_no_takeover_that_has_begun(nodes):
+    node, flag, _ = swapped_with_wal_dir(nodes, "../wal")
+    shutil.rmtree(f"{node.data}/member/holdfast")
+    os.unlink(f"{node.data}/{GUARD}")
+    for log in pathlib.Path(nodes.directory, "wal").glob("0*"):
+        shutil.copy(log, f"{node.data}/member/wal")
+    assert launch(node, flag).wait_exit() == 1 and "have a log of etcd" in node.log()
+    # As a crash between the two guards leaves it.
+    os.mkdir(f"{node.data}/member/holdfast", 0o700)
+    assert keys(launch(node, flag)) == ["old"]
+
+
 def test_a_guard_that_is_left_alone_lets_holdfast_start(nodes):
     node, flag, copy = swapped_with_wal_dir(nodes, "../wal")
     shutil.rmtree(node.data)
@@ -99,14 +111,14 @@ def test_a_database_that_is_copied_back_without_its_log_founds_no_empty_cluster(
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="takes root")
-@pytest.mark.parametrize("has_data", [True, False])
-def test_the_guards_of_root_are_readable_for_the_owner(nodes, has_data):
-    node, wal = nodes.node(), f"{nodes.directory}/wal"
+@pytest.mark.parametrize("has_data, folder", [(True, "wal"), (False, "wal"), (False, "n1/member/wal")])
+def test_the_guards_of_root_are_readable_for_the_owner(nodes, has_data, folder):
+    node, wal = nodes.node(), f"{nodes.directory}/{folder}"
     if has_data:
         start_etcds([node], f"--wal-dir={wal}")[0].stop()
-    for path in node.data, wal:
+    for path in node.data, f"{nodes.directory}/wal":
         os.makedirs(path, 0o700, exist_ok=True)
-    subprocess.run(["chown", "-R", f"{NOBODY}:{NOBODY}", node.data, wal], check=True)
+        subprocess.run(["chown", "-R", f"{NOBODY}:{NOBODY}", path], check=True)
     os.chmod(nodes.directory, 0o755)
     serving(launch(node, f"--wal-dir={wal}")).stop()
     guards = [f"{node.data}/{GUARD}", f"{wal}/{os.path.basename(GUARD)}"]

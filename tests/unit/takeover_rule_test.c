@@ -156,9 +156,6 @@ static enum takeover_doubt doubt_of(struct takeover t, struct peer_takeover othe
 	doubt = takeover_hear(&t, &other);
 	assert_int_equal(t.source.size, doubt == TAKEOVER_NO_DOUBT && other.formed ? other.outline.size : 0);
 	buf_free(&t.source);
-	t.own.locked = true;
-	assert_int_equal(takeover_hear(&t, &other), TAKEOVER_NO_DOUBT);
-	buf_free(&t.source);
 	return doubt;
 }
 
@@ -217,12 +214,29 @@ static void a_vote_from_a_later_log_reveals_a_directory_that_was_put_back(void *
 	    doubt_of(t, (struct peer_takeover){ .term = 2, .index = 11, .vote = 3 }), TAKEOVER_NO_DOUBT);
 }
 
+static void a_node_that_has_taken_over_holds_the_others_only_while_it_is_heard(void **state)
+{
+	const struct peer_takeover survivor = { .member = 3, .formed = 1 },
+				   voter = { .member = 2, .vote = 1, .locked = 1 };
+	struct takeover t = { .own.member = 1, .is_voter = true };
+	struct buf sets = { 0 };
+
+	(void)state;
+	put_voters(&sets, 3);
+	t.voter_sets = buf_bytes(&sets);
+	assert_true(
+	    takeover_decide(&t, (const struct peer_takeover[]){ survivor, voter }, 2) && !t.is_source);
+	assert_true(takeover_decide(&t, &voter, 1) && t.is_source);
+	buf_free(&sets);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(one_source_is_elected_and_has_all_that_etcd_has_committed),
 		cmocka_unit_test(an_uncommitted_change_needs_both_majorities_and_a_learner_is_no_source),
 		cmocka_unit_test(a_committed_entry_must_be_in_the_log_of_the_source),
+		cmocka_unit_test(a_node_that_has_taken_over_holds_the_others_only_while_it_is_heard),
 		cmocka_unit_test(digests_count_only_at_the_same_revision),
 		cmocka_unit_test(a_vote_from_a_later_log_reveals_a_directory_that_was_put_back),
 	};

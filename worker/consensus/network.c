@@ -29,9 +29,10 @@ static bool on_needs_plain(void *arg)
 
 	if (raft != NULL && peer_routes_need_plain(c, raft_config(raft)))
 		return true;
-	/* Later, flags that have gone stale must not open the port. */
+	/* Later, flags that have gone stale must not open the port. A node under repair knows no URLs but those of its flags. */
 	return (raft == NULL || raft_view(raft).commit == 0) &&
-	       peer_routes_need_plain(c, n->initial != NULL ? n->initial : &n->listed);
+	       peer_routes_need_plain(
+		   c, n->initial != NULL && n->initial->cluster_id != 0 ? n->initial : &n->listed);
 }
 
 static enum hello_verdict on_identify(

@@ -96,7 +96,7 @@ static bool has_position(struct bytes outline, struct raft_pos pos)
 
 static enum takeover_doubt judge_report(const struct takeover *t, const struct peer_takeover *p)
 {
-	if (t->own.locked || t->voter_sets.size == 0)
+	if (t->voter_sets.size == 0)
 		return TAKEOVER_NO_DOUBT;
 	if (p->formed && p->outline.size > 0 && !has_position(p->outline, t->committed))
 		return TAKEOVER_ETCD_WENT_ON;
@@ -110,9 +110,11 @@ enum takeover_doubt takeover_hear(struct takeover *t, const struct peer_takeover
 {
 	const enum takeover_doubt doubt = judge_report(t, p);
 
-	if (doubt == TAKEOVER_NO_DOUBT && p->formed && t->source.size == 0 &&
-	    p->outline.size <= TAKEOVER_OUTLINE_BYTES_MAX)
+	if ((doubt == TAKEOVER_NO_DOUBT || t->own.locked) && p->formed && p->outline.size > 0 &&
+	    p->outline.size <= TAKEOVER_OUTLINE_BYTES_MAX) {
+		buf_clear(&t->source);
 		buf_append(&t->source, p->outline);
+	}
 	return doubt;
 }
 
@@ -126,6 +128,7 @@ bool takeover_decide(struct takeover *t, const struct peer_takeover *others, siz
 
 	if (t->is_source)
 		return false;
+	t->is_over = false;
 	for (size_t i = 0; i < count; i++) {
 		t->is_over |= others[i].formed != 0;
 		is_led |= others[i].formed && !others[i].leaderless;
@@ -140,6 +143,6 @@ bool takeover_decide(struct takeover *t, const struct peer_takeover *others, siz
 		buf_clear(&t->source);
 		buf_append(&t->source, t->own.outline);
 	}
-	return t->is_source || t->is_over != was_over || t->own.locked != before.locked ||
+	return t->is_source || (t->is_over && !was_over) || t->own.locked != before.locked ||
 	       t->own.vote != before.vote;
 }

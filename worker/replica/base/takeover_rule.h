@@ -29,10 +29,11 @@ struct takeover {
 
 	/* The rest begins with zeros. */
 	bool is_source;
-	bool is_over; /* it has heard a node that has taken over */
+	bool is_over; /* it hears a node that has taken over */
 	bool lacks_members; /* nothing happens until an operator starts another member */
 	struct buf source; /* the source's outline; empty: unknown. The owner frees it */
-	struct instant listens_until; /* members/takeover.c */
+	struct instant listens_until; /* members/takeover.c, like the next */
+	bool has_warned;
 };
 
 /* Why a node must not lock etcd out. */
@@ -43,7 +44,7 @@ enum takeover_doubt {
 	TAKEOVER_PUT_BACK, /* it has a vote for a later log than it has now */
 };
 
-/* Judges a report when it arrives, and keeps the source's outline. A node that is locked has no doubts. */
+/* Judges a report when it arrives, and keeps the source's outline. */
 enum takeover_doubt takeover_hear(struct takeover *t, const struct peer_takeover *p);
 /* Takes the latest reports of other nodes, and updates `t`. True: save it before anybody hears of it. */
 bool takeover_decide(struct takeover *t, const struct peer_takeover *others, size_t count);

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sysexits.h>
 
+#include "common/report/log.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/outage.h"
@@ -19,26 +20,39 @@ static void send_report(struct replica *r, uint64_t to, const struct peer_takeov
 	send_frame(r, to);
 }
 
-static void refuse_takeover(struct replica *r, const struct node *n, enum takeover_doubt doubt)
+static const char *describe_doubt(enum takeover_doubt doubt, const struct peer_takeover *m)
 {
-	static const char *const causes[] = {
-		[TAKEOVER_KEYS_DIFFER] =
-		    "has other keys or values at the same revision, so etcd's data is corrupt on one "
-		    "of the two. Start etcd again, compare the members with etcdctl endpoint hashkv "
-		    "--cluster, and replace the one that differs",
-		[TAKEOVER_ETCD_WENT_ON] =
-		    "has taken over without entries that etcd has committed here. Only one of "
-		    "the two histories can go on",
-		[TAKEOVER_PUT_BACK] =
-		    "has voted for later data of this member than its directory has now. The "
-		    "takeover must begin again, and this member must come last",
-	};
-	char *why =
-	    xasprintf("the takeover is refused: %s %s; docs/move/FROM-ETCD.md has the steps; nothing of "
-		      "etcd's was changed",
-		n->id, causes[doubt]);
+	if (doubt == TAKEOVER_PUT_BACK)
+		return "has voted for later data of this member than its directory has now. The takeover "
+		       "must "
+		       "begin again, and this member must come last";
+	if (doubt == TAKEOVER_ETCD_WENT_ON)
+		return "has taken over without entries that etcd has committed here. Only one of the two "
+		       "histories can go on";
+	if (m->formed)
+		return "has taken over with other keys or values at the same revision. Either this member is "
+		       "corrupt or the running cluster is, so keep etcd's files on all members until you "
+		       "know";
+	return "has other keys or values at the same revision, so etcd's data is corrupt on one of the two. "
+	       "Start etcd again, compare the members with etcdctl endpoint hashkv --cluster, and replace "
+	       "the "
+	       "one that differs";
+}
 
-	fail_with(r, EX_CONFIG, why);
+/* A node that has locked etcd out goes on, because no other program would start there. */
+static void act_on_doubt(struct replica *r, const struct node *n, const char *cause)
+{
+	struct takeover *t = r->o.initial.takeover;
+	char *why = xasprintf("the takeover is refused: %s %s; docs/move/FROM-ETCD.md has the steps; nothing "
+			      "of etcd's was changed",
+	    n->id, cause);
+
+	if (!t->own.locked)
+		fail_with(r, EX_CONFIG, why);
+	else if (!t->has_warned)
+		log_warnx("etcd is locked out already, so the takeover goes on in spite of this: %s %s",
+		    n->id, cause);
+	t->has_warned = true;
 	free(why);
 }
 
@@ -62,10 +76,8 @@ void on_takeover(struct replica *r, uint64_t from, const struct peer_takeover *m
 
 	if (n == NULL)
 		return;
-	if (t != NULL && m->cluster == t->own.cluster && (doubt = takeover_hear(t, m)) != TAKEOVER_NO_DOUBT) {
-		refuse_takeover(r, n, doubt);
-		return;
-	}
+	if (t != NULL && m->cluster == t->own.cluster && (doubt = takeover_hear(t, m)) != TAKEOVER_NO_DOUBT)
+		act_on_doubt(r, n, describe_doubt(doubt, m));
 	n->report = *m;
 	n->report.outline = (struct bytes){ NULL, 0 };
 	n->report_until = instant_add(r->now, REPORT_COUNTS);
