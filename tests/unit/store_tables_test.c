@@ -517,6 +517,8 @@ static void a_state_that_is_set_aside_is_kept_and_an_empty_one_begins(void **sta
 	assert_int_equal(tables_set_aside(store_tables, "2026-11-21"), ERR_OK);
 	assert_int_equal(tables_set_aside(store_tables, "2026-11-22"), ERR_NOT_FOUND);
 	assert_string_equal(names(), "state-2026-11-21 state.0-2026-11-21");
+	snprintf(path, sizeof(path), "%s/state-2026-11-21/state.db", store_dir);
+	assert_int_equal(access(path, F_OK), 0);
 	assert_int_equal(tables_open(store_tables, &t), ERR_OK);
 	assert_string_equal(value_of(t), "");
 	store_leave(t);

@@ -236,6 +236,29 @@ static enum err set_aside_directory(void *arg, const char *name)
 	return state_dir_number(name, &number) ? set_aside_one(arg, name) : ERR_OK;
 }
 
+/* The link follows its directory, or it would lead to the next state with that number. */
+static enum err set_aside_link(struct aside *a)
+{
+	char *link = xasprintf("%s/" LINK, a->data_dir), *aside = xasprintf("%s-%s", link, a->suffix),
+	     *target;
+	char name[64] = "";
+	uint64_t number;
+	enum err e = ERR_OK;
+
+	if (readlink(link, name, sizeof(name) - 1) == -1 || !state_dir_number(name, &number)) {
+		e = set_aside_one(a, LINK);
+	} else {
+		target = xasprintf("%s-%s", name, a->suffix);
+		a->found = true;
+		if ((symlink(target, aside) == -1 && errno != EEXIST) || unlink(link) == -1)
+			e = dir_fail("rename", link);
+		free(target);
+	}
+	free(link);
+	free(aside);
+	return e;
+}
+
 /* Renames the directories first. If a crash left a directory without a link, the next start could take it for the
  * state. A link that names nothing is reported as damage. */
 enum err state_dir_set_aside(const char *data_dir, const char *suffix)
@@ -244,7 +267,7 @@ enum err state_dir_set_aside(const char *data_dir, const char *suffix)
 	enum err e;
 
 	if ((e = dir_visit(data_dir, set_aside_directory, &a)) != ERR_OK ||
-	    (e = dir_sync(data_dir)) != ERR_OK || (e = set_aside_one(&a, LINK)) != ERR_OK ||
+	    (e = dir_sync(data_dir)) != ERR_OK || (e = set_aside_link(&a)) != ERR_OK ||
 	    (e = dir_sync(data_dir)) != ERR_OK)
 		return e;
 	return a.found ? ERR_OK : ERR_NOT_FOUND;
