@@ -195,6 +195,21 @@ def test_a_single_member_gives_up_and_advises_no_join(nodes):
     assert "no member has called" in node.log() and "[cluster]" not in node.log()
 
 
+def test_a_member_returns_twice_from_the_same_copy(nodes):
+    *others, node = launch_cluster(nodes, 3)
+    put(User(others[0]), "before")
+    node.stop()
+    subprocess.run(["cp", "-a", node.data, node.data + ".copy"], check=True)
+    node.launch().wait_log(SERVES)
+    for _ in range(2):
+        wait_voters(node, 3, {})
+        node.stop()
+        shutil.rmtree(node.data)
+        subprocess.run(["cp", "-a", node.data + ".copy", node.data], check=True)
+        return_of(node)
+    wait_needed(node, others)
+
+
 def test_a_member_that_was_removed_and_added_again_does_not_take_the_new_place(nodes):
     first, _, node = launch_cluster(nodes, 3, "--bcrypt-cost=4")
     root = enable_auth(first)

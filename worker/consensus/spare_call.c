@@ -65,9 +65,10 @@ static void on_caller_hello(void *arg, const struct peer_hello *hello, const str
 		c->outcome = hello->tells_spare ? SPARE_NO_LEADER : SPARE_OLD_CALL;
 }
 
-static enum spare_outcome read_verdict(const struct spare_check *q, const struct peer_spare *m)
+/* A copy may be older than the last repair, so any incarnation at the member's address and with its name may return. */
+static enum spare_outcome read_verdict(const struct peer_spare *m)
 {
-	if (m->incarnation == 0 || (q->incarnation != 0 && m->incarnation != q->incarnation))
+	if (m->incarnation == 0)
 		return SPARE_REPLACED;
 	return m->objection.size > 0 || m->peers.size == 0 ? SPARE_NEEDED : SPARE_GRANTED;
 }
@@ -83,7 +84,7 @@ static void on_caller_frame(void *arg, uint64_t from, struct bytes frame)
 	    !is_own_cluster(c, m.cluster) || m.objection.size > OBJECTION_BYTES_MOST ||
 	    m.peers.size > RAFT_MEMBERS_MAX * (size_t)(PEER_TEXT_BYTES_MAX + 2))
 		return;
-	c->outcome = read_verdict(c->q, &m);
+	c->outcome = read_verdict(&m);
 	buf_clear(c->text);
 	buf_append(c->text, c->outcome == SPARE_GRANTED ? m.peers : m.objection);
 	if (c->outcome == SPARE_NEEDED && !instant_passed(c->until, loop_now(c->loop)))
