@@ -1,7 +1,9 @@
 #include "launcher/running_etcd.h"
 
+#include <libgen.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "common/report/log.h"
@@ -28,10 +30,17 @@ void running_etcd_read(const char *pid, struct arguments *command_line, struct a
 {
 	char *directory = xasprintf("/proc/%s/cwd", pid);
 
+	if (strcmp(pid, "0") == 0)
+		fatalx(EXIT_FAILURE, "the pid 0 means that etcd is stopped; give --" OWN_PREFIX
+				     "check without a pid, and with etcd's flags");
 	read_process_words(pid, "cmdline", command_line);
 	read_process_words(pid, "environ", environment);
 	if (command_line->count == 0)
 		fatalx(EXIT_FAILURE, "process %s has no command line; give the pid of etcd", pid);
+	if (strstr(basename(command_line->list[0]), "holdfastd") != NULL)
+		fatalx(EXIT_FAILURE, "process %s runs Holdfast already", pid);
+	if (strstr(basename(command_line->list[0]), "etcd") == NULL)
+		fatalx(EXIT_FAILURE, "process %s is not etcd, but %s", pid, command_line->list[0]);
 	if (chdir(directory) == -1)
 		fatal(EXIT_FAILURE, "cannot change into %s", directory);
 	free(directory);

@@ -94,6 +94,21 @@ def test_the_flags_may_come_from_variables_a_file_or_the_running_etcd(nodes, tmp
     assert os.listdir(tmp_path) == ["c.yaml"]
 
 
+def test_a_pid_that_is_not_etcds_is_named(nodes):
+    node = serving(launch(nodes.node()))
+    for pid, cause in {0: "etcd is stopped", os.getpid(): "is not etcd", node.process.pid: "runs Holdfast already"}.items():
+        done = subprocess.run([LAUNCHER, f"--holdfast-check={pid}"], capture_output=True, text=True, timeout=PATIENCE, check=False)
+        assert done.returncode == 1 and cause in done.stderr
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="takes root")
+def test_a_directory_that_another_user_has_left_is_a_warning(nodes):
+    (node,) = start(nodes, "a")
+    os.mkdir(left := f"{node.data}/member/holdfast", 0o700)
+    os.chown(left, 65534, 65534)
+    assert_findings(check(node)["warning"], "belongs to another user")
+
+
 def test_all_findings_come_at_once(nodes):
     (node,) = start(nodes, "a")
     restart_etcd(node, "--enable-v2")

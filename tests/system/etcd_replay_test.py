@@ -184,6 +184,7 @@ def test_a_disputed_entry_is_refused_until_the_version_is_given(nodes, kind):
     shutil.rmtree(node.data)
     os.rename(copy, node.data)
     assert value_of(User(serving(launch(node, f"--holdfast-etcd-last-version={stricter}")), "root"), key) == []
+    assert "counts as refused by --holdfast-etcd-last-version" in node.log()
 
 
 @pytest.mark.parametrize("writes", [True, False])

@@ -110,6 +110,18 @@ def write_unfinished_guard(nodes):
     return "wal/" + os.path.basename(GUARD)
 
 
+def test_a_node_whose_files_are_removed_while_it_waits_leaves_the_takeover_to_the_others(nodes):
+    a, b, c = members = three_etcds(nodes)
+    for node in members[::-1]:
+        node.stop()
+    launch(a).wait_log("can still be started here")
+    shutil.rmtree(f"{a.data}/member/snap")
+    launch(b)
+    assert a.wait_exit() == 1 and "removed while this node waited" in a.log() and not os.path.exists(f"{a.data}/{GUARD}")
+    serving(launch(c))
+    assert keys(join_empty(a, members)).keys() == {"first"}
+
+
 # --- two histories ---
 
 

@@ -4,6 +4,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/format/etcd_guard.h"
@@ -141,7 +142,14 @@ static void report_earlier_takeover(const struct member_check *m)
 {
 	struct disk *node = open_if_there(m->conf->node_data);
 	struct identity identity = { 0 };
+	struct stat ours, etcds;
 
+	/* Root can read it, but the check is for the user that runs etcd. */
+	if (stat(m->conf->node_data, &ours) == 0 && stat(m->path, &etcds) == 0 && ours.st_uid != etcds.st_uid)
+		log_warnx(
+		    "%s belongs to another user than %s, and Holdfast starts only as its owner; give it to "
+		    "etcd's user with chown -R",
+		    m->conf->node_data, m->path);
 	if (node != NULL && !m->is_locked && identity_read(&identity, node) == ERR_OK &&
 	    identity.phase != IDENTITY_UNFORMED)
 		log_errorx("%s has data of both etcd and Holdfast; remove %s to take etcd's over", m->path,

@@ -71,8 +71,7 @@ static void on_leftover_seen(void *arg, struct job *job)
 		log_warnx("%s is etcd's old database, which gets no writes: a job that copies it saves old "
 			  "data. Make backups with "
 			  "etcdctl snapshot save. When all is well, remove member/snap and member/wal/0* "
-			  "from %s, and keep the other "
-			  "file in member/wal",
+			  "from %s, and 0* from any --wal-dir. Keep the file ffff*",
 		    l->path, l->root);
 	metric_set(m->etcd_leftover_bytes, l->bytes);
 	if (l->bytes > 0)

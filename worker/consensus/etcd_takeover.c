@@ -62,9 +62,12 @@ static enum err on_takeover_step(struct takeover *rule, struct bytes founders)
 {
 	struct etcd_takeover *t = (struct etcd_takeover *)rule;
 
-	/* The node may have waited for days, while the disk has filled. */
-	if (!t->files.locked)
+	/* The node may have waited for days, while the disk has filled or etcd's files were removed. */
+	if (!t->files.locked) {
+		etcd_directory_is_still_there(&t->directory);
+		require_etcd_files(t);
 		refuse_if_in_doubt(t);
+	}
 	worker_must(takeover_files_lock(&t->files, rule->own.vote, buf_bytes(&rule->source), founders),
 	    "lock etcd out of", t->path);
 	log_info("etcd is locked out of %s vote=%" PRIx64, t->path,

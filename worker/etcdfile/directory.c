@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/param.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/format/etcd_guard.h"
@@ -273,6 +274,19 @@ static void doubt_corrupt_cluster(struct etcd_directory *d, struct importer *im)
 	buf_append_text(&im->doubt, ". Start etcd again, and compare the members with `etcdctl endpoint "
 				    "hashkv --cluster`. Remove the one that differs, and add "
 				    "it again with an empty directory. Then run `etcdctl alarm disarm`.");
+}
+
+bool etcd_directory_is_still_there(const struct etcd_directory *d)
+{
+	struct stat st;
+
+	for (size_t i = 0; i < d->files.size / sizeof(int); i++)
+		if (fstat(((const int *)d->files.data)[i], &st) == 0 && st.st_nlink == 0)
+			return work_fail(d->work, ERR_NOT_FOUND,
+			    "its files were removed while this node waited. Swap the other members, then "
+			    "empty "
+			    "this directory, and start with --initial-cluster-state=existing");
+	return true;
 }
 
 bool etcd_directory_import(struct etcd_directory *d, struct importer *im)

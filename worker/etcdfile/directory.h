@@ -29,6 +29,8 @@ bool etcd_directory_open(struct etcd_directory *d, struct file_work *w, const ch
  * one moment (bolt_live.h). A failure may then come from a change of the log's files, and not happen again. */
 bool etcd_directory_peek(struct etcd_directory *d, struct file_work *w, const char *path,
     uint64_t learners_max, const char *wal_folder);
+/* Fails if a file was removed since it was read. */
+bool etcd_directory_is_still_there(const struct etcd_directory *d);
 /* import_database(), and the rest of the log. An alarm CORRUPT that still stands after it is a doubt. */
 bool etcd_directory_import(struct etcd_directory *d, struct importer *im);
 void etcd_directory_close(struct etcd_directory *d);

@@ -285,4 +285,5 @@ void import_fini(struct importer *im)
 	key_census_free(im->census);
 	etcd_alarms_fini(&im->alarms);
 	buf_free(&im->doubt);
+	buf_free(&im->settled);
 }

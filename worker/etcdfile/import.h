@@ -28,6 +28,7 @@ struct importer {
 
 	/* The first reason why the result may differ from etcd's data, with its remedy, in whole sentences. Empty: none. The work goes on. */
 	struct buf doubt;
+	struct buf settled; /* likewise, the first entry whose verdict rests on `last_version` */
 	/* After a pass over a directory without a builder: the keys of etcd's database, at its revision and at its last compaction.
 	 * Sound members have the same sum for the same revision, whatever their logs have. */
 	struct key_digest {

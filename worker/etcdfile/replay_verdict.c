@@ -249,6 +249,14 @@ static void doubt_disputed_entry(struct verdict *v, bool admits, uint64_t index,
 	if (check == CHECK_COUNT ||
 	    (q->txn != NULL && !txn_has_ops(v, q->txn, OP_BIT(PUT) | OP_BIT(DELETE_RANGE), true)))
 		return;
+	if (v->im->knows_release) {
+		buf_printf(&v->im->settled,
+		    "entry %" PRIu64
+		    " of etcd's log %s, and counts as %s by --holdfast-etcd-last-version. With a "
+		    "wrong version, the keys differ from etcd's",
+		    index, release_describe_entry(check), admits ? "accepted" : "refused");
+		return;
+	}
 	buf_printf(&v->im->doubt,
 	    "Entry %" PRIu64
 	    " of etcd's log %s. Some versions of etcd accept it and others refuse it, and etcd's database "
@@ -267,7 +275,7 @@ bool replay_admits(struct importer *im, uint64_t index, const Etcd__RaftRequest 
 	if (who != NULL && who->user.len > 0)
 		v.user = principal_by_name(im->principals, field_bytes(who->user));
 	admits = judge_logged_request(&v, im->checks, q);
-	if (!im->knows_release && im->doubt.size == 0)
+	if (im->doubt.size + im->settled.size == 0)
 		doubt_disputed_entry(&v, admits, index, q);
 	return admits || v.is_guess;
 }

@@ -25,6 +25,8 @@ bool etcd_load_check(struct etcd_load *l)
 
 	if (read_etcd_data(l, &im) && l->directory != NULL && im.doubt.size > 0)
 		l->doubt = xstrdup(buf_text(&im.doubt));
+	if (im.settled.size > 0)
+		log_warnx("%s", buf_text(&im.settled));
 	l->state_bytes = DISK_BYTES_PER_BYTE * im.key_bytes;
 	if (l->directory == NULL && disk_space(l->disk, &space) == ERR_OK && space < l->state_bytes)
 		work_fail(im.work, ERR_NO_SPACE,

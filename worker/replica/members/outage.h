@@ -11,7 +11,7 @@
 	"A member does not vote before a leader has added it. If there is no leader, start the members "     \
 	"that "                                                                                              \
 	"have been in the cluster. If those are lost for good, start one that remains with "                 \
-	"--force-new-cluster, and add the others again"
+	"--force-new-cluster, and add the others again, one at a time"
 
 void outage_init(struct replica *r);
 void outage_fini(struct replica *r);

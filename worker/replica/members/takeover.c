@@ -34,7 +34,8 @@ static const char *describe_doubt(enum takeover_doubt doubt, const struct peer_t
 		       "corrupt or the running cluster is, so keep etcd's files on all members until you "
 		       "know";
 	return "has other keys or values at the same revision, so etcd's data is corrupt on one of the two. "
-	       "Start etcd again, compare the members with etcdctl endpoint hashkv --cluster, and replace "
+	       "Start etcd again on both, compare the members with etcdctl endpoint hashkv --cluster, and "
+	       "replace "
 	       "the "
 	       "one that differs";
 }
