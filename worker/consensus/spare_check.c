@@ -267,9 +267,9 @@ static bool follow_call(
 		return true;
 	case SPARE_REPLACED:
 		o->out = true;
-		buf_append_text(
-		    &out->why, "another incarnation of it is a member in its place; to take that place, "
-			       "empty the data directory, and start with --initial-cluster-state=existing");
+		buf_append_text(&out->why,
+		    "another incarnation of it is a member in its place; to take that place, "
+		    "empty the data directory, and start with --initial-cluster-state=existing");
 		break;
 	case SPARE_NEEDED:
 		buf_append(&out->why, text);

@@ -52,7 +52,7 @@ static void describe_flight(struct flight *f, struct served_call *s, const struc
 	f->begun = http_now(h);
 	f->until = instant_add(f->begun, span_ms((int64_t)time_ms + op->wait_ms));
 	f->wait_ms = op->wait_ms;
-	if (op->wait_ms == 0)
+	if (f->wait_ms == 0)
 		f->patience_ms =
 		    op->time_ms == 0 ? UINT32_MAX : (uint32_t)MIN(op->time_ms - time_ms, UINT32_MAX);
 	f->overtime_ms = overtime_of(op, time_ms);

@@ -594,7 +594,7 @@ void calls_init(struct http *h)
 		.response = &h->response,
 		.held_free = HELD_FREE_BYTES,
 		.ask = admission_ask,
-		.cancel = dispatch_cancel,
+		.cancel = pacing_cancel,
 		.mark = dispatch_mark,
 		.wake = wake_served_call,
 		.reserve = pacing_reserve,

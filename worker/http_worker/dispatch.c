@@ -4,7 +4,6 @@
 #include "common/report/log.h"
 #include "worker/http_worker/costs.h"
 #include "worker/http_worker/credential.h"
-#include "worker/http_worker/pacing.h"
 #include "worker/http_worker/passwords.h"
 
 /* While more bytes than this wait to be sent to the consensus worker, the server begins no further requests. */
@@ -276,8 +275,6 @@ static void remove_flight(struct flight *f, bool whole)
 	if (f->stream.begun)
 		--*count_of_streams(f);
 	stop_flowing(f);
-	if (f->work > 0)
-		pacing_count_work(f, 0);
 	if (f->password != NULL)
 		passwords_drop(f);
 	LIST_REMOVE(f, in_call);

@@ -134,6 +134,15 @@ void pacing_count_work(struct flight *f, size_t bytes)
 	update_work(f->call);
 }
 
+void pacing_cancel(struct call *c, uint64_t flight)
+{
+	struct flight *f = flights_find(((struct served_call *)c)->http->flights, flight);
+
+	if (f->work > 0)
+		pacing_count_work(f, 0);
+	dispatch_cancel(c, flight);
+}
+
 /* --- reads --- */
 
 /* A call waits with one read at most. */

@@ -39,6 +39,8 @@ void pacing_set_limits(struct http *h, size_t responses, size_t excess);
 /* Sets the memory that a flight takes until its first answer (exchange_count_work()). A read that is held back may wait for its
  * client, so it stops counting. */
 void pacing_count_work(struct flight *f, size_t bytes);
+/* dispatch_cancel(), and the end of that flight's work. */
+void pacing_cancel(struct call *c, uint64_t flight);
 
 /* Call it for a new flight. Returns true if that must not be sent yet; pacing_advance() sends it. */
 bool pacing_hold_back(struct flight *f);
