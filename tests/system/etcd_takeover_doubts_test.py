@@ -2,11 +2,12 @@
 
 import os
 import pathlib
+import re
 import shutil
 
 import pytest
 
-from etcd_data import GUARD, contents, files_of_etcd, launch_etcd, serving, start_etcds, unlock
+from etcd_data import EVERYTHING, GUARD, client_of, contents, files_of_etcd, launch_etcd, serving, start_etcds, unlock
 from etcd_members import call, peer_url
 from etcd_users import User, b64
 from launched import LAUNCHER, flags_of, initial_cluster, launch
@@ -71,6 +72,25 @@ def test_a_swap_on_a_small_volume_takes_writes(nodes, small):
     serving(node.launch())
     User(node).must("kv/put", key=b64("new"))
     assert keys(node).keys() == {"old", "new"}
+
+
+@pytest.mark.parametrize("keys_count, versions, size", [(150_000, 1, 1), (40_000, 1, 120), (100, 300, 1500)])
+def test_the_room_that_a_refusal_names_is_enough(nodes, small, keys_count, versions, size):
+    (node,) = start_etcds([small(nodes.node(), 400 * MIB)], "--max-txn-ops=1000")
+    client = client_of(User(node))
+    for first in list(range(0, keys_count, 1000)) * versions:
+        names = (b"%x" % (number * 7919 % keys_count) for number in range(first, min(first + 1000, keys_count)))
+        client("Txn", success=[{"request_put": {"key": name, "value": os.urandom(size)}} for name in names])
+    node.stop()
+    fill(node, leave=MIB)
+    node.command = lambda: [LAUNCHER, *flags_of(node)]
+    assert node.launch().wait_exit() == 1
+    needed = int(re.search(r"it needs (\d+) MiB", node.log())[1])
+    os.unlink(f"{node.data}/{FILLER}")
+    fill(node, leave=needed * MIB)
+    User(serving(node.launch())).must("kv/put", key=b64("new"))
+    assert "filesystem is full" not in node.log() and "in memory only" not in node.log()
+    assert client_of(User(node))("Range", **EVERYTHING, count_only=True).count == keys_count + 1
 
 
 def test_too_little_room_for_writes_is_refused(nodes, small):
