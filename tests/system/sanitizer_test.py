@@ -5,7 +5,7 @@ import pytest
 
 @pytest.mark.parametrize("role", ["CONSENSUS", "HTTP"])
 def test_a_worker_that_has_lost_memory_is_told_of_when_it_stops(nodes, fake, role):
-    n = nodes.node(program=fake).start(**{f"FAKE_{role}": "leaky"})
+    n = nodes.node(program=fake, http_workers=1).start(**{f"FAKE_{role}": "leaky"})
     assert n.stop() == 0
     (report,) = nodes.take_reports()
     assert "LeakSanitizer: detected memory leaks" in report and "Direct leak of 4711 byte(s)" in report

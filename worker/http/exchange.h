@@ -85,7 +85,7 @@ void exchange_break(struct exchange *x);
  * alone. The pieces that have waited come after the release, but never from within this call. */
 void exchange_hold(struct exchange *x, bool held);
 /* Sets the memory that the code that answers has for *work* on this request: for steps that end in time, whatever the client does.
- * While all connections have too much, those that have some begin no further request. */
+ * While all connections have too much, those that have some begin no further request. The work ends with the exchange. */
 void exchange_count_work(struct exchange *x, size_t bytes);
 /* Returns how many bytes of the answer wait in this process for the client to take them. On HTTP/2 every piece waits until
  * the end of the turn. */

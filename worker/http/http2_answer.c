@@ -158,13 +158,20 @@ static bool enter_sending_phase(struct http2_stream *st, enum http2_stream_phase
 	return st->given;
 }
 
+/* The stream may stay for as long as its client likes, so its work ends here. */
+static void take_exchange_back(struct http2_stream *st)
+{
+	st->given = false;
+	http2_stream_count_work(st, 0);
+}
+
 static void answer_http2(struct exchange *x, const struct response *r)
 {
 	struct http2_stream *st = stream_of_exchange(x);
 
 	assert(!r->stream || st->head.method == METHOD_HEAD);
 	if (enter_sending_phase(st, HTTP2_AWAITING_ANSWER)) {
-		st->given = false;
+		take_exchange_back(st);
 		http2_answer_whole(st, r);
 	}
 	if (r->secret)
@@ -222,7 +229,7 @@ static void finish_http2(struct exchange *x, struct bytes trailers)
 
 	if (!enter_sending_phase(st, HTTP2_SENDING_PIECES))
 		return;
-	st->given = false;
+	take_exchange_back(st);
 	st->phase = HTTP2_SENDING_FINAL;
 	buf_append(&st->trailers, trailers);
 	note_output(st);
@@ -234,7 +241,7 @@ static void break_http2(struct exchange *x)
 
 	if (!enter_sending_phase(st, HTTP2_SENDING_PIECES))
 		return;
-	st->given = false;
+	take_exchange_back(st);
 	http2_stream_reset(st, NGHTTP2_INTERNAL_ERROR);
 }
 

@@ -99,7 +99,6 @@ static struct exchange *close_call(struct served_call *s)
 		free_call(s);
 		return x;
 	}
-	exchange_count_work(x, 0);
 	s->exchange = exchange_copy(x);
 	s->detached = true;
 	all->detached++;

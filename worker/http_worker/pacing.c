@@ -356,6 +356,5 @@ void pacing_hand_over(struct served_call *s, size_t bytes)
 
 void pacing_release(struct served_call *s)
 {
-	exchange_count_work(s->exchange, 0);
 	memory_claim_release(&s->pacing.claim);
 }

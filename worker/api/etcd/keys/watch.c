@@ -331,11 +331,7 @@ static bool receive_etcd_piece(struct call *c, struct etcd_watch *w, const struc
 
 	if (!kv_events_get(&r, &piece))
 		return false;
-	/* A start at 1 has the same position as one at 2, so the consensus worker takes it after a compaction at 2. */
-	if (w == s->opening && w->start == 1 && a->floor > 1) {
-		c->env->cancel(c, w->flight);
-		end_compacted_watch(c, w, a);
-	} else if (w == s->opening) {
+	if (w == s->opening) {
 		create_etcd_watch(c, piece.revision, a->revision);
 	} else if (piece.events.size == 0) {
 		on_watch_mark(c, w, piece.revision, a);
@@ -364,11 +360,16 @@ static enum grpc_code explain_lack_of_room(struct call *c)
 static void answer_watch_stream(struct call *c, const struct call_answer *given)
 {
 	struct etcd_watch *w = given->tag;
+	const bool is_opening = w == ((struct watch_stream *)c->data)->opening;
 	enum err e = (enum err)given->from->error;
 
-	if (e == ERR_LIMITED && w == ((struct watch_stream *)c->data)->opening &&
-	    put_off_opening_watch(c, given->from->retry_s))
+	if (e == ERR_LIMITED && is_opening && put_off_opening_watch(c, given->from->retry_s))
 		return;
+	/* A start at 1 has the same position as one at 2, so the consensus worker takes it after a compaction at 2. */
+	if (e == ERR_OK && is_opening && w->start == 1 && given->from->floor > 1) {
+		c->env->cancel(c, w->flight);
+		e = ERR_COMPACTED;
+	}
 	if (e == ERR_COMPACTED || e == ERR_OTHER_CLUSTER)
 		end_compacted_watch(c, w, given->from);
 	else if (e != ERR_OK && !grpc_expire(c))
