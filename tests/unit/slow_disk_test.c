@@ -121,6 +121,20 @@ static void slow_sync_does_not_extend_the_time_of_a_client(void **state)
 	alone_free(a);
 }
 
+static void slow_clean_mark_extends_the_limit_too(void **state)
+{
+	struct alone *a = leader_with_waiting_log();
+
+	(void)state;
+	alone_write(a, 1, "key");
+	alone_log_turn(a);
+	pass_with_voter(a, 1000, false);
+	alone_log_turn(a);
+	write_at_limit(a, 2, UINT32_MAX);
+	assert_true(still_waits(a, 2, 7000));
+	alone_free(a);
+}
+
 static void sync_that_hangs_extends_nothing(void **state)
 {
 	struct alone *a = leader_with_waiting_log();
@@ -139,6 +153,7 @@ int main(void)
 		cmocka_unit_test(syncs_in_a_row_do_not_count_as_one),
 		cmocka_unit_test(slow_sync_extends_the_limit_of_a_request_that_waits),
 		cmocka_unit_test(slow_sync_does_not_extend_the_time_of_a_client),
+		cmocka_unit_test(slow_clean_mark_extends_the_limit_too),
 		cmocka_unit_test(sync_that_hangs_extends_nothing),
 	};
 

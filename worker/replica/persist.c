@@ -226,6 +226,7 @@ static void take_persist(struct replica *r, struct work *work)
 	/* Votes and acknowledgements leave only now: the sync has returned, so a crash can't undo them (§3.8). */
 	raft_persisted(r->raft, w->ticket, r->now);
 	release_promises(r, w->ticket);
+	slow_disk_note_sync(r, span_ms(0));
 	watch_disk(r);
 	if (w->ticket == r->persistence->given)
 		r->persistence->clean_at =
@@ -260,7 +261,7 @@ static void free_fetch(struct replica *r, struct work *work)
 
 static void take_mark(struct replica *r, struct work *work)
 {
-	(void)work;
+	slow_disk_note_sync(r, instant_between(work->since, r->now));
 	watch_disk(r);
 }
 

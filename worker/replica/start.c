@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/report/log.h"
+#include "worker/replica/base/slow_disk.h"
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/log/log_files.h"
 #include "worker/replica/members/formation.h"
@@ -294,7 +295,7 @@ enum err start_open(struct replica *r)
 	const struct instant began = lane_now(r);
 	enum err e = say_damaged(r, PART_IDENTITY, open_identity(r));
 
-	r->identity_took = instant_between(began, lane_now(r));
+	slow_disk_note_sync(r, instant_between(began, lane_now(r)));
 	if (e != ERR_OK || (e = say_damaged(r, PART_STATE, open_state(r))) != ERR_OK)
 		return e;
 	if (r->identity.phase == IDENTITY_REMOVED)

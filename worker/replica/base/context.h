@@ -43,7 +43,9 @@ struct replica {
 	struct raft *raft; /* NULL while the node has no cluster (replica/start.c) */
 	/* The term and the last entry with which this run began (replica/start.c). */
 	struct raft_pos opened_at;
-	struct span identity_took; /* to save the identity at the start, with two syncs (replica/start.c) */
+	/* The last sync that raft has not timed, and when it returned: of the identity or of the log's clean mark (base/slow_disk.h). */
+	struct span other_sync;
+	struct instant other_sync_at;
 	struct kv_meta meta; /* as of the last apply that the loop has taken over (state/applier.c) */
 	int64_t token_growth; /* likewise */
 	struct principals *principals; /* likewise (requests/gate.c) */

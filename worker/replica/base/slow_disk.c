@@ -6,13 +6,19 @@
 #define SYNCS_OF_A_REQUEST 10
 #define EXTENDED_MS_MAX 60000
 
-/* A node without a cluster has no log yet. Its first request also waits for the founding, so two syncs count as one. */
+void slow_disk_note_sync(struct replica *r, struct span took)
+{
+	r->other_sync = took;
+	r->other_sync_at = r->now;
+}
+
 static struct span last_sync_time(const struct replica *r)
 {
-	if (r->raft != NULL)
-		return raft_write_time(r->raft, r->now);
-	return instant_passed(instant_add(r->opened, span_ms(EXTENDED_MS_MAX)), r->now) ? span_ms(0)
-											: r->identity_took;
+	const bool is_recent =
+	    !instant_passed(instant_add(r->other_sync_at, span_ms(EXTENDED_MS_MAX)), r->now);
+
+	return (struct span){ MAX(
+	    r->raft != NULL ? raft_write_time(r->raft, r->now).ns : 0, is_recent ? r->other_sync.ns : 0) };
 }
 
 bool slow_disk_is_on(const struct replica *r)
