@@ -55,11 +55,13 @@ static int set_up(void **state)
 	raft_config_begin(&data, FEATURE_LEVEL_MOST);
 	for (uint64_t id = 1; id <= 3; id++) {
 		const char peer[] = { 'n', (char)('0' + id), ':', '1', '\0' };
+		char urls[32];
 
+		snprintf(urls, sizeof(urls), "http://%s,https://m%s", peer, peer);
 		raft_config_put(&data, FEATURE_LEVEL_MOST,
 		    &(struct raft_member){ id, RAFT_VOTER, bytes_of(peer, 2), bytes_text(peer),
 			.level = FEATURE_LEVEL_MOST,
-			.listing = { id, 1, bytes_text(peer), .unstarted = true } });
+			.listing = { id, 1, bytes_text(urls), .unstarted = true } });
 	}
 	a->level_most = a->level_said = FEATURE_LEVEL_MOST;
 	a->initial = (struct initial_cluster){ .members = blob_new(buf_bytes(&data)), .member_id = 1 };
@@ -213,6 +215,18 @@ static void only_the_node_at_a_members_address_gets_a_verdict(void **state)
 	assert_string_equal(next_verdict(a), "");
 }
 
+static void a_member_is_found_at_each_of_its_urls(void **state)
+{
+	struct alone *a = *state;
+
+	damage_n3(a, "n3");
+	stand_in(a, "n3", "mn3:1");
+	answer_heartbeat(a, await_heartbeat(a), false);
+	assert_string_equal(next_verdict(a), GRANTED);
+	stand_in(a, "n3", "3:1");
+	assert_string_equal(next_verdict(a), "");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -225,6 +239,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_node_with_another_name_learns_no_member, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
 		    only_the_node_at_a_members_address_gets_a_verdict, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(a_member_is_found_at_each_of_its_urls, set_up, tear_down),
 	};
 
 	log_set_level(LOG_LEVEL_ERROR);

@@ -1,6 +1,9 @@
 #include "worker/replica/base/nodes.h"
 
 #include <stdlib.h>
+#include <string.h>
+
+#include "common/ipc/member.h"
 
 struct nodes {
 	struct node list[NODES_MAX];
@@ -55,6 +58,19 @@ struct node *node_at(const struct replica *r, struct bytes address)
 			return n;
 	}
 	return NULL;
+}
+
+struct node *node_at_member(const struct replica *r, const struct raft_member *m)
+{
+	struct node *n = node_at(r, m->peer);
+
+	for (struct bytes rest = m->listing.peer_urls, url; n == NULL && member_urls_next(&rest, &url);) {
+		size_t scheme = strlen(bytes_begins(url, bytes_text("https")) ? "https://" : "http://");
+
+		if (url.size > scheme)
+			n = node_at(r, bytes_of(url.data + scheme, url.size - scheme));
+	}
+	return n;
 }
 
 struct node node_of_self(const struct replica *r)

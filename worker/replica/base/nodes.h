@@ -44,6 +44,8 @@ void nodes_fini(struct replica *r);
 struct node *node_find(const struct replica *r, uint64_t incarnation);
 /* The node that answers at an address which this node dialed; NULL if none does. */
 struct node *node_at(const struct replica *r, struct bytes address);
+/* The same for the member's address or any of its peer URLs: a node that is dialed at several keeps only the last. */
+struct node *node_at_member(const struct replica *r, const struct raft_member *m);
 /* Iterates over all nodes; set *i to 0 first. NULL at the end. */
 struct node *node_next(const struct replica *r, size_t *i);
 

@@ -125,7 +125,7 @@ void on_join_denied(struct replica *r, uint64_t from, const struct peer_join_den
 /* Returns the node at the address of an initial member, if it is that member of the same initial cluster. */
 static const struct node *find_cofounder(const struct replica *r, const struct raft_member *m)
 {
-	const struct node *n = node_at(r, m->peer);
+	const struct node *n = node_at_member(r, m);
 
 	return n != NULL && n->founds == bootstrap_founds(r) && bytes_equal(bytes_text(n->id), m->id) ? n
 												      : NULL;
@@ -216,7 +216,7 @@ struct instant bootstrap_deadline(const struct replica *r)
 
 static const char *describe_initial_member(const struct replica *r, const struct raft_member *m)
 {
-	const struct node *n = node_at(r, m->peer);
+	const struct node *n = node_at_member(r, m);
 
 	if (n == NULL)
 		return "does not answer";

@@ -20,7 +20,7 @@ static const struct raft_member *find_place(
 			return m;
 	for (const struct raft_member *m = all->list; m < all->list + all->count; m++)
 		if (raft_member_has_urls(m) &&
-		    (node_at(r, m->peer) == joiner ||
+		    (node_at_member(r, m) == joiner ||
 			member_urls_overlap(m->listing.peer_urls, bytes_text(joiner->peer_urls))))
 			return m;
 	return NULL;

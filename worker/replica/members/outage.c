@@ -78,7 +78,7 @@ static char *describe_missing(const struct replica *r)
 		if (!raft_config_find(c, c->members[i], &m) || (m.roles & RAFT_VOTER) == 0)
 			continue;
 		voters++;
-		late += m.listing.unstarted && node_at(r, m.peer) != NULL;
+		late += m.listing.unstarted && node_at_member(r, &m) != NULL;
 		if (is_node_heard(r, m.incarnation))
 			there++;
 		else

@@ -43,7 +43,7 @@ static void tell_damaged_node(struct replica *r, const struct node *damaged)
 	struct buf why = { 0 }, peers = { 0 };
 
 	for (const struct raft_member *m = all.list; m < all.list + all.count; m++)
-		if (raft_member_has_urls(m) && node_at(r, m->peer) == damaged)
+		if (raft_member_has_urls(m) && node_at_member(r, m) == damaged)
 			place = m;
 	if (place == NULL)
 		return;

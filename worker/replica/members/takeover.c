@@ -178,8 +178,8 @@ static const char *describe_etcd_place(const struct replica *r, const struct raf
 		return "waits too";
 	if (m->listing.member_id == r->o.initial.takeover->own.vote)
 		return "has the newest data, and is importing it or must be started";
-	return node_at(r, m->peer) != NULL ? "runs Holdfast, but has not reported this cluster's data"
-					   : "runs etcd or is down";
+	return node_at_member(r, m) != NULL ? "runs Holdfast, but has not reported this cluster's data"
+					    : "runs etcd or is down";
 }
 
 void takeover_describe_wait(
