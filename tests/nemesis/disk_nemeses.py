@@ -29,6 +29,7 @@ CLIENTS = 8  # of a burst
 LARGE_VALUES, LARGE_BYTES, AMPLIFIED_TXNS = 16, 256 << 10, 64  # together they ask for 256 MiB
 VOLUMES_MIB = (96, 160, 256, 400, 512)  # their segments have 1, 2, 4, 4 and 8 MiB
 FOLDERS, BATCH_KEYS, VALUE_BYTES = 16, 100, 2000
+FILL_BYTES_MOST = 200 * MIB  # the room, and the logs and the past of earlier rounds, which give way
 REFUSALS = 10  # without a success between them; the first ones end when the past has given way, and the logs are cut
 
 
@@ -117,22 +118,26 @@ def small_requests_write_much(world, dice, _seconds):
 @nemesis("disk", goes_on=False, alone=True)
 def keys_fill_the_disks(world, dice, _seconds):
     """Clients write until the cluster refuses, and then delete their folders all at once."""
-    numbers, refusals = itertools.count(), 0
+    numbers, taken, refusals = itertools.count(), 0, 0
 
-    def stays_full():
-        nonlocal refusals
+    def is_answered():
+        nonlocal taken, refusals
         folder = f"~fill/{dice.randrange(FOLDERS)}/"
         batch = [{"put": {"key": f"{folder}{next(numbers):0100}", "value": "v" * VALUE_BYTES}} for _ in range(BATCH_KEYS)]
         answer = answer_of(dice.choice(world.all), "POST", "/v1/batch", json=batch)
         if is_done(answer):
-            refusals = 0
+            taken, refusals = taken + BATCH_KEYS * VALUE_BYTES, 0
         elif answer and answer["code"] == "full":
             refusals += 1
             time.sleep(PAUSE)
-        return refusals == REFUSALS
+        else:
+            return False
+        return True
 
     with small_disks(world, {node: dice.randint(24, 40) * MIB for node in world.all}):
-        wait_until(stays_full, "the disks to stay full", ANSWER_SECONDS)
+        while refusals < REFUSALS:
+            wait_until(is_answered, "a batch to be taken or refused", ANSWER_SECONDS)
+            assert taken < FILL_BYTES_MOST, f"the disks have taken {taken} bytes and do not stay full"
         burst(lambda folder: insist(world.all, "DELETE", f"/v1/kv?prefix=~fill/{folder}/"), range(FOLDERS))
         wait_back(world)
 
