@@ -57,8 +57,8 @@ KEPT_SEEDS = (
     ("a small revision in pieces, while others have overdrawn the memory", "--seed 1798503774917 --seconds 53"),
 )
 # System tests in the order in which they begin; the others follow. A long one that begins last would run on alone.
-LONGEST = ("slow_disks", "crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills", "http_api", "join", "log_budget", "ui", "agreement",
-           "slow_client", "members", "restore", "tls_http", "window")
+LONGEST = ("slow_disks", "crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills", "http_api", "join", "log_budget",
+           "ui", "agreement", "slow_client", "members", "restore", "tls_http", "window")
 # System tests of the tier LONG.
 LONG_SYSTEM = ("crash", "repair", "valgrind", "image", "kills", "ipc_kills", "log_budget", "flow", "stalled_log", "consul_large",
                "etcd_takeover", "etcd_extremes", "memory_budget", "standby", "room", "reserve", "agreement", "join", "rebuild", "rolling",

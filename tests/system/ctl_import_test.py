@@ -91,7 +91,8 @@ def stored_with_remark(ctl, entries, options=""):
 
 def test_an_array_of_consul_needs_no_flags(ctl):
     word, token = base64.b64decode("blue"), bytes(range(130, 178))
-    for values in ([b"0.5"], [b"db.example.com", b"1.0"], [b"a b", b"", b"[]\n"], ["\u00e91".encode()], [token], [token, b"1.0"], [word, b"secret!"]):
+    for values in ([b"0.5"], [b"db.example.com", b"1.0"], [b"a b", b"", b"[]\n"], ["\u00e91".encode()],
+                   [token], [token, b"1.0"], [word, b"secret!"]):
         entries = [{"key": f"k{n}", "value": base64.b64encode(value).decode()} for n, value in enumerate(values)]
         stored, remark = stored_with_remark(ctl, entries)
         assert stored == values and "read as base64" in remark and "--format plain" in remark

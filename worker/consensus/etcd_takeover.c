@@ -168,7 +168,8 @@ static struct disk *open_etcd_disk(const char *path)
 {
 	struct disk *d = disk_posix_new_for_owner(path);
 
-	worker_must(d != NULL ? ERR_OK : ERR_IO, "open", path);
+	if (d == NULL)
+		fatalx(worker_status(ERR_IO), "cannot open %s: %s", path, err_text(ERR_IO));
 	return d;
 }
 
