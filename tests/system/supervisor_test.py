@@ -78,7 +78,7 @@ def test_workers_outlive_the_signals_of_a_terminal(node):
     for pid in before.values():
         os.kill(pid, signal.SIGINT)
         os.kill(pid, signal.SIGHUP)
-    assert ask(n)[0] == 0
+    assert shares(n, HTTP_WORKERS)
     assert n.workers() == before
 
 
