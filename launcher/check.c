@@ -2,37 +2,17 @@
 #include "launcher/check.h"
 
 #include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/report/log.h"
+#include "launcher/child.h"
 #include "launcher/holdfastd.h"
 #include "launcher/translate.h"
 
 /* --- the judgement --- */
-
-static pid_t fork_for_check(void)
-{
-	const pid_t child = fork();
-
-	if (child == -1)
-		fatal(EXIT_FAILURE, "cannot fork");
-	if (child == 0)
-		prctl(PR_SET_PDEATHSIG, SIGKILL);
-	return child;
-}
-
-static bool has_child_succeeded(pid_t child)
-{
-	int status;
-
-	return waitpid(child, &status, 0) == child && status == 0;
-}
 
 static void add_all_options(const struct settings *s, struct arguments *a)
 {
@@ -44,7 +24,7 @@ static void add_all_options(const struct settings *s, struct arguments *a)
 static bool try_part(
     const struct settings *s, translation part, struct arguments *a, const char *last_flag, bool is_quiet)
 {
-	const pid_t child = fork_for_check();
+	const pid_t child = child_fork();
 
 	if (child == 0) {
 		if (is_quiet)
@@ -53,7 +33,7 @@ static bool try_part(
 		_exit(holdfastd_run(a, (const char *[]){ "--check-etcd", last_flag, NULL }) ? EXIT_SUCCESS
 											    : EXIT_FAILURE);
 	}
-	if (!has_child_succeeded(child))
+	if (!child_has_succeeded(child))
 		return false;
 	part(s, a);
 	return true;
@@ -145,14 +125,14 @@ int check_swap(const struct settings *s)
 
 	if (pipe2(ends, O_CLOEXEC) == -1)
 		fatal(EXIT_FAILURE, "cannot make a pipe");
-	if ((child = fork_for_check()) == 0) {
+	if ((child = child_fork()) == 0) {
 		dup2(ends[1], STDERR_FILENO);
 		log_set_json(false);
 		_exit(judge_swap(s) ? EXIT_SUCCESS : EXIT_FAILURE);
 	}
 	close(ends[1]);
 	problems = report_log(ends[0]);
-	is_ready = has_child_succeeded(child) && problems == 0;
+	is_ready = child_has_succeeded(child) && problems == 0;
 	if (is_ready)
 		puts("This member is ready for the swap. Run the check on the other members too.");
 	else if (problems == 0)

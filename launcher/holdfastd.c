@@ -2,14 +2,12 @@
 
 #include <fcntl.h>
 #include <libgen.h>
-#include <signal.h>
 #include <stdlib.h>
-#include <sys/prctl.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include "common/report/log.h"
 #include "config.h"
+#include "launcher/child.h"
 #include "launcher/member_dir.h"
 
 static char *find_holdfastd(void)
@@ -32,19 +30,15 @@ void holdfastd_become(const struct arguments *a)
 
 bool holdfastd_run(struct arguments *a, const char *const *flags)
 {
-	pid_t child = fork();
-	int status;
+	const pid_t child = child_fork();
 
-	if (child == -1)
-		fatal(EXIT_FAILURE, "cannot fork");
 	if (child == 0) {
-		prctl(PR_SET_PDEATHSIG, SIGKILL);
 		dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDOUT_FILENO);
 		for (; *flags != NULL; flags++)
 			arguments_add(a, "%s", *flags);
 		holdfastd_become(a);
 	}
-	return waitpid(child, &status, 0) == child && status == 0;
+	return child_has_succeeded(child);
 }
 
 /* A relative path gets ./, so that holdfastd expands no ~ in it. */
