@@ -79,13 +79,19 @@ def test_a_copy_opens_with_all_keys_and_their_past(nodes, program, end):
         assert link.is_symlink() and len(list(link.parent.glob("state*/state.db"))) == 2
 
 
-def test_a_copy_over_an_earlier_one_names_the_remedy_and_keeps_both_states(nodes):
+def stop_with_an_earlier_state(nodes):
+    """Returns a stopped node, its writes, and the path of a copy of its state from before the last ones."""
     node = nodes.node(**SMALL_FILES).start()
     past = Overwrites(node)
     node.stop()
     shutil.copytree(f"{node.data}/state", earlier := f"{nodes.directory}/earlier")
     past.churn(node.start())
     node.stop()
+    return node, past, earlier
+
+
+def test_a_copy_over_an_earlier_one_names_the_remedy_and_keeps_both_states(nodes):
+    node, past, earlier = stop_with_an_earlier_state(nodes)
     os.unlink(link := f"{node.data}/state")
     os.rename(earlier, link)
     before = {path: path.read_bytes() for path in pathlib.Path(node.data).glob("state*/*")}
@@ -98,12 +104,7 @@ def test_a_copy_over_an_earlier_one_names_the_remedy_and_keeps_both_states(nodes
 
 @pytest.mark.parametrize("copy", ["cp -rL", "link as text"])
 def test_a_copy_tells_its_state_from_one_that_was_about_to_be_removed(nodes, copy):
-    node = nodes.node(**SMALL_FILES).start()
-    past = Overwrites(node)
-    node.stop()
-    shutil.copytree(f"{node.data}/state", earlier := f"{nodes.directory}/earlier")
-    past.churn(node.start())
-    node.stop()
+    node, past, earlier = stop_with_an_earlier_state(nodes)
     os.rename(earlier, f"{node.data}/state.7")
     copy_over(node, COPIES[copy])
     past.expect(node.start(), past.last)
