@@ -123,14 +123,19 @@ def test_a_watch_resumes_inside_a_revision_on_another_node_and_ends_without_a_le
         assert put(leader_of([a, b]), "again") == stale.changes(1)[0]["modify"]
 
 
+def kill_consensus(node):
+    """A write that an HTTP worker sends before it has noticed the death has an unknown outcome."""
+    node.kill("consensus")
+    wait_until(lambda: node.log().count("the consensus worker is gone") >= len(node.http_workers()), "all HTTP workers to notice")
+
+
 def test_thousands_of_streams_outlive_their_consensus_worker(nodes):
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     n = leader_of(nodes.cluster(1, limits_request="30s"))
     revisions = [put(n, "k")]
     streams = [Stream(n.http, key="k", since=0) for _ in range(2000)]
     revisions.append(put(n, "k"))
-    n.kill("consensus")
-    n.wait_log("the consensus worker is gone")
+    kill_consensus(n)
     revisions += [put(n, "k"), put(n, "k")]
     for s in streams:
         with s:
@@ -147,8 +152,7 @@ def test_equal_watches_get_all_events_in_their_own_form_also_from_a_new_consensu
 
     streams = [Stream(n.http, form, key="k", **query) for form in ("sse", "lines") for query in ({}, {"previous": 1}) for _ in range(3)]
     write_and_expect(streams, "first")
-    n.kill("consensus")
-    n.wait_log("the consensus worker is gone")
+    kill_consensus(n)
     write_and_expect(streams, "second")
     put(n, "k")
     assert ["previous" in s.changes(1)[0] for s in streams] == ([False] * 3 + [True] * 3) * 2
