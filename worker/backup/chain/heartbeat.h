@@ -1,0 +1,26 @@
+#ifndef WORKER_BACKUP_CHAIN_HEARTBEAT_H
+#define WORKER_BACKUP_CHAIN_HEARTBEAT_H
+
+#include "worker/backup/chain/inventory.h"
+
+/*
+ * The file HISTORY/heartbeat, which a living cluster rewrites whether it is busy or idle (docs/decisions/0080). It lies outside the folders
+ * that are listed, and is not encrypted, because it tells no more than the names do. Both calls block, and their errors are the target's.
+ */
+struct heartbeat {
+	/* The target had all entries up to this one. A majority has confirmed that no later one was committed at its time_ms. Index 0: the
+	 * history has no heartbeat. */
+	struct backup_point complete;
+	/* These two tell one heartbeat from the next, whatever the clocks say. */
+	uint64_t shipper, sequence;
+	uint64_t period_ms; /* after which the next one is due */
+};
+
+struct chain_text heartbeat_name(struct backup_history h);
+/* A missing file is no error. ERR_DAMAGED: it is cut, changed, or another history's. */
+enum err heartbeat_read(const struct inventory *v, struct heartbeat *out);
+enum err heartbeat_write(const struct inventory *v, const struct heartbeat *h);
+/* Says whether there is one that shippers have kept up to this end of the files. Those of earlier versions write none. */
+bool heartbeat_counts(const struct heartbeat *h, struct backup_point newest);
+
+#endif
