@@ -150,7 +150,7 @@ static void close_handle(struct target *t)
 struct target *mem_target_new(struct mem_files *f, bool (*fails)(void *arg), void *arg)
 {
 	static const struct target_ops ops = { list_files, read_file, begin_file, append_to_file, finish_file,
-		abandon_file, remove_file, close_handle };
+		abandon_file, remove_file, .close = close_handle };
 	struct mem_target *m = xmalloc(sizeof(*m));
 
 	*m = (struct mem_target){ .target.ops = &ops, .files = f, .fails = fails, .arg = arg };

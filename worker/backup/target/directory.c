@@ -267,7 +267,7 @@ struct target *directory_target_new(const char *root, uint64_t reserve)
 {
 	static const struct target_ops ops = { list_in_directory, read_in_directory, begin_in_directory,
 		append_in_directory, finish_in_directory, abandon_in_directory, remove_in_directory,
-		close_directory_target };
+		.close = close_directory_target };
 	struct directory_target *d = xmalloc(sizeof(*d));
 
 	*d = (struct directory_target){

@@ -257,7 +257,7 @@ static void close_s3_target(struct target *t)
 }
 
 static const struct target_ops s3_ops = { list_in_s3, read_in_s3, begin_in_s3, append_in_s3, finish_in_s3,
-	abandon_in_s3, remove_in_s3, close_s3_target };
+	abandon_in_s3, remove_in_s3, .close = close_s3_target };
 
 struct target *s3_target_new(const char *url, struct s3_profile *profile)
 {

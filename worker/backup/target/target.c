@@ -15,6 +15,17 @@ enum err target_fail(struct target *t, enum err e, const char *format, ...)
 	return e;
 }
 
+void target_announce(struct target *t, const char *name, uint64_t size)
+{
+	if (t->ops->announce != NULL)
+		t->ops->announce(t, name, size);
+}
+
+enum err target_list_deleted(struct target *t, const struct target_listing *l)
+{
+	return t->ops->list_deleted != NULL ? t->ops->list_deleted(t, l) : ERR_OK;
+}
+
 void target_close(struct target *t)
 {
 	if (t == NULL)

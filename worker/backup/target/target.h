@@ -5,7 +5,8 @@
 #include "common/err.h"
 
 /*
- * The place to which a cluster ships its backup: files that appear whole, and never change. A name is a path below the target's root.
+ * The place to which a cluster ships its backup. A name is a path below the target's root. A file appears whole. To write its name again
+ * replaces it whole, also if two nodes do so at once, and a read that succeeds has given the bytes of one of them.
  * All calls block, and one thread at a time makes them. They log nothing, and explain an error in `why`. That is ERR_NOT_FOUND if a
  * file is missing, ERR_PERMISSION, or else ERR_IO.
  */
@@ -16,7 +17,12 @@ struct target {
 	    data_dir; /* of the node that ships; borrowed, and set before the first call. NULL: there is none */
 	_Atomic uint64_t progress; /* rises while calls get on; for any thread */
 	_Atomic bool is_hurried; /* any thread sets it: calls give up on a silent server in seconds */
+	/* Counts the removals that have freed nothing, because a bucket with versioning has only put a delete marker over the file. */
+	uint64_t markers_left;
 };
+
+/* How many announced files a target remembers. */
+#define TARGET_AHEAD 32
 
 /* Takes a stream piece by piece. An error ends the stream, and is returned to whoever began it. */
 struct sink {
@@ -44,7 +50,22 @@ struct target_ops {
 	/* A missing file is no error. */
 	enum err (*remove)(struct target *, const char *name);
 	void (*close)(struct target *);
+	/* These may be NULL. Call them by the functions below. */
+	void (*announce)(struct target *, const char *name, uint64_t size);
+	enum err (*list_deleted)(struct target *, const struct target_listing *l);
 };
+
+/*
+ * Says that a file of this size will be read soon, after those that were announced before, so that the target may fetch it early. It does not
+ * block. Announce at most TARGET_AHEAD files that have not been read, or the target forgets the oldest. It does no harm to repeat an
+ * announcement, to give a wrong size, or to read other files. The read may give an earlier content, so announce no file that gets rewritten.
+ */
+void target_announce(struct target *t, const char *name, uint64_t size);
+/*
+ * Visits the files that a delete marker hides, in the order of their names, with the size 0. The folder may be any beginning of their names.
+ * A target that keeps no versions, or does not let us list them, has none. So only a failure that may pass is an error. It may change t->why.
+ */
+enum err target_list_deleted(struct target *t, const struct target_listing *l);
 
 /* Replaces t->why, which may be among the arguments. Returns `e`. */
 enum err target_fail(struct target *t, enum err e, const char *format, ...)
