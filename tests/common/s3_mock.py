@@ -2,11 +2,13 @@
 
 import base64
 import collections
+import contextlib
 import hashlib
 import hmac
 import http.server
 import re
 import threading
+import time
 import urllib.parse
 import uuid
 from xml.sax.saxutils import escape
@@ -23,12 +25,28 @@ def quote(text, safe=""):
     return urllib.parse.quote(text, safe=safe)
 
 
+class Rule:
+    """What happens to each request of an action whose key, or prefix of a list, has a match of the pattern."""
+
+    def __init__(self, action, pattern, answer):
+        self.action, self.pattern, self.answer = action, pattern, answer
+        self.keys, self.ended = [], threading.Event()
+
+    def end(self):
+        self.ended.set()
+
+
 class Handler(http.server.BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
 
     def log_message(self, *_):
         pass
+
+    def handle(self):
+        with self.server.counting("connections") as count, contextlib.suppress(ConnectionError):
+            if count <= self.server.connections_limit:
+                super().handle()
 
     def signature(self, scope, signed, secret):
         lines = [self.command, quote(self.place, "/"), "&".join(sorted(f"{quote(k)}={quote(v)}" for k, v in self.query.items()))]
@@ -71,19 +89,35 @@ class Handler(http.server.BaseHTTPRequestHandler):
         text = f"<IsTruncated>{str(page != names).lower()}</IsTruncated>{text}"
         return 200, f"<ListBucketResult xmlns='s3'>{text}</ListBucketResult>".encode()
 
+    def on_versions(self):
+        objects, older, entries = dict(self.server.objects), dict(self.server.older), []
+        marker, version = self.query.get("key-marker", ""), int(self.query.get("version-id-marker", 0))
+        for key in sorted(key for key in {*objects, *older} if key.startswith(self.query["prefix"])):
+            versions = [*older.get(key, []), objects.get(key)]
+            for number in range(len(versions), 0, -1):
+                if key > marker or (key == marker and number < version):
+                    entries.append((key, number, "DeleteMarker" if versions[number - 1] is None else "Version", number == len(versions)))
+        page = entries[: self.server.page]
+        text = f"<IsTruncated>{str(page != entries).lower()}</IsTruncated>"
+        if page != entries:
+            text += f"<NextKeyMarker>{escape(page[-1][0])}</NextKeyMarker><NextVersionIdMarker>{page[-1][1]}</NextVersionIdMarker>"
+        for key, number, kind, is_latest in page:
+            text += f"<{kind}><Key>{escape(key)}</Key><VersionId>{number}</VersionId><IsLatest>{str(is_latest).lower()}</IsLatest></{kind}>"
+        return 200, f"<ListVersionsResult xmlns='s3'>{text}</ListVersionsResult>".encode()
+
     def on_get(self):
-        if self.key not in self.server.objects:
+        if (content := self.server.objects.get(self.key)) is None:
             return error(404, "NoSuchKey")
         start = int(self.headers.get("Range", "bytes=0-")[6:-1]) if self.server.has_ranges else 0
-        return 206 if start else 200, self.server.objects[self.key][start:]
+        return 206 if start else 200, content[start:], {"ETag": f'"{hashlib.md5(content).hexdigest()}"'}
 
     def on_put(self):
-        self.server.objects[self.key] = self.body
+        self.server.store(self.key, self.body)
         return 200, b""
 
     def on_delete(self):
-        self.server.objects.pop(self.key, None)
-        return 204, b""
+        self.server.store(self.key, None)
+        return 204, b"", {"x-amz-delete-marker": "true"} if self.server.is_versioned else {}
 
     def on_begin(self):
         upload = f"{uuid.uuid4()}+/="
@@ -99,7 +133,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
         parts = [upload[part] for part in re.findall(r'<PartNumber>(\d+)</PartNumber><ETag>"(\w+)"</ETag>', self.body.decode())]
         if any(len(part) < PART_BYTES_LEAST for part in parts[:-1]):
             return error(400, "EntityTooSmall")
-        self.server.objects[self.key] = b"".join(parts)
+        self.server.store(self.key, b"".join(parts))
         return 200, b"  \n<?xml version='1.0'?><CompleteMultipartUploadResult/>"
 
     def on_abort(self):
@@ -116,22 +150,39 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.server.counts["virtual" if is_virtual else "path"] += 1
         if "uploadId" in self.query:
             return {"PUT": "part", "POST": "complete", "DELETE": "abort"}[self.command]
+        if "versions" in self.query:
+            return "versions"
         return "begin" if "uploads" in self.query else self.command.lower() if self.key else "list"
+
+    def find_fault(self, action):
+        key = self.key or self.query.get("prefix", "")
+        for rule in self.server.rules:
+            if rule.action == action and re.search(rule.pattern, key) and not rule.ended.is_set():
+                rule.keys.append(key)
+                if rule.answer:
+                    return rule.answer
+                rule.ended.wait()
+        with self.server.lock:
+            return self.server.faults[action].pop(0) if self.server.faults[action] else None
 
     def answer(self):
         action = self.read_request()
-        self.server.counts[action] += 1
-        if action not in self.server.sleepless:
-            self.server.awake.wait()
-        fault = self.server.faults[action].pop(0) if self.server.faults[action] else None
-        status, body = fault if isinstance(fault, tuple) else self.refusal() or getattr(self, "on_" + action)()
-        self.close_connection = fault in ("drop", "cut")
+        with self.server.lock:
+            self.server.counts[action] += 1
+            self.server.requests.append((action, self.key))
+        with self.server.counting("requests"):
+            time.sleep(self.server.delay)
+            if action not in self.server.sleepless:
+                self.server.awake.wait()
+            fault = self.find_fault(action)
+        status, body, *more = fault if isinstance(fault, tuple) else self.refusal() or getattr(self, "on_" + action)()
+        self.close_connection = fault in ("drop", "cut") or not self.server.keeps_connections
         if fault == "drop":
             return
         self.send_response(status)
-        self.send_header("Content-Length", str(len(body)))
-        self.send_header("ETag", f'"{hashlib.md5(self.body).hexdigest()}"')
-        self.send_header("x-amz-bucket-region", REGION)
+        headers = {"Content-Length": len(body), "ETag": f'"{hashlib.md5(self.body).hexdigest()}"', "x-amz-bucket-region": REGION}
+        for name, value in (headers | dict(*more)).items():
+            self.send_header(name, str(value))
         self.end_headers()
         self.wfile.write(body[: len(body) // 2] if fault == "cut" else body)
 
@@ -139,18 +190,63 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class S3(http.server.ThreadingHTTPServer):
-    """`faults` has the next answers for each action: (status, body), "drop" for none, or "cut" for half of it.
-    While `awake` is cleared, all actions hang but those in `sleepless`."""
+    """The actions are list, versions, get, put, delete, and begin, part, complete and abort of an upload in parts.
+
+    `faults` has the next answers for each action: (status, body), (status, body, headers), "drop" for none, or "cut" for half of it.
+    While `awake` is cleared, all actions hang but those in `sleepless`. Each request takes `delay` seconds. A list has `page` names.
+    `counts` has the number of each action, `requests` each (action, key), and `most` the most "requests" and "connections" at once.
+    With `is_versioned`, `older` has the noncurrent versions of each key, oldest first. None is a delete marker. A key that is in
+    `older` but not in `objects` has a marker as its current version."""
+
+    request_queue_size = 128
 
     def __init__(self, tls=None):
         super().__init__(("127.0.0.1", 0), Handler)
         self.socket = tls.wrap_socket(self.socket, server_side=True) if tls else self.socket
         self.objects, self.uploads, self.faults, self.counts = {}, {}, collections.defaultdict(list), collections.Counter()
         self.secret, self.token, self.page, self.has_ranges = SECRET, None, 3, True
+        self.delay, self.keeps_connections, self.connections_limit = 0, True, 1000
+        self.is_versioned, self.older, self.rules, self.requests = False, {}, [], []
+        self.lock, self.present, self.most = threading.Lock(), collections.Counter(), collections.Counter()
         self.endpoint = f"{'https' if tls else 'http'}://localhost:{self.server_port}"
         self.awake, self.sleepless = threading.Event(), set()
         self.awake.set()
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
+
+    @contextlib.contextmanager
+    def counting(self, what):
+        with self.lock:
+            self.present[what] = count = self.present[what] + 1
+            self.most[what] = max(self.most[what], count)
+        try:
+            yield count
+        finally:
+            with self.lock:
+                self.present[what] -= 1
+
+    def store(self, key, content):
+        """Does what a PUT does, or with None what a plain DELETE does."""
+        with self.lock:
+            if self.is_versioned and (key in self.objects or key in self.older or content is None):
+                self.older.setdefault(key, []).append(self.objects.get(key))
+            if content is None:
+                self.objects.pop(key, None)
+            else:
+                self.objects[key] = content
+
+    def remove_markers(self):
+        for key in self.older.keys() - self.objects.keys():
+            if versions := [content for content in self.older.pop(key) if content is not None]:
+                self.objects[key], self.older[key] = versions[-1], versions[:-1]
+
+    def refuse(self, action, pattern="", answer=error(403, "AccessDenied")):
+        """Gives such requests one of the answers of `faults`, until the end() of the Rule that it returns. Its `keys` are those it has met."""
+        self.rules.append(rule := Rule(action, pattern, answer))
+        return rule
+
+    def hold(self, action, pattern=""):
+        """Like refuse(), but the requests wait, and are served afterwards."""
+        return self.refuse(action, pattern, None)
 
     def credentials(self, **more):
         values = {"aws_access_key_id": KEY_ID, "aws_secret_access_key": self.secret, "aws_session_token": self.token or ""}
@@ -159,5 +255,7 @@ class S3(http.server.ThreadingHTTPServer):
 
     def __exit__(self, *_):
         self.awake.set()
+        for rule in self.rules:
+            rule.end()
         self.shutdown()
         self.server_close()
