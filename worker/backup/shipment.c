@@ -195,7 +195,8 @@ void shipment_tick(struct shipment *s)
 {
 	const struct instant now = shipment_now(s);
 
-	if (s->kind == SHIPMENT_NONE)
+	/* A base may wait for a scheduled backup. After that, the replica answers by the request's deadline. */
+	if (s->kind == SHIPMENT_NONE || (s->kind == SHIPMENT_BASE && !s->has_answer))
 		return;
 	if (span_to_ms(uploader_stall(&s->uploader, now)) > STALL_MS)
 		end_shipment(s, ERR_IO, "the target has hung for a minute", NULL);

@@ -57,7 +57,7 @@ static void run_upload_jobs(void *arg, struct jobs *jobs)
 	STAILQ_FOREACH (job, jobs, link) {
 		struct upload_job *j = (struct upload_job *)job;
 
-		if (run_upload_job(u, j) != ERR_OK)
+		if ((u->run != NULL ? u->run : run_upload_job)(u, j) != ERR_OK)
 			j->failure = xstrdup(buf_text(&u->writer.target->why));
 		u->writer.target->progress++;
 	}

@@ -27,6 +27,8 @@ struct upload_job {
 struct uploader {
 	void (*done)(void *arg, const struct upload_job *j);
 	void *arg;
+	/* Does each job on the lane, for files that belong to no chain. NULL: they belong to one. */
+	enum err (*run)(struct uploader *u, struct upload_job *j);
 	struct lane *lane;
 	size_t jobs; /* on the lane, also cancelled ones */
 	uint64_t attempt; /* rises with each cancellation */
