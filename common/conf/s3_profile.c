@@ -135,6 +135,11 @@ static void read_profile_variables(struct s3_profile *p)
 		}
 	if (p->region == NULL)
 		p->region = xstrdup("us-east-1");
+	/* These are the words of s3cmd. */
+	if (p->encryption != NULL && strcasecmp(p->encryption, "true") == 0)
+		set_profile_field(&p->encryption, bytes_text("AES256"));
+	else if (p->encryption != NULL && strcasecmp(p->encryption, "false") == 0)
+		set_profile_field(&p->encryption, bytes_text(""));
 }
 
 /* Is it absent, or printable ASCII without blanks and these characters? */
@@ -164,6 +169,13 @@ static const char *find_profile_problem(const struct s3_profile *p)
 	if (p->addressing != NULL && strcasecmp(p->addressing, "auto") != 0 &&
 	    strcasecmp(p->addressing, "path") != 0 && strcasecmp(p->addressing, "virtual") != 0)
 		return "addressing_style must be auto, path or virtual";
+	if (p->encryption != NULL && strcmp(p->encryption, "AES256") != 0 &&
+	    strcmp(p->encryption, "aws:kms") != 0 && strcmp(p->encryption, "aws:kms:dsse") != 0)
+		return "server_side_encryption must be AES256, aws:kms or aws:kms:dsse";
+	if (!is_word_without(p->kms_key, ""))
+		return "sse_kms_key_id must be ASCII without blanks";
+	if (p->kms_key != NULL && p->encryption != NULL && strcmp(p->encryption, "AES256") == 0)
+		return "sse_kms_key_id needs server_side_encryption = aws:kms";
 	return NULL;
 }
 
