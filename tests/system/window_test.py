@@ -201,8 +201,9 @@ def test_memory_bounds_it_and_its_files(nodes):
     files = files_of(node)
     assert base_of(files[0]) <= floor
     assert sum(f.stat().st_size for f in files) < 1.25 * LEAST_MEMORY
-    age = shown(node, "floor_age_seconds")
-    wait_until(lambda: shown(node, "floor_age_seconds") > age, "the floor to age without writes")
+    ages = [shown(node, "floor_age_seconds")]
+    wait_until(lambda: ages.append(shown(node, "floor_age_seconds")) or ages[-1] > ages[0] + 2, "the floor to age without writes")
+    assert ages == sorted(ages)
     stop_and_start(node)
     # Memory is counted in blocks, and the revisions fall into them differently now. So the floor may move a little.
     assert 0.9 * LEAST_MEMORY < shown(node, "bytes") <= LEAST_MEMORY

@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/report/log.h"
 #include "worker/kv/history/backfill.h"
@@ -50,6 +51,7 @@ struct retention {
 	struct archiver *archiver;
 	uint64_t spared; /* state_spare() */
 	uint64_t lane_spared; /* the same, as far as the state lane has come */
+	uint64_t trimmed_ms; /* on the state lane: the last trim's time, which goes on while no entries come */
 	/* Used on the state lane only. A look at the archive would put a page out of its cache, so the result is kept: */
 	uint64_t shown_floor,
 	    floor_until_ms; /* the log time of the revision after that floor; 0: not known */
@@ -68,8 +70,9 @@ static uint64_t find_floor_until_ms(struct replica *r, uint64_t floor)
 	return t->floor_until_ms;
 }
 
-static void show_window(struct replica *r, uint64_t now_ms)
+void retention_show(struct replica *r)
 {
+	const uint64_t now_ms = MAX(kv_meta(r->kv)->time_ms, r->retention->trimmed_ms);
 	const struct window *w = kv_window(r->kv);
 	struct window_extent extent = window_extent(w);
 	uint64_t floor = kv_floor(r->kv);
@@ -85,18 +88,14 @@ static void show_window(struct replica *r, uint64_t now_ms)
 		    now_ms > since_ms ? (now_ms - since_ms) * 1000000 : 0);
 }
 
-void retention_show(struct replica *r)
-{
-	show_window(r, kv_meta(r->kv)->time_ms);
-}
-
 enum err retention_restart(struct replica *r)
 {
 	enum err e;
 
 	window_set_limit(kv_window(r->kv), r->o.window_memory);
 	kv_spare(r->kv, r->retention->lane_spared);
-	show_window(r, kv_meta(r->kv)->time_ms);
+	r->retention->trimmed_ms = 0;
+	retention_show(r);
 	return (e = archiver_clear(r->retention->archiver)) != ERR_OK ? e : window_saver_clear(r);
 }
 
@@ -165,7 +164,8 @@ static enum err run_trim(struct replica *r, struct work *work)
 		return e;
 	w->archive_bytes = window_extent(kv_window(r->kv)).archive_bytes;
 	w->is_empty = w->steps_archiver && window_extent(kv_window(r->kv)).bytes == 0;
-	show_window(r, now_ms);
+	r->retention->trimmed_ms = now_ms;
+	retention_show(r);
 	if ((e = window_saver_append(r)) != ERR_OK || w->purges == 0)
 		return e;
 	w->purged_base = window_extent(kv_window(r->kv)).base;
