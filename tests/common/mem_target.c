@@ -50,6 +50,14 @@ void mem_files_put(struct mem_files *f, const char *name, struct bytes content)
 	f->list[at] = file;
 }
 
+void mem_files_remove(struct mem_files *f, const char *name)
+{
+	size_t at;
+
+	if (find_file(f, name, &at))
+		drop_file(f, at);
+}
+
 void mem_files_free(struct mem_files *f)
 {
 	while (f->count > 0)
@@ -127,18 +135,21 @@ static enum err finish_file(struct target *t)
 	if (fault_of(t) != ERR_OK)
 		return ERR_IO;
 	mem_files_put(m->files, buf_text(&m->name), buf_bytes(&m->content));
+	if (m->files->on_change != NULL)
+		m->files->on_change(buf_text(&m->name), true);
 	abandon_file(t);
 	return fault_of(t);
 }
 
 static enum err remove_file(struct target *t, const char *name)
 {
-	size_t at;
+	struct mem_files *f = mem_of(t)->files;
 
 	if (fault_of(t) != ERR_OK)
 		return ERR_IO;
-	if (find_file(mem_of(t)->files, name, &at))
-		drop_file(mem_of(t)->files, at);
+	mem_files_remove(f, name);
+	if (f->on_change != NULL)
+		f->on_change(name, false);
 	return fault_of(t);
 }
 

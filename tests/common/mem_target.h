@@ -11,9 +11,13 @@ struct mem_files {
 	} * list;
 	size_t count;
 	size_t piece_bytes; /* in which they are read; 0: whole */
+	/* Unless it is NULL, it is called after a handle has written or removed a file. */
+	void (*on_change)(const char *name, bool is_written);
 };
 
 void mem_files_put(struct mem_files *f, const char *name, struct bytes content);
+/* A missing file is no error. */
+void mem_files_remove(struct mem_files *f, const char *name);
 void mem_files_free(struct mem_files *f);
 
 /* A handle of those files. Unless `fails` is NULL, it is asked before each call, and again after one that has changed them. */

@@ -29,6 +29,7 @@ struct sim_shipper {
 	size_t lane_count;
 	STAILQ_HEAD(, message) messages; /* of both directions, in order */
 	struct ipc_shipper report; /* the last one */
+	uint64_t gaps; /* of its metric, as last seen */
 };
 
 static const struct event_kind tick_kind, message_kind, lane_kind, fault_kind;
@@ -47,6 +48,15 @@ static struct sim_shipper *shipper_of(struct universe *u, const struct event *e)
 	struct sim_shipper *s = u->nodes[e->node].shipper;
 
 	return s != NULL && s->life == e->a ? s : NULL;
+}
+
+static void count_gaps(struct sim_shipper *s)
+{
+	const uint64_t more = s->metrics.backup_gaps_total->value - s->gaps;
+
+	s->gaps += more;
+	s->node->universe->shippers.gaps += more;
+	s->node->universe->deeds.cases[CASE_SHIPPING_GAP] += more;
 }
 
 /* ---- the target and its lanes ---- */
@@ -93,6 +103,7 @@ static void run_lane(struct target_lane *l, bool has_effect)
 		STAILQ_REMOVE_HEAD(&jobs, link);
 		l->work.done(l->work.arg, job);
 	}
+	count_gaps(l->owner);
 }
 
 static void on_lane(struct universe *u, const struct event *e)
@@ -185,17 +196,12 @@ static void take_report(struct sim_shipper *s, const struct ipc_shipper *report)
 
 static void take_answer(struct sim_shipper *s, struct bytes encoded)
 {
-	struct universe *u = s->node->universe;
 	struct ipc_answer a;
-	uint64_t gaps;
 
 	memcpy(&a, encoded.data, sizeof(a));
 	a.text.data = encoded.data + sizeof(a);
 	a.result.data = a.text.data + a.text.size;
 	shipper_on_answer(s->shipper, &a);
-	gaps = atomic_exchange(&s->metrics.backup_gaps_total->value, 0);
-	u->shippers.gaps += gaps;
-	u->deeds.cases[CASE_SHIPPING_GAP] += gaps;
 }
 
 static void deliver(struct sim_shipper *s, const struct message *m)
@@ -238,6 +244,7 @@ static void on_message(struct universe *u, const struct event *e)
 		return;
 	deliver(s, STAILQ_FIRST(&s->messages));
 	drop_message(s);
+	count_gaps(s);
 	node_touch(s->node);
 }
 
@@ -301,6 +308,23 @@ void shippers_on_crash(struct node *n)
 	n->shipper = NULL;
 }
 
+void shippers_end_worker(struct node *n)
+{
+	n->universe->story.speaker = n->number;
+	shippers_on_crash(n);
+	replica_forget(n->replica, SHIPPER_CLIENT);
+}
+
+struct shipper *shippers_shipper_of(const struct node *n)
+{
+	return n->shipper->shipper;
+}
+
+const struct metrics *shippers_metrics_of(const struct node *n)
+{
+	return &n->shipper->metrics;
+}
+
 /* ---- faults ---- */
 
 static void on_fault(struct universe *u, const struct event *e)
@@ -324,10 +348,8 @@ static void on_fault(struct universe *u, const struct event *e)
 	    u, NOBODY, "the target %s for the nodes %#x", all->hangs ? "hangs" : "fails", (uint8_t)all->out);
 	if (n->shipper != NULL && instant_passed(n->paused_until, u->now) &&
 	    dice_chance(&all->dice, 200000)) {
-		u->story.speaker = n->number;
 		u->deeds.cases[CASE_SHIPPER_KILLED] += n->shipper->report.is_active;
-		shippers_on_crash(n);
-		replica_forget(n->replica, SHIPPER_CLIENT);
+		shippers_end_worker(n);
 		shippers_on_start(n);
 		node_touch(n);
 	}

@@ -41,6 +41,12 @@ void shippers_on_start(struct node *n);
 void shippers_on_crash(struct node *n);
 void shippers_on_answer(struct node *n, const struct ipc_answer *a);
 
+/* Ends the node's backup worker, and nothing else of it. */
+void shippers_end_worker(struct node *n);
+/* These two need a node with a backup worker. */
+struct shipper *shippers_shipper_of(const struct node *n);
+const struct metrics *shippers_metrics_of(const struct node *n);
+
 void shipping_laws_check_names(struct universe *u);
 /* To a random point, or to the newest. */
 void shipping_laws_restore(struct universe *u, bool newest);
