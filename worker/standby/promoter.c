@@ -1,7 +1,6 @@
 #define _GNU_SOURCE
 #include "worker/standby/promoter.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -26,11 +25,11 @@ static void on_promoter_readable(void *arg)
 
 	if (recv(p->client, &forces, 1, 0) != 1) {
 		hang_up_on_promoter(p);
+		standby_withdraw(p->standby);
 		return;
 	}
 	p->asks = true;
-	p->forces = forces == 1;
-	p->on_request(p->arg);
+	standby_promote(p->standby, forces == 1);
 }
 
 static void on_promoter_connects(void *arg)
@@ -43,21 +42,19 @@ static void on_promoter_connects(void *arg)
 	p->client_io = loop_io_new(p->loop, p->client, on_promoter_readable, NULL, p);
 }
 
-void promoter_listen(struct promoter *p, const char *data)
+void promoter_listen(struct promoter *p, struct loop *loop, const char *data, struct standby *standby)
 {
+	*p = (struct promoter){ .loop = loop, .standby = standby };
 	if ((p->listener = promotion_open(data, true)) == -1)
 		fatal(EX_CANTCREAT, "cannot listen on %s/" PROMOTION_SOCKET, data);
 	p->listener_io = loop_io_new(p->loop, p->listener, on_promoter_connects, NULL, p);
 }
 
-void promoter_reply(struct promoter *p, int status, const char *format, ...)
+void promoter_reply(struct promoter *p, int status, const char *text)
 {
 	char reply[PROMOTION_REPLY_BYTES_MAX] = { (char)status };
-	va_list ap;
 
-	va_start(ap, format);
-	vsnprintf(reply + 1, sizeof(reply) - 1, format, ap);
-	va_end(ap);
+	snprintf(reply + 1, sizeof(reply) - 1, "%s", text);
 	log_info("%s%s", status == EX_OK ? "" : "a promotion was refused: ", reply + 1);
 	if (!p->asks)
 		return;

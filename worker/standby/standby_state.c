@@ -1,11 +1,8 @@
 #include "worker/standby/standby_state.h"
 
-#include <stdlib.h>
-#include <sysexits.h>
-
+#include "common/report/log.h"
 #include "worker/kv/history/window.h"
 #include "worker/kv/values/collector.h"
-#include "worker/worker.h"
 
 #define COLLECTOR_BYTES ((size_t)4 << 20)
 /* A start after a crash writes this much again. */
@@ -14,94 +11,42 @@
 
 static void must_keep_standby(const struct standby_state *s, enum err e)
 {
-	worker_must(e, "keep the standby's state in", s->directory.conf->node_data);
+	s->env->must_keep(s->env->arg, e);
 }
 
-/* `history` is NULL while the state in force is of no use. */
-static void note_standby_history(struct standby_state *s, const char *history)
-{
-	const struct conf *c = s->directory.conf;
-	struct new_cluster plan =
-	    new_cluster_plan(NEW_CLUSTER_RESTORE, c->node_id, c->peer_advertise, s->directory.http);
-
-	plan.aside = history != NULL ? xstrdup(history) : NULL;
-	new_cluster_free(&s->plan);
-	s->plan = plan;
-	must_keep_standby(s, new_cluster_note(&s->plan, s->directory.disk));
-}
-
-static void finish_promotion(struct standby_state *s)
-{
-	must_keep_standby(s, kv_date_move(s->kv, base_time_ms()));
-	must_keep_standby(s, table_flush(s->table));
-	must_keep_standby(s, table_checkpoint(s->table));
-	kv_close(s->kv);
-	s->kv = NULL;
-	tables_close(s->directory.tables, s->table);
-	must_keep_standby(s, new_cluster_finish(&s->plan, s->directory.disk, s->directory.conf->log_segment));
-}
-
-/* What is wrong with an identity is for the consensus worker to find. */
-static bool has_standby_a_cluster(struct disk *d)
-{
-	struct identity identity;
-	const enum err e = identity_read(&identity, d);
-	const bool has = e != ERR_NOT_FOUND && (e != ERR_OK || identity.phase != IDENTITY_UNFORMED);
-
-	identity_free(&identity);
-	return has;
-}
-
-/* Returns false if that has completed an interrupted promotion. */
-static bool resume_standby_state(struct standby_state *s, struct playback *p)
+void standby_state_open(
+    struct standby_state *s, const struct standby_env *env, struct backup_history noted, struct playback *p)
 {
 	const struct backup_history named = p->inventory.history;
-	struct backup_history own;
 
-	if (s->plan.aside == NULL || !chain_parse_history(s->plan.aside, &own))
-		return true;
-	if (named.timeline != 0 && !backup_history_equal(named, own)) {
+	*s = (struct standby_state){ .env = env };
+	must_keep_standby(s, tables_open(env->tables, &s->table));
+	if (noted.timeline == 0)
+		return;
+	if (named.timeline != 0 && !backup_history_equal(named, noted)) {
 		log_warnx("the standby's state is of the history %s; it stays unused until a base of %s "
 			  "replaces it",
-		    s->plan.aside, chain_history_name(named).text);
-		return true;
+		    chain_history_name(noted).text, chain_history_name(named).text);
+		return;
 	}
 	must_keep_standby(s, playback_open_state(p, s->table, &s->kv));
-	if (new_cluster_has_moved(&s->plan, s->kv)) {
-		finish_promotion(s);
-		return false;
-	}
-	p->inventory.history = own;
+	p->inventory.history = noted;
 	p->reached = (struct backup_point){ .index = kv_meta(s->kv)->applied_index,
 		.revision = kv_meta(s->kv)->revision,
 		.time_ms = window_wall_ms(kv_window(s->kv), kv_meta(s->kv)->revision) };
-	return true;
 }
 
-bool standby_state_open(struct standby_state *s, const struct conf *c, struct playback *p)
+void standby_state_close(struct standby_state *s)
 {
-	bool has_node;
-	int status;
-	enum err e;
-
-	*s = (struct standby_state){ .directory = offline_open(c) };
-	e = new_cluster_read(&s->plan, s->directory.disk);
-	if (e == ERR_NOT_FOUND ? has_standby_a_cluster(s->directory.disk)
-			       : s->plan.work != NEW_CLUSTER_RESTORE)
-		return false;
-	if (e == ERR_NOT_FOUND && (status = offline_check_empty(&s->directory, &has_node)) != EX_OK)
-		fatalx(status, "no standby can run in %s", c->node_data);
-	/* Before the first state is made, with which the directory would no longer be empty. */
-	if (e == ERR_NOT_FOUND)
-		note_standby_history(s, NULL);
-	must_keep_standby(s, tables_open(s->directory.tables, &s->table));
-	return resume_standby_state(s, p);
+	kv_close(s->kv);
+	tables_close(s->env->tables, s->table);
+	s->kv = NULL;
+	s->table = NULL;
 }
 
 enum err standby_state_load(struct standby_state *s, struct playback *p, const struct chain_file *base)
 {
-	const struct chain_text history = chain_history_name(p->inventory.history);
-	struct tables *tables = s->directory.tables;
+	struct tables *tables = s->env->tables;
 	struct table *t;
 	enum err e;
 
@@ -111,7 +56,7 @@ enum err standby_state_load(struct standby_state *s, struct playback *p, const s
 		return e;
 	}
 	if (s->kv == NULL)
-		note_standby_history(s, NULL);
+		s->env->note_history(s->env->arg, (struct backup_history){ 0 });
 	must_keep_standby(s, tables_adopt(tables, t));
 	kv_close(s->kv);
 	tables_drop(tables, s->table);
@@ -119,7 +64,7 @@ enum err standby_state_load(struct standby_state *s, struct playback *p, const s
 	s->checkpoint_rows = 0;
 	must_keep_standby(s, playback_open_state(p, t, &s->kv));
 	must_keep_standby(s, kv_date_move(s->kv, base->end.time_ms));
-	note_standby_history(s, history.text);
+	s->env->note_history(s->env->arg, p->inventory.history);
 	return ERR_OK;
 }
 
@@ -145,34 +90,16 @@ void standby_state_tidy(struct standby_state *s)
 {
 	collect_standby_garbage(s);
 	if (kv_row_bytes(s->kv) - s->checkpoint_rows < CHECKPOINT_ROW_BYTES &&
-	    !instant_passed(s->checkpoint_at, clock_now()))
+	    !instant_passed(s->checkpoint_at, s->env->clock(s->env->arg)))
 		return;
 	must_keep_standby(s, table_checkpoint(s->table));
 	s->checkpoint_rows = kv_row_bytes(s->kv);
-	s->checkpoint_at = instant_add(clock_now(), span_ms(CHECKPOINT_MS));
+	s->checkpoint_at = instant_add(s->env->clock(s->env->arg), span_ms(CHECKPOINT_MS));
 }
 
 void standby_state_discard(struct standby_state *s)
 {
-	note_standby_history(s, NULL);
+	s->env->note_history(s->env->arg, (struct backup_history){ 0 });
 	kv_close(s->kv);
 	s->kv = NULL;
-}
-
-bool standby_state_promote(struct standby_state *s)
-{
-	const struct kv_meta *m = kv_meta(s->kv);
-	const struct old_cluster old = { m->applied_index, m->level };
-	uint64_t base;
-
-	if (base_choose(&s->directory, old, &base) != EX_OK)
-		return false;
-	/* The node's name and addresses may have changed since the plan was made. */
-	note_standby_history(s, s->plan.aside);
-	new_cluster_begin_at(&s->plan, base, m->applied_term, m->time_ms);
-	must_keep_standby(s, new_cluster_note(&s->plan, s->directory.disk));
-	must_keep_standby(s, new_cluster_move_state(&s->plan, s->kv));
-	finish_promotion(s);
-	base_report(&s->directory, old, base);
-	return true;
 }
