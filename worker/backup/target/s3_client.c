@@ -1,9 +1,7 @@
 #include "worker/backup/target/s3_client.h"
 
-#include <ctype.h>
 #include <curl/curl.h>
 #include <inttypes.h>
-#include <openssl/evp.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <sysexits.h>
@@ -12,11 +10,12 @@
 #include "common/clock.h"
 #include "common/random.h"
 #include "common/report/log.h"
-#include "common/text/base64.h"
-#include "worker/backup/target/xml.h"
 
 #define CONNECT_MS 5000L
-#define ANSWER_BYTES_MAX ((size_t)16 << 20)
+#define TURN_MS 200
+#define RESULT_BYTES_MAX ((size_t)16 << 20)
+/* Of an answer that can only be an error, because a sink gets the others. */
+#define ERROR_BYTES_MAX ((size_t)256 << 10)
 #define PAUSE_MS_FIRST 100
 #define PAUSE_MS_MAX 8000
 
@@ -26,16 +25,13 @@ static const struct s3_patience {
 	int64_t total_ms; /* no attempt begins later */
 } s3_hurried = { 3, 2000, 1000 }, s3_usual = { 5, 10000, 15000 }, s3_persistent = { 10, 45000, 120000 };
 
-struct s3_exchange {
-	struct s3_client *client;
-	const struct s3_request *request;
-	uint64_t delivered; /* to the sink, in all attempts */
-	enum err sink_error;
-	/* Of one attempt: */
+/* An attempt that runs. */
+struct s3_transfer {
+	CURL *curl;
+	struct curl_slist *headers;
 	uint64_t received;
 	curl_off_t moved;
-	struct instant moved_at;
-	bool may_repeat;
+	int64_t moved_at_ns; /* by the client's waited_ns */
 	char curl_text[CURL_ERROR_SIZE];
 };
 
@@ -49,226 +45,106 @@ static const struct s3_patience *patience_of_s3(const struct s3_exchange *x)
 void s3_client_init(struct s3_client *c, struct target *t, struct bytes bucket, struct s3_profile *profile)
 {
 	*c = (struct s3_client){ .target = t, .bucket = bytes_dup_text(bucket), .profile = profile };
-	if (curl_global_init(CURL_GLOBAL_SSL) != CURLE_OK || (c->curl = curl_easy_init()) == NULL)
+	if (curl_global_init(CURL_GLOBAL_SSL) != CURLE_OK || (c->multi = curl_multi_init()) == NULL)
 		fatalx(EX_OSERR, "libcurl cannot start");
+	curl_multi_setopt(c->multi, CURLMOPT_MAXCONNECTS, TARGET_AHEAD + 1L);
 }
 
 void s3_client_fini(struct s3_client *c)
 {
-	curl_easy_cleanup(c->curl);
+	curl_multi_cleanup(c->multi);
 	s3_profile_free(c->profile);
 	s3_profile_free(c->next_profile);
-	buf_free(&c->body);
-	buf_free(&c->etag);
+	s3_answer_fini(&c->answer);
 	free(c->bucket);
 }
 
-/* --- the request --- */
+/* --- while an attempt runs --- */
 
-void s3_encode(struct buf *to, const char *text, const char *kept)
-{
-	for (const uint8_t *c = (const uint8_t *)text; *c != '\0'; c++)
-		if ((isascii(*c) && isalnum(*c)) || strchr("-._~", *c) != NULL || strchr(kept, *c) != NULL)
-			buf_append(to, bytes_of(c, 1));
-		else
-			buf_printf(to, "%%%02X", *c);
-}
-
-/* Amazon's certificates cover no bucket with a dot, and other servers seldom have names for buckets. */
-static bool has_bucket_in_host(const struct s3_client *c)
-{
-	const char *style = c->profile->addressing;
-
-	if (style != NULL && strcasecmp(style, "auto") != 0)
-		return strcasecmp(style, "virtual") == 0;
-	return c->profile->endpoint == NULL && strpbrk(c->bucket, "._") == NULL;
-}
-
-static void put_s3_url(struct buf *to, const struct s3_client *c, const struct s3_request *q)
-{
-	const struct s3_profile *p = c->profile;
-	char *endpoint =
-	    p->endpoint != NULL ? xstrdup(p->endpoint) : xasprintf("https://s3.%s.amazonaws.com", p->region);
-	const int scheme_size = (int)(strcspn(endpoint, ":") + strlen("://"));
-
-	if (has_bucket_in_host(c))
-		buf_printf(to, "%.*s%s.%s", scheme_size, endpoint, c->bucket, endpoint + scheme_size);
-	else
-		buf_append_text(to, endpoint);
-	to->size -= endpoint[strlen(endpoint) - 1] == '/';
-	if (!has_bucket_in_host(c))
-		buf_printf(to, "/%s", c->bucket);
-	if (has_bucket_in_host(c) || q->key[0] != '\0')
-		buf_append_text(to, "/");
-	s3_encode(to, q->key, "/");
-	if (q->query != NULL)
-		buf_printf(to, "?%s", q->query);
-	free(endpoint);
-}
-
-static bool has_s3_body(const struct s3_request *q)
-{
-	return strcmp(q->method, "PUT") == 0 || strcmp(q->method, "POST") == 0;
-}
-
-static void move_to_headers(struct curl_slist **headers, struct buf *line)
-{
-	*headers = curl_slist_append(*headers, buf_text(line));
-	buf_free(line);
-}
-
-static struct curl_slist *make_s3_headers(const struct s3_exchange *x)
-{
-	const struct bytes body = x->request->body;
-	struct curl_slist *headers = NULL;
-	uint8_t digest[EVP_MAX_MD_SIZE];
-	struct buf line = { 0 };
-	unsigned size = 0;
-
-	EVP_Digest(body.data, body.size, digest, &size, EVP_sha256(), NULL);
-	buf_append_text(&line, "x-amz-content-sha256: ");
-	for (unsigned i = 0; i < size; i++)
-		buf_printf(&line, "%02x", digest[i]);
-	move_to_headers(&headers, &line);
-	/* A bucket with Object Lock demands it. */
-	if (body.size > 0 && EVP_Digest(body.data, body.size, digest, &size, EVP_md5(), NULL) == 1) {
-		buf_append_text(&line, "Content-MD5: ");
-		text_put_base64(&line, bytes_of(digest, size));
-		move_to_headers(&headers, &line);
-	}
-	if (x->client->profile->token != NULL) {
-		buf_printf(&line, "x-amz-security-token: %s", x->client->profile->token);
-		move_to_headers(&headers, &line);
-	}
-	if (x->delivered > 0) {
-		buf_printf(&line, "Range: bytes=%" PRIu64 "-", x->delivered);
-		move_to_headers(&headers, &line);
-	}
-	return has_s3_body(x->request) ? curl_slist_append(headers, "Content-Type: application/octet-stream")
-				       : headers;
-}
-
-/* --- the answer --- */
-
-static long status_of_s3(const struct s3_client *c)
-{
-	long status = 0;
-
-	curl_easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &status);
-	return status;
-}
-
-static const char *header_of_s3(const struct s3_client *c, const char *name)
+static void keep_s3_header(const struct s3_exchange *x, const char *name, struct buf *to)
 {
 	struct curl_header *h;
 
-	return curl_easy_header(c->curl, name, 0, CURLH_HEADER, -1, &h) == CURLHE_OK ? h->value : "";
+	if (curl_easy_header(x->transfer->curl, name, 0, CURLH_HEADER, -1, &h) == CURLHE_OK)
+		buf_append_text(to, h->value);
+}
+
+static void keep_s3_head(struct s3_exchange *x)
+{
+	struct s3_answer *a = &x->answer;
+
+	if (a->status != 0)
+		return;
+	curl_easy_getinfo(x->transfer->curl, CURLINFO_RESPONSE_CODE, &a->status);
+	keep_s3_header(x, "ETag", &a->etag);
+	keep_s3_header(x, "x-amz-bucket-region", &a->region);
+	keep_s3_header(x, "Location", &a->location);
+	keep_s3_header(x, "x-amz-delete-marker", &a->marker);
+}
+
+static enum err deliver_s3_data(struct s3_exchange *x, struct bytes data)
+{
+	const struct sink sink = x->request->sink;
+	struct s3_answer *a = &x->answer;
+	/* A server may ignore the range. */
+	const size_t known = a->status == 206 ? 0 : MIN(data.size, x->delivered - x->transfer->received);
+
+	if (x->version.size == 0)
+		buf_append(&x->version, buf_bytes(&a->etag));
+	if (a->etag.size > 0 && !bytes_equal(buf_bytes(&a->etag), buf_bytes(&x->version))) {
+		buf_append_text(&a->why, "the file was replaced while it was read");
+		return ERR_IO;
+	}
+	x->transfer->received += data.size;
+	x->delivered += data.size - known;
+	return known < data.size ? sink.put(sink.arg, bytes_of(data.data + known, data.size - known))
+				 : ERR_OK;
 }
 
 static size_t on_s3_data(char *data, size_t unit, size_t count, void *arg)
 {
 	struct s3_exchange *x = arg;
-	const struct sink sink = x->request->sink;
-	const long status = status_of_s3(x->client);
-	const size_t size = unit * count;
-	size_t known;
+	const struct bytes piece = bytes_of(data, unit * count);
+	const size_t most = x->request->sink.put != NULL ? ERROR_BYTES_MAX : RESULT_BYTES_MAX;
 
-	if (sink.put == NULL || status / 100 != 2) {
-		buf_append(&x->client->body, bytes_of(data, size));
-		return x->client->body.size <= ANSWER_BYTES_MAX ? size : 0;
+	keep_s3_head(x);
+	if (x->request->sink.put != NULL && x->answer.status / 100 == 2) {
+		x->e = deliver_s3_data(x, piece);
+	} else if (x->answer.body.size + piece.size <= most) {
+		buf_append(&x->answer.body, piece);
+	} else if (x->answer.status / 100 == 2) {
+		buf_printf(&x->answer.why, "an answer of S3 has more than %zu MiB", most >> 20);
+		x->e = ERR_IO;
+	} else {
+		x->e = s3_answer_judge(&x->answer, x->request, x->client->profile, x->client->bucket);
 	}
-	/* A server may ignore the range. */
-	known = status == 206 ? 0 : MIN(size, x->delivered - x->received);
-	x->received += size;
-	x->delivered += size - known;
-	if (known < size)
-		x->sink_error = sink.put(sink.arg, bytes_of(data + known, size - known));
-	x->moved_at = clock_now();
-	return x->sink_error == ERR_OK ? size : 0;
+	return x->e == ERR_OK ? piece.size : 0;
 }
 
 static int on_s3_progress(
     void *arg, curl_off_t down_total, curl_off_t down, curl_off_t up_total, curl_off_t up)
 {
 	struct s3_exchange *x = arg;
+	struct s3_transfer *t = x->transfer;
 
 	(void)down_total;
 	(void)up_total;
-	if (down + up != x->moved) {
-		x->moved = down + up;
-		x->moved_at = clock_now();
+	if (down + up != t->moved) {
+		t->moved = down + up;
+		t->moved_at_ns = x->client->waited_ns;
 		x->client->target->progress++;
 	}
-	return span_to_ms(instant_between(x->moved_at, clock_now())) > patience_of_s3(x)->silence_ms;
+	return x->client->waited_ns - t->moved_at_ns > span_ms(patience_of_s3(x)->silence_ms).ns;
 }
 
-static void blank_out_secret(char *text, const char *secret)
-{
-	for (char *at = text; secret != NULL && (at = strstr(at, secret)) != NULL; at += strlen(secret))
-		memset(at, '*', strlen(secret));
-}
-
-/* The rest of an error's document may repeat the request with its token, so only code and message are shown. */
-static enum err explain_s3_error(struct s3_exchange *x, long status, const char *code)
-{
-	struct s3_client *c = x->client;
-	const char *region = header_of_s3(c, "x-amz-bucket-region");
-	const bool is_elsewhere = region[0] != '\0' && strcmp(region, c->profile->region) != 0;
-	char *message = xml_find(buf_bytes(&c->body), "/Error/Message");
-	const enum err e = strcmp(code, "NoSuchKey") == 0 ? ERR_NOT_FOUND
-			   : status == 403                ? ERR_PERMISSION
-							  : ERR_IO;
-
-	x->may_repeat = status == 200 || status == 408 || status == 429 || (status >= 500 && status != 501) ||
-			strcmp(code, "RequestTimeout") == 0 || strcmp(code, "OperationAborted") == 0 ||
-			(x->request->persists && strcmp(code, "ExpiredToken") == 0);
-	if (message == NULL)
-		message = xstrdup(
-		    code[0] != '\0' ? "no reason is given" : "that is no answer of S3; check endpoint_url");
-	blank_out_secret(message, c->profile->secret);
-	blank_out_secret(message, c->profile->token);
-	target_fail(c->target, e, "S3 answers a %s with %ld %.64s: %.300s%s%.64s", x->request->method, status,
-	    code, message, is_elsewhere ? "; set region = " : "", is_elsewhere ? region : "");
-	free(message);
-	return e;
-}
-
-/* A gateway may answer everything with a page of its own. */
-static bool lacks_s3_receipt(const struct s3_exchange *x)
-{
-	return strcmp(x->request->method, "PUT") == 0 &&
-	       (x->client->etag.size == 0 || x->client->body.size > 0);
-}
-
-/* A request can fail after its status 200 was sent. */
-static enum err judge_s3_answer(struct s3_exchange *x)
-{
-	struct s3_client *c = x->client;
-	const char *wanted = x->request->result;
-	const long status = status_of_s3(c);
-	char *result = wanted != NULL ? xml_find(buf_bytes(&c->body), wanted) : NULL;
-	char *code = result == NULL ? xml_find(buf_bytes(&c->body), "/Error/Code") : NULL;
-	enum err e = ERR_OK;
-
-	buf_append_text(&c->etag, header_of_s3(c, "ETag"));
-	if (status / 100 != 2 || code != NULL || (wanted != NULL && result == NULL) || lacks_s3_receipt(x))
-		e = explain_s3_error(x, status, code != NULL ? code : "");
-	free(result);
-	free(code);
-	return e;
-}
-
-/* --- attempts --- */
+/* --- its beginning and its end --- */
 
 static void set_up_s3_transfer(CURL *curl, struct s3_exchange *x)
 {
 	const struct s3_profile *p = x->client->profile;
 	const struct s3_request *q = x->request;
-	char *scope = xasprintf("aws:amz:%s:s3", p->region);
 
-	curl_easy_setopt(curl, CURLOPT_AWS_SIGV4, scope);
-	curl_easy_setopt(curl, CURLOPT_USERNAME, p->key_id);
-	curl_easy_setopt(curl, CURLOPT_PASSWORD, p->secret);
+	curl_easy_setopt(curl, CURLOPT_PRIVATE, x);
 	curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, q->method);
 	curl_easy_setopt(curl, CURLOPT_PATH_AS_IS, 1L);
 	curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
@@ -276,7 +152,7 @@ static void set_up_s3_transfer(CURL *curl, struct s3_exchange *x)
 	curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
 	curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS);
 	curl_easy_setopt(curl, CURLOPT_BUFFERSIZE, 256L * 1024);
-	curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, x->curl_text);
+	curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, x->transfer->curl_text);
 	curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_s3_data);
 	curl_easy_setopt(curl, CURLOPT_WRITEDATA, x);
 	curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, on_s3_progress);
@@ -286,64 +162,126 @@ static void set_up_s3_transfer(CURL *curl, struct s3_exchange *x)
 		curl_easy_setopt(curl, CURLOPT_CAINFO, p->ca_bundle);
 		curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
 	}
-	if (has_s3_body(q)) {
+	if (s3_request_has_body(q)) {
 		curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)q->body.size);
 		curl_easy_setopt(
 		    curl, CURLOPT_POSTFIELDS, q->body.size > 0 ? (const char *)q->body.data : "");
 	}
-	free(scope);
 }
 
-static enum err explain_s3_transfer(struct s3_exchange *x, CURLcode code)
+static void address_s3_transfer(struct s3_transfer *t, const struct s3_exchange *x)
 {
-	struct target *t = x->client->target;
-	const char *text = x->curl_text[0] != '\0' ? x->curl_text : curl_easy_strerror(code);
+	struct s3_message m = { 0 };
+	char *rest = NULL;
 
-	if (code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE)
-		return target_fail(t, ERR_IO, "cannot trust S3: %s; ca_bundle names its authority", text);
-	if (code == CURLE_WRITE_ERROR)
-		return target_fail(
-		    t, ERR_IO, "an answer of S3 has more than %zu MiB", ANSWER_BYTES_MAX >> 20);
-	x->may_repeat = true;
-	if (code == CURLE_ABORTED_BY_CALLBACK)
-		return target_fail(
-		    t, ERR_IO, "S3 has been silent for %" PRId64 " s", patience_of_s3(x)->silence_ms / 1000);
-	return target_fail(t, ERR_IO, "cannot reach S3: %s%s", text,
-	    code == CURLE_SSL_CONNECT_ERROR ? "; check the scheme and port of endpoint_url" : "");
+	s3_request_spell(x->request, x->client->profile, x->client->bucket, x->delivered, time(NULL), &m);
+	buf_text(&m.headers);
+	for (const char *line = strtok_r((char *)m.headers.data, "\n", &rest); line != NULL;
+	     line = strtok_r(NULL, "\n", &rest))
+		t->headers = curl_slist_append(t->headers, line);
+	curl_easy_setopt(t->curl, CURLOPT_URL, buf_text(&m.url));
+	curl_easy_setopt(t->curl, CURLOPT_HTTPHEADER, t->headers);
+	buf_free(&m.url);
+	buf_free(&m.headers);
 }
 
-static enum err attempt_s3_request(struct s3_exchange *x)
+static void renew_s3_profile(struct s3_client *c)
 {
-	struct s3_client *c = x->client;
 	struct s3_profile *next = atomic_exchange(&c->next_profile, NULL);
-	struct curl_slist *headers;
-	struct buf url = { 0 };
-	CURLcode code;
-	enum err e;
 
 	if (next != NULL) {
 		s3_profile_free(c->profile);
 		c->profile = next;
 	}
-	x->received = 0;
-	x->moved_at = clock_now();
-	x->may_repeat = false;
-	buf_clear(&c->body);
-	buf_clear(&c->etag);
-	put_s3_url(&url, c, x->request);
-	headers = make_s3_headers(x);
-	curl_easy_setopt(c->curl, CURLOPT_URL, buf_text(&url));
-	curl_easy_setopt(c->curl, CURLOPT_HTTPHEADER, headers);
-	set_up_s3_transfer(c->curl, x);
-	code = curl_easy_perform(c->curl);
-	if ((e = x->sink_error) == ERR_OK)
-		e = code == CURLE_OK ? judge_s3_answer(x) : explain_s3_transfer(x, code);
-	/* The connection stays. */
-	curl_easy_reset(c->curl);
-	curl_slist_free_all(headers);
-	buf_free(&url);
-	return e;
 }
+
+void s3_exchange_begin(struct s3_exchange *x)
+{
+	struct s3_client *c = x->client;
+	struct s3_transfer *t;
+
+	s3_answer_fini(&x->answer);
+	x->was_silent = false;
+	x->e = ERR_OK;
+	renew_s3_profile(c);
+	x->transfer = t = xmalloc(sizeof(*t));
+	*t = (struct s3_transfer){ .curl = curl_easy_init(), .moved_at_ns = c->waited_ns };
+	set_up_s3_transfer(t->curl, x);
+	address_s3_transfer(t, x);
+	if (curl_multi_add_handle(c->multi, t->curl) != CURLM_OK)
+		fatalx(EX_OSERR, "libcurl cannot begin a request");
+}
+
+/* Its connection stays if the answer is complete. */
+static void drop_s3_transfer(struct s3_exchange *x)
+{
+	curl_multi_remove_handle(x->client->multi, x->transfer->curl);
+	curl_easy_cleanup(x->transfer->curl);
+	curl_slist_free_all(x->transfer->headers);
+	free(x->transfer);
+	x->transfer = NULL;
+}
+
+void s3_exchange_fini(struct s3_exchange *x)
+{
+	if (x->transfer != NULL)
+		drop_s3_transfer(x);
+	s3_answer_fini(&x->answer);
+	buf_free(&x->version);
+}
+
+static enum err explain_s3_transfer(struct s3_exchange *x, CURLcode code)
+{
+	const char *text =
+	    x->transfer->curl_text[0] != '\0' ? x->transfer->curl_text : curl_easy_strerror(code);
+	struct s3_answer *a = &x->answer;
+
+	a->may_pass = code != CURLE_PEER_FAILED_VERIFICATION && code != CURLE_SSL_CACERT_BADFILE;
+	x->was_silent = code == CURLE_ABORTED_BY_CALLBACK || code == CURLE_OPERATION_TIMEDOUT;
+	if (!a->may_pass)
+		buf_printf(&a->why, "cannot trust S3: %s; ca_bundle names its authority", text);
+	else if (code == CURLE_ABORTED_BY_CALLBACK)
+		buf_printf(
+		    &a->why, "S3 has been silent for %" PRId64 " s", patience_of_s3(x)->silence_ms / 1000);
+	else
+		buf_printf(&a->why, "cannot reach S3: %s%s", text,
+		    code == CURLE_SSL_CONNECT_ERROR ? "; check the scheme and port of endpoint_url" : "");
+	return ERR_IO;
+}
+
+static void end_s3_attempt(struct s3_exchange *x, CURLcode code)
+{
+	struct s3_client *c = x->client;
+
+	keep_s3_head(x);
+	if (x->e == ERR_OK)
+		x->e = code == CURLE_OK ? s3_answer_judge(&x->answer, x->request, c->profile, c->bucket)
+					: explain_s3_transfer(x, code);
+	c->target->progress += x->e == ERR_OK;
+	drop_s3_transfer(x);
+}
+
+void s3_client_turn(struct s3_client *c, bool waits)
+{
+	const struct instant began = clock_now();
+	const CURLMsg *m;
+	int count;
+
+	if (waits) {
+		curl_multi_poll(c->multi, NULL, 0, TURN_MS, NULL);
+		c->waited_ns += instant_between(began, clock_now()).ns;
+	}
+	if (curl_multi_perform(c->multi, &count) != CURLM_OK)
+		fatalx(EX_OSERR, "libcurl cannot go on with its requests");
+	while ((m = curl_multi_info_read(c->multi, &count)) != NULL) {
+		char *x = NULL;
+
+		curl_easy_getinfo(m->easy_handle, CURLINFO_PRIVATE, &x);
+		end_s3_attempt((struct s3_exchange *)x, m->data.result);
+	}
+}
+
+/* --- retries --- */
 
 static void pause_s3_client(const struct s3_client *c, unsigned failures)
 {
@@ -362,16 +300,22 @@ enum err s3_send(struct s3_client *c, const struct s3_request *q)
 
 	for (unsigned failures = 1;; failures++) {
 		const uint64_t delivered = x.delivered;
-		const enum err e = attempt_s3_request(&x);
 
-		c->target->progress += e == ERR_OK;
+		s3_exchange_begin(&x);
+		while (x.transfer != NULL)
+			s3_client_turn(c, true);
 		if (x.delivered > delivered) {
 			began = clock_now();
 			failures = 1;
 		}
-		if (!x.may_repeat || failures >= patience_of_s3(&x)->attempts ||
+		if (!x.answer.may_pass || failures >= patience_of_s3(&x)->attempts ||
 		    span_to_ms(instant_between(began, clock_now())) > patience_of_s3(&x)->total_ms)
-			return e;
+			break;
 		pause_s3_client(c, failures);
 	}
+	s3_answer_fini(&c->answer);
+	c->answer = x.answer;
+	buf_free(&x.version);
+	/* A sink explains its own error. */
+	return c->answer.why.size > 0 ? target_fail(c->target, x.e, "%s", buf_text(&c->answer.why)) : x.e;
 }

@@ -1,40 +1,46 @@
 #ifndef WORKER_BACKUP_TARGET_S3_CLIENT_H
 #define WORKER_BACKUP_TARGET_S3_CLIENT_H
 
-#include "common/conf/s3_profile.h"
-#include "worker/backup/target/target.h"
+#include "worker/backup/target/s3_answer.h"
 
-/*
- * Signed requests to one bucket, with retries.
- *
- * libcurl signs them (Signature Version 4). Version 7.88 signs path and query as they stand, and sends no hash of the body. So
- * the URL must be canonical already: encoded by s3_encode(), with its parameters in the order of their names, each with a '='.
- */
+/* Requests to one bucket, by libcurl. They share their connections, and get on only during the calls below. */
 struct s3_client {
 	struct target *target; /* gets errors and progress */
 	char *bucket;
 	struct s3_profile *profile;
 	_Atomic(struct s3_profile *) next_profile; /* for the next attempt; or NULL */
-	void *curl;
-	/* Of the last answer: */
-	struct buf body, etag;
-};
-
-struct s3_request {
-	const char *method;
-	const char *key; /* not encoded; "": the bucket */
-	const char *query; /* or NULL */
-	struct bytes body;
-	const char *result; /* the path of an XML element that the answer must have; or NULL */
-	struct sink sink; /* if set, it gets the answer's body. A retry goes on where that has ended */
-	bool persists; /* much work would be lost, so it is tried for longer */
+	void *multi;
+	/* The time spent waiting for the server. It measures silence, so that a busy or idle caller causes none. */
+	int64_t waited_ns;
+	struct s3_answer answer; /* the last one of s3_send() */
 };
 
 /* Takes the profile. */
 void s3_client_init(struct s3_client *c, struct target *t, struct bytes bucket, struct s3_profile *profile);
+/* No exchange may be running. */
 void s3_client_fini(struct s3_client *c);
+/* Waits for the answer, and tries again after a failure that may pass. */
 enum err s3_send(struct s3_client *c, const struct s3_request *q);
-/* Appends the text, and percent-encodes all but unreserved characters and those of `kept`. */
-void s3_encode(struct buf *to, const char *text, const char *kept);
+
+/* A request that runs beside others. Set the first two fields, and the rest to zeros. It must not move, and it leaves target->why alone. */
+struct s3_exchange {
+	struct s3_client *client;
+	const struct s3_request *request;
+	/* The bytes that the sink has got in all attempts, and the ETag of their file. */
+	uint64_t delivered;
+	struct buf version;
+	/* Of one attempt: */
+	struct s3_transfer *transfer; /* NULL once it has ended */
+	enum err e;
+	bool was_silent;
+	struct s3_answer answer;
+};
+
+/* Begins an attempt, which may also end at once. */
+void s3_exchange_begin(struct s3_exchange *x);
+/* Breaks it off if it runs. */
+void s3_exchange_fini(struct s3_exchange *x);
+/* Lets all exchanges get on. With `waits` it first waits for news, but no longer than a fraction of a second. */
+void s3_client_turn(struct s3_client *c, bool waits);
 
 #endif

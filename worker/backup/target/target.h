@@ -24,7 +24,7 @@ struct target {
 /* How many announced files a target remembers. */
 #define TARGET_AHEAD 32
 
-/* Takes a stream piece by piece. An error ends the stream, and is returned to whoever began it. */
+/* Takes a stream piece by piece. An error ends the stream, and is returned to whoever began it. It must not call the target. */
 struct sink {
 	enum err (*put)(void *arg, struct bytes piece);
 	void *arg;

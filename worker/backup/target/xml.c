@@ -11,12 +11,19 @@ struct xml_walker {
 	void *arg;
 };
 
+static const char *skip_xml_prefix(const char *name)
+{
+	const char *colon = strchr(name, ':');
+
+	return colon != NULL ? colon + 1 : name;
+}
+
 static void on_xml_start(void *arg, const char *name, const char **attributes)
 {
 	struct xml_walker *w = arg;
 
 	(void)attributes;
-	buf_printf(&w->path, "/%s", name);
+	buf_printf(&w->path, "/%s", skip_xml_prefix(name));
 	buf_clear(&w->text);
 }
 
@@ -30,7 +37,7 @@ static void on_xml_end(void *arg, const char *name)
 	struct xml_walker *w = arg;
 
 	w->visit(w->arg, buf_text(&w->path), buf_text(&w->text));
-	w->path.size -= 1 + strlen(name);
+	w->path.size -= 1 + strlen(skip_xml_prefix(name));
 	buf_clear(&w->text);
 }
 
@@ -59,6 +66,16 @@ bool xml_walk(struct bytes document, void (*visit)(void *arg, const char *path, 
 	return good;
 }
 
+const char *xml_below_root(const char *path)
+{
+	return path + 1 + strcspn(path + 1, "/");
+}
+
+bool xml_path_is(const char *path, const char *wanted)
+{
+	return (wanted[0] == '*' ? strcmp(xml_below_root(path), wanted + 1) : strcmp(path, wanted)) == 0;
+}
+
 struct xml_search {
 	const char *path;
 	char *text;
@@ -68,7 +85,7 @@ static void keep_xml_match(void *arg, const char *path, const char *text)
 {
 	struct xml_search *s = arg;
 
-	if (s->text == NULL && strcmp(path, s->path) == 0)
+	if (s->text == NULL && xml_path_is(path, s->path))
 		s->text = xstrdup(text);
 }
 
