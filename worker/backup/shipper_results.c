@@ -1,0 +1,215 @@
+#include "worker/backup/shipper_results.h"
+
+#include <inttypes.h>
+#include <sys/param.h>
+
+#include "common/report/log.h"
+
+#define PAUSE_MS_FIRST 500
+#define DELTA_PAUSE_MS_MAX 4000
+#define BASE_PAUSE_MS_MAX 300000
+#define GAP_PAUSE_MS 8000 /* for other nodes to ship entries that this one lacks */
+#define UPKEEP_MS_MAX ((int64_t)3600 * 1000)
+#define BASE_AGE_MS_MAX (24 * UPKEEP_MS_MAX)
+#define FAILURE_LINES 4 /* in a minute */
+
+/* --- failures --- */
+
+static void lengthen_backoff(const struct shipper *s, struct backoff *b, int64_t most_ms)
+{
+	b->pause_ms = MIN(MAX(2 * b->pause_ms, PAUSE_MS_FIRST), most_ms);
+	b->until = shipper_in(s, b->pause_ms);
+}
+
+static void log_shipping_failure(struct shipper *s, const struct shipment_end *end)
+{
+	static const char *const deeds[] = { [SHIPMENT_DELTA] = "ship entries",
+		[SHIPMENT_BASE] = "ship a base",
+		[SHIPMENT_CHECK] = "compare the target with the log",
+		[SHIPMENT_SURVEY] = "use the target",
+		[SHIPMENT_PRUNE] = "remove old files" };
+
+	metric_add(s->env.metrics->backup_shipping_failures_total, 1);
+	if (log_limit_allows(&s->failure_lines, shipper_now(s), FAILURE_LINES))
+		log_warnx("the continuous backup cannot %s reason=\"%s\"", deeds[end->kind], end->why);
+}
+
+static bool is_chain_continued(const struct shipper *s)
+{
+	return s->chain.point.index != 0 && s->chain.shipped.index != 0 &&
+	       s->chain.shipped.index <= s->chain.point.index;
+}
+
+static void take_shipping_failure(struct shipper *s, const struct shipment_end *end)
+{
+	log_shipping_failure(s, end);
+	if (end->kind == SHIPMENT_PRUNE || !stages_have_turn(&s->stages))
+		return;
+	/* The file may have arrived after all, and another node may go on meanwhile. */
+	s->survey_at = shipper_now(s);
+	if (end->kind == SHIPMENT_BASE)
+		lengthen_backoff(s, &s->base_backoff, BASE_PAUSE_MS_MAX);
+	else
+		lengthen_backoff(s, &s->delta_backoff, DELTA_PAUSE_MS_MAX);
+	if (end->kind != SHIPMENT_BASE || !is_chain_continued(s))
+		s->failed = end->kind;
+}
+
+static void note_shipping_success(struct shipper *s)
+{
+	if (s->failed != SHIPMENT_NONE)
+		log_info("the continuous backup works again");
+	s->failed = SHIPMENT_NONE;
+}
+
+/* Another node may have shipped the missing entries, or may still do so. */
+static void doubt_log_gap(struct shipper *s)
+{
+	/* There may be a gap on each side of the last base. One doubt serves both. */
+	stages_take(&s->stages, EVENT_GAP_DOUBTED, MAX(s->chain.shipped.index, s->chain.point.index));
+	s->survey_at = s->delta_at = shipper_now(s);
+	if (s->duty.others_first > s->chain.shipped.index + 1)
+		return;
+	log_info("this node leaves the continuous backup to the others, whose logs may reach back further");
+	shipper_note(s, EVENT_DISPLACED);
+	s->delta_backoff.until = shipper_in(s, GAP_PAUSE_MS);
+}
+
+static void take_log_gap(struct shipper *s)
+{
+	struct target_survey *c = &s->chain;
+	const enum gap_stage stage = stages_of_gap(&s->stages, c->shipped.index);
+
+	if (stage == GAP_UNSEEN && s->bases.kind != SHIPMENT_BASE) {
+		doubt_log_gap(s);
+		return;
+	}
+	if (stage != GAP_REPORTED) {
+		stages_take(&s->stages, EVENT_GAP_REPORTED, c->shipped.index);
+		log_warnx(
+		    "the continuous backup has a gap after %s: the log has moved on, so a new base follows",
+		    chain_describe_point(c->shipped).text);
+		metric_add(s->env.metrics->backup_gaps_total, 1);
+	}
+	/* The base behind the gap may be there already. */
+	c->shipped = c->shipped.index < c->point.index ? c->point : (struct backup_point){ 0 };
+	if (c->shipped.index == 0)
+		shipper_note(s, EVENT_BASE_WANTED);
+}
+
+/* --- results --- */
+
+/* Files end by age only when a newer base has taken their place. */
+static bool is_chain_too_long(const struct shipper *s)
+{
+	const struct target_survey *c = &s->chain;
+
+	return c->weight > MAX(c->base.size, s->o.chain_weight) ||
+	       shipper_age_ms(s, c->base.end) >
+		   (uint64_t)MIN(span_to_ms(s->o.retention) / 2, BASE_AGE_MS_MAX);
+}
+
+static void adopt_target_survey(struct shipper *s)
+{
+	if (!shipper_is_placed(s))
+		log_info("this node ships the continuous backup history=%s revision=%" PRIu64,
+		    chain_history_name(s->found.history).text, s->found.point.revision);
+	s->chain = s->found;
+	shipper_note(s, EVENT_PLACED);
+	if (s->chain.base.end.index == 0 || s->chain.has_other_keys)
+		shipper_note(s, EVENT_BASE_WANTED);
+	s->prune_at = shipper_now(s);
+	s->survey_at = shipper_in(s, MIN(span_to_ms(s->o.retention) / 4, UPKEEP_MS_MAX));
+	/* A target that can be listed may still refuse files. */
+	if (s->failed == SHIPMENT_SURVEY || s->failed == SHIPMENT_CHECK ||
+	    (s->stages.base == BASE_FRESH && s->chain.shipped.index >= s->duty.applied))
+		note_shipping_success(s);
+}
+
+static void take_target_survey(struct shipper *s, const struct target_survey *found)
+{
+	if (!stages_have_turn(&s->stages))
+		return;
+	s->found = *found;
+	if (found->point.index != 0)
+		shipment_check(&s->deltas, found->point);
+	else
+		adopt_target_survey(s);
+}
+
+static void begin_timeline(struct shipper *s)
+{
+	log_warnx("the continuous backup begins a new history: %s has entries that this cluster lacks, so "
+		  "its disks were set back or copied",
+	    chain_history_name(s->found.history).text);
+	s->timeline = s->found.history.timeline + 1;
+	shipper_note(s, EVENT_GAPS_FORGOTTEN);
+	shipper_note(s, EVENT_DISPLACED);
+}
+
+static void count_shipped_file(struct shipper *s, const struct chain_file *f)
+{
+	metric_add(s->env.metrics->backup_shipped_files_total, 1);
+	metric_add(s->env.metrics->backup_shipped_bytes_total, f->size);
+}
+
+static void take_shipped_delta(struct shipper *s, const struct chain_file *f)
+{
+	struct target_survey *c = &s->chain;
+
+	/* Behind a gap, nothing can be restored before the base has arrived. */
+	if (is_chain_continued(s) && f->end.index > c->point.index)
+		c->point = f->end;
+	c->shipped = f->end;
+	c->weight += upkeep_weigh(f);
+	if (is_chain_too_long(s))
+		shipper_note(s, EVENT_BASE_WANTED);
+	if (instant_passed(s->prune_pause, shipper_now(s)))
+		s->prune_at = shipper_now(s);
+	s->delta_backoff.pause_ms = 0;
+	count_shipped_file(s, f);
+	note_shipping_success(s);
+}
+
+static void take_shipped_base(struct shipper *s, const struct chain_file *f)
+{
+	log_info("the continuous backup has a new base revision=%" PRIu64 " bytes=%" PRIu64, f->end.revision,
+	    f->size);
+	shipper_note(s, EVENT_BASE_SHIPPED);
+	s->survey_at = shipper_now(s);
+	s->base_backoff = (struct backoff){ 0, shipper_in(s, PAUSE_MS_FIRST) };
+	count_shipped_file(s, f);
+	note_shipping_success(s);
+}
+
+/* A target that was emptied or unmounted still takes deltas. */
+static void take_pruning(struct shipper *s, struct pruning found)
+{
+	s->prune_at = found.has_more ? shipper_now(s) : INSTANT_NEVER;
+	if (found.newest_base >= s->expected_base.index)
+		return;
+	log_warnx(
+	    "the continuous backup has lost its base with %s", chain_describe_point(s->expected_base).text);
+	metric_add(s->env.metrics->backup_gaps_total, 1);
+	s->survey_at = shipper_now(s);
+}
+
+void shipper_take_result(struct shipper *s, const struct shipment_end *end)
+{
+	if (end->kind == SHIPMENT_CHECK && (end->error == ERR_OK || end->error == ERR_COMPACTED))
+		adopt_target_survey(s);
+	else if (end->kind == SHIPMENT_CHECK && end->error == ERR_CONFLICT)
+		begin_timeline(s);
+	else if (end->kind == SHIPMENT_DELTA && end->error == ERR_COMPACTED)
+		take_log_gap(s);
+	else if (end->error != ERR_OK)
+		take_shipping_failure(s, end);
+	else if (end->kind == SHIPMENT_SURVEY)
+		take_target_survey(s, &end->job->survey);
+	else if (end->kind == SHIPMENT_DELTA)
+		take_shipped_delta(s, &end->job->file);
+	else if (end->kind == SHIPMENT_BASE)
+		take_shipped_base(s, &end->job->file);
+	else
+		take_pruning(s, end->job->pruning);
+}

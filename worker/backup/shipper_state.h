@@ -1,0 +1,46 @@
+#ifndef WORKER_BACKUP_SHIPPER_STATE_H
+#define WORKER_BACKUP_SHIPPER_STATE_H
+
+#include "common/report/log_limit.h"
+#include "worker/backup/shipment.h"
+#include "worker/backup/stages.h"
+
+/* The inside of a shipper. shipper.c begins its work, and shipper_results.c draws the conclusions when a piece of it has ended. */
+
+struct backoff {
+	int64_t pause_ms;
+	struct instant until;
+};
+
+struct shipper {
+	struct shipper_env env;
+	struct shipper_options o;
+	struct stages stages;
+	struct shipment deltas; /* also surveys and checks */
+	struct shipment bases; /* also pruning */
+	struct backoff delta_backoff, base_backoff;
+	struct ipc_duty duty; /* the last one */
+
+	struct target_survey found; /* until it is checked */
+	struct target_survey chain; /* the last one that was checked, with what was shipped since */
+	uint32_t timeline; /* earlier ones have another log */
+	struct instant survey_at, delta_at;
+	struct instant prune_at; /* INSTANT_NEVER: a survey or a delta sets it */
+	struct instant prune_pause; /* until then, a delta sets none */
+	struct backup_point expected_base; /* the newest one when the pruning began */
+
+	enum shipment_kind failed; /* what must succeed before it counts as healthy again */
+	struct log_limit failure_lines;
+};
+
+struct instant shipper_now(const struct shipper *s);
+struct instant shipper_in(const struct shipper *s, int64_t ms);
+uint64_t shipper_age_ms(const struct shipper *s, struct backup_point p);
+/* Is it in TURN_SHIPPING? Only then does `chain` count. */
+bool shipper_is_placed(const struct shipper *s);
+/* For an event without an index. */
+void shipper_note(struct shipper *s, enum stage_event e);
+/* Asserts the invariants. They hold whatever the target and other nodes have said. */
+void shipper_check(const struct shipper *s);
+
+#endif
