@@ -208,8 +208,10 @@ static void retire_dispensable(struct workers *k)
 static void balance_backup_worker(struct workers *k)
 {
 	const bool was_wanted = k->backup.wanted;
+	const struct conf *c = k->env->conf;
 
-	k->backup.wanted = k->env->conf->backup_target[0] != '\0' && k->consensus.role == IPC_CONSENSUS;
+	k->backup.wanted = (c->backup_target[0] != '\0' || c->backup_directory[0] != '\0') &&
+			   k->consensus.role == IPC_CONSENSUS;
 	if (k->backup.wanted && !was_wanted && k->backup.pid == 0)
 		child_start(&k->backup);
 	else if (!k->backup.wanted && was_wanted)

@@ -1,8 +1,12 @@
-/* The backup worker: a shipper with real lanes and a real target. No other worker of a node has the target's credentials. */
+/*
+ * The backup worker: a shipper with real lanes and a real target, and the saver of scheduled backups. No other worker of a node has the
+ * target's credentials.
+ */
 #include <stdlib.h>
 #include <sysexits.h>
 
 #include "common/os/lane_thread.h"
+#include "worker/backup/scheduled/saver.h"
 #include "worker/backup/shipper.h"
 #include "worker/backup/target/open.h"
 #include "worker/backup/target/s3.h"
@@ -12,16 +16,47 @@
 #define CHAIN_WEIGHT ((uint64_t)128 << 20)
 #define DRAIN_MS 2000
 
+/* The replica has one scan, and refuses a second backup. So the shipper and the saver take turns. The id 0 stands for none. */
+struct scan_queue {
+	uint64_t running;
+	struct ipc_request waiting; /* its bytes are static */
+};
+
 struct backup_worker {
 	struct lane_maker lanes;
 	struct worker *worker;
 	struct ipc *consensus;
 	struct shipper_env env;
-	struct shipper *shipper;
+	struct shipper *shipper; /* NULL without a target */
+	struct saver *saver;
+	struct scan_queue scans;
 	struct loop_timer *tick, *stop_limit;
 };
 
-/* --- what the shipper is given --- */
+/* --- the queue for the scan --- */
+
+static void advance_scan_queue(struct backup_worker *b)
+{
+	struct scan_queue *q = &b->scans;
+
+	if (q->running == 0 && q->waiting.id != 0) {
+		ipc_send_request(b->consensus, &q->waiting);
+		q->running = q->waiting.id;
+		q->waiting.id = 0;
+	}
+	saver_set_awaited(b->saver, q->waiting.id != 0);
+}
+
+static void leave_scan_queue(struct backup_worker *b, uint64_t id)
+{
+	if (b->scans.running == id)
+		b->scans.running = 0;
+	if (b->scans.waiting.id == id)
+		b->scans.waiting.id = 0;
+	advance_scan_queue(b);
+}
+
+/* --- what the shipper and the saver are given --- */
 
 static struct lane *make_backup_lane(
     struct lane_maker *maker, const char *name, struct lane_work work, struct span brief)
@@ -42,7 +77,11 @@ static void send_backup_read_log(void *arg, const struct ipc_read_log *m)
 
 static void send_backup_request(void *arg, const struct ipc_request *m)
 {
-	ipc_send_request(((struct backup_worker *)arg)->consensus, m);
+	struct backup_worker *b = arg;
+
+	assert(m->kind == REQUEST_BACKUP && b->scans.waiting.id == 0);
+	b->scans.waiting = *m;
+	advance_scan_queue(b);
 }
 
 static void send_backup_credit(void *arg, const struct ipc_credit *m)
@@ -53,6 +92,7 @@ static void send_backup_credit(void *arg, const struct ipc_credit *m)
 static void send_backup_cancel(void *arg, const struct ipc_cancel *m)
 {
 	ipc_send_cancel(((struct backup_worker *)arg)->consensus, m);
+	leave_scan_queue(arg, m->id);
 }
 
 static struct instant read_backup_clock(void *arg)
@@ -96,13 +136,28 @@ static void on_backup_duty(void *arg, const struct ipc_duty *m)
 
 static void on_backup_answer(void *arg, const struct ipc_answer *m)
 {
-	shipper_on_answer(((struct backup_worker *)arg)->shipper, m);
+	struct backup_worker *b = arg;
+
+	if (!m->more)
+		leave_scan_queue(b, m->id);
+	if (b->shipper != NULL)
+		shipper_on_answer(b->shipper, m);
+	saver_on_answer(b->saver, m);
+}
+
+static void on_backup_order(void *arg, const struct ipc_save *m)
+{
+	saver_on_order(((struct backup_worker *)arg)->saver, m);
 }
 
 static void on_backup_source_here(void *arg, uint64_t generation)
 {
+	struct backup_worker *b = arg;
+
 	(void)generation;
-	on_backup_tick(arg);
+	saver_reset(b->saver);
+	if (b->shipper != NULL)
+		on_backup_tick(b);
 }
 
 static void on_backup_source_gone(void *arg)
@@ -110,7 +165,9 @@ static void on_backup_source_gone(void *arg)
 	struct backup_worker *b = arg;
 
 	loop_timer_set(b->tick, INSTANT_NEVER);
-	shipper_stand_down(b->shipper);
+	saver_reset(b->saver);
+	if (b->shipper != NULL)
+		shipper_stand_down(b->shipper);
 }
 
 /* It does not wait for the lanes, because the target may hang. */
@@ -121,38 +178,51 @@ static void end_backup_worker(void *arg)
 
 static void end_backup_if_drained(void *arg)
 {
-	if (shipper_is_drained(((struct backup_worker *)arg)->shipper))
+	const struct backup_worker *b = arg;
+
+	if (saver_has_stopped(b->saver) && (b->shipper == NULL || shipper_is_drained(b->shipper)))
 		end_backup_worker(arg);
 }
 
 /* --- the role --- */
 
+static void start_shipper(struct backup_worker *b, const struct conf *c)
+{
+	struct shipper_options o = {
+		.interval = c->backup_interval, .retention = c->backup_retention, .chain_weight = CHAIN_WEIGHT
+	};
+	struct buf why = { 0 };
+
+	if (!age_parse_recipients(c->backup_recipients, &o.recipients, &why))
+		fatalx(EX_CONFIG, "[backup] recipients: %s", buf_text(&why));
+	b->env.delta_target = open_own_target(c);
+	b->env.base_target = open_own_target(c);
+	b->shipper = shipper_new(&o, &b->env);
+}
+
 static void start_backup_worker(struct worker *w)
 {
 	static const struct ipc_handlers handlers = { .duty = on_backup_duty,
+		.save = on_backup_order,
 		.answer = on_backup_answer,
 		.here = on_backup_source_here,
 		.gone = on_backup_source_gone };
-	struct shipper_options o = { .interval = w->conf->backup_interval,
-		.retention = w->conf->backup_retention,
-		.chain_weight = CHAIN_WEIGHT };
 	struct backup_worker *b = xcalloc(1, sizeof(*b));
 	char *path = conf_backup_socket_path(w->conf);
-	struct buf why = { 0 };
 
-	if (!age_parse_recipients(w->conf->backup_recipients, &o.recipients, &why))
-		fatalx(EX_CONFIG, "[backup] recipients: %s", buf_text(&why));
 	w->role_state = b;
 	b->worker = w;
 	b->lanes.make = make_backup_lane;
-	b->env = (struct shipper_env){ open_own_target(w->conf), open_own_target(w->conf), &b->lanes,
-		w->metrics, send_backup_shipper, send_backup_read_log, send_backup_request,
-		send_backup_credit, send_backup_cancel, read_backup_clock, read_backup_wall_clock, b };
-	b->shipper = shipper_new(&o, &b->env);
+	b->env = (struct shipper_env){ NULL, NULL, &b->lanes, w->metrics, send_backup_shipper,
+		send_backup_read_log, send_backup_request, send_backup_credit, send_backup_cancel,
+		read_backup_clock, read_backup_wall_clock, b };
+	if (w->conf->backup_target[0] != '\0')
+		start_shipper(b, w->conf);
 	b->tick = loop_timer_new(w->loop, on_backup_tick, b);
 	b->stop_limit = loop_timer_new(w->loop, end_backup_worker, b);
 	loop_at_turn_end(w->loop, end_backup_if_drained, b);
 	worker_must(ipc_dial(&b->consensus, w->loop, path, w->generation, &handlers, b), "dial", path);
+	b->saver = saver_new(w, &b->env, b->consensus);
 	free(path);
 	worker_ready(w);
 }
@@ -163,6 +233,9 @@ static void reload_backup_worker(struct worker *w, const struct conf *before)
 	struct backup_worker *b = w->role_state;
 
 	(void)before;
+	saver_reload(b->saver);
+	if (b->shipper == NULL)
+		return;
 	s3_target_renew(b->env.delta_target, credentials);
 	s3_target_renew(b->env.base_target, credentials);
 	shipper_refresh(b->shipper);
@@ -173,7 +246,9 @@ static void stop_backup_worker(struct worker *w, struct span idle)
 	struct backup_worker *b = w->role_state;
 
 	(void)idle;
-	shipper_drain(b->shipper);
+	saver_stop(b->saver);
+	if (b->shipper != NULL)
+		shipper_drain(b->shipper);
 	loop_timer_set(b->stop_limit, instant_add(loop_now(w->loop), span_ms(DRAIN_MS)));
 }
 

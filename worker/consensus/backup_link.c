@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "worker/consensus/backup_schedule.h"
+
 #define SHOW_MS 1000
 
 struct backup_link {
@@ -9,6 +11,7 @@ struct backup_link {
 	struct replica *replica;
 	struct ipc *ipc; /* NULL: it does not listen */
 	struct loop_timer *timer;
+	struct backup_schedule *schedule;
 };
 
 static void on_shipper_report(void *arg, const struct ipc_shipper *m)
@@ -45,9 +48,25 @@ static void on_shipper_cancel(void *arg, const struct ipc_cancel *m)
 	replica_cancel(((struct backup_link *)arg)->replica, BACKUP_LINK_CLIENT, m->id);
 }
 
+static void on_saver_idle(void *arg, const struct ipc_saver *m)
+{
+	struct backup_link *l = arg;
+
+	(void)m;
+	backup_schedule_on_saver(l->schedule, l->ipc);
+}
+
+static void on_saver_result(void *arg, const struct ipc_saved *m)
+{
+	backup_schedule_on_saved(((struct backup_link *)arg)->schedule, m);
+}
+
 static void on_shipper_gone(void *arg)
 {
-	replica_forget(((struct backup_link *)arg)->replica, BACKUP_LINK_CLIENT);
+	struct backup_link *l = arg;
+
+	replica_forget(l->replica, BACKUP_LINK_CLIENT);
+	backup_schedule_on_gone(l->schedule);
 }
 
 /* A failure is no reason to stop the node. The next tick tries again, and the age of the backup shows it. */
@@ -58,6 +77,8 @@ static void listen_for_shipper(struct backup_link *l)
 		.request = on_shipper_request,
 		.credit = on_shipper_credit,
 		.cancel = on_shipper_cancel,
+		.saver = on_saver_idle,
+		.saved = on_saver_result,
 		.gone = on_shipper_gone };
 	char *path = conf_backup_socket_path(l->worker->conf);
 
@@ -71,11 +92,12 @@ static void on_backup_link_tick(void *arg)
 	struct backup_link *l = arg;
 	const struct instant now = loop_now(l->worker->loop);
 	const bool has_target = l->worker->conf->backup_target[0] != '\0';
+	const bool has_worker = has_target || l->worker->conf->backup_directory[0] != '\0';
 
 	replica_show_shipping(l->replica, has_target, now);
-	if (has_target && l->ipc == NULL)
+	if (has_worker && l->ipc == NULL)
 		listen_for_shipper(l);
-	if (has_target)
+	if (has_target || (has_worker && l->ipc == NULL))
 		loop_timer_set(l->timer, instant_add(now, span_ms(SHOW_MS)));
 }
 
@@ -83,15 +105,18 @@ struct backup_link *backup_link_start(struct worker *w, struct replica *r)
 {
 	struct backup_link *l = xmalloc(sizeof(*l));
 
-	*l = (struct backup_link){ w, r, NULL, loop_timer_new(w->loop, on_backup_link_tick, l) };
+	*l = (struct backup_link){ w, r, NULL, loop_timer_new(w->loop, on_backup_link_tick, l),
+		backup_schedule_start(w, r) };
 	backup_link_reload(l);
 	return l;
 }
 
 void backup_link_reload(struct backup_link *l)
 {
-	if (l != NULL)
-		on_backup_link_tick(l);
+	if (l == NULL)
+		return;
+	on_backup_link_tick(l);
+	backup_schedule_reload(l->schedule);
 }
 
 void backup_link_stop(struct backup_link *l)
@@ -99,7 +124,8 @@ void backup_link_stop(struct backup_link *l)
 	if (l == NULL)
 		return;
 	loop_timer_set(l->timer, INSTANT_NEVER);
-	on_shipper_gone(l);
+	backup_schedule_stop(l->schedule);
+	replica_forget(l->replica, BACKUP_LINK_CLIENT);
 	ipc_close(l->ipc);
 	l->ipc = NULL;
 }

@@ -4,10 +4,11 @@
 #include "worker/replica/replica.h"
 #include "worker/worker.h"
 
-/* Connects the backup worker with the replica, once the node has a [backup] target. It lives as long as the process. */
+/* Connects the backup worker with the replica and with the schedule of backups, once the node has a [backup] target or directory.
+ * It lives as long as the process. */
 struct backup_link;
 
-#define BACKUP_LINK_CLIENT 3 /* like ADMIN_RESET_CLIENT */
+#define BACKUP_LINK_CLIENT 2 /* like ADMIN_RESET_CLIENT */
 
 struct backup_link *backup_link_start(struct worker *w, struct replica *r);
 /* These two accept NULL. */

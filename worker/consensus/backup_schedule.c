@@ -1,340 +1,189 @@
 #include "worker/consensus/backup_schedule.h"
 
 #include <stdlib.h>
-#include <string.h>
+#include <sys/param.h>
+#include <time.h>
 
-#include "common/os/free_space.h"
-#include "common/os/lane_thread.h"
 #include "common/report/log.h"
-#include "common/report/status.h"
-#include "worker/consensus/backup_files.h"
-#include "worker/kv/kv.h"
 
 #define TICK_MS_MAX 1000
 #define TICKS_IN_PERIOD 32
 #define PAUSE_MS_MIN 1000
 #define PAUSE_MS_MAX (3600 * 1000)
-/* A backup holds the replica's only scan, so it must not wait for a hanging disk for ever. */
-#define STALL_MS 60000
+#define ABSENCE_MS 20000 /* of the backup worker; a longer one is a failure */
 
-enum backup_phase { PHASE_IDLE, PHASE_CONFIRMING, PHASE_OPENING, PHASE_COPYING, PHASE_CHECKING };
-enum backup_task { TASK_SURVEY, TASK_BEGIN, TASK_APPEND, TASK_FINISH, TASK_ABANDON };
-
-struct backup_job {
-	struct job job;
-	enum backup_task task;
-	struct blob *frames;
-	uint64_t attempt, reserve;
-	size_t keep;
-	bool good;
-};
+/* A success makes up for a failure of the same or an earlier kind. */
+enum backup_order { ORDER_NONE, ORDER_SURVEY, ORDER_SAVE };
 
 struct backup_schedule {
 	struct worker *worker;
 	struct replica *replica;
 	struct loop_timer *timer;
-	struct lane *lane;
-	char *data_dir; /* a copy for the lane */
-	struct backup_files *files; /* belongs to the lane while it has jobs */
-	size_t jobs;
-	enum backup_phase phase;
-	uint64_t attempt; /* rises when one is given up */
-	uint64_t reserve;
-	time_t begun_time;
-	struct instant begun, stalled, retry;
-	struct instant
-	    last; /* when the newest backup began; negative if that was before the machine's start */
+	struct ipc *saver; /* NULL: the backup worker takes no order now */
+	struct instant missed_at; /* when its absence is a failure; INSTANT_NEVER: it is there */
+	char *directory; /* follows the option between orders */
+	enum backup_order order, failed;
+	bool is_surveyed; /* by this backup worker */
+	bool has_lost_order; /* the last one ended with its worker */
+	struct instant begun, retry;
+	/* When the newest backup began. `last` is negative if that was before the machine's start. */
+	uint64_t last_time;
+	struct instant last;
 	int64_t pause_ms; /* after the last failure; 0 after a success */
-	bool surveyed, has_last;
 };
 
-static struct instant schedule_now(const struct backup_schedule *s)
+static struct instant schedule_in(const struct backup_schedule *s, int64_t ms)
 {
-	return loop_now(s->worker->loop);
+	return instant_add(loop_now(s->worker->loop), span_ms(ms));
 }
 
-static int64_t least_ms(int64_t a, int64_t b)
+/* --- results --- */
+
+static void fail_scheduled_backup(struct backup_schedule *s, enum backup_order order, struct bytes why)
 {
-	return a < b ? a : b;
-}
+	const int64_t most = MIN(span_to_ms(s->worker->conf->backup_every), PAUSE_MS_MAX);
 
-/* --- on the lane --- */
-
-static bool append_backup_frames(const struct backup_schedule *s, const struct backup_job *j)
-{
-	return backup_files_append(s->files, blob_bytes(j->frames),
-	    free_space_beside_backups(s->files->directory, s->data_dir, j->reserve));
-}
-
-static bool run_backup_job(const struct backup_schedule *s, const struct backup_job *j)
-{
-	switch (j->task) {
-	case TASK_SURVEY:
-		return backup_files_survey(s->files);
-	case TASK_BEGIN:
-		return backup_files_begin(s->files, j->keep);
-	case TASK_APPEND:
-		return append_backup_frames(s, j);
-	case TASK_FINISH:
-		return append_backup_frames(s, j) && backup_files_finish(s->files, s->begun_time, j->keep);
-	case TASK_ABANDON:
-		backup_files_abandon(s->files);
-	}
-	return true;
-}
-
-static void run_backup_jobs(void *arg, struct jobs *jobs)
-{
-	struct job *job;
-
-	STAILQ_FOREACH (job, jobs, link) {
-		struct backup_job *j = (struct backup_job *)job;
-
-		j->good = run_backup_job(arg, j);
-	}
-}
-
-/* --- one backup --- */
-
-/* Takes the frames, which may be NULL. */
-static void submit_backup_job(struct backup_schedule *s, enum backup_task task, struct blob *frames)
-{
-	struct backup_job *j = xmalloc(sizeof(*j));
-
-	*j = (struct backup_job){ .task = task,
-		.frames = frames,
-		.attempt = s->attempt,
-		.reserve = s->reserve,
-		.keep = (size_t)s->worker->conf->backup_keep };
-	s->jobs++;
-	s->stalled = instant_add(schedule_now(s), span_ms(STALL_MS));
-	lane_submit(s->lane, &j->job);
-}
-
-static void give_backup_up(struct backup_schedule *s)
-{
-	s->attempt++;
-	s->phase = PHASE_IDLE;
-	submit_backup_job(s, TASK_ABANDON, NULL);
-}
-
-static void fail_scheduled_backup(struct backup_schedule *s, struct bytes why)
-{
-	int64_t most = least_ms(span_to_ms(s->worker->conf->backup_every), PAUSE_MS_MAX);
-
-	s->pause_ms = least_ms(s->pause_ms == 0 ? PAUSE_MS_MIN : 2 * s->pause_ms, most);
-	s->retry = instant_add(schedule_now(s), span_ms(s->pause_ms));
+	s->failed = MAX(s->failed, order);
+	s->pause_ms = MIN(MAX(2 * s->pause_ms, PAUSE_MS_MIN), most);
+	s->retry = schedule_in(s, s->pause_ms);
 	metric_add(s->worker->metrics->backup_failures_total, 1);
 	metric_set(s->worker->metrics->backup_failing, 1);
-	log_warnx("a scheduled backup failed directory=%s reason=\"%.*s\" retry=%ds", s->files->directory,
+	log_warnx("a scheduled backup failed directory=%s reason=\"%.*s\" retry=%ds", s->directory,
 	    (int)why.size, (const char *)why.data, (int)(s->pause_ms / 1000));
-	give_backup_up(s);
 }
 
-static void ask_for_schedule(struct backup_schedule *s, enum request_kind kind, struct bytes operation)
+static void forget_backup_failure(struct backup_schedule *s)
 {
-	const struct ipc_request q = { .id = s->attempt,
-		.kind = (uint8_t)kind,
-		.level = LEVEL_LINEARIZABLE,
-		.time_ms = STALL_MS,
-		.credential = CREDENTIAL_OF_NODE,
-		.operation = operation };
-
-	replica_request(s->replica, BACKUP_SCHEDULE_CLIENT, &q, schedule_now(s));
-}
-
-static void begin_scheduled_backup(struct backup_schedule *s)
-{
-	struct buf steps = { 0 }, txn = { 0 };
-
-	s->phase = PHASE_CONFIRMING;
-	s->begun = schedule_now(s);
-	s->begun_time = time(NULL);
-	kv_step_put(&steps, &(struct kv_step){ .kind = STEP_GET, .key = bytes_text("any key will do") });
-	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
-	ask_for_schedule(s, REQUEST_READ, buf_bytes(&txn));
-	buf_free(&steps);
-	buf_free(&txn);
-}
-
-/* The data may be on the same filesystem. Below twice the mark, the node would begin to give up files. */
-static uint64_t reserve_of_status(struct bytes encoded)
-{
-	struct reader r = reader_of(encoded);
-	struct status_node status;
-
-	status_node_get(&r, &status);
-	return 2 * status.free_mark;
-}
-
-/* The replica must not be called from here, so each step goes through the lane. */
-void backup_schedule_answer(struct backup_schedule *s, const struct ipc_answer *a)
-{
-	if (a->error != ERR_OK) {
-		fail_scheduled_backup(
-		    s, a->text.size > 0 ? a->text : bytes_text(err_text((enum err)a->error)));
-	} else if (s->phase == PHASE_CONFIRMING) {
-		s->phase = PHASE_OPENING;
-		submit_backup_job(s, TASK_BEGIN, NULL);
-	} else if (s->phase == PHASE_OPENING) {
-		s->phase = PHASE_COPYING;
-		s->reserve = reserve_of_status(a->result);
-		submit_backup_job(s, TASK_APPEND, NULL);
-	} else if (a->more) {
-		submit_backup_job(s, TASK_APPEND, blob_new(a->result));
-	} else {
-		s->phase = PHASE_CHECKING;
-		submit_backup_job(s, TASK_FINISH, blob_new(a->result));
-	}
-}
-
-static void note_newest_backup(struct backup_schedule *s, struct backup_file b, struct instant begun)
-{
-	s->has_last = b.time > 0;
-	s->last = begun;
+	s->failed = ORDER_NONE;
 	s->pause_ms = 0;
 	metric_set(s->worker->metrics->backup_failing, 0);
-	metric_set(s->worker->metrics->backup_last_time_seconds, s->has_last ? (uint64_t)b.time : 0);
-	metric_set(s->worker->metrics->backup_last_bytes, b.bytes);
 }
 
-static void take_backup_survey(struct backup_schedule *s)
+static void note_newest_backup(struct backup_schedule *s, const struct ipc_saved *m, struct instant begun)
 {
-	struct backup_file b = s->files->newest;
-	struct span age = span_ms(b.time > 0 ? (time(NULL) - b.time) * 1000 : 0);
-
-	s->surveyed = true;
-	note_newest_backup(s, b, (struct instant){ schedule_now(s).ns - age.ns });
+	s->last_time = m->time;
+	s->last = begun;
+	metric_set(s->worker->metrics->backup_last_time_seconds, m->time);
+	metric_set(s->worker->metrics->backup_last_bytes, m->bytes);
 }
 
-static void continue_scheduled_backup(struct backup_schedule *s, const struct backup_job *j)
+void backup_schedule_on_saved(struct backup_schedule *s, const struct ipc_saved *m)
 {
-	switch (j->task) {
-	case TASK_SURVEY:
-		take_backup_survey(s);
-		break;
-	case TASK_BEGIN:
-		ask_for_schedule(s, REQUEST_BACKUP, bytes_text(""));
-		return;
-	case TASK_APPEND:
-		/* A credit of one byte brings one slice. */
-		replica_credit(s->replica, BACKUP_SCHEDULE_CLIENT, s->attempt,
-		    j->frames == NULL ? 1 : (uint32_t)j->frames->size);
-		return;
-	case TASK_FINISH:
-		s->phase = PHASE_IDLE;
-		note_newest_backup(s, s->files->newest, s->begun);
-		metric_add(s->worker->metrics->backups_total, 1);
-		break;
-	case TASK_ABANDON:
+	const enum backup_order order = s->order;
+
+	s->order = ORDER_NONE;
+	s->has_lost_order &= order == ORDER_SURVEY;
+	if (m->failure.size > 0) {
+		fail_scheduled_backup(s, order, m->failure);
 		return;
 	}
-	loop_timer_set(s->timer, schedule_now(s));
+	s->is_surveyed = true;
+	if (order >= s->failed)
+		forget_backup_failure(s);
+	if (order == ORDER_SAVE) {
+		metric_add(s->worker->metrics->backups_total, 1);
+		note_newest_backup(s, m, s->begun);
+	} else if (m->time > s->last_time) {
+		note_newest_backup(s, m, schedule_in(s, ((int64_t)m->time - time(NULL)) * 1000));
+	}
 }
 
-static void break_scheduled_backup(struct backup_schedule *s, struct bytes why)
+void backup_schedule_on_saver(struct backup_schedule *s, struct ipc *ipc)
 {
-	replica_forget(s->replica, BACKUP_SCHEDULE_CLIENT);
-	fail_scheduled_backup(s, why);
+	s->saver = ipc;
+	s->missed_at = INSTANT_NEVER;
+	loop_timer_set(s->timer, schedule_in(s, 0));
 }
 
-static void on_backup_job_done(void *arg, struct job *job)
+/* A reload may have replaced the worker, so only a second loss counts. The next survey removes the partial file. */
+void backup_schedule_on_gone(struct backup_schedule *s)
 {
-	struct backup_schedule *s = arg;
-	struct backup_job *j = (struct backup_job *)job;
-
-	s->jobs--;
-	if (j->attempt == s->attempt && j->good)
-		continue_scheduled_backup(s, j);
-	else if (j->attempt == s->attempt)
-		break_scheduled_backup(s, buf_bytes(&s->files->why));
-	blob_unref(j->frames);
-	free(j);
+	if (s->order != ORDER_NONE && s->has_lost_order)
+		fail_scheduled_backup(s, s->order, bytes_text("the backup worker has ended again"));
+	s->has_lost_order |= s->order != ORDER_NONE;
+	s->order = ORDER_NONE;
+	s->saver = NULL;
+	s->is_surveyed = false;
+	s->missed_at = schedule_in(s, ABSENCE_MS);
 }
 
 /* --- the schedule --- */
 
 static void follow_backup_directory(struct backup_schedule *s)
 {
-	const struct conf *conf = s->worker->conf;
-	uint64_t cluster = replica_view(s->replica).cluster;
+	if (strcmp(s->directory, s->worker->conf->backup_directory) == 0)
+		return;
+	free(s->directory);
+	s->directory = xstrdup(s->worker->conf->backup_directory);
+	s->is_surveyed = false;
+	if (s->missed_at.ns != INSTANT_NEVER.ns)
+		s->missed_at = schedule_in(s, ABSENCE_MS);
+	forget_backup_failure(s);
+	note_newest_backup(s, &(struct ipc_saved){ 0 }, schedule_in(s, 0));
+}
 
-	if (s->files != NULL && strcmp(s->files->directory, conf->backup_directory) == 0)
-		return;
-	backup_files_free(s->files);
-	s->files = NULL;
-	s->surveyed = false;
-	note_newest_backup(s, (struct backup_file){ 0 }, schedule_now(s));
-	if (conf->backup_directory[0] == '\0' || cluster == 0)
-		return;
-	s->files = backup_files_new(conf->backup_directory, cluster, conf->node_id);
-	if (s->lane == NULL) {
-		s->data_dir = xstrdup(conf->node_data);
-		s->lane = lane_thread_new(
-		    s->worker->loop, "backup", (struct lane_work){ run_backup_jobs, on_backup_job_done, s });
-		lane_thread_waits_outside(s->lane);
-	}
+static void order_backup(struct backup_schedule *s, enum backup_order order)
+{
+	ipc_send_save(s->saver, &(struct ipc_save){ order == ORDER_SURVEY, replica_view(s->replica).cluster,
+				    (uint32_t)s->worker->conf->backup_keep, bytes_text(s->directory) });
+	s->saver = NULL;
+	s->order = order;
+	s->begun = schedule_in(s, 0);
 }
 
 static void back_up_if_due(struct backup_schedule *s)
 {
-	struct span every = s->worker->conf->backup_every;
-	struct instant now = schedule_now(s);
-	struct instant own_due = s->has_last ? (struct instant){ s->last.ns + every.ns } : now;
+	const struct span every = s->worker->conf->backup_every;
+	const struct instant now = schedule_in(s, 0);
+	const struct instant own_due = s->last_time > 0 ? (struct instant){ s->last.ns + every.ns } : now;
 
-	if (s->files == NULL || !instant_passed(s->retry, now))
+	if (s->directory[0] == '\0' || replica_view(s->replica).cluster == 0 ||
+	    !instant_passed(s->retry, now))
 		return;
-	if (!s->surveyed)
-		submit_backup_job(s, TASK_SURVEY, NULL);
-	else if (instant_passed(replica_backup_turn(s->replica, own_due, every, now), now))
-		begin_scheduled_backup(s);
+	if (instant_passed(s->missed_at, now))
+		fail_scheduled_backup(s, ORDER_SURVEY, bytes_text("the backup worker is not at work"));
+	else if (s->saver != NULL && !s->is_surveyed)
+		order_backup(s, ORDER_SURVEY);
+	else if (s->saver != NULL &&
+		 instant_passed(replica_backup_turn(s->replica, own_due, every, now), now))
+		order_backup(s, ORDER_SAVE);
 }
 
 static void on_schedule_tick(void *arg)
 {
 	struct backup_schedule *s = arg;
-	struct span every = s->worker->conf->backup_every;
-	struct span tick = span_ms(least_ms(span_to_ms(every) / TICKS_IN_PERIOD, TICK_MS_MAX));
-	bool wanted = s->worker->conf->backup_directory[0] != '\0';
+	const struct span every = s->worker->conf->backup_every;
+	const bool wanted = s->worker->conf->backup_directory[0] != '\0';
 
 	metric_set(s->worker->metrics->backup_interval_seconds, wanted ? (uint64_t)every.ns : 0);
-	if (s->phase == PHASE_IDLE && s->jobs == 0) {
+	if (s->order == ORDER_NONE) {
 		follow_backup_directory(s);
 		back_up_if_due(s);
-	} else if ((s->phase == PHASE_OPENING || s->phase == PHASE_COPYING) &&
-		   instant_passed(s->stalled, schedule_now(s))) {
-		break_scheduled_backup(s, bytes_text("nothing could be written for a minute"));
 	}
-	if (wanted || s->files != NULL)
-		loop_timer_set(s->timer, instant_add(schedule_now(s), tick));
+	if (wanted || s->directory[0] != '\0')
+		loop_timer_set(
+		    s->timer, schedule_in(s, MIN(span_to_ms(every) / TICKS_IN_PERIOD, TICK_MS_MAX)));
 }
 
 struct backup_schedule *backup_schedule_start(struct worker *w, struct replica *r)
 {
 	struct backup_schedule *s = xmalloc(sizeof(*s));
 
-	*s = (struct backup_schedule){ .worker = w, .replica = r, .attempt = 1 };
+	*s = (struct backup_schedule){ .worker = w, .replica = r, .directory = xstrdup("") };
 	s->timer = loop_timer_new(w->loop, on_schedule_tick, s);
-	backup_schedule_reload(s);
 	return s;
 }
 
 void backup_schedule_reload(struct backup_schedule *s)
 {
-	if (s == NULL)
-		return;
 	/* The cause may be mended, and no attempt shows that while another node has stepped in. */
 	metric_set(s->worker->metrics->backup_failing, 0);
-	s->retry = schedule_now(s);
+	s->has_lost_order = false;
+	s->retry = schedule_in(s, 0);
 	loop_timer_set(s->timer, s->retry);
 }
 
 void backup_schedule_stop(struct backup_schedule *s)
 {
-	if (s == NULL)
-		return;
 	loop_timer_set(s->timer, INSTANT_NEVER);
-	replica_forget(s->replica, BACKUP_SCHEDULE_CLIENT);
-	if (s->files != NULL)
-		give_backup_up(s);
 }

@@ -5,23 +5,20 @@
 #include "worker/worker.h"
 
 /*
- * Makes the backups of [backup], as a client of the replica. When it is this node's turn:
- *
- * 1. It makes a linearizable read, so that a node that lags or is cut off does not save an old state under a new date.
- * 2. It asks for a backup, and gives credit for one slice at a time.
- * 3. A lane writes the slices and checks the file (backup_files.h). The node does not depend on that lane.
+ * Decides when this node makes a scheduled backup, and orders it from the backup worker (worker/backup/scheduled/saver.h). It keeps
+ * the metrics and the pause after a failure, so these outlast that worker. It touches no file.
  */
 struct backup_schedule;
 
-#define BACKUP_SCHEDULE_CLIENT 2 /* like ADMIN_RESET_CLIENT */
-
-/* The result lives as long as the process. Without [backup] directory it has no thread, and never wakes up. */
+/* The result lives as long as the process. Without [backup] directory it never wakes up. */
 struct backup_schedule *backup_schedule_start(struct worker *w, struct replica *r);
-/* Takes the replica's answers to BACKUP_SCHEDULE_CLIENT. */
-void backup_schedule_answer(struct backup_schedule *s, const struct ipc_answer *a);
-/* The configuration has changed. A backup in progress goes on. Accepts NULL. */
+/* The configuration has changed. A backup in progress goes on. */
 void backup_schedule_reload(struct backup_schedule *s);
-/* Gives up a backup in progress, without waiting for the disk. Accepts NULL. */
 void backup_schedule_stop(struct backup_schedule *s);
+
+/* The backup worker has sent SAVER over `ipc`, has sent SAVED, or has gone. */
+void backup_schedule_on_saver(struct backup_schedule *s, struct ipc *ipc);
+void backup_schedule_on_saved(struct backup_schedule *s, const struct ipc_saved *m);
+void backup_schedule_on_gone(struct backup_schedule *s);
 
 #endif

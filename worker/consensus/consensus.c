@@ -11,7 +11,6 @@
 #include "common/random.h"
 #include "worker/consensus/admin_reset.h"
 #include "worker/consensus/backup_link.h"
-#include "worker/consensus/backup_schedule.h"
 #include "worker/consensus/cluster_search.h"
 #include "worker/consensus/etcd_leftover.h"
 #include "worker/consensus/etcd_takeover.h"
@@ -47,8 +46,7 @@ struct consensus {
 	struct membership_report membership;
 	struct etcd_takeover *takeover; /* or NULL */
 	struct admin_reset *admin_reset; /* NULL: none was asked for */
-	struct backup_schedule *backups; /* NULL until the node serves */
-	struct backup_link *shipper; /* likewise */
+	struct backup_link *shipper; /* NULL until the node serves */
 	struct loop_timer *begin, *deadline, *stop_limit;
 	struct instant armed; /* the time that `deadline` is set to */
 	struct http_workers *http_workers; /* NULL until the replica is open */
@@ -109,7 +107,6 @@ static void stop_consensus(struct worker *w, struct span idle)
 	c->stopping = true;
 	cluster_search_end(&c->search);
 	admin_reset_stop(c->admin_reset);
-	backup_schedule_stop(c->backups);
 	backup_link_stop(c->shipper);
 	replica_suspend_watches(c->replica);
 	http_workers_pause(c->http_workers);
@@ -133,8 +130,6 @@ static void on_replica_answer(void *arg, uint32_t client, const struct ipc_answe
 
 	if (client == ADMIN_RESET_CLIENT)
 		admin_reset_answer(c->admin_reset, answer);
-	else if (client == BACKUP_SCHEDULE_CLIENT)
-		backup_schedule_answer(c->backups, answer);
 	else if (client == BACKUP_LINK_CLIENT)
 		backup_link_answer(c->shipper, answer);
 	else
@@ -376,7 +371,6 @@ static void begin_serving(void *arg)
 	loop_timer_free(c->begin);
 	loop_at_turn_end(c->worker->loop, on_turn_end, c);
 	cluster_search_begin(&c->search, c->worker, c->replica, c->repair.join);
-	c->backups = backup_schedule_start(c->worker, c->replica);
 	c->shipper = backup_link_start(c->worker, c->replica);
 	etcd_leftover_watch(c->worker);
 	worker_ready(c->worker);
@@ -433,10 +427,8 @@ static void reload_consensus(struct worker *w, const struct conf *before)
 	/* Otherwise the network is opened later, with the new configuration. */
 	if (c->binding == NULL)
 		network_reload(&c->network, before);
-	if (!c->stopping) {
-		backup_schedule_reload(c->backups);
+	if (!c->stopping)
 		backup_link_reload(c->shipper);
-	}
 	if (c->replica != NULL)
 		replica_set_state_quota(c->replica, w->conf->state_quota);
 }

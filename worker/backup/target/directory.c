@@ -204,27 +204,37 @@ static enum err begin_in_directory(struct target *t, const char *name)
 	return e;
 }
 
-static enum err append_in_directory(struct target *t, struct bytes piece)
+enum err directory_append(struct target *t, const char *root, int fd, struct bytes piece, uint64_t *reserve)
 {
-	struct directory_target *d = directory_of_target(t);
-	const uint64_t reserve =
-	    t->data_dir == NULL ? d->reserve : free_space_beside_backups(d->root, t->data_dir, d->reserve);
 	struct statvfs fs;
 
+	if (t->data_dir != NULL)
+		*reserve = free_space_beside_backups(root, t->data_dir, *reserve);
 	/* A filesystem without a size, as some of FUSE are, has no free blocks either. */
-	if (fstatvfs(d->fd, &fs) == 0 && fs.f_blocks > 0 && fs.f_bavail * fs.f_frsize < reserve + piece.size)
-		return target_fail(
-		    t, ERR_IO, "less than %" PRIu64 " MiB would stay free in %s", reserve >> 20, d->root);
+	if (fstatvfs(fd, &fs) == 0 && fs.f_blocks > 0 && fs.f_bavail * fs.f_frsize < *reserve + piece.size)
+		return ERR_FULL;
 	for (size_t done = 0; done < piece.size; t->progress++) {
-		const ssize_t size = write(d->fd, piece.data + done, piece.size - done);
+		const ssize_t size = write(fd, piece.data + done, piece.size - done);
 
 		if (size == -1)
-			return fail_on_path(t, "write to", d->root);
+			return ERR_IO;
 		done += (size_t)size;
 	}
 	/* One large sync at the end would hold up those of the Raft log, if that shares the disk. */
-	sync_file_range(d->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+	sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
 	return ERR_OK;
+}
+
+static enum err append_in_directory(struct target *t, struct bytes piece)
+{
+	struct directory_target *d = directory_of_target(t);
+	uint64_t reserve = d->reserve;
+	const enum err e = directory_append(t, d->root, d->fd, piece, &reserve);
+
+	if (e == ERR_FULL)
+		return target_fail(
+		    t, ERR_IO, "less than %" PRIu64 " MiB would stay free in %s", reserve >> 20, d->root);
+	return e == ERR_OK ? e : fail_on_path(t, "write to", d->root);
 }
 
 static enum err finish_in_directory(struct target *t)

@@ -1,5 +1,5 @@
 #define _GNU_SOURCE /* strptime, scandirat */
-#include "worker/consensus/backup_files.h"
+#include "worker/backup/scheduled/files.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -7,46 +7,35 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "common/report/log.h"
-#include "worker/kv/feature.h"
+#include "worker/backup/target/directory.h"
 #include "worker/kv/image/image.h"
 
 #define STAMP "%Y%m%dT%H%M%SZ-"
-#define READ_BYTES (1024 * 1024)
+#define READ_BYTES ((size_t)1024 * 1024)
 /* One large sync at the end would hold up the Raft log, if that is on the same disk. */
-#define SYNC_BYTES (4 * 1024 * 1024)
+#define SYNC_BYTES ((uint64_t)4 * 1024 * 1024)
 
-struct backup_files *backup_files_new(const char *directory, uint64_t cluster, const char *node)
+void backup_files_name(struct backup_files *f, struct bytes directory, uint64_t cluster, const char *node)
 {
-	struct backup_files *f = xmalloc(sizeof(*f));
-
-	*f = (struct backup_files){ .directory = xstrdup(directory), .dir = -1, .fd = -1 };
+	free(f->directory);
+	free(f->prefix);
+	free(f->partial);
+	f->directory = bytes_dup_text(directory);
 	f->prefix = xasprintf("holdfast-%016" PRIx64 "-%s-", cluster, node);
 	for (char *slash; (slash = strchr(f->prefix, '/')) != NULL;)
 		*slash = '_';
 	f->partial = xasprintf("%spartial", f->prefix);
-	return f;
-}
-
-void backup_files_free(struct backup_files *f)
-{
-	if (f == NULL)
-		return;
-	free(f->directory);
-	free(f->prefix);
-	free(f->partial);
-	buf_free(&f->why);
-	free(f);
+	f->begun = time(NULL);
+	f->newest = (struct backup_file){ 0 };
 }
 
 static bool fail_backup_call(struct backup_files *f, const char *what)
 {
-	buf_printf(&f->why, "cannot %s: %s%s", what, strerror(errno),
+	target_fail(&f->target, ERR_IO, "cannot %s: %s%s", what, strerror(errno),
 	    errno == EROFS ? " (under systemd, add the directory to ReadWritePaths=)" : "");
 	return false;
 }
@@ -92,7 +81,7 @@ static int newer_backup_first(const void *left, const void *right)
 }
 
 /* The caller frees the list. NULL: the directory cannot be read. */
-static struct backup_file *list_backups(const struct backup_files *f, size_t *count)
+static struct backup_file *list_backups(struct backup_files *f, size_t *count)
 {
 	struct dirent **entries;
 	int n = scandirat(f->dir, ".", &entries, NULL, NULL);
@@ -105,6 +94,7 @@ static struct backup_file *list_backups(const struct backup_files *f, size_t *co
 	for (int i = 0; i < n; i++) {
 		*count += is_own_backup(f, entries[i]->d_name, &list[*count]);
 		free(entries[i]);
+		f->target.progress++;
 	}
 	free(entries);
 	qsort(list, *count, sizeof(*list), newer_backup_first);
@@ -112,19 +102,20 @@ static struct backup_file *list_backups(const struct backup_files *f, size_t *co
 }
 
 /* A failure here does not spoil the new backup, so it is only logged. */
-static void prune_backups(const struct backup_files *f, size_t keep)
+static void prune_backups(struct backup_files *f)
 {
 	size_t count;
 	struct backup_file *list = list_backups(f, &count);
 
 	if (list == NULL)
 		log_warn("cannot list the backups in %s", f->directory);
-	for (size_t i = keep; i < count; i++) {
+	for (size_t i = f->keep; i < count; i++) {
 		char *name = name_backup(f, &list[i]);
 
 		if (newer_backup_first(&list[i], &f->newest) != 0 && unlinkat(f->dir, name, 0) == -1)
 			log_warn("cannot remove the old backup %s/%s", f->directory, name);
 		free(name);
+		f->target.progress++;
 	}
 	free(list);
 }
@@ -133,12 +124,11 @@ static void prune_backups(const struct backup_files *f, size_t keep)
 
 static bool open_backup_directory(struct backup_files *f)
 {
-	buf_clear(&f->why);
 	f->dir = open(f->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	return f->dir != -1 || fail_backup_call(f, "open the directory");
 }
 
-void backup_files_abandon(struct backup_files *f)
+static void abandon_backup(struct backup_files *f)
 {
 	if (f->fd != -1)
 		close(f->fd);
@@ -149,49 +139,36 @@ void backup_files_abandon(struct backup_files *f)
 	f->fd = f->dir = -1;
 }
 
-bool backup_files_survey(struct backup_files *f)
+static bool survey_backups(struct backup_files *f)
 {
 	struct backup_file *list;
 	size_t count;
+	bool is_listed;
 
 	if (!open_backup_directory(f))
 		return false;
-	if ((list = list_backups(f, &count)) == NULL)
-		return fail_backup_call(f, "list the directory");
+	list = list_backups(f, &count);
+	is_listed = list != NULL || fail_backup_call(f, "list the directory");
 	/* A backup from the future would put off the next one, and silence the alert. */
 	for (size_t i = 0; i < count && f->newest.time == 0; i++)
 		if (list[i].time <= time(NULL))
 			f->newest = list[i];
 	free(list);
-	backup_files_abandon(f);
-	return true;
+	abandon_backup(f);
+	return is_listed;
 }
 
 /* --- a new backup --- */
 
-bool backup_files_begin(struct backup_files *f, size_t keep)
+static bool begin_backup_file(struct backup_files *f)
 {
 	if (!open_backup_directory(f))
 		return false;
 	/* The operator may have lowered `keep` to make room. */
-	prune_backups(f, keep);
+	prune_backups(f);
 	f->written = f->synced = 0;
 	f->fd = openat(f->dir, f->partial, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	return f->fd != -1 || fail_backup_call(f, "create a file");
-}
-
-static bool has_backup_room(struct backup_files *f, size_t size, uint64_t reserve)
-{
-	struct statvfs v;
-
-	if (fstatvfs(f->fd, &v) == -1)
-		return fail_backup_call(f, "measure the free space");
-	/* Some network filesystems report no size at all. */
-	if (v.f_blocks == 0 || (uint64_t)v.f_bavail * v.f_frsize >= size + reserve)
-		return true;
-	buf_printf(&f->why, "less than %" PRIu64 " bytes would stay free; make room, or lower [backup] keep",
-	    reserve);
-	return false;
 }
 
 static bool sync_backup(struct backup_files *f)
@@ -204,18 +181,20 @@ static bool sync_backup(struct backup_files *f)
 	return true;
 }
 
-bool backup_files_append(struct backup_files *f, struct bytes frames, uint64_t reserve)
+static bool append_backup_frames(struct backup_files *f, struct bytes frames)
 {
-	if (!has_backup_room(f, frames.size, reserve))
-		return false;
-	while (frames.size > 0) {
-		ssize_t n = pwrite(f->fd, frames.data, frames.size, (off_t)f->written);
+	uint64_t reserve = f->reserve;
+	const enum err e = directory_append(&f->target, f->directory, f->fd, frames, &reserve);
 
-		if (n == -1)
-			return fail_backup_call(f, "write the file");
-		f->written += (uint64_t)n;
-		frames = bytes_of(frames.data + n, frames.size - (size_t)n);
+	if (e == ERR_FULL) {
+		target_fail(&f->target, ERR_IO,
+		    "less than %" PRIu64 " bytes would stay free; make room, or lower [backup] keep",
+		    reserve);
+		return false;
 	}
+	if (e != ERR_OK)
+		return fail_backup_call(f, "write the file");
+	f->written += frames.size;
 	return f->written - f->synced < SYNC_BYTES || sync_backup(f);
 }
 
@@ -227,6 +206,7 @@ static bool read_backup_back(struct backup_files *f, struct image_head *head)
 	bool good = false;
 	ssize_t n;
 
+	lseek(f->fd, 0, SEEK_SET);
 	while (e == ERR_OK && (n = read(f->fd, buf_reserve(&b, READ_BYTES), READ_BYTES)) > 0) {
 		size_t whole;
 
@@ -234,12 +214,14 @@ static bool read_backup_back(struct backup_files *f, struct image_head *head)
 		whole = image_frames_whole(buf_bytes(&b));
 		e = image_load_frames(load, bytes_of(b.data, whole));
 		buf_consume(&b, whole);
+		f->target.progress++;
 	}
 	if (n == -1)
 		fail_backup_call(f, "read the file back");
 	else if (e != ERR_OK || image_load_frames(load, buf_bytes(&b)) != ERR_OK ||
 		 image_load_end(load) != ERR_OK)
-		buf_printf(&f->why, "the file is damaged when read back: %s", image_load_why(load));
+		target_fail(
+		    &f->target, ERR_IO, "the file is damaged when read back: %s", image_load_why(load));
 	else
 		good = image_load_head(load, head);
 	image_load_free(load);
@@ -263,14 +245,31 @@ static bool publish_backup(struct backup_files *f, struct backup_file b)
 	return good;
 }
 
-bool backup_files_finish(struct backup_files *f, time_t begun, size_t keep)
+static bool finish_backup_file(struct backup_files *f)
 {
 	struct image_head head;
 
 	if (!sync_backup(f) || !read_backup_back(f, &head) ||
-	    !publish_backup(f, (struct backup_file){ begun, head.revision, f->written }))
+	    !publish_backup(f, (struct backup_file){ f->begun, head.revision, f->written }))
 		return false;
-	prune_backups(f, keep);
-	backup_files_abandon(f);
+	prune_backups(f);
+	abandon_backup(f);
 	return true;
+}
+
+enum err backup_files_run(struct uploader *u, struct upload_job *j)
+{
+	struct backup_files *f = (struct backup_files *)u->writer.target;
+
+	if (j->task == UPLOAD_SURVEY)
+		return survey_backups(f) ? ERR_OK : ERR_IO;
+	if (j->task == UPLOAD_ABANDON) {
+		abandon_backup(f);
+		return ERR_OK;
+	}
+	/* Pieces that were queued behind a failed one must not finish the file. */
+	u->is_writing = (j->is_first ? begin_backup_file(f) : u->is_writing) &&
+			append_backup_frames(f, blob_bytes(j->piece)) &&
+			(!j->is_last || finish_backup_file(f));
+	return u->is_writing ? ERR_OK : ERR_IO;
 }
