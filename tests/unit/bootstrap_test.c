@@ -40,7 +40,7 @@ static void greet_as(
 }
 
 /* `order` has the numbers of n1, n2 and n3, as their member ids sort them. */
-static struct alone *start_initial(const char *order, bool exists)
+static struct alone *start_with_urls(const char *order, bool exists, const char *urls_of_n2)
 {
 	struct alone *a = alone_new("");
 	struct buf data = { 0 };
@@ -53,7 +53,8 @@ static struct alone *start_initial(const char *order, bool exists)
 		raft_config_put(&data, FEATURE_LEVEL_MOST,
 		    &(struct raft_member){ id, RAFT_VOTER, bytes_of(peer, 2), bytes_text(peer),
 			.level = FEATURE_LEVEL_MOST,
-			.listing = { id, CLUSTER_ID, bytes_text(peer), .unstarted = true } });
+			.listing = {
+			    id, CLUSTER_ID, bytes_text(*n == '2' ? urls_of_n2 : peer), .unstarted = true } });
 	}
 	a->level_most = a->level_said = FEATURE_LEVEL_MOST;
 	a->initial = (struct initial_cluster){ blob_new(buf_bytes(&data)), 100, exists, .takeover = NULL };
@@ -62,6 +63,11 @@ static struct alone *start_initial(const char *order, bool exists)
 	a->initial.members = NULL;
 	buf_free(&data);
 	return a;
+}
+
+static struct alone *start_initial(const char *order, bool exists)
+{
+	return start_with_urls(order, exists, "n2:1");
 }
 
 static void pledge_for(struct alone *a, uint64_t from, int ms)
@@ -102,6 +108,28 @@ static void a_majority_founds_after_it_has_waited_for_the_rest(void **state)
 	assert_true(listed(a, 300).listing.unstarted && listed(a, 300).roles == RAFT_VOTER);
 	assert_true(replica_standing(a->replica).listed_cluster == CLUSTER_ID &&
 		    replica_cluster(a->replica) != CLUSTER_ID);
+	alone_free(a);
+}
+
+static void greet_from_second_url(struct alone *a, uint64_t cluster)
+{
+	alone_hello_as(a, 9, "n2", "second:2", cluster, false);
+	alone_pass(a, 100);
+	assert_true(strstr(a->peers, "n2:1 ") != NULL && strstr(a->peers, "second") == NULL);
+}
+
+static void a_member_that_names_its_second_url_is_dialed_once(void **state)
+{
+	struct alone *a = start_with_urls("123", false, "http://n2:1,https://second:2");
+
+	(void)state;
+	greet_as(a, 3, "n3", "n3:1", CLUSTER_ID);
+	pledge_for(a, 3, 6000);
+	assert_non_null(replica_raft(a->replica));
+	greet_from_second_url(a, replica_cluster(a->replica));
+	alone_free(a);
+	a = start_with_urls("123", true, "http://n2:1,https://second:2");
+	greet_from_second_url(a, 5);
 	alone_free(a);
 }
 
@@ -255,6 +283,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_majority_founds_after_it_has_waited_for_the_rest),
+		cmocka_unit_test(a_member_that_names_its_second_url_is_dialed_once),
 		cmocka_unit_test(a_pledge_binds_for_a_while_after_its_receiver_has_gone),
 		cmocka_unit_test(nothing_is_founded_beside_a_cluster_or_with_another_token),
 		cmocka_unit_test(a_node_that_is_to_join_founds_nothing),

@@ -60,17 +60,26 @@ struct node *node_at(const struct replica *r, struct bytes address)
 	return NULL;
 }
 
-struct node *node_at_member(const struct replica *r, const struct raft_member *m)
+bool node_address_is_of(const struct raft_member *m, const char *address)
 {
-	struct node *n = node_at(r, m->peer);
-
-	for (struct bytes rest = m->listing.peer_urls, url; n == NULL && member_urls_next(&rest, &url);) {
+	for (struct bytes rest = m->listing.peer_urls, url; member_urls_next(&rest, &url);) {
 		size_t scheme = strlen(bytes_begins(url, bytes_text("https")) ? "https://" : "http://");
 
-		if (url.size > scheme)
-			n = node_at(r, bytes_of(url.data + scheme, url.size - scheme));
+		if (url.size > scheme &&
+		    bytes_equal(bytes_of(url.data + scheme, url.size - scheme), bytes_text(address)))
+			return true;
 	}
-	return n;
+	return false;
+}
+
+struct node *node_at_member(const struct replica *r, const struct raft_member *m)
+{
+	struct node *found = node_at(r, m->peer), *n;
+
+	for (size_t i = 0; found == NULL && (n = node_next(r, &i)) != NULL;)
+		if (n->reachable && n->dialed != NULL && node_address_is_of(m, n->dialed))
+			found = n;
+	return found;
 }
 
 struct node node_of_self(const struct replica *r)

@@ -44,8 +44,11 @@ void nodes_fini(struct replica *r);
 struct node *node_find(const struct replica *r, uint64_t incarnation);
 /* The node that answers at an address which this node dialed; NULL if none does. */
 struct node *node_at(const struct replica *r, struct bytes address);
-/* The same for the member's address or any of its peer URLs: a node that is dialed at several keeps only the last. */
+/* The same for the member's address or any of its peer URLs. */
 struct node *node_at_member(const struct replica *r, const struct raft_member *m);
+/* Is it the address of one of the member's peer URLs? The transport tries them all for the member's address. A second connection would
+ * begin with the same routes, and each of its tries would replace the first connection at the other end. */
+bool node_address_is_of(const struct raft_member *m, const char *address);
 /* Iterates over all nodes; set *i to 0 first. NULL at the end. */
 struct node *node_next(const struct replica *r, size_t *i);
 

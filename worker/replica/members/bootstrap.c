@@ -63,6 +63,16 @@ uint64_t bootstrap_founds(const struct replica *r)
 	return r->o.initial.exists ? 0 : r->bootstrap->initial.cluster_id;
 }
 
+static bool is_initial_address(const struct replica *r, const char *address)
+{
+	const struct bootstrap *b = r->bootstrap;
+
+	for (size_t i = 0; i < b->initial.count; i++)
+		if (!is_own_place(r, &b->members[i]) && node_address_is_of(&b->members[i], address))
+			return true;
+	return false;
+}
+
 size_t bootstrap_peers(const struct replica *r, struct bytes *addresses)
 {
 	const struct bootstrap *b = r->bootstrap;
@@ -71,7 +81,8 @@ size_t bootstrap_peers(const struct replica *r, struct bytes *addresses)
 
 	/* The leader may have been added after this node's list was written. */
 	while (is_bootstrapping(r) && count < RAFT_MEMBERS_MAX && (n = node_next(r, &next)) != NULL)
-		if (n->connected && (n->cluster != 0 || r->o.initial.takeover != NULL))
+		if (n->connected && (n->cluster != 0 || r->o.initial.takeover != NULL) &&
+		    !is_initial_address(r, n->peer))
 			addresses[count++] = bytes_text(n->peer);
 	for (size_t i = 0; i < b->initial.count; i++)
 		if (!is_own_place(r, &b->members[i]))

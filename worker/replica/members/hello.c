@@ -84,14 +84,31 @@ static void add_listed(const struct replica *r, struct dialed *d)
 /* A member that is still listed with this node's own address is skipped, except for this node's former address:
  * another member may have taken that over and be found nowhere else. With peer URLs, that address is just another
  * one of its own. */
+static bool is_dialed_member(const struct replica *r, const struct raft_member *m)
+{
+	return !bytes_equal(m->peer, bytes_text(r->o.peer)) &&
+	       !(m->incarnation == r->identity.incarnation && raft_member_has_urls(m));
+}
+
 static void add_members(const struct replica *r, const struct raft_config *c, struct dialed *d)
 {
 	struct raft_member m;
 
 	for (size_t i = 0; i < c->count; i++)
-		if (raft_config_find(c, c->members[i], &m) && !bytes_equal(m.peer, bytes_text(r->o.peer)) &&
-		    !(m.incarnation == r->identity.incarnation && raft_member_has_urls(&m)))
+		if (raft_config_find(c, c->members[i], &m) && is_dialed_member(r, &m))
 			d->list[d->count++] = m.peer;
+}
+
+static bool is_member_address(const struct replica *r, const char *address)
+{
+	const struct raft_config *c = raft_config(r->raft);
+	struct raft_member m;
+
+	for (size_t i = 0; i < c->count; i++)
+		if (raft_config_find(c, c->members[i], &m) && is_dialed_member(r, &m) &&
+		    node_address_is_of(&m, address))
+			return true;
+	return false;
 }
 
 /* Keeps connections to members, at whatever address they were found. Also dials every connected node that belongs to
@@ -103,7 +120,8 @@ static void add_connected(const struct replica *r, struct dialed *d)
 	size_t i = 0;
 
 	while ((n = node_next(r, &i)) != NULL) {
-		if (n->connected && (n->cluster == r->identity.cluster || n->visits == r->identity.cluster))
+		if (n->connected && (n->cluster == r->identity.cluster || n->visits == r->identity.cluster) &&
+		    !is_member_address(r, n->peer))
 			d->list[d->count++] = bytes_text(n->peer);
 		if (n->reachable && n->dialed != NULL &&
 		    raft_config_has(raft_config(r->raft), n->incarnation))
