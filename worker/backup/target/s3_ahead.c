@@ -28,26 +28,21 @@ void s3_ahead_init(struct s3_ahead *a, struct s3_client *c)
 	*a = (struct s3_ahead){ .client = c, .allowance = FETCHES_AT_FIRST * FETCH_SHARE };
 }
 
-static void forget_first_fetches(struct s3_ahead *a, size_t count)
+static void forget_first_fetch(struct s3_ahead *a)
 {
-	for (size_t i = 0; i < a->count; i++) {
-		struct s3_fetch *f = a->fetches[i];
+	struct s3_fetch *f = a->fetches[0];
 
-		if (i >= count) {
-			a->fetches[i - count] = f;
-			continue;
-		}
-		s3_exchange_fini(&f->exchange);
-		buf_free(&f->content);
-		free(f->key);
-		free(f);
-	}
-	a->count -= count;
+	memmove(a->fetches, a->fetches + 1, --a->count * sizeof(struct s3_fetch *));
+	s3_exchange_fini(&f->exchange);
+	buf_free(&f->content);
+	free(f->key);
+	free(f);
 }
 
 void s3_ahead_fini(struct s3_ahead *a)
 {
-	forget_first_fetches(a, a->count);
+	while (a->count > 0)
+		forget_first_fetch(a);
 }
 
 /* Returns its place, or a->count. */
@@ -77,7 +72,8 @@ void s3_ahead_announce(struct s3_ahead *a, const char *key, uint64_t size)
 
 	if (size > FETCH_BYTES_MAX || find_s3_fetch(a, key) < a->count)
 		return;
-	forget_first_fetches(a, a->count == TARGET_AHEAD);
+	if (a->count == TARGET_AHEAD)
+		forget_first_fetch(a);
 	a->fetches[a->count++] = f = xmalloc(sizeof(*f));
 	*f = (struct s3_fetch){ .key = xstrdup(key), .size = size, .exchange = { a->client, &f->request } };
 	f->request = (struct s3_request){ "GET", f->key, .sink = { keep_fetched_piece, f } };
@@ -156,12 +152,13 @@ enum err s3_ahead_read(struct s3_ahead *a, const char *key, struct sink to)
 		return stream_from_s3(a, key, to);
 	if (a->allowance < TARGET_AHEAD * FETCH_SHARE && instant_passed(a->grows_from, clock_now()))
 		a->allowance++;
-	forget_first_fetches(a, place);
+	for (size_t i = 0; i < place; i++)
+		forget_first_fetch(a);
 	f = a->fetches[0];
 	if (!await_first_fetch(a))
 		e = stream_from_s3(a, key, to);
 	else if (f->size > 0)
 		e = to.put(to.arg, buf_bytes(&f->content));
-	forget_first_fetches(a, 1);
+	forget_first_fetch(a);
 	return e;
 }
