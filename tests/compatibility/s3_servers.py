@@ -11,9 +11,12 @@ from nodes import PATIENCE, free_port, wait_until
 from shipping import Target
 
 KEY_ID, SECRET, BUCKET = "holdfast", "a/secret+of-the-test", "backups"
+KMS_KEY = "backup-key"
 
 
 class Server:
+    bucket_headers = ()
+
     def __init__(self, nodes):
         self.nodes, self.port = nodes, free_port()
         self.place = pathlib.Path(nodes.directory, type(self).__name__)
@@ -29,9 +32,13 @@ class Server:
 
     def make_bucket(self):
         assert self.process.poll() is None, "the server has ended"
-        command = ["curl", "-fsm10", "-XPUT", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user", f"{KEY_ID}:{SECRET}"]
-        command += ["-H", f"x-amz-content-sha256: {hashlib.sha256().hexdigest()}", f"http://127.0.0.1:{self.port}/{BUCKET}"]
-        return subprocess.run(command, stdout=subprocess.DEVNULL, check=False).returncode == 0
+        return self.ask("PUT", "", *self.bucket_headers).returncode == 0
+
+    def ask(self, method, path, *headers):
+        """Sends a request without a body to the bucket. The path and its query must be canonical."""
+        command = ["curl", "-fsm10", f"-X{method}", "--aws-sigv4", "aws:amz:us-east-1:s3", "--user", f"{KEY_ID}:{SECRET}"]
+        command += [f"-H{header}" for header in (*headers, f"x-amz-content-sha256: {hashlib.sha256().hexdigest()}")]
+        return subprocess.run([*command, f"http://127.0.0.1:{self.port}/{BUCKET}{path}"], capture_output=True, text=True, check=False)
 
     def target(self, prefix="site a/prod+1=é", **more):
         values = {"aws_access_key_id": KEY_ID, "aws_secret_access_key": SECRET, "endpoint_url": f"http://localhost:{self.port}", **more}
@@ -42,8 +49,30 @@ class Minio(Server):
     def prepare(self):
         program = os.path.join(install.from_conda("minio", "minio-server=2025.01.20.14.49.07"), "minio")
         variables = {"ROOT_USER": KEY_ID, "ROOT_PASSWORD": SECRET, "DOMAIN": "localhost", "UPDATE": "off", "BROWSER": "off"}
+        variables["KMS_SECRET_KEY"] = f"{KMS_KEY}:{'A' * 43}="
         command = [program, "server", "--quiet", "--address", f"127.0.0.1:{self.port}", "data"]
         return command, {f"MINIO_{name}": value for name, value in variables.items()}
+
+
+class LockedMinio(Minio):
+    """Its bucket has Object Lock, and so versioning too."""
+
+    bucket_headers = ("x-amz-bucket-object-lock-enabled: true",)
+
+    def mc(self, *words):
+        """Runs MinIO's client, to which the server is `s3`."""
+        program = os.path.join(install.from_conda("minio-client", "minio-client=2025.08.13.08.35.41"), "mc")
+        variables = {"HOME": self.place, "PATH": os.environ["PATH"], "MC_UPDATE": "off"}
+        for command in ["alias", "set", "s3", f"http://127.0.0.1:{self.port}", KEY_ID, SECRET], words:
+            done = subprocess.run([program, *command], env=variables, input="", capture_output=True, text=True, timeout=PATIENCE)
+            assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout
+
+
+class Rclone(Server):
+    def prepare(self):
+        program = os.path.join(install.from_conda("rclone", "rclone=1.73.3"), "rclone")
+        return [program, "serve", "s3", "--addr", f"127.0.0.1:{self.port}", "--auth-key", f"{KEY_ID},{SECRET}", "data"], {}
 
 
 class Seaweed(Server):

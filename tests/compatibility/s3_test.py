@@ -1,4 +1,4 @@
-"""The continuous backup on MinIO and SeaweedFS, encrypted."""
+"""The continuous backup on MinIO, SeaweedFS and rclone, encrypted."""
 
 import os
 import random
@@ -16,7 +16,7 @@ from ctl import Ctl
 from install import tell
 from nodes import PATIENCE, kill_those, wait_until
 from offline import offline
-from s3_servers import Minio, Seaweed
+from s3_servers import BUCKET, KMS_KEY, LockedMinio, Minio, Rclone, Seaweed
 from shipping import GAP_PAUSE, indexed_point_of, outrun_the_log, point_of, put, ship, shipper_of, wait_shipped
 from under_load import Load, leader_of, metric_of
 
@@ -25,6 +25,37 @@ on_both = pytest.mark.parametrize("server", [Minio, Seaweed])
 
 def spans_of(nodes, target, command="--verify", **how):
     return Ctl(nodes).json(f"backup {command} '{target.url}' {target.flags}", **how)["spans"]
+
+
+def node_with_megabytes(nodes, count, target):
+    """Its first base has that many."""
+    node = nodes.node().start()
+    for n in range(count):
+        put(node, n, os.urandom(1 << 20))
+    node.stop()
+    node.options |= target.options
+    return node.start()
+
+
+@pytest.mark.parametrize("server", [Minio, Seaweed, Rclone])
+def test_a_base_of_100_megabytes_and_its_deltas_come_back(nodes, server):
+    target = server(nodes).target()
+    node = node_with_megabytes(nodes, 100, target)
+    base = wait_shipped(node)
+    last = [ship(node, f"later{n}") for n in range(40)][-1]
+    assert metric_of(node, "backup_shipping_failures_total") == 0 and metric_of(node, "backup_shipped_bytes_total") > 100 << 20
+    assert node.stop() == 0 and target.point("--until", base[0]) == base and target.point() == last
+    assert [span["to"]["revision"] for span in spans_of(nodes, target)] == [last[0]]
+
+
+@pytest.mark.parametrize("settings, kind", [({"server_side_encryption": "AES256"}, "SSE-S3"), ({"sse_kms_key_id": KMS_KEY}, "SSE-KMS")])
+def test_the_server_encrypts_whole_files_and_those_in_parts(nodes, settings, kind):
+    s3 = LockedMinio(nodes)
+    target = s3.target("prod", **settings)
+    node = node_with_megabytes(nodes, 9, target)
+    assert wait_shipped(node) and ship(node, "a") == target.point() and node.stop() == 0
+    files = s3.mc("find", f"s3/{BUCKET}").split()
+    assert len(files) >= 2 and all(kind in s3.mc("stat", name) for name in files)
 
 
 @on_both
