@@ -28,8 +28,8 @@ def quote(text, safe=""):
 class Rule:
     """What happens to each request of an action whose key, or prefix of a list, has a match of the pattern."""
 
-    def __init__(self, action, pattern, answer):
-        self.action, self.pattern, self.answer = action, pattern, answer
+    def __init__(self, action, pattern, answer, times):
+        self.action, self.pattern, self.answer, self.times = action, pattern, answer, times
         self.keys, self.ended = [], threading.Event()
 
     def end(self):
@@ -48,6 +48,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
             if count <= self.server.connections_limit:
                 super().handle()
 
+    def encryption(self):
+        return {name.lower(): value for name, value in self.headers.items() if name.lower().startswith("x-amz-server-side-encryption")}
+
     def signature(self, scope, signed, secret):
         lines = [self.command, quote(self.place, "/"), "&".join(sorted(f"{quote(k)}={quote(v)}" for k, v in self.query.items()))]
         lines += [*(f"{name}:{self.headers[name]}" for name in sorted(signed.split(";"))), "", signed, self.headers["x-amz-content-sha256"]]
@@ -57,7 +60,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
             key = hmac.digest(key, word.encode(), "sha256")
         return key.hex()
 
-    def refusal(self):
+    def refusal(self, action):
         form = r"AWS4-HMAC-SHA256 Credential=(\w+)/(\S+), ?SignedHeaders=(\S+), ?Signature=(\w+)"
         key_id, scope, signed, signature = re.fullmatch(form, self.headers["Authorization"]).groups()
         needed = {"host"} | {name.lower() for name in self.headers if name.lower().startswith("x-amz-")}
@@ -71,6 +74,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
             return error(400, "XAmzContentSHA256Mismatch")
         if self.body and base64.b64decode(self.headers["Content-MD5"]) != hashlib.md5(self.body).digest():
             return error(400, "BadDigest")
+        if self.encryption() != (self.server.encryption if action in ("put", "begin") else {}):
+            return error(403, "AccessDenied", "the policy demands other headers for encryption")
         return None if self.bucket == BUCKET else error(404, "NoSuchBucket", "The specified bucket does not exist")
 
     def on_list(self):
@@ -144,9 +149,10 @@ class Handler(http.server.BaseHTTPRequestHandler):
         """Returns the name of its action."""
         path, _, query = self.path.partition("?")
         self.place, self.query = urllib.parse.unquote(path), dict(urllib.parse.parse_qsl(query, keep_blank_values=True))
+        path = self.place.removeprefix(self.server.base_path)
         self.body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         host, is_virtual, _ = self.headers["Host"].partition(".localhost")
-        self.bucket, _, self.key = (host + self.place if is_virtual else self.place[1:]).partition("/")
+        self.bucket, _, self.key = (host + path if is_virtual else path[1:]).partition("/")
         self.server.counts["virtual" if is_virtual else "path"] += 1
         if "uploadId" in self.query:
             return {"PUT": "part", "POST": "complete", "DELETE": "abort"}[self.command]
@@ -157,7 +163,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def find_fault(self, action):
         key = self.key or self.query.get("prefix", "")
         for rule in self.server.rules:
-            if rule.action == action and re.search(rule.pattern, key) and not rule.ended.is_set():
+            if rule.action == action and re.search(rule.pattern, key) and not rule.ended.is_set() and len(rule.keys) != rule.times:
                 rule.keys.append(key)
                 if rule.answer:
                     return rule.answer
@@ -175,7 +181,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
             if action not in self.server.sleepless:
                 self.server.awake.wait()
             fault = self.find_fault(action)
-        status, body, *more = fault if isinstance(fault, tuple) else self.refusal() or getattr(self, "on_" + action)()
+        status, body, *more = fault if isinstance(fault, tuple) else self.refusal(action) or getattr(self, "on_" + action)()
+        for name, other in self.server.roots.items():
+            body = body.replace(name, other)
         self.close_connection = fault in ("drop", "cut") or not self.server.keeps_connections
         if fault == "drop":
             return
@@ -195,6 +203,7 @@ class S3(http.server.ThreadingHTTPServer):
     `faults` has the next answers for each action: (status, body), (status, body, headers), "drop" for none, or "cut" for half of it.
     While `awake` is cleared, all actions hang but those in `sleepless`. Each request takes `delay` seconds. A list has `page` names.
     `counts` has the number of each action, `requests` each (action, key), and `most` the most "requests" and "connections" at once.
+    `encryption` has the headers that a policy demands, `roots` other names for elements, and `base_path` the path of the endpoint.
     With `is_versioned`, `older` has the noncurrent versions of each key, oldest first. None is a delete marker. A key that is in
     `older` but not in `objects` has a marker as its current version."""
 
@@ -206,6 +215,7 @@ class S3(http.server.ThreadingHTTPServer):
         self.objects, self.uploads, self.faults, self.counts = {}, {}, collections.defaultdict(list), collections.Counter()
         self.secret, self.token, self.page, self.has_ranges = SECRET, None, 3, True
         self.delay, self.keeps_connections, self.connections_limit = 0, True, 1000
+        self.encryption, self.roots, self.base_path = {}, {}, ""
         self.is_versioned, self.older, self.rules, self.requests = False, {}, [], []
         self.lock, self.present, self.most = threading.Lock(), collections.Counter(), collections.Counter()
         self.endpoint = f"{'https' if tls else 'http'}://localhost:{self.server_port}"
@@ -239,9 +249,10 @@ class S3(http.server.ThreadingHTTPServer):
             if versions := [content for content in self.older.pop(key) if content is not None]:
                 self.objects[key], self.older[key] = versions[-1], versions[:-1]
 
-    def refuse(self, action, pattern="", answer=error(403, "AccessDenied")):
-        """Gives such requests one of the answers of `faults`, until the end() of the Rule that it returns. Its `keys` are those it has met."""
-        self.rules.append(rule := Rule(action, pattern, answer))
+    def refuse(self, action, pattern="", answer=error(403, "AccessDenied"), times=None):
+        """Gives such requests one of the answers of `faults`, that many times or until the end() of the Rule that it returns. Its `keys`
+        are those that it has met."""
+        self.rules.append(rule := Rule(action, pattern, answer, times))
         return rule
 
     def hold(self, action, pattern=""):
