@@ -55,7 +55,7 @@ struct offline offline_open(const struct conf *c)
 	return o;
 }
 
-/* The names of the files tell at once whether the point can be reached, before the directory is touched. */
+/* The plan tells whether the point can be reached, before the directory is touched. */
 static int restore_target(struct offline *o, const char *url, const char *until)
 {
 	struct target_input in;
@@ -67,7 +67,7 @@ static int restore_target(struct offline *o, const char *url, const char *until)
 	if (until != NULL &&
 	    (problem = restore_parse_goal(until, clock_wall_ms(), &in.playback.goal)) != NULL)
 		fatalx(EX_USAGE, "--until: \"%s\" %s", until, problem);
-	if ((e = restore_plan_make(&in.plan, &in.playback)) != ERR_OK)
+	if ((e = target_input_plan(&in)) != ERR_OK)
 		fatalx(
 		    target_input_status(e), "nothing was restored from %s: %s", url, target_input_why(&in));
 	status = restore(o, url, &in);

@@ -1,6 +1,7 @@
 #include "worker/offline/target_input.h"
 
 #include <inttypes.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <sysexits.h>
 
@@ -24,7 +25,8 @@ void target_input_tell(struct target_input *in, const struct kv *kv)
 		return;
 	in->told = clock_now();
 	if (kv == NULL)
-		log_info("loading a base bytes=%" PRIu64, p->bytes);
+		log_info("%s bytes=%" PRIu64, p->is_scanning ? "looking for that time" : "loading a base",
+		    p->bytes);
 	else
 		log_info("applying entries revision=%" PRIu64 " of %s%" PRIu64, kv_meta(kv)->revision,
 		    p->goal.time_ms != 0 ? "at most " : "",
@@ -37,6 +39,12 @@ static enum err on_target_input_progress(struct playback *p, struct kv *kv)
 	return ERR_OK;
 }
 
+static void on_target_input_remark(struct playback *p, const char *text)
+{
+	(void)p;
+	log_warnx("%s", text);
+}
+
 void target_input_open(struct target_input *in, const struct conf *c, const char *url)
 {
 	const struct conf_file *identity = &c->backup_identity_file;
@@ -46,10 +54,11 @@ void target_input_open(struct target_input *in, const struct conf *c, const char
 
 	if ((v.target = target_open(root, buf_bytes(&c->backup_credentials_file.content), 0, &why)) == NULL)
 		fatalx(EX_CONFIG, "%s", buf_text(&why));
-	*in = (struct target_input){
-		.playback = { .inventory = v, .on_progress = on_target_input_progress, .arg = in },
-		.told = clock_now()
-	};
+	*in = (struct target_input){ .playback = { .inventory = v,
+					 .on_progress = on_target_input_progress,
+					 .on_remark = on_target_input_remark,
+					 .arg = in },
+		.told = clock_now() };
 	if (identity->path[0] != '\0' &&
 	    !age_parse_identities(buf_bytes(&identity->content), &in->playback.identities, &why))
 		fatalx(EX_CONFIG, "%s: %s", identity->path, buf_text(&why));
@@ -73,6 +82,24 @@ int target_input_status(enum err e)
 	if (e == ERR_DAMAGED || e == ERR_VERSION || e == ERR_NOT_FOUND)
 		return EX_DATAERR;
 	return e == ERR_PERMISSION ? EX_NOPERM : e == ERR_CONFLICT ? EX_USAGE : EX_UNAVAILABLE;
+}
+
+static void wait_for_target_input(struct playback *p, unsigned ms)
+{
+	struct target_input *in = p->arg;
+
+	if (!in->has_waited)
+		log_info("waiting for the cluster's next heartbeat, which says that the target has all "
+			 "writes up to that time");
+	in->has_waited = true;
+	poll(NULL, 0, (int)ms);
+}
+
+enum err target_input_plan(struct target_input *in)
+{
+	in->playback.now_ms = clock_wall_ms();
+	in->playback.wait = wait_for_target_input;
+	return restore_plan_make(&in->plan, &in->playback);
 }
 
 enum err target_input_load(struct target_input *in, struct table *t, struct image_head *head)

@@ -12,6 +12,7 @@ struct target_input {
 	struct restore_plan plan;
 	struct kv_meta meta; /* of the state that was loaded */
 	bool has_failed; /* that load */
+	bool has_waited; /* for a heartbeat */
 	struct instant told; /* when progress was last logged */
 	struct log_limit foreign_lines;
 };
@@ -26,6 +27,8 @@ int target_input_status(enum err e);
 /* Logs how far it is, every few seconds. */
 void target_input_tell(struct target_input *in, const struct kv *kv);
 
+/* Makes the plan for the playback's goal. */
+enum err target_input_plan(struct target_input *in);
 /* Runs the plan, and describes the result as if it came from a backup. */
 enum err target_input_load(struct target_input *in, struct table *t, struct image_head *head);
 /* Logs the error of the load, if it had one. True: load another table. */

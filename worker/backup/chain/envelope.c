@@ -106,7 +106,8 @@ static enum err decrypt_envelope_piece(void *arg, struct bytes piece)
 	return unpack_envelope_piece(r, buf_bytes(&r->packed));
 }
 
-enum err envelope_read(struct target *t, const char *name, const struct age_keys *identities, struct sink to)
+enum err envelope_read(
+    struct target *t, const char *name, const struct age_keys *identities, struct sink to, bool *lacks_key)
 {
 	struct envelope_reader r = {
 		.target = t, .identities = identities, .sink = to, .zstd = ZSTD_createDCtx()
@@ -121,6 +122,7 @@ enum err envelope_read(struct target *t, const char *name, const struct age_keys
 		e = decrypt_envelope_piece(&r, bytes_text(""));
 	if (e == ERR_OK && !r.is_whole)
 		e = target_fail(t, ERR_DAMAGED, "it was cut");
+	*lacks_key = e == ERR_PERMISSION && r.age.problem != NULL;
 	ZSTD_freeDCtx(r.zstd);
 	age_stream_fini(&r.age);
 	buf_free(&r.packed);

@@ -21,7 +21,9 @@ enum err envelope_begin(struct envelope_writer *w, const char *name);
 enum err envelope_write(struct envelope_writer *w, struct bytes piece, bool is_last);
 void envelope_writer_fini(struct envelope_writer *w);
 
-/* `identities` is NULL for a file that is not encrypted. The sink may get wrong bytes before ERR_DAMAGED is returned. */
-enum err envelope_read(struct target *t, const char *name, const struct age_keys *identities, struct sink to);
+/* `identities` is NULL for a file that is not encrypted. The sink may get wrong bytes before ERR_DAMAGED is returned. *lacks_key tells
+ * whether an ERR_PERMISSION means that no identity fits, and not that the target has denied the file. */
+enum err envelope_read(
+    struct target *t, const char *name, const struct age_keys *identities, struct sink to, bool *lacks_key);
 
 #endif

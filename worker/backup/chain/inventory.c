@@ -1,7 +1,9 @@
 #include "worker/backup/chain/inventory.h"
 
-/* An entry has the leader's time, and a file the shipper's. So an entry of a given time may lie in a somewhat later file. */
-#define CLOCK_SKEW_MS 600000
+#include <stdlib.h>
+
+#define FILE_BYTES_LEAST 32 /* zstd's frame, a checksum and a hash take more */
+#define STAND_IN_NAMES_MOST 1000
 
 static bool note_listed_history(void *arg, const char *name, uint64_t size)
 {
@@ -100,10 +102,57 @@ enum err inventory_old_deltas(const struct inventory *v, uint64_t index, size_t 
 	return list_chain_files((struct file_listing){ v, select_chain_file, .arg = &s }, false, "");
 }
 
+enum err inventory_deltas(const struct inventory *v, uint64_t index, struct chain_files *out)
+{
+	struct file_selection s = { out, UINT64_MAX, SIZE_MAX };
+
+	out->count = 0;
+	return list_chain_files((struct file_listing){ v, select_chain_file, .arg = &s }, false,
+	    chain_delta_bound(v->history, index + 1).text);
+}
+
+bool chain_file_is_cut(const struct chain_file *f)
+{
+	return f->size < FILE_BYTES_LEAST;
+}
+
+static bool continues_after_index(const struct chain_file *f, uint64_t index)
+{
+	return f->end.index - f->entries <= index && index < f->end.index && !chain_file_is_cut(f);
+}
+
+enum err inventory_stand_in(const struct inventory *v, uint64_t index, struct chain_file *f)
+{
+	struct chain_files later = { 0 };
+	struct file_selection s = { &later, UINT64_MAX, STAND_IN_NAMES_MOST };
+	const enum err e = list_chain_files((struct file_listing){ v, select_chain_file, .arg = &s }, false,
+	    chain_file_name(v->history, f).text);
+	size_t i = 0;
+
+	while (i < later.count && !continues_after_index(&later.list[i], index))
+		i++;
+	if (i < later.count)
+		*f = later.list[i];
+	free(later.list);
+	return i < later.count ? ERR_OK : e != ERR_OK ? e : ERR_NOT_FOUND;
+}
+
 bool backup_goal_is_within(struct backup_goal goal, struct backup_point p)
 {
-	return goal.revision != 0 ? goal.revision <= p.revision
-				  : goal.time_ms != 0 && goal.time_ms <= p.time_ms;
+	return goal.revision != 0 ? goal.revision <= p.revision : goal.index != 0 && goal.index <= p.index;
+}
+
+/* A later delta may still fill a hole. It then also has all entries of those that were passed over. */
+bool chain_advance(struct chain *c, const struct chain_file *f)
+{
+	if (!continues_after_index(f, c->end.index)) {
+		if (c->stray.entries == 0 && f->end.index > c->end.index)
+			c->stray = *f;
+		return false;
+	}
+	c->end = f->end;
+	c->stray = (struct chain_file){ 0 };
+	return true;
 }
 
 struct chain_search {
@@ -111,32 +160,41 @@ struct chain_search {
 	struct backup_goal goal;
 };
 
-/* A later delta may still fill a hole. It then also has all entries of those that were passed over. */
 static bool extend_chain(void *arg, const struct chain_file *f)
 {
 	const struct chain_search *s = arg;
-	struct chain *c = s->chain;
 
-	if (f->end.index - f->entries > c->end.index) {
-		if (c->stray.entries == 0)
-			c->stray = *f;
-	} else if (f->end.index > c->end.index) {
-		add_chain_file(&c->deltas, f);
-		c->end = f->end;
-		c->stray = (struct chain_file){ 0 };
-	}
-	return !backup_goal_is_within(s->goal, c->end);
+	if (chain_advance(s->chain, f))
+		add_chain_file(&s->chain->deltas, f);
+	return !backup_goal_is_within(s->goal, s->chain->end);
+}
+
+/* False: it is at the goal already. */
+static bool begin_chain(const struct chain_search *s, struct backup_point from)
+{
+	s->chain->deltas.count = 0;
+	s->chain->end = from;
+	s->chain->stray = (struct chain_file){ 0 };
+	return !backup_goal_is_within(s->goal, from);
+}
+
+void chain_follow(
+    const struct chain_files *deltas, struct backup_point from, struct backup_goal goal, struct chain *out)
+{
+	struct chain_search s = { out, goal };
+	bool goes_on = begin_chain(&s, from);
+
+	for (size_t i = 0; goes_on && i < deltas->count; i++)
+		goes_on = extend_chain(&s, &deltas->list[i]);
 }
 
 enum err inventory_chain(
     const struct inventory *v, struct backup_point from, struct backup_goal goal, struct chain *out)
 {
-	struct chain_search s = { out,
-		{ goal.revision, goal.time_ms != 0 ? goal.time_ms + CLOCK_SKEW_MS : 0 } };
+	struct chain_search s = { out, goal };
 
-	out->deltas.count = 0;
-	out->end = from;
-	out->stray = (struct chain_file){ 0 };
+	if (!begin_chain(&s, from))
+		return ERR_OK;
 	return list_chain_files((struct file_listing){ v, extend_chain, .arg = &s }, false,
 	    chain_delta_bound(v->history, from.index + 1).text);
 }

@@ -21,14 +21,24 @@ struct chain_files {
 /* Where a restore is to stop. With zeros, that is the newest point. */
 struct backup_goal {
 	uint64_t revision, time_ms;
+	uint64_t index; /* of the last entry that belongs to that time; restore_plan_make() finds it */
 };
 
 /* The deltas that follow a point without a hole. Where two nodes have shipped at once, they overlap. */
 struct chain {
 	struct chain_files deltas;
 	struct backup_point end;
-	struct chain_file stray; /* the first delta behind a hole after `end`; zeros: there is none */
+	/* The first delta after `end` that is cut, or lies behind a hole. Zeros: there is none. */
+	struct chain_file stray;
 };
+
+/* Is it too short to be a base or a delta? A chain has a hole in place of such a delta. */
+bool chain_file_is_cut(const struct chain_file *f);
+/* Moves `end` or `stray` for the next delta of a list. True: it continues the chain. This does not touch `deltas`. */
+bool chain_advance(struct chain *c, const struct chain_file *f);
+/* As inventory_chain(), but from deltas that were listed before. */
+void chain_follow(
+    const struct chain_files *deltas, struct backup_point from, struct backup_goal goal, struct chain *out);
 
 /* Sets *list, which the caller frees, to the histories of a target. */
 enum err inventory_histories(struct target *t, struct backup_history **list, size_t *count);
@@ -38,11 +48,16 @@ enum err inventory_bases(const struct inventory *v, struct chain_files *out);
 /* The first deltas that end at `index` or before. */
 enum err inventory_old_deltas(
     const struct inventory *v, uint64_t index, size_t most, struct chain_files *out);
-/* The chain ends soon after the goal. */
+/* All deltas that end after `index`. */
+enum err inventory_deltas(const struct inventory *v, uint64_t index, struct chain_files *out);
+/* The chain ends with the delta that has the goal's revision or index. No time ends it. */
 enum err inventory_chain(
     const struct inventory *v, struct backup_point from, struct backup_goal goal, struct chain *out);
+/* Replaces a delta by the next one in the list that also has the entry after `index`. It looks only so far as one request lists.
+ * ERR_NOT_FOUND, without an explanation: there is none. */
+enum err inventory_stand_in(const struct inventory *v, uint64_t index, struct chain_file *f);
 
-/* Is the goal at this point or before it? The newest point never is. */
+/* Is the goal's revision or index at this point or before it? The newest point never is. */
 bool backup_goal_is_within(struct backup_goal goal, struct backup_point p);
 
 #endif

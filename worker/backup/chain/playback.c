@@ -1,6 +1,7 @@
 #include "worker/backup/chain/playback.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "worker/backup/chain/delta.h"
 #include "worker/backup/chain/envelope.h"
@@ -22,6 +23,11 @@ struct playing {
 	/* A base: */
 	struct image_load *load;
 	/* A delta: */
+	struct backup_point link; /* the last entry that is there already */
+	bool is_unlinked; /* its tag is not known */
+	bool is_of_other_log;
+	struct buf *stamps; /* of a scan, which has no state */
+	uint64_t last_index; /* of a scan */
 	struct kv *kv;
 	struct kv_changes *changes;
 	struct buf result;
@@ -56,8 +62,8 @@ static enum err play_file(
 	struct playback *p = f->playback;
 	struct target *t = p->inventory.target;
 	const struct chain_text name = chain_file_name(p->inventory.history, f->file);
-	enum err e = envelope_read(
-	    t, name.text, f->file->is_encrypted ? &p->identities : NULL, (struct sink){ put, f });
+	enum err e = envelope_read(t, name.text, f->file->is_encrypted ? &p->identities : NULL,
+	    (struct sink){ put, f }, &p->lacks_key);
 
 	if (e == ERR_OK)
 		e = f->rest.size > 0 ? refuse_played_file(f, ERR_DAMAGED, "it ends within a frame") : end(f);
@@ -114,7 +120,7 @@ enum err playback_base(struct playback *p, const struct chain_file *base, struct
 	image_load_free(f.load);
 	if (e == ERR_OK && t != NULL) {
 		p->reached = base->end;
-		p->is_at_goal = p->goal.revision == base->end.revision;
+		p->is_at_goal = backup_goal_is_within(p->goal, base->end);
 		p->has_diverged = false;
 	}
 	return e;
@@ -132,13 +138,11 @@ enum err playback_open_state(struct playback *p, struct table *t, struct kv **ou
 /* --- deltas --- */
 
 /* Where the file passes the state's last entry, both must mean the same one. */
-static enum err check_delta_link(const struct playing *f, uint32_t tag)
+static enum err check_delta_link(struct playing *f, uint32_t tag)
 {
-	const struct kv_meta *m = kv_meta(f->kv);
-
-	if (f->index < m->applied_index ||
-	    (f->index == m->applied_index && tag == entry_tag(m->applied_term, m->time_ms)))
+	if (f->index < f->link.index || (f->index == f->link.index && (tag == f->link.tag || f->is_unlinked)))
 		return ERR_OK;
+	f->is_of_other_log = true;
 	return refuse_played_file(
 	    f, ERR_DAMAGED, "it is foreign: it continues another log, as from a copy of the cluster's disks");
 }
@@ -179,20 +183,11 @@ static bool is_entry_known(const struct entry *e)
 	return e->type == ENTRY_WRITE || e->type == ENTRY_NOOP;
 }
 
-static enum err play_entry(struct playing *f, const struct entry *entry)
+static enum err apply_played_entry(struct playing *f, const struct entry *entry, uint64_t time_ms)
 {
 	struct playback *p = f->playback;
-	const uint64_t time_ms = wall_time_of_entry(entry);
 	enum err e;
 
-	if (entry->pos.index != ++f->index || f->index > f->file->end.index ||
-	    entry->pos.term > RAFT_COUNTER_MAX)
-		return refuse_played_file(f, ERR_DAMAGED, "its entries are not those that its name says");
-	if (f->index <= kv_meta(f->kv)->applied_index)
-		return check_delta_link(f, entry_tag(entry->pos.term, entry->time_ms));
-	p->is_at_goal |= p->goal.time_ms != 0 && time_ms > p->goal.time_ms;
-	if (p->is_at_goal)
-		return ERR_OK;
 	if (!is_entry_known(entry))
 		return refuse_played_file(f, ERR_VERSION,
 		    "the cluster goes on at a feature level that this version lacks: upgrade");
@@ -203,7 +198,32 @@ static enum err play_entry(struct playing *f, const struct entry *entry)
 		return blame_played_state(p, e);
 	}
 	f->time_ms = time_ms != 0 ? time_ms : f->time_ms;
-	p->is_at_goal = p->goal.revision == kv_meta(f->kv)->revision;
+	p->is_at_goal = p->goal.revision == kv_meta(f->kv)->revision || p->goal.index == f->index;
+	return ERR_OK;
+}
+
+static enum err play_entry(struct playing *f, const struct entry *entry)
+{
+	const struct entry_stamp stamp = { entry->pos.index, entry->pos.term, entry->time_ms,
+		wall_time_of_entry(entry) };
+	const uint32_t tag = entry_tag(stamp.term, stamp.log_ms);
+
+	if (stamp.index != ++f->index || f->index > f->file->end.index || stamp.term > RAFT_COUNTER_MAX)
+		return refuse_played_file(f, ERR_DAMAGED, "its entries are not those that its name says");
+	if (f->index <= f->link.index)
+		return check_delta_link(f, tag);
+	if (f->kv != NULL && f->playback->is_at_goal)
+		return ERR_OK;
+	if (f->kv != NULL) {
+		const enum err e = apply_played_entry(f, entry, stamp.wall_ms);
+
+		if (e != ERR_OK)
+			return e;
+	} else if (stamp.wall_ms != 0 && f->index <= f->last_index) {
+		buf_append(f->stamps, bytes_of(&stamp, sizeof(stamp)));
+	}
+	f->link.index = f->index;
+	f->link.tag = tag;
 	return ERR_OK;
 }
 
@@ -226,7 +246,7 @@ static enum err play_entries(struct playing *f, struct bytes payload)
 	for (size_t i = 0; e == ERR_OK && i < entries.count; i++)
 		e = play_entry(f, &entries.data[i]);
 	entries_free(&entries);
-	if (e == ERR_OK && p->bytes - p->committed_bytes > COMMIT_BYTES)
+	if (e == ERR_OK && f->kv != NULL && p->bytes - p->committed_bytes > COMMIT_BYTES)
 		e = commit_played_state(p, f->kv);
 	return e != ERR_OK ? e : note_played_bytes(f, payload.size);
 }
@@ -248,11 +268,14 @@ static enum err put_delta_piece(void *arg, struct bytes piece)
 
 static enum err end_played_delta(struct playing *f)
 {
-	const struct kv_meta *m = kv_meta(f->kv);
 	struct playback *p = f->playback;
+	const struct kv_meta *m;
 
 	if (f->index != f->file->end.index)
 		return refuse_played_file(f, ERR_DAMAGED, "it was cut");
+	if (f->kv == NULL)
+		return ERR_OK;
+	m = kv_meta(f->kv);
 	if (m->applied_index == f->index &&
 	    (!hash_equal(kv_state_hash(m), f->hash) || m->revision != f->file->end.revision)) {
 		p->has_diverged = true;
@@ -265,21 +288,64 @@ static enum err end_played_delta(struct playing *f)
 	return ERR_OK;
 }
 
+/* A delta of another log gets no stand-in, because nothing tells which of the two logs is meant. */
+static bool may_replace_delta(const struct playing *f, enum err e)
+{
+	return (e == ERR_DAMAGED || e == ERR_NOT_FOUND) && !f->is_of_other_log && !f->playback->has_diverged;
+}
+
+/* Plays a delta, or else another one that has the entry after `index`. If all fail, the error is that of the first. */
+static enum err play_delta(struct playing *f, struct chain_file file, uint64_t index)
+{
+	struct playback *p = f->playback;
+	struct target *t = p->inventory.target;
+	enum err first, e;
+	char *damage;
+
+	f->file = &file;
+	if (!may_replace_delta(f, first = play_file(f, put_delta_piece, end_played_delta)))
+		return first;
+	damage = xstrdup(buf_text(&t->why));
+	while ((e = inventory_stand_in(&p->inventory, index, &file)) == ERR_OK) {
+		f->index = f->crc = 0;
+		if (!may_replace_delta(f, e = play_file(f, put_delta_piece, end_played_delta)))
+			break;
+	}
+	if (e == ERR_OK && f->kv != NULL && p->on_remark != NULL) {
+		target_fail(t, e, "%s; an overlapping delta is used instead", damage);
+		p->on_remark(p, buf_text(&t->why));
+	} else if (e == ERR_NOT_FOUND) {
+		e = target_fail(t, first, "%s", damage);
+	}
+	free(damage);
+	return e;
+}
+
+void playback_announce(const struct playback *p, const struct chain_file *f)
+{
+	target_announce(p->inventory.target, chain_file_name(p->inventory.history, f).text, f->size);
+}
+
 enum err playback_deltas(struct playback *p, const struct chain_files *deltas, struct kv *kv)
 {
 	struct target *t = p->inventory.target;
 	struct kv_changes *changes = kv_changes_new();
+	const struct kv_meta *m = kv_meta(kv);
 	enum err e = ERR_OK;
 
 	kv_changes_set_fed(changes, false);
-	for (size_t i = 0; e == ERR_OK && i < deltas->count && !p->is_at_goal; i++) {
+	for (size_t i = 0, ahead = 0; e == ERR_OK && i < deltas->count && !p->is_at_goal; i++) {
 		struct playing f = { .playback = p,
-			.file = &deltas->list[i],
+			.link = { .index = m->applied_index, .tag = entry_tag(m->applied_term, m->time_ms) },
 			.kv = kv,
 			.changes = changes,
 			.time_ms = p->reached.time_ms };
 
-		e = play_file(&f, put_delta_piece, end_played_delta);
+		for (; ahead < deltas->count && ahead < i + TARGET_AHEAD; ahead++)
+			playback_announce(p, &deltas->list[ahead]);
+		/* A stand-in may have gone beyond it. */
+		if (deltas->list[i].end.index > p->reached.index)
+			e = play_delta(&f, deltas->list[i], p->reached.index);
 		buf_free(&f.result);
 	}
 	kv_changes_free(changes);
@@ -291,10 +357,23 @@ enum err playback_deltas(struct playback *p, const struct chain_files *deltas, s
 	return commit_played_state(p, kv);
 }
 
+enum err playback_scan(
+    struct playback *p, const struct chain_file *delta, struct backup_point after, struct buf *stamps)
+{
+	struct playing f = { .playback = p,
+		.link = after,
+		.is_unlinked = after.time_ms == 0,
+		.stamps = stamps,
+		.last_index = delta->end.index };
+	enum err e;
+
+	p->is_scanning = true;
+	e = play_delta(&f, *delta, after.index);
+	p->is_scanning = false;
+	return e;
+}
+
 const char *playback_caveat(const struct playback *p)
 {
-	if (p->goal.time_ms == 0 || p->is_at_goal)
-		return NULL;
-	return "no later write follows on the target; if the shipping node lagged or its clock was fast, the "
-	       "last writes before that time are missing";
+	return p->caveat[0] != '\0' ? p->caveat : NULL;
 }

@@ -1,11 +1,20 @@
 #include "worker/backup/chain/restore_plan.h"
 
-#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/text/encoding.h"
 #include "common/text/moment.h"
 #include "common/text/text.h"
+#include "worker/backup/chain/time_search.h"
+
+#define HEARTBEAT_GRACE_MS 5000 /* for its way to the target, and for clocks that differ */
+#define HEARTBEAT_WAIT_MS_MOST 30000
+#define HEARTBEAT_POLL_MS 200
+#define NO_LATER_WRITE                                                                                       \
+	"no later write follows on the target; if the shipping node lagged or its clock was fast, the "      \
+	"last writes before that time are missing"
 
 const char *restore_parse_goal(const char *text, uint64_t now_ms, struct backup_goal *out)
 {
@@ -64,53 +73,55 @@ enum err restore_choose_history(struct inventory *v)
 	return e;
 }
 
-const struct chain_file *restore_next_base(const struct chain_files *bases, uint64_t index)
+static bool has_restore_goal(struct backup_goal goal)
 {
-	for (size_t i = 0; i < bases->count; i++)
-		if (bases->list[i].end.index > index)
-			return &bases->list[i];
-	return NULL;
+	return goal.revision != 0 || goal.time_ms != 0;
 }
 
-enum err restore_explain_gap(const struct inventory *v, const struct chain *c, const struct chain_file *next)
+static enum err refuse_distant_goal(const struct inventory *v, struct backup_point newest)
 {
-	const uint64_t missing = c->stray.end.index - c->stray.entries;
-	struct target *t = v->target;
+	return target_fail(v->target, ERR_NOT_FOUND,
+	    "the target does not reach that far; its newest point is %s", chain_describe_point(newest).text);
+}
 
-	if (c->stray.entries != 0 && (next == NULL || missing != next->end.index))
-		target_fail(t, ERR_NOT_FOUND, "there is a gap: %s-* is missing",
-		    chain_delta_bound(v->history, missing).text);
-	else
-		target_fail(t, ERR_NOT_FOUND,
-		    "there is a gap: the target lacks the entries after index %" PRIu64, c->end.index);
-	buf_printf(&t->why, "; the last good point is %s", chain_describe_point(c->end).text);
-	if (next != NULL)
-		buf_printf(&t->why, ", and the next one is %s", chain_describe_point(next->end).text);
-	return ERR_NOT_FOUND;
+/* For a plan that relies on the end of the files. Delete markers become part of its error, or else of its caveat. */
+static enum err mention_deleted_files(struct playback *p, struct backup_point newest, enum err e)
+{
+	const size_t size = strlen(p->caveat);
+	struct buf text = { 0 };
+
+	if (gap_find_deleted(&p->inventory, newest.index, &text)) {
+		if (e != ERR_OK)
+			buf_printf(&p->inventory.target->why, "; %s", buf_text(&text));
+		else
+			snprintf(p->caveat + size, sizeof(p->caveat) - size, "%s%s", size > 0 ? "; " : "",
+			    buf_text(&text));
+	}
+	buf_free(&text);
+	return e;
 }
 
 static enum err plan_from_base(struct restore_plan *plan, struct playback *p)
 {
+	const struct inventory *v = &p->inventory;
 	const struct chain *c = &plan->chain;
-	const enum err e =
-	    inventory_chain(&p->inventory, plan->bases.list[plan->base].end, p->goal, &plan->chain);
+	const enum err e = inventory_chain(v, plan->bases.list[plan->base].end, p->goal, &plan->chain);
 	const struct chain_file *next = restore_next_base(&plan->bases, c->end.index);
 
 	if (e != ERR_OK || backup_goal_is_within(p->goal, c->end))
 		return e;
 	if (next != NULL || c->stray.entries != 0)
-		return restore_explain_gap(&p->inventory, c, next);
-	if (p->goal.revision == 0 && p->goal.time_ms == 0)
-		return ERR_OK;
-	/* An idle cluster ships nothing, and neither does one that cannot reach the target. */
-	return target_fail(p->inventory.target, ERR_NOT_FOUND,
-	    "the target does not reach that far; its newest point is %s", chain_describe_point(c->end).text);
+		return restore_explain_gap(v, c, next);
+	p->caveat[0] = '\0';
+	return mention_deleted_files(p, c->end,
+	    has_restore_goal(p->goal) ? refuse_distant_goal(v, c->end)
+				      : gap_check_heartbeat(v, &plan->heartbeat, c->end));
 }
 
 static bool is_beyond_goal(struct backup_point point, struct backup_goal goal)
 {
 	return (goal.revision != 0 && point.revision > goal.revision) ||
-	       (goal.time_ms != 0 && point.time_ms > goal.time_ms);
+	       (goal.time_ms != 0 && point.index > goal.index);
 }
 
 /* Moves to the newest earlier base from which the goal may be reached. */
@@ -122,22 +133,111 @@ static bool choose_earlier_base(struct restore_plan *plan, struct backup_goal go
 	return false;
 }
 
+/* --- a time --- */
+
+/* Returns true as soon as a living cluster has written its next heartbeat, and false when that is overdue. */
+static bool await_heartbeat(struct restore_plan *plan, struct playback *p)
+{
+	const struct heartbeat last = plan->heartbeat;
+	const uint64_t due_ms = MIN(last.complete.time_ms, p->now_ms) + last.period_ms + HEARTBEAT_GRACE_MS;
+
+	if (p->wait == NULL || p->goal.time_ms > p->now_ms + HEARTBEAT_GRACE_MS || due_ms <= p->now_ms ||
+	    due_ms - p->now_ms > HEARTBEAT_WAIT_MS_MOST)
+		return false;
+	for (struct heartbeat next; p->now_ms < due_ms;) {
+		p->wait(p, HEARTBEAT_POLL_MS);
+		p->now_ms += HEARTBEAT_POLL_MS;
+		if (heartbeat_read(&p->inventory, &next) != ERR_OK)
+			return false;
+		if (next.shipper != last.shipper || next.sequence != last.sequence) {
+			plan->heartbeat = next;
+			return plan->has_seen_heartbeat_change = true;
+		}
+	}
+	return false;
+}
+
+/* One from the future shows only that the shipper's clock is fast, unless we have seen it arrive. */
+static bool does_heartbeat_cover_goal(const struct restore_plan *plan, const struct playback *p)
+{
+	const uint64_t time_ms = plan->heartbeat.complete.time_ms;
+
+	return time_ms >= p->goal.time_ms && (plan->has_seen_heartbeat_change || p->now_ms == 0 ||
+						 time_ms <= p->now_ms + HEARTBEAT_GRACE_MS);
+}
+
+/* Without a later write, only the shipper's clock says that the target has all writes up to the time. */
+static enum err judge_last_write(struct restore_plan *plan, struct playback *p, struct backup_point newest)
+{
+	const bool counts = heartbeat_counts(&plan->heartbeat, newest);
+	const struct chain_text beat = chain_describe_time(plan->heartbeat.complete.time_ms);
+	enum err e = ERR_OK;
+
+	if (counts && does_heartbeat_cover_goal(plan, p)) {
+		snprintf(p->caveat, sizeof(p->caveat),
+		    "no later write follows on the target; its heartbeat says that there was none until %s, "
+		    "by the clock of the shipping node",
+		    beat.text);
+	} else if (counts && await_heartbeat(plan, p)) {
+		return ERR_BUSY;
+	} else if (newest.time_ms >= p->goal.time_ms) {
+		snprintf(p->caveat, sizeof(p->caveat), "%s", NO_LATER_WRITE);
+	} else {
+		e = refuse_distant_goal(&p->inventory, newest);
+		if (counts)
+			buf_printf(&p->inventory.target->why, ", and its last heartbeat is of %s", beat.text);
+	}
+	return mention_deleted_files(p, newest, e);
+}
+
+/* Sets the goal's index. ERR_BUSY: there is a new heartbeat, so begin again. */
+static enum err find_goal_index(struct restore_plan *plan, struct playback *p)
+{
+	struct time_finding found;
+	const enum err e = time_search_run(p, &plan->bases, &plan->heartbeat, &found);
+
+	if (e != ERR_OK)
+		return e;
+	p->goal.index = found.index;
+	if (found.ends_by == TIME_ENDS_BY_GAP)
+		snprintf(p->caveat, sizeof(p->caveat), "%s", NO_LATER_WRITE);
+	return found.ends_by == TIME_ENDS_BY_TARGET ? judge_last_write(plan, p, found.newest) : ERR_OK;
+}
+
+/* --- the plan --- */
+
+static enum err find_bases_and_goal(struct restore_plan *plan, struct playback *p)
+{
+	const struct inventory *v = &p->inventory;
+	const enum err e = inventory_bases(v, &plan->bases);
+
+	if (e == ERR_OK && plan->bases.count == 0)
+		return mention_deleted_files(p, (struct backup_point){ 0 },
+		    target_fail(v->target, ERR_NOT_FOUND,
+			"there is no base in %s, so no point can be restored",
+			chain_folder(v->history, true).text));
+	return e != ERR_OK || p->goal.time_ms == 0 ? e : find_goal_index(plan, p);
+}
+
 enum err restore_plan_make(struct restore_plan *plan, struct playback *p)
 {
 	struct inventory *v = &p->inventory;
-	enum err e;
+	enum err e = restore_choose_history(v);
 
-	if ((e = restore_choose_history(v)) != ERR_OK || (e = inventory_bases(v, &plan->bases)) != ERR_OK)
+	p->caveat[0] = '\0';
+	if (e != ERR_OK)
 		return e;
-	if (plan->bases.count == 0)
-		return target_fail(v->target, ERR_NOT_FOUND,
-		    "there is no base in %s, so no point can be restored",
-		    chain_folder(v->history, true).text);
+	/* The lists come after it, so they have all the files that it tells of. One that cannot be read counts as none. */
+	if (p->goal.revision == 0)
+		heartbeat_read(v, &plan->heartbeat);
+	do
+		e = find_bases_and_goal(plan, p);
+	while (e == ERR_BUSY);
+	if (e != ERR_OK)
+		return e;
 	plan->base = plan->bases.count;
 	if (!choose_earlier_base(plan, p->goal))
-		return target_fail(v->target, ERR_NOT_FOUND,
-		    "the target does not reach back that far; its oldest point is %s",
-		    chain_describe_point(plan->bases.list[0].end).text);
+		return gap_explain_beginning(v, &plan->bases);
 	return plan_from_base(plan, p);
 }
 

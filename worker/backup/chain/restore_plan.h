@@ -1,6 +1,7 @@
 #ifndef WORKER_BACKUP_CHAIN_RESTORE_PLAN_H
 #define WORKER_BACKUP_CHAIN_RESTORE_PLAN_H
 
+#include "worker/backup/chain/gap.h"
 #include "worker/backup/chain/playback.h"
 
 /* The files that lead to the goal of a playback. Errors are as in playback.h, and ERR_NOT_FOUND if the history lacks that point. */
@@ -8,6 +9,8 @@ struct restore_plan {
 	struct chain_files bases;
 	size_t base; /* the one to begin with */
 	struct chain chain;
+	struct heartbeat heartbeat;
+	bool has_seen_heartbeat_change;
 	bool has_bad_base;
 };
 
@@ -18,7 +21,8 @@ char *restore_split_url(const char *url, struct backup_history *history);
 /* Finds the history, unless the inventory has one. ERR_CONFLICT: there are several. */
 enum err restore_choose_history(struct inventory *v);
 
-/* Reads only names. The plan begins as zeros. */
+/* The plan begins as zeros. This reads names and the heartbeat, and for a time also deltas (time_search.h). If the time lies after the
+ * heartbeat, it waits for the next one until that is overdue. */
 enum err restore_plan_make(struct restore_plan *plan, struct playback *p);
 /* Fills an empty table with the state at the goal. */
 enum err restore_plan_run(
@@ -27,10 +31,5 @@ enum err restore_plan_run(
  * `why` still names the file. */
 bool restore_plan_fall_back(struct restore_plan *plan, struct playback *p);
 void restore_plan_free(struct restore_plan *plan);
-
-/* Explains what is missing after the end of a chain. `next` is the first base behind it, or NULL. Returns ERR_NOT_FOUND. */
-enum err restore_explain_gap(const struct inventory *v, const struct chain *c, const struct chain_file *next);
-/* Returns the first base beyond this index, or NULL. */
-const struct chain_file *restore_next_base(const struct chain_files *bases, uint64_t index);
 
 #endif

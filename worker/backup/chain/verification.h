@@ -1,0 +1,31 @@
+#ifndef WORKER_BACKUP_CHAIN_VERIFICATION_H
+#define WORKER_BACKUP_CHAIN_VERIFICATION_H
+
+#include "worker/backup/chain/playback.h"
+
+/* From a base to the end of the good deltas that follow it. */
+struct chain_span {
+	struct backup_history history;
+	struct backup_point from, to;
+	uint64_t files, bytes;
+};
+
+/* Finds the spans of a target and what is wrong with it, for backup --list and --verify. It lists each name once. */
+struct verification {
+	/* It has the target, the identities and the time. Without a history, all are taken. Its `on_remark` gets the problems, which may repeat. */
+	struct playback *playback;
+	/* Only the files that lead from one to the other count. Times are those of the names. Zeros: there is no such limit. */
+	struct backup_goal since, until;
+	/* Lends an empty table until its next call, for the entries between these indexes. NULL: only names are read. */
+	struct table *(*new_table)(void *arg, uint64_t first_index, uint64_t last_index);
+	void (*on_span)(void *arg, const struct chain_span *span);
+	void *arg;
+
+	bool lacks_key; /* for some file */
+};
+
+/* A file that the pruning removes meanwhile is no problem. An error says that the target, the table or this version has failed, or
+ * with ERR_NOT_FOUND that the target has nothing between the limits. The target's `why` explains it. */
+enum err verification_run(struct verification *v);
+
+#endif
