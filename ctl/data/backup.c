@@ -216,6 +216,9 @@ int command_backup(const struct call *call)
 	if (option_given(OPT_IDENTITY) || option_given(OPT_CREDENTIALS))
 		quit(EXIT_USAGE, "--identity and --credentials need --list or --verify, with a directory or "
 				 "s3://BUCKET/PREFIX");
+	if (option_given(OPT_SINCE) || option_given(OPT_UNTIL))
+		quit(EXIT_USAGE,
+		    "--since and --until need --list or --verify, with a directory or s3://BUCKET/PREFIX");
 	if (option_given(OPT_FROM_ETCD))
 		return from_etcd_backup(path);
 	status =

@@ -9,13 +9,11 @@ void past_state_load(struct target_reading *r, const char *url, const char *poin
 {
 	struct playback *p = &r->playback;
 	struct restore_plan plan = { 0 };
-	const char *problem;
 	struct kv_meta meta;
 	enum err e;
 
 	reading_open(r, url);
-	if ((problem = restore_parse_goal(point, clock_wall_ms(), &p->goal)) != NULL)
-		quit(EXIT_USAGE, "--to: \"%s\" %s", point, problem);
+	p->goal = reading_goal(r, "--to", point);
 	reading_require(r, restore_plan_make(&plan, p));
 	for (;;) {
 		reading_begin_state(r, plan.bases.list[plan.base].end.index, plan.chain.end.index);

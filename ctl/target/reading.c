@@ -1,5 +1,6 @@
 #include "ctl/target/reading.h"
 
+#include <poll.h>
 #include <stdlib.h>
 
 #include "ctl/cli/options.h"
@@ -19,6 +20,23 @@ static enum err show_reading_progress(struct playback *p, struct kv *kv)
 	return ERR_OK;
 }
 
+static void remark_on_reading(struct playback *p, const char *text)
+{
+	(void)p;
+	remark("%s", text);
+}
+
+static void wait_for_reading(struct playback *p, unsigned ms)
+{
+	struct target_reading *r = p->arg;
+
+	if (!r->has_waited)
+		remark("waiting for the cluster's next heartbeat, which says that the target has all writes "
+		       "up to that time");
+	r->has_waited = true;
+	poll(NULL, 0, (int)ms);
+}
+
 void reading_open(struct target_reading *r, const char *url)
 {
 	struct buf credentials = { 0 }, identities = { 0 }, why = { 0 };
@@ -29,8 +47,12 @@ void reading_open(struct target_reading *r, const char *url)
 		input_read(option_text(OPT_CREDENTIALS), KEY_FILE_BYTES_MOST, &credentials);
 	if ((v.target = target_open(root, buf_bytes(&credentials), 0, &why)) == NULL)
 		quit(EXIT_USAGE, "%s", buf_text(&why));
-	*r = (struct target_reading){ .playback = {
-					  .inventory = v, .on_progress = show_reading_progress, .arg = r } };
+	*r = (struct target_reading){ .playback = { .inventory = v,
+					  .on_progress = show_reading_progress,
+					  .on_remark = remark_on_reading,
+					  .now_ms = clock_wall_ms(),
+					  .wait = wait_for_reading,
+					  .arg = r } };
 	if (option_given(OPT_IDENTITY)) {
 		input_read(option_text(OPT_IDENTITY), KEY_FILE_BYTES_MOST, &identities);
 		if (!age_parse_identities(buf_bytes(&identities), &r->playback.identities, &why))
@@ -48,6 +70,16 @@ void reading_close(struct target_reading *r)
 	tables_drop(r->tables, r->table);
 	store_free(r->tables);
 	target_close(r->playback.inventory.target);
+}
+
+struct backup_goal reading_goal(const struct target_reading *r, const char *option, const char *text)
+{
+	struct backup_goal goal;
+	const char *problem = restore_parse_goal(text, r->playback.now_ms, &goal);
+
+	if (problem != NULL)
+		quit(EXIT_USAGE, "%s: \"%s\" %s", option, text, problem);
+	return goal;
 }
 
 void reading_begin_state(struct target_reading *r, uint64_t first_index, uint64_t last_index)

@@ -12,11 +12,14 @@ struct target_reading {
 	struct table *table; /* temporary; or NULL */
 	struct progress_bar bar;
 	uint64_t first_index; /* of the bar */
+	bool has_waited; /* for a heartbeat */
 };
 
 /* A wrong URL or key ends the process. */
 void reading_open(struct target_reading *r, const char *url);
 void reading_close(struct target_reading *r);
+/* Parses the revision or the time that an option has. A wrong one ends the process. */
+struct backup_goal reading_goal(const struct target_reading *r, const char *option, const char *text);
 /* Replaces r->table by an empty one, which has a file without a name in TMPDIR. The bar is to go from one index to the other. */
 void reading_begin_state(struct target_reading *r, uint64_t first_index, uint64_t last_index);
 /* Explains the last error; borrowed. */
