@@ -369,6 +369,7 @@ void shippers_start(struct universe *u)
 	all->options.interval = dice_span_skewed(&all->dice, span_ms(100), span_ms(2000));
 	all->options.retention = dice_span_skewed(&all->dice, span_ms(5000), span_ms(300000));
 	all->options.chain_weight = dice_skewed(&all->dice, 1 << 18, 1 << 24);
+	all->options.heartbeat = span_times(all->options.interval, (int64_t)(all->options.chain_weight % 8));
 	all->errors = dice_chance(&all->dice, 500000) ? 0 : dice_skewed(&all->dice, 1000, 50000);
 	all->files.piece_bytes = dice_skewed(&all->dice, 100, 100000);
 	universe_add(u, span_ms(1000), &fault_kind, NOBODY, 0, 0, NULL);

@@ -188,9 +188,10 @@ static void end_backup_if_drained(void *arg)
 
 static void start_shipper(struct backup_worker *b, const struct conf *c)
 {
-	struct shipper_options o = {
-		.interval = c->backup_interval, .retention = c->backup_retention, .chain_weight = CHAIN_WEIGHT
-	};
+	struct shipper_options o = { .interval = c->backup_interval,
+		.retention = c->backup_retention,
+		.chain_weight = CHAIN_WEIGHT,
+		.heartbeat = c->backup_heartbeat };
 	struct buf why = { 0 };
 
 	if (!age_parse_recipients(c->backup_recipients, &o.recipients, &why))

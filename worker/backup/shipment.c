@@ -44,7 +44,7 @@ static void on_shipment_job(void *arg, const struct upload_job *j)
 
 	s->heard = shipment_now(s);
 	if (j->failure != NULL)
-		end_shipment(s, ERR_IO, j->failure, NULL);
+		end_shipment(s, ERR_IO, j->failure, j);
 	else if (j->task != UPLOAD_WRITE || j->is_last)
 		end_shipment(s, ERR_OK, "", j);
 	else
@@ -120,6 +120,12 @@ void shipment_prune(struct shipment *s, struct backup_history h, uint64_t now_ms
 	submit_shipment_job(
 	    s, (struct upload_job){
 		   .task = UPLOAD_PRUNE, .now_ms = now_ms, .retention_ms = (uint64_t)span_to_ms(retention) });
+}
+
+void shipment_beat(struct shipment *s, struct backup_history h, struct beat beat)
+{
+	begin_shipment(s, SHIPMENT_BEAT, h);
+	submit_shipment_job(s, (struct upload_job){ .task = UPLOAD_BEAT, .beat = beat });
 }
 
 /* --- answers --- */

@@ -12,14 +12,15 @@ enum shipment_kind {
 	SHIPMENT_BASE,
 	SHIPMENT_CHECK,
 	SHIPMENT_SURVEY,
-	SHIPMENT_PRUNE
+	SHIPMENT_PRUNE,
+	SHIPMENT_BEAT
 };
 
 struct shipment_end {
 	enum shipment_kind kind;
 	enum err error; /* ERR_IO: of the target; else the consensus worker's */
 	const char *why;
-	const struct upload_job *job; /* the last one; NULL for a check, and after an error */
+	const struct upload_job *job; /* the last one; NULL unless that has ended the shipment */
 };
 
 struct shipment {
@@ -49,6 +50,7 @@ void shipment_send_base(struct shipment *s, struct backup_history h, uint64_t le
 void shipment_check(struct shipment *s, struct backup_point point);
 void shipment_survey(struct shipment *s, struct backup_history least);
 void shipment_prune(struct shipment *s, struct backup_history h, uint64_t now_ms, struct span retention);
+void shipment_beat(struct shipment *s, struct backup_history h, struct beat beat);
 /* Ends the work without that call. */
 void shipment_cancel(struct shipment *s);
 

@@ -4,20 +4,13 @@
 #include <sys/param.h>
 
 #include "common/report/log.h"
+#include "worker/backup/shipper_beat.h"
 #include "worker/backup/shipper_results.h"
 
-#define TICK_MS_MAX 500
 #define SLOW_MS 5000 /* without progress on the target; then another node may try */
+#define BEAT_PROBATION_MS 600000
 #define PRUNING_INTERVALS 30
 #define IDLE_AGING_MS ((uint64_t)3600 * 1000) /* after the last write */
-
-/* A whole number of ticks is the interval. */
-static int64_t shipper_tick_ms(const struct shipper *s)
-{
-	const int64_t interval_ms = span_to_ms(s->o.interval);
-
-	return interval_ms / howmany(interval_ms, TICK_MS_MAX);
-}
 
 /* The duty that answers it drives the next step. */
 static void send_shipper_report(struct shipper *s)
@@ -30,9 +23,10 @@ static void send_shipper_report(struct shipper *s)
 	    s->stages.base == BASE_OWED || s->bases.kind == SHIPMENT_BASE || s->deltas.kind == SHIPMENT_DELTA;
 
 	metric_set(s->env.metrics->backup_shipping, is_healthy);
-	s->env.report(s->env.arg,
-	    &(struct ipc_shipper){ s->stages.turn == TURN_NEW, stages_have_turn(&s->stages), is_healthy,
-		insists, s->chain.shipped.index, point.index, point.revision, shipper_age_ms(s, point) });
+	s->env.report(
+	    s->env.arg, &(struct ipc_shipper){ s->stages.turn == TURN_NEW, stages_have_turn(&s->stages),
+			    is_healthy, insists, s->chain.shipped.index, point.index, point.revision,
+			    shipper_age_ms(s, point), shipper_wants_present(s) });
 	shipper_note(s, EVENT_REPORTED);
 	shipper_check(s);
 }
@@ -76,6 +70,8 @@ static void advance_deltas(struct shipper *s)
 		return;
 	if (is_survey_due(s)) {
 		begin_target_survey(s);
+	} else if (shipper_can_beat(s)) {
+		shipper_begin_beat(s);
 	} else if (shipped.index != 0 && shipped.index < s->duty.applied &&
 		   (s->stages.stop != STOP_NONE || s->duty.is_urgent ||
 		       instant_passed(s->delta_at, shipper_now(s)))) {
@@ -132,6 +128,7 @@ void shipper_on_duty(struct shipper *s, const struct ipc_duty *m)
 		shipper_note(s, EVENT_BASE_OWED);
 	if (s->stages.stop == STOP_ASKED)
 		stages_take(&s->stages, EVENT_STOP_MEASURED, m->applied);
+	shipper_take_present(s);
 	if (m->ships) {
 		if (!stages_have_turn(&s->stages))
 			shipper_note(s, EVENT_TURN_GIVEN);
@@ -183,6 +180,7 @@ struct shipper *shipper_new(const struct shipper_options *o, const struct shippe
 	s->env = *env;
 	s->o = *o;
 	s->timeline = 1;
+	s->beat_clock.probation = span_ms(BEAT_PROBATION_MS);
 	s->deltas = s->bases = (struct shipment){ .env = &s->env, .ended = on_shipment_ended, .arg = s };
 	s->bases.id = 1;
 	shipment_start(&s->deltas, "deltas", env->delta_target, &s->o.recipients);

@@ -33,6 +33,7 @@ struct shipper_options {
 	struct age_keys recipients;
 	struct span interval, retention;
 	uint64_t chain_weight; /* lighter deltas are never worth a new base (upkeep_weigh()) */
+	struct span heartbeat; /* 0: it writes none */
 };
 
 struct shipper *shipper_new(const struct shipper_options *o, const struct shipper_env *env);

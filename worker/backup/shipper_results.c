@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "common/report/log.h"
+#include "worker/backup/shipper_beat.h"
 
 #define PAUSE_MS_FIRST 500
 #define DELTA_PAUSE_MS_MAX 4000
@@ -27,7 +28,8 @@ static void log_shipping_failure(struct shipper *s, const struct shipment_end *e
 		[SHIPMENT_BASE] = "ship a base",
 		[SHIPMENT_CHECK] = "compare the target with the log",
 		[SHIPMENT_SURVEY] = "use the target",
-		[SHIPMENT_PRUNE] = "remove old files" };
+		[SHIPMENT_PRUNE] = "remove old files",
+		[SHIPMENT_BEAT] = "write its heartbeat" };
 
 	metric_add(s->env.metrics->backup_shipping_failures_total, 1);
 	if (log_limit_allows(&s->failure_lines, shipper_now(s), FAILURE_LINES))
@@ -45,6 +47,13 @@ static void take_shipping_failure(struct shipper *s, const struct shipment_end *
 	log_shipping_failure(s, end);
 	if (end->kind == SHIPMENT_PRUNE || !stages_have_turn(&s->stages))
 		return;
+	/* A target that refuses to replace a file still takes deltas. */
+	if (end->kind == SHIPMENT_BEAT && end->job != NULL && end->job->beat.is_founded) {
+		shipper_take_beat(s, &end->job->beat);
+		return;
+	}
+	/* After an outage, that present would be long past. */
+	shipper_note(s, EVENT_BEAT_OVER);
 	/* The file may have arrived after all, and another node may go on meanwhile. */
 	s->survey_at = shipper_now(s);
 	if (end->kind == SHIPMENT_BASE)
@@ -115,13 +124,14 @@ static void adopt_target_survey(struct shipper *s)
 		log_info("this node ships the continuous backup history=%s revision=%" PRIu64,
 		    chain_history_name(s->found.history).text, s->found.point.revision);
 	s->chain = s->found;
+	s->verified = s->found.point.index;
 	shipper_note(s, EVENT_PLACED);
 	if (s->chain.base.end.index == 0 || s->chain.has_other_keys)
 		shipper_note(s, EVENT_BASE_WANTED);
 	s->prune_at = shipper_now(s);
 	s->survey_at = shipper_in(s, MIN(span_to_ms(s->o.retention) / 4, UPKEEP_MS_MAX));
 	/* A target that can be listed may still refuse files. */
-	if (s->failed == SHIPMENT_SURVEY || s->failed == SHIPMENT_CHECK ||
+	if (s->failed == SHIPMENT_SURVEY || s->failed == SHIPMENT_CHECK || s->failed == SHIPMENT_BEAT ||
 	    (s->stages.base == BASE_FRESH && s->chain.shipped.index >= s->duty.applied))
 		note_shipping_success(s);
 }
@@ -210,6 +220,8 @@ void shipper_take_result(struct shipper *s, const struct shipment_end *end)
 		take_shipped_delta(s, &end->job->file);
 	else if (end->kind == SHIPMENT_BASE)
 		take_shipped_base(s, &end->job->file);
+	else if (end->kind == SHIPMENT_BEAT)
+		shipper_take_beat(s, &end->job->beat);
 	else
 		take_pruning(s, end->job->pruning);
 }

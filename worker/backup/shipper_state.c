@@ -2,6 +2,8 @@
 
 #include <sys/param.h>
 
+#define TICK_MS_MAX 500
+
 struct instant shipper_now(const struct shipper *s)
 {
 	return s->env.clock(s->env.arg);
@@ -10,6 +12,18 @@ struct instant shipper_now(const struct shipper *s)
 struct instant shipper_in(const struct shipper *s, int64_t ms)
 {
 	return instant_add(shipper_now(s), span_ms(ms));
+}
+
+uint64_t shipper_read_clock(const struct shipper *s, struct steady_clock *c)
+{
+	return steady_clock_read(c, shipper_now(s), s->env.wall_clock(s->env.arg));
+}
+
+int64_t shipper_tick_ms(const struct shipper *s)
+{
+	const int64_t interval_ms = span_to_ms(s->o.interval);
+
+	return interval_ms / howmany(interval_ms, TICK_MS_MAX);
 }
 
 uint64_t shipper_age_ms(const struct shipper *s, struct backup_point p)
@@ -48,5 +62,7 @@ void shipper_check(const struct shipper *s)
 	assert(large != SHIPMENT_BASE || (small != SHIPMENT_SURVEY && small != SHIPMENT_CHECK));
 	assert(small != SHIPMENT_DELTA || s->deltas.after.index == c->shipped.index);
 	assert((c->point.index != 0) == (c->base.end.index != 0) && c->point.index >= c->base.end.index);
+	assert(small != SHIPMENT_BEAT || (shipper_is_placed(s) && c->point.index != 0));
+	assert(s->stages.beat == BEAT_UNCONFIRMED || shipper_is_placed(s));
 	assert(s->failed != SHIPMENT_PRUNE);
 }

@@ -4,6 +4,7 @@
 #include "common/report/log_limit.h"
 #include "worker/backup/shipment.h"
 #include "worker/backup/stages.h"
+#include "worker/backup/steady_clock.h"
 
 /* The inside of a shipper. shipper.c begins its work, and shipper_results.c draws the conclusions when a piece of it has ended. */
 
@@ -16,7 +17,7 @@ struct shipper {
 	struct shipper_env env;
 	struct shipper_options o;
 	struct stages stages;
-	struct shipment deltas; /* also surveys and checks */
+	struct shipment deltas; /* also surveys, checks and heartbeats */
 	struct shipment bases; /* also pruning */
 	struct backoff delta_backoff, base_backoff;
 	struct ipc_duty duty; /* the last one */
@@ -29,12 +30,21 @@ struct shipper {
 	struct instant prune_pause; /* until then, a delta sets none */
 	struct backup_point expected_base; /* the newest one when the pruning began */
 
+	struct instant beat_at;
+	struct steady_clock beat_clock;
+	struct backup_point present; /* BEAT_CONFIRMED: its index and time */
+	uint64_t beats; /* the sequence number of the last heartbeat */
+	uint64_t verified; /* the end of the files when they were last listed */
+
 	enum shipment_kind failed; /* what must succeed before it counts as healthy again */
 	struct log_limit failure_lines;
 };
 
 struct instant shipper_now(const struct shipper *s);
 struct instant shipper_in(const struct shipper *s, int64_t ms);
+uint64_t shipper_read_clock(const struct shipper *s, struct steady_clock *c);
+/* From one report to the next. A whole number of ticks is the interval. */
+int64_t shipper_tick_ms(const struct shipper *s);
 uint64_t shipper_age_ms(const struct shipper *s, struct backup_point p);
 /* Is it in TURN_SHIPPING? Only then does `chain` count. */
 bool shipper_is_placed(const struct shipper *s);

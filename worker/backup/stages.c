@@ -34,6 +34,7 @@ void stages_take(struct stages *s, enum stage_event e, uint64_t index)
 		break;
 	case EVENT_TURN_TAKEN:
 		s->turn = stages_have_turn(s) ? TURN_RESERVE : s->turn;
+		s->beat = BEAT_UNCONFIRMED;
 		break;
 	case EVENT_PLACED:
 		assert(stages_have_turn(s));
@@ -43,6 +44,7 @@ void stages_take(struct stages *s, enum stage_event e, uint64_t index)
 	case EVENT_DISPLACED:
 		assert(stages_have_turn(s));
 		s->turn = TURN_SEEKING;
+		s->beat = BEAT_UNCONFIRMED;
 		break;
 	case EVENT_BASE_WANTED:
 		assert(s->turn == TURN_SHIPPING);
@@ -65,6 +67,13 @@ void stages_take(struct stages *s, enum stage_event e, uint64_t index)
 		break;
 	case EVENT_GAPS_FORGOTTEN:
 		s->gap_reach[GAP_DOUBTED] = s->gap_reach[GAP_REPORTED] = 0;
+		break;
+	case EVENT_BEAT_CONFIRMED:
+		assert(s->turn == TURN_SHIPPING && s->beat == BEAT_UNCONFIRMED);
+		s->beat = BEAT_CONFIRMED;
+		break;
+	case EVENT_BEAT_OVER:
+		s->beat = BEAT_UNCONFIRMED;
 		break;
 	case EVENT_STOP_ASKED:
 		s->stop = MAX(s->stop, STOP_ASKED);

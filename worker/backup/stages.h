@@ -27,6 +27,11 @@ enum gap_stage {
 	GAP_REPORTED,
 };
 
+enum beat_stage {
+	BEAT_UNCONFIRMED,
+	BEAT_CONFIRMED, /* the next heartbeat waits until the target has the present that a majority has confirmed */
+};
+
 enum stop_stage {
 	STOP_NONE,
 	STOP_ASKED, /* the next duty tells how far to ship */
@@ -36,6 +41,7 @@ enum stop_stage {
 struct stages {
 	enum turn_stage turn;
 	enum base_stage base;
+	enum beat_stage beat;
 	enum stop_stage stop;
 	uint64_t gap_reach[GAP_REPORTED + 1]; /* the gaps after all indexes up to this one have that stage */
 	uint64_t drain_to;
@@ -55,6 +61,8 @@ enum stage_event {
 	EVENT_GAP_DOUBTED, /* with an index */
 	EVENT_GAP_REPORTED, /* with an index */
 	EVENT_GAPS_FORGOTTEN,
+	EVENT_BEAT_CONFIRMED,
+	EVENT_BEAT_OVER,
 	EVENT_STOP_ASKED,
 	EVENT_STOP_MEASURED, /* with an index */
 };

@@ -1,6 +1,7 @@
 #include "worker/backup/upkeep.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #define FILE_WEIGHT ((uint64_t)64 * 1024) /* for its request */
 #define ENTRY_WEIGHT 128 /* however well it was compressed */
@@ -64,6 +65,24 @@ enum err upkeep_survey(
 		return target_fail(
 		    t, ERR_CONFLICT, "its files are encrypted, but this node has no [backup] recipients");
 	return e;
+}
+
+enum err upkeep_beat(const struct inventory *v, struct beat *b)
+{
+	const struct backup_point end = b->heartbeat.complete;
+	struct backup_point from = { .index = MAX(b->base, MIN(b->verified, end.index - 1)), .tag = end.tag };
+	struct chain_files bases = { 0 };
+	struct chain chain = { 0 };
+	enum err e = inventory_bases(v, &bases);
+
+	if (e == ERR_OK)
+		e = inventory_chain(v, from, (struct backup_goal){ 0 }, &chain);
+	b->is_founded = e == ERR_OK && bases.count > 0 && bases.list[bases.count - 1].end.index == b->base &&
+			chain.end.index == end.index && chain.end.tag == end.tag &&
+			chain.stray.end.index <= end.index;
+	free(bases.list);
+	free(chain.deltas.list);
+	return b->is_founded ? heartbeat_write(v, &b->heartbeat) : e;
 }
 
 /* A wrong clock may have dated a base. One of the future must not keep all later ones, and one of 1970 must not end all earlier ones. */

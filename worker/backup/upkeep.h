@@ -1,9 +1,9 @@
 #ifndef WORKER_BACKUP_UPKEEP_H
 #define WORKER_BACKUP_UPKEEP_H
 
-#include "worker/backup/chain/inventory.h"
+#include "worker/backup/chain/heartbeat.h"
 
-/* What a shipper does on its target besides writing files. Both block, and their errors are the target's. */
+/* What a shipper does on its target besides writing files. The calls block, and their errors are the target's. */
 
 /* Where a cluster's files end. */
 struct target_survey {
@@ -21,6 +21,17 @@ enum err upkeep_survey(
     struct target *t, struct backup_history least, uint32_t keys, struct target_survey *out);
 /* What a delta costs a restore, in bytes of a base. */
 uint64_t upkeep_weigh(const struct chain_file *delta);
+
+/* A heartbeat, and the files on which it rests. */
+struct beat {
+	struct heartbeat heartbeat;
+	uint64_t base; /* the index of the newest one */
+	uint64_t verified; /* the deltas up to this index have been listed before */
+	bool is_founded; /* the result: those files are there, and no later ones */
+};
+
+/* Writes the heartbeat only if it is founded. So none vouches for lost files, or goes into a history that a copy has continued. */
+enum err upkeep_beat(const struct inventory *v, struct beat *b);
 
 struct pruning {
 	bool has_more;

@@ -43,6 +43,8 @@ static enum err run_upload_job(struct uploader *u, struct upload_job *j)
 	case UPLOAD_PRUNE:
 		return upkeep_prune(&(struct inventory){ .target = t, .history = j->history }, j->now_ms,
 		    j->retention_ms, &j->pruning);
+	case UPLOAD_BEAT:
+		return upkeep_beat(&(struct inventory){ .target = t, .history = j->history }, &j->beat);
 	case UPLOAD_ABANDON:
 		t->ops->abandon(t);
 	}

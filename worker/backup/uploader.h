@@ -7,7 +7,7 @@
 
 /* A lane with a target of its own, which does all of a shipper's work that blocks or computes. */
 
-enum upload_task { UPLOAD_WRITE, UPLOAD_ABANDON, UPLOAD_SURVEY, UPLOAD_PRUNE };
+enum upload_task { UPLOAD_WRITE, UPLOAD_ABANDON, UPLOAD_SURVEY, UPLOAD_PRUNE, UPLOAD_BEAT };
 
 struct upload_job {
 	struct job job;
@@ -17,6 +17,7 @@ struct upload_job {
 	struct blob *piece; /* WRITE: of a base, or the payload of one frame of a delta */
 	bool is_first, is_last;
 	uint64_t now_ms, retention_ms; /* PRUNE */
+	struct beat beat; /* BEAT */
 	uint64_t attempt;
 	/* Results: */
 	char *failure; /* NULL: none */

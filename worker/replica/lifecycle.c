@@ -50,6 +50,7 @@
 #include "worker/replica/snapshot/image_receive.h"
 #include "worker/replica/snapshot/image_send.h"
 #include "worker/replica/snapshot/log_stream.h"
+#include "worker/replica/snapshot/present.h"
 #include "worker/replica/snapshot/shipping.h"
 #include "worker/replica/state/state.h"
 #include "worker/replica/agreement.h"
@@ -141,6 +142,7 @@ static const struct part {
 	{ backup_init, backup_fini },
 	{ backup_rota_init, backup_rota_fini },
 	{ shipping_init, shipping_fini },
+	{ present_init, present_fini },
 	{ log_stream_init, log_stream_fini },
 	{ image_send_init, image_send_fini },
 	{ image_receive_init, image_receive_fini },

@@ -24,6 +24,7 @@
 #include "worker/replica/snapshot/backup_rota.h"
 #include "worker/replica/snapshot/image_receive.h"
 #include "worker/replica/snapshot/image_send.h"
+#include "worker/replica/snapshot/present.h"
 #include "worker/replica/snapshot/shipping.h"
 #include "worker/replica/agreement.h"
 #include "worker/replica/base/peer_meter.h"
@@ -207,6 +208,7 @@ void replica_on_frame(struct replica *r, uint64_t incarnation, struct bytes fram
 		FRAME(TAKEOVER, takeover)
 		FRAME(SHIPPED, shipped)
 		FRAME(COMPACTED, compacted)
+		FRAME(CLOCK, clock)
 #undef FRAME
 	case PEER_FORM_ASK:
 		on_form_ask(r, incarnation);

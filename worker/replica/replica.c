@@ -43,6 +43,7 @@
 #include "worker/replica/snapshot/image_receive.h"
 #include "worker/replica/snapshot/image_send.h"
 #include "worker/replica/snapshot/log_stream.h"
+#include "worker/replica/snapshot/present.h"
 #include "worker/replica/snapshot/shipping.h"
 #include "worker/replica/state/state.h"
 #include "worker/replica/agreement.h"
@@ -160,6 +161,7 @@ static void take_read_index(struct replica *r, const struct raft_read_done *done
 	gate_read_done(r, done);
 	backup_read_done(r, done);
 	log_stream_read_done(r, done);
+	present_read_done(r, done);
 }
 
 /* The order is part of the algorithm (raft/raft.h). Messages don't wait for the disk, promises do. Fetches are submitted
@@ -235,6 +237,8 @@ void replica_flush(struct replica *r, struct instant now)
 		backup_question(r, pending_number(r->pendings));
 	if (log_stream_has_question(r))
 		log_stream_question(r, pending_number(r->pendings));
+	if (present_has_question(r))
+		present_question(r, pending_number(r->pendings));
 	/* Asked only once: a leader that learns here that it was removed must still send its last messages, among them
 	 * the one that makes another node lead. */
 	if (takes_part(r)) {

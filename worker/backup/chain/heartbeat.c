@@ -1,6 +1,7 @@
 #include "worker/backup/chain/heartbeat.h"
 
 #include <stdio.h>
+#include <sys/param.h>
 
 #include "worker/backup/chain/delta.h"
 
@@ -46,7 +47,7 @@ static bool parse_heartbeat(struct bytes content, struct backup_history h, struc
 	if (!heartbeat_file_get(&r, &f) || f.cluster != h.cluster || f.timeline != h.timeline)
 		return false;
 	*out = (struct heartbeat){ { f.index, f.revision, f.time_ms, f.tag }, f.shipper, f.sequence,
-		f.period_ms };
+		f.period_ms, f.written_ms };
 	return true;
 }
 
@@ -75,7 +76,7 @@ enum err heartbeat_write(const struct inventory *v, const struct heartbeat *h)
 
 	heartbeat_file_put(
 	    &payload, &(struct heartbeat_file){ v->history.cluster, v->history.timeline, h->shipper,
-			  h->sequence, p.index, p.revision, p.tag, p.time_ms, h->period_ms });
+			  h->sequence, p.index, p.revision, p.tag, p.time_ms, h->period_ms, h->written_ms });
 	delta_put_frame(&frame, &crc, buf_bytes(&payload));
 	if ((e = t->ops->begin(t, name.text)) != ERR_OK ||
 	    (e = t->ops->append(t, buf_bytes(&frame))) != ERR_OK || (e = t->ops->finish(t)) != ERR_OK)
@@ -88,7 +89,8 @@ enum err heartbeat_write(const struct inventory *v, const struct heartbeat *h)
 bool heartbeat_counts(const struct heartbeat *h, struct backup_point newest)
 {
 	const struct backup_point p = h->complete;
+	const uint64_t written_ms = MAX(h->written_ms, p.time_ms);
 
-	return p.index != 0 && (newest.index <= p.index || newest.time_ms <= p.time_ms ||
-				   (newest.time_ms - p.time_ms) / PERIODS_BEHIND_MOST <= h->period_ms);
+	return p.index != 0 && (newest.index <= p.index || newest.time_ms <= written_ms ||
+				   (newest.time_ms - written_ms) / PERIODS_BEHIND_MOST <= h->period_ms);
 }

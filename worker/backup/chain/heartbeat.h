@@ -8,12 +8,13 @@
  * that are listed, and is not encrypted, because it tells no more than the names do. Both calls block, and their errors are the target's.
  */
 struct heartbeat {
-	/* The target had all entries up to this one. A majority has confirmed that no later one was committed at its time_ms. Index 0: the
-	 * history has no heartbeat. */
+	/* The target had all entries up to this one, and no later one was dated at or before its time_ms. That time may lag, or be 0. Index 0:
+	 * the history has no heartbeat. With two shippers an older one may follow a newer one, but each is true. */
 	struct backup_point complete;
 	/* These two tell one heartbeat from the next, whatever the clocks say. */
 	uint64_t shipper, sequence;
 	uint64_t period_ms; /* after which the next one is due */
+	uint64_t written_ms; /* as the name of a file would have had it */
 };
 
 struct chain_text heartbeat_name(struct backup_history h);

@@ -115,6 +115,7 @@ struct replica {
 	struct backup *backup;
 	struct backup_rota *backup_rota;
 	struct shipping *shipping;
+	struct present_search *present; /* snapshot/present.h */
 	struct log_stream *log_stream;
 	struct image_sender *image_sender;
 	struct image_receiver *image_receiver;

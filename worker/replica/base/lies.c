@@ -185,6 +185,7 @@ const char *lies_in_frame(const struct replica *r, uint64_t from, struct bytes f
 		CHECK(IMAGE, image, find_leading_lie(r, from, m.term))
 		CHECK(IMAGE_ACK, image_ack, find_index_lie(m.index))
 		CHECK(ROOM, room, find_index_lie(m.index))
+		CHECK(CLOCK, clock, find_index_lie(m.last))
 #undef CHECK
 	case PEER_HELLO:
 	case PEER_SPARE: /* a node that waits for it has no replica */

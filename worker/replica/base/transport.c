@@ -60,6 +60,7 @@ enum traffic_class traffic_class(struct bytes frame)
 	case PEER_SHIPPED:
 	case PEER_COMPACTED:
 	case PEER_SPARE:
+	case PEER_CLOCK:
 	case PEER_PIECE:
 		break;
 	}

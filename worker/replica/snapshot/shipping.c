@@ -6,6 +6,7 @@
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/log/compaction.h"
 #include "worker/replica/snapshot/backup_rota.h"
+#include "worker/replica/snapshot/present.h"
 
 #define SILENCE_MS 1500 /* three reports */
 #define STEP_MS 1000 /* from one place in the rota to the next */
@@ -85,6 +86,8 @@ void on_shipped(struct replica *r, uint64_t from, const struct peer_shipped *m)
 
 	if (!takes_part(r) || !is_known_member(r, from) || m->applied < s->applied[0])
 		return;
+	if (m->asks_clock && leads(r))
+		present_tell_clock(r, from);
 	s->covered_until = instant_add(r->now, span_ms(SILENCE_MS));
 	if (from < r->identity.incarnation)
 		s->outranked_until = s->covered_until;
@@ -165,12 +168,16 @@ static void sample_applied_index(struct replica *r)
 
 struct ipc_duty shipping_take_report(struct replica *r, const struct ipc_shipper *report)
 {
+	const struct present present = present_take(r, report->wants_present);
 	const struct peer_shipped own = { r->meta.applied_index, report->index, report->revision,
-		report->age_ms };
+		report->age_ms, present_needs_clock(r) };
 	struct ipc_duty duty = { .was_quarantined = r->shipping->was_quarantined,
 		.cluster = r->identity.cluster,
 		.applied = r->meta.applied_index,
-		.wall_ms = r->meta.wall_ms };
+		.wall_ms = r->meta.wall_ms,
+		.node = r->identity.incarnation,
+		.present_index = present.index,
+		.present_ms = present.wall_ms };
 	struct shipping *s = r->shipping;
 
 	s->was_quarantined = false;

@@ -1,0 +1,56 @@
+#include "worker/backup/shipper_beat.h"
+
+#include <sys/param.h>
+
+#define RETRY_MS 1000 /* after files that were not as expected */
+
+bool shipper_wants_present(const struct shipper *s)
+{
+	return s->o.heartbeat.ns > 0 && shipper_is_placed(s) && s->chain.point.index != 0 &&
+	       s->stages.beat == BEAT_UNCONFIRMED && instant_passed(s->beat_at, shipper_now(s));
+}
+
+/* A restore trusts the time, so one clock that is fast must not get into it. */
+void shipper_take_present(struct shipper *s)
+{
+	const uint64_t own_ms = shipper_read_clock(s, &s->beat_clock);
+
+	if (s->duty.present_index == 0 || !shipper_wants_present(s))
+		return;
+	shipper_note(s, EVENT_BEAT_CONFIRMED);
+	s->present = (struct backup_point){ .index = s->duty.present_index,
+		.time_ms = MIN(s->duty.present_ms, own_ms) };
+	/* The next present takes a tick to come. */
+	s->beat_at = shipper_in(s, span_to_ms(s->o.heartbeat) - 3 * shipper_tick_ms(s) / 2);
+}
+
+bool shipper_can_beat(const struct shipper *s)
+{
+	return s->stages.beat == BEAT_CONFIRMED && s->chain.point.index >= s->present.index;
+}
+
+void shipper_begin_beat(struct shipper *s)
+{
+	const uint64_t now_ms = s->env.wall_clock(s->env.arg);
+	struct heartbeat h = { .complete = s->chain.point,
+		.shipper = s->duty.node,
+		.sequence = ++s->beats,
+		/* While the cluster is busy, a heartbeat waits for the next delta. */
+		.period_ms = (uint64_t)MAX(span_to_ms(s->o.heartbeat), span_to_ms(s->o.interval)),
+		.written_ms = MAX(now_ms, s->duty.wall_ms) };
+
+	h.complete.time_ms = s->present.time_ms;
+	shipper_note(s, EVENT_BEAT_OVER);
+	shipment_beat(
+	    &s->deltas, s->chain.history, (struct beat){ h, s->chain.base.end.index, s->verified, false });
+}
+
+void shipper_take_beat(struct shipper *s, const struct beat *b)
+{
+	if (b->is_founded) {
+		s->verified = b->heartbeat.complete.index;
+		return;
+	}
+	s->survey_at = shipper_now(s);
+	s->beat_at = instant_least(s->beat_at, shipper_in(s, RETRY_MS));
+}

@@ -1,0 +1,31 @@
+#include "worker/backup/steady_clock.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#define JUMP_MS_LEAST 1000 /* the two clocks are not read at the same moment */
+
+static int64_t monotonic_ms(struct instant now)
+{
+	return span_to_ms((struct span){ now.ns });
+}
+
+uint64_t steady_clock_read(struct steady_clock *c, struct instant now, uint64_t wall_ms)
+{
+	const int64_t offset_ms = (int64_t)wall_ms - monotonic_ms(now);
+
+	if (llabs(offset_ms - c->seen_ms) > JUMP_MS_LEAST)
+		c->jumped_at = now;
+	if (!c->has_reading || llabs(offset_ms - c->trusted_ms) <= JUMP_MS_LEAST ||
+	    instant_passed(instant_add(c->jumped_at, c->probation), now))
+		c->trusted_ms = offset_ms;
+	c->seen_ms = offset_ms;
+	c->has_reading = true;
+	return (uint64_t)(monotonic_ms(now) + MIN(c->trusted_ms, offset_ms));
+}
+
+void steady_clock_doubt(struct steady_clock *c, struct instant now, uint64_t sure_ms)
+{
+	c->trusted_ms = MIN(c->trusted_ms, (int64_t)sure_ms - monotonic_ms(now));
+	c->jumped_at = now;
+}

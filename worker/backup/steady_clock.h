@@ -1,0 +1,23 @@
+#ifndef WORKER_BACKUP_STEADY_CLOCK_H
+#define WORKER_BACKUP_STEADY_CLOCK_H
+
+#include "common/clock.h"
+
+/*
+ * The time of day without its recent jumps forward, for decisions that must not be taken too early. It follows the monotonic clock, and
+ * is never ahead of the time of day. It believes a jump when the time of day has run evenly for `probation` after it.
+ */
+struct steady_clock {
+	struct span probation; /* set it, and leave the rest zeros */
+	/* These are times of day less the monotonic time: */
+	int64_t trusted_ms, seen_ms;
+	struct instant jumped_at;
+	bool has_reading;
+};
+
+/* Call it every second or so, also while the result is not needed. */
+uint64_t steady_clock_read(struct steady_clock *c, struct instant now, uint64_t wall_ms);
+/* Takes the difference to this earlier time of day for a jump that has just happened. Needs a reading before. */
+void steady_clock_doubt(struct steady_clock *c, struct instant now, uint64_t sure_ms);
+
+#endif
