@@ -14,9 +14,10 @@ from api_client import Api
 from consul_nodes import with_consul
 from etcd3.etcdrpc import rpc_pb2 as pb
 from memory_budget_test import MIB, WORKER_SLACK, assert_growth, peaks
-from nodes import PATIENCE
+from nodes import PATIENCE, wait_until
 from principals import Access
 from strangers_test import ACK, DATA, END_HEADERS, END_STREAM, HEADERS, PING, SETTINGS, WINDOW_UPDATE, frame, message
+from under_load import metric_of
 
 LIMIT, CONNECTIONS, REQUESTS = 16 * MIB, 4, 16000
 RST_STREAM, WIDE = 3, 1 << 30
@@ -108,8 +109,12 @@ BURSTS = {
     "short blocking lists": ("consul", ("GET", f"/v1/kv/k?recurse&{BLOCKS}", {}, b""), False, {"404"}),
     "ranges": ("http", ("POST", "/etcdserverpb.KV/Range", GRPC, RANGE), False, {"3"}),
     "streams of watches": ("http", ("POST", "/etcdserverpb.Watch/Watch", GRPC, WATCH), False, {"200", "3"}),
-    "watches of a principal": ("http", ("GET", f"/v1/watch?prefix={KEY}", {}, b""), True, {"200", "503"}),
-    "observers of a principal": ("http", ("POST", "/v3/election/observe", {}, as_json(name=KEY64)), True, {"200", "503"}),
+}
+# These cannot wait or be answered early, and have a limit of their own for their keys.
+KEYS_LIMIT, KEY_COPIES = 32 * MIB, 3
+STAYERS = {
+    "watches": ("GET", f"/v1/watch?prefix={KEY}", b""),
+    "observers": ("POST", "/v3/election/observe", as_json(name=KEY64)),
 }
 
 
@@ -130,6 +135,17 @@ def test_a_burst_stays_within_the_limit(nodes, kind):
     with burst(getattr(node, listener), method, path, headers | (token if has_token else {}), body) as statuses:
         assert statuses and set(statuses) <= wanted
         assert_growth(node, before, LIMIT + WORKER_SLACK)
+
+
+@pytest.mark.parametrize("kind", STAYERS)
+def test_large_watches_are_refused_only_at_their_own_limit(nodes, kind):
+    method, path, body = STAYERS[kind]
+    node, token = start_guarded(nodes)
+    before = peaks(node)
+    with burst(node.http, method, path, token, body, until_answered=kind == "watches") as statuses:
+        assert set(statuses) <= {"200", "429", "503"}
+        wait_until(lambda: metric_of(node, "watches") > 0.9 * KEYS_LIMIT / len(KEY), "the watches")
+        assert_growth(node, before, KEY_COPIES * KEYS_LIMIT + LIMIT + WORKER_SLACK)
 
 
 @pytest.mark.parametrize("window", [65535, WIDE], ids=["little credit", "much credit"])

@@ -63,14 +63,6 @@ static bool is_kept(const struct flight *f)
 	return !f->call->http->here || !dispatch_is_once(f) || f->hashing || f->unproven;
 }
 
-/* Watches and waiters for locks are no work that ends in time, so only this bounds their keys. */
-static size_t most_kept_bytes(const struct flight *f, size_t bytes)
-{
-	if ((f->kind != REQUEST_WATCH && f->kind != REQUEST_LOCK) || bytes <= EXCHANGE_SMALL_BYTES)
-		return KEPT_BYTES_MAX;
-	return MIN(KEPT_BYTES_MAX, (size_t)f->call->http->worker->conf->limits_request_bytes / 2);
-}
-
 /* Returns ERR_OK, or else the error of the refusal, whose text and retry_s it may set. */
 static enum err judge_flight(struct flight *f, const struct operation *op, struct refusal *r)
 {
@@ -100,13 +92,13 @@ static enum err judge_flight(struct flight *f, const struct operation *op, struc
 		snprintf(r->text, sizeof(r->text),
 		    "%zu requests and watches are in flight at this HTTP worker, the limit; repeat it later",
 		    flights_count(h->flights));
-	else if (is_kept(f) && !fair_limit_admits((struct fair_limit){ most_kept_bytes(f, bytes), kept,
+	else if (is_kept(f) && !fair_limit_admits((struct fair_limit){ KEPT_BYTES_MAX, kept,
 						      flights_kept_by_client(h->flights, f) },
 				   bytes))
 		snprintf(r->text, sizeof(r->text),
 		    "%zu bytes of requests are waiting for the consensus worker, and this one has %zu, the "
 		    "limit is %zu; repeat it later",
-		    kept, bytes, most_kept_bytes(f, bytes));
+		    kept, bytes, KEPT_BYTES_MAX);
 	else
 		return ERR_OK;
 	return ERR_BUSY;

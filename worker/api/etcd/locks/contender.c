@@ -278,7 +278,6 @@ void contender_begin(struct call *c, struct bytes name, int64_t lease, struct by
 	}
 	c->endless = c->waits = true;
 	c->held = value.size;
-	queue_count_waiting(c, name.size, value.size);
 	buf_append(&w->value, value);
 	w->respond = respond;
 	w->prefix_bytes = w->key.size;
@@ -312,7 +311,7 @@ void contender_tick(struct call *c)
 void contender_stop(struct call *c)
 {
 	if (!((struct contender *)c->data)->detached)
-		queue_stop_waiting(c);
+		grpc_finish(c, etcd_fail(grpc_why(c), ETCD_STOPPED));
 }
 
 bool contender_detaches(struct call *c)

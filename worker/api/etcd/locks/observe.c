@@ -104,17 +104,21 @@ static void answer_observer(struct call *c, const struct call_answer *given)
 		on_election_events(c, events);
 }
 
+static void stop_observer(struct call *c)
+{
+	grpc_finish(c, etcd_fail(grpc_why(c), ETCD_STOPPED));
+}
+
 static void observe_election(struct call *c, struct bytes name)
 {
 	struct observer *o = c->data;
 	enum grpc_code code = queue_parse_name(name, KV_KEY_BYTES_MAX, &o->prefix, grpc_why(c));
 
 	c->endless = c->waits = true;
-	queue_count_waiting(c, name.size, 0);
 	if (code != GRPC_OK)
 		grpc_finish(c, code);
 	else if (c->env->node.stopping)
-		queue_stop_waiting(c);
+		stop_observer(c);
 	else
 		read_election(c);
 }
@@ -155,7 +159,7 @@ const struct call_ops etcd_observe_call = {
 	.begin = begin_observer,
 	.answer = answer_observer,
 	.tick = tick_observer,
-	.stop = queue_stop_waiting,
+	.stop = stop_observer,
 	.head = grpc_render_head,
 	.trailers = grpc_render_trailers,
 	.end = end_observer,

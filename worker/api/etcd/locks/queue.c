@@ -1,7 +1,5 @@
 #include "worker/api/etcd/locks/queue.h"
 
-#include "worker/http/exchange.h"
-
 /* A slash, and a lease in hexadecimal. */
 #define SUFFIX_BYTES_MAX 17
 
@@ -14,25 +12,6 @@ enum grpc_code queue_parse_name(struct bytes name, size_t key_bytes_max, struct 
 	buf_append(prefix, name);
 	buf_append_text(prefix, "/");
 	return GRPC_OK;
-}
-
-/* The flight has a second copy of the name. A large value counts in `held`. */
-void queue_count_waiting(struct call *c, size_t name_bytes, size_t value_bytes)
-{
-	const size_t value = value_bytes <= c->env->held_free ? value_bytes : 0;
-
-	if (name_bytes + value > EXCHANGE_SMALL_BYTES)
-		c->stays = CALL_BYTES + 2 * name_bytes + value;
-}
-
-void queue_stop_waiting(struct call *c)
-{
-	if (c->hurried)
-		grpc_finish(c, etcd_fail_with(grpc_why(c), GRPC_UNAVAILABLE,
-				   "too many calls of this client wait at this node ([limits] "
-				   "request_bytes); repeat it later"));
-	else
-		grpc_finish(c, etcd_fail(grpc_why(c), ETCD_STOPPED));
 }
 
 static void put_queue_step(

@@ -11,11 +11,6 @@
 /* Appends what the keys of this name begin with. Fails if they could have more than `key_bytes_max` bytes. */
 enum grpc_code queue_parse_name(struct bytes name, size_t key_bytes_max, struct buf *prefix, struct buf *why);
 
-/* Counts a call with a long name or value among the waiting queries, where it may have to give way. */
-void queue_count_waiting(struct call *c, size_t name_bytes, size_t value_bytes);
-/* For stop(). */
-void queue_stop_waiting(struct call *c);
-
 /* These append a step whose result is one record, or none. `flags` may be KV_KEYS_ONLY. */
 void queue_put_first_step(struct buf *steps, struct bytes prefix, uint8_t flags);
 /* The key that was created last before this revision, without its value. */
