@@ -269,8 +269,11 @@ void conf_encode(const struct conf *c, const char *files_of, struct buf *to)
 		buf_clear(&text);
 		show_field(c, &rows[i], &text);
 		wire_put_bytes(to, buf_bytes(&text));
-		if (file != NULL)
-			wire_put_bytes(to, wanted ? buf_bytes(&file->content) : (struct bytes){ 0 });
+		if (file == NULL)
+			continue;
+		wire_put_bytes(to, wanted ? buf_bytes(&file->content) : (struct bytes){ 0 });
+		wire_put_u32(to, file->writer);
+		wire_put_bytes(to, buf_bytes(&file->problem));
 	}
 	wire_put_u64(to, c->volume.bytes);
 	wire_put_u64(to, c->volume.largest_bytes);
@@ -290,9 +293,12 @@ enum err conf_decode(struct bytes from, struct conf **out)
 		char *text = bytes_dup_text(wire_get_bytes(&r));
 
 		e = rows[i].type->read(option_field_of(c, &rows[i]), text, &rows[i].option, &why);
-		if (file != NULL)
-			buf_append(&file->content, wire_get_bytes(&r));
 		free(text);
+		if (file == NULL)
+			continue;
+		buf_append(&file->content, wire_get_bytes(&r));
+		file->writer = wire_get_u32(&r);
+		buf_append(&file->problem, wire_get_bytes(&r));
 	}
 	c->volume.bytes = wire_get_u64(&r);
 	c->volume.largest_bytes = wire_get_u64(&r);

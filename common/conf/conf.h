@@ -2,6 +2,7 @@
 #define COMMON_CONF_CONF_H
 
 #include <stdio.h>
+#include <sys/stat.h>
 
 #include "common/buf.h"
 #include "common/clock.h"
@@ -67,7 +68,12 @@ typedef enum repair_wish conf_repair;
 struct conf_file {
 	char *path; /* empty: the option is not set */
 	struct buf content; /* empty: not set, or not read */
+	/* The one user besides root who can change the file, or CONF_FILE_ANYBODY. */
+	uint32_t writer;
+	/* Only for the files of [backup]: why it cannot be used now. Any content is then that of an earlier time. */
+	struct buf problem;
 };
+#define CONF_FILE_ANYBODY UINT32_MAX
 typedef struct conf_file conf_file;
 typedef struct conf_file conf_key;
 
@@ -161,6 +167,17 @@ const struct conf_option *conf_difference(const struct conf *a, const struct con
 void conf_put_value(const struct conf *c, const struct conf_option *o, struct buf *to);
 /* The field of an option that names a file; NULL for other options. */
 struct conf_file *conf_file_of(const struct conf *c, const struct conf_option *o);
+/* PostgreSQL's rule: only root may share a key with a group, and only for reading. Debian's group ssl-cert works like
+ * that, and a credential of systemd looks like it. */
+static inline bool conf_file_is_private(const struct stat *st)
+{
+	return (st->st_mode & (st->st_uid == 0 ? 037 : 077)) == 0;
+}
+/* The `writer` of a file with this status. */
+static inline uint32_t conf_file_writer(const struct stat *st)
+{
+	return (st->st_mode & (S_IWGRP | S_IWOTH)) != 0 ? CONF_FILE_ANYBODY : st->st_uid;
+}
 /* Where an option was set. Setting copies the text; NULL means that the option has its default. */
 void conf_set_origin(struct conf *c, const struct conf_option *o, const char *origin);
 const char *conf_origin(const struct conf *c, const struct conf_option *o);

@@ -231,6 +231,7 @@ static void release_file(void *field)
 
 	release_text(&f->path);
 	buf_free(&f->content);
+	buf_free(&f->problem);
 }
 
 _Static_assert(offsetof(struct conf_file, path) == 0, "the path is read and shown like a text");

@@ -1,12 +1,17 @@
+#define _GNU_SOURCE /* memmem */
 #include "common/conf/s3_profile.h"
 
 #include <ctype.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 
 #include "common/text/encoding.h"
 #include "common/text/text.h"
 
 #define REGION_BYTES_MAX 64 /* libcurl's limit */
+#define AMAZON ".amazonaws.com"
+#define MISNAMED_ADDRESS "has an address, so it must say endpoint_url"
+#define KEY_SOURCES "give keys, credential_process, or web_identity_token_file with role_arn"
 
 static const struct s3_setting {
 	size_t offset;
@@ -18,128 +23,90 @@ static const struct s3_setting {
 #undef SETTING
 };
 #define SETTINGS (sizeof(s3_settings) / sizeof(s3_settings[0]))
-#define KEY_SETTINGS 3 /* the first ones */
 
-static char **field_of_profile(struct s3_profile *p, size_t setting)
+/* The ways to keys that only AWS's own tools know. */
+static const char *const unserved_settings[] = { "sso_session", "sso_start_url", "sso_account_id",
+	"sso_role_name", "login_session", "source_profile", "credential_source",
+	"AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI",
+	"AWS_SHARED_CREDENTIALS_FILE", "AWS_CONFIG_FILE", NULL };
+/* The names of other programs for the endpoint. */
+static const char *const foreign_endpoint_variables[] = { "AWS_ENDPOINT", "AWS_ENDPOINT_S3",
+	"AWS_S3_ENDPOINT", "AWS_S3_ENDPOINT_URL", "S3_ENDPOINT", "S3_ENDPOINT_URL", NULL };
+/* Patterns of names whose value is a server, even if it is a bare word; and of names whose value is not the server of S3. */
+static const char *const server_names[] = { "*endpoint", "*endpoint*url", "*endpoint*s3", "*host",
+	"host*name", "host?base", "*url", "server", "address", NULL };
+static const char *const other_server_names[] = { "sso_*", "*proxy*", "*ec2_metadata*", "*use_*_endpoint",
+	"*_sts", "aws_container_*", "host_bucket", "credential_process", NULL };
+
+enum section_kind { SECTION_NONE, SECTION_PROFILE, SECTION_SERVICES, SECTION_OTHER };
+
+/* A walk over the settings of a text, whose lines all end. Set `next`, and zero the rest. */
+struct profile_line {
+	const char *next;
+	unsigned number;
+	enum section_kind kind;
+	struct bytes section;
+	/* The "s3" of an earlier line "s3 =", to which this line belongs; or empty. */
+	struct bytes service;
+	size_t service_indent;
+	/* All are empty for a heading. The name is empty if the line is not NAME = VALUE. */
+	struct bytes text, name, value;
+};
+
+struct profile_reader {
+	struct s3_profile *profile;
+	const char *text;
+	struct bytes wanted;
+	/* Is the wanted profile there? It is if the file has no profiles. */
+	bool has_profile;
+	bool is_named, has_services, file_has_endpoint;
+	/* Does any profile have the setting `services`? */
+	bool refers_to_services;
+	/* The first of unserved_settings in the profile; or NULL. */
+	const char *unserved;
+	struct buf problem;
+};
+
+/* --- fields --- */
+
+static char **field_of_profile(const struct s3_profile *p, size_t setting)
 {
-	return (char **)((char *)p + s3_settings[setting].offset);
+	return (char **)((uintptr_t)p + s3_settings[setting].offset);
 }
 
-static void set_profile_field(char **field, struct bytes value)
+static char **find_profile_field(const struct s3_profile *p, struct bytes name)
 {
-	if (*field != NULL)
-		explicit_bzero(*field, strlen(*field));
-	free(*field);
-	value = encoding_strip(value);
+	for (size_t i = 0; i < SETTINGS && name.size > 0; i++)
+		if (text_is(name, s3_settings[i].name) || text_is(name, s3_settings[i].variables[0]) ||
+		    text_is(name, s3_settings[i].variables[1]))
+			return field_of_profile(p, i);
+	return NULL;
+}
+
+void s3_profile_set(char **field, struct bytes value)
+{
+	char *old = *field;
+
 	*field = value.size > 0 ? bytes_dup_text(value) : NULL;
+	if (old != NULL)
+		explicit_bzero(old, strlen(old));
+	free(old);
 }
 
-static struct bytes skip_leading_word(struct bytes text, const char *word)
+static struct bytes bytes_of_setting(const char *text)
 {
-	const size_t size = bytes_begins(text, bytes_text(word)) ? strlen(word) : 0;
-
-	return encoding_strip(bytes_of(text.data + size, text.size - size));
+	return bytes_text(text != NULL ? text : "");
 }
 
-/* Returns the line without its comment, and moves *at to the next one. */
-static struct bytes take_profile_line(const char **at)
+static void default_profile_field(char **field, const char *value)
 {
-	const char *line = *at;
-	size_t size = 0;
-
-	while (line[size] != '\n' &&
-	       (strchr("#;", line[size]) == NULL || (size > 0 && !isblank(line[size - 1]))))
-		size++;
-	*at += strcspn(line, "\n") + 1;
-	return encoding_strip(bytes_of(line, size));
+	if (*field == NULL)
+		s3_profile_set(field, bytes_of_setting(value));
 }
 
-static bool is_profile_heading(struct bytes line, struct bytes *name)
+static struct bytes read_aws_variable(const char *name)
 {
-	if (line.size < 2 || line.data[0] != '[' || line.data[line.size - 1] != ']')
-		return false;
-	*name = skip_leading_word(bytes_of(line.data + 1, line.size - 2), "profile ");
-	return true;
-}
-
-static struct bytes choose_profile(const char *text)
-{
-	const char *named = getenv("AWS_PROFILE");
-	struct bytes name = { 0 };
-	size_t count = 0;
-
-	if (named != NULL && named[0] != '\0')
-		return bytes_text(named);
-	while (*text != '\0')
-		count += is_profile_heading(take_profile_line(&text), &name);
-	return count == 1 ? name : bytes_text("default");
-}
-
-/* Other names are for other programs. But with a mistyped endpoint, the requests would go to Amazon. */
-static bool may_mean_endpoint(struct bytes name, struct bytes value)
-{
-	return text_is(name, "endpoint") || bytes_begins(value, bytes_text("http://")) ||
-	       (bytes_begins(value, bytes_text("https://")) && !text_is(name, "sso_start_url"));
-}
-
-static const char *take_profile_setting(struct s3_profile *p, struct bytes line)
-{
-	struct bytes name, value;
-	size_t size = 0;
-
-	while (size < line.size && line.data[size] != '=' && line.data[size] != ':')
-		size++;
-	if (size == 0 || size == line.size)
-		return "is not NAME = VALUE";
-	name = skip_leading_word(bytes_of(line.data, size), "export ");
-	value = encoding_strip(bytes_of(line.data + size + 1, line.size - size - 1));
-	for (size_t i = 0; i < SETTINGS && name.size > 0; i++) {
-		const struct s3_setting *s = &s3_settings[i];
-
-		if (text_is(name, s->name) || text_is(name, s->variables[0]) ||
-		    text_is(name, s->variables[1])) {
-			set_profile_field(field_of_profile(p, i), value);
-			return NULL;
-		}
-	}
-	return may_mean_endpoint(name, value) ? "has an address, so it must say endpoint_url" : NULL;
-}
-
-static bool read_profile_file(struct s3_profile *p, const char *text, struct buf *why)
-{
-	const struct bytes wanted = choose_profile(text);
-	struct bytes section = wanted;
-
-	for (unsigned number = 1; *text != '\0'; number++) {
-		const struct bytes line = take_profile_line(&text);
-		const char *problem;
-
-		if (line.size == 0 || is_profile_heading(line, &section) || !bytes_equal(section, wanted))
-			continue;
-		if ((problem = take_profile_setting(p, line)) != NULL) {
-			buf_printf(why, "line %u %s", number, problem);
-			return false;
-		}
-	}
-	return true;
-}
-
-static void read_profile_variables(struct s3_profile *p)
-{
-	for (size_t i = p->key_id != NULL || p->secret != NULL ? KEY_SETTINGS : 0; i < SETTINGS; i++)
-		for (size_t n = 0; n < 2 && *field_of_profile(p, i) == NULL; n++) {
-			const char *value = getenv(s3_settings[i].variables[n]);
-
-			if (value != NULL)
-				set_profile_field(field_of_profile(p, i), bytes_text(value));
-		}
-	if (p->region == NULL)
-		p->region = xstrdup("us-east-1");
-	/* These are the words of s3cmd. */
-	if (p->encryption != NULL && strcasecmp(p->encryption, "true") == 0)
-		set_profile_field(&p->encryption, bytes_text("AES256"));
-	else if (p->encryption != NULL && strcasecmp(p->encryption, "false") == 0)
-		set_profile_field(&p->encryption, bytes_text(""));
+	return encoding_strip(bytes_of_setting(getenv(name)));
 }
 
 /* Is it absent, or printable ASCII without blanks and these characters? */
@@ -151,20 +118,367 @@ static bool is_word_without(const char *text, const char *characters)
 	return true;
 }
 
+/* --- lines --- */
+
+static bool skip_leading_word(struct bytes *text, const char *word)
+{
+	const size_t size = strlen(word);
+	const bool is_there =
+	    bytes_begins(*text, bytes_text(word)) && (text->size == size || isblank(text->data[size]));
+
+	*text = encoding_strip(is_there ? bytes_of(text->data + size, text->size - size) : *text);
+	return is_there;
+}
+
+static void take_profile_heading(struct profile_line *l, struct bytes heading)
+{
+	l->section = encoding_strip(heading);
+	l->service = l->text = (struct bytes){ 0 };
+	l->kind = skip_leading_word(&l->section, "services")      ? SECTION_SERVICES
+		  : skip_leading_word(&l->section, "sso-session") ? SECTION_OTHER
+								  : SECTION_PROFILE;
+	if (l->kind == SECTION_PROFILE && !text_is(l->section, "profile"))
+		skip_leading_word(&l->section, "profile");
+}
+
+static void split_profile_line(struct profile_line *l, size_t indent)
+{
+	size_t size = 0;
+
+	while (size < l->text.size && l->text.data[size] != '=' && l->text.data[size] != ':')
+		size++;
+	if (size == l->text.size)
+		return;
+	l->name = bytes_of(l->text.data, size);
+	skip_leading_word(&l->name, "export");
+	l->value = encoding_strip(bytes_of(l->text.data + size + 1, l->text.size - size - 1));
+	/* In [services] every setting belongs to a service, even if it has lost its indentation. */
+	if (l->kind != SECTION_SERVICES && indent <= l->service_indent)
+		l->service = (struct bytes){ 0 };
+	if (l->value.size == 0 && (l->service.size == 0 || indent <= l->service_indent)) {
+		l->service = l->name;
+		l->service_indent = indent;
+	}
+}
+
+/* Moves on to the next line that has more than a comment. */
+static bool take_profile_line(struct profile_line *l)
+{
+	const char *line;
+
+	do {
+		size_t size = 0;
+
+		if (*(line = l->next) == '\0')
+			return false;
+		while (line[size] != '\n' &&
+		       (strchr("#;", line[size]) == NULL || (size > 0 && !isblank(line[size - 1]))))
+			size++;
+		l->next += strcspn(line, "\n") + 1;
+		l->number++;
+		l->text = encoding_strip(bytes_of(line, size));
+	} while (l->text.size == 0);
+	l->name = l->value = (struct bytes){ 0 };
+	if (l->text.size >= 2 && l->text.data[0] == '[' && l->text.data[l->text.size - 1] == ']')
+		take_profile_heading(l, bytes_of(l->text.data + 1, l->text.size - 2));
+	else
+		split_profile_line(l, strspn(line, " \t"));
+	return true;
+}
+
+/* A command has quotes of its own, so it needs the rest of the line as it stands. */
+static struct bytes command_of_line(const struct profile_line *l)
+{
+	const char *command = strpbrk((const char *)l->name.data, "=:") + 1;
+
+	return l->value.size > 0 ? bytes_of(command, (size_t)(l->next - 1 - command)) : l->value;
+}
+
+static bool matches_any_pattern(struct bytes name, const char *const *patterns)
+{
+	char *text = bytes_dup_text(name);
+
+	while (*patterns != NULL && fnmatch(*patterns, text, FNM_CASEFOLD) != 0)
+		patterns++;
+	free(text);
+	return *patterns != NULL;
+}
+
+static bool has_address(const struct profile_line *l)
+{
+	static const char *const forms[] = { "*://*", "*[a-z0-9.]:[0-9]*[0-9]", "*]:[0-9]*", NULL };
+	static const char *const no_forms[] = { "*arn:*", "*_seconds:*", "*[0-9]:[0-9][0-9]:[0-9][0-9]*",
+		NULL };
+
+	return l->value.size > 0 && !matches_any_pattern(l->name, other_server_names) &&
+	       (matches_any_pattern(l->name, server_names) ||
+		   (matches_any_pattern(l->text, forms) && !matches_any_pattern(l->text, no_forms)));
+}
+
+/* --- the file --- */
+
+static bool refuse_profile_line(struct profile_reader *r, const struct profile_line *l, const char *problem)
+{
+	buf_printf(&r->problem, "line %u %s", l->number, problem);
+	return false;
+}
+
+static void warn_of_profile(struct s3_profile *p, const char *subject, const char *rest)
+{
+	if (p->warning == NULL)
+		p->warning = xasprintf("%s%s", subject, rest);
+}
+
+static void choose_profile(struct profile_reader *r)
+{
+	struct bytes only = { 0 };
+	bool has_several = false;
+
+	for (struct profile_line l = { .next = r->text }; take_profile_line(&l);) {
+		r->refers_to_services |= text_is(l.name, "services");
+		if (l.kind != SECTION_PROFILE)
+			continue;
+		has_several |= only.size > 0 && !bytes_equal(only, l.section);
+		only = l.section;
+	}
+	r->wanted = read_aws_variable("AWS_PROFILE");
+	r->has_profile = only.size == 0;
+	if (!(r->is_named = r->wanted.size > 0))
+		r->wanted = has_several ? bytes_text("default") : only;
+}
+
+static bool is_in_wanted_profile(const struct profile_reader *r, const struct profile_line *l)
+{
+	return l->kind == SECTION_NONE || (l->kind == SECTION_PROFILE && bytes_equal(l->section, r->wanted));
+}
+
+static bool is_in_wanted_services(const struct profile_reader *r, const struct profile_line *l)
+{
+	return l->kind == SECTION_SERVICES && bytes_equal(l->section, bytes_of_setting(r->profile->services));
+}
+
+/* Returns the field for a line "endpoint_url" below "s3 =" or "sts =", and else NULL. */
+static char **find_service_endpoint(struct s3_profile *p, const struct profile_line *l)
+{
+	if (!text_is(l->name, "endpoint_url"))
+		return NULL;
+	return text_is(l->service, "s3")    ? &p->endpoint
+	       : text_is(l->service, "sts") ? &p->sts_endpoint
+					    : NULL;
+}
+
+static bool take_profile_setting(struct profile_reader *r, const struct profile_line *l)
+{
+	char **field = find_service_endpoint(r->profile, l);
+
+	if (l->name.size == 0)
+		return refuse_profile_line(r, l, "is not NAME = VALUE");
+	if (field != NULL || (field = find_profile_field(r->profile, l->name)) != NULL) {
+		s3_profile_set(field, field == &r->profile->process ? command_of_line(l) : l->value);
+		return true;
+	}
+	for (const char *const *name = unserved_settings; *name != NULL; name++)
+		if (text_is(l->name, *name)) {
+			r->unserved = r->unserved == NULL && l->value.size > 0 ? *name : r->unserved;
+			return true;
+		}
+	if (text_is(l->name, "endpoint") || bytes_begins(l->value, bytes_text("http://")) ||
+	    bytes_begins(l->value, bytes_text("https://")))
+		return refuse_profile_line(r, l, MISNAMED_ADDRESS);
+	return true;
+}
+
+static bool read_profile_file(struct profile_reader *r)
+{
+	struct s3_profile *p = r->profile;
+
+	choose_profile(r);
+	for (struct profile_line l = { .next = r->text }; take_profile_line(&l);) {
+		if (!is_in_wanted_profile(r, &l))
+			continue;
+		r->has_profile |= l.kind == SECTION_PROFILE || !r->is_named;
+		if (l.text.size > 0 && !take_profile_setting(r, &l))
+			return false;
+	}
+	for (struct profile_line l = { .next = r->text }; take_profile_line(&l);) {
+		if (!is_in_wanted_services(r, &l))
+			continue;
+		r->has_services = true;
+		if (find_service_endpoint(p, &l) != NULL)
+			s3_profile_set(find_service_endpoint(p, &l), l.value);
+		else if (l.text.size > 0 && l.name.size == 0)
+			return refuse_profile_line(r, &l, "is not NAME = VALUE");
+	}
+	default_profile_field(&p->endpoint, p->any_endpoint);
+	r->file_has_endpoint = p->endpoint != NULL;
+	return true;
+}
+
+static void read_profile_variables(struct s3_profile *p)
+{
+	const bool has_keys = p->key_id != NULL || p->secret != NULL;
+	const bool has_command = p->process != NULL && p->token_file == NULL;
+
+	for (size_t i = 0; i < SETTINGS; i++) {
+		char **field = field_of_profile(p, i);
+
+		if ((has_keys && (field == &p->key_id || field == &p->secret || field == &p->token)) ||
+		    (has_command && (field == &p->token_file || field == &p->role)))
+			continue;
+		for (size_t n = 0; n < 2 && *field == NULL; n++)
+			s3_profile_set(field, read_aws_variable(s3_settings[i].variables[n]));
+	}
+	default_profile_field(&p->endpoint, p->any_endpoint);
+	default_profile_field(&p->sts_endpoint, p->any_endpoint);
+	default_profile_field(&p->region, "us-east-1");
+	/* These are the words of s3cmd. */
+	if (text_is(bytes_of_setting(p->encryption), "true"))
+		s3_profile_set(&p->encryption, bytes_text("AES256"));
+	else if (text_is(bytes_of_setting(p->encryption), "false"))
+		s3_profile_set(&p->encryption, bytes_text(""));
+}
+
+/* --- addresses that are not used --- */
+
+/* Returns HOST[:PORT]. */
+static struct bytes server_of_address(struct bytes address)
+{
+	const uint8_t *slashes = memmem(address.data, address.size, "//", 2),
+		      *end = address.data + address.size;
+	const uint8_t *host = slashes != NULL ? slashes + 2 : address.data;
+	const uint8_t *path = memchr(host, '/', (size_t)(end - host));
+
+	return bytes_of(host, (size_t)((path != NULL ? path : end) - host));
+}
+
+static bool is_address_in_use(const struct s3_profile *p, struct bytes address)
+{
+	if (p->endpoint == NULL)
+		return memmem(address.data, address.size, AMAZON, strlen(AMAZON)) != NULL;
+	return bytes_equal(server_of_address(bytes_text(p->endpoint)), server_of_address(address));
+}
+
+/* Returns why the line's address is not used, if it may be meant for S3. Else NULL. */
+static const char *explain_unused_address(const struct profile_reader *r, const struct profile_line *l)
+{
+	if (!has_address(l))
+		return NULL;
+	if (is_in_wanted_profile(r, l))
+		return find_profile_field(r->profile, l->name) == NULL ? MISNAMED_ADDRESS : NULL;
+	if (l->kind == SECTION_PROFILE && !r->has_profile)
+		return r->is_named ? "has an address, but AWS_PROFILE names no section of the file"
+				   : "has an address, but no section is [default]; set AWS_PROFILE";
+	if (l->kind != SECTION_SERVICES || (l->service.size > 0 && !text_is(l->service, "s3")))
+		return NULL;
+	if (!is_in_wanted_services(r, l))
+		return r->refers_to_services ? NULL : "has an address, but the profile lacks services = NAME";
+	return find_service_endpoint(r->profile, l) == NULL ? MISNAMED_ADDRESS " below a line s3 =" : NULL;
+}
+
+/* With an address that is passed over, the requests would go to Amazon, or to the server of some variable. */
+static bool check_unused_addresses(struct profile_reader *r)
+{
+	struct s3_profile *p = r->profile;
+	const char *problem;
+
+	for (struct profile_line l = { .next = r->text }; !r->file_has_endpoint && take_profile_line(&l);)
+		if ((problem = explain_unused_address(r, &l)) != NULL && !is_address_in_use(p, l.value))
+			return refuse_profile_line(r, &l, problem);
+	if (p->services != NULL && !r->has_services && !r->file_has_endpoint) {
+		buf_append_text(&r->problem, "services names no section [services NAME] of the file");
+		return false;
+	}
+	for (const char *const *name = foreign_endpoint_variables; *name != NULL; name++) {
+		const struct bytes address = read_aws_variable(*name);
+
+		if (address.size == 0 || is_address_in_use(p, address) || r->file_has_endpoint)
+			continue;
+		if (p->endpoint == NULL) {
+			buf_printf(
+			    &r->problem, "%s has an address, so set AWS_ENDPOINT_URL or endpoint_url", *name);
+			return false;
+		}
+		warn_of_profile(p, *name, " is ignored, because AWS_ENDPOINT_URL counts");
+	}
+	return true;
+}
+
+/* --- keys --- */
+
+static const char *find_unserved_variable(void)
+{
+	for (const char *const *name = unserved_settings; *name != NULL; name++)
+		if (isupper(**name) && read_aws_variable(*name).size > 0)
+			return *name;
+	return NULL;
+}
+
+/* Leaves one source of keys in the profile. */
+static bool choose_key_source(struct profile_reader *r)
+{
+	struct s3_profile *p = r->profile;
+	const char *unserved = r->unserved != NULL                        ? r->unserved
+			       : p->role != NULL && p->token_file == NULL ? "role_arn without a web identity"
+									  : NULL;
+	const char *other = p->token_file != NULL ? "the web identity"
+			    : p->process != NULL  ? "credential_process"
+						  : NULL;
+	const char *lost = r->has_profile ? NULL
+			   : r->is_named  ? "AWS_PROFILE names no section of the file"
+					  : "the file has no section [default]";
+
+	if (unserved == NULL && other == NULL)
+		unserved = find_unserved_variable();
+	if (lost != NULL)
+		warn_of_profile(p, lost, ", so its profiles are ignored");
+	if (p->key_id != NULL || p->secret != NULL) {
+		if (unserved != NULL || other != NULL)
+			warn_of_profile(
+			    p, unserved != NULL ? unserved : other, " is ignored, because there are keys");
+		s3_profile_set(&p->token_file, bytes_text(""));
+	} else if (unserved != NULL) {
+		buf_printf(&r->problem, "%s is not served, and there is no aws_access_key_id; " KEY_SOURCES,
+		    unserved);
+	} else if (other == NULL) {
+		buf_printf(&r->problem,
+		    "there is no aws_access_key_id, neither in the file's profile nor in AWS_ACCESS_KEY_ID; "
+		    "%s",
+		    lost != NULL ? lost : KEY_SOURCES);
+	}
+	if (p->key_id != NULL || p->token_file != NULL)
+		s3_profile_set(&p->process, bytes_text(""));
+	return r->problem.size == 0;
+}
+
+static bool is_endpoint_url(const char *url)
+{
+	return url == NULL || (is_word_without(url, "@?#") && (strncasecmp(url, "https://", 8) == 0 ||
+								  strncasecmp(url, "http://", 7) == 0));
+}
+
+static const char *find_web_identity_problem(const struct s3_profile *p)
+{
+	if (p->role == NULL)
+		return "there is a web_identity_token_file, but no role_arn beside it";
+	if (!is_endpoint_url(p->sts_endpoint))
+		return "the endpoint of STS must be https://HOST[:PORT] or http://HOST[:PORT]";
+	/* The token is a secret, and may be meant for the other server alone. */
+	if (p->sts_endpoint == NULL && p->endpoint != NULL && strstr(p->endpoint, AMAZON) == NULL)
+		return "S3 is not Amazon's, so name the endpoint of STS too, as in AWS_ENDPOINT_URL_STS";
+	return NULL;
+}
+
 static const char *find_profile_problem(const struct s3_profile *p)
 {
-	if (p->key_id == NULL)
-		return "there is no aws_access_key_id, neither in the file's profile nor in "
-		       "AWS_ACCESS_KEY_ID";
-	if (p->secret == NULL)
+	if (p->key_id == NULL && p->secret != NULL)
+		return "there is no aws_access_key_id beside the aws_secret_access_key";
+	if (p->key_id != NULL && p->secret == NULL)
 		return "there is a key id, but no aws_secret_access_key beside it";
 	if (!is_word_without(p->key_id, "") || !is_word_without(p->token, ""))
 		return "aws_access_key_id and aws_session_token must be ASCII without blanks";
 	if (!is_word_without(p->region, ":/@?#.") || strlen(p->region) > REGION_BYTES_MAX)
 		return "region must be a name like eu-central-1";
-	if (p->endpoint != NULL &&
-	    (!is_word_without(p->endpoint, "@?#") || (strncasecmp(p->endpoint, "https://", 8) != 0 &&
-							 strncasecmp(p->endpoint, "http://", 7) != 0)))
+	if (!is_endpoint_url(p->endpoint))
 		return "endpoint_url must be https://HOST[:PORT] or http://HOST[:PORT]";
 	if (p->addressing != NULL && strcasecmp(p->addressing, "auto") != 0 &&
 	    strcasecmp(p->addressing, "path") != 0 && strcasecmp(p->addressing, "virtual") != 0)
@@ -176,33 +490,64 @@ static const char *find_profile_problem(const struct s3_profile *p)
 		return "sse_kms_key_id must be ASCII without blanks";
 	if (p->kms_key != NULL && p->encryption != NULL && strcmp(p->encryption, "AES256") == 0)
 		return "sse_kms_key_id needs server_side_encryption = aws:kms";
-	return NULL;
+	return p->token_file != NULL ? find_web_identity_problem(p) : NULL;
+}
+
+static bool complete_profile(struct profile_reader *r)
+{
+	const char *problem;
+
+	read_profile_variables(r->profile);
+	if (!check_unused_addresses(r) || !choose_key_source(r))
+		return false;
+	if ((problem = find_profile_problem(r->profile)) != NULL)
+		buf_append_text(&r->problem, problem);
+	return problem == NULL;
 }
 
 struct s3_profile *s3_profile_read(struct bytes file, struct buf *why)
 {
-	struct s3_profile *p = xcalloc(1, sizeof(*p));
+	struct profile_reader r = { .profile = xcalloc(1, sizeof(*r.profile)) };
 	struct buf text = { 0 };
-	const char *problem = "";
+	const bool is_text = encoding_read_lines(file, &text, &r.problem);
 
-	if (encoding_read_lines(file, &text, why) && read_profile_file(p, buf_text(&text), why)) {
-		read_profile_variables(p);
-		problem = find_profile_problem(p);
+	r.text = buf_text(&text);
+	if (!is_text || !read_profile_file(&r) || !complete_profile(&r)) {
+		buf_append(why, buf_bytes(&r.problem));
+		s3_profile_free(r.profile);
+		r.profile = NULL;
 	}
-	if (text.size > 0)
-		explicit_bzero(text.data, text.size);
+	explicit_bzero(text.data, text.size);
 	buf_free(&text);
-	if (problem == NULL)
-		return p;
-	buf_append_text(why, problem);
-	s3_profile_free(p);
-	return NULL;
+	buf_free(&r.problem);
+	return r.profile;
+}
+
+struct s3_profile *s3_profile_copy(const struct s3_profile *p)
+{
+	struct s3_profile *copy = xcalloc(1, sizeof(*copy));
+
+	for (size_t i = 0; i < SETTINGS; i++)
+		default_profile_field(field_of_profile(copy, i), *field_of_profile(p, i));
+	return copy;
+}
+
+bool s3_profile_set_keys(struct s3_profile *p, const char *key_id, const char *secret, const char *token)
+{
+	s3_profile_set(&p->key_id, bytes_of_setting(key_id));
+	s3_profile_set(&p->secret, bytes_of_setting(secret));
+	s3_profile_set(&p->token, bytes_of_setting(token));
+	return p->key_id != NULL && p->secret != NULL && is_word_without(key_id, "") &&
+	       is_word_without(token, "");
 }
 
 void s3_profile_free(struct s3_profile *p)
 {
-	for (size_t i = 0; p != NULL && i < SETTINGS; i++)
-		set_profile_field(field_of_profile(p, i), bytes_text(""));
+	if (p == NULL)
+		return;
+	for (size_t i = 0; i < SETTINGS; i++)
+		s3_profile_set(field_of_profile(p, i), bytes_text(""));
+	free(p->warning);
 	free(p);
 }
 

@@ -46,6 +46,10 @@ void diagnose_shipping(const struct exam *x, json_t *found)
 		findings_add(found, FINDING_BACKUP_OLD, NULL,
 		    "the continuous backup lacks the writes of the last %s or more%s",
 		    quantity_seconds(v.age_s).text, v.has_shipper ? "" : ", and no node can ship them");
+	for (const struct patient *p = x->patients; p < x->patients + x->census.count; p++)
+		if (series_value(p->metrics, "holdfast_backup_credentials_failing") > 0)
+			findings_add(found, FINDING_BACKUP_CREDENTIALS, p->site->name,
+			    "cannot read or renew the credentials of the continuous backup");
 	compare_shipping_option(x, "target", found);
 	compare_shipping_option(x, "recipients", found);
 	compare_shipping_option(x, "retention", found);

@@ -2,11 +2,14 @@
 
 #include <poll.h>
 #include <stdlib.h>
+#include <unistd.h>
 
+#include "common/conf/target_url.h"
 #include "ctl/cli/options.h"
 #include "ctl/io/draft.h"
 #include "ctl/io/input.h"
 #include "ctl/io/output.h"
+#include "worker/backup/target/credential_fetch.h"
 #include "worker/backup/target/open.h"
 #include "worker/store/store.h"
 
@@ -37,29 +40,71 @@ static void wait_for_reading(struct playback *p, unsigned ms)
 	poll(NULL, 0, (int)ms);
 }
 
-void reading_open(struct target_reading *r, const char *url)
+/* The file may be a pipe or standard input, which cannot be read again. */
+static void read_credentials_file(const char *path, struct conf_file *file)
 {
-	struct buf credentials = { 0 }, identities = { 0 }, why = { 0 };
-	struct inventory v = { 0 };
-	char *root = restore_split_url(url, &v.history);
+	const bool is_input = path_is_standard(path);
+	struct stat st;
+
+	file->path = xstrdup(is_input ? "" : path);
+	if ((is_input ? fstat(STDIN_FILENO, &st) : stat(path, &st)) == -1 ||
+	    (S_ISREG(st.st_mode) && !is_input))
+		file->writer = CONF_FILE_ANYBODY;
+	else
+		file->writer = conf_file_writer(&st);
+	if (file->writer != CONF_FILE_ANYBODY ||
+	    !credential_read_file(file->path, &file->content, &file->writer))
+		input_read(path, KEY_FILE_BYTES_MOST, &file->content);
+}
+
+static struct credential_source *open_credentials(const char *root)
+{
+	struct conf_file file = { 0 };
+	struct credential_source *source;
+	struct s3_profile *p = NULL;
+	struct buf why = { 0 };
 
 	if (option_given(OPT_CREDENTIALS))
-		input_read(option_text(OPT_CREDENTIALS), KEY_FILE_BYTES_MOST, &credentials);
-	if ((v.target = target_open(root, buf_bytes(&credentials), 0, &why)) == NULL)
-		quit(EXIT_USAGE, "%s", buf_text(&why));
+		read_credentials_file(option_text(OPT_CREDENTIALS), &file);
+	else
+		file.path = xstrdup("");
+	if (target_url_problem(root) != NULL)
+		quit(EXIT_USAGE, "%s", target_url_problem(root));
+	if (target_url_is_s3(root) && (p = s3_profile_read(buf_bytes(&file.content), &why)) == NULL)
+		quit(EXIT_USAGE, "the credentials for S3: %s", buf_text(&why));
+	/* A web identity of the environment would go to Amazon, although the file may be meant to name another server. */
+	if (p != NULL && p->key_id == NULL && file.path[0] != '\0' && file.content.size == 0)
+		quit(EXIT_USAGE, "the credentials for S3: %s is empty", file.path);
+	if (p != NULL && p->warning != NULL)
+		remark("the credentials for S3: %s", p->warning);
+	source = credential_source_new(root, &file);
+	s3_profile_free(p);
+	credential_wipe(&file.content);
+	free(file.path);
+	return source;
+}
+
+void reading_open(struct target_reading *r, const char *url)
+{
+	struct buf identities = { 0 }, why = { 0 };
+	struct inventory v = { 0 };
+	char *root = restore_split_url(url, &v.history);
+	struct credential_source *credentials = open_credentials(root);
+
+	v.target = target_open(root, credentials, 0, &why);
 	*r = (struct target_reading){ .playback = { .inventory = v,
 					  .on_progress = show_reading_progress,
 					  .on_remark = remark_on_reading,
 					  .now_ms = clock_wall_ms(),
 					  .wait = wait_for_reading,
 					  .arg = r } };
+	r->credentials = credentials;
 	if (option_given(OPT_IDENTITY)) {
 		input_read(option_text(OPT_IDENTITY), KEY_FILE_BYTES_MOST, &identities);
 		if (!age_parse_identities(buf_bytes(&identities), &r->playback.identities, &why))
 			quit(EXIT_USAGE, "--identity: %s", buf_text(&why));
 	}
 	r->tables = store_new(&(struct store_options){ .data_dir = draft_temporary_directory() });
-	buf_free(&credentials);
 	buf_free(&identities);
 	buf_free(&why);
 	free(root);
@@ -70,6 +115,7 @@ void reading_close(struct target_reading *r)
 	tables_drop(r->tables, r->table);
 	store_free(r->tables);
 	target_close(r->playback.inventory.target);
+	credential_source_free(r->credentials);
 }
 
 struct backup_goal reading_goal(const struct target_reading *r, const char *option, const char *text)

@@ -3,11 +3,13 @@
 
 #include "ctl/io/progress.h"
 #include "worker/backup/chain/restore_plan.h"
+#include "worker/backup/target/credential_source.h"
 #include "worker/kv/tables.h"
 
 /* The target of a continuous backup, with the keys of --credentials and --identity. It must not be moved. */
 struct target_reading {
 	struct playback playback;
+	struct credential_source *credentials;
 	struct tables *tables;
 	struct table *table; /* temporary; or NULL */
 	struct progress_bar bar;

@@ -18,8 +18,7 @@
 static int setup(void **state)
 {
 	(void)state;
-	s3_profile_unset_variables();
-	return unsetenv("AWS_PROFILE");
+	return clearenv();
 }
 
 static void expect(const char *file, const char *wanted)
@@ -73,12 +72,170 @@ static void a_mistake_is_named_without_its_text(void **state)
 	expect("aws_access_key_id = id", "there is a key id, but no aws_secret_access_key beside it");
 }
 
+/* `wanted` is "SOURCE ENDPOINT", with the endpoint of STS and the warning if there are any; or the refusal. */
+static void expect_way(const char *file, const char *wanted)
+{
+	struct buf text = { 0 };
+	struct s3_profile *p = s3_profile_read(bytes_text(file), &text);
+
+	if (p != NULL) {
+		assert_int_equal((p->key_id != NULL) + (p->process != NULL) + (p->token_file != NULL), 1);
+		buf_printf(&text, "%s %s",
+		    p->key_id != NULL    ? "keys"
+		    : p->process != NULL ? "process"
+					 : p->role,
+		    p->endpoint != NULL ? p->endpoint : "Amazon");
+		if (p->token_file != NULL)
+			buf_printf(&text, " %s", p->sts_endpoint != NULL ? p->sts_endpoint : "Amazon");
+		if (p->warning != NULL)
+			buf_printf(&text, "; %s", p->warning);
+	}
+	assert_string_equal(buf_text(&text), wanted);
+	s3_profile_free(p);
+	buf_free(&text);
+}
+
+#define OURS "[default]\n" KEYS
+#define MISNAMED "has an address, so it must say endpoint_url"
+
+static void the_endpoint_of_a_service_wins(void **state)
+{
+	static const char *const files[] = {
+		OURS "services = x\n[services x]\ns3 =\n  endpoint_url = http://a\n",
+		"[services x]\r\ns3=\r\n\r\n\tendpoint_url=http://a\r\n[profile "
+		"only]\r\nservices=\"x\"\r\n" KEYS,
+		KEYS "services = x\n[ services  x ] # ours\nS3 =\nendpoint_url = http://a\nsqs "
+		     "=\nendpoint_url = http://b",
+		OURS "[services]\ns3 =\n  addressing_style =\n  endpoint_url = http://a\n",
+		OURS "services = x\nendpoint_url = http://b\n[services y]\ns3 =\n endpoint_url = http://c\n"
+		     "[services x]\ns3 =\n endpoint_url = http://a\nsts =\n endpoint_url = http://d",
+		OURS "s3 =\n  endpoint_url = http://a\nendpoint_url = http://b\n",
+		OURS "aws_session_token =\n  endpoint_url = http://a\n",
+		KEYS "AWS_ENDPOINT_URL_S3=http://a\nAWS_ENDPOINT_URL=http://b",
+		"[a]\n" KEYS "[profile a]\nendpoint_url = http://a\n",
+	};
+
+	setup(state);
+	setenv("AWS_ENDPOINT_URL_S3", "http://variable", 1);
+	for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
+		expect_way(files[i], "keys http://a");
+}
+
+static void an_address_that_would_be_passed_over_is_refused(void **state)
+{
+	static const char *const lines[] = { "host_base = h:9000", "host_base = h", "AWS_ENDPOINT=h:9000",
+		"export S3_ENDPOINT='h.example'", "Host: 10.0.0.1", "endpoint-url = h", "minio = h:9000",
+		"h:9000", "https://h", "x = [::1]:9000", "url = h", "x = HTTP://h", "s3 = h:9000" };
+
+	setup(state);
+	for (int has_fallback = 0; has_fallback < 2; has_fallback++) {
+		for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
+			char *file = xasprintf(KEYS "%s", lines[i]);
+
+			expect_way(file, "line 3 " MISNAMED);
+			free(file);
+		}
+		expect_way(OURS "services = y\n[services x]\ns3 =\n endpoint_url = http://a",
+		    "services names no section [services NAME] of the file");
+		expect_way(OURS "[services x]\ns3 =\n endpoint_url = http://a",
+		    "line 6 has an address, but the profile lacks services = NAME");
+		expect_way(OURS "services = x\n[services x]\nendpoint_url = http://a",
+		    "line 6 " MISNAMED " below a line s3 =");
+		expect_way(OURS "services = x\n[services x]\ns3 =\n endpoint = a",
+		    "line 7 " MISNAMED " below a line s3 =");
+		expect_way(OURS "services = x\n[services x]\ns3\n endpoint_url = http://a",
+		    "line 6 is not NAME = VALUE");
+		setenv("AWS_ENDPOINT_URL", "http://fallback", 1);
+	}
+	setenv("AWS_ACCESS_KEY_ID", "a", 1);
+	setenv("AWS_SECRET_ACCESS_KEY", "b", 1);
+	expect_way("[a]\nendpoint_url = http://a\n[b]\n",
+	    "line 2 has an address, but no section is [default]; set AWS_PROFILE");
+	setenv("AWS_PROFILE", "c", 1);
+	expect_way(OURS "endpoint_url = http://a",
+	    "line 4 has an address, but AWS_PROFILE names no section of the file");
+	setenv("AWS_ENDPOINT", "h:9000", 1);
+	expect_way("", "keys http://fallback; AWS_ENDPOINT is ignored, because AWS_ENDPOINT_URL counts");
+	unsetenv("AWS_ENDPOINT_URL");
+	expect_way("", "AWS_ENDPOINT has an address, so set AWS_ENDPOINT_URL or endpoint_url");
+}
+
+static void addresses_that_do_no_harm_pass(void **state)
+{
+	setup(state);
+	expect_way(OURS
+	    "host_base = s3.amazonaws.com\nuse_fips_endpoint = false\nsts_regional_endpoints = regional\n"
+	    "proxy_host = p\nmfa_serial = arn:aws:iam::12:mfa/x\nduration_seconds:900\nhost_base =\n"
+	    "x_security_token_expires = 2030-01-31T12:00:00+01:00\n"
+	    "[other]\nservices = x\nendpoint_url = http://a\n[services x]\ns3 =\n endpoint_url = http://a",
+	    "keys Amazon");
+	expect_way(OURS "services = x\n[services x]\nsqs =\n endpoint_url = http://a", "keys Amazon");
+	expect_way(KEYS "host_base = b:9000\nendpoint_url = http://a", "keys http://a");
+	setenv("AWS_ENDPOINT_URL", "http://h:9000", 1);
+	setenv("AWS_ENDPOINT", "h:9000", 1);
+	expect_way(KEYS "host_base = h:9000", "keys http://h:9000");
+	setenv("AWS_PROFILE", "c", 1);
+	expect_way(KEYS, "keys http://h:9000");
+	setenv("AWS_ACCESS_KEY_ID", "a", 1);
+	setenv("AWS_SECRET_ACCESS_KEY", "b", 1);
+	expect_way(OURS,
+	    "keys http://h:9000; AWS_PROFILE names no section of the file, so its profiles are ignored");
+}
+
+#define WEB "role_arn = r\nweb_identity_token_file = /t\n"
+#define IGNORED " is ignored, because there are keys"
+#define UNSERVED                                                                                             \
+	" is not served, and there is no aws_access_key_id; give keys, credential_process, or "              \
+	"web_identity_token_file with role_arn"
+
+static void static_keys_win_and_other_ways_are_served_or_named(void **state)
+{
+	setup(state);
+	expect_way(KEYS "role_arn = r", "keys Amazon; role_arn without a web identity" IGNORED);
+	expect_way(KEYS WEB, "keys Amazon; the web identity" IGNORED);
+	expect_way(KEYS "sso_start_url = https://x", "keys Amazon; sso_start_url" IGNORED);
+	expect_way("[profile a]\nsso_session = s\n[sso-session s]\nsso_start_url = https://x",
+	    "sso_session" UNSERVED);
+	expect_way("role_arn = r\ncredential_source = Ec2InstanceMetadata", "credential_source" UNSERVED);
+	expect_way("role_arn = r\ncredential_process = /c", "role_arn without a web identity" UNSERVED);
+	expect_way(
+	    "web_identity_token_file = /t", "there is a web_identity_token_file, but no role_arn beside it");
+	expect_way(WEB "credential_process = /c", "r Amazon Amazon");
+	setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", "http://127.0.0.1:1", 1);
+	expect_way("", "AWS_CONTAINER_CREDENTIALS_FULL_URI" UNSERVED);
+	setenv("AWS_ROLE_ARN", "v", 1);
+	setenv("AWS_WEB_IDENTITY_TOKEN_FILE", "/t", 1);
+	expect_way("", "v Amazon Amazon");
+	expect_way("credential_process = /c http://h:9000", "process Amazon");
+	setenv("AWS_ACCESS_KEY_ID", "a", 1);
+	setenv("AWS_SECRET_ACCESS_KEY", "b", 1);
+	expect_way("credential_process = /c", "keys Amazon; credential_process" IGNORED);
+}
+
+static void a_token_goes_to_the_server_that_is_meant(void **state)
+{
+	setup(state);
+	expect_way(WEB "endpoint_url = http://a", "r http://a http://a");
+	expect_way(WEB "s3 =\n endpoint_url = http://a",
+	    "S3 is not Amazon's, so name the endpoint of STS too, as in AWS_ENDPOINT_URL_STS");
+	expect_way(WEB "AWS_ENDPOINT_URL_STS = h:9000",
+	    "the endpoint of STS must be https://HOST[:PORT] or http://HOST[:PORT]");
+	setenv("AWS_ENDPOINT_URL_STS", "http://v", 1);
+	expect_way(WEB "endpoint_url = http://a", "r http://a http://v");
+	expect_way(WEB "services = x\n[services x]\nsts =\n endpoint_url = http://b", "r Amazon http://b");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(files_of_aws_of_shells_and_of_windows_read_alike),
 		cmocka_unit_test(variables_give_what_the_file_lacks_but_no_token_for_its_keys),
 		cmocka_unit_test(a_mistake_is_named_without_its_text),
+		cmocka_unit_test(the_endpoint_of_a_service_wins),
+		cmocka_unit_test(an_address_that_would_be_passed_over_is_refused),
+		cmocka_unit_test(addresses_that_do_no_harm_pass),
+		cmocka_unit_test(static_keys_win_and_other_ways_are_served_or_named),
+		cmocka_unit_test(a_token_goes_to_the_server_that_is_meant),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -9,7 +9,6 @@
 #include "worker/backup/scheduled/saver.h"
 #include "worker/backup/shipper.h"
 #include "worker/backup/target/open.h"
-#include "worker/backup/target/s3.h"
 #include "worker/replica/replica.h"
 #include "worker/worker.h"
 
@@ -26,6 +25,7 @@ struct backup_worker {
 	struct lane_maker lanes;
 	struct worker *worker;
 	struct ipc *consensus;
+	struct credential_source *credentials;
 	struct shipper_env env;
 	struct shipper *shipper; /* NULL without a target */
 	struct saver *saver;
@@ -107,11 +107,11 @@ static uint64_t read_backup_wall_clock(void *arg)
 }
 
 /* The data may be on the same filesystem. Below twice the mark, the node would begin to give up files. */
-static struct target *open_own_target(const struct conf *c)
+static struct target *open_own_target(const struct conf *c, struct credential_source *credentials)
 {
 	struct buf why = { 0 };
-	struct target *t = target_open(c->backup_target, buf_bytes(&c->backup_credentials_file.content),
-	    2 * replica_free_mark_bytes(c->log_segment), &why);
+	struct target *t =
+	    target_open(c->backup_target, credentials, 2 * replica_free_mark_bytes(c->log_segment), &why);
 
 	if (t == NULL)
 		fatalx(EX_CONFIG, "[backup] target: %s", buf_text(&why));
@@ -196,8 +196,10 @@ static void start_shipper(struct backup_worker *b, const struct conf *c)
 
 	if (!age_parse_recipients(c->backup_recipients, &o.recipients, &why))
 		fatalx(EX_CONFIG, "[backup] recipients: %s", buf_text(&why));
-	b->env.delta_target = open_own_target(c);
-	b->env.base_target = open_own_target(c);
+	b->credentials = credential_source_new(c->backup_target, &c->backup_credentials_file);
+	credential_source_report(b->credentials, b->worker->metrics);
+	b->env.delta_target = open_own_target(c, b->credentials);
+	b->env.base_target = open_own_target(c, b->credentials);
 	b->shipper = shipper_new(&o, &b->env);
 }
 
@@ -230,15 +232,13 @@ static void start_backup_worker(struct worker *w)
 
 static void reload_backup_worker(struct worker *w, const struct conf *before)
 {
-	const struct bytes credentials = buf_bytes(&w->conf->backup_credentials_file.content);
 	struct backup_worker *b = w->role_state;
 
 	(void)before;
 	saver_reload(b->saver);
 	if (b->shipper == NULL)
 		return;
-	s3_target_renew(b->env.delta_target, credentials);
-	s3_target_renew(b->env.base_target, credentials);
+	credential_source_load(b->credentials, &w->conf->backup_credentials_file);
 	shipper_refresh(b->shipper);
 }
 

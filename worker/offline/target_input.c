@@ -50,16 +50,18 @@ void target_input_open(struct target_input *in, const struct conf *c, const char
 	const struct conf_file *identity = &c->backup_identity_file;
 	struct inventory v = { .on_foreign = warn_of_foreign_file, .arg = in };
 	char *root = restore_split_url(url, &v.history);
+	struct credential_source *credentials = credential_source_new(root, &c->backup_credentials_file);
 	struct buf why = { 0 };
 
-	if ((v.target = target_open(root, buf_bytes(&c->backup_credentials_file.content), 0, &why)) == NULL)
+	if ((v.target = target_open(root, credentials, 0, &why)) == NULL)
 		fatalx(EX_CONFIG, "%s", buf_text(&why));
 	*in = (struct target_input){ .playback = { .inventory = v,
 					 .on_progress = on_target_input_progress,
 					 .on_remark = on_target_input_remark,
 					 .arg = in },
+		.credentials = credentials,
 		.told = clock_now() };
-	if (identity->path[0] != '\0' &&
+	if (identity->content.size > 0 &&
 	    !age_parse_identities(buf_bytes(&identity->content), &in->playback.identities, &why))
 		fatalx(EX_CONFIG, "%s: %s", identity->path, buf_text(&why));
 	buf_free(&why);
@@ -69,6 +71,7 @@ void target_input_open(struct target_input *in, const struct conf *c, const char
 void target_input_close(struct target_input *in)
 {
 	target_close(in->playback.inventory.target);
+	credential_source_free(in->credentials);
 	restore_plan_free(&in->plan);
 }
 

@@ -4,11 +4,13 @@
 #include "common/conf/conf.h"
 #include "common/report/log_limit.h"
 #include "worker/backup/chain/restore_plan.h"
+#include "worker/backup/target/credential_source.h"
 #include "worker/kv/image/image.h"
 
 /* The continuous backup that a restore or a standby reads, with the keys of [backup]. It must not be moved. */
 struct target_input {
 	struct playback playback;
+	struct credential_source *credentials;
 	struct restore_plan plan;
 	struct kv_meta meta; /* of the state that was loaded */
 	bool has_failed; /* that load */
@@ -17,7 +19,7 @@ struct target_input {
 	struct log_limit foreign_lines;
 };
 
-/* A wrong URL or key ends the process. */
+/* A wrong URL ends the process. The supervisor has checked the keys, and a standby may lack them. */
 void target_input_open(struct target_input *in, const struct conf *c, const char *url);
 void target_input_close(struct target_input *in);
 /* Explains the last error; borrowed. */

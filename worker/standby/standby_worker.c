@@ -3,7 +3,6 @@
 #include <sysexits.h>
 
 #include "common/os/lane_thread.h"
-#include "worker/backup/target/s3.h"
 #include "worker/offline/target_input.h"
 #include "worker/standby/promoter.h"
 #include "worker/standby/refusals.h"
@@ -147,6 +146,7 @@ static void start_standby(struct worker *w)
 		hand_over_to_consensus(s);
 		return;
 	}
+	credential_source_report(s->input.credentials, w->metrics);
 	follow_target(s);
 	worker_ready(w);
 }
@@ -166,8 +166,7 @@ static void reload_standby(struct worker *w, const struct conf *before)
 	struct buf why = { 0 };
 
 	(void)before;
-	s3_target_renew(
-	    s->input.playback.inventory.target, buf_bytes(&w->conf->backup_credentials_file.content));
+	credential_source_load(s->input.credentials, &w->conf->backup_credentials_file);
 	/* The supervisor has checked the file. Without one there are no identities. */
 	age_parse_identities(buf_bytes(&w->conf->backup_identity_file.content), &identities, &why);
 	buf_free(&why);

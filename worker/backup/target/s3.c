@@ -98,7 +98,7 @@ static void close_s3_target(struct target *t)
 static const struct target_ops s3_ops = { list_in_s3, read_in_s3, begin_in_s3, append_in_s3, finish_in_s3,
 	abandon_in_s3, remove_in_s3, close_s3_target, announce_in_s3, list_deleted_in_s3 };
 
-struct target *s3_target_new(const char *url, struct s3_profile *profile)
+struct target *s3_target_new(const char *url, struct credential_source *credentials)
 {
 	struct s3_target *s = xcalloc(1, sizeof(*s));
 	struct bytes bucket, prefix;
@@ -107,18 +107,8 @@ struct target *s3_target_new(const char *url, struct s3_profile *profile)
 	s->target.ops = &s3_ops;
 	s->prefix =
 	    xasprintf("%.*s%s", (int)prefix.size, (const char *)prefix.data, prefix.size > 0 ? "/" : "");
-	s3_client_init(&s->client, &s->target, bucket, profile);
+	s3_client_init(&s->client, &s->target, bucket, credentials);
 	s3_ahead_init(&s->ahead, &s->client);
 	s->upload = (struct s3_upload){ .client = &s->client, .part_bytes = PART_BYTES };
 	return &s->target;
-}
-
-void s3_target_renew(struct target *t, struct bytes credentials)
-{
-	struct buf why = { 0 };
-
-	if (t->ops == &s3_ops)
-		s3_profile_free(atomic_exchange(
-		    &s3_of_target(t)->client.next_profile, s3_profile_read(credentials, &why)));
-	buf_free(&why);
 }

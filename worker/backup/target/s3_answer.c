@@ -88,6 +88,8 @@ static enum err explain_s3_error(struct s3_answer *a, struct s3_document *d, con
 
 	a->may_pass = is_passing_s3_status(a->status) || is_passing_s3_code(code) ||
 		      (d->request->persists && strcmp(code, "ExpiredToken") == 0);
+	a->refuses_keys = strstr(code, "Token") != NULL || strcmp(code, "InvalidAccessKeyId") == 0 ||
+			  strcmp(code, "SignatureDoesNotMatch") == 0;
 	if (d->message.size == 0)
 		buf_append_text(&d->message,
 		    code[0] != '\0' ? "no reason is given" : "that is no answer of S3; check endpoint_url");

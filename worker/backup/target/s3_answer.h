@@ -9,12 +9,12 @@ struct s3_answer {
 	struct buf body;
 	/* The headers ETag, x-amz-bucket-region, Location and x-amz-delete-marker. */
 	struct buf etag, region, location, marker;
-	/* After a failure: its reason, and whether another attempt may succeed. */
+	/* After a failure: its reason, whether another attempt may succeed, and whether other keys may help. */
 	struct buf why;
-	bool may_pass;
+	bool may_pass, refuses_keys;
 };
 
-/* Returns an error of target.h, and sets the last two fields. The reason has neither the secret nor the token of the profile. */
+/* Returns an error of target.h, and sets the last three fields. The reason has neither the secret nor the token of the profile. */
 enum err s3_answer_judge(
     struct s3_answer *a, const struct s3_request *q, const struct s3_profile *p, const char *bucket);
 /* Leaves zeros. */

@@ -42,9 +42,10 @@ static const struct s3_patience *patience_of_s3(const struct s3_exchange *x)
 					     : &s3_usual;
 }
 
-void s3_client_init(struct s3_client *c, struct target *t, struct bytes bucket, struct s3_profile *profile)
+void s3_client_init(
+    struct s3_client *c, struct target *t, struct bytes bucket, struct credential_source *credentials)
 {
-	*c = (struct s3_client){ .target = t, .bucket = bytes_dup_text(bucket), .profile = profile };
+	*c = (struct s3_client){ .target = t, .bucket = bytes_dup_text(bucket), .credentials = credentials };
 	if (curl_global_init(CURL_GLOBAL_SSL) != CURLE_OK || (c->multi = curl_multi_init()) == NULL)
 		fatalx(EX_OSERR, "libcurl cannot start");
 	curl_multi_setopt(c->multi, CURLMOPT_MAXCONNECTS, TARGET_AHEAD + 1L);
@@ -53,8 +54,6 @@ void s3_client_init(struct s3_client *c, struct target *t, struct bytes bucket, 
 void s3_client_fini(struct s3_client *c)
 {
 	curl_multi_cleanup(c->multi);
-	s3_profile_free(c->profile);
-	s3_profile_free(c->next_profile);
 	s3_answer_fini(&c->answer);
 	free(c->bucket);
 }
@@ -116,7 +115,7 @@ static size_t on_s3_data(char *data, size_t unit, size_t count, void *arg)
 		buf_printf(&x->answer.why, "an answer of S3 has more than %zu MiB", most >> 20);
 		x->e = ERR_IO;
 	} else {
-		x->e = s3_answer_judge(&x->answer, x->request, x->client->profile, x->client->bucket);
+		x->e = s3_answer_judge(&x->answer, x->request, x->profile, x->client->bucket);
 	}
 	return x->e == ERR_OK ? piece.size : 0;
 }
@@ -141,7 +140,7 @@ static int on_s3_progress(
 
 static void set_up_s3_transfer(CURL *curl, struct s3_exchange *x)
 {
-	const struct s3_profile *p = x->client->profile;
+	const struct s3_profile *p = x->profile;
 	const struct s3_request *q = x->request;
 
 	curl_easy_setopt(curl, CURLOPT_PRIVATE, x);
@@ -174,7 +173,7 @@ static void address_s3_transfer(struct s3_transfer *t, const struct s3_exchange 
 	struct s3_message m = { 0 };
 	char *rest = NULL;
 
-	s3_request_spell(x->request, x->client->profile, x->client->bucket, x->delivered, time(NULL), &m);
+	s3_request_spell(x->request, x->profile, x->client->bucket, x->delivered, time(NULL), &m);
 	buf_text(&m.headers);
 	for (const char *line = strtok_r((char *)m.headers.data, "\n", &rest); line != NULL;
 	     line = strtok_r(NULL, "\n", &rest))
@@ -185,16 +184,6 @@ static void address_s3_transfer(struct s3_transfer *t, const struct s3_exchange 
 	buf_free(&m.headers);
 }
 
-static void renew_s3_profile(struct s3_client *c)
-{
-	struct s3_profile *next = atomic_exchange(&c->next_profile, NULL);
-
-	if (next != NULL) {
-		s3_profile_free(c->profile);
-		c->profile = next;
-	}
-}
-
 void s3_exchange_begin(struct s3_exchange *x)
 {
 	struct s3_client *c = x->client;
@@ -202,8 +191,10 @@ void s3_exchange_begin(struct s3_exchange *x)
 
 	s3_answer_fini(&x->answer);
 	x->was_silent = false;
-	x->e = ERR_OK;
-	renew_s3_profile(c);
+	if ((x->e = credential_source_get(c->credentials, c->target, &x->profile)) != ERR_OK) {
+		x->answer.may_pass = x->request->persists && x->profile != NULL;
+		return;
+	}
 	x->transfer = t = xmalloc(sizeof(*t));
 	*t = (struct s3_transfer){ .curl = curl_easy_init(), .moved_at_ns = c->waited_ns };
 	set_up_s3_transfer(t->curl, x);
@@ -228,6 +219,8 @@ void s3_exchange_fini(struct s3_exchange *x)
 		drop_s3_transfer(x);
 	s3_answer_fini(&x->answer);
 	buf_free(&x->version);
+	s3_profile_free(x->profile);
+	x->profile = NULL;
 }
 
 static enum err explain_s3_transfer(struct s3_exchange *x, CURLcode code)
@@ -255,7 +248,7 @@ static void end_s3_attempt(struct s3_exchange *x, CURLcode code)
 
 	keep_s3_head(x);
 	if (x->e == ERR_OK)
-		x->e = code == CURLE_OK ? s3_answer_judge(&x->answer, x->request, c->profile, c->bucket)
+		x->e = code == CURLE_OK ? s3_answer_judge(&x->answer, x->request, x->profile, c->bucket)
 					: explain_s3_transfer(x, code);
 	c->target->progress += x->e == ERR_OK;
 	drop_s3_transfer(x);
@@ -304,6 +297,8 @@ enum err s3_send(struct s3_client *c, const struct s3_request *q)
 		s3_exchange_begin(&x);
 		while (x.transfer != NULL)
 			s3_client_turn(c, true);
+		if (x.answer.refuses_keys && credential_source_replace(c->credentials, c->target, x.profile))
+			x.answer.may_pass = true;
 		if (x.delivered > delivered) {
 			began = clock_now();
 			failures = 1;
@@ -316,6 +311,7 @@ enum err s3_send(struct s3_client *c, const struct s3_request *q)
 	s3_answer_fini(&c->answer);
 	c->answer = x.answer;
 	buf_free(&x.version);
+	s3_profile_free(x.profile);
 	/* A sink explains its own error. */
 	return c->answer.why.size > 0 ? target_fail(c->target, x.e, "%s", buf_text(&c->answer.why)) : x.e;
 }
