@@ -3,6 +3,7 @@
 #include "common/conf/s3_profile.h"
 #include "common/conf/target_url.h"
 #include "common/format/age_keys.h"
+#include "common/text/encoding.h"
 
 static bool is_good_target(const char *url, struct buf *problem)
 {
@@ -14,31 +15,88 @@ static bool is_good_target(const char *url, struct buf *problem)
 }
 
 /* Returns the name of the option that is wrong, or NULL. */
-static const char *find_wrong_backup_option(const struct conf *c, struct age_keys *keys, struct buf *problem)
+static const char *find_wrong_backup_option(const struct conf *c, struct buf *problem)
 {
+	struct age_keys keys;
+
 	if (!is_good_target(c->backup_target, problem))
 		return "target";
 	if (!is_good_target(c->backup_follow, problem))
 		return "follow";
-	if (!age_parse_recipients(c->backup_recipients, keys, problem))
-		return "recipients";
-	if (c->backup_identity_file.path[0] != '\0' &&
-	    !age_parse_identities(buf_bytes(&c->backup_identity_file.content), keys, problem))
-		return "identity_file";
-	if (target_url_is_s3(c->backup_target) || target_url_is_s3(c->backup_follow))
-		s3_profile_free(s3_profile_read(buf_bytes(&c->backup_credentials_file.content), problem));
-	return problem->size > 0 ? "credentials_file" : NULL;
+	return age_parse_recipients(c->backup_recipients, &keys, problem) ? NULL : "recipients";
 }
 
 enum err backup_check_options(const struct conf *c, struct buf *why)
 {
 	struct buf problem = { 0 };
-	struct age_keys keys;
-	const char *name = find_wrong_backup_option(c, &keys, &problem);
+	const char *name = find_wrong_backup_option(c, &problem);
 	const enum err e =
 	    name == NULL ? ERR_OK : conf_refuse(c, why, "backup", name, "%s", buf_text(&problem));
 
-	explicit_bzero(&keys, sizeof(keys));
 	buf_free(&problem);
+	return e;
+}
+
+const char *backup_check_url(const struct conf *c)
+{
+	return target_url_is_s3(c->backup_target) ? c->backup_target : c->backup_follow;
+}
+
+static bool is_good_s3_file(const struct conf_file *f, struct buf *reason)
+{
+	struct s3_profile *p = s3_profile_read(buf_bytes(&f->content), reason);
+	bool is_good = p != NULL;
+
+	/* A web identity of the environment would go to Amazon, before the file has named another server. */
+	if (is_good && p->key_id == NULL && f->path[0] != '\0' &&
+	    encoding_strip(buf_bytes(&f->content)).size == 0) {
+		buf_printf(reason, "%s is empty", f->path);
+		is_good = false;
+	}
+	s3_profile_free(p);
+	return is_good;
+}
+
+bool backup_check_file(const struct conf *c, const struct conf_file *f, const char *url, struct buf *reason)
+{
+	struct age_keys keys;
+	bool is_good;
+
+	if (f == &c->backup_credentials_file)
+		return !target_url_is_s3(url) || is_good_s3_file(f, reason);
+	is_good = f->path[0] == '\0' || age_parse_identities(buf_bytes(&f->content), &keys, reason);
+	explicit_bzero(&keys, sizeof(keys));
+	return is_good;
+}
+
+void backup_check_warn(const struct conf *c, const struct conf_file *f, const char *url)
+{
+	struct s3_profile *p = NULL;
+	struct buf why = { 0 };
+	struct stat st;
+
+	if (!c->etcd_process && stat(f->path, &st) == 0 && !conf_file_is_private(&st))
+		log_warnx(
+		    "other users can read %s (mode %04o); run chmod 600 on it", f->path, st.st_mode & 07777);
+	if (f == &c->backup_credentials_file && target_url_is_s3(url))
+		p = s3_profile_read(buf_bytes(&f->content), &why);
+	if (p != NULL && p->warning != NULL)
+		log_warnx("the credentials for S3: %s", p->warning);
+	s3_profile_free(p);
+	buf_free(&why);
+}
+
+enum err backup_check_files(const struct conf *c, const char *url, struct buf *why)
+{
+	struct buf reason = { 0 };
+	enum err e = ERR_OK;
+
+	if (!backup_check_file(c, &c->backup_identity_file, url, &reason))
+		e = conf_refuse(c, why, "backup", "identity_file", "%s", buf_text(&reason));
+	else if (!backup_check_file(c, &c->backup_credentials_file, url, &reason))
+		e = conf_refuse(c, why, "backup", "credentials_file", "%s", buf_text(&reason));
+	backup_check_warn(c, &c->backup_identity_file, url);
+	backup_check_warn(c, &c->backup_credentials_file, url);
+	buf_free(&reason);
 	return e;
 }

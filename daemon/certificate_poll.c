@@ -18,17 +18,11 @@ static void swap_file_contents(struct conf *a, struct conf *b)
 	}
 }
 
-static const char *name_polled_files(const struct certificate_poll *p)
-{
-	return p->of_backup ? "keys of the continuous backup" : "certificates";
-}
-
 static void refuse_certificates(struct certificate_poll *p, struct buf *why)
 {
 	if (bytes_equal(buf_bytes(why), buf_bytes(&p->refusal)))
 		return;
-	log_errorx("changed %s were not loaded, and the old ones stay in use: %s", name_polled_files(p),
-	    buf_text(why));
+	log_errorx("changed certificates were not loaded, and the old ones stay in use: %s", buf_text(why));
 	buf_clear(&p->refusal);
 	buf_append(&p->refusal, buf_bytes(why));
 }
@@ -37,8 +31,7 @@ bool certificate_poll_run(struct certificate_poll *p, struct conf *running, stru
 {
 	struct conf *found = conf_copy(running);
 	struct buf message = { 0 };
-	bool readable =
-	    (p->of_backup ? credentials_read_for_target : credentials_reread_pem)(found, &message) == ERR_OK;
+	bool readable = credentials_reread_pem(found, &message) == ERR_OK;
 	bool loaded = false;
 
 	if (readable && conf_equal(found, running)) {
@@ -53,7 +46,7 @@ bool certificate_poll_run(struct certificate_poll *p, struct conf *running, stru
 		/* The next poll checks them again: a certificate that is not valid yet may be valid then. */
 		refuse_certificates(p, &message);
 	} else {
-		log_info("changed %s were loaded: %s", name_polled_files(p), buf_text(&message));
+		log_info("changed certificates were loaded: %s", buf_text(&message));
 		swap_file_contents(running, found);
 		certificate_poll_fini(p);
 		loaded = true;
@@ -67,5 +60,5 @@ void certificate_poll_fini(struct certificate_poll *p)
 {
 	conf_free(p->seen);
 	buf_free(&p->refusal);
-	*p = (struct certificate_poll){ .of_backup = p->of_backup };
+	*p = (struct certificate_poll){ 0 };
 }

@@ -9,8 +9,6 @@
  * not matter how they are replaced. Begin with a zeroed struct.
  */
 struct certificate_poll {
-	/* It is for the files of [backup] instead, so that a bad file of one kind does not block the other. */
-	bool of_backup;
 	/* The running configuration with the files of the last poll, if those were others. */
 	struct conf *seen;
 	struct buf refusal; /* the last one that was logged */

@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <stddef.h>
 #include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -48,13 +49,6 @@ static const char *date_text(time_t t, char out[static DATE_BYTES])
 
 /* --- reading --- */
 
-/* PostgreSQL's rule: only root may share a key with a group, and only for reading. Debian's group ssl-cert works like
- * that, and a credential of systemd looks like it. */
-static bool is_private(const struct stat *st)
-{
-	return (st->st_mode & (st->st_uid == 0 ? 037 : 077)) == 0;
-}
-
 /* Reads one byte more than `most` if there is one. Returns false and sets errno on errors. */
 static bool read_content(int fd, size_t most, struct buf *to)
 {
@@ -66,7 +60,9 @@ static bool read_content(int fd, size_t most, struct buf *to)
 	return n == 0;
 }
 
-static enum err read_credential(struct conf *c, const struct conf_option *o, size_t most, struct buf *why)
+/* A lenient reader lets others read a key, as they can in a mounted Secret of Kubernetes, but not change it. */
+static enum err read_credential(
+    struct conf *c, const struct conf_option *o, size_t most, bool is_lenient, struct buf *reason)
 {
 	struct conf_file *f = conf_file_of(c, o);
 	/* Without O_NONBLOCK a named pipe would stop the supervisor. */
@@ -78,20 +74,22 @@ static enum err read_credential(struct conf *c, const struct conf_option *o, siz
 	    (S_ISREG(st.st_mode) && !read_content(fd, most, &f->content))) {
 		if (errno == EACCES)
 			e = ERR_PERMISSION;
-		conf_refuse(c, why, o->section, o->name, "cannot read %s: %s", f->path, strerror(errno));
+		buf_printf(reason, "cannot read %s: %s", f->path, strerror(errno));
 	} else if (!S_ISREG(st.st_mode)) {
-		conf_refuse(c, why, o->section, o->name, "%s is not a regular file", f->path);
-	} else if (strcmp(o->type, "key") == 0 && !is_private(&st) && !c->etcd_process) {
+		buf_printf(reason, "%s is not a regular file", f->path);
+	} else if (strcmp(o->type, "key") == 0 && !c->etcd_process &&
+		   (is_lenient ? conf_file_writer(&st) == CONF_FILE_ANYBODY : !conf_file_is_private(&st))) {
 		e = ERR_PERMISSION;
-		conf_refuse(c, why, o->section, o->name,
-		    "other users have access to %s (mode %04o); run chmod 600 on it", f->path,
+		buf_printf(reason, "other users have access to %s (mode %04o); run chmod 600 on it", f->path,
 		    st.st_mode & 07777);
 	} else if (f->content.size > most) {
-		conf_refuse(c, why, o->section, o->name,
+		buf_printf(reason,
 		    "%s is too large: the limit for all keys and certificates together is %zu KiB", f->path,
 		    CREDENTIALS_BYTES_MAX / 1024);
-	} else
+	} else {
+		f->writer = conf_file_writer(&st);
 		e = ERR_OK;
+	}
 	if (fd != -1)
 		close(fd);
 	return e;
@@ -137,7 +135,6 @@ static enum err clean_credential(struct conf *c, const struct conf_option *o, st
 	struct conf_file *f = conf_file_of(c, o);
 	struct buf raw = f->content, reason = { 0 };
 	const char *problem = NULL;
-	enum err e = ERR_OK;
 
 	f->content = (struct buf){ 0 };
 	buf_reserve(&f->content, 2 * raw.size + 2);
@@ -151,12 +148,11 @@ static enum err clean_credential(struct conf *c, const struct conf_option *o, st
 		problem = "is not a file in PEM format, or a damaged one";
 	}
 	if (problem != NULL)
-		e = conf_refuse(
-		    c, why, o->section, o->name, "%s %s: %s", f->path, problem, buf_text(&reason));
+		buf_printf(why, "%s %s: %s", f->path, problem, buf_text(&reason));
 	explicit_bzero(raw.data, raw.size);
 	buf_free(&raw);
 	buf_free(&reason);
-	return e;
+	return problem == NULL ? ERR_OK : ERR_BAD_REQUEST;
 }
 
 /* The workers get the configuration in one message. */
@@ -201,50 +197,64 @@ static enum err check_authorities(const struct conf *c, const struct conf *runni
 	return ERR_OK;
 }
 
-enum credential_choice { CREDENTIALS_ALL, CREDENTIALS_PEM, CREDENTIALS_OF_BACKUP };
+static enum err load_credential(
+    struct conf *c, const struct conf_option *o, bool is_lenient, struct buf *reason)
+{
+	struct conf_file *f = conf_file_of(c, o);
+	size_t left = CREDENTIALS_BYTES_MAX;
+	const struct conf_option *other;
+	enum err e;
 
-static bool is_chosen_credential(struct conf *c, const struct conf_option *o, enum credential_choice choice)
+	if (f->path[0] == '\0')
+		return ERR_OK;
+	buf_clear(&f->content);
+	for (size_t n = 0; (other = conf_option(n)) != NULL; n++)
+		if (conf_file_of(c, other) != NULL)
+			left -= MIN(left, conf_file_of(c, other)->content.size);
+	e = read_credential(c, o, left, is_lenient, reason);
+	return e != ERR_OK ? e : clean_credential(c, o, reason);
+}
+
+enum err credentials_read_file(struct conf *c, const struct conf_option *o, struct buf *reason)
+{
+	return load_credential(c, o, true, reason);
+}
+
+enum credential_kind { CREDENTIALS_PEM = 1, CREDENTIALS_OF_CLUSTER = 2, CREDENTIALS_OF_BACKUP = 4 };
+
+static enum credential_kind kind_of_credential(struct conf *c, const struct conf_option *o)
 {
 	const struct conf_file *f = conf_file_of(c, o);
 
-	if (choice == CREDENTIALS_ALL || f == &c->cluster_token_file || f == &c->peer_secret_file)
-		return choice == CREDENTIALS_ALL;
-	return choice == (strcmp(o->section, "backup") == 0 ? CREDENTIALS_OF_BACKUP : CREDENTIALS_PEM);
+	if (f == &c->cluster_token_file || f == &c->peer_secret_file)
+		return CREDENTIALS_OF_CLUSTER;
+	return strcmp(o->section, "backup") == 0 ? CREDENTIALS_OF_BACKUP : CREDENTIALS_PEM;
 }
 
-static enum err read_credentials(struct conf *c, enum credential_choice choice, struct buf *why)
+static enum err read_credentials(struct conf *c, unsigned kinds, bool is_lenient, struct buf *why)
 {
-	size_t left = CREDENTIALS_BYTES_MAX;
 	const struct conf_option *o;
-	enum err e;
+	struct buf reason = { 0 };
+	enum err e = ERR_OK;
 
-	for (size_t n = 0; (o = conf_option(n)) != NULL; n++) {
-		struct conf_file *f = conf_file_of(c, o);
-
-		if (f == NULL || f->path[0] == '\0')
-			continue;
-		if (!is_chosen_credential(c, o, choice)) {
-			left -= f->content.size < left ? f->content.size : left;
-			continue;
-		}
-		buf_clear(&f->content);
-		if ((e = read_credential(c, o, left, why)) != ERR_OK)
-			return e;
-		left -= f->content.size;
-		if ((e = clean_credential(c, o, why)) != ERR_OK)
-			return e;
-	}
-	return ERR_OK;
+	for (size_t n = 0; e == ERR_OK && (o = conf_option(n)) != NULL; n++)
+		if (conf_file_of(c, o) != NULL && (kind_of_credential(c, o) & kinds) != 0 &&
+		    (e = load_credential(c, o, is_lenient, &reason)) != ERR_OK)
+			conf_refuse(c, why, o->section, o->name, "%s", buf_text(&reason));
+	buf_free(&reason);
+	return e;
 }
 
 enum err credentials_reread_pem(struct conf *c, struct buf *why)
 {
-	return read_credentials(c, CREDENTIALS_PEM, why);
+	return read_credentials(c, CREDENTIALS_PEM, false, why);
 }
 
-enum err credentials_read_for_target(struct conf *c, struct buf *why)
+enum err credentials_read_for_target(struct conf *c, const char *url, struct buf *why)
 {
-	return read_credentials(c, CREDENTIALS_OF_BACKUP, why);
+	const enum err e = read_credentials(c, CREDENTIALS_OF_BACKUP, true, why);
+
+	return e != ERR_OK ? e : backup_check_files(c, url, why);
 }
 
 enum err credentials_check(const struct conf *c, const struct conf *running, struct buf *why)
@@ -260,9 +270,21 @@ enum err credentials_check(const struct conf *c, const struct conf *running, str
 
 enum err credentials_read(struct conf *c, const struct conf *running, struct buf *why)
 {
-	enum err e = read_credentials(c, CREDENTIALS_ALL, why);
+	enum err e = read_credentials(c, CREDENTIALS_PEM | CREDENTIALS_OF_CLUSTER, false, why);
 
 	return e != ERR_OK ? e : credentials_check(c, running, why);
+}
+
+enum err credentials_test(struct conf *c, struct buf *why)
+{
+	struct conf *running = conf_new();
+	enum err e =
+	    read_credentials(c, CREDENTIALS_PEM | CREDENTIALS_OF_CLUSTER | CREDENTIALS_OF_BACKUP, false, why);
+
+	if (e == ERR_OK && (e = credentials_check(c, running, why)) == ERR_OK)
+		e = backup_check_files(c, backup_check_url(c), why);
+	conf_free(running);
+	return e;
 }
 
 /* --- expiry --- */

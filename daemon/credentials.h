@@ -11,15 +11,19 @@
 
 /* Reads the files that the configuration names into it, and checks them. For a reload, `running` is the configuration
  * in use, else NULL. On an error appends a sentence to *why. ERR_PERMISSION: a file cannot be read, or others can read
- * a key; ERR_BAD_REQUEST: any other mistake. */
+ * a key; ERR_BAD_REQUEST: any other mistake. It leaves out the files of [backup] (backup_keys.h). */
 enum err credentials_read(struct conf *c, const struct conf *running, struct buf *why);
+/* For a test of the configuration. Every certificate counts as new, and the files of [backup] must be good too. */
+enum err credentials_test(struct conf *c, struct buf *why);
 
 /* The two halves of credentials_read(), with the same errors. The first reads only certificates, private keys and authorities,
  * and keeps the secret and the token that `c` has. */
 enum err credentials_reread_pem(struct conf *c, struct buf *why);
 enum err credentials_check(const struct conf *c, const struct conf *running, struct buf *why);
-/* Like the first half, for the files of [backup]. A restore needs no others. */
-enum err credentials_read_for_target(struct conf *c, struct buf *why);
+/* Reads and checks the files of [backup] for a restore from this URL, which needs no others. Other users may read them. */
+enum err credentials_read_for_target(struct conf *c, const char *url, struct buf *why);
+/* Reads one of those, if it is named, without a check of its content. The sentence in *reason does not name the option. */
+enum err credentials_read_file(struct conf *c, const struct conf_option *o, struct buf *reason);
 
 /* Sets the metrics of the certificates, and logs those that are not valid now or expire within 14 days. */
 void credentials_report(const struct conf *c, struct metrics *m);

@@ -1,10 +1,13 @@
 #include "daemon/key_upkeep.h"
 
 #include "common/random.h"
+#include "daemon/backup_keys.h"
 #include "daemon/credentials.h"
 
 /* How often the key of session tickets is replaced, and certificates that expire are logged. */
 #define TLS_UPKEEP_MS ((int64_t)6 * 3600 * 1000)
+/* How often a file of [backup] is looked for, while the node has none to work with. */
+#define AWAITED_POLL_MS 1000
 
 /* Whoever gets a ticket key can decrypt the TLS 1.2 sessions of its time, so none is kept for long. The workers get the
  * new one with their next configuration. */
@@ -41,15 +44,32 @@ static void on_key_poll_due(void *arg)
 		keep_up_tls(u);
 		workers_reload(u->workers, plan);
 	}
-	if (certificate_poll_run(&u->backup_keys, u->conf, &plan))
-		workers_reload(u->workers, plan);
 	schedule_key_poll(u);
+}
+
+static void schedule_backup_poll(struct key_upkeep *u)
+{
+	const struct span every = u->conf->supervisor_certificate_poll;
+	struct instant due = every.ns == 0 ? INSTANT_NEVER : instant_add(clock_now(), every);
+
+	if (backup_keys_are_awaited(u->conf))
+		due = instant_least(due, instant_add(clock_now(), span_ms(AWAITED_POLL_MS)));
+	loop_timer_set(u->backup_poll_due, due);
+}
+
+static void on_backup_poll_due(void *arg)
+{
+	struct key_upkeep *u = arg;
+
+	if (backup_keys_poll(&u->seen_backup_keys, u->conf))
+		workers_reload(u->workers, (struct reload){ 0 });
+	schedule_backup_poll(u);
 }
 
 void key_upkeep_init(struct key_upkeep *u, struct workers *workers)
 {
 	*u = (struct key_upkeep){ .workers = workers,
-		.backup_keys.of_backup = true,
+		.backup_poll_due = loop_timer_new(workers->env->loop, on_backup_poll_due, u),
 		.ticket_due = loop_timer_new(workers->env->loop, on_ticket_key_due, u),
 		.poll_due = loop_timer_new(workers->env->loop, on_key_poll_due, u) };
 }
@@ -59,12 +79,14 @@ void key_upkeep_start(struct key_upkeep *u, struct conf *conf)
 	u->conf = conf;
 	keep_up_tls(u);
 	schedule_key_poll(u);
+	schedule_backup_poll(u);
 }
 
 void key_upkeep_stop(struct key_upkeep *u)
 {
 	loop_timer_set(u->ticket_due, INSTANT_NEVER);
 	loop_timer_set(u->poll_due, INSTANT_NEVER);
+	loop_timer_set(u->backup_poll_due, INSTANT_NEVER);
 }
 
 void key_upkeep_fini(struct key_upkeep *u)
@@ -72,5 +94,6 @@ void key_upkeep_fini(struct key_upkeep *u)
 	loop_timer_free(u->ticket_due);
 	loop_timer_free(u->poll_due);
 	certificate_poll_fini(&u->certificates);
-	certificate_poll_fini(&u->backup_keys);
+	loop_timer_free(u->backup_poll_due);
+	conf_free(u->seen_backup_keys);
 }

@@ -8,8 +8,9 @@
 struct key_upkeep {
 	struct workers *workers;
 	struct conf *conf;
-	struct certificate_poll certificates, backup_keys;
-	struct loop_timer *ticket_due, *poll_due;
+	struct certificate_poll certificates;
+	struct conf *seen_backup_keys;
+	struct loop_timer *ticket_due, *poll_due, *backup_poll_due;
 };
 
 /* Borrows the workers. */

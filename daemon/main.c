@@ -11,6 +11,7 @@
 #include "common/report/journal.h"
 #include "config.h"
 #include "daemon/args.h"
+#include "daemon/backup_keys.h"
 #include "daemon/credentials.h"
 #include "daemon/offline.h"
 #include "daemon/reload_client.h"
@@ -52,14 +53,11 @@ static void name_files_read(struct conf *c)
 		log_info("read no configuration file; name one with -c");
 }
 
-/* A test is as strict as a reload in which every certificate is new. */
 static void must_read_credentials(struct conf *c, bool tests)
 {
-	struct conf *running = tests ? conf_new() : NULL;
 	struct buf why = { 0 };
-	enum err e = credentials_read(c, running, &why);
+	const enum err e = tests ? credentials_test(c, &why) : credentials_read(c, NULL, &why);
 
-	conf_free(running);
 	if (e == ERR_OK)
 		return;
 	if (c->etcd_process)
@@ -75,6 +73,7 @@ static int run_node(struct conf *c, char **argv)
 	log_open("supervisor");
 	journal_use(JOURNAL_SOCKET);
 	log_set_level(c->log_level);
+	backup_keys_read(c, NULL);
 	return supervise(c, argv);
 }
 

@@ -32,10 +32,11 @@ static void open_backup(const char *file)
 	close(fd);
 }
 
-static void read_target_keys(struct conf *c)
+static void read_target_keys(struct conf *c, const char *url)
 {
 	struct buf why = { 0 };
-	enum err e = credentials_read_for_target(c, &why);
+	/* The worker explains a wrong URL. */
+	enum err e = credentials_read_for_target(c, target_url_problem(url) == NULL ? url : "", &why);
 
 	if (e != ERR_OK)
 		fatalx(e == ERR_PERMISSION ? EX_NOPERM : EX_CONFIG, "%s", buf_text(&why));
@@ -85,7 +86,7 @@ void offline_run(struct conf *c, enum args_what what, const struct args_offline 
 	spawn_program();
 	user = user_find(c->node_user);
 	if (has_target)
-		read_target_keys(c);
+		read_target_keys(c, o->file);
 	else if (restores)
 		open_backup(o->file);
 	else if (access(c->node_data, F_OK) == -1)

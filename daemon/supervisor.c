@@ -11,6 +11,7 @@
 #include "config.h"
 #include "common/report/process.h"
 #include "daemon/args.h"
+#include "daemon/backup_keys.h"
 #include "daemon/conf_report.h"
 #include "daemon/credentials.h"
 #include "daemon/key_upkeep.h"
@@ -256,6 +257,8 @@ static void reload_conf(struct supervisor *s)
 		notify_reloading();
 	valid =
 	    args_reload(s->argv, &conf, &told) == ERR_OK && credentials_read(conf, s->conf, &told) == ERR_OK;
+	if (valid)
+		backup_keys_read(conf, s->conf);
 	/* A volume that has grown counts from the next start on, because the segment cannot change before. */
 	if (valid)
 		volume_fit(conf, s->conf->volume);
