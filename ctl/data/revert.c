@@ -1,4 +1,5 @@
 /* The command revert: it shows a plan (revert_plan.h), asks, and carries the plan out. */
+#include <inttypes.h>
 #include <limits.h>
 #include <stdlib.h>
 
@@ -8,6 +9,7 @@
 #include "common/text/timestamp.h"
 #include "ctl/command.h"
 #include "ctl/io/confirm.h"
+#include "ctl/client/cluster.h"
 #include "ctl/client/failover.h"
 #include "ctl/io/input.h"
 #include "common/text/moment.h"
@@ -31,6 +33,7 @@ struct reverting {
 	struct buf key; /* the plan's */
 	FILE *preview;
 	char *time; /* of the plan's revision; owned; NULL: not known */
+	struct chain_text history; /* of --from; else empty */
 	long long keys, done; /* the keys to write, and those written so far */
 	long long transactions, revision;
 	uint64_t bytes;
@@ -255,6 +258,8 @@ static int report_revert(const struct reverting *r)
 
 	for (int a = 0; a < REVERT_ACTIONS; a++)
 		json_object_set_new(report, report_members[a], json_integer(r->plan.keys[a]));
+	if (r->history.text[0] != '\0')
+		json_object_set_new(report, "history", json_string(r->history.text));
 	if (r->done == 0)
 		return doc_report(report, "nothing to revert to revision %lld", r->plan.to);
 	if (option_given(OPT_FROM))
@@ -267,20 +272,53 @@ static int report_revert(const struct reverting *r)
 
 /* --- The command --- */
 
+static void choose_namespace(struct reverting *r, char **words)
+{
+	const char *name = option_text(OPT_NAMESPACE);
+
+	if (name[0] == '\0' || strpbrk(name, "/*") != NULL)
+		quit(EXIT_USAGE, "--namespace: \"%s\" is no name of a namespace", name);
+	r->key = input_key(words[0]);
+	if (words[1] != NULL || strpbrk(buf_text(&r->key), "*\\") != NULL)
+		quit(EXIT_USAGE, "with --namespace, give only the API server's prefix, such as /registry");
+	if (r->key.size == 0 || r->key.data[r->key.size - 1] != '/')
+		buf_append_text(&r->key, "/");
+	r->plan.namespace = bytes_text(name);
+	r->plan.key = buf_bytes(&r->key);
+	r->plan.is_prefix = true;
+}
+
 static void plan_from_window(struct reverting *r, char **words)
 {
 	if (words[1] != NULL)
 		quit(EXIT_USAGE, "usage: holdfastctl revert [OPTION...] KEY; only --from takes several");
 	if (option_given(OPT_IDENTITY) || option_given(OPT_CREDENTIALS))
 		quit(EXIT_USAGE, "--identity and --credentials need --from");
-	r->key = input_key(words[0]);
+	if (!option_given(OPT_NAMESPACE))
+		r->key = input_key(words[0]);
 	r->plan.key = buf_bytes(&r->key);
 	if (r->key.size == 0 && !option_given(OPT_ALL))
 		quit(EXIT_USAGE, "the empty prefix would revert every key; add --all if you mean that");
 	find_revert_point(r, option_text(OPT_TO));
 	revert_compare_with_window(&r->plan);
 	sum_up_plan(r);
-	revert_hints_give(&r->plan);
+	if (!option_given(OPT_NAMESPACE))
+		revert_hints_give(&r->plan);
+}
+
+/* That may be meant, because a restored cluster has a new id. */
+static void name_history(struct reverting *r, struct backup_history history)
+{
+	char id[24];
+
+	r->history = chain_history_name(history);
+	snprintf(id, sizeof(id), "%016" PRIx64, history.cluster);
+	if (cluster_is_other(id))
+		remark("the history %s is that of another cluster: this one is %s, and its own keys that "
+		       "match would be replaced or deleted",
+		    r->history.text, cluster_id());
+	else
+		remark("the past is that of the history %s", r->history.text);
 }
 
 static void plan_from_target(struct reverting *r, char **words)
@@ -288,7 +326,9 @@ static void plan_from_target(struct reverting *r, char **words)
 	struct key_patterns patterns = { 0 };
 	struct target_reading past;
 
-	for (; *words != NULL; words++) {
+	if (option_given(OPT_NAMESPACE))
+		key_patterns_add(&patterns, r->plan.key, true);
+	for (; !option_given(OPT_NAMESPACE) && *words != NULL; words++) {
 		struct buf text = input_key(*words);
 
 		if (!key_patterns_add(&patterns, buf_bytes(&text), r->plan.is_prefix) &&
@@ -301,7 +341,9 @@ static void plan_from_target(struct reverting *r, char **words)
 		remark("%s", playback_caveat(&past.playback));
 	r->plan.to = (long long)past.playback.reached.revision;
 	r->time = xstrdup(chain_describe_time(past.playback.reached.time_ms).text);
-	if (revert_compare_with_target(&r->plan, &past, &patterns) == 0)
+	revert_compare_with_target(&r->plan, &past, &patterns);
+	name_history(r, past.playback.inventory.history);
+	if (r->plan.matches == 0 && !option_given(OPT_NAMESPACE))
 		remark("no key matches, neither then nor now%s",
 		    patterns.list[0].count > 1 ? "" : "; a prefix needs a * or --prefix");
 	sum_up_plan(r);
@@ -325,7 +367,11 @@ int command_revert(const struct call *call)
 		r.plan.shown_deletions = option_wants_json() ? 0 : LLONG_MAX;
 	else
 		r.plan.shown_deletions = SHOWN_KEYS_MOST;
+	if (option_given(OPT_NAMESPACE))
+		choose_namespace(&r, call->words);
 	(option_given(OPT_FROM) ? plan_from_target : plan_from_window)(&r, call->words);
+	if (option_given(OPT_NAMESPACE) && r.plan.matches == 0 && r.plan.to != r.plan.from)
+		remark("no key below %s is in that namespace, neither then nor now", buf_text(&r.key));
 	if (r.keys > 0 && !option_given(OPT_DRY_RUN)) {
 		if (!confirm_demand("Revert %lld key%s?", r.keys, r.keys == 1 ? "" : "s"))
 			quit(EXIT_USAGE, "nothing is reverted: there is no terminal to ask on, so add --yes");

@@ -4,6 +4,7 @@
 
 #include "ctl/client/failover.h"
 #include "ctl/client/pages.h"
+#include "ctl/data/kubernetes_key.h"
 
 #define READ_KEYS_MOST (TRANSACTION_KEYS_MOST / 2)
 #define PROGRESS_KEYS 1000
@@ -155,6 +156,17 @@ static void show_comparison(long long keys)
 	output_live(line);
 }
 
+/* Counts the key too. */
+static bool select_key(struct revert_plan *p, struct bytes key)
+{
+	const bool is_selected =
+	    p->namespace.size == 0 ||
+	    kubernetes_key_is_in(bytes_of(key.data + p->key.size, key.size - p->key.size), p->namespace);
+
+	p->matches += is_selected;
+	return is_selected;
+}
+
 static void compare_listings(struct planning *g)
 {
 	struct key_cursor old = open_key_cursor(g->plan->key, g->plan->to, true);
@@ -166,7 +178,8 @@ static void compare_listings(struct planning *g)
 				? -1
 				: bytes_compare(buf_bytes(&old.key), buf_bytes(&present.key));
 
-		if (order != 0 || doc_number(old.record, "modify") != doc_number(present.record, "modify"))
+		if (select_key(g->plan, buf_bytes(order <= 0 ? &old.key : &present.key)) &&
+		    (order != 0 || doc_number(old.record, "modify") != doc_number(present.record, "modify")))
 			add_candidate(g, order <= 0 ? old.record : NULL, order >= 0 ? present.record : NULL);
 		if (keys % PROGRESS_KEYS == 0)
 			show_comparison(keys);
@@ -184,13 +197,12 @@ static bool seek_past_key(const struct planning *g, struct bytes prefix, struct 
 	return past_state_seek(g->past, key) && bytes_begins(buf_bytes(key), prefix);
 }
 
-/* The target may be of another cluster, so equal revisions prove nothing. Returns the number of matches. */
-static long long compare_with_past_state(
+/* The target may be of another cluster, so equal revisions prove nothing. */
+static void compare_with_past_state(
     struct planning *g, struct bytes prefix, const struct key_patterns *patterns)
 {
 	struct key_cursor present = open_key_cursor(prefix, g->plan->from, false);
 	struct buf old = { 0 };
-	long long matches = 0;
 	bool has_old;
 
 	buf_append(&old, prefix);
@@ -202,13 +214,12 @@ static long long compare_with_past_state(
 				      : bytes_compare(buf_bytes(&old), buf_bytes(&present.key));
 		const struct bytes key = buf_bytes(order <= 0 ? &old : &present.key);
 
-		if (key_patterns_match(patterns, key)) {
+		if (key_patterns_match(patterns, key) && select_key(g->plan, key)) {
 			json_t *name = json_object();
 
 			doc_set_bytes(name, "key", key);
 			add_candidate(g, order <= 0 ? name : NULL, order >= 0 ? present.record : NULL);
 			json_decref(name);
-			matches++;
 		}
 		if (keys % PROGRESS_KEYS == 0)
 			show_comparison(keys);
@@ -221,7 +232,6 @@ static long long compare_with_past_state(
 	}
 	close_key_cursor(&present);
 	buf_free(&old);
-	return matches;
 }
 
 /* An empty transaction is a linearizable read that needs no grant. */
@@ -263,16 +273,14 @@ void revert_compare_with_window(struct revert_plan *p)
 	end_comparison(&g);
 }
 
-long long revert_compare_with_target(
+void revert_compare_with_target(
     struct revert_plan *p, struct target_reading *past, const struct key_patterns *patterns)
 {
 	struct planning g = { .plan = p, .past = past, .read_keys = READ_KEYS_MOST };
-	long long matches = 0;
 	struct bytes prefix;
 
 	p->from = read_present_revision();
 	for (size_t at = 0; key_patterns_next_prefix(patterns, &at, &prefix);)
-		matches += compare_with_past_state(&g, prefix, patterns);
+		compare_with_past_state(&g, prefix, patterns);
 	end_comparison(&g);
-	return matches;
 }

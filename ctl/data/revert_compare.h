@@ -9,8 +9,7 @@
 
 /* The past is the cluster's own, at the plan's revision. */
 void revert_compare_with_window(struct revert_plan *p);
-/* Returns how many keys match, then or now. */
-long long revert_compare_with_target(
+void revert_compare_with_target(
     struct revert_plan *p, struct target_reading *past, const struct key_patterns *patterns);
 
 #endif

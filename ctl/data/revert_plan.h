@@ -39,10 +39,11 @@ struct revert_queue {
 	size_t last_bytes;
 };
 
-/* Set the first seven fields, and zero the rest. */
+/* Set the first eight fields, and zero the rest. */
 struct revert_plan {
 	struct bytes key;
 	bool is_prefix;
+	struct bytes namespace; /* unless it is empty, only its keys below the prefix count */
 	bool detaches; /* keys that would be skipped become permanent */
 	long long to; /* at least 1, which is the empty store */
 	long long
@@ -52,6 +53,7 @@ struct revert_plan {
 
 	long long from; /* the present revision, as the plan has read it */
 	long long keys[REVERT_ACTIONS], transactions;
+	long long matches; /* the keys of a prefix or of patterns that were compared */
 	long long held; /* of the skipped keys: those that a session holds now */
 
 	json_t *leases; /* by id: what look_up_lease() has found */
