@@ -25,29 +25,41 @@ static void await_promotion_reply(int fd)
 	}
 }
 
+/* Replaces *text by that of the next reply, and returns its first byte. */
+static int read_promotion_reply(int fd, struct buf *text)
+{
+	uint8_t reply[PROMOTION_REPLY_BYTES_MAX];
+	ssize_t size;
+
+	await_promotion_reply(fd);
+	if ((size = recv(fd, reply, sizeof(reply), 0)) < 1)
+		errx(EX_UNAVAILABLE,
+		    "the standby has ended without an answer; its log says whether it is a cluster now");
+	buf_clear(text);
+	escape_text(text, bytes_of(reply + 1, (size_t)size - 1), "");
+	return reply[0];
+}
+
 int promote_standby(const char *data, bool forces)
 {
 	const int fd = promotion_open(data, false);
-	uint8_t reply[PROMOTION_REPLY_BYTES_MAX];
+	const uint8_t request[] = { forces, 1 };
 	struct buf text = { 0 };
-	ssize_t size;
+	int status;
 
 	if (fd == -1 && (errno == ENOENT || errno == ECONNREFUSED))
 		errx(EX_UNAVAILABLE,
 		    "no standby runs in %s: name its data directory, unless it is a cluster already", data);
 	if (fd == -1)
 		err(errno == EACCES ? EX_NOPERM : EX_UNAVAILABLE, "cannot reach the standby in %s", data);
-	send(fd, &(uint8_t){ forces }, 1, MSG_NOSIGNAL);
-	await_promotion_reply(fd);
-	if ((size = recv(fd, reply, sizeof(reply), 0)) < 1)
-		errx(EX_UNAVAILABLE,
-		    "the standby has ended without an answer; its log says whether it is a cluster now");
+	send(fd, request, sizeof(request), MSG_NOSIGNAL);
+	while ((status = read_promotion_reply(fd, &text)) == PROMOTION_NEWS)
+		warnx("%s", buf_text(&text));
 	close(fd);
-	escape_text(&text, bytes_of(reply + 1, (size_t)size - 1), "");
-	if (reply[0] == EX_OK)
+	if (status == EX_OK)
 		puts(buf_text(&text));
 	else
 		warnx("the standby was not promoted: %s", buf_text(&text));
 	buf_free(&text);
-	return reply[0];
+	return status;
 }

@@ -13,7 +13,8 @@ import time
 from machine import Cluster, cpu_seconds, show_machine
 from nodes import ROOT, kill_those, wait_until
 from offline import offline
-from shipping import Target, put, wait_shipped
+from s3_mock import BUCKET, S3
+from shipping import Target, make_identity, put, wait_shipped
 from under_load import Load, clock_us, metric_of, status
 
 sys.path.append(os.path.join(ROOT, "tests", "compatibility"))
@@ -106,3 +107,30 @@ def bench_disaster(seconds):
         with open(load.history, encoding="ascii") as history:
             lost = [int(at) for at, made in re.findall(r"(?m)^(\d+) \d+ ok put \S+ \S+ (\d+)", history.read()) if int(made) > revision]
         print(f"{len(lost)} acknowledged writes of the last {(killed_us - min(lost, default=killed_us)) / 1e6:.2f} s are lost")
+
+
+def bench_away(deltas=2000):
+    """Once with a base behind the deltas, and once without it."""
+    with S3() as s3, Cluster(1) as cluster:
+        target = Target(cluster.nodes, f"s3://{BUCKET}", s3.credentials(), encrypted=True)
+        primary = cluster.nodes.node("primary", **target.options).start()
+        standbys = [target.standby(backup_interval=None).start() for _ in range(2)]
+        for standby in standbys:
+            wait_until(lambda standby=standby: metric_of(standby, "standby_revision"))
+            standby.stop()
+        while sum("/delta/" in key for key in list(s3.objects)) < deltas:
+            put(primary, "k")
+            time.sleep(0.03)
+        primary.stop()
+        primary.options["backup-recipients"] += "," + make_identity(target.path / "second.key")[1]
+        primary.start().wait_log("has a new base")
+        primary.stop()
+        s3.delay = 0.03
+        for standby, what in zip(standbys, ("and a new base", "alone")):
+            before, began = s3.counts["get"] + s3.counts["list"], time.monotonic()
+            code, said = offline(standby.start(), "--promote", "--force")
+            assert code == 0, said
+            took, requests = time.monotonic() - began, s3.counts["get"] + s3.counts["list"] - before
+            print(f"{deltas} deltas {what}: started and promoted in {took:.1f} s, with {requests} requests\n{said}", flush=True)
+            for key in sorted(key for key in s3.objects if "/base/" in key)[1:]:
+                s3.store(key, None)

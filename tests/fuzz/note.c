@@ -5,9 +5,10 @@
 #include "tests/fuzz/common/fuzz.h"
 #include "worker/replica/datadir/new_cluster.h"
 #include "worker/replica/datadir/repair_note.h"
+#include "worker/standby/rivals.h"
 
-/* DATA/unfinished and DATA/repair: taken as they are, and with a checksum that fits. What can be read is written and read
- * again as the same; a node starts on no unfinished one. */
+/* DATA/unfinished, DATA/repair and a standby's sightings: taken as they are, and with a checksum that fits. What can be read is
+ * written and read again as the same; a node starts on no unfinished one. */
 
 static void try_unfinished(struct disk *d)
 {
@@ -40,6 +41,23 @@ static void try_repair(struct disk *d)
 	repair_note_free(&second);
 }
 
+static void try_sightings(struct bytes record)
+{
+	const struct backup_history own = { 0xc1, 1 };
+	struct rivals first = { 0 }, second = { 0 };
+	struct buf once = { 0 }, twice = { 0 };
+
+	rivals_get(&first, own, record);
+	rivals_put(&first, own, &once);
+	rivals_get(&second, own, buf_bytes(&once));
+	rivals_put(&second, own, &twice);
+	assert(first.count == second.count && bytes_equal(buf_bytes(&once), buf_bytes(&twice)));
+	rivals_free(&first);
+	rivals_free(&second);
+	buf_free(&once);
+	buf_free(&twice);
+}
+
 static void try_file(struct bytes file)
 {
 	struct fake_disk *disk = fake_disk_new();
@@ -54,5 +72,6 @@ static void try_file(struct bytes file)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	fuzz_sealed(bytes_of(data, size), try_file);
+	try_sightings(bytes_of(data, size));
 	return 0;
 }

@@ -53,7 +53,8 @@ def test_no_threads_race_in_a_shipper_and_a_standby(nodes, monkeypatch):
     monkeypatch.setenv("TSAN_OPTIONS", f"suppressions={ROOT}/tests/tsan.supp")
     with S3() as s3:
         target = Target(nodes, f"s3://{BUCKET}", s3.credentials(), encrypted=True)
-        node, standby = nodes.node(**target.options, **OPTIONS, backup_retention="2s").start(), target.standby(**OPTIONS).start()
+        node = nodes.node(**target.options, **OPTIONS, backup_retention="2s", backup_heartbeat="500ms").start()
+        standby = target.standby(**OPTIONS).start()
         for client in range(1, CLIENTS):
             write_and_read(node, client), node.hang_up(), standby.hang_up()
         revision = wait_shipped(node)[0]

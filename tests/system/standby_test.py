@@ -31,7 +31,7 @@ def test_it_follows_refuses_clients_and_becomes_a_cluster_once_the_primary_is_qu
     target, own = Target(nodes, encrypted=True), Target(nodes)
     standby = target.standby(backup_target=own.url).start()
     assert "it has no state: no cluster has shipped" in promote(standby, "--force", status=75)
-    primary = nodes.node(**target.options).start()
+    primary = nodes.node(**target.options, backup_heartbeat="500ms").start()
     wait_followed(standby, ship(primary, "a"))
     assert "is a standby at revision 2 of" in Api(standby)("PUT /v1/kv/b", "v", 503)["error"]
     assert "behind its target" in Ctl(nodes, standby)("status -t 1s", status=5).err

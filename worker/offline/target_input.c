@@ -17,7 +17,7 @@ static void warn_of_foreign_file(void *arg, const char *name)
 		log_warnx("a foreign file on the target is ignored: %s", name);
 }
 
-void target_input_tell(struct target_input *in, const struct kv *kv)
+static void log_input_progress(struct target_input *in, const struct kv *kv)
 {
 	const struct playback *p = &in->playback;
 
@@ -35,7 +35,7 @@ void target_input_tell(struct target_input *in, const struct kv *kv)
 
 static enum err on_target_input_progress(struct playback *p, struct kv *kv)
 {
-	target_input_tell(p->arg, kv);
+	log_input_progress(p->arg, kv);
 	return ERR_OK;
 }
 

@@ -26,8 +26,6 @@ void target_input_close(struct target_input *in);
 const char *target_input_why(const struct target_input *in);
 /* Returns the status to end with. */
 int target_input_status(enum err e);
-/* Logs how far it is, every few seconds. */
-void target_input_tell(struct target_input *in, const struct kv *kv);
 
 /* Makes the plan for the playback's goal. */
 enum err target_input_plan(struct target_input *in);

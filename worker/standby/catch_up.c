@@ -7,10 +7,14 @@
 
 #include "common/report/log.h"
 #include "worker/backup/chain/restore_plan.h"
+#include "worker/backup/upkeep.h"
 
 #define PROGRESS_MS 2000
+/* In a hurry it stops fetching after this long, but not before it has had a state for as long. */
+#define HURRIED_MS 12000
 #define TIDY_BYTES ((uint64_t)32 << 20)
-#define BASES_MS 10000
+/* What it costs to replace even a small state, as in upkeep_weigh(). */
+#define LOAD_WEIGHT ((uint64_t)4 << 20)
 
 static struct instant catch_up_now(const struct catch_up *c)
 {
@@ -29,6 +33,20 @@ static void log_catch_up_progress(struct catch_up *c, const struct kv *kv)
 		    c->chain.end.revision);
 }
 
+void catch_up_hurry(struct catch_up *c, struct instant since)
+{
+	c->hurried_ns = since.ns;
+	c->env->inventory.target->is_hurried = since.ns != INSTANT_NEVER.ns;
+}
+
+static bool is_catch_up_out_of_time(const struct catch_up *c)
+{
+	const struct instant since = { MAX(c->hurried_ns, c->usable_at.ns) };
+
+	return c->state.kv != NULL &&
+	       instant_passed(instant_add(since, span_ms(HURRIED_MS)), catch_up_now(c));
+}
+
 static enum err on_catch_up_progress(struct playback *p, struct kv *kv)
 {
 	struct catch_up *c = p->arg;
@@ -38,15 +56,27 @@ static enum err on_catch_up_progress(struct playback *p, struct kv *kv)
 		c->tidied_bytes = p->bytes;
 		standby_state_tidy(&c->state);
 	}
-	return ERR_OK;
+	if (kv != NULL && kv_meta(kv)->applied_index == c->chain.end.index)
+		return ERR_OK;
+	return is_catch_up_out_of_time(c) ? ERR_TIMEOUT : ERR_OK;
 }
 
-void catch_up_open(struct catch_up *c, const struct standby_env *env, const struct standby_options *o)
+static void log_catch_up_remark(struct playback *p, const char *text)
+{
+	(void)p;
+	log_warnx("%s", text);
+}
+
+void catch_up_open(struct catch_up *c, const struct standby_env *env, struct backup_history noted)
 {
 	*c = (struct catch_up){ .env = env,
-		.playback = { .inventory = env->inventory, .on_progress = on_catch_up_progress, .arg = c },
-		.has_named_history = env->inventory.history.timeline != 0 };
-	standby_state_open(&c->state, env, o->history, &c->playback);
+		.playback = { .inventory = env->inventory,
+		    .on_progress = on_catch_up_progress,
+		    .on_remark = log_catch_up_remark,
+		    .arg = c },
+		.hurried_ns = INSTANT_NEVER.ns };
+	standby_state_open(&c->state, env, noted, &c->playback);
+	env->inventory.target->is_hurried = false;
 }
 
 void catch_up_close(struct catch_up *c)
@@ -96,81 +126,128 @@ static enum err apply_new_deltas(struct catch_up *c)
 	return e == ERR_OK && chain->stray.entries != 0 ? restore_explain_gap(&p->inventory, chain, NULL) : e;
 }
 
-/* Loads the newest good base beyond the index. Without one it returns `otherwise`. */
-static enum err load_newer_base(struct catch_up *c, uint64_t index, enum err otherwise)
+static enum err load_standby_base(struct catch_up *c, const struct chain_file *base)
 {
-	const struct chain_files *bases = &c->bases;
+	const bool had_state = c->state.kv != NULL;
+	const enum err e = standby_state_load(&c->state, &c->playback, base);
+
+	if (e == ERR_OK)
+		log_info("the standby has loaded the base with %s", chain_describe_point(base->end).text);
+	if (e == ERR_OK && !had_state)
+		c->usable_at = catch_up_now(c);
+	return e;
+}
+
+/* Loads the newest good base beyond the state. Without one it returns `otherwise`. */
+static enum err load_newer_base(struct catch_up *c, enum err otherwise)
+{
+	const uint64_t index = c->state.kv != NULL ? c->playback.reached.index : 0;
 	enum err e = otherwise;
 
-	for (size_t i = bases->count; i > 0 && bases->list[i - 1].end.index > index; i--) {
-		if ((e = standby_state_load(&c->state, &c->playback, &bases->list[i - 1])) == ERR_OK) {
-			log_info("the standby has loaded the base with %s",
-			    chain_describe_point(bases->list[i - 1].end).text);
+	for (size_t i = c->bases.count; i > 0 && c->bases.list[i - 1].end.index > index; i--) {
+		if ((e = load_standby_base(c, &c->bases.list[i - 1])) == ERR_OK)
 			return apply_new_deltas(c);
-		}
 		if (e != ERR_DAMAGED)
 			break;
 	}
 	return e;
 }
 
-/* A primary that was restored or recovered ships to another history. Then the silence of this one is no sign of being current. */
-static enum err look_for_newer_history(struct catch_up *c)
+/* The names of days of deltas take long to list, so it goes on in growing steps until they outweigh the base. */
+static bool is_base_cheaper(struct catch_up *c, const struct chain_file *base)
 {
-	const struct playback *p = &c->playback;
-	const struct backup_history own = p->inventory.history;
-	const struct chain_files *own_bases = &c->bases;
-	const uint64_t own_ms = MAX(p->reached.time_ms, own_bases->list[own_bases->count - 1].end.time_ms);
-	struct inventory v = { .target = p->inventory.target };
-	struct chain_files bases = { 0 };
-	struct backup_history *list;
-	size_t count;
-	enum err e = inventory_histories(v.target, &list, &count);
+	struct backup_point from = c->playback.reached;
+	uint64_t weight = 0;
 
-	for (size_t i = 0; e == ERR_OK && i < count; i++) {
-		v.history = list[i];
-		if (!backup_history_equal(list[i], own) && (e = inventory_bases(&v, &bases)) == ERR_OK &&
-		    bases.count > 0 && bases.list[bases.count - 1].end.time_ms > own_ms)
-			e = target_fail(v.target, ERR_CONFLICT,
-			    "the history %s is newer than %s; append one of them to [backup] follow",
-			    chain_history_name(list[i]).text, chain_history_name(own).text);
+	for (uint64_t step = 1000; from.index < base->end.index; step *= 2, from = c->chain.end) {
+		const struct backup_goal goal = { .revision = from.revision + step };
+
+		if (inventory_chain(&c->playback.inventory, from, goal, &c->chain) != ERR_OK)
+			return false;
+		for (size_t i = 0; i < c->chain.deltas.count; i++)
+			if (c->chain.deltas.list[i].end.index <= base->end.index)
+				weight += upkeep_weigh(&c->chain.deltas.list[i]);
+		if (weight > base->size + LOAD_WEIGHT || c->chain.deltas.count == 0)
+			break;
 	}
-	free(bases.list);
-	free(list);
-	return e;
+	return weight > base->size + LOAD_WEIGHT;
 }
 
-/* `so_far` is the result of the deltas. */
-static enum err consult_bases(struct catch_up *c, enum err so_far)
+/* If the base fails, the deltas may still lead there. */
+static void take_short_cut(struct catch_up *c)
 {
-	struct playback *p = &c->playback;
-	struct inventory *v = &p->inventory;
-	enum err e;
+	const struct chain_file *base = c->bases.count > 0 ? &c->bases.list[c->bases.count - 1] : NULL;
 
-	if ((e = restore_choose_history(v)) != ERR_OK || (e = inventory_bases(v, &c->bases)) != ERR_OK)
+	if (c->state.kv != NULL && base != NULL && is_base_cheaper(c, base))
+		load_standby_base(c, base);
+}
+
+static enum err reach_history_end(struct catch_up *c, bool lists_bases)
+{
+	const struct inventory *v = &c->playback.inventory;
+	enum err e = ERR_OK, listing;
+
+	if (lists_bases && (e = inventory_bases(v, &c->bases)) != ERR_OK)
 		return e;
+	if (lists_bases)
+		take_short_cut(c);
+	if (c->state.kv != NULL)
+		e = apply_new_deltas(c);
+	if (e == ERR_IO || e == ERR_TIMEOUT || (e == ERR_OK && c->state.kv != NULL && !lists_bases))
+		return e;
+	if (!lists_bases && (listing = inventory_bases(v, &c->bases)) != ERR_OK)
+		return listing;
 	if (c->bases.count == 0)
 		return target_fail(v->target, ERR_NOT_FOUND, "the target has no base in %s",
 		    chain_folder(v->history, true).text);
-	e = load_newer_base(c, c->state.kv != NULL ? p->reached.index : 0, so_far);
-	return e != ERR_OK || c->has_named_history ? e : look_for_newer_history(c);
+	return load_newer_base(c, e);
 }
 
-enum err catch_up_run(struct catch_up *c, bool is_thorough)
+/* A heartbeat is written after the files that it names. So if a second look does not find them, they are lost. */
+static enum err reach_heartbeat(struct catch_up *c)
 {
-	const uint64_t index = c->playback.reached.index;
-	enum err e = ERR_OK;
-	bool is_quiet;
+	const struct playback *p = &c->playback;
+	struct heartbeat read;
+	enum err e = heartbeat_read(&p->inventory, &read);
+
+	/* Some servers give an empty file while it is being replaced. */
+	if (e == ERR_DAMAGED)
+		e = heartbeat_read(&p->inventory, &read);
+	if (e == ERR_OK && read.complete.index != 0) {
+		/* That of a second shipper may name less, which makes the first no less true. */
+		if (read.complete.index < c->heartbeat.complete.index)
+			read.complete = c->heartbeat.complete;
+		c->heartbeat = read;
+	}
+	if (e == ERR_OK && p->reached.index < c->heartbeat.complete.index)
+		e = reach_history_end(c, true);
+	return e == ERR_OK ? gap_check_heartbeat(&p->inventory, &c->heartbeat, p->reached) : e;
+}
+
+enum err catch_up_run(struct catch_up *c, bool lists_bases)
+{
+	enum err e;
 
 	c->told = catch_up_now(c);
-	if (c->state.kv != NULL && (e = apply_new_deltas(c)) == ERR_IO)
-		return e;
-	is_quiet = c->playback.reached.index == index;
-	if (e == ERR_OK && c->state.kv != NULL && is_quiet && !is_thorough &&
-	    !instant_passed(c->bases_at, catch_up_now(c)))
-		return ERR_OK;
-	if (e != ERR_OK || is_quiet || is_thorough)
-		e = consult_bases(c, e);
-	c->bases_at = instant_add(catch_up_now(c), span_ms(e == ERR_OK ? BASES_MS : 0));
+	if ((e = reach_history_end(c, lists_bases)) == ERR_OK)
+		e = reach_heartbeat(c);
+	if (e == ERR_TIMEOUT)
+		return target_fail(c->env->inventory.target, e, "a forced promotion fetches for %d s at most",
+		    HURRIED_MS / 1000);
 	return e;
+}
+
+struct backup_point catch_up_horizon(const struct catch_up *c)
+{
+	const struct backup_point base =
+	    c->bases.count > 0 ? c->bases.list[c->bases.count - 1].end : c->chain.end;
+	const struct backup_point points[] = { base, c->chain.end, c->chain.stray.end,
+		c->heartbeat.complete };
+	struct backup_point newest = c->playback.reached;
+
+	for (size_t i = 0; i < sizeof(points) / sizeof(points[0]); i++)
+		if (points[i].index > newest.index ||
+		    (points[i].index == newest.index && points[i].time_ms > newest.time_ms))
+			newest = points[i];
+	return newest;
 }

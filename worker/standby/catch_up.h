@@ -1,28 +1,36 @@
 #ifndef WORKER_STANDBY_CATCH_UP_H
 #define WORKER_STANDBY_CATCH_UP_H
 
+#include "worker/backup/chain/heartbeat.h"
 #include "worker/standby/standby_state.h"
 
-/* Brings a standby's state up to its target. It must not be moved. */
+/* Brings a standby's state up to the end of its history. It must not be moved. */
 struct catch_up {
 	const struct standby_env *env;
 	struct playback playback;
-	struct chain_files bases;
-	struct chain chain;
 	struct standby_state state;
-	bool has_named_history; /* the URL has chosen one */
+	struct chain_files bases; /* as last listed */
+	struct chain chain;
+	struct heartbeat heartbeat; /* the last one that was there */
 	struct backup_point suspect; /* the end of the last delta after which the state hash was wrong */
 	bool shuns_suspect; /* that happened to a new state too, so the fault is the file's */
 	uint64_t tidied_bytes;
 	struct instant told; /* when progress was last logged */
-	struct instant bases_at; /* when to list the bases again, if no deltas come */
+	_Atomic int64_t hurried_ns; /* the instant since which it is in a hurry, or never; for any thread */
+	struct instant usable_at; /* when it got a state */
 };
 
-/* Borrows `env`. */
-void catch_up_open(struct catch_up *c, const struct standby_env *env, const struct standby_options *o);
+/* Borrows `env`. `noted` is the history of the state in force. */
+void catch_up_open(struct catch_up *c, const struct standby_env *env, struct backup_history noted);
 void catch_up_close(struct catch_up *c);
-/* Applies what the target has now. Across a gap or a bad file it loads a newer base. `is_thorough`: it looks for one in any case.
- * Blocks; the target explains an error. */
-enum err catch_up_run(struct catch_up *c, bool is_thorough);
+/* Makes it give up on a silent target, and stop fetching after some seconds. INSTANT_NEVER ends that. Any thread may call it. */
+void catch_up_hurry(struct catch_up *c, struct instant since);
+/*
+ * Applies what the history has now, and reads its heartbeat. It loads a newer base if that is cheaper than the deltas, or lies behind a gap
+ * or a bad file. Without `lists_bases`, it looks for one only if it has to. Blocks, and the target explains an error.
+ */
+enum err catch_up_run(struct catch_up *c, bool lists_bases);
+/* The newest point that it has heard of. */
+struct backup_point catch_up_horizon(const struct catch_up *c);
 
 #endif

@@ -21,15 +21,16 @@ static void hang_up_on_promoter(struct promoter *p)
 static void on_promoter_readable(void *arg)
 {
 	struct promoter *p = arg;
-	uint8_t forces;
+	uint8_t request[2] = { 0 };
 
-	if (recv(p->client, &forces, 1, 0) != 1) {
+	if (recv(p->client, request, sizeof(request), 0) < 1) {
 		hang_up_on_promoter(p);
 		standby_withdraw(p->standby);
 		return;
 	}
 	p->asks = true;
-	standby_promote(p->standby, forces == 1);
+	p->hears_news = request[1] == 1;
+	standby_promote(p->standby, request[0] == 1);
 }
 
 static void on_promoter_connects(void *arg)
@@ -50,14 +51,25 @@ void promoter_listen(struct promoter *p, struct loop *loop, const char *data, st
 	p->listener_io = loop_io_new(p->loop, p->listener, on_promoter_connects, NULL, p);
 }
 
-void promoter_reply(struct promoter *p, int status, const char *text)
+static void send_to_promoter(const struct promoter *p, int status, const char *text)
 {
 	char reply[PROMOTION_REPLY_BYTES_MAX] = { (char)status };
 
 	snprintf(reply + 1, sizeof(reply) - 1, "%s", text);
-	log_info("%s%s", status == EX_OK ? "" : "a promotion was refused: ", reply + 1);
+	send(p->client, reply, 1 + strlen(reply + 1), MSG_NOSIGNAL);
+}
+
+void promoter_tell(struct promoter *p, const char *text)
+{
+	if (p->asks && p->hears_news)
+		send_to_promoter(p, PROMOTION_NEWS, text);
+}
+
+void promoter_reply(struct promoter *p, int status, const char *text)
+{
+	log_info("%s%s", status == EX_OK ? "" : "a promotion was refused: ", text);
 	if (!p->asks)
 		return;
-	send(p->client, reply, 1 + strlen(reply + 1), MSG_NOSIGNAL);
+	send_to_promoter(p, status, text);
 	hang_up_on_promoter(p);
 }

@@ -8,13 +8,15 @@
 struct promoter {
 	struct loop *loop;
 	struct standby *standby;
-	bool asks; /* the present client */
+	bool asks, hears_news; /* the present client */
 	int listener, client;
 	struct loop_io *listener_io, *client_io;
 };
 
 /* A failure ends the process. */
 void promoter_listen(struct promoter *p, struct loop *loop, const char *data, struct standby *standby);
+/* Says what the request waits for, if its client wants to know. */
+void promoter_tell(struct promoter *p, const char *text);
 /* Ends the request, if its client is still there. */
 void promoter_reply(struct promoter *p, int status, const char *text);
 

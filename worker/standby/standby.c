@@ -1,5 +1,6 @@
 #include "worker/standby/standby.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -8,13 +9,14 @@
 #include "common/ipc/promotion.h"
 #include "common/report/log.h"
 #include "common/report/log_limit.h"
-#include "worker/standby/catch_up.h"
+#include "worker/standby/lookout.h"
 
 #define SHOW_MS 500
 #define ASKED_ROUND_MS 250 /* while a promotion waits */
 #define FAILED_ROUND_MS_MAX 30000
-/* Beyond the interval. It is more than another node of the primary needs to step in. */
-#define QUIET_MS 4000
+#define TELL_MS 5000
+/* A target that has failed a forced promotion for so long gets no second round. */
+#define FORCED_FAILURE_MS 2000
 #define FORCE_ADVICE "; --force promotes it all the same"
 
 /* The lane's, while the round is under way. */
@@ -22,28 +24,30 @@ struct standby_round {
 	struct job job;
 	enum standby_stage stage; /* at its beginning */
 	struct instant began;
-	enum err result;
-	struct buf text;
+	struct view view;
+	bool has_converted;
+	struct buf cluster; /* describes the result of that */
 };
 
 struct standby {
 	struct standby_env env;
 	struct standby_options o;
 	struct lane *lane;
-	struct catch_up catch_up; /* the lane's, likewise */
+	struct lookout lookout; /* the lane's, likewise */
 	struct standby_round round;
 
 	enum standby_stage stage;
 	struct instant round_at; /* when the next one is due; INSTANT_NEVER: one is under way */
-	struct instant asked_at;
 	bool is_round_stale; /* it began before the present stage */
+	struct instant asked_at, tell_at;
 
 	/* As of the last round: */
-	struct backup_history history;
-	struct backup_point point;
-	struct instant current_at;
+	struct view view;
+	bool is_overtaken; /* a rival has taken over */
+	struct instant started_at, current_at;
+	struct instant
+	    surveyed_at; /* when it was last current by a survey; INSTANT_NEVER: not with this state */
 	unsigned failures; /* in a row */
-	struct buf why; /* of the last one */
 	struct log_limit failure_lines;
 };
 
@@ -84,8 +88,10 @@ static void check_standby(const struct standby *s)
 	const bool is_past_first_look = s->stage == STANDBY_WATCHING || s->stage == STANDBY_CONFIRMING;
 	const bool is_busy = is_round_under_way(s);
 
-	assert(!is_past_first_look || (s->point.index != 0 && s->failures == 0));
-	assert(s->stage < STANDBY_CONVERTING || s->point.index != 0);
+	assert(!is_past_first_look || (!s->view.has_failed && s->view.rival.standing != RIVAL_AHEAD));
+	assert((!is_past_first_look && s->stage < STANDBY_CONVERTING) || s->view.point.index != 0);
+	assert(s->stage != STANDBY_CONFIRMING || instant_passed(s->view.overdue_at, standby_now(s)));
+	assert((s->failures > 0) == s->view.has_failed && instant_passed(s->current_at, standby_now(s)));
 	assert(!is_busy || s->is_round_stale || s->round.stage == s->stage);
 	assert(!is_busy || (s->round.stage == STANDBY_CONVERTING) == (s->stage == STANDBY_CONVERTING));
 	assert(!is_busy || s->stage != STANDBY_PROMOTED);
@@ -98,7 +104,7 @@ static void enter_standby_stage(struct standby *s, enum standby_stage stage)
 	assert(may_enter_standby_stage(s->stage, stage));
 	s->stage = stage;
 	s->is_round_stale = true;
-	s->env.inventory.target->is_hurried = stage == STANDBY_FORCED;
+	catch_up_hurry(&s->lookout.catch_up, stage == STANDBY_FORCED ? s->asked_at : INSTANT_NEVER);
 	if (!is_round_under_way(s))
 		s->round_at = standby_now(s);
 	check_standby(s);
@@ -108,8 +114,26 @@ static void enter_standby_stage(struct standby *s, enum standby_stage stage)
 
 struct standby_status standby_status(const struct standby *s)
 {
-	return (struct standby_status){ s->stage, s->history, s->point,
-		instant_between(s->current_at, standby_now(s)), s->failures > 0 };
+	return (struct standby_status){ s->stage, s->view.history, s->view.point,
+		instant_between(s->current_at, standby_now(s)), s->view.has_failed || s->is_overtaken };
+}
+
+/* Appends why the state may lack writes, if there is a reason. */
+static void explain_standby_lack(const struct view *v, struct buf *to)
+{
+	const bool is_behind = v->rival.standing == RIVAL_AHEAD && !v->rival.is_unjudged;
+
+	if (v->has_failed)
+		buf_append(to, buf_bytes(&v->why));
+	if (v->has_failed && v->horizon.revision > v->point.revision)
+		buf_printf(to, "; the primary had reached %s", chain_describe_point(v->horizon).text);
+	if (is_behind)
+		buf_printf(to,
+		    "%sthe history %s is newer than %s; to follow it, name it at the end of [backup] follow",
+		    v->has_failed ? "; " : "", chain_history_name(v->rival.history).text,
+		    chain_history_name(v->history).text);
+	else if (v->rival.standing == RIVAL_AHEAD)
+		buf_printf(to, "; the history %s may be newer", chain_history_name(v->rival.history).text);
 }
 
 static void show_standby(const struct standby *s)
@@ -122,6 +146,11 @@ static void show_standby(const struct standby *s)
 	else
 		buf_printf(&text, STANDBY_TEXT " at %s, %.1f s behind its target",
 		    chain_describe_point(now.point).text, (double)now.lag.ns / 1e9);
+	if (s->is_overtaken)
+		buf_printf(
+		    &text, "; the history %s has taken over", chain_history_name(s->view.rival.history).text);
+	else if (!now.is_stuck && s->view.has_heartbeat && instant_passed(s->view.overdue_at, s->current_at))
+		buf_append_text(&text, "; the primary's heartbeat is overdue");
 	if (now.is_stuck)
 		buf_append_text(&text, STANDBY_FAILURE_TEXT);
 	metric_set(s->env.metrics->standby, 1);
@@ -146,41 +175,134 @@ __attribute__((format(printf, 3, 4))) static void end_promotion(
 
 /* --- a promotion --- */
 
-/* A standby cannot stop the primary. All that it can know is that nothing has arrived for a while. */
-static void judge_promotion(struct standby *s, bool has_advanced)
+static struct instant end_of_silence(const struct standby *s)
 {
 	const struct instant quiet_at =
-	    instant_add(instant_add(s->asked_at, s->o.interval), span_ms(QUIET_MS));
-	const struct chain_text point = chain_describe_point(s->point);
+	    instant_add(instant_add(s->asked_at, s->o.interval), span_ms(STANDBY_QUIET_MS));
 
-	if (s->is_round_stale && s->failures == 0)
+	return instant_passed(s->view.overdue_at, quiet_at) ? quiet_at : s->view.overdue_at;
+}
+
+static void tell_of_silence(struct standby *s)
+{
+	const struct instant now = standby_now(s), end = end_of_silence(s);
+	char text[160];
+
+	if (!instant_passed(s->tell_at, now))
 		return;
-	if (s->point.index == 0)
-		end_promotion(s, EX_TEMPFAIL, "it has no state: %s", buf_text(&s->why));
-	else if (s->stage == STANDBY_FORCED)
+	s->tell_at = instant_add(now, span_ms(TELL_MS));
+	snprintf(text, sizeof(text), "the standby waits another %" PRIu32 " s for %s",
+	    instant_seconds_until(end, now),
+	    end.ns == s->view.overdue_at.ns ? "the primary's heartbeat to be overdue"
+					    : "the target to stay quiet");
+	s->env.tell(s->env.arg, text);
+}
+
+/* Appends the reason, if the last round forbids a promotion that is not forced. */
+static void object_to_promotion(const struct standby *s, struct buf *to)
+{
+	const struct view *v = &s->view;
+	const struct chain_text point = chain_describe_point(v->point);
+
+	if (v->has_failed || v->rival.standing == RIVAL_AHEAD) {
+		buf_printf(to, "it is at %s, and cannot catch up: ", point.text);
+		explain_standby_lack(v, to);
+	} else if (v->finding == STANDBY_FINDS_MEMBER) {
+		buf_append_text(to, "the primary still ships or serves, because its member ");
+		buf_append(to, buf_bytes(&v->who));
+		buf_append_text(to, " answers: stop it first");
+	} else if (v->shows_life && s->stage != STANDBY_ASKED) {
+		buf_printf(to, "the primary still ships, last %s: stop it first",
+		    chain_describe_point(v->horizon).text);
+	}
+}
+
+/* A standby cannot stop the primary. All that it can know is that the primary has shown no life for a while. */
+static void judge_promotion(struct standby *s)
+{
+	const struct instant now = standby_now(s);
+	const bool has_waited = span_to_ms(instant_between(s->asked_at, now)) >= FORCED_FAILURE_MS;
+	struct buf objection = { 0 };
+
+	if (s->is_round_stale && !(s->view.has_failed && has_waited))
+		return;
+	if (s->stage != STANDBY_FORCED)
+		object_to_promotion(s, &objection);
+	if (s->view.point.index == 0)
+		end_promotion(s, EX_TEMPFAIL, "it has no state: %s", buf_text(&s->view.why));
+	else if (objection.size > 0)
+		end_promotion(s, EX_TEMPFAIL, "%s" FORCE_ADVICE, buf_text(&objection));
+	else if (s->stage == STANDBY_FORCED || s->stage == STANDBY_CONFIRMING)
 		enter_standby_stage(s, STANDBY_CONVERTING);
-	else if (s->failures > 0)
-		end_promotion(s, EX_TEMPFAIL, "it is at %s, and cannot catch up: %s" FORCE_ADVICE, point.text,
-		    buf_text(&s->why));
 	else if (s->stage == STANDBY_ASKED)
 		enter_standby_stage(s, STANDBY_WATCHING);
-	else if (has_advanced)
-		end_promotion(s, EX_TEMPFAIL, "the primary still ships, last %s: stop it first" FORCE_ADVICE,
-		    point.text);
-	else if (s->stage == STANDBY_CONFIRMING)
-		enter_standby_stage(s, STANDBY_CONVERTING);
-	else if (instant_passed(quiet_at, standby_now(s)))
+	else if (instant_passed(end_of_silence(s), now))
 		enter_standby_stage(s, STANDBY_CONFIRMING);
+	if (s->stage == STANDBY_WATCHING)
+		tell_of_silence(s);
+	buf_free(&objection);
+}
+
+/* Appends what the standby lacks, and what it could not make sure of. */
+static void qualify_promotion(struct view *v, struct buf *to)
+{
+	if (v->has_failed || v->rival.standing == RIVAL_AHEAD) {
+		buf_append_text(to, "; later writes may be lost: ");
+		explain_standby_lack(v, to);
+	} else if (v->rival.standing == RIVAL_DATED_EARLIER) {
+		buf_printf(to, "; the history %s is known to be older only by its dates",
+		    chain_history_name(v->rival.history).text);
+	}
+	buf_append(to, buf_bytes(&v->doubts));
+	if (v->finding == STANDBY_FINDS_UNKNOWN)
+		buf_printf(to,
+		    "; something listens in place of the member %s: make sure that the member is off",
+		    buf_text(&v->who));
 }
 
 static void conclude_promotion(struct standby *s)
 {
-	if (s->round.result != ERR_OK)
+	if (!s->round.has_converted) {
 		end_promotion(s, EX_CONFIG, "new revisions follow from the clock, and that is wrong: set it");
-	else
-		end_promotion(s, EX_OK, "promoted at %s: %s%s%s", chain_describe_point(s->point).text,
-		    buf_text(&s->round.text), s->failures > 0 ? "; later writes may be lost: " : "",
-		    s->failures > 0 ? buf_text(&s->why) : "");
+		return;
+	}
+	qualify_promotion(&s->view, &s->round.cluster);
+	end_promotion(s, EX_OK, "promoted at %s: %s", chain_describe_point(s->view.point).text,
+	    buf_text(&s->round.cluster));
+}
+
+/* --- the lag --- */
+
+/* Until a round has succeeded, only dates tell since when the state may lack something. The earlier one counts. */
+static void date_standby_state(struct standby *s)
+{
+	const uint64_t now_ms = s->env.wall_clock(s->env.arg);
+	const uint64_t dates[] = { s->view.point.time_ms, s->view.current_ms };
+	const struct instant now = standby_now(s);
+
+	s->surveyed_at = INSTANT_NEVER;
+	s->current_at = s->started_at;
+	for (size_t i = 0; i < sizeof(dates) / sizeof(dates[0]); i++)
+		if (dates[i] != 0 && dates[i] < now_ms)
+			s->current_at = instant_least(
+			    s->current_at, instant_add(now, span_ms(-(int64_t)(now_ms - dates[i]))));
+}
+
+/* Two living clusters may share a target. Then neither has taken over while both show life. */
+static void measure_standby_lag(struct standby *s, bool has_gone_back)
+{
+	const struct view *v = &s->view;
+
+	s->is_overtaken = v->rival.standing == RIVAL_AHEAD && !v->rival.is_unjudged &&
+			  (!v->rival.is_neighbour || instant_passed(v->overdue_at, standby_now(s)));
+	if (!v->has_failed && !s->is_overtaken) {
+		s->current_at = s->round.began;
+		s->surveyed_at = v->has_surveyed ? s->round.began : s->surveyed_at;
+	} else if (has_gone_back || s->surveyed_at.ns == INSTANT_NEVER.ns) {
+		date_standby_state(s);
+	} else if (s->is_overtaken) {
+		s->current_at = s->surveyed_at;
+	}
 }
 
 /* --- rounds --- */
@@ -192,46 +314,38 @@ static void run_standby_round(void *arg, struct jobs *jobs)
 
 	(void)jobs;
 	if (r->stage == STANDBY_CONVERTING)
-		r->result = s->env.convert(s->env.arg, &s->catch_up.state, &r->text) ? ERR_OK : ERR_CONFLICT;
+		r->has_converted = s->env.convert(s->env.arg, &s->lookout.catch_up.state, &r->cluster);
 	else
-		r->result = catch_up_run(&s->catch_up, r->stage != STANDBY_FOLLOWING);
+		lookout_run(&s->lookout, r->stage, &r->view);
 }
 
 static void begin_standby_round(struct standby *s)
 {
-	s->catch_up.playback.identities = s->o.identities;
+	s->lookout.catch_up.playback.identities = s->o.identities;
 	s->round.stage = s->stage;
 	s->round.began = standby_now(s);
-	buf_clear(&s->round.text);
 	s->round_at = INSTANT_NEVER;
 	s->is_round_stale = false;
 	lane_submit(s->lane, &s->round.job);
 }
 
-/* After a bad file the state may lie beyond the last good point. */
-static void note_standby_point(struct standby *s)
+static void take_standby_view(struct standby *s)
 {
-	const struct kv *kv = s->catch_up.state.kv;
+	const struct standby_status before = standby_status(s);
+	struct buf why = { 0 };
 
-	s->history = s->catch_up.playback.inventory.history;
-	s->point = kv != NULL ? s->catch_up.playback.reached : (struct backup_point){ 0 };
-	s->point.revision = kv != NULL ? kv_meta(kv)->revision : 0;
-}
-
-static void note_standby_result(struct standby *s)
-{
-	const bool has_failed = s->round.result != ERR_OK;
-
-	buf_clear(&s->why);
-	if (has_failed)
-		buf_append(&s->why, buf_bytes(&s->env.inventory.target->why));
-	if (!has_failed && s->failures > 0)
+	view_free(&s->view);
+	s->view = s->round.view;
+	s->round.view = (struct view){ 0 };
+	s->failures = s->view.has_failed ? s->failures + 1 : 0;
+	measure_standby_lag(s, s->view.point.index < before.point.index);
+	explain_standby_lack(&s->view, &why);
+	if (!standby_status(s).is_stuck && before.is_stuck)
 		log_info("the standby follows its target again");
-	if (!has_failed)
-		s->current_at = s->round.began;
-	else if (log_limit_allows(&s->failure_lines, standby_now(s), LOG_LIMIT_REFUSALS))
-		log_warnx("the standby cannot follow its target reason=\"%s\"", buf_text(&s->why));
-	s->failures = has_failed ? s->failures + 1 : 0;
+	if (standby_status(s).is_stuck &&
+	    log_limit_allows(&s->failure_lines, standby_now(s), LOG_LIMIT_REFUSALS))
+		log_warnx("the standby cannot follow its target reason=\"%s\"", buf_text(&why));
+	buf_free(&why);
 }
 
 static struct instant time_next_round(const struct standby *s)
@@ -249,18 +363,15 @@ static struct instant time_next_round(const struct standby *s)
 static void on_standby_round_done(void *arg, struct job *job)
 {
 	struct standby *s = arg;
-	const uint64_t before = s->point.index;
 
 	(void)job;
-	if (s->stage != STANDBY_CONVERTING) {
-		note_standby_point(s);
-		note_standby_result(s);
-	}
+	if (s->stage != STANDBY_CONVERTING)
+		take_standby_view(s);
 	s->round_at = time_next_round(s);
 	if (s->stage == STANDBY_CONVERTING)
 		conclude_promotion(s);
 	else if (s->stage != STANDBY_FOLLOWING)
-		judge_promotion(s, s->point.index != before);
+		judge_promotion(s);
 	standby_tick(s);
 }
 
@@ -291,7 +402,7 @@ void standby_promote(struct standby *s, bool forces)
 {
 	if (s->stage >= STANDBY_CONVERTING)
 		return;
-	s->asked_at = standby_now(s);
+	s->asked_at = s->tell_at = standby_now(s);
 	enter_standby_stage(s, forces ? STANDBY_FORCED : STANDBY_ASKED);
 	standby_tick(s);
 }
@@ -310,10 +421,9 @@ struct standby *standby_new(const struct standby_options *o, const struct standb
 	s->o = *o;
 	s->lane = env->lanes->make(env->lanes, "standby",
 	    (struct lane_work){ run_standby_round, on_standby_round_done, s }, span_ms(0));
-	catch_up_open(&s->catch_up, &s->env, o);
-	note_standby_point(s);
-	s->current_at = s->round_at = standby_now(s);
-	env->inventory.target->is_hurried = false;
+	lookout_open(&s->lookout, &s->env, o, &s->view);
+	s->started_at = s->round_at = standby_now(s);
+	date_standby_state(s);
 	env->wake(env->arg, s->round_at);
 	return s;
 }
@@ -321,8 +431,9 @@ struct standby *standby_new(const struct standby_options *o, const struct standb
 void standby_free(struct standby *s)
 {
 	lane_free(s->lane);
-	catch_up_close(&s->catch_up);
-	buf_free(&s->round.text);
-	buf_free(&s->why);
+	lookout_close(&s->lookout);
+	view_free(&s->view);
+	view_free(&s->round.view);
+	buf_free(&s->round.cluster);
 	free(s);
 }

@@ -13,6 +13,9 @@
  */
 struct standby;
 
+/* Beyond the interval, a promotion waits at least this long. It is more than another node of the primary needs to step in. */
+#define STANDBY_QUIET_MS 4000
+
 enum standby_stage {
 	STANDBY_FOLLOWING,
 	/* A promotion passes these three in order. A refusal, or a client that leaves, leads back to the first stage. */
@@ -71,7 +74,7 @@ struct standby_status {
 	struct backup_history history;
 	struct backup_point point; /* zeros: there is no state */
 	struct span lag;
-	bool is_stuck; /* it cannot follow */
+	bool is_stuck; /* it cannot follow, or another history has taken over */
 };
 
 /* Opens the state in force, and asks for its first tick. */

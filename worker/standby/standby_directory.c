@@ -3,7 +3,11 @@
 #include <sysexits.h>
 
 #include "common/ipc/promotion.h"
+#include "worker/replica/datadir/checked_file.h"
 #include "worker/worker.h"
+
+#define SIGHTINGS "standby.sightings"
+#define SIGHTINGS_BYTES_MAX ((size_t)16 << 20)
 
 void standby_directory_must_keep(const struct standby_directory *d, enum err e)
 {
@@ -28,6 +32,21 @@ struct backup_history standby_directory_history(const struct standby_directory *
 									       : (struct backup_history){ 0 };
 }
 
+void standby_directory_note_sightings(struct standby_directory *d, struct bytes sightings)
+{
+	struct buf record = { 0 };
+
+	buf_append(&record, sightings);
+	/* After an error the former ones stay, as after a longer absence. */
+	checked_file_save(d->offline.disk, SIGHTINGS, &record);
+}
+
+void standby_directory_sightings(const struct standby_directory *d, struct buf *to)
+{
+	if (checked_file_read(d->offline.disk, SIGHTINGS, SIGHTINGS_BYTES_MAX, to) != ERR_OK)
+		buf_clear(to);
+}
+
 static void finish_promotion(struct standby_directory *d, struct kv *kv, struct table *t)
 {
 	standby_directory_must_keep(d, kv_date_move(kv, base_time_ms()));
@@ -37,6 +56,7 @@ static void finish_promotion(struct standby_directory *d, struct kv *kv, struct 
 	tables_close(d->offline.tables, t);
 	standby_directory_must_keep(
 	    d, new_cluster_finish(&d->plan, d->offline.disk, d->offline.conf->log_segment));
+	disk_unlink(d->offline.disk, SIGHTINGS);
 	disk_unlink(d->offline.disk, PROMOTION_SOCKET);
 }
 

@@ -16,10 +16,13 @@ struct standby_directory {
 
 /* Borrows the configuration, and completes an interrupted promotion. No state stays open. False: the directory has a cluster. */
 bool standby_directory_open(struct standby_directory *d, const struct conf *c);
-/* These three serve struct standby_env and struct standby_options. */
+/* These serve struct standby_env and struct standby_options. */
 void standby_directory_must_keep(const struct standby_directory *d, enum err e);
 void standby_directory_note_history(struct standby_directory *d, struct backup_history h);
 struct backup_history standby_directory_history(const struct standby_directory *d);
+void standby_directory_note_sightings(struct standby_directory *d, struct bytes sightings);
+/* Appends nothing if their file is missing or damaged. */
+void standby_directory_sightings(const struct standby_directory *d, struct buf *to);
 /* Makes the state a cluster of one node, and closes it. False: the clock allows no safe revision, which is logged. */
 bool standby_directory_promote(struct standby_directory *d, struct standby_state *s);
 

@@ -4,6 +4,7 @@
 
 #include "common/os/lane_thread.h"
 #include "worker/offline/target_input.h"
+#include "worker/standby/member_probe.h"
 #include "worker/standby/promoter.h"
 #include "worker/standby/refusals.h"
 #include "worker/standby/standby_directory.h"
@@ -61,6 +62,17 @@ static void note_directory_history(void *arg, struct backup_history h)
 	standby_directory_note_history(&((struct standby_worker *)arg)->directory, h);
 }
 
+static void note_directory_sightings(void *arg, struct bytes sightings)
+{
+	standby_directory_note_sightings(&((struct standby_worker *)arg)->directory, sightings);
+}
+
+static enum standby_finding probe_primary(void *arg, uint64_t cluster, struct bytes members, struct buf *who)
+{
+	(void)arg;
+	return member_probe_run(cluster, members, who);
+}
+
 static bool convert_standby_state(void *arg, struct standby_state *state, struct buf *description)
 {
 	struct standby_worker *s = arg;
@@ -89,6 +101,11 @@ static void publish_standby_text(void *arg, const char *text)
 	    s->worker->supervisor, &(struct ipc_membership){ MEMBERSHIP_FOLLOWS, bytes_text(text) });
 }
 
+static void tell_promoter(void *arg, const char *text)
+{
+	promoter_tell(&((struct standby_worker *)arg)->promoter, text);
+}
+
 static void reply_to_promoter(void *arg, int status, const char *text)
 {
 	struct standby_worker *s = arg;
@@ -107,7 +124,8 @@ static void on_standby_timer(void *arg)
 
 static void follow_target(struct standby_worker *s)
 {
-	const struct standby_options options = { .interval = s->conf->backup_interval,
+	struct buf sightings = { 0 };
+	struct standby_options options = { .interval = s->conf->backup_interval,
 		.identities = s->input.playback.identities,
 		.history = standby_directory_history(&s->directory) };
 	const struct standby_env env = { .inventory = s->input.playback.inventory,
@@ -118,14 +136,20 @@ static void follow_target(struct standby_worker *s)
 		.wall_clock = read_standby_wall_clock,
 		.must_keep = must_keep_directory,
 		.note_history = note_directory_history,
+		.note_sightings = note_directory_sightings,
+		.probe = probe_primary,
 		.convert = convert_standby_state,
 		.wake = set_standby_timer,
 		.show = publish_standby_text,
+		.tell = tell_promoter,
 		.reply = reply_to_promoter,
 		.arg = s };
 
 	s->tick = loop_timer_new(s->worker->loop, on_standby_timer, s);
+	standby_directory_sightings(&s->directory, &sightings);
+	options.sightings = buf_bytes(&sightings);
 	s->standby = standby_new(&options, &env);
+	buf_free(&sightings);
 	log_info("this node is a standby of %s", s->conf->backup_follow);
 	promoter_listen(&s->promoter, s->worker->loop, s->conf->node_data, s->standby);
 	standby_tick(s->standby);
