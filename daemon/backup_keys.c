@@ -14,7 +14,7 @@ static const struct conf_option *next_backup_key(const struct conf *c, size_t *n
 	return o;
 }
 
-static void read_backup_key(struct conf *c, const struct conf_option *o, const struct conf *running)
+static void load_backup_key(struct conf *c, const struct conf_option *o, const struct conf *running)
 {
 	struct conf_file *f = conf_file_of(c, o);
 	const struct conf_file *old = running != NULL ? conf_file_of(running, o) : NULL;
@@ -34,6 +34,20 @@ static void read_backup_key(struct conf *c, const struct conf_option *o, const s
 		buf_append(&f->content, buf_bytes(&old->content));
 		f->writer = old->writer;
 	}
+}
+
+static void read_backup_key(struct conf *c, const struct conf_option *o, const struct conf *running)
+{
+	struct conf_file *f = conf_file_of(c, o);
+	struct buf why = { 0 };
+
+	load_backup_key(c, o, running);
+	if (f->path[0] != '\0' && credentials_check_size(c, &why) != ERR_OK) {
+		buf_clear(&f->content);
+		buf_clear(&f->problem);
+		buf_move(&f->problem, &why);
+	}
+	buf_free(&why);
 }
 
 static void log_backup_key(const struct conf *c, const struct conf_option *o)

@@ -156,7 +156,7 @@ static enum err clean_credential(struct conf *c, const struct conf_option *o, st
 }
 
 /* The workers get the configuration in one message. */
-static enum err check_message_size(const struct conf *c, struct buf *why)
+enum err credentials_check_size(const struct conf *c, struct buf *why)
 {
 	struct buf message = { 0 };
 	size_t size;
@@ -261,7 +261,7 @@ enum err credentials_check(const struct conf *c, const struct conf *running, str
 {
 	enum err e;
 
-	if ((e = check_message_size(c, why)) != ERR_OK || (e = tls_check(c, why)) != ERR_OK ||
+	if ((e = credentials_check_size(c, why)) != ERR_OK || (e = tls_check(c, why)) != ERR_OK ||
 	    (e = backup_check_options(c, why)) != ERR_OK ||
 	    (e = check_authorities(c, running, why)) != ERR_OK || running == NULL)
 		return e;

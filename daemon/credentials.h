@@ -24,6 +24,8 @@ enum err credentials_check(const struct conf *c, const struct conf *running, str
 enum err credentials_read_for_target(struct conf *c, const char *url, struct buf *why);
 /* Reads one of those, if it is named, without a check of its content. The sentence in *reason does not name the option. */
 enum err credentials_read_file(struct conf *c, const struct conf_option *o, struct buf *reason);
+/* A part of the second half: does the configuration fit into its message, with all files? */
+enum err credentials_check_size(const struct conf *c, struct buf *why);
 
 /* Sets the metrics of the certificates, and logs those that are not valid now or expire within 14 days. */
 void credentials_report(const struct conf *c, struct metrics *m);

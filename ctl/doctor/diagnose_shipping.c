@@ -49,7 +49,7 @@ void diagnose_shipping(const struct exam *x, json_t *found)
 	for (const struct patient *p = x->patients; p < x->patients + x->census.count; p++)
 		if (series_value(p->metrics, "holdfast_backup_credentials_failing") > 0)
 			findings_add(found, FINDING_BACKUP_CREDENTIALS, p->site->name,
-			    "cannot read or renew the credentials of the continuous backup");
+			    "has missing, wrong or expiring credentials for the continuous backup");
 	compare_shipping_option(x, "target", found);
 	compare_shipping_option(x, "recipients", found);
 	compare_shipping_option(x, "retention", found);

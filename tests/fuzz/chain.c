@@ -6,10 +6,30 @@
 #include "tests/common/chain_case.h"
 #include "tests/fuzz/common/fuzz.h"
 #include "worker/backup/chain/delta.h"
+#include "worker/backup/target/credential_fetch.h"
 #include "worker/backup/target/xml.h"
 #include "worker/kv/hash.h"
 
 enum { PLAIN_FILE, ENCRYPTED_FILE, CONTENT, PAYLOADS, TEXT, WAYS };
+
+static void read_as_credentials(struct bytes input, const char *text)
+{
+	struct credential_fetch f = { 0 };
+	struct buf words = { 0 };
+
+	if ((f.profile = s3_profile_read(input, &f.why)) != NULL)
+		assert((f.profile->key_id != NULL) + (f.profile->process != NULL) +
+			   (f.profile->token_file != NULL) ==
+		       1);
+	else
+		f.profile = xcalloc(1, sizeof(*f.profile));
+	if (credential_take_json(&f, input) == ERR_OK || credential_take_xml(&f, input) == ERR_OK)
+		assert(f.profile->secret != NULL && strpbrk(f.profile->key_id, "\r\n") == NULL);
+	credential_split_command(text, &words);
+	s3_profile_free(f.profile);
+	buf_free(&f.why);
+	buf_free(&words);
+}
 
 static void read_as_text(const struct chain_case *c, struct bytes input)
 {
@@ -26,7 +46,7 @@ static void read_as_text(const struct chain_case *c, struct bytes input)
 	restore_parse_goal(text, CHAIN_CASE_TIME_MS, &goal);
 	age_parse_recipients(text, &keys, &why);
 	age_parse_identities(input, &keys, &why);
-	s3_profile_free(s3_profile_read(input, &why));
+	read_as_credentials(input, text);
 	free(xml_find(input, "/Error/Code"));
 	buf_free(&why);
 	free(text);

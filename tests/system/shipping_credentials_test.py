@@ -161,6 +161,14 @@ def test_the_old_file_does_not_serve_a_new_target(nodes, s3):
     assert not any(key.startswith("other") for key in s3.objects)
 
 
+def test_keys_that_s3_refuses_are_reported_until_it_takes_them(nodes, s3):
+    target = Target(nodes, URL, s3.credentials(aws_secret_access_key="new"))
+    node = nodes.node(**target.options).start()
+    put(node, "a"), wait_failing(node, 1)
+    s3.secret = "new"
+    wait_shipped(node), wait_failing(node, 0)
+
+
 def test_a_missing_ca_bundle_is_reported_until_it_comes(nodes):
     bundle = pathlib.Path(nodes.directory, "ca.pem")
     text = f"aws_access_key_id = a\naws_secret_access_key = b\nendpoint_url = https://127.0.0.1:1\nca_bundle = {bundle}"

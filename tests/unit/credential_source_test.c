@@ -228,8 +228,10 @@ static void keys_are_kept_until_they_are_refused(void **state)
 	assert_string_equal(get(), "2");
 	assert_true(is_failing());
 	write_command(COUNTING(""));
-	await(!is_failing());
-	assert_string_equal(get(), "3");
+	await(strcmp(get(), "3") == 0);
+	assert_true(is_failing());
+	credential_source_confirm(source);
+	assert_false(is_failing());
 	s3_profile_free(first);
 }
 

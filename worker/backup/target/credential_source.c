@@ -20,6 +20,8 @@
 /* Between fetches that fail. It doubles. */
 #define PAUSE_MS_LEAST 500
 #define PAUSE_MS_MOST 30000
+/* How long a refusal of S3 counts as a failure. A node that does not ship may never ask again. */
+#define REFUSAL_MS ((int64_t)10 * 60 * 1000)
 
 struct credential_source {
 	pthread_t thread;
@@ -36,6 +38,8 @@ struct credential_source {
 	/* The result of the last fetch that has succeeded; or NULL. */
 	struct s3_profile *current;
 	struct instant expires;
+	/* In the future if S3 has refused these keys, and there were no others. */
+	struct instant refused_until;
 	/* The result of the last fetch, or of the file if that is not usable. */
 	enum err failure;
 	struct buf why;
@@ -61,9 +65,9 @@ static void await_credential_change(struct credential_source *s, int64_t ms)
 static void show_credential_state(struct credential_source *s)
 {
 	if (s->metrics != NULL)
-		metric_set(
-		    s->metrics->backup_credentials_failing, s->failure != ERR_OK || s->file.problem.size > 0);
-	thread_must(pthread_cond_broadcast(&s->changed));
+		metric_set(s->metrics->backup_credentials_failing,
+		    s->failure != ERR_OK || s->file.problem.size > 0 ||
+			!instant_passed(s->refused_until, clock_now()));
 }
 
 /* --- the thread --- */
@@ -174,7 +178,7 @@ static void renew_keys(struct credential_source *s)
 	s->is_fetching = false;
 	if (!f->is_cancelled)
 		note_fetch_result(s, e == ERR_OK ? take_fetched_keys(s) : e);
-	show_credential_state(s);
+	thread_must(pthread_cond_broadcast(&s->changed));
 	s3_profile_free(f->profile);
 	buf_free(&f->why);
 	free(path);
@@ -186,6 +190,7 @@ static void *run_credential_source(void *arg)
 
 	thread_must(pthread_mutex_lock(&s->lock));
 	while (!s->is_closing) {
+		show_credential_state(s);
 		if (instant_passed(s->due, clock_now()))
 			renew_keys(s);
 		else
@@ -220,6 +225,7 @@ static void take_credential_file(struct credential_source *s, const struct conf_
 		s->wanted = s3_profile_read(buf_bytes(&file->content), &s->why);
 	s->failure = s->wanted != NULL ? ERR_OK : ERR_IO;
 	s->failures = 0;
+	s->refused_until = clock_now();
 	s->due = s->wanted != NULL ? clock_now() : INSTANT_NEVER;
 }
 
@@ -238,6 +244,7 @@ void credential_source_load(struct credential_source *s, const struct conf_file 
 	buf_clear(&s->file.problem);
 	buf_append(&s->file.problem, buf_bytes(&file->problem));
 	show_credential_state(s);
+	thread_must(pthread_cond_broadcast(&s->changed));
 	thread_must(pthread_mutex_unlock(&s->lock));
 }
 
@@ -341,7 +348,17 @@ bool credential_source_replace(
 	/* After a failure the next fetch is due already. */
 	if (s->failure == ERR_OK && !has_other_keys(s, refused))
 		s->due = clock_now();
-	has_others = await_other_keys(s, t, refused);
+	if (!(has_others = await_other_keys(s, t, refused)))
+		s->refused_until = instant_add(clock_now(), span_ms(REFUSAL_MS));
+	show_credential_state(s);
 	thread_must(pthread_mutex_unlock(&s->lock));
 	return has_others;
+}
+
+void credential_source_confirm(struct credential_source *s)
+{
+	thread_must(pthread_mutex_lock(&s->lock));
+	s->refused_until = clock_now();
+	show_credential_state(s);
+	thread_must(pthread_mutex_unlock(&s->lock));
 }

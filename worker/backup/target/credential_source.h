@@ -28,5 +28,7 @@ enum err credential_source_get(struct credential_source *s, struct target *t, st
  * keys now. It waits as credential_source_get() does. */
 bool credential_source_replace(
     struct credential_source *s, struct target *t, const struct s3_profile *refused);
+/* S3 has served a request, so earlier refusals count no more. */
+void credential_source_confirm(struct credential_source *s);
 
 #endif

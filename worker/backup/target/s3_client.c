@@ -312,6 +312,8 @@ enum err s3_send(struct s3_client *c, const struct s3_request *q)
 	c->answer = x.answer;
 	buf_free(&x.version);
 	s3_profile_free(x.profile);
+	if (x.e == ERR_OK)
+		credential_source_confirm(c->credentials);
 	/* A sink explains its own error. */
 	return c->answer.why.size > 0 ? target_fail(c->target, x.e, "%s", buf_text(&c->answer.why)) : x.e;
 }
