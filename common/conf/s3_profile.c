@@ -235,7 +235,7 @@ static void choose_profile(struct profile_reader *r)
 	bool has_several = false;
 
 	for (struct profile_line l = { .next = r->text }; take_profile_line(&l);) {
-		r->refers_to_services |= text_is(l.name, "services");
+		r->refers_to_services |= text_is(l.name, "services") && l.value.size > 0;
 		if (l.kind != SECTION_PROFILE)
 			continue;
 		has_several |= only.size > 0 && !bytes_equal(only, l.section);
@@ -303,7 +303,7 @@ static bool read_profile_file(struct profile_reader *r)
 	for (struct profile_line l = { .next = r->text }; take_profile_line(&l);) {
 		if (!is_in_wanted_services(r, &l))
 			continue;
-		r->has_services = true;
+		r->has_services |= l.value.size > 0;
 		if (find_service_endpoint(p, &l) != NULL)
 			s3_profile_set(find_service_endpoint(p, &l), l.value);
 		else if (l.text.size > 0 && l.name.size == 0)
@@ -385,7 +385,7 @@ static bool check_unused_addresses(struct profile_reader *r)
 		if ((problem = explain_unused_address(r, &l)) != NULL && !is_address_in_use(p, l.value))
 			return refuse_profile_line(r, &l, problem);
 	if (p->services != NULL && !r->has_services && !r->file_has_endpoint) {
-		buf_append_text(&r->problem, "services names no section [services NAME] of the file");
+		buf_append_text(&r->problem, "services names no section [services NAME] with a setting");
 		return false;
 	}
 	for (const char *const *name = foreign_endpoint_variables; *name != NULL; name++) {

@@ -136,7 +136,11 @@ static void an_address_that_would_be_passed_over_is_refused(void **state)
 			free(file);
 		}
 		expect_way(OURS "services = y\n[services x]\ns3 =\n endpoint_url = http://a",
-		    "services names no section [services NAME] of the file");
+		    "services names no section [services NAME] with a setting");
+		expect_way(OURS "services = x\n[services x]\ns3 =\n",
+		    "services names no section [services NAME] with a setting");
+		expect_way(OURS "services =\n[services x]\ns3 =\n endpoint_url = http://a",
+		    "line 7 has an address, but the profile lacks services = NAME");
 		expect_way(OURS "[services x]\ns3 =\n endpoint_url = http://a",
 		    "line 6 has an address, but the profile lacks services = NAME");
 		expect_way(OURS "services = x\n[services x]\nendpoint_url = http://a",

@@ -68,7 +68,7 @@ bool credential_split_command(const char *command, struct buf *words)
 
 		for (; *at != '\0' && (quote != '\0' || !isblank((uint8_t)*at)); at++) {
 			if (quote != '\0' ? *at == quote : *at == '"' || *at == '\'') {
-				quote = quote != '\0' ? '\0' : *at;
+				quote = (char)(quote != '\0' ? '\0' : *at);
 				continue;
 			}
 			if (*at == '\\' && at[1] != '\0' &&

@@ -30,7 +30,8 @@ static bool is_trusted_writer(uint32_t writer)
 /* Returns the path of the program, which the caller frees. */
 static char *find_credential_program(const char *name)
 {
-	const char *folders = getenv("PATH") != NULL ? getenv("PATH") : "/usr/local/bin:/usr/bin:/bin";
+	const char *variable = getenv("PATH");
+	const char *folders = variable != NULL ? variable : "/usr/local/bin:/usr/bin:/bin";
 
 	for (size_t size; strchr(name, '/') == NULL && *folders != '\0';
 	     folders += size + (folders[size] == ':')) {

@@ -281,7 +281,8 @@ void credential_source_free(struct credential_source *s)
 	if (s == NULL)
 		return;
 	thread_must(pthread_mutex_lock(&s->lock));
-	s->is_closing = s->fetch.is_cancelled = true;
+	s->is_closing = true;
+	s->fetch.is_cancelled = true;
 	thread_must(pthread_cond_broadcast(&s->changed));
 	thread_must(pthread_mutex_unlock(&s->lock));
 	thread_must(pthread_join(s->thread, NULL));
