@@ -156,6 +156,7 @@ void chain_log_beat(struct chain_log *l)
 {
 	struct heartbeat h = { chain_log_point(l), .sequence = l->now_ms, .period_ms = PERIOD_MS };
 
-	h.complete.time_ms = l->now_ms + (uint64_t)l->shipper_lead_ms;
+	h.written_ms = h.complete.time_ms;
+	h.complete.time_ms = l->now_ms + (uint64_t)MIN(l->leader_lead_ms, l->shipper_lead_ms);
 	heartbeat_write(&l->inventory, &h);
 }

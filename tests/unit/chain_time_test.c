@@ -300,13 +300,19 @@ static void wait_in_vain(struct playback *p, unsigned ms)
 	waited_ms += ms;
 }
 
-/* The cluster ships what it has, after three seconds. */
+/* The cluster ships what it has, every three seconds. Just before that, its heartbeat is missing and then empty. */
 static void wait_for_cluster(struct playback *p, unsigned ms)
 {
-	struct chain_log *l = &((struct chain_reader *)p->inventory.target)->log;
+	struct chain_reader *r = (struct chain_reader *)p->inventory.target;
+	struct chain_log *l = &r->log;
 
 	l->now_ms += ms;
-	if ((waited_ms += ms) != 3000)
+	waited_ms += ms;
+	if (waited_ms % 3000 == 2600)
+		mem_files_remove(&r->files, heartbeat_name(l->inventory.history).text);
+	if (waited_ms % 3000 == 2800)
+		mem_files_put(&r->files, heartbeat_name(l->inventory.history).text, bytes_text(""));
+	if (waited_ms % 3000 != 0)
 		return;
 	if (l->shipped < kv_meta(l->kv)->applied_index)
 		chain_log_ship_delta(l);
@@ -351,6 +357,12 @@ static void a_time_after_the_heartbeat_waits_for_the_next_until_that_is_overdue(
 	r->log.now_ms += MINUTE;
 	expect_refusal(r, r->log.now_ms, "does not reach that far");
 	assert_int_equal(waited_ms, 3000);
+
+	/* These heartbeats will not reach the time for a day. */
+	r->log.leader_lead_ms = -DAY;
+	chain_log_beat(&r->log);
+	expect_refusal(r, r->log.now_ms, "does not reach that far");
+	assert_int_equal(waited_ms, 3000 + 9000);
 }
 
 static void a_heartbeat_from_the_future_counts_only_when_it_arrives(void **state)
@@ -358,8 +370,9 @@ static void a_heartbeat_from_the_future_counts_only_when_it_arrives(void **state
 	struct chain_reader *r = *state;
 
 	chain_log_ship_base(&r->log);
-	r->log.shipper_lead_ms = DAY;
+	r->log.leader_lead_ms = r->log.shipper_lead_ms = DAY;
 	chain_log_beat(&r->log);
+	r->log.leader_lead_ms = 0;
 	chain_log_write(&r->log, 1000);
 	expect_refusal(r, r->log.now_ms, "does not reach that far");
 	r->playback.wait = wait_for_cluster;

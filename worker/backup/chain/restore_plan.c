@@ -11,6 +11,7 @@
 
 #define HEARTBEAT_GRACE_MS 5000 /* for its way to the target, and for clocks that differ */
 #define HEARTBEAT_WAIT_MS_MOST 30000
+#define HEARTBEATS_AWAITED_MOST 3 /* the first may have been under way, and their time may lag */
 #define HEARTBEAT_POLL_MS 200
 #define NO_LATER_WRITE                                                                                       \
 	"no later write follows on the target; if the shipping node lagged or its clock was fast, the "      \
@@ -139,34 +140,39 @@ static bool choose_earlier_base(struct restore_plan *plan, struct backup_goal go
 static bool await_heartbeat(struct restore_plan *plan, struct playback *p)
 {
 	const struct heartbeat last = plan->heartbeat;
-	const uint64_t due_ms = MIN(last.complete.time_ms, p->now_ms) + last.period_ms + HEARTBEAT_GRACE_MS;
+	const uint64_t due_ms = MIN(last.written_ms, p->now_ms) + last.period_ms + HEARTBEAT_GRACE_MS;
+	enum err e;
 
 	if (p->wait == NULL || p->goal.time_ms > p->now_ms + HEARTBEAT_GRACE_MS || due_ms <= p->now_ms ||
-	    due_ms - p->now_ms > HEARTBEAT_WAIT_MS_MOST)
+	    due_ms - p->now_ms > HEARTBEAT_WAIT_MS_MOST ||
+	    plan->awaited_heartbeats == HEARTBEATS_AWAITED_MOST)
 		return false;
 	for (struct heartbeat next; p->now_ms < due_ms;) {
 		p->wait(p, HEARTBEAT_POLL_MS);
 		p->now_ms += HEARTBEAT_POLL_MS;
-		if (heartbeat_read(&p->inventory, &next) != ERR_OK)
+		/* Some servers show no file, or an empty one, while it is replaced. */
+		if ((e = heartbeat_read(&p->inventory, &next)) != ERR_OK && e != ERR_DAMAGED)
 			return false;
-		if (next.shipper != last.shipper || next.sequence != last.sequence) {
+		if (next.complete.index != 0 &&
+		    (next.shipper != last.shipper || next.sequence != last.sequence)) {
 			plan->heartbeat = next;
-			return plan->has_seen_heartbeat_change = true;
+			plan->awaited_heartbeats++;
+			return true;
 		}
 	}
 	return false;
 }
 
-/* One from the future shows only that the shipper's clock is fast, unless we have seen it arrive. */
+/* One from the future shows only that the cluster's clocks are fast, unless we have seen it arrive. */
 static bool does_heartbeat_cover_goal(const struct restore_plan *plan, const struct playback *p)
 {
 	const uint64_t time_ms = plan->heartbeat.complete.time_ms;
 
-	return time_ms >= p->goal.time_ms && (plan->has_seen_heartbeat_change || p->now_ms == 0 ||
-						 time_ms <= p->now_ms + HEARTBEAT_GRACE_MS);
+	return time_ms >= p->goal.time_ms &&
+	       (plan->awaited_heartbeats > 0 || p->now_ms == 0 || time_ms <= p->now_ms + HEARTBEAT_GRACE_MS);
 }
 
-/* Without a later write, only the shipper's clock says that the target has all writes up to the time. */
+/* Without a later write, the heartbeat must say that the target has all writes up to the time. The last name only suggests it. */
 static enum err judge_last_write(struct restore_plan *plan, struct playback *p, struct backup_point newest)
 {
 	const bool counts = heartbeat_counts(&plan->heartbeat, newest);
@@ -175,8 +181,7 @@ static enum err judge_last_write(struct restore_plan *plan, struct playback *p, 
 
 	if (counts && does_heartbeat_cover_goal(plan, p)) {
 		snprintf(p->caveat, sizeof(p->caveat),
-		    "no later write follows on the target; its heartbeat says that there was none until %s, "
-		    "by the clock of the shipping node",
+		    "no later write follows on the target; its heartbeat says that there was none until %s",
 		    beat.text);
 	} else if (counts && await_heartbeat(plan, p)) {
 		return ERR_BUSY;

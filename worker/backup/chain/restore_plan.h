@@ -10,7 +10,7 @@ struct restore_plan {
 	size_t base; /* the one to begin with */
 	struct chain chain;
 	struct heartbeat heartbeat;
-	bool has_seen_heartbeat_change;
+	unsigned awaited_heartbeats;
 	bool has_bad_base;
 };
 
