@@ -164,6 +164,8 @@ $(call program,$(1),tools/print_conf,tools/print_conf.c,)
 $(call program,$(1),tools/print_man,tools/print_man.c,)
 $(call program,$(1),tests/bench/ipc,tests/bench/ipc.c,$$(EVENT_LIBS) $$(NNG_LIBS))
 $(call program,$(1),tests/bench/day,tests/bench/day.c tests/common/folder.c $(HEART) $(wildcard worker/store/*.c),$$(DB_LIBS) $$(XXHASH_LIBS))
+$(1)/tests/bench/deltas: $(1)/libkv.a
+$(call program,$(1),tests/bench/deltas,tests/bench/deltas.c tests/common/chain_log.c tests/common/mem_table.c,$(1)/libcommon.a $$(XXHASH_LIBS) $$(OPENSSL_LIBS) $$(DB_LIBS) $$(ZSTD_LIBS))
 $(call program,$(1),tests/nemesis/delay,tests/nemesis/delay.c,-lnetfilter_queue)
 $(call program,$(1),tests/system/tool/rot,tests/system/tool/rot.c $(filter worker/kv/%,$(HEART)) $(wildcard worker/store/*.c),$$(DB_LIBS) $$(XXHASH_LIBS))
 $(call program,$(1),tests/system/tool/uncount,tests/system/tool/uncount.c $(filter worker/kv/%,$(HEART)) $(wildcard worker/store/*.c),$$(DB_LIBS) $$(XXHASH_LIBS))

@@ -11,10 +11,14 @@ import sys
 import time
 
 from machine import Cluster, cpu_seconds, show_machine
-from nodes import ROOT, kill_those, wait_until
+from nodes import BUILD, ROOT, kill_those, wait_until
 from offline import offline
 from s3_mock import BUCKET, S3
+<<<<<<< HEAD
 from shipping import Target, make_identity, put, wait_shipped
+=======
+from shipping import Target, put, wait_shipped
+>>>>>>> 04ef0729 (bench: restore through thousands of deltas from a slow server)
 from under_load import Load, clock_us, metric_of, status
 
 sys.path.append(os.path.join(ROOT, "tests", "compatibility"))
@@ -58,9 +62,9 @@ def bench_shipping(seconds, rounds):
         print(f"{kind}: {statistics.median(found):.0f} puts/s, {statistics.median(found) / statistics.median(rates['none']):.2f} of none")
 
 
-def time_restore(target):
+def time_restore(target, *more):
     node = target.nodes.node("restored", **target.keys)
-    command = ["/usr/bin/time", "-f", "%e %M", *node.command(), "--restore", target.url]
+    command = ["/usr/bin/time", "-f", "%e %M", *node.command(), "--restore", target.url, *more]
     done = subprocess.run(command, env=target.nodes.environment(), capture_output=True, text=True, timeout=SECONDS_MOST, check=True)
     shutil.rmtree(node.data)
     seconds, kib = done.stderr.split()[-2:]
@@ -84,6 +88,20 @@ def bench_restore(entries, keys=400_000):
         for path in set(target.files("base")) - set(bases):
             path.unlink()
         print(f"with all entries it takes {time_restore(target)}")
+
+
+def bench_deltas():
+    """The deltas are a second apart. The second restore goes to the time of the 1,000th, so it also reads later ones."""
+    for count in 2000, 20000:
+        with Cluster(1) as cluster, S3() as s3:
+            target = Target(cluster.nodes, f"s3://{BUCKET}", s3.credentials(), encrypted=True)
+            subprocess.run([f"{BUILD}/tests/bench/deltas", target.path, str(count), target.options["backup_recipients"]], check=True)
+            s3.objects = {str(path.relative_to(target.path)): path.read_bytes() for path in target.files("*")}
+            s3.delay, s3.page = 0.03, 1000
+            for goal, more in ("the newest point", []), ("an early time", ["--until", f"{count - 1000}s"]):
+                s3.counts.clear()
+                print(f"{count} deltas, to {goal}: {time_restore(target, *more)}; {s3.counts['get']} reads, {s3.counts['list']} lists, "
+                      f"{s3.most['requests']} at once", flush=True)
 
 
 def bench_disaster(seconds):
