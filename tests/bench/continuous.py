@@ -14,11 +14,7 @@ from machine import Cluster, cpu_seconds, show_machine
 from nodes import BUILD, ROOT, kill_those, wait_until
 from offline import offline
 from s3_mock import BUCKET, S3
-<<<<<<< HEAD
 from shipping import Target, make_identity, put, wait_shipped
-=======
-from shipping import Target, put, wait_shipped
->>>>>>> 04ef0729 (bench: restore through thousands of deltas from a slow server)
 from under_load import Load, clock_us, metric_of, status
 
 sys.path.append(os.path.join(ROOT, "tests", "compatibility"))
@@ -132,6 +128,7 @@ def bench_away(deltas=2000):
     with S3() as s3, Cluster(1) as cluster:
         target = Target(cluster.nodes, f"s3://{BUCKET}", s3.credentials(), encrypted=True)
         primary = cluster.nodes.node("primary", **target.options).start()
+        put(primary, "k")
         standbys = [target.standby(backup_interval=None).start() for _ in range(2)]
         for standby in standbys:
             wait_until(lambda standby=standby: metric_of(standby, "standby_revision"))
