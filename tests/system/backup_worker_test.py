@@ -175,3 +175,14 @@ def test_a_scheduled_backup_passes_a_hung_target_or_waits_for_its_base(nodes, pl
         rule.end()
         wait_backups(node)
         assert wait_shipped(node) == target.point() and metric_of(node, "backup_failures_total") == 0
+
+
+def test_a_target_without_credentials_stops_no_scheduled_backup(nodes, place):
+    with S3() as s3:
+        target = Target(nodes, f"s3://{BUCKET}", s3.credentials())
+        target.options["credentials"].unlink()
+        node = configure(nodes.node(**target.options), directory=place.path).start(AWS_ENDPOINT_URL=s3.endpoint)
+        put(node, "a")
+        node.wait_log("the continuous backup cannot")
+        wait_backups(node)
+        assert metric_of(node, "backup_failures_total") == 0 and not s3.objects
