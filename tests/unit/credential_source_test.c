@@ -17,6 +17,7 @@
 
 #include <cmocka.h>
 
+#include "tests/common/aws_variables.h"
 #include "tests/common/folder.h"
 #include "worker/backup/target/credential_fetch.h"
 #include "worker/backup/target/credential_source.h"
@@ -42,7 +43,7 @@ static struct metrics metrics;
 static int setup(void **state)
 {
 	(void)state;
-	clearenv();
+	aws_variables_remove();
 	setenv("PATH", "/usr/bin:/bin", 1);
 	return chdir(folder = folder_new("credentials"));
 }

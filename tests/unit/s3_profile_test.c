@@ -12,13 +12,15 @@
 #include <cmocka.h>
 
 #include "common/conf/s3_profile.h"
+#include "tests/common/aws_variables.h"
 
 #define KEYS "aws_access_key_id = id\naws_secret_access_key = s/e#c=\n"
 
 static int setup(void **state)
 {
 	(void)state;
-	return clearenv();
+	aws_variables_remove();
+	return 0;
 }
 
 static void expect(const char *file, const char *wanted)
