@@ -38,6 +38,14 @@ static void compare_shipping_option(const struct exam *x, const char *name, json
 	}
 }
 
+static void diagnose_shipper(const struct patient *p, json_t *found)
+{
+	if (series_value(p->metrics, "holdfast_backup_rival") > 0)
+		findings_add(found, FINDING_BACKUP_RIVAL, p->site->name,
+		    "finds another history of this cluster on its target, which a copy of the disks has "
+		    "shipped");
+}
+
 void diagnose_shipping(const struct exam *x, json_t *found)
 {
 	const struct shipping_view v = shipping_view_of(x);
@@ -50,6 +58,9 @@ void diagnose_shipping(const struct exam *x, json_t *found)
 		if (series_value(p->metrics, "holdfast_backup_credentials_failing") > 0)
 			findings_add(found, FINDING_BACKUP_CREDENTIALS, p->site->name,
 			    "has missing, wrong or expiring credentials for the continuous backup");
+	for (const struct patient *p = x->patients; p < x->patients + x->census.count; p++)
+		if (series_value(p->metrics, "holdfast_backup_continuous") > 0)
+			diagnose_shipper(p, found);
 	compare_shipping_option(x, "target", found);
 	compare_shipping_option(x, "recipients", found);
 	compare_shipping_option(x, "retention", found);

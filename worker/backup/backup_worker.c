@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sysexits.h>
 
+#include "common/crc.h"
 #include "common/os/lane_thread.h"
 #include "worker/backup/scheduled/saver.h"
 #include "worker/backup/shipper.h"
@@ -191,7 +192,8 @@ static void start_shipper(struct backup_worker *b, const struct conf *c)
 	struct shipper_options o = { .interval = c->backup_interval,
 		.retention = c->backup_retention,
 		.chain_weight = CHAIN_WEIGHT,
-		.heartbeat = c->backup_heartbeat };
+		.heartbeat = c->backup_heartbeat,
+		.target = crc32c(0, bytes_text(c->backup_target)) };
 	struct buf why = { 0 };
 
 	if (!age_parse_recipients(c->backup_recipients, &o.recipients, &why))

@@ -108,9 +108,9 @@ void shipment_check(struct shipment *s, struct backup_point point)
 	s->env->read_log(s->env->arg, &(struct ipc_read_log){ s->id, point.index, true, point.tag });
 }
 
-void shipment_survey(struct shipment *s, struct backup_history least)
+void shipment_survey(struct shipment *s, struct backup_history h)
 {
-	begin_shipment(s, SHIPMENT_SURVEY, least);
+	begin_shipment(s, SHIPMENT_SURVEY, h);
 	submit_shipment_job(s, (struct upload_job){ .task = UPLOAD_SURVEY });
 }
 

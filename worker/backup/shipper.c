@@ -6,6 +6,7 @@
 #include "common/report/log.h"
 #include "worker/backup/shipper_beat.h"
 #include "worker/backup/shipper_results.h"
+#include "worker/backup/shipper_survey.h"
 
 #define SLOW_MS 5000 /* without progress on the target; then another node may try */
 #define BEAT_PROBATION_MS 600000
@@ -23,10 +24,17 @@ static void send_shipper_report(struct shipper *s)
 	    s->stages.base == BASE_OWED || s->bases.kind == SHIPMENT_BASE || s->deltas.kind == SHIPMENT_DELTA;
 
 	metric_set(s->env.metrics->backup_shipping, is_healthy);
-	s->env.report(
-	    s->env.arg, &(struct ipc_shipper){ s->stages.turn == TURN_NEW, stages_have_turn(&s->stages),
-			    is_healthy, insists, s->chain.shipped.index, point.index, point.revision,
-			    shipper_age_ms(s, point), shipper_wants_present(s) });
+	s->env.report(s->env.arg, &(struct ipc_shipper){ .is_first = s->stages.turn == TURN_NEW,
+				      .is_active = stages_have_turn(&s->stages),
+				      .is_placed = shipper_is_placed(s),
+				      .is_healthy = is_healthy,
+				      .insists = insists,
+				      .shipped = s->chain.shipped.index,
+				      .index = point.index,
+				      .revision = point.revision,
+				      .age_ms = shipper_age_ms(s, point),
+				      .wants_present = shipper_wants_present(s),
+				      .target = s->o.target });
 	shipper_note(s, EVENT_REPORTED);
 	shipper_check(s);
 }
@@ -57,11 +65,6 @@ static bool is_survey_due(const struct shipper *s)
 	       s->bases.kind != SHIPMENT_BASE;
 }
 
-static void begin_target_survey(struct shipper *s)
-{
-	shipment_survey(&s->deltas, (struct backup_history){ s->duty.cluster, s->timeline });
-}
-
 static void advance_deltas(struct shipper *s)
 {
 	const struct backup_point shipped = s->chain.shipped;
@@ -69,7 +72,7 @@ static void advance_deltas(struct shipper *s)
 	if (!shipment_is_idle(&s->deltas) || !instant_passed(s->delta_backoff.until, shipper_now(s)))
 		return;
 	if (is_survey_due(s)) {
-		begin_target_survey(s);
+		shipper_begin_survey(s);
 	} else if (shipper_can_beat(s)) {
 		shipper_begin_beat(s);
 	} else if (shipped.index != 0 && shipped.index < s->duty.applied &&
@@ -89,13 +92,13 @@ static void begin_next_base(struct shipper *s)
 	    &s->bases, s->chain.history, last.index == s->duty.applied ? last.time_ms + 1 : s->duty.wall_ms);
 }
 
-/* The leader's clock must agree, or one wrong clock would end all old chains. */
+/* A jump of the clock counts when it has lasted for the retention, by which time the earlier files have expired anyway. The leader's clock
+ * must agree too, or one clock that has always been fast would end all old chains. */
 static void begin_pruning(struct shipper *s)
 {
-	const uint64_t now_ms = s->env.wall_clock(s->env.arg);
+	const uint64_t now_ms = shipper_read_clock(s, &s->prune_clock);
 
 	s->prune_at = INSTANT_NEVER;
-	s->expected_base = s->chain.base.end;
 	s->prune_pause = shipper_in(s, PRUNING_INTERVALS * span_to_ms(s->o.interval));
 	shipment_prune(
 	    &s->bases, s->chain.history, MIN(now_ms, s->duty.wall_ms + IDLE_AGING_MS), s->o.retention);
@@ -117,6 +120,7 @@ void shipper_stand_down(struct shipper *s)
 		log_info("this node no longer ships the continuous backup");
 	shipper_note(s, EVENT_TURN_TAKEN);
 	metric_set(s->env.metrics->backup_shipping, 0);
+	metric_set(s->env.metrics->backup_rival, 0);
 	shipment_cancel(&s->deltas);
 	shipment_cancel(&s->bases);
 }
@@ -139,13 +143,14 @@ void shipper_on_duty(struct shipper *s, const struct ipc_duty *m)
 	} else if (s->stages.turn == TURN_UNTRIED && m->cluster != 0 && shipment_is_idle(&s->deltas)) {
 		/* A wrong setting must show before this node is needed. */
 		shipper_note(s, EVENT_TARGET_TRIED);
-		begin_target_survey(s);
+		shipper_begin_survey(s);
 	}
 	shipper_check(s);
 }
 
 struct instant shipper_tick(struct shipper *s)
 {
+	shipper_read_clock(s, &s->prune_clock);
 	shipment_tick(&s->deltas);
 	shipment_tick(&s->bases);
 	send_shipper_report(s);
@@ -179,7 +184,7 @@ struct shipper *shipper_new(const struct shipper_options *o, const struct shippe
 
 	s->env = *env;
 	s->o = *o;
-	s->timeline = 1;
+	s->prune_clock.probation = o->retention;
 	s->beat_clock.probation = span_ms(BEAT_PROBATION_MS);
 	s->deltas = s->bases = (struct shipment){ .env = &s->env, .ended = on_shipment_ended, .arg = s };
 	s->bases.id = 1;

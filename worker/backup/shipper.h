@@ -34,6 +34,7 @@ struct shipper_options {
 	struct span interval, retention;
 	uint64_t chain_weight; /* lighter deltas are never worth a new base (upkeep_weigh()) */
 	struct span heartbeat; /* 0: it writes none */
+	uint32_t target; /* a checksum of its URL, by which nodes tell whether they speak of the same one */
 };
 
 struct shipper *shipper_new(const struct shipper_options *o, const struct shipper_env *env);

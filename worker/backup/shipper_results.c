@@ -5,13 +5,12 @@
 
 #include "common/report/log.h"
 #include "worker/backup/shipper_beat.h"
+#include "worker/backup/shipper_survey.h"
 
 #define PAUSE_MS_FIRST 500
 #define DELTA_PAUSE_MS_MAX 4000
 #define BASE_PAUSE_MS_MAX 300000
 #define GAP_PAUSE_MS 8000 /* for other nodes to ship entries that this one lacks */
-#define UPKEEP_MS_MAX ((int64_t)3600 * 1000)
-#define BASE_AGE_MS_MAX (24 * UPKEEP_MS_MAX)
 #define FAILURE_LINES 4 /* in a minute */
 
 /* --- failures --- */
@@ -36,12 +35,6 @@ static void log_shipping_failure(struct shipper *s, const struct shipment_end *e
 		log_warnx("the continuous backup cannot %s reason=\"%s\"", deeds[end->kind], end->why);
 }
 
-static bool is_chain_continued(const struct shipper *s)
-{
-	return s->chain.point.index != 0 && s->chain.shipped.index != 0 &&
-	       s->chain.shipped.index <= s->chain.point.index;
-}
-
 static void take_shipping_failure(struct shipper *s, const struct shipment_end *end)
 {
 	log_shipping_failure(s, end);
@@ -60,7 +53,7 @@ static void take_shipping_failure(struct shipper *s, const struct shipment_end *
 		lengthen_backoff(s, &s->base_backoff, BASE_PAUSE_MS_MAX);
 	else
 		lengthen_backoff(s, &s->delta_backoff, DELTA_PAUSE_MS_MAX);
-	if (end->kind != SHIPMENT_BASE || !is_chain_continued(s))
+	if (end->kind != SHIPMENT_BASE || !shipper_is_continued(s))
 		s->failed = end->kind;
 }
 
@@ -108,55 +101,6 @@ static void take_log_gap(struct shipper *s)
 
 /* --- results --- */
 
-/* Files end by age only when a newer base has taken their place. */
-static bool is_chain_too_long(const struct shipper *s)
-{
-	const struct target_survey *c = &s->chain;
-
-	return c->weight > MAX(c->base.size, s->o.chain_weight) ||
-	       shipper_age_ms(s, c->base.end) >
-		   (uint64_t)MIN(span_to_ms(s->o.retention) / 2, BASE_AGE_MS_MAX);
-}
-
-static void adopt_target_survey(struct shipper *s)
-{
-	if (!shipper_is_placed(s))
-		log_info("this node ships the continuous backup history=%s revision=%" PRIu64,
-		    chain_history_name(s->found.history).text, s->found.point.revision);
-	s->chain = s->found;
-	s->verified = s->found.point.index;
-	shipper_note(s, EVENT_PLACED);
-	if (s->chain.base.end.index == 0 || s->chain.has_other_keys)
-		shipper_note(s, EVENT_BASE_WANTED);
-	s->prune_at = shipper_now(s);
-	s->survey_at = shipper_in(s, MIN(span_to_ms(s->o.retention) / 4, UPKEEP_MS_MAX));
-	/* A target that can be listed may still refuse files. */
-	if (s->failed == SHIPMENT_SURVEY || s->failed == SHIPMENT_CHECK || s->failed == SHIPMENT_BEAT ||
-	    (s->stages.base == BASE_FRESH && s->chain.shipped.index >= s->duty.applied))
-		note_shipping_success(s);
-}
-
-static void take_target_survey(struct shipper *s, const struct target_survey *found)
-{
-	if (!stages_have_turn(&s->stages))
-		return;
-	s->found = *found;
-	if (found->point.index != 0)
-		shipment_check(&s->deltas, found->point);
-	else
-		adopt_target_survey(s);
-}
-
-static void begin_timeline(struct shipper *s)
-{
-	log_warnx("the continuous backup begins a new history: %s has entries that this cluster lacks, so "
-		  "its disks were set back or copied",
-	    chain_history_name(s->found.history).text);
-	s->timeline = s->found.history.timeline + 1;
-	shipper_note(s, EVENT_GAPS_FORGOTTEN);
-	shipper_note(s, EVENT_DISPLACED);
-}
-
 static void count_shipped_file(struct shipper *s, const struct chain_file *f)
 {
 	metric_add(s->env.metrics->backup_shipped_files_total, 1);
@@ -168,11 +112,11 @@ static void take_shipped_delta(struct shipper *s, const struct chain_file *f)
 	struct target_survey *c = &s->chain;
 
 	/* Behind a gap, nothing can be restored before the base has arrived. */
-	if (is_chain_continued(s) && f->end.index > c->point.index)
+	if (shipper_is_continued(s) && f->end.index > c->point.index)
 		c->point = f->end;
 	c->shipped = f->end;
 	c->weight += upkeep_weigh(f);
-	if (is_chain_too_long(s))
+	if (shipper_is_chain_too_long(s))
 		shipper_note(s, EVENT_BASE_WANTED);
 	if (instant_passed(s->prune_pause, shipper_now(s)))
 		s->prune_at = shipper_now(s);
@@ -192,36 +136,59 @@ static void take_shipped_base(struct shipper *s, const struct chain_file *f)
 	note_shipping_success(s);
 }
 
+/* A target that can be listed may still refuse files. */
+static void take_adoption(struct shipper *s)
+{
+	if (s->failed == SHIPMENT_SURVEY || s->failed == SHIPMENT_CHECK || s->failed == SHIPMENT_BEAT ||
+	    (s->stages.base == BASE_FRESH && s->chain.shipped.index >= s->duty.applied))
+		note_shipping_success(s);
+}
+
 /* A target that was emptied or unmounted still takes deltas. */
 static void take_pruning(struct shipper *s, struct pruning found)
 {
 	s->prune_at = found.has_more ? shipper_now(s) : INSTANT_NEVER;
-	if (found.newest_base >= s->expected_base.index)
-		return;
-	log_warnx(
-	    "the continuous backup has lost its base with %s", chain_describe_point(s->expected_base).text);
-	metric_add(s->env.metrics->backup_gaps_total, 1);
-	s->survey_at = shipper_now(s);
+	if (found.newest_base < s->chain.base.end.index)
+		s->survey_at = shipper_now(s);
+}
+
+static void take_success(struct shipper *s, const struct shipment_end *end)
+{
+	switch (end->kind) {
+	case SHIPMENT_SURVEY:
+		if (stages_have_turn(&s->stages) && shipper_take_survey(s, &end->job->survey))
+			take_adoption(s);
+		break;
+	case SHIPMENT_CHECK:
+		if (shipper_take_check(s, end->error))
+			take_adoption(s);
+		break;
+	case SHIPMENT_DELTA:
+		take_shipped_delta(s, &end->job->file);
+		break;
+	case SHIPMENT_BASE:
+		take_shipped_base(s, &end->job->file);
+		break;
+	case SHIPMENT_BEAT:
+		shipper_take_beat(s, &end->job->beat);
+		break;
+	case SHIPMENT_PRUNE:
+		take_pruning(s, end->job->pruning);
+		break;
+	case SHIPMENT_NONE:
+		break;
+	}
 }
 
 void shipper_take_result(struct shipper *s, const struct shipment_end *end)
 {
-	if (end->kind == SHIPMENT_CHECK && (end->error == ERR_OK || end->error == ERR_COMPACTED))
-		adopt_target_survey(s);
-	else if (end->kind == SHIPMENT_CHECK && end->error == ERR_CONFLICT)
-		begin_timeline(s);
+	const bool is_verdict =
+	    end->kind == SHIPMENT_CHECK && (end->error == ERR_COMPACTED || end->error == ERR_CONFLICT);
+
+	if (end->error == ERR_OK || is_verdict)
+		take_success(s, end);
 	else if (end->kind == SHIPMENT_DELTA && end->error == ERR_COMPACTED)
 		take_log_gap(s);
-	else if (end->error != ERR_OK)
-		take_shipping_failure(s, end);
-	else if (end->kind == SHIPMENT_SURVEY)
-		take_target_survey(s, &end->job->survey);
-	else if (end->kind == SHIPMENT_DELTA)
-		take_shipped_delta(s, &end->job->file);
-	else if (end->kind == SHIPMENT_BASE)
-		take_shipped_base(s, &end->job->file);
-	else if (end->kind == SHIPMENT_BEAT)
-		shipper_take_beat(s, &end->job->beat);
 	else
-		take_pruning(s, end->job->pruning);
+		take_shipping_failure(s, end);
 }

@@ -3,6 +3,7 @@
 #include <sys/param.h>
 
 #define TICK_MS_MAX 500
+#define BASE_AGE_MS_MAX ((int64_t)24 * 3600 * 1000)
 
 struct instant shipper_now(const struct shipper *s)
 {
@@ -36,6 +37,27 @@ uint64_t shipper_age_ms(const struct shipper *s, struct backup_point p)
 bool shipper_is_placed(const struct shipper *s)
 {
 	return s->stages.turn == TURN_SHIPPING;
+}
+
+bool shipper_is_continued(const struct shipper *s)
+{
+	return s->chain.point.index != 0 && s->chain.shipped.index != 0 &&
+	       s->chain.shipped.index <= s->chain.point.index;
+}
+
+uint64_t shipper_base_age_ms(const struct shipper *s)
+{
+	return (uint64_t)MIN(span_to_ms(s->o.retention) / 2, BASE_AGE_MS_MAX);
+}
+
+/* Files end by age only when a newer base has taken their place. A base that a wrong clock has dated far ahead would never grow old. */
+bool shipper_is_chain_too_long(const struct shipper *s)
+{
+	const struct target_survey *c = &s->chain;
+	const uint64_t base_ms = c->base.end.time_ms, point_ms = c->point.time_ms;
+
+	return c->weight > MAX(c->base.size, s->o.chain_weight) ||
+	       MAX(base_ms, point_ms) - MIN(base_ms, point_ms) > shipper_base_age_ms(s);
 }
 
 void shipper_note(struct shipper *s, enum stage_event e)

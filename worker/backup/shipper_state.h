@@ -6,11 +6,21 @@
 #include "worker/backup/stages.h"
 #include "worker/backup/steady_clock.h"
 
-/* The inside of a shipper. shipper.c begins its work, and shipper_results.c draws the conclusions when a piece of it has ended. */
+/* The inside of a shipper. shipper.c begins its work, and shipper_results.c draws the conclusions when a piece of it has ended.
+ * Surveys and heartbeats have several steps, and a file each. */
 
 struct backoff {
 	int64_t pause_ms;
 	struct instant until;
+};
+
+/* One search for the end of the cluster's files (shipper_survey.h). */
+struct search {
+	struct instant began;
+	uint64_t vouched; /* as in the duty at that time */
+	struct target_survey found; /* until it is checked */
+	struct target_survey fallback; /* one that the log can neither confirm nor refute; timeline 0: none */
+	struct backup_history refuted; /* the first one; timeline 0: none */
 };
 
 struct shipper {
@@ -22,13 +32,14 @@ struct shipper {
 	struct backoff delta_backoff, base_backoff;
 	struct ipc_duty duty; /* the last one */
 
-	struct target_survey found; /* until it is checked */
-	struct target_survey chain; /* the last one that was checked, with what was shipped since */
-	uint32_t timeline; /* earlier ones have another log */
+	struct search search;
+	struct target_survey chain; /* the last one that was adopted, with what was shipped since */
+	struct instant surveyed; /* when its search began */
+	struct instant rival_until; /* the older timeline counts as growing */
 	struct instant survey_at, delta_at;
 	struct instant prune_at; /* INSTANT_NEVER: a survey or a delta sets it */
 	struct instant prune_pause; /* until then, a delta sets none */
-	struct backup_point expected_base; /* the newest one when the pruning began */
+	struct steady_clock prune_clock;
 
 	struct instant beat_at;
 	struct steady_clock beat_clock;
@@ -48,6 +59,11 @@ int64_t shipper_tick_ms(const struct shipper *s);
 uint64_t shipper_age_ms(const struct shipper *s, struct backup_point p);
 /* Is it in TURN_SHIPPING? Only then does `chain` count. */
 bool shipper_is_placed(const struct shipper *s);
+/* Do the deltas lead on from the point, so that each further one moves it? */
+bool shipper_is_continued(const struct shipper *s);
+/* After this time, or this weight of deltas, the chain gets a new base. */
+uint64_t shipper_base_age_ms(const struct shipper *s);
+bool shipper_is_chain_too_long(const struct shipper *s);
 /* For an event without an index. */
 void shipper_note(struct shipper *s, enum stage_event e);
 /* Asserts the invariants. They hold whatever the target and other nodes have said. */

@@ -27,5 +27,4 @@ uint64_t steady_clock_read(struct steady_clock *c, struct instant now, uint64_t 
 void steady_clock_doubt(struct steady_clock *c, struct instant now, uint64_t sure_ms)
 {
 	c->trusted_ms = MIN(c->trusted_ms, (int64_t)sure_ms - monotonic_ms(now));
-	c->jumped_at = now;
 }

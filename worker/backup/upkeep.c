@@ -12,17 +12,39 @@ uint64_t upkeep_weigh(const struct chain_file *delta)
 	return delta->size + FILE_WEIGHT + ENTRY_WEIGHT * delta->entries;
 }
 
-static enum err find_newest_timeline(struct inventory *v)
+static enum err list_whole_bases(const struct inventory *v, struct chain_files *out)
 {
-	struct backup_history *list;
+	const enum err e = inventory_bases(v, out);
+	size_t kept = 0;
+
+	for (size_t i = 0; i < out->count; i++)
+		if (!chain_file_is_cut(&out->list[i]))
+			out->list[kept++] = out->list[i];
+	out->count = kept;
+	return e;
+}
+
+static enum err survey_timelines(struct target *t, struct target_survey *out)
+{
+	struct backup_history *h = &out->history, *list;
 	size_t count;
-	const enum err e = inventory_histories(v->target, &list, &count);
+	const enum err e = inventory_histories(t, &list, &count);
 
 	for (size_t i = 0; i < count; i++)
-		if (list[i].cluster == v->history.cluster && list[i].timeline > v->history.timeline)
-			v->history = list[i];
+		if (list[i].cluster == h->cluster)
+			out->newest_timeline = MAX(out->newest_timeline, list[i].timeline);
+	if (h->timeline == 0)
+		h->timeline = out->newest_timeline;
+	for (size_t i = 0; i < count; i++)
+		if (list[i].cluster == h->cluster && list[i].timeline < h->timeline)
+			out->older_timeline = MAX(out->older_timeline, list[i].timeline);
 	free(list);
 	return e;
+}
+
+static struct backup_point further_point(struct backup_point a, struct backup_point b)
+{
+	return b.index > a.index ? b : a;
 }
 
 static enum err survey_newest_chain(
@@ -34,7 +56,10 @@ static enum err survey_newest_chain(
 	enum err e = inventory_chain(v, bases->list[base].end, newest, &chain);
 
 	out->base = bases->list[base];
+	out->oldest_base = bases->list[0].end;
+	out->previous_base = bases->list[base - (base > 0)].end;
 	out->point = chain.end;
+	out->furthest = chain.stray.end;
 	out->has_other_keys = out->base.keys != keys;
 	for (size_t i = 0; i < chain.deltas.count; i++) {
 		out->weight += upkeep_weigh(&chain.deltas.list[i]);
@@ -44,23 +69,39 @@ static enum err survey_newest_chain(
 	while (e == ERR_OK && chain.deltas.count == 0 && base > 0)
 		e = inventory_chain(v, bases->list[--base].end, newest, &chain);
 	out->shipped = chain.end;
-	if (chain.end.index > out->point.index)
-		out->point = chain.end;
+	out->point = further_point(out->point, chain.end);
 	free(chain.deltas.list);
 	return e;
 }
 
-enum err upkeep_survey(
-    struct target *t, struct backup_history least, uint32_t keys, struct target_survey *out)
+/* The heartbeat comes first, because a later one could tell of files that the lists lack. Shipping works without the right to read it. */
+static enum err survey_history(struct target *t, uint32_t keys, struct target_survey *out)
 {
-	struct inventory v = { .target = t, .history = least };
+	const struct inventory v = { .target = t, .history = out->history };
 	struct chain_files bases = { 0 };
-	enum err e = find_newest_timeline(&v);
+	enum err e;
 
-	*out = (struct target_survey){ .history = v.history };
-	if (e == ERR_OK && (e = inventory_bases(&v, &bases)) == ERR_OK && bases.count > 0)
+	if (heartbeat_read(&v, &out->heartbeat) != ERR_OK)
+		out->heartbeat = (struct heartbeat){ 0 };
+	if ((e = list_whole_bases(&v, &bases)) == ERR_OK && bases.count > 0)
 		e = survey_newest_chain(&v, &bases, keys, out);
+	out->furthest = further_point(further_point(out->point, out->furthest), out->heartbeat.complete);
 	free(bases.list);
+	return e;
+}
+
+enum err upkeep_survey(struct target *t, struct backup_history h, uint32_t keys, struct target_survey *out)
+{
+	struct target_survey older = { 0 };
+	enum err e;
+
+	*out = (struct target_survey){ .history = h };
+	if ((e = survey_timelines(t, out)) != ERR_OK || out->history.timeline == 0)
+		return e;
+	older.history = (struct backup_history){ h.cluster, out->older_timeline };
+	if (out->older_timeline != 0 && survey_history(t, keys, &older) == ERR_OK)
+		out->older_mark = older.furthest.index + older.heartbeat.sequence;
+	e = survey_history(t, keys, out);
 	if (e == ERR_OK && out->base.is_encrypted && keys == 0)
 		return target_fail(
 		    t, ERR_CONFLICT, "its files are encrypted, but this node has no [backup] recipients");
@@ -73,7 +114,7 @@ enum err upkeep_beat(const struct inventory *v, struct beat *b)
 	struct backup_point from = { .index = MAX(b->base, MIN(b->verified, end.index - 1)), .tag = end.tag };
 	struct chain_files bases = { 0 };
 	struct chain chain = { 0 };
-	enum err e = inventory_bases(v, &bases);
+	enum err e = list_whole_bases(v, &bases);
 
 	if (e == ERR_OK)
 		e = inventory_chain(v, from, (struct backup_goal){ 0 }, &chain);
@@ -91,10 +132,13 @@ static size_t find_oldest_needed_base(const struct chain_files *bases, uint64_t 
 	size_t needed = 0;
 
 	for (size_t i = 0; i < bases->count; i++) {
-		if (bases->list[i].end.time_ms + retention_ms <= now_ms)
-			needed = i;
-		else if (bases->list[i].end.time_ms <= now_ms + retention_ms)
+		const uint64_t time_ms = bases->list[i].end.time_ms;
+
+		if (chain_file_is_cut(&bases->list[i]) || time_ms > now_ms + retention_ms)
+			continue;
+		if (time_ms + retention_ms > now_ms)
 			break;
+		needed = i;
 	}
 	return needed;
 }

@@ -13,12 +13,19 @@ struct target_survey {
 	struct backup_point shipped; /* the end of the deltas, which may be before that base */
 	uint64_t weight; /* of the chain's deltas */
 	bool has_other_keys; /* a file of the chain is for other recipients than `keys` */
+	struct backup_point oldest_base,
+	    previous_base; /* the latter is the one before `base`, if there is one */
+	struct heartbeat heartbeat;
+	struct backup_point
+	    furthest; /* that any file tells of, also behind a hole; zeros: the history is empty */
+	/* The cluster's timelines on the target; 0: there is none. */
+	uint32_t newest_timeline, older_timeline; /* the latter is the next one below this history's */
+	uint64_t older_mark; /* changes while somebody ships into that one */
 };
 
-/* Looks at the cluster's newest timeline, which is at least that of `least`. `keys` is 0 without recipients.
+/* Looks at a history, or with timeline 0 at the cluster's newest. Cut files count as missing. `keys` is 0 without recipients.
  * ERR_CONFLICT: there are none, but the history is encrypted. */
-enum err upkeep_survey(
-    struct target *t, struct backup_history least, uint32_t keys, struct target_survey *out);
+enum err upkeep_survey(struct target *t, struct backup_history h, uint32_t keys, struct target_survey *out);
 /* What a delta costs a restore, in bytes of a base. */
 uint64_t upkeep_weigh(const struct chain_file *delta);
 

@@ -28,6 +28,8 @@ struct shipping {
 	uint64_t index, revision;
 	struct instant point_at; /* when it was last the present, or the wait for one began */
 	bool has_target;
+	uint32_t target; /* as in this node's reports */
+	uint64_t vouched; /* the last `index` that is known to be of that target */
 };
 
 static uint64_t first_needed_by_shipper(const struct replica *r)
@@ -63,6 +65,8 @@ static void note_shipped_point(struct replica *r, const struct peer_shipped *m)
 		s->point_at.ns = r->now.ns - span_ms((int64_t)MIN(m->age_ms, AGE_MS_MAX)).ns;
 	s->index = m->index;
 	s->revision = m->revision;
+	if (m->target == s->target)
+		s->vouched = m->index;
 }
 
 void shipping_show(struct replica *r, bool has_target)
@@ -70,7 +74,7 @@ void shipping_show(struct replica *r, bool has_target)
 	struct shipping *s = r->shipping;
 
 	if (!has_target)
-		s->index = s->revision = 0;
+		s->index = s->revision = s->vouched = 0;
 	/* The point of an idle cluster does not age. */
 	if (s->index >= r->meta.applied_index || (s->index == 0 && !(has_target && s->has_target)))
 		s->point_at = r->now;
@@ -170,7 +174,7 @@ struct ipc_duty shipping_take_report(struct replica *r, const struct ipc_shipper
 {
 	const struct present present = present_take(r, report->wants_present);
 	const struct peer_shipped own = { r->meta.applied_index, report->index, report->revision,
-		report->age_ms, present_needs_clock(r) };
+		report->age_ms, present_needs_clock(r), report->target };
 	struct ipc_duty duty = { .was_quarantined = r->shipping->was_quarantined,
 		.cluster = r->identity.cluster,
 		.applied = r->meta.applied_index,
@@ -183,6 +187,9 @@ struct ipc_duty shipping_take_report(struct replica *r, const struct ipc_shipper
 	s->was_quarantined = false;
 	if (report->is_first)
 		s->index = s->revision = 0;
+	if (report->target != s->target)
+		s->vouched = 0;
+	s->target = report->target;
 	/* Below that level, writes have no time of day. */
 	if (!takes_part(r) || r->quarantined != NULL || r->meta.level < FEATURE_LEVEL_BROWSING)
 		return duty;
@@ -195,8 +202,9 @@ struct ipc_duty shipping_take_report(struct replica *r, const struct ipc_shipper
 	duty.is_urgent = compaction_is_demanded(r) && !compaction_is_out(r);
 	duty.others_first = first_of_other_logs(r);
 	if (duty.ships &&
-	    (report->is_healthy || (report->index != 0 && instant_passed(s->covered_until, r->now))))
+	    (report->is_healthy || (report->is_placed && instant_passed(s->covered_until, r->now))))
 		note_shipped_point(r, &own);
+	duty.vouched = s->vouched;
 	tell_other_shippers(r, duty.ships && report->is_healthy ? &own : NULL);
 	if (!duty.ships || report->is_healthy) {
 		s->held_after = report->shipped;

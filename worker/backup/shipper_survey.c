@@ -1,0 +1,186 @@
+#include "worker/backup/shipper_survey.h"
+
+#include <inttypes.h>
+#include <sys/param.h>
+
+#include "common/report/log.h"
+
+#define SURVEY_MS_MAX ((int64_t)3600 * 1000)
+
+static struct instant next_survey_time(const struct shipper *s)
+{
+	return shipper_in(s, MIN(span_to_ms(s->o.retention) / 4, SURVEY_MS_MAX));
+}
+
+/* --- what a survey tells --- */
+
+/* Another node prunes a base only when a later one is older than the retention. */
+static bool has_lost_known_base(const struct shipper *s, const struct target_survey *found)
+{
+	const uint64_t known = s->chain.base.end.index;
+	const int64_t half_ms = span_to_ms(s->o.retention) / 2;
+	const bool is_too_early = span_to_ms(instant_between(s->surveyed, shipper_now(s))) < half_ms ||
+				  shipper_age_ms(s, found->oldest_base) < (uint64_t)half_ms;
+
+	return known != 0 &&
+	       (found->base.end.index < known || (found->oldest_base.index > known && is_too_early));
+}
+
+/* What lost deltas had is shipped again, or becomes a gap when the log lacks it too. */
+static void report_lost_files(struct shipper *s, const struct target_survey *found)
+{
+	const struct chain_text history = chain_history_name(found->history);
+	uint64_t known = s->chain.point.index;
+
+	if (!shipper_is_placed(s))
+		known = MAX(MAX(known, found->heartbeat.complete.index), s->search.vouched);
+	if (has_lost_known_base(s, found)) {
+		log_warnx("the continuous backup has lost its base with %s",
+		    chain_describe_point(s->chain.base.end).text);
+		metric_add(s->env.metrics->backup_gaps_total, 1);
+	} else if (known != 0 && found->point.index == 0) {
+		log_warnx("the continuous backup has lost its bases history=%s", history.text);
+		metric_add(s->env.metrics->backup_gaps_total, 1);
+	} else if (found->point.index < known) {
+		log_warnx("the continuous backup has lost files after %s history=%s",
+		    chain_describe_point(found->point).text, history.text);
+	}
+	if (found->point.index < known)
+		shipper_note(s, EVENT_GAPS_FORGOTTEN);
+}
+
+/* An older timeline that rests is only the past of disks that were set back. */
+static void report_rival(struct shipper *s, const struct target_survey *found)
+{
+	const bool has_newer = found->newest_timeline > found->history.timeline;
+	const struct backup_history other = { found->history.cluster,
+		has_newer ? found->newest_timeline : found->older_timeline };
+	bool has_rival;
+
+	if (found->older_timeline != s->chain.older_timeline)
+		s->rival_until = shipper_now(s);
+	else if (s->chain.older_mark != 0 && found->older_mark > s->chain.older_mark)
+		s->rival_until = next_survey_time(s);
+	has_rival = has_newer || !instant_passed(s->rival_until, shipper_now(s));
+	if (has_rival)
+		log_warnx("the continuous backup goes on in %s, but a copy of this cluster's disks has "
+			  "shipped into %s",
+		    chain_history_name(found->history).text, chain_history_name(other).text);
+	metric_set(s->env.metrics->backup_rival, has_rival);
+}
+
+/* A clock may also have jumped while the node was down, and an earlier run may have dated the newest files by it. */
+static uint64_t find_sure_time_ms(const struct shipper *s, const struct target_survey *found)
+{
+	const uint64_t leap_ms = 2 * shipper_base_age_ms(s);
+
+	if (found->base.end.time_ms > found->previous_base.time_ms + leap_ms)
+		return found->previous_base.time_ms;
+	return found->point.time_ms > found->base.end.time_ms + leap_ms ? found->base.end.time_ms
+									: found->point.time_ms;
+}
+
+static void adopt_survey(struct shipper *s, const struct target_survey *found)
+{
+	bool is_mixed;
+
+	if (!backup_history_equal(s->chain.history, found->history)) {
+		s->chain = (struct target_survey){ .newest_timeline = found->newest_timeline };
+		shipper_note(s, EVENT_GAPS_FORGOTTEN);
+	}
+	/* A copy that has just left for a timeline of its own may have shipped into this one before. */
+	is_mixed = found->newest_timeline > MAX(s->chain.newest_timeline, found->history.timeline);
+	if (!shipper_is_placed(s)) {
+		log_info("this node ships the continuous backup history=%s revision=%" PRIu64,
+		    chain_history_name(found->history).text, found->point.revision);
+		if (found->point.index != 0)
+			steady_clock_doubt(&s->prune_clock, shipper_now(s), find_sure_time_ms(s, found));
+	}
+	report_lost_files(s, found);
+	report_rival(s, found);
+	s->chain = *found;
+	s->surveyed = s->search.began;
+	s->verified = found->point.index;
+	s->beats = MAX(s->beats, found->heartbeat.sequence);
+	s->survey_at = next_survey_time(s);
+	s->prune_at = shipper_now(s);
+	shipper_note(s, EVENT_PLACED);
+	if (found->point.index == 0 || found->has_other_keys || is_mixed || shipper_is_chain_too_long(s))
+		shipper_note(s, EVENT_BASE_WANTED);
+}
+
+/* --- the search --- */
+
+void shipper_begin_survey(struct shipper *s)
+{
+	const uint32_t timeline = shipper_is_placed(s) ? s->chain.history.timeline : 0;
+
+	s->search = (struct search){ .began = shipper_now(s), .vouched = s->duty.vouched };
+	shipment_survey(&s->deltas, (struct backup_history){ s->duty.cluster, timeline });
+}
+
+/* No timeline on the target is this cluster's. It keeps its own number if that folder has vanished. */
+static void adopt_empty_timeline(struct shipper *s)
+{
+	const struct search *x = &s->search;
+	struct target_survey empty = { .history = { s->duty.cluster, s->chain.history.timeline },
+		.newest_timeline = x->found.newest_timeline };
+
+	if (empty.history.timeline == 0)
+		empty.history.timeline = MAX(empty.newest_timeline, empty.newest_timeline + 1);
+	if (x->refuted.timeline != 0 && s->chain.history.timeline == 0)
+		log_warnx(
+		    "the continuous backup begins a new history: %s has entries that this cluster lacks, so "
+		    "its disks were set back or copied",
+		    chain_history_name(x->refuted).text);
+	adopt_survey(s, &empty);
+}
+
+static void note_refuted_timeline(struct shipper *s)
+{
+	struct search *x = &s->search;
+
+	if (x->refuted.timeline == 0)
+		x->refuted = x->found.history;
+	/* The point that other nodes know may be of this timeline. */
+	x->vouched = 0;
+	if (backup_history_equal(s->chain.history, x->found.history))
+		s->chain = (struct target_survey){ 0 };
+}
+
+bool shipper_take_check(struct shipper *s, enum err verdict)
+{
+	struct search *x = &s->search;
+	const struct backup_history h = x->found.history;
+
+	if (verdict == ERR_OK || (verdict == ERR_COMPACTED && shipper_is_placed(s))) {
+		adopt_survey(s, &x->found);
+		return true;
+	}
+	if (verdict == ERR_CONFLICT)
+		note_refuted_timeline(s);
+	else if (h.timeline == x->found.newest_timeline || backup_history_equal(h, s->chain.history))
+		x->fallback = x->found;
+	if (shipper_is_placed(s)) {
+		shipper_note(s, EVENT_DISPLACED);
+		return false;
+	}
+	if (x->found.older_timeline != 0) {
+		shipment_survey(&s->deltas, (struct backup_history){ h.cluster, x->found.older_timeline });
+		return false;
+	}
+	if (x->fallback.history.timeline != 0)
+		adopt_survey(s, &x->fallback);
+	else
+		adopt_empty_timeline(s);
+	return true;
+}
+
+bool shipper_take_survey(struct shipper *s, const struct target_survey *found)
+{
+	s->search.found = *found;
+	if (found->furthest.index == 0)
+		return shipper_take_check(s, ERR_COMPACTED);
+	shipment_check(&s->deltas, found->furthest);
+	return false;
+}
