@@ -14,7 +14,6 @@
 #include "worker/worker.h"
 
 #define CHAIN_WEIGHT ((uint64_t)128 << 20)
-#define DRAIN_MS 2000
 
 /* The replica has one scan, and refuses a second backup. So the shipper and the saver take turns. The id 0 stands for none. */
 struct scan_queue {
@@ -252,7 +251,7 @@ static void stop_backup_worker(struct worker *w, struct span idle)
 	saver_stop(b->saver);
 	if (b->shipper != NULL)
 		shipper_drain(b->shipper);
-	loop_timer_set(b->stop_limit, instant_add(loop_now(w->loop), span_ms(DRAIN_MS)));
+	loop_timer_set(b->stop_limit, instant_add(loop_now(w->loop), span_ms(SHIPPER_DRAIN_MS)));
 }
 
 const struct worker_role backup_role = {

@@ -9,6 +9,7 @@
 #include "worker/backup/shipper_survey.h"
 
 #define SLOW_MS 5000 /* without progress on the target; then another node may try */
+#define HANG_MS 3000 /* without progress on the target; then a stop goes on */
 #define BEAT_PROBATION_MS 600000
 #define PRUNING_INTERVALS 30
 #define IDLE_AGING_MS ((uint64_t)3600 * 1000) /* after the last write */
@@ -34,7 +35,8 @@ static void send_shipper_report(struct shipper *s)
 				      .revision = point.revision,
 				      .age_ms = shipper_age_ms(s, point),
 				      .wants_present = shipper_wants_present(s),
-				      .target = s->o.target });
+				      .target = s->o.target,
+				      .is_leaving = s->stages.stop != STOP_NONE });
 	shipper_note(s, EVENT_REPORTED);
 	shipper_check(s);
 }
@@ -108,13 +110,16 @@ static void advance_bases(struct shipper *s)
 {
 	if (!shipment_is_idle(&s->bases) || is_survey_due(s))
 		return;
+	/* A stop begins a base only if no delta would move the point. */
+	if (s->stages.stop != STOP_NONE && (s->stages.base == BASE_FRESH || shipper_is_continued(s)))
+		return;
 	if (s->stages.base != BASE_FRESH && instant_passed(s->base_backoff.until, shipper_now(s)))
 		begin_next_base(s);
 	else if (instant_passed(s->prune_at, shipper_now(s)))
 		begin_pruning(s);
 }
 
-void shipper_stand_down(struct shipper *s)
+static void give_turn_up(struct shipper *s)
 {
 	if (shipper_is_placed(s))
 		log_info("this node no longer ships the continuous backup");
@@ -125,13 +130,19 @@ void shipper_stand_down(struct shipper *s)
 	shipment_cancel(&s->bases);
 }
 
+void shipper_stand_down(struct shipper *s)
+{
+	give_turn_up(s);
+	shipper_note(s, EVENT_SOURCE_GONE);
+}
+
 void shipper_on_duty(struct shipper *s, const struct ipc_duty *m)
 {
 	s->duty = *m;
 	if (m->was_quarantined)
 		shipper_note(s, EVENT_BASE_OWED);
-	if (s->stages.stop == STOP_ASKED)
-		stages_take(&s->stages, EVENT_STOP_MEASURED, m->applied);
+	if (m->is_leaving && !m->ships)
+		shipper_note(s, EVENT_STOP_ENDED);
 	shipper_take_present(s);
 	if (m->ships) {
 		if (!stages_have_turn(&s->stages))
@@ -139,7 +150,7 @@ void shipper_on_duty(struct shipper *s, const struct ipc_duty *m)
 		advance_deltas(s);
 		advance_bases(s);
 	} else if (stages_have_turn(&s->stages)) {
-		shipper_stand_down(s);
+		give_turn_up(s);
 	} else if (s->stages.turn == TURN_UNTRIED && m->cluster != 0 && shipment_is_idle(&s->deltas)) {
 		/* A wrong setting must show before this node is needed. */
 		shipper_note(s, EVENT_TARGET_TRIED);
@@ -148,11 +159,24 @@ void shipper_on_duty(struct shipper *s, const struct ipc_duty *m)
 	shipper_check(s);
 }
 
+static void limit_drain(struct shipper *s)
+{
+	const uint64_t progress = s->env.delta_target->progress + s->env.base_target->progress;
+
+	if (progress != s->progress)
+		s->hang_until = shipper_in(s, HANG_MS);
+	s->progress = progress;
+	if (instant_passed(instant_least(s->hang_until, s->drain_until), shipper_now(s)))
+		shipper_note(s, EVENT_STOP_ENDED);
+}
+
 struct instant shipper_tick(struct shipper *s)
 {
 	shipper_read_clock(s, &s->prune_clock);
 	shipment_tick(&s->deltas);
 	shipment_tick(&s->bases);
+	if (s->stages.stop == STOP_DRAINING)
+		limit_drain(s);
 	send_shipper_report(s);
 	return shipper_in(s, shipper_tick_ms(s));
 }
@@ -168,14 +192,18 @@ void shipper_refresh(struct shipper *s)
 void shipper_drain(struct shipper *s)
 {
 	shipper_note(s, EVENT_STOP_ASKED);
-	send_shipper_report(s);
+	s->drain_until = shipper_in(s, SHIPPER_DRAIN_MS);
+	s->hang_until = shipper_in(s, HANG_MS);
+	/* A target that has failed gets one more try. A pause that leaves a gap to other nodes stays. */
+	if (s->failed != SHIPMENT_NONE)
+		s->delta_backoff = s->base_backoff = (struct backoff){ 0 };
+	if (s->stages.stop == STOP_DRAINING)
+		send_shipper_report(s);
 }
 
 bool shipper_is_drained(const struct shipper *s)
 {
-	return s->stages.stop != STOP_NONE &&
-	       (!stages_have_turn(&s->stages) || s->failed != SHIPMENT_NONE ||
-		   (s->stages.stop == STOP_DRAINING && s->chain.point.index >= s->stages.drain_to));
+	return s->stages.stop == STOP_DONE;
 }
 
 struct shipper *shipper_new(const struct shipper_options *o, const struct shipper_env *env)

@@ -14,6 +14,8 @@
  */
 struct shipper;
 
+#define SHIPPER_DRAIN_MS 6000 /* by default, the supervisor waits for 7 s */
+
 struct shipper_env {
 	struct target *delta_target, *base_target; /* two handles of one target; borrowed */
 	struct lane_maker *lanes;
@@ -49,7 +51,8 @@ void shipper_on_answer(struct shipper *s, const struct ipc_answer *a);
 void shipper_stand_down(struct shipper *s);
 /* The target or its credentials may have been mended: it ends its pauses, and surveys again. */
 void shipper_refresh(struct shipper *s);
-/* Before a stop: it ships what is applied now, without waiting for the interval. */
+/* Before a stop: whoever's turn it is, it ships what this node has committed and the target lacks. It gives up at a failure, when the target
+ * hangs, and after SHIPPER_DRAIN_MS. The consensus worker then warns (replica_stop_shipping()). */
 void shipper_drain(struct shipper *s);
 bool shipper_is_drained(const struct shipper *s);
 

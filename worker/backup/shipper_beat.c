@@ -6,8 +6,9 @@
 
 bool shipper_wants_present(const struct shipper *s)
 {
-	return s->o.heartbeat.ns > 0 && shipper_is_placed(s) && s->chain.point.index != 0 &&
-	       s->stages.beat == BEAT_UNCONFIRMED && instant_passed(s->beat_at, shipper_now(s));
+	return s->o.heartbeat.ns > 0 && s->stages.stop == STOP_NONE && shipper_is_placed(s) &&
+	       s->chain.point.index != 0 && s->stages.beat == BEAT_UNCONFIRMED &&
+	       instant_passed(s->beat_at, shipper_now(s));
 }
 
 /* A restore trusts the time, so one clock that is fast must not get into it. */
@@ -26,7 +27,8 @@ void shipper_take_present(struct shipper *s)
 
 bool shipper_can_beat(const struct shipper *s)
 {
-	return s->stages.beat == BEAT_CONFIRMED && s->chain.point.index >= s->present.index;
+	return s->stages.beat == BEAT_CONFIRMED && s->stages.stop == STOP_NONE &&
+	       s->chain.point.index >= s->present.index;
 }
 
 void shipper_begin_beat(struct shipper *s)

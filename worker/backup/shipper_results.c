@@ -45,6 +45,9 @@ static void take_shipping_failure(struct shipper *s, const struct shipment_end *
 		shipper_take_beat(s, &end->job->beat);
 		return;
 	}
+	if (s->stages.stop != STOP_NONE && end->kind != SHIPMENT_BEAT &&
+	    (end->kind != SHIPMENT_BASE || !shipper_is_continued(s)))
+		shipper_note(s, EVENT_STOP_ENDED);
 	/* After an outage, that present would be long past. */
 	shipper_note(s, EVENT_BEAT_OVER);
 	/* The file may have arrived after all, and another node may go on meanwhile. */

@@ -86,5 +86,6 @@ void shipper_check(const struct shipper *s)
 	assert((c->point.index != 0) == (c->base.end.index != 0) && c->point.index >= c->base.end.index);
 	assert(small != SHIPMENT_BEAT || (shipper_is_placed(s) && c->point.index != 0));
 	assert(s->stages.beat == BEAT_UNCONFIRMED || shipper_is_placed(s));
+	assert(s->stages.turn != TURN_NEW || s->stages.stop != STOP_DRAINING);
 	assert(s->failed != SHIPMENT_PRUNE);
 }

@@ -47,6 +47,9 @@ struct shipper {
 	uint64_t beats; /* the sequence number of the last heartbeat */
 	uint64_t verified; /* the end of the files when they were last listed */
 
+	struct instant drain_until, hang_until; /* the limits of a stop */
+	uint64_t progress; /* of both targets, as last seen in a stop */
+
 	enum shipment_kind failed; /* what must succeed before it counts as healthy again */
 	struct log_limit failure_lines;
 };

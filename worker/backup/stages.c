@@ -21,6 +21,11 @@ void stages_take(struct stages *s, enum stage_event e, uint64_t index)
 	case EVENT_REPORTED:
 		s->turn = s->turn == TURN_NEW ? TURN_UNTRIED : s->turn;
 		break;
+	case EVENT_SOURCE_GONE:
+		assert(!stages_have_turn(s));
+		s->turn = TURN_NEW;
+		s->stop = s->stop == STOP_NONE ? STOP_NONE : STOP_DONE;
+		break;
 	case EVENT_TARGET_TRIED:
 		assert(s->turn == TURN_UNTRIED);
 		s->turn = TURN_RESERVE;
@@ -76,11 +81,10 @@ void stages_take(struct stages *s, enum stage_event e, uint64_t index)
 		s->beat = BEAT_UNCONFIRMED;
 		break;
 	case EVENT_STOP_ASKED:
-		s->stop = MAX(s->stop, STOP_ASKED);
+		s->stop = s->turn == TURN_NEW ? STOP_DONE : MAX(s->stop, STOP_DRAINING);
 		break;
-	case EVENT_STOP_MEASURED:
-		assert(s->stop == STOP_ASKED);
-		s->stop = STOP_DRAINING;
-		s->drain_to = index;
+	case EVENT_STOP_ENDED:
+		assert(s->stop != STOP_NONE);
+		s->stop = STOP_DONE;
 	}
 }

@@ -7,7 +7,7 @@
 /* The stages that a shipper is in. Only stages_take() changes them. They begin as zeros. */
 
 enum turn_stage {
-	TURN_NEW, /* it has not reported to the consensus worker yet */
+	TURN_NEW, /* it has not reported to this consensus worker yet, or there is none */
 	TURN_UNTRIED, /* it is not this node's turn, and the target has not been tried with these settings */
 	TURN_RESERVE, /* it is not this node's turn */
 	TURN_SEEKING, /* it has the turn, and looks for the end of the target's files */
@@ -34,8 +34,8 @@ enum beat_stage {
 
 enum stop_stage {
 	STOP_NONE,
-	STOP_ASKED, /* the next duty tells how far to ship */
-	STOP_DRAINING,
+	STOP_DRAINING, /* it has the turn while the target lacks entries that this node has committed */
+	STOP_DONE, /* the target has them, or it has given up */
 };
 
 struct stages {
@@ -44,11 +44,11 @@ struct stages {
 	enum beat_stage beat;
 	enum stop_stage stop;
 	uint64_t gap_reach[GAP_REPORTED + 1]; /* the gaps after all indexes up to this one have that stage */
-	uint64_t drain_to;
 };
 
 enum stage_event {
 	EVENT_REPORTED,
+	EVENT_SOURCE_GONE,
 	EVENT_TARGET_TRIED,
 	EVENT_REFRESHED,
 	EVENT_TURN_GIVEN,
@@ -64,7 +64,7 @@ enum stage_event {
 	EVENT_BEAT_CONFIRMED,
 	EVENT_BEAT_OVER,
 	EVENT_STOP_ASKED,
-	EVENT_STOP_MEASURED, /* with an index */
+	EVENT_STOP_ENDED,
 };
 
 /* Asserts that the event can happen in these stages. */

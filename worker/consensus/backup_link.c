@@ -12,6 +12,7 @@ struct backup_link {
 	struct ipc *ipc; /* NULL: it does not listen */
 	struct loop_timer *timer;
 	struct backup_schedule *schedule;
+	bool has_shipper; /* one has reported, and is still there */
 };
 
 static void on_shipper_report(void *arg, const struct ipc_shipper *m)
@@ -19,6 +20,7 @@ static void on_shipper_report(void *arg, const struct ipc_shipper *m)
 	struct backup_link *l = arg;
 	const struct ipc_duty duty = replica_shipper_reports(l->replica, m, loop_now(l->worker->loop));
 
+	l->has_shipper = true;
 	ipc_send_duty(l->ipc, &duty);
 	loop_timer_set(l->timer, loop_now(l->worker->loop));
 }
@@ -66,6 +68,7 @@ static void on_shipper_gone(void *arg)
 	struct backup_link *l = arg;
 
 	replica_forget(l->replica, BACKUP_LINK_CLIENT);
+	l->has_shipper = false;
 	backup_schedule_on_gone(l->schedule);
 }
 
@@ -106,7 +109,7 @@ struct backup_link *backup_link_start(struct worker *w, struct replica *r)
 	struct backup_link *l = xmalloc(sizeof(*l));
 
 	*l = (struct backup_link){ w, r, NULL, loop_timer_new(w->loop, on_backup_link_tick, l),
-		backup_schedule_start(w, r) };
+		backup_schedule_start(w, r), false };
 	backup_link_reload(l);
 	return l;
 }
@@ -124,6 +127,8 @@ void backup_link_stop(struct backup_link *l)
 	if (l == NULL)
 		return;
 	loop_timer_set(l->timer, INSTANT_NEVER);
+	if (l->worker->conf->backup_target[0] != '\0')
+		replica_stop_shipping(l->replica, l->has_shipper, loop_now(l->worker->loop));
 	backup_schedule_stop(l->schedule);
 	replica_forget(l->replica, BACKUP_LINK_CLIENT);
 	ipc_close(l->ipc);

@@ -92,6 +92,12 @@ void replica_show_shipping(struct replica *r, bool has_target, struct instant no
 	shipping_show(r, has_target);
 }
 
+void replica_stop_shipping(struct replica *r, bool has_worker, struct instant now)
+{
+	r->now = now;
+	shipping_stop(r, has_worker);
+}
+
 void replica_tick(struct replica *r, struct instant now)
 {
 	r->now = now;

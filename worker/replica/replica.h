@@ -113,6 +113,8 @@ struct ipc_duty replica_shipper_reports(
 void replica_read_log(struct replica *r, uint32_t client, const struct ipc_read_log *q, struct instant now);
 /* Sets the metrics of the newest point that can be restored. Call it each second while the node has a target, and once after that. */
 void replica_show_shipping(struct replica *r, bool has_target, struct instant now);
+/* Call it before a node with a target closes its replica. Warns if the backup worker has ended, and the target lacks committed entries. */
+void replica_stop_shipping(struct replica *r, bool has_worker, struct instant now);
 
 /* Does what is due by time. Call it at replica_deadline() at the latest. */
 void replica_tick(struct replica *r, struct instant now);

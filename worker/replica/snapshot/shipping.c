@@ -1,8 +1,10 @@
 #include "worker/replica/snapshot/shipping.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/report/log.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/log/compaction.h"
 #include "worker/replica/snapshot/backup_rota.h"
@@ -15,7 +17,12 @@
 #define HOLD_MS 30000 /* after the shipper was last healthy */
 #define AGE_MS_MAX ((uint64_t)1 << 41) /* 69 years, so that nanoseconds do not overflow */
 
+enum drain_stage { DRAIN_NONE, DRAIN_BEHIND, DRAIN_COMPLETE };
+
 struct shipping {
+	enum drain_stage drain; /* of a backup worker that stops */
+	uint64_t drain_to;
+	struct instant reports_until; /* then the backup worker counts as silent */
 	bool has_report;
 	bool was_quarantined; /* since the last report */
 	struct instant covered_until; /* by any other node */
@@ -88,7 +95,11 @@ void on_shipped(struct replica *r, uint64_t from, const struct peer_shipped *m)
 {
 	struct shipping *s = r->shipping;
 
-	if (!takes_part(r) || !is_known_member(r, from) || m->applied < s->applied[0])
+	if (!takes_part(r) || !is_known_member(r, from))
+		return;
+	if (m->leaves && m->index >= s->index)
+		note_shipped_point(r, m);
+	if (m->leaves || m->applied < s->applied[0])
 		return;
 	if (m->asks_clock && leads(r))
 		present_tell_clock(r, from);
@@ -120,7 +131,7 @@ static uint64_t first_of_other_logs(const struct replica *r)
 	return first;
 }
 
-/* `shipped` is NULL unless this node is a healthy shipper. */
+/* `shipped` is NULL unless this node is a healthy shipper, or one that stops. */
 static void tell_other_shippers(struct replica *r, const struct peer_shipped *shipped)
 {
 	const struct peer_compacted log = { raft_view(r->raft).first };
@@ -170,12 +181,85 @@ static void sample_applied_index(struct replica *r)
 	s->applied[1] = r->meta.applied_index;
 }
 
+/* Below that level, writes have no time of day. */
+static bool has_shippable_log(const struct replica *r)
+{
+	return takes_part(r) && r->meta.level >= FEATURE_LEVEL_BROWSING;
+}
+
+static uint64_t last_committed_here(const struct replica *r)
+{
+	return MAX(r->meta.applied_index, raft_view(r->raft).commit);
+}
+
+/* The node that ships may be stopping too, so none is relied on. Later writes are acknowledged by other nodes, which then ship them. */
+static bool must_drain(struct replica *r)
+{
+	struct shipping *s = r->shipping;
+
+	if (s->drain == DRAIN_NONE) {
+		s->drain = DRAIN_BEHIND;
+		s->drain_to = last_committed_here(r);
+	}
+	if (s->vouched >= s->drain_to)
+		s->drain = DRAIN_COMPLETE;
+	return s->drain == DRAIN_BEHIND;
+}
+
+void shipping_stop(struct replica *r, bool has_worker)
+{
+	const struct shipping *s = r->shipping;
+
+	/* A backup worker that is still at work goes on with the next consensus worker. */
+	if (has_worker && !instant_passed(s->reports_until, r->now))
+		return;
+	if (has_shippable_log(r) && must_drain(r))
+		log_warnx("this node stops, but the continuous backup may lack its last writes "
+			  "shipped_revision=%" PRIu64 " revision=%" PRIu64,
+		    s->revision, r->meta.revision);
+}
+
+static void note_backup_worker(struct replica *r, const struct ipc_shipper *report)
+{
+	struct shipping *s = r->shipping;
+
+	s->reports_until = instant_add(r->now, span_ms(report->is_leaving ? 0 : SILENCE_MS));
+	if (report->is_first)
+		s->index = s->revision = 0;
+	if (report->target != s->target)
+		s->vouched = 0;
+	s->target = report->target;
+	if (!report->is_leaving)
+		s->drain = DRAIN_NONE;
+}
+
+/* Returns whether it is this node's turn, and tells the others. */
+static bool settle_turn(struct replica *r, const struct ipc_shipper *report)
+{
+	const struct peer_shipped own = { report->is_leaving ? 0 : r->meta.applied_index, report->index,
+		report->revision, report->age_ms, present_needs_clock(r), report->target,
+		report->is_leaving };
+	const struct shipping *s = r->shipping;
+	bool ships;
+
+	if (report->is_leaving) {
+		if (report->is_placed)
+			note_shipped_point(r, &own);
+		tell_other_shippers(r, report->is_placed ? &own : NULL);
+		return must_drain(r);
+	}
+	ships = is_turn_to_ship(r, report);
+	if (ships && (report->is_healthy || (report->is_placed && instant_passed(s->covered_until, r->now))))
+		note_shipped_point(r, &own);
+	tell_other_shippers(r, ships && report->is_healthy ? &own : NULL);
+	return ships;
+}
+
 struct ipc_duty shipping_take_report(struct replica *r, const struct ipc_shipper *report)
 {
 	const struct present present = present_take(r, report->wants_present);
-	const struct peer_shipped own = { r->meta.applied_index, report->index, report->revision,
-		report->age_ms, present_needs_clock(r), report->target };
-	struct ipc_duty duty = { .was_quarantined = r->shipping->was_quarantined,
+	struct ipc_duty duty = { .is_leaving = report->is_leaving,
+		.was_quarantined = r->shipping->was_quarantined,
 		.cluster = r->identity.cluster,
 		.applied = r->meta.applied_index,
 		.wall_ms = r->meta.wall_ms,
@@ -185,27 +269,18 @@ struct ipc_duty shipping_take_report(struct replica *r, const struct ipc_shipper
 	struct shipping *s = r->shipping;
 
 	s->was_quarantined = false;
-	if (report->is_first)
-		s->index = s->revision = 0;
-	if (report->target != s->target)
-		s->vouched = 0;
-	s->target = report->target;
-	/* Below that level, writes have no time of day. */
-	if (!takes_part(r) || r->quarantined != NULL || r->meta.level < FEATURE_LEVEL_BROWSING)
+	note_backup_worker(r, report);
+	if (!has_shippable_log(r) || r->quarantined != NULL)
 		return duty;
 	/* A node that has just started listens first. */
 	if (!s->has_report)
 		s->covered_until = instant_add(r->now, span_ms(SILENCE_MS));
 	s->has_report = true;
 	sample_applied_index(r);
-	duty.ships = is_turn_to_ship(r, report);
+	duty.ships = settle_turn(r, report);
 	duty.is_urgent = compaction_is_demanded(r) && !compaction_is_out(r);
 	duty.others_first = first_of_other_logs(r);
-	if (duty.ships &&
-	    (report->is_healthy || (report->is_placed && instant_passed(s->covered_until, r->now))))
-		note_shipped_point(r, &own);
 	duty.vouched = s->vouched;
-	tell_other_shippers(r, duty.ships && report->is_healthy ? &own : NULL);
 	if (!duty.ships || report->is_healthy) {
 		s->held_after = report->shipped;
 		s->held_until =

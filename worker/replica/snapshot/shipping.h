@@ -6,7 +6,7 @@
 /*
  * Decides which node ships the continuous backup, and holds the log for it (docs/decisions/0080). A node with a healthy shipper tells
  * the others. When those hear nothing, or its state lags, they step in, in the order of the rota (backup_rota.h). Two shippers do no
- * harm, and one gives way when it hears of the other.
+ * harm, and one gives way when it hears of the other. A node that stops has the turn until the target has what it has committed.
  */
 void shipping_init(struct replica *r);
 void shipping_fini(struct replica *r);
@@ -16,6 +16,7 @@ void shipping_turn(struct replica *r);
 /* See replica.h. */
 struct ipc_duty shipping_take_report(struct replica *r, const struct ipc_shipper *report);
 void shipping_show(struct replica *r, bool has_target);
+void shipping_stop(struct replica *r, bool has_worker);
 void on_shipped(struct replica *r, uint64_t from, const struct peer_shipped *m);
 void on_compacted(struct replica *r, uint64_t from, const struct peer_compacted *m);
 
