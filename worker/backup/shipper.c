@@ -36,6 +36,7 @@ static void send_shipper_report(struct shipper *s)
 				      .age_ms = shipper_age_ms(s, point),
 				      .wants_present = shipper_wants_present(s),
 				      .target = s->o.target,
+				      .paid = s->paid,
 				      .is_leaving = s->stages.stop != STOP_NONE });
 	shipper_note(s, EVENT_REPORTED);
 	shipper_check(s);
@@ -90,6 +91,7 @@ static void begin_next_base(struct shipper *s)
 {
 	const struct backup_point last = s->chain.base.end;
 
+	s->paying = s->duty.debt;
 	shipment_send_base(
 	    &s->bases, s->chain.history, last.index == s->duty.applied ? last.time_ms + 1 : s->duty.wall_ms);
 }
@@ -134,12 +136,14 @@ void shipper_stand_down(struct shipper *s)
 {
 	give_turn_up(s);
 	shipper_note(s, EVENT_SOURCE_GONE);
+	/* The next consensus worker numbers its debts from 1 again. */
+	s->paid = 0;
 }
 
 void shipper_on_duty(struct shipper *s, const struct ipc_duty *m)
 {
 	s->duty = *m;
-	if (m->was_quarantined)
+	if (m->debt != 0 && m->debt != s->paid)
 		shipper_note(s, EVENT_BASE_OWED);
 	if (m->is_leaving && !m->ships)
 		shipper_note(s, EVENT_STOP_ENDED);

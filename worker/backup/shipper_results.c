@@ -133,6 +133,7 @@ static void take_shipped_base(struct shipper *s, const struct chain_file *f)
 	log_info("the continuous backup has a new base revision=%" PRIu64 " bytes=%" PRIu64, f->end.revision,
 	    f->size);
 	shipper_note(s, EVENT_BASE_SHIPPED);
+	s->paid = s->paying;
 	s->survey_at = shipper_now(s);
 	s->base_backoff = (struct backoff){ 0, shipper_in(s, PAUSE_MS_FIRST) };
 	count_shipped_file(s, f);

@@ -35,6 +35,8 @@ struct shipper {
 	struct search search;
 	struct target_survey chain; /* the last one that was adopted, with what was shipped since */
 	struct instant surveyed; /* when its search began */
+	uint64_t paying,
+	    paid; /* the duty's debt when the last base began, and when the last one began that has arrived */
 	struct instant rival_until; /* the older timeline counts as growing */
 	struct instant survey_at, delta_at;
 	struct instant prune_at; /* INSTANT_NEVER: a survey or a delta sets it */

@@ -47,6 +47,7 @@
 #include "worker/replica/requests/writes/write_turns.h"
 #include "worker/replica/snapshot/backup.h"
 #include "worker/replica/snapshot/backup_rota.h"
+#include "worker/replica/snapshot/base_debt.h"
 #include "worker/replica/snapshot/image_receive.h"
 #include "worker/replica/snapshot/image_send.h"
 #include "worker/replica/snapshot/log_stream.h"
@@ -143,6 +144,7 @@ static const struct part {
 	{ backup_rota_init, backup_rota_fini },
 	{ shipping_init, shipping_fini },
 	{ present_init, present_fini },
+	{ base_debt_init, base_debt_fini },
 	{ log_stream_init, log_stream_fini },
 	{ image_send_init, image_send_fini },
 	{ image_receive_init, image_receive_fini },

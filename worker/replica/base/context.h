@@ -115,7 +115,8 @@ struct replica {
 	struct backup *backup;
 	struct backup_rota *backup_rota;
 	struct shipping *shipping;
-	struct present_search *present; /* snapshot/present.h */
+	struct present_search *present;
+	struct base_debt *base_debt;
 	struct log_stream *log_stream;
 	struct image_sender *image_sender;
 	struct image_receiver *image_receiver;

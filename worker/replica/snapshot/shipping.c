@@ -8,6 +8,7 @@
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/log/compaction.h"
 #include "worker/replica/snapshot/backup_rota.h"
+#include "worker/replica/snapshot/base_debt.h"
 #include "worker/replica/snapshot/present.h"
 
 #define SILENCE_MS 1500 /* three reports */
@@ -24,7 +25,6 @@ struct shipping {
 	uint64_t drain_to;
 	struct instant reports_until; /* then the backup worker counts as silent */
 	bool has_report;
-	bool was_quarantined; /* since the last report */
 	struct instant covered_until; /* by any other node */
 	struct instant outranked_until; /* by one to which a healthy shipper gives way too */
 	uint64_t applied[2]; /* the last samples of this node's own index, the older one first */
@@ -61,7 +61,7 @@ void shipping_fini(struct replica *r)
 
 void shipping_turn(struct replica *r)
 {
-	r->shipping->was_quarantined |= r->quarantined != NULL;
+	base_debt_turn(r, r->shipping->has_target || r->shipping->has_report);
 }
 
 static void note_shipped_point(struct replica *r, const struct peer_shipped *m)
@@ -78,16 +78,19 @@ static void note_shipped_point(struct replica *r, const struct peer_shipped *m)
 
 void shipping_show(struct replica *r, bool has_target)
 {
+	/* Until the owed base has arrived, a restore to the newest point may fail. */
+	const bool is_doubtful = has_target && base_debt_number(r) != 0 && r->quarantined == NULL;
 	struct shipping *s = r->shipping;
 
 	if (!has_target)
 		s->index = s->revision = s->vouched = 0;
 	/* The point of an idle cluster does not age. */
-	if (s->index >= r->meta.applied_index || (s->index == 0 && !(has_target && s->has_target)))
+	if ((s->index >= r->meta.applied_index && !is_doubtful) ||
+	    (s->index == 0 && !(has_target && s->has_target)))
 		s->point_at = r->now;
 	s->has_target = has_target;
 	metric_set(r->metrics->backup_continuous, has_target);
-	metric_set(r->metrics->backup_point_revision, s->revision);
+	metric_set(r->metrics->backup_point_revision, is_doubtful ? 0 : s->revision);
 	metric_set(r->metrics->backup_point_age_seconds, (uint64_t)instant_between(s->point_at, r->now).ns);
 }
 
@@ -259,7 +262,6 @@ struct ipc_duty shipping_take_report(struct replica *r, const struct ipc_shipper
 {
 	const struct present present = present_take(r, report->wants_present);
 	struct ipc_duty duty = { .is_leaving = report->is_leaving,
-		.was_quarantined = r->shipping->was_quarantined,
 		.cluster = r->identity.cluster,
 		.applied = r->meta.applied_index,
 		.wall_ms = r->meta.wall_ms,
@@ -268,8 +270,9 @@ struct ipc_duty shipping_take_report(struct replica *r, const struct ipc_shipper
 		.present_ms = present.wall_ms };
 	struct shipping *s = r->shipping;
 
-	s->was_quarantined = false;
 	note_backup_worker(r, report);
+	base_debt_pay(r, report->paid);
+	duty.debt = base_debt_number(r);
 	if (!has_shippable_log(r) || r->quarantined != NULL)
 		return duty;
 	/* A node that has just started listens first. */
