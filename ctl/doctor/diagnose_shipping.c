@@ -40,6 +40,12 @@ static void compare_shipping_option(const struct exam *x, const char *name, json
 
 static void diagnose_shipper(const struct patient *p, json_t *found)
 {
+	if (series_value(p->metrics, "holdfast_backup_shipping_failing") > 0)
+		findings_add(found, FINDING_SHIPPING_FAILS, p->site->name,
+		    "cannot list or write files of the continuous backup");
+	else if (series_value(p->metrics, "holdfast_backup_pruning_failing") > 0)
+		findings_add(found, FINDING_SHIPPING_FAILS, p->site->name,
+		    "cannot remove old files of the continuous backup, so its target keeps growing");
 	if (series_value(p->metrics, "holdfast_backup_rival") > 0)
 		findings_add(found, FINDING_BACKUP_RIVAL, p->site->name,
 		    "finds another history of this cluster on its target, which a copy of the disks has "

@@ -128,6 +128,7 @@ static void give_turn_up(struct shipper *s)
 	shipper_note(s, EVENT_TURN_TAKEN);
 	metric_set(s->env.metrics->backup_shipping, 0);
 	metric_set(s->env.metrics->backup_rival, 0);
+	shipper_drop_troubles(s);
 	shipment_cancel(&s->deltas);
 	shipment_cancel(&s->bases);
 }
@@ -177,6 +178,9 @@ static void limit_drain(struct shipper *s)
 struct instant shipper_tick(struct shipper *s)
 {
 	shipper_read_clock(s, &s->prune_clock);
+	if (shipper_has_trouble(s, SHIPMENT_SURVEY) && shipment_is_idle(&s->deltas) &&
+	    instant_passed(s->survey_at, shipper_now(s)))
+		shipper_note(s, EVENT_REFRESHED);
 	shipment_tick(&s->deltas);
 	shipment_tick(&s->bases);
 	if (s->stages.stop == STOP_DRAINING)

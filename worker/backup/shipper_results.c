@@ -11,9 +11,29 @@
 #define DELTA_PAUSE_MS_MAX 4000
 #define BASE_PAUSE_MS_MAX 300000
 #define GAP_PAUSE_MS 8000 /* for other nodes to ship entries that this one lacks */
+#define RETRY_MS 10000 /* of work that delays no write's backup */
 #define FAILURE_LINES 4 /* in a minute */
 
 /* --- failures --- */
+
+bool shipper_has_trouble(const struct shipper *s, enum shipment_kind kind)
+{
+	return (s->troubles >> kind & 1) != 0;
+}
+
+/* Unlike the counter of failures, these gauges end with the trouble. */
+static void set_trouble(struct shipper *s, enum shipment_kind kind, bool has_failed)
+{
+	s->troubles = (s->troubles & ~(1U << kind)) | (unsigned)has_failed << kind;
+	metric_set(s->env.metrics->backup_shipping_failing, (s->troubles & ~(1U << SHIPMENT_PRUNE)) != 0);
+	metric_set(s->env.metrics->backup_pruning_failing, shipper_has_trouble(s, SHIPMENT_PRUNE));
+}
+
+void shipper_drop_troubles(struct shipper *s)
+{
+	s->troubles &= 1U << SHIPMENT_SURVEY;
+	set_trouble(s, SHIPMENT_SURVEY, s->troubles != 0);
+}
 
 static void lengthen_backoff(const struct shipper *s, struct backoff *b, int64_t most_ms)
 {
@@ -38,8 +58,16 @@ static void log_shipping_failure(struct shipper *s, const struct shipment_end *e
 static void take_shipping_failure(struct shipper *s, const struct shipment_end *end)
 {
 	log_shipping_failure(s, end);
-	if (end->kind == SHIPMENT_PRUNE || !stages_have_turn(&s->stages))
+	/* A check fails for want of a leader, which is no trouble of the target's. */
+	set_trouble(s, end->kind, end->kind != SHIPMENT_CHECK);
+	if (!stages_have_turn(&s->stages)) {
+		s->survey_at = shipper_in(s, RETRY_MS);
 		return;
+	}
+	if (end->kind == SHIPMENT_PRUNE) {
+		s->prune_at = shipper_in(s, RETRY_MS);
+		return;
+	}
 	/* A target that refuses to replace a file still takes deltas. */
 	if (end->kind == SHIPMENT_BEAT && end->job != NULL && end->job->beat.is_founded) {
 		shipper_take_beat(s, &end->job->beat);
@@ -143,8 +171,17 @@ static void take_shipped_base(struct shipper *s, const struct chain_file *f)
 /* A target that can be listed may still refuse files. */
 static void take_adoption(struct shipper *s)
 {
+	const bool lacks_base = s->stages.base != BASE_FRESH,
+		   lacks_delta = s->chain.shipped.index < s->duty.applied;
+
+	if (!lacks_base)
+		set_trouble(s, SHIPMENT_BASE, false);
+	if (!lacks_delta)
+		set_trouble(s, SHIPMENT_DELTA, false);
+	if (s->failed == SHIPMENT_BEAT)
+		set_trouble(s, SHIPMENT_BEAT, false);
 	if (s->failed == SHIPMENT_SURVEY || s->failed == SHIPMENT_CHECK || s->failed == SHIPMENT_BEAT ||
-	    (s->stages.base == BASE_FRESH && s->chain.shipped.index >= s->duty.applied))
+	    (!lacks_base && !lacks_delta))
 		note_shipping_success(s);
 }
 
@@ -152,12 +189,19 @@ static void take_adoption(struct shipper *s)
 static void take_pruning(struct shipper *s, struct pruning found)
 {
 	s->prune_at = found.has_more ? shipper_now(s) : INSTANT_NEVER;
+	if (found.leaves_versions && !s->has_told_of_versions)
+		log_warnx("the bucket of the continuous backup keeps deleted files as versions, so the "
+			  "retention frees nothing unless "
+			  "a lifecycle rule expires noncurrent versions and delete markers; see "
+			  "CONTINUOUS-BACKUP.md");
+	s->has_told_of_versions |= found.leaves_versions;
 	if (found.newest_base < s->chain.base.end.index)
 		s->survey_at = shipper_now(s);
 }
 
 static void take_success(struct shipper *s, const struct shipment_end *end)
 {
+	set_trouble(s, end->kind, false);
 	switch (end->kind) {
 	case SHIPMENT_SURVEY:
 		if (stages_have_turn(&s->stages) && shipper_take_survey(s, &end->job->survey))

@@ -5,5 +5,9 @@
 
 /* Draws the conclusions from a shipment that has ended: for the stages, the chain, the log and the metrics. */
 void shipper_take_result(struct shipper *s, const struct shipment_end *end);
+/* Has the last shipment of that kind failed, and is one still needed? */
+bool shipper_has_trouble(const struct shipper *s, enum shipment_kind kind);
+/* For a shipper that has lost the turn. It goes on trying only a target that it could not list. */
+void shipper_drop_troubles(struct shipper *s);
 
 #endif

@@ -53,7 +53,9 @@ struct shipper {
 	uint64_t progress; /* of both targets, as last seen in a stop */
 
 	enum shipment_kind failed; /* what must succeed before it counts as healthy again */
+	unsigned troubles; /* a bit for each kind of shipment that has failed, and is still needed */
 	struct log_limit failure_lines;
+	bool has_told_of_versions;
 };
 
 struct instant shipper_now(const struct shipper *s);
