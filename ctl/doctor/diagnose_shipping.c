@@ -40,6 +40,9 @@ static void compare_shipping_option(const struct exam *x, const char *name, json
 
 static void diagnose_shipper(const struct patient *p, json_t *found)
 {
+	if (series_value(p->metrics, "holdfast_backup_credentials_failing") > 0)
+		findings_add(found, FINDING_BACKUP_CREDENTIALS, p->site->name,
+		    "has missing, wrong or expiring credentials for the continuous backup");
 	if (series_value(p->metrics, "holdfast_backup_shipping_failing") > 0)
 		findings_add(found, FINDING_SHIPPING_FAILS, p->site->name,
 		    "cannot list or write files of the continuous backup");
@@ -61,12 +64,7 @@ void diagnose_shipping(const struct exam *x, json_t *found)
 		    "the continuous backup lacks the writes of the last %s or more%s",
 		    quantity_seconds(v.age_s).text, v.has_shipper ? "" : ", and no node can ship them");
 	for (const struct patient *p = x->patients; p < x->patients + x->census.count; p++)
-		if (series_value(p->metrics, "holdfast_backup_credentials_failing") > 0)
-			findings_add(found, FINDING_BACKUP_CREDENTIALS, p->site->name,
-			    "has missing, wrong or expiring credentials for the continuous backup");
-	for (const struct patient *p = x->patients; p < x->patients + x->census.count; p++)
-		if (series_value(p->metrics, "holdfast_backup_continuous") > 0)
-			diagnose_shipper(p, found);
+		diagnose_shipper(p, found);
 	compare_shipping_option(x, "target", found);
 	compare_shipping_option(x, "recipients", found);
 	compare_shipping_option(x, "retention", found);

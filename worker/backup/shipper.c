@@ -110,7 +110,8 @@ static void begin_pruning(struct shipper *s)
 
 static void advance_bases(struct shipper *s)
 {
-	if (!shipment_is_idle(&s->bases) || is_survey_due(s))
+	if (!shipment_is_idle(&s->bases) || is_survey_due(s) || s->deltas.kind == SHIPMENT_SURVEY ||
+	    s->deltas.kind == SHIPMENT_CHECK)
 		return;
 	/* A stop begins a base only if no delta would move the point. */
 	if (s->stages.stop != STOP_NONE && (s->stages.base == BASE_FRESH || shipper_is_continued(s)))

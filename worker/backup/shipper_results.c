@@ -31,6 +31,7 @@ static void set_trouble(struct shipper *s, enum shipment_kind kind, bool has_fai
 
 void shipper_drop_troubles(struct shipper *s)
 {
+	s->survey_at = shipper_in(s, RETRY_MS);
 	s->troubles &= 1U << SHIPMENT_SURVEY;
 	set_trouble(s, SHIPMENT_SURVEY, s->troubles != 0);
 }

@@ -102,7 +102,8 @@ static void adopt_survey(struct shipper *s, const struct target_survey *found)
 	s->surveyed = s->search.began;
 	s->verified = found->point.index;
 	s->beats = MAX(s->beats, found->heartbeat.sequence);
-	s->survey_at = next_survey_time(s);
+	/* Another one may have been asked for meanwhile. */
+	s->survey_at = instant_least(s->survey_at, next_survey_time(s));
 	s->prune_at = shipper_now(s);
 	shipper_note(s, EVENT_PLACED);
 	if (found->point.index == 0 || found->has_other_keys || is_mixed || shipper_is_chain_too_long(s))
@@ -115,6 +116,7 @@ void shipper_begin_survey(struct shipper *s)
 {
 	const uint32_t timeline = shipper_is_placed(s) ? s->chain.history.timeline : 0;
 
+	s->survey_at = INSTANT_NEVER;
 	s->search = (struct search){ .began = shipper_now(s), .vouched = s->duty.vouched };
 	shipment_survey(&s->deltas, (struct backup_history){ s->duty.cluster, timeline });
 }
