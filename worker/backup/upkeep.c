@@ -12,16 +12,14 @@ uint64_t upkeep_weigh(const struct chain_file *delta)
 	return delta->size + FILE_WEIGHT + ENTRY_WEIGHT * delta->entries;
 }
 
-static enum err list_whole_bases(const struct inventory *v, struct chain_files *out)
+static void drop_cut_files(struct chain_files *files)
 {
-	const enum err e = inventory_bases(v, out);
 	size_t kept = 0;
 
-	for (size_t i = 0; i < out->count; i++)
-		if (!chain_file_is_cut(&out->list[i]))
-			out->list[kept++] = out->list[i];
-	out->count = kept;
-	return e;
+	for (size_t i = 0; i < files->count; i++)
+		if (!chain_file_is_cut(&files->list[i]))
+			files->list[kept++] = files->list[i];
+	files->count = kept;
 }
 
 static enum err survey_timelines(struct target *t, struct target_survey *out)
@@ -47,6 +45,11 @@ static struct backup_point further_point(struct backup_point a, struct backup_po
 	return b.index > a.index ? b : a;
 }
 
+static struct backup_point last_point_of(const struct chain_files *files)
+{
+	return files->count > 0 ? files->list[files->count - 1].end : (struct backup_point){ 0 };
+}
+
 static enum err survey_newest_chain(
     const struct inventory *v, const struct chain_files *bases, uint32_t keys, struct target_survey *out)
 {
@@ -59,7 +62,7 @@ static enum err survey_newest_chain(
 	out->oldest_base = bases->list[0].end;
 	out->previous_base = bases->list[base - (base > 0)].end;
 	out->point = chain.end;
-	out->furthest = chain.stray.end;
+	out->furthest = further_point(out->furthest, chain.stray.end);
 	out->has_other_keys = out->base.keys != keys;
 	for (size_t i = 0; i < chain.deltas.count; i++) {
 		out->weight += upkeep_weigh(&chain.deltas.list[i]);
@@ -78,15 +81,23 @@ static enum err survey_newest_chain(
 static enum err survey_history(struct target *t, uint32_t keys, struct target_survey *out)
 {
 	const struct inventory v = { .target = t, .history = out->history };
-	struct chain_files bases = { 0 };
+	struct chain_files files = { 0 };
 	enum err e;
 
 	if (heartbeat_read(&v, &out->heartbeat) != ERR_OK)
 		out->heartbeat = (struct heartbeat){ 0 };
-	if ((e = list_whole_bases(&v, &bases)) == ERR_OK && bases.count > 0)
-		e = survey_newest_chain(&v, &bases, keys, out);
-	out->furthest = further_point(further_point(out->point, out->furthest), out->heartbeat.complete);
-	free(bases.list);
+	e = inventory_bases(&v, &files);
+	out->furthest = further_point(last_point_of(&files), out->heartbeat.complete);
+	drop_cut_files(&files);
+	if (e == ERR_OK && files.count > 0)
+		e = survey_newest_chain(&v, &files, keys, out);
+	out->furthest = further_point(out->point, out->furthest);
+	/* Behind a hole there may be entries of another log, although the chain ends on this one. */
+	if (e == ERR_OK && (out->point.index == 0 || out->furthest.index > out->point.index)) {
+		e = inventory_deltas(&v, out->furthest.index, &files);
+		out->furthest = further_point(out->furthest, last_point_of(&files));
+	}
+	free(files.list);
 	return e;
 }
 
@@ -114,11 +125,12 @@ enum err upkeep_beat(const struct inventory *v, struct beat *b)
 	struct backup_point from = { .index = MAX(b->base, MIN(b->verified, end.index - 1)), .tag = end.tag };
 	struct chain_files bases = { 0 };
 	struct chain chain = { 0 };
-	enum err e = list_whole_bases(v, &bases);
+	enum err e = inventory_bases(v, &bases);
 
+	drop_cut_files(&bases);
 	if (e == ERR_OK)
 		e = inventory_chain(v, from, (struct backup_goal){ 0 }, &chain);
-	b->is_founded = e == ERR_OK && bases.count > 0 && bases.list[bases.count - 1].end.index == b->base &&
+	b->is_founded = e == ERR_OK && last_point_of(&bases).index == b->base &&
 			chain.end.index == end.index && chain.end.tag == end.tag &&
 			chain.stray.end.index <= end.index;
 	free(bases.list);
