@@ -6,6 +6,7 @@
 #include "tests/common/chain_case.h"
 #include "tests/fuzz/common/fuzz.h"
 #include "worker/backup/chain/delta.h"
+#include "worker/backup/chain/heartbeat.h"
 #include "worker/backup/target/credential_fetch.h"
 #include "worker/backup/target/xml.h"
 #include "worker/kv/hash.h"
@@ -52,6 +53,30 @@ static void read_as_text(const struct chain_case *c, struct bytes input)
 	free(text);
 }
 
+/* As the whole file, and as the payload of its frame. */
+static void read_as_heartbeat(struct chain_case *c, struct bytes input)
+{
+	const struct inventory *v = &c->playback.inventory;
+	struct buf framed = { 0 };
+	struct heartbeat h;
+	uint32_t crc = 0;
+
+	if (input.size > 0)
+		delta_put_frame(&framed, &crc, input);
+	for (int is_framed = 0; is_framed <= 1; is_framed++) {
+		enum err e;
+
+		mem_files_put(
+		    &c->files, heartbeat_name(v->history).text, is_framed ? buf_bytes(&framed) : input);
+		e = heartbeat_read(v, &h);
+		assert(e == ERR_OK || (e == ERR_DAMAGED && !heartbeat_counts(&h, c->points[6])));
+		assert(h.complete.index < 6 || heartbeat_counts(&h, c->points[6]));
+		assert(h.complete.index == 0 || chain_describe_point(h.complete).text[0] != '\0');
+	}
+	mem_files_free(&c->files);
+	buf_free(&framed);
+}
+
 static void read_as_delta(struct chain_case *c, unsigned way, struct bytes input)
 {
 	const struct chain_file f = {
@@ -89,9 +114,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	if (c.playback.inventory.target == NULL)
 		chain_case_init(&c);
-	if (way == TEXT)
+	if (way == TEXT) {
 		read_as_text(&c, input);
-	else
+		read_as_heartbeat(&c, input);
+	} else {
 		read_as_delta(&c, way, input);
+	}
 	return 0;
 }

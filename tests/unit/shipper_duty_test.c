@@ -1,0 +1,198 @@
+/*
+ * What the replica does for its shipper: the present for a heartbeat, the turn at a stop, and the base that a quarantine owes.
+ *
+ * links: worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
+ *	tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/os/ballast.c common/buf.c common/clock.c common/crc.c
+ *	common/os/disk.c common/err.c common/fair_queue.c common/os/lane.c common/report/log.c common/report/log_limit.c common/mem.c
+ *	common/ipc/member.c common/report/metric.c common/random.c common/os/random_secret.c common/report/status.c common/wire.c -lxxhash
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#include "tests/common/replica_alone.h"
+#include "worker/replica/base/context.h"
+
+#define TARGET 5
+
+/* n1 leads, and has applied all that it has. */
+static int setup(void **state)
+{
+	struct alone *a = *state = alone_new("n1=n1:1, n2=n2:1, n3=n3:1");
+
+	a->level_most = a->level_said = FEATURE_LEVEL_MOST;
+	alone_kill(a);
+	alone_form(a);
+	alone_elect(a);
+	for (int i = 0; i < 3; i++)
+		alone_accept_all(a);
+	assert_true(a->replica->meta.level >= FEATURE_LEVEL_SHIPPING);
+	alone_clear(a);
+	return 0;
+}
+
+static int teardown(void **state)
+{
+	alone_free(*state);
+	return 0;
+}
+
+static struct ipc_duty report(struct alone *a, struct ipc_shipper m)
+{
+	struct ipc_duty duty;
+
+	m.target = TARGET;
+	duty = replica_shipper_reports(a->replica, &m, a->now);
+	alone_pass(a, 0);
+	return duty;
+}
+
+static struct ipc_duty want_present(struct alone *a)
+{
+	return report(a, (struct ipc_shipper){ .wants_present = true });
+}
+
+static void hear_shipper(struct alone *a, struct peer_shipped m)
+{
+	struct buf frame = { 0 };
+
+	wire_put_u8(&frame, PEER_SHIPPED);
+	peer_shipped_put(&frame, &m);
+	alone_receive(a, 2, &frame);
+}
+
+static void follow(struct alone *a)
+{
+	alone_raft(
+	    a, &(struct raft_message){ .type = RAFT_HEARTBEAT, .from = 2, .term = alone_view(a).term + 1 });
+	alone_clear(a);
+}
+
+static void hear_clock(struct alone *a, uint64_t from, struct peer_clock m)
+{
+	struct buf frame = { 0 };
+
+	wire_put_u8(&frame, PEER_CLOCK);
+	peer_clock_put(&frame, &m);
+	alone_receive(a, from, &frame);
+}
+
+static void confirm_read(struct alone *a, uint64_t index)
+{
+	alone_raft(a, &(struct raft_message){ .type = RAFT_READ_ANSWER,
+			  .from = 2,
+			  .term = alone_view(a).term,
+			  .read_answer = { a->replica->identity.start, alone_asked(a), index } });
+	alone_pass(a, 0);
+}
+
+static void the_present_needs_a_majority_and_all_entries_that_the_leader_has_dated(void **state)
+{
+	struct alone *a = *state;
+	const uint64_t applied = a->replica->meta.applied_index;
+	struct ipc_duty duty;
+
+	follow(a);
+	want_present(a);
+	hear_clock(a, 3, (struct peer_clock){ 9000, applied });
+	hear_clock(a, 2, (struct peer_clock){ 5000, applied + 1 });
+	assert_int_equal(want_present(a).present_index, 0);
+	confirm_read(a, applied);
+	assert_int_equal(want_present(a).present_index, 0);
+	alone_replicate(a, 2, &(struct kv_step){ .kind = STEP_PUT, .key = bytes_text("a") });
+	duty = want_present(a);
+	assert_true(duty.present_index == applied + 1 && duty.present_ms == 4999);
+	assert_int_equal(want_present(a).present_index, 0);
+}
+
+static void a_leader_without_a_majority_finds_no_present(void **state)
+{
+	for (int i = 0; i < 3; i++) {
+		assert_int_equal(want_present(*state).present_index, 0);
+		alone_pass(*state, 100);
+	}
+}
+
+static void under_a_leader_of_an_earlier_version_the_present_has_no_time(void **state)
+{
+	struct alone *a = *state;
+	struct ipc_duty duty;
+
+	follow(a);
+	want_present(a);
+	for (int i = 0; i < 16; i++) {
+		alone_pass(a, 100);
+		alone_raft(a,
+		    &(struct raft_message){ .type = RAFT_HEARTBEAT, .from = 2, .term = alone_view(a).term });
+	}
+	confirm_read(a, a->replica->meta.applied_index);
+	duty = want_present(a);
+	assert_true(duty.present_index == duty.applied && duty.present_ms == 0);
+}
+
+static void a_leader_tells_its_clock_only_to_a_shipper_that_asks(void **state)
+{
+	hear_shipper(*state, (struct peer_shipped){ 0 });
+	assert_int_equal(alone_sent(*state, PEER_CLOCK), 0);
+	hear_shipper(*state, (struct peer_shipped){ .asks_clock = true });
+	assert_int_equal(alone_sent(*state, PEER_CLOCK), 1);
+}
+
+static void a_node_that_stops_ships_until_its_own_target_has_what_it_has_committed(void **state)
+{
+	struct alone *a = *state;
+	const struct ipc_shipper leaving = { .is_leaving = true };
+	const uint64_t applied = report(a, (struct ipc_shipper){ 0 }).applied;
+
+	hear_shipper(a, (struct peer_shipped){ applied, applied - 1, .target = TARGET });
+	assert_true(report(a, leaving).ships);
+	hear_shipper(a, (struct peer_shipped){ applied, applied, .target = TARGET + 1 });
+	assert_true(report(a, leaving).ships);
+	alone_write(a, 1, "later");
+	alone_accept_all(a);
+	hear_shipper(a, (struct peer_shipped){ .index = applied, .target = TARGET, .leaves = true });
+	assert_false(report(a, leaving).ships);
+}
+
+static void the_base_that_a_quarantine_owes_outlives_starts_until_it_is_paid(void **state)
+{
+	struct alone *a = *state;
+	const struct ipc_shipper idle = { 0 };
+	uint64_t debt;
+
+	assert_int_equal(report(a, idle).debt, 0);
+	a->replica->quarantined = xstrdup("on purpose");
+	alone_pass(a, 0);
+	alone_kill(a);
+	report(a, idle);
+	assert_int_not_equal(debt = report(a, idle).debt, 0);
+	assert_int_equal(report(a, (struct ipc_shipper){ .paid = debt + 1 }).debt, debt);
+	assert_int_equal(report(a, (struct ipc_shipper){ .paid = debt }).debt, 0);
+	alone_kill(a);
+	report(a, idle);
+	assert_int_equal(report(a, idle).debt, 0);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+		    the_present_needs_a_majority_and_all_entries_that_the_leader_has_dated, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_leader_without_a_majority_finds_no_present, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    under_a_leader_of_an_earlier_version_the_present_has_no_time, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_leader_tells_its_clock_only_to_a_shipper_that_asks, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_node_that_stops_ships_until_its_own_target_has_what_it_has_committed, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    the_base_that_a_quarantine_owes_outlives_starts_until_it_is_paid, setup, teardown),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
