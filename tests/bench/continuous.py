@@ -140,7 +140,7 @@ def bench_away(deltas=2000):
         primary.options["backup-recipients"] += "," + make_identity(target.path / "second.key")[1]
         primary.start().wait_log("has a new base")
         primary.stop()
-        s3.delay = 0.03
+        s3.delay, s3.page = 0.03, 1000
         for standby, what in zip(standbys, ("and a new base", "alone")):
             before, began = s3.counts["get"] + s3.counts["list"], time.monotonic()
             code, said = offline(standby.start(), "--promote", "--force")

@@ -16,7 +16,7 @@ from offline import offline, wrong_clock
 from principals import Access
 from s3_mock import BUCKET, S3
 from shipping import Target, make_identity, put, ship, wait_shipped
-from under_load import metric_of, status
+from under_load import Load, metric_of, status
 
 
 def wait_followed(standby, point):
@@ -98,6 +98,23 @@ def test_a_promotion_tells_of_files_behind_delete_markers(nodes):
         for key in [key for key in s3.objects if "/delta/" in key and "-r4-" in key or key.endswith("heartbeat")]:
             s3.store(key, None)
         assert re.search("later writes may be lost: .*delete marker", promote(wait_followed(target.standby().start(), point), "--force"))
+
+
+def test_it_applies_the_first_deltas_before_it_has_listed_all(nodes):
+    with S3() as s3:
+        target = Target(nodes, f"s3://{BUCKET}", s3.credentials())
+        primary = nodes.node(**target.options).start()
+        standby = wait_followed(target.standby().start(), ship(primary, "a"))
+        standby.stop()
+        Load(nodes, [primary], "--count", "1200", "--keys", "20", "--reads", "0", history=False).finish()
+        wait_shipped(primary)
+        revision = ship(primary, "b")[0]
+        primary.stop()
+        s3.requests.clear()
+        assert f"promoted at revision {revision} " in promote(standby.start(), "--force")
+        reads = [(action, key) for action, key in s3.requests if action == "list" or "/delta/" in key]
+        first, last = (next(i for i, (_, key) in enumerate(reads) if part in key) for part in ("/delta/", f"-r{revision}-"))
+        assert any(action == "list" for action, _ in reads[first:last])
 
 
 def test_after_an_absence_it_knows_its_lag_and_takes_the_newer_base(nodes):

@@ -465,10 +465,10 @@ static void a_forced_promotion_stops_fetching_and_says_what_it_lacks(void **stat
 	for (uint64_t i = 4; i <= 12; i++)
 		chain_case_ship_delta(&c.chain, i - 1, i);
 	c.read_ms = 2500;
-	assert_int_equal(standby_case_promote(&c, true, 13 * SECOND), EX_OK);
+	assert_int_equal(standby_case_promote(&c, true, 15 * SECOND), EX_OK);
 	expect_text(&c.reply, "promoted at revision 8");
 	expect_text(&c.reply, "later writes may be lost: a forced promotion fetches for 12 s at most; the "
-			      "primary had reached revision 12");
+			      "primary had reached at least revision 12");
 }
 
 static void a_forced_promotion_waits_for_a_first_state(void **state)

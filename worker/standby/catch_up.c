@@ -12,6 +12,7 @@
 #define PROGRESS_MS 2000
 /* In a hurry it stops fetching after this long, but not before it has had a state for as long. */
 #define HURRIED_MS 12000
+#define PAGE_FILES 1000 /* in one answer to a listing */
 #define TIDY_BYTES ((uint64_t)32 << 20)
 /* What it costs to replace even a small state, as in upkeep_weigh(). */
 #define LOAD_WEIGHT ((uint64_t)4 << 20)
@@ -74,6 +75,7 @@ void catch_up_open(struct catch_up *c, const struct standby_env *env, struct bac
 		    .on_progress = on_catch_up_progress,
 		    .on_remark = log_catch_up_remark,
 		    .arg = c },
+		.stride = PAGE_FILES,
 		.hurried_ns = INSTANT_NEVER.ns };
 	standby_state_open(&c->state, env, noted, &c->playback);
 	env->inventory.target->is_hurried = false;
@@ -103,11 +105,11 @@ static void discard_diverged_state(struct catch_up *c, const struct chain_files 
 	standby_state_discard(&c->state);
 }
 
-static enum err apply_new_deltas(struct catch_up *c)
+static enum err apply_next_deltas(struct catch_up *c, struct backup_goal goal)
 {
 	struct playback *p = &c->playback;
 	struct chain *chain = &c->chain;
-	enum err e = inventory_chain(&p->inventory, p->reached, p->goal, chain);
+	enum err e = inventory_chain(&p->inventory, p->reached, goal, chain);
 	struct chain_files good = { .list = chain->deltas.list };
 
 	while (good.count < chain->deltas.count &&
@@ -124,6 +126,22 @@ static enum err apply_new_deltas(struct catch_up *c)
 		return target_fail(p->inventory.target, ERR_DAMAGED, "%s has a wrong state hash",
 		    chain_file_name(p->inventory.history, &good.list[good.count]).text);
 	return e == ERR_OK && chain->stray.entries != 0 ? restore_explain_gap(&p->inventory, chain, NULL) : e;
+}
+
+/* It lists about a page at a time, so that a hurry is not spent on names alone. */
+static enum err apply_new_deltas(struct catch_up *c)
+{
+	for (;;) {
+		const struct backup_goal goal = { .revision = c->playback.reached.revision + c->stride };
+		const enum err e = apply_next_deltas(c, goal);
+
+		if (e != ERR_OK || !backup_goal_is_within(goal, c->chain.end))
+			return e;
+		if (is_catch_up_out_of_time(c))
+			return ERR_TIMEOUT;
+		if (c->chain.deltas.count < PAGE_FILES)
+			c->stride = MIN(2 * c->stride, UINT32_MAX);
+	}
 }
 
 static enum err load_standby_base(struct catch_up *c, const struct chain_file *base)
@@ -159,7 +177,7 @@ static bool is_base_cheaper(struct catch_up *c, const struct chain_file *base)
 	struct backup_point from = c->playback.reached;
 	uint64_t weight = 0;
 
-	for (uint64_t step = 1000; from.index < base->end.index; step *= 2, from = c->chain.end) {
+	for (uint64_t step = PAGE_FILES; from.index < base->end.index; step *= 2, from = c->chain.end) {
 		const struct backup_goal goal = { .revision = from.revision + step };
 
 		if (inventory_chain(&c->playback.inventory, from, goal, &c->chain) != ERR_OK)
@@ -203,8 +221,7 @@ static enum err reach_history_end(struct catch_up *c, bool lists_bases)
 	return load_newer_base(c, e);
 }
 
-/* A heartbeat is written after the files that it names. So if a second look does not find them, they are lost. */
-static enum err reach_heartbeat(struct catch_up *c)
+static enum err read_own_heartbeat(struct catch_up *c)
 {
 	const struct playback *p = &c->playback;
 	struct heartbeat read;
@@ -219,6 +236,15 @@ static enum err reach_heartbeat(struct catch_up *c)
 			read.complete = c->heartbeat.complete;
 		c->heartbeat = read;
 	}
+	return e;
+}
+
+/* A heartbeat is written after the files that it names. So if a second look does not find them, they are lost. */
+static enum err reach_heartbeat(struct catch_up *c)
+{
+	const struct playback *p = &c->playback;
+	enum err e = read_own_heartbeat(c);
+
 	if (e == ERR_OK && p->reached.index < c->heartbeat.complete.index)
 		e = reach_history_end(c, true);
 	return e == ERR_OK ? gap_check_heartbeat(&p->inventory, &c->heartbeat, p->reached) : e;
@@ -231,10 +257,12 @@ enum err catch_up_run(struct catch_up *c, bool lists_bases)
 	c->told = catch_up_now(c);
 	if ((e = reach_history_end(c, lists_bases)) == ERR_OK)
 		e = reach_heartbeat(c);
-	if (e == ERR_TIMEOUT)
-		return target_fail(c->env->inventory.target, e, "a forced promotion fetches for %d s at most",
-		    HURRIED_MS / 1000);
-	return e;
+	if (e != ERR_TIMEOUT)
+		return e;
+	/* That tells how much is left. */
+	read_own_heartbeat(c);
+	return target_fail(
+	    c->env->inventory.target, e, "a forced promotion fetches for %d s at most", HURRIED_MS / 1000);
 }
 
 struct backup_point catch_up_horizon(const struct catch_up *c)

@@ -11,6 +11,7 @@ struct catch_up {
 	struct standby_state state;
 	struct chain_files bases; /* as last listed */
 	struct chain chain;
+	uint64_t stride; /* the revisions whose deltas it lists at once */
 	struct heartbeat heartbeat; /* the last one that was there */
 	struct backup_point suspect; /* the end of the last delta after which the state hash was wrong */
 	bool shuns_suspect; /* that happened to a new state too, so the fault is the file's */

@@ -126,7 +126,8 @@ static void explain_standby_lack(const struct view *v, struct buf *to)
 	if (v->has_failed)
 		buf_append(to, buf_bytes(&v->why));
 	if (v->has_failed && v->horizon.revision > v->point.revision)
-		buf_printf(to, "; the primary had reached %s", chain_describe_point(v->horizon).text);
+		buf_printf(
+		    to, "; the primary had reached at least %s", chain_describe_point(v->horizon).text);
 	if (is_behind)
 		buf_printf(to,
 		    "%sthe history %s is newer than %s; to follow it, name it at the end of [backup] follow",
