@@ -66,12 +66,8 @@ LONG_SYSTEM = ("crash", "repair", "valgrind", "image", "kills", "ipc_kills", "lo
                "tls_rotation", "etcd_takeover_doubts", "etcd_replay", "etcd_repair", "shipping_credentials",
                "slow_disks", "request_memory", "etcd_log_level", "etcd_peer_urls", "etcd_check", "small_volume", "etcd_takeover_places",
                "slow_client", "shipping_s3", "hot", "half_close", "addresses", "value_damage", "backup_schedule", "recover",
-<<<<<<< HEAD
-               "promotion", "copied_directory", "backup_worker", "scrub", "passing_on", "restore_target",
+               "promotion", "copied_directory", "shipper", "backup_worker", "scrub", "passing_on", "restore_target",
                "restore_clock", "restore_missing")
-=======
-               "copied_directory", "shipper", "backup_worker", "scrub", "passing_on", "restore_target")
->>>>>>> e3d58aca (tests: cover the shipper's heartbeat, losses, timelines, clocks and stops)
 # System tests that fail when a leader changes or a start takes seconds, which a busy machine may bring about.
 ALONE = ("flow", "stalled_log", "locks")
 # Long system tests that are not about the device. Their nodes lie in memory if there is room, which takes a seventh less processor time.
