@@ -58,6 +58,26 @@ def test_the_server_encrypts_whole_files_and_those_in_parts(nodes, settings, kin
     assert len(files) >= 2 and all(kind in s3.mc("stat", name) for name in files)
 
 
+def test_object_lock_takes_heartbeats_and_keeps_what_was_deleted(nodes):
+    s3 = LockedMinio(nodes)
+    s3.mc("retention", "set", "--default", "compliance", "1d", f"s3/{BUCKET}")
+    s3.mc("ilm", "rule", "add", "--prefix", "prod/", "--noncurrent-expire-days", "7", "--expire-delete-marker", f"s3/{BUCKET}")
+    target = s3.target("prod")
+    node = nodes.node(**target.options, backup_heartbeat="1s").start()
+    last = [ship(node, n) for n in range(10)][-1]
+    wait_until(lambda: s3.mc("ls", "--recursive", "--versions", f"s3/{BUCKET}").count("/heartbeat") >= 3, "heartbeats")
+    assert metric_of(node, "backup_shipping_failures_total") == 0 and node.stop() == 0
+    files = s3.mc("find", f"s3/{BUCKET}").split()
+    s3.mc("rm", *[name for name in files if "/delta/" in name][-4:], *(name for name in files if name.endswith("/heartbeat")))
+    assert "delete markers" in target.restore()[1]
+    s3.mc("undo", "--recursive", "--force", "--action", "DELETE", f"s3/{BUCKET}/prod/")
+    assert target.point() == last and "delete markers" not in target.restore()[1]
+
+    node.options["backup_retention"] = "4s"
+    node.start()
+    wait_until(lambda: ship(node, "a") and "lifecycle rule" in node.log(), "the warning about versions")
+
+
 @on_both
 def test_parts_names_of_hosts_and_removal(nodes, server):
     s3 = server(nodes)
