@@ -26,7 +26,7 @@ static struct {
 	size_t file_bytes;
 	/* Requests beyond this many at once fail, perhaps by silence. So does each one of a multiple of `fails_every`. */
 	size_t limit, fails_every;
-	bool is_silent;
+	bool is_silent, lacks_keys;
 	struct s3_exchange *running[TARGET_AHEAD];
 	size_t running_count, most_running, rounds, fetches, failures, streams;
 	uint8_t content[5 * MIB];
@@ -40,12 +40,16 @@ static struct bytes content_of(const char *key)
 
 void s3_exchange_begin(struct s3_exchange *x)
 {
+	s3.fetches++;
+	if (s3.lacks_keys) {
+		x->e = ERR_IO;
+		return;
+	}
 	assert_in_range(s3.running_count, 0, TARGET_AHEAD - 1);
 	x->transfer = xmalloc(sizeof(*x->transfer));
 	x->transfer->is_beyond_limit = s3.running_count >= s3.limit;
 	s3.running[s3.running_count++] = x;
 	s3.most_running = MAX(s3.most_running, s3.running_count);
-	s3.fetches++;
 }
 
 void s3_exchange_fini(struct s3_exchange *x)
@@ -201,6 +205,16 @@ static void an_ordinary_read_keeps_to_the_allowance(void **state)
 	assert_int_equal(s3.most_running, 4);
 }
 
+static void a_read_waits_for_missing_keys_in_one_fetch_only(void **state)
+{
+	(void)state;
+	s3.lacks_keys = true;
+	for (size_t i = 0; i < TARGET_AHEAD; i++)
+		announce_file(i, s3.file_bytes);
+	read_file(0);
+	assert_int_equal(s3.fetches, 1);
+}
+
 static void wrong_announcements_do_no_harm(void **state)
 {
 	(void)state;
@@ -238,6 +252,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 		    a_server_that_leaves_connections_waiting_is_soon_asked_for_one, setup, teardown),
 		cmocka_unit_test_setup_teardown(an_ordinary_read_keeps_to_the_allowance, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_read_waits_for_missing_keys_in_one_fetch_only, setup, teardown),
 		cmocka_unit_test_setup_teardown(wrong_announcements_do_no_harm, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    the_files_that_a_reader_has_skipped_are_not_fetched, setup, teardown),

@@ -114,6 +114,9 @@ static void begin_s3_fetches(struct s3_ahead *a)
 			f->stage = FETCH_RUNS;
 			s3_exchange_begin(&f->exchange);
 			running++;
+			/* It has waited for credentials in vain, and so would each of the others. */
+			if (f->exchange.transfer == NULL)
+				a->allowance = 0;
 		}
 	}
 }
