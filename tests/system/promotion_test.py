@@ -3,6 +3,7 @@
 import os
 import re
 import shutil
+import signal
 import socket
 import time
 
@@ -15,7 +16,7 @@ from nodes import free_port, wait_until
 from offline import offline, wrong_clock
 from principals import Access
 from s3_mock import BUCKET, S3
-from shipping import Target, make_identity, put, ship, wait_shipped
+from shipping import Target, make_identity, put, ship, shipper_of, wait_shipped
 from under_load import Load, metric_of, status
 
 
@@ -143,3 +144,24 @@ def test_after_an_absence_it_knows_its_lag_and_takes_the_newer_base(nodes):
         assert f"promoted at revision {revision} " in promote(standby, "--force")
         ends = [int(re.search(r"-r(\d+)-", key)[1]) for action, key in s3.requests if action == "get" and "/delta/" in key]
         assert (lag >= away, [end for end in ends if end < revision - 1]) == (True, []), (lag, away)
+
+
+def test_a_planned_move_under_load_loses_no_acknowledged_write(nodes):
+    """The shipper stops first, and the others before one of them has stepped in."""
+    target = Target(nodes)
+    cluster = nodes.cluster(3, **target.options | {"backup_interval": None, "backup_heartbeat": "1s"})
+    standby = wait_followed(target.standby(backup_interval=None).start(), wait_shipped(*cluster))
+    first = shipper_of(cluster)
+    load = Load(nodes, cluster, "--rate", "2000", "--keys", "1000", "--drain", "100")
+    load.wait_writes(2000)
+    assert first.stop() == 0
+    load.wait_writes(500)
+    others = [node for node in cluster if node is not first]
+    others[0].signal(signal.SIGTERM)
+    assert [others[1].stop(), others[0].wait_exit()] == [0, 0]
+    load.process.terminate()
+    load.process.communicate()
+    with open(load.history, encoding="ascii") as history:
+        acknowledged = max(map(int, re.findall(r"(?m)^\d+ \d+ ok put \S+ \S+ (\d+)", history.read())))
+    said = promote(standby)
+    assert int(re.search(r"promoted at revision (\d+)", said)[1]) >= acknowledged and "may be lost" not in said
