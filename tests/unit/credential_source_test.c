@@ -22,7 +22,7 @@
 #include "worker/backup/target/credential_fetch.h"
 #include "worker/backup/target/credential_source.h"
 
-#define PATIENCE_MS 60000
+#define PATIENCE_MS 30000
 #define OBJECT(more) "{\"Version\": 1, \"AccessKeyId\": \"id\", \"SecretAccessKey\": \"SECRET\"" more "}"
 #define ENDPOINT "endpoint_url = http://127.0.0.1:1\n"
 #define COMMAND ENDPOINT "credential_process = ./command\n"
