@@ -101,6 +101,10 @@ static void read_as_delta(struct chain_case *c, unsigned way, struct bytes input
 	else
 		assert(strstr(buf_text(&c->playback.inventory.target->why),
 			   "the last good point is revision 3 ") != NULL);
+	/* The search for a time reads the delta too, without a state. */
+	if (chain_case_restore(c, (struct backup_goal){ .time_ms = CHAIN_CASE_TIME_MS + 4500 }, &meta) ==
+	    ERR_OK)
+		assert(meta.applied_index >= 3 && meta.applied_index <= 6);
 	mem_files_free(&c->files);
 	buf_free(&content);
 	buf_free(&head);

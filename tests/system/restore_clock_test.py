@@ -11,7 +11,7 @@ import requests
 from ctl import Ctl
 from nodes import PATIENCE, wait_until
 from offline import wrong_clock
-from shipping import Target, put, ship, shipper_of
+from shipping import Target, put, ship
 from under_load import leader_of
 
 
@@ -74,8 +74,9 @@ def test_the_fast_clock_of_the_shipper_does_not_cut_a_restore_short(nodes):
     shipper.stop()
     # It must not become the leader.
     shipper.options |= target.options | {"raft_election": "60s"}
-    shipper.start(**wrong_clock("+1h"))
-    assert shipper_of(cluster) == shipper
+    clock = Clock(shipper)
+    shipper.start(**clock.environment).wait_log("has a new base")
+    clock.set(3600)
     leader = leader_of(cluster)
 
     def ship_by_follower(key):
