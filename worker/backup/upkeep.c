@@ -119,7 +119,7 @@ enum err upkeep_survey(struct target *t, struct backup_history h, uint32_t keys,
 	return e;
 }
 
-enum err upkeep_beat(const struct inventory *v, struct beat *b)
+static enum err verify_beat(const struct inventory *v, struct beat *b)
 {
 	const struct backup_point end = b->heartbeat.complete;
 	struct backup_point from = { .index = MAX(b->base, MIN(b->verified, end.index - 1)), .tag = end.tag };
@@ -135,6 +135,15 @@ enum err upkeep_beat(const struct inventory *v, struct beat *b)
 			chain.stray.end.index <= end.index;
 	free(bases.list);
 	free(chain.deltas.list);
+	if (b->is_founded)
+		b->verified = end.index;
+	return e;
+}
+
+enum err upkeep_beat(const struct inventory *v, struct beat *b)
+{
+	const enum err e = b->is_founded ? ERR_OK : verify_beat(v, b);
+
 	return b->is_founded ? heartbeat_write(v, &b->heartbeat) : e;
 }
 

@@ -33,8 +33,8 @@ uint64_t upkeep_weigh(const struct chain_file *delta);
 struct beat {
 	struct heartbeat heartbeat;
 	uint64_t base; /* the index of the newest one */
-	uint64_t verified; /* the deltas up to this index have been listed before */
-	bool is_founded; /* the result: those files are there, and no later ones */
+	uint64_t verified; /* the deltas up to this index have been listed; it rises with the call */
+	bool is_founded; /* those files are there, and no later ones. The call finds out, unless it is set */
 };
 
 /* Writes the heartbeat only if it is founded. So none vouches for lost files, or goes into a history that a copy has continued. */
