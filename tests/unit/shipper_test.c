@@ -263,6 +263,7 @@ static void a_new_shipper_learns_of_a_loss_from_the_heartbeat_or_from_other_node
 	assert_int_equal(gaps(c), 1);
 	shipper_case_remove(c, "");
 	c->duty.vouched = 2;
+	c->duty.timeline = 1;
 	shipper_case_start(c);
 	assert_int_equal(gaps(c), 2);
 }
@@ -350,6 +351,21 @@ static void disks_that_were_set_back_behind_a_hole_begin_a_timeline(void **state
 		c->duty.applied = 3;
 		shipper_case_start(c);
 		assert_int_equal(shipper_case_count(c, "-2/base/"), 1);
+	}
+}
+
+static void a_timeline_that_is_lost_begins_again_whatever_the_log_says_of_an_older_one(void **state)
+{
+	struct shipper_case *c = *state;
+
+	ship_as_copy(c, 1, 2, true);
+	c->duty.applied = c->duty.vouched = 3;
+	c->duty.timeline = 2;
+	for (uint64_t i = 0; i < 2; i++) {
+		c->log_first = 3 * i;
+		shipper_case_start(c);
+		assert_true(gaps(c) == i + 1 && shipper_case_count(c, "-2/base/") == 1);
+		shipper_case_remove(c, "-2/");
 	}
 }
 
@@ -505,6 +521,9 @@ static void a_base_pays_only_the_debt_under_which_it_began(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+		    a_timeline_that_is_lost_begins_again_whatever_the_log_says_of_an_older_one, setup,
+		    teardown),
 		cmocka_unit_test_setup_teardown(
 		    disks_that_were_set_back_behind_a_hole_begin_a_timeline, setup, teardown),
 		cmocka_unit_test_setup_teardown(

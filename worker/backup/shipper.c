@@ -36,6 +36,7 @@ static void send_shipper_report(struct shipper *s)
 				      .age_ms = shipper_age_ms(s, point),
 				      .wants_present = shipper_wants_present(s),
 				      .target = s->o.target,
+				      .timeline = s->chain.history.timeline,
 				      .paid = s->paid,
 				      .is_leaving = s->stages.stop != STOP_NONE });
 	shipper_note(s, EVENT_REPORTED);

@@ -17,7 +17,8 @@ struct backoff {
 /* One search for the end of the cluster's files (shipper_survey.h). */
 struct search {
 	struct instant began;
-	uint64_t vouched; /* as in the duty at that time */
+	uint32_t own; /* the timeline into which the cluster has last shipped; 0: unknown or refuted */
+	uint64_t vouched; /* up to this index, as the duty said at that time */
 	struct target_survey found; /* until it is checked */
 	struct target_survey fallback; /* one that the log can neither confirm nor refute; timeline 0: none */
 	struct backup_history refuted; /* the first one; timeline 0: none */

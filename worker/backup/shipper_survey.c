@@ -33,7 +33,9 @@ static void report_lost_files(struct shipper *s, const struct target_survey *fou
 	uint64_t known = s->chain.point.index;
 
 	if (!shipper_is_placed(s))
-		known = MAX(MAX(known, found->heartbeat.complete.index), s->search.vouched);
+		known = MAX(known, found->heartbeat.complete.index);
+	if (found->history.timeline == s->search.own)
+		known = MAX(known, s->search.vouched);
 	if (has_lost_known_base(s, found)) {
 		log_warnx("the continuous backup has lost its base with %s",
 		    chain_describe_point(s->chain.base.end).text);
@@ -117,7 +119,11 @@ void shipper_begin_survey(struct shipper *s)
 	const uint32_t timeline = shipper_is_placed(s) ? s->chain.history.timeline : 0;
 
 	s->survey_at = INSTANT_NEVER;
-	s->search = (struct search){ .began = shipper_now(s), .vouched = s->duty.vouched };
+	s->search = (struct search){ .began = shipper_now(s), .own = s->chain.history.timeline };
+	if (!shipper_is_placed(s) && s->duty.timeline != 0) {
+		s->search.own = s->duty.timeline;
+		s->search.vouched = s->duty.vouched;
+	}
 	shipment_survey(&s->deltas, (struct backup_history){ s->duty.cluster, timeline });
 }
 
@@ -125,12 +131,12 @@ void shipper_begin_survey(struct shipper *s)
 static void adopt_empty_timeline(struct shipper *s)
 {
 	const struct search *x = &s->search;
-	struct target_survey empty = { .history = { s->duty.cluster, s->chain.history.timeline },
+	struct target_survey empty = { .history = { s->duty.cluster, x->own },
 		.newest_timeline = x->found.newest_timeline };
 
 	if (empty.history.timeline == 0)
 		empty.history.timeline = MAX(empty.newest_timeline, empty.newest_timeline + 1);
-	if (x->refuted.timeline != 0 && s->chain.history.timeline == 0)
+	if (x->refuted.timeline != 0 && x->own == 0)
 		log_warnx(
 		    "the continuous backup begins a new history: %s has entries that this cluster lacks, so "
 		    "its disks were set back or copied",
@@ -144,8 +150,8 @@ static void note_refuted_timeline(struct shipper *s)
 
 	if (x->refuted.timeline == 0)
 		x->refuted = x->found.history;
-	/* The point that other nodes know may be of this timeline. */
-	x->vouched = 0;
+	if (x->own == x->found.history.timeline)
+		x->own = 0;
 	if (backup_history_equal(s->chain.history, x->found.history))
 		s->chain = (struct target_survey){ 0 };
 }
@@ -161,7 +167,7 @@ bool shipper_take_check(struct shipper *s, enum err verdict)
 	}
 	if (verdict == ERR_CONFLICT)
 		note_refuted_timeline(s);
-	else if (h.timeline == x->found.newest_timeline || backup_history_equal(h, s->chain.history))
+	else if (h.timeline == x->found.newest_timeline || h.timeline == x->own)
 		x->fallback = x->found;
 	if (shipper_is_placed(s)) {
 		shipper_note(s, EVENT_DISPLACED);
@@ -171,7 +177,7 @@ bool shipper_take_check(struct shipper *s, enum err verdict)
 		shipment_survey(&s->deltas, (struct backup_history){ h.cluster, x->found.older_timeline });
 		return false;
 	}
-	if (x->fallback.history.timeline != 0)
+	if (x->fallback.history.timeline != 0 && (x->own == 0 || x->own == x->fallback.history.timeline))
 		adopt_survey(s, &x->fallback);
 	else
 		adopt_empty_timeline(s);

@@ -37,6 +37,7 @@ struct shipping {
 	bool has_target;
 	uint32_t target; /* as in this node's reports */
 	uint64_t vouched; /* the last `index` that is known to be of that target */
+	uint32_t timeline; /* of `vouched` */
 };
 
 static uint64_t first_needed_by_shipper(const struct replica *r)
@@ -72,8 +73,10 @@ static void note_shipped_point(struct replica *r, const struct peer_shipped *m)
 		s->point_at.ns = r->now.ns - span_ms((int64_t)MIN(m->age_ms, AGE_MS_MAX)).ns;
 	s->index = m->index;
 	s->revision = m->revision;
-	if (m->target == s->target)
+	if (m->target == s->target) {
 		s->vouched = m->index;
+		s->timeline = m->timeline;
+	}
 }
 
 void shipping_show(struct replica *r, bool has_target)
@@ -83,7 +86,7 @@ void shipping_show(struct replica *r, bool has_target)
 	struct shipping *s = r->shipping;
 
 	if (!has_target)
-		s->index = s->revision = s->vouched = 0;
+		s->index = s->revision = s->vouched = s->timeline = 0;
 	/* The point of an idle cluster does not age. */
 	if ((s->index >= r->meta.applied_index && !is_doubtful) ||
 	    (s->index == 0 && !(has_target && s->has_target)))
@@ -230,7 +233,7 @@ static void note_backup_worker(struct replica *r, const struct ipc_shipper *repo
 	if (report->is_first)
 		s->index = s->revision = 0;
 	if (report->target != s->target)
-		s->vouched = 0;
+		s->vouched = s->timeline = 0;
 	s->target = report->target;
 	if (!report->is_leaving)
 		s->drain = DRAIN_NONE;
@@ -240,8 +243,8 @@ static void note_backup_worker(struct replica *r, const struct ipc_shipper *repo
 static bool settle_turn(struct replica *r, const struct ipc_shipper *report)
 {
 	const struct peer_shipped own = { report->is_leaving ? 0 : r->meta.applied_index, report->index,
-		report->revision, report->age_ms, present_needs_clock(r), report->target,
-		report->is_leaving };
+		report->revision, report->age_ms, present_needs_clock(r), report->target, report->is_leaving,
+		report->timeline };
 	const struct shipping *s = r->shipping;
 	bool ships;
 
@@ -284,6 +287,7 @@ struct ipc_duty shipping_take_report(struct replica *r, const struct ipc_shipper
 	duty.is_urgent = compaction_is_demanded(r) && !compaction_is_out(r);
 	duty.others_first = first_of_other_logs(r);
 	duty.vouched = s->vouched;
+	duty.timeline = s->timeline;
 	if (!duty.ships || report->is_healthy) {
 		s->held_after = report->shipped;
 		s->held_until =
