@@ -228,6 +228,15 @@ groups:
           summary: The target keeps refusing some requests of {{ $labels.instance }}.
           runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#the-continuous-backup-lags
 
+      - alert: HoldfastContinuousBackupNeedsCare
+        expr: holdfast_backup_credentials_failing == 1 or holdfast_backup_rival == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The node {{ $labels.instance }} has no keys for its target, or a copy of its disks ships there too.
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#the-continuous-backup-lags
+
       - alert: HoldfastStandbyLags
         expr: holdfast_standby_lag_seconds > 120
         for: 5m

@@ -52,6 +52,8 @@ HEALTHY = {
     "backup_point_age_seconds": "61+0",
     "backup_gaps_total": "1+0",
     "backup_shipping_failures_total": "1+0",
+    "backup_credentials_failing": "0+0",
+    "backup_rival": "0+0",
     "standby": "0+0",
     "standby_lag_seconds": "0+0",
 }
@@ -80,6 +82,8 @@ CASES = [
     ("MessagesRefused", {}, {"peer_refused_messages_total": "0+1"}),
     ("CertificateExpires", {}, {"certificate_expiry_time_seconds": "1e6+0"}),
     ("AuditLinesLost", {}, {"audit_lines_lost_total": "0+1"}),
+    ("ContinuousBackupNeedsCare", {}, {"backup_credentials_failing": "1+0"}),
+    ("ContinuousBackupNeedsCare", {}, {"backup_rival": "1+0"}),
     ("BackupOld", {"backup_interval_seconds": "300+0"}, {}),
     ("BackupOld", {"backup_interval_seconds": "300+0"}, {"backup_last_time_seconds": "600+0"}),
     ("", {"backup_interval_seconds": "300+0"}, {"backup_last_time_seconds": "0+60"}),

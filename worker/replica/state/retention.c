@@ -51,7 +51,8 @@ struct retention {
 	struct archiver *archiver;
 	uint64_t spared; /* state_spare() */
 	uint64_t lane_spared; /* the same, as far as the state lane has come */
-	uint64_t trimmed_ms; /* on the state lane: the last trim's time, which goes on while no entries come */
+	/* Used on the state lane only. The last trim's time, which goes on while no entries come: */
+	uint64_t trimmed_ms;
 	/* Used on the state lane only. A look at the archive would put a page out of its cache, so the result is kept: */
 	uint64_t shown_floor,
 	    floor_until_ms; /* the log time of the revision after that floor; 0: not known */
