@@ -67,7 +67,7 @@ LONG_SYSTEM = ("crash", "repair", "valgrind", "image", "kills", "ipc_kills", "lo
                "slow_disks", "request_memory", "etcd_log_level", "etcd_peer_urls", "etcd_check", "small_volume", "etcd_takeover_places",
                "slow_client", "shipping_s3", "hot", "half_close", "addresses", "value_damage", "backup_schedule", "recover",
                "promotion", "copied_directory", "shipper", "backup_worker", "scrub", "passing_on", "restore_target",
-               "restore_clock", "restore_missing")
+               "restore_clock", "restore_missing", "s3_ahead", "s3_dialects")
 # System tests that fail when a leader changes or a start takes seconds, which a busy machine may bring about.
 ALONE = ("flow", "stalled_log", "locks")
 # Long system tests that are not about the device. Their nodes lie in memory if there is room, which takes a seventh less processor time.
