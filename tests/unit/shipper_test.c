@@ -425,6 +425,37 @@ static void a_clock_that_has_long_been_ahead_of_the_leaders_prunes_nothing(void 
 	assert_true(c->report.is_healthy && shipper_case_count(c, BASE_1) == 1);
 }
 
+/* The last write has the slow clock's date too. */
+static void ship_base_under_slow_clock(struct shipper_case *c, int64_t behind_ms)
+{
+	c->wall_ms -= (uint64_t)behind_ms;
+	shipper_case_write(c);
+	c->wall_ms += (uint64_t)behind_ms;
+	assert_true(shipper_case_count(c, "/base/") > 1);
+	reload(c);
+}
+
+static void a_base_that_a_slow_clock_has_dated_ends_no_chain_early(void **state)
+{
+	struct shipper_case *c = start_at(state, 1);
+
+	shipper_case_pass(c, 6 * DAY);
+	ship_base_under_slow_clock(c, 30 * DAY);
+	write_each_day(c, 3);
+	assert_int_equal(shipper_case_count(c, BASE_1), 1);
+	write_each_day(c, 6);
+	assert_int_equal(shipper_case_count(c, BASE_1), 0);
+}
+
+static void a_last_write_that_a_slow_clock_has_dated_puts_no_base_into_the_future(void **state)
+{
+	struct shipper_case *c = *state;
+
+	c->options.retention = span_ms(HOUR / 2);
+	ship_base_under_slow_clock(start_at(state, 1), DAY);
+	assert_int_equal(shipper_case_count(c, BASE_1), 1);
+}
+
 static void a_cut_base_does_not_take_the_place_of_a_whole_one(void **state)
 {
 	struct shipper_case *c = start_at(state, 1);
@@ -521,6 +552,10 @@ static void a_base_pays_only_the_debt_under_which_it_began(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+		    a_base_that_a_slow_clock_has_dated_ends_no_chain_early, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_last_write_that_a_slow_clock_has_dated_puts_no_base_into_the_future, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_timeline_that_is_lost_begins_again_whatever_the_log_says_of_an_older_one, setup,
 		    teardown),

@@ -114,12 +114,11 @@ void shipment_survey(struct shipment *s, struct backup_history h)
 	submit_shipment_job(s, (struct upload_job){ .task = UPLOAD_SURVEY });
 }
 
-void shipment_prune(struct shipment *s, struct backup_history h, uint64_t now_ms, struct span retention)
+void shipment_prune(struct shipment *s, struct backup_history h, uint64_t now_ms, uint64_t retention_ms)
 {
 	begin_shipment(s, SHIPMENT_PRUNE, h);
 	submit_shipment_job(
-	    s, (struct upload_job){
-		   .task = UPLOAD_PRUNE, .now_ms = now_ms, .retention_ms = (uint64_t)span_to_ms(retention) });
+	    s, (struct upload_job){ .task = UPLOAD_PRUNE, .now_ms = now_ms, .retention_ms = retention_ms });
 }
 
 void shipment_beat(struct shipment *s, struct backup_history h, struct beat beat)

@@ -49,7 +49,7 @@ void shipment_send_delta(struct shipment *s, struct backup_history h, struct bac
 void shipment_send_base(struct shipment *s, struct backup_history h, uint64_t least_time_ms);
 void shipment_check(struct shipment *s, struct backup_point point);
 void shipment_survey(struct shipment *s, struct backup_history h);
-void shipment_prune(struct shipment *s, struct backup_history h, uint64_t now_ms, struct span retention);
+void shipment_prune(struct shipment *s, struct backup_history h, uint64_t now_ms, uint64_t retention_ms);
 void shipment_beat(struct shipment *s, struct backup_history h, struct beat beat);
 /* Ends the work without that call. */
 void shipment_cancel(struct shipment *s);

@@ -101,12 +101,16 @@ static void begin_next_base(struct shipper *s)
  * must agree too, or one clock that has always been fast would end all old chains. */
 static void begin_pruning(struct shipper *s)
 {
-	const uint64_t now_ms = shipper_read_clock(s, &s->prune_clock);
+	const uint64_t wall_ms = s->env.wall_clock(s->env.arg);
+	const uint64_t steady_ms = shipper_read_clock(s, &s->prune_clock);
+	const uint64_t now_ms = MAX(wall_ms, steady_ms);
+	const uint64_t doubted_ms = now_ms - MIN(steady_ms, s->duty.wall_ms + IDLE_AGING_MS);
 
 	s->prune_at = INSTANT_NEVER;
 	s->prune_pause = shipper_in(s, PRUNING_INTERVALS * span_to_ms(s->o.interval));
+	/* With an earlier present in place of a longer retention, sound bases would seem to be of the future. */
 	shipment_prune(
-	    &s->bases, s->chain.history, MIN(now_ms, s->duty.wall_ms + IDLE_AGING_MS), s->o.retention);
+	    &s->bases, s->chain.history, now_ms, (uint64_t)span_to_ms(s->o.retention) + doubted_ms);
 }
 
 static void advance_bases(struct shipper *s)
