@@ -136,7 +136,9 @@ HEART := $(call below,$(HEART_FOLDERS:%=worker/%)) worker/peer/hello.c
 # Its HTTP workers, for the clients of etcd's API. tests/sim/http_stubs.c stands in for the rest.
 SIM_HTTP := $(patsubst %,worker/http_worker/%.c,admission answers calls credit dispatch flight grpc_meter guesses pacing places) \
 	$(patsubst %,worker/http/%.c,exchange memory_pool message shares source trace) $(call below,worker/api) build/etcd.pb-c.c
-SIM_SHIPPER := $(filter-out %/backup_worker.c,$(wildcard worker/backup/*.c worker/backup/chain/*.c)) worker/backup/target/target.c
+SIM_SHIPPER := $(filter-out %/backup_worker.c,$(wildcard worker/backup/*.c worker/backup/chain/*.c)) worker/backup/target/target.c \
+	$(filter-out $(addprefix %/,standby_worker.c standby_directory.c promoter.c refusals.c member_probe.c),$(wildcard worker/standby/*.c)) \
+	ctl/doctor/diagnose_shipping.c ctl/doctor/series.c
 # The calls that it watches or changes.
 SIM_WRAPPED = wal_compact allowance_cost apply_entry collector_step image_scan_begin kv_limits kv_survey raft_propose \
 	raft_propose_from_reserve room_admit scrub_step timers_renew

@@ -19,6 +19,7 @@ QUICK_UNIVERSES, CHECK_UNIVERSES, SANITIZED_UNIVERSES = 10, 50, 10
 LONG_UNIVERSES = 1000  # from this number on, the simulator checks that each of its faults and cases has occurred
 SWAP_SEED, CHECK_SWAPS, LONG_SWAPS = 20000, 20, 200  # from this seed on, a universe ends with a takeover from etcd
 SHIPPING_SEED = 9000  # this one and the next have a continuous backup
+DISASTER_SEED, CHECK_DISASTERS, LONG_DISASTERS = 30000, 50, 500  # from this seed on, all faults are aimed at that backup
 MUTATIONS = 1000
 # Universes that showed something once. When plans are drawn in another way they are universes like any other.
 KEPT_SEEDS = (
@@ -138,6 +139,9 @@ def sim_jobs():
         sim_job("build", 1, half),
         sim_job("build", half + 1, half),
         sim_job("build", SHIPPING_SEED, QUICK_UNIVERSES),
+        sim_job("build", DISASTER_SEED, CHECK_DISASTERS),
+        sim_job("build", DISASTER_SEED + CHECK_DISASTERS, LONG_DISASTERS, tier=LONG),
+        sim_job("build/asan", DISASTER_SEED, SANITIZED_UNIVERSES, tier=LONG),
         sim_job("build", SWAP_SEED, CHECK_SWAPS, "--seconds", "3"),
         sim_job("build", SWAP_SEED + CHECK_SWAPS, LONG_SWAPS, "--seconds", "3", tier=LONG),
         sim_job("build/asan", SWAP_SEED, SANITIZED_UNIVERSES, "--seconds", "3", tier=LONG),

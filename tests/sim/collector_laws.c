@@ -122,13 +122,14 @@ __typeof__(collector_step) __real_collector_step, __wrap_collector_step;
 enum err __wrap_collector_step(struct kv *kv, const struct collector_limits *limits, struct buf *removable,
     struct collector_progress *out)
 {
-	struct node *n = &universe_running->nodes[universe_running->story.speaker];
+	const int speaker = universe_running->story.speaker;
+	struct node *n = speaker != NOBODY ? &universe_running->nodes[speaker] : NULL; /* else a standby */
 	struct ledger before = kv->values.ledger;
 	struct window_extent was = window_extent(kv->window);
 	struct prefetch *prefetch = kv->values.prefetch;
 	enum err e;
 
-	if (node_dies(n) || (before.count == 0 && was.archive_bytes == 0))
+	if (n == NULL || node_dies(n) || (before.count == 0 && was.archive_bytes == 0))
 		return __real_collector_step(kv, limits, removable, out);
 	before.files = xcalloc(before.count + 1, sizeof(*before.files));
 	for (size_t i = 0; i < before.count; i++)

@@ -254,19 +254,29 @@ static void print_totals(const struct totals *t)
 		printf("# case: %" PRIu64 " %s\n", d->cases[c], case_texts[c]);
 }
 
+static bool may_have_fault(const struct arguments *a, int f)
+{
+	return (f >= FAULT_TIME_OF_DAY) == plan_is_disaster(a->seed) && (a->without >> f & 1) == 0;
+}
+
+static bool may_have_case(const struct arguments *a, int c)
+{
+	return (c >= CASE_NEWEST_FILES_LOST) == plan_is_disaster(a->seed) && a->without == 0;
+}
+
 /* What is drawn often enough to happen in so many universes has happened. */
 static bool faults_happened(const struct arguments *a, const struct totals *t)
 {
 	bool all = true;
 
 	for (int f = 0; f < FAULTS; f++) {
-		if (a->universes < ALL_FAULTS_IN || (a->without >> f & 1) != 0 || t->deeds.faults[f] > 0)
+		if (a->universes < ALL_FAULTS_IN || !may_have_fault(a, f) || t->deeds.faults[f] > 0)
 			continue;
 		printf("# never: %s\n", fault_text((enum fault)f));
 		all = false;
 	}
 	for (int c = 0; c < CASES; c++) {
-		if (a->universes < ALL_FAULTS_IN || a->without != 0 || t->deeds.cases[c] > 0)
+		if (a->universes < ALL_FAULTS_IN || !may_have_case(a, c) || t->deeds.cases[c] > 0)
 			continue;
 		printf("# never: %s\n", case_texts[c]);
 		all = false;

@@ -264,7 +264,7 @@ void model_apply(struct model *m, const struct entry *e)
 }
 
 /* All tokens go: the clients of a restored cluster use other ones. */
-static void forget_after(struct model *m, uint64_t index)
+void model_go_back(struct model *m, uint64_t index)
 {
 	struct model_token *t, *next;
 
@@ -284,7 +284,7 @@ void model_restore(struct model *m, uint64_t index, uint64_t base)
 {
 	struct model_point next = *model_at_index(m, index);
 
-	forget_after(m, index);
+	model_go_back(m, index);
 	next.index = base;
 	next.counted_from = next.revision = next.index;
 	next.level = FEATURE_LEVEL_MOST;
@@ -301,7 +301,7 @@ void model_init(struct model *m)
 
 void model_fini(struct model *m)
 {
-	forget_after(m, 0);
+	model_go_back(m, 0);
 	while (m->kept_count > 0)
 		free(m->kept[--m->kept_count]);
 	free(m->kept);

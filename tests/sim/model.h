@@ -106,6 +106,8 @@ void model_fini(struct model *m);
 void model_apply(struct model *m, const struct entry *e);
 /* Appends a result as it is replayed after a compaction. */
 void model_forget_values(struct bytes result, struct buf *out);
+/* Forgets the entries after this index, and all tokens. */
+void model_go_back(struct model *m, uint64_t index);
 /* Forgets the entries after this index, and goes on as a cluster that was restored from there. Once only. */
 void model_restore(struct model *m, uint64_t index, uint64_t base);
 

@@ -52,7 +52,10 @@ static struct instant lane_clock(void)
 /* The nodes' clocks differ, some by less than the window tolerates and some by more. */
 uint64_t node_wall_ms(const struct universe *u, int number)
 {
-	return UINT64_C(1800000000000) + (uint64_t)(u->now.ns / 1000000 + (int64_t)number * 3000);
+	const int64_t wrong_ms = u->plan.is_disaster && number != NOBODY ? u->nodes[number].wall_offset_ms
+									 : (int64_t)number * 3000;
+
+	return UINT64_C(1800000000000) + (uint64_t)(u->now.ns / 1000000 + wrong_ms);
 }
 
 static uint64_t wall_clock(void)
@@ -255,6 +258,10 @@ static void on_answer(void *arg, uint32_t client, const struct ipc_answer *answe
 	}
 	if (client == SHIPPER_CLIENT) {
 		shippers_on_answer(n, answer);
+		return;
+	}
+	if (client == DISASTER_CLIENT) {
+		disaster_on_answer(n, answer);
 		return;
 	}
 	if (client == FLOOD_CLIENT) {

@@ -96,6 +96,7 @@ struct node {
 	bool burning; /* the fuse of its life is that one */
 	bool died_in_window; /* in a call on a window file */
 	int64_t clock_offset_ns;
+	int64_t wall_offset_ms; /* by which its time of day is wrong, in a disaster */
 	struct instant clock_stands_until, jumped;
 	struct instant turned_asleep; /* its last turn while it was stopped; some clients do not wait */
 

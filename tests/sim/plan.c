@@ -4,7 +4,7 @@
 #include <strings.h>
 #include <sys/param.h>
 
-#include "tests/sim/plan.h"
+#include "tests/sim/disaster.h"
 #include "worker/kv/feature.h"
 
 /* An entry of a client's write without its value, about. */
@@ -431,6 +431,11 @@ static void draw_all_slow(struct plan *p)
 	p->faults[FAULT_ALL_SLOW] = true;
 }
 
+bool plan_is_disaster(uint64_t seed)
+{
+	return seed / 10000 == DISASTER_SEED / 10000;
+}
+
 void plan_draw(struct plan *p, uint64_t seed, struct span length)
 {
 	struct random r = { seed * 2 + 1 };
@@ -438,6 +443,10 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 	memset(p, 0, sizeof(*p));
 	p->seed = seed;
 	p->length = length;
+	if (plan_is_disaster(seed)) {
+		disaster_draw(p);
+		return;
+	}
 	p->nodes = draw_nodes(&r);
 	draw_faults(p, &r);
 	draw_replica(p, &r);
@@ -517,7 +526,7 @@ void plan_command(const struct plan *p, struct buf *out)
 {
 	const char *between = " --only ";
 
-	if (p->idle) {
+	if (p->idle && !p->is_disaster) {
 		buf_append_text(out, "build/tests/sim --long-times");
 		return;
 	}

@@ -22,6 +22,8 @@ const char *fault_name(enum fault f);
 bool fault_find(const char *name, enum fault *out);
 
 #define NODES_MAX 7
+/* The ten thousand seeds from this one on are disasters (disaster.h). */
+#define DISASTER_SEED 30000
 #define PLAN_LENGTH span_ms(60000) /* unless another is asked for */
 /* After healing every kind of request is answered by every node, and all states are equal, within this. */
 #define PLAN_RECOVERY span_ms(15000)
@@ -48,6 +50,7 @@ struct plan {
 	bool restored; /* the first node begins with a backup */
 	bool swapped; /* or rather all members take over from an etcd that has it (swap.h) */
 	bool ships; /* the nodes have a continuous backup */
+	bool is_disaster; /* all its faults are aimed at that (disaster.h) */
 	bool installed; /* the members come in etcd's way (installer.h) */
 	unsigned old_level; /* the feature level that the programs know before an upgrade */
 	int nodes;
@@ -103,6 +106,7 @@ struct plan {
 	bool impatient; /* some give up before the node does */
 };
 
+bool plan_is_disaster(uint64_t seed);
 void plan_draw(struct plan *p, uint64_t seed, struct span length);
 /* Turns it into the short plan for the cluster that is restored afterwards, or that takes over from etcd. */
 void plan_restore(struct plan *p);

@@ -281,6 +281,7 @@ void shippers_on_start(struct node *n)
 	s->maker.make = make_lane;
 	s->node = n;
 	s->life = ++all->lives;
+	disaster_on_worker_start(n);
 	STAILQ_INIT(&s->messages);
 	s->env = (struct shipper_env){ mem_target_new(&all->files, target_fails, s),
 		mem_target_new(&all->files, target_fails, s), &s->maker, &s->metrics, send_shipper,

@@ -102,6 +102,8 @@ static void log_line(enum log_level level, const char *format, va_list ap)
 		return;
 	vsnprintf(text, sizeof(text), format, ap);
 	story_tell(universe_running, universe_running->story.speaker, "%s: %s", level_names[level], text);
+	if (level == LOG_LEVEL_WARN && universe_running->story.speaker != NOBODY)
+		disaster_on_warning(universe_running, text);
 }
 
 void log_open(const char *process)

@@ -318,8 +318,12 @@ static void begin_restored(struct universe *u)
 void universe_run(struct universe *u, const struct plan *p, enum sabotage sabotage, bool aloud)
 {
 	universe_begin(u, p, sabotage, aloud);
-	live(u);
-	check_history(u);
+	if (p->is_disaster) {
+		disaster_live(u);
+	} else {
+		live(u);
+		check_history(u);
+	}
 	u->deeds.simulated_ms = (uint64_t)span_to_ms((struct span){ u->now.ns });
 	if (u->backups.kept != NULL && universe_idle(u) == NULL) {
 		begin_restored(u);
@@ -355,7 +359,8 @@ const char *universe_idle(const struct universe *u)
 {
 	uint64_t seconds = (uint64_t)span_to_ms(u->drawn.length) / 1000;
 
-	if (u->deeds.acked < seconds)
+	/* The client of a disaster often rests. */
+	if (u->deeds.acked < seconds && !u->drawn.is_disaster)
 		return "too few writes were acknowledged";
 	if (u->deeds.reads == 0)
 		return "nothing was read";
@@ -377,6 +382,7 @@ void universe_free(struct universe *u)
 	lease_laws_fini(&u->leases);
 	backups_fini(u);
 	swap_fini(u);
+	disaster_fini(u);
 	mem_files_free(&u->shippers.files);
 	history_fini(&u->history);
 	events_fini(&u->events);

@@ -5,6 +5,7 @@
 #include "tests/sim/churn.h"
 #include "tests/sim/installer.h"
 #include "tests/sim/clients.h"
+#include "tests/sim/disaster.h"
 #include "tests/sim/laws.h"
 #include "tests/sim/nemesis.h"
 #include "tests/sim/net.h"
@@ -80,6 +81,7 @@ struct universe {
 	struct backups backups;
 	struct swap swap;
 	struct shippers shippers;
+	struct disaster disaster;
 	struct watchers watchers;
 	struct tenants tenants;
 	struct users users;

@@ -1,0 +1,319 @@
+#include <inttypes.h>
+#include <sys/param.h>
+
+#include "common/report/metric_inside.h"
+#include "ctl/doctor/diagnose_shipping.h"
+#include "ctl/doctor/findings.h"
+#include "tests/sim/universe.h"
+#include "worker/replica/base/context.h"
+
+/*
+ * The law of a disaster (disaster.h) for what the nodes say: their metrics, doctor's findings from those, and their warnings.
+ *
+ *	no node and no heartbeat shows a point that was never shipped
+ *	no node shows an age below that of a write which it has and the target lacks
+ *	doctor has a finding if the target has taken nothing for 15 s while a write waits, and none after the faults
+ *	the loss of a history is counted as a gap, and nothing is counted unless files were harmed
+ *	a cluster that was set back writes no entries of its own into a history in which a name tells of others
+ *	a base is removed only if a later one is dated before the retention, unless the shipper began with a fast clock
+ *	a node that stops has shipped what it had applied, or it warns; after the faults it does not warn
+ *
+ * A node learns of lost files at its next survey, and of a lost history only if it had shown a point before. It reads no file, so it
+ * never learns of one that is cut but not empty. After a clock has jumped, the age of a point that a node did not see arrive counts
+ * from when it learned of it.
+ */
+
+/* The metrics are set once a second, and a point may be dated when its upload ends. */
+#define AGE_SLACK_MS 3000
+#define DOCTOR_MS 15000
+#define HANG_MS 8000 /* until a node that has just begun an upload knows that it hangs */
+#define NEWS_MS 3000 /* until all nodes know of a first base */
+#define GAP_MS 10000 /* from the next base on */
+
+struct witness *disaster_witness(const struct node *n)
+{
+	struct witness *w = &n->universe->disaster.witnesses[n->number];
+
+	if (w->life != n->life)
+		*w = (struct witness){ .life = n->life };
+	return w;
+}
+
+void disaster_on_worker_start(const struct node *n)
+{
+	disaster_witness(n)->began_ahead = n->wall_offset_ms > 0;
+	disaster_witness(n)->shown_since = n->universe->now;
+}
+
+/* The state with which a cluster begins has no write to lose. */
+static uint64_t shipped_revision(const struct universe *u)
+{
+	const struct era *era = &u->disaster.chronicle.eras[u->disaster.chronicle.era];
+
+	return MAX(era->shipped, era->facts[0].revision);
+}
+
+static int64_t ms_since(const struct universe *u, struct instant when)
+{
+	return when.ns >= u->now.ns ? 0 : span_to_ms(instant_between(when, u->now));
+}
+
+/* ---- doctor ---- */
+
+/* These three stand in for the rest of holdfastctl. */
+struct quantity quantity_seconds(double seconds)
+{
+	struct quantity q;
+
+	snprintf(q.text, sizeof(q.text), "%.0f s", seconds);
+	return q;
+}
+
+/* All nodes have the same options. */
+const char *patient_option(const struct patient *p, const char *section, const char *name)
+{
+	(void)p;
+	(void)section;
+	return name;
+}
+
+void findings_add(json_t *all, enum finding kind, const char *node, const char *format, ...)
+{
+	va_list args;
+
+	(void)kind;
+	(void)node;
+	va_start(args, format);
+	json_array_append_new(all, json_vsprintf(format, args));
+	va_end(args);
+}
+
+static uint64_t read_metric(const struct metrics *m, const struct metric_row *row)
+{
+	return ((const struct metric_gauge *)((const char *)m + row->offset))->value;
+}
+
+static void put_backup_metrics(const struct node *n, struct buf *text)
+{
+	const struct metric_row *row;
+
+	for (size_t i = 0; (row = metric_row(i)) != NULL; i++) {
+		uint64_t sum;
+
+		if (strncmp(row->name, "holdfast_backup_", strlen("holdfast_backup_")) != 0)
+			continue;
+		sum = read_metric(n->replica->metrics, row) +
+		      (n->shipper != NULL ? read_metric(shippers_metrics_of(n), row) : 0);
+		buf_printf(
+		    text, "\n%s %.3f", row->name, (double)sum / (row->unit == METRIC_NANOSECONDS ? 1e9 : 1));
+	}
+}
+
+/* Returns its findings, which the caller frees. */
+static json_t *consult_doctor(const struct universe *u)
+{
+	struct trip trips[NODES_MAX] = { 0 };
+	json_t *found = json_array();
+	struct exam x = { 0 };
+
+	for (int i = 0; i < u->plan.nodes; i++)
+		if (node_up(&u->nodes[i])) {
+			struct site *site = &x.census.sites[x.census.count];
+
+			site->name = u->nodes[i].id;
+			put_backup_metrics(&u->nodes[i], &trips[i].body);
+			x.patients[x.census.count++] = (struct patient){ .site = site, .metrics = &trips[i] };
+		}
+	diagnose_shipping(&x, found);
+	for (int i = 0; i < u->plan.nodes; i++)
+		buf_free(&trips[i].body);
+	return found;
+}
+
+static void demand_finding(struct universe *u)
+{
+	json_t *found = consult_doctor(u);
+
+	if (json_array_size(found) == 0)
+		universe_fail(u, "doctor has no finding, although the target has long taken nothing");
+	u->deeds.cases[CASE_DOCTOR_WARNS]++;
+	json_decref(found);
+}
+
+/* ---- metrics ---- */
+
+/* Returns for how long the node must know that the target lacks a write. */
+static int64_t check_point_metrics(struct node *n)
+{
+	struct universe *u = n->universe;
+	const struct metrics *m = n->replica->metrics;
+	const uint64_t revision = replica_view(n->replica).revision;
+	struct witness *w = disaster_witness(n);
+	int64_t lack_ms;
+
+	replica_show_shipping(n->replica, true, node_now(n));
+	if (m->backup_point_revision->value != w->shown)
+		w->shown_since = u->now;
+	w->shown = m->backup_point_revision->value;
+	if (w->shown > shipped_revision(u))
+		universe_fail(u, "n%d shows the point %" PRIu64 ", but only %" PRIu64 " was shipped",
+		    n->number + 1, w->shown, shipped_revision(u));
+	if (w->owed <= shipped_revision(u)) {
+		w->owed = revision > shipped_revision(u) ? revision : 0;
+		w->owed_since = u->now;
+	}
+	lack_ms = ms_since(u, w->owed_since);
+	if (u->disaster.has_jumped)
+		lack_ms = MIN(lack_ms, ms_since(u, w->shown_since));
+	if ((int64_t)(m->backup_point_age_seconds->value / 1000000) + AGE_SLACK_MS < lack_ms)
+		universe_fail(u,
+		    "n%d shows an age of %" PRIu64 " ms, but the target has lacked its revision %" PRIu64
+		    " for %" PRId64 " ms",
+		    n->number + 1, m->backup_point_age_seconds->value / 1000000, w->owed, lack_ms);
+	u->deeds.cases[CASE_AGE_SHOWN] += lack_ms > AGE_SLACK_MS;
+	return lack_ms;
+}
+
+static void check_gaps(struct universe *u)
+{
+	struct disaster *d = &u->disaster;
+
+	if (u->shippers.gaps > 0 && !d->has_harmed_files)
+		universe_fail(
+		    u, "a shipper counts a gap, although no file was harmed and the logs have all entries");
+	if (ms_since(u, d->gap_due) == 0)
+		return;
+	if (u->shippers.gaps == d->gaps_before_loss)
+		universe_fail(u, "a shipper has begun a lost history again, and has counted no gap");
+	u->deeds.cases[CASE_LOSS_COUNTED]++;
+	d->gap_due = INSTANT_NEVER;
+}
+
+void disaster_check_reports(struct universe *u)
+{
+	int64_t lack_ms = 0;
+
+	for (int i = 0; i < u->plan.nodes; i++)
+		if (node_up(&u->nodes[i])) {
+			const int64_t ms = check_point_metrics(&u->nodes[i]);
+
+			lack_ms = MAX(lack_ms, ms);
+		}
+	if (MIN(lack_ms, ms_since(u, u->disaster.outage_since)) > DOCTOR_MS &&
+	    ms_since(u, u->disaster.disturbed_at) > HANG_MS)
+		demand_finding(u);
+	check_gaps(u);
+}
+
+void disaster_check_calm_reports(struct universe *u)
+{
+	const uint64_t revision = model_last(&u->model)->revision;
+	json_t *found = consult_doctor(u);
+
+	for (int i = 0; i < u->disaster.nodes; i++) {
+		const struct metrics *m = u->nodes[i].replica->metrics;
+
+		if (m->backup_point_revision->value != revision || m->backup_point_age_seconds->value != 0)
+			universe_fail(u,
+			    "n%d does not show revision %" PRIu64 " as current after everything was healed",
+			    i + 1, revision);
+	}
+	if (json_array_size(found) > 0)
+		universe_fail(u, "doctor says after everything was healed: %s",
+		    json_string_value(json_array_get(found, 0)));
+	json_decref(found);
+}
+
+/* ---- files ---- */
+
+void disaster_on_history_lost(struct universe *u, struct instant begun)
+{
+	if (u->disaster.gap_due.ns != INSTANT_NEVER.ns || ms_since(u, begun) < NEWS_MS)
+		return;
+	u->disaster.gaps_before_loss = u->shippers.gaps;
+	for (int i = 0; i < u->plan.nodes; i++)
+		disaster_witness(&u->nodes[i])->saw_history = disaster_witness(&u->nodes[i])->shown != 0;
+}
+
+static void note_new_base(struct node *n)
+{
+	struct universe *u = n->universe;
+
+	if (disaster_witness(n)->saw_history)
+		u->disaster.gap_due = instant_add(u->now, span_ms(GAP_MS));
+	for (int i = 0; i < u->plan.nodes; i++)
+		disaster_witness(&u->nodes[i])->saw_history = false;
+}
+
+static void check_pruning(struct node *n, const struct known_file *pruned)
+{
+	struct universe *u = n->universe;
+	const struct chronicle *c = &u->disaster.chronicle;
+	const uint64_t oldest_ms =
+	    disaster_true_ms(u, u->now) - (uint64_t)span_to_ms(u->shippers.options.retention);
+
+	if (disaster_witness(n)->began_ahead)
+		return;
+	for (const struct known_file *f = c->files; f < c->files + c->file_count; f++)
+		if (f != pruned && known_file_is_base(f) &&
+		    backup_history_equal(f->history, pruned->history) &&
+		    f->file.end.index >= pruned->file.end.index &&
+		    f->file.end.time_ms <= oldest_ms + AGE_SLACK_MS) {
+			u->deeds.cases[CASE_BASE_PRUNED]++;
+			return;
+		}
+	universe_fail(u, "n%d removes a base that the retention needs", n->number + 1);
+}
+
+static void check_log_of_history(struct universe *u, const struct known_file *written)
+{
+	const struct chronicle *c = &u->disaster.chronicle;
+
+	for (const struct known_file *f = c->files; chronicle_is_unshared(c, written) && f < written; f++)
+		if (f->era != written->era && backup_history_equal(f->history, written->history) &&
+		    chronicle_is_unshared(c, f) && known_file_is_there(f) && !f->is_heartbeat)
+			universe_fail(
+			    u, "a shipper writes its log beside %s, which is of another one", f->name.text);
+}
+
+void disaster_on_file(const char *name, bool is_written)
+{
+	struct universe *u = universe_running;
+	const struct known_file *f = chronicle_note_file(u, name, is_written);
+
+	story_tell(u, u->story.speaker, "%s %s", is_written ? "writes" : "removes", name);
+	if (f->is_heartbeat && f->file.end.revision > shipped_revision(u))
+		universe_fail(u, "a heartbeat tells of revision %" PRIu64 ", which was never shipped",
+		    f->file.end.revision);
+	if (is_written)
+		check_log_of_history(u, f);
+	if (!known_file_is_base(f) || u->story.speaker == NOBODY)
+		return;
+	if (is_written)
+		note_new_base(&u->nodes[u->story.speaker]);
+	else
+		check_pruning(&u->nodes[u->story.speaker], f);
+}
+
+/* ---- stops ---- */
+
+void disaster_on_warning(struct universe *u, const char *text)
+{
+	struct witness *w = disaster_witness(&u->nodes[u->story.speaker]);
+
+	w->has_warned |= w->stops && strstr(text, "stops") != NULL;
+}
+
+void disaster_check_stop(struct node *n)
+{
+	struct universe *u = n->universe;
+	const struct witness *w = disaster_witness(n);
+
+	if (!w->has_warned && w->applied > shipped_revision(u))
+		universe_fail(u,
+		    "n%d stops without a warning, although its revision %" PRIu64 " was never shipped",
+		    n->number + 1, w->applied);
+	if (w->has_warned && u->disaster.nodes == 0)
+		universe_fail(u, "n%d warns at its stop, although the target is sound", n->number + 1);
+	u->deeds.cases[CASE_STOP_WARNS] += w->has_warned;
+}
