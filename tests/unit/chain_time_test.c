@@ -249,7 +249,7 @@ static void a_base_that_is_dated_in_the_past_is_not_believed(void **state)
 
 	r->log.now_ms += DAY;
 	chain_log_write(&r->log, 0);
-	/* After a restart, a shipper does not know the time of the last write. */
+	/* After a restart, a shipper of an earlier version did not know the time of the last write. */
 	r->log.shipper_lead_ms = -DAY;
 	((struct kv_meta *)kv_meta(r->log.kv))->wall_ms = 0;
 	base = chain_log_ship_base(&r->log);
@@ -262,6 +262,20 @@ static void a_base_that_is_dated_in_the_past_is_not_believed(void **state)
 	((struct kv_meta *)kv_meta(r->log.kv))->wall_ms = 0;
 	chain_log_ship_base(&r->log);
 	expect_refusal(r, CHAIN_READER_TIME_MS + DAY + 1500, "there is a gap");
+}
+
+static void a_restart_keeps_the_time_by_which_a_base_is_dated(void **state)
+{
+	struct chain_reader *r = *state;
+
+	r->log.now_ms += DAY;
+	chain_log_write(&r->log, 0);
+	assert_int_equal(kv_commit(r->log.kv), ERR_OK);
+	kv_close(r->log.kv);
+	assert_int_equal(kv_open(&r->log.kv, r->log.table), ERR_OK);
+	r->log.shipper_lead_ms = -DAY;
+	chain_log_ship_base(&r->log);
+	expect_refusal(r, CHAIN_READER_TIME_MS + MINUTE, "does not reach back");
 }
 
 /* --- the cost --- */
@@ -393,6 +407,7 @@ int main(void)
 		CASE(a_clock_that_was_set_back_within_a_gap_leaves_a_doubt),
 		CASE(a_damaged_file_that_is_dated_before_the_time_leaves_a_doubt),
 		CASE(a_base_that_is_dated_in_the_past_is_not_believed),
+		CASE(a_restart_keeps_the_time_by_which_a_base_is_dated),
 		CASE(an_old_time_reads_a_bounded_part_of_the_later_files),
 		CASE(a_heartbeat_lets_an_idle_cluster_be_restored_to_any_time_before_it),
 		CASE(a_time_after_the_heartbeat_waits_for_the_next_until_that_is_overdue),

@@ -41,6 +41,7 @@ static enum err load_wall_time(struct kv *kv)
 	enum err e = wall_time_load(kv->table, &kv->scratch, &kv->stored_wall_ms);
 
 	window_reset_timed(kv->window, kv->meta.revision, kv->stored_wall_ms);
+	kv->meta.wall_ms = kv->stored_wall_ms;
 	return e;
 }
 
@@ -383,6 +384,7 @@ enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes memb
 enum err kv_date_move(struct kv *kv, uint64_t wall_ms)
 {
 	window_reset_timed(kv->window, kv->meta.revision, wall_ms);
+	kv->meta.wall_ms = wall_ms;
 	kv->unwritten = true;
 	return kv_commit(kv);
 }

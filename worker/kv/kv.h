@@ -70,7 +70,7 @@ struct kv_meta {
 	    token_growth; /* the bytes by which the table of tokens has grown since kv_open(); not stored */
 	bool forgets; /* remembered answers still have compacted values; any compaction goes on with them */
 	struct kv_quota_facts quotas; /* of TABLE_SETTINGS */
-	uint64_t wall_ms; /* the leader's time of day at the last write since kv_open(), or 0; not stored */
+	uint64_t wall_ms; /* the leader's time of day at the last write, or 0; not part of the hash */
 };
 
 /* The hash by which nodes compare their states: that of the records, and the revision. */
