@@ -235,8 +235,10 @@ const struct known_file *chronicle_note_file(struct universe *u, const char *nam
 	while (f < c->files + c->file_count && strcmp(f->name.text, name) != 0)
 		f++;
 	if (!is_written) {
+		const bool was_whole = f->fate == FATE_WHOLE;
+
 		f->fate = FATE_PRUNED;
-		return f;
+		return was_whole ? f : NULL;
 	}
 	if (f < c->files + c->file_count)
 		memmove(f, f + 1, (size_t)(c->files + --c->file_count - f) * sizeof(*f));

@@ -72,7 +72,7 @@ void chronicle_fini(struct chronicle *c);
 void chronicle_follow(struct universe *u);
 /* Call it when the model has gone back. `shared_index` is 0 for a restored cluster. */
 void chronicle_begin_era(struct universe *u, uint64_t shared_index);
-/* Returns the file, which is valid until the next one is written. */
+/* Returns the file, which is valid until the next one is written; or NULL if a harmed one is removed. */
 const struct known_file *chronicle_note_file(struct universe *u, const char *name, bool is_written);
 
 /* Static memory. */

@@ -15,7 +15,7 @@
  *	doctor has a finding if the target has taken nothing for 15 s while a write waits, and none after the faults
  *	the loss of a history is counted as a gap, and nothing is counted unless files were harmed
  *	a cluster that was set back writes no entries of its own into a history in which a name tells of others
- *	a base is removed only if a later one is dated before the retention, unless the shipper began with a fast clock
+ *	a whole base is removed only if a later one is older than the retention, unless the shipper began with a fast clock
  *	a node that stops has shipped what it had applied, or it warns; after the faults it does not warn
  *
  * A node learns of lost files at its next survey, and of a lost history only if it had shown a point before. It reads no file, so it
@@ -258,7 +258,7 @@ static void check_pruning(struct node *n, const struct known_file *pruned)
 		if (f != pruned && known_file_is_base(f) &&
 		    backup_history_equal(f->history, pruned->history) &&
 		    f->file.end.index >= pruned->file.end.index &&
-		    f->file.end.time_ms <= oldest_ms + AGE_SLACK_MS) {
+		    disaster_true_ms(u, f->at) <= oldest_ms + AGE_SLACK_MS) {
 			u->deeds.cases[CASE_BASE_PRUNED]++;
 			return;
 		}
@@ -282,6 +282,8 @@ void disaster_on_file(const char *name, bool is_written)
 	const struct known_file *f = chronicle_note_file(u, name, is_written);
 
 	story_tell(u, u->story.speaker, "%s %s", is_written ? "writes" : "removes", name);
+	if (f == NULL)
+		return;
 	if (f->is_heartbeat && f->file.end.revision > shipped_revision(u))
 		universe_fail(u, "a heartbeat tells of revision %" PRIu64 ", which was never shipped",
 		    f->file.end.revision);

@@ -25,6 +25,7 @@
 
 /* After a step back of up to this much, time stands still (docs/decisions/0056). */
 #define STANDSTILL_MS 5000
+#define FAST_NAME_MS 600000
 
 void disaster_check_state(
     struct universe *u, const struct era *era, struct table *t, uint64_t index, const char *whose)
@@ -73,9 +74,10 @@ static void check_time(
     struct universe *u, const struct held_history *h, const struct playback *p, uint64_t revision)
 {
 	const bool warns = playback_caveat(p) != NULL && strstr(playback_caveat(p), "are missing") != NULL;
+	const struct chronicle *c = &u->disaster.chronicle;
 	const uint64_t time_ms = p->goal.time_ms;
 	const struct fact *made = era_at_revision(h->era, revision);
-	bool is_early = made->wall_ms <= time_ms, was_passed = false;
+	bool is_early = made->wall_ms <= time_ms, was_passed = false, is_named_late = false;
 
 	for (const struct fact *f = made + 1; f <= era_last(h->era); f++) {
 		if (f->wall_ms == 0 || f->wall_ms > time_ms)
@@ -83,8 +85,7 @@ static void check_time(
 		is_early |= f->revision == revision;
 		if (f->revision == f[-1].revision || may_stand_still(h->era, f, time_ms))
 			continue;
-		if ((f->clocks_ms < time_ms && !warns) ||
-		    chronicle_has_entry(&u->disaster.chronicle, h, f->index))
+		if ((f->clocks_ms < time_ms && !warns) || chronicle_has_entry(c, h, f->index))
 			universe_fail(u,
 			    "a restore to the time %" PRIu64 " ends at revision %" PRIu64
 			    ", but revision %" PRIu64 " is of %" PRIu64,
@@ -92,13 +93,18 @@ static void check_time(
 		u->deeds.cases[CASE_TIME_UNKNOWABLE]++;
 		break;
 	}
-	if (!is_early && !is_misdated_by_base(&u->disaster.chronicle, h, made, time_ms))
+	if (!is_early && !is_misdated_by_base(c, h, made, time_ms))
 		universe_fail(u,
 		    "a restore to the time %" PRIu64 " has revision %" PRIu64 ", which is of %" PRIu64,
 		    time_ms, revision, made->wall_ms);
 	for (const struct fact *f = h->era->facts; f < made; f++)
 		was_passed |= f->wall_ms > time_ms;
+	for (const struct known_file *f = c->files; f < c->files + c->file_count; f++)
+		is_named_late |= f->file.end.index - made->index < f->file.entries &&
+				 backup_history_equal(f->history, h->history) &&
+				 f->file.end.time_ms > time_ms + FAST_NAME_MS;
 	u->deeds.cases[CASE_RESTORED_TIME]++;
+	u->deeds.cases[CASE_RESTORED_FAST_NAME] += is_named_late;
 	u->deeds.cases[CASE_RESTORED_JUMPED_TIME] += was_passed;
 	u->deeds.cases[CASE_RESTORED_IDLE_TIME] += made->revision == era_last(h->era)->revision;
 }
@@ -180,6 +186,23 @@ static bool restore_history(struct universe *u, const struct held_history *h, st
 	mem_table_free(t);
 	restore_plan_free(&plan);
 	return e == ERR_OK;
+}
+
+/* Returns a write that was made soon after a clock had been ahead, or NULL. */
+static const struct fact *draw_outrun_write(struct universe *u, const struct era *era)
+{
+	const struct fact *drawn = NULL;
+	uint64_t count = 0, since_jump = 0;
+
+	for (const struct fact *f = era->facts + 1; f <= era_last(era); f++) {
+		since_jump = f->clocks_ms > f[-1].clocks_ms && f->clocks_ms > disaster_true_ms(u, f->at)
+				 ? 0
+				 : since_jump + 1;
+		if (f->wall_ms != 0 && f->clocks_ms > f->wall_ms + STANDSTILL_MS && since_jump < 10 &&
+		    random_below(&u->disaster.dice, ++count) == 0)
+			drawn = f;
+	}
+	return drawn;
 }
 
 static struct backup_goal draw_disaster_goal(struct universe *u, const struct era *era)
@@ -290,6 +313,7 @@ static void verify_history(struct universe *u, const struct held_history *h)
 void disaster_read_target(struct universe *u)
 {
 	const struct backup_history history = disaster_any_history(u);
+	const struct fact *outrun;
 	struct held_history h;
 
 	if (history.timeline == 0)
@@ -299,6 +323,8 @@ void disaster_read_target(struct universe *u)
 		verify_history(u, &h);
 	else
 		restore_history(u, &h, draw_disaster_goal(u, h.era));
+	if ((outrun = draw_outrun_write(u, h.era)) != NULL)
+		restore_history(u, &h, (struct backup_goal){ .time_ms = outrun->wall_ms });
 }
 
 static bool has_cut_file(const struct chronicle *c, struct backup_history history)
