@@ -41,8 +41,9 @@ static uint64_t bytes_kept_after(const struct kv *kv, const struct ledger *befor
 		const struct ledger_file *was = &before->files[i],
 					 *now = ledger_find(&v->ledger, was->number);
 
-		/* That of an abandoned backfill, which no revision needs. */
-		if (now == NULL && base == kv->meta.revision && was->now.replaced == base + 1)
+		/* That of an abandoned or a running backfill. No revision needs it, so an empty window cannot give it up. */
+		if ((now == NULL || kv->backfill != NULL) && base == kv->meta.revision &&
+		    was->now.replaced == base + 1)
 			continue;
 		if (was->now.replaced > base && (now == NULL || is_emptied(v, now)))
 			bytes += was->now.size;

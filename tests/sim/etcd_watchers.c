@@ -207,7 +207,8 @@ static void check_compact_revision(
 {
 	const uint64_t next = w->wish.at + 1;
 
-	etcd_law(u, told > next || (told == next && replica_view(n->replica).quarantined),
+	/* The replica may have died while its HTTP worker still had the answer. */
+	etcd_law(u, told > next || (told == next && (!node_up(n) || replica_view(n->replica).quarantined)),
 	    "compacted: the watch could not have started earlier than it is told");
 	etcd_law(u, told <= MAX(next, model_last(&u->model)->revision + 1),
 	    "compacted: the watch is told to skip a revision that does not exist yet");
