@@ -136,6 +136,26 @@ static void the_heartbeat_shows_that_the_newest_files_are_missing(void **state)
 	expect_verified(r, "1-4", NULL);
 }
 
+static enum err deny_heartbeat(struct chain_reader *r, const char *name)
+{
+	return strstr(name, "heartbeat") != NULL ? target_fail(&r->handle, ERR_PERMISSION, "403") : ERR_OK;
+}
+
+static void a_denial_of_a_heartbeat_that_is_not_there_is_no_error(void **state)
+{
+	struct chain_reader *r = *state;
+	struct heartbeat h;
+
+	ship_chains(r, 1, 3);
+	r->on_request = deny_heartbeat;
+	assert_int_equal(heartbeat_read(&r->playback.inventory, &h), ERR_OK);
+	assert_int_equal(h.complete.index, 0);
+	assert_int_equal(r->names, 0);
+	chain_log_beat(&r->log);
+	assert_int_equal(heartbeat_read(&r->playback.inventory, &h), ERR_PERMISSION);
+	expect_text(&r->handle.why, "403");
+}
+
 static enum err ship_before_heartbeat(struct chain_reader *r, const char *name)
 {
 	if (strstr(name, "heartbeat") != NULL) {
@@ -392,6 +412,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		CASE(the_heartbeat_shows_that_the_newest_files_are_missing),
+		CASE(a_denial_of_a_heartbeat_that_is_not_there_is_no_error),
 		CASE(a_living_cluster_raises_no_false_alarm),
 		CASE(delete_markers_behind_the_end_are_told_and_those_of_the_pruning_are_not),
 		CASE(a_file_that_is_too_short_is_a_hole_until_the_shipper_has_mended_it),

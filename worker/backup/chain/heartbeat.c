@@ -51,6 +51,27 @@ static bool parse_heartbeat(struct bytes content, struct backup_history h, struc
 	return true;
 }
 
+static bool note_listed_heartbeat(void *arg, const char *name, uint64_t size)
+{
+	(void)name;
+	(void)size;
+	*(bool *)arg = true;
+	return false;
+}
+
+/* S3 may deny a file that does not exist, unless the right to list covers the whole bucket. */
+static bool is_heartbeat_absent(const struct inventory *v)
+{
+	struct chain_text folder = heartbeat_name(v->history), after = folder;
+	bool is_listed = false;
+
+	strchr(folder.text, '/')[1] = '\0';
+	after.text[strlen(after.text) - 1] = '\0';
+	return v->target->ops->list(v->target, &(struct target_listing){ folder.text, after.text,
+						   note_listed_heartbeat, &is_listed }) == ERR_OK &&
+	       !is_listed;
+}
+
 enum err heartbeat_read(const struct inventory *v, struct heartbeat *out)
 {
 	const struct chain_text name = heartbeat_name(v->history);
@@ -62,7 +83,7 @@ enum err heartbeat_read(const struct inventory *v, struct heartbeat *out)
 	if (e == ERR_DAMAGED || (e == ERR_OK && !parse_heartbeat(buf_bytes(&content), v->history, out)))
 		e = target_fail(v->target, ERR_DAMAGED, "%s: it is cut, changed or foreign", name.text);
 	buf_free(&content);
-	return e == ERR_NOT_FOUND ? ERR_OK : e;
+	return e == ERR_NOT_FOUND || (e == ERR_PERMISSION && is_heartbeat_absent(v)) ? ERR_OK : e;
 }
 
 enum err heartbeat_write(const struct inventory *v, const struct heartbeat *h)
