@@ -84,7 +84,8 @@ static void print_spans(const struct span_report *r)
 		grid_add_text(&g, quantity_bytes((double)doc_number(span, "bytes")).text);
 	}
 	grid_finish(&g);
-	if (r->verifies && json_object_size(r->problems) == 0)
+	if (r->verifies && json_object_size(r->problems) == 0 &&
+	    playback_caveat(&r->reading.playback) == NULL)
 		printf("all files%s are whole, and lead to the state hashes that the cluster had\n",
 		    r->is_limited ? " of these spans" : "");
 }
@@ -130,6 +131,8 @@ int spans_report(const char *url, bool verifies)
 	e = verification_run(&v);
 	output_live("");
 	reading_require(&r.reading, e);
+	if (playback_caveat(p) != NULL)
+		remark("%s", playback_caveat(p));
 	(option_wants_json() ? print_spans_as_json : print_spans)(&r);
 	if (json_array_size(r.spans) == 0)
 		status = v.lacks_key ? EXIT_DENIED : EXIT_DAMAGED;

@@ -133,7 +133,10 @@ static void the_heartbeat_shows_that_the_newest_files_are_missing(void **state)
 	assert_int_equal(chain_reader_restore(r, (struct backup_goal){ .revision = 4 }), 4);
 	mem_files_put(&r->files, heartbeat_name(r->log.inventory.history).text, bytes_text("damaged"));
 	assert_int_equal(chain_reader_restore(r, NEWEST), 4);
+	expect_text(&r->remarks, "newest files are there: ");
 	expect_verified(r, "1-4", NULL);
+	assert_non_null(playback_caveat(&r->playback));
+	assert_non_null(strstr(playback_caveat(&r->playback), "/heartbeat: it is cut"));
 }
 
 static enum err deny_heartbeat(struct chain_reader *r, const char *name)

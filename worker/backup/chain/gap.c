@@ -38,6 +38,17 @@ enum err gap_explain_beginning(const struct inventory *v, const struct chain_fil
 	    chain_describe_point(bases->list[0].end).text);
 }
 
+enum err gap_read_heartbeat(const struct inventory *v, struct heartbeat *out)
+{
+	const enum err e = heartbeat_read(v, out);
+
+	return e == ERR_OK
+		   ? e
+		   : target_fail(v->target, e,
+			 "the heartbeat cannot be read, so nothing shows that the newest files are there: %s",
+			 buf_text(&v->target->why));
+}
+
 enum err gap_check_heartbeat(const struct inventory *v, const struct heartbeat *h, struct backup_point newest)
 {
 	if (h->complete.index <= newest.index)

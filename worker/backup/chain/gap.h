@@ -17,5 +17,7 @@ enum err gap_check_heartbeat(
     const struct inventory *v, const struct heartbeat *h, struct backup_point newest);
 /* True: a delete marker hides a file that ends after this index. It then appends a sentence that says so. It leaves `why` as it is. */
 bool gap_find_deleted(const struct inventory *v, uint64_t index, struct buf *text);
+/* As heartbeat_read(), but `why` says what a failure means for whoever goes on without it. */
+enum err gap_read_heartbeat(const struct inventory *v, struct heartbeat *out);
 
 #endif

@@ -233,8 +233,9 @@ enum err restore_plan_make(struct restore_plan *plan, struct playback *p)
 	if (e != ERR_OK)
 		return e;
 	/* The lists come after it, so they have all the files that it tells of. One that cannot be read counts as none. */
-	if (p->goal.revision == 0)
-		heartbeat_read(v, &plan->heartbeat);
+	if (p->goal.revision == 0 && gap_read_heartbeat(v, &plan->heartbeat) != ERR_OK &&
+	    p->goal.time_ms == 0 && p->on_remark != NULL)
+		p->on_remark(p, buf_text(&v->target->why));
 	do
 		e = find_bases_and_goal(plan, p);
 	while (e == ERR_BUSY);

@@ -1,6 +1,7 @@
 #include "worker/backup/chain/verification.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "worker/backup/chain/gap.h"
@@ -222,7 +223,8 @@ static void check_history(struct history_check *c)
 	size_t first;
 
 	/* The lists come after it, so they have all the files that it tells of. One that cannot be read counts as none. */
-	heartbeat_read(v, &c->heartbeat);
+	if (gap_read_heartbeat(v, &c->heartbeat) != ERR_OK)
+		snprintf(c->playback->caveat, sizeof(c->playback->caveat), "%s", buf_text(&v->target->why));
 	if ((c->failure = inventory_bases(v, &c->bases)) != ERR_OK)
 		return;
 	c->oldest = c->good = (struct backup_point){ 0 };
@@ -246,6 +248,7 @@ enum err verification_run(struct verification *v)
 	struct backup_history *histories = NULL;
 	size_t count = 1;
 
+	v->playback->caveat[0] = '\0';
 	if (inventory->history.timeline == 0)
 		c.failure = inventory_histories(inventory->target, &histories, &count);
 	if (c.failure == ERR_OK && count == 0)
