@@ -185,6 +185,34 @@ static void a_later_gap_or_damaged_file_does_not_refuse_an_earlier_time(void **s
 	expect_refusal(r, CHAIN_READER_TIME_MS + 16500, "it was cut; the last good point is revision 16 ");
 }
 
+static enum err deny_from_revision_6(struct chain_reader *r, const char *name)
+{
+	struct chain_file f = { 0 };
+
+	return chain_parse_file(r->log.inventory.history, name, &f) && f.end.revision >= 6
+		   ? target_fail(&r->handle, ERR_PERMISSION, "403")
+		   : ERR_OK;
+}
+
+static void a_denial_of_later_files_does_not_refuse_an_earlier_time(void **state)
+{
+	struct chain_reader *r = *state;
+	uint64_t times[6];
+
+	chain_log_ship_base(&r->log);
+	for (unsigned revision = 2; revision < 6; revision++) {
+		ship_writes(r, 1);
+		times[revision] = r->log.now_ms;
+	}
+	ship_writes(r, 100);
+	r->on_request = deny_from_revision_6;
+	expect_revision(r, times[4] + 500, 4);
+	expect_refusal(r, times[5] + 500, "403");
+	assert_in_range(r->reads, 1, 20);
+	expect_refusal(r, r->log.now_ms - MINUTE, "403");
+	assert_in_range(r->reads, 1, 20);
+}
+
 static void a_fast_shipper_does_not_end_a_time_before_a_gap(void **state)
 {
 	struct chain_reader *r = *state;
@@ -402,6 +430,7 @@ int main(void)
 		cmocka_unit_test(a_time_means_what_it_means_to_the_window_whatever_the_clocks_do),
 		cmocka_unit_test(entries_without_a_revision_may_raise_a_doubt_but_never_mislead),
 		CASE(a_later_gap_or_damaged_file_does_not_refuse_an_earlier_time),
+		CASE(a_denial_of_later_files_does_not_refuse_an_earlier_time),
 		CASE(a_fast_shipper_does_not_end_a_time_before_a_gap),
 		CASE(a_fast_write_does_not_end_a_time_before_missing_files),
 		CASE(a_clock_that_was_set_back_within_a_gap_leaves_a_doubt),

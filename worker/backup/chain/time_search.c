@@ -54,6 +54,12 @@ static bool is_delta_unreadable(const struct playback *p, enum err e)
 	return e == ERR_DAMAGED || e == ERR_NOT_FOUND || e == ERR_VERSION || p->lacks_key;
 }
 
+/* Later files may need a key of KMS that the reader lacks. */
+static bool is_later_delta_denied(const struct time_search *s, const struct leg *l, enum err e)
+{
+	return e == ERR_PERMISSION && l->file->end.time_ms > s->judge.time_ms;
+}
+
 static enum err scan_leg(struct time_search *s, const struct leg *l, struct time_judge *j)
 {
 	enum err e;
@@ -114,7 +120,7 @@ static enum err find_starting_leg(struct time_search *s, size_t *start)
 		e = scan_leg(s, l, &j);
 		if (e == ERR_OK ? j.taken.index != 0 : is_named_well_before(l->file, time_ms))
 			*start = probes[i];
-		if (is_delta_unreadable(s->playback, e))
+		if (is_delta_unreadable(s->playback, e) || is_later_delta_denied(s, l, e))
 			e = ERR_OK;
 	}
 	buf_free(&list);
@@ -242,7 +248,7 @@ static enum err pass_delta(struct time_search *s, const struct leg *l)
 	const size_t count = s->stamps.size / sizeof(*stamps);
 
 	s->weight += l->file->size + REQUEST_WEIGHT;
-	if (is_delta_unreadable(p, e)) {
+	if (is_delta_unreadable(p, e) || (s->judge.first_late != 0 && is_later_delta_denied(s, l, e))) {
 		if (l->after.time_ms != 0)
 			buf_printf(&p->inventory.target->why, "; the last good point is %s",
 			    chain_describe_point(l->after).text);
