@@ -109,6 +109,17 @@ static void on_ready(void *arg, struct child *c)
 
 /* --- the end --- */
 
+/* Only a consensus worker that is at work knows what the target lacks. */
+static void warn_of_unshipped_writes(const struct supervisor *s)
+{
+	const struct child *c = &s->workers.consensus;
+
+	if (s->started && s->conf->backup_target[0] != '\0' && c->role == IPC_CONSENSUS &&
+	    c->state != CHILD_READY)
+		log_warnx("this node stops, but the continuous backup may lack its last writes, because the "
+			  "consensus worker is not at work");
+}
+
 /* Takes the next step of stopping, if the workers of the last one have ended. */
 static void proceed(struct supervisor *s)
 {
@@ -116,8 +127,10 @@ static void proceed(struct supervisor *s)
 		s->phase = STOPPING_BACKUP;
 		workers_stop(&s->workers, IPC_BACKUP);
 	}
-	if (s->phase == STOPPING_BACKUP && workers_alive(&s->workers, IPC_BACKUP) == 0) {
+	if (s->phase == STOPPING_BACKUP &&
+	    (workers_alive(&s->workers, IPC_BACKUP) == 0 || workers_alive(&s->workers, IPC_CONSENSUS) == 0)) {
 		s->phase = STOPPING_CONSENSUS;
+		warn_of_unshipped_writes(s);
 		workers_stop(&s->workers, IPC_CONSENSUS);
 	}
 	if (s->phase > RUNNING &&

@@ -60,6 +60,27 @@ def test_a_node_that_cannot_ship_its_last_write_stops_with_a_warning(nodes, s3, 
     assert node.stop() == 0 and UNSHIPPED in node.log()
 
 
+def test_a_node_that_stops_while_its_backup_worker_is_replaced_ships_or_warns(nodes, s3):
+    target = Target(nodes, f"s3://{BUCKET}", s3.credentials())
+    node = nodes.node(**target.options, **PATIENT).start()
+    ship(node, "a")
+    rule = s3.hold("put", "delta")
+    put(node, "b"), wait_until(lambda: rule.keys, "a delta that waits")
+    node.signal(signal.SIGTERM, "backup")
+    # The worker has a moment to begin its stop. If it takes longer, it ships all.
+    revision = [put(node, n) for n in range(20)][-1]
+    node.signal(signal.SIGTERM), wait_until(lambda: not node.http_workers(), "the end of the HTTP workers")
+    rule.end()
+    assert node.wait_exit() == 0 and (UNSHIPPED in node.log() or target.point()[0] == revision)
+
+
+def test_a_node_that_stops_without_its_consensus_worker_warns(nodes, s3):
+    node = nodes.node(**Target(nodes, f"s3://{BUCKET}", s3.credentials()).options, **PATIENT).start()
+    ship(node, "a"), s3.refuse("put"), put(node, "b")
+    node.signal(signal.SIGSTOP), node.kill("consensus"), node.signal(signal.SIGTERM), node.signal(signal.SIGCONT)
+    assert node.wait_exit() == 0 and UNSHIPPED in node.log()
+
+
 def test_an_idle_follower_writes_heartbeats_by_the_leaders_clock_and_the_log_stays(nodes):
     target = Target(nodes)
     _, *cluster = ready(nodes, 3)

@@ -57,6 +57,8 @@ static void answer_write(struct replica *r, const struct apply_batch *w, const s
 		return;
 	}
 	p->index = o->index;
+	if (p->client != CLIENT_SELF)
+		r->acknowledged = o->index;
 	if (!gate_takes_result(r, p, result))
 		answer_result(r, p, result, r->meta.revision);
 }

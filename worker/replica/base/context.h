@@ -51,6 +51,8 @@ struct replica {
 	struct principals *principals; /* likewise (requests/gate.c) */
 	uint64_t principals_version; /* rises whenever they change */
 	uint64_t submitted; /* the last index submitted to the state lane (state/applier.c) */
+	/* The index of the last write that this node has answered to a client (replica/apply.c). */
+	uint64_t acknowledged;
 	/* As of the collector's last step; zeros before its first (state/collector_driver.c). */
 	struct state_size state_size;
 	/* Why this node is no longer a member; NULL: it is one, or never was (members/removal.c). */

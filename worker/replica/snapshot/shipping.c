@@ -214,11 +214,14 @@ static bool must_drain(struct replica *r)
 
 void shipping_stop(struct replica *r, bool has_worker)
 {
-	const struct shipping *s = r->shipping;
+	struct shipping *s = r->shipping;
 
 	/* A backup worker that is still at work goes on with the next consensus worker. */
 	if (has_worker && !instant_passed(s->reports_until, r->now))
 		return;
+	/* The backup worker began its stop for a reload, while this node still served. */
+	if (r->acknowledged > s->drain_to)
+		s->drain = DRAIN_NONE;
 	if (has_shippable_log(r) && must_drain(r))
 		log_warnx("this node stops, but the continuous backup may lack its last writes "
 			  "shipped_revision=%" PRIu64 " revision=%" PRIu64,
