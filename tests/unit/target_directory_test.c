@@ -9,6 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -63,9 +64,29 @@ static void two_writers_replace_a_file_whole(void **state)
 	target_close(b);
 }
 
+/* The heartbeat is read by its name, so no list has passed over it. */
+static void a_named_pipe_stops_no_reader(void **state)
+{
+	char root[] = "/tmp/holdfast-target-XXXXXX";
+	struct target *t = directory_target_new(mkdtemp(root), 0);
+	char *path = xasprintf("%s/" NAME, root);
+
+	(void)state;
+	begin_with(t, "");
+	assert_int_equal(t->ops->finish(t), ERR_OK);
+	assert_true(unlink(path) == 0 && mkfifo(path, 0600) == 0);
+	expect_content(t, "");
+	assert_int_equal(t->ops->remove(t, NAME), ERR_OK);
+	assert_int_equal(t->ops->remove(t, "h/partial/none"), ERR_OK);
+	assert_int_equal(rmdir(root), 0);
+	target_close(t);
+	free(path);
+}
+
 int main(void)
 {
-	const struct CMUnitTest tests[] = { cmocka_unit_test(two_writers_replace_a_file_whole) };
+	const struct CMUnitTest tests[] = { cmocka_unit_test(two_writers_replace_a_file_whole),
+		cmocka_unit_test(a_named_pipe_stops_no_reader) };
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -112,7 +112,8 @@ static enum err read_in_directory(struct target *t, const char *name, struct sin
 {
 	char *path = xasprintf("%s/%s", directory_of_target(t)->root, name);
 	uint8_t *piece = xmalloc(READ_BYTES);
-	const int fd = open(path, O_RDONLY | O_CLOEXEC);
+	/* Without O_NONBLOCK a named pipe would stop the thread. */
+	const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
 	enum err e = ERR_OK;
 	ssize_t size = -1;
 
