@@ -207,8 +207,8 @@ static bool matches_any_pattern(struct bytes name, const char *const *patterns)
 static bool has_address(const struct profile_line *l)
 {
 	static const char *const forms[] = { "*://*", "*[a-z0-9.]:[0-9]*[0-9]", "*]:[0-9]*", NULL };
-	static const char *const no_forms[] = { "*arn:*", "*_seconds:*", "*[0-9]:[0-9][0-9]:[0-9][0-9]*",
-		NULL };
+	static const char *const no_forms[] = { "*arn:*", "*_seconds:*", "max_*",
+		"*[0-9]:[0-9][0-9]:[0-9][0-9]*", "* [0-9]:[0-5][0-9]", "* [0-2][0-9]:[0-5][0-9]", NULL };
 
 	return l->value.size > 0 && !matches_any_pattern(l->name, other_server_names) &&
 	       (matches_any_pattern(l->name, server_names) ||

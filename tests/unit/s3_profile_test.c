@@ -173,6 +173,7 @@ static void addresses_that_do_no_harm_pass(void **state)
 	    "host_base = s3.amazonaws.com\nuse_fips_endpoint = false\nsts_regional_endpoints = regional\n"
 	    "proxy_host = p\nmfa_serial = arn:aws:iam::12:mfa/x\nduration_seconds:900\nhost_base =\n"
 	    "x_security_token_expires = 2030-01-31T12:00:00+01:00\n"
+	    "expires = 2030-01-31 12:00\nnote = renewed at 9:30\nmax_attempts:10\n"
 	    "[other]\nservices = x\nendpoint_url = http://a\n[services x]\ns3 =\n endpoint_url = http://a",
 	    "keys Amazon");
 	expect_way(OURS "services = x\n[services x]\nsqs =\n endpoint_url = http://a", "keys Amazon");
