@@ -331,11 +331,29 @@ static void read_profile_variables(struct s3_profile *p)
 	default_profile_field(&p->endpoint, p->any_endpoint);
 	default_profile_field(&p->sts_endpoint, p->any_endpoint);
 	default_profile_field(&p->region, "us-east-1");
-	/* These are the words of s3cmd. */
-	if (text_is(bytes_of_setting(p->encryption), "true"))
-		s3_profile_set(&p->encryption, bytes_text("AES256"));
-	else if (text_is(bytes_of_setting(p->encryption), "false"))
-		s3_profile_set(&p->encryption, bytes_text(""));
+}
+
+/* Earlier versions ignore these settings, so a wrong one is only a warning. "true" and "false" are the words of s3cmd. */
+static void choose_encryption(struct s3_profile *p)
+{
+	static const char *const words[][2] = { { "aes256", "AES256" }, { "true", "AES256" },
+		{ "aws:kms", "aws:kms" }, { "aws:kms:dsse", "aws:kms:dsse" }, { "false", "" }, { "none", "" },
+		{ "", "" } };
+	const char *chosen = NULL;
+
+	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+		if (text_is(bytes_of_setting(p->encryption), words[i][0]))
+			chosen = words[i][1];
+	if (chosen == NULL)
+		warn_of_profile(
+		    p, "server_side_encryption", " is ignored: it must be AES256, aws:kms or aws:kms:dsse");
+	s3_profile_set(&p->encryption, bytes_of_setting(chosen));
+	if (p->kms_key != NULL &&
+	    (!is_word_without(p->kms_key, "") || text_is(bytes_of_setting(chosen), "AES256"))) {
+		warn_of_profile(
+		    p, "sse_kms_key_id", " is ignored: it must have no blanks, and needs aws:kms");
+		s3_profile_set(&p->kms_key, bytes_text(""));
+	}
 }
 
 /* --- addresses that are not used --- */
@@ -483,13 +501,6 @@ static const char *find_profile_problem(const struct s3_profile *p)
 	if (p->addressing != NULL && strcasecmp(p->addressing, "auto") != 0 &&
 	    strcasecmp(p->addressing, "path") != 0 && strcasecmp(p->addressing, "virtual") != 0)
 		return "addressing_style must be auto, path or virtual";
-	if (p->encryption != NULL && strcmp(p->encryption, "AES256") != 0 &&
-	    strcmp(p->encryption, "aws:kms") != 0 && strcmp(p->encryption, "aws:kms:dsse") != 0)
-		return "server_side_encryption must be AES256, aws:kms or aws:kms:dsse";
-	if (!is_word_without(p->kms_key, ""))
-		return "sse_kms_key_id must be ASCII without blanks";
-	if (p->kms_key != NULL && p->encryption != NULL && strcmp(p->encryption, "AES256") == 0)
-		return "sse_kms_key_id needs server_side_encryption = aws:kms";
 	return p->token_file != NULL ? find_web_identity_problem(p) : NULL;
 }
 
@@ -498,6 +509,7 @@ static bool complete_profile(struct profile_reader *r)
 	const char *problem;
 
 	read_profile_variables(r->profile);
+	choose_encryption(r->profile);
 	if (!check_unused_addresses(r) || !choose_key_source(r))
 		return false;
 	if ((problem = find_profile_problem(r->profile)) != NULL)

@@ -100,6 +100,31 @@ static void expect_way(const char *file, const char *wanted)
 #define OURS "[default]\n" KEYS
 #define MISNAMED "has an address, so it must say endpoint_url"
 
+static void expect_encryption(const char *file, const char *encryption, bool has_key, bool warns)
+{
+	struct buf why = { 0 };
+	struct s3_profile *p = s3_profile_read(bytes_text(file), &why);
+
+	assert_non_null(p);
+	assert_string_equal(p->encryption != NULL ? p->encryption : "", encryption);
+	assert_true((p->kms_key != NULL) == has_key && (p->warning != NULL) == warns);
+	s3_profile_free(p);
+}
+
+/* Earlier versions ignore these settings, and ship. */
+static void no_setting_of_encryption_stops_the_shipping(void **state)
+{
+	setup(state);
+	expect_encryption(KEYS "server_side_encryption = aes256", "AES256", false, false);
+	expect_encryption(KEYS "server_side_encryption = True", "AES256", false, false);
+	expect_encryption(
+	    KEYS "server_side_encryption = AWS:KMS\nsse_kms_key_id = k", "aws:kms", true, false);
+	expect_encryption(KEYS "server_side_encryption = none", "", false, false);
+	expect_encryption(KEYS "server_side_encryption = rot13", "", false, true);
+	expect_encryption(KEYS "server_side_encryption = AES256\nsse_kms_key_id = k", "AES256", false, true);
+	expect_encryption(KEYS "sse_kms_key_id = a b", "", false, true);
+}
+
 static void the_endpoint_of_a_service_wins(void **state)
 {
 	static const char *const files[] = {
@@ -238,6 +263,7 @@ int main(void)
 		cmocka_unit_test(files_of_aws_of_shells_and_of_windows_read_alike),
 		cmocka_unit_test(variables_give_what_the_file_lacks_but_no_token_for_its_keys),
 		cmocka_unit_test(a_mistake_is_named_without_its_text),
+		cmocka_unit_test(no_setting_of_encryption_stops_the_shipping),
 		cmocka_unit_test(the_endpoint_of_a_service_wins),
 		cmocka_unit_test(an_address_that_would_be_passed_over_is_refused),
 		cmocka_unit_test(addresses_that_do_no_harm_pass),
