@@ -1,5 +1,5 @@
 """A nemesis that gives the cluster a continuous backup, and hurts shippers and target. The workloads must not notice, and what the
-target has must lead to the cluster's state hashes."""
+target has must lead to the cluster's state hashes. The heartbeat must go on, and a node that stops must ship its writes or warn."""
 
 import json
 import os
@@ -28,9 +28,28 @@ def wait_present(world):
     return revision
 
 
+def wait_heartbeat(target):
+    def read():
+        return [path.read_bytes() for path in target.path.glob("*/heartbeat")]
+
+    before = read()
+    wait_until(lambda: read() != before, "a new heartbeat")
+
+
+def stop_together(nodes):
+    """Returns the highest revision of a node that has stopped without a warning."""
+    before = [(node, wait_until(lambda node=node: status(node))["revision"], len(node.log())) for node in nodes]
+    for node in nodes:
+        node.signal(signal.SIGTERM)
+    for node in nodes:
+        assert node.wait_exit() == 0, node.log()
+    return max((revision for node, revision, seen in before if "may lack its last writes" not in node.log()[seen:]), default=0)
+
+
 @nemesis("backup", goes_on=False, alone=True)
 def shippers_and_target_fail(world, dice, seconds):
     target = Target(world, encrypted=True)
+    target.options["backup_heartbeat"] = "200ms"
 
     def pause_the_worker(node):
         node.signal(signal.SIGSTOP, "backup"), time.sleep(seconds), node.signal(signal.SIGCONT, "backup")
@@ -46,8 +65,13 @@ def shippers_and_target_fail(world, dice, seconds):
     for node in world.all:
         node.be_there()
     revision = wait_present(world)
-    configure(world, "")
-    wait_until(lambda: not any("backup" in node.workers() for node in world.all), "the end of the shippers")
+    wait_heartbeat(target)
+    # The others stop before one of them can step in.
+    shipper = shipper_of(world.all)
+    revision = max(revision, stop_together([shipper]), stop_together([node for node in world.all if node is not shipper]))
+    pathlib.Path(world.conf).write_text("", encoding="ascii")
+    for node in world.all:
+        node.launch()
     command = [f"{BUILD}/holdfastctl", "-c", os.devnull, "--json", "backup", "--verify", target.url, *target.flags.split()]
     report = json.loads(subprocess.run(command, capture_output=True, timeout=4 * PATIENCE, check=False).stdout)
     shutil.rmtree(target.path)
