@@ -196,7 +196,7 @@ void disaster_live(struct universe *u)
 	d->dice = dice_fork(&u->dice);
 	d->target = mem_target_new(&u->shippers.files, NULL, NULL);
 	d->nodes = u->plan.nodes;
-	d->outage_since = d->gap_due = INSTANT_NEVER;
+	d->outage_since = INSTANT_NEVER;
 	draw_shippers(u);
 	disaster_faults_start(u);
 	disaster_standby_start(u);

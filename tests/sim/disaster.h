@@ -52,7 +52,7 @@ struct disaster {
 	struct instant disturbed_at; /* the last fault but a clock's, or its end */
 	uint64_t copied_index; /* of the copies of all disks; 0: there are none */
 	uint64_t gaps_before_loss;
-	struct instant gap_due; /* INSTANT_NEVER: no loss of a history waits to be counted */
+	bool owes_gap; /* a node that knew a lost history has begun it again */
 	struct sim_standby *standby;
 };
 

@@ -306,7 +306,7 @@ static void forget_log(struct universe *u)
 	u->laws = (struct laws){ 0 };
 	u->leases = (struct lease_laws){ 0 };
 	u->disaster.acked = 0;
-	u->disaster.gap_due = INSTANT_NEVER;
+	u->disaster.owes_gap = false;
 	u->disaster.disturbed_at = u->now;
 }
 

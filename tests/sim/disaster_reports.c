@@ -28,7 +28,7 @@
 #define DOCTOR_MS 15000
 #define HANG_MS 8000 /* until a node that has just begun an upload knows that it hangs */
 #define NEWS_MS 3000 /* until all nodes know of a first base */
-#define GAP_MS 10000 /* from the next base on */
+#define GAP_MS 10000 /* without a fault, for the survey after the next base */
 
 struct witness *disaster_witness(const struct node *n)
 {
@@ -43,6 +43,8 @@ void disaster_on_worker_start(const struct node *n)
 {
 	disaster_witness(n)->began_ahead = n->wall_offset_ms > 0;
 	disaster_witness(n)->shown_since = n->universe->now;
+	/* Only the worker that has written the next base may have known the lost ones. */
+	n->universe->disaster.owes_gap = false;
 }
 
 /* The state with which a cluster begins has no write to lose. */
@@ -181,12 +183,12 @@ static void check_gaps(struct universe *u)
 	if (u->shippers.gaps > 0 && !d->has_harmed_files)
 		universe_fail(
 		    u, "a shipper counts a gap, although no file was harmed and the logs have all entries");
-	if (ms_since(u, d->gap_due) == 0)
-		return;
-	if (u->shippers.gaps == d->gaps_before_loss)
+	if (d->owes_gap && u->shippers.gaps > d->gaps_before_loss) {
+		u->deeds.cases[CASE_LOSS_COUNTED]++;
+		d->owes_gap = false;
+	}
+	if (d->owes_gap && disaster_is_sound(u) && ms_since(u, d->disturbed_at) > GAP_MS)
 		universe_fail(u, "a shipper has begun a lost history again, and has counted no gap");
-	u->deeds.cases[CASE_LOSS_COUNTED]++;
-	d->gap_due = INSTANT_NEVER;
 }
 
 void disaster_check_reports(struct universe *u)
@@ -205,6 +207,17 @@ void disaster_check_reports(struct universe *u)
 	check_gaps(u);
 }
 
+/* Nodes that were set back may choose different ones, if the files that tell them apart have vanished. Doctor rightly reports that. */
+static bool has_shipped_two_timelines(const struct chronicle *c)
+{
+	uint32_t timelines = 0;
+
+	for (const struct known_file *f = c->files; f < c->files + c->file_count; f++)
+		if (f->era == c->era && chronicle_is_unshared(c, f))
+			timelines |= 1U << f->history.timeline;
+	return (timelines & (timelines - 1)) != 0;
+}
+
 void disaster_check_calm_reports(struct universe *u)
 {
 	const uint64_t revision = model_last(&u->model)->revision;
@@ -218,7 +231,7 @@ void disaster_check_calm_reports(struct universe *u)
 			    "n%d does not show revision %" PRIu64 " as current after everything was healed",
 			    i + 1, revision);
 	}
-	if (json_array_size(found) > 0)
+	if (json_array_size(found) > 0 && !has_shipped_two_timelines(&u->disaster.chronicle))
 		universe_fail(u, "doctor says after everything was healed: %s",
 		    json_string_value(json_array_get(found, 0)));
 	json_decref(found);
@@ -228,7 +241,7 @@ void disaster_check_calm_reports(struct universe *u)
 
 void disaster_on_history_lost(struct universe *u, struct instant begun)
 {
-	if (u->disaster.gap_due.ns != INSTANT_NEVER.ns || ms_since(u, begun) < NEWS_MS)
+	if (u->disaster.owes_gap || ms_since(u, begun) < NEWS_MS)
 		return;
 	u->disaster.gaps_before_loss = u->shippers.gaps;
 	for (int i = 0; i < u->plan.nodes; i++)
@@ -239,8 +252,7 @@ static void note_new_base(struct node *n)
 {
 	struct universe *u = n->universe;
 
-	if (disaster_witness(n)->saw_history)
-		u->disaster.gap_due = instant_add(u->now, span_ms(GAP_MS));
+	u->disaster.owes_gap |= disaster_witness(n)->saw_history;
 	for (int i = 0; i < u->plan.nodes; i++)
 		disaster_witness(&u->nodes[i])->saw_history = false;
 }
