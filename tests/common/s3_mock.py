@@ -118,7 +118,7 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
     def on_put(self):
         self.server.store(self.key, self.body)
-        return 200, b""
+        return 200, b"", {"x-amz-version-id": uuid.uuid4() if self.server.is_versioned else "null"}
 
     def on_delete(self):
         self.server.store(self.key, None)

@@ -534,6 +534,26 @@ static void a_trouble_ends_by_itself_on_an_idle_cluster_with_the_turn_or_without
 	}
 }
 
+/* Each retry fills a socket's buffer, which looks like progress. */
+static void a_shipper_that_has_stalled_is_healthy_only_when_the_target_has_taken_something(void **state)
+{
+	struct shipper_case *c = start_at(state, 2);
+
+	/* A delta hangs first, and then a heartbeat. */
+	for (int is_idle = 0; is_idle <= 1; is_idle++) {
+		c->lanes[0].hangs = true;
+		if (!is_idle)
+			shipper_case_write(c);
+		shipper_case_pass(c, 20000);
+		c->env.delta_target->progress++;
+		shipper_case_pass(c, 500);
+		assert_false(c->report.is_healthy || c->metrics.backup_shipping->value);
+		c->lanes[0].hangs = false;
+		shipper_case_pass(c, 500);
+		assert_true(c->report.is_healthy);
+	}
+}
+
 static void a_base_pays_only_the_debt_under_which_it_began(void **state)
 {
 	struct shipper_case *c = start_at(state, 2);
@@ -613,6 +633,9 @@ int main(void)
 		    a_trouble_ends_by_itself_on_an_idle_cluster_with_the_turn_or_without, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_base_pays_only_the_debt_under_which_it_began, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_shipper_that_has_stalled_is_healthy_only_when_the_target_has_taken_something, setup,
+		    teardown),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

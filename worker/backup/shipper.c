@@ -14,12 +14,16 @@
 #define PRUNING_INTERVALS 30
 #define IDLE_AGING_MS ((uint64_t)3600 * 1000) /* after the last write */
 
+static bool is_shipper_stalled(struct shipper *s)
+{
+	return span_to_ms(uploader_stall(&s->deltas.uploader, shipper_now(s))) >= SLOW_MS;
+}
+
 /* The duty that answers it drives the next step. */
 static void send_shipper_report(struct shipper *s)
 {
 	const struct backup_point point = shipper_is_placed(s) ? s->chain.point : (struct backup_point){ 0 };
-	const bool is_healthy = shipper_is_placed(s) && s->failed == SHIPMENT_NONE &&
-				span_to_ms(uploader_stall(&s->deltas.uploader, shipper_now(s))) < SLOW_MS;
+	const bool is_healthy = shipper_is_placed(s) && s->failed == SHIPMENT_NONE && !is_shipper_stalled(s);
 	/* On a slow target, nodes that took the turn from each other would never finish a file. */
 	const bool insists =
 	    s->stages.base == BASE_OWED || s->bases.kind == SHIPMENT_BASE || s->deltas.kind == SHIPMENT_DELTA;
@@ -189,6 +193,8 @@ struct instant shipper_tick(struct shipper *s)
 		shipper_note(s, EVENT_REFRESHED);
 	shipment_tick(&s->deltas);
 	shipment_tick(&s->bases);
+	if (shipper_is_placed(s) && is_shipper_stalled(s))
+		shipper_take_stall(s);
 	if (s->stages.stop == STOP_DRAINING)
 		limit_drain(s);
 	send_shipper_report(s);

@@ -89,6 +89,16 @@ static void take_shipping_failure(struct shipper *s, const struct shipment_end *
 		s->failed = end->kind;
 }
 
+/* What a retry puts into a socket's buffer looks like progress, so only a success ends this. */
+void shipper_take_stall(struct shipper *s)
+{
+	if (s->failed != SHIPMENT_NONE || s->deltas.kind == SHIPMENT_NONE)
+		return;
+	s->failed = s->deltas.kind;
+	if (log_limit_allows(&s->failure_lines, shipper_now(s), FAILURE_LINES))
+		log_warnx("the continuous backup waits for its target, which has stopped answering");
+}
+
 static void note_shipping_success(struct shipper *s)
 {
 	if (s->failed != SHIPMENT_NONE)
@@ -190,19 +200,27 @@ static void take_adoption(struct shipper *s)
 static void take_pruning(struct shipper *s, struct pruning found)
 {
 	s->prune_at = found.has_more ? shipper_now(s) : INSTANT_NEVER;
-	if (found.leaves_versions && !s->has_told_of_versions)
-		log_warnx("the bucket of the continuous backup keeps deleted files as versions, so the "
-			  "retention frees nothing unless "
-			  "a lifecycle rule expires noncurrent versions and delete markers; see "
-			  "CONTINUOUS-BACKUP.md");
-	s->has_told_of_versions |= found.leaves_versions;
 	if (found.newest_base < s->chain.base.end.index)
 		s->survey_at = shipper_now(s);
+}
+
+/* It cannot see the bucket's rules, and some servers name versions although they keep none. */
+static void tell_of_versions(struct shipper *s)
+{
+	if (s->has_told_of_versions ||
+	    !(s->env.delta_target->shows_versions || s->env.base_target->shows_versions))
+		return;
+	s->has_told_of_versions = true;
+	log_warnx("the bucket of the continuous backup seems to have versioning; if it keeps deleted files "
+		  "as versions, check that "
+		  "a lifecycle rule expires noncurrent versions and delete markers, or the retention frees "
+		  "nothing; see CONTINUOUS-BACKUP.md");
 }
 
 static void take_success(struct shipper *s, const struct shipment_end *end)
 {
 	set_trouble(s, end->kind, false);
+	tell_of_versions(s);
 	switch (end->kind) {
 	case SHIPMENT_SURVEY:
 		if (stages_have_turn(&s->stages) && shipper_take_survey(s, &end->job->survey))
@@ -220,6 +238,8 @@ static void take_success(struct shipper *s, const struct shipment_end *end)
 		break;
 	case SHIPMENT_BEAT:
 		shipper_take_beat(s, &end->job->beat);
+		if (s->failed == SHIPMENT_BEAT)
+			note_shipping_success(s);
 		break;
 	case SHIPMENT_PRUNE:
 		take_pruning(s, end->job->pruning);

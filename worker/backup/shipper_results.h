@@ -9,5 +9,7 @@ void shipper_take_result(struct shipper *s, const struct shipment_end *end);
 bool shipper_has_trouble(const struct shipper *s, enum shipment_kind kind);
 /* For a shipper that has lost the turn. It goes on trying only a target that it could not list. */
 void shipper_drop_troubles(struct shipper *s);
+/* The lane of the deltas has made no progress for long. Its shipment goes on. */
+void shipper_take_stall(struct shipper *s);
 
 #endif

@@ -186,7 +186,6 @@ enum err upkeep_prune(const struct inventory *v, uint64_t now_ms, uint64_t reten
 
 		e = v->target->ops->remove(v->target, name.text);
 	}
-	out->leaves_versions = v->target->markers_left > 0;
 	out->has_more = e == ERR_OK && (needed > 0 || files.count == PRUNED_FILES_MOST);
 	free(files.list);
 	return e;

@@ -43,7 +43,6 @@ enum err upkeep_beat(const struct inventory *v, struct beat *b);
 struct pruning {
 	bool has_more;
 	uint64_t newest_base; /* its index; 0: there is none */
-	bool leaves_versions; /* the target has only marked files as deleted */
 };
 
 /* Removes some of the files that no point within the retention needs. The newest chain stays. */

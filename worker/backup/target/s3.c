@@ -82,7 +82,6 @@ static enum err remove_in_s3(struct target *t, const char *name)
 	char *key = make_s3_key(t, name);
 	const enum err e = s3_send(c, &(struct s3_request){ "DELETE", .key = key });
 
-	t->markers_left += strcasecmp(buf_text(&c->answer.marker), "true") == 0;
 	free(key);
 	return e == ERR_NOT_FOUND ? ERR_OK : e;
 }

@@ -131,7 +131,6 @@ void s3_answer_fini(struct s3_answer *a)
 	buf_free(&a->etag);
 	buf_free(&a->region);
 	buf_free(&a->location);
-	buf_free(&a->marker);
 	buf_free(&a->why);
 	*a = (struct s3_answer){ 0 };
 }

@@ -7,8 +7,8 @@
 struct s3_answer {
 	long status;
 	struct buf body;
-	/* The headers ETag, x-amz-bucket-region, Location and x-amz-delete-marker. */
-	struct buf etag, region, location, marker;
+	/* The headers ETag, x-amz-bucket-region and Location. */
+	struct buf etag, region, location;
 	/* After a failure: its reason, whether another attempt may succeed, and whether other keys may help. */
 	struct buf why;
 	bool may_pass, refuses_keys;

@@ -68,6 +68,14 @@ static void keep_s3_header(const struct s3_exchange *x, const char *name, struct
 		buf_append_text(to, h->value);
 }
 
+static bool has_other_s3_header(const struct s3_exchange *x, const char *name, const char *than)
+{
+	struct curl_header *h;
+
+	return curl_easy_header(x->transfer->curl, name, 0, CURLH_HEADER, -1, &h) == CURLHE_OK &&
+	       strcasecmp(h->value, than) != 0;
+}
+
 static void keep_s3_head(struct s3_exchange *x)
 {
 	struct s3_answer *a = &x->answer;
@@ -78,7 +86,9 @@ static void keep_s3_head(struct s3_exchange *x)
 	keep_s3_header(x, "ETag", &a->etag);
 	keep_s3_header(x, "x-amz-bucket-region", &a->region);
 	keep_s3_header(x, "Location", &a->location);
-	keep_s3_header(x, "x-amz-delete-marker", &a->marker);
+	if (has_other_s3_header(x, "x-amz-version-id", "null") ||
+	    has_other_s3_header(x, "x-amz-delete-marker", "false"))
+		x->client->target->shows_versions = true;
 }
 
 static enum err deliver_s3_data(struct s3_exchange *x, struct bytes data)

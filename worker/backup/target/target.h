@@ -17,8 +17,8 @@ struct target {
 	    data_dir; /* of the node that ships; borrowed, and set before the first call. NULL: there is none */
 	_Atomic uint64_t progress; /* rises while calls get on; for any thread */
 	_Atomic bool is_hurried; /* any thread sets it: calls give up on a silent server in seconds */
-	/* Counts the removals that have freed nothing, because a bucket with versioning has only put a delete marker over the file. */
-	uint64_t markers_left;
+	/* An answer has named a version or a delete marker, so a removal may free nothing; for any thread. */
+	_Atomic bool shows_versions;
 };
 
 /* How many announced files a target remembers. */
