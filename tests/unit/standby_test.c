@@ -18,7 +18,9 @@
 #include <cmocka.h>
 
 #include "common/ipc/promotion.h"
+#include "common/report/log.h"
 #include "tests/common/standby_case.h"
+#include "worker/backup/chain/envelope.h"
 #include "worker/backup/chain/heartbeat.h"
 
 #define SECOND INT64_C(1000)
@@ -194,7 +196,7 @@ static void a_forced_promotion_finds_a_base_behind_a_gap(void **state)
 	(void)state;
 	follow();
 	chain_case_ship_base(&c.chain, 9);
-	expect_promotion(true, 9, "");
+	expect_promotion(true, 9, "done; the primary may still be alive");
 }
 
 static void an_unreadable_heartbeat_forbids_a_promotion_but_keeps_no_delta_back(void **state)
@@ -233,6 +235,62 @@ static void force_waits_for_no_heartbeat_and_asks_no_member(void **state)
 	c.finding = STANDBY_FINDS_MEMBER;
 	expect_promotion(true, 3, "");
 	assert_int_equal(c.probes, 0);
+}
+
+static void force_tells_of_a_sign_of_life_until_the_next_is_overdue(void **state)
+{
+	(void)state;
+	for (unsigned i = 0; i < 4; i++, begin_again()) {
+		const bool beats = i / 2 == 1, is_overdue = i % 2 == 1;
+
+		follow();
+		if (beats)
+			beat(3, 0);
+		else
+			chain_case_ship_delta(&c.chain, 3, 4);
+		standby_case_pass(&c, ((beats ? 29 : 4) + 3 * is_overdue) * SECOND);
+		expect_promotion(true, beats ? 3 : 4, is_overdue ? "" : "the primary may still be alive");
+	}
+}
+
+/* --- reasons --- */
+
+static void a_missing_key_is_named_by_its_option(void **state)
+{
+	static const char recipient[] = "age1nzzfgpysa62w80sgusdw4f2t4ep0da0cddt9pezughrjmvhl2ecslrgnqx";
+	struct age_keys keys;
+	struct envelope_writer w = { .target = c.chain.playback.inventory.target, .recipients = &keys };
+	const struct chain_file f = { .end = c.chain.points[4], .is_encrypted = true };
+
+	(void)state;
+	standby_case_remove(&c, "*");
+	assert_true(age_parse_recipients(recipient, &keys, &c.reply));
+	assert_int_equal(envelope_begin(&w, chain_file_name(own, &f).text), ERR_OK);
+	assert_int_equal(envelope_write(&w, buf_bytes(&c.chain.images[4]), true), ERR_OK);
+	envelope_writer_fini(&w);
+	follow();
+	expect_refusal("[backup] identity_file");
+	assert_null(strstr(buf_text(&c.reply), "--identity"));
+}
+
+static void a_new_reason_is_logged_at_once_and_an_old_one_seldom(void **state)
+{
+	static struct log_tail tail;
+	const char *text = (const char *)tail.text;
+	size_t size;
+
+	(void)state;
+	follow();
+	log_copy_to(&tail);
+	beat(5, 0);
+	standby_case_pass(&c, 10 * SECOND);
+	size = strlen(text);
+	standby_case_pass(&c, 10 * SECOND);
+	assert_int_equal(strlen(text), size);
+	ship_other(stranger, RESTORED, 0, 0);
+	standby_case_pass(&c, 10 * SECOND);
+	log_copy_to(NULL);
+	assert_non_null(strstr(text, "the history 00000000000000a0-1"));
 }
 
 /* --- other histories --- */
@@ -494,6 +552,9 @@ int main(void)
 		TEST(an_unreadable_heartbeat_forbids_a_promotion_but_keeps_no_delta_back),
 		TEST(a_member_that_answers_first_or_last_forbids_a_promotion),
 		TEST(force_waits_for_no_heartbeat_and_asks_no_member),
+		TEST(force_tells_of_a_sign_of_life_until_the_next_is_overdue),
+		TEST(a_missing_key_is_named_by_its_option),
+		TEST(a_new_reason_is_logged_at_once_and_an_old_one_seldom),
 		TEST(a_history_that_began_after_the_own_ended_forbids_a_promotion),
 		TEST(each_kind_of_growth_of_an_old_history_forbids_a_promotion),
 		TEST(a_history_that_the_own_has_outlived_does_not_count),

@@ -72,6 +72,7 @@ void catch_up_open(struct catch_up *c, const struct standby_env *env, struct bac
 {
 	*c = (struct catch_up){ .env = env,
 		.playback = { .inventory = env->inventory,
+		    .identity_option = "[backup] identity_file",
 		    .on_progress = on_catch_up_progress,
 		    .on_remark = log_catch_up_remark,
 		    .arg = c },

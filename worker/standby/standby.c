@@ -47,8 +47,10 @@ struct standby {
 	struct instant started_at, current_at;
 	struct instant
 	    surveyed_at; /* when it was last current by a survey; INSTANT_NEVER: not with this state */
+	struct instant alive_until; /* by the primary's last sign of life */
 	unsigned failures; /* in a row */
-	struct log_limit failure_lines;
+	struct buf logged_why; /* since it last followed */
+	struct log_limit failure_lines, change_lines;
 };
 
 static struct instant standby_now(const struct standby *s)
@@ -176,17 +178,17 @@ __attribute__((format(printf, 3, 4))) static void end_promotion(
 
 /* --- a promotion --- */
 
-static struct instant end_of_silence(const struct standby *s)
+static struct instant end_of_silence(const struct standby *s, struct instant since)
 {
 	const struct instant quiet_at =
-	    instant_add(instant_add(s->asked_at, s->o.interval), span_ms(STANDBY_QUIET_MS));
+	    instant_add(instant_add(since, s->o.interval), span_ms(STANDBY_QUIET_MS));
 
 	return instant_passed(s->view.overdue_at, quiet_at) ? quiet_at : s->view.overdue_at;
 }
 
 static void tell_of_silence(struct standby *s)
 {
-	const struct instant now = standby_now(s), end = end_of_silence(s);
+	const struct instant now = standby_now(s), end = end_of_silence(s, s->asked_at);
 	char text[160];
 
 	if (!instant_passed(s->tell_at, now))
@@ -229,6 +231,9 @@ static void judge_promotion(struct standby *s)
 		return;
 	if (s->stage != STANDBY_FORCED)
 		object_to_promotion(s, &objection);
+	else if (!instant_passed(s->alive_until, s->asked_at))
+		buf_append_text(&s->view.doubts, "; the primary may still be alive, because it has just "
+						 "written to the target: it must be stopped");
 	if (s->view.point.index == 0)
 		end_promotion(s, EX_TEMPFAIL, "it has no state: %s", buf_text(&s->view.why));
 	else if (objection.size > 0)
@@ -237,7 +242,7 @@ static void judge_promotion(struct standby *s)
 		enter_standby_stage(s, STANDBY_CONVERTING);
 	else if (s->stage == STANDBY_ASKED)
 		enter_standby_stage(s, STANDBY_WATCHING);
-	else if (instant_passed(end_of_silence(s), now))
+	else if (instant_passed(end_of_silence(s, s->asked_at), now))
 		enter_standby_stage(s, STANDBY_CONFIRMING);
 	if (s->stage == STANDBY_WATCHING)
 		tell_of_silence(s);
@@ -251,8 +256,10 @@ static void qualify_promotion(struct view *v, struct buf *to)
 		buf_append_text(to, "; later writes may be lost: ");
 		explain_standby_lack(v, to);
 	} else if (v->rival.standing == RIVAL_DATED_EARLIER) {
-		buf_printf(to, "; the history %s is known to be older only by its dates",
-		    chain_history_name(v->rival.history).text);
+		buf_printf(to,
+		    "; the target also has the history %s, which seems older, but only by its dates: "
+		    "check that its cluster was not in use after that of %s, because its writes are not here",
+		    chain_history_name(v->rival.history).text, chain_history_name(v->history).text);
 	}
 	buf_append(to, buf_bytes(&v->doubts));
 	if (v->finding == STANDBY_FINDS_UNKNOWN)
@@ -330,23 +337,39 @@ static void begin_standby_round(struct standby *s)
 	lane_submit(s->lane, &s->round.job);
 }
 
+/* Its answers refer to the log, so a new reason does not wait for the limit on repetitions. */
+static void log_standby_lack(struct standby *s)
+{
+	struct buf why = { 0 };
+
+	explain_standby_lack(&s->view, &why);
+	if (log_limit_allows(&s->failure_lines, standby_now(s), LOG_LIMIT_REFUSALS) ||
+	    (!bytes_equal(buf_bytes(&why), buf_bytes(&s->logged_why)) &&
+		log_limit_allows(&s->change_lines, standby_now(s), LOG_LIMIT_CHANGES))) {
+		log_warnx("the standby cannot follow its target reason=\"%s\"", buf_text(&why));
+		buf_clear(&s->logged_why);
+		buf_append(&s->logged_why, buf_bytes(&why));
+	}
+	buf_free(&why);
+}
+
 static void take_standby_view(struct standby *s)
 {
 	const struct standby_status before = standby_status(s);
-	struct buf why = { 0 };
 
 	view_free(&s->view);
 	s->view = s->round.view;
 	s->round.view = (struct view){ 0 };
 	s->failures = s->view.has_failed ? s->failures + 1 : 0;
 	measure_standby_lag(s, s->view.point.index < before.point.index);
-	explain_standby_lack(&s->view, &why);
-	if (!standby_status(s).is_stuck && before.is_stuck)
+	if (s->view.shows_life)
+		s->alive_until = end_of_silence(s, standby_now(s));
+	if (standby_status(s).is_stuck) {
+		log_standby_lack(s);
+	} else if (before.is_stuck) {
 		log_info("the standby follows its target again");
-	if (standby_status(s).is_stuck &&
-	    log_limit_allows(&s->failure_lines, standby_now(s), LOG_LIMIT_REFUSALS))
-		log_warnx("the standby cannot follow its target reason=\"%s\"", buf_text(&why));
-	buf_free(&why);
+		buf_clear(&s->logged_why);
+	}
 }
 
 static struct instant time_next_round(const struct standby *s)
@@ -436,5 +459,6 @@ void standby_free(struct standby *s)
 	view_free(&s->view);
 	view_free(&s->round.view);
 	buf_free(&s->round.cluster);
+	buf_free(&s->logged_why);
 	free(s);
 }

@@ -263,7 +263,7 @@ static enum err read_age_header(struct age_stream *s, const struct age_keys *ide
 		return fail_age_stream(s, ERR_DAMAGED, "it has no whole header of age");
 	if ((e = unwrap_file_key(header, identities, file_key)) == ERR_PERMISSION)
 		return fail_age_stream(s, e,
-		    identities->count == 0 ? "it is encrypted; name the secret key with --identity"
+		    identities->count == 0 ? "it is encrypted"
 					   : "it is encrypted to another key, or its header was changed");
 	if (e == ERR_OK)
 		sign_age_header(file_key, header, expected);

@@ -68,6 +68,9 @@ static enum err play_file(
 	if (e == ERR_OK)
 		e = f->rest.size > 0 ? refuse_played_file(f, ERR_DAMAGED, "it ends within a frame") : end(f);
 	buf_free(&f->rest);
+	if (p->lacks_key && p->identities.count == 0)
+		buf_printf(&t->why, "; name the secret key with %s",
+		    p->identity_option != NULL ? p->identity_option : "--identity");
 	return e == ERR_OK ? e : target_fail(t, e, "%s: %s", name.text, buf_text(&t->why));
 }
 

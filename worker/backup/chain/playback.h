@@ -16,6 +16,7 @@
 struct playback {
 	struct inventory inventory;
 	struct age_keys identities;
+	const char *identity_option; /* which gives them; NULL: --identity */
 	struct backup_goal goal;
 	/* Called often, between frames. `kv` is NULL during a base. An error ends the playback. May be NULL. */
 	enum err (*on_progress)(struct playback *p, struct kv *kv);
