@@ -11,7 +11,7 @@
 struct span_report {
 	struct target_reading reading; /* comes first, because it is the `arg` of its playback */
 	bool verifies, is_limited;
-	json_t *spans;
+	json_t *spans, *heartbeats;
 	json_t *problems; /* their texts are the names, so that each stands once */
 };
 
@@ -67,6 +67,17 @@ static void note_span(void *arg, const struct chain_span *s)
 		json_of_point(s->to), "files", (json_int_t)s->files, "bytes", (json_int_t)s->bytes));
 }
 
+static void note_span_heartbeat(void *arg, struct backup_history h, struct backup_point last)
+{
+	const struct chain_text history = chain_history_name(h);
+	struct span_report *r = arg;
+	json_t *beat = json_of_point(last);
+
+	remark("the last heartbeat of %s is of %s", history.text, doc_text(beat, "time"));
+	json_object_set_new(beat, "history", json_string(history.text));
+	json_array_append_new(r->heartbeats, beat);
+}
+
 static void print_spans(const struct span_report *r)
 {
 	struct grid g = grid_new("HISTORY FROM TO REVISIONS FILES SIZE");
@@ -92,8 +103,8 @@ static void print_spans(const struct span_report *r)
 
 static void print_spans_as_json(const struct span_report *r)
 {
-	json_t *problems = json_array(),
-	       *all = json_pack("{sOsosb}", "spans", r->spans, "problems", problems, "verified", r->verifies);
+	json_t *problems = json_array(), *all = json_pack("{sOsosbsO}", "spans", r->spans, "problems",
+					     problems, "verified", r->verifies, "heartbeats", r->heartbeats);
 
 	for (void *at = json_object_iter(r->problems); at != NULL;
 	     at = json_object_iter_next(r->problems, at))
@@ -116,10 +127,13 @@ static void limit_verification(struct span_report *r, struct verification *v)
 
 int spans_report(const char *url, bool verifies)
 {
-	struct span_report r = { .verifies = verifies, .spans = json_array(), .problems = json_object() };
+	struct span_report r = { .verifies = verifies,
+		.spans = json_array(),
+		.heartbeats = json_array(),
+		.problems = json_object() };
 	struct playback *p = &r.reading.playback;
 	struct verification v = { p, .new_table = verifies ? begin_span_state : NULL, .on_span = note_span,
-		.arg = &r };
+		.on_heartbeat = note_span_heartbeat, .arg = &r };
 	int status = EXIT_OK;
 	enum err e;
 
@@ -140,6 +154,7 @@ int spans_report(const char *url, bool verifies)
 		status = EXIT_DAMAGED;
 	reading_close(&r.reading);
 	json_decref(r.spans);
+	json_decref(r.heartbeats);
 	json_decref(r.problems);
 	return status;
 }

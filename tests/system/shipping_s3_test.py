@@ -148,6 +148,25 @@ def test_a_forced_promotion_does_not_wait_for_a_silent_target(nodes, s3):
     assert code == 0 and "later writes may be lost" in said and "silent for 2 s" in said
 
 
+def test_versioning_is_told_once_and_long_before_a_pruning(nodes, s3):
+    node = nodes.node(**Target(nodes, URL, s3.credentials()).options).start()
+    ship(node, "a"), ship(node, "b")
+    assert "lifecycle rule" not in node.log()
+    s3.is_versioned = True
+    ship(node, "c"), node.wait_log("lifecycle rule"), ship(node, "d")
+    assert node.log().count("lifecycle rule") == 1 and not s3.counts["delete"]
+
+
+def test_a_verification_tells_the_heartbeat_and_refuses_a_span_beyond_it(nodes, s3):
+    target, ctl = Target(nodes, URL, s3.credentials()), Ctl(nodes)
+    node, verify = nodes.node(**target.options).start(), f"backup --verify '{URL}' {target.flags}"
+    ship(node, "a"), wait_until(lambda: any(key.endswith("/heartbeat") for key in list(s3.objects)))
+    report = ctl.json(verify)
+    assert [beat["history"] for beat in report["heartbeats"]] == [report["spans"][0]["history"]] and not report["problems"]
+    assert "last heartbeat" in ctl(f"{verify} --since 1h").err
+    assert "whole" not in ctl(f"{verify} --since 999999", status=8).out
+
+
 def test_a_hanging_target_holds_neither_writes_nor_the_log_nor_a_stop(nodes, s3):
     target = Target(nodes, URL, s3.credentials())
     node = nodes.node(**target.options, **SHORT_LOG).start()

@@ -397,6 +397,29 @@ static void a_span_limits_the_files_and_the_problems(void **state)
 	assert_int_equal(run_verification(r, (struct verification){ .until.time_ms = 1 }, ""), ERR_NOT_FOUND);
 }
 
+static enum err list_since(struct chain_reader *r, uint64_t revision, uint64_t time_ms)
+{
+	return run_verification(r, (struct verification){ .since = { revision, time_ms } }, "1-4");
+}
+
+static void a_span_that_neither_files_nor_a_heartbeat_reach_is_refused(void **state)
+{
+	struct chain_reader *r = *state;
+
+	ship_chains(r, 1, 3);
+	assert_int_equal(list_since(r, 4, 0), ERR_OK);
+	assert_int_equal(list_since(r, 5, 0), ERR_NOT_FOUND);
+	expect_text(&r->handle.why, "revision 4");
+	assert_int_equal(list_since(r, 0, r->log.now_ms), ERR_OK);
+	assert_int_equal(list_since(r, 0, r->log.now_ms + 1), ERR_NOT_FOUND);
+	r->log.now_ms += 7200000;
+	chain_log_beat(&r->log);
+	assert_int_equal(list_since(r, 0, r->log.now_ms - 3600000), ERR_OK);
+	assert_int_equal(list_since(r, 0, r->log.now_ms + 1000), ERR_OK);
+	assert_int_equal(list_since(r, 0, r->log.now_ms + 60000), ERR_NOT_FOUND);
+	assert_int_equal(list_since(r, 5, 0), ERR_NOT_FOUND);
+}
+
 static void a_gap_before_a_base_from_the_future_is_told(void **state)
 {
 	struct chain_reader *r = *state;
@@ -427,6 +450,7 @@ int main(void)
 		CASE(deltas_are_announced_ahead_and_only_so_many),
 		CASE(gaps_do_not_make_a_list_take_a_name_twice),
 		CASE(a_span_limits_the_files_and_the_problems),
+		CASE(a_span_that_neither_files_nor_a_heartbeat_reach_is_refused),
 		CASE(a_gap_before_a_base_from_the_future_is_told),
 	};
 

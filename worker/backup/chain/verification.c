@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "worker/backup/chain/gap.h"
 
@@ -17,6 +18,9 @@ struct history_check {
 	struct chain chain;
 	struct backup_point oldest; /* the first base in the latest list */
 	struct backup_point good; /* the end of the last span */
+	/* Of all histories so far: */
+	struct backup_point end_of_target; /* the highest revision and the latest time */
+	uint64_t due_ms; /* of the next heartbeat */
 	enum err failure;
 	size_t findings; /* spans and problems */
 };
@@ -241,6 +245,33 @@ static void check_history(struct history_check *c)
 	check_listed_files(c, first);
 }
 
+/* --- the whole target --- */
+
+static void note_history_end(struct history_check *c)
+{
+	const struct verification *v = c->verification;
+	const struct backup_point file =
+	    c->bases.count > 0 ? find_last_file(c, (struct backup_goal){ 0 }) : (struct backup_point){ 0 };
+	struct backup_point beat = c->heartbeat.complete, *end = &c->end_of_target;
+
+	beat.time_ms = MAX(beat.time_ms, c->heartbeat.written_ms);
+	if (beat.index != 0 && v->on_heartbeat != NULL)
+		v->on_heartbeat(v->arg, c->playback->inventory.history, beat);
+	end->revision = MAX(end->revision, MAX(file.revision, beat.revision));
+	end->time_ms = MAX(end->time_ms, MAX(file.time_ms, beat.time_ms));
+	c->due_ms = MAX(c->due_ms, beat.time_ms + c->heartbeat.period_ms);
+}
+
+/* Until its next heartbeat is due, a living cluster has nothing newer to show. */
+static bool ends_before_span(const struct history_check *c)
+{
+	const struct backup_goal since = c->verification->since;
+	const struct backup_point end = c->end_of_target;
+
+	return end.time_ms != 0 &&
+	       (since.revision > end.revision || since.time_ms > MAX(end.time_ms, c->due_ms));
+}
+
 enum err verification_run(struct verification *v)
 {
 	struct inventory *inventory = &v->playback->inventory;
@@ -260,7 +291,14 @@ enum err verification_run(struct verification *v)
 			check_history(&c);
 		while (c.failure == ERR_OK && c.bases.count > 0 &&
 		       is_base_pruned(&c, c.bases.list[c.bases.count - 1].end));
+		if (c.failure == ERR_OK)
+			note_history_end(&c);
 	}
+	if (c.failure == ERR_OK && ends_before_span(&c))
+		c.failure = target_fail(inventory->target, ERR_NOT_FOUND,
+		    "the target ends before that span: its files and heartbeats reach only revision %" PRIu64
+		    " and %s",
+		    c.end_of_target.revision, chain_describe_time(c.end_of_target.time_ms).text);
 	if (c.failure == ERR_OK && c.findings == 0)
 		c.failure = target_fail(
 		    inventory->target, ERR_NOT_FOUND, "the target does not reach back to that span");

@@ -19,13 +19,15 @@ struct verification {
 	/* Lends an empty table until its next call, for the entries between these indexes. NULL: only names are read. */
 	struct table *(*new_table)(void *arg, uint64_t first_index, uint64_t last_index);
 	void (*on_span)(void *arg, const struct chain_span *span);
+	/* Gets the time of each history's heartbeat, and the revision that it names. May be NULL. */
+	void (*on_heartbeat)(void *arg, struct backup_history history, struct backup_point last);
 	void *arg;
 
 	bool lacks_key; /* for some file */
 };
 
 /* A file that the pruning removes meanwhile is no problem. An error says that the target, the table or this version has failed, or
- * with ERR_NOT_FOUND that the target has nothing between the limits. The target's `why` explains it. */
+ * with ERR_NOT_FOUND that the target has nothing between the limits, or ends before `since`. The target's `why` explains it. */
 enum err verification_run(struct verification *v);
 
 #endif
