@@ -1,5 +1,7 @@
 #include "daemon/backup_check.h"
 
+#include <stdlib.h>
+
 #include "common/conf/s3_profile.h"
 #include "common/conf/target_url.h"
 #include "common/format/age_keys.h"
@@ -69,6 +71,20 @@ bool backup_check_file(const struct conf *c, const struct conf_file *f, const ch
 	return is_good;
 }
 
+/* The backup worker decides. This sees only the mode of a program that is named by its plain, full path. */
+static void warn_of_open_program(const char *command)
+{
+	const char *word = command + strspn(command, " \t");
+	char *program = bytes_dup_text(bytes_of(word, strcspn(word, " \t")));
+	struct stat st;
+
+	if (program[0] == '/' && stat(program, &st) == 0 && conf_file_writer(&st) == CONF_FILE_ANYBODY)
+		log_warnx("credential_process will not be run, because other users can change %s; run chmod "
+			  "go-w on it",
+		    program);
+	free(program);
+}
+
 void backup_check_warn(const struct conf *c, const struct conf_file *f, const char *url)
 {
 	struct s3_profile *p = NULL;
@@ -82,6 +98,8 @@ void backup_check_warn(const struct conf *c, const struct conf_file *f, const ch
 		p = s3_profile_read(buf_bytes(&f->content), &why);
 	if (p != NULL && p->warning != NULL)
 		log_warnx("the credentials for S3: %s", p->warning);
+	if (p != NULL && p->process != NULL)
+		warn_of_open_program(p->process);
 	s3_profile_free(p);
 	buf_free(&why);
 }

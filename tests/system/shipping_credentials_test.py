@@ -287,6 +287,16 @@ def test_no_command_is_run_from_a_file_that_others_can_write(nodes, s3):
     target.keys["credentials"].chmod(0o644), node.hang_up(), wait_until(ran.exists)
 
 
+def test_a_check_of_the_configuration_warns_of_a_program_that_others_can_change(nodes, s3):
+    program = pathlib.Path(nodes.directory, "keys")
+    program.touch()
+    node = nodes.node(**Target(nodes, URL, s3.credentials(**NO_KEYS, credential_process=f"{program} word")).options)
+    for mode in 0o755, 0o777:
+        program.chmod(mode)
+        code, said = offline(node, "-t")
+        assert code == 0 and (f"other users can change {program};" in said) == (mode == 0o777)
+
+
 def test_static_keys_win_with_a_warning(nodes, s3):
     target = Target(nodes, URL, s3.credentials(role_arn=ROLE))
     node = nodes.node(**target.options).start()

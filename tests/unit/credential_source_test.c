@@ -8,6 +8,7 @@
  * common/buf.c common/mem.c
  * -lcurl -ljansson -lexpat
  */
+#include <pwd.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -173,6 +174,12 @@ static void bad_output_is_named_without_its_text(void **state)
 	(void)state;
 	expect_script("echo SECRET >&2; echo '" OBJECT("") "'; exit 3", "has ended with status 3");
 	expect_script("kill $$", "has ended with signal 15");
+	if (getpwuid(geteuid()) != NULL) {
+		char *advice = xasprintf("run it as user %s to", getpwuid(geteuid())->pw_name);
+
+		expect_script("exit 3", advice);
+		free(advice);
+	}
 	expect_script("echo SECRET", "one JSON object");
 	expect_script("", "one JSON object");
 	expect_script("echo '{\"Version\": 1, \"AccessKeyId\": \"id\", \"SecretAccessKey\": 1}'",

@@ -3,7 +3,9 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <pwd.h>
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
@@ -21,6 +23,24 @@ struct credential_command {
 	long descriptors_max;
 	pid_t parent;
 };
+
+struct user_text {
+	char text[64];
+};
+
+/* A user without a name is called by its number. */
+static struct user_text name_own_user(void)
+{
+	struct passwd entry, *found = NULL;
+	struct user_text name;
+	char strings[4096];
+
+	if (getpwuid_r(geteuid(), &entry, strings, sizeof(strings), &found) == 0 && found != NULL)
+		snprintf(name.text, sizeof(name.text), "%s", found->pw_name);
+	else
+		snprintf(name.text, sizeof(name.text), "%u", geteuid());
+	return name;
+}
 
 static bool is_trusted_writer(uint32_t writer)
 {
@@ -146,9 +166,9 @@ static enum err await_credential_command(struct credential_fetch *f, pid_t pid, 
 		return credential_fail(f, "credential_process has not ended in time, and was killed");
 	if (status == 0)
 		return ERR_OK;
-	return credential_fail(f, "credential_process has ended with %s %d; run it as user %u to see why",
+	return credential_fail(f, "credential_process has ended with %s %d; run it as user %s to see why",
 	    WIFEXITED(status) ? "status" : "signal",
-	    WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status), geteuid());
+	    WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status), name_own_user().text);
 }
 
 static enum err run_credential_command(struct credential_fetch *f, const struct credential_command *c)
@@ -181,8 +201,8 @@ enum err credential_process_run(struct credential_fetch *f, uint32_t writer)
 	if (!is_trusted_writer(writer))
 		return credential_fail(f,
 		    "credential_process is not run, because other users can change the file that names it; "
-		    "give that to root or to user %u, and run chmod go-w on it",
-		    geteuid());
+		    "give that to root or to user %s, and run chmod go-w on it",
+		    name_own_user().text);
 	if (!credential_split_command(f->profile->process, &words) || words.size == 0) {
 		e = credential_fail(f, "credential_process has a quotation that does not end");
 	} else {
