@@ -8,8 +8,6 @@
 
 static const struct event_kind write_kind, mood_kind, read_kind, second_kind;
 
-/* ---- the plan ---- */
-
 static void draw_shippers(struct universe *u)
 {
 	struct shippers *all = &u->shippers;

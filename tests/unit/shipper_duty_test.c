@@ -177,6 +177,44 @@ static void the_base_that_a_quarantine_owes_outlives_starts_until_it_is_paid(voi
 	assert_int_equal(report(a, idle).debt, 0);
 }
 
+static void pass_seconds(struct alone *a, int seconds)
+{
+	for (int i = 0; i < 10 * seconds; i++)
+		alone_pass(a, 100);
+}
+
+static enum err check_last_entry(struct alone *a, uint64_t id)
+{
+	const struct kv_meta m = a->replica->meta;
+
+	replica_read_log(a->replica, ALONE_CLIENT,
+	    &(struct ipc_read_log){ id, m.applied_index, true, entry_tag(m.applied_term, m.time_ms) },
+	    a->now);
+	alone_pass(a, 0);
+	return alone_answered(a, id)->error;
+}
+
+/* A write that waits for the election has the same term and log time in each run from the same disk. */
+static void a_sole_member_knows_which_writes_it_cannot_have_shipped(void **state)
+{
+	struct alone *a = alone_new("");
+
+	(void)state;
+	a->level_most = FEATURE_LEVEL_MOST;
+	alone_kill(a);
+	alone_write(a, 1, "before");
+	pass_seconds(a, 4);
+	alone_kill(a);
+	pass_seconds(a, 4);
+	assert_int_equal(check_last_entry(a, 2), ERR_OK);
+	alone_write(a, 3, "after");
+	alone_pass(a, 100);
+	assert_int_equal(check_last_entry(a, 4), ERR_CONFLICT);
+	report(a, (struct ipc_shipper){ .is_active = true, .is_placed = true });
+	assert_int_equal(check_last_entry(a, 5), ERR_OK);
+	alone_free(a);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -192,6 +230,7 @@ int main(void)
 		    a_node_that_stops_ships_until_its_own_target_has_what_it_has_committed, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    the_base_that_a_quarantine_owes_outlives_starts_until_it_is_paid, setup, teardown),
+		cmocka_unit_test(a_sole_member_knows_which_writes_it_cannot_have_shipped),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

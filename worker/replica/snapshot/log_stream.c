@@ -6,6 +6,7 @@
 #include "worker/replica/base/answer_streams.h"
 #include "worker/replica/log/compaction.h"
 #include "worker/replica/log/readers.h"
+#include "worker/replica/snapshot/shipping.h"
 
 /* Appends wait on the log lane while it reads a piece. */
 #define PIECE_BYTES ((size_t)256 * 1024)
@@ -146,7 +147,8 @@ static void begin_log_check(struct replica *r)
 {
 	struct log_stream *s = r->log_stream;
 
-	if (s->read_index != 0 && s->read_index < s->request.after)
+	if ((s->read_index != 0 && s->read_index < s->request.after) ||
+	    shipping_rules_out(r, s->request.after))
 		end_log_stream(r, ERR_CONFLICT);
 	else if (s->request.after == r->meta.applied_index)
 		end_log_check(r, r->meta.applied_term, r->meta.time_ms);

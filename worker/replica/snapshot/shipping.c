@@ -25,6 +25,7 @@ struct shipping {
 	uint64_t drain_to;
 	struct instant reports_until; /* then the backup worker counts as silent */
 	bool has_report;
+	bool was_placed; /* some backup worker of this run */
 	struct instant covered_until; /* by any other node */
 	struct instant outranked_until; /* by one to which a healthy shipper gives way too */
 	uint64_t applied[2]; /* the last samples of this node's own index, the older one first */
@@ -228,6 +229,15 @@ void shipping_stop(struct replica *r, bool has_worker)
 		    s->revision, r->meta.revision);
 }
 
+/* A term's first entry is the same in each run from one disk. */
+bool shipping_rules_out(const struct replica *r, uint64_t index)
+{
+	const struct raft_config *c = raft_config(r->raft);
+
+	return !r->shipping->was_placed && c->count == 1 && c->index <= r->opened_at.index &&
+	       index > r->opened_at.index + 1;
+}
+
 static void note_backup_worker(struct replica *r, const struct ipc_shipper *report)
 {
 	struct shipping *s = r->shipping;
@@ -238,6 +248,7 @@ static void note_backup_worker(struct replica *r, const struct ipc_shipper *repo
 	if (report->target != s->target)
 		s->vouched = s->timeline = 0;
 	s->target = report->target;
+	s->was_placed |= report->is_placed;
 	if (!report->is_leaving)
 		s->drain = DRAIN_NONE;
 }

@@ -17,6 +17,8 @@ void shipping_turn(struct replica *r);
 struct ipc_duty shipping_take_report(struct replica *r, const struct ipc_shipper *report);
 void shipping_show(struct replica *r, bool has_target);
 void shipping_stop(struct replica *r, bool has_worker);
+/* Can no node of this cluster have shipped this entry yet? Then a target that has it got it from other disks, even if the tags are equal. */
+bool shipping_rules_out(const struct replica *r, uint64_t index);
 void on_shipped(struct replica *r, uint64_t from, const struct peer_shipped *m);
 void on_compacted(struct replica *r, uint64_t from, const struct peer_compacted *m);
 
