@@ -53,14 +53,13 @@ static void on_write(struct universe *u, const struct event *e)
 	buf_free(&txn);
 }
 
-/* The HTTP workers of a node that stops have ended before its backup worker is told. */
 void disaster_on_answer(struct node *n, const struct ipc_answer *a)
 {
 	struct universe *u = n->universe;
 	struct reader result = reader_of(a->result);
 	struct kv_result r;
 
-	if (a->error != ERR_OK || disaster_witness(n)->stops || !kv_result_get(&result, &r))
+	if (a->error != ERR_OK || !kv_result_get(&result, &r))
 		return;
 	u->deeds.acked++;
 	u->disaster.acked = MAX(u->disaster.acked, r.revision);

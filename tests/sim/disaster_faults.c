@@ -235,7 +235,7 @@ static void on_rejoin(struct universe *u, const struct event *e)
 	net_heal(u);
 }
 
-/* As the supervisor does it: first the backup worker, and then the consensus worker, which hands its leadership over. */
+/* As the supervisor does it: the HTTP workers, the backup worker, and then the consensus worker, which hands its leadership over. */
 static void on_stop(struct universe *u, const struct event *e)
 {
 	struct node *n = &u->nodes[e->node];
@@ -252,6 +252,8 @@ static void on_stop(struct universe *u, const struct event *e)
 	u->deeds.cases[CASE_STOP_AHEAD] +=
 	    shippers_metrics_of(n)->backup_shipping->value == 0 &&
 	    w->applied > u->disaster.chronicle.eras[u->disaster.chronicle.era].shipped;
+	replica_forget(n->replica, DISASTER_CLIENT);
+	node_touch(n);
 	shipper_drain(shippers_shipper_of(n));
 	universe_add(u, span_ms(0), &drain_kind, n->number, 0, 0, NULL);
 }
