@@ -19,7 +19,7 @@
  *
  * Nobody can know of files that have vanished if no later name and no heartbeat tells of them. Nor can anybody know the stamp of a write
  * that is in no whole delta. So a restore to a time may miss such a write, but only if it warns of that, or if some clock had shown that
- * time before the write was committed. It may also end with such a write that is too late, if a base has it and is dated earlier.
+ * time before the write was committed.
  * A verification cannot know whether deltas will still come for a gap before a base of the last two minutes.
  */
 
@@ -59,17 +59,6 @@ static bool may_stand_still(const struct era *era, const struct fact *write, uin
 	return false;
 }
 
-static bool is_misdated_by_base(
-    const struct chronicle *c, const struct held_history *h, const struct fact *write, uint64_t time_ms)
-{
-	for (const struct known_file *f = c->files; f < c->files + c->file_count; f++)
-		if (known_file_is_base(f) && f->fate == FATE_WHOLE &&
-		    backup_history_equal(f->history, h->history) && f->file.end.revision == write->revision &&
-		    f->file.end.time_ms <= time_ms)
-			return !chronicle_has_entry(c, h, write->index);
-	return false;
-}
-
 static void check_time(
     struct universe *u, const struct held_history *h, const struct playback *p, uint64_t revision)
 {
@@ -93,7 +82,7 @@ static void check_time(
 		u->deeds.cases[CASE_TIME_UNKNOWABLE]++;
 		break;
 	}
-	if (!is_early && !is_misdated_by_base(c, h, made, time_ms))
+	if (!is_early)
 		universe_fail(u,
 		    "a restore to the time %" PRIu64 " has revision %" PRIu64 ", which is of %" PRIu64,
 		    time_ms, revision, made->wall_ms);
