@@ -194,6 +194,19 @@ static enum err check_last_entry(struct alone *a, uint64_t id)
 	return alone_answered(a, id)->error;
 }
 
+static void a_target_that_ends_on_another_tag_has_another_log(void **state)
+{
+	struct alone *a = *state;
+	const struct kv_meta m = a->replica->meta;
+
+	assert_int_equal(check_last_entry(a, 1), ERR_OK);
+	replica_read_log(a->replica, ALONE_CLIENT,
+	    &(struct ipc_read_log){ 2, m.applied_index, true, entry_tag(m.applied_term, m.time_ms + 1) },
+	    a->now);
+	alone_pass(a, 0);
+	assert_int_equal(alone_answered(a, 2)->error, ERR_CONFLICT);
+}
+
 /* A write that waits for the election has the same term and log time in each run from the same disk. */
 static void a_sole_member_knows_which_writes_it_cannot_have_shipped(void **state)
 {
@@ -230,6 +243,8 @@ int main(void)
 		    a_node_that_stops_ships_until_its_own_target_has_what_it_has_committed, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    the_base_that_a_quarantine_owes_outlives_starts_until_it_is_paid, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_target_that_ends_on_another_tag_has_another_log, setup, teardown),
 		cmocka_unit_test(a_sole_member_knows_which_writes_it_cannot_have_shipped),
 	};
 
