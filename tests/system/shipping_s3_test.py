@@ -52,6 +52,7 @@ def test_each_request_outlives_passing_faults_and_a_download_goes_on_where_it_br
     s3.faults |= {"part": [None, error(400, "RequestTimeout"), "drop"], "complete": [error(200, "InternalError"), (200, b"   ")]}
     node = node_with_large_state(nodes, target)
     wait_shipped(node)
+    s3.faults["put"] += [(200, b"Please log in")] * 2
     last = ship(node, "a")
     assert metric_of(node, "backup_shipping_failures_total") == 0 and (s3.counts["begin"], s3.counts["complete"]) == (2, 3)
     for s3.has_ranges in True, False:
