@@ -84,8 +84,7 @@ static enum err survey_history(struct target *t, uint32_t keys, struct target_su
 	struct chain_files files = { 0 };
 	enum err e;
 
-	if (heartbeat_read(&v, &out->heartbeat) != ERR_OK)
-		out->heartbeat = (struct heartbeat){ 0 };
+	heartbeat_read(&v, &out->heartbeat);
 	e = inventory_bases(&v, &files);
 	out->furthest = further_point(last_point_of(&files), out->heartbeat.complete);
 	drop_cut_files(&files);

@@ -15,7 +15,7 @@
 #define ASKED_ROUND_MS 250 /* while a promotion waits */
 #define FAILED_ROUND_MS_MAX 30000
 #define TELL_MS 5000
-/* A target that has failed a forced promotion for so long gets no second round. */
+/* A target that has failed a forced promotion for this time gets no second round. */
 #define FORCED_FAILURE_MS 2000
 #define FORCE_ADVICE "; --force promotes it all the same"
 

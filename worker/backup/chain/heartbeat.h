@@ -18,7 +18,7 @@ struct heartbeat {
 };
 
 struct chain_text heartbeat_name(struct backup_history h);
-/* A missing file is no error. ERR_DAMAGED: it is cut, changed, or another history's. */
+/* A missing file is no error. That and any error give zeros. ERR_DAMAGED: it is cut, changed, or another history's. */
 enum err heartbeat_read(const struct inventory *v, struct heartbeat *out);
 enum err heartbeat_write(const struct inventory *v, const struct heartbeat *h);
 /* Says whether there is one that shippers have kept up to this end of the files. Those of earlier versions write none. */

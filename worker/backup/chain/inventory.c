@@ -137,6 +137,11 @@ enum err inventory_stand_in(const struct inventory *v, uint64_t index, struct ch
 	return i < later.count ? ERR_OK : e != ERR_OK ? e : ERR_NOT_FOUND;
 }
 
+bool backup_goal_is_given(struct backup_goal goal)
+{
+	return goal.revision != 0 || goal.time_ms != 0;
+}
+
 bool backup_goal_is_within(struct backup_goal goal, struct backup_point p)
 {
 	return goal.revision != 0 ? goal.revision <= p.revision : goal.index != 0 && goal.index <= p.index;

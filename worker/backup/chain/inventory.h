@@ -57,6 +57,8 @@ enum err inventory_chain(
  * ERR_NOT_FOUND, without an explanation: there is none. */
 enum err inventory_stand_in(const struct inventory *v, uint64_t index, struct chain_file *f);
 
+/* Does it name a revision or a time? */
+bool backup_goal_is_given(struct backup_goal goal);
 /* Is the goal's revision or index at this point or before it? The newest point never is. */
 bool backup_goal_is_within(struct backup_goal goal, struct backup_point p);
 

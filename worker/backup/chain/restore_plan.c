@@ -74,11 +74,6 @@ enum err restore_choose_history(struct inventory *v)
 	return e;
 }
 
-static bool has_restore_goal(struct backup_goal goal)
-{
-	return goal.revision != 0 || goal.time_ms != 0;
-}
-
 static enum err refuse_distant_goal(const struct inventory *v, struct backup_point newest)
 {
 	return target_fail(v->target, ERR_NOT_FOUND,
@@ -115,8 +110,8 @@ static enum err plan_from_base(struct restore_plan *plan, struct playback *p)
 		return restore_explain_gap(v, c, next);
 	p->caveat[0] = '\0';
 	return mention_deleted_files(p, c->end,
-	    has_restore_goal(p->goal) ? refuse_distant_goal(v, c->end)
-				      : gap_check_heartbeat(v, &plan->heartbeat, c->end));
+	    backup_goal_is_given(p->goal) ? refuse_distant_goal(v, c->end)
+					  : gap_check_heartbeat(v, &plan->heartbeat, c->end));
 }
 
 static bool is_beyond_goal(struct backup_point point, struct backup_goal goal)

@@ -159,18 +159,13 @@ static bool is_point_after(struct backup_point p, struct backup_goal limit)
 	return limit.revision != 0 ? p.revision > limit.revision : p.time_ms > limit.time_ms;
 }
 
-static bool is_limit_given(struct backup_goal limit)
-{
-	return limit.revision != 0 || limit.time_ms != 0;
-}
-
 /* Wrong dates make the selection larger. */
 static size_t find_first_checked_base(const struct history_check *c)
 {
 	const struct backup_goal since = c->verification->since;
 	size_t first = 0;
 
-	while (is_limit_given(since) && first + 1 < c->bases.count &&
+	while (backup_goal_is_given(since) && first + 1 < c->bases.count &&
 	       !is_point_after(c->bases.list[first].end, since) &&
 	       !is_point_after(c->bases.list[first + 1].end, since))
 		first++;
@@ -182,7 +177,7 @@ static struct backup_point find_last_point(
     const struct chain_files *files, struct backup_goal limit, struct backup_point least)
 {
 	for (size_t i = files->count; i-- > 0 && files->list[i].end.index > least.index;)
-		if (!is_limit_given(limit) || !is_point_after(files->list[i].end, limit))
+		if (!backup_goal_is_given(limit) || !is_point_after(files->list[i].end, limit))
 			return files->list[i].end;
 	return least;
 }
@@ -214,7 +209,7 @@ static void check_listed_files(struct history_check *c, size_t first)
 	if (last.index == 0)
 		return;
 	/* The next file may still have entries of the span. */
-	c->end.index = !is_limit_given(until) ? 0 : last.index + (last.revision != until.revision);
+	c->end.index = !backup_goal_is_given(until) ? 0 : last.index + (last.revision != until.revision);
 	while (c->failure == ERR_OK && first < c->bases.count && c->bases.list[first].end.index <= last.index)
 		first = is_base_pruned(c, c->bases.list[first].end) ? first + 1 : check_span(c, first);
 	if (c->failure == ERR_OK && !backup_goal_is_within(c->end, newest))
