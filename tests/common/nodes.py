@@ -53,9 +53,10 @@ def wait_until(condition, what="the condition", seconds=PATIENCE):
         time.sleep(min(0.01 + waited / 20, 0.1))
 
 
-def is_free(port):
+def is_free(port, reuse=True):
+    """Without `reuse`, also the closed connections that linger on a port count."""
     with socket.socket() as s:
-        s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, reuse)
         try:
             s.bind(("127.0.0.1", port))
             return True
@@ -91,7 +92,7 @@ os.register_at_fork(after_in_child=claim_other_ports)
 
 def free_port():
     """A free port; never the same one twice in a run."""
-    return next(port for port in claimed_ports if is_free(port))
+    return next(port for port in claimed_ports if is_free(port, reuse=False))
 
 
 def read_text(path):
