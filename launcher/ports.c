@@ -4,76 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/conf/conf.h"
-#include "common/net/addr.h"
 #include "common/report/log.h"
-
-/* Borrows from the settings. */
-struct url_list {
-	struct listed_url {
-		struct bytes text;
-		struct endpoint endpoint;
-	} list[CONF_LISTENERS_MAX];
-	size_t count;
-	bool has_tls;
-};
-
-/* A listener may leave its host out, and one for clients may be a Unix socket. */
-static bool parse_listed_url(enum flag_id id, struct bytes text, struct endpoint *out)
-{
-	const struct bytes unix_scheme = bytes_text("unix://");
-
-	if (id == FLAG_INITIAL_ADVERTISE_PEER_URLS)
-		return endpoint_parse_url(text, out);
-	if (id == FLAG_LISTEN_PEER_URLS || !bytes_begins(text, unix_scheme))
-		return endpoint_parse(text, out) && out->has_scheme && out->kind != ENDPOINT_UNIX;
-	*out = (struct endpoint){ ENDPOINT_UNIX,
-		.bare = bytes_of(text.data + unix_scheme.size, text.size - unix_scheme.size) };
-	return out->bare.size > 0;
-}
-
-static struct url_list parse_url_list(const struct settings *s, enum flag_id id)
-{
-	struct url_list urls = { .count = 0 };
-	struct listed_url url;
-
-	for (struct bytes rest = bytes_text(settings_text(s, id)); addr_next(&rest, &url.text);) {
-		if (!parse_listed_url(id, url.text, &url.endpoint) || urls.count == CONF_LISTENERS_MAX)
-			fatalx(EXIT_FAILURE,
-			    "--%s takes up to %d URLs such as http://HOST:PORT or https://HOST:PORT, without "
-			    "a path: %.*s",
-			    etcd_flags[id].name, CONF_LISTENERS_MAX, (int)url.text.size,
-			    (const char *)url.text.data);
-		urls.list[urls.count++] = url;
-		urls.has_tls |= url.endpoint.kind == ENDPOINT_TLS;
-	}
-	return urls;
-}
-
-/* With a name, each URL becomes NAME=URL. */
-static void add_url_list(
-    struct arguments *out, const char *option, const struct url_list *urls, const char *name)
-{
-	struct buf text = { 0 };
-
-	for (size_t i = 0; i < urls->count; i++) {
-		buf_append_text(&text, i > 0 ? "," : "");
-		if (name != NULL)
-			buf_printf(&text, "%s=", name);
-		buf_append(&text, urls->list[i].text);
-	}
-	arguments_add(out, "--%s=%s", option, buf_text(&text));
-	buf_free(&text);
-}
-
-/* Go takes localhost for 127.0.0.1, where getaddrinfo(3) may prefer ::1. */
-static void put_listen_address(struct buf *out, const struct endpoint *e)
-{
-	if (strcmp(e->addr.host, "localhost") == 0)
-		buf_printf(out, "127.0.0.1:%s", e->addr.port);
-	else
-		buf_append(out, e->bare);
-}
+#include "launcher/urls.h"
 
 /* `flags` ends with FLAG_COUNT. Returns whether one of their URLs has TLS. */
 static bool add_listeners(
@@ -86,12 +18,12 @@ static bool add_listeners(
 	bool has_tls = false;
 
 	for (; *flags != FLAG_COUNT; flags++) {
-		const struct url_list urls = parse_url_list(s, *flags);
+		const struct url_list urls = urls_parse(s, *flags);
 
 		for (size_t i = 0; i < urls.count; i++) {
 			buf_printf(
 			    &list, "%s%s", list.size > 0 ? "," : "", schemes[urls.list[i].endpoint.kind]);
-			put_listen_address(&list, &urls.list[i].endpoint);
+			urls_put_address(&list, &urls.list[i].endpoint);
 		}
 		has_tls |= urls.has_tls;
 	}
@@ -99,14 +31,6 @@ static bool add_listeners(
 		arguments_add(out, "--%s-listen=%s", section, buf_text(&list));
 	buf_free(&list);
 	return has_tls;
-}
-
-static void add_needed_file(const struct settings *s, enum flag_id id, const char *option,
-    const char *needed_by, struct arguments *out)
-{
-	if (s->values[id] == NULL)
-		fatalx(EXIT_FAILURE, "%s needs --%s", needed_by, etcd_flags[id].name);
-	arguments_add(out, "--%s=%s", option, s->values[id]);
 }
 
 /* etcd only warns, and then serves everybody in plain text. `flags` ends with FLAG_COUNT. */
@@ -120,16 +44,17 @@ static void refuse_idle_protection(const struct settings *s, const enum flag_id 
 
 static void translate_client_tls(const struct settings *s, struct arguments *out)
 {
-	add_needed_file(s, FLAG_CERT_FILE, "http-tls-certificate", "an https:// URL", out);
-	add_needed_file(s, FLAG_KEY_FILE, "http-tls-key", "an https:// URL", out);
+	urls_add_needed_file(s, FLAG_CERT_FILE, "http-tls-certificate", "an https:// URL", out);
+	urls_add_needed_file(s, FLAG_KEY_FILE, "http-tls-key", "an https:// URL", out);
 	if (s->values[FLAG_TRUSTED_CA_FILE] != NULL || settings_is_on(s, FLAG_CLIENT_CERT_AUTH)) {
-		add_needed_file(s, FLAG_TRUSTED_CA_FILE, "http-tls-client-ca", "--client-cert-auth", out);
+		urls_add_needed_file(
+		    s, FLAG_TRUSTED_CA_FILE, "http-tls-client-ca", "--client-cert-auth", out);
 		arguments_add(out, "--http-tls-clients=require");
 		arguments_add(out, "--cluster-tls-ca=%s", s->values[FLAG_TRUSTED_CA_FILE]);
 	}
 	if (s->values[FLAG_CLIENT_CERT_FILE] != NULL) {
 		arguments_add(out, "--cluster-tls-certificate=%s", s->values[FLAG_CLIENT_CERT_FILE]);
-		add_needed_file(s, FLAG_CLIENT_KEY_FILE, "cluster-tls-key", "--client-cert-file", out);
+		urls_add_needed_file(s, FLAG_CLIENT_KEY_FILE, "cluster-tls-key", "--client-cert-file", out);
 	}
 	if (s->values[FLAG_CIPHER_SUITES] != NULL)
 		arguments_add(out, "--http-tls-ciphers=%s", s->values[FLAG_CIPHER_SUITES]);
@@ -156,8 +81,8 @@ void ports_translate_clients(const struct settings *s, struct arguments *out)
 		FLAG_COUNT };
 	static const enum flag_id metrics[] = { FLAG_LISTEN_METRICS_URLS, FLAG_COUNT };
 	const struct url_list advertised =
-	    parse_url_list(s, s->values[FLAG_ADVERTISE_CLIENT_URLS] != NULL ? FLAG_ADVERTISE_CLIENT_URLS
-									    : FLAG_LISTEN_CLIENT_URLS);
+	    urls_parse(s, s->values[FLAG_ADVERTISE_CLIENT_URLS] != NULL ? FLAG_ADVERTISE_CLIENT_URLS
+									: FLAG_LISTEN_CLIENT_URLS);
 	const struct listed_url *first = choose_advertised(&advertised);
 	bool tls = add_listeners(s, clients, "http", out);
 
@@ -168,7 +93,7 @@ void ports_translate_clients(const struct settings *s, struct arguments *out)
 		translate_client_tls(s, out);
 	else
 		refuse_idle_protection(s, protections, FLAG_LISTEN_CLIENT_URLS);
-	add_url_list(out, "etcd-client-urls", &advertised, NULL);
+	urls_add_option(out, "etcd-client-urls", &advertised, NULL);
 	if (first != NULL)
 		arguments_add(
 		    out, "--http-advertise=%.*s", (int)first->text.size, (const char *)first->text.data);
@@ -214,13 +139,13 @@ static void add_peer_listeners(struct url_list urls, const struct endpoint *dial
 			urls.list[0] = better;
 		}
 	}
-	put_listen_address(&first, &urls.list[0].endpoint);
+	urls_put_address(&first, &urls.list[0].endpoint);
 	for (size_t i = 1; i < urls.count; i++) {
 		if (overlaps_earlier(&urls, i))
 			continue;
 		buf_printf(&more, "%s%s", more.size > 0 ? "," : "",
 		    urls.list[i].endpoint.kind == ENDPOINT_TLS ? "tls://" : "");
-		put_listen_address(&more, &urls.list[i].endpoint);
+		urls_put_address(&more, &urls.list[i].endpoint);
 	}
 	arguments_add(out, "--peer-listen=%s", buf_text(&first));
 	if (more.size > 0)
@@ -262,7 +187,7 @@ static void translate_peer_port(
 {
 	static const enum flag_id protections[] = { FLAG_PEER_CERT_FILE, FLAG_PEER_TRUSTED_CA_FILE,
 		FLAG_PEER_CLIENT_CERT_AUTH, FLAG_COUNT };
-	const struct url_list urls = parse_url_list(s, FLAG_LISTEN_PEER_URLS);
+	const struct url_list urls = urls_parse(s, FLAG_LISTEN_PEER_URLS);
 
 	add_peer_listeners(urls, dialed, out);
 	arguments_add(out, "--peer-advertise=%.*s", (int)dialed->bare.size, (const char *)dialed->bare.data);
@@ -273,9 +198,9 @@ static void translate_peer_port(
 			    "--initial-advertise-peer-urls has https://, but --listen-peer-urls has not");
 		return;
 	}
-	add_needed_file(s, FLAG_PEER_CERT_FILE, "peer-tls-certificate", "an https:// peer URL", out);
-	add_needed_file(s, FLAG_PEER_KEY_FILE, "peer-tls-key", "an https:// peer URL", out);
-	add_needed_file(s, FLAG_PEER_TRUSTED_CA_FILE, "peer-tls-ca", "an https:// peer URL", out);
+	urls_add_needed_file(s, FLAG_PEER_CERT_FILE, "peer-tls-certificate", "an https:// peer URL", out);
+	urls_add_needed_file(s, FLAG_PEER_KEY_FILE, "peer-tls-key", "an https:// peer URL", out);
+	urls_add_needed_file(s, FLAG_PEER_TRUSTED_CA_FILE, "peer-tls-ca", "an https:// peer URL", out);
 	arguments_add(out, "--peer-tls-by-address=yes");
 	if (settings_is_on(s, FLAG_PEER_SKIP_CLIENT_SAN_VERIFICATION))
 		arguments_add(out, "--peer-tls-any-caller=yes");
@@ -283,14 +208,14 @@ static void translate_peer_port(
 
 void ports_translate_peers(const struct settings *s, struct arguments *out)
 {
-	const struct url_list advertised = parse_url_list(s, FLAG_INITIAL_ADVERTISE_PEER_URLS);
+	const struct url_list advertised = urls_parse(s, FLAG_INITIAL_ADVERTISE_PEER_URLS);
 
 	translate_peer_port(s, &advertised.list[0].endpoint, out);
 	if (sets_local_address(s))
 		add_peer_source(&advertised, out);
-	add_url_list(out, "etcd-peer-urls", &advertised, NULL);
+	urls_add_option(out, "etcd-peer-urls", &advertised, NULL);
 	if (s->values[FLAG_INITIAL_CLUSTER] != NULL)
 		arguments_add(out, "--etcd-initial-cluster=%s", s->values[FLAG_INITIAL_CLUSTER]);
 	else
-		add_url_list(out, "etcd-initial-cluster", &advertised, settings_text(s, FLAG_NAME));
+		urls_add_option(out, "etcd-initial-cluster", &advertised, settings_text(s, FLAG_NAME));
 }
