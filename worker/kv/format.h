@@ -71,6 +71,8 @@ enum kv_option {
 	KV_ACQUIRE = 1 << 11, /* SET: the session `lease` takes the key, unless another lease has it */
 	KV_RELEASE = 1 << 12, /* SET: `lease` must have the key, and lets it go */
 	KV_SESSION = 1 << 13, /* RENEW, REVOKE: a lease that is no session counts as absent */
+	/* RENEW, GET_LEASE: the caller needs no grant for a public lease (lease/leases.h). It is told the keys of no lease. */
+	KV_IF_PUBLIC = 1 << 14,
 };
 /* The outcome of a step that has a condition. In results: never reused. */
 enum kv_verdict {
