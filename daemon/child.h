@@ -6,7 +6,7 @@
 #include "common/conf/conf.h"
 #include "common/ipc/ipc.h"
 #include "common/report/metric.h"
-#include "common/net/tls.h"
+#include "common/tls/tls.h"
 #include "daemon/restart.h"
 #include "daemon/user.h"
 

@@ -15,7 +15,7 @@
 #include "common/ipc/ipc.h"
 #include "common/net/pem.h"
 #include "common/random.h"
-#include "common/net/tls.h"
+#include "common/tls/tls.h"
 #include "daemon/backup_check.h"
 
 #define DAY_S (24 * 60 * 60)

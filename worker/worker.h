@@ -5,7 +5,7 @@
 #include "common/ipc/ipc.h"
 #include "common/os/loop.h"
 #include "common/report/metric.h"
-#include "common/net/tls.h"
+#include "common/tls/tls.h"
 
 /*
  * The life of any worker. It is started by the supervisor alone, with one end of a socketpair and, if it serves

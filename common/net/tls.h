@@ -1,63 +1,6 @@
 #ifndef COMMON_NET_TLS_H
 #define COMMON_NET_TLS_H
 
-#include <time.h>
-
-#include "common/conf/conf.h"
-
-/*
- * The TLS settings of one port: versions, ciphers, keys, and whom to trust (docs/decisions/0026). The supervisor makes
- * them to check a configuration, and the workers make them for their connections (worker/tls/tls_stream.h).
- *
- * Settings never change. A reload makes new ones, and each connection holds a reference to those that it began with.
- * Only the loop's thread counts references.
- */
-struct tls;
-struct ssl_st;
-
-/* The size of a shared secret, and the most secrets in [peer] secret_file. */
-#define TLS_SECRET_BYTES 32
-#define TLS_SECRETS_MAX 16
-
-/* Encrypts session tickets. All HTTP workers of a node have the same, so any of them can resume a session. */
-struct tls_ticket_key {
-	uint8_t bytes[80];
-};
-
-/* Checks the content of all files of the configuration. Returns ERR_BAD_REQUEST for a mistake, and appends a sentence
- * that names the option to *why. */
-enum err tls_check(const struct conf *c, struct buf *why);
-/* Both return a reference that the caller owns, or NULL if the port speaks no TLS. A mistake that tls_check() would
- * have found ends the process with 78. */
-struct tls *tls_for_peers(const struct conf *c);
-struct tls *tls_for_http(const struct conf *c, const struct tls_ticket_key *key);
-
-/* Both accept NULL. */
-struct tls *tls_ref(struct tls *t);
-void tls_unref(struct tls *t);
-
-/* Returns OpenSSL's state for a new connection. The caller frees it, before it drops its reference to `t`. */
-struct ssl_st *tls_connection(struct tls *t);
-/* Says why the last call on the connection has failed in this thread. `out` has TLS_REASON_BYTES. */
-#define TLS_REASON_BYTES 160
-void tls_explain(const struct tls *t, const struct ssl_st *ssl, char *out);
-
-/* Does the certificate name this node's id, or the host of its peer address? Only subject alternative names count. */
-struct x509_st;
-bool tls_names_node(struct x509_st *certificate, struct bytes id, struct bytes peer);
-/* Does it have any alternative name that is a host name or an IP address? */
-bool tls_names_some_host(struct x509_st *certificate);
-/* Does it have any name of a list like [peer] tls_names? */
-bool tls_names_any(struct x509_st *certificate, const char *names);
-
-/* Describes in the empty *why those authorities of a file whose keys are too weak. False if all are, or one that has
- * signed a certificate in `own`, which may be NULL. */
-bool tls_authorities_suffice(const struct conf_file *f, const struct conf_file *own, struct buf *why);
-
-/* The time in which all certificates of a PEM file are valid. Both are 0 if there is no certificate. */
-struct tls_validity {
-	time_t from, until;
-};
-struct tls_validity tls_validity(const struct conf_file *f);
+#include "common/tls/tls.h"
 
 #endif

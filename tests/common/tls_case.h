@@ -3,7 +3,7 @@
 
 #include <openssl/types.h>
 
-#include "common/net/tls.h"
+#include "common/tls/tls.h"
 
 /* Settings for the peer port with one secret for each digit, which is that digit 64 times. */
 struct tls *tls_case_secrets(const char *digits);

@@ -1,7 +1,7 @@
 /* The content of [peer] secret_file: it has secrets, or a sentence says what is wrong. */
 #include <assert.h>
 
-#include "common/net/tls_secrets.h"
+#include "common/tls/secrets.h"
 #include "tests/fuzz/common/fuzz.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -2,7 +2,7 @@
 #define WORKER_TLS_TLS_STREAM_H
 
 #include "common/net/byte_stream.h"
-#include "common/net/tls.h"
+#include "common/tls/tls.h"
 
 /*
  * TLS over a socket, as a byte stream. Its owner gets it from worker/tls/handshakes.h, and then treats it like a plain

@@ -1,4 +1,4 @@
-#include "common/net/tls.h"
+#include "common/tls/tls.h"
 
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
@@ -7,7 +7,7 @@
 #include <sysexits.h>
 
 #include "common/net/addr.h"
-#include "common/net/tls_secrets.h"
+#include "common/tls/secrets.h"
 
 /* Elliptic curves only: a stranger who chose a large finite-field group could make a handshake far more expensive. */
 #define GROUPS "X25519:P-256:P-384:P-521"

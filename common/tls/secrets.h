@@ -1,12 +1,12 @@
-#ifndef COMMON_NET_TLS_SECRETS_H
-#define COMMON_NET_TLS_SECRETS_H
+#ifndef COMMON_TLS_SECRETS_H
+#define COMMON_TLS_SECRETS_H
 
 #include <openssl/ssl.h>
 
-#include "common/net/tls.h"
+#include "common/tls/tls.h"
 
 /* The shared secrets of [peer] secret_file, as external pre-shared keys of TLS 1.3 (RFC 8446 §2.2, RFC 9257). Only for
- * tls.c. */
+ * this folder. */
 struct tls_secrets {
 	struct tls_secret {
 		uint8_t key[TLS_SECRET_BYTES];

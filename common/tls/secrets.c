@@ -1,4 +1,4 @@
-#include "common/net/tls_secrets.h"
+#include "common/tls/secrets.h"
 
 #include <openssl/hmac.h>
 #include <stdlib.h>
