@@ -17,6 +17,7 @@
 #include "common/random.h"
 #include "common/tls/tls.h"
 #include "daemon/backup_check.h"
+#include "daemon/self_signed.h"
 
 #define DAY_S (24 * 60 * 60)
 #define WARNING_S (14 * DAY_S)
@@ -107,7 +108,7 @@ static enum err check_replacements(const struct conf *c, const struct conf *runn
 		const struct conf_file *f = certificate_file(c, o), *old = certificate_file(running, o);
 		const struct tls_validity v = tls_validity(f);
 
-		if (o->own && v.until != 0 && (now < v.from || now > v.until) &&
+		if (o->own && !self_signed_has(c, f) && v.until != 0 && (now < v.from || now > v.until) &&
 		    !bytes_equal(buf_bytes(&f->content), buf_bytes(&old->content)))
 			return conf_refuse(c, why, o->section, o->name,
 			    "%s is not valid now, only from %s to %s", f->path, date_text(v.from, from),
@@ -205,7 +206,7 @@ static enum err load_credential(
 	const struct conf_option *other;
 	enum err e;
 
-	if (f->path[0] == '\0')
+	if (f->path[0] == '\0' || (self_signed_has(c, f) && access(f->path, F_OK) == -1 && errno == ENOENT))
 		return ERR_OK;
 	buf_clear(&f->content);
 	for (size_t n = 0; (other = conf_option(n)) != NULL; n++)
@@ -272,6 +273,8 @@ enum err credentials_read(struct conf *c, const struct conf *running, struct buf
 {
 	enum err e = read_credentials(c, CREDENTIALS_PEM | CREDENTIALS_OF_CLUSTER, false, why);
 
+	if (e == ERR_OK)
+		e = self_signed_complete(c, true, why);
 	return e != ERR_OK ? e : credentials_check(c, running, why);
 }
 
@@ -281,7 +284,8 @@ enum err credentials_test(struct conf *c, struct buf *why)
 	enum err e =
 	    read_credentials(c, CREDENTIALS_PEM | CREDENTIALS_OF_CLUSTER | CREDENTIALS_OF_BACKUP, false, why);
 
-	if (e == ERR_OK && (e = credentials_check(c, running, why)) == ERR_OK)
+	if (e == ERR_OK && (e = self_signed_complete(c, false, why)) == ERR_OK &&
+	    (e = credentials_check(c, running, why)) == ERR_OK)
 		e = backup_check_files(c, backup_check_url(c), why);
 	conf_free(running);
 	return e;

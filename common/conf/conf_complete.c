@@ -470,6 +470,7 @@ static enum err check_tls_options(const struct conf *c, struct buf *why)
 		   asks = c->http_tls_clients != CLIENTS_NO;
 	const bool http = is_file_set(&c->http_tls_certificate), http_key = is_file_set(&c->http_tls_key);
 	const bool client_ca = is_file_set(&c->http_tls_client_ca);
+	const bool allows = c->http_tls_allowed_cn[0] != '\0' || c->http_tls_allowed_hostname[0] != '\0';
 	const bool peer = is_file_set(&c->peer_tls_certificate), peer_key = is_file_set(&c->peer_tls_key);
 	const bool peer_ca = is_file_set(&c->peer_tls_ca), names = c->peer_tls_names[0] != '\0';
 	const bool cluster = is_file_set(&c->cluster_tls_certificate),
@@ -488,6 +489,12 @@ static enum err check_tls_options(const struct conf *c, struct buf *why)
 		{ "http", "tls_clients", asks && !client_ca, "it needs [http] tls_client_ca" },
 		{ "http", "tls_client_ca", client_ca && !asks,
 		    "it needs [http] tls_clients = ask or require" },
+		{ "http", "tls_self_signed", c->http_tls_self_signed && !(http && http_key),
+		    "it needs the names of two files in [http] tls_certificate and tls_key" },
+		{ "http", "tls_crl", c->http_tls_crl[0] != '\0' && !asks,
+		    "it needs [http] tls_clients = ask or require" },
+		{ "http", "tls_clients", allows && c->http_tls_clients != CLIENTS_REQUIRE,
+		    "it must be require, because [http] tls_allowed_cn or tls_allowed_hostname is set" },
 		{ "peer", "secret_file", is_file_set(&c->peer_secret_file) && peer,
 		    "it can't be combined with [peer] tls_certificate" },
 		{ "peer", "tls_certificate", peer && !(peer_key && peer_ca),

@@ -60,4 +60,8 @@ struct tls_validity {
 };
 struct tls_validity tls_validity(const struct conf_file *f);
 
+/* Replaces the content of both buffers by a new certificate for servers and clients, and its key, in PEM format. It names
+ * localhost, and the hosts in a list of addresses or URLs. */
+void tls_make_self_signed(const char *endpoints, unsigned days, struct buf *certificate, struct buf *key);
+
 #endif

@@ -1,0 +1,145 @@
+#include <openssl/err.h>
+#include <openssl/x509v3.h>
+
+#include "common/tls/context.h"
+
+/* Certificates, keys and authorities in PEM files. */
+
+#define SECURITY_BITS_LEAST 112
+
+static BIO *open_pem(const struct conf_file *f)
+{
+	BIO *in =
+	    BIO_new_mem_buf(f->content.size > 0 ? (const void *)f->content.data : "", (int)f->content.size);
+
+	tls_must(in != NULL);
+	ERR_clear_error();
+	return in;
+}
+
+/* Without a passphrase, even an empty one, OpenSSL would ask for it on the terminal. */
+static char no_passphrase[] = "";
+
+/* Returns NULL if the file has no certificate, or a damaged one. */
+static STACK_OF(X509) * parse_certificates(const struct conf_file *f)
+{
+	STACK_OF(X509) *list = sk_X509_new_null();
+	BIO *in = open_pem(f);
+	X509 *x;
+
+	while ((x = PEM_read_bio_X509(in, NULL, NULL, no_passphrase)) != NULL)
+		tls_must(sk_X509_push(list, x) > 0);
+	if (sk_X509_num(list) <= 0 || ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) {
+		sk_X509_pop_free(list, X509_free);
+		list = NULL;
+	}
+	ERR_clear_error();
+	BIO_free(in);
+	return list;
+}
+
+static enum err refuse_pem(const struct loading *l, const char *name, const struct conf_file *f)
+{
+	return conf_refuse(l->conf, l->why, l->section, name,
+	    "%s has no certificate in PEM format, or a damaged one", f->path);
+}
+
+enum err tls_load_certificate(
+    const struct loading *l, const struct conf_file *certificate, const struct conf_file *key_file)
+{
+	BIO *in = open_pem(key_file);
+	EVP_PKEY *key = PEM_read_bio_PrivateKey(in, NULL, NULL, no_passphrase);
+	STACK_OF(X509) *chain = parse_certificates(certificate);
+	X509 *own = sk_X509_shift(chain);
+	enum err e = ERR_OK;
+
+	if (own == NULL)
+		e = refuse_pem(l, "tls_certificate", certificate);
+	else if (key == NULL)
+		e = conf_refuse(l->conf, l->why, l->section, "tls_key",
+		    "%s has no private key in PEM format, or the key needs a passphrase", key_file->path);
+	else if (X509_check_private_key(own, key) != 1)
+		e = conf_refuse(l->conf, l->why, l->section, "tls_key",
+		    "%s is not the key of the first certificate in %s", key_file->path, certificate->path);
+	else if (SSL_CTX_use_cert_and_key(l->ctx, own, key, chain, 1) != 1)
+		e = conf_refuse(l->conf, l->why, l->section, "tls_certificate", "%s cannot be used: %s",
+		    certificate->path, tls_reason());
+	X509_free(own);
+	sk_X509_pop_free(chain, X509_free);
+	EVP_PKEY_free(key);
+	BIO_free(in);
+	return e;
+}
+
+enum err tls_load_authorities(const struct loading *l, const char *name, const struct conf_file *f)
+{
+	STACK_OF(X509) *list = parse_certificates(f);
+	X509_STORE *store = SSL_CTX_get_cert_store(l->ctx);
+
+	if (list == NULL)
+		return refuse_pem(l, name, f);
+	/* An operator may trust an intermediate authority without trusting all else that its root has signed. */
+	tls_must(X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN));
+	for (int i = 0; i < sk_X509_num(list); i++) {
+		tls_must(X509_STORE_add_cert(store, sk_X509_value(list, i)));
+		tls_must(SSL_CTX_add_client_CA(l->ctx, sk_X509_value(list, i)));
+	}
+	sk_X509_pop_free(list, X509_free);
+	return ERR_OK;
+}
+
+static time_t unix_time_of(const ASN1_TIME *t)
+{
+	struct tm tm;
+
+	return ASN1_TIME_to_tm(t, &tm) == 1 ? timegm(&tm) : 0;
+}
+
+struct tls_validity tls_validity(const struct conf_file *f)
+{
+	STACK_OF(X509) *list = f->content.size > 0 ? parse_certificates(f) : NULL;
+	struct tls_validity v = { 0 };
+
+	for (int i = 0; i < sk_X509_num(list); i++) {
+		time_t from = unix_time_of(X509_get0_notBefore(sk_X509_value(list, i)));
+		time_t until = unix_time_of(X509_get0_notAfter(sk_X509_value(list, i)));
+
+		if (from > v.from)
+			v.from = from;
+		if (i == 0 || until < v.until)
+			v.until = until;
+	}
+	sk_X509_pop_free(list, X509_free);
+	return v;
+}
+
+static bool has_issued_any(X509 *authority, STACK_OF(X509) * chain)
+{
+	for (int i = 0; i < sk_X509_num(chain); i++)
+		if (X509_check_issued(authority, sk_X509_value(chain, i)) == X509_V_OK)
+			return true;
+	return false;
+}
+
+bool tls_authorities_suffice(const struct conf_file *f, const struct conf_file *own, struct buf *why)
+{
+	STACK_OF(X509) *list = f->content.size > 0 ? parse_certificates(f) : NULL;
+	STACK_OF(X509) *chain = list != NULL && own != NULL ? parse_certificates(own) : NULL;
+	bool strong = list == NULL, needed = false;
+
+	for (int i = 0; i < sk_X509_num(list); i++) {
+		EVP_PKEY *key = X509_get0_pubkey(sk_X509_value(list, i));
+
+		if (key == NULL || EVP_PKEY_get_security_bits(key) >= SECURITY_BITS_LEAST) {
+			strong = true;
+			continue;
+		}
+		needed |= has_issued_any(sk_X509_value(list, i), chain);
+		buf_printf(why,
+		    "%sauthority %d has a key of %d bits, which is too weak: all that it signs is refused",
+		    why->size > 0 ? "; " : "", i + 1, EVP_PKEY_get_bits(key));
+	}
+	sk_X509_pop_free(list, X509_free);
+	sk_X509_pop_free(chain, X509_free);
+	return strong && !needed;
+}

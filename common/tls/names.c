@@ -1,0 +1,56 @@
+#include <openssl/x509v3.h>
+#include <stdlib.h>
+
+#include "common/net/addr.h"
+#include "common/tls/tls.h"
+
+/* The names by which nodes know each other's certificates. */
+
+/* A name that begins with a dot stands for all names in that domain. */
+static bool has_alternative_name(struct x509_st *certificate, struct bytes name)
+{
+	const unsigned flags = X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT;
+	char *text = bytes_dup_text(name);
+	bool named = name.size > 0 && (X509_check_host(certificate, text, name.size, flags, NULL) == 1 ||
+					  X509_check_ip_asc(certificate, text, 0) == 1);
+
+	free(text);
+	return named;
+}
+
+bool tls_names_any(struct x509_st *certificate, const char *names)
+{
+	struct bytes list = bytes_text(names), name;
+
+	while (addr_next(&list, &name)) {
+		if (bytes_begins(name, bytes_text("*.")))
+			name = bytes_of(name.data + 1, name.size - 1);
+		if (bytes_equal(name, bytes_text("*")) || has_alternative_name(certificate, name))
+			return true;
+	}
+	return false;
+}
+
+bool tls_names_node(struct x509_st *certificate, struct bytes id, struct bytes peer)
+{
+	struct addr a;
+
+	return has_alternative_name(certificate, id) ||
+	       (addr_parse(peer, &a) && has_alternative_name(certificate, bytes_text(a.host)));
+}
+
+bool tls_names_some_host(struct x509_st *certificate)
+{
+	int found;
+	GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, &found, NULL);
+	/* An extension that is there but unreadable must not pass for none. */
+	bool named = names == NULL && found != -1;
+
+	for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+		int type = sk_GENERAL_NAME_value(names, i)->type;
+
+		named |= type == GEN_DNS || type == GEN_IPADD;
+	}
+	GENERAL_NAMES_free(names);
+	return named;
+}

@@ -1,0 +1,14 @@
+#ifndef DAEMON_SELF_SIGNED_H
+#define DAEMON_SELF_SIGNED_H
+
+#include "common/conf/conf.h"
+
+/* The certificates and keys of ports with tls_self_signed. */
+
+/* Is this field of the configuration such a file? */
+bool self_signed_has(const struct conf *c, const struct conf_file *f);
+/* Call it when those files that exist have been read. It makes a new pair where one of the two is missing, or the certificate
+ * has expired. With `saves` it writes the pair too, and makes its directories. On an error appends a sentence to *why. */
+enum err self_signed_complete(struct conf *c, bool saves, struct buf *why);
+
+#endif
