@@ -75,6 +75,12 @@ static bool is_last_admin(const struct principals *all, const struct principal *
 	return p != NULL && p->admin && principals_admins(all) == 1;
 }
 
+/* Setting the stored hash again ends no login. */
+static bool keeps_password(const struct run *r, const struct principal *p, struct bytes hash)
+{
+	return r->kv->meta.level >= FEATURE_LEVEL_RENEWALS && bytes_equal(p->is.password, hash);
+}
+
 static enum err check_new_principal(
     struct run *r, const struct principal *old, const struct kv_principal *next)
 {
@@ -121,8 +127,9 @@ enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_st
 	if (old != NULL) {
 		next.number = old->is.number;
 		next.generation =
-		    old->is.generation + (said->more || next.password.size > 0 ||
-					     !bytes_equal(next.certificate, old->is.certificate));
+		    old->is.generation +
+		    (said->more || (next.password.size > 0 && !keeps_password(r, old, next.password)) ||
+			!bytes_equal(next.certificate, old->is.certificate));
 		next.digest = said->more ? next.digest : old->is.digest;
 	}
 	/* --reset-access leaves no other way to be that admin. */
@@ -197,6 +204,12 @@ enum err step_edit_users(struct run *r, const struct kv_step *s, struct kv_step_
 
 	if (e == ERR_TOO_LARGE)
 		budget_exceed(&r->budget, s->kind == STEP_ADD_USER ? BOUND_PRINCIPALS : BOUND_ROLES);
+	/* etcd counts that edit too. */
+	if (e == ERR_OK && s->kind == STEP_SET_PASSWORD &&
+	    keeps_password(r, principal_by_name(r->kv->principals, s->key), s->value)) {
+		buf_clear(&rows);
+		users_put_number(&rows, ACCESS_REVISION_KEY, principals_revision(r->kv->principals) + 1);
+	}
 	for (struct reader reader = reader_of(buf_bytes(&rows)); e == ERR_OK && reader.left > 0;
 	     e = r->error) {
 		const struct bytes key = wire_get_bytes(&reader);
@@ -238,7 +251,7 @@ enum err step_get_login(struct run *r, const struct kv_step *s, struct kv_step_r
 	const struct principal *p = principal_by_name(r->kv->principals, s->key);
 	struct kv_principal login = { 0 };
 
-	if (principals_enforced(r->kv->principals) == 0)
+	if (principals_enforced(r->kv->principals) == 0 && s->number == 0)
 		return ERR_OK;
 	if (p != NULL) {
 		said->stamp = p->stamp;
