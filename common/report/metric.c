@@ -215,6 +215,11 @@ _Atomic bool *metric_board_taking_over(struct metric_board *b)
 	return &b->taking_over;
 }
 
+struct recent_table *metric_board_table(struct metric_board *b, enum board_table which)
+{
+	return &b->tables[which];
+}
+
 struct memory_ledger metric_board_ledger(struct metric_board *b, unsigned slot, enum board_pool pool)
 {
 	return (struct memory_ledger){ b->accounts[pool], &b->accounts[pool][slot], &b->used };

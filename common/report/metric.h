@@ -7,6 +7,7 @@
 #include "common/buf.h"
 #include "common/clock.h"
 #include "common/memory_ledger.h"
+#include "common/recent.h"
 
 /*
  * The metrics of all processes of a node, in shared memory: a board with one slot for each running process. A slot is
@@ -154,6 +155,10 @@ struct log_tail *metric_board_tail(struct metric_board *b);
 
 /* Is the node taking over from etcd? That outlasts a consensus worker. */
 _Atomic bool *metric_board_taking_over(struct metric_board *b);
+
+/* The HTTP workers keep here what concerns the whole member. It outlasts each of them. */
+enum board_table { BOARD_LOGINS, BOARD_PASSWORDS, BOARD_TABLE_COUNT };
+struct recent_table *metric_board_table(struct metric_board *b, enum board_table which);
 
 /* And it has an account for each slot in each of these pools. Releasing the slot zeroes them. */
 enum board_pool { POOL_RESPONSES, POOL_BODIES, POOL_BUFFERS, POOL_EXCESS, POOL_COUNT };

@@ -17,14 +17,19 @@ void named_cluster_set(struct http *h, uint64_t cluster)
 }
 
 /* The admin's is added on the way. */
-struct bytes credential_of(const struct http *h, const struct exchange *x)
+struct bytes credential_of_flight(const struct flight *f)
 {
 	return bytes_text("");
 }
 
-bool credential_check_login(struct http *h, struct exchange *x)
+bool credential_check_flight(struct flight *f)
 {
 	return true;
+}
+
+bool logins_set_keys(struct logins *l, struct bytes keys)
+{
+	return false;
 }
 
 void passwords_take(struct flight *f, struct operation *op, void (*dispatch)(struct flight *f))

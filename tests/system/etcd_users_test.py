@@ -69,7 +69,7 @@ def test_every_member_takes_a_token_until_its_password_changes(nodes):
 
 
 def test_an_idle_token_ends_but_its_watch_goes_on(nodes):
-    node = nodes.node(access_bcrypt_cost=4, access_login_ttl="4s", http_workers=1).start()  # each worker knows only its own uses
+    node = nodes.node(access_bcrypt_cost=4, access_login_ttl="4s", http_workers=4).start()
     root, app = enable_auth(node), User(node, "app")
     stream = watch(app, b"r", b"")
     assert not next(stream).canceled

@@ -76,6 +76,13 @@ struct parameters {
 	size_t ranges; /* how many `range` parameters it has yet to parse */
 };
 
+/* When the token of a login must have been valid. */
+enum login_rule {
+	LOGIN_DURING_CALL, /* so an open call outlasts its token's time */
+	LOGIN_NOW,
+	LOGIN_EVER, /* one that ended before the call gives CREDENTIAL_ENDED_LOGIN */
+};
+
 #define OPERATION_PASSWORD_BYTES 72 /* bcrypt ignores the rest */
 #define OPERATION_HASH_PLACEHOLDER "\1 the HTTP worker writes the hash of the password over this\1"
 
@@ -111,6 +118,7 @@ struct operation {
 	bool may_refuse; /* the route may refuse its client although the answer has no error */
 	/* It is asked in the node's name, so the route alone decides what its client may learn. */
 	bool as_node;
+	enum login_rule login_rule;
 	struct bytes password; /* borrowed */
 	/* In a write, the hash of `plain` takes the place of OPERATION_HASH_PLACEHOLDER. A read is a STEP_GET_LOGIN: if `plain` fits the
 	 * principal, the `principal` of its answer is a token; if not, its error is ERR_UNAUTHENTICATED. */

@@ -18,7 +18,7 @@ struct authorization {
 	bool has_alias; /* there is an X-Consul-Token that is not empty */
 	uint8_t alias_digest[DIGEST_BYTES];
 	char claim[LOGIN_CLAIM_DIGITS]; /* of the last token that looked like a login's; otherwise zeros */
-	bool logged_in; /* `digest` is of a valid token with that claim */
+	bool logged_in; /* `digest` is of a token with that claim that was valid during this call */
 };
 
 /* Overwrites the values of these headers and of X-Consul-Token in the memory that the request borrows. The head stays well-formed. */

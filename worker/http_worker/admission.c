@@ -45,7 +45,8 @@ static void describe_flight(struct flight *f, struct served_call *s, const struc
 	f->leader_only = op->leader_only;
 	f->as_bolt = op->as_bolt;
 	f->signs_in = op->signs_in;
-	f->unproven = !credential_check_login(h, s->exchange);
+	f->login_rule = op->login_rule;
+	f->unproven = !credential_check_flight(f);
 	f->as_node = op->as_node;
 	f->hashing = op->has_plain && op->kind == REQUEST_WRITE;
 	f->may_refuse = op->may_refuse;

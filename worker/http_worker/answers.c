@@ -23,12 +23,12 @@ static void fail_flight(struct http *h, struct flight *f, enum err e, enum appli
 
 /* --- messages --- */
 
-/* Counts an invalid token. Returns true if its answer has to wait. */
+/* Counts an invalid token. A login that has ended is no guess. Returns true if its answer has to wait. */
 static bool delay_guess(struct http *h, struct flight *f, const struct ipc_answer *a)
 {
 	struct span delay;
 
-	if (a->error != ERR_UNAUTHENTICATED || a->text.size > 0 || f->stream.begun)
+	if (a->error != ERR_UNAUTHENTICATED || a->text.size > 0 || f->stream.begun || f->login == LOGIN_ENDED)
 		return false;
 	metric_add(h->worker->metrics->invalid_tokens_total, 1);
 	if ((delay = guesses_fail(&h->guesses, &f->call->exchange->source, http_now(h))).ns == 0)
@@ -54,9 +54,7 @@ static void on_cluster(void *arg, const struct ipc_cluster *m)
 	node->term = m->term;
 	node->level = m->level;
 	h->extension_ms = m->extension_ms;
-	h->logins.has_key = m->login_key.size == sizeof(h->logins.key);
-	if (h->logins.has_key)
-		memcpy(h->logins.key, m->login_key.data, m->login_key.size);
+	logins_set_keys(&h->logins, m->login_key);
 	node->sessions_index = m->sessions_index;
 	node->leaderless = m->leaderless != 0;
 	node->cut_off &= node->leaderless;
@@ -118,8 +116,7 @@ static void withhold_result(struct http *h, struct flight *f)
 /* A node that has just started may have got the key of the logins only after the request. */
 static bool repeat_with_login(struct http *h, struct flight *f, const struct ipc_answer *a)
 {
-	if (!f->unproven || a->error != ERR_UNAUTHENTICATED || f->stream.begun ||
-	    !credential_check_login(h, f->call->exchange))
+	if (!f->unproven || a->error != ERR_UNAUTHENTICATED || f->stream.begun || !credential_check_flight(f))
 		return false;
 	f->unproven = f->sent = false;
 	if (h->here)

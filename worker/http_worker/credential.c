@@ -8,12 +8,29 @@
 _Static_assert(DIGEST_BYTES == KV_DIGEST_BYTES && CLIENT_NAMES_BYTES_MAX < CREDENTIAL_BYTES_MAX,
     "both must fit a credential");
 
-bool credential_check_login(struct http *h, struct exchange *x)
+static bool claims_login(const struct authorization *a)
 {
-	if (x->authorization.claim[0] == '\0')
-		return true;
-	logins_check(&h->logins, &x->authorization, clock_wall_ms(), http_now(h));
-	return x->authorization.logged_in;
+	return a->claim[0] != '\0';
+}
+
+enum login_state credential_check_login(struct http *h, struct exchange *x)
+{
+	struct authorization *a = &x->authorization;
+	const enum login_state state =
+	    claims_login(a) ? logins_check(&h->logins, a, clock_wall_ms(), http_now(h)) : LOGIN_UNKNOWN;
+
+	a->logged_in |= state == LOGIN_VALID;
+	return state;
+}
+
+bool credential_check_flight(struct flight *f)
+{
+	struct exchange *x = f->call->exchange;
+
+	f->login = credential_check_login(f->call->http, x);
+	if (x->authorization.logged_in && f->login_rule != LOGIN_NOW)
+		f->login = LOGIN_VALID;
+	return f->login != LOGIN_UNKNOWN || !claims_login(&x->authorization);
 }
 
 static void put_certificate_names(const struct http *h, struct bytes names, struct buf *out)
@@ -26,16 +43,16 @@ static void put_certificate_names(const struct http *h, struct bytes names, stru
 	}
 }
 
-struct bytes credential_of(const struct http *h, const struct exchange *x)
+static struct bytes encode_credential(const struct http *h, const struct exchange *x, enum login_state login)
 {
 	static struct buf room;
 	const struct authorization *a = &x->authorization;
 
 	buf_clear(&room);
-	if (a->logged_in) {
+	if (login != LOGIN_UNKNOWN) {
 		const struct login_claim claim = logins_claim_of(a);
 
-		wire_put_u8(&room, CREDENTIAL_LOGIN);
+		wire_put_u8(&room, login == LOGIN_VALID ? CREDENTIAL_LOGIN : CREDENTIAL_ENDED_LOGIN);
 		wire_put_u64(&room, claim.principal);
 		wire_put_u64(&room, claim.stamp);
 	} else if (a->given) {
@@ -46,4 +63,16 @@ struct bytes credential_of(const struct http *h, const struct exchange *x)
 		put_certificate_names(h, buf_bytes(&x->names), &room);
 	}
 	return buf_bytes(&room);
+}
+
+struct bytes credential_of(const struct http *h, const struct exchange *x)
+{
+	return encode_credential(h, x, x->authorization.logged_in ? LOGIN_VALID : LOGIN_UNKNOWN);
+}
+
+struct bytes credential_of_flight(const struct flight *f)
+{
+	const bool counts = f->login == LOGIN_VALID || f->login_rule == LOGIN_EVER;
+
+	return encode_credential(f->call->http, f->call->exchange, counts ? f->login : LOGIN_UNKNOWN);
 }

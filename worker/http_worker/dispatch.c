@@ -69,7 +69,7 @@ void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 		.foreign_host = f->call->call.note.foreign_host,
 		.flow = flow_of_address(&f->call->exchange->source.ip),
 		.group = group_of_flight(f),
-		.credential = f->as_node ? CREDENTIAL_OF_NODE : credential_of(h, f->call->exchange),
+		.credential = f->as_node ? CREDENTIAL_OF_NODE : credential_of_flight(f),
 		.audited = f->audit != NULL || f->signs_in,
 		.again = f->orphaned || f->stream.begun || f->call->continues,
 		.token = token,

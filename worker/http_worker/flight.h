@@ -5,6 +5,8 @@
 
 #include "common/clock.h"
 #include "common/ipc/ipc.h"
+#include "worker/api/operation.h"
+#include "worker/http_worker/logins.h"
 
 /*
  * The table of flights. A flight is one request of a call (calls.h) to the consensus worker. It lasts until its answer, or until
@@ -33,6 +35,8 @@ struct flight {
 	bool delayed; /* its token is not valid, and it gets that answer at `until` */
 	bool may_refuse; /* as in struct operation */
 	bool as_node; /* likewise */
+	enum login_rule login_rule; /* likewise */
+	enum login_state login; /* as it counts for this flight */
 	/* It has the token of a login that this worker could not verify; it is kept until its answer. */
 	bool unproven;
 	bool hashing; /* it waits for bcrypt, and is not sent meanwhile */

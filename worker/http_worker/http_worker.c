@@ -239,6 +239,7 @@ static void start_http(struct worker *w)
 	json_load_init();
 	w->role_state = h;
 	h->worker = w;
+	h->logins.uses = metric_board_table(w->board, BOARD_LOGINS);
 	calls_init(h);
 	pools_start(h);
 	take_live_options(h, w->conf);

@@ -4,31 +4,35 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <uthash.h>
 
 #define NUMBER_DIGITS 16
 #define NUMBER_FORMAT "%016" PRIx64
 
-/* The table keeps them in the order of their last uses. */
-struct used_login {
-	struct used_token {
-		uint8_t digest[DIGEST_BYTES];
-		char claim[LOGIN_CLAIM_DIGITS]; /* a request may bring the two in different headers */
-	} token;
-	struct instant at;
-	UT_hash_handle hh;
-};
+bool logins_set_keys(struct logins *l, struct bytes keys)
+{
+	if (bytes_equal(keys, buf_bytes(&l->keys)))
+		return false;
+	buf_clear(&l->keys);
+	buf_append(&l->keys, keys);
+	memset(l->checked, 0, sizeof(l->checked));
+	return true;
+}
 
-void logins_issue(const struct logins *l, struct login_claim claim, char token[LOGIN_TOKEN_BYTES + 1])
+static void sign_claim(const uint8_t *key, struct login_claim claim, char token[LOGIN_TOKEN_BYTES + 1])
 {
 	const size_t size = (size_t)snprintf(token, LOGIN_TOKEN_BYTES + 1,
 	    LOGIN_PREFIX NUMBER_FORMAT NUMBER_FORMAT NUMBER_FORMAT, claim.principal, claim.stamp,
 	    claim.issued_ms);
 	uint8_t mac[DIGEST_BYTES];
 
-	digest_sign(bytes_of(l->key, sizeof(l->key)), bytes_of(token, size), mac);
+	digest_sign(bytes_of(key, IPC_LOGIN_KEY_BYTES), bytes_of(token, size), mac);
 	snprintf(token + size, LOGIN_TOKEN_BYTES + 1 - size, NUMBER_FORMAT NUMBER_FORMAT, wire_load_u64(mac),
 	    wire_load_u64(mac + 8));
+}
+
+void logins_issue(const struct logins *l, struct login_claim claim, char token[LOGIN_TOKEN_BYTES + 1])
+{
+	sign_claim(l->keys.data, claim, token);
 }
 
 static uint64_t claimed_number(const struct authorization *a, size_t position)
@@ -45,48 +49,55 @@ struct login_claim logins_claim_of(const struct authorization *a)
 }
 
 /* Only the digest of the token is left, so this makes the token again. */
-static bool is_fresh_login(const struct logins *l, const struct authorization *a, uint64_t unix_ms)
+static bool is_signed_with(const uint8_t *key, const struct authorization *a)
 {
-	const struct login_claim claim = logins_claim_of(a);
 	char token[LOGIN_TOKEN_BYTES + 1];
 	uint8_t digest[DIGEST_BYTES];
 
-	if (!l->has_key || unix_ms > claim.issued_ms + (uint64_t)span_to_ms(l->ttl))
-		return false;
-	logins_issue(l, claim, token);
+	sign_claim(key, logins_claim_of(a), token);
 	digest_compute(bytes_text(token), digest);
 	explicit_bzero(token, sizeof(token));
 	return digest_equal(digest, a->digest, sizeof(digest));
 }
 
-static void forget_idle_logins(struct logins *l, struct instant now)
+enum login_state logins_check_key(struct logins *l, const struct authorization *a)
 {
-	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a login that is freed has left the table */
-	while (l->used != NULL && (HASH_COUNT(l->used) > LOGINS_USED_MAX ||
-				      instant_passed(instant_add(l->used->at, l->ttl), now))) {
-		struct used_login *oldest = l->used;
+	struct checked_token *c =
+	    &l->checked[wire_load_u64(a->digest) % (sizeof(l->checked) / sizeof(l->checked[0]))];
 
-		HASH_DELETE(hh, l->used, oldest);
-		free(oldest);
+	if (memcmp(c->digest, a->digest, sizeof(c->digest)) == 0 &&
+	    memcmp(c->claim, a->claim, sizeof(c->claim)) == 0)
+		return c->by_key;
+	for (size_t at = 0; at < l->keys.size; at += IPC_LOGIN_KEY_BYTES) {
+		if (!is_signed_with(l->keys.data + at, a))
+			continue;
+		memcpy(c->digest, a->digest, sizeof(c->digest));
+		memcpy(c->claim, a->claim, sizeof(c->claim));
+		c->by_key = at == 0 ? LOGIN_VALID : LOGIN_ENDED;
+		return c->by_key;
 	}
+	return LOGIN_UNKNOWN;
 }
 
-void logins_check(struct logins *l, struct authorization *a, uint64_t unix_ms, struct instant now)
+static bool is_issued_within(const struct authorization *a, struct span age, uint64_t unix_ms)
 {
-	struct used_token token;
-	struct used_login *u;
+	return unix_ms <= logins_claim_of(a).issued_ms + (uint64_t)span_to_ms(age);
+}
 
-	memcpy(token.digest, a->digest, sizeof(token.digest));
-	memcpy(token.claim, a->claim, sizeof(token.claim));
-	forget_idle_logins(l, now);
-	HASH_FIND(hh, l->used, &token, sizeof(token), u);
-	if (u != NULL)
-		HASH_DELETE(hh, l->used, u);
-	else if (is_fresh_login(l, a, unix_ms))
-		u = xmalloc(sizeof(*u));
-	else
-		return;
-	*u = (struct used_login){ .token = token, .at = now };
-	HASH_ADD(hh, l->used, token, sizeof(token), u);
-	a->logged_in = true;
+enum login_state logins_check(
+    struct logins *l, const struct authorization *a, uint64_t unix_ms, struct instant now)
+{
+	const enum login_state by_key = logins_check_key(l, a);
+	const uint64_t name = wire_load_u64(a->digest);
+	struct recent last;
+
+	if (by_key != LOGIN_VALID)
+		return by_key;
+	if (l->lifetime.ns != 0)
+		return is_issued_within(a, l->lifetime, unix_ms) ? LOGIN_VALID : LOGIN_ENDED;
+	if ((!recent_get(l->uses, name, &last) || instant_passed(instant_add(last.used, l->ttl), now)) &&
+	    !is_issued_within(a, l->ttl, unix_ms))
+		return LOGIN_ENDED;
+	recent_put(l->uses, name, (struct recent){ .used = now });
+	return LOGIN_VALID;
 }

@@ -223,6 +223,8 @@ enum credential_kind {
 	CREDENTIAL_NODE = 3, /* no data; never from a client */
 	/* U64 number and u64 stamp of a principal whose password a member has checked. */
 	CREDENTIAL_LOGIN = 4,
+	/* The same, but the time of the login is over, or its key is retired. */
+	CREDENTIAL_ENDED_LOGIN = 5,
 };
 #define CREDENTIAL_OF_NODE bytes_of("\3", 1)
 #define CREDENTIAL_BYTES_MAX 4096

@@ -384,5 +384,6 @@ bool principals_identify(const struct principals *all, struct bytes credential, 
 		*out = (struct kv_caller){ p->is.number, p->is.generation };
 	else
 		*out = kind == CREDENTIAL_NODE ? CALLER_NODE : (struct kv_caller){ 0 };
-	return p != NULL || (kind != CREDENTIAL_TOKEN && kind != CREDENTIAL_LOGIN);
+	return p != NULL ||
+	       (kind != CREDENTIAL_TOKEN && kind != CREDENTIAL_LOGIN && kind != CREDENTIAL_ENDED_LOGIN);
 }

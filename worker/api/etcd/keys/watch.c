@@ -153,6 +153,7 @@ static void ask_for_opening_watch(struct call *c)
 
 	operation_clear(op);
 	op->kind = REQUEST_WATCH;
+	op->login_rule = LOGIN_NOW;
 	/* Only a stale watch outlasts the loss of the leader. */
 	op->level = s->stream.grpc.needs_leader ? LEVEL_LINEARIZABLE : LEVEL_STALE;
 	buf_append(&op->txn, buf_bytes(&s->opening_request));

@@ -19,6 +19,7 @@ struct stream_method {
 	void (*handle)(struct call *c, const void *message);
 	void (*answer)(struct call *c, const struct call_answer *a);
 	bool ends_with_input; /* the call finishes when the last message is answered */
+	enum login_rule login_rule; /* by which the stream is judged */
 };
 
 /* The first member of whatever call.data points to. */
