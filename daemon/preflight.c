@@ -125,7 +125,7 @@ static void check_stored_node(const struct conf *c)
 {
 	char *id = conf_input_stored_id(c->node_data);
 
-	if (id != NULL && strcmp(id, c->node_id) != 0)
+	if (id != NULL && strcmp(id, c->node_id) != 0 && c->etcd_peer_urls[0] == '\0')
 		fatalx(EX_CONFIG, "the data directory %s belongs to node %s, not to %s", c->node_data, id,
 		    c->node_id);
 	if (!conf_input_has_identity(c->node_data) && errno == ENOENT)

@@ -44,6 +44,7 @@ struct supervisor {
 	bool started; /* the start is complete */
 	bool waited; /* the status for systemd says what for */
 	bool established; /* the node has its place in a cluster; only known with [etcd] process */
+	bool serves; /* and it knows a leader, which the log has not said yet */
 	bool watched; /* systemd expects notify_alive() every `watchdog` */
 	struct span watchdog;
 
@@ -61,12 +62,18 @@ static void put_status(const struct supervisor *s, char out[static STATUS_BYTES]
 	snprintf(out, STATUS_BYTES, "at work, with %" PRIu64 " http workers", s->conf->http_workers);
 }
 
-/* Reports to systemd if all workers are ready now. */
+/* Reports to systemd if all workers are ready now. Whoever waits for etcd's line sends a request next, so a node that waits in a
+ * takeover writes that line later. */
 static void report_ready(struct supervisor *s)
 {
 	char status[STATUS_BYTES];
 
-	if (s->phase != RUNNING || !s->starting || !workers_are_ready(&s->workers))
+	if (s->phase != RUNNING || !workers_are_ready(&s->workers))
+		return;
+	if (s->serves)
+		log_info("ready to serve client requests");
+	s->serves = false;
+	if (!s->starting)
 		return;
 	if (s->conf->etcd_process && !s->established) {
 		notify_status("waiting for a majority of the cluster");
@@ -172,6 +179,7 @@ static void on_membership(void *arg, const struct ipc_membership *m)
 	} else {
 		/* Whoever replaces etcd node by node goes on only when this one has started. */
 		s->established |= m->state != MEMBERSHIP_PENDING;
+		s->serves = m->state == MEMBERSHIP_ESTABLISHED;
 		report_ready(s);
 		put_status(s, status);
 		if (m->text.size > 0)

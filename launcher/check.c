@@ -21,8 +21,7 @@ static void add_all_options(const struct settings *s, struct arguments *a)
 }
 
 /* Adds a part of the options, unless this program or holdfastd refuses it. A refusal ends the process, so a child tries first. */
-static bool try_part(
-    const struct settings *s, translation part, struct arguments *a, const char *last_flag, bool is_quiet)
+static bool try_part(const struct settings *s, translation part, struct arguments *a, bool is_quiet)
 {
 	const pid_t child = child_fork();
 
@@ -30,8 +29,8 @@ static bool try_part(
 		if (is_quiet)
 			dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDERR_FILENO);
 		part(s, a);
-		_exit(holdfastd_run(a, (const char *[]){ "--check-etcd", last_flag, NULL }) ? EXIT_SUCCESS
-											    : EXIT_FAILURE);
+		_exit(
+		    holdfastd_run(a, (const char *[]){ "--check-etcd", NULL }) ? EXIT_SUCCESS : EXIT_FAILURE);
 	}
 	if (!child_has_succeeded(child))
 		return false;
@@ -39,16 +38,12 @@ static bool try_part(
 	return true;
 }
 
-/* The check goes on without the parts that are refused. The directory for sockets comes with holdfastd's own flags, or from the data
- * directory, so until those are tried it is one that always fits. */
+/* The check goes on without the parts that are refused. */
 static void add_accepted_options(const struct settings *s, struct arguments *a)
 {
-	const char *const short_run = "--node-run=/run";
-
 	for (const translation *part = translations; *part != NULL; part++)
-		try_part(s, *part, a, short_run, false);
-	if (!try_part(s, translate_own_flags, a, NULL, false))
-		arguments_add(a, "%s", short_run);
+		try_part(s, *part, a, false);
+	try_part(s, translate_own_flags, a, false);
 }
 
 static bool judge_swap(const struct settings *s)
@@ -57,7 +52,7 @@ static bool judge_swap(const struct settings *s)
 	struct arguments a = holdfastd_begin(&paths);
 	bool is_accepted = true;
 
-	if (!try_part(s, add_all_options, &a, NULL, true)) {
+	if (!try_part(s, add_all_options, &a, true)) {
 		is_accepted = false;
 		add_accepted_options(s, &a);
 	}

@@ -107,7 +107,9 @@ struct conf {
 	    files_read; /* the paths of the configuration files, with commas between them. Not encoded. */
 };
 
-/* The limit for socket paths in the run directory (sun_path has 107 bytes). */
+/* The longest id in [cluster] members, and of a node without [etcd] peer_urls. */
+#define CONF_ID_BYTES_MAX 64
+/* The longest path of a listener's socket (sun_path has 107 bytes). */
 #define CONF_SOCKET_PATH_MAX 100
 /* The most addresses in [http] listen and [consul] listen together. */
 #define CONF_LISTENERS_MAX 8
@@ -135,7 +137,7 @@ enum err conf_read(struct conf *c, const char *path, struct buf *why);
 enum err conf_complete(struct conf *c, struct buf *why);
 /* Returns a warning if strangers on other machines could pose as nodes, else NULL. Static memory. */
 const char *conf_exposure(const struct conf *c);
-/* May a node have this name, if it is not too long? */
+/* May a node without [etcd] peer_urls have this name, if it is not too long? */
 bool conf_is_node_id(const char *text);
 
 /* Writes all options in the order of the table, each with its meaning as a comment. conf_read() can read the result,

@@ -1,6 +1,5 @@
 #define _GNU_SOURCE
 #include <arpa/inet.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -10,7 +9,6 @@
 #include "common/net/addr_input.h"
 #include "common/conf/conf_input.h"
 #include "common/conf/conf_type.h"
-#include "common/crc.h"
 #include "common/os/memory.h"
 #include "common/os/processors.h"
 
@@ -63,42 +61,15 @@ static enum err fill_data(struct conf *c, struct buf *why)
 	return set_and_free(c, "node", "data", conf_data_path(c, c->node_id), why);
 }
 
-static bool sockets_fit(const char *run)
-{
-	return strlen(run) + strlen("/http-63.sock") <= CONF_SOCKET_PATH_MAX;
-}
-
-/* A directory for this node in the user's runtime directory. Several nodes may have one there, so its name contains a
- * checksum of the data directory's full path. */
-static char *run_aside(const char *data)
-{
-	const char *base = getenv("XDG_RUNTIME_DIR");
-	char *cwd = data[0] == '/' ? xstrdup("") : getcwd(NULL, 0);
-	char *full = xasprintf("%s/%s", cwd == NULL ? "" : cwd, data);
-	char *run =
-	    base == NULL ? NULL : xasprintf("%s/holdfast-%08" PRIx32, base, crc32c(0, bytes_text(full)));
-
-	free(cwd);
-	free(full);
-	return run;
-}
-
 static enum err fill_run(struct conf *c, struct buf *why)
 {
-	char *given, *run, *aside;
+	char *given;
 
 	if (c->node_run[0] != '\0')
 		return ERR_OK;
-	if ((given = directory_in("RUNTIME_DIRECTORY")) != NULL)
-		return set_and_free(c, "node", "run", given, why);
 	/* Inside the data directory, its lock also protects the run directory. */
-	run = xasprintf("%s/run", c->node_data);
-	aside = sockets_fit(run) ? NULL : run_aside(c->node_data);
-	if (aside != NULL) {
-		free(run);
-		run = aside;
-	}
-	return set_and_free(c, "node", "run", run, why);
+	given = directory_in("RUNTIME_DIRECTORY");
+	return set_and_free(c, "node", "run", given != NULL ? given : xasprintf("%s/run", c->node_data), why);
 }
 
 /* This node's address in the list of members, or NULL; the caller frees it. */
@@ -299,12 +270,20 @@ bool conf_is_node_id(const char *text)
 	return text[0] != '\0' && text[strcspn(text, " =,;/")] == '\0';
 }
 
+/* A member of etcd's kind may have any name, because no list of [cluster] has to spell it. */
 static enum err check_node_id(const struct conf *c, struct buf *why)
 {
-	if (conf_is_node_id(c->node_id))
+	const char *id = c->node_id;
+
+	if (id[0] != '\0' && c->etcd_peer_urls[0] != '\0')
+		return ERR_OK;
+	if (strlen(id) > CONF_ID_BYTES_MAX)
+		return conf_refuse(
+		    c, why, "node", "id", "it must not have more than %d bytes", CONF_ID_BYTES_MAX);
+	if (conf_is_node_id(id))
 		return ERR_OK;
 	return conf_refuse(c, why, "node", "id",
-	    "\"%s\" is not a valid name: it must not be empty or contain blanks or = , ; /", c->node_id);
+	    "\"%s\" is not a valid name: it must not be empty or contain blanks or = , ; /", id);
 }
 
 static enum err check_advertised(const struct conf *c, struct buf *why)
@@ -444,10 +423,6 @@ static enum err check_relations(const struct conf *c, struct buf *why)
 		return conf_refuse(c, why, "state", "cache",
 		    "it must be 0 or at least 1MiB, which is %zu bytes, but it is %zu bytes",
 		    (size_t)CACHE_LEAST, (size_t)c->state_cache);
-	if (!sockets_fit(c->node_run))
-		return conf_refuse(c, why, "node", "run",
-		    "sockets in %s would have paths over %d bytes; name a shorter directory", c->node_run,
-		    CONF_SOCKET_PATH_MAX);
 	return ERR_OK;
 }
 

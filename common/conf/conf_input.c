@@ -303,7 +303,8 @@ enum err conf_input_settle_id(struct conf *c, struct buf *why)
 		log_warnx("[node] id: the data belongs to the literal name %s, so the node keeps that name",
 		    c->literal_id);
 		set_conf_field(&c->node_id, c->literal_id);
-	} else if (!check_typed_text(c->node_id, false, &reason) && !has_stored_id(c, c->node_id)) {
+	} else if (c->etcd_peer_urls[0] == '\0' && !check_typed_text(c->node_id, false, &reason) &&
+		   !has_stored_id(c, c->node_id)) {
 		e = conf_refuse(c, why, "node", "id", "%s", buf_text(&reason));
 	}
 	respell_own_entry(c);

@@ -393,7 +393,7 @@ static bool is_id(struct bytes id)
 	for (size_t i = 0; i < id.size; i++)
 		if (id.data[i] <= ' ' || id.data[i] == 0x7f || memchr("=,;/", id.data[i], 4) != NULL)
 			return false;
-	return id.size > 0 && id.size <= 64;
+	return id.size > 0 && id.size <= CONF_ID_BYTES_MAX;
 }
 
 static enum err read_members(void *field, const char *text, const struct conf_option *o, struct buf *why)

@@ -126,7 +126,7 @@ enum err ipc_pair(int fds[2]);
 
 /* The consensus worker's end for one HTTP worker. Listens at `path`, a socket file with mode 0600. A stale socket is
  * replaced. Errors: ERR_IN_USE (another process listens there), ERR_EXISTS (another kind of file), ERR_TOO_LARGE
- * (over 100 bytes). Peers of other users are refused. */
+ * (its name in the directory fits no address). Peers of other users are refused. */
 enum err ipc_listen(struct ipc **out, struct loop *l, const char *path, uint64_t generation,
     const struct ipc_handlers *handlers, void *arg);
 /* The HTTP worker's end. Connects without blocking, and reconnects by itself. */

@@ -1,4 +1,6 @@
 #include <assert.h>
+#include <errno.h>
+#include <fcntl.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
@@ -54,6 +56,7 @@ struct ipc_link {
 	struct loop_timer *retry;
 	int wake_fd;
 	struct loop_io *woken;
+	int directory; /* of a socket whose path is too long for an address; else -1 */
 	char url[sizeof(SCHEME) + IPC_LINK_PATH_BYTES_MAX];
 };
 
@@ -330,15 +333,34 @@ static void on_woken(void *arg)
 
 /* --- opening and closing --- */
 
-static struct ipc_link *new_link(
-    struct loop *l, const char *path, const struct ipc_link_events *events, void *arg)
+/* A long path leads through a descriptor of its directory. */
+static enum err set_link_url(struct ipc_link *k, const char *path)
+{
+	const char *name = strrchr(path, '/');
+	int size = snprintf(k->url, sizeof(k->url), SCHEME "%s", path);
+
+	if ((size_t)size >= sizeof(k->url) && name != NULL) {
+		char *directory = xasprintf("%.*s/", (int)(name - path), path);
+		const enum err e = (k->directory = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) == -1
+				       ? err_from_errno(errno)
+				       : ERR_OK;
+
+		free(directory);
+		if (e != ERR_OK)
+			return e;
+		size = snprintf(k->url, sizeof(k->url), SCHEME IPC_BY_DESCRIPTOR "%d%s", k->directory, name);
+	}
+	return (size_t)size < sizeof(k->url) ? ERR_OK : ERR_TOO_LARGE;
+}
+
+static struct ipc_link *new_link(struct loop *l, const struct ipc_link_events *events, void *arg)
 {
 	struct ipc_link *k = xcalloc(1, sizeof(*k));
 
 	k->loop = l;
 	k->events = events;
 	k->arg = arg;
-	snprintf(k->url, sizeof(k->url), SCHEME "%s", path);
+	k->directory = -1;
 	k->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 	if (k->wake_fd == -1)
 		fatal(EX_OSERR, "cannot make an eventfd");
@@ -383,6 +405,8 @@ void ipc_link_close(struct ipc_link *k)
 	loop_io_free(k->woken);
 	loop_timer_free(k->retry);
 	close(k->wake_fd);
+	if (k->directory != -1)
+		close(k->directory);
 	free(k);
 }
 
@@ -442,11 +466,9 @@ static enum err open_link(struct ipc_link **out, struct loop *l, const char *pat
 	enum err e;
 
 	*out = NULL;
-	if (strlen(path) > IPC_LINK_PATH_BYTES_MAX)
-		return ERR_TOO_LARGE;
-	k = new_link(l, path, events, arg);
+	k = new_link(l, events, arg);
 	start_nng(k);
-	if ((e = start(k, path)) == ERR_OK)
+	if ((e = set_link_url(k, path)) == ERR_OK && (e = start(k, path)) == ERR_OK)
 		*out = k;
 	else
 		ipc_link_close(k);

@@ -31,6 +31,12 @@ bool ipc_shortcut_is_tested(const char *version)
 	return false;
 }
 
+/* Each process has its own number for the descriptor of a directory. */
+static const char *skip_descriptor(const char *path)
+{
+	return strncmp(path, IPC_BY_DESCRIPTOR, strlen(IPC_BY_DESCRIPTOR)) == 0 ? strrchr(path, '/') : path;
+}
+
 static bool is_live_connection(int fd, const char *path, bool accepted)
 {
 	struct sockaddr_un own = { 0 }, far = { 0 };
@@ -39,7 +45,7 @@ static bool is_live_connection(int fd, const char *path, bool accepted)
 	/* NNG closes the socket of an earlier connection later, but has shut it down. poll() always reports that. */
 	return getpeername(fd, (struct sockaddr *)&far, &far_size) == 0 && far.sun_family == AF_UNIX &&
 	       getsockname(fd, (struct sockaddr *)&own, &own_size) == 0 &&
-	       strcmp(accepted ? own.sun_path : far.sun_path, path) == 0 &&
+	       strcmp(skip_descriptor(accepted ? own.sun_path : far.sun_path), skip_descriptor(path)) == 0 &&
 	       poll(&(struct pollfd){ .fd = fd }, 1, 0) == 0;
 }
 

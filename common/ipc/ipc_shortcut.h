@@ -15,6 +15,9 @@
  * - Cancelling a finished operation keeps its result. That is not so in NNG 1.12.
  */
 struct ipc_shortcut;
+
+/* A path that begins so goes on with the descriptor of the socket's directory, and the socket's name. */
+#define IPC_BY_DESCRIPTOR "/proc/self/fd/"
 struct nng_stream;
 
 /* Has the shortcut been tested with this result of nng_version()? It must not be used with any other. */

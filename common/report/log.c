@@ -73,7 +73,7 @@ static bool is_journal(void)
 	       fstat(STDERR_FILENO, &s) == 0 && s.st_dev == device && s.st_ino == inode;
 }
 
-size_t log_put_time(char line[LOG_TIME_BYTES])
+static size_t put_time(char line[LOG_TIME_BYTES], bool as_etcd)
 {
 	struct timespec now;
 	struct tm tm;
@@ -84,9 +84,18 @@ size_t log_put_time(char line[LOG_TIME_BYTES])
 	localtime_r(&now.tv_sec, &tm);
 	minutes = tm.tm_gmtoff / 60;
 	size = strftime(line, LOG_TIME_BYTES, "%Y-%m-%dT%H:%M:%S", &tm);
-	return size + (size_t)snprintf(line + size, LOG_TIME_BYTES - size, ".%03ld%c%02ld:%02ld",
-			  now.tv_nsec / 1000000, minutes < 0 ? '-' : '+', labs(minutes) / 60,
+	size += (size_t)snprintf(line + size, LOG_TIME_BYTES - size, ".%0*ld", as_etcd ? 6 : 3,
+	    now.tv_nsec / (as_etcd ? 1000 : 1000000));
+	if (as_etcd && minutes == 0)
+		return size + (size_t)snprintf(line + size, LOG_TIME_BYTES - size, "Z");
+	return size + (size_t)snprintf(line + size, LOG_TIME_BYTES - size, "%c%02ld%s%02ld",
+			  minutes < 0 ? '-' : '+', labs(minutes) / 60, as_etcd ? "" : ":",
 			  labs(minutes) % 60);
+}
+
+size_t log_put_time(char line[LOG_TIME_BYTES])
+{
+	return put_time(line, false);
 }
 
 static size_t put_line_head(char *line, size_t room, enum log_level level, bool journal)
@@ -122,10 +131,11 @@ static size_t rewrite_as_json(char *line, size_t head, size_t size, enum log_lev
 	size_t at = 1;
 
 	memcpy(text, line + head, size - head);
-	log_put_time(now);
+	put_time(now, true);
 	at += (size_t)snprintf(line + at, LINE_MAX_BYTES - at,
-	    "{\"level\":\"%s\",\"ts\":\"%s\",\"logger\":\"holdfast %s\",\"msg\":\"",
-	    is_damage ? "fatal" : word, now, process_name);
+	    "{\"level\":\"%s\",\"ts\":\"%s\",\"logger\":\"holdfast "
+	    "%s\",\"caller\":\"holdfast/%s\",\"msg\":\"",
+	    is_damage ? "fatal" : word, now, process_name, process_name);
 	for (size_t i = 0; i < size - head && at + 5 < LINE_MAX_BYTES; i++) {
 		if (text[i] == '"' || text[i] == '\\')
 			line[at++] = '\\';
@@ -194,13 +204,16 @@ static bool tell_lost(void)
 {
 	uint64_t lines = atomic_exchange(&lost, 0);
 	char line[LINE_MAX_BYTES] = "\n";
-	size_t size;
+	size_t head, size;
 
 	if (lines == 0)
 		return true;
-	size = 1 + put_line_head(line + 1, sizeof(line) - 1, LOG_LEVEL_WARN, is_journal());
+	size = head = 1 + put_line_head(line + 1, sizeof(line) - 1, LOG_LEVEL_WARN, is_journal());
 	size += (size_t)snprintf(line + size, sizeof(line) - size,
-	    "log lines were lost, because the reader of this log was too slow lost=%" PRIu64 "\n", lines);
+	    "log lines were lost, because the reader of this log was too slow lost=%" PRIu64, lines);
+	if (as_json && !is_journal())
+		size = rewrite_as_json(line, head, size, LOG_LEVEL_WARN, false);
+	line[size++] = '\n';
 	if (write_text(line, size))
 		return true;
 	atomic_fetch_add(&lost, lines);

@@ -118,9 +118,9 @@ def test_all_findings_come_at_once(nodes):
     assert requests.put(f"{node.url}/v2/keys/old", data={"value": "1"}, timeout=PATIENCE).ok
     for alarm in "NOSPACE", "CORRUPT":
         user.must("maintenance/alarm", action="ACTIVATE", alarm=alarm, memberID=1)
-    found = check(node, "--enable-v2", "--peer-auto-tls", "--name=a b", "--listen-client-urls=https://127.0.0.1:1",
+    found = check(node, "--enable-v2", "--peer-auto-tls", "--name=" + "n" * 513, "--listen-client-urls=https://127.0.0.1:1",
                   "--cert-file=/nonexistent", "--key-file=/nonexistent", "--auto-compaction-retention=soon")
-    assert_findings(found["problem"], "--enable-v2 is refused", "--peer-auto-tls is refused", "is not a valid name", "/nonexistent",
+    assert_findings(found["problem"], "--enable-v2 is refused", "--peer-auto-tls is refused", "512", "/nonexistent",
                     "--auto-compaction-retention", "the key xxx", "the key yyy", "CORRUPT")
     assert_findings(found["warning"], "NOSPACE", "v2 API")
     for alarm in "NOSPACE", "CORRUPT":
@@ -133,10 +133,10 @@ def test_all_findings_come_at_once(nodes):
 
 def test_the_names_of_all_members_are_judged(nodes):
     members = start(nodes, "abcde")
-    for node, name in zip(members[1:], ("a", "with blank", "n" * 65)):
+    for node, name in zip(members[1:], ("a", "with blank", "n" * 513)):
         restart_etcd(node, f"--name={name}")
     writes(members)
-    assert_findings(check(members[0])["problem"], "two members have the name a", '"with blank"', "up to 64 bytes")
+    assert_findings(check(members[0])["problem"], "two members have the name a", "up to 512 bytes")
     for node in members[1:4]:
         restart_etcd(node)
     writes(members)

@@ -289,7 +289,6 @@ def test_two_listeners_on_one_port_are_a_configuration_error_that_names_both_opt
         (["-t", "-c", "/proc/self/fdinfo"], 78, "the directory has neither holdfast.conf"),
         (["-c", "/nonexistent"], 78, "/nonexistent: No such file"),
         (["--raft-election", "40ms"], 78, "three times [raft] heartbeat"),
-        (["--node-run", "/" + "d" * 120], 78, "over 100 bytes"),
     ],
 )
 def test_a_bad_command_line(fake, arguments, status, said):

@@ -496,7 +496,7 @@ static void completing_fills_in_what_follows(void **state)
 	conf_free(c);
 }
 
-static void a_deep_data_directory_has_its_sockets_aside(void **state)
+static void a_deep_data_directory_has_its_sockets_too(void **state)
 {
 	struct conf *c = conf_new();
 	struct buf why = { 0 };
@@ -506,13 +506,8 @@ static void a_deep_data_directory_has_its_sockets_aside(void **state)
 	memset(deep + 1, 'd', sizeof(deep) - 2);
 	assert_int_equal(conf_set(c, "node", "id", "n1", &why), ERR_OK);
 	assert_int_equal(conf_set(c, "node", "data", deep, &why), ERR_OK);
-	setenv("XDG_RUNTIME_DIR", "/run/user/7", 1);
 	assert_int_equal(conf_complete(c, &why), ERR_OK);
-	assert_memory_equal(c->node_run, "/run/user/7/holdfast-", 21);
-	unsetenv("XDG_RUNTIME_DIR");
-	assert_int_equal(conf_set(c, "node", "run", "", &why), ERR_OK);
-	assert_int_equal(conf_complete(c, &why), ERR_BAD_REQUEST);
-	assert_non_null(strstr(buf_text(&why), "would have paths over 100 bytes; name a shorter directory"));
+	assert_string_equal(c->node_run + strlen(deep), "/run");
 	buf_free(&why);
 	conf_free(c);
 }
@@ -676,7 +671,7 @@ int main(void)
 		cmocka_unit_test(what_is_printed_reads_as_equal),
 		cmocka_unit_test(what_is_encoded_decodes_as_equal),
 		cmocka_unit_test(completing_fills_in_what_follows),
-		cmocka_unit_test(a_deep_data_directory_has_its_sockets_aside),
+		cmocka_unit_test(a_deep_data_directory_has_its_sockets_too),
 		cmocka_unit_test(two_addresses_overlap_where_only_one_can_be_listened_on),
 		cmocka_unit_test(larger_defaults_do_not_refuse_an_older_configuration),
 		cmocka_unit_test(options_must_agree),
@@ -685,6 +680,5 @@ int main(void)
 
 	unsetenv("RUNTIME_DIRECTORY");
 	unsetenv("STATE_DIRECTORY");
-	unsetenv("XDG_RUNTIME_DIR");
 	return cmocka_run_group_tests_name("conf", tests, NULL, NULL);
 }

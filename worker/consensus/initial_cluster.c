@@ -8,12 +8,11 @@
 
 #include "common/ipc/member.h"
 #include "common/net/addr.h"
+#include "common/text/encoding.h"
 #include "worker/etcdfile/directory.h"
 #include "worker/kv/feature.h"
 #include "worker/raft/config.h"
 #include "worker/tls/digest.h"
-
-#define NAME_BYTES_MAX 64
 
 struct initial_members {
 	struct initial_member {
@@ -45,9 +44,11 @@ static bool add_initial_url(struct initial_members *all, struct bytes item, stru
 	struct initial_member *m;
 	struct endpoint e;
 
-	if (!endpoint_parse_named_url(item, &name, &url, &e) || name.size > NAME_BYTES_MAX)
+	if (!endpoint_parse_named_url(item, &name, &url, &e) || name.size > PEER_TEXT_BYTES_MAX)
 		return refuse_initial(
-		    why, "needs NAME=http://HOST:PORT or https://, with a name of up to 64 bytes", item);
+		    why, "needs NAME=http://HOST:PORT or https://, with a name of up to 512 bytes", item);
+	/* As [node] id was cleaned. */
+	name = encoding_strip(name);
 	for (size_t i = 0; i < all->count; i++)
 		if (bytes_equal(all->list[i].peer, e.bare) ||
 		    member_urls_overlap(buf_bytes(&all->list[i].urls), url))
@@ -208,10 +209,10 @@ bool initial_cluster_takes_member(const struct etcd_directory *d, size_t i)
 	const struct bytes name = buf_bytes(&m->name);
 	struct bytes peer;
 
-	if (name.size > NAME_BYTES_MAX)
+	if (name.size > PEER_TEXT_BYTES_MAX)
 		return work_fail(d->work, ERR_TOO_LARGE,
 		    "member %" PRIx64
-		    " needs a name of up to 64 bytes; restart etcd there with a shorter --name",
+		    " needs a name of up to 512 bytes; restart etcd there with a shorter --name",
 		    m->id);
 	if (m->peer_urls.size > MEMBER_URLS_BYTES_MAX || m->client_urls.size > MEMBER_URLS_BYTES_MAX ||
 	    !find_peer_address(buf_bytes(&m->peer_urls), &peer))

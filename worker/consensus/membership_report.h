@@ -7,6 +7,7 @@
 /* With [etcd] process, tells the supervisor when the node has its place in a cluster, and when it was removed. Begin with zeros. */
 struct membership_report {
 	bool established, removed; /* what it was told */
+	uint64_t led_term; /* the last one of which the log says in etcd's words that this node leads */
 };
 
 void membership_report_turn(struct membership_report *told, struct worker *w, const struct replica *r);

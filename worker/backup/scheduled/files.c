@@ -10,6 +10,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/conf/conf.h"
+#include "common/crc.h"
 #include "common/report/log.h"
 #include "worker/backup/target/directory.h"
 #include "worker/kv/image/image.h"
@@ -25,7 +27,11 @@ void backup_files_name(struct backup_files *f, struct bytes directory, uint64_t 
 	free(f->prefix);
 	free(f->partial);
 	f->directory = bytes_dup_text(directory);
-	f->prefix = xasprintf("holdfast-%016" PRIx64 "-%s-", cluster, node);
+	/* A file's name has at most 255 bytes. The checksum keeps nodes apart whose names begin alike. */
+	f->prefix = strlen(node) <= CONF_ID_BYTES_MAX
+			? xasprintf("holdfast-%016" PRIx64 "-%s-", cluster, node)
+			: xasprintf("holdfast-%016" PRIx64 "-%.*s~%08" PRIx32 "-", cluster, CONF_ID_BYTES_MAX,
+			      node, crc32c(0, bytes_text(node)));
 	for (char *slash; (slash = strchr(f->prefix, '/')) != NULL;)
 		*slash = '_';
 	f->partial = xasprintf("%spartial", f->prefix);
