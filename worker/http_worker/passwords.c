@@ -48,6 +48,7 @@ struct password_job {
 	unsigned cost;
 	char plain[OPERATION_PASSWORD_BYTES + 1], hash[BCRYPT_HASH_BYTES + 1];
 	bool matches;
+	struct buf write; /* the operation of a new password, while its flight reads the stored hash */
 };
 
 struct passwords {
@@ -108,10 +109,9 @@ static void run_password_job(void *arg, struct jobs *jobs)
 	if (!p->lowered)
 		scheduling_lower();
 	p->lowered = true;
-	if (j->hash[0] == '\0')
+	j->matches = j->hash[0] != '\0' && bcrypt_matches(j->plain, j->hash);
+	if (j->hash[0] == '\0' || (!j->is_login && !j->matches))
 		bcrypt_hash(j->plain, j->cost, j->hash);
-	else
-		j->matches = bcrypt_matches(j->plain, j->hash);
 }
 
 static void queue_password_job(struct password_job *j, struct fair_queue *queue)
@@ -159,6 +159,7 @@ void passwords_tick(struct passwords *p)
 
 static void free_password_job(struct password_job *j)
 {
+	buf_free(&j->write);
 	explicit_bzero(j, sizeof(*j));
 	free(j);
 }
@@ -225,6 +226,34 @@ static struct passwords *new_passwords(struct http *h)
 	return p;
 }
 
+static void replace_operation(struct flight *f, enum request_kind kind, struct bytes operation)
+{
+	flight_drop_kept(f->call->http->flights, f);
+	f->kind = kind;
+	flight_keep(f->call->http->flights, f, bytes_of(NULL, 0), operation);
+}
+
+/* Hashes are salted, so the same password would get another one, and end its logins. Therefore the flight first reads the stored
+ * hash, in its client's name, and writes that again if the password fits it (docs/decisions/0083). */
+static void read_stored_hash_first(struct flight *f, struct operation *op)
+{
+	struct buf *write = &f->password->write;
+	struct reader r = reader_of(buf_bytes(&op->txn));
+	struct kv_step step;
+	struct kv_txn txn;
+
+	kv_txn_get(&r, &txn);
+	r = reader_of(txn.steps);
+	if (!kv_step_get(&r, &step) || step.kind == STEP_ADD_USER || op->token.size > 0)
+		return;
+	*write = op->txn;
+	op->txn = (struct buf){ 0 };
+	operation_of_step(op, REQUEST_READ,
+	    &(struct kv_step){ .kind = STEP_GET_LOGIN, .flags = KV_EXTENDED, .key = step.key, .number = 1 });
+	replace_operation(f, REQUEST_READ, buf_bytes(&op->txn));
+	f->hashing = false;
+}
+
 void passwords_take(struct flight *f, struct operation *op, void (*dispatch)(struct flight *f))
 {
 	struct password_job *j = f->password = xmalloc(sizeof(*j));
@@ -240,6 +269,8 @@ void passwords_take(struct flight *f, struct operation *op, void (*dispatch)(str
 	explicit_bzero(op->plain, sizeof(op->plain));
 	if (h->passwords == NULL)
 		h->passwords = new_passwords(h);
+	if (f->hashing && h->env.node.level >= FEATURE_LEVEL_RENEWALS)
+		read_stored_hash_first(f, op);
 	if (f->hashing)
 		begin_hashing(h->passwords, f);
 }
@@ -253,12 +284,14 @@ bool passwords_check_login(struct flight *f, const struct ipc_answer *a,
 	struct kv_principal login;
 	struct kv_result result;
 
+	if (!j->is_login)
+		replace_operation(f, REQUEST_WRITE, buf_bytes(&j->write));
 	if (a->error != ERR_OK || !kv_result_get(&r, &result) || result.error != ERR_OK)
 		return false;
 	r = reader_of(result.steps);
 	kv_step_result_get(&r, &step);
 	r = reader_of(step.records);
-	if (!kv_principal_get(&r, &login) || (login.traits & TRAIT_NO_PASSWORD) != 0)
+	if ((!kv_principal_get(&r, &login) || (login.traits & TRAIT_NO_PASSWORD) != 0) && j->is_login)
 		return false;
 	if (kv_password_hash_is_valid(login.password)) {
 		memcpy(j->hash, login.password.data, BCRYPT_HASH_BYTES);

@@ -9,7 +9,8 @@
  * other names do not wait for that.
  */
 
-/* Takes the password of a new flight, which has kept its operation. A write goes to `dispatch` when it has its hash. */
+/* Takes the password of a new flight, which has kept its operation. A write goes to `dispatch` when it has its hash.
+ * Before that, the flight may be a read of the stored hash, which replaces `op`. */
 void passwords_take(struct flight *f, struct operation *op, void (*dispatch)(struct flight *f));
 /* Returns true if this answer has a hash to compare. `conclude` then gets the verdict. */
 bool passwords_check_login(struct flight *f, const struct ipc_answer *a,
