@@ -80,7 +80,7 @@ struct parameters {
 enum login_rule {
 	LOGIN_DURING_CALL, /* so an open call outlasts its token's time */
 	LOGIN_NOW,
-	LOGIN_EVER, /* one that ended before the call gives CREDENTIAL_ENDED_LOGIN */
+	LOGIN_EVER, /* the flight carries CREDENTIAL_ENDED_LOGIN, so a new password does not matter either */
 };
 
 #define OPERATION_PASSWORD_BYTES 72 /* bcrypt ignores the rest */

@@ -72,7 +72,9 @@ struct bytes credential_of(const struct http *h, const struct exchange *x)
 
 struct bytes credential_of_flight(const struct flight *f)
 {
-	const bool counts = f->login == LOGIN_VALID || f->login_rule == LOGIN_EVER;
+	enum login_state login = f->login == LOGIN_VALID ? LOGIN_VALID : LOGIN_UNKNOWN;
 
-	return encode_credential(f->call->http, f->call->exchange, counts ? f->login : LOGIN_UNKNOWN);
+	if (f->login_rule == LOGIN_EVER && f->login != LOGIN_UNKNOWN)
+		login = LOGIN_ENDED;
+	return encode_credential(f->call->http, f->call->exchange, login);
 }

@@ -55,7 +55,7 @@ void grpc_stream_prepare_judgement(struct call *c)
 	operation_clear(op);
 	op->kind = REQUEST_READ;
 	op->level = LEVEL_STALE;
-	op->login_rule = ((const struct grpc_stream *)c->data)->method->login_rule;
+	op->login_rule = ((const struct grpc_stream *)c->data)->login_rule;
 	operation_begin_steps(op);
 	operation_end(op);
 }

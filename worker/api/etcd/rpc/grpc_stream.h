@@ -19,13 +19,13 @@ struct stream_method {
 	void (*handle)(struct call *c, const void *message);
 	void (*answer)(struct call *c, const struct call_answer *a);
 	bool ends_with_input; /* the call finishes when the last message is answered */
-	enum login_rule login_rule; /* by which the stream is judged */
 };
 
 /* The first member of whatever call.data points to. */
 struct grpc_stream {
 	struct grpc_call grpc;
 	const struct stream_method *method;
+	enum login_rule login_rule; /* by which it is judged; the method may set it */
 	struct buf input; /* the bytes that were not handled yet */
 	/* When the first message in `input` began to arrive, or was last held back. */
 	struct instant input_since;
