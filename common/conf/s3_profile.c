@@ -33,7 +33,7 @@ static const char *const unserved_settings[] = { "sso_session", "sso_start_url",
 static const char *const foreign_endpoint_variables[] = { "AWS_ENDPOINT", "AWS_ENDPOINT_S3",
 	"AWS_S3_ENDPOINT", "AWS_S3_ENDPOINT_URL", "S3_ENDPOINT", "S3_ENDPOINT_URL", NULL };
 /* Patterns of names whose value is a server, even if it is a bare word; and of names whose value is not the server of S3. */
-static const char *const server_names[] = { "*endpoint", "*endpoint*url", "*endpoint*s3", "*host",
+static const char *const server_names[] = { "*endpoint", "*endpoint*url", "*endpoint*s3", "host", "*s3*host",
 	"host*name", "host?base", "*url", "server", "address", NULL };
 static const char *const other_server_names[] = { "sso_*", "*proxy*", "*ec2_metadata*", "*use_*_endpoint",
 	"*_sts", "aws_container_*", "host_bucket", "credential_process", NULL };
@@ -130,6 +130,14 @@ static bool skip_leading_word(struct bytes *text, const char *word)
 	return is_there;
 }
 
+/* `text` follows a heading. */
+static bool section_has_keys(const char *text)
+{
+	const char *key = strcasestr(text, "access_key"), *end = strstr(text, "\n[");
+
+	return key != NULL && text[0] != '[' && (end == NULL || key < end);
+}
+
 static void take_profile_heading(struct profile_line *l, struct bytes heading)
 {
 	l->section = encoding_strip(heading);
@@ -137,7 +145,10 @@ static void take_profile_heading(struct profile_line *l, struct bytes heading)
 	l->kind = skip_leading_word(&l->section, "services")      ? SECTION_SERVICES
 		  : skip_leading_word(&l->section, "sso-session") ? SECTION_OTHER
 								  : SECTION_PROFILE;
-	if (l->kind == SECTION_PROFILE && !text_is(l->section, "profile"))
+	if (l->kind != SECTION_PROFILE && l->section.size == 0 && section_has_keys(l->next)) {
+		l->kind = SECTION_PROFILE;
+		l->section = encoding_strip(heading);
+	} else if (l->kind == SECTION_PROFILE && !text_is(l->section, "profile"))
 		skip_leading_word(&l->section, "profile");
 }
 

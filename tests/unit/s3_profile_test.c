@@ -152,7 +152,8 @@ static void an_address_that_would_be_passed_over_is_refused(void **state)
 {
 	static const char *const lines[] = { "host_base = h:9000", "host_base = h", "AWS_ENDPOINT=h:9000",
 		"export S3_ENDPOINT='h.example'", "Host: 10.0.0.1", "endpoint-url = h", "minio = h:9000",
-		"h:9000", "https://h", "x = [::1]:9000", "url = h", "x = HTTP://h", "s3 = h:9000" };
+		"h:9000", "https://h", "x = [::1]:9000", "url = h", "x = HTTP://h", "s3 = h:9000",
+		"S3_HOST=h" };
 
 	setup(state);
 	for (int has_fallback = 0; has_fallback < 2; has_fallback++) {
@@ -202,6 +203,9 @@ static void addresses_that_do_no_harm_pass(void **state)
 	    "[other]\nservices = x\nendpoint_url = http://a\n[services x]\ns3 =\n endpoint_url = http://a",
 	    "keys Amazon");
 	expect_way(OURS "services = x\n[services x]\nsqs =\n endpoint_url = http://a", "keys Amazon");
+	expect_way(KEYS "created_on_host = laptop", "keys Amazon");
+	expect_way("[services]\n" KEYS "endpoint_url = http://a", "keys http://a");
+	expect_way("[sso-session]\n" KEYS, "keys Amazon");
 	expect_way(KEYS "host_base = b:9000\nendpoint_url = http://a", "keys http://a");
 	setenv("AWS_ENDPOINT_URL", "http://h:9000", 1);
 	setenv("AWS_ENDPOINT", "h:9000", 1);
