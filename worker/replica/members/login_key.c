@@ -4,7 +4,17 @@
 
 #include "worker/replica/base/nodes.h"
 
-static struct bytes own_login_key(const struct replica *r)
+void login_key_init(struct replica *r)
+{
+	(void)r;
+}
+
+void login_key_fini(struct replica *r)
+{
+	explicit_bzero(&r->o.login_key, sizeof(r->o.login_key));
+}
+
+struct bytes login_key_list(const struct replica *r)
 {
 	return bytes_of(r->o.login_key.bytes, sizeof(r->o.login_key.bytes));
 }
@@ -24,17 +34,17 @@ void login_key_spread(struct replica *r)
 			continue;
 		n->has_login_key = true;
 		wire_put_u8(&r->frame, PEER_LOGIN_KEY);
-		peer_login_key_put(&r->frame, &(struct peer_login_key){ own_login_key(r) });
+		peer_login_key_put(&r->frame, &(struct peer_login_key){ login_key_list(r) });
 		send_frame(r, n->incarnation);
 	}
 }
 
 void on_login_key(struct replica *r, uint64_t from, const struct peer_login_key *m)
 {
-	const int order = bytes_compare(m->key, own_login_key(r));
+	const int order = bytes_compare(m->key, login_key_list(r));
 	struct node *n = node_find(r, from);
 
-	if (n == NULL || !shares_login_key(r, n) || m->key.size != own_login_key(r).size || order == 0)
+	if (n == NULL || !shares_login_key(r, n) || m->key.size != login_key_list(r).size || order == 0)
 		return;
 	/* The sender may have dropped this node's key, before it knew it as a member. */
 	n->has_login_key = false;
