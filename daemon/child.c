@@ -123,6 +123,7 @@ static void send_config(struct child *c)
 		.slot = c->slot,
 		.ticket_key = ticket_key_of(c),
 		.tls_sockets = c->env->tls_sockets,
+		.plain_sockets = c->env->plain_sockets,
 		.consul_sockets = c->env->consul_sockets,
 		.metrics_sockets = c->env->metrics_sockets,
 	};

@@ -31,6 +31,7 @@ struct child_env {
 	const int *sockets; /* for the HTTP workers */
 	size_t socket_count;
 	uint64_t tls_sockets; /* bit n: sockets[n] speaks TLS */
+	uint64_t plain_sockets; /* bit n: it takes plain text even then */
 	uint64_t consul_sockets; /* bit n: it serves Consul's API */
 	uint64_t metrics_sockets; /* bit n: it serves only metrics and probes */
 	struct tls_ticket_key ticket_key;

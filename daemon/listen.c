@@ -79,6 +79,19 @@ static bool is_unix_listener(int fd)
 	return sd_is_socket(fd, AF_UNIX, SOCK_STREAM, 1) > 0;
 }
 
+static bool is_listed_with_tls(int unix_socket, struct bytes list)
+{
+	bool is_listed = false;
+
+	for (struct endpoint e; !is_listed && endpoint_next(&list, &e);) {
+		char *path = bytes_dup_text(e.bare);
+
+		is_listed = e.has_tls && sd_is_socket_unix(unix_socket, SOCK_STREAM, 1, path, 0) > 0;
+		free(path);
+	}
+	return is_listed;
+}
+
 bool listen_needs_tls(int fd, const char *listeners)
 {
 	struct address own = { .size = sizeof(own.storage) };
@@ -88,8 +101,10 @@ bool listen_needs_tls(int fd, const char *listeners)
 	struct endpoint e;
 	struct addr a;
 
-	if (is_unix_listener(fd) || endpoint_count(listeners, true) == 0)
+	if (endpoint_count(listeners, true) == 0)
 		return false;
+	if (is_unix_listener(fd))
+		return is_listed_with_tls(fd, list);
 	if (getsockname(fd, (struct sockaddr *)&own.storage, &own.size) == -1 ||
 	    !addr_parse(bytes_text(address_text(&own.storage, own.size, text)), &a))
 		return true;

@@ -29,7 +29,8 @@ void listen_remove_unix(const char *path, const struct user *u);
  * *consul if the name of socket n is "consul". Returns their number; 0 if there are none. Other sockets end the process with 78. */
 size_t listen_take_over(int fds[LISTEN_MAX], uint64_t *consul);
 
-/* Must such a socket speak TLS? If its option has a tls:// address, all TCP sockets do that it does not name as plain. */
+/* Must such a socket speak TLS? If its option has a tls:// address, all TCP sockets do that it does not name as plain.
+ * A Unix socket does if it is named with unixs:. */
 bool listen_needs_tls(int fd, const char *listeners);
 
 #endif

@@ -9,13 +9,31 @@
 
 #include "common/report/log.h"
 
+/* Returns the listener with this address, or NULL. */
+static struct listener *find_address(struct listeners *all, struct bytes where)
+{
+	for (size_t i = 0; i < all->count; i++)
+		if (bytes_equal(bytes_text(all->list[i].where), where))
+			return &all->list[i];
+	return NULL;
+}
+
 static void list_addresses(struct listeners *all, const char *list, enum listener_use use)
 {
 	struct endpoint e;
 
-	for (struct bytes rest = bytes_text(list); endpoint_next(&rest, &e);)
-		all->list[all->count++] =
-		    (struct listener){ .kind = e.kind, .use = use, .where = bytes_dup_text(e.bare) };
+	for (struct bytes rest = bytes_text(list); endpoint_next(&rest, &e);) {
+		struct listener *l = find_address(all, e.bare);
+
+		if (l == NULL) {
+			l = &all->list[all->count++];
+			*l = (struct listener){ .is_unix = e.kind == ENDPOINT_UNIX,
+				.use = use,
+				.where = bytes_dup_text(e.bare) };
+		}
+		l->takes_tls |= e.has_tls;
+		l->takes_plain |= !e.has_tls;
+	}
 }
 
 static bool has_room(const struct listeners *all)
@@ -52,11 +70,11 @@ void listeners_init(struct listeners *all, const struct conf *c)
 
 static void close_listener(struct listener *l, const struct user *u)
 {
-	if (l->kind == ENDPOINT_UNIX && l->fd_count > 0)
+	if (l->is_unix && l->fd_count > 0)
 		listen_remove_unix(l->where, u);
 	for (size_t i = 0; i < l->fd_count; i++) {
 		/* Workers may still have the socket. This frees its port at once, and they stop watching it. */
-		if (l->kind != ENDPOINT_UNIX)
+		if (!l->is_unix)
 			shutdown(l->fds[i], SHUT_RDWR);
 		close(l->fds[i]);
 	}
@@ -73,31 +91,22 @@ void listeners_fini(struct listeners *all, const struct user *u)
 
 int listener_open(struct listener *l, const struct address *a, const struct user *u)
 {
-	int error = l->kind == ENDPOINT_UNIX ? listen_open_unix(a, u, l->fds) : listen_open(a, l->fds);
+	int error = l->is_unix ? listen_open_unix(a, u, l->fds) : listen_open(a, l->fds);
 
 	if (error == 0)
-		l->fd_count = l->kind == ENDPOINT_UNIX ? 1 : LISTEN_SOCKETS;
+		l->fd_count = l->is_unix ? 1 : LISTEN_SOCKETS;
 	return error;
 }
 
 /* --- a reload --- */
-
-/* Returns the listener with this address, or NULL. */
-static struct listener *find_address(struct listeners *all, const char *where)
-{
-	for (size_t i = 0; i < all->count; i++)
-		if (strcmp(all->list[i].where, where) == 0)
-			return &all->list[i];
-	return NULL;
-}
 
 static bool has_port_of(const struct listeners *all, const struct addr *wanted)
 {
 	struct addr a;
 
 	for (const struct listener *l = all->list; l < all->list + all->count; l++)
-		if (l->use == FOR_CONSUL && l->kind != ENDPOINT_UNIX &&
-		    addr_parse(bytes_text(l->where), &a) && addr_overlap(&a, wanted))
+		if (l->use == FOR_CONSUL && !l->is_unix && addr_parse(bytes_text(l->where), &a) &&
+		    addr_overlap(&a, wanted))
 			return true;
 	return false;
 }
@@ -110,14 +119,14 @@ static const char *open_at_once(struct listener *l, const struct listeners *old,
 	struct addr addr;
 	int error;
 
-	if (l->kind == ENDPOINT_UNIX) {
+	if (l->is_unix) {
 		memcpy(un.sun_path, l->where, strlen(l->where)); /* at most CONF_SOCKET_PATH_MAX */
 		memcpy(&a.storage, &un, sizeof(un));
 	} else if (!addr_parse(bytes_text(l->where), &addr) ||
 		   addr_resolve(&addr, &a.storage, &a.size) != ERR_OK) {
 		return "its name does not resolve";
 	}
-	if (l->kind == ENDPOINT_UNIX || !has_port_of(old, &addr))
+	if (l->is_unix || !has_port_of(old, &addr))
 		error = listener_open(l, &a, u);
 	else if ((error = listen_open_beside(&a, l->fds)) == 0)
 		l->fd_count = LISTEN_SOCKETS;
@@ -133,7 +142,8 @@ static enum err open_new_listeners(struct listeners *next, struct listeners *old
 	for (struct listener *l = next->list; l < next->list + next->count; l++) {
 		const char *problem;
 
-		if (find_address(old, l->where) != NULL || (problem = open_at_once(l, old, u)) == NULL)
+		if (find_address(old, bytes_text(l->where)) != NULL ||
+		    (problem = open_at_once(l, old, u)) == NULL)
 			continue;
 		buf_clear(why);
 		return conf_refuse(c, why, "consul", "listen", "cannot listen on %s: %s", l->where, problem);
@@ -145,7 +155,7 @@ static enum err open_new_listeners(struct listeners *next, struct listeners *old
 static void hand_over_sockets(struct listeners *old, struct listeners *next, const struct user *u)
 {
 	for (struct listener *l = old->list; l < old->list + old->count; l++) {
-		struct listener *heir = find_address(next, l->where);
+		struct listener *heir = find_address(next, bytes_text(l->where));
 
 		if (heir != NULL) {
 			memcpy(heir->fds, l->fds, sizeof(l->fds));
@@ -188,11 +198,13 @@ void listeners_publish(struct listeners *all, struct child_env *env)
 	env->sockets = all->sockets;
 	env->socket_count = all->passed;
 	env->tls_sockets = all->passed_tls;
+	env->plain_sockets = 0;
 	env->consul_sockets = all->passed_consul;
 	env->metrics_sockets = 0;
 	for (const struct listener *l = all->list; l < all->list + all->count; l++)
 		for (size_t i = 0; i < l->fd_count; i++) {
-			env->tls_sockets |= (uint64_t)(l->kind == ENDPOINT_TLS) << env->socket_count;
+			env->tls_sockets |= (uint64_t)l->takes_tls << env->socket_count;
+			env->plain_sockets |= (uint64_t)l->takes_plain << env->socket_count;
 			env->consul_sockets |= (uint64_t)(l->use == FOR_CONSUL) << env->socket_count;
 			env->metrics_sockets |= (uint64_t)(l->use == FOR_METRICS) << env->socket_count;
 			all->sockets[env->socket_count++] = l->fds[i];

@@ -10,7 +10,8 @@
  * [consul] listen follow a reload. If systemd has passed sockets for one of the two, its addresses are not opened.
  */
 struct listener {
-	enum endpoint_kind kind;
+	bool is_unix;
+	bool takes_tls, takes_plain; /* both, if its address is listed in both ways */
 	enum listener_use { FOR_HTTP, FOR_CONSUL, FOR_METRICS } use;
 	char *where; /* HOST:PORT or a path; owned, because a reload frees the configuration */
 	int fds[LISTEN_SOCKETS];

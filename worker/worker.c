@@ -197,6 +197,7 @@ static void on_config(void *arg, const struct ipc_config *m)
 	w->generation = m->generation;
 	w->number = m->number;
 	w->tls_sockets = m->tls_sockets;
+	w->plain_sockets = m->plain_sockets;
 	w->consul_sockets = m->consul_sockets;
 	w->metrics_sockets = m->metrics_sockets;
 	w->started = (struct instant){ (int64_t)m->start_us * 1000 };

@@ -121,7 +121,7 @@ static void fill_advertised_ports(struct conf *c)
 	add_listener_port(&c->peer_advertise, e.addr.port);
 }
 
-/* Afterwards an address without a scheme is a plain one. */
+/* Afterwards an address without a scheme is a plain one. A member of etcd needs none, because the others use its peer port. */
 static enum err fill_http_advertise(struct conf *c, struct buf *why)
 {
 	struct endpoint given, listener;
@@ -133,10 +133,11 @@ static enum err fill_http_advertise(struct conf *c, struct buf *why)
 		return ERR_OK;
 	if (!(is_given && find_advertised(c, given.addr.port, &listener)) &&
 	    !find_advertised(c, NULL, &listener))
-		return is_given ? ERR_OK
-				: conf_refuse(c, why, "http", "listen",
-				      "other nodes cannot reach a Unix socket: add HOST:PORT, or set [http] "
-				      "advertise");
+		return is_given || c->etcd_process
+			   ? ERR_OK
+			   : conf_refuse(c, why, "http", "listen",
+				 "other nodes cannot reach a Unix socket: add HOST:PORT, or set [http] "
+				 "advertise");
 	listens = bytes_dup_text(listener.bare);
 	address = is_given ? xstrdup(c->http_advertise) : addr_reachable(listens);
 	e = set_and_free(c, "http", "advertise",
@@ -307,14 +308,16 @@ static void put_listener(const struct conf *c, const char *section, const char *
 	buf_printf(to, "%s ([%s] listen = %s)", origin == NULL ? "the default" : origin, section, address);
 }
 
-/* Would listening on `e` prevent listening on an endpoint of the list? */
-static bool collides(const struct endpoint *e, struct bytes list)
+/* Would listening on `e` prevent listening on an endpoint of the list? In its own list, an address may stand once with TLS and
+ * once without. */
+static bool collides(const struct endpoint *e, struct bytes list, bool is_own_list)
 {
 	struct endpoint other;
 
 	while (endpoint_next(&list, &other))
-		if (e->kind == ENDPOINT_UNIX ? bytes_equal(e->bare, other.bare)
-					     : addr_overlap(&e->addr, &other.addr))
+		if (bytes_equal(e->bare, other.bare)
+			? !is_own_list || e->has_tls == other.has_tls
+			: e->kind != ENDPOINT_UNIX && addr_overlap(&e->addr, &other.addr))
 			return true;
 	return false;
 }
@@ -324,7 +327,7 @@ static enum err check_distinct(const struct conf *c, const char *section, const 
 	struct endpoint e;
 
 	for (struct bytes rest = bytes_text(list); endpoint_next(&rest, &e);)
-		if (collides(&e, rest))
+		if (collides(&e, rest, true))
 			return conf_refuse(c, why, section, "listen", "two of the listeners need %.*s",
 			    (int)e.bare.size, e.bare.data);
 	return ERR_OK;
@@ -340,7 +343,7 @@ static enum err check_apart(
 	struct endpoint e;
 
 	for (struct bytes rest = bytes_text(b->list); endpoint_next(&rest, &e);) {
-		if (!collides(&e, bytes_text(a->list)))
+		if (!collides(&e, bytes_text(a->list), false))
 			continue;
 		put_listener(c, a->section, a->list, why);
 		buf_append_text(why, " and ");

@@ -263,11 +263,13 @@ bool endpoint_parse(struct bytes text, struct endpoint *out)
 	static const struct {
 		const char *prefix;
 		enum endpoint_kind kind;
+		bool has_tls;
 	} schemes[] = {
-		{ "http://", ENDPOINT_PLAIN },
-		{ "https://", ENDPOINT_TLS },
-		{ "tls://", ENDPOINT_TLS },
-		{ "unix:", ENDPOINT_UNIX },
+		{ "http://", ENDPOINT_PLAIN, false },
+		{ "https://", ENDPOINT_TLS, true },
+		{ "tls://", ENDPOINT_TLS, true },
+		{ "unix:", ENDPOINT_UNIX, false },
+		{ "unixs:", ENDPOINT_UNIX, true },
 	};
 
 	*out = (struct endpoint){ .bare = text };
@@ -281,8 +283,10 @@ bool endpoint_parse(struct bytes text, struct endpoint *out)
 			continue;
 		out->kind = schemes[i].kind;
 		out->has_scheme = true;
+		out->has_tls = schemes[i].has_tls;
 		out->bare = bytes_of(text.data + prefix.size, text.size - prefix.size);
-		return out->kind == ENDPOINT_UNIX ? bytes_begins(out->bare, bytes_text("/"))
+		return out->kind == ENDPOINT_UNIX ? bytes_begins(out->bare, bytes_text("/")) ||
+							bytes_begins(out->bare, bytes_text("./"))
 						  : addr_parse(out->bare, &out->addr);
 	}
 	return false;
@@ -307,7 +311,7 @@ size_t endpoint_count(const char *list, bool tls_only)
 	size_t count = 0;
 
 	for (struct bytes rest = bytes_text(list); endpoint_next(&rest, &e);)
-		count += !tls_only || e.kind == ENDPOINT_TLS;
+		count += !tls_only || e.has_tls;
 	return count;
 }
 

@@ -16,12 +16,14 @@ struct addr {
 /* False if the text is not an address. */
 bool addr_parse(struct bytes text, struct addr *out);
 
-/* An address for HTTP: HOST:PORT, perhaps after http://, https:// or tls://, or else unix:PATH. */
+/* An address for HTTP: HOST:PORT, perhaps after http://, https:// or tls://, or else unix:PATH or unixs:PATH. A path begins
+ * with / or ./ */
 struct endpoint {
 	enum endpoint_kind { ENDPOINT_PLAIN, ENDPOINT_TLS, ENDPOINT_UNIX } kind;
 	bool has_scheme;
 	struct bytes bare; /* the text without its scheme; borrowed */
 	struct addr addr; /* empty for a Unix socket */
+	bool has_tls; /* ENDPOINT_TLS, or unixs: */
 };
 
 /* False if the text is not an endpoint. */

@@ -37,7 +37,7 @@ struct binding {
 
 static bool is_socket_path(const struct binding *b)
 {
-	return b->where[0] == '/';
+	return strchr(b->where, '/') != NULL;
 }
 
 __attribute__((noreturn)) static void refuse(const struct binding *b, int error)

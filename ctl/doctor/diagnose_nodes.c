@@ -134,16 +134,21 @@ static void diagnose_token(const struct exam *x, const struct patient *p, json_t
 		    "could not repair itself: access control is on, and it has no [cluster] token_file");
 }
 
-/* Finds a listener that other machines can reach, or whose TLS looks like protection. */
-static bool find_exposed_listener(const struct patient *p, const char *section, struct endpoint *out)
+/* Finds a listener whose TLS looks like protection, or else a plain one that other machines can reach. */
+static bool find_exposed_listener(const struct patient *p, bool with_tls, struct endpoint *out)
 {
-	const char *listen = patient_option(p, section, "listen");
-	struct bytes list = bytes_text(listen != NULL ? listen : ""), address;
+	static const char *const sections[] = { "http", "consul" };
 
-	while (addr_next(&list, &address))
-		if (endpoint_parse(address, out) && out->kind != ENDPOINT_UNIX &&
-		    (out->kind == ENDPOINT_TLS || !addr_is_loopback(&out->addr)))
-			return true;
+	for (size_t i = 0; i < sizeof(sections) / sizeof(sections[0]); i++) {
+		const char *listen = patient_option(p, sections[i], "listen");
+
+		for (struct bytes list = bytes_text(listen != NULL ? listen : ""), address;
+		     addr_next(&list, &address);)
+			if (endpoint_parse(address, out) &&
+			    (with_tls ? out->kind == ENDPOINT_TLS
+				      : out->kind == ENDPOINT_PLAIN && !addr_is_loopback(&out->addr)))
+				return true;
+	}
 	return false;
 }
 
@@ -154,7 +159,7 @@ static void diagnose_open_access(const struct exam *x, json_t *found)
 	if (doc_is(x->census.view, "access"))
 		return;
 	for (const struct patient *p = x->patients; p < x->patients + x->census.count; p++)
-		if (find_exposed_listener(p, "http", &e) || find_exposed_listener(p, "consul", &e)) {
+		if (find_exposed_listener(p, false, &e) || find_exposed_listener(p, true, &e)) {
 			bool certified =
 			    e.kind == ENDPOINT_TLS && has_option(p, "http", "tls_clients", "require");
 
@@ -176,6 +181,9 @@ static void diagnose_backups(const struct patient *p, json_t *found)
 
 static void diagnose_certificates(const struct patient *p, json_t *found)
 {
+	if (has_option(p, "http", "tls_self_signed", "yes"))
+		findings_add(found, FINDING_SELF_SIGNED, p->site->name,
+		    "its client port is not protected: a self-signed certificate authenticates nobody");
 	for (struct series s = { 0 };
 	     series_next(p->metrics, "holdfast_certificate_expiry_time_seconds", &s);) {
 		double left = s.value - (double)time(NULL);

@@ -81,3 +81,27 @@ bool origin_has_host(const char *list, struct bytes name)
 			return true;
 	return false;
 }
+
+/* As in Go, an IPv6 address loses its brackets only together with a port. */
+static struct bytes without_host_port(struct bytes host)
+{
+	const bool has_brackets = bytes_begins(host, bytes_text("["));
+	const struct bytes name = before_mark(host, has_brackets ? ']' : ':');
+	const size_t colon = name.size + has_brackets;
+
+	if (colon >= host.size || host.data[colon] != ':' ||
+	    memchr(host.data + colon + 1, ':', host.size - colon - 1) != NULL)
+		return host;
+	return bytes_of(name.data + has_brackets, name.size - has_brackets);
+}
+
+bool origin_is_host_listed(const struct request *q, const char *hosts)
+{
+	const struct bytes *host = request_header(q, "host");
+
+	for (struct bytes rest = bytes_text(hosts), one; addr_next(&rest, &one);)
+		if (text_is(one, "*") ||
+		    (host != NULL && one.size > 0 && bytes_equal(one, without_host_port(*host))))
+			return true;
+	return false;
+}

@@ -18,5 +18,7 @@ bool origin_is_foreign(const struct request *q, const char *trusted);
 struct bytes origin_public_host(const struct request *q);
 /* Is it the host of one of these origins or addresses? */
 bool origin_has_host(const char *list, struct bytes name);
+/* Is the name in the Host header in this list, byte for byte and without its port? A * in the list allows all. */
+bool origin_is_host_listed(const struct request *q, const char *hosts);
 
 #endif

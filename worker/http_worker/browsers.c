@@ -28,6 +28,22 @@ bool browsers_preflight(const struct conf *conf, const struct request *q, struct
 	return true;
 }
 
+bool browsers_refuse_host(const struct conf *conf, const struct exchange *x, const struct match *m,
+    const struct request *q, struct response *out)
+{
+	if (x->tls || m->dialect == x->service->grpc || x->service == &http_services[LISTENER_METRICS] ||
+	    origin_is_host_listed(q, conf->http_hosts))
+		return false;
+	response_clear(out);
+	out->status = 421;
+	response_header(out, "Content-Type", "text/plain; charset=utf-8");
+	buf_printf(&out->own,
+	    "this node does not answer to the name in the Host header; use TLS, or add the name to %s\n",
+	    conf->etcd_process ? "--host-whitelist" : "[http] hosts");
+	response_own_body(out);
+	return true;
+}
+
 static bool listens_on_loopback(const char *listeners)
 {
 	struct endpoint e;
@@ -46,7 +62,9 @@ static bool may_be_rebound(const struct conf *conf, const struct exchange *x, co
 	/* A socket of systemd for Consul's clients may be in no option. */
 	bool is_own = x->service == &http_services[LISTENER_CONSUL] && *conf->consul_listen != '\0';
 
-	return name.size > 0 && request_header(q, "sec-holdfast-client") == NULL &&
+	/* With a list of names, no other name gets this far. */
+	return name.size > 0 && strchr(conf->http_hosts, '*') != NULL &&
+	       request_header(q, "sec-holdfast-client") == NULL &&
 	       !origin_has_host(conf->http_advertise, name) && !origin_has_host(conf->http_origins, name) &&
 	       listens_on_loopback(is_own ? conf->consul_listen : conf->http_listen) &&
 	       exchange_is_plain_loopback(x);

@@ -14,5 +14,8 @@ bool browsers_preflight(const struct conf *conf, const struct request *q, struct
 /* Call it for a parsed request. Refuses a change by a foreign page with ERR_CROSS_SITE, and sets op->note.foreign_host. */
 enum err browsers_check(
     const struct conf *conf, const struct exchange *x, const struct request *q, struct operation *op);
+/* Returns true, and makes the response, if [http] hosts keeps the request out. That protects against DNS rebinding. */
+bool browsers_refuse_host(const struct conf *conf, const struct exchange *x, const struct match *m,
+    const struct request *q, struct response *out);
 
 #endif
