@@ -9,6 +9,7 @@
 #include "worker/replica/base/nodes.h"
 #include "worker/kv/access/principals.h"
 #include "worker/replica/members/formation.h"
+#include "worker/replica/members/login_key.h"
 #include "worker/replica/members/member_list.h"
 #include "worker/replica/local.h"
 #include "worker/replica/requests/answer.h"
@@ -87,7 +88,7 @@ struct ipc_cluster replica_standing(const struct replica *r)
 		.term = v.term,
 		.extension_ms = (uint32_t)span_to_ms(slow_disk_extension(r, r->o.request)),
 		.level = (uint16_t)r->meta.level,
-		.login_key = bytes_of(r->o.login_key.bytes, sizeof(r->o.login_key.bytes)),
+		.login_key = login_key_list(r),
 		.sessions_index = relays ? UINT64_MAX : r->meta.sessions_index,
 		.leaderless = r->raft != NULL ? v.leader == 0 && !elects_itself(r) : waits_for_others(r) };
 }

@@ -19,6 +19,7 @@
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/hello.h"
 #include "worker/replica/members/level_raise.h"
+#include "worker/replica/members/login_key.h"
 #include "worker/replica/members/membership.h"
 #include "worker/replica/members/other_clusters.h"
 #include "worker/replica/members/outage.h"
@@ -172,6 +173,7 @@ static const struct part {
 	{ visit_init, visit_fini },
 	{ addresses_init, addresses_fini },
 	{ removal_init, removal_fini },
+	{ login_key_init, login_key_fini },
 	{ membership_init, membership_fini },
 	{ change_queue_init, change_queue_fini },
 	{ level_raise_init, level_raise_fini },
