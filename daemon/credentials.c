@@ -198,6 +198,26 @@ static enum err check_authorities(const struct conf *c, const struct conf *runni
 	return ERR_OK;
 }
 
+/* etcd starts with any peer certificate, and the others may well trust one that this node would not. But a change must not cut
+ * off a node that works. */
+static enum err check_own_certificates(const struct conf *c, const struct conf *running, struct buf *why)
+{
+	struct buf reason = { 0 }, before = { 0 };
+	enum err e = tls_check_own_certificates(c, &reason);
+
+	if (e != ERR_OK && c->etcd_process &&
+	    (running == NULL || !conf_has_peer_tls(running) ||
+		tls_check_own_certificates(running, &before) != ERR_OK)) {
+		log_warnx("%s", buf_text(&reason));
+		e = ERR_OK;
+	} else {
+		buf_append(why, buf_bytes(&reason));
+	}
+	buf_free(&reason);
+	buf_free(&before);
+	return e;
+}
+
 static enum err load_credential(
     struct conf *c, const struct conf_option *o, bool is_lenient, struct buf *reason)
 {
@@ -263,6 +283,7 @@ enum err credentials_check(const struct conf *c, const struct conf *running, str
 	enum err e;
 
 	if ((e = credentials_check_size(c, why)) != ERR_OK || (e = tls_check(c, why)) != ERR_OK ||
+	    (e = check_own_certificates(c, running, why)) != ERR_OK ||
 	    (e = backup_check_options(c, why)) != ERR_OK ||
 	    (e = check_authorities(c, running, why)) != ERR_OK || running == NULL)
 		return e;

@@ -10,6 +10,7 @@
 #include "common/net/addr.h"
 #include "common/report/log.h"
 #include "common/text/quantity.h"
+#include "launcher/peer_ports.h"
 #include "launcher/ports.h"
 
 #define HOUR_MS UINT64_C(3600000)
@@ -218,7 +219,7 @@ static void translate_requests(const struct settings *s, struct arguments *out)
 }
 
 const translation translations[] = { add_constant_options, judge_log_flags, judge_fates,
-	ports_translate_clients, ports_translate_peers, translate_compaction, translate_auth, translate_name,
+	ports_translate_clients, peer_ports_translate, translate_compaction, translate_auth, translate_name,
 	translate_cluster, translate_requests, NULL };
 
 void translate_flags(const struct settings *s, struct arguments *out)

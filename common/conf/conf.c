@@ -380,3 +380,13 @@ struct conf *conf_copy(const struct conf *c)
 	buf_free(&message);
 	return copy;
 }
+
+bool conf_has_peer_tls(const struct conf *c)
+{
+	return c->peer_secret_file.path[0] != '\0' || c->peer_tls_certificate.path[0] != '\0';
+}
+
+bool conf_is_peer_listen_plain(const struct conf *c)
+{
+	return c->etcd_plain_peer_listen && c->peer_protect != PROTECT_REQUIRE;
+}

@@ -137,6 +137,10 @@ enum err conf_read(struct conf *c, const char *path, struct buf *why);
 enum err conf_complete(struct conf *c, struct buf *why);
 /* Returns a warning if strangers on other machines could pose as nodes, else NULL. Static memory. */
 const char *conf_exposure(const struct conf *c);
+/* Has the node a secret or a certificate for the peer port? */
+bool conf_has_peer_tls(const struct conf *c);
+/* Does [etcd] plain_peer_listen count? [peer] protect = require overrides it. */
+bool conf_is_peer_listen_plain(const struct conf *c);
 /* May a node without [etcd] peer_urls have this name, if it is not too long? */
 bool conf_is_node_id(const char *text);
 

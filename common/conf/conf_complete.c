@@ -434,11 +434,6 @@ static bool is_file_set(const struct conf_file *f)
 	return f->path[0] != '\0';
 }
 
-static bool has_peer_tls(const struct conf *c)
-{
-	return is_file_set(&c->peer_secret_file) || is_file_set(&c->peer_tls_certificate);
-}
-
 /* An option that would have no effect is a mistake too: the operator would believe in a protection that is not there. */
 static enum err check_tls_options(const struct conf *c, struct buf *why)
 {
@@ -451,6 +446,9 @@ static enum err check_tls_options(const struct conf *c, struct buf *why)
 	const bool allows = c->http_tls_allowed_cn[0] != '\0' || c->http_tls_allowed_hostname[0] != '\0';
 	const bool peer = is_file_set(&c->peer_tls_certificate), peer_key = is_file_set(&c->peer_tls_key);
 	const bool peer_ca = is_file_set(&c->peer_tls_ca), names = c->peer_tls_names[0] != '\0';
+	const bool peer_client = is_file_set(&c->peer_tls_client_certificate);
+	const bool peer_policy = c->peer_tls_crl[0] != '\0' || c->peer_tls_allowed_cn[0] != '\0' ||
+				 c->peer_tls_allowed_hostname[0] != '\0';
 	const bool cluster = is_file_set(&c->cluster_tls_certificate),
 		   cluster_key = is_file_set(&c->cluster_tls_key);
 	const struct {
@@ -475,11 +473,19 @@ static enum err check_tls_options(const struct conf *c, struct buf *why)
 		    "it must be require, because [http] tls_allowed_cn or tls_allowed_hostname is set" },
 		{ "peer", "secret_file", is_file_set(&c->peer_secret_file) && peer,
 		    "it can't be combined with [peer] tls_certificate" },
-		{ "peer", "tls_certificate", peer && !(peer_key && peer_ca),
+		{ "peer", "tls_certificate", peer && !(peer_key && (peer_ca || c->peer_tls_by_address)),
 		    "it needs [peer] tls_key and tls_ca" },
-		{ "peer", "tls_certificate", !peer && (peer_key || peer_ca || names),
+		{ "peer", "tls_certificate",
+		    !peer && (peer_key || peer_ca || names || peer_client || peer_policy ||
+				 c->peer_tls_anonymous_callers),
 		    "it is missing, and the other tls_ options of [peer] need it" },
-		{ "peer", "protect", c->peer_protect != PROTECT_AUTO && !has_peer_tls(c),
+		{ "peer", "tls_client_certificate", peer_client != is_file_set(&c->peer_tls_client_key),
+		    "set it together with [peer] tls_client_key" },
+		{ "peer", "tls_anonymous_callers", c->peer_tls_anonymous_callers && (peer_ca || peer_policy),
+		    "it can't be combined with options that check the certificates of callers" },
+		{ "peer", "tls_self_signed", c->peer_tls_self_signed && !c->peer_tls_anonymous_callers,
+		    "it authenticates nobody, so it needs [peer] tls_anonymous_callers" },
+		{ "peer", "protect", c->peer_protect != PROTECT_AUTO && !conf_has_peer_tls(c),
 		    "it needs [peer] secret_file or tls_certificate" },
 		{ "cluster", "join",
 		    c->cluster_join[0] != '\0' && c->cluster_members[0] == '\0' && peer && !names &&
@@ -512,7 +518,18 @@ const char *conf_exposure(const struct conf *c)
 		return "the peer port is not protected yet: [peer] protect is offer, which stops no active "
 		       "attacker; "
 		       "set it to require when all nodes speak TLS";
-	if (has_peer_tls(c) || is_peer_port_local(c))
+	if (is_peer_port_local(c))
+		return NULL;
+	if (conf_is_peer_listen_plain(c) || (c->peer_tls_by_address && c->peer_protect == PROTECT_AUTO &&
+						strstr(c->etcd_peer_urls, "http://") != NULL))
+		return "the peer port is not protected yet: it has an http:// URL, which stops no active "
+		       "attacker; "
+		       "leave all members only https:// peer URLs";
+	if (c->peer_tls_anonymous_callers)
+		return "the peer port is not protected: it encrypts, but whoever reaches it can read and "
+		       "change all data; "
+		       "give all members certificates of an authority, and name that in [peer] tls_ca";
+	if (conf_has_peer_tls(c))
 		return NULL;
 	return "the peer port is not protected: whoever reaches it can read and change all data, and remove "
 	       "members; set [peer] secret_file";

@@ -47,6 +47,9 @@ static enum err refuse_pem(const struct loading *l, const char *name, const stru
 enum err tls_load_certificate(
     const struct loading *l, const struct conf_file *certificate, const struct conf_file *key_file)
 {
+	const bool is_for_dialing = certificate == &l->conf->peer_tls_client_certificate;
+	const char *name = is_for_dialing ? "tls_client_certificate" : "tls_certificate";
+	const char *key_name = is_for_dialing ? "tls_client_key" : "tls_key";
 	BIO *in = open_pem(key_file);
 	EVP_PKEY *key = PEM_read_bio_PrivateKey(in, NULL, NULL, no_passphrase);
 	STACK_OF(X509) *chain = parse_certificates(certificate);
@@ -54,16 +57,16 @@ enum err tls_load_certificate(
 	enum err e = ERR_OK;
 
 	if (own == NULL)
-		e = refuse_pem(l, "tls_certificate", certificate);
+		e = refuse_pem(l, name, certificate);
 	else if (key == NULL)
-		e = conf_refuse(l->conf, l->why, l->section, "tls_key",
+		e = conf_refuse(l->conf, l->why, l->section, key_name,
 		    "%s has no private key in PEM format, or the key needs a passphrase", key_file->path);
 	else if (X509_check_private_key(own, key) != 1)
-		e = conf_refuse(l->conf, l->why, l->section, "tls_key",
+		e = conf_refuse(l->conf, l->why, l->section, key_name,
 		    "%s is not the key of the first certificate in %s", key_file->path, certificate->path);
 	else if (SSL_CTX_use_cert_and_key(l->ctx, own, key, chain, 1) != 1)
-		e = conf_refuse(l->conf, l->why, l->section, "tls_certificate", "%s cannot be used: %s",
-		    certificate->path, tls_reason());
+		e = conf_refuse(l->conf, l->why, l->section, name, "%s cannot be used: %s", certificate->path,
+		    tls_reason());
 	X509_free(own);
 	sk_X509_pop_free(chain, X509_free);
 	EVP_PKEY_free(key);

@@ -77,6 +77,7 @@ void tls_unref(struct tls *t)
 {
 	if (t == NULL || --t->refs > 0)
 		return;
+	tls_unref(t->dialing);
 	SSL_CTX_free(t->ctx);
 	tls_policy_fini(&t->policy);
 	explicit_bzero(t, sizeof(*t));
@@ -89,6 +90,11 @@ struct ssl_st *tls_connection(struct tls *t)
 
 	tls_must(ssl != NULL);
 	return ssl;
+}
+
+struct ssl_st *tls_dialed_connection(struct tls *t)
+{
+	return tls_connection(t->dialing != NULL ? t->dialing : t);
 }
 
 /* --- checks and errors --- */
@@ -172,7 +178,8 @@ void tls_explain(const struct tls *t, const struct ssl_st *ssl, char *out)
 	else if (reason == SSL_R_WRONG_VERSION_NUMBER)
 		snprintf(out, TLS_REASON_BYTES, "the other side does not speak TLS");
 	else if (reason >= SSL_AD_REASON_OFFSET && reason <= SSL_AD_REASON_OFFSET + UINT8_MAX)
-		snprintf(out, TLS_REASON_BYTES, "the other side refuses this node: %s", tls_reason());
+		snprintf(out, TLS_REASON_BYTES, "the other side refuses this node: %s%s", tls_reason(),
+		    t->alert_note != NULL ? t->alert_note : "");
 	else
 		snprintf(out, TLS_REASON_BYTES, "TLS failed: %s", tls_reason());
 }

@@ -15,6 +15,8 @@ struct tls {
 	SSL_CTX *ctx;
 	struct tls_secrets secrets;
 	struct tls_policy policy;
+	struct tls *dialing; /* the settings for dialed connections, or NULL if they are the same */
+	const char *alert_note; /* follows the report of an alert; may be NULL */
 };
 
 /* One section of a configuration, while its files are loaded into a context. */

@@ -27,6 +27,8 @@ struct tls_ticket_key {
 /* Checks the content of all files of the configuration. Returns ERR_BAD_REQUEST for a mistake, and appends a sentence
  * that names the option to *why. */
 enum err tls_check(const struct conf *c, struct buf *why);
+/* After tls_check(): would nodes with the same options accept the certificates that this one shows them? Errors are as there. */
+enum err tls_check_own_certificates(const struct conf *c, struct buf *why);
 /* Both return a reference that the caller owns, or NULL if the port speaks no TLS. A mistake that tls_check() would
  * have found ends the process with 78. */
 struct tls *tls_for_peers(const struct conf *c);
@@ -38,6 +40,8 @@ void tls_unref(struct tls *t);
 
 /* Returns OpenSSL's state for a new connection. The caller frees it, before it drops its reference to `t`. */
 struct ssl_st *tls_connection(struct tls *t);
+/* The same for a connection that this node dials. */
+struct ssl_st *tls_dialed_connection(struct tls *t);
 /* Says why the last call on the connection has failed in this thread. `out` has TLS_REASON_BYTES. */
 #define TLS_REASON_BYTES 160
 void tls_explain(const struct tls *t, const struct ssl_st *ssl, char *out);

@@ -77,19 +77,11 @@ static void report_member_names(struct member_check *m)
 	bool are_good = true;
 
 	for (size_t i = 0; i < d->members.count; i++) {
-		struct etcd_member *member = &d->members.list[i];
-
 		if (!initial_cluster_takes_member(d, i)) {
 			log_errorx("%s", buf_text(&m->work.why));
 			are_good = false;
 		}
 		forget_failure(&m->work);
-		/* This member may be started with another name, and holdfastd has judged that one. */
-		if (member->id != d->wal.member_id && member->name.size > 0 &&
-		    !conf_is_node_id(buf_text(&member->name)))
-			log_errorx("the name \"%s\" of member %" PRIx64
-				   " has a blank or one of = , ; / so restart etcd there with another --name",
-			    buf_text(&member->name), member->id);
 	}
 	if (are_good && !initial_cluster_of_etcd(m->conf, d, &initial))
 		log_errorx("cannot take over %s: %s", m->path, buf_text(&m->work.why));

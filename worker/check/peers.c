@@ -73,12 +73,21 @@ static bool list_etcd_members(const struct etcd_directory *d, struct raft_config
 	return is_valid;
 }
 
+static bool is_dialed_in_plain(const struct probe_plan *plan, const struct etcd_directory *d)
+{
+	const struct conf *c = plan->conf;
+	bool has_plain_url = false;
+
+	for (size_t i = 0; i < d->members.count; i++) {
+		const struct raft_member m = make_listed_member(d, i);
+
+		has_plain_url |= m.listing.member_id == d->wal.member_id && peer_routes_have_plain_url(&m);
+	}
+	return has_plain_url && (!conf_has_peer_tls(c) || peer_routes_need_plain(c, plan->members));
+}
+
 static void call_member(struct probe_plan plan, const struct raft_member *m, struct member_calls *calls)
 {
-	struct peer_routes routes;
-
-	peer_routes_of(plan.conf, m, &routes);
-	plan.allows_plain = routes.allows_plain;
 	for (struct bytes rest = m->listing.peer_urls;
 	     calls->count < PEER_ROUTES_MOST && member_urls_next(&rest, &plan.url); calls->count++) {
 		struct probe_result *result = &calls->results[calls->count];
@@ -173,6 +182,7 @@ void peers_check(const struct conf *c, struct etcd_directory *d, bool is_running
 		const struct raft_member m = make_listed_member(d, i);
 
 		plan.is_own = m.listing.member_id == d->wal.member_id;
+		plan.is_dialed_in_plain = !plan.is_own && is_dialed_in_plain(&plan, d);
 		call_member(plan, &m, &calls[i]);
 	}
 	while (wait(NULL) != -1)

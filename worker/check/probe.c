@@ -10,12 +10,14 @@
 #include <unistd.h>
 
 #include "worker/check/sockets.h"
+#include "worker/consensus/peer_routes.h"
 #include "worker/consensus/roster.h"
 #include "worker/peer/frame.h"
 #include "worker/tls/tls_call.h"
 
 #define ANSWER_BYTES_MOST 4096
 #define CLUSTER_HEADER "\r\nX-Etcd-Cluster-ID:"
+#define TLS_ALERT 0x15
 #define SKIP_FLAG "--peer-skip-client-san-verification"
 
 struct probe {
@@ -81,7 +83,7 @@ static bool may_pass_by_resolver(const struct probe *p, struct x509_st *certific
 /* If etcd takes the call for no reason that can be seen here, then it sees another address, or has the flag. So will Holdfast. */
 static bool judge_own_certificate(const struct probe *p, bool has_etcd_answered)
 {
-	struct x509_st *own = tls_call_own_certificate(p->tls);
+	struct x509_st *own = tls_call_own_certificate(p->tls, true);
 	char from[NI_MAXHOST];
 
 	if (p->plan->is_own || is_certificate_welcome(p, own, false) ||
@@ -101,10 +103,14 @@ static void request_member_list(const struct probe *p, int fd, struct tls_call *
 {
 	char *request =
 	    xasprintf("GET /members HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n", p->address);
-	ssize_t n = tls != NULL ? tls_call_send(tls, bytes_text(request))
-				: send(fd, request, strlen(request), MSG_NOSIGNAL);
+	ssize_t n = 1;
 	char *end = NULL;
 
+	/* If that fails, the far end may still have sent its reason. */
+	if (tls != NULL)
+		tls_call_send(tls, bytes_text(request));
+	else
+		send(fd, request, strlen(request), MSG_NOSIGNAL);
 	answer[0] = '\0';
 	for (size_t size = 0;
 	     n > 0 && (end = strstr(answer, "\r\n\r\n")) == NULL && size < ANSWER_BYTES_MOST - 1;) {
@@ -120,33 +126,43 @@ static void request_member_list(const struct probe *p, int fd, struct tls_call *
 	free(request);
 }
 
-/* Holdfast answers with its magic if a call begins with the wrong one of TLS and plain text. */
+/* Holdfast answers with its magic if a call begins with the wrong one of TLS and plain text. A listener that takes both answers an
+ * empty record with an alert. */
 static bool is_holdfast_there(const struct probe *p, bool with_tls)
 {
 	static const char tls_record[FRAME_MAGIC_BYTES] = { 0x16, 3, 1 };
 	const int fd = sockets_connect(p->plan->conf, &p->to, NULL);
-	char magic[FRAME_MAGIC_BYTES];
+	char magic[FRAME_MAGIC_BYTES] = { 0 };
 	const bool is_there =
 	    fd != -1 && send(fd, with_tls ? FRAME_MAGIC : tls_record, FRAME_MAGIC_BYTES, MSG_NOSIGNAL) > 0 &&
-	    recv(fd, magic, sizeof(magic), MSG_WAITALL) == sizeof(magic) &&
-	    memcmp(magic, with_tls ? FRAME_MAGIC_TLS : FRAME_MAGIC, sizeof(magic)) == 0;
+	    recv(fd, magic, sizeof(magic), MSG_WAITALL) > 0 &&
+	    ((!with_tls && magic[0] == TLS_ALERT) ||
+		memcmp(magic, with_tls ? FRAME_MAGIC_TLS : FRAME_MAGIC, sizeof(magic)) == 0);
 
 	if (fd != -1)
 		close(fd);
 	return is_there;
 }
 
-static bool judge_answer(const struct probe *p, const char *answer, bool with_tls)
+/* `tls` is NULL for a call in plain text. */
+static bool judge_answer(const struct probe *p, const char *answer, const struct tls_call *tls)
 {
+	const bool with_tls = tls != NULL;
 	const char *cluster = strcasestr(answer, CLUSTER_HEADER);
 
-	if (answer[0] == '\0' && ((with_tls && p->plan->is_own) || is_holdfast_there(p, with_tls)))
+	if (answer[0] == '\0' && with_tls && (p->plan->is_own || p->plan->is_dialed_in_plain))
 		return true;
+	if (answer[0] == '\0' && !(with_tls && tls_call_is_refused(tls)) && is_holdfast_there(p, with_tls))
+		return true;
+	if (!with_tls && strncmp(answer, FRAME_MAGIC_TLS, FRAME_MAGIC_BYTES) == 0)
+		return p->tls != NULL || p->plan->is_dialed_in_plain ||
+		       fail_probe(p, PROBE_UNFIT, "it takes only TLS; give this member --peer-cert-file");
 	if (answer[0] == '\0' && with_tls)
-		return judge_own_certificate(p, false) && fail_probe(p, PROBE_UNFIT,
-							      "it ends the call after the handshake; give it "
-							      "the authority of --peer-cert-file, and "
-							      "behind NAT " SKIP_FLAG);
+		return judge_own_certificate(p, false) &&
+		       fail_probe(p, PROBE_UNFIT,
+			   "it ends the call after the handshake; it must trust the authority of this "
+			   "member's certificate, allow its names, and not have "
+			   "it on --peer-crl-file. Behind NAT, give it " SKIP_FLAG);
 	if (answer[0] == '\0')
 		return fail_probe(p, PROBE_SILENT, "it ends the call without an answer");
 	if (cluster == NULL)
@@ -164,17 +180,17 @@ static bool call_address(struct probe *p)
 {
 	const bool with_tls = p->endpoint.kind == ENDPOINT_TLS;
 	const int fd = sockets_connect(p->plan->conf, &p->to, &p->from);
-	char answer[ANSWER_BYTES_MOST], problem[TLS_REASON_BYTES];
+	char answer[ANSWER_BYTES_MOST], problem[TLS_REASON_BYTES] = "";
 	struct tls_call *tls = NULL;
 	bool is_good = false;
 
 	if (fd == -1)
 		return fail_probe(p, PROBE_SILENT, "%s", strerror(errno));
-	if (with_tls && (tls = tls_call_open(p->tls, fd, problem)) == NULL) {
-		fail_probe(p, PROBE_UNFIT, "%s", problem);
+	if (with_tls && (p->tls == NULL || (tls = tls_call_open(p->tls, fd, problem)) == NULL)) {
+		is_good = p->plan->is_dialed_in_plain || fail_probe(p, PROBE_UNFIT, "%s", problem);
 	} else if (!with_tls || judge_dialed_certificate(p, tls_call_certificate(tls))) {
 		request_member_list(p, fd, tls, answer);
-		is_good = judge_answer(p, answer, with_tls);
+		is_good = judge_answer(p, answer, tls);
 	}
 	if (tls != NULL)
 		tls_call_close(tls);
@@ -186,16 +202,15 @@ static bool call_address(struct probe *p)
 
 static bool judge_scheme(const struct probe *p)
 {
-	if (p->endpoint.kind == ENDPOINT_TLS && p->tls == NULL)
+	if (p->endpoint.kind == ENDPOINT_TLS && p->tls == NULL && !p->plan->is_dialed_in_plain)
 		return fail_probe(p, PROBE_UNFIT,
-		    "this member would speak no TLS; add an https:// URL to its --listen-peer-urls");
-	if (p->endpoint.kind == ENDPOINT_PLAIN && p->tls != NULL && !p->plan->allows_plain)
+		    "this member would speak no TLS; give it --peer-cert-file or --peer-auto-tls");
+	if (p->endpoint.kind == ENDPOINT_PLAIN && p->tls != NULL &&
+	    !peer_routes_follow_schemes(p->plan->conf))
 		return fail_probe(p, PROBE_UNFIT,
-		    "this member would speak only TLS there; give all members an https:// peer URL, or this "
-		    "one an "
-		    "http:// URL too");
+		    "this member would speak only TLS there; give all members an https:// peer URL");
 	return p->endpoint.kind == ENDPOINT_PLAIN || !p->plan->is_own ||
-	       judge_dialed_certificate(p, tls_call_own_certificate(p->tls));
+	       judge_dialed_certificate(p, tls_call_own_certificate(p->tls, false));
 }
 
 static bool call_addresses(struct probe *p, const struct addresses *found)

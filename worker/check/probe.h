@@ -14,7 +14,8 @@ struct probe_plan {
 	uint64_t cluster_id;
 	struct bytes url;
 	bool is_own; /* it is a URL of this member */
-	bool allows_plain; /* as in struct peer_routes */
+	bool
+	    is_dialed_in_plain; /* the others reach this member without TLS, so they can dial reverse connections */
 };
 
 struct probe_result {

@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "common/random.h"
+#include "common/report/log.h"
 #include "worker/consensus/initial_cluster.h"
 #include "worker/consensus/more_listeners.h"
 #include "worker/consensus/network.h"
@@ -121,6 +122,13 @@ static void protect_network(struct network *n)
 	peer_protect(n->transport, tls_for_peers(c), c->peer_protect == PROTECT_OFFER);
 }
 
+/* Connections between nodes last for ever, so one whose certificate has been revoked would never be checked again. */
+static void on_new_crl(void *arg)
+{
+	log_info("[peer] tls_crl has changed, so all connections with other nodes are renewed");
+	protect_network(arg);
+}
+
 static void read_listed_members(struct network *n)
 {
 	struct initial_cluster initial;
@@ -138,11 +146,15 @@ void network_open(struct network *n, struct worker *w, int listener)
 
 	o.seed = random_secret();
 	o.source = address_of_ip(w->conf->peer_source);
+	o.is_plain = conf_is_peer_listen_plain(w->conf);
+	o.reverses = w->conf->etcd_peer_urls[0] != '\0';
+	o.rejection_note = w->conf->etcd_process ? " (rejected connection on peer endpoint)" : NULL;
 	n->worker = w;
 	read_listed_members(n);
 	n->transport = peer_open(w->loop, listener, &o, &network_events, n);
 	n->more_listeners = more_listeners_open(w->loop, w->conf, n->transport);
 	protect_network(n);
+	crl_watch_start(&n->crl_watch, w->loop, w->conf->peer_tls_crl, on_new_crl, n);
 	handshakes_count(w->metrics->peer_tls_handshakes_total, w->metrics->peer_tls_failures_total);
 }
 

@@ -1,6 +1,7 @@
 #ifndef WORKER_CONSENSUS_NETWORK_H
 #define WORKER_CONSENSUS_NETWORK_H
 
+#include "worker/consensus/crl_watch.h"
 #include "worker/raft/config.h"
 #include "worker/replica/replica.h"
 #include "worker/worker.h"
@@ -11,6 +12,7 @@ struct network {
 	struct worker *worker;
 	struct transport *transport;
 	struct more_listeners *more_listeners;
+	struct crl_watch crl_watch;
 	struct replica *replica; /* set by the owner, before the first event */
 	/* Likewise: the members while the node has no cluster; may be NULL. */
 	const struct raft_config *initial;

@@ -5,21 +5,26 @@
 #include "common/ipc/member.h"
 #include "common/net/addr.h"
 
-static bool has_plain_listener(const struct conf *c)
+bool peer_routes_follow_schemes(const struct conf *c)
 {
-	return c->peer_tls_by_address && c->peer_protect == PROTECT_AUTO &&
-	       endpoint_count(c->etcd_more_peer_listen, false) >
-		   endpoint_count(c->etcd_more_peer_listen, true);
+	return c->peer_tls_by_address && c->peer_protect == PROTECT_AUTO;
 }
 
-static bool may_speak_plain(const struct conf *c, const struct raft_member *m)
+/* Does the member have a URL of this kind? With an empty address, any counts. */
+static bool has_peer_url(const struct raft_member *m, enum endpoint_kind kind, struct bytes address)
 {
 	struct endpoint e;
 
 	for (struct bytes rest = m->listing.peer_urls, url; member_urls_next(&rest, &url);)
-		if (endpoint_parse_url(url, &e) && e.kind == ENDPOINT_TLS)
-			return false;
-	return raft_member_has_urls(m) && has_plain_listener(c);
+		if (endpoint_parse_url(url, &e) && e.kind == kind &&
+		    (address.size == 0 || bytes_equal(e.bare, address)))
+			return true;
+	return false;
+}
+
+bool peer_routes_have_plain_url(const struct raft_member *m)
+{
+	return has_peer_url(m, ENDPOINT_PLAIN, (struct bytes){ 0 });
 }
 
 static bool has_peer_route(const struct peer_routes *routes, struct bytes address)
@@ -42,11 +47,13 @@ size_t peer_routes_of(const struct conf *c, const struct raft_member *m, struct 
 	struct endpoint e;
 
 	out->count = 0;
-	out->allows_plain = may_speak_plain(c, m);
 	add_peer_route(out, m->peer);
 	for (struct bytes rest = m->listing.peer_urls, url; member_urls_next(&rest, &url);)
 		if (endpoint_parse_url(url, &e))
 			add_peer_route(out, e.bare);
+	for (size_t i = 0; i < out->count; i++)
+		out->allows_plain[i] = peer_routes_follow_schemes(c) &&
+				       has_peer_url(m, ENDPOINT_PLAIN, bytes_text(out->list[i]));
 	return out->count;
 }
 
@@ -66,8 +73,11 @@ bool peer_routes_need_plain(const struct conf *c, const struct raft_config *conf
 {
 	struct raft_member m;
 
-	for (size_t i = 0; config != NULL && i < config->count; i++)
-		if (raft_config_find(config, config->members[i], &m) && may_speak_plain(c, &m))
+	if (conf_is_peer_listen_plain(c))
+		return true;
+	for (size_t i = 0; peer_routes_follow_schemes(c) && config != NULL && i < config->count; i++)
+		if (raft_config_find(config, config->members[i], &m) && raft_member_has_urls(&m) &&
+		    !has_peer_url(&m, ENDPOINT_TLS, (struct bytes){ 0 }))
 			return true;
 	return false;
 }

@@ -103,14 +103,15 @@ static bool names_caller(struct x509_st *certificate, const char *from)
 static bool is_certified(
     const struct roster *r, const struct conf *c, struct bytes id, const struct peer_evidence *e)
 {
-	if (tls_names_any(e->certificate, c->peer_tls_names))
+	if (c->peer_tls_self_signed || tls_names_any(e->certificate, c->peer_tls_names))
 		return true;
 	if (!c->peer_tls_by_address)
 		return has_known_name(r, e->certificate, id);
 	if (e->dialed != NULL)
 		return names_host_of(e->certificate, bytes_text(e->route));
-	return c->peer_tls_any_caller || !tls_names_some_host(e->certificate) ||
-	       names_caller(e->certificate, e->from) || names_known_host(r, c, e->certificate);
+	return c->peer_tls_any_caller || c->peer_tls_anonymous_callers ||
+	       !tls_names_some_host(e->certificate) || names_caller(e->certificate, e->from) ||
+	       names_known_host(r, c, e->certificate);
 }
 
 /* Where a certificate vouches for a name, the name must stay with its incarnation. A node with a new name at an address that

@@ -145,13 +145,14 @@ static const struct peer_events caller_events = {
 static void take_calls(struct spare_call *c)
 {
 	const struct conf *conf = c->q->conf;
-	const struct peer_options o = peer_options_preset();
+	struct peer_options o = peer_options_preset();
 	int listener = fcntl(c->q->listener, F_DUPFD_CLOEXEC, 0);
 	struct more_listeners *more;
 	struct transport *t;
 
 	if (listener == -1)
 		fatal(EX_OSERR, "cannot listen for the leader");
+	o.is_plain = conf_is_peer_listen_plain(conf);
 	t = peer_open(c->loop, listener, &o, &caller_events, c);
 	more = more_listeners_open(c->loop, conf, t);
 	peer_protect(t, tls_for_peers(conf), conf->peer_protect == PROTECT_OFFER);

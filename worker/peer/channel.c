@@ -26,6 +26,7 @@ struct channel {
 	struct handshake *handshake; /* NULL outside PHASE_HANDSHAKE */
 	struct channel_options options;
 	bool dialed, connected, timed_out;
+	bool far_requires_tls;
 	enum phase phase;
 	struct frame_reader reader;
 	struct send_queues send_queues;
@@ -130,7 +131,8 @@ static void refuse_with_magic(struct channel *c, const char *magic, const char *
 /* `first` is what has arrived in place of the magic. */
 static void refuse_protocol(struct channel *c, struct bytes first)
 {
-	if (c->dialed && memcmp(first.data, FRAME_MAGIC_TLS, first.size) == 0)
+	c->far_requires_tls = c->dialed && memcmp(first.data, FRAME_MAGIC_TLS, first.size) == 0;
+	if (c->far_requires_tls)
 		channel_fail(c, "the other side requires TLS: this node needs the cluster's [peer] "
 				"secret_file or a tls_certificate");
 	else if (c->options.tls == NULL && tls_stream_begins(first.data[0]))
@@ -337,6 +339,13 @@ void channel_greet(struct channel *c, const struct peer_hello *hello)
 	channel_flush(c);
 }
 
+void channel_hand_over(struct channel *c, const struct channel_events *events, void *arg)
+{
+	c->events = events;
+	c->arg = arg;
+	c->reader.hello_only = events->frame == NULL;
+}
+
 static struct channel *new_channel(struct loop *l, int fd, const struct address *far,
     const struct channel_options *o, const struct channel_events *events, void *arg)
 {
@@ -346,9 +355,7 @@ static struct channel *new_channel(struct loop *l, int fd, const struct address 
 	c->loop = l;
 	c->options = *o;
 	tls_ref(o->tls);
-	c->events = events;
-	c->arg = arg;
-	c->reader.hello_only = events->frame == NULL;
+	channel_hand_over(c, events, arg);
 	snprintf(c->far, sizeof(c->far), "%s", address_text(&far->storage, far->size, text));
 	c->timer = loop_timer_new(l, on_channel_timer, c);
 	loop_timer_set(c->timer, instant_add(loop_now(l), o->timeout));
@@ -414,9 +421,9 @@ bool channel_was_connected(const struct channel *c)
 	return c->connected;
 }
 
-bool channel_timed_out(const struct channel *c)
+bool channel_failed_over_tls(const struct channel *c)
 {
-	return c->timed_out;
+	return c->connected && !c->timed_out && (c->options.tls != NULL || c->far_requires_tls);
 }
 
 bool channel_is_protected(const struct channel *c)

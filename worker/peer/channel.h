@@ -44,6 +44,8 @@ struct channel *channel_accepted(
     struct loop *l, int fd, const struct channel_options *o, const struct channel_events *events, void *arg);
 struct channel *channel_dial(struct loop *l, const struct address *to, const struct channel_options *o,
     const struct channel_events *events, void *arg);
+/* Gives the channel another owner. Also from within the event `hello`. */
+void channel_hand_over(struct channel *c, const struct channel_events *events, void *arg);
 /* Closes at once and without events. Unsent frames are lost. Accepts NULL. */
 void channel_close(struct channel *c);
 
@@ -70,8 +72,8 @@ void channel_fail(struct channel *c, const char *format, ...) __attribute__((for
 const char *channel_reason(const struct channel *c);
 /* Has anything accepted the connection, whatever came of it? */
 bool channel_was_connected(const struct channel *c);
-/* Has the connection ended because its time was over? */
-bool channel_timed_out(const struct channel *c);
+/* For a connection that has ended without an accepted hello: was it made, and has either end wanted TLS? Not if its time was over. */
+bool channel_failed_over_tls(const struct channel *c);
 /* Is a TLS handshake complete? */
 bool channel_is_protected(const struct channel *c);
 /* The far end's verified certificate, or NULL; after its hello. Valid until channel_close(). */

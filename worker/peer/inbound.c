@@ -56,6 +56,37 @@ static void nudge_outbound(struct peer *p, const struct peer_hello *hello)
 	}
 }
 
+static void admit_inbound(struct inbound *g, const struct peer_hello *hello)
+{
+	struct peer *p = g->peer;
+
+	/* Report the end of the old connection before the new hello. Otherwise the replica would take it for the end
+	 * of the new connection. */
+	g->node = peer_node_learn(p, hello);
+	if (g->node->inbound != NULL)
+		replace_inbound(p, g->node);
+	g->node->inbound = g;
+	log_debug("node %s connected from %s incarnation=%016" PRIx64, g->name, channel_far(g->channel),
+	    hello->incarnation);
+	p->events->hello(p->arg, hello, NULL);
+	nudge_outbound(p, hello);
+}
+
+static void pass_to_outbound(struct inbound *g, const struct peer_hello *hello, struct peer_hello *reply)
+{
+	struct outbound *l = outbound_find_shut_out(g->peer, hello);
+
+	if (l == NULL) {
+		channel_fail(g->channel, "no reverse connection is needed");
+		return;
+	}
+	reply->dialed = bytes_text(l->address);
+	channel_greet(g->channel, reply);
+	outbound_take_reverse(l, g->channel, hello, g->outdated);
+	g->channel = NULL;
+	free_inbound(g);
+}
+
 static void on_inbound_hello(void *arg, struct channel *c, const struct peer_hello *hello)
 {
 	struct inbound *g = arg;
@@ -64,24 +95,18 @@ static void on_inbound_hello(void *arg, struct channel *c, const struct peer_hel
 	enum hello_verdict v = peer_node_judge(p, hello, c, NULL, &reply);
 
 	g->name = bytes_dup_text(hello->id);
+	if (v == HELLO_WELCOME && hello->reversed) {
+		pass_to_outbound(g, hello, &reply);
+		return;
+	}
 	if (v == HELLO_WELCOME || hello_verdict_shared(v))
 		channel_greet(c, &reply);
 	if (v == HELLO_FOREIGN)
 		p->events->other_cluster(p->arg, hello, NULL);
-	if (v != HELLO_WELCOME) {
+	if (v == HELLO_WELCOME)
+		admit_inbound(g, hello);
+	else
 		channel_fail(c, "refused");
-		return;
-	}
-	/* Report the end of the old connection before the new hello. Otherwise the replica would take it for the end
-	 * of the new connection. */
-	g->node = peer_node_learn(p, hello);
-	if (g->node->inbound != NULL)
-		replace_inbound(p, g->node);
-	g->node->inbound = g;
-	log_debug(
-	    "node %s connected from %s incarnation=%016" PRIx64, g->name, channel_far(c), hello->incarnation);
-	p->events->hello(p->arg, hello, NULL);
-	nudge_outbound(p, hello);
 }
 
 static void on_inbound_frame(void *arg, struct channel *c, struct bytes frame)
@@ -97,14 +122,16 @@ static void on_inbound_over(void *arg, struct channel *c)
 	struct inbound *g = arg;
 	struct peer *p = g->peer;
 	struct peer_node *n = g->node;
+	const char *note = channel_failed_over_tls(c) ? p->options.rejection_note : NULL;
 
 	if (n != NULL) {
 		log_debug("node %s from %s is gone: %s", g->name, channel_far(c), channel_reason(c));
 		n->inbound = NULL;
+		outbound_expect_call(n->outbound);
 		p->events->lost(p->arg, n->incarnation);
 	} else if (g->name == NULL && log_limit_allows(&p->refusals, loop_now(p->loop), LOG_LIMIT_REFUSALS))
-		log_info("a connection from %s to the peer port ended without a hello: %s", channel_far(c),
-		    channel_reason(c));
+		log_info("a connection from %s to the peer port ended without a hello: %s%s", channel_far(c),
+		    channel_reason(c), note != NULL ? note : "");
 	free_inbound(g);
 }
 
@@ -113,6 +140,56 @@ static const struct channel_events accepted_events = {
 	.frame = on_inbound_frame,
 	.over = on_inbound_over,
 };
+
+static struct inbound *new_inbound(struct peer *p)
+{
+	struct inbound *g = xcalloc(1, sizeof(*g));
+
+	g->peer = p;
+	TAILQ_INSERT_TAIL(&p->inbound, g, entry);
+	p->inbound_count++;
+	return g;
+}
+
+static void on_reverse_connected(void *arg, struct channel *c)
+{
+	const struct inbound *g = arg;
+	struct peer_hello hello = g->peer->hello;
+
+	hello.reversed = 1;
+	channel_greet(c, &hello);
+}
+
+/* The far end is judged as on the connection that this node sends on. */
+static void on_reverse_hello(void *arg, struct channel *c, const struct peer_hello *hello)
+{
+	struct inbound *g = arg;
+	const struct peer_node *n = peer_node_find(g->peer, g->dialed);
+	struct peer_hello unsaid;
+
+	if (hello->incarnation == g->dialed && n != NULL && n->outbound != NULL &&
+	    peer_node_judge(g->peer, hello, c, n->outbound, &unsaid) == HELLO_WELCOME)
+		admit_inbound(g, hello);
+	else
+		channel_fail(c, "refused");
+}
+
+static const struct channel_events reverse_events = {
+	.connected = on_reverse_connected,
+	.hello = on_reverse_hello,
+	.frame = on_inbound_frame,
+	.over = on_inbound_over,
+};
+
+void inbound_dial_reverse(
+    const struct peer_node *n, const struct address *to, const struct channel_options *o)
+{
+	struct inbound *g = new_inbound(n->outbound->peer);
+
+	g->dialed = n->incarnation;
+	g->name = xstrdup(n->outbound->name);
+	g->channel = channel_dial(g->peer->loop, to, o, &reverse_events, g);
+}
 
 /* Chooses a connection to close when there are too many: the oldest without an accepted hello, or else the oldest
  * from a node that this node has not reached by dialing. Anybody can send a hello, so an accepted one proves little.
@@ -156,10 +233,7 @@ static void add_inbound(const struct peer_listener *l, int fd)
 		close(fd);
 		return;
 	}
-	g = xcalloc(1, sizeof(*g));
-	g->peer = p;
-	TAILQ_INSERT_TAIL(&p->inbound, g, entry);
-	p->inbound_count++;
+	g = new_inbound(p);
 	o.accepts_plain |= l->is_plain && p->events->needs_plain(p->arg);
 	g->channel = channel_accepted(p->loop, fd, &o, &accepted_events, g);
 }
@@ -232,7 +306,7 @@ void inbound_dismiss(struct peer *p, const char *why)
 	struct inbound *g;
 
 	TAILQ_FOREACH (g, &p->inbound, entry) {
-		if (g->node != NULL)
+		if (g->node != NULL || g->dialed != 0)
 			channel_fail(g->channel, "%s", why);
 	}
 }

@@ -1,8 +1,10 @@
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/report/log.h"
+#include "worker/peer/inbound.h"
 #include "worker/peer/outbound.h"
 #include "worker/peer/peer_node.h"
 
@@ -63,7 +65,11 @@ static void say_connected(struct outbound *l, const struct peer_hello *hello)
 	if (l->tls_problem != NULL && log_limit_allows(&l->changes, l->up_since, LOG_LIMIT_CHANGES))
 		log_warnx("the connection to node %s at %s is in plain text: %s", l->name, l->route,
 		    l->tls_problem);
-	if (again)
+	if (l->reversed && log_limit_allows(&l->changes, l->up_since, LOG_LIMIT_CHANGES))
+		log_warnx(
+		    "calls to node %s at %s fail over TLS, so this node sends on a connection from that one",
+		    l->name, l->address);
+	else if (again)
 		log_debug("connected to node %s at %s again", l->name, l->route);
 	else if (log_limit_allows(&l->changes, l->up_since, LOG_LIMIT_CHANGES))
 		log_info("connected to node %s at %s incarnation=%016" PRIx64 " start=%" PRIu64, l->name,
@@ -91,6 +97,38 @@ static void replace_outbound(struct peer *p, struct peer_node *n)
 	p->events->unreachable(p->arg, n->incarnation);
 }
 
+static bool needs_reverse(const struct outbound *l)
+{
+	return l->peer->options.reverses && l->node != NULL && l->far_reverses && !l->reversed &&
+	       l->node->inbound == NULL;
+}
+
+/* The other node dials at once if it can, and this pause is long enough for that. */
+void outbound_expect_call(struct outbound *l)
+{
+	if (l != NULL && needs_reverse(l))
+		loop_timer_set(l->again, instant_add(loop_now(l->peer->loop),
+					     (struct span){ l->peer->options.retry_most.ns / 4 }));
+}
+
+static void go_up(struct outbound *l, const struct peer_hello *hello)
+{
+	struct peer *p = l->peer;
+	const struct bytes dialed = bytes_text(l->address);
+
+	l->node = peer_node_learn(p, hello);
+	if (l->node->outbound != NULL)
+		replace_outbound(p, l->node);
+	l->node->outbound = l;
+	l->node->reached = true;
+	l->up_since = loop_now(p->loop);
+	l->far_reverses = hello->reverses;
+	memset(l->failed_over_tls, 0, sizeof(l->failed_over_tls));
+	say_connected(l, hello);
+	outbound_expect_call(l);
+	p->events->hello(p->arg, hello, &dialed);
+}
+
 static void on_outbound_hello(void *arg, struct channel *c, const struct peer_hello *hello)
 {
 	struct outbound *l = arg;
@@ -112,18 +150,11 @@ static void on_outbound_hello(void *arg, struct channel *c, const struct peer_he
 		channel_fail(c, "refused");
 		return;
 	}
-	l->node = peer_node_learn(p, hello);
-	if (l->node->outbound != NULL)
-		replace_outbound(p, l->node);
-	l->node->outbound = l;
-	l->node->reached = true;
-	l->up_since = loop_now(p->loop);
 	/* This address works, so try it first next time. */
 	l->next = (l->next + l->addresses.count - 1) % l->addresses.count;
 	free(l->complaints[l->route_number]);
 	l->complaints[l->route_number] = NULL;
-	say_connected(l, hello);
-	p->events->hello(p->arg, hello, &dialed);
+	go_up(l, hello);
 }
 
 static void go_down(struct outbound *l)
@@ -144,14 +175,19 @@ static void go_down(struct outbound *l)
 	p->events->unreachable(p->arg, n->incarnation);
 }
 
+static bool has_failed_over_tls(const struct outbound *l)
+{
+	return l->node == NULL && !l->removed && !l->retired && channel_failed_over_tls(l->channel);
+}
+
 /* Has this attempt failed with TLS, which is optional? A node that is only slow gets another try with TLS. A certificate need
  * not name the host of a plain route, so a refusal there is such a failure. */
 static bool may_fall_back(const struct outbound *l)
 {
 	const bool is_optional = l->allows_plain || (l->peer->channel.accepts_plain && !l->refused);
 
-	return is_optional && l->tls_problem == NULL && l->node == NULL && !l->removed && !l->retired &&
-	       channel_was_connected(l->channel) && !channel_timed_out(l->channel);
+	return is_optional && l->peer->channel.tls != NULL && l->tls_problem == NULL &&
+	       has_failed_over_tls(l);
 }
 
 static void open_channel(struct outbound *l);
@@ -166,6 +202,7 @@ static void on_outbound_over(void *arg, struct channel *c)
 		open_channel(l);
 		return;
 	}
+	l->failed_over_tls[l->route_number] = !l->refused && has_failed_over_tls(l);
 	if (l->node != NULL)
 		go_down(l);
 	else if (!l->removed && !l->refused && !l->retired)
@@ -186,13 +223,20 @@ static const struct channel_events dialed_events = {
 	.over = on_outbound_over,
 };
 
-static void open_channel(struct outbound *l)
+static struct channel_options choose_channel_options(const struct outbound *l)
 {
 	struct channel_options o = l->peer->channel;
 
 	if (l->tls_problem != NULL)
 		o.tls = NULL;
-	l->greeted = l->refused = l->retired = l->outdated = false;
+	return o;
+}
+
+static void open_channel(struct outbound *l)
+{
+	const struct channel_options o = choose_channel_options(l);
+
+	l->greeted = l->refused = l->retired = l->outdated = l->reversed = false;
 	l->channel = channel_dial(l->peer->loop, &l->to, &o, &dialed_events, l);
 }
 
@@ -229,18 +273,27 @@ static bool is_twin(const struct outbound *l)
 }
 
 /* Asks for the routes each time, because they may change while the address stays. */
-static void take_next_route(struct outbound *l)
+static void ask_routes(const struct outbound *l, struct peer_routes *out)
 {
 	const struct peer *p = l->peer;
+
+	if (p->events->routes != NULL && p->events->routes(p->arg, bytes_text(l->address), out))
+		return;
+	out->count = 1;
+	out->allows_plain[0] = false;
+	snprintf(out->list[0], sizeof(out->list[0]), "%s", l->address);
+}
+
+static void take_next_route(struct outbound *l)
+{
 	struct peer_routes routes;
-	const bool has_routes =
-	    p->events->routes != NULL && p->events->routes(p->arg, bytes_text(l->address), &routes);
 	const char *route;
 
-	l->route_count = has_routes ? routes.count : 1;
+	ask_routes(l, &routes);
+	l->route_count = routes.count;
 	l->route_number = l->route != NULL && l->route_number + 1 < l->route_count ? l->route_number + 1 : 0;
-	l->allows_plain = has_routes && routes.allows_plain;
-	route = has_routes ? routes.list[l->route_number] : l->address;
+	l->allows_plain = routes.allows_plain[l->route_number];
+	route = routes.list[l->route_number];
 	if (l->route != NULL && strcmp(l->route, route) == 0)
 		return;
 	free(l->route);
@@ -263,6 +316,12 @@ static void redial(void *arg)
 {
 	struct outbound *l = arg;
 
+	if (needs_reverse(l)) {
+		const struct channel_options o = choose_channel_options(l);
+
+		inbound_dial_reverse(l->node, &l->to, &o);
+		loop_timer_set(l->again, instant_add(loop_now(l->peer->loop), l->peer->options.retry_most));
+	}
 	if (l->channel != NULL || l->lookup != NULL || !l->peer->spoken)
 		return;
 	if (is_twin(l)) {
@@ -338,4 +397,45 @@ void outbound_renew(struct outbound *l, const char *why)
 		outbound_nudge(l);
 	else if (l->greeted) /* a connection that is still being established will carry the new hello */
 		outbound_retire(l, why);
+}
+
+static bool is_shut_out_at(const struct outbound *l, struct bytes claimed)
+{
+	struct peer_routes routes;
+	bool is_claimed = false, has_failed = false;
+
+	ask_routes(l, &routes);
+	for (size_t i = 0; i < routes.count; i++) {
+		is_claimed |= bytes_equal(bytes_text(routes.list[i]), claimed);
+		has_failed |= l->failed_over_tls[i];
+	}
+	return is_claimed && has_failed;
+}
+
+struct outbound *outbound_find_shut_out(struct peer *p, const struct peer_hello *hello)
+{
+	struct outbound *l;
+
+	TAILQ_FOREACH (l, &p->outbound, entry) {
+		if (p->options.reverses && !l->removed && is_shut_out_at(l, hello->peer))
+			return l;
+	}
+	return NULL;
+}
+
+void outbound_take_reverse(
+    struct outbound *l, struct channel *c, const struct peer_hello *hello, bool outdated)
+{
+	lookup_forget(l->lookup);
+	l->lookup = NULL;
+	free(l->tls_problem);
+	l->tls_problem = NULL;
+	channel_close(l->channel);
+	l->channel = c;
+	channel_hand_over(c, &dialed_events, l);
+	l->greeted = l->reversed = true;
+	l->refused = l->retired = false;
+	l->outdated = outdated;
+	l->incarnation = hello->incarnation;
+	go_up(l, hello);
 }

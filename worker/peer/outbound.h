@@ -12,11 +12,14 @@ struct outbound {
 	char *route; /* the one that is being dialed; NULL before the first */
 	size_t route_number, route_count;
 	bool allows_plain; /* as in struct peer_routes */
+	bool failed_over_tls[PEER_ROUTES_MOST]; /* the last attempt on each route */
 	struct addresses addresses; /* the result of the last lookup of that route */
 	size_t next; /* index of the address to dial next */
 	struct address to; /* the one that was dialed last */
 	struct lookup *lookup; /* NULL: no lookup is in progress */
 	struct channel *channel; /* NULL: not connected */
+	bool reversed; /* the other node has dialed it */
+	bool far_reverses; /* as the hello on it says */
 	bool greeted; /* this node has said hello on it */
 	bool refused; /* this node refused the other one, and has logged that */
 	bool retired; /* outbound_retire() has ended the connection */
@@ -28,7 +31,7 @@ struct outbound {
 	char *name; /* the id of that node, for the log; NULL: none */
 	struct instant up_since;
 	struct span retry; /* the next pause before dialing */
-	struct loop_timer *again; /* dials when the pause is over */
+	struct loop_timer *again; /* dials when the pause is over; while connected, a reverse connection */
 	struct log_limit changes; /* limits log lines about this address */
 	char *lost; /* why the last connection ended; NULL: it was logged, or the node is back */
 	uint64_t start; /* the start number in its last hello */
@@ -47,5 +50,13 @@ void outbound_nudge(struct outbound *l);
 void outbound_retire(struct outbound *l, const char *why);
 /* Ends a connection that has carried an outdated hello, and dials again. `why` is for the log. */
 void outbound_renew(struct outbound *l, const char *why);
+
+/* The address for which a caller with this hello may offer a reverse connection, or NULL. */
+struct outbound *outbound_find_shut_out(struct peer *p, const struct peer_hello *hello);
+/* Takes over that connection, on which this node has accepted the hello and answered it. */
+void outbound_take_reverse(
+    struct outbound *l, struct channel *c, const struct peer_hello *hello, bool outdated);
+/* Dials a reverse connection soon, unless the other node has dialed this one by then. Accepts NULL. */
+void outbound_expect_call(struct outbound *l);
 
 #endif

@@ -39,6 +39,7 @@ static void set_hello(struct transport *t, const struct peer_hello *hello)
 	/* The hello borrows from the copy, not from the caller's memory. */
 	r = reader_of(buf_bytes(&p->hello_bytes));
 	peer_hello_get(&r, &p->hello);
+	p->hello.reverses = p->options.reverses;
 	p->spoken = true;
 	if (first)
 		inbound_welcome(p);
@@ -253,7 +254,7 @@ struct transport *peer_open(
 	TAILQ_INIT(&p->outbound);
 	TAILQ_INIT(&p->nodes);
 	inbound_open(p);
-	inbound_listen(p, listener, false);
+	inbound_listen(p, listener, o->is_plain);
 	return &p->transport;
 }
 

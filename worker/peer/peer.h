@@ -16,6 +16,10 @@
  * for the reasons in hello.h, and closes a connection at the first invalid byte. It dials again when a dialed
  * connection ends.
  *
+ * While certificates or schemes are changed node by node, TLS may let only one of two nodes dial the other. That one then dials a
+ * second, reverse connection, on which it receives. The other node takes it in place of a dialed one, but only for an address
+ * at which its own calls are accepted and then fail over TLS. The events do not tell the two kinds apart.
+ *
  * Everything happens on the loop's thread. The functions of struct transport never call back: if set_hello() or
  * set_peers() ends a connection, the event comes in a later turn. Frames sent during a turn leave at its end, after
  * the calls of loop_at_turn_end().
@@ -35,15 +39,16 @@ struct peer_evidence {
 #define PEER_ROUTE_BYTES 272
 struct peer_routes {
 	char list[PEER_ROUTES_MOST][PEER_ROUTE_BYTES];
+	/* Dial this route in plain text where TLS has just failed. */
+	bool allows_plain[PEER_ROUTES_MOST];
 	size_t count;
-	bool allows_plain; /* dial in plain text where TLS has just failed */
 };
 
 struct peer_events {
 	/* Fills `out` with the routes to an address of set_peers(). False, or NULL: the address is its only route. All other events
 	 * name that address, whichever route was taken. */
 	bool (*routes)(void *arg, struct bytes address, struct peer_routes *out);
-	/* Must a plain listener of peer_add_listener() accept plain text now, although this node has TLS? */
+	/* Must a plain listener accept plain text now, although this node has TLS? */
 	bool (*needs_plain)(void *arg);
 	/* Is the node who its hello says? Returns HELLO_WELCOME or the reason for a refusal. Comes before any other event
 	 * about that hello. */
@@ -75,6 +80,10 @@ struct peer_options {
 	struct span retry_least, retry_most; /* the pause before dialing again: doubles, +-20 % */
 	size_t queue_bytes_max; /* the limit of each queue of a connection */
 	uint64_t seed; /* for the random part of the pauses */
+	bool is_plain; /* the first listener is a plain one */
+	bool reverses; /* dial and take reverse connections */
+	const char
+	    *rejection_note; /* follows the log line about a caller that has failed over TLS; may be NULL */
 	struct address
 	    source; /* dial from this address where that is possible; of size 0: the kernel chooses */
 };

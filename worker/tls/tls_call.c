@@ -1,18 +1,20 @@
 #include "worker/tls/tls_call.h"
 
+#include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 #include <stdlib.h>
 
 struct tls_call {
 	SSL *ssl;
+	bool is_refused;
 };
 
 struct tls_call *tls_call_open(struct tls *t, int fd, char *problem)
 {
-	struct tls_call *c = xmalloc(sizeof(*c));
+	struct tls_call *c = xcalloc(1, sizeof(*c));
 
-	c->ssl = tls_connection(t);
+	c->ssl = tls_dialed_connection(t);
 	if (SSL_set_min_proto_version(c->ssl, TLS1_2_VERSION) == 1 && SSL_set_fd(c->ssl, fd) == 1 &&
 	    SSL_connect(c->ssl) == 1)
 		return c;
@@ -34,7 +36,17 @@ ssize_t tls_call_send(struct tls_call *c, struct bytes data)
 
 ssize_t tls_call_receive(struct tls_call *c, void *to, size_t size)
 {
-	return SSL_read(c->ssl, to, (int)size);
+	const int n = SSL_read(c->ssl, to, (int)size);
+	const int reason = ERR_GET_REASON(ERR_peek_error());
+
+	c->is_refused =
+	    n <= 0 && reason >= SSL_AD_REASON_OFFSET && reason <= SSL_AD_REASON_OFFSET + UINT8_MAX;
+	return n;
+}
+
+bool tls_call_is_refused(const struct tls_call *c)
+{
+	return c->is_refused;
 }
 
 struct x509_st *tls_call_certificate(const struct tls_call *c)
@@ -42,9 +54,9 @@ struct x509_st *tls_call_certificate(const struct tls_call *c)
 	return SSL_get0_peer_certificate(c->ssl);
 }
 
-struct x509_st *tls_call_own_certificate(struct tls *t)
+struct x509_st *tls_call_own_certificate(struct tls *t, bool dials)
 {
-	SSL *ssl = tls_connection(t);
+	SSL *ssl = dials ? tls_dialed_connection(t) : tls_connection(t);
 	X509 *own = SSL_CTX_get0_certificate(SSL_get_SSL_CTX(ssl));
 
 	SSL_free(ssl);

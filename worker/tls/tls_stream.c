@@ -342,7 +342,7 @@ struct byte_stream *tls_stream_new(struct byte_stream *socket, struct tls *tls, 
 	t->stream = (struct byte_stream){ &tls_ops, socket->fd };
 	t->socket = socket;
 	t->tls = tls_ref(tls);
-	t->ssl = tls_connection(tls);
+	t->ssl = dials ? tls_dialed_connection(tls) : tls_connection(tls);
 	SSL_set_bio(t->ssl, bio, bio);
 	if (dials)
 		SSL_set_connect_state(t->ssl);
