@@ -127,6 +127,7 @@ void permit_readable(const struct permit *p, const struct kv_watch *watch, struc
 struct txn_permit {
 	const struct permit *permit;
 	bool whole;
+	bool is_deferred; /* a step has KV_IF_PUBLIC, and judges its caller itself */
 };
 
 /* Does the result of this writing step tell something about the key? */
@@ -163,8 +164,7 @@ static enum err permit_events(const struct permit *p, const struct kv_step *s)
 
 static enum err permit_part(void *arg, const struct txn_part *part)
 {
-	const struct txn_permit *t = arg;
-	const struct coverage *writes = t->permit->limited->writes;
+	struct txn_permit *t = arg;
 
 	if (part->access == ACCESS_NONE)
 		return ERR_OK;
@@ -176,10 +176,10 @@ static enum err permit_part(void *arg, const struct txn_part *part)
 	case SUBJECT_EVENTS:
 		return permit_events(t->permit, part->step);
 	case SUBJECT_LEASES: /* the step itself asks who owns the lease */
-		return writes[REALM_KEYS].count + writes[REALM_LOCKS].count > 0 ||
-			       principal_is_etcd_user(t->permit->limited)
-			   ? ERR_OK
-			   : deny(t->permit, "a grant to write");
+		if ((part->step->options & KV_IF_PUBLIC) == 0)
+			return permit_leases(t->permit);
+		t->is_deferred = true;
+		return ERR_OK;
 	case SUBJECT_CLUSTER:
 		if (part->step->kind == STEP_COMPACT && principal_is_etcd_user(t->permit->limited))
 			return ERR_OK;
@@ -190,11 +190,11 @@ static enum err permit_part(void *arg, const struct txn_part *part)
 
 enum err permit_txn(const struct permit *p, struct bytes txn, bool whole)
 {
-	enum err e =
-	    p->limited == NULL ? ERR_OK : txn_walk(txn, permit_part, &(struct txn_permit){ p, whole });
+	struct txn_permit t = { .permit = p, .whole = whole };
+	enum err e = p->limited == NULL ? ERR_OK : txn_walk(txn, permit_part, &t);
 
 	/* Even an empty txn tells the revision. */
-	return e != ERR_OK ? e : permit_status(p);
+	return e != ERR_OK || t.is_deferred ? e : permit_status(p);
 }
 
 enum err permit_admin(const struct permit *p)
@@ -207,6 +207,16 @@ enum err permit_status(const struct permit *p)
 	return p->limited == NULL || p->limited->is.number != 0 || p->limited->is.grants.size > 0
 		   ? ERR_OK
 		   : deny(p, "a principal");
+}
+
+enum err permit_leases(const struct permit *p)
+{
+	const struct principal *caller = p->limited;
+
+	return caller == NULL || principal_is_etcd_user(caller) ||
+		       caller->writes[REALM_KEYS].count + caller->writes[REALM_LOCKS].count > 0
+		   ? ERR_OK
+		   : deny(p, "a grant to write");
 }
 
 enum err permit_lease(const struct permit *p, uint64_t owner)

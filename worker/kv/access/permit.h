@@ -33,6 +33,8 @@ void permit_readable(const struct permit *p, const struct kv_watch *watch, struc
 enum err permit_admin(const struct permit *p);
 /* The status is for every principal, but for the anonymous one only if it has a grant. */
 enum err permit_status(const struct permit *p);
+/* May it use leases at all? permit_txn() leaves this to a step with KV_IF_PUBLIC. */
+enum err permit_leases(const struct permit *p);
 enum err permit_lease(const struct permit *p, uint64_t owner);
 /* `hidden` counts the keys of a lease for which the caller has no right. */
 enum err permit_lease_keys(const struct permit *p, uint64_t hidden);

@@ -30,7 +30,8 @@ static bool require_lease_of_step(struct run *r, const struct kv_step *s, struct
 {
 	if ((s->options & KV_SESSION) != 0 && !session_is_alive(r, s->lease, lease))
 		return run_ok(r, ERR_NO_LEASE);
-	return lease_require(r, s->lease, lease);
+	return lease_require(r, s->lease, lease) &&
+	       run_ok(r, lease_permit_step(r->kv->principals, &r->permit, s, lease));
 }
 
 enum err step_renew(struct run *r, const struct kv_step *s)
@@ -100,9 +101,9 @@ enum err step_get_lease(struct run *r, const struct kv_step *s, struct kv_step_r
 	struct row_list list;
 	struct row row;
 
-	if (!lease_require(r, s->lease, &lease))
+	if (!require_lease_of_step(r, s, &lease))
 		return r->error;
-	if (is_user && (s->flags & KV_KEYS_ONLY) != 0) {
+	if ((is_user && (s->flags & KV_KEYS_ONLY) != 0) || (s->options & KV_IF_PUBLIC) != 0) {
 		tell_lease(r, s->lease, &lease);
 		return r->error;
 	}

@@ -27,6 +27,35 @@ bool lease_require(struct run *r, uint64_t id, struct lease_record *out)
 	return out->owner == 0 || run_ok(r, permit_lease(&r->permit, out->owner));
 }
 
+void lease_require_to_attach(struct run *r, const struct kv_step *s)
+{
+	struct lease_record lease;
+	bool is_checked;
+
+	if (!lease_require(r, s->lease, &lease))
+		return;
+	if (r->kv->meta.level >= FEATURE_LEVEL_RENEWALS)
+		is_checked = lease.owner == 0;
+	else
+		is_checked = s->kind == STEP_PUT && principal_is_etcd_user(r->permit.limited);
+	if (is_checked && s->lease != r->checked_lease)
+		run_ok(r, permit_lease_keys(
+			      &r->permit, lease_count_ungranted(r, s->lease, ROW_ATTACHED, RIGHT_WRITE)));
+}
+
+bool lease_is_public(const struct principals *all, const struct lease_record *lease)
+{
+	/* An import from etcd writes its leases and the switch at one index. */
+	return (lease->flags & LEASE_PUBLIC) != 0 ||
+	       (lease->owner == 0 && lease->written <= principals_enforced(all));
+}
+
+enum err lease_permit_step(const struct principals *all, const struct permit *p, const struct kv_step *s,
+    const struct lease_record *lease)
+{
+	return (s->options & KV_IF_PUBLIC) == 0 || lease_is_public(all, lease) ? ERR_OK : permit_leases(p);
+}
+
 /* Counts the rows of a lease in some ranges. It halves those, so that many ranges without rows cost little. */
 static uint64_t count_rows_within(struct run *r, struct row row, const struct range *ranges, size_t count)
 {
@@ -113,5 +142,8 @@ void lease_create(struct run *r, uint64_t id, struct lease_record lease)
 
 void lease_update(struct run *r, uint64_t id, struct lease_record lease)
 {
+	/* The new index would hide that. */
+	if (r->kv->meta.level >= FEATURE_LEVEL_RENEWALS && lease_is_public(r->kv->principals, &lease))
+		lease.flags |= LEASE_PUBLIC;
 	write_lease(r, id, lease, KV_LONG_LEASE_SLACK_MS);
 }

@@ -11,6 +11,15 @@ bool lease_read(struct run *r, uint64_t id, struct lease_record *out);
 bool lease_is_alive(struct run *r, uint64_t id, struct lease_record *out);
 /* The same, but if it is not, the txn fails with ERR_NO_LEASE. It also fails if the caller may not use the lease. */
 bool lease_require(struct run *r, uint64_t id, struct lease_record *out);
+/* The same for a step that attaches a key or a lock. That could keep another from revoking a lease without an owner, so
+ * its caller must be allowed to write all keys that the lease has. */
+void lease_require_to_attach(struct run *r, const struct kv_step *s);
+/* A lease is *public* if it has no owner, and existed when access control was switched on or the state came from etcd. Its client
+ * may have no credential (docs/decisions/0083). */
+bool lease_is_public(const struct principals *all, const struct lease_record *lease);
+/* May the caller take this RENEW or GET_LEASE, which permit_txn() has let pass? Errors: those of permit.h. */
+enum err lease_permit_step(const struct principals *all, const struct permit *p, const struct kv_step *s,
+    const struct lease_record *lease);
 /* Counts the keys (ROW_ATTACHED) or the locks (ROW_CLAIM) of a lease for which the caller has none of these rights. */
 uint64_t lease_count_ungranted(struct run *r, uint64_t lease, enum row_kind kind, unsigned rights);
 

@@ -10,13 +10,8 @@ static struct row key_deadline_row(struct bytes key)
 
 void lifetimes_put(struct run *r, const struct kv_step *s)
 {
-	struct lease_record lease;
-
-	/* Otherwise a user could keep another from revoking a lease, by attaching a key of its own. */
-	if (s->lease != 0 && lease_require(r, s->lease, &lease) &&
-	    principal_is_etcd_user(r->permit.limited) && s->lease != r->checked_lease)
-		run_ok(r, permit_lease_keys(
-			      &r->permit, lease_count_ungranted(r, s->lease, ROW_ATTACHED, RIGHT_WRITE)));
+	if (s->lease != 0)
+		lease_require_to_attach(r, s);
 	r->checked_lease = s->lease;
 	if (s->ttl_ms != 0)
 		row_set_deadline(r, key_deadline_row(s->key), r->time_ms + s->ttl_ms);

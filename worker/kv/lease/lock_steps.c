@@ -93,7 +93,7 @@ enum err step_lock(struct run *r, const struct kv_step *s, struct kv_step_result
 	struct claim_record claim;
 
 	if (s->ttl_ms == 0 || lease_read(r, s->lease, &lease))
-		lease_require(r, s->lease, &lease);
+		lease_require_to_attach(r, s);
 	if (!claim_read(r, claim_row_of(s), &claim)) {
 		make_claim(r, s);
 	} else if (s->wait_ms != 0 || claim.arrival == 0) {

@@ -124,14 +124,15 @@ static bool decode_renewal(struct bytes encoded, struct kv_step *out)
 	return kv_step_get(&reader, out) && reader.left == 0 && out->kind == STEP_RENEW;
 }
 
-static bool may_caller_renew(
-    const struct renewal_context *c, struct bytes credential, struct bytes txn, uint64_t owner)
+static bool may_caller_renew(const struct renewal_context *c, struct bytes credential, struct bytes txn,
+    const struct kv_step *s, const struct lease_record *lease)
 {
 	struct buf needs = { 0 };
 	struct permit permit;
 	bool may = permit_for_credential(c->principals, credential, &needs, &permit) == ERR_OK &&
 		   permit_txn(&permit, txn, false) == ERR_OK &&
-		   (owner == 0 || permit_lease(&permit, owner) == ERR_OK);
+		   lease_permit_step(c->principals, &permit, s, lease) == ERR_OK &&
+		   (lease->owner == 0 || permit_lease(&permit, lease->owner) == ERR_OK);
 
 	buf_free(&needs);
 	return may && !is_caller_barred(c, credential);
@@ -165,7 +166,7 @@ bool renewal_try(
 	struct kv_step s;
 	bool renewed = decode_renewal(txn, &s) && timers_copy_lease(c->timers, s.lease, &lease) &&
 		       !is_lease_barred(c->barriers, s.lease, &lease) &&
-		       may_caller_renew(c, credential, txn, lease.record.owner) &&
+		       may_caller_renew(c, credential, txn, &s, &lease.record) &&
 		       tell_renewed_lease(&s, &lease, &records) &&
 		       timers_renew(c->timers, s.lease, &lease.record) == ERR_OK;
 

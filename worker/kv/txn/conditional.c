@@ -38,7 +38,7 @@ static enum kv_verdict verdict_on_acquire(struct run *r, const struct kv_step *s
 		return VERDICT_DELAYED;
 	if (!session_is_alive(r, s->lease, &lease))
 		return VERDICT_NO_SESSION;
-	lease_require(r, s->lease, &lease);
+	lease_require_to_attach(r, s);
 	return holder == 0 || holder == s->lease ? VERDICT_PASSED : VERDICT_HELD;
 }
 

@@ -1,0 +1,210 @@
+/*
+ * Who may renew a lease or attach to it, and which passwords end a login (docs/decisions/0083).
+ *
+ * links: worker/kv/ common/crc.c common/mem.c common/buf.c common/wire.c tests/common/mem_table.c
+ *	tests/common/kv_drive.c tests/common/kv_case.c tests/common/kv_leases.c -lxxhash
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+/* cmocka wants these before it. */
+#include <cmocka.h>
+
+#include "tests/common/kv_leases.h"
+#include "worker/kv/access/principals.h"
+#include "worker/kv/lease/renewal.h"
+#include "worker/kv/txn/run_context.h"
+
+#define PLAIN(name, ...) ((struct kv_step){ .kind = STEP_##name, __VA_ARGS__ })
+#define HASH(salt) T("$2b$04$" salt "....................................................")
+#define BEFORE (FEATURE_LEVEL_RENEWALS - 1)
+
+static const struct principal *principal_named(const char *name)
+{
+	return principal_by_name(kv_principals(d.kv), T(name));
+}
+
+static void become(const char *name)
+{
+	d.caller =
+	    (struct kv_caller){ principal_named(name)->is.number, principal_named(name)->is.generation };
+}
+
+static void administer(struct kv_step s)
+{
+	d.caller = CALLER_NODE;
+	assert_int_equal(write_step(s), ERR_OK);
+	become(KV_ANONYMOUS);
+}
+
+/* Adds the user ann, who may write all keys, and the principal own, which may write those of n/. */
+static void switch_on(void)
+{
+	static const uint8_t digest[KV_DIGEST_BYTES] = { 1 };
+	struct buf grants = { 0 }, value = { 0 };
+
+	kv_grant_put(&grants, &(struct kv_grant){ REALM_KEYS, RIGHT_WRITE, .prefix = T("") });
+	administer(PLAIN(PUT_ROLE, .key = T("all"), .value = buf_bytes(&grants)));
+	administer(PLAIN(ADD_USER, .key = T("ann"), .value = HASH("a")));
+	administer(PLAIN(GRANT_ROLE, .key = T("ann"), .value = T("all")));
+	administer(PLAIN(ADD_USER, .key = T(KV_ROOT)));
+	administer(PLAIN(GRANT_ROLE, .key = T(KV_ROOT), .value = T(KV_ROOT)));
+	buf_clear(&grants);
+	kv_grant_put(&grants, &(struct kv_grant){ REALM_KEYS, RIGHT_WRITE, .prefix = T("n/") });
+	kv_grant_put(&grants, &(struct kv_grant){ REALM_LOCKS, RIGHT_WRITE, .prefix = T("n/") });
+	kv_principal_put(&value, &(struct kv_principal){ .digest = bytes_of(digest, sizeof(digest)),
+				     .grants = buf_bytes(&grants) });
+	administer(PLAIN(PUT_PRINCIPAL, .key = T("own"), .value = buf_bytes(&value)));
+	administer(STEP(SET_AUTH, .number = 1));
+	buf_free(&grants);
+	buf_free(&value);
+}
+
+/* As the leader's loop does it, for a caller without a credential. */
+static bool renews_on_the_loop(uint64_t id)
+{
+	const struct renewal_context context = { d.kv->timers, kv_principals(d.kv), &(struct barriers){ 0 },
+		1 };
+	struct buf txn = { 0 }, result = { 0 };
+	bool renewed;
+
+	kv_step_put(&steps, &STEP(RENEW, .lease = id, .options = KV_IF_PUBLIC));
+	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
+	renewed = renewal_try(&context, NONE, buf_bytes(&txn), &result);
+	buf_clear(&steps);
+	buf_free(&txn);
+	buf_free(&result);
+	return renewed;
+}
+
+static void expect_renewal(uint64_t id, enum err verdict)
+{
+	assert_int_equal(read_step(STEP(GET_LEASE, .lease = id, .options = KV_IF_PUBLIC)), verdict);
+	assert_int_equal(read_step(STEP(RENEW, .lease = id, .options = KV_IF_PUBLIC)), verdict);
+	assert_int_equal(renews_on_the_loop(id), verdict == ERR_OK);
+	assert_int_equal(write_step(STEP(RENEW, .lease = id, .options = KV_IF_PUBLIC)), verdict);
+}
+
+static void only_a_lease_from_before_the_switch_is_public(void **state)
+{
+	(void)state;
+	lead_at_level(1, BEFORE);
+	grant(1, 9000);
+	attach(1, 1, 1);
+	switch_on();
+	become("ann");
+	grant(2, 9000);
+	drive_raise(&d, FEATURE_LEVEL_RENEWALS);
+	grant(3, 9000);
+	become(KV_ANONYMOUS);
+	survey();
+	/* The second time, an entry from after the switch has written the lease. */
+	for (int i = 0; i < 2; i++) {
+		expect_renewal(1, ERR_OK);
+		expect_renewal(2, ERR_UNAUTHENTICATED);
+		expect_renewal(3, ERR_UNAUTHENTICATED);
+		expect_renewal(4, ERR_NO_LEASE);
+	}
+	assert_int_equal(read_step(STEP(GET_LEASE, .lease = 1, .options = KV_IF_PUBLIC)), ERR_OK);
+	assert_int_equal(drive_step(&d.result, 0).count, 0);
+	assert_int_equal(read_step(STEP(RENEW, .lease = 1)), ERR_UNAUTHENTICATED);
+	kv_step_put(&steps, &PLAIN(GET, .key = T("1/0")));
+	assert_int_equal(read_step(STEP(RENEW, .lease = 1, .options = KV_IF_PUBLIC)), ERR_UNAUTHENTICATED);
+}
+
+static void a_second_switch_makes_no_lease_with_an_owner_public(void **state)
+{
+	(void)state;
+	lead(1);
+	switch_on();
+	become("ann");
+	grant(1, 9000);
+	become("own");
+	grant(2, 9000);
+	administer(STEP(SET_AUTH, .number = 0));
+	administer(STEP(SET_AUTH, .number = 1));
+	survey();
+	expect_renewal(1, ERR_OK);
+	expect_renewal(2, ERR_UNAUTHENTICATED);
+}
+
+static void an_older_level_stores_no_flag(void **state)
+{
+	(void)state;
+	lead_at_level(1, BEFORE);
+	grant(1, 9000);
+	switch_on();
+	become("ann");
+	assert_int_equal(write_step(STEP(RENEW, .lease = 1, .options = KV_IF_PUBLIC)), ERR_BAD_REQUEST);
+	assert_int_equal(write_step(STEP(RENEW, .lease = 1)), ERR_OK);
+	drive_raise(&d, FEATURE_LEVEL_RENEWALS);
+	become(KV_ANONYMOUS);
+	assert_int_equal(write_step(STEP(RENEW, .lease = 1, .options = KV_IF_PUBLIC)), ERR_UNAUTHENTICATED);
+}
+
+static void expect_attaching(uint64_t id, enum err verdict)
+{
+	become("own");
+	assert_int_equal(write_step(STEP(PUT, .key = T("n/x"), .lease = id)), verdict);
+	assert_int_equal(write_step(STEP(LOCK, .key = T("n/x"), .lease = id)), verdict);
+}
+
+static void whoever_attaches_to_a_lease_without_an_owner_needs_its_keys(void **state)
+{
+	(void)state;
+	lead_at_level(1, BEFORE);
+	switch_on();
+	become("own");
+	grant(3, 9000);
+	become("ann");
+	grant(1, 9000);
+	grant(2, 9000);
+	d.caller = CALLER_NODE;
+	for (uint64_t id = 1; id <= 3; id++)
+		attach(id, 1, 1);
+	expect_attaching(1, ERR_OK);
+	drive_raise(&d, FEATURE_LEVEL_RENEWALS);
+	expect_attaching(2, ERR_FORBIDDEN);
+	expect_attaching(3, ERR_OK);
+}
+
+static bool ends_logins(struct kv_step s)
+{
+	const uint64_t stamp = principal_named("ann")->stamp;
+
+	administer(s);
+	return principal_named("ann")->stamp != stamp;
+}
+
+static void the_stored_hash_ends_no_login(void **state)
+{
+	const struct kv_step same = PLAIN(SET_PASSWORD, .key = T("ann"), .value = HASH("a"));
+	uint64_t revision, stamp;
+
+	(void)state;
+	lead_at_level(1, BEFORE);
+	switch_on();
+	assert_true(ends_logins(same));
+	drive_raise(&d, FEATURE_LEVEL_RENEWALS);
+	revision = principals_revision(kv_principals(d.kv));
+	stamp = principal_named("ann")->stamp;
+	assert_false(ends_logins(same));
+	assert_int_equal(principals_revision(kv_principals(d.kv)), revision + 1);
+	/* Another password overtakes a write that has read the first hash. */
+	assert_true(ends_logins(PLAIN(SET_PASSWORD, .key = T("ann"), .value = HASH("b"))));
+	assert_true(ends_logins(same));
+	assert_int_not_equal(principal_named("ann")->stamp, stamp);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(only_a_lease_from_before_the_switch_is_public),
+		TEST(a_second_switch_makes_no_lease_with_an_owner_public),
+		TEST(an_older_level_stores_no_flag),
+		TEST(whoever_attaches_to_a_lease_without_an_owner_needs_its_keys),
+		TEST(the_stored_hash_ends_no_login),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
