@@ -130,5 +130,6 @@ void fake_call_answer(struct fake_call *f, size_t flight, const struct ipc_answe
 	asked->open = a->error == ERR_OK && a->more != 0;
 	if (a->revision > f->env.node.revision)
 		f->env.node.revision = a->revision;
-	fake_call_ops(f)->answer(&f->call, &(struct call_answer){ asked->tag, asked->kind, a, f->refuses });
+	fake_call_ops(f)->answer(
+	    &f->call, &(struct call_answer){ asked->tag, asked->kind, a, f->refuses, f->by_login });
 }

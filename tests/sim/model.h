@@ -30,7 +30,7 @@ struct model_item {
 
 	/* of a lease */
 	bool detaches, unclean, session; /* a session also has `delay_ms` */
-	uint64_t born, ttl_ms;
+	uint64_t born, ttl_ms, owner;
 
 	/* of a claim */
 	bool own;
@@ -95,7 +95,7 @@ struct model {
 	uint64_t large_deletes; /* entries that have deleted more than the small limit */
 	uint64_t
 	    excess_cost; /* with which the next write is refused; 0: it is not. The model has no rows, so the caller sets it */
-	uint64_t room; /* of the write that is being applied */
+	uint64_t room, caller; /* of the write that is being applied */
 	uint64_t chosen_id; /* for a grant without an id: any unused one is right, so the caller sets it */
 };
 
@@ -144,6 +144,9 @@ const struct model_item *model_live_lease(const struct model_point *p, uint64_t 
 uint64_t model_life_ms(const struct model_item *lease);
 /* Has the claim got its lock from the line, and has no node confirmed that yet? Both may be NULL. */
 bool model_is_unconfirmed(const struct model_item *claim, const struct model_item *lease);
+/* May this model_viewer() renew the lease with KV_IF_PUBLIC? Both may be NULL. */
+enum err model_judge_renewal(
+    const struct model_access *a, const struct kv_principal *viewer, const struct model_item *lease);
 /* Does it end at `until_ms`? */
 bool model_has_deadline(const struct model_item *i);
 /* Does to the items of this point what a restore does. */
@@ -161,6 +164,8 @@ const struct kv_principal *model_by_caller(const struct model_access *a, struct 
 const struct kv_principal *model_viewer(const struct model_access *a, const struct kv_principal *p);
 /* Has it this right on all keys that begin with `prefix`? */
 bool model_grants(const struct kv_principal *p, enum kv_right right, struct bytes prefix);
+/* Has it any grant to write? */
+bool model_writes(const struct kv_principal *p);
 /* May it run the txn? `whole`: its lists must not be partial. */
 enum err model_judge(
     const struct model_access *a, const struct kv_principal *p, struct bytes txn, bool whole);

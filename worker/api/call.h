@@ -46,6 +46,7 @@ struct call_node {
 	unsigned level; /* the feature level of its state */
 	bool etcd_snapshots; /* [etcd] snapshots */
 	bool open_members; /* [etcd] open_members */
+	bool etcd_process; /* [etcd] process */
 	bool leaderless;
 	bool cut_off; /* leaderless for longer than an election takes */
 	bool stopping; /* this HTTP worker */
@@ -57,6 +58,7 @@ struct call_answer {
 	enum request_kind kind;
 	const struct ipc_answer *from; /* made by the HTTP worker if it refuses the flight or gives it up */
 	bool is_refusal; /* the HTTP worker has not taken the flight */
+	bool by_login; /* the flight had the token of a login */
 };
 
 /* What all calls of a worker share. Tests make their own. */

@@ -267,7 +267,7 @@ static void deliver_refusals(struct served_call *s)
 		memcpy(&r, s->refusals.data + at, sizeof(r));
 		a = dispatch_error(s->http, r.error, APPLIED_NO, r.text);
 		a.retry_s = r.retry_s;
-		s->ops->answer(&s->call, &(struct call_answer){ r.tag, r.kind, &a, true });
+		s->ops->answer(&s->call, &(struct call_answer){ r.tag, r.kind, &a, .is_refusal = true });
 	}
 	buf_clear(&s->refusals);
 }
@@ -393,7 +393,7 @@ void calls_adopt(struct http *h, struct exchange *x, const struct request *q, co
 void calls_answer(struct http *h, struct flight *f, const struct ipc_answer *a)
 {
 	struct served_call *s = f->call;
-	struct call_answer given = { f->tag, f->kind, a, false };
+	struct call_answer given = { f->tag, f->kind, a, .by_login = f->login != LOGIN_UNKNOWN };
 	struct audit_entry *line = audit_hold(f);
 
 	if (!f->stream.begun)

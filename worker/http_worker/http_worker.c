@@ -183,6 +183,7 @@ static void take_live_options(struct http *h, const struct conf *conf)
 	h->guesses.failures_max = conf->limits_address_failures;
 	h->logins.ttl = conf->access_login_ttl;
 	h->env.node.open_members = conf->etcd_open_members;
+	h->env.node.etcd_process = conf->etcd_process;
 	h->env.node.etcd_snapshots = conf->etcd_snapshots;
 	h->guesses.ban = conf->limits_address_ban;
 	h->env.progress_ms = (uint32_t)span_to_ms(conf->http_watch_progress);

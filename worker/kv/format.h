@@ -223,7 +223,8 @@ enum credential_kind {
 	CREDENTIAL_NODE = 3, /* no data; never from a client */
 	/* U64 number and u64 stamp of a principal whose password a member has checked. */
 	CREDENTIAL_LOGIN = 4,
-	/* The same, but the time of the login is over, or its key is retired. */
+	/* The same, but the login may have ended, so the stamp does not count. It comes only with a step that has KV_IF_PUBLIC,
+	 * or with no step. */
 	CREDENTIAL_ENDED_LOGIN = 5,
 };
 #define CREDENTIAL_OF_NODE bytes_of("\3", 1)

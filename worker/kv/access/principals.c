@@ -378,6 +378,8 @@ bool principals_identify(const struct principals *all, struct bytes credential, 
 		p = principal_by_digest(all, wire_get_raw(&r, r.left));
 	if (kind == CREDENTIAL_LOGIN)
 		p = find_logged_in(all, &r);
+	if (kind == CREDENTIAL_ENDED_LOGIN)
+		p = principal_by_number(all, wire_get_u64(&r));
 	while (kind == CREDENTIAL_CERTIFICATE && p == NULL && r.left > 0 && !r.bad)
 		p = principal_by_certificate(all, wire_get_bytes(&r));
 	if (p != NULL)

@@ -2,6 +2,7 @@
 #include <sys/queue.h>
 
 #include "worker/api/etcd/calls.h"
+#include "worker/api/etcd/leases/grace.h"
 #include "worker/api/etcd/rpc/grpc_stream.h"
 
 /* Lease.LeaseKeepAlive. A client renews all its leases on one stream, so several renewals are under way at a time. They are
@@ -49,6 +50,25 @@ static bool has_room_for_renewal(const struct call *c)
 	return k->count < (k->stream.judged ? RENEWALS_MAX : RENEWALS_FEW);
 }
 
+static enum login_rule login_rule_of_renewals(const struct call *c)
+{
+	return grace_is_given(&c->env->node) ? LOGIN_EVER : LOGIN_DURING_CALL;
+}
+
+static void ask_for_renewal(struct call *c, struct renewal *r)
+{
+	struct operation *op = c->env->operation;
+
+	operation_clear(op);
+	operation_of_step(op, REQUEST_READ,
+	    &(struct kv_step){ .kind = STEP_RENEW,
+		.flags = KV_EXTENDED,
+		.options = grace_is_given(&c->env->node) ? KV_IF_PUBLIC : 0,
+		.lease = (uint64_t)r->id });
+	op->login_rule = login_rule_of_renewals(c);
+	grpc_ask(c, r);
+}
+
 static void on_keep_alive(struct call *c, const void *message)
 {
 	struct keep_alive *k = c->data;
@@ -58,10 +78,7 @@ static void on_keep_alive(struct call *c, const void *message)
 	STAILQ_INSERT_TAIL(&k->renewals, r, in_stream);
 	k->count++;
 	if (r->id != 0) {
-		operation_clear(c->env->operation);
-		operation_of_step(c->env->operation, REQUEST_READ,
-		    &(struct kv_step){ .kind = STEP_RENEW, .flags = KV_EXTENDED, .lease = (uint64_t)r->id });
-		grpc_ask(c, r);
+		ask_for_renewal(c, r);
 	} else if (k->stream.judged) {
 		r->revision = c->env->node.revision;
 		put_renewals(c);
@@ -113,8 +130,12 @@ static const struct stream_method keep_alive_method = { &etcd__lease_id__descrip
 
 static void begin_keep_alive(struct call *c, const struct request *q)
 {
+	struct keep_alive *k;
+
 	grpc_stream_begin(c, q, &keep_alive_method, sizeof(struct keep_alive));
-	STAILQ_INIT(&((struct keep_alive *)c->data)->renewals);
+	k = c->data;
+	k->stream.login_rule = login_rule_of_renewals(c);
+	STAILQ_INIT(&k->renewals);
 }
 
 static void end_keep_alive(struct call *c)

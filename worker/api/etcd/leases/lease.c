@@ -1,5 +1,6 @@
 #include <stdlib.h>
 
+#include "worker/api/etcd/leases/grace.h"
 #include "worker/api/etcd/served.h"
 
 /* etcd raises a shorter time to live to this, with its default timeouts. */
@@ -93,6 +94,8 @@ static struct lease_read *begin_lease_read(struct unary_call *c, const struct kv
 static enum grpc_code ask_lease_page(struct unary_call *c, const struct lease_read *l)
 {
 	pager_ask(&l->pager, NULL, c->op);
+	if (l->pager.step.options == KV_IF_PUBLIC)
+		c->op->login_rule = LOGIN_EVER;
 	c->asks = true;
 	return GRPC_OK;
 }
@@ -107,6 +110,7 @@ static enum grpc_code parse_etcd_time_to_live(struct unary_call *c, const void *
 
 	step.limit = q->keys ? 0 : 1;
 	step.flags |= !q->keys && c->node->level >= FEATURE_LEVEL_ROLES ? KV_KEYS_ONLY : 0;
+	step.options = !q->keys && grace_is_given(c->node) ? KV_IF_PUBLIC : 0;
 	l = begin_lease_read(c, &step);
 	l->id = q->id;
 	l->keys = q->keys;

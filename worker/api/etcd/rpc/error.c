@@ -105,3 +105,12 @@ enum grpc_code etcd_fail_for(struct buf *why, const struct answer *a)
 	return etcd_fail_with(
 	    why, choose_grpc_code(a->error), "%.*s", (int)text.size, (const char *)text.data);
 }
+
+enum grpc_code etcd_fail_for_running(struct buf *why, const struct answer *a, bool by_login)
+{
+	/* An anonymous caller lacks a grant. A principal's own token would be refused again. */
+	if (a->error == ERR_UNAUTHENTICATED && (by_login || a->needs.size > 0))
+		return etcd_fail_with(
+		    why, GRPC_UNAVAILABLE, "this stream needs a new login; log in, and resume");
+	return etcd_fail_for(why, a);
+}

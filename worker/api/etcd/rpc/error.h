@@ -39,5 +39,7 @@ enum grpc_code etcd_fail_with(struct buf *why, enum grpc_code code, const char *
 /* Fails for an answer that has an error: with etcd's error if there is one of that meaning, else with the answer's
  * sentence. Uses `error`, `text`, `needs` and `result.error`. */
 enum grpc_code etcd_fail_for(struct buf *why, const struct answer *a);
+/* The same for a stream that has been served. If a new login may help, it ends with Unavailable, after which clients resume. */
+enum grpc_code etcd_fail_for_running(struct buf *why, const struct answer *a, bool by_login);
 
 #endif
