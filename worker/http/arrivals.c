@@ -9,6 +9,7 @@ struct arrival {
 	const struct service *service;
 	struct instant since;
 	struct source source;
+	uint64_t listener;
 };
 
 static void forget_arrival(struct arrival *a)
@@ -29,24 +30,28 @@ static void on_client_handshake(void *arg, struct byte_stream *stream, const cha
 	struct buf far = { 0 };
 
 	if (stream != NULL)
-		all->arrived(all->arg, stream, a->service, a->source);
+		all->arrived(all->arg, stream, a->service, a->source, a->listener);
 	else if (problem != NULL &&
 		 log_limit_allows(&all->failures, loop_now(all->server->loop), LOG_LIMIT_CHANGES)) {
 		source_put(&far, &a->source);
-		log_info("the TLS handshake with the client at %s failed: %s", buf_text(&far), problem);
+		log_info("rejected connection on client endpoint: the TLS handshake with the client at %s "
+			 "failed: %s",
+		    buf_text(&far), problem);
 		buf_free(&far);
 	}
 	forget_arrival(a);
 }
 
-void arrivals_add(
-    struct arrivals *all, int fd, struct tls *t, const struct service *service, struct source source)
+void arrivals_add(struct arrivals *all, int fd, struct tls *t, const struct service *service,
+    struct source source, uint64_t listener)
 {
 	struct arrival *a = xmalloc(sizeof(*a));
 
-	*a = (struct arrival){
-		.all = all, .service = service, .since = loop_now(all->server->loop), .source = source
-	};
+	*a = (struct arrival){ .all = all,
+		.service = service,
+		.since = loop_now(all->server->loop),
+		.source = source,
+		.listener = listener };
 	a->handshake = handshake_accept(all->handshakes, byte_stream_socket(fd), t, on_client_handshake, a);
 	TAILQ_INSERT_TAIL(&all->list, a, link);
 	sources_add(&all->server->sources, &source);

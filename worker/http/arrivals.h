@@ -10,8 +10,8 @@
 struct arrivals {
 	struct server_core *server;
 	/* Takes over the stream, which is a plain one if the client does not speak TLS. */
-	void (*arrived)(
-	    void *arg, struct byte_stream *stream, const struct service *service, struct source source);
+	void (*arrived)(void *arg, struct byte_stream *stream, const struct service *service,
+	    struct source source, uint64_t listener);
 	void *arg;
 
 	struct handshakes *handshakes;
@@ -24,9 +24,9 @@ void arrivals_init(struct arrivals *all);
 /* Closes all of them. */
 void arrivals_fini(struct arrivals *all);
 
-/* Takes over the connected, non-blocking socket. */
-void arrivals_add(
-    struct arrivals *all, int fd, struct tls *t, const struct service *service, struct source source);
+/* Takes over the connected, non-blocking socket. arrived() gets the last three arguments back. */
+void arrivals_add(struct arrivals *all, int fd, struct tls *t, const struct service *service,
+    struct source source, uint64_t listener);
 /* Closes those whose time is over. Called regularly. */
 void arrivals_check_timeouts(struct arrivals *all);
 /* Closes the oldest. False if there is none. */

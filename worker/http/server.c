@@ -36,6 +36,7 @@ struct server {
 	struct listener *listeners; /* in the order in which they were added */
 	uint64_t mask;
 	uint64_t tls_mask; /* the listeners that speak TLS */
+	uint64_t plain_mask; /* those that take plain text even then */
 	struct tls *tls;
 	struct arrivals arrivals;
 	struct loop_timer *retry; /* set after accept() has failed, most likely for lack of descriptors */
@@ -154,12 +155,12 @@ static void serve_stream(
 		conn_open(&s->core, stream, service, source);
 }
 
-static void on_arrived(
-    void *arg, struct byte_stream *stream, const struct service *service, struct source source)
+static void on_arrived(void *arg, struct byte_stream *stream, const struct service *service,
+    struct source source, uint64_t listener)
 {
 	struct server *s = arg;
 
-	if (tls_stream_is(stream))
+	if (tls_stream_is(stream) || (s->plain_mask & listener) != 0)
 		serve_stream(s, stream, service, source);
 	else
 		conn_turn_away(conn_open(&s->core, stream, service, source), ERR_BAD_REQUEST,
@@ -319,7 +320,7 @@ struct server_traffic server_traffic(const struct server *s)
 }
 
 static void take_client(
-    struct server *s, int fd, const struct service *service, struct source source, bool tls)
+    struct server *s, int fd, const struct service *service, struct source source, uint64_t listener)
 {
 	struct server_core *core = &s->core;
 	bool answered = sources_judge(&core->sources, &source), was_empty = server_connections(s) == 0;
@@ -336,8 +337,8 @@ static void take_client(
 		return;
 	}
 	s->accepted++;
-	if (tls)
-		arrivals_add(&s->arrivals, fd, s->tls, service, source);
+	if ((s->tls_mask & listener) != 0)
+		arrivals_add(&s->arrivals, fd, s->tls, service, source, listener);
 	else
 		serve_stream(s, byte_stream_socket(fd), service, source);
 	if (was_empty)
@@ -346,7 +347,7 @@ static void take_client(
 
 void server_take(struct server *s, int fd, const struct service *service)
 {
-	take_client(s, fd, service, (struct source){ 0 }, false);
+	take_client(s, fd, service, (struct source){ 0 }, 0);
 }
 
 /* Returns false if no client is waiting, or if accepting failed. */
@@ -364,7 +365,7 @@ static bool accept_one(struct listener *l)
 		return true;
 	}
 	if (fd != -1) {
-		take_client(l->server, fd, l->service, source_of(&far), (l->server->tls_mask & l->bit) != 0);
+		take_client(l->server, fd, l->service, source_of(&far), l->bit);
 		return true;
 	}
 	if (errno == EINTR || errno == ECONNABORTED)
@@ -419,6 +420,11 @@ void server_set_tls(struct server *s, uint64_t mask, struct tls *t)
 	tls_unref(s->tls);
 	s->tls = t;
 	s->tls_mask = mask;
+}
+
+void server_allow_plain(struct server *s, uint64_t mask)
+{
+	s->plain_mask = mask;
 }
 
 void server_pause(struct server *s, bool paused)

@@ -105,6 +105,8 @@ void server_accept(struct server *s, uint64_t mask);
  * may be NULL if no bit is set. */
 struct tls;
 void server_set_tls(struct server *s, uint64_t mask, struct tls *t);
+/* The sockets whose bits are set serve plain text too, if they speak TLS. */
+void server_allow_plain(struct server *s, uint64_t mask);
 /* Adds a plain connection. Takes over the connected, non-blocking socket. */
 void server_take(struct server *s, int fd, const struct service *service);
 
