@@ -424,6 +424,116 @@ static void few_lists_at_a_time_are_asked_of_the_leader(void **state)
 	alone_free(a);
 }
 
+/* It waits for 5 seconds, and for 10 of overtime. */
+static void list_patiently(struct alone *a, uint64_t id, enum read_level level)
+{
+	struct ipc_request q = {
+		.id = id, .kind = REQUEST_READ, .level = (uint8_t)level, .time_ms = 5000, .wait_ms = 10000
+	};
+	struct buf txn = { 0 };
+
+	alone_put_txn(&txn, &(struct kv_step){ .kind = STEP_RANGE });
+	q.operation = buf_bytes(&txn);
+	replica_request(a->replica, ALONE_CLIENT, &q, a->now);
+	alone_pass(a, 0);
+	buf_free(&txn);
+}
+
+static void lists_take_overtime_behind_others_and_it_has_an_end(void **state)
+{
+	struct alone *a = begin();
+
+	(void)state;
+	a->replica->o.lane_bytes = 1;
+	a->state_waits = true;
+	for (uint64_t id = 1; id <= 40; id++)
+		list_patiently(a, id, LEVEL_STALE);
+	for (uint64_t id = 1; id <= 12; id++) {
+		pass_seconds(a, 1);
+		while (alone_answered(a, id) == NULL)
+			alone_state_turn(a);
+		assert_int_equal(alone_answered(a, id)->error, ERR_OK);
+	}
+	pass_seconds(a, 4);
+	assert_int_equal(answered(a, 1, 40), 40);
+	a->state_waits = false;
+	alone_free(a);
+}
+
+static void a_list_takes_overtime_while_it_waits_for_room(void **state)
+{
+	struct alone *a = begin();
+
+	(void)state;
+	a->unsent = 1000;
+	list_patiently(a, 1, LEVEL_LINEARIZABLE);
+	pass_seconds(a, 12);
+	assert_null(alone_answered(a, 1));
+	a->unsent = 0;
+	alone_pass(a, 1);
+	assert_int_equal(alone_answered(a, 1)->error, ERR_OK);
+	alone_free(a);
+}
+
+static void a_list_takes_no_overtime_behind_a_read_that_hangs(void **state)
+{
+	struct alone *a = begin();
+
+	(void)state;
+	pass_seconds(a, 1);
+	a->state_waits = true;
+	list_patiently(a, 1, LEVEL_STALE);
+	list_patiently(a, 2, LEVEL_STALE);
+	pass_seconds(a, 1); /* the second is on the lane too, for its trial */
+	list_patiently(a, 3, LEVEL_STALE);
+	pass_seconds(a, 6);
+	assert_non_null(alone_answered(a, 3));
+	assert_int_equal(alone_answered(a, 3)->error, ERR_BUSY);
+	a->state_waits = false;
+	alone_free(a);
+}
+
+static void pass_under_leader(struct alone *a, int64_t ms)
+{
+	for (; ms > 0; ms -= 100) {
+		alone_pass(a, 100);
+		alone_raft(a, &(struct raft_message){ .type = RAFT_HEARTBEAT, .from = 2, .term = 2 });
+	}
+}
+
+/* The leader answers one list each tenth of a second. */
+static void lists_that_the_leader_answers_take_overtime_too(void **state)
+{
+	struct alone *a = alone_follower_of(LIST, 2);
+
+	(void)state;
+	for (uint64_t id = 1; id <= 90; id++)
+		list_patiently(a, id, LEVEL_LEADER);
+	for (uint64_t id = 1; id <= 90; id++) {
+		alone_clear(a);
+		pass_under_leader(a, 100);
+		assert_non_null(pending_first(a->replica->pendings, STAGE_ASKED));
+		tell(a, pending_first(a->replica->pendings, STAGE_ASKED)->number);
+		assert_int_equal(alone_answered(a, id)->error, ERR_OK);
+	}
+	alone_free(a);
+}
+
+static void lists_take_no_overtime_for_a_leader_that_answers_none(void **state)
+{
+	struct alone *a = alone_follower_of(LIST, 2);
+
+	(void)state;
+	for (uint64_t id = 1; id <= 90; id++)
+		list_patiently(a, id, LEVEL_LEADER);
+	for (int i = 0; i < 55; i++) {
+		alone_clear(a);
+		pass_under_leader(a, 100);
+	}
+	assert_int_equal(answered(a, 1, 90), 90);
+	alone_free(a);
+}
+
 /* It would be behind the same answers again. */
 static void what_the_leader_is_at_is_not_asked_again_while_answers_come(void **state)
 {
@@ -496,6 +606,11 @@ int main(void)
 		cmocka_unit_test(lists_whose_client_goes_are_forgotten),
 		cmocka_unit_test(few_lists_at_a_time_are_asked_of_the_leader),
 		cmocka_unit_test(what_the_leader_is_at_is_not_asked_again_while_answers_come),
+		cmocka_unit_test(lists_take_overtime_behind_others_and_it_has_an_end),
+		cmocka_unit_test(a_list_takes_overtime_while_it_waits_for_room),
+		cmocka_unit_test(a_list_takes_no_overtime_behind_a_read_that_hangs),
+		cmocka_unit_test(lists_that_the_leader_answers_take_overtime_too),
+		cmocka_unit_test(lists_take_no_overtime_for_a_leader_that_answers_none),
 		cmocka_unit_test(what_gets_one_record_is_small),
 	};
 

@@ -86,7 +86,7 @@ struct pending {
 	enum stage stage;
 	struct instant deadline;
 	struct span patience; /* as in struct request */
-	struct instant overtime_end; /* a busy state lane may move the deadline this far */
+	struct instant overtime_end; /* a busy state lane or other reads may move the deadline this far */
 	struct instant begun;
 	struct instant asked; /* WRITTEN, INDEXING, ASKED: when it was sent or proposed */
 	struct instant known; /* when a read's index became known */

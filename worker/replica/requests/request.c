@@ -432,6 +432,14 @@ static bool waits_for_state_lane(const struct replica *r, const struct pending *
 		   p->stage == STAGE_QUEUED);
 }
 
+/* A read waits behind others for as long as those are answered, by the state lane or by another node. */
+static bool waits_for_other_reads(const struct replica *r, const struct pending *p)
+{
+	if (p->stage != STAGE_QUEUED)
+		return false;
+	return p->queue >= QUEUE_ASK_GET ? !read_asks_are_stuck(r) : !reads_are_stuck(r);
+}
+
 /* The disk may have become slow while the request waited. */
 static struct instant extended_deadline(const struct replica *r, const struct pending *p)
 {
@@ -451,7 +459,8 @@ void request_expire(struct replica *r)
 
 		if (!instant_passed(extended, r->now))
 			pending_set_deadline(r->pendings, p, extended);
-		else if (!instant_passed(p->overtime_end, r->now) && waits_for_state_lane(r, p))
+		else if (!instant_passed(p->overtime_end, r->now) &&
+			 (waits_for_state_lane(r, p) || waits_for_other_reads(r, p)))
 			pending_set_deadline(r->pendings, p,
 			    instant_least(p->overtime_end, instant_add(r->now, r->o.election)));
 		else

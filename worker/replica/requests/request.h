@@ -19,7 +19,8 @@ struct request {
 	enum request_kind kind;
 	enum read_level level;
 	struct span time; /* how long the requester waits */
-	struct span overtime; /* how much longer it waits while only the state lane holds the request up */
+	struct span
+	    overtime; /* how much longer it waits while only the state lane or other reads hold it up */
 	uint64_t min_revision;
 	uint64_t spared; /* as in struct ipc_request; it is not passed on to other nodes */
 	uint64_t flow; /* common/net/flow.h; the principal of `credential` replaces it */

@@ -38,6 +38,20 @@ static struct pending *choose_ask(const struct replica *r, const struct read_acc
 	return read_account_is_full(a) ? read_queues_trial(r, a, QUEUE_ASK_BIG, QUEUE_ASK_LARGE) : NULL;
 }
 
+bool read_asks_are_stuck(const struct replica *r)
+{
+	return instant_passed(instant_add(r->read_asks->answered, r->o.request), r->now);
+}
+
+/* The other node gets only the time that is left, so the wait in the queue must not have used that up. */
+static void renew_ask_deadline(struct replica *r, struct pending *p)
+{
+	const struct instant renewed = instant_least(p->overtime_end, instant_add(r->now, r->o.request));
+
+	if (renewed.ns > p->deadline.ns && !p->leader_only && !read_asks_are_stuck(r))
+		pending_set_deadline(r->pendings, p, renewed);
+}
+
 void read_asks_turn(struct replica *r)
 {
 	struct pending *p;
@@ -47,6 +61,7 @@ void read_asks_turn(struct replica *r)
 	while ((p = read_queues_next(r, choose_ask)) != NULL) {
 		r->read_asks->admitted += p->big;
 		read_queues_take(r, p);
+		renew_ask_deadline(r, p);
 		/* They are routed again, because the leader may have changed while they waited. */
 		pending_move(r->pendings, p, STAGE_NEW);
 		p->may_ask = true;

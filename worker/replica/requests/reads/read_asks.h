@@ -21,5 +21,7 @@ bool read_asks_admit_result(struct replica *r, struct pending *p, size_t bytes);
 /* The first notes that another node has answered; the second returns when that happened last. */
 void read_asks_note_answer(struct replica *r);
 struct instant read_asks_answered_at(const struct replica *r);
+/* Has no other node answered for [limits] request? */
+bool read_asks_are_stuck(const struct replica *r);
 
 #endif

@@ -24,6 +24,8 @@
 struct reads {
 	bool out[JOB_KINDS]; /* one is on the lane; for the kinds that have one at a time */
 	size_t gets; /* in jobs of JOB_GETS */
+	size_t jobs; /* of all kinds */
+	struct instant moved; /* when one came back last, or the first went */
 	atomic_size_t lane_bytes; /* read_batch.lane_bytes */
 };
 
@@ -198,6 +200,8 @@ static void on_reads(struct replica *r, struct read_batch *w)
 		if (w->outcomes[i].undone && (p = find_reading(r, &w->outcomes[i])) != NULL)
 			put_back(r, w, &w->outcomes[i], p);
 	fetches_submit(r, w);
+	r->reads->jobs--;
+	r->reads->moved = r->now;
 	r->reads->out[w->job] = false;
 	r->reads->gets -= w->job == JOB_GETS ? w->count : 0;
 }
@@ -253,6 +257,8 @@ static void submit_reads(struct replica *r, enum read_job job, read_choice *choo
 	}
 	if (w == NULL)
 		return;
+	if (r->reads->jobs++ == 0)
+		r->reads->moved = r->now;
 	r->reads->out[job] = true;
 	r->reads->gets += job == JOB_GETS ? w->count : 0;
 	read_batch_submit(r, w);
@@ -302,6 +308,11 @@ static size_t room_for_gets(const struct replica *r)
 	if (!flow_accounts_compete(&r->pendings->accounts, r->now))
 		return SIZE_MAX;
 	return LANE_GETS_MAX - MIN(r->reads->gets, LANE_GETS_MAX);
+}
+
+bool reads_are_stuck(const struct replica *r)
+{
+	return r->reads->jobs > 0 && instant_passed(instant_add(r->reads->moved, r->o.request), r->now);
 }
 
 void reads_turn(struct replica *r)

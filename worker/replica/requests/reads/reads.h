@@ -28,6 +28,9 @@ bool reads_is_prompt(struct bytes txn);
 /* Sets `big`, `prompt` and `timed` of a new read. A timed read is always linearizable. */
 void reads_classify(struct pending *p);
 
+/* Has the state lane had reads for [limits] request, and returned none? */
+bool reads_are_stuck(const struct replica *r);
+
 /* Call it once a turn. Submits the reads that wait for nothing else to the state lane, within the limits. */
 void reads_turn(struct replica *r);
 
