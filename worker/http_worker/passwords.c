@@ -2,37 +2,17 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
-#include <uthash.h>
 
-#include "common/crc.h"
 #include "common/fair_queue.h"
 #include "common/net/flow.h"
 #include "common/os/lane_thread.h"
 #include "common/os/scheduling.h"
+#include "worker/http_worker/wrong_passwords.h"
 #include "worker/tls/bcrypt.h"
-
-#define FREE_FAILURES 3
-#define PAUSE_STEP_MS 250
-#define PAUSE_MS_MAX 2000
-/* Beyond this, the suspect whose last failure is the oldest is forgotten. */
-#define SUSPECTS_MAX 16384
 
 _Static_assert(sizeof(OPERATION_HASH_PLACEHOLDER) - 1 == BCRYPT_HASH_BYTES &&
 		   BCRYPT_HASH_BYTES == KV_PASSWORD_HASH_BYTES,
     "one takes the place of the other");
-
-struct attempt {
-	uint64_t flow;
-	uint64_t name; /* a hash; unknown names pause like known ones */
-};
-
-struct suspect {
-	struct attempt attempt;
-	int64_t failures;
-	struct instant pause_until;
-	UT_hash_handle hh;
-};
 
 /* While it runs, the loop touches only `flight`. */
 struct password_job {
@@ -40,7 +20,8 @@ struct password_job {
 	struct fair_item item;
 	struct fair_queue *queue; /* that has the item */
 	struct flight *flight; /* NULL: it has ended */
-	struct attempt attempt;
+	uint64_t flow;
+	struct login_attempt attempt;
 	void (*dispatch)(struct flight *f);
 	void (*conclude)(struct flight *f, const struct ipc_answer *a);
 	bool is_login; /* otherwise it makes the hash of a new password */
@@ -55,48 +36,11 @@ struct passwords {
 	struct http *http;
 	struct lane *lane;
 	struct fair_queue *ready, *paused;
+	struct fair_queue *repeated; /* wrong passwords that the next tick refuses */
 	struct password_job *running;
-	struct suspect *suspects;
+	struct recent_table *wrong;
 	bool lowered; /* the lane's priority; only the lane uses this */
 };
-
-/* --- wrong passwords --- */
-
-static struct suspect *find_suspect(const struct passwords *p, const struct attempt *attempt)
-{
-	struct suspect *s;
-
-	HASH_FIND(hh, p->suspects, attempt, sizeof(*attempt), s);
-	return s;
-}
-
-static void note_attempt(struct passwords *p, const struct password_job *j)
-{
-	struct suspect *s = find_suspect(p, &j->attempt);
-	const int64_t failures = s != NULL ? s->failures + 1 : 1;
-
-	if (s == NULL && HASH_COUNT(p->suspects) == SUSPECTS_MAX)
-		s = p->suspects;
-	if (s != NULL)
-		HASH_DELETE(hh, p->suspects, s);
-	free(s);
-	if (j->matches)
-		return;
-	s = xmalloc(sizeof(*s));
-	*s = (struct suspect){ .attempt = j->attempt,
-		.failures = failures,
-		.pause_until = instant_add(http_now(p->http),
-		    span_ms(MIN((failures - FREE_FAILURES) * PAUSE_STEP_MS, PAUSE_MS_MAX))) };
-	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a suspect that is freed has left the table */
-	HASH_ADD(hh, p->suspects, attempt, sizeof(s->attempt), s);
-}
-
-static bool must_pause(const struct passwords *p, const struct password_job *j)
-{
-	const struct suspect *s = find_suspect(p, &j->attempt);
-
-	return s != NULL && j->is_login && !instant_passed(s->pause_until, http_now(p->http));
-}
 
 /* --- the lane --- */
 
@@ -120,7 +64,7 @@ static void queue_password_job(struct password_job *j, struct fair_queue *queue)
 		fair_queue_remove(j->queue, &j->item);
 	j->queue = queue;
 	/* Anybody can ask for a new hash, which must not hold up the logins of its address. */
-	fair_queue_push(queue, j->attempt.flow ^ j->is_login, &j->item);
+	fair_queue_push(queue, j->flow ^ j->is_login, &j->item);
 }
 
 static void submit_password_job(struct passwords *p)
@@ -128,12 +72,17 @@ static void submit_password_job(struct passwords *p)
 	struct fair_item *first;
 
 	while (p->running == NULL && (first = fair_queue_first(p->ready)) != NULL) {
-		if (must_pause(p, first->owner)) {
-			queue_password_job(first->owner, p->paused);
+		struct password_job *j = first->owner;
+		const enum attempt_turn turn =
+		    j->is_login ? wrong_passwords_admit(p->wrong, j->attempt, http_now(p->http))
+				: ATTEMPT_BEGINS;
+
+		if (turn != ATTEMPT_BEGINS) {
+			queue_password_job(j, turn == ATTEMPT_PAUSES ? p->paused : p->repeated);
 			continue;
 		}
 		fair_queue_take(p->ready, first);
-		p->running = first->owner;
+		p->running = j;
 		lane_submit(p->lane, &p->running->job);
 	}
 }
@@ -145,13 +94,6 @@ static void begin_hashing(struct passwords *p, struct flight *f)
 	f->until = instant_add(f->until, span_ms(f->overtime_ms));
 	f->overtime_ms = 0;
 	queue_password_job(f->password, p->ready);
-	submit_password_job(p);
-}
-
-void passwords_tick(struct passwords *p)
-{
-	for (struct fair_item *first; (first = fair_queue_first(p->paused)) != NULL;)
-		queue_password_job(first->owner, p->ready);
 	submit_password_job(p);
 }
 
@@ -195,16 +137,10 @@ static void answer_login(struct http *h, const struct password_job *j)
 	buf_free(&result);
 }
 
-static void on_password_job(void *arg, struct job *job)
+static void finish_password_job(struct passwords *p, struct password_job *j)
 {
-	struct password_job *j = (struct password_job *)job;
-	struct passwords *p = arg;
 	struct flight *f = j->flight;
 
-	if (j->is_login)
-		note_attempt(p, j);
-	p->running = NULL;
-	submit_password_job(p);
 	if (f != NULL) {
 		f->password = NULL;
 		f->hashing = false;
@@ -216,11 +152,47 @@ static void on_password_job(void *arg, struct job *job)
 	free_password_job(j);
 }
 
+static void on_password_job(void *arg, struct job *job)
+{
+	struct password_job *j = (struct password_job *)job;
+	struct passwords *p = arg;
+
+	if (j->is_login)
+		wrong_passwords_note(p->wrong, j->attempt, j->matches, http_now(p->http));
+	p->running = NULL;
+	submit_password_job(p);
+	finish_password_job(p, j);
+}
+
+/* Like a login that has ended, an old password does not count towards a ban of its address. */
+static void refuse_repeated_password(struct passwords *p, struct password_job *j)
+{
+	fair_queue_remove(p->repeated, &j->item);
+	metric_add(p->http->worker->metrics->invalid_tokens_total, 1);
+	j->flight->login = LOGIN_ENDED;
+	finish_password_job(p, j);
+}
+
+void passwords_tick(struct passwords *p)
+{
+	struct fair_item *first;
+
+	while ((first = fair_queue_first(p->paused)) != NULL)
+		queue_password_job(first->owner, p->ready);
+	submit_password_job(p);
+	while ((first = fair_queue_first(p->repeated)) != NULL)
+		refuse_repeated_password(p, first->owner);
+}
+
 static struct passwords *new_passwords(struct http *h)
 {
 	struct passwords *p = xmalloc(sizeof(*p));
 
-	*p = (struct passwords){ .http = h, .ready = fair_queue_new(), .paused = fair_queue_new() };
+	*p = (struct passwords){ .http = h,
+		.ready = fair_queue_new(),
+		.paused = fair_queue_new(),
+		.repeated = fair_queue_new(),
+		.wrong = metric_board_table(h->worker->board, BOARD_PASSWORDS) };
 	p->lane = lane_thread_new(
 	    h->worker->loop, "bcrypt", (struct lane_work){ run_password_job, on_password_job, p });
 	return p;
@@ -262,7 +234,7 @@ void passwords_take(struct flight *f, struct operation *op, void (*dispatch)(str
 	*j = (struct password_job){ .item = { .owner = j, .cost = 1 },
 		.flight = f,
 		.dispatch = dispatch,
-		.attempt = { flow_of_address(&f->call->exchange->source.ip), crc32c(0, buf_bytes(&op->txn)) },
+		.flow = flow_of_address(&f->call->exchange->source.ip),
 		.is_login = f->kind == REQUEST_READ,
 		.cost = (unsigned)h->worker->conf->access_bcrypt_cost };
 	memcpy(j->plain, op->plain, sizeof(j->plain));
@@ -278,6 +250,7 @@ void passwords_take(struct flight *f, struct operation *op, void (*dispatch)(str
 bool passwords_check_login(struct flight *f, const struct ipc_answer *a,
     void (*conclude)(struct flight *f, const struct ipc_answer *a))
 {
+	const struct worker *w = f->call->http->worker;
 	struct password_job *j = f->password;
 	struct reader r = reader_of(a->result);
 	struct kv_step_result step;
@@ -298,6 +271,10 @@ bool passwords_check_login(struct flight *f, const struct ipc_answer *a,
 		j->principal = login.number;
 		j->stamp = step.stamp;
 	}
+	/* All workers have the key of TLS tickets, which the supervisor keeps only in memory, and for some hours. */
+	if (j->is_login)
+		j->attempt = wrong_passwords_attempt(bytes_of(&w->ticket_key, sizeof(w->ticket_key)), j->flow,
+		    flight_operation(f), j->hash, j->plain);
 	j->conclude = conclude;
 	begin_hashing(f->call->http->passwords, f);
 	return true;

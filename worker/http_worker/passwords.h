@@ -5,7 +5,7 @@
 
 /*
  * Runs bcrypt for the flights that have a password (`has_plain` in struct operation). It has a lane of low priority, on which
- * addresses take turns. After some wrong passwords, an address must pause before it tries that name again. Other addresses and
+ * addresses take turns. An address may have to pause before it tries a name again (wrong_passwords.h). Other addresses and
  * other names do not wait for that.
  */
 
@@ -17,7 +17,7 @@ bool passwords_check_login(struct flight *f, const struct ipc_answer *a,
     void (*conclude)(struct flight *f, const struct ipc_answer *a));
 /* Call it when a flight with a password ends. */
 void passwords_drop(struct flight *f);
-/* Ends the pauses that are over. */
+/* Ends the pauses that are over, and refuses repeated wrong passwords. */
 void passwords_tick(struct passwords *p);
 
 #endif
