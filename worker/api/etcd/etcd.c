@@ -29,7 +29,6 @@ static size_t gateway_body_bytes_max(const struct limits *limits)
 #define CALL(grpc, gateway, ops) ROUTE(PATH(grpc, gateway), 0, ops, .streams = false)
 #define SERVER_STREAM(grpc, gateway, ops) ROUTE(PATH(grpc, gateway), 0, ops, .streams = true)
 #define STREAM(grpc, gateway, ops) ROUTE(PATH(grpc, gateway), ROUTE_STREAM, ops, .streams = true)
-#define UNSERVED(grpc, gateway, advice)
 
 static const struct route etcd_routes[] = {
 #define PATH(grpc, gateway) grpc

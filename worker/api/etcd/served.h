@@ -15,6 +15,7 @@ extern const struct unary etcd_member_add, etcd_member_promote, etcd_member_upda
     etcd_member_remove; /* member_changes.c */
 extern const struct unary etcd_status, etcd_hash, etcd_defragment; /* maintenance.c */
 extern const struct unary etcd_alarm; /* alarm.c */
+extern const struct unary etcd_downgrade; /* downgrade.c */
 extern const struct unary etcd_hash_kv; /* hash.c */
 extern const struct unary etcd_unlock; /* lock.c */
 extern const struct unary etcd_proclaim, etcd_resign, etcd_leader; /* election.c */

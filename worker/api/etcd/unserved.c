@@ -4,34 +4,17 @@
 
 #define SWITCHED_OFF "[http] dialects switches off the dialect etcd"
 
-static const struct {
-	const char *grpc, *gateway;
-	const char *advice; /* NULL: the method is served */
-} known_paths[] = {
-#define UNARY(grpc, gateway, ...) { grpc, gateway, NULL },
+static const char *const known_paths[] = {
+#define UNARY(grpc, ...) grpc,
 #define CHUNKED UNARY
 #define CALL UNARY
 #define SERVER_STREAM UNARY
 #define STREAM UNARY
-#define UNSERVED(grpc, gateway, advice) { grpc, gateway, advice },
 #include "worker/api/etcd/method.def"
-	{ "/grpc.health.v1.Health/Check", "", NULL },
+	"/grpc.health.v1.Health/Check",
 };
 
 #define KNOWN_PATHS (sizeof(known_paths) / sizeof(known_paths[0]))
-
-/* Returns false if there is no advice for the path. */
-static bool put_advice(struct buf *why, struct bytes path, bool gateway)
-{
-	for (size_t i = 0; i < KNOWN_PATHS; i++)
-		if (known_paths[i].advice != NULL &&
-		    bytes_begins(path, bytes_text(gateway ? known_paths[i].gateway : known_paths[i].grpc))) {
-			buf_printf(why, "holdfast: %.*s is not served; %s", (int)path.size - !gateway,
-			    (const char *)path.data + !gateway, known_paths[i].advice);
-			return true;
-		}
-	return false;
-}
 
 static void explain_unknown(struct buf *why, struct bytes path)
 {
@@ -39,7 +22,7 @@ static void explain_unknown(struct buf *why, struct bytes path)
 	int size = (int)path.size - 1, service = slash == NULL ? size : (int)(slash - name);
 
 	for (size_t i = 0; slash != NULL && i < KNOWN_PATHS; i++)
-		if (bytes_begins(bytes_text(known_paths[i].grpc), bytes_of(path.data, (size_t)service + 2))) {
+		if (bytes_begins(bytes_text(known_paths[i]), bytes_of(path.data, (size_t)service + 2))) {
 			buf_printf(why, "unknown method %.*s for service %.*s", size - service - 1, slash + 1,
 			    service, name);
 			return;
@@ -53,7 +36,7 @@ static void begin_unserved_grpc(struct call *c, const struct request *q)
 		return;
 	if (c->match.silent != 0)
 		etcd_fail_with(grpc_why(c), GRPC_UNIMPLEMENTED, SWITCHED_OFF);
-	else if (!put_advice(grpc_why(c), q->path, false))
+	else
 		explain_unknown(grpc_why(c), q->path);
 	grpc_finish(c, GRPC_UNIMPLEMENTED);
 }
@@ -85,8 +68,6 @@ static void begin_unserved_gateway(struct call *c, const struct request *q)
 		grpc_finish(c, etcd_fail_with(grpc_why(c), GRPC_NOT_FOUND, SWITCHED_OFF));
 	else if ((c->match.methods & 1u << METHOD_POST) != 0)
 		answer_in_text(c, 405);
-	else if (put_advice(grpc_why(c), gateway_path(q->path), true))
-		grpc_finish(c, GRPC_UNIMPLEMENTED);
 	else
 		answer_in_text(c, 404);
 }

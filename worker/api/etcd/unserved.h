@@ -3,7 +3,7 @@
 
 #include "worker/api/call.h"
 
-/* Tells a client why no method has its path, and what to do instead. */
+/* Tells a client why no method has its path. */
 
 extern const struct call_ops unserved_grpc_call;
 extern const struct call_ops unserved_gateway_call;

@@ -162,6 +162,8 @@ static void finish_text(const struct answer *a, int status, struct response *out
 
 void native_render_livez(const struct answer *a, struct response *out)
 {
+	if (a->about->etcd_probes && a->note->verbose && (a->note->excluded_checks & CHECK_ANSWER) == 0)
+		buf_append_text(&out->own, "[+]serializable_read ok\n");
 	buf_append_text(&out->own, a->about->etcd_probes ? "ok\n" : "live\n");
 	finish_text(a, 200, out);
 }

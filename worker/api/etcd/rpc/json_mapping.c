@@ -56,6 +56,8 @@ static const struct {
 	{ TYPE(alarm_request), "alarm", { .values = VALUES("NONE", "NOSPACE", "CORRUPT") } },
 	{ TYPE(alarm), "member_id", { .name = "memberID" } },
 	{ TYPE(alarm), "alarm", { .values = VALUES("NONE", "NOSPACE", "CORRUPT") } },
+	{ TYPE(downgrade_request), "action", { .values = VALUES("VALIDATE", "ENABLE", "CANCEL") } },
+	{ TYPE(downgrade_request), "version", { .text = true } },
 	{ TYPE(move_leader_request), "target_id", { .name = "targetID" } },
 
 	{ TYPE(authenticate_request), "name", { .text = true } },
