@@ -120,4 +120,6 @@ void process_measure(struct metrics *m)
 	metric_set(m->process_open_fds, count_descriptors());
 	if (getrlimit(RLIMIT_NOFILE, &limit) == 0)
 		metric_set(m->process_max_fds, limit.rlim_cur);
+	metric_set(m->os_fd_used, m->process_open_fds->value);
+	metric_set(m->os_fd_limit, m->process_max_fds->value);
 }

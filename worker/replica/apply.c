@@ -63,6 +63,9 @@ static void answer_write(struct replica *r, const struct apply_batch *w, const s
 		answer_result(r, p, result, r->meta.revision);
 }
 
+/* As etcd's --warning-apply-duration. */
+#define SLOW_APPLY_MS 100
+
 static void on_applied(struct replica *r, const struct apply_batch *w)
 {
 	if (w->access.size > 0) {
@@ -71,6 +74,8 @@ static void on_applied(struct replica *r, const struct apply_batch *w)
 	}
 	for (size_t i = 0; i < w->hashes.count; i++)
 		agreement_note(r, w->hashes.list[i]);
+	metric_add(
+	    r->metrics->etcd_server_slow_apply_total, slow_entries_count(&w->slow, span_ms(SLOW_APPLY_MS)));
 	write_turns_applied(r, w);
 	for (size_t i = 0; i < w->outcome_count; i++)
 		answer_write(r, w, &w->outcomes[i]);

@@ -87,6 +87,7 @@ static void show_as_etcd(struct replica *r, const struct raft_view *v)
 	metric_set(m->etcd_server_proposals_pending, r->pendings->written);
 	metric_set(m->etcd_debugging_mvcc_current_revision, r->meta.revision);
 	metric_set(m->etcd_debugging_mvcc_compact_revision, m->window_floor->value);
+	metric_set(m->etcd_debugging_mvcc_watcher_total, m->watches->value);
 	metric_read(m->etcd_debugging_mvcc_events_total, m->watch_events_total->value);
 }
 
@@ -98,6 +99,7 @@ static void show_sizes_as_etcd(const struct replica *r)
 
 	metric_set(m->etcd_server_quota_backend_bytes,
 	    quota != 0 ? quota : r->state_size.bytes + m->free_bytes->value);
+	metric_set(m->etcd_debugging_mvcc_keys_total, quota != 0 ? m->quota_used_keys[0].value : UINT64_MAX);
 	metric_set(m->etcd_mvcc_db_total_size_in_bytes, quota != 0 ? counted : r->state_size.bytes);
 	metric_set(
 	    m->etcd_mvcc_db_total_size_in_use_in_bytes, quota != 0 ? counted : r->state_size.used_bytes);

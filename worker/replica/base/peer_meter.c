@@ -6,12 +6,12 @@
 
 _Static_assert(METRIC_MEMBERS == RAFT_MEMBERS_MAX, "each member has a cell");
 
-/* For each cell, the one heartbeat that is being timed. */
+/* For each cell, the one heartbeat that is being timed, and the last one. */
 struct peer_meter {
 	struct timed_heartbeat {
 		uint64_t term, round; /* term 0: none is */
 		struct instant sent;
-	} timed[METRIC_MEMBERS];
+	} timed[METRIC_MEMBERS], last[METRIC_MEMBERS];
 };
 
 void peer_meter_init(struct replica *r)
@@ -45,7 +45,7 @@ void peer_meter_follow(struct replica *r)
 	for (size_t cell = 0; cell < METRIC_MEMBERS; cell++)
 		if (ids[cell] == own || !raft_config_find_listed(c, ids[cell], &m)) {
 			ids[cell] = 0;
-			r->peer_meter->timed[cell].term = 0;
+			r->peer_meter->timed[cell].term = r->peer_meter->last[cell].term = 0;
 		}
 	for (size_t i = 0; i < c->count; i++)
 		if (c->member_ids[i] != own && find_member_cell(r, c->member_ids[i]) == METRIC_MEMBERS)
@@ -70,6 +70,13 @@ void peer_meter_received(struct replica *r, uint64_t from, size_t bytes)
 		metric_add(&r->metrics->etcd_network_peer_received_bytes_total[cell], bytes);
 }
 
+static void count_late_heartbeat(struct replica *r, struct timed_heartbeat *last, uint64_t term)
+{
+	if (last->term == term && instant_between(last->sent, r->now).ns > span_times(r->o.heartbeat, 2).ns)
+		metric_add(r->metrics->etcd_server_heartbeat_send_failures_total, 1);
+	*last = (struct timed_heartbeat){ .term = term, .sent = r->now };
+}
+
 void peer_meter_time(struct replica *r, const struct raft_message *m)
 {
 	const bool sends = m->from == r->identity.incarnation;
@@ -79,6 +86,8 @@ void peer_meter_time(struct replica *r, const struct raft_message *m)
 	if (m->type != (sends ? RAFT_HEARTBEAT : RAFT_HEARTBEAT_ANSWER) ||
 	    (cell = find_member_cell(r, replica_member_id(r, sends ? m->to : m->from))) == METRIC_MEMBERS)
 		return;
+	if (sends)
+		count_late_heartbeat(r, &r->peer_meter->last[cell], m->term);
 	t = &r->peer_meter->timed[cell];
 	if (sends && t->term != m->term) {
 		*t = (struct timed_heartbeat){ m->term, m->heartbeat.round, r->now };

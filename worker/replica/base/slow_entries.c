@@ -35,3 +35,13 @@ struct span slow_entries_find(const struct slow_entries *all, uint64_t index)
 		    &wanted, all->list.data, all->list.size / sizeof(*e), sizeof(*e), compare_slow_entries);
 	return e == NULL ? wanted.took : e->took;
 }
+
+size_t slow_entries_count(const struct slow_entries *all, struct span least)
+{
+	const struct slow_entry *list = (const struct slow_entry *)all->list.data;
+	size_t count = 0;
+
+	for (size_t i = 0; i < all->list.size / sizeof(*list); i++)
+		count += list[i].took.ns >= least.ns;
+	return count;
+}

@@ -14,5 +14,7 @@ struct instant slow_entries_note(
     struct slow_entries *all, uint64_t index, struct instant began, struct instant now);
 /* Returns how long the entry took; 0 if it was quick. */
 struct span slow_entries_find(const struct slow_entries *all, uint64_t index);
+/* Returns how many have taken this long or longer. */
+size_t slow_entries_count(const struct slow_entries *all, struct span least);
 
 #endif

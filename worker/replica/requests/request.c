@@ -246,6 +246,8 @@ static void recall_leader_reads(struct replica *r)
 
 void request_leader_changed(struct replica *r)
 {
+	metric_add(r->metrics->etcd_server_read_indexes_failed_total,
+	    pending_first(r->pendings, STAGE_INDEXING) != NULL);
 	attempt_all(r, STAGE_HELD, STAGE_NEW);
 	try_routes(r);
 	attempt_all(r, STAGE_ASKED, STAGE_NEW);
@@ -280,8 +282,10 @@ static void retry_indexing(struct replica *r)
 {
 	struct pending *p = pending_first(r->pendings, STAGE_INDEXING);
 
-	if (p != NULL && !leads(r) && instant_passed(instant_add(p->asked, r->o.election), r->now))
+	if (p != NULL && !leads(r) && instant_passed(instant_add(p->asked, r->o.election), r->now)) {
+		metric_add(r->metrics->etcd_server_slow_read_indexes_total, 1);
 		attempt_all(r, STAGE_INDEXING, STAGE_INDEX);
+	}
 }
 
 /* While answers keep arriving, a missing one is probably queued behind them. Asking again would only lengthen the
@@ -368,8 +372,19 @@ static void expire_leaderless(struct replica *r, struct pending *p)
 	free(why);
 }
 
+static void count_missing_index(const struct replica *r, const struct pending *p)
+{
+	if (p->stage != STAGE_INDEX && p->stage != STAGE_INDEXING)
+		return;
+	metric_add(r->raft == NULL || raft_view(r->raft).leader == 0
+		       ? r->metrics->etcd_server_read_indexes_failed_total
+		       : r->metrics->etcd_server_slow_read_indexes_total,
+	    1);
+}
+
 static void expire_request(struct replica *r, struct pending *p)
 {
+	count_missing_index(r, p);
 	past_suspend(r, p);
 	/* Nothing was done for it, so another node may execute it. */
 	if (p->leader_only) {
