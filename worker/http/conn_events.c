@@ -113,6 +113,13 @@ static enum pace_found look_at_pace(struct conn *c)
 	return PACE_GOOD;
 }
 
+/* Without a pace, only the kernel can tell that the client's machine is gone. */
+static bool is_spared_reader(const struct conn *c)
+{
+	return c->phase != CONN_BODY && core_spares_readers(c->server) &&
+	       !conn_io_is_unanswered(&c->io, c->server->options.silence);
+}
+
 static void end_slow_conn(struct conn *c, enum pace_found found)
 {
 	c->server->cut_off++;
@@ -137,9 +144,10 @@ static void expire_conn(struct conn *c)
 	if (c->phase == CONN_HEAD) {
 		c->server->cut_off++;
 		conn_refuse_unread(c, ERR_SLOW_REQUEST, "the head of the request did not arrive in time");
-	} else if (c->phase == CONN_IDLE)
-		conn_end(c);
-	else if (c->phase == CONN_PIECES)
+	} else if (c->phase == CONN_IDLE) {
+		if (!core_spares_idle(c->server, &c->io))
+			conn_end(c);
+	} else if (c->phase == CONN_PIECES)
 		check_endless(c);
 	else
 		conn_die(c);
@@ -176,7 +184,7 @@ static void check_conn_timeouts(struct connection *connection)
 	 * no event reports a lost connection. */
 	if (has_left_endless(c) || ((c->io.at_end || c->io.full) && conn_io_is_lost(&c->io)))
 		on_conn_lost(c);
-	else if (found != PACE_GOOD)
+	else if (found != PACE_GOOD && !is_spared_reader(c))
 		end_slow_conn(c, found);
 	else if (body_room_is_late(c->server, &c->body_room))
 		end_roomless_conn(c);

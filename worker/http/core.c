@@ -237,3 +237,16 @@ struct pace_rule core_pace_rule(const struct server_core *s)
 {
 	return (struct pace_rule){ s->options.silence, s->options.rate, span_times(s->sweep_every, 2) };
 }
+
+bool core_spares_readers(const struct server_core *s)
+{
+	return s->handlers->spares_readers != NULL && s->count <= s->options.connections_max / 4 * 3 &&
+	       s->handlers->spares_readers(s->arg);
+}
+
+/* After a close, the kernel would give up on the rest, or answer the client's next frame with a reset. */
+bool core_spares_idle(const struct server_core *s, const struct conn_io *io)
+{
+	return core_spares_readers(s) && conn_io_awaits_client(io, conn_io_taken(io)) &&
+	       !conn_io_is_unanswered(io, s->options.silence);
+}

@@ -151,5 +151,9 @@ void core_unshare(struct server_core *s, struct shared_body **shared);
 void core_give_large(struct server_core *s, struct exchange *x, const struct request *q);
 /* The rule for the speed of clients. */
 struct pace_rule core_pace_rule(const struct server_core *s);
+/* May a client stay that takes its answer more slowly than that? */
+bool core_spares_readers(const struct server_core *s);
+/* Must an idle connection stay open, because the kernel still has the end of an answer for such a client? */
+bool core_spares_idle(const struct server_core *s, const struct conn_io *io);
 
 #endif

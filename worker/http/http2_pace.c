@@ -57,7 +57,7 @@ static void check_answer_pace(struct http2_stream *st)
 	bool waits = has_finite_output(st) && !is_unheard(c) &&
 		     nghttp2_session_get_stream_remote_window_size(c->session, st->id) <= 0;
 
-	if (check_pace(c, &st->pace, waits, st->sent) != PACE_GOOD)
+	if (check_pace(c, &st->pace, waits, st->sent) != PACE_GOOD && !core_spares_readers(c->server))
 		http2_stream_cut_off(st);
 }
 
@@ -124,7 +124,7 @@ static bool is_head_late(const struct http2 *c)
 static bool is_idle_too_long(const struct http2 *c)
 {
 	return TAILQ_EMPTY(&c->streams) && !(c->finite && conn_io_unsent(&c->io) > 0) &&
-	       has_lasted(c, c->active, c->server->options.idle);
+	       has_lasted(c, c->active, c->server->options.idle) && !core_spares_idle(c->server, &c->io);
 }
 
 static void terminate_http2(struct http2 *c, nghttp2_error_code code)
@@ -144,7 +144,7 @@ void http2_check_timeouts(struct http2 *c)
 	if (is_unheard(c))
 		c->head_begun = loop_now(c->server->loop);
 	finite = check_stream_timeouts(c);
-	if (is_socket_slow(c, finite) || is_window_slow(c, finite)) {
+	if ((is_socket_slow(c, finite) || is_window_slow(c, finite)) && !core_spares_readers(c->server)) {
 		http2_cut_off(c);
 	} else if (is_machine_gone(c)) {
 		conn_io_reset(&c->io);

@@ -87,6 +87,8 @@ struct server_handlers {
 	void (*body)(void *arg, uint64_t tag, struct bytes piece, bool last);
 	/* Returns true if a new connection to this service is to be closed at once. May be NULL. */
 	bool (*is_closed)(void *arg, const struct service *service);
+	/* Returns true if clients that take their answers too slowly may stay for now. Called regularly while there are any. May be NULL. */
+	bool (*spares_readers)(void *arg);
 };
 
 /* Borrows the handlers. */

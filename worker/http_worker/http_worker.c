@@ -122,6 +122,7 @@ static const struct server_handlers server_handlers = {
 	.refuse = request_refuse,
 	.empty = on_empty,
 	.is_closed = is_service_closed,
+	.spares_readers = paused_readers_are_spared,
 };
 
 static size_t wanted_connections(const struct conf *conf)

@@ -57,6 +57,23 @@ struct memory_pool *pools_for_bodies(struct http *h)
 	return &h->pools->bodies;
 }
 
+bool pools_are_awaited(const struct http *h)
+{
+	return memory_pool_neediest(&h->responses) != SIZE_MAX ||
+	       memory_pool_neediest(&h->excess) != SIZE_MAX ||
+	       memory_pool_neediest(&h->pools->bodies) != SIZE_MAX;
+}
+
+static bool is_nearly_full(const struct memory_pool *p)
+{
+	return memory_pool_taken(p) > memory_pool_largest(p);
+}
+
+bool pools_are_nearly_full(const struct http *h)
+{
+	return is_nearly_full(&h->responses) || is_nearly_full(&h->excess) || is_nearly_full(&h->buffers);
+}
+
 static void share_buffers(struct http *h)
 {
 	struct pools *p = h->pools;

@@ -7,6 +7,7 @@
 #include "worker/http_worker/guesses.h"
 #include "worker/http_worker/logins.h"
 #include "worker/http_worker/meter.h"
+#include "worker/http_worker/paused_readers.h"
 #include "worker/worker.h"
 
 /*
@@ -14,6 +15,7 @@
  * translates them with the dialects, and passes them to the consensus worker. Each file calls only those below it:
  *
  *   http_worker.c  start, reload and stop of the worker, and its metrics
+ *   paused_readers.c  whether clients that pause in an answer may stay
  *   pools.c        this worker's use of the memory that all HTTP workers share
  *   requests.c     takes requests, and answers those that need no consensus worker
  *   parser.c       parses costly requests on a lane
@@ -29,7 +31,7 @@
  *   credential.c   what a client has shown, and new tokens
  *   audit.c        the audit log, with audit_line.c, audit_queue.c and audit_file.c
  *   guesses.c      invalid tokens by address
- *   passwords.c    hashes and checks passwords on a lane
+ *   passwords.c    hashes and checks passwords on a lane, with wrong_passwords.c
  *   logins.c       the tokens that passwords get
  *   flight.c       the table of flights
  *   credit.c       the credit of a call
@@ -46,6 +48,7 @@ struct http {
 	struct memory_pool excess; /* [limits] sort_memory */
 	struct memory_pool buffers; /* [limits] request_bytes */
 	struct pools *pools;
+	struct paused_readers paused_readers;
 	struct flights *flights;
 	struct parser *parser;
 	struct meter *meter;

@@ -161,8 +161,10 @@ enum err backup_ask(struct replica *r, bool alone, enum read_level level, uint32
 	if (e != ERR_OK)
 		return e;
 	*why = "another backup is in progress on this node, and only one can run at a time; repeat it later";
-	if (answer_stream_is_open(&b->stream))
+	if (answer_stream_is_open(&b->stream)) {
+		metric_add(r->metrics->backup_refusals_total, 1);
 		return ERR_BUSY;
+	}
 	answer_stream_open(r, &b->stream, &backup_stream, client, id);
 	b->stream.revision = r->meta.revision;
 	buf_clear(&b->credential);
