@@ -17,22 +17,28 @@ static bool looks_like_grpc(const struct exchange *x, const struct request *q)
 	       (type->size == grpc.size || type->data[grpc.size] == '+' || type->data[grpc.size] == ';');
 }
 
+static bool is_served(const struct conf *conf, const struct exchange *x, const struct match *m)
+{
+	if (x->service->only != 0)
+		return match_has(m, x->service->only);
+	return conf->http_v1 || m->dialect != &native || match_has(m, ROUTE_PROBE);
+}
+
 static struct match find_plain_route(const struct http *h, const struct exchange *x, const struct request *q)
 {
 	const struct dialect *const gateway[] = { x->service->gateway, NULL };
 	struct bytes path;
 	struct match m;
 
-	if (gateway[0] != NULL && (path = gateway[0]->path(q->path)).size > 0)
+	if (gateway[0] != NULL && h->worker->conf->etcd_gateway &&
+	    (path = gateway[0]->path(q->path)).size > 0)
 		return route_find(gateway, h->operation.spoken, q->method, path);
 	m = route_find(x->service->dialects, h->operation.spoken, q->method, q->path);
 	/* kubelet asks this port. It would kill a node that waits to take over from etcd, and kubeadm would roll it back. */
 	if (x->service->only != 0 && match_has(&m, ROUTE_MONITORING) && !match_has(&m, ROUTE_LOCAL) &&
 	    *metric_board_taking_over(h->worker->board))
 		return route_find(x->service->dialects, h->operation.spoken, q->method, bytes_text("/livez"));
-	return x->service->only == 0 || match_has(&m, x->service->only)
-		   ? m
-		   : (struct match){ .dialect = m.dialect };
+	return is_served(h->worker->conf, x, &m) ? m : (struct match){ .dialect = m.dialect };
 }
 
 /* The paths of gRPC have no common prefix, so the content type decides. But gRPC answers even a failure with 200, which any other
@@ -182,6 +188,11 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 	struct http *h = arg;
 	struct match m = find_route(h, x, q);
 
+	if (browsers_refuse_host(h->worker->conf, x, &m, q, &h->response)) {
+		meter_count(h->meter, &m, h->response.status);
+		exchange_answer(x, &h->response);
+		return;
+	}
 	if (match_has(&m, ROUTE_STREAM) && places_refuse_stream(&h->calls.places, x, http_now(h))) {
 		turn_away(h, x, q, ERR_BUSY, bytes_text(""));
 		return;
