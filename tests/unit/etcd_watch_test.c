@@ -391,6 +391,19 @@ static void a_denial_ends_one_watch_and_a_lost_leader_all(void **state)
 	expect_status(GRPC_UNAVAILABLE, "etcdserver: no leader");
 }
 
+static void the_end_of_a_login_ends_the_stream_of_an_open_watch_only(void **state)
+{
+	(void)state;
+	f->by_login = true;
+	open_at_5(1);
+	CREATE(.key = TEXT("z"));
+	give_error(1, ERR_UNAUTHENTICATED, 0);
+	expect_responses("[-1@9 created canceled rpc error: code = Unauthenticated desc = etcdserver: "
+			 "invalid auth token]");
+	give_error(0, ERR_UNAUTHENTICATED, 0);
+	expect_status(GRPC_UNAVAILABLE, "holdfast: this stream needs a new login; log in, and resume");
+}
+
 static void an_overload_ends_the_stream_of_an_open_watch_so_that_it_resumes(void **state)
 {
 	(void)state;
@@ -513,6 +526,8 @@ int main(void)
 		CASE(a_start_at_1_lies_before_a_compaction_at_2),
 		cmocka_unit_test_prestate_setup_teardown(
 		    a_denial_ends_one_watch_and_a_lost_leader_all, open_stream, close_stream, (void *)led),
+		cmocka_unit_test_setup_teardown(
+		    the_end_of_a_login_ends_the_stream_of_an_open_watch_only, open_stream, close_stream),
 		CASE(an_overload_ends_the_stream_of_an_open_watch_so_that_it_resumes),
 		CASE(an_overload_cancels_no_new_watch_for_good),
 		CASE(a_full_disk_sends_a_new_watch_to_another_node),

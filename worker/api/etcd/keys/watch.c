@@ -261,8 +261,10 @@ static void end_compacted_watch(struct call *c, struct etcd_watch *w, const stru
 }
 
 static enum grpc_code explain_watch_error(
-    const struct watch_stream *s, bool is_over_limit, const struct answer *a, struct buf *why)
+    const struct watch_stream *s, const struct call_answer *given, const struct answer *a, struct buf *why)
 {
+	const bool is_opening = given->tag == s->opening, is_over_limit = given->is_refusal && is_opening;
+
 	/* A client that has not asked for a leader would give up if it got etcd's own text. */
 	if (a->error == ERR_NO_LEADER && !s->stream.grpc.needs_leader)
 		return etcd_fail_with(why, GRPC_UNAVAILABLE, "this node is cut off; watch on another");
@@ -272,7 +274,7 @@ static enum grpc_code explain_watch_error(
 	/* Likewise for an overload, which passes. A new watch beyond the limit would only end the stream again and again. */
 	if (a->error == ERR_BUSY && !is_over_limit)
 		return etcd_fail_with(why, GRPC_UNAVAILABLE, "this node is overloaded; watch again");
-	return etcd_fail_for(why, a);
+	return is_opening ? etcd_fail_for(why, a) : etcd_fail_for_running(why, a, given->by_login);
 }
 
 /* An error that another node may not have ends the stream, because clients resume only then. Others end the watch alone. */
@@ -281,7 +283,7 @@ static void fail_etcd_watch(struct call *c, struct etcd_watch *w, const struct c
 	struct watch_stream *s = c->data;
 	struct buf sentence = { 0 }, why = { 0 }, reason = { 0 };
 	struct answer a = dialect_decode(given->kind, given->from, &sentence);
-	enum grpc_code code = explain_watch_error(s, given->is_refusal && w == s->opening, &a, &why);
+	enum grpc_code code = explain_watch_error(s, given, &a, &why);
 
 	buf_printf(&reason, "rpc error: code = %s desc = %s", grpc_code_name(code), buf_text(&why));
 	if (code == GRPC_UNAVAILABLE || code == GRPC_INTERNAL) {
@@ -295,6 +297,9 @@ static void fail_etcd_watch(struct call *c, struct etcd_watch *w, const struct c
 	} else {
 		put_cancellation(c, notice_for(w->events.id), buf_bytes(&reason));
 		remove_etcd_watch(c, w);
+		/* Nothing can follow. Patroni ignores a cancellation, and would trust its cache for ever. */
+		if (s->watches == NULL && s->opening == NULL && grpc_stream_is_drained(c))
+			grpc_finish(c, GRPC_OK);
 	}
 	buf_free(&sentence);
 	buf_free(&why);
