@@ -83,7 +83,7 @@ def test_an_idle_token_ends_but_its_watch_goes_on(nodes):
 
 
 def test_a_guesser_pauses_while_others_log_in(nodes):
-    node = nodes.node(access_bcrypt_cost=4, http_workers=1).start()  # each worker counts wrong passwords by itself
+    node = nodes.node(access_bcrypt_cost=4).start()
     enable_auth(node)
 
     def begin_login(source, password):
