@@ -46,7 +46,7 @@ enum metric_axis {
 	AXIS_COUNT
 };
 
-#define METRIC_CODES 24
+#define METRIC_CODES 32
 #define METRIC_GRPC_CODES 17
 #define METRIC_MEMBERS 32
 
