@@ -227,6 +227,8 @@ static bool is_shown(const struct metric_row *row, uint64_t count)
 {
 	if (row->axes[0] == AXIS_GRPC_METHOD && row->type == METRIC_HISTOGRAM)
 		return count > 0;
+	if (row->axes[0] == AXIS_ETCD)
+		return count != UINT64_MAX; /* it is not known */
 	return count > 0 || (row->axes[0] != AXIS_ROUTE && row->axes[0] != AXIS_CERTIFICATE);
 }
 
@@ -410,6 +412,27 @@ static bool is_summed_for_etcd(const struct metric_row *row)
 	       row->offset == offsetof(struct metrics, process_cpu_seconds_total);
 }
 
+/* Each process has a limit of descriptors of its own, so a sum would hide the one that runs out. */
+static struct cell choose_slots_for_etcd(const struct metric_board *b, const struct metric_row *row)
+{
+	struct cell cell = { .slots_end = slots_used(b) };
+	double most = 0;
+
+	if (row->offset != offsetof(struct metrics, os_fd_used) &&
+	    row->offset != offsetof(struct metrics, os_fd_limit))
+		return cell;
+	for (size_t slot = 0; slot < slots_used(b); slot++) {
+		const double used = (double)b->slots[slot].os_fd_used->value,
+			     limit = (double)b->slots[slot].os_fd_limit->value;
+
+		if (limit > 0 && used / limit > most) {
+			most = used / limit;
+			cell = (struct cell){ .slot = slot, .slots_end = slot + 1 };
+		}
+	}
+	return cell;
+}
+
 void metric_put_text(const struct metric_board *b, const struct metric_words *w, struct buf *to)
 {
 	const bool as_etcd = w->axes[AXIS_ETCD].count > 0;
@@ -431,6 +454,10 @@ void metric_put_text(const struct metric_board *b, const struct metric_words *w,
 			put_processes(to, b, row);
 		if (row->axes[0] == AXIS_QUOTA)
 			put_quota_series(to, b, row);
+		if (row->axes[0] == AXIS_ETCD) {
+			put_cell(to, b, row, choose_slots_for_etcd(b, row), (struct bytes){ 0 });
+			continue;
+		}
 		for (size_t i = 0; i < first->count; i++)
 			for (size_t k = 0; k < second->count; k++) {
 				buf_clear(&labels);

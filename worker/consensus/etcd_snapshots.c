@@ -171,6 +171,7 @@ void etcd_snapshots_request(struct etcd_snapshots *all, uint32_t client, const s
 	struct conversion *c;
 
 	if (all->begun >= CONVERSIONS_MAX) {
+		metric_add(all->worker->metrics->backup_refusals_total, 1);
 		all->send(all->arg, client,
 		    &(struct ipc_answer){ .id = q->id,
 			.error = ERR_BUSY,

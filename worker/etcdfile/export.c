@@ -268,6 +268,8 @@ static void finish_export(struct exporter *x)
 
 	export_row(x, BUCKET_META, bytes_text(META_FINISHED), revision);
 	export_row(x, BUCKET_META, bytes_text(META_SCHEDULED), revision);
+	/* etcdutl 3.6 shows it in `snapshot status`. Earlier versions do not read it. */
+	export_row(x, BUCKET_META, bytes_text("storageVersion"), bytes_text("3.6.0"));
 	export_row(x, BUCKET_AUTH, bytes_text(AUTH_ENABLED), bytes_of(&enabled, 1));
 	export_row(
 	    x, BUCKET_AUTH, bytes_text(AUTH_REVISION), BIG_ENDIAN_BYTES(principals_revision(x->principals)));

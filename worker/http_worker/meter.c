@@ -1,6 +1,7 @@
 #include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/report/log.h"
 #include "worker/http_worker/meter.h"
@@ -148,6 +149,13 @@ static struct route_metrics *count_answer(struct meter *m, const struct match *m
 	struct route_metrics *route = metric_route(m->board, m->slot, row_of_route(&m->rows, match));
 
 	metric_add(&route->http_requests_total[code_of(status)], 1);
+	if (match->route != NULL && (match->route->flags & ROUTE_MONITORING) != 0 &&
+	    strcmp(match->route->pattern, "/health") == 0) {
+		struct metrics *own = metric_slot(m->board, m->slot);
+
+		metric_add(own->etcd_server_health_success, status == 200);
+		metric_add(own->etcd_server_health_failures, status == 503);
+	}
 	return route;
 }
 
