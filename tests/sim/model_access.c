@@ -12,12 +12,24 @@ struct bytes model_principal_name(size_t place)
 
 /* ---- who ---- */
 
+static const struct kv_principal *find_numbered(const struct model_access *a, uint64_t number)
+{
+	for (const struct kv_principal *p = a->list; p < a->list + MODEL_PRINCIPALS; p++)
+		if (p->number == number)
+			return p;
+	return NULL;
+}
+
 const struct kv_principal *model_by_credential(const struct model_access *a, struct bytes credential)
 {
 	struct reader r = reader_of(credential);
-	bool token = wire_get_u8(&r) == CREDENTIAL_TOKEN;
-	struct bytes shown = token ? wire_get_raw(&r, r.left) : wire_get_bytes(&r);
+	const uint8_t kind = wire_get_u8(&r);
+	bool token = kind == CREDENTIAL_TOKEN;
+	struct bytes shown;
 
+	if (kind == CREDENTIAL_ENDED_LOGIN)
+		return find_numbered(a, wire_get_u64(&r));
+	shown = token ? wire_get_raw(&r, r.left) : wire_get_bytes(&r);
 	for (const struct kv_principal *p = a->list; p < a->list + MODEL_PRINCIPALS; p++)
 		if (bytes_equal(shown, token ? p->digest : p->certificate))
 			return p;
@@ -58,12 +70,25 @@ bool model_grants(const struct kv_principal *p, enum kv_right right, struct byte
 	return has_grant(p, right, prefix, false);
 }
 
+bool model_writes(const struct kv_principal *p)
+{
+	struct reader r = reader_of(p->grants);
+	struct kv_grant g;
+
+	while (kv_grant_get(&r, &g))
+		if ((g.rights & RIGHT_WRITE) != 0)
+			return true;
+	return false;
+}
+
 static bool may_run(const struct kv_principal *p, struct bytes encoded, bool whole);
 
 static bool may_do_step(const struct kv_principal *p, const struct kv_step *s, bool whole)
 {
 	if (s->kind == STEP_TXN)
 		return may_run(p, s->value, whole);
+	if (s->kind == STEP_GRANT || s->kind == STEP_RENEW)
+		return model_writes(p) || s->options == KV_IF_PUBLIC;
 	if (s->kind == STEP_GET || s->kind == STEP_RANGE || s->kind == STEP_COUNT || s->kind == STEP_USAGE)
 		return has_grant(p, RIGHT_READ, s->key, s->kind != STEP_GET && !whole);
 	return s->kind <= STEP_DELETE_RANGE && model_grants(p, RIGHT_WRITE, s->key) &&

@@ -11,7 +11,7 @@
 struct observer {
 	struct grpc_call grpc;
 	struct buf prefix;
-	bool has_leader;
+	bool is_running, has_leader;
 	/* The leader in the last response, so that a new read does not report it again. */
 	struct buf key;
 	uint64_t modify;
@@ -53,6 +53,7 @@ static void follow_election(struct call *c, const struct kv_result *result)
 	struct kv_record first = queue_next_record(&steps);
 	const struct kv_keys queue = { .scope = SCOPE_PREFIX, .key = buf_bytes(&o->prefix) };
 
+	o->is_running = true;
 	o->has_leader = first.create != 0;
 	if (o->has_leader)
 		report_leader(c, &first, result->revision);
@@ -79,13 +80,15 @@ static void on_election_events(struct call *c, struct kv_events piece)
 
 static void on_election_result(struct call *c, const struct call_answer *given)
 {
+	const struct observer *o = c->data;
 	struct buf why = { 0 };
 	struct answer a = dialect_decode(given->kind, given->from, &why);
 
 	if (a.error == ERR_OK)
 		follow_election(c, &a.result);
 	else if (!grpc_expire(c))
-		grpc_finish(c, etcd_fail_for(grpc_why(c), &a));
+		grpc_finish(c, o->is_running ? etcd_fail_for_running(grpc_why(c), &a, given->by_login)
+					     : etcd_fail_for(grpc_why(c), &a));
 	buf_free(&why);
 }
 
