@@ -3,9 +3,7 @@
 
 #include "launcher/settings.h"
 
-/* Both append holdfastd's options for etcd's URLs and certificates, and end the process if those do not fit. The initial cluster
- * comes with the peers. */
+/* Appends holdfastd's options for etcd's ports for clients and for metrics, and ends the process if their flags do not fit. */
 void ports_translate_clients(const struct settings *s, struct arguments *out);
-void ports_translate_peers(const struct settings *s, struct arguments *out);
 
 #endif

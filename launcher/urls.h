@@ -21,8 +21,9 @@ struct url_list urls_parse(const struct settings *s, enum flag_id id);
 /* Appends the URLs as one option of holdfastd. With a name, each URL becomes NAME=URL. */
 void urls_add_option(
     struct arguments *out, const char *option, const struct url_list *urls, const char *name);
-/* Appends the address on which etcd would listen, without a scheme. */
+/* Appends the address on which etcd would listen, without a scheme. For port 0, each call chooses a free one. */
 void urls_put_address(struct buf *out, const struct endpoint *e);
+bool urls_has_port_0(const struct endpoint *e);
 /* Passes a flag on as an option of holdfastd. If the flag is not given, the error says that `needed_by` needs it. */
 void urls_add_needed_file(const struct settings *s, enum flag_id id, const char *option,
     const char *needed_by, struct arguments *out);

@@ -224,6 +224,7 @@ static void open_server(struct http *h, const struct conf *conf)
 		server_listen(
 		    h->server, &h->worker->sockets[i], 1, &http_services[kind_of_socket(h->worker, i)]);
 	take_http_tls(h);
+	server_allow_plain(h->server, h->worker->plain_sockets);
 	handshakes_count(
 	    h->worker->metrics->http_tls_handshakes_total, h->worker->metrics->http_tls_failures_total);
 }
