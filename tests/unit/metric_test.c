@@ -406,9 +406,12 @@ static void rows_do_not_overlap_and_counters_end_in_total(void **state)
 
 		assert_int_equal(row->offset, *end);
 		*end += row->cells * one;
-		/* These two are gauges in etcd. */
-		if (strcmp(row->name, "etcd_server_proposals_committed_total") != 0 &&
-		    strcmp(row->name, "etcd_server_proposals_applied_total") != 0)
+		/* These break the rule in etcd. */
+		if (strstr("etcd_server_proposals_committed_total etcd_server_proposals_applied_total "
+			   "etcd_debugging_mvcc_keys_total etcd_debugging_mvcc_watcher_total "
+			   "etcd_server_health_success etcd_server_health_failures",
+			row->name) == NULL ||
+		    row->axes[0] != AXIS_ETCD)
 			assert_int_equal(total, (row->type == METRIC_COUNTER || row->type == METRIC_READING));
 	}
 	assert_int_equal(slot_end, offsetof(struct metrics, member_ids));
