@@ -8,7 +8,7 @@
 #include "launcher/holdfastd.h"
 #include "launcher/urls.h"
 
-/* The node waits for its first listener only. TLS counts most, because that listener never takes plain text beside TLS. */
+/* The node waits for its first listener only. TLS counts most, because that listener takes plain text only if none has TLS. */
 static int rank_peer_listener(const struct endpoint *e, const struct endpoint *dialed)
 {
 	return 8 * (e->kind == ENDPOINT_TLS) + 4 * addr_includes(&e->addr, &dialed->addr) +

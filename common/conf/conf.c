@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "common/conf/conf_type.h"
+#include "common/net/addr.h"
 #include "common/text/ini_file.h"
 #include "common/wire.h"
 
@@ -384,6 +385,16 @@ struct conf *conf_copy(const struct conf *c)
 bool conf_has_peer_tls(const struct conf *c)
 {
 	return c->peer_secret_file.path[0] != '\0' || c->peer_tls_certificate.path[0] != '\0';
+}
+
+bool conf_follows_peer_schemes(const struct conf *c)
+{
+	const bool has_plain_listener =
+	    c->etcd_plain_peer_listen ||
+	    endpoint_count(c->etcd_more_peer_listen, false) > endpoint_count(c->etcd_more_peer_listen, true);
+
+	return c->peer_tls_by_address && c->peer_protect == PROTECT_AUTO &&
+	       (c->etcd_process || has_plain_listener);
 }
 
 bool conf_is_peer_listen_plain(const struct conf *c)

@@ -139,6 +139,8 @@ enum err conf_complete(struct conf *c, struct buf *why);
 const char *conf_exposure(const struct conf *c);
 /* Has the node a secret or a certificate for the peer port? */
 bool conf_has_peer_tls(const struct conf *c);
+/* Does the node dial an http:// peer URL in plain text if TLS fails there, although it has a certificate? */
+bool conf_follows_peer_schemes(const struct conf *c);
 /* Does [etcd] plain_peer_listen count? [peer] protect = require overrides it. */
 bool conf_is_peer_listen_plain(const struct conf *c);
 /* May a node without [etcd] peer_urls have this name, if it is not too long? */

@@ -520,8 +520,8 @@ const char *conf_exposure(const struct conf *c)
 		       "set it to require when all nodes speak TLS";
 	if (is_peer_port_local(c))
 		return NULL;
-	if (conf_is_peer_listen_plain(c) || (c->peer_tls_by_address && c->peer_protect == PROTECT_AUTO &&
-						strstr(c->etcd_peer_urls, "http://") != NULL))
+	if (conf_is_peer_listen_plain(c) ||
+	    (conf_follows_peer_schemes(c) && strstr(c->etcd_peer_urls, "http://") != NULL))
 		return "the peer port is not protected yet: it has an http:// URL, which stops no active "
 		       "attacker; "
 		       "leave all members only https:// peer URLs";

@@ -10,7 +10,6 @@
 #include <unistd.h>
 
 #include "worker/check/sockets.h"
-#include "worker/consensus/peer_routes.h"
 #include "worker/consensus/roster.h"
 #include "worker/peer/frame.h"
 #include "worker/tls/tls_call.h"
@@ -205,8 +204,7 @@ static bool judge_scheme(const struct probe *p)
 	if (p->endpoint.kind == ENDPOINT_TLS && p->tls == NULL && !p->plan->is_dialed_in_plain)
 		return fail_probe(p, PROBE_UNFIT,
 		    "this member would speak no TLS; give it --peer-cert-file or --peer-auto-tls");
-	if (p->endpoint.kind == ENDPOINT_PLAIN && p->tls != NULL &&
-	    !peer_routes_follow_schemes(p->plan->conf))
+	if (p->endpoint.kind == ENDPOINT_PLAIN && p->tls != NULL && !conf_follows_peer_schemes(p->plan->conf))
 		return fail_probe(p, PROBE_UNFIT,
 		    "this member would speak only TLS there; give all members an https:// peer URL");
 	return p->endpoint.kind == ENDPOINT_PLAIN || !p->plan->is_own ||

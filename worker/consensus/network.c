@@ -11,6 +11,12 @@
 #include "worker/peer/peer.h"
 #include "worker/raft/raft.h"
 
+/* Afterwards, flags that have gone stale must allow no plain text. A node under repair knows no URLs but those of its flags. */
+static bool relies_on_flags(const struct raft *raft)
+{
+	return raft == NULL || raft_view(raft).commit == 0;
+}
+
 /* A node that has just got its cluster may know only some of its first members. */
 static bool on_routes(void *arg, struct bytes address, struct peer_routes *out)
 {
@@ -18,8 +24,13 @@ static bool on_routes(void *arg, struct bytes address, struct peer_routes *out)
 	const struct conf *c = n->worker->conf;
 	const struct raft *raft = replica_raft(n->replica);
 
-	return (raft != NULL && peer_routes_to(c, raft_config(raft), address, out)) ||
-	       peer_routes_to(c, n->initial, address, out) || peer_routes_to(c, &n->listed, address, out);
+	if (raft != NULL && peer_routes_to(c, raft_config(raft), address, out))
+		return true;
+	if (!peer_routes_to(c, n->initial, address, out) && !peer_routes_to(c, &n->listed, address, out))
+		return false;
+	if (!relies_on_flags(raft))
+		memset(out->allows_plain, 0, sizeof(out->allows_plain));
+	return true;
 }
 
 static bool on_needs_plain(void *arg)
@@ -30,8 +41,7 @@ static bool on_needs_plain(void *arg)
 
 	if (raft != NULL && peer_routes_need_plain(c, raft_config(raft)))
 		return true;
-	/* Later, flags that have gone stale must not open the port. A node under repair knows no URLs but those of its flags. */
-	return (raft == NULL || raft_view(raft).commit == 0) &&
+	return relies_on_flags(raft) &&
 	       peer_routes_need_plain(
 		   c, n->initial != NULL && n->initial->cluster_id != 0 ? n->initial : &n->listed);
 }
@@ -147,7 +157,9 @@ void network_open(struct network *n, struct worker *w, int listener)
 	o.seed = random_secret();
 	o.source = address_of_ip(w->conf->peer_source);
 	o.is_plain = conf_is_peer_listen_plain(w->conf);
-	o.reverses = w->conf->etcd_peer_urls[0] != '\0';
+	o.reverses = w->conf->etcd_process;
+	o.bars_certificates = w->conf->peer_tls_crl[0] != '\0' || w->conf->peer_tls_allowed_cn[0] != '\0' ||
+			      w->conf->peer_tls_allowed_hostname[0] != '\0';
 	o.rejection_note = w->conf->etcd_process ? " (rejected connection on peer endpoint)" : NULL;
 	n->worker = w;
 	read_listed_members(n);

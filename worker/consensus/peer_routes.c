@@ -5,11 +5,6 @@
 #include "common/ipc/member.h"
 #include "common/net/addr.h"
 
-bool peer_routes_follow_schemes(const struct conf *c)
-{
-	return c->peer_tls_by_address && c->peer_protect == PROTECT_AUTO;
-}
-
 /* Does the member have a URL of this kind? With an empty address, any counts. */
 static bool has_peer_url(const struct raft_member *m, enum endpoint_kind kind, struct bytes address)
 {
@@ -52,8 +47,8 @@ size_t peer_routes_of(const struct conf *c, const struct raft_member *m, struct 
 		if (endpoint_parse_url(url, &e))
 			add_peer_route(out, e.bare);
 	for (size_t i = 0; i < out->count; i++)
-		out->allows_plain[i] = peer_routes_follow_schemes(c) &&
-				       has_peer_url(m, ENDPOINT_PLAIN, bytes_text(out->list[i]));
+		out->allows_plain[i] =
+		    conf_follows_peer_schemes(c) && has_peer_url(m, ENDPOINT_PLAIN, bytes_text(out->list[i]));
 	return out->count;
 }
 
@@ -75,7 +70,7 @@ bool peer_routes_need_plain(const struct conf *c, const struct raft_config *conf
 
 	if (conf_is_peer_listen_plain(c))
 		return true;
-	for (size_t i = 0; peer_routes_follow_schemes(c) && config != NULL && i < config->count; i++)
+	for (size_t i = 0; conf_follows_peer_schemes(c) && config != NULL && i < config->count; i++)
 		if (raft_config_find(config, config->members[i], &m) && raft_member_has_urls(&m) &&
 		    !has_peer_url(&m, ENDPOINT_TLS, (struct bytes){ 0 }))
 			return true;

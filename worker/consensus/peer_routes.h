@@ -20,7 +20,5 @@ size_t peer_routes_to(
  * these members has no https:// URL. Accepts NULL. */
 bool peer_routes_need_plain(const struct conf *c, const struct raft_config *config);
 bool peer_routes_have_plain_url(const struct raft_member *m);
-/* Does this node dial an http:// URL in plain text, although it has a certificate? */
-bool peer_routes_follow_schemes(const struct conf *c);
 
 #endif

@@ -99,8 +99,11 @@ static void replace_outbound(struct peer *p, struct peer_node *n)
 
 static bool needs_reverse(const struct outbound *l)
 {
-	return l->peer->options.reverses && l->node != NULL && l->far_reverses && !l->reversed &&
-	       l->node->inbound == NULL;
+	const struct peer_options *o = &l->peer->options;
+
+	if (l->node == NULL || (o->bars_certificates && channel_is_protected(l->channel)))
+		return false;
+	return o->reverses && l->far_reverses && !l->reversed && l->node->inbound == NULL;
 }
 
 /* The other node dials at once if it can, and this pause is long enough for that. */
