@@ -109,7 +109,18 @@ static enum hello_verdict on_identify(
 	return m->identifies;
 }
 
+static bool on_routes(void *arg, struct bytes address, struct peer_routes *out)
+{
+	const struct member *m = arg;
+
+	out->count = 1;
+	out->allows_plain[0] = true;
+	snprintf(out->list[0], sizeof(out->list[0]), "%.*s", (int)address.size, (const char *)address.data);
+	return m->dials_plain;
+}
+
 static const struct peer_events events = {
+	.routes = on_routes,
 	.identify = on_identify,
 	.hello = on_hello,
 	.forgot = on_forgot,

@@ -1,0 +1,163 @@
+/* links: tests/common/tls_case.c tests/common/peer_net.c worker/peer/ common/net/names.c worker/replica/base/transport.c common/net/addr.c common/net/byte_stream.c common/os/loop.c common/os/polling.c common/os/lane.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c common/clock.c common/wire.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c common/crc.c common/report/log.c common/err.c common/random.c worker/tls/ common/os/random_secret.c common/tls/ common/net/pem.c common/conf/conf.c common/text/ini_file.c common/conf/conf_type.c common/conf/conf_type_word.c common/report/metric.c common/report/log_limit.c -levent_core -lssl -lcrypto */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+#include "tests/common/peer_net.h"
+#include "tests/common/tls_case.h"
+
+/* A speaks no TLS, and B takes nothing else. B dials A in plain text. */
+
+static struct member *open_reversing(size_t n, bool reverses)
+{
+	struct peer_options o = net_quick();
+
+	o.reverses = reverses;
+	return net_open_on(n, net_listen(), &o);
+}
+
+static void open_both(bool a_reverses, bool b_reverses)
+{
+	open_reversing(0, a_reverses);
+	peer_protect(open_reversing(1, b_reverses)->transport, tls_case_secrets("1"), false);
+	B->dials_plain = true;
+}
+
+static void dial_each_other(void)
+{
+	net_speak(A);
+	net_speak(B);
+	net_dial(A, B);
+	net_dial(B, A);
+}
+
+static bool are_connected_both_ways(void)
+{
+	return A->dialed > A->unreachable && A->accepted > A->lost && B->dialed > B->unreachable &&
+	       B->accepted > B->lost;
+}
+
+static bool have_frames(void)
+{
+	return A->frame_count == 1 && B->frame_count == 1;
+}
+
+static void frames_go_both_ways_although_only_one_can_dial(void **state)
+{
+	(void)state;
+	open_both(true, true);
+	dial_each_other();
+	net_await(are_connected_both_ways);
+	assert_true(net_send(A, B, "to B") && net_send(B, A, "to A"));
+	net_await(have_frames);
+	assert_memory_equal(B->frames.data + 1, "to B", 4);
+	assert_int_equal(B->frame_from, A->hello.incarnation);
+	assert_int_equal(peer_connections(B->transport).plain, 2);
+}
+
+static bool are_connected_again(void)
+{
+	return A->unreachable > 0 && A->lost > 0 && are_connected_both_ways();
+}
+
+static void a_reverse_connection_ends_with_its_protection_and_comes_back(void **state)
+{
+	(void)state;
+	open_both(true, true);
+	dial_each_other();
+	net_await(are_connected_both_ways);
+	peer_protect(A->transport, NULL, false);
+	net_await(are_connected_again);
+}
+
+static bool has_one_direction(void)
+{
+	return B->dialed > 0 && A->unanswered[0] != '\0';
+}
+
+static void assert_one_direction(void)
+{
+	net_await(has_one_direction);
+	net_turn_for(300);
+	assert_int_equal(A->dialed + B->accepted, 0);
+}
+
+static void both_nodes_must_want_it(void **state)
+{
+	(void)state;
+	for (int i = 0; i < 2; i++) {
+		open_both(i == 0, i == 1);
+		dial_each_other();
+		assert_one_direction();
+		net_close(A);
+		net_close(B);
+	}
+}
+
+static void a_caller_cannot_stand_in_for_a_node_that_is_down(void **state)
+{
+	(void)state;
+	open_both(true, true);
+	net_close(net_open(2));
+	B->hello.peer = bytes_text(C->address);
+	dial_each_other();
+	net_dial(A, C);
+	assert_one_direction();
+}
+
+static void a_caller_must_claim_the_address_that_fails(void **state)
+{
+	(void)state;
+	open_both(true, true);
+	B->hello.peer = bytes_text("127.0.0.1:1");
+	dial_each_other();
+	assert_one_direction();
+}
+
+static bool has_b_dialed(void)
+{
+	return B->dialed > 0;
+}
+
+/* A dials nobody at first, so it takes no reverse connection before the other has changed its mind. */
+static void both_ends_judge_a_reverse_connection(void **state)
+{
+	(void)state;
+	for (size_t i = 0; i < 2; i++) {
+		open_both(true, true);
+		net_speak(A);
+		net_speak(B);
+		net_dial(B, A);
+		net_await(has_b_dialed);
+		net.members[i].identifies = HELLO_UNNAMED;
+		net_dial(A, B);
+		net_await(has_one_direction);
+		net_turn_for(300);
+		assert_int_equal(B->accepted, 0);
+		net_close(A);
+		net_close(B);
+	}
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+		    frames_go_both_ways_although_only_one_can_dial, net_setup, net_teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_reverse_connection_ends_with_its_protection_and_comes_back, net_setup, net_teardown),
+		cmocka_unit_test_setup_teardown(both_nodes_must_want_it, net_setup, net_teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_caller_cannot_stand_in_for_a_node_that_is_down, net_setup, net_teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_caller_must_claim_the_address_that_fails, net_setup, net_teardown),
+		cmocka_unit_test_setup_teardown(
+		    both_ends_judge_a_reverse_connection, net_setup, net_teardown),
+	};
+
+	return cmocka_run_group_tests_name("peer_reverse", tests, NULL, NULL);
+}
