@@ -10,6 +10,7 @@
 #include "common/net/addr.h"
 #include "common/report/log.h"
 #include "common/text/quantity.h"
+#include "launcher/auth_token.h"
 #include "launcher/peer_ports.h"
 #include "launcher/ports.h"
 
@@ -161,12 +162,14 @@ static void translate_compaction(const struct settings *s, struct arguments *out
 
 static void translate_auth(const struct settings *s, struct arguments *out)
 {
-	const char *of_jwt = strstr(settings_text(s, FLAG_AUTH_TOKEN), ",ttl=");
-	uint64_t ms = (uint64_t)MIN(settings_number(s, FLAG_AUTH_TOKEN_TTL), INT32_MAX) * 1000;
+	const uint64_t idle_ms = (uint64_t)MIN(settings_number(s, FLAG_AUTH_TOKEN_TTL), INT32_MAX) * 1000;
+	const struct auth_token token = auth_token_of(s);
 
-	if (of_jwt != NULL && !quantity_parse_ms(bytes_of(of_jwt + 5, strcspn(of_jwt + 5, ",")), &ms))
-		fatalx(EXIT_FAILURE, "the ttl of --auth-token must be a duration such as 10m");
-	add_duration(out, "access-login-ttl", ms, 1000, 720 * HOUR_MS);
+	add_duration(out, "access-login-ttl", idle_ms, 1000, 720 * HOUR_MS);
+	add_duration(out, "access-login-lifetime", token.lifetime_ms, 1000, 720 * HOUR_MS);
+	if (token.key_file != NULL)
+		arguments_add(out, "--access-login-key-file=%s", token.key_file);
+	free(token.key_file);
 	arguments_add(out, "--access-bcrypt-cost=%s", settings_text(s, FLAG_BCRYPT_COST));
 	arguments_add(
 	    out, "--etcd-certificate-users=%s", settings_is_on(s, FLAG_CLIENT_CERT_AUTH) ? "yes" : "no");

@@ -64,6 +64,15 @@ enum request_kind {
 #define IPC_SHARED_SLOTS 8
 
 #define IPC_LOGIN_KEY_BYTES 40
+#define IPC_LOGIN_KEYS_MAX 8
+
+/* A key that signs the tokens of logins (docs/decisions/0082). */
+struct ipc_login_key {
+	uint64_t epoch; /* principals_login_epoch() */
+	uint64_t turn; /* rises within an epoch when a member starts with another [access] login_key_file */
+	uint64_t source; /* a hash of that file of its maker; 0: it had none */
+	uint8_t secret[IPC_LOGIN_KEY_BYTES]; /* the time of its making, big endian, and then random bytes */
+};
 
 /* Explained in docs/use/HTTP.md. */
 enum read_level { LEVEL_LINEARIZABLE, LEVEL_LEADER, LEVEL_STALE };

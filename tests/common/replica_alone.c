@@ -199,6 +199,17 @@ static void on_progress(void *arg, const char *doing, uint64_t done, uint64_t to
 	a->to_read = total;
 }
 
+static uint64_t tell_standing_time(void)
+{
+	return ALONE_WALL_MS;
+}
+
+static void make_plain_secret(void *arg, uint8_t *out, size_t size)
+{
+	(void)arg;
+	memset(out, 's', size);
+}
+
 static enum err open_replica(struct alone *a)
 {
 	struct replica_options o = {
@@ -242,6 +253,8 @@ static enum err open_replica(struct alone *a)
 		.arg = a,
 		.damaged = &a->damaged,
 		.seed = 1,
+		.wall_clock = a->has_login_keys ? tell_standing_time : NULL,
+		.make_secret = a->has_login_keys ? make_plain_secret : NULL,
 	};
 
 	a->lane_count = 0;

@@ -14,6 +14,7 @@
 #define ALONE_KEPT_MAX 256
 #define ALONE_HASH_EVERY 4
 #define ALONE_CLIENT 1
+#define ALONE_WALL_MS 100
 
 struct alone_lane {
 	struct lane lane;
@@ -48,6 +49,7 @@ struct alone {
 	unsigned load_lanes; /* 0: one; used from the next start on */
 	unsigned level_said; /* the level in the hellos of the other nodes */
 	struct initial_cluster initial; /* borrowed; used from the next start on */
+	bool has_login_keys; /* and a time of day, ALONE_WALL_MS; used from the next start on */
 	bool joins; /* it waits to join a cluster; used from the next start on */
 	struct fake_disk *disk;
 	struct ballast *ballast; /* NULL: the disk never gets full */

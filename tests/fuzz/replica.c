@@ -218,6 +218,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	p.alone = alone_new(LIST);
 	p.alone->level_most = p.alone->level_said = FEATURE_LEVEL_MOST;
+	p.alone->has_login_keys = true;
 	alone_kill(p.alone);
 	if ((fuzz_byte(&p.input) & 1) == 0)
 		alone_form(p.alone);

@@ -27,9 +27,8 @@ bool credential_check_flight(struct flight *f)
 	return true;
 }
 
-bool logins_set_keys(struct logins *l, struct bytes keys)
+void logins_set_keys(struct logins *l, struct bytes keys)
 {
-	return false;
 }
 
 void passwords_take(struct flight *f, struct operation *op, void (*dispatch)(struct flight *f))

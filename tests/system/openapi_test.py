@@ -286,6 +286,7 @@ def check_access(api):
     for status in 201, 200:
         api("putRole", status, {"grants": [{"key": "k", "allow": ["read"]}, {"from": "a", "to": "c", "allow": ["write"]}]}, name="shop")
     assert api("putPrincipal", 200, {"roles": ["shop"], "password": "secret"}, name="app")["has_password"]
+    assert api("revokeLogins", 200)["epoch"] > 0
     assert api("listRoles", 200)["roles"] == [api("getRole", 200, name="shop")]
     api("deleteRole", 200, name="shop")
     for name in ("getRole", "deleteRole"):

@@ -23,6 +23,7 @@
 #include "worker/peer/peer.h"
 #include "worker/replica/replica.h"
 #include "worker/store/store.h"
+#include "worker/tls/digest.h"
 #include "worker/worker.h"
 
 /*
@@ -237,14 +238,19 @@ static void on_recovery_progress(void *arg, const char *doing, uint64_t done, ui
 	worker_progress(c->worker, doing, done, total);
 }
 
-static struct login_key make_login_key(void)
+static void on_secret_needed(void *arg, uint8_t *out, size_t size)
 {
-	const uint64_t made_ms = htobe64(clock_wall_ms());
-	struct login_key key = { .is_set = true };
+	(void)arg;
+	random_secret_bytes(out, size);
+}
 
-	random_secret_bytes(key.bytes, sizeof(key.bytes));
-	memcpy(key.bytes, &made_ms, sizeof(made_ms));
-	return key;
+static uint64_t login_source_of(const struct conf *conf)
+{
+	const struct bytes key = buf_bytes(&conf->access_login_key_file.content);
+	uint8_t digest[DIGEST_BYTES];
+
+	digest_compute(key, digest);
+	return key.size > 0 ? wire_load_u64(digest) : 0;
 }
 
 static enum err try_replica(
@@ -291,7 +297,7 @@ static enum err try_replica(
 		.window_memory = conf->window_memory,
 		.window_disk = conf->window_disk,
 		.window_disk_least = volume_defaults(conf->volume).window_disk_least,
-		.login_key = make_login_key(),
+		.login_source = login_source_of(conf),
 		.access_grace = conf->access_grace,
 		.image_rate = conf->raft_image_rate,
 		.level_most = FEATURE_LEVEL_MOST,
@@ -306,6 +312,7 @@ static enum err try_replica(
 		.unsent = on_unsent,
 		.fatal = on_fatal,
 		.progress = on_recovery_progress,
+		.make_secret = on_secret_needed,
 		.arg = c,
 		.damaged = damaged,
 		.seed = random_secret(),

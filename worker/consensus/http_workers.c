@@ -42,7 +42,7 @@ struct http_workers {
 	struct rates rates;
 	struct measurements *measurements;
 	struct etcd_snapshots *snapshots;
-	uint8_t login_key[IPC_LOGIN_KEY_BYTES]; /* as last told; `cluster` only borrows it */
+	struct ipc_login_key login_keys[IPC_LOGIN_KEYS_MAX]; /* as last told; `cluster` borrows them */
 	struct ipc_cluster cluster; /* as the HTTP workers know it */
 	uint32_t visitors; /* connections since the start */
 	bool pausing;
@@ -295,10 +295,9 @@ void http_workers_tell_cluster(struct http_workers *ds)
 	if (now.cluster == told.cluster && now.listed_cluster == told.listed_cluster &&
 	    now.member == told.member && now.term == told.term && now.leaderless == told.leaderless &&
 	    now.sessions_index == told.sessions_index && now.level == told.level &&
-	    now.extension_ms == told.extension_ms &&
-	    memcmp(now.login_key.data, ds->login_key, sizeof(ds->login_key)) == 0)
+	    now.extension_ms == told.extension_ms && bytes_equal(now.login_key, told.login_key))
 		return;
-	memcpy(ds->login_key, now.login_key.data, sizeof(ds->login_key));
+	now.login_key.data = memcpy(ds->login_keys, now.login_key.data, now.login_key.size);
 	ds->cluster = now;
 	for (unsigned i = 0; i < HTTP_WORKERS_MAX; i++)
 		if (ds->of[i].client != 0)

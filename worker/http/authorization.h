@@ -19,6 +19,7 @@ struct authorization {
 	uint8_t alias_digest[DIGEST_BYTES];
 	char claim[LOGIN_CLAIM_DIGITS]; /* of the last token that looked like a login's; otherwise zeros */
 	bool logged_in; /* `digest` is of a token with that claim that was valid during this call */
+	uint64_t login_epoch; /* of the key that has signed it */
 };
 
 /* Overwrites the values of these headers and of X-Consul-Token in the memory that the request borrows. The head stays well-formed. */

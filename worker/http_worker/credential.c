@@ -55,6 +55,7 @@ static struct bytes encode_credential(const struct http *h, const struct exchang
 		wire_put_u8(&room, login == LOGIN_VALID ? CREDENTIAL_LOGIN : CREDENTIAL_ENDED_LOGIN);
 		wire_put_u64(&room, claim.principal);
 		wire_put_u64(&room, claim.stamp);
+		wire_put_u64(&room, a->login_epoch);
 	} else if (a->given) {
 		wire_put_u8(&room, CREDENTIAL_TOKEN);
 		buf_append(&room, bytes_of(a->digest, sizeof(a->digest)));

@@ -183,6 +183,7 @@ static void take_live_options(struct http *h, const struct conf *conf)
 	h->operation.scheme = endpoint_scheme(&advertised);
 	h->guesses.failures_max = conf->limits_address_failures;
 	h->logins.ttl = conf->access_login_ttl;
+	h->logins.lifetime = conf->access_login_lifetime;
 	h->env.node.open_members = conf->etcd_open_members;
 	h->env.node.etcd_process = conf->etcd_process;
 	h->env.node.etcd_snapshots = conf->etcd_snapshots;

@@ -8,14 +8,13 @@
 #define NUMBER_DIGITS 16
 #define NUMBER_FORMAT "%016" PRIx64
 
-bool logins_set_keys(struct logins *l, struct bytes keys)
+void logins_set_keys(struct logins *l, struct bytes keys)
 {
-	if (bytes_equal(keys, buf_bytes(&l->keys)))
-		return false;
-	buf_clear(&l->keys);
-	buf_append(&l->keys, keys);
+	if (keys.size == 0 || keys.size > sizeof(l->keys))
+		return;
+	memcpy(l->keys, keys.data, keys.size);
+	l->key_count = keys.size / sizeof(l->keys[0]);
 	memset(l->checked, 0, sizeof(l->checked));
-	return true;
 }
 
 static void sign_claim(const uint8_t *key, struct login_claim claim, char token[LOGIN_TOKEN_BYTES + 1])
@@ -32,7 +31,7 @@ static void sign_claim(const uint8_t *key, struct login_claim claim, char token[
 
 void logins_issue(const struct logins *l, struct login_claim claim, char token[LOGIN_TOKEN_BYTES + 1])
 {
-	sign_claim(l->keys.data, claim, token);
+	sign_claim(l->keys[0].secret, claim, token);
 }
 
 static uint64_t claimed_number(const struct authorization *a, size_t position)
@@ -60,23 +59,24 @@ static bool is_signed_with(const uint8_t *key, const struct authorization *a)
 	return digest_equal(digest, a->digest, sizeof(digest));
 }
 
-enum login_state logins_check_key(struct logins *l, const struct authorization *a)
+/* Returns NULL if no key has signed the token. */
+static const struct ipc_login_key *find_signing_key(struct logins *l, const struct authorization *a)
 {
 	struct checked_token *c =
 	    &l->checked[wire_load_u64(a->digest) % (sizeof(l->checked) / sizeof(l->checked[0]))];
 
 	if (memcmp(c->digest, a->digest, sizeof(c->digest)) == 0 &&
 	    memcmp(c->claim, a->claim, sizeof(c->claim)) == 0)
-		return c->by_key;
-	for (size_t at = 0; at < l->keys.size; at += IPC_LOGIN_KEY_BYTES) {
-		if (!is_signed_with(l->keys.data + at, a))
+		return c->key;
+	for (const struct ipc_login_key *key = l->keys; key < l->keys + l->key_count; key++) {
+		if (!is_signed_with(key->secret, a))
 			continue;
 		memcpy(c->digest, a->digest, sizeof(c->digest));
 		memcpy(c->claim, a->claim, sizeof(c->claim));
-		c->by_key = at == 0 ? LOGIN_VALID : LOGIN_ENDED;
-		return c->by_key;
+		c->key = key;
+		return key;
 	}
-	return LOGIN_UNKNOWN;
+	return NULL;
 }
 
 static bool is_issued_within(const struct authorization *a, struct span age, uint64_t unix_ms)
@@ -84,15 +84,17 @@ static bool is_issued_within(const struct authorization *a, struct span age, uin
 	return unix_ms <= logins_claim_of(a).issued_ms + (uint64_t)span_to_ms(age);
 }
 
-enum login_state logins_check(
-    struct logins *l, const struct authorization *a, uint64_t unix_ms, struct instant now)
+enum login_state logins_check(struct logins *l, struct authorization *a, uint64_t unix_ms, struct instant now)
 {
-	const enum login_state by_key = logins_check_key(l, a);
+	const struct ipc_login_key *key = find_signing_key(l, a);
 	const uint64_t name = wire_load_u64(a->digest);
 	struct recent last;
 
-	if (by_key != LOGIN_VALID)
-		return by_key;
+	if (key == NULL)
+		return LOGIN_UNKNOWN;
+	a->login_epoch = key->epoch;
+	if (key != &l->keys[0])
+		return LOGIN_ENDED;
 	if (l->lifetime.ns != 0)
 		return is_issued_within(a, l->lifetime, unix_ms) ? LOGIN_VALID : LOGIN_ENDED;
 	if ((!recent_get(l->uses, name, &last) || instant_passed(instant_add(last.used, l->ttl), now)) &&

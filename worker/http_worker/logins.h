@@ -14,7 +14,7 @@ enum login_state {
 };
 
 /*
- * The tokens that passwords get (docs/decisions/0078). Such a token claims a principal, its stamp and a time, and is signed with the
+ * The tokens that passwords get (docs/decisions/0078, docs/decisions/0082). Such a token claims a principal, its stamp and a time, and is signed with the
  * key of the cluster. It is valid for `ttl` after that time, and at this member also for `ttl` after its last use. Set the first
  * three fields at any time, and zero the rest.
  */
@@ -22,12 +22,13 @@ struct logins {
 	struct span ttl;
 	struct span lifetime; /* if not 0, a token ends this long after its time, whatever its uses */
 	struct recent_table *uses; /* borrowed; all HTTP workers of the member share it */
-	struct buf keys;
+	struct ipc_login_key keys[IPC_LOGIN_KEYS_MAX];
+	size_t key_count;
 	/* Saves checking the signature of each request. */
 	struct checked_token {
 		uint8_t digest[DIGEST_BYTES];
 		char claim[LOGIN_CLAIM_DIGITS]; /* a request may bring the two in different headers */
-		enum login_state by_key;
+		const struct ipc_login_key *key;
 	} checked[1024];
 };
 
@@ -36,15 +37,13 @@ struct login_claim {
 	uint64_t issued_ms; /* Unix time */
 };
 
-/* Copies the present key and the retired ones behind it, IPC_LOGIN_KEY_BYTES each. Returns true if they have changed. */
-bool logins_set_keys(struct logins *l, struct bytes keys);
+/* Copies those of struct ipc_cluster. */
+void logins_set_keys(struct logins *l, struct bytes keys);
 /* Needs a key. */
 void logins_issue(const struct logins *l, struct login_claim claim, char token[LOGIN_TOKEN_BYTES + 1]);
-/* Judges the token by its signature alone. */
-enum login_state logins_check_key(struct logins *l, const struct authorization *a);
-/* Judges its time too, and notes the use of a valid token. */
+/* Notes the use of a valid token. Sets a->login_epoch if a key has signed it. */
 enum login_state logins_check(
-    struct logins *l, const struct authorization *a, uint64_t unix_ms, struct instant now);
+    struct logins *l, struct authorization *a, uint64_t unix_ms, struct instant now);
 struct login_claim logins_claim_of(const struct authorization *a);
 
 #endif

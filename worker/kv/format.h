@@ -221,7 +221,7 @@ enum credential_kind {
 	 * the common name, and stands for etcd's user of that name. */
 	CREDENTIAL_CERTIFICATE = 2,
 	CREDENTIAL_NODE = 3, /* no data; never from a client */
-	/* U64 number and u64 stamp of a principal whose password a member has checked. */
+	/* U64 number and u64 stamp of a principal whose password a member has checked. Then the u64 epoch of the token's key; absent: 0. */
 	CREDENTIAL_LOGIN = 4,
 	/* The same, but the login may have ended, so the stamp does not count. It comes only with a step that has KV_IF_PUBLIC,
 	 * or with no step. */

@@ -218,7 +218,7 @@ void replica_flush(struct replica *r, struct instant now)
 	if (r->failed)
 		return;
 	hello_turn(r);
-	login_key_spread(r);
+	login_key_turn(r);
 	/* A change of leader returns requests to STAGE_NEW, which route_new() handles below. */
 	if (r->raft != NULL)
 		note_leader(r);

@@ -114,6 +114,8 @@ void native_render_principal(const struct answer *a, struct response *out);
 void native_render_delete_principal(const struct answer *a, struct response *out);
 void native_render_get_access(const struct answer *a, struct response *out);
 void native_render_set_access(const struct answer *a, struct response *out);
+enum err native_parse_revoke_logins(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_revoke_logins(const struct answer *a, struct response *out);
 
 /* inspect.c */
 enum err native_parse_inspect(const struct request *q, struct bytes rest, struct operation *op);

@@ -30,6 +30,7 @@ struct principals {
 	struct role *roles;
 	struct merged_grants *merged;
 	uint64_t enforced, revision;
+	uint64_t login_epoch, login_floor;
 	size_t admins;
 };
 
@@ -224,6 +225,10 @@ enum err principals_set(struct principals *all, struct bytes key, struct bytes r
 		return set_stored_number(&all->enforced, record);
 	if (bytes_equal(key, bytes_text(ACCESS_REVISION_KEY)))
 		return set_stored_number(&all->revision, record);
+	if (bytes_equal(key, bytes_text(ACCESS_LOGIN_EPOCH_KEY)))
+		return set_stored_number(&all->login_epoch, record);
+	if (bytes_equal(key, bytes_text(ACCESS_LOGIN_FLOOR_KEY)))
+		return set_stored_number(&all->login_floor, record);
 	if (bytes_begins(key, bytes_text(ACCESS_ROLE_PREFIX)))
 		return set_stored_role(all, bytes_of(key.data + 1, key.size - 1), record);
 	if (old != NULL)
@@ -262,6 +267,8 @@ struct principals *principals_copy(const struct principals *from)
 
 	all->enforced = from->enforced;
 	all->revision = from->revision;
+	all->login_epoch = from->login_epoch;
+	all->login_floor = from->login_floor;
 	for (const struct role *role = from->roles; role != NULL; role = role->hh.next)
 		add_stored_role(all, blob_ref(role->record));
 	for (const struct principal *p = from->by_name; p != NULL; p = p->by_name.next)
@@ -283,6 +290,11 @@ void principals_free(struct principals *all)
 uint64_t principals_enforced(const struct principals *all)
 {
 	return all->enforced;
+}
+
+uint64_t principals_login_epoch(const struct principals *all)
+{
+	return all->login_epoch;
 }
 
 size_t principals_count(const struct principals *all)
@@ -368,6 +380,18 @@ static const struct principal *find_logged_in(const struct principals *all, stru
 	return p != NULL && p->is.password.size > 0 && p->stamp == wire_get_u64(login) ? p : NULL;
 }
 
+static bool is_outdated_login(const struct principals *all, struct bytes credential)
+{
+	struct reader r = reader_of(credential);
+	const uint8_t kind = wire_get_u8(&r);
+	uint64_t epoch;
+
+	wire_get_raw(&r, 2 * sizeof(uint64_t));
+	epoch = wire_get_u64(&r);
+	return (kind == CREDENTIAL_LOGIN && epoch < all->login_epoch) ||
+	       (kind == CREDENTIAL_ENDED_LOGIN && epoch < all->login_floor);
+}
+
 bool principals_identify(const struct principals *all, struct bytes credential, struct kv_caller *out)
 {
 	struct reader r = reader_of(credential);
@@ -382,6 +406,8 @@ bool principals_identify(const struct principals *all, struct bytes credential, 
 		p = principal_by_number(all, wire_get_u64(&r));
 	while (kind == CREDENTIAL_CERTIFICATE && p == NULL && r.left > 0 && !r.bad)
 		p = principal_by_certificate(all, wire_get_bytes(&r));
+	if (is_outdated_login(all, credential))
+		p = NULL;
 	if (p != NULL)
 		*out = (struct kv_caller){ p->is.number, p->is.generation };
 	else

@@ -151,6 +151,7 @@ struct replica {
 	struct visit *visit;
 	struct leaderless *leaderless;
 	struct removal *removal;
+	struct login_keys *login_keys;
 	struct membership *membership;
 	struct change_queue *change_queue;
 	struct level_watch *level_watch;

@@ -45,6 +45,8 @@ struct replica_env {
 	struct instant (*clock)(void);
 	/* The time of day, as clock_wall_ms(). NULL: the writes that this node proposes have none. */
 	uint64_t (*wall_clock)(void);
+	/* Makes bytes that nobody can guess. It needs wall_clock. NULL: the node has no keys for logins. */
+	void (*make_secret)(void *arg, uint8_t *out, size_t size);
 };
 
 struct unsent {
@@ -109,11 +111,7 @@ struct replica_options {
 	/* The limits of the window of recent changes (worker/kv/history/window.h); 0: the default. */
 	struct span window_age;
 	uint64_t window_memory, window_disk, window_disk_least;
-	struct login_key {
-		bool is_set;
-		/* The time of its making, big endian, and then random bytes. */
-		uint8_t bytes[IPC_LOGIN_KEY_BYTES];
-	} login_key;
+	uint64_t login_source; /* as in struct ipc_login_key */
 	struct span access_grace; /* how old this node's knowledge of the principals may be; 0: the default */
 	uint64_t image_rate; /* bytes per second for an image to another node; 0: unlimited */
 	/* Limits for the entries in one message, on their way to one follower, and uncommitted; 0: the default. */

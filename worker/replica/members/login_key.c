@@ -1,56 +1,150 @@
 #include "worker/replica/members/login_key.h"
 
+#include <endian.h>
+#include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
+#include "common/report/log.h"
+#include "worker/kv/access/principals.h"
 #include "worker/replica/base/nodes.h"
+#include "worker/replica/members/login_ring.h"
+
+struct login_keys {
+	struct login_ring ring; /* none is beyond the epoch of the state, so only its members get them */
+	struct login_ring ahead; /* of a member that has applied more than this node */
+	uint64_t ahead_from;
+	uint64_t started_ms; /* Unix time of this run */
+};
 
 void login_key_init(struct replica *r)
 {
-	(void)r;
+	r->login_keys = xcalloc(1, sizeof(*r->login_keys));
+	if (r->env.make_secret != NULL)
+		r->login_keys->started_ms = r->env.wall_clock();
 }
 
 void login_key_fini(struct replica *r)
 {
-	explicit_bzero(&r->o.login_key, sizeof(r->o.login_key));
+	explicit_bzero(r->login_keys, sizeof(*r->login_keys));
+	free(r->login_keys);
 }
 
 struct bytes login_key_list(const struct replica *r)
 {
-	return bytes_of(r->o.login_key.bytes, sizeof(r->o.login_key.bytes));
+	return login_ring_bytes(&r->login_keys->ring);
 }
 
-static bool shares_login_key(const struct replica *r, const struct node *n)
+static bool shares_login_keys(const struct replica *r, const struct node *n)
 {
-	return n->level >= FEATURE_LEVEL_ROLES && takes_part(r) &&
+	return n != NULL && n->level >= FEATURE_LEVEL_ROLES && takes_part(r) &&
 	       raft_config_has(raft_config(r->raft), n->incarnation);
 }
 
-void login_key_spread(struct replica *r)
+/* --- this node's ring --- */
+
+static void take_login_keys(struct replica *r, const struct login_ring *from)
 {
 	struct node *n;
 
-	for (size_t i = 0; r->o.login_key.is_set && (n = node_next(r, &i)) != NULL;) {
-		if (n->has_login_key || !n->reachable || !shares_login_key(r, n))
-			continue;
-		n->has_login_key = true;
-		wire_put_u8(&r->frame, PEER_LOGIN_KEY);
-		peer_login_key_put(&r->frame, &(struct peer_login_key){ login_key_list(r) });
-		send_frame(r, n->incarnation);
+	if (!login_ring_merge(&r->login_keys->ring, from, principals_login_epoch(r->principals)))
+		return;
+	for (size_t i = 0; (n = node_next(r, &i)) != NULL;)
+		n->has_login_key = false;
+}
+
+static void make_login_key(struct replica *r, uint64_t epoch, uint64_t turn)
+{
+	const uint64_t made_ms = htobe64(MAX(r->env.wall_clock(), r->login_keys->started_ms));
+	struct login_ring made = { 1, { { .epoch = epoch, .turn = turn, .source = r->o.login_source } } };
+
+	r->env.make_secret(r->env.arg, made.keys[0].secret, sizeof(made.keys[0].secret));
+	memcpy(made.keys[0].secret, &made_ms, sizeof(made_ms));
+	take_login_keys(r, &made);
+}
+
+/* A key that was made during this run is good whatever its source. So members with different files do not outbid each other. */
+static bool is_from_other_key_file(const struct replica *r, const struct ipc_login_key *key)
+{
+	uint64_t made_ms;
+
+	memcpy(&made_ms, key->secret, sizeof(made_ms));
+	return r->meta.level >= FEATURE_LEVEL_LOGIN_EPOCHS && key->source != r->o.login_source &&
+	       be64toh(made_ms) < r->login_keys->started_ms;
+}
+
+static void renew_login_key(struct replica *r)
+{
+	const uint64_t epoch = principals_login_epoch(r->principals);
+	struct login_keys *k = r->login_keys;
+	const struct ipc_login_key *present = &k->ring.keys[0];
+
+	/* The entry that began the epoch may have removed the sender. */
+	if (present->epoch < epoch && shares_login_keys(r, node_find(r, k->ahead_from)))
+		take_login_keys(r, &k->ahead);
+	if (k->ring.count == 0 || present->epoch < epoch) {
+		make_login_key(r, epoch, 0);
+	} else if (is_from_other_key_file(r, present)) {
+		log_info("all logins end, because their key was made with another [access] login_key_file");
+		make_login_key(r, present->epoch, present->turn + 1);
 	}
+}
+
+/* --- between members --- */
+
+static bool send_login_keys(struct replica *r, uint64_t to)
+{
+	const struct login_ring *ring = &r->login_keys->ring;
+	const struct ipc_login_key *present = &ring->keys[0];
+	struct peer_login_key m = { 0 };
+	struct buf encoded = { 0 };
+
+	if (present->epoch == 0 && present->turn == 0)
+		m.key = bytes_of(present->secret, sizeof(present->secret));
+	login_ring_put(&encoded, ring);
+	m.ring = buf_bytes(&encoded);
+	wire_put_u8(&r->frame, PEER_LOGIN_KEY);
+	peer_login_key_put(&r->frame, &m);
+	buf_free(&encoded);
+	return send_frame(r, to);
+}
+
+void login_key_turn(struct replica *r)
+{
+	struct node *n;
+
+	if (r->env.make_secret == NULL)
+		return;
+	renew_login_key(r);
+	for (size_t i = 0; (n = node_next(r, &i)) != NULL;)
+		if (!n->has_login_key && n->reachable && shares_login_keys(r, n))
+			n->has_login_key = send_login_keys(r, n->incarnation);
+}
+
+static bool read_login_keys(const struct peer_login_key *m, struct login_ring *out)
+{
+	if (m->ring.size > 0 || m->key.size != IPC_LOGIN_KEY_BYTES)
+		return login_ring_get(m->ring, out);
+	*out = (struct login_ring){ .count = 1 };
+	memcpy(out->keys[0].secret, m->key.data, m->key.size);
+	return true;
 }
 
 void on_login_key(struct replica *r, uint64_t from, const struct peer_login_key *m)
 {
-	const int order = bytes_compare(m->key, login_key_list(r));
+	struct login_keys *k = r->login_keys;
 	struct node *n = node_find(r, from);
+	struct login_ring told;
 
-	if (n == NULL || !shares_login_key(r, n) || m->key.size != login_key_list(r).size || order == 0)
+	if (r->env.make_secret == NULL || !shares_login_keys(r, n) || !read_login_keys(m, &told))
 		return;
-	/* The sender may have dropped this node's key, before it knew it as a member. */
-	n->has_login_key = false;
-	if (order > 0)
-		return;
-	memcpy(r->o.login_key.bytes, m->key.data, m->key.size);
-	for (size_t i = 0; (n = node_next(r, &i)) != NULL;)
+	take_login_keys(r, &told);
+	renew_login_key(r);
+	if (told.keys[0].epoch > principals_login_epoch(r->principals)) {
+		k->ahead = told;
+		k->ahead_from = from;
+	} else if (!bytes_equal(login_ring_bytes(&told), login_key_list(r))) {
+		/* The sender may have dropped this node's keys, before it knew it as a member. */
 		n->has_login_key = false;
+	}
 }

@@ -4,6 +4,44 @@
 #include "worker/raft/config.h"
 #include "worker/replica/state/apply_entry.h"
 
+static bool lists_member(struct bytes members, uint64_t incarnation)
+{
+	struct raft_members all = raft_members_of(members);
+	struct raft_member m;
+
+	while (raft_members_next(&all, &m))
+		if (m.incarnation == incarnation)
+			return m.roles != RAFT_GONE;
+	return false;
+}
+
+/* A member that never started has had no key. */
+static bool removes_started_member(struct bytes before, struct bytes after)
+{
+	struct raft_members all = raft_members_of(before);
+	struct raft_member m;
+
+	while (raft_members_next(&all, &m))
+		if (m.roles != RAFT_GONE && !m.listing.unstarted && !lists_member(after, m.incarnation))
+			return true;
+	return false;
+}
+
+static enum err apply_config(struct kv *kv, const struct entry *e, struct kv_changes *changes)
+{
+	const struct bytes members = blob_bytes(e->data);
+	struct buf before = { 0 };
+	uint64_t index;
+	enum err error = kv_members(kv, &index, &before);
+
+	if (error == ERR_OK || error == ERR_NOT_FOUND)
+		error = kv_apply_members(kv, e->pos.index, members, raft_members_of(members).level, changes);
+	if (error == ERR_OK && removes_started_member(buf_bytes(&before), members))
+		error = kv_retire_logins(kv, changes);
+	buf_free(&before);
+	return error;
+}
+
 enum err apply_entry(struct kv *kv, const struct entry *e, struct kv_changes *changes, struct buf *result)
 {
 	enum err error = ERR_VERSION;
@@ -14,8 +52,7 @@ enum err apply_entry(struct kv *kv, const struct entry *e, struct kv_changes *ch
 		error = ERR_OK;
 		break;
 	case ENTRY_CONFIG:
-		error = kv_apply_members(kv, e->pos.index, blob_bytes(e->data),
-		    raft_members_of(blob_bytes(e->data)).level, changes);
+		error = apply_config(kv, e, changes);
 		break;
 	case ENTRY_WRITE:
 		error = kv_apply_command(kv, e->pos.index, e->time_ms, blob_bytes(e->data), changes, result);

@@ -1,0 +1,15 @@
+#ifndef LAUNCHER_AUTH_TOKEN_H
+#define LAUNCHER_AUTH_TOKEN_H
+
+#include "launcher/settings.h"
+
+/* What --auth-token says, such as jwt,priv-key=FILE,sign-method=RS256,ttl=10m. */
+struct auth_token {
+	uint64_t lifetime_ms; /* 0: the tokens are simple ones, which end when they are idle */
+	char *key_file; /* owned; or NULL */
+};
+
+/* Exits if the ttl is no duration. */
+struct auth_token auth_token_of(const struct settings *s);
+
+#endif

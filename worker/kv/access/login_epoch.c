@@ -1,0 +1,30 @@
+#include "worker/kv/access/login_epoch.h"
+
+static enum err put_next_epoch(struct kv *kv, const char *key, struct kv_changes *changes)
+{
+	struct bytes old;
+	const enum err e = changes_begin(changes, kv->table, TABLE_ACCESS, bytes_text(key), &old);
+
+	if (e != ERR_OK)
+		return e;
+	number_record_put(
+	    &changes->bytes, &(struct number_record){ principals_login_epoch(kv->principals) + 1 });
+	changes_end(changes);
+	return ERR_OK;
+}
+
+enum err kv_retire_logins(struct kv *kv, struct kv_changes *changes)
+{
+	if (kv->meta.level < FEATURE_LEVEL_LOGIN_EPOCHS)
+		return ERR_OK;
+	return put_next_epoch(kv, ACCESS_LOGIN_EPOCH_KEY, changes);
+}
+
+enum err step_revoke_logins(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	(void)s;
+	said->count = principals_login_epoch(r->kv->principals) + 1;
+	if (run_ok(r, kv_retire_logins(r->kv, r->changes)))
+		run_ok(r, put_next_epoch(r->kv, ACCESS_LOGIN_FLOOR_KEY, r->changes));
+	return r->error;
+}
