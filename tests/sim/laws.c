@@ -493,6 +493,7 @@ void laws_on_turn(struct universe *u, struct node *n)
 	if (v.commit > n->commit)
 		check_committed(u, n, r, &v);
 	check_members(u, n, r, &v);
+	login_laws_on_turn(n);
 	if (v.role != RAFT_LEADER || n->led_term == v.term)
 		return;
 	n->led_term = v.term;

@@ -229,6 +229,7 @@ static void live(struct universe *u)
 	run_until(u, etcd_clients_are_served, "some client of etcd's API is not served");
 	run_until(u, tenants_are_gone, "some lease, waiter or deadline lives on");
 	run_until(u, all_equal, "the nodes have not come to one state");
+	run_until(u, login_laws_are_met, "the members have different keys for logins");
 	run_until_watchers(
 	    u, watchers_are_current, watchers_slowest, "some watcher has not reached the present");
 	run_until_watchers(u, etcd_watchers_are_current, etcd_watchers_slowest,
@@ -380,6 +381,7 @@ void universe_free(struct universe *u)
 	tenants_fini(u);
 	users_fini(u);
 	lease_laws_fini(&u->leases);
+	login_laws_fini(&u->logins);
 	backups_fini(u);
 	swap_fini(u);
 	disaster_fini(u);

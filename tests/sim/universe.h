@@ -7,6 +7,7 @@
 #include "tests/sim/clients.h"
 #include "tests/sim/disaster.h"
 #include "tests/sim/laws.h"
+#include "tests/sim/login_laws.h"
 #include "tests/sim/nemesis.h"
 #include "tests/sim/net.h"
 #include "tests/sim/node.h"
@@ -92,6 +93,7 @@ struct universe {
 	struct etcd_client *etcd_clients;
 	struct etcd_watcher *etcd_watchers;
 	struct lease_laws leases;
+	struct login_laws logins;
 	struct renewal_laws renewals;
 	struct lock_laws locks;
 	struct deeds deeds;
