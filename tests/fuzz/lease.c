@@ -2,6 +2,7 @@
 
 #include "tests/common/mem_table.h"
 #include "tests/fuzz/common/fuzz.h"
+#include "worker/kv/access/principals.h"
 #include "worker/kv/lease/rows.h"
 #include "worker/kv/lease/timers.h"
 
@@ -11,6 +12,7 @@
  */
 #define ENTRIES_MOST 200
 #define NAMES 3
+#define SWITCH_ACCESS 249 /* an entry with this byte is followed by that */
 #define SESSION_STEPS 192 /* a byte from this one on chooses a step on sessions */
 
 static struct node {
@@ -35,7 +37,7 @@ static void add_step(struct bytes *input, struct buf *steps)
 		{ STEP_PUT, key, .ttl_ms = ttl_ms },
 		{ STEP_DELETE_RANGE, .key = key },
 		{ STEP_GRANT, .lease = lease, .ttl_ms = ttl_ms, .options = bits & 8 ? KV_DETACH : 0 },
-		{ STEP_RENEW, .lease = lease },
+		{ STEP_RENEW, .lease = lease, .options = bits & 8 ? KV_IF_PUBLIC : 0 },
 		{ STEP_REVOKE, .lease = lease },
 		{ STEP_REFRESH, key, .ttl_ms = ttl_ms },
 		{ STEP_LOCK, key, key, .lease = lease, .wait_ms = pause_ms },
@@ -78,13 +80,14 @@ static void follow_changes(void)
 	}
 }
 
-static void apply(struct buf *steps)
+static void apply(struct buf *steps, struct kv_caller caller)
 {
 	uint64_t index = kv_meta(nodes[0].kv)->applied_index + 1;
 	struct buf txn = { 0 }, command = { 0 };
 
 	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(steps) });
-	kv_command_put(&command, &(struct kv_command){ .txn = buf_bytes(&txn) });
+	kv_command_put(
+	    &command, &(struct kv_command){ .principal = caller.principal, .txn = buf_bytes(&txn) });
 	for (struct node *n = nodes; n < nodes + 2; n++) {
 		buf_clear(&n->result);
 		assert(kv_apply_command(n->kv, index, now_ms, buf_bytes(&command), changes, &n->result) ==
@@ -99,6 +102,24 @@ static void apply(struct buf *steps)
 	buf_free(steps);
 }
 
+/* While it is on, the steps of the input are those of a stranger. */
+static void switch_access(void)
+{
+	static const uint8_t digest[KV_DIGEST_BYTES];
+	const bool is_on = principals_enforced(kv_principals(nodes[0].kv)) != 0;
+	struct buf admin = { 0 }, steps = { 0 };
+
+	kv_principal_put(&admin, &(struct kv_principal){ .admin = 1, .digest = { digest, sizeof(digest) } });
+	kv_step_put(
+	    &steps, &(struct kv_step){
+			.kind = STEP_PUT_PRINCIPAL, .key = bytes_text("admin"), .value = buf_bytes(&admin) });
+	apply(&steps, CALLER_NODE);
+	kv_step_put(
+	    &steps, &(struct kv_step){ .kind = STEP_SET_ACCESS, .flags = KV_EXTENDED, .number = !is_on });
+	apply(&steps, CALLER_NODE);
+	buf_free(&admin);
+}
+
 static void let_pass(uint64_t ms)
 {
 	struct buf steps[SURVEY_LISTS] = { 0 };
@@ -107,7 +128,7 @@ static void let_pass(uint64_t ms)
 	kv_set_clock(nodes[0].kv, term, now_ms += ms);
 	assert(kv_survey(nodes[0].kv, now_ms, steps, &found) == ERR_OK);
 	for (size_t i = 0; i < SURVEY_LISTS; i++)
-		apply(&steps[i]);
+		apply(&steps[i], CALLER_NODE);
 }
 
 static bool check_permanent(void *arg, struct bytes key, struct bytes encoded)
@@ -141,7 +162,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		let_pass(what);
 		for (unsigned k = 0; k <= what % 3; k++)
 			add_step(&input, &steps);
-		apply(&steps);
+		apply(&steps, (struct kv_caller){ 0 });
+		if (what == SWITCH_ACCESS)
+			switch_access();
 	}
 	/* The end of a lease may begin a delay. */
 	let_pass(KV_TTL_MS_MAX);
