@@ -43,9 +43,11 @@ static void check_refusal(struct universe *u, const struct user *user)
 
 	for (size_t i = u->model.point_count; !lacked && i-- > oldest_point(user);) {
 		const struct model_point *p = &u->model.points[i];
+		const struct kv_principal *who = principal_at(p, user);
 
-		lacked =
-		    model_judge(p->access, principal_at(p, user), buf_bytes(&user->txn), whole) != ERR_OK;
+		lacked = model_judge(p->access, who, buf_bytes(&user->txn), whole) != ERR_OK ||
+			 (user->renews != 0 && model_judge_renewal(p->access, model_viewer(p->access, who),
+						   model_live_lease(p, user->renews)) != ERR_OK);
 	}
 	access_law(u, user, lacked, "a request is refused although it was granted all the time");
 	u->deeds.cases[user->streams ? CASE_WATCH_REVOKED : CASE_DENIED]++;
@@ -166,6 +168,8 @@ void access_laws_on_answer(struct universe *u, const struct user *user, const st
 	if (model_last(&u->model)->access->since == 0 || user == u->users.list)
 		return;
 	cases[CASE_GRANTED] += a->error == ERR_OK;
+	if (user->renews != 0 && a->error == ERR_OK && r.error == ERR_OK)
+		cases[user->credential.size == 0 ? CASE_PUBLIC_RENEWED : CASE_USER_RENEWED]++;
 	cases[CASE_GRANTED_AGAIN] += r.replayed;
 	cases[CASE_GRANTED_RELAYED] += a->error == ERR_OK && node_relays(user->node);
 	cases[CASE_GRANTED_RESTORED] += a->error == ERR_OK && u->plan.restored;

@@ -220,6 +220,7 @@ static void apply_write(struct model *m, struct model_point *next, struct buf *r
 
 	kv_command_get(&reader, &c);
 	m->room = (c.flags & KV_ROOM) != 0 ? c.room : KV_DELETE_ROOM_MAX;
+	m->caller = c.principal;
 	p = model_by_caller(next->access, (struct kv_caller){ c.principal, c.generation });
 	wire_put_u64(&name, c.principal);
 	buf_append(&name, c.token);

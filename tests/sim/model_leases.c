@@ -87,6 +87,7 @@ static struct model_item *add_lease(struct trial *t, const struct kv_step *s)
 		.lease = s->lease != 0 ? s->lease : t->model->chosen_id,
 		.ttl_ms = s->ttl_ms,
 		.born = t->point.index,
+		.owner = t->model->caller,
 		.detaches = (s->options & KV_DETACH) != 0,
 		.session = s->kind == STEP_OPEN_SESSION,
 		.delay_ms = s->kind == STEP_OPEN_SESSION ? s->delay_ms : 0 };
@@ -115,10 +116,22 @@ static void try_open_session(struct trial *t, const struct kv_step *s, struct bu
 	kv_session_put(records, &session);
 }
 
+enum err model_judge_renewal(
+    const struct model_access *a, const struct kv_principal *viewer, const struct model_item *lease)
+{
+	if (viewer == NULL || lease == NULL || (lease->owner == 0 && lease->born < a->since) ||
+	    (lease->owner == viewer->number && model_writes(viewer)))
+		return ERR_OK;
+	return viewer->number == 0 ? ERR_UNAUTHENTICATED : ERR_FORBIDDEN;
+}
+
 static void try_renew(struct trial *t, const struct kv_step *s, struct buf *records)
 {
 	struct model_item *lease = need_lease(t, s->lease);
+	const enum err e = model_judge_renewal(t->point.access, t->viewer, lease);
 
+	if (e != ERR_OK)
+		trial_refuse(t, e, 0);
 	if (lease == NULL)
 		return;
 	restart_lease(t, lease);

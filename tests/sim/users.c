@@ -2,6 +2,8 @@
 #include "tests/sim/quota_laws.h"
 
 #define ADMIN 1 /* its place among the principals */
+#define USER_LEASE 0x7a0000 /* the first of their ids */
+#define USER_LEASE_MS 3000
 
 static const struct event_kind user_wake_kind, user_ask_kind, user_leave_kind;
 static const uint8_t admin_credential[1 + KV_DIGEST_BYTES] = { CREDENTIAL_TOKEN };
@@ -140,6 +142,13 @@ static void draw_user_txn(struct universe *u, bool writes, int depth, struct buf
 	buf_free(&otherwise);
 }
 
+/* No certificate and no login counts from a node that is no member. */
+static bool are_all_members(const struct universe *u)
+{
+	return !u->drawn.faults[FAULT_MEMBERS] && !u->drawn.faults[FAULT_WIPE] &&
+	       !u->drawn.faults[FAULT_COPY] && !u->plan.restored;
+}
+
 /* A token is used as soon as one node has applied it. */
 static void draw_credential(struct universe *u, struct user *user)
 {
@@ -147,9 +156,7 @@ static void draw_credential(struct universe *u, struct user *user)
 	    &model_last(&u->model)->access->list[ADMIN + 1 + pick(u, MODEL_PRINCIPALS - ADMIN - 1)];
 
 	buf_clear(&user->credential);
-	/* No certificate counts from a node that is no member. */
-	if (p->name.size > 0 && pick(u, 4) == 0 && !u->drawn.faults[FAULT_MEMBERS] &&
-	    !u->drawn.faults[FAULT_WIPE] && !u->drawn.faults[FAULT_COPY] && !u->plan.restored) {
+	if (p->name.size > 0 && pick(u, 4) == 0 && are_all_members(u)) {
 		wire_put_u8(&user->credential, CREDENTIAL_CERTIFICATE);
 		wire_put_bytes(&user->credential, p->name);
 	} else if (p->name.size > 0) {
@@ -173,6 +180,42 @@ static void draw_usage_request(struct universe *u, struct user *user)
 	put_single_step(&s, &user->txn);
 }
 
+/* A renewal goes through the log, like that of a long lease, so the model knows its verdict. */
+static void draw_lease_request(struct universe *u, struct user *user)
+{
+	struct random *dice = &u->users.lease_dice;
+	const struct model_point *now = model_last(&u->model);
+	const struct kv_principal *p = model_by_credential(now->access, buf_bytes(&user->credential));
+	struct kv_step s = { STEP_GRANT, .flags = KV_EXTENDED, .lease = USER_LEASE + random_below(dice, 3) };
+
+	if (dice_chance(dice, 400000)) {
+		buf_clear(&user->credential);
+	} else if (p != NULL && p->number != 0 && are_all_members(u)) {
+		buf_clear(&user->credential);
+		wire_put_u8(&user->credential, CREDENTIAL_ENDED_LOGIN);
+		wire_put_u64(&user->credential, p->number);
+		/* A wrong stamp, and an epoch that is never revoked. */
+		wire_put_u64(&user->credential, 0);
+		wire_put_u64(&user->credential, UINT64_MAX);
+	}
+	if (model_live_lease(now, s.lease) == NULL) {
+		s.ttl_ms = USER_LEASE_MS;
+	} else {
+		s.kind = STEP_RENEW;
+		s.options = KV_IF_PUBLIC;
+		user->renews = s.lease;
+	}
+	user->once = 0;
+	user->level_needed = FEATURE_LEVEL_RENEWALS;
+	put_single_step(&s, &user->txn);
+}
+
+static bool wants_lease(struct universe *u)
+{
+	return u->users.has_leases && model_last(&u->model)->level >= FEATURE_LEVEL_RENEWALS &&
+	       dice_chance(&u->users.lease_dice, 300000);
+}
+
 static void draw_user_request(struct universe *u, struct user *user)
 {
 	if (pick(u, 3) == 0)
@@ -185,11 +228,14 @@ static void draw_user_request(struct universe *u, struct user *user)
 	user->once = user->kind == REQUEST_WRITE && pick(u, 2) ? random_next(&u->users.dice) : 0;
 	user->prefix = pick_user_key(u);
 	user->level_needed = FEATURE_LEVEL_ACCESS;
+	user->renews = 0;
 	buf_clear(&user->txn);
 	if (user->kind == REQUEST_WATCH)
 		put_single_step(&(struct kv_step){ STEP_RANGE, .key = user->prefix }, &user->txn);
 	else if (user->kind == REQUEST_READ && knows_quotas(u) && dice_chance(&u->users.quota_dice, 300000))
 		draw_usage_request(u, user);
+	else if (user->kind == REQUEST_WRITE && wants_lease(u))
+		draw_lease_request(u, user);
 	else
 		draw_user_txn(u, user->kind == REQUEST_WRITE, 1, &user->txn);
 }
@@ -297,6 +343,8 @@ void users_start(struct universe *u)
 {
 	u->users.dice.state = u->plan.seed ^ 0x7573657273;
 	u->users.quota_dice.state = u->plan.seed ^ 0x71756f746173;
+	u->users.lease_dice.state = u->plan.seed ^ 0x6c6561736573;
+	u->users.has_leases = dice_chance(&u->users.lease_dice, 400000);
 	u->users.list[0].kind = REQUEST_WRITE;
 	u->users.list[0].level_needed = FEATURE_LEVEL_QUOTAS;
 	buf_append(&u->users.list[0].credential, users_admin_credential(u));

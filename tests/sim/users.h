@@ -24,6 +24,7 @@ struct user {
 	struct buf txn; /* of a watch: a list of its prefix */
 	struct bytes prefix; /* of a watch */
 	unsigned level_needed; /* the feature level of its request */
+	uint64_t renews; /* the id of a lease; 0: none */
 	uint64_t once; /* its idempotency token; 0: none */
 	bool streams;
 	struct instant sent;
@@ -33,6 +34,8 @@ struct user {
 struct users {
 	struct random dice;
 	struct random quota_dice; /* for the alarm and for usage */
+	struct random lease_dice;
+	bool has_leases; /* they also grant and renew some */
 	struct user list[USERS];
 	uint64_t ids;
 	struct buf applied_at; /* a struct instant for each point of the model */
