@@ -16,14 +16,15 @@ RULES = {
 }
 OF_DASHBOARDS = {
     "etcd_server_": "has_leader leader_changes_seen_total quota_backend_bytes proposals_pending proposals_failed_total "
-                    "proposals_committed_total proposals_applied_total id version is_leader is_learner",
+                    "proposals_committed_total proposals_applied_total id version is_leader is_learner slow_apply_total "
+                    "heartbeat_send_failures_total slow_read_indexes_total read_indexes_failed_total health_success health_failures",
     "etcd_mvcc_db_total_size_": "in_bytes in_use_in_bytes",
     "etcd_disk_": "wal_fsync_duration_seconds_bucket backend_commit_duration_seconds_bucket",
     "etcd_network_": 'peer_round_trip_time_seconds_bucket{To!=""} peer_sent_failures_total{To!=""} peer_sent_bytes_total '
                      "peer_received_bytes_total client_grpc_sent_bytes_total client_grpc_received_bytes_total",
     "grpc_server_": 'started_total{grpc_type="unary"} handled_total{grpc_code="OK"} handling_seconds_bucket{grpc_method="Put"}',
-    "etcd_debugging_mvcc_": "events_total current_revision compact_revision",
-    "": "etcd_cluster_version process_resident_memory_bytes",
+    "etcd_debugging_mvcc_": "events_total current_revision compact_revision keys_total watcher_total",
+    "": "etcd_cluster_version process_resident_memory_bytes os_fd_used os_fd_limit",
 }
 
 

@@ -34,6 +34,7 @@ def test_more_workers_give_a_guesser_no_more_guesses(nodes):
     node = nodes.node(access_bcrypt_cost=4, http_workers=4).start()
     enable_auth(node)
     began = time.monotonic()
-    checked = sum(is_refused(login) for login in [begin_login(node, str(i), 4) for i in range(100)])
+    assert is_refused(begin_login(node, "first"))
+    checked = 1 + sum(is_refused(login) for login in [begin_login(node, str(i), 4) for i in range(100)])
     # Eleven come before the longest pause, and each other worker may have checked one before the first pause.
-    assert 0 < checked <= 11 + 3 + (time.monotonic() - began) / 2
+    assert checked <= 11 + 3 + (time.monotonic() - began) / 2
