@@ -12,7 +12,8 @@ WRONG = "authentication failed, invalid user ID or password"
 
 def begin_login(node, password, seconds=PATIENCE):
     connection = http.client.HTTPConnection(node.http, timeout=2 * PATIENCE)
-    connection.request("POST", "/v3/auth/authenticate", json.dumps({"name": "app", "password": password}), {"Grpc-Timeout": f"{seconds:.0f}S"})
+    body = json.dumps({"name": "app", "password": password})
+    connection.request("POST", "/v3/auth/authenticate", body, {"Grpc-Timeout": f"{seconds:.0f}S"})
     return connection
 
 
