@@ -1,0 +1,1 @@
+"""The parts of acts_differential_test.py."""
