@@ -41,6 +41,7 @@ static const char *const step_words[UINT8_MAX + 1] = {
 	[STEP_ADD_GRANT] = "grant",
 	[STEP_REMOVE_GRANT] = "revoke",
 	[STEP_GET_LOGIN] = "login",
+	[STEP_REVOKE_LOGINS] = "revoke_logins",
 	[STEP_SET_QUOTA] = "put",
 	[STEP_DELETE_QUOTA] = "delete",
 };
