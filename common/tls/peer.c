@@ -145,10 +145,11 @@ enum err tls_check_own_certificates(const struct conf *c, struct buf *why)
 	struct tls *t = NULL;
 	enum err e;
 
-	if (c->peer_tls_certificate.path[0] == '\0' || c->peer_tls_self_signed)
+	if (c->peer_secret_file.path[0] != '\0' || c->peer_tls_self_signed)
 		return ERR_OK;
-	if ((e = tls_make_for_peers(c, &t, why)) == ERR_OK &&
-	    (e = check_own_certificate(c, t, false, why)) == ERR_OK && !c->peer_tls_anonymous_callers)
+	if ((e = tls_make_for_peers(c, &t, why)) != ERR_OK || t == NULL)
+		return e;
+	if ((e = check_own_certificate(c, t, false, why)) == ERR_OK && !c->peer_tls_anonymous_callers)
 		e = check_own_certificate(c, t, true, why);
 	tls_unref(t);
 	return e;

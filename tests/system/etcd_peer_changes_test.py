@@ -77,7 +77,8 @@ def test_members_of_both_schemes_found_and_join(nodes):
 
 def test_members_of_both_schemes_pass_the_check_and_swap(nodes):
     tls = peer_tls(Authority(nodes), HOST)
-    members = start_wired_etcds([wire(nodes.node("a"), HTTP), wire(nodes.node("b"), HTTPS, None, *tls), wire(nodes.node("c"), HTTP, None, *tls)])
+    members = [wire(nodes.node("a"), HTTP), wire(nodes.node("b"), HTTPS, None, *tls), wire(nodes.node("c"), HTTP, None, *tls)]
+    start_wired_etcds(members)
     for node in members:
         assert_findings(check(node)["problem"])
     swap_wired(members)

@@ -39,7 +39,8 @@ def path_of(flags):
 def revoke(authority, *certificates):
     """Returns the path of the authority's list, which has these and no others."""
     now = datetime.datetime.now(datetime.timezone.utc)
-    made = x509.CertificateRevocationListBuilder().issuer_name(subject(authority.name)).last_update(now).next_update(now + datetime.timedelta(1))
+    made = x509.CertificateRevocationListBuilder().issuer_name(subject(authority.name))
+    made = made.last_update(now).next_update(now + datetime.timedelta(1))
     for path in certificates:
         number = x509.load_pem_x509_certificate(pathlib.Path(path).read_bytes()).serial_number
         made = made.add_revoked_certificate(x509.RevokedCertificateBuilder().serial_number(number).revocation_date(now).build())
@@ -175,7 +176,7 @@ def test_certificates_for_servers_and_for_clients_pass_the_check_and_swap(nodes)
     server, client = (authority.issue(HOST, extensions=[x509.ExtendedKeyUsage([use])])
                       for use in (x509.ExtendedKeyUsageOID.SERVER_AUTH, x509.ExtendedKeyUsageOID.CLIENT_AUTH))
     flags = [f"--peer-cert-file={server}", f"--peer-key-file={server}", f"--peer-trusted-ca-file={authority.path}",
-             f"--peer-client-cert-file={client}", f"--peer-client-key-file={client}"]
+             f"--peer-client-cert-file={client}", f"--peer-client-key-file={client}", "--tls-max-version=TLS1.2"]
     a, b = members = start_wired_etcds([wire(nodes.node(name), HTTPS, None, *peer_tls(authority, HOST)) for name in "ab"])
     a.more = b.more = flags
     findings = check(a)
@@ -203,7 +204,8 @@ def test_members_with_auto_tls_pass_the_check_and_swap_with_their_files(nodes):
 
 def test_auto_tls_does_not_weaken_certificates_that_are_given(nodes):
     tls = peer_tls(Authority(nodes), HOST)
-    a, b = members = [wire(nodes.node("a"), HTTPS, "https://0.0.0.0:{p}", "--peer-auto-tls", *tls), wire(nodes.node("b"), HTTPS, None, "--peer-auto-tls")]
+    a, b = members = [wire(nodes.node("a"), HTTPS, "https://0.0.0.0:{p}", "--peer-auto-tls", *tls),
+                      wire(nodes.node("b"), HTTPS, None, "--peer-auto-tls")]
     for node in members:
         launch(node, *wired_flags(node), listing(members))
     assert_kept_out(b, a)
