@@ -35,6 +35,7 @@ struct answer {
 	enum applied applied; /* of a write that failed */
 	struct bytes text; /* a sentence about the error; empty: use err_text() */
 	struct bytes needs; /* of a denial (denial.h) */
+	bool unknown_user; /* as in struct ipc_answer */
 	struct bytes principal; /* as in struct ipc_answer */
 	uint64_t revision; /* of the node that answered */
 	uint64_t age_ms; /* the age of a stale read; UINT64_MAX: not known */

@@ -143,6 +143,7 @@ struct answer dialect_decode(enum request_kind kind, const struct ipc_answer *fr
 	}
 	if (denial_is(a.error)) {
 		a.needs = a.text;
+		a.unknown_user = from->unknown_user != 0;
 		denial_put_sentence(a.error, a.needs, why);
 		a.text = buf_bytes(why);
 	}

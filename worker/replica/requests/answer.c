@@ -106,6 +106,18 @@ static struct bytes name_of_caller(const struct replica *r, const struct pending
 	return caller == NULL ? (struct bytes){ NULL, 0 } : caller->is.name;
 }
 
+static bool shows_common_name(struct bytes credential)
+{
+	struct reader r = reader_of(credential);
+
+	if (wire_get_u8(&r) != CREDENTIAL_CERTIFICATE)
+		return false;
+	while (r.left > 0 && !r.bad)
+		if (bytes_begins(wire_get_bytes(&r), bytes_of("", 1)))
+			return true;
+	return false;
+}
+
 void answer_by(struct replica *r, struct pending *p, struct ipc_answer *a)
 {
 	/* The node to which a request was relayed knows the name better. */
@@ -119,6 +131,8 @@ void answer_by(struct replica *r, struct pending *p, struct ipc_answer *a)
 	} else {
 		/* An answer to another node (TELL) has no fields for these. */
 		a->unled = p->unled;
+		a->unknown_user =
+		    a->error == ERR_UNAUTHENTICATED && shows_common_name(buf_bytes(&p->credential));
 		a->flow = p->flow;
 		a->work_us = p->work_us;
 		timing_put(r, p, a);

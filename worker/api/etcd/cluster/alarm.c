@@ -82,6 +82,8 @@ static enum grpc_code parse_etcd_alarm(struct unary_call *c, const void *message
 	if (call->action != ETCD__ALARM_ACTION__GET && call->action != ETCD__ALARM_ACTION__DEACTIVATE)
 		return refuse_alarm_change(c);
 	c->op->kind = REQUEST_STATUS;
+	/* etcdctl endpoint health asks for the list. Status shows the alarms too. */
+	c->op->as_node = call->action == ETCD__ALARM_ACTION__GET && c->node->open_members;
 	return GRPC_OK;
 }
 

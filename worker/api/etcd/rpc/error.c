@@ -93,6 +93,8 @@ enum grpc_code etcd_fail_for(struct buf *why, const struct answer *a)
 
 	if (quota_refusal_is_of_state(&quota))
 		return etcd_fail(why, ETCD_NO_SPACE);
+	if (a->unknown_user && a->needs.size > 0)
+		return etcd_fail(why, ETCD_PERMISSION_DENIED);
 	/* If the answer names no missing grant, the caller has shown a token that is not valid. */
 	if (a->error == ERR_UNAUTHENTICATED)
 		return etcd_fail(why, a->needs.size == 0 ? ETCD_INVALID_TOKEN : ETCD_USER_EMPTY);
