@@ -71,7 +71,8 @@ static enum grpc_code render_etcd_hash(struct unary_call *c, const struct answer
 	}
 	header = unary_header(c, h->pager.revision);
 	response.header = &header;
-	response.hash = h->hash;
+	/* JSON would leave a 0 out. Without keys, etcd hashes the name of their bucket. */
+	response.hash = h->hash != 0 ? h->hash : crc32c(0, bytes_text("key"));
 	response.compact_revision = h->compacted != 0 ? (int64_t)h->compacted : -1;
 	response.hash_revision =
 	    (int64_t)(h->pager.step.revision != 0 ? h->pager.step.revision : h->pager.revision);
