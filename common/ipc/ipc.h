@@ -57,7 +57,7 @@ enum request_kind {
 	REQUEST_INSPECT, /* the status, for admins only; unlike HOT, also on a node that is cut off */
 	REQUEST_HOT, /* the status, for admins only; a MEASURE follows */
 	REQUEST_PURGE, /* for admins only; worker/replica/requests/admin/purges.h */
-	REQUEST_DEFRAGMENT /* a PURGE that cannot fail; for a caller who is no admin, only the status */
+	REQUEST_DEFRAGMENT /* a PURGE that is answered only at its end */
 };
 
 /* Both ends remember this many results of ANSWER.shared, each in the slot of its number modulo this. */

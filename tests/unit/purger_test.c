@@ -87,14 +87,44 @@ static void a_purge_makes_one_new_table_for_each_compaction(void **state)
 	alone_free(a);
 }
 
-/* etcdctl waits for five seconds. */
-static void defragment_is_answered_in_time_and_the_purge_goes_on(void **state)
+static void defragment_is_answered_only_when_it_is_done(void **state)
 {
 	struct alone *a = begin_compacted();
 
 	(void)state;
 	a->upkeep_waits = true;
-	assert_int_equal(ask_and_wait(a, REQUEST_DEFRAGMENT)->error, ERR_OK);
+	alone_ask(a, REQUEST_ID, REQUEST_DEFRAGMENT);
+	pass_seconds(a, 30);
+	assert_null(alone_answered(a, REQUEST_ID));
+	a->upkeep_waits = false;
+	pass_seconds(a, 1);
+	assert_int_equal(alone_answered(a, REQUEST_ID)->error, ERR_OK);
+	expect_purged(a);
+	alone_free(a);
+}
+
+static void defragment_is_refused_if_too_many_wait(void **state)
+{
+	struct alone *a = begin_compacted();
+	uint64_t id = REQUEST_ID;
+
+	(void)state;
+	a->upkeep_waits = true;
+	do {
+		alone_ask(a, ++id, REQUEST_DEFRAGMENT);
+		alone_pass(a, 1);
+	} while (alone_answered(a, id) == NULL);
+	assert_int_equal(alone_answered(a, id)->error, ERR_BUSY);
+	alone_free(a);
+}
+
+static void a_purge_is_answered_in_time_and_goes_on(void **state)
+{
+	struct alone *a = begin_compacted();
+
+	(void)state;
+	a->upkeep_waits = true;
+	assert_int_equal(ask_and_wait(a, REQUEST_PURGE)->error, ERR_OK);
 	assert_int_equal(purger_view(a->replica).purged, 0);
 	assert_string_equal(purger_view(a->replica).doing, "removing the old state");
 	a->upkeep_waits = false;
@@ -110,9 +140,9 @@ static void a_request_during_a_purge_gets_its_own_compaction_purged(void **state
 
 	(void)state;
 	a->upkeep_waits = true;
-	ask_and_wait(a, REQUEST_DEFRAGMENT);
+	ask_and_wait(a, REQUEST_PURGE);
 	revision = overwrite_and_compact(a);
-	ask_and_wait(a, REQUEST_DEFRAGMENT);
+	ask_and_wait(a, REQUEST_PURGE);
 	a->upkeep_waits = false;
 	pass_seconds(a, 2);
 	assert_int_equal(purger_view(a->replica).purged, revision);
@@ -131,7 +161,7 @@ static void a_table_that_does_not_fit_fails_the_purge_with_its_cause(void **stat
 	assert_int_equal(answer->error, ERR_CONFLICT);
 	assert_non_null(
 	    strstr(answer->text, "while copying state.db: the filesystem has too little space free="));
-	assert_int_equal(ask_and_wait(a, REQUEST_DEFRAGMENT)->error, ERR_OK);
+	assert_int_equal(ask_and_wait(a, REQUEST_DEFRAGMENT)->error, ERR_CONFLICT);
 	assert_int_equal(purger_view(a->replica).purged, 0);
 
 	fake_disk_set_free(a->disk, PLENTY);
@@ -206,7 +236,9 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_purge_makes_one_new_table_for_each_compaction),
-		cmocka_unit_test(defragment_is_answered_in_time_and_the_purge_goes_on),
+		cmocka_unit_test(defragment_is_answered_only_when_it_is_done),
+		cmocka_unit_test(defragment_is_refused_if_too_many_wait),
+		cmocka_unit_test(a_purge_is_answered_in_time_and_goes_on),
 		cmocka_unit_test(a_request_during_a_purge_gets_its_own_compaction_purged),
 		cmocka_unit_test(a_table_that_does_not_fit_fails_the_purge_with_its_cause),
 		cmocka_unit_test(a_revision_is_blanked_only_when_its_compaction_is_durable),

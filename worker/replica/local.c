@@ -50,9 +50,8 @@ void local_serve(struct replica *r, enum request_kind kind, enum read_level leve
 		take_probe(r, client, id, deadline);
 	else if (kind == REQUEST_BACKUP)
 		take_backup(r, level, client, id, credential, deadline);
-	else if (kind == REQUEST_PURGE ||
-		 (kind == REQUEST_DEFRAGMENT && gate_judge_admin(r, credential) == ERR_OK))
-		purges_ask(r, client, id, kind == REQUEST_PURGE, deadline);
+	else if (kind == REQUEST_PURGE || kind == REQUEST_DEFRAGMENT)
+		purges_ask(r, client, id, kind == REQUEST_PURGE ? deadline : INSTANT_NEVER);
 	else
 		answer_at_turn_end(r, &(struct prompt){ .client = client, .id = id });
 }

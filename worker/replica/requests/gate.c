@@ -212,7 +212,8 @@ static enum err permit_credential(struct replica *r, struct bytes credential, st
 static bool is_for_admins(enum request_kind kind)
 {
 	return kind == REQUEST_CHANGE || kind == REQUEST_TRANSFER || kind == REQUEST_BACKUP ||
-	       kind == REQUEST_HOT || kind == REQUEST_INSPECT || kind == REQUEST_PURGE;
+	       kind == REQUEST_HOT || kind == REQUEST_INSPECT || kind == REQUEST_PURGE ||
+	       kind == REQUEST_DEFRAGMENT;
 }
 
 /* Access control is on, and the caller was identified with the present principals. */

@@ -6,6 +6,8 @@
 
 /* Status, Hash and Defragment, which concern only this node. */
 
+#define DEFRAGMENT_MS_MAX (60 * 60 * 1000)
+
 static enum grpc_code parse_for_status(struct unary_call *c, const void *request)
 {
 	(void)request;
@@ -89,11 +91,12 @@ static enum grpc_code render_state_hash(struct unary_call *c, const struct answe
 const struct unary etcd_hash = { &etcd__empty__descriptor, parse_for_status, render_state_hash, { ERR_OK } };
 
 /* The collector gives space back all the time. What is left of a defragmentation is that compacted values leave the files.
- * Operators' scripts call this regularly, and take an error for a fault. */
+ * As in etcd, the answer comes when that is done, and the work goes on if the client gives up. */
 static enum grpc_code parse_etcd_defragment(struct unary_call *c, const void *request)
 {
 	(void)request;
 	c->op->kind = REQUEST_DEFRAGMENT;
+	c->op->wait_ms = DEFRAGMENT_MS_MAX;
 	return GRPC_OK;
 }
 

@@ -1,11 +1,11 @@
 #include "worker/replica/requests/admin/purges.h"
 
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "worker/replica/state/state.h"
 #include "worker/replica/requests/answer.h"
 
-/* etcdctl gives up after five seconds. */
 #define ANSWER_MS 3000
 /* Further requests are answered at once. */
 #define WAITING_MAX 64
@@ -13,7 +13,6 @@
 struct purge_request {
 	uint32_t client;
 	uint64_t id;
-	bool tells_failure;
 	struct instant until;
 };
 
@@ -32,17 +31,19 @@ void purges_fini(struct replica *r)
 	free(r->purges);
 }
 
-void purges_ask(struct replica *r, uint32_t client, uint64_t id, bool tells_failure, struct instant deadline)
+void purges_ask(struct replica *r, uint32_t client, uint64_t id, struct instant deadline)
 {
-	struct span half = { instant_between(r->now, deadline).ns / 2 };
+	const bool awaits_end = deadline.ns == INSTANT_NEVER.ns;
+	const struct span time = { MIN(instant_between(r->now, deadline).ns / 2, span_ms(ANSWER_MS).ns) };
 	struct purges *p = r->purges;
 
 	purger_ask(r);
 	if (p->count == WAITING_MAX)
-		answer_at_turn_end(r, &(struct prompt){ .client = client, .id = id });
+		answer_at_turn_end(r,
+		    &(struct prompt){ .client = client, .id = id, .error = awaits_end ? ERR_BUSY : ERR_OK });
 	else
-		p->waiting[p->count++] = (struct purge_request){ client, id, tells_failure,
-			instant_least(instant_add(r->now, half), instant_add(r->now, span_ms(ANSWER_MS))) };
+		p->waiting[p->count++] =
+		    (struct purge_request){ client, id, awaits_end ? deadline : instant_add(r->now, time) };
 }
 
 void purges_forget(struct replica *r, uint32_t client)
@@ -61,12 +62,11 @@ void purges_turn(struct replica *r)
 	for (size_t i = p->count; i-- > 0;) {
 		struct purge_request q = p->waiting[i];
 		struct purger_view v = purger_view(r);
-		const char *failure = q.tells_failure ? v.failure : NULL;
 
 		if (v.doing != NULL && !instant_passed(q.until, r->now))
 			continue;
 		answer_at_turn_end(r, &(struct prompt){ q.client, q.id,
-					  failure != NULL ? ERR_CONFLICT : ERR_OK, false, failure });
+					  v.failure != NULL ? ERR_CONFLICT : ERR_OK, false, v.failure });
 		p->waiting[i] = p->waiting[--p->count];
 	}
 }

@@ -4,14 +4,14 @@
 #include "worker/replica/base/context.h"
 
 /*
- * REQUEST_PURGE and REQUEST_DEFRAGMENT begin a purge of this node (state/purger.h). Their answer is its status, when the purge
- * has ended, or after a few seconds while it goes on.
+ * REQUEST_PURGE and REQUEST_DEFRAGMENT begin a purge of this node (state/purger.h). Their answer is its status when the purge
+ * has ended, or an error if that has failed.
  */
 void purges_init(struct replica *r);
 void purges_fini(struct replica *r);
 
-/* `tells_failure`: a purge that fails meanwhile makes the answer an error. */
-void purges_ask(struct replica *r, uint32_t client, uint64_t id, bool tells_failure, struct instant deadline);
+/* With a deadline, the status comes after a few seconds at most, while the purge goes on. With INSTANT_NEVER it means success. */
+void purges_ask(struct replica *r, uint32_t client, uint64_t id, struct instant deadline);
 /* Drops the requests of a client that has gone. */
 void purges_forget(struct replica *r, uint32_t client);
 
