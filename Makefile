@@ -165,7 +165,7 @@ $(call program,$(1),linear,$(SOURCES_linear),)
 $(call program,$(1),tools/print_conf,tools/print_conf.c,)
 $(call program,$(1),tools/print_man,tools/print_man.c,)
 $(call program,$(1),tests/bench/ipc,tests/bench/ipc.c,$$(EVENT_LIBS) $$(NNG_LIBS))
-$(call program,$(1),tests/bench/day,tests/bench/day.c tests/common/folder.c $(HEART) $(wildcard worker/store/*.c),$$(DB_LIBS) $$(XXHASH_LIBS))
+$(call program,$(1),tests/bench/day,tests/bench/day.c tests/common/folder.c $(HEART) $(wildcard worker/store/*.c),$$(DB_LIBS) $$(XXHASH_LIBS) $$(OPENSSL_LIBS))
 $(1)/tests/bench/deltas: $(1)/libkv.a
 $(call program,$(1),tests/bench/deltas,tests/bench/deltas.c tests/common/chain_log.c tests/common/mem_table.c,$(1)/libcommon.a $$(XXHASH_LIBS) $$(OPENSSL_LIBS) $$(DB_LIBS) $$(ZSTD_LIBS))
 $(call program,$(1),tests/nemesis/delay,tests/nemesis/delay.c,-lnetfilter_queue)
@@ -252,7 +252,7 @@ linked = $(call with_generated,$(sort $(filter %.c,$(1)) $(call below,$(filter %
 # $(call unit,build,name,sources,flags)
 define unit
 $(1)/tests/unit/$(2): $(call objects,$(1),tests/unit/$(2).c $(3))
-	$$(link) $$(FLAGS_$(1)) $$^ $(4) $$(NGHTTP2_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(CRYPT_LIBS) -lcmocka
+	$$(link) $$(FLAGS_$(1)) $$^ $(4) $$(NGHTTP2_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(CRYPT_LIBS) $$(OPENSSL_LIBS) -lcmocka
 UNIT_$(1) += $(1)/tests/unit/$(2)
 DEPENDENCIES += $(patsubst %.o,%.d,$(call objects,$(1),tests/unit/$(2).c $(3)))
 endef

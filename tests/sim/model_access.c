@@ -148,6 +148,9 @@ void trial_access_step(
 	struct model_access a = *t->point.access;
 	size_t place = MODEL_PRINCIPALS - 1;
 
+	/* No client sees the secret. */
+	if (s->kind == STEP_SET_HASH_SECRET)
+		return;
 	while (place > 0 && !bytes_equal(s->key, model_principal_name(place)))
 		place--;
 	if (s->kind == STEP_SET_ACCESS)

@@ -2,6 +2,7 @@
 still of use to its clients, and gets the state of another."""
 
 import os
+import re
 import subprocess
 
 import requests
@@ -77,7 +78,7 @@ def test_a_state_that_rots_unseen_is_taken_out_of_use_and_replaced(nodes):
     load = Load(nodes, cluster, "--connections", "64", "--keys", "1000", "--count", "70000")
     load.finish()
     said = wait_until(lambda: (s := status(bad)) and s["quarantined"], "the quarantine")
-    assert "as of index 65536 " in said
+    assert "as of index 65536 " in said and not re.search("[0-9a-f]{16}", said)
     bad.wait_log("this node is quarantined: its state as of index 65536 had the hash")
     assert status(leader_of(others))["agreed"]["index"] == 65536
     expect_quarantine(bad, others)

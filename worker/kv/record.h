@@ -162,7 +162,8 @@ enum err number_record_get(struct bytes from, struct number_record *out);
 void meta_record_put(struct buf *b, const struct kv_meta *m);
 enum err meta_record_get(struct bytes from, struct kv_meta *out);
 
-/* TABLE_META, marks of the whole state: format, the applied index when the mark was made, its text. */
+/* TABLE_META, marks of the whole state: format, the applied index when the mark was made, its text.
+ * TABLE_ACCESS, the hash secret: format, the index at which access control was switched on, the secret. */
 struct mark_record {
 	uint64_t index;
 	struct bytes text;

@@ -66,10 +66,13 @@ static void on_marked(struct replica *r)
 
 static void quarantine(struct replica *r, const struct state_hash *mine, const struct state_hash *right)
 {
-	char *why = xasprintf("its state as of index %" PRIu64 " had the hash %016" PRIx64 "%016" PRIx64
-			      ", that of a majority of the voters had %016" PRIx64 "%016" PRIx64,
-	    mine->index, mine->hash.high, mine->hash.low, right->hash.high, right->hash.low);
+	/* Any client may get this text, so only the log has the hashes. */
+	char *why = xasprintf(
+	    "its state as of index %" PRIu64 " had the hash of no majority of the voters", mine->index);
 
+	log_info("the states differ index=%" PRIu64 " hash=%016" PRIx64 "%016" PRIx64 " agreed=%016" PRIx64
+		 "%016" PRIx64,
+	    mine->index, mine->hash.high, mine->hash.low, right->hash.high, right->hash.low);
 	/* The flag first: from this call on nobody is answered from this state, though the mark is not durable yet. */
 	take_out_of_use(r, bytes_text(why));
 	/* The next start of this node must not trust the state either. */

@@ -53,7 +53,7 @@ static void take_request(struct replica *r, uint32_t client, const struct ipc_re
 		return;
 	request_put_limit(r, &request, e, &limit);
 	/* Not now: env.answer() must not be called from within replica_request(). */
-	answer_at_turn_end(r, &(struct prompt){ client, q->id, e, false, buf_text(&limit) });
+	answer_at_turn_end(r, &(struct prompt){ client, q->id, e, .text = buf_text(&limit) });
 	buf_free(&limit);
 }
 
@@ -104,7 +104,7 @@ static void refuse_for_cluster(struct replica *r, uint32_t client, const struct 
 	snprintf(why, sizeof(why), "the request is for the cluster %016" PRIx64 ", but this node %s; %s",
 	    q->cluster, own, waits ? "ask another node" : "check the address, or read the keys again");
 	answer_at_turn_end(
-	    r, &(struct prompt){ client, q->id, waits ? ERR_NO_LEADER : ERR_OTHER_CLUSTER, false, why });
+	    r, &(struct prompt){ client, q->id, waits ? ERR_NO_LEADER : ERR_OTHER_CLUSTER, .text = why });
 }
 
 void replica_request(struct replica *r, uint32_t client, const struct ipc_request *q, struct instant now)
@@ -142,7 +142,7 @@ void replica_request(struct replica *r, uint32_t client, const struct ipc_reques
 			break;
 		return;
 	}
-	answer_at_turn_end(r, &(struct prompt){ client, q->id, ERR_BAD_REQUEST, false, NULL });
+	answer_at_turn_end(r, &(struct prompt){ client, q->id, .error = ERR_BAD_REQUEST });
 }
 
 enum err replica_check_admin(struct replica *r, struct bytes credential)

@@ -28,6 +28,7 @@
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/past/backfiller.h"
 #include "worker/replica/requests/gate.h"
+#include "worker/replica/requests/admin/hash_secret.h"
 #include "worker/replica/requests/admin/health.h"
 #include "worker/replica/requests/passing/interest.h"
 #include "worker/replica/requests/passing/lag.h"
@@ -160,6 +161,7 @@ static const struct part {
 	{ reaper_init, reaper_fini },
 	{ renewals_init, renewals_fini },
 	{ quota_keeper_init, quota_keeper_fini },
+	{ hash_secret_init, hash_secret_fini },
 	{ throttle_init, throttle_fini },
 	{ write_turns_init, write_turns_fini },
 	{ room_init, room_fini },

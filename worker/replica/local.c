@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "worker/kv/access/principals.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/gate.h"
@@ -27,7 +28,7 @@ static void take_probe(struct replica *r, uint32_t client, uint64_t id, struct i
 	limit = xasprintf("%zu questions for the health of this node wait, the limit is %u ([limits] "
 			  "requests); repeat it later",
 	    health_count(r), (unsigned)r->o.requests_max);
-	answer_at_turn_end(r, &(struct prompt){ client, id, ERR_BUSY, false, limit });
+	answer_at_turn_end(r, &(struct prompt){ client, id, ERR_BUSY, .text = limit });
 	free(limit);
 }
 
@@ -40,7 +41,15 @@ static void take_backup(struct replica *r, enum read_level level, uint32_t clien
 	enum err e = backup_ask(r, alone, level, client, id, credential, deadline, &why);
 
 	if (e != ERR_OK)
-		answer_at_turn_end(r, &(struct prompt){ client, id, e, false, why });
+		answer_at_turn_end(r, &(struct prompt){ client, id, e, .text = why });
+}
+
+static void take_status(struct replica *r, uint32_t client, uint64_t id, struct bytes credential)
+{
+	struct prompt prompt = { .client = client, .id = id };
+
+	principals_identify(r->principals, credential, &prompt.caller);
+	answer_at_turn_end(r, &prompt);
 }
 
 void local_serve(struct replica *r, enum request_kind kind, enum read_level level, uint32_t client,
@@ -53,5 +62,5 @@ void local_serve(struct replica *r, enum request_kind kind, enum read_level leve
 	else if (kind == REQUEST_PURGE || kind == REQUEST_DEFRAGMENT)
 		purges_ask(r, client, id, kind == REQUEST_PURGE ? deadline : INSTANT_NEVER);
 	else
-		answer_at_turn_end(r, &(struct prompt){ .client = client, .id = id });
+		take_status(r, client, id, credential);
 }

@@ -22,6 +22,7 @@
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/past/backfiller.h"
 #include "worker/replica/requests/gate.h"
+#include "worker/replica/requests/admin/hash_secret.h"
 #include "worker/replica/requests/admin/health.h"
 #include "worker/replica/requests/passing/interest.h"
 #include "worker/replica/requests/passing/lag.h"
@@ -238,6 +239,7 @@ void replica_flush(struct replica *r, struct instant now)
 	gate_question(r);
 	reaper_propose(r);
 	quota_keeper_turn(r);
+	hash_secret_turn(r);
 	health_question(r);
 	if (backup_has_question(r))
 		backup_question(r, pending_number(r->pendings));

@@ -177,6 +177,19 @@ enum err step_set_access(struct run *r, const struct kv_step *s, struct kv_step_
 	return r->error;
 }
 
+enum err step_set_hash_secret(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	const struct mark_record secret = { principals_enforced(r->kv->principals), s->value };
+
+	(void)said;
+	if (secret.index == 0 || principals_hash_secret(r->kv->principals).size > 0)
+		return ERR_OK;
+	buf_clear(&r->kv->scratch);
+	mark_record_put(&r->kv->scratch, &secret);
+	run_write(r, TABLE_ACCESS, bytes_text(ACCESS_HASH_SECRET_KEY), buf_bytes(&r->kv->scratch));
+	return r->error;
+}
+
 enum err step_get_access(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	(void)s;

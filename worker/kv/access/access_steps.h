@@ -10,6 +10,7 @@ bool access_change_is_valid(const struct kv_step *s, unsigned level);
 enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_step_result *said);
 enum err step_delete_principal(struct run *r, const struct kv_step *s, struct kv_step_result *said);
 enum err step_set_access(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+enum err step_set_hash_secret(struct run *r, const struct kv_step *s, struct kv_step_result *said);
 enum err step_get_access(struct run *r, const struct kv_step *s, struct kv_step_result *said);
 enum err step_get_principal(struct run *r, const struct kv_step *s, struct kv_step_result *said);
 enum err step_list_principals(struct run *r, const struct kv_step *s, struct kv_step_result *said);

@@ -31,6 +31,7 @@ struct principals {
 	struct merged_grants *merged;
 	uint64_t enforced, revision;
 	uint64_t login_epoch, login_floor;
+	struct buf hash_secret; /* its record */
 	size_t admins;
 };
 
@@ -217,6 +218,15 @@ static enum err set_stored_number(uint64_t *number, struct bytes record)
 	return e;
 }
 
+static enum err set_stored_hash_secret(struct principals *all, struct bytes record)
+{
+	struct mark_record decoded;
+
+	buf_clear(&all->hash_secret);
+	buf_append(&all->hash_secret, record);
+	return record.size == 0 ? ERR_OK : mark_record_get(record, &decoded);
+}
+
 enum err principals_set(struct principals *all, struct bytes key, struct bytes record)
 {
 	struct principal *old = find_stored_principal(all, key);
@@ -229,6 +239,8 @@ enum err principals_set(struct principals *all, struct bytes key, struct bytes r
 		return set_stored_number(&all->login_epoch, record);
 	if (bytes_equal(key, bytes_text(ACCESS_LOGIN_FLOOR_KEY)))
 		return set_stored_number(&all->login_floor, record);
+	if (bytes_equal(key, bytes_text(ACCESS_HASH_SECRET_KEY)))
+		return set_stored_hash_secret(all, record);
 	if (bytes_begins(key, bytes_text(ACCESS_ROLE_PREFIX)))
 		return set_stored_role(all, bytes_of(key.data + 1, key.size - 1), record);
 	if (old != NULL)
@@ -269,6 +281,7 @@ struct principals *principals_copy(const struct principals *from)
 	all->revision = from->revision;
 	all->login_epoch = from->login_epoch;
 	all->login_floor = from->login_floor;
+	buf_append(&all->hash_secret, buf_bytes(&from->hash_secret));
 	for (const struct role *role = from->roles; role != NULL; role = role->hh.next)
 		add_stored_role(all, blob_ref(role->record));
 	for (const struct principal *p = from->by_name; p != NULL; p = p->by_name.next)
@@ -282,6 +295,8 @@ void principals_free(struct principals *all)
 		remove_principal(all, all->by_name);
 	while (all != NULL && all->roles != NULL)
 		remove_stored_role(all, all->roles);
+	if (all != NULL)
+		buf_free(&all->hash_secret);
 	free(all);
 }
 
@@ -315,6 +330,16 @@ size_t principals_roles(const struct principals *all)
 uint64_t principals_revision(const struct principals *all)
 {
 	return all->revision != 0 ? all->revision : 1;
+}
+
+/* While access control was off, anybody could take a backup with the earlier secret. */
+struct bytes principals_hash_secret(const struct principals *all)
+{
+	struct mark_record secret;
+
+	if (mark_record_get(buf_bytes(&all->hash_secret), &secret) != ERR_OK || secret.index != all->enforced)
+		return (struct bytes){ NULL, 0 };
+	return secret.text;
 }
 
 const struct principal *principals_first(const struct principals *all)

@@ -13,11 +13,12 @@
  */
 struct principals;
 
-#define ACCESS_SWITCH_KEY "!" /* like the next two, it sorts before all names */
+#define ACCESS_SWITCH_KEY "!" /* like the next ones, it sorts before all names */
 #define ACCESS_ROLE_PREFIX "\1" /* followed by the name */
 #define ACCESS_REVISION_KEY "\2"
 #define ACCESS_LOGIN_EPOCH_KEY "\5"
 #define ACCESS_LOGIN_FLOOR_KEY "\6" /* the epoch that the last REVOKE_LOGINS began */
+#define ACCESS_HASH_SECRET_KEY "\4"
 
 struct principal {
 	struct kv_principal is; /* borrows from `record` */
@@ -49,6 +50,9 @@ size_t principals_roles(const struct principals *all);
 uint64_t principals_revision(const struct principals *all);
 /* No login of an earlier epoch is valid (docs/decisions/0082). It begins at 0. */
 uint64_t principals_login_epoch(const struct principals *all);
+/* The key of the digests that stand in for the state hash (docs/decisions/0084). Empty: none was set since access control was
+ * last switched on. */
+struct bytes principals_hash_secret(const struct principals *all);
 /* Begins a walk along `by_name.next`. Its order differs from node to node. */
 const struct principal *principals_first(const struct principals *all);
 /* Likewise for roles: begin with NULL. */

@@ -136,6 +136,7 @@ struct replica {
 	struct reaper *reaper;
 	struct renewals *renewals;
 	struct quota_keeper *quota_keeper;
+	struct hash_secret *hash_secret;
 	struct throttle *throttle;
 	struct write_turns *write_turns;
 	struct room *room;

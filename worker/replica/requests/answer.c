@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "worker/kv/access/principals.h"
+#include "worker/replica/requests/admin/hash_secret.h"
 #include "worker/replica/requests/timing.h"
 
 struct prompts {
@@ -39,7 +40,7 @@ void answer_at_turn_end(struct replica *r, const struct prompt *p)
 
 void answer_turn(struct replica *r)
 {
-	struct buf status = { 0 }; /* encoded only once for all prompts of the turn */
+	struct buf status = { 0 }, keyed = { 0 }; /* encoded only once for all prompts of the turn */
 
 	for (size_t i = 0; i < r->prompts->count; i++) {
 		struct prompt *p = &r->prompts->list[i];
@@ -54,13 +55,14 @@ void answer_turn(struct replica *r)
 		if (p->error == ERR_OK) {
 			if (status.size == 0)
 				r->put_status(r, &status);
-			a.result = buf_bytes(&status);
+			a.result = hash_secret_guard(r, p->caller, buf_bytes(&status), &keyed);
 		}
 		r->env.answer(r->env.arg, p->client, &a);
 		free((char *)p->text);
 	}
 	r->prompts->count = 0;
 	buf_free(&status);
+	buf_free(&keyed);
 }
 
 void answer_forget(struct replica *r, uint32_t client)

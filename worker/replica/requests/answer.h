@@ -24,6 +24,7 @@ struct prompt {
 	enum err error; /* ERR_OK: the answer is the status */
 	bool unled; /* the request had to wait for a leader */
 	const char *text; /* explains the error; NULL: nothing to add */
+	struct kv_caller caller; /* who gets the status (admin/hash_secret.h) */
 };
 /* Copies the text. */
 void answer_at_turn_end(struct replica *r, const struct prompt *p);

@@ -93,8 +93,8 @@ static bool holds_own_admission(const struct replica *r)
 	       (r->removed != NULL && r->meta.applied_index > 0);
 }
 
-/* Does this node know whether access control is on? One that is to form a cluster alone knows that it is off. */
-static bool can_judge(const struct replica *r)
+/* A node that is to form a cluster alone knows that it is off. */
+bool gate_can_judge(const struct replica *r)
 {
 	bool has_others = strchr(r->o.members, '=') != strrchr(r->o.members, '=');
 
@@ -110,7 +110,7 @@ static bool must_not_guess(const struct replica *r, enum request_kind kind, enum
 
 	return (kind == REQUEST_INSPECT || kind == REQUEST_HOT ||
 		   (shows_keys && r->meta.applied_index > 0)) &&
-	       !can_judge(r);
+	       !gate_can_judge(r);
 }
 
 #define STATELESS                                                                                            \

@@ -36,6 +36,8 @@ struct blob *gate_narrow_watch(struct replica *r, struct bytes credential, struc
 /* Errors: those of permit.h. */
 enum err gate_judge_admin(struct replica *r, struct bytes credential);
 
+/* Does this node know whether access control is on? */
+bool gate_can_judge(const struct replica *r);
 /* Always true while access control is off. */
 bool gate_is_current(const struct replica *r);
 /* Like the opposite, but it leaves a node time for its first read index. */

@@ -66,7 +66,7 @@ void purges_turn(struct replica *r)
 		if (v.doing != NULL && !instant_passed(q.until, r->now))
 			continue;
 		answer_at_turn_end(r, &(struct prompt){ q.client, q.id,
-					  v.failure != NULL ? ERR_CONFLICT : ERR_OK, false, v.failure });
+					  v.failure != NULL ? ERR_CONFLICT : ERR_OK, .text = v.failure });
 		p->waiting[i] = p->waiting[--p->count];
 	}
 }
