@@ -5,7 +5,7 @@
 
 #include "worker/etcdfile/bolt_writer.h"
 #include "worker/etcdfile/schema.h"
-#include "worker/kv/access/principals.h"
+#include "worker/kv/access/users.h"
 #include "worker/kv/hash.h"
 #include "worker/kv/image/image_frame.h"
 #include "worker/kv/lease/rows.h"
@@ -181,32 +181,15 @@ static void export_role(struct exporter *x, struct bytes name, struct bytes gran
 	buf_free(&value);
 }
 
-/* In etcd only roles have grants, and only the role root makes an admin. */
-static void gather_exported_roles(struct exporter *x, const struct kv_principal *p, struct buf *roles)
-{
-	struct buf own = { 0 };
-
-	if (p->admin) {
-		kv_roles_change(p->roles, bytes_text(KV_ROOT), true, roles);
-	} else if (p->grants.size > 0) {
-		buf_printf(&own, "holdfast:%.*s", (int)p->name.size, (const char *)p->name.data);
-		while (role_by_name(x->principals, buf_bytes(&own)) != NULL)
-			buf_append_text(&own, "+");
-		export_role(x, buf_bytes(&own), p->grants);
-		kv_roles_change(p->roles, buf_bytes(&own), true, roles);
-	} else {
-		buf_append(roles, p->roles);
-	}
-	buf_free(&own);
-}
-
 static void export_user(struct exporter *x, const struct kv_principal *p)
 {
 	Etcd__StoredUser user = ETCD__STORED_USER__INIT;
 	Etcd__UserOptions options = ETCD__USER_OPTIONS__INIT;
-	struct buf roles = { 0 };
+	struct buf roles = { 0 }, own = { 0 };
 
-	gather_exported_roles(x, p, &roles);
+	if (users_name_own_role(x->principals, p, &own))
+		export_role(x, buf_bytes(&own), p->grants);
+	users_put_shown_roles(x->principals, p, &roles);
 	user.roles = xcalloc(roles.size + 1, sizeof(*user.roles));
 	for (struct reader r = reader_of(buf_bytes(&roles)); r.left > 0 && !r.bad;)
 		user.roles[user.n_roles++] = field_of(wire_get_bytes(&r));
@@ -217,6 +200,7 @@ static void export_user(struct exporter *x, const struct kv_principal *p)
 	export_row(x, BUCKET_USERS, p->name, message_pack(&user.base, &x->scratch));
 	free(user.roles);
 	buf_free(&roles);
+	buf_free(&own);
 }
 
 /* The roles come first. A principal that has only a token stays out, or a certificate with its name would get its rights. */

@@ -155,8 +155,9 @@ void replay_user_edit(struct importer *im, uint64_t index, const Etcd__RaftReque
 {
 	struct buf room = { 0 }, rows = { 0 };
 	const struct kv_step s = step_of_logged_edit(im, q, &room);
-	const enum err e =
-	    is_edit_applied(im, &s) ? users_edit(im->principals, &s, index, &rows) : ERR_BAD_REQUEST;
+	const enum err e = is_edit_applied(im, &s)
+			       ? users_edit(im->principals, &s, index, FEATURE_LEVEL_ROLES, &rows)
+			       : ERR_BAD_REQUEST;
 
 	if (e == ERR_TOO_LARGE)
 		work_fail(im->work, e, "its log has more users, roles or permissions than Holdfast takes");

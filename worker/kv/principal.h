@@ -6,6 +6,9 @@
 /* Principals, roles and grants, as operations, results and the state have them. The codecs are like those of kv.def. They are
  * written by hand, because some fields travel only from FEATURE_LEVEL_ROLES on. */
 
+/* From this feature level on, etcd's edits can take away the rights that /v1 has given, and a principal can lose its token. */
+#define FEATURE_LEVEL_REVOCATIONS 13
+
 enum kv_realm { REALM_KEYS = 0, REALM_LOCKS = 1 };
 enum kv_right { RIGHT_READ = 1 << 0, RIGHT_WRITE = 1 << 1 };
 
@@ -51,6 +54,20 @@ void kv_principal_put(struct buf *b, const struct kv_principal *m);
 bool kv_principal_get(struct reader *r, struct kv_principal *m);
 /* Has it one of the last three fields? */
 bool kv_principal_is_extended(const struct kv_principal *m);
+
+/* etcd's clients see the anonymous principal only while it has grants. */
+static inline bool kv_principal_is_user(const struct kv_principal *m)
+{
+	return m->number != 0 || m->grants.size > 0;
+}
+
+/* In etcd only roles have grants, and only the role root makes an admin. So etcd's clients see a principal's own grants as its
+ * *own role*. The name of that is this prefix, the principal's name, and as many "+" as tell it from the stored roles. */
+#define KV_OWN_ROLE_PREFIX "holdfast:"
+static inline bool kv_principal_has_own_role(const struct kv_principal *m)
+{
+	return m->admin == 0 && m->grants.size > 0;
+}
 
 bool kv_roles_have(struct bytes roles, struct bytes name);
 /* Appends the roles with this one in its place, or without it. */

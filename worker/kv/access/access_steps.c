@@ -213,7 +213,7 @@ enum err step_get_principal(struct run *r, const struct kv_step *s, struct kv_st
 enum err step_edit_users(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	struct buf rows = { 0 };
-	enum err e = users_edit(r->kv->principals, s, r->index, &rows);
+	enum err e = users_edit(r->kv->principals, s, r->index, r->kv->meta.level, &rows);
 
 	if (e == ERR_TOO_LARGE)
 		budget_exceed(&r->budget, s->kind == STEP_ADD_USER ? BOUND_PRINCIPALS : BOUND_ROLES);
@@ -240,22 +240,36 @@ enum err step_edit_users(struct run *r, const struct kv_step *s, struct kv_step_
 enum err step_get_user(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	const struct principal *caller = r->permit.limited;
+	const struct principal *p = principal_by_name(r->kv->principals, s->key);
+	struct buf roles = { 0 };
+	struct kv_principal user;
 
+	(void)said;
 	if (caller != NULL && !bytes_equal(caller->is.name, s->key))
 		return permit_admin(&r->permit);
-	return is_anonymous(s->key) ? ERR_NO_PRINCIPAL : step_get_principal(r, s, said);
+	if (p == NULL || !kv_principal_is_user(&p->is))
+		return ERR_NO_PRINCIPAL;
+	user = p->is;
+	users_put_shown_roles(r->kv->principals, &user, &roles);
+	user.roles = buf_bytes(&roles);
+	tell_principal(r, user);
+	buf_free(&roles);
+	return ERR_OK;
 }
 
 enum err step_get_role(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	const struct kv_principal *role = role_by_name(r->kv->principals, s->key);
+	const struct principal *owner = users_find_role_owner(r->kv->principals, s->key);
+	const struct principal *caller = r->permit.limited;
 
 	(void)said;
-	if (r->permit.limited != NULL && !kv_roles_have(r->permit.limited->is.roles, s->key))
+	if (caller != NULL && caller != owner && !kv_roles_have(caller->is.roles, s->key))
 		return permit_admin(&r->permit);
-	if (role == NULL)
+	if (role == NULL && owner == NULL)
 		return ERR_NO_ROLE;
-	tell_principal(r, *role);
+	tell_principal(
+	    r, role != NULL ? *role : (struct kv_principal){ .name = s->key, .grants = owner->is.grants });
 	return ERR_OK;
 }
 

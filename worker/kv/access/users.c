@@ -9,6 +9,7 @@ struct user_edit {
 	const struct principals *all;
 	const struct kv_step *step;
 	uint64_t index;
+	bool reaches_own_rights; /* the admin's flag and the own grants of a principal */
 	struct buf *rows;
 	struct buf list; /* new roles or grants */
 };
@@ -90,6 +91,64 @@ bool users_edit_is_valid(const struct kv_step *s)
 	return s->number <= 1;
 }
 
+/* --- own roles --- */
+
+bool users_name_own_role(const struct principals *all, const struct kv_principal *p, struct buf *name)
+{
+	if (!kv_principal_has_own_role(p))
+		return false;
+	buf_append_text(name, KV_OWN_ROLE_PREFIX);
+	buf_append(name, p->name);
+	while (role_by_name(all, buf_bytes(name)) != NULL)
+		buf_append_text(name, "+");
+	return true;
+}
+
+const struct principal *users_find_role_owner(const struct principals *all, struct bytes role)
+{
+	const struct bytes prefix = bytes_text(KV_OWN_ROLE_PREFIX);
+	const struct principal *p;
+	struct buf own = { 0 };
+	struct bytes name;
+
+	if (!bytes_begins(role, prefix))
+		return NULL;
+	name = bytes_of(role.data + prefix.size, role.size - prefix.size);
+	while (name.size > 0 && name.data[name.size - 1] == '+')
+		name.size--;
+	p = principal_by_name(all, name);
+	if (p != NULL && !(users_name_own_role(all, &p->is, &own) && bytes_equal(buf_bytes(&own), role)))
+		p = NULL;
+	buf_free(&own);
+	return p;
+}
+
+void users_put_shown_roles(const struct principals *all, const struct kv_principal *p, struct buf *roles)
+{
+	struct buf own = { 0 };
+
+	if (p->admin)
+		kv_roles_change(p->roles, bytes_text(KV_ROOT), true, roles);
+	else if (users_name_own_role(all, p, &own))
+		kv_roles_change(p->roles, buf_bytes(&own), true, roles);
+	else
+		buf_append(roles, p->roles);
+	buf_free(&own);
+}
+
+static const struct principal *find_edited_owner(const struct user_edit *e, struct bytes role)
+{
+	return e->reaches_own_rights ? users_find_role_owner(e->all, role) : NULL;
+}
+
+static enum err write_own_grants(struct user_edit *e, struct kv_principal next, struct bytes grants)
+{
+	next.grants = grants;
+	next.written = e->index;
+	users_put_principal(e->rows, &next);
+	return ERR_OK;
+}
+
 /* --- users --- */
 
 static enum err add_user(struct user_edit *e)
@@ -134,12 +193,35 @@ static enum err change_password(struct user_edit *e, struct kv_principal next)
 	return ERR_OK;
 }
 
+static enum err revoke_role(struct user_edit *e, const struct principal *p, struct bytes role)
+{
+	struct kv_principal next = p->is;
+
+	if (is_root_name(role) && must_stay_admin(e, p))
+		return ERR_NO_ADMIN;
+	if (find_edited_owner(e, role) == p)
+		return write_own_grants(e, next, bytes_of(NULL, 0));
+	if (is_root_name(role) && next.admin && e->reaches_own_rights)
+		next.admin = 0;
+	else if (!kv_roles_have(next.roles, role))
+		return ERR_NOT_GRANTED;
+	return change_roles(e, next, role, false);
+}
+
+/* The anonymous principal is a user while it has grants, and can only lose them. */
+static bool is_edited_as_user(const struct user_edit *e, const struct principal *p)
+{
+	return p->is.number != 0 ||
+	       (e->reaches_own_rights && kv_principal_is_user(&p->is) &&
+		   (e->step->kind == STEP_DELETE_USER || e->step->kind == STEP_REVOKE_ROLE));
+}
+
 static enum err edit_user(struct user_edit *e)
 {
 	const struct kv_step *s = e->step;
 	const struct principal *p = principal_by_name(e->all, s->key);
 
-	if (p == NULL || p->is.number == 0)
+	if (p == NULL || !is_edited_as_user(e, p))
 		return ERR_NO_PRINCIPAL;
 	switch (s->kind) {
 	case STEP_SET_PASSWORD:
@@ -149,10 +231,7 @@ static enum err edit_user(struct user_edit *e)
 			return ERR_NO_ROLE;
 		return kv_roles_have(p->is.roles, s->value) ? ERR_OK : change_roles(e, p->is, s->value, true);
 	case STEP_REVOKE_ROLE:
-		if (is_root_name(s->value) && must_stay_admin(e, p))
-			return ERR_NO_ADMIN;
-		return kv_roles_have(p->is.roles, s->value) ? change_roles(e, p->is, s->value, false)
-							    : ERR_NOT_GRANTED;
+		return revoke_role(e, p, s->value);
 	default:
 		put_access_row(e->rows, "", s->key, NULL);
 		return must_stay_admin(e, p) ? ERR_NO_ADMIN : ERR_OK;
@@ -188,8 +267,9 @@ static void take_role_from_all(struct user_edit *e)
 	free(holders);
 }
 
-/* The new grant replaces those of the same range, or else goes before the first that begins later. */
-static enum err change_grants(struct user_edit *e, struct bytes grants)
+/* Fills e->list, and returns false if there was nothing to remove.
+ * The new grant replaces those of the same range, or else goes before the first that begins later. */
+static bool change_grants(struct user_edit *e, struct bytes grants)
 {
 	struct reader given = reader_of(e->step->value);
 	bool adds = e->step->kind == STEP_ADD_GRANT;
@@ -212,9 +292,19 @@ static enum err change_grants(struct user_edit *e, struct bytes grants)
 	buf_free(&room);
 	if (adds)
 		kv_grant_put(&e->list, &wanted);
-	if (e->step->kind == STEP_REMOVE_GRANT && e->list.size == grants.size)
+	return e->step->kind == STEP_ADD_GRANT || e->list.size != grants.size;
+}
+
+/* An own role can only lose grants. */
+static enum err edit_own_role(struct user_edit *e)
+{
+	const struct principal *owner = find_edited_owner(e, e->step->key);
+
+	if (owner == NULL || e->step->kind == STEP_ADD_GRANT)
+		return ERR_NO_ROLE;
+	if (e->step->kind == STEP_REMOVE_GRANT && !change_grants(e, owner->is.grants))
 		return ERR_NOT_GRANTED;
-	return write_role(e, buf_bytes(&e->list));
+	return write_own_grants(e, owner->is, buf_bytes(&e->list));
 }
 
 static enum err edit_role(struct user_edit *e)
@@ -229,9 +319,9 @@ static enum err edit_role(struct user_edit *e)
 	if (s->kind == STEP_DELETE_ROLE && is_root_name(s->key) && principals_enforced(e->all) != 0)
 		return ERR_NO_ADMIN;
 	if (role == NULL)
-		return ERR_NO_ROLE;
+		return edit_own_role(e);
 	if (s->kind != STEP_DELETE_ROLE)
-		return change_grants(e, role->grants);
+		return change_grants(e, role->grants) ? write_role(e, buf_bytes(&e->list)) : ERR_NOT_GRANTED;
 	put_access_row(e->rows, ACCESS_ROLE_PREFIX, s->key, NULL);
 	take_role_from_all(e);
 	return ERR_OK;
@@ -251,10 +341,15 @@ static enum err switch_auth(struct user_edit *e, bool on)
 	return ERR_OK;
 }
 
-enum err users_edit(const struct principals *all, const struct kv_step *s, uint64_t index, struct buf *rows)
+enum err users_edit(
+    const struct principals *all, const struct kv_step *s, uint64_t index, unsigned level, struct buf *rows)
 {
 	const bool enables = s->kind == STEP_SET_AUTH && s->number != 0;
-	struct user_edit edit = { .all = all, .step = s, .index = index, .rows = rows };
+	struct user_edit edit = { .all = all,
+		.step = s,
+		.index = index,
+		.reaches_own_rights = level >= FEATURE_LEVEL_REVOCATIONS,
+		.rows = rows };
 	const size_t before = rows->size;
 	enum err e;
 

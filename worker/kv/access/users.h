@@ -11,12 +11,20 @@
 bool users_edit_is_valid(const struct kv_step *s);
 /* Appends the rows that a valid step changes at this index. Refusals, after which `rows` means nothing: ERR_NO_PRINCIPAL,
  * ERR_NO_ROLE, ERR_NAME_IN_USE, ERR_NOT_GRANTED, ERR_TOO_LARGE, and ERR_NO_ADMIN for what would lock the operator out. */
-enum err users_edit(const struct principals *all, const struct kv_step *s, uint64_t index, struct buf *rows);
+enum err users_edit(
+    const struct principals *all, const struct kv_step *s, uint64_t index, unsigned level, struct buf *rows);
 
 /* Each appends one row. The number 0 deletes it. */
 void users_put_principal(struct buf *rows, const struct kv_principal *p);
 void users_put_role(struct buf *rows, const struct kv_principal *role);
 void users_put_number(struct buf *rows, const char *key, uint64_t number);
+
+/* Fills an empty buffer with the name of the principal's own role (principal.h). Returns false if it has none. */
+bool users_name_own_role(const struct principals *all, const struct kv_principal *p, struct buf *name);
+/* Returns the principal whose own role has this name, or NULL. */
+const struct principal *users_find_role_owner(const struct principals *all, struct bytes role);
+/* Appends the roles as etcd's clients see them: with its own role, and with root if it is an admin. */
+void users_put_shown_roles(const struct principals *all, const struct kv_principal *p, struct buf *roles);
 
 bool users_grant_is_valid(const struct kv_grant *g);
 /* Can it be granted? */

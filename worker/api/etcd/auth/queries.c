@@ -1,3 +1,5 @@
+#include <stdlib.h>
+
 #include "worker/api/etcd/served.h"
 
 /* The methods of Auth that only read. */
@@ -99,18 +101,26 @@ static enum grpc_code parse_role_get(struct unary_call *c, const void *request)
 const struct unary etcd_role_get = { &etcd__role_request__descriptor, parse_role_get, render_role_get,
 	{ ERR_OK } };
 
-static enum grpc_code render_name_page(struct unary_call *c, const struct answer *a)
+/* Asks for the page after the one that ends with this name, or ends the response. */
+static enum grpc_code continue_name_list(struct unary_call *c, const struct answer *a, struct bytes last)
 {
 	const struct kv_step_result page = unary_first_step(a);
-	struct kv_principal p = { 0 };
 
-	for (struct reader r = reader_of(page.records); r.left > 0 && kv_principal_get(&r, &p);)
-		if (page.kind == STEP_LIST_ROLES || p.number != 0)
-			put_listed_name(c->out, p.name);
 	if (page.more)
-		return ask_about_access(c, (struct kv_step){ .kind = page.kind, .after = p.name });
+		return ask_about_access(c, (struct kv_step){ .kind = page.kind, .after = last });
 	unary_put_header(c, a->result.revision);
 	return GRPC_OK;
+}
+
+static enum grpc_code render_user_page(struct unary_call *c, const struct answer *a)
+{
+	struct kv_principal p = { 0 };
+
+	for (struct reader r = reader_of(unary_first_step(a).records);
+	     r.left > 0 && kv_principal_get(&r, &p);)
+		if (kv_principal_is_user(&p))
+			put_listed_name(c->out, p.name);
+	return continue_name_list(c, a, p.name);
 }
 
 static enum grpc_code parse_user_list(struct unary_call *c, const void *request)
@@ -119,14 +129,79 @@ static enum grpc_code parse_user_list(struct unary_call *c, const void *request)
 	return ask_about_access(c, (struct kv_step){ .kind = STEP_LIST_PRINCIPALS });
 }
 
-const struct unary etcd_user_list = { &etcd__empty__descriptor, parse_user_list, render_name_page,
+const struct unary etcd_user_list = { &etcd__empty__descriptor, parse_user_list, render_user_page,
 	{ ERR_OK } };
 
-static enum grpc_code parse_role_list(struct unary_call *c, const void *request)
+/* RoleList reads the principals first, and then merges their own roles (worker/kv/principal.h) with the stored ones. */
+struct own_roles {
+	struct buf owners; /* their names in order, each as wire bytes */
+	struct reader rest; /* of those */
+	struct buf next; /* the name of the role that is listed next; empty: there is none */
+};
+
+static void free_own_roles(void *state)
 {
-	(void)request;
+	struct own_roles *own = state;
+
+	buf_free(&own->owners);
+	buf_free(&own->next);
+	free(own);
+}
+
+static void take_next_owner(struct own_roles *own)
+{
+	buf_clear(&own->next);
+	if (own->rest.left == 0)
+		return;
+	buf_append_text(&own->next, KV_OWN_ROLE_PREFIX);
+	buf_append(&own->next, wire_get_bytes(&own->rest));
+}
+
+static enum grpc_code collect_role_owners(struct unary_call *c, const struct answer *a)
+{
+	const struct kv_step_result page = unary_first_step(a);
+	struct own_roles *own = c->state;
+	struct kv_principal p = { 0 };
+
+	for (struct reader r = reader_of(page.records); r.left > 0 && kv_principal_get(&r, &p);)
+		if (kv_principal_has_own_role(&p))
+			wire_put_bytes(&own->owners, p.name);
+	c->held = own->owners.size;
+	if (page.more)
+		return continue_name_list(c, a, p.name);
+	own->rest = reader_of(buf_bytes(&own->owners));
+	take_next_owner(own);
 	return ask_about_access(c, (struct kv_step){ .kind = STEP_LIST_ROLES });
 }
 
-const struct unary etcd_role_list = { &etcd__empty__descriptor, parse_role_list, render_name_page,
+/* A "+" keeps the order, because it sorts before all characters of a principal's name. */
+static enum grpc_code render_role_page(struct unary_call *c, const struct answer *a)
+{
+	const struct kv_step_result page = unary_first_step(a);
+	struct own_roles *own = c->state;
+	struct kv_principal role = { 0 };
+
+	if (page.kind == STEP_LIST_PRINCIPALS)
+		return collect_role_owners(c, a);
+	for (struct reader r = reader_of(page.records); r.left > 0 && kv_principal_get(&r, &role);) {
+		for (; own->next.size > 0 && bytes_compare(buf_bytes(&own->next), role.name) < 0;
+		     take_next_owner(own))
+			put_listed_name(c->out, buf_bytes(&own->next));
+		if (bytes_equal(buf_bytes(&own->next), role.name))
+			buf_append_text(&own->next, "+");
+		put_listed_name(c->out, role.name);
+	}
+	for (; !page.more && own->next.size > 0; take_next_owner(own))
+		put_listed_name(c->out, buf_bytes(&own->next));
+	return continue_name_list(c, a, role.name);
+}
+
+static enum grpc_code parse_role_list(struct unary_call *c, const void *request)
+{
+	c->state = xcalloc(1, sizeof(struct own_roles));
+	c->free_state = free_own_roles;
+	return parse_user_list(c, request);
+}
+
+const struct unary etcd_role_list = { &etcd__empty__descriptor, parse_role_list, render_role_page,
 	{ ERR_OK } };
