@@ -18,21 +18,31 @@ static struct query query_principal(const char *method, const char *name)
 	return q;
 }
 
-static bool has_roles_or_passwords(const json_t *principals)
+static bool has_any_principal(const json_t *principals, const char *member)
 {
 	json_t *p;
 
 	for (size_t i = 0; (p = json_array_get(principals, i)) != NULL; i++)
-		if (doc_has(p, "roles") || doc_has(p, "has_password"))
+		if (doc_has(p, member))
 			return true;
 	return false;
 }
 
+static bool has_token(const json_t *principal)
+{
+	if (doc_has(principal, "has_token"))
+		return doc_is(principal, "has_token");
+	return !doc_is(principal, "etcd_user") && strcmp(doc_text(principal, "name"), "anonymous") != 0;
+}
+
 static void print_principals(const json_t *principals)
 {
-	const bool wide = has_roles_or_passwords(principals);
-	struct grid g =
-	    grid_new(wide ? "NAME ADMIN CERTIFICATE PASSWORD ROLES GRANTS" : "NAME ADMIN CERTIFICATE GRANTS");
+	const bool tokens = has_any_principal(principals, "has_token");
+	const bool wide =
+	    tokens || has_any_principal(principals, "roles") || has_any_principal(principals, "has_password");
+	struct grid g = grid_new(tokens ? "NAME ADMIN CERTIFICATE PASSWORD TOKEN ROLES GRANTS"
+				 : wide ? "NAME ADMIN CERTIFICATE PASSWORD ROLES GRANTS"
+					: "NAME ADMIN CERTIFICATE GRANTS");
 	json_t *p, *role;
 
 	for (size_t i = 0; (p = json_array_get(principals, i)) != NULL; i++) {
@@ -48,6 +58,8 @@ static void print_principals(const json_t *principals)
 		grid_add_text(&g, doc_text(p, "certificate"));
 		if (wide) {
 			grid_add_text(&g, doc_is(p, "has_password") ? "yes" : "no");
+			if (tokens)
+				grid_add_text(&g, has_token(p) ? "yes" : "no");
 			grid_add_text(&g, buf_text(&roles));
 		}
 		grant_words_add_cell(&g, p);
@@ -146,8 +158,21 @@ int command_access_set(const struct call *call)
 		roles_of_option(), "password", password_of_option()));
 }
 
+static int revoke_token(const char *name)
+{
+	struct query q = query_principal("PUT", name);
+
+	if (option_given(OPT_SAVE_TOKEN))
+		quit(EXIT_USAGE, "--revoke makes no token that --save-token could save");
+	confirm_ask("Revoke the token of %s?", name);
+	query_json(&q, json_pack("{ss}", "token", "none"));
+	return doc_report(failover_ask(&q), "%s has no token now", name);
+}
+
 int command_access_token(const struct call *call)
 {
+	if (option_given(OPT_REVOKE))
+		return revoke_token(call->words[0]);
 	if (!option_given(OPT_SAVE_TOKEN))
 		output_require();
 	confirm_ask("Revoke the token of %s, and make a new one?", call->words[0]);

@@ -357,6 +357,63 @@ static void results_have_no_digest(void **state)
 	assert_true(kv_principal_get(&r, &p) && bytes_equal(p.name, T("app")) && p.digest.size == 0);
 }
 
+static enum err revoke_token(const char *name)
+{
+	struct buf value = { 0 };
+	enum err e;
+
+	kv_principal_put(&value, &(struct kv_principal){ 0 });
+	e = administer(
+	    STEP(PUT_PRINCIPAL, .key = T(name), .value = buf_bytes(&value), .options = KV_TOKEN_ONLY));
+	buf_free(&value);
+	return e;
+}
+
+static void a_token_can_be_revoked_but_not_the_last_of_an_admin(void **state)
+{
+	(void)state;
+	lead_at_level(1, FEATURE_LEVEL_REVOCATIONS - 1);
+	switch_on();
+	assert_int_equal(put_principal("second", (struct kv_principal){ .admin = 1 }, 0), ERR_OK);
+	assert_int_equal(revoke_token("second"), ERR_BAD_REQUEST);
+	assert_true(log_in());
+	lead(2);
+	assert_int_equal(revoke_token("second"), ERR_OK);
+	assert_int_equal(put_key("k"), ERR_UNAUTHENTICATED);
+	assert_false(log_in());
+	assert_int_equal(revoke_token("root"), ERR_NO_ADMIN);
+}
+
+static void etcd_edits_reach_own_rights_only_from_their_level_on(void **state)
+{
+	const struct kv_step edits[] = { PLAIN(REVOKE_ROLE, .key = T("second"), .value = T("root")),
+		PLAIN(REVOKE_ROLE, .key = T("app"), .value = T("holdfast:app")),
+		PLAIN(DELETE_ROLE, .key = T("holdfast:other")), PLAIN(DELETE_USER, .key = T(KV_ANONYMOUS)) };
+	const enum err refusals[] = { ERR_NOT_GRANTED, ERR_NOT_GRANTED, ERR_NO_ROLE, ERR_NO_PRINCIPAL };
+	const char *const names[] = { "second", "app", "other", KV_ANONYMOUS };
+
+	(void)state;
+	lead_at_level(1, FEATURE_LEVEL_REVOCATIONS - 1);
+	switch_on();
+	for (size_t i = 0; i < 4; i++) {
+		if (i > 0)
+			allow(REALM_LOCKS, BOTH, "a");
+		assert_int_equal(
+		    put_principal(names[i], (struct kv_principal){ .admin = i == 0 }, 0), ERR_OK);
+		assert_int_equal(administer(edits[i]), refusals[i]);
+	}
+	lead(2);
+	for (size_t i = 0; i < 4; i++) {
+		const struct principal *p;
+
+		assert_int_equal(administer(edits[i]), ERR_OK);
+		p = principal_by_name(kv_principals(d.kv), T(names[i]));
+		assert_true(!p->admin && p->is.grants.size == 0);
+		assert_int_equal(administer(edits[i]), refusals[i]);
+	}
+	assert_int_equal(administer(PLAIN(REVOKE_ROLE, .key = T("root"), .value = T("root"))), ERR_NO_ADMIN);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -373,6 +430,8 @@ int main(void)
 		TEST(a_waiter_without_its_grant_or_token_gets_no_lock),
 		TEST(a_release_takes_nothing_else_from_another_principal),
 		TEST(results_have_no_digest),
+		TEST(a_token_can_be_revoked_but_not_the_last_of_an_admin),
+		TEST(etcd_edits_reach_own_rights_only_from_their_level_on),
 	};
 
 	return cmocka_run_group_tests_name("kv_access", tests, NULL, NULL);

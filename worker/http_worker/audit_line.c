@@ -71,7 +71,7 @@ static void put_principal_change(struct buf *to, const struct kv_step *s)
 	if (kv_principal_get(&r, &p) && (p.admin || kv_roles_have(p.roles, bytes_text(KV_ROOT))))
 		buf_append_text(to, ",\"admin\":true");
 	if ((s->options & (KV_NEW_TOKEN | KV_TOKEN_ONLY)) != 0)
-		buf_append_text(to, ",\"new_token\":true");
+		buf_append_text(to, p.digest.size > 0 ? ",\"new_token\":true" : ",\"no_token\":true");
 	if (p.password.size > 0)
 		buf_append_text(to, ",\"new_password\":true");
 }

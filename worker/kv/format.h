@@ -60,7 +60,7 @@ enum kv_option {
 	KV_UNCLEAN = 1 << 2, /* REVOKE: its locks stay free for their delays */
 	KV_ABANDON = 1 << 3, /* WITHDRAW: also release the lock, if it was granted to a lease of its own */
 	KV_NEW_TOKEN = 1 << 4, /* PUT_PRINCIPAL: an existing principal gets the digest, too */
-	KV_TOKEN_ONLY = 1 << 5, /* PUT_PRINCIPAL: it must exist, and gets only the digest */
+	KV_TOKEN_ONLY = 1 << 5, /* PUT_PRINCIPAL: it must exist, and gets only the digest, or none */
 	/* PUT: the key must exist, or the result is NO_KEY. */
 	KV_KEEP_VALUE = 1 << 6, /* it keeps its value, content type and flags */
 	KV_KEEP_LEASE = 1 << 7, /* it keeps its lease, or the end of its time to live */

@@ -34,6 +34,9 @@ enum kv_trait {
 	TRAIT_ETCD_USER = 1 << 0, /* it gets etcd's verdicts (docs/decisions/0078) */
 	TRAIT_NO_PASSWORD = 1 << 1, /* etcd's option of that name: STEP_SET_PASSWORD gives it none */
 	TRAIT_HAS_PASSWORD = 1 << 2, /* in results, in place of the hash */
+	/* In results. They have neither for a principal of /v1 whose token is the usual one, without a password beside it. */
+	TRAIT_HAS_TOKEN = 1 << 3,
+	TRAIT_LACKS_TOKEN = 1 << 4,
 };
 
 /* A role has only `name`, `written` and `grants`. */

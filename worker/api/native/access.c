@@ -85,6 +85,7 @@ static void make_principal_step(struct operation *op, const struct kv_principal 
 static enum err take_principal_body(struct operation *op, json_t *body)
 {
 	json_t *token = json_object_get(body, "token");
+	const bool revokes = token != NULL && field_is(token, "none");
 	struct kv_principal p = { 0 };
 	bool admin = false;
 	enum err e;
@@ -95,11 +96,13 @@ static enum err take_principal_body(struct operation *op, json_t *body)
 	    (e = take_role_names(op, json_object_get(body, "roles"), &p.roles)) != ERR_OK ||
 	    (e = take_new_password(op, json_object_get(body, "password"), &p.password)) != ERR_OK)
 		return e;
-	if (token != NULL && !field_is(token, "new"))
+	if (token != NULL && !field_is(token, "new") && !revokes)
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "token must be \"new\"; only the server makes tokens");
+	if (revokes && json_object_size(body) > 1)
+		return operation_refuse(op, ERR_BAD_REQUEST, "a token of \"none\" must be the only member");
 	if (!bytes_equal(buf_bytes(&op->key), bytes_text(KV_ANONYMOUS)))
-		p.digest = bytes_of(op->new_digest.bytes, KV_DIGEST_BYTES);
+		p.digest = bytes_of(op->new_digest.bytes, revokes ? 0 : KV_DIGEST_BYTES);
 	else if (admin || token != NULL || p.certificate.size > 0 || kv_principal_is_extended(&p))
 		return operation_refuse(op, ERR_BAD_REQUEST, KV_ANONYMOUS " can have only grants");
 	p.admin = admin;
@@ -183,6 +186,8 @@ static void put_roles_and_traits(struct buf *to, const struct kv_principal *p)
 {
 	buf_append_text(to, p->traits & TRAIT_ETCD_USER ? "\"etcd_user\":true," : "");
 	buf_append_text(to, p->traits & TRAIT_HAS_PASSWORD ? "\"has_password\":true," : "");
+	buf_append_text(to, p->traits & TRAIT_HAS_TOKEN ? "\"has_token\":true," : "");
+	buf_append_text(to, p->traits & TRAIT_LACKS_TOKEN ? "\"has_token\":false," : "");
 	for (struct reader r = reader_of(p->roles); r.left > 0 && !r.bad;) {
 		buf_append_text(to, r.left == p->roles.size ? "\"roles\":[" : ",");
 		text_put_json(to, wire_get_bytes(&r));

@@ -114,7 +114,8 @@ export function accessView() {
     path: "v1/access", member: "principals", empty: "No principals yet. Begin with an admin.", identify: JSON.stringify,
     onpage: (page) => refresh(state, describeSwitch(page.enabled, done)),
     columns: {
-      Name: (p) => [h("b", p.name), p.has_password && [" ", badge("password")]],
+      Name: (p) => [h("b", p.name), p.has_password && [" ", badge("password")],
+        "has_token" in p && [" ", p.has_token ? badge("token", "warn") : badge("no token")]],
       Rights: describeRights,
       Certificate: (p) => code(p.certificate ?? "–"),
       Actions: (p) => actions(

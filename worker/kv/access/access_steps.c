@@ -59,12 +59,20 @@ bool access_change_is_valid(const struct kv_step *s, unsigned level)
 		return false;
 	if (is_anonymous(s->key))
 		return p.admin == 0 && p.digest.size == 0 && p.certificate.size == 0 && s->options == 0;
+	if (p.digest.size == 0 && s->options == KV_TOKEN_ONLY)
+		return level >= FEATURE_LEVEL_REVOCATIONS;
 	return p.admin <= 1 && p.digest.size == KV_DIGEST_BYTES &&
 	       p.certificate.size <= KV_CERTIFICATE_BYTES_MAX;
 }
 
 static void tell_principal(struct run *r, struct kv_principal p)
 {
+	const bool is_etcd_user = (p.traits & TRAIT_ETCD_USER) != 0;
+
+	if (p.digest.size > 0 && (is_etcd_user || p.password.size > 0))
+		p.traits |= TRAIT_HAS_TOKEN;
+	if (p.digest.size == 0 && !is_etcd_user && p.number != 0)
+		p.traits |= TRAIT_LACKS_TOKEN;
 	p.traits |= p.password.size > 0 ? TRAIT_HAS_PASSWORD : 0;
 	p.digest = p.password = (struct bytes){ NULL, 0 };
 	kv_principal_put(r->out, &p);
@@ -81,6 +89,21 @@ static bool keeps_password(const struct run *r, const struct principal *p, struc
 	return r->kv->meta.level >= FEATURE_LEVEL_RENEWALS && bytes_equal(p->is.password, hash);
 }
 
+/* One of etcd's users may come with its common name. */
+static bool has_credential(const struct kv_principal *p)
+{
+	return p->digest.size + p->password.size + p->certificate.size > 0 ||
+	       (p->traits & TRAIT_ETCD_USER) != 0;
+}
+
+static bool has_other_usable_admin(const struct principals *all, const struct principal *except)
+{
+	for (const struct principal *p = principals_first(all); p != NULL; p = p->by_name.next)
+		if (p != except && p->admin && has_credential(&p->is))
+			return true;
+	return false;
+}
+
 static enum err check_new_principal(
     struct run *r, const struct principal *old, const struct kv_principal *next)
 {
@@ -95,6 +118,8 @@ static enum err check_new_principal(
 		if (!users_have_role(all, wire_get_bytes(&roles)))
 			return ERR_NO_ROLE;
 	if (!next->admin && !kv_roles_have(next->roles, bytes_text(KV_ROOT)) && is_last_admin(all, old))
+		return ERR_NO_ADMIN;
+	if (old != NULL && old->admin && !has_credential(next) && !has_other_usable_admin(all, old))
 		return ERR_NO_ADMIN;
 	/* An operator who has lost the admin's token must get one even then. */
 	if (old == NULL && principals_count(all) >= KV_PRINCIPALS_MAX &&
@@ -139,6 +164,7 @@ enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_st
 	}
 	if (removes_password(&next))
 		next.password.size = 0;
+	said->got_digest &= next.digest.size > 0;
 	if (!run_ok(r, check_new_principal(r, old, &next)))
 		return r->error;
 	buf_clear(&r->kv->scratch);
