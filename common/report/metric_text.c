@@ -31,6 +31,7 @@ struct metric_words {
 		char **words;
 		size_t count;
 	} axes[AXIS_COUNT];
+	bool hides_prefixes;
 };
 
 static void put_escaped(struct buf *to, const char *text, bool quotes)
@@ -323,8 +324,14 @@ static void put_processes(struct buf *to, const struct metric_board *b, const st
 
 #define QUOTA_READS_MAX 100
 
+void metric_words_hide_prefixes(struct metric_words *w)
+{
+	w->hides_prefixes = true;
+}
+
 /* A prefix is any bytes, and a label must be UTF-8. So the prefix is percent-encoded, as in a URL. */
-static void put_quota_labels(struct buf *to, const struct metric_quota_name *name)
+static void put_quota_labels(
+    struct buf *to, const struct metric_words *w, const struct metric_quota_name *name)
 {
 	const uint32_t size = name->prefix_size;
 	const uint64_t number = name->number;
@@ -333,7 +340,7 @@ static void put_quota_labels(struct buf *to, const struct metric_quota_name *nam
 		buf_append_text(to, "quota=\"state\"");
 	else
 		buf_printf(to, "quota=\"%" PRIu64 "\"", number);
-	if (size == UINT32_MAX)
+	if (size == UINT32_MAX || w->hides_prefixes)
 		return;
 	buf_append_text(to, ",prefix=\"");
 	for (size_t i = 0; i < size && i < METRIC_PREFIX_BYTES_MAX; i++) {
@@ -345,7 +352,8 @@ static void put_quota_labels(struct buf *to, const struct metric_quota_name *nam
 }
 
 /* Returns false if the cells have changed meanwhile. */
-static bool try_to_put_quotas(struct buf *to, const struct metrics *m, const struct metric_row *row)
+static bool try_to_put_quotas(
+    struct buf *to, const struct metrics *m, const struct metric_words *w, const struct metric_row *row)
 {
 	const _Atomic uint64_t *values = (const void *)((const char *)m + row->offset);
 	const uint64_t edition = m->quota_edition;
@@ -355,7 +363,7 @@ static bool try_to_put_quotas(struct buf *to, const struct metrics *m, const str
 		if (values[cell] == UINT64_MAX)
 			continue;
 		buf_clear(&labels);
-		put_quota_labels(&labels, &m->quota_names[cell]);
+		put_quota_labels(&labels, w, &m->quota_names[cell]);
 		begin_sample(to, row->name, "", buf_bytes(&labels));
 		put_metric_number(to, row->unit, values[cell]);
 		buf_append_text(to, "\n");
@@ -364,12 +372,13 @@ static bool try_to_put_quotas(struct buf *to, const struct metrics *m, const str
 	return edition % 2 == 0 && edition == m->quota_edition;
 }
 
-static void put_quota_series(struct buf *to, const struct metric_board *b, const struct metric_row *row)
+static void put_quota_series(
+    struct buf *to, const struct metric_board *b, const struct metric_words *w, const struct metric_row *row)
 {
 	for (size_t slot = 0; slot < slots_used(b); slot++) {
 		const size_t start = to->size;
 
-		for (int i = 0; i < QUOTA_READS_MAX && !try_to_put_quotas(to, &b->slots[slot], row); i++)
+		for (int i = 0; i < QUOTA_READS_MAX && !try_to_put_quotas(to, &b->slots[slot], w, row); i++)
 			to->size = start;
 	}
 }
@@ -453,7 +462,7 @@ void metric_put_text(const struct metric_board *b, const struct metric_words *w,
 		else if (row->axes[0] == AXIS_PROCESS)
 			put_processes(to, b, row);
 		if (row->axes[0] == AXIS_QUOTA)
-			put_quota_series(to, b, row);
+			put_quota_series(to, b, w, row);
 		if (row->axes[0] == AXIS_ETCD) {
 			put_cell(to, b, row, choose_slots_for_etcd(b, row), (struct bytes){ 0 });
 			continue;

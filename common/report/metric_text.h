@@ -20,6 +20,8 @@ void metric_words_free(struct metric_words *w);
 /* Adds the next word of an axis, which must have space for it (asserted). `labels` must come from metric_put_label();
  * copied. */
 void metric_words_add(struct metric_words *w, enum metric_axis axis, struct bytes labels);
+/* From now on the series of quotas have no label "prefix". */
+void metric_words_hide_prefixes(struct metric_words *w);
 /* Appends name="value", after a comma if there is a label already. Escapes the value. */
 void metric_put_label(struct buf *to, const char *name, const char *value);
 

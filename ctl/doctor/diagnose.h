@@ -10,6 +10,8 @@
 void diagnose_links(const struct exam *x, json_t *found);
 /* State, disks, certificates, clocks and processes: diagnose_nodes.c. */
 void diagnose_nodes(const struct exam *x, json_t *found);
+/* Credentials and names that access control leaves open: diagnose_access.c. */
+void diagnose_access(const struct exam *x, json_t *found);
 /* What a takeover has left of etcd: diagnose_leftovers.c. */
 void diagnose_leftovers(const struct exam *x, json_t *found);
 /* Quotas that are nearly used, the alarm, and [state] quota: diagnose_quotas.c. */

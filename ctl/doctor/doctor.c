@@ -28,6 +28,7 @@ json_t *doctor_report(const struct exam *x)
 		json_array_append_new(nodes, describe_patient(&x->patients[i]));
 	diagnose_links(x, found);
 	diagnose_nodes(x, found);
+	diagnose_access(x, found);
 	diagnose_leftovers(x, found);
 	diagnose_quotas(x, found);
 	diagnose_shipping(x, found);

@@ -10,6 +10,7 @@
 #include "ctl/doctor/series.h"
 
 #define WRITES 3
+#define PRINCIPAL_PAGES_MAX 1000
 #define PAUSE_US 100000
 #define SYNCS "holdfast_log_sync_seconds_count"
 #define SYNC_SECONDS "holdfast_log_sync_seconds_sum"
@@ -116,49 +117,61 @@ static void check_audit_logs(struct exam *x)
 	census_forget(&x->census, reports);
 }
 
-static bool may_list_certified_admin(struct trip *list)
+/* Returns the answer of any node of this cluster, or NULL. Such a list needs a leader. */
+static json_t *fetch_exam_list(struct exam *x, const char *target)
 {
-	json_t *principal;
+	struct trip *lists[SITES_MOST];
+	json_t *list = NULL;
 
-	for (size_t i = 0; (principal = doc_at(trip_json(list), "principals", i)) != NULL; i++)
-		if (doc_is(principal, "admin") && doc_has(principal, "certificate"))
-			return true;
-	return doc_has(trip_json(list), "next");
+	if (!doc_has(x->census.view, "leader"))
+		return NULL;
+	census_fetch(&x->census, target, lists);
+	for (size_t i = 0; i < x->census.count && list == NULL; i++)
+		if (lists[i] != NULL && lists[i]->status == 200 &&
+		    !site_is_foreign(&x->census, &x->census.sites[i]))
+			list = json_incref(trip_json(lists[i]));
+	census_forget(&x->census, lists);
+	return list;
+}
+
+static json_t *fetch_exam_principals(struct exam *x)
+{
+	json_t *all = json_array();
+	json_t *page = fetch_exam_list(x, "/v1/access");
+	struct buf target = { 0 };
+
+	for (int i = 0; i < PRINCIPAL_PAGES_MAX && page != NULL; i++) {
+		json_array_extend(all, json_object_get(page, "principals"));
+		if (!doc_has(page, "next")) {
+			json_decref(page);
+			return all;
+		}
+		buf_append_text(&target, "/v1/access?after=");
+		percent_encode(&target, bytes_text(doc_text(page, "next")));
+		json_decref(page);
+		page = fetch_exam_list(x, buf_text(&target));
+		buf_free(&target);
+	}
+	json_decref(page);
+	json_decref(all);
+	return NULL;
 }
 
 static void check_admins(struct exam *x)
 {
-	struct trip *lists[SITES_MOST];
 	bool is_admin = false;
+	json_t *principal;
 
 	for (size_t i = 0; i < x->census.count; i++)
 		is_admin |= x->patients[i].config != NULL;
-	if (!is_admin || !doc_is(x->census.view, "access"))
+	if (!is_admin)
 		return;
-	x->admin_by_certificate = true;
-	/* The list needs a leader. */
-	if (!doc_has(x->census.view, "leader"))
+	x->principals = fetch_exam_principals(x);
+	if (!doc_is(x->census.view, "access"))
 		return;
-	census_fetch(&x->census, "/v1/access", lists);
-	for (size_t i = 0; i < x->census.count; i++)
-		if (lists[i] != NULL && lists[i]->status == 200)
-			x->admin_by_certificate = may_list_certified_admin(lists[i]);
-	census_forget(&x->census, lists);
-}
-
-/* The list needs a leader. */
-static void list_exam_quotas(struct exam *x)
-{
-	struct trip *lists[SITES_MOST];
-
-	if (!doc_has(x->census.view, "leader"))
-		return;
-	census_fetch(&x->census, "/v1/quotas", lists);
-	for (size_t i = 0; i < x->census.count && x->quotas == NULL; i++)
-		if (lists[i] != NULL && lists[i]->status == 200 &&
-		    !site_is_foreign(&x->census, &x->census.sites[i]))
-			x->quotas = json_incref(trip_json(lists[i]));
-	census_forget(&x->census, lists);
+	x->admin_by_certificate = x->principals == NULL;
+	for (size_t i = 0; (principal = json_array_get(x->principals, i)) != NULL; i++)
+		x->admin_by_certificate |= doc_is(principal, "admin") && doc_has(principal, "certificate");
 }
 
 struct exam *exam_take(bool writes)
@@ -185,7 +198,7 @@ struct exam *exam_take(bool writes)
 	census_forget(c, before);
 	check_audit_logs(x);
 	check_admins(x);
-	list_exam_quotas(x);
+	x->quotas = fetch_exam_list(x, "/v1/quotas");
 	return x;
 }
 
@@ -197,6 +210,7 @@ void exam_free(struct exam *x)
 	census_forget(&x->census, x->metrics);
 	census_free(&x->census);
 	json_decref(x->quotas);
+	json_decref(x->principals);
 	free(x->write_problem);
 	free(x);
 }
@@ -209,6 +223,13 @@ const char *patient_option(const struct patient *p, const char *section, const c
 		if (strcmp(doc_text(o, "section"), section) == 0 && strcmp(doc_text(o, "name"), name) == 0)
 			return doc_text(o, "value");
 	return NULL;
+}
+
+bool patient_has_option(const struct patient *p, const char *section, const char *name, const char *value)
+{
+	const char *text = patient_option(p, section, name);
+
+	return text != NULL && strcmp(text, value) == 0;
 }
 
 double patient_scrub_age_s(const struct patient *p)

@@ -23,6 +23,7 @@ struct exam {
 	struct patient patients[SITES_MOST]; /* in the order of the sites */
 	struct trip *configs[SITES_MOST], *metrics[SITES_MOST];
 	json_t *quotas; /* GET /v1/quotas; NULL: no node has answered that */
+	json_t *principals; /* all of GET /v1/access; NULL: no node has answered that */
 	bool admin_by_certificate; /* some admin may be known by a certificate */
 	double write_s; /* the fastest write */
 	int write_status; /* an exit status */
@@ -37,5 +38,6 @@ void exam_free(struct exam *x);
 double patient_scrub_age_s(const struct patient *p);
 /* The value of one of its options; NULL if it is not known. */
 const char *patient_option(const struct patient *p, const char *section, const char *name);
+bool patient_has_option(const struct patient *p, const char *section, const char *name, const char *value);
 
 #endif

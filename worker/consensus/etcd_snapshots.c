@@ -4,6 +4,7 @@
 #include <uthash.h>
 
 #include "common/os/lane_thread.h"
+#include "common/report/log.h"
 #include "worker/etcdfile/export.h"
 
 /* Each takes memory for every key, and may have a temporary file of the state's size. */
@@ -118,6 +119,12 @@ static void pass_converted(struct etcd_snapshots *all, struct conversion *c)
 		replica_credit(all->replica, client, a.id, 4 * PIECE_BYTES);
 	} else {
 		replica_credit(all->replica, client, a.id, (uint32_t)c->piece.size);
+		if (c->has_planned && exporter_lacks_root(c->exporter))
+			log_warnx("this snapshot has access control on but no user root, so etcd would not "
+				  "be healthy on it, "
+				  "and may have no admin; before you go back to etcd, run etcdctl user add "
+				  "root and "
+				  "etcdctl user grant-role root root, and save another");
 		if (c->has_planned)
 			replica_repeat_backup(all->replica, client, a.id, c->again);
 		c->again = (struct buf){ 0 };

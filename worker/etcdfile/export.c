@@ -22,6 +22,7 @@ struct exporter {
 	struct kv_hash digest;
 	struct kv_hash late, supplied; /* of the late values, at their first reading and at their second */
 	struct principals *principals;
+	bool has_root; /* etcd's user of that name, as an admin */
 	uint64_t keys, extras_rows;
 	struct buf extras, scratch;
 };
@@ -190,6 +191,7 @@ static void export_user(struct exporter *x, const struct kv_principal *p)
 	if (users_name_own_role(x->principals, p, &own))
 		export_role(x, buf_bytes(&own), p->grants);
 	users_put_shown_roles(x->principals, p, &roles);
+	x->has_root |= bytes_equal(p->name, bytes_text(KV_ROOT)) && kv_roles_have(buf_bytes(&roles), p->name);
 	user.roles = xcalloc(roles.size + 1, sizeof(*user.roles));
 	for (struct reader r = reader_of(buf_bytes(&roles)); r.left > 0 && !r.bad;)
 		user.roles[user.n_roles++] = field_of(wire_get_bytes(&r));
@@ -289,6 +291,11 @@ bool exporter_put(struct exporter *x, struct bytes frames, struct buf *again)
 		assert(!r.bad);
 	}
 	return x->has_ended && !had_ended;
+}
+
+bool exporter_lacks_root(const struct exporter *x)
+{
+	return principals_enforced(x->principals) != 0 && !x->has_root;
 }
 
 bool exporter_waits(const struct exporter *x)

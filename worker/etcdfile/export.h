@@ -17,6 +17,8 @@ void exporter_free(struct exporter *x);
 /* Takes whole frames. Returns true if the image's end was among them. It has then appended to *again the keys whose records are to
  * follow, in that order, by wire_put_bytes(). */
 bool exporter_put(struct exporter *x, struct bytes frames, struct buf *again);
+/* After the image's end: would etcd have access control on, but no admin root? */
+bool exporter_lacks_root(const struct exporter *x);
 /* Does it need more frames before anything can be read? */
 bool exporter_waits(const struct exporter *x);
 /* As bolt_writer_read(). */

@@ -249,6 +249,8 @@ static void start_http(struct worker *w)
 	take_live_options(h, w->conf);
 	h->operation.limits = &h->limits;
 	h->meter = meter_new(http_services, w->board, w->slot, PACKAGE_VERSION);
+	if (!w->conf->metrics_prefixes)
+		metric_words_hide_prefixes(meter_words(h->meter));
 	if (w->conf->etcd_metrics)
 		etcd_add_metric_words(meter_words(h->meter));
 	h->audit = audit_new(w);
