@@ -65,7 +65,7 @@ LONG_SYSTEM = ("crash", "repair", "valgrind", "image", "kills", "ipc_kills", "lo
                "etcd_takeover", "etcd_extremes", "memory_budget", "standby", "room", "reserve", "agreement", "join", "rebuild", "rolling",
                "shipping", "tls_http", "window", "etcd_differential", "etcd_operator", "systemd", "configure", "from_etcd_page",
                "tls_rotation", "etcd_takeover_doubts", "etcd_replay", "etcd_repair", "shipping_credentials",
-               "slow_disks", "request_memory", "etcd_log_level", "etcd_names", "etcd_peer_urls",
+               "slow_disks", "request_memory", "etcd_log_level", "etcd_names", "etcd_peer_urls", "etcd_client_ports",
                "etcd_peer_tls", "etcd_peer_changes", "etcd_check", "small_volume", "etcd_takeover_places",
                "slow_client", "shipping_s3", "hot", "half_close", "addresses", "value_damage", "backup_schedule", "recover",
                "promotion", "copied_directory", "shipper", "backup_worker", "scrub", "passing_on", "restore_target",
