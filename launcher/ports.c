@@ -39,7 +39,7 @@ static void put_listeners(struct buf *list, const struct url_list *urls)
 	buf_free(&one);
 }
 
-static bool is_given(const struct settings *s, enum flag_id id)
+static bool differs_from_preset(const struct settings *s, enum flag_id id)
 {
 	return strcmp(settings_text(s, id), etcd_flags[id].preset) != 0;
 }
@@ -54,7 +54,7 @@ static void pass_flag(const struct settings *s, enum flag_id id, const char *opt
 static void warn_of_idle_flags(const struct settings *s, const enum flag_id *flags, const char *because)
 {
 	for (; *flags != FLAG_COUNT; flags++)
-		if (is_given(s, *flags))
+		if (differs_from_preset(s, *flags))
 			log_warnx("--%s protects nothing, because %s", etcd_flags[*flags].name, because);
 }
 
