@@ -9,6 +9,7 @@
 #include "common/net/addr.h"
 #include "common/text/quantity.h"
 #include "common/conf/conf_input.h"
+#include "common/report/etcd_words.h"
 #include "common/text/escape.h"
 #include "daemon/args.h"
 #include "daemon/args_names.h"
@@ -39,6 +40,8 @@ __attribute__((noreturn, format(printf, 2, 3))) static void refuse(int status, c
 	if (vasprintf(&text, format, ap) == -1)
 		abort();
 	va_end(ap);
+	if (etcd_words_apply())
+		fatalx(EXIT_FAILURE, "%s", text);
 	escape_text(&line, bytes_text(text), "\\");
 	fprintf(stderr, "holdfastd: %s\n", buf_text(&line));
 	_exit(status);
@@ -79,6 +82,8 @@ static void set_from_flag(struct scan *s, struct conf *c, const char *section, c
 {
 	size_t option = find_option(section, name);
 	char *clean = conf_input_clean(literal), *value = xasprintf("%s%s", before, clean);
+	/* The program etcd has respelled the value. */
+	const int shown = (int)(etcd_words_apply() ? strcspn(s->flag, "=") : strlen(s->flag));
 	struct buf why = { 0 };
 
 	/* A list from the layer below is replaced, not extended. */
@@ -87,9 +92,9 @@ static void set_from_flag(struct scan *s, struct conf *c, const char *section, c
 	s->given[option] = true;
 	if (conf_input_set(c, conf_option(option), &(struct conf_input){ .value = value, .literal = literal },
 		&why) != ERR_OK)
-		refuse(EX_CONFIG, "%s: %s", s->flag, buf_text(&why));
+		refuse(EX_CONFIG, "%.*s: %s", shown, s->flag, buf_text(&why));
 	if (why.size > 0 && !s->quiet)
-		log_warnx("%s: %s", s->flag, buf_text(&why));
+		log_warnx("%.*s: %s", shown, s->flag, buf_text(&why));
 	buf_free(&why);
 	free(value);
 	free(clean);
@@ -245,9 +250,19 @@ static void take_data_directory(struct scan *s, struct conf *c)
 	set_from_flag(s, c, "node", "data", "", s->flag);
 }
 
+/* The program etcd passes a flag with its prefix, so that a refusal names it as it was typed. */
+static const char *skip_dashes(const char *flag)
+{
+	const struct bytes prefix = bytes_text("--holdfast-");
+
+	if (etcd_words_apply() && bytes_begins(bytes_text(flag), prefix))
+		return flag + prefix.size;
+	return flag + (flag[1] == '-' ? 2 : 1);
+}
+
 static void take_flag(struct scan *s, struct conf *c)
 {
-	const char *name = s->flag + (s->flag[1] == '-' ? 2 : 1), *equals = strchr(name, '=');
+	const char *name = skip_dashes(s->flag), *equals = strchr(name, '=');
 	char *bare = equals == NULL ? xstrdup(name) : xasprintf("%.*s", (int)(equals - name), name);
 
 	s->value = equals == NULL ? NULL : equals + 1;

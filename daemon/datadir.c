@@ -177,7 +177,7 @@ static bool is_private_already(const char *path, const struct user *u)
 static void refuse_foreign(const char *path, const char *what,
     bool (*is_own)(const char *name, const struct conf *c), const struct conf *c, const struct user *u)
 {
-	DIR *d = is_private_already(path, u) ? NULL : opendir(path);
+	DIR *d = u->etcd_data != NULL || is_private_already(path, u) ? NULL : opendir(path);
 	const struct dirent *e;
 
 	while (d != NULL && (e = readdir(d)) != NULL)
@@ -238,6 +238,21 @@ __attribute__((noreturn)) static void refuse_unusable(
 	    user_name(u->uid), closed, what, path, closed);
 }
 
+/* etcd starts wherever it can read and write, and leaves owners and modes as they are. */
+static void warn_of_sharing(const char *path, const struct stat *st, const struct user *u)
+{
+	char *theirs = user_name(st->st_uid), *mine = user_name(u->uid);
+
+	if (st->st_uid != u->uid)
+		log_warnx(
+		    "the directory %s belongs to user %s, and this member runs as %s", path, theirs, mine);
+	if ((st->st_mode & 077) != 0)
+		log_warnx("other users have access to the directory %s (mode %04o); 0700 is recommended",
+		    path, st->st_mode & 07777);
+	free(theirs);
+	free(mine);
+}
+
 /* Other users must not read clients' data or connect to the sockets. Returns true if the directory did not exist. */
 static bool make_private_dir(const char *path, const char *what, const struct user *u)
 {
@@ -250,9 +265,11 @@ static bool make_private_dir(const char *path, const char *what, const struct us
 		refuse_unusable(path, what, u);
 	if (!S_ISDIR(st.st_mode))
 		fatalx(EX_CANTCREAT, "cannot use the %s directory: %s is no directory", what, path);
-	if (st.st_uid != u->uid)
+	if (u->etcd_data != NULL)
+		warn_of_sharing(path, &st, u);
+	else if (st.st_uid != u->uid)
 		refuse_owner(path, what, st.st_uid, u);
-	if ((st.st_mode & 077) != 0 && chmod(path, 0700) == -1)
+	else if ((st.st_mode & 077) != 0 && chmod(path, 0700) == -1)
 		fatal(EX_CANTCREAT, "cannot make the %s directory %s private", what, path);
 	user_return(u);
 	return made;
@@ -290,6 +307,7 @@ void datadir_check(const struct conf *c, const struct user *u)
 
 int datadir_open(const char *path, const struct user *u)
 {
+	struct stat st;
 	char *name;
 	int fd;
 
@@ -297,6 +315,9 @@ int datadir_open(const char *path, const struct user *u)
 	sync_name(path, make_private_dir(path, "data", u));
 	name = xasprintf("%s/lock", path);
 	user_become(u);
+	/* A link is never followed, because the file is overwritten. */
+	if (u->etcd_data != NULL && lstat(name, &st) == 0 && S_ISLNK(st.st_mode) && unlink(name) == 0)
+		log_warnx("%s was a symbolic link, and is replaced by a file", name);
 	fd = open(name, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (fd == -1)
 		fatal(errno == EACCES ? EX_NOPERM : EX_CANTCREAT, "cannot open %s", name);

@@ -8,7 +8,8 @@
  * The data directory and the run directory of a node. They belong to the user that the workers run as, and are
  * created with their parents if necessary. A directory that others seem to use is refused before anything is changed.
  * That is one that is not private to that user yet, has no identity, and holds more than a node's files and their usual
- * companions (.gitkeep, README, holdfast.conf).
+ * companions (.gitkeep, README, holdfast.conf). With [etcd] process, no directory is refused for its owner, mode or
+ * content, and its mode stays.
  */
 
 /* Ends the process with 73, as a start would, if others seem to use the data or run directory. Changes nothing. */

@@ -5,9 +5,12 @@
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/prctl.h>
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "common/report/etcd_words.h"
 #include "common/report/journal.h"
 #include "config.h"
 #include "daemon/args.h"
@@ -34,6 +37,29 @@ static void tidy_descriptors(void)
 	if (fd != -1)
 		close(fd);
 	close_range(STDERR_FILENO + 1, ~0u, CLOSE_RANGE_CLOEXEC);
+}
+
+/* Under the program etcd, the command line is etcd's. The process takes its name too, which exec has changed. */
+static char **take_launcher_arguments(char **argv)
+{
+	static char **arguments;
+	const char *format = getenv(LAUNCHER_VARIABLE);
+	size_t count = 0;
+
+	if (format == NULL)
+		return argv;
+	prctl(PR_SET_NAME, basename(argv[0]));
+	log_open("supervisor");
+	log_set_json(strcmp(format, "json") == 0);
+	do {
+		char *name = xasprintf(LAUNCHER_ARGUMENT_VARIABLE, count);
+
+		arguments = xreallocarray(arguments, count + 1, sizeof(*arguments));
+		arguments[count] = getenv(name);
+		unsetenv(name);
+		free(name);
+	} while (arguments[count++] != NULL);
+	return count > 1 ? arguments : argv;
 }
 
 static void print_conf(const struct conf *c)
@@ -86,6 +112,7 @@ int main(int argc, char **argv)
 
 	(void)argc;
 	tidy_descriptors();
+	argv = take_launcher_arguments(argv);
 	what = args_read(argv, &c, &offline);
 	if (c != NULL) {
 		log_set_json(c->etcd_json_log);

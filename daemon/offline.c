@@ -84,7 +84,7 @@ void offline_run(struct conf *c, enum args_what what, const struct args_offline 
 	log_open("supervisor");
 	log_set_level(c->log_level);
 	spawn_program();
-	user = user_find(c->node_user);
+	user = user_of_node(c);
 	if (has_target)
 		read_target_keys(c, o->file);
 	else if (restores)

@@ -136,10 +136,10 @@ static void check_stored_node(const struct conf *c)
 /* Without [node] user, the service most likely runs as the owner of its data, whoever runs this test. */
 static struct user likely_user(const struct conf *c)
 {
-	struct user u = user_find(c->node_user);
+	struct user u = user_of_node(c);
 	struct stat st;
 
-	if (!u.drop && stat(c->node_data, &st) == 0 && st.st_uid != u.uid) {
+	if (!u.drop && !c->etcd_process && stat(c->node_data, &st) == 0 && st.st_uid != u.uid) {
 		char *owner = user_name(u.uid = st.st_uid);
 
 		log_warnx("the data directory %s belongs to user %s, so the node must run as that user",

@@ -476,7 +476,7 @@ static void open_node(struct supervisor *s)
 {
 	spawn_program();
 	s->reloads = reload_socket_open(s->loop, on_reload_request, s);
-	s->env.user = user_find(s->conf->node_user);
+	s->env.user = user_of_node(s->conf);
 	opening_start(&s->opening, &s->env, on_opened, s);
 }
 

@@ -6,6 +6,8 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "common/conf/conf.h"
+#include "common/os/owner.h"
 #include "common/report/log.h"
 #include "common/mem.h"
 #include "daemon/user.h"
@@ -29,6 +31,17 @@ struct user user_find(const char *name)
 	return u;
 }
 
+struct user user_of_node(const struct conf *c)
+{
+	static char *data;
+	struct user u = user_find(c->node_user);
+
+	if (c->etcd_process && data == NULL)
+		data = xstrdup(c->node_data);
+	u.etcd_data = c->etcd_process ? data : NULL;
+	return u;
+}
+
 char *user_name(uid_t uid)
 {
 	const struct passwd *p = getpwuid(uid);
@@ -41,6 +54,8 @@ void user_become(const struct user *u)
 	/* The group first: afterwards there is no permission to change it. */
 	if (u->drop && (setegid(u->gid) == -1 || seteuid(u->uid) == -1))
 		fatal(EX_NOPERM, "cannot become user %s", user_name(u->uid));
+	if (!u->drop && u->etcd_data != NULL)
+		owner_create_for(u->etcd_data);
 }
 
 void user_return(const struct user *u)
@@ -49,6 +64,8 @@ void user_return(const struct user *u)
 
 	if (u->drop && (seteuid(0) == -1 || setegid(0) == -1))
 		fatal(EX_NOPERM, "cannot become root again");
+	if (!u->drop && u->etcd_data != NULL)
+		owner_create_for_self();
 	errno = saved;
 }
 

@@ -13,12 +13,17 @@ struct user {
 	bool drop; /* it is another user than this process has */
 	uid_t uid;
 	gid_t gid;
+	/* With [etcd] process, the data directory, whose owner gets what root creates (common/os/owner.h). Else NULL. Never freed. */
+	const char *etcd_data;
 };
 
 /* Finds the user by name. If the name is empty, or this process doesn't run as root, returns the process's own user.
  * Ends the process with 78 if there is no such user. If the user will change, this process drops its supplementary
  * groups. */
 struct user user_find(const char *name);
+/* The same for [node] user, with etcd_data. */
+struct conf;
+struct user user_of_node(const struct conf *c);
 
 /* The name with the number in parentheses, or only the number if there is no name; for people. The caller frees it. */
 char *user_name(uid_t uid);

@@ -67,7 +67,6 @@ struct report {
 	unsigned problems;
 };
 
-/* holdfastd refuses an option before it has a log, with its name alone. */
 static void report_line(struct report *r, const char *line)
 {
 	static const struct {
@@ -76,8 +75,6 @@ static void report_line(struct report *r, const char *line)
 	const char *bracket = strchr(line, ']'), *kind = "problem", *text = line;
 	char *finding;
 
-	if (bytes_begins(bytes_text(line), bytes_text("holdfastd: ")))
-		text += strlen("holdfastd: ");
 	for (size_t i = 0; text == line && bracket != NULL && i < sizeof(marks) / sizeof(marks[0]); i++)
 		if (bytes_begins(bytes_text(bracket), bytes_text(marks[i].mark))) {
 			kind = marks[i].kind;
@@ -122,7 +119,7 @@ int check_swap(const struct settings *s)
 		fatal(EXIT_FAILURE, "cannot make a pipe");
 	if ((child = child_fork()) == 0) {
 		dup2(ends[1], STDERR_FILENO);
-		log_set_json(false);
+		translate_log_format(false);
 		_exit(judge_swap(s) ? EXIT_SUCCESS : EXIT_FAILURE);
 	}
 	close(ends[1]);

@@ -55,6 +55,13 @@ static void read_flags(struct settings *s, char **argv)
 	for (char **word = argv + 1; *word != NULL; word++) {
 		char *name, *value;
 
+		if (strcmp(*word, "--") == 0 && word[1] == NULL)
+			break;
+		if (strcmp(*word, "grpc-proxy") == 0 || strcmp(*word, "gateway") == 0)
+			fatalx(EXIT_FAILURE,
+			    "etcd %s is not part of Holdfast; keep a copy of etcd's own program for it, "
+			    "which works in front of Holdfast",
+			    *word);
 		if ((*word)[0] != '-')
 			fatalx(EXIT_FAILURE,
 			    "'%s' is not a valid flag; this program has no commands, and a switch takes its "

@@ -9,7 +9,7 @@
 
 #include "common/report/log.h"
 #include "common/text/encoding.h"
-#include "common/text/quantity.h"
+#include "launcher/go_values.h"
 
 /* libyaml takes quadratic time for nested brackets, and aliases can repeat a mapping or a long value. */
 #define BRACKETS_MAX 1000
@@ -66,6 +66,21 @@ static bool flatten_node(struct yaml_reading *y, const yaml_node_t *node, struct
 	return true;
 }
 
+/* Such an item would become two names, and let in whom etcd keeps out. */
+static bool has_item_with_comma(struct yaml_reading *y, const yaml_node_t *node)
+{
+	if (node->type != YAML_SEQUENCE_NODE)
+		return false;
+	for (const yaml_node_item_t *item = node->data.sequence.items.start;
+	     item < node->data.sequence.items.top; item++) {
+		const char *text = text_of_node(yaml_document_get_node(&y->document, *item));
+
+		if (text != NULL && strchr(text, ',') != NULL)
+			return true;
+	}
+	return false;
+}
+
 static enum flag_id find_flag_of_key(enum yaml_section section, const char *key)
 {
 	const char *prefix = section == SECTION_PEER ? "peer-" : "";
@@ -86,16 +101,15 @@ static enum flag_id find_flag_of_key(enum yaml_section section, const char *key)
 static void normalize_number(enum flag_type type, struct buf *value)
 {
 	char *end;
-	const double n = strtod(buf_text(value), &end);
+	const double real = strtod(buf_text(value), &end);
+	const bool is_whole = *end == '\0' && real >= 0 && real < 1e18 && real == (double)(int64_t)real;
+	int64_t n = is_whole ? (int64_t)real : 0;
 
-	if (*end != '\0' || !(n >= 0 && n < 1e18) || n != (double)(uint64_t)n ||
-	    (type != FLAG_IS_NUMBER && type != FLAG_IS_DURATION))
+	if ((type != FLAG_IS_NUMBER && type != FLAG_IS_DURATION) ||
+	    (!go_parse_integer(buf_text(value), &n) && !is_whole))
 		return;
 	buf_clear(value);
-	if (type == FLAG_IS_DURATION)
-		buf_printf(value, "%" PRIu64 "ms", (uint64_t)n / 1000000);
-	else
-		buf_printf(value, "%" PRIu64, (uint64_t)n);
+	buf_printf(value, "%" PRId64 "%s", n, type == FLAG_IS_DURATION ? "ns" : "");
 }
 
 /* Neither an empty value nor one outside its section takes a protection away. */
@@ -117,7 +131,9 @@ static bool read_setting(
 	const bool is_flat = flatten_node(y, node, &value);
 	const char *expected = NULL;
 
-	if (id != FLAG_COUNT) {
+	if (id != FLAG_COUNT && strstr(key, "allowed-") != NULL && has_item_with_comma(y, node)) {
+		expected = "a list of names without commas";
+	} else if (id != FLAG_COUNT) {
 		expected = is_flat ? set_from_yaml(y, section, id, &value) : "a value or a list of values";
 	} else if ((section == SECTION_CLIENT || section == SECTION_PEER) && (value.size > 0 || !is_flat)) {
 		expected = "spelled as one of etcd's keys, because it may be meant to protect something";

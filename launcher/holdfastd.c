@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "config.h"
 #include "launcher/child.h"
@@ -22,9 +23,16 @@ static char *find_holdfastd(void)
 	return xstrdup(SBINDIR "/holdfastd");
 }
 
-void holdfastd_become(const struct arguments *a)
+void holdfastd_become(const struct arguments *a, char *const *command_line)
 {
-	execv(a->list[0], a->list);
+	for (size_t i = 0; i <= a->count; i++) {
+		char *name = xasprintf(LAUNCHER_ARGUMENT_VARIABLE, i);
+
+		if ((i < a->count ? setenv(name, a->list[i], 1) : unsetenv(name)) == -1)
+			fatal(EXIT_FAILURE, "cannot set %s", name);
+		free(name);
+	}
+	execv(a->list[0], command_line);
 	fatal(EXIT_FAILURE, "cannot run %s", a->list[0]);
 }
 
@@ -36,7 +44,7 @@ bool holdfastd_run(struct arguments *a, const char *const *flags)
 		dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDOUT_FILENO);
 		for (; *flags != NULL; flags++)
 			arguments_add(a, "%s", *flags);
-		holdfastd_become(a);
+		holdfastd_become(a, (char *[]){ a->list[0], NULL });
 	}
 	return child_has_succeeded(child);
 }

@@ -23,7 +23,19 @@ static void forget_short_variables(void)
 #undef FLAG
 }
 
-__attribute__((noreturn)) static void start_member(const struct settings *s)
+/* These flags of holdfastd start nothing, so the directory stays as it is. */
+static bool only_asks(const struct settings *s)
+{
+	static const char *const questions[] = { "--print", "--T", "--test", "--t", "--help", "--version" };
+
+	for (size_t i = 0; i < s->own.count; i++)
+		for (size_t q = 0; q < sizeof(questions) / sizeof(questions[0]); q++)
+			if (strcmp(s->own.list[i], questions[q]) == 0)
+				return true;
+	return false;
+}
+
+__attribute__((noreturn)) static void start_member(const struct settings *s, char **argv)
 {
 	const struct member_paths paths = holdfastd_paths(s);
 	const bool joins = strcmp(settings_text(s, FLAG_INITIAL_CLUSTER_STATE), "existing") == 0;
@@ -33,16 +45,18 @@ __attribute__((noreturn)) static void start_member(const struct settings *s)
 	log_info("this is Holdfast " PACKAGE_VERSION " in the place of etcd");
 	translate_flags(s, &a);
 	translate_own_flags(s, &a);
+	if (only_asks(s))
+		holdfastd_become(&a, argv);
 	/* Before the directory is made: installers take one that is not empty for that of a member. */
 	if (!holdfastd_run(&a, (const char *[]){ "-T", NULL }))
-		fatalx(EXIT_FAILURE, "holdfastd refuses the options that these flags stand for");
+		fatalx(EXIT_FAILURE, "this member cannot start with these flags");
 
 	if (!member_dir_claim(paths.data, paths.wal, joins))
 		holdfastd_add_takeover(s, &paths, &a);
 	else if (settings_is_on(s, FLAG_FORCE_NEW_CLUSTER) && access(paths.node, F_OK) == 0 &&
 		 !holdfastd_run(&a, (const char *[]){ "--recover-alone", "--yes", NULL }))
 		fatalx(EXIT_FAILURE, "--force-new-cluster has failed");
-	holdfastd_become(&a);
+	holdfastd_become(&a, argv);
 }
 
 int main(int argc, char **argv)
@@ -51,10 +65,10 @@ int main(int argc, char **argv)
 
 	(void)argc;
 	log_open("launcher");
-	log_set_json(true);
+	translate_log_format(true);
 	command_line_read(&s, argv, environ);
 	forget_short_variables();
 	if (!s.checks)
-		start_member(&s);
+		start_member(&s, argv);
 	_exit(check_swap(&s));
 }

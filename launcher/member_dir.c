@@ -22,13 +22,18 @@ static void make_directories(const char *path, bool for_owner)
 	if (access(path, F_OK) == -1) {
 		if (errno == ENOENT && strcmp(parent, path) != 0)
 			make_directories(parent, for_owner);
-		if (mkdir(path, 0700) == -1 || (fd = open(parent, O_RDONLY | O_CLOEXEC)) == -1 ||
-		    fsync(fd) == -1)
+		if (mkdir(path, 0700) == -1)
 			fatal(EXIT_FAILURE, "cannot create the directory %s", path);
-		if (for_owner && geteuid() == 0 && fstat(fd, &st) == 0 &&
+		/* A parent may let others write, but not read. */
+		if ((fd = open(parent, O_RDONLY | O_CLOEXEC)) == -1)
+			sync();
+		else if (fsync(fd) == -1)
+			fatal(EXIT_FAILURE, "cannot sync the directory %s", parent);
+		if (for_owner && geteuid() == 0 && stat(parent, &st) == 0 &&
 		    lchown(path, st.st_uid, st.st_gid) == -1)
 			log_warn("cannot give %s to the owner of %s", path, parent);
-		close(fd);
+		if (fd != -1)
+			close(fd);
 	}
 	free(copy);
 }

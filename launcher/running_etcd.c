@@ -6,6 +6,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/report/etcd_words.h"
 #include "common/report/log.h"
 
 static void read_process_words(const char *pid, const char *name, struct arguments *out)
@@ -26,6 +27,14 @@ static void read_process_words(const char *pid, const char *name, struct argumen
 	free(path);
 }
 
+static bool has_launcher_variable(const struct arguments *environment)
+{
+	for (size_t i = 0; i < environment->count; i++)
+		if (bytes_begins(bytes_text(environment->list[i]), bytes_text(LAUNCHER_VARIABLE "=")))
+			return true;
+	return false;
+}
+
 void running_etcd_read(const char *pid, struct arguments *command_line, struct arguments *environment)
 {
 	char *directory = xasprintf("/proc/%s/cwd", pid);
@@ -37,7 +46,8 @@ void running_etcd_read(const char *pid, struct arguments *command_line, struct a
 	read_process_words(pid, "environ", environment);
 	if (command_line->count == 0)
 		fatalx(EXIT_FAILURE, "process %s has no command line; give the pid of etcd", pid);
-	if (strstr(basename(command_line->list[0]), "holdfastd") != NULL)
+	if (strstr(basename(command_line->list[0]), "holdfastd") != NULL ||
+	    has_launcher_variable(environment))
 		fatalx(EXIT_FAILURE, "process %s runs Holdfast already", pid);
 	if (strstr(basename(command_line->list[0]), "etcd") == NULL)
 		fatalx(EXIT_FAILURE, "process %s is not etcd, but %s", pid, command_line->list[0]);

@@ -1,6 +1,7 @@
 #define _GNU_SOURCE /* vasprintf */
 #include "launcher/settings.h"
 
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,7 +9,7 @@
 #include <strings.h>
 
 #include "common/text/encoding.h"
-#include "common/text/quantity.h"
+#include "launcher/go_values.h"
 
 const struct etcd_flag etcd_flags[FLAG_COUNT] = {
 #define FLAG(ID, name, type, fate, preset, doc) { name, FLAG_IS_##type, FATE_##fate, preset, doc },
@@ -73,36 +74,37 @@ static const char *normalize_bool(const char *value)
 	return NULL;
 }
 
-static const char *find_type_mismatch(enum flag_type type, const char *value)
+/* Returns the value in its plain spelling, which the caller frees; NULL if it is not of this type. */
+static char *normalize_value(enum flag_type type, const char *value)
 {
-	uint64_t n;
+	uint64_t ns;
+	int64_t n;
 
 	switch (type) {
 	case FLAG_IS_TEXT:
 		break;
 	case FLAG_IS_BOOL:
-		return normalize_bool(value) != NULL ? NULL : "true or false";
+		return normalize_bool(value) != NULL ? xstrdup(normalize_bool(value)) : NULL;
 	case FLAG_IS_NUMBER:
-		return quantity_parse_count(bytes_text(value + (value[0] == '-')), &n) && n <= INT64_MAX
-			   ? NULL
-			   : "a whole number";
+		return go_parse_integer(value, &n) ? xasprintf("%" PRId64, n) : NULL;
 	case FLAG_IS_DURATION:
-		return quantity_parse_ns(bytes_text(value), &n) ? NULL : "a duration such as 5s";
+		return go_parse_duration(value, &ns) ? xasprintf("%" PRIu64 "ns", ns) : NULL;
 	}
-	return NULL;
+	return xstrdup(value);
 }
 
 const char *settings_set(struct settings *s, enum flag_id id, const char *value)
 {
+	static const char *const forms[] = { [FLAG_IS_BOOL] = "true or false",
+		[FLAG_IS_NUMBER] = "a whole number",
+		[FLAG_IS_DURATION] = "a duration such as 5s" };
 	char *clean = bytes_dup_text(encoding_strip(bytes_text(value)));
-	const char *expected = NULL;
+	const bool is_empty = clean[0] == '\0';
 
 	free(s->values[id]);
-	s->values[id] = NULL;
-	if (clean[0] != '\0' && (expected = find_type_mismatch(etcd_flags[id].type, clean)) == NULL)
-		s->values[id] = xstrdup(etcd_flags[id].type == FLAG_IS_BOOL ? normalize_bool(clean) : clean);
+	s->values[id] = is_empty ? NULL : normalize_value(etcd_flags[id].type, clean);
 	free(clean);
-	return expected;
+	return is_empty || s->values[id] != NULL ? NULL : forms[etcd_flags[id].type];
 }
 
 bool settings_add_own(struct settings *s, const char *name, const char *value)

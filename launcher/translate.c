@@ -4,26 +4,30 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/param.h>
 #include <unistd.h>
 
 #include "common/net/addr.h"
+#include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "common/text/quantity.h"
 #include "launcher/auth_token.h"
+#include "launcher/go_values.h"
 #include "launcher/peer_ports.h"
 #include "launcher/ports.h"
 
 #define HOUR_MS UINT64_C(3600000)
 #define QUOTA_DEFAULT (INT64_C(2) << 30)
 
-/* Returns the position of the word in a list with commas; -1 if it is not there. */
+/* Returns the position of the word in a list with commas, in any case; -1 if it is not there. */
 static int position_of_word(struct bytes wanted, const char *words)
 {
 	struct bytes rest = bytes_text(words), word;
 
 	for (int i = 0; addr_next(&rest, &word); i++)
-		if (bytes_equal(word, wanted))
+		if (word.size == wanted.size &&
+		    strncasecmp((const char *)word.data, (const char *)wanted.data, word.size) == 0)
 			return i;
 	return -1;
 }
@@ -40,11 +44,14 @@ static int choose_word(const struct settings *s, enum flag_id id, const char *wo
 
 static void redirect_log(const struct settings *s)
 {
+	const struct bytes scheme = bytes_text("file://");
 	struct bytes rest = bytes_text(settings_text(s, FLAG_LOG_OUTPUTS)), first;
 	char *path;
 	int fd;
 
 	addr_next(&rest, &first);
+	if (bytes_begins(first, scheme))
+		first = bytes_of(first.data + scheme.size, first.size - scheme.size);
 	path = bytes_dup_text(first);
 	if (rest.size > 0)
 		log_warnx("of --log-outputs, only %s is used", path);
@@ -61,16 +68,23 @@ static void redirect_log(const struct settings *s)
 static enum log_level choose_log_level(const struct settings *s)
 {
 	static const enum log_level levels[] = { LOG_LEVEL_DEBUG, LOG_LEVEL_INFO, LOG_LEVEL_WARN,
-		LOG_LEVEL_ERROR, LOG_LEVEL_ERROR, LOG_LEVEL_ERROR };
+		LOG_LEVEL_WARN, LOG_LEVEL_ERROR, LOG_LEVEL_ERROR, LOG_LEVEL_ERROR, LOG_LEVEL_ERROR };
 
 	return settings_is_on(s, FLAG_DEBUG)
 		   ? LOG_LEVEL_DEBUG
-		   : levels[choose_word(s, FLAG_LOG_LEVEL, "debug, info, warn, error, panic, fatal")];
+		   : levels[choose_word(
+			 s, FLAG_LOG_LEVEL, "debug, info, warn, warning, error, dpanic, panic, fatal")];
 }
 
 static bool is_log_json(const struct settings *s)
 {
 	return choose_word(s, FLAG_LOG_FORMAT, "console, json");
+}
+
+void translate_log_format(bool json)
+{
+	log_set_json(json);
+	setenv(LAUNCHER_VARIABLE, json ? "json" : "console", 1);
 }
 
 void translate_log_flags(const struct settings *s, struct arguments *out)
@@ -83,7 +97,7 @@ void translate_log_flags(const struct settings *s, struct arguments *out)
 	const bool json = is_log_json(s);
 
 	log_set_level(level);
-	log_set_json(json);
+	translate_log_format(json);
 	redirect_log(s);
 	arguments_add(out, "--log-level=%s", names[level]);
 	arguments_add(out, "--etcd-json-log=%s", json ? "yes" : "no");
@@ -118,13 +132,21 @@ static void judge_fates(const struct settings *s, struct arguments *out)
 		_exit(EXIT_FAILURE);
 }
 
-/* Many configurations raise a limit far beyond their needs, so that does not stop the node. */
+/* Many configurations go far beyond their needs, so that does not stop the node. A number below 1 stays, and is judged later. */
+static int64_t bound_number(const struct settings *s, enum flag_id id, int64_t least, int64_t most)
+{
+	const int64_t given = settings_number(s, id),
+		      taken = given < 1 ? given : MIN(MAX(given, least), most);
+
+	if (taken != given)
+		log_warnx("--%s is %s to %" PRId64 ", the %s that Holdfast takes", etcd_flags[id].name,
+		    taken < given ? "lowered" : "raised", taken, taken < given ? "most" : "least");
+	return taken;
+}
+
 static void add_limit(const struct settings *s, enum flag_id id, int64_t most, struct arguments *out)
 {
-	if (settings_number(s, id) > most)
-		log_warnx("--%s is lowered to %" PRId64 ", the most that Holdfast takes", etcd_flags[id].name,
-		    most);
-	arguments_add(out, "--etcd-%s=%" PRId64, etcd_flags[id].name, MIN(settings_number(s, id), most));
+	arguments_add(out, "--etcd-%s=%" PRId64, etcd_flags[id].name, bound_number(s, id, 1, most));
 }
 
 /* 0 leaves the option at its default. */
@@ -144,20 +166,33 @@ static uint64_t duration_ms_of(const struct settings *s, enum flag_id id)
 
 static void translate_compaction(const struct settings *s, struct arguments *out)
 {
-	const struct bytes retention = bytes_text(settings_text(s, FLAG_AUTO_COMPACTION_RETENTION));
+	const char *retention = settings_text(s, FLAG_AUTO_COMPACTION_RETENTION);
 	const uint64_t hours_max = 720;
-	uint64_t hours, ms;
+	uint64_t hours, ns, ms;
 
-	if (quantity_parse_count(retention, &hours))
+	if (quantity_parse_count(bytes_text(retention + (retention[0] == '+')), &hours))
 		ms = MIN(hours, hours_max) * HOUR_MS;
-	else if (!quantity_parse_ms(retention, &ms))
+	else if (go_parse_duration(retention, &ns))
+		ms = ns / 1000000 + (ns % 1000000 != 0);
+	else
 		fatalx(
 		    EXIT_FAILURE, "--auto-compaction-retention must be a number, or a duration such as 30m");
 	if (choose_word(s, FLAG_AUTO_COMPACTION_MODE, "periodic, revision") == 0)
 		add_duration(out, "window-age", ms, 1000, hours_max * HOUR_MS);
 	else if (ms != 0)
-		log_info("--auto-compaction-retention is ignored: the past ends by [window] age, not by "
-			 "revisions");
+		log_info(
+		    "--auto-compaction-retention is ignored: the past ends by its age, not by revisions");
+}
+
+/* etcd takes its default for a cost that bcrypt does not know. */
+static void add_bcrypt_cost(const struct settings *s, struct arguments *out)
+{
+	const int64_t cost = settings_number(s, FLAG_BCRYPT_COST);
+
+	if (cost >= 4 && cost <= 31)
+		arguments_add(out, "--access-bcrypt-cost=%" PRId64, bound_number(s, FLAG_BCRYPT_COST, 4, 16));
+	else
+		log_warnx("--bcrypt-cost is not from 4 to 31, so the default is used");
 }
 
 static void translate_auth(const struct settings *s, struct arguments *out)
@@ -170,7 +205,7 @@ static void translate_auth(const struct settings *s, struct arguments *out)
 	if (token.key_file != NULL)
 		arguments_add(out, "--access-login-key-file=%s", token.key_file);
 	free(token.key_file);
-	arguments_add(out, "--access-bcrypt-cost=%s", settings_text(s, FLAG_BCRYPT_COST));
+	add_bcrypt_cost(s, out);
 	arguments_add(
 	    out, "--etcd-certificate-users=%s", settings_is_on(s, FLAG_CLIENT_CERT_AUTH) ? "yes" : "no");
 }
@@ -198,19 +233,21 @@ static void translate_cluster(const struct settings *s, struct arguments *out)
 	    choose_word(s, FLAG_INITIAL_CLUSTER_STATE, "new, existing") ? "yes" : "no");
 	arguments_add(out, "--etcd-initial-cluster-token=%s", settings_text(s, FLAG_INITIAL_CLUSTER_TOKEN));
 	add_limit(s, FLAG_MAX_LEARNERS, 32, out);
-	arguments_add(out, "--raft-heartbeat=%sms", settings_text(s, FLAG_HEARTBEAT_INTERVAL));
-	arguments_add(out, "--raft-election=%sms", settings_text(s, FLAG_ELECTION_TIMEOUT));
+	arguments_add(
+	    out, "--raft-heartbeat=%" PRId64 "ms", bound_number(s, FLAG_HEARTBEAT_INTERVAL, 5, INT64_MAX));
+	arguments_add(
+	    out, "--raft-election=%" PRId64 "ms", bound_number(s, FLAG_ELECTION_TIMEOUT, 30, INT64_MAX));
 }
 
 static void translate_requests(const struct settings *s, struct arguments *out)
 {
-	const int64_t quota = settings_number(s, FLAG_QUOTA_BACKEND_BYTES);
+	const int64_t quota = bound_number(s, FLAG_QUOTA_BACKEND_BYTES, 1, INT64_C(1) << 50);
 
 	if (settings_number(s, FLAG_MAX_REQUEST_BYTES) != 0)
 		add_limit(s, FLAG_MAX_REQUEST_BYTES, 8 << 20, out);
 	add_limit(s, FLAG_MAX_TXN_OPS, 10000, out);
 	arguments_add(out, "--etcd-handling-seconds=%s",
-	    choose_word(s, FLAG_METRICS, "basic, extensive") ? "yes" : "no");
+	    strcmp(settings_text(s, FLAG_METRICS), "extensive") == 0 ? "yes" : "no");
 	arguments_add(
 	    out, "--http-tls-min=%s", choose_word(s, FLAG_TLS_MIN_VERSION, "TLS1.2, TLS1.3") ? "1.3" : "1.2");
 	arguments_add(out, "--state-quota=%" PRId64, quota == 0 ? QUOTA_DEFAULT : MAX(quota, 0));
@@ -221,8 +258,8 @@ static void translate_requests(const struct settings *s, struct arguments *out)
 		arguments_add(out, "--http-origins=%s", s->values[FLAG_CORS]);
 }
 
-const translation translations[] = { add_constant_options, judge_log_flags, judge_fates,
-	ports_translate_clients, peer_ports_translate, translate_compaction, translate_auth, translate_name,
+const translation translations[] = { add_constant_options, judge_log_flags, judge_fates, translate_name,
+	ports_translate_clients, peer_ports_translate, translate_compaction, translate_auth,
 	translate_cluster, translate_requests, NULL };
 
 void translate_flags(const struct settings *s, struct arguments *out)
@@ -234,5 +271,5 @@ void translate_flags(const struct settings *s, struct arguments *out)
 void translate_own_flags(const struct settings *s, struct arguments *out)
 {
 	for (size_t i = 0; i < s->own.count; i++)
-		arguments_add(out, "%s", s->own.list[i]);
+		arguments_add(out, "--" OWN_PREFIX "%s", s->own.list[i] + strlen("--"));
 }

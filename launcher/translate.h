@@ -6,6 +6,8 @@
 /* Each function appends options of holdfastd, and ends the process for a flag that is refused. */
 typedef void (*translation)(const struct settings *s, struct arguments *out);
 
+/* For this process and those that it starts, before they know their options. They also name etcd's flags from now on. */
+void translate_log_format(bool json);
 /* Makes this process log as the flags say. holdfastd inherits its standard error. */
 void translate_log_flags(const struct settings *s, struct arguments *out);
 /* For all other flags of etcd but the directories. It logs those that are ignored. */

@@ -15,6 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "common/report/metric.h"
 
@@ -123,27 +124,30 @@ static size_t put_printable(char *line, size_t at, const char *text)
 	return at;
 }
 
-/* Replaces the line, after its leading line feed, by JSON with its text from `head` on. Returns the new size. */
-static size_t rewrite_as_json(char *line, size_t head, size_t size, enum log_level level, bool is_damage)
+/* Replaces the line, after its leading line feed, by JSON with its text from `head` on. Returns the new size. `cause` may be NULL. */
+static size_t rewrite_as_json(
+    char *line, size_t head, size_t size, enum log_level level, bool is_damage, const char *cause)
 {
 	const char *word = level == LOG_LEVEL_WARN ? "warn" : levels[level].word;
-	char text[LINE_MAX_BYTES], now[LOG_TIME_BYTES];
-	size_t at = 1;
+	char text[LINE_MAX_BYTES], now[LOG_TIME_BYTES], tail[128] = "\"}";
+	size_t at = 1, tail_size;
 
+	if (cause != NULL)
+		snprintf(tail, sizeof(tail), "\",\"error\":\"%.100s\"}", cause);
+	tail_size = strlen(tail);
 	memcpy(text, line + head, size - head);
 	put_time(now, true);
 	at += (size_t)snprintf(line + at, LINE_MAX_BYTES - at,
 	    "{\"level\":\"%s\",\"ts\":\"%s\",\"logger\":\"holdfast "
 	    "%s\",\"caller\":\"holdfast/%s\",\"msg\":\"",
 	    is_damage ? "fatal" : word, now, process_name, process_name);
-	for (size_t i = 0; i < size - head && at + 5 < LINE_MAX_BYTES; i++) {
+	for (size_t i = 0; i < size - head && at + tail_size + 3 < LINE_MAX_BYTES; i++) {
 		if (text[i] == '"' || text[i] == '\\')
 			line[at++] = '\\';
 		line[at++] = text[i];
 	}
-	line[at++] = '"';
-	line[at++] = '}';
-	return at;
+	memcpy(line + at, tail, tail_size);
+	return at + tail_size;
 }
 
 /* --- writing without waiting --- */
@@ -212,7 +216,7 @@ static bool tell_lost(void)
 	size += (size_t)snprintf(line + size, sizeof(line) - size,
 	    "log lines were lost, because the reader of this log was too slow lost=%" PRIu64, lines);
 	if (as_json && !is_journal())
-		size = rewrite_as_json(line, head, size, LOG_LEVEL_WARN, false);
+		size = rewrite_as_json(line, head, size, LOG_LEVEL_WARN, false, NULL);
 	line[size++] = '\n';
 	if (write_text(line, size))
 		return true;
@@ -289,8 +293,8 @@ static void copy_to_tail(enum log_level level, const char *text, size_t size)
 		    &tail->text[(at + i) % LOG_TAIL_BYTES], (uint8_t)line[i], memory_order_relaxed);
 }
 
-__attribute__((format(printf, 4, 0))) static void write_line(
-    enum log_level level, bool is_damage, int error, const char *format, va_list ap)
+__attribute__((format(printf, 5, 0))) static void write_line(
+    enum log_level level, bool is_damage, int error, const char *cause, const char *format, va_list ap)
 {
 	char line[LINE_MAX_BYTES] = "\n", text[LINE_MAX_BYTES];
 	size_t head, size;
@@ -299,16 +303,18 @@ __attribute__((format(printf, 4, 0))) static void write_line(
 		return;
 	head = 1 + put_line_head(line + 1, sizeof(line) - 1, level, is_journal());
 	vsnprintf(text, sizeof(text), format, ap);
+	if (etcd_words_apply())
+		etcd_words_rewrite(text, sizeof(text));
 	size = put_printable(line, head, text);
-	if (error != 0) {
+	if (error != 0 || cause != NULL) {
 		size = put_printable(line, size, ": ");
-		size = put_printable(line, size, strerror(error));
+		size = put_printable(line, size, cause != NULL ? cause : strerror(error));
 	}
 	copy_to_tail(level, line + head, size - head);
 	if (offer_line(level, line + 1, line + head))
 		return;
 	if (as_json && !is_journal())
-		size = rewrite_as_json(line, head, size, level, is_damage);
+		size = rewrite_as_json(line, head, size, level, is_damage, cause);
 	line[size++] = '\n';
 	/* The report about lost lines comes first, so that it stands where they are missing. */
 	if (!tell_lost() || !write_text(line, size))
@@ -322,7 +328,7 @@ __attribute__((format(printf, 4, 0))) static void write_line(
 		va_list ap;                                                                                  \
                                                                                                              \
 		va_start(ap, format);                                                                        \
-		write_line(level, false, error, format, ap);                                                 \
+		write_line(level, false, error, NULL, format, ap);                                           \
 		va_end(ap);                                                                                  \
 		errno = saved;                                                                               \
 	}
@@ -339,7 +345,16 @@ void log_end(int status, const char *format, ...)
 	va_list ap;
 
 	va_start(ap, format);
-	write_line(LOG_LEVEL_ERROR, status == EX_IOERR, 0, format, ap);
+	write_line(LOG_LEVEL_ERROR, status == EX_IOERR, 0, NULL, format, ap);
+	va_end(ap);
+}
+
+void log_warn_of(const char *cause, const char *format, ...)
+{
+	va_list ap;
+
+	va_start(ap, format);
+	write_line(LOG_LEVEL_WARN, false, 0, cause, format, ap);
 	va_end(ap);
 }
 
@@ -351,7 +366,7 @@ void log_end(int status, const char *format, ...)
                                                                                                              \
 		(void)saved;                                                                                 \
 		va_start(ap, format);                                                                        \
-		write_line(LOG_LEVEL_ERROR, false, error, format, ap);                                       \
+		write_line(LOG_LEVEL_ERROR, false, error, NULL, format, ap);                                 \
 		va_end(ap);                                                                                  \
 		_exit(fatal_status != 0 ? fatal_status : status);                                            \
 	}

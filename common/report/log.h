@@ -16,6 +16,8 @@
  * as \xNN, so that no input can forge a line. If stderr is the journal ($JOURNAL_STREAM), each line begins with its
  * priority as <N>; otherwise with the local time and its offset from UTC.
  *
+ * Under the program etcd, a line names etcd's flags in place of options (etcd_words.h).
+ *
  * Any thread may log, and none ever waits for the reader. If a pipe, terminal or socket has no space for a line, the
  * line is lost and counted, and the next line that fits is preceded by the number of lost ones. A line is written as
  * a whole or not at all. If a socket or terminal takes only a part, the next line begins on a new line. A regular
@@ -74,6 +76,8 @@ void log_error(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void log_errorx(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void log_warn(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void log_warnx(const char *format, ...) __attribute__((format(printf, 1, 2)));
+/* Appends the cause, a constant text without quotation marks. In JSON it is also the key "error", where scripts look for it. */
+void log_warn_of(const char *cause, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void log_info(const char *format, ...) __attribute__((format(printf, 1, 2)));
 void log_debug(const char *format, ...) __attribute__((format(printf, 1, 2)));
 

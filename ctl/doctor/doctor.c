@@ -5,6 +5,7 @@
 #include "ctl/command.h"
 #include "ctl/doctor/diagnose.h"
 #include "ctl/doctor/diagnose_shipping.h"
+#include "ctl/doctor/etcd_advice.h"
 #include "ctl/io/grid.h"
 
 static json_t *describe_patient(const struct patient *p)
@@ -33,6 +34,7 @@ json_t *doctor_report(const struct exam *x)
 	diagnose_quotas(x, found);
 	diagnose_shipping(x, found);
 	diagnose_units(x, found);
+	etcd_advice_give(x, found);
 	return json_pack("{sbsososo*}", "healthy", !finding_is_problem(json_array_get(found, 0)), "nodes",
 	    nodes, "findings", found, "backup_age_seconds", json_real(shipping_view_of(x).age_s));
 }

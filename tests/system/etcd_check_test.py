@@ -118,9 +118,9 @@ def test_all_findings_come_at_once(nodes):
     assert requests.put(f"{node.url}/v2/keys/old", data={"value": "1"}, timeout=PATIENCE).ok
     for alarm in "NOSPACE", "CORRUPT":
         user.must("maintenance/alarm", action="ACTIVATE", alarm=alarm, memberID=1)
-    found = check(node, "--enable-v2", "--peer-auto-tls", "--name=" + "n" * 513, "--listen-client-urls=https://127.0.0.1:1",
+    found = check(node, "--enable-v2", "--discovery=a", "--name=" + "n" * 513, "--listen-client-urls=https://127.0.0.1:1",
                   "--cert-file=/nonexistent", "--key-file=/nonexistent", "--auto-compaction-retention=soon")
-    assert_findings(found["problem"], "--enable-v2 is refused", "--peer-auto-tls is refused", "512", "/nonexistent",
+    assert_findings(found["problem"], "--enable-v2 is refused", "--discovery is refused", "512", "/nonexistent",
                     "--auto-compaction-retention", "the key xxx", "the key yyy", "CORRUPT")
     assert_findings(found["warning"], "NOSPACE", "v2 API")
     for alarm in "NOSPACE", "CORRUPT":

@@ -18,9 +18,9 @@ def levels_of_refusal(node, cause):
 
 
 @pytest.mark.parametrize("flags, cause", [
-    ("--peer-crl-file=a", "is refused"),
+    ("--discovery=a", "is refused"),
     ("--config-file=/nonexistent", "cannot open"),
-    ("--holdfast-http-workers=many", "holdfastd refuses"),
+    ("--holdfast-http-workers=many", "--holdfast-http-workers"),
     ("--listen-client-urls=https://127.0.0.1:1 --cert-file=/nonexistent --key-file=/nonexistent", "/nonexistent"),
     ("--data-dir=/dev/null/data", "cannot create"),
     ("--initial-cluster=other=http://127.0.0.1:1", "couldn't find local name"),

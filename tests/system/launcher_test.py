@@ -34,8 +34,9 @@ def get(url):
     ("--no-such", {}, 2, "flag provided but not defined: -no-such"),
     ("--election-timeout soon", {}, 2, "a whole number"),
     ("-name a", {"ETCD_NAME": "a"}, 1, "conflicting environment variable"),
-    ("--peer-crl-file=a", {}, 1, "--peer-crl-file is refused"),
-    ("", {"ETCD_CLIENT_CERT_AUTH": "true"}, 1, "would protect nothing"),
+    ("--discovery=a", {}, 1, "--discovery is refused"),
+    ("--listen-client-urls=https://127.0.0.1:1 --cert-file=a --key-file=a", {"ETCD_CLIENT_CERT_AUTH": "true"}, 1,
+     "needs --trusted-ca-file"),
     ("--listen-client-urls=127.0.0.1:1", {}, 1, "URLs such as"),
     ("--holdfast-http-workers=many", {}, 1, "http-workers"),
 ])

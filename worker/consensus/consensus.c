@@ -6,6 +6,7 @@
 #include "common/net/addr.h"
 #include "common/net/binding.h"
 #include "common/os/lane_thread.h"
+#include "common/os/owner.h"
 #include "common/os/processors.h"
 #include "common/report/log.h"
 #include "common/random.h"
@@ -391,6 +392,8 @@ static void on_peer_bound(void *arg)
 	binding_free(c->binding);
 	c->binding = NULL;
 	worker_progress_end(w);
+	if (w->conf->etcd_process)
+		owner_create_for(w->conf->node_data);
 	network_open(&c->network, w, c->listener);
 	c->disk = disk_posix_new(w->conf->node_data);
 	if (c->disk == NULL)

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/net/addr.h"
+#include "common/os/owner.h"
 #include "common/report/log.h"
 #include "worker/offline/offline.h"
 #include "worker/offline/target_input.h"
@@ -48,6 +49,8 @@ struct offline offline_open(const struct conf *c)
 		.value_file_bytes = replica_value_file_bytes(c->log_segment),
 	};
 
+	if (c->etcd_process)
+		owner_create_for(c->node_data);
 	state.disk = o.disk = disk_posix_new(c->node_data);
 	if (o.disk == NULL)
 		fatalx(EX_CONFIG, "there is no data directory %s", c->node_data);

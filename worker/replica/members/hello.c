@@ -49,6 +49,7 @@ static void say_hello(struct replica *r)
 		.client_urls = bytes_text(r->o.client_urls),
 		.founds = bootstrap_founds(r),
 		.tells_spare = 1,
+		.listed_cluster = r->raft != NULL ? raft_config(r->raft)->cluster_id : 0,
 	};
 
 	if (r->raft != NULL)
@@ -158,7 +159,8 @@ static void dial_peers(struct replica *r)
 
 void hello_turn(struct replica *r)
 {
-	if (r->hello_due)
+	/* A member that has joined learns its listed cluster only with a configuration. */
+	if (r->hello_due || (r->peers_due && r->o.peer_urls[0] != '\0'))
 		say_hello(r);
 	if (r->peers_due)
 		dial_peers(r);

@@ -30,6 +30,12 @@ struct warning_note {
 
 struct other_clusters {
 	struct warning_note warnings[WARNINGS_MAX];
+	struct displacement {
+		uint64_t config; /* the index of the configuration whose members the bits stand for */
+		uint32_t voters; /* another cluster answers at their addresses */
+		uint32_t mismatches; /* and shows its clients another id */
+		bool said;
+	} displaced;
 };
 
 void other_clusters_init(struct replica *r)
@@ -103,23 +109,56 @@ void other_clusters_found(struct replica *r, const char *address, uint64_t clust
 		r->identity.cluster, address, cluster));
 }
 
+static bool leaves_no_majority(const struct raft_config *c, uint32_t voters)
+{
+	return 2 * (size_t)__builtin_popcount(voters) >= c->quorum.incoming.count;
+}
+
+/* Bitnami's scripts delete this member's data on etcd's words for a mismatch. So one stray node is no reason for them, and neither is
+ * a cluster that was founded again under the same id: this member may have the only copy of the old data. */
+static void log_displacement(struct replica *r, size_t voter, uint64_t their_id)
+{
+	const struct raft_config *c = raft_config(r->raft);
+	struct displacement *d = &r->other_clusters->displaced;
+
+	if (d->config != c->index)
+		*d = (struct displacement){ .config = c->index };
+	d->voters |= UINT32_C(1) << voter;
+	if (their_id != 0 && their_id != c->cluster_id)
+		d->mismatches |= UINT32_C(1) << voter;
+	if (d->said || !leaves_no_majority(c, d->voters) || raft_view(r->raft).leader != 0)
+		return;
+	d->said = true;
+	if (leaves_no_majority(c, d->mismatches))
+		log_warn_of("cluster ID mismatch",
+		    "the other members belong to the cluster %" PRIx64 ", and this one to %" PRIx64, their_id,
+		    c->cluster_id);
+	else
+		log_info("established TCP streaming connection with remote peer, but that belongs to another "
+			 "cluster; this member keeps its data");
+}
+
 static void warn_of_member(struct replica *r, const struct peer_hello *hello, struct bytes dialed)
 {
 	const struct raft_config *c = raft_config(r->raft);
 	struct raft_member m;
 
-	for (size_t i = 0; i < c->count; i++)
-		if (raft_config_find(c, c->members[i], &m) && bytes_equal(m.peer, dialed))
-			warn_of(r, WARNING_MEMBER, hello->cluster, span_ms(0),
-			    xasprintf("the node at %.*s, where this cluster, %016" PRIx64
-				      ", has its member %.*s, belongs to another cluster, %016" PRIx64
-				      ": if that one was recovered or restored, empty this node instead, and "
-				      "add it there; "
-				      "if it lost its data directory and formed a cluster of its own, stop "
-				      "it, empty its data directory and start it with %s (the data "
-				      "written to it is lost)",
-				(int)dialed.size, (const char *)dialed.data, r->identity.cluster,
-				(int)m.id.size, (const char *)m.id.data, hello->cluster, join_flag(r)));
+	for (size_t i = 0; i < c->count; i++) {
+		if (!raft_config_find(c, c->members[i], &m) || !bytes_equal(m.peer, dialed))
+			continue;
+		if (r->o.peer_urls[0] != '\0' && (m.roles & RAFT_VOTER) != 0)
+			log_displacement(r, i, hello->listed_cluster);
+		warn_of(r, WARNING_MEMBER, hello->cluster, span_ms(0),
+		    xasprintf("the node at %.*s, where this cluster, %016" PRIx64
+			      ", has its member %.*s, belongs to another cluster, %016" PRIx64
+			      ": if that one was recovered or restored, empty this node instead, and "
+			      "add it there; "
+			      "if it lost its data directory and formed a cluster of its own, stop "
+			      "it, empty its data directory and start it with %s (the data "
+			      "written to it is lost)",
+			(int)dialed.size, (const char *)dialed.data, r->identity.cluster, (int)m.id.size,
+			(const char *)m.id.data, hello->cluster, join_flag(r)));
+	}
 }
 
 static void warn_of_caller(struct replica *r, const struct peer_hello *hello)

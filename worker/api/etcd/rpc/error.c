@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "common/report/etcd_words.h"
 #include "worker/api/quota_refusal.h"
 
 static const struct {
@@ -60,6 +61,8 @@ enum grpc_code etcd_fail_with(struct buf *why, enum grpc_code code, const char *
 	/* Format before `why` is cleared, because an argument may point into it. */
 	vsnprintf(text, sizeof(text), format, args);
 	va_end(args);
+	if (etcd_words_apply())
+		etcd_words_rewrite(text, sizeof(text));
 	buf_clear(why);
 	buf_printf(why, "holdfast: %s", text);
 	return code;
