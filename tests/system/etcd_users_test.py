@@ -129,7 +129,7 @@ def test_holdfastctl_and_the_audit_log_show_them_and_no_password(nodes):
     for eve in User(node, "eve"), User(node, "eve", own):
         assert eve.must("kv/put", key=b64("m/1")) and eve.must("kv/range", key=b64("k")) and eve("kv/range", key=b64("k2")) == DENIED
     ctl("role delete more --yes", **token)
-    assert eve("kv/put", key=b64("m/1")) == DENIED and root.rights()[0]["eve"] == ["app"]
+    assert eve("kv/put", key=b64("m/1")) == DENIED and root.rights()[0]["eve"] == ["app", "holdfast:eve"]
     ctl("access set eve --roles more", status=3, **token)
     ctl("access set eve --password-file /dev/null", **token)
     assert eve("auth/authenticate", name="eve", password="eve-pw") == WRONG
