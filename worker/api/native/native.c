@@ -112,6 +112,8 @@ static const struct route routes[] = {
 	    .parse = native_parse_get_principal, .render = native_render_principal },
 	{ METHOD_DELETE, "/v1/access/*", "Delete a principal.", ROUTE_WRITE, 0, PARAMETER_TIMEOUT,
 	    .parse = native_parse_delete_principal, .render = native_render_delete_principal },
+	{ METHOD_DELETE, "/v1/logins", "End all logins of users.", ROUTE_WRITE, 0, PARAMETER_TIMEOUT,
+	    .parse = native_parse_revoke_logins, .render = native_render_revoke_logins },
 	{ METHOD_GET, "/v1/roles", "List roles, in pages.", 0, 0,
 	    PARAMETER_TIMEOUT | PARAMETER_AFTER | PARAMETER_LIMIT, .parse = native_parse_roles,
 	    .render = native_render_roles },
