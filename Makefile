@@ -227,7 +227,7 @@ $(foreach b,$(BUILDS),$(call objects,$(b),$(call below,ctl/etcd $(addprefix work
 FUZZ_COMMON = tests/fuzz/common/fuzz.c tests/fuzz/common/quiet_log.c $(FUZZED_$(t))
 # What a target needs that is in no library.
 FUZZED_etcd_answers = ctl/etcd/pieces.c ctl/etcd/copy.c
-FUZZED_etcd_config = launcher/config_file.c launcher/settings.c
+FUZZED_etcd_config = launcher/config_file.c launcher/settings.c launcher/go_values.c
 FUZZED_etcd_bolt = tests/fuzz/common/etcd_file.c
 FUZZED_etcd_wal = $(FUZZED_etcd_bolt)
 FUZZED_import = $(filter-out %/import.c %/source.c,$(wildcard ctl/import/*.c))

@@ -54,7 +54,8 @@ def test_the_log_has_etcds_layout_and_ready_means_ready(nodes, zone, end):
 def test_a_trial_ends_while_the_member_waits_in_a_takeover(nodes):
     first, second, _ = start_etcds([nodes.node(name) for name in "abc"])
     first.stop()
-    assert verdict_of_trial(launch(first)) == {ESTABLISHED} and READY not in first.log()
+    launch(first).wait_log("all workers are at work")
+    assert verdict_of_trial(first) == {ESTABLISHED} and READY not in first.log()
     launch(first)
     second.stop()
     launch(second)
