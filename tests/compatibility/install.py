@@ -94,6 +94,16 @@ def etcdctl():
     return from_debian_13("etcd-client", "usr/bin/etcdctl", "version")
 
 
+def etcd_e2e():
+    """The folder with the end-to-end tests of etcd 3.5."""
+    folder = os.path.join(PROGRAMS, "etcd-e2e")
+    with locked():
+        if not os.path.exists(folder):
+            tell(f"building etcd's end-to-end tests in {folder}")
+            subprocess.run([os.path.join(ROOT, "tests/compatibility/build-etcd-e2e"), folder], timeout=INSTALL_SECONDS, check=True)
+    return folder
+
+
 def postgresql():
     """The folder with the programs of Debian's server and client. Their installation would start a server."""
     folders = [os.path.join(PROGRAMS, package) for package in ("postgresql-15", "postgresql-client-15")]
