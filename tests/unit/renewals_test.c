@@ -307,6 +307,32 @@ static void a_renewal_waits_for_access_control_to_be_switched_on(void **state)
 	assert_int_equal(outcome(renewal), ERR_UNAUTHENTICATED);
 }
 
+static void act_as_ended_login(const char *name)
+{
+	token[0] = CREDENTIAL_ENDED_LOGIN;
+	wire_store_u64(token + 1, principal_by_name(node->replica->principals, bytes_text(name))->is.number);
+}
+
+static void a_renewal_waits_for_the_revocation_of_logins(void **state)
+{
+	uint64_t renewal = 0;
+
+	(void)state;
+	make_principals();
+	write_now(STEP(SET_ACCESS, .number = 1));
+	hold_lane();
+	act_as_ended_login("alice");
+	assert_int_equal(outcome(renew(LEASE)), ERR_OK);
+	memset(token, 0, sizeof(token));
+	act_as("root");
+	ask(REQUEST_WRITE, (struct kv_step){ .kind = STEP_REVOKE_LOGINS });
+	act_as_ended_login("alice");
+	renewal = renew(LEASE);
+	release_lane();
+	assert_int_equal(outcome(renewal), ERR_UNAUTHENTICATED);
+	memset(token, 0, sizeof(token));
+}
+
 #define RENEWAL_TEST(name) cmocka_unit_test_setup_teardown(name, begin_with_leases, end_node)
 
 int main(void)
@@ -320,6 +346,7 @@ int main(void)
 		RENEWAL_TEST(a_session_is_told_as_the_lane_tells_it),
 		RENEWAL_TEST(a_renewal_waits_for_a_change_of_its_own_principal),
 		RENEWAL_TEST(a_renewal_waits_for_access_control_to_be_switched_on),
+		RENEWAL_TEST(a_renewal_waits_for_the_revocation_of_logins),
 	};
 
 	return cmocka_run_group_tests_name("renewals", tests, NULL, NULL);

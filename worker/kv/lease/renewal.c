@@ -63,7 +63,7 @@ static enum err on_barrier_part(void *arg, const struct txn_part *part)
 		raise_barrier(arg, timers_lock_hash(s->key));
 		raise_barrier(arg, timers_lock_hash(bytes_text(ANY_PRINCIPAL)));
 	}
-	if (s->kind == STEP_SET_ACCESS || kv_step_edits_users(s))
+	if (s->kind == STEP_SET_ACCESS || s->kind == STEP_REVOKE_LOGINS || kv_step_edits_users(s))
 		raise_barrier(arg, timers_lock_hash(bytes_text(ACCESS_SWITCH)));
 	return ERR_OK;
 }
