@@ -33,27 +33,36 @@ def test_switchover_and_failover_through_the_api_of_consul(nodes):
 
 
 class Patroni:
-    def __init__(self, nodes, name, hosts):
+    def __init__(self, nodes, name, hosts, prelude=None, **login):
+        """`prelude` is Python that runs before Patroni."""
         self.name, self.port, folder = name, free_port(), os.path.join(nodes.directory, name)
         rest, address = f"127.0.0.1:{free_port()}", f"127.0.0.1:{self.port}"
         users = {"superuser": {"username": "postgres", "password": "p"}, "replication": {"username": "copy", "password": "p"}}
         database = {"listen": address, "connect_address": address, "data_dir": f"{folder}/data", "bin_dir": postgresql()}
         database |= {"pgpass": f"{folder}/pgpass", "basebackup": {"checkpoint": "fast"}, "authentication": users}
         database |= {"parameters": {"unix_socket_directories": folder, "fsync": "off", "shared_buffers": "8MB"}}
-        conf = {"scope": "test", "name": name, "etcd3": {"hosts": hosts}, "postgresql": database, "watchdog": {"mode": "off"}}
+        conf = {"scope": "test", "name": name, "etcd3": {"hosts": hosts, **login}, "postgresql": database, "watchdog": {"mode": "off"}}
         conf |= {"restapi": {"listen": rest, "connect_address": rest}}
         conf |= {"bootstrap": {"dcs": {"ttl": TTL, "loop_wait": 2, "retry_timeout": 9}, "initdb": ["no-sync", {"auth": "trust"}]}}
         os.mkdir(folder)
         user = "postgres" if os.geteuid() == 0 else None
         if user:
             shutil.chown(folder, user)
-        with open(f"{folder}/patroni.yml", "w") as f:
-            json.dump(conf, f)
+        self.conf, self.path = conf, f"{folder}/patroni.yml"
+        self.write_conf()
         environment = nodes.environment() | {"PATH": "/usr/bin:/bin", "HOME": folder}
+        if prelude:
+            environment["PYTHONPATH"] = folder
+            with open(f"{folder}/sitecustomize.py", "w") as f:
+                f.write(prelude)
         with open(folder + ".log", "wb") as log:
             self.process = subprocess.Popen(
                 ["patroni", "patroni.yml"], cwd=folder, user=user, env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log
             )
+
+    def write_conf(self):
+        with open(self.path, "w") as f:
+            json.dump(self.conf, f)
 
     def pids(self):
         return [self.process.pid]

@@ -152,7 +152,8 @@ def test_open_streams_renew_on_and_watches_end_so_that_they_resume(nodes):
                 return watches.create(b"r").cancel_reason
 
         assert outlast(User(node), lambda: enable_auth(node)).endswith(NOBODY)
-        assert outlast(User(node, "app"), lambda: User(node, "root").must("auth/user/changepw", name="app", password="new")).endswith(INVALID)
+        root = User(node, "root")
+        assert outlast(User(node, "app"), lambda: root.must("auth/user/changepw", name="app", password="new")).endswith(INVALID)
 
 
 def test_holdfastd_and_native_tokens_give_no_grace(nodes):
@@ -163,7 +164,8 @@ def test_holdfastd_and_native_tokens_give_no_grace(nodes):
     assert (renew(User(plain), SHORT), renew(app, SHORT)) == (NOBODY, INVALID)
     node = launch_one(nodes)
     root, own = enable_auth(node), User(node)
-    own.headers = bearer(native(node, "PUT", "/v1/access/own", token_of(root), grants=[{"prefix": "n/", "allow": ["write"]}]).json()["token"])
+    grants = [{"prefix": "n/", "allow": ["write"]}]
+    own.headers = bearer(native(node, "PUT", "/v1/access/own", token_of(root), grants=grants).json()["token"])
     grant_both(own)
     assert (renew(own, SHORT), renew(User(node, "app"), SHORT)) == (SHORT, DENIED)
     assert native(node, "PUT", "/v1/access/own", token_of(root), token="new").ok
