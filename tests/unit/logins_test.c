@@ -65,6 +65,8 @@ static void test_no_use_prolongs_a_lifetime(void **state)
 	workers[0].lifetime = span_ms(3000);
 	assert_int_equal(use_at(0, 2900), LOGIN_VALID);
 	assert_int_equal(use_at(0, 3001), LOGIN_ENDED);
+	workers[1].lifetime = span_ms(TTL_MS / 2);
+	assert_int_equal(use_at(1, TTL_MS / 2 + 1), LOGIN_ENDED);
 }
 
 static void test_a_token_ends_with_its_key_and_is_unknown_without_it(void **state)
