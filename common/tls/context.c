@@ -4,9 +4,6 @@
 #include <openssl/x509v3.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sysexits.h>
-
-#include "common/tls/crl.h"
 
 /* Elliptic curves only: a stranger who chose a large finite-field group could make a handshake far more expensive. */
 #define GROUPS "X25519:P-256:P-384:P-521"
@@ -14,19 +11,6 @@
 #define CIPHERS_1_2 "ECDHE+AESGCM:ECDHE+CHACHA20"
 /* 112 bits: RSA keys of 2048 bits, and no signatures with SHA-1. */
 #define SECURITY_LEVEL_LEAST 2
-
-const char *tls_reason(void)
-{
-	const char *text = ERR_reason_error_string(ERR_peek_error());
-
-	return text != NULL ? text : "unknown error";
-}
-
-void tls_must(long result)
-{
-	if (result != 1)
-		fatalx(EX_SOFTWARE, "cannot set up OpenSSL: %s", tls_reason());
-}
 
 struct tls *tls_new(int version_least, const char *suites)
 {
@@ -95,59 +79,6 @@ struct ssl_st *tls_connection(struct tls *t)
 struct ssl_st *tls_dialed_connection(struct tls *t)
 {
 	return tls_connection(t->dialing != NULL ? t->dialing : t);
-}
-
-/* --- checks and errors --- */
-
-static enum err check_cluster_files(const struct conf *c, struct buf *why)
-{
-	bool trusts = c->cluster_tls_ca.path[0] != '\0', shows = c->cluster_tls_certificate.path[0] != '\0';
-	struct loading l = { c, "cluster", NULL, why };
-	enum err e = ERR_OK;
-	struct tls *t;
-
-	if (!trusts && !shows)
-		return ERR_OK;
-	t = tls_new(TLS1_2_VERSION, SUITES_HTTP);
-	l.ctx = t->ctx;
-	if (trusts)
-		e = tls_load_authorities(&l, "tls_ca", &c->cluster_tls_ca);
-	if (shows && e == ERR_OK)
-		e = tls_load_certificate(&l, &c->cluster_tls_certificate, &c->cluster_tls_key);
-	tls_unref(t);
-	return e;
-}
-
-/* etcd starts without the file, and serves its clients once it is there. */
-static enum err check_crl_file(const struct conf *c, const char *section, const char *path, struct buf *why)
-{
-	struct buf reason = { 0 };
-	struct crl *crl = path[0] == '\0' ? NULL : crl_read(path, &reason);
-	enum err e = ERR_OK;
-
-	if (reason.size > 0 && c->etcd_process)
-		log_warnx("%s; until that is mended, every certificate that it applies to is refused",
-		    buf_text(&reason));
-	else if (reason.size > 0)
-		e = conf_refuse(c, why, section, "tls_crl", "%s", buf_text(&reason));
-	crl_free(crl);
-	buf_free(&reason);
-	return e;
-}
-
-enum err tls_check(const struct conf *c, struct buf *why)
-{
-	struct tls *peers = NULL, *http = NULL;
-	enum err e;
-
-	if ((e = tls_make_for_peers(c, &peers, why)) == ERR_OK &&
-	    (e = tls_make_for_http(c, &(struct tls_ticket_key){ { 0 } }, &http, why)) == ERR_OK)
-		e = check_cluster_files(c, why);
-	tls_unref(peers);
-	tls_unref(http);
-	if (e == ERR_OK && (e = check_crl_file(c, "http", c->http_tls_crl, why)) == ERR_OK)
-		e = check_crl_file(c, "peer", c->peer_tls_crl, why);
-	return e;
 }
 
 /* OpenSSL's own words for these errors do not mention the secret. Returns NULL for other errors. */
