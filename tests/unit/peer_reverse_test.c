@@ -1,4 +1,5 @@
 /* links: tests/common/tls_case.c tests/common/peer_net.c worker/peer/ common/net/names.c worker/replica/base/transport.c common/net/addr.c common/net/byte_stream.c common/os/loop.c common/os/polling.c common/os/lane.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c common/clock.c common/wire.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c common/crc.c common/report/log.c common/err.c common/random.c worker/tls/ common/os/random_secret.c common/tls/ common/net/pem.c common/conf/conf.c common/text/ini_file.c common/conf/conf_type.c common/conf/conf_type_word.c common/report/metric.c common/report/log_limit.c -levent_core -lssl -lcrypto */
+#include <netinet/in.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -100,9 +101,15 @@ static void both_nodes_must_want_it(void **state)
 
 static void a_caller_cannot_stand_in_for_a_node_that_is_down(void **state)
 {
+	const struct sockaddr_in any = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
+	/* It has a port, so that no other test gets that, but it does not listen. */
+	const int deaf = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+	const struct peer_options o = net_quick();
+
 	(void)state;
+	assert_int_equal(bind(deaf, (const struct sockaddr *)&any, sizeof(any)), 0);
 	open_both(true, true);
-	net_close(net_open(2));
+	net_open_on(2, deaf, &o);
 	B->hello.peer = bytes_text(C->address);
 	dial_each_other();
 	net_dial(A, C);

@@ -31,6 +31,7 @@ struct peer {
 
 	SLIST_HEAD(, peer_listener) listeners;
 	struct loop_timer *accept_again; /* ends the pause after the process ran out of descriptors */
+	struct loop_timer *dial_reverse; /* set while a reverse connection may be needed */
 	TAILQ_HEAD(, inbound) inbound;
 	size_t inbound_count;
 	TAILQ_HEAD(, outbound) outbound;

@@ -181,14 +181,28 @@ static const struct channel_events reverse_events = {
 	.over = on_inbound_over,
 };
 
-void inbound_dial_reverse(
-    const struct peer_node *n, const struct address *to, const struct channel_options *o)
+/* It goes to the address and has the options by which this node is connected to the other. */
+static void dial_reverse(const struct outbound *l)
 {
-	struct inbound *g = new_inbound(n->outbound->peer);
+	const struct channel_options o = outbound_channel_options(l);
+	struct inbound *g = new_inbound(l->peer);
 
-	g->dialed = n->incarnation;
-	g->name = xstrdup(n->outbound->name);
-	g->channel = channel_dial(g->peer->loop, to, o, &reverse_events, g);
+	g->dialed = l->node->incarnation;
+	g->name = xstrdup(l->name);
+	g->channel = channel_dial(l->peer->loop, &l->to, &o, &reverse_events, g);
+}
+
+static void on_reverse_due(void *arg)
+{
+	struct peer *p = arg;
+	const struct outbound *l;
+
+	TAILQ_FOREACH (l, &p->outbound, entry) {
+		if (!outbound_needs_reverse(l))
+			continue;
+		dial_reverse(l);
+		loop_timer_set(p->dial_reverse, instant_add(loop_now(p->loop), p->options.retry_most));
+	}
 }
 
 /* Chooses a connection to close when there are too many: the oldest without an accepted hello, or else the oldest
@@ -265,6 +279,7 @@ void inbound_open(struct peer *p)
 	TAILQ_INIT(&p->inbound);
 	SLIST_INIT(&p->listeners);
 	p->accept_again = loop_timer_new(p->loop, accept_again, p);
+	p->dial_reverse = loop_timer_new(p->loop, on_reverse_due, p);
 }
 
 void inbound_listen(struct peer *p, int fd, bool is_plain)
@@ -285,6 +300,7 @@ void inbound_close(struct peer *p)
 	while ((g = TAILQ_FIRST(&p->inbound)) != NULL)
 		free_inbound(g);
 	loop_timer_free(p->accept_again);
+	loop_timer_free(p->dial_reverse);
 	while ((l = SLIST_FIRST(&p->listeners)) != NULL) {
 		SLIST_REMOVE_HEAD(&p->listeners, entry);
 		loop_io_free(l->accept);

@@ -21,9 +21,6 @@ void inbound_listen(struct peer *p, int fd, bool is_plain);
 void inbound_close(struct peer *p);
 /* Begins to accept connections. May be called again. */
 void inbound_welcome(struct peer *p);
-/* Dials a reverse connection to a node, at the address and with the options by which this node is connected to it. */
-void inbound_dial_reverse(
-    const struct peer_node *n, const struct address *to, const struct channel_options *o);
 /* Ends all connections with an accepted hello, because this node has a new one. `why` is for the log. */
 void inbound_dismiss(struct peer *p, const char *why);
 

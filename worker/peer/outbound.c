@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "common/report/log.h"
-#include "worker/peer/inbound.h"
 #include "worker/peer/outbound.h"
 #include "worker/peer/peer_node.h"
 
@@ -97,7 +96,7 @@ static void replace_outbound(struct peer *p, struct peer_node *n)
 	p->events->unreachable(p->arg, n->incarnation);
 }
 
-static bool needs_reverse(const struct outbound *l)
+bool outbound_needs_reverse(const struct outbound *l)
 {
 	const struct peer_options *o = &l->peer->options;
 
@@ -109,9 +108,10 @@ static bool needs_reverse(const struct outbound *l)
 /* The other node dials at once if it can, and this pause is long enough for that. */
 void outbound_expect_call(struct outbound *l)
 {
-	if (l != NULL && needs_reverse(l))
-		loop_timer_set(l->again, instant_add(loop_now(l->peer->loop),
-					     (struct span){ l->peer->options.retry_most.ns / 4 }));
+	if (l != NULL && outbound_needs_reverse(l))
+		loop_timer_set(
+		    l->peer->dial_reverse, instant_add(loop_now(l->peer->loop),
+					       (struct span){ l->peer->options.retry_most.ns / 4 }));
 }
 
 static void go_up(struct outbound *l, const struct peer_hello *hello)
@@ -226,7 +226,7 @@ static const struct channel_events dialed_events = {
 	.over = on_outbound_over,
 };
 
-static struct channel_options choose_channel_options(const struct outbound *l)
+struct channel_options outbound_channel_options(const struct outbound *l)
 {
 	struct channel_options o = l->peer->channel;
 
@@ -237,7 +237,7 @@ static struct channel_options choose_channel_options(const struct outbound *l)
 
 static void open_channel(struct outbound *l)
 {
-	const struct channel_options o = choose_channel_options(l);
+	const struct channel_options o = outbound_channel_options(l);
 
 	l->greeted = l->refused = l->retired = l->outdated = l->reversed = false;
 	l->channel = channel_dial(l->peer->loop, &l->to, &o, &dialed_events, l);
@@ -319,12 +319,6 @@ static void redial(void *arg)
 {
 	struct outbound *l = arg;
 
-	if (needs_reverse(l)) {
-		const struct channel_options o = choose_channel_options(l);
-
-		inbound_dial_reverse(l->node, &l->to, &o);
-		loop_timer_set(l->again, instant_add(loop_now(l->peer->loop), l->peer->options.retry_most));
-	}
 	if (l->channel != NULL || l->lookup != NULL || !l->peer->spoken)
 		return;
 	if (is_twin(l)) {

@@ -31,7 +31,7 @@ struct outbound {
 	char *name; /* the id of that node, for the log; NULL: none */
 	struct instant up_since;
 	struct span retry; /* the next pause before dialing */
-	struct loop_timer *again; /* dials when the pause is over; while connected, a reverse connection */
+	struct loop_timer *again; /* dials when the pause is over */
 	struct log_limit changes; /* limits log lines about this address */
 	char *lost; /* why the last connection ended; NULL: it was logged, or the node is back */
 	uint64_t start; /* the start number in its last hello */
@@ -56,7 +56,11 @@ struct outbound *outbound_find_shut_out(struct peer *p, const struct peer_hello 
 /* Takes over that connection, on which this node has accepted the hello and answered it. */
 void outbound_take_reverse(
     struct outbound *l, struct channel *c, const struct peer_hello *hello, bool outdated);
-/* Dials a reverse connection soon, unless the other node has dialed this one by then. Accepts NULL. */
+/* Is it connected to a node that has not dialed this one, and may get a reverse connection? */
+bool outbound_needs_reverse(const struct outbound *l);
+/* The options of its present attempt. */
+struct channel_options outbound_channel_options(const struct outbound *l);
+/* Has a reverse connection dialed soon, unless the other node has dialed this one by then. Accepts NULL. */
 void outbound_expect_call(struct outbound *l);
 
 #endif
