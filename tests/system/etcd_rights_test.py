@@ -115,7 +115,8 @@ def test_etcdctl_shows_the_rights_of_v1_as_a_snapshot_has_them_and_takes_them_aw
     del roles["holdfast:ann-2"], roles["holdfast:zed"]
     assert root.rights() == (users | dict.fromkeys(["monitor", "ann-2", "zed"]), roles | {"holdfast:ann+": [span("b/", "b0")]})
     assert nobody("kv/range", key=b64("p/1")) == "user name is empty"
-    assert [User(root.node, name)("kv/range", key=b64(key)) for name, key in [("monitor", "k"), ("ann", "a/1"), ("zed", "z")]] == [DENIED] * 3
+    for name, key in ("monitor", "k"), ("ann", "a/1"), ("zed", "z"):
+        assert User(root.node, name)("kv/range", key=b64(key)) == DENIED
 
 
 def test_a_snapshot_without_root_gets_a_warning(nodes):
@@ -145,7 +146,8 @@ def test_common_names_defragmentation_and_an_empty_hash_are_as_in_etcd(nodes, pr
     enable_auth(node)
     assert run(["health"], "endpoint", "health").returncode == 0
     assert all(DENIED in run(["health"], *words).stderr for words in (["get", "k"], ["put", "k", "v"]))
-    assert run(["app", *(f"name-{i}.of-a-service.with-many-names.example" for i in range(110)), *"abcdefghij"], "put", "w", "1").returncode == 0
+    many = [f"name-{i}.of-a-service.with-many-names.example" for i in range(110)]
+    assert run(["app", *many, *"abcdefghij"], "put", "w", "1").returncode == 0
     assert DENIED in run(["app"], "defrag").stderr
     assert run(["root"], "defrag").returncode == 0
 

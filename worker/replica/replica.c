@@ -271,7 +271,7 @@ void replica_flush(struct replica *r, struct instant now)
 	readers_turn(r);
 	health_answer(r);
 	purges_turn(r);
-	answer_turn(r);
+	answer_turn(r, gate_can_judge(r));
 	gauges_turn(r);
 	/* Again, because the turn may have changed what this node says about itself. */
 	hello_turn(r);

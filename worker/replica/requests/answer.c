@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "worker/kv/access/principals.h"
-#include "worker/replica/requests/admin/hash_secret.h"
+#include "worker/replica/requests/admin/hash_digest.h"
 #include "worker/replica/requests/timing.h"
 
 struct prompts {
@@ -38,7 +38,7 @@ void answer_at_turn_end(struct replica *r, const struct prompt *p)
 	r->prompts->list[r->prompts->count++].text = xstrdup(p->text != NULL ? p->text : "");
 }
 
-void answer_turn(struct replica *r)
+void answer_turn(struct replica *r, bool can_judge)
 {
 	struct buf status = { 0 }, keyed = { 0 }; /* encoded only once for all prompts of the turn */
 
@@ -55,7 +55,7 @@ void answer_turn(struct replica *r)
 		if (p->error == ERR_OK) {
 			if (status.size == 0)
 				r->put_status(r, &status);
-			a.result = hash_secret_guard(r, p->caller, buf_bytes(&status), &keyed);
+			a.result = hash_digest_guard(r, can_judge, p->caller, buf_bytes(&status), &keyed);
 		}
 		r->env.answer(r->env.arg, p->client, &a);
 		free((char *)p->text);

@@ -24,12 +24,12 @@ struct prompt {
 	enum err error; /* ERR_OK: the answer is the status */
 	bool unled; /* the request had to wait for a leader */
 	const char *text; /* explains the error; NULL: nothing to add */
-	struct kv_caller caller; /* who gets the status (admin/hash_secret.h) */
+	struct kv_caller caller; /* who gets the status (admin/hash_digest.h) */
 };
 /* Copies the text. */
 void answer_at_turn_end(struct replica *r, const struct prompt *p);
-/* Call it as the last step of a turn: sends all these answers. */
-void answer_turn(struct replica *r);
+/* Call it as the last step of a turn: sends all these answers. `can_judge` is gate_can_judge(). */
+void answer_turn(struct replica *r, bool can_judge);
 /* Drops the answers of a client that has gone. */
 void answer_forget(struct replica *r, uint32_t client);
 /* The number of answers that wait for the end of the turn. */
