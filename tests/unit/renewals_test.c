@@ -15,6 +15,8 @@
 
 #include "tests/common/replica_alone.h"
 #include "tests/unit/kept_log.h"
+#include "worker/kv/access/principals.h"
+#include "worker/replica/base/context.h"
 
 #define STEP(name, ...) ((struct kv_step){ .kind = STEP_##name, .flags = KV_EXTENDED, __VA_ARGS__ })
 #define TTL_MS 2000
@@ -329,6 +331,7 @@ static void a_renewal_waits_for_the_revocation_of_logins(void **state)
 	act_as_ended_login("alice");
 	renewal = renew(LEASE);
 	release_lane();
+	let_pass(500);
 	assert_int_equal(outcome(renewal), ERR_UNAUTHENTICATED);
 	memset(token, 0, sizeof(token));
 }
