@@ -17,7 +17,6 @@ from cryptography.hazmat.primitives import hashes, serialization
 
 from credentials import PEM, Authority, subject, write_private
 from ctl import Ctl
-from etcd_members import call
 from launched import LAUNCHER, REAL_ETCD, flags_of, initial_cluster, launch
 from nodes import BUILD, PATIENCE, free_port, wait_until
 
@@ -91,10 +90,10 @@ def status(where, path="/version", context=None, host=None, session=None):
         client.close()
 
 
-def curl(url, *more, prefix=(), directory=None):
-    """The headers and trailers of the answer; empty if the client is kept out."""
-    command = [*prefix, "curl", "-qsk", "--noproxy", "*", "-m", str(PATIENCE), "-D", "-", "-o", "/dev/null", *more, url]
-    return subprocess.run(command, input=RANGE, capture_output=True, cwd=directory, check=False).stdout.decode()
+def curl(url, *more, prefix=(), directory=None, message=RANGE):
+    """The answer with its headers and trailers; empty if the client is kept out."""
+    command = [*prefix, "curl", "-qsk", "--noproxy", "*", "-m", str(PATIENCE), "-D", "-", *more, url]
+    return subprocess.run(command, input=message, capture_output=True, cwd=directory, check=False).stdout.decode("latin-1")
 
 
 def serves_grpc(url, *more, **how):
@@ -307,7 +306,9 @@ def test_unix_sockets_port_0_and_idle_certificates_are_taken(nodes, program):
     node.stop()
     start(node, program, listen_client_urls=f"http://127.0.0.1:0,{node.url},{node.url}", advertise_client_urls="http://127.0.0.1:0",
           client_cert_auth=True, **tls_flags(authority, own))
-    wait_until(lambda: call(node, "cluster/member/list").get("members", [{}])[0].get("clientURLs") == ["http://127.0.0.1:0"], "the URL")
+    # By gRPC, because etcd's gateway may dial port 0.
+    members = node.url + "/etcdserverpb.Cluster/MemberList"
+    wait_until(lambda: "http://127.0.0.1:0" in curl(members, "--http2-prior-knowledge", *GRPC, message=bytes(5)), "the URL")
     said = r'(?:served on |"address":")(127.0.0.1:\d+)'
     (chosen,) = wait_until(lambda: set(re.findall(said, node.log())) - {node.http, node.peer}, "the chosen port")
     assert status(chosen) == 200
