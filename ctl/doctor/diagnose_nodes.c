@@ -112,24 +112,18 @@ static void diagnose_audit(const struct patient *p, json_t *found)
 		findings_add(found, FINDING_AUDIT_STUCK, p->site->name, "cannot write its audit log");
 }
 
-static bool has_option(const struct patient *p, const char *section, const char *name, const char *value)
-{
-	const char *text = patient_option(p, section, name);
-
-	return text != NULL && strcmp(text, value) == 0;
-}
-
 /* The names in a node's certificate are not known here, so it may be that of any admin who has one. A node with peer
  * URLs repairs itself through the peer port. */
 static void diagnose_token(const struct exam *x, const struct patient *p, json_t *found)
 {
 	const char *peer_urls = patient_option(p, "etcd", "peer_urls");
-	bool has_certificate =
-	    !has_option(p, "cluster", "tls_certificate", "") || !has_option(p, "http", "tls_certificate", "");
+	bool has_certificate = !patient_has_option(p, "cluster", "tls_certificate", "") ||
+			       !patient_has_option(p, "http", "tls_certificate", "");
 
 	if (doc_is(p->site->status, "access") && doc_at(p->site->status, "members", 1) != NULL &&
-	    has_option(p, "cluster", "token_file", "") && !has_option(p, "node", "repair", "no") &&
-	    (peer_urls == NULL || peer_urls[0] == '\0') && !(has_certificate && x->admin_by_certificate))
+	    patient_has_option(p, "cluster", "token_file", "") &&
+	    !patient_has_option(p, "node", "repair", "no") && (peer_urls == NULL || peer_urls[0] == '\0') &&
+	    !(has_certificate && x->admin_by_certificate))
 		findings_add(found, FINDING_NO_TOKEN, p->site->name,
 		    "could not repair itself: access control is on, and it has no [cluster] token_file");
 }
@@ -161,7 +155,7 @@ static void diagnose_open_access(const struct exam *x, json_t *found)
 	for (const struct patient *p = x->patients; p < x->patients + x->census.count; p++)
 		if (find_exposed_listener(p, false, &e) || find_exposed_listener(p, true, &e)) {
 			bool certified =
-			    e.kind == ENDPOINT_TLS && has_option(p, "http", "tls_clients", "require");
+			    e.kind == ENDPOINT_TLS && patient_has_option(p, "http", "tls_clients", "require");
 
 			findings_add(found, FINDING_OPEN_ACCESS, NULL,
 			    "access control is off: %s that reaches %s at %.*s may read and change "
@@ -181,7 +175,7 @@ static void diagnose_backups(const struct patient *p, json_t *found)
 
 static void diagnose_certificates(const struct patient *p, json_t *found)
 {
-	if (has_option(p, "http", "tls_self_signed", "yes"))
+	if (patient_has_option(p, "http", "tls_self_signed", "yes"))
 		findings_add(found, FINDING_SELF_SIGNED, p->site->name,
 		    "its client port is not protected: a self-signed certificate authenticates nobody");
 	for (struct series s = { 0 };
