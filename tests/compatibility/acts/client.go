@@ -34,7 +34,7 @@ type settings struct {
 
 type holder struct {
 	client *clientv3.Client
-	watch  clientv3.WatchChan
+	watch  chan clientv3.WatchResponse
 	ended  string
 	mark   string
 	mutex  *concurrency.Mutex
@@ -68,16 +68,23 @@ func start(s settings) *holder {
 	must(err)
 	session, err := concurrency.NewSession(client, concurrency.WithTTL(ttl))
 	must(err)
-	h := &holder{client: client, mutex: concurrency.NewMutex(session, s.Lock), mark: s.Mark}
+	h := &holder{client: client, mutex: concurrency.NewMutex(session, s.Lock), mark: s.Mark, watch: make(chan clientv3.WatchResponse, 100)}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
 	must(h.mutex.Lock(ctx))
 	lease, err := client.Grant(ctx, ttl)
 	must(err)
 	h.lease = lease.ID
-	h.watch = client.Watch(client.Ctx(), marks, clientv3.WithPrefix(), clientv3.WithRev(lease.Revision+1), clientv3.WithCreatedNotify())
-	created := <-h.watch
+	watch := client.Watch(client.Ctx(), marks, clientv3.WithPrefix(), clientv3.WithRev(lease.Revision+1), clientv3.WithCreatedNotify())
+	created := <-watch
 	must(created.Err())
+	// The client drops the error that ends a watch unless somebody takes it at once.
+	go func() {
+		for response := range watch {
+			h.watch <- response
+		}
+		close(h.watch)
+	}()
 	return h
 }
 
