@@ -15,6 +15,7 @@ from nodes import PATIENCE, wait_until
 # Every member gets these. The first are slower than etcd's defaults, because many clusters share the processors.
 FLAGS = ["--heartbeat-interval=250", "--election-timeout=2500", "--bcrypt-cost=4"]
 HOLDFAST_FLAGS = ["--holdfast-http-workers=4", "--holdfast-log-segment=1MiB", "--holdfast-supervisor-certificate-poll=1s"]
+LOG_LINE = re.compile(r'{"level"|\d{4}-\d\d-\d\dT')
 
 
 class Cluster:
@@ -129,7 +130,7 @@ class Cluster:
             flags += [f"--cacert={self.tls.for_clients}", f"--cert={own}", f"--key={own}"]
         done = subprocess.run([self.etcdctl_program, *flags, *words], input=typed, capture_output=True, text=True, check=False,
                               env=self.nodes.environment(), timeout=4 * PATIENCE)
-        lines = [*done.stdout.splitlines(), *(line for line in done.stderr.splitlines() if not line.startswith('{"level"'))]
+        lines = [*done.stdout.splitlines(), *(line for line in done.stderr.splitlines() if not LOG_LINE.match(line))]
         return self.in_names("\n".join([*lines, f"exit {done.returncode}"]))
 
     def in_names(self, text):
