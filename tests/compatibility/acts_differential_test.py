@@ -69,7 +69,7 @@ def test_operators_and_clients_see_the_same():
     with concurrent.futures.ProcessPoolExecutor(jobs) as pool:
         steps, listed, reports = zip(*pool.map(judge, range(first, first + count)))
     for words, times in collections.Counter(words for some in listed for words in some).most_common():
-        tell(f"listed, and met {times} times: {words}")
+        tell(f"known, and met {times} times: {words}")
     differing = [seed for seed, report in enumerate(reports, first) if report]
     tell(f"{count} sequences with {sum(steps)} steps; {len(differing)} have a difference that is not listed")
     assert not differing, "\n".join(filter(None, reports))

@@ -101,8 +101,9 @@ class Cluster:
         used = connection or self.connect(member)
         try:
             used.request("POST", f"/v3/{path}", json.dumps(body), {"Authorization": token} if token else {})
-            return json.loads(used.getresponse().read())
-        except (OSError, ValueError, http.client.HTTPException) as error:
+            answer = used.getresponse().read().decode()
+            return json.loads(answer) if answer.startswith("{") else {"message": answer}
+        except (OSError, http.client.HTTPException) as error:
             return {"message": f"no answer: {error!r}"}
         finally:
             if not connection:

@@ -7,25 +7,34 @@ import re
 # `words` stand in ETCD.md. The others are patterns: for the act, for the aspect, and for what was seen on either store, as JSON.
 Difference = collections.namedtuple("Difference", "words act aspect etcd holdfast")
 ANY, OK, REFUSED = "", '"ok"', r'^\["etcdserver: invalid auth token"\]$'
-OUTDATED = "revision of auth store is old"
+OUTDATED, ALL, ENDED = "revision of auth store is old", '"all"', r'^\["ended: '
+# Now and then Go's watch ends or repeats events after a member of etcd has gone. Holdfast must deliver each event once all the same.
+RACE = Difference("etcd's own watch has not delivered each event once", ANY, "Go events", ANY, ALL)
 LISTED = [
+    Difference("A client certificate without a common name", "^check", "^health without a user", "is healthy", "user name is empty"),
     Difference("only writes that add bytes are refused", ANY, "(Go|Patroni) write", "database space exceeded", OK),
     Difference("etcd calls every JWT outdated", ANY, "earlier token|Patroni write", OUTDATED, OK),
     Difference("etcd calls every JWT outdated", "^a new password for app", "earlier token", OUTDATED, REFUSED),
     Difference("Setting the same password again ends no token", "^the same password for app", "earlier token", REFUSED, OK),
     Difference("when a member is removed or all have stopped", "^member remove|^kill all|^snapshot restore", "earlier token", OK, REFUSED),
-    Difference("a watch whose permission is revoked", "^take the rights", "Go events", r'^\["\d+"\]$', r'^\["ended: '),
-    Difference("a watch or Observe whose user gets a new password", "do not know$", "Go events", r'^\["\d+"\]$', r'^\["ended: '),
+    Difference("a watch whose permission is revoked", "^take the rights", "Go events", ALL, ENDED),
+    Difference("a watch or Observe whose user gets a new password", "do not know$", "Go events", ALL, ENDED),
     Difference("give Patroni its password before", "do not know$", "Patroni (loop|cache|write)", ANY, '^("cannot log in"|null)$'),
-    Difference("that has no user at `auth enable`", "^auth enable", "Go events", r'^\["\d+"\]$', r'^\["ended: '),
+    Difference("that has no user at `auth enable`", "^auth enable", "Go events", ALL, ENDED),
 ]
+
+
+def aspects_of(seen):
+    """Where several commands have names, each is an aspect."""
+    return seen | seen["printed"] | {"printed": None} if isinstance(seen.get("printed"), dict) else seen
 
 
 def compare(theirs, ours):
     """Yields (number of the step, aspect, etcd's value, Holdfast's value, the listed difference or None)."""
     for number, ((act, etcd), (_, holdfast)) in enumerate(zip(theirs, ours)):
+        etcd, holdfast = aspects_of(etcd), aspects_of(holdfast)
         failed = "failure" in etcd | holdfast
         for aspect in ["failure"] if failed else etcd | holdfast:
             seen = act, aspect, json.dumps(etcd.get(aspect)), json.dumps(holdfast.get(aspect))
             if failed or seen[2] != seen[3]:
-                yield number, *seen[1:], next((row for row in LISTED if all(map(re.search, row[1:], seen))), None)
+                yield number, *seen[1:], next((row for row in [*LISTED, RACE] if all(map(re.search, row[1:], seen))), None)

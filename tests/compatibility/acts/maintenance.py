@@ -60,4 +60,4 @@ def save_and_restore(s):
     s.marks = marks
     cluster.start(*cluster.members)
     s.restart_clients()
-    s.note("snapshot restore", printed)
+    s.note("snapshot restore", printed, restarted=True)

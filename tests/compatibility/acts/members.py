@@ -9,11 +9,6 @@ WAYS = ["stop", "kill_all"]
 NOT_YET = ("unhealthy cluster", "can only promote a learner member which is in sync", "not enough started members")
 
 
-def lost_tokens(s):
-    """etcd forgets simple tokens at a restart, unless it happens to replay their entries."""
-    return [] if s.setup.jwt else ["earlier token"]
-
-
 def restart(s, member, way):
     """There is an event while the member is down."""
     getattr(member, way)()
@@ -30,20 +25,20 @@ def restart_in_turn(s, way):
 def restart_one(s):
     way, member = s.dice.choice(WAYS), s.dice.choice([None, *s.cluster.members])
     restart(s, member or s.cluster.leader(), way)
-    s.note(f"restart {member.id if member else 'the leader'} after {way}", races=lost_tokens(s))
+    s.note(f"restart {member.id if member else 'the leader'} after {way}", restarted=True)
 
 
 def rolling_restart(s):
     way = s.dice.choice(WAYS)
     restart_in_turn(s, way)
-    s.note(f"restart each in turn after {way}", races=lost_tokens(s))
+    s.note(f"restart each in turn after {way}", restarted=True)
 
 
 def restart_all(s):
     for member in s.cluster.members:
         member.kill_all()
     s.cluster.start(*s.cluster.members)
-    s.note("kill all, and start them", races=lost_tokens(s))
+    s.note("kill all, and start them", restarted=True)
 
 
 def change(s, *words, **how):
@@ -120,7 +115,7 @@ def new_peer_url(s):
     member.peer = f"127.0.0.1:{free_port()}"
     printed = cluster.etcdctl("member", "update", cluster.ids[member.id], f"--peer-urls={cluster.peer_url(member)}")
     cluster.start(member)
-    s.note(f"member update {member.id}", printed, lost_tokens(s))
+    s.note(f"member update {member.id}", printed, restarted=True)
 
 
 def mistaken_change(s):
@@ -165,11 +160,11 @@ def new_authority(s):
     old = tls.nameless
     tls.trust(tls.authority, tls.next_authority)
     restart_in_turn(s, "stop")
-    s.note("trust a second authority, and restart each in turn", admitted(s, old), lost_tokens(s))
+    s.note("trust a second authority, and restart each in turn", admitted(s, old), restarted=True)
     tls.issue_from(tls.next_authority)
     renew_all(s)
     s.note("take certificates of the second authority")
     tls.trust(tls.authority)
     s.restart_clients()
     restart_in_turn(s, "stop")
-    s.note("trust only the second authority, and restart each in turn", admitted(s, old), lost_tokens(s))
+    s.note("trust only the second authority, and restart each in turn", admitted(s, old), restarted=True)

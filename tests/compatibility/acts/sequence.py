@@ -31,6 +31,7 @@ class Sequence:
         self.passwords = {"root": "root-0", "app": "app-0"}
         self.go = self.patroni = self.token = None
         self.marks, self.locks = 0, itertools.count()
+        self.told = 0  # the last mark that Go's client was to see
 
     @property
     def auth(self):
@@ -62,6 +63,7 @@ class Sequence:
             self.go.stop()
         password = "" if self.setup.by_certificate else self.passwords["app"]
         self.go = GoClient(self.cluster, password, f"/service/locks/{next(self.locks)}", str(self.marks))
+        self.told = self.marks
 
     def restart_clients(self):
         self.stop_clients()
@@ -98,18 +100,19 @@ class Sequence:
         keys = self.must("kv/range", **span("\0", "\0"), keys_only=True).get("kvs", [])
         return {"members": sorted(members), "keys": len(keys), "leases": len(self.must("lease/leases").get("leases", []))}
 
-    def note(self, act, printed=None, races=()):
-        """Ends a step. `races` are the aspects that etcd itself leaves to chance after this act."""
+    def note(self, act, printed=None, restarted=False):
+        """Ends a step. etcd forgets simple tokens at a restart, unless it happens to replay their entries. So that is not compared."""
         self.seen = seen = {"printed": printed}
         self.cluster.settle()
-        if self.token:
+        if self.token and (self.setup.jwt or not restarted):
             seen["earlier token"] = self.verdicts_on(self.token)
         seen["mark"] = self.mark()
         seen |= self.state(self.cluster.settle())
         for name, client in ("Go", self.go), ("Patroni", self.patroni):
             seen |= {f"{name} {aspect}": value for aspect, value in client.look(str(self.marks)).items()}
-        for aspect in races:
-            seen.pop(aspect, None)
+        if (seen["Go events"] or []) == [str(mark) for mark in range(self.told + 1, self.marks + 1)]:
+            seen["Go events"] = "all"
+        self.told = self.marks
         self.steps.append([act, seen])
         self.seen = None
         lasts = self.auth and self.setup.token_seconds != SHORT_TOKEN_SECONDS
