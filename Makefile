@@ -248,7 +248,9 @@ UNIT_LINKS := $(shell awk ' \
 	on { for (i = 1; i <= NF; i++) if ($$i ~ /^[a-z].*(\.c|\/)$$|^-/) printf "|%s", $$i } \
 	/\*\// { on = 0 }' $(UNIT_TESTS:%=tests/unit/%.c) /dev/null)
 with_generated = $(1) $(if $(filter worker/api/etcd/rpc/proto.c worker/etcdfile/% ctl/etcd/%,$(1)),build/etcd.pb-c.c)
-linked = $(call with_generated,$(sort $(filter %.c,$(1)) $(call below,$(filter %/,$(1)))))
+# What writes messages brings the table that respells them.
+with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/api/etcd/rpc/error.c,$(1)),common/report/etcd_words.c))
+linked = $(call with_generated,$(call with_words,$(filter %.c,$(1)) $(call below,$(filter %/,$(1)))))
 # $(call unit,build,name,sources,flags)
 define unit
 $(1)/tests/unit/$(2): $(call objects,$(1),tests/unit/$(2).c $(3))
