@@ -132,6 +132,16 @@ LOG(log_warnx, LOG_LEVEL_WARN)
 LOG(log_info, LOG_LEVEL_INFO)
 LOG(log_debug, LOG_LEVEL_DEBUG)
 
+void log_warn_of(const char *cause, const char *format, ...)
+{
+	va_list ap;
+
+	(void)cause;
+	va_start(ap, format);
+	log_line(LOG_LEVEL_WARN, format, ap);
+	va_end(ap);
+}
+
 static void die(const char *format, va_list ap) __attribute__((noreturn));
 static void die(const char *format, va_list ap)
 {

@@ -37,3 +37,13 @@ KEEP_FUNCTION(log_errorx, LOG_LEVEL_ERROR)
 KEEP_FUNCTION(log_warnx, LOG_LEVEL_WARN)
 KEEP_FUNCTION(log_info, LOG_LEVEL_INFO)
 KEEP_FUNCTION(log_debug, LOG_LEVEL_DEBUG)
+
+void log_warn_of(const char *cause, const char *format, ...)
+{
+	va_list ap;
+
+	(void)cause;
+	va_start(ap, format);
+	keep(LOG_LEVEL_WARN, format, ap);
+	va_end(ap);
+}

@@ -31,6 +31,16 @@ QUIET_FUNCTION(log_warnx)
 QUIET_FUNCTION(log_info)
 QUIET_FUNCTION(log_debug)
 
+void log_warn_of(const char *cause, const char *format, ...)
+{
+	va_list ap;
+
+	(void)cause;
+	va_start(ap, format);
+	swallow(format, ap);
+	va_end(ap);
+}
+
 #define FATAL_FUNCTION(name)                                                                                 \
 	void name(int status, const char *format, ...)                                                       \
 	{                                                                                                    \
