@@ -45,6 +45,9 @@ bool past_resume(struct replica *r, struct pending *p)
 	if (!s->search.is_on || !hash_equal(s->operation, operation) ||
 	    instant_passed(instant_add(s->since, span_times(r->o.election, KEPT_ELECTIONS)), r->now))
 		return false;
+	/* The search may have passed over the member that leads now. */
+	if (s->search.leader != raft_view(r->raft).leader)
+		return false;
 	p->past = s->search;
 	/* The pause does not count as silence of the member that was being asked. */
 	p->past.give_up_at = instant_add(p->past.give_up_at, instant_between(s->since, r->now));
