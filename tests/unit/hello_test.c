@@ -106,10 +106,11 @@ static void golden_bytes(void **state)
 		17, 0, 0, 0, 0, 0, 0, 0, /* founds */
 		1, 1, /* damaged, tells_spare */
 		1, 0, /* reverses, reversed */
+		18, 0, 0, 0, 0, 0, 0, 0, /* listed_cluster */
 	};
 	struct peer_hello h = { 1, 2, 3, 4, 5, 6, 7, 8, bytes_text("n1"), bytes_text("h:1"),
 		bytes_text("http"), bytes_text("1.0"), bytes_text("n1=h:1"), 9, 1, 10, bytes_text("g:2"), 11,
-		12, 13, 14, 15, 16, bytes_text("p"), bytes_text("c"), 17, 1, 1, 1, 0 };
+		12, 13, 14, 15, 16, bytes_text("p"), bytes_text("c"), 17, 1, 1, 1, 0, 18 };
 	struct buf b = { 0 };
 
 	(void)state;
