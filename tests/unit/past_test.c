@@ -380,6 +380,17 @@ static void a_read_that_is_repeated_much_later_asks_everybody(void **state)
 	expect_result(ERR_OK, 0);
 }
 
+static void a_read_that_is_repeated_under_another_leader_asks_everybody(void **state)
+{
+	(void)state;
+	time_out_after_the_leader();
+	alone_append(a, OTHER, 3, alone_view(a).last, 0);
+	ask(LEVEL_STALE, 2, 0);
+	tell(OTHER, ERR_COMPACTED, 4);
+	tell(LEADER, ERR_COMPACTED, 4);
+	expect_result(ERR_COMPACTED, 4);
+}
+
 static void the_silence_of_a_member_adds_up_over_repeated_reads(void **state)
 {
 	int repetitions = 0;
@@ -517,6 +528,8 @@ int main(void)
 		    a_repeated_read_goes_on_where_its_time_ran_out, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_read_that_is_repeated_much_later_asks_everybody, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_read_that_is_repeated_under_another_leader_asks_everybody, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    the_silence_of_a_member_adds_up_over_repeated_reads, setup, teardown),
 		cmocka_unit_test_setup_teardown(nobody_is_asked_below_a_compaction, setup, teardown),
