@@ -179,6 +179,29 @@ static void test_a_key_waits_for_its_epoch(void **state)
 	expect_key(0, 1, 0, NEWER);
 }
 
+/* The state of a member that starts may be from before a revocation, or between two. */
+static void test_a_retired_key_never_becomes_the_present_one(void **state)
+{
+	struct buf ring = { 0 };
+
+	(void)state;
+	for (uint64_t retired = 0; retired < 2; retired++) {
+		if (retired > 0)
+			alone_free(a);
+		join_at_level(FEATURE_LEVEL_MOST);
+		login_ring_put(
+		    &ring, &(struct login_ring){ 2, { key_of(2, NEWER, 0), key_of(retired, OLDER, 0) } });
+		receive_message(LEADER, (struct peer_login_key){ .ring = buf_bytes(&ring) });
+		buf_free(&ring);
+		expect_key(0, 0, 0, OWN);
+		revoke_logins();
+		expect_key(0, 1, 0, OWN);
+		revoke_logins();
+		expect_key(0, 2, 0, NEWER);
+		expect_key(2 - retired, retired, 0, OLDER);
+	}
+}
+
 static void test_only_a_key_from_before_the_start_yields_to_another_file(void **state)
 {
 	struct ipc_login_key answer = key_of(0, NEWER, 7);
@@ -251,6 +274,7 @@ int main(void)
 		    test_a_removed_member_neither_gets_nor_gives_the_next_key, end_alone),
 		cmocka_unit_test_teardown(test_a_member_that_never_started_has_had_no_key, end_alone),
 		cmocka_unit_test_teardown(test_a_key_waits_for_its_epoch, end_alone),
+		cmocka_unit_test_teardown(test_a_retired_key_never_becomes_the_present_one, end_alone),
 		cmocka_unit_test_teardown(
 		    test_only_a_key_from_before_the_start_yields_to_another_file, end_alone),
 		cmocka_unit_test_teardown(test_the_ring_keeps_the_newest_keys, end_alone),

@@ -37,9 +37,10 @@ bool login_ring_merge(struct login_ring *ring, const struct login_ring *from, ui
 {
 	bool changed = false;
 
+	if (from->keys[0].epoch > epoch)
+		return false;
 	for (size_t i = 0; i < from->count; i++)
-		if (from->keys[i].epoch <= epoch && add_to_ring(ring, &from->keys[i]))
-			changed = true;
+		changed |= add_to_ring(ring, &from->keys[i]);
 	return changed;
 }
 

@@ -12,7 +12,8 @@ struct login_ring {
 	struct ipc_login_key keys[IPC_LOGIN_KEYS_MAX];
 };
 
-/* Adds those keys of `from` whose epoch is not beyond `epoch`. Returns true if the ring has changed. */
+/* Adds the keys of `from`, but none if its present key is beyond `epoch`: a retired one would become the present key here.
+ * Returns true if the ring has changed. */
 bool login_ring_merge(struct login_ring *ring, const struct login_ring *from, uint64_t epoch);
 /* Borrows the array of keys. */
 struct bytes login_ring_bytes(const struct login_ring *ring);
