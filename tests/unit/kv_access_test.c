@@ -384,6 +384,33 @@ static void a_token_can_be_revoked_but_not_the_last_of_an_admin(void **state)
 	assert_int_equal(revoke_token("root"), ERR_NO_ADMIN);
 }
 
+static void an_admin_without_a_credential_replaces_no_other(void **state)
+{
+	(void)state;
+	lead(1);
+	assert_int_equal(put_principal("a", (struct kv_principal){ .admin = 1 }, 0), ERR_OK);
+	assert_int_equal(put_principal("root", (struct kv_principal){ .admin = 1 }, 0), ERR_OK);
+	assert_int_equal(administer(STEP(SET_ACCESS, .number = 1)), ERR_OK);
+	assert_int_equal(revoke_token("root"), ERR_OK);
+	assert_int_equal(administer(PLAIN(DELETE_PRINCIPAL, .key = T("a"))), ERR_NO_ADMIN);
+	assert_int_equal(put_principal("a", (struct kv_principal){ 0 }, 0), ERR_NO_ADMIN);
+	assert_int_equal(administer(PLAIN(DELETE_USER, .key = T("a"))), ERR_NO_ADMIN);
+	assert_int_equal(administer(PLAIN(REVOKE_ROLE, .key = T("a"), .value = T("root"))), ERR_NO_ADMIN);
+	assert_int_equal(administer(STEP(SET_ACCESS, .number = 0)), ERR_OK);
+	assert_int_equal(administer(PLAIN(DELETE_USER, .key = T("a"))), ERR_OK);
+	assert_int_equal(administer(STEP(SET_ACCESS, .number = 1)), ERR_NO_ADMIN);
+	assert_int_equal(administer(STEP(SET_AUTH, .number = 1)), ERR_NO_ADMIN);
+	assert_int_equal(administer(PLAIN(SET_PASSWORD, .key = T("root"),
+			     .value = T("$2b$04$....................................................."))),
+	    ERR_OK);
+	assert_int_equal(administer(STEP(SET_AUTH, .number = 1)), ERR_OK);
+	assert_int_equal(administer(PLAIN(SET_PASSWORD, .key = T("root"))), ERR_NO_ADMIN);
+	/* A user without a password signs in by its certificate. */
+	assert_int_equal(administer(PLAIN(ADD_USER, .key = T("b"))), ERR_OK);
+	assert_int_equal(administer(PLAIN(GRANT_ROLE, .key = T("b"), .value = T("root"))), ERR_OK);
+	assert_int_equal(administer(PLAIN(DELETE_PRINCIPAL, .key = T("root"))), ERR_OK);
+}
+
 static void etcd_edits_reach_own_rights_only_from_their_level_on(void **state)
 {
 	const struct kv_step edits[] = { PLAIN(REVOKE_ROLE, .key = T("second"), .value = T("root")),
@@ -431,6 +458,7 @@ int main(void)
 		TEST(a_release_takes_nothing_else_from_another_principal),
 		TEST(results_have_no_digest),
 		TEST(a_token_can_be_revoked_but_not_the_last_of_an_admin),
+		TEST(an_admin_without_a_credential_replaces_no_other),
 		TEST(etcd_edits_reach_own_rights_only_from_their_level_on),
 	};
 

@@ -78,30 +78,15 @@ static void tell_principal(struct run *r, struct kv_principal p)
 	kv_principal_put(r->out, &p);
 }
 
-static bool is_last_admin(const struct principals *all, const struct principal *p)
+static bool is_last_admin(const struct run *r, const struct principal *p)
 {
-	return p != NULL && p->admin && principals_admins(all) == 1;
+	return p != NULL && p->admin && !users_have_usable_admin(r->kv->principals, p, r->kv->meta.level);
 }
 
 /* Setting the stored hash again ends no login. */
 static bool keeps_password(const struct run *r, const struct principal *p, struct bytes hash)
 {
 	return r->kv->meta.level >= FEATURE_LEVEL_RENEWALS && bytes_equal(p->is.password, hash);
-}
-
-/* One of etcd's users may come with its common name. */
-static bool has_credential(const struct kv_principal *p)
-{
-	return p->digest.size + p->password.size + p->certificate.size > 0 ||
-	       (p->traits & TRAIT_ETCD_USER) != 0;
-}
-
-static bool has_other_usable_admin(const struct principals *all, const struct principal *except)
-{
-	for (const struct principal *p = principals_first(all); p != NULL; p = p->by_name.next)
-		if (p != except && p->admin && has_credential(&p->is))
-			return true;
-	return false;
 }
 
 static enum err check_new_principal(
@@ -117,9 +102,9 @@ static enum err check_new_principal(
 	for (struct reader roles = reader_of(next->roles); roles.left > 0;)
 		if (!users_have_role(all, wire_get_bytes(&roles)))
 			return ERR_NO_ROLE;
-	if (!next->admin && !kv_roles_have(next->roles, bytes_text(KV_ROOT)) && is_last_admin(all, old))
+	if (!next->admin && !kv_roles_have(next->roles, bytes_text(KV_ROOT)) && is_last_admin(r, old))
 		return ERR_NO_ADMIN;
-	if (old != NULL && old->admin && !has_credential(next) && !has_other_usable_admin(all, old))
+	if (!users_can_sign_in(next) && is_last_admin(r, old))
 		return ERR_NO_ADMIN;
 	/* An operator who has lost the admin's token must get one even then. */
 	if (old == NULL && principals_count(all) >= KV_PRINCIPALS_MAX &&
@@ -181,7 +166,7 @@ enum err step_delete_principal(struct run *r, const struct kv_step *s, struct kv
 	(void)said;
 	if (p == NULL)
 		return ERR_NO_PRINCIPAL;
-	if (is_last_admin(r->kv->principals, p))
+	if (is_last_admin(r, p))
 		return ERR_NO_ADMIN;
 	run_delete(r, TABLE_ACCESS, s->key);
 	return r->error;
@@ -194,7 +179,7 @@ enum err step_set_access(struct run *r, const struct kv_step *s, struct kv_step_
 	(void)said;
 	if (on == (principals_enforced(r->kv->principals) != 0))
 		return ERR_OK;
-	if (on && principals_admins(r->kv->principals) == 0)
+	if (on && !users_have_usable_admin(r->kv->principals, NULL, r->kv->meta.level))
 		return ERR_NO_ADMIN;
 	buf_clear(&r->kv->scratch);
 	if (on)

@@ -9,6 +9,7 @@ struct user_edit {
 	const struct principals *all;
 	const struct kv_step *step;
 	uint64_t index;
+	unsigned level;
 	bool reaches_own_rights; /* the admin's flag and the own grants of a principal */
 	struct buf *rows;
 	struct buf list; /* new roles or grants */
@@ -62,6 +63,22 @@ static bool is_root_name(struct bytes name)
 bool users_have_role(const struct principals *all, struct bytes name)
 {
 	return is_root_name(name) || role_by_name(all, name) != NULL;
+}
+
+bool users_can_sign_in(const struct kv_principal *p)
+{
+	return p->digest.size + p->password.size + p->certificate.size > 0 ||
+	       (p->traits & TRAIT_ETCD_USER) != 0;
+}
+
+bool users_have_usable_admin(const struct principals *all, const struct principal *except, unsigned level)
+{
+	if (level < FEATURE_LEVEL_REVOCATIONS)
+		return principals_admins(all) > (except != NULL && except->admin ? 1 : 0);
+	for (const struct principal *p = principals_first(all); p != NULL; p = p->by_name.next)
+		if (p != except && p->admin && users_can_sign_in(&p->is))
+			return true;
+	return false;
 }
 
 bool users_grant_is_valid(const struct kv_grant *g)
@@ -170,7 +187,7 @@ static enum err add_user(struct user_edit *e)
 static bool must_stay_admin(const struct user_edit *e, const struct principal *p)
 {
 	return principals_enforced(e->all) != 0 && p->admin &&
-	       (is_root_name(p->is.name) || principals_admins(e->all) == 1);
+	       (is_root_name(p->is.name) || !users_have_usable_admin(e->all, p, e->level));
 }
 
 static enum err change_roles(struct user_edit *e, struct kv_principal next, struct bytes role, bool has)
@@ -183,10 +200,14 @@ static enum err change_roles(struct user_edit *e, struct kv_principal next, stru
 	return has && next.roles.size > KV_PRINCIPAL_ROLE_BYTES_MAX ? ERR_TOO_LARGE : ERR_OK;
 }
 
-static enum err change_password(struct user_edit *e, struct kv_principal next)
+static enum err change_password(struct user_edit *e, const struct principal *p)
 {
+	struct kv_principal next = p->is;
+
 	if ((next.traits & TRAIT_NO_PASSWORD) == 0)
 		next.password = e->step->value;
+	if (e->level >= FEATURE_LEVEL_REVOCATIONS && !users_can_sign_in(&next) && must_stay_admin(e, p))
+		return ERR_NO_ADMIN;
 	next.generation++;
 	next.written = e->index;
 	users_put_principal(e->rows, &next);
@@ -225,7 +246,7 @@ static enum err edit_user(struct user_edit *e)
 		return ERR_NO_PRINCIPAL;
 	switch (s->kind) {
 	case STEP_SET_PASSWORD:
-		return change_password(e, p->is);
+		return change_password(e, p);
 	case STEP_GRANT_ROLE:
 		if (!users_have_role(e->all, s->value))
 			return ERR_NO_ROLE;
@@ -335,7 +356,7 @@ static enum err switch_auth(struct user_edit *e, bool on)
 
 	if (on == (principals_enforced(e->all) != 0))
 		return ERR_OK;
-	if (on && (root == NULL || !root->admin))
+	if (on && (root == NULL || !root->admin || !users_have_usable_admin(e->all, NULL, e->level)))
 		return root == NULL ? ERR_NO_PRINCIPAL : ERR_NO_ADMIN;
 	users_put_number(e->rows, ACCESS_SWITCH_KEY, on ? e->index : 0);
 	return ERR_OK;
@@ -348,6 +369,7 @@ enum err users_edit(
 	struct user_edit edit = { .all = all,
 		.step = s,
 		.index = index,
+		.level = level,
 		.reaches_own_rights = level >= FEATURE_LEVEL_REVOCATIONS,
 		.rows = rows };
 	const size_t before = rows->size;
