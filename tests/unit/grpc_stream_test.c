@@ -106,6 +106,36 @@ static void a_stranger_gets_no_answer_to_renewals_of_no_lease(void **state)
 	assert_true(f->call.state == CALL_FINISHED && f->call.out.size == 0);
 }
 
+static void send_renewal(void)
+{
+	static const uint8_t of_lease_7[] = { 0, 0, 0, 0, 2, 8, 7 };
+
+	fake_call_ops(f)->input(&f->call, bytes_of(of_lease_7, sizeof(of_lease_7)), false);
+}
+
+/* The first renewal may be that of a public lease, so the judgement waits for it, but for no other. */
+static void a_lease_that_does_not_exist_makes_no_caller_known(void **state)
+{
+	struct buf result = { 0 };
+
+	(void)state;
+	open_stream(KEEP_ALIVE);
+	f->env.node.etcd_process = true;
+	f->env.node.level = FEATURE_LEVEL_RENEWALS;
+	send_renewal();
+	tick_after(2000);
+	assert_int_equal(f->count, 1);
+	kv_result_put(&result, &(struct kv_result){ .error = ERR_NO_LEASE, .revision = 4 });
+	fake_call_answer(f, 0, &(struct ipc_answer){ .result = buf_bytes(&result) });
+	buf_free(&result);
+	assert_true(f->call.state == CALL_OPEN && f->call.out.size > 0 && f->call.is_on_trial);
+	send_renewal();
+	tick_after(100);
+	assert_int_equal(f->count, 3);
+	fake_call_answer(f, 2, &invalid_token);
+	assert_int_equal(f->call.state, CALL_FINISHED);
+}
+
 static void a_backlogged_worker_takes_no_messages_from_a_stream_with_unread_output(void **state)
 {
 	(void)state;
@@ -216,6 +246,7 @@ int main(void)
 		    a_known_caller_is_judged_once_and_a_timeout_decides_nothing, close_stream),
 		cmocka_unit_test_teardown(streams_wait_their_turn_to_be_judged, close_stream),
 		cmocka_unit_test_teardown(a_stranger_gets_no_answer_to_renewals_of_no_lease, close_stream),
+		cmocka_unit_test_teardown(a_lease_that_does_not_exist_makes_no_caller_known, close_stream),
 		cmocka_unit_test_teardown(
 		    a_backlogged_worker_takes_no_messages_from_a_stream_with_unread_output, close_stream),
 		cmocka_unit_test_teardown(many_watches_of_health_probe_less_often, close_stream),

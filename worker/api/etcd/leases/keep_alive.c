@@ -22,6 +22,7 @@ struct keep_alive {
 	struct grpc_stream stream;
 	STAILQ_HEAD(, renewal) renewals;
 	size_t count;
+	bool has_answer;
 };
 
 static void put_renewals(struct call *c)
@@ -58,7 +59,10 @@ static enum login_rule login_rule_of_renewals(const struct call *c)
 static void ask_for_renewal(struct call *c, struct renewal *r)
 {
 	struct operation *op = c->env->operation;
+	struct keep_alive *k = c->data;
 
+	/* An election may delay the renewal of a public lease. If later ones counted, a stranger could stay for ever. */
+	k->stream.awaits_grace = grace_is_given(&c->env->node) && !k->has_answer;
 	operation_clear(op);
 	operation_of_step(op, REQUEST_READ,
 	    &(struct kv_step){ .kind = STEP_RENEW,
@@ -110,8 +114,11 @@ static void answer_keep_alive(struct call *c, const struct call_answer *given)
 	struct answer a = dialect_decode(given->kind, given->from, &why);
 	struct reader records = reader_of(unary_first_step(&a).records);
 	struct renewal *r = given->tag;
+	struct keep_alive *k = c->data;
 	struct kv_lease lease = { 0 };
 
+	k->has_answer = true;
+	k->stream.awaits_grace = false;
 	if (a.error == ERR_OK && r->id != 0 && !kv_lease_get(&records, &lease))
 		a.error = ERR_INTERNAL;
 	if (a.error == ERR_OK || a.error == ERR_NO_LEASE || (a.error == ERR_VERSION && r->id < 0)) {

@@ -72,7 +72,8 @@ static void judge_if_due(struct call *c)
 {
 	struct grpc_stream *s = c->data;
 
-	if (s->judged || c->env->judging >= JUDGING_MAX || !instant_passed(s->judge_at, c->env->now(c)))
+	if (s->judged || s->awaits_grace || c->env->judging >= JUDGING_MAX ||
+	    !instant_passed(s->judge_at, c->env->now(c)))
 		return;
 	s->judge_at = INSTANT_NEVER;
 	set_judging(c, true);
@@ -94,11 +95,21 @@ static void take_judgement(struct call *c, const struct call_answer *given)
 	buf_free(&why);
 }
 
+/* The error of the result counts too, because even a stranger is told that a lease does not exist. */
+static bool shows_known_caller(const struct call_answer *given)
+{
+	struct buf why = { 0 };
+	const enum err e = dialect_decode(given->kind, given->from, &why).error;
+
+	buf_free(&why);
+	return e == ERR_OK || e == ERR_FORBIDDEN;
+}
+
 void grpc_stream_answer(struct call *c, const struct call_answer *a)
 {
 	struct grpc_stream *s = c->data;
 
-	s->judged |= a->from->error == ERR_OK || a->from->error == ERR_FORBIDDEN;
+	s->judged = s->judged || shows_known_caller(a);
 	c->is_on_trial &= !s->judged;
 	/* A judgement would meet the same limit. */
 	if (a->from->error == ERR_LIMITED && !s->judging)

@@ -31,7 +31,9 @@ struct grpc_stream {
 	struct instant input_since;
 	struct instant judge_at; /* INSTANT_NEVER: it is being judged, or needs not be */
 	bool judging; /* it has a flight for that alone */
-	bool judged; /* its caller is known */
+	bool judged; /* its caller is known, or has renewed a public lease */
+	bool
+	    awaits_grace; /* the judgement waits for a flight that may need no credential; the method sets it */
 	bool whole; /* all of the request has come with its head */
 	bool half_closed; /* the client sends no more */
 };
