@@ -112,7 +112,7 @@ static void only_a_lease_from_before_the_switch_is_public(void **state)
 	assert_int_equal(read_step(STEP(RENEW, .lease = 1, .options = KV_IF_PUBLIC)), ERR_UNAUTHENTICATED);
 }
 
-static void a_second_switch_makes_no_lease_with_an_owner_public(void **state)
+static void a_second_switch_makes_public_only_what_was_granted_in_between(void **state)
 {
 	(void)state;
 	lead(1);
@@ -122,10 +122,13 @@ static void a_second_switch_makes_no_lease_with_an_owner_public(void **state)
 	become("own");
 	grant(2, 9000);
 	administer(STEP(SET_AUTH, .number = 0));
+	become("ann");
+	grant(3, 9000);
 	administer(STEP(SET_AUTH, .number = 1));
 	survey();
-	expect_renewal(1, ERR_OK);
+	expect_renewal(1, ERR_UNAUTHENTICATED);
 	expect_renewal(2, ERR_UNAUTHENTICATED);
+	expect_renewal(3, ERR_OK);
 }
 
 static void an_older_level_stores_no_flag(void **state)
@@ -137,9 +140,13 @@ static void an_older_level_stores_no_flag(void **state)
 	become("ann");
 	assert_int_equal(write_step(STEP(RENEW, .lease = 1, .options = KV_IF_PUBLIC)), ERR_BAD_REQUEST);
 	assert_int_equal(write_step(STEP(RENEW, .lease = 1)), ERR_OK);
+	grant(2, 9000);
 	drive_raise(&d, FEATURE_LEVEL_RENEWALS);
 	become(KV_ANONYMOUS);
 	assert_int_equal(write_step(STEP(RENEW, .lease = 1, .options = KV_IF_PUBLIC)), ERR_UNAUTHENTICATED);
+	administer(STEP(SET_AUTH, .number = 0));
+	administer(STEP(SET_AUTH, .number = 1));
+	assert_int_equal(write_step(STEP(RENEW, .lease = 2, .options = KV_IF_PUBLIC)), ERR_OK);
 }
 
 static void expect_attaching(uint64_t id, enum err verdict)
@@ -200,7 +207,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(only_a_lease_from_before_the_switch_is_public),
-		TEST(a_second_switch_makes_no_lease_with_an_owner_public),
+		TEST(a_second_switch_makes_public_only_what_was_granted_in_between),
 		TEST(an_older_level_stores_no_flag),
 		TEST(whoever_attaches_to_a_lease_without_an_owner_needs_its_keys),
 		TEST(the_stored_hash_ends_no_login),

@@ -99,7 +99,8 @@ enum lease_flag {
 	LEASE_ENDED = 1 << 2, /* but some of its keys or locks are left */
 	LEASE_UNCLEAN = 1 << 3, /* how it ended */
 	LEASE_SESSION = 1 << 4, /* until it ends, it has a ROW_SESSION */
-	LEASE_PUBLIC = 1 << 5, /* it was public when it was last written (leases.h) */
+	LEASE_PUBLIC = 1 << 5, /* it was public when it was last written (leases.c) */
+	LEASE_OF_USER = 1 << 6, /* one of etcd's users made it while access control was on */
 };
 void lease_record_put(struct buf *b, const struct lease_record *r);
 enum err lease_record_get(struct bytes from, struct lease_record *out);

@@ -43,8 +43,12 @@ void lease_require_to_attach(struct run *r, const struct kv_step *s)
 			      &r->permit, lease_count_ungranted(r, s->lease, ROW_ATTACHED, RIGHT_WRITE)));
 }
 
-bool lease_is_public(const struct principals *all, const struct lease_record *lease)
+/* A lease is *public* if it has no owner, and existed when access control was switched on or the state came from etcd, unless a
+ * user made it under access control. Its client may have no credential (docs/decisions/0083). */
+static bool lease_is_public(const struct principals *all, const struct lease_record *lease)
 {
+	if ((lease->flags & LEASE_OF_USER) != 0)
+		return false;
 	/* An import from etcd writes its leases and the switch at one index. */
 	return (lease->flags & LEASE_PUBLIC) != 0 ||
 	       (lease->owner == 0 && lease->written <= principals_enforced(all));
@@ -127,11 +131,13 @@ uint64_t lease_choose_id(struct run *r)
 
 void lease_create(struct run *r, uint64_t id, struct lease_record lease)
 {
+	const struct principals *all = r->kv->principals;
+	const bool is_user = principal_is_etcd_user(principal_by_number(all, r->caller.principal));
 	struct lease_record other;
 
-	lease.owner = principal_is_etcd_user(principal_by_number(r->kv->principals, r->caller.principal))
-			  ? 0
-			  : r->caller.principal;
+	lease.owner = is_user ? 0 : r->caller.principal;
+	if (is_user && principals_enforced(all) != 0 && r->kv->meta.level >= FEATURE_LEVEL_RENEWALS)
+		lease.flags |= LEASE_OF_USER;
 	if (lease_read(r, id, &other))
 		run_ok(r, ERR_LEASE_EXISTS);
 	else if (rows_count(r, lease_row(0)) >= KV_LEASES_MAX)

@@ -14,9 +14,6 @@ bool lease_require(struct run *r, uint64_t id, struct lease_record *out);
 /* The same for a step that attaches a key or a lock. That could keep another from revoking a lease without an owner, so
  * its caller must be allowed to write all keys that the lease has. */
 void lease_require_to_attach(struct run *r, const struct kv_step *s);
-/* A lease is *public* if it has no owner, and existed when access control was switched on or the state came from etcd. Its client
- * may have no credential (docs/decisions/0083). */
-bool lease_is_public(const struct principals *all, const struct lease_record *lease);
 /* May the caller take this RENEW or GET_LEASE, which permit_txn() has let pass? Errors: those of permit.h. */
 enum err lease_permit_step(const struct principals *all, const struct permit *p, const struct kv_step *s,
     const struct lease_record *lease);
