@@ -3,6 +3,9 @@
 import base64
 
 from etcd_members import call
+from nodes import wait_until
+
+ELECTION = ("no leader", "leader changed", "timed out")
 
 
 def b64(data):
@@ -13,13 +16,23 @@ def span(key, end=""):
     return {"key": b64(key), "range_end": b64(end)}
 
 
+def settled(ask):
+    """Returns the first answer that no election has spoilt."""
+
+    def attempt():
+        answer = ask()
+        return not any(text in str(answer) for text in ELECTION) and answer
+
+    return wait_until(attempt, "an answer")
+
+
 class User:
     """A call returns the answer, or the text of its error. Without a name it is nobody."""
 
     def __init__(self, node, name=None, password=None):
         self.node, self.headers = node, {}
         if name:
-            answer = self("auth/authenticate", name=name, password=password or f"{name}-pw")
+            answer = settled(lambda: self("auth/authenticate", name=name, password=password or f"{name}-pw"))
             assert not isinstance(answer, str), answer
             self.headers = {"Authorization": answer["token"]}
 
@@ -32,13 +45,19 @@ class User:
         assert answer and not isinstance(answer, str), (path, answer)
         return answer
 
+    def set_up(self, path, if_repeated=None, **body):
+        """Like must(), but through elections. A spoilt attempt may have been applied, and then the next gets the error `if_repeated`."""
+        answers = []
+        answer = settled(lambda: answers.append(self(path, **body)) or answers[-1])
+        assert not isinstance(answer, str) or (len(answers) > 1 and answer == if_repeated), (path, answers)
+
     def add(self, name, *grants):
         """Adds a user with a role of the same name. A grant is (type, key, end)."""
-        self.must("auth/user/add", name=name, password=f"{name}-pw")
-        self.must("auth/role/add", name=name)
-        self.must("auth/user/grant", user=name, role=name)
+        self.set_up("auth/user/add", "user name already exists", name=name, password=f"{name}-pw")
+        self.set_up("auth/role/add", "role name already exists", name=name)
+        self.set_up("auth/user/grant", user=name, role=name)
         for kind, *keys in grants:
-            self.must("auth/role/grant", name=name, perm={"permType": kind, **span(*keys)})
+            self.set_up("auth/role/grant", name=name, perm={"permType": kind, **span(*keys)})
 
     def rights(self):
         users, roles = (self.must(f"auth/{what}/list").get(what + "s", []) for what in ("user", "role"))
@@ -51,5 +70,5 @@ def enable_auth(node):
     nobody = User(node)
     nobody.add("root")
     nobody.add("app", ("READWRITE", "a/", "a0"), ("WRITE", "w"), ("READ", "r", "t"))
-    nobody.must("auth/enable")
+    nobody.set_up("auth/enable", "user name is empty")
     return User(node, "root")

@@ -12,19 +12,13 @@ import requests
 from etcd3 import etcdrpc
 
 from etcd_streams_test import Watches, connect
-from etcd_users import User, b64, enable_auth
+from etcd_users import User, b64, enable_auth, settled
 from launched import launch_cluster
 from nodes import PATIENCE, bearer, wait_until
 
 DENIED, INVALID, NOBODY = "permission denied", "invalid auth token", "user name is empty"
 SHORT, LONG = 500, 900  # ids, and times to live. The first renewal of a long lease goes through the log.
 HASH = b64("$2b$04$" + "." * 53)
-
-
-def settled(call):
-    """Returns the first answer that no election has spoilt."""
-    passing = ("no leader", "leader changed", "timed out")
-    return wait_until(lambda: not any(text in str(answer := call()) for text in passing) and answer, "an answer")
 
 
 def answer_of(user, path, **body):
@@ -94,7 +88,6 @@ def test_the_same_password_ends_no_login(nodes, on):
 
 def test_every_member_renews_for_a_login_with_an_old_password(nodes):
     cluster = launch_cluster(nodes, 3, "--bcrypt-cost=4")
-    answer_of(User(cluster[0]), "kv/range", key=b64("any"))
     root, app = enable_auth(cluster[0]), User(cluster[0], "app")
     grant_both(app)
     answer_of(root, "auth/user/changepw", name="app", hashedPassword=HASH)

@@ -57,7 +57,7 @@ def test_the_hash_tells_no_value_to_who_may_not_read_all_keys(nodes):
 
     callers = {name: [User(node, name) for node in members] for name in ("root", "dump", "app")}
     before = wait_until(settled_hashes)
-    root.must("kv/put", key=b64("bank/pin"), value=b64("4711"))
+    root.set_up("kv/put", key=b64("bank/pin"), value=b64("4711"))
     after = wait_until(settled_hashes)
     assert before["root"] == before["dump"] != before["app"] and all(len(hashes) == 1 for hashes in after.values())
     moved = {name: (int(*after[name], 16) - int(*before[name], 16)) % 2**128 for name in callers}
