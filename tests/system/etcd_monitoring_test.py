@@ -38,11 +38,14 @@ def test_etcds_rules_fire_on_their_faults_and_not_before(nodes, tmp_path):
     def have_fired():
         return {series["alertname"] for series in prometheus.query("last_over_time(ALERTS[1h])")}
 
-    client("Put", key=b"large", value=bytes(900000))
+    def put_large(size):
+        wait_until(lambda: not isinstance(client("Put", key=b"large", value=bytes(size)), tuple), "a put")
+
+    put_large(900000)
     wait_until(lambda: client("Put", key=b"k") and prometheus.query("sum(count_over_time(up[1h]) > bool 2) == 3"), "some scrapes")
     assert not [prefix + name for prefix, names in OF_DASHBOARDS.items() for name in names.split() if not prometheus.query(prefix + name)]
     assert not have_fired()
-    client("Put", key=b"large", value=bytes(960000))
+    put_large(960000)
     assert wait_until(have_fired, "the quota's alert") == {"QuotaNearlyFull"}
     illness.write_text("slow 600")
     assert wait_until(lambda: client("Put", key=b"k") and have_fired() - {"QuotaNearlyFull"}, "the disk's alert") == {"SlowSyncs"}
