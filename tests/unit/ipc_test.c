@@ -120,7 +120,7 @@ static void send_config(struct end *e, uint64_t generation, size_t size)
 
 	memset(options, (int)generation, size);
 	ipc_send_config(e->ipc, &(struct ipc_config){ generation, IPC_HTTP, 7, UINT64_MAX, 3,
-				    bytes_of(options, size), { 0 }, 0, 0, 0 });
+				    bytes_of(options, size), { 0 }, 0, 0, 0, 0 });
 	free(options);
 }
 
