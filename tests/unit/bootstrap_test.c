@@ -151,6 +151,19 @@ static void a_pledge_binds_for_a_while_after_its_receiver_has_gone(void **state)
 	alone_free(a);
 }
 
+static void a_node_that_cannot_call_gets_no_pledge(void **state)
+{
+	struct alone *a = start_initial("231", false);
+
+	(void)state;
+	greet_as(a, 2, "n2", "n2:1", CLUSTER_ID);
+	replica_on_lost(a->replica, 2, a->now);
+	greet_as(a, 3, "n3", "n3:1", CLUSTER_ID);
+	alone_pass(a, 2000);
+	assert_true(alone_sent(a, PEER_PLEDGE) > 0 && a->frames[0].to == 3);
+	alone_free(a);
+}
+
 static void nothing_is_founded_beside_a_cluster_or_with_another_token(void **state)
 {
 	struct alone *a = start_initial("123", false);
@@ -285,6 +298,7 @@ int main(void)
 		cmocka_unit_test(a_majority_founds_after_it_has_waited_for_the_rest),
 		cmocka_unit_test(a_member_that_names_its_second_url_is_dialed_once),
 		cmocka_unit_test(a_pledge_binds_for_a_while_after_its_receiver_has_gone),
+		cmocka_unit_test(a_node_that_cannot_call_gets_no_pledge),
 		cmocka_unit_test(nothing_is_founded_beside_a_cluster_or_with_another_token),
 		cmocka_unit_test(a_node_that_is_to_join_founds_nothing),
 		cmocka_unit_test(a_reserved_voter_has_no_vote_and_a_repetition_adds_no_second),

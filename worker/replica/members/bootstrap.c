@@ -142,12 +142,13 @@ static const struct node *find_cofounder(const struct replica *r, const struct r
 												      : NULL;
 }
 
+/* A node that cannot call this one would hear pledges, but could tell nobody of its cluster. */
 static uint64_t choose_founder(const struct replica *r)
 {
 	const struct node *n;
 
 	for (const struct raft_member *m = r->bootstrap->members; !is_own_place(r, m); m++)
-		if ((n = find_cofounder(r, m)) != NULL)
+		if ((n = find_cofounder(r, m)) != NULL && n->connected)
 			return n->incarnation;
 	return r->identity.incarnation;
 }
