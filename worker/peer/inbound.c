@@ -80,6 +80,12 @@ static void pass_to_outbound(struct inbound *g, const struct peer_hello *hello, 
 		channel_fail(g->channel, "no reverse connection is needed");
 		return;
 	}
+	if (g->peer->options.bars_certificates && channel_is_protected(g->channel)) {
+		log_debug(
+		    "no reverse connection is taken from node %s: its certificate may be barred", g->name);
+		channel_fail(g->channel, "refused");
+		return;
+	}
 	reply->dialed = bytes_text(l->address);
 	channel_greet(g->channel, reply);
 	outbound_take_reverse(l, g->channel, hello, g->outdated);

@@ -82,7 +82,7 @@ struct peer_options {
 	uint64_t seed; /* for the random part of the pauses */
 	bool is_plain; /* the first listener is a plain one */
 	bool reverses; /* dial and take reverse connections */
-	/* Dial none with TLS. The far end may be unable to dial because this node has barred the certificate that it shows then. */
+	/* Dial and take none with TLS. A call may have failed because this node has barred one of the far end's two certificates. */
 	bool bars_certificates;
 	const char
 	    *rejection_note; /* follows the log line about a caller that has failed over TLS; may be NULL */
