@@ -3,6 +3,8 @@
 
 #include <sys/stat.h>
 
+#include "common/buf.h"
+#include "common/os/lane.h"
 #include "common/os/loop.h"
 
 /* Notices within a second that a file of revocation lists has changed. It lasts as long as the process. */
@@ -13,6 +15,10 @@ struct crl_watch {
 	struct stat seen;
 	void (*changed)(void *arg);
 	void *arg;
+	/* A list may be large, so a lane reads it. The timer rests meanwhile. */
+	struct lane *lane;
+	struct job reading;
+	struct buf problem;
 };
 
 /* Does nothing if the path is empty. `changed` is not called for a file that cannot be used, because every handshake fails then.
