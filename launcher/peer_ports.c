@@ -15,17 +15,6 @@ static int rank_peer_listener(const struct endpoint *e, const struct endpoint *d
 	       2 * !addr_is_loopback(&e->addr) + (strcmp(e->addr.port, dialed->addr.port) == 0);
 }
 
-/* To Go, 0.0.0.0 includes the addresses of IPv6, and other members may dial one of those. */
-static void widen_wildcard(struct endpoint *e)
-{
-	const size_t size = strlen(e->addr.host);
-
-	if (strcmp(e->addr.host, "0.0.0.0") != 0)
-		return;
-	e->bare = bytes_of(e->bare.data + size, e->bare.size - size);
-	e->addr.host[0] = '\0';
-}
-
 static bool overlaps_earlier(const struct url_list *urls, size_t n)
 {
 	for (size_t i = 0; i < n; i++)
@@ -34,12 +23,13 @@ static bool overlaps_earlier(const struct url_list *urls, size_t n)
 	return false;
 }
 
-static void add_peer_listeners(struct url_list urls, const struct endpoint *dialed, struct arguments *out)
+static void add_peer_listeners(
+    const struct settings *s, struct url_list urls, const struct endpoint *dialed, struct arguments *out)
 {
 	struct buf first = { 0 }, more = { 0 };
 
 	for (size_t i = 0; i < urls.count; i++) {
-		widen_wildcard(&urls.list[i].endpoint);
+		urls_widen_wildcard(s, &urls.list[i].endpoint);
 		if (rank_peer_listener(&urls.list[i].endpoint, dialed) >
 		    rank_peer_listener(&urls.list[0].endpoint, dialed)) {
 			const struct listed_url better = urls.list[i];
@@ -178,7 +168,7 @@ static void translate_peer_port(
 	const bool has_files =
 	    s->values[FLAG_PEER_CERT_FILE] != NULL || s->values[FLAG_PEER_KEY_FILE] != NULL;
 
-	add_peer_listeners(urls, dialed, out);
+	add_peer_listeners(s, urls, dialed, out);
 	arguments_add(out, "--peer-advertise=%.*s", (int)dialed->bare.size, (const char *)dialed->bare.data);
 	if (!urls.has_tls)
 		warn_of_plain_peer_port(s, advertised);

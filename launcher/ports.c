@@ -20,19 +20,21 @@ static bool has_listener(const struct buf *list, struct bytes wanted)
 }
 
 /* As in etcd, a URL may be repeated. */
-static void put_listeners(struct buf *list, const struct url_list *urls)
+static void put_listeners(const struct settings *s, struct buf *list, const struct url_list *urls)
 {
 	struct buf one = { 0 };
 
 	for (size_t i = 0; i < urls->count; i++) {
-		const struct endpoint *e = &urls->list[i].endpoint;
+		struct endpoint e = urls->list[i].endpoint;
 
 		buf_clear(&one);
-		if (e->kind == ENDPOINT_UNIX)
-			buf_append_text(&one, e->has_tls ? "unixs:" : "unix:");
-		else if (e->has_tls)
+		if (e.kind == ENDPOINT_UNIX)
+			buf_append_text(&one, e.has_tls ? "unixs:" : "unix:");
+		else if (e.has_tls)
 			buf_append_text(&one, "tls://");
-		urls_put_address(&one, e);
+		if (!urls_listen_on_ipv6(s, FLAG_LISTEN_PEER_URLS, e.addr.port))
+			urls_widen_wildcard(s, &e);
+		urls_put_address(&one, &e);
 		if (!has_listener(list, buf_bytes(&one)))
 			buf_printf(list, "%s%s", list->size > 0 ? "," : "", buf_text(&one));
 	}
@@ -171,7 +173,7 @@ static bool add_listeners(
 	for (; *flags != FLAG_COUNT; flags++) {
 		const struct url_list urls = urls_parse(s, *flags);
 
-		put_listeners(&list, &urls);
+		put_listeners(s, &list, &urls);
 		has_tls |= urls.has_tls;
 		for (size_t i = 0; i < urls.count; i++)
 			if (!urls.list[i].endpoint.has_tls && *flags != FLAG_LISTEN_METRICS_URLS &&

@@ -120,8 +120,34 @@ static unsigned reserve_port(const char *host)
 	return ntohs(((const struct sockaddr_in *)&a.storage)->sin_port);
 }
 
-/* Go takes localhost for 127.0.0.1, where getaddrinfo(3) may prefer ::1. Each of its wildcards means all families that the
- * machine has. */
+bool urls_listen_on_ipv6(const struct settings *s, enum flag_id id, const char *port)
+{
+	const struct url_list urls = urls_parse(s, id);
+
+	for (const struct listed_url *url = urls.list; url < urls.list + urls.count; url++) {
+		const struct addr *a = &url->endpoint.addr;
+
+		if (strchr(a->host, ':') != NULL && strcmp(a->host, "::") != 0 &&
+		    strcmp(a->port, port) == 0 && !urls_has_port_0(&url->endpoint))
+			return true;
+	}
+	return false;
+}
+
+void urls_widen_wildcard(const struct settings *s, struct endpoint *e)
+{
+	const size_t size = strlen(e->addr.host);
+
+	if (strcmp(e->addr.host, "0.0.0.0") != 0 ||
+	    urls_listen_on_ipv6(s, FLAG_LISTEN_CLIENT_URLS, e->addr.port) ||
+	    urls_listen_on_ipv6(s, FLAG_LISTEN_CLIENT_HTTP_URLS, e->addr.port) ||
+	    urls_listen_on_ipv6(s, FLAG_LISTEN_METRICS_URLS, e->addr.port))
+		return;
+	e->bare = bytes_of(e->bare.data + size, e->bare.size - size);
+	e->addr.host[0] = '\0';
+}
+
+/* Go takes localhost for 127.0.0.1, where getaddrinfo(3) may prefer ::1. */
 void urls_put_address(struct buf *out, const struct endpoint *e)
 {
 	const char *host = e->addr.host;
@@ -133,7 +159,7 @@ void urls_put_address(struct buf *out, const struct endpoint *e)
 	}
 	if (strcmp(host, "localhost") == 0)
 		host = "127.0.0.1";
-	else if (strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0)
+	else if (strcmp(host, "::") == 0)
 		host = "";
 	buf_printf(out, strchr(host, ':') != NULL ? "[%s]:" : "%s:", host);
 	if (urls_has_port_0(e))
