@@ -223,7 +223,8 @@ __attribute__((noreturn)) static void refuse_unknown(const struct scan *s)
 {
 	char *nearest = names_nearest(s->name);
 
-	refuse(EX_USAGE, "there is no flag %s; the nearest is --%s (--help lists all)", s->flag, nearest);
+	refuse(EX_USAGE, "there is no flag %s; the nearest is --%s%s (--help lists all)", s->flag,
+	    etcd_words_apply() ? "holdfast-" : "", nearest);
 }
 
 /* A first argument like "status" is meant as a command. It must not create a directory and start a node there. */

@@ -123,12 +123,12 @@ static size_t find_replacement(struct rewording *r, const char *text)
 }
 
 /* A refusal names where an option was set, and then the option. Both may be one flag now. */
-static bool ends_with_label(const char *text, size_t size, const char *label)
+static bool ends_with_label(const char *text, size_t size, const char *label, const char *end)
 {
 	const size_t wanted = strlen(label) + 2;
 
 	return size >= wanted && strncmp(text + size - wanted, label, wanted - 2) == 0 &&
-	       strncmp(text + size - 2, ": ", 2) == 0;
+	       strncmp(text + size - 2, end, 2) == 0;
 }
 
 void etcd_words_rewrite(char *text, size_t room)
@@ -142,8 +142,10 @@ void etcd_words_rewrite(char *text, size_t room)
 
 		if (used == 0)
 			out[size++] = *at;
-		else if (at[used] == ':' && ends_with_label(out, size, r.theirs))
+		else if (at[used] == ':' && ends_with_label(out, size, r.theirs, ": "))
 			size -= 2;
+		else if (strncmp(at + used, " = ", 3) == 0 && ends_with_label(out, size, r.theirs, " ("))
+			at += 3;
 		else
 			size += (size_t)snprintf(out + size, FLAG_BYTES_MAX, "%s", r.theirs);
 		at += used > 0 ? used : 1;

@@ -64,6 +64,10 @@ def test_a_wrong_value_is_refused_in_the_name_of_its_flag(tmp_path, value):
     ("--listen-client-urls=https://127.0.0.1:1 --cert-file=no/such --key-file=no/such", '"--cert-file: cannot read no/such'),
     ("--heartbeat-interval=900", '"--election-timeout: it must be at least three times --heartbeat-interval'),
     ("--holdfast-http-wrokers=1", "no flag --holdfast-http-wrokers=1; the nearest is --holdfast-http-workers"),
+    ("--holdfast-bogus=1", "the nearest is --holdfast-port"),
+    ("--listen-client-urls=http://127.0.0.1:1 --listen-metrics-urls=http://127.0.0.1:1",
+     '"--listen-client-urls (127.0.0.1:1) and --listen-metrics-urls (127.0.0.1:1) are the same port'),
+    ("--peer-cert-file=no/such --peer-key-file=no/such", '"--peer-cert-file: cannot read no/such'),
     ("--holdfast-limits-memory=1", '"--holdfast-limits-memory: it must be'),
 ])
 def test_a_start_that_fails_names_flags(nodes, flags, advice):
