@@ -529,6 +529,11 @@ const char *conf_exposure(const struct conf *c)
 		return "the peer port is not protected: it encrypts, but whoever reaches it can read and "
 		       "change all data; "
 		       "give all members certificates of an authority, and name that in [peer] tls_ca";
+	if (is_file_set(&c->peer_tls_certificate) && !is_file_set(&c->peer_tls_ca) &&
+	    c->peer_tls_allowed_cn[0] == '\0' && c->peer_tls_allowed_hostname[0] == '\0')
+		return "the peer port is not protected: it takes certificates of any authority that the "
+		       "system trusts; "
+		       "name the members' own authority in [peer] tls_ca";
 	if (conf_has_peer_tls(c))
 		return NULL;
 	return "the peer port is not protected: whoever reaches it can read and change all data, and remove "

@@ -156,6 +156,21 @@ def test_a_good_certificate_for_servers_does_not_make_up_for_the_one_for_calls(n
     assert "header" not in call(c, "kv/put", headers={"Grpc-Timeout": "2S"}, key="YQ==") and connections(c) <= 2
 
 
+@KINDS
+def test_a_good_certificate_for_calls_does_not_make_up_for_the_one_for_servers(nodes, kind):
+    policy = Policy(nodes, kind)
+    good = path_of(policy.insider)
+    a, b, c = members = [wire(nodes.node(name), HTTPS, None, *policy.insider) for name in "abc"]
+    c.more = [*policy.outsider, f"--peer-client-cert-file={good}", f"--peer-client-key-file={good}"]
+    for node in members:
+        launch(node, *wired_flags(node), listing(members), "--log-level=debug")
+    writes([a, b])
+    for node in a, b:
+        node.wait_log("no reverse connection is taken")
+    wait_until(lambda: "code" in call(c, "kv/range", headers=BRIEFLY, key="YQ=="), "the client port of c")
+    assert "header" not in call(c, "kv/put", headers=BRIEFLY, key="YQ==")
+
+
 def test_a_changed_revocation_list_counts_for_open_connections(nodes):
     authority = Authority(nodes)
     crl = "--peer-crl-file=" + revoke(authority)
@@ -169,6 +184,21 @@ def test_a_changed_revocation_list_counts_for_open_connections(nodes):
     assert not is_answered(a.urls[0], path_of(b.more))
     revoke(authority)
     writes([c])
+
+
+def bytes_read(task):
+    return int(pathlib.Path(f"/proc/{task}/io").read_text().split()[1])
+
+
+def test_the_loop_of_consensus_does_not_read_a_revocation_list(nodes):
+    authority, size = Authority(nodes), 4 << 20
+    crl = revoke(authority)
+    (node,) = found(launch, [wire(nodes.node(), HTTPS, None, *peer_tls(authority, HOST), f"--peer-crl-file={crl}")])
+    pid = node.workers()["consensus"]
+    before = bytes_read(f"{pid}/task/{pid}")
+    write_private(crl, "a comment of 16\n" * (size // 16) + pathlib.Path(crl).read_text())
+    node.wait_log("has changed, so all connections")
+    assert bytes_read(f"{pid}/task/{pid}") - before < size <= bytes_read(pid)
 
 
 def test_certificates_for_servers_and_for_clients_pass_the_check_and_swap(nodes):
@@ -223,7 +253,8 @@ def test_without_an_authority_the_systems_count(nodes, monkeypatch, flags, is_op
         launch(node, *wired_flags(node), listing(members))
     a.wait_log(f"cannot reach .*{REFUSES}")
     assert [is_answered(a.urls[0], shown) for shown in (path_of(own), path_of(foreign), None)] == [True, is_open, is_open]
-    assert (UNPROTECTED in a.log()) == is_open
+    assert (UNPROTECTED in a.log()) == ("allowed" not in str(flags))
+    assert ("any authority that the system trusts" in a.log()) == (flags == ["--peer-client-cert-auth"])
 
 
 @pytest.mark.parametrize("flags, cause", [
