@@ -108,7 +108,8 @@ static enum err check_replacements(const struct conf *c, const struct conf *runn
 		const struct conf_file *f = certificate_file(c, o), *old = certificate_file(running, o);
 		const struct tls_validity v = tls_validity(f);
 
-		if (o->own && !self_signed_has(c, f) && v.until != 0 && (now < v.from || now > v.until) &&
+		if (o->own && !(self_signed_has(c, f) && tls_is_self_made(f)) && v.until != 0 &&
+		    (now < v.from || now > v.until) &&
 		    !bytes_equal(buf_bytes(&f->content), buf_bytes(&old->content)))
 			return conf_refuse(c, why, o->section, o->name,
 			    "%s is not valid now, only from %s to %s", f->path, date_text(v.from, from),

@@ -37,50 +37,69 @@ static enum err save_in_parent(const char *path, const struct buf *content)
 	return e;
 }
 
-/* The certificate is removed first and written last, so a crash never leaves it beside another key. */
-static enum err save_pair(const struct conf_file *certificate, const struct conf_file *key)
+struct signed_port {
+	const char *section, *listen, *advertise;
+	struct conf_file *certificate, *key;
+};
+
+/* Before a new key the certificate is removed, so a crash never leaves it beside another key. */
+static enum err save_pair(const struct signed_port *p, bool is_key_new)
 {
+	enum err e = ERR_OK;
+
+	if (is_key_new) {
+		unlink(p->certificate->path);
+		e = save_in_parent(p->key->path, &p->key->content);
+	}
+	if (e == ERR_OK && (e = save_in_parent(p->certificate->path, &p->certificate->content)) == ERR_OK)
+		log_info("made the self-signed certificate %s", p->certificate->path);
+	return e;
+}
+
+static enum err renew_pair(struct conf *c, const struct signed_port *p, bool saves, struct buf *why)
+{
+	const bool is_key_new = p->key->content.size == 0;
+	char *endpoints = xasprintf("%s,%s", p->listen, p->advertise);
+	bool is_made;
 	enum err e;
 
-	unlink(certificate->path);
-	if ((e = save_in_parent(key->path, &key->content)) != ERR_OK ||
-	    (e = save_in_parent(certificate->path, &certificate->content)) != ERR_OK)
-		return e;
-	log_info("made the self-signed certificate %s", certificate->path);
+	if (is_key_new)
+		tls_make_key(&p->key->content);
+	is_made = tls_make_self_signed(endpoints, (unsigned)c->etcd_self_signed_years * YEAR_DAYS,
+	    buf_bytes(&p->key->content), &p->certificate->content);
+	free(endpoints);
+	if (!is_made)
+		return conf_refuse(c, why, p->section, "tls_self_signed",
+		    "%s has no private key that can sign without a passphrase", p->key->path);
+	if (saves && (e = save_pair(p, is_key_new)) != ERR_OK)
+		return conf_refuse(c, why, p->section, "tls_self_signed", "cannot write %s and its key: %s",
+		    p->certificate->path, err_text(e));
 	return ERR_OK;
 }
 
-static bool is_pair_due(const struct conf_file *certificate, const struct conf_file *key)
+static enum err complete_pair(struct conf *c, const struct signed_port *p, bool saves, struct buf *why)
 {
-	const time_t until = tls_validity(certificate).until;
+	const bool has_key = p->key->content.size > 0;
 
-	return certificate->content.size == 0 || key->content.size == 0 || (until != 0 && until < time(NULL));
+	if (!self_signed_has(c, p->certificate))
+		return ERR_OK;
+	if (p->certificate->content.size > 0 && !tls_is_self_made(p->certificate))
+		return has_key
+			   ? ERR_OK
+			   : conf_refuse(c, why, p->section, "tls_self_signed",
+				 "%s is missing, and %s is not a certificate that this option may replace",
+				 p->key->path, p->certificate->path);
+	return has_key && tls_validity(p->certificate).until >= time(NULL) ? ERR_OK
+									   : renew_pair(c, p, saves, why);
 }
 
 enum err self_signed_complete(struct conf *c, bool saves, struct buf *why)
 {
-	const struct {
-		const char *section, *listen, *advertise;
-		struct conf_file *certificate, *key;
-	} ports[] = {
-		{ "http", c->http_listen, c->http_advertise, &c->http_tls_certificate, &c->http_tls_key },
-		{ "peer", c->peer_listen, c->peer_advertise, &c->peer_tls_certificate, &c->peer_tls_key },
-	};
+	const struct signed_port http = { "http", c->http_listen, c->http_advertise, &c->http_tls_certificate,
+		&c->http_tls_key };
+	const struct signed_port peer = { "peer", c->peer_listen, c->peer_advertise, &c->peer_tls_certificate,
+		&c->peer_tls_key };
+	const enum err e = complete_pair(c, &http, saves, why);
 
-	for (size_t i = 0; i < sizeof(ports) / sizeof(ports[0]); i++) {
-		struct conf_file *certificate = ports[i].certificate, *key = ports[i].key;
-		char *endpoints;
-		enum err e;
-
-		if (!self_signed_has(c, certificate) || !is_pair_due(certificate, key))
-			continue;
-		endpoints = xasprintf("%s,%s", ports[i].listen, ports[i].advertise);
-		tls_make_self_signed(endpoints, (unsigned)c->etcd_self_signed_years * YEAR_DAYS,
-		    &certificate->content, &key->content);
-		free(endpoints);
-		if (saves && (e = save_pair(certificate, key)) != ERR_OK)
-			return conf_refuse(c, why, ports[i].section, "tls_self_signed",
-			    "cannot write %s and its key: %s", certificate->path, err_text(e));
-	}
-	return ERR_OK;
+	return e != ERR_OK ? e : complete_pair(c, &peer, saves, why);
 }

@@ -1,4 +1,6 @@
+#define _GNU_SOURCE /* memmem */
 #include <arpa/inet.h>
+#include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <string.h>
 
@@ -8,6 +10,7 @@
 /* Makes the certificate of a port that was given none. */
 
 #define SERIAL_BITS 127
+#define KEY_LABEL "PRIVATE KEY-----"
 
 static void add_extension(X509 *x, int nid, const char *value)
 {
@@ -46,34 +49,85 @@ static void move_pem_text(BIO *from, struct buf *to)
 	tls_must(BIO_reset(from));
 }
 
-void tls_make_self_signed(const char *endpoints, unsigned days, struct buf *certificate, struct buf *key)
+/* The subject and the issuer, as in etcd. */
+static X509_NAME *new_self_signed_name(void)
+{
+	X509_NAME *name = X509_NAME_new();
+
+	tls_must(name != NULL &&
+		 X509_NAME_add_entry_by_txt(name, "O", MBSTRING_ASC, (const uint8_t *)"etcd", -1, -1, 0));
+	return name;
+}
+
+bool tls_is_self_made(const struct conf_file *f)
+{
+	BIO *in =
+	    BIO_new_mem_buf(f->content.size > 0 ? (const void *)f->content.data : "", (int)f->content.size);
+	char no_passphrase[] = "";
+	X509 *x = PEM_read_bio_X509(in, NULL, NULL, no_passphrase);
+	X509_NAME *name = new_self_signed_name();
+	const bool is_made = x != NULL && X509_NAME_cmp(X509_get_subject_name(x), name) == 0 &&
+			     X509_NAME_cmp(X509_get_issuer_name(x), name) == 0 &&
+			     memmem(f->content.data, f->content.size, KEY_LABEL, strlen(KEY_LABEL)) == NULL;
+
+	X509_NAME_free(name);
+	X509_free(x);
+	BIO_free(in);
+	ERR_clear_error();
+	return is_made;
+}
+
+void tls_make_key(struct buf *key)
 {
 	EVP_PKEY *pair = EVP_EC_gen("P-256");
 	BIO *out = BIO_new(BIO_s_secmem());
+
+	tls_must(
+	    pair != NULL && out != NULL && PEM_write_bio_PrivateKey(out, pair, NULL, NULL, 0, NULL, NULL));
+	move_pem_text(out, key);
+	BIO_free(out);
+	EVP_PKEY_free(pair);
+}
+
+static X509 *new_unsigned_certificate(const char *endpoints, unsigned days)
+{
+	X509_NAME *name = new_self_signed_name();
 	BIGNUM *serial = BN_new();
 	X509 *x = X509_new();
 
-	tls_must(pair != NULL && out != NULL && serial != NULL && x != NULL);
+	tls_must(serial != NULL && x != NULL);
 	tls_must(X509_set_version(x, X509_VERSION_3));
 	tls_must(BN_rand(serial, SERIAL_BITS, BN_RAND_TOP_ONE, BN_RAND_BOTTOM_ANY));
 	tls_must(BN_to_ASN1_INTEGER(serial, X509_get_serialNumber(x)) != NULL);
-	tls_must(X509_NAME_add_entry_by_txt(
-	    X509_get_subject_name(x), "O", MBSTRING_ASC, (const uint8_t *)"etcd", -1, -1, 0));
-	tls_must(X509_set_issuer_name(x, X509_get_subject_name(x)));
+	tls_must(X509_set_subject_name(x, name) && X509_set_issuer_name(x, name));
 	tls_must(X509_gmtime_adj(X509_getm_notBefore(x), 0) != NULL);
 	tls_must(X509_time_adj_ex(X509_getm_notAfter(x), (int)days, 0, NULL) != NULL);
-	tls_must(X509_set_pubkey(x, pair));
 	add_extension(x, NID_basic_constraints, "critical,CA:FALSE");
 	add_extension(x, NID_key_usage, "critical,digitalSignature");
 	add_extension(x, NID_ext_key_usage, "serverAuth,clientAuth");
 	add_listed_hosts(x, endpoints);
-	tls_must(X509_sign(x, pair, EVP_sha256()) > 0);
-	tls_must(PEM_write_bio_X509(out, x));
-	move_pem_text(out, certificate);
-	tls_must(PEM_write_bio_PrivateKey(out, pair, NULL, NULL, 0, NULL, NULL));
-	move_pem_text(out, key);
-	X509_free(x);
 	BN_free(serial);
-	BIO_free(out);
+	X509_NAME_free(name);
+	return x;
+}
+
+bool tls_make_self_signed(const char *endpoints, unsigned days, struct bytes key, struct buf *certificate)
+{
+	BIO *in = BIO_new_mem_buf(key.data, (int)key.size), *out = BIO_new(BIO_s_mem());
+	char no_passphrase[] = "";
+	EVP_PKEY *pair = PEM_read_bio_PrivateKey(in, NULL, NULL, no_passphrase);
+	X509 *x = new_unsigned_certificate(endpoints, days);
+	/* Without a digest, OpenSSL chooses one that fits the key. */
+	const bool is_signed = pair != NULL && X509_set_pubkey(x, pair) && X509_sign(x, pair, NULL) > 0;
+
+	if (is_signed) {
+		tls_must(PEM_write_bio_X509(out, x));
+		move_pem_text(out, certificate);
+	}
+	X509_free(x);
 	EVP_PKEY_free(pair);
+	BIO_free(in);
+	BIO_free(out);
+	ERR_clear_error();
+	return is_signed;
 }

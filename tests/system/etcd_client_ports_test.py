@@ -14,6 +14,7 @@ import pytest
 import yaml
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
 
 from credentials import PEM, Authority, subject, write_private
 from ctl import Ctl
@@ -29,6 +30,7 @@ GRPC = ["-H", "content-type: application/grpc", "--data-binary", "@-"]
 RANGE = b"\0\0\0\0\3\x0a\1a"
 GATEWAY, NATIVE = "/v3/kv/range", ["/v1/kv?prefix=a", "/ui/"]
 PROBES = ["/health", "/livez", "/metrics"]
+OF_ETCD = x509.Name([x509.NameAttribute(x509.NameOID.ORGANIZATION_NAME, "etcd")])
 
 
 def address():
@@ -45,6 +47,8 @@ def start(node, program, form="flag", prefix=(), **given):
     """Starts a member in the test's directory, and waits until it serves. The flags have _ for -."""
     flags = dict(flag[2:].split("=", 1) for flag in (*flags_of(node), initial_cluster([node]))) | {"election-timeout": 500}
     flags |= {name.replace("_", "-"): value for name, value in given.items()}
+    if program == REAL_ETCD:
+        flags["logger"] = "zap"
     words, variables = [f"--{name}={value}" for name, value in flags.items()], {}
     if form == "variable":
         words, variables = [], {"ETCD_" + name.upper().replace("-", "_"): str(value) for name, value in flags.items()}
@@ -257,6 +261,12 @@ def test_the_newest_version_of_tls_holds_on_every_port(nodes, program, form):
     assert ports.statuses(context_of()) == {200} and ports.statuses(context_of(version=ssl.TLSVersion.TLSv1_3)) == {None}
 
 
+def expired_pair(name, issuer):
+    key, day = ec.generate_private_key(ec.SECP256R1()), datetime.datetime(2020, 1, 1)
+    made = x509.CertificateBuilder(issuer, name, key.public_key(), 1, day, day + datetime.timedelta(1)).sign(key, hashes.SHA256())
+    return made.public_bytes(PEM).decode(), key.private_bytes(PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()).decode()
+
+
 def test_auto_tls_keeps_its_certificate_through_a_swap_and_restarts(nodes):
     node = nodes.node()
     files, flags = pathlib.Path(node.data, "fixtures/client"), {"auto_tls": True, "listen_client_urls": f"https://{node.http}"}
@@ -277,10 +287,30 @@ def test_auto_tls_keeps_its_certificate_through_a_swap_and_restarts(nodes):
     assert shown(LAUNCHER) == made
     for name in "cert.pem", "key.pem":
         (files / name).unlink()
-    expired = pathlib.Path(Authority(nodes).issue("127.0.0.1", days=-1)).read_text()
-    for name in "cert.pem", "key.pem":
-        (files / name).write_text(expired)
-    assert shown(LAUNCHER).not_valid_after > made.not_valid_before
+    expired, key = expired_pair(OF_ETCD, OF_ETCD)
+    (files / "cert.pem").write_text(expired)
+    (files / "key.pem").write_text(key)
+    assert shown(LAUNCHER).not_valid_after > made.not_valid_before and (files / "key.pem").read_text() == key
+    (files / "cert.pem").unlink()
+    assert shown(LAUNCHER).not_valid_after > made.not_valid_before and (files / "key.pem").read_text() == key
+
+
+@pytest.mark.parametrize("name, issuer, has_key, holds_key", [
+    (OF_ETCD, subject("authority"), True, False),
+    (OF_ETCD, subject("authority"), False, False),
+    (subject("own"), subject("own"), True, False),
+    (OF_ETCD, OF_ETCD, True, True),
+], ids=["expired", "without its key", "signed by its owner", "with a key inside"])
+def test_auto_tls_leaves_the_files_of_others_alone(nodes, tmp_path, name, issuer, has_key, holds_key):
+    node, (certificate, key) = nodes.node(), expired_pair(name, issuer)
+    given = {"real.pem": certificate + key * holds_key} | ({"real.key": key} if has_key else {})
+    for file, text in given.items():
+        (tmp_path / file).write_text(text)
+    launch(node, "--auto-tls", f"--listen-client-urls=https://{node.http}", f"--holdfast-http-tls-certificate={tmp_path}/real.pem",
+           f"--holdfast-http-tls-key={tmp_path}/real.key")
+    node.wait_log("expired on|made the self-signed|real.key is missing")
+    assert {file.name: file.read_text() for file in tmp_path.glob("real.*")} == given
+    assert has_key or node.wait_exit() == 1
 
 
 def test_auto_tls_weakens_nothing_that_was_given_and_doctor_names_it(nodes):
@@ -336,6 +366,21 @@ def test_a_wildcard_opens_every_family_that_the_host_has(nodes, wildcard, has_ip
     enter = ["nsenter", f"--target={node.process.pid}", "--net", *(["--user", "--preserve-credentials"] if os.geteuid() else [])]
     for one in port, metrics:
         assert [" 200 " in curl(f"http://{host}:{one}/livez", prefix=enter) for host in ("127.0.0.1", "[::1]")] == [True, has_ipv6]
+
+
+@pytest.mark.parametrize("flags, listens", [
+    ("--listen-client-urls=http://0.0.0.0:1,http://[::1]:1", "0.0.0.0:1, [::1]:1"),
+    ("--listen-client-urls=https://[::1]:1,http://0.0.0.0:1 --auto-tls", "tls://[::1]:1, 0.0.0.0:1"),
+    ("--listen-client-urls=http://0.0.0.0:1 --listen-metrics-urls=http://[::1]:1", "0.0.0.0:1"),
+    ("--listen-client-urls=http://[::1]:1 --listen-metrics-urls=http://0.0.0.0:1", "0.0.0.0:1"),
+    ("--listen-client-urls=http://0.0.0.0:1 --listen-peer-urls=http://[::1]:1", "0.0.0.0:1"),
+    ("--listen-client-urls=http://[::1]:1 --listen-peer-urls=http://0.0.0.0:1", "0.0.0.0:1"),
+    ("--listen-client-urls=http://0.0.0.0:1,http://[::1]:2,http://[::]:1", ":1, [::1]:2"),
+])
+def test_a_wildcard_leaves_ipv6_to_another_listener_on_its_port(tmp_path, flags, listens):
+    command = [LAUNCHER, *flags.split(), "--advertise-client-urls=http://127.0.0.1:1", "--holdfast-print"]
+    done = subprocess.run(command, cwd=tmp_path, env={}, capture_output=True, text=True, timeout=PATIENCE, check=False)
+    assert done.returncode == 0 and f"listen = {listens}" in done.stdout.splitlines(), done.stderr
 
 
 @pytest.mark.parametrize("flags, cause", [
