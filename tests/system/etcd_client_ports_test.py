@@ -33,6 +33,12 @@ PROBES = ["/health", "/livez", "/metrics"]
 OF_ETCD = x509.Name([x509.NameAttribute(x509.NameOID.ORGANIZATION_NAME, "etcd")])
 
 
+def need_etcd_3_5(program):
+    """Debian 12 has etcd 3.4, which lacks or ignores the flag. ETCD=PATH names another etcd."""
+    if program == REAL_ETCD and "Version: 3.4." in subprocess.check_output([program, "--version"], text=True, timeout=PATIENCE):
+        pytest.skip("this control needs etcd 3.5")
+
+
 def address():
     return f"127.0.0.1:{free_port()}"
 
@@ -143,6 +149,7 @@ def crl_of(authority, *paths, days=1, encoding=PEM):
 
 @FORMS
 def test_a_refused_certificate_is_kept_out_on_every_route_and_port(nodes, tmp_path, program, form):
+    need_etcd_3_5(program)
     authority, node = Authority(nodes), nodes.node()
     good, revoked = (authority.issue("app", "good.example", "127.0.0.1") for _ in range(2))
     refused = [revoked, authority.issue("app", "bad.example", "127.0.0.1"), None]
@@ -197,6 +204,7 @@ def test_each_handshake_follows_the_revocation_list(nodes, tmp_path, program):
 
 @BOTH
 def test_allowed_host_names_match_as_in_go(nodes, program):
+    need_etcd_3_5(program)
     authority, node = Authority(nodes), nodes.node()
     allowed = "a.db.example,Upper.example,dot.example.,10.0.0.1,[fd00::1],.any.example,only-subject"
     start(node, program, "yaml", listen_client_urls=f"https://{node.http}", client_cert_allowed_hostname=allowed,
@@ -211,6 +219,7 @@ def test_allowed_host_names_match_as_in_go(nodes, program):
 
 @BOTH
 def test_allowed_common_names_match_exactly(nodes, program):
+    need_etcd_3_5(program)
     authority, node = Authority(nodes), nodes.node()
     start(node, program, "yaml", listen_client_urls=f"https://{node.http}", client_cert_allowed_cn="app,Jo Doe/ops",
           **tls_flags(authority, authority.issue("app")))
@@ -221,6 +230,7 @@ def test_allowed_common_names_match_exactly(nodes, program):
 
 @FORMS
 def test_the_whitelist_keeps_other_hosts_out_of_plain_http(nodes, program, form):
+    need_etcd_3_5(program)
     node = nodes.node()
     ports = Ports(node, program, "http")
     start(node, program, form, auto_tls=True, host_whitelist="db.example,::1", **ports.flags)
@@ -239,6 +249,7 @@ def test_the_whitelist_keeps_other_hosts_out_of_plain_http(nodes, program, form)
 
 @FORMS
 def test_without_the_gateway_only_grpc_reaches_the_keys(nodes, program, form):
+    need_etcd_3_5(program)
     node = nodes.node()
     ports = Ports(node, program, "http")
     start(node, program, form, auto_tls=True, enable_grpc_gateway=False, **ports.flags)
@@ -253,6 +264,7 @@ def test_without_the_gateway_only_grpc_reaches_the_keys(nodes, program, form):
 
 @FORMS
 def test_the_newest_version_of_tls_holds_on_every_port(nodes, program, form):
+    need_etcd_3_5(program)
     node = nodes.node()
     ports = Ports(node, program, "https")
     start(node, program, form, auto_tls=True, tls_max_version="TLS1.2", **ports.flags)
