@@ -178,7 +178,7 @@ static void on_empty(void *arg)
 }
 
 static const struct server_handlers handlers = { on_body_max, on_passes, on_request, on_gone, on_flows,
-	on_refuse, on_empty, on_streams, on_body, NULL };
+	on_refuse, on_empty, on_streams, on_body, NULL, NULL };
 
 /* --- the client --- */
 

@@ -47,3 +47,15 @@ void log_warn_of(const char *cause, const char *format, ...)
 	keep(LOG_LEVEL_WARN, format, ap);
 	va_end(ap);
 }
+
+void fatalx(int status, const char *format, ...)
+{
+	va_list ap;
+
+	(void)status;
+	va_start(ap, format);
+	keep(LOG_LEVEL_ERROR, format, ap);
+	va_end(ap);
+	fprintf(stderr, "%s\n", kept_line(LOG_LEVEL_ERROR));
+	abort();
+}
