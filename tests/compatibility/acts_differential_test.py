@@ -19,7 +19,7 @@ from acts.clients import GO_PROGRAM
 from acts.run import FOLDER, run
 from install import etcd, etcdctl, tell
 from launched import LAUNCHER
-from nodes import ROOT
+from nodes import ROOT, read_text
 
 PARTS = pathlib.Path(__file__).with_name("acts")
 SOURCES = b"".join(path.read_bytes() for path in sorted(PARTS.glob("*.*")) if path.name != "differences.py")
@@ -30,7 +30,8 @@ def has_failed(steps):
     return any("failure" in seen for _, seen in steps)
 
 
-def steps_of_etcd(seed, logs):
+def steps_of_etcd(seed, logs, attempts=3):
+    """Now and then Go's client panics when it resumes a watch on etcd. That leaves nothing to compare with, so etcd's half is repeated."""
     kept = KEPT / f"{seed}.json"
     if kept.exists():
         return json.loads(kept.read_text())
@@ -38,6 +39,9 @@ def steps_of_etcd(seed, logs):
     if not has_failed(steps):
         KEPT.mkdir(exist_ok=True)
         kept.write_text(json.dumps(steps))
+    elif attempts > 1 and any("\npanic: " in read_text(path) for path in pathlib.Path(logs).glob("go.log")):
+        tell(f"seed {seed}: Go's client has panicked on etcd")
+        return steps_of_etcd(seed, logs, attempts - 1)
     return steps
 
 
