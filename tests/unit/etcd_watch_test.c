@@ -376,6 +376,29 @@ static void a_start_at_1_lies_before_a_compaction_at_2(void **state)
 	assert_false(f->flights[2].open);
 }
 
+/* As on the JSON gateway, where the body is complete before the stream begins. */
+static void fail_the_only_watch(enum err error)
+{
+	CREATE(.start_revision = 3);
+	fake_call_ops(f)->input(&f->call, bytes_text(""), true);
+	give(0, 0, 0, (struct ipc_answer){ .error = error, .revision = 3, .floor = 3 });
+}
+
+static void a_stream_without_further_requests_ends_with_its_compacted_watch(void **state)
+{
+	(void)state;
+	fail_the_only_watch(ERR_COMPACTED);
+	expect_responses("[0@3 created][0@0 canceled compacted=4]");
+	expect_status(GRPC_OK, "");
+}
+
+static void a_stream_without_further_requests_ends_with_its_refused_watch(void **state)
+{
+	(void)state;
+	fail_the_only_watch(ERR_UNAUTHENTICATED);
+	expect_status(GRPC_OK, "");
+}
+
 static void a_denial_ends_one_watch_and_a_lost_leader_all(void **state)
 {
 	(void)state;
@@ -529,6 +552,11 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 		    the_end_of_a_login_ends_the_stream_of_an_open_watch_only, open_stream, close_stream),
 		CASE(an_overload_ends_the_stream_of_an_open_watch_so_that_it_resumes),
+		cmocka_unit_test_setup_teardown(
+		    a_stream_without_further_requests_ends_with_its_compacted_watch, open_stream,
+		    close_stream),
+		cmocka_unit_test_setup_teardown(
+		    a_stream_without_further_requests_ends_with_its_refused_watch, open_stream, close_stream),
 		CASE(an_overload_cancels_no_new_watch_for_good),
 		CASE(a_full_disk_sends_a_new_watch_to_another_node),
 		CASE(a_new_watch_waits_for_a_rate_limit_but_not_for_ever),

@@ -297,9 +297,6 @@ static void fail_etcd_watch(struct call *c, struct etcd_watch *w, const struct c
 	} else {
 		put_cancellation(c, notice_for(w->events.id), buf_bytes(&reason));
 		remove_etcd_watch(c, w);
-		/* Nothing can follow. Patroni ignores a cancellation, and would trust its cache for ever. */
-		if (s->watches == NULL && s->opening == NULL && grpc_stream_is_drained(c))
-			grpc_finish(c, GRPC_OK);
 	}
 	buf_free(&sentence);
 	buf_free(&why);
@@ -363,6 +360,15 @@ static enum grpc_code explain_lack_of_room(struct call *c)
 	    MIN(call_room(c), WATCH_HELD_BYTES_MAX));
 }
 
+/* Patroni ignores a cancellation, and would trust its cache for as long as the stream is open. */
+static void finish_spent_watch_stream(struct call *c)
+{
+	const struct watch_stream *s = c->data;
+
+	if (c->state == CALL_OPEN && s->watches == NULL && s->opening == NULL && grpc_stream_is_drained(c))
+		grpc_finish(c, GRPC_OK);
+}
+
 static void answer_watch_stream(struct call *c, const struct call_answer *given)
 {
 	struct etcd_watch *w = given->tag;
@@ -386,6 +392,7 @@ static void answer_watch_stream(struct call *c, const struct call_answer *given)
 		 c->held > MIN(call_room(c), WATCH_HELD_BYTES_MAX))
 		grpc_finish(c, explain_lack_of_room(c));
 	grpc_stream_pump(c);
+	finish_spent_watch_stream(c);
 }
 
 static const struct stream_method watch_method = { &etcd__watch_request__descriptor, has_no_opening_watch,
