@@ -9,7 +9,7 @@
 #define OWN_TOKEN_BYTES 67
 
 struct sign_in {
-	bool repeated, has_password;
+	bool repeated, has_password, is_stale;
 	size_t name_bytes, password_bytes;
 	uint8_t text[]; /* both, one after the other */
 };
@@ -39,7 +39,7 @@ static enum grpc_code ask_to_sign_in(struct unary_call *c)
 }
 
 /* Returns false if the password can only be a token. */
-static bool ask_to_log_in(struct unary_call *c, struct sign_in *s)
+static bool ask_to_log_in(struct unary_call *c, struct sign_in *s, bool is_stale)
 {
 	const struct kv_step step = { .kind = STEP_GET_LOGIN, .key = bytes_of(s->text, s->name_bytes) };
 	const struct bytes password = password_of(s);
@@ -48,9 +48,9 @@ static bool ask_to_log_in(struct unary_call *c, struct sign_in *s)
 	    !kv_user_name_is_valid(step.key) || operation_take_password(c->op, password) != ERR_OK)
 		return false;
 	operation_of_step(c->op, REQUEST_READ, &step);
-	/* Clients log in before a serializable read too. A token for an outdated password is worthless once the node catches up. */
-	c->op->level = c->node->leaderless ? LEVEL_STALE : LEVEL_LINEARIZABLE;
-	c->op->as_node = c->op->signs_in = c->op->may_refuse = true;
+	s->is_stale = is_stale;
+	c->op->level = is_stale ? LEVEL_STALE : LEVEL_LINEARIZABLE;
+	c->asks = c->op->as_node = c->op->signs_in = c->op->may_refuse = true;
 	return true;
 }
 
@@ -68,7 +68,8 @@ static enum grpc_code parse_authenticate(struct unary_call *c, const void *reque
 	}
 	c->state = s;
 	c->free_state = free_sign_in;
-	s->has_password = ask_to_log_in(c, s);
+	/* Clients log in before a serializable read too. A token for an outdated password is worthless once the node catches up. */
+	s->has_password = ask_to_log_in(c, s, c->node->leaderless);
 	return s->has_password ? GRPC_OK : ask_to_sign_in(c);
 }
 
@@ -98,6 +99,9 @@ static enum grpc_code render_authenticate(struct unary_call *c, const struct ans
 {
 	struct sign_in *s = c->state;
 
+	/* A node that has just started does not trust its own state. Go's client gives its watches up if the login fails. */
+	if (a->error == ERR_NO_LEADER)
+		return s->is_stale && ask_to_log_in(c, s, false) ? GRPC_OK : etcd_fail_for(&c->op->why, a);
 	if (s->has_password && a->error == ERR_OK)
 		return render_login(c, a);
 	if (s->has_password && a->error == ERR_VERSION) {
@@ -120,4 +124,4 @@ static enum grpc_code render_authenticate(struct unary_call *c, const struct ans
 }
 
 const struct unary etcd_authenticate = { &etcd__authenticate_request__descriptor, parse_authenticate,
-	render_authenticate, { ERR_UNAUTHENTICATED, ERR_VERSION } };
+	render_authenticate, { ERR_UNAUTHENTICATED, ERR_VERSION, ERR_NO_LEADER } };
