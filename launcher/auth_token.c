@@ -6,10 +6,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/net/addr.h"
 #include "common/report/log.h"
 #include "common/text/quantity.h"
 
 #define JWT_TTL_DEFAULT_MS ((uint64_t)5 * 60 * 1000)
+#define SIGN_METHODS "HS256,HS384,HS512,RS256,RS384,RS512,PS256,PS384,PS512,ES256,ES384,ES512,EdDSA"
 
 /* `start` is like ",ttl=". Empty: it is not given. */
 static struct bytes find_token_option(const char *flag, const char *start)
@@ -31,8 +33,10 @@ static char *find_token_key(const char *flag)
 
 	if (named.size == 0)
 		named = find_token_option(flag, ",pub-key=");
-	if (named.size == 0)
+	if (named.size == 0) {
+		log_warnx("--auth-token: jwt has no priv-key=, so no change of a key ends logins");
 		return NULL;
+	}
 	path = bytes_dup_text(named);
 	if (stat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size > 0 && access(path, R_OK) == 0)
 		return path;
@@ -41,15 +45,41 @@ static char *find_token_key(const char *flag)
 	return NULL;
 }
 
+/* No value is logged, because it may be a key. */
+static void judge_jwt_options(const char *flag)
+{
+	struct bytes rest = bytes_text(flag + strlen("jwt")), option;
+
+	while (addr_next(&rest, &option)) {
+		const struct bytes name = bytes_of(option.data, strcspn((const char *)option.data, "=,"));
+
+		if (option.size > 0 && (name.size >= option.size || option.data[-1] != ',' ||
+					   !settings_is_listed(name, "sign-method,priv-key,pub-key,ttl")))
+			log_warnx("--auth-token: the option \"%.*s\" is ignored; write sign-method=, "
+				  "priv-key=, pub-key= or ttl= right after a comma",
+			    (int)name.size, (const char *)name.data);
+	}
+	if (!settings_is_listed(find_token_option(flag, ",sign-method="), SIGN_METHODS))
+		log_warnx(
+		    "--auth-token: etcd would not start without one of these in sign-method=: " SIGN_METHODS);
+}
+
 struct auth_token auth_token_of(const struct settings *s)
 {
 	const char *flag = settings_text(s, FLAG_AUTH_TOKEN);
 	const struct bytes ttl = find_token_option(flag, ",ttl=");
 	uint64_t ms = JWT_TTL_DEFAULT_MS;
 
-	if (!bytes_equal(bytes_of(flag, strcspn(flag, ",")), bytes_text("jwt")))
+	if (!bytes_equal(bytes_of(flag, strcspn(flag, ",")), bytes_text("jwt"))) {
+		if (strcmp(flag, "simple") != 0)
+			log_warnx("--auth-token is neither simple nor jwt with options, so it counts as "
+				  "simple: no ttl= and no key in it has an effect");
 		return (struct auth_token){ 0 };
+	}
+	judge_jwt_options(flag);
 	if (ttl.size > 0 && !quantity_parse_ms(ttl, &ms))
 		fatalx(EXIT_FAILURE, "the ttl of --auth-token must be a duration such as 10m");
+	if (ms < 1000)
+		log_warnx("--auth-token: the ttl is raised to 1s, so every login ends after one second");
 	return (struct auth_token){ MAX(ms, 1), find_token_key(flag) };
 }

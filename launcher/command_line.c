@@ -25,6 +25,15 @@ __attribute__((noreturn)) static void refuse_flag(const char *problem, const cha
 	exit(USAGE_STATUS);
 }
 
+__attribute__((noreturn)) static void refuse_value(const char *value, const char *expected, const char *name)
+{
+	struct buf shown = { 0 };
+
+	escape_text(&shown, bytes_text(value), "");
+	refuse_flag(
+	    xasprintf("invalid value \"%s\", expected %s for flag", buf_text(&shown), expected), name);
+}
+
 /* Returns whether it has used the next argument as its value. */
 static bool read_flag(struct settings *s, const char *name, const char *value, const char *next)
 {
@@ -45,8 +54,10 @@ static bool read_flag(struct settings *s, const char *name, const char *value, c
 	/* An empty value, as from a variable that a script has not set, must not turn a protection off. */
 	if (is_bool ? value != NULL && value[0] == '\0' : value == NULL)
 		refuse_flag("flag needs an argument", name);
-	if ((expected = settings_set(s, id, value != NULL ? value : "true")) != NULL)
-		refuse_flag(xasprintf("invalid value, expected %s for flag", expected), name);
+	if (value == NULL)
+		value = "true";
+	if ((expected = settings_set(s, id, value)) != NULL)
+		refuse_value(value, expected, name);
 	return uses_next;
 }
 
@@ -93,7 +104,7 @@ static void read_variable(struct settings *s, const char *variable, bool own_onl
 			    "flag: unset %.*s, or leave --%s out",
 			    size, variable, name);
 		else if ((expected = settings_set(s, id, value)) != NULL)
-			fatalx(EXIT_FAILURE, "%.*s must be %s", size, variable, expected);
+			fatalx(EXIT_FAILURE, "%.*s must be %s, not \"%s\"", size, variable, expected, value);
 	}
 	free(name);
 }

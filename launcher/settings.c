@@ -8,6 +8,7 @@
 #include <string.h>
 #include <strings.h>
 
+#include "common/net/addr.h"
 #include "common/text/encoding.h"
 #include "launcher/go_values.h"
 
@@ -136,4 +137,12 @@ bool settings_is_on(const struct settings *s, enum flag_id id)
 int64_t settings_number(const struct settings *s, enum flag_id id)
 {
 	return strtoll(settings_text(s, id), NULL, 10);
+}
+
+bool settings_is_listed(struct bytes word, const char *list)
+{
+	for (struct bytes rest = bytes_text(list), item; addr_next(&rest, &item);)
+		if (bytes_equal(item, word))
+			return true;
+	return false;
 }

@@ -54,4 +54,7 @@ const char *settings_text(const struct settings *s, enum flag_id id);
 bool settings_is_on(const struct settings *s, enum flag_id id);
 int64_t settings_number(const struct settings *s, enum flag_id id);
 
+/* Is the word in this list with commas? Case counts. */
+bool settings_is_listed(struct bytes word, const char *list);
+
 #endif

@@ -13,6 +13,7 @@
 #include "common/report/log.h"
 #include "common/text/quantity.h"
 #include "launcher/auth_token.h"
+#include "launcher/cipher_suites.h"
 #include "launcher/go_values.h"
 #include "launcher/peer_ports.h"
 #include "launcher/ports.h"
@@ -259,8 +260,8 @@ static void translate_requests(const struct settings *s, struct arguments *out)
 }
 
 const translation translations[] = { add_constant_options, judge_log_flags, judge_fates, translate_name,
-	ports_translate_clients, peer_ports_translate, translate_compaction, translate_auth,
-	translate_cluster, translate_requests, NULL };
+	ports_translate_clients, cipher_suites_judge, peer_ports_translate, translate_compaction,
+	translate_auth, translate_cluster, translate_requests, NULL };
 
 void translate_flags(const struct settings *s, struct arguments *out)
 {

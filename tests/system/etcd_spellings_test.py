@@ -48,3 +48,34 @@ def test_a_file_has_the_same_numbers(tmp_path):
     (tmp_path / "c.yaml").write_text("election-timeout: 01750\nquota-backend-bytes: 0x4000_0000\nlog-level: WARN\n")
     options = options_for(tmp_path, "--config-file=c.yaml")
     assert (options["election"], options["quota"], options["level"]) == ("1s", "1GiB", "warn")
+
+
+JWT = "--auth-token=jwt,sign-method=HS256,priv-key=key"
+SUITE = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"
+
+
+@pytest.mark.parametrize("flag, warnings", [
+    (f"--cipher-suites={SUITE},TLS_AES_128_GCM_SHA256,TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305", []),
+    (f"--cipher-suites=TLS_X,{SUITE},TLS_Y", ["does not offer them: TLS_X TLS_Y"]),
+    ("--cipher-suites=TLS_X", ["does not offer them: TLS_X", "no suite for TLS 1.2"]),
+    ("--auth-token=simple", []),
+    (f"{JWT},ttl=1s", []),
+    ("--auth-token=foo", ["counts as simple"]),
+    (JWT.replace("jwt", "jtw"), ["counts as simple"]),
+    ("--auth-token=jwt", ["sign-method=", "no priv-key="]),
+    (JWT.replace("HS256", "HS255"), ["sign-method="]),
+    (f"{JWT},tll=1m,ttl, ttl=1m", ["tll", "is ignored", "is ignored"]),
+    (f"{JWT},ttl=0s", ["raised to 1s"]),
+    (f"{JWT}s", ["keys is no readable file"]),
+])
+def test_what_has_no_effect_gets_one_warning(tmp_path, flag, warnings):
+    (tmp_path / "key").write_text("a key")
+    done = subprocess.run([LAUNCHER, "--holdfast-print", flag], cwd=tmp_path, capture_output=True, text=True, timeout=PATIENCE, check=True)
+    said = [line for line in done.stderr.splitlines() if '"warn"' in line and flag.split("=")[0] in line]
+    assert len(said) == len(warnings) and all(part in line for part, line in zip(warnings, said)), done.stderr
+
+
+def test_a_refusal_shows_the_value(tmp_path):
+    for program in REAL_ETCD, LAUNCHER:
+        done = subprocess.run([program, "--quota-backend-bytes", "1G"], cwd=tmp_path, capture_output=True, timeout=PATIENCE, check=False)
+        assert done.returncode == 2 and b'invalid value "1G"' in done.stderr
