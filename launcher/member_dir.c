@@ -53,11 +53,31 @@ static size_t count_etcd_files(struct disk *d, const char *path, const char *bel
 	return count;
 }
 
-static struct disk *open_directory(const char *path)
+/* A directory that root has restored is the usual cause. */
+static void need_permission(const char *flag, const char *path, const char *below)
+{
+	char *directory = xasprintf("%s%s", path, below), *inside = xasprintf("%s/.", directory);
+	const int fd = open(inside, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	struct stat st;
+
+	if (fd != -1)
+		close(fd);
+	else if (errno == EACCES && stat(directory, &st) == 0)
+		fatalx(EXIT_FAILURE,
+		    "%s: cannot open the directory %s: Permission denied. It belongs to user %u and has the "
+		    "mode %03o, "
+		    "and this process runs as user %u; see chown -R and chmod",
+		    flag, directory, st.st_uid, st.st_mode & 0777, geteuid());
+	free(inside);
+	free(directory);
+}
+
+static struct disk *open_directory(const char *flag, const char *path)
 {
 	struct disk *d;
 
 	make_directories(path, false);
+	need_permission(flag, path, "");
 	if ((d = disk_posix_new_for_owner(path)) == NULL)
 		fatal(EXIT_FAILURE, "cannot open the directory %s", path);
 	return d;
@@ -88,7 +108,7 @@ static void look_into_wal_dir(struct member_dirs *m)
 	if (is_usual_wal_dir(m->path, m->wal_path))
 		return;
 	log_warnx("Holdfast's own log lies in %s/" MEMBER_DIR_NODE ", not in --wal-dir", m->path);
-	m->wal = open_directory(m->wal_path);
+	m->wal = open_directory("--wal-dir", m->wal_path);
 	m->wal_has_log = count_etcd_files(m->wal, m->wal_path, "") > 0;
 	if (etcd_guard_find_in_wal(m->wal, &m->wal_has_guard) != ERR_OK)
 		fatalx(EXIT_FAILURE, "cannot read %s", m->wal_path);
@@ -140,10 +160,11 @@ static void guard_new_directory(const struct member_dirs *m, bool joins)
 /* Beside the guard, member/snap/db means nothing: etcd makes an empty one before it looks at its WAL. */
 bool member_dir_claim(const char *path, const char *wal_path, bool joins)
 {
-	struct member_dirs m = { path, wal_path, .disk = open_directory(path) };
+	struct member_dirs m = { path, wal_path, .disk = open_directory("--data-dir", path) };
 	struct etcd_guard guard;
 	enum err e;
 
+	need_permission("--data-dir", path, "/member");
 	if (wal_path != NULL)
 		look_into_wal_dir(&m);
 	if ((e = etcd_guard_read(&guard, m.disk)) != ERR_OK && e != ERR_NOT_FOUND)

@@ -30,8 +30,9 @@ static enum err check_crl_file(const struct conf *c, const char *section, const 
 	enum err e = ERR_OK;
 
 	if (reason.size > 0 && c->etcd_process)
-		log_warnx("%s; until that is mended, every certificate that it applies to is refused",
-		    buf_text(&reason));
+		log_warnx(
+		    "[%s] tls_crl: %s; until that is mended, every certificate that it applies to is refused",
+		    section, buf_text(&reason));
 	else if (reason.size > 0)
 		e = conf_refuse(c, why, section, "tls_crl", "%s", buf_text(&reason));
 	crl_free(crl);

@@ -53,11 +53,24 @@ static enum finding explain_silence(const struct census *c, const struct patient
 	return ask_witnesses(c, s).connected > 0 || is_port_open(p) ? FINDING_HTTP_UNREACHABLE : FINDING_DOWN;
 }
 
+/* Members have no name between a restore by etcdutl and their first start, so one site stands for them all. */
+static void diagnose_nameless(const struct census *c, json_t *found)
+{
+	const json_t *m;
+
+	for (size_t i = 0; (m = doc_at(c->view, "members", i)) != NULL; i++)
+		if (*doc_text(m, "id") == '\0')
+			findings_add(found, FINDING_NAMELESS, doc_text(m, "peer"),
+			    "is listed without a name, and has never started");
+}
+
 static void diagnose_silent(const struct census *c, const struct patient *p, json_t *found)
 {
 	const struct site *s = p->site;
 
-	if (s->member != NULL && *doc_text(s->member, "http") == '\0')
+	if (s->member != NULL && *s->name == '\0')
+		diagnose_nameless(c, found);
+	else if (s->member != NULL && *doc_text(s->member, "http") == '\0')
 		findings_add(found, FINDING_UNSTARTED, s->name, "is listed at %s, but has never started",
 		    doc_text(s->member, "peer"));
 	else if (p->knock == NULL)

@@ -25,6 +25,9 @@ static void messages_name_the_flags_of_etcd(void **state)
 		{ "on a: journalctl -u holdfast -n 20; systemctl reload holdfast",
 		    "on a: journalctl -u etcd -n 20; systemctl restart etcd" },
 		{ "/data/[node] id --joined [node] idle [::1]:80 --log-level [", NULL },
+		{ "remove --auto-tls or [http] tls_self_signed, and", "remove --auto-tls, and" },
+		{ "compare the [peer] secret or certificates with",
+		    "compare --peer-cert-file, --peer-trusted-ca-file and the allowed names with" },
 		{ "", NULL },
 	};
 	char text[200];

@@ -44,7 +44,8 @@ static char *object_to_place(
 		    "no member has the peer URL %s; add it with etcdctl member add", joiner->peer_urls);
 	if (!place->listing.unstarted && (joiner->founds != 0 || is_running(r, place)))
 		return xasprintf("member %" PRIx64 " has already been bootstrapped; if its data is lost, "
-				 "start it with --initial-cluster-state=existing",
+				 "start it with --initial-cluster-state=existing. That fetches the running "
+				 "cluster's data; for a restore or a new cluster, stop all members first",
 		    raft_member_id(place));
 	if (joiner->founds != 0 && joiner->founds != c->cluster_id)
 		return xstrdup("cluster ID mismatch: the cluster was founded with another list or token; to "
