@@ -219,10 +219,10 @@ static void the_longest_message_fits_into_a_packet(void **state)
 	(void)state;
 	open_both(&supervisor, &worker);
 	/* generation, role, number, start_us and the length of the options */
-	send_config(&supervisor, 0, IPC_PAIR_BYTES_MAX - 57);
-	send_config(&supervisor, 1, IPC_PAIR_BYTES_MAX - 57);
+	send_config(&supervisor, 0, IPC_PAIR_BYTES_MAX - 65);
+	send_config(&supervisor, 1, IPC_PAIR_BYTES_MAX - 65);
 	loop_wait_for(loop, &worker.config, 2);
-	assert_int_equal(worker.bytes, 2 * (IPC_PAIR_BYTES_MAX - 57));
+	assert_int_equal(worker.bytes, 2 * (IPC_PAIR_BYTES_MAX - 65));
 	ipc_close(supervisor.ipc);
 	ipc_close(worker.ipc);
 }
