@@ -11,6 +11,8 @@
 #define CIPHERS_1_2 "ECDHE+AESGCM:ECDHE+CHACHA20"
 /* 112 bits: RSA keys of 2048 bits, and no signatures with SHA-1. */
 #define SECURITY_LEVEL_LEAST 2
+#define WE_REFUSE "the certificate of the other side is refused"
+#define THEY_REFUSE "the other side refuses this node"
 
 struct tls *tls_new(int version_least, const char *suites)
 {
@@ -96,6 +98,11 @@ static const char *explain_with_secret(int reason)
 	return NULL;
 }
 
+bool tls_is_refusal(const char *explanation)
+{
+	return strstr(explanation, WE_REFUSE) != NULL || strstr(explanation, THEY_REFUSE) != NULL;
+}
+
 void tls_explain(const struct tls *t, const struct ssl_st *ssl, char *out)
 {
 	int reason = ERR_GET_REASON(ERR_peek_error());
@@ -104,12 +111,11 @@ void tls_explain(const struct tls *t, const struct ssl_st *ssl, char *out)
 	if (t->secrets.count > 0 && explain_with_secret(reason) != NULL)
 		snprintf(out, TLS_REASON_BYTES, "%s", explain_with_secret(reason));
 	else if (verdict != X509_V_OK && !SSL_session_reused(ssl))
-		snprintf(out, TLS_REASON_BYTES, "the certificate of the other side is refused: %s",
-		    tls_policy_explain(verdict));
+		snprintf(out, TLS_REASON_BYTES, WE_REFUSE ": %s", tls_policy_explain(verdict));
 	else if (reason == SSL_R_WRONG_VERSION_NUMBER)
 		snprintf(out, TLS_REASON_BYTES, "the other side does not speak TLS");
 	else if (reason >= SSL_AD_REASON_OFFSET && reason <= SSL_AD_REASON_OFFSET + UINT8_MAX)
-		snprintf(out, TLS_REASON_BYTES, "the other side refuses this node: %s%s", tls_reason(),
+		snprintf(out, TLS_REASON_BYTES, THEY_REFUSE ": %s%s", tls_reason(),
 		    t->alert_note != NULL ? t->alert_note : "");
 	else
 		snprintf(out, TLS_REASON_BYTES, "TLS failed: %s", tls_reason());

@@ -45,6 +45,8 @@ struct ssl_st *tls_dialed_connection(struct tls *t);
 /* Says why the last call on the connection has failed in this thread. `out` has TLS_REASON_BYTES. */
 #define TLS_REASON_BYTES 160
 void tls_explain(const struct tls *t, const struct ssl_st *ssl, char *out);
+/* Does such a text say that one side has refused the other? */
+bool tls_is_refusal(const char *explanation);
 
 /* Does the certificate name this node's id, or the host of its peer address? Only subject alternative names count. */
 struct x509_st;

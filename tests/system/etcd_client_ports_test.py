@@ -187,7 +187,7 @@ def test_each_handshake_follows_the_revocation_list(nodes, tmp_path, program):
              (crl_of(authority) + crl_of(stranger, one), {one, below}), (b"", set()), (crl_of(authority)[:-40], set()),
              (crl_of(authority, encoding=der)[:-1], set()), (authority.pem.encode(), set())]
     if program == LAUNCHER:
-        assert f"cannot use the revocation list {crl}" in node.log()
+        assert f"--client-crl-file: cannot use the revocation list {crl}" in node.log()
         cases += [(crl_of(authority, one).decode().encode("utf-16"), {below}), (crl_of(authority) + crl_of(middle, below), {one}),
                   (crl_of(middle, encoding=der) + crl_of(authority, one, encoding=der) + b"\n", {below}),
                   (crl_of(middle, encoding=der) + crl_of(authority, one, encoding=der)[:-1], set())]

@@ -79,8 +79,8 @@ def connections(node):
 
 
 def assert_kept_out(outsider, insider):
-    outsider.wait_log("remote error: tls: bad certificate")
-    insider.wait_log(REFUSES)
+    outsider.wait_log('"warn".*remote error: tls: bad certificate')
+    insider.wait_log(f'"warn".*{REFUSES}')
     wait_until(lambda: "code" in call(outsider, "kv/range", headers=BRIEFLY, key="YQ=="), "the outsider's client port")
     assert connections(outsider) == 0
 

@@ -3,12 +3,14 @@
 import json
 import pathlib
 import re
+import shutil
 import subprocess
 
 import pytest
 
 from ctl import Ctl
 from etcd_data import serving
+from etcd_files_test import etcdctl, initial_cluster, restore_as_etcd
 from etcd_users import User, b64
 from launched import LAUNCHER, launch, launch_cluster
 from nodes import PATIENCE, ROOT
@@ -96,3 +98,20 @@ def test_doctor_names_the_unit_etcd(nodes):
     said = Ctl(nodes, serving(others[0])).start("doctor").communicate(timeout=2 * PATIENCE)[0].decode()
     assert "journalctl -u etcd -n 20; systemctl start etcd" in said
     assert_in_etcds_words(said)
+
+
+def test_advice_fits_a_restore(nodes):
+    old = launch_cluster(nodes, 3)
+    etcdctl("--endpoints", serving(old[0]).http, "snapshot", "save", path := f"{nodes.directory}/snapshot.db")
+    for node in old:
+        node.stop()
+        shutil.rmtree(node.data)
+        if node is old[0]:
+            assert launch(node, initial_cluster(old)).wait_exit() != 0
+            assert "has already been bootstrapped" in node.log() and "stop all members first" in node.log()
+            shutil.rmtree(node.data)
+    restore_as_etcd(path, old)
+    for node in old[:2]:
+        launch(node, initial_cluster(old))
+    said = Ctl(nodes, serving(old[0])).start("doctor").communicate(timeout=2 * PATIENCE)[0].decode()
+    assert f"{old[2].peer}: is listed without a name" in said and "etcdctl member remove ID" in said and ": :" not in said, said

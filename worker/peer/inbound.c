@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "common/report/log.h"
+#include "common/tls/tls.h"
 #include "worker/peer/inbound.h"
 #include "worker/peer/outbound.h"
 #include "worker/peer/peer_node.h"
@@ -136,7 +137,8 @@ static void on_inbound_over(void *arg, struct channel *c)
 		outbound_expect_call(n->outbound);
 		p->events->lost(p->arg, n->incarnation);
 	} else if (g->name == NULL && log_limit_allows(&p->refusals, loop_now(p->loop), LOG_LIMIT_REFUSALS))
-		log_info("a connection from %s to the peer port ended without a hello: %s%s", channel_far(c),
+		(tls_is_refusal(channel_reason(c)) ? log_warnx : log_info)(
+		    "a connection from %s to the peer port ended without a hello: %s%s", channel_far(c),
 		    channel_reason(c), note != NULL ? note : "");
 	free_inbound(g);
 }

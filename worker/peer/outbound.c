@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/report/log.h"
+#include "common/tls/tls.h"
 #include "worker/peer/outbound.h"
 #include "worker/peer/peer_node.h"
 
@@ -44,7 +45,8 @@ static void log_unreachable(struct outbound *l, const char *why)
 	if (allowed && l->lost != NULL)
 		log_warnx("lost node %s at %s: %s; dialing again: %s", l->name, l->route, l->lost, why);
 	else if (allowed)
-		log_info("cannot reach %s, dialing again: %s", l->route, why);
+		(tls_is_refusal(why) ? log_warnx : log_info)(
+		    "cannot reach %s, dialing again: %s", l->route, why);
 	free(l->lost);
 	l->lost = NULL;
 }
