@@ -98,6 +98,7 @@ static bool is_list_separator(const char *from, const char *to)
 
 struct rewording {
 	char theirs[FLAG_BYTES_MAX]; /* the last replacement */
+	char own[FLAG_BYTES_MAX]; /* the same as --holdfast-SECTION-NAME, if it is an option */
 	const char *end, *section; /* of the option that was last replaced; NULL: none */
 };
 
@@ -107,6 +108,7 @@ static size_t find_replacement(struct rewording *r, const char *text)
 	const char *list_section = r->end != NULL && is_list_separator(r->end, text) ? r->section : NULL;
 	size_t size;
 
+	r->own[0] = '\0';
 	for (const struct phrase *p = phrases; p < END_OF(phrases); p++)
 		if ((size = match_words(text, p->ours)) > 0) {
 			snprintf(r->theirs, sizeof(r->theirs), "%s", p->theirs);
@@ -115,6 +117,7 @@ static size_t find_replacement(struct rewording *r, const char *text)
 	for (const struct option_name *o = all_options; o < END_OF(all_options); o++)
 		if ((size = match_option(text, o, list_section)) > 0) {
 			name_flags_of(r->theirs, o);
+			spell_as_flag(r->own, "holdfast-", o);
 			r->end = text + size;
 			r->section = o->section;
 			return size;
@@ -142,7 +145,9 @@ void etcd_words_rewrite(char *text, size_t room)
 
 		if (used == 0)
 			out[size++] = *at;
-		else if (at[used] == ':' && ends_with_label(out, size, r.theirs, ": "))
+		else if (at[used] == ':' &&
+			 (ends_with_label(out, size, r.theirs, ": ") ||
+			     (r.own[0] != '\0' && ends_with_label(out, size, r.own, ": "))))
 			size -= 2;
 		else if (strncmp(at + used, " = ", 3) == 0 && ends_with_label(out, size, r.theirs, " ("))
 			at += 3;

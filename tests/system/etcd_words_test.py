@@ -1,6 +1,7 @@
 """Under the program etcd, errors and advice name its flags and its unit."""
 
 import json
+import os
 import pathlib
 import re
 import shutil
@@ -115,3 +116,17 @@ def test_advice_fits_a_restore(nodes):
         launch(node, initial_cluster(old))
     said = Ctl(nodes, serving(old[0])).start("doctor").communicate(timeout=2 * PATIENCE)[0].decode()
     assert f"{old[2].peer}: is listed without a name" in said and "etcdctl member remove ID" in said and ": :" not in said, said
+
+
+@pytest.mark.parametrize("closed", ["", "member"])
+def test_a_directory_without_permission_gets_one_error(nodes, closed):
+    node = nodes.node()
+    pathlib.Path(node.data, "member").mkdir(parents=True)
+    (directory := pathlib.Path(node.data, closed)).chmod(0)
+    unprivileged = ["setpriv", "--bounding-set", "-dac_override,-dac_read_search"] * (os.geteuid() == 0)
+    done = subprocess.run([*unprivileged, LAUNCHER, f"--data-dir={node.data}", f"--listen-client-urls=http://{node.http}",
+                           f"--advertise-client-urls=http://{node.http}", f"--listen-peer-urls=http://{node.peer}"],
+                          capture_output=True, text=True, timeout=PATIENCE, check=False)
+    directory.chmod(0o700)
+    (error,) = [line for line in done.stderr.splitlines() if '"error"' in line]
+    assert done.returncode == 1 and "--data-dir: " in error and f"belongs to user {os.geteuid()}" in error

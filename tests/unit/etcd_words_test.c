@@ -13,8 +13,7 @@ static void messages_name_the_flags_of_etcd(void **state)
 	static const char *const rows[][2] = {
 		{ "--http-tls-key: [http] tls_key: cannot read k", "--key-file: cannot read k" },
 		{ "--holdfast-http-workers: [http] workers: no", "--holdfast-http-workers: no" },
-		{ "--holdfast-raft-election: [raft] election: no",
-		    "--holdfast-raft-election: --election-timeout: no" },
+		{ "--holdfast-raft-election: [raft] election: no", "--holdfast-raft-election: no" },
 		{ "([limits] memory, request_bytes and sort_memory)",
 		    "(--holdfast-limits-memory, --holdfast-limits-request-bytes and "
 		    "--holdfast-limits-sort-memory)" },
