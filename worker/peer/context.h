@@ -19,7 +19,8 @@ struct peer {
 	struct names *names;
 	struct loop_batch *flush;
 	struct random random;
-	struct log_limit refusals; /* limits log lines about nodes that are not in `nodes` */
+	/* Callers with a hello, callers without one, and nodes that this one has dialed. So no kind silences another. */
+	struct log_limit refusals, strays, refused_answers;
 
 	struct channel_options channel; /* for new connections; owns `tls` and `handshakes` */
 	struct loop_timer *renew; /* ends the next connection with outdated protection */

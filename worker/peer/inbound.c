@@ -136,7 +136,7 @@ static void on_inbound_over(void *arg, struct channel *c)
 		n->inbound = NULL;
 		outbound_expect_call(n->outbound);
 		p->events->lost(p->arg, n->incarnation);
-	} else if (g->name == NULL && log_limit_allows(&p->refusals, loop_now(p->loop), LOG_LIMIT_REFUSALS))
+	} else if (g->name == NULL && log_limit_allows(&p->strays, loop_now(p->loop), LOG_LIMIT_REFUSALS))
 		(tls_is_refusal(channel_reason(c)) ? log_warnx : log_info)(
 		    "a connection from %s to the peer port ended without a hello: %s%s", channel_far(c),
 		    channel_reason(c), note != NULL ? note : "");
@@ -270,7 +270,7 @@ static void on_peer_waiting(void *arg)
 	if (fd != -1)
 		add_inbound(l, fd);
 	else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-		if (log_limit_allows(&p->refusals, loop_now(p->loop), LOG_LIMIT_REFUSALS))
+		if (log_limit_allows(&p->strays, loop_now(p->loop), LOG_LIMIT_REFUSALS))
 			log_warn("cannot accept a connection from another node");
 		loop_io_read(l->accept, false);
 		loop_timer_set(p->accept_again, instant_add(loop_now(p->loop), span_ms(ACCEPT_PAUSE_MS)));

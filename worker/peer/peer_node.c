@@ -40,6 +40,7 @@ enum hello_verdict peer_node_judge(struct peer *p, const struct peer_hello *hell
 	const char *far = dialer != NULL ? dialer->route : channel_far(c);
 	struct peer_node *n = peer_node_find(p, hello->incarnation);
 	struct hello_known known = n == NULL ? (struct hello_known){ 0 } : n->known;
+	struct log_limit *of_strangers = dialer != NULL ? &p->refused_answers : &p->refusals;
 	enum hello_verdict v;
 
 	known.lives = n != NULL && n->outbound != NULL;
@@ -50,7 +51,7 @@ enum hello_verdict peer_node_judge(struct peer *p, const struct peer_hello *hell
 	if (hello_is_other_life(v, hello, known) && p->events->forgot(p->arg, hello, reply))
 		v = HELLO_FORGOT;
 	if (v != HELLO_WELCOME)
-		log_refusal(p, n == NULL ? &p->refusals : &n->refusals, hello, far, v);
+		log_refusal(p, n != NULL ? &n->refusals : of_strangers, hello, far, v);
 	return v;
 }
 
