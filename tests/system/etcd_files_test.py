@@ -110,7 +110,7 @@ def test_etcd_serves_our_snapshot_and_we_restore_it_whole(nodes):
     assert all(contents(User(serving(node), "root")) == ours and typed(node) == "a/b" for node in members)
 
     restore_as_etcd(path, [back := nodes.node("back")])
-    del ours["rights"][0]["own"]
+    del ours["rights"][0]["own"], ours["rights"][1]["holdfast:own"]
     assert contents(theirs := User(serving(launch_etcd(back)), "root")) == ours
     assert User(back, "app")("kv/put", key=b64("x")) == "permission denied"
     theirs.must("auth/user/delete", name="app")
