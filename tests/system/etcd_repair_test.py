@@ -74,9 +74,15 @@ def return_of(node):
     assert "[cluster] join" not in node.log() and "--join" not in node.log()
 
 
-def wait_voters(node, count, headers):
+def newly_logged_in(node, *user):
+    """The removal of a member ends all logins, and so does its repair, at some moment. Like etcd's clients, this logs in again."""
+    return lambda path, **body: User(node, *user)(path, **body)
+
+
+def wait_voters(node, count, *user):
     def roles():
-        return [m["role"] for m in requests.get(node.url + "/v1/status", headers=headers, timeout=PATIENCE).json()["members"]]
+        headers = bearer(User(node, *user).headers.get("Authorization", ""))
+        return [m["role"] for m in requests.get(node.url + "/v1/status", headers=headers, timeout=PATIENCE).json().get("members", [])]
 
     wait_until(lambda: roles() == ["voter"] * count, f"{count} voters")
 
@@ -88,8 +94,8 @@ def wait_needed(node, others, *user):
         return requests.get(node.url + "/readyz", timeout=PATIENCE).ok
 
     wait_until(is_ready, f"the state of {node.id}")
-    caller = User(node, *user)
-    wait_voters(node, len(others) + 1, bearer(caller.headers.get("Authorization", "")))
+    caller = newly_logged_in(node, *user)
+    wait_voters(node, len(others) + 1, *user)
     assert wait_until(lambda: "kvs" in (got := caller("kv/range", key=b64("k"))) and got, "a read")["kvs"][0]["value"] == b64("before")
     others[0].stop()
     put(caller, "after")
@@ -164,7 +170,7 @@ def test_the_founder_of_a_cluster_that_has_grown_loses_its_state(nodes):
         members.append(new := nodes.node(name))
         wait_until(lambda new=new: "member" in call(node, "cluster/member/add", peerURLs=[peer_url(new)]), "a place")
         launch(new, initial_cluster(members), "--initial-cluster-state=existing").wait_log(SERVES)
-    wait_voters(node, 3, {})
+    wait_voters(node, 3)
     node.stop()
     HARMS["state"](node)
     return_of(node)
@@ -202,7 +208,7 @@ def test_a_member_returns_twice_from_the_same_copy(nodes):
     subprocess.run(["cp", "-a", node.data, node.data + ".copy"], check=True)
     node.launch().wait_log(SERVES)
     for _ in range(2):
-        wait_voters(node, 3, {})
+        wait_voters(node, 3)
         node.stop()
         shutil.rmtree(node.data)
         subprocess.run(["cp", "-a", node.data + ".copy", node.data], check=True)
@@ -217,7 +223,7 @@ def test_a_member_that_was_removed_and_added_again_does_not_take_the_new_place(n
     node.stop()
     put(root, "without it")
     wait_until(lambda: "header" in root("cluster/member/remove", ID=member_id), "the removal")
-    wait_until(lambda: "member" in root("cluster/member/add", peerURLs=[peer_url(node)]), "a place")
+    wait_until(lambda: "member" in newly_logged_in(first, "root")("cluster/member/add", peerURLs=[peer_url(node)]), "a place")
     HARMS["identity"](node)
     assert node.launch().wait_exit() != 0 and not set_aside(node)
     assert "another incarnation of it is a member in its place" in node.log()
