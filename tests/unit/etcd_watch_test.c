@@ -395,7 +395,7 @@ static void a_stream_without_further_requests_ends_with_its_compacted_watch(void
 static void a_stream_without_further_requests_ends_with_its_refused_watch(void **state)
 {
 	(void)state;
-	fail_the_only_watch(ERR_UNAUTHENTICATED);
+	fail_the_only_watch(ERR_FORBIDDEN);
 	expect_status(GRPC_OK, "");
 }
 

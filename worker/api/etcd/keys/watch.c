@@ -361,10 +361,13 @@ static enum grpc_code explain_lack_of_room(struct call *c)
 }
 
 /* Patroni ignores a cancellation, and would trust its cache for as long as the stream is open. */
-static void finish_spent_watch_stream(struct call *c)
+static void finish_spent_watch_stream(struct call *c, enum err last)
 {
 	const struct watch_stream *s = c->data;
 
+	/* The stream of an unknown caller ends with the error of its judgement. */
+	if (last == ERR_UNAUTHENTICATED && !s->stream.judged)
+		return;
 	if (c->state == CALL_OPEN && s->watches == NULL && s->opening == NULL && grpc_stream_is_drained(c))
 		grpc_finish(c, GRPC_OK);
 }
@@ -392,7 +395,7 @@ static void answer_watch_stream(struct call *c, const struct call_answer *given)
 		 c->held > MIN(call_room(c), WATCH_HELD_BYTES_MAX))
 		grpc_finish(c, explain_lack_of_room(c));
 	grpc_stream_pump(c);
-	finish_spent_watch_stream(c);
+	finish_spent_watch_stream(c, e);
 }
 
 static const struct stream_method watch_method = { &etcd__watch_request__descriptor, has_no_opening_watch,
