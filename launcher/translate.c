@@ -201,7 +201,8 @@ static void translate_auth(const struct settings *s, struct arguments *out)
 	const uint64_t idle_ms = (uint64_t)MIN(settings_number(s, FLAG_AUTH_TOKEN_TTL), INT32_MAX) * 1000;
 	const struct auth_token token = auth_token_of(s);
 
-	add_duration(out, "access-login-ttl", idle_ms, 1000, 720 * HOUR_MS);
+	add_duration(out, "access-login-ttl", token.lifetime_ms != 0 ? token.lifetime_ms : idle_ms, 1000,
+	    720 * HOUR_MS);
 	add_duration(out, "access-login-lifetime", token.lifetime_ms, 1000, 720 * HOUR_MS);
 	if (token.key_file != NULL)
 		arguments_add(out, "--access-login-key-file=%s", token.key_file);

@@ -75,6 +75,12 @@ def test_what_has_no_effect_gets_one_warning(tmp_path, flag, warnings):
     assert len(said) == len(warnings) and all(part in line for part, line in zip(warnings, said)), done.stderr
 
 
+def test_the_ttl_of_a_jwt_sets_both_times_of_a_login(tmp_path):
+    command = [LAUNCHER, "--holdfast-print", "--auth-token=jwt,ttl=1m"]
+    printed = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=PATIENCE, check=True).stdout
+    assert "login_ttl = 1m" in printed and "login_lifetime = 1m" in printed
+
+
 def test_a_refusal_shows_the_value(tmp_path):
     for program in REAL_ETCD, LAUNCHER:
         done = subprocess.run([program, "--quota-backend-bytes", "1G"], cwd=tmp_path, capture_output=True, timeout=PATIENCE, check=False)

@@ -128,7 +128,8 @@ static void prepare_call(struct served_call *s, struct operation *op)
 	}
 	if (op->kind == REQUEST_LOCK || op->kind == REQUEST_CHANGE)
 		op->random = random_secret();
-	s->call.waits |= op->wait_ms > 0;
+	/* A defragmentation waits for this node's own work, so its time counts. */
+	s->call.waits |= op->wait_ms > 0 && op->kind != REQUEST_DEFRAGMENT;
 	/* A waiter that has closed its connection must leave the line before it gets the lock. */
 	s->exchange->endless |= op->wait_ms > 0 && op->kind != REQUEST_HOT;
 }
