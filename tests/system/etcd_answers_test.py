@@ -30,7 +30,7 @@ def test_downgrades_probes_and_snapshots_answer_like_etcd(nodes):
     assert get("/readyz?verbose&exclude=linearizable_read") == "[+]data_corruption ok\n[+]serializable_read ok\nok\n"
 
     nobody.must("maintenance/defragment")
-    assert 'holdfast_http_request_seconds_count{route="/v3/maintenance/defragment"} 1' in get("/metrics")
+    assert 'holdfast_http_request_seconds_count{method="POST",route="/v3/maintenance/defragment"} 1' in get("/metrics")
 
     nobody.must("kv/put", key="aw==")
     assert b"storageVersion3.6.0" in b"".join(part.blob for part in Client(node.http)("Snapshot"))
