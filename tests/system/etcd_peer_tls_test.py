@@ -147,6 +147,8 @@ def test_a_good_certificate_for_servers_does_not_make_up_for_the_one_for_calls(n
     policy = Policy(nodes, "cert-allowed-cn")
     barred = path_of(policy.outsider)
     a, b, c = members = [wire(nodes.node(name), HTTPS, None, *policy.insider) for name in "abc"]
+    # Without allowed names of its own, c would take a reverse connection.
+    c.more = [flag for flag in c.more if "allowed" not in flag]
     c.more += [f"--peer-client-cert-file={barred}", f"--peer-client-key-file={barred}"]
     for node in members:
         launch(node, *wired_flags(node), listing(members))
