@@ -25,6 +25,8 @@ DIFFERENCES = {
     "The metrics name the version 3.5.16": "Test(V3Metrics.*|V3CurlCipherSuitesValid)",
     "A cluster is founded at the peer URLs of another that still runs.": "TestInPlaceRecovery",
 }
+# It stops the proxy at once, and so passes whenever the signal comes before the refusal.
+BY_CHANCE = "TestGrpcproxyAndListenCipherSuite"
 
 
 def passing_on_etcd():
@@ -34,7 +36,7 @@ def passing_on_etcd():
         outcomes = etcd_e2e.run(etcd_e2e.names(), install.etcd(), os.path.join(LOGS, "etcd"))
         with open(kept, "w", encoding="utf-8") as f:
             json.dump(outcomes, f, indent=0)
-    return [name for name, outcome in json.loads(read_text(kept)).items() if outcome == PASSED]
+    return [name for name, outcome in json.loads(read_text(kept)).items() if outcome == PASSED and name != BY_CHANCE]
 
 
 def test_each_failure_is_a_listed_difference():
