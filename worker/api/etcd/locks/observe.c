@@ -11,7 +11,7 @@
 struct observer {
 	struct grpc_call grpc;
 	struct buf prefix;
-	bool is_running, has_leader;
+	bool is_running, has_watched, has_leader;
 	/* The leader in the last response, so that a new read does not report it again. */
 	struct buf key;
 	uint64_t modify;
@@ -100,6 +100,11 @@ static void answer_observer(struct call *c, const struct call_answer *given)
 
 	if (given->kind == REQUEST_WATCH && o->poll.asked)
 		o->refusals = given->from->error == ERR_OK ? 0 : o->refusals + 1;
+	/* A new observer beyond this worker's limit of watches would keep its name outside that limit. */
+	if (given->kind == REQUEST_WATCH && given->is_refusal && given->from->error == ERR_BUSY &&
+	    !o->has_watched)
+		o->refusals = REFUSALS_MOST;
+	o->has_watched |= given->kind == REQUEST_WATCH && given->from->error == ERR_OK;
 	news = long_poll_receive(c, &o->poll, given, &events);
 	if (news == LONG_POLL_RESULT || o->refusals == REFUSALS_MOST)
 		on_election_result(c, given);
