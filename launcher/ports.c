@@ -11,14 +11,6 @@
 
 #define SELF_SIGNED_YEARS_MAX 1000
 
-static bool has_listener(const struct buf *list, struct bytes wanted)
-{
-	for (struct bytes rest = buf_bytes(list), one; addr_next(&rest, &one);)
-		if (bytes_equal(one, wanted))
-			return true;
-	return false;
-}
-
 /* As in etcd, a URL may be repeated. */
 static void put_listeners(const struct settings *s, struct buf *list, const struct url_list *urls)
 {
@@ -35,7 +27,7 @@ static void put_listeners(const struct settings *s, struct buf *list, const stru
 		if (!urls_listen_on_ipv6(s, FLAG_LISTEN_PEER_URLS, e.addr.port))
 			urls_widen_wildcard(s, &e);
 		urls_put_address(&one, &e);
-		if (!has_listener(list, buf_bytes(&one)))
+		if (!settings_is_listed(buf_bytes(&one), buf_text(list)))
 			buf_printf(list, "%s%s", list->size > 0 ? "," : "", buf_text(&one));
 	}
 	buf_free(&one);
