@@ -27,6 +27,7 @@ import uuid
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
+SUPERVISOR = os.path.join(BUILD, "holdfastd")
 SANITIZED = os.path.basename(BUILD) == "asan"
 PATIENCE = 30.0  # seconds: the end of any waiting; nothing is asserted about how long it took
 HTTP_WORKERS = int(os.environ.get("HTTP_WORKERS", "2"))  # of a node, unless its test asks for another number
@@ -165,7 +166,7 @@ class Node:
         return self
 
     def start(self, **environment):
-        """Starts the supervisor and waits until all workers are ready."""
+        """Starts the supervisor and waits until all workers are ready and connected."""
         self.launch(**environment)
         self.wait_workers()
         return self
@@ -177,8 +178,16 @@ class Node:
             if self.process.poll() is not None:
                 raise AssertionError(f"{self.id} ended with status {self.process.returncode}:\n{self.log()}")
             pids = {name: pid for name, pid in self.workers().items() if name != "backup"}
-            said = re.findall(r"is at work pid=(\d+)", self.log())
-            return len(pids) == wanted and all(str(pid) in said for pid in pids.values())
+            log = self.log()
+            said = re.findall(r"is at work pid=(\d+)", log)
+            return len(pids) == wanted and all(str(pid) in said for pid in pids.values()) and are_connected(log)
+
+        def are_connected(log):
+            """The consensus worker connects to the HTTP workers when it is at work. A standby has none, and fake workers don't."""
+            started = re.findall(r"consensus worker started pid=\d+ generation=(\d+)", log)
+            if not started or self.program != SUPERVISOR:
+                return True
+            return log.count(f"the consensus worker is there generation={started[-1]} ") >= wanted - 1
 
         wait_until(at_work, f"the workers of {self.id}")
 
@@ -293,7 +302,7 @@ class Nodes:
     def node(self, node_id="n1", program=None, **options):
         """A node, not started. Options by flag, with _ for each -: raft_election="300ms". None leaves one out."""
         options = {name.replace("_", "-"): value for name, value in (self.options | options).items() if value is not None}
-        node = Node(self, node_id, options, program or os.path.join(BUILD, "holdfastd"))
+        node = Node(self, node_id, options, program or SUPERVISOR)
         self.all.append(node)
         return node
 
