@@ -39,12 +39,11 @@ def test_each_revision_and_each_moment_can_be_restored_also_within_a_file(nodes)
         put(node, key, os.urandom(300))
         history.append((point_of(node), now()))
     api.principal("reader", "read keys a")
-    last, at_the_end = point_of(node), now()
+    last = point_of(node)
     node.stop()
     assert len(target.files("delta")) <= 2 and target.point() == last
     for point, moment in history:
         assert target.point("--until", point[0]) == target.point("--until", moment) == point
-    assert ["no later write" in target.restore("--until", moment)[1] for moment in (history[-1][1], at_the_end)] == [False, True]
     for beyond in last[0] + 1, now():
         copy, said = target.restore("--until", beyond, status=65)
         assert f"its newest point is revision {last[0]} of" in said and os.listdir(copy.data) == ["lock"]
@@ -52,6 +51,19 @@ def test_each_revision_and_each_moment_can_be_restored_also_within_a_file(nodes)
     assert "neither a revision nor a time" in target.restore("--until", "teatime", status=64)[1]
     copy = Api(target.restore("--until", 3)[0].start())
     assert list(copy.keys()) == ["a", "leased"] and copy(f"GET /v1/leases/{lease}") and put(copy.node, "new") > last[0]
+
+
+def test_a_restore_to_a_moment_says_so_if_no_later_write_follows(nodes):
+    """Without a lease, for whose sake the leader would write down the time now and then."""
+    target = Target(nodes)
+    _, node = ready(nodes, **target.options | {"backup_interval": "1m"})
+    wait_shipped(node)
+    put(node, "a")
+    in_between = now()
+    Api(node).principal("reader", "read keys a")
+    at_the_end = now()
+    node.stop()
+    assert ["no later write" in target.restore("--until", moment)[1] for moment in (in_between, at_the_end)] == [False, True]
 
 
 def test_a_revision_ends_with_its_write_although_later_entries_change_the_hash(nodes):
