@@ -291,6 +291,35 @@ static void what_comes_while_the_consensus_worker_ends_waits_for_its_successor(v
 	expect(f, second, "201 Created", "{\"revision\":7}");
 }
 
+static void an_answer_to_a_flight_that_was_not_sent_is_ignored(void **state)
+{
+	struct fixture *f = *state;
+	const struct http *h = f->worker.role_state;
+	const struct flight *waiting;
+	size_t at = 0;
+	int fd;
+
+	start_consensus(f);
+	for (int i = 0; i < PATIENCE_TURNS && !h->here; i++)
+		turn(f);
+	ipc_send_pause(f->consensus, &(struct ipc_pause){});
+	expect_seen(f, "PAUSED ");
+	fd = ask(f, "PUT /v1/kv/a");
+	for (int i = 0; i < PATIENCE_TURNS && flights_count(h->flights) == 0; i++)
+		turn(f);
+	assert_non_null(waiting = flights_next(h->flights, &at));
+	answer_put(f, waiting->id);
+	for (int i = 0; i < PATIENCE_TURNS && h->received == 0; i++)
+		turn(f);
+	assert_int_not_equal(h->received, 0);
+	assert_int_equal(waiting->stage, FLIGHT_READY);
+	kill_consensus(f);
+	start_consensus(f);
+	expect_seen(f, "PAUSED WRITE ");
+	answer_put(f, f->ids[0]);
+	expect(f, fd, "201 Created", "{\"revision\":7}");
+}
+
 static void silence_ends_in_unknown(void **state)
 {
 	struct fixture *f = *state;
@@ -356,6 +385,7 @@ int main(void)
 		CASE(live_is_said_without_the_consensus_worker),
 		CASE(a_write_is_handed_over_once_and_a_read_again),
 		CASE(what_comes_while_the_consensus_worker_ends_waits_for_its_successor),
+		CASE(an_answer_to_a_flight_that_was_not_sent_is_ignored),
 		CASE(silence_ends_in_unknown),
 		CASE(a_client_that_leaves_cancels_its_request),
 		CASE(a_stop_waits_for_what_is_under_way),

@@ -48,7 +48,6 @@ static void describe_flight(struct flight *f, struct served_call *s, const struc
 	f->login_rule = op->login_rule;
 	f->unproven = !credential_check_flight(f);
 	f->as_node = op->as_node;
-	f->hashing = op->has_plain && op->kind == REQUEST_WRITE;
 	f->may_refuse = op->may_refuse;
 	f->begun = http_now(h);
 	f->until = instant_add(f->begun, span_ms((int64_t)time_ms + op->wait_ms));
@@ -59,9 +58,9 @@ static void describe_flight(struct flight *f, struct served_call *s, const struc
 	f->overtime_ms = overtime_of(op, time_ms);
 }
 
-static bool is_kept(const struct flight *f)
+static bool is_kept(const struct flight *f, const struct operation *op)
 {
-	return !f->call->http->here || !dispatch_is_once(f) || f->hashing || f->unproven;
+	return !f->call->http->here || !dispatch_is_once(f) || op->has_plain || f->unproven;
 }
 
 /* Returns ERR_OK, or else the error of the refusal, whose text and retry_s it may set. */
@@ -89,13 +88,13 @@ static enum err judge_flight(struct flight *f, const struct operation *op, struc
 		snprintf(r->text, sizeof(r->text), "%s", flight_dismissal(f));
 		return ERR_RESTARTED;
 	}
-	if (!f->used)
+	if (f->stage == FLIGHT_VACANT)
 		snprintf(r->text, sizeof(r->text),
 		    "%zu requests and watches are in flight at this HTTP worker, the limit; repeat it later",
 		    flights_count(h->flights));
-	else if (is_kept(f) && !fair_limit_admits((struct fair_limit){ KEPT_BYTES_MAX, kept,
-						      flights_kept_by_client(h->flights, f) },
-				   bytes))
+	else if (is_kept(f, op) && !fair_limit_admits((struct fair_limit){ KEPT_BYTES_MAX, kept,
+							  flights_kept_by_client(h->flights, f) },
+				       bytes))
 		snprintf(r->text, sizeof(r->text),
 		    "%zu bytes of requests are waiting for the consensus worker, and this one has %zu, the "
 		    "limit is %zu; repeat it later",
@@ -158,14 +157,15 @@ uint64_t admission_ask(struct call *c, void *tag)
 	}
 	f->tag = tag;
 	LIST_INSERT_HEAD(&s->flights, f, in_call);
-	if (is_kept(f))
+	if (is_kept(f, op))
 		flight_keep(h->flights, f, op->token, buf_bytes(&op->txn));
 	if (op->wait_ms == 0)
 		pacing_count_work(
 		    f, CALL_BYTES + OPERATION_COPIES * MIN(op->txn.size, OPERATION_BYTES_COUNTED));
 	if (op->has_plain)
 		passwords_take(f, op, dispatch_kept);
-	if (!f->hashing && !pacing_hold_back(f) && h->here)
+	pacing_hold_back(f);
+	if (f->stage == FLIGHT_READY && h->here)
 		dispatch_send(f, op->token, buf_bytes(&op->txn));
 	return f->id;
 }

@@ -28,14 +28,14 @@ static bool delay_guess(struct http *h, struct flight *f, const struct ipc_answe
 {
 	struct span delay;
 
-	if (a->error != ERR_UNAUTHENTICATED || a->text.size > 0 || f->stream.begun || f->login == LOGIN_ENDED)
+	if (a->error != ERR_UNAUTHENTICATED || a->text.size > 0 || flight_has_stream(f) ||
+	    f->login == LOGIN_ENDED)
 		return false;
 	metric_add(h->worker->metrics->invalid_tokens_total, 1);
 	if ((delay = guesses_fail(&h->guesses, &f->call->exchange->source, http_now(h))).ns == 0)
 		return false;
 	flight_drop_kept(h->flights, f);
-	f->sent = false;
-	f->delayed = true;
+	flight_enter(f, FLIGHT_DELAYED);
 	f->until = instant_add(http_now(h), delay);
 	/* The delay must not count as a slow request. */
 	f->call->begun = instant_add(f->call->begun, delay);
@@ -116,9 +116,11 @@ static void withhold_result(struct http *h, struct flight *f)
 /* A node that has just started may have got the key of the logins only after the request. */
 static bool repeat_with_login(struct http *h, struct flight *f, const struct ipc_answer *a)
 {
-	if (!f->unproven || a->error != ERR_UNAUTHENTICATED || f->stream.begun || !credential_check_flight(f))
+	if (!f->unproven || a->error != ERR_UNAUTHENTICATED || flight_has_stream(f) ||
+	    !credential_check_flight(f))
 		return false;
-	f->unproven = f->sent = false;
+	f->unproven = false;
+	flight_enter(f, FLIGHT_READY);
 	if (h->here)
 		dispatch_kept(f);
 	return true;
@@ -134,9 +136,17 @@ static void conclude_login(struct flight *f, const struct ipc_answer *a)
 		calls_answer(h, f, a);
 }
 
+/* An answer is late unless its flight waits for one. So no message can lead to a stage that is not allowed. */
+static struct flight *find_sent_flight(const struct http *h, uint64_t id)
+{
+	struct flight *f = flights_find(h->flights, id);
+
+	return f != NULL && flight_is_sent(f) ? f : NULL;
+}
+
 static void take_answer(struct http *h, const struct ipc_answer *a)
 {
-	struct flight *f = flights_find(h->flights, a->id);
+	struct flight *f = find_sent_flight(h, a->id);
 
 	/* Late answers count too: the consensus worker has charged them. */
 	h->received += a->result.size;
@@ -155,7 +165,7 @@ static void take_answer(struct http *h, const struct ipc_answer *a)
 		h->env.node.revision = a->revision;
 	if (delay_guess(h, f, a))
 		return;
-	if (f->watch.suspended && a->error == ERR_OK)
+	if (f->stage == FLIGHT_RESUMING && a->error == ERR_OK)
 		dispatch_resume(f); /* the answer only repeats the position */
 	else if (f->kind == REQUEST_HOT && a->error == ERR_OK)
 		costs_measure(h->ipc, f);
@@ -197,7 +207,7 @@ static void on_consensus_here(void *arg, uint64_t generation)
 	h->received = 0;
 	h->holds = (struct ipc_holds){ 0 };
 	while ((f = flights_next(h->flights, &at)) != NULL)
-		if (!f->sent && !f->delayed && !f->hashing && !pacing_is_holding(f))
+		if (f->stage == FLIGHT_READY || f->stage == FLIGHT_SUSPENDED)
 			dispatch_kept(f);
 }
 
@@ -212,16 +222,16 @@ static void on_consensus_gone(void *arg)
 	h->env.node.sessions_index = UINT64_MAX;
 	shared_pieces_free(&h->env.shared_pieces);
 	while ((f = flights_next(h->flights, &at)) != NULL) {
-		if (f->stream.begun && f->kind == REQUEST_WATCH) {
+		if (flight_has_stream(f) && f->kind == REQUEST_WATCH) {
 			dispatch_suspend(f);
-		} else if (f->stream.begun) {
+		} else if (f->stage == FLIGHT_STREAMING) {
 			fail_flight(h, f, ERR_RESTARTED, APPLIED_NO, "the consensus worker is gone");
-		} else if (f->sent && dispatch_is_once(f)) {
+		} else if (f->stage == FLIGHT_SENT && dispatch_is_once(f)) {
 			fail_flight(h, f, ERR_RESTARTED, APPLIED_UNKNOWN, "");
 			lost++;
-		} else {
-			f->orphaned |= f->sent;
-			f->sent = false;
+		} else if (f->stage == FLIGHT_SENT) {
+			f->orphaned = true;
+			flight_enter(f, FLIGHT_READY);
 		}
 	}
 	dispatch_forget_credit(h);
@@ -266,18 +276,18 @@ const struct ipc_handlers answers_ipc_handlers = {
 static void expire_flight(struct http *h, struct flight *f)
 {
 	dispatch_withdraw(f);
-	if (f->delayed)
+	if (f->stage == FLIGHT_DELAYED)
 		calls_answer(h, f,
 		    &(struct ipc_answer){ .error = ERR_UNAUTHENTICATED, .revision = h->env.node.revision });
-	else if (f->hashing)
+	else if (f->stage == FLIGHT_HASHING)
 		fail_flight(
 		    h, f, ERR_BUSY, APPLIED_NO, "the password was not hashed in time; repeat it later");
-	else if (f->watch.suspended || !f->sent)
-		fail_flight(h, f, ERR_STARTING, APPLIED_NO, "");
-	else if (f->stream.begun)
+	else if (f->stage == FLIGHT_STREAMING)
 		fail_flight(h, f, ERR_TIMEOUT, APPLIED_NO, "the next piece did not come in time");
-	else
+	else if (f->stage == FLIGHT_SENT)
 		fail_flight(h, f, ERR_TIMEOUT, APPLIED_UNKNOWN, "");
+	else
+		fail_flight(h, f, ERR_STARTING, APPLIED_NO, "");
 }
 
 static void sweep_flights(void *arg)
@@ -292,7 +302,7 @@ static void sweep_flights(void *arg)
 
 		/* The consensus worker does not shorten a time that it has granted. */
 		f->extension_ms = MAX(f->extension_ms, h->extension_ms);
-		if (f->sent && !f->watch.suspended)
+		if (f->stage == FLIGHT_SENT || f->stage == FLIGHT_STREAMING)
 			slack_ms = ANSWERS_SLACK_MS + MAX(f->overtime_ms, f->extension_ms);
 		if (instant_passed(instant_add(f->until, span_ms(slack_ms)), http_now(h)))
 			expire_flight(h, f);
@@ -322,6 +332,7 @@ void answers_stop(struct http *h)
 		if (f->wait_ms == 0)
 			continue;
 		dispatch_withdraw(f);
-		fail_flight(h, f, ERR_RESTARTED, f->sent ? APPLIED_UNKNOWN : APPLIED_NO, flight_dismissal(f));
+		fail_flight(h, f, ERR_RESTARTED, flight_is_sent(f) ? APPLIED_UNKNOWN : APPLIED_NO,
+		    flight_dismissal(f));
 	}
 }

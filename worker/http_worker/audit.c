@@ -122,7 +122,7 @@ static void end_orphan(struct audit *au, struct audit_entry *e, const struct ipc
 
 static bool may_have_effect(const struct flight *f)
 {
-	return f->audit != NULL && is_always_audited(f->kind) && (f->sent || f->orphaned);
+	return f->audit != NULL && is_always_audited(f->kind) && (flight_is_sent(f) || f->orphaned);
 }
 
 static void make_orphan(struct audit *au, struct flight *f, enum err error)
@@ -133,7 +133,7 @@ static void make_orphan(struct audit *au, struct flight *f, enum err error)
 	e->id = f->id;
 	e->error = error;
 	HASH_ADD(hh, au->orphans, id, sizeof(e->id), e);
-	if (!f->sent || (e->named && !e->awaits_answer))
+	if (!flight_is_sent(f) || (e->named && !e->awaits_answer))
 		end_orphan(au, e, NULL);
 }
 

@@ -396,7 +396,7 @@ void calls_answer(struct http *h, struct flight *f, const struct ipc_answer *a)
 	struct call_answer given = { f->tag, f->kind, a, .by_login = f->login != LOGIN_UNKNOWN };
 	struct audit_entry *line = audit_hold(f);
 
-	if (!f->stream.begun)
+	if (!flight_has_stream(f))
 		s->answered = http_now(h);
 	s->call.note.orphaned = f->orphaned;
 	s->continues = !s->streamed && a->error == ERR_OK;

@@ -71,7 +71,7 @@ void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 		.group = group_of_flight(f),
 		.credential = f->as_node ? CREDENTIAL_OF_NODE : credential_of_flight(f),
 		.audited = f->audit != NULL || f->signs_in,
-		.again = f->orphaned || f->stream.begun || f->call->continues,
+		.again = f->orphaned || flight_has_stream(f) || f->call->continues,
 		.token = token,
 		.operation = operation,
 	};
@@ -79,7 +79,7 @@ void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 	ipc_send_request(h->ipc, &q);
 	if (h->measuring)
 		costs_of_request(h->ipc, f, operation);
-	f->sent = true;
+	flight_enter(f, f->stage == FLIGHT_SUSPENDED ? FLIGHT_RESUMING : FLIGHT_SENT);
 	if (ipc_waiting(h->ipc) > WAITING_BYTES_MAX)
 		server_pause(h->server, true);
 }
@@ -115,23 +115,18 @@ void dispatch_kept(struct flight *f)
 
 void dispatch_withdraw(struct flight *f)
 {
-	if (f->sent)
+	if (flight_is_sent(f))
 		ipc_send_cancel(f->call->http->ipc, &(struct ipc_cancel){ .id = f->id });
 }
 
 /* --- streams --- */
-
-static bool is_flowing(const struct flight *f)
-{
-	return f->stream.begun && !f->watch.suspended;
-}
 
 /* Returns a flight that uses the call's credit, which must have streams. */
 static struct flight *find_flowing(const struct served_call *s)
 {
 	struct flight *f = LIST_FIRST(&s->flights);
 
-	while (!is_flowing(f))
+	while (f->stage != FLIGHT_STREAMING)
 		f = LIST_NEXT(f, in_call);
 	return f;
 }
@@ -176,7 +171,7 @@ static void stop_flowing(struct flight *f)
 {
 	struct credit *c = &f->call->credit;
 
-	if (is_flowing(f) && --c->streams == 0 && c->group == 0)
+	if (f->stage == FLIGHT_STREAMING && --c->streams == 0 && c->group == 0)
 		c->owed = 0;
 }
 
@@ -194,7 +189,7 @@ void dispatch_mark(struct call *c, uint64_t flight)
 	struct flight *f = flights_find(h->flights, flight);
 
 	f->watch.wants_mark = true;
-	if (!f->watch.suspended)
+	if (!flight_is_interrupted(f))
 		ipc_send_mark(h->ipc, &(struct ipc_mark){ flight });
 }
 
@@ -216,16 +211,15 @@ void dispatch_suspend(struct flight *f)
 	flight_keep(h->flights, f, (struct bytes){ 0 }, buf_bytes(&again));
 	buf_free(&again);
 	/* Workers that die one after the other must not keep the client waiting for ever. */
-	if (!f->watch.suspended)
+	if (f->stage == FLIGHT_STREAMING)
 		f->until = instant_add(http_now(h), h->worker->conf->limits_request);
 	stop_flowing(f);
-	f->watch.suspended = true;
-	f->sent = false;
+	flight_enter(f, FLIGHT_SUSPENDED);
 }
 
 void dispatch_resume(struct flight *f)
 {
-	f->watch.suspended = false;
+	flight_enter(f, FLIGHT_STREAMING);
 	f->until = INSTANT_NEVER;
 	f->call->credit.streams++;
 	dispatch_feed(f->call);
@@ -244,10 +238,10 @@ static void note_piece(struct flight *f, const struct ipc_answer *a)
 	struct kv_events piece;
 
 	/* The first answer costs no credit. */
-	if (f->stream.begun) {
+	if (flight_has_stream(f)) {
 		credit_spend(&f->call->credit, a->result.size);
 	} else {
-		f->stream.begun = true;
+		flight_enter(f, FLIGHT_STREAMING);
 		f->until = INSTANT_NEVER;
 		f->call->credit.streams++;
 		++*count_of_streams(f);
@@ -263,7 +257,7 @@ static void note_piece(struct flight *f, const struct ipc_answer *a)
 
 static bool is_download(const struct flight *f)
 {
-	return f->stream.begun && f->kind != REQUEST_WATCH && f->call->call.begun;
+	return flight_has_stream(f) && f->kind != REQUEST_WATCH && f->call->call.begun;
 }
 
 static void remove_flight(struct flight *f, bool whole)
@@ -272,7 +266,7 @@ static void remove_flight(struct flight *f, bool whole)
 
 	if (!whole && is_download(f))
 		metric_add(h->worker->metrics->http_broken_streams_total, 1);
-	if (f->stream.begun)
+	if (flight_has_stream(f))
 		--*count_of_streams(f);
 	stop_flowing(f);
 	if (f->password != NULL)

@@ -54,6 +54,50 @@ void flights_free(struct flights *t)
 	free(t);
 }
 
+static bool may_enter_stage(const struct flight *f, enum flight_stage next)
+{
+	const enum flight_stage now = f->stage;
+
+	switch (next) {
+	case FLIGHT_VACANT:
+		return now != FLIGHT_VACANT;
+	case FLIGHT_READY:
+		return now == FLIGHT_VACANT || now == FLIGHT_HELD || now == FLIGHT_HASHING ||
+		       now == FLIGHT_SENT;
+	case FLIGHT_HELD:
+	case FLIGHT_HASHING:
+		return now == FLIGHT_READY || now == FLIGHT_SENT;
+	case FLIGHT_SENT:
+		return now == FLIGHT_READY;
+	case FLIGHT_DELAYED:
+		return now == FLIGHT_SENT || now == FLIGHT_HASHING;
+	case FLIGHT_STREAMING:
+		return now == FLIGHT_SENT || now == FLIGHT_RESUMING;
+	case FLIGHT_SUSPENDED:
+		return flight_has_stream(f);
+	case FLIGHT_RESUMING:
+		return now == FLIGHT_SUSPENDED;
+	}
+	return false;
+}
+
+static void check_flight(const struct flight *f)
+{
+	assert(f->stage != FLIGHT_HELD || f->kind == REQUEST_READ);
+	assert(f->stage != FLIGHT_HASHING || f->password != NULL);
+	assert(!flight_is_interrupted(f) || f->kind == REQUEST_WATCH);
+	/* It is never sent again, so its copy must not count against its client. */
+	assert((f->stage != FLIGHT_DELAYED && f->stage != FLIGHT_VACANT) || f->kept.size == 0);
+	assert(f->token_bytes <= f->kept.size);
+}
+
+void flight_enter(struct flight *f, enum flight_stage stage)
+{
+	assert(may_enter_stage(f, stage));
+	f->stage = stage;
+	check_flight(f);
+}
+
 static size_t slot_of(uint64_t id)
 {
 	return (uint32_t)id;
@@ -70,9 +114,8 @@ struct flight *flights_add(struct flights *t, size_t spare, uint64_t flow)
 		return NULL;
 	slot = t->vacant_count > 0 ? t->vacant[--t->vacant_count] : t->touched++;
 	f = &t->slots[slot];
-	*f = (struct flight){
-		.id = ((f->id >> 32) + 1) << 32 | slot, .used = true, .bucket = bucket, .kept = f->kept
-	};
+	*f = (struct flight){ .id = ((f->id >> 32) + 1) << 32 | slot, .bucket = bucket, .kept = f->kept };
+	flight_enter(f, FLIGHT_READY);
 	t->buckets[bucket].count++;
 	t->count++;
 	return f;
@@ -82,18 +125,17 @@ struct flight *flights_find(const struct flights *t, uint64_t id)
 {
 	struct flight *f = slot_of(id) < t->touched ? &t->slots[slot_of(id)] : NULL;
 
-	return f != NULL && f->used && f->id == id ? f : NULL;
+	return f != NULL && f->stage != FLIGHT_VACANT && f->id == id ? f : NULL;
 }
 
 void flights_remove(struct flights *t, struct flight *f)
 {
-	assert(f->used);
 	flight_drop_kept(t, f);
+	flight_enter(f, FLIGHT_VACANT);
 	blob_unref(f->caller);
 	f->caller = NULL;
 	free(f->audit);
 	f->audit = NULL;
-	f->used = false;
 	f->call = NULL;
 	t->vacant[t->vacant_count++] = (uint32_t)slot_of(f->id);
 	t->buckets[f->bucket].count--;
@@ -110,7 +152,7 @@ struct flight *flights_next(const struct flights *t, size_t *at)
 	while (*at < t->touched) {
 		struct flight *f = &t->slots[(*at)++];
 
-		if (f->used)
+		if (f->stage != FLIGHT_VACANT)
 			return f;
 	}
 	return NULL;

@@ -17,11 +17,23 @@
 /* The window (credit.h) of a call whose stream is no watch. That of watches is [http] watch_buffer. */
 #define FLIGHT_WINDOW_BYTES ((size_t)1024 * 1024)
 
+/* What a flight waits for. Only flight_enter() changes it. */
+enum flight_stage {
+	FLIGHT_VACANT, /* the slot has no flight */
+	FLIGHT_READY, /* for a consensus worker that takes requests */
+	FLIGHT_HELD, /* a read, for its client or for room (pacing.h) */
+	FLIGHT_HASHING, /* for bcrypt (passwords.h) */
+	FLIGHT_SENT, /* for its first answer */
+	FLIGHT_DELAYED, /* for `until`, when it learns that its token is not valid */
+	FLIGHT_STREAMING, /* for further answers */
+	FLIGHT_SUSPENDED, /* a watch that was streaming, for the next consensus worker */
+	FLIGHT_RESUMING, /* that watch, for the first answer of that worker */
+};
+
 struct flight {
 	uint64_t id;
-	bool used;
+	enum flight_stage stage;
 	uint16_t bucket; /* in which its client's flights are counted */
-	bool sent; /* to the consensus worker that is running now */
 	bool orphaned; /* an earlier consensus worker has got it, and has ended without an answer */
 	struct served_call *call;
 	void *tag; /* the route's */
@@ -32,26 +44,19 @@ struct flight {
 	uint64_t
 	    cluster; /* the one that the client has named, or that a watch has had answers from; 0: none */
 	bool leader_only, as_bolt;
-	bool delayed; /* its token is not valid, and it gets that answer at `until` */
 	bool may_refuse; /* as in struct operation */
 	bool as_node; /* likewise */
 	enum login_rule login_rule; /* likewise */
 	enum login_state login; /* as it counts for this flight */
 	/* It has the token of a login that this worker could not verify; it is kept until its answer. */
 	bool unproven;
-	bool hashing; /* it waits for bcrypt, and is not sent meanwhile */
 	struct password_job *password; /* passwords.h; or NULL */
 	bool signs_in; /* its answer must name the caller */
 	struct blob *caller; /* that name, or NULL; owned */
 	struct audit_entry *audit; /* audit.h; one allocation, or NULL; owned */
 	struct {
-		bool begun; /* it has had an answer, and more follow */
-	} stream;
-	struct {
 		uint64_t revision; /* with `part` its position, as in kv_watch */
 		uint32_t part;
-		bool
-		    suspended; /* waits for the first answer of a new consensus worker, which is due at `until` */
 		bool wants_mark; /* it has not got the progress mark that it has asked for */
 	} watch;
 	uint32_t wait_ms; /* for a lock or a measurement, from `begun` on; 0: the client is no waiter */
@@ -73,7 +78,7 @@ struct flights;
 struct flights *flights_new(size_t max);
 /* Accepts NULL. */
 void flights_free(struct flights *t);
-/* Uses a free slot for a client (common/net/flow.h). Returns NULL if the fair limit of `max` less `spare` refuses it. */
+/* Uses a free slot for a client (common/net/flow.h). The flight is ready. Returns NULL if the fair limit of `max` less `spare` refuses it. */
 struct flight *flights_add(struct flights *t, size_t spare, uint64_t flow);
 /* Returns NULL if that request is not in flight any more. */
 struct flight *flights_find(const struct flights *t, uint64_t id);
@@ -82,6 +87,27 @@ size_t flights_count(const struct flights *t);
 /* Returns the next flight, or NULL after the last one. Begin with *at = 0. The caller may add and remove flights
  * while it iterates. It may or may not see those that it adds. */
 struct flight *flights_next(const struct flights *t, size_t *at);
+
+/* Asserts that this stage may follow the present one, and that the flight has what the stage needs. */
+void flight_enter(struct flight *f, enum flight_stage stage);
+
+/* Does the consensus worker that is running now have it? */
+static inline bool flight_is_sent(const struct flight *f)
+{
+	return f->stage == FLIGHT_SENT || f->stage == FLIGHT_STREAMING || f->stage == FLIGHT_RESUMING;
+}
+
+/* Is it a watch that has lost its consensus worker, and has had no answer from another? That is due at `until`. */
+static inline bool flight_is_interrupted(const struct flight *f)
+{
+	return f->stage == FLIGHT_SUSPENDED || f->stage == FLIGHT_RESUMING;
+}
+
+/* Has it had an answer that more follow? */
+static inline bool flight_has_stream(const struct flight *f)
+{
+	return f->stage == FLIGHT_STREAMING || flight_is_interrupted(f);
+}
 
 /* Returns a new id that no flight ever has, for a group of watches. */
 uint64_t flights_name_group(struct flights *t);

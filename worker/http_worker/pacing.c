@@ -153,27 +153,21 @@ static bool can_hold_back(const struct flight *f)
 
 static void hold_flight(struct flight *f)
 {
+	flight_enter(f, FLIGHT_HELD);
 	pacing_count_work(f, 0);
 	f->call->pacing.flight = f->id;
 	f->call->pacing.due = f->until;
 	f->until = INSTANT_NEVER;
 }
 
-bool pacing_hold_back(struct flight *f)
+void pacing_hold_back(struct flight *f)
 {
 	const struct served_call *s = f->call;
 	const struct call *c = &s->call;
 	bool has_body = !c->endless && (c->begun || c->out.size > 0);
 
-	if (!can_hold_back(f) || !(has_body || s->pacing.expected > 0 || c->reserved > s->pacing.reserved))
-		return false;
-	hold_flight(f);
-	return true;
-}
-
-bool pacing_is_holding(const struct flight *f)
-{
-	return f->call->pacing.flight == f->id;
+	if (can_hold_back(f) && (has_body || s->pacing.expected > 0 || c->reserved > s->pacing.reserved))
+		hold_flight(f);
 }
 
 bool pacing_take_answer(struct flight *f, const struct ipc_answer *a)
@@ -189,7 +183,6 @@ bool pacing_take_answer(struct flight *f, const struct ipc_answer *a)
 	if (r->expected == 0 || r->reserved > 0 || memory_claim_waits(&r->claim) ||
 	    memory_claim_try(claim_of_call(s), bytes_in_use(s, 0) + r->expected))
 		return true;
-	f->sent = false;
 	/* The rate limits have let this read pass. */
 	s->continues = true;
 	hold_flight(f);
@@ -257,6 +250,7 @@ static void go_on_with_call(struct memory_claim *claim)
 	s->pacing.flight = 0;
 	if (f == NULL)
 		return;
+	flight_enter(f, FLIGHT_READY);
 	f->until =
 	    is_patient_call(s, f) ? instant_add(http_now(h), h->worker->conf->limits_request) : s->pacing.due;
 	if (h->here)

@@ -25,7 +25,7 @@ struct pacing {
 	size_t expected; /* the size of the last answer, if that was large; the next is taken to be alike */
 	size_t promised; /* room that is granted for the next part, which has not come yet */
 	size_t work; /* of all its flights */
-	uint64_t flight; /* the read that is held back; 0: none */
+	uint64_t flight; /* the read in FLIGHT_HELD; 0: none */
 	struct instant due; /* when its answer was due */
 	struct instant until; /* while the claim waits: the deadline */
 };
@@ -42,9 +42,8 @@ void pacing_count_work(struct flight *f, size_t bytes);
 /* dispatch_cancel(), and the end of that flight's work. */
 void pacing_cancel(struct call *c, uint64_t flight);
 
-/* Call it for a new flight. Returns true if that must not be sent yet; pacing_advance() sends it. */
-bool pacing_hold_back(struct flight *f);
-bool pacing_is_holding(const struct flight *f);
+/* Call it for a new flight. If that must not be sent yet, it enters FLIGHT_HELD, and pacing_advance() sends it. */
+void pacing_hold_back(struct flight *f);
 /* Call it for each answer, before anything else sees it. False: it is dropped, and the flight is held back. */
 bool pacing_take_answer(struct flight *f, const struct ipc_answer *a);
 /* The result of a write can neither wait nor be read again. Without room in the budget it counts among the buffers, or else in

@@ -89,8 +89,7 @@ static void submit_password_job(struct passwords *p)
 
 static void begin_hashing(struct passwords *p, struct flight *f)
 {
-	f->hashing = true;
-	f->sent = false;
+	flight_enter(f, FLIGHT_HASHING);
 	f->until = instant_add(f->until, span_ms(f->overtime_ms));
 	f->overtime_ms = 0;
 	queue_password_job(f->password, p->ready);
@@ -114,6 +113,7 @@ static void send_with_hash(struct flight *f, const struct password_job *j)
 	for (; memcmp(place, OPERATION_HASH_PLACEHOLDER, BCRYPT_HASH_BYTES) != 0; place--)
 		assert(place > f->kept.data);
 	memcpy(place, j->hash, BCRYPT_HASH_BYTES);
+	flight_enter(f, FLIGHT_READY);
 	if (f->call->http->here)
 		j->dispatch(f);
 }
@@ -143,7 +143,6 @@ static void finish_password_job(struct passwords *p, struct password_job *j)
 
 	if (f != NULL) {
 		f->password = NULL;
-		f->hashing = false;
 		if (j->is_login)
 			answer_login(p->http, j);
 		else
@@ -223,7 +222,6 @@ static void read_stored_hash_first(struct flight *f, struct operation *op)
 	operation_of_step(op, REQUEST_READ,
 	    &(struct kv_step){ .kind = STEP_GET_LOGIN, .flags = KV_EXTENDED, .key = step.key, .number = 1 });
 	replace_operation(f, REQUEST_READ, buf_bytes(&op->txn));
-	f->hashing = false;
 }
 
 void passwords_take(struct flight *f, struct operation *op, void (*dispatch)(struct flight *f))
@@ -241,9 +239,9 @@ void passwords_take(struct flight *f, struct operation *op, void (*dispatch)(str
 	explicit_bzero(op->plain, sizeof(op->plain));
 	if (h->passwords == NULL)
 		h->passwords = new_passwords(h);
-	if (f->hashing && h->env.node.level >= FEATURE_LEVEL_RENEWALS)
+	if (f->kind == REQUEST_WRITE && h->env.node.level >= FEATURE_LEVEL_RENEWALS)
 		read_stored_hash_first(f, op);
-	if (f->hashing)
+	if (f->kind == REQUEST_WRITE)
 		begin_hashing(h->passwords, f);
 }
 

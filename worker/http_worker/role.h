@@ -33,7 +33,7 @@
  *   guesses.c      invalid tokens by address
  *   passwords.c    hashes and checks passwords on a lane, with wrong_passwords.c
  *   logins.c       the tokens that passwords get
- *   flight.c       the table of flights
+ *   flight.c       the table of flights, and their stages
  *   credit.c       the credit of a call
  *
  * services.c lists which dialects each kind of listener serves.
