@@ -1,5 +1,7 @@
 #include "worker/http_worker/dispatch.h"
 
+#include <assert.h>
+
 #include "common/net/flow.h"
 #include "common/report/log.h"
 #include "worker/http_worker/costs.h"
@@ -76,6 +78,7 @@ void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 		.operation = operation,
 	};
 
+	assert(h->here);
 	ipc_send_request(h->ipc, &q);
 	if (h->measuring)
 		costs_of_request(h->ipc, f, operation);
@@ -171,6 +174,7 @@ static void stop_flowing(struct flight *f)
 {
 	struct credit *c = &f->call->credit;
 
+	assert(f->stage != FLIGHT_STREAMING || c->streams > 0);
 	if (f->stage == FLIGHT_STREAMING && --c->streams == 0 && c->group == 0)
 		c->owed = 0;
 }
@@ -266,6 +270,7 @@ static void remove_flight(struct flight *f, bool whole)
 
 	if (!whole && is_download(f))
 		metric_add(h->worker->metrics->http_broken_streams_total, 1);
+	assert(!flight_has_stream(f) || *count_of_streams(f) > 0);
 	if (flight_has_stream(f))
 		--*count_of_streams(f);
 	stop_flowing(f);

@@ -112,8 +112,10 @@ struct flight *flights_add(struct flights *t, size_t spare, uint64_t flow)
 	if (!fair_limit_admits(
 		(struct fair_limit){ t->max - MIN(spare, t->max), t->count, t->buckets[bucket].count }, 1))
 		return NULL;
+	assert(t->count + t->vacant_count == t->touched && t->count < fair_limit_ceiling(t->max));
 	slot = t->vacant_count > 0 ? t->vacant[--t->vacant_count] : t->touched++;
 	f = &t->slots[slot];
+	assert(f->stage == FLIGHT_VACANT);
 	*f = (struct flight){ .id = ((f->id >> 32) + 1) << 32 | slot, .bucket = bucket, .kept = f->kept };
 	flight_enter(f, FLIGHT_READY);
 	t->buckets[bucket].count++;
@@ -179,6 +181,8 @@ void flight_keep(struct flights *t, struct flight *f, struct bytes token, struct
 
 void flight_drop_kept(struct flights *t, struct flight *f)
 {
+	/* The kind must not change while there is a copy. */
+	assert(flights_kept_by_client(t, f) >= f->kept.size);
 	t->kept[total_of_kind(f->kind)] -= f->kept.size;
 	t->buckets[f->bucket].kept[total_of_kind(f->kind)] -= f->kept.size;
 	buf_clear(&f->kept);
