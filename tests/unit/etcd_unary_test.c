@@ -599,6 +599,21 @@ static void a_removal_takes_only_the_member_that_it_names(void **state)
 	buf_free(&members);
 }
 
+static void only_the_program_etcd_awaits_the_end_of_a_defragmentation(void **state)
+{
+	struct call_node node = { .etcd_process = true };
+	struct unary_call c = { .op = &d.op, .out = &d.out, .node = &node };
+
+	(void)state;
+	assert_int_equal(unary_parse(&etcd_defragment, &c, bytes_text("")), GRPC_OK);
+	assert_true(d.op.kind == REQUEST_DEFRAGMENT && d.op.wait_ms > 0);
+	operation_clear(&d.op);
+	node.etcd_process = false;
+	assert_int_equal(unary_parse(&etcd_defragment, &c, bytes_text("")), GRPC_OK);
+	assert_true(d.op.kind == REQUEST_PURGE && d.op.wait_ms == 0);
+	unary_fini(&c);
+}
+
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 
 int main(void)
@@ -621,6 +636,7 @@ int main(void)
 		TEST(a_member_has_a_url_that_the_client_can_use),
 		TEST(a_full_disk_is_an_alarm_that_nobody_can_disarm),
 		TEST(a_removal_takes_only_the_member_that_it_names),
+		TEST(only_the_program_etcd_awaits_the_end_of_a_defragmentation),
 	};
 
 	return cmocka_run_group_tests_name("etcd_unary", tests, NULL, NULL);

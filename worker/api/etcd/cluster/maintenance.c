@@ -91,12 +91,13 @@ static enum grpc_code render_state_hash(struct unary_call *c, const struct answe
 const struct unary etcd_hash = { &etcd__empty__descriptor, parse_for_status, render_state_hash, { ERR_OK } };
 
 /* The collector gives space back all the time. What is left of a defragmentation is that compacted values leave the files.
- * As in etcd, the answer comes when that is done, and the work goes on if the client gives up. */
+ * The program etcd answers when that is done, as etcd does. Jobs that were written for holdfastd count on an answer within
+ * etcdctl's five seconds. The work goes on in both cases, also if the client gives up. */
 static enum grpc_code parse_etcd_defragment(struct unary_call *c, const void *request)
 {
 	(void)request;
-	c->op->kind = REQUEST_DEFRAGMENT;
-	c->op->wait_ms = DEFRAGMENT_MS_MAX;
+	c->op->kind = c->node->etcd_process ? REQUEST_DEFRAGMENT : REQUEST_PURGE;
+	c->op->wait_ms = c->node->etcd_process ? DEFRAGMENT_MS_MAX : 0;
 	return GRPC_OK;
 }
 
