@@ -102,10 +102,11 @@ static void on_unreachable(void *arg, uint64_t incarnation)
 static enum hello_verdict on_identify(
     void *arg, const struct peer_hello *hello, const struct peer_evidence *e)
 {
-	const struct member *m = arg;
+	struct member *m = arg;
 
 	(void)hello;
 	(void)e;
+	m->hellos++;
 	return m->identifies;
 }
 

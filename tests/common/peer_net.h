@@ -25,6 +25,7 @@ struct member {
 	uint64_t forgot_term;
 	uint64_t judged; /* the last run of a node that it was asked about */
 	enum hello_verdict identifies; /* what it says about the identity of any node */
+	unsigned hellos; /* how often it has said that */
 	bool dials_plain; /* as if every address had an http:// URL */
 	unsigned calls; /* the number of events */
 };

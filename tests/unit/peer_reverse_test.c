@@ -150,6 +150,88 @@ static void both_ends_judge_a_reverse_connection(void **state)
 	}
 }
 
+/* One hello may still be on its way, but a reverse connection that is refused comes again and again. */
+static void assert_no_further_call_to_a(void)
+{
+	assert_int_not_equal(A->hellos, 0);
+	for (int i = 0; i < 10 && A->hellos != 0; i++) {
+		A->hellos = 0;
+		net_turn_for(300);
+	}
+	assert_int_equal(A->hellos, 0);
+}
+
+/* An earlier version would take it for an ordinary connection, and close the first. */
+static void none_is_dialed_to_a_node_that_does_not_offer_it(void **state)
+{
+	(void)state;
+	open_both(false, true);
+	dial_each_other();
+	net_await(has_one_direction);
+	assert_no_further_call_to_a();
+}
+
+static void none_is_dialed_if_both_can_dial(void **state)
+{
+	(void)state;
+	open_reversing(0, true);
+	open_reversing(1, true);
+	dial_each_other();
+	net_await(are_connected_both_ways);
+	assert_no_further_call_to_a();
+}
+
+static bool was_a_called(void)
+{
+	return A->hellos != 0;
+}
+
+static void await_call_to_a(void)
+{
+	A->hellos = 0;
+	net_await(was_a_called);
+}
+
+static bool has_b_lost_a(void)
+{
+	return B->lost > 0;
+}
+
+static void one_that_is_refused_or_ends_is_dialed_again(void **state)
+{
+	(void)state;
+	open_both(true, true);
+	dial_each_other();
+	net_await(are_connected_both_ways);
+	assert_no_further_call_to_a();
+	transport_set_peers(A->transport, NULL, 0);
+	net_await(has_b_lost_a);
+	await_call_to_a();
+	await_call_to_a();
+	net_dial(A, B);
+	net_await(are_connected_both_ways);
+}
+
+static bool has_c_dialed(void)
+{
+	return C->dialed > 0;
+}
+
+static void a_caller_cannot_take_the_place_of_a_connection_that_is_up(void **state)
+{
+	(void)state;
+	open_both(true, true);
+	dial_each_other();
+	net_await(are_connected_both_ways);
+	open_reversing(2, true)->hello.peer = bytes_text(B->address);
+	net_speak(C);
+	net_dial(C, A);
+	net_await(has_c_dialed);
+	await_call_to_a();
+	net_turn_for(300);
+	assert_int_equal(C->accepted, 0);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -164,6 +246,13 @@ int main(void)
 		    a_caller_must_claim_the_address_that_fails, net_setup, net_teardown),
 		cmocka_unit_test_setup_teardown(
 		    both_ends_judge_a_reverse_connection, net_setup, net_teardown),
+		cmocka_unit_test_setup_teardown(
+		    none_is_dialed_to_a_node_that_does_not_offer_it, net_setup, net_teardown),
+		cmocka_unit_test_setup_teardown(none_is_dialed_if_both_can_dial, net_setup, net_teardown),
+		cmocka_unit_test_setup_teardown(
+		    one_that_is_refused_or_ends_is_dialed_again, net_setup, net_teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_caller_cannot_take_the_place_of_a_connection_that_is_up, net_setup, net_teardown),
 	};
 
 	return cmocka_run_group_tests_name("peer_reverse", tests, NULL, NULL);
