@@ -2,6 +2,9 @@
 
 #include <inttypes.h>
 
+#include "worker/kv/access/principals.h"
+#include "worker/replica/base/context.h"
+
 static void access_law(struct universe *u, const struct user *user, bool holds, const char *broken)
 {
 	if (!holds)
@@ -14,6 +17,27 @@ bool access_is_refusal(unsigned error)
 	return error == ERR_UNAUTHENTICATED || error == ERR_FORBIDDEN;
 }
 
+static void count_login_cases(struct universe *u, const struct model_point *now)
+{
+	const struct model_access *was = now[-1].access, *is = now->access;
+	const struct model_point *switched = model_at_index(&u->model, is->since);
+	uint64_t *cases = u->deeds.cases;
+
+	if (is->login_epoch > was->login_epoch)
+		cases[is->login_floor > was->login_floor ? CASE_LOGINS_REVOKED : CASE_LOGINS_RETIRED]++;
+	if (is->hash_secret.size > was->hash_secret.size) {
+		cases[CASE_HASH_SECRET]++;
+		cases[CASE_HASH_SECRET_LATE] += switched->level < FEATURE_LEVEL_HASH_SECRET;
+	}
+	for (const struct kv_principal *a = was->list, *b = is->list; b < is->list + MODEL_PRINCIPALS;
+	     a++, b++) {
+		cases[CASE_TOKEN_REVOKED] += b->name.size > 0 && b->digest.size < a->digest.size;
+		/* The model borrows a password from the entry that has set it last. */
+		cases[CASE_SAME_PASSWORD] +=
+		    a->password.data != b->password.data && a->generation == b->generation;
+	}
+}
+
 void access_laws_on_entry(struct universe *u)
 {
 	struct reader r = reader_of(blob_bytes(model_last(&u->model)->result));
@@ -24,11 +48,29 @@ void access_laws_on_entry(struct universe *u)
 	kv_result_get(&r, &result);
 	u->deeds.cases[CASE_REFUSED_IN_APPLY] += access_is_refusal(result.error);
 	u->deeds.cases[CASE_LAST_ADMIN] += result.error == ERR_NO_ADMIN;
+	count_login_cases(u, model_last(&u->model));
 }
 
 static const struct kv_principal *principal_at(const struct model_point *p, const struct user *user)
 {
 	return model_by_credential(p->access, buf_bytes(&user->credential));
+}
+
+/* An entry names no epoch. So the epoch of a write is judged by what its node had applied when it was asked (docs/decisions/0082). */
+static const struct kv_principal *find_writer(
+    struct universe *u, const struct model_point *p, const struct user *user, struct model_access *room)
+{
+	const struct model_access *known = model_at_index(&u->model, user->node_applied)->access;
+
+	*room = *p->access;
+	room->login_epoch = known->login_epoch;
+	room->login_floor = known->login_floor;
+	return model_by_credential(room, buf_bytes(&user->credential));
+}
+
+static bool shows_login(const struct user *user)
+{
+	return user->credential.size > 0 && user->credential.data[0] == CREDENTIAL_LOGIN;
 }
 
 /* The oldest point of the model on which the answer may rest. */
@@ -59,7 +101,8 @@ static void check_user_write(struct universe *u, const struct user *user, struct
 
 	for (size_t i = user->sent_point + 1; !found && i < u->model.point_count; i++) {
 		const struct model_point *p = &u->model.points[i];
-		const struct kv_principal *who = principal_at(p - 1, user);
+		struct model_access room;
+		const struct kv_principal *who = find_writer(u, p - 1, user, &room);
 		struct reader r = reader_of(blob_bytes(p->entry));
 		struct kv_command c;
 
@@ -170,9 +213,67 @@ void access_laws_on_answer(struct universe *u, const struct user *user, const st
 	cases[CASE_GRANTED] += a->error == ERR_OK;
 	if (user->renews != 0 && a->error == ERR_OK && r.error == ERR_OK)
 		cases[user->credential.size == 0 ? CASE_PUBLIC_RENEWED : CASE_USER_RENEWED]++;
+	cases[CASE_LOGIN_SERVED] += a->error == ERR_OK && shows_login(user);
+	cases[CASE_LOGIN_REFUSED] +=
+	    access_is_refusal(a->error) && shows_login(user) &&
+	    wire_load_u64(user->credential.data + user->credential.size - sizeof(uint64_t)) <
+		model_last(&u->model)->access->login_epoch;
 	cases[CASE_GRANTED_AGAIN] += r.replayed;
 	cases[CASE_GRANTED_RELAYED] += a->error == ERR_OK && node_relays(user->node);
 	cases[CASE_GRANTED_RESTORED] += a->error == ERR_OK && u->plan.restored;
 	cases[CASE_BEYOND_GRACE] +=
 	    a->error == ERR_NO_LEADER && user->level == LEVEL_STALE && !node_relays(user->node);
+}
+
+/* --- what a node would answer --- */
+
+static bool takes_epoch(const struct node *n, const struct model_access *a, const struct kv_principal *p,
+    enum credential_kind kind, uint64_t epoch)
+{
+	struct model_access then = *a;
+	struct buf login = { 0 };
+	struct kv_caller caller;
+	bool takes;
+
+	then.login_epoch = epoch;
+	model_put_login(&then, p, &login);
+	login.data[0] = (uint8_t)kind;
+	takes = principals_identify(n->replica->principals, buf_bytes(&login), &caller);
+	buf_free(&login);
+	return takes;
+}
+
+static void check_least_epoch(struct node *n, const struct model_access *a, const struct kv_principal *p,
+    enum credential_kind kind, uint64_t least)
+{
+	if (!takes_epoch(n, a, p, kind, least))
+		universe_fail(n->universe, "n%d refuses a login of the epoch %" PRIu64, n->number + 1, least);
+	if (least > 0 && takes_epoch(n, a, p, kind, least - 1))
+		universe_fail(
+		    n->universe, "n%d takes a revoked login of the epoch %" PRIu64, n->number + 1, least - 1);
+}
+
+void access_laws_on_turn(struct node *n)
+{
+	const struct model_point *at = model_at_index(&n->universe->model, n->replica->meta.applied_index);
+	const struct principals *all = n->replica->principals;
+
+	if (n->universe->plan.access_grace.ns == 0)
+		return;
+	if (!bytes_equal(principals_hash_secret(all), at->access->hash_secret))
+		universe_fail(n->universe, "n%d has another secret of the hash at %" PRIu64 " than the model",
+		    n->number + 1, at->index);
+	for (const struct kv_principal *p = at->access->list; p < at->access->list + MODEL_PRINCIPALS; p++) {
+		if (p->password.size == 0)
+			continue;
+		check_least_epoch(n, at->access, p, CREDENTIAL_LOGIN, at->access->login_epoch);
+		check_least_epoch(n, at->access, p, CREDENTIAL_ENDED_LOGIN, at->access->login_floor);
+	}
+}
+
+bool access_laws_are_met(struct universe *u)
+{
+	const struct model_access *a = model_last(&u->model)->access;
+
+	return a->since == 0 || a->hash_secret.size > 0;
 }

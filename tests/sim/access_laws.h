@@ -12,6 +12,8 @@
  *	with access control on, a stale read is of a state that was the newest within the grace
  *	a watch gets no event from after the last index at which it was granted
  *	a request is refused only if it lacked a right at some index; unless it is stale, at one from after it was sent
+ *	a node that has applied a revocation takes no earlier login, whether it has that state from its disk, its log or an image
+ *	every node has the secret of the hash that was first proposed since access control was switched on; in the end there is one
  *
  * Anybody may also get what anonymous would get, because a node that lags may not know a credential yet.
  */
@@ -20,5 +22,7 @@ bool access_is_refusal(unsigned error);
 /* The model has applied another entry. */
 void access_laws_on_entry(struct universe *u);
 void access_laws_on_answer(struct universe *u, const struct user *user, const struct ipc_answer *a);
+void access_laws_on_turn(struct node *n);
+bool access_laws_are_met(struct universe *u);
 
 #endif

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/crc.h"
+#include "tests/sim/access_laws.h"
 #include "tests/sim/purge_laws.h"
 #include "tests/sim/universe.h"
 
@@ -494,6 +495,7 @@ void laws_on_turn(struct universe *u, struct node *n)
 		check_committed(u, n, r, &v);
 	check_members(u, n, r, &v);
 	login_laws_on_turn(n);
+	access_laws_on_turn(n);
 	if (v.role != RAFT_LEADER || n->led_term == v.term)
 		return;
 	n->led_term = v.term;

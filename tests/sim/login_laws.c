@@ -8,9 +8,9 @@
 
 #define NUMBER_AT 8 /* in a secret, behind its time */
 
-/* The last incarnation of each node that has held it. */
 struct known_key {
-	uint64_t holders[NODES_MAX];
+	uint64_t holders[NODES_MAX]; /* the last incarnation of each node that has held it */
+	uint64_t epoch; /* of its maker's state */
 };
 
 struct known_removal {
@@ -19,7 +19,8 @@ struct known_removal {
 
 static bool has_login_keys(const struct universe *u)
 {
-	return u->plan.in_order && !u->plan.is_disaster && u->plan.seed % 2 == 0;
+	return u->plan.in_order && !u->plan.is_disaster &&
+	       (u->plan.seed % 2 == 0 || u->plan.faults[FAULT_REVOKE]);
 }
 
 void login_laws_fini(struct login_laws *l)
@@ -28,10 +29,15 @@ void login_laws_fini(struct login_laws *l)
 	buf_free(&l->removals);
 }
 
+static uint64_t epoch_of_state(const struct node *n)
+{
+	return model_at_index(&n->universe->model, replica_view(n->replica).applied)->access->login_epoch;
+}
+
 static void make_numbered_secret(void *arg, uint8_t *out, size_t size)
 {
 	struct login_laws *l = &((struct node *)arg)->universe->logins;
-	const struct known_key key = { { 0 } };
+	const struct known_key key = { .epoch = epoch_of_state(arg) };
 
 	memset(out, 0, size);
 	wire_store_u64(out + NUMBER_AT, l->keys.size / sizeof(key));
@@ -78,6 +84,9 @@ static void judge_present_key(struct node *n, const struct ipc_login_key *presen
 	const struct known_removal *removals = (const void *)u->logins.removals.data;
 	const uint64_t applied = replica_view(n->replica).applied;
 
+	if (key->epoch < epoch_of_state(n) || present->epoch != key->epoch)
+		universe_fail(
+		    u, "n%d signs logins with a key of the epoch %" PRIu64, n->number + 1, key->epoch);
 	for (size_t i = 0; i < u->logins.removals.size / sizeof(*removals); i++)
 		for (int other = 0; other < u->plan.nodes && removals[i].index <= applied; other++)
 			if (key->holders[other] == removals[i].incarnation)

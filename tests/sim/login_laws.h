@@ -7,10 +7,11 @@
 #include "worker/replica/replica.h"
 
 /*
- * The keys of logins (docs/decisions/0082). Nodes have them in half of the universes whose connections lose no single frames.
- * Now and then a node starts with another key file.
+ * The keys of logins (docs/decisions/0082). Nodes have them only where connections lose no single frames: in half of those
+ * universes, and in all with FAULT_REVOKE. Now and then a node starts with another key file.
  *
  *	a member that has applied a removal signs with no key that the removed node has ever held
+ *	a member signs with no key that was made in an epoch before that of its state
  *	in the end all members have the same keys
  */
 struct universe;

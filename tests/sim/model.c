@@ -259,6 +259,8 @@ void model_apply(struct model *m, const struct entry *e)
 		apply_write(m, &next, &result);
 	else if (e->type == ENTRY_CONFIG && raft_members_of(blob_bytes(e->data)).level > next.level)
 		next.level = raft_members_of(blob_bytes(e->data)).level;
+	if (e->type == ENTRY_CONFIG)
+		model_set_members(m, &next, blob_bytes(e->data));
 	next.result = blob_new(buf_bytes(&result));
 	add_point(m, &next);
 	buf_free(&result);
@@ -281,7 +283,7 @@ void model_go_back(struct model *m, uint64_t index)
 	model_undo(m, model_last(m)->revision);
 }
 
-void model_restore(struct model *m, uint64_t index, uint64_t base)
+void model_restore(struct model *m, uint64_t index, uint64_t base, struct bytes members)
 {
 	struct model_point next = *model_at_index(m, index);
 
@@ -290,6 +292,7 @@ void model_restore(struct model *m, uint64_t index, uint64_t base)
 	next.counted_from = next.revision = next.index;
 	next.level = FEATURE_LEVEL_MOST;
 	next.entry = next.result = NULL;
+	next.members = (struct bytes){ model_keep(m, members), members.size };
 	model_restore_items(m, &next);
 	add_point(m, &next);
 }

@@ -52,6 +52,8 @@ struct model_change {
 #define MODEL_PRINCIPALS 5
 struct model_access {
 	uint64_t since; /* the index at which it was switched on; 0: it is off */
+	uint64_t login_epoch, login_floor; /* the least epochs of a login, and of an ended one */
+	struct bytes hash_secret; /* empty: none */
 	struct kv_principal list[MODEL_PRINCIPALS]; /* one without a name does not exist */
 };
 
@@ -73,6 +75,7 @@ struct model_point {
 	const struct model_item *items; /* oldest first */
 	size_t item_count;
 	const struct model_access *access;
+	struct bytes members; /* as in an ENTRY_CONFIG */
 	const struct model_quota *quotas; /* in the order of a list */
 	size_t quota_count;
 	uint64_t key_bytes; /* of all keys, by model_bytes_of() */
@@ -109,7 +112,7 @@ void model_forget_values(struct bytes result, struct buf *out);
 /* Forgets the entries after this index, and all tokens. */
 void model_go_back(struct model *m, uint64_t index);
 /* Forgets the entries after this index, and goes on as a cluster that was restored from there. Once only. */
-void model_restore(struct model *m, uint64_t index, uint64_t base);
+void model_restore(struct model *m, uint64_t index, uint64_t base, struct bytes members);
 
 /* Points are valid until the model changes. */
 const struct model_point *model_last(const struct model *m);
@@ -157,7 +160,11 @@ void model_restore_items(struct model *m, struct model_point *next);
 extern const struct model_access model_no_access;
 /* Static memory. */
 struct bytes model_principal_name(size_t place);
-/* These return NULL for an unknown token or caller. */
+/* Appends the credential of a login that the principal makes now. */
+void model_put_login(const struct model_access *a, const struct kv_principal *p, struct buf *out);
+/* Applies an ENTRY_CONFIG to the members of `next`, and to its logins. */
+void model_set_members(struct model *m, struct model_point *next, struct bytes members);
+/* These return NULL for an unknown token, login or caller. */
 const struct kv_principal *model_by_credential(const struct model_access *a, struct bytes credential);
 const struct kv_principal *model_by_caller(const struct model_access *a, struct kv_caller caller);
 /* Returns the principal if its grants limit it, else NULL. */

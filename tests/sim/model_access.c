@@ -1,4 +1,6 @@
 #include "tests/sim/model_trial.h"
+#include "worker/kv/hash.h"
+#include "worker/raft/config.h"
 
 const struct model_access model_no_access = { .list[0].name = {
 						  (const uint8_t *)KV_ANONYMOUS, sizeof(KV_ANONYMOUS) - 1 } };
@@ -20,6 +22,30 @@ static const struct kv_principal *find_numbered(const struct model_access *a, ui
 	return NULL;
 }
 
+static uint64_t stamp_of(const struct kv_principal *p)
+{
+	return hash_bytes(p->password).low + p->generation;
+}
+
+void model_put_login(const struct model_access *a, const struct kv_principal *p, struct buf *out)
+{
+	wire_put_u8(out, CREDENTIAL_LOGIN);
+	wire_put_u64(out, p->number);
+	wire_put_u64(out, stamp_of(p));
+	wire_put_u64(out, a->login_epoch);
+}
+
+static const struct kv_principal *find_by_login(
+    const struct model_access *a, struct reader *r, bool has_ended)
+{
+	const struct kv_principal *p = find_numbered(a, wire_get_u64(r));
+	const uint64_t stamp = wire_get_u64(r);
+
+	if (p == NULL || wire_get_u64(r) < (has_ended ? a->login_floor : a->login_epoch))
+		return NULL;
+	return has_ended || (p->password.size > 0 && stamp == stamp_of(p)) ? p : NULL;
+}
+
 const struct kv_principal *model_by_credential(const struct model_access *a, struct bytes credential)
 {
 	struct reader r = reader_of(credential);
@@ -27,8 +53,8 @@ const struct kv_principal *model_by_credential(const struct model_access *a, str
 	bool token = kind == CREDENTIAL_TOKEN;
 	struct bytes shown;
 
-	if (kind == CREDENTIAL_ENDED_LOGIN)
-		return find_numbered(a, wire_get_u64(&r));
+	if (kind == CREDENTIAL_LOGIN || kind == CREDENTIAL_ENDED_LOGIN)
+		return find_by_login(a, &r, kind == CREDENTIAL_ENDED_LOGIN);
 	shown = token ? wire_get_raw(&r, r.left) : wire_get_bytes(&r);
 	for (const struct kv_principal *p = a->list; p < a->list + MODEL_PRINCIPALS; p++)
 		if (bytes_equal(shown, token ? p->digest : p->certificate))
@@ -121,25 +147,72 @@ enum err model_judge(const struct model_access *a, const struct kv_principal *p,
 
 /* ---- changes ---- */
 
+static bool stays_member(struct bytes members, uint64_t incarnation)
+{
+	struct raft_member m;
+
+	for (struct raft_members all = raft_members_of(members); raft_members_next(&all, &m);)
+		if (m.incarnation == incarnation && m.roles != RAFT_GONE)
+			return true;
+	return false;
+}
+
+void model_set_members(struct model *m, struct model_point *next, struct bytes members)
+{
+	struct model_access a = *next->access;
+	struct raft_member was;
+	bool removes = false;
+
+	for (struct raft_members all = raft_members_of(next->members); raft_members_next(&all, &was);)
+		removes |= was.roles != RAFT_GONE && !was.listing.unstarted &&
+			   !stays_member(members, was.incarnation);
+	next->members = (struct bytes){ model_keep(m, members), members.size };
+	a.login_epoch += removes && next->level >= FEATURE_LEVEL_LOGIN_EPOCHS;
+	next->access = model_keep(m, bytes_of(&a, sizeof(a)));
+}
+
+static void tell_model_principal(struct kv_principal p, struct buf *records)
+{
+	if (p.password.size > 0)
+		p.traits |= TRAIT_HAS_PASSWORD | (p.digest.size > 0 ? TRAIT_HAS_TOKEN : 0);
+	if (p.digest.size == 0 && p.number != 0)
+		p.traits |= TRAIT_LACKS_TOKEN;
+	p.digest.size = p.password.size = 0;
+	kv_principal_put(records, &p);
+}
+
 static void put_model_principal(struct trial *t, const struct kv_step *s, struct kv_principal *p,
     struct kv_step_result *said, struct buf *records)
 {
 	struct reader r = reader_of(s->value);
-	struct kv_principal wanted, told;
+	struct kv_principal wanted;
+	bool ends_logins;
 
 	kv_principal_get(&r, &wanted);
-	if ((said->count = p->name.size == 0))
+	if ((said->created = p->name.size == 0))
 		*p = (struct kv_principal){ .name = s->key, .number = t->point.index };
-	if ((said->more = said->count > 0 || s->options == KV_NEW_TOKEN))
+	if (s->options == KV_TOKEN_ONLY) {
+		const struct bytes digest = wanted.digest;
+
+		wanted = *p;
+		wanted.digest = digest;
+	}
+	/* One without a token takes the next that comes. */
+	ends_logins = s->options != 0 || (p->digest.size == 0 && p->number != 0);
+	if (ends_logins)
 		p->digest = wanted.digest;
-	p->generation += said->more || !bytes_equal(p->certificate, wanted.certificate);
+	said->got_digest = ends_logins && p->digest.size > 0;
+	if (wanted.password.size > 0) {
+		ends_logins |=
+		    t->point.level < FEATURE_LEVEL_RENEWALS || !bytes_equal(p->password, wanted.password);
+		p->password = wanted.password;
+	}
+	p->generation += ends_logins || !bytes_equal(p->certificate, wanted.certificate);
 	p->written = t->point.index;
 	p->admin = wanted.admin;
 	p->certificate = wanted.certificate;
 	p->grants = wanted.grants;
-	told = *p;
-	told.digest.size = 0;
-	kv_principal_put(records, &told);
+	tell_model_principal(*p, records);
 }
 
 void trial_access_step(
@@ -148,14 +221,16 @@ void trial_access_step(
 	struct model_access a = *t->point.access;
 	size_t place = MODEL_PRINCIPALS - 1;
 
-	/* No client sees the secret. */
-	if (s->kind == STEP_SET_HASH_SECRET)
-		return;
 	while (place > 0 && !bytes_equal(s->key, model_principal_name(place)))
 		place--;
-	if (s->kind == STEP_SET_ACCESS)
+	if (s->kind == STEP_SET_HASH_SECRET)
+		a.hash_secret = a.hash_secret.size > 0 ? a.hash_secret : s->value;
+	else if (s->kind == STEP_REVOKE_LOGINS)
+		said->count = a.login_floor = ++a.login_epoch;
+	else if (s->kind == STEP_SET_ACCESS)
 		a.since = s->number == 0 ? 0 : a.since != 0 ? a.since : t->point.index;
-	else if (s->kind == STEP_PUT_PRINCIPAL)
+	else if (s->kind == STEP_PUT_PRINCIPAL &&
+		 (s->options != KV_TOKEN_ONLY || a.list[place].name.size > 0))
 		put_model_principal(t, s, &a.list[place], said, records);
 	else if (a.list[place].name.size == 0)
 		trial_refuse(t, ERR_NO_PRINCIPAL, 0);
@@ -163,5 +238,7 @@ void trial_access_step(
 		trial_refuse(t, ERR_NO_ADMIN, 0);
 	else
 		a.list[place] = model_no_access.list[place];
+	if (a.since == 0)
+		a.hash_secret.size = 0;
 	t->point.access = model_keep(t->model, bytes_of(&a, sizeof(a)));
 }

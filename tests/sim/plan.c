@@ -431,6 +431,20 @@ static void draw_all_slow(struct plan *p)
 	p->faults[FAULT_ALL_SLOW] = true;
 }
 
+/* One seed in twenty and those from 40000 to 49999, but none that was kept for an earlier bug. */
+static void draw_revocations(struct plan *p)
+{
+	const bool is_chosen = p->seed % 20 == 8 && p->seed > 100 && !ends_with_swap(p);
+
+	p->faults[FAULT_REVOKE] = (is_chosen || p->seed / 10000 == 4) && !p->faults[FAULT_ROT];
+	if (!p->faults[FAULT_REVOKE])
+		return;
+	p->old_level = FEATURE_LEVEL_LOGIN_EPOCHS - 1;
+	if (p->access_grace.ns == 0 && (p->tenants == 0 || !p->faults[FAULT_UPGRADE]))
+		p->access_grace = span_ms(2000);
+	p->faults[FAULT_REVOKE] = p->access_grace.ns > 0;
+}
+
 bool plan_is_disaster(uint64_t seed)
 {
 	return seed / 10000 == DISASTER_SEED / 10000;
@@ -475,6 +489,7 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 	draw_etcd(p);
 	draw_access(p);
 	draw_values(p);
+	draw_revocations(p);
 	draw_archive(p);
 	draw_delete_limits(p);
 	draw_scarcity(p);

@@ -51,7 +51,7 @@ enum err restore_state(struct node *n, struct table *t, struct bytes backup, str
 	if (*is_in_model)
 		return e;
 	*is_in_model = true;
-	model_restore(&u->model, head.index, c->base.index);
+	model_restore(&u->model, head.index, c->base.index, members);
 	lease_laws_on_restore(u);
 	u->deeds.cases[head.level < FEATURE_LEVEL_REVISIONS ? CASE_RESTORE_OLD : CASE_RESTORE]++;
 	return e;

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "common/crc.h"
+#include "tests/sim/access_laws.h"
 #include "tests/sim/collector_laws.h"
 #include "tests/sim/purge_laws.h"
 #include "tests/sim/etcd_clients.h"
@@ -228,6 +229,7 @@ static void live(struct universe *u)
 	run_until(u, quiet, "some client is not served");
 	run_until(u, etcd_clients_are_served, "some client of etcd's API is not served");
 	run_until(u, tenants_are_gone, "some lease, waiter or deadline lives on");
+	run_until(u, access_laws_are_met, "the hash has no secret");
 	run_until(u, all_equal, "the nodes have not come to one state");
 	run_until(u, login_laws_are_met, "the members have different keys for logins");
 	run_until_watchers(

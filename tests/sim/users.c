@@ -41,6 +41,21 @@ static void put_single_step(const struct kv_step *s, struct buf *txn)
 	buf_free(&steps);
 }
 
+static bool has_logins(const struct universe *u)
+{
+	return u->plan.faults[FAULT_REVOKE] && model_last(&u->model)->level >= FEATURE_LEVEL_ROLES;
+}
+
+/* Of two hashes, so that the same one often comes again. */
+static struct bytes draw_password(struct universe *u)
+{
+	static const char *const hashes[] = { "",
+		"$2a$04$aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa",
+		"$2a$04$bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb" };
+
+	return bytes_text(hashes[random_below(&u->users.login_dice, 3)]);
+}
+
 static void draw_principal(struct universe *u, size_t place, struct buf *out)
 {
 	uint8_t digest[KV_DIGEST_BYTES] = { 0 };
@@ -52,6 +67,8 @@ static void draw_principal(struct universe *u, size_t place, struct buf *out)
 		wire_store_u64(digest, random_next(&u->users.dice));
 	if (place > ADMIN && pick(u, 4) > 0)
 		p.certificate = model_principal_name(place);
+	if (place > ADMIN && has_logins(u))
+		p.password = draw_password(u);
 	/* Anonymous gets no right to write, because the model does not know who owns a lease. */
 	for (int i = pick(u, place == 0 ? 2 : 6); i > 0; i--) {
 		struct kv_grant g = { .prefix = pick_user_key(u) };
@@ -76,6 +93,24 @@ static bool has_admins_alarm(const struct universe *u)
 	return model_last(&u->model)->alarm == KV_UNLIMITED;
 }
 
+static bool wants_revocation(struct universe *u)
+{
+	return u->plan.faults[FAULT_REVOKE] && !users_await_admin(u) &&
+	       model_last(&u->model)->level >= FEATURE_LEVEL_REVOCATIONS &&
+	       dice_chance(&u->users.login_dice, 200000);
+}
+
+/* Of this principal's token, or of all logins. */
+static struct kv_step draw_revocation(struct universe *u, size_t place, struct buf *value)
+{
+	nemesis_count(u, FAULT_REVOKE);
+	if (place <= ADMIN || dice_chance(&u->users.login_dice, 400000))
+		return (struct kv_step){ STEP_REVOKE_LOGINS, .flags = KV_EXTENDED };
+	kv_principal_put(value, &(struct kv_principal){ 0 });
+	return (struct kv_step){ STEP_PUT_PRINCIPAL, model_principal_name(place), .flags = KV_EXTENDED,
+		.options = KV_TOKEN_ONLY, .value = buf_bytes(value) };
+}
+
 static void draw_admin_request(struct universe *u, struct user *user)
 {
 	size_t place = users_await_admin(u) ? ADMIN : pick(u, MODEL_PRINCIPALS);
@@ -83,8 +118,11 @@ static void draw_admin_request(struct universe *u, struct user *user)
 	bool on = model_last(&u->model)->access->since != 0;
 	struct buf value = { 0 };
 
+	user->level_needed = has_logins(u) ? model_last(&u->model)->level : FEATURE_LEVEL_QUOTAS;
 	if (has_admins_alarm(u) || (on && knows_quotas(u) && dice_chance(&u->users.quota_dice, 30000))) {
 		s = (struct kv_step){ STEP_SET_ALARM, .flags = KV_EXTENDED, .limit = !has_admins_alarm(u) };
+	} else if (wants_revocation(u)) {
+		s = draw_revocation(u, place, &value);
 	} else if (!users_await_admin(u) && pick(u, on ? 50 : 2) == 0) {
 		s = (struct kv_step){ STEP_SET_ACCESS, .flags = KV_EXTENDED, .number = !on };
 	} else if (!users_await_admin(u) && knows_quotas(u) && pick(u, 3) == 0) {
@@ -156,10 +194,12 @@ static void draw_credential(struct universe *u, struct user *user)
 	    &model_last(&u->model)->access->list[ADMIN + 1 + pick(u, MODEL_PRINCIPALS - ADMIN - 1)];
 
 	buf_clear(&user->credential);
-	if (p->name.size > 0 && pick(u, 4) == 0 && are_all_members(u)) {
+	if (p->password.size > 0 && are_all_members(u) && dice_chance(&u->users.login_dice, 700000)) {
+		model_put_login(model_last(&u->model)->access, p, &user->credential);
+	} else if (p->name.size > 0 && pick(u, 4) == 0 && are_all_members(u)) {
 		wire_put_u8(&user->credential, CREDENTIAL_CERTIFICATE);
 		wire_put_bytes(&user->credential, p->name);
-	} else if (p->name.size > 0) {
+	} else if (p->digest.size > 0) {
 		wire_put_u8(&user->credential, CREDENTIAL_TOKEN);
 		buf_append(&user->credential, p->digest);
 	}
@@ -194,9 +234,11 @@ static void draw_lease_request(struct universe *u, struct user *user)
 		buf_clear(&user->credential);
 		wire_put_u8(&user->credential, CREDENTIAL_ENDED_LOGIN);
 		wire_put_u64(&user->credential, p->number);
-		/* A wrong stamp, and an epoch that is never revoked. */
+		/* A wrong stamp, and an epoch that may have been revoked. */
 		wire_put_u64(&user->credential, 0);
-		wire_put_u64(&user->credential, UINT64_MAX);
+		wire_put_u64(&user->credential,
+		    now->access->login_epoch -
+			random_below(&u->users.login_dice, now->access->login_floor > 0 ? 2 : 1));
 	}
 	if (model_live_lease(now, s.lease) == NULL) {
 		s.ttl_ms = USER_LEASE_MS;
@@ -218,7 +260,7 @@ static bool wants_lease(struct universe *u)
 
 static void draw_user_request(struct universe *u, struct user *user)
 {
-	if (pick(u, 3) == 0)
+	if (pick(u, u->plan.faults[FAULT_REVOKE] ? 12 : 3) == 0)
 		draw_credential(u, user);
 	/* The same write again, perhaps as another principal. */
 	if (user->once != 0 && pick(u, 2) == 0)
@@ -291,7 +333,7 @@ static void on_user_wake(struct universe *u, const struct event *e)
 static void on_user_ask(struct universe *u, const struct event *e)
 {
 	struct ipc_request q = { .id = e->b, .time_ms = (uint32_t)span_to_ms(u->plan.request) };
-	const struct user *user = find_user(u, e->b);
+	struct user *user = find_user(u, e->b);
 	struct node *n = &u->nodes[e->node];
 	struct buf keys = { 0 }, watch = { 0 };
 
@@ -308,6 +350,7 @@ static void on_user_ask(struct universe *u, const struct event *e)
 	q.operation = buf_bytes(user->kind == REQUEST_WATCH ? &watch : &user->txn);
 	story_tell(u, n->number, "is asked by a user: request %llu, kind %u, level %u",
 	    (unsigned long long)q.id, q.kind, q.level);
+	user->node_applied = replica_view(n->replica).applied;
 	n->in_request = true;
 	replica_request(n->replica, USER_CLIENT, &q, node_now(n));
 	n->in_request = false;
@@ -344,9 +387,9 @@ void users_start(struct universe *u)
 	u->users.dice.state = u->plan.seed ^ 0x7573657273;
 	u->users.quota_dice.state = u->plan.seed ^ 0x71756f746173;
 	u->users.lease_dice.state = u->plan.seed ^ 0x6c6561736573;
+	u->users.login_dice.state = u->plan.seed ^ 0x7265766f6b65;
 	u->users.has_leases = dice_chance(&u->users.lease_dice, 400000);
 	u->users.list[0].kind = REQUEST_WRITE;
-	u->users.list[0].level_needed = FEATURE_LEVEL_QUOTAS;
 	buf_append(&u->users.list[0].credential, users_admin_credential(u));
 	for (int i = 0; i < USERS && u->plan.access_grace.ns > 0; i++)
 		rest_user(u, &u->users.list[i]);

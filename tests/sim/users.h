@@ -8,6 +8,9 @@
  * Clients under access control. The first user is the admin: it switches access control on and off, and makes, changes and
  * deletes principals. The others show those principals' tokens and certificates, also revoked ones, and write, read, add up and
  * watch a few keys of their own. access_laws.h judges the answers. All other clients of the universe show the admin's token.
+ *
+ * With FAULT_REVOKE the principals also have passwords, and the users log in. The admin sets new passwords and the same ones again,
+ * and revokes all logins or one token.
  */
 struct universe;
 struct node;
@@ -29,12 +32,14 @@ struct user {
 	bool streams;
 	struct instant sent;
 	size_t sent_point; /* the last one of the model at that time */
+	uint64_t node_applied; /* the index that its node had applied then */
 };
 
 struct users {
 	struct random dice;
 	struct random quota_dice; /* for the alarm and for usage */
 	struct random lease_dice;
+	struct random login_dice; /* for FAULT_REVOKE */
 	bool has_leases; /* they also grant and renew some */
 	struct user list[USERS];
 	uint64_t ids;
