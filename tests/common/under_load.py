@@ -42,6 +42,12 @@ def is_ready(node):
         return False
 
 
+def wait_ready(nodes):
+    """Returns them when all are ready. A leader needs only a majority, so another node may not even belong to the cluster yet."""
+    wait_until(lambda: all(map(is_ready, nodes)), "all nodes to be ready")
+    return nodes
+
+
 def leader_of(nodes):
     """Waits for a node that knows that it is the leader."""
 

@@ -3,7 +3,7 @@
 import requests
 
 from nodes import PATIENCE
-from under_load import leader_of
+from under_load import leader_of, wait_ready
 
 
 class Api:
@@ -43,6 +43,6 @@ class Api:
 
 def followers(nodes, **options):
     """Starts three nodes, and returns clients of the two that do not lead."""
-    cluster = nodes.cluster(3, **options)
+    cluster = wait_ready(nodes.cluster(3, **options))
     leader = leader_of(cluster)
     return [Api(node) for node in cluster if node is not leader]

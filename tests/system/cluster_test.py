@@ -8,7 +8,7 @@ import pytest
 import requests
 
 from nodes import PATIENCE, wait_until
-from under_load import Load, check_history, judge_history, leader_of, status, wait_equal
+from under_load import Load, check_history, judge_history, leader_of, status, wait_equal, wait_ready
 
 
 @pytest.fixture
@@ -63,7 +63,7 @@ def stumble(follower, load):
 
 def test_the_check_would_see_reads_that_miss_something(nodes, cluster):
     # level=stale promises less; judged as if it promised all, it must be found out.
-    follower = next(n for n in cluster if n is not leader_of(cluster))
+    follower = next(n for n in wait_ready(cluster) if n is not leader_of(cluster))
     load = Load(nodes, cluster, "--connections", "32", "--duration", "2", "--keys", "3", "--reads", "50", "--level", "stale")
     assert stumble(follower, load) > 1
     load.finish()

@@ -9,7 +9,7 @@ import requests
 
 import raw_http
 from nodes import wait_until
-from under_load import leader_of
+from under_load import leader_of, wait_ready
 
 TEXT = "text/plain; charset=utf-8"
 JSON = "application/json"
@@ -18,7 +18,7 @@ FORM = {"Content-Type": "application/x-www-form-urlencoded"}
 
 class Cluster:
     def __init__(self, nodes, **options):
-        self.nodes = nodes.cluster(3, **options)
+        self.nodes = wait_ready(nodes.cluster(3, **options))
         self.leader = leader_of(self.nodes)
         self.followers = [n for n in self.nodes if n is not self.leader]
         self.follower = self.followers[0]

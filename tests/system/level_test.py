@@ -55,6 +55,7 @@ def test_a_node_on_data_of_a_later_version_ends_with_78_says_so_and_is_not_resta
     cluster = nodes.cluster(3)
     leader_of(cluster)
     requests.put(cluster[0].url + "/v1/kv/k/1", data=b"v", timeout=10).raise_for_status()
+    wait_equal(cluster)
     node = cluster[2]
     assert node.stop() == 0
     later = status(cluster[0])["feature_level_most"] + 1

@@ -2,11 +2,11 @@
 
 from api_client import Api
 from backup_file import read_backup
-from under_load import leader_of
+from under_load import leader_of, wait_ready
 
 
 def test_a_cut_off_follower_says_that_its_backup_is_stale(nodes):
-    cluster = nodes.cluster(3, limits_request="30s")
+    cluster = wait_ready(nodes.cluster(3, limits_request="30s"))
     leader = Api(leader_of(cluster))
     follower, third = (n for n in cluster if n is not leader.node)
     first = leader("PUT /v1/kv/first", "v", 201)["revision"]
