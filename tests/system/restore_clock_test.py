@@ -8,11 +8,10 @@ import time
 import pytest
 import requests
 
-from ctl import Ctl
+from ctl import Ctl, ready
 from nodes import PATIENCE, wait_until
 from offline import wrong_clock
 from shipping import Target, put, ship
-from under_load import leader_of
 
 
 class Clock:
@@ -69,15 +68,14 @@ def test_a_time_means_what_it_means_to_the_cluster_after_its_clock_has_jumped(no
 
 def test_the_fast_clock_of_the_shipper_does_not_cut_a_restore_short(nodes):
     target = Target(nodes)
-    cluster = nodes.cluster(3)
-    shipper = next(node for node in cluster if node != leader_of(cluster))
-    shipper.stop()
-    # It must not become the leader.
-    shipper.options |= target.options | {"raft_election": "60s"}
+    ctl, leader = ready(nodes)
+    shipper = nodes.node("n2", **target.options)
     clock = Clock(shipper)
-    shipper.start(**clock.environment).wait_log("has a new base")
+    shipper.start(**clock.environment)
+    # It must not become the leader, as any voter does when the leader's sync is late.
+    ctl(f"add n2 {shipper.peer} --learner")
+    shipper.wait_log("has a new base")
     clock.set(3600)
-    leader = leader_of(cluster)
 
     def ship_by_follower(key):
         revision = put(leader, key)
