@@ -20,7 +20,8 @@ def option(node, section, name):
 
 def test_config_shows_what_runs_and_what_waits(nodes):
     path = write_private(nodes.directory + "/conf", "[log]\nslow = 2s\n")
-    node = nodes.node(config=path, log_segment=None).start()
+    # Each HTTP worker learns of a reload by itself, so one may show it before another.
+    node = nodes.node(config=path, log_segment=None, http_workers=1).start()
     assert option(node, "log", "slow") == {"section": "log", "name": "slow", "value": "2s", "origin": path + ":2"}
     write_private(path, "[log]\nslow = 3s\nsegment = 1MiB\n")
     node.hang_up()
@@ -71,7 +72,7 @@ def test_both_are_for_admins_and_need_no_leader(nodes):
 def test_a_node_without_state_shows_them_only_for_its_own_token(nodes):
     first = nodes.node().start()
     access = Access(first).switch(True)
-    node = nodes.node("n2", join=first.http).start()
+    node = nodes.node("n2", join=first.http, http_workers=1).start()
     node.wait_log("does not add this node")
 
     def statuses(token):
