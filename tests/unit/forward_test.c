@@ -554,6 +554,40 @@ static void forwarded_write_says_how_long_its_asker_waits(void **state)
 	alone_free(a);
 }
 
+/* A reload of certificates ends both connections, and either may be back first. */
+static void write_is_forwarded_again_to_a_leader_that_was_given_up(void **state)
+{
+	struct alone *a = alone_follower_of(LIST, 2);
+	uint64_t number;
+
+	(void)state;
+	alone_write(a, 1, "key");
+	number = number_forwarded(a);
+	replica_on_lost(a->replica, 2, a->now);
+	replica_on_unreachable(a->replica, 2, a->now);
+	alone_pass(a, 200);
+	assert_int_equal(alone_view(a).leader, 0);
+	alone_clear(a);
+	alone_hello(a, 2, replica_view(a->replica).cluster, true);
+	assert_int_equal(number_forwarded(a), number);
+	alone_free(a);
+}
+
+/* The former leader would refuse it, and after a refusal it would be proposed a second time. */
+static void write_that_this_node_has_proposed_is_not_forwarded(void **state)
+{
+	struct alone *a = alone_follower_of(LIST, 2);
+
+	(void)state;
+	alone_write(a, 1, "forwarded");
+	alone_elect(a);
+	alone_write(a, 2, "proposed");
+	alone_clear(a);
+	alone_hello(a, 2, replica_view(a->replica).cluster, true);
+	assert_int_equal(alone_sent(a, PEER_FORWARD), 0);
+	alone_free(a);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -573,6 +607,8 @@ int main(void)
 		cmocka_unit_test(operation_larger_than_a_frame_is_not_proposed),
 		cmocka_unit_test(forwarded_write_that_would_come_too_late_is_not_proposed),
 		cmocka_unit_test(forwarded_write_says_how_long_its_asker_waits),
+		cmocka_unit_test(write_is_forwarded_again_to_a_leader_that_was_given_up),
+		cmocka_unit_test(write_that_this_node_has_proposed_is_not_forwarded),
 		cmocka_unit_test(malformed_frames_do_no_harm),
 		cmocka_unit_test(status_is_answered_at_once),
 		cmocka_unit_test(what_cannot_be_is_refused_at_once),

@@ -141,7 +141,7 @@ struct pendings {
 	struct pending_list free;
 	int64_t wheel_at; /* all slots before this time are done */
 	uint64_t next_number;
-	uint64_t forwarded_number; /* of the last write that was forwarded */
+	uint64_t forwarded_number, forwarded_to, forwarded_term; /* of the last write that was forwarded */
 	struct flow_accounts accounts;
 	struct pipeline pipeline;
 	uint32_t count; /* all requests */

@@ -10,13 +10,13 @@ static uint32_t time_left_ms(const struct replica *r, const struct pending *p)
 	return ms < 1 ? 1 : (uint32_t)ms;
 }
 
-static bool send_forward(struct replica *r, const struct pending *p, const struct raft_view *v)
+static bool send_forward(struct replica *r, const struct pending *p, uint64_t leader, uint64_t term)
 {
-	struct peer_forward m = { v->term, p->number, blob_bytes(p->data), time_left_ms(r, p), p->flow };
+	struct peer_forward m = { term, p->number, blob_bytes(p->data), time_left_ms(r, p), p->flow };
 
 	wire_put_u8(&r->frame, PEER_FORWARD);
 	peer_forward_put(&r->frame, &m);
-	return send_frame(r, v->leader);
+	return send_frame(r, leader);
 }
 
 bool forward_write(struct replica *r, struct pending *p, const struct raft_view *v)
@@ -24,11 +24,13 @@ bool forward_write(struct replica *r, struct pending *p, const struct raft_view 
 	/* The leader takes numbers only in rising order, and other clients' writes may have overtaken this one. */
 	if (p->number <= r->pendings->forwarded_number)
 		attempt_renew(r, p);
-	if (!send_forward(r, p, v)) {
+	if (!send_forward(r, p, v->leader, v->term)) {
 		pending_move(r->pendings, p, STAGE_ROUTE);
 		return false;
 	}
 	r->pendings->forwarded_number = p->number;
+	r->pendings->forwarded_to = v->leader;
+	r->pendings->forwarded_term = v->term;
 	p->term = v->term;
 	p->asked = r->now;
 	pending_move(r->pendings, p, STAGE_WRITTEN);
@@ -65,18 +67,19 @@ void forward_whole(struct replica *r, struct pending *p, uint64_t whom, enum rea
 }
 
 /* Writes that were on their way when the connection to the leader broke may be lost. They are sent again in the same
- * order and with the same numbers, and the leader drops those that it has seen. */
+ * order and with the same numbers, and the leader drops those that it has seen. This node may know no leader at this
+ * moment, and then follow the same one again. */
 void forward_reconnected(struct replica *r, uint64_t peer)
 {
-	struct raft_view v = raft_view(r->raft);
+	const uint64_t term = raft_view(r->raft).term;
 	struct pending *p;
 
-	if (peer != v.leader)
+	if (peer != r->pendings->forwarded_to || term != r->pendings->forwarded_term)
 		return;
 	/* Stop at the first that can't be sent. The leader takes numbers only in rising order, so if a later one
 	 * arrived, it would drop this one for good. */
 	for (p = pending_first(r->pendings, STAGE_WRITTEN); p != NULL; p = TAILQ_NEXT(p, in_stage))
-		if (p->term == v.term && !send_forward(r, p, &v))
+		if (p->term == term && !send_forward(r, p, peer, term))
 			return;
 }
 
