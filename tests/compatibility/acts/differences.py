@@ -16,6 +16,7 @@ LISTED = [
     Difference("etcd calls every JWT outdated", ANY, "earlier token|Patroni write", OUTDATED, OK),
     Difference("etcd calls every JWT outdated", "^a new password for app", "earlier token", OUTDATED, REFUSED),
     Difference("Setting the same password again ends no token", "^the same password for app", "earlier token", REFUSED, OK),
+    Difference("A new member takes the tokens of earlier logins", "^member add", "earlier token", 'auth token", "ok"', r'^\["ok"\]$'),
     Difference("when a member is removed or all have stopped", "^member remove|^kill all|^snapshot restore", "earlier token", OK, REFUSED),
     Difference("a watch whose permission is revoked", "^take the rights", "Go events", ALL, ENDED),
     Difference("a watch or Observe whose user gets a new password", "do not know$", "Go events", ALL, ENDED),
