@@ -147,9 +147,11 @@ def test_each_process_is_described_as_the_clients_of_prometheus_do(node):
 
 def test_bytes_are_counted(node):
     before = scrape(node)
-    requests.put(f"{node.url}/v1/kv/large", data=bytes(1000000), timeout=10)
-    requests.get(f"{node.url}/v1/kv/large", timeout=10)
-    after = scrape(node)
+    # A worker counts bytes after it has sent them, so another worker could answer the scrape too early.
+    with requests.Session() as kept:
+        kept.put(f"{node.url}/v1/kv/large", data=bytes(1000000), timeout=10)
+        kept.get(f"{node.url}/v1/kv/large", timeout=10)
+        after = Metrics(kept.get(f"{node.url}/metrics", timeout=10).text)
     for name in ("holdfast_http_received_bytes_total", "holdfast_http_sent_bytes_total"):
         assert 1000000 < after.value(name) - before.value(name) < 1100000
 
@@ -241,10 +243,14 @@ def test_counters_go_on_while_workers_are_replaced(nodes):
         assert_rose(before, now)
     assert count(now, "PUT", KV, "200") == count(before, "PUT", KV, "200") + 2
     assert now.value("holdfast_worker_restarts_total", worker="http") == 0
-    # And what counts as slow is another time at once.
+
+    def is_logged_as_slow():
+        assert requests.get(n.url + "/v1/kv/a?min_revision=1000&timeout=100ms", timeout=10).status_code == 504
+        return "a request was slow method=GET" in n.log()
+
+    # What counts as slow changes in the running worker. The supervisor tells it after it has logged the reload.
     c.reload(log_slow="20ms")
-    assert requests.get(n.url + "/v1/kv/a?min_revision=1000&timeout=100ms", timeout=10).status_code == 504
-    n.wait_log("a request was slow")
+    wait_until(is_logged_as_slow, "the new limit")
 
 
 def test_a_cluster_has_one_leader_and_the_same_indexes(nodes):
@@ -257,9 +263,11 @@ def test_a_cluster_has_one_leader_and_the_same_indexes(nodes):
         shown = [scrape(n) for n in cluster]
         names = ("term", "commit_index", "applied_index", "last_index")
         places = {tuple(m.value("holdfast_" + name) for name in names) for m in shown}
-        return shown if len(places) == 1 else None
+        # These gauges are set after the answer has left.
+        in_flight = sum(m.value("holdfast_requests_in_flight") + m.value("holdfast_http_requests_in_flight") for m in shown)
+        return shown if len(places) == 1 and in_flight == 0 else None
 
-    shown = wait_until(settled, "the nodes to be equal")
+    shown = wait_until(settled, "the nodes to be equal and without requests")
     assert sorted(m.value("holdfast_role", role="leader") for m in shown) == [0, 0, 1]
     leader = next(m for m in shown if m.value("holdfast_role", role="leader") == 1)
     assert leader.value("holdfast_elections_won_total") >= 1
@@ -272,8 +280,6 @@ def test_a_cluster_has_one_leader_and_the_same_indexes(nodes):
         assert m.value("holdfast_peer_refused_messages_total") == 0
         assert m.value("holdfast_peer_received_bytes_total") > 0
         assert m.value("holdfast_log_bytes") > 0
-        assert m.value("holdfast_requests_in_flight") == 0
-        assert m.value("holdfast_http_requests_in_flight") == 0
 
 
 def test_a_slow_request_is_logged_with_where_its_time_went(nodes):
