@@ -16,6 +16,7 @@ from under_load import status
 
 STRANGER = 4711  # its incarnation
 PRINCIPAL_NODE = 2**64 - 1
+STEADY = "5s"  # an election timeout that no stall reaches: forged frames name the leader's term
 numbers = itertools.count(1 << 32)
 
 
@@ -55,7 +56,7 @@ def keys_of(access):
 
 def test_a_relay_cannot_name_a_principal(nodes):
     """As a control, each kind of frame is also sent with the right to it."""
-    access, leader, heir, victim = guarded(nodes.cluster(3))
+    access, leader, heir, victim = guarded(nodes.cluster(3, raft_election=STEADY))
     access.ask("PUT", "/v1/access/boss", {"admin": True, "certificate": "boss"})
     access.principal("anonymous", "open/")
     app, term = access.principal("app", "app/"), status(leader)["term"]
@@ -86,7 +87,7 @@ def test_a_relay_cannot_name_a_principal(nodes):
 
 def test_the_secret_does_not_admit_a_clone_but_lets_a_forger_pose_as_a_member(nodes):
     secret = new_secret()
-    access, leader, member, _ = guarded(nodes.cluster(3, lambda n: with_secrets(n, secret)))
+    access, leader, member, _ = guarded(nodes.cluster(3, lambda n: with_secrets(n, secret), raft_election=STEADY))
     assert put(leader, access.admin) == 200
     incarnation = status(member)["incarnation"]
     clone = with_secrets(nodes.node("clone", join=leader.http, cluster_replace="yes"), secret)

@@ -47,7 +47,8 @@ def needs(client, *request):
 
 
 def test_no_route_serves_a_stranger_or_a_principal_without_grants(nodes):
-    admin, node = protected(nodes)
+    # The node must stay a follower, for GET /leader.
+    admin, node = protected(nodes, raft_election="5s")
     routes = admin("GET /")["routes"]
     assert len(routes) > 50
     for token, refusal in ((None, 401), ("hf_guessed", 401), (admin.principal("idle"), 403)):
