@@ -14,6 +14,8 @@ RULES = {
     "SlowSyncs": "histogram_quantile(0.5, rate(etcd_disk_wal_fsync_duration_seconds_bucket[5s])) > 0.5",
     "QuotaNearlyFull": "etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.95",
 }
+# Between the first two scrapes, a single slow sync of the real disk would be the median.
+PENDING = {"SlowSyncs": "3s"}
 OF_DASHBOARDS = {
     "etcd_server_": "has_leader leader_changes_seen_total quota_backend_bytes proposals_pending proposals_failed_total "
                     "proposals_committed_total proposals_applied_total id version is_leader is_learner slow_apply_total "
@@ -32,23 +34,29 @@ def test_etcds_rules_fire_on_their_faults_and_not_before(nodes, tmp_path):
     illness, rules = tmp_path / "illness", tmp_path / "rules"
     cluster = launch_cluster(nodes, 3, "--metrics=extensive", "--quota-backend-bytes=1000000", "--election-timeout=3000",
                              LD_PRELOAD=os.path.join(BUILD, "tests/system/preload/sick_disk.so"), SICK_DISK=str(illness))
-    rules.write_text(json.dumps({"groups": [{"name": "etcd", "rules": [{"alert": name, "expr": expr} for name, expr in RULES.items()]}]}))
+    alerts = [{"alert": name, "expr": expr, "for": PENDING.get(name, "0s")} for name, expr in RULES.items()]
+    rules.write_text(json.dumps({"groups": [{"name": "etcd", "rules": alerts}]}))
     client, prometheus = Client(leader_of(cluster).http), Prometheus(cluster, tmp_path, rules)
 
     def have_fired():
-        return {series["alertname"] for series in prometheus.query("last_over_time(ALERTS[1h])")}
+        return {series["alertname"] for series in prometheus.query('last_over_time(ALERTS{alertstate="firing"}[1h])')}
 
     def put_large(size):
         wait_until(lambda: not isinstance(client("Put", key=b"large", value=bytes(size)), tuple), "a put")
 
+    def write_until(condition, what):
+        return wait_until(lambda: client("Put", key=b"k") and condition(), what)
+
     put_large(900000)
-    wait_until(lambda: client("Put", key=b"k") and prometheus.query("sum(count_over_time(up[1h]) > bool 2) == 3"), "some scrapes")
-    assert not [prefix + name for prefix, names in OF_DASHBOARDS.items() for name in names.split() if not prometheus.query(prefix + name)]
+    write_until(lambda: prometheus.query("sum(count_over_time(up[1h]) > bool 2) == 3"), "some scrapes")
+    # A scrape that times out hides a node's series until the next one.
+    for series in (prefix + name for prefix, names in OF_DASHBOARDS.items() for name in names.split()):
+        write_until(lambda series=series: prometheus.query(series), series)
     assert not have_fired()
     put_large(960000)
-    assert wait_until(have_fired, "the quota's alert") == {"QuotaNearlyFull"}
+    assert write_until(have_fired, "the quota's alert") == {"QuotaNearlyFull"}
     illness.write_text("slow 600")
-    assert wait_until(lambda: client("Put", key=b"k") and have_fired() - {"QuotaNearlyFull"}, "the disk's alert") == {"SlowSyncs"}
+    assert write_until(lambda: have_fired() - {"QuotaNearlyFull"}, "the disk's alert") == {"SlowSyncs"}
     illness.unlink()
     for node in cluster[1:]:
         node.kill_all()
