@@ -96,7 +96,8 @@ def test_no_query_of_a_flood_is_refused(nodes):
 
 
 def check_crowd(nodes, count):
-    node = with_consul(nodes.node(http_workers=1)).start()
+    """The last client pauses until all others have read their answers, however long that takes."""
+    node = with_consul(nodes.node(http_workers=1, http_body_timeout="1h")).start()
     for i in range(3):
         assert ask(node.consul, f"PUT kv/app/{i}", bytes(500_000))[0] == 200
     index = ask(node.consul, "GET kv/app/0")[2]
