@@ -13,7 +13,7 @@ from nodes import wait_until
 from overwrites import Overwrites, bytes_on_disk
 from past import Compacted, list_at
 from small_disks import MIB, SEGMENT, empty, fill, free, small_fixture, squeeze  # noqa: F401
-from under_load import Load, check_history, leader_of, status, wait_equal
+from under_load import Load, check_history, leader_of, status, wait_equal, wait_ready
 
 
 def put(node, key, value=b"1"):
@@ -148,7 +148,7 @@ def test_a_node_without_room_to_begin_says_so_and_ends(nodes, small):
 
 
 def test_a_full_follower_catches_up_when_it_has_room(nodes, small):
-    made = nodes.cluster(3, prepare=small, log_segment=SEGMENT)
+    made = wait_ready(nodes.cluster(3, prepare=small, log_segment=SEGMENT))
     leader = leader_of(made)
     full = next(n for n in made if n is not leader)
     fill(full, leave=3 * MIB)

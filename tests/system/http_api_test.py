@@ -11,7 +11,7 @@ import requests
 
 from nodes import SANITIZED, wait_until
 from raw_http import connect, head, read_answer
-from under_load import leader_of, wait_equal
+from under_load import leader_of, wait_equal, wait_ready
 
 
 class Client:
@@ -306,7 +306,7 @@ def test_unformed_node_is_ready_and_its_own_leader(nodes):
 
 
 def test_without_a_majority_every_write_says_what_became_of_it(nodes):
-    made = nodes.cluster(3, limits_request="1s")
+    made = wait_ready(nodes.cluster(3, limits_request="1s"))
     leader = leader_of(made)
     other = next(n for n in made if n is not leader)
     for n in made:
@@ -330,7 +330,7 @@ def term_of(node):
 
 
 def test_leadership_is_handed_over_by_any_node(nodes):
-    made = nodes.cluster(3)
+    made = wait_ready(nodes.cluster(3))
     leader = leader_of(made)
     for asked in (leader, *(n for n in made if n is not leader)):
         before = leader_of(made)
@@ -353,7 +353,7 @@ def test_leadership_is_handed_over_by_any_node(nodes):
 
 
 def test_leadership_is_not_handed_over_to_the_dead(nodes):
-    made = nodes.cluster(3)
+    made = wait_ready(nodes.cluster(3))
     leader = leader_of(made)
     dead, other = (n for n in made if n is not leader)
     dead.freeze()
