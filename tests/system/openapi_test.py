@@ -85,7 +85,8 @@ def test_it_has_the_routes_of_the_tables(api):
 
 
 def test_it_has_only_the_dialects_that_are_switched_on(nodes):
-    node = nodes.node(config=f"{nodes.directory}/conf")
+    # A reload reaches the HTTP workers one after the other.
+    node = nodes.node(config=f"{nodes.directory}/conf", http_workers=1)
     for dialects, paths in (("m2", {"/set"}), ("hraft", {"/key"})):
         with open(f"{nodes.directory}/conf", "w", encoding="utf-8") as f:
             f.write(f"[http]\ndialects = {dialects}\n")

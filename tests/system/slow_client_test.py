@@ -110,7 +110,7 @@ def test_a_body_that_trickles_in_is_refused_by_the_name_of_the_limit(nodes):
                 except BlockingIOError:
                     time.sleep(0.1)
             assert answer.startswith(b"HTTP/1.1 408 ") and b"[http] min_rate" in answer, answer
-    assert slow_clients(node) == 2
+    wait_until(lambda: slow_clients(node) == 2, "both clients to be counted")
 
 
 def test_a_body_that_came_steadily_had_to_be_whole_in_time(nodes):
