@@ -510,7 +510,8 @@ def all_disks_are_very_slow(world, dice, seconds):
     ms = dice.choice([700, 1000, 1500])
     leader = leader_of(world)
     term = wait_until(lambda: status(leader), f"the status of {leader.id}")["term"]
-    for node in world.all:
+    # The leader is the last, because it would give way to a disk that is still fast.
+    for node in sorted(world.all, key=lambda node: node is leader):
         node.fall_ill(f"slower {ms}")
     time.sleep(max(seconds, 4 * ms / 1000))
     seen = {(s["term"], (s.get("leader") or {}).get("id")) for s in map(status, world.all) if s}

@@ -43,6 +43,7 @@ def stop_together(nodes):
         node.signal(signal.SIGTERM)
     for node in nodes:
         assert node.wait_exit() == 0, node.log()
+        node.wait_log("stopped status=0")  # the log comes through a pipe
     return max((revision for node, revision, seen in before if "may lack its last writes" not in node.log()[seen:]), default=0)
 
 
@@ -62,8 +63,8 @@ def shippers_and_target_fail(world, dice, seconds):
     configure(world, "[backup]\n" + "".join(f"{name.removeprefix('backup_')} = {value}\n" for name, value in target.options.items()))
     for harm in dice.sample(harms, 2):
         wait_present(world), harm(shipper_of(world.all))
-    for node in world.all:
-        node.be_there()
+        for node in world.all:
+            node.be_there()
     revision = wait_present(world)
     wait_heartbeat(target)
     # The others stop before one of them can step in.
