@@ -14,7 +14,7 @@ from offline import offline
 from overwrites import Overwrites
 from past import count_at, list_at
 from small_disks import MIB, empty, fill, free, small_fixture  # noqa: F401
-from under_load import Load, leader_of, metric_of, status, wait_equal
+from under_load import Load, leader_of, metric_of, status, wait_equal, wait_ready
 
 LARGE = {"log-segment": "64MiB", "log-budget": "256MiB", "log-image_budget": "1GiB", "window-memory": "256MiB"}
 ON_256_MIB = {"log-segment": "4MiB", "log-budget": "16MiB", "log-image_budget": "16MiB", "window-memory": "16MiB"}
@@ -106,10 +106,11 @@ def test_a_directory_of_an_earlier_version_keeps_its_past_and_gets_smaller_reser
 
 
 def test_members_of_different_sizes_share_the_largest_values_and_images(nodes, small):
+    """The chosen leader must outlast the large values, because only its log is purged."""
     sizes = {"n1": 8192 * MIB, "n2": 1024 * MIB, "n3": 256 * MIB}
-    made = nodes.cluster(3, prepare=lambda node: small(node, sizes[node.id]), log_segment=None, limits_value="8MiB")
+    made = nodes.cluster(3, prepare=lambda node: small(node, sizes[node.id]), log_segment=None, limits_value="8MiB", raft_election="5s")
     assert [status(node)["free_mark"] for node in made] == [192 * MIB, 48 * MIB, 12 * MIB]
-    large, _, least = made
+    large, _, least = wait_ready(made)
     for leader, away in (least, large), (large, least):
         if leader_of(made) is not leader:
             Ctl(nodes, leader)(f"transfer {leader.id}")
