@@ -36,8 +36,11 @@ def start_wired_etcds(members, *flags):
 
 
 def writes(members):
+    """Only a member that is ready is sure to vote, and to have its name and client URLs in the log."""
     for node in members:
-        wait_until(lambda: "header" in call(serving(node), "kv/put", key="YQ=="), f"a write at {node.id}")  # noqa: B023
+        serving(node).wait_log("ready to serve")
+    for node in members:
+        wait_until(lambda: "header" in call(node, "kv/put", key="YQ=="), f"a write at {node.id}")  # noqa: B023
 
 
 def swap_wired(members):

@@ -4,7 +4,7 @@ import pytest
 import requests
 
 from nodes import PATIENCE, free_port, wait_until
-from under_load import wait_equal
+from under_load import wait_equal, wait_ready
 
 
 def put(node, key, value=b"1", **options):
@@ -97,7 +97,7 @@ def test_two_nodes_swap_addresses_while_the_third_is_away(nodes):
 
 @pytest.mark.parametrize("how", ["members", "join"])
 def test_all_nodes_get_new_peer_addresses(nodes, how):
-    made = nodes.cluster(3) if how == "members" else joined_cluster(nodes)
+    made = wait_ready(nodes.cluster(3)) if how == "members" else joined_cluster(nodes)
     wait_serving(made[0], "before")
     stop_all(made)
     for n in made:
@@ -139,7 +139,7 @@ def test_one_node_that_nobody_knows_where_finds_the_others_by_join(nodes):
 
 
 def test_http_address_that_changed_is_where_redirects_lead(nodes):
-    made = nodes.cluster(3)
+    made = wait_ready(nodes.cluster(3))
     wait_serving(made[0], "before")
     for n in made:
         n.stop()
@@ -181,7 +181,7 @@ def test_restart_changes_no_address_that_an_operator_gave(nodes):
 
 def test_node_without_its_file_does_not_destroy_what_the_cluster_knows(nodes):
     """It says 127.0.0.1:9000, which leads every other machine to itself: here, to nobody or another member."""
-    n1, n2, n3 = nodes.cluster(3)
+    n1, n2, n3 = wait_ready(nodes.cluster(3))
     wait_serving(n1, "before")
     before = known(n1)
     n3.stop()

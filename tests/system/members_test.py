@@ -9,7 +9,7 @@ import pytest
 import requests
 
 from nodes import PATIENCE, free_port, wait_until
-from under_load import Load, check_history, leader_of, status, wait_equal
+from under_load import Load, check_history, leader_of, status, wait_equal, wait_ready
 
 
 def put(node, key, value):
@@ -146,7 +146,7 @@ def test_a_removed_follower_and_a_removed_leader_still_serve(nodes):
 
 
 def test_m10_a_wiped_node_comes_back_as_another_incarnation(nodes):
-    cluster = nodes.cluster(3)
+    cluster = wait_ready(nodes.cluster(3))
     assert put(cluster[0], "a", b"1").status_code == 201
     leader = leader_of(cluster)
     lost = next(n for n in cluster if n is not leader)
@@ -166,7 +166,7 @@ def test_m10_a_wiped_node_comes_back_as_another_incarnation(nodes):
 
 def test_a_removed_node_that_is_started_again_says_everywhere_what_to_do(nodes):
     """It said that it must be told to join again, and the answer to adding it spoke of the last voter."""
-    cluster = nodes.cluster(3)
+    cluster = wait_ready(nodes.cluster(3))
     leader = leader_of(cluster)
     removed = next(n for n in cluster if n is not leader)
     assert remove(leader, removed.id).status_code == 200
@@ -191,7 +191,7 @@ def test_a_removed_node_that_is_started_again_says_everywhere_what_to_do(nodes):
 
 
 def test_two_live_nodes_of_one_id_the_older_is_out_when_an_operator_says_so(nodes):
-    cluster = nodes.cluster(3)
+    cluster = wait_ready(nodes.cluster(3))
     assert put(cluster[0], "a", b"1").status_code == 201
     leader = leader_of(cluster)
     older = next(n for n in cluster if n is not leader)
@@ -276,7 +276,7 @@ def test_two_clusters_are_not_merged_and_a_mistaken_add_leaves_no_trace(nodes):
 
 
 def test_a_member_that_moved_is_found_again(nodes):
-    cluster = nodes.cluster(3)
+    cluster = wait_ready(nodes.cluster(3))
     assert put(cluster[0], "a", b"1").status_code == 201
     leader = leader_of(cluster)
     moved = next(n for n in cluster if n is not leader)

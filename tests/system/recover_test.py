@@ -8,7 +8,7 @@ import requests
 
 from nodes import PATIENCE, wait_until
 from offline import Steps, base_in, offline, short_base_now
-from under_load import leader_of, status, wait_equal
+from under_load import leader_of, status, wait_equal, wait_ready
 
 
 def put(node, key, value):
@@ -34,7 +34,7 @@ def identity_of(node):
 
 def left_alone(nodes, keys=20):
     """n1 of three, stopped, as are the others; and what was acknowledged."""
-    a, b, c = nodes.cluster(3, log_segment="64KiB")
+    a, b, c = wait_ready(nodes.cluster(3, log_segment="64KiB"))
     written = {}
     for i in range(keys):
         answer = put((a, b, c)[i % 3], f"k{i}", str(i))
@@ -98,7 +98,7 @@ def cluster_shown(node):
 
 
 def test_refused_while_another_member_answers_or_is_only_stopped(nodes):
-    a, b, c = nodes.cluster(3)
+    a, b, c = wait_ready(nodes.cluster(3))
     assert put(a, "a", "1").ok
     code, said = recover(a, "--yes")
     assert code == 75 and "is in use by process" in said

@@ -12,7 +12,7 @@ from forger import Wiretap, dial, insider, read_to_end
 from metric_text import scrape
 from nodes import PATIENCE, wait_until
 from offline import offline
-from under_load import is_ready, leader_of, status, wait_equal
+from under_load import is_ready, leader_of, status, wait_equal, wait_ready
 
 SECRET = new_secret()
 
@@ -145,7 +145,7 @@ def is_greeted(node, context, text):
 def test_only_names_of_members_and_listed_ones_are_accepted(nodes):
     authority = Authority(nodes)
     node, other = nodes.cluster(2, lambda n: with_certificate(n, authority), peer_tls_names="n4, *.db.example")
-    wait_equal([node, other])
+    wait_equal(wait_ready([node, other]))
     for name, welcome in {"n4": True, "a.db.example": True, "127.0.0.1": True, "www": False, "adb.example": False}.items():
         assert is_greeted(node, authority.client(authority.issue(name)), forger.hello(name)) == welcome, name
     assert not is_greeted(node, authority.client(), forger.hello("n4"))
