@@ -229,6 +229,7 @@ def test_it_stops_in_order_and_leaves_nothing_behind(service, machine):
     seen = len(service.log())
     service("stop")
     assert (service.show("ActiveState"), service.show("Result"), service.show("ExecMainStatus")) == ("inactive", "success", "0")
+    service.wait_log("stopped status=0", seen)
     said = service.log()[seen:]
     assert said.index("http 0 worker stopped") < said.index("consensus worker stopped") < said.index("stopped status=0")
     assert machine.run("pgrep ^holdfast").stdout == ""

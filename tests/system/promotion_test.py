@@ -122,7 +122,7 @@ def test_after_an_absence_it_knows_its_lag_and_takes_the_newer_base(nodes):
     with S3() as s3:
         target = Target(nodes, f"s3://{BUCKET}", s3.credentials(), encrypted=True)
         primary = nodes.node(**target.options).start()
-        standby = wait_followed(target.standby().start(), ship(primary, "a"))
+        standby = wait_followed(target.standby().start(), point := ship(primary, "a"))
         standby.stop()
         left = time.monotonic()
         wait_until(lambda: put(primary, "b") and s3.counts["put"] > 10, "some deltas")
@@ -138,7 +138,7 @@ def test_after_an_absence_it_knows_its_lag_and_takes_the_newer_base(nodes):
         primary.stop()
         rule = s3.refuse("list")
         away = time.monotonic() - left
-        lag = metric_of(standby.start(), "standby_lag_seconds")
+        lag = metric_of(wait_followed(standby.start(), point), "standby_lag_seconds")
         s3.requests.clear()
         rule.end()
         assert f"promoted at revision {revision} " in promote(standby, "--force")
