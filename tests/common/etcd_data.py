@@ -8,6 +8,7 @@ from etcd3.etcdrpc import rpc_pb2 as pb
 
 from etcd_members import call
 from etcd_peer import Client
+from etcd_users import ELECTION
 from launched import REAL_ETCD, flags_of, initial_cluster
 from nodes import PATIENCE, wait_until
 
@@ -64,15 +65,25 @@ def events_between(client, first, last):
     return [event for event in events if event.kv.mod_revision <= last]
 
 
+def read_range(client, **fields):
+    """etcd fails the reads that meet an election."""
+
+    def attempt():
+        answer = client("Range", **EVERYTHING, **fields)
+        return not (isinstance(answer, tuple) and any(text in answer[1] for text in ELECTION)) and answer
+
+    return wait_until(attempt, "a read")
+
+
 def contents(user, since=None):
     """With `since`, also the past after that revision."""
     client = client_of(user)
-    now = client("Range", **EVERYTHING)
+    now = read_range(client)
     leases = {lease.ID: client("LeaseTimeToLive", ID=lease.ID, keys=True) for lease in client("LeaseLeases").leases}
     found = {"revision": now.header.revision, "keys": list(now.kvs), "rights": user.rights(),
              "leases": {number: (lease.grantedTTL, sorted(lease.keys)) for number, lease in leases.items()}}
     if since:
-        found["then"] = list(client("Range", **EVERYTHING, revision=since).kvs)
+        found["then"] = list(read_range(client, revision=since).kvs)
         found["events"] = events_between(client, since + 1, now.header.revision)
     return found
 

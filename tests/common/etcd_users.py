@@ -45,6 +45,12 @@ class User:
         assert answer and not isinstance(answer, str), (path, answer)
         return answer
 
+    def read(self, path, **body):
+        """Like must(), but through elections. The call must change nothing."""
+        answer = settled(lambda: self(path, **body))
+        assert not isinstance(answer, str), (path, answer)
+        return answer
+
     def set_up(self, path, if_repeated=None, **body):
         """Like must(), but through elections. A spoilt attempt may have been applied, and then the next gets the error `if_repeated`."""
         answers = []
@@ -60,9 +66,9 @@ class User:
             self.set_up("auth/role/grant", name=name, perm={"permType": kind, **span(*keys)})
 
     def rights(self):
-        users, roles = (self.must(f"auth/{what}/list").get(what + "s", []) for what in ("user", "role"))
-        return ({name: self.must("auth/user/get", name=name).get("roles") for name in users},
-                {name: self.must("auth/role/get", role=name).get("perm") for name in roles})
+        users, roles = (self.read(f"auth/{what}/list").get(what + "s", []) for what in ("user", "role"))
+        return ({name: self.read("auth/user/get", name=name).get("roles") for name in users},
+                {name: self.read("auth/role/get", role=name).get("perm") for name in roles})
 
 
 def enable_auth(node):

@@ -53,7 +53,7 @@ def test_a_member_with_data_may_change_its_name(nodes):
 
 def test_any_names_pass_the_check_and_the_takeover(nodes):
     members = start_etcds(named(nodes, NAMES))
-    User(members[0]).must("kv/put", key=b64("k"))
+    User(members[0]).set_up("kv/put", key=b64("k"))
     check = subprocess.run([LAUNCHER, f"--holdfast-check={members[0].process.pid}"], capture_output=True, text=True, check=False,
                            timeout=2 * PATIENCE)
     assert check.returncode == 0, check.stdout

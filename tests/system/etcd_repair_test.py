@@ -51,7 +51,7 @@ HARMS = {
 
 
 def listed(user):
-    return {m["ID"]: (m["name"], m["peerURLs"], m.get("isLearner")) for m in user.must("cluster/member/list", linearizable=True)["members"]}
+    return {m["ID"]: (m["name"], m["peerURLs"], m.get("isLearner")) for m in user.read("cluster/member/list", linearizable=True)["members"]}
 
 
 def id_of(node, user):
@@ -150,7 +150,7 @@ def test_members_whose_flags_have_stale_peer_urls(nodes):
     put(User(node), "before")
     for member in members:
         moved, stale = f"http://127.0.0.1:{free_port()}", member.command()
-        User(member).must("cluster/member/update", ID=id_of(member, User(member)), peerURLs=[moved])
+        User(member).set_up("cluster/member/update", ID=id_of(member, User(member)), peerURLs=[moved])
         member.stop()
         member.command = lambda stale=stale, moved=moved: [*stale, f"--listen-peer-urls={moved}"]
         member.launch().wait_log(SERVES)

@@ -69,7 +69,7 @@ def nested(*operations):
 
 
 def value_of(user, key):
-    return [kv.get("value") for kv in user.must("kv/range", key=b64(key)).get("kvs", [])]
+    return [kv.get("value") for kv in user.read("kv/range", key=b64(key)).get("kvs", [])]
 
 
 # --- alarms ---
@@ -78,7 +78,7 @@ def value_of(user, key):
 def test_a_corrupt_member_is_refused_until_it_is_replaced(nodes):
     checks = "--experimental-corrupt-check-time=1s"
     members = start_etcds([nodes.node(name) for name in "abc"])
-    User(members[0]).must("kv/put", key=b64("k"), value=b64("needle"))
+    User(members[0]).set_up("kv/put", key=b64("k"), value=b64("needle"))
     ids = {node: User(node).must("maintenance/status")["header"]["member_id"] for node in members}
     *sound, bad = members = sorted(members, key=lambda node: int(ids[node]))
     wait_until(lambda: all(value_of(User(node), "k") for node in members), "the key on all members")
@@ -101,9 +101,9 @@ def test_a_corrupt_member_is_refused_until_it_is_replaced(nodes):
     assert hashes[sound[0].url] == hashes[sound[1].url] != hashes[bad.url]
     bad.stop()
     wait_until(lambda: "alarms" in call(sound[0], "maintenance/alarm"), "a leader")
-    User(sound[0]).must("cluster/member/remove", ID=ids[bad])
+    User(sound[0]).set_up("cluster/member/remove", "member not found", ID=ids[bad])
     shutil.rmtree(bad.data)
-    User(sound[0]).must("cluster/member/add", peerURLs=[peer_url(bad)])
+    User(sound[0]).set_up("cluster/member/add", "Peer URLs already exists", peerURLs=[peer_url(bad)])
     wait_until(lambda: all(len(User(node).must("cluster/member/list")["members"]) == 3 for node in sound), "the new member")
     launch_etcd(bad, initial_cluster(members), "--initial-cluster-state=existing").wait_log("ready to serve")
     etcdctl("--endpoints", sound[0].http, "--command-timeout=30s", "alarm", "disarm")

@@ -218,7 +218,7 @@ def test_a_source_that_is_put_back_is_not_elected_by_its_old_vote(nodes):
 def test_members_whose_keys_differ_are_refused_without_an_alarm(nodes, busy):
     a, b, c = members = three_etcds(nodes)
     put(a, "balance", "1000001")
-    User(a).must("kv/compaction", revision=3, physical=True)
+    User(a).set_up("kv/compaction", "mvcc: required revision has been compacted", revision=3, physical=True)
     wait_until(lambda: "compacted" in User(c)("kv/range", key="AA==", revision=2), "the compaction at c")
     c.stop()
     database = pathlib.Path(c.data, "member/snap/db")

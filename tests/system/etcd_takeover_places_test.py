@@ -96,7 +96,7 @@ def test_a_database_that_is_copied_back_without_its_log_founds_no_empty_cluster(
     flags = {node: (f"--wal-dir={node.data}.wal", initial_cluster(members)) for node in members}
     for node in members:
         launch_etcd(node, *flags[node])
-    User(serving(members[0])).must("kv/put", key=b64("old"))
+    User(serving(members[0])).set_up("kv/put", key=b64("old"))
     for node in members:
         node.stop()
     copy = shutil.copytree(node.data, node.data + ".copy")
@@ -128,7 +128,7 @@ def test_the_guards_of_root_are_readable_for_the_owner(nodes, has_data, folder):
 @pytest.mark.parametrize("count", [1, 3])
 def test_members_that_are_a_majority_are_ready_only_after_the_import(nodes, count):
     members = start_etcds([nodes.node(f"n{i}") for i in range(count)])
-    User(members[0]).must("kv/put", key=b64("old"))
+    User(members[0]).set_up("kv/put", key=b64("old"))
     for node in members:
         node.stop()
     # So the start takes longer than a node waits before it says that it waits.

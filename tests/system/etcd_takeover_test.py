@@ -12,7 +12,7 @@ from etcd3.etcdrpc import rpc_pb2 as pb
 from etcd_data import GUARD, client_of, contents, events_between, files_of_etcd, launch_etcd, members_of, serving, start_etcds, unlock
 from etcd_members import call, peer_url
 from etcd_requests import Requests
-from etcd_users import User, b64, enable_auth, span
+from etcd_users import User, b64, enable_auth, settled, span
 from launched import REAL_ETCD, initial_cluster, launch
 from nodes import PATIENCE, free_port, wait_until
 from swaps import swap
@@ -20,8 +20,12 @@ from swaps import swap
 
 def three_etcds(nodes):
     members = start_etcds([nodes.node(name) for name in "abc"])
-    User(members[0]).must("kv/put", key=b64("first"))
+    User(members[0]).set_up("kv/put", key=b64("first"))
     return members
+
+
+def term_of_write(node, key):
+    return int(settled(lambda: call(node, "kv/put", key=b64(key)))["header"]["raft_term"])
 
 
 def send_random_requests(client, count):
@@ -90,13 +94,13 @@ def test_the_first_node_waits_and_the_second_takes_over(nodes):
     wait_until(a.ports_are_free, "the ports")
     serving(launch_etcd(a)).stop()
     launch(a, f"--listen-metrics-urls={probes}")
-    term = int(User(serving(b)).must("kv/put", key=b64("without a"))["header"]["raft_term"])
+    term = term_of_write(serving(b), "without a")
     theirs = contents(User(b), since=1)
     b.kill()
     launch(b)
     a.wait_log("has taken over from")
     assert contents(User(serving(a)), since=1) == theirs and members_of(User(a)) == members
-    assert int(User(a).must("kv/put", key=b64("without c"))["header"]["raft_term"]) > term
+    assert term_of_write(a, "without c") > term
     c.kill()
     launch(c).wait_log("has taken over from etcd")
     assert contents(User(c), since=1) == contents(User(b), since=1)
@@ -115,7 +119,7 @@ def test_the_past_is_not_called_compacted_while_its_only_holder_restarts(nodes):
     for node in members:
         node.wait_log("has taken over from etcd")
     *others, source = sorted(members, key=lambda node: "has etcd's newest data" in node.log())
-    User(serving(source)).must("kv/put", key=b64("second"))
+    User(serving(source)).set_up("kv/put", key=b64("second"))
     for node in members:
         node.stop()
     for node in others:
@@ -137,7 +141,7 @@ def test_the_past_is_not_called_compacted_while_its_only_holder_restarts(nodes):
 def test_the_others_elect_nobody_before_they_have_the_state(nodes):
     members = three_etcds(nodes)
     for i in range(8):
-        User(members[0]).must("kv/put", key=b64(f"k{i}"), value=b64(bytes(1_000_000)))
+        User(members[0]).set_up("kv/put", key=b64(f"k{i}"), value=b64(bytes(1_000_000)))
     for node in members:
         node.kill()
     for node in members:
