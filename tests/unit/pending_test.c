@@ -14,6 +14,7 @@
 #include "worker/replica/requests/pending.h"
 
 static const struct instant start = { 1000000000000 };
+static uint64_t next_number = 1;
 
 static struct pending *add(struct pendings *s, uint32_t client, uint64_t id, int64_t ms)
 {
@@ -32,7 +33,7 @@ static void found_by_number_and_by_client(void **state)
 	uint64_t old;
 
 	(void)state;
-	pendings_init(&s, start);
+	pendings_init(&s, &next_number, start);
 	a = add(&s, 1, 7, 100);
 	b = add(&s, 2, 7, 100);
 	assert_ptr_equal(pending_find(&s, a->number), a);
@@ -57,7 +58,7 @@ static void stages_keep_the_order_of_arrival(void **state)
 	struct pending *a, *b;
 
 	(void)state;
-	pendings_init(&s, start);
+	pendings_init(&s, &next_number, start);
 	a = add(&s, 1, 1, 100);
 	b = add(&s, 1, 2, 100);
 	assert_ptr_equal(pending_first(&s, STAGE_NEW), a);
@@ -77,7 +78,7 @@ static void nothing_expires_early_and_everything_expires(void **state)
 	struct pending *p;
 
 	(void)state;
-	pendings_init(&s, start);
+	pendings_init(&s, &next_number, start);
 	for (size_t i = 0; i < count; i++)
 		add(&s, 1, i, times[i]);
 	for (int64_t ms = 0; ms <= 41000; ms += 10)
@@ -101,7 +102,7 @@ static void a_long_pause_expires_all_at_once(void **state)
 	int expired = 0;
 
 	(void)state;
-	pendings_init(&s, start);
+	pendings_init(&s, &next_number, start);
 	for (uint64_t i = 0; i < 1000; i++)
 		add(&s, 1, i, (int64_t)i * 50);
 	while ((p = pending_expired(&s, after(3600 * 1000))) != NULL) {
@@ -117,7 +118,7 @@ static void looks_again_before_the_first_deadline_is_long_past(void **state)
 	struct pendings s;
 
 	(void)state;
-	pendings_init(&s, start);
+	pendings_init(&s, &next_number, start);
 	add(&s, 1, 1, 500);
 	assert_false(instant_passed(after(500 + 2 * WHEEL_MS), pending_deadline(&s)));
 	pendings_fini(&s);

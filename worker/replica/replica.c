@@ -241,12 +241,9 @@ void replica_flush(struct replica *r, struct instant now)
 	quota_keeper_turn(r);
 	hash_secret_turn(r);
 	health_question(r);
-	if (backup_has_question(r))
-		backup_question(r, pending_number(r->pendings));
-	if (log_stream_has_question(r))
-		log_stream_question(r, pending_number(r->pendings));
-	if (present_has_question(r))
-		present_question(r, pending_number(r->pendings));
+	backup_question(r);
+	log_stream_question(r);
+	present_question(r);
 	/* Asked only once: a leader that learns here that it was removed must still send its last messages, among them
 	 * the one that makes another node lead. */
 	if (takes_part(r)) {

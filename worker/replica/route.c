@@ -172,7 +172,7 @@ static void ask_index(struct replica *r)
 
 	if (pending_first(r->pendings, STAGE_INDEX) == NULL)
 		return;
-	number = pending_number(r->pendings);
+	number = unused_number(r);
 	/* No leader is known. The reads stay where they are, and the next turn tries again. */
 	if (raft_read(r->raft, number, r->now) != ERR_OK)
 		return;

@@ -108,6 +108,11 @@ bool send_frame(struct replica *r, uint64_t to)
 	return sent;
 }
 
+uint64_t unused_number(struct replica *r)
+{
+	return r->next_number++;
+}
+
 bool takes_part(const struct replica *r)
 {
 	return r->raft != NULL && r->removed == NULL;

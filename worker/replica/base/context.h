@@ -37,6 +37,7 @@ struct replica {
 	struct replica_options o; /* its texts are copies */
 	struct instant opened;
 	struct instant now; /* the time of the current turn; set by every call from outside */
+	uint64_t next_number; /* for unused_number() and r->pendings */
 
 	/* Facts. */
 	struct identity identity; /* replica/start.c */
@@ -186,6 +187,9 @@ void fail_by_lanes(struct replica *r);
 
 /* Sends r->frame to this node and empties it. False if it could not be sent (transport_send()). */
 bool send_frame(struct replica *r, uint64_t to);
+
+/* For a request or a question of this node. Both come from one counter, so their numbers tell which was first. Never 0. */
+uint64_t unused_number(struct replica *r);
 
 /* Does this node take part in raft? A removed node keeps its log, but stays silent. */
 bool takes_part(const struct replica *r);

@@ -79,7 +79,7 @@ static struct kv_command begin_command(const struct replica *r, struct bytes tok
 	struct kv_command c = {
 		.origin_incarnation = r->identity.incarnation,
 		.origin_start = r->identity.start,
-		.origin_number = r->pendings->next_number,
+		.origin_number = r->next_number,
 		.token = token,
 		.txn = operation,
 	};
@@ -100,7 +100,7 @@ struct blob *attempt_own_command(struct replica *r, struct bytes operation, uint
 {
 	struct kv_command c = begin_command(r, (struct bytes){ NULL, 0 }, operation);
 
-	pending_number(r->pendings);
+	unused_number(r);
 	return make_command(r, &c, CALLER_NODE, allowance);
 }
 

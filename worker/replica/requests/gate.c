@@ -6,6 +6,7 @@
 #include "common/report/log.h"
 #include "worker/kv/access/permit.h"
 #include "worker/kv/history/events.h"
+#include "worker/replica/base/read_barrier.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"
 
@@ -13,8 +14,7 @@
 #define QUESTIONS_IN_GRACE 10
 
 struct gate {
-	uint64_t question, index; /* of the read round under way; 0: there is none, it is not answered */
-	struct instant asked;
+	struct read_barrier barrier;
 	struct instant next_question; /* unless requests wait */
 	struct instant current_until;
 	struct instant switched_on; /* as this run of the node saw it */
@@ -140,39 +140,25 @@ static struct instant question_due(const struct replica *r)
 	const struct gate *g = r->gate;
 	bool waited_for = pending_first(r->pendings, STAGE_GATED) != NULL;
 
-	if (!(waited_for || is_enforced(r)) || !can_catch_up(r) || raft_view(r->raft).leader == 0 ||
-	    g->index != 0)
+	if (!(waited_for || is_enforced(r)) || !can_catch_up(r) || raft_view(r->raft).leader == 0)
 		return INSTANT_NEVER;
-	if (g->question != 0) /* it may have been lost */
-		return instant_add(g->asked, r->o.election);
-	return waited_for ? r->now : g->next_question;
-}
-
-static bool is_index_applied(const struct replica *r)
-{
-	return r->gate->index != 0 && r->gate->index <= r->meta.applied_index;
+	return waited_for || g->barrier.question != 0 ? read_barrier_due(r, &g->barrier) : g->next_question;
 }
 
 struct instant gate_deadline(const struct replica *r)
 {
-	return is_index_applied(r) ? r->now : question_due(r);
+	return read_barrier_is_passed(r, &r->gate->barrier) ? r->now : question_due(r);
 }
 
 void gate_question(struct replica *r)
 {
-	struct gate *g = r->gate;
-
-	if (!instant_passed(question_due(r), r->now))
-		return;
-	g->question = pending_number(r->pendings);
-	g->asked = r->now;
-	raft_read(r->raft, g->question, r->now);
+	if (instant_passed(question_due(r), r->now))
+		read_barrier_ask(r, &r->gate->barrier);
 }
 
 void gate_read_done(struct replica *r, const struct raft_read_done *done)
 {
-	if (r->gate->question != 0 && r->gate->index == 0 && done->number >= r->gate->question)
-		r->gate->index = done->index;
+	read_barrier_take(&r->gate->barrier, done);
 }
 
 void gate_release(struct replica *r)
@@ -184,21 +170,22 @@ void gate_release(struct replica *r)
 		g->has_state = holds_own_admission(r);
 	if (!can_catch_up(r))
 		gate_leader_changed(r);
-	if (!is_index_applied(r))
+	if (!read_barrier_is_passed(r, &g->barrier))
 		return;
 	/* Requests and questions take their numbers from one counter. */
-	while ((p = pending_first(r->pendings, STAGE_GATED)) != NULL && p->number < g->question) {
+	while ((p = pending_first(r->pendings, STAGE_GATED)) != NULL && p->number < g->barrier.question) {
 		p->caught_up = true;
 		attempt_again(r, p);
 	}
-	g->current_until = instant_add(g->asked, r->o.access_grace);
-	g->next_question = instant_add(g->asked, (struct span){ r->o.access_grace.ns / QUESTIONS_IN_GRACE });
-	g->question = g->index = 0;
+	g->current_until = instant_add(g->barrier.asked, r->o.access_grace);
+	g->next_question =
+	    instant_add(g->barrier.asked, (struct span){ r->o.access_grace.ns / QUESTIONS_IN_GRACE });
+	read_barrier_clear(&g->barrier);
 }
 
 void gate_leader_changed(struct replica *r)
 {
-	r->gate->question = r->gate->index = 0;
+	read_barrier_clear(&r->gate->barrier);
 	attempt_all(r, STAGE_GATED, STAGE_NEW);
 }
 

@@ -3,10 +3,10 @@
 #include "worker/replica/requests/pending.h"
 #include "worker/replica/state/state.h"
 
-void pendings_init(struct pendings *s, struct instant now)
+void pendings_init(struct pendings *s, uint64_t *next_number, struct instant now)
 {
-	*s =
-	    (struct pendings){ .next_number = 1, .wheel_at = span_to_ms((struct span){ now.ns }) / WHEEL_MS };
+	*s = (struct pendings){ .next_number = next_number,
+		.wheel_at = span_to_ms((struct span){ now.ns }) / WHEEL_MS };
 	for (int i = 0; i < STAGE_COUNT; i++)
 		TAILQ_INIT(&s->stages[i]);
 	for (int i = 0; i < WHEEL_SLOTS; i++)
@@ -46,7 +46,7 @@ struct pending *pending_new(struct pendings *s, uint32_t client, uint64_t id, ui
 	else
 		p = xcalloc(1, sizeof(*p));
 	*p = (struct pending){
-		.number = s->next_number++,
+		.number = (*s->next_number)++,
 		.client_key = { client, id },
 		.client = client,
 		.id = id,
@@ -69,16 +69,11 @@ struct pending *pending_new(struct pendings *s, uint32_t client, uint64_t id, ui
 	return p;
 }
 
-uint64_t pending_number(struct pendings *s)
-{
-	return s->next_number++;
-}
-
 void pending_renumber(struct pendings *s, struct pending *p)
 {
 	HASH_DELETE(by_number, s->by_number, p);
 	read_progress_drop(&p->progress);
-	p->number = s->next_number++;
+	p->number = (*s->next_number)++;
 	HASH_ADD(by_number, s->by_number, number, sizeof(p->number), p);
 }
 

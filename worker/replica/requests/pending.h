@@ -140,7 +140,7 @@ struct pendings {
 	struct pending_slot wheel[WHEEL_SLOTS]; /* by deadline */
 	struct pending_list free;
 	int64_t wheel_at; /* all slots before this time are done */
-	uint64_t next_number;
+	uint64_t *next_number;
 	uint64_t forwarded_number, forwarded_to, forwarded_term; /* of the last write that was forwarded */
 	struct flow_accounts accounts;
 	struct pipeline pipeline;
@@ -150,15 +150,14 @@ struct pendings {
 	uint64_t bytes; /* the size of all their data */
 };
 
-void pendings_init(struct pendings *s, struct instant now);
+/* Borrows the counter from which requests get their numbers. */
+void pendings_init(struct pendings *s, uint64_t *next_number, struct instant now);
 /* Frees all requests without answering them. */
 void pendings_fini(struct pendings *s);
 
 /* Adds a request in STAGE_NEW, with a new number. Takes `data`. */
 struct pending *pending_new(struct pendings *s, uint32_t client, uint64_t id, uint64_t flow,
     struct instant deadline, struct blob *data);
-/* Returns an unused number for a question of this node itself. */
-uint64_t pending_number(struct pendings *s);
 /* Gives the request a new number, so that late messages about the former attempt don't reach it. */
 void pending_renumber(struct pendings *s, struct pending *p);
 /* Takes `data`, and drops the former. */

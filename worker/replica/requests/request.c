@@ -29,7 +29,7 @@ void requests_init(struct replica *r)
 	r->requests = xcalloc(1, sizeof(*r->requests));
 	r->requests->again_at = r->now;
 	r->pendings = xcalloc(1, sizeof(*r->pendings));
-	pendings_init(r->pendings, r->now);
+	pendings_init(r->pendings, &r->next_number, r->now);
 }
 
 void requests_fini(struct replica *r)

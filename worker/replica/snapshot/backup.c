@@ -5,6 +5,7 @@
 
 #include "common/report/log.h"
 #include "worker/replica/base/answer_streams.h"
+#include "worker/replica/base/read_barrier.h"
 #include "worker/kv/access/permit.h"
 #include "worker/replica/state/state.h"
 
@@ -22,9 +23,7 @@ struct backup {
 	bool waits; /* until this node is current; the scan has not begun */
 	bool unformed; /* it is of a single node before its first write, whose empty state is current */
 	struct instant stale_at; /* when it begins anyway; INSTANT_NEVER: the client wants a current one */
-	uint64_t question; /* the first for a read index; 0: none was asked */
-	struct instant ask_at; /* when to ask, or to ask again */
-	uint64_t index; /* the answer; 0: none yet */
+	struct read_barrier barrier;
 };
 
 static bool is_backup_waiting(const struct backup *b)
@@ -65,7 +64,7 @@ static uint64_t age_of_backup_ms(const struct replica *r)
 
 static void put_staleness(const struct replica *r, struct ipc_answer *a)
 {
-	uint64_t index = r->backup->index, has = scan_index(r), commit = raft_view(r->raft).commit;
+	uint64_t index = r->backup->barrier.index, has = scan_index(r), commit = raft_view(r->raft).commit;
 
 	if (index != 0 && index <= has)
 		return;
@@ -175,8 +174,7 @@ enum err backup_ask(struct replica *r, bool alone, enum read_level level, uint32
 	b->waits = true;
 	b->unformed = alone;
 	b->stale_at = level == LEVEL_STALE ? instant_add(r->now, half) : INSTANT_NEVER;
-	b->question = b->index = 0;
-	b->ask_at = r->now;
+	read_barrier_clear(&b->barrier);
 	return ERR_OK;
 }
 
@@ -209,33 +207,20 @@ static struct instant backup_question_due(const struct replica *r)
 {
 	const struct backup *b = r->backup;
 
-	if (!is_backup_waiting(b) || b->index != 0 || !takes_part(r) || raft_view(r->raft).leader == 0)
+	if (!is_backup_waiting(b) || !takes_part(r) || raft_view(r->raft).leader == 0)
 		return INSTANT_NEVER;
-	return b->ask_at;
+	return read_barrier_due(r, &b->barrier);
 }
 
-bool backup_has_question(const struct replica *r)
+void backup_question(struct replica *r)
 {
-	return instant_passed(backup_question_due(r), r->now);
+	if (instant_passed(backup_question_due(r), r->now))
+		read_barrier_repeat(r, &r->backup->barrier);
 }
 
-void backup_question(struct replica *r, uint64_t number)
-{
-	struct backup *b = r->backup;
-
-	if (b->question == 0)
-		b->question = number;
-	b->ask_at = instant_add(r->now, r->o.election); /* it may be lost */
-	raft_read(r->raft, number, r->now);
-}
-
-/* The answer to an earlier question may be older than the request (R4). */
 void backup_read_done(struct replica *r, const struct raft_read_done *done)
 {
-	struct backup *b = r->backup;
-
-	if (b->question != 0 && b->index == 0 && done->number >= b->question)
-		b->index = done->index;
+	read_barrier_take(&r->backup->barrier, done);
 }
 
 void backup_turn(struct replica *r)
@@ -251,7 +236,7 @@ void backup_turn(struct replica *r)
 		return;
 	}
 	/* The applied index, because only that tells whether a compaction has left values in remembered answers. */
-	if (!b->unformed && (b->index == 0 || r->meta.applied_index < b->index || r->meta.forgets) &&
+	if (!b->unformed && (!read_barrier_is_passed(r, &b->barrier) || r->meta.forgets) &&
 	    !instant_passed(b->stale_at, r->now))
 		return;
 	b->waits = false;
@@ -288,7 +273,7 @@ void backup_tick(struct replica *r)
 		answer_stream_break(r, &b->stream, ERR_TIMEOUT,
 		    "this node did not begin the backup in time: it or its disk may be overloaded; repeat it "
 		    "later");
-	else if (b->index == 0)
+	else if (b->barrier.index == 0)
 		answer_stream_break(r, &b->stream, ERR_NO_LEADER,
 		    "no leader has confirmed that this node is current: ask another node, or take a stale "
 		    "backup");

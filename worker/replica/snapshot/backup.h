@@ -21,9 +21,8 @@ enum err backup_ask(struct replica *r, bool alone, enum read_level level, uint32
 void backup_hold(struct replica *r, uint32_t client, uint64_t id);
 void backup_repeat(struct replica *r, uint32_t client, uint64_t id, struct buf keys);
 
-/* Before raft runs: is a question for a read index due? Then ask it, with an unused number. */
-bool backup_has_question(const struct replica *r);
-void backup_question(struct replica *r, uint64_t number);
+/* Call it before raft runs. Asks for a read index if a backup waits for one. */
+void backup_question(struct replica *r);
 void backup_read_done(struct replica *r, const struct raft_read_done *done);
 /* Call it after raft has run. Begins a backup that has waited. */
 void backup_turn(struct replica *r);

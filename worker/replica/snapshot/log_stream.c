@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "worker/replica/base/answer_streams.h"
+#include "worker/replica/base/read_barrier.h"
 #include "worker/replica/log/compaction.h"
 #include "worker/replica/log/readers.h"
 #include "worker/replica/snapshot/shipping.h"
@@ -17,9 +18,7 @@ struct log_stream {
 	struct ipc_read_log request;
 	bool reads; /* the reader is open */
 	uint64_t last; /* the index at which it ends */
-	uint64_t question; /* the first for a read index; 0: none was asked */
-	struct instant ask_at;
-	uint64_t read_index; /* 0: none yet */
+	struct read_barrier barrier;
 };
 
 static void close_stream_reader(struct log_stream *s)
@@ -99,8 +98,7 @@ void log_stream_ask(struct replica *r, uint32_t client, const struct ipc_read_lo
 		answer_streams_cancel(r, (uint32_t)s->stream.key[0], s->stream.key[1]);
 	answer_stream_open(r, &s->stream, &kind, client, q->id);
 	s->request = *q;
-	s->question = s->read_index = 0;
-	s->ask_at = r->now;
+	read_barrier_clear(&s->barrier);
 }
 
 static bool is_log_stream_waiting(const struct log_stream *s)
@@ -108,30 +106,20 @@ static bool is_log_stream_waiting(const struct log_stream *s)
 	return answer_stream_is_open(&s->stream) && !s->reads;
 }
 
-bool log_stream_has_question(const struct replica *r)
-{
-	const struct log_stream *s = r->log_stream;
-
-	return is_log_stream_waiting(s) && s->request.after > r->meta.applied_index && s->read_index == 0 &&
-	       takes_part(r) && instant_passed(s->ask_at, r->now);
-}
-
-void log_stream_question(struct replica *r, uint64_t number)
+void log_stream_question(struct replica *r)
 {
 	struct log_stream *s = r->log_stream;
 
-	if (s->question == 0)
-		s->question = number;
-	s->ask_at = instant_add(r->now, r->o.election);
-	raft_read(r->raft, number, r->now);
+	if (is_log_stream_waiting(s) && s->request.after > r->meta.applied_index && takes_part(r) &&
+	    instant_passed(read_barrier_due(r, &s->barrier), r->now))
+		read_barrier_repeat(r, &s->barrier);
 }
 
+/* It does not wait for the index, so it goes by the latest answer. */
 void log_stream_read_done(struct replica *r, const struct raft_read_done *done)
 {
-	struct log_stream *s = r->log_stream;
-
-	if (s->question != 0 && done->number >= s->question)
-		s->read_index = done->index;
+	if (read_barrier_accepts(&r->log_stream->barrier, done))
+		r->log_stream->barrier.index = done->index;
 }
 
 /* Ends the stream if the log has lost the entry. While a compaction runs, that is not known. */
@@ -147,7 +135,7 @@ static void begin_log_check(struct replica *r)
 {
 	struct log_stream *s = r->log_stream;
 
-	if ((s->read_index != 0 && s->read_index < s->request.after) ||
+	if ((s->barrier.index != 0 && s->barrier.index < s->request.after) ||
 	    shipping_rules_out(r, s->request.after))
 		end_log_stream(r, ERR_CONFLICT);
 	else if (s->request.after == r->meta.applied_index)

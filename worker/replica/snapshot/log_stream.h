@@ -11,9 +11,8 @@ void log_stream_init(struct replica *r);
 void log_stream_fini(struct replica *r);
 
 void log_stream_ask(struct replica *r, uint32_t client, const struct ipc_read_log *q);
-/* As in backup.h. An entry beyond the applied index may be one that this node lacks, or one that the cluster never had. */
-bool log_stream_has_question(const struct replica *r);
-void log_stream_question(struct replica *r, uint64_t number);
+/* Call it before raft runs. An entry beyond the applied index may be one that this node lacks, or one that the cluster never had. */
+void log_stream_question(struct replica *r);
 void log_stream_read_done(struct replica *r, const struct raft_read_done *done);
 /* Call it after raft has run, and before readers_turn(). */
 void log_stream_turn(struct replica *r);

@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "worker/replica/base/read_barrier.h"
+
 #define CLOCK_WAIT_MS 1500 /* a leader of an earlier version never answers */
 #define APPLY_WAIT_MS 10000
 
@@ -11,7 +13,7 @@ enum present_stage { PRESENT_UNWANTED, PRESENT_AWAITS_CLOCK, PRESENT_AWAITS_MAJO
 struct present_search {
 	enum present_stage stage;
 	struct instant until; /* the end of that stage */
-	uint64_t question;
+	struct read_barrier barrier;
 	struct present found;
 };
 
@@ -82,26 +84,23 @@ void on_clock(struct replica *r, uint64_t from, const struct peer_clock *m)
 		take_leader_clock(r, *m);
 }
 
-bool present_has_question(const struct replica *r)
+void present_question(struct replica *r)
 {
-	return present_needs_clock(r) && takes_part(r) &&
-	       (leads(r) || instant_passed(r->present->until, r->now));
-}
-
-void present_question(struct replica *r, uint64_t number)
-{
+	if (!present_needs_clock(r) || !takes_part(r))
+		return;
 	if (leads(r))
 		take_leader_clock(r, read_leader_clock(r));
-	r->present->question = number;
+	if (!instant_passed(r->present->until, r->now))
+		return;
 	enter_present_stage(r, PRESENT_AWAITS_MAJORITY, span_times(r->o.election, 2));
-	raft_read(r->raft, number, r->now);
+	read_barrier_ask(r, &r->present->barrier);
 }
 
 void present_read_done(struct replica *r, const struct raft_read_done *done)
 {
 	struct present_search *p = r->present;
 
-	if (p->stage != PRESENT_AWAITS_MAJORITY || done->number < p->question)
+	if (p->stage != PRESENT_AWAITS_MAJORITY || !read_barrier_take(&p->barrier, done))
 		return;
 	p->found.index = MAX(p->found.index, done->index);
 	enter_present_stage(r, PRESENT_AWAITS_STATE, span_ms(APPLY_WAIT_MS));

@@ -23,9 +23,8 @@ bool present_needs_clock(const struct replica *r);
 void present_tell_clock(struct replica *r, uint64_t to);
 void on_clock(struct replica *r, uint64_t from, const struct peer_clock *m);
 
-/* As in backup.h. */
-bool present_has_question(const struct replica *r);
-void present_question(struct replica *r, uint64_t number);
+/* Call it before raft runs. Asks for a read index once the leader's clock has come, or the wait for it is over. */
+void present_question(struct replica *r);
 void present_read_done(struct replica *r, const struct raft_read_done *done);
 
 #endif

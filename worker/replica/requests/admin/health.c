@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "worker/replica/base/read_barrier.h"
 #include "worker/replica/base/slow_disk.h"
 #include "worker/replica/requests/answer.h"
 
@@ -17,9 +18,7 @@ struct probe {
 struct health {
 	struct probe *probes; /* the waiting ones */
 	size_t count, cap;
-	uint64_t number; /* of the question that raft has not answered yet; 0: none */
-	uint64_t index; /* raft's answer, until it is applied here; 0: none */
-	struct instant asked; /* when raft was asked last; {0}: never */
+	struct read_barrier barrier;
 	struct instant since; /* no question since then has succeeded; {0}: the last one has */
 	struct instant served; /* when the last question that succeeded was asked; {0}: none yet */
 };
@@ -96,26 +95,20 @@ void health_forget(struct replica *r, uint32_t client)
 	drop_probes(r, client, 0, true);
 }
 
-/* The answer to a later question is good for this one, too: its index was taken after this one was asked. */
 void health_read_done(struct replica *r, const struct raft_read_done *done)
 {
-	struct health *h = r->health;
-
-	if (h->number == 0 || done->number < h->number)
-		return;
-	h->number = 0;
-	h->index = done->index;
+	read_barrier_take(&r->health->barrier, done);
 }
 
 static void take_applied(struct replica *r)
 {
 	struct health *h = r->health;
 
-	if (h->index == 0 || r->meta.applied_index < h->index)
+	if (!read_barrier_is_passed(r, &h->barrier))
 		return;
-	h->index = 0;
+	read_barrier_clear(&h->barrier);
 	/* The time of the question, not of the answer: only then was the index known to be current. */
-	h->served = h->asked;
+	h->served = h->barrier.asked;
 	h->since = (struct instant){ 0 };
 }
 
@@ -124,19 +117,15 @@ static void take_applied(struct replica *r)
 static void ask_raft(struct replica *r)
 {
 	struct health *h = r->health;
-	uint64_t number;
+	struct instant asked = h->barrier.asked;
 
-	if (h->asked.ns != 0 && !instant_passed(instant_add(h->asked, span_ms(SHARED_MS)), r->now))
+	if (asked.ns != 0 && !instant_passed(instant_add(asked, span_ms(SHARED_MS)), r->now))
 		return;
-	if (h->since.ns == 0 || instant_passed(instant_add(h->asked, limit(r)), r->now))
+	if (h->since.ns == 0 || instant_passed(instant_add(asked, limit(r)), r->now))
 		h->since = r->now;
-	h->asked = r->now;
 	/* The new question replaces one that was not answered or not applied in time. */
-	h->index = 0;
-	h->number = 0;
-	number = pending_number(r->pendings);
-	if (raft_read(r->raft, number, r->now) == ERR_OK)
-		h->number = number;
+	if (!read_barrier_ask(r, &h->barrier))
+		read_barrier_clear(&h->barrier);
 }
 
 /* Is it certain by now whether this node is healthy? */
@@ -184,7 +173,7 @@ struct instant health_deadline(const struct replica *r)
 	for (size_t i = 0; i < h->count; i++)
 		at = instant_least(at, h->probes[i].deadline);
 	if (h->count > 0) {
-		at = instant_least(at, instant_add(h->asked, span_ms(SHARED_MS)));
+		at = instant_least(at, instant_add(h->barrier.asked, span_ms(SHARED_MS)));
 		at = instant_least(at, instant_add(h->since, limit(r)));
 	}
 	return at;

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "worker/replica/base/read_barrier.h"
 #include "worker/replica/state/state.h"
 #include "worker/kv/lease/timers.h"
 #include "worker/replica/requests/attempt.h"
@@ -30,7 +31,7 @@ struct reaper {
 	uint64_t began_ms, cutoff_ms;
 	struct next_cutoff {
 		uint64_t time_ms; /* 0: none is on its way */
-		uint64_t question, index; /* of its read round; 0: not asked, not answered */
+		struct read_barrier barrier;
 	} next;
 	bool outdated, surveying;
 	uint64_t rest_until_ms;
@@ -78,10 +79,11 @@ void reaper_note_cost(struct replica *r, uint64_t index, uint64_t cost)
 		}
 }
 
+/* Unlike other parts, it takes only the answer to its own question. */
 void reaper_read_done(struct replica *r, const struct raft_read_done *done)
 {
-	if (done->number == r->reaper->next.question)
-		r->reaper->next.index = done->index;
+	if (done->number == r->reaper->next.barrier.question)
+		read_barrier_take(&r->reaper->next.barrier, done);
 }
 
 static bool may_reap(const struct replica *r)
@@ -110,7 +112,7 @@ static uint64_t later_ms(uint64_t a, uint64_t b)
 static uint64_t cutoff_due_ms(const struct reaper *e)
 {
 	if (e->next.time_ms != 0)
-		return e->next.question == 0 ? e->next.time_ms + GRACE_MS : UINT64_MAX;
+		return e->next.barrier.question == 0 ? e->next.time_ms + GRACE_MS : UINT64_MAX;
 	return e->found.next_ms == UINT64_MAX ? UINT64_MAX : e->found.next_ms + 1;
 }
 
@@ -182,12 +184,10 @@ static void prepare_cutoff(struct replica *r, uint64_t now_ms)
 {
 	struct next_cutoff *next = &r->reaper->next;
 
-	if (next->time_ms == 0) {
+	if (next->time_ms == 0)
 		next->time_ms = now_ms;
-	} else {
-		next->question = pending_number(r->pendings);
-		raft_read(r->raft, next->question, r->now);
-	}
+	else
+		read_barrier_ask(r, &next->barrier);
 }
 
 /* Straight into this leader's log. A request would be repeated under the next leader, whose timers say otherwise. */
@@ -278,7 +278,7 @@ void reaper_survey(struct replica *r)
 	if (!may_reap(r))
 		return;
 	/* Earlier renewals waited for no later index, so they are answered or on the lane by now. */
-	if (e->next.index != 0 && e->next.index <= r->submitted) {
+	if (e->next.barrier.index != 0 && e->next.barrier.index <= r->submitted) {
 		e->cutoff_ms = e->next.time_ms;
 		e->next = (struct next_cutoff){ 0 };
 		e->outdated = true;

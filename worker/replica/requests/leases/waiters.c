@@ -133,7 +133,7 @@ enum err waiters_ask(struct replica *r, uint32_t client, const struct ipc_reques
 	w->credential = blob_new(q->credential);
 	w->flow = q->flow;
 	w->repeatable = q->token.size > 0;
-	w->serial = pending_number(r->pendings);
+	w->serial = unused_number(r);
 	w->ask.number = make_ticket(r, w->serial);
 	w->ask.wait_ms = q->wait_ms;
 	w->wait_until = instant_add(r->now, span_ms(q->wait_ms));

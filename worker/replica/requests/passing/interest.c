@@ -30,7 +30,7 @@ void interest_turn(struct replica *r, bool has_streams)
 		return;
 	v = raft_view(r->raft);
 	if (v.role == RAFT_LEADER || v.last.index == i->last ||
-	    raft_read(r->raft, pending_number(r->pendings), r->now) != ERR_OK)
+	    raft_read(r->raft, unused_number(r), r->now) != ERR_OK)
 		return;
 	i->due = instant_add(r->now, (struct span){ r->o.election.ns / 2 });
 	i->last = v.last.index;

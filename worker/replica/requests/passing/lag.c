@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "worker/replica/base/read_barrier.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/requests/attempt.h"
 
@@ -12,9 +13,8 @@ struct lag_watch {
 	enum lag lag;
 	struct instant since;
 	uint64_t goal; /* the lag ends when the state has this index; 0: none is known */
-	uint64_t question; /* that raft has not answered yet; 0: none */
+	struct read_barrier barrier;
 	uint64_t asked_leader;
-	struct instant asked;
 };
 
 void lag_init(struct replica *r)
@@ -83,8 +83,7 @@ void lag_read_done(struct replica *r, const struct raft_read_done *done)
 		begin_lag(r, LAG_FROZEN);
 		l->goal = done->index;
 	}
-	if (done->number >= l->question)
-		l->question = 0;
+	read_barrier_take(&l->barrier, done);
 }
 
 static bool has_reached_goal(const struct replica *r)
@@ -103,8 +102,8 @@ static struct instant lag_question_due(const struct replica *r)
 		return INSTANT_NEVER;
 	if (leader != l->asked_leader)
 		return r->now;
-	/* A question may have been lost. */
-	return instant_add(l->asked, l->question != 0 ? r->o.election : span_ms(ASK_MS));
+	return l->barrier.index == 0 ? read_barrier_due(r, &l->barrier)
+				     : instant_add(l->barrier.asked, span_ms(ASK_MS));
 }
 
 void lag_turn(struct replica *r)
@@ -119,10 +118,8 @@ void lag_turn(struct replica *r)
 	}
 	if (!instant_passed(lag_question_due(r), r->now))
 		return;
-	l->question = pending_number(r->pendings);
-	l->asked = r->now;
 	l->asked_leader = raft_view(r->raft).leader;
-	raft_read(r->raft, l->question, r->now);
+	read_barrier_ask(r, &l->barrier);
 }
 
 /* raft answers in the middle of a turn, and may give requests back to be routed. */

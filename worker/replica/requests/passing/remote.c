@@ -251,7 +251,7 @@ void on_ask(struct replica *r, uint64_t from, const struct peer_ask *m)
 		refuse_relayed(r, from, m, a->start);
 		return;
 	}
-	if ((p = request_take(r, CLIENT_REMOTE, pending_number(r->pendings), &q, &e)) == NULL)
+	if ((p = request_take(r, CLIENT_REMOTE, unused_number(r), &q, &e)) == NULL)
 		return;
 	p->remote = from;
 	p->remote_start = a->start;
