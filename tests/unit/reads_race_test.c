@@ -5,7 +5,7 @@
  * links: worker/raft/ worker/log/ worker/kv/ worker/replica/base/ worker/replica/datadir/ worker/replica/log/
  *	worker/replica/members/ worker/replica/requests/ worker/replica/snapshot/ worker/replica/agreement.c
  *	worker/replica/apply.c worker/replica/client.c worker/replica/gauges.c worker/replica/lifecycle.c worker/replica/local.c
- *	worker/replica/network.c worker/replica/persist.c worker/replica/replica.c worker/replica/route.c worker/replica/start.c
+ *	worker/replica/network.c worker/replica/parts.c worker/replica/persist.c worker/replica/replica.c worker/replica/route.c worker/replica/start.c
  *	worker/replica/state/applier.c worker/replica/state/apply_entry.c worker/replica/state/archiver.c
  *	worker/replica/state/backfill_step.c worker/replica/state/collector_driver.c worker/replica/state/leader_clock.c
  *	worker/replica/state/maintenance.c worker/replica/state/marks.c worker/replica/state/prefetcher.c worker/replica/state/purger.c worker/replica/state/queue.c

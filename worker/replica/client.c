@@ -14,13 +14,10 @@
 #include "worker/replica/local.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/gate.h"
-#include "worker/replica/requests/admin/health.h"
-#include "worker/replica/requests/admin/purges.h"
 #include "worker/replica/requests/passing/lag.h"
 #include "worker/replica/requests/request.h"
 #include "worker/replica/requests/leases/waiters.h"
 #include "worker/replica/requests/watches/watch.h"
-#include "worker/replica/requests/reads/read_queues.h"
 #include "worker/replica/base/slow_disk.h"
 #include "worker/replica/snapshot/backup.h"
 #include "worker/replica/state/state.h"
@@ -186,34 +183,7 @@ void replica_suspend_watches(struct replica *r)
 	watches_suspend(r);
 }
 
-void replica_cancel(struct replica *r, uint32_t client, uint64_t id)
-{
-	struct pending *p = pending_find_client(r->pendings, client, id);
-
-	if (p != NULL)
-		pending_free(r->pendings, p);
-	answer_streams_cancel(r, client, id);
-	health_cancel(r, client, id);
-}
-
 void replica_spare(struct replica *r, uint64_t revision)
 {
 	state_spare(r, revision);
-}
-
-void replica_forget(struct replica *r, uint32_t client)
-{
-	struct pending *p, *next;
-
-	for (int stage = 0; stage < STAGE_COUNT; stage++)
-		for (p = pending_first(r->pendings, (enum stage)stage); p != NULL; p = next) {
-			next = TAILQ_NEXT(p, in_stage);
-			if (p->client == client)
-				pending_free(r->pendings, p);
-		}
-	answer_forget(r, client);
-	read_queues_forget(r, client);
-	answer_streams_forget(r, client);
-	health_forget(r, client);
-	purges_forget(r, client);
 }

@@ -3,66 +3,18 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "worker/replica/base/answer_streams.h"
-#include "worker/replica/base/entry_times.h"
-#include "worker/replica/base/nodes.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/datadir/new_cluster.h"
 #include "worker/replica/log/compaction.h"
 #include "worker/replica/log/log_files.h"
-#include "worker/replica/log/readers.h"
-#include "worker/replica/log/segments.h"
-#include "worker/replica/members/addresses.h"
-#include "worker/replica/members/bootstrap.h"
-#include "worker/replica/members/change_queue.h"
-#include "worker/replica/members/formation.h"
 #include "worker/replica/members/hello.h"
-#include "worker/replica/members/level_raise.h"
-#include "worker/replica/members/login_key.h"
-#include "worker/replica/members/membership.h"
-#include "worker/replica/members/other_clusters.h"
-#include "worker/replica/members/outage.h"
-#include "worker/replica/members/removal.h"
-#include "worker/replica/members/visit.h"
-#include "worker/replica/requests/answer.h"
-#include "worker/replica/requests/past/backfiller.h"
-#include "worker/replica/requests/gate.h"
-#include "worker/replica/requests/admin/hash_secret.h"
-#include "worker/replica/requests/admin/health.h"
-#include "worker/replica/requests/passing/interest.h"
-#include "worker/replica/requests/passing/lag.h"
-#include "worker/replica/requests/past/past_resume.h"
-#include "worker/replica/requests/admin/purges.h"
-#include "worker/replica/requests/admin/quota_keeper.h"
-#include "worker/replica/requests/reads/read_asks.h"
-#include "worker/replica/requests/reads/read_queues.h"
-#include "worker/replica/requests/reads/reads.h"
-#include "worker/replica/requests/leases/reaper.h"
-#include "worker/replica/requests/passing/remote.h"
-#include "worker/replica/requests/leases/renewals.h"
-#include "worker/replica/requests/request.h"
-#include "worker/replica/requests/writes/room.h"
-#include "worker/replica/requests/writes/throttle.h"
-#include "worker/replica/requests/leases/waiters.h"
-#include "worker/replica/requests/watches/watch.h"
-#include "worker/replica/requests/writes/write_turns.h"
-#include "worker/replica/snapshot/backup.h"
-#include "worker/replica/snapshot/backup_rota.h"
-#include "worker/replica/snapshot/base_debt.h"
 #include "worker/replica/snapshot/image_receive.h"
-#include "worker/replica/snapshot/image_send.h"
-#include "worker/replica/snapshot/log_stream.h"
-#include "worker/replica/snapshot/present.h"
-#include "worker/replica/snapshot/shipping.h"
 #include "worker/replica/state/state.h"
-#include "worker/replica/agreement.h"
-#include "worker/replica/apply.h"
-#include "worker/replica/gauges.h"
+#include "worker/replica/parts.h"
 #include "worker/replica/persist.h"
 #include "worker/replica/start.h"
 #include "worker/replica/status.h"
-#include "worker/replica/base/peer_meter.h"
 
 /* Opens and closes a replica. */
 
@@ -125,68 +77,6 @@ uint64_t replica_space_for_writes(struct disk *d, uint64_t segment_bytes, uint64
 	       compaction_budget_of(segment_bytes, log_budget);
 }
 
-/* The parts, in the order in which they are created. They are freed in the same order, because none needs another then. */
-static const struct part {
-	void (*init)(struct replica *r);
-	void (*fini)(struct replica *r);
-} parts[] = {
-	{ gauges_init, gauges_fini },
-	{ nodes_init, nodes_fini },
-	{ peer_meter_init, peer_meter_fini },
-	{ entry_times_init, entry_times_fini },
-	{ space_init, space_fini },
-	{ compaction_init, compaction_fini },
-	{ segments_init, segments_fini },
-	{ readers_init, readers_fini },
-	{ state_init, state_fini },
-	{ backfiller_init, backfiller_fini },
-	{ purges_init, purges_fini },
-	{ answer_streams_init, answer_streams_fini },
-	{ backup_init, backup_fini },
-	{ backup_rota_init, backup_rota_fini },
-	{ shipping_init, shipping_fini },
-	{ present_init, present_fini },
-	{ base_debt_init, base_debt_fini },
-	{ log_stream_init, log_stream_fini },
-	{ image_send_init, image_send_fini },
-	{ image_receive_init, image_receive_fini },
-	{ requests_init, requests_fini },
-	{ answer_init, answer_fini },
-	{ read_queues_init, read_queues_fini },
-	{ read_asks_init, read_asks_fini },
-	{ reads_init, reads_fini },
-	{ watches_init, watches_fini },
-	{ gate_init, gate_fini },
-	{ waiters_init, waiters_fini },
-	{ reaper_init, reaper_fini },
-	{ renewals_init, renewals_fini },
-	{ quota_keeper_init, quota_keeper_fini },
-	{ hash_secret_init, hash_secret_fini },
-	{ throttle_init, throttle_fini },
-	{ write_turns_init, write_turns_fini },
-	{ room_init, room_fini },
-	{ lag_init, lag_fini },
-	{ interest_init, interest_fini },
-	{ past_resume_init, past_resume_fini },
-	{ remote_init, remote_fini },
-	{ health_init, health_fini },
-	{ formation_init, formation_fini },
-	{ bootstrap_init, bootstrap_fini },
-	{ visit_init, visit_fini },
-	{ addresses_init, addresses_fini },
-	{ removal_init, removal_fini },
-	{ login_key_init, login_key_fini },
-	{ membership_init, membership_fini },
-	{ change_queue_init, change_queue_fini },
-	{ level_raise_init, level_raise_fini },
-	{ other_clusters_init, other_clusters_fini },
-	{ outage_init, outage_fini },
-	{ persist_init, persist_fini },
-	{ apply_init, apply_fini },
-	{ agreement_init, agreement_fini },
-};
-#define PART_COUNT (sizeof(parts) / sizeof(parts[0]))
-
 static void start_lanes(struct replica *r)
 {
 	static const struct work_finish log_finish = { persist_finish, PART_LOG, "the log" };
@@ -219,8 +109,7 @@ enum err replica_open(
 	r->next_number = 1;
 	r->hello_due = r->peers_due = true;
 	copy_options(r, o);
-	for (size_t i = 0; i < PART_COUNT; i++)
-		parts[i].init(r);
+	parts_init(r);
 	/* The ballast is created last: a start that finds damage must not write to the disk. */
 	if ((e = new_cluster_check(env->disk)) != ERR_OK || (e = start_open(r)) != ERR_OK ||
 	    (e = state_open_window(r)) != ERR_OK || (e = space_look(r)) != ERR_OK) {
@@ -257,8 +146,7 @@ void replica_close(struct replica *r)
 	if (r == NULL)
 		return;
 	end_lanes(r);
-	for (size_t i = 0; i < PART_COUNT; i++)
-		parts[i].fini(r);
+	parts_fini(r);
 	raft_free(r->raft);
 	log_close(r);
 	free(atomic_load(&r->lane_failure));

@@ -10,15 +10,10 @@
 #include "worker/replica/log/readers.h"
 #include "worker/replica/log/segments.h"
 #include "worker/replica/members/addresses.h"
-#include "worker/replica/members/bootstrap.h"
-#include "worker/replica/members/formation.h"
 #include "worker/replica/members/hello.h"
 #include "worker/replica/members/login_key.h"
-#include "worker/replica/members/level_raise.h"
 #include "worker/replica/members/membership.h"
-#include "worker/replica/members/outage.h"
 #include "worker/replica/members/removal.h"
-#include "worker/replica/members/spare.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/past/backfiller.h"
 #include "worker/replica/requests/gate.h"
@@ -32,10 +27,8 @@
 #include "worker/replica/requests/reads/reads.h"
 #include "worker/replica/requests/leases/reaper.h"
 #include "worker/replica/requests/leases/renewals.h"
-#include "worker/replica/requests/request.h"
 #include "worker/replica/requests/writes/room.h"
 #include "worker/replica/requests/writes/throttle.h"
-#include "worker/replica/requests/admin/transfer.h"
 #include "worker/replica/requests/leases/waiters.h"
 #include "worker/replica/requests/watches/watch.h"
 #include "worker/replica/requests/writes/write_turns.h"
@@ -50,6 +43,7 @@
 #include "worker/replica/agreement.h"
 #include "worker/replica/apply.h"
 #include "worker/replica/gauges.h"
+#include "worker/replica/parts.h"
 #include "worker/replica/persist.h"
 #include "worker/replica/route.h"
 #include "worker/replica/start.h"
@@ -99,41 +93,6 @@ void replica_stop_shipping(struct replica *r, bool has_worker, struct instant no
 	shipping_stop(r, has_worker);
 }
 
-void replica_tick(struct replica *r, struct instant now)
-{
-	r->now = now;
-	persist_tick(r);
-	if (takes_part(r) && instant_passed(raft_deadline(r->raft), now))
-		raft_tick(r->raft, now);
-	if (takes_part(r)) {
-		membership_tick(r);
-		spare_tick(r);
-	}
-	request_expire(r);
-	request_again(r);
-	backup_tick(r);
-	formation_tick(r);
-	bootstrap_tick(r);
-	outage_tick(r);
-}
-
-struct instant replica_deadline(const struct replica *r)
-{
-	struct instant (*const deadlines[])(const struct replica *) = { requests_deadline, state_deadline,
-		segments_deadline, space_deadline, write_turns_deadline, health_deadline, outage_deadline,
-		persist_deadline, formation_deadline, bootstrap_deadline, backup_deadline, watches_deadline,
-		waiters_deadline, reaper_deadline, gate_deadline, image_receive_deadline, lag_deadline,
-		backfiller_deadline, purges_deadline, quota_keeper_deadline };
-	struct instant at = INSTANT_NEVER;
-
-	for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)
-		at = instant_least(at, deadlines[i](r));
-	if (!takes_part(r))
-		return at;
-	at = instant_least(at, instant_least(raft_deadline(r->raft), removal_deadline(r)));
-	return instant_least(at, instant_least(agreement_deadline(r), image_send_deadline(r)));
-}
-
 static void note_leader(struct replica *r)
 {
 	struct raft_view v = raft_view(r->raft), *seen = &r->seen;
@@ -152,23 +111,7 @@ static void note_leader(struct replica *r)
 	else if (seen->leader != 0)
 		log_info("knows no leader term=%" PRIu64, v.term);
 	*seen = v;
-	level_raise_leader_changed(r);
-	transfer_leader_changed(r);
-	write_turns_leader_changed(r);
-	request_leader_changed(r);
-	gate_leader_changed(r);
-}
-
-static void take_read_index(struct replica *r, const struct raft_read_done *done)
-{
-	lag_read_done(r, done);
-	request_read_done(r, done);
-	health_read_done(r, done);
-	reaper_read_done(r, done);
-	gate_read_done(r, done);
-	backup_read_done(r, done);
-	log_stream_read_done(r, done);
-	present_read_done(r, done);
+	parts_leader_changed(r);
 }
 
 /* The order is part of the algorithm (raft/raft.h). Messages don't wait for the disk, promises do. Fetches are submitted
@@ -185,7 +128,7 @@ static void run_raft(struct replica *r)
 		if (rd.committed_count > 0)
 			apply_committed(r, &rd);
 		for (size_t i = 0; i < rd.read_count; i++)
-			take_read_index(r, &rd.reads[i]);
+			parts_read_done(r, &rd.reads[i]);
 		for (size_t i = 0; i < rd.fetch_count; i++)
 			persist_fetch(r, &rd.fetches[i]);
 		for (size_t i = 0; i < rd.image_count; i++)

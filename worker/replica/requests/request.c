@@ -39,6 +39,26 @@ void requests_fini(struct replica *r)
 	free(r->requests);
 }
 
+void requests_cancel(struct replica *r, uint32_t client, uint64_t id)
+{
+	struct pending *p = pending_find_client(r->pendings, client, id);
+
+	if (p != NULL)
+		pending_free(r->pendings, p);
+}
+
+void requests_forget(struct replica *r, uint32_t client)
+{
+	struct pending *p, *next;
+
+	for (int stage = 0; stage < STAGE_COUNT; stage++)
+		for (p = pending_first(r->pendings, (enum stage)stage); p != NULL; p = next) {
+			next = TAILQ_NEXT(p, in_stage);
+			if (p->client == client)
+				pending_free(r->pendings, p);
+		}
+}
+
 struct instant requests_deadline(const struct replica *r)
 {
 	static const enum stage waiting[] = { STAGE_ROUTE, STAGE_ASKED, STAGE_QUEUED, STAGE_INDEX,
@@ -307,7 +327,7 @@ static void retry_asked(struct replica *r)
 }
 
 /* Messages may be lost silently, so requests without a route or an answer are retried. */
-void request_again(struct replica *r)
+static void retry_requests(struct replica *r)
 {
 	if (!instant_passed(r->requests->again_at, r->now))
 		return;
@@ -465,7 +485,7 @@ static struct instant extended_deadline(const struct replica *r, const struct pe
 	return instant_add(instant_add(p->begun, r->o.request), extension);
 }
 
-void request_expire(struct replica *r)
+static void expire_requests(struct replica *r)
 {
 	struct pending *p;
 
@@ -481,4 +501,10 @@ void request_expire(struct replica *r)
 		else
 			expire_request(r, p);
 	}
+}
+
+void requests_tick(struct replica *r)
+{
+	expire_requests(r);
+	retry_requests(r);
 }

@@ -46,10 +46,11 @@ struct span request_time_most(const struct replica *r);
 /* The time at which the request is answered at the latest, apart from its overtime and a disk that becomes slow. */
 struct instant request_deadline(const struct replica *r, const struct request *q);
 
-/* Call these when time has passed: the first answers requests whose time is up, the second retries those that could
- * not be routed. */
-void request_expire(struct replica *r);
-void request_again(struct replica *r);
+/* Drop one request of a client, or all of them, without an answer. */
+void requests_cancel(struct replica *r, uint32_t client, uint64_t id);
+void requests_forget(struct replica *r, uint32_t client);
+/* Answers requests whose time is up, and retries those that could not be routed. */
+void requests_tick(struct replica *r);
 struct instant requests_deadline(const struct replica *r);
 
 /* Events that affect many requests. */
