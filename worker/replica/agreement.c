@@ -42,7 +42,6 @@ void agreement_init(struct replica *r)
 void agreement_fini(struct replica *r)
 {
 	free(r->quarantined);
-	free(r->agreement);
 }
 
 /* ---- trust ---- */

@@ -1,7 +1,5 @@
 #include "worker/replica/apply.h"
 
-#include <stdlib.h>
-
 #include "worker/replica/state/state.h"
 #include "worker/kv/txn/allowance.h"
 #include "worker/replica/agreement.h"
@@ -28,7 +26,6 @@ void apply_init(struct replica *r)
 void apply_fini(struct replica *r)
 {
 	entries_free(r->unapplied);
-	free(r->unapplied);
 }
 
 static void take_progress(struct replica *r)

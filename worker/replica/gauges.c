@@ -30,7 +30,6 @@ void gauges_init(struct replica *r)
 void gauges_fini(struct replica *r)
 {
 	free(r->gauges->own);
-	free(r->gauges);
 }
 
 void gauges_opened(struct replica *r)

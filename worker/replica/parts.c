@@ -1,5 +1,7 @@
 #include "worker/replica/parts.h"
 
+#include <stdlib.h>
+
 #include "worker/replica/agreement.h"
 #include "worker/replica/apply.h"
 #include "worker/replica/base/answer_streams.h"
@@ -81,19 +83,15 @@ static void tick_raft(struct replica *r)
 		raft_tick(r->raft, r->now);
 }
 
-enum {
-#define PART(NAME, ...) ROW_##NAME,
-#include "worker/replica/parts.def"
-#undef PART
-	ROWS
-};
-
 /* The loops that run for every request are unrolled, which leaves direct calls and nothing of the empty cells. */
-static const struct part parts[ROWS] = {
-#define PART(NAME, ...) [ROW_##NAME] = { __VA_ARGS__ },
+static const struct part parts[] = {
+#define PART(field, ...) { __VA_ARGS__ },
+#define CALLS(name, ...) { __VA_ARGS__ },
 #include "worker/replica/parts.def"
 #undef PART
+#undef CALLS
 };
+#define ROWS (sizeof(parts) / sizeof(parts[0]))
 
 void parts_init(struct replica *r)
 {
@@ -107,6 +105,11 @@ void parts_fini(struct replica *r)
 	for (size_t i = 0; i < ROWS; i++)
 		if (parts[i].fini != NULL)
 			parts[i].fini(r);
+#define PART(field, ...) free(r->field);
+#define CALLS(name, ...)
+#include "worker/replica/parts.def"
+#undef PART
+#undef CALLS
 }
 
 struct instant replica_deadline(const struct replica *r)

@@ -139,7 +139,6 @@ void persist_init(struct replica *r)
 void persist_fini(struct replica *r)
 {
 	free(r->persistence->held);
-	free(r->persistence);
 }
 
 void send_messages(struct replica *r, const struct raft_message *messages, size_t count)

@@ -1,7 +1,6 @@
 #include "worker/replica/base/answer_streams.h"
 
 #include <assert.h>
-#include <stdlib.h>
 
 struct answer_streams {
 	struct answer_stream *open;
@@ -15,7 +14,6 @@ void answer_streams_init(struct replica *r)
 void answer_streams_fini(struct replica *r)
 {
 	HASH_CLEAR(by_key, r->answer_streams->open); /* the streams themselves belong to their owners */
-	free(r->answer_streams);
 }
 
 struct answer_stream *answer_streams_find(const struct replica *r, uint32_t client, uint64_t id)

@@ -95,7 +95,7 @@ struct replica {
 	struct metrics *metrics; /* the caller's, or if it has none, the replica's own */
 	struct buf frame, frame_loans; /* a rope; reused for every frame that is sent */
 
-	/* The parts. */
+	/* The parts (replica/parts.def, state/state.c). */
 	struct nodes *nodes;
 	struct entry_times *entry_times;
 	struct state_queue *state_queue;

@@ -1,7 +1,5 @@
 #include "worker/replica/base/entry_times.h"
 
-#include <stdlib.h>
-
 struct entry_times {
 	/* Batch n is at n % ENTRY_TIMES_MAX; first <= durable, committed <= next. */
 	struct timed_batch list[ENTRY_TIMES_MAX];
@@ -11,11 +9,6 @@ struct entry_times {
 void entry_times_init(struct replica *r)
 {
 	r->entry_times = xcalloc(1, sizeof(*r->entry_times));
-}
-
-void entry_times_fini(struct replica *r)
-{
-	free(r->entry_times);
 }
 
 static struct timed_batch *batch_at(struct entry_times *b, uint64_t number)

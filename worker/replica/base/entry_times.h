@@ -18,7 +18,6 @@ struct timed_batch {
 };
 
 void entry_times_init(struct replica *r);
-void entry_times_fini(struct replica *r);
 
 /* The entries `from` to `last` have been submitted to the log lane. */
 void entry_times_given(struct replica *r, uint64_t from, uint64_t last);

@@ -33,7 +33,6 @@ void nodes_fini(struct replica *r)
 {
 	for (size_t i = 0; i < r->nodes->count; i++)
 		free_node(&r->nodes->list[i]);
-	free(r->nodes);
 }
 
 struct node *node_next(const struct replica *r, size_t *i)

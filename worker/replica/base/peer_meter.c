@@ -1,7 +1,5 @@
 #include "worker/replica/base/peer_meter.h"
 
-#include <stdlib.h>
-
 #include "worker/replica/base/nodes.h"
 
 _Static_assert(METRIC_MEMBERS == RAFT_MEMBERS_MAX, "each member has a cell");
@@ -17,11 +15,6 @@ struct peer_meter {
 void peer_meter_init(struct replica *r)
 {
 	r->peer_meter = xcalloc(1, sizeof(*r->peer_meter));
-}
-
-void peer_meter_fini(struct replica *r)
-{
-	free(r->peer_meter);
 }
 
 /* METRIC_MEMBERS if there is none. */

@@ -5,7 +5,6 @@
 
 /* The traffic and the round trips of each other member, for etcd's metrics. Nodes that are no members are not counted. */
 void peer_meter_init(struct replica *r);
-void peer_meter_fini(struct replica *r);
 
 /* Call it when the configuration has changed. */
 void peer_meter_follow(struct replica *r);

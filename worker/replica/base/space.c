@@ -1,7 +1,6 @@
 #include "worker/replica/base/space.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 #include <sys/param.h>
 
 #include "common/report/log.h"
@@ -167,11 +166,6 @@ void space_init(struct replica *r)
 	s->view.room = space_room(&s->view.marks, RAFT_SPACE_ENOUGH, s->view.seen);
 	s->at = INSTANT_NEVER;
 	r->space = s;
-}
-
-void space_fini(struct replica *r)
-{
-	free(r->space);
 }
 
 const struct space_view *space_of(const struct replica *r)

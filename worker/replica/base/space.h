@@ -51,7 +51,6 @@ struct space_view {
 };
 
 void space_init(struct replica *r);
-void space_fini(struct replica *r);
 /* Checks for the first time; blocks. ERR_IO. */
 enum err space_look(struct replica *r);
 void space_start(struct replica *r);

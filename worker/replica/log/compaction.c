@@ -2,7 +2,6 @@
 
 #include <assert.h>
 #include <inttypes.h>
-#include <stdlib.h>
 #include <sys/param.h>
 
 #include "common/report/log.h"
@@ -120,11 +119,6 @@ static const struct work_kind compact = { run_compaction, take_compaction, NULL,
 void compaction_init(struct replica *r)
 {
 	r->compaction = xcalloc(1, sizeof(*r->compaction));
-}
-
-void compaction_fini(struct replica *r)
-{
-	free(r->compaction);
 }
 
 void compaction_add_holder(struct replica *r, const struct log_holder *holder)

@@ -18,7 +18,6 @@ struct log_holder {
 };
 
 void compaction_init(struct replica *r);
-void compaction_fini(struct replica *r);
 /* Borrows the holder for the replica's life. */
 void compaction_add_holder(struct replica *r, const struct log_holder *holder);
 

@@ -1,7 +1,6 @@
 #include "worker/replica/log/readers.h"
 
 #include <assert.h>
-#include <stdlib.h>
 #include <sys/param.h>
 
 #include "worker/replica/base/work.h"
@@ -48,11 +47,6 @@ void readers_init(struct replica *r)
 	r->readers = xmalloc(sizeof(*r->readers));
 	LIST_INIT(r->readers);
 	compaction_add_holder(r, &holder);
-}
-
-void readers_fini(struct replica *r)
-{
-	free(r->readers);
 }
 
 bool log_reader_open(struct replica *r, struct log_reader *reader, uint64_t next)

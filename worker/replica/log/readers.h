@@ -30,9 +30,8 @@ struct log_reader {
 	LIST_ENTRY(log_reader) link;
 };
 
+/* Readers that are still open when the replica closes get no call. */
 void readers_init(struct replica *r);
-/* Forgets the readers that are still open, without a call to them. */
-void readers_fini(struct replica *r);
 
 /* Borrows the reader, whose two functions are set, until it is closed or dropped. `next` may be beyond the end of the log. Returns
  * false if it is before compaction_first_kept(). Needs a node with a log. */

@@ -1,7 +1,5 @@
 #include "worker/replica/log/segments.h"
 
-#include <stdlib.h>
-
 #include "worker/replica/base/chore.h"
 #include "worker/replica/base/space.h"
 
@@ -40,11 +38,6 @@ static enum err run_sweep(struct replica *r, struct work *w)
 void segments_init(struct replica *r)
 {
 	r->segments = xcalloc(1, sizeof(*r->segments));
-}
-
-void segments_fini(struct replica *r)
-{
-	free(r->segments);
 }
 
 void segments_want_fill(struct replica *r)

@@ -8,8 +8,6 @@
  * not grow it. Segments that the log has dropped are *swept*: their files are removed, or recycled (docs/decisions/0037).
  */
 void segments_init(struct replica *r);
-/* Call it after the lanes have ended. */
-void segments_fini(struct replica *r);
 
 void segments_want_fill(struct replica *r);
 void segments_want_sweep(struct replica *r);

@@ -158,7 +158,6 @@ void addresses_fini(struct replica *r)
 {
 	for (size_t i = 0; i < r->leaderless->hint_count; i++)
 		free(r->leaderless->hints[i]);
-	free(r->leaderless);
 }
 
 bool addresses_are_lost(const struct replica *r)

@@ -44,7 +44,6 @@ void bootstrap_init(struct replica *r)
 void bootstrap_fini(struct replica *r)
 {
 	raft_config_free(&r->bootstrap->initial);
-	free(r->bootstrap);
 }
 
 static bool is_bootstrapping(const struct replica *r)

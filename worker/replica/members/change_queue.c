@@ -46,7 +46,6 @@ void change_queue_fini(struct replica *r)
 {
 	for (size_t i = 0; i < r->change_queue->count; i++)
 		free_change(&r->change_queue->asks[i]);
-	free(r->change_queue);
 }
 
 enum err change_queue_add(

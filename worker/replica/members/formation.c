@@ -57,7 +57,6 @@ void formation_fini(struct replica *r)
 	first_log_free(&r->formation->log);
 	free(r->formation->unanswered);
 	free(r->foreign);
-	free(r->formation);
 }
 
 /* Has this node no cluster, and is not just getting one? */

@@ -24,7 +24,6 @@ void level_raise_init(struct replica *r)
 void level_raise_fini(struct replica *r)
 {
 	free(r->level_watch->told);
-	free(r->level_watch);
 }
 
 /* The highest level that all members have announced. */

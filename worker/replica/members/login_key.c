@@ -1,7 +1,6 @@
 #include "worker/replica/members/login_key.h"
 
 #include <endian.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
@@ -27,7 +26,6 @@ void login_key_init(struct replica *r)
 void login_key_fini(struct replica *r)
 {
 	explicit_bzero(r->login_keys, sizeof(*r->login_keys));
-	free(r->login_keys);
 }
 
 struct bytes login_key_list(const struct replica *r)

@@ -1,7 +1,6 @@
 #include "worker/replica/members/membership.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "common/report/log.h"
 #include "worker/replica/base/feature_level.h"
@@ -135,5 +134,4 @@ void membership_tick(struct replica *r)
 void membership_fini(struct replica *r)
 {
 	raft_config_free(&r->membership->config_sure);
-	free(r->membership);
 }

@@ -47,7 +47,6 @@ void other_clusters_fini(struct replica *r)
 {
 	for (size_t i = 0; i < WARNINGS_MAX; i++)
 		free(r->other_clusters->warnings[i].text);
-	free(r->other_clusters);
 }
 
 static bool is_over(const struct replica *r, const struct warning_note *n)

@@ -35,7 +35,6 @@ void outage_fini(struct replica *r)
 {
 	free(r->outage->told);
 	free(r->outage->join_obstacle);
-	free(r->outage);
 }
 
 /* ---- no leader ---- */

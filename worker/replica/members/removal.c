@@ -28,11 +28,6 @@ void removal_init(struct replica *r)
 	r->removal = xcalloc(1, sizeof(*r->removal));
 }
 
-void removal_fini(struct replica *r)
-{
-	free(r->removal);
-}
-
 /* ---- on the members ---- */
 
 void removal_tell(struct replica *r, uint64_t incarnation)

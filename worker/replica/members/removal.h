@@ -9,7 +9,6 @@
  * by passing their requests to the members that it knows.
  */
 void removal_init(struct replica *r);
-void removal_fini(struct replica *r);
 
 /* Has a committed configuration removed this incarnation? */
 bool removal_is_gone(const struct replica *r, uint64_t incarnation);

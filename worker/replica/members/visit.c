@@ -27,7 +27,6 @@ void visit_end(struct replica *r)
 void visit_fini(struct replica *r)
 {
 	visit_end(r);
-	free(r->visit);
 }
 
 char *const *visit_peers(const struct replica *r, size_t *count)

@@ -82,7 +82,6 @@ void answer_fini(struct replica *r)
 	for (size_t i = 0; i < r->prompts->count; i++)
 		free((char *)r->prompts->list[i].text);
 	free(r->prompts->list);
-	free(r->prompts);
 }
 
 size_t answer_count(const struct replica *r)

@@ -1,6 +1,5 @@
 #include "worker/replica/requests/gate.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #include "common/report/log.h"
@@ -34,7 +33,6 @@ void gate_fini(struct replica *r)
 {
 	principals_free(r->principals);
 	buf_free(&r->gate->needs);
-	free(r->gate);
 }
 
 /* --- the loop's copy of the principals --- */

@@ -36,7 +36,6 @@ void requests_fini(struct replica *r)
 {
 	pendings_fini(r->pendings);
 	free(r->pendings);
-	free(r->requests);
 }
 
 void requests_cancel(struct replica *r, uint32_t client, uint64_t id)

@@ -1,7 +1,6 @@
 #include "worker/replica/snapshot/backup.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "common/report/log.h"
 #include "worker/replica/base/answer_streams.h"
@@ -135,7 +134,6 @@ void backup_init(struct replica *r)
 void backup_fini(struct replica *r)
 {
 	buf_free(&r->backup->credential);
-	free(r->backup);
 }
 
 static enum err check_backup_source(const struct replica *r, bool alone, const char **why)

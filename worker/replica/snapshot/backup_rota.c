@@ -1,7 +1,5 @@
 #include "worker/replica/snapshot/backup_rota.h"
 
-#include <stdlib.h>
-
 /* A node that has heard of no backup waits this long at most, for each node before it. */
 #define FIRST_STEP_MS 60000
 
@@ -15,11 +13,6 @@ struct backup_rota {
 void backup_rota_init(struct replica *r)
 {
 	r->backup_rota = xcalloc(1, sizeof(*r->backup_rota));
-}
-
-void backup_rota_fini(struct replica *r)
-{
-	free(r->backup_rota);
 }
 
 int64_t backup_rota_place(const struct replica *r, uint64_t member)

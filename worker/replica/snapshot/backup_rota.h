@@ -9,7 +9,6 @@
  * the one before it, and all of them within half a period. A lost message causes a backup too many, never one too few.
  */
 void backup_rota_init(struct replica *r);
-void backup_rota_fini(struct replica *r);
 
 /* Returns how many members stand before this one. */
 int64_t backup_rota_place(const struct replica *r, uint64_t member);

@@ -1,7 +1,5 @@
 #include "worker/replica/snapshot/base_debt.h"
 
-#include <stdlib.h>
-
 #include "common/os/disk.h"
 #include "worker/replica/base/work.h"
 
@@ -23,11 +21,6 @@ struct base_debt {
 void base_debt_init(struct replica *r)
 {
 	r->base_debt = xcalloc(1, sizeof(*r->base_debt));
-}
-
-void base_debt_fini(struct replica *r)
-{
-	free(r->base_debt);
 }
 
 uint64_t base_debt_number(const struct replica *r)

@@ -8,7 +8,6 @@
  * the data directory keeps that debt across starts.
  */
 void base_debt_init(struct replica *r);
-void base_debt_fini(struct replica *r);
 
 /* Call it once a turn. A node that does not ship leaves the file alone. */
 void base_debt_turn(struct replica *r, bool ships);

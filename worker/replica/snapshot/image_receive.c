@@ -203,7 +203,6 @@ void image_receive_fini(struct replica *r)
 {
 	if (r->image_receiver->in != NULL)
 		free_incoming(r, r->image_receiver->in);
-	free(r->image_receiver);
 }
 
 /* Copies the frames. */

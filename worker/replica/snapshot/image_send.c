@@ -107,7 +107,6 @@ static void free_pieces(struct image_sender *s)
 void image_send_fini(struct replica *r)
 {
 	free_pieces(r->image_sender);
-	free(r->image_sender);
 }
 
 static void stop_image(struct replica *r)

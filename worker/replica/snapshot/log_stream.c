@@ -1,6 +1,5 @@
 #include "worker/replica/snapshot/log_stream.h"
 
-#include <stdlib.h>
 #include <sys/param.h>
 
 #include "worker/replica/base/answer_streams.h"
@@ -82,11 +81,6 @@ void log_stream_init(struct replica *r)
 	r->log_stream = xcalloc(1, sizeof(*r->log_stream));
 	r->log_stream->reader =
 	    (struct log_reader){ .receive = on_streamed_entries, .dropped = on_stream_reader_dropped };
-}
-
-void log_stream_fini(struct replica *r)
-{
-	free(r->log_stream);
 }
 
 void log_stream_ask(struct replica *r, uint32_t client, const struct ipc_read_log *q)

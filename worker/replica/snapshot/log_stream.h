@@ -8,7 +8,6 @@
  * only there revision and state hash are known. Its client keeps the time, and cancels a request that takes too long.
  */
 void log_stream_init(struct replica *r);
-void log_stream_fini(struct replica *r);
 
 void log_stream_ask(struct replica *r, uint32_t client, const struct ipc_read_log *q);
 /* Call it before raft runs. An entry beyond the applied index may be one that this node lacks, or one that the cluster never had. */

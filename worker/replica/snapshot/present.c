@@ -1,6 +1,5 @@
 #include "worker/replica/snapshot/present.h"
 
-#include <stdlib.h>
 #include <sys/param.h>
 
 #include "worker/replica/base/read_barrier.h"
@@ -20,11 +19,6 @@ struct present_search {
 void present_init(struct replica *r)
 {
 	r->present = xcalloc(1, sizeof(*r->present));
-}
-
-void present_fini(struct replica *r)
-{
-	free(r->present);
 }
 
 static void enter_present_stage(struct replica *r, enum present_stage stage, struct span most)

@@ -14,7 +14,6 @@ struct present {
 };
 
 void present_init(struct replica *r);
-void present_fini(struct replica *r);
 
 /* Call it with each report of the shipper, which keeps the time. Returns each present once. */
 struct present present_take(struct replica *r, bool is_wanted);

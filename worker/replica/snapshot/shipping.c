@@ -1,7 +1,6 @@
 #include "worker/replica/snapshot/shipping.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 #include <sys/param.h>
 
 #include "common/report/log.h"
@@ -54,11 +53,6 @@ void shipping_init(struct replica *r)
 
 	r->shipping = xcalloc(1, sizeof(*r->shipping));
 	compaction_add_holder(r, &holder);
-}
-
-void shipping_fini(struct replica *r)
-{
-	free(r->shipping);
 }
 
 void shipping_turn(struct replica *r)

@@ -9,7 +9,6 @@
  * harm, and one gives way when it hears of the other. A node that stops has the turn until the target has what it has committed.
  */
 void shipping_init(struct replica *r);
-void shipping_fini(struct replica *r);
 
 /* Call it once a turn. */
 void shipping_turn(struct replica *r);

@@ -1,7 +1,5 @@
 #include "worker/replica/requests/admin/hash_secret.h"
 
-#include <stdlib.h>
-
 #include "common/random.h"
 #include "worker/kv/access/principals.h"
 #include "worker/replica/requests/attempt.h"
@@ -19,11 +17,6 @@ struct hash_secret {
 void hash_secret_init(struct replica *r)
 {
 	r->hash_secret = xcalloc(1, sizeof(*r->hash_secret));
-}
-
-void hash_secret_fini(struct replica *r)
-{
-	free(r->hash_secret);
 }
 
 static bool is_secret_due(const struct replica *r)

@@ -5,7 +5,6 @@
 
 /* The leader proposes the secret of hash_digest.h while access control is on and has none. */
 void hash_secret_init(struct replica *r);
-void hash_secret_fini(struct replica *r);
 
 /* Call it once a turn, before raft runs. */
 void hash_secret_turn(struct replica *r);

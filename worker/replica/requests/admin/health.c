@@ -31,7 +31,6 @@ void health_init(struct replica *r)
 void health_fini(struct replica *r)
 {
 	free(r->health->probes);
-	free(r->health);
 }
 
 size_t health_count(const struct replica *r)

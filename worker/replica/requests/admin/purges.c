@@ -1,6 +1,5 @@
 #include "worker/replica/requests/admin/purges.h"
 
-#include <stdlib.h>
 #include <sys/param.h>
 
 #include "worker/replica/state/state.h"
@@ -24,11 +23,6 @@ struct purges {
 void purges_init(struct replica *r)
 {
 	r->purges = xcalloc(1, sizeof(*r->purges));
-}
-
-void purges_fini(struct replica *r)
-{
-	free(r->purges);
 }
 
 void purges_ask(struct replica *r, uint32_t client, uint64_t id, struct instant deadline)

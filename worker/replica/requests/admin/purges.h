@@ -8,7 +8,6 @@
  * has ended, or an error if that has failed.
  */
 void purges_init(struct replica *r);
-void purges_fini(struct replica *r);
 
 /* With a deadline, the status comes after a few seconds at most, while the purge goes on. With INSTANT_NEVER it means success. */
 void purges_ask(struct replica *r, uint32_t client, uint64_t id, struct instant deadline);

@@ -1,7 +1,6 @@
 #include "worker/replica/requests/admin/quota_keeper.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "common/report/log.h"
 #include "worker/replica/requests/attempt.h"
@@ -24,11 +23,6 @@ void quota_keeper_init(struct replica *r)
 	r->quota_keeper = xcalloc(1, sizeof(*r->quota_keeper));
 	if (r->o.quota_count_keys == 0)
 		r->o.quota_count_keys = KV_QUOTA_COUNT_KEYS_MAX;
-}
-
-void quota_keeper_fini(struct replica *r)
-{
-	free(r->quota_keeper);
 }
 
 /* --- on the leader --- */

@@ -8,7 +8,6 @@
  * proposes the entries that count the use of a new quota, one at a time. Every node logs the alarm, and keeps its metrics fresh.
  */
 void quota_keeper_init(struct replica *r);
-void quota_keeper_fini(struct replica *r);
 
 /* As reaper_note_cost(). */
 void quota_keeper_note_cost(struct replica *r, uint64_t index, uint64_t cost);

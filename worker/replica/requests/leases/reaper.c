@@ -1,7 +1,5 @@
 #include "worker/replica/requests/leases/reaper.h"
 
-#include <stdlib.h>
-
 #include "worker/replica/base/read_barrier.h"
 #include "worker/replica/state/state.h"
 #include "worker/kv/lease/timers.h"
@@ -62,7 +60,6 @@ void reaper_init(struct replica *r)
 void reaper_fini(struct replica *r)
 {
 	free_reapings(r->reaper);
-	free(r->reaper);
 }
 
 void reaper_note_change(struct replica *r)

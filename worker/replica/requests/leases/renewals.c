@@ -1,7 +1,5 @@
 #include "worker/replica/requests/leases/renewals.h"
 
-#include <stdlib.h>
-
 #include "worker/kv/lease/renewal.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/state/state.h"
@@ -24,7 +22,6 @@ void renewals_fini(struct replica *r)
 {
 	barriers_drop(&r->renewals->barriers, UINT64_MAX);
 	buf_free(&r->renewals->result);
-	free(r->renewals);
 }
 
 void renewals_note_entries(struct replica *r, const struct entry *entries, size_t count)

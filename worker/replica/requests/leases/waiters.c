@@ -155,7 +155,6 @@ void waiters_fini(struct replica *r)
 {
 	while (!RB_EMPTY(&r->waiters->all))
 		free_waiter(r->waiters, RB_ROOT(&r->waiters->all));
-	free(r->waiters);
 }
 
 size_t waiters_count(const struct replica *r)

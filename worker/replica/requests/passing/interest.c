@@ -1,7 +1,5 @@
 #include "worker/replica/requests/passing/interest.h"
 
-#include <stdlib.h>
-
 #include "worker/replica/requests/pending.h"
 
 struct interest {
@@ -12,11 +10,6 @@ struct interest {
 void interest_init(struct replica *r)
 {
 	r->interest = xcalloc(1, sizeof(*r->interest));
-}
-
-void interest_fini(struct replica *r)
-{
-	free(r->interest);
 }
 
 /* The leader remembers a question for an election timeout. */

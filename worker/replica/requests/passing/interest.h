@@ -8,7 +8,6 @@
  * for locks and stale reads need no such index, but they need the entries. So a follower that has them asks anyway, while its log grows.
  */
 void interest_init(struct replica *r);
-void interest_fini(struct replica *r);
 /* Call it once a turn, after the requests were routed. `has_streams`: there are watches or waiters. */
 void interest_turn(struct replica *r, bool has_streams);
 

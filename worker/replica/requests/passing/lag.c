@@ -1,7 +1,5 @@
 #include "worker/replica/requests/passing/lag.h"
 
-#include <stdlib.h>
-
 #include "worker/replica/base/read_barrier.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/requests/attempt.h"
@@ -20,11 +18,6 @@ struct lag_watch {
 void lag_init(struct replica *r)
 {
 	r->lag = xcalloc(1, sizeof(*r->lag));
-}
-
-void lag_fini(struct replica *r)
-{
-	free(r->lag);
 }
 
 static void begin_lag(struct replica *r, enum lag lag)

@@ -15,7 +15,6 @@ enum lag {
 };
 
 void lag_init(struct replica *r);
-void lag_fini(struct replica *r);
 /* Call it when r->raft has been made. */
 void lag_open(struct replica *r);
 

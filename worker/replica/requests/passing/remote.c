@@ -1,7 +1,5 @@
 #include "worker/replica/requests/passing/remote.h"
 
-#include <stdlib.h>
-
 #include "common/net/flow.h"
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/base/lies.h"
@@ -34,11 +32,6 @@ struct forwarders {
 void remote_init(struct replica *r)
 {
 	r->forwarders = xcalloc(1, sizeof(*r->forwarders));
-}
-
-void remote_fini(struct replica *r)
-{
-	free(r->forwarders);
 }
 
 static struct forwarder *forwarder_of(struct replica *r, uint64_t incarnation)

@@ -6,7 +6,6 @@
 /* Handles requests that other nodes pass on to this one, and their answers to requests that this node has passed on
  * (forward.h). */
 void remote_init(struct replica *r);
-void remote_fini(struct replica *r);
 
 void on_forward(struct replica *r, uint64_t from, const struct peer_forward *m);
 void on_refuse(struct replica *r, uint64_t from, const struct peer_refuse *m);

@@ -1,7 +1,6 @@
 #include "worker/replica/requests/past/backfiller.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 #include <sys/param.h>
 
 #include "common/report/log.h"
@@ -40,7 +39,6 @@ void backfiller_init(struct replica *r)
 void backfiller_fini(struct replica *r)
 {
 	buf_free(&r->backfiller->step.excerpts);
-	free(r->backfiller);
 }
 
 static void want_backfill_step(struct replica *r, int64_t ms)

@@ -1,7 +1,5 @@
 #include "worker/replica/requests/past/past_resume.h"
 
-#include <stdlib.h>
-
 #include "worker/kv/hash.h"
 
 /* A search takes the slot of its operation's hash, and displaces the one that was there. */
@@ -18,11 +16,6 @@ struct suspended_search {
 void past_resume_init(struct replica *r)
 {
 	r->suspended_searches = xcalloc(SLOTS, sizeof(*r->suspended_searches));
-}
-
-void past_resume_fini(struct replica *r)
-{
-	free(r->suspended_searches);
 }
 
 void past_suspend(struct replica *r, const struct pending *p)

@@ -9,7 +9,6 @@
  * then continues the search. So a client that repeats its read gets a result or a refusal in the end, and not timeouts for ever.
  */
 void past_resume_init(struct replica *r);
-void past_resume_fini(struct replica *r);
 
 /* Call it when the time of a request is up. Keeps its search, if it has one. */
 void past_suspend(struct replica *r, const struct pending *p);

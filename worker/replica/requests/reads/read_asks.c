@@ -1,7 +1,5 @@
 #include "worker/replica/requests/reads/read_asks.h"
 
-#include <stdlib.h>
-
 #include "worker/replica/requests/reads/read_queues.h"
 
 /* The most big reads that other nodes are asked for at a time. */
@@ -15,11 +13,6 @@ struct read_asks {
 void read_asks_init(struct replica *r)
 {
 	r->read_asks = xcalloc(1, sizeof(*r->read_asks));
-}
-
-void read_asks_fini(struct replica *r)
-{
-	free(r->read_asks);
 }
 
 static bool may_ask_more(const struct replica *r)

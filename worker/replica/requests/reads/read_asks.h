@@ -9,7 +9,6 @@
  * at a time, because the size of their results is unknown until they arrive.
  */
 void read_asks_init(struct replica *r);
-void read_asks_fini(struct replica *r);
 
 /* Call it once a turn before requests are routed. Updates the accounts, and routes queued reads that may now ask
  * another node. */

@@ -1,7 +1,6 @@
 #include "worker/replica/requests/reads/read_queues.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 #include "worker/replica/requests/answer.h"
 
@@ -19,7 +18,6 @@ void read_queues_init(struct replica *r)
 void read_queues_fini(struct replica *r)
 {
 	read_accounts_clear(r->read_accounts);
-	free(r->read_accounts);
 }
 
 void read_queues_forget(struct replica *r, uint32_t client)

@@ -1,7 +1,6 @@
 #include "worker/replica/requests/reads/reads.h"
 
 #include <stdatomic.h>
-#include <stdlib.h>
 #include <sys/param.h>
 
 #include "worker/replica/state/state.h"
@@ -38,7 +37,6 @@ void reads_init(struct replica *r)
 void reads_fini(struct replica *r)
 {
 	fetches_fini(r);
-	free(r->reads);
 }
 
 enum read_class { READ_GET, READ_PROMPT, READ_BIG };

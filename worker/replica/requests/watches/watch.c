@@ -1,6 +1,5 @@
 #include "worker/replica/requests/watches/watch.h"
 
-#include <stdlib.h>
 #include <sys/param.h>
 
 #include "worker/kv/history/events.h"
@@ -99,7 +98,6 @@ void watches_fini(struct replica *r)
 	watch_groups_fini(&r->watches->groups);
 	buf_free(&r->watches->piece);
 	buf_free(&r->watches->large);
-	free(r->watches);
 }
 
 size_t watches_count(const struct replica *r)

@@ -1,6 +1,5 @@
 #include "worker/replica/requests/writes/room.h"
 
-#include <stdlib.h>
 #include <sys/param.h>
 
 #include "worker/replica/state/state.h"
@@ -42,11 +41,6 @@ void room_init(struct replica *r)
 {
 	r->room = xcalloc(1, sizeof(*r->room));
 	charges_init(&r->room->charges, space_checkpoint_bytes(r->o.segment_bytes) / 16);
-}
-
-void room_fini(struct replica *r)
-{
-	free(r->room);
 }
 
 /* --- the members --- */

@@ -13,7 +13,6 @@
  * the next report, as of index 8, says 70 MiB, that write goes on. If it says 45 MiB, the write is refused.
  */
 void room_init(struct replica *r);
-void room_fini(struct replica *r);
 
 /* On the leader, gives the command its allowance and its room for deletes. Returns ERR_OK if it may be proposed now; ERR_LIMITED
  * if it must wait until writes under way have been measured; ERR_FULL. */

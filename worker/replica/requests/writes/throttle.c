@@ -1,7 +1,6 @@
 #include "worker/replica/requests/writes/throttle.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 #include "common/report/log.h"
 #include "worker/replica/log/compaction.h"
@@ -41,11 +40,6 @@ void throttle_spend(struct replica *r, size_t bytes)
 {
 	if (r->throttle->on)
 		r->throttle->tokens -= (int64_t)bytes;
-}
-
-void throttle_fini(struct replica *r)
-{
-	free(r->throttle);
 }
 
 /* --- the rate --- */

@@ -9,7 +9,6 @@
  * compaction can finish. This file decides the rate; the writes wait in write_turns.h.
  */
 void throttle_init(struct replica *r);
-void throttle_fini(struct replica *r);
 /* Call it once a turn, before requests are routed. Begins or ends throttling. */
 void throttle_turn(struct replica *r);
 /* Are writes being slowed now? */

@@ -374,5 +374,4 @@ void write_turns_fini(struct replica *r)
 	}
 	fair_queue_free(t->queue);
 	free(t->proposed);
-	free(t);
 }
