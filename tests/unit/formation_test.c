@@ -487,6 +487,26 @@ static void a_single_node_is_never_leaderless_during_its_first_write(void **stat
 	alone_free(a);
 }
 
+static void node_that_waits_to_join_warns_after_some_seconds(void **state)
+{
+	static struct log_tail tail;
+	struct alone *a = alone_new("n1=n1:1");
+
+	(void)state;
+	a->joins = true;
+	alone_kill(a);
+	log_set_level(LOG_LEVEL_WARN);
+	log_copy_to(&tail);
+	for (int i = 0; i < 10; i++) {
+		replica_tick(a->replica, a->now);
+		alone_pass(a, 1000);
+	}
+	log_copy_to(NULL);
+	log_set_level(LOG_LEVEL_ERROR);
+	assert_non_null(strstr((const char *)tail.text, "has not been added yet"));
+	alone_free(a);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -509,6 +529,7 @@ int main(void)
 		cmocka_unit_test(node_that_is_not_listed_keeps_the_others_from_forming_while_it_is_there),
 		cmocka_unit_test(nobody_is_drawn_into_a_cluster_of_another_list),
 		cmocka_unit_test(founder_of_another_list_is_not_obeyed_and_an_operator_is),
+		cmocka_unit_test(node_that_waits_to_join_warns_after_some_seconds),
 	};
 
 	log_set_level(LOG_LEVEL_ERROR);

@@ -127,6 +127,18 @@ static void a_new_token_waits_for_an_index_from_after_its_request(void **state)
 	expect(ERR_OK);
 }
 
+static void a_new_leader_is_asked_at_once(void **state)
+{
+	uint64_t lost;
+
+	(void)state;
+	switch_on();
+	ask("new", REQUEST_READ, LEVEL_STALE);
+	lost = alone_asked(a);
+	alone_raft(a, &(struct raft_message){ .type = RAFT_HEARTBEAT, .from = 3, .term = 3 });
+	assert_true(alone_asked(a) > lost);
+}
+
 static void an_idempotent_write_waits_for_its_principal_before_the_switch(void **state)
 {
 	(void)state;
@@ -236,6 +248,7 @@ int main(void)
 		    a_read_from_before_the_switch_is_repeated_under_its_principal, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_revoked_admin_gains_nothing_by_a_lagging_node, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_new_leader_is_asked_at_once, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_backup_does_not_slip_in_behind_the_switch, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_cut_off_node_shows_its_state_only_within_the_grace, setup, teardown),
