@@ -1,5 +1,6 @@
 """Clusters with a continuous backup, and restores of it."""
 
+import glob
 import itertools
 import pathlib
 import re
@@ -33,7 +34,13 @@ class Target:
         return " ".join(f"--{name} {path}" for name, path in self.keys.items())
 
     def files(self, kind):
-        return sorted(self.path.glob(f"*/{kind}/**/*.zst*"))
+        # A pruning removes folders, and Path.glob() fails on one that vanishes.
+        return sorted(self.path / name for name in glob.glob(f"*/{kind}/**/*.zst*", root_dir=self.path, recursive=True))
+
+    def lose_history(self):
+        """Takes its only history away in one step, because a shipper may be writing into it."""
+        (history,) = self.path.iterdir()
+        history.rename(self.path.with_name(f"lost{next(numbers)}"))
 
     def restore(self, *more, history="", status=0):
         """(a node that has not been started, what the restore has said)"""

@@ -85,6 +85,7 @@ def test_an_idle_follower_writes_heartbeats_by_the_leaders_clock_and_the_log_sta
     target = Target(nodes)
     _, *cluster = ready(nodes, 3)
     fast = next(node for node in cluster if node is not leader_of(cluster))
+    term = status(leader_of(cluster))["term"]
     fast.stop()
     fast.options |= target.options | {"backup_heartbeat": "100ms"}
     fast.start(**wrong_clock("+1h"))
@@ -94,7 +95,7 @@ def test_an_idle_follower_writes_heartbeats_by_the_leaders_clock_and_the_log_sta
     wait_until(lambda: heartbeat(target)[0] > sequence + 2, "three more heartbeats")
     after = status(fast)
     # A busy machine may bring an election about, which adds an entry and may make the fast node lead.
-    assert after["term"] != before["term"] or after["applied"] == before["applied"]
+    assert after["term"] != term or after["applied"] == before["applied"]
     assert "became leader" in fast.log() or heartbeat(target)[1] / 1000 < began + 1800
 
 
@@ -104,7 +105,7 @@ def test_the_loss_of_the_whole_history_is_reported_by_a_survey_and_by_the_next_w
     for n, go_on in enumerate((node.hang_up, lambda: node.kill("backup"))):
         ship(node, "a"), ship(node, "b")
         node.signal(signal.SIGSTOP, "backup")
-        shutil.rmtree(next(target.path.iterdir()))
+        target.lose_history()
         if n == 0:
             node.signal(signal.SIGCONT, "backup")
         go_on()

@@ -210,7 +210,7 @@ def test_a_reload_begins_and_ends_shipping_and_new_recipients_get_a_new_base(nod
         node.hang_up()
         wait_until(lambda: len(target.files("base")) == count)
     assert ship(node, "b") == target.point()
-    shutil.rmtree(next(target.path.iterdir())), node.hang_up()
+    target.lose_history(), node.hang_up()
     wait_until(lambda: target.files("base"), "a base on the emptied target")
     conf.write_text(""), node.hang_up()
     wait_until(lambda: "backup" not in node.workers() and metric_of(node, "backup_continuous") == 0)
@@ -221,7 +221,7 @@ def test_a_target_that_was_emptied_gets_a_new_base(nodes):
     target = Target(nodes)
     node = nodes.node(**target.options).start()
     ship(node, "a"), ship(node, "b"), time.sleep(0.5)
-    shutil.rmtree(next(target.path.iterdir()))
+    target.lose_history()
     wait_until(lambda: ship(node, "c") and target.files("base"), "a new base")
     assert wait_shipped(node) == target.point()
 
