@@ -5,7 +5,7 @@ import re
 import requests
 
 from nodes import wait_until
-from under_load import is_ready, leader_of
+from under_load import is_ready, leader_of, wait_equal
 
 TIME = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}[+-]\d\d:\d\d"
 
@@ -25,6 +25,7 @@ def put(node):
 def test_a_leader_that_is_missed_is_a_warning_that_names_who_is_missing(nodes):
     a, b, c = members = nodes.cluster(3, limits_request="1500ms", log_slow="1s")
     leader_of(members)
+    wait_equal(members)
     b.kill_all()
     c.kill_all()
     a.wait_log(r"warning: no leader: 1 of 3 voters answers; missing n2, n3\n")
