@@ -75,6 +75,8 @@ LONG_SYSTEM = ("crash", "repair", "valgrind", "image", "kills", "ipc_kills", "lo
 ALONE = ("flow", "stalled_log", "locks")
 # Long system tests that are not about the device. Their nodes lie in memory if there is room, which takes a seventh less processor time.
 IN_MEMORY = ("repair", "image", "kills", "ipc_kills", "http_api", "join", "agreement", "members", "restore", "tls_http", "tls_peer")
+# So do those that one late sync would fail: doctor calls it a problem, the log warns of it, and a leader gives way.
+IN_MEMORY += ("ctl_doctor", "log_lines", "shipper", "shipping", "shipping_credentials", "slow_disks")
 MEMORY_DIR, MEMORY_BYTES_LEAST = "/dev/shm", 8 << 30
 
 
