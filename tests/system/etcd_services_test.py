@@ -229,12 +229,16 @@ def check_access(node, audit):
     return root.headers["Authorization"].split()[1]
 
 
-def check_removal(leader, follower, stopped, token):
+def check_removal(running, stopped, token):
+    def misses_it(node):
+        """A member counts as present for one election timeout. Only the leader knows that time."""
+        return any(m["id"] == stopped.id and (m["contact_ms"] or 0) > 500 for m in Api(node, token)("GET /v1/status")["members"])
+
+    leader = wait_until(lambda: next(filter(misses_it, running), None), "a leader that misses the stopped member")
+    [follower] = (node for node in running if node is not leader)
     client = Client(follower.http, token)
     ids = {member.name: member.ID for member in client("MemberList").members}
     assert client("MemberRemove", ID=1) == ("NOT_FOUND", "etcdserver: member not found")
-    # A member counts as present for one election timeout.
-    wait_until(lambda: any(m["id"] == stopped.id and m["contact_ms"] > 500 for m in Api(leader, token)("GET /v1/status")["members"]))
     assert client("MemberRemove", ID=ids[follower.id]) == ("UNAVAILABLE", "etcdserver: unhealthy cluster")
     assert run(follower.http, f"--user=root:{token}", "member", "remove", f"{ids[stopped.id]:x}")[1] == 0
     answer = client("MemberRemove", ID=ids[follower.id])
@@ -247,4 +251,4 @@ def test_faults_access_control_and_removal(nodes):
     stopped = check_waiters_through_faults(cluster)
     leader = leader_of(cluster)
     follower = next(node for node in cluster if node not in (leader, stopped))
-    check_removal(leader, follower, stopped, check_access(follower, audit))
+    check_removal([leader, follower], stopped, check_access(follower, audit))
