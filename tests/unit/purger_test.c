@@ -118,6 +118,25 @@ static void defragment_is_refused_if_too_many_wait(void **state)
 	alone_free(a);
 }
 
+static void defragment_that_was_given_up_waits_no_longer(void **state)
+{
+	struct alone *a = begin_compacted();
+
+	(void)state;
+	a->upkeep_waits = true;
+	alone_ask(a, REQUEST_ID, REQUEST_DEFRAGMENT);
+	for (uint64_t id = REQUEST_ID + 1; id < REQUEST_ID + 200; id++) {
+		alone_ask(a, id, REQUEST_DEFRAGMENT);
+		alone_pass(a, 1);
+		assert_null(alone_answered(a, id));
+		replica_cancel(a->replica, ALONE_CLIENT, id);
+	}
+	a->upkeep_waits = false;
+	pass_seconds(a, 1);
+	assert_int_equal(alone_answered(a, REQUEST_ID)->error, ERR_OK);
+	alone_free(a);
+}
+
 static void a_purge_is_answered_in_time_and_goes_on(void **state)
 {
 	struct alone *a = begin_compacted();
@@ -238,6 +257,7 @@ int main(void)
 		cmocka_unit_test(a_purge_makes_one_new_table_for_each_compaction),
 		cmocka_unit_test(defragment_is_answered_only_when_it_is_done),
 		cmocka_unit_test(defragment_is_refused_if_too_many_wait),
+		cmocka_unit_test(defragment_that_was_given_up_waits_no_longer),
 		cmocka_unit_test(a_purge_is_answered_in_time_and_goes_on),
 		cmocka_unit_test(a_request_during_a_purge_gets_its_own_compaction_purged),
 		cmocka_unit_test(a_table_that_does_not_fit_fails_the_purge_with_its_cause),

@@ -40,6 +40,15 @@ void purges_ask(struct replica *r, uint32_t client, uint64_t id, struct instant 
 		    (struct purge_request){ client, id, awaits_end ? deadline : instant_add(r->now, time) };
 }
 
+void purges_cancel(struct replica *r, uint32_t client, uint64_t id)
+{
+	struct purges *p = r->purges;
+
+	for (size_t i = p->count; i-- > 0;)
+		if (p->waiting[i].client == client && p->waiting[i].id == id)
+			p->waiting[i] = p->waiting[--p->count];
+}
+
 void purges_forget(struct replica *r, uint32_t client)
 {
 	struct purges *p = r->purges;

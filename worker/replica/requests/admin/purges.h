@@ -11,7 +11,8 @@ void purges_init(struct replica *r);
 
 /* With a deadline, the status comes after a few seconds at most, while the purge goes on. With INSTANT_NEVER it means success. */
 void purges_ask(struct replica *r, uint32_t client, uint64_t id, struct instant deadline);
-/* Drops the requests of a client that has gone. */
+/* Drop one request, or all of a client that has gone. The purge goes on. */
+void purges_cancel(struct replica *r, uint32_t client, uint64_t id);
 void purges_forget(struct replica *r, uint32_t client);
 
 /* Call it once a turn, before answer_turn(). */
