@@ -136,7 +136,7 @@ static void conclude_login(struct flight *f, const struct ipc_answer *a)
 		calls_answer(h, f, a);
 }
 
-/* An answer is late unless its flight waits for one. So no message can lead to a stage that is not allowed. */
+/* An answer is late unless its flight waits for one. */
 static struct flight *find_sent_flight(const struct http *h, uint64_t id)
 {
 	struct flight *f = flights_find(h->flights, id);
