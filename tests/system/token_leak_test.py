@@ -10,8 +10,9 @@ import pytest
 from api_client import Api
 from credentials import Authority, new_secret, with_https
 from etcd3 import etcdrpc
-from nodes import PATIENCE, read_text
+from nodes import PATIENCE, read_text, wait_until
 from raw_http import connect, get, head, read_answer
+from under_load import metric_of
 
 # Only the sanitizers' shadows are larger.
 MAPPING_BYTES_MAX = 200 << 20
@@ -46,8 +47,14 @@ def test_tokens_leave_no_trace(nodes, tls):
         return head(f"{line} HTTP/1.1", "Host: h", "Padding: " + "p" * 2000, *headers)
 
     def dial():
+        """A lane ends the handshake after the client has, and the loop reads nothing before that."""
+        if not tls:
+            return connect(node)
         host, port = node.https.split(":")
-        return authority.client().wrap_socket(socket.create_connection((host, port), PATIENCE), server_hostname=host) if tls else connect(node)
+        before = metric_of(node, "http_tls_handshakes_total")
+        s = authority.client().wrap_socket(socket.create_connection((host, port), PATIENCE), server_hostname=host)
+        wait_until(lambda: metric_of(node, "http_tls_handshakes_total") > before, "the end of the handshake")
+        return s
 
     def settle():
         """The worker has ended the turns of all that was sent before."""
