@@ -18,7 +18,8 @@ FORM = {"Content-Type": "application/x-www-form-urlencoded"}
 
 class Cluster:
     def __init__(self, nodes, **options):
-        self.nodes = wait_ready(nodes.cluster(3, **options))
+        # The leader must stay, also if a busy machine makes it late.
+        self.nodes = wait_ready(nodes.cluster(3, raft_election="2s", **options))
         self.leader = leader_of(self.nodes)
         self.followers = [n for n in self.nodes if n is not self.leader]
         self.follower = self.followers[0]

@@ -106,7 +106,7 @@ def test_every_dialect_answers_behind_a_fin(nodes):
 
 
 def test_a_follower_answers_behind_a_fin(nodes):
-    cluster = nodes.cluster(3)
+    cluster = nodes.cluster(3, raft_election="2s")
     leader = leader_of(cluster)
     follower = next(n for n in cluster if n is not leader)
     assert ask(follower, put("/v1/kv/f", b"1"))[0] == 201

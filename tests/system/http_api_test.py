@@ -330,7 +330,7 @@ def term_of(node):
 
 
 def test_leadership_is_handed_over_by_any_node(nodes):
-    made = wait_ready(nodes.cluster(3))
+    made = wait_ready(nodes.cluster(3, raft_election="2s"))
     leader = leader_of(made)
     for asked in (leader, *(n for n in made if n is not leader)):
         before = leader_of(made)

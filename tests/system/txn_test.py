@@ -73,7 +73,7 @@ def client_fixture(nodes):
 @pytest.fixture(name="three")
 def three_fixture(nodes):
     """Clients of a cluster, the leader's first."""
-    return sorted(map(ready, nodes.cluster(3)), key=lambda c: c.status()["role"] != "leader")
+    return sorted(map(ready, nodes.cluster(3, raft_election="2s")), key=lambda c: c.status()["role"] != "leader")
 
 
 def test_a_node_that_was_never_written_to_answers_reads(c):
