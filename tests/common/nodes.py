@@ -127,6 +127,14 @@ def kill_those(pids):
             os.kill(pid, signal.SIGKILL)
 
 
+def remove_files_of_faketime(log):
+    """libfaketime leaves two files for each process that does not end by exit(). The log names the processes."""
+    for pid in set(re.findall(r"\w\[(\d+)\] ", log)):
+        for name in "faketime_shm", "sem.faketime_sem":
+            with contextlib.suppress(FileNotFoundError):
+                os.unlink(f"/dev/shm/{name}_{pid}")
+
+
 class Node:
     def __init__(self, nodes, node_id, options, program):
         self.nodes = nodes
@@ -141,6 +149,7 @@ class Node:
         self.program = program
         self.process = None
         self.log_pipe = None  # a LogPipe: the node writes to that, and it into the log
+        self.had_wrong_clock = False
         self.seen = 0  # how much of the log belongs to earlier starts
 
     def command(self):
@@ -163,6 +172,7 @@ class Node:
                 stderr=output,
                 env={**os.environ, **self.nodes.environment(), **environment},
             )
+        self.had_wrong_clock |= "FAKETIME_DONT_FAKE_MONOTONIC" in environment
         return self
 
     def start(self, **environment):
@@ -367,6 +377,8 @@ class Nodes:
                 node.process.wait()
         wait_until(lambda: not self.left_over(), "the end of all processes")
         for node in self.all:
+            if node.had_wrong_clock:
+                remove_files_of_faketime(read_text(node.log_path))
             if node.log_pipe is not None:
                 node.log_pipe.close()
                 node.log_pipe = None

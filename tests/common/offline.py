@@ -8,7 +8,7 @@ import shutil
 import subprocess
 import time
 
-from nodes import PATIENCE, ROOT
+from nodes import PATIENCE, ROOT, remove_files_of_faketime
 
 RECORD = os.path.join(ROOT, "build/tests/power/preload/record.so")
 
@@ -32,6 +32,8 @@ def offline(node, *more, text=None, typed=None, **environment):
         for fd in (ours, theirs):
             if fd is not None:
                 os.close(fd)
+    if "FAKETIME" in environment:
+        remove_files_of_faketime(done.stdout.decode())
     return done.returncode, done.stdout.decode()
 
 

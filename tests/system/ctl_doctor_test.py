@@ -182,7 +182,7 @@ def test_clock_off(nodes):
     wait_connected(nodes.all)
     assert re.findall(r"warning: (.*): its clock is 2 h ahead", ctl("doctor --read-only").out) == ["n3"]
     assert [f["node"] for f in findings(ctl, "clock", **wrong, FAKETIME="-1h")] == ["n3", "this machine"]
-    c.stop()  # a killed libfaketime leaves files in /dev/shm
+    c.stop()
 
 
 def test_wrong_address(nodes):
