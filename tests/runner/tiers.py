@@ -32,7 +32,7 @@ KEPT_SEEDS = (
     ("killed between the confirmation of a copy and the saving of its window", "--seed 1404"),
     ("a leader whose log had lost entries with a later log time", "--seed 1036"),
     ("read rounds on wires that lag by more than four heartbeats", "--seed 3141 --without PURGE"),
-    ("a list that a lagging node began as anonymous", "--seed 533"),
+    ("a list that a lagging node began as anonymous", "--seed 533 --seconds 30"),
     ("a renewal whose round takes longer than an election timeout", "--seed 1645"),
     ("a node drawn as a clone while its addition waits for a disk that hangs", "--seed 5737"),
     ("a member without a log drawn to be set back", "--seed 1798227569422 --seconds 7 --only LAG,ISOLATE_ANY,SET_BACK"),
