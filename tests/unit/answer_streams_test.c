@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include <cmocka.h>
@@ -81,6 +82,12 @@ static void begin(struct world *w)
 	assert_int_equal(answer_streams_count(&w->replica), STREAMS);
 }
 
+static void end(struct world *w)
+{
+	answer_streams_fini(&w->replica);
+	free(w->replica.answer_streams);
+}
+
 static void each_goes_as_far_as_its_credit(void **state)
 {
 	struct world w;
@@ -107,7 +114,7 @@ static void each_goes_as_far_as_its_credit(void **state)
 	answer_streams_credit(&w.replica, 1, 1, PIECE);
 	answer_streams_cancel(&w.replica, 1, 1);
 	assert_int_equal(w.sources[0].cancelled, 0);
-	answer_streams_fini(&w.replica);
+	end(&w);
 }
 
 static void no_second_piece_is_asked_for_while_one_is_made(void **state)
@@ -127,7 +134,7 @@ static void no_second_piece_is_asked_for_while_one_is_made(void **state)
 	answer_stream_break(&w.replica, &s->stream, ERR_BUSY, "no more");
 	assert_int_equal(w.error, ERR_BUSY);
 	assert_int_equal(w.ends[1], 1);
-	answer_streams_fini(&w.replica);
+	end(&w);
 }
 
 static void who_goes_ends_what_it_asked_for(void **state)
@@ -146,7 +153,7 @@ static void who_goes_ends_what_it_asked_for(void **state)
 	assert_int_equal(w.sources[2].cancelled, 1);
 	assert_int_equal(answer_streams_count(&w.replica), 0);
 	assert_int_equal(w.answers[1] + w.answers[2] + w.answers[3], 0);
-	answer_streams_fini(&w.replica);
+	end(&w);
 }
 
 int main(void)
