@@ -13,7 +13,7 @@ import subprocess
 from nodes import PATIENCE, ROOT, read_text, wait_until
 from principals import Access
 from roaming import Roaming, Unanswered
-from under_load import is_ready, leader_of
+from under_load import leader_of, wait_ready
 
 TIMES = ("--ttl", "300", "--interval", "0.1")
 
@@ -171,7 +171,7 @@ def compact_behind_the_followers(both, survivors):
 
 def test_they_outlast_a_dead_node_a_compaction_and_lost_leases(nodes):
     cluster = nodes.cluster(3, limits_request="30s")
-    wait_until(lambda: all(map(is_ready, cluster)), "the cluster")
+    wait_ready(cluster)
     leader = leader_of(cluster)
     cluster.sort(key=lambda node: node is not leader)  # the recipes begin with the first node
     admin = Access(leader).switch(True).admin

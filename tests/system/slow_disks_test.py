@@ -11,7 +11,7 @@ import requests
 import launched
 from hung_disk_test import SHIM
 from nodes import wait_until
-from under_load import is_ready, leader_of, status
+from under_load import leader_of, status, wait_ready
 
 PATIENCE = 120  # seconds, for steps that take tens of slow syncs
 PUTS = 24
@@ -38,7 +38,7 @@ def launch(nodes, program, count):
 
 def start(nodes, program, count=3):
     made = launch(nodes, program, count)
-    wait_until(lambda: all(map(is_ready, made)), "a cluster")
+    wait_ready(made)
     assert put(leader_of(made), program, "before") == 200
     return made
 
@@ -124,7 +124,7 @@ def test_nodes_start_on_slow_disks(nodes, count):
     slow_down(nodes, 1200)
     members = launch(nodes, "holdfastd", count)
     wait_leader(members)
-    wait_until(lambda: all(map(is_ready, members)), "all to be ready", PATIENCE)
+    wait_ready(members)
     assert put(members[0], "holdfastd", "first") == 200  # it founds the cluster of a single node
     term = terms(members)
     assert [put(n, "holdfastd", "second") for n in members] == [200] * count

@@ -21,7 +21,7 @@ from forger import dial, read_to_end
 from metric_text import scrape
 from nodes import PATIENCE, read_text, wait_until
 from raw_http import get, put, read_answer
-from under_load import is_ready, leader_of, status, wait_equal
+from under_load import is_ready, leader_of, status, wait_equal, wait_ready
 
 VERSIONS = [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3]
 
@@ -276,7 +276,7 @@ def test_nodes_join_redirect_and_repair_over_tls(nodes, kind):
     options |= {"peer_tls_names": "n1, n2, n3"} if kind == "certificates" else {}
     first = protect(nodes.node("n1", **options)).start()
     cluster = [first] + [protect(nodes.node(name, join=f"https://{first.https}", **options)).start() for name in ("n2", "n3")]
-    wait_until(lambda: all(map(is_ready, cluster)), "three voters")
+    wait_ready(cluster)
     assert {m["http"] for m in status(first)["members"]} == {f"https://{n.https}" for n in cluster}
     follower = next(n for n in cluster[1:] if n is not leader_of(cluster))
     answer = requests.post(follower.url + "/key", json={"a": "1"}, allow_redirects=False, timeout=PATIENCE)
