@@ -77,8 +77,7 @@ def in_turn(a, fill, measure, results):
 
 def compare(a, results):
     """The medians go into `results`, by the names of the stores."""
-    if programs.etcdload():
-        in_turn(a, fill_single_keys, single_keys, results)
+    in_turn(a, fill_single_keys, single_keys, results)
     in_turn(a, lambda store, _: run_kube(store, a, "load"), kubernetes, results)
 
 

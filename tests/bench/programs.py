@@ -82,20 +82,9 @@ def neighbour():
     return build_go("neighbour", os.path.join(ROOT, "tests/bench/neighbour.go"))
 
 
-def shared_source(name):
-    return os.path.join(ROOT, os.environ.get("SHARED", "../shared"), name, "main.go")
-
-
 def apiload():
-    source = shared_source("apiload")
-    return build_go("apiload", source) if os.path.exists(source) else sys.exit(f"there is no {source}; set SHARED")
+    return build_go("apiload", os.path.join(ROOT, "tests/bench/apiload/main.go"))
 
 
-@functools.cache
 def etcdload():
-    """The gRPC client for single keys; None if the shared data does not have its source."""
-    source = shared_source("etcdload")
-    if not os.path.exists(source):
-        print(f"there is no {source}: etcd's puts and gets go through its JSON gateway, which is the slower interface")
-        return None
-    return build_go("etcdload", source)
+    return build_go("etcdload", os.path.join(ROOT, "tests/bench/etcdload/main.go"))

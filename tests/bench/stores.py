@@ -161,7 +161,7 @@ class Etcd(Store):
     name = kind = "etcd"
 
     def __init__(self, count=3):
-        self.program, self.etcdload = programs.etcd()[0], programs.etcdload()
+        self.program = programs.etcd()[0]
         self.directory = tempfile.mkdtemp(prefix="bench-", dir=BUILD)
         self.peers = {f"n{i}": f"http://127.0.0.1:{free_port()}" for i in range(count)}
         self.names = {f"http://127.0.0.1:{free_port()}": name for name in self.peers}
@@ -223,6 +223,6 @@ class Etcd(Store):
 
     def clients(self, case):
         clients = {"etcd json": lambda url, c, seconds: wrk_at(url, c.connections, seconds, c.what, c.size, c.keys, "etcd")}
-        if self.etcdload and case.what in GRPC_OPERATIONS:
+        if case.what in GRPC_OPERATIONS:
             clients["etcd grpc"] = self.by_grpc
         return clients
