@@ -134,8 +134,9 @@ JUDGE := $(patsubst %,tests/linear/%.c,linear search memo explain)
 HEART_FOLDERS = raft kv log replica
 HEART := $(call below,$(HEART_FOLDERS:%=worker/%)) worker/peer/hello.c
 # Its HTTP workers, for the clients of etcd's API. tests/sim/http_stubs.c stands in for the rest.
-SIM_HTTP := $(patsubst %,worker/http_worker/%.c,admission answers calls credit dispatch flight grpc_meter guesses pacing places) \
-	$(patsubst %,worker/http/%.c,exchange memory_pool message shares source trace) $(call below,worker/api) build/etcd.pb-c.c
+SIM_HTTP := $(patsubst %,worker/http_worker/%.c,access/guesses meters/grpc_meter sharing/pacing sharing/places) \
+	$(patsubst %,worker/http/%.c,exchange message/message message/trace sharing/memory_pool sharing/shares sharing/source) \
+	$(call below,worker/http_worker/calls worker/api) build/etcd.pb-c.c
 SIM_SHIPPER := $(filter-out %/backup_worker.c,$(wildcard worker/backup/*.c worker/backup/chain/*.c)) worker/backup/target/target.c \
 	$(filter-out $(addprefix %/,standby_worker.c standby_directory.c promoter.c refusals.c member_probe.c),$(wildcard worker/standby/*.c)) \
 	ctl/doctor/diagnose_shipping.c ctl/doctor/series.c

@@ -4,7 +4,7 @@
 #include <stdatomic.h>
 #include <stdint.h>
 
-/* What the processes of a node have claimed of one pool (worker/http/memory_pool.h), as it lies in their shared memory. */
+/* What the processes of a node have claimed of one pool (worker/http/sharing/memory_pool.h), as it lies in their shared memory. */
 
 /* Flows (common/net/flow.h) are hashed to two to this power clients. Two flows that meet are treated as one. */
 #define MEMORY_CLIENT_BITS 10

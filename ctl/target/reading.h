@@ -4,7 +4,7 @@
 #include "ctl/io/progress.h"
 #include "worker/backup/chain/restore_plan.h"
 #include "worker/backup/target/credential_source.h"
-#include "worker/kv/tables.h"
+#include "worker/kv/table/tables.h"
 
 /* The target of a continuous backup, with the keys of --credentials and --identity. It must not be moved. */
 struct target_reading {

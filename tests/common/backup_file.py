@@ -14,7 +14,7 @@ FORMAT_LEVEL = 2  # of a state above feature level 0: its head says the level
 FORMAT_REVISION = 3  # from feature level 2 on: and the revision
 HEAD, RECORD, END = 1, 2, 3
 META = 0
-KEYS = 1  # the table of keys (worker/kv/table.h)
+KEYS = 1  # the table of keys (worker/kv/table/table.h)
 SETTINGS = 3
 
 Record = collections.namedtuple("Record", "create modify version content_type value")

@@ -3,7 +3,7 @@
 
 #include <netinet/in.h>
 
-#include "worker/http_worker/calls.h"
+#include "worker/http_worker/calls/calls.h"
 #include "worker/kv/kv.h"
 #include "worker/worker.h"
 

@@ -1,7 +1,7 @@
 #ifndef TESTS_COMMON_MEM_TABLE_H
 #define TESTS_COMMON_MEM_TABLE_H
 
-#include "worker/kv/table.h"
+#include "worker/kv/table/table.h"
 
 /*
  * A table in memory, for tests with crashes. It can undo every commit until a flush or checkpoint has made it

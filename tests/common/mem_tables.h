@@ -1,7 +1,7 @@
 #ifndef TESTS_COMMON_MEM_TABLES_H
 #define TESTS_COMMON_MEM_TABLES_H
 
-#include "worker/kv/tables.h"
+#include "worker/kv/table/tables.h"
 
 /*
  * States in memory for tests: mem_tables with the interface of kv/tables.h. They outlive the replica that uses them.

@@ -1,7 +1,7 @@
 #ifndef TESTS_COMMON_STORE_CASE_H
 #define TESTS_COMMON_STORE_CASE_H
 
-#include "worker/kv/tables.h"
+#include "worker/kv/table/tables.h"
 
 /* A cmocka fixture: a store in a data directory of its own. */
 #define STORE_CASE_CACHE_BYTES ((uint64_t)4 * 1024 * 1024)

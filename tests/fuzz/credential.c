@@ -4,9 +4,9 @@
 
 #include "common/text/base64.h"
 #include "tests/fuzz/common/fuzz.h"
-#include "worker/http/authorization.h"
-#include "worker/http/head.h"
-#include "worker/http/origin.h"
+#include "worker/http/message/authorization.h"
+#include "worker/http/message/head.h"
+#include "worker/http/message/origin.h"
 #include "common/text/text.h"
 
 /* The input is the head of a request, which must lose its token and stay well-formed. It is also a token, which Basic must carry. */

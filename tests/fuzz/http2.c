@@ -5,8 +5,8 @@
 #include "common/random.h"
 #include "tests/fuzz/common/client.h"
 #include "tests/fuzz/common/fuzz.h"
-#include "worker/http/head.h"
-#include "worker/http/http2.h"
+#include "worker/http/http2/http2.h"
+#include "worker/http/message/head.h"
 
 /*
  * The frames that a client sends after its preface, cut anywhere. The handlers answer in every way, in an order that follows

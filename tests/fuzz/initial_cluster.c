@@ -2,7 +2,7 @@
 #include <stdlib.h>
 
 #include "tests/fuzz/common/fuzz.h"
-#include "worker/consensus/initial_cluster.h"
+#include "worker/consensus/joining/initial_cluster.h"
 #include "worker/raft/config.h"
 
 /* Any text as [etcd] initial_cluster of the node n1: it is refused with a reason, or gives a configuration that has this node. */

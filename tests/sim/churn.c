@@ -203,7 +203,7 @@ static bool may_happen(const struct churn *c, enum err e)
 	}
 }
 
-/* What worker/consensus/join.c does with a refusal. */
+/* What worker/consensus/joining/join.c does with a refusal. */
 static void send_visiting(struct universe *u, struct node *clone)
 {
 	const struct raft_config *config = &u->laws.config;

@@ -1,9 +1,9 @@
 #include <assert.h>
 
-#include "worker/http_worker/costs.h"
-#include "worker/http_worker/credential.h"
+#include "worker/http_worker/access/credential.h"
+#include "worker/http_worker/access/passwords.h"
+#include "worker/http_worker/meters/costs.h"
 #include "worker/http_worker/named_cluster.h"
-#include "worker/http_worker/passwords.h"
 #include "worker/tls/digest.h"
 
 /* The parts of an HTTP worker that those of the simulator do without: sockets, tokens, the audit log and the metrics. */

@@ -4,7 +4,7 @@
 
 #include "tests/sim/grpc_calls.h"
 #include "tests/sim/universe.h"
-#include "worker/http_worker/answers.h"
+#include "worker/http_worker/calls/answers.h"
 #include "worker/replica/base/answer_streams.h"
 
 #define PAGE_KEYS_MOST 4

@@ -317,7 +317,7 @@ static void members_text(const struct node *n, struct buf *out)
 	}
 }
 
-/* What worker/consensus/repair.c does: the state is set aside, and the replica told so. */
+/* What worker/consensus/repair/repair.c does: the state is set aside, and the replica told so. */
 static enum err lose_state(struct node *n)
 {
 	enum err e;

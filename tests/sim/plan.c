@@ -5,7 +5,7 @@
 #include <sys/param.h>
 
 #include "tests/sim/disaster.h"
-#include "worker/kv/feature.h"
+#include "worker/kv/format/feature.h"
 
 /* An entry of a client's write without its value, about. */
 #define ENTRY_BYTES 128

@@ -8,7 +8,7 @@
 #include "worker/kv/txn/allowance.h"
 #include "worker/kv/changes.h"
 #include "worker/kv/history/window.h"
-#include "worker/kv/removals.h"
+#include "worker/kv/table/removals.h"
 
 static struct kv_result decode(struct bytes encoded)
 {

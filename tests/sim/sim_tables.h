@@ -1,7 +1,7 @@
 #ifndef TESTS_SIM_SIM_TABLES_H
 #define TESTS_SIM_SIM_TABLES_H
 
-#include "worker/kv/tables.h"
+#include "worker/kv/table/tables.h"
 
 /*
  * The states of a machine (mem_tables), as a process on it sees them: nothing of them works on a dead disk, an adoption

@@ -235,7 +235,7 @@ def test_feature_levels_have_one_place():
 
 def test_a_new_feature_level_brings_a_new_version():
     versions = dict(re.findall(r"^\| (\d+) \| ([\d.]+) \|", section(read("docs/operate/UPGRADING.md"), "Feature levels"), re.MULTILINE))
-    assert list(versions) == ["0", *re.findall(r"^FEATURE\((\d+),", read("worker/kv/features.def"), re.MULTILINE)]
+    assert list(versions) == ["0", *re.findall(r"^FEATURE\((\d+),", read("worker/kv/format/features.def"), re.MULTILINE)]
     released = re.findall(r"^## \[?([\d.]+)", read("CHANGELOG.md"), re.MULTILINE)
     assert set(versions.values()) <= set(released) and f"AC_INIT([holdfast], [{released[0]}])" in read("configure.ac")
     later = list(versions.values())[5:]  # levels 2 to 5 share one

@@ -1,4 +1,4 @@
-/* links: worker/kv/principal.c worker/http_worker/audit_file.c worker/http_worker/audit_line.c common/text/text.c common/text/base64.c common/text/json_string.c common/text/url.c worker/kv/txn/txn_walk.c worker/kv/txn/op.c common/ipc/member.c common/wire.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/buf.c common/mem.c common/clock.c common/err.c common/report/log.c */
+/* links: worker/kv/format/principal.c worker/http_worker/audit/audit_file.c worker/http_worker/audit/audit_line.c common/text/text.c common/text/base64.c common/text/json_string.c common/text/url.c worker/kv/txn/txn_walk.c worker/kv/txn/op.c common/ipc/member.c common/wire.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/buf.c common/mem.c common/clock.c common/err.c common/report/log.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -12,8 +12,8 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "worker/http_worker/audit_file.h"
-#include "worker/http_worker/audit_line.h"
+#include "worker/http_worker/audit/audit_file.h"
+#include "worker/http_worker/audit/audit_line.h"
 #include "worker/kv/kv.h"
 
 static void a_full_disk_leaves_no_part_of_a_line(void **state)

@@ -1,12 +1,12 @@
-/* links: worker/http_worker/flight.c worker/http_worker/credit.c common/buf.c common/mem.c */
+/* links: worker/http_worker/calls/flight.c worker/http_worker/calls/credit.c common/buf.c common/mem.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
 
-#include "worker/http_worker/credit.h"
-#include "worker/http_worker/flight.h"
+#include "worker/http_worker/calls/credit.h"
+#include "worker/http_worker/calls/flight.h"
 
 static void a_slot_is_reused_and_its_old_id_finds_nobody(void **state)
 {

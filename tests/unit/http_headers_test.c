@@ -1,4 +1,4 @@
-/* links: worker/http/authorization.c worker/http/origin.c worker/http/head.c worker/http/message.c common/text/text.c common/text/base64.c common/text/json_string.c common/text/url.c worker/tls/digest.c common/net/addr.c common/err.c common/clock.c common/report/log.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c -lhttp_parser -lcrypto */
+/* links: worker/http/message/authorization.c worker/http/message/origin.c worker/http/message/head.c worker/http/message/message.c common/text/text.c common/text/base64.c common/text/json_string.c common/text/url.c worker/tls/digest.c common/net/addr.c common/err.c common/clock.c common/report/log.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c -lhttp_parser -lcrypto */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -6,9 +6,9 @@
 
 #include <cmocka.h>
 
-#include "worker/http/authorization.h"
-#include "worker/http/head.h"
-#include "worker/http/origin.h"
+#include "worker/http/message/authorization.h"
+#include "worker/http/message/head.h"
+#include "worker/http/message/origin.h"
 
 static char head[512];
 

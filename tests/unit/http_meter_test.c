@@ -1,4 +1,4 @@
-/* links: worker/kv/principal.c worker/http_worker/meter.c worker/api/ common/text/timestamp.c common/format/snapshot_file.c worker/http/message.c common/text/json_scan.c common/text/text.c common/text/base64.c common/text/json_string.c common/text/url.c worker/kv/txn/op.c common/report/metric.c common/report/metric_text.c common/report/status.c common/ipc/hot.c common/ipc/member.c common/net/addr.c common/err.c common/wire.c common/crc.c common/clock.c common/report/log.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c tests/common/child.c -ljansson -lcrypto */
+/* links: worker/kv/format/principal.c worker/http_worker/meters/meter.c worker/api/ common/text/timestamp.c common/format/snapshot_file.c worker/http/message/message.c common/text/json_scan.c common/text/text.c common/text/base64.c common/text/json_string.c common/text/url.c worker/kv/txn/op.c common/report/metric.c common/report/metric_text.c common/report/status.c common/ipc/hot.c common/ipc/member.c common/net/addr.c common/err.c common/wire.c common/crc.c common/clock.c common/report/log.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c tests/common/child.c -ljansson -lcrypto */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "tests/common/child.h"
-#include "worker/http_worker/meter.h"
+#include "worker/http_worker/meters/meter.h"
 
 static const struct service services[] = { { .dialects = { &native } }, { .dialects = { NULL } } };
 static struct metric_board *board;
@@ -65,7 +65,7 @@ static void every_route_and_code_has_its_series(void **state)
 	meter_answered(meter, &m, 404, span_ms(1));
 	assert_shown("\nholdfast_http_requests_total{method=\"other\",route=\"none\",code=\"404\"} 1\n");
 #define CODE(status, reason) meter_count(meter, &m, status);
-#include "worker/http/code.def"
+#include "worker/http/message/code.def"
 #undef CODE
 	assert_shown("\nholdfast_http_requests_total{method=\"other\",route=\"none\",code=\"404\"} 2\n");
 	assert_shown("\nholdfast_http_requests_total{method=\"other\",route=\"none\",code=\"504\"} 1\n");

@@ -1,11 +1,11 @@
-/* links: worker/http_worker/places.c worker/http/shares.c common/net/flow.c common/net/addr.c common/report/log.c common/report/log_limit.c common/text/text.c common/text/quantity.c common/text/unicode.c common/wire.c common/buf.c common/mem.c common/clock.c */
+/* links: worker/http_worker/sharing/places.c worker/http/sharing/shares.c common/net/flow.c common/net/addr.c common/report/log.c common/report/log_limit.c common/text/text.c common/text/quantity.c common/text/unicode.c common/wire.c common/buf.c common/mem.c common/clock.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 
 #include <cmocka.h>
 
-#include "worker/http_worker/calls.h"
+#include "worker/http_worker/calls/calls.h"
 
 #define QUERY_BYTES ((size_t)1000)
 

@@ -1,4 +1,4 @@
-/* links: worker/http/source.c worker/http_worker/guesses.c common/wire.c common/buf.c common/mem.c common/clock.c common/err.c common/report/log.c */
+/* links: worker/http/sharing/source.c worker/http_worker/access/guesses.c common/wire.c common/buf.c common/mem.c common/clock.c common/err.c common/report/log.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,7 +8,7 @@
 
 #include <arpa/inet.h>
 
-#include "worker/http_worker/guesses.h"
+#include "worker/http_worker/access/guesses.h"
 
 static struct source from(const char *text)
 {

@@ -1,4 +1,4 @@
-/* links: common/text/text.c common/text/base64.c common/text/json_string.c common/text/url.c worker/api/route.c worker/http/message.c worker/http/head.c worker/http/chunk.c common/err.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/buf.c common/mem.c -lhttp_parser */
+/* links: common/text/text.c common/text/base64.c common/text/json_string.c common/text/url.c worker/api/route.c worker/http/message/message.c worker/http/message/head.c worker/http/http1/chunk.c common/err.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/buf.c common/mem.c -lhttp_parser */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -9,9 +9,9 @@
 #include "common/text/base64.h"
 #include "common/text/json_string.h"
 #include "common/text/url.h"
-#include "worker/http/chunk.h"
+#include "worker/http/http1/chunk.h"
 #include "worker/api/dialect.h"
-#include "worker/http/head.h"
+#include "worker/http/message/head.h"
 #include "common/text/text.h"
 
 /* The pure parts of HTTP: texts, routes, heads, chunks. */

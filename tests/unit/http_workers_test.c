@@ -1,8 +1,8 @@
 /*
  * Which answers of the consensus worker carry a shared piece. The test plays the socket of one HTTP worker.
  *
- * links: worker/consensus/http_workers.c worker/consensus/measurements.c worker/consensus/ranking.c worker/consensus/rates.c
- *	worker/consensus/etcd_snapshots.c worker/etcdfile/export.c worker/etcdfile/bolt_writer.c worker/etcdfile/schema.c
+ * links: worker/consensus/clients/http_workers.c worker/consensus/clients/measurements.c worker/consensus/clients/ranking.c worker/consensus/clients/rates.c
+ *	worker/consensus/clients/etcd_snapshots.c worker/etcdfile/export.c worker/etcdfile/bolt_writer.c worker/etcdfile/schema.c
  *	worker/etcdfile/spool.c worker/etcdfile/work.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c -lcrypto
  *	worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
  *	tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/os/ballast.c common/buf.c
@@ -18,8 +18,8 @@
 
 #include "common/report/log.h"
 #include "tests/common/replica_alone.h"
-#include "worker/consensus/http_workers.h"
-#include "worker/consensus/own_token.h"
+#include "worker/consensus/clients/http_workers.h"
+#include "worker/consensus/clients/own_token.h"
 
 /* The client number of the nth process that connects as HTTP worker 0. */
 #define CLIENT(n) ((uint32_t)(n) << 6)

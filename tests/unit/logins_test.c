@@ -1,7 +1,7 @@
 /*
  * The times of tokens, at two HTTP workers of one member.
  *
- * links: worker/http_worker/logins.c worker/tls/digest.c common/recent.c common/mem.c common/buf.c common/wire.c
+ * links: worker/http_worker/access/logins.c worker/tls/digest.c common/recent.c common/mem.c common/buf.c common/wire.c
  *	common/report/log.c common/clock.c -lcrypto
  */
 #include <setjmp.h>
@@ -11,7 +11,7 @@
 #include <cmocka.h>
 #include <string.h>
 
-#include "worker/http_worker/logins.h"
+#include "worker/http_worker/access/logins.h"
 
 #define TTL_MS 1000
 

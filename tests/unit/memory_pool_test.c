@@ -1,4 +1,4 @@
-/* links: worker/http/memory_pool.c common/fair_queue.c common/report/metric.c common/crc.c common/buf.c common/mem.c */
+/* links: worker/http/sharing/memory_pool.c common/fair_queue.c common/report/metric.c common/crc.c common/buf.c common/mem.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "common/report/metric.h"
-#include "worker/http/memory_pool.h"
+#include "worker/http/sharing/memory_pool.h"
 
 /* Two processes with one pool of 64 MiB. */
 

@@ -1,5 +1,5 @@
 /*
- * links: worker/kv/overlay.c worker/kv/table.c worker/kv/range.c tests/common/mem_table.c common/mem.c common/buf.c
+ * links: worker/kv/table/overlay.c worker/kv/table/table.c worker/kv/table/range.c tests/common/mem_table.c common/mem.c common/buf.c
  *	common/wire.c common/random.c -lxxhash
  */
 #include <setjmp.h>
@@ -12,7 +12,7 @@
 #include "common/random.h"
 #include "common/wire.h"
 #include "tests/common/mem_table.h"
-#include "worker/kv/overlay.h"
+#include "worker/kv/table/overlay.h"
 
 static const struct bytes all = { NULL, 0 };
 

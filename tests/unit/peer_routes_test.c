@@ -1,4 +1,4 @@
-/* links: worker/consensus/peer_routes.c common/ipc/member.c worker/raft/config.c worker/raft/quorum.c common/conf/conf.c common/text/ini_file.c common/conf/conf_type.c common/conf/conf_type_word.c common/net/addr.c common/clock.c common/wire.c common/report/log.c common/err.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c */
+/* links: worker/consensus/peers/peer_routes.c common/ipc/member.c worker/raft/config.c worker/raft/quorum.c common/conf/conf.c common/text/ini_file.c common/conf/conf_type.c common/conf/conf_type_word.c common/net/addr.c common/clock.c common/wire.c common/report/log.c common/err.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "worker/consensus/peer_routes.h"
+#include "worker/consensus/peers/peer_routes.h"
 
 static void only_an_http_url_is_dialed_in_plain_text_and_only_in_etcds_way(void **state)
 {

@@ -16,7 +16,7 @@
 #include "tests/common/mem_table.h"
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
-#include "worker/kv/feature.h"
+#include "worker/kv/format/feature.h"
 #include "worker/kv/history/window.h"
 #include "worker/replica/state/purger.h"
 

@@ -1,4 +1,4 @@
-/* links: worker/consensus/ranking.c common/ipc/hot.c common/wire.c common/buf.c common/mem.c */
+/* links: worker/consensus/clients/ranking.c common/ipc/hot.c common/wire.c common/buf.c common/mem.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -6,7 +6,7 @@
 #include <cmocka.h>
 
 #include "common/ipc/hot.h"
-#include "worker/consensus/ranking.h"
+#include "worker/consensus/clients/ranking.h"
 
 static struct hot_item first_of(struct bytes items, const char *subject)
 {

@@ -1,4 +1,4 @@
-/* links: worker/consensus/rates.c worker/kv/txn/op.c common/wire.c common/buf.c common/mem.c common/clock.c common/err.c common/report/log.c */
+/* links: worker/consensus/clients/rates.c worker/kv/txn/op.c common/wire.c common/buf.c common/mem.c common/clock.c common/err.c common/report/log.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "worker/consensus/rates.h"
+#include "worker/consensus/clients/rates.h"
 #include "worker/kv/kv.h"
 
 static struct rates rates;

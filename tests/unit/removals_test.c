@@ -1,7 +1,7 @@
 /*
  * The table that removes the rows of large deletes in steps.
  *
- * links: worker/kv/removals.c worker/kv/deleted_ranges.c worker/kv/table.c worker/kv/range.c tests/common/mem_table.c
+ * links: worker/kv/table/removals.c worker/kv/table/deleted_ranges.c worker/kv/table/table.c worker/kv/table/range.c tests/common/mem_table.c
  *	common/mem.c common/buf.c common/wire.c common/random.c
  */
 #include <setjmp.h>
@@ -14,8 +14,8 @@
 #include "common/random.h"
 #include "common/wire.h"
 #include "tests/common/mem_table.h"
-#include "worker/kv/limits.h"
-#include "worker/kv/removals.h"
+#include "worker/kv/format/limits.h"
+#include "worker/kv/table/removals.h"
 
 #define KEYS 200 /* of one byte each */
 

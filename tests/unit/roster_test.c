@@ -1,4 +1,4 @@
-/* links: worker/consensus/roster.c common/ipc/member.c worker/raft/config.c worker/raft/quorum.c tests/common/tls_case.c worker/tls/tls_stream.c common/tls/ common/net/pem.c common/net/byte_stream.c common/conf/conf.c common/text/ini_file.c common/conf/conf_type.c common/conf/conf_type_word.c common/net/addr.c common/clock.c common/wire.c common/report/log.c common/err.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c -lssl -lcrypto */
+/* links: worker/consensus/peers/roster.c common/ipc/member.c worker/raft/config.c worker/raft/quorum.c tests/common/tls_case.c worker/tls/tls_stream.c common/tls/ common/net/pem.c common/net/byte_stream.c common/conf/conf.c common/text/ini_file.c common/conf/conf_type.c common/conf/conf_type_word.c common/net/addr.c common/clock.c common/wire.c common/report/log.c common/err.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c -lssl -lcrypto */
 #include <openssl/x509.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "tests/common/tls_case.h"
-#include "worker/consensus/roster.h"
+#include "worker/consensus/peers/roster.h"
 
 static struct conf *conf;
 static struct raft_config config;

@@ -14,8 +14,8 @@
 #include "tests/common/kv_random.h"
 #include "tests/common/mem_table.h"
 #include "worker/kv/image/image.h"
-#include "worker/kv/overlay.h"
 #include "worker/kv/scrub.h"
+#include "worker/kv/table/overlay.h"
 
 #define KEYS 20
 

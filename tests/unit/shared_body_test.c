@@ -1,11 +1,11 @@
-/* links: worker/http/shared_body.c worker/http/memory_pool.c common/fair_queue.c common/buf.c common/crc.c common/mem.c */
+/* links: worker/http/sharing/shared_body.c worker/http/sharing/memory_pool.c common/fair_queue.c common/buf.c common/crc.c common/mem.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 /* cmocka wants these before it. */
 #include <cmocka.h>
 
-#include "worker/http/shared_body.h"
+#include "worker/http/sharing/shared_body.h"
 
 static struct shared_bodies all;
 

@@ -21,8 +21,8 @@
 #include "worker/kv/history/feed.h"
 #include "worker/kv/history/window.h"
 #include "worker/kv/image/mirror.h"
-#include "worker/kv/overlay.h"
 #include "worker/kv/scrub.h"
+#include "worker/kv/table/overlay.h"
 
 #define T(text) bytes_text(text)
 #define NONE bytes_text("")

@@ -16,7 +16,7 @@
 #include "common/net/flow.h"
 #include "tests/common/replica_alone.h"
 #include "worker/replica/base/context.h"
-#include "worker/kv/feature.h"
+#include "worker/kv/format/feature.h"
 
 /* A quarter of the requests that a replica takes, and one more. */
 #define CROWD 251

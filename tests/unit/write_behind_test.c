@@ -16,7 +16,7 @@
 
 #include "tests/common/mem_table.h"
 #include "tests/common/replica_alone.h"
-#include "worker/kv/removals.h"
+#include "worker/kv/table/removals.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/state/maintenance.h"
 #include "worker/replica/state/write_behind.h"

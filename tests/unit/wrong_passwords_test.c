@@ -1,7 +1,7 @@
 /*
  * Which logins pause, and which wrong passwords are no new guesses.
  *
- * links: worker/http_worker/wrong_passwords.c worker/tls/digest.c common/recent.c common/wire.c common/buf.c common/mem.c
+ * links: worker/http_worker/access/wrong_passwords.c worker/tls/digest.c common/recent.c common/wire.c common/buf.c common/mem.c
  *	common/clock.c common/err.c common/report/log.c -lcrypto
  */
 #include <setjmp.h>
@@ -13,7 +13,7 @@
 
 #include <cmocka.h>
 
-#include "worker/http_worker/wrong_passwords.h"
+#include "worker/http_worker/access/wrong_passwords.h"
 
 static struct recent_table table;
 static struct instant now;

@@ -4,8 +4,8 @@
 #include "common/conf/conf.h"
 #include "common/ipc/ipc.h"
 #include "worker/api/native/watcher.h"
-#include "worker/http/message.h"
-#include "worker/kv/format.h"
+#include "worker/http/message/message.h"
+#include "worker/kv/format/format.h"
 
 /*
  * A dialect turns a request into an operation for the consensus worker, and a note for itself. It needs the note when

@@ -1,7 +1,7 @@
 #ifndef WORKER_API_QUOTA_REFUSAL_H
 #define WORKER_API_QUOTA_REFUSAL_H
 
-#include "worker/kv/format.h"
+#include "worker/kv/format/format.h"
 
 /* A write that a quota has refused. */
 

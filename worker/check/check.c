@@ -11,7 +11,7 @@
 #include "common/net/addr.h"
 #include "common/report/log.h"
 #include "worker/check/peers.h"
-#include "worker/consensus/initial_cluster.h"
+#include "worker/consensus/joining/initial_cluster.h"
 #include "worker/offline/etcd_load.h"
 
 /* etcd may append to its log, cut it or remove a file of it during a reading. A failure counts when it repeats. */

@@ -11,8 +11,8 @@
 #include "common/ipc/member.h"
 #include "common/report/log.h"
 #include "worker/check/probe.h"
-#include "worker/consensus/peer_routes.h"
-#include "worker/kv/feature.h"
+#include "worker/consensus/peers/peer_routes.h"
+#include "worker/kv/format/feature.h"
 
 #define CALL_SECONDS 10
 

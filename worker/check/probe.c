@@ -10,7 +10,7 @@
 #include <unistd.h>
 
 #include "worker/check/sockets.h"
-#include "worker/consensus/roster.h"
+#include "worker/consensus/peers/roster.h"
 #include "worker/peer/frame.h"
 #include "worker/tls/tls_call.h"
 

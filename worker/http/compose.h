@@ -1,7 +1,7 @@
 #ifndef WORKER_HTTP_COMPOSE_H
 #define WORKER_HTTP_COMPOSE_H
 
-#include "worker/http/conn.h"
+#include "worker/http/http1/conn.h"
 
 /* Writes the head of an HTTP/1.1 answer to s->out. */
 void compose_head(struct server_core *s, const struct conn *c, const struct response *r);

@@ -5,7 +5,7 @@
 #include "common/net/byte_stream.h"
 #include "common/os/loop.h"
 #include "worker/http/inbox.h"
-#include "worker/http/slices.h"
+#include "worker/http/sharing/slices.h"
 
 /*
  * Buffered input and output of one connection. The input buffer is bounded. The output buffer holds the bytes that the

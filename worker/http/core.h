@@ -3,15 +3,15 @@
 
 #include <sys/queue.h>
 
-#include "worker/http/body_room.h"
 #include "worker/http/conn_io.h"
 #include "worker/http/pace.h"
-#include "worker/http/requesters.h"
 #include "worker/http/server.h"
-#include "worker/http/shared_body.h"
+#include "worker/http/sharing/body_room.h"
+#include "worker/http/sharing/requesters.h"
+#include "worker/http/sharing/shared_body.h"
 
 /*
- * The part of the server that connections of both protocols use, for the files of this folder only. It lists the
+ * The part of the server that connections of both protocols use, for worker/http/ only. It lists the
  * connections and counts their memory. server.c reaches a connection only through struct connection_ops.
  */
 

@@ -1,9 +1,9 @@
 #ifndef WORKER_HTTP_EXCHANGE_H
 #define WORKER_HTTP_EXCHANGE_H
 
-#include "worker/http/authorization.h"
-#include "worker/http/memory_pool.h"
-#include "worker/http/source.h"
+#include "worker/http/message/authorization.h"
+#include "worker/http/sharing/memory_pool.h"
+#include "worker/http/sharing/source.h"
 
 /*
  * One request and its answer. An exchange hides the connection and its framing from the code that answers. An HTTP/1.1

@@ -8,9 +8,9 @@
 
 #include "common/report/log.h"
 #include "worker/http/arrivals.h"
-#include "worker/http/conn.h"
-#include "worker/http/http2.h"
-#include "worker/http/shed.h"
+#include "worker/http/http1/conn.h"
+#include "worker/http/http2/http2.h"
+#include "worker/http/sharing/shed.h"
 #include "worker/tls/tls_stream.h"
 
 /* The most connections accepted from one listener in a turn of the loop. */

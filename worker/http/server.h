@@ -19,15 +19,8 @@
  * There are limits for the number of connections, for the size of head and body, for the time that each part of a
  * request may take, and for the total memory of incomplete bodies and unsent answers.
  *
- * The files of this folder:
- *
- *   for callers          server, exchange, message, code.def
- *   HTTP/1.1             conn, conn_answer, conn_events, conn_input, chunk; conn.h has their order
- *   HTTP/2               http2*; http2_conn.h has their order
- *   both protocols       core, arrivals, conn_io, inbox, head, compose, refusal, pace
- *   who sends a request  source, origin, authorization, trace
- *   sharing of time      requesters, slices
- *   sharing of room      shares, shed, memory_pool, body_room, shared_body
+ * Callers need server.h, exchange.h and message/. The other files here serve both protocols, which have their own folders,
+ * http1/ and http2/. sharing/ divides connections, memory and time among the clients.
  */
 struct server;
 

@@ -10,8 +10,8 @@
 #include "common/random.h"
 #include "config.h"
 #include "worker/api/json/json_load.h"
-#include "worker/http_worker/answers.h"
-#include "worker/http_worker/pools.h"
+#include "worker/http_worker/calls/answers.h"
+#include "worker/http_worker/sharing/pools.h"
 #include "worker/http_worker/requests.h"
 #include "worker/tls/handshakes.h"
 

@@ -9,7 +9,7 @@
 #include "common/os/lane_thread.h"
 #include "common/os/scheduling.h"
 #include "common/random.h"
-#include "worker/http/body_room.h"
+#include "worker/http/sharing/body_room.h"
 #include "worker/tls/access_token.h"
 
 /* The lane gets further requests while it has less than both, so that small ones share a wake-up. The rest wait in their turns. */

@@ -1,9 +1,9 @@
 #include "worker/http_worker/requests.h"
 
 #include "worker/api/body_cost.h"
-#include "worker/http_worker/browsers.h"
-#include "worker/http_worker/credential.h"
-#include "worker/http_worker/dispatch.h"
+#include "worker/http_worker/access/browsers.h"
+#include "worker/http_worker/access/credential.h"
+#include "worker/http_worker/calls/dispatch.h"
 #include "worker/http_worker/named_cluster.h"
 #include "worker/http_worker/parser.h"
 

@@ -2,40 +2,25 @@
 #define WORKER_HTTP_WORKER_ROLE_H
 
 #include "common/ipc/hot.h"
-#include "worker/http_worker/audit.h"
-#include "worker/http_worker/calls.h"
-#include "worker/http_worker/guesses.h"
-#include "worker/http_worker/logins.h"
-#include "worker/http_worker/meter.h"
-#include "worker/http_worker/paused_readers.h"
+#include "worker/http_worker/access/guesses.h"
+#include "worker/http_worker/access/logins.h"
+#include "worker/http_worker/audit/audit.h"
+#include "worker/http_worker/calls/calls.h"
+#include "worker/http_worker/meters/meter.h"
+#include "worker/http_worker/sharing/paused_readers.h"
 #include "worker/worker.h"
 
 /*
- * The state of an HTTP worker, for the files of this folder only. An HTTP worker takes requests from its connections,
- * translates them with the dialects, and passes them to the consensus worker. Each file calls only those below it:
+ * The state of an HTTP worker, for worker/http_worker/ only. An HTTP worker takes requests from its connections,
+ * translates them with the dialects, and passes them to the consensus worker. A request passes these files:
  *
- *   http_worker.c  start, reload and stop of the worker, and its metrics
- *   paused_readers.c  whether clients that pause in an answer may stay
- *   pools.c        this worker's use of the memory that all HTTP workers share
- *   requests.c     takes requests, and answers those that need no consensus worker
- *   parser.c       parses costly requests on a lane
- *   answers.c      takes the consensus worker's answers, and stands in for it when it is late or gone
- *   calls.c        runs the functions of calls, and writes to their clients
- *   admission.c    starts or refuses flights
- *   pacing.c       holds reads back until the memory budget has room for their answers
- *   dispatch.c     sends flights and their credit
- *   places.c       what streams and waiting queries hold, by client
- *   browsers.c     what web pages may do
- *   named_cluster.c  the cluster that requests and responses name
- *   costs.c        what requests cost, during a measurement
- *   credential.c   what a client has shown, and new tokens
- *   audit.c        the audit log, with audit_line.c, audit_queue.c and audit_file.c
- *   guesses.c      invalid tokens by address
- *   passwords.c    hashes and checks passwords on a lane, with wrong_passwords.c
- *   logins.c       the tokens that passwords get
- *   flight.c       the table of flights, and their stages
- *   credit.c       the credit of a call
+ *   requests.c         takes it, and answers it if that needs no consensus worker; parser.c parses costly ones on a lane
+ *   calls/calls.c      runs the functions of its call, and writes to its client
+ *   calls/admission.c  starts or refuses each of its flights, which calls/flight.c keeps with their stages
+ *   calls/dispatch.c   sends a flight to the consensus worker
+ *   calls/answers.c    takes the answer, and stands in for the consensus worker when that is late or gone
  *
+ * On its way it meets access/, sharing/, audit/ and meters/. http_worker.c starts, reloads and stops the worker, and
  * services.c lists which dialects each kind of listener serves.
  */
 struct http {

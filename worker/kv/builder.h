@@ -2,7 +2,7 @@
 #define WORKER_KV_BUILDER_H
 
 #include "worker/kv/kv.h"
-#include "worker/kv/range.h"
+#include "worker/kv/table/range.h"
 
 /*
  * Builds a state from the records and leases of another store, in a node's table or for an image that a restore takes. Records keep

@@ -3,8 +3,8 @@
 
 #include <bsd/sys/tree.h>
 
-#include "worker/kv/deleted_ranges.h"
 #include "worker/kv/record.h"
+#include "worker/kv/table/deleted_ranges.h"
 
 /*
  * The list of changes as the files of the state machine see it. Keys and records are in one buffer and are named by

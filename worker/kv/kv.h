@@ -1,8 +1,8 @@
 #ifndef WORKER_KV_KV_H
 #define WORKER_KV_KV_H
 
-#include "worker/kv/format.h"
-#include "worker/kv/table.h"
+#include "worker/kv/format/format.h"
+#include "worker/kv/table/table.h"
 
 /*
  * The state machine, which applies operations to tables. It is pure: no clock, no option, no locale, no randomness. The

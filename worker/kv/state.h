@@ -1,8 +1,8 @@
 #ifndef WORKER_KV_STATE_H
 #define WORKER_KV_STATE_H
 
-#include "worker/kv/overlay.h"
-#include "worker/kv/removals.h"
+#include "worker/kv/table/overlay.h"
+#include "worker/kv/table/removals.h"
 #include "worker/kv/values/values.h"
 #include "worker/kv/history/view.h"
 

@@ -1,8 +1,8 @@
 #include <endian.h>
 #include <string.h>
 
+#include "worker/kv/format/redact.h"
 #include "worker/kv/record.h"
-#include "worker/kv/redact.h"
 #include "worker/kv/settings.h"
 #include "worker/kv/tokens.h"
 

@@ -3,7 +3,7 @@
 
 #include "common/conf/conf.h"
 #include "common/os/disk.h"
-#include "worker/kv/tables.h"
+#include "worker/kv/table/tables.h"
 
 /*
  * Work on the data directory of a stopped node: --restore, --recover-alone and --reset-access. The supervisor

@@ -68,7 +68,7 @@ bool raft_members_next(struct raft_members *of, struct raft_member *out);
 
 struct raft_config {
 	uint64_t index; /* of its entry */
-	unsigned level; /* the cluster's feature level from this entry on (worker/kv/feature.h) */
+	unsigned level; /* the cluster's feature level from this entry on (worker/kv/format/feature.h) */
 	struct quorum quorum;
 	uint64_t members[RAFT_MEMBERS_MAX]; /* all members, learners included */
 	uint64_t member_ids[RAFT_MEMBERS_MAX]; /* raft_member_id() of each */

@@ -4,7 +4,7 @@
 #include "common/os/lane.h"
 #include "common/report/metric.h"
 #include "worker/backup/chain/playback.h"
-#include "worker/kv/tables.h"
+#include "worker/kv/table/tables.h"
 
 /*
  * Follows another cluster's target, knows its own lag, and judges a promotion (docs/decisions/0080). A lane does one *round* after the

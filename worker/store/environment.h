@@ -1,7 +1,7 @@
 #ifndef WORKER_STORE_ENVIRONMENT_H
 #define WORKER_STORE_ENVIRONMENT_H
 
-#include "worker/kv/table.h"
+#include "worker/kv/table/table.h"
 
 /* One state: a Berkeley DB environment in its own directory, which serves as a table. Errors are logged. */
 

@@ -2,7 +2,7 @@
 #define WORKER_STORE_STORE_H
 
 #include "common/os/disk.h"
-#include "worker/kv/tables.h"
+#include "worker/kv/table/tables.h"
 
 /*
  * States on disk, each in a directory DATA/state.N. One Berkeley DB btree contains all tables; its keys begin with the

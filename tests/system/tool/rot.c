@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "worker/kv/tables.h"
+#include "worker/kv/table/tables.h"
 #include "worker/kv/values/values.h"
 #include "worker/store/store.h"
 

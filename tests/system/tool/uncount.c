@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "common/mem.h"
-#include "worker/kv/tables.h"
+#include "worker/kv/table/tables.h"
 #include "worker/kv/values/values.h"
 #include "worker/store/handles.h"
 #include "worker/store/store.h"

@@ -1,7 +1,7 @@
 #ifndef WORKER_API_CONSUL_JSON_H
 #define WORKER_API_CONSUL_JSON_H
 
-#include "worker/kv/format.h"
+#include "worker/kv/format/format.h"
 
 /* Text as Go writes it, so that answers equal Consul's byte for byte. */
 

@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "common/text/text.h"
-#include "worker/kv/format.h"
+#include "worker/kv/format/format.h"
 
 #define UUID_BYTES 36
 #define HYPHENS 4

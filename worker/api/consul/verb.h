@@ -2,7 +2,7 @@
 #define WORKER_API_CONSUL_VERB_H
 
 #include "worker/api/consul/uuid.h"
-#include "worker/kv/format.h"
+#include "worker/kv/format/format.h"
 
 /* What Consul can do to keys: the operations of /v1/txn, of which the writes of /v1/kv are some. Each is one step. */
 enum consul_verb {

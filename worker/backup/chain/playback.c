@@ -7,8 +7,8 @@
 #include "worker/backup/chain/envelope.h"
 #include "worker/kv/hash.h"
 #include "worker/kv/image/image.h"
-#include "worker/kv/overlay.h"
-#include "worker/kv/removals.h"
+#include "worker/kv/table/overlay.h"
+#include "worker/kv/table/removals.h"
 #include "worker/raft/config.h"
 #include "worker/replica/state/apply_entry.h"
 

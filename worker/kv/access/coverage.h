@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_ACCESS_COVERAGE_H
 #define WORKER_KV_ACCESS_COVERAGE_H
 
-#include "worker/kv/range.h"
+#include "worker/kv/table/range.h"
 
 /* The keys or lock names for which a principal has one right: ranges in order, with a gap between any two. */
 struct coverage {

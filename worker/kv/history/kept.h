@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_HISTORY_KEPT_H
 #define WORKER_KV_HISTORY_KEPT_H
 
-#include "worker/kv/range.h"
+#include "worker/kv/table/range.h"
 #include "worker/kv/history/window_format.h"
 
 /* One revision that the window keeps in memory, with an index of its changes by key. Only recent.c keeps any. */

@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_HISTORY_RANGE_TREE_H
 #define WORKER_KV_HISTORY_RANGE_TREE_H
 
-#include "worker/kv/range.h"
+#include "worker/kv/table/range.h"
 
 /*
  * A set of ranges that finds those around a key in logarithmic time. It is an interval tree (Cormen et al., Introduction to

@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_HISTORY_WATCH_FILTER_H
 #define WORKER_KV_HISTORY_WATCH_FILTER_H
 
-#include "worker/kv/range.h"
+#include "worker/kv/table/range.h"
 
 /* The ranges of one watch, sorted, so that a key is tested in logarithmic time. Zeroed memory is a filter that admits all keys. */
 struct watch_filter {

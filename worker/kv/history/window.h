@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_HISTORY_WINDOW_H
 #define WORKER_KV_HISTORY_WINDOW_H
 
-#include "worker/kv/range.h"
+#include "worker/kv/table/range.h"
 #include "worker/kv/history/window_format.h"
 
 /*

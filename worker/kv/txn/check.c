@@ -33,7 +33,7 @@ static const struct step_rule {
 } rules[] = {
 #define STEP_RULE(NAME, level, fields, flags, needed, options)                                               \
 	{ STEP_##NAME, level, fields, flags, needed, options },
-#include "worker/kv/steps.def"
+#include "worker/kv/format/steps.def"
 };
 
 /* The limit that an operation exceeds. `sent` is 0 if the check stopped counting at the limit. */

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#define WIRE_TABLE "worker/kv/kv.def"
+#define WIRE_TABLE "worker/kv/format/kv.def"
 #define WIRE_PREFIX kv
 #include "common/wire_define.h"
 

@@ -145,7 +145,7 @@ static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_r
 	static enum err (*const functions[])(
 	    struct run *, const struct kv_step *, struct kv_step_result *) = {
 #define STEP_KIND(NAME, number, access, subject, reach, clock, function) [number] = (function),
-#include "worker/kv/steps.def"
+#include "worker/kv/format/steps.def"
 	};
 
 	assert(s->kind < sizeof(functions) / sizeof(functions[0]) && functions[s->kind] != NULL);

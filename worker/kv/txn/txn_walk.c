@@ -47,7 +47,7 @@ static const struct step_nature {
 	[0] = { .access = ACCESS_WRITE },
 #define STEP_KIND(NAME, number, access, subject, reach, clock, function)                                     \
 	[number] = { ACCESS_##access, SUBJECT_##subject, (reach) == ONE, (clock) == TIMED },
-#include "worker/kv/steps.def"
+#include "worker/kv/format/steps.def"
 };
 
 static const struct step_nature *nature_of(const struct kv_step *s)

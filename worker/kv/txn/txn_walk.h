@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_TXN_TXN_WALK_H
 #define WORKER_KV_TXN_TXN_WALK_H
 
-#include "worker/kv/format.h"
+#include "worker/kv/format/format.h"
 
 /* Walks over an encoded txn and describes what it reads and writes, in order, with all nested txns. */
 

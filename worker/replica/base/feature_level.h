@@ -4,7 +4,7 @@
 #include "worker/replica/base/context.h"
 
 /*
- * Feature levels (worker/kv/feature.h). A node that meets an entry or a state that its version doesn't know stops,
+ * Feature levels (worker/kv/format/feature.h). A node that meets an entry or a state that its version doesn't know stops,
  * and tells the operator what to do. It never skips it.
  */
 

@@ -9,7 +9,7 @@
 #include "common/report/metric.h"
 #include "worker/replica/base/takeover_rule.h"
 #include "worker/replica/datadir/part.h"
-#include "worker/kv/tables.h"
+#include "worker/kv/table/tables.h"
 
 /* What the caller passes to replica_open() (worker/replica/replica.h): interfaces to the outside, and options. */
 
@@ -121,7 +121,8 @@ struct replica_options {
 	uint64_t hash_every;
 	uint64_t state_quota; /* [state] quota, which counts while this node leads; 0: none */
 	uint32_t quota_count_keys; /* that one entry counts for a new quota; 0: the default */
-	unsigned level_most; /* the highest feature level that this program knows (worker/kv/feature.h) */
+	unsigned
+	    level_most; /* the highest feature level that this program knows (worker/kv/format/feature.h) */
 };
 
 /* A cluster has refused to add this node, because its id is in use there. */

@@ -3,7 +3,7 @@
 
 #include "common/os/disk.h"
 #include "worker/kv/kv.h"
-#include "worker/kv/tables.h"
+#include "worker/kv/table/tables.h"
 #include "worker/raft/config.h"
 #include "worker/raft/entry.h"
 #include "worker/replica/datadir/identity.h"

@@ -3,7 +3,7 @@
 
 #include "worker/replica/datadir/identity.h"
 #include "worker/replica/datadir/part.h"
-#include "worker/kv/tables.h"
+#include "worker/kv/table/tables.h"
 
 /*
  * A node whose own files are damaged gets its data back from the other members (docs/decisions/0017).

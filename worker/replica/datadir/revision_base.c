@@ -2,7 +2,7 @@
 
 #include <sys/param.h>
 
-#include "worker/kv/feature.h"
+#include "worker/kv/format/feature.h"
 
 /* 2025-01-01 */
 #define CLOCK_US_LEAST (UINT64_C(1735689600) * 1000000)

@@ -4,7 +4,7 @@
 #include "worker/replica/base/context.h"
 
 /*
- * The leader raises the cluster's feature level (worker/kv/feature.h) when all members have announced that they know
+ * The leader raises the cluster's feature level (worker/kv/format/feature.h) when all members have announced that they know
  * a higher one. This includes learners and members that are away.
  */
 void level_raise_init(struct replica *r);

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "worker/kv/feature.h"
+#include "worker/kv/format/feature.h"
 
 _Static_assert(
     RAFT_LEVEL_LISTINGS == FEATURE_LEVEL_ETCD_MEMBERS, "a configuration has room for what these changes set");

@@ -7,7 +7,7 @@
 #include "worker/kv/access/principals.h"
 #include "worker/kv/lease/locks.h"
 #include "worker/kv/lease/timers.h"
-#include "worker/kv/removals.h"
+#include "worker/kv/table/removals.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/state/apply_entry.h"
 #include "worker/replica/state/maintenance.h"

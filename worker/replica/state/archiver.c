@@ -4,7 +4,7 @@
 
 #include "common/report/log.h"
 #include "worker/kv/history/backfill.h"
-#include "worker/kv/overlay.h"
+#include "worker/kv/table/overlay.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/state/segment_files.h"
 #include "worker/replica/base/space.h"

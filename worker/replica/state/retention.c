@@ -8,7 +8,7 @@
 #include "worker/kv/history/backfill.h"
 #include "worker/kv/history/floor.h"
 #include "worker/kv/history/window.h"
-#include "worker/kv/overlay.h"
+#include "worker/kv/table/overlay.h"
 #include "worker/replica/state/archiver.h"
 #include "worker/replica/state/maintenance.h"
 #include "worker/replica/base/space.h"

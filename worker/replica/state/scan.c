@@ -5,7 +5,7 @@
 
 #include "common/report/log.h"
 #include "worker/kv/image/image.h"
-#include "worker/kv/tables.h"
+#include "worker/kv/table/tables.h"
 #include "worker/replica/state/maintenance.h"
 #include "worker/replica/state/prefetcher.h"
 #include "worker/replica/state/queue.h"

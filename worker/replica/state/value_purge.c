@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "worker/kv/values/blanker.h"
-#include "worker/kv/overlay.h"
+#include "worker/kv/table/overlay.h"
 #include "worker/replica/state/collector_driver.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/state/write_behind.h"

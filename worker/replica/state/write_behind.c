@@ -3,9 +3,9 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "worker/kv/overlay.h"
+#include "worker/kv/table/overlay.h"
 #include "worker/kv/quota/quotas.h"
-#include "worker/kv/removals.h"
+#include "worker/kv/table/removals.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/state/window_saver.h"
 #include "worker/replica/state/queue.h"

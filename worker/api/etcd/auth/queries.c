@@ -132,7 +132,7 @@ static enum grpc_code parse_user_list(struct unary_call *c, const void *request)
 const struct unary etcd_user_list = { &etcd__empty__descriptor, parse_user_list, render_user_page,
 	{ ERR_OK } };
 
-/* RoleList reads the principals first, and then merges their own roles (worker/kv/principal.h) with the stored ones. */
+/* RoleList reads the principals first, and then merges their own roles (worker/kv/format/principal.h) with the stored ones. */
 struct own_roles {
 	struct buf owners; /* their names in order, each as wire bytes */
 	struct reader rest; /* of those */

@@ -3,7 +3,7 @@
 
 #include <bsd/sys/tree.h>
 
-#include "worker/kv/format.h"
+#include "worker/kv/format/format.h"
 
 /*
  * The records of a Range that is not sorted by key. Each is put in its place as it comes, so no single call has to sort them all.

@@ -4,7 +4,7 @@
 #include "build/etcd.pb-c.h"
 #include "common/buf.h"
 #include "worker/api/call.h"
-#include "worker/kv/format.h"
+#include "worker/kv/format/format.h"
 
 /* Reads and writes the messages of worker/api/etcd/etcd.proto, by protobuf-c. */
 

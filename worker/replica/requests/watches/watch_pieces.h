@@ -1,7 +1,7 @@
 #ifndef WORKER_REPLICA_REQUESTS_WATCHES_WATCH_PIECES_H
 #define WORKER_REPLICA_REQUESTS_WATCHES_WATCH_PIECES_H
 
-#include "worker/kv/format.h"
+#include "worker/kv/format/format.h"
 
 /*
  * Pieces of events, and a cache of the last that were read from the window. Equal watches tend to fall behind together. One of them

@@ -1,0 +1,23 @@
+#ifndef WORKER_CONSENSUS_REPAIR_SPARE_CALL_H
+#define WORKER_CONSENSUS_REPAIR_SPARE_CALL_H
+
+#include "worker/consensus/repair/spare_check.h"
+
+/*
+ * A damaged member with peer URLs waits at its peer port for the leader's verdict (worker/replica/members/spare.h). It dials
+ * nobody, because the members dial it. So it needs no list of them, and no address that it advertises.
+ */
+enum spare_outcome {
+	SPARE_NO_CALL, /* no member has called */
+	SPARE_OLD_CALL, /* no verdict came, and a caller runs a version that gives none */
+	SPARE_NO_LEADER, /* members have called, but none of them leads */
+	SPARE_NEEDED, /* the leader objects for now */
+	SPARE_REPLACED, /* this node is no longer the member at its address */
+	SPARE_GRANTED,
+};
+
+/* Blocks until a verdict is final, no leader has spoken for some seconds, or one still objects at `until`.
+ * Replaces `text` with the objection for SPARE_NEEDED, and with the peer addresses of the other members for SPARE_GRANTED. */
+enum spare_outcome spare_call_await(const struct spare_check *q, struct instant until, struct buf *text);
+
+#endif

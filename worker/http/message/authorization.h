@@ -1,0 +1,36 @@
+#ifndef WORKER_HTTP_MESSAGE_AUTHORIZATION_H
+#define WORKER_HTTP_MESSAGE_AUTHORIZATION_H
+
+#include "worker/http/message/message.h"
+#include "worker/tls/digest.h"
+
+/* The token of a login is this prefix, a claim and a signature (worker/http_worker/access/logins.h). */
+#define LOGIN_PREFIX "hfl_"
+#define LOGIN_CLAIM_DIGITS 48
+
+/* What remains of the Authorization header: "Bearer TOKEN", or Basic with the token as the password. */
+struct authorization {
+	bool given;
+	/* Of the token. If the header is malformed, repeated or of another scheme, it is all zeros, which matches no token. */
+	uint8_t digest[DIGEST_BYTES];
+	bool is_bare; /* the only such header has no scheme */
+	uint8_t bare_digest[DIGEST_BYTES];
+	bool has_alias; /* there is an X-Consul-Token that is not empty */
+	uint8_t alias_digest[DIGEST_BYTES];
+	char claim[LOGIN_CLAIM_DIGITS]; /* of the last token that looked like a login's; otherwise zeros */
+	bool logged_in; /* `digest` is of a token with that claim that was valid during this call */
+	uint64_t login_epoch; /* of the key that has signed it */
+};
+
+/* Overwrites the values of these headers and of X-Consul-Token in the memory that the request borrows. The head stays well-formed. */
+struct authorization authorization_take(struct request *q);
+/* Makes a value without a scheme count as the token, as the clients of etcd's gateway need. */
+void authorization_admit_bare(struct authorization *a);
+/* Lets the parameter `token`, or else the header X-Consul-Token, take the place of Authorization, unless it is empty. The
+ * query is not overwritten, because a redirect repeats it. */
+void authorization_admit_aliases(struct authorization *a, struct bytes query);
+/* Like authorization_take(), for a call of gRPC. etcd's clients name the header `token` or `authorization`, and need no scheme. It may be
+ * repeated with the same token. */
+struct authorization authorization_take_grpc(struct request *q);
+
+#endif

@@ -1,0 +1,198 @@
+#include "worker/http/message/message.h"
+
+#include <assert.h>
+#include <ctype.h>
+#include <string.h>
+
+#include "common/text/text.h"
+
+const char *method_name(enum method m)
+{
+	switch (m) {
+	case METHOD_GET:
+		return "GET";
+	case METHOD_HEAD:
+		return "HEAD";
+	case METHOD_PUT:
+		return "PUT";
+	case METHOD_POST:
+		return "POST";
+	case METHOD_DELETE:
+		return "DELETE";
+	case METHOD_ANY:
+		return "any";
+	case METHOD_OTHER:
+		break;
+	}
+	return "?";
+}
+
+bool header_put(struct buf *lines, const char *name, struct bytes value)
+{
+	for (size_t i = 0; i < value.size; i++)
+		if ((value.data[i] < ' ' && value.data[i] != '\t') || value.data[i] == 0x7f)
+			return false;
+	buf_append_text(lines, name);
+	buf_append_text(lines, ": ");
+	buf_append(lines, value);
+	buf_append_text(lines, "\r\n");
+	return true;
+}
+
+bool header_next(struct bytes *lines, struct header *out)
+{
+	const uint8_t *colon, *end;
+
+	if (lines->size == 0)
+		return false;
+	colon = memchr(lines->data, ':', lines->size);
+	end = memchr(lines->data, '\r', lines->size);
+	assert(colon != NULL && end != NULL && colon < end);
+	out->name = bytes_of(lines->data, (size_t)(colon - lines->data));
+	out->value = text_trim(bytes_of(colon + 1, (size_t)(end - colon - 1)));
+	*lines = bytes_of(end + 2, lines->size - (size_t)(end + 2 - lines->data));
+	return true;
+}
+
+const struct bytes *request_header(const struct request *q, const char *name)
+{
+	for (size_t i = 0; i < q->header_count; i++)
+		if (text_is(q->headers[i].name, name))
+			return &q->headers[i].value;
+	return NULL;
+}
+
+size_t request_header_count(const struct request *q, const char *name)
+{
+	size_t count = 0;
+
+	for (size_t i = 0; i < q->header_count; i++)
+		count += text_is(q->headers[i].name, name);
+	return count;
+}
+
+bool field_is_token_byte(uint8_t byte)
+{
+	return isalnum(byte) || (byte != '\0' && strchr("!#$%&'*+-.^_`|~", byte) != NULL);
+}
+
+bool field_is_token(struct bytes text)
+{
+	for (size_t i = 0; i < text.size; i++)
+		if (!field_is_token_byte(text.data[i]))
+			return false;
+	return text.size > 0;
+}
+
+static bool name_begins(struct bytes name, const char *prefix)
+{
+	size_t size = strlen(prefix);
+
+	return name.size >= size && text_is(bytes_of(name.data, size), prefix);
+}
+
+/* RFC 9110 §6.5.1: framing, routing, authentication, conditions and the format of the content. */
+bool field_is_header_only(struct bytes name)
+{
+	static const char *const names[] = { "authorization", "content-encoding", "content-length",
+		"content-range", "content-type", "host", "idempotency-key", "transfer-encoding" };
+
+	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+		if (text_is(name, names[i]))
+			return true;
+	return name_begins(name, "if-") || name_begins(name, "holdfast-");
+}
+
+static bool find_list_header(struct field_list *l)
+{
+	while (l->rest.size == 0 && l->header < l->q->header_count) {
+		const struct header *h = &l->q->headers[l->header++];
+
+		if (text_is(h->name, l->name))
+			l->rest = h->value;
+	}
+	return l->rest.size > 0;
+}
+
+bool field_list_next(struct field_list *l, struct bytes *element)
+{
+	while (find_list_header(l)) {
+		const uint8_t *comma = memchr(l->rest.data, ',', l->rest.size);
+		size_t size = comma != NULL ? (size_t)(comma - l->rest.data) : l->rest.size;
+		size_t used = size + (comma != NULL);
+
+		*element = text_trim(bytes_of(l->rest.data, size));
+		l->rest = bytes_of(l->rest.data + used, l->rest.size - used);
+		if (element->size > 0)
+			return true;
+	}
+	return false;
+}
+
+void response_clear(struct response *r)
+{
+	r->status = 0;
+	buf_clear(&r->head);
+	buf_clear(&r->trailers);
+	buf_clear(&r->own);
+	r->body = (struct bytes){ 0 };
+	r->movable = NULL;
+	r->stream = r->secret = r->own_policy = r->bare = false;
+}
+
+void response_free(struct response *r)
+{
+	buf_free(&r->head);
+	buf_free(&r->trailers);
+	buf_free(&r->own);
+}
+
+static void begin_header(struct response *r, const char *name)
+{
+	buf_append_text(&r->head, name);
+	buf_append_text(&r->head, ": ");
+}
+
+void response_header(struct response *r, const char *name, const char *value)
+{
+	bool good = response_header_bytes(r, name, bytes_text(value));
+
+	assert(good);
+}
+
+void response_header_number(struct response *r, const char *name, uint64_t value)
+{
+	begin_header(r, name);
+	text_put_number(&r->head, value);
+	buf_append_text(&r->head, "\r\n");
+}
+
+bool response_header_bytes(struct response *r, const char *name, struct bytes value)
+{
+	return header_put(&r->head, name, value);
+}
+
+void response_etag(struct response *r, uint64_t revision)
+{
+	begin_header(r, "ETag");
+	buf_append_text(&r->head, "\"");
+	text_put_number(&r->head, revision);
+	buf_append_text(&r->head, "\"\r\n");
+}
+
+void response_own_body(struct response *r)
+{
+	r->body = buf_bytes(&r->own);
+}
+
+const char *status_reason(int status)
+{
+	switch (status) {
+#define CODE(number, reason)                                                                                 \
+	case number:                                                                                         \
+		return reason;
+#include "worker/http/message/code.def"
+#undef CODE
+	}
+	return "";
+}

@@ -1,0 +1,171 @@
+#include "worker/http_worker/calls/admission.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "common/fair_limit.h"
+#include "common/net/flow.h"
+#include "common/random.h"
+#include "worker/http_worker/access/credential.h"
+#include "worker/http_worker/access/passwords.h"
+#include "worker/http_worker/calls/dispatch.h"
+
+/* The limit for all copies of requests that are kept for sending them later or again. Watches and locks each have as much again. */
+#define KEPT_BYTES_MAX ((size_t)32 * 1024 * 1024)
+
+/* An operation has about this many copies while its flight waits: the route's, the kept one, and the one in the queue to the
+ * consensus worker. Beyond the size below, its body has had room among the large ones. */
+#define OPERATION_COPIES 3
+#define OPERATION_BYTES_COUNTED ((size_t)48 * 1024)
+
+/* The longest time of a patient request, unless [limits] request is longer. */
+#define PATIENT_MS_MAX ((uint64_t)60000)
+
+static uint32_t overtime_of(const struct operation *op, uint64_t regular_ms)
+{
+	uint64_t all_ms = op->time_ms != 0 ? MIN(op->time_ms, PATIENT_MS_MAX) : PATIENT_MS_MAX;
+
+	if (!op->patient || (op->kind != REQUEST_READ && op->kind != REQUEST_WRITE) || all_ms <= regular_ms)
+		return 0;
+	return (uint32_t)(all_ms - regular_ms);
+}
+
+static void describe_flight(struct flight *f, struct served_call *s, const struct operation *op)
+{
+	struct http *h = s->http;
+	uint64_t most = (uint64_t)span_to_ms(h->worker->conf->limits_request);
+	uint64_t time_ms = op->time_ms != 0 && op->time_ms < most ? op->time_ms : most;
+
+	f->call = s;
+	f->kind = op->kind;
+	f->level = op->level;
+	f->min_revision = op->min_revision;
+	f->cluster = s->cluster;
+	f->leader_only = op->leader_only;
+	f->as_bolt = op->as_bolt;
+	f->signs_in = op->signs_in;
+	f->login_rule = op->login_rule;
+	f->unproven = !credential_check_flight(f);
+	f->as_node = op->as_node;
+	f->may_refuse = op->may_refuse;
+	f->begun = http_now(h);
+	f->until = instant_add(f->begun, span_ms((int64_t)time_ms + op->wait_ms));
+	f->wait_ms = op->wait_ms;
+	if (f->wait_ms == 0)
+		f->patience_ms =
+		    op->time_ms == 0 ? UINT32_MAX : (uint32_t)MIN(op->time_ms - time_ms, UINT32_MAX);
+	f->overtime_ms = overtime_of(op, time_ms);
+}
+
+static bool is_kept(const struct flight *f, const struct operation *op)
+{
+	return !f->call->http->here || !dispatch_is_once(f) || op->has_plain || f->unproven;
+}
+
+/* Returns ERR_OK, or else the error of the refusal, whose text and retry_s it may set. */
+static enum err judge_flight(struct flight *f, const struct operation *op, struct refusal *r)
+{
+	struct http *h = f->call->http;
+	const struct exchange *x = f->call->exchange;
+	bool auditable = audit_begin(h->audit, f, buf_bytes(&op->txn));
+	size_t bytes = op->token.size + op->txn.size, kept = flights_kept(h->flights, f->kind);
+
+	/* A ban also covers valid tokens, or guessing could go on. */
+	if (x->authorization.given && !dispatch_is_open_to_all(f->call) &&
+	    (r->retry_s = guesses_ban_s(&h->guesses, &x->source, http_now(h))) > 0) {
+		metric_add(h->worker->metrics->limited_by_failures_total, 1);
+		snprintf(r->text, sizeof(r->text),
+		    "too many invalid tokens came from this address ([limits] address_failures); repeat it "
+		    "later");
+		return ERR_LIMITED;
+	}
+	if (!auditable) {
+		metric_add(h->worker->metrics->audit_refusals_total, 1);
+		return ERR_UNAUDITED;
+	}
+	if (h->env.node.stopping && f->wait_ms > 0) {
+		snprintf(r->text, sizeof(r->text), "%s", flight_dismissal(f));
+		return ERR_RESTARTED;
+	}
+	if (f->stage == FLIGHT_VACANT)
+		snprintf(r->text, sizeof(r->text),
+		    "%zu requests and watches are in flight at this HTTP worker, the limit; repeat it later",
+		    flights_count(h->flights));
+	else if (is_kept(f, op) && !fair_limit_admits((struct fair_limit){ KEPT_BYTES_MAX, kept,
+							  flights_kept_by_client(h->flights, f) },
+				       bytes))
+		snprintf(r->text, sizeof(r->text),
+		    "%zu bytes of requests are waiting for the consensus worker, and this one has %zu, the "
+		    "limit is %zu; repeat it later",
+		    kept, bytes, KEPT_BYTES_MAX);
+	else
+		return ERR_OK;
+	return ERR_BUSY;
+}
+
+/* Returns true if the flight may start. */
+static bool admit_flight(struct flight *f, struct served_call *s, void *tag)
+{
+	const struct operation *op = &s->http->operation;
+	struct refusal r = { .tag = tag, .kind = op->kind };
+
+	describe_flight(f, s, op);
+	if ((r.error = judge_flight(f, op, &r)) == ERR_OK)
+		return true;
+	audit_error(s->http->audit, f, r.error, APPLIED_NO);
+	buf_append(&s->refusals, bytes_of(&r, sizeof(r)));
+	return false;
+}
+
+static void prepare_call(struct served_call *s, struct operation *op)
+{
+	if (op->signs_in) {
+		s->signs_in = true;
+		s->exchange->authorization = (struct authorization){ .given = true };
+		digest_compute(op->password, s->exchange->authorization.digest);
+	}
+	if (op->kind == REQUEST_LOCK || op->kind == REQUEST_CHANGE)
+		op->random = random_secret();
+	/* A defragmentation waits for this node's own work, so its time counts. */
+	s->call.waits |= op->wait_ms > 0 && op->kind != REQUEST_DEFRAGMENT;
+	/* A waiter that has closed its connection must leave the line before it gets the lock. */
+	s->exchange->endless |= op->wait_ms > 0 && op->kind != REQUEST_HOT;
+}
+
+uint64_t admission_ask(struct call *c, void *tag)
+{
+	struct served_call *s = (struct served_call *)c;
+	struct http *h = s->http;
+	struct operation *op = &h->operation;
+	/* Watches and waiters stay for long, so they must leave room for other requests. */
+	bool stays = op->kind == REQUEST_WATCH || op->wait_ms > 0;
+	struct flight *f =
+	    flights_add(h->flights, stays ? HTTP_FLIGHTS_SPARE : 0, flow_of_address(&s->exchange->source.ip));
+
+	prepare_call(s, op);
+	if (f == NULL) {
+		struct flight unused = { 0 }; /* for the audit log */
+
+		admit_flight(&unused, s, tag);
+		free(unused.audit);
+		return 0;
+	}
+	if (!admit_flight(f, s, tag)) {
+		flights_remove(h->flights, f);
+		return 0;
+	}
+	f->tag = tag;
+	LIST_INSERT_HEAD(&s->flights, f, in_call);
+	if (is_kept(f, op))
+		flight_keep(h->flights, f, op->token, buf_bytes(&op->txn));
+	if (op->wait_ms == 0)
+		pacing_count_work(
+		    f, CALL_BYTES + OPERATION_COPIES * MIN(op->txn.size, OPERATION_BYTES_COUNTED));
+	if (op->has_plain)
+		passwords_take(f, op, dispatch_kept);
+	pacing_hold_back(f);
+	if (f->stage == FLIGHT_READY && h->here)
+		dispatch_send(f, op->token, buf_bytes(&op->txn));
+	return f->id;
+}

@@ -1,0 +1,604 @@
+#include "worker/http_worker/calls/calls.h"
+
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "common/net/flow.h"
+#include "config.h"
+#include "worker/http_worker/calls/admission.h"
+#include "worker/http_worker/calls/dispatch.h"
+#include "worker/http_worker/meters/grpc_meter.h"
+
+/* This much of an endless body is worth a write of its own. */
+#define COLLECTED_BYTES_MAX ((size_t)32 * 1024)
+/* A larger body leaves in pieces of this size, so that the server does not copy all of it. */
+#define PIECE_BYTES ((size_t)4 * 1024 * 1024)
+
+/* A smaller answer costs no more than its connection does, and must pass whatever others hold. */
+#define HELD_FREE_BYTES ((size_t)16 * 1024)
+/* Detached calls have no connection, so the limit of connections does not bound them. */
+#define DETACHED_MAX 65536
+
+struct about calls_about(const struct http *h, const struct service *service)
+{
+	return (struct about){
+		.version = PACKAGE_VERSION,
+		.build = "a C compiler of version " __VERSION__,
+		.uptime_ms = (uint64_t)span_to_ms(instant_between(h->worker->started, http_now(h))),
+		.board = h->worker->board,
+		.words = meter_words(h->meter),
+		.dialects = service->dialects,
+		.spoken = h->operation.spoken,
+		.exposure = h->exposure,
+		.conf_report = &h->worker->conf_report,
+		.log_tail = h->worker->log_tail,
+		.etcd_probes = h->worker->conf->etcd_probes,
+		.audit_stuck = audit_is_stuck(h->audit),
+	};
+}
+
+/* --- the end of a call --- */
+
+static void set_unwritten(struct served_call *s, bool unwritten)
+{
+	if (unwritten && !s->unwritten)
+		TAILQ_INSERT_TAIL(&s->http->calls.unwritten, s, in_unwritten);
+	else if (!unwritten && s->unwritten)
+		TAILQ_REMOVE(&s->http->calls.unwritten, s, in_unwritten);
+	s->unwritten = unwritten;
+}
+
+static void set_woken(struct served_call *s, bool woken)
+{
+	if (woken && !s->woken)
+		TAILQ_INSERT_TAIL(&s->http->calls.woken, s, in_woken);
+	else if (!woken && s->woken)
+		TAILQ_REMOVE(&s->http->calls.woken, s, in_woken);
+	s->woken = woken;
+}
+
+static void free_call(struct served_call *s)
+{
+	struct calls *all = &s->http->calls;
+
+	/* The head of a stream was counted as a success, so a later failure is counted in addition. */
+	if (s->call.begun && s->call.status >= 400)
+		meter_count(s->http->meter, &s->call.match, s->call.status);
+	grpc_meter_end(s);
+	dispatch_abandon(s);
+	if (s->ops->end != NULL)
+		s->ops->end(&s->call);
+	if (all->next == s)
+		all->next = TAILQ_NEXT(s, in_all);
+	TAILQ_REMOVE(&all->all, s, in_all);
+	/* Without calls there is no sweep, and the next call puts it off. */
+	if (TAILQ_EMPTY(&all->all))
+		all->spared = 0;
+	places_release(&all->places, s);
+	set_unwritten(s, false);
+	set_woken(s, false);
+	if (s->resumed)
+		TAILQ_REMOVE(&all->resumed, s, in_resumed);
+	pacing_release(s);
+	note_fini(&s->call.note);
+	buf_free(&s->call.out);
+	buf_free(&s->refusals);
+	if (s->detached)
+		exchange_free_copy(s->exchange);
+	all->detached -= s->detached;
+	free(s);
+}
+
+/* Call it before ending the exchange, which may begin the connection's next request. Returns the exchange. */
+static struct exchange *close_call(struct served_call *s)
+{
+	struct calls *all = &s->http->calls;
+	struct exchange *x = s->exchange;
+
+	if (s->ops->detaches == NULL || all->detached >= DETACHED_MAX || !s->ops->detaches(&s->call)) {
+		free_call(s);
+		return x;
+	}
+	s->exchange = exchange_copy(x);
+	s->detached = true;
+	all->detached++;
+	s->call.state = CALL_OPEN;
+	buf_free(&s->call.out);
+	set_unwritten(s, false);
+	return x;
+}
+
+/* --- writing --- */
+
+/* Counts the response in h->response. `a` is the answer that has led to it, or NULL. */
+static void count_response(const struct served_call *s, const struct ipc_answer *a)
+{
+	struct http *h = s->http;
+	struct span took = instant_between(s->begun, s->answered);
+	int status = s->call.status != 0 ? s->call.status : h->response.status;
+
+	if (s->call.waits) {
+		meter_count(h->meter, &s->call.match, status);
+		return;
+	}
+	meter_answered(h->meter, &s->call.match, status, took);
+	if (took.ns >= h->worker->conf->log_slow.ns && !s->call.endless)
+		meter_slow(h->meter, &s->call.match, status, took, a, &s->trace, http_now(h));
+}
+
+/* The next four return false if the client is gone. The call is closed then. */
+
+static bool write_call_head(struct served_call *s, const struct ipc_answer *a)
+{
+	count_response(s, a);
+	s->http->response.stream = s->call.begun = true;
+	s->exchange->budgeted = !s->call.endless;
+	if (exchange_begin(s->exchange, &s->http->response))
+		return true;
+	close_call(s);
+	return false;
+}
+
+static bool write_in_pieces(struct served_call *s, struct bytes rest)
+{
+	while (rest.size > 0) {
+		const uint8_t *end = s->call.in_lines ? memchr(rest.data, '\n', rest.size) : NULL;
+		size_t size = end != NULL ? (size_t)(end + 1 - rest.data) : rest.size;
+
+		if (!exchange_piece(s->exchange, bytes_of(rest.data, size))) {
+			close_call(s);
+			return false;
+		}
+		rest = bytes_of(rest.data + size, rest.size - size);
+	}
+	return true;
+}
+
+static bool begin_call_body(struct served_call *s, const struct ipc_answer *a)
+{
+	if (s->call.begun)
+		return true;
+	s->ops->head(&s->call, &s->http->response);
+	return write_call_head(s, a);
+}
+
+static bool move_collected(struct served_call *s)
+{
+	if (s->call.in_lines)
+		return write_in_pieces(s, buf_bytes(&s->call.out));
+	if (exchange_move_piece(s->exchange, &s->call.out))
+		return true;
+	close_call(s);
+	return false;
+}
+
+static void write_collected(struct served_call *s, const struct ipc_answer *a)
+{
+	const size_t size = s->call.out.size;
+
+	grpc_meter_bytes(s, 0, size);
+	set_unwritten(s, false);
+	if (!begin_call_body(s, a) || (size > 0 && !move_collected(s)))
+		return;
+	if (!s->call.endless)
+		pacing_note_write(s, size);
+	/* An idle watch holds no buffer, and neither does a call that waits for its client. */
+	buf_free(&s->call.out);
+	pacing_advance(s);
+	dispatch_feed(s);
+}
+
+/* The server wipes only a body that the response owns. */
+static void move_secret_body(struct response *r, struct buf *body)
+{
+	buf_append(&r->own, buf_bytes(body));
+	explicit_bzero(body->data, body->size);
+	response_own_body(r);
+	r->secret = true;
+}
+
+static void write_whole(struct served_call *s, const struct ipc_answer *a)
+{
+	struct response *r = &s->http->response;
+	struct buf body = s->call.out;
+
+	grpc_meter_bytes(s, 0, body.size);
+	if (s->call.state == CALL_FINISHED) {
+		s->ops->head(&s->call, r);
+		r->body = buf_bytes(&body);
+		if (s->signs_in && body.size > 0)
+			move_secret_body(r, &body);
+		else
+			r->movable = &body;
+	}
+	count_response(s, a);
+	s->call.out = (struct buf){ 0 };
+	pacing_hand_over(s, r->body.size);
+	exchange_answer(close_call(s), r);
+	buf_free(&body);
+}
+
+static void write_end(struct served_call *s)
+{
+	struct response *r = &s->http->response;
+
+	response_clear(r);
+	if (s->ops->trailers != NULL)
+		s->ops->trailers(&s->call, &r->trailers);
+	pacing_hand_over(s, exchange_unsent(s->exchange) > 0 ? s->pacing.unsent : 0);
+	exchange_finish_with(close_call(s), buf_bytes(&r->trailers));
+}
+
+/* If the client has no room for the whole body, calls_flow() comes back here. */
+static void write_rest(struct served_call *s, const struct ipc_answer *a)
+{
+	const struct call *c = &s->call;
+
+	if (!c->begun && (c->endless || c->out.size <= PIECE_BYTES)) {
+		write_whole(s, a);
+		return;
+	}
+	dispatch_abandon(s);
+	set_unwritten(s, false);
+	pacing_finish(s);
+	while (s->written < c->out.size) {
+		size_t size = c->endless ? c->out.size : MIN(c->out.size - s->written, PIECE_BYTES);
+
+		if (s->written > 0 && exchange_unsent(s->exchange) > SERVER_PIECES_LOW)
+			return;
+		if (!begin_call_body(s, a) || !write_in_pieces(s, bytes_of(c->out.data + s->written, size)))
+			return;
+		s->written += size;
+		pacing_note_write(s, size);
+	}
+	write_end(s);
+}
+
+/* --- after a function of the route --- */
+
+static void deliver_refusals(struct served_call *s)
+{
+	/* The route may start further flights, which may be refused too. */
+	for (size_t at = 0; at < s->refusals.size && s->call.state == CALL_OPEN;
+	     at += sizeof(struct refusal)) {
+		struct refusal r;
+		struct ipc_answer a;
+
+		memcpy(&r, s->refusals.data + at, sizeof(r));
+		a = dispatch_error(s->http, r.error, APPLIED_NO, r.text);
+		a.retry_s = r.retry_s;
+		s->ops->answer(&s->call, &(struct call_answer){ r.tag, r.kind, &a, .is_refusal = true });
+	}
+	buf_clear(&s->refusals);
+}
+
+static void note_spared(const struct served_call *s)
+{
+	s->http->calls.spared = kv_older_revision(s->http->calls.spared, s->call.spared);
+}
+
+/* Does what the route has asked for. `a` is the answer that the route has just had, or NULL. */
+static void settle_call(struct served_call *s, const struct ipc_answer *a)
+{
+	struct call *c = &s->call;
+
+	deliver_refusals(s);
+	if (s->detached && c->state != CALL_OPEN) {
+		free_call(s);
+		return;
+	}
+	if (c->state == CALL_OPEN) {
+		note_spared(s);
+		pacing_advance(s);
+	}
+	if (s->streamed || c->stays > 0 || s->place != NULL)
+		places_update(&s->http->calls.places, s, a);
+	if (s->endless != c->endless)
+		s->exchange->endless = c->endless;
+	s->endless = c->endless;
+	if (s->input_held != c->input_waits && s->exchange->streamed)
+		exchange_hold(s->exchange, c->input_waits);
+	s->input_held = c->input_waits;
+	switch (c->state) {
+	case CALL_OPEN:
+		if (c->out.size == 0)
+			dispatch_feed(s);
+		/* The head does not wait: a client that shuts its sending side later in this turn is dropped. */
+		else if (c->endless && c->begun && c->out.size < COLLECTED_BYTES_MAX)
+			set_unwritten(s, true);
+		else
+			write_collected(s, a);
+		break;
+	case CALL_BEGUN:
+		c->state = CALL_OPEN;
+		if (write_call_head(s, a))
+			dispatch_feed(s);
+		break;
+	case CALL_ANSWERED:
+		write_whole(s, a);
+		break;
+	case CALL_FINISHED:
+		write_rest(s, a);
+		break;
+	case CALL_BROKEN:
+		exchange_break(close_call(s));
+		break;
+	}
+}
+
+/* Returns what the route's functions get. */
+static struct call *enter_call(struct served_call *s)
+{
+	if (s->call.endless && s->call.begun)
+		s->call.unsent = exchange_unsent(s->exchange);
+	return &s->call;
+}
+
+/* --- events --- */
+
+/* Takes the note of h->operation. */
+static struct served_call *open_call(
+    struct http *h, struct exchange *x, const struct match *m, const struct request *q, uint64_t cluster)
+{
+	struct served_call *s = xmalloc(sizeof(*s));
+
+	*s = (struct served_call){
+		.call = { .env = &h->env,
+		    .match = *m,
+		    .note = h->operation.note,
+		    .head_only = q->method == METHOD_HEAD,
+		    .secure = x->tls },
+		.http = h,
+		.ops = m->route->call != NULL ? m->route->call : &call_single,
+		.exchange = x,
+		.cluster = cluster,
+		.pacing.flow = flow_of_address(&x->source.ip),
+		.streamed = match_has(m, ROUTE_STREAM),
+		.begun = http_now(h),
+		.answered = http_now(h),
+	};
+	h->operation.note = (struct note){ 0 };
+	grpc_meter_begin(s, q->body.size);
+	trace_read(q, &s->trace);
+	x->tag = (uintptr_t)s;
+	if (TAILQ_EMPTY(&h->calls.all))
+		loop_timer_set(h->sweep, instant_add(s->begun, span_ms(HTTP_SWEEP_MS)));
+	TAILQ_INSERT_TAIL(&h->calls.all, s, in_all);
+	return s;
+}
+
+void calls_begin(
+    struct http *h, struct exchange *x, const struct match *m, const struct request *q, uint64_t cluster)
+{
+	struct served_call *s = open_call(h, x, m, q, cluster);
+
+	s->ops->begin(&s->call, q);
+	if (s->streamed && !x->streamed && s->call.state == CALL_OPEN)
+		s->ops->input(&s->call, q->body, true);
+	settle_call(s, NULL);
+}
+
+void calls_adopt(struct http *h, struct exchange *x, const struct request *q, const struct begun_call *begun)
+{
+	struct served_call *s = open_call(h, x, &begun->call.match, q, 0);
+
+	note_fini(&s->call.note);
+	s->call = begun->call;
+	s->call.env = &h->env;
+	if (begun->asks)
+		h->env.ask(&s->call, begun->tag);
+	settle_call(s, NULL);
+}
+
+void calls_answer(struct http *h, struct flight *f, const struct ipc_answer *a)
+{
+	struct served_call *s = f->call;
+	struct call_answer given = { f->tag, f->kind, a, .by_login = f->login != LOGIN_UNKNOWN };
+	struct audit_entry *line = audit_hold(f);
+
+	if (!flight_has_stream(f))
+		s->answered = http_now(h);
+	s->call.note.orphaned = f->orphaned;
+	s->continues = !s->streamed && a->error == ERR_OK;
+	pacing_count_work(f, 0);
+	dispatch_note_answer(f, a);
+	s->ops->answer(enter_call(s), &given);
+	audit_release(h->audit, line, s->call.refusal);
+	settle_call(s, a);
+}
+
+static struct served_call *call_of_tag(uint64_t tag)
+{
+	return (struct served_call *)(uintptr_t)tag; /* NOLINT(performance-no-int-to-ptr) */
+}
+
+void calls_input(uint64_t tag, struct bytes more, bool last)
+{
+	struct served_call *s = call_of_tag(tag);
+
+	if (s->call.state != CALL_OPEN)
+		return;
+	grpc_meter_bytes(s, more.size, 0);
+	s->ops->input(enter_call(s), more, last);
+	settle_call(s, NULL);
+}
+
+static void flow_call(struct served_call *s)
+{
+	if (s->call.state == CALL_OPEN && s->ops->flows != NULL && !s->call.has_more)
+		s->ops->flows(enter_call(s));
+	settle_call(s, NULL);
+}
+
+void calls_flow(uint64_t tag)
+{
+	flow_call(call_of_tag(tag));
+}
+
+/* A slice may take some milliseconds to encode, so one is enough for a turn of the loop. */
+void calls_resume(struct http *h)
+{
+	struct served_call *s;
+
+	memory_pool_grant(&h->responses);
+	memory_pool_grant(&h->excess);
+	memory_pool_grant(&h->buffers);
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a call that is freed has left the list */
+	if ((s = TAILQ_FIRST(&h->calls.resumed)) != NULL) {
+		TAILQ_REMOVE(&h->calls.resumed, s, in_resumed);
+		s->resumed = s->call.has_more = false;
+		s->pacing.promised = 0;
+		flow_call(s);
+	}
+}
+
+void calls_drop(uint64_t tag)
+{
+	close_call(call_of_tag(tag));
+}
+
+static void visit_open_calls(struct http *h, void (*visit)(struct served_call *s))
+{
+	for (struct served_call *s = TAILQ_FIRST(&h->calls.all); s != NULL; s = h->calls.next) {
+		h->calls.next = TAILQ_NEXT(s, in_all);
+		if (s->call.state == CALL_OPEN)
+			visit(s);
+	}
+}
+
+static void fail_for_room(struct served_call *s)
+{
+	struct http *h = s->http;
+	struct flight *f = flights_find(h->flights, s->pacing.flight);
+	char text[256];
+	struct ipc_answer a;
+
+	if (s->pacing.flight == 0 || f == NULL) {
+		s->call.state = CALL_BROKEN;
+		settle_call(s, NULL);
+		return;
+	}
+	pacing_explain(s, text, sizeof(text));
+	a = dispatch_error(h, ERR_BUSY, APPLIED_NO, text);
+	s->pacing.flight = 0;
+	audit_error(h->audit, f, ERR_BUSY, APPLIED_NO);
+	calls_answer(h, f, &a);
+}
+
+static void tick_call(struct served_call *s)
+{
+	const struct call *c = &s->call;
+	size_t held = c->held;
+
+	if (pacing_expire(s)) {
+		fail_for_room(s);
+		return;
+	}
+	if (s->ops->tick == NULL)
+		return;
+	s->ops->tick(enter_call(s));
+	if (c->state != CALL_OPEN || c->out.size > 0 || s->refusals.size > 0 || c->held != held ||
+	    c->has_more || s->pacing.flight != 0)
+		settle_call(s, NULL);
+}
+
+void calls_flush(struct http *h)
+{
+	/* NOLINTBEGIN(clang-analyzer-unix.Malloc): a call that is freed has left the lists */
+	while (!TAILQ_EMPTY(&h->calls.woken) || !TAILQ_EMPTY(&h->calls.unwritten)) {
+		struct served_call *s = TAILQ_FIRST(&h->calls.woken);
+
+		if (s == NULL) {
+			write_collected(TAILQ_FIRST(&h->calls.unwritten), NULL);
+			continue;
+		}
+		set_woken(s, false);
+		if (s->call.state == CALL_OPEN)
+			tick_call(s);
+	}
+	/* NOLINTEND(clang-analyzer-unix.Malloc) */
+}
+
+static void sweep_call(struct served_call *s)
+{
+	note_spared(s);
+	tick_call(s);
+}
+
+void calls_tick(struct http *h)
+{
+	calls_resume(h);
+	h->calls.spared = 0;
+	visit_open_calls(h, sweep_call);
+}
+
+static void stop_call(struct served_call *s)
+{
+	if (s->ops->stop == NULL)
+		return;
+	s->ops->stop(enter_call(s));
+	/* A client that does not read must not hold up the stop. It resumes after the last event that it has got. */
+	if (s->call.state == CALL_FINISHED && s->call.unsent > 0)
+		s->call.state = CALL_BROKEN;
+	settle_call(s, NULL);
+}
+
+void calls_stop(struct http *h)
+{
+	visit_open_calls(h, stop_call);
+}
+
+size_t calls_displace(struct http *h)
+{
+	struct served_call *s;
+	size_t count = 0;
+
+	while ((s = places_next_displaced(&h->calls.places, http_now(h))) != NULL) {
+		/* A query may give way twice, and counts once. */
+		count += !(s->call.hurried && s->call.displaced);
+		if (s->call.state == CALL_OPEN)
+			stop_call(s);
+	}
+	return count;
+}
+
+/* --- the environment --- */
+
+static struct instant now_for_call(const struct call *c)
+{
+	return http_now(((const struct served_call *)c)->http);
+}
+
+static struct about about_for_call(const struct call *c)
+{
+	const struct served_call *s = (const struct served_call *)c;
+
+	return calls_about(s->http, s->exchange->service);
+}
+
+static void wake_served_call(struct call *other)
+{
+	set_woken((struct served_call *)other, true);
+}
+
+void calls_init(struct http *h)
+{
+	TAILQ_INIT(&h->calls.all);
+	TAILQ_INIT(&h->calls.unwritten);
+	TAILQ_INIT(&h->calls.woken);
+	TAILQ_INIT(&h->calls.resumed);
+	h->env = (struct call_env){
+		.node.revision = 1,
+		.operation = &h->operation,
+		.response = &h->response,
+		.held_free = HELD_FREE_BYTES,
+		.ask = admission_ask,
+		.cancel = pacing_cancel,
+		.mark = dispatch_mark,
+		.wake = wake_served_call,
+		.reserve = pacing_reserve,
+		.room = pacing_room,
+		.now = now_for_call,
+		.about = about_for_call,
+	};
+}
