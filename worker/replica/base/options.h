@@ -121,8 +121,7 @@ struct replica_options {
 	uint64_t hash_every;
 	uint64_t state_quota; /* [state] quota, which counts while this node leads; 0: none */
 	uint32_t quota_count_keys; /* that one entry counts for a new quota; 0: the default */
-	unsigned
-	    level_most; /* the highest feature level that this program knows (worker/kv/format/feature.h) */
+	unsigned level_most; /* the highest feature level that this program knows */
 };
 
 /* A cluster has refused to add this node, because its id is in use there. */
