@@ -12,7 +12,6 @@
 
 #include <cmocka.h>
 
-#include "common/fair_limit.h"
 #include "tests/common/kv_steps.h"
 #include "worker/replica/base/slow_entries.h"
 #include "worker/replica/requests/writes/pipeline.h"
@@ -185,15 +184,6 @@ static void test_only_a_modest_client_makes_busy_ones_uneven(void **state)
 	flow_accounts_fini(&all);
 }
 
-static void test_modest_clients_exceed_a_limit_by_an_eighth(void **state)
-{
-	(void)state;
-	assert_true(fair_limit_admits((struct fair_limit){ 6400, 6399, 6399 }, 1));
-	assert_false(fair_limit_admits((struct fair_limit){ 6400, 6400, 100 }, 1));
-	assert_true(fair_limit_admits((struct fair_limit){ 6400, 7199, 99 }, 1));
-	assert_false(fair_limit_admits((struct fair_limit){ 6400, 7200, 0 }, 1));
-}
-
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -204,7 +194,6 @@ int main(void)
 		cmocka_unit_test(test_only_slow_entries_are_listed),
 		cmocka_unit_test(test_idle_accounts_are_forgotten),
 		cmocka_unit_test(test_only_a_modest_client_makes_busy_ones_uneven),
-		cmocka_unit_test(test_modest_clients_exceed_a_limit_by_an_eighth),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

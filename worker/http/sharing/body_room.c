@@ -2,6 +2,7 @@
 
 #include <sys/param.h>
 
+#include "common/limits/limit.h"
 #include "common/net/flow.h"
 #include "worker/http/core.h"
 
@@ -48,7 +49,8 @@ static void look_for_slow_bodies(void *arg)
 		if (s->paused) {
 			r->until = instant_add(loop_now(s->loop), span_ms(SLOW_BODY_MS));
 		} else if (instant_passed(r->until, loop_now(s->loop)) &&
-			   memory_claim_client_bytes(&r->claim) > least) {
+			   limit_displaces(LIMIT_BODY_MEMORY, s->options.bodies->limit,
+			       memory_claim_client_bytes(&r->claim), least)) {
 			body_room_release(r);
 			r->gave_way = true;
 			r->changed(&r->claim);

@@ -3,13 +3,13 @@
 #include <stdio.h>
 #include <sys/param.h>
 
+#include "common/limits/limit.h"
 #include "worker/http_worker/calls/dispatch.h"
 
 /* A reservation includes this for the next page, so that a call never waits while it holds what it has collected. */
 #define PAGE_ROOM_BYTES ((size_t)KV_PAGE_BYTES_MAX)
 /* The room for the slice of a call with `has_more`. */
 #define SLICE_ROOM_BYTES ((size_t)64 * 1024)
-#define OVERDRAFT_PART 8
 /* How long a patient call waits for room, unless [limits] request is longer. */
 #define ROOM_WAIT_MS 60000
 
@@ -46,7 +46,7 @@ static size_t room_in_budget(const struct served_call *s)
 	struct memory_pool *pool = &s->http->responses;
 	struct memory_claim claim =
 	    s->pacing.claim.pool == pool ? s->pacing.claim : (struct memory_claim){ 0 };
-	bool may_overdraw = memory_pool_taken(pool) < pool->limit + pool->limit / OVERDRAFT_PART;
+	bool may_overdraw = memory_pool_taken(pool) < limit_ceiling(LIMIT_ANSWER_MEMORY, pool->limit);
 
 	memory_claim_assign(&claim, pool, s->pacing.flow);
 	return MAX(memory_claim_most(&claim), may_overdraw ? PAGE_ROOM_BYTES : 0);

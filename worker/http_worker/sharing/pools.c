@@ -2,6 +2,8 @@
 
 #include <sys/param.h>
 
+#include "common/limits/limit.h"
+
 /* How often claims that wait look for room that another worker has freed. */
 #define POLL_MS 5
 /* The other workers hear of this one's buffers in steps of this size. Below it, this one does not look at theirs. */
@@ -47,7 +49,8 @@ void pools_reload(struct http *h)
 	const struct conf *conf = h->worker->conf;
 
 	/* The consensus worker has a copy of each, and refuses requests beyond request_bytes. */
-	h->pools->bodies.limit = MIN(conf->limits_memory / 4, conf->limits_request_bytes / 2);
+	h->pools->bodies.limit =
+	    MIN(limit_size(LIMIT_BODY_MEMORY, conf->limits_memory), conf->limits_request_bytes / 2);
 	h->buffers.limit = conf->limits_request_bytes;
 	pacing_set_limits(h, conf->limits_memory - h->pools->bodies.limit, conf->limits_sort_memory);
 }

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "common/fair_limit.h"
+#include "common/limits/limit.h"
 #include "common/ipc/member.h"
 #include "common/net/flow.h"
 #include "worker/kv/access/principals.h"
@@ -103,24 +103,27 @@ static enum err check_operation(const struct replica *r, const struct request *q
 /* Renewals may exceed the limits by this fraction, so that a client's own flood does not end its leases. */
 #define PROMPT_EXCESS_PART 16
 
-static bool is_within_limits(struct replica *r, const struct request *q, uint64_t flow)
+/* Returns the limit that refuses the request, or LIMIT_NONE. */
+static enum limit find_full_limit(struct replica *r, const struct request *q, uint64_t flow)
 {
 	struct pendings *all = r->pendings;
-	struct fair_limit requests = { r->o.requests_max, all->count, 0 },
-			  bytes = { r->o.request_bytes_max, all->bytes, 0 };
+	struct limit_use requests = { r->o.requests_max, all->count, 0 },
+			 bytes = { r->o.request_bytes_max, all->bytes, 0 };
 	struct flow_account *a;
 
-	if (all->count < requests.limit && all->bytes + q->operation.size <= bytes.limit)
-		return true;
+	if (all->count < requests.size && all->bytes + q->operation.size <= bytes.size)
+		return LIMIT_NONE;
 	a = flow_account_ref(&all->accounts, flow);
-	requests.by_flow = a->requests;
-	bytes.by_flow = a->bytes;
+	requests.by_client = a->requests;
+	bytes.by_client = a->bytes;
 	flow_account_unref(&all->accounts, a);
 	if (q->kind == REQUEST_READ && reads_is_prompt(q->operation)) {
-		requests.limit += howmany(requests.limit, PROMPT_EXCESS_PART);
-		bytes.limit += howmany(bytes.limit, PROMPT_EXCESS_PART);
+		requests.size += howmany(requests.size, PROMPT_EXCESS_PART);
+		bytes.size += howmany(bytes.size, PROMPT_EXCESS_PART);
 	}
-	return fair_limit_admits(requests, 1) && fair_limit_admits(bytes, q->operation.size);
+	if (!limit_admits(LIMIT_REQUESTS, requests, 1))
+		return LIMIT_REQUESTS;
+	return limit_admits(LIMIT_REQUEST_BYTES, bytes, q->operation.size) ? LIMIT_NONE : LIMIT_REQUEST_BYTES;
 }
 
 static enum err admit_request(const struct replica *r, const struct request *q, unsigned *needs)
@@ -155,7 +158,8 @@ struct pending *request_take(
 	uint64_t flow = flow_of_principal(caller.principal, q->flow);
 	unsigned needs = 0;
 
-	if ((*e = is_within_limits(r, q, flow) ? admit_request(r, q, &needs) : ERR_BUSY) != ERR_OK)
+	if ((*e = find_full_limit(r, q, flow) == LIMIT_NONE ? admit_request(r, q, &needs) : ERR_BUSY) !=
+	    ERR_OK)
 		return NULL;
 	p = pending_new(r->pendings, client, id, flow, request_deadline(r, q),
 	    q->kind == REQUEST_WRITE ? attempt_command(r, caller, q->token, q->operation)

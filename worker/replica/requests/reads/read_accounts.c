@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "common/limits/limit.h"
+
 /* This fraction of a share may wait in this process. The rest may wait in the HTTP worker. */
 #define HERE_PART 4
 /* Answers reach an HTTP worker in order. So while clients compete, a further large one is read only if less than this is on its way. */
@@ -10,8 +12,6 @@
 #define SMALL_PART 4
 /* One smaller result may take this fraction of what is left of that excess. */
 #define RESULT_PART 64
-/* A client that holds less than this fraction of a share is not the one that has filled it. */
-#define MODEST_PART 16
 
 static struct read_account *find_account(const struct read_accounts *all, uint32_t client, uint64_t remote)
 {
@@ -151,8 +151,9 @@ void read_accounts_judge(const struct replica *r, struct read_accounts *all)
 
 bool read_account_spares(const struct read_account *a, uint64_t flow)
 {
-	return a->takes_small && a->unsent < a->share + a->share / 2 && a->holders.bytes >= a->share / 2 &&
-	       result_holders_bytes(&a->holders, flow) < a->share / MODEST_PART;
+	const struct limit_use use = { a->share, a->unsent, result_holders_bytes(&a->holders, flow) };
+
+	return a->takes_small && a->holders.bytes >= a->share / 2 && limit_spares(LIMIT_RESULT_BYTES, use, 1);
 }
 
 bool read_account_is_full(const struct read_account *a)

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "common/fair_limit.h"
+#include "common/limits/limit.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/passing/forward.h"
 #include "worker/replica/requests/writes/proposal.h"
@@ -188,12 +188,11 @@ void write_turns_route(struct replica *r, struct pending *p, const struct raft_v
 static bool may_hold_forwarded(const struct replica *r, const struct flow_account *a, size_t bytes)
 {
 	const struct write_turns *t = r->write_turns;
+	const struct limit_use writes = { r->o.requests_max, t->forwarded_count, a->forwarded },
+			       sizes = { r->o.request_bytes_max, t->forwarded_bytes, a->forwarded_bytes };
 
-	return fair_limit_admits(
-		   (struct fair_limit){ r->o.requests_max, t->forwarded_count, a->forwarded }, 1) &&
-	       fair_limit_admits(
-		   (struct fair_limit){ r->o.request_bytes_max, t->forwarded_bytes, a->forwarded_bytes },
-		   bytes);
+	return limit_admits(LIMIT_FORWARDED_WRITES, writes, 1) &&
+	       limit_admits(LIMIT_FORWARDED_BYTES, sizes, bytes);
 }
 
 static void hold_forwarded_write(
