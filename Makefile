@@ -59,8 +59,8 @@ config.mk: configure.ac
 
 # --- what is compiled from what ---
 
-# $(call below,folders[,pattern]): the C files in them, and up to three folders deeper.
-below = $(wildcard $(foreach d,$(1:/=),$(addsuffix $(or $(2),*.c),$(d)/ $(d)/*/ $(d)/*/*/ $(d)/*/*/*/)))
+# $(call below,folders[,pattern]): the C files in them, and up to five folders deeper.
+below = $(wildcard $(foreach d,$(1:/=),$(addsuffix $(or $(2),*.c),$(d)/ $(d)/*/ $(d)/*/*/ $(d)/*/*/*/ $(d)/*/*/*/*/ $(d)/*/*/*/*/*/)))
 
 SOURCES_common := $(call below,common)
 SOURCES_tests := $(wildcard tests/common/*.c)
@@ -72,9 +72,10 @@ SOURCES_raft := $(wildcard tests/raft/*.c)
 SOURCES_load := $(wildcard tests/load/*.c)
 SOURCES_linear := $(wildcard tests/linear/*.c)
 FUZZ := $(patsubst tests/fuzz/%.c,%,$(wildcard tests/fuzz/*.c))
-TEST_SOURCES := $(wildcard tests/*/*.c)
+TEST_SOURCES := $(wildcard tests/*/*.c) $(call below,tests/unit)
 export T
-UNIT_TESTS := $(patsubst tests/unit/%.c,%,$(wildcard tests/unit/$(or $(T),*)_test.c))
+# T is a test's name, or a folder if it has a slash.
+UNIT_TESTS := $(if $(findstring /,$(T)),$(call below,tests/unit/$(T),*_test.c),$(call below,tests/unit,$(or $(T),*)_test.c))
 
 GCC_BUILDS = build build/asan build/tsan build/cover
 BUILDS = $(GCC_BUILDS) build/fuzz
@@ -242,25 +243,25 @@ build/%.so: %.c config.mk
 	@$(CC) $(STRICT) -O2 -fPIC -shared -o $@ $< -ldl
 
 # A unit test links what its comment "links:" names and nothing else, a folder/ standing for all that it has: one word for
-# each test, its parts joined by |.
+# each test, which is its own source and those names, joined by |.
 UNIT_LINKS := $(shell awk ' \
-	FNR == 1 { on = 0; n = FILENAME; gsub(/.*\/|\.c$$/, "", n); printf "%s%s", NR == 1 ? "" : "\n", n } \
+	FNR == 1 { on = 0; printf "%s%s", NR == 1 ? "" : "\n", FILENAME } \
 	/links:/ { on = 1; sub(/.*links:/, "") } \
 	on { for (i = 1; i <= NF; i++) if ($$i ~ /^[a-z].*(\.c|\/)$$|^-/) printf "|%s", $$i } \
-	/\*\// { on = 0 }' $(UNIT_TESTS:%=tests/unit/%.c) /dev/null)
+	/\*\// { on = 0 }' $(UNIT_TESTS) /dev/null)
 with_generated = $(1) $(if $(filter worker/api/etcd/rpc/proto.c worker/etcdfile/% ctl/etcd/%,$(1)),build/etcd.pb-c.c)
 # What writes messages brings the table that respells them.
 with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/api/etcd/rpc/error.c,$(1)),common/report/etcd_words.c))
 linked = $(call with_generated,$(call with_words,$(filter %.c,$(1)) $(call below,$(filter %/,$(1)))))
 # $(call unit,build,name,sources,flags)
 define unit
-$(1)/tests/unit/$(2): $(call objects,$(1),tests/unit/$(2).c $(3))
+$(1)/tests/unit/$(2): $(call objects,$(1),$(3))
 	$$(link) $$(FLAGS_$(1)) $$^ $(4) $$(NGHTTP2_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(CRYPT_LIBS) $$(OPENSSL_LIBS) -lcmocka
 UNIT_$(1) += $(1)/tests/unit/$(2)
-DEPENDENCIES += $(patsubst %.o,%.d,$(call objects,$(1),tests/unit/$(2).c $(3)))
+DEPENDENCIES += $(patsubst %.o,%.d,$(call objects,$(1),$(3)))
 endef
 $(foreach b,$(GCC_BUILDS),$(foreach t,$(UNIT_LINKS),$(eval \
-	$(call unit,$(b),$(firstword $(subst |, ,$(t))),$(call linked,$(subst |, ,$(t))),$(filter -%,$(subst |, ,$(t)))))))
+	$(call unit,$(b),$(basename $(notdir $(firstword $(subst |, ,$(t))))),$(call linked,$(subst |, ,$(t))),$(filter -%,$(subst |, ,$(t)))))))
 
 -include $(sort $(DEPENDENCIES))
 
@@ -331,7 +332,7 @@ quick: all build/tests/raft-script build/tests/sim | packages-test ## before a c
 	@tests/run --quick build/quick
 
 .PHONY: unit
-unit: $(UNIT) | packages-test ## the unit tests, in both builds; T=name for those of one module
+unit: $(UNIT) | packages-test ## the unit tests, in both builds; T=wal for one, T=worker/log/ for those of a folder
 	@tests/run unit
 
 .PHONY: raft-scripts
@@ -378,7 +379,7 @@ system: system-programs | packages-browser ## the tests with real processes
 
 .PHONY: browser
 browser: build/holdfastd build/holdfast-worker | packages-browser ## in Chromium: the page at /ui/, with screenshots in build/screenshots, and attacks by other sites
-	@/usr/bin/python3 -B -m pytest -q -s -p no:cacheprovider tests/system/ui_test.py tests/system/in_chromium.py
+	@/usr/bin/python3 -B -m pytest -q -s -p no:cacheprovider tests/system/worker/api/ui/ui_test.py tests/system/worker/api/in_chromium.py
 
 .PHONY: compatibility
 compatibility: all build/holdfast-load | packages-compatibility ## Kubernetes, Terraform and other clients of etcd and Consul on Holdfast; T=name for one; installs them from conda-forge and Debian 13 into build/programs, or PROGRAMS=folder
@@ -403,7 +404,7 @@ tsan: $(TSAN) | packages-test ## data races: lanes, the deputy and three real no
 
 .PHONY: valgrind
 valgrind: $(filter build/holdfast% build/tests/system/%,$(PROGRAMS_build)) | packages-test ## a whole node under valgrind, 3,000 requests, a stop: what was lost (one of the system tests)
-	@/usr/bin/python3 -m pytest -q -s -p no:cacheprovider tests/system/valgrind_test.py
+	@/usr/bin/python3 -m pytest -q -s -p no:cacheprovider tests/system/worker/valgrind_test.py
 
 .PHONY: nspawn
 nspawn: all | packages-nspawn ## the service under a real systemd, in a container, and the nodes of docker/; takes root, and the network once

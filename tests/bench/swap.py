@@ -5,20 +5,16 @@ import hashlib
 import os
 import re
 import subprocess
-import sys
 import tempfile
 import time
 
 import programs
 
-from nodes import BUILD, ROOT, Nodes, read_text, wait_until
-
-sys.path.append(os.path.join(ROOT, "tests/system"))
-
-from etcd_data import client_of, launch_etcd, start_etcds  # noqa: E402 (it needs the line above)
-from etcd_members import call, peer_url  # noqa: E402
-from etcd_users import User, b64, enable_auth  # noqa: E402
-from launched import initial_cluster, launch  # noqa: E402
+from etcd_data import client_of, launch_etcd, start_etcds
+from etcd_members import call, peer_url
+from etcd_users import User, b64, enable_auth
+from launched import initial_cluster, launch
+from nodes import BUILD, Nodes, read_text, wait_until
 
 SIZES = ((1000000, 256),)  # keys, and bytes of a value
 BATCH, LEASES, SECONDS_MOST = 1000, 100, 1800

@@ -1,6 +1,6 @@
 """A control plane of Kubernetes is moved from etcd to Holdfast and back, by the steps of docs/move/NEW-MACHINES.md.
 
-It leaves out TLS and the principals, which tests/system/from_etcd_page_test.py has.
+It leaves out TLS and the principals, which tests/system/docs/from_etcd_page_test.py has.
 """
 
 import concurrent.futures

@@ -25,7 +25,7 @@ class Mutant:
     lines: list  # of tests/README.md, or "node" for what is in none of them; none: a control
     text: str
     changes: list
-    test: str = ""  # that must catch it: tests/unit/NAME_test.c, or FILE.py::FUNCTION
+    test: str = ""  # that must catch it: tests/unit/FOLDER/NAME_test.c, or FILE.py::FUNCTION
 
 
 def parse(name, text):
@@ -84,8 +84,8 @@ def check_test(test):
     if re.fullmatch(SEED_RANGE, test):
         return
     path, _, function = test.partition("::")
-    if not re.fullmatch(r"tests/unit/\w+_test\.c|tests/system/\w+\.py::\w+(\[.*\])?", test):
-        raise Wrong(f"`Caught by:` must name tests/unit/NAME_test.c, tests/system/FILE.py::FUNCTION or seeds, not {test}")
+    if not re.fullmatch(r"tests/unit/[\w/]+_test\.c|tests/system/[\w/]+\.py::\w+(\[.*\])?", test):
+        raise Wrong(f"`Caught by:` must name tests/unit/FOLDER/NAME_test.c, tests/system/FOLDER/FILE.py::FUNCTION or seeds, not {test}")
     text = read_source(path)
     if function and f"def {function.partition('[')[0]}(" not in text:
         raise Wrong(f"{path} has no {function}")

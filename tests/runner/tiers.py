@@ -6,6 +6,7 @@ When CHECK outgrows its time, a job moves to LONG. No job is made smaller to sav
 
 import dataclasses
 import fnmatch
+import functools
 import glob
 import os
 import shutil
@@ -91,6 +92,7 @@ class Job:
     alone: bool = False  # nothing else runs meanwhile: it uses all cores, or a busy machine may make it fail
     tell: bool = False  # what it says beside its results is shown when all is well, too
     tier: str = CHECK  # None: it runs only when its kind is named
+    folder: str = ""  # of the product, which its file mirrors; it ends with a slash
 
     @property
     def title(self):
@@ -99,6 +101,31 @@ class Job:
 
 def expected(pattern, suffix=""):
     return sorted(os.path.basename(f)[: -len(suffix)] for f in glob.glob(os.path.join(ROOT, pattern)))
+
+
+@functools.cache
+def files_below(folder, suffix):
+    """The paths by name, without the suffix. tests/tidy checks that no name occurs twice."""
+    paths = glob.glob(f"{folder}/**/*{suffix}", root_dir=ROOT, recursive=True)
+    return dict(sorted((os.path.basename(path).removesuffix(suffix), path) for path in paths))
+
+
+def unit_files():
+    return {f"{name}_test": path for name, path in files_below("tests/unit", "_test.c").items()}
+
+
+def system_files():
+    return files_below("tests/system", "_test.py")
+
+
+def mirrored_by(path):
+    """worker/log/ for tests/unit/worker/log/wal_test.c."""
+    return "".join(f"{name}/" for name in path.split("/")[2:-1])
+
+
+def is_named(pattern, name, folder):
+    """A pattern with a slash is a folder, which stands for all below it. Any other is a name, and may have the shell's wildcards."""
+    return folder.startswith(pattern.rstrip("/") + "/") if "/" in pattern else fnmatch.fnmatchcase(name, pattern)
 
 
 def in_builds(kind, name, program, *arguments, **more):
@@ -123,8 +150,13 @@ def runner_jobs():
 
 
 def unit_jobs():
-    names = expected(f"tests/unit/{os.environ.get('T') or '*'}_test.c", ".c")
-    return [job for name in names for job in in_builds("unit", name, f"tests/unit/{name}")]
+    """T is as for the Makefile: a name without _test, or a folder."""
+    wanted = os.environ.get("T") or "*"
+    jobs = []
+    for name, path in unit_files().items():
+        if is_named(wanted, name.removesuffix("_test"), mirrored_by(path)):
+            jobs += in_builds("unit", name, f"tests/unit/{name}", folder=mirrored_by(path))
+    return jobs
 
 
 def raft_jobs():
@@ -167,10 +199,11 @@ def fuzz_jobs():
 
 def system_jobs():
     """A process for each file."""
-    names = [name for name in expected("tests/system/*_test.py", "_test.py") if name != "sanitizer"]
+    files = system_files()
+    names = [name for name in files if name != "sanitizer"]
     names.sort(key=lambda name: LONGEST.index(name) if name in LONGEST else len(LONGEST))
     return [
-        pytest_job("system", "build", n, f"tests/system/{n}_test.py", alone=n in ALONE, tier=LONG if n in LONG_SYSTEM else CHECK)
+        pytest_job("system", "build", n, files[n], alone=n in ALONE, tier=LONG if n in LONG_SYSTEM else CHECK, folder=mirrored_by(files[n]))
         for n in names
     ]
 
@@ -178,7 +211,7 @@ def system_jobs():
 def sanitized_jobs():
     """Those system tests that go through most of the code in little time."""
     names = ("sanitizer", "http_api", "http_attack", "metrics", "tls_http", "tls_peer", "restore_target")
-    return [pytest_job("sanitized", "build/asan", name, f"tests/system/{name}_test.py", tier=LONG) for name in names]
+    return [pytest_job("sanitized", "build/asan", name, system_files()[name], tier=LONG) for name in names]
 
 
 def tsan_jobs():
@@ -187,7 +220,7 @@ def tsan_jobs():
     fixed = ["setarch", "--addr-no-randomize"]
     may_fix = subprocess.run([*fixed, "true"], capture_output=True, check=False, timeout=60).returncode == 0
     jobs = [Job("tsan", name, [f"build/tsan/tests/unit/{name}"], tier=LONG) for name in ("lane_test", "deputy_test")]
-    jobs.append(pytest_job("tsan", "build/tsan", "nodes", "tests/system/races.py", tier=LONG))
+    jobs.append(pytest_job("tsan", "build/tsan", "nodes", "tests/system/worker/races.py", tier=LONG))
     return [dataclasses.replace(job, command=fixed + job.command) for job in jobs] if may_fix else jobs
 
 
@@ -255,15 +288,18 @@ def quick_jobs(units):
 
 
 def select(tier, selectors):
-    """The jobs of the tier, or of any if it is None, that the selectors name: KIND or KIND:NAME. Without selectors, all of them.
-    A NAME may have the shell's wildcards. Raises LookupError for a selector that names no job, and for a kind without jobs."""
+    """The jobs of the tier, or of any if it is None, that the selectors name: KIND, KIND:NAME, KIND:FOLDER/ or FOLDER/.
+    Without selectors, all of them. Raises LookupError for a selector that names no job, and for a kind without jobs."""
     chosen = []
     for selector in selectors or KINDS:
         kind, _, name = selector.partition(":")
-        if kind not in KINDS:
-            raise LookupError(f"no such kind of test: {kind} (there are: {' '.join(KINDS)})")
-        every = KINDS[kind]()
-        jobs = [job for job in every if tier in (None, job.tier) and fnmatch.fnmatchcase(job.name, name or "*")]
+        if "/" in kind:
+            every, name = unit_jobs() + system_jobs(), selector
+        elif kind in KINDS:
+            every = KINDS[kind]()
+        else:
+            raise LookupError(f"no such kind of test: {kind} (there are: {' '.join(KINDS)}; a folder needs a slash)")
+        jobs = [job for job in every if tier in (None, job.tier) and is_named(name or "*", job.name, job.folder)]
         if not every or (selectors and not jobs):
             raise LookupError(f"{selector} names no job{f' of the tier {tier}' if tier else ''}; `tests/run --list` names them all")
         chosen += [job for job in jobs if job not in chosen]

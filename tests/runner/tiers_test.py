@@ -23,13 +23,13 @@ def words_of(tier):
 
 def test_every_system_test_runs_whole_in_a_tier():
     words = words_of(CHECK) | words_of(LONG)
-    assert set(glob.glob("tests/system/*_test.py", root_dir=ROOT)) <= words
+    assert set(glob.glob("tests/system/**/*_test.py", root_dir=ROOT, recursive=True)) <= words
     assert "-k" not in words
 
 
 def test_the_lists_of_system_tests_name_files():
     names = {*tiers.LONGEST, *tiers.LONG_SYSTEM, *tiers.ALONE, *tiers.IN_MEMORY}
-    assert names <= set(tiers.expected("tests/system/*_test.py", "_test.py"))
+    assert names <= set(tiers.system_files())
 
 
 def test_check_needs_one_build_and_long_repeats_its_programs_with_the_sanitizers():
@@ -44,7 +44,23 @@ def test_a_title_selects_its_job_alone():
         assert tiers.select(None, [job.title]) == [job]
 
 
-@pytest.mark.parametrize("tier, selector", [(None, "nothing"), (None, "system:nothing"), (CHECK, "tsan")])
+def titles(*selectors):
+    return {job.title for job in tiers.select(CHECK, selectors)}
+
+
+def test_a_folder_selects_the_tests_in_it_and_below_it(monkeypatch):
+    assert titles("system:ctl") == {"system:ctl"}
+    assert {"system:ctl", "system:ctl_doctor"} <= titles("system:ctl/")
+    assert titles("ctl/job") == {"unit:job_test", *titles("system:ctl/job/")}
+    assert not titles("worker/http/") & titles("worker/http_worker/")
+    of_log = titles("unit:worker/log/")
+    monkeypatch.setenv("T", "worker/log/")
+    assert "unit:wal_test" in of_log and titles("unit") == of_log
+    monkeypatch.setenv("T", "wal")
+    assert titles("unit") == {"unit:wal_test"}
+
+
+@pytest.mark.parametrize("tier, selector", [(None, "nothing"), (None, "system:nothing"), (None, "nothing/"), (CHECK, "tsan")])
 def test_a_selector_that_names_no_job_is_an_error(tier, selector):
     with pytest.raises(LookupError):
         tiers.select(tier, [selector])

@@ -7,6 +7,7 @@ In the sanitizers' build (BUILD=build/asan) its nodes are stopped in order first
 a report of any process is a failure.
 """
 
+import glob
 import os
 import shutil
 import sys
@@ -14,7 +15,10 @@ import tempfile
 
 import pytest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "common"))
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path.insert(0, os.path.join(os.path.dirname(HERE), "common"))
+# A test may import from one in another folder. All names are unique.
+sys.path += sorted({os.path.dirname(path) for path in glob.glob(f"{HERE}/**/*.py", recursive=True)})
 
 # pylint: disable=wrong-import-position
 from nodes import BUILD, SANITIZED, Nodes  # noqa: E402
@@ -23,7 +27,7 @@ from nodes import BUILD, SANITIZED, Nodes  # noqa: E402
 # the disk. log_segment=None gives a node the default.
 SEGMENT = "8MiB"
 
-collect_ignore = [] if SANITIZED else ["sanitizer_test.py"]
+collect_ignore = [] if SANITIZED else ["tests/common/sanitizer_test.py"]
 
 
 @pytest.hookimpl(hookwrapper=True)

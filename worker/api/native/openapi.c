@@ -9,7 +9,7 @@
 /*
  * GET /openapi.json. The tables of this listener say which operations there are, with their summaries, parameters and
  * headers. The source (openapi_source.h) describes them. Without a description a route is left out, and
- * tests/system/openapi_test.py fails.
+ * tests/system/worker/api/openapi/openapi_test.py fails.
  *
  * jansson takes NULL for an empty object or array, so absent members of the source need no test.
  */
