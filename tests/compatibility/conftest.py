@@ -1,6 +1,6 @@
 """Other people's programs on Holdfast: `make compatibility`. There is one file for each program.
 
-install.py gets the programs, clusters.py starts either store, and scenario.py runs a script of $SHARED/scenarios.
+install.py gets the programs, clusters.py starts either store, and scenario.py runs a script of scenarios/.
 """
 
 import contextlib

@@ -11,7 +11,7 @@ import install
 from clusters import Consul, Holdfast
 from ctl import Ctl
 from nodes import PATIENCE
-from scenario import run_scenario, scenario
+from scenario import run_scenario
 
 # (key, flags, value). Consul's own limit of a value is 512 KiB.
 ODD_ENTRIES = [
@@ -24,9 +24,9 @@ ODD_ENTRIES = [
 
 
 def test_keys_locks_semaphores_and_watches(nodes):
-    script, programs = scenario("consul.sh"), install.consul()
+    programs = install.consul()
     follower = Holdfast(nodes, consul=True).followers()[0]
-    assert run_scenario(nodes, script, f"consul://{follower.consul}", BIN=programs) == 8
+    assert run_scenario(nodes, "consul.sh", f"consul://{follower.consul}", BIN=programs) == 8
 
 
 def kv(node, *words, stdin=None):

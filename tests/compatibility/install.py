@@ -30,13 +30,17 @@ def locked():
         yield
 
 
-def from_conda(name, *packages):
-    """Installs packages, each NAME=VERSION, from conda-forge into a folder of that name. Returns the folder of their programs."""
+def from_conda(name, *packages, optional=False):
+    """Installs packages, each NAME=VERSION, from conda-forge into a folder of that name. Returns the folder of their programs.
+    If micromamba is needed and missing, the test fails, or is skipped if they are `optional`."""
     prefix = os.path.join(PROGRAMS, name)
     with locked():
         if not all(glob.glob(os.path.join(glob.escape(prefix), "conda-meta", p.replace("=", "-") + "-*.json")) for p in packages):
             if not shutil.which("micromamba"):
-                pytest.fail(f"cannot install {name} from conda-forge: no micromamba in PATH; see docs/develop/TESTING.md", pytrace=False)
+                why = "it comes from conda-forge, and there is no micromamba in PATH; see docs/develop/RELEASE-TESTS.md"
+                if optional:
+                    pytest.skip(f"{name} is left out: {why}")
+                pytest.fail(f"cannot install {name}: {why}", pytrace=False)
             tell(f"installing {' '.join(packages)} from conda-forge into {prefix}")
             command = ["micromamba", "create", "--yes", "--quiet", "--root-prefix", os.path.join(PROGRAMS, "micromamba")]
             command += ["--prefix", prefix, "--override-channels", "--channel", "conda-forge", *packages]
@@ -67,17 +71,31 @@ def from_debian_13(package, path, version_flag="--version"):
     return program or pytest.fail(f"cannot get {package} of Debian 13, or its {path} does not run here", pytrace=False)
 
 
-def kubernetes():
+def kubernetes(optional=False):
     """The folder with kube-apiserver, kube-controller-manager, kube-scheduler, kubectl, kubeadm and kubelet."""
-    return from_conda("kubernetes", "kubernetes-server=1.34.3", "kubernetes-client=1.34.3", "kubernetes-node=1.34.3")
+    return from_conda("kubernetes", "kubernetes-server=1.34.3", "kubernetes-client=1.34.3", "kubernetes-node=1.34.3", optional=optional)
 
 
-def container_tools(script):
-    """The folder with containerd, runc, busybox, etcdctl and etcdutl, which this script unpacks from Debian's packages."""
-    folder = os.path.join(PROGRAMS, "drop-in")
+def from_debian(package):
+    """Unpacks the package of this system's release, without its dependencies. Returns its folder."""
+    folder = os.path.join(PROGRAMS, package)
     with locked():
-        if not os.path.exists(os.path.join(folder, "etcdutl")):
-            subprocess.run([script, os.path.join(ROOT, ".ci/unpack"), folder], timeout=INSTALL_SECONDS, check=True)
+        if not os.path.exists(folder):
+            tell(f"unpacking {package} into {folder}")
+            subprocess.run([os.path.join(ROOT, ".ci/unpack"), package, folder], timeout=INSTALL_SECONDS, check=True)
+    return folder
+
+
+def container_tools():
+    """A folder with links to containerd, runc, busybox, etcdctl and etcdutl."""
+    folder = os.path.join(PROGRAMS, "container-tools")
+    tools = [f"{from_debian('containerd')}/usr/bin/{name}" for name in ("containerd", "containerd-shim-runc-v2", "ctr")]
+    tools += [f"{from_debian('runc')}/usr/sbin/runc", f"{from_debian('busybox-static')}/bin/busybox"]
+    tools += [etcdctl(), os.path.join(os.path.dirname(etcd()), "etcdutl")]
+    os.makedirs(folder, exist_ok=True)
+    for tool in tools:
+        with contextlib.suppress(FileExistsError):
+            os.symlink(os.path.relpath(tool, folder), os.path.join(folder, os.path.basename(tool)))
     return folder
 
 
@@ -104,13 +122,12 @@ def etcd_e2e():
     return folder
 
 
-def postgresql():
-    """The folder with the programs of Debian's server and client. Their installation would start a server."""
-    folders = [os.path.join(PROGRAMS, package) for package in ("postgresql-15", "postgresql-client-15")]
-    server, client = (os.path.join(folder, "usr/lib/postgresql/15/bin") for folder in folders)
-    with locked():
-        for folder in folders:
-            if not os.path.exists(folder):
-                subprocess.run([os.path.join(ROOT, ".ci/unpack"), os.path.basename(folder), folder], timeout=INSTALL_SECONDS, check=True)
-        shutil.copytree(client, server, dirs_exist_ok=True, ignore=lambda _, names: set(names) & set(os.listdir(server)))
-    return server
+def postgresql(nodes):
+    """The folder with the programs of Debian's server and client, whose installation would start a server.
+    They are copied into the test's directory, because the user postgres may have no way into PROGRAMS."""
+    root = os.path.join(nodes.directory, "postgresql")
+    if not os.path.exists(root):
+        for package in "postgresql-15", "postgresql-client-15":
+            unused = shutil.ignore_patterns("bitcode", "doc", "locale", "man")
+            shutil.copytree(os.path.join(from_debian(package), "usr"), root, symlinks=True, ignore=unused, dirs_exist_ok=True)
+    return os.path.join(root, "lib/postgresql/15/bin")

@@ -10,7 +10,7 @@ from etcd_members import call
 from install import container_tools, etcd, kubernetes, tell
 from launched import flags_of, workers_flag
 from nodes import BUILD, ROOT
-from scenario import SCENARIO_SECONDS, scenario
+from scenario import SCENARIO_SECONDS, SCENARIOS
 
 
 @pytest.fixture(scope="module")
@@ -32,8 +32,8 @@ def test_the_image_has_all_that_a_node_needs(nodes, image):
 
 @pytest.mark.parametrize("tag", ["3.5.24-0", "3.6.5-0"])
 def test_init_joins_a_killed_leader_upgrade_and_reset(image, tag):
-    script, programs = scenario("kubeadm-trial.sh", "drop-in"), image / "usr/local/bin"
-    variables = {"BIN": kubernetes(), "TOOLS": container_tools(scenario("get-tools.sh", "drop-in")), "TAG": tag,
+    script, programs = os.path.join(SCENARIOS, "kubeadm.sh"), image / "usr/local/bin"
+    variables = {"BIN": kubernetes(), "TOOLS": container_tools(), "TAG": tag,
                  "WITH": f"{programs}/holdfastd {programs}/holdfast-worker", "TMPDIR": str(image.parent)}
     if tag.startswith("3.5"):
         variables["FROM"] = etcd()

@@ -118,16 +118,20 @@ def running(clients):
         future.result()
 
 
-def do_faults(cluster, wait_writes):
+def kill_the_leader(cluster, wait_writes):
     leader = cluster.kill_leader()
     wait_writes()
     leader.start()
     cluster.wait_ready()
     wait_writes()
+
+
+def kill_the_leader_and_restart_all(cluster, wait_writes):
+    kill_the_leader(cluster, wait_writes)
     cluster.restart_in_turn(wait_writes)
 
 
-def write_under_faults(cluster, plane, watchers, check_watchers):
+def write_under_faults(cluster, plane, faults, watchers, check_watchers):
     """Returns the writers, which have stopped."""
     writers = [Writer(plane, resource) for resource in RESOURCES]
     first = f"{CORE}/events?resourceVersion={watchers[0].version}&resourceVersionMatch=Exact"
@@ -142,27 +146,36 @@ def write_under_faults(cluster, plane, watchers, check_watchers):
 
         # As in any cluster that has run for a while, a quiet watch cannot resume at the revision where it began.
         wait_for(lambda: time.sleep(1) or plane.ask("GET", first).status_code == 410, "a compaction")
-        do_faults(cluster, wait_writes)
+        faults(cluster, wait_writes)
     return writers
 
 
 def check_the_controllers(plane):
-    plane.kubectl("create", "deployment", "after", "--image=none", "--replicas=3")
-    wait_until(lambda: len(plane.ask("GET", f"{CORE}/pods").json()["items"]) == 3, "the pods of a new Deployment", SECONDS)
+    pod = {"metadata": {"labels": {"app": "after"}}, "spec": {"containers": [{"name": "c", "image": "none"}]}}
+    spec = {"replicas": 3, "selector": {"matchLabels": {"app": "after"}}, "template": pod}
+    url = f"{plane.url}/apis/apps/v1/namespaces/default/deployments"
+    Writer(plane, "configmaps").write("POST", url, {"metadata": {"name": "after"}, "spec": spec}, 409)
+    wait_until(lambda: len(plane.ask("GET", f"{CORE}/pods").json().get("items", [])) == 3, "the pods of a new Deployment", SECONDS)
 
 
-def count_relists(nodes, cluster):
-    """Checks objects and events under the faults. Returns how often kube-apiserver's caches and the watchers have listed again."""
-    plane = ControlPlane(nodes, cluster.endpoints(), "--etcd-compaction-interval=10s")
-    plane.start_controllers()
-    caches = plane.metric("apiserver_watch_cache_initializations_total")
+def check_under(faults, cluster, plane):
+    """Checks objects, events and the controllers. Returns the writers and the watchers, which have stopped."""
     watchers = [Watcher(plane, resource) for resource in RESOURCES]
     with running(watchers) as check_watchers:
-        writers = write_under_faults(cluster, plane, watchers, check_watchers)
+        writers = write_under_faults(cluster, plane, faults, watchers, check_watchers)
         for resource, writer, watcher in zip(RESOURCES, writers, watchers):
             assert list_steps(plane, resource)[0] == writer.steps
             wait_until(lambda: check_watchers() or has_caught_up(watcher, writer), f"the last events of {resource}", SECONDS)
         check_the_controllers(plane)
+    return writers, watchers
+
+
+def count_relists(nodes, cluster):
+    """Returns how often kube-apiserver's caches and the watchers have listed again."""
+    plane = ControlPlane(nodes, cluster.endpoints(), "--etcd-compaction-interval=10s")
+    plane.start_controllers()
+    caches = plane.metric("apiserver_watch_cache_initializations_total")
+    writers, watchers = check_under(kill_the_leader_and_restart_all, cluster, plane)
     by_caches = int(plane.metric("apiserver_watch_cache_initializations_total") - caches)
     by_watchers = sum(watcher.relists for watcher in watchers)
     tell(

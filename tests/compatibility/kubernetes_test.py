@@ -1,4 +1,4 @@
-"""The control plane of Kubernetes 1.34 on three nodes, driven by the scenario kube.sh."""
+"""The control plane of Kubernetes 1.34 on three nodes, driven by the scenario kubernetes.sh."""
 
 import pytest
 
@@ -6,7 +6,7 @@ import install
 from clusters import Holdfast
 from credentials import Authority
 from principals import Access
-from scenario import run_scenario, scenario
+from scenario import run_scenario
 
 CHECKS = 31
 
@@ -14,13 +14,13 @@ CHECKS = 31
 # After 450 seconds, kube-apiserver has compared its caches with the store.
 @pytest.mark.parametrize("hold", [0, 450])
 def test_plain(nodes, hold):
-    script, programs = scenario("kube.sh"), install.kubernetes()
-    assert run_scenario(nodes, script, Holdfast(nodes).endpoints(), BIN=programs, HOLD=hold) == CHECKS
+    programs = install.kubernetes()
+    assert run_scenario(nodes, "kubernetes.sh", Holdfast(nodes).endpoints(), BIN=programs, HOLD=hold) == CHECKS
 
 
 def test_with_tls_and_a_client_certificate(nodes):
     """As docs/move/ETCD.md "Kubernetes" says. With access control, only the certificate lets kube-apiserver in."""
-    script, programs = scenario("kube.sh"), install.kubernetes()
+    programs = install.kubernetes()
     authority = Authority(nodes)
     cluster = Holdfast(nodes, authority)
     access = Access(cluster.leader())
@@ -28,4 +28,4 @@ def test_with_tls_and_a_client_certificate(nodes):
     access.switch(True)
     pem = authority.issue("apiserver.example")
     flags = f"--etcd-cafile={authority.path} --etcd-certfile={pem} --etcd-keyfile={pem}"
-    assert run_scenario(nodes, script, cluster.endpoints(), BIN=programs, EXTRA=flags) == CHECKS
+    assert run_scenario(nodes, "kubernetes.sh", cluster.endpoints(), BIN=programs, EXTRA=flags) == CHECKS

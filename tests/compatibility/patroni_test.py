@@ -1,4 +1,7 @@
-"""Patroni keeps the state of a PostgreSQL cluster in Holdfast, through etcd's JSON gateway or Consul's API."""
+"""Patroni keeps the state of a PostgreSQL cluster in Holdfast, through etcd's JSON gateway or Consul's API.
+
+short_test.py has the switchover and failover through the gateway.
+"""
 
 import contextlib
 import json
@@ -13,23 +16,16 @@ from clusters import Etcd, Holdfast
 from install import postgresql, tell
 from nodes import free_port, wait_until
 from partition import Network
-from scenario import run_scenario, scenario
+from scenario import run_scenario
 
 TTL = 20
 # Longer than the lease of the primary, so a failover would show.
 FAULT_SECONDS = TTL + 8
 
 
-def test_switchover_and_failover(nodes):
-    script = scenario("patroni.sh")
-    addresses = ",".join(member.http for member in Holdfast(nodes).members)
-    assert run_scenario(nodes, script, f"etcd://{addresses}", BIN="/usr/bin", PGBIN=postgresql()) == 4
-
-
 def test_switchover_and_failover_through_the_api_of_consul(nodes):
-    script = scenario("patroni.sh")
     follower = Holdfast(nodes, consul=True).followers()[0]
-    assert run_scenario(nodes, script, f"consul://{follower.consul}", BIN="/usr/bin", PGBIN=postgresql()) == 4
+    assert run_scenario(nodes, "patroni.sh", f"consul://{follower.consul}", BIN="/usr/bin", PGBIN=postgresql(nodes)) == 4
 
 
 class Patroni:
@@ -38,7 +34,7 @@ class Patroni:
         self.name, self.port, folder = name, free_port(), os.path.join(nodes.directory, name)
         rest, address = f"127.0.0.1:{free_port()}", f"127.0.0.1:{self.port}"
         users = {"superuser": {"username": "postgres", "password": "p"}, "replication": {"username": "copy", "password": "p"}}
-        database = {"listen": address, "connect_address": address, "data_dir": f"{folder}/data", "bin_dir": postgresql()}
+        database = {"listen": address, "connect_address": address, "data_dir": f"{folder}/data", "bin_dir": postgresql(nodes)}
         database |= {"pgpass": f"{folder}/pgpass", "basebackup": {"checkpoint": "fast"}, "authentication": users}
         database |= {"parameters": {"unix_socket_directories": folder, "fsync": "off", "shared_buffers": "8MB"}}
         conf = {"scope": "test", "name": name, "etcd3": {"hosts": hosts, **login}, "postgresql": database, "watchdog": {"mode": "off"}}

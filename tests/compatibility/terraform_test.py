@@ -13,7 +13,7 @@ import install
 from clusters import Holdfast
 from ctl import Ctl
 from nodes import PATIENCE, read_text, wait_until
-from scenario import run_scenario, scenario
+from scenario import run_scenario
 
 PACKAGES = {"terraform": "terraform=1.15.5", "tofu": "opentofu=1.11.5"}
 STATE = "tf/state"
@@ -76,9 +76,9 @@ def state_on(node):
 
 @pytest.mark.parametrize("program", PACKAGES)
 def test_state_locks_and_workspaces(nodes, program):
-    script, programs = scenario("terraform.sh"), folder_of(program)
+    programs = folder_of(program)
     follower = Holdfast(nodes, consul=True).followers()[0]
-    assert run_scenario(nodes, script, f"consul://{follower.consul}", BIN=programs, PROGRAM=program) == 6
+    assert run_scenario(nodes, "terraform.sh", f"consul://{follower.consul}", BIN=programs, PROGRAM=program) == 6
 
 
 def test_two_runs_at_once_outlive_the_leader(nodes):

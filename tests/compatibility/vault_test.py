@@ -2,17 +2,17 @@
 
 from clusters import Holdfast
 from install import from_conda
-from scenario import run_scenario, scenario
+from scenario import run_scenario
 
 
 def test_vault_keeps_secrets_and_fails_over(nodes):
-    script, programs = scenario("vault.sh"), from_conda("vault", "vault=2.0.1")
+    programs = from_conda("vault", "vault=2.0.1")
     cluster = Holdfast(nodes)
     follower = next(member for member in cluster.members if member is not cluster.leader())
-    assert run_scenario(nodes, script, f"etcd://{follower.http}", BIN=programs) == 5
+    assert run_scenario(nodes, "vault.sh", f"etcd://{follower.http}", BIN=programs) == 5
 
 
 def test_vault_does_the_same_through_the_api_of_consul(nodes):
-    script, programs = scenario("vault.sh"), from_conda("vault", "vault=2.0.1")
+    programs = from_conda("vault", "vault=2.0.1")
     follower = Holdfast(nodes, consul=True).followers()[0]
-    assert run_scenario(nodes, script, f"consul://{follower.consul}", BIN=programs) == 5
+    assert run_scenario(nodes, "vault.sh", f"consul://{follower.consul}", BIN=programs) == 5

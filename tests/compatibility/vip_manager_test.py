@@ -9,7 +9,7 @@ import pytest
 from clusters import Holdfast
 from install import from_debian_13
 from nodes import PATIENCE
-from scenario import run_scenario, scenario
+from scenario import run_scenario
 
 CLONE_NEWNET = 0x40000000
 
@@ -30,8 +30,8 @@ def enter_own_network():
 
 
 def test_the_address_follows_the_leader_key(enter_own_network, nodes):
-    script, program = scenario("vip-manager.sh"), from_debian_13("vip-manager2", "usr/bin/vip-manager")
+    program = from_debian_13("vip-manager2", "usr/bin/vip-manager")
     enter_own_network()
     cluster = Holdfast(nodes)
     follower = next(member for member in cluster.members if member is not cluster.leader())
-    assert run_scenario(nodes, script, f"etcd://{follower.http}", BIN=os.path.dirname(program)) == 3
+    assert run_scenario(nodes, "vip-manager.sh", f"etcd://{follower.http}", BIN=os.path.dirname(program)) == 3

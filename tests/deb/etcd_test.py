@@ -9,7 +9,7 @@ from packages import Debian, packages_of  # first: it sets the path
 
 from install import postgresql
 from nodes import Nodes, free_port, wait_until
-from scenario import run_scenario, scenario
+from scenario import run_scenario
 
 OURS = ["holdfast-etcd"]
 
@@ -79,7 +79,6 @@ def test_three_machines_swap_the_package_one_by_one():
 
 
 def test_three_machines_form_a_cluster_by_their_defaults_and_serve_patroni():
-    script = scenario("patroni.sh")
     with contextlib.ExitStack() as stack:
         hosts, urls = three_machines(stack)
         for host in hosts:
@@ -89,4 +88,4 @@ def test_three_machines_form_a_cluster_by_their_defaults_and_serve_patroni():
         stack.callback(nodes.clean_up)
         os.chmod(nodes.directory, 0o755)
         addresses = ",".join(client.removeprefix("http://") for client, _ in urls.values())
-        assert run_scenario(nodes, script, f"etcd://{addresses}", BIN="/usr/bin", PGBIN=postgresql()) == 4
+        assert run_scenario(nodes, "patroni.sh", f"etcd://{addresses}", BIN="/usr/bin", PGBIN=postgresql(nodes)) == 4
