@@ -39,7 +39,7 @@ PACKAGES = .ci/packages $(if $(filter $(INSTALLING),$(MAKECMDGOALS)),--install)
 
 # --- configuration ---
 
-NOT_BUILDING = help clean distclean configure deb format
+NOT_BUILDING = help clean distclean configure deb format unit-links
 ifneq ($(filter-out $(NOT_BUILDING),$(or $(MAKECMDGOALS),all)),)
 include config.mk
 endif
@@ -128,20 +128,10 @@ FUZZ_$(1) += $(1)/tests/fuzz/$(2)
 DEPENDENCIES += $(patsubst %.o,%.d,$(call objects,$(1),tests/fuzz/$(2).c $(filter %.c,$(3))))
 endef
 
-# The checker of histories, without the program.
-JUDGE := $(patsubst %,tests/linear/%.c,linear search memo explain)
+# The sets of sources, and the function `sources`. A tree without tests builds too.
+-include tests/sets.mk
 
-# What the simulator shares with the worker.
-HEART_FOLDERS = raft kv log replica
-HEART := $(call below,$(HEART_FOLDERS:%=worker/%)) worker/peer/hello.c
-# Its HTTP workers, for the clients of etcd's API. tests/sim/http_stubs.c stands in for the rest.
-SIM_HTTP := $(patsubst %,worker/http_worker/%.c,access/guesses meters/grpc_meter sharing/pacing sharing/places) \
-	$(patsubst %,worker/http/%.c,exchange message/message message/trace sharing/memory_pool sharing/shares sharing/source) \
-	$(call below,worker/http_worker/calls worker/api) build/etcd.pb-c.c
-SIM_SHIPPER := $(filter-out %/backup_worker.c,$(wildcard worker/backup/*.c worker/backup/chain/*.c)) worker/backup/target/target.c \
-	$(filter-out $(addprefix %/,standby_worker.c standby_directory.c promoter.c refusals.c member_probe.c),$(wildcard worker/standby/*.c)) \
-	ctl/doctor/diagnose_shipping.c ctl/doctor/series.c
-# The calls that it watches or changes.
+# The calls that the simulator watches or changes.
 SIM_WRAPPED = wal_compact allowance_cost apply_entry collector_step image_scan_begin kv_limits kv_survey raft_propose \
 	raft_propose_from_reserve room_admit scrub_step timers_renew
 
@@ -160,19 +150,19 @@ $(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PAR
 $(call library,$(1),libkv.a,$(call below,$(addprefix worker/,kv etcdfile backup/chain backup/target store raft)) worker/replica/state/apply_entry.c)
 $(1)/holdfastctl: $(1)/libkv.a
 $(call program,$(1),holdfastctl,$(SOURCES_ctl),$(1)/libcommon.a $$(CURL_LIBS) $$(JANSSON_LIBS) $$(ARCHIVE_LIBS) $$(ZLIB_LIBS) $$(XXHASH_LIBS) $$(NGHTTP2_LIBS) $$(PROTOBUF_LIBS) $$(OPENSSL_LIBS) $$(DB_LIBS) $$(ZSTD_LIBS) $$(EXPAT_LIBS) -lm)
-$(call program,$(1),tests/sim,$(SOURCES_sim) $(JUDGE) $(HEART) $(SIM_HTTP) $(SIM_SHIPPER) worker/offline/takeover_files.c worker/store/value_dir.c,$$(ZSTD_LIBS) $$(XXHASH_LIBS) $$(JANSSON_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(OPENSSL_LIBS) -lm $(foreach f,$(SIM_WRAPPED),-Xlinker --wrap=$(f)))
-$(call program,$(1),tests/raft-script,$(SOURCES_raft) $(filter worker/raft/%,$(HEART)),)
+$(call program,$(1),tests/sim,$(SOURCES_sim) $(call sources,@sim),$$(ZSTD_LIBS) $$(XXHASH_LIBS) $$(JANSSON_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(OPENSSL_LIBS) -lm $(foreach f,$(SIM_WRAPPED),-Xlinker --wrap=$(f)))
+$(call program,$(1),tests/raft-script,$(SOURCES_raft) $(call below,worker/raft),)
 $(call program,$(1),holdfast-load,$(SOURCES_load),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(JANSSON_LIBS) -levent_openssl $$(OPENSSL_LIBS) -lm)
 $(call program,$(1),linear,$(SOURCES_linear),)
 $(call program,$(1),tools/print_conf,tools/print_conf.c,)
 $(call program,$(1),tools/print_man,tools/print_man.c,)
 $(call program,$(1),tests/bench/ipc,tests/bench/ipc.c,$$(EVENT_LIBS) $$(NNG_LIBS))
-$(call program,$(1),tests/bench/day,tests/bench/day.c tests/common/folder.c $(HEART) $(wildcard worker/store/*.c),$$(DB_LIBS) $$(XXHASH_LIBS) $$(OPENSSL_LIBS))
+$(call program,$(1),tests/bench/day,tests/bench/day.c tests/common/folder.c $(call sources,@heart worker/store/),$$(DB_LIBS) $$(XXHASH_LIBS) $$(OPENSSL_LIBS))
 $(1)/tests/bench/deltas: $(1)/libkv.a
 $(call program,$(1),tests/bench/deltas,tests/bench/deltas.c tests/common/chain_log.c tests/common/mem_table.c,$(1)/libcommon.a $$(XXHASH_LIBS) $$(OPENSSL_LIBS) $$(DB_LIBS) $$(ZSTD_LIBS))
 $(call program,$(1),tests/nemesis/delay,tests/nemesis/delay.c,-lnetfilter_queue)
-$(call program,$(1),tests/system/tool/rot,tests/system/tool/rot.c $(filter worker/kv/%,$(HEART)) $(wildcard worker/store/*.c),$$(DB_LIBS) $$(XXHASH_LIBS))
-$(call program,$(1),tests/system/tool/uncount,tests/system/tool/uncount.c $(filter worker/kv/%,$(HEART)) $(wildcard worker/store/*.c),$$(DB_LIBS) $$(XXHASH_LIBS))
+$(call program,$(1),tests/system/tool/rot,tests/system/tool/rot.c $(call below,worker/kv worker/store),$$(DB_LIBS) $$(XXHASH_LIBS))
+$(call program,$(1),tests/system/tool/uncount,tests/system/tool/uncount.c $(call below,worker/kv worker/store),$$(DB_LIBS) $$(XXHASH_LIBS))
 # What stands in for a worker in the tests of the supervisor.
 $(foreach c,$(wildcard tests/system/*.c),
 $(call program,$(1),$(c:%.c=%),$(c) worker/worker.c,$$(EVENT_LIBS) $$(NNG_LIBS)))
@@ -242,26 +232,26 @@ build/%.so: %.c config.mk
 	@echo "  LD   $@"; mkdir -p $(@D)
 	@$(CC) $(STRICT) -O2 -fPIC -shared -o $@ $< -ldl
 
-# A unit test links what its comment "links:" names and nothing else, a folder/ standing for all that it has: one word for
-# each test, which is its own source and those names, joined by |.
+# A unit test links what its comment "links:" names and nothing else; tests/sets.mk explains the names. Here is one word for
+# each test: its own source and those names, joined by |.
 UNIT_LINKS := $(shell awk ' \
 	FNR == 1 { on = 0; printf "%s%s", NR == 1 ? "" : "\n", FILENAME } \
 	/links:/ { on = 1; sub(/.*links:/, "") } \
-	on { for (i = 1; i <= NF; i++) if ($$i ~ /^[a-z].*(\.c|\/)$$|^-/) printf "|%s", $$i } \
+	on { for (i = 1; i <= NF; i++) if ($$i ~ /^[a-z].*(\.c|\/)$$|^[-@!]/) printf "|%s", $$i } \
 	/\*\// { on = 0 }' $(UNIT_TESTS) /dev/null)
-with_generated = $(1) $(if $(filter worker/api/etcd/rpc/proto.c worker/etcdfile/% ctl/etcd/%,$(1)),build/etcd.pb-c.c)
-# What writes messages brings the table that respells them.
-with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/api/etcd/rpc/error.c,$(1)),common/report/etcd_words.c))
-linked = $(call with_generated,$(call with_words,$(filter %.c,$(1)) $(call below,$(filter %/,$(1)))))
+links_of = $(call expanded,$(subst |, ,$(1)))
 # $(call unit,build,name,sources,flags)
 define unit
-$(1)/tests/unit/$(2): $(call objects,$(1),$(3))
-	$$(link) $$(FLAGS_$(1)) $$^ $(4) $$(NGHTTP2_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(CRYPT_LIBS) $$(OPENSSL_LIBS) -lcmocka
+$(1)/tests/unit/$(2): $(call objects,$(1),$(3)) tests/sets.mk
+	$$(link) $$(FLAGS_$(1)) $$(filter %.o,$$^) $(4) $$(NGHTTP2_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(CRYPT_LIBS) $$(OPENSSL_LIBS) -lcmocka
 UNIT_$(1) += $(1)/tests/unit/$(2)
-DEPENDENCIES += $(patsubst %.o,%.d,$(call objects,$(1),$(3)))
 endef
-$(foreach b,$(GCC_BUILDS),$(foreach t,$(UNIT_LINKS),$(eval \
-	$(call unit,$(b),$(basename $(notdir $(firstword $(subst |, ,$(t))))),$(call linked,$(subst |, ,$(t))),$(filter -%,$(subst |, ,$(t)))))))
+# $(call units,name,sources,flags): its rules in all builds.
+units = $(foreach b,$(GCC_BUILDS),$(eval $(call unit,$(b),$(1),$(2),$(3))))
+units_of = $(call units,$(basename $(notdir $(firstword $(1)))),$(call sources,$(1)),$(filter -%,$(1)))
+$(foreach t,$(UNIT_LINKS),$(call units_of,$(call links_of,$(t))))
+# All else that they link belongs to a program, whose rule has added it.
+DEPENDENCIES += $(foreach b,$(GCC_BUILDS),$(patsubst %.c,$(b)/obj/%.d,$(call below,tests/unit)))
 
 -include $(sort $(DEPENDENCIES))
 
@@ -327,13 +317,18 @@ long: $(SHIPPED) $(PROGRAMS_build/asan) $(UNIT_build/asan) $(FUZZ_build/asan) $(
 
 .PHONY: quick
 quick: all build/tests/raft-script build/tests/sim | packages-test ## before a commit: the unit tests of what changed, the Raft scripts and a few seeds, in one build
-	@$(file >build/unit_links,$(UNIT_LINKS)) tests/quick/choose build/unit_links >build/quick
+	@$(MAKE) -s --no-print-directory GCC_BUILDS= unit-links >build/unit_links
+	@tests/quick/choose build/unit_links >build/quick
 	@$(MAKE) -s --no-print-directory build/tests/sim $$(sed '/^#/d; s|^|build/tests/unit/|' build/quick)
 	@tests/run --quick build/quick
 
 .PHONY: unit
 unit: $(UNIT) | packages-test ## the unit tests, in both builds; T=wal for one, T=worker/log/ for those of a folder
 	@tests/run unit
+
+.PHONY: unit-links
+unit-links: ## a line for each unit test, with its source and what it links; T as for unit
+	@:$(foreach t,$(UNIT_LINKS),$(info $(strip $(call links_of,$(t)))))
 
 .PHONY: raft-scripts
 raft-scripts: $(filter %/raft-script,$(PROGRAMS_build) $(PROGRAMS_build/asan)) | packages-test ## the scripts of the Raft core, tests/raft/*.txt

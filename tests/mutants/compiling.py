@@ -1,6 +1,7 @@
 """What the mutants are compiled from, and a quick way to find those that do not compile."""
 
 import concurrent.futures
+import functools
 import glob
 import os
 import shlex
@@ -22,6 +23,14 @@ def sources_of(mutants):
 
 def make_environment():
     return {k: v for k, v in os.environ.items() if k not in ("MAKEFLAGS", "MFLAGS", "MAKELEVEL", "T", "M", "SEEDS")}
+
+
+@functools.cache
+def unit_links():
+    """By unit test, the sources and folders that it links."""
+    make = ["make", "-s", "--no-print-directory", "-C", ROOT, "GCC_BUILDS=", "unit-links"]
+    lines = subprocess.run(make, env=make_environment(), check=True, capture_output=True, text=True).stdout.splitlines()
+    return dict(sorted((os.path.basename(own).removesuffix(".c"), set(links)) for own, *links in map(str.split, lines)))
 
 
 def compile_commands(sources):

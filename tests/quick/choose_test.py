@@ -9,7 +9,7 @@ import pytest
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SECONDS = 120
 FILES = {
-    "build/links": "tests/unit/a_test.c|common/a.c|-lm tests/unit/b_test.c|worker/kv/ tests/unit/store_test.c|worker/store/|worker/kv/",
+    "build/links": "tests/unit/a_test.c common/a.c -lm\ntests/unit/b_test.c worker/kv/\ntests/unit/store_test.c worker/store/ worker/kv/",
     "Makefile": "",
     "README.md": "",
     "common/a.c": '#include "common/a.h"\n',

@@ -1,8 +1,8 @@
-/* links: daemon/certificate_poll.c daemon/credentials.c daemon/self_signed.c common/os/disk.c common/os/disk_posix.c daemon/reload.c tests/common/tls_case.c tests/common/folder.c
- * daemon/backup_check.c common/conf/s3_profile.c common/conf/target_url.c common/format/age_keys.c
- * common/tls/ common/net/pem.c common/conf/conf.c common/text/ini_file.c common/conf/conf_type.c common/conf/conf_type_word.c
- * common/net/addr.c common/clock.c common/wire.c common/report/log.c common/err.c common/text/quantity.c common/text/unicode.c common/text/encoding.c
- * common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c common/os/random_secret.c common/report/metric.c common/crc.c -lssl -lcrypto */
+/*
+ * links: @tls @disk daemon/certificate_poll.c daemon/credentials.c daemon/self_signed.c daemon/reload.c
+ *	tests/common/tls_case.c tests/common/folder.c daemon/backup_check.c common/conf/s3_profile.c common/conf/target_url.c
+ *	common/format/age_keys.c common/os/random_secret.c common/report/metric.c common/crc.c
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* links: common/conf/conf.c common/text/ini_file.c common/conf/conf_input.c common/os/home.c common/conf/conf_type.c common/conf/conf_type_word.c common/conf/conf_file.c common/conf/conf_complete.c common/os/memory.c common/os/cgroup.c common/os/processors.c common/net/addr.c common/wire.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c common/crc.c common/report/log.c common/err.c common/clock.c */
+/* links: @conf_file */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>

@@ -1,7 +1,7 @@
 /*
  * The credentials for S3, as people keep them.
  *
- * links: common/conf/s3_profile.c common/text/encoding.c common/text/unicode.c common/buf.c common/mem.c
+ * links: @buf common/conf/s3_profile.c common/text/encoding.c common/text/unicode.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

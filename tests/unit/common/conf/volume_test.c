@@ -1,10 +1,7 @@
 /*
  * The defaults that follow a volume, and the space that a node needs with them.
  *
- * links: worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/fake_disk.c common/conf/volume.c
- *	common/os/ballast.c common/buf.c common/clock.c common/crc.c common/os/disk.c common/err.c common/fair_queue.c
- *	common/os/lane.c common/report/log.c common/report/log_limit.c common/mem.c common/ipc/member.c
- *	common/report/metric.c common/random.c common/os/random_secret.c common/report/status.c common/wire.c -lxxhash
+ * links: @replica tests/common/fake_disk.c common/conf/volume.c common/report/log.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

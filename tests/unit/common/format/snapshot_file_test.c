@@ -1,4 +1,4 @@
-/* links: common/format/snapshot_file.c common/wire.c common/buf.c common/mem.c common/report/log.c common/clock.c -lcrypto */
+/* links: @log common/format/snapshot_file.c common/wire.c -lcrypto */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

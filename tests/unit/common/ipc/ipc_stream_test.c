@@ -1,4 +1,7 @@
-/* links: common/ipc/ipc.c common/ipc/ipc_stream.c common/ipc/ipc_link.c common/ipc/ipc_shortcut.c common/os/loop.c common/os/polling.c tests/common/loop_wait.c common/os/lane.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c common/clock.c common/wire.c common/buf.c common/mem.c common/err.c common/report/log.c -levent_core -lnng -Xlinker --wrap=nng_version -Xlinker --wrap=nng_stream_recv -Xlinker --wrap=nng_aio_cancel */
+/*
+ * links: @ipc tests/common/loop_wait.c -Xlinker --wrap=nng_version -Xlinker --wrap=nng_stream_recv -Xlinker
+ *	--wrap=nng_aio_cancel
+ */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,4 @@
-/* links: common/ipc/ipc.c common/ipc/ipc_pair.c common/os/loop.c common/os/polling.c tests/common/loop_wait.c common/os/lane.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c common/clock.c common/wire.c common/buf.c common/mem.c common/err.c common/report/log.c -levent_core */
+/* links: @lanes common/ipc/ipc.c common/ipc/ipc_pair.c tests/common/loop_wait.c common/wire.c common/buf.c common/err.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* links: common/net/binding.c common/net/names.c common/net/addr.c common/os/loop.c common/os/polling.c common/os/lane.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c common/clock.c common/buf.c common/mem.c common/report/log.c common/err.c tests/common/child.c -levent_core */
+/* links: @lanes common/net/binding.c common/net/names.c common/net/addr.c common/buf.c common/err.c tests/common/child.c */
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>

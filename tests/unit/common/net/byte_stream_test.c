@@ -1,4 +1,7 @@
-/* links: common/net/byte_stream.c worker/http/conn_io.c worker/http/inbox.c worker/http/sharing/slices.c common/fair_queue.c common/os/loop.c common/os/polling.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c common/os/lane.c common/clock.c common/report/log.c common/err.c common/buf.c common/mem.c -levent_core */
+/*
+ * links: @lanes common/net/byte_stream.c worker/http/conn_io.c worker/http/inbox.c worker/http/sharing/slices.c
+ *	common/fair_queue.c common/err.c common/buf.c
+ */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,7 @@
-/* links: common/os/ballast.c common/os/disk.c tests/common/fake_disk.c common/buf.c common/mem.c common/err.c common/report/log.c common/random.c */
+/*
+ * links: @buf common/os/ballast.c common/os/disk.c tests/common/fake_disk.c common/err.c common/report/log.c
+ *	common/random.c
+ */
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-/* links: common/os/loop.c common/os/polling.c common/os/lane.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c common/clock.c common/mem.c common/report/log.c -levent_core */
+/* links: @lanes */
 #include <pthread.h>
 #include <stdatomic.h>
 #include <unistd.h>

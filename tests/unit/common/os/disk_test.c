@@ -1,4 +1,4 @@
-/* links: common/os/disk.c common/os/disk_posix.c common/buf.c common/mem.c common/err.c common/report/log.c tests/common/child.c tests/common/folder.c */
+/* links: @disk common/report/log.c tests/common/child.c tests/common/folder.c */
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>

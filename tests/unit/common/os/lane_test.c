@@ -1,5 +1,5 @@
 #define _GNU_SOURCE /* pthread_getname_np */
-/* links: common/os/loop.c common/os/polling.c common/os/lane.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c common/clock.c common/mem.c common/report/log.c -levent_core */
+/* links: @lanes */
 #include <errno.h>
 #include <pthread.h>
 #include <sched.h>

@@ -1,4 +1,4 @@
-/* links: common/os/loop.c common/os/polling.c common/clock.c common/mem.c common/report/log.c -levent_core -Wl,--wrap=clock_now */
+/* links: @loop -Wl,--wrap=clock_now */
 #include <sched.h>
 #include <setjmp.h>
 #include <signal.h>

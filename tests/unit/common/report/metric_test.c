@@ -1,4 +1,7 @@
-/* links: common/report/metric.c common/report/metric_text.c common/report/process.c common/report/status.c common/wire.c common/crc.c common/clock.c common/buf.c common/mem.c */
+/*
+ * links: @wire common/report/metric.c common/report/metric_text.c common/report/process.c common/report/status.c
+ *	common/clock.c
+ */
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,8 +1,7 @@
 /*
  * Points in time as people type them.
  *
- * links: common/text/moment.c common/buf.c common/text/encoding.c common/text/escape.c common/mem.c common/text/quantity.c common/text/timestamp.c
- *	common/text/unicode.c common/wire.c
+ * links: @escape common/text/moment.c common/text/encoding.c common/text/quantity.c common/text/timestamp.c common/wire.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

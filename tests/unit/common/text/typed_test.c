@@ -1,6 +1,6 @@
 /* What people type: encodings, quantities, addresses, and how such text is printed.
- * links: common/text/encoding.c common/net/pem.c common/text/unicode.c common/text/escape.c common/text/quantity.c common/net/addr_input.c common/net/addr.c
- * common/buf.c common/mem.c */
+ * links: @escape common/text/encoding.c common/net/pem.c common/text/quantity.c common/net/addr_input.c common/net/addr.c
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,8 @@
 /*
  * What holdfastctl reads from a person, and what it lets a shell type.
  *
- * links: ctl/io/confirm.c ctl/cli/typed_line.c ctl/cli/options.c ctl/cli/catalog.c ctl/io/output.c common/text/escape.c common/text/unicode.c
- * common/text/encoding.c common/os/home.c common/text/quantity.c common/text/text.c common/text/base64.c common/text/json_string.c common/text/url.c common/clock.c common/mem.c common/buf.c
+ * links: @json_string ctl/io/confirm.c ctl/cli/typed_line.c ctl/cli/options.c ctl/cli/catalog.c ctl/io/output.c
+ *	common/text/encoding.c common/os/home.c common/text/url.c common/clock.c
  */
 #include <pty.h>
 #include <setjmp.h>

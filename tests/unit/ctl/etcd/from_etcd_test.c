@@ -1,9 +1,8 @@
 /*
  * A copy of etcd is its state at one revision, whatever happens meanwhile.
  *
- * links: ctl/etcd/transfer.c ctl/etcd/keyspace.c ctl/etcd/leases.c ctl/etcd/copy.c ctl/etcd/pieces.c ctl/io/output.c worker/kv/
- *	tests/unit/ctl/etcd/fake_etcd.c tests/common/mem_table.c common/buf.c common/clock.c common/crc.c common/err.c common/text/escape.c
- *	common/mem.c common/random.c common/text/unicode.c common/wire.c -lxxhash
+ * links: @kv @escape ctl/etcd/transfer.c ctl/etcd/keyspace.c ctl/etcd/leases.c ctl/etcd/copy.c ctl/etcd/pieces.c
+ *	ctl/io/output.c tests/unit/ctl/etcd/fake_etcd.c tests/common/mem_table.c common/clock.c common/err.c common/random.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

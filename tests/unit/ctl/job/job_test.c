@@ -2,8 +2,8 @@
  * A job of holdfastctl ends as a whole. Each script leaves an orphan in a session of its own, which writes to a pipe if it
  * is allowed to live.
  *
- * links: ctl/job/job.c ctl/job/guard.c ctl/job/offspring.c ctl/job/program.c ctl/job/signals.c ctl/io/output.c common/text/escape.c common/text/unicode.c
- * common/clock.c common/mem.c common/buf.c
+ * links: @escape ctl/job/job.c ctl/job/guard.c ctl/job/offspring.c ctl/job/program.c ctl/job/signals.c ctl/io/output.c
+ *	common/clock.c
  */
 #include <poll.h>
 #include <setjmp.h>

@@ -2,9 +2,8 @@
  * Histories in files: the verdicts of others on histories of others (SHARED/vectors/histories), and what a line of
  * holdfast-load's says about revisions.
  *
- * links: tests/common/vectors.c tests/linear/read.c tests/linear/read_load.c tests/linear/read_jepsen.c tests/linear/words.c
- *	tests/linear/linear.c tests/linear/search.c tests/linear/memo.c tests/linear/explain.c common/mem.c
- *	common/buf.c
+ * links: @linear @buf tests/common/vectors.c tests/linear/read.c tests/linear/read_load.c tests/linear/read_jepsen.c
+ *	tests/linear/words.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,8 +2,7 @@
  * The checker of histories: what it must flag and what it must not, against a search by brute force, and how large a
  * history may be.
  *
- * links: tests/linear/linear.c tests/linear/search.c tests/linear/memo.c tests/linear/explain.c common/mem.c
- *	common/buf.c common/random.c
+ * links: @linear @buf common/random.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,14 +1,8 @@
 /*
  * The shipper on a target in memory: its heartbeat, lost files, other timelines, wrong clocks, stops and troubles.
  *
- * links: worker/backup/shipper.c worker/backup/shipper_beat.c worker/backup/shipper_results.c worker/backup/shipper_state.c
- *	worker/backup/shipper_survey.c worker/backup/shipment.c worker/backup/stages.c worker/backup/steady_clock.c worker/backup/upkeep.c
- *	worker/backup/uploader.c worker/backup/chain/ worker/backup/target/target.c worker/kv/ worker/raft/ worker/replica/state/apply_entry.c
- *	tests/common/shipper_case.c tests/common/chain_case.c tests/common/mem_target.c tests/common/mem_table.c tests/common/hex.c
- *	common/format/age_keys.c common/text/base64.c common/text/encoding.c common/text/moment.c common/text/quantity.c common/text/text.c
- *	common/text/timestamp.c common/text/unicode.c common/buf.c common/clock.c common/crc.c common/err.c common/mem.c common/random.c
- *	common/os/lane.c common/os/random_secret.c common/report/log.c common/report/log_limit.c common/report/metric.c common/wire.c
- *	-lxxhash -lzstd -lcrypto
+ * links: @chain_case @shipper tests/common/shipper_case.c tests/common/hex.c common/os/lane.c common/report/log_limit.c
+ *	common/report/metric.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,13 +1,12 @@
 /*
  * The verdicts of etcd's releases on entries of its log, the doubts between them, and what is read of its database.
  *
- * links: worker/etcdfile/alarms.c worker/etcdfile/bolt_reader.c worker/etcdfile/bolt_writer.c worker/etcdfile/import.c
- *	worker/etcdfile/import_extras.c worker/etcdfile/import_users.c worker/etcdfile/key_census.c worker/etcdfile/members.c
- *	worker/etcdfile/permission_tree.c worker/etcdfile/release.c worker/etcdfile/replay.c worker/etcdfile/replay_auth.c
- *	worker/etcdfile/replay_txn.c worker/etcdfile/replay_verdict.c worker/etcdfile/schema.c worker/etcdfile/v2_keys.c
- *	worker/etcdfile/spool.c worker/etcdfile/work.c worker/kv/ tests/common/mem_table.c common/buf.c common/clock.c common/crc.c common/err.c
- *	common/text/base64.c common/text/escape.c common/text/quantity.c common/text/text.c common/text/unicode.c
- *	common/mem.c common/random.c common/wire.c common/ipc/member.c -lxxhash -ljansson -lcrypto
+ * links: @text @kv worker/etcdfile/alarms.c worker/etcdfile/bolt_reader.c worker/etcdfile/bolt_writer.c
+ *	worker/etcdfile/import.c worker/etcdfile/import_extras.c worker/etcdfile/import_users.c worker/etcdfile/key_census.c
+ *	worker/etcdfile/members.c worker/etcdfile/permission_tree.c worker/etcdfile/release.c worker/etcdfile/replay.c
+ *	worker/etcdfile/replay_auth.c worker/etcdfile/replay_txn.c worker/etcdfile/replay_verdict.c worker/etcdfile/schema.c
+ *	worker/etcdfile/v2_keys.c worker/etcdfile/spool.c worker/etcdfile/work.c tests/common/mem_table.c common/clock.c
+ *	common/err.c common/text/escape.c common/random.c common/ipc/member.c -ljansson -lcrypto
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-/* links: tests/common/http_served.c worker/http/ common/fair_queue.c common/text/text.c common/text/base64.c common/text/json_string.c common/text/url.c common/net/byte_stream.c common/os/loop.c common/os/polling.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c common/os/lane.c common/clock.c common/report/log.c common/err.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c worker/tls/ common/os/random_secret.c common/tls/ common/net/pem.c common/conf/conf.c common/text/ini_file.c common/conf/conf_type.c common/conf/conf_type_word.c common/net/addr.c common/net/names.c common/wire.c common/report/metric.c common/crc.c common/report/log_limit.c -levent_core -lhttp_parser -lssl -lcrypto */
+/* links: @http_served */
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>

@@ -1,4 +1,7 @@
-/* links: common/text/text.c common/text/base64.c common/text/json_string.c common/text/url.c worker/api/route.c worker/http/message/message.c worker/http/message/head.c worker/http/http1/chunk.c common/err.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/buf.c common/mem.c -lhttp_parser */
+/*
+ * links: @json_string common/text/url.c worker/api/route.c worker/http/message/message.c worker/http/message/head.c
+ *	worker/http/http1/chunk.c common/err.c common/text/encoding.c -lhttp_parser
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

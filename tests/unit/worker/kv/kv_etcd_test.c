@@ -1,6 +1,5 @@
 /*
- * links: worker/kv/ common/crc.c common/mem.c common/buf.c common/wire.c tests/common/mem_table.c tests/common/kv_drive.c
- *	tests/common/kv_case.c tests/common/kv_leases.c -lxxhash
+ * links: @kv_leases
  */
 #include <setjmp.h>
 #include <stdarg.h>

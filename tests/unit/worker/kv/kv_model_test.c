@@ -1,7 +1,5 @@
 /*
- * links: worker/kv/ common/crc.c common/mem.c common/buf.c common/wire.c common/random.c tests/common/mem_table.c
- *	tests/common/kv_drive.c tests/common/kv_random.c worker/store/value_dir.c tests/common/kv_apart.c
- *	tests/common/fake_disk.c tests/unit/kept_log.c common/os/disk.c common/err.c -lxxhash
+ * links: @kv_apart tests/common/kv_random.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,8 +1,7 @@
 /*
  * The revision, the limits that came with it, and the edges of the window. kv_model_test.c covers what lies between.
  *
- * links: worker/kv/ common/crc.c common/mem.c common/buf.c common/wire.c common/random.c tests/common/mem_table.c
- *	tests/common/kv_drive.c tests/common/kv_case.c tests/common/image_copy.c -lxxhash
+ * links: @kv_case common/random.c tests/common/image_copy.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

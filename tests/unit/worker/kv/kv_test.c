@@ -1,4 +1,4 @@
-/* links: worker/kv/ common/crc.c common/mem.c common/buf.c common/wire.c common/random.c tests/common/mem_table.c tests/common/kv_drive.c tests/common/kv_case.c -lxxhash */
+/* links: @kv_case common/random.c */
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-/* links: worker/kv/ common/crc.c common/mem.c common/buf.c common/wire.c tests/common/mem_table.c tests/common/kv_drive.c -lxxhash */
+/* links: @kv_drive */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,8 +1,7 @@
 /*
  * When keys and prefixes last changed, against a model that forgets nothing.
  *
- * links: worker/kv/ common/crc.c common/mem.c common/buf.c common/wire.c common/random.c tests/common/mem_table.c
- *	tests/common/kv_drive.c tests/common/kv_case.c tests/common/kv_leases.c -lxxhash
+ * links: @kv_leases common/random.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,8 +1,7 @@
 /*
  * STEP_USAGE: the sums of folders against a model, and the bounds of a page.
  *
- * links: worker/kv/ common/crc.c common/mem.c common/buf.c common/wire.c common/random.c tests/common/mem_table.c
- *	tests/common/kv_drive.c tests/common/kv_case.c -lxxhash
+ * links: @kv_case common/random.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

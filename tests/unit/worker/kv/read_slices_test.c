@@ -2,10 +2,7 @@
  * Reads in slices: their results equal those of reads in one piece, whatever is written meanwhile, no slice is long, and none waits
  * for the device.
  *
- * links: worker/kv/ worker/store/value_dir.c worker/replica/state/segment_files.c worker/replica/state/window_dir.c
- *	tests/common/kv_apart.c tests/common/kv_drive.c tests/common/mem_table.c tests/common/fake_disk.c tests/unit/kept_log.c
- *	common/buf.c common/crc.c common/os/disk.c common/err.c common/mem.c common/random.c common/wire.c
- *	tests/common/kv_random.c -lxxhash
+ * links: @kv_apart worker/replica/state/segment_files.c worker/replica/state/window_dir.c tests/common/kv_random.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,6 +1,5 @@
 /*
- * links: worker/kv/ common/crc.c common/mem.c common/buf.c common/wire.c common/err.c common/clock.c common/report/log.c
- *	common/random.c tests/common/mem_table.c tests/common/kv_drive.c tests/common/kv_random.c -lxxhash
+ * links: @kv_drive @log common/err.c common/random.c tests/common/kv_random.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

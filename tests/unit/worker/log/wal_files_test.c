@@ -1,4 +1,7 @@
-/* links: tests/unit/kept_log.c tests/common/folder.c worker/log/ worker/raft/entry.c common/mem.c common/buf.c common/wire.c common/crc.c common/os/disk.c common/os/disk_posix.c common/err.c common/clock.c common/random.c */
+/*
+ * links: @disk @wire tests/unit/kept_log.c tests/common/folder.c worker/log/ worker/raft/entry.c common/clock.c
+ *	common/random.c
+ */
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-/* links: tests/unit/worker/log/wal_model.c tests/common/fake_disk.c tests/unit/kept_log.c worker/log/ worker/raft/entry.c common/mem.c common/buf.c common/wire.c common/crc.c common/os/disk.c common/random.c */
+/* links: @wal_model */
 #include <inttypes.h>
 #include <setjmp.h>
 #include <stdarg.h>

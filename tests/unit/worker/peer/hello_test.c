@@ -1,4 +1,4 @@
-/* links: worker/peer/hello.c worker/replica/base/transport.c common/wire.c common/buf.c common/mem.c */
+/* links: @buf worker/peer/hello.c worker/replica/base/transport.c common/wire.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>

@@ -1,4 +1,4 @@
-/* links: tests/common/peer_net.c worker/peer/ common/net/names.c worker/replica/base/transport.c common/net/addr.c common/net/byte_stream.c common/os/loop.c common/os/polling.c common/os/lane.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c common/clock.c common/wire.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c common/crc.c common/report/log.c common/err.c common/random.c worker/tls/ common/os/random_secret.c common/tls/ common/net/pem.c common/conf/conf.c common/text/ini_file.c common/conf/conf_type.c common/conf/conf_type_word.c common/report/metric.c common/report/log_limit.c -levent_core -lssl -lcrypto */
+/* links: @peer_net */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>

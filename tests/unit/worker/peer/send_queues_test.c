@@ -1,4 +1,7 @@
-/* links: worker/peer/send_queues.c worker/peer/frame.c worker/raft/message.c worker/raft/entry.c worker/replica/base/transport.c common/wire.c common/buf.c common/mem.c common/crc.c */
+/*
+ * links: @wire worker/peer/send_queues.c worker/peer/frame.c worker/raft/message.c worker/raft/entry.c
+ *	worker/replica/base/transport.c
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>

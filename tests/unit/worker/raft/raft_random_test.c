@@ -1,6 +1,6 @@
 /*
- * links: tests/raft/cluster.c tests/raft/node.c tests/raft/tell.c worker/raft/ common/mem.c common/buf.c common/wire.c
- *	common/random.c common/clock.c common/err.c
+ * links: @buf tests/raft/cluster.c tests/raft/node.c tests/raft/tell.c worker/raft/ common/wire.c common/random.c
+ *	common/clock.c common/err.c
  */
 #include <inttypes.h>
 #include <setjmp.h>

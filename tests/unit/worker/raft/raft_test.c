@@ -1,7 +1,7 @@
 /*
  * One core that hears what no honest peer says, and what takes a thousand elections to see. All else is in tests/raft.
  *
- * links: worker/raft/ common/mem.c common/buf.c common/wire.c common/random.c common/clock.c common/err.c
+ * links: @buf worker/raft/ common/wire.c common/random.c common/clock.c common/err.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,13 +1,8 @@
 /*
  * What a standby fetches, what it says of its lag, and how it judges a promotion.
  *
- * links: worker/standby/standby.c worker/standby/lookout.c worker/standby/rivals.c worker/standby/catch_up.c worker/standby/standby_state.c
- *	worker/backup/chain/ worker/backup/upkeep.c worker/backup/target/target.c worker/kv/ worker/raft/ worker/replica/state/apply_entry.c
- *	tests/common/standby_case.c tests/common/chain_case.c tests/common/mem_target.c tests/common/mem_table.c tests/common/mem_tables.c
- *	common/format/age_keys.c common/text/base64.c common/text/encoding.c common/text/moment.c common/text/quantity.c common/text/text.c
- *	common/text/timestamp.c common/text/unicode.c common/buf.c common/clock.c common/crc.c common/err.c common/mem.c common/random.c
- *	common/os/lane.c common/os/random_secret.c common/report/log.c common/report/log_limit.c common/report/metric.c common/wire.c
- *	-lxxhash -lzstd -lcrypto
+ * links: @chain_case @standby tests/common/standby_case.c tests/common/mem_tables.c common/os/lane.c
+ *	common/report/log_limit.c common/report/metric.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

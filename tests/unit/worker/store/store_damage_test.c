@@ -1,9 +1,7 @@
 /*
  * Damages the files of a state. The store must report the damage, or return the right records all the same.
  *
- * links: worker/store/ worker/kv/ common/os/disk.c common/os/disk_posix.c common/crc.c common/mem.c common/buf.c common/wire.c common/err.c
- *	common/clock.c common/report/log.c common/random.c tests/common/mem_table.c tests/common/kv_drive.c tests/common/folder.c
- *	tests/common/store_case.c -lxxhash -ldb
+ * links: @store_case @kv_drive
  */
 #define _GNU_SOURCE
 #include <fcntl.h>

@@ -1,8 +1,7 @@
 /*
  * A state on a device that fails or loses writes.
  *
- * links: worker/store/ worker/kv/ common/os/disk.c common/os/disk_posix.c common/crc.c common/mem.c common/buf.c common/wire.c
- *	common/err.c common/clock.c common/report/log.c common/random.c tests/common/folder.c tests/common/store_case.c -lxxhash -ldb
+ * links: @store_case
  */
 #define _GNU_SOURCE
 #include <errno.h>

@@ -1,9 +1,7 @@
 /*
  * States that are built, adopted, dropped and set aside.
  *
- * links: worker/store/ worker/kv/ common/os/disk.c common/os/disk_posix.c common/crc.c common/mem.c common/buf.c common/wire.c common/err.c
- *	common/clock.c common/report/log.c common/random.c tests/common/mem_table.c tests/common/kv_drive.c tests/common/kv_random.c
- *	tests/common/image_copy.c tests/common/folder.c tests/common/store_case.c -lxxhash -ldb
+ * links: @store_case @kv_drive tests/common/kv_random.c tests/common/image_copy.c
  */
 #define _GNU_SOURCE
 #include <dirent.h>

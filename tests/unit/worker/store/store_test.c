@@ -1,7 +1,5 @@
 /*
- * links: worker/store/ worker/kv/ common/os/disk.c common/os/disk_posix.c common/crc.c common/mem.c common/buf.c common/wire.c common/err.c
- *	common/clock.c common/report/log.c common/random.c tests/common/mem_table.c tests/common/kv_drive.c tests/common/kv_random.c
- *	tests/common/folder.c tests/common/store_case.c -lxxhash -ldb -Wl,--wrap=fdatasync
+ * links: @store_case @kv_drive tests/common/kv_random.c -Wl,--wrap=fdatasync
  */
 #define _GNU_SOURCE
 #include <db.h>

@@ -1,5 +1,4 @@
-/* links: worker/store/synced.c tests/common/folder.c common/os/disk.c common/os/disk_posix.c common/crc.c common/mem.c
- * common/buf.c common/err.c common/report/log.c common/clock.c */
+/* links: @disk @log worker/store/synced.c tests/common/folder.c common/crc.c */
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-/* links: tests/common/tls_case.c worker/tls/tls_stream.c common/tls/ common/net/pem.c common/net/byte_stream.c common/conf/conf.c common/text/ini_file.c common/conf/conf_type.c common/conf/conf_type_word.c common/net/addr.c common/clock.c common/wire.c common/report/log.c common/err.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c common/random.c -lssl -lcrypto */
+/* links: @tls tests/common/tls_case.c worker/tls/tls_stream.c common/net/byte_stream.c common/random.c */
 #include <errno.h>
 #include <openssl/ssl.h>
 #include <poll.h>

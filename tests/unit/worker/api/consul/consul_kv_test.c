@@ -1,4 +1,4 @@
-/* links: tests/common/consul_call.c tests/common/fake_call.c worker/api/ common/text/timestamp.c common/format/snapshot_file.c worker/http/message/message.c common/text/json_scan.c common/text/text.c common/text/base64.c common/text/json_string.c common/text/url.c worker/kv/ tests/common/etcd_drive.c tests/common/mem_table.c common/report/metric.c common/report/metric_text.c common/report/status.c common/ipc/hot.c common/ipc/member.c common/net/addr.c common/err.c common/wire.c common/crc.c common/clock.c common/report/log.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c -ljansson -lcrypto -lxxhash */
+/* links: @consul_call */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /*
- * links: worker/api/etcd/keys/overlap.c worker/api/etcd/rpc/error.c worker/kv/txn/op.c common/random.c common/err.c common/mem.c common/buf.c
+ * links: @buf worker/api/etcd/keys/overlap.c worker/api/etcd/rpc/error.c worker/kv/txn/op.c common/random.c common/err.c
  *	common/wire.c
  */
 #include <setjmp.h>

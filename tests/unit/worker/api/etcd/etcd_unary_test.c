@@ -1,11 +1,5 @@
 /*
- * links: worker/api/etcd/rpc/error.c worker/api/etcd/rpc/proto.c worker/api/etcd/rpc/unary.c worker/api/etcd/keys/steps.c
- *	worker/api/etcd/keys/results.c worker/api/etcd/keys/write.c worker/api/etcd/keys/txn.c worker/api/etcd/keys/txn_encode.c worker/api/etcd/keys/overlap.c worker/api/etcd/keys/paged_txn.c
- *	worker/api/pager.c worker/api/etcd/keys/range.c worker/api/etcd/keys/range_read.c worker/api/etcd/keys/ranked.c worker/api/etcd/cluster/hash.c worker/api/etcd/leases/lease.c
- *	worker/api/etcd/cluster/alarm.c
- *	worker/api/etcd/cluster/members.c worker/api/etcd/cluster/member_changes.c worker/api/etcd/cluster/maintenance.c worker/api/operation.c worker/kv/ tests/common/etcd_drive.c
- *	tests/common/mem_table.c common/net/addr.c common/net/addr_input.c common/ipc/member.c common/report/status.c common/err.c
- *	common/text/unicode.c common/crc.c common/mem.c common/buf.c common/wire.c -lxxhash
+ * links: @etcd_unary @kv tests/common/etcd_drive.c tests/common/mem_table.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

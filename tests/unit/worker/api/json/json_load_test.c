@@ -1,4 +1,4 @@
-/* links: worker/api/json/json_load.c common/text/json_scan.c common/text/escape.c common/text/quantity.c common/text/text.c common/text/base64.c common/text/json_string.c common/text/url.c common/text/unicode.c common/random.c common/buf.c common/mem.c -ljansson */
+/* links: @json_string worker/api/json/json_load.c common/text/json_scan.c common/text/url.c common/random.c -ljansson */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

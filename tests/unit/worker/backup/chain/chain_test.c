@@ -1,11 +1,7 @@
 /*
  * The files of a continuous backup: their format, which of them a restore takes, and which a shipper continues or removes.
  *
- * links: worker/backup/chain/ worker/backup/upkeep.c worker/backup/target/target.c worker/kv/ worker/raft/
- *	worker/replica/state/apply_entry.c tests/common/chain_case.c tests/common/mem_target.c tests/common/mem_table.c tests/common/hex.c
- *	common/format/age_keys.c common/text/base64.c common/text/encoding.c common/text/moment.c common/text/quantity.c common/text/text.c
- *	common/text/timestamp.c common/text/unicode.c common/buf.c common/clock.c common/crc.c common/err.c common/mem.c common/random.c
- *	common/os/random_secret.c common/report/log.c common/wire.c -lxxhash -lzstd -lcrypto
+ * links: @chain_case tests/common/hex.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

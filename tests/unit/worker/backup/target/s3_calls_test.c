@@ -1,8 +1,8 @@
 /*
  * The requests that uploads and lists make of S3. This file stands in for s3_send().
  *
- * links: worker/backup/target/s3_upload.c worker/backup/target/s3_list.c worker/backup/target/s3_request.c worker/backup/target/xml.c
- *	worker/backup/target/target.c common/text/base64.c common/buf.c common/mem.c common/report/log.c common/clock.c -lcrypto -lexpat
+ * links: @log worker/backup/target/s3_upload.c worker/backup/target/s3_list.c worker/backup/target/s3_request.c
+ *	worker/backup/target/xml.c worker/backup/target/target.c common/text/base64.c -lcrypto -lexpat
  */
 #include <setjmp.h>
 #include <stdarg.h>

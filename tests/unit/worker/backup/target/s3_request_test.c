@@ -1,8 +1,8 @@
 /*
  * How a request to S3 is spelled and signed, and what its answer means.
  *
- * links: worker/backup/target/s3_request.c worker/backup/target/s3_answer.c worker/backup/target/xml.c common/text/base64.c common/buf.c
- *	common/mem.c common/report/log.c common/clock.c -lcrypto -lexpat
+ * links: @log worker/backup/target/s3_request.c worker/backup/target/s3_answer.c worker/backup/target/xml.c
+ *	common/text/base64.c -lcrypto -lexpat
  */
 #include <setjmp.h>
 #include <stdarg.h>

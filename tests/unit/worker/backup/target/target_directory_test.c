@@ -1,8 +1,7 @@
 /*
  * A target in a directory, whose heartbeat two nodes rewrite.
  *
- * links: worker/backup/target/directory.c worker/backup/target/target.c common/os/free_space.c common/buf.c common/mem.c common/report/log.c
- *	common/clock.c
+ * links: @log worker/backup/target/directory.c worker/backup/target/target.c common/os/free_space.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,14 +1,10 @@
 /*
  * Which answers of the consensus worker carry a shared piece. The test plays the socket of one HTTP worker.
  *
- * links: worker/consensus/clients/http_workers.c worker/consensus/clients/measurements.c worker/consensus/clients/ranking.c worker/consensus/clients/rates.c
- *	worker/consensus/clients/etcd_snapshots.c worker/etcdfile/export.c worker/etcdfile/bolt_writer.c worker/etcdfile/schema.c
- *	worker/etcdfile/spool.c worker/etcdfile/work.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c -lcrypto
- *	worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
- *	tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/os/ballast.c common/buf.c
- *	common/clock.c common/crc.c common/os/disk.c common/err.c common/fair_queue.c common/os/lane.c common/report/log.c common/report/log_limit.c common/mem.c common/ipc/member.c
- *	common/report/metric.c common/random.c common/os/random_secret.c common/report/status.c common/wire.c common/ipc/hot.c
- *	common/net/flow.c common/os/loop.c common/os/polling.c -levent_core -lxxhash
+ * links: @replica_alone @lanes worker/consensus/clients/http_workers.c worker/consensus/clients/measurements.c
+ *	worker/consensus/clients/ranking.c worker/consensus/clients/rates.c worker/consensus/clients/etcd_snapshots.c
+ *	worker/etcdfile/export.c worker/etcdfile/bolt_writer.c worker/etcdfile/schema.c worker/etcdfile/spool.c
+ *	worker/etcdfile/work.c -lcrypto common/ipc/hot.c common/net/flow.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-/* links: worker/consensus/clients/ranking.c common/ipc/hot.c common/wire.c common/buf.c common/mem.c */
+/* links: @buf worker/consensus/clients/ranking.c common/ipc/hot.c common/wire.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,4 @@
-/* links: worker/consensus/clients/rates.c worker/kv/txn/op.c common/wire.c common/buf.c common/mem.c common/clock.c common/err.c common/report/log.c */
+/* links: @log worker/consensus/clients/rates.c worker/kv/txn/op.c common/wire.c common/err.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

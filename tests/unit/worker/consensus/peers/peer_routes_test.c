@@ -1,4 +1,4 @@
-/* links: worker/consensus/peers/peer_routes.c common/ipc/member.c worker/raft/config.c worker/raft/quorum.c common/conf/conf.c common/text/ini_file.c common/conf/conf_type.c common/conf/conf_type_word.c common/net/addr.c common/clock.c common/wire.c common/report/log.c common/err.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c */
+/* links: @conf worker/consensus/peers/peer_routes.c common/ipc/member.c worker/raft/config.c worker/raft/quorum.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,7 @@
-/* links: worker/consensus/peers/roster.c common/ipc/member.c worker/raft/config.c worker/raft/quorum.c tests/common/tls_case.c worker/tls/tls_stream.c common/tls/ common/net/pem.c common/net/byte_stream.c common/conf/conf.c common/text/ini_file.c common/conf/conf_type.c common/conf/conf_type_word.c common/net/addr.c common/clock.c common/wire.c common/report/log.c common/err.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c -lssl -lcrypto */
+/*
+ * links: @tls worker/consensus/peers/roster.c common/ipc/member.c worker/raft/config.c worker/raft/quorum.c
+ *	tests/common/tls_case.c worker/tls/tls_stream.c common/net/byte_stream.c
+ */
 #include <openssl/x509.h>
 #include <setjmp.h>
 #include <stdarg.h>

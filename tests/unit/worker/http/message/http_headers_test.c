@@ -1,4 +1,7 @@
-/* links: worker/http/message/authorization.c worker/http/message/origin.c worker/http/message/head.c worker/http/message/message.c common/text/text.c common/text/base64.c common/text/json_string.c common/text/url.c worker/tls/digest.c common/net/addr.c common/err.c common/clock.c common/report/log.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/net/addr_input.c common/buf.c common/mem.c -lhttp_parser -lcrypto */
+/*
+ * links: @addr @json_string @log worker/http/message/authorization.c worker/http/message/origin.c
+ *	worker/http/message/head.c worker/http/message/message.c common/text/url.c worker/tls/digest.c -lhttp_parser -lcrypto
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* links: worker/http/sharing/memory_pool.c common/fair_queue.c common/report/metric.c common/crc.c common/buf.c common/mem.c */
+/* links: @buf worker/http/sharing/memory_pool.c common/fair_queue.c common/report/metric.c common/crc.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

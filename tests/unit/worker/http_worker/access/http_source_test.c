@@ -1,4 +1,4 @@
-/* links: worker/http/sharing/source.c worker/http_worker/access/guesses.c common/wire.c common/buf.c common/mem.c common/clock.c common/err.c common/report/log.c */
+/* links: @log worker/http/sharing/source.c worker/http_worker/access/guesses.c common/wire.c common/err.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

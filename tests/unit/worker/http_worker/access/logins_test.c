@@ -1,8 +1,7 @@
 /*
  * The times of tokens, at two HTTP workers of one member.
  *
- * links: worker/http_worker/access/logins.c worker/tls/digest.c common/recent.c common/mem.c common/buf.c common/wire.c
- *	common/report/log.c common/clock.c -lcrypto
+ * links: @log worker/http_worker/access/logins.c worker/tls/digest.c common/recent.c common/wire.c -lcrypto
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,8 +1,8 @@
 /*
  * Which logins pause, and which wrong passwords are no new guesses.
  *
- * links: worker/http_worker/access/wrong_passwords.c worker/tls/digest.c common/recent.c common/wire.c common/buf.c common/mem.c
- *	common/clock.c common/err.c common/report/log.c -lcrypto
+ * links: @log worker/http_worker/access/wrong_passwords.c worker/tls/digest.c common/recent.c common/wire.c common/err.c
+ *	-lcrypto
  */
 #include <setjmp.h>
 #include <stdarg.h>

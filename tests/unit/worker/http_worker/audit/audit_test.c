@@ -1,4 +1,8 @@
-/* links: worker/kv/format/principal.c worker/http_worker/audit/audit_file.c worker/http_worker/audit/audit_line.c common/text/text.c common/text/base64.c common/text/json_string.c common/text/url.c worker/kv/txn/txn_walk.c worker/kv/txn/op.c common/ipc/member.c common/wire.c common/text/quantity.c common/text/unicode.c common/text/encoding.c common/text/escape.c common/buf.c common/mem.c common/clock.c common/err.c common/report/log.c */
+/*
+ * links: @json_string @log worker/kv/format/principal.c worker/http_worker/audit/audit_file.c
+ *	worker/http_worker/audit/audit_line.c common/text/url.c worker/kv/txn/txn_walk.c worker/kv/txn/op.c common/ipc/member.c
+ *	common/wire.c common/text/encoding.c common/err.c
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

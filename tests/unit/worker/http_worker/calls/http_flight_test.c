@@ -1,4 +1,4 @@
-/* links: worker/http_worker/calls/flight.c worker/http_worker/calls/credit.c common/buf.c common/mem.c */
+/* links: @buf worker/http_worker/calls/flight.c worker/http_worker/calls/credit.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

@@ -1,4 +1,7 @@
-/* links: worker/http_worker/sharing/places.c worker/http/sharing/shares.c common/net/flow.c common/net/addr.c common/report/log.c common/report/log_limit.c common/text/text.c common/text/quantity.c common/text/unicode.c common/wire.c common/buf.c common/mem.c common/clock.c */
+/*
+ * links: @log worker/http_worker/sharing/places.c worker/http/sharing/shares.c common/net/flow.c common/net/addr.c
+ *	common/report/log_limit.c common/text/text.c common/text/quantity.c common/text/unicode.c common/wire.c
+ */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,7 @@
 /*
  * The example in archive.h.
  *
- * links: worker/kv/ common/crc.c common/mem.c common/buf.c common/wire.c tests/common/mem_table.c
- *	tests/common/kv_drive.c tests/common/kv_case.c -lxxhash
+ * links: @kv_case
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -2,10 +2,9 @@
  * The window's archive and times of day. Random writes go to a state whose past lies mostly in segments, to a twin that has it all
  * in memory, and to a model that has every key at every revision.
  *
- * links: worker/kv/ worker/replica/state/segment_files.c worker/replica/state/window_files.c
- *	worker/replica/state/window_dir.c tests/common/few_descriptors.c tests/common/fake_disk.c
- *	tests/common/mem_table.c tests/common/kv_drive.c tests/unit/kept_log.c common/buf.c common/crc.c common/os/disk.c common/err.c
- *	common/mem.c common/random.c common/wire.c -lxxhash
+ * links: @kv_drive worker/replica/state/segment_files.c worker/replica/state/window_files.c
+ *	worker/replica/state/window_dir.c tests/common/few_descriptors.c tests/common/fake_disk.c tests/unit/kept_log.c
+ *	common/os/disk.c common/err.c common/random.c
  */
 #include <inttypes.h>
 #include <setjmp.h>

@@ -1,10 +1,8 @@
 /*
  * A state that came by an image fetches the past of the one that has made it. The two put different values into files.
  *
- * links: worker/kv/ worker/store/value_dir.c worker/replica/state/segment_files.c worker/replica/state/window_dir.c
- *	tests/common/kv_apart.c tests/common/kv_drive.c tests/common/mem_table.c tests/common/fake_disk.c tests/unit/kept_log.c
- *	common/buf.c common/crc.c common/os/disk.c common/err.c common/mem.c common/random.c common/wire.c tests/common/image_copy.c
- *	tests/common/kv_random.c -lxxhash
+ * links: @kv_apart worker/replica/state/segment_files.c worker/replica/state/window_dir.c tests/common/image_copy.c
+ *	tests/common/kv_random.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,8 +1,7 @@
 /*
  * The list of the changes under a prefix, from a window in memory. archive_test.c compares that with one in files.
  *
- * links: worker/kv/ common/crc.c common/mem.c common/buf.c common/wire.c common/random.c tests/common/mem_table.c
- *	tests/common/kv_drive.c tests/common/kv_case.c -lxxhash
+ * links: @kv_case common/random.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

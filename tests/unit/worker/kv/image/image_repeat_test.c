@@ -1,9 +1,7 @@
 /*
  * A held scan gives the records of its image a second time, whatever was written since.
  *
- * links: worker/kv/ worker/store/value_dir.c tests/common/kv_apart.c tests/common/kv_drive.c tests/common/mem_table.c
- *	tests/common/fake_disk.c tests/unit/kept_log.c common/buf.c common/crc.c common/os/disk.c common/err.c common/mem.c
- *	common/random.c common/wire.c -lxxhash
+ * links: @kv_apart
  */
 #include <setjmp.h>
 #include <stdarg.h>

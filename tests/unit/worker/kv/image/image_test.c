@@ -1,6 +1,5 @@
 /*
- * links: worker/kv/ common/crc.c common/mem.c common/buf.c common/wire.c common/random.c tests/common/mem_table.c
- *	tests/common/kv_drive.c tests/common/kv_random.c tests/common/image_copy.c -lxxhash
+ * links: @kv_drive common/random.c tests/common/kv_random.c tests/common/image_copy.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

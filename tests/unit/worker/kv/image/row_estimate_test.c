@@ -1,7 +1,7 @@
 /*
  * The estimate of a table's size, whichever keys come first.
  *
- * links: worker/kv/image/row_estimate.c worker/kv/table/table.c tests/common/mem_table.c common/buf.c common/mem.c common/wire.c
+ * links: @buf worker/kv/image/row_estimate.c worker/kv/table/table.c tests/common/mem_table.c common/wire.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

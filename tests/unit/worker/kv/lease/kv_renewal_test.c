@@ -1,8 +1,7 @@
 /*
  * Who may renew a lease or attach to it, and which passwords end a login (docs/decisions/0083).
  *
- * links: worker/kv/ common/crc.c common/mem.c common/buf.c common/wire.c tests/common/mem_table.c
- *	tests/common/kv_drive.c tests/common/kv_case.c tests/common/kv_leases.c -lxxhash
+ * links: @kv_leases
  */
 #include <setjmp.h>
 #include <stdarg.h>

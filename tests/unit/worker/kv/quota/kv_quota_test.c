@@ -1,8 +1,7 @@
 /*
  * Quotas in the state machine.
  *
- * links: worker/kv/ common/crc.c common/mem.c common/buf.c common/wire.c tests/common/mem_table.c
- *	tests/common/kv_drive.c tests/common/kv_case.c tests/common/kv_leases.c tests/common/quota_recount.c -lxxhash
+ * links: @kv_leases tests/common/quota_recount.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

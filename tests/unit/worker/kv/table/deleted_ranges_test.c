@@ -2,9 +2,7 @@
  * A state machine that deletes by ranges and removes in steps, beside one that lists every key and removes it at once. Nobody may
  * be able to tell them apart. And what a large delete costs.
  *
- * links: worker/kv/ worker/store/value_dir.c tests/common/kv_apart.c tests/common/kv_drive.c tests/common/mem_table.c
- *	tests/common/fake_disk.c tests/unit/kept_log.c common/buf.c common/crc.c common/os/disk.c common/err.c common/mem.c
- *	common/random.c common/wire.c tests/common/image_copy.c -lxxhash
+ * links: @kv_apart tests/common/image_copy.c
  */
 #include <malloc.h>
 #include <setjmp.h>

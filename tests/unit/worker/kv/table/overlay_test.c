@@ -1,5 +1,5 @@
 /*
- * links: worker/kv/table/overlay.c worker/kv/table/table.c worker/kv/table/range.c tests/common/mem_table.c common/mem.c common/buf.c
+ * links: @buf worker/kv/table/overlay.c worker/kv/table/table.c worker/kv/table/range.c tests/common/mem_table.c
  *	common/wire.c common/random.c -lxxhash
  */
 #include <setjmp.h>

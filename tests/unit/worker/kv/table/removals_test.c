@@ -1,8 +1,8 @@
 /*
  * The table that removes the rows of large deletes in steps.
  *
- * links: worker/kv/table/removals.c worker/kv/table/deleted_ranges.c worker/kv/table/table.c worker/kv/table/range.c tests/common/mem_table.c
- *	common/mem.c common/buf.c common/wire.c common/random.c
+ * links: @buf worker/kv/table/removals.c worker/kv/table/deleted_ranges.c worker/kv/table/table.c worker/kv/table/range.c
+ *	tests/common/mem_table.c common/wire.c common/random.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

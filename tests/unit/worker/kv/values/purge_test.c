@@ -1,9 +1,7 @@
 /*
  * A purge takes the compacted values out of the value files and out of the log, and no others.
  *
- * links: worker/kv/ worker/log/ worker/raft/entry.c worker/store/value_dir.c tests/common/kv_apart.c tests/common/kv_drive.c
- *	tests/common/mem_table.c tests/common/fake_disk.c tests/unit/kept_log.c tests/unit/worker/log/wal_model.c common/buf.c common/crc.c
- *	common/os/disk.c common/err.c common/mem.c common/random.c common/wire.c tests/common/image_copy.c -lxxhash
+ * links: @kv_apart @wal_model tests/common/image_copy.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

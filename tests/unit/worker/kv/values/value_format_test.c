@@ -1,10 +1,7 @@
 /*
  * The bytes of stubs, frames and the ledger. States on disk have them, so they must stay as they are.
  *
- * links: worker/kv/ worker/store/value_dir.c tests/common/kv_apart.c tests/common/kv_drive.c tests/common/mem_table.c
- *	tests/common/hex.c
- *	tests/common/fake_disk.c tests/unit/kept_log.c common/buf.c common/crc.c common/os/disk.c common/err.c common/mem.c
- *	common/random.c common/wire.c -lxxhash
+ * links: @kv_apart tests/common/hex.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

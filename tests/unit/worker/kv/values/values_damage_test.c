@@ -1,9 +1,7 @@
 /*
  * Whoever reads a damaged value file says so, and never passes on a wrong value. The state fails only if a key has lost its value.
  *
- * links: worker/kv/ worker/store/value_dir.c tests/common/kv_apart.c tests/common/kv_drive.c tests/common/mem_table.c
- *	tests/common/fake_disk.c tests/unit/kept_log.c common/buf.c common/crc.c common/os/disk.c common/err.c common/mem.c
- *	common/random.c common/wire.c tests/common/image_copy.c -lxxhash
+ * links: @kv_apart tests/common/image_copy.c
  */
 #include <limits.h>
 #include <setjmp.h>

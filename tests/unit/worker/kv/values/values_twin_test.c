@@ -1,9 +1,7 @@
 /*
  * Two states get the same entries. One has value files, and nobody must be able to tell which.
  *
- * links: worker/kv/ worker/store/value_dir.c tests/common/kv_apart.c tests/common/kv_drive.c tests/common/mem_table.c
- *	tests/common/fake_disk.c tests/unit/kept_log.c common/buf.c common/crc.c common/os/disk.c common/err.c common/mem.c
- *	common/random.c common/wire.c tests/common/image_copy.c tests/common/kv_random.c -lxxhash
+ * links: @kv_apart tests/common/image_copy.c tests/common/kv_random.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,8 +1,7 @@
 /*
  * DATA/identity: kept over starts, refused when damaged or foreign.
  *
- * links: worker/replica/datadir/identity.c worker/replica/datadir/checked_file.c common/mem.c common/buf.c common/wire.c common/err.c common/os/disk.c
- *	common/os/disk_posix.c common/crc.c common/os/random_secret.c common/report/log.c tests/common/disk_case.c tests/common/folder.c
+ * links: @identity tests/common/disk_case.c tests/common/folder.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,9 +1,7 @@
 /*
  * A cluster that begins anew with one node: what is noted before, what is refused meanwhile, what is there in the end.
  *
- * links: worker/replica/datadir/new_cluster.c worker/replica/datadir/identity.c worker/replica/datadir/checked_file.c worker/log/ worker/kv/ worker/raft/config.c worker/raft/entry.c
- *	common/mem.c common/buf.c common/wire.c common/err.c common/os/disk.c common/os/disk_posix.c common/crc.c common/random.c
- *	common/os/random_secret.c common/report/log.c tests/common/disk_case.c tests/common/folder.c tests/common/mem_table.c tests/common/kv_drive.c -lxxhash
+ * links: @new_cluster @kv_drive tests/common/disk_case.c tests/common/folder.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

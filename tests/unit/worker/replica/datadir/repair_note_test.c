@@ -1,10 +1,7 @@
 /*
  * What is noted of damage, what is set aside, and what a node still knows of its cluster without the part that is damaged.
  *
- * links: worker/replica/datadir/repair_note.c worker/replica/datadir/new_cluster.c worker/replica/datadir/identity.c worker/replica/datadir/checked_file.c worker/log/ worker/kv/ worker/raft/config.c
- *	worker/raft/entry.c common/mem.c common/buf.c common/wire.c common/err.c common/os/disk.c common/os/disk_posix.c
- *	common/crc.c common/random.c common/os/random_secret.c common/report/log.c tests/common/folder.c tests/common/mem_table.c
- *	tests/common/mem_tables.c tests/common/kv_drive.c -lxxhash
+ * links: @new_cluster @kv_drive worker/replica/datadir/repair_note.c tests/common/folder.c tests/common/mem_tables.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

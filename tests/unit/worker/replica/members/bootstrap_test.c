@@ -1,10 +1,7 @@
 /*
  * Members in etcd's way: the founding by a majority, places for nodes that join later, and etcd's rules for changes.
  *
- * links: worker/replica/ worker/raft/ worker/log/ worker/kv/ tests/common/replica_alone.c
- *	tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c common/os/ballast.c common/buf.c
- *	common/clock.c common/crc.c common/os/disk.c common/err.c common/fair_queue.c common/os/lane.c common/report/log.c common/report/log_limit.c common/mem.c common/ipc/member.c
- *	common/report/metric.c common/random.c common/os/random_secret.c common/report/status.c common/wire.c -lxxhash
+ * links: @replica_alone common/report/log.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

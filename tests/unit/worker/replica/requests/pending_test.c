@@ -1,8 +1,8 @@
 /*
  * The requests that wait in a replica: stages, numbers and deadlines.
  *
- * links: worker/replica/requests/pending.c worker/replica/requests/flow_accounts.c
- *	worker/replica/requests/writes/pipeline.c common/fair_queue.c common/mem.c common/buf.c common/clock.c
+ * links: @buf worker/replica/requests/pending.c worker/replica/requests/flow_accounts.c
+ *	worker/replica/requests/writes/pipeline.c common/fair_queue.c common/clock.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,9 +1,8 @@
 /*
  * The limit of the pipeline of writes, their costs, and the accounts of their clients.
  *
- * links: worker/replica/requests/writes/pipeline.c worker/replica/requests/flow_accounts.c worker/replica/requests/writes/write_cost.c
- *	worker/replica/base/slow_entries.c worker/kv/ common/buf.c common/clock.c common/crc.c common/err.c common/mem.c
- *	common/random.c common/report/log.c common/wire.c -lxxhash
+ * links: @kv @log worker/replica/requests/writes/pipeline.c worker/replica/requests/flow_accounts.c
+ *	worker/replica/requests/writes/write_cost.c worker/replica/base/slow_entries.c common/err.c common/random.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

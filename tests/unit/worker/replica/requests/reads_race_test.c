@@ -2,21 +2,7 @@
  * Reads that the state lane leaves undone while the loop makes room for results. The lane's thread and the loop's meet
  * at a fixed point, so read_batch.c is compiled into this file.
  *
- * links: worker/raft/ worker/log/ worker/kv/ worker/replica/base/ worker/replica/datadir/ worker/replica/log/
- *	worker/replica/members/ worker/replica/requests/ worker/replica/snapshot/ worker/replica/agreement.c
- *	worker/replica/apply.c worker/replica/client.c worker/replica/gauges.c worker/replica/lifecycle.c worker/replica/local.c
- *	worker/replica/network.c worker/replica/parts.c worker/replica/persist.c worker/replica/replica.c worker/replica/route.c worker/replica/start.c
- *	worker/replica/state/applier.c worker/replica/state/apply_entry.c worker/replica/state/archiver.c
- *	worker/replica/state/backfill_step.c worker/replica/state/collector_driver.c worker/replica/state/leader_clock.c
- *	worker/replica/state/maintenance.c worker/replica/state/marks.c worker/replica/state/prefetcher.c worker/replica/state/purger.c worker/replica/state/queue.c
- *	worker/replica/state/read_progress.c worker/replica/state/rebuild.c worker/replica/state/retention.c worker/replica/state/scan.c
- *	worker/replica/state/scrubber.c worker/replica/state/segment_files.c worker/replica/state/state.c
- *	worker/replica/state/survey.c worker/replica/state/value_purge.c worker/replica/state/window_dir.c
- *	worker/replica/state/window_files.c worker/replica/state/window_saver.c worker/replica/state/write_behind.c
- *	worker/replica/state/quota_gauges.c worker/replica/status.c
- *	tests/common/replica_alone.c tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c
- *	common/fair_queue.c common/os/ballast.c common/buf.c common/clock.c common/crc.c common/os/disk.c common/err.c common/os/lane.c common/report/log.c common/report/log_limit.c common/mem.c
- *	common/ipc/member.c common/report/metric.c common/random.c common/os/random_secret.c common/report/status.c common/wire.c -lxxhash
+ * links: @replica_alone !worker/replica/state/read_batch.c common/report/log.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,6 @@
 /*
- * links: worker/kv/ worker/replica/state/window_files.c
- *	worker/replica/state/window_dir.c tests/common/few_descriptors.c tests/common/fake_disk.c common/crc.c common/mem.c common/buf.c
- *	common/wire.c common/random.c common/os/disk.c common/err.c tests/unit/kept_log.c -lxxhash
+ * links: @kv worker/replica/state/window_files.c worker/replica/state/window_dir.c tests/common/few_descriptors.c
+ *	tests/common/fake_disk.c common/random.c common/os/disk.c common/err.c tests/unit/kept_log.c
  */
 #include <setjmp.h>
 #include <stdarg.h>
