@@ -10,5 +10,8 @@ const char *vectors_folder(void)
 	char path[512];
 
 	snprintf(path, sizeof(path), "%s/vectors/README.md", shared);
-	return access(path, R_OK) == 0 ? shared : NULL;
+	if (access(path, R_OK) == 0)
+		return shared;
+	puts("# SKIP it needs data that others wrote, and $SHARED has no vectors");
+	return NULL;
 }

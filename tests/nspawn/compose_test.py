@@ -9,9 +9,8 @@ import pytest
 from containers import Composed, wait_healthy
 from machine import TREE
 from nodes import PATIENCE, ROOT, wait_until
+from outside_data import readme_of
 
-SHARED = os.path.abspath(os.path.join(ROOT, os.environ.get("SHARED", "../shared")))
-README = os.path.join(SHARED, "dialects", "raft-kv-example.README.md")
 PORTS = (4001, 4002, 4003)
 
 
@@ -25,10 +24,10 @@ def composed(root):
                 print(f"--- {c.name}\n{c.log()[-3000:]}")
 
 
+@pytest.fixture
 def commands_of_readme():
     """[(command, what it prints)]"""
-    with open(README, encoding="utf-8") as f:
-        found = re.findall(r"^~/ > (curl .*)\n\n(\S+)", f.read(), re.MULTILINE)
+    found = re.findall(r"^~/ > (curl .*)\n\n(\S+)", readme_of("raft-kv-example"), re.MULTILINE)
     assert len(found) == 3
     return found
 
@@ -53,8 +52,7 @@ def voters(composed, port):
     return len(re.findall(r'"role": *"voter"', members(composed, port)))
 
 
-@pytest.mark.skipif(not os.path.exists(README), reason="no ../shared")
-def test_the_commands_of_the_readme(composed):
+def test_the_commands_of_the_readme(commands_of_readme, composed):
     containers = dict(zip(PORTS, composed.containers.values()))
     for c in containers.values():
         c.start()
@@ -62,10 +60,10 @@ def test_the_commands_of_the_readme(composed):
     wait_until(lambda: all(voters(composed, port) == 3 for port in PORTS), "three voters")
     for c in containers.values():
         assert c.service["environment"]["BIND"] in members(composed, 4001)
-    for command, printed in commands_of_readme():
+    for command, printed in commands_of_readme:
         assert composed.at_host(command) == printed, command
     for port in PORTS:
-        for command, printed in commands_of_readme()[1:]:
+        for command, printed in commands_of_readme[1:]:
             command = command.replace(":4001", f":{port}")
             assert composed.at_host(command) == printed, command
 

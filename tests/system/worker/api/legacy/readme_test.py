@@ -12,9 +12,9 @@ import pytest
 
 from documents import examples, read, section
 from nodes import BUILD, ROOT
+from outside_data import readme_of
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-SHARED = os.path.join(ROOT, os.environ.get("SHARED", "../shared"))
 STORES = ["m2", "hraft", "raftdb", "raft-kv-demo", "raft-kv-example"]
 NAMESPACES = ["unshare", "--net", "--pid", "--mount-proc", "--fork", "--kill-child"]
 SECONDS = 280
@@ -57,10 +57,7 @@ def namespaces():
 
 @pytest.mark.parametrize("store", STORES)
 def test_the_script_has_every_command_of_the_readme(store):
-    path = os.path.join(SHARED, "dialects", f"{store}.README.md")
-    if not os.path.exists(path):
-        pytest.skip(f"no {path}")
-    found = list(commands(read(path)))
+    found = list(commands(readme_of(store)))
     assert len(found) >= 3
     for line in found:
         for pattern, changed in CHANGES:
