@@ -1,4 +1,6 @@
 /* holdfastctl, the command-line client. It knows a cluster only through the HTTP API. */
+#include "common/report/log.h"
+#include "common/soft_assert.h"
 #include "ctl/cli/command_line.h"
 #include "ctl/io/output.h"
 #include "ctl/cli/settings.h"
@@ -16,6 +18,7 @@ int main(int argc, char **argv)
 
 	if (argc == 0)
 		return EXIT_USAGE;
+	soft_assert_log_to(log_errorx);
 	output_init();
 	call = command_line_parse(argv);
 	/* Its options are in the line that it completes. */
