@@ -334,8 +334,11 @@ class Nodes:
         return {"HOLDFAST_TEST": self.mark, **options}
 
     def take_reports(self):
-        """The sanitizers' reports about all these processes since the last call."""
+        """The failed assertions in the nodes' logs, and the sanitizers' reports about all these processes since the last call."""
         told = []
+        for path in filter(os.path.isfile, {node.log_path for node in self.all}):
+            with open(path, errors="replace") as f:
+                told += [line for line in f if "an internal check has failed" in line or ": Assertion `" in line]
         for path in glob.glob(os.path.join(self.directory, "report.*")):
             with open(path, errors="replace") as f:
                 told.append(f.read())
