@@ -293,11 +293,11 @@ $(foreach b,$(GCC_BUILDS),$(call objects,$(b),$(TEST_SOURCES))): | packages-test
 # Debian 12 has promtool only in the server's package, whose installation would open port 9090 for good.
 build/prometheus: | packages-test
 	@echo "  GET  $@"; .ci/unpack prometheus $@
-check long system mutants: | $(if $(shell command -v prometheus >/dev/null && command -v promtool),,build/prometheus)
+check long system-needs mutants: | $(if $(shell command -v prometheus >/dev/null && command -v promtool),,build/prometheus)
 # Likewise etcd, which would open port 2379.
 build/etcd-server: | packages-test
 	@echo "  GET  $@"; .ci/unpack etcd-server $@
-check long system mutants: | $(if $(shell command -v etcd),,build/etcd-server)
+check long system-needs mutants: | $(if $(shell command -v etcd),,build/etcd-server)
 
 UNIT := $(UNIT_build) $(UNIT_build/asan)
 # Only these programs are built with ThreadSanitizer. tests/runner/tiers.py has the tests' names too.
@@ -316,10 +316,11 @@ long: $(SHIPPED) $(PROGRAMS_build/asan) $(UNIT_build/asan) $(FUZZ_build/asan) $(
 	@set -f; FILES= tests/run --tier long --began $(BEGAN) $(ONLY)
 
 .PHONY: quick
-quick: all build/tests/raft-script build/tests/sim | packages-test ## before a commit: the unit tests of what changed, the Raft scripts and a few seeds, in one build
+quick: all build/tests/raft-script build/tests/sim | packages-test ## before a commit: the tests of what changed, the Raft scripts and a few seeds, in one build
 	@$(MAKE) -s --no-print-directory GCC_BUILDS= unit-links >build/unit_links
 	@tests/quick/choose build/unit_links >build/quick
-	@$(MAKE) -s --no-print-directory build/tests/sim $$(sed '/^#/d; s|^|build/tests/unit/|' build/quick)
+	@$(MAKE) -s --no-print-directory build/tests/sim \
+		$$(sed -n 's|^unit:|build/tests/unit/|p; s|^system:ui:.*|system-needs packages-browser|p; s|^system:.*|system-needs|p' build/quick)
 	@tests/run --quick build/quick
 
 .PHONY: unit
@@ -367,9 +368,10 @@ mutants: $(if $(M)$(COMPILE),,$(SHIPPED)) | packages-test ## deliberate bugs, ea
 soak: $(filter build/tests/sim,$(PROGRAMS_build)) | packages-test ## the simulation with fresh seeds on all cores, for MINUTES=n (30); SEED=n for the first
 	@tests/soak $(or $(MINUTES),30) $(SEED)
 
-.PHONY: system system-programs
+.PHONY: system system-needs system-programs
 system-programs: $(filter build/holdfast% build/etcd build/linear build/tests/system/%,$(PROGRAMS_build)) $(PRELOADS)
-system: system-programs | packages-browser ## the tests with real processes
+system-needs: system-programs
+system: system-needs | packages-browser ## the tests with real processes
 	@tests/run system
 
 .PHONY: browser
@@ -430,7 +432,7 @@ build/holdfast-http.7: $(patsubst %,docs/use/%.md,HTTP KEYS HISTORY TRANSACTIONS
 $(OVERVIEWS): build/%.7: tools/print_man
 	@$(PACKAGES) lowdown
 	@echo "  GEN  $@"; mkdir -p $(@D); tools/print_man $* '$(SUMMARY)' $(filter %.md,$^) >$@
-check long system install: $(OVERVIEWS)
+check long system-needs install: $(OVERVIEWS)
 
 etc/holdfast.conf: build/tools/print_conf
 	@build/tools/print_conf >$@

@@ -1,10 +1,14 @@
-"""Which unit tests `make quick` chooses. Each test has a small repository with a copy of tests/quick/choose."""
+"""Which tests `make quick` chooses. Most tests have a small repository with a copy of tests/quick/choose."""
 
+import os
 import pathlib
+import runpy
 import shutil
 import subprocess
 
 import pytest
+
+from by_folder import ROWS
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SECONDS = 120
@@ -39,17 +43,17 @@ def append(top, path, text="\n"):
         f.write(text)
 
 
-def choose(top):
-    note, *names = run(top, "tests/quick/choose", "build/links").splitlines()
-    assert note.startswith("# ") and note.endswith(f"{len(names)} of 3")
-    return names
+def choose(top, kind="unit"):
+    note, *lines = run(top, "tests/quick/choose", "build/links").splitlines()
+    assert note.startswith("# ") and note.endswith(f"{sum(line.startswith('unit:') for line in lines)} of 3")
+    return [line.removeprefix(f"{kind}:") for line in lines if line.startswith(f"{kind}:")]
 
 
 @pytest.fixture
 def top(tmp_path):
     for path, text in FILES.items():
         append(tmp_path, path, text)
-    for path in (".gitignore", "tests/common/checkout.py", "tests/quick/choose"):
+    for path in (".gitignore", "tests/common/checkout.py", "tests/quick/by_folder.py", "tests/quick/choose"):
         append(tmp_path, path)
         shutil.copy(ROOT / path, tmp_path / path)
     git(tmp_path, "init")
@@ -75,6 +79,41 @@ def top(tmp_path):
 def test_a_change_selects_the_tests_that_are_made_from_it(top, path, names):
     append(top, path)
     assert choose(top) == names
+
+
+@pytest.mark.parametrize(
+    "paths, folders",
+    [
+        (["launcher/main.c"], ["launcher"]),
+        (["worker/standby/promoter.c", "common/a.c"], ["worker/standby"]),
+        (["ctl/new/deeper/a.c", "Makefile"], ["ctl"]),
+        (["worker/api/ui/main.js", "etc/client.conf"], ["worker/api/ui", "etc"]),
+        (["common/inner.h", "worker/store/store.c", "README.md", "tests/soak"], []),
+    ],
+)
+def test_a_change_that_no_unit_test_links_gets_the_system_tests_of_its_folder(top, paths, folders):
+    for path in paths:
+        append(top, path)
+    assert choose(top, "system") == sorted(test for folder in folders for test in ROWS[folder])
+
+
+def test_every_file_of_the_product_gets_a_test():
+    chooser = runpy.run_path(str(ROOT / "tests/quick/choose"))
+    files = chooser["checkout"].files()
+    sources = [path for path in files if path.endswith(".c")]
+    lines = run(ROOT, "env", "-i", f"PATH={os.environ['PATH']}", "make", "-s", "GCC_BUILDS=", "unit-links").splitlines()
+    linked = set().union(*(chooser["inputs_of"](line.split(), sources) for line in lines))
+    product = [path for path in files if "/" in path and not path.startswith(("tests/", ".ci/"))]
+    assert "worker/log/wal.c" in linked and "launcher/main.c" in product
+    assert [path for path in product if path not in linked and not chooser["by_folder"].tests_for(path)] == []
+
+
+def test_the_rows_name_folders_and_tests_that_are_there():
+    for folder, tests in ROWS.items():
+        assert (ROOT / folder).is_dir()
+        for name, _, function in (test.partition("::") for test in tests):
+            (path,) = ROOT.glob(f"tests/system/**/{name}_test.py")
+            assert not function or f"def {function}(" in path.read_text()
 
 
 def test_a_deleted_source_counts(top):

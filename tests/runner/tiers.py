@@ -281,10 +281,20 @@ KINDS = {
 }
 
 
-def quick_jobs(units):
-    """For `make quick`."""
-    scripts = [job for job in raft_jobs() if job.tier == CHECK]
-    return [sim_job("build", 1, QUICK_UNIVERSES), *scripts, *(Job("unit", name, [f"build/tests/unit/{name}"]) for name in units)]
+def quick_jobs(chosen):
+    """For `make quick`, from the lines of tests/quick/choose. The chosen tests of one system file share a process."""
+    jobs = [sim_job("build", 1, QUICK_UNIVERSES), *(job for job in raft_jobs() if job.tier == CHECK)]
+    by_file = {}
+    for kind, test in (line.split(":", 1) for line in chosen):
+        name = test.partition("::")[0]
+        if kind == "unit":
+            jobs.append(Job("unit", name, [f"build/tests/unit/{name}"]))
+        else:
+            by_file.setdefault(name, []).append(system_files()[name] + test.removeprefix(name))
+    for name, tests in by_file.items():
+        whole = system_files()[name]
+        jobs.append(pytest_job("system", "build", name, *([whole] if whole in tests else tests)))
+    return jobs
 
 
 def select(tier, selectors):

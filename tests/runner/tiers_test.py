@@ -66,6 +66,14 @@ def test_a_selector_that_names_no_job_is_an_error(tier, selector):
         tiers.select(tier, [selector])
 
 
+def test_quick_runs_a_system_file_once_and_whole_if_any_row_asks_for_that():
+    chosen = ["unit:wal_test", "system:ctl::test_a", "system:ctl::test_b", "system:launcher", "system:launcher::test_c"]
+    *_, wal, ctl, launcher = (job.command for job in tiers.quick_jobs(chosen))
+    assert wal == ["build/tests/unit/wal_test"]
+    assert ctl[-2:] == ["tests/system/ctl/ctl_test.py::test_a", "tests/system/ctl/ctl_test.py::test_b"]
+    assert [word for word in launcher if "_test.py" in word] == ["tests/system/launcher/launcher_test.py"]
+
+
 def test_a_kind_without_tests_is_an_error(monkeypatch):
     monkeypatch.setitem(tiers.KINDS, "empty", list)
     with pytest.raises(LookupError):

@@ -1,0 +1,22 @@
+"""The two configuration files of etc/ change nothing, and the settings in their comments are valid."""
+
+import re
+import subprocess
+
+from documents import read
+from nodes import BUILD, PATIENCE, ROOT
+
+
+def output_of(program, *arguments):
+    return subprocess.check_output([f"{BUILD}/{program}", *arguments], env={}, text=True, timeout=PATIENCE)
+
+
+def test_the_file_of_a_node_has_only_defaults():
+    assert output_of("holdfastd", "-T", "-c", f"{ROOT}/etc/holdfast.conf") == output_of("holdfastd", "-T", "-c", "/dev/null")
+
+
+def test_holdfastctl_knows_every_setting_of_its_file(tmp_path):
+    settings = re.findall(r"(?m)^#(\w+ = .*)", read("etc/client.conf"))
+    assert settings
+    (tmp_path / "client.conf").write_text("\n".join(settings) + "\n")
+    assert output_of("holdfastctl", "--config", tmp_path / "client.conf", "completion", "bash")
