@@ -36,7 +36,7 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/
 @chain = @kv @log @text worker/backup/chain/ worker/backup/target/target.c worker/raft/ worker/replica/state/apply_entry.c \
 	common/format/age_keys.c common/os/random_secret.c common/text/encoding.c common/text/moment.c common/text/timestamp.c \
 	common/err.c common/random.c -lcrypto -lzstd
-@shipper = $(patsubst %,worker/backup/%.c,shipment shipper shipper_beat shipper_results shipper_state shipper_survey \
+@shipper = $(patsubst %,worker/backup/%.c,shipment shipper shipper_beat shipper_results shipper_state shipper_inspection \
 	stages steady_clock upkeep uploader)
 @standby = $(patsubst %,worker/standby/%.c,catch_up lookout rivals standby standby_state)
 @identity = @disk @wire $(patsubst %,worker/replica/datadir/%.c,identity checked_file) common/os/random_secret.c common/report/log.c

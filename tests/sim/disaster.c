@@ -3,7 +3,7 @@
 
 #include "tests/sim/universe.h"
 
-/* A shipper may pause for 8 s, and then needs a survey and a base. */
+/* A shipper may pause for 8 s, and then needs an inspection and a base. */
 #define CALM span_ms(15000)
 
 static const struct event_kind write_kind, mood_kind, read_kind, second_kind;
@@ -144,7 +144,7 @@ static void write_for_a_while(struct universe *u)
 	}
 }
 
-/* Nodes learn of lost files when they survey the target: at a reload, and four times in a retention. */
+/* Nodes learn of lost files when they inspect the target: at a reload, and four times in a retention. */
 static void calm_down(struct universe *u)
 {
 	struct disaster *d = &u->disaster;

@@ -18,7 +18,7 @@
  *	a whole base is removed only if a later one is older than the retention, unless the shipper began with a fast clock
  *	a node that stops has shipped what it had applied, or it warns; after the faults it does not warn
  *
- * A node learns of lost files at its next survey, and of a lost history only if it had shown a point before. It reads no file, so it
+ * A node learns of lost files at its next inspection, and of a lost history only if it had shown a point before. It reads no file, so it
  * never learns of one that is cut but not empty. After a clock has jumped, the age of a point that a node did not see arrive counts
  * from when it learned of it.
  */
@@ -28,7 +28,7 @@
 #define DOCTOR_MS 15000
 #define HANG_MS 8000 /* until a node that has just begun an upload knows that it hangs */
 #define NEWS_MS 3000 /* until all nodes know of a first base */
-#define GAP_MS 10000 /* without a fault, for the survey after the next base */
+#define GAP_MS 10000 /* without a fault, for the inspection after the next base */
 
 struct witness *disaster_witness(const struct node *n)
 {

@@ -28,7 +28,7 @@
 #define SEEN span_ms(1000)
 /* It lists bases and other histories only every ten seconds. */
 #define LAG_SLACK_MS 12000
-/* For an election, a shipper's pauses and its survey. A period of the heartbeat is added. */
+/* For an election, a shipper's pauses and its inspection. A period of the heartbeat is added. */
 #define UNDISTURBED_MS 12000
 #define VERDICT_MS 10000 /* beyond three periods of the heartbeat */
 

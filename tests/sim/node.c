@@ -371,7 +371,7 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 		.lane_bytes = p->lane_bytes,
 		.rebuild_bytes = p->rebuild_bytes > 0 ? p->rebuild_bytes : node_layout(n)->rebuild_bytes,
 		.slice_work = node_layout(n)->slice_work,
-		.gaps_from = node_layout(n)->gaps_from,
+		.placeholders_from = node_layout(n)->placeholders_from,
 		.load_lanes = 2,
 		.collector_bytes = node_layout(n)->collector_bytes,
 		.window_disk = node_layout(n)->window_disk,

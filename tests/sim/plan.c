@@ -352,7 +352,7 @@ static struct layout draw_layout(const struct plan *p, struct random *r)
 	l.rebuild_bytes = (size_t)dice_skewed(r, 256, 64 * 1024);
 	/* Without a draw of its own, which would change the plans of the seeds that were kept. */
 	l.slice_work = l.collector_bytes % 3 == 0 ? 0 : 1000 + 4 * l.collector_bytes;
-	l.gaps_from = l.rebuild_bytes % 4 == 0 ? 0 : 1 + (l.rebuild_bytes % 128);
+	l.placeholders_from = l.rebuild_bytes % 4 == 0 ? 0 : 1 + (l.rebuild_bytes % 128);
 	l.window_disk = dice_skewed(r, l.file_bytes / 2, 16 * (uint64_t)l.file_bytes);
 	l.misses = dice_chance(r, 300000) ? 0 : dice_skewed(r, 10000, 1000000);
 	return l;

@@ -33,7 +33,7 @@ struct layout {
 	struct instant from; /* a life that begins earlier has no value files; may be INSTANT_NEVER */
 	size_t value_bytes_least, collector_bytes, rebuild_bytes;
 	uint64_t slice_work; /* of a read */
-	size_t gaps_from; /* in its result */
+	size_t placeholders_from; /* in its result */
 	uint32_t file_bytes;
 	uint64_t window_disk;
 	uint64_t misses; /* of the page cache, in a million reads */
@@ -66,8 +66,8 @@ struct plan {
 	size_t message_bytes, window_bytes, uncommitted_bytes;
 	size_t lane_bytes;
 	struct span write_behind, prompt;
-	size_t
-	    rebuild_bytes; /* every start finds a state without record numbers, unless it has value files, and copies so much at a time; 0: none does */
+	/* Every start finds a state without record numbers, unless it has value files, and copies so much at a time; 0: none does. */
+	size_t rebuild_bytes;
 	struct span scrub; /* 0: the nodes do not scrub */
 	size_t scrub_bytes;
 	size_t listed_changes; /* of the first node, and one more for each next; 0: the default for all */
@@ -101,8 +101,8 @@ struct plan {
 	uint64_t hasty; /* who was acknowledged a write reads it at once, somewhere */
 	int register_keys;
 	size_t value_most;
-	bool
-	    small_uniques; /* keys that are written once get small values, so most of a value file becomes garbage */
+	/* Keys that are written once get small values, so most of a value file becomes garbage. */
+	bool small_uniques;
 	bool impatient; /* some give up before the node does */
 };
 

@@ -20,7 +20,7 @@ bool renewal_laws_is_leader_held(struct universe *u)
 	return node_leading(u) != NULL && node_leading(u)->state_held_until.ns > u->now.ns;
 }
 
-static enum err stop_at_barrier(void *arg, const struct txn_part *part)
+static enum err stop_at_hazard(void *arg, const struct txn_part *part)
 {
 	uint8_t kind = part->step != NULL ? part->step->kind : 0;
 
@@ -36,8 +36,8 @@ void renewal_laws_on_proposal(struct universe *u, uint64_t index, struct bytes c
 	struct reader reader = reader_of(command);
 	struct kv_command c;
 
-	if (kv_command_get(&reader, &c) && txn_walk(c.txn, stop_at_barrier, NULL) == ERR_EXISTS)
-		u->renewals.barrier = MAX(u->renewals.barrier, index);
+	if (kv_command_get(&reader, &c) && txn_walk(c.txn, stop_at_hazard, NULL) == ERR_EXISTS)
+		u->renewals.hazard = MAX(u->renewals.hazard, index);
 }
 
 /* An earlier acknowledgement in the same term shows that the leader has its timers. */
@@ -46,7 +46,7 @@ static bool must_bypass(struct universe *u, const struct tenant *t)
 	const struct model_item *lease = model_live_lease(model_last(&u->model), t->step.lease);
 
 	return lease != NULL && !lease->waits && lease->ttl_ms < KV_LONG_LEASE_MS &&
-	       MAX(lease->written, u->renewals.barrier) <= t->sent.applied && t->sent.timely_term != 0 &&
+	       MAX(lease->written, u->renewals.hazard) <= t->sent.applied && t->sent.timely_term != 0 &&
 	       t->sent.timely_term == t->renewed_term &&
 	       t->renewed_term == replica_view(t->node->replica).term;
 }

@@ -14,7 +14,7 @@
 struct universe;
 
 struct renewal_laws {
-	uint64_t barrier; /* the highest index at which a leader has proposed an entry of those kinds */
+	uint64_t hazard; /* the highest index at which a leader has proposed an entry of those kinds */
 };
 
 /* Holds up the state lane of a node, often that of the leader. */

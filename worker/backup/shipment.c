@@ -108,10 +108,10 @@ void shipment_check(struct shipment *s, struct backup_point point)
 	s->env->read_log(s->env->arg, &(struct ipc_read_log){ s->id, point.index, true, point.tag });
 }
 
-void shipment_survey(struct shipment *s, struct backup_history h)
+void shipment_inspect(struct shipment *s, struct backup_history h)
 {
-	begin_shipment(s, SHIPMENT_SURVEY, h);
-	submit_shipment_job(s, (struct upload_job){ .task = UPLOAD_SURVEY });
+	begin_shipment(s, SHIPMENT_INSPECTION, h);
+	submit_shipment_job(s, (struct upload_job){ .task = UPLOAD_INSPECT });
 }
 
 void shipment_prune(struct shipment *s, struct backup_history h, uint64_t now_ms, uint64_t retention_ms)

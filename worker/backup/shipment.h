@@ -11,7 +11,7 @@ enum shipment_kind {
 	SHIPMENT_DELTA,
 	SHIPMENT_BASE,
 	SHIPMENT_CHECK,
-	SHIPMENT_SURVEY,
+	SHIPMENT_INSPECTION,
 	SHIPMENT_PRUNE,
 	SHIPMENT_BEAT
 };
@@ -48,7 +48,7 @@ bool shipment_is_idle(const struct shipment *s);
 void shipment_send_delta(struct shipment *s, struct backup_history h, struct backup_point after);
 void shipment_send_base(struct shipment *s, struct backup_history h, uint64_t least_time_ms);
 void shipment_check(struct shipment *s, struct backup_point point);
-void shipment_survey(struct shipment *s, struct backup_history h);
+void shipment_inspect(struct shipment *s, struct backup_history h);
 void shipment_prune(struct shipment *s, struct backup_history h, uint64_t now_ms, uint64_t retention_ms);
 void shipment_beat(struct shipment *s, struct backup_history h, struct beat beat);
 /* Ends the work without that call. */

@@ -6,7 +6,7 @@
 #include "common/report/log.h"
 #include "worker/backup/shipper_beat.h"
 #include "worker/backup/shipper_results.h"
-#include "worker/backup/shipper_survey.h"
+#include "worker/backup/shipper_inspection.h"
 
 #define SLOW_MS 5000 /* without progress on the target; then another node may try */
 #define HANG_MS 3000 /* without progress on the target; then a stop goes on */
@@ -66,10 +66,10 @@ void shipper_on_answer(struct shipper *s, const struct ipc_answer *a)
 
 /* --- the next step --- */
 
-/* A survey would not see the base that is under way. */
-static bool is_survey_due(const struct shipper *s)
+/* An inspection would not see the base that is under way. */
+static bool is_inspection_due(const struct shipper *s)
 {
-	return (!shipper_is_placed(s) || instant_passed(s->survey_at, shipper_now(s))) &&
+	return (!shipper_is_placed(s) || instant_passed(s->inspection_at, shipper_now(s))) &&
 	       s->bases.kind != SHIPMENT_BASE;
 }
 
@@ -79,8 +79,8 @@ static void advance_deltas(struct shipper *s)
 
 	if (!shipment_is_idle(&s->deltas) || !instant_passed(s->delta_backoff.until, shipper_now(s)))
 		return;
-	if (is_survey_due(s)) {
-		shipper_begin_survey(s);
+	if (is_inspection_due(s)) {
+		shipper_begin_inspection(s);
 	} else if (shipper_can_beat(s)) {
 		shipper_begin_beat(s);
 	} else if (shipped.index != 0 && shipped.index < s->duty.applied &&
@@ -119,7 +119,7 @@ static void begin_pruning(struct shipper *s)
 
 static void advance_bases(struct shipper *s)
 {
-	if (!shipment_is_idle(&s->bases) || is_survey_due(s) || s->deltas.kind == SHIPMENT_SURVEY ||
+	if (!shipment_is_idle(&s->bases) || is_inspection_due(s) || s->deltas.kind == SHIPMENT_INSPECTION ||
 	    s->deltas.kind == SHIPMENT_CHECK)
 		return;
 	/* A stop begins a base only if no delta would move the point. */
@@ -169,7 +169,7 @@ void shipper_on_duty(struct shipper *s, const struct ipc_duty *m)
 	} else if (s->stages.turn == TURN_UNTRIED && m->cluster != 0 && shipment_is_idle(&s->deltas)) {
 		/* A wrong setting must show before this node is needed. */
 		shipper_note(s, EVENT_TARGET_TRIED);
-		shipper_begin_survey(s);
+		shipper_begin_inspection(s);
 	}
 	shipper_check(s);
 }
@@ -188,8 +188,8 @@ static void limit_drain(struct shipper *s)
 struct instant shipper_tick(struct shipper *s)
 {
 	shipper_read_clock(s, &s->prune_clock);
-	if (shipper_has_trouble(s, SHIPMENT_SURVEY) && shipment_is_idle(&s->deltas) &&
-	    instant_passed(s->survey_at, shipper_now(s)))
+	if (shipper_has_trouble(s, SHIPMENT_INSPECTION) && shipment_is_idle(&s->deltas) &&
+	    instant_passed(s->inspection_at, shipper_now(s)))
 		shipper_note(s, EVENT_REFRESHED);
 	shipment_tick(&s->deltas);
 	shipment_tick(&s->bases);
@@ -206,7 +206,7 @@ void shipper_refresh(struct shipper *s)
 	s->delta_backoff = s->base_backoff = (struct backoff){ 0 };
 	shipper_note(s, EVENT_REFRESHED);
 	s->failure_lines = (struct log_limit){ 0 };
-	s->survey_at = shipper_now(s);
+	s->inspection_at = shipper_now(s);
 }
 
 void shipper_drain(struct shipper *s)

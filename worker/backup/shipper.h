@@ -8,7 +8,7 @@
 #include "worker/backup/target/target.h"
 
 /*
- * Ships the continuous backup while it is this node's turn (docs/decisions/0080). It stores nothing: it *surveys* the target, *checks*
+ * Ships the continuous backup while it is this node's turn (docs/decisions/0080). It stores nothing: it *inspects* the target, *checks*
  * that the files there end on this cluster's log, and goes on from there. Deltas and bases have a lane each, so a large base
  * delays no delta. Like a replica, it reaches the outside only through what it is given, and the simulator runs it too.
  */
@@ -49,7 +49,7 @@ void shipper_on_duty(struct shipper *s, const struct ipc_duty *m);
 void shipper_on_answer(struct shipper *s, const struct ipc_answer *a);
 /* The consensus worker has gone. Cancels all work. */
 void shipper_stand_down(struct shipper *s);
-/* The target or its credentials may have been mended: it ends its pauses, and surveys again. */
+/* The target or its credentials may have been mended: it ends its pauses, and inspects the target again. */
 void shipper_refresh(struct shipper *s);
 /* Before a stop: whoever's turn it is, it ships what this node has committed and the target lacks. It gives up at a failure, when the target
  * hangs, and after SHIPPER_DRAIN_MS. The consensus worker then warns (replica_stop_shipping()). */

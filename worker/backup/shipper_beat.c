@@ -2,7 +2,7 @@
 
 #include <sys/param.h>
 
-#define FRESH_MS 5000 /* after a survey; until then the files need no second list */
+#define FRESH_MS 5000 /* after an inspection; until then the files need no second list */
 #define RETRY_MS 1000 /* after files that were not as expected */
 
 bool shipper_wants_present(const struct shipper *s)
@@ -35,8 +35,8 @@ bool shipper_can_beat(const struct shipper *s)
 void shipper_begin_beat(struct shipper *s)
 {
 	const uint64_t now_ms = s->env.wall_clock(s->env.arg);
-	const bool is_surveyed = span_to_ms(instant_between(s->surveyed, shipper_now(s))) <
-				 MIN(span_to_ms(s->o.heartbeat), FRESH_MS);
+	const bool is_inspected = span_to_ms(instant_between(s->inspected, shipper_now(s))) <
+				  MIN(span_to_ms(s->o.heartbeat), FRESH_MS);
 	struct heartbeat h = { .complete = s->chain.point,
 		.shipper = s->duty.node,
 		.sequence = ++s->beats,
@@ -47,7 +47,7 @@ void shipper_begin_beat(struct shipper *s)
 	h.complete.time_ms = s->present.time_ms;
 	shipper_note(s, EVENT_BEAT_OVER);
 	shipment_beat(&s->deltas, s->chain.history,
-	    (struct beat){ h, s->chain.base.end.index, s->verified, is_surveyed });
+	    (struct beat){ h, s->chain.base.end.index, s->verified, is_inspected });
 }
 
 void shipper_take_beat(struct shipper *s, const struct beat *b)
@@ -56,6 +56,6 @@ void shipper_take_beat(struct shipper *s, const struct beat *b)
 		s->verified = b->verified;
 		return;
 	}
-	s->survey_at = shipper_now(s);
+	s->inspection_at = shipper_now(s);
 	s->beat_at = instant_least(s->beat_at, shipper_in(s, RETRY_MS));
 }

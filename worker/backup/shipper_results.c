@@ -5,7 +5,7 @@
 
 #include "common/report/log.h"
 #include "worker/backup/shipper_beat.h"
-#include "worker/backup/shipper_survey.h"
+#include "worker/backup/shipper_inspection.h"
 
 #define PAUSE_MS_FIRST 500
 #define DELTA_PAUSE_MS_MAX 4000
@@ -31,9 +31,9 @@ static void set_trouble(struct shipper *s, enum shipment_kind kind, bool has_fai
 
 void shipper_drop_troubles(struct shipper *s)
 {
-	s->survey_at = shipper_in(s, RETRY_MS);
-	s->troubles &= 1U << SHIPMENT_SURVEY;
-	set_trouble(s, SHIPMENT_SURVEY, s->troubles != 0);
+	s->inspection_at = shipper_in(s, RETRY_MS);
+	s->troubles &= 1U << SHIPMENT_INSPECTION;
+	set_trouble(s, SHIPMENT_INSPECTION, s->troubles != 0);
 }
 
 static void lengthen_backoff(const struct shipper *s, struct backoff *b, int64_t most_ms)
@@ -47,7 +47,7 @@ static void log_shipping_failure(struct shipper *s, const struct shipment_end *e
 	static const char *const deeds[] = { [SHIPMENT_DELTA] = "ship entries",
 		[SHIPMENT_BASE] = "ship a base",
 		[SHIPMENT_CHECK] = "compare the target with the log",
-		[SHIPMENT_SURVEY] = "use the target",
+		[SHIPMENT_INSPECTION] = "use the target",
 		[SHIPMENT_PRUNE] = "remove old files",
 		[SHIPMENT_BEAT] = "write its heartbeat" };
 
@@ -62,7 +62,7 @@ static void take_shipping_failure(struct shipper *s, const struct shipment_end *
 	/* A check fails for want of a leader, which is no trouble of the target's. */
 	set_trouble(s, end->kind, end->kind != SHIPMENT_CHECK);
 	if (!stages_have_turn(&s->stages)) {
-		s->survey_at = shipper_in(s, RETRY_MS);
+		s->inspection_at = shipper_in(s, RETRY_MS);
 		return;
 	}
 	if (end->kind == SHIPMENT_PRUNE) {
@@ -80,7 +80,7 @@ static void take_shipping_failure(struct shipper *s, const struct shipment_end *
 	/* After an outage, that present would be long past. */
 	shipper_note(s, EVENT_BEAT_OVER);
 	/* The file may have arrived after all, and another node may go on meanwhile. */
-	s->survey_at = shipper_now(s);
+	s->inspection_at = shipper_now(s);
 	if (end->kind == SHIPMENT_BASE)
 		lengthen_backoff(s, &s->base_backoff, BASE_PAUSE_MS_MAX);
 	else
@@ -111,7 +111,7 @@ static void doubt_log_gap(struct shipper *s)
 {
 	/* There may be a gap on each side of the last base. One doubt serves both. */
 	stages_take(&s->stages, EVENT_GAP_DOUBTED, MAX(s->chain.shipped.index, s->chain.point.index));
-	s->survey_at = s->delta_at = shipper_now(s);
+	s->inspection_at = s->delta_at = shipper_now(s);
 	if (s->duty.others_first > s->chain.shipped.index + 1)
 		return;
 	log_info("this node leaves the continuous backup to the others, whose logs may reach back further");
@@ -121,7 +121,7 @@ static void doubt_log_gap(struct shipper *s)
 
 static void take_log_gap(struct shipper *s)
 {
-	struct target_survey *c = &s->chain;
+	struct target_inspection *c = &s->chain;
 	const enum gap_stage stage = stages_of_gap(&s->stages, c->shipped.index);
 
 	if (stage == GAP_UNSEEN && s->bases.kind != SHIPMENT_BASE) {
@@ -151,7 +151,7 @@ static void count_shipped_file(struct shipper *s, const struct chain_file *f)
 
 static void take_shipped_delta(struct shipper *s, const struct chain_file *f)
 {
-	struct target_survey *c = &s->chain;
+	struct target_inspection *c = &s->chain;
 
 	/* Behind a gap, nothing can be restored before the base has arrived. */
 	if (shipper_is_continued(s) && f->end.index > c->point.index)
@@ -173,7 +173,7 @@ static void take_shipped_base(struct shipper *s, const struct chain_file *f)
 	    f->size);
 	shipper_note(s, EVENT_BASE_SHIPPED);
 	s->paid = s->paying;
-	s->survey_at = shipper_now(s);
+	s->inspection_at = shipper_now(s);
 	s->base_backoff = (struct backoff){ 0, shipper_in(s, PAUSE_MS_FIRST) };
 	count_shipped_file(s, f);
 	note_shipping_success(s);
@@ -191,7 +191,7 @@ static void take_adoption(struct shipper *s)
 		set_trouble(s, SHIPMENT_DELTA, false);
 	if (s->failed == SHIPMENT_BEAT)
 		set_trouble(s, SHIPMENT_BEAT, false);
-	if (s->failed == SHIPMENT_SURVEY || s->failed == SHIPMENT_CHECK || s->failed == SHIPMENT_BEAT ||
+	if (s->failed == SHIPMENT_INSPECTION || s->failed == SHIPMENT_CHECK || s->failed == SHIPMENT_BEAT ||
 	    (!lacks_base && !lacks_delta))
 		note_shipping_success(s);
 }
@@ -201,7 +201,7 @@ static void take_pruning(struct shipper *s, struct pruning found)
 {
 	s->prune_at = found.has_more ? shipper_now(s) : INSTANT_NEVER;
 	if (found.newest_base < s->chain.base.end.index)
-		s->survey_at = shipper_now(s);
+		s->inspection_at = shipper_now(s);
 }
 
 /* It cannot see the bucket's rules, and some servers name versions although they keep none. */
@@ -222,8 +222,8 @@ static void take_success(struct shipper *s, const struct shipment_end *end)
 	set_trouble(s, end->kind, false);
 	tell_of_versions(s);
 	switch (end->kind) {
-	case SHIPMENT_SURVEY:
-		if (stages_have_turn(&s->stages) && shipper_take_survey(s, &end->job->survey))
+	case SHIPMENT_INSPECTION:
+		if (stages_have_turn(&s->stages) && shipper_take_inspection(s, &end->job->inspection))
 			take_adoption(s);
 		break;
 	case SHIPMENT_CHECK:

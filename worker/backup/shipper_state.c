@@ -53,7 +53,7 @@ uint64_t shipper_base_age_ms(const struct shipper *s)
 /* Files end by age only when a newer base has taken their place. A base that a wrong clock has dated far ahead would never grow old. */
 bool shipper_is_chain_too_long(const struct shipper *s)
 {
-	const struct target_survey *c = &s->chain;
+	const struct target_inspection *c = &s->chain;
 	const uint64_t base_ms = c->base.end.time_ms, point_ms = c->point.time_ms;
 
 	return c->weight > MAX(c->base.size, s->o.chain_weight) ||
@@ -68,20 +68,20 @@ void shipper_note(struct shipper *s, enum stage_event e)
 void shipper_check(const struct shipper *s)
 {
 	const enum shipment_kind small = s->deltas.kind, large = s->bases.kind;
-	const struct target_survey *c = &s->chain;
+	const struct target_inspection *c = &s->chain;
 
 	assert(small != SHIPMENT_BASE && small != SHIPMENT_PRUNE);
 	assert(large == SHIPMENT_NONE || large == SHIPMENT_BASE || large == SHIPMENT_PRUNE);
 	/* Without the turn, it only looks at the target. */
 	assert(stages_have_turn(&s->stages) ||
-	       (large == SHIPMENT_NONE && (small == SHIPMENT_NONE || small == SHIPMENT_SURVEY)));
+	       (large == SHIPMENT_NONE && (small == SHIPMENT_NONE || small == SHIPMENT_INSPECTION)));
 	/* A file goes only into a history whose end has been checked. */
 	assert(small != SHIPMENT_DELTA ||
 	       (shipper_is_placed(s) && backup_history_equal(s->deltas.history, c->history)));
 	assert(large != SHIPMENT_BASE ||
 	       (shipper_is_placed(s) && backup_history_equal(s->bases.history, c->history)));
-	/* A survey would not see the base that is under way. */
-	assert(large != SHIPMENT_BASE || (small != SHIPMENT_SURVEY && small != SHIPMENT_CHECK));
+	/* An inspection would not see the base that is under way. */
+	assert(large != SHIPMENT_BASE || (small != SHIPMENT_INSPECTION && small != SHIPMENT_CHECK));
 	assert(small != SHIPMENT_DELTA || s->deltas.after.index == c->shipped.index);
 	assert((c->point.index != 0) == (c->base.end.index != 0) && c->point.index >= c->base.end.index);
 	assert(small != SHIPMENT_BEAT || (shipper_is_placed(s) && c->point.index != 0));

@@ -7,20 +7,21 @@
 #include "worker/backup/steady_clock.h"
 
 /* The inside of a shipper. shipper.c begins its work, and shipper_results.c draws the conclusions when a piece of it has ended.
- * Surveys and heartbeats have several steps, and a file each. */
+ * Inspections and heartbeats have several steps, and a file each. */
 
 struct backoff {
 	int64_t pause_ms;
 	struct instant until;
 };
 
-/* One search for the end of the cluster's files (shipper_survey.h). */
+/* One search for the end of the cluster's files (shipper_inspection.h). */
 struct search {
 	struct instant began;
 	uint32_t own; /* the timeline into which the cluster has last shipped; 0: unknown or refuted */
 	uint64_t vouched; /* up to this index, as the duty said at that time */
-	struct target_survey found; /* until it is checked */
-	struct target_survey fallback; /* one that the log can neither confirm nor refute; timeline 0: none */
+	struct target_inspection found; /* until it is checked */
+	/* One that the log can neither confirm nor refute; timeline 0: none. */
+	struct target_inspection fallback;
 	struct backup_history refuted; /* the first one; timeline 0: none */
 };
 
@@ -28,19 +29,19 @@ struct shipper {
 	struct shipper_env env;
 	struct shipper_options o;
 	struct stages stages;
-	struct shipment deltas; /* also surveys, checks and heartbeats */
+	struct shipment deltas; /* also inspections, checks and heartbeats */
 	struct shipment bases; /* also pruning */
 	struct backoff delta_backoff, base_backoff;
 	struct ipc_duty duty; /* the last one */
 
 	struct search search;
-	struct target_survey chain; /* the last one that was adopted, with what was shipped since */
-	struct instant surveyed; /* when its search began */
+	struct target_inspection chain; /* the last one that was adopted, with what was shipped since */
+	struct instant inspected; /* when its search began */
 	uint64_t paying,
 	    paid; /* the duty's debt when the last base began, and when the last one began that has arrived */
 	struct instant rival_until; /* the older timeline counts as growing */
-	struct instant survey_at, delta_at;
-	struct instant prune_at; /* INSTANT_NEVER: a survey or a delta sets it */
+	struct instant inspection_at, delta_at;
+	struct instant prune_at; /* INSTANT_NEVER: an inspection or a delta sets it */
 	struct instant prune_pause; /* until then, a delta sets none */
 	struct steady_clock prune_clock;
 

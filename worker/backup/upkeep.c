@@ -22,7 +22,7 @@ static void drop_cut_files(struct chain_files *files)
 	files->count = kept;
 }
 
-static enum err survey_timelines(struct target *t, struct target_survey *out)
+static enum err inspect_timelines(struct target *t, struct target_inspection *out)
 {
 	struct backup_history *h = &out->history, *list;
 	size_t count;
@@ -50,8 +50,8 @@ static struct backup_point last_point_of(const struct chain_files *files)
 	return files->count > 0 ? files->list[files->count - 1].end : (struct backup_point){ 0 };
 }
 
-static enum err survey_newest_chain(
-    const struct inventory *v, const struct chain_files *bases, uint32_t keys, struct target_survey *out)
+static enum err inspect_newest_chain(
+    const struct inventory *v, const struct chain_files *bases, uint32_t keys, struct target_inspection *out)
 {
 	const struct backup_goal newest = { 0 };
 	size_t base = bases->count - 1;
@@ -78,7 +78,7 @@ static enum err survey_newest_chain(
 }
 
 /* The heartbeat comes first, because a later one could tell of files that the lists lack. Shipping works without the right to read it. */
-static enum err survey_history(struct target *t, uint32_t keys, struct target_survey *out)
+static enum err inspect_history(struct target *t, uint32_t keys, struct target_inspection *out)
 {
 	const struct inventory v = { .target = t, .history = out->history };
 	struct chain_files files = { 0 };
@@ -89,7 +89,7 @@ static enum err survey_history(struct target *t, uint32_t keys, struct target_su
 	out->furthest = further_point(last_point_of(&files), out->heartbeat.complete);
 	drop_cut_files(&files);
 	if (e == ERR_OK && files.count > 0)
-		e = survey_newest_chain(&v, &files, keys, out);
+		e = inspect_newest_chain(&v, &files, keys, out);
 	out->furthest = further_point(out->point, out->furthest);
 	/* Behind a hole there may be entries of another log, although the chain ends on this one. */
 	if (e == ERR_OK && (out->point.index == 0 || out->furthest.index > out->point.index)) {
@@ -100,18 +100,19 @@ static enum err survey_history(struct target *t, uint32_t keys, struct target_su
 	return e;
 }
 
-enum err upkeep_survey(struct target *t, struct backup_history h, uint32_t keys, struct target_survey *out)
+enum err upkeep_inspect(
+    struct target *t, struct backup_history h, uint32_t keys, struct target_inspection *out)
 {
-	struct target_survey older = { 0 };
+	struct target_inspection older = { 0 };
 	enum err e;
 
-	*out = (struct target_survey){ .history = h };
-	if ((e = survey_timelines(t, out)) != ERR_OK || out->history.timeline == 0)
+	*out = (struct target_inspection){ .history = h };
+	if ((e = inspect_timelines(t, out)) != ERR_OK || out->history.timeline == 0)
 		return e;
 	older.history = (struct backup_history){ h.cluster, out->older_timeline };
-	if (out->older_timeline != 0 && survey_history(t, keys, &older) == ERR_OK)
+	if (out->older_timeline != 0 && inspect_history(t, keys, &older) == ERR_OK)
 		out->older_mark = older.furthest.index + older.heartbeat.sequence;
-	e = survey_history(t, keys, out);
+	e = inspect_history(t, keys, out);
 	if (e == ERR_OK && out->base.is_encrypted && keys == 0)
 		return target_fail(
 		    t, ERR_CONFLICT, "its files are encrypted, but this node has no [backup] recipients");

@@ -6,7 +6,7 @@
 /* What a shipper does on its target besides writing files. The calls block, and their errors are the target's. */
 
 /* Where a cluster's files end. */
-struct target_survey {
+struct target_inspection {
 	struct backup_history history;
 	struct chain_file base; /* the newest; zeros: there is none */
 	struct backup_point point; /* the end of its chain */
@@ -16,8 +16,8 @@ struct target_survey {
 	struct backup_point oldest_base,
 	    previous_base; /* the latter is the one before `base`, if there is one */
 	struct heartbeat heartbeat;
-	struct backup_point
-	    furthest; /* that any file tells of, also behind a hole; zeros: the history is empty */
+	/* That any file tells of, also behind a hole; zeros: the history is empty. */
+	struct backup_point furthest;
 	/* The cluster's timelines on the target; 0: there is none. */
 	uint32_t newest_timeline, older_timeline; /* the latter is the next one below this history's */
 	uint64_t older_mark; /* changes while somebody ships into that one */
@@ -25,7 +25,8 @@ struct target_survey {
 
 /* Looks at a history, or with timeline 0 at the cluster's newest. Cut files count as missing. `keys` is 0 without recipients.
  * ERR_CONFLICT: there are none, but the history is encrypted. */
-enum err upkeep_survey(struct target *t, struct backup_history h, uint32_t keys, struct target_survey *out);
+enum err upkeep_inspect(
+    struct target *t, struct backup_history h, uint32_t keys, struct target_inspection *out);
 /* What a delta costs a restore, in bytes of a base. */
 uint64_t upkeep_weigh(const struct chain_file *delta);
 

@@ -38,8 +38,8 @@ static enum err run_upload_job(struct uploader *u, struct upload_job *j)
 	switch (j->task) {
 	case UPLOAD_WRITE:
 		return write_upload_piece(u, j);
-	case UPLOAD_SURVEY:
-		return upkeep_survey(t, j->history, j->file.keys, &j->survey);
+	case UPLOAD_INSPECT:
+		return upkeep_inspect(t, j->history, j->file.keys, &j->inspection);
 	case UPLOAD_PRUNE:
 		return upkeep_prune(&(struct inventory){ .target = t, .history = j->history }, j->now_ms,
 		    j->retention_ms, &j->pruning);

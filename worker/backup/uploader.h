@@ -7,13 +7,13 @@
 
 /* A lane with a target of its own, which does all of a shipper's work that blocks or computes. */
 
-enum upload_task { UPLOAD_WRITE, UPLOAD_ABANDON, UPLOAD_SURVEY, UPLOAD_PRUNE, UPLOAD_BEAT };
+enum upload_task { UPLOAD_WRITE, UPLOAD_ABANDON, UPLOAD_INSPECT, UPLOAD_PRUNE, UPLOAD_BEAT };
 
 struct upload_job {
 	struct job job;
 	enum upload_task task;
 	struct backup_history history;
-	struct chain_file file; /* WRITE: its size is set with the last piece. SURVEY: only `keys` */
+	struct chain_file file; /* WRITE: its size is set with the last piece. INSPECT: only `keys` */
 	struct blob *piece; /* WRITE: of a base, or the payload of one frame of a delta */
 	bool is_first, is_last;
 	uint64_t now_ms, retention_ms; /* PRUNE */
@@ -21,7 +21,7 @@ struct upload_job {
 	uint64_t attempt;
 	/* Results: */
 	char *failure; /* NULL: none */
-	struct target_survey survey;
+	struct target_inspection inspection;
 	struct pruning pruning;
 };
 

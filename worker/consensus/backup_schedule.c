@@ -13,7 +13,7 @@
 #define ABSENCE_MS 20000 /* of the backup worker; a longer one is a failure */
 
 /* A success makes up for a failure of the same or an earlier kind. */
-enum backup_order { ORDER_NONE, ORDER_SURVEY, ORDER_SAVE };
+enum backup_order { ORDER_NONE, ORDER_INSPECT, ORDER_SAVE };
 
 struct backup_schedule {
 	struct worker *worker;
@@ -23,7 +23,7 @@ struct backup_schedule {
 	struct instant missed_at; /* when its absence is a failure; INSTANT_NEVER: it is there */
 	char *directory; /* follows the option between orders */
 	enum backup_order order, failed;
-	bool is_surveyed; /* by this backup worker */
+	bool is_inspected; /* by this backup worker */
 	bool has_lost_order; /* the last one ended with its worker */
 	struct instant begun, retry;
 	/* When the newest backup began. `last` is negative if that was before the machine's start. */
@@ -72,12 +72,12 @@ void backup_schedule_on_saved(struct backup_schedule *s, const struct ipc_saved 
 	const enum backup_order order = s->order;
 
 	s->order = ORDER_NONE;
-	s->has_lost_order &= order == ORDER_SURVEY;
+	s->has_lost_order &= order == ORDER_INSPECT;
 	if (m->failure.size > 0) {
 		fail_scheduled_backup(s, order, m->failure);
 		return;
 	}
-	s->is_surveyed = true;
+	s->is_inspected = true;
 	if (order >= s->failed)
 		forget_backup_failure(s);
 	if (order == ORDER_SAVE) {
@@ -95,7 +95,7 @@ void backup_schedule_on_saver(struct backup_schedule *s, struct ipc *ipc)
 	loop_timer_set(s->timer, schedule_in(s, 0));
 }
 
-/* A reload may have replaced the worker, so only a second loss counts. The next survey removes the partial file. */
+/* A reload may have replaced the worker, so only a second loss counts. The next inspection removes the partial file. */
 void backup_schedule_on_gone(struct backup_schedule *s)
 {
 	if (s->order != ORDER_NONE && s->has_lost_order)
@@ -103,7 +103,7 @@ void backup_schedule_on_gone(struct backup_schedule *s)
 	s->has_lost_order |= s->order != ORDER_NONE;
 	s->order = ORDER_NONE;
 	s->saver = NULL;
-	s->is_surveyed = false;
+	s->is_inspected = false;
 	s->missed_at = schedule_in(s, ABSENCE_MS);
 }
 
@@ -115,7 +115,7 @@ static void follow_backup_directory(struct backup_schedule *s)
 		return;
 	free(s->directory);
 	s->directory = xstrdup(s->worker->conf->backup_directory);
-	s->is_surveyed = false;
+	s->is_inspected = false;
 	if (s->missed_at.ns != INSTANT_NEVER.ns)
 		s->missed_at = schedule_in(s, ABSENCE_MS);
 	forget_backup_failure(s);
@@ -124,7 +124,7 @@ static void follow_backup_directory(struct backup_schedule *s)
 
 static void order_backup(struct backup_schedule *s, enum backup_order order)
 {
-	ipc_send_save(s->saver, &(struct ipc_save){ order == ORDER_SURVEY, replica_view(s->replica).cluster,
+	ipc_send_save(s->saver, &(struct ipc_save){ order == ORDER_INSPECT, replica_view(s->replica).cluster,
 				    (uint32_t)s->worker->conf->backup_keep, bytes_text(s->directory) });
 	s->saver = NULL;
 	s->order = order;
@@ -141,9 +141,9 @@ static void back_up_if_due(struct backup_schedule *s)
 	    !instant_passed(s->retry, now))
 		return;
 	if (instant_passed(s->missed_at, now))
-		fail_scheduled_backup(s, ORDER_SURVEY, bytes_text("the backup worker is not at work"));
-	else if (s->saver != NULL && !s->is_surveyed)
-		order_backup(s, ORDER_SURVEY);
+		fail_scheduled_backup(s, ORDER_INSPECT, bytes_text("the backup worker is not at work"));
+	else if (s->saver != NULL && !s->is_inspected)
+		order_backup(s, ORDER_INSPECT);
 	else if (s->saver != NULL &&
 		 instant_passed(replica_backup_turn(s->replica, own_due, every, now), now))
 		order_backup(s, ORDER_SAVE);

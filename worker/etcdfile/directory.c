@@ -169,7 +169,7 @@ static Etcd__RaftRequest *unpack_missing_request(
 		   : NULL;
 }
 
-static void survey_request(
+static void examine_request(
     struct etcd_directory *d, const Etcd__WalEntry *entry, const Etcd__MemberEntry *head)
 {
 	Etcd__RaftRequest *q = unpack_missing_request(d, entry, head);
@@ -185,7 +185,7 @@ static void survey_request(
 	message_free(q);
 }
 
-static void survey_entry(struct etcd_directory *d, uint64_t index)
+static void examine_entry(struct etcd_directory *d, uint64_t index)
 {
 	Etcd__WalEntry *entry = etcd_wal_read(&d->wal, index);
 	Etcd__MemberEntry *head = unpack_request_head(d, entry);
@@ -194,7 +194,7 @@ static void survey_entry(struct etcd_directory *d, uint64_t index)
 	/* A leader that has only proposed its own removal has the newest log, so nobody else may get its vote. */
 	d->members.staying = is_committed ? 0 : d->wal.member_id;
 	if (head != NULL)
-		survey_request(d, entry, head);
+		examine_request(d, entry, head);
 	else if (entry != NULL && entry->type == ENTRY_CONF_CHANGE &&
 		 etcd_members_change(&d->members, field_bytes(entry->data)))
 		note_voter_set(d, is_committed);
@@ -229,7 +229,7 @@ static bool read_etcd_folders(struct etcd_directory *d, const char *snap_folder,
 		    d->wal.last.index, d->consistent_index);
 	note_voter_set(d, true);
 	for (uint64_t index = snapshot.index + 1; index <= d->wal.last.index && w->error == ERR_OK; index++)
-		survey_entry(d, index);
+		examine_entry(d, index);
 	return w->error == ERR_OK;
 }
 

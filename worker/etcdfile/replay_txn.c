@@ -52,21 +52,21 @@ static bool pass_nested_txn(struct txn_replay *t, ProtobufCBinaryData encoded, t
 
 /* --- both branches --- */
 
-static void survey_logged_put(struct importer *im, const Etcd__PutRequest *q)
+static void examine_logged_put(struct importer *im, const Etcd__PutRequest *q)
 {
 	if (import_check_sizes(im, field_bytes(q->key), q->value.len) && im->census != NULL)
 		key_census_attach(im->census, (uint64_t)q->lease, field_bytes(q->key));
 }
 
-static bool survey_logged_txn(struct txn_replay *t, const Etcd__TxnRequest *q)
+static bool examine_logged_txn(struct txn_replay *t, const Etcd__TxnRequest *q)
 {
 	for (size_t i = 0; i < q->n_success + q->n_failure; i++) {
 		const Etcd__RequestOp *op = i < q->n_success ? q->success[i] : q->failure[i - q->n_success];
 
 		if (op->request_case == ETCD__REQUEST_OP__REQUEST_PUT)
-			survey_logged_put(t->im, op->put);
+			examine_logged_put(t->im, op->put);
 		else if (op->request_case == ETCD__REQUEST_OP__REQUEST_TXN)
-			pass_nested_txn(t, op->txn, survey_logged_txn);
+			pass_nested_txn(t, op->txn, examine_logged_txn);
 	}
 	return t->im->work->error == ERR_OK;
 }
@@ -207,7 +207,7 @@ void replay_txn(struct importer *im, const Etcd__TxnRequest *q)
 {
 	struct txn_replay t = { .im = im };
 
-	if (survey_logged_txn(&t, q) && im->builder != NULL && choose_txn_path(&t, q)) {
+	if (examine_logged_txn(&t, q) && im->builder != NULL && choose_txn_path(&t, q)) {
 		import_begin_revision(im, im->meta.revision + 1);
 		write_txn_path(&t, q);
 		import_begin_revision(im, 0);

@@ -16,8 +16,8 @@
 struct kv_reading {
 	struct bookmark bookmark;
 	struct buf result, spill; /* of the slices so far */
-	struct gaps gaps; /* of that result */
-	bool is_cold; /* a slice has missed a value, so a gap would hardly be filled */
+	struct placeholders placeholders; /* of that result */
+	bool is_cold; /* a slice has missed a value, so a placeholder would hardly be filled */
 	uint64_t grants, copied_index; /* version_of_grants() and that of the state, at the first slice */
 	bool is_whole; /* it was lost, and has begun again */
 	/* What was fetched for the next slice: */
@@ -40,7 +40,7 @@ void kv_draft_free(struct kv_draft *draft)
 	if (draft == NULL)
 		return;
 	buf_free(&draft->result);
-	gaps_clear(&draft->gaps);
+	placeholders_clear(&draft->placeholders);
 	free(draft);
 }
 
@@ -48,7 +48,7 @@ void kv_reading_free(struct kv_reading *reading)
 {
 	if (reading == NULL)
 		return;
-	gaps_clear(&reading->gaps);
+	placeholders_clear(&reading->placeholders);
 	buf_free(&reading->bookmark.places);
 	buf_free(&reading->result);
 	buf_free(&reading->spill);
@@ -60,7 +60,8 @@ void kv_reading_free(struct kv_reading *reading)
 size_t kv_reading_memory(const struct kv_reading *reading)
 {
 	return sizeof(*reading) + reading->bookmark.places.cap + reading->result.cap + reading->spill.cap +
-	       reading->fetched_values.cap + reading->fetched_pages.cap + gaps_memory(&reading->gaps);
+	       reading->fetched_values.cap + reading->fetched_pages.cap +
+	       placeholders_memory(&reading->placeholders);
 }
 
 size_t kv_reading_result_bytes(const struct kv_reading *reading)
@@ -128,7 +129,7 @@ static void begin_again(struct kv_reading *reading)
 	reading->bookmark = (struct bookmark){ 0 };
 	buf_free(&reading->result);
 	buf_free(&reading->spill);
-	gaps_clear(&reading->gaps);
+	placeholders_clear(&reading->placeholders);
 	reading->is_whole = true;
 }
 
@@ -148,22 +149,22 @@ static void move_result(struct buf *from, size_t start, struct buf *to)
 	}
 }
 
-static bool may_leave_gaps(const struct read_attempt *a)
+static bool may_leave_placeholders(const struct read_attempt *a)
 {
-	return a->slice->gaps_from != 0 && !a->reading->is_cold;
+	return a->slice->placeholders_from != 0 && !a->reading->is_cold;
 }
 
 /* The first slice writes straight into the caller's result, because most reads have no second one. A draft needs its own. */
 static bool has_own_result(const struct read_attempt *a)
 {
-	return has_begun(a->reading) || may_leave_gaps(a);
+	return has_begun(a->reading) || may_leave_placeholders(a);
 }
 
 static void give_own_result(const struct read_attempt *a)
 {
 	struct kv_reading *reading = a->reading;
 
-	if (reading->gaps.bytes == 0) {
+	if (reading->placeholders.bytes == 0) {
 		move_result(&reading->result, 0, a->result);
 		return;
 	}
@@ -171,9 +172,9 @@ static void give_own_result(const struct read_attempt *a)
 	if (reading->result.cap / DRAFT_SLACK_MAX > reading->result.size)
 		buf_shrink(&reading->result);
 	a->slice->draft = xmalloc(sizeof(*a->slice->draft));
-	*a->slice->draft = (struct kv_draft){ reading->result, reading->gaps };
+	*a->slice->draft = (struct kv_draft){ reading->result, reading->placeholders };
 	reading->result = (struct buf){ 0 };
-	reading->gaps = (struct gaps){ 0 };
+	reading->placeholders = (struct placeholders){ 0 };
 }
 
 static void keep_progress(const struct read_attempt *a, struct slice *s, size_t start)
@@ -196,27 +197,29 @@ static enum err run_admitted_slice(const struct read_attempt *a, struct run_entr
 {
 	struct kv_reading *reading = a->reading;
 	struct buf *out = has_own_result(a) ? &reading->result : a->result;
-	size_t start = out->size, gap_bytes = reading->gaps.bytes;
+	size_t start = out->size, placeholder_bytes = reading->placeholders.bytes;
 	struct slice s = { .from = &reading->bookmark,
 		.spill = { .bytes = &reading->spill, .settled = reading->spill.size },
-		.gaps = has_own_result(a) ? &reading->gaps : NULL,
+		.placeholders = has_own_result(a) ? &reading->placeholders : NULL,
 		.spared = a->slice->spared,
 		.work_most = reading->is_whole ? UINT64_MAX : a->slice->work_most };
 	bool done = false;
 	enum err e = ERR_OK;
 
 	entry->slice = &s;
-	reading->gaps.from = may_leave_gaps(a) ? a->slice->gaps_from : SIZE_MAX;
+	reading->placeholders.from = may_leave_placeholders(a) ? a->slice->placeholders_from : SIZE_MAX;
 	reading->grants = version_of_grants(&entry->permit);
 	reading->copied_index = a->kv->copied_index;
 	e = run_txn(a->kv, a->txn, entry, out, &done);
 	entry->slice = NULL;
-	a->slice->work += s.work + (SLICE_WORK_OF_BYTE * (MAX(reading->gaps.bytes, gap_bytes) - gap_bytes));
+	a->slice->work +=
+	    s.work +
+	    (SLICE_WORK_OF_BYTE * (MAX(reading->placeholders.bytes, placeholder_bytes) - placeholder_bytes));
 	if (e == ERR_OK && has_own_result(a)) {
 		give_own_result(a);
 	} else if (e == ERR_BUSY && has_missed(a->kv)) {
 		out->size = start;
-		gaps_cut(s.gaps, start);
+		placeholders_cut(s.placeholders, start);
 		reading->is_cold |= a->kv->values.missed.size > 0;
 		reading->spill.size = s.spill.settled;
 	} else if (e == ERR_BUSY && s.is_lost) {
@@ -305,9 +308,9 @@ enum err kv_read_slice(struct kv *kv, struct kv_caller caller, struct bytes txn,
 		result };
 	enum err e = ERR_OK;
 
-	*slice = (struct kv_slice){
-		.work_most = slice->work_most, .spared = slice->spared, .gaps_from = slice->gaps_from
-	};
+	*slice = (struct kv_slice){ .work_most = slice->work_most,
+		.spared = slice->spared,
+		.placeholders_from = slice->placeholders_from };
 	e = attempt_slice(&a, false);
 	/* That attempt has let the device begin to read all that the slice lacks. */
 	if (e == ERR_BUSY && has_missed(kv) && is_fetch_vain(kv, a.reading))
@@ -317,7 +320,7 @@ enum err kv_read_slice(struct kv *kv, struct kv_caller caller, struct bytes txn,
 	if (e != ERR_BUSY) {
 		buf_free(&first.spill);
 		buf_free(&first.result);
-		gaps_clear(&first.gaps);
+		placeholders_clear(&first.placeholders);
 		kv_reading_free(*reading);
 		*reading = NULL;
 	} else if (*reading == NULL) {

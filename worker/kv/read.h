@@ -2,7 +2,7 @@
 #define WORKER_KV_READ_H
 
 #include "worker/kv/kv.h"
-#include "worker/kv/values/gaps.h"
+#include "worker/kv/values/placeholders.h"
 
 /*
  * Runs a read in slices, between which entries may be applied (docs/decisions/0069). The result is that of kv_read() at the
@@ -18,18 +18,19 @@ struct kv_reading;
 /* A result that lacks values. It belongs to no state machine either. */
 struct kv_draft {
 	struct buf result;
-	struct gaps gaps;
+	struct placeholders placeholders;
 };
 
 struct kv_slice {
 	uint64_t work_most; /* in estimated nanoseconds; UINT64_MAX: the read does not pause */
-	uint64_t
-	    spared; /* the read goes on with a list, and may see compacted revisions from this one on; 0: none */
-	size_t gaps_from; /* the result may get gaps behind this many bytes; 0: no further ones */
+	/* The read goes on with a list, and may see compacted revisions from this one on; 0: none. */
+	uint64_t spared;
+	/* The result may get placeholders behind this many bytes; 0: no further ones. */
+	size_t placeholders_from;
 	/* Results: */
-	uint64_t work; /* with that of filling its gaps */
-	struct kv_draft
-	    *draft; /* the read has ended with this, and has appended nothing; or NULL. The caller frees it */
+	uint64_t work; /* with that of filling its placeholders */
+	/* The read has ended with this, and has appended nothing; or NULL. The caller frees it. */
+	struct kv_draft *draft;
 	struct value_fetch *fetch; /* to wait for before the next slice, or NULL. The caller frees it */
 };
 

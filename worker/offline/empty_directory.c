@@ -8,7 +8,7 @@
 #include "worker/replica/datadir/new_cluster.h"
 #include "worker/worker.h"
 
-struct directory_survey {
+struct directory_contents {
 	struct buf names; /* of all that a new directory lacks */
 	bool beyond_start; /* one of them is more than the first start of a node leaves */
 };
@@ -16,15 +16,15 @@ struct directory_survey {
 /* The supervisor makes lock, run and its note before this program starts, and a separate filesystem has lost+found. */
 static void note_foreign_name(void *arg, const char *name)
 {
-	struct directory_survey *survey = arg;
+	struct directory_contents *contents = arg;
 
 	if (strcmp(name, "lock") == 0 || strcmp(name, "run") == 0 || strcmp(name, VOLUME_NOTE) == 0 ||
 	    strcmp(name, "lost+found") == 0)
 		return;
-	buf_printf(&survey->names, "%s%s", survey->names.size > 0 ? ", " : "", name);
-	survey->beyond_start |= strcmp(name, "identity") != 0 && strcmp(name, "ballast") != 0 &&
-				strcmp(name, "window") != 0 && strcmp(name, "state") != 0 &&
-				strcmp(name, "state.0") != 0;
+	buf_printf(&contents->names, "%s%s", contents->names.size > 0 ? ", " : "", name);
+	contents->beyond_start |= strcmp(name, "identity") != 0 && strcmp(name, "ballast") != 0 &&
+				  strcmp(name, "window") != 0 && strcmp(name, "state") != 0 &&
+				  strcmp(name, "state.0") != 0;
 }
 
 /* Has the node never had a cluster, nor keys? A package starts such a node when it is installed. */
@@ -63,7 +63,7 @@ int offline_check_empty(const struct offline *o, bool *has_node)
 {
 	const char *path = o->conf->node_data;
 	struct new_cluster before;
-	struct directory_survey survey = { 0 };
+	struct directory_contents contents = { 0 };
 	enum err e = new_cluster_read(&before, o->disk);
 	/* A standby's state may be the last copy. */
 	bool again = e == ERR_OK && before.work == NEW_CLUSTER_RESTORE && before.aside == NULL;
@@ -72,13 +72,13 @@ int offline_check_empty(const struct offline *o, bool *has_node)
 	new_cluster_free(&before);
 	if (again)
 		log_info("an earlier restore into %s was interrupted; this one starts over", path);
-	else if ((e = disk_list(o->disk, "", note_foreign_name, &survey)) != ERR_OK)
+	else if ((e = disk_list(o->disk, "", note_foreign_name, &contents)) != ERR_OK)
 		status = worker_status(e);
-	else if (survey.names.size > 0 && (survey.beyond_start || !is_unused_node(o))) {
-		refuse_used_directory(path, buf_text(&survey.names));
+	else if (contents.names.size > 0 && (contents.beyond_start || !is_unused_node(o))) {
+		refuse_used_directory(path, buf_text(&contents.names));
 		status = EX_CANTCREAT;
 	}
-	*has_node = survey.names.size > 0;
-	buf_free(&survey.names);
+	*has_node = contents.names.size > 0;
+	buf_free(&contents.names);
 	return status;
 }

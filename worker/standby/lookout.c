@@ -4,8 +4,8 @@
 
 #include "worker/backup/chain/restore_plan.h"
 
-#define SURVEY_INTERVALS 10
-#define SURVEY_MS_MAX 10000
+#define INSPECTION_INTERVALS 10
+#define INSPECTION_MS_MAX 10000
 /* For a heartbeat that the files have left behind. A jump of the primary's clock looks the same, so it gets a short wait all the same. */
 #define DOUBTED_PERIOD_MS_MAX 10000
 
@@ -41,7 +41,7 @@ void lookout_open(
 	const int64_t interval_ms = span_to_ms(o->interval);
 
 	*l = (struct lookout){ .env = env,
-		.survey_period = span_ms(MIN(SURVEY_INTERVALS * interval_ms, SURVEY_MS_MAX)),
+		.inspection_period = span_ms(MIN(INSPECTION_INTERVALS * interval_ms, INSPECTION_MS_MAX)),
 		.grace = span_ms(interval_ms + STANDBY_QUIET_MS) };
 	catch_up_open(&l->catch_up, env, o->history);
 	rivals_get(&l->rivals, inventory_of_lookout(l)->history, o->sightings);
@@ -88,7 +88,7 @@ static void follow_own_history(struct lookout *l, struct view *v)
 	struct catch_up *c = &l->catch_up;
 	const struct heartbeat before = c->heartbeat;
 	const uint64_t index = c->playback.reached.index;
-	const enum err e = catch_up_run(c, v->has_surveyed);
+	const enum err e = catch_up_run(c, v->has_inspected);
 	const bool has_beaten = c->heartbeat.complete.index != 0 &&
 				(before.complete.index == 0 || c->heartbeat.shipper != before.shipper ||
 				    c->heartbeat.sequence != before.sequence);
@@ -118,7 +118,7 @@ static void look_for_deleted_files(struct lookout *l, struct view *v)
 static void look_for_rivals(struct lookout *l, struct view *v)
 {
 	const struct inventory *own = inventory_of_lookout(l);
-	const enum err e = rivals_survey(&l->rivals, own);
+	const enum err e = rivals_inspect(&l->rivals, own);
 
 	if (e == ERR_PERMISSION && l->env->inventory.history.timeline != 0)
 		buf_printf(
@@ -147,7 +147,7 @@ static void read_standby_target(struct lookout *l, enum standby_stage stage, str
 {
 	const uint64_t read_ms = l->env->wall_clock(l->env->arg);
 
-	if (v->has_surveyed && stage != STANDBY_FORCED)
+	if (v->has_inspected && stage != STANDBY_FORCED)
 		look_for_rivals(l, v);
 	/* A promotion is refused now, and a silent target must not delay that answer twice. */
 	if (v->has_failed && stage != STANDBY_FOLLOWING)
@@ -155,7 +155,7 @@ static void read_standby_target(struct lookout *l, enum standby_stage stage, str
 	follow_own_history(l, v);
 	if (stage == STANDBY_FORCED && !v->has_failed)
 		look_for_rivals(l, v);
-	if (v->has_surveyed && !v->has_failed)
+	if (v->has_inspected && !v->has_failed)
 		judge_and_note_rivals(l, read_ms);
 	if ((stage == STANDBY_CONFIRMING || stage == STANDBY_FORCED) && !v->has_failed)
 		look_for_deleted_files(l, v);
@@ -179,8 +179,8 @@ void lookout_run(struct lookout *l, enum standby_stage stage, struct view *out)
 	const struct instant now = lookout_now(l);
 
 	view_free(out);
-	*out = (struct view){ .has_surveyed = stage != STANDBY_FOLLOWING || !l->is_level ||
-					      instant_passed(l->survey_at, now) };
+	*out = (struct view){ .has_inspected = stage != STANDBY_FOLLOWING || !l->is_level ||
+					       instant_passed(l->inspection_at, now) };
 	if (stage == STANDBY_CONFIRMING)
 		ask_primary_members(l, out);
 	if (restore_choose_history(inventory_of_lookout(l)) != ERR_OK)
@@ -189,7 +189,7 @@ void lookout_run(struct lookout *l, enum standby_stage stage, struct view *out)
 		read_standby_target(l, stage, out);
 	if (stage == STANDBY_ASKED && !out->has_failed)
 		ask_primary_members(l, out);
-	if (out->has_surveyed)
-		l->survey_at = out->has_failed ? now : instant_add(now, l->survey_period);
+	if (out->has_inspected)
+		l->inspection_at = out->has_failed ? now : instant_add(now, l->inspection_period);
 	describe_view(l, out);
 }

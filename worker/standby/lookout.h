@@ -9,8 +9,8 @@ struct lookout {
 	const struct standby_env *env;
 	struct catch_up catch_up;
 	struct rivals rivals;
-	struct span survey_period, grace;
-	struct instant survey_at;
+	struct span inspection_period, grace;
+	struct instant inspection_at;
 	struct instant overdue_at;
 	bool is_level; /* the last round has reached the end of the own history */
 };
@@ -26,7 +26,7 @@ struct view {
 	bool shows_life; /* the history has grown, or its heartbeat has changed, since the round before */
 	bool has_heartbeat; /* that shippers keep up */
 	struct instant overdue_at; /* unless the heartbeat changes before; zero: there is none */
-	bool has_surveyed; /* it has looked for rivals and bases */
+	bool has_inspected; /* it has looked for rivals and bases */
 	struct rival rival; /* the foremost; zeros: there is none */
 	uint64_t current_ms; /* as in struct rivals */
 	enum standby_finding finding;

@@ -41,7 +41,7 @@ static void note_rival_files(const struct rivals *r, struct rival *x, const stru
 	note_rival_growth(r, x, last->end.time_ms);
 }
 
-static enum err survey_rival(const struct rivals *r, struct rival *x, struct target *t)
+static enum err inspect_rival(const struct rivals *r, struct rival *x, struct target *t)
 {
 	const struct inventory v = { .target = t, .history = x->history };
 	struct chain_files files = { 0 };
@@ -73,7 +73,7 @@ static struct rival *find_rival(const struct rivals *r, struct backup_history h)
 }
 
 /* A history that has left the target keeps its standing, because its writes were made all the same. */
-enum err rivals_survey(struct rivals *r, const struct inventory *own)
+enum err rivals_inspect(struct rivals *r, const struct inventory *own)
 {
 	struct backup_history *list;
 	size_t count;
@@ -84,7 +84,7 @@ enum err rivals_survey(struct rivals *r, const struct inventory *own)
 			continue;
 		if (find_rival(r, list[i]) == NULL)
 			add_rival(r, (struct rival){ .history = list[i] });
-		e = survey_rival(r, find_rival(r, list[i]), own->target);
+		e = inspect_rival(r, find_rival(r, list[i]), own->target);
 	}
 	free(list);
 	return e;

@@ -21,8 +21,8 @@ struct rival {
 	uint64_t index; /* the highest in its names */
 	uint64_t shipper, sequence; /* of its heartbeat */
 	uint64_t end_ms; /* its latest date */
-	uint64_t
-	    floor_ms; /* the own history had this date before the rival last grew; 0: it has not been seen to grow */
+	/* The own history had this date before the rival last grew; 0: it has not been seen to grow. */
+	uint64_t floor_ms;
 	enum rival_standing standing;
 	bool is_unjudged; /* it has grown since the last rivals_judge() */
 	bool is_neighbour; /* both have been seen to grow in turn */
@@ -46,12 +46,12 @@ struct own_history {
 };
 
 /* Finds out which of the histories beside `own` have grown. Blocks, and its errors are the target's. */
-enum err rivals_survey(struct rivals *r, const struct inventory *own);
+enum err rivals_inspect(struct rivals *r, const struct inventory *own);
 /* The own history has grown after the last rivals_judge(). */
 void rivals_outlive(struct rivals *r);
-/* Call it after a survey, when the own history has been read to its end. */
+/* Call it after an inspection, when the own history has been read to its end. */
 void rivals_judge(struct rivals *r, const struct own_history *own);
-/* Returns the rival with the highest standing, or NULL. Valid until the next survey. */
+/* Returns the rival with the highest standing, or NULL. Valid until the next inspection. */
 const struct rival *rivals_foremost(const struct rivals *r);
 
 void rivals_put(const struct rivals *r, struct backup_history own, struct buf *to);

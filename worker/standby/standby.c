@@ -45,8 +45,8 @@ struct standby {
 	struct view view;
 	bool is_overtaken; /* a rival has taken over */
 	struct instant started_at, current_at;
-	struct instant
-	    surveyed_at; /* when it was last current by a survey; INSTANT_NEVER: not with this state */
+	/* When it was last current by an inspection; INSTANT_NEVER: not with this state. */
+	struct instant inspected_at;
 	struct instant alive_until; /* by the primary's last sign of life */
 	unsigned failures; /* in a row */
 	struct buf logged_why; /* since it last followed */
@@ -288,7 +288,7 @@ static void date_standby_state(struct standby *s)
 	const uint64_t dates[] = { s->view.point.time_ms, s->view.current_ms };
 	const struct instant now = standby_now(s);
 
-	s->surveyed_at = INSTANT_NEVER;
+	s->inspected_at = INSTANT_NEVER;
 	s->current_at = s->started_at;
 	for (size_t i = 0; i < sizeof(dates) / sizeof(dates[0]); i++)
 		if (dates[i] != 0 && dates[i] < now_ms)
@@ -305,11 +305,11 @@ static void measure_standby_lag(struct standby *s, bool has_gone_back)
 			  (!v->rival.is_neighbour || instant_passed(v->overdue_at, standby_now(s)));
 	if (!v->has_failed && !s->is_overtaken) {
 		s->current_at = s->round.began;
-		s->surveyed_at = v->has_surveyed ? s->round.began : s->surveyed_at;
-	} else if (has_gone_back || s->surveyed_at.ns == INSTANT_NEVER.ns) {
+		s->inspected_at = v->has_inspected ? s->round.began : s->inspected_at;
+	} else if (has_gone_back || s->inspected_at.ns == INSTANT_NEVER.ns) {
 		date_standby_state(s);
 	} else if (s->is_overtaken) {
-		s->current_at = s->surveyed_at;
+		s->current_at = s->inspected_at;
 	}
 }
 

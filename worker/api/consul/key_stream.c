@@ -68,10 +68,10 @@ void key_stream_prepend(struct call *c, struct key_stream *s, struct buf *json, 
 	c->has_more = c->out.size > 0;
 }
 
-static void send_page_slice(struct call *c, struct key_stream *s)
+static void send_page_piece(struct call *c, struct key_stream *s)
 {
 	const struct shared_page *page = s->reader.page;
-	size_t size = MIN(page->text.size - s->sent, CONSUL_SLICE_BYTES);
+	size_t size = MIN(page->text.size - s->sent, CONSUL_PIECE_BYTES);
 
 	if (size > 0)
 		buf_append(&c->out, bytes_of(page->text.data + s->sent, size));
@@ -125,15 +125,15 @@ static void ask_for_page(struct call *c, struct key_stream *s)
 	c->env->ask(c, NULL);
 }
 
-/* The stream joins a page only when its client has taken the last one. So a slow client never has the claim that others wait for. */
+/* The stream joins a page only when its client has taken the last one. So a slow client never fills a page that others wait for. */
 void key_stream_continue(struct call *c, struct key_stream *s)
 {
 	while (c->state == CALL_OPEN && !c->has_more && !s->asked) {
 		if (s->reader.page == NULL)
 			join_next_page(c, s);
 		if (s->reader.page->ready)
-			send_page_slice(c, s);
-		else if (shared_page_claim(&s->reader))
+			send_page_piece(c, s);
+		else if (shared_page_begin_filling(&s->reader))
 			ask_for_page(c, s);
 		else
 			break;
@@ -193,7 +193,7 @@ static bool publish_read_page(const struct call *c, struct key_stream *s, const 
 
 bool key_stream_receive(struct call *c, struct key_stream *s, const struct answer *a)
 {
-	/* Another reader has taken the claim over, and was faster. */
+	/* Another reader has taken the filling over, and was faster. */
 	bool is_late = s->reader.page->ready;
 
 	s->asked = false;

@@ -37,7 +37,7 @@ void key_stream_fini(struct key_stream *s);
 /* Takes the beginning of a list from key_list_put_page(). The rest follows the key `after`; NULL: there is none. */
 void key_stream_prepend(struct call *c, struct key_stream *s, struct buf *json, const struct buf *after);
 
-/* Sends the next slice, or asks for a page, or finishes the call. Call it for a tick, and when the client has taken the body. */
+/* Sends the next piece, or asks for a page, or finishes the call. Call it for a tick, and when the client has taken the body. */
 void key_stream_continue(struct call *c, struct key_stream *s);
 /* Takes the answer to its flight, and continues. Returns false if it cannot: the flight has failed, the revision is lost, or the
  * grants have changed. */

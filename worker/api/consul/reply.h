@@ -6,7 +6,7 @@
 /* Responses as Consul gives them. Clients look at the status and search the text, so both are Consul's. */
 
 /* The most that a call sends of a body that it holds, in one turn of the loop. Each of a thousand calls may have as much unsent. */
-#define CONSUL_SLICE_BYTES ((size_t)32 * 1024)
+#define CONSUL_PIECE_BYTES ((size_t)32 * 1024)
 
 /* For a parse function: the response is to have this status and text. Returns the error that the function returns. */
 enum err consul_refuse(struct operation *op, int status, const char *format, ...)

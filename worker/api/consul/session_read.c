@@ -142,7 +142,7 @@ static void add_sessions_page(struct call *c, const struct answer *a)
 		buf_append_text(&r->json, c->note.pretty ? "\n" : "");
 		c->state = CALL_FINISHED;
 	}
-	if (!pager->page.more || r->json.size >= CONSUL_SLICE_BYTES) {
+	if (!pager->page.more || r->json.size >= CONSUL_PIECE_BYTES) {
 		consul_put_json(&c->out, buf_bytes(&r->json), c->note.pretty, &r->depth);
 		buf_free(&r->json);
 	}

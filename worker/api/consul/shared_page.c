@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-/* A read waits in the turn of its own client. So a reader that floods the node must not keep its claim for long. */
-#define CLAIM_MS 500
+/* A read waits in the turn of its own client. So a reader that floods the node must not stay the filler for long. */
+#define FILLING_MS 500
 
 /* The pages of an HTTP worker that have a name. It exists only while there are any. */
 struct shared_reads {
@@ -51,10 +51,9 @@ void shared_page_leave(struct page_reader *r)
 
 	if (page == NULL)
 		return;
-	has_duty =
-	    page->ready ? r == TAILQ_FIRST(&page->readers) : r == page->claimant || page->claimant == NULL;
-	if (r == page->claimant)
-		page->claimant = NULL;
+	has_duty = page->ready ? r == TAILQ_FIRST(&page->readers) : r == page->filler || page->filler == NULL;
+	if (r == page->filler)
+		page->filler = NULL;
 	TAILQ_REMOVE(&page->readers, r, link);
 	r->page = NULL;
 	if (TAILQ_EMPTY(&page->readers))
@@ -63,15 +62,16 @@ void shared_page_leave(struct page_reader *r)
 		r->call->env->wake(TAILQ_FIRST(&page->readers)->call);
 }
 
-bool shared_page_claim(struct page_reader *r)
+bool shared_page_begin_filling(struct page_reader *r)
 {
 	struct shared_page *page = r->page;
 	struct instant now = r->call->env->now(r->call);
 
-	if (page->claimant != NULL && !instant_passed(instant_add(page->claimed, span_ms(CLAIM_MS)), now))
+	if (page->filler != NULL &&
+	    !instant_passed(instant_add(page->filling_since, span_ms(FILLING_MS)), now))
 		return false;
-	page->claimant = r;
-	page->claimed = now;
+	page->filler = r;
+	page->filling_since = now;
 	return true;
 }
 

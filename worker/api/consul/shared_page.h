@@ -21,7 +21,7 @@ struct page_reader {
 };
 
 struct shared_page {
-	/* The reader that has claimed the page fills these, and calls shared_page_publish(). */
+	/* The filler sets these, and calls shared_page_publish(). */
 	struct buf text;
 	const char *content_type; /* static memory, or NULL */
 	bool found; /* it shows a key */
@@ -30,8 +30,8 @@ struct shared_page {
 	bool ready;
 	struct buf name; /* empty: it is not in the table, and has one reader */
 	TAILQ_HEAD(, page_reader) readers;
-	const struct page_reader *claimant; /* NULL: nobody is reading it */
-	struct instant claimed;
+	const struct page_reader *filler; /* NULL: nobody is reading it */
+	struct instant filling_since;
 	UT_hash_handle hh;
 };
 
@@ -40,7 +40,7 @@ void shared_page_join(struct page_reader *r, struct bytes name);
 /* Accepts a reader without a page. */
 void shared_page_leave(struct page_reader *r);
 /* For a page that is not ready. Returns true if this reader is to read it: nobody else does, or the other one takes too long. */
-bool shared_page_claim(struct page_reader *r);
+bool shared_page_begin_filling(struct page_reader *r);
 void shared_page_publish(struct page_reader *r);
 /* Returns the memory that counts for this reader. The first reader is charged for all, and gets a tick when it becomes the first. */
 size_t shared_page_held(const struct page_reader *r);

@@ -7,7 +7,7 @@
 #include "worker/api/pager.h"
 
 /*
- * Runs a txn, and sends its results in slices. If the trees of a txn that only reads are too large for one result, the txn runs again
+ * Runs a txn, and sends its results in pieces. If the trees of a txn that only reads are too large for one result, the txn runs again
  * with one key of each. The other keys then follow in pages, as of the revision of that result.
  */
 struct txn_call {
@@ -86,12 +86,12 @@ static void send_txn_json(struct call *c, struct txn_call *t, struct buf *json)
 }
 
 /* Sends `json`, which may be empty, with what follows it. */
-static void send_txn_slice(struct call *c, struct txn_call *t, struct buf *json)
+static void send_txn_piece(struct call *c, struct txn_call *t, struct buf *json)
 {
 	struct kv_record record;
 	struct txn_outcome o;
 
-	while (c->state == CALL_OPEN && !t->tree.page.more && json->size < CONSUL_SLICE_BYTES)
+	while (c->state == CALL_OPEN && !t->tree.page.more && json->size < CONSUL_PIECE_BYTES)
 		if (t->records.left > 0 && kv_record_get(&t->records, &record)) {
 			put_txn_entry(t, json, &record);
 		} else if (consul_next_outcome(&t->outcomes, &o)) {
@@ -121,7 +121,7 @@ static void on_txn_result(struct call *c, struct txn_call *t, const struct answe
 	t->revision = a->result.revision;
 	c->spared = t->cuts_trees ? t->revision : 0;
 	t->age_ms = a->age_ms;
-	send_txn_slice(c, t, &(struct buf){ 0 });
+	send_txn_piece(c, t, &(struct buf){ 0 });
 }
 
 static void on_tree_page(struct call *c, struct txn_call *t, const struct answer *a)
@@ -135,7 +135,7 @@ static void on_tree_page(struct call *c, struct txn_call *t, const struct answer
 	}
 	for (struct kv_record record; pager_next_key(&t->tree, &record);)
 		put_txn_entry(t, &json, &record);
-	send_txn_slice(c, t, &json);
+	send_txn_piece(c, t, &json);
 }
 
 static void answer_txn_call(struct call *c, const struct call_answer *given)
@@ -159,7 +159,7 @@ static void continue_txn_call(struct call *c)
 	struct txn_call *t = c->data;
 
 	if (!t->tree.page.more)
-		send_txn_slice(c, t, &(struct buf){ 0 });
+		send_txn_piece(c, t, &(struct buf){ 0 });
 }
 
 static void render_txn_head(struct call *c, struct response *out)

@@ -145,7 +145,7 @@ static void abandon_backup(struct backup_files *f)
 	f->fd = f->dir = -1;
 }
 
-static bool survey_backups(struct backup_files *f)
+static bool inspect_backups(struct backup_files *f)
 {
 	struct backup_file *list;
 	size_t count;
@@ -267,8 +267,8 @@ enum err backup_files_run(struct uploader *u, struct upload_job *j)
 {
 	struct backup_files *f = (struct backup_files *)u->writer.target;
 
-	if (j->task == UPLOAD_SURVEY)
-		return survey_backups(f) ? ERR_OK : ERR_IO;
+	if (j->task == UPLOAD_INSPECT)
+		return inspect_backups(f) ? ERR_OK : ERR_IO;
 	if (j->task == UPLOAD_ABANDON) {
 		abandon_backup(f);
 		return ERR_OK;

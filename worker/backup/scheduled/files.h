@@ -27,9 +27,9 @@ struct backup_files {
 	struct backup_file newest;
 };
 
-/* Prepares for a survey and a backup. The uploader must have no jobs. */
+/* Prepares for an inspection and a backup. The uploader must have no jobs. */
 void backup_files_name(struct backup_files *f, struct bytes directory, uint64_t cluster, const char *node);
-/* The uploader's `run`. A survey sets `newest`, and removes a partial file. The last piece of a base sets `newest` too. */
+/* The uploader's `run`. An inspection sets `newest`, and removes a partial file. The last piece of a base sets `newest` too. */
 enum err backup_files_run(struct uploader *u, struct upload_job *j);
 
 #endif

@@ -17,7 +17,7 @@ struct saver {
 	struct loop_timer *timer; /* runs until the shipment is idle */
 	struct shipment shipment;
 	struct backup_files files;
-	bool only_surveys, is_awaited;
+	bool only_inspects, is_awaited;
 	struct instant stop_limit; /* INSTANT_NEVER: it does not stop */
 };
 
@@ -28,7 +28,7 @@ static void on_saving_ended(void *arg, const struct shipment_end *end)
 
 	if (end->error != ERR_OK)
 		ipc_send_saved(s->consensus, &(struct ipc_saved){ .failure = bytes_text(end->why) });
-	else if (end->kind == SHIPMENT_SURVEY && !s->only_surveys)
+	else if (end->kind == SHIPMENT_INSPECTION && !s->only_inspects)
 		shipment_send_base(&s->shipment, (struct backup_history){ 0 }, 0);
 	else
 		ipc_send_saved(s->consensus,
@@ -56,7 +56,7 @@ static void on_saver_tick(void *arg)
 	shipment_cancel(&s->shipment);
 }
 
-/* Each backup begins with a survey, so that a directory that is missing or hangs costs no scan. */
+/* Each backup begins with an inspection, so that a directory that is missing or hangs costs no scan. */
 void saver_on_order(struct saver *s, const struct ipc_save *m)
 {
 	const struct conf *c = s->worker->conf;
@@ -68,8 +68,8 @@ void saver_on_order(struct saver *s, const struct ipc_save *m)
 	s->files.keep = m->keep;
 	/* The data may be on the same filesystem. Below twice the mark, the node would begin to give up files. */
 	s->files.reserve = 2 * replica_free_mark_bytes(c->log_segment);
-	s->only_surveys = m->only_surveys;
-	shipment_survey(&s->shipment, (struct backup_history){ 0 });
+	s->only_inspects = m->only_inspects;
+	shipment_inspect(&s->shipment, (struct backup_history){ 0 });
 	on_saver_tick(s);
 }
 

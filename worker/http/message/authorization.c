@@ -19,8 +19,8 @@ static void hash_token(struct authorization *a, struct bytes token, uint8_t dige
 	const struct bytes prefix = bytes_text(LOGIN_PREFIX);
 
 	digest_compute(token, digest);
-	if (token.size > prefix.size + sizeof(a->claim) && bytes_begins(token, prefix))
-		memcpy(a->claim, token.data + prefix.size, sizeof(a->claim));
+	if (token.size > prefix.size + sizeof(a->payload) && bytes_begins(token, prefix))
+		memcpy(a->payload, token.data + prefix.size, sizeof(a->payload));
 }
 
 /* RFC 7617 §2. The user's name is ignored. */

@@ -4,9 +4,9 @@
 #include "worker/http/message/message.h"
 #include "worker/tls/digest.h"
 
-/* The token of a login is this prefix, a claim and a signature (worker/http_worker/access/logins.h). */
+/* The token of a login is this prefix, a payload and a signature (worker/http_worker/access/logins.h). */
 #define LOGIN_PREFIX "hfl_"
-#define LOGIN_CLAIM_DIGITS 48
+#define LOGIN_PAYLOAD_DIGITS 48
 
 /* What remains of the Authorization header: "Bearer TOKEN", or Basic with the token as the password. */
 struct authorization {
@@ -17,8 +17,9 @@ struct authorization {
 	uint8_t bare_digest[DIGEST_BYTES];
 	bool has_alias; /* there is an X-Consul-Token that is not empty */
 	uint8_t alias_digest[DIGEST_BYTES];
-	char claim[LOGIN_CLAIM_DIGITS]; /* of the last token that looked like a login's; otherwise zeros */
-	bool logged_in; /* `digest` is of a token with that claim that was valid during this call */
+	/* Of the last token that looked like a login's; otherwise zeros. */
+	char payload[LOGIN_PAYLOAD_DIGITS];
+	bool logged_in; /* `digest` is of a token with that payload that was valid during this call */
 	uint64_t login_epoch; /* of the key that has signed it */
 };
 

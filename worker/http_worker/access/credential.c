@@ -8,16 +8,16 @@
 _Static_assert(DIGEST_BYTES == KV_DIGEST_BYTES && CLIENT_NAMES_BYTES_MAX < CREDENTIAL_BYTES_MAX,
     "both must fit a credential");
 
-static bool claims_login(const struct authorization *a)
+static bool shows_login(const struct authorization *a)
 {
-	return a->claim[0] != '\0';
+	return a->payload[0] != '\0';
 }
 
 enum login_state credential_check_login(struct http *h, struct exchange *x)
 {
 	struct authorization *a = &x->authorization;
 	const enum login_state state =
-	    claims_login(a) ? logins_check(&h->logins, a, clock_wall_ms(), http_now(h)) : LOGIN_UNKNOWN;
+	    shows_login(a) ? logins_check(&h->logins, a, clock_wall_ms(), http_now(h)) : LOGIN_UNKNOWN;
 
 	a->logged_in |= state == LOGIN_VALID;
 	return state;
@@ -30,7 +30,7 @@ bool credential_check_flight(struct flight *f)
 	f->login = credential_check_login(f->call->http, x);
 	if (x->authorization.logged_in && f->login_rule != LOGIN_NOW)
 		f->login = LOGIN_VALID;
-	return f->login != LOGIN_UNKNOWN || !claims_login(&x->authorization);
+	return f->login != LOGIN_UNKNOWN || !shows_login(&x->authorization);
 }
 
 static void put_certificate_names(const struct http *h, struct bytes names, struct buf *out)
@@ -50,11 +50,11 @@ static struct bytes encode_credential(const struct http *h, const struct exchang
 
 	buf_clear(&room);
 	if (login != LOGIN_UNKNOWN) {
-		const struct login_claim claim = logins_claim_of(a);
+		const struct login_payload payload = logins_payload_of(a);
 
 		wire_put_u8(&room, login == LOGIN_VALID ? CREDENTIAL_LOGIN : CREDENTIAL_ENDED_LOGIN);
-		wire_put_u64(&room, claim.principal);
-		wire_put_u64(&room, claim.stamp);
+		wire_put_u64(&room, payload.principal);
+		wire_put_u64(&room, payload.stamp);
 		wire_put_u64(&room, a->login_epoch);
 	} else if (a->given) {
 		wire_put_u8(&room, CREDENTIAL_TOKEN);

@@ -17,11 +17,11 @@ void logins_set_keys(struct logins *l, struct bytes keys)
 	memset(l->checked, 0, sizeof(l->checked));
 }
 
-static void sign_claim(const uint8_t *key, struct login_claim claim, char token[LOGIN_TOKEN_BYTES + 1])
+static void sign_payload(const uint8_t *key, struct login_payload payload, char token[LOGIN_TOKEN_BYTES + 1])
 {
 	const size_t size = (size_t)snprintf(token, LOGIN_TOKEN_BYTES + 1,
-	    LOGIN_PREFIX NUMBER_FORMAT NUMBER_FORMAT NUMBER_FORMAT, claim.principal, claim.stamp,
-	    claim.issued_ms);
+	    LOGIN_PREFIX NUMBER_FORMAT NUMBER_FORMAT NUMBER_FORMAT, payload.principal, payload.stamp,
+	    payload.issued_ms);
 	uint8_t mac[DIGEST_BYTES];
 
 	digest_sign(bytes_of(key, IPC_LOGIN_KEY_BYTES), bytes_of(token, size), mac);
@@ -29,22 +29,23 @@ static void sign_claim(const uint8_t *key, struct login_claim claim, char token[
 	    wire_load_u64(mac + 8));
 }
 
-void logins_issue(const struct logins *l, struct login_claim claim, char token[LOGIN_TOKEN_BYTES + 1])
+void logins_issue(const struct logins *l, struct login_payload payload, char token[LOGIN_TOKEN_BYTES + 1])
 {
-	sign_claim(l->keys[0].secret, claim, token);
+	sign_payload(l->keys[0].secret, payload, token);
 }
 
-static uint64_t claimed_number(const struct authorization *a, size_t position)
+static uint64_t read_payload_number(const struct authorization *a, size_t position)
 {
 	char digits[NUMBER_DIGITS + 1] = { 0 };
 
-	memcpy(digits, a->claim + position * NUMBER_DIGITS, NUMBER_DIGITS);
+	memcpy(digits, a->payload + position * NUMBER_DIGITS, NUMBER_DIGITS);
 	return strtoull(digits, NULL, 16);
 }
 
-struct login_claim logins_claim_of(const struct authorization *a)
+struct login_payload logins_payload_of(const struct authorization *a)
 {
-	return (struct login_claim){ claimed_number(a, 0), claimed_number(a, 1), claimed_number(a, 2) };
+	return (struct login_payload){ read_payload_number(a, 0), read_payload_number(a, 1),
+		read_payload_number(a, 2) };
 }
 
 /* Only the digest of the token is left, so this makes the token again. */
@@ -53,7 +54,7 @@ static bool is_signed_with(const uint8_t *key, const struct authorization *a)
 	char token[LOGIN_TOKEN_BYTES + 1];
 	uint8_t digest[DIGEST_BYTES];
 
-	sign_claim(key, logins_claim_of(a), token);
+	sign_payload(key, logins_payload_of(a), token);
 	digest_compute(bytes_text(token), digest);
 	explicit_bzero(token, sizeof(token));
 	return digest_equal(digest, a->digest, sizeof(digest));
@@ -66,13 +67,13 @@ static const struct ipc_login_key *find_signing_key(struct logins *l, const stru
 	    &l->checked[wire_load_u64(a->digest) % (sizeof(l->checked) / sizeof(l->checked[0]))];
 
 	if (memcmp(c->digest, a->digest, sizeof(c->digest)) == 0 &&
-	    memcmp(c->claim, a->claim, sizeof(c->claim)) == 0)
+	    memcmp(c->payload, a->payload, sizeof(c->payload)) == 0)
 		return c->key;
 	for (const struct ipc_login_key *key = l->keys; key < l->keys + l->key_count; key++) {
 		if (!is_signed_with(key->secret, a))
 			continue;
 		memcpy(c->digest, a->digest, sizeof(c->digest));
-		memcpy(c->claim, a->claim, sizeof(c->claim));
+		memcpy(c->payload, a->payload, sizeof(c->payload));
 		c->key = key;
 		return key;
 	}
@@ -81,7 +82,7 @@ static const struct ipc_login_key *find_signing_key(struct logins *l, const stru
 
 static bool is_issued_within(const struct authorization *a, struct span age, uint64_t unix_ms)
 {
-	return unix_ms <= logins_claim_of(a).issued_ms + (uint64_t)span_to_ms(age);
+	return unix_ms <= logins_payload_of(a).issued_ms + (uint64_t)span_to_ms(age);
 }
 
 enum login_state logins_check(struct logins *l, struct authorization *a, uint64_t unix_ms, struct instant now)

@@ -5,7 +5,7 @@
 #include "common/recent.h"
 #include "worker/http/message/authorization.h"
 
-#define LOGIN_TOKEN_BYTES (sizeof(LOGIN_PREFIX) - 1 + LOGIN_CLAIM_DIGITS + 32)
+#define LOGIN_TOKEN_BYTES (sizeof(LOGIN_PREFIX) - 1 + LOGIN_PAYLOAD_DIGITS + 32)
 
 enum login_state {
 	LOGIN_UNKNOWN, /* no key of the cluster has signed the token */
@@ -14,7 +14,7 @@ enum login_state {
 };
 
 /*
- * The tokens that passwords get (docs/decisions/0078, docs/decisions/0082). Such a token claims a principal, its stamp and a time, and is signed with the
+ * The tokens that passwords get (docs/decisions/0078, docs/decisions/0082). Such a token names a principal, its stamp and a time, and is signed with the
  * key of the cluster. It is valid for `ttl` after that time, and at this member also for `ttl` after its last use. Set the first
  * three fields at any time, and zero the rest.
  */
@@ -27,12 +27,12 @@ struct logins {
 	/* Saves checking the signature of each request. */
 	struct checked_token {
 		uint8_t digest[DIGEST_BYTES];
-		char claim[LOGIN_CLAIM_DIGITS]; /* a request may bring the two in different headers */
+		char payload[LOGIN_PAYLOAD_DIGITS]; /* a request may bring the two in different headers */
 		const struct ipc_login_key *key;
 	} checked[1024];
 };
 
-struct login_claim {
+struct login_payload {
 	uint64_t principal, stamp;
 	uint64_t issued_ms; /* Unix time */
 };
@@ -40,10 +40,10 @@ struct login_claim {
 /* Copies those of struct ipc_cluster. */
 void logins_set_keys(struct logins *l, struct bytes keys);
 /* Needs a key. */
-void logins_issue(const struct logins *l, struct login_claim claim, char token[LOGIN_TOKEN_BYTES + 1]);
+void logins_issue(const struct logins *l, struct login_payload payload, char token[LOGIN_TOKEN_BYTES + 1]);
 /* Notes the use of a valid token. Sets a->login_epoch if a key has signed it. */
 enum login_state logins_check(
     struct logins *l, struct authorization *a, uint64_t unix_ms, struct instant now);
-struct login_claim logins_claim_of(const struct authorization *a);
+struct login_payload logins_payload_of(const struct authorization *a);
 
 #endif

@@ -127,7 +127,7 @@ static void answer_login(struct http *h, const struct password_job *j)
 
 	if (j->matches) {
 		logins_issue(
-		    &h->logins, (struct login_claim){ j->principal, j->stamp, clock_wall_ms() }, token);
+		    &h->logins, (struct login_payload){ j->principal, j->stamp, clock_wall_ms() }, token);
 		kv_result_put(&result, &(struct kv_result){ .revision = a.revision });
 	}
 	a.result = buf_bytes(&result);

@@ -109,8 +109,9 @@ static enum err tell_in_piece(struct event_piece *p, struct bytes key, struct by
 {
 	bool key_only = (p->watch.flags & WATCH_KEYS_ONLY) != 0;
 
-	return p->values == NULL || key_only ? record_tell(key, row, key_only, p->out)
-					     : values_tell_with_gap(p->values, key, row, p->gaps, p->out);
+	return p->values == NULL || key_only
+		   ? record_tell(key, row, key_only, p->out)
+		   : values_tell_with_placeholder(p->values, key, row, p->placeholders, p->out);
 }
 
 enum err piece_add(struct event_piece *p, const struct kv_change *c)
@@ -129,7 +130,7 @@ enum err piece_add(struct event_piece *p, const struct kv_change *c)
 		e = tell_in_piece(p, c->key, c->old_record);
 	if (e != ERR_OK) {
 		p->out->size = before;
-		gaps_cut(p->gaps, before);
+		placeholders_cut(p->placeholders, before);
 		p->full = true;
 	}
 	return e;
@@ -404,7 +405,7 @@ enum err events_read(struct run *r, struct bytes encoded, size_t bytes)
 	s.range_count = watch_count_ranges(&watch);
 	s.piece = piece_begin(&watch, bytes < PIECE_BYTES_MAX ? bytes : PIECE_BYTES_MAX, r->out);
 	s.piece.values = r->view->values;
-	s.piece.gaps = slice_gaps(r);
+	s.piece.placeholders = slice_placeholders(r);
 	s.piece.floor = kv_floor(r->kv);
 	s.place = (struct events_place){ .done = watch.revision, .start = r->out->size - r->out_start };
 	if (slice_resume(r, &s.place, sizeof(s.place))) {

@@ -21,7 +21,7 @@ size_t watch_count_ranges(const struct kv_watch *w);
 struct event_piece {
 	struct kv_watch watch; /* with the position before the piece */
 	struct values *values; /* the caller may set it; NULL: a stub is an error */
-	struct gaps *gaps; /* the caller may set it, to those of `out` */
+	struct placeholders *placeholders; /* the caller may set it, to those of `out` */
 	uint64_t floor; /* the caller may set it; events up to this revision get no previous record */
 	struct buf *out;
 	size_t start, bytes;

@@ -10,43 +10,43 @@
 #define ANY_PRINCIPAL " any principal"
 #define ACCESS_SWITCH " access"
 
-struct barrier {
+struct hazard {
 	uint64_t subject;
 	uint64_t index; /* of the last entry that concerns the subject */
 	UT_hash_handle hh;
 };
 
-/* --- barriers --- */
+/* --- hazards --- */
 
-struct barrier_walk {
-	struct barriers *barriers;
+struct hazard_walk {
+	struct hazards *hazards;
 	uint64_t index;
 };
 
-static struct barrier *find_barrier(const struct barriers *b, uint64_t subject)
+static struct hazard *find_hazard(const struct hazards *b, uint64_t subject)
 {
-	struct barrier *found = NULL;
+	struct hazard *found = NULL;
 
 	HASH_FIND(hh, b->by_subject, &subject, sizeof(subject), found);
 	return found;
 }
 
-static void raise_barrier(const struct barrier_walk *w, uint64_t subject)
+static void raise_hazard(const struct hazard_walk *w, uint64_t subject)
 {
-	struct barrier *barrier = find_barrier(w->barriers, subject);
+	struct hazard *hazard = find_hazard(w->hazards, subject);
 
-	if (barrier != NULL)
-		HASH_DELETE(hh, w->barriers->by_subject, barrier);
+	if (hazard != NULL)
+		HASH_DELETE(hh, w->hazards->by_subject, hazard);
 	else
-		barrier = xcalloc(1, sizeof(*barrier));
-	barrier->subject = subject;
-	barrier->index = w->index;
-	HASH_ADD(hh, w->barriers->by_subject, subject, sizeof(subject), barrier);
+		hazard = xcalloc(1, sizeof(*hazard));
+	hazard->subject = subject;
+	hazard->index = w->index;
+	HASH_ADD(hh, w->hazards->by_subject, subject, sizeof(subject), hazard);
 }
 
-/* A grant is no barrier: until it is applied, its lease has no timer. Handing a lock over may end a waiter's lease, which therefore
+/* A grant is no hazard: until it is applied, its lease has no timer. Handing a lock over may end a waiter's lease, which therefore
  * is never renewed here. */
-static enum err on_barrier_part(void *arg, const struct txn_part *part)
+static enum err on_hazard_part(void *arg, const struct txn_part *part)
 {
 	const struct kv_step *s = part->step;
 
@@ -56,41 +56,41 @@ static enum err on_barrier_part(void *arg, const struct txn_part *part)
 	if (s == NULL)
 		return ERR_OK;
 	if (s->kind == STEP_REVOKE || s->kind == STEP_WITHDRAW || s->kind == STEP_LOCK)
-		raise_barrier(arg, s->lease);
+		raise_hazard(arg, s->lease);
 	if (s->kind == STEP_UNLOCK)
-		raise_barrier(arg, timers_lock_hash(s->key));
+		raise_hazard(arg, timers_lock_hash(s->key));
 	if (s->kind == STEP_PUT_PRINCIPAL || s->kind == STEP_DELETE_PRINCIPAL) {
-		raise_barrier(arg, timers_lock_hash(s->key));
-		raise_barrier(arg, timers_lock_hash(bytes_text(ANY_PRINCIPAL)));
+		raise_hazard(arg, timers_lock_hash(s->key));
+		raise_hazard(arg, timers_lock_hash(bytes_text(ANY_PRINCIPAL)));
 	}
 	if (s->kind == STEP_SET_ACCESS || s->kind == STEP_REVOKE_LOGINS || kv_step_edits_users(s))
-		raise_barrier(arg, timers_lock_hash(bytes_text(ACCESS_SWITCH)));
+		raise_hazard(arg, timers_lock_hash(bytes_text(ACCESS_SWITCH)));
 	return ERR_OK;
 }
 
-void barriers_add(struct barriers *b, uint64_t index, struct bytes command)
+void hazards_add(struct hazards *b, uint64_t index, struct bytes command)
 {
 	struct reader reader = reader_of(command);
 	struct kv_command c;
 
 	if (kv_command_get(&reader, &c))
-		txn_walk(c.txn, on_barrier_part, &(struct barrier_walk){ b, index });
+		txn_walk(c.txn, on_hazard_part, &(struct hazard_walk){ b, index });
 }
 
-void barriers_drop(struct barriers *b, uint64_t applied)
+void hazards_drop(struct hazards *b, uint64_t applied)
 {
-	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a barrier that is freed has left the table */
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): a hazard that is freed has left the table */
 	while (b->by_subject != NULL && b->by_subject->index <= applied) {
-		struct barrier *oldest = b->by_subject;
+		struct hazard *oldest = b->by_subject;
 
 		HASH_DELETE(hh, b->by_subject, oldest);
 		free(oldest);
 	}
 }
 
-static bool is_name_barred(const struct barriers *b, struct bytes name)
+static bool is_name_barred(const struct hazards *b, struct bytes name)
 {
-	return b->by_subject != NULL && find_barrier(b, timers_lock_hash(name)) != NULL;
+	return b->by_subject != NULL && find_hazard(b, timers_lock_hash(name)) != NULL;
 }
 
 static bool is_caller_barred(const struct renewal_context *c, struct bytes credential)
@@ -98,17 +98,16 @@ static bool is_caller_barred(const struct renewal_context *c, struct bytes crede
 	const struct principal *principal = NULL;
 	struct kv_caller caller;
 
-	if (is_name_barred(c->barriers, bytes_text(ACCESS_SWITCH)))
+	if (is_name_barred(c->hazards, bytes_text(ACCESS_SWITCH)))
 		return true;
-	if (principals_enforced(c->principals) == 0 ||
-	    !is_name_barred(c->barriers, bytes_text(ANY_PRINCIPAL)))
+	if (principals_enforced(c->principals) == 0 || !is_name_barred(c->hazards, bytes_text(ANY_PRINCIPAL)))
 		return false;
 	/* Any principal may get one of the names of a certificate, and then stands for it. */
 	if (credential.size > 0 && credential.data[0] == CREDENTIAL_CERTIFICATE)
 		return true;
 	principals_identify(c->principals, credential, &caller);
 	principal = principal_by_number(c->principals, caller.principal);
-	return principal == NULL || is_name_barred(c->barriers, principal->is.name);
+	return principal == NULL || is_name_barred(c->hazards, principal->is.name);
 }
 
 /* --- a renewal --- */
@@ -138,10 +137,10 @@ static bool may_caller_renew(const struct renewal_context *c, struct bytes crede
 	return may && !is_caller_barred(c, credential);
 }
 
-static bool is_lease_barred(const struct barriers *b, uint64_t id, const struct lease_copy *lease)
+static bool is_lease_barred(const struct hazards *b, uint64_t id, const struct lease_copy *lease)
 {
-	return (lease->record.flags & (LEASE_WAITS | LEASE_ENDED)) != 0 || find_barrier(b, id) != NULL ||
-	       (lease->lock != 0 && find_barrier(b, lease->lock) != NULL);
+	return (lease->record.flags & (LEASE_WAITS | LEASE_ENDED)) != 0 || find_hazard(b, id) != NULL ||
+	       (lease->lock != 0 && find_hazard(b, lease->lock) != NULL);
 }
 
 /* Appends the records of the step's result. False: it wants a session, and the copy has none. */
@@ -165,7 +164,7 @@ bool renewal_try(
 	struct lease_copy lease = { 0 };
 	struct kv_step s;
 	bool renewed = decode_renewal(txn, &s) && timers_copy_lease(c->timers, s.lease, &lease) &&
-		       !is_lease_barred(c->barriers, s.lease, &lease) &&
+		       !is_lease_barred(c->hazards, s.lease, &lease) &&
 		       may_caller_renew(c, credential, txn, &s, &lease.record) &&
 		       tell_renewed_lease(&s, &lease, &records) &&
 		       timers_renew(c->timers, s.lease, &lease.record) == ERR_OK;

@@ -5,30 +5,30 @@
 
 /*
  * Renews a lease by its timer alone, on any thread, while the state machine still has committed entries to apply
- * (docs/decisions/0069). A renewal must not overtake an entry that could make it fail. Such an entry is a *barrier* for its
+ * (docs/decisions/0069). A renewal must not overtake an entry that could make it fail. Such an entry is a *hazard* for its
  * lease, for the lock that the lease was made for, or for its caller.
  *
  * This way only acknowledges. Each renewal that it leaves must be run by kv_read(), after those entries.
  */
-struct barrier;
+struct hazard;
 struct principals;
 
 /* Zeroed memory has none. */
-struct barriers {
-	struct barrier *by_subject; /* in the order of their indexes */
+struct hazards {
+	struct hazard *by_subject; /* in the order of their indexes */
 };
 
 /* Notes what a committed command could change. Indexes must rise. */
-void barriers_add(struct barriers *b, uint64_t index, struct bytes command);
+void hazards_add(struct hazards *b, uint64_t index, struct bytes command);
 /* Forgets the entries up to this index. With UINT64_MAX it frees all memory. */
-void barriers_drop(struct barriers *b, uint64_t applied);
+void hazards_drop(struct hazards *b, uint64_t applied);
 
 /* All of it is borrowed. The timers must be of the term in which this node leads. They and the principals must include all
- * committed entries up to the renewal's read index, except for those that the barriers have. */
+ * committed entries up to the renewal's read index, except for those that the hazards have. */
 struct renewal_context {
 	struct timers *timers;
 	const struct principals *principals;
-	const struct barriers *barriers;
+	const struct hazards *hazards;
 	uint64_t revision; /* for the result */
 };
 

@@ -133,7 +133,7 @@ static bool add_to_page(struct page *p, struct bytes key, struct bytes row)
 	if (p->result->count > 0 &&
 	    (out->size - start > p->run->limits->page_bytes || has_scanned_enough(p))) {
 		out->size = before;
-		gaps_cut(slice_gaps(p->run), before);
+		placeholders_cut(slice_placeholders(p->run), before);
 		return false;
 	}
 	p->result->count++;

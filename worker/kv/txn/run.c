@@ -301,7 +301,7 @@ static void refuse_txn(struct run *r, enum err e)
 	if (r->changes != NULL)
 		kv_changes_clear(r->changes);
 	r->out->size = r->out_start;
-	gaps_cut(slice_gaps(r), r->out_start);
+	placeholders_cut(slice_placeholders(r), r->out_start);
 	if (permit_is_refusal(e))
 		permit_put_refusal(&r->permit, e, r->revision, r->out);
 	else if (e == ERR_QUOTA)

@@ -9,8 +9,8 @@
 
 static uint64_t count_work(const struct run *r)
 {
-	/* Gaps are filled on another thread. */
-	size_t bytes = r->out->size - (r->slice->gaps != NULL ? r->slice->gaps->bytes : 0);
+	/* Placeholders are filled on another thread. */
+	size_t bytes = r->out->size - (r->slice->placeholders != NULL ? r->slice->placeholders->bytes : 0);
 
 	return r->view->work + (WORK_OF_UNDO * r->view->undos) + window_work(r->kv->window) +
 	       (SLICE_WORK_OF_BYTE * bytes);
@@ -91,17 +91,18 @@ enum err slice_require_present(struct run *r)
 	return r->slice == NULL || r->slice->to.index == r->kv->meta.applied_index ? ERR_OK : lose_slice(r);
 }
 
-/* --- gaps --- */
+/* --- placeholders --- */
 
-struct gaps *slice_gaps(const struct run *r)
+struct placeholders *slice_placeholders(const struct run *r)
 {
-	return r->slice != NULL ? r->slice->gaps : NULL;
+	return r->slice != NULL ? r->slice->placeholders : NULL;
 }
 
 enum err slice_tell(struct run *r, struct bytes key, struct bytes row, bool key_only)
 {
-	return key_only ? record_tell(key, row, true, r->out)
-			: values_tell_with_gap(&r->kv->values, key, row, slice_gaps(r), r->out);
+	return key_only
+		   ? record_tell(key, row, true, r->out)
+		   : values_tell_with_placeholder(&r->kv->values, key, row, slice_placeholders(r), r->out);
 }
 
 /* --- pauses --- */

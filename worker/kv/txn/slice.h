@@ -36,7 +36,7 @@ struct spill {
 struct slice {
 	const struct bookmark *from;
 	struct spill spill;
-	struct gaps *gaps; /* of the result; NULL: it cannot have any */
+	struct placeholders *placeholders; /* of the result; NULL: it cannot have any */
 	uint64_t work_most, spared; /* as in struct kv_slice */
 	size_t unread; /* of from->places */
 	uint64_t work_before; /* the counters of work, when the slice began */
@@ -63,9 +63,9 @@ enum err slice_aim_behind(struct run *r);
 enum err slice_require_present(struct run *r);
 /* Has the slice met a value or a page that is not cached? All that it reads is then dropped, and may be wrong. */
 bool slice_has_missed(const struct run *r);
-/* Returns the gaps that a step may add to, or NULL. A step that does so must cut them whenever it cuts the result. */
-struct gaps *slice_gaps(const struct run *r);
-/* Like values_tell() for the run's result, with slice_gaps(). */
+/* Returns the placeholders that a step may add to, or NULL. A step that does so must cut them whenever it cuts the result. */
+struct placeholders *slice_placeholders(const struct run *r);
+/* Like values_tell() for the run's result, with slice_placeholders(). */
 enum err slice_tell(struct run *r, struct bytes key, struct bytes row, bool key_only);
 /* Should the caller pause? */
 bool slice_is_over(const struct run *r);

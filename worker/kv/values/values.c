@@ -295,8 +295,8 @@ enum err values_load(struct values *v, struct bytes key, struct bytes *row)
 	return read_checked_value(v, key, &stub, value);
 }
 
-enum err values_tell_with_gap(
-    struct values *v, struct bytes key, struct bytes row, struct gaps *gaps, struct buf *out)
+enum err values_tell_with_placeholder(
+    struct values *v, struct bytes key, struct bytes row, struct placeholders *placeholders, struct buf *out)
 {
 	const size_t before = out->size;
 	struct stub stub;
@@ -310,8 +310,8 @@ enum err values_tell_with_gap(
 	if ((e = record_tell_around_value(key, &stub, out, &at)) != ERR_OK)
 		return e;
 	/* After one miss, the caller wants to know all others too. */
-	if (gaps != NULL && before >= gaps->from && v->missed.size == 0 &&
-	    gaps_add(gaps, v->files, key, &stub, at))
+	if (placeholders != NULL && before >= placeholders->from && v->missed.size == 0 &&
+	    placeholders_add(placeholders, v->files, key, &stub, at))
 		return ERR_OK;
 	if ((e = read_checked_value(v, key, &stub, out->data + at)) != ERR_OK)
 		out->size = before;
@@ -320,7 +320,8 @@ enum err values_tell_with_gap(
 
 enum err values_tell(struct values *v, struct bytes key, struct bytes row, bool key_only, struct buf *out)
 {
-	return key_only ? record_tell(key, row, true, out) : values_tell_with_gap(v, key, row, NULL, out);
+	return key_only ? record_tell(key, row, true, out)
+			: values_tell_with_placeholder(v, key, row, NULL, out);
 }
 
 enum err values_check(struct values *v, struct bytes key, struct bytes row)

@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_VALUES_VALUES_H
 #define WORKER_KV_VALUES_VALUES_H
 
-#include "worker/kv/values/gaps.h"
+#include "worker/kv/values/placeholders.h"
 #include "worker/kv/values/ledger.h"
 #include "worker/kv/values/pins.h"
 #include "worker/kv/values/prefetch.h"
@@ -58,9 +58,9 @@ enum err values_commit(struct values *v);
 enum err values_load(struct values *v, struct bytes key, struct bytes *row);
 /* Like record_tell(), for a row. */
 enum err values_tell(struct values *v, struct bytes key, struct bytes row, bool key_only, struct buf *out);
-/* The same with the value, but may leave a gap for it. `gaps` are those of `out`, or NULL. */
-enum err values_tell_with_gap(
-    struct values *v, struct bytes key, struct bytes row, struct gaps *gaps, struct buf *out);
+/* The same with the value, but may leave a placeholder for it. `placeholders` are those of `out`, or NULL. */
+enum err values_tell_with_placeholder(
+    struct values *v, struct bytes key, struct bytes row, struct placeholders *placeholders, struct buf *out);
 /* Checks that the ledger counts the value of a row as live. Reads no file. */
 enum err values_check(struct values *v, struct bytes key, struct bytes row);
 

@@ -59,8 +59,8 @@ struct unsent {
 struct initial_cluster {
 	/* A configuration of unstarted members, in the same order on all founders; NULL: there is none. */
 	struct blob *members;
-	uint64_t
-	    member_id; /* of this node among them; 0: they are only some members to ask, as in a repair */
+	/* Of this node among them; 0: they are only some members to ask, as in a repair. */
+	uint64_t member_id;
 	bool exists; /* the node joins it, and founds none */
 	/* The members are those of an etcd, whose data the node has; borrowed for good. Or NULL. */
 	struct takeover *takeover;
@@ -99,7 +99,8 @@ struct replica_options {
 	/* Bytes of results that the state lane produces before the loop takes them; 0: the default. */
 	size_t lane_bytes;
 	unsigned load_lanes; /* that read the values of large results; 0: one */
-	size_t gaps_from; /* the bytes of a result whose values the state lane reads itself; 0: the default */
+	/* The bytes of a result whose values the state lane reads itself; 0: the default. */
+	size_t placeholders_from;
 	size_t rebuild_bytes; /* what a rebuild of the state reads at a time; 0: the default */
 	struct span scrub; /* from one scrub of the state to the next; 0: there are none */
 	uint64_t slice_work; /* of a read on the state lane (worker/kv/read.h); 0: the default */

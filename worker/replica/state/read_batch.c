@@ -14,7 +14,7 @@
 /* Work is only an estimate. So a job also begins no further read after big or dropped ones have taken this time. */
 #define JOB_MS 1
 /* A smaller result is not worth waking a load lane. */
-#define GAPS_FROM_BYTES ((size_t)32 * 1024)
+#define PLACEHOLDERS_FROM_BYTES ((size_t)32 * 1024)
 #define WORK_OF_READ 4000 /* besides its steps */
 
 static bool has_big_reads(const struct read_batch *w)
@@ -36,9 +36,9 @@ static uint64_t work_of_a_slice(const struct replica *r)
 	return r->o.slice_work != 0 ? r->o.slice_work : SLICE_WORK;
 }
 
-static size_t bytes_before_gaps(const struct replica *r)
+static size_t bytes_before_placeholders(const struct replica *r)
 {
-	return r->o.gaps_from != 0 ? r->o.gaps_from : GAPS_FROM_BYTES;
+	return r->o.placeholders_from != 0 ? r->o.placeholders_from : PLACEHOLDERS_FROM_BYTES;
 }
 
 /* The read has paused, or needs a fetch. */
@@ -61,7 +61,7 @@ static enum err run_one_read(struct replica *r, struct read_batch *w, struct rea
 	uint64_t failed_reads = window_failed_reads(kv_window(r->kv));
 	struct kv_slice slice = { .work_most = w->job == JOB_PROMPT ? UINT64_MAX : work_of_a_slice(r),
 		.spared = o->spared,
-		.gaps_from = o->may_draft ? bytes_before_gaps(r) : 0 };
+		.placeholders_from = o->may_draft ? bytes_before_placeholders(r) : 0 };
 	size_t bytes = 0;
 	enum err e;
 

@@ -99,7 +99,7 @@ def test_an_idle_follower_writes_heartbeats_by_the_leaders_clock_and_the_log_sta
     assert "became leader" in fast.log() or heartbeat(target)[1] / 1000 < began + 1800
 
 
-def test_the_loss_of_the_whole_history_is_reported_by_a_survey_and_by_the_next_worker(nodes):
+def test_the_loss_of_the_whole_history_is_reported_by_an_inspection_and_by_the_next_worker(nodes):
     target = Target(nodes)
     node = nodes.node(**target.options).start()
     for n, go_on in enumerate((node.hang_up, lambda: node.kill("backup"))):

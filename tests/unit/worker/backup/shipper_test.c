@@ -208,7 +208,7 @@ static void disks_that_were_set_back_leave_a_heartbeat_alone_whose_deltas_are_go
 
 /* --- lost files --- */
 
-static void a_survey_counts_the_loss_of_the_history_once(void **state)
+static void an_inspection_counts_the_loss_of_the_history_once(void **state)
 {
 	struct shipper_case *c = start_at(state, 3);
 
@@ -590,7 +590,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 		    disks_that_were_set_back_leave_a_heartbeat_alone_whose_deltas_are_gone, setup, teardown),
 		cmocka_unit_test_setup_teardown(
-		    a_survey_counts_the_loss_of_the_history_once, setup, teardown),
+		    an_inspection_counts_the_loss_of_the_history_once, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    an_idle_cluster_notices_lost_and_cut_files_before_its_next_heartbeat, setup, teardown),
 		cmocka_unit_test_setup_teardown(

@@ -285,8 +285,8 @@ static void any_read_gives_the_result_of_its_first_slice(void **state)
 	assert_true(paused > 200);
 }
 
-/* Returns false if the result has no gaps. */
-static bool read_with_gaps(uint64_t work, void (*between)(void))
+/* Returns false if the result has no placeholders. */
+static bool read_with_placeholders(uint64_t work, void (*between)(void))
 {
 	struct kv_slice slice = { .work_most = work };
 	struct kv_reading *reading = NULL;
@@ -295,7 +295,7 @@ static bool read_with_gaps(uint64_t work, void (*between)(void))
 	buf_clear(&sliced);
 	while (e == ERR_BUSY) {
 		/* The load lanes may be full for any slice. */
-		slice.gaps_from = random_below(&dice, 8) == 0 && work < UINT64_MAX ? 0 : 1;
+		slice.placeholders_from = random_below(&dice, 8) == 0 && work < UINT64_MAX ? 0 : 1;
 		e = run_slice(&reading, &slice, false);
 		assert_null(slice.fetch);
 		between();
@@ -305,13 +305,14 @@ static bool read_with_gaps(uint64_t work, void (*between)(void))
 		return false;
 	assert_int_equal(sliced.size, 0);
 	for (size_t part = 1 + random_below(&dice, 4), parts = part; part-- > 0;)
-		assert_true(gaps_fill(&slice.draft->gaps, part, parts, slice.draft->result.data));
+		assert_true(
+		    placeholders_fill(&slice.draft->placeholders, part, parts, slice.draft->result.data));
 	buf_append(&sliced, buf_bytes(&slice.draft->result));
 	kv_draft_free(slice.draft);
 	return true;
 }
 
-static void any_read_with_gaps_gives_the_same_result(void **state)
+static void any_read_with_placeholders_gives_the_same_result(void **state)
 {
 	unsigned drafts = 0;
 
@@ -323,14 +324,14 @@ static void any_read_with_gaps_gives_the_same_result(void **state)
 		buf_clear(&txn);
 		kv_random_txn(&dice, present(), false, FEATURE_LEVEL_ETCD, &txn);
 		read_whole();
-		drafts += read_with_gaps(1 + random_below(&dice, 4000), write_some_key);
+		drafts += read_with_placeholders(1 + random_below(&dice, 4000), write_some_key);
 		assert_true(bytes_equal(buf_bytes(&sliced), buf_bytes(&whole)));
 	}
 	assert_true(drafts > 20);
 }
 
 /* The second page lies where the record was that the first had no room for. */
-static void a_record_that_is_taken_back_leaves_no_gap(void **state)
+static void a_record_that_is_taken_back_leaves_no_placeholder(void **state)
 {
 	(void)state;
 	for (unsigned i = 0; i < 40; i++)
@@ -340,13 +341,13 @@ static void a_record_that_is_taken_back_leaves_no_gap(void **state)
 	make_txn();
 	read_whole();
 	assert_true(drive_step((struct kv_result[]){ result_of(&whole) }, 0).more);
-	assert_true(read_with_gaps(UINT64_MAX, write_nothing));
+	assert_true(read_with_placeholders(UINT64_MAX, write_nothing));
 	assert_true(bytes_equal(buf_bytes(&sliced), buf_bytes(&whole)));
 
 	add_step((struct kv_step){ .kind = STEP_RANGE, .limit = 3 }, 0);
 	add_step((struct kv_step){ .kind = STEP_RANGE }, present() + 1);
 	make_txn();
-	assert_false(read_with_gaps(UINT64_MAX, write_nothing));
+	assert_false(read_with_placeholders(UINT64_MAX, write_nothing));
 	assert_int_equal(result_of(&sliced).error, ERR_FUTURE);
 }
 
@@ -699,8 +700,8 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		SLICE_TEST(any_read_gives_the_result_of_its_first_slice),
-		SLICE_TEST(any_read_with_gaps_gives_the_same_result),
-		SLICE_TEST(a_record_that_is_taken_back_leaves_no_gap),
+		SLICE_TEST(any_read_with_placeholders_gives_the_same_result),
+		SLICE_TEST(a_record_that_is_taken_back_leaves_no_placeholder),
 		SLICE_TEST(pages_and_folders_pause),
 		SLICE_TEST(selections_pause_in_each_order),
 		SLICE_TEST(a_sort_with_a_limit_keeps_about_that_many_records),

@@ -45,16 +45,16 @@ static void put_snapshot_blobs(struct call *c, struct bytes file, size_t later_b
 	}
 }
 
-static void put_backup_slice(struct call *c, struct bytes slice, bool last)
+static void put_backup_piece(struct call *c, struct bytes piece, bool last)
 {
 	struct snapshot_call *s = c->data;
 	size_t size;
 
 	buf_clear(&s->file);
 	if (s->writer == NULL)
-		buf_append(&s->file, slice);
+		buf_append(&s->file, piece);
 	else
-		snapshot_writer_put(s->writer, slice, &s->file);
+		snapshot_writer_put(s->writer, piece, &s->file);
 	if (last && s->writer != NULL)
 		snapshot_writer_end(s->writer, &s->file);
 	size = s->file.size - (last ? SNAPSHOT_DIGEST_BYTES : 0);
@@ -100,7 +100,7 @@ static void answer_snapshot(struct call *c, const struct call_answer *given)
 		s->begun = true;
 		s->revision = given->from->revision;
 	} else {
-		put_backup_slice(c, given->from->result, given->from->more == 0);
+		put_backup_piece(c, given->from->result, given->from->more == 0);
 	}
 }
 

@@ -154,7 +154,7 @@ static void rank_record(struct range_read *l, struct kv_record record)
 	ranked_remove(&l->ranked, last);
 }
 
-static void survey_record(struct range_read *l, const struct kv_record *record, struct buf *out)
+static void examine_record(struct range_read *l, const struct kv_record *record, struct buf *out)
 {
 	l->count += !may_end_early(l);
 	if (!kv_selection_admits(&l->selection, record->create, record->modify))
@@ -196,7 +196,7 @@ static bool seems_small(const struct range_read *l, const struct unary_call *c)
 	return may_end_early(l) && MIN(l->limit, l->count) <= most / (l->collected / l->admitted);
 }
 
-static enum grpc_code survey_page(struct range_read *l, struct unary_call *c, const struct answer *a)
+static enum grpc_code examine_page(struct range_read *l, struct unary_call *c, const struct answer *a)
 {
 	size_t before = c->out->size;
 	struct kv_step_result count;
@@ -216,7 +216,7 @@ static enum grpc_code survey_page(struct range_read *l, struct unary_call *c, co
 	l->ranked.has_sizes |= l->pager.page.more && can_do_with_sizes(l);
 	reserve_for_page(l, c->out);
 	while (pager_next_key(&l->pager, &record))
-		survey_record(l, &record, c->out);
+		examine_record(l, &record, c->out);
 	l->collected += c->out->size - before;
 	if (is_first_pass_over(l)) {
 		l->phase = RANGE_MEASURED;
@@ -399,7 +399,7 @@ enum grpc_code range_read_receive(struct range_read *l, struct unary_call *c, co
 	if (l->phase == RANGE_SENDING)
 		return send_answer(l, c, a);
 	if (a->error != ERR_VERSION || (l->pager.step.flags & KV_SIZES) == 0)
-		return survey_page(l, c, a);
+		return examine_page(l, c, a);
 	/* Below feature level 10 the first pass has to read the values. */
 	l->pager.step.flags &= (uint8_t)~KV_SIZES;
 	range_read_ask(l, c);

@@ -6,8 +6,8 @@
 
 struct renewals {
 	/* Those of the entries that were submitted while this node led, and that the loop has not taken over. */
-	struct barriers barriers;
-	/* The survey that has brought the timers followed all entries from before the election. So those need no barriers. */
+	struct hazards hazards;
+	/* The survey that has brought the timers followed all entries from before the election. So those need no hazards. */
 	struct timers *timers;
 	uint64_t term; /* of the timers; 0: there are none */
 	struct buf result;
@@ -20,7 +20,7 @@ void renewals_init(struct replica *r)
 
 void renewals_fini(struct replica *r)
 {
-	barriers_drop(&r->renewals->barriers, UINT64_MAX);
+	hazards_drop(&r->renewals->hazards, UINT64_MAX);
 	buf_free(&r->renewals->result);
 }
 
@@ -30,8 +30,7 @@ void renewals_note_entries(struct replica *r, const struct entry *entries, size_
 		return;
 	for (size_t i = 0; i < count; i++)
 		if (entries[i].type == ENTRY_WRITE)
-			barriers_add(
-			    &r->renewals->barriers, entries[i].pos.index, blob_bytes(entries[i].data));
+			hazards_add(&r->renewals->hazards, entries[i].pos.index, blob_bytes(entries[i].data));
 }
 
 void renewals_lend_timers(struct replica *r, uint64_t term, struct timers *timers)
@@ -40,7 +39,7 @@ void renewals_lend_timers(struct replica *r, uint64_t term, struct timers *timer
 	r->renewals->timers = timers;
 }
 
-/* Has it had its read round in the term of the timers, and are the entries up to its index applied or among the barriers? */
+/* Has it had its read round in the term of the timers, and are the entries up to its index applied or among the hazards? */
 static bool is_renewal_due(const struct replica *r, const struct pending *p)
 {
 	return p->prompt && p->timed && p->term == r->renewals->term && p->index <= r->submitted &&
@@ -50,7 +49,7 @@ static bool is_renewal_due(const struct replica *r, const struct pending *p)
 static void try_renewal(struct replica *r, struct pending *p)
 {
 	struct renewals *all = r->renewals;
-	const struct renewal_context context = { all->timers, r->principals, &all->barriers,
+	const struct renewal_context context = { all->timers, r->principals, &all->hazards,
 		r->meta.revision };
 	struct leader_clock clock = leader_clock_read(r);
 
@@ -68,7 +67,7 @@ void renewals_turn(struct replica *r)
 {
 	struct pending *next = NULL;
 
-	barriers_drop(&r->renewals->barriers, r->meta.applied_index);
+	hazards_drop(&r->renewals->hazards, r->meta.applied_index);
 	if (r->renewals->term == 0)
 		return;
 	for (struct pending *p = pending_first(r->pendings, STAGE_APPLIED); p != NULL; p = next) {

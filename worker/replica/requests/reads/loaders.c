@@ -56,8 +56,8 @@ static enum err run_loading(struct replica *r, struct work *w)
 	const struct loading *l = part->of;
 
 	(void)r;
-	part->is_filled =
-	    gaps_fill(&l->draft->gaps, (size_t)(part - l->parts), l->part_count, l->draft->result.data);
+	part->is_filled = placeholders_fill(
+	    &l->draft->placeholders, (size_t)(part - l->parts), l->part_count, l->draft->result.data);
 	return ERR_OK;
 }
 
@@ -91,20 +91,20 @@ static void free_loading(struct replica *r, struct work *w)
 	free(l);
 }
 
-static size_t count_loading_parts(const struct replica *r, const struct gaps *gaps)
+static size_t count_loading_parts(const struct replica *r, const struct placeholders *placeholders)
 {
 	size_t idle = 0;
 
 	for (size_t i = 0; i < r->load_lane_count; i++)
 		idle += r->load_lanes[i].bytes == 0;
-	return MAX(MIN(idle, gaps->bytes / PART_FACTOR / gaps->from), 1);
+	return MAX(MIN(idle, placeholders->bytes / PART_FACTOR / placeholders->from), 1);
 }
 
 void loaders_submit(struct replica *r, const struct pending *p, struct kv_draft *draft, loaded_handler *done)
 {
 	static const struct work_kind kind = { run_loading, finish_loading, free_loading, PART_STATE,
 		"the state" };
-	const size_t count = count_loading_parts(r, &draft->gaps);
+	const size_t count = count_loading_parts(r, &draft->placeholders);
 	struct loading *l = xmalloc(sizeof(*l));
 
 	*l = (struct loading){

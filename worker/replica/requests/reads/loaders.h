@@ -16,7 +16,7 @@
 /* Gets the complete result of a read, and borrows it. */
 typedef void loaded_handler(struct replica *r, struct pending *p, struct bytes result);
 
-/* May this read leave gaps in its result? Not while the load lanes have enough to do, because nothing else bounds their results. */
+/* May this read leave placeholders in its result? Not while the load lanes have enough to do, because nothing else bounds their results. */
 bool loaders_accept(struct replica *r, const struct pending *p);
 /* Takes the draft. `done` is called on the loop, unless the read has ended or is queued again. */
 void loaders_submit(struct replica *r, const struct pending *p, struct kv_draft *draft, loaded_handler *done);

@@ -173,15 +173,15 @@ static void a_shipper_goes_on_where_the_deltas_end_also_behind_a_newer_base(void
 {
 	struct chain_case *c = *state;
 	struct inventory *v = &c->playback.inventory;
-	struct target_survey s;
+	struct target_inspection s;
 
 	chain_case_ship_base(c, 1);
 	chain_case_ship_delta(c, 1, 4);
 	chain_case_ship_base(c, 6);
-	assert_int_equal(upkeep_survey(v->target, v->history, 0, &s), ERR_OK);
+	assert_int_equal(upkeep_inspect(v->target, v->history, 0, &s), ERR_OK);
 	assert_true(s.point.index == 6 && s.shipped.index == 4 && !s.has_other_keys);
 	chain_case_ship_delta(c, 4, 8);
-	assert_int_equal(upkeep_survey(v->target, v->history, 7, &s), ERR_OK);
+	assert_int_equal(upkeep_inspect(v->target, v->history, 7, &s), ERR_OK);
 	assert_true(s.point.index == 8 && s.shipped.index == 8 && s.has_other_keys);
 }
 

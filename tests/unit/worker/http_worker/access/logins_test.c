@@ -25,9 +25,9 @@ static struct authorization log_in(uint64_t principal)
 	char text[LOGIN_TOKEN_BYTES + 1];
 	struct authorization a = { .given = true };
 
-	logins_issue(&workers[0], (struct login_claim){ .principal = principal }, text);
+	logins_issue(&workers[0], (struct login_payload){ .principal = principal }, text);
 	digest_compute(bytes_text(text), a.digest);
-	memcpy(a.claim, text + strlen(LOGIN_PREFIX), sizeof(a.claim));
+	memcpy(a.payload, text + strlen(LOGIN_PREFIX), sizeof(a.payload));
 	return a;
 }
 
@@ -79,11 +79,11 @@ static void test_a_token_ends_with_its_key_and_is_unknown_without_it(void **stat
 	assert_int_equal(use_at(0, 3), LOGIN_UNKNOWN);
 }
 
-static void test_a_checked_token_vouches_for_no_other_claim(void **state)
+static void test_a_checked_token_vouches_for_no_other_payload(void **state)
 {
 	(void)state;
 	assert_int_equal(use_at(0, 1), LOGIN_VALID);
-	memcpy(token.claim, log_in(2).claim, sizeof(token.claim));
+	memcpy(token.payload, log_in(2).payload, sizeof(token.payload));
 	assert_int_equal(use_at(0, 2), LOGIN_UNKNOWN);
 }
 
@@ -109,7 +109,7 @@ int main(void)
 		cmocka_unit_test_setup(test_a_use_counts_at_every_worker_and_a_refusal_at_none, set_up),
 		cmocka_unit_test_setup(test_no_use_prolongs_a_lifetime, set_up),
 		cmocka_unit_test_setup(test_a_token_ends_with_its_key_and_is_unknown_without_it, set_up),
-		cmocka_unit_test_setup(test_a_checked_token_vouches_for_no_other_claim, set_up),
+		cmocka_unit_test_setup(test_a_checked_token_vouches_for_no_other_payload, set_up),
 		cmocka_unit_test_setup(test_a_full_set_forgets_the_use_that_is_longest_ago, set_up),
 	};
 

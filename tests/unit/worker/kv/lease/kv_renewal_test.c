@@ -62,7 +62,7 @@ static void switch_on(void)
 /* As the leader's loop does it, for a caller without a credential. */
 static bool renews_on_the_loop(uint64_t id)
 {
-	const struct renewal_context context = { d.kv->timers, kv_principals(d.kv), &(struct barriers){ 0 },
+	const struct renewal_context context = { d.kv->timers, kv_principals(d.kv), &(struct hazards){ 0 },
 		1 };
 	struct buf txn = { 0 }, result = { 0 };
 	bool renewed;

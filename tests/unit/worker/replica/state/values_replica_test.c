@@ -463,7 +463,7 @@ static void two_lanes_share_a_list_and_either_can_fail_it(void **state)
 	(void)state;
 	a->load_lanes = 2;
 	restart_at_level(FEATURE_LEVEL_MOST);
-	a->replica->o.gaps_from = 1;
+	a->replica->o.placeholders_from = 1;
 	write_keys(KEYS, LARGE_VALUE);
 	pass_seconds(1);
 	for (uint64_t id = 30; id < 32; id++) {

@@ -1,5 +1,5 @@
-#ifndef WORKER_BACKUP_SHIPPER_SURVEY_H
-#define WORKER_BACKUP_SHIPPER_SURVEY_H
+#ifndef WORKER_BACKUP_SHIPPER_INSPECTION_H
+#define WORKER_BACKUP_SHIPPER_INSPECTION_H
 
 #include "worker/backup/shipper_state.h"
 
@@ -8,9 +8,9 @@
  * goes through the cluster's timelines from the newest down, and takes the first whose furthest entry is in the log. So a copy of the
  * disks that ships too does not draw the original away. If none is, it takes one that the log cannot refute, or begins the next.
  */
-void shipper_begin_survey(struct shipper *s);
+void shipper_begin_inspection(struct shipper *s);
 /* These begin the next step, if there is one. True: the search has ended, and `chain` has its result. */
-bool shipper_take_survey(struct shipper *s, const struct target_survey *found);
+bool shipper_take_inspection(struct shipper *s, const struct target_inspection *found);
 /* ERR_OK: the log has that entry. ERR_CONFLICT: the cluster never had it. ERR_COMPACTED: nobody can tell. */
 bool shipper_take_check(struct shipper *s, enum err verdict);
 

@@ -1,4 +1,4 @@
-#include "worker/kv/values/gaps.h"
+#include "worker/kv/values/placeholders.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -11,12 +11,12 @@
 #define NEIGHBOUR_BYTES 2048
 #define CHUNK_BYTES ((size_t)32 * 1024)
 
-struct gap_loan {
+struct placeholder_loan {
 	uint64_t file; /* 0: the slot is free */
 	struct value_loan *loan;
 };
 
-struct value_gap {
+struct value_placeholder {
 	struct value_place place;
 	struct kv_hash share;
 	size_t at; /* in the result */
@@ -24,13 +24,13 @@ struct value_gap {
 	uint32_t key_size, head_size;
 };
 
-static struct value_gap *list_gaps(const struct gaps *g, size_t *count)
+static struct value_placeholder *list_placeholders(const struct placeholders *g, size_t *count)
 {
-	*count = g->list.size / sizeof(struct value_gap);
-	return (struct value_gap *)g->list.data;
+	*count = g->list.size / sizeof(struct value_placeholder);
+	return (struct value_placeholder *)g->list.data;
 }
 
-void gaps_clear(struct gaps *g)
+void placeholders_clear(struct placeholders *g)
 {
 	for (size_t i = 0; g->loans != NULL && i < LOAN_SLOTS; i++)
 		if (g->loans[i].file != 0)
@@ -38,19 +38,19 @@ void gaps_clear(struct gaps *g)
 	free(g->loans);
 	buf_free(&g->list);
 	buf_free(&g->names);
-	*g = (struct gaps){ 0 };
+	*g = (struct placeholders){ 0 };
 }
 
-size_t gaps_memory(const struct gaps *g)
+size_t placeholders_memory(const struct placeholders *g)
 {
 	return g->list.cap + g->names.cap + (g->loans != NULL ? LOAN_SLOTS * sizeof(*g->loans) : 0);
 }
 
 /* --- on the state machine's thread --- */
 
-static bool borrow_value_file(struct gaps *g, struct value_files *files, uint64_t file)
+static bool borrow_value_file(struct placeholders *g, struct value_files *files, uint64_t file)
 {
-	struct gap_loan *slot = NULL;
+	struct placeholder_loan *slot = NULL;
 
 	if (g->loans == NULL) {
 		g->loans = xcalloc(LOAN_SLOTS, sizeof(*g->loans));
@@ -62,24 +62,25 @@ static bool borrow_value_file(struct gaps *g, struct value_files *files, uint64_
 	return slot->loan != NULL && slot->file == file;
 }
 
-bool gaps_add(struct gaps *g, struct value_files *files, struct bytes key, const struct stub *stub, size_t at)
+bool placeholders_add(
+    struct placeholders *g, struct value_files *files, struct bytes key, const struct stub *stub, size_t at)
 {
-	const struct value_gap gap = { stub->place, stub->share, at, g->names.size, (uint32_t)key.size,
-		(uint32_t)stub->head.size };
+	const struct value_placeholder placeholder = { stub->place, stub->share, at, g->names.size,
+		(uint32_t)key.size, (uint32_t)stub->head.size };
 
 	if (!files->ops->is_written(files, stub->place) || !borrow_value_file(g, files, stub->place.file))
 		return false;
-	buf_append(&g->list, bytes_of(&gap, sizeof(gap)));
+	buf_append(&g->list, bytes_of(&placeholder, sizeof(placeholder)));
 	buf_append(&g->names, key);
 	buf_append(&g->names, stub->head);
 	g->bytes += stub->place.size;
 	return true;
 }
 
-void gaps_cut(struct gaps *g, size_t size)
+void placeholders_cut(struct placeholders *g, size_t size)
 {
 	size_t count = 0;
-	const struct value_gap *all = g != NULL ? list_gaps(g, &count) : NULL;
+	const struct value_placeholder *all = g != NULL ? list_placeholders(g, &count) : NULL;
 
 	for (; count > 0 && all[count - 1].at >= size; count--) {
 		g->list.size -= sizeof(*all);
@@ -90,18 +91,18 @@ void gaps_cut(struct gaps *g, size_t size)
 
 /* --- on any thread --- */
 
-static int compare_gap_places(const void *one, const void *other)
+static int compare_placeholder_places(const void *one, const void *other)
 {
-	const struct value_place *a = &((const struct value_gap *)one)->place,
-				 *b = &((const struct value_gap *)other)->place;
+	const struct value_place *a = &((const struct value_placeholder *)one)->place,
+				 *b = &((const struct value_placeholder *)other)->place;
 
 	if (a->file != b->file)
 		return a->file < b->file ? -1 : 1;
 	return (a->offset > b->offset) - (a->offset < b->offset);
 }
 
-/* Returns how many gaps from the first on are read together, and sets *chunk to the place that covers them. */
-static size_t count_neighbours(const struct value_gap *first, size_t most, struct value_place *chunk)
+/* Returns how many placeholders from the first on are read together, and sets *chunk to the place that covers them. */
+static size_t count_neighbours(const struct value_placeholder *first, size_t most, struct value_place *chunk)
 {
 	size_t count = 1;
 
@@ -117,22 +118,25 @@ static size_t count_neighbours(const struct value_gap *first, size_t most, struc
 	return count;
 }
 
-static bool has_right_value(const struct gaps *g, const struct value_gap *gap, const uint8_t *result)
+static bool has_right_value(
+    const struct placeholders *g, const struct value_placeholder *placeholder, const uint8_t *result)
 {
-	const struct bytes key = bytes_of(g->names.data + gap->name_at, gap->key_size);
+	const struct bytes key = bytes_of(g->names.data + placeholder->name_at, placeholder->key_size);
 
-	return hash_equal(gap->share, hash_share_of_parts(key, bytes_of(key.data + key.size, gap->head_size),
-					  bytes_of(result + gap->at, gap->place.size)));
+	return hash_equal(placeholder->share,
+	    hash_share_of_parts(key, bytes_of(key.data + key.size, placeholder->head_size),
+		bytes_of(result + placeholder->at, placeholder->place.size)));
 }
 
-bool gaps_fill(struct gaps *g, size_t part, size_t parts, uint8_t *result)
+bool placeholders_fill(struct placeholders *g, size_t part, size_t parts, uint8_t *result)
 {
 	uint8_t room[CHUNK_BYTES];
 	size_t count = 0;
-	struct value_gap *all = list_gaps(g, &count);
-	struct value_gap *next = all + (count * part / parts), *end = all + (count * (part + 1) / parts);
+	struct value_placeholder *all = list_placeholders(g, &count);
+	struct value_placeholder *next = all + (count * part / parts),
+				 *end = all + (count * (part + 1) / parts);
 
-	qsort(next, (size_t)(end - next), sizeof(*next), compare_gap_places);
+	qsort(next, (size_t)(end - next), sizeof(*next), compare_placeholder_places);
 	while (next < end) {
 		struct value_place chunk;
 		const size_t together = count_neighbours(next, (size_t)(end - next), &chunk);

@@ -1,25 +1,25 @@
-#include "worker/backup/shipper_survey.h"
+#include "worker/backup/shipper_inspection.h"
 
 #include <inttypes.h>
 #include <sys/param.h>
 
 #include "common/report/log.h"
 
-#define SURVEY_MS_MAX ((int64_t)3600 * 1000)
+#define INSPECTION_MS_MAX ((int64_t)3600 * 1000)
 
-static struct instant next_survey_time(const struct shipper *s)
+static struct instant next_inspection_time(const struct shipper *s)
 {
-	return shipper_in(s, MIN(span_to_ms(s->o.retention) / 4, SURVEY_MS_MAX));
+	return shipper_in(s, MIN(span_to_ms(s->o.retention) / 4, INSPECTION_MS_MAX));
 }
 
-/* --- what a survey tells --- */
+/* --- what an inspection tells --- */
 
 /* Another node prunes a base only when a later one is older than the retention. */
-static bool has_lost_known_base(const struct shipper *s, const struct target_survey *found)
+static bool has_lost_known_base(const struct shipper *s, const struct target_inspection *found)
 {
 	const uint64_t known = s->chain.base.end.index;
 	const int64_t half_ms = span_to_ms(s->o.retention) / 2;
-	const bool is_too_early = span_to_ms(instant_between(s->surveyed, shipper_now(s))) < half_ms ||
+	const bool is_too_early = span_to_ms(instant_between(s->inspected, shipper_now(s))) < half_ms ||
 				  shipper_age_ms(s, found->oldest_base) < (uint64_t)half_ms;
 
 	return known != 0 &&
@@ -27,7 +27,7 @@ static bool has_lost_known_base(const struct shipper *s, const struct target_sur
 }
 
 /* What lost deltas had is shipped again, or becomes a gap when the log lacks it too. */
-static void report_lost_files(struct shipper *s, const struct target_survey *found)
+static void report_lost_files(struct shipper *s, const struct target_inspection *found)
 {
 	const struct chain_text history = chain_history_name(found->history);
 	uint64_t known = s->chain.point.index;
@@ -52,7 +52,7 @@ static void report_lost_files(struct shipper *s, const struct target_survey *fou
 }
 
 /* An older timeline that rests is only the past of disks that were set back. */
-static void report_rival(struct shipper *s, const struct target_survey *found)
+static void report_rival(struct shipper *s, const struct target_inspection *found)
 {
 	const bool has_newer = found->newest_timeline > found->history.timeline;
 	const struct backup_history other = { found->history.cluster,
@@ -62,7 +62,7 @@ static void report_rival(struct shipper *s, const struct target_survey *found)
 	if (found->older_timeline != s->chain.older_timeline)
 		s->rival_until = shipper_now(s);
 	else if (s->chain.older_mark != 0 && found->older_mark > s->chain.older_mark)
-		s->rival_until = next_survey_time(s);
+		s->rival_until = next_inspection_time(s);
 	has_rival = has_newer || !instant_passed(s->rival_until, shipper_now(s));
 	if (has_rival)
 		log_warnx("the continuous backup goes on in %s, but a copy of this cluster's disks has "
@@ -72,7 +72,7 @@ static void report_rival(struct shipper *s, const struct target_survey *found)
 }
 
 /* A clock may also have jumped while the node was down, and an earlier run may have dated the newest files by it. */
-static uint64_t find_sure_time_ms(const struct shipper *s, const struct target_survey *found)
+static uint64_t find_sure_time_ms(const struct shipper *s, const struct target_inspection *found)
 {
 	const uint64_t leap_ms = 2 * shipper_base_age_ms(s);
 
@@ -82,12 +82,12 @@ static uint64_t find_sure_time_ms(const struct shipper *s, const struct target_s
 									: found->point.time_ms;
 }
 
-static void adopt_survey(struct shipper *s, const struct target_survey *found)
+static void adopt_inspection(struct shipper *s, const struct target_inspection *found)
 {
 	bool is_mixed;
 
 	if (!backup_history_equal(s->chain.history, found->history)) {
-		s->chain = (struct target_survey){ .newest_timeline = found->newest_timeline };
+		s->chain = (struct target_inspection){ .newest_timeline = found->newest_timeline };
 		shipper_note(s, EVENT_GAPS_FORGOTTEN);
 	}
 	/* A copy that has just left for a timeline of its own may have shipped into this one before. */
@@ -101,11 +101,11 @@ static void adopt_survey(struct shipper *s, const struct target_survey *found)
 	report_lost_files(s, found);
 	report_rival(s, found);
 	s->chain = *found;
-	s->surveyed = s->search.began;
+	s->inspected = s->search.began;
 	s->verified = found->point.index;
 	s->beats = MAX(s->beats, found->heartbeat.sequence);
 	/* Another one may have been asked for meanwhile. */
-	s->survey_at = instant_least(s->survey_at, next_survey_time(s));
+	s->inspection_at = instant_least(s->inspection_at, next_inspection_time(s));
 	s->prune_at = shipper_now(s);
 	shipper_note(s, EVENT_PLACED);
 	if (found->point.index == 0 || found->has_other_keys || is_mixed || shipper_is_chain_too_long(s))
@@ -114,24 +114,24 @@ static void adopt_survey(struct shipper *s, const struct target_survey *found)
 
 /* --- the search --- */
 
-void shipper_begin_survey(struct shipper *s)
+void shipper_begin_inspection(struct shipper *s)
 {
 	const uint32_t timeline = shipper_is_placed(s) ? s->chain.history.timeline : 0;
 
-	s->survey_at = INSTANT_NEVER;
+	s->inspection_at = INSTANT_NEVER;
 	s->search = (struct search){ .began = shipper_now(s), .own = s->chain.history.timeline };
 	if (!shipper_is_placed(s) && s->duty.timeline != 0) {
 		s->search.own = s->duty.timeline;
 		s->search.vouched = s->duty.vouched;
 	}
-	shipment_survey(&s->deltas, (struct backup_history){ s->duty.cluster, timeline });
+	shipment_inspect(&s->deltas, (struct backup_history){ s->duty.cluster, timeline });
 }
 
 /* No timeline on the target is this cluster's. It keeps its own number if that folder has vanished. */
 static void adopt_empty_timeline(struct shipper *s)
 {
 	const struct search *x = &s->search;
-	struct target_survey empty = { .history = { s->duty.cluster, x->own },
+	struct target_inspection empty = { .history = { s->duty.cluster, x->own },
 		.newest_timeline = x->found.newest_timeline };
 
 	if (empty.history.timeline == 0)
@@ -141,7 +141,7 @@ static void adopt_empty_timeline(struct shipper *s)
 		    "the continuous backup begins a new history: %s has entries that this cluster lacks, so "
 		    "its disks were set back or copied",
 		    chain_history_name(x->refuted).text);
-	adopt_survey(s, &empty);
+	adopt_inspection(s, &empty);
 }
 
 static void note_refuted_timeline(struct shipper *s)
@@ -153,7 +153,7 @@ static void note_refuted_timeline(struct shipper *s)
 	if (x->own == x->found.history.timeline)
 		x->own = 0;
 	if (backup_history_equal(s->chain.history, x->found.history))
-		s->chain = (struct target_survey){ 0 };
+		s->chain = (struct target_inspection){ 0 };
 }
 
 bool shipper_take_check(struct shipper *s, enum err verdict)
@@ -162,7 +162,7 @@ bool shipper_take_check(struct shipper *s, enum err verdict)
 	const struct backup_history h = x->found.history;
 
 	if (verdict == ERR_OK || (verdict == ERR_COMPACTED && shipper_is_placed(s))) {
-		adopt_survey(s, &x->found);
+		adopt_inspection(s, &x->found);
 		return true;
 	}
 	if (verdict == ERR_CONFLICT)
@@ -174,17 +174,17 @@ bool shipper_take_check(struct shipper *s, enum err verdict)
 		return false;
 	}
 	if (x->found.older_timeline != 0) {
-		shipment_survey(&s->deltas, (struct backup_history){ h.cluster, x->found.older_timeline });
+		shipment_inspect(&s->deltas, (struct backup_history){ h.cluster, x->found.older_timeline });
 		return false;
 	}
 	if (x->fallback.history.timeline != 0 && (x->own == 0 || x->own == x->fallback.history.timeline))
-		adopt_survey(s, &x->fallback);
+		adopt_inspection(s, &x->fallback);
 	else
 		adopt_empty_timeline(s);
 	return true;
 }
 
-bool shipper_take_survey(struct shipper *s, const struct target_survey *found)
+bool shipper_take_inspection(struct shipper *s, const struct target_inspection *found)
 {
 	s->search.found = *found;
 	if (found->furthest.index == 0)
