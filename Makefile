@@ -29,7 +29,7 @@ BROWSER_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver python3-selenium
 BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk git golang-go golang-etcd-server-dev \
 	linux-perf libdevel-nytprof-perl time age
 COMPATIBILITY_PACKAGES = $(TEST_PACKAGES) jq umoci golang-go golang-etcd-server-dev $(PATRONI_PACKAGES)
-PATRONI_PACKAGES = patroni python3-etcd postgresql-common libicu72 libxml2 liblz4-1
+PATRONI_PACKAGES = patroni python3-etcd postgresql-common libicu72 libxml2 liblz4-1 tzdata
 DEMO_PACKAGES = python3 curl
 FUZZ_PACKAGES = clang libclang-rt-14-dev python3
 
@@ -312,7 +312,7 @@ check: $(SHIPPED) $(FUZZ_build) | packages-nspawn packages-browser packages-tidy
 	@set -f; tests/run --tier check --began $(BEGAN) $(ONLY)
 
 .PHONY: long
-long: $(SHIPPED) $(PROGRAMS_build/asan) $(UNIT_build/asan) $(FUZZ_build/asan) $(TSAN) compile_commands.json | packages-test packages-lint ## what check leaves out: sanitizers, valgrind, linters, 1,000 universes, more nemeses, mutants of changed files; ONLY as for check
+long: $(SHIPPED) $(PROGRAMS_build/asan) $(UNIT_build/asan) $(FUZZ_build/asan) $(TSAN) compile_commands.json | packages-compatibility packages-lint ## what check leaves out: sanitizers, valgrind, linters, 1,000 universes, more nemeses, Kubernetes and Patroni, mutants of changed files; ONLY as for check
 	@set -f; FILES= tests/run --tier long --began $(BEGAN) $(ONLY)
 
 .PHONY: quick

@@ -255,10 +255,11 @@ def mutant_jobs():
 
 
 def compatibility_jobs():
-    """One after the other, because a control plane of Kubernetes keeps two cores busy."""
+    """One after the other, because a control plane of Kubernetes keeps two cores busy. Only the short scenarios are in a tier."""
     names = expected(f"tests/compatibility/{os.environ.get('T') or '*'}_test.py", "_test.py")
-    how = {"seconds": 3600, "alone": True, "tell": True, "tier": None}
-    return [pytest_job("compatibility", "build", name, "-s", f"tests/compatibility/{name}_test.py", **how) for name in names]
+    how = {"seconds": 3600, "alone": True, "tell": True}
+    jobs = [pytest_job("compatibility", "build", n, "-s", f"tests/compatibility/{n}_test.py", tier=None, **how) for n in names]
+    return [dataclasses.replace(job, tier=LONG, seconds=900) if job.name == "short" else job for job in jobs]
 
 
 # In the order in which they begin: those whose single job takes minutes come first.

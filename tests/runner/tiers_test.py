@@ -39,6 +39,10 @@ def test_check_needs_one_build_and_long_repeats_its_programs_with_the_sanitizers
     assert len(programs) > 100 and {word.replace("build/", "build/asan/") for word in programs} <= words_of(LONG)
 
 
+def test_of_the_compatibility_tests_only_the_short_ones_are_in_a_tier():
+    assert [(job.name, job.tier) for job in tiers.select(None, ["compatibility"]) if job.tier] == [("short", LONG)]
+
+
 def test_a_title_selects_its_job_alone():
     for job in tiers.select(None, ["sim", "nemesis", "raft", "lint"]):
         assert tiers.select(None, [job.title]) == [job]
