@@ -40,6 +40,7 @@ struct sim_http {
 	void (*sweep)(void *arg);
 	struct instant sweep_at;
 	/* The memory budget. The second account is that of another HTTP worker, which now and then takes all of it. */
+	struct accounts clients;
 	struct memory_account accounts[2];
 	_Atomic uint32_t account_count;
 	struct instant squeezed_until;
@@ -438,7 +439,8 @@ static void start_http_worker(struct sim_http *w, struct node *n)
 	w->worker = (struct worker){ .loop = (struct loop *)w, .conf = &w->conf, .metrics = &w->metrics };
 	h->worker = &w->worker;
 	h->ipc = (struct ipc *)w;
-	h->flights = flights_new(HTTP_FLIGHTS_SPARE + 1024);
+	h->calls.places.accounts = &w->clients;
+	h->flights = flights_new(&w->clients, HTTP_FLIGHTS_SPARE + 1024);
 	h->limits = (struct limits){ KV_KEY_BYTES_MAX, (size_t)KV_VALUE_BYTES_MAX, 0, 1536 << 10, 128 };
 	h->operation.limits = &h->limits;
 	calls_init(h);

@@ -6,6 +6,7 @@ struct arrival {
 	TAILQ_ENTRY(arrival) link;
 	struct arrivals *all;
 	struct handshake *handshake;
+	struct account *account;
 	const struct service *service;
 	struct instant since;
 	struct source source;
@@ -17,7 +18,7 @@ static void forget_arrival(struct arrival *a)
 	struct server_core *s = a->all->server;
 
 	TAILQ_REMOVE(&a->all->list, a, link);
-	sources_remove(&s->sources, &a->source);
+	core_disconnect(s, a->account, &a->source);
 	free(a);
 	s->arriving--;
 	core_report_empty(s);
@@ -54,7 +55,7 @@ void arrivals_add(struct arrivals *all, int fd, struct tls *t, const struct serv
 		.listener = listener };
 	a->handshake = handshake_accept(all->handshakes, byte_stream_socket(fd), t, on_client_handshake, a);
 	TAILQ_INSERT_TAIL(&all->list, a, link);
-	sources_add(&all->server->sources, &source);
+	a->account = account_connect(&all->server->accounts, &source);
 	all->server->arriving++;
 }
 

@@ -1,19 +1,10 @@
 #include "worker/http/core.h"
 
-#include "common/fair_limit.h"
-
 /* The kernel may buffer whole answers for a client with up to this many connections. */
 #define BUFFERED_CONNECTIONS_MAX 8
 
 #define COSTLY_MS 5
 #define REST_MS 2
-
-/* A client with less than the first part of buffered_max may overdraw that by the second part. */
-#define MODEST_PART 16
-#define OVERDRAFT_PART 8
-
-/* Work may take this part of buffered_max. */
-#define WORK_PART 4
 
 /* What one client, and what all, may begin during a pause. A request counts with its body and PASSED_HEAD_BYTES. */
 #define PASSED_CLIENT_BYTES_MAX ((size_t)16 * 1024)
@@ -47,14 +38,22 @@ void core_add(struct server_core *s, struct connection *c, const struct connecti
 {
 	c->ops = ops;
 	c->server = s;
-	c->requester = requester_ref(&s->requesters, source);
+	c->account = account_connect(&s->accounts, source);
 	c->task = (struct slice_task){
-		.slices = &s->slices, .client = &c->requester->time, .run = resume_connection, .arg = c
+		.slices = &s->slices, .client = &c->account->time, .run = resume_connection, .arg = c
 	};
-	shares_set(&s->connections, &c->requester->connections, &c->place, 1);
-	sources_add(&s->sources, source);
+	c->place.owner = c;
+	account_hold(&s->accounts, c->account, LIMIT_CONNECTIONS, &c->place, 1);
 	TAILQ_INSERT_TAIL(&s->conns, c, link);
 	s->count++;
+}
+
+void core_disconnect(struct server_core *s, struct account *a, const struct source *source)
+{
+	/* After its last socket, the account may go at any time. */
+	if (a->sockets[false] + a->sockets[true] == 1)
+		slices_forget(&s->slices, &a->time);
+	account_disconnect(&s->accounts, a, source);
 }
 
 void core_remove(struct server_core *s, struct connection *c, const struct source *source)
@@ -62,10 +61,9 @@ void core_remove(struct server_core *s, struct connection *c, const struct sourc
 	leave_held(s, c);
 	core_withdraw_flush(s, c);
 	slices_withdraw(&c->task);
-	shares_set(&s->connections, NULL, &c->place, 0);
-	requester_unref(&s->requesters, c->requester, &s->slices);
+	account_hold(&s->accounts, c->account, LIMIT_CONNECTIONS, &c->place, 0);
+	core_disconnect(s, c->account, source);
 	TAILQ_REMOVE(&s->conns, c, link);
-	sources_remove(&s->sources, source);
 	s->count--;
 }
 
@@ -94,21 +92,26 @@ void core_release(struct server_core *s, struct connection *c)
 	}
 }
 
+static bool is_lone_client(const struct server_core *s, const struct account *a)
+{
+	return a->shares[LIMIT_CONNECTIONS].amount == s->accounts.totals[LIMIT_CONNECTIONS];
+}
+
 bool core_pauses(struct server_core *s, struct connection *c, uint64_t body_bytes)
 {
-	struct requester *r = c->requester;
+	struct account *a = c->account;
 	uint64_t bytes = PASSED_HEAD_BYTES + body_bytes;
 
 	if (!s->paused)
 		return false;
-	if (r->pause != s->pauses) {
-		r->pause = s->pauses;
-		r->passed = 0;
+	if (a->pause != s->pauses) {
+		a->pause = s->pauses;
+		a->passed = 0;
 	}
-	if (r->connections.amount == s->connections.total || r->passed + bytes > PASSED_CLIENT_BYTES_MAX ||
+	if (is_lone_client(s, a) || a->passed + bytes > PASSED_CLIENT_BYTES_MAX ||
 	    s->passed + bytes > PASSED_BYTES_MAX)
 		return true;
-	r->passed += (size_t)bytes;
+	a->passed += (size_t)bytes;
 	s->passed += (size_t)bytes;
 	return false;
 }
@@ -144,14 +147,15 @@ static void set_backlog(struct server_core *s, struct charge *c, size_t bytes)
 		TAILQ_INSERT_TAIL(&s->backlogged, c, in_backlog);
 		c->backlog_moved = loop_now(s->loop);
 	}
-	shares_set(&s->backlog, &c->requester->backlog, &c->backlog, bytes);
+	c->backlog.owner = c;
+	account_hold(&s->accounts, c->account, LIMIT_WATCH_MEMORY, &c->backlog, bytes);
 }
 
 bool core_send(const struct connection *c, struct conn_io *io, struct bytes head, struct bytes body)
 {
 	/* What the kernel holds counts in no budget. But it lets a client pause for any time, as `curl | less` does. */
-	if (head.size + body.size >= (size_t)CONN_IO_KERNEL_BYTES && c->place.share != NULL &&
-	    c->place.share->amount > BUFFERED_CONNECTIONS_MAX)
+	if (head.size + body.size >= (size_t)CONN_IO_KERNEL_BYTES && c->place.amount > 0 &&
+	    c->account->shares[LIMIT_CONNECTIONS].amount > BUFFERED_CONNECTIONS_MAX)
 		conn_io_limit_kernel(io);
 	return conn_io_send(io, head, body);
 }
@@ -162,61 +166,49 @@ void core_charge(struct server_core *s, struct charge *c, size_t buffered, size_
 		set_backlog(s, c, backlog);
 	s->unsent = s->unsent - c->unsent + unsent;
 	c->unsent = unsent;
-	s->buffered = s->buffered - c->buffered + buffered;
-	c->requester->buffered = c->requester->buffered - c->buffered + buffered;
+	account_count(&s->accounts, c->account, LIMIT_BUFFERS, c->buffered, buffered);
 	c->buffered = buffered;
 }
 
 void core_count_endless(struct server_core *s, struct charge *c, bool endless)
 {
 	s->endless = s->endless - c->endless + endless;
-	c->requester->endless = c->requester->endless - c->endless + endless;
+	c->account->endless = c->account->endless - c->endless + endless;
 	c->endless = endless;
 }
 
-bool core_lacks_room(const struct server_core *s, const struct requester *r)
+size_t core_buffered(const struct server_core *s)
 {
-	size_t most = s->options.buffered_max, all = s->buffered + s->elsewhere;
+	return s->accounts.totals[LIMIT_BUFFERS] + s->shared.bytes;
+}
 
-	if (all <= most)
-		return false;
+bool core_lacks_room(const struct server_core *s, const struct account *a)
+{
+	const size_t most = s->options.buffered_max, here = core_buffered(s);
+	const struct limit_use use = { most, here + s->elsewhere, a->shares[LIMIT_BUFFERS].amount };
+
 	/* Shared bodies belong to no client, so a lone one would look modest beside its own. */
-	return r->buffered >= most / MODEST_PART ||
-	       (r->connections.amount == s->connections.total && s->buffered > most) ||
-	       all > most + most / OVERDRAFT_PART;
+	return !limit_admits(LIMIT_BUFFERS, use, 0) || (here > most && is_lone_client(s, a));
 }
 
-bool core_has_much_work(const struct server_core *s, const struct requester *r)
+bool core_has_much_work(const struct server_core *s, const struct account *a)
 {
-	return !fair_limit_admits(
-	    (struct fair_limit){ s->options.buffered_max / WORK_PART, s->work, r->work }, 0);
-}
-
-static void recount_shared(struct server_core *s, size_t before)
-{
-	s->buffered = s->buffered - before + s->shared.bytes;
-	s->unsent = s->unsent - before + s->shared.bytes;
+	return !account_admits(
+	    &s->accounts, a, LIMIT_WORK, limit_size(LIMIT_WORK, s->options.buffered_max), 0);
 }
 
 void core_unshare(struct server_core *s, struct shared_body **shared)
 {
-	size_t before = s->shared.bytes;
-
 	if (*shared != NULL)
 		shared_body_unref(&s->shared, *shared);
 	*shared = NULL;
-	recount_shared(s, before);
 }
 
 void core_share(struct server_core *s, struct shared_body **shared, struct bytes body, struct buf *movable,
     struct memory_claim *claim)
 {
-	size_t before;
-
 	core_unshare(s, shared);
-	before = s->shared.bytes;
 	*shared = shared_body_ref(&s->shared, body, movable, claim);
-	recount_shared(s, before);
 }
 
 /* A handler may take milliseconds to copy a large body. Bodies that began together also end together, so without a rest between them

@@ -7,7 +7,7 @@
 #include "worker/http/pace.h"
 #include "worker/http/server.h"
 #include "worker/http/sharing/body_room.h"
-#include "worker/http/sharing/requesters.h"
+#include "worker/http/sharing/accounts.h"
 #include "worker/http/sharing/shared_body.h"
 
 /*
@@ -26,8 +26,8 @@
 struct connection {
 	const struct connection_ops *ops;
 	struct server_core *server;
-	struct requester *requester;
-	struct holding place; /* in the server's `connections`, unless it was dropped */
+	struct account *account;
+	struct holding place; /* 1 of LIMIT_CONNECTIONS, unless it was dropped */
 	struct slice_task task; /* calls release() or flush() */
 	TAILQ_ENTRY(connection) link, in_held, in_unflushed;
 	bool held, unflushed; /* it is on these lists */
@@ -54,12 +54,12 @@ struct connection_ops {
 	void (*free)(struct connection *c);
 };
 
-/* What a connection or a stream has added to the totals of the same names in struct server_core. */
+/* What a connection or a stream has added to its account, and to the totals of the server. */
 struct charge {
-	struct requester *requester; /* of its connection */
+	struct account *account; /* of its connection */
 	size_t buffered, unsent;
 	bool endless;
-	struct holding backlog;
+	struct holding backlog; /* of LIMIT_WATCH_MEMORY: unsent bytes of an endless exchange */
 	TAILQ_ENTRY(charge) in_backlog; /* while the backlog is not 0 */
 	struct instant backlog_begun;
 	struct instant backlog_moved; /* when it began, or last became smaller */
@@ -79,18 +79,13 @@ struct server_core {
 	struct loop_batch *flush;
 	bool turn_again; /* a flush has called a handler, which may have left work for the end of a turn */
 	struct slices slices;
-	struct requester *requesters;
-	struct shares connections; /* each counts 1 */
+	struct accounts accounts;
 	size_t endless; /* the number of endless exchanges */
-	struct sources sources; /* counts the arriving connections, too */
 	size_t arriving; /* connections whose TLS handshake has not ended; not in `conns` or `count` */
-	size_t buffered; /* bytes of incomplete bodies and unsent answers, of all connections */
-	size_t elsewhere; /* the same of other servers (server_set_elsewhere()) */
-	size_t work; /* exchange_count_work(); no part of `buffered`, because it refuses nobody */
-	size_t unsent; /* the answers' part of `buffered` */
-	struct shared_bodies shared; /* their bytes are a part of `buffered` and of `unsent` */
+	size_t elsewhere; /* the buffered bytes of other servers (server_set_elsewhere()) */
+	size_t unsent; /* the answers' part of LIMIT_BUFFERS */
+	struct shared_bodies shared; /* their bytes are buffered and unsent too, but in nobody's account */
 	struct body_rooms rooms;
-	struct shares backlog; /* unsent bytes of endless exchanges; no part of `buffered` */
 	TAILQ_HEAD(, charge) backlogged; /* the one whose client has read last is last */
 	uint64_t cut_off, displaced; /* see struct server_traffic */
 	struct server_http2 http2;
@@ -117,6 +112,8 @@ void core_add(struct server_core *s, struct connection *c, const struct connecti
     const struct source *source);
 /* Takes the connection off all lists. Call core_report_empty() afterwards. */
 void core_remove(struct server_core *s, struct connection *c, const struct source *source);
+/* account_disconnect(), for a connection or a TLS handshake. */
+void core_disconnect(struct server_core *s, struct account *a, const struct source *source);
 /* Calls empty() if the server is stopping and has no connection left. Call it last: that may end the process. */
 void core_report_empty(struct server_core *s);
 
@@ -137,10 +134,12 @@ bool core_send(const struct connection *c, struct conn_io *io, struct bytes head
 void core_charge(struct server_core *s, struct charge *c, size_t buffered, size_t unsent, size_t backlog);
 /* Says whether the charge is that of an endless exchange. Set false before it is freed. */
 void core_count_endless(struct server_core *s, struct charge *c, bool endless);
+/* Returns the bytes of incomplete bodies and unsent answers, of all connections. */
+size_t core_buffered(const struct server_core *s);
 /* Do all connections together hold more than their limit? A client that holds little may overdraw it. */
-bool core_lacks_room(const struct server_core *s, const struct requester *r);
+bool core_lacks_room(const struct server_core *s, const struct account *a);
 /* Must this client's connections that have work wait for some of it to end? A client that has little may overdraw. */
-bool core_has_much_work(const struct server_core *s, const struct requester *r);
+bool core_has_much_work(const struct server_core *s, const struct account *a);
 /* Makes *shared this body, and takes the claim, which may be empty. `movable` is as in struct response. */
 void core_share(struct server_core *s, struct shared_body **shared, struct bytes body, struct buf *movable,
     struct memory_claim *claim);

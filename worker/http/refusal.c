@@ -42,6 +42,6 @@ const char *refusal_full(const struct server_core *s)
 	snprintf(sentence, sizeof(sentence),
 	    "request bodies and unsent answers take %zu bytes here, the limit is %zu ([limits] "
 	    "request_bytes); repeat it later",
-	    s->buffered + s->elsewhere, s->options.buffered_max);
+	    core_buffered(s) + s->elsewhere, s->options.buffered_max);
 	return sentence;
 }

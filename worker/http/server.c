@@ -125,10 +125,10 @@ static enum err judge_connection(const struct server_core *s, struct source sour
 		snprintf(why, size,
 		    "this address has %zu connections to this process, the limit ([limits] "
 		    "address_connections)",
-		    s->sources.connections_max);
+		    s->options.address_connections_max);
 		return ERR_LIMITED;
 	}
-	if (s->connections.total < s->options.connections_max)
+	if (s->accounts.totals[LIMIT_CONNECTIONS] < s->options.connections_max)
 		return ERR_OK;
 	snprintf(why, size,
 	    "this process has %zu connections, its limit ([http] connections_max); connect "
@@ -221,7 +221,6 @@ struct server *server_new(
 
 	s->core.loop = l;
 	s->core.options = *o;
-	s->core.sources.connections_max = o->address_connections_max;
 	s->core.handlers = handlers;
 	s->core.arg = arg;
 	TAILQ_INIT(&s->core.conns);
@@ -275,9 +274,14 @@ void server_free(struct server *s)
 	free(s);
 }
 
+struct accounts *server_accounts(struct server *s)
+{
+	return &s->core.accounts;
+}
+
 size_t server_buffered(const struct server *s)
 {
-	return s->core.buffered;
+	return core_buffered(&s->core);
 }
 
 void server_visit_held(struct server *s, exchange_held_visitor visit, void *arg)
@@ -293,12 +297,12 @@ void server_set_elsewhere(struct server *s, size_t bytes)
 
 size_t server_unsent(const struct server *s)
 {
-	return s->core.unsent;
+	return s->core.unsent + s->core.shared.bytes;
 }
 
 size_t server_backlog(const struct server *s)
 {
-	return s->core.backlog.total;
+	return s->core.accounts.totals[LIMIT_WATCH_MEMORY];
 }
 
 void server_shed(struct server *s, size_t bytes_max)
@@ -319,20 +323,26 @@ struct server_traffic server_traffic(const struct server *s)
 		core->traffic.sent, s->limited, core->displaced, core->http2 };
 }
 
+static bool is_server_crowded(const struct server_core *s)
+{
+	return s->accounts.totals[LIMIT_CONNECTIONS] + s->arriving >=
+	       s->options.connections_max + REFUSED_MAX;
+}
+
 static void take_client(
     struct server *s, int fd, const struct service *service, struct source source, uint64_t listener)
 {
 	struct server_core *core = &s->core;
-	bool answered = sources_judge(&core->sources, &source), was_empty = server_connections(s) == 0;
-	size_t most = core->options.connections_max + REFUSED_MAX;
+	bool answered =
+	    accounts_judge_source(&core->accounts, &source, core->options.address_connections_max);
+	bool was_empty = server_connections(s) == 0;
 
 	s->limited += source.excess;
 	/* Otherwise serve_stream() does this, after the handshake. */
-	if (!source.excess && core->connections.total + core->arriving >= most)
+	if (!source.excess && is_server_crowded(core))
 		shed_connections(core, &source);
 	/* Unfinished handshakes give way, so that they cannot keep clients out. */
-	if (core->stopping || !answered ||
-	    (core->connections.total + core->arriving >= most && !arrivals_drop_oldest(&s->arrivals))) {
+	if (core->stopping || !answered || (is_server_crowded(core) && !arrivals_drop_oldest(&s->arrivals))) {
 		close(fd);
 		return;
 	}

@@ -33,7 +33,7 @@ struct server_options {
 	struct span silence; /* the longest time in which a client sends no byte of a body, or takes none */
 	uint64_t rate; /* the lowest rate of both in bytes per second (pace.h); 0: no limit */
 	size_t buffered_max; /* the most bytes of incomplete bodies and unsent answers, for all connections */
-	size_t address_connections_max; /* further ones from one network (source.h) get 429; 0: no limit */
+	size_t address_connections_max; /* further ones from one address get 429; 0: no limit */
 	/* Large bodies wait for room in this pool, and do not count towards buffered_max. Borrowed, or NULL. */
 	struct memory_pool *bodies;
 };
@@ -122,6 +122,8 @@ void server_stop(struct server *s);
 void server_flush(struct server *s);
 /* Includes those whose TLS handshake has not ended. */
 size_t server_connections(const struct server *s);
+/* Borrows the accounts of the clients, in which the handlers count too. They must give up their references before server_free(). */
+struct accounts *server_accounts(struct server *s);
 /* Returns the bytes that count towards buffered_max here. */
 size_t server_buffered(const struct server *s);
 /* Visits all exchanges, also those whose answer is complete but not sent. */
@@ -135,12 +137,6 @@ size_t server_backlog(const struct server *s);
 /* While that is above the limit, cuts off exchanges: those of a slow client that holds much and could hold up others, or else those
  * that have stopped reading. Must not be called from within a handler. */
 void server_shed(struct server *s, size_t bytes_max);
-
-/* Up to this backlog, small pieces may still be added. Beyond it, a client that holds much is cut off without any patience. */
-static inline size_t server_backlog_overdraft(size_t bytes_max)
-{
-	return bytes_max + bytes_max / 4;
-}
 
 struct server_http2 {
 	uint64_t connections, streams; /* open now */

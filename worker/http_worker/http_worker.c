@@ -19,12 +19,6 @@
 
 #define CONNECTIONS_DEFAULT 30000
 
-/* Each connection can have a flight. This many more are for those that have several. */
-#define FLIGHTS_SHARED 200000
-
-/* The limit for messages that wait on all streams together. A client needs no credentials to send them. */
-#define STREAM_INPUT_BYTES_MAX ((size_t)64 * 1024 * 1024)
-
 /* The heap serves buffers up to the first size, and keeps free memory up to the second. With glibc's own limits, each page of a
  * list gets new memory from the kernel, which takes half of this worker's time. */
 #define HEAP_BUFFER_BYTES (4 << 20)
@@ -43,7 +37,7 @@ static void tell_holds(struct http *h)
 {
 	uint64_t backlog = server_backlog(h->server), most = h->worker->conf->http_watch_memory;
 	struct ipc_holds m = { h->received, server_unsent(h->server), backlog > most,
-		backlog > server_backlog_overdraft(most), h->calls.spared };
+		backlog > limit_ceiling(LIMIT_WATCH_MEMORY, most), h->calls.spared };
 
 	if (!differs_much(m.received, h->holds.received) && !differs_much(m.unsent, h->holds.unsent) &&
 	    m.watches_full == h->holds.watches_full && m.watches_overdrawn == h->holds.watches_overdrawn &&
@@ -189,10 +183,7 @@ static void take_live_options(struct http *h, const struct conf *conf)
 	h->env.node.etcd_snapshots = conf->etcd_snapshots;
 	h->guesses.ban = conf->limits_address_ban;
 	h->env.progress_ms = (uint32_t)span_to_ms(conf->http_watch_progress);
-	h->calls.places.limits[PLACE_STREAMS] = wanted_connections(conf) + SERVER_STREAMS_MAX;
-	h->calls.places.limits[PLACE_INPUT] = STREAM_INPUT_BYTES_MAX;
-	h->calls.places.limits[PLACE_QUERIES] = (size_t)conf->limits_request_bytes / 2;
-	h->calls.places.limits[PLACE_HURRIED] = (size_t)conf->limits_request_bytes / 4;
+	places_set_limits(&h->calls.places, wanted_connections(conf), (size_t)conf->limits_request_bytes);
 	h->exposure = conf_exposure(conf);
 }
 
@@ -219,8 +210,9 @@ static void open_server(struct http *h, const struct conf *conf)
 
 	o.connections_max = fit_connections(conf);
 	o.bodies = pools_for_bodies(h);
-	h->flights = flights_new(o.connections_max + FLIGHTS_SHARED + HTTP_FLIGHTS_SPARE);
 	h->server = server_new(h->worker->loop, &o, &server_handlers, h);
+	h->calls.places.accounts = server_accounts(h->server);
+	h->flights = flights_new(server_accounts(h->server), limit_size(LIMIT_FLIGHTS, o.connections_max));
 	for (size_t i = 0; i < h->worker->socket_count; i++)
 		server_listen(
 		    h->server, &h->worker->sockets[i], 1, &http_services[kind_of_socket(h->worker, i)]);

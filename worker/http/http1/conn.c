@@ -74,7 +74,7 @@ bool conn_charge(struct conn *c)
 	core_charge(s, &c->charge, body + unsent, unsent, c->exchange.endless ? waiting : 0);
 	/* A body that arrives within its room takes nothing from the others. */
 	return counts_apart || (c->body.size > 0 && body + unsent == 0) ||
-	       !core_lacks_room(s, c->connection.requester);
+	       !core_lacks_room(s, c->connection.account);
 }
 
 static bool send_at_once(struct conn *c, struct bytes head, struct bytes body)
@@ -95,7 +95,7 @@ static bool send_in_turn(struct conn *c, struct bytes head, struct bytes body)
 		slices_leave(&s->slices);
 		return good;
 	}
-	if (head.size + body.size > DEFERRED_BYTES_MAX || core_lacks_room(s, c->connection.requester))
+	if (head.size + body.size > DEFERRED_BYTES_MAX || core_lacks_room(s, c->connection.account))
 		return send_at_once(c, head, body);
 	conn_io_send_later(&c->io, head, body);
 	conn_charge(c); /* there was room */

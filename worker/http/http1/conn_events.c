@@ -258,7 +258,7 @@ struct conn *conn_open(
 	client_names_put(stream, &c->exchange.names);
 	c->exchange.source = source;
 	core_add(s, &c->connection, &conn_ops, &source);
-	c->charge = (struct charge){ .requester = c->connection.requester, .shed = shed_conn };
+	c->charge = (struct charge){ .account = c->connection.account, .shed = shed_conn };
 	conn_become_idle(c);
 	conn_io_open(&c->io, &c->connection.task, stream, &io_events, c, &s->traffic);
 	return c;

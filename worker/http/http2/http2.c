@@ -262,7 +262,7 @@ static void flush_http2(struct connection *connection)
 		charge_http2(c);
 		close_if_done(c);
 	}
-	if (c->phase != HTTP2_DEAD && core_lacks_room(s, connection->requester))
+	if (c->phase != HTTP2_DEAD && core_lacks_room(s, connection->account))
 		drop_new_output(c);
 	c->settled = c->buffered;
 	c->flushes++;
@@ -369,7 +369,7 @@ static struct http2 *new_http2(
 	TAILQ_INIT(&c->waiting);
 	TAILQ_INIT(&c->behind_work);
 	core_add(s, &c->connection, &ops, &source);
-	c->charge = (struct charge){ .requester = c->connection.requester, .shed = shed_http2 };
+	c->charge = (struct charge){ .account = c->connection.account, .shed = shed_http2 };
 	c->deadline = INSTANT_NEVER;
 	c->active = c->probed = c->budget_filled = loop_now(s->loop);
 	conn_io_open(&c->io, &c->connection.task, stream, &events, c, &s->traffic);

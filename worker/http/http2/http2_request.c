@@ -163,7 +163,7 @@ static bool must_wait(const struct http2_stream *st)
 /* The end of its own work wakes a connection, so one without any never waits. */
 static bool has_much_http2_work(const struct http2 *c)
 {
-	return c->work > 0 && core_has_much_work(c->server, c->connection.requester);
+	return c->work > 0 && core_has_much_work(c->server, c->connection.account);
 }
 
 /* A connection that needs credit is read on, so thousands may wait. Small ones then begin, before they take the room of answers. */
@@ -174,7 +174,7 @@ static bool must_wait_behind_work(const struct http2_stream *st)
 	if (!has_much_http2_work(st->conn))
 		return false;
 	if (st->head.fields.size + st->body.size <= EXCHANGE_SMALL_BYTES &&
-	    s->buffered + s->elsewhere > s->options.buffered_max / BEHIND_WORK_PART)
+	    core_buffered(s) + s->elsewhere > s->options.buffered_max / BEHIND_WORK_PART)
 		return false;
 	return !s->handlers->passes(s->arg, &st->exchange, request_of_stream(st));
 }
@@ -240,7 +240,7 @@ static void advance_request(struct http2_stream *st)
 	if (!waits && is_ready && !must_wait_behind_work(st)) {
 		ask_for_body(st);
 		give_http2_request(st);
-	} else if (core_lacks_room(s, st->charge.requester)) {
+	} else if (core_lacks_room(s, st->charge.account)) {
 		refuse_http2(st, ERR_BUSY, refusal_full(s));
 	} else if (waits) {
 		wait_for_release(st);
@@ -277,7 +277,7 @@ static void advance_streamed(struct http2_stream *st)
 		return;
 	if (!st->held && !core_pauses(s, &st->conn->connection, st->body.size))
 		give_body_piece(st);
-	else if (st->body.size > 0 && (core_lacks_room(s, st->charge.requester) || has_used_its_share(st)))
+	else if (st->body.size > 0 && (core_lacks_room(s, st->charge.account) || has_used_its_share(st)))
 		http2_stream_reset(st, NGHTTP2_ENHANCE_YOUR_CALM);
 	else if (!st->held)
 		wait_for_release(st);

@@ -83,8 +83,8 @@ static int on_headers_begun(nghttp2_session *session, const nghttp2_frame *frame
 	/* The library opens streams until it has sent the GOAWAY, which promises that they were not served. */
 	if (frame->headers.cat != NGHTTP2_HCAT_REQUEST || c->phase >= HTTP2_LEAVING)
 		return 0;
-	c->decoded += core_has_much_work(c->server, c->connection.requester) ? DECODED_WAITING_STREAM_BYTES
-									     : DECODED_STREAM_BYTES;
+	c->decoded += core_has_much_work(c->server, c->connection.account) ? DECODED_WAITING_STREAM_BYTES
+									   : DECODED_STREAM_BYTES;
 	c->head_begun = loop_now(c->server->loop);
 	http2_must(nghttp2_session_set_stream_user_data(session, id, http2_stream_new(c, id)));
 	http2_must(nghttp2_session_change_extpri_stream_priority(session, id, &in_turns, 1));

@@ -29,7 +29,7 @@ struct http2_stream *http2_stream_new(struct http2 *c, int32_t id)
 	*st = (struct http2_stream){ .exchange = c->model,
 		.conn = c,
 		.id = id,
-		.charge = { .requester = c->connection.requester, .shed = shed_http2_stream } };
+		.charge = { .account = c->connection.account, .shed = shed_http2_stream } };
 	TAILQ_INSERT_TAIL(&c->streams, st, link);
 	c->server->http2.streams++;
 	return st;
@@ -60,8 +60,7 @@ void http2_stream_count_work(struct http2_stream *st, size_t bytes)
 	if (bytes < st->work && !TAILQ_EMPTY(&c->behind_work))
 		core_ask_flush(c->server, &c->connection);
 	c->work = c->work - st->work + bytes;
-	c->connection.requester->work = c->connection.requester->work - st->work + bytes;
-	c->server->work = c->server->work - st->work + bytes;
+	account_count(&c->server->accounts, c->connection.account, LIMIT_WORK, st->work, bytes);
 	st->work = bytes;
 }
 

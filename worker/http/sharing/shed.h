@@ -8,7 +8,7 @@
 
 /* Makes room for a new connection from this source, if the server is at its limit and another client has many more. */
 void shed_connections(struct server_core *s, const struct source *source);
-/* As server_shed(). */
+/* Cuts off endless exchanges while their backlog is above the limit. */
 void shed_backlog(struct server_core *s, size_t bytes_max);
 
 #endif

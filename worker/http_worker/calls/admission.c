@@ -4,15 +4,11 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "common/fair_limit.h"
 #include "common/net/flow.h"
 #include "common/random.h"
 #include "worker/http_worker/access/credential.h"
 #include "worker/http_worker/access/passwords.h"
 #include "worker/http_worker/calls/dispatch.h"
-
-/* The limit for all copies of requests that are kept for sending them later or again. Watches and locks each have as much again. */
-#define KEPT_BYTES_MAX ((size_t)32 * 1024 * 1024)
 
 /* An operation has about this many copies while its flight waits: the route's, the kept one, and the one in the queue to the
  * consensus worker. Beyond the size below, its body has had room among the large ones. */
@@ -69,7 +65,7 @@ static enum err judge_flight(struct flight *f, const struct operation *op, struc
 	struct http *h = f->call->http;
 	const struct exchange *x = f->call->exchange;
 	bool auditable = audit_begin(h->audit, f, buf_bytes(&op->txn));
-	size_t bytes = op->token.size + op->txn.size, kept = flights_kept(h->flights, f->kind);
+	size_t bytes = op->token.size + op->txn.size;
 
 	/* A ban also covers valid tokens, or guessing could go on. */
 	if (x->authorization.given && !dispatch_is_open_to_all(f->call) &&
@@ -92,13 +88,12 @@ static enum err judge_flight(struct flight *f, const struct operation *op, struc
 		snprintf(r->text, sizeof(r->text),
 		    "%zu requests and watches are in flight at this HTTP worker, the limit; repeat it later",
 		    flights_count(h->flights));
-	else if (is_kept(f, op) && !fair_limit_admits((struct fair_limit){ KEPT_BYTES_MAX, kept,
-							  flights_kept_by_client(h->flights, f) },
-				       bytes))
+	else if (is_kept(f, op) && !flight_may_keep(h->flights, f, bytes))
 		snprintf(r->text, sizeof(r->text),
 		    "%zu bytes of requests are waiting for the consensus worker, and this one has %zu, the "
 		    "limit is %zu; repeat it later",
-		    kept, bytes, KEPT_BYTES_MAX);
+		    flights_kept(h->flights, f->kind), bytes,
+		    (size_t)limit_size(flights_kept_limit(f->kind), 0));
 	else
 		return ERR_OK;
 	return ERR_BUSY;

@@ -3,37 +3,26 @@
 #include <assert.h>
 #include <stdlib.h>
 
-#include "common/fair_limit.h"
-#include "common/net/flow.h"
 #include "common/wire.h"
 
 /* A slot keeps a buffer up to this size for its next request. Larger buffers are freed. */
 #define KEPT_CAP 1024
 
-enum kept_total { KEPT_WATCHES, KEPT_LOCKS, KEPT_OTHERS, KEPT_TOTALS };
-
-/* Clients are counted in buckets, which needs no search. Two that share one count as one, and only at a limit. */
-#define BUCKET_BITS 10
-
-struct flight_bucket {
-	size_t count, kept[KEPT_TOTALS];
-};
-
 struct flights {
+	struct accounts *accounts;
 	struct flight *slots;
 	uint32_t *vacant; /* a stack, so that the next request gets a slot that is still in the CPU's cache */
-	size_t max, touched, vacant_count, count; /* touched: slots that were ever used */
-	size_t kept[KEPT_TOTALS];
+	size_t max, touched, vacant_count; /* touched: slots that were ever used */
 	uint64_t groups; /* that were named */
-	struct flight_bucket buckets[1 << BUCKET_BITS];
 };
 
-struct flights *flights_new(size_t max)
+struct flights *flights_new(struct accounts *accounts, size_t max)
 {
 	struct flights *t = xcalloc(1, sizeof(*t));
-	size_t slots = fair_limit_ceiling(max);
+	size_t slots = limit_ceiling(LIMIT_FLIGHTS, max);
 
 	assert(slots < UINT32_MAX);
+	t->accounts = accounts;
 	t->slots = xcalloc(slots, sizeof(*t->slots));
 	t->vacant = xreallocarray(NULL, slots, sizeof(*t->vacant));
 	t->max = max;
@@ -45,8 +34,8 @@ void flights_free(struct flights *t)
 	if (t == NULL)
 		return;
 	for (size_t i = 0; i < t->touched; i++) {
-		blob_unref(t->slots[i].caller);
-		free(t->slots[i].audit);
+		if (t->slots[i].stage != FLIGHT_VACANT)
+			flights_remove(t, &t->slots[i]);
 		buf_free(&t->slots[i].kept);
 	}
 	free(t->slots);
@@ -105,21 +94,22 @@ static size_t slot_of(uint64_t id)
 
 struct flight *flights_add(struct flights *t, size_t spare, uint64_t flow)
 {
-	const uint16_t bucket = (uint16_t)flow_bucket(flow, BUCKET_BITS);
+	struct account *a = account_ref(t->accounts, (struct account_key){ flow, STANDING_PLAIN });
 	struct flight *f;
 	size_t slot;
 
-	if (!fair_limit_admits(
-		(struct fair_limit){ t->max - MIN(spare, t->max), t->count, t->buckets[bucket].count }, 1))
+	if (!account_admits(t->accounts, a, LIMIT_FLIGHTS, t->max - MIN(spare, t->max), 1)) {
+		account_unref(t->accounts, a);
 		return NULL;
-	assert(t->count + t->vacant_count == t->touched && t->count < fair_limit_ceiling(t->max));
+	}
+	assert(flights_count(t) + t->vacant_count == t->touched &&
+	       flights_count(t) < limit_ceiling(LIMIT_FLIGHTS, t->max));
 	slot = t->vacant_count > 0 ? t->vacant[--t->vacant_count] : t->touched++;
 	f = &t->slots[slot];
 	assert(f->stage == FLIGHT_VACANT);
-	*f = (struct flight){ .id = ((f->id >> 32) + 1) << 32 | slot, .bucket = bucket, .kept = f->kept };
+	*f = (struct flight){ .id = ((f->id >> 32) + 1) << 32 | slot, .account = a, .kept = f->kept };
 	flight_enter(f, FLIGHT_READY);
-	t->buckets[bucket].count++;
-	t->count++;
+	account_count(t->accounts, a, LIMIT_FLIGHTS, 0, 1);
 	return f;
 }
 
@@ -140,13 +130,14 @@ void flights_remove(struct flights *t, struct flight *f)
 	f->audit = NULL;
 	f->call = NULL;
 	t->vacant[t->vacant_count++] = (uint32_t)slot_of(f->id);
-	t->buckets[f->bucket].count--;
-	t->count--;
+	account_count(t->accounts, f->account, LIMIT_FLIGHTS, 1, 0);
+	account_unref(t->accounts, f->account);
+	f->account = NULL;
 }
 
 size_t flights_count(const struct flights *t)
 {
-	return t->count;
+	return t->accounts->totals[LIMIT_FLIGHTS];
 }
 
 struct flight *flights_next(const struct flights *t, size_t *at)
@@ -165,9 +156,18 @@ uint64_t flights_name_group(struct flights *t)
 	return ++t->groups << 32 | UINT32_MAX;
 }
 
-static enum kept_total total_of_kind(enum request_kind kind)
+enum limit flights_kept_limit(enum request_kind kind)
 {
-	return kind == REQUEST_WATCH ? KEPT_WATCHES : kind == REQUEST_LOCK ? KEPT_LOCKS : KEPT_OTHERS;
+	return kind == REQUEST_WATCH  ? LIMIT_KEPT_WATCHES
+	       : kind == REQUEST_LOCK ? LIMIT_KEPT_LOCKS
+				      : LIMIT_KEPT_REQUESTS;
+}
+
+bool flight_may_keep(const struct flights *t, const struct flight *f, size_t bytes)
+{
+	const enum limit which = flights_kept_limit(f->kind);
+
+	return account_admits(t->accounts, f->account, which, limit_size(which, 0), bytes);
 }
 
 void flight_keep(struct flights *t, struct flight *f, struct bytes token, struct bytes operation)
@@ -175,16 +175,13 @@ void flight_keep(struct flights *t, struct flight *f, struct bytes token, struct
 	buf_append(&f->kept, token);
 	buf_append(&f->kept, operation);
 	f->token_bytes = token.size;
-	t->kept[total_of_kind(f->kind)] += f->kept.size;
-	t->buckets[f->bucket].kept[total_of_kind(f->kind)] += f->kept.size;
+	account_count(t->accounts, f->account, flights_kept_limit(f->kind), 0, f->kept.size);
 }
 
 void flight_drop_kept(struct flights *t, struct flight *f)
 {
 	/* The kind must not change while there is a copy. */
-	assert(flights_kept_by_client(t, f) >= f->kept.size);
-	t->kept[total_of_kind(f->kind)] -= f->kept.size;
-	t->buckets[f->bucket].kept[total_of_kind(f->kind)] -= f->kept.size;
+	account_count(t->accounts, f->account, flights_kept_limit(f->kind), f->kept.size, 0);
 	buf_clear(&f->kept);
 	f->token_bytes = 0;
 	if (f->kept.cap > KEPT_CAP)
@@ -198,12 +195,7 @@ struct bytes flight_operation(const struct flight *f)
 
 size_t flights_kept(const struct flights *t, enum request_kind kind)
 {
-	return t->kept[total_of_kind(kind)];
-}
-
-size_t flights_kept_by_client(const struct flights *t, const struct flight *f)
-{
-	return t->buckets[f->bucket].kept[total_of_kind(f->kind)];
+	return t->accounts->totals[flights_kept_limit(kind)];
 }
 
 const char *flight_dismissal(const struct flight *f)

@@ -6,6 +6,7 @@
 #include "common/clock.h"
 #include "common/ipc/ipc.h"
 #include "worker/api/operation.h"
+#include "worker/http/sharing/accounts.h"
 #include "worker/http_worker/access/logins.h"
 
 /*
@@ -33,8 +34,8 @@ enum flight_stage {
 struct flight {
 	uint64_t id;
 	enum flight_stage stage;
-	uint16_t bucket; /* in which its client's flights are counted */
 	bool orphaned; /* an earlier consensus worker has got it, and has ended without an answer */
+	struct account *account; /* of its client's address; a reference */
 	struct served_call *call;
 	void *tag; /* the route's */
 	LIST_ENTRY(flight) in_call;
@@ -74,11 +75,11 @@ struct flight {
 
 struct flights;
 
-/* Makes a table for `max` flights at a time, and the excess of common/fair_limit.h. */
-struct flights *flights_new(size_t max);
+/* Makes a table for `max` flights at a time, and the overdraft of LIMIT_FLIGHTS. Borrows the accounts. */
+struct flights *flights_new(struct accounts *accounts, size_t max);
 /* Accepts NULL. */
 void flights_free(struct flights *t);
-/* Uses a free slot for a client (common/net/flow.h). The flight is ready. Returns NULL if the fair limit of `max` less `spare` refuses it. */
+/* Uses a free slot for a client (common/net/flow.h). The flight is ready. Returns NULL if the limit of `max` less `spare` refuses it. */
 struct flight *flights_add(struct flights *t, size_t spare, uint64_t flow);
 /* Returns NULL if that request is not in flight any more. */
 struct flight *flights_find(const struct flights *t, uint64_t id);
@@ -112,16 +113,18 @@ static inline bool flight_has_stream(const struct flight *f)
 /* Returns a new id that no flight ever has, for a group of watches. */
 uint64_t flights_name_group(struct flights *t);
 
+/* Returns the limit for the copies below. Watches and requests for locks keep theirs for long, so each has its own. */
+enum limit flights_kept_limit(enum request_kind kind);
+/* Does that limit admit a copy of this size? */
+bool flight_may_keep(const struct flights *t, const struct flight *f, size_t bytes);
 /* Copies token and operation, for sending them later or again. */
 void flight_keep(struct flights *t, struct flight *f, struct bytes token, struct bytes operation);
 /* Borrows the operation from that copy. */
 struct bytes flight_operation(const struct flight *f);
 /* Drops the copy. */
 void flight_drop_kept(struct flights *t, struct flight *f);
-/* The total size of these copies, in bytes. Watches and requests for locks keep theirs for long, so each has its own total. */
+/* Returns the bytes that count towards the limit for this kind. */
 size_t flights_kept(const struct flights *t, enum request_kind kind);
-/* The part of that total for the kind of this flight that its client has. */
-size_t flights_kept_by_client(const struct flights *t, const struct flight *f);
 
 /* Tells a waiter that this worker is stopping. Static memory. */
 const char *flight_dismissal(const struct flight *f);

@@ -1,87 +1,51 @@
 #include "worker/http_worker/sharing/places.h"
 
-#include <uthash.h>
-
-#include "common/net/flow.h"
 #include "common/report/log.h"
 #include "worker/http_worker/calls/calls.h"
 
-/* A client gives way to a new stream only if it has more than this part of the limit. */
-#define HEAVY_PART 64
-
-enum standing { STANDING_PLAIN, STANDING_UNJUDGED, STANDING_JUDGED };
-
-struct occupant_key {
-	uint64_t flow;
-	uint64_t standing; /* enum standing; as wide as `flow`, so that the key has no padding */
-};
-
-/* A client that has places. */
-struct occupant {
-	struct occupant_key key;
-	struct share shares[PLACE_KINDS];
-	size_t places;
-	UT_hash_handle hh;
-};
+/* A stream may have no flight, so nothing else limits streams. A query that has given way at LIMIT_QUERIES is about to end. */
+#define PLACE_LIMITS 4
+static const enum limit place_limits[PLACE_LIMITS] = { LIMIT_STREAMS, LIMIT_STREAM_INPUT, LIMIT_QUERIES,
+	LIMIT_HURRIED_QUERIES };
 
 struct place {
-	struct holding holdings[PLACE_KINDS]; /* first, for place_of_holding() */
-	struct served_call *call;
-	struct occupant *occupant;
+	struct account *account; /* a reference */
+	struct holding holdings[PLACE_LIMITS]; /* as in place_limits; their owner is the call */
 };
 
-static const char *const limit_names[PLACE_KINDS] = {
-	[PLACE_STREAMS] = "streams ([http] connections_max, and 4096 more)",
-	[PLACE_INPUT] = "bytes of messages that wait on streams",
-	[PLACE_QUERIES] = "bytes of waiting queries (half of [limits] request_bytes)",
-	[PLACE_HURRIED] = "bytes of queries whose wait was shortened (a quarter of [limits] request_bytes)",
+static const char *const limit_names[ACCOUNT_LIMITS] = {
+	[LIMIT_STREAMS] = "streams ([http] connections_max, and 4096 more)",
+	[LIMIT_STREAM_INPUT] = "bytes of messages that wait on streams",
+	[LIMIT_QUERIES] = "bytes of waiting queries (half of [limits] request_bytes)",
+	[LIMIT_HURRIED_QUERIES] =
+	    "bytes of queries whose wait was shortened (a quarter of [limits] request_bytes)",
 };
 
-static struct place *place_of_holding(struct holding *h, enum place_kind kind)
+void places_set_limits(struct places *all, size_t connections_max, size_t request_bytes)
 {
-	return (struct place *)(h - kind);
+	all->sizes[LIMIT_STREAMS] = limit_size(LIMIT_STREAMS, connections_max);
+	all->sizes[LIMIT_STREAM_INPUT] = limit_size(LIMIT_STREAM_INPUT, 0);
+	all->sizes[LIMIT_QUERIES] = limit_size(LIMIT_QUERIES, request_bytes);
+	all->sizes[LIMIT_HURRIED_QUERIES] = limit_size(LIMIT_HURRIED_QUERIES, request_bytes);
 }
 
 /* --- clients --- */
 
-static struct occupant_key key_of_newcomer(const struct exchange *x)
+static struct account_key key_of_newcomer(const struct exchange *x)
 {
 	bool has_credential = x->authorization.given || x->names.size > 0;
 
-	return (struct occupant_key){ flow_of_address(&x->source.ip),
+	return (struct account_key){ flow_of_address(&x->source.ip),
 		has_credential ? STANDING_UNJUDGED : STANDING_PLAIN };
 }
 
-static struct occupant_key key_after_answer(struct occupant_key key, const struct ipc_answer *a)
+static struct account_key key_after_answer(struct account_key key, const struct ipc_answer *a)
 {
 	if (a != NULL && flow_principal(a->flow) != 0)
-		return (struct occupant_key){ a->flow, STANDING_JUDGED };
+		return (struct account_key){ a->flow, STANDING_JUDGED };
 	if (a != NULL && a->error == ERR_OK && key.standing == STANDING_UNJUDGED)
 		key.standing = STANDING_JUDGED;
 	return key;
-}
-
-static struct occupant *find_occupant(const struct places *all, struct occupant_key key)
-{
-	struct occupant *o;
-
-	HASH_FIND(hh, all->occupants, &key, sizeof(key), o);
-	return o;
-}
-
-static void occupy_place(struct places *all, struct served_call *s, struct occupant_key key)
-{
-	struct occupant *o = find_occupant(all, key);
-
-	if (o == NULL) {
-		o = xcalloc(1, sizeof(*o));
-		o->key = key;
-		HASH_ADD(hh, all->occupants, key, sizeof(key), o);
-	}
-	o->places++;
-	s->place = xcalloc(1, sizeof(*s->place));
-	s->place->call = s;
-	s->place->occupant = o;
 }
 
 void places_release(struct places *all, struct served_call *s)
@@ -90,54 +54,60 @@ void places_release(struct places *all, struct served_call *s)
 
 	if (p == NULL)
 		return;
-	for (size_t kind = 0; kind < PLACE_KINDS; kind++)
-		shares_set(&all->held[kind], NULL, &p->holdings[kind], 0);
-	if (--p->occupant->places == 0) {
-		HASH_DEL(all->occupants, p->occupant);
-		free(p->occupant);
-	}
+	for (size_t i = 0; i < PLACE_LIMITS; i++)
+		account_hold(all->accounts, p->account, place_limits[i], &p->holdings[i], 0);
+	account_unref(all->accounts, p->account);
 	free(p);
 	s->place = NULL;
 }
 
-static struct occupant_key key_of_call(const struct served_call *s)
+static struct account_key key_of_call(const struct served_call *s)
 {
-	return s->place != NULL ? s->place->occupant->key : key_of_newcomer(s->exchange);
+	return s->place != NULL ? s->place->account->key : key_of_newcomer(s->exchange);
+}
+
+static size_t amount_of_call(const struct served_call *s, enum limit which)
+{
+	if (which == LIMIT_STREAMS)
+		return s->streamed;
+	if (which == LIMIT_STREAM_INPUT)
+		return s->streamed ? s->call.stays : 0;
+	if (which == LIMIT_QUERIES)
+		return s->streamed || s->call.hurried ? 0 : s->call.stays;
+	return s->call.hurried ? s->call.stays : 0;
 }
 
 void places_update(struct places *all, struct served_call *s, const struct ipc_answer *a)
 {
-	const struct occupant_key before = key_of_call(s), key = key_after_answer(before, a);
-	const size_t amounts[PLACE_KINDS] = {
-		[PLACE_STREAMS] = s->streamed,
-		[PLACE_INPUT] = s->streamed ? s->call.stays : 0,
-		[PLACE_QUERIES] = s->streamed || s->call.hurried ? 0 : s->call.stays,
-		[PLACE_HURRIED] = s->call.hurried ? s->call.stays : 0,
-	};
+	const struct account_key before = key_of_call(s), key = key_after_answer(before, a);
 
 	if (s->call.displaced)
 		return;
 	if (key.flow != before.flow || key.standing != before.standing)
 		places_release(all, s);
-	if (s->place == NULL)
-		occupy_place(all, s, key);
-	for (size_t kind = 0; kind < PLACE_KINDS; kind++)
-		shares_set(&all->held[kind], &s->place->occupant->shares[kind], &s->place->holdings[kind],
-		    amounts[kind]);
+	if (s->place == NULL) {
+		s->place = xcalloc(1, sizeof(*s->place));
+		s->place->account = account_ref(all->accounts, key);
+	}
+	for (size_t i = 0; i < PLACE_LIMITS; i++) {
+		s->place->holdings[i].owner = s;
+		account_hold(all->accounts, s->place->account, place_limits[i], &s->place->holdings[i],
+		    amount_of_call(s, place_limits[i]));
+	}
 }
 
 /* --- at a limit --- */
 
 static void report_limit(
-    struct places *all, enum place_kind kind, const struct occupant *largest, struct instant now)
+    struct places *all, enum limit which, const struct account *largest, struct instant now)
 {
 	struct buf name = { 0 };
 
 	if (!log_limit_allows(&all->reports, now, LOG_LIMIT_REFUSALS))
 		return;
 	flow_put(&name, largest->key.flow);
-	log_warnx("this HTTP worker has reached its limit of %zu %s; %s has %zu of them", all->limits[kind],
-	    limit_names[kind], buf_text(&name), largest->shares[kind].amount);
+	log_warnx("this HTTP worker has reached its limit of %zu %s; %s has %zu of them", all->sizes[which],
+	    limit_names[which], buf_text(&name), largest->shares[which].amount);
 	buf_free(&name);
 }
 
@@ -152,37 +122,39 @@ static bool is_same_caller(const struct exchange *a, const struct exchange *b)
 
 bool places_refuse_stream(struct places *all, const struct exchange *x, struct instant now)
 {
-	const struct shares *streams = &all->held[PLACE_STREAMS];
-	const struct share *largest;
-	const struct place *newest;
+	const size_t streams = all->accounts->totals[LIMIT_STREAMS];
+	const struct account *largest;
+	const struct served_call *newest;
 
-	if (streams->total < all->limits[PLACE_STREAMS] || (largest = shares_largest(streams)) == NULL)
+	if (streams < all->sizes[LIMIT_STREAMS] ||
+	    (largest = accounts_largest(all->accounts, LIMIT_STREAMS)) == NULL)
 		return false;
-	newest = place_of_holding(share_newest(largest), PLACE_STREAMS);
-	report_limit(all, PLACE_STREAMS, newest->occupant, now);
-	return largest->amount <= streams->total / HEAVY_PART || is_same_caller(x, newest->call->exchange);
+	newest = account_newest(largest, LIMIT_STREAMS);
+	report_limit(all, LIMIT_STREAMS, largest, now);
+	return !limit_displaces(LIMIT_STREAMS, streams, largest->shares[LIMIT_STREAMS].amount, 0) ||
+	       is_same_caller(x, newest->exchange);
 }
 
 /* Among unjudged calls, the newest may be a principal's that has had no time to show it. Among hurried ones, the oldest is nearest to its end. */
-static struct place *choose_displaced(const struct share *largest, enum place_kind kind)
+static struct served_call *choose_displaced(const struct account *largest, enum limit which)
 {
-	struct place *newest = place_of_holding(share_newest(largest), kind);
-
-	return kind == PLACE_HURRIED || newest->occupant->key.standing == STANDING_UNJUDGED
-		   ? place_of_holding(share_oldest(largest), kind)
-		   : newest;
+	return which == LIMIT_HURRIED_QUERIES || largest->key.standing == STANDING_UNJUDGED
+		   ? account_oldest(largest, which)
+		   : account_newest(largest, which);
 }
 
+/* What exceeds a limit has been let in already, so the largest gives way even if it is modest. */
 struct served_call *places_next_displaced(struct places *all, struct instant now)
 {
-	for (enum place_kind kind = 0; kind < PLACE_KINDS; kind++) {
+	for (size_t i = 0; i < PLACE_LIMITS; i++) {
+		const enum limit which = place_limits[i];
 		struct served_call *s;
 
-		if (all->held[kind].total <= all->limits[kind])
+		if (all->accounts->totals[which] <= all->sizes[which])
 			continue;
-		s = choose_displaced(shares_largest(&all->held[kind]), kind)->call;
-		report_limit(all, kind, s->place->occupant, now);
-		if (kind == PLACE_QUERIES) {
+		s = choose_displaced(accounts_largest(all->accounts, which), which);
+		report_limit(all, which, s->place->account, now);
+		if (which == LIMIT_QUERIES) {
 			s->call.hurried = true;
 			places_update(all, s, NULL);
 		} else {

@@ -4,10 +4,10 @@
 #include "common/ipc/ipc.h"
 #include "common/report/log_limit.h"
 #include "worker/http/exchange.h"
-#include "worker/http/sharing/shares.h"
+#include "worker/http/sharing/accounts.h"
 
 /*
- * Counts by client what streams and waiting queries hold: each has a *place*. At a limit the client that holds most gives way
+ * Counts in the accounts what streams and waiting queries hold: each has a *place*. At a limit the client that holds most gives way
  * (docs/decisions/0073). Nothing here calls a route or writes to a client.
  *
  * A client is the principal, once an answer has named it, and else the address. The calls of an address that have a credential
@@ -16,21 +16,15 @@
 struct served_call;
 struct place;
 
-enum place_kind {
-	PLACE_STREAMS, /* calls with ROUTE_STREAM; they may have no flight, so nothing else limits them */
-	PLACE_INPUT, /* their `stays` */
-	PLACE_QUERIES, /* `stays` of the other calls */
-	PLACE_HURRIED, /* the same of those that have given way there, and are about to end */
-	PLACE_KINDS,
-};
-
-/* Begin with zeroed memory, and set `limits`. */
+/* Begin with zeroed memory, set `accounts`, and call places_set_limits(). */
 struct places {
-	size_t limits[PLACE_KINDS];
-	struct shares held[PLACE_KINDS];
-	struct occupant *occupants;
+	struct accounts *accounts;
+	size_t sizes[ACCOUNT_LIMITS]; /* of the limits that places count towards */
 	struct log_limit reports;
 };
+
+/* Takes the values of the options. */
+void places_set_limits(struct places *all, size_t connections_max, size_t request_bytes);
 
 /* Call it after each function of a call that needs or has a place. `a` is the answer that it has just had, or NULL. */
 void places_update(struct places *all, struct served_call *s, const struct ipc_answer *a);

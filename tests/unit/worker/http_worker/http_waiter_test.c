@@ -104,7 +104,7 @@ static void waiters_and_watches_leave_the_last_flights_to_other_requests(void **
 	int waiter, reader;
 
 	flights_free(h->flights);
-	h->flights = flights_new(HTTP_FLIGHTS_SPARE + 1);
+	h->flights = flights_new(server_accounts(h->server), HTTP_FLIGHTS_SPARE + 1);
 	waiter = ask_lock(f, LONG_WAIT);
 	expect_refused_here(f, ask_with_body(f, "POST /v1/locks/l", LONG_WAIT));
 	expect_refused_here(f, ask(f, "GET /v1/watch?key=k"));

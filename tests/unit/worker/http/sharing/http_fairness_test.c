@@ -218,7 +218,7 @@ static void the_client_with_most_unread_events_gives_way_if_another_one_watches(
 	assert_int_equal(f->gones, 0);
 	watch = leave_backlog(modest, 64 * KIB);
 	server_shed(f->server, most);
-	assert_in_range(server_backlog(f->server), 1, server_backlog_overdraft(most));
+	assert_in_range(server_backlog(f->server), 1, most + most / 4);
 	assert_false(hear(crowd[CROWD - 1], &f->pieces));
 	/* The rest has a second. */
 	while (server_backlog(f->server) > most) {

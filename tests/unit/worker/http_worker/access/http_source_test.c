@@ -1,4 +1,4 @@
-/* links: @log worker/http/sharing/source.c worker/http_worker/access/guesses.c common/wire.c common/err.c */
+/* links: @log worker/http/sharing/accounts.c worker/http_worker/access/guesses.c common/wire.c common/err.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -8,6 +8,7 @@
 
 #include <arpa/inet.h>
 
+#include "worker/http/sharing/accounts.h"
 #include "worker/http_worker/access/guesses.h"
 
 static struct source from(const char *text)
@@ -25,12 +26,12 @@ static struct instant at(int64_t s)
 
 static bool share_a_limit(struct source a, struct source b)
 {
-	struct sources all = { .connections_max = 1 };
+	struct accounts all = { 0 };
+	struct account *account = account_connect(&all, &a);
 
-	sources_add(&all, &a);
-	assert_true(sources_judge(&all, &b));
-	sources_remove(&all, &a);
-	assert_null(all.counts);
+	assert_true(accounts_judge_source(&all, &b, 1));
+	account_disconnect(&all, account, &a);
+	assert_null(all.table);
 	return b.excess;
 }
 
@@ -46,17 +47,17 @@ static void connections_count_by_network(void **state)
 
 static void excess_connections_are_bounded_and_take_no_place(void **state)
 {
-	static struct sources all = { .connections_max = 1 };
+	static struct accounts all;
 	struct source first = from("::1"), s = first;
 
 	(void)state;
-	for (int i = 0; i <= SOURCES_EXCESS_MAX; i++) {
-		assert_true(sources_judge(&all, &s));
-		sources_add(&all, &s);
+	for (int i = 0; i <= ACCOUNT_EXCESS_MAX; i++) {
+		assert_true(accounts_judge_source(&all, &s, 1));
+		account_connect(&all, &s);
 	}
-	assert_false(sources_judge(&all, &s));
-	sources_remove(&all, &first);
-	assert_true(sources_judge(&all, &s) && !s.excess);
+	assert_false(accounts_judge_source(&all, &s, 1));
+	account_disconnect(&all, account_find(&all, account_key_of(&first)), &first);
+	assert_true(accounts_judge_source(&all, &s, 1) && !s.excess);
 }
 
 static void failures_delay_then_ban_and_are_forgotten(void **state)

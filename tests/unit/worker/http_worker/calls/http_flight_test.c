@@ -1,4 +1,4 @@
-/* links: @buf worker/http_worker/calls/flight.c worker/http_worker/calls/credit.c */
+/* links: @buf worker/http/sharing/accounts.c worker/http_worker/calls/flight.c worker/http_worker/calls/credit.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -8,9 +8,11 @@
 #include "worker/http_worker/calls/credit.h"
 #include "worker/http_worker/calls/flight.h"
 
+static struct accounts accounts;
+
 static void a_slot_is_reused_and_its_old_id_finds_nobody(void **state)
 {
-	struct flights *t = flights_new(2);
+	struct flights *t = flights_new(&accounts, 2);
 	struct flight *first = flights_add(t, 0, 0), *second;
 	uint64_t old = first->id;
 
@@ -30,7 +32,7 @@ static void a_slot_is_reused_and_its_old_id_finds_nobody(void **state)
 
 static void what_is_kept_is_counted(void **state)
 {
-	struct flights *t = flights_new(2);
+	struct flights *t = flights_new(&accounts, 2);
 	struct flight *a = flights_add(t, 0, 0), *b = flights_add(t, 0, 0);
 
 	(void)state;
@@ -48,7 +50,7 @@ static void what_is_kept_is_counted(void **state)
 
 static void a_full_table_refuses(void **state)
 {
-	struct flights *t = flights_new(3);
+	struct flights *t = flights_new(&accounts, 3);
 	struct flight *first = flights_add(t, 2, 0);
 
 	(void)state;
@@ -100,7 +102,7 @@ static void a_piece_larger_than_its_credit_is_made_up_for(void **state)
 
 static void all_in_flight_are_met(void **state)
 {
-	struct flights *t = flights_new(8);
+	struct flights *t = flights_new(&accounts, 8);
 	struct flight *f;
 	size_t at = 0, met = 0;
 
@@ -121,7 +123,7 @@ static void all_in_flight_are_met(void **state)
 
 static void limits_refuse_only_the_client_that_has_filled_them(void **state)
 {
-	struct flights *t = flights_new(128);
+	struct flights *t = flights_new(&accounts, 128);
 	struct flight *greedy = NULL, *modest;
 
 	(void)state;
@@ -132,16 +134,17 @@ static void limits_refuse_only_the_client_that_has_filled_them(void **state)
 	assert_non_null(flights_add(t, 0, 2));
 	assert_non_null(modest = flights_add(t, 0, 2));
 	assert_null(flights_add(t, 0, 2));
-	assert_int_equal(flights_kept_by_client(t, modest), 0);
-	assert_int_equal(flights_kept_by_client(t, greedy), 4);
+	assert_int_equal(modest->account->shares[LIMIT_KEPT_REQUESTS].amount, 0);
+	assert_int_equal(greedy->account->shares[LIMIT_KEPT_REQUESTS].amount, 4);
 	flight_drop_kept(t, greedy);
-	assert_int_equal(flights_kept_by_client(t, greedy), 0);
+	assert_int_equal(greedy->account->shares[LIMIT_KEPT_REQUESTS].amount, 0);
 	for (uint64_t flow = 3; flow < 100; flow++)
 		flights_add(t, 0, flow);
 	assert_int_equal(flights_count(t), 128 + 16);
 	flights_remove(t, modest);
 	assert_non_null(flights_add(t, 0, 2));
 	flights_free(t);
+	assert_null(accounts.table);
 }
 
 int main(void)

@@ -1,5 +1,5 @@
 /*
- * links: @log worker/http_worker/sharing/places.c worker/http/sharing/shares.c common/net/flow.c common/net/addr.c
+ * links: @log worker/http_worker/sharing/places.c worker/http/sharing/accounts.c common/net/flow.c common/net/addr.c
  *	common/report/log_limit.c common/text/text.c common/text/quantity.c common/text/unicode.c common/wire.c
  */
 #include <setjmp.h>
@@ -14,13 +14,14 @@
 
 static void queries_beyond_the_limit_are_hurried_and_those_are_bounded_too(void **state)
 {
-	struct places all = { .limits = {
-				  [PLACE_QUERIES] = 2 * QUERY_BYTES, [PLACE_HURRIED] = QUERY_BYTES } };
+	struct accounts accounts = { 0 };
+	struct places all = { .accounts = &accounts };
 	const struct instant now = { 0 };
 	struct exchange x = { 0 };
 	struct served_call queries[4];
 
 	(void)state;
+	places_set_limits(&all, 1, 4 * QUERY_BYTES);
 	for (size_t i = 0; i < 4; i++)
 		queries[i] = (struct served_call){ .call.stays = QUERY_BYTES, .exchange = &x };
 	for (size_t i = 0; i < 3; i++)
@@ -36,7 +37,7 @@ static void queries_beyond_the_limit_are_hurried_and_those_are_bounded_too(void 
 	assert_null(places_next_displaced(&all, now));
 	for (size_t i = 0; i < 4; i++)
 		places_release(&all, &queries[i]);
-	assert_null(all.occupants);
+	assert_null(accounts.table);
 }
 
 int main(void)
