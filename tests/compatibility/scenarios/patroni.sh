@@ -45,7 +45,8 @@ switched() {
 switch() { within 120 switched && within 120 role 0 replica && write 1 2 && has 0 2; }
 failover() {
 	kill -9 "${pid[1]}"; kill -QUIT "$(head -1 data1/postmaster.pid)"
-	within 120 role 0 primary && has 0 2 && write 0 3
+	# Each election in the store starts the time of the old primary's lease again.
+	within 300 role 0 primary && has 0 2 && write 0 3
 }
 step "the first node leads" first || exit
 step "the second follows" second || exit
