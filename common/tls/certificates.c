@@ -7,10 +7,9 @@
 
 #define SECURITY_BITS_LEAST 112
 
-static BIO *open_pem(const struct conf_file *f)
+BIO *tls_open_pem(struct bytes text)
 {
-	BIO *in =
-	    BIO_new_mem_buf(f->content.size > 0 ? (const void *)f->content.data : "", (int)f->content.size);
+	BIO *in = BIO_new_mem_buf(text.size > 0 ? (const void *)text.data : "", (int)text.size);
 
 	tls_must(in != NULL);
 	ERR_clear_error();
@@ -24,7 +23,7 @@ static char no_passphrase[] = "";
 static STACK_OF(X509) * parse_certificates(const struct conf_file *f)
 {
 	STACK_OF(X509) *list = sk_X509_new_null();
-	BIO *in = open_pem(f);
+	BIO *in = tls_open_pem(buf_bytes(&f->content));
 	X509 *x;
 
 	while ((x = PEM_read_bio_X509(in, NULL, NULL, no_passphrase)) != NULL)
@@ -50,7 +49,7 @@ enum err tls_load_certificate(
 	const bool is_for_dialing = certificate == &l->conf->peer_tls_client_certificate;
 	const char *name = is_for_dialing ? "tls_client_certificate" : "tls_certificate";
 	const char *key_name = is_for_dialing ? "tls_client_key" : "tls_key";
-	BIO *in = open_pem(key_file);
+	BIO *in = tls_open_pem(buf_bytes(&key_file->content));
 	EVP_PKEY *key = PEM_read_bio_PrivateKey(in, NULL, NULL, no_passphrase);
 	STACK_OF(X509) *chain = parse_certificates(certificate);
 	X509 *own = sk_X509_shift(chain);

@@ -38,6 +38,8 @@ void tls_verify_every_connection(SSL_CTX *ctx, bool required);
 /* Returns `e`. After ERR_OK the reference is in *out, and otherwise it is dropped. */
 enum err tls_finish(struct tls *t, enum err e, struct tls **out);
 
+/* Borrows the text. The caller frees the result. */
+BIO *tls_open_pem(struct bytes text);
 enum err tls_load_certificate(
     const struct loading *l, const struct conf_file *certificate, const struct conf_file *key_file);
 /* `name` is that of the option. */

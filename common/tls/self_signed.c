@@ -61,8 +61,7 @@ static X509_NAME *new_self_signed_name(void)
 
 bool tls_is_self_made(const struct conf_file *f)
 {
-	BIO *in =
-	    BIO_new_mem_buf(f->content.size > 0 ? (const void *)f->content.data : "", (int)f->content.size);
+	BIO *in = tls_open_pem(buf_bytes(&f->content));
 	char no_passphrase[] = "";
 	X509 *x = PEM_read_bio_X509(in, NULL, NULL, no_passphrase);
 	X509_NAME *name = new_self_signed_name();
@@ -113,7 +112,7 @@ static X509 *new_unsigned_certificate(const char *endpoints, unsigned days)
 
 bool tls_make_self_signed(const char *endpoints, unsigned days, struct bytes key, struct buf *certificate)
 {
-	BIO *in = BIO_new_mem_buf(key.data, (int)key.size), *out = BIO_new(BIO_s_mem());
+	BIO *in = tls_open_pem(key), *out = BIO_new(BIO_s_mem());
 	char no_passphrase[] = "";
 	EVP_PKEY *pair = PEM_read_bio_PrivateKey(in, NULL, NULL, no_passphrase);
 	X509 *x = new_unsigned_certificate(endpoints, days);
