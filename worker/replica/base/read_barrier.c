@@ -1,5 +1,7 @@
 #include "worker/replica/base/read_barrier.h"
 
+#include <assert.h>
+
 bool read_barrier_ask(struct replica *r, struct read_barrier *b)
 {
 	*b = (struct read_barrier){ .question = unused_number(r), .asked = r->now };
@@ -10,6 +12,7 @@ void read_barrier_repeat(struct replica *r, struct read_barrier *b)
 {
 	uint64_t first = b->question;
 
+	assert(b->index == 0);
 	read_barrier_ask(r, b);
 	if (first != 0)
 		b->question = first;
@@ -27,14 +30,9 @@ void read_barrier_clear(struct read_barrier *b)
 	b->question = b->index = 0;
 }
 
-bool read_barrier_accepts(const struct read_barrier *b, const struct raft_read_done *done)
-{
-	return b->question != 0 && done->number >= b->question;
-}
-
 bool read_barrier_take(struct read_barrier *b, const struct raft_read_done *done)
 {
-	if (b->index != 0 || !read_barrier_accepts(b, done))
+	if (b->index != 0 || b->question == 0 || done->number < b->question)
 		return false;
 	b->index = done->index;
 	return true;

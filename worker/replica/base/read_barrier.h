@@ -23,9 +23,8 @@ struct instant read_barrier_due(const struct replica *r, const struct read_barri
 /* Drops the question and the answer, and keeps `asked`. */
 void read_barrier_clear(struct read_barrier *b);
 
-/* Does this answer count? That to any part's later question does, but that to an earlier one may be too old (R4). */
-bool read_barrier_accepts(const struct read_barrier *b, const struct raft_read_done *done);
-/* Keeps the index of the first answer that counts, and returns true for that answer. */
+/* Keeps the index of the first answer that counts, and returns true for that answer. The answer to any part's later question
+ * counts, but that to an earlier one may be too old (R4). */
 bool read_barrier_take(struct read_barrier *b, const struct raft_read_done *done);
 /* Has the answer come, and has this node applied its index? */
 bool read_barrier_is_passed(const struct replica *r, const struct read_barrier *b);

@@ -109,11 +109,9 @@ void log_stream_question(struct replica *r)
 		read_barrier_repeat(r, &s->barrier);
 }
 
-/* It does not wait for the index, so it goes by the latest answer. */
 void log_stream_read_done(struct replica *r, const struct raft_read_done *done)
 {
-	if (read_barrier_accepts(&r->log_stream->barrier, done))
-		r->log_stream->barrier.index = done->index;
+	read_barrier_take(&r->log_stream->barrier, done);
 }
 
 /* Ends the stream if the log has lost the entry. While a compaction runs, that is not known. */
