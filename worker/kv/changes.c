@@ -1,6 +1,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "common/soft_assert.h"
 #include "worker/kv/changes.h"
 
 /* After a large operation, a buffer above this size is freed instead of kept. */
@@ -237,6 +238,7 @@ static bool begin_draft(struct kv_changes *c, enum kv_table table, struct bytes 
 {
 	const struct change *latest;
 
+	soft_assert(c->growing.rows == 0);
 	make_room_for_change(c);
 	latest = c->before_draft = find_change(c, table, key);
 	c->draft = (struct change){ .bytes = &c->bytes, .table = table, .key_size = (uint32_t)key.size };
@@ -350,6 +352,7 @@ enum err changes_walk(const struct kv_changes *c, struct table *t, kv_change_vis
 	size_t listed = 0, ranges = 0;
 	enum err e = ERR_OK;
 
+	soft_assert(c->growing.rows == 0);
 	while (e == ERR_OK && listed + ranges < c->count + changes_range_count(c)) {
 		if (ranges < changes_range_count(c) && changes_range_at(c, ranges).position == listed) {
 			e = deleted_range_walk(

@@ -1,6 +1,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "common/soft_assert.h"
 #include "worker/kv/lease/expiry.h"
 #include "worker/kv/values/blanker.h"
 #include "worker/kv/values/collector.h"
@@ -332,6 +333,7 @@ enum err kv_write_changes(
 	if ((e = advance_revision(kv, time_ms, changes)) != ERR_OK ||
 	    (e = write_all_changes(kv, changes)) != ERR_OK)
 		return e;
+	soft_assert(window_extent(kv->window).newest == kv->meta.revision);
 	kv->meta.applied_term = term;
 	kv->meta.applied_index = index;
 	if (time_ms > kv->meta.time_ms)
@@ -402,6 +404,7 @@ enum err kv_commit(struct kv *kv)
 		e = values_commit(&kv->values);
 	if (e != ERR_OK)
 		return e;
+	soft_assert(removals_pending(kv->removals) == 0);
 	kv->unwritten = false;
 	collector_note_commit(kv->collector);
 	backfill_note_commit(kv->backfill);

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/soft_assert.h"
 #include "worker/kv/hash.h"
 #include "worker/kv/record.h"
 
@@ -148,6 +149,7 @@ static void remove_principal(struct principals *all, struct principal *p)
 		HASH_DELETE(by_digest, all->by_digest, p);
 	if (p->is.certificate.size > 0)
 		HASH_DELETE(by_certificate, all->by_certificate, p);
+	soft_assert(all->admins >= p->admin);
 	all->admins -= p->admin;
 	release_merged_grants(all, p->merged);
 	blob_unref(p->record);
@@ -297,6 +299,7 @@ void principals_free(struct principals *all)
 		remove_stored_role(all, all->roles);
 	if (all != NULL)
 		buf_free(&all->hash_secret);
+	soft_assert(all == NULL || (all->merged == NULL && all->admins == 0));
 	free(all);
 }
 

@@ -6,6 +6,7 @@
 
 #include "common/crc.h"
 #include "common/mem.h"
+#include "common/soft_assert.h"
 
 /* Each read of a file counts as this many bytes beyond its size, for the system call. */
 #define READ_COST_BYTES 4096
@@ -264,6 +265,7 @@ static void drop_first_segments(struct archive *a, size_t count)
 		segment_free(s);
 	}
 	a->count -= count;
+	soft_assert(a->count > 0 || (a->changes == 0 && a->memory_bytes == 0 && a->file_bytes == 0));
 	memmove((void *)a->segments, (void *)(a->segments + count), a->count * sizeof(struct segment *));
 	a->passed_changes = 0;
 	forget_cached_pages(a);
@@ -316,6 +318,8 @@ static void date_segment_base(struct segment *s, uint64_t wall_ms)
 
 static void insert_segment(struct archive *a, size_t i, struct segment *s)
 {
+	soft_assert(i == 0 || a->segments[i - 1]->summary.last == s->summary.base);
+	soft_assert(i == a->count || a->segments[i]->summary.base == s->summary.last);
 	if (i == 0)
 		a->base = s->summary.base;
 	a->segments =

@@ -1,5 +1,6 @@
 #include "worker/kv/history/events.h"
 
+#include "common/soft_assert.h"
 #include "worker/kv/history/watch_filter.h"
 #include "worker/kv/record.h"
 #include "worker/kv/txn/slice.h"
@@ -96,6 +97,7 @@ bool piece_offer(
 		return false;
 	if (revision <= p->watch.revision || !wants_change(&p->watch, key, deletes))
 		return false;
+	soft_assert(!p->full && revision >= p->revision);
 	p->number = revision == p->revision ? p->number + 1 : 1;
 	p->revision = revision;
 	if (revision == p->watch.revision + 1 && p->number <= p->watch.part)

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "common/soft_assert.h"
 #include "worker/kv/changes.h"
 #include "worker/kv/history/events.h"
 #include "worker/kv/state.h"
@@ -63,6 +64,7 @@ static void add_feed_place(struct feed *f, uint64_t revision, size_t shared, siz
 	struct feed_place place = { shared & 0xffffff, offset & 0xffffffffff };
 
 	assert(place.shared == shared && place.offset == offset);
+	soft_assert(revision >= f->last);
 	if (f->count++ == 0)
 		f->first = revision;
 	f->last = revision;

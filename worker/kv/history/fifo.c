@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/mem.h"
+#include "common/soft_assert.h"
 
 /* Blocks grow with the queue, so that a short one wastes little. */
 #define BLOCK_BYTES_MAX ((size_t)256 * 1024)
@@ -45,6 +46,7 @@ static void drop_block(struct fifo *f)
 	if ((f->oldest = b->next) == NULL)
 		f->newest = NULL;
 	free(b);
+	soft_assert(f->oldest != NULL || f->bytes == 0);
 }
 
 void *fifo_push(struct fifo *f, size_t size)

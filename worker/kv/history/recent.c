@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/soft_assert.h"
 #include "worker/kv/changes.h"
 #include "worker/kv/history/fifo.h"
 #include "worker/kv/history/revision_draft.h"
@@ -150,6 +151,8 @@ static void drop_oldest_revision(struct recent *w)
 {
 	w->base_wall_ms = stamp_of(w, w->base + 1);
 	drop_kept(w, place_at(w, w->base + 1)->kept);
+	soft_assert(
+	    w->base + 1 < w->newest || (w->changes == 0 && w->memory.bytes == 0 && RB_EMPTY(&w->deleted)));
 	if (++w->base == w->newest)
 		recent_reset_timed(w, w->newest, w->base_wall_ms);
 	else if (w->slots > RING_SLOTS_LEAST && w->newest - w->base < w->slots / 4)
@@ -237,6 +240,7 @@ static void append_measured(
 
 	if (w->newest - w->base == w->slots)
 		make_place(w);
+	soft_assert(revision->number == w->newest + 1 && w->newest - w->base < w->slots);
 	head->wall_ms = revision->wall_ms;
 	w->timed_from = window_timed_after(w->timed_from, stamp_of(w, w->newest), revision);
 	p = place_at(w, ++w->newest);

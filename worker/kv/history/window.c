@@ -3,6 +3,7 @@
 #include <sys/param.h>
 
 #include "common/mem.h"
+#include "common/soft_assert.h"
 #include "worker/kv/history/window_parts.h"
 
 /* Of the limit of memory. Revisions beyond the first share are archived, the second share at a time. */
@@ -210,6 +211,7 @@ void window_adopt(struct window *w, struct segment *s)
 {
 	uint64_t base = window_extent(w).base;
 
+	soft_assert(window_can_adopt(w, s));
 	recent_drop_below(w->recent, s->summary.last + 1);
 	archive_add(w->archive, s);
 	/* The window may have become shorter since the draft. */

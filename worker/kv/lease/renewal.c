@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <uthash.h>
 
+#include "common/soft_assert.h"
 #include "worker/kv/lease/leases.h"
 #include "worker/kv/txn/txn_walk.h"
 
@@ -35,6 +36,7 @@ static void raise_hazard(const struct hazard_walk *w, uint64_t subject)
 {
 	struct hazard *hazard = find_hazard(w->hazards, subject);
 
+	soft_assert(hazard == NULL || hazard->index <= w->index);
 	if (hazard != NULL)
 		HASH_DELETE(hh, w->hazards->by_subject, hazard);
 	else

@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "common/soft_assert.h"
 #include "worker/kv/hash.h"
 #include "worker/kv/lease/leases.h"
 #include "worker/kv/lease/locks.h"
@@ -146,6 +147,7 @@ static void stop_lease_timer(struct timers *t, struct lease_timer *timer)
 	disarm_lease_timer(t, timer);
 	keep_session_copy(t, timer, (struct bytes){ NULL, 0 });
 	t->count--;
+	soft_assert(t->count > 0 || (t->session_bytes == 0 && RB_EMPTY(&t->ids) && RB_EMPTY(&t->bounds)));
 	free(timer);
 }
 
@@ -467,6 +469,7 @@ enum err kv_survey(struct kv *kv, uint64_t cutoff_ms, struct buf steps[SURVEY_LI
 	put_ended_leases(t, &steps[SURVEY_PARTS]);
 	first = RB_MIN(timer_deadlines, &t->deadlines);
 	bound = RB_MIN(timer_bounds, &t->bounds);
+	soft_assert((first == NULL) == (t->count == 0));
 	*out = (struct kv_survey){
 		.incomplete = t->loaded < UINT64_MAX,
 		.leases = t->count,

@@ -2,6 +2,7 @@
 
 #include <sys/param.h>
 
+#include "common/soft_assert.h"
 #include "worker/kv/quota/quotas.h"
 
 #define ALARM_FREE_PART 10 /* the alarm needs a state quota of which at most a tenth is free */
@@ -74,6 +75,7 @@ static void tally_change(struct run *r, struct quota_tally *tally, const struct 
 	tally->bytes += growth.bytes;
 	for (struct quota *quota = quota_around(r->kv->quotas, change->key); quota != NULL;
 	     quota = quota->outer) {
+		soft_assert(quota->is_touched || (quota->growth.bytes == 0 && quota->growth.keys == 0));
 		add_growth(&quota->growth, growth);
 		/* Counting will find a later key as it is then. */
 		if (quota->record.uncounted.size == 0 ||

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/soft_assert.h"
 #include "worker/kv/state.h"
 
 struct quotas {
@@ -170,6 +171,8 @@ static void finish_quota_changes(struct kv *kv)
 {
 	struct quotas *all = kv->quotas;
 
+	soft_assert(all->counting <= all->count + (all->state != NULL));
+	soft_assert(all->count > 0 || all->prefix_bytes == 0);
 	for (size_t i = 0; !all->is_linked && i < all->count; i++)
 		all->sorted[i]->outer = find_enclosing_quota(all, i, all->sorted[i]->prefix);
 	all->is_linked = true;

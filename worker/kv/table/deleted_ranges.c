@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/soft_assert.h"
 #include "common/wire.h"
 
 #define PIECE_BYTES ((size_t)256 * 1024)
@@ -56,6 +57,7 @@ void deleted_ranges_shrink(struct deleted_ranges *set, struct deleted_range *d, 
 	set->bytes -= sizeof(*d) + size_of_bounds(d->keys);
 	RB_REMOVE(deleted_range_tree, &set->tree, d);
 	free(d);
+	soft_assert((set->rows == 0) == (set->bytes == 0));
 }
 
 void deleted_ranges_clear(struct deleted_ranges *set)

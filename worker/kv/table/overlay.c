@@ -5,6 +5,7 @@
 #include <sys/queue.h>
 #include <xxhash.h>
 
+#include "common/soft_assert.h"
 #include "worker/kv/table/range.h"
 
 /* Larger records pass through, which bounds the time that one step of a drain takes. */
@@ -311,6 +312,7 @@ static enum err put_overlaid(struct table *t, enum kv_table table, struct bytes 
 	struct cached *c = find_cached(o, table, key);
 	bool waits = c != NULL && (c->state == CACHED_DIRTY || (c->state == CACHED_WRITTEN && !o->draining));
 
+	soft_assert(!o->scanning);
 	forget_gap(&o->gap);
 	if (c != NULL && (c = replace_cached(o, c, key, record)) != NULL)
 		set_cached_state(o, c, waits ? CACHED_DIRTY : CACHED_WRITTEN);
@@ -321,6 +323,7 @@ static enum err remove_overlaid(struct table *t, enum kv_table table, struct byt
 {
 	struct overlay *o = overlay_of(t);
 
+	soft_assert(!o->scanning);
 	forget_cached(o, find_cached(o, table, key));
 	return table_remove(o->below, table, key);
 }
@@ -435,6 +438,7 @@ void overlay_free(struct overlay *o)
 	for (size_t i = 0; i < o->bucket_count; i++)
 		while (!LIST_EMPTY(&o->buckets[i]))
 			forget_cached(o, LIST_FIRST(&o->buckets[i]));
+	soft_assert(o->bytes == 0);
 	free(o->buckets);
 	buf_free(&o->gap.from);
 	buf_free(&o->gap.to);
@@ -466,6 +470,7 @@ void overlay_move(struct overlay *o, struct table *below)
 	assert(TAILQ_EMPTY(&o->dirty));
 	while (!TAILQ_EMPTY(&o->clean))
 		forget_cached(o, TAILQ_FIRST(&o->clean));
+	soft_assert(o->bytes == 0);
 	forget_gap(&o->gap);
 	o->below = below;
 }

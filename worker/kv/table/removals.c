@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/soft_assert.h"
 #include "worker/kv/table/deleted_ranges.h"
 
 /* Enough for the scattered keys of the largest lease. */
@@ -147,6 +148,7 @@ static enum err put_remaining(struct table *t, enum kv_table table, struct bytes
 
 static enum err remove_remaining(struct table *t, enum kv_table table, struct bytes key)
 {
+	soft_assert(!removals_hide(removals_of(t), table, key));
 	return table_remove(removals_of(t)->below, table, key);
 }
 

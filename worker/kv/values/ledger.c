@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/soft_assert.h"
+
 /* The key of the head. That of a file continues with its number, the highest byte first. */
 #define HEAD_KEY "values"
 #define HEAD_KEY_BYTES (sizeof(HEAD_KEY) - 1)
@@ -93,6 +95,7 @@ enum err ledger_store(struct ledger *l, struct table *t)
 
 		if (!f->changed)
 			continue;
+		soft_assert(f->now.live <= f->now.size);
 		buf_clear(&record);
 		value_file_record_put(&record, &f->now);
 		e = table_put(t, TABLE_META, key_of_ledger_file(f->number, &key), buf_bytes(&record));
@@ -151,6 +154,7 @@ enum err ledger_remove(struct ledger *l, struct table *t, struct ledger_file *f)
 	ledger_raise_floor(l, f->now.replaced);
 	l->size -= f->now.size;
 	l->count--;
+	soft_assert(l->count > 0 || l->size == 0);
 	memmove(f, f + 1, (size_t)(l->files + l->count - f) * sizeof(*f));
 	return e;
 }

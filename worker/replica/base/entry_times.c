@@ -1,5 +1,7 @@
 #include "worker/replica/base/entry_times.h"
 
+#include "common/soft_assert.h"
+
 struct entry_times {
 	/* Batch n is at n % ENTRY_TIMES_MAX; first <= durable, committed <= next. */
 	struct timed_batch list[ENTRY_TIMES_MAX];
@@ -40,6 +42,7 @@ void entry_times_given(struct replica *r, uint64_t from, uint64_t last)
 
 	forget_overwritten(b, from);
 	*batch_at(b, b->next++) = (struct timed_batch){ .last = last, .led = leads(r), .given = r->now };
+	soft_assert(from <= last && b->next - b->first <= ENTRY_TIMES_MAX);
 }
 
 void entry_times_durable(struct replica *r, uint64_t index)

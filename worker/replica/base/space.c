@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "common/report/log.h"
+#include "common/soft_assert.h"
 #include "worker/replica/base/work.h"
 
 /* Unless an option says otherwise, the window may take a share of the space that it has or could have, within these bounds. */
@@ -279,6 +280,7 @@ void space_settle(struct replica *r, uint64_t bytes)
 	struct space *s = r->space;
 	uint64_t unseen = (s->settled += bytes) - s->measured;
 
+	soft_assert(s->measured <= s->settled && s->settled <= s->reserved);
 	if (r->space_lane != NULL &&
 	    unseen > (s->is_awaited ? 0 : bytes_above(s->view.seen, s->view.marks.spent) / 16))
 		s->at = instant_least(s->at, r->now);

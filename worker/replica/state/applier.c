@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/report/log.h"
+#include "common/soft_assert.h"
 #include "worker/kv/access/principals.h"
 #include "worker/kv/lease/locks.h"
 #include "worker/kv/lease/timers.h"
@@ -188,6 +189,8 @@ static void finish_apply(struct replica *r, struct work *work)
 {
 	struct apply_batch *w = (struct apply_batch *)work;
 
+	soft_assert(w->meta.applied_index == w->entries.data[w->entries.count - 1].pos.index);
+	soft_assert(w->meta.applied_index > r->meta.applied_index && w->meta.level >= r->meta.level);
 	/* The meta data first: answers carry the revision. */
 	adopt_meta(r, &w->meta);
 	r->token_growth = w->token_growth;

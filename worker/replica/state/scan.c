@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/report/log.h"
+#include "common/soft_assert.h"
 #include "worker/kv/image/image.h"
 #include "worker/kv/table/tables.h"
 #include "worker/replica/state/maintenance.h"
@@ -50,6 +51,7 @@ static enum err run_scan_begin(struct replica *r, struct work *work)
 	struct scan *s = r->scan;
 	enum err e = tables_scratch(r->env.tables, &s->aside);
 
+	soft_assert(s->image == NULL);
 	if ((w->spoilt = e != ERR_OK))
 		return ERR_OK;
 	w->revision = kv_meta(r->kv)->revision;
@@ -255,6 +257,7 @@ static void take_slice(struct replica *r, struct work *work)
 	struct scan_work *w = (struct scan_work *)work;
 	struct scan_user *u = r->scan->user;
 
+	soft_assert(r->scan->busy);
 	r->scan->busy = false;
 	prefetcher_submit(r, &r->scan->prefetcher);
 	/* Without frames, the slice is read again after its prefetch. */

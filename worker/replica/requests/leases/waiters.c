@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/net/flow.h"
+#include "common/soft_assert.h"
 #include "worker/replica/base/answer_streams.h"
 #include "worker/kv/access/principals.h"
 #include "worker/kv/hash.h"
@@ -178,6 +179,7 @@ void waiters_wake(struct replica *r, struct bytes leases)
 
 static struct instant answer_waiter(struct replica *r, struct waiter *w, struct ipc_answer a)
 {
+	soft_assert(r->waiters->unanswered > 0);
 	r->waiters->unanswered--;
 	answer_stream_end(r, &w->stream, a);
 	return r->now;
@@ -239,6 +241,7 @@ static void take_waiter_answer(struct replica *r, void *arg, const struct ipc_an
 {
 	struct waiter *w = arg;
 
+	soft_assert(w->doing != 0 && r->waiters->busy > 0);
 	schedule_waiter(
 	    r->waiters, w, a->error == ERR_OK ? take_waiter_result(r, w, a) : take_waiter_error(r, w, *a));
 	w->doing = 0;
@@ -298,6 +301,7 @@ static void act_for_waiter(struct replica *r, struct waiter *w)
 	struct buf txn = { 0 };
 	struct kv_caller client;
 
+	soft_assert(w->doing == 0);
 	put_waiter_txn(w, &s, &txn);
 	q.operation = buf_bytes(&txn);
 	/* A withdrawal in another flow could overtake a request for the lock that the leader still holds back. */

@@ -1,3 +1,4 @@
+#include "common/soft_assert.h"
 #include "worker/replica/requests/watches/watch.h"
 #include "worker/replica/requests/watches/watch_state.h"
 
@@ -60,6 +61,7 @@ static bool hand_to_watch(struct replica *r, struct watch *w, const struct feed 
 		if (h->comparisons > FEED_COMPARISONS_MAX || !make_piece_for(all, h, w, f))
 			return false;
 	}
+	soft_assert(w->in_tree && h->piece.revision >= w->wants.revision);
 	watch_deliver(r, w, &h->piece);
 	return w->wants.revision >= f->last;
 }

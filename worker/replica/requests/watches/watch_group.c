@@ -4,6 +4,8 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/soft_assert.h"
+
 /* Beside other watches, a read takes this fraction of the credit that is left, but not less than the bytes below. */
 #define READ_PART 4
 #define READ_BYTES_LEAST 4096
@@ -92,6 +94,7 @@ uint32_t watch_group_reserve(struct group_member *m, uint32_t most)
 	struct watch_group *g = m->group;
 	int64_t bytes = g->payer->credit - g->reserved;
 
+	soft_assert(m->reserved == 0 && bytes > 0);
 	if (g->members > 1)
 		bytes = MIN(bytes, MAX(bytes / READ_PART, READ_BYTES_LEAST));
 	m->reserved = (uint32_t)MIN(bytes, most);
@@ -102,6 +105,7 @@ uint32_t watch_group_reserve(struct group_member *m, uint32_t most)
 
 void watch_group_release(struct group_member *m)
 {
+	soft_assert(m->group->reserved >= m->reserved);
 	m->group->reserved -= m->reserved;
 	m->reserved = 0;
 	update_group(m->group);
@@ -195,6 +199,7 @@ void watch_groups_init(struct watch_groups *all)
 
 void watch_groups_fini(struct watch_groups *all)
 {
+	soft_assert(TAILQ_EMPTY(&all->ready));
 	for (struct named_group *g = LIST_FIRST(&all->named), *next; g != NULL; g = next) {
 		next = LIST_NEXT(g, in_named);
 		drop_group_name(g);

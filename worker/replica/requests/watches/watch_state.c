@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "common/soft_assert.h"
 #include "worker/kv/history/events.h"
 #include "worker/replica/requests/pending.h"
 
@@ -37,12 +38,14 @@ void watch_leave_tree(struct watches *all, struct watch *w)
 
 static void unlink_watch(struct watches *all, struct watch *w)
 {
+	soft_assert(w->stage != WATCH_READING || all->reading > 0);
 	TAILQ_REMOVE(&all->stages[w->stage], w, in_stage);
 	all->reading -= w->stage == WATCH_READING;
 }
 
 void watch_move(struct watches *all, struct watch *w, enum watch_stage stage)
 {
+	soft_assert(stage != WATCH_LIVE || w->in_tree);
 	unlink_watch(all, w);
 	w->stage = stage;
 	TAILQ_INSERT_TAIL(&all->stages[stage], w, in_stage);
@@ -94,6 +97,7 @@ void watch_free(struct watches *all, struct watch *w)
 	if (--all->count == 0)
 		piece_cache_clear(&all->cache);
 	all->with_previous -= (w->wants.flags & WATCH_PREVIOUS) != 0;
+	soft_assert(all->reading <= all->count && all->with_previous <= all->count);
 	for (size_t i = 0; i < w->range_count; i++)
 		blob_unref(w->ranges[i].end);
 	blob_unref(w->unnarrowed);

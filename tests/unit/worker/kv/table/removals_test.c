@@ -1,7 +1,7 @@
 /*
  * The table that removes the rows of large deletes in steps.
  *
- * links: @buf worker/kv/table/removals.c worker/kv/table/deleted_ranges.c worker/kv/table/table.c worker/kv/table/range.c
+ * links: @buf common/soft_assert.c worker/kv/table/removals.c worker/kv/table/deleted_ranges.c worker/kv/table/table.c worker/kv/table/range.c
  *	tests/common/mem_table.c common/wire.c common/random.c
  */
 #include <setjmp.h>
