@@ -1,5 +1,6 @@
 #include "common/fair_queue.h"
 
+#include <assert.h>
 #include <bsd/sys/tree.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -101,6 +102,7 @@ static void attach_fair_flow(struct fair_queue *q, struct fair_flow *f)
 	f->serial = q->serial++;
 	RB_INSERT(fair_order, &q->waiting, f);
 	q->waiting_count++;
+	assert(q->waiting_count <= q->item_count);
 }
 
 static struct fair_flow *find_or_add_fair_flow(struct fair_queue *q, uint64_t key)
@@ -136,6 +138,7 @@ static void add_fair_item(struct fair_queue *q, uint64_t flow, struct fair_item 
 	struct fair_flow *f = find_or_add_fair_flow(q, flow);
 	bool was_idle = TAILQ_EMPTY(&f->items);
 
+	assert(item->flow == NULL);
 	if (was_idle)
 		detach_fair_flow(q, f);
 	if (at_front)
@@ -202,6 +205,7 @@ struct fair_item *fair_queue_first(const struct fair_queue *q)
 {
 	struct fair_order tree = q->waiting; /* the library takes no constant tree */
 
+	assert(RB_EMPTY(&tree) == (q->item_count == 0));
 	return head_of_fair_flow(RB_MIN(fair_order, &tree));
 }
 

@@ -1,3 +1,4 @@
+#include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <signal.h>
@@ -29,6 +30,7 @@ static void on_limit(void *arg)
 
 void child_set_role(struct child *c, enum ipc_role role)
 {
+	assert(c->state == CHILD_DOWN);
 	c->role = role;
 	if (role == IPC_HTTP)
 		snprintf(c->name, sizeof(c->name), "http %u", c->number);
@@ -162,6 +164,7 @@ void child_start(struct child *c)
 {
 	int fds[2];
 
+	assert(c->state == CHILD_DOWN && c->pid == 0 && c->ipc == NULL);
 	c->started = c->heard = loop_now(c->env->loop);
 	c->share = 0;
 	c->stuck = span_ms(0);
@@ -207,6 +210,7 @@ void child_kill(struct child *c)
 
 void child_accept(struct child *c, uint64_t share)
 {
+	assert(c->role == IPC_HTTP && c->state == CHILD_READY);
 	if (share == c->share)
 		return;
 	c->share = share;
@@ -284,6 +288,7 @@ static void log_death(const struct child *c, int status)
 
 void child_reap(struct child *c, int status)
 {
+	assert(c->state != CHILD_DOWN && c->pid > 0);
 	log_death(c, status);
 	ipc_close(c->ipc);
 	c->ipc = NULL;
@@ -299,6 +304,7 @@ bool child_restart(struct child *c, bool was_ready)
 	struct instant when = restart_after(
 	    &c->restart, c->started, was_ready || c->role == IPC_BACKUP, loop_now(c->env->loop));
 
+	assert(c->state == CHILD_DOWN);
 	loop_timer_set(c->again, when);
 	if (when.ns == INSTANT_NEVER.ns)
 		return false;

@@ -1,5 +1,6 @@
 #include "common/os/deputy.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
@@ -73,6 +74,7 @@ static void set_deputy_alarm(const struct deputy *d, struct span after)
 void deputy_cover(struct deputy *d, void (*work)(void *arg), void *arg)
 {
 	thread_must(pthread_mutex_lock(&d->lock));
+	assert(!d->absent && !d->stands_in);
 	d->absent = true;
 	thread_must(pthread_mutex_unlock(&d->lock));
 	set_deputy_alarm(d, span_ms(DEPUTY_WAIT_MS));

@@ -1,3 +1,4 @@
+#include <assert.h>
 #include <errno.h>
 #include <stdatomic.h>
 #include <stdint.h>
@@ -135,6 +136,7 @@ static void free_thread(struct lane *lane)
 	thread_must(pthread_mutex_unlock(&t->lock));
 	thread_must(pthread_cond_signal(&t->wake));
 	thread_must(pthread_join(t->thread, NULL));
+	assert(!t->busy && STAILQ_EMPTY(&t->queued));
 	LIST_REMOVE(t, link);
 	loop_io_free(t->io);
 	close(t->over_fd);
@@ -195,6 +197,7 @@ static void pass_submitted(struct lane_thread *t, bool stays)
 {
 	t->is_next = false;
 	thread_must(pthread_mutex_lock(&t->lock));
+	assert(!stays || !t->busy);
 	t->busy |= stays;
 	STAILQ_CONCAT(&t->queued, &t->submitted);
 	thread_must(pthread_mutex_unlock(&t->lock));

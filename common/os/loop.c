@@ -125,6 +125,7 @@ void loop_stop(struct loop *l)
 
 static void unask(struct loop_batch *b)
 {
+	assert(b->asked && b->loop->asked_count > 0);
 	TAILQ_REMOVE(&b->loop->asked, b, link);
 	b->loop->asked_count--;
 	b->asked = false;
@@ -218,6 +219,7 @@ void loop_run(struct loop *l)
 
 void loop_between_turns(struct loop *l, bool (*call)(void *arg), void *arg)
 {
+	assert(call == NULL || l->between == NULL);
 	l->between = call;
 	l->between_arg = arg;
 }

@@ -1,5 +1,6 @@
 #include "worker/api/long_poll.h"
 
+#include <assert.h>
 #include <sys/param.h>
 
 /* The time between progress marks. They keep the position from which a watch goes on under a new consensus worker. */
@@ -10,6 +11,7 @@
 
 void long_poll_cancel(struct call *c, struct long_poll *p)
 {
+	assert(!p->asked);
 	if (p->watch != 0)
 		c->env->cancel(c, p->watch);
 	p->watch = 0;

@@ -1,5 +1,7 @@
 #include "worker/api/shared_pieces.h"
 
+#include <assert.h>
+
 static void drop_forms_of_piece(struct shared_piece *p)
 {
 	for (int i = 0; i < PIECE_FORMS; i++)
@@ -10,6 +12,7 @@ struct shared_piece *shared_pieces_take(struct shared_pieces *all, const struct 
 {
 	struct shared_piece *p = &all->slots[a->shared % IPC_SHARED_SLOTS];
 
+	assert(a->shared != 0);
 	if (p->number != a->shared) {
 		p->number = a->shared;
 		buf_clear(&p->events);

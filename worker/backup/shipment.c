@@ -1,5 +1,6 @@
 #include "worker/backup/shipment.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -79,6 +80,7 @@ static void begin_shipment(struct shipment *s, enum shipment_kind kind, struct b
 
 static void submit_shipment_job(struct shipment *s, struct upload_job job)
 {
+	assert(s->kind != SHIPMENT_NONE);
 	job.history = s->history;
 	job.file = s->file;
 	uploader_submit(&s->uploader, job, shipment_now(s));

@@ -1,5 +1,6 @@
 #include "worker/backup/uploader.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "worker/backup/chain/delta.h"
@@ -72,6 +73,7 @@ static void on_upload_job_done(void *arg, struct job *job)
 	struct uploader *u = arg;
 	struct upload_job *j = (struct upload_job *)job;
 
+	assert(u->jobs > 0);
 	u->jobs--;
 	if (j->attempt == u->attempt && j->task != UPLOAD_ABANDON)
 		u->done(u->arg, j);

@@ -1,5 +1,6 @@
 #include "worker/http/conn_io.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <linux/sockios.h>
 #include <netinet/in.h>
@@ -129,6 +130,7 @@ static void perform_deferred(void *arg)
 	struct conn_io *io = arg;
 	unsigned operation = (io->deferred & STREAM_WRITE) != 0 ? STREAM_WRITE : STREAM_READ;
 
+	assert(io->deferred != 0 && (io->unwatched & ~io->deferred) == 0);
 	io->deferred &= ~operation;
 	io->unwatched &= ~operation;
 	if (io->deferred != 0)
@@ -299,6 +301,7 @@ static void queue_body(struct conn_io *io, struct bytes body, size_t sent)
 	bool asks = body.size - sent >= KEEP_BYTES_MIN && !io->secret && io->events->keep != NULL;
 	const uint8_t *kept = asks ? io->events->keep(io->arg, body) : NULL;
 
+	assert(sent <= body.size);
 	if (kept != NULL)
 		evbuffer_add_reference(io->out, kept + sent, body.size - sent, NULL, NULL);
 	else

@@ -16,6 +16,7 @@ static enum err write_out(struct wal *w)
 	bool wants_zeros = w->bytes_a_sync < LARGE_SYNC_BYTES;
 	enum err e;
 
+	assert(w->synced <= s->end && s->end <= s->bytes);
 	/* For a write to a part of a block that is not in the page cache, the kernel would first read the block. */
 	if (wal_round_up(end, WAL_BLOCK) <= s->bytes)
 		buf_extend(&w->out, (size_t)(wal_round_up(end, WAL_BLOCK) - end));
@@ -83,6 +84,7 @@ enum err wal_write_batch(
 	}
 	for (size_t i = 0; i < count; i++)
 		put_entry(w, &entries[i], s->end + WAL_BATCH_BYTES + size);
+	assert(w->out.size == WAL_BATCH_BYTES + size);
 	w->clean = false;
 	return write_out(w);
 }

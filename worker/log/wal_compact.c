@@ -20,6 +20,7 @@ static void throw_away(struct wal *w, const struct wal_segment *s)
 /* Forgets the first `count` segments. The log must no longer need them, and that must be durable. */
 static void forget_segments(struct wal *w, size_t count)
 {
+	assert(count < w->segment_count);
 	wal_index_forget(w, count);
 	for (size_t i = 0; i < count; i++)
 		throw_away(w, &w->segments[i]);
@@ -116,6 +117,7 @@ static enum err recycle_gone(struct wal *w, struct wal_gone *g)
 {
 	enum err e;
 
+	assert(atomic_load(&w->filling) && w->next == NULL);
 	if ((e = disk_rename(w->o.disk, wal_path_of(g->number).text, WAL_NEXT)) != ERR_OK ||
 	    (e = disk_sync_dir(w->o.disk, WAL_DIR)) != ERR_OK ||
 	    (e = disk_open(w->o.disk, WAL_NEXT, DISK_WRITE, &w->next)) != ERR_OK)

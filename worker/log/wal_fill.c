@@ -1,3 +1,5 @@
+#include <assert.h>
+
 #include "worker/log/wal_files.h"
 #include "worker/log/wal_segment.h"
 
@@ -6,6 +8,7 @@ static enum err fill_step(struct wal *w)
 	uint64_t to = w->next_bytes + WAL_FILL_STEP, free;
 	enum err e;
 
+	assert(atomic_load(&w->filling));
 	/* Check the space before writing: this segment is not needed yet, so it must not use the space that is reserved
 	 * for a full disk. */
 	if ((e = disk_space(w->o.disk, &free)) != ERR_OK)

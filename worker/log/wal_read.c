@@ -75,5 +75,6 @@ enum err wal_read(struct wal *w, uint64_t index, size_t bytes_max, struct entrie
 	assert(index > w->base.index && index <= w->last.index);
 	while (e == ERR_OK && r.index <= w->last.index && r.left > 0)
 		e = read_from(&r, wal_index_find(w, r.index));
+	assert(e != ERR_OK || r.any);
 	return e;
 }

@@ -22,6 +22,7 @@ enum err wal_sync(struct wal *w)
 	struct wal_segment *s = wal_last_segment(w);
 	enum err e;
 
+	assert(w->synced <= s->end);
 	if (w->synced == s->end)
 		return ERR_OK;
 	if ((e = disk_sync(s->file)) != ERR_OK)
@@ -33,6 +34,7 @@ enum err wal_sync(struct wal *w)
 
 bool wal_next_is_purged(const struct wal *w)
 {
+	assert(atomic_load(&w->filling));
 	return w->next_was != 0 && w->next_was < atomic_load(&w->purged_below);
 }
 
@@ -110,8 +112,10 @@ enum err wal_segment_begin(struct wal *w, const struct wal_head *head, bool prep
 enum err wal_segment_publish(struct wal *w, const char *name)
 {
 	struct wal_path path = wal_path_of(wal_last_segment(w)->head.number);
-	enum err e = disk_rename(w->o.disk, name, path.text);
+	enum err e;
 
+	assert(w->synced == wal_last_segment(w)->end);
+	e = disk_rename(w->o.disk, name, path.text);
 	if (strcmp(name, WAL_NEXT) == 0)
 		atomic_store(&w->filling, false);
 	return e != ERR_OK ? e : disk_sync_dir(w->o.disk, WAL_DIR);

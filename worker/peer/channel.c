@@ -47,6 +47,12 @@ struct channel_traffic channel_traffic(void)
 	return traffic;
 }
 
+static void enter_channel_phase(struct channel *c, enum phase phase)
+{
+	assert(phase > c->phase);
+	c->phase = phase;
+}
+
 static unsigned next_steps(const struct channel *c)
 {
 	switch (c->phase) {
@@ -83,7 +89,7 @@ void channel_fail(struct channel *c, const char *format, ...)
 	va_start(ap, format);
 	vsnprintf(c->reason, sizeof(c->reason), format, ap);
 	va_end(ap);
-	c->phase = PHASE_OVER;
+	enter_channel_phase(c, PHASE_OVER);
 	handshake_cancel(c->handshake);
 	c->handshake = NULL;
 	if (c->stream != NULL)
@@ -145,7 +151,7 @@ static void refuse_protocol(struct channel *c, struct bytes first)
 static void begin_frames(struct channel *c, const struct peer_hello *hello)
 {
 	loop_timer_set(c->timer, INSTANT_NEVER);
-	c->phase = PHASE_FRAMES;
+	enter_channel_phase(c, PHASE_FRAMES);
 	c->pieces = hello->version_most >= PEER_VERSION_PIECES;
 	c->events->hello(c->arg, c, hello);
 }
@@ -162,6 +168,7 @@ static void deliver(struct channel *c)
 			begin_frames(c, &input.hello);
 			break;
 		case INPUT_FRAME:
+			assert(c->phase == PHASE_FRAMES);
 			c->events->frame(c->arg, c, input.bytes);
 			break;
 		case INPUT_WRONG_MAGIC:
@@ -203,7 +210,7 @@ static void attach_stream(struct channel *c, struct byte_stream *stream)
 
 static void begin_hellos(struct channel *c)
 {
-	c->phase = PHASE_HELLO;
+	enter_channel_phase(c, PHASE_HELLO);
 	watch_channel(c);
 	if (c->dialed)
 		c->events->connected(c->arg, c);
@@ -235,7 +242,7 @@ static void begin_connection(struct channel *c)
 		begin_hellos(c);
 		return;
 	}
-	c->phase = PHASE_HANDSHAKE;
+	enter_channel_phase(c, PHASE_HANDSHAKE);
 	loop_io_free(c->io);
 	c->io = NULL;
 	c->handshake = (c->dialed ? handshake_dial : handshake_accept)(
@@ -330,6 +337,7 @@ void channel_greet(struct channel *c, const struct peer_hello *hello)
 {
 	struct buf frame = { 0 };
 
+	assert(c->phase >= PHASE_HELLO && c->out.all.size == 0);
 	wire_put_u8(&frame, PEER_HELLO);
 	peer_hello_put(&frame, hello);
 	/* These bypass the queues, because they must come before all other frames. */

@@ -1,5 +1,6 @@
 #include "worker/peer/frame_reader.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -31,6 +32,7 @@ uint8_t *frame_reader_reserve(struct frame_reader *f, size_t *size)
 
 void frame_reader_filled(struct frame_reader *f, size_t size)
 {
+	assert(size <= f->in.cap - f->in.size);
 	f->in.size += size;
 }
 

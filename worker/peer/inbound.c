@@ -1,4 +1,5 @@
 #define _GNU_SOURCE
+#include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -29,6 +30,7 @@ static void free_inbound(struct inbound *g)
 {
 	struct peer *p = g->peer;
 
+	assert(p->inbound_count > 0);
 	TAILQ_REMOVE(&p->inbound, g, entry);
 	p->inbound_count--;
 	channel_close(g->channel);
@@ -61,6 +63,7 @@ static void admit_inbound(struct inbound *g, const struct peer_hello *hello)
 {
 	struct peer *p = g->peer;
 
+	assert(g->node == NULL);
 	/* Report the end of the old connection before the new hello. Otherwise the replica would take it for the end
 	 * of the new connection. */
 	g->node = peer_node_learn(p, hello);
@@ -131,6 +134,7 @@ static void on_inbound_over(void *arg, struct channel *c)
 	struct peer_node *n = g->node;
 	const char *note = channel_failed_over_tls(c) ? p->options.rejection_note : NULL;
 
+	assert(n == NULL || n->inbound == g);
 	if (n != NULL) {
 		log_debug("node %s from %s is gone: %s", g->name, channel_far(c), channel_reason(c));
 		n->inbound = NULL;

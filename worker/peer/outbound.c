@@ -1,3 +1,4 @@
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -121,6 +122,7 @@ static void go_up(struct outbound *l, const struct peer_hello *hello)
 	struct peer *p = l->peer;
 	const struct bytes dialed = bytes_text(l->address);
 
+	assert(l->node == NULL && l->channel != NULL);
 	l->node = peer_node_learn(p, hello);
 	if (l->node->outbound != NULL)
 		replace_outbound(p, l->node);
@@ -168,6 +170,7 @@ static void go_down(struct outbound *l)
 	struct instant now = loop_now(p->loop);
 	struct peer_node *n = l->node;
 
+	assert(n->outbound == l);
 	l->node = NULL;
 	/* Reset the pause only if the connection has lasted. Otherwise this node would dial without pause while the
 	 * other one closes each connection after its hello. */
@@ -247,6 +250,7 @@ static void open_channel(struct outbound *l)
 
 static void dial(struct outbound *l)
 {
+	assert(l->channel == NULL && l->node == NULL && l->next < l->addresses.count);
 	l->to = l->addresses.list[l->next++];
 	open_channel(l);
 }

@@ -1,5 +1,6 @@
 #include "worker/peer/send_queues.h"
 
+#include <assert.h>
 #include <sys/param.h>
 
 #include "worker/peer/frame.h"
@@ -18,6 +19,7 @@ struct bytes send_buffer_rest(const struct send_buffer *f)
 
 void send_buffer_drop(struct send_buffer *f, size_t size)
 {
+	assert(size <= f->all.size - f->from);
 	f->from += size;
 	/* Move the rest to the front only when it is the smaller half. That way no more bytes are moved than were
 	 * sent. */
@@ -47,6 +49,7 @@ static void drop_first(struct class_queue *q)
 		blob_unref(frame.loans[i].blob);
 	send_buffer_drop(&q->loans, frame.loan_count * sizeof(*frame.loans));
 	send_buffer_drop(&q->frames, QUEUED_HEAD_BYTES + frame.text.size);
+	assert((q->unsent == 0) == (send_buffer_rest(&q->frames).size == 0));
 }
 
 static bool waits(const struct send_queues *w, enum traffic_class class)
@@ -117,6 +120,7 @@ bool send_queues_next(struct send_queues *w, bool pieces, struct buf *out)
 		wire_put_u8(out, PEER_PIECE);
 		peer_piece_put(out, &(struct peer_piece){ (uint8_t) class, q->sent + size == whole });
 	}
+	assert(q->sent + size <= whole);
 	rope_copy(first_of(q), q->sent, size, out);
 	frame_end(out, start);
 	q->sent += size;

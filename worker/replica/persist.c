@@ -1,5 +1,6 @@
 #include "worker/replica/persist.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 #include "common/report/log.h"
@@ -155,6 +156,7 @@ void persist_promises(struct replica *r, const struct raft_ready *rd)
 {
 	struct persistence *p = r->persistence;
 
+	assert(p->held_count == 0 || p->held[p->held_count - 1].ticket <= rd->ticket);
 	/* All that it depends on is durable already. */
 	if (rd->ticket <= p->durable) {
 		send_messages(r, rd->promises, rd->promise_count);
@@ -216,6 +218,7 @@ static void take_persist(struct replica *r, struct work *work)
 {
 	struct persist_work *w = (struct persist_work *)work;
 
+	assert(w->ticket > r->persistence->durable && w->ticket <= r->persistence->given);
 	r->persistence->durable = w->ticket;
 	/* Before raft hears of it: the entries that raft commits next must be applied to the new state. */
 	if (w->install != NULL)
@@ -272,6 +275,7 @@ void persist_ready(struct replica *r, const struct raft_ready *rd)
 {
 	struct persist_work *w = xcalloc(1, sizeof(*w));
 
+	assert(rd->ticket > r->persistence->given);
 	w->ticket = rd->ticket;
 	w->hard_changed = rd->hard_changed;
 	w->hard = rd->hard;

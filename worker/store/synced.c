@@ -1,4 +1,5 @@
 #define _GNU_SOURCE
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <pthread.h>
@@ -173,6 +174,7 @@ static enum err write_next(struct synced *m, struct synced_lsn place)
 	uint8_t content[COPY_BYTES];
 	unsigned copy = 1 - m->copy;
 
+	assert(pack(place) >= m->place);
 	encode(content, place, m->size);
 	ssize_t written = pwrite(m->fd, content, sizeof(content), (off_t)copy * COPY_APART);
 

@@ -196,6 +196,7 @@ static enum err switch_last_value_file(struct value_dir *d, uint64_t number, uin
 
 	if (e != ERR_OK)
 		return e;
+	assert(d->unwritten.size == 0 && !d->unsynced);
 	/* The full file stays open, so that no read needs a further descriptor. */
 	if (d->last.file != NULL) {
 		disk_close(&d->slots[d->last.number % OPEN_FILES].file);

@@ -1,6 +1,7 @@
 #define _GNU_SOURCE /* POLLRDHUP */
 #include "worker/tls/handshakes.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -53,6 +54,7 @@ void handshakes_count(struct metric_counter *completed, struct metric_counter *f
 
 static void unlist_handshake(struct handshake *h)
 {
+	assert(h->all->count[h->stage] > 0);
 	TAILQ_REMOVE(&h->all->in[h->stage], h, link);
 	h->all->count[h->stage]--;
 }
@@ -120,6 +122,7 @@ static void on_handshake_step(void *arg, struct job *job)
 {
 	struct handshake *h = (struct handshake *)job;
 
+	assert(h->stage == STAGE_RUNNING);
 	if (h->done == NULL)
 		end_handshake(h, false, NULL);
 	else if (h->error == EAGAIN)
@@ -137,6 +140,7 @@ static void submit_handshake(struct handshake *h)
 {
 	struct handshakes *all = h->all;
 
+	assert(h->stage != STAGE_RUNNING);
 	if (all->lane == NULL)
 		all->lane = lane_thread_new(
 		    all->loop, "handshake", (struct lane_work){ run_handshakes, on_handshake_step, all });

@@ -168,6 +168,7 @@ int tls_stream_shake(struct byte_stream *s)
 	struct tls_stream *t = tls_stream_of(s);
 	int result;
 
+	assert(tls_stream_is(s));
 	forget_old_errors();
 	flush_encrypted(t);
 	if ((result = SSL_do_handshake(t->ssl)) == 1)

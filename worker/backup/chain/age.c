@@ -1,6 +1,7 @@
 #define _GNU_SOURCE
 #include "worker/backup/chain/age.h"
 
+#include <assert.h>
 #include <endian.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -166,6 +167,7 @@ bool age_encrypt_begin(struct age_stream *s, const struct age_keys *recipients, 
 	uint8_t file_key[FILE_KEY_BYTES], mac[AGE_KEY_BYTES], *nonce;
 	const size_t start = out->size;
 
+	assert(!s->has_key && recipients->count > 0);
 	random_secret_bytes(file_key, sizeof(file_key));
 	buf_append_text(out, VERSION_LINE);
 	for (size_t i = 0; i < recipients->count; i++)
@@ -185,6 +187,8 @@ void age_encrypt(struct age_stream *s, struct bytes piece, bool is_last, struct 
 {
 	size_t at = 0;
 
+	/* Otherwise the key would be zeros, and anybody could read the file. */
+	assert(s->has_key);
 	buf_append(&s->pending, piece);
 	for (bool ends = false; !ends && (is_last || s->pending.size - at > CHUNK_BYTES);) {
 		const struct bytes chunk =

@@ -1,5 +1,7 @@
 #include "worker/http/http1/chunk.h"
 
+#include <assert.h>
+
 #include "worker/http/message/message.h"
 #include "common/text/text.h"
 
@@ -135,6 +137,7 @@ enum chunk_result chunks_decode(struct chunks *c, struct bytes in, size_t *used,
 {
 	enum chunk_result result = CHUNK_MORE;
 
+	assert(body->size <= max);
 	*used = 0;
 	while (*used < in.size && result == CHUNK_MORE) {
 		if (c->state == CHUNK_DATA) {

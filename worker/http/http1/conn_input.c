@@ -28,6 +28,7 @@ static void begin_body(struct conn *c, struct bytes head)
 {
 	static const char go_on[] = "HTTP/1.1 100 Continue\r\n\r\n";
 
+	assert(c->head.size == 0 && c->body.size == 0);
 	c->phase = CONN_BODY;
 	c->chunks = (struct chunks){ 0 };
 	c->deadline = INSTANT_NEVER;
@@ -201,6 +202,7 @@ static enum chunk_result take_chunks(struct conn *c)
 
 static enum chunk_result take_plain(struct conn *c)
 {
+	assert(c->body.size <= c->framing.body_bytes);
 	conn_io_take(&c->io, c->framing.body_bytes - c->body.size, &c->body);
 	return c->body.size < c->framing.body_bytes ? CHUNK_MORE : CHUNK_DONE;
 }

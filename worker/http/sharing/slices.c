@@ -1,5 +1,7 @@
 #include "worker/http/sharing/slices.h"
 
+#include <assert.h>
+
 #include "common/net/flow.h"
 
 /* A request passes the loop twice, and may wait for a slice each time. Shorter slices make smaller batches for the consensus worker. */
@@ -23,6 +25,7 @@ static struct instant run_slice_task(
 {
 	uint64_t flow = task->client->flow;
 
+	assert(s->depth == 0 && task->client->waiting > 0);
 	task->client->waiting--;
 	fair_queue_take(s->queue, &task->item);
 	begin_timing(s, task->client, now, left_ns);
@@ -58,12 +61,14 @@ void slices_init(struct slices *s, struct loop *l)
 
 void slices_fini(struct slices *s)
 {
+	assert(fair_queue_count(s->queue) == 0);
 	loop_between_turns(s->loop, NULL, NULL);
 	fair_queue_free(s->queue);
 }
 
 void slices_forget(struct slices *s, const struct slice_client *client)
 {
+	assert(client->waiting == 0);
 	if (s->working == client)
 		s->working = NULL;
 }
@@ -126,6 +131,7 @@ void slices_withdraw(struct slice_task *task)
 {
 	if (task->item.flow == NULL)
 		return;
+	assert(task->client->waiting > 0);
 	task->client->waiting--;
 	fair_queue_remove(task->slices->queue, &task->item);
 }

@@ -40,6 +40,7 @@ bool answer_stream_is_open(const struct answer_stream *s)
 
 static void forget_stream(struct replica *r, struct answer_stream *s)
 {
+	assert(answer_stream_is_open(s));
 	HASH_DELETE(by_key, r->answer_streams->open, s);
 	s->kind = NULL;
 }
@@ -60,6 +61,7 @@ void answer_stream_begin(struct replica *r, struct answer_stream *s, struct byte
 
 void answer_stream_begin_with(struct replica *r, struct answer_stream *s, struct ipc_answer a)
 {
+	assert(answer_stream_is_open(s));
 	a.id = s->key[1];
 	a.more = 1;
 	a.revision = s->revision;
@@ -78,6 +80,7 @@ void answer_stream_send(struct replica *r, struct answer_stream *s, struct bytes
 		.group = s->payer != s ? s->payer->key[1] : 0,
 		.result = piece };
 
+	assert(answer_stream_is_open(s) && s->begun);
 	s->requested = false;
 	s->shared = 0;
 	s->payer->credit -= (int64_t)piece.size;

@@ -1,5 +1,7 @@
 #include "worker/replica/base/chore.h"
 
+#include <assert.h>
+
 void chore_want(const struct replica *r, struct chore *c, struct span from_now)
 {
 	struct instant at = instant_add(r->now, from_now);
@@ -17,6 +19,7 @@ struct instant chore_time(const struct chore *c)
 
 void chore_begin(struct replica *r, struct chore *c, const struct work_kind *kind)
 {
+	assert(!c->busy);
 	c->due = false;
 	c->busy = true;
 	work_submit(r->maintenance_lane, kind, &c->work);

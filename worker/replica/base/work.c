@@ -140,6 +140,7 @@ void work_lane_free(struct work_lane *l)
 
 void work_submit(struct work_lane *l, const struct work_kind *kind, struct work *w)
 {
+	assert(w->work_class < WORK_CLASSES_MAX);
 	w->kind = kind;
 	w->since = l->r->now;
 	STAILQ_INSERT_TAIL(&l->out, w, link);
@@ -157,6 +158,7 @@ void work_take_over(struct work_lane *l)
 	while ((w = STAILQ_FIRST(&l->over)) != NULL) {
 		STAILQ_REMOVE_HEAD(&l->over, link);
 		l->returned = r->now;
+		assert(l->count > 0 && l->counts[w->work_class] > 0);
 		l->count--;
 		l->counts[w->work_class]--;
 		/* This work may only have been refused, for the error of another. */

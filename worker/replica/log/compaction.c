@@ -133,6 +133,7 @@ static void submit_compaction(struct replica *r, struct compaction_limits limits
 {
 	struct compaction *c = r->compaction;
 
+	assert(!c->out && limits.agreed <= limits.forced);
 	c->limits = limits;
 	c->keep_bytes = keep_bytes;
 	c->yield_bytes = log_bytes_to_yield_at(r);

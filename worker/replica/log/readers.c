@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <sys/param.h>
 
+#include "common/soft_assert.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/log/compaction.h"
 
@@ -82,9 +83,11 @@ static void finish_log_read(struct replica *r, struct work *work)
 
 	if (reader == NULL)
 		return;
+	assert(reader->read == w && reader->next == w->first && reader->wanted_bytes > 0);
 	reader->read = NULL;
 	if (count == 0)
 		return;
+	soft_assert(w->entries.data[0].pos.index == reader->next);
 	reader->next += count;
 	reader->wanted_bytes = 0;
 	reader->receive(r, reader, w->entries.data, count);

@@ -102,6 +102,7 @@ static void free_pieces(struct image_sender *s)
 {
 	while (!STAILQ_EMPTY(&s->pieces))
 		free_first(s);
+	assert(s->waiting_bytes == 0);
 }
 
 void image_send_fini(struct replica *r)
@@ -181,6 +182,7 @@ static void begin_image(struct replica *r, uint64_t peer)
 {
 	struct image_sender *s = r->image_sender;
 
+	assert(s->peer == 0 && STAILQ_EMPTY(&s->pieces));
 	s->peer = peer;
 	s->number = r->identity.start << 32 | ++s->images;
 	s->index = scan_index(r);
@@ -353,6 +355,7 @@ static void send_on(struct replica *r)
 	struct image_sender *s = r->image_sender;
 	struct raft_peer_view v;
 
+	assert(s->acked <= s->sent && s->sent <= s->read);
 	if (!raft_peer_view(r->raft, s->peer, &v)) {
 		stop_image(r); /* it is no longer a member */
 		return;

@@ -1,5 +1,6 @@
 #include "worker/replica/state/queue.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 _Static_assert(STATE_CLASSES <= WORK_CLASSES_MAX, "a lane counts its work by class");
@@ -25,6 +26,7 @@ static void release_oldest(struct replica *r)
 	struct state_queue *q = r->state_queue;
 	struct work *w = STAILQ_FIRST(&q->held);
 
+	assert(q->counts[w->work_class] > 0);
 	STAILQ_REMOVE_HEAD(&q->held, link);
 	q->counts[w->work_class]--;
 	q->has_yielded = false;

@@ -376,6 +376,7 @@ static void make_segment(
 		ends[i] = wal_last_segment(w)->end;
 		blob_unref(entry.data);
 	}
+	assert_int_equal(wal_sync(w), ERR_OK);
 	assert_int_equal(wal_segment_publish(w, name), ERR_OK);
 	wal_close(w);
 }

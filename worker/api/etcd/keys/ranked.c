@@ -1,5 +1,6 @@
 #include "worker/api/etcd/keys/ranked.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -112,6 +113,7 @@ struct kv_record ranked_record(const struct ranked *r, const struct ranked_entry
 
 void ranked_remove(struct ranked *r, struct ranked_entry *e)
 {
+	assert(r->count > 0 && r->loose >= e->is_loose);
 	RB_REMOVE(ranked_tree, &r->entries, e);
 	r->count--;
 	r->has_removed = true;

@@ -1,3 +1,4 @@
+#include <assert.h>
 #include <endian.h>
 #include <sys/param.h>
 
@@ -151,6 +152,7 @@ static size_t put_framed_part(struct call *c, struct buf *all, size_t from)
 {
 	const size_t size = MIN(all->size - from, FRAMED_PART_BYTES);
 
+	assert(from <= all->size);
 	if (size == all->size)
 		buf_move(&c->out, all);
 	else

@@ -1,5 +1,7 @@
 #include "worker/api/etcd/rpc/grpc_stream.h"
 
+#include <assert.h>
+
 /* While more than this waits for the client, its messages wait too: each would add an answer. */
 #define UNREAD_BYTES_MAX ((size_t)1024 * 1024)
 /* The same for a stream that is not judged, and for all while the worker is backlogged. */
@@ -75,6 +77,7 @@ static void judge_if_due(struct call *c)
 	if (s->judged || s->awaits_grace || c->env->judging >= JUDGING_MAX ||
 	    !instant_passed(s->judge_at, c->env->now(c)))
 		return;
+	assert(!s->judging);
 	s->judge_at = INSTANT_NEVER;
 	set_judging(c, true);
 	grpc_stream_prepare_judgement(c);
@@ -238,6 +241,7 @@ void grpc_stream_end(struct call *c)
 {
 	struct grpc_stream *s = c->data;
 
+	assert(c->env->input >= s->input.size && c->env->judging >= s->judging);
 	set_judging(c, false);
 	c->env->input -= s->input.size;
 	buf_free(&s->input);
