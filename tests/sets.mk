@@ -42,7 +42,7 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/
 @identity = @disk @wire $(patsubst %,worker/replica/datadir/%.c,identity checked_file) common/os/random_secret.c common/report/log.c
 @new_cluster = @identity @kv worker/replica/datadir/new_cluster.c worker/log/ worker/raft/config.c worker/raft/entry.c common/random.c
 # Without the log of messages, which some tests keep in memory (tests/unit/kept_log.c).
-@replica = @kv worker/replica/ worker/raft/ worker/log/ common/ipc/member.c \
+@replica = @kv worker/replica/ worker/raft/ worker/log/ worker/tls/digest.c common/ipc/member.c \
 	common/os/ballast.c common/os/disk.c common/os/lane.c common/os/random_secret.c \
 	common/report/log_limit.c common/report/metric.c common/report/status.c \
 	common/clock.c common/err.c common/fair_queue.c common/random.c
@@ -84,7 +84,7 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/
 # --- the simulator, which takes common/ and tests/common from their archives ---
 
 # What it shares with the consensus worker.
-@heart = worker/raft/ worker/kv/ worker/log/ worker/replica/ worker/peer/hello.c
+@heart = worker/raft/ worker/kv/ worker/log/ worker/replica/ worker/peer/hello.c worker/tls/digest.c
 # Its HTTP workers, for the clients of etcd's API. tests/sim/http_stubs.c stands in for the rest.
 @sim_http = worker/api/ worker/http_worker/calls/ \
 	$(patsubst %,worker/http_worker/%.c,access/guesses meters/grpc_meter sharing/pacing sharing/places) \

@@ -4,7 +4,6 @@
 #include "worker/http_worker/access/passwords.h"
 #include "worker/http_worker/meters/costs.h"
 #include "worker/http_worker/named_cluster.h"
-#include "worker/tls/digest.h"
 
 /* The parts of an HTTP worker that those of the simulator do without: sockets, tokens, the audit log and the metrics. */
 
@@ -105,7 +104,6 @@ UNREACHED(costs_of_request, struct ipc *to, const struct flight *f, struct bytes
 UNREACHED(costs_of_answer, struct ipc *to, const struct flight *f, const struct ipc_answer *a)
 UNREACHED(costs_of_memory, struct http *h, uint64_t sample)
 UNREACHED(costs_measure, struct ipc *to, const struct flight *f)
-UNREACHED(digest_compute, struct bytes text, uint8_t digest[DIGEST_BYTES])
 UNREACHED(ipc_send_measure, struct ipc *i, const struct ipc_measure *m)
 UNREACHED(ipc_send_paused, struct ipc *i, const struct ipc_paused *m)
 

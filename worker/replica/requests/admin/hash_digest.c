@@ -1,11 +1,8 @@
 #include "worker/replica/requests/admin/hash_digest.h"
 
-#include <openssl/hmac.h>
-#include <sysexits.h>
-
-#include "common/report/log.h"
 #include "common/report/status.h"
 #include "worker/kv/access/permit.h"
+#include "worker/tls/digest.h"
 
 static bool reads_all_keys(const struct replica *r, struct kv_caller caller)
 {
@@ -21,14 +18,13 @@ static bool reads_all_keys(const struct replica *r, struct kv_caller caller)
 /* Without a secret the digest is 0. */
 static void replace_by_digest(struct bytes secret, uint64_t *high, uint64_t *low)
 {
-	uint8_t digest[EVP_MAX_MD_SIZE] = { 0 };
+	uint8_t digest[DIGEST_BYTES] = { 0 };
 	uint8_t hash[2 * sizeof(uint64_t)];
 
 	wire_store_u64(hash, *high);
 	wire_store_u64(hash + sizeof(uint64_t), *low);
-	if (secret.size > 0 &&
-	    HMAC(EVP_sha256(), secret.data, (int)secret.size, hash, sizeof(hash), digest, NULL) == NULL)
-		fatalx(EX_OSERR, "OpenSSL cannot compute an HMAC");
+	if (secret.size > 0)
+		digest_sign(secret, bytes_of(hash, sizeof(hash)), digest);
 	*high = wire_load_u64(digest);
 	*low = wire_load_u64(digest + sizeof(uint64_t));
 }
