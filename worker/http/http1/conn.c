@@ -47,6 +47,7 @@ void conn_free(struct conn *c)
 {
 	struct server_core *s = c->server;
 
+	assert(!c->working);
 	conn_io_close(&c->io);
 	release_conn_claims(c);
 	core_unshare(s, &c->shared);

@@ -138,7 +138,7 @@ void http2_answer_whole(struct http2_stream *st, const struct response *r)
 	struct bytes body =
 	    st->head.method == METHOD_HEAD || r->status == 304 ? (struct bytes){ 0 } : r->body;
 
-	st->phase = HTTP2_SENDING_FINAL;
+	http2_stream_enter(st, HTTP2_SENDING_FINAL);
 	st->secret = r->secret;
 	if (body.size >= SHARED_BYTES_MIN && !r->secret && !st->exchange.endless)
 		core_share(st->conn->server, &st->shared, body, r->movable, &st->exchange.claim);
@@ -188,7 +188,7 @@ static bool begin_http2(struct exchange *x, const struct response *r)
 		return false;
 	if (x->endless)
 		conn_io_limit_kernel(&c->io);
-	st->phase = HTTP2_SENDING_PIECES;
+	http2_stream_enter(st, HTTP2_SENDING_PIECES);
 	submit_head(st, r, true);
 	return true;
 }
@@ -230,7 +230,7 @@ static void finish_http2(struct exchange *x, struct bytes trailers)
 	if (!enter_sending_phase(st, HTTP2_SENDING_PIECES))
 		return;
 	take_exchange_back(st);
-	st->phase = HTTP2_SENDING_FINAL;
+	http2_stream_enter(st, HTTP2_SENDING_FINAL);
 	buf_append(&st->trailers, trailers);
 	note_output(st);
 }

@@ -208,6 +208,8 @@ bool http2_must(int result);
 /* Adds a stream to the connection. */
 struct http2_stream *http2_stream_new(struct http2 *c, int32_t id);
 void http2_stream_free(struct http2_stream *st);
+/* The only way to change its phase. */
+void http2_stream_enter(struct http2_stream *st, enum http2_stream_phase phase);
 /* Moves the stream to the end of a queue of its connection, or takes it off (NULL). */
 void http2_stream_queue(struct http2_stream *st, struct http2_streams *queue);
 /* Makes the stream due, unless it is. */

@@ -1,3 +1,4 @@
+#include <assert.h>
 #include <endian.h>
 #include <stdio.h>
 #include <sys/param.h>
@@ -110,7 +111,7 @@ static void examine_head(struct http2_stream *st)
 	struct exchange *x = &st->exchange;
 	struct request *q = request_of_stream(st);
 
-	st->phase = HTTP2_RECEIVING_BODY;
+	http2_stream_enter(st, HTTP2_RECEIVING_BODY);
 	x->authorization = st->head.is_grpc ? authorization_take_grpc(q) : authorization_take(q);
 	if (c->refusal != ERR_OK) {
 		http2_head_fail(&st->head, c->refusal, c->refusal_text);
@@ -136,7 +137,8 @@ static void give_http2_request(struct http2_stream *st)
 	struct server_core *s = st->conn->server;
 	struct request *q = request_of_stream(st);
 
-	st->phase = HTTP2_AWAITING_ANSWER;
+	assert(!st->given);
+	http2_stream_enter(st, HTTP2_AWAITING_ANSWER);
 	st->given = true;
 	body_room_fit(&st->body_room, st->body.size);
 	if (st->exchange.streamed)
@@ -257,6 +259,7 @@ static void give_body_piece(struct http2_stream *st)
 {
 	struct server_core *s = st->conn->server;
 
+	assert(st->given && st->exchange.streamed);
 	credit_stream(st);
 	st->end_reported = st->ended;
 	s->handlers->body(s->arg, st->exchange.tag, buf_bytes(&st->body), st->ended);
@@ -289,6 +292,7 @@ static void report_flow(struct http2_stream *st)
 {
 	struct server_core *s = st->conn->server;
 
+	assert(st->given);
 	st->flowed = false;
 	if (st->exchange.endless || http2_stream_unsent(st).size <= SERVER_PIECES_LOW)
 		s->handlers->flows(s->arg, st->exchange.tag);

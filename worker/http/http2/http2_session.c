@@ -133,7 +133,7 @@ static void end_field_block(struct http2_stream *st, const nghttp2_frame *frame)
 	if (st->phase == HTTP2_RECEIVING_HEAD) {
 		http2_head_end(&st->head);
 		http2_spend(st->conn, -(int64_t)frame->hd.length);
-		st->phase = HTTP2_HEAD_RECEIVED;
+		http2_stream_enter(st, HTTP2_HEAD_RECEIVED);
 	} else if (!st->ended)
 		http2_head_fail(&st->head, ERR_BAD_REQUEST, "trailers must end the request");
 }
@@ -197,7 +197,7 @@ static void end_early_answer(struct http2_stream *st)
 	if (st->head.is_grpc) {
 		http2_stream_reset(st, NGHTTP2_NO_ERROR);
 	} else if (st->phase == HTTP2_SENDING_FINAL) {
-		st->phase = HTTP2_ANSWER_SENT;
+		http2_stream_enter(st, HTTP2_ANSWER_SENT);
 		st->answered = loop_now(st->conn->server->loop);
 	}
 }

@@ -1,3 +1,4 @@
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
@@ -83,6 +84,12 @@ void http2_stream_free(struct http2_stream *st)
 	free(st);
 }
 
+void http2_stream_enter(struct http2_stream *st, enum http2_stream_phase phase)
+{
+	assert(phase >= st->phase);
+	st->phase = phase;
+}
+
 void http2_stream_queue(struct http2_stream *st, struct http2_streams *queue)
 {
 	if (st->queue != NULL)
@@ -152,7 +159,7 @@ void http2_stream_charge(struct http2_stream *st)
 /* The input stays until the stream is due, because a handler may be reading it. */
 static void end_http2_stream(struct http2_stream *st)
 {
-	st->phase = HTTP2_ENDED;
+	http2_stream_enter(st, HTTP2_ENDED);
 	http2_stream_release_output(st);
 	http2_stream_charge(st);
 	http2_stream_wake(st);
