@@ -24,10 +24,10 @@ NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) $(PATRONI_PACKAGES) git lintian
 TIDY_PACKAGES = python3 clang-format
 LINT_PACKAGES = python3 python3-pytest libcmocka-dev git clang-tidy flake8 mypy shellcheck eslint golang-go \
-	golang-etcd-server-dev node-typescript
+	golang-etcd-server-dev node-typescript valgrind
 BROWSER_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver python3-selenium
 BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk git golang-go golang-etcd-server-dev \
-	linux-perf libdevel-nytprof-perl time age
+	linux-perf libdevel-nytprof-perl time age valgrind python3-h2 e2fsprogs
 COMPATIBILITY_PACKAGES = $(TEST_PACKAGES) jq umoci golang-go golang-etcd-server-dev $(PATRONI_PACKAGES)
 PATRONI_PACKAGES = patroni python3-etcd postgresql-common libicu72 libxml2 liblz4-1 tzdata
 DEMO_PACKAGES = python3 curl
@@ -157,6 +157,7 @@ $(call program,$(1),linear,$(SOURCES_linear),)
 $(call program,$(1),tools/print_conf,tools/print_conf.c,)
 $(call program,$(1),tools/print_man,tools/print_man.c,)
 $(call program,$(1),tests/bench/ipc,tests/bench/ipc.c,$$(EVENT_LIBS) $$(NNG_LIBS))
+$(call program,$(1),tests/bench/floor,tests/bench/floor/floor.c,)
 $(call program,$(1),tests/bench/day,tests/bench/day.c tests/common/folder.c $(call sources,@heart worker/store/),$$(DB_LIBS) $$(XXHASH_LIBS) $$(OPENSSL_LIBS))
 $(1)/tests/bench/deltas: $(1)/libkv.a
 $(call program,$(1),tests/bench/deltas,tests/bench/deltas.c tests/common/chain_log.c tests/common/mem_table.c,$(1)/libcommon.a $$(XXHASH_LIBS) $$(OPENSSL_LIBS) $$(DB_LIBS) $$(ZSTD_LIBS))
@@ -231,6 +232,9 @@ PRELOADS := $(patsubst %.c,build/%.so,$(wildcard tests/*/preload/*.c))
 build/%.so: %.c config.mk
 	@echo "  LD   $@"; mkdir -p $(@D)
 	@$(CC) $(STRICT) -O2 -fPIC -shared -o $@ $< -ldl
+# It includes a header of valgrind.
+LOCKSTEP = build/tests/bench/preload/lockstep.so
+$(LOCKSTEP): | packages-valgrind
 
 # A unit test links what its comment "links:" names and nothing else; tests/sets.mk explains the names. Here is one word for
 # each test: its own source and those names, joined by |.
@@ -276,8 +280,9 @@ configure: ## makes ./configure, for other paths or another compiler; `make` kee
 deps: ## installs the Debian packages that the build needs, and with `make deps TARGET` those of that target
 	@$(PACKAGES) $(BUILD_PACKAGES)
 
-.PHONY: packages-test packages-nspawn packages-tidy packages-lint packages-bench packages-demo packages-fuzz packages-browser packages-compatibility
+.PHONY: packages-valgrind packages-test packages-nspawn packages-tidy packages-lint packages-bench packages-demo packages-fuzz packages-browser packages-compatibility
 packages-test: ; @$(PACKAGES) $(TEST_PACKAGES)
+packages-valgrind: ; @$(PACKAGES) valgrind
 packages-nspawn: ; @$(PACKAGES) $(NSPAWN_PACKAGES)
 packages-browser: ; @$(PACKAGES) $(BROWSER_PACKAGES)
 packages-tidy: ; @$(PACKAGES) $(TIDY_PACKAGES)
@@ -466,8 +471,8 @@ format: packages-tidy ## formats the C sources in place
 	@clang-format -i $(call below,common ctl daemon launcher tests tools worker,*.[ch])
 
 .PHONY: bench
-bench: all $(filter build/holdfast-load build/tests/bench/%,$(PROGRAMS_build)) | packages-bench ## six shapes of data beside etcd, in about an hour; PARTS=main takes six; BASE=rev adds that commit, PIN=1 gives each node one core
-	@tests/bench/compare $(if $(BASE),--base $(BASE)) $(if $(PIN),--pin) $(PARTS)
+bench: all $(filter build/holdfast-load build/tests/bench/%,$(PROGRAMS_build)) $(LOCKSTEP) | packages-bench ## six shapes of data beside etcd, in about an hour; PARTS=main takes six, PARTS=counts counts the work of requests; BASE=rev adds that commit or built tree, PIN=1 gives each node one core
+	@tests/bench/compare $(BASE:%=--base %) $(if $(PIN),--pin) $(PARTS)
 
 .PHONY: demo
 demo: all packages-demo ## three nodes on this machine, to try with curl; Ctrl-C ends them

@@ -25,6 +25,12 @@ def build_revision(revision):
     return os.path.join(tree, "build/holdfastd")
 
 
+def base_program(name):
+    """The holdfastd of a tree that is built already, or else of a revision."""
+    built = os.path.abspath(os.path.join(name, "build/holdfastd"))
+    return built if os.path.exists(built) else build_revision(name)
+
+
 def unpacked(package, path, version_flag, *release, below=BUILD):
     """The program at this path of a Debian package; None if the package cannot be had or its program does not run here."""
     directory = os.path.join(below, "-".join([package, *release]))

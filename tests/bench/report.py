@@ -64,6 +64,6 @@ def threads(results):
 
 
 def report(results):
-    floors = "\n".join([head("floor", "")] + [row(*item) for item in results["floors"].items()])
+    floors = "\n".join([head("floor", "")] + [row(*item) for item in results["floors"].items()]) if results["floors"] else ""
     origin = "Commit {commit}, {etcd}, {cores} cores, `{command}`".format(**results)
     return "\n\n".join(filter(None, [origin, floors, threads(results), summary(results)]))

@@ -6,7 +6,7 @@
  *
  * The callers take the nodes in turn, as etcd's client does. RATE 0 is a closed loop. With HOP 1 each node has a second
  * process between it and its clients, as Holdfast has. It prints operations a second, and for one operation the servers'
- * processor time, wake-ups and system calls. The logs are unnamed files in the current directory.
+ * processor time, syncs, wake-ups and system calls. The logs are unnamed files in the current directory.
  */
 #ifndef _GNU_SOURCE
 #define _GNU_SOURCE
@@ -57,8 +57,8 @@ static uint32_t value_bytes, batch_size;
 static uint32_t last, answered, acked, reads, rounds_answered;
 static int origins[RING];
 static int epoll_fd, log_fd;
-/* The count of system calls, which the servers share. */
-static _Atomic long *calls;
+/* The servers share these counts. */
+static _Atomic long *calls, *syncs;
 static pid_t servers[2 * NODES];
 static int server_count;
 static long done;
@@ -183,6 +183,7 @@ static void sync_batch(void)
 	must(pwrite(log_fd, batch, batch_size, at) > 0 && !fdatasync(log_fd), "sync");
 	at += batch_size;
 	*calls += 2;
+	++*syncs;
 	batch_size = 0;
 }
 
@@ -376,9 +377,11 @@ int main(int argc, char **argv)
 		fputs("floor: too many bytes under way for blocking sockets\n", stderr);
 		return 2;
 	}
-	server_calls = mmap(NULL, sizeof(*calls), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
+	server_calls =
+	    mmap(NULL, 2 * sizeof(*calls), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
 	must(server_calls != MAP_FAILED, "mmap");
 	calls = server_calls;
+	syncs = server_calls + 1;
 	start_nodes(strcmp(argv[5], "0") != 0, clients);
 	/* The nodes fill their logs. */
 	sleep(2);
@@ -390,9 +393,10 @@ int main(int argc, char **argv)
 	run_clients(
 	    strcmp(argv[1], "put") != 0 ? GET : PUT, callers, strtod(argv[3], NULL), strtod(argv[6], NULL));
 	operations = (double)done;
-	printf("%.0f /s, %.1f us, %.1f wake-ups, %.1f system calls\n", operations / (now() - start),
-	    (processor_time() - before) * 1e6 / operations, (double)(wake_ups() - woken) / operations,
-	    (double)*server_calls / operations);
+	printf("%.0f /s, %.1f us, %.1f wake-ups, %.1f system calls, %.2f syncs\n",
+	    operations / (now() - start), (processor_time() - before) * 1e6 / operations,
+	    (double)(wake_ups() - woken) / operations, (double)*server_calls / operations,
+	    (double)*syncs / operations);
 	for (int i = 0; i < server_count; i++) {
 		kill(servers[i], SIGKILL);
 		waitpid(servers[i], NULL, 0);

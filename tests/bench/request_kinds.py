@@ -1,0 +1,218 @@
+"""The kinds of request whose work is counted, and how one is counted on a cluster of tests/bench/lockstep.py."""
+
+import collections
+import itertools
+import json
+import subprocess
+
+import lockstep
+from callers import GrpcCaller, HttpCaller, message
+from usage import device_bytes
+
+KEYS, VALUE_BYTES, BATCH_KEYS = 1000, 1500, 100
+VALUE = b"v" * VALUE_BYTES
+LIST_KEYS, CALLERS, WATCHES = 100, 64, 64
+WARM_ROUNDS = 3
+# On the nodes' clock. The state commits within [state] write_behind, and that is part of the cost of a write.
+WRITE_SECONDS = 6
+# A checkpoint comes 10 s after the last write, and each minute. These times leave no room for one.
+IDLE_SECONDS = 3
+# Before writes. For an election timeout after a read, a follower gets each entry at once.
+REST_SECONDS = 0.6
+ARE_EQUAL, MOD_REVISION = 0, 2
+
+
+def key_of(number):
+    return b"bench/%08d" % number
+
+
+class Load:
+    """The methods that KINDS names prepare something, and return a function that makes one round of requests."""
+
+    def __init__(self, cluster):
+        self.cluster, self.callers = cluster, []
+        self.keys = (key_of(i * 389 % KEYS) for i in itertools.count())
+
+    def connect(self, kind, count=lockstep.NODES):
+        """The callers take the nodes in turn, as etcd's client does."""
+        self.callers = [kind(self.cluster.nodes[i % lockstep.NODES]) for i in range(count)]
+        self.answers(0)
+        return itertools.cycle(self.callers)
+
+    def disconnect(self):
+        for caller in self.callers:
+            caller.socket.close()
+        self.cluster.run()
+
+    def answers(self, count, having=b""):
+        """Runs the nodes until the callers have that many answers. Each must contain `having`."""
+        answers = []
+
+        def have_come():
+            for caller in self.callers:
+                caller.receive()
+                answers.extend(caller.answers)
+                caller.answers.clear()
+            return len(answers) >= count
+
+        self.cluster.run_until(have_come, f"{count} answers", [caller.socket for caller in self.callers])
+        if len(answers) != count or not all(having in answer for answer in answers):
+            raise RuntimeError(f"wrong answers: {[answer[:100] for answer in answers]}")
+        return answers
+
+    def fill(self):
+        callers = self.connect(HttpCaller, 1)
+        for first in range(0, KEYS, BATCH_KEYS):
+            steps = [{"put": {"key": key_of(first + i).decode(), "value": VALUE.decode()}} for i in range(BATCH_KEYS)]
+            next(callers).send("POST", "/v1/batch", json.dumps(steps).encode())
+            self.answers(1)
+        self.disconnect()
+
+    def http(self, method, at_once):
+        callers = self.connect(HttpCaller, max(at_once, lockstep.NODES))
+        body, having = (VALUE, b"") if method == "PUT" else (b"", VALUE)
+
+        def make_round():
+            for caller in itertools.islice(callers, at_once):
+                caller.send(method, f"/v1/kv/{next(self.keys).decode()}", body)
+            return self.answers(at_once, having)
+
+        return make_round
+
+    def unary(self, method, make_request, having=b""):
+        callers = self.connect(GrpcCaller)
+
+        def make_round():
+            next(callers).call(method, make_request())
+            return self.answers(1, having)
+
+        return make_round
+
+    def put(self):
+        return self.unary("KV/Put", lambda: message(f1=next(self.keys), f2=VALUE))
+
+    def range(self):
+        return self.unary("KV/Range", lambda: message(f1=next(self.keys)), VALUE)
+
+    def list(self):
+        return self.unary("KV/Range", lambda: message(f1=key_of(0), f2=key_of(LIST_KEYS)), key_of(LIST_KEYS - 1))
+
+    def txn(self):
+        """Creates a key as Kubernetes does. The answer has the response to a Put, which begins with a header."""
+        keys = (b"created/%08d" % i for i in itertools.count())
+
+        def make_request():
+            key = next(keys)
+            return message(f1=message(f1=ARE_EQUAL, f2=MOD_REVISION, f3=key, f6=0), f2=message(f2=message(f1=key, f2=VALUE)))
+
+        return self.unary("KV/Txn", make_request, message(f2=1) + b"\x1a")
+
+    def open_watch(self):
+        callers = self.connect(GrpcCaller)
+        streams = {caller: caller.open("Watch/Watch") for caller in self.callers}
+
+        def make_round():
+            caller = next(callers)
+            caller.send(streams[caller], message(f1=message(f1=next(self.keys))))
+            return self.answers(1, message(f3=1))
+
+        return make_round
+
+    def watch_event(self):
+        callers = self.connect(GrpcCaller)
+        for caller in itertools.islice(callers, WATCHES):
+            caller.send(caller.open("Watch/Watch"), message(f1=message(f1=key_of(0))))
+        self.answers(WATCHES, message(f3=1))
+
+        def make_round():
+            next(callers).call("KV/Put", message(f1=key_of(0), f2=VALUE))
+            events = [answer for answer in self.answers(WATCHES + 1) if VALUE in answer]
+            assert len(events) == WATCHES
+            return events
+
+        return make_round
+
+    def renewal(self):
+        lease, ttl = 7, 60
+        self.unary("Lease/LeaseGrant", lambda: message(f1=ttl, f2=lease))()
+        callers = itertools.cycle(self.callers)
+        streams = {caller: caller.open("Lease/LeaseKeepAlive") for caller in self.callers}
+
+        def make_round():
+            caller = next(callers)
+            caller.send(streams[caller], message(f1=lease))
+            return self.answers(1, message(f2=lease, f3=ttl))
+
+        return make_round
+
+
+# seconds: how long the measurement lasts on the nodes' clock. pause: how much of that follows each round.
+Kind = collections.namedtuple("Kind", "title prepare rounds seconds pause", defaults=(0, 0))
+KINDS = {
+    "put": Kind("HTTP put, 1 caller", lambda load: load.http("PUT", 1), 60, WRITE_SECONDS),
+    "get": Kind("HTTP get, 1 caller", lambda load: load.http("GET", 1), 60),
+    "put_64": Kind("HTTP put, 64 callers", lambda load: load.http("PUT", CALLERS), 6, WRITE_SECONDS),
+    "get_64": Kind("HTTP get, 64 callers", lambda load: load.http("GET", CALLERS), 6),
+    "etcd_put": Kind("gRPC Put", Load.put, 60, WRITE_SECONDS),
+    "range": Kind("gRPC Range of a key", Load.range, 60),
+    "list": Kind(f"gRPC Range of {LIST_KEYS} keys", Load.list, 12),
+    "txn": Kind("gRPC Txn that creates a key", Load.txn, 60, WRITE_SECONDS),
+    "open_watch": Kind("gRPC, opening a watch", Load.open_watch, 60),
+    "watch_event": Kind(f"gRPC, one of {WATCHES} events of a Put", Load.watch_event, 12, WRITE_SECONDS),
+    "renewal": Kind("gRPC, renewing a lease", Load.renewal, 60),
+    "lone_put": Kind("HTTP put, 10 a second", lambda load: load.http("PUT", 1), 60, WRITE_SECONDS, 0.1),
+}
+IDLE = "idle"
+
+
+def count_work(cluster, work, has_device):
+    """As Cluster.count(). Written bytes are counted if the nodes have a device to themselves."""
+
+    def written():
+        subprocess.run(["sync", "--file-system", cluster.directory], check=True)
+        return device_bytes(cluster.directory)
+
+    if not has_device:
+        return cluster.count(work)
+    before = written()
+    counts = cluster.count(work)
+    counts["written bytes"] = written() - before
+    return counts
+
+
+def count_kind(load, kind, idle, has_device):
+    """The counts of one request, without those that the time of the measurement would have cost an idle cluster."""
+    cluster, make_round, answers = load.cluster, kind.prepare(load), []
+    for _ in range(WARM_ROUNDS):
+        make_round()
+    cluster.run_for(kind.seconds and REST_SECONDS)
+    began_us = cluster.now_us
+
+    def work():
+        for _ in range(kind.rounds):
+            answers.extend(make_round())
+            cluster.run_for(kind.pause)
+        cluster.run_for(kind.seconds - (cluster.now_us - began_us) / 1e6)
+
+    counts, seconds = count_work(cluster, work, has_device), (cluster.now_us - began_us) / 1e6
+    load.disconnect()
+    return {name: (counts[name] - idle.get(name, 0) * seconds) / len(answers) for name in {*counts, *idle}}
+
+
+def arrange(counts):
+    """Gathers the instructions of each "binary:function" under "functions", and adds their sum."""
+    functions = {name: n for name, n in counts.items() if ":" in name}
+    sums = {name: n for name, n in counts.items() if name not in functions}
+    return {**sums, "instructions": sum(functions.values()), "functions": {name: round(n, 1) for name, n in functions.items() if n}}
+
+
+def count_kinds(program, directory, names, options, has_device=False):
+    """Returns {name of a kind: counts of one request}, and under IDLE those of one second without requests."""
+    with lockstep.Cluster(program, directory, options) as cluster:
+        load = Load(cluster)
+        cluster.run_for(REST_SECONDS)
+        load.fill()
+        cluster.run_for(WRITE_SECONDS)
+        cluster.instrument()
+        idle = {name: n / IDLE_SECONDS for name, n in count_work(cluster, lambda: cluster.run_for(IDLE_SECONDS), has_device).items()}
+        return {name: arrange(count_kind(load, KINDS[name], idle, has_device)) for name in names} | {IDLE: arrange(idle)}
