@@ -8,9 +8,7 @@
 #include "worker/replica/base/answer_streams.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/kv/access/principals.h"
-#include "worker/replica/members/formation.h"
 #include "worker/replica/members/login_key.h"
-#include "worker/replica/members/member_list.h"
 #include "worker/replica/local.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/gate.h"
@@ -59,11 +57,6 @@ uint64_t replica_cluster(const struct replica *r)
 	return r->identity.phase >= IDENTITY_FORMED ? r->identity.cluster : r->visits;
 }
 
-static bool waits_for_others(const struct replica *r)
-{
-	return r->o.joins || formation_list(r)->count > 1;
-}
-
 /* The only voter elects itself within moments of its start or its first write, so its clients need not look for another node. */
 static bool elects_itself(const struct replica *r)
 {
@@ -76,8 +69,7 @@ static bool elects_itself(const struct replica *r)
 struct ipc_cluster replica_standing(const struct replica *r)
 {
 	struct raft_view v = r->raft != NULL ? raft_view(r->raft) : (struct raft_view){ 0 };
-	bool relays =
-	    r->quarantined != NULL || r->removed != NULL || r->visits_why != NULL || lag_now(r) != LAG_NONE;
+	bool relays = r->quarantined != NULL || formation_passes_on(r) || lag_now(r) != LAG_NONE;
 
 	return (struct ipc_cluster){ .cluster = replica_cluster(r),
 		.listed_cluster = r->raft != NULL ? raft_config(r->raft)->cluster_id : 0,
@@ -87,13 +79,14 @@ struct ipc_cluster replica_standing(const struct replica *r)
 		.level = (uint16_t)r->meta.level,
 		.login_key = login_key_list(r),
 		.sessions_index = relays ? UINT64_MAX : r->meta.sessions_index,
-		.leaderless = r->raft != NULL ? v.leader == 0 && !elects_itself(r) : waits_for_others(r) };
+		.leaderless =
+		    r->raft != NULL ? v.leader == 0 && !elects_itself(r) : formation_needs_others(r) };
 }
 
 /* A node that waits for others may be about to return to the very cluster that the request names. */
 static void refuse_for_cluster(struct replica *r, uint32_t client, const struct ipc_request *q)
 {
-	bool waits = replica_cluster(r) == 0 && waits_for_others(r);
+	bool waits = replica_cluster(r) == 0 && formation_needs_others(r);
 	char own[64] = "has no cluster yet", why[192];
 
 	if (replica_cluster(r) != 0)

@@ -35,7 +35,6 @@ static void copy_options(struct replica *r, const struct replica_options *o)
 	r->o.members = xstrdup(o->members);
 	r->o.peer_urls = xstrdup(o->peer_urls != NULL ? o->peer_urls : "");
 	r->o.client_urls = xstrdup(o->client_urls != NULL ? o->client_urls : "");
-	r->o.joins |= o->initial.members != NULL;
 }
 
 static void free_options(struct replica *r)

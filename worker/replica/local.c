@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "worker/kv/access/principals.h"
-#include "worker/replica/members/formation.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/admin/health.h"
@@ -35,8 +34,7 @@ static void take_probe(struct replica *r, uint32_t client, uint64_t id, struct i
 static void take_backup(struct replica *r, enum read_level level, uint32_t client, uint64_t id,
     struct bytes credential, struct instant deadline)
 {
-	/* A node that a cluster has called on is empty too, but its clients see the keys of that cluster. */
-	const bool alone = formation_is_alone(r) && r->visits_why == NULL;
+	const bool alone = formation_state(r) == FORMATION_ALONE;
 	const char *why;
 	enum err e = backup_ask(r, alone, level, client, id, credential, deadline, &why);
 

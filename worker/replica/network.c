@@ -117,7 +117,7 @@ char *replica_describe_wait(const struct replica *r)
 void replica_may_found(struct replica *r, struct instant now)
 {
 	r->now = now;
-	r->o.joins = false;
+	formation_allow_founding(r);
 }
 
 void replica_hint(struct replica *r, const struct bytes *peers, size_t count, struct instant now)

@@ -2,7 +2,6 @@
 
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/members/formation.h"
-#include "worker/replica/members/member_list.h"
 #include "worker/replica/members/membership.h"
 #include "worker/replica/local.h"
 #include "worker/replica/requests/answer.h"
@@ -63,36 +62,26 @@ static void route_to_leader(struct replica *r, struct pending *p, const struct r
 	}
 }
 
-/* A node without a cluster answers reads from its empty state, and its first write forms a cluster. Two cases must
- * wait instead: a node with a static list of members cannot know whether the others have formed their cluster
- * already, and a node that is to join one never forms its own. Their empty state says nothing about the cluster's. */
+/* Only a node that is alone answers reads from its empty state, which says nothing about a cluster that others may have. Other
+ * nodes may also have a leader, so a transfer waits for them too. */
 static void route_unformed(struct replica *r, struct pending *p)
 {
-	if (r->foreign != NULL) {
-		answer_error(r, p, ERR_FOREIGN, APPLIED_NO, r->foreign);
-	} else if (r->o.joins) {
-		pending_move(r->pendings, p, STAGE_ROUTE);
-	} else if (p->kind == REQUEST_WRITE && space_of(r)->left != RAFT_SPACE_ENOUGH) {
-		refuse_for_space(r, p);
-	} else if (p->kind == REQUEST_WRITE || p->kind == REQUEST_CHANGE) {
-		formation_want(r);
-		pending_move(r->pendings, p, STAGE_ROUTE);
-	} else if (formation_list(r)->count > 1) {
-		pending_move(r->pendings, p, STAGE_ROUTE);
-	} else {
-		pending_move(r->pendings, p, STAGE_APPLIED);
-	}
-}
+	const enum formation_state state = formation_state(r);
+	const bool founds = state == FORMATION_ALONE || state == FORMATION_LISTED;
 
-/* Without a cluster there is no leadership to transfer. But if this node is about to join other nodes, they may have
- * a leader, so the request waits. */
-static void route_early_transfer(struct replica *r, struct pending *p)
-{
-	if (r->foreign == NULL && (r->o.joins || formation_list(r)->count > 1))
-		pending_move(r->pendings, p, STAGE_ROUTE);
-	else
+	if (p->kind == REQUEST_TRANSFER && (state == FORMATION_ALONE || state == FORMATION_BARRED)) {
 		answer_error(
 		    r, p, ERR_CONFLICT, APPLIED_NO, "this node has not formed or joined a cluster yet");
+	} else if (state == FORMATION_BARRED) {
+		answer_error(r, p, ERR_FOREIGN, APPLIED_NO, r->barred);
+	} else if (founds && p->kind == REQUEST_WRITE && space_of(r)->left != RAFT_SPACE_ENOUGH) {
+		refuse_for_space(r, p);
+	} else if (founds && (p->kind == REQUEST_WRITE || p->kind == REQUEST_CHANGE)) {
+		formation_want(r);
+		pending_move(r->pendings, p, STAGE_ROUTE);
+	} else {
+		pending_move(r->pendings, p, state == FORMATION_ALONE ? STAGE_APPLIED : STAGE_ROUTE);
+	}
 }
 
 /* In a dispute nobody knows which state is right. A stale read claims only what this node holds, so it is still
@@ -149,8 +138,6 @@ static void route_one(struct replica *r, struct pending *p, const struct raft_vi
 	}
 	if (relay_is_due(r, p))
 		relay_route(r, p, v);
-	else if (r->raft == NULL && p->kind == REQUEST_TRANSFER)
-		route_early_transfer(r, p);
 	else if (r->raft == NULL)
 		route_unformed(r, p);
 	else if (p->kind == REQUEST_TRANSFER)

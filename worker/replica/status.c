@@ -99,7 +99,7 @@ static void put_listings(const struct replica *r, struct buf *out)
 
 	if (r->raft != NULL)
 		all = listed_members_of(raft_config(r->raft));
-	else if (formation_is_alone(r))
+	else if (formation_state(r) == FORMATION_ALONE)
 		all.list[all.count++] =
 		    node_in_place_of(&self, &(struct raft_member){ .peer = bytes_text(self.peer) });
 	/* etcd serves only once its new name is listed. */
@@ -113,7 +113,7 @@ static void put_listings(const struct replica *r, struct buf *out)
 /* Returns what prevents this node from being a member, or an empty text. */
 static const char *find_problem(const struct replica *r)
 {
-	const char *all[] = { r->removed, r->visits_why, r->foreign, formation_problem(r) };
+	const char *all[] = { r->removed, r->visits_why, r->barred, formation_problem(r) };
 
 	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
 		if (all[i] != NULL)
@@ -215,7 +215,7 @@ void status_put(struct replica *r, struct buf *out)
 		put_log(r, &v, &s, &members);
 		if (r->removed == NULL)
 			put_place(r, &v, &s);
-	} else if (formation_is_alone(r)) {
+	} else if (formation_state(r) == FORMATION_ALONE) {
 		put_alone(r, &s, &members);
 	}
 	s.id = bytes_text(r->identity.id);

@@ -4,6 +4,7 @@
 #include <stdatomic.h>
 
 #include "common/report/log_limit.h"
+#include "worker/replica/base/formation_state.h"
 #include "worker/replica/base/options.h"
 #include "worker/replica/datadir/identity.h"
 #include "worker/kv/kv.h"
@@ -65,7 +66,8 @@ struct replica {
 	/* The cluster that this node passes its requests to without being a member; 0: none (members/visit.c). */
 	uint64_t visits;
 	char *visits_why; /* why it does so; NULL: it does not */
-	char *foreign; /* why this node must not form a cluster; NULL: it may (members/formation.c) */
+	char *barred; /* why this node must not form a cluster; NULL: it may (members/formation.c) */
+	enum formation_state way; /* to a cluster: one of the first four states (members/formation.c) */
 	struct raft_view seen; /* the leader and term at the end of the last turn (replica/replica.c) */
 	struct instant led_since; /* when this node was last elected (replica/replica.c) */
 	bool hello_due; /* what this node says about itself has changed (members/hello.c) */

@@ -77,7 +77,7 @@ struct replica_options {
 	const char *members; /* [cluster] members, "n1=host:port, n2=..."; "" if empty */
 	bool joins; /* it waits for other nodes to give it a cluster; its first write forms none */
 	const char *peer_urls, *client_urls; /* as in struct raft_listing; NULL is empty */
-	struct initial_cluster initial; /* implies `joins` */
+	struct initial_cluster initial; /* comes before `joins` and `members` */
 	unsigned learners_max; /* for MEMBER_RESERVE */
 	bool awaits_past; /* see past_is_awaited() */
 	/* If damage is found at work and there are other voters, leave a note for the next start

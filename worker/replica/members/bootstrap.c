@@ -48,8 +48,7 @@ void bootstrap_fini(struct replica *r)
 
 static bool is_bootstrapping(const struct replica *r)
 {
-	return r->bootstrap->initial.count > 0 && r->identity.phase == IDENTITY_UNFORMED &&
-	       !formation_is_under_way(r);
+	return r->way == FORMATION_ETCD && formation_is_open(r);
 }
 
 static bool is_own_place(const struct replica *r, const struct raft_member *m)

@@ -41,12 +41,28 @@ static bool is_me(const struct replica *r, const struct listed_member *l)
 	return strcmp(l->id, r->identity.id) == 0;
 }
 
+void formation_allow_founding(struct replica *r)
+{
+	r->way = formation_list(r)->count > 1 ? FORMATION_LISTED : FORMATION_ALONE;
+}
+
+static bool may_found(const struct replica *r)
+{
+	return r->way == FORMATION_ALONE || r->way == FORMATION_LISTED;
+}
+
 enum err formation_open(struct replica *r)
 {
 	enum err e = static_list_load(r, &r->formation->listed);
 
 	if (e != ERR_OK)
 		return e;
+	if (r->o.initial.members != NULL)
+		r->way = FORMATION_ETCD;
+	else if (r->o.joins)
+		r->way = FORMATION_JOINING;
+	else
+		formation_allow_founding(r);
 	r->formation->again = r->identity.phase == IDENTITY_UNFORMED ? r->opened : INSTANT_NEVER;
 	return ERR_OK;
 }
@@ -56,18 +72,17 @@ void formation_fini(struct replica *r)
 	static_list_free(&r->formation->listed);
 	first_log_free(&r->formation->log);
 	free(r->formation->unanswered);
-	free(r->foreign);
+	free(r->barred);
 }
 
-/* Has this node no cluster, and is not just getting one? */
-static bool is_unformed(const struct replica *r)
+bool formation_is_open(const struct replica *r)
 {
 	return r->identity.phase == IDENTITY_UNFORMED && !r->formation->log.creating;
 }
 
 void formation_compare(struct replica *r)
 {
-	if (is_unformed(r))
+	if (formation_is_open(r))
 		static_list_compare(r, &r->formation->listed);
 	else
 		static_list_forget_difference(&r->formation->listed);
@@ -75,26 +90,26 @@ void formation_compare(struct replica *r)
 
 /* ---- clusters that this node must not join by itself ---- */
 
-static void set_foreign(struct replica *r, uint64_t cluster, const char *why)
+static void bar_for_lost_data(struct replica *r, uint64_t cluster, const char *why)
 {
-	if (r->foreign != NULL || r->o.new_cluster)
+	if (r->barred != NULL || r->o.new_cluster)
 		return;
-	r->foreign = xasprintf(
+	r->barred = xasprintf(
 	    "this node has no data, and %s of the cluster %016" PRIx64
 	    "; it serves no keys until it has joined again: set [cluster] join to the HTTP addresses of the "
 	    "others, in place of [cluster] members, and restart it. Only if that cluster is given up, start "
 	    "it with --new-cluster",
 	    why, cluster);
-	log_warnx("%s", r->foreign);
+	log_warnx("%s", r->barred);
 }
 
 /* Refuses a cluster that was formed with another list. Only an operator may add this node to it. */
-static void keep_apart(
+static void bar_for_other_list(
     struct replica *r, uint64_t cluster, const char *who, const char *where, const char *list)
 {
 	struct buf text = { 0 };
 
-	if (r->foreign != NULL || r->o.new_cluster)
+	if (r->barred != NULL || r->o.new_cluster)
 		return;
 	buf_printf(&text,
 	    "this node does not join the cluster %016" PRIx64
@@ -102,9 +117,9 @@ static void keep_apart(
 	    cluster, who, where);
 	member_list_put_difference(&text, formation_list(r), list);
 	buf_printf(&text, "; add this node with POST /v1/members, start it with --join, or correct its list");
-	r->foreign = xstrdup(buf_text(&text));
+	r->barred = xstrdup(buf_text(&text));
 	buf_free(&text);
-	log_warnx("%s", r->foreign);
+	log_warnx("%s", r->barred);
 }
 
 /* The members of a cluster say in their hello who founded it. */
@@ -112,9 +127,9 @@ static void look_at_founders(struct replica *r, const struct peer_hello *hello, 
 {
 	struct node *a = node_find(r, hello->incarnation);
 
-	if (is_unformed(r) && !r->o.joins && dialed != NULL && a->cluster != 0 &&
+	if (formation_is_open(r) && may_found(r) && dialed != NULL && a->cluster != 0 &&
 	    static_list_differs(&r->formation->listed, a->list))
-		keep_apart(r, a->cluster, a->id, a->dialed, a->list);
+		bar_for_other_list(r, a->cluster, a->id, a->dialed, a->list);
 }
 
 /* A node without a cluster has the id of a member. It has lost its data, and was started with its old command line;
@@ -149,7 +164,7 @@ void formation_hello(struct replica *r, const struct peer_hello *hello, const st
 		claim(r, hello);
 	look_at_founders(r, hello, dialed);
 	formation_compare(r);
-	if (!is_unformed(r))
+	if (!formation_is_open(r))
 		return;
 	r->formation->again = r->now;
 }
@@ -280,19 +295,19 @@ void formation_tick(struct replica *r)
 {
 	struct span listen = span_ms(LISTEN_MS);
 
-	if (!is_unformed(r) || r->foreign != NULL || !instant_passed(r->formation->again, r->now))
+	if (!formation_is_open(r) || r->barred != NULL || !instant_passed(r->formation->again, r->now))
 		return;
 	r->formation->again = instant_add(r->now, span_ms(ASK_MS));
 	/* Joining an existing cluster comes before forming one: a listed node that was wiped must not found a second
 	 * cluster. */
 	if (formation_list(r)->count > 0) {
-		if (!ask_a_formed_one(r) && !r->o.joins && r->formation->listed.difference == NULL &&
+		if (!ask_a_formed_one(r) && may_found(r) && r->formation->listed.difference == NULL &&
 		    is_founder(r))
 			form_with_all(r);
 	} else if (r->formation->claimed != 0 && !r->o.new_cluster) {
 		/* Wait a moment first: the cluster may be just adding this node (on_adopt()). */
 		if (instant_passed(instant_add(r->formation->claimed_at, listen), r->now))
-			set_foreign(r, r->formation->claimed, "its id is that of a member");
+			bar_for_lost_data(r, r->formation->claimed, "its id is that of a member");
 	} else if (r->formation->wanted && instant_passed(instant_add(r->opened, listen), r->now)) {
 		form_alone(r);
 	}
@@ -309,7 +324,8 @@ static bool is_founded_for_me(
 		    !static_list_differs(&r->formation->listed, list);
 
 	if (!mine)
-		keep_apart(r, cluster, a != NULL ? a->id : "a node", a != NULL ? a->peer : "unknown", list);
+		bar_for_other_list(
+		    r, cluster, a != NULL ? a->id : "a node", a != NULL ? a->peer : "unknown", list);
 	free(list);
 	return mine;
 }
@@ -328,7 +344,7 @@ void on_adopt(struct replica *r, uint64_t from, const struct peer_adopt *m)
 	struct blob *founding;
 	struct raft_config c;
 
-	if (!is_unformed(r) || m->cluster == 0 || formation_is_held_by_etcd(r))
+	if (!formation_is_open(r) || m->cluster == 0 || formation_is_held_by_etcd(r))
 		return;
 	founding = blob_new(m->founding);
 	if (raft_config_get(&c, 1, founding)) {
@@ -345,7 +361,8 @@ void on_adopt(struct replica *r, uint64_t from, const struct peer_adopt *m)
 void on_claim(struct replica *r, uint64_t from, const struct peer_claim *m)
 {
 	(void)from;
-	if (!is_unformed(r) || r->formation->claimed != 0 || m->cluster == 0 || r->o.initial.members != NULL)
+	if (!formation_is_open(r) || r->formation->claimed != 0 || m->cluster == 0 ||
+	    r->way == FORMATION_ETCD)
 		return;
 	r->formation->claimed = m->cluster;
 	r->formation->claimed_at = r->formation->again = r->now;
@@ -379,13 +396,13 @@ void on_form(struct replica *r, uint64_t from, const struct peer_form *m)
 	struct blob *founding;
 	struct raft_config c;
 
-	if (!is_unformed(r) || formation_list(r)->count == 0 || m->cluster == 0)
+	if (!formation_is_open(r) || formation_list(r)->count == 0 || m->cluster == 0)
 		return;
 	founding = blob_new(m->founding);
 	if (raft_config_get(&c, 1, founding)) {
 		/* The cluster was formed with another incarnation of this node, whose data is lost. */
 		if (!raft_config_has(&c, r->identity.incarnation))
-			set_foreign(r, m->cluster, "the other listed nodes are members");
+			bar_for_lost_data(r, m->cluster, "the other listed nodes are members");
 		else if (is_founded_for_me(r, &c, m->cluster, from))
 			form(r, m->cluster, m->founding);
 		raft_config_free(&c);
@@ -400,9 +417,9 @@ bool formation_take_log(struct replica *r, struct wal_found *found)
 
 void formation_over(struct replica *r)
 {
-	free(r->foreign);
+	free(r->barred);
 	free(r->formation->unanswered);
-	r->foreign = r->formation->unanswered = NULL;
+	r->barred = r->formation->unanswered = NULL;
 	formation_compare(r);
 	if (raft_config_has(raft_config(r->raft), r->identity.incarnation))
 		log_info("formed the cluster %016" PRIx64 " members=%zu", r->identity.cluster,
@@ -414,22 +431,11 @@ void formation_want(struct replica *r)
 	r->formation->wanted = true;
 }
 
-bool formation_is_alone(const struct replica *r)
-{
-	return r->raft == NULL && r->foreign == NULL && r->removed == NULL && !r->o.joins &&
-	       formation_list(r)->count <= 1;
-}
-
 bool formation_is_held_by_etcd(const struct replica *r)
 {
 	const struct takeover *t = r->o.initial.takeover;
 
 	return t != NULL && !t->is_over;
-}
-
-bool formation_is_under_way(const struct replica *r)
-{
-	return r->formation->log.creating;
 }
 
 const struct member_list *formation_list(const struct replica *r)
@@ -459,5 +465,5 @@ struct instant formation_deadline(const struct replica *r)
 	const struct formation *f = r->formation;
 	bool waits = f->listed.members.count > 0 || f->wanted || f->claimed != 0;
 
-	return r->raft == NULL && r->foreign == NULL && waits ? f->again : INSTANT_NEVER;
+	return r->raft == NULL && r->barred == NULL && waits ? f->again : INSTANT_NEVER;
 }

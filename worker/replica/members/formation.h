@@ -4,17 +4,19 @@
 #include "worker/replica/base/context.h"
 
 /*
- * How a node without a cluster gets one. Without a static list it forms a cluster alone at its first write, unless it
- * was told to join one. With a static list, the node with the lowest id asks all others. It forms the cluster only
+ * The entry into a cluster, in which all ways of base/formation_state.h end, and the two simplest ways. A node alone forms a
+ * cluster at its first write. With a static list, the node with the lowest id asks all others. It forms the cluster only
  * when every one of them has said that it has no cluster and has the same list. Ids are random and not derived from
- * the list, and nobody votes before that. bootstrap.h has etcd's way.
+ * the list, and nobody votes before that.
  */
 struct member_list;
 
 void formation_init(struct replica *r);
 void formation_fini(struct replica *r);
-/* Call it when the identity is known. Reads [cluster] members. ERR_BAD_REQUEST (logged) if that is malformed. */
+/* Call it when the identity is known. Chooses the way. ERR_BAD_REQUEST (logged) if [cluster] members is malformed. */
 enum err formation_open(struct replica *r);
+/* Gives the node the way that it would have without [cluster] join. */
+void formation_allow_founding(struct replica *r);
 
 /* A write or a change of members needs a cluster. */
 void formation_want(struct replica *r);
@@ -37,11 +39,10 @@ void formation_dial_back(struct replica *r, uint64_t incarnation);
 bool formation_take_log(struct replica *r, struct wal_found *found);
 void formation_over(struct replica *r);
 
-/* Will the first write form a cluster with this node alone? */
-bool formation_is_alone(const struct replica *r);
+/* Has this node no cluster, and is not just entering one? */
+bool formation_is_open(const struct replica *r);
 /* Must this node stay out of any cluster, because etcd may run here again, or because its data is to found one? */
 bool formation_is_held_by_etcd(const struct replica *r);
-bool formation_is_under_way(const struct replica *r);
 /* [cluster] members, as a list and as a text; borrowed. */
 const struct member_list *formation_list(const struct replica *r);
 const char *formation_list_text(const struct replica *r);

@@ -43,7 +43,7 @@ static bool has_no_leader(const struct replica *r)
 {
 	struct raft_view v;
 
-	if (r->raft == NULL || r->removed != NULL)
+	if (!takes_part(r))
 		return false;
 	v = raft_view(r->raft);
 	return v.leader == 0 && v.role != RAFT_LEADER;
@@ -95,8 +95,8 @@ static char *describe_missing(const struct replica *r)
 /* Does this node only wait for the nodes in its list? Other reasons are reported elsewhere. */
 static bool waits_for_list(const struct replica *r)
 {
-	return r->identity.phase == IDENTITY_UNFORMED && formation_list(r)->count > 1 && !r->o.joins &&
-	       r->foreign == NULL && formation_problem(r) == NULL && !formation_is_answered(r);
+	return formation_state(r) == FORMATION_LISTED && formation_problem(r) == NULL &&
+	       !formation_is_answered(r);
 }
 
 static char *describe_unformed(const struct replica *r)
@@ -124,12 +124,6 @@ static char *describe_unformed(const struct replica *r)
 	return text;
 }
 
-static bool waits_to_join(const struct replica *r)
-{
-	return r->identity.phase == IDENTITY_UNFORMED && r->o.joins && r->foreign == NULL &&
-	       r->visits_why == NULL;
-}
-
 void outage_set_join_obstacle(struct replica *r, const char *obstacle)
 {
 	free(r->outage->join_obstacle);
@@ -140,9 +134,9 @@ char *outage_describe_wait(const struct replica *r)
 {
 	const char *obstacle = r->outage->join_obstacle;
 
-	if (waits_to_join(r) && r->o.initial.members != NULL)
+	if (formation_state(r) == FORMATION_ETCD)
 		return bootstrap_describe_wait(r);
-	if (waits_to_join(r))
+	if (formation_state(r) == FORMATION_JOINING)
 		return xasprintf(
 		    "this node has not been added yet to the cluster that it was told to join: %s",
 		    obstacle != NULL ? obstacle
@@ -156,7 +150,9 @@ char *outage_describe_wait(const struct replica *r)
 
 static bool is_out(const struct replica *r)
 {
-	return has_no_leader(r) || waits_for_list(r) || waits_to_join(r);
+	const enum formation_state state = formation_state(r);
+
+	return state == FORMATION_JOINING || state == FORMATION_ETCD || waits_for_list(r) || has_no_leader(r);
 }
 
 static void begin_outage(struct replica *r)

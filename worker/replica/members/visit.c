@@ -39,7 +39,7 @@ void visit_begin(struct replica *r, const struct replica_refusal *refusal)
 {
 	struct visit *v = r->visit;
 
-	if (r->identity.phase != IDENTITY_UNFORMED || formation_is_under_way(r))
+	if (!formation_is_open(r))
 		return;
 	visit_end(r);
 	r->visits = refusal->cluster;

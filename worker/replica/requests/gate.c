@@ -1,7 +1,5 @@
 #include "worker/replica/requests/gate.h"
 
-#include <string.h>
-
 #include "common/report/log.h"
 #include "worker/kv/access/permit.h"
 #include "worker/kv/history/events.h"
@@ -94,10 +92,8 @@ static bool holds_own_admission(const struct replica *r)
 /* A node that is to form a cluster alone knows that it is off. */
 bool gate_can_judge(const struct replica *r)
 {
-	bool has_others = strchr(r->o.members, '=') != strrchr(r->o.members, '=');
-
 	if (r->raft == NULL)
-		return !r->o.joins && !has_others && r->foreign == NULL && r->visits_why == NULL;
+		return formation_state(r) == FORMATION_ALONE;
 	return r->gate->has_state || is_enforced(r) || holds_own_admission(r);
 }
 

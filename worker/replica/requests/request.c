@@ -377,7 +377,7 @@ static char *describe_leaderless(const struct replica *r, const struct pending *
 
 	if (waits != NULL)
 		return waits;
-	if (r->visits_why != NULL)
+	if (formation_state(r) == FORMATION_VISITING)
 		return xstrdup("this node is no member of the cluster, and none of the members answers it");
 	if (p->kind == REQUEST_CHANGE)
 		return xstrdup(

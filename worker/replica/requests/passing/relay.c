@@ -28,10 +28,8 @@ static bool lags_for(const struct replica *r, const struct pending *p)
 
 bool relay_is_due(const struct replica *r, const struct pending *p)
 {
-	if (r->removed != NULL)
-		return true;
-	if (r->raft == NULL)
-		return r->visits_why != NULL;
+	if (relay_is_outside(r))
+		return formation_passes_on(r);
 	/* Changes of members and transfers of leadership don't need the state. */
 	if (p->kind != REQUEST_READ && p->kind != REQUEST_WRITE)
 		return false;

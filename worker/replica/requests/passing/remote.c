@@ -254,7 +254,7 @@ void on_ask(struct replica *r, uint64_t from, const struct peer_ask *m)
 	p->last_resort = m->relayed == 0;
 	/* Or it asks each member for the past, and a relayed question would come back to it. A member that is just being added has no
 	 * state to answer from. */
-	if (p->last_resort && p->kind == REQUEST_READ && r->removed == NULL && r->visits_why == NULL &&
+	if (p->last_resort && p->kind == REQUEST_READ && !formation_passes_on(r) &&
 	    (r->raft == NULL || relay_is_due(r, p)))
 		answer_error(r, p, ERR_NOT_LEADER, APPLIED_NO, "");
 }

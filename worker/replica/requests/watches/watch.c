@@ -278,7 +278,7 @@ void watches_turn(struct replica *r)
 
 	if (r->quarantined != NULL)
 		watches_visit(r, end_quarantined);
-	if (r->removed != NULL || r->visits_why != NULL)
+	if (formation_passes_on(r))
 		watches_visit(r, end_outside);
 	if (lag_lasting(r) != LAG_NONE)
 		watches_visit(r, end_lagging);
