@@ -4,9 +4,9 @@
 #include "worker/replica/base/lies.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/members/addresses.h"
-#include "worker/replica/members/bootstrap.h"
 #include "worker/replica/members/change_queue.h"
 #include "worker/replica/members/change_request.h"
+#include "worker/replica/members/etcd_formation.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/joiners.h"
 #include "worker/replica/members/login_key.h"
@@ -111,7 +111,7 @@ void replica_set_join_obstacle(struct replica *r, const char *obstacle)
 
 char *replica_describe_wait(const struct replica *r)
 {
-	return bootstrap_describe_wait(r);
+	return etcd_formation_describe_wait(r);
 }
 
 void replica_may_found(struct replica *r, struct instant now)

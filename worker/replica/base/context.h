@@ -150,7 +150,7 @@ struct replica {
 	struct health *health;
 	struct requests *requests;
 	struct formation *formation;
-	struct bootstrap *bootstrap;
+	struct etcd_formation *etcd_formation;
 	struct peer_meter *peer_meter;
 	struct visit *visit;
 	struct leaderless *leaderless;

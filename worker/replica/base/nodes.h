@@ -12,7 +12,7 @@ struct node {
 	char *id, *peer, *http, *build;
 	char *peer_urls, *client_urls;
 	uint64_t founds;
-	struct instant pledged_until; /* members/bootstrap.c */
+	struct instant pledged_until; /* members/etcd_formation.c */
 	struct instant damaged_since; /* when it was dialed and said so; {0}: it is not (members/spare.c) */
 	struct peer_takeover report; /* members/takeover.c */
 	struct instant report_until;

@@ -55,7 +55,7 @@ struct unsent {
 	bool watches_overdrawn; /* not even for those */
 };
 
-/* The cluster that a node gets in etcd's way, if it has none (worker/replica/members/bootstrap.h). */
+/* The cluster that a node gets in etcd's way, if it has none (worker/replica/members/etcd_formation.h). */
 struct initial_cluster {
 	/* A configuration of unstarted members, in the same order on all founders; NULL: there is none. */
 	struct blob *members;

@@ -5,8 +5,8 @@
 
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/members/addresses.h"
-#include "worker/replica/members/bootstrap.h"
 #include "worker/replica/members/change_queue.h"
+#include "worker/replica/members/etcd_formation.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/member_list.h"
 #include "worker/replica/members/visit.h"
@@ -47,7 +47,7 @@ static void say_hello(struct replica *r)
 		.opened_index = r->opened_at.index,
 		.peer_urls = bytes_text(r->o.peer_urls),
 		.client_urls = bytes_text(r->o.client_urls),
-		.founds = bootstrap_founds(r),
+		.founds = etcd_formation_founds(r),
 		.tells_spare = 1,
 		.listed_cluster = r->raft != NULL ? raft_config(r->raft)->cluster_id : 0,
 	};
@@ -79,7 +79,7 @@ static void add_listed(const struct replica *r, struct dialed *d)
 	for (size_t i = 0; i < l->count; i++)
 		if (strcmp(l->nodes[i].id, r->identity.id) != 0)
 			d->list[d->count++] = bytes_text(l->nodes[i].peer);
-	d->count += bootstrap_peers(r, &d->list[d->count]);
+	d->count += etcd_formation_peers(r, &d->list[d->count]);
 }
 
 /* A member that is still listed with this node's own address is skipped, except for this node's former address:

@@ -4,7 +4,7 @@
 #include "worker/replica/base/context.h"
 
 /*
- * Answers a node that asks for the place of the member with its peer URL (bootstrap.h). The leader adds the node's own
+ * Answers a node that asks for the place of the member with its peer URL (etcd_formation.h). The leader adds the node's own
  * incarnation as that member's successor. So a node never votes under an incarnation that another one may have had.
  * The node repeats its question, so nothing is kept here.
  */

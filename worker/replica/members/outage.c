@@ -5,7 +5,7 @@
 
 #include "common/report/log.h"
 #include "worker/replica/base/nodes.h"
-#include "worker/replica/members/bootstrap.h"
+#include "worker/replica/members/etcd_formation.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/member_list.h"
 
@@ -135,7 +135,7 @@ char *outage_describe_wait(const struct replica *r)
 	const char *obstacle = r->outage->join_obstacle;
 
 	if (formation_state(r) == FORMATION_ETCD)
-		return bootstrap_describe_wait(r);
+		return etcd_formation_describe_wait(r);
 	if (formation_state(r) == FORMATION_JOINING)
 		return xasprintf(
 		    "this node has not been added yet to the cluster that it was told to join: %s",

@@ -1,5 +1,5 @@
-#ifndef WORKER_REPLICA_MEMBERS_BOOTSTRAP_H
-#define WORKER_REPLICA_MEMBERS_BOOTSTRAP_H
+#ifndef WORKER_REPLICA_MEMBERS_ETCD_FORMATION_H
+#define WORKER_REPLICA_MEMBERS_ETCD_FORMATION_H
 
 #include "worker/replica/base/context.h"
 
@@ -11,18 +11,18 @@
  *
  * Safety does not rest on the pledges. A node enters only one cluster, so of two with the same list only one can have a majority.
  */
-void bootstrap_init(struct replica *r);
-void bootstrap_fini(struct replica *r);
+void etcd_formation_init(struct replica *r);
+void etcd_formation_fini(struct replica *r);
 
-void bootstrap_tick(struct replica *r);
-struct instant bootstrap_deadline(const struct replica *r);
+void etcd_formation_tick(struct replica *r);
+struct instant etcd_formation_deadline(const struct replica *r);
 
 /* `founds` of this node's hello. */
-uint64_t bootstrap_founds(const struct replica *r);
+uint64_t etcd_formation_founds(const struct replica *r);
 /* Writes the addresses to dial, at most twice RAFT_MEMBERS_MAX, borrowed. Returns their number. */
-size_t bootstrap_peers(const struct replica *r, struct bytes *addresses);
+size_t etcd_formation_peers(const struct replica *r, struct bytes *addresses);
 /* Says what the node waits for. The caller frees the text. */
-char *bootstrap_describe_wait(const struct replica *r);
+char *etcd_formation_describe_wait(const struct replica *r);
 
 void on_pledge(struct replica *r, uint64_t from, const struct peer_pledge *m);
 /* Ends the process if the refusals go on for some seconds. */

@@ -1,4 +1,4 @@
-#include "worker/replica/members/bootstrap.h"
+#include "worker/replica/members/etcd_formation.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -19,7 +19,7 @@
 /* One refusal is not final: the leader may not have dialed this node's URL yet, or not have noticed the end of its predecessor. */
 #define REFUSALS_FOR span_ms(3000)
 
-struct bootstrap {
+struct etcd_formation {
 	struct raft_config initial; /* has the reference of r->o.initial.members; empty if there is none */
 	struct raft_member members[RAFT_MEMBERS_MAX]; /* of `initial` */
 	struct instant again;
@@ -29,24 +29,24 @@ struct bootstrap {
 	struct instant refused_since, refused_at;
 };
 
-void bootstrap_init(struct replica *r)
+void etcd_formation_init(struct replica *r)
 {
-	struct bootstrap *b = r->bootstrap = xcalloc(1, sizeof(*b));
-	bool valid = r->o.initial.members == NULL || raft_config_get(&b->initial, 0, r->o.initial.members);
+	struct etcd_formation *f = r->etcd_formation = xcalloc(1, sizeof(*f));
+	bool valid = r->o.initial.members == NULL || raft_config_get(&f->initial, 0, r->o.initial.members);
 
 	assert(valid);
-	for (size_t i = 0; i < b->initial.count; i++)
-		raft_config_find(&b->initial, b->initial.members[i], &b->members[i]);
-	b->again = r->now;
-	b->found_at = INSTANT_NEVER;
+	for (size_t i = 0; i < f->initial.count; i++)
+		raft_config_find(&f->initial, f->initial.members[i], &f->members[i]);
+	f->again = r->now;
+	f->found_at = INSTANT_NEVER;
 }
 
-void bootstrap_fini(struct replica *r)
+void etcd_formation_fini(struct replica *r)
 {
-	raft_config_free(&r->bootstrap->initial);
+	raft_config_free(&r->etcd_formation->initial);
 }
 
-static bool is_bootstrapping(const struct replica *r)
+static bool seeks_initial_cluster(const struct replica *r)
 {
 	return r->way == FORMATION_ETCD && formation_is_open(r);
 }
@@ -56,35 +56,35 @@ static bool is_own_place(const struct replica *r, const struct raft_member *m)
 	return m->listing.member_id == r->o.initial.member_id;
 }
 
-uint64_t bootstrap_founds(const struct replica *r)
+uint64_t etcd_formation_founds(const struct replica *r)
 {
-	return r->o.initial.exists ? 0 : r->bootstrap->initial.cluster_id;
+	return r->o.initial.exists ? 0 : r->etcd_formation->initial.cluster_id;
 }
 
 static bool is_initial_address(const struct replica *r, const char *address)
 {
-	const struct bootstrap *b = r->bootstrap;
+	const struct etcd_formation *f = r->etcd_formation;
 
-	for (size_t i = 0; i < b->initial.count; i++)
-		if (!is_own_place(r, &b->members[i]) && node_address_is_of(&b->members[i], address))
+	for (size_t i = 0; i < f->initial.count; i++)
+		if (!is_own_place(r, &f->members[i]) && node_address_is_of(&f->members[i], address))
 			return true;
 	return false;
 }
 
-size_t bootstrap_peers(const struct replica *r, struct bytes *addresses)
+size_t etcd_formation_peers(const struct replica *r, struct bytes *addresses)
 {
-	const struct bootstrap *b = r->bootstrap;
+	const struct etcd_formation *f = r->etcd_formation;
 	size_t count = 0, next = 0;
 	const struct node *n;
 
 	/* The leader may have been added after this node's list was written. */
-	while (is_bootstrapping(r) && count < RAFT_MEMBERS_MAX && (n = node_next(r, &next)) != NULL)
+	while (seeks_initial_cluster(r) && count < RAFT_MEMBERS_MAX && (n = node_next(r, &next)) != NULL)
 		if (n->connected && (n->cluster != 0 || r->o.initial.takeover != NULL) &&
 		    !is_initial_address(r, n->peer))
 			addresses[count++] = bytes_text(n->peer);
-	for (size_t i = 0; i < b->initial.count; i++)
-		if (!is_own_place(r, &b->members[i]))
-			addresses[count++] = b->members[i].peer;
+	for (size_t i = 0; i < f->initial.count; i++)
+		if (!is_own_place(r, &f->members[i]))
+			addresses[count++] = f->members[i].peer;
 	return count;
 }
 
@@ -94,7 +94,8 @@ size_t bootstrap_peers(const struct replica *r, struct bytes *addresses)
 static bool ask_to_join(struct replica *r)
 {
 	const bool lists_all = r->o.initial.takeover == NULL && r->o.initial.member_id != 0;
-	const struct peer_join m = { lists_all ? (uint8_t)r->bootstrap->initial.count : JOIN_ANY_MEMBERS };
+	const struct peer_join m = { lists_all ? (uint8_t)r->etcd_formation->initial.count
+					       : JOIN_ANY_MEMBERS };
 	const struct node *n;
 	bool asked = false;
 	size_t i = 0;
@@ -113,15 +114,15 @@ static bool ask_to_join(struct replica *r)
 void on_join_denied(struct replica *r, uint64_t from, const struct peer_join_denied *m)
 {
 	const struct node *n = node_find(r, from);
-	struct bootstrap *b = r->bootstrap;
+	struct etcd_formation *f = r->etcd_formation;
 	char *why;
 
-	if (!is_bootstrapping(r) || n == NULL || !n->reachable)
+	if (!seeks_initial_cluster(r) || n == NULL || !n->reachable)
 		return;
-	if (b->refused_at.ns == 0 || instant_passed(instant_add(b->refused_at, REFUSALS_FOR), r->now))
-		b->refused_since = r->now;
-	b->refused_at = r->now;
-	if (!instant_passed(instant_add(b->refused_since, REFUSALS_FOR), r->now))
+	if (f->refused_at.ns == 0 || instant_passed(instant_add(f->refused_at, REFUSALS_FOR), r->now))
+		f->refused_since = r->now;
+	f->refused_at = r->now;
+	if (!instant_passed(instant_add(f->refused_since, REFUSALS_FOR), r->now))
 		return;
 	why = xasprintf(
 	    "%s refuses this node: %.*s", n->id, (int)MIN(m->text.size, 1024), (const char *)m->text.data);
@@ -136,8 +137,9 @@ static const struct node *find_cofounder(const struct replica *r, const struct r
 {
 	const struct node *n = node_at_member(r, m);
 
-	return n != NULL && n->founds == bootstrap_founds(r) && bytes_equal(bytes_text(n->id), m->id) ? n
-												      : NULL;
+	return n != NULL && n->founds == etcd_formation_founds(r) && bytes_equal(bytes_text(n->id), m->id)
+		   ? n
+		   : NULL;
 }
 
 /* A node that cannot call this one would hear pledges, but could tell nobody of its cluster. */
@@ -145,7 +147,7 @@ static uint64_t choose_founder(const struct replica *r)
 {
 	const struct node *n;
 
-	for (const struct raft_member *m = r->bootstrap->members; !is_own_place(r, m); m++)
+	for (const struct raft_member *m = r->etcd_formation->members; !is_own_place(r, m); m++)
 		if ((n = find_cofounder(r, m)) != NULL && n->connected)
 			return n->incarnation;
 	return r->identity.incarnation;
@@ -154,17 +156,17 @@ static uint64_t choose_founder(const struct replica *r)
 /* Returns true if this node's pledge is for itself. */
 static bool give_pledge(struct replica *r)
 {
-	struct bootstrap *b = r->bootstrap;
+	struct etcd_formation *f = r->etcd_formation;
 	uint64_t founder = choose_founder(r);
 
-	if (founder != b->pledged_to && !instant_passed(b->bound_until, r->now))
+	if (founder != f->pledged_to && !instant_passed(f->bound_until, r->now))
 		return false;
-	b->pledged_to = founder;
+	f->pledged_to = founder;
 	if (founder == r->identity.incarnation)
 		return true;
-	b->bound_until = instant_add(r->now, PLEDGE_BINDS);
+	f->bound_until = instant_add(r->now, PLEDGE_BINDS);
 	wire_put_u8(&r->frame, PEER_PLEDGE);
-	peer_pledge_put(&r->frame, &(struct peer_pledge){ bootstrap_founds(r) });
+	peer_pledge_put(&r->frame, &(struct peer_pledge){ etcd_formation_founds(r) });
 	send_frame(r, founder);
 	return false;
 }
@@ -173,7 +175,7 @@ void on_pledge(struct replica *r, uint64_t from, const struct peer_pledge *m)
 {
 	struct node *n = node_find(r, from);
 
-	if (n != NULL && m->cluster_id == bootstrap_founds(r))
+	if (n != NULL && m->cluster_id == etcd_formation_founds(r))
 		n->pledged_until = instant_add(r->now, PLEDGE_COUNTS);
 }
 
@@ -183,8 +185,8 @@ static size_t list_founders(const struct replica *r, struct raft_member *founder
 	const struct node self = node_of_self(r);
 	size_t started = 0;
 
-	for (size_t i = 0; i < r->bootstrap->initial.count; i++) {
-		const struct raft_member *m = &r->bootstrap->members[i];
+	for (size_t i = 0; i < r->etcd_formation->initial.count; i++) {
+		const struct raft_member *m = &r->etcd_formation->members[i];
 		const struct node *n = is_own_place(r, m) ? &self : find_cofounder(r, m);
 		bool pledged = n == &self || (n != NULL && !instant_passed(n->pledged_until, r->now));
 
@@ -194,34 +196,34 @@ static size_t list_founders(const struct replica *r, struct raft_member *founder
 	return started;
 }
 
-void bootstrap_tick(struct replica *r)
+void etcd_formation_tick(struct replica *r)
 {
-	struct bootstrap *b = r->bootstrap;
+	struct etcd_formation *f = r->etcd_formation;
 	struct raft_member founders[RAFT_MEMBERS_MAX];
 	size_t started = 0;
 
-	if (!is_bootstrapping(r) || !instant_passed(b->again, r->now))
+	if (!seeks_initial_cluster(r) || !instant_passed(f->again, r->now))
 		return;
-	b->again = instant_add(r->now, REPEAT);
+	f->again = instant_add(r->now, REPEAT);
 	if (r->o.initial.takeover != NULL) {
-		takeover_tick(r, b->members, b->initial.count);
+		takeover_tick(r, f->members, f->initial.count);
 		if (!formation_is_held_by_etcd(r))
 			ask_to_join(r);
 		return;
 	}
 	if (!ask_to_join(r) && !r->o.initial.exists && give_pledge(r))
 		started = list_founders(r, founders);
-	if (started <= b->initial.count / 2)
-		b->found_at = INSTANT_NEVER;
-	else if (started == b->initial.count || instant_passed(b->found_at, r->now))
-		formation_found(r, founders, b->initial.count);
+	if (started <= f->initial.count / 2)
+		f->found_at = INSTANT_NEVER;
+	else if (started == f->initial.count || instant_passed(f->found_at, r->now))
+		formation_found(r, founders, f->initial.count);
 	else
-		b->found_at = instant_least(b->found_at, instant_add(r->now, WAIT_FOR_ALL));
+		f->found_at = instant_least(f->found_at, instant_add(r->now, WAIT_FOR_ALL));
 }
 
-struct instant bootstrap_deadline(const struct replica *r)
+struct instant etcd_formation_deadline(const struct replica *r)
 {
-	return is_bootstrapping(r) ? r->bootstrap->again : INSTANT_NEVER;
+	return seeks_initial_cluster(r) ? r->etcd_formation->again : INSTANT_NEVER;
 }
 
 static const char *describe_initial_member(const struct replica *r, const struct raft_member *m)
@@ -239,12 +241,12 @@ static const char *describe_initial_member(const struct replica *r, const struct
 
 static void describe_initial_wait(const struct replica *r, struct buf *text)
 {
-	const struct bootstrap *b = r->bootstrap;
+	const struct etcd_formation *f = r->etcd_formation;
 	const struct node *n;
 
 	buf_append_text(text, r->o.initial.exists ? "this node waits to join its cluster"
 						  : "this node waits for a majority of its initial cluster");
-	for (const struct raft_member *m = b->members; m < b->members + b->initial.count; m++)
+	for (const struct raft_member *m = f->members; m < f->members + f->initial.count; m++)
 		if (!is_own_place(r, m))
 			buf_printf(text, "; %.*s at %.*s %s", (int)m->id.size, (const char *)m->id.data,
 			    (int)m->peer.size, (const char *)m->peer.data, describe_initial_member(r, m));
@@ -255,13 +257,14 @@ static void describe_initial_wait(const struct replica *r, struct buf *text)
 		}
 }
 
-char *bootstrap_describe_wait(const struct replica *r)
+char *etcd_formation_describe_wait(const struct replica *r)
 {
 	struct buf text = { 0 };
 	char *made;
 
 	if (r->o.initial.takeover != NULL)
-		takeover_describe_wait(r, r->bootstrap->members, r->bootstrap->initial.count, &text);
+		takeover_describe_wait(
+		    r, r->etcd_formation->members, r->etcd_formation->initial.count, &text);
 	else
 		describe_initial_wait(r, &text);
 	made = xstrdup(buf_text(&text));
