@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "tests/sim/universe.h"
+#include "worker/replica/members/visit.h"
 
 #define TRIES_MOST 12
 #define ANSWER_SLACK span_ms(1000)
@@ -203,25 +204,23 @@ static bool may_happen(const struct churn *c, enum err e)
 	}
 }
 
-/* What worker/consensus/joining/join.c does with a refusal. */
+/* What worker/replica/members/join.c does with a refusal. */
 static void send_visiting(struct universe *u, struct node *clone)
 {
 	const struct raft_config *config = &u->laws.config;
-	struct replica_refusal refusal = { 0, "its id is in use", NULL, 0 };
-	struct bytes peers[RAFT_MEMBERS_MAX];
+	struct join_answer refusal = { .outcome = JOIN_OK };
 	struct raft_member m;
 
 	for (size_t i = 0; i < config->count; i++)
 		if (raft_config_find(config, config->members[i], &m))
-			peers[refusal.count++] = m.peer;
+			refusal.peers[refusal.count++] = m.peer;
 	for (int i = 0; i < u->plan.nodes; i++)
 		if (node_up(&u->nodes[i]) && laws_member(u, &u->nodes[i]))
 			refusal.cluster = replica_view(u->nodes[i].replica).cluster;
-	refusal.peers = peers;
 	if (!node_up(clone) || refusal.cluster == 0)
 		return;
 	story_tell(u, clone->number, "passes requests on");
-	replica_visit(clone->replica, &refusal, node_now(clone));
+	visit_begin(clone->replica, &refusal, "its id is in use");
 	node_touch(clone);
 }
 

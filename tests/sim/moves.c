@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "tests/sim/universe.h"
+#include "worker/replica/members/addresses.h"
 
 /* Nodes come back at other addresses, two of them perhaps at each other's. What is to find them again is the product's. */
 
@@ -74,7 +75,7 @@ void moves_tell(struct universe *u, struct node *n)
 	if (u->plan.faults[FAULT_MOVE] && lost && !n->told) {
 		for (int i = 0; i < u->plan.nodes; i++)
 			peers[i] = bytes_text(u->nodes[i].address);
-		replica_hint(n->replica, peers, (size_t)u->plan.nodes, node_now(n));
+		addresses_take_hints(n->replica, peers, (size_t)u->plan.nodes);
 	}
 	n->told = lost;
 }

@@ -114,7 +114,7 @@ bool strike_upgrade(struct universe *u);
 /* ---- moves.c ---- */
 
 bool strike_move(struct universe *u);
-/* What worker/consensus/joining/join.c does for a node that has lost the others. */
+/* What worker/replica/members/join.c does for a node that has lost the others. */
 void moves_tell(struct universe *u, struct node *n);
 
 #endif

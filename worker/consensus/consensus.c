@@ -12,11 +12,11 @@
 #include "common/random.h"
 #include "worker/consensus/admin_reset.h"
 #include "worker/consensus/backup_link.h"
-#include "worker/consensus/joining/cluster_search.h"
 #include "worker/consensus/joining/etcd_leftover.h"
 #include "worker/consensus/joining/etcd_takeover.h"
 #include "worker/consensus/clients/http_workers.h"
 #include "worker/consensus/joining/initial_cluster.h"
+#include "worker/consensus/joining/join_lane.h"
 #include "worker/consensus/joining/membership_report.h"
 #include "worker/consensus/peers/network.h"
 #include "worker/consensus/repair/repair.h"
@@ -44,7 +44,7 @@ struct consensus {
 	struct network network;
 	struct replica *replica;
 	struct repair repair;
-	struct cluster_search search;
+	struct join_lane *join; /* or NULL */
 	struct membership_report membership;
 	struct etcd_takeover *takeover; /* or NULL */
 	struct admin_reset *admin_reset; /* NULL: none was asked for */
@@ -107,7 +107,7 @@ static void stop_consensus(struct worker *w, struct span idle)
 	if (c == NULL || c->replica == NULL)
 		worker_exit(w, EX_OK);
 	c->stopping = true;
-	cluster_search_end(&c->search);
+	join_lane_stop(c->join);
 	admin_reset_stop(c->admin_reset);
 	backup_link_stop(c->shipper);
 	replica_suspend_watches(c->replica);
@@ -183,7 +183,6 @@ static void on_turn_end(void *arg)
 	network_count_traffic(&c->network);
 	if (c->replay_to > c->replay_from)
 		tell_replay(c);
-	cluster_search_turn(&c->search);
 	etcd_takeover_turn(c->takeover, c->replica);
 	membership_report_turn(&c->membership, c->worker, c->replica);
 	next = replica_deadline(c->replica);
@@ -378,7 +377,7 @@ static void begin_serving(void *arg)
 	c->replay_to = v.last;
 	loop_timer_free(c->begin);
 	loop_at_turn_end(c->worker->loop, on_turn_end, c);
-	cluster_search_begin(&c->search, c->worker, c->replica, c->repair.join);
+	c->join = join_lane_start(c->worker, c->replica, c->repair.join);
 	c->shipper = backup_link_start(c->worker, c->replica);
 	etcd_leftover_watch(c->worker);
 	worker_ready(c->worker);

@@ -3,11 +3,11 @@
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/base/lies.h"
 #include "worker/replica/base/nodes.h"
-#include "worker/replica/members/addresses.h"
 #include "worker/replica/members/change_queue.h"
 #include "worker/replica/members/change_request.h"
 #include "worker/replica/members/etcd_formation.h"
 #include "worker/replica/members/formation.h"
+#include "worker/replica/members/join.h"
 #include "worker/replica/members/joiners.h"
 #include "worker/replica/members/login_key.h"
 #include "worker/replica/members/other_clusters.h"
@@ -15,7 +15,6 @@
 #include "worker/replica/members/removal.h"
 #include "worker/replica/members/rollback.h"
 #include "worker/replica/members/takeover.h"
-#include "worker/replica/members/visit.h"
 #include "worker/replica/requests/passing/forward.h"
 #include "worker/replica/requests/passing/lag.h"
 #include "worker/replica/requests/passing/remote.h"
@@ -93,37 +92,21 @@ void replica_on_other_cluster(
 	other_clusters_hello(r, hello, dialed);
 }
 
-void replica_warn_of_cluster(struct replica *r, const char *address, uint64_t cluster)
-{
-	other_clusters_found(r, address, cluster);
-}
-
-void replica_visit(struct replica *r, const struct replica_refusal *refusal, struct instant now)
+bool replica_join(struct replica *r, const struct join_client *client, struct instant now)
 {
 	r->now = now;
-	visit_begin(r, refusal);
+	return join_start(r, client);
 }
 
-void replica_set_join_obstacle(struct replica *r, const char *obstacle)
+void replica_on_join_answer(struct replica *r, const struct join_answer *a, struct instant now)
 {
-	outage_set_join_obstacle(r, obstacle);
+	r->now = now;
+	join_hear(r, a);
 }
 
 char *replica_describe_wait(const struct replica *r)
 {
 	return etcd_formation_describe_wait(r);
-}
-
-void replica_may_found(struct replica *r, struct instant now)
-{
-	r->now = now;
-	formation_allow_founding(r);
-}
-
-void replica_hint(struct replica *r, const struct bytes *peers, size_t count, struct instant now)
-{
-	r->now = now;
-	addresses_take_hints(r, peers, count);
 }
 
 /* `what` is NULL for an unknown type, which a correct node of a later version may send. */

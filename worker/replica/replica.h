@@ -1,6 +1,7 @@
 #ifndef WORKER_REPLICA_REPLICA_H
 #define WORKER_REPLICA_REPLICA_H
 
+#include "worker/replica/base/join_client.h"
 #include "worker/replica/base/options.h"
 
 /*
@@ -80,18 +81,13 @@ void replica_on_unanswered(
 /* A connection was refused because the far end belongs to another cluster. */
 void replica_on_other_cluster(
     struct replica *r, const struct peer_hello *hello, const struct bytes *dialed, struct instant now);
-/* Until this node is added to the cluster, it passes its requests on to the members named in `refusal`. Copies. */
-void replica_visit(struct replica *r, const struct replica_refusal *refusal, struct instant now);
-/* A joining node shows in its status and its errors why it is not added; NULL: no reason is known. Copies. */
-void replica_set_join_obstacle(struct replica *r, const char *obstacle);
+/* Lets the replica ask other nodes over HTTP (members/join.h). Call it once at most. False if the node must be added, and has no
+ * address to ask. */
+bool replica_join(struct replica *r, const struct join_client *client, struct instant now);
+/* The request of that client has ended. Borrows the answer for the call. */
+void replica_on_join_answer(struct replica *r, const struct join_answer *a, struct instant now);
 /* Says what a node with an initial cluster waits for. The caller frees the text. */
 char *replica_describe_wait(const struct replica *r);
-/* A joining node has found no cluster to join. From now on it may form its own. */
-void replica_may_found(struct replica *r, struct instant now);
-/* An address in [cluster] join belongs to another cluster than this node. The node says so in its log and status. */
-void replica_warn_of_cluster(struct replica *r, const char *address, uint64_t cluster);
-/* Somebody has named peer addresses at which members may be found. They are dialed while no leader is known. Copies. */
-void replica_hint(struct replica *r, const struct bytes *peers, size_t count, struct instant now);
 /* A frame has arrived on an accepted connection whose hello named this incarnation. */
 void replica_on_frame(struct replica *r, uint64_t incarnation, struct bytes frame, struct instant now);
 /* The accepted connection from this node has closed. Nothing arrives from it until its next hello. */
@@ -128,7 +124,7 @@ struct replica_view {
 	uint64_t incarnation, cluster, term, leader, commit, applied, last, revision;
 	unsigned level; /* the feature level of its state */
 	bool leads;
-	bool visits; /* it is no member, and passes its requests on (replica_visit()) */
+	bool visits; /* it is no member, and passes its requests on (members/visit.h) */
 	bool removed; /* it knows that it is no longer a member */
 	bool leaderless; /* it is a member, but has known no leader for some time */
 	bool lags; /* its state is too far behind to be used for answers (requests/lag.h) */

@@ -5,6 +5,7 @@
 
 #include "common/report/log_limit.h"
 #include "worker/replica/base/formation_state.h"
+#include "worker/replica/base/join_client.h"
 #include "worker/replica/base/options.h"
 #include "worker/replica/datadir/identity.h"
 #include "worker/kv/kv.h"
@@ -151,6 +152,7 @@ struct replica {
 	struct requests *requests;
 	struct formation *formation;
 	struct etcd_formation *etcd_formation;
+	struct join *join;
 	struct peer_meter *peer_meter;
 	struct visit *visit;
 	struct leaderless *leaderless;

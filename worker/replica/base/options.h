@@ -125,12 +125,4 @@ struct replica_options {
 	unsigned level_most; /* the highest feature level that this program knows */
 };
 
-/* A cluster has refused to add this node, because its id is in use there. */
-struct replica_refusal {
-	uint64_t cluster;
-	const char *why; /* a sentence */
-	const struct bytes *peers; /* the peer addresses of its members */
-	size_t count;
-};
-
 #endif

@@ -10,7 +10,7 @@
  * a member announced its addresses, so that a delayed hello of an earlier run changes nothing.
  *
  * A member that has known no leader for a while may have outdated addresses. It then also dials [cluster] members,
- * and addresses that it learns from the nodes in [cluster] join (replica_hint()).
+ * and addresses that it learns from the nodes in [cluster] join (join.h).
  */
 #define HINTS_MAX 32
 

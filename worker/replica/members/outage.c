@@ -7,6 +7,7 @@
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/members/etcd_formation.h"
 #include "worker/replica/members/formation.h"
+#include "worker/replica/members/join.h"
 #include "worker/replica/members/member_list.h"
 
 /* How long to wait before the first warning. Starting all nodes, or an election, takes less. */
@@ -22,7 +23,6 @@ struct outage {
 	struct instant look_at; /* when to check again */
 	struct instant told_at;
 	char *told; /* the last warning of this outage; NULL: none */
-	char *join_obstacle; /* outage_set_join_obstacle() */
 };
 
 void outage_init(struct replica *r)
@@ -34,7 +34,6 @@ void outage_init(struct replica *r)
 void outage_fini(struct replica *r)
 {
 	free(r->outage->told);
-	free(r->outage->join_obstacle);
 }
 
 /* ---- no leader ---- */
@@ -124,25 +123,12 @@ static char *describe_unformed(const struct replica *r)
 	return text;
 }
 
-void outage_set_join_obstacle(struct replica *r, const char *obstacle)
-{
-	free(r->outage->join_obstacle);
-	r->outage->join_obstacle = obstacle != NULL ? xstrdup(obstacle) : NULL;
-}
-
 char *outage_describe_wait(const struct replica *r)
 {
-	const char *obstacle = r->outage->join_obstacle;
-
 	if (formation_state(r) == FORMATION_ETCD)
 		return etcd_formation_describe_wait(r);
 	if (formation_state(r) == FORMATION_JOINING)
-		return xasprintf(
-		    "this node has not been added yet to the cluster that it was told to join: %s",
-		    obstacle != NULL ? obstacle
-				     : "no node in [cluster] join answers and has a leader; if there is no "
-				       "cluster yet, start the first node, and only that one, once with "
-				       "--bootstrap, or restore a backup on it");
+		return join_describe_wait(r);
 	return waits_for_list(r) ? describe_unformed(r) : NULL;
 }
 
@@ -166,7 +152,6 @@ static void begin_outage(struct replica *r)
 static void end_outage(struct replica *r)
 {
 	free(r->outage->told);
-	free(r->outage->join_obstacle);
 	*r->outage = (struct outage){ .since = INSTANT_NEVER, .look_at = INSTANT_NEVER };
 }
 

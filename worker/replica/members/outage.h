@@ -19,8 +19,6 @@ void outage_fini(struct replica *r);
 void outage_heard(struct replica *r, uint64_t incarnation);
 void outage_tick(struct replica *r);
 struct instant outage_deadline(const struct replica *r);
-/* Notes why a node in [cluster] join does not add this one; NULL: no reason is known. Copies. */
-void outage_set_join_obstacle(struct replica *r, const char *obstacle);
 /* Explains what a node without a cluster waits for and what to do. NULL if it waits for no other node, or has another
  * problem. The caller frees the text. */
 char *outage_describe_wait(const struct replica *r);

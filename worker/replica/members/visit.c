@@ -35,20 +35,17 @@ char *const *visit_peers(const struct replica *r, size_t *count)
 	return r->visit->peers;
 }
 
-void visit_begin(struct replica *r, const struct replica_refusal *refusal)
+void visit_begin(struct replica *r, const struct join_answer *status, const char *why)
 {
 	struct visit *v = r->visit;
 
 	if (!formation_is_open(r))
 		return;
 	visit_end(r);
-	r->visits = refusal->cluster;
-	r->visits_why =
-	    xasprintf("this node was not added to the cluster, and passes requests on to its members: %s",
-		refusal->why);
-	while (v->count < refusal->count && v->count < RAFT_MEMBERS_MAX) {
-		v->peers[v->count] = bytes_dup_text(refusal->peers[v->count]);
-		v->count++;
-	}
+	r->visits = status->cluster;
+	r->visits_why = xasprintf(
+	    "this node was not added to the cluster, and passes requests on to its members: %s", why);
+	for (; v->count < status->count; v->count++)
+		v->peers[v->count] = bytes_dup_text(status->peers[v->count]);
 	r->hello_due = r->peers_due = true;
 }

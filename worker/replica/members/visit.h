@@ -11,7 +11,8 @@
 void visit_init(struct replica *r);
 void visit_fini(struct replica *r);
 
-void visit_begin(struct replica *r, const struct replica_refusal *refusal);
+/* `status` is that of a member, and `why` the sentence with which it has refused this node. Copies. */
+void visit_begin(struct replica *r, const struct join_answer *status, const char *why);
 /* Does nothing if this node visits no cluster. */
 void visit_end(struct replica *r);
 /* The peer addresses of the members; borrowed. */

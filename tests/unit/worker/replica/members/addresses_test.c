@@ -14,6 +14,7 @@
 
 #include "common/ipc/member.h"
 #include "tests/common/replica_alone.h"
+#include "worker/replica/members/addresses.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 #define LEVEL 1
@@ -260,7 +261,7 @@ static void node_that_lost_its_leader_dials_what_it_was_told(void **state)
 	const struct bytes told[] = { bytes_text("told:1"), bytes_text("n1:1") };
 
 	(void)state;
-	replica_hint(a->replica, told, 2, a->now);
+	addresses_take_hints(a->replica, told, 2);
 	assert_false(dials(a, "told:1") || dials(a, "n1:1"));
 	assert_false(replica_view(a->replica).leaderless);
 	replica_on_lost(a->replica, 2, a->now);

@@ -14,6 +14,7 @@
 
 #include "common/report/log.h"
 #include "tests/common/replica_alone.h"
+#include "worker/replica/members/visit.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 #define CLUSTER 77
@@ -381,11 +382,11 @@ static void founder_of_another_list_is_not_obeyed_and_an_operator_is(void **stat
 
 static void refuse(struct alone *a)
 {
-	const struct bytes peers[] = { bytes_text("m1:1"), bytes_text("m2:1") };
+	const struct join_answer status = {
+		.cluster = CLUSTER, .count = 2, .peers = { bytes_text("m1:1"), bytes_text("m2:1") }
+	};
 
-	replica_visit(a->replica,
-	    &(struct replica_refusal){ CLUSTER, "the id n1 is in use by the member at m1:1", peers, 2 },
-	    a->now);
+	visit_begin(a->replica, &status, "the id n1 is in use by the member at m1:1");
 	alone_pass(a, 0);
 }
 

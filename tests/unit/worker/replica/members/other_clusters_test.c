@@ -14,6 +14,7 @@
 
 #include "common/report/log.h"
 #include "tests/common/replica_alone.h"
+#include "worker/replica/members/other_clusters.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 #define OTHER_CLUSTER 77
@@ -77,7 +78,7 @@ static void warning_about_join_stays_until_it_is_no_longer_true(void **state)
 
 	(void)state;
 	for (int i = 0; i < 5; i++) {
-		replica_warn_of_cluster(a->replica, "10.0.0.1:8080", OTHER_CLUSTER);
+		other_clusters_found(a->replica, "10.0.0.1:8080", OTHER_CLUSTER);
 		alone_pass(a, 60000);
 		assert_non_null(strstr(alone_warnings(a), "the address 10.0.0.1:8080 in [cluster] join"));
 	}
@@ -93,8 +94,8 @@ static void every_other_cluster_is_warned_of(void **state)
 	struct alone *a = alone_follower_of(LIST, 2);
 
 	(void)state;
-	replica_warn_of_cluster(a->replica, "10.0.0.1:8080", OTHER_CLUSTER);
-	replica_warn_of_cluster(a->replica, "10.0.0.2:8080", OTHER_CLUSTER + 1);
+	other_clusters_found(a->replica, "10.0.0.1:8080", OTHER_CLUSTER);
+	other_clusters_found(a->replica, "10.0.0.2:8080", OTHER_CLUSTER + 1);
 	assert_non_null(strstr(alone_warnings(a), "the address 10.0.0.1:8080 in [cluster] join"));
 	assert_non_null(strstr(alone_warnings(a), "the address 10.0.0.2:8080 in [cluster] join"));
 	alone_free(a);
