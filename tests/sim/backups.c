@@ -149,7 +149,7 @@ static bool may_happen(const struct universe *u, enum err e)
 						may_lack_own_admission(&u->nodes[u->backups.node]));
 	case ERR_FOREIGN:
 		return u->plan.faults[FAULT_MEMBERS] || u->plan.faults[FAULT_WIPE] ||
-		       u->plan.faults[FAULT_COPY];
+		       u->plan.faults[FAULT_COPY] || joins_is_barred(&u->nodes[u->backups.node]);
 	case ERR_QUARANTINED:
 		return u->plan.faults[FAULT_ROT] || u->plan.faults[FAULT_LOST];
 	default:

@@ -2,7 +2,6 @@
 #include <string.h>
 
 #include "tests/sim/universe.h"
-#include "worker/replica/members/visit.h"
 
 #define TRIES_MOST 12
 #define ANSWER_SLACK span_ms(1000)
@@ -19,18 +18,22 @@ static void ask_later(struct universe *u, struct span least, struct span most)
 	universe_add(u, dice_span_skewed(dice(u), least, most), &ask_kind, NOBODY, 0, 0, NULL);
 }
 
-static void want(struct universe *u, enum member_kind kind, struct node *n, bool lost)
+static void want(struct universe *u, enum member_kind kind, struct node *n, bool lost, bool clone)
 {
 	struct churn *c = &u->churn;
 
 	story_tell(u, n->number, "nemesis: shall be %s", kind == MEMBER_ADD ? "added" : "removed");
 	c->busy = true;
 	c->lost = lost;
-	c->clone = false;
+	c->clone = clone;
 	c->kind = kind;
 	c->subject = n->number;
 	c->tries = 0;
 	c->member_id = 0;
+	c->by_itself = clone || (kind == MEMBER_ADD && u->plan.faults[FAULT_JOIN] && !u->plan.installed &&
+				    !laws_member(u, n) && dice_chance(dice(u), 700000));
+	if (c->by_itself)
+		joins_restart(n);
 	ask_later(u, span_us(10), span_ms(500));
 }
 
@@ -57,9 +60,7 @@ static void try_again(struct universe *u)
 	struct churn *c = &u->churn;
 
 	c->waits = false;
-	if (++c->tries >= TRIES_MOST && c->clone)
-		unmask_later(u);
-	else if (c->tries >= TRIES_MOST && !c->lost && !installer_is_adding(u))
+	if (++c->tries >= TRIES_MOST && !c->lost && !installer_is_adding(u))
 		give_up(u);
 	else
 		ask_later(u, span_ms(5), span_ms(1000));
@@ -88,12 +89,35 @@ static bool reaches_members(const struct universe *u, const struct node *n)
 	return false;
 }
 
+/* A node that asks by itself never gives up. A removal that was given up may still have hit it. */
+static void look_after_joiner(struct universe *u)
+{
+	struct churn *c = &u->churn;
+	const struct node *n = &u->nodes[c->subject];
+	const struct replica_view v = node_up(n) ? replica_view(n->replica) : (struct replica_view){ 0 };
+
+	if (c->clone && (v.visits || laws_member(u, n))) {
+		u->deeds.cases[CASE_CLONE_VISITS]++;
+		unmask_later(u);
+	} else if (v.cluster != 0 && (quorum_has(&u->laws.config.quorum, v.incarnation) ||
+					 raft_config_is_gone(&u->laws.config, v.incarnation))) {
+		u->deeds.cases[CASE_JOINED]++;
+		c->busy = false;
+	} else {
+		ask_later(u, span_ms(5), span_ms(200));
+	}
+}
+
 static void on_ask(struct universe *u, const struct event *e)
 {
 	struct churn *c = &u->churn;
 	struct node *n = &u->nodes[random_below(dice(u), (uint64_t)u->plan.nodes)];
 
 	(void)e;
+	if (c->by_itself) {
+		look_after_joiner(u);
+		return;
+	}
 	if (!node_up(n) || replica_view(n->replica).cluster == 0 || !reaches_members(u, n)) {
 		ask_later(u, span_ms(5), span_ms(200));
 		return;
@@ -194,7 +218,7 @@ static bool may_happen(const struct churn *c, enum err e)
 	case ERR_CONFLICT:
 		return true;
 	case ERR_ID_IN_USE:
-		return c->clone || c->lost;
+		return c->lost;
 	case ERR_UNREACHABLE:
 		return c->kind == MEMBER_ADD;
 	case ERR_NOT_FOUND:
@@ -202,26 +226,6 @@ static bool may_happen(const struct churn *c, enum err e)
 	default:
 		return false;
 	}
-}
-
-/* What worker/replica/members/join.c does with a refusal. */
-static void send_visiting(struct universe *u, struct node *clone)
-{
-	const struct raft_config *config = &u->laws.config;
-	struct join_answer refusal = { .outcome = JOIN_OK };
-	struct raft_member m;
-
-	for (size_t i = 0; i < config->count; i++)
-		if (raft_config_find(config, config->members[i], &m))
-			refusal.peers[refusal.count++] = m.peer;
-	for (int i = 0; i < u->plan.nodes; i++)
-		if (node_up(&u->nodes[i]) && laws_member(u, &u->nodes[i]))
-			refusal.cluster = replica_view(u->nodes[i].replica).cluster;
-	if (!node_up(clone) || refusal.cluster == 0)
-		return;
-	story_tell(u, clone->number, "passes requests on");
-	visit_begin(clone->replica, &refusal, "its id is in use");
-	node_touch(clone);
 }
 
 /* As they are now: who told the node may be in the middle of its turn. */
@@ -249,15 +253,6 @@ void churn_on_answer(struct universe *u, struct node *n, const struct ipc_answer
 		universe_fail(u, "n%d answers a change of members with %s: %.*s", n->number + 1,
 		    err_name((enum err)a->error), (int)a->text.size, (const char *)a->text.data);
 	see_members(u);
-	if (c->clone && a->error == ERR_OK)
-		universe_fail(u, "n%d says that n%d, a second %s, was added", n->number + 1, c->subject + 1,
-		    u->nodes[c->subject].id);
-	if (c->clone && a->error == ERR_ID_IN_USE) {
-		c->waits = false;
-		send_visiting(u, &u->nodes[c->subject]);
-		unmask_later(u);
-		return;
-	}
 	if (installer_is_adding(u)) {
 		if (installer_has_added(u, (enum err)a->error))
 			c->waits = c->busy = false;
@@ -290,12 +285,12 @@ bool strike_members(struct universe *u)
 		return true;
 	}
 	if (!laws_member(u, n) || dice_chance(&u->nemesis.dice, 100000)) {
-		want(u, MEMBER_ADD, n, false);
+		want(u, MEMBER_ADD, n, false, false);
 		return true;
 	}
 	if (u->plan.faults[FAULT_WIPE] || c->quorum.incoming.count < 2)
 		return false;
-	want(u, MEMBER_REMOVE, n, false);
+	want(u, MEMBER_REMOVE, n, false, false);
 	return true;
 }
 
@@ -322,7 +317,7 @@ bool strike_wipe(struct universe *u)
 	node_wipe(n);
 	n->unlisted = n->number >= u->plan.members || dice_chance(&u->nemesis.dice, 500000);
 	node_restart_later(n, dice_span_skewed(&u->nemesis.dice, span_ms(1), span_ms(3000)));
-	want(u, MEMBER_ADD, n, true);
+	want(u, MEMBER_ADD, n, true, false);
 	return true;
 }
 
@@ -380,7 +375,7 @@ void churn_set_back_noticed(struct universe *u, struct node *n)
 	node_wipe(n);
 	n->unlisted = true;
 	node_restart_later(n, dice_span_skewed(dice(u), span_ms(1), span_ms(1000)));
-	want(u, MEMBER_ADD, n, true);
+	want(u, MEMBER_ADD, n, true, false);
 }
 
 /* It gives up the name, and the disk that has it. */
@@ -409,8 +404,7 @@ bool strike_clone(struct universe *u)
 	n->unlisted = true;
 	node_name(n, original);
 	node_restart_later(n, dice_span_skewed(&u->nemesis.dice, span_ms(1), span_ms(1000)));
-	want(u, MEMBER_ADD, n, false);
-	u->churn.clone = true;
+	want(u, MEMBER_ADD, n, false, true);
 	return true;
 }
 

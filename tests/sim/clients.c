@@ -310,7 +310,7 @@ bool clients_may_get(const struct universe *u, const struct node *n, unsigned ne
 	case ERR_TIMEOUT:
 		return true;
 	case ERR_FOREIGN:
-		return u->plan.faults[FAULT_WIPE];
+		return u->plan.faults[FAULT_WIPE] || joins_is_barred(n);
 	case ERR_FULL:
 		return u->plan.faults[FAULT_FULL];
 	case ERR_DISPUTED:

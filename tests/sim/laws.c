@@ -463,6 +463,16 @@ static void check_members(struct universe *u, struct node *n, const struct raft 
 	n->config.data = NULL;
 }
 
+/* In etcd's way a founder may be left alone with its cluster (worker/replica/members/etcd_formation.h). */
+static void check_one_cluster(struct universe *u, const struct node *n, const struct replica_view *v)
+{
+	if (v->cluster == 0 || (u->plan.installed && v->leader == 0))
+		return;
+	if (u->laws.cluster != 0 && u->laws.cluster != v->cluster)
+		universe_fail(u, "n%d belongs to a second cluster", n->number + 1);
+	u->laws.cluster = v->cluster;
+}
+
 void laws_on_turn(struct universe *u, struct node *n)
 {
 	const struct raft *r = replica_raft(n->replica);
@@ -472,6 +482,7 @@ void laws_on_turn(struct universe *u, struct node *n)
 	/* A sabotage makes liars of honest nodes, and is there to try the other laws. */
 	if (shown.last_lie != NULL && u->sabotage == SABOTAGE_NONE)
 		universe_fail(u, "n%d has refused an honest message: %s", n->number + 1, shown.last_lie);
+	check_one_cluster(u, n, &shown);
 	if (node_relays(n))
 		n->relayed = u->now;
 	scarcity_on_turn(n);

@@ -10,6 +10,7 @@
  * What must hold in every universe at every moment. Seen from outside: from the frames that leave a node, from what
  * its table commits, and from what its replica shows of itself after each turn.
  *
+ *	no two clusters arise; in etcd's way, no two that have a leader	(views)
  *	one leader a term, one vote a term and voter, across restarts	(frames, views)
  *	an entry's position tells its content and its predecessor	(frames)
  *	what is committed stays, the same everywhere, and every later
@@ -54,6 +55,7 @@ struct laws {
 	size_t leader_cap;
 	struct law_index *indexes;
 	size_t index_cap;
+	uint64_t cluster; /* 0: none has arisen yet */
 	uint64_t committed; /* the highest index known to be */
 	struct raft_config config; /* the last one known to be */
 	unsigned level; /* the highest feature level that any log has said */

@@ -178,6 +178,7 @@ static void end_turn(struct node *n)
 	if (bury(n))
 		return;
 	laws_on_turn(u, n);
+	joins_on_turn(n);
 	watchers_on_turn(u, n);
 	sim_http_on_turn(n);
 	slow_reader_on_turn(n);
@@ -285,6 +286,10 @@ static void on_answer(void *arg, uint32_t client, const struct ipc_answer *answe
 		churn_on_answer(n->universe, n, answer);
 		return;
 	}
+	if (client == JOIN_CLIENT) {
+		joins_on_answer(n, answer);
+		return;
+	}
 	if (client == BACKUP_CLIENT) {
 		backups_on_answer(n->universe, n, answer);
 		return;
@@ -355,6 +360,7 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 		.peer = n->address,
 		.http = n->http,
 		.build = n->level_most > p->old_level ? "1.1" : "1.0",
+		.joins = n->joiner.joins,
 		.level_most = n->level_most,
 		.election = p->election,
 		.heartbeat = p->heartbeat,
@@ -480,6 +486,7 @@ bool node_start(struct node *n)
 	slow_reader_on_start(n);
 	shippers_on_start(n);
 	flood_on_start(n);
+	joins_on_start(n);
 	node_touch(n);
 	return n->replica != NULL;
 }
@@ -544,7 +551,8 @@ void node_wipe(struct node *n)
 	n->announced = 0;
 	n->full_until = n->universe->now;
 	n->wiped = true;
-	n->may_be_added = false;
+	n->may_be_added = n->joiner.joins = n->joiner.client.bootstrap = false;
+	n->joiner.witness = NULL;
 	n->window = (struct window_watch){ 0 };
 	n->damage = (struct value_damage){ 0 };
 	n->rotten = false;
@@ -611,7 +619,7 @@ bool node_relays(const struct node *n)
 bool node_serves(const struct node *n)
 {
 	return node_up(n) && !swap_is_unfinished(n) &&
-	       (replica_view(n->replica).cluster != 0 || replica_view(n->replica).visits ||
+	       (replica_view(n->replica).cluster != 0 || n->joiner.joins ||
 		   (!n->wiped && n->number < n->universe->plan.members));
 }
 

@@ -7,6 +7,7 @@
 #include "tests/sim/scarcity.h"
 #include "tests/sim/sim_tables.h"
 #include "tests/sim/flood.h"
+#include "tests/sim/joins.h"
 #include "tests/sim/slow_reader.h"
 #include "tests/sim/value_damage.h"
 #include "tests/sim/windows.h"
@@ -74,6 +75,7 @@ struct node {
 	struct slow_reader slow_reader;
 	struct sim_shipper *shipper; /* of this life; or NULL */
 	struct flood flood;
+	struct joiner joiner;
 
 	unsigned life; /* of the process, from 1 */
 	struct replica *replica; /* NULL: down */
@@ -133,7 +135,7 @@ bool node_misleads(const struct node *n);
 bool node_relays(const struct node *n);
 /* It does so because it is quarantined or no member, and not because it lags. */
 bool node_is_outside(const struct node *n);
-/* It may be asked for keys: one that has no cluster, nor a list of others, would form one of its own. */
+/* It may be asked for keys: one that has no cluster, nor others to wait for, would form one of its own. */
 bool node_serves(const struct node *n);
 /* Stops one that runs, for as long or until all is healed, unless it is stopped: what comes for it waits. By `clock_too`
  * its clock does not see that time pass. */

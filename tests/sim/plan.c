@@ -227,13 +227,19 @@ static void quicken(struct plan *p)
 		p->latency_most = most;
 }
 
+static bool is_seed_for_joins(const struct plan *p)
+{
+	return p->seed / 10000 == 6;
+}
+
 /* Where disks are lost for good nobody is removed: both at once can leave a majority that is no more. */
 static void draw_members(struct plan *p, struct random *r)
 {
 	p->members = p->nodes;
 	/* None of the seeds that were kept for earlier bugs, or that the mutants are given. */
 	p->installed = p->nodes >= rows[FAULT_MEMBERS].nodes && p->seed % 10 == 0 && p->seed > 100;
-	if (p->nodes < rows[FAULT_MEMBERS].nodes || (!dice_chance(r, 350000) && !p->installed))
+	if (p->nodes < rows[FAULT_MEMBERS].nodes ||
+	    (!dice_chance(r, 350000) && !p->installed && !is_seed_for_joins(p)))
 		return;
 	/* Who is added gets the whole log, and must have it soon. */
 	p->message_bytes = 0;
@@ -299,6 +305,14 @@ static void draw_set_back(struct plan *p, struct random *r)
 				    !p->faults[FAULT_WIPE] && !p->faults[FAULT_ROT] &&
 				    !p->faults[FAULT_LOST] && !p->faults[FAULT_MOVE] &&
 				    p->members == p->nodes && dice_chance(r, 600000);
+}
+
+/* Where nodes are added: in one seed in seven and in those from 60000 to 69999, but in none that was kept for an earlier bug. */
+static void draw_joins(struct plan *p)
+{
+	p->faults[FAULT_JOIN] =
+	    (p->faults[FAULT_MEMBERS] || p->faults[FAULT_WIPE] || p->faults[FAULT_SET_BACK]) &&
+	    !p->installed && ((p->seed % 7 == 6 && p->seed > 200) || is_seed_for_joins(p));
 }
 
 /* Two seeds in five have them, and none of the seeds that were kept for earlier bugs. */
@@ -480,6 +494,7 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 	}
 	draw_move(p, &r);
 	draw_set_back(p, &r);
+	draw_joins(p);
 	draw_results(p);
 	draw_past(p);
 	draw_rebuild(p);

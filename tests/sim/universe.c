@@ -281,6 +281,7 @@ void universe_begin(struct universe *u, const struct plan *p, enum sabotage sabo
 	clients_start(u);
 	nemesis_start(u);
 	churn_start(u);
+	joins_start(u);
 	backups_start(u);
 	watchers_start(u);
 	tenants_start(u);

@@ -361,7 +361,7 @@ static bool may_end_watch(const struct universe *u, const struct sim_watcher *w,
 	case ERR_TIMEOUT:
 		return !w->begun;
 	case ERR_FOREIGN:
-		return node_is_outside(w->node);
+		return node_is_outside(w->node) || joins_is_barred(w->node);
 	case ERR_QUARANTINED:
 		return !w->begun && replica_view(w->node->replica).quarantined;
 	case ERR_FULL:
