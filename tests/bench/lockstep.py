@@ -21,7 +21,7 @@ from nodes import Node, Nodes, children_of, read_text
 
 PRELOAD = os.path.join(BUILD, "tests/bench/preload/lockstep.so")
 START_US = 3000000000 * 10**6
-RUN, INSTRUMENT, ZERO, DUMP = range(4)
+RUN, INSTRUMENT, DUMP = range(3)
 NODES = 3
 PATIENCE = 300  # real seconds for one turn, or for the start of a process
 PATIENCE_US = 20 * 10**6  # on the nodes' clock, for an answer
@@ -218,6 +218,8 @@ class Cluster:
     def instrument(self):
         """From now on callgrind can count, and the nodes are slow."""
         self.order_all(INSTRUMENT)
+        if abs(calls := self.count(lambda: None)["system calls"]) >= len(self.loops):
+            raise RuntimeError(f"this valgrind counts {calls} system calls where the nodes have made none")
 
     def sum_up(self):
         sums = collections.Counter()
@@ -228,17 +230,16 @@ class Cluster:
 
     def count(self, work):
         """Calls work(), and returns what all processes did meanwhile: some counts by name, and instructions by "binary:function"."""
+        # The first dump only resets the counts. Callgrind's request for that keeps those of system calls.
+        self.order_all(DUMP)
         before = self.sum_up()
-        self.order_all(ZERO)
         work()
         self.order_all(DUMP)
         counts = self.sum_up()
         counts.subtract(before)
-        # The system calls of one of these two orders lie outside the dump.
-        counts["system calls"] += 2 * len(self.loops)
         for loop in self.loops:
-            loop.dumps += 1
+            loop.dumps += 2
             calls, instructions = callgrind.read_dump(self.dumps.name, loop.pid, loop.dumps)
             counts["system calls"] += calls
-            counts.update({place: n for place, n in instructions.items() if not place.startswith("lockstep:")})
+            counts.update({place: n for place, n in instructions.items() if not place.startswith(("lockstep:", "libc:syscall"))})
         return counts

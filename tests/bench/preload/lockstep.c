@@ -25,6 +25,8 @@
  *
  *	LOCKSTEP_SOCKET	the abstract name of the socket of that scheduler
  *	LOCKSTEP_SEED	a number from which the random bytes of this node follow
+ *
+ * Its own calls go through syscall(), whose instructions the scheduler leaves out, as it does those of this file.
  */
 
 #define NS 1000000000
@@ -38,7 +40,7 @@ struct report {
 	int64_t own_calls; /* system calls that the process would not make without this library */
 };
 
-enum command { RUN, INSTRUMENT, ZERO, DUMP };
+enum command { RUN, INSTRUMENT, DUMP };
 
 struct order {
 	int64_t command;
@@ -79,14 +81,13 @@ static struct order ask_scheduler(int epoll_fd, int timeout_ms)
 	struct cmsghdr *c = CMSG_FIRSTHDR(&m);
 	struct order order;
 
-	CALLGRIND_TOGGLE_COLLECT;
 	if (fd == -1)
 		fd = connect_to_scheduler();
 	*c = (struct cmsghdr){ CMSG_LEN(sizeof(int)), SOL_SOCKET, SCM_RIGHTS };
 	memcpy(CMSG_DATA(c), &epoll_fd, sizeof(int));
-	must(sendmsg(fd, &m, MSG_NOSIGNAL) == sizeof(report), "lockstep: send");
-	must(TEMP_FAILURE_RETRY(recv(fd, &order, sizeof(order), 0)) == sizeof(order), "lockstep: receive");
-	CALLGRIND_TOGGLE_COLLECT;
+	must(syscall(SYS_sendmsg, fd, &m, MSG_NOSIGNAL) == sizeof(report), "lockstep: send");
+	must(TEMP_FAILURE_RETRY(syscall(SYS_read, fd, &order, sizeof(order))) == sizeof(order),
+	    "lockstep: receive");
 	return order;
 }
 
@@ -97,8 +98,6 @@ static void wait_for_turn(int epoll_fd, int timeout_ms)
 	while ((order = ask_scheduler(epoll_fd, timeout_ms)).command != RUN)
 		if (order.command == INSTRUMENT)
 			CALLGRIND_START_INSTRUMENTATION;
-		else if (order.command == ZERO)
-			CALLGRIND_ZERO_STATS;
 		else
 			CALLGRIND_DUMP_STATS;
 	now_ns = order.now_ns;
@@ -184,13 +183,10 @@ int fdatasync(int fildes)
 /* O_SYNC includes the bit of O_DSYNC. */
 static void note_write(int fd, int rwf_flags)
 {
-	int flags;
+	long flags = syscall(SYS_fcntl, fd, F_GETFL);
 
-	CALLGRIND_TOGGLE_COLLECT;
-	flags = fcntl(fd, F_GETFL);
 	own_calls++;
 	syncs += (rwf_flags & (RWF_DSYNC | RWF_SYNC)) != 0 || (flags != -1 && (flags & O_DSYNC) != 0);
-	CALLGRIND_TOGGLE_COLLECT;
 }
 
 ssize_t write(int fd, const void *buf, size_t n)
