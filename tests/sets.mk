@@ -16,6 +16,7 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/
 @buf = common/buf.c common/mem.c
 @wire = @buf common/wire.c common/crc.c
 @log = @buf common/report/log.c common/clock.c
+@limit_lines = @buf common/limits/waits.c common/net/flow.c common/report/log_limit.c
 @escape = @buf common/text/escape.c common/text/unicode.c
 @text = @buf common/text/unicode.c common/text/text.c common/text/quantity.c common/text/base64.c
 @json_string = @text @escape common/text/json_string.c
@@ -44,11 +45,11 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/
 # Without the log of messages, which some tests keep in memory (tests/unit/kept_log.c).
 @replica = @kv worker/replica/ worker/raft/ worker/log/ worker/tls/digest.c common/ipc/member.c \
 	common/os/ballast.c common/os/disk.c common/os/lane.c common/os/random_secret.c \
-	common/report/log_limit.c common/report/metric.c common/report/status.c \
+	@limit_lines common/report/metric.c common/report/status.c \
 	common/clock.c common/err.c common/fair_queue.c common/random.c
 @connections = @tls @lanes @wire worker/tls/ common/net/byte_stream.c common/net/names.c common/os/random_secret.c \
 	common/report/log_limit.c common/report/metric.c
-@http = @connections @json_string worker/http/ common/text/url.c common/fair_queue.c -lhttp_parser
+@http = @connections @json_string worker/http/ common/text/url.c common/fair_queue.c @limit_lines -lhttp_parser
 @api = @addr @json_string @log @wire worker/api/ worker/http/message/message.c worker/kv/format/principal.c worker/kv/txn/op.c \
 	common/format/snapshot_file.c common/ipc/hot.c common/ipc/member.c \
 	common/report/metric.c common/report/metric_text.c common/report/status.c \
@@ -60,7 +61,7 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/
 	worker/api/operation.c worker/api/pager.c \
 	common/ipc/member.c common/net/addr.c common/net/addr_input.c common/report/status.c common/text/unicode.c common/err.c
 @http_worker = @http @api @conf_file @ipc worker/http_worker/ worker/kv/txn/txn_walk.c \
-	common/net/flow.c common/os/scheduling.c common/recent.c
+	common/os/scheduling.c common/recent.c
 
 # --- the helpers of tests/common, each with what it needs ---
 

@@ -12,11 +12,18 @@
  */
 enum limit {
 	LIMIT_NONE,
+/* The counted rows come first, so that an account needs no room for the others. */
+#define COUNTED(NAME, ...) LIMIT_##NAME,
+#define LIMIT(...)
+#include "common/limits/limit.def"
+#define COUNTED(...)
 #define LIMIT(NAME, ...) LIMIT_##NAME,
 #include "common/limits/limit.def"
-#undef LIMIT
 	LIMIT_COUNT
 };
+
+/* The size of LIMIT_UNAPPLIED_BYTES, for assertions at compile time. */
+#define UNCOMMITTED_BYTES_DEFAULT (64 * 1024 * 1024)
 
 /* The numbers of a row. */
 struct limit_rule {
@@ -32,10 +39,15 @@ static inline struct limit_rule limit_rule_of(enum limit which)
 {
 	static const struct limit_rule rules[LIMIT_COUNT] = {
 		{ 0 },
-#define LIMIT(NAME, name, scope, client, action, option, part, fixed, modest, overdraft, resource)           \
+#define LIMIT_RULE(NAME, name, scope, client, action, option, part, fixed, modest, overdraft, ...)           \
 	{ part, fixed, modest, overdraft },
+#define COUNTED LIMIT_RULE
+#define LIMIT(...)
 #include "common/limits/limit.def"
-#undef LIMIT
+#define COUNTED(...)
+#define LIMIT LIMIT_RULE
+#include "common/limits/limit.def"
+#undef LIMIT_RULE
 	};
 
 	return rules[which];

@@ -172,6 +172,9 @@ static void keep_answer(void *arg, uint32_t client, const struct ipc_answer *ans
 	a->answers[a->answer_count].applied = (enum applied)answer->applied;
 	a->answers[a->answer_count].unled = answer->unled != 0;
 	a->answers[a->answer_count].stale = answer->stale != 0;
+	a->answers[a->answer_count].held_by = (enum limit)answer->held_by;
+	a->answers[a->answer_count].held_us = answer->held_us;
+	a->answers[a->answer_count].refused_by = (enum limit)answer->refused_by;
 	a->answers[a->answer_count].lag = answer->lag;
 	a->answers[a->answer_count].age_ms = answer->age_ms;
 	a->answers[a->answer_count++].result = blob_new(answer->result);

@@ -2,6 +2,7 @@
 #define TESTS_COMMON_REPLICA_ALONE_H
 
 #include "common/ipc/member.h"
+#include "common/limits/limit.h"
 #include "tests/common/fake_disk.h"
 #include "worker/kv/kv.h"
 #include "worker/raft/raft.h"
@@ -31,6 +32,8 @@ struct alone_answer {
 	bool unled; /* the request had to wait for a leader */
 	bool stale; /* this and the next two: of a backup */
 	uint64_t lag, age_ms;
+	enum limit held_by, refused_by;
+	uint32_t held_us;
 	struct blob *result;
 	char text[512]; /* explains the error */
 };

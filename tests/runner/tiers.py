@@ -68,7 +68,7 @@ LONG_SYSTEM = ("crash", "repair", "valgrind", "image", "kills", "ipc_kills", "lo
                "tls_rotation", "etcd_takeover_doubts", "etcd_replay", "etcd_repair", "shipping_credentials",
                "slow_disks", "request_memory", "etcd_log_level", "etcd_names", "etcd_peer_urls", "etcd_client_ports",
                "etcd_peer_tls", "etcd_peer_changes", "etcd_check", "small_volume", "etcd_takeover_places",
-               "slow_client", "shipping_s3", "hot", "half_close", "addresses", "value_damage", "backup_schedule", "recover",
+               "limit_lines", "slow_client", "shipping_s3", "hot", "half_close", "addresses", "value_damage", "backup_schedule", "recover",
                "promotion", "copied_directory", "shipper", "backup_worker", "scrub", "passing_on", "restore_target",
                "etcd_readers", "etcd_rights", "restore_clock",
                "login_keys", "restore_missing", "etcd_installers", "etcd_spellings", "s3_ahead", "s3_dialects", "etcd_restored")

@@ -91,8 +91,10 @@ IGNORED(audit_release, struct audit *au, struct audit_entry *e, enum err refusal
 IGNORED(audit_give_up, struct audit *au)
 IGNORED(meter_count, struct meter *m, const struct match *match, int status)
 IGNORED(meter_answered, struct meter *m, const struct match *match, int status, struct span took)
-IGNORED(meter_slow, struct meter *m, const struct match *match, int status, struct span took,
-    const struct ipc_answer *a, const struct trace *trace, struct instant now)
+IGNORED(
+    meter_slow, struct meter *m, const struct match *match, const struct slow_request *q, struct instant now)
+IGNORED(meter_refused, struct meter *m, const struct match *match, enum limit which, uint64_t flow,
+    struct instant now)
 IGNORED(server_pause, struct server *s, bool paused)
 
 #define UNREACHED(name, ...)                                                                                 \

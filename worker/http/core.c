@@ -1,5 +1,7 @@
 #include "worker/http/core.h"
 
+#include "common/report/log.h"
+
 /* The kernel may buffer whole answers for a client with up to this many connections. */
 #define BUFFERED_CONNECTIONS_MAX 8
 
@@ -211,13 +213,32 @@ void core_share(struct server_core *s, struct shared_body **shared, struct bytes
 	*shared = shared_body_ref(&s->shared, body, movable, claim);
 }
 
+void core_log_cut(struct server_core *s, const struct account *a, enum limit which)
+{
+	struct buf client = { 0 };
+
+	if (!log_limit_allows(&s->cut_lines[which], loop_now(s->loop), LOG_LIMIT_REFUSALS))
+		return;
+	flow_put(&client, a->key.flow);
+	log_warnx("a client was cut off client=\"%s\" limit=%s", buf_text(&client), limit_name(which));
+	buf_free(&client);
+}
+
+void core_give(struct server_core *s, struct exchange *x, const struct request *q)
+{
+	core_note(s, x, LIMIT_NONE);
+	if (s->slices.waited.ns > 0)
+		waits_add(&x->waits, LIMIT_HTTP_TURN, s->slices.waited);
+	s->handlers->request(s->arg, x, q);
+}
+
 /* A handler may take milliseconds to copy a large body. Bodies that began together also end together, so without a rest between them
  * any other client would wait for all of them. */
 void core_give_large(struct server_core *s, struct exchange *x, const struct request *q)
 {
 	struct instant begun = clock_now(), ended;
 
-	s->handlers->request(s->arg, x, q);
+	core_give(s, x, q);
 	ended = clock_now();
 	if (!instant_passed(instant_add(begun, span_ms(COSTLY_MS)), ended))
 		return;

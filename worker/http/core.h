@@ -3,6 +3,7 @@
 
 #include <sys/queue.h>
 
+#include "common/report/log_limit.h"
 #include "worker/http/conn_io.h"
 #include "worker/http/pace.h"
 #include "worker/http/server.h"
@@ -88,6 +89,7 @@ struct server_core {
 	struct body_rooms rooms;
 	TAILQ_HEAD(, charge) backlogged; /* the one whose client has read last is last */
 	uint64_t cut_off, displaced; /* see struct server_traffic */
+	struct log_limit cut_lines[ACCOUNT_LIMITS];
 	struct server_http2 http2;
 	struct conn_io_traffic traffic;
 	struct span sweep_every; /* how often check_timeouts() is called for each connection */
@@ -146,7 +148,31 @@ void core_share(struct server_core *s, struct shared_body **shared, struct bytes
 /* Makes *shared NULL. */
 void core_unshare(struct server_core *s, struct shared_body **shared);
 
-/* Calls request() for a request with a large body, and begins a rest if that takes long. */
+/* Notes the limit that holds a request from now on; LIMIT_NONE: it goes on. */
+static inline void core_note(const struct server_core *s, struct exchange *x, enum limit which)
+{
+	if (x->waits.at != which)
+		waits_note(&x->waits, which, loop_now(s->loop));
+}
+
+/* Returns the limit for which core_hold() is needed. */
+static inline enum limit core_holding_limit(const struct server_core *s)
+{
+	return s->paused ? LIMIT_REQUEST_QUEUE : LIMIT_COSTLY_BODIES;
+}
+
+/* Returns the limit that has turned away a connection from this source. */
+static inline enum limit core_connection_limit(const struct source *source)
+{
+	return source->excess ? LIMIT_ADDRESS_CONNECTIONS : LIMIT_CONNECTIONS;
+}
+
+/* Logs that a client loses a connection or a stream at a limit, where no answer can say so. Each limit gets two lines a minute. */
+void core_log_cut(struct server_core *s, const struct account *a, enum limit which);
+
+/* Ends the waits of a request, and calls request(). */
+void core_give(struct server_core *s, struct exchange *x, const struct request *q);
+/* Does that for a request with a large body, and begins a rest if that takes long. */
 void core_give_large(struct server_core *s, struct exchange *x, const struct request *q);
 /* The rule for the speed of clients. */
 struct pace_rule core_pace_rule(const struct server_core *s);

@@ -1,6 +1,7 @@
 #ifndef WORKER_HTTP_EXCHANGE_H
 #define WORKER_HTTP_EXCHANGE_H
 
+#include "common/limits/waits.h"
 #include "worker/http/message/authorization.h"
 #include "worker/http/sharing/memory_pool.h"
 #include "worker/http/sharing/source.h"
@@ -43,6 +44,8 @@ struct exchange {
 	/* The code that answers sets this if a pool has room for the answer. The server's own limits then leave that out. */
 	bool budgeted;
 	struct memory_claim claim; /* from exchange_take_claim() */
+	struct waits waits; /* of the request, until request() is called */
+	enum limit refused_by; /* set before refuse() is called, if a limit refuses */
 	bool streamed; /* streams() has returned true */
 	bool tls; /* the connection has TLS */
 	enum http_version version;

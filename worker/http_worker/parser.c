@@ -204,6 +204,8 @@ static void submit_parse_jobs(struct parser *p)
 	       (first = fair_queue_first(p->queue)) != NULL) {
 		struct parse_job *j = first->owner;
 
+		waits_add(
+		    &j->parsed.exchange->waits, LIMIT_PARSER, instant_between(j->arrived, http_now(p->http)));
 		fair_queue_take(p->queue, first);
 		p->submitted++;
 		p->submitted_bytes += j->body.size;

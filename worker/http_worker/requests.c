@@ -1,5 +1,6 @@
 #include "worker/http_worker/requests.h"
 
+#include "common/net/flow.h"
 #include "worker/api/body_cost.h"
 #include "worker/http_worker/access/browsers.h"
 #include "worker/http_worker/access/credential.h"
@@ -91,9 +92,11 @@ bool request_streams(void *arg, const struct exchange *x, const struct request *
 	return match_has(&m, ROUTE_STREAM);
 }
 
-static void turn_away(
-    struct http *h, struct exchange *x, const struct request *q, enum err e, struct bytes why)
+/* `which` is the limit that refuses, or LIMIT_NONE. */
+static void turn_away(struct http *h, struct exchange *x, const struct request *q, enum limit which,
+    enum err e, struct bytes why)
 {
+	x->refused_by = which;
 	request_refuse(h, x, q, e, why, &h->response);
 	exchange_answer(x, &h->response);
 }
@@ -112,7 +115,7 @@ static bool greet_page(struct http *h, struct exchange *x, const struct match *m
 static void parse_on_lane(struct http *h, struct exchange *x, const struct match *m, const struct request *q)
 {
 	if (!parser_take(h->parser, x, m, q))
-		turn_away(h, x, q, ERR_BUSY,
+		turn_away(h, x, q, LIMIT_BUFFERS, ERR_BUSY,
 		    bytes_text(
 			"too many requests of this address wait to be parsed ([limits] request_bytes); "
 			"repeat it later"));
@@ -138,7 +141,7 @@ static void begin_gateway_call(
 	operation_clear(op);
 	authorization_admit_bare(&x->authorization);
 	if ((e = browsers_check(h->worker->conf, x, q, op)) != ERR_OK)
-		turn_away(h, x, q, e, buf_bytes(&op->why));
+		turn_away(h, x, q, LIMIT_NONE, e, buf_bytes(&op->why));
 	else if (!greet_page(h, x, m, q))
 		begin_unparsed_call(h, x, m, q);
 }
@@ -194,7 +197,7 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 		return;
 	}
 	if (match_has(&m, ROUTE_STREAM) && places_refuse_stream(&h->calls.places, x, http_now(h))) {
-		turn_away(h, x, q, ERR_BUSY, bytes_text(""));
+		turn_away(h, x, q, LIMIT_STREAMS, ERR_BUSY, bytes_text(""));
 		return;
 	}
 	if (m.dialect == x->service->gateway) {
@@ -246,6 +249,8 @@ void request_refuse(void *arg, const struct exchange *x, const struct request *q
 	struct match m = find_route(h, x, q);
 	struct note note = { .write = match_is_write(&m, q->method) };
 
+	if (x->refused_by != LIMIT_NONE)
+		meter_refused(h->meter, &m, x->refused_by, flow_of_address(&x->source.ip), http_now(h));
 	audit_turned_away(h->audit, x, &m, NULL, e);
 	if (m.dialect->refuse != NULL) {
 		meter_count(h->meter, &m, m.dialect->refuse(q, &h->limits, e, why, out));

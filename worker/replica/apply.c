@@ -34,6 +34,17 @@ static void take_progress(struct replica *r)
 	request_applied(r, r->meta.applied_term);
 }
 
+static enum limit find_refusing_limit(struct bytes encoded)
+{
+	struct reader reader = reader_of(encoded);
+	struct kv_result result;
+
+	kv_result_get(&reader, &result);
+	if (result.error == ERR_QUOTA)
+		return LIMIT_QUOTA;
+	return result.error == ERR_TOKENS_FULL ? LIMIT_IDEMPOTENCY_KEYS : LIMIT_NONE;
+}
+
 static void answer_write(struct replica *r, const struct apply_batch *w, const struct write_outcome *o)
 {
 	struct pending *p = pending_find(r->pendings, o->number);
@@ -54,6 +65,7 @@ static void answer_write(struct replica *r, const struct apply_batch *w, const s
 		return;
 	}
 	p->index = o->index;
+	p->refused_by = find_refusing_limit(result);
 	if (p->client != CLIENT_SELF)
 		r->acknowledged = o->index;
 	if (!gate_takes_result(r, p, result))

@@ -37,6 +37,7 @@ static void take_request(struct replica *r, uint32_t client, const struct ipc_re
 		.patience = span_ms(q->patience_ms),
 		.leader_only = q->leader_only != 0 };
 	struct buf limit = { 0 };
+	enum limit which;
 	enum err e;
 
 	if (local_serves(request.kind) && gate_is_open(r, q)) {
@@ -46,9 +47,10 @@ static void take_request(struct replica *r, uint32_t client, const struct ipc_re
 	}
 	if (request_take(r, client, q->id, &request, &e) != NULL)
 		return;
-	request_put_limit(r, &request, e, &limit);
+	which = request_put_limit(r, &request, e, &limit);
 	/* Not now: env.answer() must not be called from within replica_request(). */
-	answer_at_turn_end(r, &(struct prompt){ client, q->id, e, .text = buf_text(&limit) });
+	answer_at_turn_end(
+	    r, &(struct prompt){ client, q->id, e, .text = buf_text(&limit), .refused_by = which });
 	buf_free(&limit);
 }
 

@@ -27,7 +27,8 @@ static void take_probe(struct replica *r, uint32_t client, uint64_t id, struct i
 	limit = xasprintf("%zu questions for the health of this node wait, the limit is %u ([limits] "
 			  "requests); repeat it later",
 	    health_count(r), (unsigned)r->o.requests_max);
-	answer_at_turn_end(r, &(struct prompt){ client, id, ERR_BUSY, .text = limit });
+	answer_at_turn_end(
+	    r, &(struct prompt){ client, id, ERR_BUSY, .text = limit, .refused_by = LIMIT_REQUESTS });
 	free(limit);
 }
 
@@ -39,7 +40,8 @@ static void take_backup(struct replica *r, enum read_level level, uint32_t clien
 	enum err e = backup_ask(r, alone, level, client, id, credential, deadline, &why);
 
 	if (e != ERR_OK)
-		answer_at_turn_end(r, &(struct prompt){ client, id, e, .text = why });
+		answer_at_turn_end(r, &(struct prompt){ client, id, e, .text = why,
+					  .refused_by = e == ERR_BUSY ? LIMIT_ADMIN_JOBS : LIMIT_NONE });
 }
 
 static void take_status(struct replica *r, uint32_t client, uint64_t id, struct bytes credential)

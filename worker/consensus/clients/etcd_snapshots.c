@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <uthash.h>
 
+#include "common/limits/limit.h"
 #include "common/os/lane_thread.h"
 #include "common/report/log.h"
 #include "worker/etcdfile/export.h"
@@ -182,6 +183,7 @@ void etcd_snapshots_request(struct etcd_snapshots *all, uint32_t client, const s
 		all->send(all->arg, client,
 		    &(struct ipc_answer){ .id = q->id,
 			.error = ERR_BUSY,
+			.refused_by = LIMIT_ADMIN_JOBS,
 			.text = bytes_text("this node is sending two snapshots; repeat it later") });
 		return;
 	}

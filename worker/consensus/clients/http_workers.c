@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/limits/limit.h"
 #include "common/report/log.h"
 #include "worker/consensus/clients/etcd_snapshots.h"
 #include "worker/consensus/clients/measurements.h"
@@ -12,7 +13,7 @@
 #include "worker/kv/kv.h"
 
 /* Refuse an HTTP worker's requests while more bytes of answers than this wait for it. */
-#define WAITING_BYTES_MAX (64 * 1024 * 1024)
+#define WAITING_BYTES_MAX limit_size(LIMIT_ANSWER_QUEUE, 0)
 /* The largest request and the largest answer must each fit into one message between the processes. */
 _Static_assert(KV_LARGE_TXN_BYTES_MAX + KV_TOKEN_BYTES_MAX + 1024 <= IPC_STREAM_BYTES_MAX, "a request");
 _Static_assert(KV_LARGE_RESULT_BYTES_MAX + 64 * 1024 <= IPC_STREAM_BYTES_MAX, "an answer");
@@ -82,11 +83,13 @@ struct http_workers *http_workers_new(
 /* Refuses a request because too many answers already wait for this HTTP worker. */
 static void refuse_another(struct http_worker *d, uint64_t id)
 {
-	struct ipc_answer a = { .id = id, .error = ERR_BUSY, .applied = APPLIED_NO };
+	struct ipc_answer a = {
+		.id = id, .error = ERR_BUSY, .applied = APPLIED_NO, .refused_by = LIMIT_ANSWER_QUEUE
+	};
 	char text[128];
 
 	snprintf(text, sizeof(text),
-	    "answers of %zu bytes wait for this HTTP worker, the limit is %d; repeat it later",
+	    "answers of %zu bytes wait for this HTTP worker, the limit is %" PRIu64 "; repeat it later",
 	    ipc_waiting(d->ipc), WAITING_BYTES_MAX);
 	a.text = bytes_text(text);
 	ipc_send_answer(d->ipc, &a);
@@ -103,6 +106,7 @@ static void refuse_for_rate(struct http_worker *d, uint64_t id, struct bytes nam
 	    "this principal is over its %" PRIu64 " %s a second ([limits] principal_%s); repeat it later",
 	    v.by_bytes ? d->all->rates.bytes : d->all->rates.requests, what, what);
 	a.text = bytes_text(text);
+	a.refused_by = v.by_bytes ? LIMIT_PRINCIPAL_BYTES : LIMIT_PRINCIPAL_REQUESTS;
 	a.revision = replica_view(d->all->replica).revision;
 	metric_add(v.by_bytes ? m->limited_by_bytes_total : m->limited_by_requests_total, 1);
 	ipc_send_answer(d->ipc, &a);

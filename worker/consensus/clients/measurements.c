@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+#include "common/limits/limit.h"
 #include "common/net/flow.h"
 #include "common/report/log.h"
 #include "worker/consensus/clients/ranking.h"
@@ -92,6 +93,7 @@ static void refuse_measurement(
 {
 	ipc_send_answer(asker, &(struct ipc_answer){ .id = id,
 				   .error = (uint8_t)e,
+				   .refused_by = e == ERR_BUSY ? LIMIT_ADMIN_JOBS : LIMIT_NONE,
 				   .revision = replica_view(all->replica).revision,
 				   .text = bytes_text(why) });
 }

@@ -18,6 +18,8 @@ void conn_become_idle(struct conn *c)
 {
 	c->phase = CONN_IDLE;
 	c->exchange.endless = false;
+	c->exchange.waits = (struct waits){ 0 };
+	c->exchange.refused_by = LIMIT_NONE;
 	core_count_endless(c->server, &c->charge, false);
 	buf_free(&c->exchange.head);
 	c->search = (struct head_search){ 0 };
@@ -80,9 +82,13 @@ bool conn_charge(struct conn *c)
 
 static bool send_at_once(struct conn *c, struct bytes head, struct bytes body)
 {
+	if (!core_send(&c->connection, &c->io, head, body))
+		return false;
 	/* Nearly every answer leaves at once. Then there is nothing to charge. */
-	return core_send(&c->connection, &c->io, head, body) &&
-	       (conn_io_unsent(&c->io) == 0 || conn_charge(c));
+	if (conn_io_unsent(&c->io) == 0 || conn_charge(c))
+		return true;
+	core_log_cut(c->server, c->connection.account, LIMIT_BUFFERS);
+	return false;
 }
 
 /* The answers for thousands of connections may come together, and writing is the larger part of their cost. */

@@ -158,6 +158,7 @@ static void end_roomless_conn(struct conn *c)
 {
 	body_room_release(&c->body_room);
 	conn_io_hold(&c->io, false);
+	c->exchange.refused_by = LIMIT_BODY_MEMORY;
 	conn_refuse_body(c, ERR_BUSY, refusal_no_room(c->server));
 	conn_work(c);
 }
@@ -266,6 +267,8 @@ struct conn *conn_open(
 
 void conn_turn_away(struct conn *c, enum err e, const char *why)
 {
+	if (e == ERR_BUSY || e == ERR_LIMITED)
+		c->exchange.refused_by = core_connection_limit(&c->exchange.source);
 	conn_refuse_unread(c, e, why);
 	conn_work(c);
 }

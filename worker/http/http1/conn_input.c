@@ -46,6 +46,7 @@ static void hold_conn(struct conn *c)
 {
 	conn_io_hold(&c->io, true);
 	core_hold(c->server, &c->connection);
+	core_note(c->server, &c->exchange, core_holding_limit(c->server));
 	c->deadline = INSTANT_NEVER;
 	c->search = (struct head_search){ 0 };
 }
@@ -83,7 +84,7 @@ static void begin_request(struct conn *c, struct bytes in, size_t head_size)
 
 		q->body = bytes_of(in.data + head_size, body_size);
 		await_answer(c);
-		s->handlers->request(s->arg, &c->exchange, q);
+		core_give(s, &c->exchange, q);
 		conn_io_drop(&c->io, head_size + body_size);
 	} else
 		begin_body(c, head);
@@ -184,7 +185,7 @@ static void end_body(struct conn *c)
 	if (has_large_body(c))
 		core_give_large(c->server, &c->exchange, q);
 	else
-		c->server->handlers->request(c->server->arg, &c->exchange, q);
+		core_give(c->server, &c->exchange, q);
 	/* The request points into both buffers, so they are released only now. */
 	release_body(c);
 }
@@ -234,6 +235,7 @@ static bool has_room_for_body(struct conn *c)
 
 	if (body_room_ask(c->server, &c->body_room, &c->exchange.source, size, on_conn_body_room))
 		return true;
+	core_note(c->server, &c->exchange, LIMIT_BODY_MEMORY);
 	conn_io_hold(&c->io, true);
 	return false;
 }
@@ -248,6 +250,7 @@ static bool take_body(struct conn *c)
 	}
 	if (!has_room_for_body(c))
 		return false;
+	core_note(c->server, &c->exchange, LIMIT_NONE);
 	switch (c->framing.chunked ? take_chunks(c) : take_plain(c)) {
 	case CHUNK_DONE:
 		end_body(c);
@@ -261,6 +264,7 @@ static bool take_body(struct conn *c)
 		conn_io_acknowledge(&c->io);
 		if (conn_charge(c))
 			return false;
+		c->exchange.refused_by = LIMIT_BUFFERS;
 		conn_refuse_body(c, ERR_BUSY, refusal_full(c->server));
 		return true;
 	case CHUNK_BAD:

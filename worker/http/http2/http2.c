@@ -202,13 +202,14 @@ static void drop_new_output(struct http2 *c)
 	struct http2_stream *st;
 
 	if (conn_io_unsent(&c->io) > 0 && c->buffered > c->settled) {
+		core_log_cut(c->server, c->connection.account, LIMIT_BUFFERS);
 		http2_die(c);
 		return;
 	}
 	TAILQ_FOREACH (st, &c->streams, link)
 		if (st->grew_in == c->flushes && !st->exchange.endless && !st->exchange.budgeted &&
 		    http2_stream_unsent(st).size > 0)
-			http2_stream_reset(st, NGHTTP2_ENHANCE_YOUR_CALM);
+			http2_stream_cut(st);
 }
 
 /* --- the operations of the server --- */

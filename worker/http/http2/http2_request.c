@@ -28,6 +28,12 @@ static void refuse_http2(struct http2_stream *st, enum err e, const char *why)
 	http2_answer_whole(st, &s->response);
 }
 
+static void refuse_http2_at(struct http2_stream *st, enum limit which, const char *why)
+{
+	st->exchange.refused_by = which;
+	refuse_http2(st, ERR_BUSY, why);
+}
+
 static void credit_stream(struct http2_stream *st)
 {
 	if (st->uncredited > 0 && !st->ended) {
@@ -41,6 +47,7 @@ static void wait_for_release(struct http2_stream *st)
 {
 	http2_stream_queue(st, &st->conn->waiting);
 	core_hold(st->conn->server, &st->conn->connection);
+	core_note(st->conn->server, &st->exchange, core_holding_limit(st->conn->server));
 }
 
 /* --- limits --- */
@@ -53,7 +60,8 @@ static bool has_used_its_share(const struct http2_stream *st)
 {
 	const struct http2 *c = st->conn;
 
-	return c->buffered - st->charge.buffered > c->server->options.buffered_max / 2;
+	return c->buffered - st->charge.buffered >
+	       limit_size(LIMIT_CONNECTION_BUFFERS, c->server->options.buffered_max);
 }
 
 static void refuse_beyond_share(struct http2_stream *st)
@@ -64,8 +72,9 @@ static void refuse_beyond_share(struct http2_stream *st)
 	    "requests and unsent answers of this connection take %zu bytes, the limit is %zu (half of "
 	    "[limits] "
 	    "request_bytes); repeat it later",
-	    st->conn->buffered, st->conn->server->options.buffered_max / 2);
-	refuse_http2(st, ERR_BUSY, why);
+	    st->conn->buffered,
+	    (size_t)limit_size(LIMIT_CONNECTION_BUFFERS, st->conn->server->options.buffered_max));
+	refuse_http2_at(st, LIMIT_CONNECTION_BUFFERS, why);
 }
 
 /* RFC 9113 §8.1.1. */
@@ -96,7 +105,7 @@ static bool refuse_unfit(struct http2_stream *st)
 		refuse_http2(
 		    st, ERR_TOO_LARGE, refusal_large_body(st->head.length, st->body_max, st->body_option));
 	else if (body_room_is_late(st->conn->server, &st->body_room))
-		refuse_http2(st, ERR_BUSY, refusal_no_room(st->conn->server));
+		refuse_http2_at(st, LIMIT_BODY_MEMORY, refusal_no_room(st->conn->server));
 	else if (has_used_its_share(st))
 		refuse_beyond_share(st);
 	return st->phase != HTTP2_RECEIVING_BODY;
@@ -114,6 +123,7 @@ static void examine_head(struct http2_stream *st)
 	http2_stream_enter(st, HTTP2_RECEIVING_BODY);
 	x->authorization = st->head.is_grpc ? authorization_take_grpc(q) : authorization_take(q);
 	if (c->refusal != ERR_OK) {
+		x->refused_by = core_connection_limit(&x->source);
 		http2_head_fail(&st->head, c->refusal, c->refusal_text);
 		http2_go_away(c);
 	}
@@ -146,7 +156,7 @@ static void give_http2_request(struct http2_stream *st)
 	if (may_be_large(st))
 		core_give_large(s, &st->exchange, q);
 	else
-		s->handlers->request(s->arg, &st->exchange, q);
+		core_give(s, &st->exchange, q);
 	http2_head_release(&st->head);
 	if (!st->exchange.streamed)
 		http2_stream_drop_body(st);
@@ -218,8 +228,11 @@ static void invite_body(struct http2_stream *st)
 {
 	struct http2 *c = st->conn;
 	size_t size = guess_body_bytes(st);
+	const bool has_room =
+	    body_room_ask(c->server, &st->body_room, &st->exchange.source, size, on_stream_body_room);
 
-	if (!body_room_ask(c->server, &st->body_room, &st->exchange.source, size, on_stream_body_room))
+	core_note(c->server, &st->exchange, has_room ? LIMIT_NONE : LIMIT_BODY_MEMORY);
+	if (!has_room)
 		return;
 	if (size > BODY_FREE_BYTES && !st->has_body_window) {
 		http2_must(nghttp2_session_set_local_window_size(
@@ -243,10 +256,11 @@ static void advance_request(struct http2_stream *st)
 		ask_for_body(st);
 		give_http2_request(st);
 	} else if (core_lacks_room(s, st->charge.account)) {
-		refuse_http2(st, ERR_BUSY, refusal_full(s));
+		refuse_http2_at(st, LIMIT_BUFFERS, refusal_full(s));
 	} else if (waits) {
 		wait_for_release(st);
 	} else if (is_ready) {
+		core_note(s, &st->exchange, LIMIT_WORK);
 		http2_stream_queue(st, &st->conn->behind_work);
 	} else {
 		invite_body(st);
@@ -281,7 +295,7 @@ static void advance_streamed(struct http2_stream *st)
 	if (!st->held && !core_pauses(s, &st->conn->connection, st->body.size))
 		give_body_piece(st);
 	else if (st->body.size > 0 && (core_lacks_room(s, st->charge.account) || has_used_its_share(st)))
-		http2_stream_reset(st, NGHTTP2_ENHANCE_YOUR_CALM);
+		http2_stream_cut(st);
 	else if (!st->held)
 		wait_for_release(st);
 }

@@ -54,6 +54,12 @@ static void count_endless_stream(struct http2_stream *st, bool endless)
 	core_count_endless(st->conn->server, &st->charge, endless);
 }
 
+void http2_stream_cut(struct http2_stream *st)
+{
+	core_log_cut(st->conn->server, st->charge.account, LIMIT_BUFFERS);
+	http2_stream_reset(st, NGHTTP2_ENHANCE_YOUR_CALM);
+}
+
 void http2_stream_count_work(struct http2_stream *st, size_t bytes)
 {
 	struct http2 *c = st->conn;

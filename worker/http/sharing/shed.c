@@ -29,6 +29,7 @@ void shed_connections(struct server_core *s, const struct source *source)
 		c = account_newest(heavy, LIMIT_CONNECTIONS);
 		account_hold(&s->accounts, heavy, LIMIT_CONNECTIONS, &c->place, 0);
 		s->displaced++;
+		core_log_cut(s, heavy, LIMIT_CONNECTIONS);
 		c->ops->drop(c);
 	}
 }
@@ -71,7 +72,9 @@ void shed_backlog(struct server_core *s, size_t bytes_max)
 {
 	struct charge *c;
 
-	while (
-	    s->accounts.totals[LIMIT_WATCH_MEMORY] > bytes_max && (c = choose_backlog(s, bytes_max)) != NULL)
+	while (s->accounts.totals[LIMIT_WATCH_MEMORY] > bytes_max &&
+	       (c = choose_backlog(s, bytes_max)) != NULL) {
+		core_log_cut(s, c->account, LIMIT_WATCH_MEMORY);
 		c->shed(c);
+	}
 }

@@ -29,7 +29,9 @@ static struct instant run_slice_task(
 	task->client->waiting--;
 	fair_queue_take(s->queue, &task->item);
 	begin_timing(s, task->client, now, left_ns);
+	s->waited = instant_between(task->deferred_at, now);
 	task->run(task->arg);
+	s->waited.ns = 0;
 	s->depth = 0;
 	now = clock_now();
 	fair_queue_charge(s->queue, flow, (uint64_t)instant_between(s->begun, now).ns);
@@ -123,6 +125,7 @@ void slices_defer(struct slice_task *task)
 	if (task->item.flow != NULL)
 		return;
 	task->item.owner = task;
+	task->deferred_at = loop_now(task->slices->loop);
 	task->client->waiting++;
 	fair_queue_push(task->slices->queue, task->client->flow, &task->item);
 }

@@ -25,6 +25,7 @@ struct slice_task {
 	void (*run)(void *arg); /* may free the task and its client */
 	void *arg;
 	struct fair_item item;
+	struct instant deferred_at;
 };
 
 struct slices {
@@ -37,6 +38,7 @@ struct slices {
 	unsigned depth; /* of slices_enter(); 0: no work is being timed */
 	struct slice_client *working; /* whose work that is; NULL: the client is gone */
 	struct instant begun, ends;
+	struct span waited; /* by the task that is running, for its turn; 0: none is running */
 };
 
 /* Uses loop_between_turns(). */

@@ -58,6 +58,11 @@ static void run_password_job(void *arg, struct jobs *jobs)
 		bcrypt_hash(j->plain, j->cost, j->hash);
 }
 
+static void note_password_wait(const struct password_job *j, enum limit which)
+{
+	waits_note(&j->flight->call->waits, which, http_now(j->flight->call->http));
+}
+
 static void queue_password_job(struct password_job *j, struct fair_queue *queue)
 {
 	if (j->queue != NULL)
@@ -78,9 +83,11 @@ static void submit_password_job(struct passwords *p)
 				: ATTEMPT_BEGINS;
 
 		if (turn != ATTEMPT_BEGINS) {
+			note_password_wait(j, LIMIT_WRONG_PASSWORDS);
 			queue_password_job(j, turn == ATTEMPT_PAUSES ? p->paused : p->repeated);
 			continue;
 		}
+		note_password_wait(j, LIMIT_NONE);
 		fair_queue_take(p->ready, first);
 		p->running = j;
 		lane_submit(p->lane, &p->running->job);
@@ -92,6 +99,7 @@ static void begin_hashing(struct passwords *p, struct flight *f)
 	flight_enter(f, FLIGHT_HASHING);
 	f->until = instant_add(f->until, span_ms(f->overtime_ms));
 	f->overtime_ms = 0;
+	note_password_wait(f->password, LIMIT_BCRYPT);
 	queue_password_job(f->password, p->ready);
 	submit_password_job(p);
 }

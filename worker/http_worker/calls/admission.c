@@ -59,7 +59,7 @@ static bool is_kept(const struct flight *f, const struct operation *op)
 	return !f->call->http->here || !dispatch_is_once(f) || op->has_plain || f->unproven;
 }
 
-/* Returns ERR_OK, or else the error of the refusal, whose text and retry_s it may set. */
+/* Returns ERR_OK, or else the error of the refusal, whose other fields it may set. */
 static enum err judge_flight(struct flight *f, const struct operation *op, struct refusal *r)
 {
 	struct http *h = f->call->http;
@@ -74,10 +74,12 @@ static enum err judge_flight(struct flight *f, const struct operation *op, struc
 		snprintf(r->text, sizeof(r->text),
 		    "too many invalid tokens came from this address ([limits] address_failures); repeat it "
 		    "later");
+		r->limit = LIMIT_ADDRESS_FAILURES;
 		return ERR_LIMITED;
 	}
 	if (!auditable) {
 		metric_add(h->worker->metrics->audit_refusals_total, 1);
+		r->limit = LIMIT_AUDIT_LOG;
 		return ERR_UNAUDITED;
 	}
 	if (h->env.node.stopping && f->wait_ms > 0) {
@@ -96,6 +98,7 @@ static enum err judge_flight(struct flight *f, const struct operation *op, struc
 		    (size_t)limit_size(flights_kept_limit(f->kind), 0));
 	else
 		return ERR_OK;
+	r->limit = f->stage == FLIGHT_VACANT ? LIMIT_FLIGHTS : flights_kept_limit(f->kind);
 	return ERR_BUSY;
 }
 

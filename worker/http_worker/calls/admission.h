@@ -10,6 +10,7 @@ struct refusal {
 	void *tag;
 	enum request_kind kind;
 	enum err error;
+	enum limit limit; /* that has caused it, or LIMIT_NONE */
 	uint32_t retry_s;
 	char text[192];
 };

@@ -106,10 +106,11 @@ static void answer_sign_in(struct http *h, struct flight *f, struct ipc_answer a
 /* No client takes a timeout as proof that nothing was written. The audit log has the true outcome already. */
 static void withhold_result(struct http *h, struct flight *f)
 {
-	const struct ipc_answer a = dispatch_error(h, ERR_TIMEOUT, APPLIED_UNKNOWN,
+	struct ipc_answer a = dispatch_error(h, ERR_TIMEOUT, APPLIED_UNKNOWN,
 	    "the answer of this write was dropped, because this client has yet to take too many others "
 	    "([limits] memory, request_bytes and sort_memory)");
 
+	a.refused_by = LIMIT_ANSWER_MEMORY;
 	calls_answer(h, f, &a);
 }
 
@@ -150,6 +151,8 @@ static void take_answer(struct http *h, const struct ipc_answer *a)
 
 	/* Late answers count too: the consensus worker has charged them. */
 	h->received += a->result.size;
+	if (f != NULL && a->held_us > 0)
+		waits_add(&f->call->waits, (enum limit)a->held_by, span_us(a->held_us));
 	if (f != NULL && (!pacing_take_answer(f, a) || repeat_with_login(h, f, a)))
 		return;
 	if (f != NULL && f->password != NULL && passwords_check_login(f, a, conclude_login))
@@ -273,6 +276,16 @@ const struct ipc_handlers answers_ipc_handlers = {
 
 /* --- time --- */
 
+static void refuse_unhashed(struct http *h, struct flight *f)
+{
+	struct ipc_answer a =
+	    dispatch_error(h, ERR_BUSY, APPLIED_NO, "the password was not hashed in time; repeat it later");
+
+	a.refused_by = f->call->waits.at == LIMIT_WRONG_PASSWORDS ? LIMIT_WRONG_PASSWORDS : LIMIT_BCRYPT;
+	audit_error(h->audit, f, ERR_BUSY, APPLIED_NO);
+	calls_answer(h, f, &a);
+}
+
 static void expire_flight(struct http *h, struct flight *f)
 {
 	dispatch_withdraw(f);
@@ -280,8 +293,7 @@ static void expire_flight(struct http *h, struct flight *f)
 		calls_answer(h, f,
 		    &(struct ipc_answer){ .error = ERR_UNAUTHENTICATED, .revision = h->env.node.revision });
 	else if (f->stage == FLIGHT_HASHING)
-		fail_flight(
-		    h, f, ERR_BUSY, APPLIED_NO, "the password was not hashed in time; repeat it later");
+		refuse_unhashed(h, f);
 	else if (f->stage == FLIGHT_STREAMING)
 		fail_flight(h, f, ERR_TIMEOUT, APPLIED_NO, "the next piece did not come in time");
 	else if (f->stage == FLIGHT_SENT)

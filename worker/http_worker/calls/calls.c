@@ -122,8 +122,13 @@ static void count_response(const struct served_call *s, const struct ipc_answer 
 		return;
 	}
 	meter_answered(h->meter, &s->call.match, status, took);
-	if (took.ns >= h->worker->conf->log_slow.ns && !s->call.endless)
-		meter_slow(h->meter, &s->call.match, status, took, a, &s->trace, http_now(h));
+	if (took.ns + s->unread.ns >= h->worker->conf->log_slow.ns && !s->call.endless) {
+		struct slow_request q = { status, took, s->unread, h->worker->conf->log_slow, a, s->waits,
+			s->trace };
+
+		waits_note(&q.waits, LIMIT_NONE, s->answered);
+		meter_slow(h->meter, &s->call.match, &q, http_now(h));
+	}
 }
 
 /* The next four return false if the client is gone. The call is closed then. */
@@ -256,6 +261,13 @@ static void write_rest(struct served_call *s, const struct ipc_answer *a)
 
 /* --- after a function of the route --- */
 
+static void log_refused_call(const struct served_call *s, enum limit which, uint64_t flow)
+{
+	if (which != LIMIT_NONE)
+		meter_refused(s->http->meter, &s->call.match, which,
+		    flow != FLOW_NONE ? flow : s->pacing.flow, http_now(s->http));
+}
+
 static void deliver_refusals(struct served_call *s)
 {
 	/* The route may start further flights, which may be refused too. */
@@ -267,6 +279,7 @@ static void deliver_refusals(struct served_call *s)
 		memcpy(&r, s->refusals.data + at, sizeof(r));
 		a = dispatch_error(s->http, r.error, APPLIED_NO, r.text);
 		a.retry_s = r.retry_s;
+		log_refused_call(s, r.limit, FLOW_NONE);
 		s->ops->answer(&s->call, &(struct call_answer){ r.tag, r.kind, &a, .is_refusal = true });
 	}
 	buf_clear(&s->refusals);
@@ -356,6 +369,8 @@ static struct served_call *open_call(
 		.streamed = match_has(m, ROUTE_STREAM),
 		.begun = http_now(h),
 		.answered = http_now(h),
+		.waits = x->waits,
+		.unread = x->waits.total,
 	};
 	h->operation.note = (struct note){ 0 };
 	grpc_meter_begin(s, q->body.size);
@@ -398,6 +413,7 @@ void calls_answer(struct http *h, struct flight *f, const struct ipc_answer *a)
 
 	if (!flight_has_stream(f))
 		s->answered = http_now(h);
+	log_refused_call(s, (enum limit)a->refused_by, a->flow);
 	s->call.note.orphaned = f->orphaned;
 	s->continues = !s->streamed && a->error == ERR_OK;
 	pacing_count_work(f, 0);
@@ -474,12 +490,14 @@ static void fail_for_room(struct served_call *s)
 	struct ipc_answer a;
 
 	if (s->pacing.flight == 0 || f == NULL) {
+		log_refused_call(s, pacing_limit(s), FLOW_NONE);
 		s->call.state = CALL_BROKEN;
 		settle_call(s, NULL);
 		return;
 	}
 	pacing_explain(s, text, sizeof(text));
 	a = dispatch_error(h, ERR_BUSY, APPLIED_NO, text);
+	a.refused_by = (uint8_t)pacing_limit(s);
 	s->pacing.flight = 0;
 	audit_error(h->audit, f, ERR_BUSY, APPLIED_NO);
 	calls_answer(h, f, &a);

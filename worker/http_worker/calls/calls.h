@@ -25,6 +25,8 @@ struct served_call {
 	struct exchange *exchange;
 	uint64_t cluster; /* the one that the client has named; 0: none */
 	struct instant begun, answered; /* the latter: when a flight last had its first answer */
+	struct waits waits; /* of the exchange before `begun`, and then of the flights in both processes */
+	struct span unread; /* the total of the former */
 	LIST_HEAD(, flight) flights;
 	struct credit credit;
 	struct place *place; /* NULL unless it is a stream or a waiting query */

@@ -9,7 +9,7 @@
 #include "worker/http_worker/meters/costs.h"
 
 /* While more bytes than this wait to be sent to the consensus worker, the server begins no further requests. */
-#define WAITING_BYTES_MAX ((size_t)8 * 1024 * 1024)
+#define WAITING_BYTES_MAX limit_size(LIMIT_REQUEST_QUEUE, 0)
 
 struct ipc_answer dispatch_error(const struct http *h, enum err e, enum applied applied, const char *text)
 {

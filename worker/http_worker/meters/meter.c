@@ -3,11 +3,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/net/flow.h"
 #include "common/report/log.h"
+#include "common/report/log_limit.h"
 #include "worker/http_worker/meters/meter.h"
 
 /* The most log lines a second about slow requests. When everything is slow, a few examples are enough. */
 #define SLOW_LINES_MAX 10
+/* The line of a slow request names a limit only if that has held it for more than this part of its time. */
+#define BLAMED_PART 10
 
 /* The rows of the routes. The first is for requests without a route. */
 struct route_rows {
@@ -18,6 +22,11 @@ struct route_rows {
 	size_t dialect_count, count;
 };
 
+struct refusal_lines {
+	struct log_limit limit;
+	unsigned unlogged;
+};
+
 struct meter {
 	struct route_rows rows;
 	struct metric_board *board;
@@ -25,6 +34,7 @@ struct meter {
 	struct metric_words *words;
 	struct instant second; /* when the current second of log lines began */
 	unsigned lines, unlogged;
+	struct refusal_lines refusals[LIMIT_COUNT]; /* apart, so that one flood does not hide another limit */
 };
 
 /* The column of each status is its position in code.def. The last column is for all other statuses. */
@@ -183,37 +193,66 @@ static double ms_of(uint64_t us)
 	return (double)us / 1000;
 }
 
-void meter_slow(struct meter *m, const struct match *match, int status, struct span took,
-    const struct ipc_answer *a, const struct trace *trace, struct instant now)
+static const char *method_of_match(const struct match *match)
+{
+	return match->route == NULL ? "other" : method_name(match->route->method);
+}
+
+static const char *pattern_of_match(const struct match *match)
+{
+	return match->route == NULL ? "none" : route_name(match->dialect, match->route);
+}
+
+void meter_slow(struct meter *m, const struct match *match, const struct slow_request *q, struct instant now)
 {
 	static const struct ipc_answer none;
-	const char *method = match->route == NULL ? "other" : method_name(match->route->method);
-	const char *pattern = match->route == NULL ? "none" : route_name(match->dialect, match->route);
-	uint64_t took_us = (uint64_t)took.ns / 1000, known_us;
-	char traced[80] = "";
+	const struct ipc_answer *a = q->answer != NULL ? q->answer : &none;
+	const char *method = method_of_match(match), *pattern = pattern_of_match(match);
+	const uint64_t took_us = (uint64_t)(q->took.ns + q->unread.ns) / 1000;
+	const uint64_t known_us = (uint64_t)a->queue_us + a->agree_us + a->apply_us;
+	const uint64_t held_us = (uint64_t)q->waits.at_longest.ns / 1000;
+	char traced[80] = "", held[80] = "";
 
-	metric_add(metric_slot(m->board, m->slot)->http_slow_requests_total, 1);
-	if (a != NULL && (a->unled != 0 || a->error == ERR_NO_LEADER)) {
+	metric_add(metric_slot(m->board, m->slot)->http_slow_requests_total, q->took.ns >= q->slow.ns);
+	if (a->unled != 0 || a->error == ERR_NO_LEADER) {
 		log_debug("a request waited for a leader method=%s route=%s status=%d total=%.1fms", method,
-		    pattern, status, ms_of((uint64_t)took.ns / 1000));
+		    pattern, q->status, ms_of(took_us));
 		return;
 	}
 	if (!may_log(m, now)) {
 		m->unlogged++;
 		return;
 	}
-	if (a == NULL)
-		a = &none;
-	if (trace->id[0] != '\0')
-		snprintf(traced, sizeof(traced), " trace_id=%s span_id=%s", trace->id, trace->span);
-	known_us = (uint64_t)a->queue_us + a->agree_us + a->apply_us;
+	if (q->trace.id[0] != '\0')
+		snprintf(traced, sizeof(traced), " trace_id=%s span_id=%s", q->trace.id, q->trace.span);
+	if (held_us > took_us / BLAMED_PART)
+		snprintf(held, sizeof(held), " limit=%s held=%.1fms", limit_name(q->waits.longest),
+		    ms_of(held_us));
 	log_warnx(
 	    "a request was slow method=%s route=%s status=%d total=%.1fms queue=%.1fms replicate=%.1fms "
-	    "sync=%.1fms apply=%.1fms elsewhere=%.1fms unlogged=%u%s",
-	    method, pattern, status, ms_of(took_us), ms_of(a->queue_us), ms_of(a->agree_us),
+	    "sync=%.1fms apply=%.1fms elsewhere=%.1fms unlogged=%u%s%s",
+	    method, pattern, q->status, ms_of(took_us), ms_of(a->queue_us), ms_of(a->agree_us),
 	    ms_of(a->sync_us), ms_of(a->apply_us), ms_of(took_us > known_us ? took_us - known_us : 0),
-	    m->unlogged, traced);
+	    m->unlogged, traced, held);
 	m->unlogged = 0;
+}
+
+void meter_refused(
+    struct meter *m, const struct match *match, enum limit which, uint64_t flow, struct instant now)
+{
+	struct refusal_lines *lines = &m->refusals[which];
+	struct buf client = { 0 };
+
+	if (!log_limit_allows(&lines->limit, now, LOG_LIMIT_REFUSALS)) {
+		lines->unlogged++;
+		return;
+	}
+	flow_put(&client, flow);
+	log_warnx("a request was refused method=%s route=%s client=\"%s\" unlogged=%u limit=%s",
+	    method_of_match(match), pattern_of_match(match), buf_text(&client), lines->unlogged,
+	    limit_name(which));
+	lines->unlogged = 0;
+	buf_free(&client);
 }
 
 struct metric_words *meter_words(const struct meter *m)

@@ -1,12 +1,13 @@
 #ifndef WORKER_HTTP_WORKER_METERS_METER_H
 #define WORKER_HTTP_WORKER_METERS_METER_H
 
+#include "common/limits/waits.h"
 #include "common/report/metric.h"
 #include "worker/api/dialect.h"
 #include "worker/http/message/trace.h"
 
 /*
- * Counts answers by route and status, and logs slow requests. Each route of the dialects has a row in the metrics, and
+ * Counts answers by route and status, and logs slow and refused requests. Each route of the dialects has a row in the metrics, and
  * requests without a route share one.
  */
 struct meter;
@@ -23,11 +24,23 @@ void meter_free(struct meter *m);
 void meter_answered(struct meter *m, const struct match *match, int status, struct span took);
 /* Counts an answer without its duration: the refusal of a connection or of an incomplete request, or the end of a wait. */
 void meter_count(struct meter *m, const struct match *match, int status);
+
+struct slow_request {
+	int status;
+	struct span took; /* since it was complete */
+	struct span unread; /* what limits had held it for before that */
+	struct span slow; /* [log] slow; the metric counts the request only if `took` alone reaches it */
+	const struct ipc_answer *answer; /* NULL if the consensus worker did not answer */
+	struct waits waits; /* in both processes */
+	struct trace trace;
+};
+
 /* Counts and logs a slow request. Only ten a second are logged. A request that had to wait for a leader is logged at
- * debug level only, because the node itself reports that it has no leader. `a` is NULL if the consensus worker did not
- * answer. */
-void meter_slow(struct meter *m, const struct match *match, int status, struct span took,
-    const struct ipc_answer *a, const struct trace *trace, struct instant now);
+ * debug level only, because the node itself reports that it has no leader. */
+void meter_slow(struct meter *m, const struct match *match, const struct slow_request *q, struct instant now);
+/* Logs that a limit has refused a request of this client (common/net/flow.h). Each limit gets two lines a minute. */
+void meter_refused(
+    struct meter *m, const struct match *match, enum limit which, uint64_t flow, struct instant now);
 
 /* The labels of the board's rows and columns, for metric_put_text(). */
 struct metric_words *meter_words(const struct meter *m);

@@ -239,6 +239,7 @@ static void go_on_with_call(struct memory_claim *claim)
 	struct flight *f = find_held_flight(s);
 	struct http *h = s->http;
 
+	waits_note(&s->waits, LIMIT_NONE, http_now(h));
 	s->pacing.reserved = s->call.reserved;
 	s->pacing.promised = size_of_next_part(s);
 	if (s->call.has_more) {
@@ -257,12 +258,18 @@ static void go_on_with_call(struct memory_claim *claim)
 		dispatch_kept(f);
 }
 
+enum limit pacing_limit(const struct served_call *s)
+{
+	return s->pacing.claim.pool == &s->http->excess ? LIMIT_SORT_MEMORY : LIMIT_ANSWER_MEMORY;
+}
+
 static void wait_for_room(struct served_call *s, size_t bytes)
 {
 	struct span time = { MAX(span_ms(ROOM_WAIT_MS).ns, s->http->worker->conf->limits_request.ns) };
 
 	s->pacing.until =
 	    is_patient_call(s, find_held_flight(s)) ? instant_add(http_now(s->http), time) : s->pacing.due;
+	waits_note(&s->waits, pacing_limit(s), http_now(s->http));
 	memory_claim_wait(&s->pacing.claim, bytes, go_on_with_call);
 }
 

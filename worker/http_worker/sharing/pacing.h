@@ -58,6 +58,8 @@ void pacing_advance(struct served_call *s);
 bool pacing_expire(struct served_call *s);
 /* Says why, for its client. */
 void pacing_explain(const struct served_call *s, char *text, size_t size);
+/* Returns the limit in which the call waits for room, or has waited last. */
+enum limit pacing_limit(const struct served_call *s);
 /* The call has all of its body in `out`, and waits for nothing but its client. Updates the claim. */
 void pacing_finish(struct served_call *s);
 /* The call is about to end, and to leave this many bytes with its exchange. The exchange keeps the claim until they are sent. */

@@ -106,8 +106,9 @@ static void report_limit(
 	if (!log_limit_allows(&all->reports, now, LOG_LIMIT_REFUSALS))
 		return;
 	flow_put(&name, largest->key.flow);
-	log_warnx("this HTTP worker has reached its limit of %zu %s; %s has %zu of them", all->sizes[which],
-	    limit_names[which], buf_text(&name), largest->shares[which].amount);
+	log_warnx("this HTTP worker has reached its limit of %zu %s; %s has %zu of them limit=%s",
+	    all->sizes[which], limit_names[which], buf_text(&name), largest->shares[which].amount,
+	    limit_name(which));
 	buf_free(&name);
 }
 

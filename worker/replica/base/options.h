@@ -5,6 +5,7 @@
 #include "common/clock.h"
 #include "common/os/disk.h"
 #include "common/ipc/ipc.h"
+#include "common/limits/limit.h"
 #include "common/os/lane.h"
 #include "common/report/metric.h"
 #include "worker/replica/base/takeover_rule.h"
@@ -14,9 +15,6 @@
 /* What the caller passes to replica_open() (worker/replica/replica.h): interfaces to the outside, and options. */
 
 struct unsent;
-
-/* The default of uncommitted_bytes_max. */
-#define UNCOMMITTED_BYTES_DEFAULT (64 * 1024 * 1024)
 
 struct replica_env {
 	struct disk *disk; /* the data directory; locked by the caller */

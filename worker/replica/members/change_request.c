@@ -115,6 +115,7 @@ void on_changed(struct replica *r, uint64_t from, const struct peer_changed *m)
 		answer_status(r, p); /* by an earlier leader */
 	} else {
 		text = bytes_dup_text(m->text);
+		p->refused_by = e == ERR_BUSY ? LIMIT_ADMIN_JOBS : LIMIT_NONE;
 		answer_error(r, p, e, p->told_before ? APPLIED_UNKNOWN : APPLIED_NO, text);
 		free(text);
 	}

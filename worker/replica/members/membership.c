@@ -40,7 +40,8 @@ void membership_route(struct replica *r, struct pending *p, const struct raft_vi
 		change_request_send(r, p, v);
 	} else if ((e = change_queue_add(
 			r, r->identity.incarnation, p->number, blob_bytes(p->data), p->deadline)) != ERR_OK) {
-		answer_error(r, p, e, APPLIED_NO, "too many changes of members are waiting; repeat it later");
+		answer_refusal(
+		    r, p, LIMIT_ADMIN_JOBS, e, "too many changes of members are waiting; repeat it later");
 	} else {
 		p->term = v->term;
 		pending_move(r->pendings, p, STAGE_CHANGING);

@@ -48,6 +48,7 @@ void answer_turn(struct replica *r, bool can_judge)
 			.id = p->id,
 			.error = (uint16_t)p->error,
 			.unled = p->unled,
+			.refused_by = (uint8_t)p->refused_by,
 			.revision = r->meta.revision,
 			.text = bytes_text(p->text),
 		};
@@ -125,6 +126,7 @@ void answer_by(struct replica *r, struct pending *p, struct ipc_answer *a)
 	if (p->stage != STAGE_PASSED && a->principal.size == 0 &&
 	    (p->kind != REQUEST_READ || a->error != ERR_OK))
 		a->principal = name_of_caller(r, p);
+	a->refused_by = (uint8_t)p->refused_by;
 	if (p->remote != 0) {
 		tell_asker(r, p, a);
 	} else if (p->take != NULL) {
@@ -154,6 +156,12 @@ void answer_error(struct replica *r, struct pending *p, enum err e, enum applied
 		.revision = r->meta.revision,
 		.text = bytes_text(text),
 	    });
+}
+
+void answer_refusal(struct replica *r, struct pending *p, enum limit which, enum err e, const char *text)
+{
+	p->refused_by = which;
+	answer_error(r, p, e, APPLIED_NO, text);
 }
 
 void answer_result(struct replica *r, struct pending *p, struct bytes result, uint64_t revision)

@@ -13,6 +13,8 @@ void answer_fini(struct replica *r);
 /* Sends the answer and frees the request. */
 void answer_by(struct replica *r, struct pending *p, struct ipc_answer *a);
 void answer_error(struct replica *r, struct pending *p, enum err e, enum applied applied, const char *text);
+/* The same for a request that a limit refuses. Nothing was applied. */
+void answer_refusal(struct replica *r, struct pending *p, enum limit which, enum err e, const char *text);
 void answer_result(struct replica *r, struct pending *p, struct bytes result, uint64_t revision);
 /* Answers with the status of this node and of all members. */
 void answer_status(struct replica *r, struct pending *p);
@@ -25,6 +27,7 @@ struct prompt {
 	bool unled; /* the request had to wait for a leader */
 	const char *text; /* explains the error; NULL: nothing to add */
 	struct kv_caller caller; /* who gets the status (admin/hash_digest.h) */
+	enum limit refused_by;
 };
 /* Copies the text. */
 void answer_at_turn_end(struct replica *r, const struct prompt *p);

@@ -116,6 +116,7 @@ void attempt_renew(struct replica *r, struct pending *p)
 	struct reader reader = reader_of(blob_bytes(p->data));
 	struct kv_command c;
 
+	waits_note(&p->waits, LIMIT_NONE, r->now);
 	pending_renumber(r->pendings, p);
 	if (p->kind != REQUEST_WRITE)
 		return;

@@ -7,6 +7,7 @@
 #include "common/clock.h"
 #include "common/fair_queue.h"
 #include "common/ipc/ipc.h"
+#include "common/limits/waits.h"
 #include "worker/kv/kv.h"
 #include "worker/replica/requests/writes/pipeline.h"
 #include "worker/replica/requests/writes/write_cost.h"
@@ -104,6 +105,8 @@ struct pending {
 	struct fair_queue *queued_in; /* HELD, QUEUED: the queue in which `turn` is; NULL: none */
 	struct fair_item turn; /* its owner is this request */
 	struct instant queued_at; /* HELD, QUEUED: since when */
+	struct waits waits;
+	enum limit refused_by; /* set just before its answer */
 	unsigned queue; /* QUEUED: the enum read_queue */
 	struct write_cost cost; /* HELD, WRITTEN */
 	struct passage passage; /* WRITTEN, if it was forwarded */

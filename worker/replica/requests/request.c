@@ -18,10 +18,12 @@
 #include "worker/replica/base/space.h"
 #include "worker/replica/requests/reads/read_queues.h"
 #include "worker/replica/requests/reads/read_asks.h"
+#include "worker/replica/requests/writes/write_turns.h"
 
 struct requests {
 	struct instant again_at; /* when to retry requests that could not be routed */
 	uint64_t applied_term; /* of the last applied entry */
+	enum limit refusing; /* the one that has refused in the last request_take() */
 };
 
 void requests_init(struct replica *r)
@@ -158,8 +160,8 @@ struct pending *request_take(
 	uint64_t flow = flow_of_principal(caller.principal, q->flow);
 	unsigned needs = 0;
 
-	if ((*e = find_full_limit(r, q, flow) == LIMIT_NONE ? admit_request(r, q, &needs) : ERR_BUSY) !=
-	    ERR_OK)
+	r->requests->refusing = find_full_limit(r, q, flow);
+	if ((*e = r->requests->refusing == LIMIT_NONE ? admit_request(r, q, &needs) : ERR_BUSY) != ERR_OK)
 		return NULL;
 	p = pending_new(r->pendings, client, id, flow, request_deadline(r, q),
 	    q->kind == REQUEST_WRITE ? attempt_command(r, caller, q->token, q->operation)
@@ -186,7 +188,7 @@ struct pending *request_take(
 	return p;
 }
 
-void request_put_limit(const struct replica *r, const struct request *q, enum err e, struct buf *why)
+enum limit request_put_limit(const struct replica *r, const struct request *q, enum err e, struct buf *why)
 {
 	bool writes = q->kind == REQUEST_WRITE;
 
@@ -207,12 +209,14 @@ void request_put_limit(const struct replica *r, const struct request *q, enum er
 	else if (e == ERR_TOO_LARGE || e == ERR_KEY_TOO_LONG)
 		kv_txn_excess(q->operation, writes,
 		    kv_txn_level(q->operation, writes, r->meta.level, r->o.level_most), why);
+	return r->requests->refusing;
 }
 
 void request_make(struct replica *r, uint32_t client, uint64_t id, const struct request *q,
     void (*take)(struct replica *r, void *arg, const struct ipc_answer *a), void *arg)
 {
 	struct buf why = { 0 };
+	enum limit which;
 	enum err e;
 	struct pending *p = request_take(r, client, id, q, &e);
 
@@ -221,10 +225,12 @@ void request_make(struct replica *r, uint32_t client, uint64_t id, const struct 
 		p->take_arg = arg;
 		return;
 	}
-	request_put_limit(r, q, e, &why);
+	which = request_put_limit(r, q, e, &why);
 	take(r, arg,
-	    &(struct ipc_answer){
-		.error = (uint16_t)e, .revision = r->meta.revision, .text = buf_bytes(&why) });
+	    &(struct ipc_answer){ .error = (uint16_t)e,
+		.revision = r->meta.revision,
+		.refused_by = (uint8_t)which,
+		.text = buf_bytes(&why) });
 	buf_free(&why);
 }
 
@@ -239,7 +245,7 @@ void request_read_done(struct replica *r, const struct raft_read_done *done)
 		if (!lag_blocks(r, done->index))
 			pending_move(r->pendings, p, STAGE_APPLIED);
 		else if (leads(r))
-			answer_error(r, p, ERR_FULL, APPLIED_NO,
+			answer_refusal(r, p, LIMIT_DISK_SPACE, ERR_FULL,
 			    "the leader's disk is full (see /v1/status), so it cannot apply the latest "
 			    "writes");
 		else
@@ -439,7 +445,7 @@ static void expire_request(struct replica *r, struct pending *p)
 			answer_error(r, p, ERR_TIMEOUT, APPLIED_NO, "the leader did not answer in time");
 		break;
 	case STAGE_HELD:
-		answer_error(r, p, ERR_TIMEOUT, APPLIED_NO,
+		answer_refusal(r, p, write_turns_end_wait(r, &p->waits), ERR_TIMEOUT,
 		    "this write has waited for its turn until its time was up: the cluster has more writes "
 		    "than "
 		    "it can take; repeat it later");

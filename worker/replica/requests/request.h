@@ -39,8 +39,9 @@ struct pending *request_take(
 /* Makes a request for a part of the replica. `take` gets the answer (struct pending); a refusal, within this call. */
 void request_make(struct replica *r, uint32_t client, uint64_t id, const struct request *q,
     void (*take)(struct replica *r, void *arg, const struct ipc_answer *a), void *arg);
-/* If a limit caused error `e`, appends which limit, its value, and how much was asked for. */
-void request_put_limit(const struct replica *r, const struct request *q, enum err e, struct buf *why);
+/* Call it right after request_take() has failed. If a limit caused error `e`, appends which limit, its value, and how much was asked for. Returns the row of that limit,
+ * if it has one. */
+enum limit request_put_limit(const struct replica *r, const struct request *q, enum err e, struct buf *why);
 /* [limits] request, or more on a slow disk. */
 struct span request_time_most(const struct replica *r);
 /* The time at which the request is answered at the latest, apart from its overtime and a disk that becomes slow. */

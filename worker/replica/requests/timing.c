@@ -27,13 +27,16 @@ static void put_time_of_write(const struct replica *r, const struct pending *p, 
 	a->apply_us = us_between(committed, r->now);
 }
 
-void timing_put(const struct replica *r, const struct pending *p, struct ipc_answer *a)
+void timing_put(const struct replica *r, struct pending *p, struct ipc_answer *a)
 {
 	if (p->begun.ns == 0 || instant_between(p->begun, r->now).ns < span_ms(LONG_MS).ns)
 		return;
 	a->queue_us = us_between(p->begun, p->asked.ns != 0   ? p->asked
 					   : p->known.ns != 0 ? p->known
 							      : r->now);
+	waits_note(&p->waits, LIMIT_NONE, r->now);
+	a->held_by = (uint8_t)p->waits.longest;
+	a->held_us = (uint32_t)MIN(p->waits.at_longest.ns / 1000, UINT32_MAX);
 	if (p->kind == REQUEST_WRITE) {
 		put_time_of_write(r, p, a);
 		return;

@@ -4,7 +4,7 @@
 #include "worker/replica/base/context.h"
 #include "worker/replica/requests/pending.h"
 
-/* Adds to a slow answer where its time was spent, for the log of slow requests. */
-void timing_put(const struct replica *r, const struct pending *p, struct ipc_answer *a);
+/* Adds to a slow answer where its time was spent, and which limit has held it, for the log of slow requests. */
+void timing_put(const struct replica *r, struct pending *p, struct ipc_answer *a);
 
 #endif

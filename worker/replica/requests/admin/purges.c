@@ -33,8 +33,10 @@ void purges_ask(struct replica *r, uint32_t client, uint64_t id, struct instant 
 
 	purger_ask(r);
 	if (p->count == WAITING_MAX)
-		answer_at_turn_end(r,
-		    &(struct prompt){ .client = client, .id = id, .error = awaits_end ? ERR_BUSY : ERR_OK });
+		answer_at_turn_end(r, &(struct prompt){ .client = client,
+					  .id = id,
+					  .error = awaits_end ? ERR_BUSY : ERR_OK,
+					  .refused_by = awaits_end ? LIMIT_ADMIN_JOBS : LIMIT_NONE });
 	else
 		p->waiting[p->count++] =
 		    (struct purge_request){ client, id, awaits_end ? deadline : instant_add(r->now, time) };

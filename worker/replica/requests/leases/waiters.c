@@ -13,8 +13,6 @@
 /* A waiter looks at its lock this often, and at least three times in its time to live. An image or a quarantine wakes nobody. */
 #define LOOK_MS 1000
 #define RETRY_MS 100
-/* The most requests at a time, so that a crowd of waiters leaves room for other clients. */
-#define REQUESTS_PART 4
 
 struct waiter {
 	struct answer_stream stream; /* closed when the client is answered or gone */
@@ -317,9 +315,10 @@ static void act_for_waiter(struct replica *r, struct waiter *w)
 	buf_free(&txn);
 }
 
+/* A crowd of waiters must leave room for other clients. */
 static bool must_waiters_queue(const struct replica *r)
 {
-	return r->waiters->busy > r->o.requests_max / REQUESTS_PART;
+	return r->waiters->busy > limit_size(LIMIT_LOCK_REQUESTS, r->o.requests_max);
 }
 
 /* A waiter that cannot make its request has none that would time out. */
@@ -327,6 +326,7 @@ static void refuse_overdue_waiters(struct replica *r)
 {
 	const struct ipc_answer busy = {
 		.error = ERR_BUSY,
+		.refused_by = LIMIT_LOCK_REQUESTS,
 		.revision = r->meta.revision,
 		.text = bytes_text("requests for locks have taken their quarter of [limits] requests at this "
 				   "node; repeat it later"),

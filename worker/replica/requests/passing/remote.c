@@ -136,15 +136,18 @@ static void answer_leaders_refusal(struct replica *r, struct pending *p, enum er
 {
 	struct buf text = { 0 };
 
-	if (e == ERR_BUSY)
+	if (e == ERR_BUSY) {
+		p->refused_by = LIMIT_LEADER_BACKLOG;
 		buf_printf(&text, "%s", REFUSED_LATE);
-	if (e == ERR_FULL)
+	} else if (e == ERR_FULL) {
+		p->refused_by = LIMIT_DISK_SPACE;
 		buf_printf(&text,
 		    "the disk of the leader, or of a majority of the nodes, lacks the room for this write: "
 		    "see "
 		    "free_bytes and free_mark in /v1/status of each node; delete keys, or free space on the "
 		    "filesystem of the data directory%s",
 		    proposal_hint_for_full(p));
+	}
 	answer_error(r, p, e, APPLIED_NO, buf_text(&text));
 	buf_free(&text);
 }

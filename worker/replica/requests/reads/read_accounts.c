@@ -115,6 +115,10 @@ void read_account_judge(const struct replica *r, struct read_account *a)
 	struct unsent u = unsent_of(r, a);
 	size_t all = a->share, here = a->share / HERE_PART;
 
+	if (!a->takes_small)
+		a->lacked_small = r->now;
+	if (!a->takes_big)
+		a->lacked_big = r->now;
 	a->unsent = u.all;
 	result_holders_settle(&a->holders, u.all);
 	a->takes_big = u.all < all && u.here < here;

@@ -38,6 +38,7 @@ struct read_account {
 	size_t unsent;
 	size_t small_bytes; /* a result of this size need not wait for room in the share */
 	bool takes_small, takes_big;
+	struct instant lacked_small, lacked_big; /* until when each of these was last false */
 	/* A further large result would delay other clients' answers, so big reads wait a moment. */
 	bool is_crowded;
 };

@@ -47,11 +47,26 @@ void read_queues_defer(struct replica *r, struct pending *p, enum read_queue que
 	p->big = true;
 }
 
+/* A read waits for room for as long as its account lacks that, and then for its turn. Returns the limit that has held it last. */
+static enum limit note_wait_of_read(struct replica *r, struct pending *p)
+{
+	const struct read_account *a = read_queues_account(r, p);
+	const bool takes = p->big ? a->takes_big : a->takes_small;
+	const struct instant lacked = !takes ? r->now : p->big ? a->lacked_big : a->lacked_small;
+	const struct instant roomy = lacked.ns > p->queued_at.ns ? lacked : p->queued_at;
+
+	waits_add(&p->waits, LIMIT_RESULT_BYTES, instant_between(p->queued_at, roomy));
+	waits_add(&p->waits, LIMIT_READ_TURN, instant_between(roomy, r->now));
+	return takes ? LIMIT_READ_TURN : LIMIT_RESULT_BYTES;
+}
+
 void read_queues_take(struct replica *r, struct pending *p)
 {
 	fair_queue_take(p->queued_in, &p->turn);
-	if (p->queued_at.ns != r->now.ns)
-		metric_observe_span(r->metrics->read_turn_seconds, instant_between(p->queued_at, r->now));
+	if (p->queued_at.ns == r->now.ns)
+		return;
+	metric_observe_span(r->metrics->read_turn_seconds, instant_between(p->queued_at, r->now));
+	note_wait_of_read(r, p);
 }
 
 void read_queues_charge(struct replica *r, struct pending *p, uint32_t work_us)
@@ -136,10 +151,10 @@ struct pending *read_queues_next(struct replica *r, read_choice *choose)
 void read_queues_refuse(struct replica *r, struct pending *p)
 {
 	const struct read_account *a = read_queues_account(r, p);
-	bool takes = p->big ? a->takes_big : a->takes_small;
+	const enum limit which = note_wait_of_read(r, p);
 	char text[256];
 
-	if (takes)
+	if (which == LIMIT_READ_TURN)
 		snprintf(text, sizeof(text),
 		    "this read waited too long behind other large reads; together they may use %llu bytes "
 		    "([limits] result_bytes); repeat it later",
@@ -149,5 +164,5 @@ void read_queues_refuse(struct replica *r, struct pending *p)
 		    "clients have not yet received earlier results of %zu bytes, and the limit for all is "
 		    "%llu ([limits] result_bytes); repeat it later",
 		    a->unsent, (unsigned long long)r->o.result_bytes);
-	answer_error(r, p, ERR_BUSY, APPLIED_NO, text);
+	answer_refusal(r, p, which, ERR_BUSY, text);
 }

@@ -56,7 +56,7 @@ enum err propose_write(struct replica *r, struct pending *p, struct raft_pos *po
 
 	/* Refuse it now: its client would give up before the entry is applied, and the work would be wasted. */
 	if (left.ns < 0 || proposal_is_vain(r, left)) {
-		answer_error(r, p, ERR_BUSY, APPLIED_NO, REFUSED_LATE);
+		answer_refusal(r, p, LIMIT_LEADER_BACKLOG, ERR_BUSY, REFUSED_LATE);
 		return ERR_OK;
 	}
 	switch (e = propose_encoded(r, blob_bytes(p->data), p->data, pos)) {
@@ -108,7 +108,7 @@ void refuse_for_space(struct replica *r, struct pending *p)
 		    "their "
 		    "data directories%s",
 		    r->o.id, free, mark, proposal_hint_for_full(p));
-	answer_error(r, p, ERR_FULL, APPLIED_NO, text);
+	answer_refusal(r, p, LIMIT_DISK_SPACE, ERR_FULL, text);
 }
 
 void refuse_more_writes(struct replica *r, struct pending *p)
@@ -119,7 +119,7 @@ void refuse_more_writes(struct replica *r, struct pending *p)
 	    "with the %zu bytes of this write, more than %zu bytes would wait for a majority of the nodes, "
 	    "which is the limit; repeat it later",
 	    p->data->size, r->o.uncommitted_bytes_max);
-	answer_error(r, p, ERR_BUSY, APPLIED_NO, text);
+	answer_refusal(r, p, LIMIT_UNAPPLIED_BYTES, ERR_BUSY, text);
 }
 
 void refuse_for_level(struct replica *r, struct pending *p)

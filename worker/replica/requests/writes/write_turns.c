@@ -4,6 +4,9 @@
 #include <sys/param.h>
 
 #include "common/limits/limit.h"
+#include "common/net/flow.h"
+#include "common/report/log.h"
+#include "common/report/log_limit.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/passing/forward.h"
 #include "worker/replica/requests/writes/proposal.h"
@@ -11,6 +14,8 @@
 
 /* How often the leader looks for waiting writes of other nodes whose time is up. */
 #define LATE_CHECK_MS 20
+/* The leader logs a write of another node that has waited this long. It is the default of [log] slow. */
+#define LOGGED_WAIT_MS 1000
 
 /* A write of another node that waits on the leader. */
 struct forwarded_write {
@@ -20,6 +25,7 @@ struct forwarded_write {
 	struct blob *command;
 	struct flow_account *account; /* a reference */
 	struct write_cost cost;
+	struct waits waits;
 	TAILQ_ENTRY(forwarded_write) link;
 };
 
@@ -34,6 +40,8 @@ struct write_turns {
 	struct fair_queue *queue;
 	/* Why the first write could not be proposed in the last turn: ERR_BUSY or ERR_LIMITED as for propose_write(); else ERR_OK. */
 	enum err obstacle;
+	struct waits waits; /* of the queue as a whole */
+	struct log_limit held_lines;
 	TAILQ_HEAD(, forwarded_write) forwarded;
 	size_t forwarded_count;
 	uint64_t forwarded_bytes;
@@ -171,13 +179,52 @@ static bool may_go_at_once(const struct replica *r, const struct flow_account *a
 	       pipeline_is_within_share(&r->pendings->pipeline, a, write_cost_expected(cost, a));
 }
 
+/* --- why writes wait --- */
+
+/* `obstacle` is as in struct write_turns. */
+static enum limit find_holding_limit(const struct replica *r, enum err obstacle)
+{
+	if (obstacle != ERR_OK)
+		return obstacle == ERR_BUSY ? LIMIT_UNAPPLIED_BYTES : LIMIT_DISK_SPACE;
+	if (r->disputed != 0)
+		return LIMIT_NONE;
+	return throttle_is_on(r) ? LIMIT_LOG_BUDGET : LIMIT_PIPELINE;
+}
+
+/* Nobody visits the waiting writes when another limit takes over. So each knows the one that it came to, and learns of the last here. */
+enum limit write_turns_end_wait(struct replica *r, struct waits *w)
+{
+	const struct waits *queue = &r->write_turns->waits;
+
+	if (w->at != LIMIT_NONE)
+		waits_note(w, queue->at, queue->since.ns > w->since.ns ? queue->since : w->since);
+	waits_note(w, LIMIT_NONE, r->now);
+	return queue->at;
+}
+
+/* No message tells the other node why its write has waited, so its own line for a slow request cannot. */
+static void log_forwarded_wait(struct replica *r, uint64_t flow, enum limit which, struct span took)
+{
+	struct buf client = { 0 };
+
+	if (!log_limit_allows(&r->write_turns->held_lines, r->now, LOG_LIMIT_REFUSALS))
+		return;
+	flow_put(&client, flow);
+	log_warnx("the leader has held a write of another node client=\"%s\" limit=%s held=%.1fms",
+	    buf_text(&client), limit_name(which), (double)took.ns / 1e6);
+	buf_free(&client);
+}
+
 /* --- arriving --- */
 
 void write_turns_route(struct replica *r, struct pending *p, const struct raft_view *v)
 {
+	enum err obstacle = r->write_turns->obstacle;
+
 	p->cost = write_cost_of(blob_bytes(p->data));
-	if (may_go_at_once(r, p->account, p->cost) && send_own_write(r, p, v) == ERR_OK)
+	if (may_go_at_once(r, p->account, p->cost) && (obstacle = send_own_write(r, p, v)) == ERR_OK)
 		return;
+	waits_note(&p->waits, find_holding_limit(r, obstacle), r->now);
 	throttle_note_held(r);
 	p->queued_at = r->now;
 	p->turn.cost = 0;
@@ -185,23 +232,27 @@ void write_turns_route(struct replica *r, struct pending *p, const struct raft_v
 	pending_queue(r->pendings, p, STAGE_HELD, r->write_turns->queue, p->prompt);
 }
 
-static bool may_hold_forwarded(const struct replica *r, const struct flow_account *a, size_t bytes)
+/* Returns the limit that keeps a write of another node out of the queue, or LIMIT_NONE. */
+static enum limit find_full_forwarded_limit(
+    const struct replica *r, const struct flow_account *a, size_t bytes)
 {
 	const struct write_turns *t = r->write_turns;
 	const struct limit_use writes = { r->o.requests_max, t->forwarded_count, a->forwarded },
 			       sizes = { r->o.request_bytes_max, t->forwarded_bytes, a->forwarded_bytes };
 
-	return limit_admits(LIMIT_FORWARDED_WRITES, writes, 1) &&
-	       limit_admits(LIMIT_FORWARDED_BYTES, sizes, bytes);
+	if (!limit_admits(LIMIT_FORWARDED_WRITES, writes, 1))
+		return LIMIT_FORWARDED_WRITES;
+	return limit_admits(LIMIT_FORWARDED_BYTES, sizes, bytes) ? LIMIT_NONE : LIMIT_FORWARDED_BYTES;
 }
 
 static void hold_forwarded_write(
-    struct replica *r, const struct forwarded_write *arrival, struct bytes command)
+    struct replica *r, const struct forwarded_write *arrival, struct bytes command, enum err obstacle)
 {
 	struct write_turns *t = r->write_turns;
 	struct forwarded_write *w = xmalloc(sizeof(*w));
 
 	*w = *arrival;
+	waits_note(&w->waits, find_holding_limit(r, obstacle), r->now);
 	w->command = blob_new(command);
 	w->account = flow_account_ref(&r->pendings->accounts, arrival->account->flow);
 	w->account->forwarded++;
@@ -217,6 +268,9 @@ static void drop_forwarded_write(struct replica *r, struct forwarded_write *w)
 {
 	struct write_turns *t = r->write_turns;
 
+	write_turns_end_wait(r, &w->waits);
+	if (w->waits.at_longest.ns >= span_ms(LOGGED_WAIT_MS).ns)
+		log_forwarded_wait(r, w->account->flow, w->waits.longest, w->waits.at_longest);
 	fair_queue_remove(t->queue, &w->turn);
 	TAILQ_REMOVE(&t->forwarded, w, link);
 	t->forwarded_count--;
@@ -238,17 +292,20 @@ enum err write_turns_take_forwarded(
 		.until = instant_add(r->now, left),
 		.account = flow_account_ref(&r->pendings->accounts, flow),
 		.cost = write_cost_of(m->command) };
-	enum err e = ERR_OK;
+	enum err obstacle = r->write_turns->obstacle;
+	enum limit full = LIMIT_NONE;
 
-	if (!may_go_at_once(r, w.account, w.cost) || send_forwarded_write(r, &w, m->command) != ERR_OK) {
-		if (may_hold_forwarded(r, w.account, m->command.size))
-			hold_forwarded_write(r, &w, m->command);
+	if (!may_go_at_once(r, w.account, w.cost) ||
+	    (obstacle = send_forwarded_write(r, &w, m->command)) != ERR_OK) {
+		if ((full = find_full_forwarded_limit(r, w.account, m->command.size)) == LIMIT_NONE)
+			hold_forwarded_write(r, &w, m->command, obstacle);
 		else
-			e = ERR_NOT_LEADER; /* the write waits at its origin, which tries again under a new number */
+			log_forwarded_wait(r, flow, full, span_ms(0));
 	}
 	flow_accounts_note(&r->pendings->accounts, w.account, r->now);
 	flow_account_unref(&r->pendings->accounts, w.account);
-	return e;
+	/* After this error the write waits at its origin, which tries again under a new number. */
+	return full != LIMIT_NONE ? ERR_NOT_LEADER : ERR_OK;
 }
 
 /* --- leaving the queue --- */
@@ -270,12 +327,16 @@ static enum err release_write(struct replica *r, struct fair_item *turn)
 	const uint64_t flow = a->flow, cost_us = write_cost_expected(cost_of_turn(turn), a);
 	const struct span waited = instant_between(p != NULL ? p->queued_at : w->arrived, r->now);
 	const struct raft_view v = raft_view(r->raft);
+	struct waits *waits = p != NULL ? &p->waits : &w->waits;
+	const struct waits unended = *waits;
 	enum err e;
 
+	write_turns_end_wait(r, waits);
 	/* Its item costs nothing, because only a write that goes is charged. */
 	fair_queue_take(t->queue, turn);
 	e = p != NULL ? send_own_write(r, p, &v) : send_forwarded_write(r, w, blob_bytes(w->command));
 	if (e != ERR_OK) {
+		*waits = unended;
 		fair_queue_push_front(t->queue, flow, turn);
 		return e;
 	}
@@ -330,6 +391,8 @@ void write_turns_release(struct replica *r)
 	while (fair_queue_count(t->queue) > 0 && t->obstacle == ERR_OK && r->disputed == 0 &&
 	       has_room_for_write(r, cost_of_turn(fair_queue_first(t->queue))) && throttle_admits(r))
 		t->obstacle = release_write(r, fair_queue_first(t->queue));
+	waits_note(&t->waits,
+	    fair_queue_count(t->queue) > 0 ? find_holding_limit(r, t->obstacle) : LIMIT_NONE, r->now);
 }
 
 struct instant write_turns_deadline(const struct replica *r)

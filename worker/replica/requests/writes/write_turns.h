@@ -22,6 +22,9 @@ void write_turns_route(struct replica *r, struct pending *p, const struct raft_v
 enum err write_turns_take_forwarded(
     struct replica *r, uint64_t from, const struct peer_forward *m, uint64_t flow, struct span left);
 
+/* Ends the wait of a write that leaves the queue. Returns the limit that holds the queue now. */
+enum limit write_turns_end_wait(struct replica *r, struct waits *w);
+
 /* Call it once a turn, after the new requests are routed. Lets the writes go whose turn has come. */
 void write_turns_release(struct replica *r);
 /* Call the first with each batch that was applied, and then the second for each request that waits for an entry of it. */

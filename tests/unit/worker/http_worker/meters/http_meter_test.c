@@ -1,4 +1,4 @@
-/* links: @api worker/http_worker/meters/meter.c tests/common/child.c */
+/* links: @api worker/http_worker/meters/meter.c tests/common/child.c @limit_lines */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "common/net/flow.h"
 #include "tests/common/child.h"
 #include "worker/http_worker/meters/meter.h"
 
@@ -123,11 +124,12 @@ static void be_slow(void *arg)
 	struct match put = match_of(METHOD_PUT, "/v1/kv/a"), none = match_of(METHOD_GET, "/nowhere");
 
 	(void)arg;
-	meter_slow(meter, &put, 200, span_ms(1010), &a, &(struct trace){ 0 }, at(100000));
-	meter_slow(meter, &none, 504, span_ms(2000), NULL, &(struct trace){ 0 }, at(100000));
+	meter_slow(meter, &put, &(struct slow_request){ 200, span_ms(1010), .answer = &a }, at(100000));
+	meter_slow(meter, &none, &(struct slow_request){ 504, span_ms(2000), .answer = NULL }, at(100000));
 	for (int i = 0; i < 30; i++)
-		meter_slow(meter, &put, 200, span_ms(1), NULL, &(struct trace){ 0 }, at(100500));
-	meter_slow(meter, &put, 200, span_ms(1), NULL, &(struct trace){ 0 }, at(101000));
+		meter_slow(
+		    meter, &put, &(struct slow_request){ 200, span_ms(1), .answer = NULL }, at(100500));
+	meter_slow(meter, &put, &(struct slow_request){ 200, span_ms(1), .answer = NULL }, at(101000));
 }
 
 static void a_slow_request_is_one_line_and_ten_a_second_are_enough(void **state)
@@ -151,14 +153,71 @@ static void a_slow_request_is_one_line_and_ten_a_second_are_enough(void **state)
 	buf_free(&said);
 }
 
+static void be_held(void *arg)
+{
+	struct slow_request q = { 200, .took = span_ms(400), .unread = span_ms(600), .slow = span_ms(1000) };
+	struct match put = match_of(METHOD_PUT, "/v1/kv/a");
+
+	(void)arg;
+	waits_add(&q.waits, LIMIT_PIPELINE, span_ms(100));
+	meter_slow(meter, &put, &q, at(100000));
+	waits_add(&q.waits, LIMIT_BODY_MEMORY, span_ms(300));
+	waits_add(&q.waits, LIMIT_HTTP_TURN, span_ms(1));
+	waits_note(&q.waits, LIMIT_BODY_MEMORY, at(0));
+	waits_note(&q.waits, LIMIT_BODY_MEMORY, at(100));
+	waits_note(&q.waits, LIMIT_NONE, at(200));
+	meter_slow(meter, &put, &q, at(100000));
+}
+
+static void the_longest_wait_is_named_if_it_matters(void **state)
+{
+	struct buf said = { 0 };
+
+	(void)state;
+	assert_int_equal(child_run(be_held, NULL, &said), 0);
+	assert_non_null(strstr(buf_text(&said), "elsewhere=1000.0ms unlogged=0\n"));
+	assert_non_null(
+	    strstr(buf_text(&said), "elsewhere=1000.0ms unlogged=0 limit=body_memory held=500.0ms\n"));
+	assert_int_equal(own->http_slow_requests_total->value, 0);
+	buf_free(&said);
+}
+
+static void be_refused(void *arg)
+{
+	struct match put = match_of(METHOD_PUT, "/v1/kv/a");
+
+	(void)arg;
+	for (int i = 0; i < 30; i++)
+		meter_refused(meter, &put, LIMIT_REQUESTS, flow_of_principal(7, 0), at(100000));
+	meter_refused(meter, &put, LIMIT_QUOTA, FLOW_UNIX, at(100000));
+	meter_refused(meter, &put, LIMIT_REQUESTS, FLOW_UNIX, at(160000));
+}
+
+static void each_limit_has_two_refusals_a_minute_in_the_log(void **state)
+{
+	struct buf said = { 0 };
+	unsigned lines = 0;
+
+	(void)state;
+	assert_int_equal(child_run(be_refused, NULL, &said), 0);
+	for (const char *line = buf_text(&said); (line = strchr(line, '\n')) != NULL; line++)
+		lines++;
+	assert_int_equal(lines, 4);
+	assert_non_null(strstr(buf_text(&said), "a request was refused method=PUT route=/v1/kv/* "
+						"client=\"principal 7\" unlogged=0 limit=requests\n"));
+	assert_non_null(strstr(buf_text(&said), "unlogged=0 limit=quota\n"));
+	assert_non_null(strstr(buf_text(&said), "unlogged=28 limit=requests\n"));
+	buf_free(&said);
+}
+
 static void wait_for_leader(void *arg)
 {
 	struct ipc_answer formed = { .unled = 1, .queue_us = 1600000 }, none = { .error = ERR_NO_LEADER };
 	struct match put = match_of(METHOD_PUT, "/v1/kv/a");
 
 	(void)arg;
-	meter_slow(meter, &put, 201, span_ms(1600), &formed, &(struct trace){ 0 }, at(100000));
-	meter_slow(meter, &put, 503, span_ms(5000), &none, &(struct trace){ 0 }, at(100000));
+	meter_slow(meter, &put, &(struct slow_request){ 201, span_ms(1600), .answer = &formed }, at(100000));
+	meter_slow(meter, &put, &(struct slow_request){ 503, span_ms(5000), .answer = &none }, at(100000));
 }
 
 static void a_request_that_waited_for_a_leader_is_no_news(void **state)
@@ -182,6 +241,8 @@ int main(void)
 		CASE(what_is_refused_is_not_timed),
 		CASE(a_slow_request_is_one_line_and_ten_a_second_are_enough),
 		CASE(a_request_that_waited_for_a_leader_is_no_news),
+		CASE(the_longest_wait_is_named_if_it_matters),
+		CASE(each_limit_has_two_refusals_a_minute_in_the_log),
 	};
 #undef CASE
 

@@ -1,5 +1,5 @@
 /*
- * links: @log worker/http_worker/sharing/places.c worker/http/sharing/accounts.c common/net/flow.c common/net/addr.c
+ * links: @log worker/http_worker/sharing/places.c worker/http/sharing/accounts.c @limit_lines common/net/addr.c
  *	common/report/log_limit.c common/text/text.c common/text/quantity.c common/text/unicode.c common/wire.c
  */
 #include <setjmp.h>

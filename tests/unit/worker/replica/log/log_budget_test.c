@@ -307,6 +307,7 @@ static void slowed_writes_wait_and_are_done(void **state)
 		assert_non_null(alone_answered(a, id));
 		assert_int_equal(alone_answered(a, id)->error, ERR_OK);
 	}
+	assert_int_equal(alone_answered(a, 20)->held_by, LIMIT_LOG_BUDGET);
 	assert_int_equal(alone_view(a).last.index, last + 20);
 	assert_non_null(strstr(kept_line(LOG_LEVEL_INFO), "no longer slowed"));
 	alone_free(a);

@@ -394,6 +394,71 @@ static void test_untaken_results_stop_only_their_own_client(void **state)
 	alone_free(a);
 }
 
+static void assert_held(const struct alone *a, uint64_t id, enum limit which, uint32_t ms)
+{
+	place_of(a, id);
+	assert_int_equal(alone_answered(a, id)->held_by, which);
+	assert_int_equal(alone_answered(a, id)->held_us, ms * 1000);
+	assert_int_equal(alone_answered(a, id)->refused_by, LIMIT_NONE);
+}
+
+static void test_only_a_write_that_has_waited_for_the_pipeline_names_it(void **state)
+{
+	struct alone *a = alone_leader_of(LIST);
+
+	(void)state;
+	show_modest_client(a);
+	flood(a, GREEDY, 1, PUTS_IN_PIPELINE + 1, 1);
+	alone_pass(a, 30);
+	alone_accept(a, 2);
+	alone_pass(a, 50);
+	assert_null(alone_answered(a, PUTS_IN_PIPELINE + 1));
+	commit_all(a);
+	assert_held(a, 1, LIMIT_NONE, 0);
+	assert_held(a, PUTS_IN_PIPELINE + 1, LIMIT_PIPELINE, 30);
+	alone_free(a);
+}
+
+static void test_a_read_names_the_room_or_the_turn_that_it_has_waited_for(void **state)
+{
+	struct alone *a = alone_leader_of(LIST);
+
+	(void)state;
+	put(a, MODEST, MODEST_ID, sizeof(filler));
+	commit_all(a);
+	a->replica->o.result_bytes = 10 * sizeof(filler);
+	show_modest_client(a);
+	a->unsent = 20 * sizeof(filler);
+	look(a, GREEDY, 1, STEP_GET);
+	alone_pass(a, 40);
+	a->unsent = 0;
+	alone_pass(a, 0);
+	assert_held(a, 1, LIMIT_RESULT_BYTES, 40);
+	a->state_waits = true;
+	list(a, GREEDY, 2);
+	list(a, GREEDY, 3);
+	alone_pass(a, 20);
+	a->state_waits = false;
+	alone_pass(a, 0);
+	assert_held(a, 2, LIMIT_NONE, 0);
+	assert_held(a, 3, LIMIT_READ_TURN, 20);
+	alone_free(a);
+}
+
+static void test_a_refusal_names_the_limit_that_is_full(void **state)
+{
+	struct alone *a = alone_leader_of(LIST);
+
+	(void)state;
+	flood(a, GREEDY, 1, 1001, 1);
+	assert_int_equal(alone_answered(a, 1001)->refused_by, LIMIT_REQUESTS);
+	/* A modest client may overdraw the number of requests. */
+	a->replica->o.request_bytes_max = sizeof(filler);
+	put(a, MODEST, MODEST_ID, sizeof(filler));
+	assert_int_equal(alone_answered(a, MODEST_ID)->refused_by, LIMIT_REQUEST_BYTES);
+	alone_free(a);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -410,6 +475,9 @@ int main(void)
 		cmocka_unit_test(test_a_list_waits_for_one_job_of_another_client),
 		cmocka_unit_test(test_a_get_passes_a_flood_of_gets),
 		cmocka_unit_test(test_untaken_results_stop_only_their_own_client),
+		cmocka_unit_test(test_only_a_write_that_has_waited_for_the_pipeline_names_it),
+		cmocka_unit_test(test_a_read_names_the_room_or_the_turn_that_it_has_waited_for),
+		cmocka_unit_test(test_a_refusal_names_the_limit_that_is_full),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
