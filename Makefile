@@ -155,6 +155,7 @@ $(call program,$(1),tests/raft-script,$(SOURCES_raft) $(call below,worker/raft),
 $(call program,$(1),holdfast-load,$(SOURCES_load),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(JANSSON_LIBS) -levent_openssl $$(OPENSSL_LIBS) -lm)
 $(call program,$(1),linear,$(SOURCES_linear),)
 $(call program,$(1),tools/print_conf,tools/print_conf.c,)
+$(call program,$(1),tools/print_limits,tools/print_limits.c,)
 $(call program,$(1),tools/print_man,tools/print_man.c,)
 $(call program,$(1),tests/bench/ipc,tests/bench/ipc.c,$$(EVENT_LIBS) $$(NNG_LIBS))
 $(call program,$(1),tests/bench/floor,tests/bench/floor/floor.c,)
@@ -445,6 +446,11 @@ etc/holdfast.conf: build/tools/print_conf
 docs/man/holdfast.conf.5 docs/man/holdfastd.8: build/tools/print_man
 	@build/tools/print_man $(subst .,,$(suffix $@)) >$@
 
+# The page is no target, because only a part of it is generated.
+.PHONY: generate-limits
+generate-limits: build/tools/print_limits
+	@$< docs/operate/FAIRNESS.md >build/FAIRNESS.md && cp build/FAIRNESS.md docs/operate/
+
 docs/man/holdfastctl.1: build/holdfastctl
 	@$< --config /dev/null manual >$@
 
@@ -452,10 +458,10 @@ docs/man/etcd.1: build/etcd
 	@$< --manual >$@
 
 .PHONY: generate
-generate: docs/man/etcd.1 docs/man/holdfastctl.1 etc/holdfast.conf docs/man/holdfast.conf.5 docs/man/holdfastd.8 ## what is kept in the tree and made from tables: etc/holdfast.conf, the manual
+generate: docs/man/etcd.1 docs/man/holdfastctl.1 etc/holdfast.conf docs/man/holdfast.conf.5 docs/man/holdfastd.8 generate-limits ## what is kept in the tree and made from tables: etc/holdfast.conf, the manual
 
 .PHONY: tidy
-tidy: build/etcd build/holdfastctl build/tools/print_conf build/tools/print_man | packages-tidy ## layering, dead prototypes, generated files, formatting
+tidy: build/etcd build/holdfastctl build/tools/print_conf build/tools/print_limits build/tools/print_man | packages-tidy ## layering, dead prototypes, generated files, formatting
 	@tests/run tidy
 
 .PHONY: lint
