@@ -133,7 +133,7 @@ endef
 
 # The calls that the simulator watches or changes.
 SIM_WRAPPED = wal_compact allowance_cost apply_entry collector_step image_scan_begin kv_limits kv_survey raft_propose \
-	raft_propose_from_reserve room_admit scrub_step timers_renew
+	raft_propose_from_reserve request_take room_admit scrub_step timers_renew
 
 define build
 $(1)/obj/%.o: %.c config.mk

@@ -1,5 +1,6 @@
 #include <assert.h>
 
+#include "worker/http/conn_io.h"
 #include "worker/http_worker/access/credential.h"
 #include "worker/http_worker/access/passwords.h"
 #include "worker/http_worker/meters/costs.h"
@@ -75,6 +76,26 @@ struct metric_words *meter_words(const struct meter *m)
 	return NULL;
 }
 
+bool conn_io_send(struct conn_io *io, struct bytes head, struct bytes body)
+{
+	return false;
+}
+
+uint64_t conn_io_taken(const struct conn_io *io)
+{
+	return 0;
+}
+
+bool conn_io_awaits_client(const struct conn_io *io, uint64_t taken)
+{
+	return false;
+}
+
+bool conn_io_is_unanswered(const struct conn_io *io, struct span silence)
+{
+	return false;
+}
+
 size_t ipc_waiting(const struct ipc *i)
 {
 	return 0;
@@ -106,6 +127,9 @@ UNREACHED(costs_of_request, struct ipc *to, const struct flight *f, struct bytes
 UNREACHED(costs_of_answer, struct ipc *to, const struct flight *f, const struct ipc_answer *a)
 UNREACHED(costs_of_memory, struct http *h, uint64_t sample)
 UNREACHED(costs_measure, struct ipc *to, const struct flight *f)
+UNREACHED(conn_io_limit_kernel, struct conn_io *io)
+UNREACHED(loop_batch_ask, struct loop_batch *b)
+UNREACHED(loop_between_turns, struct loop *l, bool (*call)(void *arg), void *arg)
 UNREACHED(ipc_send_measure, struct ipc *i, const struct ipc_measure *m)
 UNREACHED(ipc_send_paused, struct ipc *i, const struct ipc_paused *m)
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "tests/sim/grpc_calls.h"
+#include "tests/sim/sim_loop.h"
 #include "tests/sim/universe.h"
 #include "worker/http_worker/calls/answers.h"
 #include "worker/replica/base/answer_streams.h"
@@ -26,7 +27,7 @@ struct message {
 
 STAILQ_HEAD(messages, message);
 
-/* It is also its own `struct ipc`, `struct loop` and `struct loop_timer`. */
+/* It is also its own `struct ipc`. */
 struct sim_http {
 	struct http http;
 	struct worker worker;
@@ -37,8 +38,7 @@ struct sim_http {
 	bool connected;
 	struct messages to_replica, to_http;
 	struct ipc_cluster told;
-	void (*sweep)(void *arg);
-	struct instant sweep_at;
+	struct loop loop; /* its timer is that of the sweep */
 	/* The memory budget. The second account is that of another HTTP worker, which now and then takes all of it. */
 	struct accounts clients;
 	struct memory_account accounts[2];
@@ -362,26 +362,13 @@ struct http *sim_http_of(struct node *n)
 
 /* ---- time ---- */
 
-struct instant loop_now(struct loop *l)
+static void plan_sweep(struct loop *l)
 {
-	return ((struct sim_http *)l)->node->universe->now;
-}
-
-struct loop_timer *loop_timer_new(struct loop *l, void (*on_time)(void *arg), void *arg)
-{
-	(void)arg;
-	((struct sim_http *)l)->sweep = on_time;
-	return (struct loop_timer *)l;
-}
-
-void loop_timer_set(struct loop_timer *t, struct instant when)
-{
-	struct sim_http *w = (struct sim_http *)t;
+	const struct sim_http *w = (struct sim_http *)((char *)l - offsetof(struct sim_http, loop));
 	struct universe *u = w->node->universe;
 
-	w->sweep_at = when;
 	universe_add(
-	    u, instant_between(u->now, when), &sweep_kind, NOBODY, (uint64_t)w->node->number, 0, NULL);
+	    u, instant_between(u->now, l->timer.at), &sweep_kind, NOBODY, (uint64_t)w->node->number, 0, NULL);
 }
 
 static void squeeze_memory(struct universe *u, struct sim_http *w)
@@ -409,10 +396,10 @@ static void on_sweep(struct universe *u, const struct event *e)
 {
 	struct sim_http *w = &u->http_workers[e->a];
 
-	if (w->sweep_at.ns != u->now.ns)
+	if (w->loop.timer.at.ns != u->now.ns)
 		return;
 	squeeze_memory(u, w);
-	w->sweep(&w->http);
+	w->loop.timer.on_time(&w->http);
 	calls_flush(&w->http);
 	check_memory(u, w);
 }
@@ -436,7 +423,8 @@ static void start_http_worker(struct sim_http *w, struct node *n)
 	w->conf.limits_request = p->request;
 	w->conf.raft_election = p->election;
 	w->conf.http_watch_buffer = dice_skewed(&w->dice, 256, (uint64_t)16 * 1024);
-	w->worker = (struct worker){ .loop = (struct loop *)w, .conf = &w->conf, .metrics = &w->metrics };
+	w->loop = (struct loop){ .now = &n->universe->now, .on_timer_set = plan_sweep };
+	w->worker = (struct worker){ .loop = &w->loop, .conf = &w->conf, .metrics = &w->metrics };
 	h->worker = &w->worker;
 	h->ipc = (struct ipc *)w;
 	h->calls.places.accounts = &w->clients;

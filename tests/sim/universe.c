@@ -7,6 +7,7 @@
 #include "tests/sim/purge_laws.h"
 #include "tests/sim/etcd_clients.h"
 #include "tests/sim/etcd_watchers.h"
+#include "tests/sim/hoarders.h"
 #include "tests/sim/restore.h"
 #include "tests/sim/universe.h"
 
@@ -325,6 +326,7 @@ void universe_run(struct universe *u, const struct plan *p, enum sabotage sabota
 	if (p->is_disaster) {
 		disaster_live(u);
 	} else {
+		hoarders_run(u);
 		live(u);
 		check_history(u);
 	}
