@@ -122,7 +122,9 @@ static void on_join_done(void *arg, struct job *job)
 	http_client_keys_free(&j->keys);
 	if (a.outcome == JOIN_OK)
 		read_join_document(document, &a);
-	replica_on_join_answer(j->replica, &a, loop_now(j->worker->loop));
+	/* A node that is stopping must not begin to found or to visit a cluster. */
+	if (j->lane != NULL)
+		replica_on_join_answer(j->replica, &a, loop_now(j->worker->loop));
 	free(why);
 	json_decref(document);
 }

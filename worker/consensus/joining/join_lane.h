@@ -11,7 +11,7 @@ struct join_lane;
  * to repair itself; NULL if it doesn't, and empty if it joins in etcd's way. Returns NULL if the node has nobody to ask, and ends the
  * process if it must join and has only its own address. The result lives as long as the process. */
 struct join_lane *join_lane_start(const struct worker *w, struct replica *r, const char *repair_join);
-/* Sends no further request, and does not wait for the one in progress. Accepts NULL. */
+/* Sends no further request, and drops the answer to the one in progress. Accepts NULL. */
 void join_lane_stop(struct join_lane *j);
 
 #endif

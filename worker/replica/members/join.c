@@ -52,18 +52,23 @@ void join_init(struct replica *r)
 	r->join = xcalloc(1, sizeof(*r->join));
 }
 
+static void free_seeds(struct join *j)
+{
+	for (size_t i = 0; i < j->count; i++)
+		free(j->seeds[i].told);
+	free(j->seeds);
+}
+
 void join_fini(struct replica *r)
 {
-	for (size_t i = 0; i < r->join->count; i++)
-		free(r->join->seeds[i].told);
-	free(r->join->seeds);
+	free_seeds(r->join);
 }
 
 static void begin_asking(struct replica *r, enum join_stage stage, struct join_list list)
 {
 	struct join *j = r->join;
 
-	join_fini(r);
+	free_seeds(j);
 	j->seeds = xcalloc(list.count + 1, sizeof(*j->seeds));
 	for (j->count = 0; j->count < list.count; j->count++)
 		j->seeds[j->count].address = list.addresses[j->count];
@@ -132,6 +137,7 @@ void join_tick(struct replica *r)
 		log_info(
 		    "no address in [cluster] join belongs to a cluster: this node may found one, because "
 		    "bootstrap is set");
+		j->stage = JOIN_IDLE;
 		formation_allow_founding(r);
 	}
 }
