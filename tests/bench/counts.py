@@ -19,7 +19,7 @@ FLOOR = "floor"
 FLOORS = {"put": "put 1 200", "get": "get 1 200", "put_64": f"put {CALLERS} 0", "get_64": f"get {CALLERS} 0", "lone_put": "put 1 10"}
 FLOORS |= {"etcd_put": FLOORS["put"], "range": FLOORS["get"], "txn": FLOORS["put"]}
 FLOOR_SECONDS = 1
-VOLUME_BYTES = 8 << 30  # sparse; a small volume would change the nodes' defaults
+VOLUME_BYTES = 8 << 30  # of a sparse file
 NOTABLE_RISE = 0.02
 FUNCTIONS_SHOWN = 12
 

@@ -10,6 +10,7 @@
 #include <sys/epoll.h>
 #include <sys/random.h>
 #include <sys/socket.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <sys/timerfd.h>
 #include <sys/uio.h>
@@ -30,6 +31,8 @@
  */
 
 #define NS 1000000000
+#define BLOCK_BYTES 4096
+#define VOLUME_BLOCKS (16 << 20)
 /* Later than any real clock, so that no timed wait of a library's thread ends. lockstep.py has this number too. */
 #define START_SECONDS INT64_C(3000000000)
 
@@ -166,6 +169,31 @@ ssize_t preadv2(int fp, const struct iovec *iovec, int count, off_t offset, int 
 {
 	(void)flags;
 	return preadv(fp, iovec, count, offset);
+}
+
+/* Defaults follow the size of the volume, and a leader compares the free space of its members. */
+static int fix_space(int failed, const struct statvfs64 *real, struct statvfs *buf)
+{
+	if (failed)
+		return failed;
+	*buf = (struct statvfs){ .f_bsize = BLOCK_BYTES, .f_frsize = BLOCK_BYTES, .f_flag = real->f_flag };
+	buf->f_blocks = buf->f_bfree = buf->f_bavail = VOLUME_BLOCKS;
+	buf->f_files = buf->f_ffree = buf->f_favail = VOLUME_BLOCKS;
+	return 0;
+}
+
+int statvfs(const char *file, struct statvfs *buf)
+{
+	struct statvfs64 real;
+
+	return fix_space(statvfs64(file, &real), &real, buf);
+}
+
+int fstatvfs(int fildes, struct statvfs *buf)
+{
+	struct statvfs64 real;
+
+	return fix_space(fstatvfs64(fildes, &real), &real, buf);
 }
 
 int fsync(int fd)
