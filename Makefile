@@ -480,6 +480,10 @@ format: packages-tidy ## formats the C sources in place
 bench: all $(filter build/holdfast-load build/tests/bench/%,$(PROGRAMS_build)) $(LOCKSTEP) | packages-bench ## six shapes of data beside etcd, in about an hour; PARTS=main takes six, PARTS=counts counts the work of requests; BASE=rev adds that commit or built tree, PIN=1 gives each node one core
 	@tests/bench/compare $(BASE:%=--base %) $(if $(PIN),--pin) $(PARTS)
 
+.PHONY: counts-update
+counts-update: all $(LOCKSTEP) | packages-test ## rewrites the table of steady counts, which `make long` compares with
+	@tests/bench/steady_counts --update
+
 .PHONY: demo
 demo: all packages-demo ## three nodes on this machine, to try with curl; Ctrl-C ends them
 	@tests/demo

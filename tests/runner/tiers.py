@@ -274,6 +274,7 @@ KINDS = {
     "nspawn": nspawn_jobs,
     "nemesis": nemesis_jobs,
     "power": power_jobs,
+    "counts": lambda: [Job("counts", "steady", ["tests/bench/steady_counts"], seconds=1800, tier=LONG)],
     "sanitized": sanitized_jobs,
     "system": system_jobs,
     "tsan": tsan_jobs,
