@@ -16,6 +16,8 @@ enum limit {
 #define COUNTED(NAME, ...) LIMIT_##NAME,
 #define LIMIT(...)
 #include "common/limits/limit.def"
+	LIMIT_FIRST_UNCOUNTED,
+	LIMIT_LAST_COUNTED = LIMIT_FIRST_UNCOUNTED - 1,
 #define COUNTED(...)
 #define LIMIT(NAME, ...) LIMIT_##NAME,
 #include "common/limits/limit.def"
@@ -24,6 +26,9 @@ enum limit {
 
 /* The size of LIMIT_UNAPPLIED_BYTES, for assertions at compile time. */
 #define UNCOMMITTED_BYTES_DEFAULT (64 * 1024 * 1024)
+
+/* The part of LIMIT_FLIGHTS that watches and waiters leave to other requests. */
+#define HTTP_FLIGHTS_SPARE ((size_t)65536)
 
 /* The numbers of a row. */
 struct limit_rule {

@@ -60,8 +60,6 @@ struct http {
 
 /* How often flights and calls are looked after. */
 #define HTTP_SWEEP_MS 100
-/* The flights that watches and waiters leave to other requests. */
-#define HTTP_FLIGHTS_SPARE ((size_t)65536)
 
 static inline struct instant http_now(const struct http *h)
 {

@@ -64,8 +64,10 @@ void account_disconnect(struct accounts *all, struct account *a, const struct so
 
 void account_hold(struct accounts *all, struct account *a, enum limit which, struct holding *h, size_t amount)
 {
-	struct share *share = &a->shares[which];
+	struct share *share;
 
+	assert(which < ACCOUNT_LIMITS);
+	share = &a->shares[which];
 	if (h->amount == 0 && amount > 0) {
 		if (share->amount == 0) {
 			TAILQ_INIT(&share->holdings);

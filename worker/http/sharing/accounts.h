@@ -16,7 +16,7 @@
  *
  * Connections, buffers and flights count for the address. So do streams and waiting queries, unless they have a credential.
  */
-#define ACCOUNT_LIMITS (LIMIT_WATCH_MEMORY + 1)
+#define ACCOUNT_LIMITS (LIMIT_LAST_COUNTED + 1)
 
 /* An address may have this many connections beyond [limits] address_connections, which are told why they are refused. */
 #define ACCOUNT_EXCESS_MAX 16
@@ -93,6 +93,7 @@ static inline void account_count(
 static inline bool account_admits(
     const struct accounts *all, const struct account *a, enum limit which, size_t size, size_t more)
 {
+	assert(which < ACCOUNT_LIMITS);
 	return limit_admits(
 	    which, (struct limit_use){ size, all->totals[which], a->shares[which].amount }, more);
 }
