@@ -88,7 +88,7 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/
 @heart = worker/raft/ worker/kv/ worker/log/ worker/replica/ worker/peer/hello.c worker/tls/digest.c
 # Its HTTP workers, for the clients of etcd's API. tests/sim/http_stubs.c stands in for the rest.
 @sim_http = worker/api/ worker/http_worker/calls/ \
-	$(patsubst %,worker/http_worker/%.c,access/guesses meters/grpc_meter sharing/pacing sharing/places) \
+	$(patsubst %,worker/http_worker/%.c,access/guesses meters/grpc_meter sharing/pacing sharing/seats) \
 	$(patsubst %,worker/http/%.c,core exchange message/message message/trace) worker/http/sharing/
 @sim_backup = @shipper @standby worker/backup/chain/ worker/backup/target/target.c ctl/doctor/diagnose_shipping.c ctl/doctor/series.c
 @sim = @linear @heart @sim_http @sim_backup worker/offline/takeover_files.c worker/store/value_dir.c

@@ -220,9 +220,9 @@ struct recent_table *metric_board_table(struct metric_board *b, enum board_table
 	return &b->tables[which];
 }
 
-struct memory_ledger metric_board_ledger(struct metric_board *b, unsigned slot, enum board_pool pool)
+struct memory_board metric_board_memory(struct metric_board *b, unsigned slot, enum board_pool pool)
 {
-	return (struct memory_ledger){ b->accounts[pool], &b->accounts[pool][slot], &b->used };
+	return (struct memory_board){ b->memory[pool], &b->memory[pool][slot], &b->used };
 }
 
 struct metric_board *metric_board_map(int fd, size_t routes)
@@ -265,7 +265,7 @@ void metric_slot_name(struct metric_board *b, unsigned slot, enum metric_process
 		b->names[slot] = 1 + process + number;
 }
 
-static void clear_memory_account(struct memory_account *a)
+static void clear_memory_slot(struct memory_slot *a)
 {
 	a->total = 0;
 	for (size_t i = 0; i < sizeof(a->clients) / sizeof(a->clients[0]); i++)
@@ -287,7 +287,7 @@ void metric_slot_release(struct metric_board *b, unsigned slot)
 			atomic_store_explicit(&values[cell], 0, memory_order_relaxed);
 	}
 	for (size_t pool = 0; pool < POOL_COUNT; pool++)
-		clear_memory_account(&b->accounts[pool][slot]);
+		clear_memory_slot(&b->memory[pool][slot]);
 	/* Last, because another process may get the slot from now on. */
 	b->taken[slot] = 0;
 }

@@ -6,7 +6,7 @@
 
 #include "common/buf.h"
 #include "common/clock.h"
-#include "common/memory_ledger.h"
+#include "common/limits/memory_board.h"
 #include "common/recent.h"
 
 /*
@@ -162,7 +162,7 @@ struct recent_table *metric_board_table(struct metric_board *b, enum board_table
 
 /* And it has an account for each slot in each of these pools. Releasing the slot zeroes them. */
 enum board_pool { POOL_RESPONSES, POOL_BODIES, POOL_BUFFERS, POOL_EXCESS, POOL_COUNT };
-struct memory_ledger metric_board_ledger(struct metric_board *b, unsigned slot, enum board_pool pool);
+struct memory_board metric_board_memory(struct metric_board *b, unsigned slot, enum board_pool pool);
 
 /* For the supervisor. Returns METRIC_SLOTS if none is free. */
 unsigned metric_slot_take(struct metric_board *b);

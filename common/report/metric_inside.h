@@ -36,7 +36,7 @@ struct metric_board {
 	struct log_tail tail;
 	_Atomic bool taking_over;
 	struct recent_table tables[BOARD_TABLE_COUNT];
-	struct memory_account accounts[POOL_COUNT][METRIC_SLOTS];
+	struct memory_slot memory[POOL_COUNT][METRIC_SLOTS];
 	struct route_metrics routes[][METRIC_SLOTS];
 };
 

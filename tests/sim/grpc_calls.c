@@ -168,7 +168,7 @@ static void on_wire(struct universe *u, const struct event *e)
 			story_tell(u, n->number, "ends a call with %s: %s", grpc_code_name(c->code),
 			    buf_text(&c->why));
 		c->node = NULL;
-		memory_claim_release(&c->exchange.claim);
+		memory_allotment_release(&c->exchange.allotment);
 		c->handlers->end(u, c, c->code, buf_text(&c->why));
 	}
 }
@@ -252,17 +252,17 @@ void sim_call_cancel(struct sim_call *c)
 		calls_drop(c->exchange.tag);
 	c->given = false;
 	c->node = NULL;
-	memory_claim_release(&c->exchange.claim);
+	memory_allotment_release(&c->exchange.allotment);
 }
 
-size_t grpc_calls_claimed(const struct node *n)
+size_t grpc_calls_allotted(const struct node *n)
 {
 	const struct sim_calls *all = n->universe->calls;
-	size_t claimed = 0;
+	size_t allotted = 0;
 
 	for (size_t i = 0; all != NULL && i < all->count; i++)
-		claimed += all->list[i].node == n ? all->list[i].exchange.claim.bytes : 0;
-	return claimed;
+		allotted += all->list[i].node == n ? all->list[i].exchange.allotment.bytes : 0;
+	return allotted;
 }
 
 void grpc_calls_on_loss(const struct node *n)

@@ -58,6 +58,6 @@ void sim_call_send(struct sim_call *c, const ProtobufCMessage *message);
 /* The call is idle at once, and its handlers hear no more of it. */
 void sim_call_cancel(struct sim_call *c);
 /* Returns the bytes of the node's memory budget that complete answers keep until their clients have them. */
-size_t grpc_calls_claimed(const struct node *n);
+size_t grpc_calls_allotted(const struct node *n);
 
 #endif

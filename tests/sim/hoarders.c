@@ -43,11 +43,11 @@ struct hoard {
 	struct instant now;
 	struct loop loop;
 	struct server_core core;
-	struct places places;
+	struct seats seats;
 	struct flights *flights;
 	struct memory_pool bodies;
-	struct memory_account ledger;
-	_Atomic uint32_t ledger_count;
+	struct memory_slot slot;
+	_Atomic uint32_t slot_count;
 	size_t sizes[ACCOUNT_LIMITS];
 	int hoarders, clients; /* the hoarders have the first numbers */
 	int newcomer; /* who is connecting */
@@ -161,7 +161,7 @@ static void end_socket_requests(struct hoard_socket *s)
 	charge_socket(s, 0, 0);
 	set_socket_work(s, 0);
 	body_room_release(&s->room);
-	places_release(&h->places, &s->stream);
+	seats_release(&h->seats, &s->stream);
 	if (s->flight != NULL)
 		flights_remove(h->flights, s->flight);
 	s->flight = NULL;
@@ -295,7 +295,7 @@ static void take_stream(struct hoard *h, struct hoard_socket *s)
 
 	if (s->held[LIMIT_STREAMS] > 0)
 		return;
-	if (places_refuse_stream(&h->places, &s->exchange, h->now)) {
+	if (seats_refuse_stream(&h->seats, &s->exchange, h->now)) {
 		if (use.by_all < use.size || (use.by_client < most && is_heavy_share(h, LIMIT_STREAMS, most)))
 			universe_fail(h->universe,
 			    "a client with %zu streams gets no more, while another keeps %zu",
@@ -304,8 +304,8 @@ static void take_stream(struct hoard *h, struct hoard_socket *s)
 	}
 	s->stream = (struct served_call){ .exchange = &s->exchange, .streamed = true };
 	s->held[LIMIT_STREAMS] = 1;
-	places_update(&h->places, &s->stream, NULL);
-	while ((displaced = places_next_displaced(&h->places, h->now)) != NULL) {
+	seats_update(&h->seats, &s->stream, NULL);
+	while ((displaced = seats_next_displaced(&h->seats, h->now)) != NULL) {
 		check_gives_way(SOCKET_OF(displaced, stream), LIMIT_STREAMS);
 		SOCKET_OF(displaced, stream)->held[LIMIT_STREAMS] = 0;
 		h->universe->deeds.cases[CASE_HOARD_STREAM]++;
@@ -357,23 +357,24 @@ static void read_some_events(struct hoard *h, struct hoard_socket *s)
 
 /* --- bodies --- */
 
-static void on_hoard_body_changed(struct memory_claim *claim)
+static void on_hoard_body_changed(struct memory_allotment *allotment)
 {
-	struct hoard_socket *s = SOCKET_OF(claim, room.claim);
+	struct hoard_socket *s = SOCKET_OF(allotment, room.allotment);
 	struct hoard *h = s->hoard;
 	size_t held[HOARD_CLIENTS_MAX] = { 0 };
 	bool is_needed = false;
 
 	if (!s->room.gave_way) {
-		s->body_bytes = claim->bytes;
+		s->body_bytes = allotment->bytes;
 		s->body_since = h->now;
-		body_room_ask(&h->core, &s->room, &s->exchange.source, claim->bytes, on_hoard_body_changed);
+		body_room_ask(
+		    &h->core, &s->room, &s->exchange.source, allotment->bytes, on_hoard_body_changed);
 		return;
 	}
 	for (size_t i = 0; i < h->count; i++)
 		held[h->sockets[i]->client] += h->sockets[i]->body_bytes;
 	for (size_t i = 0; i < h->count; i++)
-		is_needed |= memory_claim_waits(&h->sockets[i]->room.claim) &&
+		is_needed |= memory_allotment_waits(&h->sockets[i]->room.allotment) &&
 			     held[h->sockets[i]->client] < held[s->client];
 	if (!is_needed || !instant_passed(instant_add(s->body_since, span_ms(SLOW_BODY_MS)), h->now))
 		universe_fail(
@@ -392,7 +393,8 @@ static void take_body_room(struct hoard *h, struct hoard_socket *s)
 		const struct hoard_socket *other = h->sockets[i];
 
 		if ((hoards ? other == s : other->client == s->client) &&
-		    (other->body_bytes > 0 || other->room.gave_way || memory_claim_waits(&other->room.claim)))
+		    (other->body_bytes > 0 || other->room.gave_way ||
+			memory_allotment_waits(&other->room.allotment)))
 			return;
 	}
 	s->body_since = h->now;
@@ -407,8 +409,8 @@ static void look_at_hoard_bodies(struct hoard *h)
 	bool modest_waits = false;
 
 	for (size_t i = 0; i < h->count; i++)
-		modest_waits |=
-		    h->sockets[i]->client >= h->hoarders && memory_claim_waits(&h->sockets[i]->room.claim);
+		modest_waits |= h->sockets[i]->client >= h->hoarders &&
+				memory_allotment_waits(&h->sockets[i]->room.allotment);
 	timer->at = INSTANT_NEVER;
 	timer->on_time(timer->arg);
 	for (size_t i = 0; i < h->count && modest_waits; i++)
@@ -430,7 +432,7 @@ static void check_body_waits(struct hoard *h)
 	for (size_t i = 0; i < h->count; i++) {
 		const struct hoard_socket *s = h->sockets[i];
 
-		if (s->client >= h->hoarders && memory_claim_waits(&s->room.claim) &&
+		if (s->client >= h->hoarders && memory_allotment_waits(&s->room.allotment) &&
 		    instant_passed(instant_add(s->body_since, span_ms(BODY_WAIT_MS_MAX)), h->now))
 			universe_fail(h->universe, "the body of a modest client has had no room for %d ms",
 			    BODY_WAIT_MS_MAX);
@@ -453,7 +455,7 @@ static void take_hoard_step(struct hoard *h)
 		deeds[random_below(&h->dice, sizeof(deeds) / sizeof(deeds[0]))](h, s);
 	else if (dice_chance(&h->dice, 500000))
 		close_socket(s);
-	else if (!memory_claim_waits(&s->room.claim))
+	else if (!memory_allotment_waits(&s->room.allotment))
 		end_socket_requests(s);
 }
 
@@ -469,11 +471,11 @@ static void draw_hoard_limits(struct hoard *h)
 	o->bodies = &h->bodies;
 	h->sizes[LIMIT_WORK] = limit_size(LIMIT_WORK, o->buffered_max);
 	h->sizes[LIMIT_FLIGHTS] = dice_between(&h->dice, 2, o->connections_max / 2);
-	h->sizes[LIMIT_STREAMS] = h->places.sizes[LIMIT_STREAMS] =
+	h->sizes[LIMIT_STREAMS] = h->seats.sizes[LIMIT_STREAMS] =
 	    dice_between(&h->dice, 2, o->connections_max / 2);
 	h->sizes[LIMIT_WATCH_MEMORY] = dice_skewed(&h->dice, 1024, (uint64_t)1 << 20);
-	h->ledger_count = 1;
-	memory_pool_init(&h->bodies, (struct memory_ledger){ &h->ledger, &h->ledger, &h->ledger_count },
+	h->slot_count = 1;
+	memory_pool_init(&h->bodies, (struct memory_board){ &h->slot, &h->slot, &h->slot_count },
 	    dice_skewed(&h->dice, (uint64_t)1 << 20, (uint64_t)16 << 20));
 }
 
@@ -490,7 +492,7 @@ void hoarders_run(struct universe *u)
 	TAILQ_INIT(&h->core.backlogged);
 	draw_hoard_limits(h);
 	body_rooms_init(&h->core);
-	h->places.accounts = &h->core.accounts;
+	h->seats.accounts = &h->core.accounts;
 	h->flights = flights_new(&h->core.accounts, h->sizes[LIMIT_FLIGHTS]);
 	for (int step = 1; step <= HOARD_STEPS; step++) {
 		take_hoard_step(h);

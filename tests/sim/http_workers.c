@@ -41,8 +41,8 @@ struct sim_http {
 	struct loop loop; /* its timer is that of the sweep */
 	/* The memory budget. The second account is that of another HTTP worker, which now and then takes all of it. */
 	struct accounts clients;
-	struct memory_account accounts[2];
-	_Atomic uint32_t account_count;
+	struct memory_slot slots[2];
+	_Atomic uint32_t slot_count;
 	struct instant squeezed_until;
 };
 
@@ -376,20 +376,20 @@ static void squeeze_memory(struct universe *u, struct sim_http *w)
 	if (!u->healed && random_below(&w->dice, 16) == 0)
 		w->squeezed_until =
 		    instant_add(u->now, dice_span_skewed(&w->dice, span_ms(50), span_ms(3000)));
-	w->accounts[1].total = instant_passed(w->squeezed_until, u->now) ? 0 : w->http.responses.limit;
+	w->slots[1].total = instant_passed(w->squeezed_until, u->now) ? 0 : w->http.responses.limit;
 }
 
 static void check_memory(struct universe *u, const struct sim_http *w)
 {
 	const struct served_call *s;
-	size_t claimed = 0;
+	size_t allotted = 0;
 
 	TAILQ_FOREACH (s, &w->http.calls.all, in_all)
-		claimed += s->pacing.claim.bytes;
-	claimed += grpc_calls_claimed(w->node);
-	if (claimed != w->accounts[0].total)
-		universe_fail(u, "the calls of n%d claim %zu bytes, but its account has %zu",
-		    w->node->number + 1, claimed, (size_t)w->accounts[0].total);
+		allotted += s->pacing.allotment.bytes;
+	allotted += grpc_calls_allotted(w->node);
+	if (allotted != w->slots[0].total)
+		universe_fail(u, "the calls of n%d are allotted %zu bytes, but its slot has %zu",
+		    w->node->number + 1, allotted, (size_t)w->slots[0].total);
 }
 
 static void on_sweep(struct universe *u, const struct event *e)
@@ -427,16 +427,15 @@ static void start_http_worker(struct sim_http *w, struct node *n)
 	w->worker = (struct worker){ .loop = &w->loop, .conf = &w->conf, .metrics = &w->metrics };
 	h->worker = &w->worker;
 	h->ipc = (struct ipc *)w;
-	h->calls.places.accounts = &w->clients;
+	h->calls.seats.accounts = &w->clients;
 	h->flights = flights_new(&w->clients, HTTP_FLIGHTS_SPARE + 1024);
 	h->limits = (struct limits){ KV_KEY_BYTES_MAX, (size_t)KV_VALUE_BYTES_MAX, 0, 1536 << 10, 128 };
 	h->operation.limits = &h->limits;
 	calls_init(h);
-	w->account_count = 2;
-	memory_pool_init(
-	    &h->responses, (struct memory_ledger){ w->accounts, w->accounts, &w->account_count }, 0);
-	memory_pool_init(&h->buffers, h->responses.ledger, (size_t)256 << 20);
-	memory_pool_init(&h->excess, h->responses.ledger, 0);
+	w->slot_count = 2;
+	memory_pool_init(&h->responses, (struct memory_board){ w->slots, w->slots, &w->slot_count }, 0);
+	memory_pool_init(&h->buffers, h->responses.board, (size_t)256 << 20);
+	memory_pool_init(&h->excess, h->responses.board, 0);
 	pacing_set_limits(h, (size_t)12 << 20, 0);
 	h->env.held_free = dice_skewed(&w->dice, 16, 1024);
 	h->env.progress_ms = (uint32_t)dice_skewed(&w->dice, 100, 2000);

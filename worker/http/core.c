@@ -44,8 +44,8 @@ void core_add(struct server_core *s, struct connection *c, const struct connecti
 	c->task = (struct slice_task){
 		.slices = &s->slices, .client = &c->account->time, .run = resume_connection, .arg = c
 	};
-	c->place.owner = c;
-	account_hold(&s->accounts, c->account, LIMIT_CONNECTIONS, &c->place, 1);
+	c->seat.owner = c;
+	account_hold(&s->accounts, c->account, LIMIT_CONNECTIONS, &c->seat, 1);
 	TAILQ_INSERT_TAIL(&s->conns, c, link);
 	s->count++;
 }
@@ -63,7 +63,7 @@ void core_remove(struct server_core *s, struct connection *c, const struct sourc
 	leave_held(s, c);
 	core_withdraw_flush(s, c);
 	slices_withdraw(&c->task);
-	account_hold(&s->accounts, c->account, LIMIT_CONNECTIONS, &c->place, 0);
+	account_hold(&s->accounts, c->account, LIMIT_CONNECTIONS, &c->seat, 0);
 	core_disconnect(s, c->account, source);
 	TAILQ_REMOVE(&s->conns, c, link);
 	s->count--;
@@ -156,7 +156,7 @@ static void set_backlog(struct server_core *s, struct charge *c, size_t bytes)
 bool core_send(const struct connection *c, struct conn_io *io, struct bytes head, struct bytes body)
 {
 	/* What the kernel holds counts in no budget. But it lets a client pause for any time, as `curl | less` does. */
-	if (head.size + body.size >= (size_t)CONN_IO_KERNEL_BYTES && c->place.amount > 0 &&
+	if (head.size + body.size >= (size_t)CONN_IO_KERNEL_BYTES && c->seat.amount > 0 &&
 	    c->account->shares[LIMIT_CONNECTIONS].amount > BUFFERED_CONNECTIONS_MAX)
 		conn_io_limit_kernel(io);
 	return conn_io_send(io, head, body);
@@ -207,10 +207,10 @@ void core_unshare(struct server_core *s, struct shared_body **shared)
 }
 
 void core_share(struct server_core *s, struct shared_body **shared, struct bytes body, struct buf *movable,
-    struct memory_claim *claim)
+    struct memory_allotment *allotment)
 {
 	core_unshare(s, shared);
-	*shared = shared_body_ref(&s->shared, body, movable, claim);
+	*shared = shared_body_ref(&s->shared, body, movable, allotment);
 }
 
 void core_log_cut(struct server_core *s, const struct account *a, enum limit which)

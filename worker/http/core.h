@@ -28,7 +28,7 @@ struct connection {
 	const struct connection_ops *ops;
 	struct server_core *server;
 	struct account *account;
-	struct holding place; /* 1 of LIMIT_CONNECTIONS, unless it was dropped */
+	struct holding seat; /* 1 of LIMIT_CONNECTIONS, unless it was dropped */
 	struct slice_task task; /* calls release() or flush() */
 	TAILQ_ENTRY(connection) link, in_held, in_unflushed;
 	bool held, unflushed; /* it is on these lists */
@@ -142,9 +142,9 @@ size_t core_buffered(const struct server_core *s);
 bool core_lacks_room(const struct server_core *s, const struct account *a);
 /* Must this client's connections that have work wait for some of it to end? A client that has little may overdraw. */
 bool core_has_much_work(const struct server_core *s, const struct account *a);
-/* Makes *shared this body, and takes the claim, which may be empty. `movable` is as in struct response. */
+/* Makes *shared this body, and takes the allotment, which may be empty. `movable` is as in struct response. */
 void core_share(struct server_core *s, struct shared_body **shared, struct bytes body, struct buf *movable,
-    struct memory_claim *claim);
+    struct memory_allotment *allotment);
 /* Makes *shared NULL. */
 void core_unshare(struct server_core *s, struct shared_body **shared);
 

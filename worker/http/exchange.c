@@ -56,9 +56,9 @@ size_t exchange_unsent(const struct exchange *x)
 	return x->ops->unsent(x);
 }
 
-void exchange_take_claim(struct exchange *x, struct memory_claim *claim)
+void exchange_take_allotment(struct exchange *x, struct memory_allotment *allotment)
 {
-	memory_claim_move(&x->claim, claim);
+	memory_allotment_move(&x->allotment, allotment);
 	x->budgeted = true;
 }
 

@@ -43,7 +43,7 @@ struct exchange {
 	bool endless;
 	/* The code that answers sets this if a pool has room for the answer. The server's own limits then leave that out. */
 	bool budgeted;
-	struct memory_claim claim; /* from exchange_take_claim() */
+	struct memory_allotment allotment; /* from exchange_take_allotment() */
 	struct waits waits; /* of the request, until request() is called */
 	enum limit refused_by; /* set before refuse() is called, if a limit refuses */
 	bool streamed; /* streams() has returned true */
@@ -94,7 +94,7 @@ void exchange_count_work(struct exchange *x, size_t bytes);
  * the end of the turn. */
 size_t exchange_unsent(const struct exchange *x);
 /* Takes over the room of an answer that is about to be completed, and frees it when that is sent. Sets `budgeted`. */
-void exchange_take_claim(struct exchange *x, struct memory_claim *claim);
+void exchange_take_allotment(struct exchange *x, struct memory_allotment *allotment);
 /* Has the client connected to a loopback address, without TLS? May take a system call. */
 bool exchange_is_plain_loopback(const struct exchange *x);
 

@@ -183,7 +183,7 @@ static void take_live_options(struct http *h, const struct conf *conf)
 	h->env.node.etcd_snapshots = conf->etcd_snapshots;
 	h->guesses.ban = conf->limits_address_ban;
 	h->env.progress_ms = (uint32_t)span_to_ms(conf->http_watch_progress);
-	places_set_limits(&h->calls.places, wanted_connections(conf), (size_t)conf->limits_request_bytes);
+	seats_set_limits(&h->calls.seats, wanted_connections(conf), (size_t)conf->limits_request_bytes);
 	h->exposure = conf_exposure(conf);
 }
 
@@ -211,7 +211,7 @@ static void open_server(struct http *h, const struct conf *conf)
 	o.connections_max = fit_connections(conf);
 	o.bodies = pools_for_bodies(h);
 	h->server = server_new(h->worker->loop, &o, &server_handlers, h);
-	h->calls.places.accounts = server_accounts(h->server);
+	h->calls.seats.accounts = server_accounts(h->server);
 	h->flights = flights_new(server_accounts(h->server), limit_size(LIMIT_FLIGHTS, o.connections_max));
 	for (size_t i = 0; i < h->worker->socket_count; i++)
 		server_listen(

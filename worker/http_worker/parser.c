@@ -24,7 +24,7 @@ struct parse_job {
 	struct job job; /* first */
 	struct fair_item item;
 	uint64_t flow;
-	struct memory_claim claim; /* among the buffers */
+	struct memory_allotment allotment; /* among the buffers */
 	struct parsed parsed; /* its exchange is NULL once the client is gone */
 	struct instant arrived;
 	struct span took;
@@ -186,7 +186,7 @@ static struct parse_job *new_parse_job(
 /* The query may have a token. */
 static void free_parse_job(struct parse_job *j)
 {
-	memory_claim_release(&j->claim);
+	memory_allotment_release(&j->allotment);
 	explicit_bzero(j->head.data, j->head.size);
 	buf_free(&j->head);
 	buf_free(&j->body);
@@ -251,17 +251,18 @@ struct parser *parser_new(struct http *h, void (*done)(struct http *h, const str
 }
 
 /* A large body has its room among the bodies. */
-static bool claim_room_for_job(struct http *h, struct parse_job *j)
+static bool allot_room_to_job(struct http *h, struct parse_job *j)
 {
-	memory_claim_assign(&j->claim, &h->buffers, j->flow);
-	return memory_claim_try(&j->claim, sizeof(*j) + j->head.size + MIN(j->body.size, BODY_FREE_BYTES));
+	memory_allotment_assign(&j->allotment, &h->buffers, j->flow);
+	return memory_allotment_try(
+	    &j->allotment, sizeof(*j) + j->head.size + MIN(j->body.size, BODY_FREE_BYTES));
 }
 
 bool parser_take(struct parser *p, struct exchange *x, const struct match *m, const struct request *q)
 {
 	struct parse_job *j = new_parse_job(p->http, x, m, q);
 
-	if (!claim_room_for_job(p->http, j)) {
+	if (!allot_room_to_job(p->http, j)) {
 		free_parse_job(j);
 		return false;
 	}

@@ -196,7 +196,7 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 		exchange_answer(x, &h->response);
 		return;
 	}
-	if (match_has(&m, ROUTE_STREAM) && places_refuse_stream(&h->calls.places, x, http_now(h))) {
+	if (match_has(&m, ROUTE_STREAM) && seats_refuse_stream(&h->calls.seats, x, http_now(h))) {
 		turn_away(h, x, q, LIMIT_STREAMS, ERR_BUSY, bytes_text(""));
 		return;
 	}

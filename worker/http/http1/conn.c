@@ -38,10 +38,10 @@ void conn_end(struct conn *c)
 	conn_die(c);
 }
 
-static void release_conn_claims(struct conn *c)
+static void release_conn_allotments(struct conn *c)
 {
 	body_room_release(&c->body_room);
-	memory_claim_release(&c->exchange.claim);
+	memory_allotment_release(&c->exchange.allotment);
 	c->exchange.budgeted = false;
 }
 
@@ -51,7 +51,7 @@ void conn_free(struct conn *c)
 
 	assert(!c->working);
 	conn_io_close(&c->io);
-	release_conn_claims(c);
+	release_conn_allotments(c);
 	core_unshare(s, &c->shared);
 	core_charge(s, &c->charge, 0, 0, 0);
 	core_count_endless(s, &c->charge, false);
@@ -120,7 +120,7 @@ bool conn_send(struct conn *c, struct bytes head, struct bytes body)
 /* The kernel has taken the whole answer. */
 static void end_sent_answer(struct conn *c)
 {
-	release_conn_claims(c);
+	release_conn_allotments(c);
 	if (!c->closing) {
 		conn_become_idle(c);
 	} else if (c->io.at_end) {

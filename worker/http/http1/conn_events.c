@@ -61,7 +61,7 @@ static const uint8_t *keep_conn_body(void *arg, struct bytes body)
 
 	if (c->phase != CONN_BUSY || c->exchange.endless)
 		return NULL;
-	core_share(c->server, &c->shared, body, NULL, &c->exchange.claim);
+	core_share(c->server, &c->shared, body, NULL, &c->exchange.allotment);
 	return shared_body_bytes(c->shared).data;
 }
 

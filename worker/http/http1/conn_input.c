@@ -218,9 +218,9 @@ void conn_refuse_body(struct conn *c, enum err e, const char *text)
 	release_body(c);
 }
 
-static void on_conn_body_room(struct memory_claim *claim)
+static void on_conn_body_room(struct memory_allotment *allotment)
 {
-	struct conn *c = (struct conn *)((char *)claim - offsetof(struct conn, body_room.claim));
+	struct conn *c = (struct conn *)((char *)allotment - offsetof(struct conn, body_room.allotment));
 
 	conn_io_hold(&c->io, false);
 	core_ask_flush(c->server, &c->connection);

@@ -141,7 +141,7 @@ void http2_answer_whole(struct http2_stream *st, const struct response *r)
 	http2_stream_enter(st, HTTP2_SENDING_FINAL);
 	st->secret = r->secret;
 	if (body.size >= SHARED_BYTES_MIN && !r->secret && !st->exchange.endless)
-		core_share(st->conn->server, &st->shared, body, r->movable, &st->exchange.claim);
+		core_share(st->conn->server, &st->shared, body, r->movable, &st->exchange.allotment);
 	else
 		buf_append(&st->out, body);
 	buf_append(&st->trailers, buf_bytes(&r->trailers));

@@ -33,7 +33,7 @@ static void check_body_pace(struct http2_stream *st)
 {
 	struct http2 *c = st->conn;
 	bool waits = !st->ended && st->queue == NULL && !c->server->paused && !is_unheard(c) &&
-		     !memory_claim_waits(&st->body_room.claim);
+		     !memory_allotment_waits(&st->body_room.allotment);
 
 	if (body_room_is_late(c->server, &st->body_room))
 		http2_stream_wake(st);

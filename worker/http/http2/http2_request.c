@@ -214,10 +214,10 @@ static size_t guess_body_bytes(const struct http2_stream *st)
 	return st->body.size > BODY_FREE_BYTES ? st->body_max : 0;
 }
 
-static void on_stream_body_room(struct memory_claim *claim)
+static void on_stream_body_room(struct memory_allotment *allotment)
 {
 	struct http2_stream *st =
-	    (struct http2_stream *)((char *)claim - offsetof(struct http2_stream, body_room.claim));
+	    (struct http2_stream *)((char *)allotment - offsetof(struct http2_stream, body_room.allotment));
 
 	http2_stream_wake(st);
 	core_ask_flush(st->conn->server, &st->conn->connection);

@@ -80,7 +80,7 @@ void http2_stream_free(struct http2_stream *st)
 	set_stream_charge(st, 0, 0, 0);
 	count_endless_stream(st, false);
 	http2_stream_count_work(st, 0);
-	memory_claim_release(&st->exchange.claim);
+	memory_allotment_release(&st->exchange.allotment);
 	buf_free(&st->trailers);
 	buf_free(&st->exchange.head);
 	http2_stream_queue(st, NULL);

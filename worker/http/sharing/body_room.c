@@ -50,10 +50,10 @@ static void look_for_slow_bodies(void *arg)
 			r->until = instant_add(loop_now(s->loop), span_ms(SLOW_BODY_MS));
 		} else if (instant_passed(r->until, loop_now(s->loop)) &&
 			   limit_displaces(LIMIT_BODY_MEMORY, s->options.bodies->limit,
-			       memory_claim_client_bytes(&r->claim), least)) {
+			       memory_allotment_client_bytes(&r->allotment), least)) {
 			body_room_release(r);
 			r->gave_way = true;
-			r->changed(&r->claim);
+			r->changed(&r->allotment);
 		}
 	}
 	s->rooms.looks = false;
@@ -75,34 +75,34 @@ void body_rooms_fini(struct server_core *s)
 
 /* No token has been checked yet, so the client is the address. */
 bool body_room_ask(struct server_core *s, struct body_room *r, const struct source *source, size_t size,
-    void (*changed)(struct memory_claim *c))
+    void (*changed)(struct memory_allotment *c))
 {
 	if (size <= BODY_FREE_BYTES || s->options.bodies == NULL || r->arrives || r->gave_way)
 		return true;
-	if (memory_claim_waits(&r->claim))
+	if (memory_allotment_waits(&r->allotment))
 		return false;
 	r->changed = changed;
-	memory_claim_assign(&r->claim, s->options.bodies, flow_of_address(&source->ip));
-	if (r->claim.bytes > 0 || memory_claim_try(&r->claim, size)) {
+	memory_allotment_assign(&r->allotment, s->options.bodies, flow_of_address(&source->ip));
+	if (r->allotment.bytes > 0 || memory_allotment_try(&r->allotment, size)) {
 		begin_arrival(s, r);
 		return true;
 	}
 	r->until = instant_add(loop_now(s->loop), span_times(s->options.silence, WAIT_TIMEOUTS));
-	memory_claim_wait(&r->claim, size, changed);
+	memory_allotment_wait(&r->allotment, size, changed);
 	return false;
 }
 
 bool body_room_is_late(const struct server_core *s, const struct body_room *r)
 {
-	return memory_claim_waits(&r->claim) && instant_passed(r->until, loop_now(s->loop));
+	return memory_allotment_waits(&r->allotment) && instant_passed(r->until, loop_now(s->loop));
 }
 
 void body_room_fit(struct body_room *r, size_t size)
 {
 	end_arrival(r);
 	r->gave_way = false;
-	memory_claim_cancel(&r->claim);
-	memory_claim_set(&r->claim, MIN(r->claim.bytes, size));
+	memory_allotment_cancel(&r->allotment);
+	memory_allotment_set(&r->allotment, MIN(r->allotment.bytes, size));
 }
 
 void body_room_release(struct body_room *r)
@@ -112,5 +112,5 @@ void body_room_release(struct body_room *r)
 
 size_t body_room_excess(const struct body_room *r, size_t size)
 {
-	return size - MIN(size, r->claim.bytes);
+	return size - MIN(size, r->allotment.bytes);
 }

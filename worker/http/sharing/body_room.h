@@ -21,9 +21,9 @@ struct server_core;
 
 /* Zeroed memory is that of a new request. */
 struct body_room {
-	struct memory_claim claim;
+	struct memory_allotment allotment;
 	struct instant until; /* while it waits: the deadline. While it arrives: from when on it is slow */
-	void (*changed)(struct memory_claim *c);
+	void (*changed)(struct memory_allotment *c);
 	bool arrives; /* it has room, and is in body_rooms.arriving */
 	bool gave_way;
 	LIST_ENTRY(body_room) in_arriving;
@@ -42,7 +42,7 @@ void body_rooms_fini(struct server_core *s);
 /* May a body of up to `size` bytes be read? `changed` is called when it gets its room later, or gives way. That must only have the
  * connection count its buffers and ask again. */
 bool body_room_ask(struct server_core *s, struct body_room *r, const struct source *source, size_t size,
-    void (*changed)(struct memory_claim *c));
+    void (*changed)(struct memory_allotment *c));
 /* Has it waited beyond its deadline? */
 bool body_room_is_late(const struct server_core *s, const struct body_room *r);
 /* The body is complete. Gives back the room that it has not needed. */

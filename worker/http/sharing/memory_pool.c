@@ -11,9 +11,9 @@ struct client_use {
 	size_t rivals; /* other processes in which it waits */
 };
 
-void memory_pool_init(struct memory_pool *p, struct memory_ledger ledger, size_t limit)
+void memory_pool_init(struct memory_pool *p, struct memory_board board, size_t limit)
 {
-	*p = (struct memory_pool){ .ledger = ledger, .limit = limit, .waiting = fair_queue_new() };
+	*p = (struct memory_pool){ .board = board, .limit = limit, .waiting = fair_queue_new() };
 }
 
 void memory_pool_fini(struct memory_pool *p)
@@ -26,12 +26,12 @@ size_t memory_pool_taken(const struct memory_pool *p)
 {
 	size_t taken = 0;
 
-	for (uint32_t i = 0, count = *p->ledger.count; i < count; i++)
-		taken += p->ledger.accounts[i].total;
+	for (uint32_t i = 0, count = *p->board.count; i < count; i++)
+		taken += p->board.slots[i].total;
 	return taken;
 }
 
-size_t memory_pool_unclaimed(const struct memory_pool *p)
+size_t memory_pool_left(const struct memory_pool *p)
 {
 	size_t taken = memory_pool_taken(p);
 
@@ -51,8 +51,8 @@ size_t memory_pool_neediest(const struct memory_pool *p)
 		size_t bytes = 0;
 		bool waits = false;
 
-		for (uint32_t i = 0, count = *p->ledger.count; i < count; i++) {
-			uint64_t cell = p->ledger.accounts[i].clients[client];
+		for (uint32_t i = 0, count = *p->board.count; i < count; i++) {
+			uint64_t cell = p->board.slots[i].clients[client];
 
 			bytes += cell / 2;
 			waits |= (cell & 1) != 0;
@@ -63,113 +63,114 @@ size_t memory_pool_neediest(const struct memory_pool *p)
 	return least;
 }
 
-void memory_claim_assign(struct memory_claim *c, struct memory_pool *p, uint64_t flow)
+void memory_allotment_assign(struct memory_allotment *a, struct memory_pool *p, uint64_t flow)
 {
-	if (c->bytes > 0 || memory_claim_waits(c))
+	if (a->bytes > 0 || memory_allotment_waits(a))
 		return;
-	c->pool = p;
-	c->client = flow_bucket(flow, MEMORY_CLIENT_BITS);
+	a->pool = p;
+	a->client = flow_bucket(flow, MEMORY_CLIENT_BITS);
 }
 
-void memory_claim_set(struct memory_claim *c, size_t bytes)
+void memory_allotment_set(struct memory_allotment *a, size_t bytes)
 {
-	struct memory_account *own;
+	struct memory_slot *own;
 
-	if (bytes == c->bytes)
+	if (bytes == a->bytes)
 		return;
-	own = c->pool->ledger.own;
-	own->total += bytes - c->bytes;
-	own->clients[c->client] += 2 * (bytes - c->bytes);
-	c->pool->has_freed |= bytes < c->bytes;
-	c->bytes = bytes;
+	own = a->pool->board.own;
+	own->total += bytes - a->bytes;
+	own->clients[a->client] += 2 * (bytes - a->bytes);
+	a->pool->has_freed |= bytes < a->bytes;
+	a->bytes = bytes;
 }
 
-static bool has_waiting_claims(const struct memory_claim *c)
+static bool has_waiting_allotments(const struct memory_allotment *a)
 {
-	return fair_queue_newest(c->pool->waiting, c->client) != NULL;
+	return fair_queue_newest(a->pool->waiting, a->client) != NULL;
 }
 
-static void publish_waiting(const struct memory_claim *c)
+static void publish_waiting(const struct memory_allotment *a)
 {
-	_Atomic uint64_t *cell = &c->pool->ledger.own->clients[c->client];
+	_Atomic uint64_t *cell = &a->pool->board.own->clients[a->client];
 
-	*cell = (*cell & ~UINT64_C(1)) | has_waiting_claims(c);
+	*cell = (*cell & ~UINT64_C(1)) | has_waiting_allotments(a);
 }
 
-static struct client_use find_client_use(const struct memory_claim *c)
+static struct client_use find_client_use(const struct memory_allotment *a)
 {
-	const struct memory_ledger *l = &c->pool->ledger;
-	struct client_use use = { .own_bytes = l->own->clients[c->client] / 2 };
+	const struct memory_board *b = &a->pool->board;
+	struct client_use use = { .own_bytes = b->own->clients[a->client] / 2 };
 
-	for (uint32_t i = 0, count = *l->count; i < count; i++) {
-		uint64_t cell = l->accounts[i].clients[c->client];
+	for (uint32_t i = 0, count = *b->count; i < count; i++) {
+		uint64_t cell = b->slots[i].clients[a->client];
 
 		use.bytes += cell / 2;
-		use.rivals += &l->accounts[i] != l->own && (cell & 1) != 0;
+		use.rivals += &b->slots[i] != b->own && (cell & 1) != 0;
 	}
 	return use;
 }
 
-static bool is_within_share(const struct memory_claim *c, size_t bytes)
+static bool is_within_share(const struct memory_allotment *a, size_t bytes)
 {
-	struct client_use use = find_client_use(c);
-	size_t more = bytes - c->bytes, left = memory_pool_unclaimed(c->pool);
+	struct client_use use = find_client_use(a);
+	size_t more = bytes - a->bytes, left = memory_pool_left(a->pool);
 
 	if (more > left)
 		return false;
 	left -= more;
-	if (use.own_bytes == c->bytes || bytes <= MEMORY_SMALL_CLAIM_BYTES)
+	if (use.own_bytes == a->bytes || bytes <= MEMORY_SMALL_ALLOTMENT_BYTES)
 		return use.bytes + more <= 3 * left;
 	/* A process hears first of what it has freed itself. Without the second rule it could keep all of the client's share. */
 	return use.bytes + more <= left && (use.own_bytes + more) * (1 + use.rivals) <= left;
 }
 
-/* Of two processes that raise claims at once, at least one sees the other's, because each writes before it reads. */
-static bool raise_claim(struct memory_claim *c, size_t bytes)
+/* Of two processes that raise allotments at once, at least one sees the other's, because each writes before it reads. */
+static bool raise_allotment(struct memory_allotment *a, size_t bytes)
 {
-	size_t before = c->bytes;
+	size_t before = a->bytes;
 
-	bytes = MIN(bytes, memory_pool_largest(c->pool));
+	bytes = MIN(bytes, memory_pool_largest(a->pool));
 	if (bytes <= before)
 		return true;
-	if (!is_within_share(c, bytes))
+	if (!is_within_share(a, bytes))
 		return false;
-	memory_claim_set(c, bytes);
-	if (memory_pool_taken(c->pool) <= c->pool->limit)
+	memory_allotment_set(a, bytes);
+	if (memory_pool_taken(a->pool) <= a->pool->limit)
 		return true;
-	memory_claim_set(c, before);
+	memory_allotment_set(a, before);
 	return false;
 }
 
-bool memory_claim_try(struct memory_claim *c, size_t bytes)
+bool memory_allotment_try(struct memory_allotment *a, size_t bytes)
 {
-	/* A claim that has the most that there is must not wait behind those that wait for it. */
-	bytes = MIN(bytes, memory_pool_largest(c->pool));
-	if (bytes > c->bytes && bytes > MEMORY_SMALL_CLAIM_BYTES && has_waiting_claims(c))
+	/* An allotment that has the most that there is must not wait behind those that wait for it. */
+	bytes = MIN(bytes, memory_pool_largest(a->pool));
+	if (bytes > a->bytes && bytes > MEMORY_SMALL_ALLOTMENT_BYTES && has_waiting_allotments(a))
 		return false;
-	return raise_claim(c, bytes);
+	return raise_allotment(a, bytes);
 }
 
-size_t memory_claim_most(const struct memory_claim *c)
+size_t memory_allotment_most(const struct memory_allotment *a)
 {
-	size_t allowed = 3 * memory_pool_unclaimed(c->pool), held = find_client_use(c).bytes;
+	size_t allowed = 3 * memory_pool_left(a->pool), held = find_client_use(a).bytes;
 
-	return c->bytes + (allowed > held ? (allowed - held) / 4 : 0);
+	return a->bytes + (allowed > held ? (allowed - held) / 4 : 0);
 }
 
-size_t memory_claim_client_bytes(const struct memory_claim *c)
+size_t memory_allotment_client_bytes(const struct memory_allotment *a)
 {
-	return find_client_use(c).bytes;
+	return find_client_use(a).bytes;
 }
 
-void memory_claim_wait(struct memory_claim *c, size_t bytes, void (*granted)(struct memory_claim *c))
+void memory_allotment_wait(
+    struct memory_allotment *a, size_t bytes, void (*granted)(struct memory_allotment *a))
 {
-	assert(!memory_claim_waits(c));
-	c->item = (struct fair_item){ .owner = c, .cost = bytes };
-	c->granted = granted;
-	c->pool->waits++;
-	fair_queue_push(c->pool->waiting, c->client, &c->item);
-	publish_waiting(c);
+	assert(!memory_allotment_waits(a));
+	a->item = (struct fair_item){ .owner = a, .cost = bytes };
+	a->granted = granted;
+	a->pool->waits++;
+	fair_queue_push(a->pool->waiting, a->client, &a->item);
+	publish_waiting(a);
 }
 
 void memory_pool_grant(struct memory_pool *p)
@@ -177,38 +178,38 @@ void memory_pool_grant(struct memory_pool *p)
 	struct fair_item *item = fair_queue_first(p->waiting);
 
 	while (item != NULL) {
-		struct memory_claim *c = item->owner;
+		struct memory_allotment *a = item->owner;
 
-		if (!raise_claim(c, item->cost)) {
+		if (!raise_allotment(a, item->cost)) {
 			item = fair_queue_skip(item);
 			continue;
 		}
 		fair_queue_take(p->waiting, item);
-		publish_waiting(c);
-		c->granted(c);
+		publish_waiting(a);
+		a->granted(a);
 		item = fair_queue_first(p->waiting);
 	}
 	p->has_freed = false;
 }
 
-void memory_claim_cancel(struct memory_claim *c)
+void memory_allotment_cancel(struct memory_allotment *a)
 {
-	if (!memory_claim_waits(c))
+	if (!memory_allotment_waits(a))
 		return;
-	fair_queue_remove(c->pool->waiting, &c->item);
-	publish_waiting(c);
+	fair_queue_remove(a->pool->waiting, &a->item);
+	publish_waiting(a);
 }
 
-void memory_claim_release(struct memory_claim *c)
+void memory_allotment_release(struct memory_allotment *a)
 {
-	memory_claim_cancel(c);
-	memory_claim_set(c, 0);
+	memory_allotment_cancel(a);
+	memory_allotment_set(a, 0);
 }
 
-void memory_claim_move(struct memory_claim *to, struct memory_claim *from)
+void memory_allotment_move(struct memory_allotment *to, struct memory_allotment *from)
 {
-	memory_claim_release(to);
-	memory_claim_cancel(from);
-	*to = (struct memory_claim){ .pool = from->pool, .client = from->client, .bytes = from->bytes };
+	memory_allotment_release(to);
+	memory_allotment_cancel(from);
+	*to = (struct memory_allotment){ .pool = from->pool, .client = from->client, .bytes = from->bytes };
 	from->bytes = 0;
 }

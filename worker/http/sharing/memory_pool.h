@@ -4,76 +4,77 @@
 #include <stdbool.h>
 
 #include "common/fair_queue.h"
-#include "common/memory_ledger.h"
+#include "common/limits/memory_board.h"
 
 /*
  * A number of bytes that the processes of a node share (docs/decisions/0071). A pool only counts; it allocates nothing. Each process
- * writes what it has claimed into its own account in shared memory, and adds up the others. So there is no lock, and the part of
- * a process that dies is free once its account is zeroed.
+ * writes the sum of its *allotments* into its own slot in shared memory, and adds up the others. So there is no lock, and the part of
+ * a process that dies is free once its slot is zeroed.
  *
  * Nobody can take memory back from a slow client. So a client never gets all that is free:
  *
- *   any claim        leaves a third as much free as its client then has, so one client has at most three quarters of the pool
+ *   any allotment    leaves a third as much free as its client then has, so one client has at most three quarters of the pool
  *   a further one    leaves as much free as its client then has, unless it is small; and it does not pass those that wait
  *
- * A claim is a further one if its client has another in this process. Clients whose claims wait take turns.
+ * An allotment is a further one if its client has another in this process. Clients whose allotments wait take turns.
  */
 
-#define MEMORY_SMALL_CLAIM_BYTES ((size_t)256 * 1024)
+#define MEMORY_SMALL_ALLOTMENT_BYTES ((size_t)256 * 1024)
 
 struct memory_pool {
-	struct memory_ledger ledger;
-	size_t limit; /* the caller may change it; claims beyond it stay */
+	struct memory_board board;
+	size_t limit; /* the caller may change it; allotments beyond it stay */
 	struct fair_queue *waiting;
-	uint64_t waits; /* how often a claim has begun to wait */
-	bool has_freed; /* a claim of this process has shrunk since the last memory_pool_grant() */
+	uint64_t waits; /* how often an allotment has begun to wait */
+	bool has_freed; /* an allotment of this process has shrunk since the last memory_pool_grant() */
 };
 
 /* Zeroed memory has no bytes and does not wait. */
-struct memory_claim {
+struct memory_allotment {
 	struct memory_pool *pool;
 	unsigned client;
 	size_t bytes;
 	struct fair_item item; /* while it waits; its cost is the bytes that it wants in all */
-	void (*granted)(struct memory_claim *c);
+	void (*granted)(struct memory_allotment *a);
 };
 
-void memory_pool_init(struct memory_pool *p, struct memory_ledger ledger, size_t limit);
-/* No claim may be left. Accepts zeroed memory. */
+void memory_pool_init(struct memory_pool *p, struct memory_board board, size_t limit);
+/* No allotment may be left. Accepts zeroed memory. */
 void memory_pool_fini(struct memory_pool *p);
-/* Returns the bytes that all processes have claimed. */
+/* Returns the bytes of the allotments of all processes. */
 size_t memory_pool_taken(const struct memory_pool *p);
 /* Returns what that leaves of the limit. */
-size_t memory_pool_unclaimed(const struct memory_pool *p);
-/* Returns the largest claim that an empty pool grants. A larger one is treated as if it had this size. */
+size_t memory_pool_left(const struct memory_pool *p);
+/* Returns the largest allotment that an empty pool grants. A larger one is treated as if it had this size. */
 size_t memory_pool_largest(const struct memory_pool *p);
-/* Returns the fewest bytes that a client has whose claim waits, in any process. SIZE_MAX: none waits. */
+/* Returns the fewest bytes that a client has whose allotment waits, in any process. SIZE_MAX: none waits. */
 size_t memory_pool_neediest(const struct memory_pool *p);
-/* Grants the waiting claims that fit now. Nothing tells of bytes that another process has freed, so call it regularly. */
+/* Grants the waiting allotments that fit now. Nothing tells of bytes that another process has freed, so call it regularly. */
 void memory_pool_grant(struct memory_pool *p);
 
-static inline bool memory_claim_waits(const struct memory_claim *c)
+static inline bool memory_allotment_waits(const struct memory_allotment *a)
 {
-	return c->item.flow != NULL;
+	return a->item.flow != NULL;
 }
 
-/* Sets whose claim it is. Does nothing while it has bytes or waits. */
-void memory_claim_assign(struct memory_claim *c, struct memory_pool *p, uint64_t flow);
-/* Raises an assigned claim to `bytes`, if it has less, and if that needs no wait. */
-bool memory_claim_try(struct memory_claim *c, size_t bytes);
-/* Returns the bytes to which an assigned claim could rise now, if it were the first of its client. */
-size_t memory_claim_most(const struct memory_claim *c);
-/* Returns the bytes that the client of an assigned claim has in all processes. */
-size_t memory_claim_client_bytes(const struct memory_claim *c);
-/* Waits for `bytes`. memory_pool_grant() raises the claim and calls `granted`, which must not change any other claim. */
-void memory_claim_wait(struct memory_claim *c, size_t bytes, void (*granted)(struct memory_claim *c));
-/* Sets an assigned claim to memory that is in use already, even beyond the limit. */
-void memory_claim_set(struct memory_claim *c, size_t bytes);
+/* Sets whose allotment it is. Does nothing while it has bytes or waits. */
+void memory_allotment_assign(struct memory_allotment *a, struct memory_pool *p, uint64_t flow);
+/* Raises an assigned allotment to `bytes`, if it has less, and if that needs no wait. */
+bool memory_allotment_try(struct memory_allotment *a, size_t bytes);
+/* Returns the bytes to which an assigned allotment could rise now, if it were the first of its client. */
+size_t memory_allotment_most(const struct memory_allotment *a);
+/* Returns the bytes that the client of an assigned allotment has in all processes. */
+size_t memory_allotment_client_bytes(const struct memory_allotment *a);
+/* Waits for `bytes`. memory_pool_grant() raises the allotment and calls `granted`, which must not change any other allotment. */
+void memory_allotment_wait(
+    struct memory_allotment *a, size_t bytes, void (*granted)(struct memory_allotment *a));
+/* Sets an assigned allotment to memory that is in use already, even beyond the limit. */
+void memory_allotment_set(struct memory_allotment *a, size_t bytes);
 /* Ends the wait, if there is one. The bytes stay. */
-void memory_claim_cancel(struct memory_claim *c);
+void memory_allotment_cancel(struct memory_allotment *a);
 /* Ends the wait, and frees the bytes. */
-void memory_claim_release(struct memory_claim *c);
+void memory_allotment_release(struct memory_allotment *a);
 /* Releases `to`, and gives it the bytes of `from`, which then has none and does not wait. */
-void memory_claim_move(struct memory_claim *to, struct memory_claim *from);
+void memory_allotment_move(struct memory_allotment *to, struct memory_allotment *from);
 
 #endif

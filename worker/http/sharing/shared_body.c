@@ -14,7 +14,7 @@ struct shared_body {
 	uint64_t key[2]; /* size and CRC */
 	bool listed; /* not if another body has the same key */
 	size_t references;
-	struct memory_claim claim;
+	struct memory_allotment allotment;
 	uint8_t *data;
 };
 
@@ -55,7 +55,7 @@ static uint8_t *keep_body_bytes(struct bytes body, struct buf *movable)
 }
 
 struct shared_body *shared_body_ref(
-    struct shared_bodies *all, struct bytes body, struct buf *movable, struct memory_claim *claim)
+    struct shared_bodies *all, struct bytes body, struct buf *movable, struct memory_allotment *allotment)
 {
 	uint64_t key[2] = { body.size, NO_CRC };
 	struct shared_body *found = find_shared_body(all, key), *b;
@@ -68,7 +68,7 @@ struct shared_body *shared_body_ref(
 	}
 	if (is_equal) {
 		found->references++;
-		memory_claim_release(claim);
+		memory_allotment_release(allotment);
 		return found;
 	}
 	b = xmalloc(sizeof(*b));
@@ -78,8 +78,8 @@ struct shared_body *shared_body_ref(
 		.data = keep_body_bytes(body, movable) };
 	if (b->listed)
 		HASH_ADD_BYHASHVALUE(hh, all->table, key, sizeof(key), hash_body_key(key), b);
-	memory_claim_move(&b->claim, claim);
-	all->bytes += b->claim.bytes > 0 ? 0 : body.size;
+	memory_allotment_move(&b->allotment, allotment);
+	all->bytes += b->allotment.bytes > 0 ? 0 : body.size;
 	return b;
 }
 
@@ -89,8 +89,8 @@ void shared_body_unref(struct shared_bodies *all, struct shared_body *b)
 		return;
 	if (b->listed)
 		HASH_DELETE(hh, all->table, b);
-	all->bytes -= b->claim.bytes > 0 ? 0 : shared_body_bytes(b).size;
-	memory_claim_release(&b->claim);
+	all->bytes -= b->allotment.bytes > 0 ? 0 : shared_body_bytes(b).size;
+	memory_allotment_release(&b->allotment);
 	free(b->data);
 	free(b);
 }

@@ -27,7 +27,7 @@ void shed_connections(struct server_core *s, const struct source *source)
 		if (heavy == NULL)
 			return;
 		c = account_newest(heavy, LIMIT_CONNECTIONS);
-		account_hold(&s->accounts, heavy, LIMIT_CONNECTIONS, &c->place, 0);
+		account_hold(&s->accounts, heavy, LIMIT_CONNECTIONS, &c->seat, 0);
 		s->displaced++;
 		core_log_cut(s, heavy, LIMIT_CONNECTIONS);
 		c->ops->drop(c);

@@ -74,7 +74,7 @@ static void free_call(struct served_call *s)
 	/* Without calls there is no sweep, and the next call puts it off. */
 	if (TAILQ_EMPTY(&all->all))
 		all->spared = 0;
-	places_release(&all->places, s);
+	seats_release(&all->seats, s);
 	set_unwritten(s, false);
 	set_woken(s, false);
 	if (s->resumed)
@@ -304,8 +304,8 @@ static void settle_call(struct served_call *s, const struct ipc_answer *a)
 		note_spared(s);
 		pacing_advance(s);
 	}
-	if (s->streamed || c->stays > 0 || s->place != NULL)
-		places_update(&s->http->calls.places, s, a);
+	if (s->streamed || c->stays > 0 || s->seat != NULL)
+		seats_update(&s->http->calls.seats, s, a);
 	if (s->endless != c->endless)
 		s->exchange->endless = c->endless;
 	s->endless = c->endless;
@@ -571,7 +571,7 @@ size_t calls_displace(struct http *h)
 	struct served_call *s;
 	size_t count = 0;
 
-	while ((s = places_next_displaced(&h->calls.places, http_now(h))) != NULL) {
+	while ((s = seats_next_displaced(&h->calls.seats, http_now(h))) != NULL) {
 		/* A query may give way twice, and counts once. */
 		count += !(s->call.hurried && s->call.displaced);
 		if (s->call.state == CALL_OPEN)

@@ -7,7 +7,7 @@
 #include "worker/http_worker/calls/credit.h"
 #include "worker/http_worker/calls/flight.h"
 #include "worker/http_worker/sharing/pacing.h"
-#include "worker/http_worker/sharing/places.h"
+#include "worker/http_worker/sharing/seats.h"
 
 /*
  * Runs the functions of calls (worker/api/call.h), and writes what they leave to the client. The body of an endless call is
@@ -29,7 +29,7 @@ struct served_call {
 	struct span unread; /* the total of the former */
 	LIST_HEAD(, flight) flights;
 	struct credit credit;
-	struct place *place; /* NULL unless it is a stream or a waiting query */
+	struct seat *seat; /* NULL unless it is a stream or a waiting query */
 	struct pacing pacing;
 	struct buf refusals; /* struct refusal (admission.h) */
 	size_t written; /* of call.out, while a large body leaves in pieces */
@@ -49,7 +49,7 @@ struct served_call {
 struct calls {
 	TAILQ_HEAD(, served_call) all, unwritten, woken;
 	TAILQ_HEAD(, served_call) resumed; /* those with `has_more` that may go on */
-	struct places places;
+	struct seats seats;
 	uint64_t spared; /* the oldest of the open calls; it falls at once, and rises with calls_tick() */
 	size_t detached; /* the number of detached calls; the worker does not end before them */
 	struct served_call *next; /* the next call of a visit; freeing that call moves this on */
@@ -82,7 +82,7 @@ void calls_flush(struct http *h);
 void calls_resume(struct http *h);
 void calls_tick(struct http *h);
 void calls_stop(struct http *h);
-/* Ends calls while their places exceed a limit. Returns their number. */
+/* Ends calls while their seats exceed a limit. Returns their number. */
 size_t calls_displace(struct http *h);
 
 /* Facts for an answer to a client of this service. */

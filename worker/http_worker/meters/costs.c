@@ -147,12 +147,12 @@ static void add_held_cost(void *arg, const struct exchange *x, size_t bytes)
 	w->cost.held_bytes += bytes;
 }
 
-/* A call's claim also covers what it has written, which the server counts. */
+/* A call's allotment also covers what it has written, which the server counts. */
 static size_t held_by_call(const struct served_call *s)
 {
 	const struct pacing *p = &s->pacing;
 
-	return MAX(s->call.held + s->call.out.size, p->claim.bytes - MIN(p->claim.bytes, p->unsent));
+	return MAX(s->call.held + s->call.out.size, p->allotment.bytes - MIN(p->allotment.bytes, p->unsent));
 }
 
 void costs_of_memory(struct http *h, uint64_t sample)

@@ -13,43 +13,43 @@
 /* How long a patient call waits for room, unless [limits] request is longer. */
 #define ROOM_WAIT_MS 60000
 
-static struct memory_claim *claim_of_call(struct served_call *s)
+static struct memory_allotment *allotment_of_call(struct served_call *s)
 {
-	memory_claim_assign(&s->pacing.claim, &s->http->responses, s->pacing.flow);
-	return &s->pacing.claim;
+	memory_allotment_assign(&s->pacing.allotment, &s->http->responses, s->pacing.flow);
+	return &s->pacing.allotment;
 }
 
-static struct memory_claim *move_claim_to(struct served_call *s, struct memory_pool *pool)
+static struct memory_allotment *move_allotment_to(struct served_call *s, struct memory_pool *pool)
 {
-	struct memory_claim *claim = &s->pacing.claim;
-	size_t bytes = claim->bytes;
+	struct memory_allotment *allotment = &s->pacing.allotment;
+	size_t bytes = allotment->bytes;
 
-	if (claim->pool != pool)
-		memory_claim_release(claim);
-	memory_claim_assign(claim, pool, s->pacing.flow);
-	memory_claim_set(claim, bytes);
-	return claim;
+	if (allotment->pool != pool)
+		memory_allotment_release(allotment);
+	memory_allotment_assign(allotment, pool, s->pacing.flow);
+	memory_allotment_set(allotment, bytes);
+	return allotment;
 }
 
 /* A reservation that the budget could never grant belongs to the excess. */
-static struct memory_claim *claim_for_reservation(struct served_call *s)
+static struct memory_allotment *allotment_for_reservation(struct served_call *s)
 {
 	struct http *h = s->http;
 	bool exceeds = s->call.reserved + PAGE_ROOM_BYTES > memory_pool_largest(&h->responses);
 
-	return move_claim_to(s, exceeds && h->excess.limit > 0 ? &h->excess : &h->responses);
+	return move_allotment_to(s, exceeds && h->excess.limit > 0 ? &h->excess : &h->responses);
 }
 
 /* A call that cannot wait would have to fail, so it may overdraw the pool for as much as a page. */
 static size_t room_in_budget(const struct served_call *s)
 {
 	struct memory_pool *pool = &s->http->responses;
-	struct memory_claim claim =
-	    s->pacing.claim.pool == pool ? s->pacing.claim : (struct memory_claim){ 0 };
+	struct memory_allotment allotment =
+	    s->pacing.allotment.pool == pool ? s->pacing.allotment : (struct memory_allotment){ 0 };
 	bool may_overdraw = memory_pool_taken(pool) < limit_ceiling(LIMIT_ANSWER_MEMORY, pool->limit);
 
-	memory_claim_assign(&claim, pool, s->pacing.flow);
-	return MAX(memory_claim_most(&claim), may_overdraw ? PAGE_ROOM_BYTES : 0);
+	memory_allotment_assign(&allotment, pool, s->pacing.flow);
+	return MAX(memory_allotment_most(&allotment), may_overdraw ? PAGE_ROOM_BYTES : 0);
 }
 
 /* Such a call may take all that is free here. Other clients still have their shares of the budget. */
@@ -57,7 +57,7 @@ static size_t room_in_excess(const struct served_call *s)
 {
 	const struct memory_pool *pool = &s->http->excess;
 
-	return memory_pool_unclaimed(pool) + (s->pacing.claim.pool == pool ? s->pacing.claim.bytes : 0);
+	return memory_pool_left(pool) + (s->pacing.allotment.pool == pool ? s->pacing.allotment.bytes : 0);
 }
 
 /* [http] watch_memory bounds the body of an endless call. */
@@ -69,36 +69,37 @@ static size_t bytes_in_use(const struct served_call *s, size_t reserved)
 	return reserved > 0 ? MAX(bytes, reserved + PAGE_ROOM_BYTES) : bytes + s->pacing.promised;
 }
 
-/* What a watch collects comes unasked, so its claim goes where there is room. */
-static struct memory_claim *claim_for_use(struct served_call *s, size_t bytes)
+/* What a watch collects comes unasked, so its allotment goes where there is room. */
+static struct memory_allotment *allotment_for_use(struct served_call *s, size_t bytes)
 {
 	const struct pacing *r = &s->pacing;
 
-	if (!s->call.endless || bytes <= r->claim.bytes || r->reserved > 0 || memory_claim_waits(&r->claim))
-		return claim_of_call(s);
-	return move_claim_to(s,
+	if (!s->call.endless || bytes <= r->allotment.bytes || r->reserved > 0 ||
+	    memory_allotment_waits(&r->allotment))
+		return allotment_of_call(s);
+	return move_allotment_to(s,
 	    bytes > room_in_budget(s) && bytes <= room_in_excess(s) ? &s->http->excess : &s->http->responses);
 }
 
-static void update_claim(struct served_call *s)
+static void update_allotment(struct served_call *s)
 {
 	size_t bytes;
 
 	s->pacing.reserved = MIN(s->pacing.reserved, s->call.reserved);
 	bytes = bytes_in_use(s, s->pacing.reserved);
 	/* A sort briefly has its records twice, and must still leave room for other clients. */
-	if (s->pacing.reserved > 0 && s->pacing.claim.pool != &s->http->excess)
+	if (s->pacing.reserved > 0 && s->pacing.allotment.pool != &s->http->excess)
 		bytes = MIN(bytes, memory_pool_largest(&s->http->responses));
 	if (bytes > s->http->env.held_free)
-		memory_claim_set(claim_for_use(s, bytes), bytes);
+		memory_allotment_set(allotment_for_use(s, bytes), bytes);
 	else
-		memory_claim_set(&s->pacing.claim, 0);
+		memory_allotment_set(&s->pacing.allotment, 0);
 }
 
 bool pacing_reserve(struct call *c)
 {
 	struct served_call *s = (struct served_call *)c;
-	bool has_room = memory_claim_try(claim_for_reservation(s), c->reserved + PAGE_ROOM_BYTES);
+	bool has_room = memory_allotment_try(allotment_for_reservation(s), c->reserved + PAGE_ROOM_BYTES);
 
 	/* A call that has to wait gives its earlier reservation up, or calls would wait for each other's. */
 	s->pacing.reserved = has_room ? c->reserved : 0;
@@ -180,8 +181,8 @@ bool pacing_take_answer(struct flight *f, const struct ipc_answer *a)
 		return true;
 	r->promised = 0;
 	r->expected = a->result.size > s->http->env.held_free ? a->result.size : 0;
-	if (r->expected == 0 || r->reserved > 0 || memory_claim_waits(&r->claim) ||
-	    memory_claim_try(claim_of_call(s), bytes_in_use(s, 0) + r->expected))
+	if (r->expected == 0 || r->reserved > 0 || memory_allotment_waits(&r->allotment) ||
+	    memory_allotment_try(allotment_of_call(s), bytes_in_use(s, 0) + r->expected))
 		return true;
 	/* The rate limits have let this read pass. */
 	s->continues = true;
@@ -199,12 +200,12 @@ bool pacing_fit_written(struct flight *f, const struct ipc_answer *a)
 	if (f->kind != REQUEST_WRITE || a->result.size <= h->env.held_free || s->call.endless)
 		return true;
 	bytes = bytes_in_use(s, 0) + a->result.size;
-	memory_claim_release(&s->pacing.claim);
-	if (memory_claim_try(move_claim_to(s, &h->responses), bytes) ||
-	    memory_claim_try(move_claim_to(s, &h->buffers), bytes))
+	memory_allotment_release(&s->pacing.allotment);
+	if (memory_allotment_try(move_allotment_to(s, &h->responses), bytes) ||
+	    memory_allotment_try(move_allotment_to(s, &h->buffers), bytes))
 		return true;
 	if (bytes <= room_in_excess(s)) {
-		memory_claim_set(move_claim_to(s, &h->excess), bytes);
+		memory_allotment_set(move_allotment_to(s, &h->excess), bytes);
 		return true;
 	}
 	metric_add(h->worker->metrics->memory_timeouts_total, 1);
@@ -232,10 +233,10 @@ static size_t size_of_next_part(const struct served_call *s)
 	return s->call.endless || s->call.held > s->http->env.held_free ? 0 : SLICE_ROOM_BYTES;
 }
 
-static void go_on_with_call(struct memory_claim *claim)
+static void go_on_with_call(struct memory_allotment *allotment)
 {
 	struct served_call *s =
-	    (struct served_call *)((char *)claim - offsetof(struct served_call, pacing.claim));
+	    (struct served_call *)((char *)allotment - offsetof(struct served_call, pacing.allotment));
 	struct flight *f = find_held_flight(s);
 	struct http *h = s->http;
 
@@ -260,7 +261,7 @@ static void go_on_with_call(struct memory_claim *claim)
 
 enum limit pacing_limit(const struct served_call *s)
 {
-	return s->pacing.claim.pool == &s->http->excess ? LIMIT_SORT_MEMORY : LIMIT_ANSWER_MEMORY;
+	return s->pacing.allotment.pool == &s->http->excess ? LIMIT_SORT_MEMORY : LIMIT_ANSWER_MEMORY;
 }
 
 static void wait_for_room(struct served_call *s, size_t bytes)
@@ -270,7 +271,7 @@ static void wait_for_room(struct served_call *s, size_t bytes)
 	s->pacing.until =
 	    is_patient_call(s, find_held_flight(s)) ? instant_add(http_now(s->http), time) : s->pacing.due;
 	waits_note(&s->waits, pacing_limit(s), http_now(s->http));
-	memory_claim_wait(&s->pacing.claim, bytes, go_on_with_call);
+	memory_allotment_wait(&s->pacing.allotment, bytes, go_on_with_call);
 }
 
 /* The server keeps the buffer of a piece until the last of it is sent. */
@@ -291,9 +292,9 @@ void pacing_advance(struct served_call *s)
 		if (r->flight != 0 && !c->endless)
 			r->taken = http_now(s->http);
 	}
-	update_claim(s);
+	update_allotment(s);
 	update_work(s);
-	if ((r->flight == 0 && !c->has_more) || s->resumed || memory_claim_waits(&r->claim))
+	if ((r->flight == 0 && !c->has_more) || s->resumed || memory_allotment_waits(&r->allotment))
 		return;
 	/* The server cuts off a client that is too slow, so this wait needs no deadline. */
 	if (!c->endless && (r->unsent > 0 || c->out.size > 0))
@@ -301,27 +302,30 @@ void pacing_advance(struct served_call *s)
 	r->promised = 0;
 	bytes = bytes_in_use(s, c->reserved) + (c->reserved > 0 ? 0 : size_of_next_part(s));
 	if (bytes <= s->http->env.held_free ||
-	    memory_claim_try(c->reserved > 0 ? claim_for_reservation(s) : claim_of_call(s), bytes))
-		go_on_with_call(&r->claim);
+	    memory_allotment_try(
+		c->reserved > 0 ? allotment_for_reservation(s) : allotment_of_call(s), bytes))
+		go_on_with_call(&r->allotment);
 	else
 		wait_for_room(s, bytes);
 }
 
 bool pacing_expire(struct served_call *s)
 {
-	if (!memory_claim_waits(&s->pacing.claim) || !instant_passed(s->pacing.until, http_now(s->http)))
+	if (!memory_allotment_waits(&s->pacing.allotment) ||
+	    !instant_passed(s->pacing.until, http_now(s->http)))
 		return false;
-	memory_claim_cancel(&s->pacing.claim);
+	memory_allotment_cancel(&s->pacing.allotment);
 	metric_add(s->http->worker->metrics->memory_timeouts_total, 1);
 	return true;
 }
 
-/* No client gets all that is free, so a pool is seldom full when a claim is refused. */
+/* No client gets all that is free, so a pool is seldom full when an allotment is refused. */
 void pacing_explain(const struct served_call *s, char *text, size_t size)
 {
-	const struct memory_pool *pool = s->pacing.claim.pool;
+	const struct memory_pool *pool = s->pacing.allotment.pool;
 	const char *option = pool == &s->http->excess ? "sort_memory" : "memory";
-	const size_t own = memory_claim_client_bytes(&s->pacing.claim), taken = memory_pool_taken(pool);
+	const size_t own = memory_allotment_client_bytes(&s->pacing.allotment),
+		     taken = memory_pool_taken(pool);
 
 	if (2 * own > taken)
 		snprintf(text, size,
@@ -340,22 +344,22 @@ void pacing_explain(const struct served_call *s, char *text, size_t size)
 
 void pacing_finish(struct served_call *s)
 {
-	memory_claim_cancel(&s->pacing.claim);
+	memory_allotment_cancel(&s->pacing.allotment);
 	s->pacing.flight = 0;
 	s->pacing.reserved = s->pacing.promised = 0;
 	exchange_count_work(s->exchange, 0);
-	update_claim(s);
+	update_allotment(s);
 }
 
 void pacing_hand_over(struct served_call *s, size_t bytes)
 {
 	if (bytes <= s->http->env.held_free || s->call.endless)
 		return;
-	memory_claim_set(claim_of_call(s), bytes);
-	exchange_take_claim(s->exchange, &s->pacing.claim);
+	memory_allotment_set(allotment_of_call(s), bytes);
+	exchange_take_allotment(s->exchange, &s->pacing.allotment);
 }
 
 void pacing_release(struct served_call *s)
 {
-	memory_claim_release(&s->pacing.claim);
+	memory_allotment_release(&s->pacing.allotment);
 }

@@ -5,7 +5,7 @@
 #include "worker/http/sharing/memory_pool.h"
 
 /*
- * Keeps the calls within the node's memory budget (docs/decisions/0071). Each call has one claim, for all that it holds and that its
+ * Keeps the calls within the node's memory budget (docs/decisions/0071). Each call has one allotment, for all that it holds and that its
  * client has not taken. A call goes on only when its client has taken the body so far, and there is room for the next part.
  *
  * The size of a first answer is not known before. If there is no room for it, it is dropped, and read again when there is.
@@ -17,7 +17,7 @@ struct http;
 struct served_call;
 
 struct pacing {
-	struct memory_claim claim;
+	struct memory_allotment allotment;
 	uint64_t flow; /* as the last answer has named it */
 	size_t reserved; /* the part of call.reserved that is granted */
 	size_t unsent; /* the size of the last write, until the client has taken all of it */
@@ -27,7 +27,7 @@ struct pacing {
 	size_t work; /* of all its flights */
 	uint64_t flight; /* the read in FLIGHT_HELD; 0: none */
 	struct instant due; /* when its answer was due */
-	struct instant until; /* while the claim waits: the deadline */
+	struct instant until; /* while the allotment waits: the deadline */
 };
 
 /* Functions of struct call_env. */
@@ -51,7 +51,7 @@ bool pacing_take_answer(struct flight *f, const struct ipc_answer *a);
 bool pacing_fit_written(struct flight *f, const struct ipc_answer *a);
 /* Call it when a piece of the body was written. */
 void pacing_note_write(struct served_call *s, size_t bytes);
-/* Call it after each change of an open call. Updates the claim. If the call may go on, now or later, this sends the read that is
+/* Call it after each change of an open call. Updates the allotment. If the call may go on, now or later, this sends the read that is
  * held back, or puts a call with `has_more` on calls.resumed. */
 void pacing_advance(struct served_call *s);
 /* Has the call waited for room beyond its deadline? It then waits no more. */
@@ -60,11 +60,11 @@ bool pacing_expire(struct served_call *s);
 void pacing_explain(const struct served_call *s, char *text, size_t size);
 /* Returns the limit in which the call waits for room, or has waited last. */
 enum limit pacing_limit(const struct served_call *s);
-/* The call has all of its body in `out`, and waits for nothing but its client. Updates the claim. */
+/* The call has all of its body in `out`, and waits for nothing but its client. Updates the allotment. */
 void pacing_finish(struct served_call *s);
-/* The call is about to end, and to leave this many bytes with its exchange. The exchange keeps the claim until they are sent. */
+/* The call is about to end, and to leave this many bytes with its exchange. The exchange keeps the allotment until they are sent. */
 void pacing_hand_over(struct served_call *s, size_t bytes);
-/* Frees the claim. */
+/* Frees the allotment. */
 void pacing_release(struct served_call *s);
 
 #endif

@@ -2,7 +2,7 @@
 
 #include "worker/http_worker/sharing/pools.h"
 
-/* Claims wait for moments in any burst. Room is lacking if they do so for this long. */
+/* Allotments wait for moments in any burst. Room is lacking if they do so for this long. */
 #define AWAITED_MS 1000
 /* The server asks at least once a second. After a longer gap there was no paused reader, and the last look tells nothing. */
 #define LOOK_GAP_MS 5000
@@ -30,7 +30,7 @@ static bool is_backup_in_the_way(struct http *h, bool has_just_looked)
 	uint64_t refusals = 0;
 	bool is_full = false;
 
-	for (unsigned slot = 0; slot < *h->responses.ledger.count; slot++) {
+	for (unsigned slot = 0; slot < *h->responses.board.count; slot++) {
 		const struct metrics *m = metric_slot(h->worker->board, slot);
 
 		refusals += m->backup_refusals_total->value;

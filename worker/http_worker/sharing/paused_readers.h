@@ -11,7 +11,7 @@ struct paused_readers {
 	struct instant looked; /* at the node, with this verdict: */
 	bool are_spared;
 	struct instant
-	    awaited; /* since when each look has found claims that wait; INSTANT_NEVER: the last did not */
+	    awaited; /* since when each look has found allotments that wait; INSTANT_NEVER: the last did not */
 	uint64_t backup_refusals; /* at the last look */
 };
 

@@ -4,14 +4,14 @@
 
 #include "common/limits/limit.h"
 
-/* How often claims that wait look for room that another worker has freed. */
+/* How often allotments that wait look for room that another worker has freed. */
 #define POLL_MS 5
 /* The other workers hear of this one's buffers in steps of this size. Below it, this one does not look at theirs. */
 #define BUFFERS_STEP_BYTES ((size_t)256 * 1024)
 
 struct pools {
 	struct memory_pool bodies;
-	struct memory_claim buffered;
+	struct memory_allotment buffered;
 	struct loop_timer *timer;
 	bool polls; /* the timer is set */
 	uint64_t counted_waits;
@@ -28,7 +28,7 @@ static void on_pools_timer(void *arg)
 
 static void open_pool(struct memory_pool *p, const struct worker *w, enum board_pool which)
 {
-	memory_pool_init(p, metric_board_ledger(w->board, w->slot, which), 0);
+	memory_pool_init(p, metric_board_memory(w->board, w->slot, which), 0);
 }
 
 void pools_start(struct http *h)
@@ -39,7 +39,7 @@ void pools_start(struct http *h)
 	open_pool(&h->excess, h->worker, POOL_EXCESS);
 	open_pool(&p->bodies, h->worker, POOL_BODIES);
 	open_pool(&h->buffers, h->worker, POOL_BUFFERS);
-	memory_claim_assign(&p->buffered, &h->buffers, 0);
+	memory_allotment_assign(&p->buffered, &h->buffers, 0);
 	p->timer = loop_timer_new(h->worker->loop, on_pools_timer, h);
 	pools_reload(h);
 }
@@ -82,7 +82,7 @@ static void share_buffers(struct http *h)
 	struct pools *p = h->pools;
 	size_t own = server_buffered(h->server) / BUFFERS_STEP_BYTES * BUFFERS_STEP_BYTES;
 
-	memory_claim_set(&p->buffered, own);
+	memory_allotment_set(&p->buffered, own);
 	server_set_elsewhere(h->server, own > 0 ? memory_pool_taken(&h->buffers) - own : 0);
 }
 
@@ -100,9 +100,9 @@ void pools_end_turn(struct http *h)
 	uint64_t waits = h->responses.waits + h->excess.waits + p->bodies.waits;
 
 	share_buffers(h);
-	metric_set(m->memory_response_bytes, h->responses.ledger.own->total);
-	metric_set(m->memory_excess_bytes, h->excess.ledger.own->total);
-	metric_set(m->memory_body_bytes, p->bodies.ledger.own->total);
+	metric_set(m->memory_response_bytes, h->responses.board.own->total);
+	metric_set(m->memory_excess_bytes, h->excess.board.own->total);
+	metric_set(m->memory_body_bytes, p->bodies.board.own->total);
 	metric_set(m->memory_waiting, waiting);
 	metric_add(m->memory_waits_total, waits - p->counted_waits);
 	p->counted_waits = waits;

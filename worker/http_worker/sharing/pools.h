@@ -18,7 +18,7 @@ void pools_start(struct http *h);
 /* Takes the limits from the configuration. */
 void pools_reload(struct http *h);
 struct memory_pool *pools_for_bodies(struct http *h);
-/* Does a claim wait for room, in any HTTP worker? */
+/* Does an allotment wait for room, in any HTTP worker? */
 bool pools_are_awaited(const struct http *h);
 /* Is more than three quarters of a pool taken? What cannot wait for room may soon be refused then. */
 bool pools_are_nearly_full(const struct http *h);

@@ -6,8 +6,8 @@
 #include "common/net/flow.h"
 #include "worker/replica/requests/writes/write_cost.h"
 
-#define SURVEY_MS 100
-#define FADE_PART 8 /* of a peak, at each survey */
+#define COMPARE_MS 100
+#define FADE_PART 8 /* of a peak, at each comparison */
 #define UNEVEN_TIMES 4
 
 void flow_accounts_init(struct flow_accounts *all)
@@ -74,11 +74,11 @@ static uint64_t load_us_of(const struct flow_account *a)
 	       write_cost_of_sizes(a->forwarded, a->forwarded_bytes);
 }
 
-static void survey_accounts(struct flow_accounts *all, struct instant now)
+static void compare_accounts(struct flow_accounts *all, struct instant now)
 {
 	uint64_t heaviest_us = 0;
 
-	all->survey_at = instant_add(now, span_ms(SURVEY_MS));
+	all->compare_at = instant_add(now, span_ms(COMPARE_MS));
 	all->lightest_us = UINT64_MAX;
 	for (struct flow_account *a = all->by_flow; a != NULL; a = a->hh.next) {
 		if (instant_passed(a->active_until, now))
@@ -101,9 +101,9 @@ void flow_accounts_note(struct flow_accounts *all, struct flow_account *a, struc
 	all->latest = a->flow;
 	all->latest_until = a->active_until = instant_add(now, span_ms(FLOW_ACTIVE_MS));
 	a->peak_us = MAX(is_new ? 0 : a->peak_us, load_us_of(a));
-	if (instant_passed(all->survey_at, now))
-		survey_accounts(all, now);
-	/* A newcomer may be modest, and a flood must not have its way until the next survey. */
+	if (instant_passed(all->compare_at, now))
+		compare_accounts(all, now);
+	/* A newcomer may be modest, and a flood must not have its way until the next comparison. */
 	if (is_new)
 		all->lightest_us = MIN(all->lightest_us, a->peak_us);
 	all->is_uneven |= is_new || a->peak_us / UNEVEN_TIMES > all->lightest_us;

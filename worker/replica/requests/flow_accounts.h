@@ -35,7 +35,7 @@ struct flow_accounts {
 	uint64_t latest; /* the flow of the latest request, */
 	struct instant latest_until; /* which is active until then */
 	struct instant others_until; /* another flow is active until then */
-	struct instant survey_at; /* when the next two are found again */
+	struct instant compare_at; /* when the next two are found again */
 	uint64_t lightest_us; /* the lowest `peak_us` of an active client */
 	bool is_uneven; /* another one has a multiple of that */
 };

@@ -101,11 +101,11 @@ static void an_answer_without_room_is_read_again_and_stays_counted_until_it_is_t
 {
 	struct fixture *f = *state;
 	struct memory_pool *pool = &((struct http *)f->worker.role_state)->responses;
-	struct memory_claim all = { 0 };
+	struct memory_allotment all = { 0 };
 	int fd;
 
-	memory_claim_assign(&all, pool, 0);
-	memory_claim_set(&all, pool->limit);
+	memory_allotment_assign(&all, pool, 0);
+	memory_allotment_set(&all, pool->limit);
 	start_consensus(f);
 	fd = ask(f, "GET /v1/kv/k?level=stale");
 	expect_seen(f, "READ ");
@@ -113,7 +113,7 @@ static void an_answer_without_room_is_read_again_and_stays_counted_until_it_is_t
 	for (int i = 0; i < PATIENCE_TURNS && f->holds.received == 0; i++)
 		turn(f);
 	assert_int_equal(pool->waits, 1);
-	memory_claim_release(&all);
+	memory_allotment_release(&all);
 	expect_seen(f, "READ ");
 	answer_get(f, f->ids[0], VALUE_BYTES);
 	for (int i = 0; i < PATIENCE_TURNS && f->holds.received < 2 * (uint64_t)VALUE_BYTES; i++)

@@ -16,8 +16,8 @@
 
 static struct metric_board *board;
 static struct memory_pool pools[2];
-static struct memory_claim claims[CLAIMS];
-static size_t claim_count, grant_count;
+static struct memory_allotment allotments[CLAIMS];
+static size_t allotment_count, grant_count;
 
 static int setup(void **state)
 {
@@ -25,45 +25,45 @@ static int setup(void **state)
 	board = metric_board_new(NULL, 0);
 	for (size_t i = 0; i < 2; i++)
 		memory_pool_init(
-		    &pools[i], metric_board_ledger(board, metric_slot_take(board), POOL_BODIES), 64 * MIB);
-	claim_count = grant_count = 0;
+		    &pools[i], metric_board_memory(board, metric_slot_take(board), POOL_BODIES), 64 * MIB);
+	allotment_count = grant_count = 0;
 	return 0;
 }
 
 static int teardown(void **state)
 {
 	(void)state;
-	for (size_t i = 0; i < claim_count; i++)
-		memory_claim_release(&claims[i]);
+	for (size_t i = 0; i < allotment_count; i++)
+		memory_allotment_release(&allotments[i]);
 	for (size_t i = 0; i < 2; i++)
 		memory_pool_fini(&pools[i]);
 	metric_board_free(board, 0);
 	return 0;
 }
 
-static void count_grant(struct memory_claim *c)
+static void count_grant(struct memory_allotment *c)
 {
 	(void)c;
 	grant_count++;
 }
 
-/* The claim has its bytes, or waits. */
-static struct memory_claim *ask(size_t process, uint64_t flow, size_t bytes)
+/* The allotment has its bytes, or waits. */
+static struct memory_allotment *ask(size_t process, uint64_t flow, size_t bytes)
 {
-	struct memory_claim *c = &claims[claim_count++];
+	struct memory_allotment *c = &allotments[allotment_count++];
 
-	memory_claim_assign(c, &pools[process], flow);
-	if (!memory_claim_try(c, bytes))
-		memory_claim_wait(c, bytes, count_grant);
+	memory_allotment_assign(c, &pools[process], flow);
+	if (!memory_allotment_try(c, bytes))
+		memory_allotment_wait(c, bytes, count_grant);
 	return c;
 }
 
-/* Returns the first claim that waits. */
-static struct memory_claim *fill(size_t process, uint64_t flow)
+/* Returns the first allotment that waits. */
+static struct memory_allotment *fill(size_t process, uint64_t flow)
 {
-	struct memory_claim *c;
+	struct memory_allotment *c;
 
-	while (!memory_claim_waits(c = ask(process, flow, MIB)))
+	while (!memory_allotment_waits(c = ask(process, flow, MIB)))
 		;
 	return c;
 }
@@ -76,36 +76,36 @@ static void a_client_leaves_room_for_the_next(void **state)
 	fill(1, 2);
 	assert_int_equal(memory_pool_taken(&pools[0]), 48 * MIB);
 	assert_int_equal(ask(0, 3, 12 * MIB)->bytes, 12 * MIB);
-	assert_true(memory_claim_waits(ask(0, 4, 4 * MIB)));
-	assert_int_equal(memory_claim_most(&claims[claim_count - 1]), 3 * MIB);
-	assert_int_equal(memory_claim_most(&claims[0]), MIB);
+	assert_true(memory_allotment_waits(ask(0, 4, 4 * MIB)));
+	assert_int_equal(memory_allotment_most(&allotments[allotment_count - 1]), 3 * MIB);
+	assert_int_equal(memory_allotment_most(&allotments[0]), MIB);
 }
 
-static void a_small_claim_passes_those_of_its_client_and_a_large_one_does_not(void **state)
+static void a_small_allotment_passes_those_of_its_client_and_a_large_one_does_not(void **state)
 {
-	struct memory_claim *first = ask(0, 1, 20 * MIB), *second = ask(0, 1, 20 * MIB),
-			    *third = ask(0, 1, MIB);
+	struct memory_allotment *first = ask(0, 1, 20 * MIB), *second = ask(0, 1, 20 * MIB),
+				*third = ask(0, 1, MIB);
 
 	(void)state;
-	assert_true(memory_claim_waits(second) && memory_claim_waits(third));
-	assert_false(memory_claim_waits(ask(0, 1, MEMORY_SMALL_CLAIM_BYTES)));
+	assert_true(memory_allotment_waits(second) && memory_allotment_waits(third));
+	assert_false(memory_allotment_waits(ask(0, 1, MEMORY_SMALL_ALLOTMENT_BYTES)));
 	memory_pool_grant(&pools[0]);
 	assert_int_equal(grant_count, 0);
-	memory_claim_release(first);
+	memory_allotment_release(first);
 	memory_pool_grant(&pools[0]);
 	assert_true(grant_count == 2 && second->bytes == 20 * MIB && third->bytes == MIB);
 }
 
 static void a_client_that_cannot_go_on_holds_up_no_other(void **state)
 {
-	struct memory_claim *large, *waiting;
+	struct memory_allotment *large, *waiting;
 
 	(void)state;
 	fill(0, 1);
 	large = ask(0, 2, 24 * MIB);
 	waiting = ask(0, 3, 7 * MIB);
-	assert_true(memory_claim_waits(waiting));
-	memory_claim_release(large);
+	assert_true(memory_allotment_waits(waiting));
+	memory_allotment_release(large);
 	memory_pool_grant(&pools[0]);
 	assert_true(grant_count == 1 && waiting->bytes == 7 * MIB);
 }
@@ -119,17 +119,17 @@ static void a_process_does_not_keep_all_of_a_share(void **state)
 		ask(1, 1, MIB);
 	for (size_t i = 0; i < 30; i++) {
 		ask(0, 1, MIB);
-		memory_claim_release(&claims[i]);
+		memory_allotment_release(&allotments[i]);
 		memory_pool_grant(&pools[0]);
 		memory_pool_grant(&pools[1]);
 	}
-	assert_int_equal(pools[0].ledger.own->total, 16 * MIB);
-	assert_int_equal(pools[1].ledger.own->total, 16 * MIB);
+	assert_int_equal(pools[0].board.own->total, 16 * MIB);
+	assert_int_equal(pools[1].board.own->total, 16 * MIB);
 }
 
 static void the_part_of_a_dead_process_is_free(void **state)
 {
-	struct memory_claim *waiting;
+	struct memory_allotment *waiting;
 
 	(void)state;
 	ask(0, 1, 1000 * MIB);
@@ -146,7 +146,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		TEST(a_client_leaves_room_for_the_next),
-		TEST(a_small_claim_passes_those_of_its_client_and_a_large_one_does_not),
+		TEST(a_small_allotment_passes_those_of_its_client_and_a_large_one_does_not),
 		TEST(a_client_that_cannot_go_on_holds_up_no_other),
 		TEST(a_process_does_not_keep_all_of_a_share),
 		TEST(the_part_of_a_dead_process_is_free),

@@ -11,12 +11,13 @@ static struct shared_bodies all;
 
 static struct shared_body *share_text(const char *text, struct buf *movable)
 {
-	struct memory_claim claim = { 0 };
+	struct memory_allotment allotment = { 0 };
 	struct shared_body *b = NULL;
 
 	if (movable != NULL)
 		buf_append_text(movable, text);
-	b = shared_body_ref(&all, movable != NULL ? buf_bytes(movable) : bytes_text(text), movable, &claim);
+	b = shared_body_ref(
+	    &all, movable != NULL ? buf_bytes(movable) : bytes_text(text), movable, &allotment);
 	assert_true(bytes_equal(shared_body_bytes(b), bytes_text(text)));
 	return b;
 }

@@ -22,8 +22,8 @@ static void a_call_that_must_wait_gives_its_reservation_up(void **state)
 	assert_false(pacing_reserve(&a.call));
 	assert_int_equal(a.pacing.reserved, 0);
 	assert_int_equal(b.pacing.reserved, 20 * MIB);
-	memory_claim_release(&a.pacing.claim);
-	memory_claim_release(&b.pacing.claim);
+	memory_allotment_release(&a.pacing.allotment);
+	memory_allotment_release(&b.pacing.allotment);
 }
 
 int main(void)

@@ -1,19 +1,19 @@
-#include "worker/http_worker/sharing/places.h"
+#include "worker/http_worker/sharing/seats.h"
 
 #include "common/report/log.h"
 #include "worker/http_worker/calls/calls.h"
 
 /* A stream may have no flight, so nothing else limits streams. A query that has given way at LIMIT_QUERIES is about to end. */
-#define PLACE_LIMITS 4
-static const enum limit place_limits[PLACE_LIMITS] = { LIMIT_STREAMS, LIMIT_STREAM_INPUT, LIMIT_QUERIES,
+#define SEAT_LIMITS 4
+static const enum limit seat_limits[SEAT_LIMITS] = { LIMIT_STREAMS, LIMIT_STREAM_INPUT, LIMIT_QUERIES,
 	LIMIT_HURRIED_QUERIES };
 
-struct place {
+struct seat {
 	struct account *account; /* a reference */
-	struct holding holdings[PLACE_LIMITS]; /* as in place_limits; their owner is the call */
+	struct holding holdings[SEAT_LIMITS]; /* as in seat_limits; their owner is the call */
 };
 
-void places_set_limits(struct places *all, size_t connections_max, size_t request_bytes)
+void seats_set_limits(struct seats *all, size_t connections_max, size_t request_bytes)
 {
 	all->sizes[LIMIT_STREAMS] = limit_size(LIMIT_STREAMS, connections_max);
 	all->sizes[LIMIT_STREAM_INPUT] = limit_size(LIMIT_STREAM_INPUT, 0);
@@ -40,22 +40,22 @@ static struct account_key key_after_answer(struct account_key key, const struct 
 	return key;
 }
 
-void places_release(struct places *all, struct served_call *s)
+void seats_release(struct seats *all, struct served_call *s)
 {
-	struct place *p = s->place;
+	struct seat *p = s->seat;
 
 	if (p == NULL)
 		return;
-	for (size_t i = 0; i < PLACE_LIMITS; i++)
-		account_hold(all->accounts, p->account, place_limits[i], &p->holdings[i], 0);
+	for (size_t i = 0; i < SEAT_LIMITS; i++)
+		account_hold(all->accounts, p->account, seat_limits[i], &p->holdings[i], 0);
 	account_unref(all->accounts, p->account);
 	free(p);
-	s->place = NULL;
+	s->seat = NULL;
 }
 
 static struct account_key key_of_call(const struct served_call *s)
 {
-	return s->place != NULL ? s->place->account->key : key_of_newcomer(s->exchange);
+	return s->seat != NULL ? s->seat->account->key : key_of_newcomer(s->exchange);
 }
 
 static size_t amount_of_call(const struct served_call *s, enum limit which)
@@ -69,29 +69,29 @@ static size_t amount_of_call(const struct served_call *s, enum limit which)
 	return s->call.hurried ? s->call.stays : 0;
 }
 
-void places_update(struct places *all, struct served_call *s, const struct ipc_answer *a)
+void seats_update(struct seats *all, struct served_call *s, const struct ipc_answer *a)
 {
 	const struct account_key before = key_of_call(s), key = key_after_answer(before, a);
 
 	if (s->call.displaced)
 		return;
 	if (key.flow != before.flow || key.standing != before.standing)
-		places_release(all, s);
-	if (s->place == NULL) {
-		s->place = xcalloc(1, sizeof(*s->place));
-		s->place->account = account_ref(all->accounts, key);
+		seats_release(all, s);
+	if (s->seat == NULL) {
+		s->seat = xcalloc(1, sizeof(*s->seat));
+		s->seat->account = account_ref(all->accounts, key);
 	}
-	for (size_t i = 0; i < PLACE_LIMITS; i++) {
-		s->place->holdings[i].owner = s;
-		account_hold(all->accounts, s->place->account, place_limits[i], &s->place->holdings[i],
-		    amount_of_call(s, place_limits[i]));
+	for (size_t i = 0; i < SEAT_LIMITS; i++) {
+		s->seat->holdings[i].owner = s;
+		account_hold(all->accounts, s->seat->account, seat_limits[i], &s->seat->holdings[i],
+		    amount_of_call(s, seat_limits[i]));
 	}
 }
 
 /* --- at a limit --- */
 
 static void report_limit(
-    struct places *all, enum limit which, const struct account *largest, struct instant now)
+    struct seats *all, enum limit which, const struct account *largest, struct instant now)
 {
 	struct buf name = { 0 };
 
@@ -113,7 +113,7 @@ static bool is_same_caller(const struct exchange *a, const struct exchange *b)
 	       bytes_equal(buf_bytes(&a->names), buf_bytes(&b->names));
 }
 
-bool places_refuse_stream(struct places *all, const struct exchange *x, struct instant now)
+bool seats_refuse_stream(struct seats *all, const struct exchange *x, struct instant now)
 {
 	const size_t streams = all->accounts->totals[LIMIT_STREAMS];
 	const struct account *largest;
@@ -137,21 +137,21 @@ static struct served_call *choose_displaced(const struct account *largest, enum 
 }
 
 /* What exceeds a limit has been let in already, so the largest gives way even if it is modest. */
-struct served_call *places_next_displaced(struct places *all, struct instant now)
+struct served_call *seats_next_displaced(struct seats *all, struct instant now)
 {
-	for (size_t i = 0; i < PLACE_LIMITS; i++) {
-		const enum limit which = place_limits[i];
+	for (size_t i = 0; i < SEAT_LIMITS; i++) {
+		const enum limit which = seat_limits[i];
 		struct served_call *s;
 
 		if (all->accounts->totals[which] <= all->sizes[which])
 			continue;
 		s = choose_displaced(accounts_largest(all->accounts, which), which);
-		report_limit(all, which, s->place->account, now);
+		report_limit(all, which, s->seat->account, now);
 		if (which == LIMIT_QUERIES) {
 			s->call.hurried = true;
-			places_update(all, s, NULL);
+			seats_update(all, s, NULL);
 		} else {
-			places_release(all, s);
+			seats_release(all, s);
 			s->call.displaced = true;
 		}
 		return s;

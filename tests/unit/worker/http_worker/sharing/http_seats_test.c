@@ -1,5 +1,5 @@
 /*
- * links: @log worker/http_worker/sharing/places.c worker/http/sharing/accounts.c @limit_lines common/net/addr.c
+ * links: @log worker/http_worker/sharing/seats.c worker/http/sharing/accounts.c @limit_lines common/net/addr.c
  *	common/report/log_limit.c common/text/text.c common/text/quantity.c common/text/unicode.c common/wire.c
  */
 #include <setjmp.h>
@@ -15,28 +15,28 @@
 static void queries_beyond_the_limit_are_hurried_and_those_are_bounded_too(void **state)
 {
 	struct accounts accounts = { 0 };
-	struct places all = { .accounts = &accounts };
+	struct seats all = { .accounts = &accounts };
 	const struct instant now = { 0 };
 	struct exchange x = { 0 };
 	struct served_call queries[4];
 
 	(void)state;
-	places_set_limits(&all, 1, 4 * QUERY_BYTES);
+	seats_set_limits(&all, 1, 4 * QUERY_BYTES);
 	for (size_t i = 0; i < 4; i++)
 		queries[i] = (struct served_call){ .call.stays = QUERY_BYTES, .exchange = &x };
 	for (size_t i = 0; i < 3; i++)
-		places_update(&all, &queries[i], NULL);
-	assert_ptr_equal(places_next_displaced(&all, now), &queries[2]);
+		seats_update(&all, &queries[i], NULL);
+	assert_ptr_equal(seats_next_displaced(&all, now), &queries[2]);
 	assert_true(queries[2].call.hurried && !queries[2].call.displaced);
-	assert_null(places_next_displaced(&all, now));
+	assert_null(seats_next_displaced(&all, now));
 
-	places_update(&all, &queries[3], NULL);
-	assert_ptr_equal(places_next_displaced(&all, now), &queries[3]);
-	assert_ptr_equal(places_next_displaced(&all, now), &queries[2]);
+	seats_update(&all, &queries[3], NULL);
+	assert_ptr_equal(seats_next_displaced(&all, now), &queries[3]);
+	assert_ptr_equal(seats_next_displaced(&all, now), &queries[2]);
 	assert_true(queries[2].call.displaced && !queries[3].call.displaced);
-	assert_null(places_next_displaced(&all, now));
+	assert_null(seats_next_displaced(&all, now));
 	for (size_t i = 0; i < 4; i++)
-		places_release(&all, &queries[i]);
+		seats_release(&all, &queries[i]);
 	assert_null(accounts.table);
 }
 
