@@ -45,7 +45,7 @@ struct raft_options {
 	struct span election, heartbeat;
 	size_t message_bytes_max; /* of the entries in one append */
 	size_t window_bytes_max; /* of the unanswered appends to one follower */
-	/* The most that may be uncommitted or not durable here; further proposals are refused (C14). */
+	/* The most that may be unapplied here, as all is that is uncommitted or not durable; further proposals are refused (C14). */
 	size_t uncommitted_bytes_max;
 	/* Together with uncommitted_bytes_max this bounds the log's memory. A follower ignores entries beyond the
 	 * sum, as if they had been lost, until it has applied those that are committed. */

@@ -18,7 +18,8 @@
  * A node enters only one cluster, always through form() in members/formation.c. It stays in its state until its log is on disk.
  */
 enum formation_state {
-	/* It needs no other node. It answers reads from its empty state, and its first write founds a cluster (formation.h). */
+	/* It needs no other node. It answers reads from its empty state, and its first write founds a cluster (formation.h).
+	 * If [cluster] members names only this node, it founds without a write. */
 	FORMATION_ALONE,
 	/* It founds a cluster with all nodes of [cluster] members, or learns that they have (formation.h). Requests wait. */
 	FORMATION_LISTED,
@@ -28,7 +29,7 @@ enum formation_state {
 	FORMATION_ETCD,
 	/* It must found no cluster, and waits for an operator (formation.h). Requests are refused with the reason. */
 	FORMATION_BARRED,
-	/* It still asks to be added, and passes requests on to the members (visit.h). This hides BARRED. */
+	/* It still asks to be added, and passes requests on to the members (visit.h). That holds even if it is barred. */
 	FORMATION_VISITING,
 	/* It has a log and a Raft core. */
 	FORMATION_MEMBER,
