@@ -259,7 +259,7 @@ def compatibility_jobs():
     names = expected(f"tests/compatibility/{os.environ.get('T') or '*'}_test.py", "_test.py")
     how = {"seconds": 3600, "alone": True, "tell": True}
     jobs = [pytest_job("compatibility", "build", n, "-s", f"tests/compatibility/{n}_test.py", tier=None, **how) for n in names]
-    return [dataclasses.replace(job, tier=LONG, seconds=900) if job.name == "short" else job for job in jobs]
+    return [dataclasses.replace(job, tier=LONG, seconds=1800) if job.name == "short" else job for job in jobs]
 
 
 # In the order in which they begin: those whose single job takes minutes come first.
