@@ -24,15 +24,3 @@ const char *limit_name(enum limit which)
 
 	return names[which];
 }
-
-const char *limit_resource(enum limit which)
-{
-	static const char *const resources[LIMIT_COUNT] = {
-		[LIMIT_NONE] = "",
-#define LIMIT(NAME, name, scope, client, action, option, part, fixed, modest, overdraft, resource, ...)      \
-	[LIMIT_##NAME] = (resource),
-#include "common/limits/limit.def"
-	};
-
-	return resources[which];
-}

@@ -30,7 +30,5 @@ static inline void waits_note(struct waits *w, enum limit which, struct instant 
 
 /* Returns the name of a row, as the log and the manual show it. Static memory. */
 const char *limit_name(enum limit which);
-/* Returns what a row counts, in an operator's words. Static memory. */
-const char *limit_resource(enum limit which);
 
 #endif

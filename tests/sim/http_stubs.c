@@ -115,7 +115,7 @@ IGNORED(meter_answered, struct meter *m, const struct match *match, int status, 
 IGNORED(
     meter_slow, struct meter *m, const struct match *match, const struct slow_request *q, struct instant now)
 IGNORED(meter_refused, struct meter *m, const struct match *match, enum limit which, uint64_t flow,
-    struct instant now)
+    struct bytes principal, struct instant now)
 IGNORED(server_pause, struct server *s, bool paused)
 
 #define UNREACHED(name, ...)                                                                                 \

@@ -89,7 +89,7 @@ struct server_core {
 	struct body_rooms rooms;
 	TAILQ_HEAD(, charge) backlogged; /* the one whose client has read last is last */
 	uint64_t cut_off, displaced; /* see struct server_traffic */
-	struct log_limit cut_lines[ACCOUNT_LIMITS];
+	struct log_limit cut_lines[LIMIT_COUNT];
 	struct server_http2 http2;
 	struct conn_io_traffic traffic;
 	struct span sweep_every; /* how often check_timeouts() is called for each connection */

@@ -250,7 +250,8 @@ void request_refuse(void *arg, const struct exchange *x, const struct request *q
 	struct note note = { .write = match_is_write(&m, q->method) };
 
 	if (x->refused_by != LIMIT_NONE)
-		meter_refused(h->meter, &m, x->refused_by, flow_of_address(&x->source.ip), http_now(h));
+		meter_refused(h->meter, &m, x->refused_by, flow_of_address(&x->source.ip),
+		    (struct bytes){ 0 }, http_now(h));
 	audit_turned_away(h->audit, x, &m, NULL, e);
 	if (m.dialect->refuse != NULL) {
 		meter_count(h->meter, &m, m.dialect->refuse(q, &h->limits, e, why, out));

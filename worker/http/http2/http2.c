@@ -209,7 +209,7 @@ static void drop_new_output(struct http2 *c)
 	TAILQ_FOREACH (st, &c->streams, link)
 		if (st->grew_in == c->flushes && !st->exchange.endless && !st->exchange.budgeted &&
 		    http2_stream_unsent(st).size > 0)
-			http2_stream_cut(st);
+			http2_stream_cut(st, LIMIT_BUFFERS);
 }
 
 /* --- the operations of the server --- */

@@ -229,8 +229,8 @@ void http2_stream_count_work(struct http2_stream *st, size_t bytes);
 void http2_stream_close(struct http2_stream *st);
 /* Drops what the stream holds, and queues RST_STREAM. */
 void http2_stream_reset(struct http2_stream *st, nghttp2_error_code code);
-/* Resets a stream for which the buffers have no room, and logs that. */
-void http2_stream_cut(struct http2_stream *st);
+/* Resets a stream for which this limit has no room, and logs that. */
+void http2_stream_cut(struct http2_stream *st, enum limit which);
 /* Resets the stream of a client that is too slow. */
 void http2_stream_cut_off(struct http2_stream *st);
 

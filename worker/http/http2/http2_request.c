@@ -294,8 +294,10 @@ static void advance_streamed(struct http2_stream *st)
 		return;
 	if (!st->held && !core_pauses(s, &st->conn->connection, st->body.size))
 		give_body_piece(st);
-	else if (st->body.size > 0 && (core_lacks_room(s, st->charge.account) || has_used_its_share(st)))
-		http2_stream_cut(st);
+	else if (st->body.size > 0 && core_lacks_room(s, st->charge.account))
+		http2_stream_cut(st, LIMIT_BUFFERS);
+	else if (st->body.size > 0 && has_used_its_share(st))
+		http2_stream_cut(st, LIMIT_CONNECTION_BUFFERS);
 	else if (!st->held)
 		wait_for_release(st);
 }

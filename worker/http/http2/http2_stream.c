@@ -54,9 +54,9 @@ static void count_endless_stream(struct http2_stream *st, bool endless)
 	core_count_endless(st->conn->server, &st->charge, endless);
 }
 
-void http2_stream_cut(struct http2_stream *st)
+void http2_stream_cut(struct http2_stream *st, enum limit which)
 {
-	core_log_cut(st->conn->server, st->charge.account, LIMIT_BUFFERS);
+	core_log_cut(st->conn->server, st->charge.account, which);
 	http2_stream_reset(st, NGHTTP2_ENHANCE_YOUR_CALM);
 }
 

@@ -110,7 +110,6 @@ static void withhold_result(struct http *h, struct flight *f)
 	    "the answer of this write was dropped, because this client has yet to take too many others "
 	    "([limits] memory, request_bytes and sort_memory)");
 
-	a.refused_by = LIMIT_ANSWER_MEMORY;
 	calls_answer(h, f, &a);
 }
 

@@ -261,11 +261,13 @@ static void write_rest(struct served_call *s, const struct ipc_answer *a)
 
 /* --- after a function of the route --- */
 
-static void log_refused_call(const struct served_call *s, enum limit which, uint64_t flow)
+/* `a` is the answer that refuses, or NULL if this worker does. */
+static void log_refused_call(const struct served_call *s, enum limit which, const struct ipc_answer *a)
 {
 	if (which != LIMIT_NONE)
 		meter_refused(s->http->meter, &s->call.match, which,
-		    flow != FLOW_NONE ? flow : s->pacing.flow, http_now(s->http));
+		    a != NULL && a->flow != FLOW_NONE ? a->flow : s->pacing.flow,
+		    a != NULL ? a->principal : (struct bytes){ 0 }, http_now(s->http));
 }
 
 static void deliver_refusals(struct served_call *s)
@@ -279,7 +281,7 @@ static void deliver_refusals(struct served_call *s)
 		memcpy(&r, s->refusals.data + at, sizeof(r));
 		a = dispatch_error(s->http, r.error, APPLIED_NO, r.text);
 		a.retry_s = r.retry_s;
-		log_refused_call(s, r.limit, FLOW_NONE);
+		log_refused_call(s, r.limit, NULL);
 		s->ops->answer(&s->call, &(struct call_answer){ r.tag, r.kind, &a, .is_refusal = true });
 	}
 	buf_clear(&s->refusals);
@@ -413,7 +415,7 @@ void calls_answer(struct http *h, struct flight *f, const struct ipc_answer *a)
 
 	if (!flight_has_stream(f))
 		s->answered = http_now(h);
-	log_refused_call(s, (enum limit)a->refused_by, a->flow);
+	log_refused_call(s, (enum limit)a->refused_by, a);
 	s->call.note.orphaned = f->orphaned;
 	s->continues = !s->streamed && a->error == ERR_OK;
 	pacing_count_work(f, 0);
@@ -490,7 +492,7 @@ static void fail_for_room(struct served_call *s)
 	struct ipc_answer a;
 
 	if (s->pacing.flight == 0 || f == NULL) {
-		log_refused_call(s, pacing_limit(s), FLOW_NONE);
+		log_refused_call(s, pacing_limit(s), NULL);
 		s->call.state = CALL_BROKEN;
 		settle_call(s, NULL);
 		return;

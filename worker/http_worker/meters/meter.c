@@ -5,6 +5,7 @@
 
 #include "common/net/flow.h"
 #include "common/report/log.h"
+#include "common/text/escape.h"
 #include "common/report/log_limit.h"
 #include "worker/http_worker/meters/meter.h"
 
@@ -237,21 +238,39 @@ void meter_slow(struct meter *m, const struct match *match, const struct slow_re
 	m->unlogged = 0;
 }
 
-void meter_refused(
-    struct meter *m, const struct match *match, enum limit which, uint64_t flow, struct instant now)
+/* A quotation mark in the name would let the rest of it pass for further facts of the line. */
+static void put_principal_fact(struct buf *to, struct bytes name)
+{
+	buf_append_text(to, " principal=\"");
+	for (const uint8_t *quote; (quote = memchr(name.data, '"', name.size)) != NULL;) {
+		const size_t before = (size_t)(quote - name.data);
+
+		escape_text(to, bytes_of(name.data, before), "");
+		buf_append_text(to, "\\x22");
+		name = bytes_of(quote + 1, name.size - before - 1);
+	}
+	escape_text(to, name, "");
+	buf_append_text(to, "\"");
+}
+
+void meter_refused(struct meter *m, const struct match *match, enum limit which, uint64_t flow,
+    struct bytes principal, struct instant now)
 {
 	struct refusal_lines *lines = &m->refusals[which];
-	struct buf client = { 0 };
+	struct buf client = { 0 }, named = { 0 };
 
 	if (!log_limit_allows(&lines->limit, now, LOG_LIMIT_REFUSALS)) {
 		lines->unlogged++;
 		return;
 	}
 	flow_put(&client, flow);
-	log_warnx("a request was refused method=%s route=%s client=\"%s\" unlogged=%u limit=%s",
+	if (principal.size > 0)
+		put_principal_fact(&named, principal);
+	log_warnx("a request was refused method=%s route=%s client=\"%s\" unlogged=%u limit=%s%s",
 	    method_of_match(match), pattern_of_match(match), buf_text(&client), lines->unlogged,
-	    limit_name(which));
+	    limit_name(which), buf_text(&named));
 	lines->unlogged = 0;
+	buf_free(&named);
 	buf_free(&client);
 }
 

@@ -38,9 +38,10 @@ struct slow_request {
 /* Counts and logs a slow request. Only ten a second are logged. A request that had to wait for a leader is logged at
  * debug level only, because the node itself reports that it has no leader. */
 void meter_slow(struct meter *m, const struct match *match, const struct slow_request *q, struct instant now);
-/* Logs that a limit has refused a request of this client (common/net/flow.h). Each limit gets two lines a minute. */
-void meter_refused(
-    struct meter *m, const struct match *match, enum limit which, uint64_t flow, struct instant now);
+/* Logs that a limit has refused a request of this client (common/net/flow.h). `principal` is its name, or empty.
+ * Each limit gets two lines a minute. */
+void meter_refused(struct meter *m, const struct match *match, enum limit which, uint64_t flow,
+    struct bytes principal, struct instant now);
 
 /* The labels of the board's rows and columns, for metric_put_text(). */
 struct metric_words *meter_words(const struct meter *m);

@@ -13,6 +13,15 @@ struct seat {
 	struct holding holdings[SEAT_LIMITS]; /* as in seat_limits; their owner is the call */
 };
 
+/* Scripts may match these words of the log, so they do not follow the rows. */
+static const char *const limit_words[ACCOUNT_LIMITS] = {
+	[LIMIT_STREAMS] = "streams ([http] connections_max, and 4096 more)",
+	[LIMIT_STREAM_INPUT] = "bytes of messages that wait on streams",
+	[LIMIT_QUERIES] = "bytes of waiting queries (half of [limits] request_bytes)",
+	[LIMIT_HURRIED_QUERIES] =
+	    "bytes of queries whose wait was shortened (a quarter of [limits] request_bytes)",
+};
+
 void seats_set_limits(struct seats *all, size_t connections_max, size_t request_bytes)
 {
 	all->sizes[LIMIT_STREAMS] = limit_size(LIMIT_STREAMS, connections_max);
@@ -99,7 +108,7 @@ static void report_limit(
 		return;
 	flow_put(&name, largest->key.flow);
 	log_warnx("this HTTP worker has reached its limit of %zu %s; %s has %zu of them limit=%s",
-	    all->sizes[which], limit_resource(which), buf_text(&name), largest->shares[which].amount,
+	    all->sizes[which], limit_words[which], buf_text(&name), largest->shares[which].amount,
 	    limit_name(which));
 	buf_free(&name);
 }

@@ -41,7 +41,7 @@ struct write_turns {
 	/* Why the first write could not be proposed in the last turn: ERR_BUSY or ERR_LIMITED as for propose_write(); else ERR_OK. */
 	enum err obstacle;
 	struct waits waits; /* of the queue as a whole */
-	struct log_limit held_lines;
+	struct log_limit held_lines[LIMIT_COUNT];
 	TAILQ_HEAD(, forwarded_write) forwarded;
 	size_t forwarded_count;
 	uint64_t forwarded_bytes;
@@ -181,7 +181,7 @@ static bool may_go_at_once(const struct replica *r, const struct flow_account *a
 
 /* --- why writes wait --- */
 
-/* `obstacle` is as in struct write_turns. */
+/* `obstacle` is as in struct write_turns: ERR_BUSY comes from raft_propose(), and ERR_LIMITED from room_admit(). */
 static enum limit find_holding_limit(const struct replica *r, enum err obstacle)
 {
 	if (obstacle != ERR_OK)
@@ -207,7 +207,7 @@ static void log_forwarded_wait(struct replica *r, uint64_t flow, enum limit whic
 {
 	struct buf client = { 0 };
 
-	if (!log_limit_allows(&r->write_turns->held_lines, r->now, LOG_LIMIT_REFUSALS))
+	if (!log_limit_allows(&r->write_turns->held_lines[which], r->now, LOG_LIMIT_REFUSALS))
 		return;
 	flow_put(&client, flow);
 	log_warnx("the leader has held a write of another node client=\"%s\" limit=%s held=%.1fms",

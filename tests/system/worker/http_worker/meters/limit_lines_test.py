@@ -50,8 +50,9 @@ def repeat_until_blamed(node, hold, route, limit):
     assert 0 < held <= total
 
 
-def wait_refusal(node, limit, client="127.0.0.1"):
-    node.wait_log(rf'a request was refused method=\S+ route=\S+ client="{client}" unlogged=0 limit={limit}\n')
+def wait_refusal(node, limit, client="127.0.0.1", principal=None):
+    named = f' principal="{principal}"' if principal else r'(?: principal="\w+")?'
+    node.wait_log(rf'a request was refused method=\S+ route=\S+ client="{client}" unlogged=0 limit={limit}{named}\n')
 
 
 @pytest.mark.parametrize("route", ["/v1/kv/*", "/etcdserverpb.KV/Put"])
@@ -153,7 +154,7 @@ def test_refusals_do_not_flood_the_log(nodes):
 def test_a_rate(nodes):
     node = start(nodes, limits_principal_requests=1)
     wait_until(lambda: 429 in [ask(node, get("/v1/kv/first"))[0] for _ in range(3)], "a refusal")
-    wait_refusal(node, "principal_requests")
+    wait_refusal(node, "principal_requests", principal="anonymous")
 
 
 def test_too_many_connections_of_an_address(nodes):

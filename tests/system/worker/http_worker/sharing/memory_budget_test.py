@@ -368,6 +368,7 @@ def test_unread_answers_of_writes_are_bounded_and_leave_room_for_other_clients(n
         assert 0 < metric(node, "timeouts_total") < 45
         assert len(client("Range", key=b"k").kvs[0].value) == 500000
     wait_until_all_is_free(node)
+    assert not [line for line in node.log().splitlines() if "was refused" in line and "limit=answer_memory" in line], "they were applied"
 
 
 def test_unread_answers_of_writes_go_to_the_excess_before_one_is_dropped(nodes):

@@ -188,9 +188,10 @@ static void be_refused(void *arg)
 
 	(void)arg;
 	for (int i = 0; i < 30; i++)
-		meter_refused(meter, &put, LIMIT_REQUESTS, flow_of_principal(7, 0), at(100000));
-	meter_refused(meter, &put, LIMIT_QUOTA, FLOW_UNIX, at(100000));
-	meter_refused(meter, &put, LIMIT_REQUESTS, FLOW_UNIX, at(160000));
+		meter_refused(meter, &put, LIMIT_REQUESTS, flow_of_principal(7, 0),
+		    bytes_text("a\" limit=b\x1b"), at(100000));
+	meter_refused(meter, &put, LIMIT_QUOTA, FLOW_UNIX, bytes_text(""), at(100000));
+	meter_refused(meter, &put, LIMIT_REQUESTS, FLOW_UNIX, bytes_text(""), at(160000));
 }
 
 static void each_limit_has_two_refusals_a_minute_in_the_log(void **state)
@@ -204,7 +205,8 @@ static void each_limit_has_two_refusals_a_minute_in_the_log(void **state)
 		lines++;
 	assert_int_equal(lines, 4);
 	assert_non_null(strstr(buf_text(&said), "a request was refused method=PUT route=/v1/kv/* "
-						"client=\"principal 7\" unlogged=0 limit=requests\n"));
+						"client=\"principal 7\" unlogged=0 limit=requests "
+						"principal=\"a\\x22 limit=b\\x1b\"\n"));
 	assert_non_null(strstr(buf_text(&said), "unlogged=0 limit=quota\n"));
 	assert_non_null(strstr(buf_text(&said), "unlogged=28 limit=requests\n"));
 	buf_free(&said);

@@ -1,5 +1,5 @@
 /*
- * links: @log worker/http_worker/sharing/seats.c worker/http/sharing/accounts.c @limit_lines common/net/addr.c
+ * links: tests/unit/kept_log.c common/clock.c worker/http_worker/sharing/seats.c worker/http/sharing/accounts.c @limit_lines common/net/addr.c
  *	common/report/log_limit.c common/text/text.c common/text/quantity.c common/text/unicode.c common/wire.c
  */
 #include <setjmp.h>
@@ -8,6 +8,7 @@
 
 #include <cmocka.h>
 
+#include "tests/unit/kept_log.h"
 #include "worker/http_worker/calls/calls.h"
 
 #define QUERY_BYTES ((size_t)1000)
@@ -28,6 +29,9 @@ static void queries_beyond_the_limit_are_hurried_and_those_are_bounded_too(void 
 		seats_update(&all, &queries[i], NULL);
 	assert_ptr_equal(seats_next_displaced(&all, now), &queries[2]);
 	assert_true(queries[2].call.hurried && !queries[2].call.displaced);
+	assert_string_equal(kept_line(LOG_LEVEL_WARN),
+	    "this HTTP worker has reached its limit of 2000 bytes of waiting queries "
+	    "(half of [limits] request_bytes); unix has 3000 of them limit=queries");
 	assert_null(seats_next_displaced(&all, now));
 
 	seats_update(&all, &queries[3], NULL);
