@@ -39,7 +39,8 @@ def send_a_body(s):
 
 @pytest.mark.skipif(SANITIZED, reason="the sanitizers keep freed memory")
 def test_an_idle_watch_takes_under_4_kib(nodes):
-    node, count, groups = nodes.node().start(), 6000, 50  # so many that one huge page more hardly counts
+    # With huge pages, the consensus worker's heap would grow by one to three steps of 2 MiB, each of which is 350 bytes a watch.
+    node, count, groups = nodes.node().start(GLIBC_TUNABLES="glibc.malloc.hugetlb=0"), 6000, 50
     put_key(node, "first", "1")
     before = pss_bytes(node)
     with Crowd(node.http, [f"key={i % groups}" for i in range(count)], send_a_body) as crowd:
