@@ -16,7 +16,7 @@ $DCS
 restapi: {listen: '$rest', connect_address: '$rest'}
 watchdog: {mode: 'off'}
 bootstrap:
-  dcs: {ttl: 30, loop_wait: 2, retry_timeout: 14}
+  dcs: {ttl: 30, loop_wait: 2, retry_timeout: 14, postgresql: {use_pg_rewind: true}}
   initdb: [no-sync, {auth: trust}]
 postgresql:
   listen: '$pg'
@@ -37,7 +37,10 @@ tidy() { for f in "$W"/data?/postmaster.pid; do [ -f "$f" ] && kill -QUIT "$(hea
 write() { within 60 sql "$1" "create table if not exists t (n int primary key); insert into t values ($2) on conflict do nothing"; }
 has() { within 60 says "$2" sql "$1" 'select max(n) from t'; }
 first() { node 0 && within 120 role 0 primary && write 0 1; }
-second() { node 1 && within 120 role 1 replica && has 1 1; }
+# A replica has the first row from its base backup, before it streams. After a switchover in that time, the old primary would have
+# records that the new one lacks, and could follow it only after a rewind.
+streams() { within 120 says streaming sql 0 "select state from pg_stat_replication where application_name = 'n1'"; }
+second() { node 1 && within 120 role 1 replica && has 1 1 && streams; }
 # Patroni refuses a switchover until the candidate has published its state, and patronictl ends with status 0 even then.
 switched() {
 	role 1 primary || { timeout 60 "$BIN/patronictl" -c n0.yml switchover --leader n0 --candidate n1 --force; role 1 primary; }
