@@ -57,7 +57,9 @@ def wait_refusal(node, limit, client="127.0.0.1", principal=None):
 
 @pytest.mark.parametrize("route", ["/v1/kv/*", "/etcdserverpb.KV/Put"])
 def test_a_body_that_waits_for_room(nodes, route):
-    node = start(nodes, limits_memory="16MiB", http_body_timeout="10m")
+    # So long that the put is slow only if the time counts in which it was unread.
+    slow_seconds = 3
+    node = start(nodes, limits_memory="16MiB", http_body_timeout="10m", log_slow=f"{slow_seconds}s")
     client = Client(node.http)
 
     def hold(stack):
@@ -69,7 +71,7 @@ def test_a_body_that_waits_for_room(nodes, route):
         else:
             second = client.methods["Put"].future(pb.PutRequest(key=b"large", value=bytes(1400000)), timeout=PATIENCE)
         wait_metric(node, "memory_waiting", 1)
-        time.sleep(HOLD_SECONDS)
+        time.sleep(slow_seconds + HOLD_SECONDS)
         first.close()
         second.result()
 
