@@ -3,8 +3,9 @@
 
 #include <endian.h>
 #include <netinet/in.h>
-
-#include "common/buf.h"
+#include <stdbool.h>
+#include <stdint.h>
+#include <string.h>
 
 /*
  * A *flow* is a client as fairness sees it (docs/decisions/0068): its principal, or else its address without the port. Of IPv6 the
@@ -61,7 +62,11 @@ static inline unsigned flow_bucket(uint64_t flow, unsigned bits)
 	return (unsigned)(flow * UINT64_C(0x9e3779b97f4a7c15) >> (64 - bits));
 }
 
-/* Appends "192.0.2.1", "2001:db8::/64", "::1", "unix", "principal 17", "another node" or "this node". */
-void flow_put(struct buf *to, uint64_t flow);
+struct flow_name {
+	char text[64];
+};
+
+/* Returns "192.0.2.1", "2001:db8::/64", "::1", "unix", "principal 17", "another node" or "this node". */
+struct flow_name flow_name(uint64_t flow);
 
 #endif

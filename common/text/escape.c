@@ -32,6 +32,20 @@ void escape_text(struct buf *to, struct bytes text, const char *kept)
 	}
 }
 
+void escape_quoted(struct buf *to, struct bytes text)
+{
+	buf_append_text(to, "\"");
+	for (const uint8_t *quote; text.size > 0 && (quote = memchr(text.data, '"', text.size)) != NULL;) {
+		const size_t before = (size_t)(quote - text.data);
+
+		escape_text(to, bytes_of(text.data, before), "");
+		buf_append_text(to, "\\x22");
+		text = bytes_of(quote + 1, text.size - before - 1);
+	}
+	escape_text(to, text, "");
+	buf_append_text(to, "\"");
+}
+
 void escape_json_character(struct buf *to, uint32_t c)
 {
 	if (c < 0x10000)

@@ -215,13 +215,9 @@ void core_share(struct server_core *s, struct shared_body **shared, struct bytes
 
 void core_log_cut(struct server_core *s, const struct account *a, enum limit which)
 {
-	struct buf client = { 0 };
-
-	if (!log_limit_allows(&s->cut_lines[which], loop_now(s->loop), LOG_LIMIT_REFUSALS))
-		return;
-	flow_put(&client, a->key.flow);
-	log_warnx("a client was cut off client=\"%s\" limit=%s", buf_text(&client), limit_name(which));
-	buf_free(&client);
+	if (log_limit_allows(&s->cut_lines[which], loop_now(s->loop), LOG_LIMIT_REFUSALS))
+		log_warnx("a client was cut off client=\"%s\" limit=%s", flow_name(a->key.flow).text,
+		    limit_name(which));
 }
 
 void core_give(struct server_core *s, struct exchange *x, const struct request *q)

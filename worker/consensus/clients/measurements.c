@@ -179,7 +179,7 @@ static struct hot_subject name_measured_client(struct measurements *all, enum ho
 		s.name = cost->name;
 	} else if (s.principal.size == 0) {
 		buf_clear(&all->address);
-		flow_put(&all->address, cost->flow);
+		buf_append_text(&all->address, flow_name(cost->flow).text);
 		s.name = buf_bytes(&all->address);
 	}
 	return s;

@@ -238,40 +238,25 @@ void meter_slow(struct meter *m, const struct match *match, const struct slow_re
 	m->unlogged = 0;
 }
 
-/* A quotation mark in the name would let the rest of it pass for further facts of the line. */
-static void put_principal_fact(struct buf *to, struct bytes name)
-{
-	buf_append_text(to, " principal=\"");
-	for (const uint8_t *quote; (quote = memchr(name.data, '"', name.size)) != NULL;) {
-		const size_t before = (size_t)(quote - name.data);
-
-		escape_text(to, bytes_of(name.data, before), "");
-		buf_append_text(to, "\\x22");
-		name = bytes_of(quote + 1, name.size - before - 1);
-	}
-	escape_text(to, name, "");
-	buf_append_text(to, "\"");
-}
-
 void meter_refused(struct meter *m, const struct match *match, enum limit which, uint64_t flow,
     struct bytes principal, struct instant now)
 {
 	struct refusal_lines *lines = &m->refusals[which];
-	struct buf client = { 0 }, named = { 0 };
+	struct buf named = { 0 };
 
 	if (!log_limit_allows(&lines->limit, now, LOG_LIMIT_REFUSALS)) {
 		lines->unlogged++;
 		return;
 	}
-	flow_put(&client, flow);
-	if (principal.size > 0)
-		put_principal_fact(&named, principal);
+	if (principal.size > 0) {
+		buf_append_text(&named, " principal=");
+		escape_quoted(&named, principal);
+	}
 	log_warnx("a request was refused method=%s route=%s client=\"%s\" unlogged=%u limit=%s%s",
-	    method_of_match(match), pattern_of_match(match), buf_text(&client), lines->unlogged,
+	    method_of_match(match), pattern_of_match(match), flow_name(flow).text, lines->unlogged,
 	    limit_name(which), buf_text(&named));
 	lines->unlogged = 0;
 	buf_free(&named);
-	buf_free(&client);
 }
 
 struct metric_words *meter_words(const struct meter *m)

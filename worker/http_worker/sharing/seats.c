@@ -102,15 +102,10 @@ void seats_update(struct seats *all, struct served_call *s, const struct ipc_ans
 static void report_limit(
     struct seats *all, enum limit which, const struct account *largest, struct instant now)
 {
-	struct buf name = { 0 };
-
-	if (!log_limit_allows(&all->reports, now, LOG_LIMIT_REFUSALS))
-		return;
-	flow_put(&name, largest->key.flow);
-	log_warnx("this HTTP worker has reached its limit of %zu %s; %s has %zu of them limit=%s",
-	    all->sizes[which], limit_words[which], buf_text(&name), largest->shares[which].amount,
-	    limit_name(which));
-	buf_free(&name);
+	if (log_limit_allows(&all->reports, now, LOG_LIMIT_REFUSALS))
+		log_warnx("this HTTP worker has reached its limit of %zu %s; %s has %zu of them limit=%s",
+		    all->sizes[which], limit_words[which], flow_name(largest->key.flow).text,
+		    largest->shares[which].amount, limit_name(which));
 }
 
 static bool is_same_caller(const struct exchange *a, const struct exchange *b)

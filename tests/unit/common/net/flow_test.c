@@ -19,11 +19,9 @@ static uint64_t flow_at(const char *address)
 
 static void expect_name(uint64_t flow, const char *name)
 {
-	struct buf text = { 0 };
+	const struct flow_name found = flow_name(flow);
 
-	flow_put(&text, flow);
-	assert_string_equal(buf_text(&text), name);
-	buf_free(&text);
+	assert_string_equal(found.text, name);
 }
 
 static void test_an_address_is_read_from_its_flow(void **state)

@@ -205,14 +205,9 @@ enum limit write_turns_end_wait(struct replica *r, struct waits *w)
 /* No message tells the other node why its write has waited, so its own line for a slow request cannot. */
 static void log_forwarded_wait(struct replica *r, uint64_t flow, enum limit which, struct span took)
 {
-	struct buf client = { 0 };
-
-	if (!log_limit_allows(&r->write_turns->held_lines[which], r->now, LOG_LIMIT_REFUSALS))
-		return;
-	flow_put(&client, flow);
-	log_warnx("the leader has held a write of another node client=\"%s\" limit=%s held=%.1fms",
-	    buf_text(&client), limit_name(which), (double)took.ns / 1e6);
-	buf_free(&client);
+	if (log_limit_allows(&r->write_turns->held_lines[which], r->now, LOG_LIMIT_REFUSALS))
+		log_warnx("the leader has held a write of another node client=\"%s\" limit=%s held=%.1fms",
+		    flow_name(flow).text, limit_name(which), (double)took.ns / 1e6);
 }
 
 /* --- arriving --- */
