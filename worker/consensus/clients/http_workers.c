@@ -12,7 +12,7 @@
 #include "worker/consensus/clients/rates.h"
 #include "worker/kv/kv.h"
 
-/* Refuse an HTTP worker's requests while more bytes of answers than this wait for it. */
+/* Refuse an HTTP worker's writes while more bytes of answers than this wait for it. The large results of other requests wait for room. */
 #define WAITING_BYTES_MAX limit_size(LIMIT_ANSWER_QUEUE, 0)
 /* The largest request and the largest answer must each fit into one message between the processes. */
 _Static_assert(KV_LARGE_TXN_BYTES_MAX + KV_TOKEN_BYTES_MAX + 1024 <= IPC_STREAM_BYTES_MAX, "a request");
@@ -149,7 +149,7 @@ static void on_worker_request(void *arg, const struct ipc_request *m)
 	}
 	if (m->audited)
 		tell_caller(d, m);
-	if (ipc_waiting(d->ipc) > WAITING_BYTES_MAX)
+	if (m->kind == REQUEST_WRITE && ipc_waiting(d->ipc) > WAITING_BYTES_MAX)
 		refuse_another(d, m->id);
 	else if (!is_within_rates(d, m))
 		return;

@@ -344,11 +344,15 @@ def has_no_waiter(node):
         return False
 
 
+PUT_AND_GET = pb.TxnRequest(
+    success=[pb.RequestOp(request_put=pb.PutRequest(key=b"o")), pb.RequestOp(request_range=pb.RangeRequest(key=b"k"))]
+)
+
+
 @contextlib.contextmanager
 def unread_writes(node, count, in_json=False):
     """Txns from the second address that put one key, and get the key k. Waits until all are applied."""
-    txn = pb.TxnRequest(success=[pb.RequestOp(request_put=pb.PutRequest(key=b"o")), pb.RequestOp(request_range=pb.RangeRequest(key=b"k"))])
-    path, body, fields = "/etcdserverpb.KV/Txn", message(txn.SerializeToString()), {}
+    path, body, fields = "/etcdserverpb.KV/Txn", message(PUT_AND_GET.SerializeToString()), {}
     if in_json:
         path, fields = "/v3/kv/txn", {"content-type": "application/json"}
         body = json.dumps({"success": [{"request_put": {"key": "bw=="}}, {"request_range": {"key": "aw=="}}]}).encode()
@@ -381,6 +385,29 @@ def test_unread_answers_of_writes_go_to_the_excess_before_one_is_dropped(nodes):
     Client(node.http)("DeleteRange", key=b"o")
     with unread_writes(node, 150):
         assert metric(node, "timeouts_total") > 0 and metric(node, "excess_bytes") <= 33 * MIB
+
+
+def test_a_read_is_answered_while_the_results_of_writes_queue_for_its_http_worker(nodes):
+    node = nodes.node(http_workers=1, supervisor_silence="10m", **OPTIONS).start()
+    Client(node.http)("Put", key=b"k", value=bytes(500000))
+    http_worker = next(name for name in node.workers() if name != "consensus")
+
+    def consensus_bytes():
+        return int(read_text(f"/proc/{node.workers()['consensus']}/status").split("RssAnon:")[1].split()[0]) << 10
+
+    full = consensus_bytes() + 80 * MIB
+    with contextlib.ExitStack() as stack:
+        node.signal(signal.SIGSTOP, "consensus")
+        stack.enter_context(streams(node, "/etcdserverpb.KV/Txn", 200, message(PUT_AND_GET.SerializeToString()), ends=True))
+        reader = begin(stack, node, get("/livez"), source="127.0.0.1")
+        answers = stack.enter_context(reader.makefile("rb"))
+        read_answer(answers)
+        node.signal(signal.SIGSTOP, http_worker)
+        node.signal(signal.SIGCONT, "consensus")
+        wait_until(lambda: consensus_bytes() > full, "the results to queue")
+        reader.sendall(get("/v1/kv/o"))
+        node.signal(signal.SIGCONT, http_worker)
+        assert read_answer(answers)[0] == 200
 
 
 def test_a_burst_of_renewals_needs_no_room(nodes):
