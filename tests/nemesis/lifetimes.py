@@ -111,7 +111,7 @@ class Lifetimes:
         self.ending.set()
 
     def end(self, _verdict):
-        """The observer goes on while the other workloads are judged."""
+        """The observer goes on until judge() has seen the keys end."""
 
     def wait_gone(self, lives):
         since, keys = now(), {life.key for life in lives}
