@@ -221,9 +221,9 @@ def disk_loses_a_write(world, dice, seconds):
     world.damaged.add(victim.http)
     victim.stop()
     subprocess.run([os.path.join(BUILD, "tests/system/tool/rot"), victim.data, "~lost-write"], check=True)
-    victim.launch().wait_log("its records do not add up to the state hash")
+    is_found = victim.launch().wait_log("(its records do not add up to the state hash)|the state was replaced by an image")[1]
     time.sleep(seconds)
-    return None
+    return None if is_found else f"{victim.id} had fallen behind, and got an image before its scrub was over"
 
 
 def damage_value(node, value):
