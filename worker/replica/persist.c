@@ -15,8 +15,8 @@
 #include "worker/replica/base/peer_meter.h"
 
 #define MARK_CLEAN_MS 50
-/* On a slow disk, the next write would wait long behind the mark. */
-#define MARK_CLEAN_SLOW_MS 2000
+/* The mark is synced with the next write, or after this time. An earlier sync would double those of lone writes. */
+#define MARK_SYNC_MS 15000
 #define SLOW_LINE_MS 60000
 
 /* A message that promises something (a vote, an acknowledgement). It leaves when its ticket is durable. */
@@ -33,6 +33,7 @@ struct persistence {
 	bool disk_hangs; /* as the log has said */
 	struct instant slow_line_at; /* the log does not call the disk slow again before then */
 	struct instant clean_at; /* INSTANT_NEVER: no mark is due */
+	bool is_marked; /* only the sync of the mark is due then */
 	/* Used on the log lane only: */
 	bool unsynced;
 	uint64_t entries; /* since the last sync */
@@ -231,8 +232,7 @@ static void take_persist(struct replica *r, struct work *work)
 	slow_disk_note_sync(r, span_ms(0));
 	watch_disk(r);
 	if (w->ticket == r->persistence->given)
-		r->persistence->clean_at =
-		    instant_add(r->now, span_ms(slow_disk_is_on(r) ? MARK_CLEAN_SLOW_MS : MARK_CLEAN_MS));
+		r->persistence->clean_at = instant_add(r->now, span_ms(MARK_CLEAN_MS));
 	if (w->entries.count == 0)
 		return;
 	entry_times_durable(r, w->entries.data[w->entries.count - 1].pos.index);
@@ -296,6 +296,7 @@ void persist_ready(struct replica *r, const struct raft_ready *rd)
 	/* Every write postpones the mark, so a busy log doesn't get one. */
 	r->persistence->given = rd->ticket;
 	r->persistence->clean_at = INSTANT_NEVER;
+	r->persistence->is_marked = false;
 	work_submit(r->log_lane, &persist_kind, &w->work);
 }
 
@@ -315,7 +316,8 @@ static void mark_clean(struct replica *r)
 
 	if (!instant_passed(p->clean_at, r->now))
 		return;
-	p->clean_at = INSTANT_NEVER;
+	p->clean_at = p->is_marked ? INSTANT_NEVER : instant_add(r->now, span_ms(MARK_SYNC_MS));
+	p->is_marked = true;
 	work_submit(r->log_lane, &clean_kind, xcalloc(1, sizeof(struct work)));
 }
 
