@@ -68,8 +68,8 @@ enum err wal_append(struct wal *w, const struct raft_hard *hard, const struct en
 /* Makes everything appended so far durable. */
 enum err wal_sync(struct wal *w);
 
-/* Records on disk that everything so far is synced, by an empty synced batch, unless something later already does.
- * Called after 50 ms without a write. From then on, damage before this point can't be mistaken for a torn tail. */
+/* Syncs, and records that by an empty batch, unless the log says so already. From then on, damage before this point can't be
+ * mistaken for a torn tail. The batch itself is not synced, so it outlasts a power failure only after the next sync. */
 enum err wal_mark_clean(struct wal *w);
 
 /* Appends entries from `index` on to *out: at least one, then as many as fit into `bytes_max`. They may not be synced

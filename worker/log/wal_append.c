@@ -148,22 +148,28 @@ enum err wal_append(struct wal *w, const struct raft_hard *hard, const struct en
 	return ERR_OK;
 }
 
-enum err wal_write_mark(struct wal *w)
+static enum err append_mark(struct wal *w)
 {
 	struct wal_segment *s = wal_last_segment(w);
 	uint64_t offset = wal_round_up(s->end, WAL_BLOCK);
 	struct wal_batch batch = { .offset = offset, .mark = s->end, .chain = w->chain };
-	enum err e;
 
 	assert(w->synced == s->end);
+	/* The last write has filled its block with zeros. To write those again would send that block to the device twice. */
+	if (offset <= s->bytes)
+		s->end = offset;
 	buf_clear(&w->out);
 	buf_extend(&w->out, (size_t)(offset - s->end) + WAL_BATCH_BYTES);
 	w->chain = wal_put_batch(w->out.data + (offset - s->end), s->seed, &batch);
-	if ((e = write_out(w)) != ERR_OK)
-		return e;
-	if ((e = wal_sync(w)) == ERR_OK)
-		w->clean = true;
-	return e;
+	w->clean = true;
+	return write_out(w);
+}
+
+enum err wal_write_mark(struct wal *w)
+{
+	enum err e = append_mark(w);
+
+	return e != ERR_OK ? e : wal_sync(w);
 }
 
 enum err wal_mark_clean(struct wal *w)
@@ -174,5 +180,5 @@ enum err wal_mark_clean(struct wal *w)
 		return e;
 	if (wal_round_up(wal_last_segment(w)->end, WAL_BLOCK) + WAL_BATCH_BYTES > w->limit)
 		return wal_segment_change(w, 0); /* the head of the new one is proof enough */
-	return wal_write_mark(w);
+	return append_mark(w);
 }

@@ -46,8 +46,9 @@
  * batch head has a mark beyond them, and otherwise a torn tail. A crash is never mistaken for damage: whichever bytes
  * after the last complete sync have survived, no mark among them points past that sync. Damage is always found, with
  * one exception that no single disk can avoid. Synced batches can be lost unnoticed if no intact batch follows them,
- * because the node crashed within 50 ms of the sync or because all later batches are lost too. Only a node that knows
- * what the log contained can notice the loss of the whole newest segment.
+ * because the node crashed before the mark was written or lost its power before the mark was synced (worker/replica/persist.c),
+ * or because all later batches are lost too. Only a node that knows what the log contained, as its state does after a commit,
+ * can notice that or the loss of the whole newest segment.
  *
  * The chain of segments. Each head names the segment before it, which has a lower number. A segment that the chain from
  * the newest one does not reach was superseded: its content was copied into a later one before that got its name. The

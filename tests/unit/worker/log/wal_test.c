@@ -249,7 +249,9 @@ static void a_silent_log_is_settled_once(void **state)
 	assert_true(fake_disk_calls(m->disk) > calls);
 	calls = fake_disk_calls(m->disk);
 	assert_int_equal(model_mark_clean(m), ERR_OK);
-	assert_int_equal(fake_disk_calls(m->disk), calls);
+	assert_int_equal(fake_disk_calls(m->disk), calls + 1); /* the sync of the mark */
+	assert_int_equal(model_mark_clean(m), ERR_OK);
+	assert_int_equal(fake_disk_calls(m->disk), calls + 1);
 	assert_int_equal(model_append(m, 3, 1, 2, 10), ERR_OK);
 	model_check_reads(m);
 	reopen(m);
