@@ -54,6 +54,8 @@ static enum err run_backfill_step(struct replica *r, struct work *work)
 	s->has_changed = s->excerpts.size > 0 || (s->need == BACKFILL_SEGMENT && !was_sealed);
 	if (s->has_changed)
 		write_behind_note_own(r, s->excerpts.size);
+	if (s->has_changed && s->need == BACKFILL_SEGMENT)
+		write_behind_hurry(r);
 	retention_show(r);
 	return ERR_OK;
 }

@@ -166,6 +166,8 @@ static void finish_collector_step(struct replica *r, struct work *w)
 		maintenance_note_rows(r, c->row_bytes);
 		maintenance_applied(r, false);
 	}
+	if (p->waits && !space_has_plenty(r))
+		write_behind_hurry(r);
 	if (p->more || p->waits || c->window_bytes > 0)
 		want_collector_step(r, p->more ? STEP_MS : p->waits ? LOOK_MS : WAIT_MS);
 }

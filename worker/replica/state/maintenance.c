@@ -7,13 +7,18 @@
 #include "common/report/log.h"
 #include "worker/replica/base/chore.h"
 #include "worker/replica/base/space.h"
+#include "worker/replica/state/stagger.h"
 #include "worker/replica/state/write_behind.h"
 #include "worker/replica/log/compaction.h"
 
-#define FLUSH_MS 100
+#define FLUSH_MS 100 /* the least time from one to the next */
+/* Rows are flushed before their commit, too. Otherwise whoever evicts their page from the cache would wait for that. */
+#define FLUSH_ROW_BYTES ((uint64_t)256 * 1024)
 /* Under steady writes a checkpoint writes the same pages each time, so it comes late, unless much has been written. */
 #define CHECKPOINT_MS 60000
 #define CHECKPOINT_QUIET_MS 10000 /* after the last write */
+/* Less is not worth a checkpoint then. A start applies it in no time, and each lone write would bring a checkpoint. */
+#define CHECKPOINT_QUIET_BYTES ((uint64_t)64 * 1024)
 #define CHECKPOINT_PRESSED_MS 1000
 #define CHECKPOINT_FULL_MS 200
 
@@ -30,7 +35,10 @@ struct maintenance {
 	size_t drop_count;
 	bool has_leftovers;
 	uint64_t entry_bytes, row_bytes; /* applied and written since the last checkpoint began */
-	struct instant quiet_at; /* a checkpoint that is due begins then at the latest */
+	uint64_t unsaved_bytes; /* both, since the last one began that has left no entry out */
+	uint64_t unflushed_bytes; /* of rows, since the last flush began */
+	struct instant quiet_at; /* a checkpoint that is due and worth it begins then at the latest */
+	struct instant flush_from; /* the next flush begins no earlier */
 	/* The table of the last checkpoint, which contains everything up to saved_index durably. */
 	const struct table *saved;
 	uint64_t saved_index;
@@ -132,33 +140,56 @@ void maintenance_want(struct replica *r, enum maintenance_kind kind, struct span
 void maintenance_note_applied(struct replica *r, uint64_t bytes)
 {
 	r->maintenance->entry_bytes += bytes;
+	r->maintenance->unsaved_bytes += bytes;
+}
+
+static void want_flush(struct replica *r)
+{
+	struct span pause = instant_between(r->now, r->maintenance->flush_from);
+
+	maintenance_want(r, MAINTENANCE_FLUSH, pause.ns > 0 ? pause : span_ms(0));
 }
 
 void maintenance_note_rows(struct replica *r, uint64_t bytes)
 {
-	r->maintenance->row_bytes += bytes;
+	struct maintenance *m = r->maintenance;
+
+	m->row_bytes += bytes;
+	m->unsaved_bytes += bytes;
+	if ((m->unflushed_bytes += bytes) > FLUSH_ROW_BYTES)
+		want_flush(r);
 }
 
-void maintenance_applied(struct replica *r, bool pressed)
+static void schedule_checkpoint(struct replica *r, bool pressed)
 {
 	struct maintenance *m = r->maintenance;
 	/* A start has to write all rows since the last checkpoint again, but no value that lies in a value file. */
-	bool much = m->row_bytes > space_checkpoint_bytes(r->o.segment_bytes) ||
+	bool much = m->row_bytes > stagger_threshold(r, space_checkpoint_bytes(r->o.segment_bytes)) ||
 		    (pressed && m->entry_bytes > r->o.segment_bytes / 4);
 	/* On a full disk, the next delete needs the space that the last one has taken in the state's log. */
 	int64_t ms = space_of(r)->left != RAFT_SPACE_ENOUGH ? CHECKPOINT_FULL_MS
 		     : pressed                              ? CHECKPOINT_PRESSED_MS
 							    : CHECKPOINT_MS;
 
-	m->quiet_at = instant_add(r->now, span_ms(CHECKPOINT_QUIET_MS));
-	maintenance_want(r, MAINTENANCE_FLUSH, span_ms(FLUSH_MS));
-	maintenance_want(r, MAINTENANCE_CHECKPOINT, span_ms(much ? 0 : ms));
+	maintenance_want(r, MAINTENANCE_CHECKPOINT, much ? span_ms(0) : stagger_span(r, span_ms(ms)));
+}
+
+void maintenance_applied(struct replica *r, bool pressed)
+{
+	r->maintenance->quiet_at = instant_add(r->now, span_ms(CHECKPOINT_QUIET_MS));
+	schedule_checkpoint(r, pressed);
 }
 
 void maintenance_want_checkpoint(struct replica *r)
 {
-	maintenance_note_rows(r, write_behind_take_row_bytes(r));
 	maintenance_applied(r, compaction_waits_for(r, &checkpoint_holder));
+}
+
+void maintenance_committed(struct replica *r)
+{
+	maintenance_note_rows(r, write_behind_take_row_bytes(r));
+	want_flush(r);
+	schedule_checkpoint(r, compaction_waits_for(r, &checkpoint_holder));
 }
 
 void maintenance_drop(struct replica *r, struct table *t)
@@ -197,19 +228,30 @@ static void begin_chore(struct replica *r, enum maintenance_kind kind)
 	c->index = write_behind_committed(r);
 	if (kind == MAINTENANCE_CHECKPOINT)
 		m->entry_bytes = m->row_bytes = 0;
+	if (kind == MAINTENANCE_CHECKPOINT && c->index == r->submitted)
+		m->unsaved_bytes = 0;
+	if (kind == MAINTENANCE_FLUSH) {
+		m->unflushed_bytes = 0;
+		m->flush_from = instant_add(r->now, span_ms(FLUSH_MS));
+	}
 	chore_begin(r, &c->chore, &kinds[kind]);
 }
 
 /* INSTANT_NEVER: it is not wanted, or cannot begin now. */
 static struct instant time_of_chore(const struct replica *r, enum maintenance_kind kind)
 {
-	struct instant at = chore_time(&r->maintenance->chores[kind].chore);
+	const struct maintenance *m = r->maintenance;
+	struct instant at = chore_time(&m->chores[kind].chore);
 
 	if (kind != MAINTENANCE_CHECKPOINT || at.ns == INSTANT_NEVER.ns)
 		return at;
 	/* A checkpoint frees more space than it takes, but needs some first. */
-	return space_of(r)->left == RAFT_SPACE_NONE ? INSTANT_NEVER
-						    : instant_least(at, r->maintenance->quiet_at);
+	if (space_of(r)->left == RAFT_SPACE_NONE)
+		return INSTANT_NEVER;
+	/* The log is not compacted before the first checkpoint of a table. */
+	if (m->unsaved_bytes < CHECKPOINT_QUIET_BYTES && m->saved == r->table)
+		return at;
+	return instant_least(at, m->quiet_at);
 }
 
 void maintenance_turn(struct replica *r)

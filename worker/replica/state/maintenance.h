@@ -4,8 +4,8 @@
 #include "worker/replica/base/context.h"
 
 /*
- * Work that keeps restarts short and writes fast, on the maintenance lane. The state's log is flushed steadily, and
- * checkpointed by time and volume; on the state lane a checkpoint would block writes for a third of a second. Tables
+ * Work that keeps restarts short and writes fast, on the maintenance lane. The state's log is flushed after each commit and
+ * by volume. It is checkpointed by time and volume; on the state lane a checkpoint would block writes for a third of a second. Tables
  * that are no longer used are dropped. The state holds the raft log from its last checkpoint on (log/compaction.h).
  */
 enum maintenance_kind {
@@ -25,11 +25,13 @@ void maintenance_want(struct replica *r, enum maintenance_kind kind, struct span
 void maintenance_note_applied(struct replica *r, uint64_t bytes);
 /* Rows of this size were written, which a start would have to write again. */
 void maintenance_note_rows(struct replica *r, uint64_t bytes);
-/* Entries were applied: schedules a flush and a checkpoint, which comes sooner the more was applied. `pressed`:
- * compaction of the log waits for the checkpoint. */
+/* Entries were applied: schedules a checkpoint, which comes sooner the more was applied. `pressed`: compaction of the log
+ * waits for the checkpoint. */
 void maintenance_applied(struct replica *r, bool pressed);
 /* The same, and finds out whether compaction waits. Needs a node with a log. */
 void maintenance_want_checkpoint(struct replica *r);
+/* The state has committed: schedules a flush and a checkpoint. Needs a node with a log. */
+void maintenance_committed(struct replica *r);
 /* Takes a table that is no longer used, and drops it on the lane. Accepts NULL. */
 void maintenance_drop(struct replica *r, struct table *t);
 /* Is such a table not dropped yet? */

@@ -112,6 +112,8 @@ static struct purge_report await_log_purge(struct replica *r)
 	struct log_purge *log = r->purger->log;
 	struct purge_report report = log_purge_turn(r, log);
 
+	if (write_behind_committed(r) < log_purge_awaited(log))
+		write_behind_hurry(r);
 	if (maintenance_durable(r) < MIN(log_purge_awaited(log), write_behind_committed(r)))
 		maintenance_want(r, MAINTENANCE_CHECKPOINT, span_ms(0));
 	return report;

@@ -240,6 +240,9 @@ static void take_trim(struct replica *r, struct work *work)
 		archiver_submit(r->retention->archiver);
 	if (w->has_aged)
 		maintenance_applied(r, false);
+	/* A crash would bring the aged revisions back. While writes come, those have a commit soon enough. */
+	if (w->has_aged && (w->is_empty || w->idle_ms >= (uint64_t)span_to_ms(r->o.write_behind)))
+		write_behind_hurry(r);
 	if (!w->is_empty)
 		want_trim(r);
 }

@@ -114,7 +114,7 @@ void state_end_turn(struct replica *r)
 	scrubber_turn(r);
 	collector_driver_turn(r);
 	if (write_behind_turn(r) && r->raft != NULL)
-		maintenance_want_checkpoint(r);
+		maintenance_committed(r);
 	state_queue_turn(r);
 }
 

@@ -9,27 +9,37 @@
 #include "worker/replica/base/space.h"
 #include "worker/replica/state/window_saver.h"
 #include "worker/replica/state/queue.h"
+#include "worker/replica/state/stagger.h"
 
 #define OVERLAY_BYTES_MAX (8 * 1024 * 1024)
-#define QUIET_MS 20 /* without a write */
 /* The loop asks for a step at intervals. Steps without a pause would take a core from the requests. */
 #define STEP_MS 1
 #define STEP_RECORDS 64
 /* The window's files get this much at a time, so that little is left for the commit. */
 #define WINDOW_STEP_BYTES (64 * 1024)
+/* About what the window needs for a change, besides its key and its old row. */
+#define WINDOW_CHANGE_BYTES 64
 #define POSTPONE_MS 500
 /* A step removes this share of the rows that a small entry may delete at once: by default 256, which takes about a millisecond. */
 #define STEP_ROWS_SHARE 16
 /* Large deletes that follow each other must not put the commit off for ever. */
 #define UNCOMMITTED_ROWS_MAX ((uint64_t)4 * KV_DELETE_KEYS_MAX)
 
+enum commit_need {
+	COMMIT_NONE, /* nothing has changed since the last one */
+	COMMIT_IN_TIME,
+	COMMIT_NOW,
+};
+
 struct write_behind {
-	atomic_uint_least64_t committed; /* an index; the state lane sets it */
+	atomic_uint_least64_t committed, commits; /* an index and a count; the state lane sets them */
+	atomic_uint_least64_t drain_bytes; /* a commit begins after so many; the loop sets it */
+	_Atomic enum commit_need need;
 	/* Used on the loop only: */
 	struct work step;
 	bool busy; /* the step is on the lane */
-	uint64_t seen_applied, seen_committed;
-	struct instant quiet_at, due_at; /* the next step is at the earlier one */
+	uint64_t seen_committed, seen_commits;
+	struct instant due_at; /* of the next step */
 	struct {
 		uint64_t index; /* 0: no removal is awaited */
 		uint64_t reserved, row_bytes;
@@ -37,6 +47,7 @@ struct write_behind {
 	uint64_t removed_row_bytes; /* of committed removals, until they are taken */
 	/* Used on the state lane only: */
 	uint64_t bytes, window_bytes; /* applied since the last commit; since the window was saved */
+	uint64_t past_bytes; /* of the window's memory, for the revisions since the last commit */
 	size_t owed; /* how many records to drain at the end of this turn */
 	uint64_t owed_rows; /* how many pending rows to remove then */
 	uint64_t large_rows; /* changed by large entries since the last commit */
@@ -57,6 +68,12 @@ void write_behind_restart(struct replica *r)
 	atomic_store(&r->write_behind->committed, kv_meta(r->kv)->applied_index);
 }
 
+void write_behind_hurry(struct replica *r)
+{
+	atomic_compare_exchange_strong(
+	    &r->write_behind->need, &(enum commit_need){ COMMIT_IN_TIME }, COMMIT_NOW);
+}
+
 /* The commit cannot wait beyond a segment. So each write pays for its share of the pending rows, and none is left by then. */
 static void count_uncommitted(struct replica *r, size_t bytes)
 {
@@ -69,7 +86,12 @@ static void count_uncommitted(struct replica *r, size_t bytes)
 				    ? pending
 				    : (pending - b->owed_rows) * bytes / left;
 	b->bytes += bytes;
-	b->owed += b->bytes > r->o.segment_bytes / 2;
+	if (b->bytes > atomic_load(&b->drain_bytes)) {
+		b->owed++;
+		atomic_store(&b->need, COMMIT_NOW);
+	} else if (atomic_load(&b->need) == COMMIT_NONE) {
+		atomic_store(&b->need, COMMIT_IN_TIME);
+	}
 	b->urgent |= b->bytes > r->o.segment_bytes || r->o.write_behind.ns == 0;
 }
 
@@ -96,13 +118,16 @@ bool write_behind_note(struct replica *r, size_t bytes, const struct kv_changes 
 	/* A small entry may delete much, and the store's log keeps all of that until the commit. */
 	count_uncommitted(r, has_deferred ? bytes : MAX(bytes, replaced));
 	b->window_bytes += replaced;
+	b->past_bytes += replaced + kv_changes_count(changes) * WINDOW_CHANGE_BYTES;
+	if (b->past_bytes > r->o.window_memory / 4) {
+		b->owed += kv_changes_count(changes);
+		write_behind_hurry(r);
+	}
 	return has_deferred;
 }
 
-/* If entries wait for a commit, theirs comes soon. Otherwise none would. */
 void write_behind_note_own(struct replica *r, size_t bytes)
 {
-	r->write_behind->urgent |= r->write_behind->bytes == 0;
 	count_uncommitted(r, bytes);
 }
 
@@ -116,9 +141,11 @@ enum err write_behind_commit(struct replica *r)
 		return e;
 	metric_observe_span(
 	    r->metrics->etcd_disk_backend_commit_duration_seconds, instant_between(began, lane_now(r)));
-	b->bytes = b->window_bytes = b->owed = b->owed_rows = b->large_rows = 0;
+	b->bytes = b->window_bytes = b->past_bytes = b->owed = b->owed_rows = b->large_rows = 0;
 	b->urgent = b->cannot_wait = false;
+	atomic_store(&b->need, COMMIT_NONE);
 	atomic_store(&b->committed, kv_meta(r->kv)->applied_index);
+	atomic_fetch_add(&b->commits, 1);
 	return ERR_OK;
 }
 
@@ -163,7 +190,7 @@ static enum err run_drain_step(struct replica *r, struct work *w)
 	(void)w;
 	if (removals_pending(kv_removals(r->kv)) > 0)
 		r->write_behind->owed_rows += MAX(r->o.listed_changes / STEP_ROWS_SHARE, 1);
-	else if (r->write_behind->bytes > 0)
+	else if (atomic_load(&r->write_behind->need) != COMMIT_NONE)
 		r->write_behind->owed += STEP_RECORDS;
 	return ERR_OK;
 }
@@ -173,7 +200,8 @@ static enum err run_drain_step(struct replica *r, struct work *w)
 void write_behind_init(struct replica *r)
 {
 	r->write_behind = xcalloc(1, sizeof(*r->write_behind));
-	r->write_behind->quiet_at = r->write_behind->due_at = INSTANT_NEVER;
+	r->write_behind->drain_bytes = r->o.segment_bytes / 2;
+	r->write_behind->due_at = INSTANT_NEVER;
 }
 
 void write_behind_fini(struct replica *r)
@@ -206,7 +234,7 @@ void write_behind_await_removal(struct replica *r, uint64_t reserved, uint64_t r
 	b->awaited.row_bytes += row_bytes;
 }
 
-/* Steps follow each other until the removal is committed, whether or not writes pause. */
+/* Steps follow each other until the removal is committed. */
 static void follow_removal(struct replica *r, uint64_t committed)
 {
 	struct write_behind *b = r->write_behind;
@@ -228,24 +256,36 @@ uint64_t write_behind_take_row_bytes(struct replica *r)
 	return bytes;
 }
 
+/* On a full disk, only a commit gives space back. */
+static void schedule_commit(struct replica *r, enum commit_need need)
+{
+	struct write_behind *b = r->write_behind;
+
+	if (need == COMMIT_NOW || space_of(r)->left != RAFT_SPACE_ENOUGH) {
+		b->due_at = instant_least(b->due_at, instant_add(r->now, span_ms(STEP_MS)));
+	} else if (b->due_at.ns == INSTANT_NEVER.ns) {
+		b->due_at = instant_add(r->now, stagger_span(r, r->o.write_behind));
+		atomic_store(&b->drain_bytes, stagger_threshold(r, r->o.segment_bytes / 2));
+	}
+}
+
 bool write_behind_turn(struct replica *r)
 {
 	struct write_behind *b = r->write_behind;
-	uint64_t committed = write_behind_committed(r), applied = r->meta.applied_index;
-	bool has_committed = committed != b->seen_committed;
+	uint64_t commits = atomic_load(&b->commits), committed = write_behind_committed(r);
+	enum commit_need need = atomic_load(&b->need);
+	bool has_committed = commits != b->seen_commits || committed != b->seen_committed;
 
-	if (has_committed || committed == applied)
-		b->quiet_at = b->due_at = INSTANT_NEVER;
-	if (committed < applied && (has_committed || applied != b->seen_applied)) {
-		b->quiet_at = instant_add(r->now, span_ms(QUIET_MS));
-		b->due_at = instant_least(b->due_at, instant_add(r->now, r->o.write_behind));
-	}
+	if (commits != b->seen_commits || need == COMMIT_NONE)
+		b->due_at = INSTANT_NEVER;
+	if (need != COMMIT_NONE)
+		schedule_commit(r, need);
 	if (b->awaited.index != 0)
 		follow_removal(r, committed);
 	b->seen_committed = committed;
-	b->seen_applied = applied;
+	b->seen_commits = commits;
 	if (instant_passed(write_behind_deadline(r), r->now)) {
-		b->quiet_at = b->due_at = instant_add(r->now, span_ms(STEP_MS));
+		b->due_at = instant_add(r->now, span_ms(STEP_MS));
 		b->busy = true;
 		state_queue_submit(r, STATE_BACKGROUND, &drain_kind, &b->step);
 	}
@@ -256,5 +296,5 @@ struct instant write_behind_deadline(const struct replica *r)
 {
 	const struct write_behind *b = r->write_behind;
 
-	return b->busy ? INSTANT_NEVER : instant_least(b->quiet_at, b->due_at);
+	return b->busy ? INSTANT_NEVER : b->due_at;
 }

@@ -6,7 +6,9 @@
 /*
  * Decides when the state commits what it has applied (docs/decisions/0036). The log has every entry, so a crash before
  * the commit costs only time. The state commits
- * - when writes pause, or [state] write_behind has passed, or half a segment of the log is applied: in steps;
+ * - when the oldest change has waited for [state] write_behind, or half a segment of the log is applied (stagger.h): in steps;
+ * - when the changes fill a quarter of the window's memory, because only committed revisions can be archived: likewise;
+ * - when other work waits for the commit, or the disk is full: likewise;
  * - when members, settings or principals have changed: at once, because a node needs these before it has a leader.
  *
  * The rows of a large delete must be removed before the next commit (docs/decisions/0070). That goes in steps too, and the commit
@@ -27,6 +29,9 @@ void write_behind_note_own(struct replica *r, size_t bytes);
 enum err write_behind_finish(struct replica *r);
 /* Commits everything now. Call it before any function of kv.h that commits. */
 enum err write_behind_commit(struct replica *r);
+
+/* Other work waits for the commit of what was noted so far. For the state lane and for the loop. */
+void write_behind_hurry(struct replica *r);
 
 /* --- for the loop --- */
 

@@ -80,7 +80,7 @@ def test_every_put_succeeds_in_one_term(nodes, program, ms):
     term = terms([leader])
     slow_down(nodes, ms)
     assert put_twice_a_second(members, program) == [200] * PUTS
-    # A lone write meets the commit of the state that the one before has caused.
+    # A lone write meets the commit of the state that earlier ones have caused.
     for node in members:
         assert put(node, program, "lone") == 200
         assert requests.get(node.url + "/readyz", timeout=PATIENCE).status_code == 200

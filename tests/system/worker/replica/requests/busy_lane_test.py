@@ -19,7 +19,7 @@ SICK_DISK = os.path.join(BUILD, "tests/system/preload/sick_disk.so")
 
 def start_cluster(nodes, illness):
     """Only the syncs of the state are affected by the illness."""
-    cluster = [with_consul(nodes.node(f"n{i + 1}")) for i in range(3)]
+    cluster = [with_consul(nodes.node(f"n{i + 1}", state_write_behind="0s")) for i in range(3)]
     for node in cluster:
         node.options["members"] = ", ".join(f"{n.id}={n.peer}" for n in cluster)
         node.launch(LD_PRELOAD=SICK_DISK, SICK_DISK=str(illness), SICK_PATH=os.path.join(node.data, "state"))
@@ -47,7 +47,7 @@ def test_a_lock_keeps_its_job_while_the_state_lanes_are_held(nodes, tmp_path):
     lease = api.grant("1m")
     session = json.loads(ask(follower.consul, "PUT session/create", '{"TTL": "60s"}')[1])["ID"]
 
-    # The commit of this value syncs its file on the state lane.
+    # With write_behind = 0s, the commit of this value syncs its file on the state lane.
     illness.write_text("hang")
     try:
         with contextlib.suppress(requests.Timeout):

@@ -16,6 +16,7 @@
 #include "worker/kv/table/removals.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/state/maintenance.h"
+#include "worker/replica/state/stagger.h"
 #include "worker/replica/state/write_behind.h"
 
 #define BEHIND_MS 200
@@ -31,7 +32,8 @@ static struct alone *begin(void)
 	a->write_behind = span_ms(BEHIND_MS);
 	alone_kill(a);
 	alone_pass(a, 2000);
-	alone_pass(a, 100);
+	alone_pass(a, BEHIND_MS);
+	alone_pass(a, BEHIND_MS);
 	return a;
 }
 
@@ -64,17 +66,88 @@ static uint64_t write_steadily(struct alone *a, int count, size_t bytes, int64_t
 	return most;
 }
 
-static void it_commits_when_writes_pause(void **state)
+static void a_pause_brings_no_commit_before_its_time(void **state)
 {
 	struct alone *a = begin();
 
 	(void)state;
 	assert_int_equal(write_steadily(a, 5, 1, 1), 5);
-	alone_pass(a, 20);
+	alone_pass(a, BEHIND_MS - 6);
+	assert_int_equal(stored(a), alone_view(a).applied - 5);
+	alone_pass(a, 1);
 	assert_int_equal(stored(a), alone_view(a).applied);
+	alone_pass(a, 0);
+	assert_int_equal(mem_table_volatile(a->replica->table), 0);
 	assert_int_equal(write_behind_deadline(a->replica).ns, INSTANT_NEVER.ns);
 	alone_pass(a, 10000);
 	assert_int_equal(maintenance_durable(a->replica), stored(a));
+	alone_free(a);
+}
+
+static void a_pause_brings_a_checkpoint_only_after_many_writes(void **state)
+{
+	struct alone *a = begin();
+	uint64_t before;
+
+	(void)state;
+	alone_pass(a, 10000);
+	before = maintenance_durable(a->replica);
+	write_steadily(a, 4, 1, 12000);
+	assert_int_equal(maintenance_durable(a->replica), before);
+	write_steadily(a, 10, WAL_SEGMENT_LEAST / 10, 1);
+	alone_pass(a, BEHIND_MS);
+	assert_int_equal(maintenance_durable(a->replica), before);
+	alone_pass(a, 10000 - BEHIND_MS);
+	assert_int_equal(maintenance_durable(a->replica), alone_view(a).applied);
+	alone_free(a);
+}
+
+static void a_full_disk_commits_without_delay(void **state)
+{
+	struct alone *a = alone_new_on("", (uint64_t)200 << 20);
+
+	(void)state;
+	alone_write(a, 1, "key");
+	alone_pass(a, 2000);
+	write_steadily(a, 2, 1, 2000);
+	a->replica->o.write_behind = span_ms(BEHIND_MS);
+	assert_int_equal(write_steadily(a, 5, 1, 1), 5);
+	fake_disk_set_free(a->disk, space_of(a->replica)->marks.full - 1);
+	assert_int_equal(space_look(a->replica), ERR_OK);
+	alone_pass(a, 0);
+	alone_pass(a, 1);
+	assert_int_equal(stored(a), alone_view(a).applied);
+	alone_free(a);
+}
+
+static void a_small_window_is_committed_before_its_memory_is_full(void **state)
+{
+	struct alone *a = begin();
+
+	(void)state;
+	a->replica->o.window_memory = 4000;
+	assert_in_range(write_steadily(a, 50, 1, 0), 5, 15);
+	alone_free(a);
+}
+
+static void each_member_has_its_own_thresholds(void **state)
+{
+	struct alone *a = alone_follower_of("n1=n1:1, n2=n2:1, n3=n3:1", 2);
+	uint64_t *members = (uint64_t *)(uintptr_t)raft_config(a->replica->raft)->members;
+
+	(void)state;
+	a->replica->o.write_behind = span_ms(160);
+	for (int rank = 0; rank < 3; rank++) {
+		members[rank] = a->self;
+		members[(rank + 1) % 3] = 2;
+		members[(rank + 2) % 3] = 3;
+		assert_int_equal(stagger_threshold(a->replica, 1600), 1600 - 100 * rank);
+		alone_replicate(a, 2, &(struct kv_step){ .kind = STEP_PUT, .key = bytes_text("key") });
+		alone_pass(a, 159 - 10 * rank);
+		assert_true(stored(a) < alone_view(a).applied);
+		alone_pass(a, 1);
+		assert_int_equal(stored(a), alone_view(a).applied);
+	}
 	alone_free(a);
 }
 
@@ -84,7 +157,7 @@ static void steady_writes_are_committed_by_time_or_by_volume(void **state)
 
 	(void)state;
 	assert_in_range(write_steadily(a, 100, 1, 10), BEHIND_MS / 10 - 1, BEHIND_MS / 10);
-	alone_pass(a, 20);
+	alone_pass(a, BEHIND_MS);
 	assert_in_range(write_steadily(a, 200, WAL_SEGMENT_LEAST / 20, 0), 9, 10);
 	alone_free(a);
 }
@@ -324,7 +397,11 @@ static void on_little_disk_space_rows_are_removed_at_once(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(it_commits_when_writes_pause),
+		cmocka_unit_test(a_pause_brings_no_commit_before_its_time),
+		cmocka_unit_test(a_pause_brings_a_checkpoint_only_after_many_writes),
+		cmocka_unit_test(a_full_disk_commits_without_delay),
+		cmocka_unit_test(a_small_window_is_committed_before_its_memory_is_full),
+		cmocka_unit_test(each_member_has_its_own_thresholds),
 		cmocka_unit_test(steady_writes_are_committed_by_time_or_by_volume),
 		cmocka_unit_test(small_steady_writes_get_a_checkpoint_once_a_minute),
 		cmocka_unit_test(a_checkpoint_counts_only_for_what_is_committed),
