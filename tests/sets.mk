@@ -27,7 +27,7 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/
 @loop = common/os/loop.c common/os/polling.c common/report/log.c common/clock.c common/mem.c -levent_core
 @lanes = @loop common/os/lane.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c
 @ipc = @lanes @buf common/ipc/ipc.c common/ipc/ipc_link.c common/ipc/ipc_shortcut.c common/ipc/ipc_stream.c common/wire.c common/err.c -lnng
-@disk = @buf common/os/disk.c common/os/disk_posix.c common/err.c
+@disk = @buf common/os/disk.c common/os/disk_posix.c common/os/sync_queue.c common/err.c
 @tls = @conf common/tls/ common/net/pem.c -lssl -lcrypto
 
 # --- parts of the worker ---
@@ -44,7 +44,7 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/
 @new_cluster = @identity @kv worker/replica/datadir/new_cluster.c worker/log/ worker/raft/config.c worker/raft/entry.c common/random.c
 # Without the log of messages, which some tests keep in memory (tests/unit/kept_log.c).
 @replica = @kv worker/replica/ worker/raft/ worker/log/ worker/tls/digest.c common/ipc/member.c \
-	common/os/ballast.c common/os/disk.c common/os/lane.c common/os/random_secret.c \
+	common/os/ballast.c common/os/disk.c common/os/lane.c common/os/random_secret.c common/os/sync_queue.c \
 	@limit_lines common/report/metric.c common/report/status.c \
 	common/clock.c common/err.c common/fair_queue.c common/random.c
 @connections = @tls @lanes @wire worker/tls/ common/net/byte_stream.c common/net/names.c common/os/random_secret.c \
@@ -69,7 +69,7 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/
 @kv_case = @kv_drive tests/common/kv_case.c
 @kv_leases = @kv_case tests/common/kv_leases.c
 @kv_apart = @kv_drive tests/common/kv_apart.c tests/common/fake_disk.c tests/unit/kept_log.c worker/store/value_dir.c \
-	common/os/disk.c common/err.c common/random.c
+	common/os/disk.c common/os/sync_queue.c common/err.c common/random.c
 @wal_model = @wire tests/unit/worker/log/wal_model.c tests/common/fake_disk.c tests/unit/kept_log.c worker/log/ worker/raft/entry.c \
 	common/os/disk.c common/random.c
 @store_case = @store tests/common/store_case.c tests/common/folder.c
