@@ -81,8 +81,11 @@ GCC_BUILDS = build build/asan build/tsan build/cover
 BUILDS = $(GCC_BUILDS) build/fuzz
 
 STRICT = -std=gnu11 -Wall -Wextra -Wshadow -Werror -pthread -I.
+# For x86, gcc clears and copies structs by string instructions, which are slow to start.
+NO_STRING_INSTRUCTIONS := $(shell $(CC) -mstringop-strategy=libcall -E - </dev/null >/dev/null 2>&1 && echo -mstringop-strategy=libcall)
 # -Wconversion in one build only: the sanitizers hide from gcc which values an expression can take.
-FLAGS_build = -O2 -Wconversion
+# -fno-plt saves a jump in each call of a library.
+FLAGS_build = -O2 -Wconversion -fno-plt $(NO_STRING_INSTRUCTIONS)
 FLAGS_build/asan = -O1 -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all
 # clang takes NULL + 0 for an overflow; C2y allows it, and so do all compilers.
 FLAGS_build/fuzz = -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all \

@@ -5,12 +5,6 @@
 
 #include "common/buf.h"
 
-void buf_free(struct buf *b)
-{
-	free(b->data);
-	*b = (struct buf){ 0 };
-}
-
 void buf_grow(struct buf *b, size_t size)
 {
 	size_t cap = b->cap < 64 ? 64 : b->cap;

@@ -2,6 +2,7 @@
 #define COMMON_BUF_H
 
 #include <stdarg.h>
+#include <stdlib.h>
 
 #include "common/mem.h"
 
@@ -14,7 +15,8 @@ struct buf {
 	size_t size, cap;
 };
 
-void buf_free(struct buf *b); /* frees the memory; the buffer is empty and can be used again */
+/* Frees the memory. The buffer is empty and can be used again. */
+static inline void buf_free(struct buf *b);
 static inline void buf_clear(struct buf *b);
 /* Makes space for `size` more bytes, and returns where they go. Doesn't change buf->size. */
 static inline uint8_t *buf_reserve(struct buf *b, size_t size);
@@ -69,6 +71,13 @@ static inline void buf_append_text(struct buf *b, const char *text)
 static inline struct bytes buf_bytes(const struct buf *b)
 {
 	return bytes_of(b->data, b->size);
+}
+
+static inline void buf_free(struct buf *b)
+{
+	if (b->data != NULL)
+		free(b->data);
+	*b = (struct buf){ 0 };
 }
 
 #endif

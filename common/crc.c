@@ -46,17 +46,26 @@ static bool has_crc_instruction(void)
 	return __builtin_cpu_supports("sse4.2");
 }
 
+static uint64_t word_at(const uint8_t *at)
+{
+	uint64_t word;
+
+	memcpy(&word, at, 8);
+	return word;
+}
+
 __attribute__((target("sse4.2"))) static uint32_t update_by_instruction(
     uint32_t crc, const uint8_t *at, size_t size)
 {
 	uint64_t wide = crc;
 
-	for (; size >= 8; at += 8, size -= 8) {
-		uint64_t word;
-
-		memcpy(&word, at, 8);
-		wide = __builtin_ia32_crc32di(wide, word);
+	for (; size >= 128; at += 128, size -= 128) {
+#pragma GCC unroll 16
+		for (size_t i = 0; i < 128; i += 8)
+			wide = __builtin_ia32_crc32di(wide, word_at(at + i));
 	}
+	for (; size >= 8; at += 8, size -= 8)
+		wide = __builtin_ia32_crc32di(wide, word_at(at));
 	crc = (uint32_t)wide;
 	while (size-- > 0)
 		crc = __builtin_ia32_crc32qi(crc, *at++);

@@ -7,6 +7,9 @@
 
 #include "common/mem.h"
 
+/* Up to this size, glibc's malloc() has a cache for each thread, which needs no lock. Its calloc() does not use that cache. */
+#define THREAD_CACHE_BYTES_MAX 1024
+
 static void *must_allocate(void *p)
 {
 	if (p == NULL) {
@@ -23,7 +26,15 @@ void *xmalloc(size_t size)
 
 void *xcalloc(size_t count, size_t size)
 {
-	return must_allocate(calloc(count == 0 ? 1 : count, size == 0 ? 1 : size));
+	size_t bytes;
+	void *p;
+
+	if (__builtin_mul_overflow(count, size, &bytes) || bytes > THREAD_CACHE_BYTES_MAX)
+		return must_allocate(calloc(count, size));
+	p = xmalloc(bytes);
+	/* Without this the compiler turns the two calls into calloc(). */
+	__asm__("" : "+r"(p));
+	return memset(p, 0, bytes);
 }
 
 void *xrealloc(void *old, size_t size)
@@ -51,26 +62,6 @@ char *xasprintf(const char *format, ...)
 		text = NULL;
 	va_end(ap);
 	return must_allocate(text);
-}
-
-bool bytes_equal(struct bytes a, struct bytes b)
-{
-	return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);
-}
-
-int bytes_compare(struct bytes a, struct bytes b)
-{
-	size_t least = a.size < b.size ? a.size : b.size;
-	int order = least == 0 ? 0 : memcmp(a.data, b.data, least);
-
-	if (order != 0)
-		return order;
-	return (a.size > b.size) - (a.size < b.size);
-}
-
-bool bytes_begins(struct bytes whole, struct bytes prefix)
-{
-	return whole.size >= prefix.size && bytes_equal(bytes_of(whole.data, prefix.size), prefix);
 }
 
 char *bytes_dup_text(struct bytes b)
@@ -101,12 +92,6 @@ struct blob *blob_new(struct bytes from)
 	return b;
 }
 
-struct blob *blob_ref(struct blob *b)
-{
-	atomic_fetch_add_explicit(&b->refs, 1, memory_order_relaxed);
-	return b;
-}
-
 void blob_unref(struct blob *b)
 {
 	if (b == NULL)
@@ -116,9 +101,4 @@ void blob_unref(struct blob *b)
 	assert(before > 0);
 	if (before == 1)
 		free(b);
-}
-
-struct bytes blob_bytes(const struct blob *b)
-{
-	return b == NULL ? (struct bytes){ NULL, 0 } : bytes_of(b->data, b->size);
 }

@@ -34,10 +34,10 @@ struct bytes {
 static inline struct bytes bytes_text(const char *text);
 /* Borrows `size` bytes at `data`. */
 static inline struct bytes bytes_of(const void *data, size_t size);
-bool bytes_equal(struct bytes a, struct bytes b);
+static inline bool bytes_equal(struct bytes a, struct bytes b);
 /* Compares unsigned bytes; a prefix comes first. Returns <0, 0 or >0. */
-int bytes_compare(struct bytes a, struct bytes b);
-bool bytes_begins(struct bytes whole, struct bytes prefix);
+static inline int bytes_compare(struct bytes a, struct bytes b);
+static inline bool bytes_begins(struct bytes whole, struct bytes prefix);
 /* Returns a copy with a NUL, which the caller frees. */
 char *bytes_dup_text(struct bytes b);
 
@@ -51,11 +51,11 @@ struct blob {
 struct blob *blob_new(struct bytes from);
 /* A new blob of `size` bytes, which the caller must fill before sharing it. */
 struct blob *blob_alloc(size_t size);
-struct blob *blob_ref(struct blob *b);
+static inline struct blob *blob_ref(struct blob *b);
 /* Accepts NULL. */
 void blob_unref(struct blob *b);
 /* Borrows; valid until the last reference is dropped. NULL gives empty bytes. */
-struct bytes blob_bytes(const struct blob *b);
+static inline struct bytes blob_bytes(const struct blob *b);
 
 /* --- inline, because each request calls them many times --- */
 
@@ -67,6 +67,37 @@ static inline struct bytes bytes_of(const void *data, size_t size)
 static inline struct bytes bytes_text(const char *text)
 {
 	return bytes_of(text, strlen(text));
+}
+
+static inline bool bytes_equal(struct bytes a, struct bytes b)
+{
+	return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);
+}
+
+static inline int bytes_compare(struct bytes a, struct bytes b)
+{
+	size_t least = a.size < b.size ? a.size : b.size;
+	int order = least == 0 ? 0 : memcmp(a.data, b.data, least);
+
+	if (order != 0)
+		return order;
+	return (a.size > b.size) - (a.size < b.size);
+}
+
+static inline bool bytes_begins(struct bytes whole, struct bytes prefix)
+{
+	return whole.size >= prefix.size && bytes_equal(bytes_of(whole.data, prefix.size), prefix);
+}
+
+static inline struct blob *blob_ref(struct blob *b)
+{
+	atomic_fetch_add_explicit(&b->refs, 1, memory_order_relaxed);
+	return b;
+}
+
+static inline struct bytes blob_bytes(const struct blob *b)
+{
+	return b == NULL ? (struct bytes){ NULL, 0 } : bytes_of(b->data, b->size);
 }
 
 #endif

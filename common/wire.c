@@ -1,6 +1,4 @@
 #include "common/wire.h"
 
-bool reader_done(const struct reader *r)
-{
-	return !r->bad && r->left == 0;
-}
+/* For the calls that the compiler does not inline. */
+extern bool reader_done(const struct reader *r);

@@ -48,7 +48,7 @@ static inline struct bytes wire_get_bytes(struct reader *r);
 /* Takes `size` bytes that have no length before them; borrowed. */
 static inline struct bytes wire_get_raw(struct reader *r, size_t size);
 /* Was everything there, and is nothing left? */
-bool reader_done(const struct reader *r);
+inline bool reader_done(const struct reader *r);
 
 /* Store and load little-endian values at a fixed place. */
 static inline void wire_store_u32(uint8_t *at, uint32_t v);
@@ -130,7 +130,7 @@ static inline struct bytes wire_get_raw(struct reader *r, size_t size)
 	struct bytes got;
 
 	/* Compared before any addition, so that a huge length can't overflow. */
-	if (r->bad || r->left < size) {
+	if (__builtin_expect(r->bad || r->left < size, 0)) {
 		r->bad = true;
 		return (struct bytes){ NULL, 0 };
 	}
@@ -144,33 +144,38 @@ static inline uint8_t wire_get_u8(struct reader *r)
 {
 	struct bytes b = wire_get_raw(r, 1);
 
-	return b.data == NULL ? 0 : b.data[0];
+	return b.size == 0 ? 0 : b.data[0];
 }
 
 static inline uint16_t wire_get_u16(struct reader *r)
 {
 	struct bytes b = wire_get_raw(r, 2);
 
-	return b.data == NULL ? 0 : (uint16_t)(b.data[0] | b.data[1] << 8);
+	return b.size == 0 ? 0 : (uint16_t)(b.data[0] | b.data[1] << 8);
 }
 
 static inline uint32_t wire_get_u32(struct reader *r)
 {
 	struct bytes b = wire_get_raw(r, 4);
 
-	return b.data == NULL ? 0 : wire_load_u32(b.data);
+	return b.size == 0 ? 0 : wire_load_u32(b.data);
 }
 
 static inline uint64_t wire_get_u64(struct reader *r)
 {
 	struct bytes b = wire_get_raw(r, 8);
 
-	return b.data == NULL ? 0 : wire_load_u64(b.data);
+	return b.size == 0 ? 0 : wire_load_u64(b.data);
 }
 
 static inline struct bytes wire_get_bytes(struct reader *r)
 {
 	return wire_get_raw(r, wire_get_u32(r));
+}
+
+inline bool reader_done(const struct reader *r)
+{
+	return !r->bad && r->left == 0;
 }
 
 #endif

@@ -1,5 +1,9 @@
 #include "worker/raft/message.h"
 
+/* The entries are the last field of an append, and raft_message_put_lending() adds them itself. */
+#define WIRE_SIZE_entries(list) 0
+#define wire_write_entries(at, list) ((at) + 0)
+
 #define WIRE_TABLE "worker/raft/message.def"
 #define WIRE_PREFIX raft
 #include "common/wire_define.h"
@@ -16,7 +20,7 @@ const char *raft_type_name(enum raft_type type)
 	return "?";
 }
 
-void raft_message_put(struct buf *b, const struct raft_message *m)
+void raft_message_put_lending(struct buf *b, struct buf *loans, const struct raft_message *m)
 {
 	wire_put_u8(b, (uint8_t)m->type);
 	wire_put_u64(b, m->from);
@@ -30,21 +34,13 @@ void raft_message_put(struct buf *b, const struct raft_message *m)
 #include "worker/raft/message.def"
 #undef MSG
 	}
+	if (m->type == RAFT_APPEND)
+		entries_put_lending(b, loans, m->append.entries);
 }
 
-void raft_message_put_lending(struct buf *b, struct buf *loans, const struct raft_message *m)
+void raft_message_put(struct buf *b, const struct raft_message *m)
 {
-	struct raft_message head = *m;
-
-	if (m->type != RAFT_APPEND) {
-		raft_message_put(b, m);
-		return;
-	}
-	/* The entries are the last field, and an empty list is only its count. */
-	head.append.entries.count = 0;
-	raft_message_put(b, &head);
-	b->size -= sizeof(uint32_t);
-	entries_put_lending(b, loans, m->append.entries);
+	raft_message_put_lending(b, NULL, m);
 }
 
 bool raft_message_get(struct bytes from, struct raft_message *m)

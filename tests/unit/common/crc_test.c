@@ -54,13 +54,13 @@ static uint32_t by_definition(struct bytes b)
 static void every_length_and_alignment_agrees_with_the_definition(void **state)
 {
 	struct random r = { 1 };
-	uint8_t data[96];
+	uint8_t data[288];
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(data); i++)
 		data[i] = (uint8_t)random_next(&r);
 	for (size_t at = 0; at < 8; at++)
-		for (size_t size = 0; size <= 80; size++) {
+		for (size_t size = 0; size <= 280; size++) {
 			struct bytes b = bytes_of(data + at, size);
 
 			assert_int_equal(crc32c(0, b), by_definition(b));
