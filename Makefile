@@ -27,7 +27,7 @@ LINT_PACKAGES = python3 python3-pytest libcmocka-dev git clang-tidy flake8 mypy 
 	golang-etcd-server-dev node-typescript valgrind
 BROWSER_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver python3-selenium
 BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk git golang-go golang-etcd-server-dev \
-	linux-perf libdevel-nytprof-perl time age valgrind python3-h2 e2fsprogs
+	linux-perf strace libdevel-nytprof-perl time age valgrind python3-h2 e2fsprogs
 COMPATIBILITY_PACKAGES = $(TEST_PACKAGES) jq umoci golang-go golang-etcd-server-dev $(PATRONI_PACKAGES)
 PATRONI_PACKAGES = patroni python3-etcd postgresql-common libicu72 libxml2 liblz4-1 tzdata
 DEMO_PACKAGES = python3 curl
@@ -480,7 +480,7 @@ format: packages-tidy ## formats the C sources in place
 	@clang-format -i $(call below,common ctl daemon launcher tests tools worker,*.[ch])
 
 .PHONY: bench
-bench: all $(filter build/holdfast-load build/tests/bench/%,$(PROGRAMS_build)) $(LOCKSTEP) | packages-bench ## six shapes of data beside etcd, in about an hour; PARTS=main takes six, PARTS=counts counts the work of requests; BASE=rev adds that commit or built tree, PIN=1 gives each node one core
+bench: all $(filter build/holdfast-load build/tests/bench/%,$(PROGRAMS_build)) $(LOCKSTEP) | packages-bench ## eight shapes of data beside etcd, in about 25 minutes; PARTS=rates measures at fixed rates, PARTS=counts counts the work of requests; BASE=rev adds that commit or built tree, PIN=1 gives each node one core
 	@tests/bench/compare $(BASE:%=--base %) $(if $(PIN),--pin) $(PARTS)
 
 .PHONY: counts-update

@@ -1,6 +1,7 @@
-"""The parts of the comparison that vary the requests and the cluster, on a small state."""
+"""The parts of the comparison that vary the requests and the cluster, on a small state. Their client is wrk."""
 
 import contextlib
+import operator
 import os
 import socket
 import statistics
@@ -8,12 +9,13 @@ import sys
 
 import report
 from flames import flame_graph
-from stores import Case, Etcd, Holdfast
+from stores import Case, Holdfast
 
 MAIN = [Case("put", 256), Case("put", 64), Case("put", 1), Case("get", 64), Case("get", 1)]
 KINDS = [("put", "leader"), ("put", "follower"), ("put", "all"), ("get", "leader"), ("stale", "leader"), ("mixed", "leader")]
 MORE = [case for what, to in KINDS for n in (1, 16, 64, 256, 1000) if (case := Case(what, n, to)) not in MAIN]
 BOTH = [Case("put", 64), Case("get", 64)]
+CPU = [case._replace(keys=30000, size=1500) for case in BOTH]
 SECONDS = 5
 WATCHERS = 1000
 
@@ -29,21 +31,18 @@ class Cases:
         self.seconds = arguments.seconds or SECONDS
 
     def versions(self):
-        return [Holdfast(**dict(self.a.option)), *([Holdfast(self.a.base, program=self.base)] if self.base else [])]
-
-    def rivals(self):
-        return self.versions() + ([] if self.a.no_etcd else [Etcd()])
+        return [Holdfast(**dict(self.a.option)), *([Holdfast(self.a.base[0], program=self.base)] if self.base else [])]
 
     @contextlib.contextmanager
-    def running(self, stores):
-        keys = MAIN[0].keys
+    def running(self, stores, case=MAIN[0]):
+        """A new cluster is not typical, because its files and its memory still grow. So each gets puts first."""
         with contextlib.ExitStack() as stack:
             for store in stores:
-                stack.enter_context(store).fill(keys)
+                stack.enter_context(store).fill(case.keys, case.size)
                 if self.a.pin:
                     store.pin()
                 if self.a.warm > 0:
-                    store.warm_up(keys, self.a.warm)
+                    store.measure(store.by_wrk, case, self.a.warm)
             yield stores
 
     def note(self, name, figures):
@@ -53,22 +52,33 @@ class Cases:
         print(report.case_rows(name, figures), flush=True)
 
     def in_turn(self, stores, cases, remark=""):
-        """The speed of a machine changes from minute to minute, so each round has all stores."""
+        """The speed of a machine changes from minute to minute, so each round has all stores. Returns the rounds by case and store."""
+        rounds = {}
         for case in cases:
-            runs = {}
+            runs = rounds[case] = {}
             for store in stores * self.a.rounds:
-                for name, client in store.clients(case).items():
-                    runs.setdefault(name, []).append(store.measure(client, case, self.seconds))
+                runs.setdefault(store.name, []).append(store.measure(store.by_wrk, case, self.seconds))
             medians = {name: medians_of(seen) for name, seen in runs.items()}
             self.note(f"{case.what} {case.connections}" + (f" to {case.to}" if case.to != "leader" else "") + remark, medians)
+        return rounds
 
     def main(self):
-        with self.running(self.rivals()) as stores:
+        with self.running(self.versions()) as stores:
             self.in_turn(stores, MAIN)
 
     def more(self):
-        with self.running(self.rivals()) as stores:
+        with self.running(self.versions()) as stores:
             self.in_turn(stores, MORE)
+
+    def cpu(self):
+        with self.running(self.versions(), CPU[0]) as stores:
+            rounds = self.in_turn(stores, CPU, f", {CPU[0].size} bytes")
+        print("", report.head("processor time, µs", "", "median", "least", "most", "rounds in which this tree took less"), sep="\n")
+        for case, runs in rounds.items():
+            times = {name: [run["cpu_us"] for run in seen] for name, seen in runs.items()}
+            for name, its in times.items():
+                won = "" if name == "holdfast" else f"{sum(map(operator.lt, times['holdfast'], its))} of {len(its)}"
+                print(report.row(case.what, name, statistics.median(its), min(its), max(its), won))
 
     def growth(self):
         shapes = [Holdfast(f"{n} nodes", count=n) for n in (1, 3, 5, 7)] + [Holdfast("TLS", tls="secret")]
@@ -93,5 +103,5 @@ class Cases:
                 for case in BOTH:
                     path = os.path.join(os.path.dirname(self.a.json), f"{case.what}-{store.name.replace('/', '-')}.svg")
                     with flame_graph(path, f"{case.what}s at {case.connections} connections, {store.name}", store.roles()):
-                        store.measure(store.clients(case)[store.name], case, self.seconds)
+                        store.measure(store.by_wrk, case, self.seconds)
                     print(f"drew {path}", file=sys.stderr)

@@ -134,6 +134,4 @@ def compare(a, results):
 def table(results):
     if not results:
         return ""
-    ours, theirs = results["holdfast"], results["consul"]
-    rows = [report.row(text, ours[key], theirs[key], ours[key] / theirs[key]) for key, text in FIGURES.items()]
-    return "\n".join([report.head("Consul's API", "Holdfast", "Consul 1.7.3", "Holdfast / Consul"), *rows])
+    return report.leads_table("Consul's API", "Consul 1.7.3", FIGURES, results["holdfast"], results["consul"])

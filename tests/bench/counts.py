@@ -4,12 +4,12 @@ import collections
 import concurrent.futures
 import contextlib
 import os
-import re
 import subprocess
 import tempfile
 
 import report
 import request_kinds
+from floors import run_floor
 from machine import BUILD
 from request_kinds import CALLERS, IDLE, KINDS, VALUE_BYTES
 
@@ -45,12 +45,6 @@ def count_tree(program, names, options):
         return request_kinds.count_kinds(program, directory, names, options, has_device)
 
 
-def count_floor(arguments):
-    command = [os.path.join(BUILD, "tests/bench/floor"), *arguments.split(), str(VALUE_BYTES), "1", str(FLOOR_SECONDS)]
-    line = subprocess.check_output(command, cwd=BUILD, text=True, timeout=120)
-    return {name: float(figure) for figure, name in re.findall(r"([\d.]+) ([^,\n]+)", line) if name in COLUMNS}
-
-
 def compare(a, bases, results):
     """Counts do not depend on the load, so all trees run at once. `results` gets {kind: {tree: counts}}."""
     names = a.work.split(",") if a.work else list(KINDS)
@@ -60,7 +54,8 @@ def compare(a, bases, results):
     for tree, run in runs.items():
         for name, counts in run.result().items():
             results.setdefault(name, {})[tree] = counts
-    floors = {arguments: count_floor(arguments) for arguments in {FLOORS[name] for name in names if name in FLOORS}}
+    wanted = {FLOORS[name] for name in names if name in FLOORS}
+    floors = {arguments: run_floor(arguments, VALUE_BYTES, FLOOR_SECONDS) for arguments in wanted}
     for name in FLOORS.keys() & names:
         results[name][FLOOR] = floors[FLOORS[name]]
 

@@ -1,7 +1,8 @@
-"""What this machine can do at best: a sync, a round trip between two processes, and an answer over HTTP."""
+"""What this machine can do at best: a sync, a round trip between two processes, an answer over HTTP, and a request to three nodes."""
 
 import contextlib
 import os
+import re
 import socket
 import statistics
 import subprocess
@@ -14,6 +15,7 @@ from machine import VALUE_BYTES, sync_cost, wrk_at  # first: the path of tests/c
 from nodes import BUILD, free_port, is_free, wait_until
 
 ROUND_TRIPS = 5000
+FLOOR_NODES = 3
 NGINX_CONF = """daemon off; master_process off; pid pid; events {{ worker_connections 2048; }}
 http {{ access_log off; keepalive_requests 1000000000; {paths}
     server {{ listen 127.0.0.1:{port}; return 200 {value}; }} }}"""
@@ -43,6 +45,13 @@ def nginx(directory):
             yield f"http://127.0.0.1:{port}"
         finally:
             process.kill()
+
+
+def run_floor(arguments, value_bytes, seconds):
+    """Runs floor/floor.c, whose first arguments are the request, the callers and their rate. Returns its figures by their units."""
+    command = [os.path.join(BUILD, "tests/bench/floor"), *arguments.split(), str(value_bytes), "1", str(seconds)]
+    line = subprocess.check_output(command, cwd=BUILD, text=True, timeout=120)
+    return {name: float(figure) for figure, name in re.findall(r"([\d.]+) ([^,\n]+)", line)}
 
 
 def measure_floors(rounds):

@@ -12,13 +12,41 @@ from usage import thread_usage
 
 SECONDS = 4
 PARTS = "fill,basic,list,past,fanout,watches,leases,mutex,steady,delete"
-STEADY_RATES = "200,1000"
+STEADY_RATES = (200, 1000)
+KEYS = 200_000
 TICK_MS = 10  # in which the kernel counts the processor time of a process
 # These kinds prepare nothing, so all that the threads do since the previous figure is their work.
 BY_THREAD = ("fill", "put_64", "get_64", "put_1", "get_1", "list_namespace")
-# A node has one of these for every two cores, up to this many, and only one of each other thread.
-MULTIPLIED = {"http": 8, "load": 4}
-CORES = (8, 16)
+TITLES = {
+    "fill": "keys loaded by Txns of 100",
+    "put_64": "puts of 64 callers",
+    "get_64": "gets of 64 callers",
+    "put_1": "puts of one caller",
+    "get_1": "gets of one caller",
+    "list_pages_10000": "a list of all keys in pages of 10,000",
+    "list_pages_500": "a list of all keys in pages of 500",
+    "list_whole": "a list of all keys in one answer",
+    "list_keys": "the same without values",
+    "newest_of_all": "finding the key that changed last",
+    "count_all": "counts of all keys",
+    "first_page": "first pages of 500, with the count of the rest",
+    "list_namespace": "lists of one of 500 prefixes",
+    "past_get": "gets from 100,000 revisions ago",
+    "past_namespace": "lists of one prefix from then",
+    "past_pages_10000": "a list of all keys from then",
+    "catch_up_all": "a watch of all keys that resumes from then",
+    "catch_up_100_keys": "100 watches of one key that resume from then",
+    "fanout_events": "events for 1,000 watches of one key",
+    "watch_create": "watches opened",
+    "put_64_beside_watches": "puts beside 20,000 idle watches",
+    "lease_register": "leases granted, each with a key",
+    "lease_renew": "leases renewed",
+    "lease_revoke": "leases revoked",
+    "lease_expiry_lag": "how late the last of 20,000 leases expires",
+    "mutex_handover": "turns of 16 callers at one lock",
+    "compact": "a compaction of the whole past",
+    "delete_all": "a delete of all keys",
+}
 
 
 def busy_us(store):
@@ -39,8 +67,9 @@ def threads_of_busiest_node(used, cpu_us):
 def measure_store(store, a):
     """Returns the figures as {name: (value, unit)}, and the threads of some."""
     store.leader()
-    command = [programs.apiload(), "-parts", a.work or PARTS, "-rates", a.rates or STEADY_RATES, "-dur", f"{a.seconds or SECONDS}s"]
-    command += ["-keys", str(a.api_keys), "-endpoints", ",".join(store.url(node).removeprefix("http://") for node in store.all)]
+    rates = ",".join(map(str, a.rates or STEADY_RATES))
+    command = [programs.apiload(), "-parts", a.work or PARTS, "-rates", rates, "-dur", f"{a.seconds or SECONDS}s"]
+    command += ["-keys", str(a.api_keys or KEYS), "-endpoints", ",".join(store.url(node).removeprefix("http://") for node in store.all)]
     command += ["-pids", ",".join(str(pid) for node in store.all for pid in store.pids(node))]
     figures, threads, before = {}, {}, busy_us(store)
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as load:
@@ -81,33 +110,33 @@ def lead(name, ours, theirs):
     return a / b if unit == "/s" else max(b, least) / max(a, least)
 
 
+def title_of(name):
+    return TITLES.get(name) or f"p99 of Kubernetes' updates at {int(name.split('_')[1]):,} a second"
+
+
 def table_of_leads(ours, theirs, other):
-    rows, by_cpu = [report.head("kind", "Holdfast", other, "lead by the clock", "by processor time", "for a bystander")], []
+    columns = "kind", "what is measured", "Holdfast", other, "lead by the clock", "by processor time", "for a bystander"
+    rows, by_cpu = [report.head(*columns)], []
     for name, (value, unit) in ours.items():
         if name.endswith(("_cpu", "_bystander", "_failed")):
             continue
         kind = name.removesuffix("_p99")
         leads = [lead(figure, ours, theirs) for figure in (name, f"{kind}_cpu", f"{kind}_bystander")]
         by_cpu += filter(None, [leads[1]])
-        their_value = f"{theirs[name][0]:,.0f}" if name in theirs else ""
-        rows.append(report.row(f"{name}, {unit}", f"{value:,.0f}", their_value, *(f"{n:.2f}" if n else "" for n in leads)))
-    return "\n".join(rows) + (f"\n\nThe median lead by processor time is {statistics.median(by_cpu):.2f}." if by_cpu else "")
-
-
-def ceiling(threads, cores):
-    """Operations a second, if each node had that many cores, and its threads never waited for each other."""
-    return 1e6 / max(sum(threads.values()) / cores, *(us / min(MULTIPLIED.get(thread, 1), cores // 2) for thread, us in threads.items()))
+        values = value, theirs[name][0] if name in theirs else None
+        rows.append(report.row(f"{name}, {unit}", title_of(name), *map(report.figure, values), *map(report.lead_cell, leads)))
+    median = f" The median lead by processor time is {report.figure(statistics.median(by_cpu))}." if by_cpu else ""
+    return "\n".join([*rows, "", "A lead says how many times better Holdfast did. Below 1, in bold, it did worse." + median])
 
 
 def table_of_threads(rounds):
-    ceilings = [f"estimated ceiling on {n} cores, /s" for n in CORES]
-    rows = [report.head("kind", "µs of the busiest node's threads for one operation", *ceilings)]
+    rows = [report.head("kind", "µs of the busiest node's threads for one operation")]
     for kind in rounds[0]["threads"]:
         names = {thread for r in rounds for thread in r["threads"][kind]}
         threads = {thread: statistics.median(r["threads"][kind].get(thread, 0) for r in rounds) for thread in names}
         least = sum(threads.values()) / 100
-        busy = ", ".join(f"{thread} {us:,.1f}" for thread, us in collections.Counter(threads).most_common() if us >= least)
-        rows.append(report.row(kind, busy, *(f"{ceiling(threads, n):,.0f}" for n in CORES)))
+        busy = ", ".join(f"{thread} {report.figure(us)}" for thread, us in collections.Counter(threads).most_common() if us >= least)
+        rows.append(report.row(kind, busy))
     return "\n".join(rows)
 
 

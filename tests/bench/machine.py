@@ -121,7 +121,6 @@ def wrk_at(url, connections, seconds, *script_arguments):
         ["wrk", "-t", str(threads), "-c", str(connections), "-d", f"{seconds}s", "--timeout", "10s"]
         + [f"-H{name}: {value}" for name, value in bearer().items()]
         + ["-s", os.path.join(ROOT, "tests/bench/wrk.lua"), url, "--", *map(str, script_arguments)],
-        env={**os.environ, "WRK_CONNECTIONS": str(connections)},
         capture_output=True,
         text=True,
         check=True,

@@ -109,9 +109,8 @@ class Neighbourhood:
         self.node = store.nodes_for(a.at)[0]
         revision = requests.post(store.url(store.leader()) + "/v3/kv/range", json={"key": "AA=="}, timeout=10).json()["header"]["revision"]
         store.load(a.keys, VALUE_BYTES)
-        prefix = "key-" if store.kind == "etcd" else "bench/"
-        self.flags = ["-url", store.url(self.node), "-prefix", prefix, "-keys", a.keys, "-revision", revision]
-        self.flags += [] if store.kind == "etcd" else ["-consul", f"http://{self.node.consul}"]
+        self.flags = ["-url", store.url(self.node), "-prefix", "bench/", "-keys", a.keys, "-revision", revision]
+        self.flags += [] if store.name == "etcd" else ["-consul", f"http://{self.node.consul}"]
         self.access, self.is_empty = None, False
 
     def neighbour(self, name):
@@ -150,7 +149,7 @@ class Neighbourhood:
         self.is_empty = name == "delete"
         wait_idle(self.store)
         figures = {}
-        if ROWS[name].has_rate and self.store.kind != "etcd":
+        if ROWS[name].has_rate and self.store.name != "etcd":
             figures["neighbour_alone"] = self.neighbour(name)
             wait_idle(self.store)
         with self.access_control() if ROWS[name].stranger else contextlib.nullcontext():
@@ -165,7 +164,7 @@ def measure_store(store, a):
         results = {"alone": [{"victim": place.victim(lambda: time.sleep(place.seconds))[0]} for _ in range(a.rounds)]}
         print(f"{store.name}, alone: {results['alone']}")
         for name, row in ROWS.items():
-            if name in (a.neighbour or ROWS) and (row.on_etcd or store.kind != "etcd"):
+            if name in (a.neighbour or ROWS) and (row.on_etcd or store.name != "etcd"):
                 results[name] = [place.measure(name) for _ in range(a.rounds)]
                 print(f"{store.name}, {name}: {results[name]}")
     return results

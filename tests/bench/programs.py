@@ -72,10 +72,6 @@ def build_go(name, source):
     return program
 
 
-def bulk():
-    return build_go("bulk", os.path.join(ROOT, "tests/bench/bulk.go"))
-
-
 def kube():
     return build_go("kube", os.path.join(ROOT, "tests/bench/kube.go"))
 

@@ -11,23 +11,31 @@ COLUMNS = {
     "errors": "errors",
 }
 
-# The text, the case, the figure, and which of etcd's two interfaces is the better one.
-SUMMARY = (
-    ("durable puts a second, 64 connections", "put 64", "rate", max),
-    ("durable puts a second, 256 connections", "put 256", "rate", max),
-    ("linearizable gets a second, 64 connections", "get 64", "rate", max),
-    ("median put at 1 connection, us", "put 1", "p50_us", min),
-    ("median get at 1 connection, us", "get 1", "p50_us", min),
-    ("p99 of puts at 64 connections, us", "put 64", "p99_us", min),
-    ("CPU for a put at 64 connections, all nodes, us", "put 64", "cpu_us", min),
-    ("bytes to a node's device for each byte put", "put 64", "device_bytes", min),
-)
-
 
 def cell(value):
     if isinstance(value, str):
         return value
     return f"{value:,.0f}" if value >= 100 else f"{round(value, 2):.3g}"
+
+
+def figure(value):
+    """Two significant digits, because no measurement here repeats more closely."""
+    if not value:
+        return "" if value is None else "0"
+    rounded = float(f"{value:.2g}")
+    return f"{rounded:,.0f}" if rounded >= 10 else f"{rounded:#.2g}"
+
+
+def lead(ours, theirs, more_is_better):
+    """How many times better the first figure is; None if that cannot be said."""
+    if not ours or not theirs:
+        return None
+    return ours / theirs if more_is_better else theirs / ours
+
+
+def lead_cell(times):
+    text = figure(times)
+    return f"**{text}**" if text.startswith("0") else text
 
 
 def row(*cells):
@@ -42,20 +50,17 @@ def case_rows(case, stores):
     return "\n".join(row(case, name, *(figures[c] for c in COLUMNS)) for name, figures in stores.items())
 
 
-def summary(results):
-    lines = [head("", "Holdfast", results["etcd"], "ratio")]
-    for text, case, figure, better in SUMMARY:
-        stores = results["cases"].get(case, {})
-        if any(name.startswith("etcd") for name in stores):
-            ours = stores["holdfast"][figure]
-            theirs = better(f[figure] for name, f in stores.items() if name.startswith("etcd"))
-            lines.append(row(text, ours, theirs, ours / theirs if theirs else ""))
-    return "\n".join(lines) if lines[1:] else ""
+def leads_table(title, rival, titles, ours, theirs):
+    """A row for each figure that `titles` names. More is better for a rate."""
+    lines = [head(title, "Holdfast", rival, "how many times better")]
+    for key, text in titles.items():
+        lines.append(row(text, figure(ours[key]), figure(theirs.get(key)), lead_cell(lead(ours[key], theirs.get(key), key.endswith("_rate")))))
+    return "\n".join(lines)
 
 
 def threads(results):
     """Processor time and wake-ups for one put, by kind of thread."""
-    runs = {f"{case}, {name}": f for case in ("put 1", "put 64") for name, f in results["cases"].get(case, {}).items() if not name.startswith("etcd")}
+    runs = {f"{case}, {name}": f for case in ("put 1", "put 64") for name, f in results["cases"].get(case, {}).items()}
     kinds = sorted({key.split("/")[1] for f in runs.values() for key in f if "/" in key})
     lines = [head("CPU us / wake-ups", *runs)]
     for kind in kinds:
@@ -66,4 +71,4 @@ def threads(results):
 def report(results):
     floors = "\n".join([head("floor", "")] + [row(*item) for item in results["floors"].items()]) if results["floors"] else ""
     origin = "Commit {commit}, {etcd}, {cores} cores, `{command}`".format(**results)
-    return "\n\n".join(filter(None, [origin, floors, threads(results), summary(results)]))
+    return "\n\n".join(filter(None, [origin, floors, threads(results)]))

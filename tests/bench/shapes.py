@@ -1,6 +1,7 @@
 """The part `shapes`: each store with the same data, from the load to a restart.
 
-Each round has a new cluster, and only one cluster exists at a time. So no store runs beside the one that is measured.
+Only one cluster exists at a time, so no store runs beside the one that is measured. It is loaded once, because that takes longest,
+and then has all rounds. Both stores get the same client.
 """
 
 import argparse
@@ -9,6 +10,7 @@ import concurrent.futures
 import contextlib
 import glob
 import itertools
+import math
 import os
 import re
 import statistics
@@ -17,7 +19,7 @@ import time
 
 import requests
 import shapes_report
-from stores import Case, Etcd, Holdfast
+from stores import Case, Etcd, Holdfast, is_overloaded
 from usage import anonymous_mib, disk_mib
 
 
@@ -33,10 +35,14 @@ ROWS = [
     Shape(3, 100_000, 4096),
     Shape(3, 2000, 65536),
     Shape(1, 10_000_000, 256),
+    Shape(3, 60_000, 7000),
+    Shape(3, 1_500_000, 200),
 ]
 ROWS_HELP = "of the usual shapes: " + ", ".join(f"{n} is {'x'.join(map(str, shape))}" for n, shape in enumerate(ROWS, 1))
-SECONDS = 15
+SECONDS = 3
 CONNECTIONS = 64
+# The fixed rate of puts, and of gets. It is lower for values that would add up to more bytes than this.
+RATE, RATE_BYTES = 500, 4 << 20
 RESTART_SECONDS = 900
 READ_SECONDS = 5  # for one attempt after a restart
 LOG_LINES = 5
@@ -58,16 +64,24 @@ def parse_rows(text):
     return [ROWS[int(n) - 1] for n in text.split(",")]
 
 
-def etcd_figures(results, path):
-    """By shape, each with a note of the run that measured it."""
-    origin = "{path} ({etcd}, {date}, `{command}`)".format(path=path, **results)
-    return {shape: {"reused": origin, **stores["etcd"]} for shape, stores in results["shapes"].items() if "etcd" in stores}
-
-
 def run_requests(store, shape, what, seconds):
-    """Puts or gets of random keys on the leader, by the store's fastest client."""
-    case = Case(what, CONNECTIONS, keys=shape.keys, size=shape.size)
-    return store.measure(store.clients(case).popitem()[1], case, seconds)
+    """Puts or gets of random keys on the leader."""
+    store.settle()
+    run = store.measure(store.by_grpc, Case(what, CONNECTIONS, keys=shape.keys, size=shape.size), seconds)
+    assert run["errors"] == 0, f"{run['errors']} {what}s have failed"
+    return {f"{what}_{key}": run[key] for key in ("rate", "cpu_us")}
+
+
+def run_fixed_rate(store, shape, rate, seconds):
+    runs = store.at_rate([store.leader()], shape.keys, shape.size, rate, seconds)
+    assert not is_overloaded(runs), f"it does not hold {rate} puts and gets a second; give a lower --rate"
+    return {f"{what}_{wait}": runs[what][wait] for what in runs for wait in ("p50_us", "p99_us")}
+
+
+def run_pages(store, shape, seconds):
+    run = store.read_pages(shape.keys, seconds)
+    assert run["errors"] == 0, f"{run['errors']} pages have failed"
+    return {"page_rate": run["requests"] / run["seconds"]}
 
 
 def memory_mib(store):
@@ -101,21 +115,23 @@ def restart_seconds(store):
     return min(answered) - begun
 
 
-def measure(store, shape, seconds):
-    """Yields the figures of one round, a few at a time."""
-    load = store.load(shape.keys, shape.size)
-    yield {"load_s": load["seconds"], "load_errors": load["errors"]}
-    memory = 0
-    for what in ("put", "get"):
-        store.settle()
-        run = run_requests(store, shape, what, seconds)
-        memory = max(memory, memory_mib(store))
-        yield {f"{what}_{key}": run[key] for key in ("rate", "p50_us", "p99_us", "plain_p99_us", "cpu_us", "device_bytes", "errors")}
+def measure(store, shape, arguments):
+    """Yields the figures, a few at a time."""
+    seconds, rate = arguments.seconds or SECONDS, arguments.rate or min(RATE, RATE_BYTES // shape.size)
+    yield {"load_s": store.load(shape.keys, shape.size), "fixed_rate": rate}
+    for _ in range(arguments.rounds):
+        yield run_requests(store, shape, "put", seconds)
+        yield run_requests(store, shape, "get", math.ceil(seconds / 2))
+        yield run_fixed_rate(store, shape, rate, 2 * seconds)
     # Before the pages, whose large answers swell etcd's heap.
-    yield {"memory_mib": memory, "disk_mib": largest_disk(store).total()}
-    pages = store.read_pages(shape.keys, shape.size, max(1, seconds // 3))
-    yield {"page_rate": (pages["requests"] - pages["errors"]) / pages["seconds"], "page_errors": pages["errors"]}
-    yield {"restart_s": restart_seconds(store)}
+    yield {"memory_mib": memory_mib(store), "disk_mib": largest_disk(store).total()}
+    for _ in range(arguments.rounds):
+        yield run_pages(store, shape, math.ceil(seconds / 3))
+    # Last, because a restart leaves the caches cold. Each one has new puts to recover.
+    for _ in range(arguments.rounds):
+        store.settle()
+        store.by_grpc(store.leader(), Case("put", CONNECTIONS, keys=shape.keys, size=shape.size), math.ceil(seconds / 2))
+        yield {"restart_s": restart_seconds(store)}
 
 
 def show_logs(store):
@@ -124,47 +140,36 @@ def show_logs(store):
             print(f"  the end of {os.path.basename(path)}:\n", *collections.deque(f, LOG_LINES), sep="    ", end="")
 
 
-def run_round(store, shape, arguments):
-    figures = {}
+def measure_store(store, shape, arguments):
+    """Returns the medians, and under "rounds" all values of each figure."""
+    rounds = collections.defaultdict(list)
     with store:
         try:
             if arguments.pin:
                 store.pin()
-            for some in measure(store, shape, arguments.seconds or SECONDS):
+            for some in measure(store, shape, arguments):
                 print("  " + shapes_report.progress(some))
-                figures.update(some)
+                for key, value in some.items():
+                    rounds[key].append(value)
         except FAILURES:
             show_logs(store)
             raise
     os.sync()
-    return figures
-
-
-def medians_of(rounds):
-    medians = {key: (sum if key.endswith("errors") else statistics.median)(r[key] for r in rounds) for key in rounds[0]}
-    return {**medians, "rounds": rounds}
+    return {key: statistics.median(values) for key, values in rounds.items()} | {"rounds": rounds}
 
 
 def compare(arguments, base, results, save):
-    """Fills results["shapes"][shape][store], and calls save() after each round. A store that fails does not end the run."""
+    """Fills results["shapes"][shape][store], and calls save() after each. A store that fails does not end the run."""
     makers = {"holdfast": lambda nodes: Holdfast(count=nodes, **dict(arguments.option))}
     if base:
-        makers[arguments.base] = lambda nodes: Holdfast(arguments.base, count=nodes, program=base)
-    for shape in dict.fromkeys(arguments.shape or ROWS):
-        stores = results["shapes"].setdefault(str(shape), {})
-        rivals = dict(makers)
-        if earlier := (arguments.etcd_from or {}).get(str(shape)):
-            stores["etcd"] = earlier
-        elif not arguments.no_etcd:
-            rivals["etcd"] = Etcd
-        rounds = collections.defaultdict(list)
-        for number, (name, make) in itertools.product(range(1, arguments.rounds + 1), rivals.items()):
-            title = f"{shape}: {name}, round {number} of {arguments.rounds}"
-            print(time.strftime("%H:%M:%S"), title)
-            try:
-                rounds[name].append(run_round(make(shape.nodes), shape, arguments))
-                stores[name] = medians_of(rounds[name])
-            except FAILURES as error:
-                print(f"  FAILED: {error}")
-                results["failures"].append(f"{title}: {error}")
-            save()
+        makers[arguments.base[0]] = lambda nodes: Holdfast(arguments.base[0], count=nodes, program=base)
+    if not arguments.no_etcd:
+        makers["etcd"] = Etcd
+    for shape, (name, make) in itertools.product(dict.fromkeys(arguments.shape or ROWS), makers.items()):
+        print(time.strftime("%H:%M:%S"), f"{shape}: {name}")
+        try:
+            results["shapes"].setdefault(str(shape), {})[name] = measure_store(make(shape.nodes), shape, arguments)
+        except FAILURES as error:
+            print(f"  FAILED: {error}")
+            results["failures"].append(f"{shape}: {name}: {error}")
+        save()

@@ -1,69 +1,69 @@
-"""Turns the results of the part `shapes` into Markdown."""
+"""Turns the results of the part `shapes` into the tables of docs/operate/SPEED.md."""
 
-from report import cell, head, row
+import collections
 
-# The figure: its name, its unit, and the divisor for that unit.
+from report import figure, head, lead, lead_cell, row
+
+# The divisor gives the unit. More is better for a figure without one.
+Figure = collections.namedtuple("Figure", "title unit divisor")
 FIGURES = {
-    "put_rate": ("puts/s", "", 1),
-    "put_p99_us": ("p99 put", "ms", 1000),
-    "get_rate": ("gets/s", "", 1),
-    "get_p99_us": ("p99 get", "ms", 1000),
-    "load_s": ("time to load", "s", 1),
-    "memory_mib": ("memory", "MiB", 1),
-    "disk_mib": ("disk", "MiB", 1),
-    "restart_s": ("restart", "s", 1),
-    "page_rate": ("pages/s", "", 1),
-    "put_plain_p99_us": ("plain p99 put", "ms", 1000),
-    "get_plain_p99_us": ("plain p99 get", "ms", 1000),
+    "put_rate": Figure("puts a second", "", 1),
+    "get_rate": Figure("gets a second", "", 1),
+    "page_rate": Figure("pages a second", "", 1),
+    "put_cpu_us": Figure("processor time of a put", "µs", 1),
+    "get_cpu_us": Figure("processor time of a get", "µs", 1),
+    "put_p50_us": Figure("median wait of a put", "ms", 1000),
+    "put_p99_us": Figure("p99 of a put", "ms", 1000),
+    "get_p50_us": Figure("median wait of a get", "ms", 1000),
+    "get_p99_us": Figure("p99 of a get", "ms", 1000),
+    "load_s": Figure("load", "s", 1),
+    "memory_mib": Figure("memory", "MiB", 1),
+    "disk_mib": Figure("disk", "MiB", 1),
+    "restart_s": Figure("restart", "s", 1),
 }
 SHAPE = "nodes, keys x bytes"
-PLAIN = "wrk's p99 also counts the requests that a stall kept it from sending; etcdload's does not. The plain p99 omits them for both."
-
-
-def errors_of(figures):
-    return ", ".join(f"{count:,.0f} {key.removesuffix('_errors')}" for key, count in figures.items() if key.endswith("_errors") and count)
+LEGEND = """\
+* **Puts and gets a second** are those of 64 callers with random keys. Puts are durable, and gets are linearizable.
+* **A page** has 500 keys with their values, from a random place. Four callers read them.
+* **Processor time** is that of all nodes, while the 64 callers run.
+* **Waits** are taken at a fixed rate that both stores hold: {rates}.
+  A wait counts from when the request was due. One request in a hundred waits longer than the p99.
+* **The load** writes every key once, by Txns of 100 keys or 1 MiB from eight callers.
+* **Memory** is the anonymous resident memory of the largest node, with all its processes.
+* **Disk** is the largest data directory after the puts, with log and reserve.
+* **A restart** lasts from `kill -9` of all nodes, right after puts, to the first linearizable read."""
 
 
 def progress(figures):
-    said = [f"{name} {cell(figures[key] / divisor)} {unit}".strip() for key, (name, unit, divisor) in FIGURES.items() if key in figures]
-    return ", ".join(said) + (f"; ERRORS: {errors}" if (errors := errors_of(figures)) else "")
+    known = ((FIGURES[key], value) for key, value in figures.items() if key in FIGURES)
+    return ", ".join(f"{f.title} {figure(value / f.divisor)} {f.unit}".strip() for f, value in known)
 
 
-def absolute(shapes):
-    lines = [head(SHAPE, "store", *(f"{name}, {unit}" if unit else name for name, unit, _ in FIGURES.values()), "rounds", "errors")]
-    for shape, stores in shapes.items():
-        for name, figures in stores.items():
-            values = (figures[key] / divisor for key, (_, _, divisor) in FIGURES.items())
-            lines.append(row(shape, name + " (reused)" * ("reused" in figures), *values, len(figures["rounds"]), errors_of(figures) or "0"))
+def own_figures(shapes, name):
+    measured = {shape: stores[name] for shape, stores in shapes.items() if name in stores}
+    lines = [f"The figures of {name}:\n", head(SHAPE, *measured)]
+    for key, f in FIGURES.items():
+        lines.append(row(f"{f.title}, {f.unit}" if f.unit else f.title, *(figure(its[key] / f.divisor) for its in measured.values())))
     return "\n".join(lines)
 
 
-def ratio_cell(ratio):
-    return "" if ratio is None else f"{ratio:,.0f}" if ratio >= 100 else f"{ratio:.3g}" if ratio >= 1 else f"{ratio:.2g}"
+def leads_over(shapes, name):
+    pairs = {shape: (stores["holdfast"], stores[name]) for shape, stores in shapes.items() if {"holdfast", name} <= set(stores)}
+    lines = [f"How many times better Holdfast did than {name}. Below 1, in bold, it did worse.\n", head(SHAPE, *pairs)]
+    for key, f in FIGURES.items():
+        lines.append(row(f.title, *(lead_cell(lead(ours[key], theirs[key], not f.unit)) for ours, theirs in pairs.values())))
+    return "\n".join(lines)
 
 
-def range_cell(ratios):
-    known = [ratio for ratio in ratios if ratio is not None]
-    return f"{ratio_cell(min(known))} to {ratio_cell(max(known))}" if known else ""
-
-
-def ratios_of(shapes, ours, theirs):
-    lines, rows = [head(SHAPE, *(name for name, _, _ in FIGURES.values()))], []
-    for shape, stores in shapes.items():
-        if ours in stores and theirs in stores:
-            rows.append([stores[ours][key] / stores[theirs][key] if stores[theirs][key] else None for key in FIGURES])
-            remark = " (with errors)" if errors_of(stores[ours]) or errors_of(stores[theirs]) else ""
-            lines.append(row(shape + remark, *map(ratio_cell, rows[-1])))
-    if len(rows) > 1:
-        lines.append(row("range", *map(range_cell, zip(*rows))))
-    return f"{ours} / {theirs}:\n\n" + "\n".join(lines) if rows else ""
+def rates_in_words(shapes):
+    rates = {shape: its["fixed_rate"] for shape, stores in shapes.items() for its in stores.values()}
+    usual = max(rates.values())
+    return f"{usual:,} puts and {usual:,} gets a second" + "".join(f", but {n:,} for {shape}" for shape, n in rates.items() if n != usual)
 
 
 def report(shapes):
-    if not shapes:
+    names = list(dict.fromkeys(name for stores in shapes.values() for name in stores))
+    if not names:
         return ""
-    bases = sorted({name for stores in shapes.values() for name in stores} - {"holdfast", "etcd"})
-    pairs = [pair for base in bases for pair in ((base, "etcd"), ("holdfast", base))] + [("holdfast", "etcd")]
-    origins = sorted({figures["reused"] for stores in shapes.values() for figures in stores.values() if "reused" in figures})
-    reused = [f"The reused figures of etcd were not measured in this run. They come from {origin}." for origin in origins]
-    return "\n\n".join(filter(None, [absolute(shapes), PLAIN, *(ratios_of(shapes, *pair) for pair in pairs), *reused]))
+    leads = [leads_over(shapes, name) for name in names if name != "holdfast"]
+    return "\n\n".join([*leads, LEGEND.format(rates=rates_in_words(shapes)), *(own_figures(shapes, name) for name in names)])

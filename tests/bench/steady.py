@@ -6,8 +6,8 @@ import time
 
 import requests
 from report import cell, head, row
-from shapes import FAILURES, Shape, memory_mib, run_requests, show_logs
-from stores import Holdfast
+from shapes import CONNECTIONS, FAILURES, Shape, memory_mib, show_logs
+from stores import Case, Holdfast
 from usage import disk_mib
 
 SHAPE = Shape(3, 400_000, 1024)
@@ -47,11 +47,11 @@ def overwrite(store, shape, seconds):
     """The figures of one run, with the disk at its fullest."""
     samples = []
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
-        running = pool.submit(run_requests, store, shape, "put", seconds)
+        running = pool.submit(store.measure, store.by_wrk, Case("put", CONNECTIONS, keys=shape.keys, size=shape.size), seconds)
         while not samples or not running.done():
             concurrent.futures.wait([running], SAMPLE_SECONDS)
             samples.append(disk_of(store))
-    figures = {key: running.result()[key] for key in ("rate", "p99_us", "plain_p99_us", "errors")}
+    figures = {key: running.result()[key] for key in ("rate", "p99_us", "errors")}
     return {**figures, "memory_mib": memory_mib(store), "disk_mib": max(samples, key=lambda disk: disk["values"] + disk["state"])}
 
 
@@ -90,13 +90,13 @@ def watch_space(store, shape, deadline, shown):
 
 def measure(store, shape, arguments, figures, save):
     seconds = arguments.seconds or SECONDS
-    figures["load"] = load = store.load(shape.keys, shape.size)
-    print(f"\n{shape}: {cell(live_mib(shape))} MiB of keys and values, loaded in {cell(load['seconds'])} s with {load['errors']} errors\n")
+    figures["load_s"] = store.load(shape.keys, shape.size)
+    print(f"\n{shape}: {cell(live_mib(shape))} MiB of keys and values, loaded in {cell(figures['load_s'])} s\n")
     store.settle()
-    print(head("minute", "puts/s", "p99 ms", "plain p99 ms", "errors", "memory MiB", *DISK_COLUMNS))
+    print(head("minute", "puts/s", "p99 ms", "errors", "memory MiB", *DISK_COLUMNS))
     for number in range(1, arguments.minutes + 1):
         figures["minutes"].append(m := overwrite(store, shape, seconds))
-        speed = m["rate"], m["p99_us"] / 1000, m["plain_p99_us"] / 1000
+        speed = m["rate"], m["p99_us"] / 1000
         print(row(number * seconds / 60, *speed, m["errors"], m["memory_mib"], *disk_cells(m["disk_mib"], shape)))
         save()
     print()

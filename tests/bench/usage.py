@@ -55,6 +55,12 @@ def device_bytes(directory):
     return int(read_text(path).split()[6]) * SECTOR_BYTES if os.path.exists(path) else 0
 
 
+def processor_ticks():
+    """Of the whole machine so far, as "idle" and "busy". A wait for the disk is idle."""
+    ticks = list(map(int, read_text("/proc/stat").split()[1:9]))
+    return collections.Counter(idle=ticks[3] + ticks[4], busy=sum(ticks) - ticks[3] - ticks[4])
+
+
 def pin(pids, number):
     """Binds all their threads to one of the cores that this process may use."""
     cores = sorted(os.sched_getaffinity(0))

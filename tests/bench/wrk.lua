@@ -1,7 +1,6 @@
--- wrk -s wrk.lua URL -- WHAT SIZE KEYS [holdfast|etcd|consul]: requests for single keys or leases at random; the figures as one line of JSON.
--- WHAT: put, get, stale, mixed (90 % gets) or renew. With `etcd`, the requests are for etcd's JSON gateway. With `consul`,
--- they are for Consul's API, and gets are consistent. If a store is named, the values are random; else they are such as
--- holdfast-load accepts.
+-- wrk -s wrk.lua URL -- WHAT SIZE KEYS [holdfast|consul]: requests for single keys or leases at random; the figures as one line of JSON.
+-- WHAT: put, get, stale, mixed (90 % gets) or renew. With `consul`, the requests are for Consul's API, and gets are consistent.
+-- If a store is named, the values are random; else they are such as holdfast-load accepts.
 
 local ALPHABET = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 local PUTS = { put = 1, mixed = 0.1 }
@@ -19,14 +18,6 @@ local function letter(n)
 	return ALPHABET:sub(n % 64 + 1, n % 64 + 1)
 end
 
-local function base64(text)
-	return (text:gsub("..?.?", function(group)
-		local a, b, c = group:byte(1, 3)
-		local n = a * 65536 + (b or 0) * 256 + (c or 0)
-		return letter(bit.rshift(n, 18)) .. letter(bit.rshift(n, 12)) .. (b and letter(bit.rshift(n, 6)) or "=") .. (c and letter(n) or "=")
-	end))
-end
-
 local function random_value(size)
 	local part = string.rep(".", 256):gsub(".", function() return letter(math.random(62) - 1) end)
 	return part:rep(math.ceil(size / 256)):sub(1, size)
@@ -37,16 +28,6 @@ local function by_key(text, name)
 	local first, last = text:find(name(0), 1, true)
 	local before, after = text:sub(1, first - 1), text:sub(last + 1)
 	return function(key) return before .. name(key) .. after end
-end
-
-local function init_etcd(what)
-	local function name(key) return base64(string.format("key-%08d", key)) end
-	local begin = '{"key":"' .. name(0) .. '"'
-	for i, value in ipairs(put_tails) do
-		put_tails[i] = base64(value) .. '"}'
-	end
-	read = by_key(wrk.format("POST", "/v3/kv/range", nil, begin .. (what == "stale" and ',"serializable":true}' or "}")), name)
-	put_head = by_key(wrk.format("POST", "/v3/kv/put", nil, begin .. ',"value":"' .. put_tails[1]):sub(1, -#put_tails[1] - 1), name)
 end
 
 local function init_holdfast(what)
@@ -86,7 +67,7 @@ function setup(thread)
 end
 
 function init(args)
-	local init_store = ({ etcd = init_etcd, consul = init_consul })[args[4]] or init_holdfast
+	local init_store = args[4] == "consul" and init_consul or init_holdfast
 	math.randomseed(os.time() * 1000 + number + wrk.port)
 	keys, puts = tonumber(args[3]), PUTS[args[1]] or 0
 	for i = 1, VALUES do
@@ -104,39 +85,11 @@ function request()
 	return drawn[sent % DRAWN + 1] or draw()
 end
 
--- The least x between low and high for which holds(x), to within `step`.
-local function bisect(low, high, step, holds)
-	while high - low > step do
-		local middle = (low + high) / 2
-		if holds(middle) then high = middle else low = middle end
-	end
-	return high
-end
-
--- For a slow answer, wrk adds samples for the requests that its connection would have sent meanwhile, one in each mean
--- interval. etcdload adds none, so this takes them out again. An answer slower than x has left exactly one sample
--- between x and x + interval, and each answer has exactly one in the first two intervals.
-local function plain_p99(summary, latency)
-	local each = math.floor(summary.requests / tonumber(os.getenv("WRK_CONNECTIONS") or "inf"))
-	if each == 0 then return latency:percentile(99) end
-	local interval = math.floor(summary.duration / each)
-	local function percent_within(us)
-		if us >= latency.max then return 100 end
-		return bisect(0, 100, 1e-5, function(p)
-			local value = latency:percentile(p)
-			return value > us or value == 0 -- 0 is beyond the last sample
-		end)
-	end
-	local answers = percent_within(2 * interval)
-	local high = math.min(latency.max, 2 * latency:percentile(99))
-	return bisect(math.min(interval, high), high, 1, function(us) return percent_within(us + interval) - percent_within(us) <= answers / 100 end)
-end
-
 function done(summary, latency, requests)
 	local e = summary.errors
 	io.write(string.format(
-		'\n{"requests":%d,"seconds":%.3f,"errors":%d,"p50_us":%d,"p90_us":%d,"p99_us":%d,"p999_us":%d,"max_us":%d,"plain_p99_us":%d}\n',
+		'\n{"requests":%d,"seconds":%.3f,"errors":%d,"p50_us":%d,"p90_us":%d,"p99_us":%d,"p999_us":%d,"max_us":%d}\n',
 		summary.requests, summary.duration / 1e6, e.connect + e.read + e.write + e.status + e.timeout,
 		latency:percentile(50), latency:percentile(90), latency:percentile(99), latency:percentile(99.9),
-		latency.max, plain_p99(summary, latency)))
+		latency.max))
 end
