@@ -545,7 +545,7 @@ struct value_files *value_dir_new(const struct value_dir_options *o)
 {
 	struct value_dir *d = xcalloc(1, sizeof(*d));
 
-	d->files = (struct value_files){ &value_dir_ops, o->value_bytes_least, o->file_bytes };
+	d->files = (struct value_files){ &value_dir_ops, o->value_bytes_least, o->file_bytes, NULL, false };
 	d->disk = o->disk;
 	d->path = xstrdup(o->path);
 	return &d->files;

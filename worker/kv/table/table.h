@@ -79,7 +79,8 @@ enum err table_scan_back(struct table *t, enum kv_table table, struct bytes belo
 enum err table_count(
     struct table *t, enum kv_table table, struct bytes from, struct bytes to, uint64_t *count);
 /* Makes all changes since the last commit one atomic unit. After a crash either all of them exist or none, and no later
- * unit without the earlier ones. A commit alone is not durable. */
+ * unit without the earlier ones. A commit alone is not durable. While syncs of the value files are queued, it stays in memory.
+ * Whatever takes it to the disk runs those syncs first. */
 enum err table_commit(struct table *t);
 /* Makes all commits so far durable, by syncing the store's own log. */
 enum err table_flush(struct table *t);

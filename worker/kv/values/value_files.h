@@ -8,7 +8,7 @@
  * The value files of one state, as the state machine sees them: numbered files that only grow (docs/decisions/0049).
  * values.h decides what they hold. store/ keeps them on a disk.
  *
- * One thread at a time uses them, but `remove` may run on another. Errors are logged. After one, they can only be closed,
+ * One thread at a time uses them, but `remove` and `finish_syncs` may run on another. Errors are logged. After one, they can only be closed,
  * unless it is ERR_DAMAGED for a file that gets no more values.
  */
 
@@ -50,6 +50,9 @@ struct value_files {
 	const struct value_files_ops *ops;
 	size_t value_bytes_least; /* a smaller value stays in its row */
 	uint32_t file_bytes; /* a file of this size gets no more values, while the state is small */
+	/* The table writes no commit while these wait (common/os/sync_queue.h). Others may add what a commit depends on. */
+	struct sync_queue *syncs;
+	bool defers_syncs; /* `sync` only queues them */
 };
 
 struct value_files_ops {
@@ -58,10 +61,12 @@ struct value_files_ops {
 	enum err (*cut)(struct value_files *, struct value_place whole);
 	/* Call it next. Removes all files but these, whose numbers rise. */
 	enum err (*sweep)(struct value_files *, const uint64_t *kept, size_t count);
-	/* Appends at the end of a file, which is `offset`. At offset 0 it makes the file. A change of files costs a sync. */
+	/* Appends at the end of a file, which is `offset`. At offset 0 it makes the file. A change of files queues a sync. */
 	enum err (*append)(struct value_files *, uint64_t file, uint32_t offset, struct bytes from);
 	/* Makes everything durable that was appended. */
 	enum err (*sync)(struct value_files *);
+	/* Runs the queued syncs, or waits for the thread that does. */
+	enum err (*finish_syncs)(struct value_files *);
 	/* Reads all of a place. ERR_DAMAGED: the file does not have it, or the device cannot read it. */
 	enum err (*read)(
 	    struct value_files *, struct value_place place, enum value_access access, uint8_t *to);

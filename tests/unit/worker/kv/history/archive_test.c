@@ -4,7 +4,7 @@
  *
  * links: @kv_drive worker/replica/state/segment_files.c worker/replica/state/window_files.c
  *	worker/replica/state/window_dir.c tests/common/few_descriptors.c tests/common/fake_disk.c tests/unit/kept_log.c
- *	common/os/disk.c common/err.c common/random.c
+ *	common/os/disk.c common/os/sync_queue.c common/err.c common/random.c
  */
 #include <inttypes.h>
 #include <setjmp.h>
