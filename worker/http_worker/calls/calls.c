@@ -1,23 +1,17 @@
 #include "worker/http_worker/calls/calls.h"
 
-#include <stdlib.h>
-#include <sys/param.h>
-
 #include "common/net/flow.h"
 #include "config.h"
 #include "worker/http_worker/calls/admission.h"
 #include "worker/http_worker/calls/dispatch.h"
+#include "worker/http_worker/calls/served_call.h"
+#include "worker/http_worker/calls/writing.h"
 #include "worker/http_worker/meters/grpc_meter.h"
 
 /* This much of an endless body is worth a write of its own. */
 #define COLLECTED_BYTES_MAX ((size_t)32 * 1024)
-/* A larger body leaves in pieces of this size, so that the server does not copy all of it. */
-#define PIECE_BYTES ((size_t)4 * 1024 * 1024)
-
 /* A smaller answer costs no more than its connection does, and must pass whatever others hold. */
 #define HELD_FREE_BYTES ((size_t)16 * 1024)
-/* Detached calls have no connection, so the limit of connections does not bound them. */
-#define DETACHED_MAX 65536
 
 struct about calls_about(const struct http *h, const struct service *service)
 {
@@ -35,228 +29,6 @@ struct about calls_about(const struct http *h, const struct service *service)
 		.etcd_probes = h->worker->conf->etcd_probes,
 		.audit_stuck = audit_is_stuck(h->audit),
 	};
-}
-
-/* --- the end of a call --- */
-
-static void set_unwritten(struct served_call *s, bool unwritten)
-{
-	if (unwritten && !s->unwritten)
-		TAILQ_INSERT_TAIL(&s->http->calls.unwritten, s, in_unwritten);
-	else if (!unwritten && s->unwritten)
-		TAILQ_REMOVE(&s->http->calls.unwritten, s, in_unwritten);
-	s->unwritten = unwritten;
-}
-
-static void set_woken(struct served_call *s, bool woken)
-{
-	if (woken && !s->woken)
-		TAILQ_INSERT_TAIL(&s->http->calls.woken, s, in_woken);
-	else if (!woken && s->woken)
-		TAILQ_REMOVE(&s->http->calls.woken, s, in_woken);
-	s->woken = woken;
-}
-
-static void free_call(struct served_call *s)
-{
-	struct calls *all = &s->http->calls;
-
-	/* The head of a stream was counted as a success, so a later failure is counted in addition. */
-	if (s->call.begun && s->call.status >= 400)
-		meter_count(s->http->meter, &s->call.match, s->call.status);
-	grpc_meter_end(s);
-	dispatch_abandon(s);
-	if (s->ops->end != NULL)
-		s->ops->end(&s->call);
-	if (all->next == s)
-		all->next = TAILQ_NEXT(s, in_all);
-	TAILQ_REMOVE(&all->all, s, in_all);
-	/* Without calls there is no sweep, and the next call puts it off. */
-	if (TAILQ_EMPTY(&all->all))
-		all->spared = 0;
-	seats_release(&all->seats, s);
-	set_unwritten(s, false);
-	set_woken(s, false);
-	if (s->resumed)
-		TAILQ_REMOVE(&all->resumed, s, in_resumed);
-	pacing_release(s);
-	note_fini(&s->call.note);
-	buf_free(&s->call.out);
-	buf_free(&s->refusals);
-	if (s->detached)
-		exchange_free_copy(s->exchange);
-	all->detached -= s->detached;
-	free(s);
-}
-
-/* Call it before ending the exchange, which may begin the connection's next request. Returns the exchange. */
-static struct exchange *close_call(struct served_call *s)
-{
-	struct calls *all = &s->http->calls;
-	struct exchange *x = s->exchange;
-
-	if (s->ops->detaches == NULL || all->detached >= DETACHED_MAX || !s->ops->detaches(&s->call)) {
-		free_call(s);
-		return x;
-	}
-	s->exchange = exchange_copy(x);
-	s->detached = true;
-	all->detached++;
-	s->call.state = CALL_OPEN;
-	buf_free(&s->call.out);
-	set_unwritten(s, false);
-	return x;
-}
-
-/* --- writing --- */
-
-/* Counts the response in h->response. `a` is the answer that has led to it, or NULL. */
-static void count_response(const struct served_call *s, const struct ipc_answer *a)
-{
-	struct http *h = s->http;
-	struct span took = instant_between(s->begun, s->answered);
-	int status = s->call.status != 0 ? s->call.status : h->response.status;
-
-	if (s->call.waits) {
-		meter_count(h->meter, &s->call.match, status);
-		return;
-	}
-	meter_answered(h->meter, &s->call.match, status, took);
-	if (took.ns + s->unread.ns >= h->worker->conf->log_slow.ns && !s->call.endless) {
-		struct slow_request q = { status, took, s->unread, h->worker->conf->log_slow, a, s->waits,
-			s->trace };
-
-		waits_note(&q.waits, LIMIT_NONE, s->answered);
-		meter_slow(h->meter, &s->call.match, &q, http_now(h));
-	}
-}
-
-/* The next four return false if the client is gone. The call is closed then. */
-
-static bool write_call_head(struct served_call *s, const struct ipc_answer *a)
-{
-	count_response(s, a);
-	s->http->response.stream = s->call.begun = true;
-	s->exchange->budgeted = !s->call.endless;
-	if (exchange_begin(s->exchange, &s->http->response))
-		return true;
-	close_call(s);
-	return false;
-}
-
-static bool write_in_pieces(struct served_call *s, struct bytes rest)
-{
-	while (rest.size > 0) {
-		const uint8_t *end = s->call.in_lines ? memchr(rest.data, '\n', rest.size) : NULL;
-		size_t size = end != NULL ? (size_t)(end + 1 - rest.data) : rest.size;
-
-		if (!exchange_piece(s->exchange, bytes_of(rest.data, size))) {
-			close_call(s);
-			return false;
-		}
-		rest = bytes_of(rest.data + size, rest.size - size);
-	}
-	return true;
-}
-
-static bool begin_call_body(struct served_call *s, const struct ipc_answer *a)
-{
-	if (s->call.begun)
-		return true;
-	s->ops->head(&s->call, &s->http->response);
-	return write_call_head(s, a);
-}
-
-static bool move_collected(struct served_call *s)
-{
-	if (s->call.in_lines)
-		return write_in_pieces(s, buf_bytes(&s->call.out));
-	if (exchange_move_piece(s->exchange, &s->call.out))
-		return true;
-	close_call(s);
-	return false;
-}
-
-static void write_collected(struct served_call *s, const struct ipc_answer *a)
-{
-	const size_t size = s->call.out.size;
-
-	grpc_meter_bytes(s, 0, size);
-	set_unwritten(s, false);
-	if (!begin_call_body(s, a) || (size > 0 && !move_collected(s)))
-		return;
-	if (!s->call.endless)
-		pacing_note_write(s, size);
-	/* An idle watch holds no buffer, and neither does a call that waits for its client. */
-	buf_free(&s->call.out);
-	pacing_advance(s);
-	dispatch_feed(s);
-}
-
-/* The server wipes only a body that the response owns. */
-static void move_secret_body(struct response *r, struct buf *body)
-{
-	buf_append(&r->own, buf_bytes(body));
-	explicit_bzero(body->data, body->size);
-	response_own_body(r);
-	r->secret = true;
-}
-
-static void write_whole(struct served_call *s, const struct ipc_answer *a)
-{
-	struct response *r = &s->http->response;
-	struct buf body = s->call.out;
-
-	grpc_meter_bytes(s, 0, body.size);
-	if (s->call.state == CALL_FINISHED) {
-		s->ops->head(&s->call, r);
-		r->body = buf_bytes(&body);
-		if (s->signs_in && body.size > 0)
-			move_secret_body(r, &body);
-		else
-			r->movable = &body;
-	}
-	count_response(s, a);
-	s->call.out = (struct buf){ 0 };
-	pacing_hand_over(s, r->body.size);
-	exchange_answer(close_call(s), r);
-	buf_free(&body);
-}
-
-static void write_end(struct served_call *s)
-{
-	struct response *r = &s->http->response;
-
-	response_clear(r);
-	if (s->ops->trailers != NULL)
-		s->ops->trailers(&s->call, &r->trailers);
-	pacing_hand_over(s, exchange_unsent(s->exchange) > 0 ? s->pacing.unsent : 0);
-	exchange_finish_with(close_call(s), buf_bytes(&r->trailers));
-}
-
-/* If the client has no room for the whole body, calls_flow() comes back here. */
-static void write_rest(struct served_call *s, const struct ipc_answer *a)
-{
-	const struct call *c = &s->call;
-
-	if (!c->begun && (c->endless || c->out.size <= PIECE_BYTES)) {
-		write_whole(s, a);
-		return;
-	}
-	dispatch_abandon(s);
-	set_unwritten(s, false);
-	pacing_finish(s);
-	while (s->written < c->out.size) {
-		size_t size = c->endless ? c->out.size : MIN(c->out.size - s->written, PIECE_BYTES);
-
-		if (s->written > 0 && exchange_unsent(s->exchange) > SERVER_PIECES_LOW)
-			return;
-		if (!begin_call_body(s, a) || !write_in_pieces(s, bytes_of(c->out.data + s->written, size)))
-			return;
-		s->written += size;
-		pacing_note_write(s, size);
-	}
-	write_end(s);
 }
 
 /* --- after a function of the route --- */
@@ -299,7 +71,7 @@ static void settle_call(struct served_call *s, const struct ipc_answer *a)
 
 	deliver_refusals(s);
 	if (s->detached && c->state != CALL_OPEN) {
-		free_call(s);
+		served_call_free(s);
 		return;
 	}
 	if (c->state == CALL_OPEN) {
@@ -320,23 +92,23 @@ static void settle_call(struct served_call *s, const struct ipc_answer *a)
 			dispatch_feed(s);
 		/* The head does not wait: a client that shuts its sending side later in this turn is dropped. */
 		else if (c->endless && c->begun && c->out.size < COLLECTED_BYTES_MAX)
-			set_unwritten(s, true);
+			served_call_set_unwritten(s, true);
 		else
-			write_collected(s, a);
+			writing_send_collected(s, a);
 		break;
 	case CALL_BEGUN:
 		c->state = CALL_OPEN;
-		if (write_call_head(s, a))
+		if (writing_send_head(s, a))
 			dispatch_feed(s);
 		break;
 	case CALL_ANSWERED:
-		write_whole(s, a);
+		writing_send_whole(s, a);
 		break;
 	case CALL_FINISHED:
-		write_rest(s, a);
+		writing_send_rest(s, a);
 		break;
 	case CALL_BROKEN:
-		exchange_break(close_call(s));
+		exchange_break(served_call_close(s));
 		break;
 	}
 }
@@ -351,43 +123,10 @@ static struct call *enter_call(struct served_call *s)
 
 /* --- events --- */
 
-/* Takes the note of h->operation. */
-static struct served_call *open_call(
-    struct http *h, struct exchange *x, const struct match *m, const struct request *q, uint64_t cluster)
-{
-	struct served_call *s = xmalloc(sizeof(*s));
-
-	*s = (struct served_call){
-		.call = { .env = &h->env,
-		    .match = *m,
-		    .note = h->operation.note,
-		    .head_only = q->method == METHOD_HEAD,
-		    .secure = x->tls },
-		.http = h,
-		.ops = m->route->call != NULL ? m->route->call : &call_single,
-		.exchange = x,
-		.cluster = cluster,
-		.pacing.flow = flow_of_address(&x->source.ip),
-		.streamed = match_has(m, ROUTE_STREAM),
-		.begun = http_now(h),
-		.answered = http_now(h),
-		.waits = x->waits,
-		.unread = x->waits.total,
-	};
-	h->operation.note = (struct note){ 0 };
-	grpc_meter_begin(s, q->body.size);
-	trace_read(q, &s->trace);
-	x->tag = (uintptr_t)s;
-	if (TAILQ_EMPTY(&h->calls.all))
-		loop_timer_set(h->sweep, instant_add(s->begun, span_ms(HTTP_SWEEP_MS)));
-	TAILQ_INSERT_TAIL(&h->calls.all, s, in_all);
-	return s;
-}
-
 void calls_begin(
     struct http *h, struct exchange *x, const struct match *m, const struct request *q, uint64_t cluster)
 {
-	struct served_call *s = open_call(h, x, m, q, cluster);
+	struct served_call *s = served_call_open(h, x, m, q, cluster);
 
 	s->ops->begin(&s->call, q);
 	if (s->streamed && !x->streamed && s->call.state == CALL_OPEN)
@@ -397,7 +136,7 @@ void calls_begin(
 
 void calls_adopt(struct http *h, struct exchange *x, const struct request *q, const struct begun_call *begun)
 {
-	struct served_call *s = open_call(h, x, &begun->call.match, q, 0);
+	struct served_call *s = served_call_open(h, x, &begun->call.match, q, 0);
 
 	note_fini(&s->call.note);
 	s->call = begun->call;
@@ -472,7 +211,7 @@ void calls_resume(struct http *h)
 
 void calls_drop(uint64_t tag)
 {
-	close_call(call_of_tag(tag));
+	served_call_close(call_of_tag(tag));
 }
 
 static void visit_open_calls(struct http *h, void (*visit)(struct served_call *s))
@@ -529,10 +268,10 @@ void calls_flush(struct http *h)
 		struct served_call *s = TAILQ_FIRST(&h->calls.woken);
 
 		if (s == NULL) {
-			write_collected(TAILQ_FIRST(&h->calls.unwritten), NULL);
+			writing_send_collected(TAILQ_FIRST(&h->calls.unwritten), NULL);
 			continue;
 		}
-		set_woken(s, false);
+		served_call_set_woken(s, false);
 		if (s->call.state == CALL_OPEN)
 			tick_call(s);
 	}
@@ -598,7 +337,7 @@ static struct about about_for_call(const struct call *c)
 
 static void wake_served_call(struct call *other)
 {
-	set_woken((struct served_call *)other, true);
+	served_call_set_woken((struct served_call *)other, true);
 }
 
 void calls_init(struct http *h)
