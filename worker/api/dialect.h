@@ -143,7 +143,7 @@ const char *route_allow(unsigned methods);
 size_t route_body_max(const struct match *m, const struct limits *limits, const char **option);
 
 /* Is there a route, and does it have this flag? */
-bool match_has(const struct match *m, enum route_flag flag);
+static inline bool match_has(const struct match *m, enum route_flag flag);
 /* Returns true if an error must tell whether the request was applied. */
 bool match_is_write(const struct match *m, enum method method);
 
@@ -185,5 +185,12 @@ extern const struct dialect raft_kv_example; /* raft_kv_example.c */
 
 /* Adds the words without which etcd's metrics are not shown (etcd/metric_words.c). */
 void etcd_add_metric_words(struct metric_words *w);
+
+/* --- inline, because each request calls them many times --- */
+
+static inline bool match_has(const struct match *m, enum route_flag flag)
+{
+	return m->route != NULL && (m->route->flags & flag) != 0;
+}
 
 #endif

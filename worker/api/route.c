@@ -97,11 +97,6 @@ size_t route_body_max(const struct match *m, const struct limits *limits, const 
 	return value ? limits->value_bytes : limits->body_bytes;
 }
 
-bool match_has(const struct match *m, enum route_flag flag)
-{
-	return m->route != NULL && (m->route->flags & flag) != 0;
-}
-
 bool match_is_write(const struct match *m, enum method method)
 {
 	if (m->route != NULL)

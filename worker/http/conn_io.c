@@ -103,6 +103,7 @@ static void write_output(struct conn_io *io)
 		return;
 	}
 	evbuffer_drain(io->out, (size_t)n);
+	io->unsent = evbuffer_get_length(io->out);
 	watch_stream(io);
 	if (conn_io_unsent(io) <= io->low)
 		io->events->sent(io->arg);
@@ -211,11 +212,6 @@ void conn_io_reset(struct conn_io *io)
 	const struct linger now = { .l_onoff = 1, .l_linger = 0 };
 
 	setsockopt(io->stream->fd, SOL_SOCKET, SO_LINGER, &now, sizeof(now));
-}
-
-struct bytes conn_io_input(struct conn_io *io)
-{
-	return inbox_bytes(&io->in);
 }
 
 void conn_io_drop(struct conn_io *io, size_t size)
@@ -331,6 +327,7 @@ bool conn_io_send(struct conn_io *io, struct bytes head, struct bytes body)
 	}
 	queue_from(io, head, &sent);
 	queue_body(io, body, sent);
+	io->unsent = evbuffer_get_length(io->out);
 	if (!waits)
 		watch_stream(io);
 	return true;
@@ -345,15 +342,11 @@ void conn_io_send_later(struct conn_io *io, struct bytes head, struct bytes body
 	io->given += head.size + body.size;
 	queue_from(io, head, &sent);
 	queue_from(io, body, &sent);
+	io->unsent = evbuffer_get_length(io->out);
 	if (waits)
 		return;
 	io->unwatched |= STREAM_WRITE;
 	defer_operation(io, STREAM_WRITE);
-}
-
-size_t conn_io_unsent(const struct conn_io *io)
-{
-	return evbuffer_get_length(io->out);
 }
 
 void conn_io_set_low(struct conn_io *io, size_t unsent)

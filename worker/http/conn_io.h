@@ -45,6 +45,7 @@ struct conn_io {
 	struct loop_io *watch;
 	struct inbox in;
 	struct evbuffer *out;
+	size_t unsent; /* the length of `out` */
 	const struct conn_io_events *events;
 	void *arg;
 	struct conn_io_traffic *traffic;
@@ -74,7 +75,7 @@ void conn_io_preload(struct conn_io *io, struct conn_io *from);
 void conn_io_reset(struct conn_io *io);
 
 /* Returns all buffered input in one piece. Valid until some of it is dropped, or any connection reads. */
-struct bytes conn_io_input(struct conn_io *io);
+static inline struct bytes conn_io_input(struct conn_io *io);
 void conn_io_drop(struct conn_io *io, size_t size);
 /* Appends at most `size` bytes to `to`, first from the buffer and then directly from the stream. */
 void conn_io_take(struct conn_io *io, uint64_t size, struct buf *to);
@@ -88,7 +89,7 @@ void conn_io_acknowledge(struct conn_io *io);
 bool conn_io_send(struct conn_io *io, struct bytes head, struct bytes body);
 /* Copies both, and sends them in the client's next slice. */
 void conn_io_send_later(struct conn_io *io, struct bytes head, struct bytes body);
-size_t conn_io_unsent(const struct conn_io *io);
+static inline size_t conn_io_unsent(const struct conn_io *io);
 /* sent() is called when at most this many bytes are unsent. 0, the initial value: when all have been sent. */
 void conn_io_set_low(struct conn_io *io, size_t unsent);
 /* Returns the number of bytes that the client's kernel has acknowledged so far. */
@@ -109,5 +110,17 @@ bool conn_io_is_unanswered(const struct conn_io *io, struct span silence);
 /* From now on the kernel holds about that much output that it has not sent. It would otherwise take megabytes for a client that has
  * stopped reading, and hide the progress of a slow one. */
 void conn_io_limit_kernel(struct conn_io *io);
+
+/* --- inline, because each request calls them many times --- */
+
+static inline struct bytes conn_io_input(struct conn_io *io)
+{
+	return inbox_bytes(&io->in);
+}
+
+static inline size_t conn_io_unsent(const struct conn_io *io)
+{
+	return io->unsent;
+}
 
 #endif

@@ -65,8 +65,3 @@ void inbox_drop(struct inbox *in, size_t size)
 		free(in->memory);
 	*in = (struct inbox){ 0 };
 }
-
-struct bytes inbox_bytes(const struct inbox *in)
-{
-	return in->size > 0 ? bytes_of(in->memory + in->start, in->size) : (struct bytes){ 0 };
-}

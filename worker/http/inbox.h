@@ -27,6 +27,13 @@ void inbox_move(struct inbox *to, struct inbox *from);
 /* Drops bytes from the front. */
 void inbox_drop(struct inbox *in, size_t size);
 /* Borrows; valid until the inbox changes, or until the next inbox_room(). */
-struct bytes inbox_bytes(const struct inbox *in);
+static inline struct bytes inbox_bytes(const struct inbox *in);
+
+/* --- inline, because each request calls them many times --- */
+
+static inline struct bytes inbox_bytes(const struct inbox *in)
+{
+	return in->size > 0 ? bytes_of(in->memory + in->start, in->size) : (struct bytes){ 0 };
+}
 
 #endif

@@ -1,10 +1,21 @@
 #include "worker/http/message/message.h"
 
 #include <assert.h>
-#include <ctype.h>
 #include <string.h>
 
-#include "common/text/text.h"
+#define DELIMITER (BYTE_OF_VALUE | BYTE_OF_TARGET)
+#define ANYWHERE (DELIMITER | BYTE_OF_TOKEN)
+
+/* clang-format off */
+const uint8_t field_byte_classes[256] = {
+	['\t'] = BYTE_OF_VALUE, [' '] = BYTE_OF_VALUE, [0x80 ... 0xff] = BYTE_OF_VALUE,
+	['#'] = BYTE_OF_VALUE | BYTE_OF_TOKEN,
+	['"'] = DELIMITER, ['('] = DELIMITER, [')'] = DELIMITER, [','] = DELIMITER, ['/'] = DELIMITER,
+	[':' ... '@'] = DELIMITER, ['[' ... ']'] = DELIMITER, ['{'] = DELIMITER, ['}'] = DELIMITER,
+	['!'] = ANYWHERE, ['$' ... '\''] = ANYWHERE, ['*'] = ANYWHERE, ['+'] = ANYWHERE, ['-'] = ANYWHERE, ['.'] = ANYWHERE,
+	['0' ... '9'] = ANYWHERE, ['A' ... 'Z'] = ANYWHERE, ['^' ... 'z'] = ANYWHERE, ['|'] = ANYWHERE, ['~'] = ANYWHERE,
+};
+/* clang-format on */
 
 const char *method_name(enum method m)
 {
@@ -30,7 +41,7 @@ const char *method_name(enum method m)
 bool header_put(struct buf *lines, const char *name, struct bytes value)
 {
 	for (size_t i = 0; i < value.size; i++)
-		if ((value.data[i] < ' ' && value.data[i] != '\t') || value.data[i] == 0x7f)
+		if ((field_byte_classes[value.data[i]] & BYTE_OF_VALUE) == 0)
 			return false;
 	buf_append_text(lines, name);
 	buf_append_text(lines, ": ");
@@ -54,26 +65,34 @@ bool header_next(struct bytes *lines, struct header *out)
 	return true;
 }
 
-const struct bytes *request_header(const struct request *q, const char *name)
+void request_clear(struct request *q)
 {
-	for (size_t i = 0; i < q->header_count; i++)
-		if (text_is(q->headers[i].name, name))
-			return &q->headers[i].value;
+	q->path = q->query = q->body = (struct bytes){ 0 };
+	q->absent = 0;
+	q->header_count = 0;
+}
+
+static bool is_same_field_name(struct bytes a, struct bytes b)
+{
+	return a.size == b.size && strncasecmp((const char *)a.data, (const char *)b.data, a.size) == 0;
+}
+
+const struct bytes *request_search_header(const struct request *q, struct bytes name)
+{
+	for (const struct header *h = q->headers; h < q->headers + q->header_count; h++)
+		if (is_same_field_name(h->name, name))
+			return &h->value;
 	return NULL;
 }
 
 size_t request_header_count(const struct request *q, const char *name)
 {
+	const struct bytes wanted = bytes_text(name);
 	size_t count = 0;
 
 	for (size_t i = 0; i < q->header_count; i++)
-		count += text_is(q->headers[i].name, name);
+		count += is_same_field_name(q->headers[i].name, wanted);
 	return count;
-}
-
-bool field_is_token_byte(uint8_t byte)
-{
-	return isalnum(byte) || (byte != '\0' && strchr("!#$%&'*+-.^_`|~", byte) != NULL);
 }
 
 bool field_is_token(struct bytes text)
@@ -147,24 +166,11 @@ void response_free(struct response *r)
 	buf_free(&r->own);
 }
 
-static void begin_header(struct response *r, const char *name)
-{
-	buf_append_text(&r->head, name);
-	buf_append_text(&r->head, ": ");
-}
-
 void response_header(struct response *r, const char *name, const char *value)
 {
 	bool good = response_header_bytes(r, name, bytes_text(value));
 
 	assert(good);
-}
-
-void response_header_number(struct response *r, const char *name, uint64_t value)
-{
-	begin_header(r, name);
-	text_put_number(&r->head, value);
-	buf_append_text(&r->head, "\r\n");
 }
 
 bool response_header_bytes(struct response *r, const char *name, struct bytes value)
@@ -174,8 +180,7 @@ bool response_header_bytes(struct response *r, const char *name, struct bytes va
 
 void response_etag(struct response *r, uint64_t revision)
 {
-	begin_header(r, "ETag");
-	buf_append_text(&r->head, "\"");
+	buf_append_text(&r->head, "ETag: \"");
 	text_put_number(&r->head, revision);
 	buf_append_text(&r->head, "\"\r\n");
 }

@@ -1,7 +1,7 @@
 #ifndef WORKER_HTTP_MESSAGE_MESSAGE_H
 #define WORKER_HTTP_MESSAGE_MESSAGE_H
 
-#include "common/buf.h"
+#include "common/text/text.h"
 
 /*
  * Requests and responses in the form that dialects use, without connection and framing.
@@ -40,17 +40,34 @@ struct request {
 	enum method method;
 	struct bytes path, query; /* still percent-encoded; the path begins with '/' */
 	struct bytes body;
+	/* A Bloom filter, inverted: no header has a name whose field_name_bit() is set here. So 0 rules out nothing. */
+	uint64_t absent;
 	size_t header_count;
 	struct header headers[REQUEST_HEADERS_MAX];
 };
 
+/* Removes the target, the headers and the body. */
+void request_clear(struct request *q);
+/* Borrows name and value. There must be room. */
+static inline void request_add_header(struct request *q, struct bytes name, struct bytes value);
+/* False: it has no header with that name. Most names that a request is asked for are ruled out in this way. */
+static inline bool request_may_have(const struct request *q, const char *name);
 /* Returns the value of the first header with that name, or NULL. */
-const struct bytes *request_header(const struct request *q, const char *name);
+static inline const struct bytes *request_header(const struct request *q, const char *name);
+/* The same, without the filter. */
+const struct bytes *request_search_header(const struct request *q, struct bytes name);
 /* Returns how many headers have that name. */
 size_t request_header_count(const struct request *q, const char *name);
 
-/* May this byte be in a token, such as a method or the name of a header (RFC 9110 §5.6.2)? */
-bool field_is_token_byte(uint8_t byte);
+/* Where a byte may stand. */
+enum byte_class {
+	BYTE_OF_VALUE = 1, /* of a header (RFC 9110 §5.5) */
+	BYTE_OF_TOKEN = 2, /* such as a method or the name of a header (RFC 9110 §5.6.2) */
+	BYTE_OF_TARGET = 4, /* visible ASCII but '#' */
+};
+extern const uint8_t field_byte_classes[256];
+
+static inline bool field_is_token_byte(uint8_t byte);
 bool field_is_token(struct bytes text);
 /* Would a trailer with this name have a meaning as a header? Ignoring it could give a wrong result, so it is refused. */
 bool field_is_header_only(struct bytes name);
@@ -87,7 +104,7 @@ void response_clear(struct response *r);
 void response_free(struct response *r);
 /* Adds a header. Name and value must be known to be valid. */
 void response_header(struct response *r, const char *name, const char *value);
-void response_header_number(struct response *r, const char *name, uint64_t value);
+static inline void response_header_number(struct response *r, const char *name, uint64_t value);
 /* Adds a header with a value from outside this program. Returns false and adds nothing if a header must not have that
  * value. */
 bool response_header_bytes(struct response *r, const char *name, struct bytes value);
@@ -95,5 +112,42 @@ bool response_header_bytes(struct response *r, const char *name, struct bytes va
 void response_etag(struct response *r, uint64_t revision);
 /* Makes the contents of r->own the body. */
 void response_own_body(struct response *r);
+
+/* --- inline, because each request calls them many times --- */
+
+/* Hashes a name to one bit, ignoring case. */
+static inline uint64_t field_name_bit(struct bytes name)
+{
+	return name.size == 0 ? 1 : UINT64_C(1) << (name.size + 51 * (size_t)(name.data[0] | 0x20)) % 64;
+}
+
+static inline bool field_is_token_byte(uint8_t byte)
+{
+	return (field_byte_classes[byte] & BYTE_OF_TOKEN) != 0;
+}
+
+static inline void request_add_header(struct request *q, struct bytes name, struct bytes value)
+{
+	q->absent &= ~field_name_bit(name);
+	q->headers[q->header_count++] = (struct header){ name, value };
+}
+
+static inline bool request_may_have(const struct request *q, const char *name)
+{
+	return (q->absent & field_name_bit(bytes_text(name))) == 0;
+}
+
+static inline const struct bytes *request_header(const struct request *q, const char *name)
+{
+	return request_may_have(q, name) ? request_search_header(q, bytes_text(name)) : NULL;
+}
+
+static inline void response_header_number(struct response *r, const char *name, uint64_t value)
+{
+	buf_append_text(&r->head, name);
+	buf_append_text(&r->head, ": ");
+	text_put_number(&r->head, value);
+	buf_append_text(&r->head, "\r\n");
+}
 
 #endif
