@@ -61,7 +61,7 @@ static int on_header_field(http_parser *parser, const char *at, size_t size)
 	/* Debian's build of the library accepts blanks too. */
 	if (!field_is_token(bytes_of(at, size)))
 		return refuse_parse(p, ERR_BAD_REQUEST, HEAD_BAD_NAME_TEXT);
-	p->q->headers[p->q->header_count++] = (struct header){ .name = bytes_of(at, size) };
+	request_add_header(p->q, bytes_of(at, size), (struct bytes){ 0 });
 	return 0;
 }
 
@@ -169,7 +169,7 @@ static void take_connection_options(struct parse *p)
 	bool close = false, keep_alive = !p->f->http_1_0;
 	struct bytes option;
 
-	while (field_list_next(&options, &option)) {
+	while (request_may_have(p->q, "connection") && field_list_next(&options, &option)) {
 		close |= text_is(option, "close");
 		keep_alive |= text_is(option, "keep-alive");
 	}
@@ -179,7 +179,7 @@ static void take_connection_options(struct parse *p)
 static int take_coding(struct parse *p)
 {
 	struct field_list codings = { .q = p->q, .name = "transfer-encoding" };
-	const struct bytes *first = request_header(p->q, codings.name);
+	const struct bytes *first = request_header(p->q, "transfer-encoding");
 	struct bytes coding;
 
 	if (first == NULL)
@@ -202,7 +202,7 @@ static int take_expectations(struct parse *p)
 	struct field_list expectations = { .q = p->q, .name = "expect" };
 	struct bytes expectation;
 
-	while (field_list_next(&expectations, &expectation)) {
+	while (request_may_have(p->q, "expect") && field_list_next(&expectations, &expectation)) {
 		if (!text_is(expectation, "100-continue"))
 			return refuse_parse(p, ERR_BAD_REQUEST, HEAD_BAD_EXPECT_TEXT);
 		p->f->expects_continue = !p->f->http_1_0;
@@ -293,8 +293,7 @@ enum err head_parse(struct bytes head, struct request *q, struct framing *f, con
 	http_parser parser;
 	enum http_errno e;
 
-	q->header_count = 0;
-	q->path = q->query = q->body = (struct bytes){ 0 };
+	request_clear(q);
 	*f = (struct framing){ 0 };
 	http_parser_init(&parser, HTTP_REQUEST);
 	parser.data = &p;

@@ -3,16 +3,14 @@
 #include <assert.h>
 #include <string.h>
 
-#define DELIMITER (BYTE_OF_VALUE | BYTE_OF_TARGET)
-#define ANYWHERE (DELIMITER | BYTE_OF_TOKEN)
+#define ANYWHERE (BYTE_OF_VALUE | BYTE_OF_TOKEN)
 
 /* clang-format off */
 const uint8_t field_byte_classes[256] = {
 	['\t'] = BYTE_OF_VALUE, [' '] = BYTE_OF_VALUE, [0x80 ... 0xff] = BYTE_OF_VALUE,
-	['#'] = BYTE_OF_VALUE | BYTE_OF_TOKEN,
-	['"'] = DELIMITER, ['('] = DELIMITER, [')'] = DELIMITER, [','] = DELIMITER, ['/'] = DELIMITER,
-	[':' ... '@'] = DELIMITER, ['[' ... ']'] = DELIMITER, ['{'] = DELIMITER, ['}'] = DELIMITER,
-	['!'] = ANYWHERE, ['$' ... '\''] = ANYWHERE, ['*'] = ANYWHERE, ['+'] = ANYWHERE, ['-'] = ANYWHERE, ['.'] = ANYWHERE,
+	['"'] = BYTE_OF_VALUE, ['('] = BYTE_OF_VALUE, [')'] = BYTE_OF_VALUE, [','] = BYTE_OF_VALUE, ['/'] = BYTE_OF_VALUE,
+	[':' ... '@'] = BYTE_OF_VALUE, ['[' ... ']'] = BYTE_OF_VALUE, ['{'] = BYTE_OF_VALUE, ['}'] = BYTE_OF_VALUE,
+	['!'] = ANYWHERE, ['#' ... '\''] = ANYWHERE, ['*'] = ANYWHERE, ['+'] = ANYWHERE, ['-'] = ANYWHERE, ['.'] = ANYWHERE,
 	['0' ... '9'] = ANYWHERE, ['A' ... 'Z'] = ANYWHERE, ['^' ... 'z'] = ANYWHERE, ['|'] = ANYWHERE, ['~'] = ANYWHERE,
 };
 /* clang-format on */

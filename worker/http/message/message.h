@@ -63,7 +63,6 @@ size_t request_header_count(const struct request *q, const char *name);
 enum byte_class {
 	BYTE_OF_VALUE = 1, /* of a header (RFC 9110 §5.5) */
 	BYTE_OF_TOKEN = 2, /* such as a method or the name of a header (RFC 9110 §5.6.2) */
-	BYTE_OF_TARGET = 4, /* visible ASCII but '#' */
 };
 extern const uint8_t field_byte_classes[256];
 
