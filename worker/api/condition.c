@@ -79,6 +79,11 @@ static enum err parse_both_tag_headers(
 	return e != ERR_OK ? e : parse_tag_header(op, q, "If-None-Match", true, none_match);
 }
 
+static bool may_have_tags(const struct request *q)
+{
+	return request_may_have(q, "If-Match") || request_may_have(q, "If-None-Match");
+}
+
 /* --- writes --- */
 
 static struct kv_guard compare_with_tags(const struct tags *t, enum kv_relation relation)
@@ -124,8 +129,11 @@ static enum err guard_only_step(struct operation *op, struct kv_guard guard)
 enum err condition_add_guards(struct operation *op, const struct request *q)
 {
 	struct tags match = { 0 }, none_match = { 0 };
-	enum err e = parse_both_tag_headers(op, q, &match, &none_match);
+	enum err e;
 
+	if (!may_have_tags(q))
+		return ERR_OK;
+	e = parse_both_tag_headers(op, q, &match, &none_match);
 	if (e == ERR_OK && (none_match.any || none_match.revisions.size > 0))
 		e = guard_only_step(op, guard_of_none_match(&none_match));
 	if (e == ERR_OK && match.count > 0)
@@ -147,8 +155,11 @@ enum err condition_note(struct operation *op, const struct request *q)
 {
 	struct tags match = { 0 }, none_match = { 0 };
 	struct buf both = { 0 };
-	enum err e = parse_both_tag_headers(op, q, &match, &none_match);
+	enum err e;
 
+	if (!may_have_tags(q))
+		return ERR_OK;
+	e = parse_both_tag_headers(op, q, &match, &none_match);
 	if (e == ERR_OK && match.count + none_match.count > 0) {
 		put_tags(&both, &match, match.any || match.count == 0);
 		put_tags(&both, &none_match, none_match.any);

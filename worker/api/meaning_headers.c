@@ -59,10 +59,22 @@ static enum err check_own_header(struct operation *op, struct bytes name)
 	    (int)(name.size < NAME_SHOWN_MAX ? name.size : NAME_SHOWN_MAX), (const char *)name.data);
 }
 
+/* Returns the field_name_bit() of all rows. The compiler makes a constant of it. */
+static uint64_t bits_of_rows(void)
+{
+	return 0
+#define HEADER(NAME, name, harmless, advice) | field_name_bit(bytes_text(name))
+#include "worker/api/header.def"
+#undef HEADER
+	    ;
+}
+
 static enum err check_header(
     struct operation *op, const struct header *h, enum method method, unsigned takes, unsigned traits)
 {
-	for (size_t n = 0; n < HEADER_COUNT; n++)
+	const bool may_have_row = (field_name_bit(h->name) & bits_of_rows()) != 0;
+
+	for (size_t n = 0; may_have_row && n < HEADER_COUNT; n++)
 		if ((takes & 1u << n) == 0 && (traits & headers[n].harmless) == 0 &&
 		    text_is(h->name, headers[n].name) && !says_nothing(n, h->value, method))
 			return operation_refuse(op, ERR_BAD_REQUEST,

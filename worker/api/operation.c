@@ -13,9 +13,10 @@
 
 void note_fini(struct note *n)
 {
-	if (n->new_token != NULL)
+	if (n->new_token != NULL) {
 		explicit_bzero(n->new_token, strlen(n->new_token));
-	free(n->new_token);
+		free(n->new_token);
+	}
 	blob_unref(n->list);
 	blob_unref(n->tags);
 	blob_unref(n->target);
@@ -39,16 +40,13 @@ struct operation operation_like(const struct operation *op)
 
 void operation_clear(struct operation *op)
 {
-	struct operation kept = operation_like(op);
+	const size_t from = offsetof(struct operation, kind);
+	const struct buf txn = op->txn;
 
-	kept.txn = op->txn;
-	kept.key = op->key;
-	kept.to = op->to;
-	kept.after = op->after;
-	kept.separator = op->separator;
-	kept.why = op->why;
 	note_fini(&op->note);
-	*op = kept;
+	memset((char *)op + from, 0, offsetof(struct operation, key) - from);
+	op->txn = txn;
+	op->refusal = ERR_OK;
 	buf_clear(&op->txn);
 	buf_clear(&op->key);
 	buf_clear(&op->to);

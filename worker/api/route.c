@@ -1,3 +1,4 @@
+#define _GNU_SOURCE /* strchrnul */
 #include <stdio.h>
 #include <string.h>
 
@@ -9,14 +10,13 @@
 /* Returns true if the path matches the pattern, and sets *rest to the text that matched '*'. */
 static bool fits(const char *pattern, struct bytes path, struct bytes *rest)
 {
-	size_t before = strcspn(pattern, "*");
-	bool open = pattern[before] == '*';
-	const char *behind = pattern + before + open;
-	size_t after = strlen(behind);
+	const char *star = strchrnul(pattern, '*'), *behind = *star == '*' ? star + 1 : star;
+	const size_t before = (size_t)(star - pattern), after = *behind != '\0' ? strlen(behind) : 0;
 
-	if (path.size < before + after || (path.size > before + after && !open) ||
-	    memcmp(path.data, pattern, before) != 0 ||
-	    memcmp(path.data + path.size - after, behind, after) != 0)
+	if (*star == '*' ? path.size < before + after : path.size != before)
+		return false;
+	if (!bytes_begins(path, bytes_of(pattern, before)) ||
+	    !bytes_equal(bytes_of(path.data + path.size - after, after), bytes_of(behind, after)))
 		return false;
 	*rest = bytes_of(path.data + before, path.size - before - after);
 	return true;

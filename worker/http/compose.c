@@ -16,7 +16,7 @@ static void put_date(struct server_core *s)
 		gmtime_r(&now.tv_sec, &parts);
 		strftime(s->date, sizeof(s->date), "Date: %a, %d %b %Y %H:%M:%S GMT\r\n", &parts);
 	}
-	buf_append_text(&s->out, s->date);
+	buf_append(&s->out, bytes_of(s->date, strlen("Date: Sun, 06 Nov 1994 08:49:37 GMT\r\n")));
 }
 
 static void put_fixed_lines(struct server_core *s, const struct response *r)
@@ -25,8 +25,7 @@ static void put_fixed_lines(struct server_core *s, const struct response *r)
 
 	put_date(s);
 	/* Without this header a cache could answer reads by itself, and even writes such as m2's GET /set. */
-	buf_append_text(out, "Cache-Control: no-store\r\n");
-	buf_append_text(out, "X-Content-Type-Options: nosniff\r\n");
+	buf_append_text(out, "Cache-Control: no-store\r\nX-Content-Type-Options: nosniff\r\n");
 	/* Whoever can store a value must not be able to run a script as this origin, or make a browser send requests to it. */
 	if (!r->own_policy)
 		buf_append_text(out,
@@ -45,16 +44,25 @@ static void put_given_lines(struct server_core *s, const struct exchange *x, con
 	buf_append(&s->out, buf_bytes(&r->head));
 }
 
+static void put_status_line(struct buf *out, int status)
+{
+	switch (status) {
+#define CODE(number, reason)                                                                                 \
+	case number:                                                                                         \
+		buf_append_text(out, "HTTP/1.1 " #number " " reason "\r\n");                                 \
+		return;
+#include "worker/http/message/code.def"
+#undef CODE
+	}
+	buf_printf(out, "HTTP/1.1 %d \r\n", status);
+}
+
 void compose_head(struct server_core *s, const struct conn *c, const struct response *r)
 {
 	struct buf *out = &s->out;
 
 	buf_clear(out);
-	buf_append_text(out, "HTTP/1.1 ");
-	text_put_number(out, (uint64_t)r->status);
-	buf_append_text(out, " ");
-	buf_append_text(out, status_reason(r->status));
-	buf_append_text(out, "\r\n");
+	put_status_line(out, r->status);
 	put_fixed_lines(s, r);
 	if (r->stream && !c->framing.http_1_0)
 		buf_append_text(out, "Transfer-Encoding: chunked\r\n");

@@ -59,6 +59,8 @@ enum err named_cluster_parse(const struct request *q, struct operation *op, uint
 	*cluster = 0;
 	if ((op->parameters.seen & PARAMETER_CLUSTER) != 0)
 		e = add_named_cluster(op, "cluster", op->parameters.cluster, cluster);
+	if (!request_may_have(q, "holdfast-cluster"))
+		return e;
 	for (size_t i = 0; i < q->header_count && e == ERR_OK; i++)
 		if (text_is(q->headers[i].name, "holdfast-cluster"))
 			e = add_named_cluster(op, "Holdfast-Cluster", q->headers[i].value, cluster);

@@ -20,7 +20,7 @@ void native_finish_json(const struct answer *a, int status, struct response *out
 		buf_append_text(&out->own, "\n");
 	out->status = status;
 	native_headers(a, out);
-	response_header(out, "Content-Type", "application/json");
+	buf_append_text(&out->head, "Content-Type: application/json\r\n");
 	response_own_body(out);
 }
 

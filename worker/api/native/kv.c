@@ -216,7 +216,7 @@ void native_render_get(const struct answer *a, struct response *out)
 	response_header_number(out, "Holdfast-Create-Revision", record.create);
 	response_header_number(out, "Holdfast-Version", record.version);
 	if (record.content_type.size == 0 || !response_header_bytes(out, "Content-Type", record.content_type))
-		response_header(out, "Content-Type", "application/octet-stream");
+		buf_append_text(&out->head, "Content-Type: application/octet-stream\r\n");
 	out->body = record.value;
 }
 

@@ -65,7 +65,8 @@ static void begin_request(struct conn *c, struct bytes in, size_t head_size)
 		conn_refuse(c, q, e, bytes_text(why));
 		return;
 	}
-	c->body_max = s->handlers->body_max(s->arg, &c->exchange, q, &c->body_option);
+	if (c->framing.chunked || c->framing.body_bytes > 0)
+		c->body_max = s->handlers->body_max(s->arg, &c->exchange, q, &c->body_option);
 	if (c->framing.body_bytes > c->body_max) {
 		conn_refuse(c, q, ERR_TOO_LARGE,
 		    bytes_text(refusal_large_body(c->framing.body_bytes, c->body_max, c->body_option)));

@@ -64,6 +64,8 @@ struct authorization authorization_take(struct request *q)
 {
 	struct authorization a = { 0 };
 
+	if (!request_may_have(q, "authorization") && !request_may_have(q, "x-consul-token"))
+		return a;
 	for (const struct header *h = q->headers; h < q->headers + q->header_count; h++) {
 		if (text_is(h->name, "x-consul-token"))
 			take_consul_token(&a, h);

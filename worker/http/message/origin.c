@@ -45,7 +45,7 @@ const struct bytes *origin_trusted(const struct request *q, const char *trusted)
 
 bool origin_is_foreign(const struct request *q, const char *trusted)
 {
-	const struct bytes *site = request_header(q, "sec-fetch-site"), *host = request_header(q, "host");
+	const struct bytes *site = request_header(q, "sec-fetch-site"), *host;
 	const struct bytes *page = request_header(q, "origin");
 
 	if (origin_trusted(q, trusted) != NULL)
@@ -56,7 +56,8 @@ bool origin_is_foreign(const struct request *q, const char *trusted)
 	/* Over plain HTTP to another machine, an image or a link has neither of those headers. */
 	if (page == NULL)
 		page = request_header(q, "referer");
-	return page != NULL && (host == NULL || !is_same_name(authority_of(*page), *host));
+	return page != NULL &&
+	       ((host = request_header(q, "host")) == NULL || !is_same_name(authority_of(*page), *host));
 }
 
 struct bytes origin_public_host(const struct request *q)
@@ -97,8 +98,11 @@ static struct bytes without_host_port(struct bytes host)
 
 bool origin_is_host_listed(const struct request *q, const char *hosts)
 {
-	const struct bytes *host = request_header(q, "host");
+	const struct bytes *host;
 
+	if (strcmp(hosts, "*") == 0)
+		return true;
+	host = request_header(q, "host");
 	for (struct bytes rest = bytes_text(hosts), one; addr_next(&rest, &one);)
 		if (text_is(one, "*") ||
 		    (host != NULL && one.size > 0 && bytes_equal(one, without_host_port(*host))))

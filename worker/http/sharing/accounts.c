@@ -2,11 +2,17 @@
 
 #include "common/mem.h"
 
+/* uthash's own function takes a hundred instructions. Its buckets follow the low bits, so those must depend on the whole flow. */
+static unsigned hash_account_key(struct account_key key)
+{
+	return flow_bucket(key.flow ^ key.flow >> 32, 32) + (unsigned)key.standing;
+}
+
 struct account *account_find(const struct accounts *all, struct account_key key)
 {
 	struct account *a;
 
-	HASH_FIND(hh, all->table, &key, sizeof(key), a);
+	HASH_FIND_BYHASHVALUE(hh, all->table, &key, sizeof(key), hash_account_key(key), a);
 	return a;
 }
 
@@ -18,7 +24,7 @@ struct account *account_ref(struct accounts *all, struct account_key key)
 		a = xcalloc(1, sizeof(*a));
 		a->key = key;
 		a->time.flow = key.flow;
-		HASH_ADD(hh, all->table, key, sizeof(key), a);
+		HASH_ADD_BYHASHVALUE(hh, all->table, key, sizeof(key), hash_account_key(key), a);
 	}
 	a->references++;
 	return a;

@@ -70,18 +70,17 @@ static bool may_be_rebound(const struct conf *conf, const struct exchange *x, co
 	       exchange_is_plain_loopback(x);
 }
 
+static inline bool says_prefetch(const struct request *q, const char *name)
+{
+	const struct bytes *purpose = request_header(q, name);
+
+	return purpose != NULL && bytes_begins(*purpose, bytes_text("prefetch"));
+}
+
 /* A browser makes such a request by itself, for a page that nobody has opened yet. A page's policy does not stop them all. */
 static bool is_prefetch(const struct request *q)
 {
-	static const char *const names[] = { "sec-purpose", "purpose", "x-moz" };
-
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
-		const struct bytes *purpose = request_header(q, names[i]);
-
-		if (purpose != NULL && bytes_begins(*purpose, bytes_text("prefetch")))
-			return true;
-	}
-	return false;
+	return says_prefetch(q, "sec-purpose") || says_prefetch(q, "purpose") || says_prefetch(q, "x-moz");
 }
 
 enum err browsers_check(
