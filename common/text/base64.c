@@ -4,60 +4,79 @@
 
 static const char base64_digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 
-void text_put_base64(struct buf *to, struct bytes from)
+static inline void put_base64_group(uint8_t *at, uint32_t group)
 {
-	uint8_t *at = buf_extend(to, (from.size + 2) / 3 * 4);
-
-	for (size_t i = 0; i < from.size; i += 3) {
-		size_t have = from.size - i;
-		uint32_t group = (uint32_t)from.data[i] << 16;
-
-		if (have > 1)
-			group |= (uint32_t)from.data[i + 1] << 8;
-		if (have > 2)
-			group |= from.data[i + 2];
-		*at++ = (uint8_t)base64_digits[group >> 18];
-		*at++ = (uint8_t)base64_digits[group >> 12 & 63];
-		*at++ = have > 1 ? (uint8_t)base64_digits[group >> 6 & 63] : '=';
-		*at++ = have > 2 ? (uint8_t)base64_digits[group & 63] : '=';
-	}
+	at[0] = (uint8_t)base64_digits[group >> 18];
+	at[1] = (uint8_t)base64_digits[group >> 12 & 63];
+	at[2] = (uint8_t)base64_digits[group >> 6 & 63];
+	at[3] = (uint8_t)base64_digits[group & 63];
 }
 
-static int base64_value(uint8_t c)
+void text_put_base64(struct buf *to, struct bytes from)
 {
-	const char *found = c != '\0' ? strchr(base64_digits, c) : NULL;
+	const size_t size = (from.size + 2) / 3 * 4;
+	const uint8_t *in = from.data;
+	uint8_t *at = buf_reserve(to, size);
+	size_t left = from.size;
 
-	return found != NULL ? (int)(found - base64_digits) : -1;
+	to->size += size;
+	for (; left >= 3; left -= 3, in += 3, at += 4)
+		put_base64_group(at, (uint32_t)(in[0] << 16 | in[1] << 8 | in[2]));
+	if (left == 0)
+		return;
+	put_base64_group(at, (uint32_t)(in[0] << 16 | (left == 2 ? in[1] << 8 : 0)));
+	memset(at + 1 + left, '=', 3 - left);
+}
+
+/* Returns -1 for a byte that is no digit. */
+static inline int base64_value(uint8_t c)
+{
+	/* The places of the bytes in base64_digits, counted from 1. */
+	/* clang-format off */
+	static const uint8_t places[256] = { [' '] =
+		 0,  0,  0,  0,  0,  0,  0,  0,  0,  0,  0, 63,  0,  0,  0, 64,
+		53, 54, 55, 56, 57, 58, 59, 60, 61, 62,  0,  0,  0,  0,  0,  0,
+		 0,  1,  2,  3,  4,  5,  6,  7,  8,  9, 10, 11, 12, 13, 14, 15,
+		16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26,  0,  0,  0,  0,  0,
+		 0, 27, 28, 29, 30, 31, 32, 33, 34, 35, 36, 37, 38, 39, 40, 41,
+		42, 43, 44, 45, 46, 47, 48, 49, 50, 51, 52,  0,  0,  0,  0,  0,
+	};
+	/* clang-format on */
+
+	return places[c] - 1;
+}
+
+/* Returns the 24 bits of four digits, or a negative number. */
+static inline int32_t read_base64_group(const uint8_t *at)
+{
+	return base64_value(at[0]) * (1 << 18) | base64_value(at[1]) * (1 << 12) |
+	       base64_value(at[2]) * (1 << 6) | base64_value(at[3]);
 }
 
 bool text_base64_decode(struct bytes text, struct buf *to)
 {
+	uint8_t last[4], *at;
 	size_t padding = 0;
+	int32_t group;
 
-	if (text.size % 4 != 0)
-		return false;
-	while (padding < 2 && padding < text.size && text.data[text.size - 1 - padding] == '=')
-		padding++;
-	for (size_t i = 0; i < text.size; i += 4) {
-		size_t missing = i + 4 == text.size ? padding : 0;
-		uint32_t group = 0;
-		uint8_t three[3];
-
-		for (size_t j = 0; j < 4; j++) {
-			int value = j < 4 - missing ? base64_value(text.data[i + j]) : 0;
-
-			if (value == -1)
-				return false;
-			group = group << 6 | (uint32_t)value;
-		}
-		/* The unused bits after the last byte must be zero. Otherwise one value would have several forms. */
-		if ((group & ((1U << (8 * missing)) - 1)) != 0)
-			return false;
-		three[0] = (uint8_t)(group >> 16);
-		three[1] = (uint8_t)(group >> 8);
-		three[2] = (uint8_t)group;
-		buf_append(to, bytes_of(three, 3 - missing));
+	if (text.size == 0 || text.size % 4 != 0)
+		return text.size == 0;
+	memcpy(last, text.data + text.size - 4, 4);
+	while (padding < 2 && last[3 - padding] == '=')
+		last[3 - padding++] = 'A';
+	at = buf_reserve(to, text.size / 4 * 3 - padding);
+	for (; text.size > 4 && (group = read_base64_group(text.data)) >= 0;
+	     text = bytes_of(text.data + 4, text.size - 4)) {
+		*at++ = (uint8_t)(group >> 16);
+		*at++ = (uint8_t)(group >> 8);
+		*at++ = (uint8_t)group;
 	}
+	to->size = (size_t)(at - to->data);
+	/* The unused bits after the last byte must be zero. Otherwise one value would have several forms. */
+	if (text.size > 4 || (group = read_base64_group(last)) < 0 || (group & ((1 << 8 * padding) - 1)) != 0)
+		return false;
+	for (size_t i = 0; i < 3 - padding; i++)
+		to->data[to->size++] = (uint8_t)(group >> (16 - 8 * i));
 	return true;
 }
 

@@ -5,6 +5,8 @@
 #include "common/text/quantity.h"
 #include "common/text/unicode.h"
 
+#define NUMBER_DIGITS_MAX 20
+
 struct bytes text_trim(struct bytes text)
 {
 	while (text.size > 0 && (text.data[0] == ' ' || text.data[0] == '\t')) {
@@ -25,9 +27,9 @@ bool text_number(struct bytes text, uint64_t *out)
 	for (size_t i = 0; i < text.size; i++) {
 		unsigned digit = (unsigned)text.data[i] - '0';
 
-		if (digit > 9 || value > (UINT64_MAX - digit) / 10)
+		if (digit > 9 || __builtin_mul_overflow(value, 10, &value) ||
+		    __builtin_add_overflow(value, digit, &value))
 			return false;
-		value = value * 10 + digit;
 	}
 	*out = value;
 	return true;
@@ -50,14 +52,16 @@ bool text_span_ms(struct bytes text, uint64_t *out)
 
 void text_put_number(struct buf *to, uint64_t value)
 {
-	uint8_t digits[20];
-	size_t at = sizeof(digits);
+	size_t size = 1;
+	uint8_t *digits;
 
-	do {
-		digits[--at] = (uint8_t)('0' + value % 10);
-		value /= 10;
-	} while (value > 0);
-	buf_append(to, bytes_of(digits + at, sizeof(digits) - at));
+	for (uint64_t power = 10; value >= power && size < NUMBER_DIGITS_MAX; power *= 10)
+		size++;
+	digits = buf_reserve(to, size);
+	to->size += size;
+	for (; size > 1; value /= 10)
+		digits[--size] = (uint8_t)('0' + value % 10);
+	digits[0] = (uint8_t)('0' + value);
 }
 
 bool text_is_utf8(struct bytes text)

@@ -15,10 +15,19 @@ static int hex_digit(uint8_t c)
 	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
+static bool has_byte(struct bytes text, uint8_t byte)
+{
+	return text.size > 0 && memchr(text.data, byte, text.size) != NULL;
+}
+
 bool text_percent_decode(struct bytes text, bool query, struct buf *to)
 {
 	uint8_t *at = buf_reserve(to, text.size);
 
+	if (!has_byte(text, '%') && !(query && has_byte(text, '+'))) {
+		buf_append(to, text);
+		return true;
+	}
 	for (size_t i = 0; i < text.size; i++) {
 		int high, low;
 

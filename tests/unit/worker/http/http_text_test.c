@@ -4,6 +4,7 @@
  */
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -46,6 +47,15 @@ static void numbers_are_printed(void **state)
 	text_put_number(&b, 907);
 	text_put_number(&b, UINT64_MAX);
 	assert_string_equal(buf_text(&b), "090718446744073709551615");
+	for (uint64_t power = 1, digits = 1; digits <= 20; digits++, power *= 10)
+		for (uint64_t value = power - 1; value <= power + 1; value++) {
+			char wanted[32];
+
+			snprintf(wanted, sizeof(wanted), "%llu", (unsigned long long)value);
+			buf_clear(&b);
+			text_put_number(&b, value);
+			assert_string_equal(buf_text(&b), wanted);
+		}
 	buf_free(&b);
 }
 
@@ -112,6 +122,8 @@ static void percent_encoding_is_strict(void **state)
 	buf_clear(&b);
 	assert_true(text_percent_decode(text("a+%2B"), true, &b));
 	assert_string_equal(buf_text(&b), "a +");
+	assert_true(text_percent_decode(text("b+"), true, &b) && text_percent_decode(text("c+"), false, &b));
+	assert_string_equal(buf_text(&b), "a +b c+");
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
 		assert_false(text_percent_decode(text(bad[i]), false, &b));
 	buf_free(&b);
@@ -157,6 +169,36 @@ static void base64_goes_both_ways(void **state)
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
 		assert_false(text_base64_decode(text(bad[i]), &b));
 	buf_free(&b);
+}
+
+/* Each byte stands at each place of the first group and of the last. */
+static void base64_has_the_digits_of_its_alphabet_only(void **state)
+{
+	static const char alphabet[64] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+	struct buf decoded = { 0 }, again = { 0 };
+
+	(void)state;
+	for (int c = 0; c <= UINT8_MAX; c++)
+		for (size_t at = 0; at < 8; at++) {
+			const char *digit = memchr(alphabet, c, sizeof(alphabet));
+			char encoded[] = "AAAAAAAA";
+			uint64_t bits = 0;
+
+			encoded[at] = (char)c;
+			buf_clear(&decoded);
+			buf_clear(&again);
+			assert_int_equal(text_base64_decode(bytes_of(encoded, 8), &decoded),
+			    digit != NULL || (c == '=' && at == 7));
+			if (digit == NULL)
+				continue;
+			for (size_t i = 0; i < decoded.size; i++)
+				bits = bits << 8 | decoded.data[i];
+			assert_int_equal(bits, (uint64_t)(digit - alphabet) << 6 * (7 - at));
+			text_put_base64(&again, buf_bytes(&decoded));
+			assert_string_equal(buf_text(&again), encoded);
+		}
+	buf_free(&decoded);
+	buf_free(&again);
 }
 
 /* `wanted` is the decoded text, or the offset of the mistake. */
@@ -573,6 +615,7 @@ int main(void)
 		cmocka_unit_test(percent_encoding_is_strict),
 		cmocka_unit_test(a_query_comes_apart),
 		cmocka_unit_test(base64_goes_both_ways),
+		cmocka_unit_test(base64_has_the_digits_of_its_alphabet_only),
 		cmocka_unit_test(base64_has_two_degrees_of_leniency),
 		cmocka_unit_test(routes_are_found),
 		cmocka_unit_test(head_goes_where_get_goes),
