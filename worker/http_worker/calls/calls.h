@@ -51,6 +51,7 @@ struct calls {
 	TAILQ_HEAD(, served_call) resumed; /* those with `has_more` that may go on */
 	struct seats seats;
 	uint64_t spared; /* the oldest of the open calls; it falls at once, and rises with calls_tick() */
+	struct instant sweep_stays; /* until then, no call puts the sweep off */
 	size_t detached; /* the number of detached calls; the worker does not end before them */
 	struct served_call *next; /* the next call of a visit; freeing that call moves this on */
 };

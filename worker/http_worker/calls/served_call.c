@@ -9,6 +9,15 @@
 /* Detached calls have no connection, so the limit of connections does not bound them. */
 #define DETACHED_MAX 65536
 
+/* Short calls that follow each other need no sweep, so it wakes nobody. But not each of them has to move the timer. */
+static void put_off_sweep(struct http *h, struct instant now)
+{
+	if (!instant_passed(h->calls.sweep_stays, now))
+		return;
+	h->calls.sweep_stays = instant_add(now, span_ms(HTTP_SWEEP_MS / 2));
+	loop_timer_set(h->sweep, instant_add(now, span_ms(HTTP_SWEEP_MS)));
+}
+
 struct served_call *served_call_open(
     struct http *h, struct exchange *x, const struct match *m, const struct request *q, uint64_t cluster)
 {
@@ -36,7 +45,7 @@ struct served_call *served_call_open(
 	trace_read(q, &s->trace);
 	x->tag = (uintptr_t)s;
 	if (TAILQ_EMPTY(&h->calls.all))
-		loop_timer_set(h->sweep, instant_add(s->begun, span_ms(HTTP_SWEEP_MS)));
+		put_off_sweep(h, s->begun);
 	TAILQ_INSERT_TAIL(&h->calls.all, s, in_all);
 	return s;
 }
