@@ -7,7 +7,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/eventfd.h>
 #include <sys/stat.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -54,8 +53,7 @@ struct ipc_link {
 	bool broken; /* sending has failed for another reason than the peer's end */
 	struct instant alone_since;
 	struct loop_timer *retry;
-	int wake_fd;
-	struct loop_io *woken;
+	struct loop_wakeup *wakeup;
 	int directory; /* of a socket whose path is too long for an address; else -1 */
 	char url[sizeof(SCHEME) + IPC_LINK_PATH_BYTES_MAX];
 };
@@ -68,7 +66,7 @@ static void on_operation_over(void *arg)
 	struct operation *o = arg;
 
 	atomic_store(&o->over, true);
-	eventfd_write(o->link->wake_fd, 1);
+	loop_wakeup_send(o->link->wakeup);
 }
 
 /* Fails only if memory, descriptors or threads are exhausted, or because of a bug here. */
@@ -280,7 +278,7 @@ static size_t sent_by(struct ipc_link *k, int error, size_t size)
 	    error != NNG_ECONNSHUT) {
 		log_warnx("cannot send to another process of this node: %s", nng_strerror(error));
 		k->broken = true;
-		eventfd_write(k->wake_fd, 1);
+		loop_wakeup_send(k->wakeup);
 	}
 	return 0;
 }
@@ -316,10 +314,7 @@ static void on_link_sent(struct ipc_link *k)
 static void on_woken(void *arg)
 {
 	struct ipc_link *k = arg;
-	eventfd_t count;
 
-	/* Reset before looking at the operations: one that ends after this wakes the loop again. */
-	eventfd_read(k->wake_fd, &count);
 	if (end_operation(&k->meet))
 		on_met(k);
 	if (end_operation(&k->send))
@@ -361,10 +356,7 @@ static struct ipc_link *new_link(struct loop *l, const struct ipc_link_events *e
 	k->events = events;
 	k->arg = arg;
 	k->directory = -1;
-	k->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	if (k->wake_fd == -1)
-		fatal(EX_OSERR, "cannot make an eventfd");
-	k->woken = loop_io_new(l, k->wake_fd, on_woken, NULL, k);
+	k->wakeup = loop_wakeup_new(l, on_woken, k);
 	k->retry = loop_timer_new(l, on_retry, k);
 	k->alone_since = loop_now(l);
 	return k;
@@ -402,9 +394,8 @@ void ipc_link_close(struct ipc_link *k)
 	nng_aio_free(k->meet.aio);
 	nng_aio_free(k->receive.aio);
 	nng_aio_free(k->send.aio);
-	loop_io_free(k->woken);
+	loop_wakeup_free(k->wakeup);
 	loop_timer_free(k->retry);
-	close(k->wake_fd);
 	if (k->directory != -1)
 		close(k->directory);
 	free(k);

@@ -3,7 +3,6 @@
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
 #include <sys/timerfd.h>
 #include <sysexits.h>
 #include <unistd.h>
@@ -19,17 +18,14 @@ struct deputy {
 	pthread_mutex_t lock;
 	pthread_cond_t changed;
 	bool absent, stands_in, ending;
-	int alarm_fd; /* a timer that runs while the loop's thread is absent */
-	int back_fd; /* ends the deputy's wait for events */
-	struct loop_io *back;
+	int alarm_fd; /* a timer that runs at least while the loop's thread is absent */
+	struct instant alarm_serves; /* work that begins before this need not set the timer again */
+	struct loop_wakeup *back; /* ends the deputy's wait for events */
 };
 
 static void on_thread_back(void *arg)
 {
-	const struct deputy *d = arg;
-	eventfd_t count;
-
-	eventfd_read(d->back_fd, &count);
+	(void)arg;
 }
 
 /* Call it with the lock. */
@@ -56,6 +52,7 @@ static void *run_deputy(void *arg)
 		if (read(d->alarm_fd, &count, sizeof(count)) == -1 && errno != EINTR)
 			fatal(EX_OSERR, "cannot read the timer of the loop's deputy");
 		thread_must(pthread_mutex_lock(&d->lock));
+		d->alarm_serves = (struct instant){ 0 };
 		if (d->absent)
 			stand_in(d);
 		ending = d->ending;
@@ -71,19 +68,25 @@ static void set_deputy_alarm(const struct deputy *d, struct span after)
 		fatal(EX_OSERR, "cannot set the timer of the loop's deputy");
 }
 
-void deputy_cover(struct deputy *d, void (*work)(void *arg), void *arg)
+void deputy_cover(struct deputy *d, void (*work)(void *arg), void *arg, struct instant now, bool more_follows)
 {
 	thread_must(pthread_mutex_lock(&d->lock));
 	assert(!d->absent && !d->stands_in);
 	d->absent = true;
+	if (instant_passed(d->alarm_serves, now)) {
+		d->alarm_serves = instant_add(now, span_us(DEPUTY_SOON_US));
+		set_deputy_alarm(d, span_ms(DEPUTY_WAIT_MS));
+	}
 	thread_must(pthread_mutex_unlock(&d->lock));
-	set_deputy_alarm(d, span_ms(DEPUTY_WAIT_MS));
 	work(arg);
-	set_deputy_alarm(d, span_ms(0));
 	thread_must(pthread_mutex_lock(&d->lock));
 	d->absent = false;
+	if (!more_follows) {
+		d->alarm_serves = (struct instant){ 0 };
+		set_deputy_alarm(d, span_ms(0));
+	}
 	if (d->stands_in)
-		thread_must(eventfd_write(d->back_fd, 1));
+		loop_wakeup_send(d->back);
 	while (d->stands_in)
 		thread_must(pthread_cond_wait(&d->changed, &d->lock));
 	thread_must(pthread_mutex_unlock(&d->lock));
@@ -101,11 +104,9 @@ struct deputy *deputy_new(struct loop *l)
 	d->loop = l;
 	thread_must(pthread_mutex_init(&d->lock, NULL));
 	thread_must(pthread_cond_init(&d->changed, NULL));
-	if ((d->back_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) == -1)
-		fatal(EX_OSERR, "cannot make an eventfd for the deputy of the loop");
 	if ((d->alarm_fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC)) == -1)
 		fatal(EX_OSERR, "cannot make a timer for the deputy of the loop");
-	d->back = loop_io_new(l, d->back_fd, on_thread_back, NULL, d);
+	d->back = loop_wakeup_new(l, on_thread_back, NULL);
 	d->thread = thread_start("deputy", run_deputy, d);
 	return d;
 }
@@ -119,8 +120,7 @@ void deputy_free(struct deputy *d)
 	thread_must(pthread_mutex_unlock(&d->lock));
 	set_deputy_alarm(d, span_us(1));
 	thread_must(pthread_join(d->thread, NULL));
-	loop_io_free(d->back);
-	close(d->back_fd);
+	loop_wakeup_free(d->back);
 	close(d->alarm_fd);
 	thread_must(pthread_cond_destroy(&d->changed));
 	thread_must(pthread_mutex_destroy(&d->lock));

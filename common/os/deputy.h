@@ -16,6 +16,8 @@
 
 /* Longer than the kernel's usual tick of 4 ms. An earlier timer would have to be set in the hardware, which is slow in a virtual machine. */
 #define DEPUTY_WAIT_MS 5
+/* Half of that. */
+#define DEPUTY_SOON_US 2500
 
 struct deputy;
 
@@ -26,7 +28,11 @@ void deputy_free(struct deputy *d);
 /* Is the deputy running the loop? For the loop's handlers. */
 bool deputy_stands_in(const struct deputy *d);
 /* Calls `work`, which must not use the loop or its data. Any number of turns may have passed when this returns. Call it
- * only between turns (loop_between_turns()), and not while the deputy stands in. */
-void deputy_cover(struct deputy *d, void (*work)(void *arg), void *arg);
+ * only between turns (loop_between_turns()), and not while the deputy stands in.
+ *
+ * Pass `more_follows` if the next call will probably begin within DEPUTY_SOON_US of this one. The deputy's timer then keeps
+ * running, which saves two system calls. If no call follows, the deputy wakes once in vain. */
+void deputy_cover(
+    struct deputy *d, void (*work)(void *arg), void *arg, struct instant now, bool more_follows);
 
 #endif

@@ -1,43 +1,51 @@
 #include <assert.h>
-#include <errno.h>
+#include <semaphore.h>
 #include <stdatomic.h>
 #include <stdint.h>
 #include <stdlib.h>
-#include <sys/eventfd.h>
+#include <sys/param.h>
 #include <sys/queue.h>
-#include <sysexits.h>
-#include <unistd.h>
 
 #include "common/os/lane_thread.h"
-#include "common/report/log.h"
 #include "common/mem.h"
 #include "common/os/thread.h"
 
 #define MEAN_TURNS 8
 
+/* Another borrowed turn is expected after one of this lane if that was right in about nine cases of ten. */
+#define FOLLOWED_MOST 24
+#define FOLLOWED_NEEDED 16
+#define NOT_FOLLOWED_COST 8
+
 /*
  * A lane as a thread. Jobs wait in `queued` for the thread, and in `over` for the loop. Each side takes a
- * whole queue at once, under the lock. A write to the eventfd wakes the loop.
+ * whole queue at once, under the lock.
  */
 struct lane_thread {
 	struct lane lane;
 	struct lane_work work;
 	pthread_t thread;
+	sem_t wake; /* a condition variable would cost the woken thread another system call */
+	struct loop_wakeup *wakeup;
+
 	pthread_mutex_t lock;
-	pthread_cond_t wake;
 	struct jobs queued, over;
-	bool busy; /* a thread has a turn of this lane */
+	bool sleeps, ending;
+
+	/* For the thread that takes a turn: */
 	int64_t mean_ns; /* of the recent turns */
-	bool ending;
+	atomic_int_least64_t turn_ns; /* when the present turn began; 0: the lane is idle */
+	pthread_mutex_t borrowing; /* held during a turn on the loop's thread */
+
+	/* For the loop: */
+	struct jobs submitted; /* and not queued yet */
+	size_t submitted_count, out_count; /* `out`: queued, and not returned yet */
+	bool waits_outside;
 	struct lane_threads *shares; /* NULL: only its own thread runs its turns */
 	struct span brief;
-	struct jobs submitted; /* with `shares`: in this turn of the loop, and not queued yet */
 	bool is_next; /* `submitted` has waited for another lane's turn on the loop's thread */
-	bool waits_outside;
-	int over_fd;
-	struct loop_io *io;
-	atomic_int_least64_t turn_ns; /* when the present turn began; 0: the lane is idle */
-	LIST_ENTRY(lane_thread) link;
+	unsigned followed; /* rises when another borrowed turn comes soon after one of this lane */
+	LIST_ENTRY(lane_thread) link, borrower_link;
 };
 
 /* All lanes of this process. Only the thread that makes and frees lanes uses the list. */
@@ -48,99 +56,117 @@ static struct lane_thread *thread_of(struct lane *lane)
 	return (struct lane_thread *)(void *)((char *)lane - offsetof(struct lane_thread, lane));
 }
 
-/* Does all queued jobs. Call it with the lock, which it releases meanwhile. */
-static void take_lane_turn(struct lane_thread *t)
+static void take_lane_turn(struct lane_thread *t, struct jobs *jobs, struct instant began)
 {
-	struct jobs jobs = STAILQ_HEAD_INITIALIZER(jobs);
-	struct instant began = clock_now();
-
-	STAILQ_CONCAT(&jobs, &t->queued);
-	t->busy = true;
-	thread_must(pthread_mutex_unlock(&t->lock));
-	atomic_store(&t->turn_ns, began.ns);
-	t->work.turn(t->work.arg, &jobs);
-	atomic_store(&t->turn_ns, 0);
-	thread_must(pthread_mutex_lock(&t->lock));
-	t->busy = false;
+	atomic_store_explicit(&t->turn_ns, began.ns, memory_order_relaxed);
+	t->work.turn(t->work.arg, jobs);
+	atomic_store_explicit(&t->turn_ns, 0, memory_order_relaxed);
 	t->mean_ns += (instant_between(began, clock_now()).ns - t->mean_ns) / MEAN_TURNS;
-	STAILQ_CONCAT(&t->over, &jobs);
 }
 
 static void *run_lane(void *arg)
 {
 	struct lane_thread *t = arg;
+	struct jobs jobs = STAILQ_HEAD_INITIALIZER(jobs);
 
-	thread_must(pthread_mutex_lock(&t->lock));
-	while (!t->ending || t->busy || !STAILQ_EMPTY(&t->queued)) {
-		if (t->busy || STAILQ_EMPTY(&t->queued)) {
-			thread_must(pthread_cond_wait(&t->wake, &t->lock));
-			continue;
-		}
-		take_lane_turn(t);
-		/* Without the lock, which the loop needs as soon as it wakes up. */
-		thread_must(pthread_mutex_unlock(&t->lock));
-		thread_must(eventfd_write(t->over_fd, 1));
+	for (;;) {
+		const bool has_worked = !STAILQ_EMPTY(&jobs);
+		bool ending;
+
 		thread_must(pthread_mutex_lock(&t->lock));
+		STAILQ_CONCAT(&t->over, &jobs);
+		STAILQ_CONCAT(&jobs, &t->queued);
+		t->sleeps = STAILQ_EMPTY(&jobs);
+		ending = t->ending;
+		thread_must(pthread_mutex_unlock(&t->lock));
+		/* Without the lock, which the loop needs as soon as it wakes up. */
+		if (has_worked)
+			loop_wakeup_send(t->wakeup);
+		if (!STAILQ_EMPTY(&jobs))
+			take_lane_turn(t, &jobs, clock_now());
+		else if (ending)
+			return NULL;
+		else
+			sem_wait(&t->wake);
 	}
-	thread_must(pthread_mutex_unlock(&t->lock));
-	return NULL;
 }
 
-static void return_jobs(struct lane_thread *t)
+/* Passes what the loop has submitted to the lane's thread. */
+static void queue_submitted(struct lane_thread *t, bool ending)
 {
-	struct jobs jobs = STAILQ_HEAD_INITIALIZER(jobs);
-	struct job *job;
+	bool sleeps;
 
+	t->is_next = false;
+	t->out_count += t->submitted_count;
+	t->submitted_count = 0;
 	thread_must(pthread_mutex_lock(&t->lock));
-	STAILQ_CONCAT(&jobs, &t->over);
+	STAILQ_CONCAT(&t->queued, &t->submitted);
+	t->ending = ending;
+	sleeps = t->sleeps;
+	t->sleeps = false;
 	thread_must(pthread_mutex_unlock(&t->lock));
-	while ((job = STAILQ_FIRST(&jobs)) != NULL) {
-		STAILQ_REMOVE_HEAD(&jobs, link);
+	if (sleeps)
+		thread_must(sem_post(&t->wake));
+}
+
+/* Returns their number. */
+static size_t return_jobs(const struct lane_thread *t, struct jobs *jobs)
+{
+	size_t count = 0;
+
+	for (struct job *job; (job = STAILQ_FIRST(jobs)) != NULL; count++) {
+		STAILQ_REMOVE_HEAD(jobs, link);
 		t->work.done(t->work.arg, job);
 	}
+	return count;
 }
 
 static void on_jobs_over(void *arg)
 {
 	struct lane_thread *t = arg;
-	eventfd_t count;
+	struct jobs jobs = STAILQ_HEAD_INITIALIZER(jobs);
+	size_t count;
 
-	/* Read the eventfd before taking the queue: a job that ends in between kicks it again and is not
-	 * missed. */
-	if (eventfd_read(t->over_fd, &count) != 0 && errno != EAGAIN)
-		fatal(EX_OSERR, "cannot read the eventfd of a lane");
-	return_jobs(t);
+	thread_must(pthread_mutex_lock(&t->lock));
+	STAILQ_CONCAT(&jobs, &t->over);
+	thread_must(pthread_mutex_unlock(&t->lock));
+	count = return_jobs(t, &jobs);
+	t->out_count -= count;
 }
 
 static void submit_to_thread(struct lane *lane, struct job *job)
 {
 	struct lane_thread *t = thread_of(lane);
 
-	if (t->shares != NULL) {
-		STAILQ_INSERT_TAIL(&t->submitted, job, link);
-		return;
-	}
-	thread_must(pthread_mutex_lock(&t->lock));
-	STAILQ_INSERT_TAIL(&t->queued, job, link);
-	thread_must(pthread_mutex_unlock(&t->lock));
-	thread_must(pthread_cond_signal(&t->wake));
+	STAILQ_INSERT_TAIL(&t->submitted, job, link);
+	t->submitted_count++;
+	if (t->shares == NULL)
+		queue_submitted(t, false);
+}
+
+static void stop_borrowing(struct lane_thread *t)
+{
+	/* The caller may be the deputy, while the loop's thread has a turn of this lane. */
+	thread_must(pthread_mutex_lock(&t->borrowing));
+	thread_must(pthread_mutex_unlock(&t->borrowing));
+	if (t->shares->last == t)
+		t->shares->last = NULL;
+	LIST_REMOVE(t, borrower_link);
 }
 
 static void free_thread(struct lane *lane)
 {
 	struct lane_thread *t = thread_of(lane);
 
-	thread_must(pthread_mutex_lock(&t->lock));
-	STAILQ_CONCAT(&t->queued, &t->submitted);
-	t->ending = true;
-	thread_must(pthread_mutex_unlock(&t->lock));
-	thread_must(pthread_cond_signal(&t->wake));
+	if (t->shares != NULL)
+		stop_borrowing(t);
+	queue_submitted(t, true);
 	thread_must(pthread_join(t->thread, NULL));
-	assert(!t->busy && STAILQ_EMPTY(&t->queued));
+	assert(STAILQ_EMPTY(&t->queued));
 	LIST_REMOVE(t, link);
-	loop_io_free(t->io);
-	close(t->over_fd);
-	thread_must(pthread_cond_destroy(&t->wake));
+	loop_wakeup_free(t->wakeup);
+	thread_must(sem_destroy(&t->wake));
+	thread_must(pthread_mutex_destroy(&t->borrowing));
 	thread_must(pthread_mutex_destroy(&t->lock));
 	free(t);
 }
@@ -157,11 +183,9 @@ struct lane *lane_thread_new(struct loop *l, const char *name, struct lane_work 
 	STAILQ_INIT(&t->queued);
 	STAILQ_INIT(&t->over);
 	thread_must(pthread_mutex_init(&t->lock, NULL));
-	thread_must(pthread_cond_init(&t->wake, NULL));
-	t->over_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-	if (t->over_fd == -1)
-		fatal(EX_OSERR, "cannot make an eventfd for the lane %s", name);
-	t->io = loop_io_new(l, t->over_fd, on_jobs_over, NULL, t);
+	thread_must(pthread_mutex_init(&t->borrowing, NULL));
+	thread_must(sem_init(&t->wake, 0, 0));
+	t->wakeup = loop_wakeup_new(l, on_jobs_over, t);
 	t->thread = thread_start(name, run_lane, t);
 	LIST_INSERT_HEAD(&lanes, t, link);
 	return &t->lane;
@@ -169,60 +193,62 @@ struct lane *lane_thread_new(struct loop *l, const char *name, struct lane_work 
 
 /* --- brief turns on the loop's thread --- */
 
+struct borrowed_turn {
+	struct lane_thread *lane;
+	struct jobs jobs;
+	struct instant began;
+};
+
 static void take_turn_here(void *arg)
 {
-	struct lane_thread *t = arg;
+	struct borrowed_turn *b = arg;
 
-	thread_must(pthread_mutex_lock(&t->lock));
-	take_lane_turn(t);
-	/* The deputy may have run the loop meanwhile. */
-	if (t->ending || !STAILQ_EMPTY(&t->queued))
-		thread_must(pthread_cond_signal(&t->wake));
-	thread_must(pthread_mutex_unlock(&t->lock));
+	take_lane_turn(b->lane, &b->jobs, b->began);
+	thread_must(pthread_mutex_unlock(&b->lane->borrowing));
+}
+
+static void note_borrower(struct lane_threads *s, struct lane_thread *t, struct instant now)
+{
+	struct lane_thread *last = s->last;
+
+	if (last != NULL && instant_between(s->last_began, now).ns >= span_us(DEPUTY_SOON_US).ns)
+		last->followed -= MIN(last->followed, NOT_FOLLOWED_COST);
+	else if (last != NULL && last->followed < FOLLOWED_MOST)
+		last->followed++;
+	s->last = t;
+	s->last_began = now;
+}
+
+static void borrow_thread(struct lane_threads *s, struct lane_thread *t)
+{
+	struct borrowed_turn b = { t, STAILQ_HEAD_INITIALIZER(b.jobs), clock_now() };
+
+	STAILQ_CONCAT(&b.jobs, &t->submitted);
+	t->submitted_count = 0;
+	t->is_next = false;
+	note_borrower(s, t, b.began);
+	thread_must(pthread_mutex_lock(&t->borrowing));
+	deputy_cover(s->deputy, take_turn_here, &b, b.began, t->followed >= FOLLOWED_NEEDED);
+	/* The deputy may have freed the lane. */
+	if (s->last != NULL)
+		return_jobs(t, &b.jobs);
 }
 
 /* Returns how long the jobs that the loop has submitted will probably take. INT64_MAX if the lane has others. */
-static int64_t guess_turn_ns(struct lane_thread *t)
+static int64_t guess_turn_ns(const struct lane_thread *t)
 {
-	int64_t ns;
-
-	thread_must(pthread_mutex_lock(&t->lock));
-	ns = !t->busy && STAILQ_EMPTY(&t->queued) ? t->mean_ns : INT64_MAX;
-	thread_must(pthread_mutex_unlock(&t->lock));
-	return ns;
+	return t->out_count == 0 ? t->mean_ns : INT64_MAX;
 }
 
-/* Queues what the loop has submitted, for the caller if it `stays`, and else for the lane's thread. */
-static void pass_submitted(struct lane_thread *t, bool stays)
-{
-	t->is_next = false;
-	thread_must(pthread_mutex_lock(&t->lock));
-	assert(!stays || !t->busy);
-	t->busy |= stays;
-	STAILQ_CONCAT(&t->queued, &t->submitted);
-	thread_must(pthread_mutex_unlock(&t->lock));
-	if (!stays)
-		thread_must(pthread_cond_signal(&t->wake));
-}
-
-static bool has_submitted(const struct lane_threads *s, const struct lane_thread *t)
-{
-	return t->shares == s && !STAILQ_EMPTY(&t->submitted);
-}
-
-/* Returns the lane that gets the loop's thread, or NULL: one that has waited for it, or else the quickest. Sets *ns to the guess
- * for its turn. */
-static struct lane_thread *choose_lane(const struct lane_threads *s, int64_t *ns)
+/* Returns the lane that gets the loop's thread, or NULL: one that has waited for it, or else the quickest. */
+static struct lane_thread *choose_lane(const struct lane_threads *s)
 {
 	struct lane_thread *t, *best = NULL;
-	int64_t guess;
 
-	LIST_FOREACH (t, &lanes, link)
-		if (has_submitted(s, t) && (guess = guess_turn_ns(t)) < t->brief.ns &&
-		    (best == NULL || t->is_next || (!best->is_next && guess < *ns))) {
+	LIST_FOREACH (t, &s->borrowers, borrower_link)
+		if (t->submitted_count > 0 && guess_turn_ns(t) < t->brief.ns &&
+		    (best == NULL || t->is_next || (!best->is_next && t->mean_ns < best->mean_ns)))
 			best = t;
-			*ns = guess;
-		}
 	return best;
 }
 
@@ -230,24 +256,22 @@ static struct lane_thread *choose_lane(const struct lane_threads *s, int64_t *ns
 static bool start_submitted(void *arg)
 {
 	struct lane_threads *s = arg;
-	int64_t ns = 0;
-	struct lane_thread *t, *here = deputy_stands_in(s->deputy) ? NULL : choose_lane(s, &ns);
+	const bool is_deputy = deputy_stands_in(s->deputy);
+	/* A lane takes one turn at a time, so further jobs wait until the loop's thread is back. */
+	struct lane_thread *t, *here = is_deputy ? s->last : choose_lane(s);
 
-	LIST_FOREACH (t, &lanes, link) {
-		if (!has_submitted(s, t))
+	LIST_FOREACH (t, &s->borrowers, borrower_link) {
+		if (t->submitted_count == 0 || t == here)
 			continue;
-		if (here != NULL && t != here && !t->is_next && guess_turn_ns(t) < t->brief.ns - ns)
+		if (!is_deputy && here != NULL && !t->is_next &&
+		    guess_turn_ns(t) < t->brief.ns - here->mean_ns)
 			t->is_next = true;
 		else
-			pass_submitted(t, t == here);
+			queue_submitted(t, false);
 	}
-	if (here == NULL)
+	if (is_deputy || here == NULL)
 		return false;
-	deputy_cover(s->deputy, take_turn_here, here);
-	/* Not `here`, which the deputy may have freed. */
-	LIST_FOREACH (t, &lanes, link)
-		if (t->shares == s)
-			return_jobs(t);
+	borrow_thread(s, here);
 	return true;
 }
 
@@ -255,17 +279,19 @@ static struct lane *make_thread_lane(
     struct lane_maker *maker, const char *name, struct lane_work work, struct span brief)
 {
 	struct lane_threads *s = (struct lane_threads *)maker;
-	struct lane *l = lane_thread_new(s->loop, name, work);
+	struct lane_thread *t = thread_of(lane_thread_new(s->loop, name, work));
 
-	thread_of(l)->brief = brief;
-	if (brief.ns > 0)
-		thread_of(l)->shares = s;
-	return l;
+	if (brief.ns > 0) {
+		t->brief = brief;
+		t->shares = s;
+		LIST_INSERT_HEAD(&s->borrowers, t, borrower_link);
+	}
+	return &t->lane;
 }
 
 void lane_threads_init(struct lane_threads *s, struct loop *l)
 {
-	*s = (struct lane_threads){ { make_thread_lane }, l, deputy_new(l) };
+	*s = (struct lane_threads){ .maker = { make_thread_lane }, .loop = l, .deputy = deputy_new(l) };
 	loop_between_turns(l, start_submitted, s);
 }
 

@@ -20,6 +20,9 @@ struct lane_threads {
 	struct lane_maker maker;
 	struct loop *loop; /* borrowed */
 	struct deputy *deputy;
+	LIST_HEAD(, lane_thread) borrowers; /* the lanes that may borrow */
+	struct lane_thread *last; /* the lane that has borrowed last, or NULL */
+	struct instant last_began;
 };
 void lane_threads_init(struct lane_threads *s, struct loop *l);
 /* Call it after its lanes are freed, and not while the loop runs. */

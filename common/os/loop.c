@@ -2,8 +2,10 @@
 #include <sched.h>
 #include <stddef.h>
 #include <stdlib.h>
+#include <sys/eventfd.h>
 #include <sys/queue.h>
 #include <sysexits.h>
+#include <unistd.h>
 
 #include <event2/event.h>
 
@@ -11,6 +13,9 @@
 #include "common/os/loop.h"
 #include "common/mem.h"
 #include "common/os/polling.h"
+
+/* One for the log lane and one for the state lane. Work that makes more work must not keep events waiting. */
+#define BLIND_TURNS_MAX 2
 
 struct turn_end {
 	STAILQ_ENTRY(turn_end) link;
@@ -31,6 +36,7 @@ struct loop {
 	struct instant now;
 	bool now_known, stopping;
 	bool had_event; /* in this turn */
+	unsigned blind_turns; /* since the loop last looked for events */
 	struct polling polling;
 	size_t asked_count;
 	bool (*between)(void *arg);
@@ -44,6 +50,14 @@ struct loop_io {
 	struct event *read, *write;
 	void (*on_readable)(void *arg);
 	void (*on_writable)(void *arg);
+	void *arg;
+};
+
+struct loop_wakeup {
+	struct loop *loop;
+	int fd;
+	struct event *event;
+	void (*on_woken)(void *arg);
 	void *arg;
 };
 
@@ -82,9 +96,13 @@ static void say_for_libevent(int severity, const char *text)
 struct loop *loop_new(void)
 {
 	struct loop *l = xcalloc(1, sizeof(*l));
+	struct event_config *config = must_event(event_config_new());
 
 	event_set_log_callback(say_for_libevent);
-	l->base = must_event(event_base_new());
+	/* The environment could choose poll(), which has no edge-triggered events. */
+	event_config_set_flag(config, EVENT_BASE_FLAG_IGNORE_ENV);
+	l->base = must_event(event_base_new_with_config(config));
+	event_config_free(config);
 	STAILQ_INIT(&l->ends);
 	TAILQ_INIT(&l->asked);
 	return l;
@@ -155,6 +173,7 @@ static void note_event(struct loop *l)
 /* Calls the handlers of the events that have come. */
 static void dispatch_events(struct loop *l, int flags)
 {
+	l->blind_turns = 0;
 	if (event_base_loop(l->base, flags | EVLOOP_ONCE | EVLOOP_NO_EXIT_ON_EMPTY) == -1)
 		fatal(EX_OSERR, "cannot wait for events");
 }
@@ -195,7 +214,9 @@ bool loop_turn(struct loop *l)
 		return false;
 	l->now_known = false;
 	l->had_event = false;
-	if (has_work || !TAILQ_EMPTY(&l->asked))
+	if (has_work && l->blind_turns < BLIND_TURNS_MAX)
+		l->blind_turns++;
+	else if (has_work || !TAILQ_EMPTY(&l->asked))
 		dispatch_events(l, EVLOOP_NONBLOCK);
 	else if (may_poll(l))
 		poll_then_sleep(l);
@@ -314,6 +335,44 @@ void loop_io_free(struct loop_io *io)
 	event_free(io->read);
 	event_free(io->write);
 	free(io);
+}
+
+static void on_wakeup(evutil_socket_t fd, short what, void *arg)
+{
+	struct loop_wakeup *w = arg;
+
+	(void)fd;
+	(void)what;
+	note_event(w->loop);
+	w->on_woken(w->arg);
+}
+
+struct loop_wakeup *loop_wakeup_new(struct loop *l, void (*on_woken)(void *arg), void *arg)
+{
+	struct loop_wakeup *w = xcalloc(1, sizeof(*w));
+
+	*w = (struct loop_wakeup){ l, eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), NULL, on_woken, arg };
+	if (w->fd == -1)
+		fatal(EX_OSERR, "cannot make an eventfd");
+	/* Each write is an edge, so the counter of 64 bits need never be read. */
+	w->event = must_event(event_new(l->base, w->fd, EV_READ | EV_ET | EV_PERSIST, on_wakeup, w));
+	set_event(w->event, true);
+	return w;
+}
+
+void loop_wakeup_send(const struct loop_wakeup *w)
+{
+	if (eventfd_write(w->fd, 1) == -1)
+		fatal(EX_OSERR, "cannot wake the event loop");
+}
+
+void loop_wakeup_free(struct loop_wakeup *w)
+{
+	if (w == NULL)
+		return;
+	event_free(w->event);
+	close(w->fd);
+	free(w);
 }
 
 static void arm(struct loop_timer *t)

@@ -37,7 +37,7 @@ struct event_base *loop_base(struct loop *l);
 void loop_at_turn_end(struct loop *l, void (*call)(void *arg), void *arg);
 
 /* Sets the one function that is called between turns, when all output has left and no handler is active. If it returns true,
- * the next turn does not wait. */
+ * the next turn does not wait. Two such turns in a row do not even look for events, which saves a system call. */
 void loop_between_turns(struct loop *l, bool (*call)(void *arg), void *arg);
 
 /* A batch collects work during a turn: `call` runs once at the end of each turn in which it was asked for,
@@ -57,6 +57,13 @@ void loop_io_read(struct loop_io *io, bool on); /* on from the start */
 void loop_io_write(struct loop_io *io, bool on); /* off from the start */
 /* Call it before closing the descriptor; allowed from its own callbacks. Accepts NULL. */
 void loop_io_free(struct loop_io *io);
+
+/* Lets any thread wake the loop, which then calls `on_woken`. One call may stand for several wake-ups. */
+struct loop_wakeup;
+struct loop_wakeup *loop_wakeup_new(struct loop *l, void (*on_woken)(void *arg), void *arg);
+void loop_wakeup_send(const struct loop_wakeup *w);
+/* No thread may send any more. Accepts NULL. */
+void loop_wakeup_free(struct loop_wakeup *w);
 
 /* A timer that fires once each time it is set, and never before loop_now() has reached that moment. */
 struct loop_timer;

@@ -1,6 +1,7 @@
-/* links: @lanes */
+/* links: @lanes -Wl,--wrap=timerfd_settime */
 #include <pthread.h>
 #include <stdatomic.h>
+#include <sys/timerfd.h>
 #include <unistd.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -183,6 +184,81 @@ static void a_lane_that_waits_for_the_loops_thread_needs_no_further_event(void *
 	assert_int_equal(w.over, 2);
 }
 
+/* --- the deputy's timer --- */
+
+static int timer_calls;
+static bool timer_is_set, timer_is_dead;
+
+int __real_timerfd_settime(int fd, int flags, const struct itimerspec *to, struct itimerspec *before);
+int __wrap_timerfd_settime(int fd, int flags, const struct itimerspec *to, struct itimerspec *before);
+
+int __wrap_timerfd_settime(int fd, int flags, const struct itimerspec *to, struct itimerspec *before)
+{
+	timer_calls++;
+	timer_is_set = to->it_value.tv_nsec != 0;
+	return timer_is_dead ? 0 : __real_timerfd_settime(fd, flags, to, before);
+}
+
+static void do_nothing(void *arg)
+{
+	(void)arg;
+}
+
+static void work_that_follows_closely_shares_the_timer(void **state)
+{
+	static const struct {
+		int64_t us;
+		bool more_follows;
+		int calls;
+	} covers[] = { { 0, false, 2 }, { 1, true, 1 }, { 2, true, 0 }, { DEPUTY_SOON_US, true, 0 },
+		{ DEPUTY_SOON_US + 1, true, 1 }, { DEPUTY_SOON_US + 2, false, 1 },
+		{ DEPUTY_SOON_US + 3, true, 1 } };
+	struct loop *loop = loop_new();
+	struct deputy *d = deputy_new(loop);
+	const struct instant began = clock_now();
+
+	(void)state;
+	timer_is_dead = true;
+	for (size_t i = 0; i < sizeof(covers) / sizeof(covers[0]); i++) {
+		timer_calls = 0;
+		deputy_cover(
+		    d, do_nothing, NULL, instant_add(began, span_us(covers[i].us)), covers[i].more_follows);
+		assert_int_equal(timer_calls, covers[i].calls);
+		assert_int_equal(timer_is_set, covers[i].more_follows);
+	}
+	timer_is_dead = false;
+	deputy_free(d);
+	loop_free(loop);
+}
+
+static void wait_for_the_deputy(void *arg)
+{
+	(void)arg;
+	for (w.blocked = true; w.blocks;)
+		usleep(1000);
+}
+
+/* A thread can lose its processor after it has read the clock, so the time that it passes may be any amount too early. */
+static void the_deputy_stands_in_after_it_has_woken_in_vain(void **state)
+{
+	const struct instant now = clock_now();
+	struct deputy *d;
+
+	(void)state;
+	w = (struct world){ .loop = loop_new(), .blocks = true, .meanwhile = release };
+	alarm(PATIENCE_S);
+	d = deputy_new(w.loop);
+	w.timer = loop_timer_new(w.loop, on_time, NULL);
+	loop_timer_set(w.timer, now);
+	deputy_cover(d, do_nothing, NULL, now, true);
+	usleep(20 * DEPUTY_WAIT_MS * 1000);
+	deputy_cover(d, wait_for_the_deputy, NULL, now, true);
+	assert_false(w.blocks);
+	deputy_free(d);
+	loop_timer_free(w.timer);
+	loop_free(w.loop);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -191,6 +267,8 @@ int main(void)
 		cmocka_unit_test(a_lane_that_waits_for_the_loops_thread_needs_no_further_event),
 		cmocka_unit_test(jobs_from_the_deputy_follow_the_blocked_one),
 		cmocka_unit_test(the_deputy_may_free_the_lane_and_stop_the_loop),
+		cmocka_unit_test(work_that_follows_closely_shares_the_timer),
+		cmocka_unit_test(the_deputy_stands_in_after_it_has_woken_in_vain),
 	};
 
 	return cmocka_run_group_tests_name("deputy", tests, NULL, NULL);

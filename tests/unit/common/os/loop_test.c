@@ -386,6 +386,62 @@ static void stopped_before_it_runs_it_returns_at_once(void **state)
 	end(&w);
 }
 
+static void on_woken(void *arg)
+{
+	struct world *w = arg;
+
+	see(w, 'w');
+}
+
+static void wake_ups_are_reported_once_and_together(void **state)
+{
+	struct world w = begin();
+	struct loop_wakeup *wakeup = loop_wakeup_new(w.loop, on_woken, &w);
+
+	(void)state;
+	w.timer = loop_timer_new(w.loop, on_time_stop, &w);
+	for (int i = 0; i < 2; i++) {
+		loop_wakeup_send(wakeup);
+		loop_wakeup_send(wakeup);
+		assert_true(loop_turn(w.loop));
+	}
+	loop_timer_set(w.timer, in_ms(&w, 1));
+	loop_run(w.loop);
+	assert_string_equal(w.seen, "wwt");
+	loop_wakeup_free(wakeup);
+	end(&w);
+}
+
+static bool has_endless_work(void *arg)
+{
+	see(arg, '-');
+	return true;
+}
+
+static void on_readable_see(void *arg)
+{
+	see(arg, 'r');
+}
+
+static void work_between_turns_keeps_events_waiting_for_two_turns(void **state)
+{
+	struct world w = begin();
+	int fds[2];
+
+	(void)state;
+	assert_int_equal(pipe(fds), 0);
+	assert_int_equal(write(fds[1], "x", 1), 1);
+	w.io = loop_io_new(w.loop, fds[0], on_readable_see, NULL, &w);
+	loop_between_turns(w.loop, has_endless_work, &w);
+	loop_at_turn_end(w.loop, on_end_1, &w);
+	for (int i = 0; i < 6; i++)
+		assert_true(loop_turn(w.loop));
+	assert_string_equal(w.seen, "-1-1-r1-1-1-r1");
+	end(&w);
+	close(fds[0]);
+	close(fds[1]);
+}
+
 static int yields;
 static void (*on_yield)(void);
 
@@ -538,6 +594,8 @@ int main(void)
 		cmocka_unit_test(writing_is_off_at_first_and_a_watch_may_free_itself),
 		cmocka_unit_test(a_signal_arrives_in_the_loop),
 		cmocka_unit_test(stopped_before_it_runs_it_returns_at_once),
+		cmocka_unit_test(wake_ups_are_reported_once_and_together),
+		cmocka_unit_test(work_between_turns_keeps_events_waiting_for_two_turns),
 		cmocka_unit_test(it_does_not_poll_unless_told_to),
 		cmocka_unit_test(without_polling_a_turn_reads_the_clock_once),
 		cmocka_unit_test(it_sleeps_when_events_end),
