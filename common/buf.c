@@ -75,8 +75,9 @@ void buf_consume(struct buf *b, size_t size)
 	assert(size <= b->size);
 	if (size == 0)
 		return;
-	memmove(b->data, b->data + size, b->size - size);
 	b->size -= size;
+	if (b->size > 0)
+		memmove(b->data, b->data + size, b->size);
 }
 
 const char *buf_text(struct buf *b)

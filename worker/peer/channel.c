@@ -51,6 +51,7 @@ static void enter_channel_phase(struct channel *c, enum phase phase)
 {
 	assert(phase > c->phase);
 	c->phase = phase;
+	traffic.changes++;
 }
 
 static unsigned next_steps(const struct channel *c)
@@ -293,9 +294,8 @@ static void on_channel_writable(void *arg)
 /* Moves frames from the queues to `out`. Returns false if there is nothing to send. */
 static bool make_ready(struct channel *c)
 {
-	while (send_buffer_rest(&c->out).size < READY_BYTES &&
-	       send_queues_next(&c->send_queues, c->pieces, &c->out.all))
-		;
+	while (c->send_queues.count > 0 && send_buffer_rest(&c->out).size < READY_BYTES)
+		send_queues_next(&c->send_queues, c->pieces, &c->out.all);
 	return send_buffer_rest(&c->out).size > 0;
 }
 
@@ -408,6 +408,7 @@ void channel_close(struct channel *c)
 {
 	if (c == NULL)
 		return;
+	traffic.changes++;
 	loop_io_free(c->io);
 	loop_timer_free(c->timer);
 	handshake_cancel(c->handshake);

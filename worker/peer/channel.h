@@ -62,6 +62,7 @@ void channel_flush(struct channel *c);
 /* The bytes that all channels of this process have read and written. */
 struct channel_traffic {
 	uint64_t received, sent;
+	uint64_t changes; /* rises whenever a connection advances or ends */
 };
 struct channel_traffic channel_traffic(void);
 

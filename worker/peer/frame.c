@@ -13,7 +13,8 @@ static uint32_t checksum(const uint8_t *length, struct bytes payload)
 
 size_t frame_begin(struct buf *out)
 {
-	buf_extend(out, FRAME_HEAD_BYTES);
+	/* frame_end() fills in the length and the checksum. */
+	wire_put_u64(out, 0);
 	return out->size - FRAME_HEAD_BYTES;
 }
 

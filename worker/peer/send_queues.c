@@ -12,11 +12,6 @@
 /* A buffer that has grown beyond this is freed when it is empty. */
 #define KEEP_BYTES_MAX ((size_t)1024 * 1024)
 
-struct bytes send_buffer_rest(const struct send_buffer *f)
-{
-	return bytes_of(f->all.data + f->from, f->all.size - f->from);
-}
-
 void send_buffer_drop(struct send_buffer *f, size_t size)
 {
 	assert(size <= f->all.size - f->from);
@@ -39,15 +34,17 @@ static struct rope first_of(const struct class_queue *q)
 		(const void *)send_buffer_rest(&q->loans).data, wire_load_u32(at + LENGTH_BYTES) };
 }
 
-static void drop_first(struct class_queue *q)
+static void drop_first(struct send_queues *w, struct class_queue *q)
 {
 	const struct rope frame = first_of(q);
 
+	w->count--;
 	q->unsent -= LENGTH_BYTES + rope_size(frame) - q->sent;
 	q->sent = 0;
 	for (size_t i = 0; i < frame.loan_count; i++)
 		blob_unref(frame.loans[i].blob);
-	send_buffer_drop(&q->loans, frame.loan_count * sizeof(*frame.loans));
+	if (frame.loan_count > 0)
+		send_buffer_drop(&q->loans, frame.loan_count * sizeof(*frame.loans));
 	send_buffer_drop(&q->frames, QUEUED_HEAD_BYTES + frame.text.size);
 	assert((q->unsent == 0) == (send_buffer_rest(&q->frames).size == 0));
 }
@@ -61,7 +58,7 @@ void send_queues_free(struct send_queues *w)
 {
 	for (struct class_queue *q = w->of; q < w->of + CLASS_COUNT; q++) {
 		while (q->unsent > 0)
-			drop_first(q);
+			drop_first(w, q);
 		buf_free(&q->frames.all);
 		buf_free(&q->loans.all);
 	}
@@ -78,6 +75,7 @@ void send_queues_put(struct send_queues *w, struct rope frame)
 	for (size_t i = 0; i < frame.loan_count; i++)
 		blob_ref(frame.loans[i].blob);
 	q->unsent += LENGTH_BYTES + rope_size(frame);
+	w->count++;
 }
 
 size_t send_queues_unsent(const struct send_queues *w, enum traffic_class class)
@@ -127,7 +125,7 @@ bool send_queues_next(struct send_queues *w, bool pieces, struct buf *out)
 	q->unsent -= size;
 	count_shares(w, class, size);
 	if (q->sent == whole)
-		drop_first(q);
+		drop_first(w, q);
 	return true;
 }
 

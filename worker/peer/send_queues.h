@@ -18,7 +18,11 @@ struct send_buffer {
 };
 
 /* Borrows the bytes that were not taken yet. */
-struct bytes send_buffer_rest(const struct send_buffer *f);
+static inline struct bytes send_buffer_rest(const struct send_buffer *f)
+{
+	return bytes_of(f->all.data + f->from, f->all.size - f->from);
+}
+
 /* Takes this many from the front. */
 void send_buffer_drop(struct send_buffer *f, size_t size);
 
@@ -32,6 +36,7 @@ struct class_queue {
 
 struct send_queues {
 	struct class_queue of[CLASS_COUNT];
+	size_t count; /* of the frames in all queues */
 	size_t ahead; /* the bytes of log entries sent while bulk frames waited, less those made up for */
 };
 

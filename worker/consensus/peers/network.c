@@ -7,7 +7,6 @@
 #include "worker/consensus/peers/network.h"
 #include "worker/consensus/peers/peer_routes.h"
 #include "worker/consensus/peers/roster.h"
-#include "worker/peer/channel.h"
 #include "worker/peer/peer.h"
 #include "worker/raft/raft.h"
 
@@ -187,12 +186,15 @@ void network_reload(struct network *n, const struct conf *before)
 void network_count_traffic(struct network *n)
 {
 	const struct channel_traffic t = channel_traffic();
-	const struct peer_connections open = peer_connections(n->transport);
+	struct metrics *m = n->worker->metrics;
 
-	metric_set(n->worker->metrics->peer_tls_connections, open.tls);
-	metric_set(n->worker->metrics->peer_plain_connections, open.plain);
-	metric_add(n->worker->metrics->peer_received_bytes_total, t.received - n->received);
-	metric_add(n->worker->metrics->peer_sent_bytes_total, t.sent - n->sent);
-	n->received = t.received;
-	n->sent = t.sent;
+	if (t.changes != n->counted.changes) {
+		const struct peer_connections open = peer_connections(n->transport);
+
+		metric_set(m->peer_tls_connections, open.tls);
+		metric_set(m->peer_plain_connections, open.plain);
+	}
+	metric_add(m->peer_received_bytes_total, t.received - n->counted.received);
+	metric_add(m->peer_sent_bytes_total, t.sent - n->counted.sent);
+	n->counted = t;
 }

@@ -2,6 +2,7 @@
 #define WORKER_CONSENSUS_PEERS_NETWORK_H
 
 #include "worker/consensus/peers/crl_watch.h"
+#include "worker/peer/channel.h"
 #include "worker/raft/config.h"
 #include "worker/replica/replica.h"
 #include "worker/worker.h"
@@ -17,7 +18,7 @@ struct network {
 	/* Likewise: the members while the node has no cluster; may be NULL. */
 	const struct raft_config *initial;
 	struct raft_config listed; /* the members of [etcd] initial_cluster; empty if that is not valid */
-	uint64_t received, sent; /* the bytes that the metrics already contain */
+	struct channel_traffic counted; /* what the metrics already contain */
 };
 
 /* Takes over the listening socket. There are no connections before the replica sets its first hello. `n` must not be
