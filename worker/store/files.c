@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "common/os/sync_queue.h"
 #include "common/report/log.h"
 #include "common/mem.h"
 #include "worker/store/dir.h"
@@ -234,12 +235,24 @@ static int sync_db_file(int fd)
 	return error;
 }
 
+int files_finish_syncs(struct files_faults *faults)
+{
+	if (faults == NULL || faults->syncs == NULL || sync_queue_run(faults->syncs) == ERR_OK)
+		return 0;
+	/* Pages must fail too: when Berkeley DB closes, it writes them even without their log. */
+	atomic_store(&faults->sync_error, EIO);
+	return EIO;
+}
+
 /* Writes all bytes or returns -1, because Berkeley DB takes a short write of a replaced function for an error. */
 static ssize_t write_all(int fd, const void *from, size_t size)
 {
 	bool pages = is_of_pages(fd, size);
 
 	if ((errno = earlier_sync_error()) != 0)
+		return -1;
+	/* A page is written only after its part of the log. */
+	if (!pages && (errno = files_finish_syncs(noted)) != 0)
 		return -1;
 	if (pages && synced_in_force != NULL && synced_page(synced_in_force, from) != ERR_OK) {
 		errno = EIO;

@@ -9,13 +9,18 @@
 /* Replaces the functions with which Berkeley DB writes its files, for the whole process. */
 struct synced;
 
-/* After either of these, a state can only be closed. */
+/* What keeps a state from writing. After either of the first two, it can only be closed. */
 struct files_faults {
 	bool full; /* a write found no space */
 	/* The errno of a sync that has failed; 0: none has. Every later write and sync fails with it, on any thread. The
 	 * kernel reports an error only once, so a second sync would succeed without the data. */
 	atomic_int sync_error;
+	/* They run before each write to the log, which may have a commit that depends on them. NULL: there are none. */
+	struct sync_queue *syncs;
 };
+
+/* Runs the queued syncs. Returns 0 or an errno, as Berkeley DB expects. That counts as a failed sync of the state. */
+int files_finish_syncs(struct files_faults *faults);
 
 /* Call it before Berkeley DB is used. From then on, the name of each new file is durable before anything is written to
  * the file. Berkeley DB syncs a log file and then writes pages that refer to it, but never syncs the directory. After a
