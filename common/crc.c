@@ -3,6 +3,8 @@
 #include <string.h>
 #if defined(__aarch64__)
 #include <sys/auxv.h>
+#elif defined(__x86_64__)
+#include <wmmintrin.h>
 #endif
 
 #include "common/crc.h"
@@ -41,6 +43,10 @@ static uint32_t update_by_table(uint32_t crc, const uint8_t *at, size_t size)
 }
 
 #if defined(__x86_64__)
+#define BLOCK_BYTES 128
+/* x to the power of (8 * BLOCK_BYTES - 33), modulo the polynomial. */
+#define BLOCK_SHIFT 0x0d3b6092
+
 static bool has_crc_instruction(void)
 {
 	return __builtin_cpu_supports("sse4.2");
@@ -54,15 +60,24 @@ static uint64_t word_at(const uint8_t *at)
 	return word;
 }
 
-__attribute__((target("sse4.2"))) static uint32_t update_by_instruction(
+/* Each instruction waits for the result of the one before. So each block begins at zero, and the processor works on several at a time.
+ * A multiplication moves the CRC so far over the block. */
+__attribute__((target("sse4.2,pclmul"))) static uint32_t update_by_instruction(
     uint32_t crc, const uint8_t *at, size_t size)
 {
 	uint64_t wide = crc;
 
-	for (; size >= 128; at += 128, size -= 128) {
+	for (; size >= BLOCK_BYTES && __builtin_cpu_supports("pclmul");
+	     at += BLOCK_BYTES, size -= BLOCK_BYTES) {
+		const __m128i moved = _mm_clmulepi64_si128(
+		    _mm_cvtsi64_si128((long long)wide), _mm_cvtsi32_si128(BLOCK_SHIFT), 0);
+
+		wide = 0;
 #pragma GCC unroll 16
-		for (size_t i = 0; i < 128; i += 8)
+		for (size_t i = 0; i < BLOCK_BYTES - 8; i += 8)
 			wide = __builtin_ia32_crc32di(wide, word_at(at + i));
+		wide = __builtin_ia32_crc32di(
+		    wide, word_at(at + BLOCK_BYTES - 8) ^ (uint64_t)_mm_cvtsi128_si64(moved));
 	}
 	for (; size >= 8; at += 8, size -= 8)
 		wide = __builtin_ia32_crc32di(wide, word_at(at));
