@@ -10,13 +10,12 @@
 static inline void varint_put(struct buf *b, uint64_t v)
 {
 	uint8_t *at = buf_reserve(b, VARINT_BYTES_MAX);
+	size_t size = 0;
 
-	for (; v >= 0x80; v >>= 7) {
-		*at++ = (uint8_t)(v | 0x80);
-		b->size++;
-	}
-	*at = (uint8_t)v;
-	b->size++;
+	for (; v >= 0x80; v >>= 7)
+		at[size++] = (uint8_t)(v | 0x80);
+	at[size] = (uint8_t)v;
+	b->size += size + 1;
 }
 
 static inline size_t varint_bytes(uint64_t v)
@@ -29,20 +28,19 @@ static inline size_t varint_bytes(uint64_t v)
 }
 
 /* A number of more than 64 bits makes the reader bad. */
-static inline uint64_t varint_get(struct reader *r)
+__attribute__((always_inline)) static inline uint64_t varint_get(struct reader *r)
 {
-	uint64_t v = 0;
-	unsigned shift = 0;
-	uint8_t byte;
+	uint64_t byte = wire_get_u8(r), v = byte & 0x7f;
 
-	do {
+	for (unsigned shift = 7; byte >= 0x80; shift += 7) {
 		byte = wire_get_u8(r);
 		/* Nine bytes hold 63 bits, so the tenth has room for one. */
-		if (shift == 63 && byte > 1)
+		if (shift == 63 && byte > 1) {
 			r->bad = true;
-		v |= (uint64_t)(byte & 0x7f) << shift;
-		shift += 7;
-	} while ((byte & 0x80) != 0 && !r->bad);
+			break;
+		}
+		v |= (byte & 0x7f) << shift;
+	}
 	return v;
 }
 

@@ -7,6 +7,9 @@
 #define FORMAT_LEVEL 2 /* of the meta record, above feature level 0 */
 #define FORMAT_REVISION 3 /* of the meta record, from FEATURE_LEVEL_REVISIONS on */
 
+/* Where a stub has its fields. */
+enum { STUB_AT_OFFSET = 1, STUB_AT_SIZE = 5, STUB_AT_LOW = 9, STUB_AT_HIGH = 17, STUB_AT_FILE = 25 };
+
 enum attribute {
 	ATTRIBUTE_END = 0,
 	ATTRIBUTE_CONTENT_TYPE = 1,
@@ -16,12 +19,12 @@ enum attribute {
 
 enum claim_bit { CLAIM_OWN = 1 << 0, CLAIM_GENERATION = 1 << 1 };
 
-static struct bytes get_rest(struct reader *r)
+static inline struct bytes get_rest(struct reader *r)
 {
 	return wire_get_raw(r, r->left);
 }
 
-static struct bytes get_counted(struct reader *r)
+static inline struct bytes get_counted(struct reader *r)
 {
 	uint64_t size = varint_get(r);
 
@@ -31,7 +34,7 @@ static struct bytes get_counted(struct reader *r)
 }
 
 /* Returns true if the format is known; otherwise *e says what is wrong. */
-static bool record_begins(struct reader *r, enum err *e)
+static inline bool record_begins(struct reader *r, enum err *e)
 {
 	uint8_t format = wire_get_u8(r);
 
@@ -39,7 +42,7 @@ static bool record_begins(struct reader *r, enum err *e)
 	return *e == ERR_OK;
 }
 
-static enum err end_record(const struct reader *r)
+static inline enum err end_record(const struct reader *r)
 {
 	return reader_done(r) ? ERR_OK : ERR_DAMAGED;
 }
@@ -96,35 +99,48 @@ bool row_is_stub(struct bytes row)
 
 void stub_put(struct buf *b, const struct stub *s)
 {
-	wire_put_u8(b, FORMAT_STUB);
-	wire_put_u32(b, s->place.offset);
-	wire_put_u32(b, s->place.size);
-	wire_put_u64(b, s->share.low);
-	wire_put_u64(b, s->share.high);
+	uint8_t *at = buf_reserve(b, STUB_AT_FILE);
+
+	at[0] = FORMAT_STUB;
+	wire_store_u32(at + STUB_AT_OFFSET, s->place.offset);
+	wire_store_u32(at + STUB_AT_SIZE, s->place.size);
+	wire_store_u64(at + STUB_AT_LOW, s->share.low);
+	wire_store_u64(at + STUB_AT_HIGH, s->share.high);
+	b->size += STUB_AT_FILE;
 	varint_put(b, s->place.file);
 	buf_append(b, s->head);
 }
 
-enum err stub_get(struct bytes from, struct stub *out)
+/* Inlined, so that each caller decodes only the fields that it uses. */
+__attribute__((always_inline)) static inline bool decode_stub(struct bytes from, struct stub *out)
 {
 	struct reader r = reader_of(from);
-	bool is_stub = wire_get_u8(&r) == FORMAT_STUB;
+	const uint8_t *at = wire_get_raw(&r, STUB_AT_FILE).data;
 
-	out->place.offset = wire_get_u32(&r);
-	out->place.size = wire_get_u32(&r);
-	out->share.low = wire_get_u64(&r);
-	out->share.high = wire_get_u64(&r);
+	if (r.bad || at[0] != FORMAT_STUB)
+		return false;
+	out->place.offset = wire_load_u32(at + STUB_AT_OFFSET);
+	out->place.size = wire_load_u32(at + STUB_AT_SIZE);
+	out->share.low = wire_load_u64(at + STUB_AT_LOW);
+	out->share.high = wire_load_u64(at + STUB_AT_HIGH);
 	out->place.file = varint_get(&r);
 	out->head = get_rest(&r);
-	return is_stub && out->head.size > 0 && out->place.size <= KV_LARGE_VALUE_BYTES_MAX ? end_record(&r)
-											    : ERR_DAMAGED;
+	return out->head.size > 0 && out->place.size <= KV_LARGE_VALUE_BYTES_MAX;
+}
+
+enum err stub_get(struct bytes from, struct stub *out)
+{
+	if (decode_stub(from, out))
+		return ERR_OK;
+	*out = (struct stub){ 0 };
+	return ERR_DAMAGED;
 }
 
 size_t row_record_bytes(struct bytes row)
 {
 	struct stub s;
 
-	return row_is_stub(row) && stub_get(row, &s) == ERR_OK ? s.head.size + s.place.size : row.size;
+	return decode_stub(row, &s) ? s.head.size + s.place.size : row.size;
 }
 
 enum err record_get(struct bytes from, struct record *out)
@@ -134,8 +150,8 @@ enum err record_get(struct bytes from, struct record *out)
 	enum err e;
 
 	*out = (struct record){ 0 };
-	if (row_is_stub(from) && (e = stub_get(from, &stub)) != ERR_OK)
-		return e;
+	if (row_is_stub(from) && !decode_stub(from, &stub))
+		return ERR_DAMAGED;
 	r = reader_of(stub.head);
 	if (!record_begins(&r, &e))
 		return e;

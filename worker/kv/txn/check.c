@@ -1,5 +1,7 @@
 #include "worker/kv/txn/check.h"
 
+#include <sys/param.h>
+
 #include "worker/kv/access/access_steps.h"
 #include "worker/kv/txn/conditional.h"
 #include "worker/kv/history/change_list.h"
@@ -23,16 +25,17 @@ enum field {
 	WAIT_OR_DELAY = 256
 };
 
-static const struct step_rule {
-	enum kv_step_kind kind;
-	unsigned level;
+struct step_rule {
 	unsigned fields;
 	unsigned flags; /* enum kv_step_flag */
 	unsigned needed; /* the fields that it must use */
 	unsigned options; /* enum kv_option */
-} rules[] = {
+};
+
+/* By the kind of step, and by the level from which the rule holds. */
+static const struct step_rule *const rules[][FEATURE_LEVEL_MOST + 1] = {
 #define STEP_RULE(NAME, level, fields, flags, needed, options)                                               \
-	{ STEP_##NAME, level, fields, flags, needed, options },
+	[STEP_##NAME][level] = &(const struct step_rule){ fields, flags, needed, options },
 #include "worker/kv/format/steps.def"
 };
 
@@ -132,12 +135,12 @@ static unsigned fields_said(const struct kv_step *s)
 
 static const struct step_rule *find_rule(uint8_t kind, unsigned level)
 {
-	const struct step_rule *found = NULL;
-
-	for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
-		if (rules[i].kind == kind && rules[i].level <= level)
-			found = &rules[i];
-	return found;
+	if (kind >= sizeof(rules) / sizeof(rules[0]))
+		return NULL;
+	level = MIN(level, FEATURE_LEVEL_MOST);
+	while (level > 0 && rules[kind][level] == NULL)
+		level--;
+	return rules[kind][level];
 }
 
 static enum err check_sizes(struct check *c, const struct txn_part *part)

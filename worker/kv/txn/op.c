@@ -6,15 +6,21 @@
 #define WIRE_PREFIX kv
 #include "common/wire_define.h"
 
+/* Without their byte strings, but with the lengths of those. */
+#define STEP_RESULT_HEAD_BYTES 14
+#define RECORD_HEAD_BYTES 36
+
 enum { STEP_HAS_MORE = 1 << 0, STEP_IS_PARTIAL = 1 << 1, STEP_IS_COMPACTED = 1 << 2 };
 
 void kv_step_result_put(struct buf *b, const struct kv_step_result *m)
 {
-	wire_put_u8(b, m->kind);
-	wire_put_u64(b, m->count);
-	wire_put_u8(b, (uint8_t)((m->more ? STEP_HAS_MORE : 0) | (m->partial ? STEP_IS_PARTIAL : 0) |
-				 (m->compacted ? STEP_IS_COMPACTED : 0)));
-	wire_put_bytes(b, m->records);
+	uint8_t *at = buf_reserve(b, STEP_RESULT_HEAD_BYTES + m->records.size);
+
+	at = wire_write_u8(at, m->kind);
+	at = wire_write_u64(at, m->count);
+	at = wire_write_u8(at, (uint8_t)((m->more ? STEP_HAS_MORE : 0) | (m->partial ? STEP_IS_PARTIAL : 0) |
+					 (m->compacted ? STEP_IS_COMPACTED : 0)));
+	b->size = (size_t)(wire_write_bytes(at, m->records) - b->data);
 }
 
 bool kv_step_result_get(struct reader *r, struct kv_step_result *m)
@@ -38,17 +44,16 @@ bool kv_step_result_get(struct reader *r, struct kv_step_result *m)
 size_t kv_record_put_around_value(struct buf *b, const struct kv_record *m)
 {
 	bool has_flags = (m->flags | m->lock_index) != 0;
+	uint8_t *at = buf_reserve(b, RECORD_HEAD_BYTES + m->key.size + m->content_type.size + m->value.size);
 	size_t value_at = 0;
 
-	wire_put_bytes(b, m->key);
-	wire_put_u64(b, m->create);
-	wire_put_u64(b, m->modify);
-	wire_put_u64(b, m->version | (m->lease != 0 ? HAS_LEASE : 0) | (has_flags ? HAS_FLAGS : 0));
-	wire_put_bytes(b, m->content_type);
-	wire_put_u32(b, (uint32_t)m->value.size);
-	buf_reserve(b, m->value.size);
-	value_at = b->size;
-	b->size += m->value.size;
+	at = wire_write_bytes(at, m->key);
+	at = wire_write_u64(at, m->create);
+	at = wire_write_u64(at, m->modify);
+	at = wire_write_u64(at, m->version | (m->lease != 0 ? HAS_LEASE : 0) | (has_flags ? HAS_FLAGS : 0));
+	at = wire_write_bytes(at, m->content_type);
+	value_at = (size_t)(wire_write_u32(at, (uint32_t)m->value.size) - b->data);
+	b->size = value_at + m->value.size;
 	if (m->lease != 0)
 		wire_put_u64(b, m->lease);
 	if (has_flags) {
@@ -68,17 +73,20 @@ void kv_record_put(struct buf *b, const struct kv_record *m)
 
 bool kv_record_get(struct reader *r, struct kv_record *m)
 {
-	m->key = wire_get_bytes(r);
-	m->create = wire_get_u64(r);
-	m->modify = wire_get_u64(r);
-	m->version = wire_get_u64(r);
-	m->content_type = wire_get_bytes(r);
-	m->value = wire_get_bytes(r);
-	m->lease = (m->version & HAS_LEASE) != 0 ? wire_get_u64(r) : 0;
-	m->flags = (m->version & HAS_FLAGS) != 0 ? wire_get_u64(r) : 0;
-	m->lock_index = (m->version & HAS_FLAGS) != 0 ? wire_get_u64(r) : 0;
+	struct reader in = *r; /* as in wire_define.h */
+
+	m->key = wire_get_bytes(&in);
+	m->create = wire_get_u64(&in);
+	m->modify = wire_get_u64(&in);
+	m->version = wire_get_u64(&in);
+	m->content_type = wire_get_bytes(&in);
+	m->value = wire_get_bytes(&in);
+	m->lease = (m->version & HAS_LEASE) != 0 ? wire_get_u64(&in) : 0;
+	m->flags = (m->version & HAS_FLAGS) != 0 ? wire_get_u64(&in) : 0;
+	m->lock_index = (m->version & HAS_FLAGS) != 0 ? wire_get_u64(&in) : 0;
 	m->version &= ~(HAS_LEASE | HAS_FLAGS);
-	return !r->bad;
+	*r = in;
+	return !in.bad;
 }
 
 void kv_put_step(struct buf *steps, struct bytes key, struct bytes value, struct bytes content_type)
