@@ -65,7 +65,12 @@ void kv_changes_clear(struct kv_changes *c)
 	c->count = 0;
 	memset(c->highest, 0, sizeof(c->highest));
 	RB_INIT(&c->latest);
-	c->makes_revision = false;
+	c->makes_revision = c->deletes_key = false;
+}
+
+bool kv_changes_touch(const struct kv_changes *c, enum kv_table table)
+{
+	return c->highest[table] != 0;
 }
 
 size_t kv_changes_count(const struct kv_changes *c)
@@ -292,6 +297,7 @@ void changes_end(struct kv_changes *c)
 		c->highest[c->draft.table] = (uint32_t)c->count + 1;
 	c->count++;
 	c->makes_revision |= table_has_revisions(c->draft.table);
+	c->deletes_key |= c->draft.table == TABLE_KEYS && c->draft.new_size == 0;
 }
 
 /* --- deleted ranges --- */
@@ -309,7 +315,7 @@ void changes_close_range(struct kv_changes *c)
 	buf_clear(&c->growing.first);
 	c->growing.rows = 0;
 	c->growing.has_lifetimes = false;
-	c->makes_revision = true;
+	c->makes_revision = c->deletes_key = true;
 }
 
 void changes_delete_next(

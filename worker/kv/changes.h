@@ -50,6 +50,7 @@ struct kv_changes {
 	uint32_t
 	    highest[TABLE_LAST + 1]; /* the item with the last key of each table, counted from 1; 0: none */
 	bool makes_revision;
+	bool deletes_key; /* of TABLE_KEYS, listed or not */
 	struct change draft; /* between begin and end */
 	struct change *before_draft; /* the latest change of its key, or NULL */
 	size_t listed_max;

@@ -8,15 +8,21 @@
 
 #define HASHED_HEAD_BYTES 5 /* the table, and the length of the key */
 /* Up to this size, joining the parts and hashing them at once is faster than a stream. The hash is the same. */
-#define JOINED_BYTES_MAX 1024
+#define JOINED_BYTES_MAX 2048
+/* Up to this size, XXH3 uses no vectors. */
+#define SCALAR_BYTES_MAX 240
 
-/* Debian's libxxhash has this on x86, where it uses the widest vectors of the processor. The hash is the same. */
+/* Debian's libxxhash has these on x86, where they use the widest vectors of the processor. The hash is the same. */
+#pragma weak XXH3_128bits_dispatch
 #pragma weak XXH3_128bits_update_dispatch
+XXH128_hash_t XXH3_128bits_dispatch(const void *input, size_t size);
 XXH_errorcode XXH3_128bits_update_dispatch(XXH3_state_t *state, const void *input, size_t size);
 
 struct kv_hash hash_bytes(struct bytes b)
 {
-	XXH128_hash_t h = XXH3_128bits(b.data, b.size);
+	XXH128_hash_t h = b.size > SCALAR_BYTES_MAX && XXH3_128bits_dispatch != NULL
+			      ? XXH3_128bits_dispatch(b.data, b.size)
+			      : XXH3_128bits(b.data, b.size);
 
 	return (struct kv_hash){ .high = h.high64, .low = h.low64 };
 }

@@ -25,7 +25,8 @@ struct kv_changes;
 struct kv_changes *kv_changes_new(void);
 void kv_changes_free(struct kv_changes *c);
 void kv_changes_clear(struct kv_changes *c);
-/* These two know only the listed changes. */
+/* These three know only the listed changes. */
+bool kv_changes_touch(const struct kv_changes *c, enum kv_table table);
 size_t kv_changes_count(const struct kv_changes *c);
 struct kv_change kv_changes_at(const struct kv_changes *c, size_t i);
 /* Returns the number of all changes, listed or not. */

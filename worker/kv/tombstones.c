@@ -114,7 +114,8 @@ void tombstones_follow(struct run *r)
 
 	if (r->changes == NULL || r->kv->meta.level < FEATURE_LEVEL_SESSIONS)
 		return;
-	run_ok(r, changes_walk(r->changes, r->kv->table, note_deleted_place, &list));
+	if (r->changes->deletes_key)
+		run_ok(r, changes_walk(r->changes, r->kv->table, note_deleted_place, &list));
 	for (size_t at = 0; at < list.size; at += sizeof(struct tombstone_place))
 		raise_tombstones(r, (const struct tombstone_place *)(list.data + at));
 	buf_free(&list);

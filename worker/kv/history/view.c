@@ -159,7 +159,8 @@ static bool on_view_record(void *arg, struct bytes key, struct bytes record)
 {
 	struct scan *s = arg;
 
-	if (!range_has(s->range, key))
+	/* The scan has begun at the other bound. */
+	if (s->reverse ? bytes_compare(key, s->range.from) < 0 : !range_ends_after(s->range, key))
 		return false;
 	visit_extras(s, &key);
 	if (!s->stopped)

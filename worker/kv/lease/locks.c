@@ -141,6 +141,8 @@ void locks_hand_over(struct run *r)
 
 void locks_list_affected(const struct kv_changes *changes, struct buf *leases)
 {
+	if (!kv_changes_touch(changes, TABLE_LOCKS) && !kv_changes_touch(changes, TABLE_LEASES))
+		return;
 	for (size_t i = 0; i < kv_changes_count(changes); i++) {
 		struct kv_change c = kv_changes_at(changes, i);
 		struct record lock;

@@ -112,7 +112,8 @@ static enum err run_apply(struct replica *r, struct work *work)
 		if (w->watched && (e = feed_add(&w->feed, r->kv, a->changes, w->previous)) != ERR_OK)
 			return e;
 		locks_list_affected(a->changes, &w->woken);
-		copy_access_changes(a->changes, &w->access);
+		if (kv_changes_touch(a->changes, TABLE_ACCESS))
+			copy_access_changes(a->changes, &w->access);
 		began = slow_entries_note(&w->slow, w->entries.data[i].pos.index, began, lane_now(r));
 		keep_outcome(r, w, &w->entries.data[i], from);
 		note_hash(r, w, &w->entries.data[i]);
