@@ -25,12 +25,29 @@ static bool next_entry(struct reader *r, struct window_entry *out)
 
 /* --- one key --- */
 
+/* Finds the first entry at or after a position in a page of SECTION_KEYS, whose content is `page`. */
+static bool seek_page_entry(struct entry_hint *passed, size_t number, struct bytes page,
+    struct segment_position from, struct window_entry *out)
+{
+	struct reader r = reader_of(page);
+
+	wire_get_raw(&r, passed->page == number ? passed->offset : 0);
+	if (!next_entry(&r, out) || compare_entry(out, from) >= 0)
+		r = reader_of(page);
+	for (size_t left = r.left; next_entry(&r, out); left = r.left) {
+		if (compare_entry(out, from) >= 0)
+			return true;
+		*passed = (struct entry_hint){ number, page.size - left };
+	}
+	return false;
+}
+
 /* Finds the key's first entry at or after `from` in one segment. That entry is in the last page that begins before `from`, or else
  * it begins the next page. */
 static enum err find_next_in(
     struct archive *a, size_t segment, struct segment_position from, struct window_entry *out)
 {
-	const struct segment *s = a->segments[segment];
+	struct segment *s = a->segments[segment];
 	size_t next = segment_pages_before(s, SECTION_KEYS, from);
 
 	for (size_t i = next > 0 ? next - 1 : 0; i <= next && i < s->page_count[SECTION_KEYS]; i++) {
@@ -41,9 +58,8 @@ static enum err find_next_in(
 			break;
 		if ((e = archive_load(a, segment, SECTION_KEYS, i, &page)) != ERR_OK)
 			return e;
-		for (struct reader r = reader_of(page); next_entry(&r, out);)
-			if (compare_entry(out, from) >= 0)
-				return bytes_equal(out->key, from.key) ? ERR_OK : ERR_NOT_FOUND;
+		if (seek_page_entry(&s->passed, i, page, from, out))
+			return bytes_equal(out->key, from.key) ? ERR_OK : ERR_NOT_FOUND;
 	}
 	return ERR_NOT_FOUND;
 }

@@ -38,6 +38,11 @@ struct deletion_hint {
 	struct buf found; /* its result; empty: no deleted key lies beyond `asked` */
 };
 
+/* The last entry of SECTION_KEYS that a search has passed. A list goes through the keys in order, so its next search can begin there. */
+struct entry_hint {
+	size_t page, offset; /* in that page */
+};
+
 struct segment {
 	struct window_summary summary; /* borrows from `encoded`; `base` is below `last` */
 	struct blob *encoded;
@@ -45,6 +50,7 @@ struct segment {
 	size_t page_count[SECTIONS]; /* at least 1 for SECTION_REVISIONS */
 	uint64_t file_bytes, memory_bytes;
 	struct deletion_hint hint;
+	struct entry_hint passed;
 };
 
 /* --- reading --- */
