@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
@@ -244,13 +245,39 @@ int files_finish_syncs(struct files_faults *faults)
 	return EIO;
 }
 
+static __thread bool recovers;
+
+void files_set_recovering(bool on)
+{
+	recovers = on;
+}
+
+/* Returns true if these are zeros behind the end of the log, and the file now ends before them. Nothing else in a recovery writes
+ * a whole block of zeros to the log. The last of the zeros are less than a block, and give the file its length again. */
+static bool cut_log_for_zeros(int fd, const uint8_t *from, size_t size)
+{
+	struct stat st;
+	off_t end;
+
+	if (!recovers || size != PAGE_BYTES || from[0] != 0 || memcmp(from, from + 1, size - 1) != 0 ||
+	    fstat(fd, &st) == -1 || st.st_ino == pages_inode || (end = lseek(fd, PAGE_BYTES, SEEK_CUR)) == -1)
+		return false;
+	if (st.st_size <= end - PAGE_BYTES || ftruncate(fd, end - PAGE_BYTES) == 0)
+		return true;
+	lseek(fd, end - PAGE_BYTES, SEEK_SET);
+	return false;
+}
+
 /* Writes all bytes or returns -1, because Berkeley DB takes a short write of a replaced function for an error. */
 static ssize_t write_all(int fd, const void *from, size_t size)
 {
-	bool pages = is_of_pages(fd, size);
+	bool pages;
 
 	if ((errno = earlier_sync_error()) != 0)
 		return -1;
+	if (cut_log_for_zeros(fd, from, size))
+		return (ssize_t)size;
+	pages = is_of_pages(fd, size);
 	/* A page is written only after its part of the log. */
 	if (!pages && (errno = files_finish_syncs(noted)) != 0)
 		return -1;

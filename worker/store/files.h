@@ -35,6 +35,10 @@ void files_take_over(void);
  * other pages, and in the end report a lack of memory. */
 void files_write_for(struct synced *m, ino_t pages, struct files_faults *faults);
 
+/* Says whether this thread is in Berkeley DB's recovery. That erases the rest of the last log file by writing zeros, which would be
+ * up to a whole file at every start. They become a hole instead. */
+void files_set_recovering(bool on);
+
 /* From now on this thread waits for the disk after every few pages that it writes. Many pages at once, with one sync at
  * the end, would delay every other sync on that disk. `fd` is a descriptor of their file, but not Berkeley DB's own.
  * -1: the kernel decides when to write, which is the default. */
