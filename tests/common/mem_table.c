@@ -5,6 +5,7 @@
 #include <sys/queue.h>
 
 #include "tests/common/mem_table.h"
+#include "worker/kv/values/value_files.h"
 
 /* The key by which records are ordered. It is the beginning of each node, and is used alone for searches. */
 struct place {
@@ -220,9 +221,8 @@ static enum err mem_commit(struct table *table)
 }
 
 /* Makes all completed units durable, so that they can't be undone any more. */
-static enum err mem_flush(struct table *table)
+static void keep_units(struct mem_table *t)
 {
-	struct mem_table *t = (struct mem_table *)table;
 	size_t done = 0;
 
 	while (done < t->undo_count && t->undos[done].unit < t->unit)
@@ -231,7 +231,16 @@ static enum err mem_flush(struct table *table)
 	if (t->undo_count > 0)
 		memmove(t->undos, t->undos + done, t->undo_count * sizeof(*t->undos));
 	t->durable = t->unit;
-	return ERR_OK;
+}
+
+static enum err mem_flush(struct table *table)
+{
+	struct mem_table *t = (struct mem_table *)table;
+	enum err e = t->value_files != NULL ? t->value_files->ops->finish_syncs(t->value_files) : ERR_OK;
+
+	if (e == ERR_OK)
+		keep_units(t);
+	return e;
 }
 
 static struct table_facts mem_facts(struct table *table)
@@ -322,7 +331,7 @@ void mem_table_crash(struct table *table, size_t lose)
 	assert(lose <= mem_table_volatile(table));
 	t->unit -= lose;
 	take_back_open(t);
-	mem_flush(table);
+	keep_units(t);
 }
 
 size_t mem_table_volatile(const struct table *table)

@@ -1,7 +1,9 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
+#include "common/os/sync_queue.h"
 #include "tests/common/mem_table.h"
 #include "tests/common/mem_tables.h"
 #include "tests/sim/sim_disk.h"
@@ -17,6 +19,9 @@
 /* More than a state may have that gets value files without a rebuild. */
 #define LARGE_STATE_BYTES ((uint64_t)64 * 1024 * 1024)
 
+/* The buffer of the store's log is full after so many puts. */
+#define BUFFERED_PUTS 64
+
 /* Of one life: what is behind it may outlive it. */
 struct sim_table {
 	struct table table;
@@ -30,6 +35,8 @@ struct sim_table {
 	struct value_files *files; /* or NULL */
 	struct value_files_ops files_ops; /* theirs, but the laws see each removal */
 	enum err (*remove_file)(struct value_files *files, uint64_t file);
+	size_t unwritten; /* commits that wait in memory for queued syncs */
+	uint64_t puts;
 	struct stub_audit audit; /* from the moment at which it is in force */
 };
 
@@ -45,6 +52,20 @@ static bool dead(struct table *t)
 
 /* ---- a table ---- */
 
+/* As the store does it: no commit is written before the queued syncs have succeeded. */
+static enum err write_commits(struct sim_table *s)
+{
+	enum err e = s->files != NULL ? s->files->ops->finish_syncs(s->files) : ERR_OK;
+
+	if (e != ERR_OK) {
+		s->of->node->universe->deeds.cases[CASE_QUEUED_SYNC_FAILED] += s->unwritten > 0;
+		return e;
+	}
+	s->unwritten = 0;
+	stub_laws_on_write(&s->audit);
+	return ERR_OK;
+}
+
 static enum err sim_get(struct table *t, enum kv_table table, struct bytes key, struct buf *record)
 {
 	return dead(t) ? ERR_IO : table_get(table_of(t)->inside, table, key, record);
@@ -53,9 +74,12 @@ static enum err sim_get(struct table *t, enum kv_table table, struct bytes key, 
 static enum err sim_put(struct table *t, enum kv_table table, struct bytes key, struct bytes record)
 {
 	struct sim_table *s = table_of(t);
+	enum err e;
 
 	if (dead(t))
 		return ERR_IO;
+	if (s->unwritten > 0 && ++s->puts % BUFFERED_PUTS == 0 && (e = write_commits(s)) != ERR_OK)
+		return e;
 	s->has_position |= table == TABLE_META && !stub_laws_is_ledger_key(key);
 	if (table == TABLE_KEYS)
 		stub_laws_on_change(&s->audit, key, record);
@@ -115,7 +139,8 @@ static enum err sim_commit(struct table *t)
 	s->complete = s->has_position;
 	if (s->inside == sim_tables_look(s->of))
 		tell_laws(s, laws_on_commit);
-	return ERR_OK;
+	s->unwritten++;
+	return s->files != NULL && !sync_queue_is_empty(s->files->syncs) ? ERR_OK : write_commits(s);
 }
 
 /* As the store does it: after a failed sync of the state in force, none succeeds. */
@@ -134,8 +159,12 @@ static bool fails_to_sync(struct table *t)
 /* In memory, a checkpoint is the same. */
 static enum err sim_flush(struct table *t)
 {
+	enum err e;
+
 	if (fails_to_sync(t))
 		return ERR_IO;
+	if ((e = write_commits(table_of(t))) != ERR_OK)
+		return e;
 	stub_laws_on_flush(&table_of(t)->audit);
 	return table_flush(table_of(t)->inside);
 }
@@ -374,6 +403,10 @@ static void close_table(struct tables *ts, struct table *table)
 {
 	struct sim_table *t = table_of(table);
 
+	if (t->unwritten > 0 && !dead(table))
+		write_commits(t);
+	if (t->inside == sim_tables_look(t->of))
+		t->of->unwritten = t->unwritten;
 	count_abandoned(t);
 	tables_close(tables_of(ts)->inside, t->inside);
 	free_table(t);
@@ -494,6 +527,9 @@ void sim_tables_crash(struct sim_tables *s, bool power)
 	u->deeds.cases[CASE_STATE_UNSYNCED] += s->writeback_failed && most > 0;
 	if (power || s->writeback_failed)
 		lose = (size_t)random_below(&s->node->dice, most + 1);
+	u->deeds.cases[CASE_COMMIT_UNWRITTEN] += s->unwritten > 0;
+	lose = MAX(lose, s->unwritten);
+	s->unwritten = 0;
 	s->writeback_failed = false;
 	u->deeds.commits_lost += lose;
 	mem_tables_crash(s->inside, lose);

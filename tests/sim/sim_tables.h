@@ -15,6 +15,7 @@ struct sim_tables {
 	struct tables *inside;
 	struct node *node;
 	bool writeback_failed; /* of the state in force, in this life */
+	size_t unwritten; /* commits that were still in memory when the state in force was closed */
 	uint64_t state, next,
 	    copied; /* the numbers of the state in force, of the next one, and of the last copy */
 	bool has_files; /* the states of this life can have value files */
@@ -40,7 +41,7 @@ struct table *sim_tables_look(const struct sim_tables *s);
 /* Opens that state with its value files, on a copy of the disk. NULL: it cannot be opened. */
 struct kv *sim_tables_read(const struct sim_tables *s, struct state_reader *out);
 void sim_tables_end_read(struct state_reader *r);
-/* The process is gone; with `power` some of the commits are that were not flushed. */
+/* The process is gone; so are the commits that waited for queued syncs, and with `power` some that were not flushed. */
 void sim_tables_crash(struct sim_tables *s, bool power);
 /* Between two lives the state loses a key, as if what was applied to it had been another thing: all of it is whole, the hash
  * included, and it is wrong. With `decays` the disk has lost the write, and the hash still counts the key. False, and nothing

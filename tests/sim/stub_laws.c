@@ -94,6 +94,7 @@ void stub_laws_end(struct stub_audit *a)
 {
 	free(a->files);
 	buf_free(&a->fresh);
+	buf_free(&a->unwritten);
 	buf_free(&a->row);
 	buf_free(&a->record);
 }
@@ -149,10 +150,21 @@ void stub_laws_on_commit(struct stub_audit *a, const struct ledger *committed)
 	for (struct reader keys = reader_of(buf_bytes(&a->fresh)); keys.left > 0;) {
 		struct bytes key = wire_get_bytes(&keys);
 
-		stub_laws_record(a->node, a->state, key, present_row(a, key), &a->record);
-		a->node->universe->deeds.cases[CASE_STUB_COMMITTED]++;
+		wire_put_bytes(&a->unwritten, key);
+		wire_put_bytes(&a->unwritten, present_row(a, key));
 	}
 	buf_clear(&a->fresh);
+}
+
+void stub_laws_on_write(struct stub_audit *a)
+{
+	for (struct reader rows = reader_of(buf_bytes(&a->unwritten)); rows.left > 0;) {
+		struct bytes key = wire_get_bytes(&rows);
+
+		stub_laws_record(a->node, a->state, key, wire_get_bytes(&rows), &a->record);
+		a->node->universe->deeds.cases[CASE_STUB_COMMITTED]++;
+	}
+	buf_clear(&a->unwritten);
 }
 
 void stub_laws_on_flush(struct stub_audit *a)

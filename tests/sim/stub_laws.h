@@ -9,7 +9,7 @@
  *	the live bytes of each file in the ledger are those that the rows point to
  *	every stub points to its own value, in bytes and under a name that no loss of power can take
  *
- * A commit checks the rows that it has changed. The two others check all. And at any time:
+ * A commit checks the rows that it has changed, and their values when it is written. The two others check all. And at any time:
  *
  *	no file is removed while a crash could bring back a commit that lists it
  */
@@ -31,6 +31,7 @@ struct stub_audit {
 	uint64_t commits,
 	    durable; /* the last commit and the last durable one; the first is that of the beginning */
 	struct buf fresh; /* keys that have got a stub since the last commit */
+	struct buf unwritten; /* those keys and their rows, of the commits that are not written yet */
 	struct buf row, record;
 };
 
@@ -40,6 +41,8 @@ void stub_laws_end(struct stub_audit *a);
 /* A key is about to get this row; an empty one removes it. */
 void stub_laws_on_change(struct stub_audit *a, struct bytes key, struct bytes row);
 void stub_laws_on_commit(struct stub_audit *a, const struct ledger *committed);
+/* All commits so far may reach the device from now on. */
+void stub_laws_on_write(struct stub_audit *a);
 void stub_laws_on_flush(struct stub_audit *a);
 void stub_laws_on_removal(struct stub_audit *a, uint64_t file);
 

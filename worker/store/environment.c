@@ -76,7 +76,8 @@ static enum err open_plain(struct environment *s)
 	return error == 0 ? ERR_OK : handles_fail(s, "open", error);
 }
 
-/* With DB_TXN_WRITE_NOSYNC a commit writes the log but does not sync it. table_flush() does that. */
+/* With DB_TXN_WRITE_NOSYNC a commit writes the log (but see handles_commit_flags()), and does not sync it.
+ * table_flush() does that. */
 static enum err open_with_log(struct environment *s, const struct environment_size *size)
 {
 	const uint32_t flags =
@@ -301,7 +302,10 @@ bool environment_is_started(const struct table *t)
 
 void environment_take_value_files(struct table *t, struct value_files *files)
 {
-	((struct environment *)t)->value_files = files;
+	struct environment *s = (struct environment *)t;
+
+	s->value_files = files;
+	s->faults.syncs = files->syncs;
 }
 
 const char *environment_home(const struct table *t)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/os/sync_queue.h"
 #include "common/report/log.h"
 #include "worker/store/files.h"
 #include "worker/store/handles.h"
@@ -15,6 +16,19 @@ struct environment *handles_enter(struct table *t)
 	files_write_for(s->synced, s->inode, &s->faults);
 	files_take_time(s->has_log ? -1 : s->pages);
 	return s;
+}
+
+uint32_t handles_commit_flags(const struct environment *s)
+{
+	return s->faults.syncs != NULL && !sync_queue_is_empty(s->faults.syncs) ? DB_TXN_NOSYNC : 0;
+}
+
+/* The write of the log would run them too. But Berkeley DB holds the log's lock there, for which the next put would wait. */
+int handles_flush_log(struct environment *s)
+{
+	int error = files_finish_syncs(&s->faults);
+
+	return error != 0 ? error : s->env->log_flush(s->env, NULL);
 }
 
 /* Berkeley DB names the damaged page only in the text of its error messages. The first message is the most specific. */

@@ -50,6 +50,11 @@ struct environment *handles_enter(struct table *t);
 /* Logs what cannot be done and, if the state is damaged, where. `error` is Berkeley DB's. */
 enum err handles_fail(const struct environment *s, const char *doing, int error);
 
+/* For DB_TXN->commit(). A commit stays in the log's buffer while the syncs that it depends on are queued. */
+uint32_t handles_commit_flags(const struct environment *s);
+/* Runs those syncs, and then writes and syncs the log. Returns 0 or Berkeley DB's error. */
+int handles_flush_log(struct environment *s);
+
 /* Lets new Berkeley DB handles report errors to `s`. Returns 0 or Berkeley DB's error. */
 int handles_watch(struct environment *s);
 /* Forgets the error messages so far, because they turned out to be harmless. */

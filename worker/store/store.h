@@ -11,8 +11,8 @@
  * checkpoint it.
  *
  * Errors are logged here. Any error of the state in force ends the process, except ERR_NOT_FOUND. Commits are atomic.
- * They survive a crash of the process, but a crash of the machine may lose those that were not flushed. A state that is
- * being built has no log until it is prepared, and is ignored after a crash until it is adopted.
+ * A crash of the machine may lose those that were not flushed. So may a crash of the process, if they wait for queued syncs
+ * (table_commit()). A state that is being built has no log until it is prepared, and is ignored after a crash until it is adopted.
  */
 
 #define STORE_LOG_FILE_LEAST (4 * 1024 * 1024)

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/os/sync_queue.h"
 #include "common/report/log.h"
 
 #define PREFIX "values."
@@ -29,7 +30,8 @@ struct value_dir {
 	struct open_value_file last; /* the one that is appended to; it is in no slot */
 	uint32_t written; /* bytes of it */
 	struct buf unwritten; /* what follows them */
-	bool unsynced, unsynced_name;
+	bool unsynced, unsynced_name; /* and no sync is queued for that */
+	uint64_t queued_from; /* no file with a lower number waits for a queued sync */
 	struct open_value_file slots[OPEN_FILES];
 	struct disk_file *copy; /* NULL: there is none */
 };
@@ -60,6 +62,11 @@ static enum err report_value_damage(struct value_files *files, struct value_plac
 	return ERR_DAMAGED;
 }
 
+static enum err finish_value_syncs(struct value_files *files)
+{
+	return sync_queue_run(files->syncs);
+}
+
 /* --- opening --- */
 
 static bool close_value_slots(struct value_dir *d)
@@ -71,6 +78,15 @@ static bool close_value_slots(struct value_dir *d)
 		disk_close(&d->slots[i].file);
 	}
 	return some;
+}
+
+/* The queue keeps files open too. Its error stays for the next commit. */
+static bool free_value_descriptors(struct value_dir *d)
+{
+	bool has_queued = !sync_queue_is_empty(d->files.syncs);
+
+	finish_value_syncs(&d->files);
+	return close_value_slots(d) || has_queued;
 }
 
 static enum err open_value_file(
@@ -85,7 +101,7 @@ static enum err open_value_file(
 	do
 		e = d->uses_reserve ? disk_open(d->disk, path, how, &out->file)
 				    : d->disk->ops->open(d->disk, path, how, &out->file);
-	while (e != ERR_OK && e != ERR_NOT_FOUND && e != ERR_NO_SPACE && close_value_slots(d));
+	while (e != ERR_OK && e != ERR_NOT_FOUND && e != ERR_NO_SPACE && free_value_descriptors(d));
 	free(path);
 	if (e == ERR_NOT_FOUND)
 		return report_value_damage(
@@ -164,17 +180,34 @@ static enum err write_unwritten_values(struct value_dir *d)
 	return ERR_OK;
 }
 
-static enum err sync_value_files(struct value_files *files)
+static enum err queue_value_syncs(struct value_dir *d)
 {
-	struct value_dir *d = value_dir_of(files);
-	enum err e;
+	struct sync_queue *syncs = d->files.syncs;
+	enum err e = write_unwritten_values(d);
 
-	if ((e = write_unwritten_values(d)) != ERR_OK ||
-	    (d->unsynced && (e = disk_sync(d->last.file)) != ERR_OK) ||
-	    (d->unsynced_name && (e = disk_sync_dir(d->disk, d->path)) != ERR_OK))
+	if (e != ERR_OK)
 		return e;
+	if (sync_queue_is_empty(syncs) || d->last.number < d->queued_from)
+		d->queued_from = d->last.number;
+	if (d->unsynced)
+		sync_queue_add_file(syncs, d->last.file, SYNC_REQUIRED);
+	if (d->unsynced_name)
+		sync_queue_add_directory(syncs, d->path, SYNC_REQUIRED);
 	d->unsynced = d->unsynced_name = false;
 	return ERR_OK;
+}
+
+static enum err sync_value_files(struct value_files *files)
+{
+	enum err e = queue_value_syncs(value_dir_of(files));
+
+	return e != ERR_OK || files->defers_syncs ? e : finish_value_syncs(files);
+}
+
+/* Only what was synced can be read from the device. */
+static enum err await_value_sync(struct value_dir *d, uint64_t number)
+{
+	return number >= d->queued_from ? finish_value_syncs(&d->files) : ERR_OK;
 }
 
 /* Another file may have taken the name. */
@@ -189,11 +222,14 @@ static enum err check_last_value_file(struct value_dir *d)
 	    "it should end here, and does not");
 }
 
-/* Opens the file by its name, even if it is the last one already. Only the last file has bytes that are not synced. */
+/* Opens the file by its name, even if it is the last one already. Only the last file has bytes whose sync is not queued. */
 static enum err switch_last_value_file(struct value_dir *d, uint64_t number, uint32_t size)
 {
-	enum err e = sync_value_files(&d->files);
+	enum err e = queue_value_syncs(d);
 
+	/* Nobody waits for a state that is being built. And a file with a queued sync must not get a second descriptor to write to. */
+	if (e == ERR_OK && (!d->uses_reserve || size > 0))
+		e = finish_value_syncs(&d->files);
 	if (e != ERR_OK)
 		return e;
 	assert(d->unwritten.size == 0 && !d->unsynced);
@@ -343,7 +379,8 @@ static enum err read_value_bytes(
 		return report_value_damage(files, p, "it ends before this value");
 	if (p.size == 0)
 		return ERR_OK;
-	if ((e = find_value_file(d, p.file, &f)) != ERR_OK)
+	if ((access == VALUE_FROM_DEVICE && (e = await_value_sync(d, p.file)) != ERR_OK) ||
+	    (e = find_value_file(d, p.file, &f)) != ERR_OK)
 		return e;
 	if (access == VALUE_IF_CACHED && disk_read_cached(f, p.offset, to, p.size))
 		return ERR_OK;
@@ -443,10 +480,13 @@ static void wait_for_value_bytes(struct value_fetch *fetch)
 static struct value_fetch *plan_value_fetch(
     struct value_files *files, const struct value_place *places, size_t count, struct value_load *load)
 {
-	const struct value_dir *d = value_dir_of(files);
+	struct value_dir *d = value_dir_of(files);
 	size_t path_bytes = strlen(d->path) + 1;
 	struct dir_fetch *f = xmalloc(sizeof(*f) + count * sizeof(*places) + path_bytes);
 
+	/* An error stays in the queue, for the read that follows. */
+	for (size_t i = 0; load != NULL && load->access == VALUE_FROM_DEVICE && i < count; i++)
+		await_value_sync(d, places[i].file);
 	*f = (struct dir_fetch){
 		.fetch.wait = wait_for_value_bytes, .disk = d->disk, .load = load, .count = count
 	};
@@ -526,6 +566,7 @@ static const struct value_files_ops value_dir_ops = {
 	.sweep = sweep_value_dir,
 	.append = append_value_bytes,
 	.sync = sync_value_files,
+	.finish_syncs = finish_value_syncs,
 	.read = read_value_bytes,
 	.reopen = reopen_value_file,
 	.plan_fetch = plan_value_fetch,
@@ -545,7 +586,8 @@ struct value_files *value_dir_new(const struct value_dir_options *o)
 {
 	struct value_dir *d = xcalloc(1, sizeof(*d));
 
-	d->files = (struct value_files){ &value_dir_ops, o->value_bytes_least, o->file_bytes, NULL, false };
+	d->files = (struct value_files){ &value_dir_ops, o->value_bytes_least, o->file_bytes,
+		sync_queue_new(o->disk), false };
 	d->disk = o->disk;
 	d->path = xstrdup(o->path);
 	return &d->files;
@@ -562,6 +604,7 @@ void value_dir_free(struct value_files *files)
 
 	if (d == NULL)
 		return;
+	sync_queue_free(files->syncs);
 	close_value_slots(d);
 	disk_close(&d->last.file);
 	disk_close(&d->copy);

@@ -10,6 +10,7 @@
 #include "worker/replica/base/space.h"
 #include "worker/replica/state/window_dir.h"
 #include "worker/replica/state/window_saver.h"
+#include "worker/replica/state/write_behind.h"
 
 #define RETRY_MS 5000 /* of log time, after a failed write */
 
@@ -24,10 +25,12 @@ struct archiver {
 	bool is_backfill; /* the draft has revisions of other members, and goes in front of the window */
 	struct buf removable;
 	struct segment *written;
+	bool is_named; /* `written` has its final name, which must become durable */
 	enum err error;
 	/* Used on the state lane only: */
 	struct segment_files files;
 	bool may_grow;
+	uint64_t committed; /* the index of the last commit before the draft */
 	bool is_outdated; /* the draft is of a state that has been replaced */
 	bool has_failed; /* the last write */
 	uint64_t retry_ms;
@@ -57,6 +60,8 @@ static enum err run_archiving(struct replica *r, struct work *work)
 {
 	struct archiver *a = (struct archiver *)work;
 
+	if (a->is_named)
+		a->error = disk_sync_dir(r->env.disk, WINDOW_DIR);
 	segment_files_remove(r->env.disk, buf_bytes(&a->removable));
 	buf_free(&a->removable);
 	/* A window that has never had a revision has no directory. */
@@ -98,20 +103,40 @@ static enum err adopt_backfill_segment(struct archiver *a)
 	return ERR_OK;
 }
 
-static enum err adopt_written_segment(struct archiver *a)
+/* With `may_grow`, nothing that follows this step needs the segment, so its name is left to the image lane. */
+static void adopt_own_segment(struct archiver *a, bool may_grow)
+{
+	struct window *w = a->is_outdated ? NULL : kv_window(a->replica->kv);
+	bool is_wanted = w != NULL && window_can_adopt(w, a->written), was_named = a->is_named;
+
+	a->is_named = false;
+	if (was_named && is_wanted && a->error == ERR_OK)
+		window_adopt(w, a->written);
+	else if (was_named)
+		segment_files_take_back(&a->files, a->written);
+	else if (is_wanted && may_grow)
+		a->is_named = (a->error = segment_files_rename(&a->files, a->written)) == ERR_OK;
+	else
+		a->error = segment_files_adopt(&a->files, a->written, w);
+}
+
+static enum err adopt_written_segment(struct archiver *a, bool may_grow, uint64_t flushed)
 {
 	struct kv *kv = a->replica->kv;
+	bool needs_flush = a->written != NULL && !a->is_named && (a->is_backfill || flushed < a->committed);
 	enum err e;
 
 	if (a->written == NULL && a->error == ERR_OK)
 		return ERR_OK;
 	/* After a crash, a segment must neither be ahead of the state, nor point to values that the state does not know. */
-	if (a->written != NULL && (e = table_flush(overlay_table(kv_overlay(kv)))) != ERR_OK)
+	if (needs_flush && (e = table_flush(overlay_table(kv_overlay(kv)))) != ERR_OK)
 		return e;
 	if (a->is_backfill && (e = adopt_backfill_segment(a)) != ERR_OK)
 		return e;
 	if (!a->is_backfill && a->written != NULL)
-		a->error = segment_files_adopt(&a->files, a->written, a->is_outdated ? NULL : kv_window(kv));
+		adopt_own_segment(a, may_grow);
+	if (a->is_named)
+		return ERR_OK;
 	if (a->error != ERR_OK && !a->has_failed)
 		log_warnx("past revisions stay in memory, because their file cannot be written: %s",
 		    err_text(a->error));
@@ -122,14 +147,15 @@ static enum err adopt_written_segment(struct archiver *a)
 	return ERR_OK;
 }
 
-enum err archiver_step(struct archiver *a, bool may_grow)
+enum err archiver_step(struct archiver *a, bool may_grow, uint64_t flushed)
 {
 	struct kv *kv = a->replica->kv;
 	struct window *w = kv_window(kv);
 	enum err e;
 
-	if ((e = adopt_written_segment(a)) != ERR_OK)
+	if ((e = adopt_written_segment(a, may_grow, flushed)) != ERR_OK || a->is_named)
 		return e;
+	a->committed = write_behind_last_commit(a->replica);
 	a->is_outdated = false;
 	a->owner = window_owner_of(a->replica);
 	a->may_grow = may_grow && kv_meta(kv)->time_ms >= a->retry_ms;
@@ -164,7 +190,7 @@ static void finish_archiving(struct replica *r, struct work *work)
 	struct archiver *a = (struct archiver *)work;
 
 	a->busy = false;
-	if (a->written != NULL)
+	if (a->written != NULL && !a->is_named)
 		space_written(r, a->written->file_bytes);
 	if (a->written != NULL || a->is_backfill)
 		atomic_store(&a->is_due, true);
@@ -175,7 +201,7 @@ static const struct work_kind archiving_kind = { run_archiving, finish_archiving
 
 void archiver_submit(struct archiver *a)
 {
-	a->busy = segment_draft_bytes(&a->draft).size > 0 || a->removable.size > 0;
+	a->busy = segment_draft_bytes(&a->draft).size > 0 || a->removable.size > 0 || a->is_named;
 	if (a->busy)
 		work_submit(a->replica->image_lane, &archiving_kind, &a->work);
 }

@@ -5,7 +5,8 @@
 
 /*
  * Moves the older revisions of the window from memory to its archive, and removes the files that have left it. A step on the state
- * lane copies the revisions of one segment. The image lane sorts and writes them. The next step gives the segment to the window.
+ * lane copies the revisions of one segment. The image lane sorts and writes them. The next step names the file, the image lane
+ * syncs that name, and a third step gives the segment to the window.
  * It also writes the segments of a backfill. retention.c runs the steps.
  */
 struct archiver;
@@ -19,9 +20,9 @@ void archiver_free(struct archiver *a);
 /* As segment_files_load() and segment_files_clear(), for the replica's window. */
 enum err archiver_load(struct archiver *a);
 enum err archiver_clear(struct archiver *a);
-/* Adopts the last result of the image lane, and prepares its next work. That has a new segment only if `may_grow`. Errors are the
- * table's. */
-enum err archiver_step(struct archiver *a, bool may_grow);
+/* Adopts the last result of the image lane, and prepares its next work. That has a new segment only if `may_grow`. `flushed` is from
+ * maintenance_flushed(). Errors are the table's. */
+enum err archiver_step(struct archiver *a, bool may_grow, uint64_t flushed);
 /* As segment_files_purge(). Call it right after a step that may not grow. */
 enum err archiver_purge(struct archiver *a);
 /* Notes whether a step would have a segment to write. It is cheap. */

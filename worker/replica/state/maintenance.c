@@ -25,7 +25,8 @@
 struct table_chore {
 	struct chore chore;
 	struct table *table; /* the table in use when it began; for DROP, the one to drop */
-	uint64_t index; /* CHECKPOINT: the index that the table contained then */
+	uint64_t index; /* FLUSH and CHECKPOINT: the index that the table contained then */
+	bool has_commit; /* FLUSH: it completes one */
 	bool is_left; /* DROP: its files could not be removed */
 };
 
@@ -42,6 +43,9 @@ struct maintenance {
 	/* The table of the last checkpoint, which contains everything up to saved_index durably. */
 	const struct table *saved;
 	uint64_t saved_index;
+	const struct table *flushed; /* likewise for the last flush */
+	uint64_t flushed_index;
+	bool has_commit; /* since the last flush began */
 };
 
 static struct table_chore *chore_of(struct work *w)
@@ -53,8 +57,13 @@ static struct table_chore *chore_of(struct work *w)
 
 static enum err run_flush(struct replica *r, struct work *w)
 {
-	(void)r;
-	return table_flush(chore_of(w)->table);
+	struct instant began = lane_now(r);
+	enum err e = table_flush(chore_of(w)->table);
+
+	if (e == ERR_OK && chore_of(w)->has_commit)
+		metric_observe_span(r->metrics->etcd_disk_backend_commit_duration_seconds,
+		    instant_between(began, lane_now(r)));
+	return e;
 }
 
 static enum err run_checkpoint(struct replica *r, struct work *w)
@@ -98,6 +107,9 @@ static void take_chore(struct replica *r, struct work *w)
 		/* Only now is the state durable up to that index, and the log may be compacted. */
 		m->saved = c->table;
 		m->saved_index = c->index;
+	} else if (kind == MAINTENANCE_FLUSH) {
+		m->flushed = c->table;
+		m->flushed_index = c->index;
 	} else if (kind == MAINTENANCE_DROP && m->drop_count > 0) {
 		maintenance_want(r, kind, span_ms(0));
 	}
@@ -188,6 +200,7 @@ void maintenance_want_checkpoint(struct replica *r)
 void maintenance_committed(struct replica *r)
 {
 	maintenance_note_rows(r, write_behind_take_row_bytes(r));
+	r->maintenance->has_commit = true;
 	want_flush(r);
 	schedule_checkpoint(r, compaction_waits_for(r, &checkpoint_holder));
 }
@@ -218,6 +231,11 @@ uint64_t maintenance_durable(const struct replica *r)
 	return r->maintenance->saved == r->table ? r->maintenance->saved_index : 0;
 }
 
+uint64_t maintenance_flushed(const struct replica *r)
+{
+	return r->maintenance->flushed == r->table ? r->maintenance->flushed_index : 0;
+}
+
 static void begin_chore(struct replica *r, enum maintenance_kind kind)
 {
 	struct maintenance *m = r->maintenance;
@@ -231,6 +249,8 @@ static void begin_chore(struct replica *r, enum maintenance_kind kind)
 	if (kind == MAINTENANCE_CHECKPOINT && c->index == r->submitted)
 		m->unsaved_bytes = 0;
 	if (kind == MAINTENANCE_FLUSH) {
+		c->has_commit = m->has_commit;
+		m->has_commit = false;
 		m->unflushed_bytes = 0;
 		m->flush_from = instant_add(r->now, span_ms(FLUSH_MS));
 	}

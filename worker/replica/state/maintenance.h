@@ -42,6 +42,9 @@ bool maintenance_has_leftovers(const struct replica *r);
 /* The last index that the state in use contains durably. */
 uint64_t maintenance_durable(const struct replica *r);
 
+/* An index up to which its commits are flushed. */
+uint64_t maintenance_flushed(const struct replica *r);
+
 /* Call it once a turn. */
 void maintenance_turn(struct replica *r);
 struct instant maintenance_deadline(const struct replica *r);

@@ -28,6 +28,7 @@ struct trim_work {
 	uint64_t spare_bytes; /* of that space */
 	uint64_t disk_bytes; /* space_for_window() */
 	bool steps_archiver; /* it is not busy */
+	uint64_t flushed; /* maintenance_flushed() */
 	uint64_t purges; /* up to this revision; 0: nothing. Only if it steps the archiver */
 	enum err purge_error; /* a result */
 	uint64_t purged_base; /* likewise */
@@ -160,8 +161,9 @@ static enum err run_trim(struct replica *r, struct work *work)
 	limit_archive(kv_window(r->kv), w->disk_bytes);
 	if (w->purges != 0 && (e = drop_compacted_revisions(r, w->purges)) != ERR_OK)
 		return e;
-	if (w->steps_archiver && (e = archiver_step(r->retention->archiver,
-				      w->purges == 0 && retention_may_archive(r, w->disk_bytes))) != ERR_OK)
+	if (w->steps_archiver &&
+	    (e = archiver_step(r->retention->archiver,
+		 w->purges == 0 && retention_may_archive(r, w->disk_bytes), w->flushed)) != ERR_OK)
 		return e;
 	w->archive_bytes = window_extent(kv_window(r->kv)).archive_bytes;
 	w->is_empty = w->steps_archiver && window_extent(kv_window(r->kv)).bytes == 0;
@@ -305,6 +307,7 @@ void retention_turn(struct replica *r)
 	t->trim.spare_bytes = has_room ? space_of(r)->seen.free - 2 * space_of(r)->marks.full : 0;
 	t->trim.disk_bytes = space_for_window(r, t->trim.archive_bytes);
 	t->trim.steps_archiver = !archiver_is_busy(t->archiver);
+	t->trim.flushed = maintenance_flushed(r);
 	t->trim.purges = can_purge_window(t) ? t->wanted_purge : 0;
 	if (t->trim.purges != 0)
 		t->wanted_purge = 0;

@@ -321,15 +321,28 @@ static enum err rename_segment_file(struct segment_files *f, const struct segmen
 	return f->disk->ops->rename(f->disk, from.text, to.text);
 }
 
-enum err segment_files_name(struct segment_files *f, struct segment *s)
+enum err segment_files_rename(struct segment_files *f, struct segment *s)
 {
 	enum err e = rename_segment_file(f, s);
 
-	/* The name must be durable before the other copy of these revisions is removed. */
-	if (e == ERR_OK && (e = disk_sync_dir(f->disk, WINDOW_DIR)) != ERR_OK)
-		unlink_segment(f->disk, s->summary.base, ADOPTED);
 	if (e != ERR_OK)
 		segment_files_discard(f, s);
+	return e;
+}
+
+void segment_files_take_back(struct segment_files *f, struct segment *s)
+{
+	unlink_segment(f->disk, s->summary.base, ADOPTED);
+	segment_free(s);
+}
+
+enum err segment_files_name(struct segment_files *f, struct segment *s)
+{
+	enum err e = segment_files_rename(f, s);
+
+	/* The name must be durable before the other copy of these revisions is removed. */
+	if (e == ERR_OK && (e = disk_sync_dir(f->disk, WINDOW_DIR)) != ERR_OK)
+		segment_files_take_back(f, s);
 	return e;
 }
 

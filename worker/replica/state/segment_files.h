@@ -7,7 +7,7 @@
 
 /*
  * The files of the window's archive: DATA/window/%016x.segment, named by their base revision. A file is written as
- * %016x.new, and gets its name when the window adopts it. By then both are durable. No file uses the space that is reserved for
+ * %016x.new, and gets its name before the window adopts it. By then both are durable. No file uses the space that is reserved for
  * a full disk. If one is lost or damaged, the window is shorter, but never wrong.
  */
 struct segment_files {
@@ -36,7 +36,11 @@ enum err segment_files_clear(struct segment_files *f, struct window *w);
 
 /* Removes the segment's file, and frees the segment. */
 void segment_files_discard(struct segment_files *f, struct segment *s);
-/* Gives the segment's file its final name. After an error the segment is discarded. */
+/* Gives the segment's file its final name, which is not durable yet. After an error the segment is discarded. */
+enum err segment_files_rename(struct segment_files *f, struct segment *s);
+/* Discards a segment that was renamed. */
+void segment_files_take_back(struct segment_files *f, struct segment *s);
+/* Renames the file durably. After an error the segment is discarded. */
 enum err segment_files_name(struct segment_files *f, struct segment *s);
 /* Names the file and gives the segment to the window, if that can still use the segment of its last draft. Else, or if `w` is NULL, discards it. */
 enum err segment_files_adopt(struct segment_files *f, struct segment *s, struct window *w);

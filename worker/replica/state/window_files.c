@@ -7,6 +7,7 @@
 #include <sys/param.h>
 
 #include "common/crc.h"
+#include "common/os/sync_queue.h"
 #include "worker/replica/state/window_dir.h"
 
 #define FORMAT_UNTIMED 1
@@ -248,7 +249,7 @@ enum err window_files_load(struct window_files *f, struct window_owner owner, st
 	for (size_t i = 0; e == ERR_OK && i < f->count; i++) {
 		e = load_window_file(f, i, owner, w, &taken, &is_ahead);
 		if (f->o.progress != NULL)
-			f->o.progress(f->o.progress_arg, i + 1, f->count);
+			f->o.progress(f->o.arg, i + 1, f->count);
 	}
 	/* Undoing begins at the state, so files that end before it are of no use. */
 	if (window_extent(w).newest != f->saved)
@@ -265,15 +266,54 @@ static bool is_next_timed(const struct window *w, uint64_t revision)
 	return window_at(w, revision + 1).wall_ms != 0;
 }
 
-enum err window_files_sync(struct window_files *f)
+static struct sync_queue *queue_of_window(const struct window_files *f)
 {
+	return f->o.find_queue != NULL ? f->o.find_queue(f->o.arg) : NULL;
+}
+
+static enum err take_window_failure(const struct window_files *f)
+{
+	struct sync_queue *queue = queue_of_window(f);
+
+	return queue != NULL ? sync_queue_take_failure(queue) : ERR_OK;
+}
+
+enum err window_files_queue_syncs(struct window_files *f)
+{
+	struct sync_queue *queue = queue_of_window(f);
 	bool is_due = f->file != NULL && f->is_unsynced;
 
 	f->is_unsynced = false;
-	return is_due ? disk_sync(f->file) : ERR_OK;
+	if (is_due && queue == NULL)
+		return disk_sync(f->file);
+	if (is_due)
+		sync_queue_add_file(queue, f->file, SYNC_OPTIONAL);
+	return ERR_OK;
 }
 
-/* Creates the next file, with a durable name. After an error, *out is NULL. */
+enum err window_files_sync(struct window_files *f)
+{
+	struct sync_queue *queue = queue_of_window(f);
+	enum err e = window_files_queue_syncs(f);
+
+	/* If the queue itself has failed, no commit follows, and the files stay good for the last one. */
+	if (queue != NULL)
+		sync_queue_run(queue);
+	return e != ERR_OK ? e : take_window_failure(f);
+}
+
+/* The sync of a directory needs a descriptor. In the queue it follows that of the last file, which gives one back. */
+static enum err sync_window_name(struct window_files *f)
+{
+	struct sync_queue *queue = queue_of_window(f);
+
+	if (queue == NULL || f->file == NULL)
+		return disk_sync_dir(f->o.disk, WINDOW_DIR);
+	sync_queue_add_directory(queue, WINDOW_DIR, SYNC_OPTIONAL);
+	return ERR_OK;
+}
+
+/* Creates the next file. Its name is durable, or that sync is queued. After an error, *out is NULL. */
 static enum err create_window_file(struct window_files *f, struct disk_file **out)
 {
 	struct disk *d = f->o.disk;
@@ -285,7 +325,7 @@ static enum err create_window_file(struct window_files *f, struct disk_file **ou
 		return e;
 	f->has_directory = true;
 	if ((e = d->ops->open(d, path_of_base(f->saved, &path), DISK_CREATE, out)) == ERR_OK &&
-	    (e = disk_sync_dir(d, WINDOW_DIR)) != ERR_OK) {
+	    (e = sync_window_name(f)) != ERR_OK) {
 		disk_close(out);
 		disk_unlink(d, path.text);
 	}
@@ -307,7 +347,7 @@ static enum err begin_window_file(struct window_files *f, struct window_owner ow
 	struct disk_file *next;
 	enum err e;
 
-	if ((e = window_files_sync(f)) != ERR_OK || (e = create_window_file(f, &next)) != ERR_OK)
+	if ((e = window_files_queue_syncs(f)) != ERR_OK || (e = create_window_file(f, &next)) != ERR_OK)
 		return e;
 	disk_close(&f->file);
 	f->file = next;
@@ -343,7 +383,7 @@ static void put_revision(struct window_files *f, struct window_revision revision
 	wire_put_u32(&f->unwritten, f->crc);
 }
 
-/* The lane will wait for the sync of this file, so the device begins now. */
+/* A large sync would delay those of the raft log, so the device begins now. */
 static enum err append_to_window_file(struct window_files *f, struct bytes more)
 {
 	enum err e = f->o.disk->ops->write(f->file, f->size, more);
@@ -407,8 +447,10 @@ static enum err append_revisions(struct window_files *f, struct window_owner own
 enum err window_files_save(struct window_files *f, struct window_owner owner, struct window *w)
 {
 	struct window_extent extent = window_extent(w);
-	enum err e = remove_passed_files(f, w);
+	enum err e = take_window_failure(f);
 
+	if (e == ERR_OK)
+		e = remove_passed_files(f, w);
 	/* Revisions have left the window before they were saved. All files are gone then, so none gets a gap. */
 	if (f->saved < extent.recent_base)
 		f->saved = extent.recent_base;

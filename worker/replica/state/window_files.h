@@ -25,7 +25,9 @@ struct window_files_options {
 	uint64_t file_bytes; /* a file of this size gets no more revisions; at most WINDOW_FILE_BYTES_MAX */
 	/* window_files_load() calls it after each file. May be NULL. */
 	void (*progress)(void *arg, uint64_t done, uint64_t total);
-	void *progress_arg;
+	/* Returns the queue for their syncs, or NULL to sync at once. It may change after window_files_sync(). May be NULL. */
+	struct sync_queue *(*find_queue)(void *arg);
+	void *arg;
 };
 /* Writes wait while a file is removed, so files are small. */
 #define WINDOW_FILE_BYTES_MAX ((size_t)4 * 1024 * 1024)
@@ -54,5 +56,7 @@ enum err window_files_purge(struct window_files *f, struct window_owner owner, s
 bool window_files_are_behind(const struct window_files *f);
 /* Makes the saved revisions durable. */
 enum err window_files_sync(struct window_files *f);
+/* Only queues the syncs for that. If one fails, a later save or sync returns its error. */
+enum err window_files_queue_syncs(struct window_files *f);
 
 #endif

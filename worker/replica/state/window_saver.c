@@ -5,6 +5,8 @@
 #include <sys/param.h>
 
 #include "common/report/log.h"
+#include "worker/kv/table/overlay.h"
+#include "worker/kv/values/value_files.h"
 #include "worker/replica/state/window_files.h"
 
 #define FILES_LEAST 8 /* a full window has at least this many files */
@@ -25,13 +27,21 @@ static void on_window_read(void *arg, uint64_t done, uint64_t total)
 		r->env.progress(r->env.arg, "reading the window", done, total);
 }
 
+static struct sync_queue *find_commit_queue(void *arg)
+{
+	const struct replica *r = arg;
+	const struct value_files *files = table_value_files(overlay_table(kv_overlay(r->kv)));
+
+	return files != NULL ? files->syncs : NULL;
+}
+
 void window_saver_init(struct replica *r)
 {
 	uint64_t file_bytes = MIN(WINDOW_FILE_BYTES_MAX, r->o.window_memory / FILES_LEAST);
 
 	r->window_saver = xcalloc(1, sizeof(*r->window_saver));
-	r->window_saver->files =
-	    window_files_new(&(struct window_files_options){ r->env.disk, file_bytes, on_window_read, r });
+	r->window_saver->files = window_files_new(
+	    &(struct window_files_options){ r->env.disk, file_bytes, on_window_read, find_commit_queue, r });
 }
 
 void window_saver_fini(struct replica *r)
@@ -92,13 +102,23 @@ enum err window_saver_append(struct replica *r)
 }
 
 /* A commit is not synced, but it may reach the device at any time. */
-enum err window_saver_sync(struct replica *r)
+static enum err save_for_commit(struct replica *r, enum err (*sync)(struct window_files *f))
 {
 	enum err e = window_saver_append(r);
 
 	if (e == ERR_OK)
-		e = pause_after_error(r, window_files_sync(r->window_saver->files));
+		e = pause_after_error(r, sync(r->window_saver->files));
 	return e == ERR_OK && window_saver_is_behind(r) ? ERR_NO_RESOURCES : e;
+}
+
+enum err window_saver_sync(struct replica *r)
+{
+	return save_for_commit(r, window_files_sync);
+}
+
+enum err window_saver_queue_syncs(struct replica *r)
+{
+	return save_for_commit(r, window_files_queue_syncs);
 }
 
 enum err window_saver_purge(struct replica *r)

@@ -24,6 +24,8 @@ enum err window_saver_append(struct replica *r);
 /* Saves the new revisions durably. Call it before they are committed: after a crash, files that end before the state are of no
  * use. ERR_NO_RESOURCES: they are behind, so there must be no commit yet. */
 enum err window_saver_sync(struct replica *r);
+/* The same, but leaves the syncs in the queue of the value files, for which the commit waits. */
+enum err window_saver_queue_syncs(struct replica *r);
 /* As window_files_purge(). Its error need not end the node. */
 enum err window_saver_purge(struct replica *r);
 /* Do the files lack revisions, because the process has no descriptor for them? */

@@ -6,6 +6,7 @@
 #include "worker/kv/table/overlay.h"
 #include "worker/kv/quota/quotas.h"
 #include "worker/kv/table/removals.h"
+#include "worker/kv/values/value_files.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/state/window_saver.h"
 #include "worker/replica/state/queue.h"
@@ -131,22 +132,44 @@ void write_behind_note_own(struct replica *r, size_t bytes)
 	count_uncommitted(r, bytes);
 }
 
-enum err write_behind_commit(struct replica *r)
+static enum err commit_values(struct replica *r, bool defers_syncs)
 {
-	struct write_behind *b = r->write_behind;
-	const struct instant began = lane_now(r);
+	struct value_files *files = table_value_files(overlay_table(kv_overlay(r->kv)));
 	enum err e;
 
-	if ((e = window_saver_sync(r)) != ERR_OK || (e = kv_commit(r->kv)) != ERR_OK)
+	if (files == NULL)
+		return kv_commit(r->kv);
+	files->defers_syncs = defers_syncs;
+	e = kv_commit(r->kv);
+	files->defers_syncs = false;
+	/* With nothing to commit, the syncs of the commit before may still be queued. */
+	return e != ERR_OK || defers_syncs ? e : files->ops->finish_syncs(files);
+}
+
+static enum err commit_state(struct replica *r, bool defers_syncs)
+{
+	struct write_behind *b = r->write_behind;
+	enum err e;
+
+	if ((e = defers_syncs ? window_saver_queue_syncs(r) : window_saver_sync(r)) != ERR_OK ||
+	    (e = commit_values(r, defers_syncs)) != ERR_OK)
 		return e;
-	metric_observe_span(
-	    r->metrics->etcd_disk_backend_commit_duration_seconds, instant_between(began, lane_now(r)));
 	b->bytes = b->window_bytes = b->past_bytes = b->owed = b->owed_rows = b->large_rows = 0;
 	b->urgent = b->cannot_wait = false;
 	atomic_store(&b->need, COMMIT_NONE);
 	atomic_store(&b->committed, kv_meta(r->kv)->applied_index);
 	atomic_fetch_add(&b->commits, 1);
 	return ERR_OK;
+}
+
+enum err write_behind_commit(struct replica *r)
+{
+	return commit_state(r, false);
+}
+
+uint64_t write_behind_last_commit(const struct replica *r)
+{
+	return atomic_load(&r->write_behind->committed);
 }
 
 /* A commit waits until the window has a descriptor for its file. If too much is applied meanwhile, the worker ends instead, and
@@ -159,7 +182,7 @@ static enum err commit_or_postpone(struct replica *r)
 
 	if (may_wait && window_saver_is_behind(r) && !instant_passed(b->postponed_until, lane_now(r)))
 		return ERR_OK;
-	if ((e = write_behind_commit(r)) != ERR_NO_RESOURCES || !may_wait || !window_saver_is_behind(r))
+	if ((e = commit_state(r, !b->urgent)) != ERR_NO_RESOURCES || !may_wait || !window_saver_is_behind(r))
 		return e;
 	b->postponed_until = instant_add(lane_now(r), span_ms(POSTPONE_MS));
 	return ERR_OK;

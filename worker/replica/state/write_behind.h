@@ -11,6 +11,9 @@
  * - when other work waits for the commit, or the disk is full: likewise;
  * - when members, settings or principals have changed: at once, because a node needs these before it has a leader.
  *
+ * A commit that comes in steps only queues the syncs of its values and of the window. The next flush runs them on the maintenance
+ * lane, and then writes the commit. Entries and reads go on meanwhile.
+ *
  * The rows of a large delete must be removed before the next commit (docs/decisions/0070). That goes in steps too, and the commit
  * waits for them. Only a change of members or principals does not wait, and has all rows removed at once.
  */
@@ -25,9 +28,11 @@ void write_behind_restart(struct replica *r);
 bool write_behind_note(struct replica *r, size_t bytes, const struct kv_changes *changes);
 /* The node has changed its state without an entry, and written this many bytes for that. */
 void write_behind_note_own(struct replica *r, size_t bytes);
+/* The index of the last commit of r->kv. */
+uint64_t write_behind_last_commit(const struct replica *r);
 /* Call it at the end of each turn of the lane. Errors are the table's. */
 enum err write_behind_finish(struct replica *r);
-/* Commits everything now. Call it before any function of kv.h that commits. */
+/* Commits everything now, and waits for the syncs. Call it before any function of kv.h that commits. */
 enum err write_behind_commit(struct replica *r);
 
 /* Other work waits for the commit of what was noted so far. For the state lane and for the loop. */
