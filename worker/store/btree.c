@@ -327,7 +327,7 @@ static enum err btree_commit(struct table *t)
 	if (error == 0 && txn != NULL) {
 		/* The handle is invalid after commit(), even if that fails. */
 		s->txn = NULL;
-		error = txn->commit(txn, 0);
+		error = txn->commit(txn, handles_commit_flags(s));
 	}
 	return error == 0 ? ERR_OK : handles_fail(s, "commit", error);
 }
@@ -339,8 +339,7 @@ static enum err flush_and_note(struct environment *s)
 	struct synced_lsn place;
 	int error;
 
-	if ((error = s->env->log_flush(s->env, NULL)) != 0 ||
-	    (error = s->env->log_stat(s->env, &stat, 0)) != 0)
+	if ((error = handles_flush_log(s)) != 0 || (error = s->env->log_stat(s->env, &stat, 0)) != 0)
 		return handles_fail(s, "flush its log", error);
 	place = (struct synced_lsn){ stat->st_disk_file, stat->st_disk_offset };
 	free(stat);
@@ -363,7 +362,7 @@ static enum err flush_log(struct environment *s)
 	files_write_out(s->pages);
 	if (synced_was_needed(s->synced))
 		return flush_and_note(s);
-	error = s->env->log_flush(s->env, NULL);
+	error = handles_flush_log(s);
 	return error == 0 ? ERR_OK : handles_fail(s, "flush its log", error);
 }
 
