@@ -135,10 +135,19 @@ static bool all_equal(struct universe *u)
 		if (first)
 			applied = v.applied;
 		first = false;
-		if (v.applied != applied || v.commit != applied || v.last != applied ||
-		    u->nodes[i].applied != applied)
+		if (v.applied != applied || v.commit != applied || v.last != applied)
 			return false;
 	}
+	u->equal_index = applied;
+	return true;
+}
+
+/* Each commits at its own time, and the cluster may add entries by itself meanwhile. */
+static bool all_committed(struct universe *u)
+{
+	for (int i = 0; i < u->plan.nodes; i++)
+		if (laws_member(u, &u->nodes[i]) && u->nodes[i].applied < u->equal_index)
+			return false;
 	return true;
 }
 
@@ -232,6 +241,7 @@ static void live(struct universe *u)
 	run_until(u, tenants_are_gone, "some lease, waiter or deadline lives on");
 	run_until(u, access_laws_are_met, "the hash has no secret");
 	run_until(u, all_equal, "the nodes have not come to one state");
+	run_until(u, all_committed, "some node has not committed that state");
 	run_until(u, login_laws_are_met, "the members have different keys for logins");
 	run_until_watchers(
 	    u, watchers_are_current, watchers_slowest, "some watcher has not reached the present");

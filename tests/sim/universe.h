@@ -71,6 +71,7 @@ struct universe {
 	struct instant now;
 	void (*on_fail)(struct universe *u, const char *why); /* or NULL: it is about to end in failure */
 	bool healed; /* nothing is broken any more */
+	uint64_t equal_index; /* all members had applied it, after the last client */
 	struct node nodes[NODES_MAX];
 	struct net net;
 	struct laws laws;
