@@ -89,7 +89,9 @@ static enum err open_with_log(struct environment *s, const struct environment_si
 	    (error = s->env->set_mp_max_write(s->env, FILES_PAGES_A_STEP, 0)) != 0 ||
 	    (error = s->env->set_flags(s->env, DB_TXN_WRITE_NOSYNC, 1)) != 0)
 		return handles_fail(s, "configure", error);
+	files_set_recovering(true);
 	error = s->env->open(s->env, s->home, flags, 0600);
+	files_set_recovering(false);
 	return error == 0 ? ERR_OK : handles_fail(s, "recover", error);
 }
 
