@@ -62,7 +62,7 @@ enum err watches_ask(struct replica *r, uint32_t client, const struct ipc_reques
 		return ERR_BAD_REQUEST;
 	w = new_watch(narrowed != NULL ? narrowed : blob_new(q->operation));
 	w->unnarrowed = narrowed != NULL ? blob_new(q->operation) : NULL;
-	w->credential = blob_new(q->credential);
+	w->credential = q->credential.size > 0 ? blob_new(q->credential) : NULL;
 	w->flow = q->flow;
 	w->level = (enum read_level)q->level;
 	w->time = span_ms(q->time_ms);

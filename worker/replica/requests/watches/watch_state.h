@@ -37,7 +37,7 @@ struct watch {
 	size_t first, last;
 	STAILQ_ENTRY(watch) in_touched;
 	uint64_t flow; /* of its client's address */
-	struct blob *credential;
+	struct blob *credential; /* NULL: it is empty */
 	struct blob *unnarrowed; /* the kv_watch of the request, if that has WATCH_READABLE; otherwise NULL */
 	struct blob *encoded; /* `wants` and the ranges borrow from it */
 	size_t range_count;

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "worker/replica/requests/gate.h"
+#include "worker/replica/requests/passing/lag.h"
 #include "worker/replica/requests/reads/read_accounts.h"
 #include "worker/replica/requests/request.h"
 
@@ -107,6 +108,21 @@ static void read_for_watch(struct replica *r, struct watch *w, struct request q,
 	buf_free(&txn);
 }
 
+/* A read would run behind the entries on the state lane. After a start, clients may have seen those already. */
+bool watches_know_present(const struct replica *r)
+{
+	return r->submitted == r->meta.applied_index && takes_part(r) && r->quarantined == NULL &&
+	       lag_now(r) == LAG_NONE && r->meta.level >= FEATURE_LEVEL_ETCD && gate_can_judge(r) &&
+	       gate_is_current(r);
+}
+
+/* Only the state lane knows the floor, but that is never above the present. */
+static bool needs_first_read(const struct replica *r, const struct watch *w)
+{
+	return w->level != LEVEL_STALE || (w->wants.revision != 0 && w->wants.revision < r->meta.revision) ||
+	       !watches_know_present(r);
+}
+
 void watch_open(struct replica *r, struct watch *w)
 {
 	bool resumed = (w->wants.flags & WATCH_RESUMED) != 0;
@@ -114,7 +130,10 @@ void watch_open(struct replica *r, struct watch *w)
 
 	if (resumed || w->stream.begun)
 		q = (struct request){ .level = LEVEL_LINEARIZABLE, .time = r->o.request };
-	if (resumed && !w->stream.begun && gate_permits_watch(r, blob_bytes(w->credential), &w->wants)) {
+	if (!w->stream.begun && (resumed || !needs_first_read(r, w)) &&
+	    gate_permits_watch(r, blob_bytes(w->credential), &w->wants)) {
+		if (w->wants.revision == 0)
+			w->wants.revision = r->meta.revision;
 		watch_send_position(r, w);
 		watch_continue(r, w);
 	} else {

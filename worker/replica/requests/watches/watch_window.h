@@ -5,7 +5,9 @@
 
 /* The reads of watches: the first one, and those by which a watch that is behind gets its events from the window. */
 
-/* Starts the first read of a new watch. May end the watch. */
+/* Would a stale read find r->meta.revision, and nothing else to refuse than a lack of grants? */
+bool watches_know_present(const struct replica *r);
+/* Begins a new watch, or starts its first read. May end the watch. */
 void watch_open(struct replica *r, struct watch *w);
 /* Starts the reads of the watches whose turn it is, and sends the marks that have waited for credit. */
 void watches_read(struct replica *r);
