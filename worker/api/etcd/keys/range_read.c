@@ -283,7 +283,7 @@ static void continue_sending(struct range_read *l, struct unary_call *c)
 	if (has_records_at_hand(l))
 		send_records_at_hand(l, c->out);
 	if (l->records_left == 0) {
-		etcd_put_range_summary(c->out, NULL, l->count, is_cut(l));
+		etcd_put_range_summary(c->out, l->count, is_cut(l));
 	} else if (is_ranked(l)) {
 		ask_ranked_values(l, c);
 	} else {

@@ -1,74 +1,35 @@
 #include "worker/api/etcd/keys/results.h"
 
-#define FIELD_RANGE_KVS 2
-#define FIELD_DELETE_PREV_KVS 3
+#include "common/varint.h"
+
+enum { FIELD_RANGE_KVS = 2, FIELD_RANGE_MORE, FIELD_RANGE_COUNT };
+enum { FIELD_PUT_PREV_KV = 2 };
+enum { FIELD_DELETED = 2, FIELD_DELETE_PREV_KVS };
+enum { FIELD_TXN_SUCCEEDED = 2, FIELD_TXN_RESPONSES };
+enum { FIELD_OP_RANGE = 1, FIELD_OP_PUT, FIELD_OP_DELETE, FIELD_OP_TXN };
 
 void etcd_put_range_record(struct buf *out, const struct kv_record *record)
 {
 	proto_put_key_value(out, FIELD_RANGE_KVS, record);
 }
 
-static Etcd__RangeResponse make_range_summary(Etcd__Header *header, uint64_t count, bool more)
+void etcd_put_range_summary(struct buf *out, uint64_t count, bool more)
 {
-	Etcd__RangeResponse part = ETCD__RANGE_RESPONSE__INIT;
-
-	part.header = header;
-	part.count = (int64_t)count;
-	part.more = more;
-	return part;
-}
-
-void etcd_put_range_summary(struct buf *out, Etcd__Header *header, uint64_t count, bool more)
-{
-	Etcd__RangeResponse part = make_range_summary(header, count, more);
-
-	proto_pack(out, &part.base);
+	proto_put_integer(out, FIELD_RANGE_MORE, more);
+	proto_put_integer(out, FIELD_RANGE_COUNT, (int64_t)count);
 }
 
 size_t etcd_range_summary_bytes(uint64_t count, bool more)
 {
-	Etcd__RangeResponse part = make_range_summary(NULL, count, more);
-
-	return protobuf_c_message_get_packed_size(&part.base);
+	return (more ? 1 + varint_bytes(more) : 0) + (count != 0 ? 1 + varint_bytes(count) : 0);
 }
 
-static void put_range_response(struct buf *out, Etcd__Header *header, const struct kv_step_result *step)
+static void put_step_records(struct buf *out, unsigned number, const struct kv_step_result *step)
 {
 	struct kv_record record;
 
-	/* The gateway keeps the order of the fields if it encodes in parts. */
-	etcd_put_range_summary(out, header, 0, false);
 	for (struct reader r = reader_of(step->records); r.left > 0 && kv_record_get(&r, &record);)
-		etcd_put_range_record(out, &record);
-	/* The `more` of a STEP_GET does not mean that records were left out. */
-	etcd_put_range_summary(out, NULL, step->count, step->kind == STEP_SELECT && step->more);
-}
-
-static void put_put_response(struct buf *out, Etcd__Header *header, const struct kv_step_result *step)
-{
-	Etcd__PutResponse response = ETCD__PUT_RESPONSE__INIT;
-	struct reader r = reader_of(step->records);
-	struct kv_record record;
-	Etcd__KeyValue previous;
-
-	response.header = header;
-	if (r.left > 0 && kv_record_get(&r, &record)) {
-		previous = proto_key_value(&record);
-		response.prev_kv = &previous;
-	}
-	proto_pack(out, &response.base);
-}
-
-static void put_delete_response(struct buf *out, Etcd__Header *header, const struct kv_step_result *step)
-{
-	Etcd__DeleteRangeResponse summary = ETCD__DELETE_RANGE_RESPONSE__INIT;
-	struct kv_record record;
-
-	summary.header = header;
-	summary.deleted = (int64_t)step->count;
-	proto_pack(out, &summary.base);
-	for (struct reader r = reader_of(step->records); r.left > 0 && kv_record_get(&r, &record);)
-		proto_put_key_value(out, FIELD_DELETE_PREV_KVS, &record);
+		proto_put_key_value(out, number, &record);
 }
 
 static bool is_deletion(const struct kv_step_result *step)
@@ -76,14 +37,20 @@ static bool is_deletion(const struct kv_step_result *step)
 	return step->kind == STEP_DELETE || step->kind == STEP_DELETE_RANGE;
 }
 
+/* The gateway keeps the order of the fields if it encodes in parts. */
 void etcd_put_step_response(struct buf *out, Etcd__Header *header, const struct kv_step_result *step)
 {
-	if (step->kind == STEP_PUT)
-		put_put_response(out, header, step);
-	else if (is_deletion(step))
-		put_delete_response(out, header, step);
-	else
-		put_range_response(out, header, step);
+	proto_put_header(out, header);
+	if (step->kind == STEP_PUT) {
+		put_step_records(out, FIELD_PUT_PREV_KV, step);
+	} else if (is_deletion(step)) {
+		proto_put_integer(out, FIELD_DELETED, (int64_t)step->count);
+		put_step_records(out, FIELD_DELETE_PREV_KVS, step);
+	} else {
+		put_step_records(out, FIELD_RANGE_KVS, step);
+		/* The `more` of a STEP_GET does not mean that records were left out. */
+		etcd_put_range_summary(out, step->count, step->kind == STEP_SELECT && step->more);
+	}
 }
 
 enum grpc_code etcd_render_step(struct unary_call *c, const struct answer *a)
@@ -122,13 +89,13 @@ static bool has_made_revision(struct bytes steps)
 	return false;
 }
 
-static ProtobufCBinaryData *choose_response_field(Etcd__ResponseOp *op, const struct kv_step_result *step)
+static unsigned choose_response_field(const struct kv_step_result *step)
 {
 	if (step->kind == STEP_TXN)
-		return &op->txn;
+		return FIELD_OP_TXN;
 	if (step->kind == STEP_PUT)
-		return &op->put;
-	return is_deletion(step) ? &op->delete_range : &op->range;
+		return FIELD_OP_PUT;
+	return is_deletion(step) ? FIELD_OP_DELETE : FIELD_OP_RANGE;
 }
 
 /* As in etcd, the header of an operation has only a revision, and that of a nested txn is empty. The revision is the old one
@@ -136,16 +103,12 @@ static ProtobufCBinaryData *choose_response_field(Etcd__ResponseOp *op, const st
 static void put_txn_level(
     struct buf *out, Etcd__Header *header, const struct kv_result *result, uint64_t *seen)
 {
-	Etcd__TxnResponse summary = ETCD__TXN_RESPONSE__INIT;
 	struct kv_step_result step;
 	struct buf inner = { 0 };
 
-	summary.header = header;
-	summary.succeeded = result->error == ERR_OK && !result->otherwise;
-	proto_pack(out, &summary.base);
+	proto_put_header(out, header);
+	proto_put_integer(out, FIELD_TXN_SUCCEEDED, result->error == ERR_OK && !result->otherwise);
 	for (struct reader r = reader_of(result->steps); r.left > 0 && kv_step_result_get(&r, &step);) {
-		Etcd__ResponseOp op = ETCD__RESPONSE_OP__INIT, *list = &op;
-		Etcd__TxnResponse part = ETCD__TXN_RESPONSE__INIT;
 		Etcd__Header own = ETCD__HEADER__INIT;
 
 		buf_clear(&inner);
@@ -158,10 +121,9 @@ static void put_txn_level(
 			own.revision = (int64_t)*seen;
 			etcd_put_step_response(&inner, &own, &step);
 		}
-		*choose_response_field(&op, &step) = proto_data(buf_bytes(&inner));
-		part.n_responses = 1;
-		part.responses = &list;
-		proto_pack(out, &part.base);
+		proto_begin_field(out, FIELD_TXN_RESPONSES, proto_field_bytes(inner.size));
+		proto_begin_field(out, choose_response_field(&step), inner.size);
+		buf_append(out, buf_bytes(&inner));
 	}
 	buf_free(&inner);
 }

@@ -7,10 +7,10 @@
 
 /* A RangeResponse, PutResponse or DeleteRangeResponse, by the kind of the step. */
 void etcd_put_step_response(struct buf *out, Etcd__Header *header, const struct kv_step_result *step);
-/* The parts of a RangeResponse: one of its records, and all its other fields. */
+/* The parts of a RangeResponse: one of its records, and the fields that follow those. */
 void etcd_put_range_record(struct buf *out, const struct kv_record *record);
-void etcd_put_range_summary(struct buf *out, Etcd__Header *header, uint64_t count, bool more);
-/* The size of that part, without a header. proto_key_value_bytes() tells that of a record. */
+void etcd_put_range_summary(struct buf *out, uint64_t count, bool more);
+/* The size of that part. proto_key_value_bytes() tells that of a record. */
 size_t etcd_range_summary_bytes(uint64_t count, bool more);
 /* A TxnResponse. */
 void etcd_put_txn_response(struct buf *out, Etcd__Header *header, const struct kv_result *result);

@@ -1,26 +1,41 @@
 #include "worker/api/etcd/keys/watch_events.h"
 
-/* A response is packed in parts: all but its events, and then each event as a response that has nothing else. */
-
-#define FIELD_WATCH_ID 2
-#define FIELD_WATCH_EVENTS 11
+enum {
+	FIELD_WATCH_ID = 2,
+	FIELD_WATCH_CREATED,
+	FIELD_WATCH_CANCELED,
+	FIELD_WATCH_COMPACT_REVISION,
+	FIELD_WATCH_CANCEL_REASON,
+	FIELD_WATCH_FRAGMENT,
+	FIELD_WATCH_EVENTS = 11
+};
 enum { FIELD_EVENT_TYPE = 1, FIELD_EVENT_KV, FIELD_EVENT_PREV_KV };
 #define EVENT_TYPE_BYTES 2 /* of that field; a put has none */
+#define AROUND_SHARED_BYTES 16 /* gRPC's prefix and the watch's id */
 
 /* Returns the start of the message. */
-static size_t pack_watch_head(struct call *c, Etcd__WatchResponse response, uint64_t revision)
+static size_t pack_watch_head(struct call *c, int64_t id, uint64_t revision)
 {
-	Etcd__Header header = grpc_header(c, revision);
-	size_t start = grpc_begin_message(c);
+	const Etcd__Header header = grpc_header(c, revision);
+	const size_t start = grpc_begin_message(c);
 
-	response.header = &header;
-	proto_pack(&c->out, &response.base);
+	proto_put_header(&c->out, &header);
+	proto_put_integer(&c->out, FIELD_WATCH_ID, id);
 	return start;
 }
 
 void watch_events_put_notice(struct call *c, Etcd__WatchResponse response, uint64_t revision)
 {
-	grpc_end_message(c, pack_watch_head(c, response, revision), &etcd__watch_response__descriptor);
+	const size_t start = pack_watch_head(c, response.watch_id, revision);
+
+	proto_put_integer(&c->out, FIELD_WATCH_CREATED, response.created);
+	proto_put_integer(&c->out, FIELD_WATCH_CANCELED, response.canceled);
+	proto_put_integer(&c->out, FIELD_WATCH_COMPACT_REVISION, response.compact_revision);
+	if (response.cancel_reason[0] != '\0') {
+		proto_begin_field(&c->out, FIELD_WATCH_CANCEL_REASON, strlen(response.cancel_reason));
+		buf_append_text(&c->out, response.cancel_reason);
+	}
+	grpc_end_message(c, start, &etcd__watch_response__descriptor);
 }
 
 static void pack_watch_event(struct buf *out, const struct watch_event *e)
@@ -53,13 +68,11 @@ static size_t measure_response(const struct watch_events *w, struct kv_events re
 static void put_whole_revisions(struct call *c, const struct watch_events *w, struct kv_events whole)
 {
 	while (whole.events.size > 0) {
-		Etcd__WatchResponse response = ETCD__WATCH_RESPONSE__INIT;
-		size_t start, left = whole.events.size - measure_response(w, whole);
+		const size_t left = whole.events.size - measure_response(w, whole);
+		const size_t start = pack_watch_head(c, w->id, whole.revision);
 		struct watch_event e;
 
-		response.watch_id = w->id;
-		response.fragment = left > 0;
-		start = pack_watch_head(c, response, whole.revision);
+		proto_put_integer(&c->out, FIELD_WATCH_FRAGMENT, left > 0);
 		buf_reserve(&c->out, whole.events.size - left);
 		while (whole.events.size > left && kv_events_next(&whole, &e))
 			pack_watch_event(&c->out, &e);
@@ -103,12 +116,10 @@ bool watch_events_receive(struct call *c, struct watch_events *w, struct kv_even
 /* All of a response but the watch's id. */
 static void pack_shared_response(const struct call *c, struct kv_events piece, struct buf *out)
 {
-	Etcd__WatchResponse response = ETCD__WATCH_RESPONSE__INIT;
-	Etcd__Header header = grpc_header(c, piece.revision);
+	const Etcd__Header header = grpc_header(c, piece.revision);
 	struct watch_event e;
 
-	response.header = &header;
-	proto_pack(out, &response.base);
+	proto_put_header(out, &header);
 	while (kv_events_next(&piece, &e))
 		pack_watch_event(out, &e);
 }
@@ -123,6 +134,7 @@ bool watch_events_receive_shared(
 		return watch_events_receive(c, w, piece);
 	if (response->size == 0)
 		pack_shared_response(c, piece, response);
+	buf_reserve(&c->out, response->size + AROUND_SHARED_BYTES);
 	start = grpc_begin_message(c);
 	buf_append(&c->out, buf_bytes(response));
 	proto_put_integer(&c->out, FIELD_WATCH_ID, w->id);

@@ -12,6 +12,8 @@
 /* The same until the stream is judged. */
 #define RENEWALS_FEW 4
 
+enum { FIELD_LEASE_ID = 2, FIELD_LEASE_TTL };
+
 struct renewal {
 	int64_t id, ttl_s; /* 0 seconds: the lease has ended */
 	uint64_t revision; /* 0: it is under way */
@@ -31,13 +33,13 @@ static void put_renewals(struct call *c)
 	struct renewal *r;
 
 	while ((r = STAILQ_FIRST(&k->renewals)) != NULL && r->revision != 0) {
-		Etcd__LeaseResponse response = ETCD__LEASE_RESPONSE__INIT;
-		Etcd__Header header = grpc_header(c, r->revision);
+		const Etcd__Header header = grpc_header(c, r->revision);
+		const size_t start = grpc_begin_message(c);
 
-		response.header = &header;
-		response.id = r->id;
-		response.ttl = r->ttl_s;
-		grpc_put_message(c, &response.base);
+		proto_put_header(&c->out, &header);
+		proto_put_integer(&c->out, FIELD_LEASE_ID, r->id);
+		proto_put_integer(&c->out, FIELD_LEASE_TTL, r->ttl_s);
+		grpc_end_message(c, start, &etcd__lease_response__descriptor);
 		STAILQ_REMOVE_HEAD(&k->renewals, in_stream);
 		k->count--;
 		free(r);

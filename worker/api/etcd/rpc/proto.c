@@ -167,27 +167,10 @@ void proto_pack(struct buf *to, const ProtobufCMessage *message)
 		to->size += protobuf_c_message_pack(message, buf_reserve(to, size));
 }
 
-void proto_put_integer(struct buf *to, unsigned number, int64_t value)
-{
-	if (value == 0)
-		return;
-	varint_put(to, number << 3 | WIRE_VARINT);
-	varint_put(to, (uint64_t)value);
-}
+/* --- single fields, for the frequent responses: protobuf-c takes longer for a KeyValue's fields than for a copy of its value --- */
 
-void proto_begin_field(struct buf *to, unsigned number, uint64_t size)
-{
-	varint_put(to, number << 3 | WIRE_DELIMITED);
-	varint_put(to, size);
-}
-
-uint64_t proto_field_bytes(uint64_t size)
-{
-	return 1 + varint_bytes(size) + size;
-}
-
-/* --- KeyValue, without protobuf-c, which takes longer for its fields than for a copy of its value --- */
-
+enum { FIELD_HEADER = 1 };
+enum { FIELD_CLUSTER_ID = 1, FIELD_MEMBER_ID, FIELD_REVISION, FIELD_RAFT_TERM };
 enum {
 	FIELD_KEY = 1,
 	FIELD_CREATE_REVISION,
@@ -197,6 +180,70 @@ enum {
 	FIELD_KEY_LEASE
 };
 
+/* A tag and a number. */
+#define FIELD_HEAD_BYTES_MAX (1 + VARINT_BYTES_MAX)
+#define HEADER_BYTES_MAX (2 + FIELD_RAFT_TERM * FIELD_HEAD_BYTES_MAX)
+
+/* These three write to reserved room, and return the end. */
+
+static uint8_t *store_field_head(uint8_t *at, unsigned number, unsigned wire_type, uint64_t value)
+{
+	*at++ = (uint8_t)(number << 3 | wire_type);
+	for (; value >= 0x80; value >>= 7)
+		*at++ = (uint8_t)(value | 0x80);
+	*at++ = (uint8_t)value;
+	return at;
+}
+
+static uint8_t *store_integer_field(uint8_t *at, unsigned number, uint64_t value)
+{
+	return value != 0 ? store_field_head(at, number, WIRE_VARINT, value) : at;
+}
+
+static uint8_t *store_bytes_field(uint8_t *at, unsigned number, struct bytes value)
+{
+	if (value.size == 0)
+		return at;
+	at = store_field_head(at, number, WIRE_DELIMITED, value.size);
+	return (uint8_t *)memcpy(at, value.data, value.size) + value.size;
+}
+
+static void keep_stored(struct buf *to, const uint8_t *end)
+{
+	to->size = (size_t)(end - to->data);
+}
+
+void proto_put_integer(struct buf *to, unsigned number, int64_t value)
+{
+	if (value != 0)
+		keep_stored(
+		    to, store_integer_field(buf_reserve(to, FIELD_HEAD_BYTES_MAX), number, (uint64_t)value));
+}
+
+void proto_begin_field(struct buf *to, unsigned number, uint64_t size)
+{
+	keep_stored(
+	    to, store_field_head(buf_reserve(to, FIELD_HEAD_BYTES_MAX), number, WIRE_DELIMITED, size));
+}
+
+uint64_t proto_field_bytes(uint64_t size)
+{
+	return 1 + varint_bytes(size) + size;
+}
+
+/* Its size fits into one byte. */
+void proto_put_header(struct buf *to, const Etcd__Header *h)
+{
+	uint8_t *const begin = buf_reserve(to, HEADER_BYTES_MAX), *const content = begin + 2;
+	uint8_t *at = store_integer_field(content, FIELD_CLUSTER_ID, h->cluster_id);
+
+	at = store_integer_field(at, FIELD_MEMBER_ID, h->member_id);
+	at = store_integer_field(at, FIELD_REVISION, (uint64_t)h->revision);
+	at = store_integer_field(at, FIELD_RAFT_TERM, h->raft_term);
+	store_field_head(begin, FIELD_HEADER, WIRE_DELIMITED, (uint64_t)(at - content));
+	keep_stored(to, at);
+}
+
 static uint64_t measure_integer_field(uint64_t value)
 {
 	return value != 0 ? 1 + varint_bytes(value) : 0;
@@ -205,14 +252,6 @@ static uint64_t measure_integer_field(uint64_t value)
 static uint64_t measure_bytes_field(struct bytes value)
 {
 	return value.size != 0 ? proto_field_bytes(value.size) : 0;
-}
-
-static void put_bytes_field(struct buf *to, unsigned number, struct bytes value)
-{
-	if (value.size == 0)
-		return;
-	proto_begin_field(to, number, value.size);
-	buf_append(to, value);
 }
 
 static uint64_t measure_key_value(const struct kv_record *r)
@@ -229,13 +268,16 @@ uint64_t proto_key_value_bytes(const struct kv_record *r)
 
 void proto_put_key_value(struct buf *to, unsigned number, const struct kv_record *r)
 {
-	proto_begin_field(to, number, measure_key_value(r));
-	put_bytes_field(to, FIELD_KEY, r->key);
-	proto_put_integer(to, FIELD_CREATE_REVISION, (int64_t)r->create);
-	proto_put_integer(to, FIELD_MOD_REVISION, (int64_t)r->modify);
-	proto_put_integer(to, FIELD_VERSION, (int64_t)r->version);
-	put_bytes_field(to, FIELD_VALUE, r->value);
-	proto_put_integer(to, FIELD_KEY_LEASE, (int64_t)r->lease);
+	const uint64_t size = measure_key_value(r);
+	uint8_t *at =
+	    store_field_head(buf_reserve(to, proto_field_bytes(size)), number, WIRE_DELIMITED, size);
+
+	at = store_bytes_field(at, FIELD_KEY, r->key);
+	at = store_integer_field(at, FIELD_CREATE_REVISION, r->create);
+	at = store_integer_field(at, FIELD_MOD_REVISION, r->modify);
+	at = store_integer_field(at, FIELD_VERSION, r->version);
+	at = store_bytes_field(at, FIELD_VALUE, r->value);
+	keep_stored(to, store_integer_field(at, FIELD_KEY_LEASE, r->lease));
 }
 
 Etcd__KeyValue proto_key_value(const struct kv_record *r)

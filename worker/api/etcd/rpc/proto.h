@@ -28,7 +28,9 @@ void *proto_unpack(struct proto_memory *m, const ProtobufCMessageDescriptor *typ
 /* Appends the encoding. Several messages of one type, one after the other, read as one that has the fields of all. */
 void proto_pack(struct buf *to, const ProtobufCMessage *message);
 
-/* Appends a field that is an integer, unless it is 0. */
+/* Appends the field that every response begins with. */
+void proto_put_header(struct buf *to, const Etcd__Header *h);
+/* Appends a field that is an integer, unless it is 0. Its number must be below 16. */
 void proto_put_integer(struct buf *to, unsigned number, int64_t value);
 /* Appends what precedes the content of a field that is a message of this size. Its number must be below 16. */
 void proto_begin_field(struct buf *to, unsigned number, uint64_t size);

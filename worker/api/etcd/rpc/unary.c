@@ -78,11 +78,9 @@ void unary_fini(struct unary_call *c)
 
 void unary_put_header(struct unary_call *c, uint64_t revision)
 {
-	Etcd__HeaderResponse response = ETCD__HEADER_RESPONSE__INIT;
-	Etcd__Header header = unary_header(c, revision);
+	const Etcd__Header header = unary_header(c, revision);
 
-	response.header = &header;
-	proto_pack(c->out, &response.base);
+	proto_put_header(c->out, &header);
 }
 
 struct kv_step_result unary_first_step(const struct answer *a)
