@@ -142,6 +142,8 @@ void http2_answer_whole(struct http2_stream *st, const struct response *r)
 	st->secret = r->secret;
 	if (body.size >= SHARED_BYTES_MIN && !r->secret && !st->exchange.endless)
 		core_share(st->conn->server, &st->shared, body, r->movable, &st->exchange.allotment);
+	else if (r->movable != NULL && body.size > 0 && !r->secret)
+		buf_move(&st->out, r->movable);
 	else
 		buf_append(&st->out, body);
 	buf_append(&st->trailers, buf_bytes(&r->trailers));

@@ -13,7 +13,7 @@
 
 bool http2_must(int result)
 {
-	if (nghttp2_is_fatal(result))
+	if (result != 0 && nghttp2_is_fatal(result))
 		fatalx(EX_SOFTWARE, "nghttp2 has failed: %s", nghttp2_strerror(result));
 	return result == 0;
 }
@@ -40,6 +40,9 @@ static void set_stream_charge(struct http2_stream *st, size_t buffered, size_t u
 {
 	struct http2 *c = st->conn;
 
+	if (buffered == st->charge.buffered && unsent == st->charge.unsent &&
+	    backlog == st->charge.backlog.amount)
+		return;
 	c->buffered = c->buffered - st->charge.buffered + buffered;
 	core_charge(c->server, &st->charge, buffered, unsent, backlog);
 }
