@@ -297,13 +297,12 @@ void http2_head_request(const struct http2_head *h, struct request *q)
 {
 	struct header field;
 
+	request_clear(q);
 	q->method = (h->seen & FIELD_METHOD) != 0 ? h->method : METHOD_OTHER;
-	q->path = q->query = q->body = (struct bytes){ 0 };
-	q->header_count = 0;
 	for (size_t at = 0; next_kept_field(h, &at, &field);) {
 		if (field.name.data[0] == ':')
 			head_split_target(field.value, q);
 		else
-			q->headers[q->header_count++] = field;
+			request_add_header(q, field.name, field.value);
 	}
 }
