@@ -2,6 +2,7 @@
 
 #include <sys/param.h>
 
+#include "worker/kv/access/principals.h"
 #include "worker/kv/history/events.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/gate.h"
@@ -76,6 +77,14 @@ enum err watches_ask(struct replica *r, uint32_t client, const struct ipc_reques
 		all->led_at = r->now;
 	}
 	return ERR_OK;
+}
+
+/* A series begins with watches that are opened here, so a node without any can save itself the other tests. */
+uint64_t watches_open_revision(const struct replica *r)
+{
+	if (r->watches->count == 0 || principals_enforced(r->principals) != 0 || !watches_know_present(r))
+		return 0;
+	return r->meta.revision;
 }
 
 void watches_init(struct replica *r)

@@ -24,6 +24,8 @@ void watches_fini(struct replica *r);
 
 /* Takes a request, which is answered in later turns. Copies. ERR_BAD_REQUEST: it is malformed. */
 enum err watches_ask(struct replica *r, uint32_t client, const struct ipc_request *q);
+/* For replica_watch_revision(). */
+uint64_t watches_open_revision(const struct replica *r);
 /* For MARK (common/ipc/ipc.def). A message for a watch that has ended is ignored. */
 void watches_mark(struct replica *r, uint32_t client, uint64_t id);
 size_t watches_count(const struct replica *r);
