@@ -9,6 +9,8 @@
 /* One event reads between these amounts: enough for a batch, but not so much that timers are delayed. */
 #define READ_BYTES_LEAST ((size_t)64 * 1024)
 #define READ_BYTES_MOST ((size_t)256 * 1024)
+/* An incomplete frame is moved to the front of the buffer only after this many bytes. Most bursts end before, with a whole frame. */
+#define MOVE_AFTER_BYTES ((size_t)128 * 1024)
 /* A buffer that has grown beyond this is freed when it is empty. */
 #define KEEP_BYTES_MOST ((size_t)1024 * 1024)
 /* The longest frame before a valid hello. Anybody can connect, and must not make this node allocate much. */
@@ -22,11 +24,13 @@ void frame_reader_free(struct frame_reader *f)
 
 uint8_t *frame_reader_reserve(struct frame_reader *f, size_t *size)
 {
+	const size_t unparsed = f->in.size - f->parsed;
+
 	/* Within a large frame, each read may double the buffer. It grows with the bytes that arrive, not with the
 	 * length that the sender claims. */
 	*size = READ_BYTES_LEAST;
-	if (f->in.size > *size)
-		*size = f->in.size < READ_BYTES_MOST ? f->in.size : READ_BYTES_MOST;
+	if (unparsed > *size)
+		*size = unparsed < READ_BYTES_MOST ? unparsed : READ_BYTES_MOST;
 	return buf_reserve(&f->in, *size);
 }
 
@@ -38,6 +42,8 @@ void frame_reader_filled(struct frame_reader *f, size_t size)
 
 static enum frame_input_kind await_input(struct frame_reader *f)
 {
+	if (f->parsed < f->in.size && f->parsed < MOVE_AFTER_BYTES)
+		return INPUT_INCOMPLETE;
 	buf_consume(&f->in, f->parsed);
 	f->parsed = 0;
 	if (f->in.size == 0 && f->in.cap > KEEP_BYTES_MOST)

@@ -9,6 +9,8 @@
 #define LOG_SHARE 4
 #define LENGTH_BYTES 4
 #define QUEUED_HEAD_BYTES 8
+/* A burst that is smaller than this empties its buffer, and so none of its bytes are moved. */
+#define MOVE_AFTER_BYTES ((size_t)128 * 1024)
 /* A buffer that has grown beyond this is freed when it is empty. */
 #define KEEP_BYTES_MAX ((size_t)1024 * 1024)
 
@@ -18,7 +20,7 @@ void send_buffer_drop(struct send_buffer *f, size_t size)
 	f->from += size;
 	/* Move the rest to the front only when it is the smaller half. That way no more bytes are moved than were
 	 * sent. */
-	if (f->from >= f->all.size / 2) {
+	if (f->from == f->all.size || f->from >= MAX(f->all.size / 2, MOVE_AFTER_BYTES)) {
 		buf_consume(&f->all, f->from);
 		f->from = 0;
 	}
