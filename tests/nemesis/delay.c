@@ -1,10 +1,11 @@
 /*
  * delay QUEUE MS JITTER: holds each packet that the kernel puts into that netfilter queue for MS milliseconds and up
  * to JITTER more, each packet for itself, so that they overtake one another. Until it is killed; what it holds then
- * is lost.
+ * is lost. MS may have a fraction.
  *
  * To be fed by `iptables -A INPUT ... -j NFQUEUE --queue-num QUEUE --queue-bypass` in its network namespace.
  */
+#define _GNU_SOURCE /* ppoll */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <libnetfilter_queue/libnetfilter_queue.h>
@@ -35,14 +36,14 @@ struct delay {
 	size_t count;
 };
 
-static uint64_t number(const char *text)
+static double number(const char *text)
 {
 	char *end;
-	unsigned long value;
+	double value;
 
 	errno = 0;
-	value = strtoul(text, &end, 10);
-	if (errno != 0 || end == text || *end != '\0' || value > 1000000)
+	value = strtod(text, &end);
+	if (errno != 0 || end == text || *end != '\0' || !(value >= 0 && value <= 1000000))
 		fatalx(EX_USAGE, "%s: not a number", text);
 	return value;
 }
@@ -76,18 +77,20 @@ static int on_packet(struct nfq_q_handle *q, struct nfgenmsg *m, struct nfq_data
 	return 0;
 }
 
-static void let_go_what_is_due(struct delay *d)
+/* Returns the time until the next packet is due. */
+static struct span let_go_what_is_due(struct delay *d)
 {
-	struct instant now = clock_now();
+	struct instant now = clock_now(), next = instant_add(now, span_ms(500));
 
 	for (size_t i = 0; i < d->count;) {
 		if (instant_passed(d->held[i].due, now)) {
 			let_go(d, d->held[i].id);
 			d->held[i] = d->held[--d->count];
 		} else {
-			i++;
+			next = instant_least(next, d->held[i++].due);
 		}
 	}
+	return instant_between(now, next);
 }
 
 static void run(struct delay *d, struct nfq_handle *h)
@@ -96,13 +99,13 @@ static void run(struct delay *d, struct nfq_handle *h)
 	struct pollfd p = { .fd = nfq_fd(h), .events = POLLIN };
 
 	for (;;) {
+		const struct timespec wait = { .tv_nsec = let_go_what_is_due(d).ns };
 		ssize_t got;
 
-		if (poll(&p, 1, d->count > 0 ? 1 : -1) == -1)
+		if (ppoll(&p, 1, &wait, NULL) == -1)
 			fatal(EX_OSERR, "poll");
 		while ((got = recv(p.fd, packet, sizeof(packet), MSG_DONTWAIT)) > 0)
 			nfq_handle_packet(h, packet, (int)got);
-		let_go_what_is_due(d);
 	}
 }
 
@@ -114,7 +117,7 @@ int main(int argc, char **argv)
 	log_open("delay");
 	if (argc != 4)
 		fatalx(EX_USAGE, "delay QUEUE MS JITTER");
-	d.least = span_ms((int64_t)number(argv[2]));
+	d.least = span_us((int64_t)(number(argv[2]) * 1000));
 	d.jitter = span_ms((int64_t)number(argv[3]));
 	d.random.state = random_secret();
 	d.held = xcalloc(HELD_MAX, sizeof(*d.held));
