@@ -85,6 +85,11 @@ struct ipc_cluster replica_standing(const struct replica *r)
 		    r->raft != NULL ? v.leader == 0 && !elects_itself(r) : formation_needs_others(r) };
 }
 
+uint64_t replica_watch_revision(const struct replica *r)
+{
+	return watches_open_revision(r);
+}
+
 /* A node that waits for others may be about to return to the very cluster that the request names. */
 static void refuse_for_cluster(struct replica *r, uint32_t client, const struct ipc_request *q)
 {
