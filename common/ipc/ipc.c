@@ -11,6 +11,8 @@
 #define KEEP_BYTES_MAX (1024 * 1024)
 /* From this size on, a copy of a result costs more than two system calls. */
 #define THROUGH_BYTES_LEAST ((size_t)128 * 1024)
+/* This much is worth waking the peer, and takes it no long turn. */
+#define DEFERRED_BYTES_MAX ((size_t)8 * 1024)
 
 /* For each message, a function that decodes it and calls its handler. */
 #define MSG(NAME, name, direction, fields)                                                                   \
@@ -43,7 +45,17 @@ const char *ipc_type_name(unsigned type)
 
 static void on_batch(void *arg)
 {
-	ipc_send_waiting(arg);
+	struct ipc *i = arg;
+
+	if (i->defers)
+		loop_timer_set(i->deferral, INSTANT_NEVER);
+	i->defers = false;
+	ipc_send_waiting(i);
+}
+
+static void on_deferral_over(void *arg)
+{
+	loop_batch_ask(((struct ipc *)arg)->batch);
 }
 
 void ipc_init(
@@ -54,11 +66,13 @@ void ipc_init(
 	i->handlers = handlers;
 	i->arg = arg;
 	i->batch = loop_batch_new(l, on_batch, i);
+	i->deferral = loop_timer_new(l, on_deferral_over, i);
 }
 
 void ipc_fini(struct ipc *i)
 {
 	loop_batch_free(i->batch);
+	loop_timer_free(i->deferral);
 	buf_free(&i->gathered);
 }
 
@@ -105,7 +119,6 @@ static void end_ipc_frame(struct ipc *i, size_t start)
 	assert(size - IPC_FRAME_HEAD <= i->bytes_max);
 	wire_store_u32(i->gathered.data + start, (uint32_t)(size - 4));
 	i->owes_drained = true;
-	loop_batch_ask(i->batch);
 }
 
 #define MSG(NAME, name, direction, fields)                                                                   \
@@ -119,9 +132,28 @@ static void end_ipc_frame(struct ipc *i, size_t start)
 		start = begin_ipc_frame(i, IPC_##NAME);                                                      \
 		ipc_##name##_put(&i->gathered, m);                                                           \
 		end_ipc_frame(i, start);                                                                     \
+		loop_batch_ask(i->batch);                                                                    \
 	}
 #include "common/ipc/ipc.def"
 #undef MSG
+
+void ipc_defer_request(struct ipc *i, const struct ipc_request *m, struct span longest)
+{
+	size_t start;
+
+	assert(i->out == IPC_HTTP_TO_CONSENSUS);
+	if (!i->here)
+		return;
+	start = begin_ipc_frame(i, IPC_REQUEST);
+	ipc_request_put(&i->gathered, m);
+	end_ipc_frame(i, start);
+	if (ipc_waiting(i) >= DEFERRED_BYTES_MAX) {
+		loop_batch_ask(i->batch);
+	} else if (!i->defers) {
+		i->defers = true;
+		loop_timer_set(i->deferral, instant_add(loop_now(i->loop), longest));
+	}
+}
 
 /* The result is the last field, so its size ends the frame of an answer without it. */
 void ipc_send_any_answer(struct ipc *i, const struct ipc_answer *a)

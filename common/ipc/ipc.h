@@ -154,6 +154,8 @@ void ipc_flush(struct ipc *i);
 #define MSG(NAME, name, direction, fields) void ipc_send_##name(struct ipc *i, const struct ipc_##name *m);
 #include "common/ipc/ipc.def"
 #undef MSG
+/* Like ipc_send_request(), but the request waits for the next message of another function, for at most this time. */
+void ipc_defer_request(struct ipc *i, const struct ipc_request *m, struct span longest);
 /* Like ipc_send_answer(), but a large result leaves at once, and only what the kernel does not take is copied. */
 void ipc_send_any_answer(struct ipc *i, const struct ipc_answer *a);
 

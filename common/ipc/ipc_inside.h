@@ -24,12 +24,14 @@ struct ipc {
 	const struct ipc_ops *ops;
 	struct loop *loop;
 	struct loop_batch *batch;
+	struct loop_timer *deferral; /* asks for the batch */
 	const struct ipc_handlers *handlers;
 	void *arg;
 	enum ipc_direction in, out; /* of the messages that may be received and sent */
 	size_t bytes_max; /* the limit for one message */
 	bool here; /* the peer is connected */
 	bool owes_drained;
+	bool defers; /* that timer is set */
 	struct buf gathered;
 	size_t left; /* how many of its bytes were sent */
 	size_t taken; /* bytes taken by ipc_take() that were not sent yet */

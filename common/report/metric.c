@@ -87,16 +87,6 @@ static void add_relaxed(_Atomic uint64_t *to, uint64_t more)
 	atomic_store_explicit(to, now + more, memory_order_relaxed);
 }
 
-void metric_add(struct metric_counter *c, uint64_t more)
-{
-	add_relaxed(&c->value, more);
-}
-
-void metric_set(struct metric_gauge *g, uint64_t value)
-{
-	atomic_store_explicit(&g->value, value, memory_order_relaxed);
-}
-
 void metric_read(struct metric_reading *r, uint64_t value)
 {
 	atomic_store_explicit(&r->value, value, memory_order_relaxed);
@@ -213,6 +203,11 @@ struct log_tail *metric_board_tail(struct metric_board *b)
 _Atomic bool *metric_board_taking_over(struct metric_board *b)
 {
 	return &b->taking_over;
+}
+
+_Atomic uint64_t *metric_board_watch_revision(struct metric_board *b)
+{
+	return &b->watch_revision;
 }
 
 struct recent_table *metric_board_table(struct metric_board *b, enum board_table which)

@@ -120,8 +120,18 @@ struct route_metrics {
 #undef METRIC
 };
 
-void metric_add(struct metric_counter *c, uint64_t more);
-void metric_set(struct metric_gauge *g, uint64_t value);
+static inline void metric_add(struct metric_counter *c, uint64_t more)
+{
+	const uint64_t before = atomic_load_explicit(&c->value, memory_order_relaxed);
+
+	atomic_store_explicit(&c->value, before + more, memory_order_relaxed);
+}
+
+static inline void metric_set(struct metric_gauge *g, uint64_t value)
+{
+	atomic_store_explicit(&g->value, value, memory_order_relaxed);
+}
+
 void metric_read(struct metric_reading *r, uint64_t value);
 /* A duration, for rows in NANOSECONDS; a number, for rows in ONE. */
 void metric_observe_span(struct metric_histogram *h, struct span s);
@@ -155,6 +165,8 @@ struct log_tail *metric_board_tail(struct metric_board *b);
 
 /* Is the node taking over from etcd? That outlasts a consensus worker. */
 _Atomic bool *metric_board_taking_over(struct metric_board *b);
+/* The consensus worker keeps replica_watch_revision() here. It is up to date before any answer leaves. */
+_Atomic uint64_t *metric_board_watch_revision(struct metric_board *b);
 
 /* The HTTP workers keep here what concerns the whole member. It outlasts each of them. */
 enum board_table { BOARD_LOGINS, BOARD_PASSWORDS, BOARD_TABLE_COUNT };

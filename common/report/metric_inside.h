@@ -35,6 +35,7 @@ struct metric_board {
 	struct metrics slots[METRIC_SLOTS];
 	struct log_tail tail;
 	_Atomic bool taking_over;
+	_Atomic uint64_t watch_revision;
 	struct recent_table tables[BOARD_TABLE_COUNT];
 	struct memory_slot memory[POOL_COUNT][METRIC_SLOTS];
 	struct route_metrics routes[][METRIC_SLOTS];

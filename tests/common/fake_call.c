@@ -6,12 +6,14 @@
 static uint64_t ask_fake(struct call *c, void *tag)
 {
 	struct fake_call *f = (struct fake_call *)c;
-	const struct operation *op = &f->operation;
+	struct operation *op = &f->operation;
 
+	op->begun_with = op->may_begin ? f->watch_revision : 0;
 	if (f->count < FAKE_FLIGHTS_MAX) {
 		f->flights[f->count] = (struct fake_flight){
 			.tag = tag, .kind = op->kind, .level = op->level, .time_ms = op->time_ms, .open = true
 		};
+		f->flights[f->count].answered = op->begun_with != 0;
 		buf_append(&f->flights[f->count].operation, buf_bytes(&op->txn));
 	}
 	return ++f->count;

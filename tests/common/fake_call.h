@@ -28,6 +28,7 @@ struct fake_call {
 	unsigned wakes; /* that were requested; the test calls tick() */
 	bool is_full; /* the memory budget has no room */
 	bool refuses; /* answers are the HTTP worker's own refusals */
+	uint64_t watch_revision; /* with which a watch may begin unanswered; 0: it may not */
 	bool by_login; /* as in struct call_answer */
 	struct fake_flight flights[FAKE_FLIGHTS_MAX];
 	size_t count; /* further flights are counted, and never answered */

@@ -50,6 +50,8 @@ static void on_consensus_request(void *arg, const struct ipc_request *q)
 	if (q->kind == REQUEST_WATCH)
 		assert_true(kv_watch_get(&operation, &f->watch));
 	f->cluster = q->cluster;
+	f->group = q->group;
+	f->begun_at = q->begun_at;
 	f->leader_only = q->leader_only != 0;
 }
 
@@ -57,7 +59,7 @@ static void on_consensus_credit(void *arg, const struct ipc_credit *m)
 {
 	struct fixture *f = arg;
 
-	assert_int_equal(m->id, f->ids[f->count - 1]);
+	assert_int_equal(m->id, f->group != 0 ? f->group : f->ids[f->count - 1]);
 	f->credit += m->bytes;
 }
 

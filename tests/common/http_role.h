@@ -26,7 +26,7 @@ struct fixture {
 	uint32_t time_ms, wait_ms; /* these and the next two: from the last request */
 	struct kv_watch watch; /* its keys are not valid */
 	bool leader_only;
-	uint64_t cluster; /* likewise */
+	uint64_t cluster, group, begun_at; /* likewise */
 	uint64_t credit; /* the sum of all credit */
 	struct ipc_holds holds; /* the last such message */
 	bool ready; /* worker_ready() was called */

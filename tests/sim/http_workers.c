@@ -38,6 +38,7 @@ struct sim_http {
 	bool connected;
 	struct messages to_replica, to_http;
 	struct ipc_cluster told;
+	_Atomic uint64_t watch_revision;
 	struct loop loop; /* its timer is that of the sweep */
 	/* The memory budget. The second account is that of another HTTP worker, which now and then takes all of it. */
 	struct accounts clients;
@@ -131,6 +132,14 @@ void ipc_send_request(struct ipc *i, const struct ipc_request *m)
 	post(w, &w->to_replica,
 	    (struct message){ IPC_REQUEST, .request = *m,
 		.data = m->kind == REQUEST_READ ? shorten_page(w, m->operation) : blob_new(m->operation) });
+}
+
+/* Any message takes a while here. */
+void ipc_defer_request(struct ipc *i, const struct ipc_request *m, struct span longest)
+{
+	(void)longest;
+	((struct sim_http *)i)->node->universe->deeds.cases[CASE_ETCD_DEFERRED]++;
+	ipc_send_request(i, m);
 }
 
 static void post_to_replica(struct ipc *i, struct message m)
@@ -236,6 +245,7 @@ void sim_http_on_turn(struct node *n)
 
 	if (w == NULL || !w->connected)
 		return;
+	w->watch_revision = replica_watch_revision(n->replica);
 	now = replica_standing(n->replica);
 	if (now.cluster != w->told.cluster || now.member != w->told.member || now.term != w->told.term ||
 	    now.leaderless != w->told.leaderless)
@@ -313,6 +323,7 @@ static void on_dial(struct universe *u, const struct event *e)
 		return;
 	}
 	w->connected = true;
+	w->watch_revision = 0;
 	w->told = replica_standing(n->replica);
 	answers_ipc_handlers.here(&w->http, n->life);
 	answers_ipc_handlers.cluster(&w->http, &w->told);
@@ -427,6 +438,7 @@ static void start_http_worker(struct sim_http *w, struct node *n)
 	w->worker = (struct worker){ .loop = &w->loop, .conf = &w->conf, .metrics = &w->metrics };
 	h->worker = &w->worker;
 	h->ipc = (struct ipc *)w;
+	h->watch_revision = &w->watch_revision;
 	h->calls.seats.accounts = &w->clients;
 	h->flights = flights_new(&w->clients, HTTP_FLIGHTS_SPARE + 1024);
 	h->limits = (struct limits){ KV_KEY_BYTES_MAX, (size_t)KV_VALUE_BYTES_MAX, 0, 1536 << 10, 128 };

@@ -83,6 +83,7 @@ enum login_rule {
 	LOGIN_EVER, /* the flight carries CREDENTIAL_ENDED_LOGIN, so a new password does not matter either */
 };
 
+#define OPERATION_DEFERRED_MS 5
 #define OPERATION_PASSWORD_BYTES 72 /* bcrypt ignores the rest */
 #define OPERATION_HASH_PLACEHOLDER "\1 the HTTP worker writes the hash of the password over this\1"
 
@@ -119,6 +120,10 @@ struct operation {
 	/* It is asked in the node's name, so the route alone decides what its client may learn. */
 	bool as_node;
 	enum login_rule login_rule;
+	/* WATCH: the route needs no first answer but for the present revision, which may be stale. If ask() knows that, it sets
+	 * `begun_with` to it, and the flight has begun. Its first events may then be OPERATION_DEFERRED_MS late. */
+	bool may_begin;
+	uint64_t begun_with;
 	struct bytes password; /* borrowed */
 	/* In a write, the hash of `plain` takes the place of OPERATION_HASH_PLACEHOLDER. A read is a STEP_GET_LOGIN: if `plain` fits the
 	 * principal, the `principal` of its answer is a token; if not, its error is ERR_UNAUTHENTICATED. */

@@ -236,6 +236,7 @@ static void start_http(struct worker *w)
 	w->role_state = h;
 	h->worker = w;
 	h->logins.uses = metric_board_table(w->board, BOARD_LOGINS);
+	h->watch_revision = metric_board_watch_revision(w->board);
 	calls_init(h);
 	pools_start(h);
 	take_live_options(h, w->conf);

@@ -15,10 +15,11 @@
  * translates them with the dialects, and passes them to the consensus worker. A request passes these files:
  *
  *   requests.c         takes it, and answers it if that needs no consensus worker; parser.c parses costly ones on a lane
- *   calls/calls.c      runs the functions of its call, and writes to its client
+ *   calls/calls.c      runs the functions of its call, which calls/served_call.c opens and frees
  *   calls/admission.c  starts or refuses each of its flights, which calls/flight.c keeps with their stages
  *   calls/dispatch.c   sends a flight to the consensus worker
  *   calls/answers.c    takes the answer, and stands in for the consensus worker when that is late or gone
+ *   calls/writing.c    writes the response
  *
  * On its way it meets access/, sharing/, audit/ and meters/. http_worker.c starts, reloads and stops the worker, and
  * services.c lists which dialects each kind of listener serves.
@@ -49,6 +50,7 @@ struct http {
 	struct response response;
 	uint64_t received; /* bytes of results from the current consensus worker */
 	struct ipc_holds holds; /* the last HOLDS message that was sent */
+	const _Atomic uint64_t *watch_revision; /* metric_board_watch_revision() */
 	struct instant led_at; /* while the node is leaderless: since when */
 	uint32_t extension_ms; /* as in the last CLUSTER message */
 	size_t streams; /* the number of streams that have begun and not ended */

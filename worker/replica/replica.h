@@ -140,6 +140,8 @@ bool replica_is_established(const struct replica *r);
 uint64_t replica_cluster(const struct replica *r);
 /* The same, with the other facts that HTTP workers put into their answers. */
 struct ipc_cluster replica_standing(const struct replica *r);
+/* Returns the present revision if an HTTP worker may begin any stale watch by itself (docs/decisions/0031), and otherwise 0. */
+uint64_t replica_watch_revision(const struct replica *r);
 struct raft;
 const struct raft *replica_raft(const struct replica *r); /* NULL while unformed */
 

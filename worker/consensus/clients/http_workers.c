@@ -45,6 +45,7 @@ struct http_workers {
 	struct etcd_snapshots *snapshots;
 	struct ipc_login_key login_keys[IPC_LOGIN_KEYS_MAX]; /* as last told; `cluster` borrows them */
 	struct ipc_cluster cluster; /* as the HTTP workers know it */
+	_Atomic uint64_t *watch_revision; /* on the board */
 	uint32_t visitors; /* connections since the start */
 	bool pausing;
 };
@@ -71,6 +72,8 @@ struct http_workers *http_workers_new(
 	ds->drained = drained;
 	ds->arg = arg;
 	ds->cluster = replica_standing(r);
+	ds->watch_revision = metric_board_watch_revision(w->board);
+	*ds->watch_revision = 0;
 	ds->measurements = measurements_new(w, r, tell_measuring, ds);
 	ds->snapshots = etcd_snapshots_new(w, r, send_to_http_worker, ds);
 	for (unsigned i = 0; i < HTTP_WORKERS_MAX; i++)
@@ -296,6 +299,7 @@ void http_workers_tell_cluster(struct http_workers *ds)
 {
 	struct ipc_cluster now = replica_standing(ds->replica), told = ds->cluster;
 
+	atomic_store_explicit(ds->watch_revision, replica_watch_revision(ds->replica), memory_order_release);
 	if (now.cluster == told.cluster && now.listed_cluster == told.listed_cluster &&
 	    now.member == told.member && now.term == told.term && now.leaderless == told.leaderless &&
 	    now.sessions_index == told.sessions_index && now.level == told.level &&

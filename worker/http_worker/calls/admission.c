@@ -131,6 +131,19 @@ static void prepare_call(struct served_call *s, struct operation *op)
 	s->exchange->endless |= op->wait_ms > 0 && op->kind != REQUEST_HOT;
 }
 
+/* Returns the node's revision if the consensus worker would neither refuse the watch nor have to name its caller, and otherwise 0. */
+static uint64_t revision_for_beginning(const struct flight *f)
+{
+	const struct http *h = f->call->http;
+	const struct conf *conf = h->worker->conf;
+
+	if (!h->here || h->env.node.leaderless || f->audit != NULL || f->cluster != 0 ||
+	    f->call->call.note.foreign_host || conf->limits_principal_requests != 0 ||
+	    conf->limits_principal_bytes != 0)
+		return 0;
+	return atomic_load_explicit(h->watch_revision, memory_order_acquire);
+}
+
 uint64_t admission_ask(struct call *c, void *tag)
 {
 	struct served_call *s = (struct served_call *)c;
@@ -157,6 +170,10 @@ uint64_t admission_ask(struct call *c, void *tag)
 	LIST_INSERT_HEAD(&s->flights, f, in_call);
 	if (is_kept(f, op))
 		flight_keep(h->flights, f, op->token, buf_bytes(&op->txn));
+	if (op->may_begin && (op->begun_with = revision_for_beginning(f)) != 0) {
+		dispatch_begin_watch(f, op->begun_with);
+		return f->id;
+	}
 	if (op->wait_ms == 0)
 		pacing_count_work(
 		    f, CALL_BYTES + OPERATION_COPIES * MIN(op->txn.size, OPERATION_BYTES_COUNTED));

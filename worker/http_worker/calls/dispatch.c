@@ -71,6 +71,7 @@ void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 		.foreign_host = f->call->call.note.foreign_host,
 		.flow = flow_of_address(&f->call->exchange->source.ip),
 		.group = group_of_flight(f),
+		.begun_at = f->stage == FLIGHT_READY ? f->watch.revision : 0,
 		.credential = f->as_node ? CREDENTIAL_OF_NODE : credential_of_flight(f),
 		.audited = f->audit != NULL || f->signs_in,
 		.again = f->orphaned || flight_has_stream(f) || f->call->continues,
@@ -79,7 +80,10 @@ void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 	};
 
 	assert(h->here);
-	ipc_send_request(h->ipc, &q);
+	if (q.begun_at != 0)
+		ipc_defer_request(h->ipc, &q, span_ms(OPERATION_DEFERRED_MS));
+	else
+		ipc_send_request(h->ipc, &q);
 	if (h->measuring)
 		costs_of_request(h->ipc, f, operation);
 	flight_enter(f, f->stage == FLIGHT_SUSPENDED ? FLIGHT_RESUMING : FLIGHT_SENT);
@@ -236,20 +240,38 @@ static size_t *count_of_streams(const struct flight *f)
 	return f->kind == REQUEST_WATCH ? &f->call->http->watches : &f->call->http->streams;
 }
 
+static void begin_flight_stream(struct flight *f)
+{
+	flight_enter(f, FLIGHT_STREAMING);
+	f->until = INSTANT_NEVER;
+	f->call->credit.streams++;
+	++*count_of_streams(f);
+}
+
+void dispatch_begin_watch(struct flight *f, uint64_t revision)
+{
+	struct call_node *node = &f->call->http->env.node;
+	struct reader r = reader_of(flight_operation(f));
+	struct kv_watch wants;
+
+	kv_watch_get(&r, &wants);
+	f->watch.revision = wants.revision != 0 ? wants.revision : revision;
+	if (revision > node->revision)
+		node->revision = revision;
+	dispatch_kept(f);
+	begin_flight_stream(f);
+}
+
 static void note_piece(struct flight *f, const struct ipc_answer *a)
 {
 	struct reader r = reader_of(a->result);
 	struct kv_events piece;
 
 	/* The first answer costs no credit. */
-	if (flight_has_stream(f)) {
+	if (flight_has_stream(f))
 		credit_spend(&f->call->credit, a->result.size);
-	} else {
-		flight_enter(f, FLIGHT_STREAMING);
-		f->until = INSTANT_NEVER;
-		f->call->credit.streams++;
-		++*count_of_streams(f);
-	}
+	else
+		begin_flight_stream(f);
 	if (f->kind == REQUEST_WATCH && kv_events_get(&r, &piece)) {
 		f->watch.revision = piece.revision;
 		f->watch.part = piece.part;

@@ -17,6 +17,8 @@ bool dispatch_is_once(const struct flight *f);
 void dispatch_send(struct flight *f, struct bytes token, struct bytes operation);
 /* Sends a flight that has waited for the consensus worker. */
 void dispatch_kept(struct flight *f);
+/* Sends a kept watch soon, and begins its stream as a first answer with this revision would. */
+void dispatch_begin_watch(struct flight *f, uint64_t revision);
 /* Tells the consensus worker, if it has the flight, that no answer is wanted. The flight stays. */
 void dispatch_withdraw(struct flight *f);
 

@@ -724,6 +724,34 @@ static void p3_what_the_kernel_has_no_room_for_waits(void **state)
 	free(operation);
 }
 
+static void a_deferred_request_leaves_with_the_next_message_or_in_time(void **state)
+{
+	const struct span never = span_ms(3600000);
+	struct end http = { 0 }, consensus = { 0 };
+	uint64_t id = 0;
+
+	(void)state;
+	listen_as(&consensus, 1);
+	dial_as(&http, 2);
+	loop_wait_for(loop, &http.here, 1);
+	ipc_defer_request(http.ipc, &(struct ipc_request){ .id = id++ }, never);
+	loop_wait_ms(loop, 5);
+	assert_true(consensus.requests == 0 && ipc_waiting(http.ipc) > 0);
+	send_request(&http, id++, bytes_text(""));
+	loop_wait_for(loop, &http.answers, 2);
+
+	/* The time counts from the first. */
+	ipc_defer_request(http.ipc, &(struct ipc_request){ .id = id++ }, span_ms(1));
+	ipc_defer_request(http.ipc, &(struct ipc_request){ .id = id++ }, never);
+	loop_wait_for(loop, &http.answers, 4);
+
+	while (id < 1000)
+		ipc_defer_request(http.ipc, &(struct ipc_request){ .id = id++ }, never);
+	loop_wait_for(loop, &http.answers, 1000);
+	close_end(&http);
+	close_end(&consensus);
+}
+
 /* Its id tells what it has: as many bytes of the pattern, from a place of its own. */
 #define PATTERN_BYTES ((size_t)9 * 1024 * 1024)
 static uint8_t *answer_pattern;
@@ -1143,6 +1171,7 @@ int main(int argc, char **argv)
 		TEST(a_restarted_consensus_worker_is_found_again),
 		TEST(a_second_dialer_waits_until_the_first_is_gone),
 		TEST(p3_what_the_kernel_has_no_room_for_waits),
+		TEST(a_deferred_request_leaves_with_the_next_message_or_in_time),
 		TEST(large_results_keep_their_bytes_and_their_places),
 		TEST(a_long_message_keeps_its_place_among_short_ones),
 		TEST(what_waits_for_a_peer_that_dies_is_dropped),

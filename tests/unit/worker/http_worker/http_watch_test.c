@@ -224,6 +224,48 @@ static void a_stalled_watcher_gets_no_credit_and_holds_up_neither_reads_nor_a_st
 	close(fd);
 }
 
+#define CREATION "{\"create_request\":{\"key\":\"YQ==\"}}"
+
+/* Asks for four of etcd's watches at once, on a node at revision 7, and answers three. */
+static int open_series(struct fixture *f)
+{
+	static const char *const seen[] = { "WATCH ", "WATCH WATCH ", "WATCH WATCH WATCH " };
+	int fd = ask_with_body(f, "POST /v3/watch", CREATION CREATION CREATION CREATION);
+
+	buf_clear(&heard);
+	*metric_board_watch_revision(f->worker.board) = 7;
+	start_consensus(f);
+	for (size_t i = 0; i < sizeof(seen) / sizeof(seen[0]); i++) {
+		expect_seen(f, seen[i]);
+		assert_int_equal(f->begun_at, 0);
+		give_piece(f, (struct kv_events){ .revision = 5 });
+	}
+	expect_seen(f, "WATCH WATCH WATCH WATCH ");
+	return fd;
+}
+
+static void a_watch_of_a_series_begins_here_and_goes_on_with_a_new_consensus_worker(void **state)
+{
+	struct fixture *f = *state;
+	int fd = open_series(f);
+
+	assert_int_equal(f->begun_at, 7);
+	kill_consensus(f);
+	start_consensus(f);
+	expect_seen(f, "WATCH WATCH WATCH WATCH WATCH WATCH WATCH WATCH ");
+	assert_true(f->begun_at == 0 && f->watch.revision == 7 && (f->watch.flags & WATCH_RESUMED) != 0);
+	close(fd);
+}
+
+static void under_a_rate_limit_no_watch_begins_here(void **state)
+{
+	struct fixture *f = *state;
+
+	set_option(f, "limits", "principal_requests", "1000");
+	close(open_series(f));
+	assert_int_equal(f->begun_at, 0);
+}
+
 int main(void)
 {
 #define CASE(name) cmocka_unit_test_setup_teardown(name, open_fixture, close_fixture)
@@ -234,6 +276,8 @@ int main(void)
 		CASE(a_new_consensus_worker_of_another_cluster_ends_it),
 		CASE(without_a_consensus_worker_it_ends_cleanly),
 		CASE(head_opens_no_watch),
+		CASE(a_watch_of_a_series_begins_here_and_goes_on_with_a_new_consensus_worker),
+		CASE(under_a_rate_limit_no_watch_begins_here),
 		CASE(a_waiting_poll_fails_with_a_status),
 		CASE(a_poll_that_fails_inside_a_revision_has_no_end),
 		CASE(a_stop_lets_a_poll_finish_its_revision),

@@ -22,6 +22,14 @@
 #define WATCH_HELD_BYTES_MAX ((size_t)1 << 30)
 /* How long a new watch may wait for a rate limit. */
 #define LIMITED_MS_MAX 30000
+/* After this many watches of a series, further ones are likely to share a message to the consensus worker (docs/decisions/0031). */
+#define SERIES_WATCHES_LEAST 3
+
+/* Most streams have one watch. */
+#undef HASH_INITIAL_NUM_BUCKETS
+#undef HASH_INITIAL_NUM_BUCKETS_LOG2
+#define HASH_INITIAL_NUM_BUCKETS 2U
+#define HASH_INITIAL_NUM_BUCKETS_LOG2 1U
 
 struct etcd_watch {
 	struct watch_events events;
@@ -39,9 +47,12 @@ struct watch_stream {
 	struct buf opening_request; /* its kv_watch */
 	struct instant opening_since,
 	    retry_at; /* the latter is INSTANT_NEVER unless a rate limit has refused the watch */
+	uint64_t series; /* watches that have followed each other closely, without a cancellation */
+	struct instant created_at; /* of the last one */
 	int64_t next_id;
 	uint64_t reach; /* the highest revision of a response or of a requested mark */
 	size_t marks_due;
+	bool has_named_ids; /* the client has chosen the id of a watch */
 	bool wants_progress; /* the client has asked, and no marks were requested for that yet */
 };
 
@@ -146,6 +157,39 @@ static void refuse_creation(struct call *c, struct bytes why)
 	put_cancellation(c, response, why);
 }
 
+/* `revision` is the present one. */
+static void create_etcd_watch(struct call *c, uint64_t position, uint64_t revision)
+{
+	struct watch_stream *s = c->data;
+	struct etcd_watch *w = s->opening;
+	Etcd__WatchResponse response;
+
+	if (w->events.id == 0) {
+		while (s->has_named_ids && find_etcd_watch(s, s->next_id) != NULL)
+			s->next_id++;
+		w->events.id = s->next_id++;
+	}
+	w->events.revision = position;
+	s->created_at = c->env->now(c);
+	s->opening = NULL;
+	buf_free(&s->opening_request); /* an idle stream holds no buffer */
+	HASH_ADD(hh, s->watches, events.id, sizeof(w->events.id), w);
+	/* A client that has named no start resumes from this header. */
+	if (w->start == 0)
+		revision = position;
+	s->reach = MAX(s->reach, revision);
+	response = notice_for(w->events.id);
+	response.created = true;
+	watch_events_put_notice(c, response, revision);
+}
+
+/* A watch from now with a leader promises a linearizable start. One from revision 1 needs the floor of the first answer. */
+static bool may_begin_unanswered(const struct watch_stream *s)
+{
+	return s->series > SERIES_WATCHES_LEAST && s->opening->start != 1 &&
+	       (s->opening->start != 0 || !s->stream.grpc.needs_leader);
+}
+
 static void ask_for_opening_watch(struct call *c)
 {
 	struct watch_stream *s = c->data;
@@ -158,7 +202,11 @@ static void ask_for_opening_watch(struct call *c)
 	op->level = s->stream.grpc.needs_leader ? LEVEL_LINEARIZABLE : LEVEL_STALE;
 	buf_append(&op->txn, buf_bytes(&s->opening_request));
 	s->retry_at = INSTANT_NEVER;
+	op->may_begin = may_begin_unanswered(s);
 	s->opening->flight = grpc_ask(c, s->opening);
+	if (op->begun_with != 0)
+		create_etcd_watch(
+		    c, s->opening->start != 0 ? s->opening->start - 1 : op->begun_with, op->begun_with);
 }
 
 /* etcd's clients never repeat a watch that was refused. Returns false if the wait would be too long. */
@@ -166,6 +214,7 @@ static bool put_off_opening_watch(struct call *c, uint32_t seconds)
 {
 	struct watch_stream *s = c->data;
 
+	s->series = 0;
 	s->retry_at = instant_add(c->env->now(c), span_ms((int64_t)MAX(seconds, 1) * 1000));
 	return span_to_ms(instant_between(s->opening_since, s->retry_at)) <= LIMITED_MS_MAX;
 }
@@ -186,37 +235,16 @@ static void open_etcd_watch(struct call *c, const Etcd__WatchCreateRequest *q)
 	}
 	buf_clear(&s->opening_request);
 	buf_append(&s->opening_request, buf_bytes(&op->txn));
+	if (instant_passed(instant_add(s->created_at, span_ms(OPERATION_DEFERRED_MS)), c->env->now(c)))
+		s->series = 0;
+	s->series++;
+	s->has_named_ids |= q->watch_id != 0;
 	s->opening_since = c->env->now(c);
 	s->opening = xmalloc(sizeof(*s->opening));
 	*s->opening = (struct etcd_watch){ .events = { .id = q->watch_id, .fragment = q->fragment },
 		.start = (uint64_t)q->start_revision,
 		.notifies = q->progress_notify };
 	ask_for_opening_watch(c);
-}
-
-/* `revision` is the present one. */
-static void create_etcd_watch(struct call *c, uint64_t position, uint64_t revision)
-{
-	struct watch_stream *s = c->data;
-	struct etcd_watch *w = s->opening;
-	Etcd__WatchResponse response;
-
-	if (w->events.id == 0) {
-		while (find_etcd_watch(s, s->next_id) != NULL)
-			s->next_id++;
-		w->events.id = s->next_id++;
-	}
-	w->events.revision = position;
-	s->opening = NULL;
-	buf_free(&s->opening_request); /* an idle stream holds no buffer */
-	HASH_ADD(hh, s->watches, events.id, sizeof(w->events.id), w);
-	/* A client that has named no start resumes from this header. */
-	if (w->start == 0)
-		revision = position;
-	s->reach = MAX(s->reach, revision);
-	response = notice_for(w->events.id);
-	response.created = true;
-	watch_events_put_notice(c, response, revision);
 }
 
 static void remove_etcd_watch(struct call *c, struct etcd_watch *w)
@@ -318,6 +346,7 @@ static void on_watch_request(struct call *c, const void *message)
 	if (q->request_case == ETCD__WATCH_REQUEST__REQUEST_CREATE) {
 		open_etcd_watch(c, q->create);
 	} else if (q->request_case == ETCD__WATCH_REQUEST__REQUEST_CANCEL) {
+		s->series = 0;
 		cancel_etcd_watch(c, q->cancel->watch_id);
 	} else if (q->request_case == ETCD__WATCH_REQUEST__REQUEST_PROGRESS) {
 		s->wants_progress = true;

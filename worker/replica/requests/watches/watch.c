@@ -68,6 +68,11 @@ enum err watches_ask(struct replica *r, uint32_t client, const struct ipc_reques
 	w->level = (enum read_level)q->level;
 	w->time = span_ms(q->time_ms);
 	answer_stream_open(r, &w->stream, &watch_stream, client, q->id);
+	if (q->begun_at != 0) {
+		w->wants.revision = q->begun_at;
+		w->stream.begun = true;
+		w->sent = r->now;
+	}
 	watch_group_join(r, &all->groups, &w->member, &w->stream, q->group);
 	TAILQ_INSERT_TAIL(&all->stages[WATCH_NEW], w, in_stage);
 	TAILQ_INSERT_TAIL(&all->by_sweep, w, in_sweep);

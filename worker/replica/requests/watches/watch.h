@@ -13,6 +13,7 @@
  *
  * - The first has no events, and names the position at which the stream begins. It comes after a read of the request's
  *   level, or at once if the loop knows the result or the watch has WATCH_RESUMED. Its `floor` is the revision of the last compaction.
+ *   A request with `begun_at` gets no such answer.
  * - A later one without events is a progress mark. Its `part` is 0. One that is `requested` is not below the revision that this
  *   node had when it got the MARK.
  *

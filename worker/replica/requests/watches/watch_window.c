@@ -125,21 +125,22 @@ static bool needs_first_read(const struct replica *r, const struct watch *w)
 
 void watch_open(struct replica *r, struct watch *w)
 {
-	bool resumed = (w->wants.flags & WATCH_RESUMED) != 0;
+	const bool has_position = w->stream.begun || (w->wants.flags & WATCH_RESUMED) != 0;
 	struct request q = { .level = w->level, .time = w->time };
 
-	if (resumed || w->stream.begun)
-		q = (struct request){ .level = LEVEL_LINEARIZABLE, .time = r->o.request };
-	if (!w->stream.begun && (resumed || !needs_first_read(r, w)) &&
+	if ((has_position || !needs_first_read(r, w)) &&
 	    gate_permits_watch(r, blob_bytes(w->credential), &w->wants)) {
 		if (w->wants.revision == 0)
 			w->wants.revision = r->meta.revision;
-		watch_send_position(r, w);
+		if (!w->stream.begun)
+			watch_send_position(r, w);
 		watch_continue(r, w);
-	} else {
-		watch_move(r->watches, w, WATCH_OPENING);
-		read_for_watch(r, w, q, 0);
+		return;
 	}
+	if (has_position)
+		q = (struct request){ .level = LEVEL_LINEARIZABLE, .time = r->o.request };
+	watch_move(r->watches, w, WATCH_OPENING);
+	read_for_watch(r, w, q, 0);
 }
 
 /* Many watches often wait for the same large event, and each would read it in vain. */

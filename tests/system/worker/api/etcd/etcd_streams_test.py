@@ -197,6 +197,33 @@ def test_access_control_and_the_audit_log(nodes):
     assert token not in read_text(audit) + node.log()
 
 
+def create_series(stream, keys):
+    for key in keys:
+        stream.send(create_request=etcdrpc.WatchCreateRequest(key=key))
+    return [next(stream) for _ in keys]
+
+
+def test_the_watches_of_a_series_begin_at_the_present_and_are_judged(nodes):
+    """The writes come by other connections, so the stream's HTTP worker may have seen none of them."""
+    api = Api(nodes.node(http_workers=2).start())
+    put_keys(api, ["first"])
+    with connect(api.node) as channel, Watches(channel) as stream:
+        for n in range(5):
+            key = f"k{n}"
+            present = put_keys(Api(api.node), [key])
+            created = create_series(stream, [key.encode()] * 20)
+            assert {(r.created, r.canceled, r.header.revision) for r in created} == {(True, False, present)}
+            put_keys(Api(api.node), [key])
+            events = {(r.watch_id, e.kv.mod_revision) for r in (next(stream) for _ in created) for e in r.events}
+            assert events == {(r.watch_id, present + 1) for r in created}
+    access = Access(api.node)
+    token = access.principal("app", "app/")
+    access.switch(True)
+    with connect(api.node) as channel, Watches(channel, [("token", token)]) as stream:
+        answers = create_series(stream, [b"app/a"] * 20 + [b"secret"] * 20)
+        assert [(r.created, r.canceled) for r in answers] == [(True, False)] * 20 + [(True, True)] * 20
+
+
 def test_only_a_stream_that_needs_a_leader_ends_without_one(nodes):
     node, other = nodes.cluster(2)
     put_keys(Api(node), ["k"])

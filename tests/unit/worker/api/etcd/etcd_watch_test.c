@@ -190,6 +190,46 @@ static void watches_are_created_in_the_order_of_their_requests(void **state)
 	assert_true(!f->flights[1].open && !f->call.input_waits && f->call.held == 0);
 }
 
+static void the_later_watches_of_a_series_wait_for_no_answer(void **state)
+{
+	(void)state;
+	f->watch_revision = 7;
+	open_at_5(3);
+	CREATE(.key = TEXT("a"));
+	CREATE(.key = TEXT("a"), .start_revision = 3, .watch_id = 9);
+	CREATE(.key = TEXT("a"), .start_revision = 1);
+	expect_responses("[3@7 created][9@7 created]");
+	give_piece(5, 1, 7);
+	give_error(4, ERR_COMPACTED, 6);
+	expect_responses("[4@7 created][9@0 canceled compacted=6]");
+}
+
+static void a_pause_or_a_cancellation_ends_a_series(void **state)
+{
+	(void)state;
+	f->watch_revision = 7;
+	open_at_5(3);
+	f->now = instant_add(f->now, span_ms(OPERATION_DEFERRED_MS));
+	for (size_t flight = 3; flight < 6; flight++) {
+		CREATE(.key = TEXT("a"));
+		give_piece(flight, 5, 5);
+	}
+	send_cancel(0);
+	CREATE(.key = TEXT("a"));
+	expect_responses("[3@5 created][4@5 created][5@5 created][0@5 canceled]");
+}
+
+static void with_a_leader_a_watch_from_now_waits_even_in_a_series(void **state)
+{
+	(void)state;
+	f->watch_revision = 7;
+	open_at_5(3);
+	CREATE(.key = TEXT("a"), .start_revision = 3);
+	CREATE(.key = TEXT("a"));
+	expect_responses("[3@7 created]");
+	assert_int_equal(f->flights[4].level, LEVEL_LINEARIZABLE);
+}
+
 static void a_request_becomes_a_position_and_filters(void **state)
 {
 	int32_t filters[] = { 9, ETCD__FILTER__NOPUT };
@@ -536,6 +576,11 @@ int main(void)
 #define CASE(name) cmocka_unit_test_setup_teardown(name, open_stream, close_stream)
 	const struct CMUnitTest tests[] = {
 		CASE(watches_are_created_in_the_order_of_their_requests),
+		CASE(the_later_watches_of_a_series_wait_for_no_answer),
+		CASE(a_pause_or_a_cancellation_ends_a_series),
+		cmocka_unit_test_prestate_setup_teardown(
+		    with_a_leader_a_watch_from_now_waits_even_in_a_series, open_stream, close_stream,
+		    (void *)led),
 		CASE(a_request_becomes_a_position_and_filters),
 		CASE(a_response_has_whole_revisions),
 		CASE(fragments_come_together_and_only_on_request),

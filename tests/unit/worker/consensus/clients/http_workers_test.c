@@ -114,7 +114,9 @@ static bool travels_whole(uint32_t client, uint64_t number)
 static void a_shared_piece_travels_again_to_a_worker_that_does_not_have_it(void **state)
 {
 	struct alone *a = alone_follower_of("n1=n1:1, n2=n2:1, n3=n3:1", 2);
-	struct worker w = { .loop = loop_new(), .conf = &(struct conf){ .node_data = "." } };
+	struct worker w = { .loop = loop_new(),
+		.conf = &(struct conf){ .node_data = "." },
+		.board = metric_board_new(NULL, 0) };
 
 	(void)state;
 	workers = http_workers_new(&w, a->replica, NULL, NULL);
@@ -135,6 +137,7 @@ static void a_shared_piece_travels_again_to_a_worker_that_does_not_have_it(void 
 	assert_false(travels_whole(CLIENT(2), 1));
 
 	http_workers_set(workers, 0);
+	metric_board_free(w.board, 0);
 	loop_free(w.loop);
 	alone_free(a);
 }

@@ -33,6 +33,7 @@ static struct seen {
 /* The group of new watches, and the bytes that it was charged. */
 static uint64_t group, group_bytes;
 static uint8_t watch_flags; /* of new watches */
+static uint64_t begun_at; /* likewise */
 
 static void note_answer(void *arg, uint32_t client, const struct ipc_answer *answer)
 {
@@ -105,7 +106,7 @@ static int setup(void **state)
 	window_drop_below(kv_window(a->replica->kv), 6);
 	a->replica->env.answer = note_answer;
 	a->replica->env.unsent = say_backlog;
-	backlog = group = group_bytes = 0;
+	backlog = group = group_bytes = begun_at = 0;
 	watch_flags = WATCH_PUTS | WATCH_RESUMED;
 	return 0;
 }
@@ -137,7 +138,8 @@ static void watch(uint64_t id, uint64_t since, const char *prefix, int ranges, u
 		.revision = since, .flags = watch_flags, .progress_ms = 200, .keys = buf_bytes(&keys) });
 	q.operation = buf_bytes(&operation);
 	q.group = group;
-	seen[id] = (struct seen){ 0 };
+	q.begun_at = begun_at;
+	seen[id] = (struct seen){ .revision = begun_at };
 	replica_request(a->replica, ALONE_CLIENT, &q, a->now);
 	grant(id, credit);
 	buf_free(&keys);
@@ -168,6 +170,40 @@ static void w5_a_feed_that_is_too_costly_to_match_is_read_from_the_window(void *
 	assert_int_equal(returns(), 13);
 	for (uint64_t id = 1; id <= 13; id++)
 		expect_seen(id, 11, id <= 12 ? 1000 : 1);
+}
+
+static void a_stale_watch_needs_the_state_lane_only_for_the_past_and_behind_entries(void **state)
+{
+	(void)state;
+	watch_flags = WATCH_PUTS;
+	a->state_waits = true;
+	watch(1, 0, "k", 1, PLENTY);
+	watch(2, 4, "k", 1, PLENTY);
+	expect_seen(1, 10, 0);
+	expect_seen(2, 0, 0);
+	assert_int_equal(replica_watch_revision(a->replica), 10);
+	replicate_puts(1, 0);
+	watch(3, 0, "k", 1, PLENTY);
+	expect_seen(3, 0, 0);
+	assert_int_equal(replica_watch_revision(a->replica), 0);
+	a->state_waits = false;
+	alone_pass(a, 0);
+	expect_seen(1, 11, 1);
+	expect_seen(3, 11, 0);
+	assert_int_equal(replica_watch_revision(a->replica), 11);
+}
+
+static void a_watch_that_has_begun_gets_no_first_answer_and_what_it_has_missed(void **state)
+{
+	(void)state;
+	watch_flags = WATCH_PUTS;
+	begun_at = 10;
+	watch(1, 0, "k", 1, PLENTY);
+	assert_int_equal(seen[1].credit, PLENTY);
+	replicate_puts(1, 0);
+	watch(2, 0, "k", 1, PLENTY);
+	expect_seen(1, 11, 1);
+	expect_seen(2, 11, 1);
 }
 
 /* Lets an election timeout pass, in which the log may grow. The leader answers each question. */
@@ -680,6 +716,10 @@ int main(void)
 		    teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_follower_with_a_watch_keeps_the_leader_from_holding_entries_back, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_stale_watch_needs_the_state_lane_only_for_the_past_and_behind_entries, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_watch_that_has_begun_gets_no_first_answer_and_what_it_has_missed, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_malformed_watch_is_refused, setup, teardown),
 		cmocka_unit_test_setup_teardown(metrics_show_a_slow_watch_until_it_is_gone, setup, teardown),
 	};
