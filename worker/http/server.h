@@ -118,7 +118,8 @@ void server_drain(struct server *s);
 /* Like server_drain(), but also closes idle connections at once. */
 void server_stop(struct server *s);
 /* Writes the answers of HTTP/2 now. The server would do that by itself, but only after the functions of loop_at_turn_end().
- * Call it in one of them before it looks at the unsent bytes. Calls handlers, and must not be called from within one. */
+ * Call it in one of them before it looks at the unsent bytes. Calls handlers, and must not be called from within one. Another turn
+ * follows then, but not for flows() of an endless exchange alone. */
 void server_flush(struct server *s);
 /* Includes those whose TLS handshake has not ended. */
 size_t server_connections(const struct server *s);

@@ -89,6 +89,8 @@ static void end_http_turn(void *arg)
 	metric_add(h->worker->metrics->http_displaced_total, calls_displace(h));
 	calls_flush(h);
 	server_flush(h->server);
+	/* A stream whose client has read may have gone on, and no turn need follow. */
+	calls_flush(h);
 	server_shed(h->server, (size_t)h->worker->conf->http_watch_memory);
 	h->env.backlogged = server_backlog(h->server) > h->worker->conf->http_watch_memory;
 	pools_end_turn(h);

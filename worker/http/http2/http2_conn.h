@@ -170,7 +170,8 @@ void http2_session_widen(struct http2 *c);
 
 /* --- http2_request.c --- */
 
-/* Does what is due on the streams, as far as the client's slice allows; the rest is left to a flush. Returns true if it may have called a handler. */
+/* Does what is due on the streams, as far as the client's slice allows; the rest is left to a flush. Returns true if it may have called a
+ * handler, other than flows() of an endless exchange. */
 bool http2_work(struct http2 *c);
 
 /* --- http2_answer.c --- */

@@ -364,6 +364,13 @@ static bool must_yield(const struct http2_stream *st)
 	return has_input && st->conn->phase != HTTP2_DEAD && slices_is_over(&st->conn->server->slices);
 }
 
+/* That follows every event of a watch. */
+static bool has_only_flowed(const struct http2_stream *st)
+{
+	return st->phase == HTTP2_SENDING_PIECES && st->exchange.endless && st->body.size == 0 &&
+	       (!st->exchange.streamed || st->ended == st->end_reported);
+}
+
 static struct http2_stream *next_due_stream(const struct http2 *c)
 {
 	if (TAILQ_EMPTY(&c->behind_work) || has_much_http2_work(c))
@@ -396,7 +403,7 @@ bool http2_work(struct http2 *c)
 	credit_connection(c);
 	for (bool first = true; (st = next_due_stream(c)) != NULL && (first || !must_yield(st));
 	     first = false) {
-		calls |= st->given || st->phase < HTTP2_AWAITING_ANSWER;
+		calls |= (st->given || st->phase < HTTP2_AWAITING_ANSWER) && !has_only_flowed(st);
 		http2_stream_queue(st, NULL);
 		work_on_stream(st);
 	}
