@@ -298,7 +298,7 @@ void watches_turn(struct replica *r)
 		watches_visit(r, end_lagging);
 	while ((w = TAILQ_FIRST(&all->stages[WATCH_NEW])) != NULL)
 		watch_open(r, w);
-	if (all->unswept > 0 || instant_passed(all->sweep_at, r->now))
+	if (instant_passed(watches_deadline(r), r->now))
 		sweep_watches(r);
 	watches_read(r);
 	metric_set(r->metrics->watches, all->count);
@@ -308,5 +308,9 @@ struct instant watches_deadline(const struct replica *r)
 {
 	if (r->watches->unswept > 0)
 		return r->now;
-	return r->watches->count == 0 ? INSTANT_NEVER : r->watches->sweep_at;
+	/* The sweeps after the last watch clear what it has left behind. */
+	if (r->watches->count == 0 && r->metrics->watch_lag_revisions->value == 0 &&
+	    piece_cache_is_empty(&r->watches->cache))
+		return INSTANT_NEVER;
+	return r->watches->sweep_at;
 }

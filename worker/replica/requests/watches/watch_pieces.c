@@ -116,6 +116,14 @@ const struct piece *piece_cache_find(struct piece_cache *c, const struct kv_watc
 	return &best->piece;
 }
 
+bool piece_cache_is_empty(const struct piece_cache *c)
+{
+	for (size_t i = 0; i < PIECE_CACHE_ENTRIES; i++)
+		if (c->entries[i].bytes.size > 0)
+			return false;
+	return true;
+}
+
 void piece_cache_sweep(struct piece_cache *c)
 {
 	for (struct cached_piece *entry = c->entries; entry < c->entries + PIECE_CACHE_ENTRIES; entry++) {

@@ -45,5 +45,6 @@ const struct piece *piece_cache_find(struct piece_cache *c, const struct kv_watc
 /* Drops what was not used since the last call. */
 void piece_cache_sweep(struct piece_cache *c);
 void piece_cache_clear(struct piece_cache *c);
+bool piece_cache_is_empty(const struct piece_cache *c);
 
 #endif
