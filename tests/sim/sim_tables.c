@@ -484,7 +484,8 @@ struct table *sim_tables_look(const struct sim_tables *s)
 
 struct kv *sim_tables_read(const struct sim_tables *s, struct state_reader *out)
 {
-	*out = (struct state_reader){ .disk = sim_disk_copy(s->node->disk, 0), .table = sim_tables_look(s) };
+	*out = (struct state_reader){ .disk = sim_disk_copy(s->node->disk, 0), .table = mem_table_new() };
+	mem_table_copy(sim_tables_look(s), out->table);
 	if (s->has_files)
 		out->files = state_dirs_files(out->disk, s->state, node_layout(s->node));
 	mem_table_set_value_files(out->table, out->files);
@@ -494,7 +495,7 @@ struct kv *sim_tables_read(const struct sim_tables *s, struct state_reader *out)
 void sim_tables_end_read(struct state_reader *r)
 {
 	kv_close(r->kv);
-	mem_table_set_value_files(r->table, NULL);
+	mem_table_free(r->table);
 	value_dir_free(r->files);
 	sim_disk_free(r->disk);
 }

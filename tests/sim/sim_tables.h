@@ -38,7 +38,7 @@ void sim_tables_put_back(struct sim_tables *s, struct tables *copy);
 void sim_tables_fini(struct sim_tables *s);
 /* The state in force, as it is, without its value files. */
 struct table *sim_tables_look(const struct sim_tables *s);
-/* Opens that state with its value files, on a copy of the disk. NULL: it cannot be opened. */
+/* Opens what that state has committed, with its value files, on a copy of the disk. NULL: it cannot be opened. */
 struct kv *sim_tables_read(const struct sim_tables *s, struct state_reader *out);
 void sim_tables_end_read(struct state_reader *r);
 /* The process is gone; so are the commits that waited for queued syncs, and with `power` some that were not flushed. */
