@@ -169,6 +169,34 @@ static struct table *reboot(struct table *t)
 	return store_enter();
 }
 
+/* ---- the end of the log ---- */
+
+/* What a crash has left behind the end could later be taken for the continuation of new records. */
+static void start_erases_the_rest_of_the_log_without_writing_it(void **state)
+{
+	char path[sizeof(sick.path)];
+	struct buf before = { 0 }, after = { 0 };
+	struct table *t;
+	struct stat st;
+
+	(void)state;
+	store_leave(enter_filled());
+	state_path(path, sizeof(path), "state.0/log.0000000001");
+	read_file(path, &before);
+	write_at(path, before.size / 2, "rest", 4);
+	write_at(path, before.size - 4, "rest", 4);
+	t = store_enter();
+	assert_int_equal(count_with(t, 'o'), KEYS);
+	read_file(path, &after);
+	assert_int_equal(after.size, before.size);
+	assert_null(memmem(after.data, after.size, "rest", 4));
+	assert_int_equal(stat(path, &st), 0);
+	assert_in_range(st.st_blocks * 512, 0, after.size / 2);
+	store_leave(t);
+	buf_free(&before);
+	buf_free(&after);
+}
+
 /* ---- failed writes ---- */
 
 static void d6_pages_that_only_the_cache_has_are_redone(void **state)
@@ -395,6 +423,7 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, store_setup, heal)
 	const struct CMUnitTest tests[] = {
+		TEST(start_erases_the_rest_of_the_log_without_writing_it),
 		TEST(d6_pages_that_only_the_cache_has_are_redone),
 		TEST(d6_log_that_only_the_cache_has_is_not_built_upon),
 		TEST(d6_no_sync_succeeds_behind_a_failed_one),
