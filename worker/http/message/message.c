@@ -66,7 +66,7 @@ bool header_next(struct bytes *lines, struct header *out)
 void request_clear(struct request *q)
 {
 	q->path = q->query = q->body = (struct bytes){ 0 };
-	q->absent = 0;
+	q->absent = UINT64_MAX;
 	q->header_count = 0;
 }
 

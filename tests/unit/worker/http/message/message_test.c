@@ -30,6 +30,7 @@ static void a_header_is_found_in_any_case_and_until_it_is_cleared(void **state)
 	(void)state;
 	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
 		request_clear(&q);
+		assert_false(request_may_have(&q, names[i][1]));
 		assert_null(request_header(&q, names[i][1]));
 		request_add_header(&q, bytes_text(names[i][0]), bytes_text("first"));
 		request_add_header(&q, bytes_text("Other"), bytes_text("other"));
