@@ -124,6 +124,43 @@ static void a_new_token_waits_for_an_index_from_after_its_request(void **state)
 	expect(ERR_OK);
 }
 
+static void watch_as(const char *name, uint64_t id, uint64_t begun_at)
+{
+	struct buf keys = { 0 }, wants = { 0 };
+
+	kv_keys_put(&keys, &(struct kv_keys){ .scope = SCOPE_KEY, .key = bytes_text("k") });
+	kv_watch_put(&wants, &(struct kv_watch){ .flags = WATCH_PUTS, .keys = buf_bytes(&keys) });
+	replica_request(a->replica, ALONE_CLIENT,
+	    &(struct ipc_request){ .id = id,
+		.kind = REQUEST_WATCH,
+		.level = LEVEL_STALE,
+		.time_ms = 5000,
+		.begun_at = begun_at,
+		.credential = credential_of(name),
+		.operation = buf_bytes(&wants) },
+	    a->now);
+	alone_pass(a, 1);
+	buf_free(&keys);
+	buf_free(&wants);
+}
+
+static void a_watch_from_before_the_switch_is_judged_and_no_later_one_begins_unjudged(void **state)
+{
+	uint64_t before;
+
+	(void)state;
+	watch_as("root", 2, 0);
+	before = replica_watch_revision(a->replica);
+	assert_int_not_equal(before, 0);
+	switch_on();
+	give_index(0);
+	assert_false(a->stream_over);
+	assert_int_equal(replica_watch_revision(a->replica), 0);
+	watch_as("", 1, before);
+	give_index(0);
+	expect(ERR_UNAUTHENTICATED);
+}
+
 static void a_new_leader_is_asked_at_once(void **state)
 {
 	uint64_t lost;
@@ -245,6 +282,9 @@ int main(void)
 		    a_read_from_before_the_switch_is_repeated_under_its_principal, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_revoked_admin_gains_nothing_by_a_lagging_node, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_watch_from_before_the_switch_is_judged_and_no_later_one_begins_unjudged, setup,
+		    teardown),
 		cmocka_unit_test_setup_teardown(a_new_leader_is_asked_at_once, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_backup_does_not_slip_in_behind_the_switch, setup, teardown),
 		cmocka_unit_test_setup_teardown(
