@@ -21,7 +21,7 @@ void maintenance_fini(struct replica *r);
 
 /* Asks for this work. If it was asked for already, the earlier time counts. */
 void maintenance_want(struct replica *r, enum maintenance_kind kind, struct span from_now);
-/* Entries of this size were submitted to the state lane. */
+/* Entries of this size were applied. */
 void maintenance_note_applied(struct replica *r, uint64_t bytes);
 /* Rows of this size were written, which a start would have to write again. */
 void maintenance_note_rows(struct replica *r, uint64_t bytes);

@@ -183,6 +183,7 @@ static void a_checkpoint_counts_only_for_what_is_committed(void **state)
 
 	(void)state;
 	write_steadily(a, 5, 1, 1);
+	replica_tick(a->replica, a->now);
 	maintenance_want(a->replica, MAINTENANCE_CHECKPOINT, span_ms(0));
 	alone_pass(a, 1);
 	assert_int_equal(maintenance_durable(a->replica), alone_view(a).applied - 5);
