@@ -80,8 +80,8 @@ enum err wal_read(struct wal *w, uint64_t index, size_t bytes_max, struct entrie
 struct raft_pos wal_base(const struct wal *w);
 
 /* Drops the oldest segments while the log takes more than `keep_bytes` and their entries are all at or before `index`.
- * These entries must be committed and no longer needed. The last segment always stays. Durable when it returns;
- * wal_sweep() removes the files. */
+ * These entries must be committed and no longer needed. The last segment always stays. It does not use the disk: the next
+ * wal_sweep() makes this durable, and removes the files. */
 enum err wal_compact(struct wal *w, uint64_t index, uint64_t keep_bytes);
 
 /* Begins a new segment after *index, so that wal_compact() can drop all entries so far. Their files are never used again. */

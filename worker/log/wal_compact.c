@@ -17,7 +17,7 @@ static void throw_away(struct wal *w, const struct wal_segment *s)
 		;
 }
 
-/* Forgets the first `count` segments. The log must no longer need them, and that must be durable. */
+/* Forgets the first `count` segments. The log must no longer need them. */
 static void forget_segments(struct wal *w, size_t count)
 {
 	assert(count < w->segment_count);
@@ -60,13 +60,11 @@ static size_t find_first_kept(const struct wal *w, uint64_t index, uint64_t keep
 enum err wal_compact(struct wal *w, uint64_t index, uint64_t keep_bytes)
 {
 	size_t place = find_first_kept(w, index, keep_bytes);
-	enum err e;
 
 	if (place == 0)
 		return ERR_OK;
-	/* This comes before any file is removed: a missing segment that `begins` does not explain is damage. */
-	if ((e = wal_begins_write(&w->o, w->segments[place].head.number)) != ERR_OK)
-		return e;
+	/* Before the sweep can find these segments. */
+	atomic_store(&w->begins, w->segments[place].head.number);
 	w->base = w->segments[place].head.base;
 	forget_segments(w, place);
 	return ERR_OK;
@@ -161,15 +159,27 @@ enum err wal_drop_purged_spare(struct wal *w, bool *again)
 	return e != ERR_OK ? e : disk_sync_dir(w->o.disk, WAL_DIR);
 }
 
+static enum err record_compaction(struct wal *w)
+{
+	uint64_t begins = atomic_load(&w->begins);
+	enum err e = begins > w->written_begins ? wal_begins_write(&w->o, begins) : ERR_OK;
+
+	if (e == ERR_OK)
+		w->written_begins = begins;
+	return e;
+}
+
 enum err wal_sweep(struct wal *w, bool may_recycle, bool *more)
 {
 	struct wal_gone *g;
-	enum err e = ERR_OK;
+	enum err e;
 
 	if (w->sweeping == NULL)
 		w->sweeping = atomic_exchange(&w->gone, NULL);
 	g = w->sweeping;
-	if (g != NULL && (e = dispose_of_gone(w, g, may_recycle)) == ERR_OK) {
+	/* This comes before any file is removed: a missing segment that `begins` does not explain is damage. */
+	e = record_compaction(w);
+	if (e == ERR_OK && g != NULL && (e = dispose_of_gone(w, g, may_recycle)) == ERR_OK) {
 		w->sweeping = g->next;
 		disk_close(&g->file);
 		atomic_fetch_sub(&w->disk_bytes, g->bytes);

@@ -70,6 +70,8 @@ struct wal {
 	/* The log lane adds to the front of `gone`. The sweep takes the whole list and removes its files one by one. */
 	_Atomic(struct wal_gone *) gone;
 	struct wal_gone *sweeping;
+	atomic_uint_least64_t begins; /* the first segment after the last compaction; 0: there was none */
+	uint64_t written_begins; /* as the sweep has last put it into the file `begins` */
 
 	atomic_uint_least64_t purged_below; /* wal_roll(): the files of earlier segments are not used again */
 	atomic_uint_least64_t disk_bytes;

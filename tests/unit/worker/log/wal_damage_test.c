@@ -217,6 +217,8 @@ static void a_missing_segment_is_damage(void **state)
 	model_must_open(m);
 }
 
+#define BEGINS_CALLS 5 /* of the disk, that replace the file `begins` */
+
 /* Makes a log of the segments 2 to 8 and compacts it, so that it begins with segment 5. The older files still exist. */
 static void make_cut_log(struct model *m)
 {
@@ -225,7 +227,11 @@ static void make_cut_log(struct model *m)
 	assert_int_equal(model_mark_clean(m), ERR_OK);
 	for (uint64_t index = 1; m->wal->segments[0].head.number < 5; index++)
 		assert_int_equal(model_compact(m, index, 0), ERR_OK);
+	fake_disk_die_at(m->disk, fake_disk_calls(m->disk) + BEGINS_CALLS, 0);
+	assert_int_equal(model_sweep(m, 1), ERR_IO);
 	model_close(m);
+	fake_disk_after_kill(m->disk);
+	m->cut_least = m->cut_most;
 }
 
 static void put_begins(struct model *m, struct wal_begins b)

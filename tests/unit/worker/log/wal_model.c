@@ -193,13 +193,13 @@ enum err model_compact(struct model *m, uint64_t index, uint64_t keep_bytes)
 	enum err e;
 
 	m->cut_items = m->count;
-	m->cut_least = before.index;
+	m->cut_least = before.index < m->cut_least ? before.index : m->cut_least;
 	m->cut_most = index > before.index ? index : before.index;
 	if ((e = wal_compact(m->wal, index, keep_bytes)) != ERR_OK)
 		return e;
 	after = wal_base(m->wal);
-	assert_in_range(after.index, m->cut_least, m->cut_most);
-	m->cut_least = m->cut_most = after.index;
+	assert_in_range(after.index, before.index, m->cut_most);
+	m->cut_most = after.index;
 	return ERR_OK;
 }
 
@@ -219,8 +219,10 @@ enum err model_sweep(struct model *m, unsigned steps)
 	bool more = true;
 	enum err e = ERR_OK;
 
+	/* The first step makes the last compaction durable. */
 	while (steps-- > 0 && more && e == ERR_OK)
-		e = wal_sweep(m->wal, true, &more);
+		if ((e = wal_sweep(m->wal, true, &more)) == ERR_OK)
+			m->cut_least = m->cut_most;
 	return e;
 }
 

@@ -467,6 +467,7 @@ static void d3_a_log_cut_to_its_last_segment_starts_again_and_again(void **state
 	assert_int_equal(model_hard(m, (struct raft_hard){ 6, 3 }), ERR_OK);
 	assert_int_equal(model_mark_clean(m), ERR_OK);
 	assert_int_equal(model_compact(m, 21, 0), ERR_OK);
+	assert_int_equal(model_sweep(m, 1), ERR_OK);
 	for (int i = 0; i < 5; i++) {
 		model_close(m);
 		fake_disk_after_power_cut(m->disk, NULL, i % 2 ? 1000 : 0);
@@ -474,6 +475,7 @@ static void d3_a_log_cut_to_its_last_segment_starts_again_and_again(void **state
 		assert_int_equal(m->hard.vote, 3);
 	}
 	assert_int_equal(model_compact(m, 21, 0), ERR_OK);
+	assert_int_equal(model_sweep(m, 1), ERR_OK);
 	reopen(m);
 	model_newest(m, &count);
 	assert_in_range(count, 1, 2);
