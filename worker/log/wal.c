@@ -13,6 +13,7 @@ struct wal *wal_new(const struct wal_options *o)
 	w->o = *o;
 	w->o.segment_bytes = wal_round_up(o->segment_bytes, WAL_BLOCK);
 	atomic_init(&w->filling, false);
+	atomic_init(&w->spare, WAL_SPARE_TAKEN);
 	atomic_init(&w->gone, NULL);
 	atomic_init(&w->disk_bytes, 0);
 	return w;

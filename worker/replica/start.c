@@ -182,7 +182,6 @@ static enum err start_raft(struct replica *r, const struct wal_found *found)
 		r->submitted = s.applied;
 		request_applied(r, r->meta.applied_term);
 		r->opened_at = (struct raft_pos){ s.hard.term, s.last.index };
-		segments_want_fill(r);
 		/* A crash can leave files from before the log's beginning. */
 		segments_want_sweep(r);
 		state_want_checkpoint(r);
