@@ -33,6 +33,8 @@
  * thread (common/os/deputy.h).
  */
 
+#define RECORDS_A_REPORT 64
+
 struct consensus {
 	struct worker *worker;
 	struct lane_threads lanes;
@@ -54,6 +56,7 @@ struct consensus {
 	struct http_workers *http_workers; /* NULL until the replica is open */
 	uint64_t http_worker_numbers; /* as last received from the supervisor */
 	uint64_t replay_from, replay_to; /* the entries to replay after the start; equal: none */
+	unsigned recovered_records;
 	bool stopping;
 	struct instant transfer_until; /* during a stop, wait at most until then for another leader */
 };
@@ -209,11 +212,13 @@ static void on_wait(void *arg, const char *what)
 	worker_waits(c->worker, what);
 }
 
+/* Berkeley DB reports each record of its log, and reading the clock for each would take a tenth of the recovery. */
 static void on_recovery(void *arg, uint64_t done, uint64_t total)
 {
-	const struct consensus *c = arg;
+	struct consensus *c = arg;
 
-	worker_progress(c->worker, "recovering the state", done, total);
+	if (c->recovered_records++ % RECORDS_A_REPORT == 0)
+		worker_progress(c->worker, "recovering the state", done, total);
 }
 
 static struct tables *make_store(struct consensus *c)
