@@ -12,6 +12,10 @@
 
 #define MEAN_TURNS 8
 
+/* A lane that has rested this many times as long as a turn takes may borrow for up to this many times `brief`. So such turns
+ * keep the loop for a quarter of its time at most. */
+#define RESTED_FACTOR 3
+
 /* Another borrowed turn is expected after one of this lane if that was right in about nine cases of ten. */
 #define FOLLOWED_MOST 24
 #define FOLLOWED_NEEDED 16
@@ -34,6 +38,7 @@ struct lane_thread {
 
 	/* For the thread that takes a turn: */
 	int64_t mean_ns; /* of the recent turns */
+	struct instant ended; /* the last turn */
 	atomic_int_least64_t turn_ns; /* when the present turn began; 0: the lane is idle */
 	pthread_mutex_t borrowing; /* held during a turn on the loop's thread */
 
@@ -61,7 +66,8 @@ static void take_lane_turn(struct lane_thread *t, struct jobs *jobs, struct inst
 	atomic_store_explicit(&t->turn_ns, began.ns, memory_order_relaxed);
 	t->work.turn(t->work.arg, jobs);
 	atomic_store_explicit(&t->turn_ns, 0, memory_order_relaxed);
-	t->mean_ns += (instant_between(began, clock_now()).ns - t->mean_ns) / MEAN_TURNS;
+	t->ended = clock_now();
+	t->mean_ns += (instant_between(began, t->ended).ns - t->mean_ns) / MEAN_TURNS;
 }
 
 static void *run_lane(void *arg)
@@ -234,10 +240,17 @@ static void borrow_thread(struct lane_threads *s, struct lane_thread *t)
 		return_jobs(t, &b.jobs);
 }
 
-/* Returns how long the jobs that the loop has submitted will probably take. INT64_MAX if the lane has others. */
-static int64_t guess_turn_ns(const struct lane_thread *t)
+/* Will the jobs that the loop has submitted probably be done soon, even after another turn of `before_ns`? */
+static bool is_turn_brief(const struct lane_thread *t, int64_t before_ns)
 {
-	return t->out_count == 0 ? t->mean_ns : INT64_MAX;
+	int64_t ns, rest_ns;
+
+	/* Otherwise its thread may be changing the times. */
+	if (t->out_count > 0)
+		return false;
+	ns = before_ns + t->mean_ns;
+	rest_ns = instant_between(t->ended, loop_now(t->shares->loop)).ns;
+	return ns < t->brief.ns || (ns < RESTED_FACTOR * t->brief.ns && RESTED_FACTOR * ns <= rest_ns);
 }
 
 /* Returns the lane that gets the loop's thread, or NULL: one that has waited for it, or else the quickest. */
@@ -246,7 +259,7 @@ static struct lane_thread *choose_lane(const struct lane_threads *s)
 	struct lane_thread *t, *best = NULL;
 
 	LIST_FOREACH (t, &s->borrowers, borrower_link)
-		if (t->submitted_count > 0 && guess_turn_ns(t) < t->brief.ns &&
+		if (t->submitted_count > 0 && is_turn_brief(t, 0) &&
 		    (best == NULL || t->is_next || (!best->is_next && t->mean_ns < best->mean_ns)))
 			best = t;
 	return best;
@@ -263,8 +276,7 @@ static bool start_submitted(void *arg)
 	LIST_FOREACH (t, &s->borrowers, borrower_link) {
 		if (t->submitted_count == 0 || t == here)
 			continue;
-		if (!is_deputy && here != NULL && !t->is_next &&
-		    guess_turn_ns(t) < t->brief.ns - here->mean_ns)
+		if (!is_deputy && here != NULL && !t->is_next && is_turn_brief(t, here->mean_ns))
 			t->is_next = true;
 		else
 			queue_submitted(t, false);

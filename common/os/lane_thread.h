@@ -15,7 +15,7 @@ void lane_thread_waits_outside(struct lane *l);
 struct span lane_thread_stuck(struct instant now);
 
 /* A lane_maker that makes such lanes. A brief turn of an idle lane runs on the loop's thread, covered by a deputy.
- * That saves two wake-ups. A loop can have one such maker. */
+ * That saves two wake-ups. After a rest, a somewhat longer turn counts as brief. A loop can have one such maker. */
 struct lane_threads {
 	struct lane_maker maker;
 	struct loop *loop; /* borrowed */

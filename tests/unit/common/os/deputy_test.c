@@ -1,4 +1,4 @@
-/* links: @lanes -Wl,--wrap=timerfd_settime */
+/* links: @lanes -Wl,--wrap=timerfd_settime -Wl,--wrap=clock_now */
 #include <pthread.h>
 #include <stdatomic.h>
 #include <sys/timerfd.h>
@@ -259,6 +259,97 @@ static void the_deputy_stands_in_after_it_has_woken_in_vain(void **state)
 	loop_free(w.loop);
 }
 
+/* --- a steady series of turns, by a clock that only they move --- */
+
+#define SERIES_TURNS 60
+#define SERIES_BRIEF_US 500
+
+static struct {
+	atomic_int_least64_t now_ns; /* 0: the real clock */
+	int64_t turn_us, rest_us;
+	/* Of the last turn: */
+	bool ran_here;
+	int timer_calls;
+} series;
+
+struct instant __real_clock_now(void);
+struct instant __wrap_clock_now(void);
+
+struct instant __wrap_clock_now(void)
+{
+	return series.now_ns != 0 ? (struct instant){ series.now_ns } : __real_clock_now();
+}
+
+static void take_time(void *arg, struct jobs *jobs)
+{
+	note_turn(arg, jobs);
+	series.now_ns += span_us(series.turn_us).ns;
+}
+
+static void rest(void *arg, struct job *job)
+{
+	(void)arg;
+	(void)job;
+	series.timer_calls = timer_calls;
+	timer_calls = 0;
+	series.now_ns += span_us(series.rest_us).ns;
+	w.over++;
+}
+
+static void submit_in_turn(void *arg)
+{
+	(void)arg;
+	if (w.over == SERIES_TURNS) {
+		loop_stop(w.loop);
+	} else if (w.over == w.submitted) {
+		w.submitted++;
+		lane_submit(w.lane, &w.jobs[0]);
+	}
+}
+
+static void run_series(int64_t turn_us, int64_t rest_us)
+{
+	const struct lane_work work = { take_time, rest, &series.ran_here };
+
+	series.now_ns = span_ms(1000).ns;
+	series.turn_us = turn_us;
+	series.rest_us = rest_us;
+	w = (struct world){ .loop = loop_new(), .own = pthread_self() };
+	alarm(PATIENCE_S);
+	timer_is_dead = true;
+	lane_threads_init(&w.threads, w.loop);
+	w.lane = w.threads.maker.make(&w.threads.maker, "brief", work, span_us(SERIES_BRIEF_US));
+	loop_at_turn_end(w.loop, submit_in_turn, NULL);
+	loop_run(w.loop);
+	lane_free(w.lane);
+	timer_is_dead = false;
+	lane_threads_fini(&w.threads);
+	loop_free(w.loop);
+	series.now_ns = 0;
+}
+
+static void longer_turns_borrow_only_after_a_rest(void **state)
+{
+	(void)state;
+	run_series(400, 0);
+	assert_true(series.ran_here);
+	run_series(1000, 3000);
+	assert_true(series.ran_here);
+	run_series(1000, 2500);
+	assert_false(series.ran_here);
+	run_series(2000, 100000);
+	assert_false(series.ran_here);
+}
+
+static void the_timer_keeps_running_only_where_turns_follow_closely(void **state)
+{
+	(void)state;
+	run_series(100, 1000);
+	assert_true(series.timer_calls <= 1);
+	run_series(100, DEPUTY_SOON_US);
+	assert_int_equal(series.timer_calls, 2);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -269,6 +360,8 @@ int main(void)
 		cmocka_unit_test(the_deputy_may_free_the_lane_and_stop_the_loop),
 		cmocka_unit_test(work_that_follows_closely_shares_the_timer),
 		cmocka_unit_test(the_deputy_stands_in_after_it_has_woken_in_vain),
+		cmocka_unit_test(longer_turns_borrow_only_after_a_rest),
+		cmocka_unit_test(the_timer_keeps_running_only_where_turns_follow_closely),
 	};
 
 	return cmocka_run_group_tests_name("deputy", tests, NULL, NULL);
