@@ -127,6 +127,7 @@ static void jobs_from_the_deputy_follow_the_blocked_one(void **state)
 	(void)state;
 	run(span_ms(PATIENCE_S * 1000), submit_and_release);
 	assert_int_equal(w.over, JOBS);
+	assert_true(w.ran_here[0] && w.ran_here[1] && w.ran_here[2]);
 }
 
 static void free_and_stop(void)
@@ -245,15 +246,20 @@ static void the_deputy_stands_in_after_it_has_woken_in_vain(void **state)
 	struct deputy *d;
 
 	(void)state;
-	w = (struct world){ .loop = loop_new(), .blocks = true, .meanwhile = release };
+	w = (struct world){ .loop = loop_new(), .meanwhile = release };
 	alarm(PATIENCE_S);
 	d = deputy_new(w.loop);
 	w.timer = loop_timer_new(w.loop, on_time, NULL);
-	loop_timer_set(w.timer, now);
 	deputy_cover(d, do_nothing, NULL, now, true);
-	usleep(20 * DEPUTY_WAIT_MS * 1000);
-	deputy_cover(d, wait_for_the_deputy, NULL, now, true);
-	assert_false(w.blocks);
+	usleep(4 * DEPUTY_WAIT_MS * 1000);
+	/* Twice, because a late deputy may serve the first with the old timer. */
+	for (int i = 0; i < 2; i++) {
+		w.blocks = true;
+		w.blocked = false;
+		loop_timer_set(w.timer, now);
+		deputy_cover(d, wait_for_the_deputy, NULL, now, true);
+		assert_false(w.blocks);
+	}
 	deputy_free(d);
 	loop_timer_free(w.timer);
 	loop_free(w.loop);
