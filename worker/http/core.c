@@ -156,7 +156,7 @@ static void set_backlog(struct server_core *s, struct charge *c, size_t bytes)
 bool core_send(const struct connection *c, struct conn_io *io, struct bytes head, struct bytes body)
 {
 	/* What the kernel holds counts in no budget. But it lets a client pause for any time, as `curl | less` does. */
-	if (head.size + body.size >= (size_t)CONN_IO_KERNEL_BYTES && c->seat.amount > 0 &&
+	if (head.size + body.size >= CORE_LARGE_WRITE_BYTES && c->seat.amount > 0 &&
 	    c->account->shares[LIMIT_CONNECTIONS].amount > BUFFERED_CONNECTIONS_MAX)
 		conn_io_limit_kernel(io);
 	return conn_io_send(io, head, body);

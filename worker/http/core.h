@@ -129,7 +129,8 @@ bool core_pauses(struct server_core *s, struct connection *c, uint64_t body_byte
 void core_ask_flush(struct server_core *s, struct connection *c);
 void core_withdraw_flush(struct server_core *s, struct connection *c);
 
-/* Like conn_io_send(), but keeps large answers out of the kernel if the client has many connections. */
+#define CORE_LARGE_WRITE_BYTES ((size_t)62 * 1024)
+/* Like conn_io_send(), but keeps writes of that size out of the kernel if the client has many connections. */
 bool core_send(const struct connection *c, struct conn_io *io, struct bytes head, struct bytes body);
 
 /* Sets a charge. `unsent` is a part of `buffered`. Set all to 0 before the charge is freed. */

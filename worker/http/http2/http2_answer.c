@@ -1,5 +1,6 @@
 #include <assert.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "worker/http/compose.h"
 #include "worker/http/http2/http2_conn.h"
@@ -11,6 +12,8 @@
 
 /* A smaller body is not worth the search for an equal one. */
 #define SHARED_BYTES_MIN ((size_t)64 * 1024)
+/* The last frame of a write may go this far beyond HTTP2_WRITE_BYTES, so that it is never tiny. */
+#define WRITE_EXCESS_BYTES ((size_t)1024)
 
 static struct http2_stream *stream_of_exchange(const struct exchange *x)
 {
@@ -69,6 +72,7 @@ static ssize_t measure_data(nghttp2_session *session, int32_t id, uint8_t *unuse
 	(void)unused, (void)source, (void)arg;
 	if (st == NULL || st->phase == HTTP2_ENDED)
 		return NGHTTP2_ERR_DEFERRED;
+	most = MIN(most, HTTP2_WRITE_BYTES + WRITE_EXCESS_BYTES - st->conn->server->frames.size);
 	size = http2_stream_unsent(st).size;
 	if (size == 0 && st->phase == HTTP2_SENDING_PIECES) {
 		st->deferred = true;
