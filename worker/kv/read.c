@@ -17,7 +17,6 @@ struct kv_reading {
 	struct bookmark bookmark;
 	struct buf result, spill; /* of the slices so far */
 	struct placeholders placeholders; /* of that result */
-	bool is_cold; /* a slice has missed a value, so a placeholder would hardly be filled */
 	uint64_t grants, copied_index; /* version_of_grants() and that of the state, at the first slice */
 	bool is_whole; /* it was lost, and has begun again */
 	/* What was fetched for the next slice: */
@@ -151,7 +150,7 @@ static void move_result(struct buf *from, size_t start, struct buf *to)
 
 static bool may_leave_placeholders(const struct read_attempt *a)
 {
-	return a->slice->placeholders_from != 0 && !a->reading->is_cold;
+	return a->slice->placeholders_from != 0;
 }
 
 /* The first slice writes straight into the caller's result, because most reads have no second one. A draft needs its own. */
@@ -220,7 +219,6 @@ static enum err run_admitted_slice(const struct read_attempt *a, struct run_entr
 	} else if (e == ERR_BUSY && has_missed(a->kv)) {
 		out->size = start;
 		placeholders_cut(s.placeholders, start);
-		reading->is_cold |= a->kv->values.missed.size > 0;
 		reading->spill.size = s.spill.settled;
 	} else if (e == ERR_BUSY && s.is_lost) {
 		begin_again(reading);

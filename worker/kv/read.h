@@ -8,8 +8,8 @@
  * Runs a read in slices, between which entries may be applied (docs/decisions/0069). The result is that of kv_read() at the
  * first slice that made progress. If the window loses that state meanwhile, the read begins again, in one piece.
  *
- * A slice does not wait for values, or for pages of the archive. It finds out all that it lacks, and is repeated when they were
- * fetched. Only if the cache has lost them again by then does it wait.
+ * A slice does not wait for values, or for pages of the archive. Unless it can leave placeholders, it finds out all that it lacks, and
+ * is repeated when they were fetched. Only if the cache has lost them again by then does it wait.
  */
 
 /* A read that is under way. It belongs to no state machine, and any thread may free it. */

@@ -409,9 +409,18 @@ static bool is_value_written(struct value_files *files, struct value_place p)
 	return !is_last_value_file(d, p.file) || (uint64_t)p.offset + p.size <= d->written;
 }
 
-static bool read_lent_value(struct value_loan *loan, struct value_place p, uint8_t *to)
+static bool read_lent_value(
+    struct value_loan *loan, struct value_place p, enum value_access access, uint8_t *to)
 {
-	return disk_read_cached((struct disk_file *)loan, p.offset, to, p.size);
+	struct disk_file *f = (struct disk_file *)loan;
+	size_t got = 0;
+
+	if (access == VALUE_WAIT)
+		return disk_read(f, p.offset, to, p.size, &got) == ERR_OK && got == p.size;
+	if (disk_read_cached(f, p.offset, to, p.size))
+		return true;
+	disk_announce(f, p.offset, p.size);
+	return false;
 }
 
 static void end_value_loan(struct value_loan *loan)

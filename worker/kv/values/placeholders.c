@@ -22,6 +22,7 @@ struct value_placeholder {
 	size_t at; /* in the result */
 	size_t name_at;
 	uint32_t key_size, head_size;
+	bool is_filled;
 };
 
 static struct value_placeholder *list_placeholders(const struct placeholders *g, size_t *count)
@@ -66,7 +67,7 @@ bool placeholders_add(
     struct placeholders *g, struct value_files *files, struct bytes key, const struct stub *stub, size_t at)
 {
 	const struct value_placeholder placeholder = { stub->place, stub->share, at, g->names.size,
-		(uint32_t)key.size, (uint32_t)stub->head.size };
+		(uint32_t)key.size, (uint32_t)stub->head.size, false };
 
 	if (!files->ops->is_written(files, stub->place) || !borrow_value_file(g, files, stub->place.file))
 		return false;
@@ -128,7 +129,8 @@ static bool has_right_value(
 		bytes_of(result + placeholder->at, placeholder->place.size)));
 }
 
-bool placeholders_fill(struct placeholders *g, size_t part, size_t parts, uint8_t *result)
+bool placeholders_fill(struct placeholders *g, size_t part, size_t parts, enum value_access access,
+    uint8_t *result, size_t *missed)
 {
 	uint8_t room[CHUNK_BYTES];
 	size_t count = 0;
@@ -137,19 +139,26 @@ bool placeholders_fill(struct placeholders *g, size_t part, size_t parts, uint8_
 				 *end = all + (count * (part + 1) / parts);
 
 	qsort(next, (size_t)(end - next), sizeof(*next), compare_placeholder_places);
-	while (next < end) {
+	for (size_t together = 1; next < end; next += together, together = 1) {
 		struct value_place chunk;
-		const size_t together = count_neighbours(next, (size_t)(end - next), &chunk);
 
-		if (!g->ops->read(g->loans[chunk.file % LOAN_SLOTS].loan, chunk,
-			together > 1 ? room : result + next->at))
-			return false;
-		for (size_t i = 0; i < together; i++, next++) {
-			if (together > 1)
-				memcpy(result + next->at, room + (next->place.offset - chunk.offset),
-				    next->place.size);
-			if (!has_right_value(g, next, result))
+		if (next->is_filled)
+			continue;
+		together = count_neighbours(next, (size_t)(end - next), &chunk);
+		if (!g->ops->read(g->loans[chunk.file % LOAN_SLOTS].loan, chunk, access,
+			together > 1 ? room : result + next->at)) {
+			if (access == VALUE_WAIT)
 				return false;
+			*missed += together;
+			continue;
+		}
+		for (struct value_placeholder *p = next; p < next + together; p++) {
+			if (together > 1)
+				memcpy(
+				    result + p->at, room + (p->place.offset - chunk.offset), p->place.size);
+			if (!has_right_value(g, p, result))
+				return false;
+			p->is_filled = true;
 		}
 	}
 	return true;

@@ -11,7 +11,8 @@
  * Begin with zeroed memory. The placeholders may outlive the value files, but not their disk.
  */
 struct placeholders {
-	size_t from; /* the owner sets this: records that begin before this offset get their values at once */
+	/* The owner sets this: records that begin before this offset get their values at once, if those are cached. SIZE_MAX: all do. */
+	size_t from;
 	struct buf list; /* struct value_placeholder, in the order of the result */
 	/* The key of each placeholder and the head of its record, which its hash covers too. */
 	struct buf names;
@@ -31,9 +32,11 @@ bool placeholders_add(
 /* Call it whenever the result is cut to `size`. Accepts NULL. */
 void placeholders_cut(struct placeholders *g, size_t size);
 
-/* Reads one of `parts` equal parts of the values into the result, without waiting for the device. Call it once for each part; several
- * threads may do that at a time. False: a value is not cached, or is not what its stub says. The result is then useless, and only
+/* Reads one of `parts` equal parts of the values into the result. Call it once for each part; several threads may do that at a time.
+ * With VALUE_IF_CACHED it adds to *missed how many values are not cached, and the device begins to read those. A call with VALUE_WAIT,
+ * after all others, then reads only them. False: a value cannot be read, or is not what its stub says. The result is then useless, and only
  * values_load() can tell why. */
-bool placeholders_fill(struct placeholders *g, size_t part, size_t parts, uint8_t *result);
+bool placeholders_fill(struct placeholders *g, size_t part, size_t parts, enum value_access access,
+    uint8_t *result, size_t *missed);
 
 #endif

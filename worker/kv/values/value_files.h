@@ -40,8 +40,8 @@ struct value_load {
 struct value_loan;
 
 struct value_loan_ops {
-	/* Reads all of a place in that file, unless that would wait for the device. It reports no error. */
-	bool (*read)(struct value_loan *, struct value_place place, uint8_t *to);
+	/* Reads all of a place in that file, by VALUE_WAIT or VALUE_IF_CACHED. It reports no damage. */
+	bool (*read)(struct value_loan *, struct value_place place, enum value_access access, uint8_t *to);
 	void (*end)(struct value_loan *);
 };
 

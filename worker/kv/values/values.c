@@ -298,7 +298,8 @@ enum err values_load(struct values *v, struct bytes key, struct bytes *row)
 enum err values_tell_with_placeholder(
     struct values *v, struct bytes key, struct bytes row, struct placeholders *placeholders, struct buf *out)
 {
-	const size_t before = out->size;
+	const bool may_leave = placeholders != NULL && placeholders->from != SIZE_MAX;
+	const size_t before = out->size, missed = v->missed.size;
 	struct stub stub;
 	size_t at = 0;
 	enum err e = ERR_OK;
@@ -309,12 +310,15 @@ enum err values_tell_with_placeholder(
 		return ERR_DAMAGED;
 	if ((e = record_tell_around_value(key, &stub, out, &at)) != ERR_OK)
 		return e;
-	/* After one miss, the caller wants to know all others too. */
-	if (placeholders != NULL && before >= placeholders->from && v->missed.size == 0 &&
+	if (may_leave && (before >= placeholders->from || placeholders->bytes > 0) &&
 	    placeholders_add(placeholders, v->files, key, &stub, at))
 		return ERR_OK;
 	if ((e = read_checked_value(v, key, &stub, out->data + at)) != ERR_OK)
 		out->size = before;
+	/* So the slice need not be repeated. */
+	else if (may_leave && v->missed.size > missed &&
+		 placeholders_add(placeholders, v->files, key, &stub, at))
+		v->missed.size = missed;
 	return e;
 }
 

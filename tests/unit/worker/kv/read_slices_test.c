@@ -290,6 +290,7 @@ static bool read_with_placeholders(uint64_t work, void (*between)(void))
 {
 	struct kv_slice slice = { .work_most = work };
 	struct kv_reading *reading = NULL;
+	size_t missed = 0;
 	enum err e = ERR_BUSY;
 
 	buf_clear(&sliced);
@@ -305,8 +306,9 @@ static bool read_with_placeholders(uint64_t work, void (*between)(void))
 		return false;
 	assert_int_equal(sliced.size, 0);
 	for (size_t part = 1 + random_below(&dice, 4), parts = part; part-- > 0;)
-		assert_true(
-		    placeholders_fill(&slice.draft->placeholders, part, parts, slice.draft->result.data));
+		assert_true(placeholders_fill(&slice.draft->placeholders, part, parts, VALUE_IF_CACHED,
+		    slice.draft->result.data, &missed));
+	assert_int_equal(missed, 0);
 	buf_append(&sliced, buf_bytes(&slice.draft->result));
 	kv_draft_free(slice.draft);
 	return true;

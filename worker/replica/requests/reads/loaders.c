@@ -14,8 +14,10 @@
 struct loading_part {
 	struct work work;
 	struct loading *of;
-	struct load_lane *lane;
-	bool is_filled;
+	struct load_lane *lane; /* which is charged with its bytes */
+	size_t bytes;
+	size_t missed; /* values that were not cached */
+	bool is_right;
 };
 
 struct loading {
@@ -23,8 +25,10 @@ struct loading {
 	struct kv_draft *draft;
 	loaded_handler *done;
 	size_t part_count, unfreed; /* the last part that is freed frees this */
+	size_t missed; /* by the parts that have ended */
 	bool has_failed;
 	struct loading_part parts[LOAD_LANES_MAX];
+	struct loading_part fetch; /* of all those values, on the fetch lane */
 };
 
 /* Of equal lanes it is the first, whose caches are warm. */
@@ -45,21 +49,23 @@ bool loaders_accept(struct replica *r, const struct pending *p)
 	return !p->has_failed_loading && find_idlest_loader(r)->bytes < most;
 }
 
-static size_t bytes_of_part(const struct loading *l)
-{
-	return l->draft->result.size / l->part_count;
-}
-
 static enum err run_loading(struct replica *r, struct work *w)
 {
 	struct loading_part *part = (struct loading_part *)w;
 	const struct loading *l = part->of;
+	struct placeholders *placeholders = &l->draft->placeholders;
+	uint8_t *result = l->draft->result.data;
 
 	(void)r;
-	part->is_filled = placeholders_fill(
-	    &l->draft->placeholders, (size_t)(part - l->parts), l->part_count, l->draft->result.data);
+	part->is_right = part == &l->fetch
+			     ? placeholders_fill(placeholders, 0, 1, VALUE_WAIT, result, &part->missed)
+			     : placeholders_fill(placeholders, (size_t)(part - l->parts), l->part_count,
+				   VALUE_IF_CACHED, result, &part->missed);
 	return ERR_OK;
 }
+
+static void submit_loading_part(
+    struct replica *r, struct loading *l, struct loading_part *part, size_t bytes);
 
 static void finish_loading(struct replica *r, struct work *w)
 {
@@ -67,14 +73,19 @@ static void finish_loading(struct replica *r, struct work *w)
 	struct loading *l = part->of;
 	struct pending *p = pending_find(r->pendings, l->number);
 
-	part->lane->bytes -= bytes_of_part(l);
-	l->has_failed |= !part->is_filled;
+	part->lane->bytes -= part->bytes;
+	l->has_failed |= !part->is_right;
+	l->missed += part->missed;
+	metric_add(r->metrics->value_misses_total, part->missed);
 	/* Its time may be up, or its client may have left. */
 	if (l->unfreed > 1 || p == NULL || p->stage != STAGE_READING)
 		return;
 	if (l->has_failed) {
 		p->has_failed_loading = true;
 		pending_move(r->pendings, p, STAGE_APPLIED);
+	} else if (l->missed > 0 && part != &l->fetch) {
+		submit_loading_part(
+		    r, l, &l->fetch, l->draft->result.size + placeholders_memory(&l->draft->placeholders));
 	} else {
 		l->done(r, p, buf_bytes(&l->draft->result));
 	}
@@ -91,6 +102,18 @@ static void free_loading(struct replica *r, struct work *w)
 	free(l);
 }
 
+/* A draft that waits for the device counts for a load lane too, so that the same bound holds. */
+static void submit_loading_part(struct replica *r, struct loading *l, struct loading_part *part, size_t bytes)
+{
+	static const struct work_kind kind = { run_loading, finish_loading, free_loading, PART_STATE,
+		"the state" };
+
+	*part = (struct loading_part){ .of = l, .lane = find_idlest_loader(r), .bytes = bytes };
+	part->lane->bytes += bytes;
+	l->unfreed++;
+	work_submit(part == &l->fetch ? r->fetch_lane : part->lane->lane, &kind, &part->work);
+}
+
 static size_t count_loading_parts(const struct replica *r, const struct placeholders *placeholders)
 {
 	size_t idle = 0;
@@ -102,17 +125,10 @@ static size_t count_loading_parts(const struct replica *r, const struct placehol
 
 void loaders_submit(struct replica *r, const struct pending *p, struct kv_draft *draft, loaded_handler *done)
 {
-	static const struct work_kind kind = { run_loading, finish_loading, free_loading, PART_STATE,
-		"the state" };
 	const size_t count = count_loading_parts(r, &draft->placeholders);
 	struct loading *l = xmalloc(sizeof(*l));
 
-	*l = (struct loading){
-		.number = p->number, .draft = draft, .done = done, .part_count = count, .unfreed = count
-	};
-	for (struct loading_part *part = l->parts; part < l->parts + count; part++) {
-		*part = (struct loading_part){ .of = l, .lane = find_idlest_loader(r) };
-		part->lane->bytes += bytes_of_part(l);
-		work_submit(part->lane->lane, &kind, &part->work);
-	}
+	*l = (struct loading){ .number = p->number, .draft = draft, .done = done, .part_count = count };
+	for (struct loading_part *part = l->parts; part < l->parts + count; part++)
+		submit_loading_part(r, l, part, draft->result.size / count);
 }

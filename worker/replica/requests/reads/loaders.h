@@ -7,8 +7,8 @@
 
 /*
  * The load lanes read the values of large results and check them, so that the state lane only finds their stubs
- * (docs/decisions/0076). They never wait for the device. If a value is not cached or not right, the read is queued again, and the state lane
- * reads all its values.
+ * (docs/decisions/0076). They never wait for the device: the fetch lane adds the values that were not cached. If a value cannot be read or is
+ * not right, the read is queued again, and the state lane reads all its values.
  *
  * Such a read stays in STAGE_READING.
  */

@@ -445,6 +445,58 @@ static void a_list_whose_values_are_cold_waits_on_the_fetch_lane(void **state)
 	expect_list_in_answer(30, LARGE_VALUE);
 }
 
+/* Leaves the list 30 on the fetch lane, with all its values. */
+static void begin_with_a_cold_list(void)
+{
+	restart_at_level(FEATURE_LEVEL_MOST);
+	write_keys(KEYS, LARGE_VALUE);
+	pass_seconds(10);
+	fake_disk_set_cold(a->disk, true);
+	a->fetch_waits = true;
+	waits = 0;
+	ask_for_list(30);
+	assert_null(alone_answered(a, 30));
+}
+
+/* The cache keeps nothing, so the state lane would have to wait if it did the read again. */
+static void a_cold_list_is_not_read_again_and_counts_for_the_bound(void **state)
+{
+	(void)state;
+	begin_with_a_cold_list();
+	assert_true(a->replica->metrics->value_misses_total->value >= KEYS);
+	assert_true(a->replica->load_lanes[0].bytes > (size_t)KEYS * LARGE_VALUE);
+	a->fetch_waits = false;
+	alone_pass(a, 0);
+	expect_list_in_answer(30, LARGE_VALUE);
+	assert_int_equal(waits, 0);
+	assert_int_equal(a->replica->load_lanes[0].bytes, 0);
+}
+
+static void expect_the_cold_list_to_find_damage(void)
+{
+	a->may_die = true;
+	a->fetch_waits = false;
+	alone_pass(a, 0);
+	assert_true(a->died);
+	assert_true(alone_answered(a, 30) == NULL || alone_answered(a, 30)->error != ERR_OK);
+}
+
+static void the_fetch_lane_passes_no_damaged_value_on(void **state)
+{
+	(void)state;
+	begin_with_a_cold_list();
+	fake_disk_flip(a->disk, "first/values.0000000000000009", LARGE_VALUE / 2, 1);
+	expect_the_cold_list_to_find_damage();
+}
+
+static void the_fetch_lane_leaves_out_no_unreadable_value(void **state)
+{
+	(void)state;
+	begin_with_a_cold_list();
+	fake_disk_fail_reads(a->disk, "first/values.0000000000000009", LARGE_VALUE / 2, 100);
+	expect_the_cold_list_to_find_damage();
+}
+
 static void a_load_lane_passes_no_damaged_value_on(void **state)
 {
 	(void)state;
@@ -788,6 +840,9 @@ int main(void)
 		TEST(writes_and_small_lists_pass_a_large_one_whose_files_go_meanwhile),
 		TEST(the_state_lane_reads_values_while_the_load_lanes_are_full),
 		TEST(a_list_whose_values_are_cold_waits_on_the_fetch_lane),
+		TEST(a_cold_list_is_not_read_again_and_counts_for_the_bound),
+		TEST(the_fetch_lane_passes_no_damaged_value_on),
+		TEST(the_fetch_lane_leaves_out_no_unreadable_value),
 		TEST(a_load_lane_passes_no_damaged_value_on),
 		TEST(two_lanes_share_a_list_and_either_can_fail_it),
 		TEST(a_scrub_waits_for_the_device_alone),
