@@ -123,6 +123,18 @@ static void assert_follows(
 	}
 }
 
+/* A sync writes whole blocks, also the one that the last sync has left half full. So a batch begins at the next block, behind the zeros
+ * of the last write, if it then takes one block less. */
+static void align_batch(struct wal *w, uint64_t bytes)
+{
+	struct wal_segment *s = wal_last_segment(w);
+	uint64_t next = wal_round_up(s->end, WAL_BLOCK);
+
+	if (w->synced == s->end && next <= s->bytes && next + bytes <= w->limit &&
+	    wal_round_up(next + bytes, WAL_BLOCK) == wal_round_up(s->end + bytes, WAL_BLOCK))
+		s->end = next;
+}
+
 enum err wal_append(struct wal *w, const struct raft_hard *hard, const struct entry *entries, size_t count)
 {
 	assert_follows(w, hard, entries, count);
@@ -139,6 +151,7 @@ enum err wal_append(struct wal *w, const struct raft_hard *hard, const struct en
 				return e;
 			continue;
 		}
+		align_batch(w, WAL_BATCH_BYTES + records_bytes(hard, entries, n));
 		if ((e = wal_write_batch(w, hard, entries, n)) != ERR_OK)
 			return e;
 		hard = NULL;
