@@ -127,9 +127,15 @@ static enum err recycle_gone(struct wal *w, struct wal_gone *g)
 	return ERR_OK;
 }
 
+/* A segment of large batches ends a little early. Its file can grow by the rest. */
+static bool is_worth_recycling(const struct wal *w, const struct wal_gone *g)
+{
+	return g->bytes > w->o.segment_bytes / 16 * 15 && g->bytes <= w->o.segment_bytes;
+}
+
 static enum err dispose_of_gone(struct wal *w, struct wal_gone *g, bool may_recycle)
 {
-	if (may_recycle && g->number >= atomic_load(&w->purged_below) && g->bytes == w->o.segment_bytes &&
+	if (may_recycle && g->number >= atomic_load(&w->purged_below) && is_worth_recycling(w, g) &&
 	    !atomic_exchange(&w->filling, true)) {
 		bool wanted = w->next == NULL;
 		enum err e = wanted ? recycle_gone(w, g) : ERR_OK;

@@ -82,9 +82,15 @@ static struct compaction_limits ask_holders(const struct replica *r)
 	return limits;
 }
 
+bool compaction_has_surplus(const struct replica *r)
+{
+	return wal_disk_bytes(r->wal) > log_bytes_to_keep(r) + r->o.segment_bytes / 2;
+}
+
 bool compaction_waits_for(const struct replica *r, const struct log_holder *holder)
 {
-	return wal_disk_bytes(r->wal) + r->o.segment_bytes > compaction_budget(r) &&
+	return (wal_disk_bytes(r->wal) + r->o.segment_bytes > compaction_budget(r) ||
+		   segments_await_recycling(r)) &&
 	       holder->first_needed(r) - 1 <= ask_holders(r).forced;
 }
 

@@ -27,7 +27,10 @@ uint64_t compaction_budget_of(uint64_t segment_bytes, uint64_t log_budget);
 /* The limit while holders need more of the log. Beyond it, writes are throttled (requests/throttle.h). */
 uint64_t compaction_budget_with_images(const struct replica *r);
 
-/* Is the log about to exceed its budget, and is no other holder further behind than this one? Those that yield don't count. */
+/* Has the log a segment more than it keeps, whose file could become the next one? */
+bool compaction_has_surplus(const struct replica *r);
+/* Is the log about to exceed its budget, or to need such a file? And is no other holder further behind than this one? Those that
+ * yield don't count. */
 bool compaction_waits_for(const struct replica *r, const struct log_holder *holder);
 /* Call it once a turn; begins a compaction if possible. */
 void compaction_turn(struct replica *r);

@@ -2,6 +2,7 @@
 
 #include "worker/replica/base/chore.h"
 #include "worker/replica/base/space.h"
+#include "worker/replica/log/compaction.h"
 
 #define FULL_MS 1000 /* how long to wait before filling again on a full disk */
 
@@ -42,7 +43,15 @@ void segments_init(struct replica *r)
 
 void segments_want_fill(struct replica *r)
 {
-	chore_want(r, &r->segments->fill, span_ms(0));
+	if (!compaction_has_surplus(r))
+		chore_want(r, &r->segments->fill, span_ms(0));
+}
+
+bool segments_await_recycling(const struct replica *r)
+{
+	const struct chore *fill = &r->segments->fill;
+
+	return wal_spare(r->wal) == WAL_SPARE_DUE && !fill->due && !fill->busy && compaction_has_surplus(r);
 }
 
 void segments_want_sweep(struct replica *r)
@@ -60,7 +69,7 @@ static void on_filled(struct replica *r, struct work *w)
 	if (s->is_disk_full)
 		chore_want(r, &s->fill, span_ms(FULL_MS));
 	else if (s->fills_more)
-		segments_want_fill(r);
+		chore_want(r, &s->fill, span_ms(0));
 }
 
 static void on_swept(struct replica *r, struct work *w)

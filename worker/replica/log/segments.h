@@ -9,7 +9,10 @@
  */
 void segments_init(struct replica *r);
 
+/* Does nothing while a compaction could free a file instead. */
 void segments_want_fill(struct replica *r);
+/* Is the file for the next segment due, and left to such a compaction? */
+bool segments_await_recycling(const struct replica *r);
 void segments_want_sweep(struct replica *r);
 
 /* Call it once a turn. */

@@ -9,7 +9,7 @@
 #include "tests/unit/kept_log.h"
 #include "tests/unit/worker/log/wal_model.h"
 #include "worker/log/wal_files.h"
-#include "worker/log/wal_format.h"
+#include "worker/log/wal_private.h"
 
 static int setup(void **state)
 {
@@ -414,6 +414,44 @@ static void zeros_are_written_ahead_of_small_syncs_only(void **state)
 	model_check_reads(m);
 }
 
+static void a_small_sync_takes_as_few_blocks_as_it_can(void **state)
+{
+	struct model *m = *state;
+
+	m->o.segment_bytes = 1024 * 1024;
+	begin(m);
+	for (size_t size = 100; size < 3 * WAL_BLOCK; size += 211) {
+		const struct wal_segment *s = &m->wal->segments[m->wal->segment_count - 1];
+		uint64_t before = s->end, bytes, first;
+
+		append_and_sync(m, 1, size);
+		bytes = WAL_BATCH_BYTES + WAL_RECORD_BYTES + wal_round_up(m->items[m->count - 1].size, 8);
+		first = s->end - bytes;
+		assert_int_equal((s->end - 1) / WAL_BLOCK - first / WAL_BLOCK, (bytes - 1) / WAL_BLOCK);
+		assert_true(first - before < bytes);
+	}
+	model_check_reads(m);
+	reopen(m);
+	model_check_reads(m);
+}
+
+static void a_segment_that_has_ended_a_little_early_is_recycled(void **state)
+{
+	struct model *m = *state;
+
+	m->o.segment_bytes = 4 * 1024 * 1024;
+	begin(m);
+	append_and_sync(m, 70, 190000);
+	assert_true(m->wal->segments[m->wal->segment_count - 2].bytes < m->o.segment_bytes);
+	assert_int_equal(model_compact(m, m->last.index, 0), ERR_OK);
+	assert_int_equal(model_sweep(m, 99), ERR_OK);
+	assert_int_equal(wal_spare(m->wal), WAL_SPARE_READY);
+	append_and_sync(m, 900, 9000);
+	reopen(m);
+	model_check_reads(m);
+	assert_string_equal(kept_line(LOG_LEVEL_WARN), "");
+}
+
 static void a_recycled_segment_shows_none_of_its_old_entries(void **state)
 {
 	struct model *m = *state;
@@ -624,6 +662,9 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 		    settling_at_the_end_of_a_segment_begins_the_next, setup, teardown),
 		cmocka_unit_test_setup_teardown(d3_every_segment_begins_with_the_hard_state, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_small_sync_takes_as_few_blocks_as_it_can, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_segment_that_has_ended_a_little_early_is_recycled, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    d3_starting_again_and_again_forgets_nothing_and_leaves_no_row_of_segments, setup,
 		    teardown),

@@ -16,6 +16,7 @@
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
 #include "tests/unit/kept_log.h"
+#include "worker/log/wal_files.h"
 #include "worker/replica/base/context.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
@@ -98,6 +99,30 @@ static void the_log_stays_within_its_budget(void **state)
 	alone_pass(a, 2000);
 	assert_true(alone_view(a).first > first + 200);
 	write_some(a, 50);
+	alone_free(a);
+}
+
+static const struct disk_ops *plain_disk;
+static unsigned new_segment_files;
+
+static enum err open_counted(struct disk *d, const char *path, enum disk_open how, struct disk_file **out)
+{
+	new_segment_files +=
+	    how == DISK_CREATE && (strcmp(path, WAL_NEXT) == 0 || strcmp(path, WAL_FRESH) == 0);
+	return plain_disk->open(d, path, how, out);
+}
+
+static void a_steady_log_recycles_all_its_files(void **state)
+{
+	struct alone *a = begin("");
+	struct disk_ops counting = *(plain_disk = fake_disk_of(a->disk)->ops);
+
+	(void)state;
+	write_some(a, 100);
+	counting.open = open_counted;
+	fake_disk_of(a->disk)->ops = &counting;
+	write_some(a, 200);
+	assert_int_equal(new_segment_files, 0);
 	alone_free(a);
 }
 
@@ -457,6 +482,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_log_stays_within_its_budget),
+		cmocka_unit_test(a_steady_log_recycles_all_its_files),
 		cmocka_unit_test(a_log_beyond_its_budget_is_cut_after_a_start),
 		cmocka_unit_test(a_loss_of_power_at_any_time_leaves_a_log_that_reaches_the_state),
 		cmocka_unit_test(d7_the_log_is_cut_behind_what_was_applied_when_the_checkpoint_began),
