@@ -26,8 +26,8 @@ var (
 	keys      = flag.Int("keys", 200000, "objects under /obj/")
 	size      = flag.Int("val", 1500, "bytes of an object")
 	seconds   = flag.Duration("dur", 6*time.Second, "length of each timed part")
-	parts     = flag.String("parts", "fill,basic,list,past,fanout,watches,leases,mutex,delete", "also: steady, tails")
-	rates     = flag.String("rates", "1000,2000,4000,6000,8000,10000,13000", "updates a second that steady and tails try")
+	parts     = flag.String("parts", "fill,basic,list,past,fanout,watches,leases,mutex,delete", "also: steady")
+	rates     = flag.String("rates", "1000,2000,4000,6000,8000,10000,13000", "updates a second that steady tries")
 	pids      = flag.String("pids", "", "the servers' processes, comma separated")
 	ctx       = context.Background()
 	clients   []*clientv3.Client
@@ -357,43 +357,6 @@ func steady() {
 	}
 }
 
-// tails sends puts and gets of random objects at a fixed rate each, in an open loop, and reports how long they took from when they were due.
-// The lines tails_RATE_begin and tails_RATE_end let a caller count what the servers did meanwhile.
-func tails() {
-	for _, word := range strings.Split(*rates, ",") {
-		var perSecond int
-		fmt.Sscan(word, &perSecond)
-		name, n := "tails_"+word, perSecond*int(seconds.Seconds())
-		times := map[string][]time.Duration{"put": make([]time.Duration, n), "get": make([]time.Duration, n)}
-		var failed int64
-		say(name+"_begin", 0, "-")
-		before, begin := serverTime(), time.Now()
-		each(1024, 2*n, func(w, i int) {
-			due := begin.Add(time.Duration(i) * time.Second / time.Duration(2*perSecond))
-			time.Sleep(time.Until(due))
-			kind, op := "get", clientv3.OpGet(object(rand.Intn(*keys)))
-			if i%2 == 0 {
-				kind, op = "put", clientv3.OpPut(object(rand.Intn(*keys)), value)
-			}
-			if _, err := client(w).Do(ctx, op); err != nil {
-				atomic.AddInt64(&failed, 1)
-			}
-			times[kind][i/2] = time.Since(due)
-		})
-		say(name+"_end", float64(n), "puts")
-		for _, kind := range []string{"put", "get"} {
-			all := times[kind]
-			say(name+"_"+kind+"_p99", ms(p99(all)), "ms")
-			say(name+"_"+kind+"_p50", ms(all[n/2]), "ms")
-			say(name+"_"+kind+"_max", ms(all[n-1]), "ms")
-		}
-		if *pids != "" {
-			say(name+"_cpu", ms(serverTime()-before)*1000/float64(n), "us")
-		}
-		say(name+"_failed", float64(failed), "requests")
-	}
-}
-
 func main() {
 	flag.Parse()
 	for i := 0; i < 4; i++ {
@@ -405,7 +368,7 @@ func main() {
 	rand.Read(noise)
 	value = string(noise)
 	all := map[string]func(){"fill": fill, "basic": basic, "list": list, "past": past, "fanout": fanout, "watches": watches,
-		"leases": leases, "mutex": mutex, "delete": remove, "steady": steady, "tails": tails}
+		"leases": leases, "mutex": mutex, "delete": remove, "steady": steady}
 	for _, p := range strings.Split(*parts, ",") {
 		all[p]()
 	}
