@@ -157,7 +157,9 @@ KINDS = {
     "range": Kind("gRPC Range of a key", Load.range, 60),
     "list": Kind(f"gRPC Range of {LIST_KEYS} keys", Load.list, 12),
     "txn": Kind("gRPC Txn that creates a key", Load.txn, 60, WRITE_SECONDS),
-    "open_watch": Kind("gRPC, opening a watch", Load.open_watch, 60),
+    # The HTTP worker passes the watches of a series on after a while, so the clock has to move.
+    "open_watch": Kind("gRPC, opening a watch", Load.open_watch, 50, 0, 0.002),
+    "watch_series": Kind("gRPC, opening 10,000 watches a second", Load.open_watch, 150, 0, 0.0001),
     "watch_event": Kind(f"gRPC, one of {WATCHES} events of a Put", Load.watch_event, 12, WRITE_SECONDS),
     "renewal": Kind("gRPC, renewing a lease", Load.renewal, 60),
     "lone_put": Kind("HTTP put, 10 a second", lambda load: load.http("PUT", 1), 60, WRITE_SECONDS, 0.1),
