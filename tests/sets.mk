@@ -74,7 +74,7 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/
 	common/os/disk.c common/random.c
 @store_case = @store tests/common/store_case.c tests/common/folder.c
 @chain_case = @chain tests/common/chain_case.c tests/common/mem_table.c tests/common/mem_target.c worker/backup/upkeep.c
-@replica_alone = @replica tests/common/replica_alone.c tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c
+@replica_alone = @replica tests/common/replica_alone.c tests/common/sleep_audit.c tests/common/fake_disk.c tests/common/mem_table.c tests/common/mem_tables.c
 @peer_net = @connections tests/common/peer_net.c worker/peer/ worker/replica/base/transport.c common/random.c
 @http_served = @http tests/common/http_served.c
 @http_role = @http_worker tests/common/http_role.c

@@ -6,6 +6,7 @@
 #include "tests/common/kv_steps.h"
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
+#include "tests/common/sleep_audit.h"
 #include "common/report/status.h"
 #include "worker/replica/base/context.h"
 
@@ -127,13 +128,23 @@ static bool is_waiting(const struct alone *a, size_t lane)
 	       (lane == LANE_PREFETCH && a->prefetch_waits) || (lane == LANE_LOAD && a->load_waits);
 }
 
+static void flush_audited(struct alone *a)
+{
+	const char *finding = sleep_audit_flush(a->replica, a->now);
+
+	if (finding == NULL)
+		return;
+	fprintf(stderr, "%s\n", finding);
+	abort();
+}
+
 static void settle(struct alone *a)
 {
 	bool moved = true;
 
 	while (moved) {
 		moved = false;
-		replica_flush(a->replica, a->now);
+		flush_audited(a);
 		for (size_t i = 0; i < a->lane_count; i++)
 			if (!is_waiting(a, i))
 				moved |= work_off(&a->lanes[i], SIZE_MAX);

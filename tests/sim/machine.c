@@ -364,6 +364,7 @@ bool strike_purge(struct universe *u)
 
 	if (!node_up(n))
 		return false;
+	wake_parts(n->replica, WAKE_ALL);
 	purger_ask(n->replica);
 	node_touch(n);
 	return true;

@@ -75,6 +75,7 @@ void moves_tell(struct universe *u, struct node *n)
 	if (u->plan.faults[FAULT_MOVE] && lost && !n->told) {
 		for (int i = 0; i < u->plan.nodes; i++)
 			peers[i] = bytes_text(u->nodes[i].address);
+		wake_parts(n->replica, WAKE_ALL);
 		addresses_take_hints(n->replica, peers, (size_t)u->plan.nodes);
 	}
 	n->told = lost;

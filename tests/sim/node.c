@@ -7,9 +7,12 @@
 
 #include "tests/common/mem_table.h"
 #include "tests/common/mem_tables.h"
+#include "tests/common/sleep_audit.h"
 #include "tests/sim/http_workers.h"
 #include "tests/sim/sim_disk.h"
 #include "tests/sim/universe.h"
+/* One turn in this many is audited. */
+#define AUDIT_TURNS 3
 
 static const struct event_kind turn_kind, tick_kind, start_kind;
 
@@ -164,6 +167,25 @@ void node_check_disk(struct node *n)
 	bury(n);
 }
 
+static bool has_unreturned_work(const struct node *n)
+{
+	for (unsigned i = 0; i < n->lane_count; i++)
+		if (n->lane[i] != NULL && !STAILQ_EMPTY(&n->lane[i]->running))
+			return true;
+	return false;
+}
+
+/* An audit changes nothing, but takes longer than the turn. A part that was not woken stays so for several turns. */
+static void flush_replica(struct node *n)
+{
+	const char *finding;
+
+	if (n->universe->deeds.turns % AUDIT_TURNS != 0 || has_unreturned_work(n))
+		replica_flush(n->replica, node_now(n));
+	else if ((finding = sleep_audit_flush(n->replica, node_now(n))) != NULL)
+		universe_fail(n->universe, "n%d: %s", n->number + 1, finding);
+}
+
 static void end_turn(struct node *n)
 {
 	struct universe *u = n->universe;
@@ -172,7 +194,7 @@ static void end_turn(struct node *n)
 	if (n->paused_until.ns > u->now.ns)
 		n->turned_asleep = u->now;
 	moves_tell(u, n);
-	replica_flush(n->replica, node_now(n));
+	flush_replica(n);
 	swap_on_turn(n);
 	u->deeds.turns++;
 	if (bury(n))

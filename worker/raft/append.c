@@ -57,3 +57,8 @@ void advance_commit(struct raft *r, uint64_t index)
 	assert(index <= r->log.last.index);
 	r->log.commit = index;
 }
+
+struct instant raft_time_reaches(const struct raft *r, uint64_t time_ms)
+{
+	return instant_add(r->led_since, span_ms((int64_t)(time_ms - r->led_from_ms)));
+}

@@ -164,6 +164,8 @@ void raft_set_space(struct raft *r, enum raft_space space, struct instant now);
 
 /* Lets the leader send this member the entries up to `index`, although its space is SHORT. It lasts for this term. */
 void raft_feed(struct raft *r, uint64_t peer, uint64_t index);
+/* Does this node lead a member whose space is SHORT? */
+bool raft_has_short_peer(const struct raft *r);
 
 /* Everything up to this ticket is durable. */
 void raft_persisted(struct raft *r, uint64_t ticket, struct instant now);
@@ -317,6 +319,8 @@ enum raft_disk raft_disk(const struct raft *r, struct instant now);
 
 /* On a leader, the log time that an entry would get now. */
 uint64_t raft_time_ms(const struct raft *r, struct instant now);
+/* On a leader, when the log time will be `time_ms`, which must lie ahead. */
+struct instant raft_time_reaches(const struct raft *r, uint64_t time_ms);
 
 /* Does this node lead, and has a majority confirmed that since an election timeout ago? The time counts from when the
  * leader asked, not from when the answers arrived. */

@@ -118,3 +118,11 @@ bool raft_accepts(const struct raft *r, struct instant now)
 	return raft_confirmed(r, now) && r->transfer_to == 0 && raft_disk(r, now) != RAFT_DISK_HANGS &&
 	       takes_writes(r, now);
 }
+
+bool raft_has_short_peer(const struct raft *r)
+{
+	for (size_t i = 0; i < r->peer_count; i++)
+		if (r->peers[i].space == RAFT_SPACE_SHORT)
+			return true;
+	return false;
+}

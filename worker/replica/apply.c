@@ -77,6 +77,8 @@ static void answer_write(struct replica *r, const struct apply_batch *w, const s
 
 static void on_applied(struct replica *r, const struct apply_batch *w)
 {
+	if (w->access.size > 0 || w->hashes.count > 0)
+		wake_parts(r, WAKE_ALL);
 	if (w->access.size > 0) {
 		gate_take_changes(r, buf_bytes(&w->access));
 		watches_recheck(r);
@@ -139,8 +141,12 @@ static size_t submit_entries(struct replica *r, const struct entry *entries, siz
 	if (taken == 0)
 		return 0;
 	w = xcalloc(1, sizeof(*w));
-	for (size_t i = 0; i < taken; i++)
+	w->work.wakes = WAKE_STATE | WAKE_APPLIED;
+	for (size_t i = 0; i < taken; i++) {
 		entries_add(&w->entries, &entries[i]);
+		if (entries[i].type != ENTRY_WRITE)
+			w->work.wakes = WAKE_ALL;
+	}
 	w->done = on_applied;
 	w->reserved = reserved;
 	w->watched = watches_count(r) > 0;
@@ -162,7 +168,7 @@ void apply_committed(struct replica *r, const struct raft_ready *rd)
 void apply_resume(struct replica *r)
 {
 	struct entries *waiting = r->unapplied, rest = { 0 };
-	size_t taken = submit_entries(r, waiting->data, waiting->count);
+	size_t taken = waiting->count > 0 ? submit_entries(r, waiting->data, waiting->count) : 0;
 
 	if (taken == 0)
 		return;

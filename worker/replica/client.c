@@ -41,6 +41,7 @@ static void take_request(struct replica *r, uint32_t client, const struct ipc_re
 	enum err e;
 
 	if (local_serves(request.kind) && gate_is_open(r, q)) {
+		wake_parts(r, WAKE_ALL);
 		local_serve(r, request.kind, request.level, client, q->id, q->credential,
 		    request_deadline(r, &request));
 		return;
@@ -131,10 +132,12 @@ void replica_request(struct replica *r, uint32_t client, const struct ipc_reques
 		take_request(r, client, q);
 		return;
 	case REQUEST_WATCH:
+		wake_parts(r, WAKE_STREAM);
 		if (watches_ask(r, client, q) != ERR_OK)
 			break;
 		return;
 	case REQUEST_LOCK:
+		wake_parts(r, WAKE_STREAM);
 		if (waiters_ask(r, client, q) != ERR_OK)
 			break;
 		return;
@@ -160,6 +163,7 @@ const struct kv_principal *replica_identify(const struct replica *r, struct byte
 
 void replica_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes)
 {
+	wake_parts(r, WAKE_STREAM);
 	answer_streams_credit(r, client, id, bytes);
 }
 
@@ -185,5 +189,6 @@ void replica_suspend_watches(struct replica *r)
 
 void replica_spare(struct replica *r, uint64_t revision)
 {
+	wake_parts(r, WAKE_STATE);
 	state_spare(r, revision);
 }

@@ -51,43 +51,45 @@ static void count_elections(struct replica *r, const struct raft_view *v)
 	g->led = leading;
 }
 
-static void show_raft(const struct replica *r, const struct raft_view *v)
+static void show_role(struct replica *r, const struct raft_view *v)
 {
 	struct metrics *m = r->metrics;
 	enum node_role role = status_role(r, v);
 
 	for (int i = 0; i < METRIC_CELLS_ROLE; i++)
 		metric_set(&m->role[i], i == (int)role);
-	metric_set(m->term, v->term);
-	metric_set(m->first_index, v->first);
-	metric_set(m->last_index, v->last.index);
-	metric_set(m->commit_index, v->commit);
-	metric_set(m->applied_index, r->meta.applied_index);
-	metric_set(m->revision, r->meta.revision);
-	metric_set(m->feature_level, r->meta.level);
-	metric_set(m->feature_level_most, r->o.level_most);
-}
-
-static void show_as_etcd(struct replica *r, const struct raft_view *v)
-{
-	struct metrics *m = r->metrics;
-
 	metric_add(
 	    m->etcd_server_leader_changes_seen_total, v->leader != 0 && v->leader != r->gauges->seen_leader);
 	r->gauges->seen_leader = v->leader;
-	metric_set(m->etcd_server_version, 1);
-	metric_set(m->etcd_cluster_version, r->raft != NULL);
-	metric_set(m->etcd_server_id, replica_member_id(r, r->identity.incarnation));
 	metric_set(m->etcd_server_has_leader, v->leader != 0);
 	metric_set(m->etcd_server_is_leader, m->role[ROLE_LEADER].value);
 	metric_set(m->etcd_server_is_learner, m->role[ROLE_LEARNER].value);
-	metric_set(m->etcd_server_proposals_committed_total, v->commit);
-	metric_set(m->etcd_server_proposals_applied_total, r->meta.applied_index);
-	metric_set(m->etcd_server_proposals_pending, r->pendings->written);
-	metric_set(m->etcd_debugging_mvcc_current_revision, r->meta.revision);
-	metric_set(m->etcd_debugging_mvcc_compact_revision, m->window_floor->value);
-	metric_set(m->etcd_debugging_mvcc_watcher_total, m->watches->value);
-	metric_read(m->etcd_debugging_mvcc_events_total, m->watch_events_total->value);
+}
+
+void gauges_show_node(struct replica *r)
+{
+	const struct space_view *space = space_of(r);
+	struct metrics *m = r->metrics;
+	struct raft_view v = { 0 };
+
+	if (r->raft != NULL) {
+		v = raft_view(r->raft);
+		count_elections(r, &v);
+	}
+	show_role(r, &v);
+	metric_set(m->term, v.term);
+	metric_set(m->first_index, v.first);
+	metric_set(m->feature_level, r->meta.level);
+	metric_set(m->feature_level_most, r->o.level_most);
+	metric_set(m->etcd_server_version, 1);
+	metric_set(m->etcd_cluster_version, r->raft != NULL);
+	metric_set(m->etcd_server_id, replica_member_id(r, r->identity.incarnation));
+	metric_set(m->full, space->left != RAFT_SPACE_ENOUGH);
+	metric_set(m->quarantined, r->quarantined != NULL);
+	metric_set(m->agreed_index, agreement_last(r).index);
+	metric_set(m->disputed_index, r->disputed);
+	metric_set(m->free_bytes, r->env.ballast == NULL ? 0 : space->seen.free);
+	metric_set(m->free_mark_bytes, space->marks.full);
 }
 
 /* etcd's alerts divide the size by the quota, so both must count the same bytes. The state quota has the first cell. */
@@ -104,30 +106,43 @@ static void show_sizes_as_etcd(const struct replica *r)
 	    m->etcd_mvcc_db_total_size_in_use_in_bytes, quota != 0 ? counted : r->state_size.used_bytes);
 }
 
+void gauges_show_writes(struct replica *r)
+{
+	struct metrics *m = r->metrics;
+
+	metric_set(m->applied_index, r->meta.applied_index);
+	metric_set(m->revision, r->meta.revision);
+	metric_set(m->etcd_server_proposals_applied_total, r->meta.applied_index);
+	metric_set(m->etcd_debugging_mvcc_current_revision, r->meta.revision);
+	metric_set(m->etcd_debugging_mvcc_compact_revision, m->window_floor->value);
+	show_sizes_as_etcd(r);
+	metric_set(m->log_bytes, log_disk_bytes(r));
+	metric_set(m->writes_slowed, throttle_is_on(r));
+}
+
+void gauges_show_watches(struct replica *r)
+{
+	struct metrics *m = r->metrics;
+
+	metric_set(m->etcd_debugging_mvcc_watcher_total, m->watches->value);
+	metric_read(m->etcd_debugging_mvcc_events_total, m->watch_events_total->value);
+}
+
 void gauges_turn(struct replica *r)
 {
-	const struct space_view *space = space_of(r);
 	struct metrics *m = r->metrics;
-	struct raft_view v = { 0 };
 
 	if (r->raft != NULL) {
-		v = raft_view(r->raft);
-		count_elections(r, &v);
+		const struct raft_view v = raft_view(r->raft);
+
 		entry_times_committed(r, v.commit);
+		metric_set(m->last_index, v.last.index);
+		metric_set(m->commit_index, v.commit);
+		metric_set(m->etcd_server_proposals_committed_total, v.commit);
 	}
-	show_raft(r, &v);
-	show_as_etcd(r, &v);
-	show_sizes_as_etcd(r);
+	metric_set(m->etcd_server_proposals_pending, r->pendings->written);
 	metric_set(m->requests_in_flight, r->pendings->count);
 	metric_set(m->requests_in_flight_bytes, r->pendings->bytes);
 	metric_set(m->log_lane_jobs, work_count(r->log_lane));
 	metric_set(m->state_lane_jobs, state_work_count(r));
-	metric_set(m->log_bytes, log_disk_bytes(r));
-	metric_set(m->writes_slowed, throttle_is_on(r));
-	metric_set(m->full, space->left != RAFT_SPACE_ENOUGH);
-	metric_set(m->quarantined, r->quarantined != NULL);
-	metric_set(m->agreed_index, agreement_last(r).index);
-	metric_set(m->disputed_index, r->disputed);
-	metric_set(m->free_bytes, r->env.ballast == NULL ? 0 : space->seen.free);
-	metric_set(m->free_mark_bytes, space->marks.full);
 }

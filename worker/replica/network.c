@@ -15,6 +15,7 @@
 #include "worker/replica/members/removal.h"
 #include "worker/replica/members/rollback.h"
 #include "worker/replica/members/takeover.h"
+#include "worker/replica/parts.h"
 #include "worker/replica/requests/passing/forward.h"
 #include "worker/replica/requests/passing/lag.h"
 #include "worker/replica/requests/passing/remote.h"
@@ -33,7 +34,7 @@
 void replica_on_hello(
     struct replica *r, const struct peer_hello *hello, const struct bytes *dialed, struct instant now)
 {
-	r->now = now;
+	parts_begin_call(r, now, WAKE_ALL);
 	formation_hello(r, hello, dialed);
 	/* Frames are sent only on dialed connections, so only these make a peer reachable. */
 	if (dialed == NULL)
@@ -50,24 +51,25 @@ void replica_on_hello(
 
 bool replica_has_forgotten(struct replica *r, const struct peer_hello *hello, struct peer_hello *reply)
 {
+	wake_parts(r, WAKE_ALL);
 	return rollback_has_forgotten(r, hello, reply);
 }
 
 void replica_on_refused(struct replica *r, const struct bytes *dialed, const char *why, struct instant now)
 {
-	r->now = now;
+	parts_begin_call(r, now, WAKE_ALL);
 	change_queue_refused(r, *dialed, why);
 }
 
 void replica_on_unanswered(struct replica *r, const struct bytes *dialed, const char *why, struct instant now)
 {
-	r->now = now;
+	parts_begin_call(r, now, WAKE_ALL);
 	change_queue_unanswered(r, *dialed, why);
 }
 
 void replica_on_lost(struct replica *r, uint64_t incarnation, struct instant now)
 {
-	r->now = now;
+	parts_begin_call(r, now, WAKE_ALL);
 	nodes_lose(r, incarnation);
 	r->peers_due = true;
 	/* A node whose list differs no longer prevents a cluster when it has gone. */
@@ -78,7 +80,7 @@ void replica_on_lost(struct replica *r, uint64_t incarnation, struct instant now
 
 void replica_on_unreachable(struct replica *r, uint64_t incarnation, struct instant now)
 {
-	r->now = now;
+	parts_begin_call(r, now, WAKE_ALL);
 	nodes_lose_dialed(r, incarnation);
 	formation_compare(r);
 	if (r->raft != NULL)
@@ -88,19 +90,19 @@ void replica_on_unreachable(struct replica *r, uint64_t incarnation, struct inst
 void replica_on_other_cluster(
     struct replica *r, const struct peer_hello *hello, const struct bytes *dialed, struct instant now)
 {
-	r->now = now;
+	parts_begin_call(r, now, WAKE_ALL);
 	other_clusters_hello(r, hello, dialed);
 }
 
 bool replica_join(struct replica *r, const struct join_client *client, struct instant now)
 {
-	r->now = now;
+	parts_begin_call(r, now, WAKE_ALL);
 	return join_start(r, client);
 }
 
 void replica_on_join_answer(struct replica *r, const struct join_answer *a, struct instant now)
 {
-	r->now = now;
+	parts_begin_call(r, now, WAKE_ALL);
 	join_hear(r, a);
 }
 
@@ -141,13 +143,19 @@ static void on_raft(struct replica *r, uint64_t from, struct bytes rest)
 	raft_message_free(&m);
 }
 
+/* A turn finds out by itself whether a message of raft has changed the leader or the members. */
+static bool is_routine_frame(enum peer_type type)
+{
+	return type == PEER_RAFT || type == PEER_FORWARD || type == PEER_ASK || type == PEER_TELL;
+}
+
 void replica_on_frame(struct replica *r, uint64_t incarnation, struct bytes frame, struct instant now)
 {
 	struct reader reader = reader_of(frame);
 	enum peer_type type = (enum peer_type)wire_get_u8(&reader);
 	const char *lie = lies_in_frame(r, incarnation, frame);
 
-	r->now = now;
+	parts_begin_call(r, now, is_routine_frame(type) ? WAKE_TURN : WAKE_ALL);
 	if (lie != NULL) {
 		lies_refuse(r, incarnation, peer_type_name(type), lie);
 		return;

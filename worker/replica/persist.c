@@ -276,6 +276,7 @@ void persist_ready(struct replica *r, const struct raft_ready *rd)
 	struct persist_work *w = xcalloc(1, sizeof(*w));
 
 	assert(rd->ticket > r->persistence->given);
+	w->work.wakes = rd->install ? WAKE_ALL : WAKE_LOG;
 	w->ticket = rd->ticket;
 	w->hard_changed = rd->hard_changed;
 	w->hard = rd->hard;

@@ -52,44 +52,45 @@
 
 enum err replica_transfer(struct replica *r, struct instant now)
 {
-	r->now = now;
+	parts_begin_call(r, now, WAKE_ALL);
 	return !takes_part(r) ? ERR_NOT_LEADER : raft_transfer(r->raft, 0, now);
 }
 
 void replica_set_state_quota(struct replica *r, uint64_t bytes)
 {
 	r->o.state_quota = bytes;
+	wake_parts(r, WAKE_ALL);
 }
 
 struct instant replica_backup_turn(
     struct replica *r, struct instant own_due, struct span every, struct instant now)
 {
-	r->now = now;
+	parts_begin_call(r, now, WAKE_ALL);
 	return backup_rota_turn(r, own_due, every);
 }
 
 struct ipc_duty replica_shipper_reports(
     struct replica *r, const struct ipc_shipper *report, struct instant now)
 {
-	r->now = now;
+	parts_begin_call(r, now, WAKE_ALL);
 	return shipping_take_report(r, report);
 }
 
 void replica_read_log(struct replica *r, uint32_t client, const struct ipc_read_log *q, struct instant now)
 {
-	r->now = now;
+	parts_begin_call(r, now, WAKE_ALL);
 	log_stream_ask(r, client, q);
 }
 
 void replica_show_shipping(struct replica *r, bool has_target, struct instant now)
 {
-	r->now = now;
+	parts_begin_call(r, now, WAKE_ALL);
 	shipping_show(r, has_target);
 }
 
 void replica_stop_shipping(struct replica *r, bool has_worker, struct instant now)
 {
-	r->now = now;
+	parts_begin_call(r, now, WAKE_ALL);
 	shipping_stop(r, has_worker);
 }
 
@@ -131,90 +132,130 @@ static void run_raft(struct replica *r)
 			parts_read_done(r, &rd.reads[i]);
 		for (size_t i = 0; i < rd.fetch_count; i++)
 			persist_fetch(r, &rd.fetches[i]);
-		for (size_t i = 0; i < rd.image_count; i++)
+		for (size_t i = 0; i < rd.image_count; i++) {
+			wake_parts(r, WAKE_ALL);
 			image_send_wanted(r, rd.images[i]);
+		}
 		raft_advance(r->raft);
 	}
 }
 
+/* Reads and writes use the first two lanes. */
 static void take_over_work(struct replica *r)
 {
-	work_take_over(r->log_lane);
-	state_take_over(r);
-	work_take_over(r->image_lane);
-	work_take_over(r->fetch_lane);
-	work_take_over(r->prefetch_lane);
-	for (size_t i = 0; i < r->load_lane_count; i++)
-		work_take_over(r->load_lanes[i].lane);
-	space_turn(r);
-	work_take_over(r->maintenance_lane);
+	if (r->works_over > 0)
+		work_take_over(r->log_lane);
+	if (r->works_over > 0)
+		state_take_over(r);
+	if (r->works_over > 0) {
+		work_take_over(r->image_lane);
+		work_take_over(r->fetch_lane);
+		work_take_over(r->prefetch_lane);
+		for (size_t i = 0; i < r->load_lane_count; i++)
+			work_take_over(r->load_lanes[i].lane);
+	}
+	parts_visit(r, ROW_space, space_turn);
+	if (r->works_over > 0)
+		work_take_over(r->maintenance_lane);
 	if (!r->failed)
-		start_formed(r);
+		parts_visit(r, ROW_formation, start_formed);
 }
 
-/* The order of these steps matters. The results of the lanes come first, because everything else depends on them. Requests
- * are routed before raft runs, so that their proposals and questions leave in this turn. Answers come last, so that they
- * show what the turn has changed. */
+static void begin_state_turn(struct replica *r)
+{
+	state_begin_turn(r, image_receive_is_on(r));
+}
+
+static void answer_prompts(struct replica *r)
+{
+	answer_turn(r, gate_can_judge(r));
+}
+
+/* Requests are routed here, so that their proposals and questions leave in this turn. */
+static void step_before_raft(struct replica *r)
+{
+	parts_visit(r, ROW_hello, hello_turn);
+	parts_visit(r, ROW_login_keys, login_key_turn);
+	parts_visit(r, ROW_state, begin_state_turn);
+	parts_visit(r, ROW_segments, segments_turn);
+	parts_visit(r, ROW_compaction, compaction_turn);
+	parts_visit(r, ROW_lag, lag_turn);
+	parts_visit(r, ROW_throttle, throttle_turn);
+	/* Reads that have waited go before the new ones. */
+	read_asks_turn(r);
+	parts_visit(r, ROW_watches, watches_turn);
+	parts_visit(r, ROW_waiters, waiters_turn);
+	parts_visit(r, ROW_backfiller, backfiller_turn);
+	parts_visit(r, ROW_gate, gate_release);
+	route_new(r);
+	write_turns_release(r);
+	parts_visit(r, ROW_gate, gate_question);
+	parts_visit(r, ROW_reaper, reaper_propose);
+	parts_visit(r, ROW_quota_keeper, quota_keeper_turn);
+	parts_visit(r, ROW_hash_secret, hash_secret_turn);
+	parts_visit(r, ROW_health, health_question);
+	parts_visit(r, ROW_backup, backup_question);
+	parts_visit(r, ROW_log_stream, log_stream_question);
+	parts_visit(r, ROW_present, present_question);
+}
+
+/* A leader that learns here that it was removed must still send its last messages, among them the one that makes another node lead. */
+static void step_with_raft(struct replica *r)
+{
+	parts_visit(r, ROW_membership, membership_turn);
+	parts_visit(r, ROW_removal, removal_turn);
+	parts_visit(r, ROW_agreement, agreement_turn);
+	parts_visit(r, ROW_room, room_report);
+	room_turn(r);
+	interest_turn(r, watches_count(r) + waiters_count(r) > 0);
+	apply_resume(r);
+	run_raft(r);
+	parts_visit(r, ROW_image_sender, image_send_turn);
+}
+
+/* Reads come first, behind the entries that they must see. Answers come last, so that they show what the turn has changed. */
+static void step_after_raft(struct replica *r)
+{
+	renewals_turn(r);
+	reads_turn(r);
+	parts_visit(r, ROW_backup, backup_turn);
+	parts_visit(r, ROW_reaper, reaper_survey);
+	parts_visit(r, ROW_image_receiver, image_receive_turn);
+	parts_visit(r, ROW_state, state_end_turn);
+	parts_visit(r, ROW_shipping, shipping_turn);
+	parts_visit(r, ROW_log_stream, log_stream_turn);
+	parts_visit(r, ROW_readers, readers_turn);
+	parts_visit(r, ROW_health, health_answer);
+	parts_visit(r, ROW_purges, purges_turn);
+	parts_visit(r, ROW_prompts, answer_prompts);
+	parts_visit(r, ROW_gauges, gauges_show_node);
+	parts_visit(r, ROW_write_gauges, gauges_show_writes);
+	parts_visit(r, ROW_watches, gauges_show_watches);
+	gauges_turn(r);
+	/* Again, because the turn may have changed what this node says about itself. */
+	parts_visit(r, ROW_hello, hello_turn);
+}
+
+/* The order of the steps matters. The results of the lanes come first, because everything else depends on them. */
 void replica_flush(struct replica *r, struct instant now)
 {
 	r->now = now;
+	parts_begin_turn(r);
 	take_over_work(r);
 	if (r->failed)
 		return;
-	hello_turn(r);
-	login_key_turn(r);
 	/* A change of leader returns requests to STAGE_NEW, which route_new() handles below. */
 	if (r->raft != NULL)
 		note_leader(r);
-	state_begin_turn(r, image_receive_is_on(r));
-	segments_turn(r);
-	compaction_turn(r);
-	lag_turn(r);
-	throttle_turn(r);
-	/* Reads that have waited go before the new ones. */
-	read_asks_turn(r);
-	watches_turn(r);
-	waiters_turn(r);
-	backfiller_turn(r);
-	gate_release(r);
-	route_new(r);
-	write_turns_release(r);
-	gate_question(r);
-	reaper_propose(r);
-	quota_keeper_turn(r);
-	hash_secret_turn(r);
-	health_question(r);
-	backup_question(r);
-	log_stream_question(r);
-	present_question(r);
-	/* Asked only once: a leader that learns here that it was removed must still send its last messages, among them
-	 * the one that makes another node lead. */
-	if (takes_part(r)) {
-		membership_turn(r);
-		removal_turn(r);
-		agreement_turn(r);
-		room_turn(r);
-		interest_turn(r, watches_count(r) + waiters_count(r) > 0);
-		apply_resume(r);
-		run_raft(r);
-		image_send_turn(r);
-	}
-	/* After run_raft(), which has submitted the entries that these reads must see. */
-	renewals_turn(r);
-	reads_turn(r);
-	backup_turn(r);
-	reaper_survey(r);
-	image_receive_turn(r);
-	state_end_turn(r);
-	shipping_turn(r);
-	log_stream_turn(r);
-	readers_turn(r);
-	health_answer(r);
-	purges_turn(r);
-	answer_turn(r, gate_can_judge(r));
-	gauges_turn(r);
-	/* Again, because the turn may have changed what this node says about itself. */
-	hello_turn(r);
+	if (takes_part(r) && membership_has_news(r))
+		wake_parts(r, WAKE_ALL);
+	/* All steps will see what has woken them so far. */
+	r->next_wakes = 0;
+	step_before_raft(r);
+	if (takes_part(r))
+		step_with_raft(r);
+	step_after_raft(r);
+	parts_end_turn(r);
 }
 
 struct replica_view replica_view(const struct replica *r)

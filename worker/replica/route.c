@@ -122,6 +122,8 @@ static void route_local(struct replica *r, struct pending *p)
 
 static void route_one(struct replica *r, struct pending *p, const struct raft_view *v)
 {
+	if (p->kind != REQUEST_READ && p->kind != REQUEST_WRITE)
+		wake_parts(r, WAKE_ALL);
 	/* The order of these tests matters: a relayed request must not reach the branches that use this node's own
 	 * state, and only a member has a raft core. */
 	if (local_serves(p->kind)) {

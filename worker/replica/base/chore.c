@@ -2,14 +2,17 @@
 
 #include <assert.h>
 
-void chore_want(const struct replica *r, struct chore *c, struct span from_now)
+void chore_want(struct replica *r, struct chore *c, struct span from_now)
 {
 	struct instant at = instant_add(r->now, from_now);
 
 	/* The first request sets the time; later ones can only bring it forward. Otherwise steady writes would
 	 * postpone it forever. */
-	c->at = c->due ? instant_least(c->at, at) : at;
+	if (c->due && instant_passed(c->at, at))
+		return;
+	c->at = at;
 	c->due = true;
+	wake_parts(r, WAKE_ALL);
 }
 
 struct instant chore_time(const struct chore *c)

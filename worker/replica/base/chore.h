@@ -13,7 +13,7 @@ struct chore {
 };
 
 /* Asks for the chore. If it was asked for already, the earlier time counts. */
-void chore_want(const struct replica *r, struct chore *c, struct span from_now);
+void chore_want(struct replica *r, struct chore *c, struct span from_now);
 /* Returns when it may begin. INSTANT_NEVER: it is not wanted, or still on the lane. */
 struct instant chore_time(const struct chore *c);
 void chore_begin(struct replica *r, struct chore *c, const struct work_kind *kind);

@@ -113,11 +113,6 @@ uint64_t unused_number(struct replica *r)
 	return r->next_number++;
 }
 
-bool takes_part(const struct replica *r)
-{
-	return r->raft != NULL && r->removed == NULL;
-}
-
 bool is_known_member(const struct replica *r, uint64_t incarnation)
 {
 	return raft_config_has(raft_config(r->raft), incarnation) ||

@@ -28,6 +28,21 @@ struct load_lane {
 };
 
 /*
+ * Why a turn visits a part (replica/parts.def). Reads and writes bring only the named reasons, and most parts sleep through them.
+ * Anything else is WAKE_ALL.
+ */
+enum wake {
+	WAKE_TURN = 1 << 0, /* every turn has it */
+	WAKE_LOG = 1 << 1, /* the log lane has made entries durable */
+	WAKE_STATE = 1 << 2, /* the state lane has returned work, or slow work waits for it */
+	WAKE_APPLIED = 1 << 3, /* writes were applied */
+	WAKE_STREAM = 1 << 4, /* a client has opened, credited or ended a stream of answers */
+	WAKE_AUDIT = 1 << 6, /* a test checks the parts that sleep (replica/parts.h) */
+	WAKE_OTHER = 1 << 7, /* only WAKE_ALL has it, and it wakes every part */
+	WAKE_ALL = UINT8_MAX,
+};
+
+/*
  * What the parts of a replica share. Each part is a file with its own header and its own private struct, to which
  * this struct has a pointer. Facts that several parts read are kept here. Each is written by only one part, which is
  * named beside it.
@@ -40,6 +55,9 @@ struct replica {
 	struct instant opened;
 	struct instant now; /* the time of the current turn; set by every call from outside */
 	uint64_t next_number; /* for unused_number() and r->pendings */
+	uint8_t wakes, next_wakes; /* enum wake, of this turn and of the next; set by wake_parts() */
+	size_t works_over; /* what all lanes have done, and the loop has not taken over (base/work.c) */
+	struct schedule *schedule; /* replica/parts.c */
 
 	/* Facts. */
 	struct identity identity; /* replica/start.c */
@@ -172,6 +190,13 @@ struct replica {
 	struct gauges *gauges;
 };
 
+/* Has the rest of this turn, and the next one, visit the parts that wait for these reasons. It causes no turn by itself. */
+static inline void wake_parts(struct replica *r, enum wake reasons)
+{
+	r->wakes |= (uint8_t)reasons;
+	r->next_wakes |= (uint8_t)reasons;
+}
+
 /* The node can't go on. Calls env.fatal() once, with the exit status of the process. */
 void fail_with(struct replica *r, int status, const char *why);
 /* Calls fail_with() for error `e` of `what`, for example "the log". If it is damage that other nodes can repair,
@@ -196,7 +221,11 @@ bool send_frame(struct replica *r, uint64_t to);
 uint64_t unused_number(struct replica *r);
 
 /* Does this node take part in raft? A removed node keeps its log, but stays silent. */
-bool takes_part(const struct replica *r);
+static inline bool takes_part(const struct replica *r)
+{
+	return r->raft != NULL && r->removed == NULL;
+}
+
 /* Is it a member of the newest or the committed configuration? Another node may be one that this node does not know
  * yet. This node must have a cluster. */
 bool is_known_member(const struct replica *r, uint64_t incarnation);

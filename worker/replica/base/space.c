@@ -115,6 +115,14 @@ static void log_space(const struct space_view *s)
 	}
 }
 
+static void look_no_later(struct replica *r, struct instant at)
+{
+	if (r->space_lane == NULL || r->space->at.ns <= at.ns)
+		return;
+	r->space->at = at;
+	wake_parts(r, WAKE_ALL);
+}
+
 static void judge_space(struct replica *r)
 {
 	struct space *s = r->space;
@@ -127,6 +135,7 @@ static void judge_space(struct replica *r)
 	s->at = instant_add(r->now, span_ms(short_of ? LOOK_SHORT_MS : LOOK_MS));
 	s->written = 0;
 	v->looks++;
+	wake_parts(r, WAKE_ALL);
 	v->room = v->is_paused ? (struct space_room){ 0 } : space_room(&v->marks, left, v->seen);
 	if (left == v->left)
 		return;
@@ -177,6 +186,11 @@ const struct space_view *space_of(const struct replica *r)
 bool space_has_plenty(const struct replica *r)
 {
 	return !r->space->view.is_paused && r->space->view.seen.free >= 2 * r->space->view.marks.full;
+}
+
+bool space_is_scarce(const struct replica *r)
+{
+	return !space_has_plenty(r) || r->space->view.left != RAFT_SPACE_ENOUGH || r->space->is_awaited;
 }
 
 bool space_has_less_reserve(const struct replica *r, unsigned checkpoints)
@@ -245,8 +259,7 @@ struct instant space_deadline(const struct replica *r)
 
 void space_look_soon(struct replica *r)
 {
-	if (r->space_lane != NULL)
-		r->space->at = instant_least(r->space->at, instant_add(r->now, span_ms(LOOK_SHORT_MS)));
+	look_no_later(r, instant_add(r->now, span_ms(LOOK_SHORT_MS)));
 }
 
 bool space_reserve(struct replica *r, uint64_t bytes, uint64_t spare)
@@ -261,6 +274,7 @@ bool space_reserve(struct replica *r, uint64_t bytes, uint64_t spare)
 		return true;
 	}
 	s->is_awaited = true;
+	wake_parts(r, WAKE_ALL);
 	if (unmeasured > 0 || v->is_paused) {
 		space_settle(r, 0);
 		return false;
@@ -281,9 +295,8 @@ void space_settle(struct replica *r, uint64_t bytes)
 	uint64_t unseen = (s->settled += bytes) - s->measured;
 
 	soft_assert(s->measured <= s->settled && s->settled <= s->reserved);
-	if (r->space_lane != NULL &&
-	    unseen > (s->is_awaited ? 0 : bytes_above(s->view.seen, s->view.marks.spent) / 16))
-		s->at = instant_least(s->at, r->now);
+	if (unseen > (s->is_awaited ? 0 : bytes_above(s->view.seen, s->view.marks.spent) / 16))
+		look_no_later(r, r->now);
 }
 
 void space_unpause(struct replica *r)
@@ -297,6 +310,6 @@ void space_written(struct replica *r, uint64_t bytes)
 
 	s->written += bytes;
 	/* After this much, don't wait for the next regular check. */
-	if (r->space_lane != NULL && s->written > r->o.segment_bytes / 4)
-		s->at = instant_least(s->at, r->now);
+	if (s->written > r->o.segment_bytes / 4)
+		look_no_later(r, r->now);
 }

@@ -57,6 +57,8 @@ void space_start(struct replica *r);
 const struct space_view *space_of(const struct replica *r);
 /* Is there space for what only the window needs? That gives way long before it could make the node refuse writes. */
 bool space_has_plenty(const struct replica *r);
+/* Is there less than plenty, or does an entry wait for space? */
+bool space_is_scarce(const struct replica *r);
 /* Is the disk full, and is less left for deletes than so many checkpoints take? */
 bool space_has_less_reserve(const struct replica *r, unsigned checkpoints);
 /* What `[window] disk = 0` stands for, beside so many free bytes, if the window has `used` bytes. */

@@ -86,6 +86,8 @@ static void on_work_done(void *arg, struct job *job)
 	assert(w == STAILQ_FIRST(&l->out));
 	STAILQ_REMOVE_HEAD(&l->out, link);
 	STAILQ_INSERT_TAIL(&l->over, w, link);
+	l->r->works_over++;
+	wake_parts(l->r, w->wakes != 0 ? w->wakes : WAKE_ALL);
 }
 
 struct work_lane *work_lane_new(struct replica *r, const char *name, const struct work_finish *finish)
@@ -157,6 +159,7 @@ void work_take_over(struct work_lane *l)
 	/* Each work is removed before done() runs, because done() may submit more. */
 	while ((w = STAILQ_FIRST(&l->over)) != NULL) {
 		STAILQ_REMOVE_HEAD(&l->over, link);
+		r->works_over--;
 		l->returned = r->now;
 		assert(l->count > 0 && l->counts[w->work_class] > 0);
 		l->count--;

@@ -40,6 +40,7 @@ struct work {
 	struct job job;
 	const struct work_kind *kind;
 	unsigned work_class; /* on the state lane its enum state_class, elsewhere 0 */
+	uint8_t wakes; /* the enum wake of its return; 0: WAKE_ALL */
 	enum err error;
 	struct instant since; /* when it was submitted */
 	STAILQ_ENTRY(work) link;

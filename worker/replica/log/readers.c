@@ -58,7 +58,13 @@ bool log_reader_open(struct replica *r, struct log_reader *reader, uint64_t next
 	reader->wanted_bytes = 0;
 	reader->read = NULL;
 	LIST_INSERT_HEAD(r->readers, reader, link);
+	wake_parts(r, WAKE_ALL);
 	return true;
+}
+
+bool readers_exist(const struct replica *r)
+{
+	return !LIST_EMPTY(r->readers);
 }
 
 void log_reader_want(struct log_reader *reader, size_t bytes)

@@ -43,5 +43,6 @@ void log_reader_close(struct log_reader *reader);
 
 /* Call it once a turn, after raft has run. */
 void readers_turn(struct replica *r);
+bool readers_exist(const struct replica *r);
 
 #endif

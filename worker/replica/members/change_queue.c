@@ -333,3 +333,8 @@ size_t change_queue_newcomers(const struct replica *r, struct bytes *addresses)
 	}
 	return count;
 }
+
+size_t change_queue_count(const struct replica *r)
+{
+	return r->change_queue->count;
+}

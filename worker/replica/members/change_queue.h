@@ -29,5 +29,6 @@ void change_queue_unanswered(struct replica *r, struct bytes address, const char
 size_t change_queue_newcomers(const struct replica *r, struct bytes *addresses);
 
 void on_change(struct replica *r, uint64_t from, const struct peer_change *m);
+size_t change_queue_count(const struct replica *r);
 
 #endif

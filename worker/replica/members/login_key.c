@@ -107,6 +107,21 @@ static bool send_login_keys(struct replica *r, uint64_t to)
 	return send_frame(r, to);
 }
 
+static bool is_owed_login_keys(const struct replica *r, const struct node *n)
+{
+	return !n->has_login_key && n->reachable && shares_login_keys(r, n);
+}
+
+bool login_key_is_owed(const struct replica *r)
+{
+	const struct node *n;
+
+	for (size_t i = 0; r->env.make_secret != NULL && (n = node_next(r, &i)) != NULL;)
+		if (is_owed_login_keys(r, n))
+			return true;
+	return false;
+}
+
 void login_key_turn(struct replica *r)
 {
 	struct node *n;
@@ -115,7 +130,7 @@ void login_key_turn(struct replica *r)
 		return;
 	renew_login_key(r);
 	for (size_t i = 0; (n = node_next(r, &i)) != NULL;)
-		if (!n->has_login_key && n->reachable && shares_login_keys(r, n))
+		if (is_owed_login_keys(r, n))
 			n->has_login_key = send_login_keys(r, n->incarnation);
 }
 

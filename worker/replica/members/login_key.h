@@ -16,5 +16,7 @@ void login_key_turn(struct replica *r);
 void on_login_key(struct replica *r, uint64_t from, const struct peer_login_key *m);
 /* As in struct ipc_cluster. Borrowed. */
 struct bytes login_key_list(const struct replica *r);
+/* Is there a member to which the keys could not be sent yet? */
+bool login_key_is_owed(const struct replica *r);
 
 #endif

@@ -85,6 +85,17 @@ static void take_over_config(struct replica *r, const struct raft_config *c)
 	removal_tell_all(r);
 }
 
+bool membership_has_news(const struct replica *r)
+{
+	return raft_config(r->raft)->index != r->membership->config_seen ||
+	       raft_config_committed(r->raft)->index != r->membership->config_sure.index;
+}
+
+bool membership_is_changing(const struct replica *r)
+{
+	return change_queue_count(r) > 0 || pending_first(r->pendings, STAGE_CHANGING) != NULL;
+}
+
 void membership_turn(struct replica *r)
 {
 	const struct raft_config *now = raft_config(r->raft), *sure = raft_config_committed(r->raft);

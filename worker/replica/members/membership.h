@@ -19,5 +19,9 @@ void membership_route(struct replica *r, struct pending *p, const struct raft_vi
 /* Call it once a turn. Handles new and newly committed configurations, and the waiting changes. */
 void membership_turn(struct replica *r);
 void membership_tick(struct replica *r);
+/* Has raft a configuration, new or newly committed, that membership_turn() has not handled? */
+bool membership_has_news(const struct replica *r);
+/* Does a request for a change wait, here or at the leader? */
+bool membership_is_changing(const struct replica *r);
 
 #endif

@@ -185,3 +185,8 @@ struct instant removal_deadline(const struct replica *r)
 {
 	return r->removal->from == 0 ? INSTANT_NEVER : after_gone(r, DOUBT_ELECTIONS);
 }
+
+bool removal_is_in_doubt(const struct replica *r)
+{
+	return r->removal->from != 0;
+}

@@ -27,5 +27,7 @@ void removal_leave(struct replica *r, uint64_t index);
 void on_gone(struct replica *r, uint64_t from, const struct peer_gone *m);
 void removal_turn(struct replica *r);
 struct instant removal_deadline(const struct replica *r);
+/* Has this node been told of its removal, and does not believe it yet? */
+bool removal_is_in_doubt(const struct replica *r);
 
 #endif

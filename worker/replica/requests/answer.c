@@ -34,6 +34,7 @@ void answer_at_turn_end(struct replica *r, const struct prompt *p)
 		r->prompts->cap = r->prompts->cap == 0 ? 16 : r->prompts->cap * 2;
 		r->prompts->list = xreallocarray(r->prompts->list, r->prompts->cap, sizeof(struct prompt));
 	}
+	wake_parts(r, WAKE_ALL);
 	r->prompts->list[r->prompts->count] = *p;
 	r->prompts->list[r->prompts->count++].text = xstrdup(p->text != NULL ? p->text : "");
 }
@@ -130,6 +131,7 @@ void answer_by(struct replica *r, struct pending *p, struct ipc_answer *a)
 	if (p->remote != 0) {
 		tell_asker(r, p, a);
 	} else if (p->take != NULL) {
+		wake_parts(r, p->client == CLIENT_SELF ? WAKE_ALL : WAKE_STREAM);
 		p->take(r, p->take_arg, a);
 	} else {
 		/* An answer to another node (TELL) has no fields for these. */

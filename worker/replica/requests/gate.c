@@ -144,6 +144,12 @@ struct instant gate_deadline(const struct replica *r)
 	return read_barrier_is_passed(r, &r->gate->barrier) ? r->now : question_due(r);
 }
 
+bool gate_is_busy(const struct replica *r)
+{
+	return !r->gate->has_state || r->gate->barrier.question != 0 ||
+	       pending_first(r->pendings, STAGE_GATED) != NULL;
+}
+
 void gate_question(struct replica *r)
 {
 	if (instant_passed(question_due(r), r->now))
@@ -261,6 +267,12 @@ static bool must_know_stranger(const struct replica *r, const struct pending *p)
 	return c.token.size > 0 || kv_txn_check(c.txn, true, FEATURE_LEVEL_LEASES - 1) != ERR_OK;
 }
 
+static void hold_at_gate(struct replica *r, struct pending *p)
+{
+	pending_move(r->pendings, p, STAGE_GATED);
+	wake_parts(r, WAKE_ALL);
+}
+
 bool gate_passes(struct replica *r, struct pending *p)
 {
 	/* A former leader may have begun a change of members. */
@@ -270,12 +282,12 @@ bool gate_passes(struct replica *r, struct pending *p)
 	if (identify_again(r, p))
 		return false;
 	if (must_know_stranger(r, p)) {
-		pending_move(r->pendings, p, STAGE_GATED);
+		hold_at_gate(r, p);
 		return false;
 	}
 	if (must_not_guess(r, p->kind, p->level)) {
 		if (!p->caught_up && can_catch_up(r) && raft_view(r->raft).leader != 0)
-			pending_move(r->pendings, p, STAGE_GATED);
+			hold_at_gate(r, p);
 		else
 			answer_error(r, p, ERR_NO_LEADER, APPLIED_NO, STATELESS);
 		return false;
@@ -286,7 +298,7 @@ bool gate_passes(struct replica *r, struct pending *p)
 		return true;
 	e = shows_own_state(p) && !gate_is_current(r) ? ERR_NO_LEADER : judge_request(r, p);
 	if (must_catch_up(r, p, e))
-		pending_move(r->pendings, p, STAGE_GATED);
+		hold_at_gate(r, p);
 	else if (e != ERR_OK)
 		answer_error(
 		    r, p, e, applied, e == ERR_NO_LEADER ? GATE_OUTDATED : buf_text(&r->gate->needs));

@@ -63,5 +63,7 @@ void gate_question(struct replica *r);
 void gate_read_done(struct replica *r, const struct raft_read_done *done);
 void gate_leader_changed(struct replica *r);
 struct instant gate_deadline(const struct replica *r);
+/* Does it wait for a read index, or for entries to be applied? */
+bool gate_is_busy(const struct replica *r);
 
 #endif

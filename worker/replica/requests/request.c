@@ -66,6 +66,9 @@ struct instant requests_deadline(const struct replica *r)
 		STAGE_INDEXING };
 	struct instant at = pending_deadline(r->pendings);
 
+	/* raft answers in the middle of a turn, and may give requests back to be routed. */
+	if (pending_first(r->pendings, STAGE_NEW) != NULL)
+		return r->now;
 	for (size_t i = 0; i < sizeof(waiting) / sizeof(waiting[0]); i++)
 		if (pending_first(r->pendings, waiting[i]) != NULL)
 			at = instant_least(at, r->requests->again_at);

@@ -280,3 +280,8 @@ void backup_tick(struct replica *r)
 		    "this node did not catch up with the leader in time: ask another node, or take a stale "
 		    "backup");
 }
+
+bool backup_is_on(const struct replica *r)
+{
+	return answer_stream_is_open(&r->backup->stream);
+}

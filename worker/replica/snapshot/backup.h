@@ -29,5 +29,6 @@ void backup_turn(struct replica *r);
 /* Refuses a backup that the state lane has not begun by its deadline. */
 void backup_tick(struct replica *r);
 struct instant backup_deadline(const struct replica *r);
+bool backup_is_on(const struct replica *r);
 
 #endif

@@ -96,3 +96,8 @@ void base_debt_turn(struct replica *r, bool ships)
 	d->is_busy = true;
 	work_submit(r->maintenance_lane, &kind, &d->work);
 }
+
+struct instant base_debt_deadline(const struct replica *r)
+{
+	return instant_passed(r->base_debt->retry_at, r->now) ? INSTANT_NEVER : r->base_debt->retry_at;
+}

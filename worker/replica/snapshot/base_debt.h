@@ -15,5 +15,6 @@ void base_debt_turn(struct replica *r, bool ships);
 uint64_t base_debt_number(const struct replica *r);
 /* A base has arrived that was begun under this number. */
 void base_debt_pay(struct replica *r, uint64_t number);
+struct instant base_debt_deadline(const struct replica *r);
 
 #endif

@@ -495,3 +495,10 @@ uint64_t image_send_installed(const struct replica *r)
 {
 	return r->image_sender->taken_over;
 }
+
+bool image_send_is_on(const struct replica *r)
+{
+	const struct image_sender *s = r->image_sender;
+
+	return s->peer != 0 || s->wanted_count > 0 || s->behind_count > 0;
+}

@@ -23,5 +23,7 @@ uint64_t image_send_installed(const struct replica *r);
 
 /* From the receiver. */
 void on_image_ack(struct replica *r, uint64_t from, const struct peer_image_ack *m);
+/* Does a member wait for an image, receive one, or catch up after one? */
+bool image_send_is_on(const struct replica *r);
 
 #endif

@@ -100,11 +100,18 @@ static bool is_log_stream_waiting(const struct log_stream *s)
 	return answer_stream_is_open(&s->stream) && !s->reads;
 }
 
+bool log_stream_is_busy(const struct replica *r)
+{
+	const struct log_stream *s = r->log_stream;
+
+	return is_log_stream_waiting(s) && s->request.after > r->meta.applied_index;
+}
+
 void log_stream_question(struct replica *r)
 {
 	struct log_stream *s = r->log_stream;
 
-	if (is_log_stream_waiting(s) && s->request.after > r->meta.applied_index && takes_part(r) &&
+	if (log_stream_is_busy(r) && takes_part(r) &&
 	    instant_passed(read_barrier_due(r, &s->barrier), r->now))
 		read_barrier_repeat(r, &s->barrier);
 }

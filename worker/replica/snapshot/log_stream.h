@@ -15,5 +15,7 @@ void log_stream_question(struct replica *r);
 void log_stream_read_done(struct replica *r, const struct raft_read_done *done);
 /* Call it after raft has run, and before readers_turn(). */
 void log_stream_turn(struct replica *r);
+/* Does a request name an entry that this node has not applied? */
+bool log_stream_is_busy(const struct replica *r);
 
 #endif

@@ -55,6 +55,14 @@ void shipping_init(struct replica *r)
 	compaction_add_holder(r, &holder);
 }
 
+struct instant shipping_deadline(const struct replica *r)
+{
+	const struct instant held_until = r->shipping->held_until;
+
+	return instant_least(
+	    instant_passed(held_until, r->now) ? INSTANT_NEVER : held_until, base_debt_deadline(r));
+}
+
 void shipping_turn(struct replica *r)
 {
 	base_debt_turn(r, r->shipping->has_target || r->shipping->has_report);

@@ -20,5 +20,7 @@ void shipping_stop(struct replica *r, bool has_worker);
 bool shipping_rules_out(const struct replica *r, uint64_t index);
 void on_shipped(struct replica *r, uint64_t from, const struct peer_shipped *m);
 void on_compacted(struct replica *r, uint64_t from, const struct peer_compacted *m);
+/* When its hold on the log ends, or the note of an owed base is tried again. */
+struct instant shipping_deadline(const struct replica *r);
 
 #endif

@@ -199,6 +199,8 @@ static void finish_apply(struct replica *r, struct work *work)
 		write_behind_await_removal(r, w->reserved, w->row_bytes);
 		w->reserved = w->row_bytes = 0;
 	}
+	for (size_t i = 0; i < w->entries.count; i++)
+		maintenance_note_applied(r, entry_bytes(&w->entries.data[i]));
 	maintenance_note_rows(r, w->row_bytes);
 	w->done(r, w);
 	maintenance_want_checkpoint(r);
@@ -227,7 +229,6 @@ void applier_submit(struct replica *r, struct apply_batch *w)
 		/* A gap would apply entries to the wrong state: rather die than diverge. */
 		assert(w->entries.data[i].pos.index == r->submitted + 1);
 		r->submitted++;
-		maintenance_note_applied(r, entry_bytes(&w->entries.data[i]));
 	}
 	w->clock = leader_clock_read(r);
 	/* A removal fills the table's log. Only an allowance reserves space for that, and a full disk needs that space back soon. */

@@ -63,6 +63,7 @@ void state_queue_submit(
 		w->since = r->now;
 		STAILQ_INSERT_TAIL(&r->state_queue->held, w, link);
 		r->state_queue->counts[work_class]++;
+		wake_parts(r, WAKE_STATE);
 		return;
 	}
 	if (work_class == STATE_BARRIER)

@@ -19,11 +19,16 @@ void hash_secret_init(struct replica *r)
 	r->hash_secret = xcalloc(1, sizeof(*r->hash_secret));
 }
 
+bool hash_secret_is_missing(const struct replica *r)
+{
+	return principals_enforced(r->principals) != 0 && principals_hash_secret(r->principals).size == 0;
+}
+
 static bool is_secret_due(const struct replica *r)
 {
 	const struct hash_secret *h = r->hash_secret;
 
-	if (principals_enforced(r->principals) == 0 || principals_hash_secret(r->principals).size > 0)
+	if (!hash_secret_is_missing(r))
 		return false;
 	if (r->meta.level < FEATURE_LEVEL_HASH_SECRET || !takes_part(r) || !leads(r) ||
 	    r->quarantined != NULL || r->disputed != 0 || !instant_passed(h->propose_at, r->now))

@@ -8,5 +8,7 @@ void hash_secret_init(struct replica *r);
 
 /* Call it once a turn, before raft runs. */
 void hash_secret_turn(struct replica *r);
+/* Is access control on, while the state has no secret? */
+bool hash_secret_is_missing(const struct replica *r);
 
 #endif

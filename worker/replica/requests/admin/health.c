@@ -177,3 +177,8 @@ struct instant health_deadline(const struct replica *r)
 	}
 	return at;
 }
+
+bool health_is_busy(const struct replica *r)
+{
+	return r->health->count > 0 || r->health->barrier.question != 0;
+}

@@ -29,5 +29,7 @@ struct instant health_deadline(const struct replica *r);
 
 /* Has a read succeeded within the last two election timeouts? Call it for members only. */
 bool health_is_good(const struct replica *r);
+/* Does a probe or a question wait? */
+bool health_is_busy(const struct replica *r);
 
 #endif

@@ -84,3 +84,8 @@ struct instant purges_deadline(const struct replica *r)
 		at = instant_least(at, r->purges->waiting[i].until);
 	return at;
 }
+
+bool purges_are_on(const struct replica *r)
+{
+	return r->purges->count > 0 || purger_view(r).doing != NULL;
+}

@@ -18,5 +18,7 @@ void purges_forget(struct replica *r, uint32_t client);
 /* Call it once a turn, before answer_turn(). */
 void purges_turn(struct replica *r);
 struct instant purges_deadline(const struct replica *r);
+/* Does a purge run, or a request wait for one? */
+bool purges_are_on(const struct replica *r);
 
 #endif

@@ -160,8 +160,13 @@ struct instant reaper_deadline(const struct replica *r)
 	if (due_ms == UINT64_MAX)
 		return INSTANT_NEVER;
 	now_ms = raft_time_ms(r->raft, r->now);
-	return instant_add(
-	    r->now, span_ms((int64_t)earlier_ms(later_ms(due_ms, now_ms) - now_ms, TICK_MS_MAX)));
+	return due_ms <= now_ms ? r->now
+				: raft_time_reaches(r->raft, earlier_ms(due_ms, now_ms + TICK_MS_MAX));
+}
+
+bool reaper_is_busy(const struct replica *r)
+{
+	return r->reaper->next.barrier.question != 0 || (r->reaper->term != 0 && r->meta.tokens > 0);
 }
 
 /* --- proposing --- */

@@ -25,5 +25,7 @@ void reaper_read_done(struct replica *r, const struct raft_read_done *done);
 void reaper_propose(struct replica *r);
 void reaper_survey(struct replica *r);
 struct instant reaper_deadline(const struct replica *r);
+/* Does it wait for a read index, or watch the room for remembered answers? */
+bool reaper_is_busy(const struct replica *r);
 
 #endif

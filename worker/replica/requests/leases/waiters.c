@@ -366,3 +366,8 @@ void waiters_turn(struct replica *r)
 		refuse_overdue_waiters(r);
 	metric_set(r->metrics->lock_waiters, all->unanswered);
 }
+
+bool waiters_exist(const struct replica *r)
+{
+	return !RB_EMPTY(&r->waiters->all);
+}

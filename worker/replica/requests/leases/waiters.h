@@ -28,5 +28,7 @@ void waiters_wake(struct replica *r, struct bytes leases);
 /* Call it once a turn, before requests are routed. */
 void waiters_turn(struct replica *r);
 struct instant waiters_deadline(const struct replica *r);
+/* Those count too whose clients have left, and whose claims are still to be withdrawn. */
+bool waiters_exist(const struct replica *r);
 
 #endif

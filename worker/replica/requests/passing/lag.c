@@ -115,9 +115,12 @@ void lag_turn(struct replica *r)
 	read_barrier_ask(r, &l->barrier);
 }
 
-/* raft answers in the middle of a turn, and may give requests back to be routed. */
 struct instant lag_deadline(const struct replica *r)
 {
-	return has_reached_goal(r) || pending_first(r->pendings, STAGE_NEW) != NULL ? r->now
-										    : lag_question_due(r);
+	return has_reached_goal(r) ? r->now : lag_question_due(r);
+}
+
+bool lag_is_on(const struct replica *r)
+{
+	return r->lag->lag != LAG_NONE;
 }

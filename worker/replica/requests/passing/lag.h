@@ -32,5 +32,6 @@ void lag_read_done(struct replica *r, const struct raft_read_done *done);
 /* Call it once a turn, before requests are routed. */
 void lag_turn(struct replica *r);
 struct instant lag_deadline(const struct replica *r);
+bool lag_is_on(const struct replica *r);
 
 #endif

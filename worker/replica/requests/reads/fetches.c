@@ -99,6 +99,7 @@ static void submit_waiting_fetches(struct replica *r)
 		return;
 	r->is_fetching = true;
 	r->waiting_fetches = NULL;
+	f->work.wakes = WAKE_STATE;
 	work_submit(r->fetch_lane, &cold_read_kind, &f->work);
 }
 

@@ -109,6 +109,7 @@ static void submit_loading_part(struct replica *r, struct loading *l, struct loa
 		"the state" };
 
 	*part = (struct loading_part){ .of = l, .lane = find_idlest_loader(r), .bytes = bytes };
+	part->work.wakes = WAKE_STATE;
 	part->lane->bytes += bytes;
 	l->unfreed++;
 	work_submit(part == &l->fetch ? r->fetch_lane : part->lane->lane, &kind, &part->work);

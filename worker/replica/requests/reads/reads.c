@@ -247,6 +247,7 @@ static void submit_reads(struct replica *r, enum read_job job, read_choice *choo
 			break;
 		if (w == NULL) {
 			w = xcalloc(1, sizeof(*w));
+			w->work.wakes = WAKE_STATE;
 			w->done = on_reads;
 			w->job = job;
 			w->lane_bytes = &r->reads->lane_bytes;

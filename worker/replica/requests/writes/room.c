@@ -302,7 +302,6 @@ static bool is_worth_feeding(const struct replica *r, const struct member_room *
 /* A member may become full after it has forwarded a write. It needs that entry to answer its client. */
 static void feed_full_members(struct replica *r, uint64_t last)
 {
-	follow_room_term(r);
 	for (size_t i = 0; i < r->room->count; i++) {
 		const struct member_room *m = &r->room->members[i];
 		struct raft_peer_view peer;
@@ -313,13 +312,19 @@ static void feed_full_members(struct replica *r, uint64_t last)
 	}
 }
 
-void room_turn(struct replica *r)
+void room_report(struct replica *r)
 {
 	struct raft_view v = raft_view(r->raft);
 
-	r->room->knows_majority = false;
 	if (v.role == RAFT_LEADER)
-		feed_full_members(r, v.last.index);
+		follow_room_term(r);
 	else if (r->meta.level >= FEATURE_LEVEL_ALLOWANCES)
 		report_room(r, &v);
+}
+
+void room_turn(struct replica *r)
+{
+	r->room->knows_majority = false;
+	if (raft_has_short_peer(r->raft))
+		feed_full_members(r, raft_view(r->raft).last.index);
 }

@@ -163,6 +163,7 @@ static void the_base_that_a_quarantine_owes_outlives_starts_until_it_is_paid(voi
 
 	assert_int_equal(report(a, idle).debt, 0);
 	a->replica->quarantined = xstrdup("on purpose");
+	wake_parts(a->replica, WAKE_ALL);
 	alone_pass(a, 0);
 	alone_kill(a);
 	report(a, idle);
