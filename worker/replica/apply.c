@@ -121,7 +121,9 @@ static bool reserve_for_entry(struct replica *r, const struct entry *e, uint64_t
 
 	if (e->type == ENTRY_WRITE && kv_command_get(&reader, &c))
 		bytes = charge_of_command(&c);
-	if ((c.flags & KV_ALLOWANCE) != 0 && c.allowance > allowance_estimate(c.txn).bytes)
+	/* Nearly every entry leaves that anyway, and need not be walked. */
+	if ((c.flags & KV_ALLOWANCE) != 0 && !space_fits(r, bytes, s->marks.spent) &&
+	    c.allowance > allowance_estimate(c.txn).bytes)
 		spare = s->marks.spent;
 	if (!space_reserve(r, bytes, spare))
 		return false;

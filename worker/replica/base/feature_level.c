@@ -102,7 +102,7 @@ unsigned level_now(const struct replica *r)
  * proposed now. An operation that no level allows passes here and is refused when it is applied. */
 bool level_lacks(const struct replica *r, struct bytes txn)
 {
-	return kv_txn_check(txn, true, level_now(r)) != ERR_OK &&
+	return level_now(r) < r->o.level_most && kv_txn_check(txn, true, level_now(r)) != ERR_OK &&
 	       kv_txn_check(txn, true, r->o.level_most) == ERR_OK;
 }
 

@@ -262,13 +262,20 @@ void space_look_soon(struct replica *r)
 	look_no_later(r, instant_add(r->now, span_ms(LOOK_SHORT_MS)));
 }
 
+bool space_fits(const struct replica *r, uint64_t bytes, uint64_t spare)
+{
+	const struct space *s = r->space;
+
+	return bytes == 0 || s->reserved - s->measured + bytes <= bytes_above(s->view.seen, spare);
+}
+
 bool space_reserve(struct replica *r, uint64_t bytes, uint64_t spare)
 {
 	struct space *s = r->space;
 	struct space_view *v = &s->view;
 	uint64_t unmeasured = s->reserved - s->measured;
 
-	if (bytes == 0 || unmeasured + bytes <= bytes_above(v->seen, spare)) {
+	if (space_fits(r, bytes, spare)) {
 		s->reserved += bytes;
 		space_unpause(r);
 		return true;

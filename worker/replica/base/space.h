@@ -73,6 +73,8 @@ void space_look_soon(struct replica *r);
 /* Reserves space for an entry that is to be applied, if `spare` bytes stay free or in the ballast. False: ask again after the
  * next check. */
 bool space_reserve(struct replica *r, uint64_t bytes, uint64_t spare);
+/* Would that succeed? */
+bool space_fits(const struct replica *r, uint64_t bytes, uint64_t spare);
 /* Entries with this much reserved space have been applied. The next check will see what they really took. */
 void space_settle(struct replica *r, uint64_t bytes);
 /* The entry that did not fit is not going to be applied. */

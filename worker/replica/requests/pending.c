@@ -1,7 +1,49 @@
 #include <stdlib.h>
+#include <string.h>
 
 #include "worker/replica/requests/pending.h"
 #include "worker/replica/state/state.h"
+
+#define SLOTS_LEAST 64
+
+/* --- the hash tables. uthash would build and free them for each lone request. --- */
+
+/* Fibonacci hashing, which spreads numbers that rise by any step. */
+static size_t hash_of_key(const struct pendings *s, uint64_t key)
+{
+	return (size_t)((key * UINT64_C(0x9e3779b97f4a7c15)) >> 32) & (s->slots - 1);
+}
+
+static struct pending_slot *slot_of_number(const struct pendings *s, uint64_t number)
+{
+	return &s->by_number[hash_of_key(s, number)];
+}
+
+static struct pending_slot *slot_of_client(const struct pendings *s, uint32_t client, uint64_t id)
+{
+	return &s->by_client[hash_of_key(s, id + ((uint64_t)client << 32) + (id >> 32))];
+}
+
+static void hash_request(struct pendings *s, struct pending *p)
+{
+	LIST_INSERT_HEAD(slot_of_number(s, p->number), p, by_number);
+	LIST_INSERT_HEAD(slot_of_client(s, p->client, p->id), p, by_client);
+}
+
+static void resize_hash_tables(struct pendings *s, size_t slots)
+{
+	struct pending *p;
+
+	free(s->by_number);
+	s->by_number = xcalloc(2 * slots, sizeof(*s->by_number));
+	s->by_client = s->by_number + slots;
+	s->slots = slots;
+	for (int i = 0; i < STAGE_COUNT; i++)
+		TAILQ_FOREACH (p, &s->stages[i], in_stage)
+			hash_request(s, p);
+}
+
+/* --- requests --- */
 
 void pendings_init(struct pendings *s, uint64_t *next_number, struct instant now)
 {
@@ -12,6 +54,7 @@ void pendings_init(struct pendings *s, uint64_t *next_number, struct instant now
 	for (int i = 0; i < WHEEL_SLOTS; i++)
 		LIST_INIT(&s->wheel[i]);
 	TAILQ_INIT(&s->free);
+	resize_hash_tables(s, SLOTS_LEAST);
 	flow_accounts_init(&s->accounts);
 	pipeline_init(&s->pipeline);
 }
@@ -28,6 +71,7 @@ void pendings_fini(struct pendings *s)
 		buf_free(&p->credential);
 		free(p);
 	}
+	free(s->by_number);
 	flow_accounts_fini(&s->accounts);
 }
 
@@ -36,32 +80,50 @@ static int64_t slot_time(struct instant t)
 	return span_to_ms((struct span){ t.ns }) / WHEEL_MS;
 }
 
+/* A lone request moves the wheel on to its own slot. So requests that are answered in time cause no ticks. */
+static void put_on_wheel(struct pendings *s, struct pending *p, struct instant deadline)
+{
+	const int64_t slot = slot_time(deadline);
+
+	p->deadline = deadline;
+	LIST_INSERT_HEAD(&s->wheel[slot % WHEEL_SLOTS], p, in_wheel);
+	if (s->count == 0 || slot < s->wheel_at)
+		s->wheel_at = slot;
+}
+
+/* Returns a zeroed request, but for the memory of its credential. */
+static struct pending *reuse_request(struct pendings *s)
+{
+	struct pending *p = TAILQ_FIRST(&s->free);
+	struct buf credential;
+
+	if (p == NULL)
+		return xcalloc(1, sizeof(*p));
+	TAILQ_REMOVE(&s->free, p, in_stage);
+	credential = p->credential;
+	memset(p, 0, sizeof(*p));
+	p->credential = credential;
+	return p;
+}
+
 struct pending *pending_new(struct pendings *s, uint32_t client, uint64_t id, uint64_t flow,
     struct instant deadline, struct blob *data)
 {
-	struct pending *p = TAILQ_FIRST(&s->free);
+	struct pending *p = reuse_request(s);
 
-	if (p != NULL)
-		TAILQ_REMOVE(&s->free, p, in_stage);
-	else
-		p = xcalloc(1, sizeof(*p));
-	*p = (struct pending){
-		.number = (*s->next_number)++,
-		.client_key = { client, id },
-		.client = client,
-		.id = id,
-		.flow = flow,
-		.account = flow_account_ref(&s->accounts, flow),
-		.turn.owner = p,
-		.deadline = deadline,
-		.data = data,
-		.credential = p->credential, /* its memory is used again */
-		.stage = STAGE_NEW,
-	};
+	if (s->count == s->slots)
+		resize_hash_tables(s, 2 * s->slots);
+	p->number = (*s->next_number)++;
+	p->client = client;
+	p->id = id;
+	p->flow = flow;
+	p->account = flow_account_ref(&s->accounts, flow);
+	p->turn.owner = p;
+	p->data = data;
+	p->stage = STAGE_NEW;
 	TAILQ_INSERT_TAIL(&s->stages[STAGE_NEW], p, in_stage);
-	LIST_INSERT_HEAD(&s->wheel[slot_time(deadline) % WHEEL_SLOTS], p, in_wheel);
-	HASH_ADD(by_number, s->by_number, number, sizeof(p->number), p);
-	HASH_ADD(by_client, s->by_client, client_key, sizeof(p->client_key), p);
+	put_on_wheel(s, p, deadline);
+	hash_request(s, p);
 	s->count++;
 	s->bytes += data->size;
 	p->account->requests++;
@@ -71,10 +133,10 @@ struct pending *pending_new(struct pendings *s, uint32_t client, uint64_t id, ui
 
 void pending_renumber(struct pendings *s, struct pending *p)
 {
-	HASH_DELETE(by_number, s->by_number, p);
+	LIST_REMOVE(p, by_number);
 	read_progress_drop(&p->progress);
 	p->number = (*s->next_number)++;
-	HASH_ADD(by_number, s->by_number, number, sizeof(p->number), p);
+	LIST_INSERT_HEAD(slot_of_number(s, p->number), p, by_number);
 }
 
 void pending_set_data(struct pendings *s, struct pending *p, struct blob *data)
@@ -88,8 +150,7 @@ void pending_set_data(struct pendings *s, struct pending *p, struct blob *data)
 void pending_set_deadline(struct pendings *s, struct pending *p, struct instant deadline)
 {
 	LIST_REMOVE(p, in_wheel);
-	p->deadline = deadline;
-	LIST_INSERT_HEAD(&s->wheel[slot_time(deadline) % WHEEL_SLOTS], p, in_wheel);
+	put_on_wheel(s, p, deadline);
 }
 
 /* The request leaves its queue and the pipeline, too, and loses the right to ask another node that it had waited for. */
@@ -131,8 +192,8 @@ void pending_free(struct pendings *s, struct pending *p)
 {
 	leave_stage(s, p);
 	LIST_REMOVE(p, in_wheel);
-	HASH_DELETE(by_number, s->by_number, p);
-	HASH_DELETE(by_client, s->by_client, p);
+	LIST_REMOVE(p, by_number);
+	LIST_REMOVE(p, by_client);
 	s->count--;
 	s->bytes -= p->data->size;
 	p->account->requests--;
@@ -146,24 +207,20 @@ void pending_free(struct pendings *s, struct pending *p)
 
 struct pending *pending_find(const struct pendings *s, uint64_t number)
 {
-	struct pending *p;
+	struct pending *p = LIST_FIRST(slot_of_number(s, number));
 
-	HASH_FIND(by_number, s->by_number, &number, sizeof(number), p);
+	while (p != NULL && p->number != number)
+		p = LIST_NEXT(p, by_number);
 	return p;
 }
 
 struct pending *pending_find_client(const struct pendings *s, uint32_t client, uint64_t id)
 {
-	uint64_t key[2] = { client, id };
-	struct pending *p;
+	struct pending *p = LIST_FIRST(slot_of_client(s, client, id));
 
-	HASH_FIND(by_client, s->by_client, key, sizeof(key), p);
+	while (p != NULL && (p->client != client || p->id != id))
+		p = LIST_NEXT(p, by_client);
 	return p;
-}
-
-struct pending *pending_first(const struct pendings *s, enum stage stage)
-{
-	return TAILQ_FIRST(&s->stages[stage]);
 }
 
 /* Walks the slots up to now. A slot also holds requests of later rounds of the wheel, which stay. */

@@ -2,7 +2,6 @@
 #define WORKER_REPLICA_REQUESTS_PENDING_H
 
 #include <sys/queue.h>
-#include <uthash.h>
 
 #include "common/clock.h"
 #include "common/fair_queue.h"
@@ -68,7 +67,6 @@ struct past_search {
 
 struct pending {
 	uint64_t number; /* of the current attempt; log entries and messages use it */
-	uint64_t client_key[2];
 	uint32_t client;
 	uint64_t id; /* chosen by the client */
 	uint64_t remote; /* the node that passed it on; 0: a client of this node */
@@ -129,8 +127,7 @@ struct pending {
 	void (*take)(struct replica *r, void *arg, const struct ipc_answer *a);
 	void *take_arg;
 	TAILQ_ENTRY(pending) in_stage;
-	LIST_ENTRY(pending) in_wheel;
-	UT_hash_handle by_number, by_client;
+	LIST_ENTRY(pending) in_wheel, by_number, by_client;
 };
 LIST_HEAD(pending_slot, pending);
 
@@ -138,11 +135,12 @@ LIST_HEAD(pending_slot, pending);
 #define WHEEL_MS 64
 
 struct pendings {
-	struct pending *by_number, *by_client;
 	struct pending_list stages[STAGE_COUNT];
-	struct pending_slot wheel[WHEEL_SLOTS]; /* by deadline */
+	/* Two hash tables of `slots` each, which is a power of two. They never shrink, like `free`. */
+	struct pending_slot *by_number, *by_client;
+	size_t slots;
 	struct pending_list free;
-	int64_t wheel_at; /* all slots before this time are done */
+	int64_t wheel_at; /* no request is due before the end of this slot */
 	uint64_t *next_number;
 	uint64_t forwarded_number, forwarded_to, forwarded_term; /* of the last write that was forwarded */
 	struct flow_accounts accounts;
@@ -151,6 +149,7 @@ struct pendings {
 	uint32_t written; /* those in STAGE_WRITTEN */
 	uint32_t big_asked; /* those in STAGE_ASKED that are big */
 	uint64_t bytes; /* the size of all their data */
+	struct pending_slot wheel[WHEEL_SLOTS]; /* by deadline */
 };
 
 /* Borrows the counter from which requests get their numbers. */
@@ -175,7 +174,11 @@ void pending_free(struct pendings *s, struct pending *p);
 /* These return NULL if there is none. */
 struct pending *pending_find(const struct pendings *s, uint64_t number);
 struct pending *pending_find_client(const struct pendings *s, uint32_t client, uint64_t id);
-struct pending *pending_first(const struct pendings *s, enum stage stage);
+
+static inline struct pending *pending_first(const struct pendings *s, enum stage stage)
+{
+	return TAILQ_FIRST(&s->stages[stage]);
+}
 
 /* Returns a request whose deadline has passed, or NULL. The caller must answer or free it before the next call. */
 struct pending *pending_expired(struct pendings *s, struct instant now);

@@ -62,13 +62,16 @@ void requests_forget(struct replica *r, uint32_t client)
 
 struct instant requests_deadline(const struct replica *r)
 {
-	static const enum stage waiting[] = { STAGE_ROUTE, STAGE_ASKED, STAGE_QUEUED, STAGE_INDEX,
-		STAGE_INDEXING };
+	static const enum stage waiting[] = { STAGE_ROUTE, STAGE_ASKED, STAGE_QUEUED, STAGE_INDEX };
+	const struct pending *indexing = pending_first(r->pendings, STAGE_INDEXING);
 	struct instant at = pending_deadline(r->pendings);
 
 	/* raft answers in the middle of a turn, and may give requests back to be routed. */
 	if (pending_first(r->pendings, STAGE_NEW) != NULL)
 		return r->now;
+	if (indexing != NULL)
+		at = instant_least(at, (struct instant){ MAX(r->requests->again_at.ns,
+					   instant_add(indexing->asked, r->o.election).ns) });
 	for (size_t i = 0; i < sizeof(waiting) / sizeof(waiting[0]); i++)
 		if (pending_first(r->pendings, waiting[i]) != NULL)
 			at = instant_least(at, r->requests->again_at);

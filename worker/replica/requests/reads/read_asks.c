@@ -49,8 +49,10 @@ void read_asks_turn(struct replica *r)
 {
 	struct pending *p;
 
-	read_accounts_judge(r, r->read_accounts);
 	r->read_asks->admitted = 0;
+	if (pending_first(r->pendings, STAGE_QUEUED) == NULL)
+		return;
+	read_accounts_judge(r, r->read_accounts);
 	while ((p = read_queues_next(r, choose_ask)) != NULL) {
 		r->read_asks->admitted += p->big;
 		read_queues_take(r, p);
@@ -73,9 +75,17 @@ static bool may_ask_at_once(const struct replica *r, const struct read_account *
 	return a->takes_small && read_account_is_full(a);
 }
 
+static struct read_account *judged_account_of(struct replica *r, const struct pending *p)
+{
+	struct read_account *a = read_queues_account(r, p);
+
+	read_account_judge(r, a);
+	return a;
+}
+
 bool read_asks_admit(struct replica *r, struct pending *p)
 {
-	if (p->prompt || p->may_ask || may_ask_at_once(r, read_queues_account(r, p), p)) {
+	if (p->prompt || p->may_ask || may_ask_at_once(r, judged_account_of(r, p), p)) {
 		/* From now on it is counted by big_asked instead. */
 		r->read_asks->admitted -= p->may_ask && p->big;
 		return true;
@@ -90,8 +100,7 @@ bool read_asks_admit_result(struct replica *r, struct pending *p, size_t bytes)
 
 	if (p->prompt || bytes <= READ_SMALL_BYTES)
 		return true;
-	a = read_queues_account(r, p);
-	read_account_judge(r, a);
+	a = judged_account_of(r, p);
 	/* Only a few big reads are asked at a time, but any number of gets. */
 	if (!read_account_is_overdrawn(a) && (p->big || a->takes_big || bytes <= a->small_bytes))
 		return true;

@@ -10,7 +10,7 @@
  */
 void read_asks_init(struct replica *r);
 
-/* Call it once a turn before requests are routed. Updates the accounts, and routes queued reads that may now ask
+/* Call it once a turn before requests are routed. Routes queued reads that may now ask
  * another node. */
 void read_asks_turn(struct replica *r);
 /* May this read be passed to another node now? If not, it was queued. */

@@ -319,8 +319,13 @@ void reads_turn(struct replica *r)
 	/* New gets go first, and only one job of each slow kind is on the lane at a time. So a get waits for three short jobs
 	 * at most. */
 	gather_ready(r);
+	if (pending_first(r->pendings, STAGE_QUEUED) == NULL)
+		return;
+	read_accounts_judge(r, r->read_accounts);
 	submit_reads(r, JOB_PROMPT, choose_prompt, SIZE_MAX);
 	submit_reads(r, JOB_GETS, choose_get, room_for_gets(r));
+	if (pending_first(r->pendings, STAGE_QUEUED) == NULL)
+		return;
 	submit_one_job(r, JOB_GETS_AGAIN, choose_get_again);
 	submit_one_job(r, JOB_BIG, choose_big);
 	submit_one_job(r, JOB_TRIAL, choose_trial);

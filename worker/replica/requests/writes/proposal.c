@@ -15,17 +15,15 @@ bool proposal_is_vain(const struct replica *r, struct span left)
 }
 
 /* `own` is the blob of the command, or NULL. */
-static enum err propose_encoded(
-    struct replica *r, struct bytes command, struct blob *own, struct raft_pos *pos)
+static enum err propose_encoded(struct replica *r, struct bytes command, struct blob *own,
+    struct allowance_estimate estimate, struct raft_pos *pos)
 {
 	struct reader reader = reader_of(command);
 	struct blob *data;
-	struct allowance_estimate estimate;
 	struct kv_command c;
 	enum err e;
 
 	kv_command_get(&reader, &c);
-	estimate = allowance_estimate(c.txn);
 	if (level_now(r) >= FEATURE_LEVEL_ALLOWANCES && (e = room_admit(r, &c, &estimate)) != ERR_OK)
 		return raft_is_handing_over(r->raft) ? ERR_NOT_LEADER : e;
 	if (r->env.wall_clock != NULL && level_now(r) >= FEATURE_LEVEL_BROWSING) {
@@ -46,7 +44,13 @@ static enum err propose_encoded(
 
 enum err propose_command(struct replica *r, struct bytes command, struct raft_pos *pos)
 {
-	return propose_encoded(r, command, NULL, pos);
+	return propose_forwarded(r, command, write_cost_of(command), pos);
+}
+
+enum err propose_forwarded(
+    struct replica *r, struct bytes command, struct write_cost cost, struct raft_pos *pos)
+{
+	return propose_encoded(r, command, NULL, cost.estimate, pos);
 }
 
 enum err propose_write(struct replica *r, struct pending *p, struct raft_pos *pos)
@@ -59,7 +63,7 @@ enum err propose_write(struct replica *r, struct pending *p, struct raft_pos *po
 		answer_refusal(r, p, LIMIT_LEADER_BACKLOG, ERR_BUSY, REFUSED_LATE);
 		return ERR_OK;
 	}
-	switch (e = propose_encoded(r, blob_bytes(p->data), p->data, pos)) {
+	switch (e = propose_encoded(r, blob_bytes(p->data), p->data, p->cost.estimate, pos)) {
 	case ERR_OK:
 		p->term = pos->term;
 		p->asked = r->now;

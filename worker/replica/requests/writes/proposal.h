@@ -12,6 +12,9 @@ enum err propose_write(struct replica *r, struct pending *p, struct raft_pos *po
 /* Like raft_propose(), for a well-formed kv_command; also ERR_LIMITED. Adds the allowance and the time of day, if the feature
  * level has them. */
 enum err propose_command(struct replica *r, struct bytes command, struct raft_pos *pos);
+/* The same for a command whose cost is known. */
+enum err propose_forwarded(
+    struct replica *r, struct bytes command, struct write_cost cost, struct raft_pos *pos);
 /* True if a write proposed now would be applied only after `left`: proposing it would be wasted work. */
 bool proposal_is_vain(const struct replica *r, struct span left);
 #define REFUSED_LATE                                                                                         \

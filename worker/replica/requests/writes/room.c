@@ -1,5 +1,6 @@
 #include "worker/replica/requests/writes/room.h"
 
+#include <string.h>
 #include <sys/param.h>
 
 #include "worker/replica/state/state.h"
@@ -29,8 +30,12 @@ struct room {
 	int64_t answers_base; /* r->token_growth before the writes from the reserve */
 	uint64_t answer_bytes,
 	    answers_index; /* at least what those under way will add, and the index of the last one */
-	/* What a majority has, as of `charges.total` == `majority_total`. It is valid for one turn at most. */
+	/* What a majority has, as of `charges.total` == `majority_total`. It is valid until a report or one of `basis` changes. */
 	bool knows_majority;
+	struct room_basis {
+		uint64_t config, looks;
+		uint64_t following; /* a bit for each member */
+	} basis;
 	struct space_room measured, left;
 	uint64_t majority_total;
 	/* The measurement and the leader of the last report. */
@@ -150,13 +155,25 @@ static uint64_t room_of_majority(struct room_question q)
 	return MIN(own, quorum_reached(voters, room_of_voter, &q));
 }
 
+static struct room_basis find_room_basis(struct replica *r)
+{
+	const struct raft_config *c = raft_config(r->raft);
+	struct room_basis b = { c->index, space_of(r)->looks, 0 };
+
+	for (size_t i = 0; i < c->count; i++)
+		b.following |= is_voter_following(r, c->members[i]) << i;
+	return b;
+}
+
 static void ask_majority(struct replica *r)
 {
+	const struct room_basis basis = find_room_basis(r);
 	struct room *room = r->room;
 
 	follow_room_term(r);
-	if (room->knows_majority)
+	if (room->knows_majority && memcmp(&basis, &room->basis, sizeof(basis)) == 0)
 		return;
+	room->basis = basis;
 	room->knows_majority = true;
 	room->majority_total = room->charges.total;
 	room->measured.to_add = room_of_majority((struct room_question){ r, true, false });
@@ -324,7 +341,6 @@ void room_report(struct replica *r)
 
 void room_turn(struct replica *r)
 {
-	r->room->knows_majority = false;
 	if (raft_has_short_peer(r->raft))
 		feed_full_members(r, raft_view(r->raft).last.index);
 }

@@ -2,8 +2,6 @@
 
 #include <sys/param.h>
 
-#include "worker/kv/txn/allowance.h"
-
 /* No write counts for more, or its client would wait for seconds to pay off one stall of the disk. */
 #define COST_MAX_US 100000
 /* The latest write has this share in the surcharge. */
@@ -25,7 +23,8 @@ struct write_cost write_cost_of(struct bytes command)
 	us = WRITE_COST_ENTRY_US + estimate.steps * WRITE_COST_STEP_US +
 	     MAX(c.txn.size, c.allowance) / WRITE_COST_BYTES_PER_US;
 	return (struct write_cost){ .plain_us = (uint32_t)MIN(us, COST_MAX_US),
-		.is_open = estimate.steps > 1 || !estimate.adds || txn.guards.size > 0 };
+		.is_open = estimate.steps > 1 || !estimate.adds || txn.guards.size > 0,
+		.estimate = estimate };
 }
 
 uint32_t write_cost_expected(struct write_cost cost, const struct flow_account *a)

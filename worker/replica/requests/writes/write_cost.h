@@ -2,6 +2,7 @@
 #define WORKER_REPLICA_REQUESTS_WRITES_WRITE_COST_H
 
 #include "common/mem.h"
+#include "worker/kv/txn/allowance.h"
 #include "worker/replica/requests/flow_accounts.h"
 
 /*
@@ -13,6 +14,7 @@
 struct write_cost {
 	uint32_t plain_us; /* by bytes, steps and allowance; not 0 */
 	bool is_open; /* it may turn out to be higher */
+	struct allowance_estimate estimate; /* of its txn; kept for the proposal */
 };
 
 #define WRITE_COST_ENTRY_US 20
