@@ -19,6 +19,8 @@
 #define CHECKPOINT_QUIET_MS 10000 /* after the last write */
 /* Less is not worth a checkpoint then. A start applies it in no time, and each lone write would bring a checkpoint. */
 #define CHECKPOINT_QUIET_BYTES ((uint64_t)64 * 1024)
+/* Fewer rows bring no checkpoint by their size, however small the table is. */
+#define CHECKPOINT_ROW_BYTES_LEAST ((uint64_t)8 * 1024 * 1024)
 #define CHECKPOINT_PRESSED_MS 1000
 #define CHECKPOINT_FULL_MS 200
 
@@ -26,6 +28,7 @@ struct table_chore {
 	struct chore chore;
 	struct table *table; /* the table in use when it began; for DROP, the one to drop */
 	uint64_t index; /* FLUSH and CHECKPOINT: the index that the table contained then */
+	uint64_t table_bytes; /* CHECKPOINT: the size of the table afterwards */
 	bool has_commit; /* FLUSH: it completes one */
 	bool is_left; /* DROP: its files could not be removed */
 };
@@ -42,7 +45,7 @@ struct maintenance {
 	struct instant flush_from; /* the next flush begins no earlier */
 	/* The table of the last checkpoint, which contains everything up to saved_index durably. */
 	const struct table *saved;
-	uint64_t saved_index;
+	uint64_t saved_index, saved_bytes;
 	const struct table *flushed; /* likewise for the last flush */
 	uint64_t flushed_index;
 	bool has_commit; /* since the last flush began */
@@ -74,6 +77,7 @@ static enum err run_checkpoint(struct replica *r, struct work *w)
 
 	if (e != ERR_OK)
 		return e;
+	chore_of(w)->table_bytes = table_facts(chore_of(w)->table).bytes;
 	metric_observe_span(r->metrics->checkpoint_seconds, took);
 	log_debug("the state is checkpointed took=%" PRId64 "ms", span_to_ms(took));
 	return ERR_OK;
@@ -107,6 +111,7 @@ static void take_chore(struct replica *r, struct work *w)
 		/* Only now is the state durable up to that index, and the log may be compacted. */
 		m->saved = c->table;
 		m->saved_index = c->index;
+		m->saved_bytes = c->table_bytes;
 	} else if (kind == MAINTENANCE_FLUSH) {
 		m->flushed = c->table;
 		m->flushed_index = c->index;
@@ -197,12 +202,23 @@ void maintenance_want_checkpoint(struct replica *r)
 	maintenance_applied(r, compaction_waits_for(r, &checkpoint_holder));
 }
 
+/* A checkpoint writes at most the whole table. So that of a small table is cheap, and may come early to keep its recovery short.
+ * Ask only after a commit: a recovery goes back to the last one anyway, and would have to undo the pages of later rows. */
+static bool is_checkpoint_cheap(const struct replica *r)
+{
+	const struct maintenance *m = r->maintenance;
+
+	return m->row_bytes > stagger_threshold(r, MAX(m->saved_bytes, CHECKPOINT_ROW_BYTES_LEAST));
+}
+
 void maintenance_committed(struct replica *r)
 {
 	maintenance_note_rows(r, write_behind_take_row_bytes(r));
 	r->maintenance->has_commit = true;
 	want_flush(r);
 	schedule_checkpoint(r, compaction_waits_for(r, &checkpoint_holder));
+	if (is_checkpoint_cheap(r))
+		maintenance_want(r, MAINTENANCE_CHECKPOINT, span_ms(0));
 }
 
 void maintenance_drop(struct replica *r, struct table *t)

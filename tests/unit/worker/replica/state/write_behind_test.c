@@ -177,6 +177,46 @@ static void small_steady_writes_get_a_checkpoint_once_a_minute(void **state)
 	alone_free(a);
 }
 
+static uint64_t table_bytes;
+
+static struct table_facts tell_table_bytes(struct table *t)
+{
+	(void)t;
+	return (struct table_facts){ .counted = true, .bytes = table_bytes };
+}
+
+static bool do_rows_bring_checkpoint(struct alone *a, uint64_t row_bytes)
+{
+	uint64_t before = maintenance_durable(a->replica);
+
+	write_steadily(a, 1, 1, BEHIND_MS);
+	maintenance_note_rows(a->replica, row_bytes);
+	write_steadily(a, 1, 1, BEHIND_MS);
+	alone_pass(a, BEHIND_MS);
+	return maintenance_durable(a->replica) > before;
+}
+
+static void a_checkpoint_comes_after_as_many_rows_as_the_table_holds(void **state)
+{
+	const uint64_t mib = (uint64_t)1024 * 1024, tables[] = { 1, 20, 1000 }, rows[] = { 8, 20, 64 };
+	struct alone *a = begin();
+	const struct table_ops *plain = a->replica->table->ops;
+	struct table_ops ops = *plain;
+
+	(void)state;
+	ops.facts = tell_table_bytes;
+	a->replica->table->ops = &ops;
+	a->replica->o.segment_bytes = 64 * mib;
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		table_bytes = tables[i] * mib;
+		assert_true(do_rows_bring_checkpoint(a, 64 * mib));
+		assert_false(do_rows_bring_checkpoint(a, (rows[i] - 1) * mib));
+		assert_true(do_rows_bring_checkpoint(a, mib));
+	}
+	a->replica->table->ops = plain;
+	alone_free(a);
+}
+
 static void a_checkpoint_counts_only_for_what_is_committed(void **state)
 {
 	struct alone *a = begin();
@@ -405,6 +445,7 @@ int main(void)
 		cmocka_unit_test(each_member_has_its_own_thresholds),
 		cmocka_unit_test(steady_writes_are_committed_by_time_or_by_volume),
 		cmocka_unit_test(small_steady_writes_get_a_checkpoint_once_a_minute),
+		cmocka_unit_test(a_checkpoint_comes_after_as_many_rows_as_the_table_holds),
 		cmocka_unit_test(a_checkpoint_counts_only_for_what_is_committed),
 		cmocka_unit_test(a_stop_commits_and_else_the_log_brings_the_rest),
 		cmocka_unit_test(members_are_committed_at_once),
