@@ -21,7 +21,7 @@ static struct span last_sync_time(const struct replica *r)
 	    r->raft != NULL ? raft_write_time(r->raft, r->now).ns : 0, is_recent ? r->other_sync.ns : 0) };
 }
 
-bool slow_disk_is_on(const struct replica *r)
+static bool is_disk_slow(const struct replica *r)
 {
 	return last_sync_time(r).ns > r->o.election.ns / 2;
 }
@@ -30,7 +30,7 @@ struct span slow_disk_extension(const struct replica *r, struct span limit)
 {
 	struct span needed;
 
-	if (!slow_disk_is_on(r))
+	if (!is_disk_slow(r))
 		return span_ms(0);
 	needed = span_times(last_sync_time(r), SYNCS_OF_A_REQUEST);
 	return (struct span){ MAX(MIN(needed.ns, span_ms(EXTENDED_MS_MAX).ns) - limit.ns, 0) };

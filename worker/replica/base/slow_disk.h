@@ -7,9 +7,8 @@
 
 /* Notes a sync that raft does not time: of the identity at the start, or of the log's clean mark. Pass 0 when the log is next written. */
 void slow_disk_note_sync(struct replica *r, struct span took);
-/* Did the last of those or the last write to the log take more than half an election timeout? */
-bool slow_disk_is_on(const struct replica *r);
-/* How much must be added to `limit`, so that a request has time for all the syncs on its way. 0 unless the disk is slow. */
+/* How much must be added to `limit`, so that a request has time for all the syncs on its way. 0 unless the last of those or
+ * the last write to the log took more than half an election timeout. */
 struct span slow_disk_extension(const struct replica *r, struct span limit);
 
 #endif

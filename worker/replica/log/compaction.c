@@ -9,11 +9,6 @@
 #include "worker/replica/base/work.h"
 #include "worker/replica/log/segments.h"
 
-#define MIB ((uint64_t)1024 * 1024)
-#define BUDGET (256 * MIB)
-#define IMAGE_BUDGET (1024 * MIB)
-/* A full segment that is kept, the current one, the next one, and one that fills up during a checkpoint. */
-#define SEGMENTS_LEAST 4
 #define HOLDERS_MAX 8
 
 /* The indexes up to which the log may be compacted. */
@@ -34,37 +29,12 @@ struct compaction {
 	size_t holder_count;
 };
 
-uint64_t compaction_budget_of(uint64_t segment_bytes, uint64_t log_budget)
-{
-	uint64_t budget = log_budget != 0 ? log_budget : BUDGET;
-	uint64_t least = SEGMENTS_LEAST * segment_bytes;
-
-	return budget > least ? budget : least;
-}
-
-uint64_t compaction_budget(const struct replica *r)
-{
-	return compaction_budget_of(r->o.segment_bytes, r->o.log_budget);
-}
-
-uint64_t compaction_budget_with_images(const struct replica *r)
-{
-	return compaction_budget(r) + (r->o.image_budget != 0 ? r->o.image_budget : IMAGE_BUDGET);
-}
-
-/* When the reserve runs out, deletes need the space more than a follower that lags. */
-static uint64_t log_bytes_to_keep(const struct replica *r)
-{
-	/* The difference is for the next segment, and for the one that fills up until the next compaction. */
-	return space_has_less_reserve(r, 1) ? 0 : compaction_budget(r) - 2 * r->o.segment_bytes;
-}
-
-/* The same for holders that yield. A third segment is left free, because throttling ends that far below its limit. */
+/* What to keep for holders that yield. A third segment is left free, because throttling ends that far below its limit. */
 static uint64_t log_bytes_to_yield_at(const struct replica *r)
 {
 	uint64_t most = compaction_budget_with_images(r) - 3 * r->o.segment_bytes;
 
-	return space_has_less_reserve(r, 1) ? 0 : MAX(log_bytes_to_keep(r), most);
+	return space_has_less_reserve(r, 1) ? 0 : MAX(compaction_bytes_to_keep(r), most);
 }
 
 static struct compaction_limits ask_holders(const struct replica *r)
@@ -80,11 +50,6 @@ static struct compaction_limits ask_holders(const struct replica *r)
 			limits.forced = MIN(limits.forced, limit);
 	}
 	return limits;
-}
-
-bool compaction_has_surplus(const struct replica *r)
-{
-	return wal_disk_bytes(r->wal) > log_bytes_to_keep(r) + r->o.segment_bytes / 2;
 }
 
 bool compaction_waits_for(const struct replica *r, const struct log_holder *holder)
@@ -173,7 +138,7 @@ static bool meet_demand(struct replica *r)
 void compaction_turn(struct replica *r)
 {
 	struct compaction *c = r->compaction;
-	uint64_t keep = log_bytes_to_keep(r);
+	uint64_t keep = compaction_bytes_to_keep(r);
 	struct compaction_limits limits;
 
 	if (r->raft == NULL || c->out || (c->demanded != 0 && meet_demand(r)) ||

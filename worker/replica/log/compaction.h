@@ -2,6 +2,7 @@
 #define WORKER_REPLICA_LOG_COMPACTION_H
 
 #include "worker/replica/base/context.h"
+#include "worker/replica/log/compaction_budget.h"
 
 /*
  * Keeps the raft log within its budget (docs/decisions/0020). All files count, including the next segment, which is
@@ -21,15 +22,7 @@ void compaction_init(struct replica *r);
 /* Borrows the holder for the replica's life. */
 void compaction_add_holder(struct replica *r, const struct log_holder *holder);
 
-/* The budget in bytes; at least a few segments. */
-uint64_t compaction_budget(const struct replica *r);
-uint64_t compaction_budget_of(uint64_t segment_bytes, uint64_t log_budget);
-/* The limit while holders need more of the log. Beyond it, writes are throttled (requests/throttle.h). */
-uint64_t compaction_budget_with_images(const struct replica *r);
-
-/* Has the log a segment more than it keeps, whose file could become the next one? */
-bool compaction_has_surplus(const struct replica *r);
-/* Is the log about to exceed its budget, or to need such a file? And is no other holder further behind than this one? Those that
+/* Is the log about to exceed its budget, or to need the file of a surplus? And is no other holder further behind than this one? Those that
  * yield don't count. */
 bool compaction_waits_for(const struct replica *r, const struct log_holder *holder);
 /* Call it once a turn; begins a compaction if possible. */

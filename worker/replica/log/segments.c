@@ -2,7 +2,7 @@
 
 #include "worker/replica/base/chore.h"
 #include "worker/replica/base/space.h"
-#include "worker/replica/log/compaction.h"
+#include "worker/replica/log/compaction_budget.h"
 
 #define FULL_MS 1000 /* how long to wait before filling again on a full disk */
 

@@ -37,6 +37,7 @@ static struct {
 	unsigned all, on_state_lane;
 	unsigned window_files, segments; /* that got their names */
 	bool has_unsynced_segment, has_unsynced_window_file; /* their names */
+	unsigned window_directory; /* its syncs */
 	unsigned until_failure; /* this sync fails; 0: none */
 } syncs;
 
@@ -68,6 +69,7 @@ static enum err sync_counted(struct disk_file *f)
 
 static enum err sync_dir_counted(struct disk *d, const char *path)
 {
+	syncs.window_directory += strcmp(path, WINDOW_DIR) == 0;
 	if (strcmp(path, WINDOW_DIR) == 0)
 		syncs.has_unsynced_segment = syncs.has_unsynced_window_file = false;
 	return count_sync() ? ERR_IO : plain_disk->sync_dir(d, path);
@@ -195,6 +197,8 @@ static void steady_writes_bring_no_sync_to_the_state_lane(void **state)
 	assert_true(a->replica->kv->values.head > value_file + 5);
 	assert_true(syncs.window_files > 2 && syncs.segments > 2);
 	assert_int_equal(syncs.on_state_lane, 0);
+	assert_int_equal(sync_queue_run(files->syncs), ERR_OK);
+	assert_int_equal(syncs.window_directory, syncs.window_files + syncs.segments);
 	assert_int_equal(kv_floor(a->replica->kv), floor);
 }
 
