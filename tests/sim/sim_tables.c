@@ -61,6 +61,9 @@ static enum err write_commits(struct sim_table *s)
 		s->of->node->universe->deeds.cases[CASE_QUEUED_SYNC_FAILED] += s->unwritten > 0;
 		return e;
 	}
+	/* The queue goes on after a failed sync of the window, but a node that has died in that sync writes nothing more. */
+	if (dead(&s->table))
+		return ERR_IO;
 	s->unwritten = 0;
 	stub_laws_on_write(&s->audit);
 	return ERR_OK;
