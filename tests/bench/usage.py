@@ -5,7 +5,7 @@ import contextlib
 import glob
 import os
 
-from nodes import read_text
+from nodes import anonymous_bytes, read_text
 
 SECTOR_BYTES = 512
 
@@ -19,8 +19,7 @@ def resident_mib(pids):
 
 
 def anonymous_mib(pids):
-    """Without mapped files, whose pages the kernel can drop."""
-    return sum(status_field(f"/proc/{pid}", "RssAnon") for pid in pids) / 1024
+    return sum(map(anonymous_bytes, pids)) / (1 << 20)
 
 
 def disk_mib(directory):

@@ -101,6 +101,11 @@ def read_text(path):
         return f.read()
 
 
+def anonymous_bytes(pid):
+    """Its resident memory without mapped files, whose pages the kernel can drop."""
+    return int(read_text(f"/proc/{pid}/status").split("\nRssAnon:")[1].split()[0]) << 10
+
+
 def children_of(pid):
     """{pid: command line} of its child processes. Those that have ended have no command line."""
     while True:

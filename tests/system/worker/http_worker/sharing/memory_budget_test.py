@@ -19,7 +19,7 @@ from etcd_peer import Client
 from etcd_streams_test import Watches
 from http2_test import Client as Http2Client
 from metric_text import scrape
-from nodes import PATIENCE, read_text, wait_until
+from nodes import PATIENCE, anonymous_bytes, read_text, wait_until
 from principals import Access
 from raw_http import BrokenOff, connect, get, head, put, read_answer, read_chunks, read_head
 from strangers_test import message, streams
@@ -391,11 +391,8 @@ def test_a_read_is_answered_while_the_results_of_writes_queue_for_its_http_worke
     node = nodes.node(http_workers=1, supervisor_silence="10m", **OPTIONS).start()
     Client(node.http)("Put", key=b"k", value=bytes(500000))
     http_worker = next(name for name in node.workers() if name != "consensus")
-
-    def consensus_bytes():
-        return int(read_text(f"/proc/{node.workers()['consensus']}/status").split("RssAnon:")[1].split()[0]) << 10
-
-    full = consensus_bytes() + 80 * MIB
+    consensus = node.workers()["consensus"]
+    full = anonymous_bytes(consensus) + 80 * MIB
     with contextlib.ExitStack() as stack:
         node.signal(signal.SIGSTOP, "consensus")
         stack.enter_context(streams(node, "/etcdserverpb.KV/Txn", 200, message(PUT_AND_GET.SerializeToString()), ends=True))
@@ -404,7 +401,7 @@ def test_a_read_is_answered_while_the_results_of_writes_queue_for_its_http_worke
         read_answer(answers)
         node.signal(signal.SIGSTOP, http_worker)
         node.signal(signal.SIGCONT, "consensus")
-        wait_until(lambda: consensus_bytes() > full, "the results to queue")
+        wait_until(lambda: anonymous_bytes(consensus) > full, "the results to queue")
         reader.sendall(get("/v1/kv/o"))
         node.signal(signal.SIGCONT, http_worker)
         assert read_answer(answers)[0] == 200

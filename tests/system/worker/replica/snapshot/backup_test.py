@@ -7,7 +7,7 @@ import requests
 
 from backup_file import check_backup, read_backup
 from metric_text import scrape
-from nodes import PATIENCE, free_port, SANITIZED, wait_until
+from nodes import PATIENCE, anonymous_bytes, free_port, SANITIZED, wait_until
 from raw_http import BrokenOff
 from slow_reader import WINDOW_BYTES, SlowReader, fill, is_filled
 from under_load import Load, leader_of, status
@@ -27,12 +27,7 @@ def backup_of(node):
 
 def memory(node):
     """{worker: bytes of its own} resident, without what it shares with files."""
-
-    def own(pid):
-        with open(f"/proc/{pid}/status") as f:
-            return next(int(line.split()[1]) * 1024 for line in f if line.startswith("RssAnon:"))
-
-    return {name: own(pid) for name, pid in node.workers().items()}
+    return {name: anonymous_bytes(pid) for name, pid in node.workers().items()}
 
 
 def test_under_load_it_is_the_state_as_of_its_revision(nodes):
