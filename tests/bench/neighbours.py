@@ -179,10 +179,10 @@ def measure_holdfast(name, a, **options):
 def compare(a, base, results):
     """The runs of each row go into `results`, by the names of the stores."""
     for workers in a.http_workers or (1, 8):
-        name = f"holdfast, {workers} HTTP worker{'s' * (workers > 1)}"
-        results[name] = measure_holdfast(name, a, http_workers=workers)
-    if base:
-        results["base"] = measure_holdfast("base", a, program=base)
+        remark = f", {workers} HTTP worker{'s' * (workers > 1)}"
+        results["holdfast" + remark] = measure_holdfast("holdfast" + remark, a, http_workers=workers)
+        if base:
+            results["base" + remark] = measure_holdfast("base" + remark, a, program=base, http_workers=workers)
     if not a.no_etcd:
         results["etcd"] = measure_store(Etcd(), a)
 
