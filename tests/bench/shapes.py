@@ -127,10 +127,9 @@ def measure(store, shape, arguments):
     yield {"memory_mib": memory_mib(store), "disk_mib": largest_disk(store).total()}
     for _ in range(arguments.rounds):
         yield run_pages(store, shape, math.ceil(seconds / 3))
-    # Last, because a restart leaves the caches cold. Before each one, both stores get the same number of puts to recover.
+    # Last, because a restart leaves the caches cold. The store that takes more puts has more to recover.
     for _ in range(arguments.rounds):
-        store.settle()
-        store.at_rate([store.leader()], shape.keys, shape.size, rate, math.ceil(seconds / 2))
+        run_requests(store, shape, "put", math.ceil(seconds / 2))
         yield {"restart_s": restart_seconds(store)}
 
 

@@ -31,7 +31,7 @@ LEGEND = """\
 * **The load** writes every key once, by Txns of 100 keys or 1 MiB from eight callers.
 * **Memory** is the anonymous resident memory of the largest node, with all its processes.
 * **Disk** is the largest data directory after the puts, with log and reserve.
-* **A restart** lasts from `kill -9` of all nodes, right after requests at that rate, to the first linearizable read."""
+* **A restart** lasts from `kill -9` of all nodes, right after the puts of 64 callers, to the first linearizable read."""
 
 
 def progress(figures):
