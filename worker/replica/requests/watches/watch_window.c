@@ -167,14 +167,15 @@ static void read_next_piece(struct replica *r, struct watch *w)
 	    watch_group_reserve(&w->member, u.watches_full ? READ_SMALL_BYTES / 2 : UINT32_MAX));
 }
 
-/* watches_recheck() vouches for its grants, as for those of a live watch. */
+/* A watch that has lost its grants is still here if the read that should end it has failed. */
 static bool take_cached_piece(struct replica *r, struct watch *w)
 {
 	const struct piece *p;
 
 	if (w->wants.revision < r->meta.compacted || watch_is_backed_up(r, w) ||
 	    (p = piece_cache_find(&r->watches->cache, &w->wants)) == NULL ||
-	    !watch_group_affords(&w->member, p->encoded.size))
+	    !watch_group_affords(&w->member, p->encoded.size) ||
+	    !gate_permits_watch(r, blob_bytes(w->credential), &w->wants))
 		return false;
 	watch_deliver(r, w, p);
 	watch_continue(r, w);

@@ -34,6 +34,7 @@ static struct seen {
 static uint64_t group, group_bytes;
 static uint8_t watch_flags; /* of new watches */
 static uint64_t begun_at; /* likewise */
+static struct bytes credential; /* likewise */
 
 static void note_answer(void *arg, uint32_t client, const struct ipc_answer *answer)
 {
@@ -139,6 +140,7 @@ static void watch(uint64_t id, uint64_t since, const char *prefix, int ranges, u
 	q.operation = buf_bytes(&operation);
 	q.group = group;
 	q.begun_at = begun_at;
+	q.credential = credential;
 	seen[id] = (struct seen){ .revision = begun_at };
 	replica_request(a->replica, ALONE_CLIENT, &q, a->now);
 	grant(id, credit);
@@ -573,6 +575,51 @@ static void a_cached_piece_does_not_bring_back_what_was_compacted(void **state)
 	a->state_waits = false;
 }
 
+static void switch_access_on(struct bytes digest_of_root)
+{
+	struct buf root = { 0 };
+
+	kv_principal_put(&root, &(struct kv_principal){ .admin = 1, .digest = digest_of_root });
+	alone_replicate(a, LEADER,
+	    &(struct kv_step){ STEP_PUT_PRINCIPAL, bytes_text("root"), .value = buf_bytes(&root) });
+	alone_replicate(a, LEADER, &(struct kv_step){ STEP_SET_ACCESS, .flags = KV_EXTENDED, .number = 1 });
+	buf_free(&root);
+}
+
+static void give_read_index(void)
+{
+	alone_raft(
+	    a, &(struct raft_message){ .type = RAFT_READ_ANSWER,
+		   .from = LEADER,
+		   .term = 2,
+		   .read_answer = { a->replica->identity.start, alone_asked(a), alone_view(a).last.index } });
+	alone_pass(a, 0);
+}
+
+static void a_cached_piece_is_not_for_a_watch_that_has_lost_its_grant(void **state)
+{
+	static const uint8_t token[1 + KV_DIGEST_BYTES] = { CREDENTIAL_TOKEN, 'r' };
+
+	(void)state;
+	credential = bytes_of(token, sizeof(token));
+	watch(1, 5, "k", 1, 0);
+	credential = bytes_text("");
+	watch(2, 5, "k", 1, 0);
+	switch_access_on(bytes_of(token + 1, KV_DIGEST_BYTES));
+	/* The read that would end the second watch gets no index in time. */
+	for (int64_t ms = 0; ms < span_to_ms(a->replica->o.request) + 2000; ms += 100) {
+		alone_append(a, LEADER, 2, alone_view(a).last, 0);
+		alone_pass(a, 100);
+	}
+	give_read_index();
+	grant(1, PLENTY);
+	assert_int_equal(seen[1].events, 5);
+	grant(2, PLENTY);
+	give_read_index();
+	assert_int_equal(seen[2].events, 0);
+	assert_int_equal(seen[2].error, ERR_UNAUTHENTICATED);
+}
+
 static void replicate_compaction(uint64_t revision)
 {
 	alone_replicate(
@@ -711,6 +758,8 @@ int main(void)
 		    equal_watches_that_are_behind_take_the_piece_of_one_read, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_cached_piece_does_not_bring_back_what_was_compacted, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_cached_piece_is_not_for_a_watch_that_has_lost_its_grant, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_piece_from_beyond_this_nodes_revision_is_only_for_the_watch_that_asked, setup,
 		    teardown),
