@@ -77,8 +77,11 @@ static bool may_ask_at_once(const struct replica *r, const struct read_account *
 
 static struct read_account *judged_account_of(struct replica *r, const struct pending *p)
 {
-	struct read_account *a = read_queues_account(r, p);
+	struct read_account *a;
 
+	/* This divides the shares, and may free an account. */
+	read_accounts_judge(r, r->read_accounts);
+	a = read_queues_account(r, p);
 	read_account_judge(r, a);
 	return a;
 }

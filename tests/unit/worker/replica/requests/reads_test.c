@@ -398,6 +398,31 @@ static void a_large_result_of_the_leader_is_asked_again_when_there_is_room(void 
 	alone_free(a);
 }
 
+static void say_600_unsent(void *arg, uint32_t client, struct unsent *out)
+{
+	(void)arg, (void)client;
+	out->all = 600;
+}
+
+static void workers_share_the_room_for_results_of_the_leader(void **state)
+{
+	struct alone *a = alone_follower_of(LIST, 2);
+
+	(void)state;
+	a->replica->o.result_bytes = 1000;
+	alone_list(a, 1, LEVEL_LEADER);
+	a->client = ALONE_CLIENT + 1;
+	alone_list(a, 2, LEVEL_LEADER);
+	a->replica->env.unsent = say_600_unsent;
+	tell_bytes(a, number_asked(a, 0), READ_SMALL_BYTES + 1);
+	assert_non_null(alone_answered(a, 1));
+	/* That is more than half of the room, with its excess for smaller results. */
+	a->replica->o.result_bytes = 900;
+	tell_bytes(a, number_asked(a, 1), READ_SMALL_BYTES + 1);
+	assert_null(alone_answered(a, 2));
+	alone_free(a);
+}
+
 /* How large their results are is known when they come. */
 static void few_lists_at_a_time_are_asked_of_the_leader(void **state)
 {
@@ -601,6 +626,7 @@ int main(void)
 		cmocka_unit_test(gets_that_the_lane_has_no_room_for_are_done_next),
 		cmocka_unit_test(a_get_waits_for_one_turn_of_lists_at_most),
 		cmocka_unit_test(lists_whose_client_goes_are_forgotten),
+		cmocka_unit_test(workers_share_the_room_for_results_of_the_leader),
 		cmocka_unit_test(few_lists_at_a_time_are_asked_of_the_leader),
 		cmocka_unit_test(what_the_leader_is_at_is_not_asked_again_while_answers_come),
 		cmocka_unit_test(lists_take_overtime_behind_others_and_it_has_an_end),
