@@ -52,6 +52,7 @@ static void on_consensus_request(void *arg, const struct ipc_request *q)
 	f->cluster = q->cluster;
 	f->group = q->group;
 	f->begun_at = q->begun_at;
+	f->again = q->again != 0;
 	f->leader_only = q->leader_only != 0;
 }
 

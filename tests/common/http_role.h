@@ -27,6 +27,7 @@ struct fixture {
 	struct kv_watch watch; /* its keys are not valid */
 	bool leader_only;
 	uint64_t cluster, group, begun_at; /* likewise */
+	bool again; /* likewise */
 	uint64_t credit; /* the sum of all credit */
 	struct ipc_holds holds; /* the last such message */
 	bool ready; /* worker_ready() was called */

@@ -55,6 +55,8 @@ void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 {
 	struct http *h = f->call->http;
 	struct instant now = http_now(h), wait_until = instant_add(f->begun, span_ms(f->wait_ms));
+	/* Only dispatch_begin_watch() gives a flight a position before it is sent. */
+	const uint64_t begun_at = f->stage == FLIGHT_READY ? f->watch.revision : 0;
 	struct ipc_request q = {
 		.id = f->id,
 		.kind = (uint8_t)f->kind,
@@ -71,16 +73,16 @@ void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 		.foreign_host = f->call->call.note.foreign_host,
 		.flow = flow_of_address(&f->call->exchange->source.ip),
 		.group = group_of_flight(f),
-		.begun_at = f->stage == FLIGHT_READY ? f->watch.revision : 0,
+		.begun_at = begun_at,
 		.credential = f->as_node ? CREDENTIAL_OF_NODE : credential_of_flight(f),
 		.audited = f->audit != NULL || f->signs_in,
-		.again = f->orphaned || flight_has_stream(f) || f->call->continues,
+		.again = f->orphaned || flight_has_stream(f) || begun_at != 0 || f->call->continues,
 		.token = token,
 		.operation = operation,
 	};
 
 	assert(h->here);
-	if (q.begun_at != 0)
+	if (begun_at != 0)
 		ipc_defer_request(h->ipc, &q, span_ms(OPERATION_DEFERRED_MS));
 	else
 		ipc_send_request(h->ipc, &q);

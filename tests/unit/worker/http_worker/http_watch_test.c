@@ -250,6 +250,8 @@ static void a_watch_of_a_series_begins_here_and_goes_on_with_a_new_consensus_wor
 	int fd = open_series(f);
 
 	assert_int_equal(f->begun_at, 7);
+	/* A rate limit that a reload has just brought must not cancel it. */
+	assert_true(f->again);
 	kill_consensus(f);
 	start_consensus(f);
 	expect_seen(f, "WATCH WATCH WATCH WATCH WATCH WATCH WATCH WATCH ");
