@@ -13,7 +13,7 @@
 #define MEAN_TURNS 8
 
 /* A lane that has rested this many times as long as a turn takes may borrow for up to this many times `brief`. So such turns
- * keep the loop for a quarter of its time at most. */
+ * of one lane keep the loop for a quarter of its time at most. */
 #define RESTED_FACTOR 3
 
 /* Another borrowed turn is expected after one of this lane if that was right in about nine cases of ten. */

@@ -92,11 +92,6 @@ static bool is_unsettled(const struct replica *r)
 	return !takes_part(r) || r->seen.leader == 0 || r->quarantined != NULL || r->disputed != 0;
 }
 
-static bool is_hello_due(const struct replica *r)
-{
-	return r->hello_due || r->peers_due;
-}
-
 static bool has_watches(const struct replica *r)
 {
 	return watches_count_streams(r) > 0;

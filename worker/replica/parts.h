@@ -8,7 +8,7 @@
  *
  * Most turns only carry reads and writes, and most parts sleep through those. Any other input wakes all parts: a tick, another
  * call, message or work, a new leader, new members. All are also visited once in each [raft] heartbeat, so a part that nobody
- * has woken is late by no more than that.
+ * has woken is late by no more than that. Where a step is to be called "once a turn", that means each turn that visits its part.
  */
 
 enum row {

@@ -247,7 +247,7 @@ void replica_flush(struct replica *r, struct instant now)
 	/* A change of leader returns requests to STAGE_NEW, which route_new() handles below. */
 	if (r->raft != NULL)
 		note_leader(r);
-	if (takes_part(r) && membership_has_news(r))
+	if (r->hello_due || r->peers_due || (takes_part(r) && membership_has_news(r)))
 		wake_parts(r, WAKE_ALL);
 	/* All steps will see what has woken them so far. */
 	r->next_wakes = 0;

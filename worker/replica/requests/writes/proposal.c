@@ -44,10 +44,10 @@ static enum err propose_encoded(struct replica *r, struct bytes command, struct 
 
 enum err propose_command(struct replica *r, struct bytes command, struct raft_pos *pos)
 {
-	return propose_forwarded(r, command, write_cost_of(command), pos);
+	return propose_with_cost(r, command, write_cost_of(command), pos);
 }
 
-enum err propose_forwarded(
+enum err propose_with_cost(
     struct replica *r, struct bytes command, struct write_cost cost, struct raft_pos *pos)
 {
 	return propose_encoded(r, command, NULL, cost.estimate, pos);

@@ -13,7 +13,7 @@ enum err propose_write(struct replica *r, struct pending *p, struct raft_pos *po
  * level has them. */
 enum err propose_command(struct replica *r, struct bytes command, struct raft_pos *pos);
 /* The same for a command whose cost is known. */
-enum err propose_forwarded(
+enum err propose_with_cost(
     struct replica *r, struct bytes command, struct write_cost cost, struct raft_pos *pos);
 /* True if a write proposed now would be applied only after `left`: proposing it would be wasted work. */
 bool proposal_is_vain(const struct replica *r, struct span left);

@@ -25,7 +25,7 @@ void room_note_proposal(struct replica *r, const struct kv_command *c,
 /* Call it with each entry that is added to the log. A later leader must know what is under way. */
 void room_note_entry(struct replica *r, const struct entry *e);
 
-/* Call it once a turn, after the proposals. A follower reports. The leader chooses what it sends to full members. */
+/* Call it once a turn, after the proposals. The leader chooses what it sends to full members. */
 void room_turn(struct replica *r);
 void on_room(struct replica *r, uint64_t from, const struct peer_room *m);
 /* Tells the leader of a new measurement, and a new leader of the last one. Call it before room_turn(). */

@@ -146,7 +146,7 @@ static enum err send_own_write(struct replica *r, struct pending *p, const struc
 static enum err send_forwarded_write(struct replica *r, const struct forwarded_write *w, struct bytes command)
 {
 	struct raft_pos pos;
-	enum err e = propose_forwarded(r, command, w->cost, &pos);
+	enum err e = propose_with_cost(r, command, w->cost, &pos);
 
 	if (e == ERR_BUSY || e == ERR_LIMITED)
 		return e;
