@@ -135,6 +135,7 @@ struct operation {
 	struct note note; /* a copy takes over its memory; then zero it here */
 
 	size_t section; /* the offset in txn of the length of the current section */
+	/* operation_clear() zeroes the fields from `kind` to here, and names the others. */
 	struct buf key, to, after, separator; /* keys and prefixes, decoded from the request */
 	struct buf why; /* a sentence about the error; empty: use err_text() */
 	enum err refusal; /* for `refusal` in struct call */
