@@ -79,9 +79,9 @@ void sync_queue_add_file(struct sync_queue *q, struct disk_file *file, enum sync
 	add_queued_sync(q, (struct queued_sync){ .file = file, .need = need });
 }
 
-void sync_queue_add_directory(struct sync_queue *q, const char *path, enum sync_need need)
+void sync_queue_add_directory(struct sync_queue *q, const char *path)
 {
-	add_queued_sync(q, (struct queued_sync){ .directory = path, .need = need });
+	add_queued_sync(q, (struct queued_sync){ .directory = path, .need = SYNC_REQUIRED });
 }
 
 static void run_queued_sync(struct sync_queue *q, const struct queued_sync *sync)
@@ -91,7 +91,7 @@ static void run_queued_sync(struct sync_queue *q, const struct queued_sync *sync
 
 	if (e == ERR_OK)
 		return;
-	if (sync->need == SYNC_OPTIONAL && e != ERR_NO_RESOURCES)
+	if (sync->need == SYNC_OPTIONAL)
 		atomic_store(&q->optional_error, e);
 	else
 		atomic_store(&q->error, e);

@@ -13,9 +13,7 @@ struct sync_queue;
 
 enum sync_need {
 	SYNC_REQUIRED, /* its failure is the queue's for good, and no further sync runs */
-	/* The queue goes on after its failure, and keeps that for sync_queue_take_failure(). Only a lack of descriptors fails the queue,
-	 * because the files are sound then. */
-	SYNC_OPTIONAL,
+	SYNC_OPTIONAL, /* the queue goes on after its failure, and keeps that for sync_queue_take_failure() */
 };
 
 /* Borrows the disk. */
@@ -24,9 +22,9 @@ struct sync_queue *sync_queue_new(struct disk *disk);
 void sync_queue_free(struct sync_queue *q);
 
 /* These two are for one thread at a time. They block only if the queue is full, and then run it. The first shares the file, and the
- * second borrows the path for good. */
+ * second borrows the path for good. The sync of a directory is required. */
 void sync_queue_add_file(struct sync_queue *q, struct disk_file *file, enum sync_need need);
-void sync_queue_add_directory(struct sync_queue *q, const char *path, enum sync_need need);
+void sync_queue_add_directory(struct sync_queue *q, const char *path);
 
 /* For any thread. Returns when all syncs that were queued before the call have run, here or on another thread. */
 enum err sync_queue_run(struct sync_queue *q);

@@ -80,13 +80,14 @@ static bool close_value_slots(struct value_dir *d)
 	return some;
 }
 
-/* The queue keeps files open too. Its error stays for the next commit. */
+/* The queue keeps files open too, but the sync of the directory needs a descriptor first. Its error stays for the next commit. */
 static bool free_value_descriptors(struct value_dir *d)
 {
 	bool has_queued = !sync_queue_is_empty(d->files.syncs);
+	bool has_closed = close_value_slots(d);
 
 	finish_value_syncs(&d->files);
-	return close_value_slots(d) || has_queued;
+	return has_closed || has_queued;
 }
 
 static enum err open_value_file(
@@ -192,7 +193,7 @@ static enum err queue_value_syncs(struct value_dir *d)
 	if (d->unsynced)
 		sync_queue_add_file(syncs, d->last.file, SYNC_REQUIRED);
 	if (d->unsynced_name)
-		sync_queue_add_directory(syncs, d->path, SYNC_REQUIRED);
+		sync_queue_add_directory(syncs, d->path);
 	d->unsynced = d->unsynced_name = false;
 	return ERR_OK;
 }
@@ -261,7 +262,7 @@ static enum err append_value_bytes(
 	if (d->unwritten.size < UNWRITTEN_BYTES_MAX)
 		return ERR_OK;
 	before = d->written;
-	/* Requests wait for the next sync, so it must find little to do. */
+	/* A large sync would delay those of the raft log, so the device begins now. */
 	if ((e = write_unwritten_values(d)) == ERR_OK)
 		disk_write_out(d->last.file, before, d->written - before);
 	return e;

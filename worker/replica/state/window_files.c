@@ -302,18 +302,8 @@ enum err window_files_sync(struct window_files *f)
 	return e != ERR_OK ? e : take_window_failure(f);
 }
 
-/* The sync of a directory needs a descriptor. In the queue it follows that of the last file, which gives one back. */
-static enum err sync_window_name(struct window_files *f)
-{
-	struct sync_queue *queue = queue_of_window(f);
-
-	if (queue == NULL || f->file == NULL)
-		return disk_sync_dir(f->o.disk, WINDOW_DIR);
-	sync_queue_add_directory(queue, WINDOW_DIR, SYNC_OPTIONAL);
-	return ERR_OK;
-}
-
-/* Creates the next file. Its name is durable, or that sync is queued. After an error, *out is NULL. */
+/* Creates the next file, with a durable name. That sync is not queued, because it needs a descriptor, and only here can the last file
+ * go on without one. After an error, *out is NULL. */
 static enum err create_window_file(struct window_files *f, struct disk_file **out)
 {
 	struct disk *d = f->o.disk;
@@ -325,7 +315,7 @@ static enum err create_window_file(struct window_files *f, struct disk_file **ou
 		return e;
 	f->has_directory = true;
 	if ((e = d->ops->open(d, path_of_base(f->saved, &path), DISK_CREATE, out)) == ERR_OK &&
-	    (e = sync_window_name(f)) != ERR_OK) {
+	    (e = disk_sync_dir(d, WINDOW_DIR)) != ERR_OK) {
 		disk_close(out);
 		disk_unlink(d, path.text);
 	}

@@ -89,7 +89,7 @@ static void syncs_run_once_in_order_and_keep_their_files_open(void **state)
 	(void)state;
 	for (int i = 0; i < 2; i++) {
 		sync_queue_add_file(queue, &files[0], SYNC_REQUIRED);
-		sync_queue_add_directory(queue, directory, SYNC_REQUIRED);
+		sync_queue_add_directory(queue, directory);
 		sync_queue_add_file(queue, &files[1], SYNC_OPTIONAL);
 	}
 	disk_close(&first);
@@ -122,7 +122,7 @@ static void no_sync_follows_a_failed_one(void **state)
 	assert_string_equal(seen.calls, "a");
 }
 
-static void an_optional_sync_fails_alone_unless_it_lacks_a_descriptor(void **state)
+static void an_optional_sync_fails_alone(void **state)
 {
 	(void)state;
 	seen.error = ERR_IO;
@@ -131,9 +131,6 @@ static void an_optional_sync_fails_alone_unless_it_lacks_a_descriptor(void **sta
 	assert_int_equal(sync_queue_run(queue), ERR_OK);
 	assert_string_equal(seen.calls, "ab");
 	assert_int_equal(sync_queue_take_failure(queue), ERR_IO);
-	seen.error = ERR_NO_RESOURCES;
-	sync_queue_add_directory(queue, "/", SYNC_OPTIONAL);
-	assert_int_equal(sync_queue_run(queue), ERR_NO_RESOURCES);
 	assert_int_equal(sync_queue_take_failure(queue), ERR_OK);
 }
 
@@ -178,7 +175,7 @@ int main(void)
 		TEST(syncs_run_once_in_order_and_keep_their_files_open),
 		TEST(a_full_queue_runs),
 		TEST(no_sync_follows_a_failed_one),
-		TEST(an_optional_sync_fails_alone_unless_it_lacks_a_descriptor),
+		TEST(an_optional_sync_fails_alone),
 		TEST(a_sync_under_way_covers_no_later_write_and_is_awaited),
 	};
 

@@ -39,6 +39,7 @@ static struct {
 	bool has_unsynced_segment, has_unsynced_window_file; /* their names */
 	unsigned window_directory; /* its syncs */
 	unsigned until_failure; /* this sync fails; 0: none */
+	bool lacks_descriptors; /* until a file is closed */
 } syncs;
 
 static enum err open_with_files(struct tables *ts, struct table **out)
@@ -69,6 +70,8 @@ static enum err sync_counted(struct disk_file *f)
 
 static enum err sync_dir_counted(struct disk *d, const char *path)
 {
+	if (syncs.lacks_descriptors)
+		return ERR_NO_RESOURCES;
 	syncs.window_directory += strcmp(path, WINDOW_DIR) == 0;
 	if (strcmp(path, WINDOW_DIR) == 0)
 		syncs.has_unsynced_segment = syncs.has_unsynced_window_file = false;
@@ -77,11 +80,19 @@ static enum err sync_dir_counted(struct disk *d, const char *path)
 
 static enum err open_counted(struct disk *d, const char *path, enum disk_open how, struct disk_file **out)
 {
+	if (syncs.lacks_descriptors)
+		return ERR_NO_RESOURCES;
 	if (how == DISK_CREATE && strstr(path, WINDOW_DIR "/") != NULL && strchr(path, '.') == NULL) {
 		syncs.window_files++;
 		syncs.has_unsynced_window_file = true;
 	}
 	return plain_disk->open(d, path, how, out);
+}
+
+static void close_counted(struct disk_file *f)
+{
+	syncs.lacks_descriptors = false;
+	plain_disk->close(f);
 }
 
 /* A segment must not be ahead of what a power failure leaves of the state. */
@@ -139,6 +150,7 @@ static int setup(void **state)
 	disk.sync = sync_counted;
 	disk.sync_dir = sync_dir_counted;
 	disk.open = open_counted;
+	disk.close = close_counted;
 	disk.rename = rename_counted;
 	fake_disk_of(a->disk)->ops = &disk;
 	assert_int_equal(disk_make_dir(fake_disk_of(a->disk), VALUES), ERR_OK);
@@ -184,7 +196,7 @@ static void a_lone_write_costs_one_sync(void **state)
 	assert_int_equal(syncs.all, 3 + 2 + 1); /* the mark of the log */
 }
 
-static void steady_writes_bring_no_sync_to_the_state_lane(void **state)
+static void the_state_lane_syncs_only_the_names_of_window_files(void **state)
 {
 	const uint64_t floor = kv_floor(a->replica->kv), value_file = a->replica->kv->values.head;
 
@@ -192,12 +204,11 @@ static void steady_writes_bring_no_sync_to_the_state_lane(void **state)
 	for (int i = 0; i < 400; i++) {
 		write_keys(1, 40);
 		assert_false(syncs.has_unsynced_segment);
-		assert_false(syncs.has_unsynced_window_file && sync_queue_is_empty(files->syncs));
+		assert_false(syncs.has_unsynced_window_file);
 	}
 	assert_true(a->replica->kv->values.head > value_file + 5);
 	assert_true(syncs.window_files > 2 && syncs.segments > 2);
-	assert_int_equal(syncs.on_state_lane, 0);
-	assert_int_equal(sync_queue_run(files->syncs), ERR_OK);
+	assert_int_equal(syncs.on_state_lane, syncs.window_files);
 	assert_int_equal(syncs.window_directory, syncs.window_files + syncs.segments);
 	assert_int_equal(kv_floor(a->replica->kv), floor);
 }
@@ -277,6 +288,31 @@ static void the_device_is_read_only_after_the_queued_sync(void **state)
 	}
 }
 
+static void write_until_value_file(uint64_t number)
+{
+	while (a->replica->kv->values.head < number)
+		write_keys(1, 0);
+	alone_pass(a, BEHIND_MS);
+	write_keys(1, 200);
+}
+
+static void a_read_without_a_descriptor_fails_no_queued_sync(void **state)
+{
+	const uint64_t first = a->replica->kv->values.head;
+	uint8_t byte = 0;
+
+	(void)state;
+	write_until_value_file(first + 1);
+	a->upkeep_waits = true;
+	write_until_value_file(first + 2);
+	assert_false(sync_queue_is_empty(files->syncs));
+	files->ops->forget(files, first);
+	syncs.lacks_descriptors = true;
+	assert_int_equal(
+	    files->ops->read(files, (struct value_place){ first, 0, 1 }, VALUE_WAIT, &byte), ERR_OK);
+	assert_int_equal(sync_queue_run(files->syncs), ERR_OK);
+}
+
 /* Takes what was not flushed, starts again, and reads all values. */
 static void cut_power(void)
 {
@@ -348,12 +384,13 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
 	const struct CMUnitTest tests[] = {
 		TEST(a_lone_write_costs_one_sync),
-		TEST(steady_writes_bring_no_sync_to_the_state_lane),
+		TEST(the_state_lane_syncs_only_the_names_of_window_files),
 		TEST(writes_and_commits_go_on_while_their_syncs_wait),
 		TEST(a_commit_that_cannot_wait_includes_the_syncs_of_the_one_before),
 		TEST(a_change_of_principals_waits_for_its_syncs),
 		TEST(a_segment_gets_its_name_after_the_flush_even_if_that_is_late),
 		TEST(the_device_is_read_only_after_the_queued_sync),
+		TEST(a_read_without_a_descriptor_fails_no_queued_sync),
 		TEST(a_power_failure_after_any_write_keeps_the_values_and_the_past),
 		TEST(any_sync_of_a_commit_may_fail),
 	};
