@@ -96,7 +96,8 @@ enum err wal_drop_purged_spare(struct wal *w, bool *again);
  * when it returns; a crash leaves either the old log or the new one. wal_sweep() removes the files. */
 enum err wal_reset(struct wal *w, struct raft_pos base, uint64_t time_ms, struct raft_hard hard);
 
-/* Removes one file of a segment that was dropped, or keeps it for the next segment; *more is false when none is left. */
+/* Makes the last compaction durable. Then removes one file of a segment that was dropped, or keeps it for the next segment; *more is
+ * false when none is left. */
 enum err wal_sweep(struct wal *w, bool may_recycle, bool *more);
 
 /* Fills and syncs the next 256 KiB of the file for the next segment; *more is false when it is complete. After

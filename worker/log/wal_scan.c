@@ -64,7 +64,7 @@ static void take_batch(struct wal_scan *s, const struct wal_batch *b, uint32_t c
 		s->whole = s->offset;
 }
 
-/* A batch begins where the last one ended or, after zeros, at the next block (wal_write_mark). */
+/* A batch begins where the last one ended or, after zeros, at the next block (wal_append.c). */
 static enum err next_batch(struct wal_scan *s, struct wal_record *out)
 {
 	uint64_t gap = wal_round_up(s->offset, WAL_BLOCK) - s->offset;

@@ -253,7 +253,7 @@ void files_set_recovering(bool on)
 }
 
 /* Returns true if these are zeros behind the end of the log, and the file now ends before them. Nothing else in a recovery writes
- * a whole block of zeros to the log. The last of the zeros are less than a block, and give the file its length again. */
+ * a whole block of zeros to the log. */
 static bool cut_log_for_zeros(int fd, const uint8_t *from, size_t size)
 {
 	struct stat st;
