@@ -255,8 +255,9 @@ static bool go_on(struct wal *w, struct wal_found *found)
 	return can;
 }
 
-/* What is left of it is found again as the last one. */
-static void take_away(struct wal *w, struct raft_pos *last, const struct wal_found *found, uint64_t seed)
+/* What is left of it is found again as the last one. Returns the durable base: only a sweep records a compaction. */
+static struct raft_pos take_away(
+    struct wal *w, struct raft_pos *last, const struct wal_found *found, uint64_t seed)
 {
 	bool more = true;
 
@@ -268,6 +269,7 @@ static void take_away(struct wal *w, struct raft_pos *last, const struct wal_fou
 	}
 	while (more && seed % 2 == 0)
 		assert(wal_sweep(w, true, &more) == ERR_OK);
+	return seed % 3 == 1 && seed % 2 != 0 ? found->base : wal_base(w);
 }
 
 static void try_log(struct fake_disk *d, uint64_t seed)
@@ -285,8 +287,7 @@ static void try_log(struct fake_disk *d, uint64_t seed)
 	read_all(w, &found);
 	last = found.last;
 	last.index += go_on(w, &found);
-	take_away(w, &last, &found, seed);
-	base = wal_base(w);
+	base = take_away(w, &last, &found, seed);
 	wal_close(w);
 	assert(open_log(d, &w, &again) == ERR_OK);
 	assert(raft_pos_equal(again.last, last) && again.truncated_bytes == 0);
