@@ -66,14 +66,14 @@ struct part {
 	void (*fini)(struct replica *r);
 	struct instant (*deadline)(const struct replica *r);
 	void (*tick)(struct replica *r);
-	bool needs_raft;
 	void (*read_done)(struct replica *r, const struct raft_read_done *done);
 	void (*leader_changed)(struct replica *r);
 	void (*cancel)(struct replica *r, uint32_t client, uint64_t id);
 	void (*forget)(struct replica *r, uint32_t client);
-	uint8_t wakes_on;
 	bool (*is_busy)(const struct replica *r);
 	bool (*wakes_all)(const struct replica *r);
+	bool needs_raft;
+	uint8_t wakes_on;
 };
 
 static struct instant next_raft_tick(const struct replica *r)

@@ -71,7 +71,7 @@ static struct bytes preview_frames(struct http2 *c, struct bytes in)
 {
 	unsigned settings = 0;
 
-	while (c->previewed + HTTP2_FRAME_HEADER_BYTES <= in.size) {
+	while (c->previewed < in.size && in.size - c->previewed >= HTTP2_FRAME_HEADER_BYTES) {
 		uint8_t *header = (uint8_t *)(uintptr_t)in.data + c->previewed;
 
 		if (header[FRAME_TYPE_AT] == NGHTTP2_SETTINGS && ++settings > READ_SETTINGS_MAX) {

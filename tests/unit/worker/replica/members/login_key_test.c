@@ -114,7 +114,7 @@ static size_t count_told(uint64_t to)
 	size_t count = 0;
 
 	for (size_t i = 0; i < a->frame_count; i++)
-		count += a->frames[i].to == to && blob_bytes(a->frames[i].bytes).data[0] == PEER_LOGIN_KEY;
+		count += a->frames[i].to == to && a->frames[i].bytes->data[0] == PEER_LOGIN_KEY;
 	return count;
 }
 
