@@ -40,6 +40,7 @@ static struct {
 	unsigned window_directory; /* its syncs */
 	unsigned until_failure; /* this sync fails; 0: none */
 	bool lacks_descriptors; /* until a file is closed */
+	bool window_lacks_descriptor; /* for a new file */
 } syncs;
 
 static enum err open_with_files(struct tables *ts, struct table **out)
@@ -83,6 +84,8 @@ static enum err open_counted(struct disk *d, const char *path, enum disk_open ho
 	if (syncs.lacks_descriptors)
 		return ERR_NO_RESOURCES;
 	if (how == DISK_CREATE && strstr(path, WINDOW_DIR "/") != NULL && strchr(path, '.') == NULL) {
+		if (syncs.window_lacks_descriptor)
+			return ERR_NO_RESOURCES;
 		syncs.window_files++;
 		syncs.has_unsynced_window_file = true;
 	}
@@ -354,6 +357,22 @@ static void a_power_failure_after_any_write_keeps_the_values_and_the_past(void *
 	}
 }
 
+static void a_commit_waits_until_the_window_has_a_descriptor(void **state)
+{
+	const uint64_t floor = kv_floor(a->replica->kv);
+
+	(void)state;
+	syncs.window_lacks_descriptor = true;
+	cut_power();
+	write_keys(2, BEHIND_MS);
+	assert_true(write_behind_committed(a->replica) < alone_view(a).applied);
+	syncs.window_lacks_descriptor = false;
+	write_keys(2, BEHIND_MS);
+	assert_int_equal(write_behind_committed(a->replica), alone_view(a).applied);
+	cut_power();
+	assert_int_equal(kv_floor(a->replica->kv), floor);
+}
+
 static void any_sync_of_a_commit_may_fail(void **state)
 {
 	unsigned deaths = 0, pauses = 0;
@@ -392,6 +411,7 @@ int main(void)
 		TEST(the_device_is_read_only_after_the_queued_sync),
 		TEST(a_read_without_a_descriptor_fails_no_queued_sync),
 		TEST(a_power_failure_after_any_write_keeps_the_values_and_the_past),
+		TEST(a_commit_waits_until_the_window_has_a_descriptor),
 		TEST(any_sync_of_a_commit_may_fail),
 	};
 

@@ -166,6 +166,16 @@ static void files_that_end_before_the_state_are_removed(void **state)
 	assert_int_equal(count_files(), 0);
 }
 
+static void a_purge_rewrites_the_file_that_has_compacted_revisions(void **state)
+{
+	(void)state;
+	grow_to(30);
+	window_drop_below(w, 4);
+	assert_int_equal(window_files_purge(files, owner, w), ERR_OK);
+	assert_int_equal(count_files(), 6);
+	assert_int_equal(restart_at(30), 3);
+}
+
 static void a_missing_file_drops_all_before_it(void **state)
 {
 	(void)state;
@@ -334,6 +344,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(revisions_beyond_the_state_are_made_again, setup, teardown),
 		cmocka_unit_test_setup_teardown(revisions_beyond_the_state_never_come_back, setup, teardown),
 		cmocka_unit_test_setup_teardown(files_that_end_before_the_state_are_removed, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_purge_rewrites_the_file_that_has_compacted_revisions, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_missing_file_drops_all_before_it, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    any_damaged_byte_drops_all_before_the_next_file, setup, teardown),
