@@ -14,6 +14,7 @@
 #define SHARED_BYTES_MIN ((size_t)64 * 1024)
 /* The last frame of a write may go this far beyond HTTP2_WRITE_BYTES, so that it is never tiny. */
 #define WRITE_EXCESS_BYTES ((size_t)1024)
+_Static_assert(HTTP2_WRITE_BYTES >= CORE_LARGE_WRITE_BYTES, "core_send() must know a full write");
 
 static struct http2_stream *stream_of_exchange(const struct exchange *x)
 {

@@ -30,7 +30,6 @@
 /* The frames that one system call writes. A client that stops reading leaves no more than this in the connection. A write may be a
  * little longer, and must still fit the kernel's packet of 64 KiB, or its last few bytes would take a packet of their own. */
 #define HTTP2_WRITE_BYTES ((size_t)62 * 1024)
-_Static_assert(HTTP2_WRITE_BYTES >= CORE_LARGE_WRITE_BYTES, "core_send() must know a full write");
 
 /* What a frame takes from the budget, besides its bytes. */
 #define HTTP2_FRAME_COST ((int64_t)256)
