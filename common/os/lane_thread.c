@@ -16,6 +16,9 @@
  * of one lane keep the loop for a quarter of its time at most. */
 #define RESTED_FACTOR 3
 
+/* Events do not wait behind a series of one lane's turns that take this long each. */
+#define LONG_TURN_US 100
+
 /* Another borrowed turn is expected after one of this lane if that was right in about nine cases of ten. */
 #define FOLLOWED_MOST 24
 #define FOLLOWED_NEEDED 16
@@ -228,6 +231,7 @@ static void note_borrower(struct lane_threads *s, struct lane_thread *t, struct 
 static void borrow_thread(struct lane_threads *s, struct lane_thread *t)
 {
 	struct borrowed_turn b = { t, STAILQ_HEAD_INITIALIZER(b.jobs), clock_now() };
+	const bool is_long_series = s->last == t && t->mean_ns >= span_us(LONG_TURN_US).ns;
 
 	STAILQ_CONCAT(&b.jobs, &t->submitted);
 	t->submitted_count = 0;
@@ -235,6 +239,8 @@ static void borrow_thread(struct lane_threads *s, struct lane_thread *t)
 	note_borrower(s, t, b.began);
 	thread_must(pthread_mutex_lock(&t->borrowing));
 	deputy_cover(s->deputy, take_turn_here, &b, b.began, t->followed >= FOLLOWED_NEEDED);
+	if (is_long_series)
+		loop_look_next(s->loop);
 	/* The deputy may have freed the lane. */
 	if (s->last != NULL)
 		return_jobs(t, &b.jobs);

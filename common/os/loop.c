@@ -206,6 +206,11 @@ void loop_poll(struct loop *l, struct span longest)
 	l->polling.longest = longest;
 }
 
+void loop_look_next(struct loop *l)
+{
+	l->blind_turns = BLIND_TURNS_MAX;
+}
+
 bool loop_turn(struct loop *l)
 {
 	bool has_work = !l->stopping && l->between != NULL && l->between(l->between_arg);

@@ -1,6 +1,7 @@
 /* links: @lanes -Wl,--wrap=timerfd_settime -Wl,--wrap=clock_now */
 #include <pthread.h>
 #include <stdatomic.h>
+#include <sys/eventfd.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
 #include <setjmp.h>
@@ -273,6 +274,8 @@ static void the_deputy_stands_in_after_it_has_woken_in_vain(void **state)
 static struct {
 	atomic_int_least64_t now_ns; /* 0: the real clock */
 	int64_t turn_us, rest_us;
+	unsigned looks; /* for events, since the last turn */
+	unsigned unlooked; /* turns of the second half that followed the last one without a look */
 	/* Of the last turn: */
 	bool ran_here;
 	int timer_calls;
@@ -298,6 +301,8 @@ static void rest(void *arg, struct job *job)
 	(void)job;
 	series.timer_calls = timer_calls;
 	timer_calls = 0;
+	series.unlooked += w.over > SERIES_TURNS / 2 && series.looks == 0;
+	series.looks = 0;
 	series.now_ns += span_us(series.rest_us).ns;
 	w.over++;
 }
@@ -313,10 +318,19 @@ static void submit_in_turn(void *arg)
 	}
 }
 
+static void count_look(void *arg)
+{
+	(void)arg;
+	series.looks++;
+}
+
 static void run_series(int64_t turn_us, int64_t rest_us)
 {
 	const struct lane_work work = { take_time, rest, &series.ran_here };
+	const int always_readable = eventfd(1, 0);
+	struct loop_io *io;
 
+	series.unlooked = 0;
 	series.now_ns = span_ms(1000).ns;
 	series.turn_us = turn_us;
 	series.rest_us = rest_us;
@@ -326,7 +340,10 @@ static void run_series(int64_t turn_us, int64_t rest_us)
 	lane_threads_init(&w.threads, w.loop);
 	w.lane = w.threads.maker.make(&w.threads.maker, "brief", work, span_us(SERIES_BRIEF_US));
 	loop_at_turn_end(w.loop, submit_in_turn, NULL);
+	io = loop_io_new(w.loop, always_readable, count_look, NULL, NULL);
 	loop_run(w.loop);
+	loop_io_free(io);
+	close(always_readable);
 	lane_free(w.lane);
 	timer_is_dead = false;
 	lane_threads_fini(&w.threads);
@@ -345,6 +362,16 @@ static void longer_turns_borrow_only_after_a_rest(void **state)
 	assert_false(series.ran_here);
 	run_series(2000, 100000);
 	assert_false(series.ran_here);
+}
+
+static void events_wait_only_behind_a_series_of_short_turns(void **state)
+{
+	(void)state;
+	run_series(50, 0);
+	assert_true(series.unlooked > 0);
+	run_series(200, 0);
+	assert_true(series.ran_here);
+	assert_int_equal(series.unlooked, 0);
 }
 
 static void the_timer_keeps_running_only_where_turns_follow_closely(void **state)
@@ -367,6 +394,7 @@ int main(void)
 		cmocka_unit_test(work_that_follows_closely_shares_the_timer),
 		cmocka_unit_test(the_deputy_stands_in_after_it_has_woken_in_vain),
 		cmocka_unit_test(longer_turns_borrow_only_after_a_rest),
+		cmocka_unit_test(events_wait_only_behind_a_series_of_short_turns),
 		cmocka_unit_test(the_timer_keeps_running_only_where_turns_follow_closely),
 	};
 
