@@ -239,8 +239,8 @@ static void borrow_thread(struct lane_threads *s, struct lane_thread *t)
 	note_borrower(s, t, b.began);
 	thread_must(pthread_mutex_lock(&t->borrowing));
 	deputy_cover(s->deputy, take_turn_here, &b, b.began, t->followed >= FOLLOWED_NEEDED);
-	if (is_long_series)
-		loop_look_next(s->loop);
+	if (!is_long_series)
+		loop_skip_look(s->loop);
 	/* The deputy may have freed the lane. */
 	if (s->last != NULL)
 		return_jobs(t, &b.jobs);

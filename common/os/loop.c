@@ -36,6 +36,7 @@ struct loop {
 	struct instant now;
 	bool now_known, stopping;
 	bool had_event; /* in this turn */
+	bool skips_look; /* the next turn */
 	unsigned blind_turns; /* since the loop last looked for events */
 	struct polling polling;
 	size_t asked_count;
@@ -206,9 +207,9 @@ void loop_poll(struct loop *l, struct span longest)
 	l->polling.longest = longest;
 }
 
-void loop_look_next(struct loop *l)
+void loop_skip_look(struct loop *l)
 {
-	l->blind_turns = BLIND_TURNS_MAX;
+	l->skips_look = true;
 }
 
 bool loop_turn(struct loop *l)
@@ -219,7 +220,7 @@ bool loop_turn(struct loop *l)
 		return false;
 	l->now_known = false;
 	l->had_event = false;
-	if (has_work && l->blind_turns < BLIND_TURNS_MAX)
+	if (has_work && l->skips_look && l->blind_turns < BLIND_TURNS_MAX)
 		l->blind_turns++;
 	else if (has_work || !TAILQ_EMPTY(&l->asked))
 		dispatch_events(l, EVLOOP_NONBLOCK);
@@ -227,6 +228,7 @@ bool loop_turn(struct loop *l)
 		poll_then_sleep(l);
 	else
 		dispatch_events(l, 0);
+	l->skips_look = false;
 	end_turn(l);
 	if (may_poll(l))
 		polling_note_turn(&l->polling, loop_now(l), clock_now());

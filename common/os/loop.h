@@ -37,10 +37,10 @@ struct event_base *loop_base(struct loop *l);
 void loop_at_turn_end(struct loop *l, void (*call)(void *arg), void *arg);
 
 /* Sets the one function that is called between turns, when all output has left and no handler is active. If it returns true,
- * the next turn does not wait. Two such turns in a row do not even look for events, which saves a system call. */
+ * the next turn does not wait. */
 void loop_between_turns(struct loop *l, bool (*call)(void *arg), void *arg);
-/* Makes the next turn look for events in any case. */
-void loop_look_next(struct loop *l);
+/* For that function: the next turn need not even look for events, which saves a system call. It holds for two turns in a row. */
+void loop_skip_look(struct loop *l);
 
 /* A batch collects work during a turn: `call` runs once at the end of each turn in which it was asked for,
  * after the functions of loop_at_turn_end(). It may free its own batch, which also withdraws the request. */

@@ -418,6 +418,12 @@ static bool has_endless_work(void *arg)
 	return true;
 }
 
+static bool has_endless_brief_work(void *arg)
+{
+	loop_skip_look(((struct world *)arg)->loop);
+	return has_endless_work(arg);
+}
+
 static void on_readable_see(void *arg)
 {
 	see(arg, 'r');
@@ -432,11 +438,15 @@ static void work_between_turns_keeps_events_waiting_for_two_turns(void **state)
 	assert_int_equal(pipe(fds), 0);
 	assert_int_equal(write(fds[1], "x", 1), 1);
 	w.io = loop_io_new(w.loop, fds[0], on_readable_see, NULL, &w);
-	loop_between_turns(w.loop, has_endless_work, &w);
+	loop_between_turns(w.loop, has_endless_brief_work, &w);
 	loop_at_turn_end(w.loop, on_end_1, &w);
 	for (int i = 0; i < 6; i++)
 		assert_true(loop_turn(w.loop));
 	assert_string_equal(w.seen, "-1-1-r1-1-1-r1");
+	loop_between_turns(w.loop, NULL, NULL);
+	loop_between_turns(w.loop, has_endless_work, &w);
+	assert_true(loop_turn(w.loop));
+	assert_string_equal(w.seen, "-1-1-r1-1-1-r1-r1");
 	end(&w);
 	close(fds[0]);
 	close(fds[1]);
