@@ -218,7 +218,7 @@ $(foreach b,$(BUILDS),$(b)/obj/worker/api/native/openapi_source.o): build/openap
 build/%.pb-c.c build/%.pb-c.h: worker/api/etcd/%.proto
 	@$(PACKAGES) protobuf-c-compiler
 	@echo "  GEN  build/$*.pb-c.c"; mkdir -p build; protoc-c --proto_path=$(<D) --c_out=build $<
-$(foreach b,$(BUILDS),$(call objects,$(b),$(call below,ctl/etcd $(addprefix worker/,api consensus etcdfile http_worker offline) tests/common tests/unit tests/fuzz tests/sim))): | build/etcd.pb-c.h
+$(foreach b,$(BUILDS),$(call objects,$(b),$(call below,ctl worker tests))): | build/etcd.pb-c.h
 .SECONDARY: build/etcd.pb-c.c
 
 FUZZ_COMMON = tests/fuzz/common/fuzz.c tests/fuzz/common/quiet_log.c $(FUZZED_$(t))
