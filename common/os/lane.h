@@ -14,6 +14,7 @@
  */
 struct job {
 	STAILQ_ENTRY(job) link;
+	bool spares_loop; /* its turn must not borrow the loop's thread */
 };
 STAILQ_HEAD(jobs, job);
 

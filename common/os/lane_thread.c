@@ -52,6 +52,7 @@ struct lane_thread {
 	struct lane_threads *shares; /* NULL: only its own thread runs its turns */
 	struct span brief;
 	bool is_next; /* `submitted` has waited for another lane's turn on the loop's thread */
+	bool spares_loop; /* a job of `submitted` says so */
 	unsigned followed; /* rises when another borrowed turn comes soon after one of this lane */
 	LIST_ENTRY(lane_thread) link, borrower_link;
 };
@@ -105,7 +106,7 @@ static void queue_submitted(struct lane_thread *t, bool ending)
 {
 	bool sleeps;
 
-	t->is_next = false;
+	t->is_next = t->spares_loop = false;
 	t->out_count += t->submitted_count;
 	t->submitted_count = 0;
 	thread_must(pthread_mutex_lock(&t->lock));
@@ -151,6 +152,8 @@ static void submit_to_thread(struct lane *lane, struct job *job)
 	t->submitted_count++;
 	if (t->shares == NULL)
 		queue_submitted(t, false);
+	else
+		t->spares_loop |= job->spares_loop;
 }
 
 static void stop_borrowing(struct lane_thread *t)
@@ -251,8 +254,8 @@ static bool is_turn_brief(const struct lane_thread *t, int64_t before_ns)
 {
 	int64_t ns, rest_ns;
 
-	/* Otherwise its thread may be changing the times. */
-	if (t->out_count > 0)
+	/* While jobs are out, its thread may be changing the times. */
+	if (t->spares_loop || t->out_count > 0)
 		return false;
 	ns = before_ns + t->mean_ns;
 	rest_ns = instant_between(t->ended, loop_now(t->shares->loop)).ns;

@@ -12,6 +12,7 @@ struct state_queue {
 	STAILQ_HEAD(, work) held; /* slow work that the lane has not got yet, oldest first */
 	size_t counts[STATE_CLASSES]; /* of that work */
 	bool has_yielded; /* quick work has come back while the oldest was held */
+	struct instant large_read_over; /* the turn that took the last one over */
 };
 
 void state_queue_start(struct replica *r, const struct work_finish *finish)
@@ -58,6 +59,9 @@ void state_queue_submit(
     struct replica *r, enum state_class work_class, const struct work_kind *kind, struct work *w)
 {
 	w->work_class = work_class;
+	/* On the loop's thread, a series of them would delay each step of other clients. */
+	w->job.spares_loop =
+	    work_class == STATE_LARGE_READ && r->state_queue->large_read_over.ns == r->now.ns;
 	if (work_class == STATE_LARGE_READ || work_class == STATE_BACKGROUND) {
 		w->kind = kind;
 		w->since = r->now;
@@ -98,9 +102,12 @@ void state_queue_take_over(struct replica *r)
 {
 	struct state_queue *q = r->state_queue;
 	size_t quick = work_count(r->state_lane) - count_slow_work(r->state_lane);
+	size_t large = work_count_of(r->state_lane, STATE_LARGE_READ);
 	bool holds = !STAILQ_EMPTY(&q->held);
 
 	work_take_over(r->state_lane);
+	if (work_count_of(r->state_lane, STATE_LARGE_READ) < large)
+		q->large_read_over = r->now;
 	q->has_yielded |= holds && work_count(r->state_lane) - count_slow_work(r->state_lane) < quick;
 }
 

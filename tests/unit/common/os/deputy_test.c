@@ -46,9 +46,14 @@ static void turn(void *arg, struct jobs *jobs)
 	}
 }
 
+static const struct job *sparing_job;
+
 static void submit_next(void)
 {
-	lane_submit(w.lane, &w.jobs[w.submitted++]);
+	struct job *job = &w.jobs[w.submitted++];
+
+	job->spares_loop = job == sparing_job;
+	lane_submit(w.lane, job);
 }
 
 static void done(void *arg, struct job *job)
@@ -100,6 +105,15 @@ static void brief_turns_run_on_the_loops_thread(void **state)
 	assert_true(w.ran_here[0] && w.ran_here[1] && w.ran_here[2]);
 	run(span_ms(0), NULL);
 	assert_false(w.ran_here[0] || w.ran_here[1] || w.ran_here[2]);
+}
+
+static void a_job_that_spares_the_loop_runs_on_the_lanes_thread(void **state)
+{
+	(void)state;
+	sparing_job = &w.jobs[1];
+	run(span_ms(PATIENCE_S * 1000), NULL);
+	sparing_job = NULL;
+	assert_true(w.ran_here[0] && !w.ran_here[1] && w.ran_here[2]);
 }
 
 static void release(void)
@@ -387,6 +401,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(brief_turns_run_on_the_loops_thread),
+		cmocka_unit_test(a_job_that_spares_the_loop_runs_on_the_lanes_thread),
 		cmocka_unit_test(the_loop_goes_on_while_a_turn_blocks_and_lends_its_thread_no_more),
 		cmocka_unit_test(a_lane_that_waits_for_the_loops_thread_needs_no_further_event),
 		cmocka_unit_test(jobs_from_the_deputy_follow_the_blocked_one),

@@ -129,6 +129,36 @@ static void quick_work_overtakes_slow_work_that_waits(void **state)
 	expect_order(a, "1ab23");
 }
 
+static enum err note_thread(struct replica *r, struct work *w)
+{
+	(void)r;
+	buf_append_text(&order, w->job.spares_loop ? "lane " : "any ");
+	return ERR_OK;
+}
+
+static void run_at_once(struct alone *a, enum state_class work_class)
+{
+	static const struct work_kind kind = { note_thread, NULL, work_free, PART_STATE, "the test" };
+
+	state_queue_submit(a->replica, work_class, &kind, xcalloc(1, sizeof(struct work)));
+	alone_pass(a, 0);
+}
+
+static void a_large_read_that_follows_another_at_once_spares_the_loop(void **state)
+{
+	struct alone *a = begin_at_rest();
+
+	(void)state;
+	a->state_waits = false;
+	run_at_once(a, STATE_SMALL_READ);
+	run_at_once(a, STATE_LARGE_READ);
+	run_at_once(a, STATE_LARGE_READ);
+	run_at_once(a, STATE_SMALL_READ);
+	alone_pass(a, 1);
+	run_at_once(a, STATE_LARGE_READ);
+	expect_order(a, "any any lane any any ");
+}
+
 static void slow_work_is_not_starved(void **state)
 {
 	struct alone *a = begin_with_slow_work();
@@ -215,6 +245,7 @@ int main(void)
 		cmocka_unit_test(work_is_counted_in_its_class_until_it_is_taken_over),
 		cmocka_unit_test(results_are_taken_in_the_order_in_which_the_work_ran),
 		cmocka_unit_test(quick_work_overtakes_slow_work_that_waits),
+		cmocka_unit_test(a_large_read_that_follows_another_at_once_spares_the_loop),
 		cmocka_unit_test(slow_work_is_not_starved),
 		cmocka_unit_test(a_barrier_overtakes_nothing),
 		cmocka_unit_test(a_write_is_applied_between_the_slices_of_a_list),
