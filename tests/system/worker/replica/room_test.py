@@ -215,6 +215,7 @@ def test_a_store_that_small_keys_have_filled_is_emptied(nodes, small):
         steps = [{"put": {"key": f"junk/{i:0300}", "value": "v" * 100}} for i in range(first, first + 1000)]
         return ask(node, "POST", "batch", json=steps).ok
 
+    # Beside 9 MiB of ballast, a smaller B-tree may leave 12 MiB free. That is plenty, and then the node needs no rebuild.
     def fill_further():
         """A restart writes the B-tree out, and soon gives back what its logs have taken."""
         while add():
@@ -222,7 +223,7 @@ def test_a_store_that_small_keys_have_filled_is_emptied(nodes, small):
         assert node.stop() == 0
         node.start()
         wait_until(lambda: count_state_logs(node) == 1, "the old logs to go")
-        return os.path.getsize(f"{node.data}/state.0/state.db") > 17 * MIB
+        return os.path.getsize(f"{node.data}/state.0/state.db") > 19 * MIB
 
     wait_until(fill_further, "the B-tree alone to fill the disk", 4 * PATIENCE)
     Ctl(nodes, node)("del --prefix junk/")
