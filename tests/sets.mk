@@ -68,7 +68,8 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/
 @kv_drive = @kv tests/common/kv_drive.c tests/common/mem_table.c
 @kv_case = @kv_drive tests/common/kv_case.c
 @kv_leases = @kv_case tests/common/kv_leases.c
-@kv_apart = @kv_drive tests/common/kv_apart.c tests/common/fake_disk.c tests/unit/kept_log.c worker/store/value_dir.c \
+@value_dir = worker/store/value_dir.c worker/store/value_file.c
+@kv_apart = @kv_drive tests/common/kv_apart.c tests/common/fake_disk.c tests/unit/kept_log.c @value_dir \
 	common/os/disk.c common/os/sync_queue.c common/err.c common/random.c
 @wal_model = @wire tests/unit/worker/log/wal_model.c tests/common/fake_disk.c tests/unit/kept_log.c worker/log/ worker/raft/entry.c \
 	common/os/disk.c common/random.c
@@ -91,4 +92,4 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/
 	$(patsubst %,worker/http_worker/%.c,access/guesses meters/grpc_meter sharing/pacing sharing/seats) \
 	$(patsubst %,worker/http/%.c,core exchange message/message message/trace) worker/http/sharing/
 @sim_backup = @shipper @standby worker/backup/chain/ worker/backup/target/target.c ctl/doctor/diagnose_shipping.c ctl/doctor/series.c
-@sim = @linear @heart @sim_http @sim_backup worker/offline/takeover_files.c worker/store/value_dir.c
+@sim = @linear @heart @sim_http @sim_backup worker/offline/takeover_files.c @value_dir

@@ -13,6 +13,7 @@
 #include "worker/kv/state.h"
 #include "worker/kv/values/value_frame.h"
 #include "worker/store/value_dir.h"
+#include "worker/store/value_file.h"
 
 #define STEPS_MAX 100000
 
@@ -223,7 +224,7 @@ static bool audit_row(void *arg, struct bytes key, struct bytes row)
 
 static void audit_name(void *arg, const char *name)
 {
-	((struct audit *)arg)->names += value_dir_owns(name);
+	((struct audit *)arg)->names += value_file_is_name(name);
 }
 
 void apart_check(struct apart *a)

@@ -7,6 +7,7 @@
 
 #include "tests/sim/sim_disk.h"
 #include "worker/store/value_dir.h"
+#include "worker/store/value_file.h"
 
 struct dir_walk {
 	struct disk *disk;
@@ -87,7 +88,7 @@ enum err state_dirs_sweep(struct disk *d, uint64_t kept)
 
 static void count_state_name(void *arg, const char *name)
 {
-	((struct dir_walk *)arg)->count += value_dir_owns(name) || state_of_name(name) != 0;
+	((struct dir_walk *)arg)->count += value_file_is_name(name) || state_of_name(name) != 0;
 }
 
 static size_t count_state_names(struct disk *d, const char *dir)

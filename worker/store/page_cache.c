@@ -11,7 +11,7 @@
 #include "worker/store/dir.h"
 #include "worker/store/handles.h"
 #include "worker/store/state_dir.h"
-#include "worker/store/value_dir.h"
+#include "worker/store/value_file.h"
 
 #define MARK_BYTES_MAX 128
 
@@ -90,7 +90,7 @@ static void on_state_file(void *arg, const char *name)
 	struct cache_sweep *s = arg;
 	struct disk_file *f;
 
-	if (s->error != ERR_OK || !state_dir_owns(name) || value_dir_owns(name) ||
+	if (s->error != ERR_OK || !state_dir_owns(name) || value_file_is_name(name) ||
 	    (s->keeps_tables && strcmp(name, STATE_FILE) == 0))
 		return;
 	if ((s->error = disk_open(s->home, name, DISK_WRITE, &f)) == ERR_OK)

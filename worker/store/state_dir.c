@@ -14,7 +14,7 @@
 #include "worker/store/page_cache.h"
 #include "worker/store/state_dir.h"
 #include "worker/store/synced.h"
-#include "worker/store/value_dir.h"
+#include "worker/store/value_file.h"
 
 #define PREFIX "state."
 #define LINK STATE_DIR_LINK
@@ -74,7 +74,7 @@ bool state_dir_owns(const char *name)
 {
 	return strcmp(name, "state.db") == 0 || strcmp(name, "synced") == 0 ||
 	       strcmp(name, SYNCED_DRAFT) == 0 || strcmp(name, PAGE_CACHE_MARK) == 0 ||
-	       strncmp(name, "log.", 4) == 0 || strncmp(name, "__db.", 5) == 0 || value_dir_owns(name);
+	       strncmp(name, "log.", 4) == 0 || strncmp(name, "__db.", 5) == 0 || value_file_is_name(name);
 }
 
 static enum err remove_file(void *arg, const char *name)

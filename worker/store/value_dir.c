@@ -7,20 +7,14 @@
 
 #include "common/os/sync_queue.h"
 #include "common/report/log.h"
+#include "worker/store/value_file.h"
 
-#define PREFIX "values."
-#define NAME_DIGITS 16
 /* Appends are collected up to this size. */
 #define UNWRITTEN_BYTES_MAX ((size_t)256 * 1024)
 /* A file is kept open in the slot of its number, modulo this. */
 #define OPEN_FILES 256
 /* No ledger has this number, so a start removes the file. */
 #define COPY_NUMBER 0
-
-struct open_value_file {
-	uint64_t number;
-	struct disk_file *file; /* NULL: the slot is free */
-};
 
 struct value_dir {
 	struct value_files files;
@@ -41,20 +35,9 @@ static struct value_dir *value_dir_of(struct value_files *files)
 	return (struct value_dir *)files;
 }
 
-static char *path_of_value_file(const char *directory, uint64_t number)
-{
-	return xasprintf("%s/" PREFIX "%016" PRIx64, directory, number);
-}
-
-bool value_dir_owns(const char *name)
-{
-	return strncmp(name, PREFIX, strlen(PREFIX)) == 0 && strlen(name) == strlen(PREFIX) + NAME_DIGITS &&
-	       strspn(name + strlen(PREFIX), "0123456789abcdef") == NAME_DIGITS;
-}
-
 static enum err report_value_damage(struct value_files *files, struct value_place place, const char *reason)
 {
-	char *path = path_of_value_file(value_dir_of(files)->path, place.file);
+	char *path = value_file_path(value_dir_of(files)->path, place.file);
 
 	log_errorx(
 	    "the state is damaged file=%s offset=%" PRIu32 " reason=\"%s\"", path, place.offset, reason);
@@ -93,7 +76,7 @@ static bool free_value_descriptors(struct value_dir *d)
 static enum err open_value_file(
     struct value_dir *d, uint64_t number, enum disk_open how, struct open_value_file *out)
 {
-	char *path = path_of_value_file(d->path, number);
+	char *path = value_file_path(d->path, number);
 	enum err e;
 
 	disk_close(&out->file);
@@ -142,7 +125,7 @@ static void forget_value_file(struct value_files *files, uint64_t number)
 static enum err remove_value_file(struct value_files *files, uint64_t number)
 {
 	const struct value_dir *d = value_dir_of(files);
-	char *path = path_of_value_file(d->path, number);
+	char *path = value_file_path(d->path, number);
 	enum err e = disk_unlink(d->disk, path);
 
 	free(path);
@@ -152,8 +135,8 @@ static enum err remove_value_file(struct value_files *files, uint64_t number)
 static enum err link_value_file(struct value_files *files, struct value_files *from, uint64_t number)
 {
 	struct value_dir *d = value_dir_of(files);
-	char *old_path = path_of_value_file(value_dir_of(from)->path, number),
-	     *path = path_of_value_file(d->path, number);
+	char *old_path = value_file_path(value_dir_of(from)->path, number),
+	     *path = value_file_path(d->path, number);
 	enum err e = disk_link(d->disk, old_path, path);
 
 	d->unsynced_name = true;
@@ -283,8 +266,8 @@ static enum err end_value_copy(struct value_files *files, uint64_t number)
 		return remove_value_file(files, COPY_NUMBER);
 	/* An open file would keep its old bytes. */
 	forget_value_file(files, number);
-	from = path_of_value_file(d->path, COPY_NUMBER);
-	to = path_of_value_file(d->path, number);
+	from = value_file_path(d->path, COPY_NUMBER);
+	to = value_file_path(d->path, number);
 	if ((e = disk_rename(d->disk, from, to)) == ERR_OK)
 		e = disk_sync_dir(d->disk, d->path);
 	free(from);
@@ -294,7 +277,7 @@ static enum err end_value_copy(struct value_files *files, uint64_t number)
 
 static enum err begin_value_copy(struct value_dir *d)
 {
-	char *path = path_of_value_file(d->path, COPY_NUMBER);
+	char *path = value_file_path(d->path, COPY_NUMBER);
 	enum err e = end_value_copy(&d->files, COPY_NUMBER);
 
 	if (e == ERR_OK)
@@ -347,12 +330,6 @@ static enum err reopen_value_file(struct value_files *files, uint64_t number)
 	return find_value_file(d, number, &f);
 }
 
-static enum err read_place_once(
-    struct disk_file *f, struct value_place p, enum value_access access, uint8_t *to, size_t *got)
-{
-	return (access == VALUE_FROM_DEVICE ? disk_read_device : disk_read)(f, p.offset, to, p.size, got);
-}
-
 /* A read may report a write that has failed, or an error that passes. So only a second one shows an unreadable sector. */
 static enum err read_place_twice(
     struct value_dir *d, struct disk_file *f, struct value_place p, enum value_access access, uint8_t *to)
@@ -361,7 +338,7 @@ static enum err read_place_twice(
 	size_t got = 0;
 
 	for (int attempt = 0; attempt < 2 && e == ERR_IO; attempt++)
-		e = read_place_once(f, p, access, to, &got);
+		e = value_file_read(f, p, access, to, &got);
 	if (e == ERR_IO)
 		return report_value_damage(&d->files, p, "the device cannot read it");
 	if (e == ERR_OK && got < p.size)
@@ -392,7 +369,7 @@ static enum err read_value_bytes(
 	return read_place_twice(d, f, p, access, to);
 }
 
-/* --- loans: each is a shared disk_file --- */
+/* --- reading on other threads --- */
 
 static struct value_loan *lend_value_file(struct value_files *files, uint64_t number)
 {
@@ -410,99 +387,15 @@ static bool is_value_written(struct value_files *files, struct value_place p)
 	return !is_last_value_file(d, p.file) || (uint64_t)p.offset + p.size <= d->written;
 }
 
-static bool read_lent_value(
-    struct value_loan *loan, struct value_place p, enum value_access access, uint8_t *to)
-{
-	struct disk_file *f = (struct disk_file *)loan;
-	size_t got = 0;
-
-	if (access == VALUE_WAIT)
-		return disk_read(f, p.offset, to, p.size, &got) == ERR_OK && got == p.size;
-	if (disk_read_cached(f, p.offset, to, p.size))
-		return true;
-	disk_announce(f, p.offset, p.size);
-	return false;
-}
-
-static void end_value_loan(struct value_loan *loan)
-{
-	struct disk_file *f = (struct disk_file *)loan;
-
-	disk_close(&f);
-}
-
-static const struct value_loan_ops value_dir_loans = { read_lent_value, end_value_loan };
-
-/* --- fetches --- */
-
-struct dir_fetch {
-	struct value_fetch fetch;
-	struct disk *disk;
-	const char *path; /* of the directory; it lies behind the places */
-	struct value_load *load; /* NULL: nothing is kept */
-	size_t count;
-	struct value_place places[];
-};
-
-/* A fetch opens the files by itself, because their owner may close or remove them meanwhile. False: this one cannot be opened. */
-static bool open_fetched_file(const struct dir_fetch *f, uint64_t number, struct open_value_file *opened)
-{
-	if (opened->number != number) {
-		char *path = path_of_value_file(f->path, number);
-
-		disk_close(&opened->file);
-		opened->number = number;
-		f->disk->ops->open(f->disk, path, DISK_READ, &opened->file);
-		free(path);
-	}
-	return opened->file != NULL;
-}
-
-static void wait_for_value_bytes(struct value_fetch *fetch)
-{
-	const struct dir_fetch *f = (const struct dir_fetch *)fetch;
-	const struct value_place *end = f->places + f->count;
-	struct value_load scratch = { .access = VALUE_WAIT }, *load = f->load != NULL ? f->load : &scratch;
-	struct open_value_file opened = { 0 };
-
-	/* One at a time, each place would wait for the device. A client's read has announced its own, by missing them. */
-	if (f->load != NULL && f->count > 1)
-		for (const struct value_place *p = f->places;
-		     p < end && open_fetched_file(f, p->file, &opened); p++)
-			disk_announce(opened.file, p->offset, p->size);
-	for (const struct value_place *p = f->places; p < end && open_fetched_file(f, p->file, &opened);
-	     p++) {
-		size_t got = 0;
-
-		if (read_place_once(
-			opened.file, *p, load->access, buf_reserve(&load->bytes, p->size), &got) != ERR_OK)
-			break;
-		if (f->load == NULL)
-			continue;
-		if (got < p->size)
-			break;
-		load->bytes.size += got;
-	}
-	disk_close(&opened.file);
-	buf_free(&scratch.bytes);
-}
-
 static struct value_fetch *plan_value_fetch(
     struct value_files *files, const struct value_place *places, size_t count, struct value_load *load)
 {
 	struct value_dir *d = value_dir_of(files);
-	size_t path_bytes = strlen(d->path) + 1;
-	struct dir_fetch *f = xmalloc(sizeof(*f) + count * sizeof(*places) + path_bytes);
 
 	/* An error stays in the queue, for the read that follows. */
 	for (size_t i = 0; load != NULL && load->access == VALUE_FROM_DEVICE && i < count; i++)
 		await_value_sync(d, places[i].file);
-	*f = (struct dir_fetch){
-		.fetch.wait = wait_for_value_bytes, .disk = d->disk, .load = load, .count = count
-	};
-	memcpy(f->places, places, count * sizeof(*places));
-	f->path = memcpy(f->places + count, d->path, path_bytes);
-	return &f->fetch;
+	return value_file_plan_fetch(d->disk, d->path, places, count, load);
 }
 
 /* --- recovery --- */
@@ -551,9 +444,9 @@ static void remove_unless_kept(void *arg, const char *name)
 	struct value_sweep *s = arg;
 	uint64_t number;
 
-	if (s->error != ERR_OK || !value_dir_owns(name))
+	if (s->error != ERR_OK || !value_file_is_name(name))
 		return;
-	number = strtoull(name + strlen(PREFIX), NULL, 16);
+	number = value_file_number(name);
 	if (bsearch(&number, s->kept, s->count, sizeof(*s->kept), compare_kept_file) != NULL)
 		return;
 	s->removed = true;
@@ -581,7 +474,7 @@ static const struct value_files_ops value_dir_ops = {
 	.reopen = reopen_value_file,
 	.plan_fetch = plan_value_fetch,
 	.lend = lend_value_file,
-	.loans = &value_dir_loans,
+	.loans = &value_file_loans,
 	.is_written = is_value_written,
 	.report = report_value_damage,
 	.link = link_value_file,

@@ -4,10 +4,7 @@
 #include "common/os/disk.h"
 #include "worker/kv/values/value_files.h"
 
-/* Value files in a directory of a disk. Each is named "values." and its number, as 16 hexadecimal digits. */
-
-/* Is this the name of a value file? */
-bool value_dir_owns(const char *name);
+/* Value files in a directory of a disk. value_file.h has their names. */
 
 struct value_dir_options {
 	struct disk *disk; /* borrowed */

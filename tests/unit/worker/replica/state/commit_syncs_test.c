@@ -1,7 +1,7 @@
 /*
  * Which syncs a single node makes for its writes, on which lane, and what is left if one of them is never made or fails.
  *
- * links: @replica_alone worker/store/value_dir.c common/report/log.c
+ * links: @replica_alone @value_dir common/report/log.c
  */
 #include <setjmp.h>
 #include <stdarg.h>
