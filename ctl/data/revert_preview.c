@@ -3,6 +3,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "ctl/data/kubernetes_object.h"
 #include "ctl/io/output.h"
 
 #define WHOLE_VALUE_BYTES_MOST 32
@@ -41,9 +42,9 @@ static void show_excerpt(FILE *to, struct bytes text, size_t start, size_t least
 	fputs(end < text.size && text.data[end] != '\n' ? "\"..." : "\"", to);
 }
 
-static void show_size_or_value(FILE *to, struct bytes value)
+static void show_size_or_value(FILE *to, struct bytes value, bool hides)
 {
-	if (value.size > WHOLE_VALUE_BYTES_MOST) {
+	if (hides || value.size > WHOLE_VALUE_BYTES_MOST) {
 		fprintf(to, "(%zu bytes)", value.size);
 		return;
 	}
@@ -107,29 +108,29 @@ static bool has_text(const json_t *record)
 	return doc_has(record, "value");
 }
 
-static void show_replacement(FILE *to, const struct revert_change *c)
+static void show_replacement(FILE *to, const struct revert_change *c, bool hides)
 {
 	struct buf present = { 0 }, old = { 0 };
 
 	doc_bytes(c->present, "value", &present);
 	doc_bytes(c->old, "value", &old);
-	show_size_or_value(to, buf_bytes(&present));
+	show_size_or_value(to, buf_bytes(&present), hides);
 	fputs(" -> ", to);
-	show_size_or_value(to, buf_bytes(&old));
+	show_size_or_value(to, buf_bytes(&old), hides);
 	if (MIN(present.size, old.size) > WHOLE_VALUE_BYTES_MOST)
-		show_difference(
-		    to, buf_bytes(&present), buf_bytes(&old), has_text(c->present) && has_text(c->old));
+		show_difference(to, buf_bytes(&present), buf_bytes(&old),
+		    !hides && has_text(c->present) && has_text(c->old));
 	buf_free(&present);
 	buf_free(&old);
 }
 
-static void show_lone_value(FILE *to, const json_t *record)
+static void show_lone_value(FILE *to, const json_t *record, bool hides)
 {
 	struct buf value = { 0 };
 
 	if (doc_bytes(record, "value", &value))
-		show_size_or_value(to, buf_bytes(&value));
-	if (value.size > WHOLE_VALUE_BYTES_MOST && has_text(record)) {
+		show_size_or_value(to, buf_bytes(&value), hides);
+	if (!hides && value.size > WHOLE_VALUE_BYTES_MOST && has_text(record)) {
 		fputc(' ', to);
 		show_excerpt(to, buf_bytes(&value), 0, WHOLE_VALUE_BYTES_MOST);
 	}
@@ -146,14 +147,45 @@ static void show_other_differences(FILE *to, const struct revert_change *c)
 		fputs(", becomes permanent", to);
 }
 
+static struct kubernetes_object read_object_of_record(const json_t *record)
+{
+	struct buf value = { 0 };
+	struct kubernetes_object o;
+
+	doc_bytes(record, "value", &value);
+	o = kubernetes_object_read(buf_bytes(&value));
+	buf_free(&value);
+	return o;
+}
+
+/* Names the object of Kubernetes that the key would hold, or else the one that it holds. Returns whether either is a Secret. */
+static bool show_object_title(FILE *to, const struct revert_change *c)
+{
+	struct kubernetes_object old = read_object_of_record(c->old);
+	struct kubernetes_object present = read_object_of_record(c->present);
+	const struct bytes title = buf_bytes(old.title.size > 0 ? &old.title : &present.title);
+
+	/* Scripts read the lines in a pipe. */
+	if (title.size > 0 && output_is_terminal(to)) {
+		output_escaped(to, title);
+		fputs("  ", to);
+	}
+	buf_free(&old.title);
+	buf_free(&present.title);
+	return old.is_secret || present.is_secret;
+}
+
 static void show_change_values(FILE *to, const struct revert_change *c)
 {
+	bool hides;
+
 	fputs("  ", to);
+	hides = show_object_title(to, c);
 	if (c->action == REVERT_CHANGE) {
-		show_replacement(to, c);
+		show_replacement(to, c, hides);
 		show_other_differences(to, c);
 	} else if (c->action != REVERT_SKIP) {
-		show_lone_value(to, c->action == REVERT_RESTORE ? c->old : c->present);
+		show_lone_value(to, c->action == REVERT_RESTORE ? c->old : c->present, hides);
 	}
 }
 
