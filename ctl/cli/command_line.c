@@ -32,6 +32,39 @@ static unsigned distance_to_option(const char *name, const struct option_row *o)
 	return distance > 1 && bytes_begins(bytes_text(o->name), bytes_text(name)) ? 1 : distance;
 }
 
+struct wrong_guess {
+	const char *word, *advice;
+};
+
+static const struct wrong_guess etcdctl_options[] = {
+	{ "keys-only", "for the names of keys, try: holdfastctl list PREFIX" },
+	{ "count-only", "try: holdfastctl list --count PREFIX" },
+	{ "print-value-only", "get prints only the value anyway" },
+	{ "write-out", "for JSON, give -o json" },
+	{ "from-key", "try: holdfastctl list --after KEY" },
+	{ "order", "try: holdfastctl list --reverse" },
+	{ "consistency", "try --level" },
+	{ "command-timeout", "try --timeout" },
+	{ "dial-timeout", "try --timeout" },
+	{ 0 },
+};
+
+#define READ_PREFIX_ADVICE "try: holdfastctl list --values PREFIX, or holdfastctl export PREFIX"
+
+/* Here -w is --wait, and no format of etcdctl's is a time. `command` may be NULL. */
+static void refuse_write_out(const char *value, const char *command)
+{
+	static const char *const formats[] = { "json", "table", "simple", "fields", "protobuf", NULL };
+
+	for (const char *const *f = formats; *f != NULL; f++)
+		if (strcmp(value, *f) == 0)
+			quit(EXIT_USAGE, "-w is --wait here; for etcdctl's -w %s, give -o %s%s", value,
+			    f == formats ? "json" : "table or -o json",
+			    command != NULL && strcmp(command, "get") == 0
+				? ". For the keys of a prefix, " READ_PREFIX_ADVICE
+				: "");
+}
+
 __attribute__((noreturn)) static void refuse_unknown_option(const char *word)
 {
 	const char *after_dashes = word + strspn(word, "-");
@@ -39,6 +72,9 @@ __attribute__((noreturn)) static void refuse_unknown_option(const char *word)
 	const struct option_row *nearest = option_rows;
 	unsigned distance;
 
+	for (const struct wrong_guess *g = etcdctl_options; g->word != NULL; g++)
+		if (strcmp(name, g->word) == 0)
+			quit(EXIT_USAGE, "there is no option %s; %s", word, g->advice);
 	for (const struct option_row *o = option_rows; o < option_rows + OPTIONS; o++)
 		if (distance_to_option(name, o) < distance_to_option(name, nearest))
 			nearest = o;
@@ -51,7 +87,7 @@ __attribute__((noreturn)) static void refuse_unknown_option(const char *word)
 
 /* Takes the option at *at, and returns the last word that it has used. Sets *prefix for --prefix=P. Abbreviations are
  * refused: a new option would break the scripts that use them. */
-static char **take_client_option(char **at, char **prefix)
+static char **take_client_option(char **at, const char *command, char **prefix)
 {
 	char *word = *at, *value = strchr(word, '=');
 	const enum option_id id = catalog_find_option(word);
@@ -68,6 +104,8 @@ static char **take_client_option(char **at, char **prefix)
 		quit(EXIT_USAGE, "--%s needs a value: %s", o->name, o->value);
 	if (option_given(id))
 		quit(EXIT_USAGE, "--%s is given twice", o->name);
+	if (id == OPT_WAIT && word[1] == 'w')
+		refuse_write_out(value, command);
 	if (id == OPT_MAX_BYTES && at[1] != NULL)
 		refuse_loose_unit(value, at[1]);
 	option_set(id, o->kind == KIND_SWITCH ? "1" : value, word);
@@ -75,9 +113,7 @@ static char **take_client_option(char **at, char **prefix)
 }
 
 /* Likely guesses for which the command with the nearest spelling is bad advice. */
-static const struct wrong_guess {
-	const char *word, *advice;
-} wrong_guesses[] = {
+static const struct wrong_guess wrong_guesses[] = {
 	{ "restore", "holdfastd --restore does that; see \"Restore a backup\" in: man holdfast-cluster. "
 		     "To undo a write, try \"revert\"" },
 	{ "undo", "try \"revert\"" },
@@ -208,7 +244,10 @@ static void check_call(const struct call *call)
 	while (call->words[count] != NULL)
 		count++;
 	if (strcmp(c->name, "get") == 0 && option_given(OPT_PREFIX))
-		quit(EXIT_USAGE, "get does not take --prefix; try: holdfastctl list --values PREFIX");
+		quit(EXIT_USAGE, "get does not take --prefix; " READ_PREFIX_ADVICE);
+	if (strcmp(c->name, "purge") == 0 && (count > 0 || option_given(OPT_PREFIX)))
+		quit(EXIT_USAGE, "purge takes no prefix: it removes all compacted values from the files. To "
+				 "delete keys, try: holdfastctl del --prefix PREFIX");
 	if (strcmp(c->name, "quota set") == 0 && count > 1)
 		quit(EXIT_USAGE,
 		    "quota set takes one prefix, and \"%s\" is a second; a limit follows --max-bytes or "
@@ -233,7 +272,7 @@ struct call command_line_parse(char **argv)
 		if ((*at)[0] == '-' && (*at)[1] != '\0') {
 			if (catalog_find_option(*at) == OPT_PREFIX)
 				after_prefix = at[1];
-			at = take_client_option(at, &prefix);
+			at = take_client_option(at, end > argv ? argv[0] : NULL, &prefix);
 		} else if (end == argv && strcmp(*at, "help") == 0) {
 			option_set(OPT_HELP, "1", *at);
 		} else {
