@@ -11,6 +11,7 @@
 #include "ctl/client/failover.h"
 #include "ctl/command.h"
 #include "ctl/io/grid.h"
+#include "ctl/keys/slash_hint.h"
 
 #define POLL_MS 100
 
@@ -297,6 +298,8 @@ int command_quota_set(const struct call *call)
 		remark("the quota is set, but not all keys are counted yet; see: holdfastctl quota list");
 	else if (quota_share(quota) > 1)
 		remark("the prefix is over its quota already, so it cannot grow");
+	else if (doc_number(quota, "keys") == 0)
+		slash_hint_give(bytes_text(prefix));
 	quota_put_use(quota, &line);
 	doc_report(quota, "\"%s\": %s", prefix, buf_text(&line));
 	buf_free(&line);

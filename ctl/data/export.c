@@ -10,6 +10,7 @@
 #include "ctl/data/export_target.h"
 #include "ctl/client/failover.h"
 #include "ctl/io/progress.h"
+#include "ctl/keys/slash_hint.h"
 
 /* This many of the longest keys fit into the body of a request, even if each byte needs an escape. */
 #define PAGE_KEYS_MOST 125
@@ -177,9 +178,11 @@ int command_export(const struct call *call)
 	draft_publish(&x.draft);
 	buf_free(&x.after);
 	output_live("");
-	if (x.keys == 0)
+	if (x.keys == 0) {
 		remark("no key begins with \"%s\"%s", x.prefix,
 		    *x.prefix != '\0' ? "; for all keys: holdfastctl export '' FILE" : "");
+		slash_hint_give_on_terminal(bytes_text(x.prefix));
+	}
 	if (target.guessed)
 		remark("exported %lld keys to %s, revision %lld", x.keys, path, x.revision);
 	if (x.draft.is_stdout || target.guessed)

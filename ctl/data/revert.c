@@ -17,6 +17,7 @@
 #include "ctl/data/revert_compare.h"
 #include "ctl/data/revert_hints.h"
 #include "ctl/data/revert_preview.h"
+#include "ctl/keys/slash_hint.h"
 
 #define SHOWN_KEYS_MOST 20 /* of each action */
 #define CLOCK_SKEW_MS 60000
@@ -370,8 +371,10 @@ int command_revert(const struct call *call)
 	if (option_given(OPT_NAMESPACE))
 		choose_namespace(&r, call->words);
 	(option_given(OPT_FROM) ? plan_from_target : plan_from_window)(&r, call->words);
-	if (option_given(OPT_NAMESPACE) && r.plan.matches == 0 && r.plan.to != r.plan.from)
+	if (option_given(OPT_NAMESPACE) && r.plan.matches == 0 && r.plan.to != r.plan.from) {
 		remark("no key below %s is in that namespace, neither then nor now", buf_text(&r.key));
+		slash_hint_give(buf_bytes(&r.key));
+	}
 	if (r.keys > 0 && !option_given(OPT_DRY_RUN)) {
 		if (!confirm_demand("Revert %lld key%s?", r.keys, r.keys == 1 ? "" : "s"))
 			quit(EXIT_USAGE, "nothing is reverted: there is no terminal to ask on, so add --yes");

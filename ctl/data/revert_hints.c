@@ -1,6 +1,7 @@
 #include "ctl/data/revert_hints.h"
 
 #include "ctl/client/failover.h"
+#include "ctl/keys/slash_hint.h"
 
 /* Takes the query. Returns the answer, which the caller owns, or NULL. */
 static json_t *ask_for_hint(struct query *q)
@@ -74,6 +75,13 @@ static bool has_revision_changed_keys(const struct revert_plan *p)
 	return has;
 }
 
+static void remark_on_absent_keys(const struct revert_plan *p)
+{
+	remark("%s, neither then nor now", p->is_prefix ? "no key begins with that" : "there is no such key");
+	if (p->is_prefix)
+		slash_hint_give(p->key);
+}
+
 void revert_hints_give(const struct revert_plan *p)
 {
 	bool is_empty = p->transactions == 0 && p->keys[REVERT_SKIP] == 0;
@@ -88,6 +96,5 @@ void revert_hints_give(const struct revert_plan *p)
 		remark("that is how revision %lld left things; to undo it too, give --to %lld", p->to,
 		    p->to - 1);
 	else if (is_empty && past.known && !past.itself && !past.longer)
-		remark("%s, neither then nor now",
-		    p->is_prefix ? "no key begins with that" : "there is no such key");
+		remark_on_absent_keys(p);
 }

@@ -59,6 +59,23 @@ static void diagnose_quota_use(const json_t *list, json_t *found)
 	json_decref(used);
 }
 
+static void report_missed_prefix(const json_t *missed, json_t *found)
+{
+	struct buf name = { 0 };
+	struct buf text = { 0 };
+
+	buf_append_text(&text, "the quota of the prefix \"");
+	doc_bytes(missed, "prefix", &name);
+	escape_text(&text, buf_bytes(&name), "");
+	buf_append_text(&text, "\" covers no key, but \"");
+	doc_bytes(missed, "similar", &name);
+	escape_text(&text, buf_bytes(&name), "");
+	findings_add(
+	    found, FINDING_QUOTA_MISSES, NULL, "%s\" has %lld", buf_text(&text), doc_number(missed, "keys"));
+	buf_free(&name);
+	buf_free(&text);
+}
+
 /* The limit would change with the next leader. */
 static void diagnose_quota_option(const struct exam *x, json_t *found)
 {
@@ -81,5 +98,7 @@ static void diagnose_quota_option(const struct exam *x, json_t *found)
 void diagnose_quotas(const struct exam *x, json_t *found)
 {
 	diagnose_quota_use(x->quotas, found);
+	for (size_t i = 0; i < json_array_size(x->missed); i++)
+		report_missed_prefix(json_array_get(x->missed, i), found);
 	diagnose_quota_option(x, found);
 }

@@ -5,12 +5,15 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "ctl/admin/quota.h"
 #include "ctl/client/failover.h"
+#include "ctl/keys/slash_hint.h"
 #include "ctl/locks/lease.h"
 #include "ctl/doctor/series.h"
 
 #define WRITES 3
 #define PRINCIPAL_PAGES_MAX 1000
+#define EMPTY_QUOTAS_MOST 20 /* each costs a request */
 #define PAUSE_US 100000
 #define SYNCS "holdfast_log_sync_seconds_count"
 #define SYNC_SECONDS "holdfast_log_sync_seconds_sum"
@@ -174,6 +177,36 @@ static void check_admins(struct exam *x)
 		x->admin_by_certificate |= doc_is(principal, "admin") && doc_has(principal, "certificate");
 }
 
+static void check_empty_quotas(struct exam *x)
+{
+	struct buf prefix = { 0 }, similar = { 0 };
+	const json_t *quota;
+
+	x->missed = json_array();
+	for (size_t i = 0, asked = 0;
+	     asked < EMPTY_QUOTAS_MOST && (quota = doc_at(x->quotas, "quotas", i)) != NULL; i++) {
+		struct query q;
+		json_t *list, *missed;
+
+		if (doc_number(quota, "keys") > 0 || doc_is(quota, "counting") || quota_is_closed(quota) ||
+		    !doc_bytes(quota, "prefix", &prefix) || !slash_hint_choose(buf_bytes(&prefix), &similar))
+			continue;
+		asked++;
+		q = slash_hint_query(buf_bytes(&similar));
+		list = fetch_exam_list(x, buf_text(&q.target));
+		if (doc_number(list, "count") > 0) {
+			missed = json_pack("{sI}", "keys", doc_number(list, "count"));
+			doc_set_bytes(missed, "prefix", buf_bytes(&prefix));
+			doc_set_bytes(missed, "similar", buf_bytes(&similar));
+			json_array_append_new(x->missed, missed);
+		}
+		json_decref(list);
+		query_free(&q);
+	}
+	buf_free(&prefix);
+	buf_free(&similar);
+}
+
 struct exam *exam_take(bool writes)
 {
 	struct exam *x = xcalloc(1, sizeof(*x));
@@ -199,6 +232,7 @@ struct exam *exam_take(bool writes)
 	check_audit_logs(x);
 	check_admins(x);
 	x->quotas = fetch_exam_list(x, "/v1/quotas");
+	check_empty_quotas(x);
 	return x;
 }
 
@@ -210,6 +244,7 @@ void exam_free(struct exam *x)
 	census_forget(&x->census, x->metrics);
 	census_free(&x->census);
 	json_decref(x->quotas);
+	json_decref(x->missed);
 	json_decref(x->principals);
 	free(x->write_problem);
 	free(x);

@@ -9,9 +9,11 @@
 #include "ctl/io/output.h"
 #include "ctl/io/progress.h"
 #include "ctl/keys/folder_quota.h"
+#include "ctl/keys/slash_hint.h"
 
 #define DEPTH_MOST 32
 #define LARGEST_KEYS 10 /* as many as a page names */
+#define LISTED_NAMES_MOST 1000 /* of a folder, to see whether it has one subfolder */
 #define QUIET_MS 300 /* a shorter scan shows no progress */
 
 struct sums {
@@ -30,8 +32,54 @@ struct usage {
 	size_t count, capacity;
 	json_t *largest; /* keys as the pages name them, in falling order */
 	struct folder_quotas quotas;
+	uint64_t depth; /* the levels of folders to ask for */
 	bool partial; /* the grants hide some keys */
 };
+
+/* --- the depth --- */
+
+/* Returns how many subfolders a folder has, and 0 if one page does not tell. Replaces *folder by the subfolder if there is one. */
+static size_t enter_sole_subfolder(struct buf *folder)
+{
+	struct query q = query_new("GET", "/v1/kv");
+	const json_t *page, *first;
+	struct verdict v;
+	size_t count;
+
+	query_parameter(&q, "prefix", buf_bytes(folder));
+	query_parameter(
+	    &q, "separator", bytes_text(option_given(OPT_SEPARATOR) ? option_text(OPT_SEPARATOR) : "/"));
+	query_number(&q, "keys", 1);
+	query_number(&q, "limit", LISTED_NAMES_MOST);
+	query_option(&q, OPT_LEVEL);
+	v = failover_try(&q);
+	page = v.status == EXIT_OK ? trip_json(v.trip) : NULL;
+	first = doc_at(page, "folders", 0);
+	count = json_array_size(json_object_get(page, "folders")) +
+		json_array_size(json_object_get(page, "folders64"));
+	if (count == 1 && (!json_is_string(first) || doc_has(page, "next") || doc_has(page, "next64")))
+		count = 0;
+	if (count == 1) {
+		buf_clear(folder);
+		buf_append(folder, bytes_of(json_string_value(first), json_string_length(first)));
+	}
+	verdict_free(&v);
+	return count;
+}
+
+/* Returns the first depth at which there are several folders, such as 3 for /registry/pods/. If there is none, it is 1. */
+static uint64_t find_branching_depth(struct bytes prefix)
+{
+	struct buf folder = { 0 };
+	uint64_t depth = 1;
+	size_t count;
+
+	buf_append(&folder, prefix);
+	while ((count = enter_sole_subfolder(&folder)) == 1 && depth < DEPTH_MOST)
+		depth++;
+	buf_free(&folder);
+	return count > 1 ? depth : 1;
+}
 
 /* --- asking --- */
 
@@ -79,13 +127,13 @@ static void add_usage_page(struct usage *u, struct bytes prefix, const json_t *p
 	buf_free(&name);
 }
 
-static json_t *ask_usage_page(struct bytes prefix, struct bytes after)
+static json_t *ask_usage_page(struct bytes prefix, uint64_t depth, struct bytes after)
 {
 	struct query q = query_new("GET", "/v1/usage");
 
 	query_parameter(&q, "prefix", prefix);
 	query_option(&q, OPT_SEPARATOR);
-	query_option(&q, OPT_DEPTH);
+	query_number(&q, "depth", (long long)depth);
 	query_option(&q, OPT_LEVEL);
 	if (after.size > 0)
 		query_parameter(&q, "after", after);
@@ -102,7 +150,7 @@ static void scan_usage(struct usage *u, struct bytes prefix)
 	struct buf after = { 0 };
 
 	for (bool more = true; more;) {
-		json_t *page = ask_usage_page(prefix, buf_bytes(&after));
+		json_t *page = ask_usage_page(prefix, u->depth, buf_bytes(&after));
 
 		add_usage_page(u, prefix, page);
 		bar.total = MAX(bar.total, (uint64_t)doc_number(page, "count"));
@@ -289,23 +337,42 @@ static void print_largest_keys(const struct usage *u)
 	buf_free(&name);
 }
 
+/* A pipe gets one level unless it asks for more, because scripts read it. So it gets a hint where a terminal gets more levels. */
+static void remark_on_usage(const struct usage *u, const char *prefix)
+{
+	const bool is_empty = u->folders[0].sums.keys == 0;
+	uint64_t depth;
+
+	if (is_empty && strchr(prefix, '*') != NULL)
+		remark(ARGUMENT_NO_WILDCARD, prefix);
+	else if (is_empty)
+		slash_hint_give(bytes_text(prefix));
+	if (u->partial)
+		remark("your grants cover only a part of these keys");
+	if (u->count == 2 && !option_given(OPT_DEPTH) && !option_wants_json() &&
+	    !output_is_terminal(stdout) && (depth = find_branching_depth(bytes_text(prefix))) > 1)
+		remark("there is only one folder at this depth; to see more, add --depth %" PRIu64, depth);
+}
+
 int command_du(const struct call *call)
 {
-	const struct bytes prefix = bytes_text(call->words[0] != NULL ? call->words[0] : "");
-	struct usage u = { .largest = json_array() };
+	const char *word = call->words[0] != NULL ? call->words[0] : "";
+	const struct bytes prefix = bytes_text(word);
+	struct usage u = { .largest = json_array(), .depth = 1 };
 
 	if (option_given(OPT_SEPARATOR) && *option_text(OPT_SEPARATOR) == '\0')
 		quit(EXIT_USAGE, "--separator must not be empty");
 	if (option_number(OPT_DEPTH) > DEPTH_MOST)
 		quit(EXIT_USAGE, "--depth must be at most %d", DEPTH_MOST);
 	output_require();
+	if (option_given(OPT_DEPTH))
+		u.depth = option_number(OPT_DEPTH);
+	else if (!option_wants_json() && output_is_terminal(stdout))
+		u.depth = find_branching_depth(prefix);
 	scan_usage(&u, prefix);
 	merge_folders_by_name(&u);
 	u.quotas = folder_quotas_fetch(prefix);
-	if (u.folders[0].sums.keys == 0 && prefix.size > 0 && memchr(prefix.data, '*', prefix.size) != NULL)
-		remark(ARGUMENT_NO_WILDCARD, call->words[0]);
-	if (u.partial)
-		remark("your grants cover only a part of these keys");
+	remark_on_usage(&u, word);
 	if (!option_wants_json())
 		print_usage_heading(&u);
 	print_usage_below(&u, &u.folders[0]);

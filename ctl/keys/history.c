@@ -6,6 +6,7 @@
 #include "ctl/command.h"
 #include "ctl/client/failover.h"
 #include "ctl/io/input.h"
+#include "ctl/keys/slash_hint.h"
 
 #define PAGE_VERSIONS_MOST 1000
 #define TIME_COLUMNS 24
@@ -182,6 +183,8 @@ int command_history(const struct call *call)
 		quit(EXIT_USAGE, "--prefix lists no values; for those of a key, run history KEY --values");
 	while (more && h.left > 0)
 		more = h.is_prefix ? print_changes(&h) : print_versions(&h);
+	if (h.is_prefix && h.shown == 0)
+		slash_hint_give_on_terminal(buf_bytes(&h.key));
 	explain_history_end(&h, more);
 	buf_free(&h.key);
 	free(h.after);

@@ -7,6 +7,7 @@
 #include "ctl/client/failover.h"
 #include "ctl/io/input.h"
 #include "ctl/keys/prefix.h"
+#include "ctl/keys/slash_hint.h"
 
 static bool looks_like_folder(const char *word)
 {
@@ -136,6 +137,8 @@ int command_del(const struct call *call)
 			quit(EXIT_USAGE,
 			    "the empty prefix would delete every key; add --all if you mean that");
 		answer = prefix_delete(buf_bytes(&prefix));
+		if (doc_number(answer, "deleted") == 0)
+			slash_hint_give_on_terminal(buf_bytes(&prefix));
 		buf_free(&prefix);
 		if (doc_number(answer, "deleted") > 0 && confirm_is_due())
 			remark("holdfastctl revert --prefix can put them back");

@@ -6,6 +6,7 @@
 #include "ctl/command.h"
 #include "ctl/io/output.h"
 #include "ctl/client/pages.h"
+#include "ctl/keys/slash_hint.h"
 
 /* Each pair: for an entry that others follow, and for the last of its folder. */
 struct tree_lines {
@@ -126,11 +127,14 @@ int command_tree(const struct call *call)
 		.depth_most = option_given(OPT_DEPTH) ? option_number(OPT_DEPTH) : UINT64_MAX,
 		.left = option_given(OPT_LIMIT) ? option_number(OPT_LIMIT) : UINT64_MAX,
 	};
+	const uint64_t wanted = t.left;
 
 	if (t.depth_most == 0)
 		quit(EXIT_USAGE, "--depth must be at least 1");
 	output_require();
 	draw_tree_folder(&t, bytes_text(prefix), measure_root_folder(prefix, t.separator), 1);
+	if (t.left == wanted)
+		slash_hint_give_on_terminal(bytes_text(prefix));
 	buf_free(&t.margin);
 	return EXIT_OK;
 }

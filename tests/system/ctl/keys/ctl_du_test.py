@@ -72,6 +72,23 @@ def test_folders_come_largest_first_and_add_up_to_the_total(ctl):
     assert "must not be empty" in ctl("du --separator ''", 2).err
 
 
+def test_only_a_terminal_passes_through_folders_with_one_subfolder(ctl):
+    def folders(line):
+        return [row.split()[-1] for row in ctl.on_terminal(line).split("\r\n\r\n")[0].splitlines() if row.endswith("/")]
+
+    put(ctl.api, {b"/registry/pods/shop/a": "." * 79, b"compact_rev_key": "." * 85})
+    assert folders("du") == ["/"] and ctl("du").err == "", "no depth has more to tell"
+    put(ctl.api, {b"/registry/secrets/shop/a": "." * 176})
+    assert folders("du") == ["/", "/registry/", "/registry/secrets/", "/registry/pods/"]
+    assert folders("du --depth 1") == ["/"]
+    assert ctl.on_terminal("du --json").count('"folder"') == 1
+    piped = ctl("du")
+    assert rows(piped) == ["300 B 2 75.0% /", "100 B 1 25.0% (other keys)", "400 B 3 100.0% total"] and "--depth 3" in piped.err
+    assert ctl("du --depth 1") == piped._replace(err="") and ctl("du --json").err == ""
+    put(ctl.api, {b"d/" * 40 + name: "" for name in (b"a/k", b"b/k")})
+    assert folders("du d/") == ["d/d/"]
+
+
 def test_very_many_folders_with_any_bytes_span_many_pages(ctl):
     folders = 5000
     put(ctl.api, {b"u/%04d/k" % n: "." * (n % 50) for n in range(folders)} | {b"\xff\0\x1b[2J\n/k": "." * 200_000})
