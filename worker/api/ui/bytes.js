@@ -76,8 +76,12 @@ export function fromHex(text) {
   return Uint8Array.from(digits.match(/../g) ?? [], (pair) => parseInt(pair, 16));
 }
 
-export const hexDump = (bytes, start = 0) => inLines(bytes, 16, (line, offset) => [
-  (start + offset).toString(16).padStart(4, "0"),
-  hexLine(line).padEnd(47),
-  String.fromCharCode(...line).replace(/[^ -~]/g, "."),
-].join("  "));
+// A phone has room for 8 bytes in a line.
+export function hexDump(bytes, start = 0) {
+  const width = matchMedia("(width < 40rem)").matches ? 8 : 16;
+  return inLines(bytes, width, (line, offset) => [
+    (start + offset).toString(16).padStart(4, "0"),
+    hexLine(line).padEnd(3 * width - 1),
+    String.fromCharCode(...line).replace(/[^ -~]/g, "."),
+  ].join(width === 8 ? " " : "  "));
+}

@@ -4,8 +4,11 @@ import { decode, equal, hexDump, visible } from "./bytes.js";
 import { badge, code, h, note } from "./dom.js";
 import { count, size } from "./format.js";
 import { indent } from "./json.js";
+import { kubernetesObject } from "./kubernetes.js";
 import { diffArrays } from "./lib/jsdiff.js";
+import { outlines } from "./outline.js";
 import { exists } from "./record.js";
+import { withSecret } from "./value.js";
 
 const CONTEXT_LINES = 3;
 const ROWS_MAX = 2000;
@@ -110,17 +113,33 @@ function asTexts(values) {
   return [...indented, indented.some((text, i) => text !== texts[i].trimEnd()) && "Compared as formatted JSON"];
 }
 
-function valueDifference(values) {
-  if (equal(...values)) return note(values[0].length > 0 ? "The value is the same." : "The value is empty.");
-  const [old, fresh, remark] = asTexts(values), deadline = performance.now() + PATIENCE_MS;
+// Like asTexts(), but for objects of Kubernetes it returns their outlines. Nothing that is compared with a hidden Secret is shown raw.
+function asOutlines(values, objects, reveals) {
+  const hides = !reveals && objects.some((object) => object?.isSecret);
+  if (!hides && values.some((bytes, i) => bytes.length > 0 && !objects[i])) return asTexts(values);
+  const texts = outlines(...values.map((bytes, i) => objects[i]?.tree(reveals) ?? (bytes.length > 0 ? [{ name: "value", bytes }] : null)));
+  const { title } = objects[1] ?? objects[0];
+  if (texts[0] !== texts[1]) return [...texts, title];
+  return hides ? [...texts, `${title} differs only in what is not shown.`] : asTexts(values);
+}
+
+function textDifference([old, fresh, remark], toggle) {
+  const deadline = performance.now() + PATIENCE_MS;
   // A final newline is worth a line of its own only if it is what differs.
   const ended = [old, fresh].every((text) => text === "" || text.endsWith("\n"));
   const runs = compare(...[old, fresh].map((text) => (text ? text.slice(0, ended ? -1 : undefined).split("\n") : [])), deadline);
   const lines = (how) => runs.reduce((sum, run) => sum + (run[how] ? run.value.length : 0), 0);
+  const summary = note(badge(`+${lines("added")}`, "good"), " ", badge(`−${lines("removed")}`, "bad"), " ", remark);
   return [
-    note(badge(`+${lines("added")}`, "good"), " ", badge(`−${lines("removed")}`, "bad"), " ", remark),
+    toggle ? h("div.bar", summary, toggle) : summary,
     h("div.diff", { tabIndex: 0, role: "group", ariaLabel: "Difference" }, lineRows(runs, deadline)),
   ];
+}
+
+function valueDifference(values) {
+  if (equal(...values)) return note(values[0].length > 0 ? "The value is the same." : "The value is empty.");
+  const objects = values.map(kubernetesObject), show = (reveals, toggle) => textDifference(asOutlines(values, objects, reveals), toggle);
+  return objects.some((object) => object?.isSecret) ? withSecret(show) : show(false);
 }
 
 // Either record may be that of an absent key.

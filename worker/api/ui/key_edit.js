@@ -6,6 +6,7 @@ import { ask } from "./dialog.js";
 import { difference } from "./diff.js";
 import { actions, button, code, field, fill, form, h, input, loading, note, notice, toast } from "./dom.js";
 import { bytesOfState, placeOf, stateOf, valueEditor } from "./editor.js";
+import { kubernetesObject } from "./kubernetes.js";
 import { exists, lifeOf, putRecord, readRecord } from "./record.js";
 
 // Maps the address of an editor to its unsaved work, so that neither the back button nor a new token loses that.
@@ -115,21 +116,33 @@ async function editing(signal, address, loaded, name, exit) {
   return { element, start };
 }
 
-function screen(signal, title, opening) {
+function opened(signal, opening) {
   let start;
-  const opened = opening.then((editor) => {
+  const element = opening.then((editor) => {
     start = editor.start;
     return editor.element;
   });
-  return [h("div.title", title), loading(opened, () => signal.aborted || start?.())];
+  return loading(element, () => signal.aborted || start?.());
+}
+
+// The editor cannot hide a part of a value, so it opens only on request.
+function guarded(title, open) {
+  const place = h("div.stack", h("section.card", h("div.bar",
+    h("p", h("b", title), " is hidden. The editor shows all of it."), button("Show secret", () => fill(place, open())))));
+  return place;
 }
 
 export function editorScreen(signal, key) {
-  const opening = readRecord(key).then((record) => editing(signal, keyAddress(key, { tab: "edit" }), record, key, keyAddress(key)));
-  return screen(signal, breadcrumb(folderOf(key), ["Edit ", code(within(folderOf(key), key) || key)]), opening);
+  const address = keyAddress(key, { tab: "edit" });
+  const content = readRecord(key).then((record) => {
+    const open = () => opened(signal, editing(signal, address, record, key, keyAddress(key)));
+    const object = exists(record) && kubernetesObject(record.bytes);
+    return object?.isSecret ? guarded(object.title, open) : open();
+  });
+  return [h("div.title", breadcrumb(folderOf(key), ["Edit ", code(within(folderOf(key), key) || key)])), loading(content)];
 }
 
 export function newKeyScreen(signal, prefix) {
   const opening = editing(signal, folderAddress(prefix, { tab: "new" }), { key: "" }, prefix, folderAddress(prefix));
-  return screen(signal, breadcrumb(prefix, "New key"), opening);
+  return [h("div.title", breadcrumb(prefix, "New key")), opened(signal, opening)];
 }

@@ -2,13 +2,15 @@
 
 import { SEPARATOR, breadcrumb, folderAddress, folderOf, pushAddress, replaceAddress, within } from "./address.js";
 import { call } from "./api.js";
-import { fromBase64, spell, spelled, utf8 } from "./bytes.js";
+import { spelled } from "./bytes.js";
 import { actions, fill, form, h, input, link, linkButton, loading, note, notice, subnav, withArrows } from "./dom.js";
 import { folderHistory } from "./folder_history.js";
 import { count } from "./format.js";
 import { deletedKeys } from "./key_deleted.js";
 import { focusRow, folderRow, keyRow, rowList } from "./key_list.js";
 import { searchResults } from "./key_search.js";
+import { foldersOf, passThrough } from "./passage.js";
+import { slashHint } from "./slash_hint.js";
 
 const PAGE_ROWS = 200;
 const TYPING_MS = 250;
@@ -36,7 +38,7 @@ function pager(prefix, after, next) {
 
 async function listing(prefix, after) {
   const page = await readPage(prefix, after), folder = folderOf(prefix), next = spelled(page, "next");
-  const folders = [...(page.folders ?? []).map(utf8), ...(page.folders64 ?? []).map(fromBase64)].map(spell);
+  const folders = after ? foldersOf(page) : (await passThrough(prefix, page)).folders;
   const rows = [
     ...folders.map((name) => folderRow(name, within(folder, name))),
     // Some programs keep a key that has the name of its folder.
@@ -45,6 +47,7 @@ async function listing(prefix, after) {
   return [
     page.flat && notice("plain", "Folders need version 0.6.0 on every node. Until the upgrade is complete, all keys are in one list."),
     rows.length > 0 ? rowList(rows) : h("p.empty", "No keys here. ", link(folderAddress(prefix, { tab: "deleted" }), "Look for deleted keys")),
+    rows.length === 0 && !after && await slashHint(prefix, folderAddress),
     h("div.bar",
       note(page.count > 0 && `${count(page.count, "key")} in all`, page.partial && " · Only what your grants allow"),
       pager(prefix, after, next)),

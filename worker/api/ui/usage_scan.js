@@ -2,6 +2,7 @@
 
 import { call } from "./api.js";
 import { spelled } from "./bytes.js";
+import { passThrough } from "./passage.js";
 
 // How many of the largest subfolders are kept, by their depth.
 const KEPT = { 1: 100, 2: 24 };
@@ -26,8 +27,8 @@ function dropSmallest(parent, kept) {
 }
 
 // Folders come in order. So when a new one comes, the sums of its siblings are final, and the small ones can go.
-function addFolder(parent, row) {
-  const name = spelled(row, "folder"), kept = KEPT[row.depth];
+function addFolder(parent, row, kept) {
+  const name = spelled(row, "folder");
   if (!parent.folders.has(name)) {
     if (parent.folders.size >= 2 * kept) dropSmallest(parent, kept);
     parent.folders.set(name, newFolder(name));
@@ -37,29 +38,27 @@ function addFolder(parent, row) {
 }
 
 // A folder follows its subfolders on a page.
-function addPage(root, page) {
+function addPage(root, page, passed) {
   let below = [];
   add(root, page);
   root.largest = largestFirst([...root.largest, ...page.largest.map((row) => ({ name: spelled(row, "key"), bytes: row.bytes }))]).slice(0, LARGEST_KEYS);
   for (const row of page.folders) {
-    if (row.depth === 2) {
-      below.push(row);
-      continue;
-    }
-    const folder = addFolder(root, row);
-    for (const subfolder of below) addFolder(folder, subfolder);
+    if (row.depth === passed + 2) below.push(row);
+    if (row.depth !== passed + 1) continue;
+    const folder = addFolder(root, row, KEPT[1]);
+    for (const subfolder of below) addFolder(folder, subfolder, KEPT[2]);
     below = [];
   }
 }
 
 // Returns the folder of the prefix, with its `largest` keys, and `partial` if the grants hide keys. Calls onpage(sums so far, all keys)
-// while more follow. It gives up after the signal.
+// while more follow. It gives up after the signal. The folders that it has `passed` through (passage.js) count as no level.
 export async function scanUsage(prefix, signal, onpage) {
-  const root = { ...newFolder(prefix), largest: [] };
+  const { passed } = await passThrough(prefix), root = { ...newFolder(prefix), largest: [], passed };
   for (let after, total; ; onpage(root, total)) {
-    const page = await call("GET", "v1/usage", { query: { prefix, after, depth: 2, count: after ? 0 : 1 } });
+    const page = await call("GET", "v1/usage", { query: { prefix, after, depth: passed.length + 2, count: after ? 0 : 1 } });
     signal.throwIfAborted();
-    addPage(root, page);
+    addPage(root, page, passed.length);
     total ??= page.count;
     root.partial ||= page.partial;
     after = spelled(page, "next");

@@ -1,9 +1,11 @@
-// Shows a value as text, JSON or hex. Its content type is never obeyed.
+// Shows a value as text, JSON or hex, or as an object of Kubernetes. Its content type is never obeyed.
 
 import { decode, hexDump, visible } from "./bytes.js";
-import { button, fill, h, note } from "./dom.js";
+import { actions, button, fill, h, note } from "./dom.js";
 import { size } from "./format.js";
 import { indent, tokenize } from "./json.js";
+import { kubernetesObject } from "./kubernetes.js";
+import { outline } from "./outline.js";
 
 const DUMP_BYTES = 64 * 1024;
 const SHOWN_CHARACTERS = 200_000;
@@ -34,9 +36,32 @@ function download({ key, bytes }) {
   setTimeout(() => URL.revokeObjectURL(href), DOWNLOAD_MS);
 }
 
-export function valueViewer(record) {
-  const { bytes } = record, plain = plainText(bytes), text = plain?.text ?? decode(bytes);
-  const forms = { Text: text, JSON: text ? indent(text) : null, Hex: hexDump(bytes.subarray(0, DUMP_BYTES)) };
+// Shows content(reveals, toggle), at first with `reveals` false. The button `toggle` shows it again with the opposite.
+export function withSecret(content) {
+  const place = h("div.stack"), toggle = button("", () => show(!reveals));
+  let reveals;
+
+  function show(wanted) {
+    reveals = wanted;
+    fill(toggle, reveals ? "Hide secret" : "Show secret");
+    fill(place, content(reveals, toggle));
+    toggle.focus({ preventScroll: true }); // fill() has taken it. At first this does nothing, because it is not in the document.
+  }
+
+  show(false);
+  return place;
+}
+
+// Maps the names of the tabs to their texts. Null stands for a form that the value does not have. A hidden Secret has only its outline.
+function formsOf(bytes, object, reveals) {
+  const tree = object && { Object: outline(object.tree(reveals)) };
+  if (object?.isSecret && !reveals) return tree;
+  const text = plainText(bytes)?.text ?? decode(bytes), Hex = hexDump(bytes.subarray(0, DUMP_BYTES));
+  return object && text === null ? { ...tree, Hex } : { ...tree, Text: text, JSON: text ? indent(text) : null, Hex };
+}
+
+function viewer(record, object, reveals, toggle) {
+  const { bytes } = record, forms = formsOf(bytes, object, reveals);
   const shown = h("pre.value", { tabIndex: 0 }), cut = note();
   const tabs = Object.keys(forms).map((name) => Object.assign(button(name, () => choose(name)), { disabled: forms[name] === null }));
 
@@ -44,11 +69,21 @@ export function valueViewer(record) {
     const hex = name === "Hex", part = hex ? forms.Hex : visible(forms[name].slice(0, SHOWN_CHARACTERS));
     const whole = hex ? bytes.length <= DUMP_BYTES : forms[name].length <= SHOWN_CHARACTERS;
     for (const tab of tabs) tab.ariaPressed = tab.textContent === name;
-    shown.classList.toggle("hex", hex);
+    shown.classList.toggle("unwrapped", hex || name === "Object");
     fill(shown, name === "JSON" ? coloured(part) : part);
     fill(cut, !whole && `This is only the beginning. The editor and the download have all ${size(bytes.length)}.`);
   }
 
-  choose(forms.JSON ? "JSON" : plain ? "Text" : "Hex");
-  return [h("div.bar", h("div.tabs", { role: "group", ariaLabel: "Show as" }, tabs), button("Download", () => download(record))), shown, cut];
+  choose(object ? "Object" : forms.JSON ? "JSON" : plainText(bytes) ? "Text" : "Hex");
+  return [
+    object && h("p", h("b", object.title)),
+    h("div.bar", h("div.tabs", { role: "group", ariaLabel: "Show as" }, tabs), actions(toggle, button("Download", () => download(record)))),
+    shown,
+    cut,
+  ];
+}
+
+export function valueViewer(record) {
+  const object = kubernetesObject(record.bytes);
+  return object?.isSecret ? withSecret((reveals, toggle) => viewer(record, object, reveals, toggle)) : viewer(record, object);
 }

@@ -6,6 +6,7 @@ import { spell, spelled, unspell } from "./bytes.js";
 import { actions, badge, button, card, facts, fill, h, heading, keyName, linkButton, note, notice, withArrows } from "./dom.js";
 import { count, percentage, size } from "./format.js";
 import { gauge, swatch, toneOf } from "./shares.js";
+import { slashHint } from "./slash_hint.js";
 import { treemap } from "./treemap.js";
 import { largestFirst, looseKeys, scanUsage } from "./usage_scan.js";
 
@@ -78,7 +79,7 @@ function largestKeys(folder, parts) {
     h("b", size(bytes))))))));
 }
 
-function showFolder(folder, quotas, signal) {
+function showFolder(folder, quotas, hint, signal) {
   const parts = partsOf(folder, quotas).map((part, i) => ({ ...part, tone: toneOf(part.name ? i : -1) })), own = quotas.get(folder.name);
   const titles = ["Folder", "Share", "Size", "Keys", parts.some(({ quota }) => quota) && "Quota"].filter(Boolean);
   const summary = h("dl.tiles", facts({
@@ -86,8 +87,8 @@ function showFolder(folder, quotas, signal) {
     Keys: folder.keys.toLocaleString("en"),
     Folders: (folder.folders.size + folder.rest.count).toLocaleString("en"),
     Quota: own && quotaGauge(own),
-  }));
-  if (parts.length === 0) return [summary, card(null, h("p.empty", "No keys here."))];
+  }), folder.passed.map((name) => quotas.has(name) && facts({ [`Quota of ${name}`]: quotaGauge(quotas.get(name)) })));
+  if (parts.length === 0) return [summary, card(null, h("p.empty", "No keys here."), hint)];
   return [
     summary,
     folder.folders.size > 0 && card(null, treemap(largestFirst(parts).map((part) => tileOf(part, quotas, true)), signal)),
@@ -108,9 +109,10 @@ const scanProgress = ({ keys, bytes }, total) => h("section.card.scanning",
 async function load(place, prefix, signal) {
   const scan = scanUsage(prefix, signal, (sums, total) => fill(place, scanProgress(sums, total)));
   const [{ value: folder, reason }, { value: quotas, reason: quotaError }] = await Promise.allSettled([scan, readQuotas()]);
+  const hint = folder?.keys === 0 && await slashHint(prefix, usageAddress);
   if (signal.aborted) return;
   if (reason) fill(place, notice("bad", reason.message));
-  else fill(place, quotaError && notice("warn", `The quotas are left out. ${quotaError.message}`), showFolder(folder, quotas ?? new Map(), signal));
+  else fill(place, quotaError && notice("warn", `The quotas are left out. ${quotaError.message}`), showFolder(folder, quotas ?? new Map(), hint, signal));
 }
 
 // The arrow keys reach the list from anywhere on the page, and Escape goes to the folder above.

@@ -2,8 +2,9 @@
 
 import { keyAddress } from "./address.js";
 import { call, isFinal, sleep, watch } from "./api.js";
-import { percent, spelled } from "./bytes.js";
+import { bytesOf, percent, spelled } from "./bytes.js";
 import { badge, button, card, code, fill, h, heading, link, note, notice, prefixForm, refresh } from "./dom.js";
+import { kubernetesObject } from "./kubernetes.js";
 import { table } from "./table.js";
 
 const ROWS_MAX = 200;
@@ -26,7 +27,7 @@ const summarize = (event) => ({
   type: event.type,
   revision: event.revision,
   key: spelled(event, "key"),
-  value: spelled(event, "value", VALUE_BYTES),
+  value: kubernetesObject(bytesOf(event, "value") ?? new Uint8Array())?.title ?? spelled(event, "value", VALUE_BYTES),
   seen: new Date(),
 });
 

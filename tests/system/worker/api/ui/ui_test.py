@@ -8,6 +8,7 @@ import urllib.parse
 import pytest
 import requests
 import ui_keys
+import ui_kubernetes
 import ui_shares
 import ui_undo
 from api_client import Api
@@ -126,6 +127,22 @@ def test_a_restored_cluster_with_revisions_of_16_digits_can_undo(nodes, api, pag
     restored = ui_undo.restore_with_16_digits(nodes, api)
     ui_undo.use_long_revisions(restored, page)
     ui_undo.revert_a_folder(restored, page)
+
+
+def test_objects_of_kubernetes_are_read_as_its_api_gives_them(api, page):
+    ui_kubernetes.read_objects(api, page)
+
+
+def test_a_secret_is_hidden_everywhere_until_it_is_asked_for(api, page):
+    ui_kubernetes.hide_secrets(api, page)
+
+
+def test_hostile_objects_stay_text_and_within_bounds(api, page):
+    ui_kubernetes.survive_hostile_objects(api, page)
+
+
+def test_folders_with_one_subfolder_are_passed_through(api, page):
+    ui_kubernetes.pass_through_folders(api, page)
 
 
 def test_the_editor_marks_characters_that_change_the_direction(api, page):
