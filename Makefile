@@ -225,6 +225,7 @@ FUZZ_COMMON = tests/fuzz/common/fuzz.c tests/fuzz/common/quiet_log.c $(FUZZED_$(
 # What a target needs that is in no library.
 FUZZED_etcd_answers = ctl/etcd/pieces.c ctl/etcd/copy.c
 FUZZED_etcd_config = launcher/config_file.c launcher/settings.c launcher/go_values.c
+FUZZED_kubernetes = ctl/data/kubernetes_object.c
 FUZZED_etcd_bolt = tests/fuzz/common/etcd_file.c
 FUZZED_etcd_wal = $(FUZZED_etcd_bolt)
 FUZZED_import = $(filter-out %/import.c %/source.c,$(wildcard ctl/import/*.c))
