@@ -117,8 +117,8 @@ def write_configuration(path: Path, pages: Path, site: Path) -> None:
 def embed_search(site: Path) -> None:
     """A page that is a file may load scripts, but neither JSON nor a worker. So one script has both, for the theme's `__search`."""
     index = json.loads((site / "search/search_index.json").read_text(encoding="utf-8"))
-    # The decisions would bury the answers to a user's question.
-    index["docs"] = [entry for entry in index["docs"] if not entry["location"].startswith("docs/decisions/")]
+    # The pages for developers would bury the answers to a user's question.
+    index["docs"] = [entry for entry in index["docs"] if not entry["location"].startswith(("docs/decisions/", "docs/develop/"))]
     (worker,) = site.glob("assets/javascripts/workers/search.*.min.js")
     blob = f'new Blob([{json.dumps(worker.read_text(encoding="utf-8"))}], {{type: "text/javascript"}})'
     script = f"__search.worker = URL.createObjectURL({blob});\n__search.index = Promise.resolve({json.dumps(index)});\n"
