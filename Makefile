@@ -16,7 +16,8 @@ endif
 
 LIBRARY_PACKAGES = $(shell sed -n 's/^HF_[A-Z]*(.*\[\([^]]*\)\])$$/\1/p' configure.ac)
 BUILD_PACKAGES = gcc libc6-dev make autoconf lowdown protobuf-c-compiler $(LIBRARY_PACKAGES)
-DEB_PACKAGES = $(BUILD_PACKAGES) build-essential debhelper po-debconf
+SITE_PACKAGES = mkdocs mkdocs-material
+DEB_PACKAGES = $(BUILD_PACKAGES) $(SITE_PACKAGES) build-essential debhelper po-debconf
 TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
 	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml python3-fusepy e2fsprogs \
 	python3-etcd3 python3-etcd3gw etcd-client python3-h2 python3-consul python3-jsonschema openapi-specification age zstd
@@ -25,7 +26,7 @@ DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) $(PATRONI_PACKAGES) git lintian
 TIDY_PACKAGES = python3 clang-format
 LINT_PACKAGES = python3 python3-pytest libcmocka-dev git clang-tidy flake8 mypy shellcheck eslint golang-go \
 	golang-etcd-server-dev node-typescript valgrind
-BROWSER_PACKAGES = $(TEST_PACKAGES) chromium chromium-driver python3-selenium
+BROWSER_PACKAGES = $(TEST_PACKAGES) $(SITE_PACKAGES) chromium chromium-driver python3-selenium
 BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk git golang-go golang-etcd-server-dev \
 	linux-perf strace libdevel-nytprof-perl time age valgrind python3-h2 e2fsprogs
 COMPATIBILITY_PACKAGES = $(TEST_PACKAGES) jq umoci golang-go golang-etcd-server-dev $(PATRONI_PACKAGES)
@@ -39,7 +40,7 @@ PACKAGES = .ci/packages $(if $(filter $(INSTALLING),$(MAKECMDGOALS)),--install)
 
 # --- configuration ---
 
-NOT_BUILDING = help clean distclean configure deb format unit-links
+NOT_BUILDING = help clean distclean configure deb site format unit-links
 ifneq ($(filter-out $(NOT_BUILDING),$(or $(MAKECMDGOALS),all)),)
 include config.mk
 endif
@@ -318,7 +319,7 @@ BEGAN := $(shell date +%s)
 SHIPPED = $(PROGRAMS_build) $(PRELOADS) $(UNIT_build)
 
 .PHONY: check
-check: $(SHIPPED) $(FUZZ_build) | packages-nspawn packages-browser packages-tidy ## every kind of test once, in the shipped build; ONLY='unit system:join' for some kinds or jobs
+check: $(SHIPPED) $(FUZZ_build) | packages-nspawn packages-browser packages-tidy ## the first tier of the tests, in the shipped build; ONLY='unit system:join' for some kinds or jobs
 	@set -f; tests/run --tier check --began $(BEGAN) $(ONLY)
 
 .PHONY: long
@@ -434,9 +435,14 @@ deb-check: build/holdfast-load build/linear ## the packages of the last commit i
 	@tests/deb/packages.py
 	@/usr/bin/python3 -B -m pytest -v -s -p no:cacheprovider tests/deb/$(or $(T),*)_test.py
 
+.PHONY: site
+site: ## the manual as a site with a search, in build/site; it needs no server and no network
+	@$(PACKAGES) $(SITE_PACKAGES)
+	@echo "  GEN  build/site/index.html"; tools/site/build.py build/site
+
 OVERVIEWS = build/holdfast-cluster.7 build/holdfast-http.7
 build/holdfast-cluster.7: SUMMARY = runbooks, and how to operate a cluster of Holdfast
-build/holdfast-cluster.7: $(patsubst %,docs/operate/%.md,RUNBOOKS OPERATIONS CLUSTER MONITORING BACKUP CONTINUOUS-BACKUP STORAGE PROXIES UPGRADING)
+build/holdfast-cluster.7: $(patsubst %,docs/operate/%.md,RUNBOOKS OPERATIONS CLUSTER MONITORING BACKUP BACKUP-FILES CONTINUOUS-BACKUP STANDBY STORAGE PROXIES UPGRADING)
 build/holdfast-http.7: SUMMARY = the HTTP API of Holdfast
 build/holdfast-http.7: $(patsubst %,docs/use/%.md,HTTP KEYS HISTORY TRANSACTIONS WATCHES LOCKS) $(patsubst %,docs/operate/%.md,ACCESS ADMIN)
 $(OVERVIEWS): build/%.7: tools/print_man

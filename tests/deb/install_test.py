@@ -114,10 +114,10 @@ def test_the_first_node_grows_to_three_instances(debian):
 
 
 def test_the_continuous_backup_works_under_the_unit_as_its_page_says(debian):
-    page, target = "docs/operate/CONTINUOUS-BACKUP.md", "/var/backups/holdfast"
+    target = "/var/backups/holdfast"
     lose_node = "systemctl stop holdfast && find /var/lib/holdfast -mindepth 1 -delete"
 
-    def follow(heading):
+    def follow(heading, page="docs/operate/BACKUP.md"):
         script = documents.scripts_of(page, heading)[0].replace(" --credentials s3", "").replace("14:30", "2")
         return debian.must(f"cd /root; TARGET={target} sh -e", script.replace("s3://my-bucket/production", target))
 
@@ -133,10 +133,10 @@ def test_the_continuous_backup_works_under_the_unit_as_its_page_says(debian):
     debian.must("install -m 600 -o holdfast /root/backup.key /etc/holdfast && systemctl start holdfast")
     wait_until(lambda: "a standby at revision 3 " in debian.must("systemctl status holdfast"))
     debian.install("HEAD")
-    assert "promoted" in follow("A standby") and debian.must("holdfastctl get color") == "blue"
+    assert "promoted" in follow("Promote the standby", "docs/operate/STANDBY.md") and debian.must("holdfastctl get color") == "blue"
 
     debian.must(f"rm {CONF} && {lose_node}")
-    follow("Restore")
+    follow("From the continuous backup")
     assert debian.must(f"rm -r {target}/* && systemctl start holdfast && holdfastctl get color") == "red"
 
 

@@ -44,6 +44,7 @@ ROWS = {
         "systemd::test_what_a_unit_gives_is_where_a_node_works",
     ],
     "tools": ["distribution"],
+    "tools/site": ["site::test_every_link_and_anchor_leads_somewhere"],
     "worker": ["cluster"],
     "worker/api/etcd": ["etcd_cluster", "python_etcd3"],
     "worker/api/openapi": ["openapi"],
