@@ -98,9 +98,8 @@ class Cluster:
 
 
 def make_the_first_principals(nodes, cluster):
-    """What the examples of ACCESS.md presume: steps 3 and 5 of the recipe, and its own files for curl."""
-    recipe = scripts_of("docs/operate/SECURITY.md", "A protected cluster")
-    script = "".join([recipe[2], recipe[4], *scripts_of("docs/operate/ACCESS.md", "First steps")])
+    """What the examples of ACCESS.md presume: its principals, and its files for curl."""
+    script = "".join(scripts_of("docs/operate/ACCESS.md", "First steps"))
     subprocess.run(["bash", "-ec", script], cwd=nodes.directory, env=Ctl(nodes, cluster.nodes[0]).env, timeout=120, check=True)
 
 
