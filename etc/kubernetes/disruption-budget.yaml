@@ -1,3 +1,4 @@
+# Written from the Helm chart by etc/helm/write-manifests.
 # Draining machines takes one node away at a time, so that a majority remains.
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -1,3 +1,4 @@
+# Written from the Helm chart by etc/helm/write-manifests.
 # One address for clients, and a name for each node.
 apiVersion: v1
 kind: Service

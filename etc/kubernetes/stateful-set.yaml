@@ -1,4 +1,5 @@
-# Three nodes, each on a machine of its own. Adapt the lines marked "value".
+# Written from the Helm chart by etc/helm/write-manifests.
+# The nodes, with a volume each.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {name: holdfast}
@@ -7,45 +8,68 @@ spec:
   replicas: 3
   # The first pod cannot become ready alone. Updates still go one by one.
   podManagementPolicy: Parallel
+  minReadySeconds: 30
   selector: {matchLabels: {app: holdfast}}
   template:
-    metadata: {labels: {app: holdfast}}
+    metadata:
+      labels: {app: holdfast}
     spec:
       terminationGracePeriodSeconds: 30
       enableServiceLinks: false
       automountServiceAccountToken: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 999
-        runAsGroup: 999
         fsGroup: 999
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: {type: RuntimeDefault}
+        runAsGroup: 999
+        runAsNonRoot: true
+        runAsUser: 999
+        seccompProfile:
+          type: RuntimeDefault
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
             - {topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: holdfast}}}
       containers:
         - name: holdfast
-          image: registry.example.com/holdfast:VERSION # value
+          image: registry.example.com/holdfast:VERSION
+          imagePullPolicy: IfNotPresent
+          securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+          # The second wins while it exists. A container reads both at each start.
+          envFrom:
+            - configMapRef: {name: holdfast-defaults}
+            - configMapRef: {name: holdfast-bootstrap, optional: true}
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
           args:
             - --id=$(POD)
             # The top of the volume belongs to root.
             - --data=/var/lib/holdfast/data
             - --http=:8080
-            - --http-advertise=$(POD).holdfast-peers:8080
+            - --http-advertise=$(POD).holdfast-peers.$(NAMESPACE).svc:8080
             - --peer=:9000
-            - --members=holdfast-0=holdfast-0.holdfast-peers:9000,holdfast-1=holdfast-1.holdfast-peers:9000,holdfast-2=holdfast-2.holdfast-peers:9000
-          startupProbe: {httpGet: {path: /livez, port: 8080}, periodSeconds: 2, failureThreshold: 300}
-          livenessProbe: {httpGet: {path: /livez, port: 8080}, timeoutSeconds: 5, failureThreshold: 6}
-          readinessProbe: {httpGet: {path: /readyz, port: 8080}, periodSeconds: 2, timeoutSeconds: 2}
-          resources: {requests: {cpu: 500m, memory: 1Gi}, limits: {memory: 4Gi}} # value
-          securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
-          volumeMounts: [{name: data, mountPath: /var/lib/holdfast}]
+            - --peer-advertise=$(POD).holdfast-peers:9000
+            - --members=$(MEMBERS)
+            # The same for any number of replicas, so that no pod restarts when the cluster grows.
+            - --join=http://holdfast-0.holdfast-peers.$(NAMESPACE).svc:8080,http://holdfast-1.holdfast-peers.$(NAMESPACE).svc:8080,http://holdfast-2.holdfast-peers.$(NAMESPACE).svc:8080,http://holdfast.$(NAMESPACE).svc:8080
+          ports: [{name: http, containerPort: 8080}, {name: peer, containerPort: 9000}]
+          startupProbe: {httpGet: {path: /livez, port: 8080, scheme: HTTP}, periodSeconds: 2, failureThreshold: 300}
+          # With /readyz here, Kubernetes would kill all nodes while there is no leader.
+          livenessProbe: {httpGet: {path: /livez, port: 8080, scheme: HTTP}, timeoutSeconds: 5, failureThreshold: 6}
+          readinessProbe: {httpGet: {path: /readyz, port: 8080, scheme: HTTP}, periodSeconds: 2, timeoutSeconds: 2}
+          resources:
+            limits:
+              memory: 4Gi
+            requests:
+              cpu: 500m
+              memory: 1Gi
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/holdfast}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: tmp, emptyDir: {}}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
         accessModes: [ReadWriteOnce]
-        resources: {requests: {storage: 10Gi}} # value
+        resources: {requests: {storage: 10Gi}}

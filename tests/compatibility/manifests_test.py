@@ -55,7 +55,7 @@ def test_pods_are_admitted_spread_and_protected(nodes):
     for name in "ab":
         add_machine(plane, name)
     said = plane.kubectl("apply", "--validate=strict", "--warnings-as-errors", "-f", os.path.join(ROOT, "etc/kubernetes"))
-    assert said.count(" created\n") == 5
+    assert said.count(" created\n") == 7
     wait_places(plane, ["a", "anti-affinity", "b"])
     add_machine(plane, "c")
     wait_places(plane, ["a", "b", "c"])

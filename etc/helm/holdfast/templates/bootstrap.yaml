@@ -1,0 +1,18 @@
+{{- $name := .Release.Name }}
+{{- if and .Values.bootstrap (not .Values.restore.from) }}
+{{- $members := list }}
+{{- range until (int .Values.replicas) }}
+{{- $members = append $members (printf "%s-%d=%s-%d.%s-peers:9000" $name . $name . $name) }}
+{{- end -}}
+# Lets these pods found a cluster, if all of them are empty. It must go once they are ready.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}-bootstrap
+  {{- if .Values.hooks }}
+  annotations: {helm.sh/hook: pre-install}
+  {{- end }}
+data:
+  BOOTSTRAP: "yes"
+  MEMBERS: {{ join "," $members }}
+{{- end }}

@@ -1,0 +1,19 @@
+{{- $name := .Release.Name }}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 | int }}
+{{- if and .Values.hooks (gt $running (int .Values.replicas)) }}
+{{- $leaving := list }}
+{{- range untilStep (int .Values.replicas) $running 1 }}
+{{- $leaving = append $leaving (printf "%s-%d.%s" $name . (include "holdfast.domain" $)) }}
+{{- end }}
+{{- $wait := dict "name" "wait" "command" (list "holdfastctl" "wait-ready" "--cluster" "--timeout=10s") -}}
+# Asks whether all members would be ready without the pods that are to go. In this pod, their names lead to nothing.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ $name }}-remove-members-first
+  annotations:
+    helm.sh/hook: pre-upgrade
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  {{- include "holdfast.clientJob" (dict "root" . "steps" (list $wait) "hostAliases" (list (dict "ip" "127.0.0.1" "hostnames" $leaving))) | nindent 2 }}
+{{- end }}

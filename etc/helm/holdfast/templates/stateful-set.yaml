@@ -1,0 +1,116 @@
+{{- $name := .Release.Name }}
+{{- $domain := printf "%s-peers.$(NAMESPACE).svc" $name }}
+{{- $secrets := dict }}
+{{- if .Values.tls.enabled }}
+{{- $_ := set $secrets "tls" (include "holdfast.tlsSecret" .) }}
+{{- $_ := set $secrets "peer" (.Values.tls.peerSecretName | default (print $name "-peer")) }}
+{{- end }}
+{{- with .Values.backup.secretName }}
+{{- $_ := set $secrets "backup" . }}
+{{- end -}}
+# The nodes, with a volume each.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: {{ $name }}}
+spec:
+  serviceName: {{ $name }}-peers
+  replicas: {{ .Values.replicas }}
+  # The first pod cannot become ready alone. Updates still go one by one.
+  podManagementPolicy: Parallel
+  minReadySeconds: {{ .Values.minReadySeconds }}
+  selector: {matchLabels: {app: {{ $name }}}}
+  template:
+    metadata:
+      labels: {app: {{ $name }}}
+      {{- with .Values.podAnnotations }}
+      annotations: {{ toJson . }}
+      {{- end }}
+    spec:
+      terminationGracePeriodSeconds: 30
+      {{- include "holdfast.pod" . | nindent 6 }}
+      affinity:
+        podAntiAffinity:
+          {{- $term := printf "{topologyKey: kubernetes.io/hostname, labelSelector: {matchLabels: {app: %s}}}" $name }}
+          {{ .Values.antiAffinity }}DuringSchedulingIgnoredDuringExecution:
+            - {{ eq .Values.antiAffinity "required" | ternary $term (printf "{weight: 100, podAffinityTerm: %s}" $term) }}
+      {{- with .Values.topologySpreadConstraints }}
+      topologySpreadConstraints: {{ toJson . }}
+      {{- end }}
+      containers:
+        - name: holdfast
+          {{- include "holdfast.container" . | nindent 10 }}
+          # The second wins while it exists. A container reads both at each start.
+          envFrom:
+            - configMapRef: {name: {{ $name }}-defaults}
+            - configMapRef: {name: {{ $name }}-bootstrap, optional: true}
+          env:
+            - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            {{- if .Values.tls.enabled }}
+            - {name: HOLDFAST_ENDPOINTS, value: "https://$(POD).{{ $domain }}:8080"}
+            {{- include "holdfast.clientKeys" . | nindent 12 }}
+            {{- end }}
+            {{- range .Values.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
+          args:
+            - --id=$(POD)
+            # The top of the volume belongs to root.
+            - --data=/var/lib/holdfast/data
+            - --http={{ if .Values.tls.enabled }}tls://{{ end }}:8080
+            - --http-advertise=$(POD).{{ $domain }}:8080
+            - --peer=:9000
+            - --peer-advertise=$(POD).{{ $name }}-peers:9000
+            - --members=$(MEMBERS)
+            # The same for any number of replicas, so that no pod restarts when the cluster grows.
+            - --join={{ include "holdfast.endpoints" (list . 3 $domain) }},{{ include "holdfast.scheme" . }}://{{ $name }}.$(NAMESPACE).svc:8080
+            {{- if .Values.tls.enabled }}
+            - --peer-secret-file=/etc/holdfast-keys/peer/secret
+            - --http-tls-clients=ask
+            - --http-tls-client-ca=/etc/holdfast-keys/tls/ca.crt
+            - --http-tls-certificate=/etc/holdfast-keys/tls/tls.crt
+            - --http-tls-key=/etc/holdfast-keys/tls/tls.key
+            - --cluster-tls-ca=/etc/holdfast-keys/tls/ca.crt
+            - --cluster-tls-certificate=/etc/holdfast-keys/tls/tls.crt
+            - --cluster-tls-key=/etc/holdfast-keys/tls/tls.key
+            {{- end }}
+            {{- with .Values.backup.target }}
+            - {{ print "--backup-target=" . | quote }}
+            {{- end }}
+            {{- with .Values.backup.recipients }}
+            - {{ print "--backup-recipients=" (join "," .) | quote }}
+            {{- end }}
+            {{- if .Values.backup.secretName }}
+            - --backup-credentials-file=/etc/holdfast-keys/backup/credentials
+            {{- end }}
+            {{- range $option, $value := .Values.options }}
+            - {{ printf "--%s=%s" $option (include "holdfast.text" $value) | quote }}
+            {{- end }}
+          ports: [{name: http, containerPort: 8080}, {name: peer, containerPort: 9000}]
+          {{- $port := printf "port: 8080, scheme: %s" (include "holdfast.scheme" . | upper) }}
+          startupProbe: {httpGet: {path: /livez, {{ $port }}}, periodSeconds: 2, failureThreshold: 300}
+          # With /readyz here, Kubernetes would kill all nodes while there is no leader.
+          livenessProbe: {httpGet: {path: /livez, {{ $port }}}, timeoutSeconds: 5, failureThreshold: 6}
+          readinessProbe: {httpGet: {path: /readyz, {{ $port }}}, periodSeconds: 2, timeoutSeconds: 2}
+          resources: {{- toYaml .Values.resources | nindent 12 }}
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/holdfast}
+            - {name: tmp, mountPath: /tmp}
+            {{- range $volume, $_ := $secrets }}
+            {{- include "holdfast.secretMount" $volume | nindent 12 }}
+            {{- end }}
+            {{- range .Values.extraVolumeMounts }}
+            - {{ toJson . }}
+            {{- end }}
+      volumes:
+        - {name: tmp, emptyDir: {}}
+        {{- range $volume, $secret := $secrets }}
+        {{- include "holdfast.secretVolume" (list $volume $secret) | nindent 8 }}
+        {{- end }}
+        {{- range .Values.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        {{- include "holdfast.claim" . | nindent 8 }}

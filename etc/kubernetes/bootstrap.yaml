@@ -1,0 +1,9 @@
+# Written from the Helm chart by etc/helm/write-manifests.
+# Lets these pods found a cluster, if all of them are empty. It must go once they are ready.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: holdfast-bootstrap
+data:
+  BOOTSTRAP: "yes"
+  MEMBERS: holdfast-0=holdfast-0.holdfast-peers:9000,holdfast-1=holdfast-1.holdfast-peers:9000,holdfast-2=holdfast-2.holdfast-peers:9000
