@@ -104,6 +104,16 @@ def consul():
     return from_conda("consul", "consul=1.7.3")
 
 
+def helm(version="4.2.0"):
+    """The folder with the program helm."""
+    return from_conda(f"helm-{version}", f"kubernetes-helm={version}")
+
+
+def minio():
+    """The folder with the program minio."""
+    return from_conda("minio", "minio-server=2025.01.20.14.49.07")
+
+
 def etcd():
     return from_debian_13("etcd-server", "usr/bin/etcd")
 

@@ -47,7 +47,7 @@ class Server:
 
 class Minio(Server):
     def prepare(self):
-        program = os.path.join(install.from_conda("minio", "minio-server=2025.01.20.14.49.07"), "minio")
+        program = os.path.join(install.minio(), "minio")
         variables = {"ROOT_USER": KEY_ID, "ROOT_PASSWORD": SECRET, "DOMAIN": "localhost", "UPDATE": "off", "BROWSER": "off"}
         variables["KMS_SECRET_KEY"] = f"{KMS_KEY}:{'A' * 43}="
         command = [program, "server", "--quiet", "--address", f"127.0.0.1:{self.port}", "data"]

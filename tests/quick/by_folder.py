@@ -35,7 +35,7 @@ ROWS = {
     "docs": ["documents"],
     "etc": ["shipped_conf"],
     "etc/examples": ["recipes", "examples::test_it_is_a_good_configuration", "examples::test_the_three_of_them_are_a_cluster"],
-    "etc/kubernetes": ["distribution::test_holdfastd_takes_the_arguments_of_the_stateful_set"],
+    "etc/kubernetes": ["stateful_set"],
     "etc/monitoring": ["monitoring"],
     "launcher": ["launcher", "etcd_spellings"],
     "systemd": [

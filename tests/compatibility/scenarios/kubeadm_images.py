@@ -14,6 +14,8 @@ import subprocess
 import sys
 import tarfile
 
+SANDBOX = ["busybox", "sh", "-c", "trap exit TERM INT; busybox sleep 1000000 & wait"]
+
 
 def add_file(archive, name, data):
     entry = tarfile.TarInfo(name)
@@ -52,8 +54,7 @@ def add_image(archive, tags, programs, command=None):
 
 def images(pause, repository, kubernetes, tag, moved, later):
     """Yields the arguments of add_image()."""
-    sleep = ["busybox", "sh", "-c", "trap exit TERM INT; busybox sleep 1000000 & wait"]
-    yield [pause], {"busybox": os.environ["TOOLS"] + "/busybox"}, sleep
+    yield [pause], {"busybox": os.environ["TOOLS"] + "/busybox"}, SANDBOX
     tags = [f"{repository}/etcd:{t}" for t in (moved, later, tag)]
     if os.environ["FROM"]:
         yield [tags.pop()], {"etcd": os.environ["FROM"]}

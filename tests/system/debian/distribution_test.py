@@ -1,4 +1,4 @@
-"""What is shipped beside the programs: the manual, debian/control, the example for Kubernetes. tests/deb tries the packages."""
+"""What is shipped beside the programs: the manual and debian/control. tests/deb tries the packages."""
 
 import glob
 import os
@@ -7,10 +7,9 @@ import subprocess
 
 import pytest
 import requests
-import yaml
 
 from documents import read
-from nodes import BUILD, PATIENCE, ROOT
+from nodes import PATIENCE, ROOT
 
 MADE = [f"{ROOT}/build/holdfast-{name}.7" for name in ("http", "cluster")]
 
@@ -47,9 +46,3 @@ def test_debian_agrees_with_configure():
     assert scripts and all(name in read("debian", file) for name in scripts for file in ("control", "copyright", "rules"))
     version = re.search(r"AC_INIT\(.*\[(.*)\]\)", read("configure.ac"))[1]
     assert read("debian/changelog").startswith(f"holdfast ({version})")
-
-
-def test_holdfastd_takes_the_arguments_of_the_stateful_set():
-    (container,) = yaml.safe_load(read("etc/kubernetes/stateful-set.yaml"))["spec"]["template"]["spec"]["containers"]
-    arguments = [argument.replace("$(POD)", "holdfast-1") for argument in container["args"]]
-    assert "advertise = holdfast-1.holdfast-peers:9000\n" in subprocess.check_output([f"{BUILD}/holdfastd", "-T", *arguments], text=True)
