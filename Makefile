@@ -153,7 +153,7 @@ $(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PAR
 # holdfastctl checks a backup with the code that restores it.
 $(call library,$(1),libkv.a,$(call below,$(addprefix worker/,kv etcdfile backup/chain backup/target store raft)) worker/replica/state/apply_entry.c)
 $(1)/holdfastctl: $(1)/libkv.a
-$(call program,$(1),holdfastctl,$(SOURCES_ctl),$(1)/libcommon.a $$(CURL_LIBS) $$(JANSSON_LIBS) $$(ARCHIVE_LIBS) $$(ZLIB_LIBS) $$(XXHASH_LIBS) $$(NGHTTP2_LIBS) $$(PROTOBUF_LIBS) $$(OPENSSL_LIBS) $$(DB_LIBS) $$(ZSTD_LIBS) $$(EXPAT_LIBS) -lm)
+$(call program,$(1),holdfastctl,$(SOURCES_ctl),$(1)/libcommon.a $$(CURL_LIBS) $$(JANSSON_LIBS) $$(ZLIB_LIBS) $$(XXHASH_LIBS) $$(NGHTTP2_LIBS) $$(PROTOBUF_LIBS) $$(OPENSSL_LIBS) $$(DB_LIBS) $$(ZSTD_LIBS) $$(EXPAT_LIBS) -lm)
 $(call program,$(1),tests/sim,$(SOURCES_sim) $(call sources,@sim),$$(ZSTD_LIBS) $$(XXHASH_LIBS) $$(JANSSON_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(OPENSSL_LIBS) -lm $(foreach f,$(SIM_WRAPPED),-Xlinker --wrap=$(f)))
 $(call program,$(1),tests/raft-script,$(SOURCES_raft) $(call below,worker/raft),)
 $(call program,$(1),holdfast-load,$(SOURCES_load),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(JANSSON_LIBS) -levent_openssl $$(OPENSSL_LIBS) -lm)

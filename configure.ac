@@ -71,7 +71,6 @@ HF_LIBRARY([CURL], [curl/curl.h], [curl_easy_perform], [-lcurl], [libcurl4-opens
 HF_LIBRARY([OPENSSL], [openssl/ssl.h], [SSL_get0_peer_certificate], [-lssl -lcrypto], [libssl-dev])
 HF_LIBRARY([SYSTEMD], [systemd/sd-daemon.h], [sd_notify], [-lsystemd], [libsystemd-dev])
 HF_LIBRARY([XXHASH], [xxhash.h], [XXH3_128bits], [-lxxhash], [libxxhash-dev])
-HF_LIBRARY([ARCHIVE], [archive.h], [archive_write_new], [-larchive], [libarchive-dev])
 HF_LIBRARY([PROTOBUF], [protobuf-c/protobuf-c.h], [protobuf_c_message_unpack], [-lprotobuf-c], [libprotobuf-c-dev])
 HF_LIBRARY([ZLIB], [zlib.h], [inflateReset], [-lz], [zlib1g-dev])
 HF_LIBRARY([ZSTD], [zstd.h], [ZSTD_compressStream2], [-lzstd], [libzstd-dev])

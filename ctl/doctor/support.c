@@ -1,6 +1,4 @@
 /* The command support. */
-#include <archive.h>
-#include <archive_entry.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -9,6 +7,7 @@
 #include "ctl/command.h"
 #include "ctl/doctor/doctor.h"
 #include "ctl/io/draft.h"
+#include "ctl/io/tarball.h"
 
 static const struct {
 	const char *path, *file;
@@ -21,21 +20,14 @@ static const struct {
 };
 
 struct bundle {
-	struct archive *archive;
+	struct buf tarball;
 	struct buf missing; /* a line for each thing that could not be had */
 	int files;
 };
 
-static void require_archived(const struct bundle *b, bool done)
-{
-	if (!done)
-		quit(EXIT_FAILED, "cannot write the archive: %s", archive_error_string(b->archive));
-}
-
 /* `node` is NULL for a file at the top. */
 static void add_to_bundle(struct bundle *b, const char *node, const char *file, struct bytes content)
 {
-	struct archive_entry *entry = archive_entry_new();
 	struct buf path = { 0 };
 
 	buf_append_text(&path, "holdfast-support/");
@@ -46,14 +38,7 @@ static void add_to_bundle(struct bundle *b, const char *node, const char *file, 
 		buf_append_text(&path, "/");
 	}
 	buf_append_text(&path, file);
-	archive_entry_set_pathname(entry, buf_text(&path));
-	archive_entry_set_mode(entry, AE_IFREG | 0600);
-	archive_entry_set_size(entry, (la_int64_t)content.size);
-	archive_entry_set_mtime(entry, time(NULL), 0);
-	require_archived(b, archive_write_header(b->archive, entry) == ARCHIVE_OK);
-	require_archived(b, content.size == 0 || archive_write_data(b->archive, content.data, content.size) ==
-						     (la_ssize_t)content.size);
-	archive_entry_free(entry);
+	tarball_add(&b->tarball, buf_text(&path), content);
 	buf_free(&path);
 	b->files++;
 }
@@ -104,30 +89,15 @@ static void fill_bundle(struct bundle *b)
 	exam_free(x);
 }
 
-static la_ssize_t on_archive_piece(struct archive *archive, void *arg, const void *data, size_t size)
-{
-	struct draft *d = arg;
-
-	(void)archive;
-	output_bytes(d->file, bytes_of(data, size));
-	draft_flush(d);
-	return (la_ssize_t)size;
-}
-
 int command_support(const struct call *call)
 {
 	struct draft d = draft_open(call->words[0], 0);
-	struct bundle b = { .archive = archive_write_new() };
+	struct bundle b = { 0 };
 
 	if (isatty(fileno(d.file)))
 		quit(EXIT_USAGE, "the archive is binary; name a file, or redirect the output");
-	archive_write_add_filter_gzip(b.archive);
-	archive_write_set_format_pax_restricted(b.archive);
-	archive_write_set_bytes_in_last_block(b.archive, 1);
-	require_archived(&b, archive_write_open(b.archive, &d, NULL, on_archive_piece, NULL) == ARCHIVE_OK);
 	fill_bundle(&b);
-	require_archived(&b, archive_write_close(b.archive) == ARCHIVE_OK);
-	archive_write_free(b.archive);
+	tarball_finish(&b.tarball, d.file);
 	draft_publish(&d);
 	if (d.is_stdout)
 		return EXIT_OK;
