@@ -14,8 +14,10 @@ endif
 
 # --- Debian packages: the libraries' names stand in configure.ac, at the end of each HF_LIBRARY and HF_SCRIPT line ---
 
-LIBRARY_PACKAGES = $(shell sed -n 's/^HF_[A-Z]*(.*\[\([^]]*\)\])$$/\1/p' configure.ac)
-BUILD_PACKAGES = gcc libc6-dev make autoconf lowdown protobuf-c-compiler $(LIBRARY_PACKAGES)
+# A build without the web UI needs no scripts.
+PACKAGE_LINES = $(if $(findstring --without-web-ui,$(file <config.options)),LIBRARY,[A-Z]*)
+LIBRARY_PACKAGES = $(shell sed -n 's/^HF_$(PACKAGE_LINES)(.*\[\([^]]*\)\])$$/\1/p' configure.ac)
+BUILD_PACKAGES = gcc libc6-dev make autoconf lowdown protobuf-compiler protobuf-c-compiler $(LIBRARY_PACKAGES)
 SITE_PACKAGES = mkdocs mkdocs-material
 DEB_PACKAGES = $(BUILD_PACKAGES) $(SITE_PACKAGES) build-essential debhelper po-debconf
 TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
@@ -30,9 +32,9 @@ BROWSER_PACKAGES = $(TEST_PACKAGES) $(SITE_PACKAGES) chromium chromium-driver py
 BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk git golang-go golang-etcd-server-dev \
 	linux-perf strace libdevel-nytprof-perl time age valgrind python3-h2 e2fsprogs
 COMPATIBILITY_PACKAGES = $(TEST_PACKAGES) jq umoci golang-go golang-etcd-server-dev $(PATRONI_PACKAGES)
-PATRONI_PACKAGES = patroni python3-etcd postgresql-common libicu72 libxml2 liblz4-1 tzdata
+PATRONI_PACKAGES = patroni python3-etcd postgresql-common libicu-dev libxml2-dev liblz4-1 tzdata
 DEMO_PACKAGES = python3 curl
-FUZZ_PACKAGES = clang libclang-rt-14-dev python3
+FUZZ_PACKAGES = clang libclang-rt-dev python3
 
 # These targets install what is missing. All others name it and stop, unless `deps` is given with them.
 INSTALLING = deps demo check long
@@ -46,7 +48,6 @@ include config.mk
 endif
 
 define autoconf
-@$(PACKAGES) $(BUILD_PACKAGES)
 @mkdir -p build
 @autoheader -f 2>build/autoconf.log && autoconf -f 2>>build/autoconf.log || { cat build/autoconf.log; exit 1; }
 @rm -rf autom4te.cache
@@ -54,6 +55,7 @@ endef
 
 # config.options has the arguments of the last ./configure that was run by hand.
 config.mk: configure.ac
+	@$(PACKAGES) $(BUILD_PACKAGES)
 	$(autoconf)
 	@echo "  configure"
 	@eval "HF_RUN_BY_MAKE=yes ./configure --quiet $$(cat config.options 2>/dev/null)"
@@ -196,11 +198,18 @@ $(foreach b,$(GCC_BUILDS),$(b)/obj/daemon/spawn.o): DEFINES += -DWORKERDIR='"$(W
 
 # The page at /ui/, as rows of C. The folder is a prerequisite, so that a removed file is noticed.
 UI_FILES := $(sort $(wildcard $(addprefix worker/api/ui/*.,html css js svg)))
-# Its libraries, as NAME:FILE.
-UI_LIBRARIES = lib/jsdiff.js:$(JSDIFF_DIR)/lib/index.mjs \
+# Its libraries, as NAME:FILE. jsdiff 8 has no bundle, but two of its modules are enough.
+UI_LIBRARIES = $(if $(wildcard $(JSDIFF_DIR)/lib/index.mjs),lib/jsdiff.js:$(JSDIFF_DIR)/lib/index.mjs, \
+		lib/jsdiff.js:$(JSDIFF_DIR)/libesm/diff/array.js lib/base.js:$(JSDIFF_DIR)/libesm/diff/base.js) \
 	lib/codemirror.js:$(CODEMIRROR_DIR)/lib/codemirror.js \
 	lib/codemirror.css:$(CODEMIRROR_DIR)/lib/codemirror.css \
 	lib/codemirror-javascript.js:$(CODEMIRROR_DIR)/mode/javascript/javascript.js
+ifeq ($(WEB_UI),no)
+UI_FILES := build/without-ui/index.html
+UI_LIBRARIES =
+$(UI_FILES):
+	@mkdir -p $(@D); echo '<!doctype html><title>Holdfast</title>This node was built without the web UI.' >$@
+endif
 build/ui_files.def: $(UI_FILES) worker/api/ui config.mk $(wildcard $(foreach f,$(UI_LIBRARIES),$(lastword $(subst :, ,$(f)))))
 	@echo "  GEN  $@"; mkdir -p $(@D)
 	@set -e; for f in $(foreach f,$(UI_FILES),$(notdir $(f)):$(f)) $(UI_LIBRARIES); do \
@@ -218,7 +227,7 @@ $(foreach b,$(BUILDS),$(b)/obj/worker/api/native/openapi_source.o): build/openap
 # etcd's messages as C. Before its first compilation, nothing says which source includes the header.
 build/%.pb-c.c build/%.pb-c.h: worker/api/etcd/%.proto
 	@$(PACKAGES) protobuf-c-compiler
-	@echo "  GEN  build/$*.pb-c.c"; mkdir -p build; protoc-c --proto_path=$(<D) --c_out=build $<
+	@echo "  GEN  build/$*.pb-c.c"; mkdir -p build; $(PROTOC) --proto_path=$(<D) --c_out=build $<
 $(foreach b,$(BUILDS),$(call objects,$(b),$(call below,ctl worker tests))): | build/etcd.pb-c.h
 .SECONDARY: build/etcd.pb-c.c
 
@@ -268,8 +277,13 @@ DEPENDENCIES += $(foreach b,$(GCC_BUILDS),$(patsubst %.c,$(b)/obj/%.d,$(call bel
 # --- targets ---
 
 COMPLETIONS = $(addprefix build/completion/,bash zsh fish)
+PRINT_COMPLETION = holdfastctl --config /dev/null completion $(@F)
+# A cross build cannot run holdfastctl, so there the shell asks it when it loads the completion.
+LOADER_bash = 'eval "$$($(PRINT_COMPLETION))"'
+LOADER_zsh = '\#compdef holdfastctl' $(LOADER_bash) '_holdfastctl "$$@"'
+LOADER_fish = '$(PRINT_COMPLETION) | source'
 $(COMPLETIONS): build/holdfastctl
-	@mkdir -p $(@D); $< --config /dev/null completion $(@F) >$@
+	@mkdir -p $(@D); $(if $(filter yes,$(cross_compiling)),printf '%s\n' $(LOADER_$(@F)),build/$(PRINT_COMPLETION)) >$@
 
 .PHONY: all
 all: $(filter build/holdfastd build/holdfast-worker build/holdfastctl build/etcd,$(PROGRAMS_build)) $(COMPLETIONS) ## build/holdfastd, build/holdfast-worker, build/holdfastctl and build/etcd
@@ -280,6 +294,7 @@ help: ## this list
 
 .PHONY: configure
 configure: ## makes ./configure, for other paths or another compiler; `make` keeps its arguments
+	@$(PACKAGES) autoconf
 	$(autoconf)
 
 .PHONY: deps

@@ -24,18 +24,27 @@ for hf_name in HF_DIRECTORIES; do
 		[AC_MSG_ERROR([$hf_name is "$hf_path"; it must be an absolute path])])
 done
 
-dnl HF_MISSING(what, Debian package)
-AC_DEFUN([HF_MISSING], [AC_MSG_ERROR([$1 is missing; on Debian: apt-get install $2])])
+dnl HF_MISSING(what, Debian package): the error at the end names all that is missing.
+AC_DEFUN([HF_MISSING], [hf_missing="$hf_missing
+  $1 is missing; on Debian: apt-get install $2"])
+hf_missing=
 
 : ${CFLAGS=-g}
 AC_PROG_CC
 AC_CHECK_TOOL([AR], [ar], [no])
 AS_IF([test "$AR" = no], [HF_MISSING([ar], [binutils])])
+AC_CHECK_TOOL([OBJCOPY], [objcopy], [objcopy])
+dnl protobuf-c has deprecated protoc-c for a plugin of protoc, but does not always bring protoc along.
+AC_CHECK_PROGS([PROTOC_PLUGIN], [protoc-gen-c protoc-c], [no])
+AS_IF([test "$PROTOC_PLUGIN" = no], [HF_MISSING([protoc-gen-c], [protobuf-c-compiler])])
+AC_CHECK_PROGS([PROTOC], [protoc], [protoc-c])
 
 AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[_Static_assert(sizeof(void *) == 8 && sizeof(long) == 8, "");]])], [],
 	[AC_MSG_ERROR([Holdfast needs a 64-bit system, and $CC does not compile for one])])
 
-hf_variables="CC AR CFLAGS CPPFLAGS LDFLAGS PACKAGE_TARNAME HF_DIRECTORIES"
+hf_variables="CC AR OBJCOPY PROTOC CFLAGS CPPFLAGS LDFLAGS ALL_LIBS WEB_UI cross_compiling PACKAGE_TARNAME HF_DIRECTORIES"
+
+ALL_LIBS=
 
 dnl HF_LIBRARY(NAME, header, function or macro that must be there, linker flags, Debian package)
 dnl The Makefile takes the names of the packages from the ends of these lines.
@@ -58,6 +67,7 @@ AC_DEFUN([HF_LIBRARY], [
 		HF_MISSING([$2 (or its library)], [$5])])
 	LIBS=$hf_libs
 	[$1]_LIBS="$4"
+	ALL_LIBS="$ALL_LIBS $4"
 	hf_variables="$hf_variables [$1]_LIBS"
 ])
 
@@ -80,18 +90,27 @@ HF_LIBRARY([YAML], [yaml.h], [yaml_parser_load], [-lyaml], [libyaml-dev])
 HF_LIBRARY([TREE], [bsd/sys/tree.h], [RB_NFIND], [], [libbsd-dev])
 HF_LIBRARY([UTHASH], [uthash.h], [HASH_FIND], [], [uthash-dev])
 
-dnl HF_SCRIPT(NAME, Debian's directory, file that must be there, Debian package): a library of the page, which is compiled in.
+AC_ARG_WITH([web-ui], [AS_HELP_STRING([--without-web-ui], [build without the page at /ui/, and so without its libraries])],
+	[WEB_UI=$withval], [WEB_UI=yes])
+
+dnl HF_SCRIPT(NAME, Debian's directory, files of which one must be there, Debian package): a library of the page, which is compiled in.
 AC_DEFUN([HF_SCRIPT], [
 	AC_ARG_VAR([$1_DIR], [directory of $4 @<:@$2@:>@])
 	: ${[$1]_DIR=$2}
-	AC_MSG_CHECKING([for $[$1]_DIR/$3])
-	AS_IF([test -r "$[$1]_DIR/$3"], [AC_MSG_RESULT([yes])], [AC_MSG_RESULT([no])
-		HF_MISSING([$[$1]_DIR/$3], [$4])])
+	AC_MSG_CHECKING([for $4 in $[$1]_DIR])
+	hf_found=no
+	for hf_file in $3; do
+		AS_IF([test -r "$[$1]_DIR/$hf_file"], [hf_found=yes])
+	done
+	AC_MSG_RESULT([$hf_found])
+	AS_IF([test $hf_found = no && test "$WEB_UI" != no], [HF_MISSING([$[$1]_DIR/$hf_file (not needed --without-web-ui)], [$4])])
 	hf_variables="$hf_variables [$1]_DIR"
 ])
 
 HF_SCRIPT([CODEMIRROR], [/usr/share/javascript/codemirror], [lib/codemirror.js], [libjs-codemirror])
-HF_SCRIPT([JSDIFF], [/usr/share/nodejs/diff], [lib/index.mjs], [node-diff])
+HF_SCRIPT([JSDIFF], [/usr/share/nodejs/diff], [libesm/diff/array.js lib/index.mjs], [node-diff])
+
+AS_IF([test -n "$hf_missing"], [AC_MSG_ERROR([cannot build Holdfast:$hf_missing])])
 
 AC_OUTPUT
 

@@ -1,6 +1,7 @@
 """./configure, debian/build, and where the installed programs look. A copy of the tree is configured; nothing in it is built."""
 
 import os
+import re
 import shutil
 import subprocess
 
@@ -86,3 +87,21 @@ def test_an_installed_tree_runs_from_elsewhere(nodes, tmp_path):
     os.symlink(tmp_path / "moved/sbin/holdfastd", tmp_path / "link")
     node = nodes.node(program=str(tmp_path / "link")).start()
     assert {os.readlink(f"/proc/{pid}/exe") for pid in node.workers().values()} == {f"{tmp_path}/moved/libexec/holdfast/holdfast-worker"}
+
+
+def test_all_that_is_missing_is_named_at_once(tree):
+    (tree / "broken").mkdir()
+    for header in "db.h", "yaml.h":
+        (tree / "broken" / header).write_text("#error\n")
+    done = sh(tree, "./configure CPPFLAGS=-Ibroken JSDIFF_DIR=/nowhere")
+    assert done.returncode != 0 and re.findall(r"apt-get install (\S+)", done.stderr) == ["libdb-dev", "libyaml-dev", "node-diff"]
+
+
+def test_the_page_takes_the_modules_of_jsdiff_8_or_is_left_out(tree):
+    def files_of_the_page(arguments):
+        output_of(tree, f"./configure {arguments} && make build/ui_files.def")
+        return set(re.findall(r'^\{ "(.*)", TYPE', (tree / "build/ui_files.def").read_text(), re.MULTILINE))
+
+    output_of(tree, "mkdir -p 8/libesm/diff && touch 8/libesm/diff/array.js 8/libesm/diff/base.js")
+    assert {"diff.js", "lib/jsdiff.js", "lib/base.js"} < files_of_the_page("JSDIFF_DIR=8")
+    assert files_of_the_page("--without-web-ui JSDIFF_DIR=/nowhere CODEMIRROR_DIR=/nowhere") == {"index.html"}
