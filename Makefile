@@ -68,6 +68,7 @@ below = $(wildcard $(foreach d,$(1:/=),$(addsuffix $(or $(2),*.c),$(d)/ $(d)/*/ 
 SOURCES_common := $(call below,common)
 SOURCES_tests := $(wildcard tests/common/*.c)
 SOURCES_daemon := $(wildcard daemon/*.c)
+SOURCES_launcher := $(wildcard launcher/*.c)
 SOURCES_worker := $(call below,worker) build/etcd.pb-c.c
 SOURCES_ctl := $(call below,ctl) build/etcd.pb-c.c
 SOURCES_sim := $(wildcard tests/sim/*.c)
@@ -150,7 +151,7 @@ $(call library,$(1),libcommon.a,$(SOURCES_common))
 $(call library,$(1),libtests.a,$(SOURCES_tests))
 $(call library,$(1),libworker.a,$(filter-out worker/main.c worker/library_threads.c,$(SOURCES_worker)))
 $(call program,$(1),holdfastd,$(SOURCES_daemon),$$(EVENT_LIBS) $$(SYSTEMD_LIBS) $$(OPENSSL_LIBS))
-$(call program,$(1),etcd,$(wildcard launcher/*.c),$$(YAML_LIBS))
+$(call program,$(1),etcd,$(SOURCES_launcher),$$(YAML_LIBS))
 $(call program,$(1),holdfast-worker,$(SOURCES_worker),$$(EVENT_LIBS) $$(HTTP_PARSER_LIBS) $$(NGHTTP2_LIBS) $$(NNG_LIBS) $$(CRYPT_LIBS) $$(DB_LIBS) $$(JANSSON_LIBS) $$(CURL_LIBS) $$(OPENSSL_LIBS) $$(XXHASH_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(ZSTD_LIBS) $$(EXPAT_LIBS))
 # holdfastctl checks a backup with the code that restores it.
 $(call library,$(1),libkv.a,$(call below,$(addprefix worker/,kv etcdfile backup/chain backup/target store raft)) worker/replica/state/apply_entry.c)
@@ -176,6 +177,22 @@ $(foreach c,$(wildcard tests/system/*.c),
 $(call program,$(1),$(c:%.c=%),$(c) worker/worker.c,$$(EVENT_LIBS) $$(NNG_LIBS)))
 endef
 $(foreach b,$(BUILDS),$(eval $(call build,$(b))))
+
+# All programs in one file (docs/decisions/0088). A release links build/one/holdfast.o statically, and the tests link it to the shared
+# libraries. The objects hide their symbols, because the programs have names in common with each other and with libsystemd's archive.
+ONE_PARTS = ctl daemon launcher worker
+$(foreach p,$(ONE_PARTS),$(eval build/one/$(p).o: $(call objects,build,$(filter-out worker/library_threads.c,$(SOURCES_$(p))))))
+build/one/ctl.o: build/libkv.a
+$(ONE_PARTS:%=build/one/%.o): build/one/%.o:
+	@echo "  LD   $@"; mkdir -p $(@D); $(CC) -r -o $@ $(sort $(filter %.o,$^)) $(filter %.a,$^)
+	@$(OBJCOPY) --redefine-sym main=$*_main --keep-global-symbol=$*_main $@
+build/one/holdfast.o: $(call objects,build,release/main.c worker/library_threads.c) $(ONE_PARTS:%=build/one/%.o) build/libcommon.a
+	@echo "  LD   $@"; $(CC) -r -o $@ $^
+	@$(OBJCOPY) --keep-global-symbol=main --keep-global-symbol=sysconf $@
+build/one/holdfastd: build/one/holdfast.o
+	$(link) $^ $(ALL_LIBS) -lm
+DEPENDENCIES += build/obj/release/main.d
+check long system-needs: build/one/holdfastd
 
 # What `holdfastd --version` adds to the version: +COMMIT in a checkout that is not at a version's tag, else nothing. Where git
 # refuses to say, as for root in another user's checkout, it stays as it is.
@@ -495,11 +512,11 @@ lint: compile_commands.json | packages-lint ## clang-tidy, flake8, mypy, shellch
 
 compile_commands.json: always build/commit build/ui_files.def build/openapi_parts.def build/etcd.pb-c.h ## how each source is compiled, for clangd and clang-tidy; it compiles nothing
 	@$(PACKAGES) python3
-	@tools/compile_commands $(call below,common ctl daemon launcher tests tools worker) >$@
+	@tools/compile_commands $(call below,common ctl daemon launcher release tests tools worker) >$@
 
 .PHONY: format
 format: packages-tidy ## formats the C sources in place
-	@clang-format -i $(call below,common ctl daemon launcher tests tools worker,*.[ch])
+	@clang-format -i $(call below,common ctl daemon launcher release tests tools worker,*.[ch])
 
 .PHONY: bench
 bench: all $(filter build/holdfast-load build/tests/bench/%,$(PROGRAMS_build)) $(LOCKSTEP) | packages-bench ## eight shapes of data beside etcd, in about 25 minutes; PARTS=rates measures at fixed rates, PARTS=counts counts the work of requests; BASE=rev adds that commit or built tree, PIN=1 gives each node one core

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/conf/s3_profile.h"
+#include "common/os/one_program.h"
 #include "common/report/log.h"
 #include "common/mem.h"
 #include "daemon/spawn.h"
@@ -67,9 +68,11 @@ const char *spawn_program(void)
 
 	if (path != NULL)
 		return path;
-	/* As it is built; as it is installed, wherever that tree has been moved; as it was configured. */
-	if ((path = find_worker_nearby("")) == NULL &&
-	    (path = find_worker_nearby(WORKERDIR_FROM_SBINDIR "/")) == NULL)
+	/* This file; as it is built; as it is installed, wherever that tree has been moved; as it was configured. */
+	if (one_program_path != NULL)
+		path = one_program_path();
+	else if ((path = find_worker_nearby("")) == NULL &&
+		 (path = find_worker_nearby(WORKERDIR_FROM_SBINDIR "/")) == NULL)
 		path = WORKERDIR "/holdfast-worker";
 	if (access(path, X_OK) == -1)
 		fatal(EX_UNAVAILABLE,

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/os/one_program.h"
 #include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "config.h"
@@ -19,6 +20,8 @@ static char *find_holdfastd(void)
 	free(self);
 	if (access(path, X_OK) == 0)
 		return path;
+	if (access(SBINDIR "/holdfastd", X_OK) == -1)
+		fatal(EXIT_FAILURE, "cannot find holdfastd, neither at %s nor in " SBINDIR, path);
 	free(path);
 	return xstrdup(SBINDIR "/holdfastd");
 }
@@ -44,7 +47,7 @@ bool holdfastd_run(struct arguments *a, const char *const *flags)
 		dup2(open("/dev/null", O_WRONLY | O_CLOEXEC), STDOUT_FILENO);
 		for (; *flags != NULL; flags++)
 			arguments_add(a, "%s", *flags);
-		holdfastd_become(a, (char *[]){ a->list[0], NULL });
+		holdfastd_become(a, (char *[]){ "holdfastd", NULL });
 	}
 	return child_has_succeeded(child);
 }
@@ -75,7 +78,7 @@ struct member_paths holdfastd_paths(const struct settings *s)
 struct arguments holdfastd_begin(const struct member_paths *paths)
 {
 	struct arguments a = { 0 };
-	char *program = find_holdfastd();
+	char *program = one_program_path != NULL ? one_program_path() : find_holdfastd();
 
 	arguments_add(&a, "%s", program);
 	arguments_add(&a, "--config=/dev/null");

@@ -1,5 +1,3 @@
-#define _GNU_SOURCE /* RTLD_NEXT */
-#include <dlfcn.h>
 #include <unistd.h>
 
 #include "common/os/processors.h"
@@ -7,22 +5,22 @@
 /*
  * Libraries size their thread pools and spin locks by sysconf(3), which counts the processors of the host. NNG starts over
  * a hundred threads in each worker on a host with 96, and has no documented way to ask for fewer. So a worker has its own
- * sysconf(), which the dynamic linker prefers to the C library's. A library that counts in another way is not affected.
+ * sysconf(), which the linker prefers to the C library's. A library that counts in another way is not affected.
  */
 
 /* A worker keeps no more threads busy than this. */
 #define LIBRARY_PROCESSORS_MOST 4
 
+/* glibc's own, under the name that its headers use. dlsym(3) would find nothing in a static program. */
+long __sysconf(int name);
+
 /* The sanitizers call it while they start. */
 __attribute__((no_sanitize("address", "thread", "undefined"))) long sysconf(int name)
 {
-	long (*original)(int);
-
 	if (name == _SC_NPROCESSORS_ONLN) {
 		unsigned count = processors_count();
 
 		return count < LIBRARY_PROCESSORS_MOST ? count : LIBRARY_PROCESSORS_MOST;
 	}
-	original = dlsym(RTLD_NEXT, "sysconf");
-	return original(name);
+	return __sysconf(name);
 }

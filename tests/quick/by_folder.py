@@ -38,6 +38,7 @@ ROWS = {
     "etc/kubernetes": ["stateful_set"],
     "etc/monitoring": ["monitoring"],
     "launcher": ["launcher", "etcd_spellings"],
+    "release": ["one_program"],
     "systemd": [
         "systemd::test_the_units_are_understood",
         "systemd::test_the_units_leave_little_exposed",
