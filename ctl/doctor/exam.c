@@ -232,7 +232,9 @@ struct exam *exam_take(bool writes)
 	check_audit_logs(x);
 	check_admins(x);
 	x->quotas = fetch_exam_list(x, "/v1/quotas");
-	check_empty_quotas(x);
+	/* Only an admin is sure to be allowed the similar prefixes, and each node would log a refusal. */
+	if (x->principals != NULL || !doc_is(c->view, "access"))
+		check_empty_quotas(x);
 	return x;
 }
 

@@ -23,8 +23,8 @@ struct exam {
 	struct patient patients[SITES_MOST]; /* in the order of the sites */
 	struct trip *configs[SITES_MOST], *metrics[SITES_MOST];
 	json_t *quotas; /* GET /v1/quotas; NULL: no node has answered that */
-	json_t *
-	    missed; /* empty quotas: their `prefix`, a `similar` one (slash_hint.h), and the `keys` that this has */
+	/* Empty quotas: their `prefix`, a `similar` one (slash_hint.h), and its `keys`. NULL: not checked. */
+	json_t *missed;
 	json_t *principals; /* all of GET /v1/access; NULL: no node has answered that */
 	bool admin_by_certificate; /* some admin may be known by a certificate */
 	double write_s; /* the fastest write */

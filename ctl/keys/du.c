@@ -53,6 +53,9 @@ static size_t enter_sole_subfolder(struct buf *folder)
 	query_number(&q, "limit", LISTED_NAMES_MOST);
 	query_option(&q, OPT_LEVEL);
 	v = failover_try(&q);
+	/* A terminal asks before the scan, which would wait or be refused a second time. */
+	if (output_is_terminal(stdout) && (v.status == EXIT_UNAVAILABLE || v.status == EXIT_DENIED))
+		verdict_require(&v);
 	page = v.status == EXIT_OK ? trip_json(v.trip) : NULL;
 	first = doc_at(page, "folders", 0);
 	count = json_array_size(json_object_get(page, "folders")) +

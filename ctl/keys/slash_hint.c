@@ -40,17 +40,27 @@ static long long count_similar_keys(struct bytes similar)
 	return keys;
 }
 
-bool slash_hint_give(struct bytes prefix)
+static bool is_access_control_off(void)
+{
+	struct query q = query_new("GET", "/v1/status");
+	struct verdict v = failover_try(&q);
+	const bool is_off = v.status == EXIT_OK && !doc_is(trip_json(v.trip), "access");
+
+	verdict_free(&v);
+	return is_off;
+}
+
+void slash_hint_give(struct bytes prefix)
 {
 	struct buf similar = { 0 };
-	const long long keys =
-	    slash_hint_choose(prefix, &similar) ? count_similar_keys(buf_bytes(&similar)) : 0;
+	long long keys = 0;
 
+	if (slash_hint_choose(prefix, &similar) && (output_is_terminal(stderr) || is_access_control_off()))
+		keys = count_similar_keys(buf_bytes(&similar));
 	if (keys > 0)
 		remark(
 		    "did you mean \"%s\"? It has %lld key%s", buf_text(&similar), keys, keys == 1 ? "" : "s");
 	buf_free(&similar);
-	return keys > 0;
 }
 
 void slash_hint_give_on_terminal(struct bytes prefix)

@@ -1,7 +1,11 @@
 """A prefix that has no keys, but would have with one slash more or less at its beginning."""
 
+import json
+import pathlib
+
 from api_client import Api
 from ctl import ready
+from nodes import wait_until
 
 HINT = 'did you mean "/registry/pods/"? It has 2 keys'
 
@@ -22,3 +26,21 @@ def test_a_prefix_that_misses_by_a_slash_gets_a_hint_and_the_same_result(nodes):
 
     missed = [finding["text"] for finding in ctl.json("doctor --read-only")["findings"] if finding["code"] == "quota_misses"]
     assert missed == ['the quota of the prefix "registry/pods/" covers no key, but "/registry/pods/" has 2']
+
+
+def test_no_hint_adds_a_refusal_of_a_script_to_the_audit_log(nodes):
+    audit = pathlib.Path(nodes.directory, "audit")
+    ctl, node = ready(nodes, audit_file=str(audit), http_workers=1)  # one worker keeps the lines in order
+    api = Api(node)
+    ctl("put /app/a 1")
+    ctl("quota set app/ --max-keys 100")
+    token = api.principal("app", "read keys app/")
+    api.protect()
+    for line in "du app/", "revert --to 1 --dry-run --prefix app/", "revert --to 1 --namespace shop app", "doctor --read-only":
+        assert "mean" not in ctl(line, HOLDFAST_TOKEN=token).err
+    assert "needs: read other/*" in ctl.on_terminal("du other/", 7, HOLDFAST_TOKEN=token)
+    ctl("get last", 7, HOLDFAST_TOKEN=token)
+    wait_until(lambda: (text := audit.read_text()).endswith("\n") and '"last"' in text, "the last refusal in the audit log")
+    lines = [json.loads(line) for line in audit.read_text().splitlines()]
+    refused = [key.get("prefix", key.get("key")) for line in lines if line["outcome"] == "refused" for key in line.get("keys", [])]
+    assert refused == ["other/", "last"]
