@@ -42,4 +42,6 @@ export async function askToRestore(old) {
     difference(present, { ...old, lease: life.like.lease }),
     life.warning && notice("warn", life.warning),
     note("This writes a new revision. The history stays as it is."));
+  // The first control may be "Show secret", which Enter would press.
+  document.querySelector("dialog .diff")?.focus({ preventScroll: true });
 }

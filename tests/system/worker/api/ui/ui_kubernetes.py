@@ -6,6 +6,7 @@ import re
 import kubernetes_samples
 from kubernetes_samples import PASSWORDS, envelope, field
 from nodes import wait_until
+from selenium.webdriver import Keys
 from ui_keys import NAMES, put
 
 VERSIONS = kubernetes_samples.versions()
@@ -128,6 +129,8 @@ def hide_secrets(api, page):
         page.follow(f"Revision {first}")
         page.click("Restore this version")
         page.see("changed", "dialog ins")
+        page.press(Keys.ENTER)
+        assert not is_told(page), "the dialog must not open with the focus on the button that shows the Secret"
         reveal(page, title)
         assert api.ask(f"GET /v1/kv/{key}").content == VERSIONS[key][1], "that button must not confirm the dialog"
 
@@ -141,6 +144,7 @@ def hide_secrets(api, page):
         page.run("[...document.querySelectorAll('.revisions button')][0].click()")
         page.find("//summary").click()
         reveal(page, title)
+        page.confirm("Cancel")  # a closed dialog stays in the document until the next frame
 
     secret = VERSIONS["/registry/secrets/shop/db"][1]
     assert page.run(DAMAGED, base64.b64encode(secret).decode()) == []
