@@ -102,7 +102,7 @@ void http2_answer_write(struct http2_stream *st, size_t size)
 	c->io.secret |= st->secret;
 	c->finite |= !st->exchange.endless;
 	c->sent += size;
-	http2_ping_note_output(c);
+	http2_ping_note_output(c, 0);
 	st->sent += size;
 	st->out_at += size;
 	if (size == unsent.size) /* an idle watch holds no buffer */
@@ -122,6 +122,7 @@ static void note_output(struct http2_stream *st)
 		http2_must(nghttp2_session_resume_data(c->session, st->id));
 	st->deferred = false;
 	st->grew_in = c->flushes;
+	http2_ping_note_output(c, http2_stream_unsent(st).size);
 	http2_stream_charge(st);
 	core_ask_flush(c->server, &c->connection);
 }

@@ -152,8 +152,8 @@ struct http2 {
 
 /* Answers a ping with these 8 bytes, now or later. False: too many answers wait for the client. */
 bool http2_ping_receive(struct http2 *c, const uint8_t *data);
-/* Call it when `sent` has grown. */
-void http2_ping_note_output(struct http2 *c);
+/* Call it when `sent` has grown, and when a stream has got output, with all that it has yet to send. */
+void http2_ping_note_output(struct http2 *c, size_t unsent);
 /* Queues the answer that is held. False if it has queued none. */
 bool http2_ping_release(struct http2 *c);
 

@@ -279,7 +279,9 @@ static void probes_of_grpc_go_wait_for_a_large_answer_or_a_sweep(void **state)
 	queue_probe();
 	client_get(c, 1, "/big");
 	client_settle(c);
-	assert_non_null(strstr(buf_text(&c->lines), "0 PONG\n1 DATA"));
+	/* Before the answer, so that the next probe is over before the client opens its next stream. */
+	assert_int_equal(strncmp(buf_text(&c->lines), "0 PONG\n1 ", 9), 0);
+	assert_non_null(strstr(buf_text(&c->lines), "1 DATA"));
 }
 
 static void expect_status(int32_t id, const char *fields, int status)
