@@ -257,8 +257,9 @@ class World(nodes.Nodes):
         self.lost = []  # nodes on an empty disk, that have to be added again
         # A request is given up before its client gives up, so that what is answered then is in the histories. Logs are
         # cut within seconds, as is the window, and an image takes its time.
-        small = {"log_segment": "128KiB", "log_budget": "512KiB", "raft_image_rate": "4MiB", "window_memory": "256KiB"}
-        small["window_disk"] = "128MiB" if keeps_past else "512KiB"
+        small = {"log_segment": "128KiB", "log_budget": "512KiB", "raft_image_rate": "4MiB"}
+        # The index of an archive counts as memory, and in 256 KiB it reaches back only about 12,000 revisions.
+        small["window_memory"], small["window_disk"] = ("1MiB", "128MiB") if keeps_past else ("256KiB", "512KiB")
         self.tls, self.keeps_past = tls, keeps_past
         self.protect = Protection(self, tls) if tls else lambda node: node
         names = {"peer_tls_names": "clone"} if tls == "certificates" else {}
