@@ -47,7 +47,7 @@ def run_pods(place, part, *folders, **variables):
 
 
 def test_the_chart_is_installed_upgraded_resized_and_restored(tmp_path):
-    assert run_pods(tmp_path, "chart", install.helm(), install.minio(), CHART=os.path.join(ROOT, "etc/helm/holdfast")) == 15
+    assert run_pods(tmp_path, "chart", install.helm(), install.minio(), CHART=os.path.join(ROOT, "etc/helm/holdfast")) == 16
 
 
 def test_the_plain_manifests_apply_over_the_former_ones(tmp_path):

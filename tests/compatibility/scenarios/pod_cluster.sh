@@ -58,8 +58,8 @@ END
 
 machine() {
 	local n=$1 subnet=$PODS.$(((${1#n} - 1) * 64))/26 name
-	# For kubectl exec, containerd needs a folder that it can write.
-	XDG_RUNTIME_DIR=/run boot "$n" && ip route add "$subnet" via "$NET.1${n#n}" && on "$n" ip route add default via "$NET.1" || return 1
+	# For kubectl exec and for the volume of an image, containerd needs a folder that it can write.
+	TMPDIR=/run boot "$n" && ip route add "$subnet" via "$NET.1${n#n}" && on "$n" ip route add default via "$NET.1" || return 1
 	on "$n" ctr -n k8s.io images import "$IMAGE" && name=$(on "$n" ctr -n k8s.io images ls -q | grep -v -m 1 -e pause -e ^sha256:) &&
 		on "$n" ctr -n k8s.io images tag --force "$name" $REPOSITORY:1 $REPOSITORY:2 || return 1
 	on "$n" tee /etc/cni/net.d/00-pods.conf <<END

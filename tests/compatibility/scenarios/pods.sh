@@ -86,14 +86,15 @@ options: {node-poll: 0s}
 END
 }
 install_chart() {
-	helm install holdfast "$CHART" -f "$W/values.yaml" --timeout 2m "$@" && whole 3 && fails NotFound k get configmap holdfast-bootstrap &&
-		k get configmap holdfast-ca -o 'jsonpath={.data.ca\.crt}' >"$W/ca.crt"
+	helm install holdfast "$CHART" -f "$W/values.yaml" --timeout 2m "$@" && whole 3 && fails NotFound k get configmap holdfast-bootstrap
 }
+trust_the_chart() { k get configmap holdfast-ca -o 'jsonpath={.data.ca\.crt}' >"$W/ca.crt"; }
 upgrade() { helm upgrade holdfast "$CHART" --reuse-values --timeout 2m "$@"; }
 protected() {
 	use https
 	export HOLDFAST_TLS_CA=$W/ca.crt
-	fails "needs a valid token" ctl put app/first value && (umask 077 && inside access set app read,write:app/ >"$W/app.token") || return 1
+	trust_the_chart && fails "needs a valid token" ctl put app/first value &&
+		(umask 077 && inside access set app read,write:app/ >"$W/app.token") || return 1
 	export HOLDFAST_TOKEN_FILE=$W/app.token
 	ctl put app/first value && fails "may not do that" ctl put other value &&
 		curl -fsS -m 5 --cacert "$W/ca.crt" "https://holdfast-1.$DOMAIN:8080/metrics" | grep -x 'holdfast_peer_tls_connections 4'
@@ -121,7 +122,15 @@ restore() {
 	local from=(--set "restore.from=s3://backups/trial,restore.secretName=identity")
 	helm uninstall holdfast && k create secret generic identity --from-file=identity="$W/backup.key" &&
 		fails "needs new volumes" install_chart "${from[@]}" && k delete pvc -l app=holdfast && install_chart "${from[@]}" &&
-		none_lost && fails "may not do that" ctl put other value
+		trust_the_chart && none_lost && fails "may not do that" ctl put other value
+}
+new_key() { openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj "/CN=$1" -keyout "$W/$1.key" -out "$W/$1.crt" "${@:2}"; }
+with_own_keys() {
+	helm uninstall holdfast && within 90 gone && holdfastd --make-secret "$W/secret" && new_key ca &&
+		new_key tls -CA "$W/ca.crt" -CAkey "$W/ca.key" -addext basicConstraints=CA:FALSE \
+			-addext "subjectAltName=DNS:*.$DOMAIN,DNS:holdfast,DNS:holdfast.default.svc,DNS:$DOMAIN" &&
+		k create secret generic own --from-file="$W/secret,$W/ca.crt,$W/tls.crt,$W/tls.key" &&
+		install_chart --set tls.secretName=own,tls.peerSecretName=own && none_lost
 }
 chart() {
 	step "MinIO has a bucket" bucket || give_up
@@ -136,7 +145,8 @@ chart() {
 	step "it shrinks under writes once the member is removed" under_writes shrink || give_up
 	step "the first pod starts alone on an empty volume, waits, and joins" alone_and_empty || give_up
 	step "all volumes are lost, and no pod founds a cluster" all lose_all_volumes 'founds_nothing https' || give_up
-	step "helm install restores every write from the continuous backup" restore
+	step "helm install restores every write from the continuous backup" restore || give_up
+	step "a new installation with given keys goes on with the old volumes" with_own_keys || give_up
 }
 
 # ---- the plain manifests
