@@ -519,7 +519,7 @@ format: packages-tidy ## formats the C sources in place
 	@clang-format -i $(call below,common ctl daemon launcher release tests tools worker,*.[ch])
 
 .PHONY: bench
-bench: all $(filter build/holdfast-load build/tests/bench/%,$(PROGRAMS_build)) $(LOCKSTEP) | packages-bench ## eight shapes of data beside etcd, in about 25 minutes; PARTS=rates measures at fixed rates, PARTS=counts counts the work of requests; BASE=rev adds that commit or built tree, PIN=1 gives each node one core
+bench: all $(filter build/holdfast-load build/tests/bench/%,$(PROGRAMS_build)) $(LOCKSTEP) | packages-bench ## eight shapes of data beside etcd, in about half an hour; PARTS=rates measures at fixed rates, PARTS=counts counts the work of requests; BASE=rev adds that commit or built tree, PIN=1 gives each node one core
 	@tests/bench/compare $(BASE:%=--base %) $(if $(PIN),--pin) $(PARTS)
 
 .PHONY: counts-update

@@ -187,24 +187,14 @@ def first_table(text):
 
 
 def test_the_readme_has_the_measured_speed_with_all_losses():
-    """In the README more is better, so a cost is inverted there."""
-    rates = {"puts a second": "puts/s", "gets a second": "gets/s", "pages": "pages/s"}
-    costs = {"percentile": "p99 put", "slow gets": "p99 get", "memory": "memory", "disk": "disk", "restart": "restart"}
-    (_, *figures), *measured = first_table(section(read("docs/operate/SPEED.md"), "Beside etcd"))
-    gains = {
-        (shape, figure): float(cell) if figure in rates.values() else 1 / float(cell)
-        for shape, *cells in measured
-        for figure, cell in zip(figures, cells)
-    }
-    (_, *shapes), *rows = first_table(section(read("README.md"), "Speed"))
-    losses = {key for key, gain in gains.items() if gain < 1}
-    bold = set()
-    for name, *cells in rows:
-        (figure,) = [figure for word, figure in (rates | costs).items() if word in name]
-        for shape, cell in zip(shapes, cells):
-            assert float(cell.strip("*")) == pytest.approx(gains[shape, figure], rel=0.04), (name, shape)
-            bold |= {(shape, figure)} if cell.startswith("**") else set()
-    assert bold == losses
+    _, *measured = first_table(section(read("docs/operate/SPEED.md"), "Beside etcd"))
+    _, *rows = first_table(section(read("README.md"), "Speed"))
+    leads = {name: sorted(cells, key=lambda cell: float(cell.strip("*"))) for name, *cells in measured}
+    headlines = {name.split(" ", 1)[1]: cells for name, *cells in rows}
+    for name, cells in leads.items():
+        assert [cell.startswith("**") for cell in cells] == [float(cell.strip("*")) < 1 for cell in cells], name
+    assert headlines == {name: [leads[name][0], leads[name][(len(leads[name]) - 1) // 2]] for name in headlines}
+    assert {name for name, cells in leads.items() if cells[0].startswith("**")} <= set(headlines)
 
 
 def test_no_recipe_can_move_one_data_directory_into_another():
