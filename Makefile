@@ -42,7 +42,7 @@ PACKAGES = .ci/packages $(if $(filter $(INSTALLING),$(MAKECMDGOALS)),--install)
 
 # --- configuration ---
 
-NOT_BUILDING = help clean distclean configure deb site format unit-links
+NOT_BUILDING = help clean distclean configure deb release site format unit-links
 ifneq ($(filter-out $(NOT_BUILDING),$(or $(MAKECMDGOALS),all)),)
 include config.mk
 endif
@@ -460,6 +460,15 @@ IMAGE = localhost/holdfast/etcd:$(shell build/etcd --version | sed -n 's/^etcd V
 image: all ## the OCI archive build/holdfast-etcd.tar, with the program etcd; IMAGE=name:tag names the image, WITH='files' adds programs
 	@$(PACKAGES) umoci ca-certificates
 	@docker/etcd-image build/holdfast-etcd.tar $(IMAGE) build/etcd build/holdfastd build/holdfast-worker build/holdfastctl $(WITH)
+
+.PHONY: release
+release: ## the static program of the last commit in tarballs and images, in build/release; ARCHITECTURES=amd64 for one; CLIENT_TOOLS=folder adds etcdctl; takes root and the network
+	@$(PACKAGES) debootstrap debian-archive-keyring git
+	@release/build
+
+.PHONY: release-check
+release-check: | packages-nspawn ## tries what `make release` has written; T=name for a part; takes root
+	@/usr/bin/python3 -B -m pytest -v -s -p no:cacheprovider tests/release/$(or $(T),*)_test.py
 
 .PHONY: deb-check
 deb-check: build/holdfast-load build/linear ## the packages of the last commit in a clean Debian; T=build|etcd|install|upgrade for a part; FROM=commit upgrades from that too; takes root and the network

@@ -1,0 +1,19 @@
+"""A plugin of pytest that skips the system tests which cannot work on a static program."""
+
+import subprocess
+
+import pytest
+
+
+@pytest.fixture(autouse=True)
+def skip_what_needs_shared_libraries(request, monkeypatch):
+    if "fake" in request.fixturenames:
+        pytest.skip("the static program takes no other worker")
+    start = subprocess.Popen.__init__
+
+    def start_unless_preloaded(process, command, *arguments, **how):
+        if "LD_PRELOAD" in (how.get("env") or {}) or any(word in str(command) for word in ("LD_PRELOAD", "'faketime'", "'valgrind'")):
+            pytest.skip("it preloads a library")
+        start(process, command, *arguments, **how)
+
+    monkeypatch.setattr(subprocess.Popen, "__init__", start_unless_preloaded)
