@@ -32,7 +32,10 @@ static const struct tree_lines *choose_tree_lines(void)
 
 	if (locale == (locale_t)0)
 		return &ascii;
-	utf8 = strcmp(nl_langinfo_l(CODESET, locale), "UTF-8") == 0;
+	/* In a static program, nl_langinfo_l(3) would answer for the locale C. */
+	uselocale(locale);
+	utf8 = strcmp(nl_langinfo(CODESET), "UTF-8") == 0;
+	uselocale(LC_GLOBAL_LOCALE);
 	freelocale(locale);
 	return utf8 ? &unicode : &ascii;
 }
