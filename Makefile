@@ -556,7 +556,7 @@ INSTALLED = build/holdfastd:$(sbindir)/holdfastd:755 \
 	systemd/tmpfiles.conf:$(prefix)/lib/tmpfiles.d/holdfast.conf:644 \
 	debian/copyright:$(docdir)/copyright:644 \
 	etc/examples/with-lock:$(docdir)/examples/with-lock:755 \
-	$(foreach f,$(wildcard etc/monitoring/* etc/kubernetes/*),$(f):$(f:etc/%=$(docdir)/examples/%):644) \
+	$(foreach f,$(wildcard etc/monitoring/* etc/kubernetes/* etc/helm/holdfast/*.* etc/helm/holdfast/templates/*),$(f):$(f:etc/%=$(docdir)/examples/%):644) \
 	$(foreach f,$(wildcard etc/examples/*/*.py),$(f):$(f:etc/%=$(docdir)/%):$(if $(filter %/client.py %/cluster.py,$(f)),644,755)) \
 	$(foreach f,$(wildcard etc/examples/*/*.conf),$(f):$(f:etc/%=$(docdir)/%):644)
 CONF = $(DESTDIR)$(sysconfdir)/holdfast
