@@ -37,16 +37,14 @@ static const char *skip_descriptor(const char *path)
 	return strncmp(path, IPC_BY_DESCRIPTOR, strlen(IPC_BY_DESCRIPTOR)) == 0 ? strrchr(path, '/') : path;
 }
 
-static bool is_live_connection(int fd, const char *path, bool accepted)
+static bool is_connection_of(int fd, const char *path, bool accepted)
 {
 	struct sockaddr_un own = { 0 }, far = { 0 };
 	socklen_t own_size = sizeof(own), far_size = sizeof(far);
 
-	/* NNG closes the socket of an earlier connection later, but has shut it down. poll() always reports that. */
 	return getpeername(fd, (struct sockaddr *)&far, &far_size) == 0 && far.sun_family == AF_UNIX &&
 	       getsockname(fd, (struct sockaddr *)&own, &own_size) == 0 &&
-	       strcmp(skip_descriptor(accepted ? own.sun_path : far.sun_path), skip_descriptor(path)) == 0 &&
-	       poll(&(struct pollfd){ .fd = fd }, 1, 0) == 0;
+	       strcmp(skip_descriptor(accepted ? own.sun_path : far.sun_path), skip_descriptor(path)) == 0;
 }
 
 /* NNG does not tell which socket a stream has. Returns -1 unless exactly one fits. */
@@ -55,6 +53,7 @@ static int find_stream_socket(const char *path, bool accepted)
 	DIR *descriptors = opendir("/proc/self/fd");
 	const struct dirent *entry;
 	int found = -1, count = 0;
+	bool has_shut = false;
 
 	if (descriptors == NULL) {
 		log_warn("a connection between workers goes without the shortcut: cannot read /proc/self/fd");
@@ -63,7 +62,12 @@ static int find_stream_socket(const char *path, bool accepted)
 	while ((entry = readdir(descriptors)) != NULL) {
 		int fd = (int)strtol(entry->d_name, NULL, 10);
 
-		if (entry->d_name[0] != '.' && is_live_connection(fd, path, accepted)) {
+		if (entry->d_name[0] == '.' || !is_connection_of(fd, path, accepted))
+			continue;
+		/* NNG closes the socket of an earlier connection later, but has shut it down. poll() always reports that. */
+		if (poll(&(struct pollfd){ .fd = fd }, 1, 0) != 0) {
+			has_shut = true;
+		} else {
 			found = fd;
 			count++;
 		}
@@ -71,10 +75,11 @@ static int find_stream_socket(const char *path, bool accepted)
 	closedir(descriptors);
 	if (count == 1)
 		return found;
-	/* This is no warning, because the socket is also missing when the peer has gone already. */
-	log_info(
-	    "a connection between workers goes without the shortcut: its socket was not found candidates=%d",
-	    count);
+	/* If the only fitting sockets are shut, the peer has gone already, and no connection goes on. */
+	if (count > 1 || !has_shut)
+		log_info("a connection between workers goes without the shortcut: its socket was not found "
+			 "candidates=%d",
+		    count);
 	return -1;
 }
 

@@ -24,7 +24,7 @@ struct nng_stream;
 bool ipc_shortcut_is_tested(const char *version);
 
 /* Borrows a stream that was accepted at `path`, or dialed to it. `on_readable` is called while there are bytes, or the
- * peer has gone. NULL if the stream's socket cannot be found, which is logged. */
+ * peer has gone. NULL if it has gone already, or if the stream's socket cannot be found, which is logged. */
 struct ipc_shortcut *ipc_shortcut_open(struct loop *l, struct nng_stream *stream, const char *path,
     bool accepted, void (*on_readable)(void *arg), void *arg);
 /* Call it before closing the stream. Accepts NULL. */
