@@ -89,6 +89,7 @@ def test_they_are_installed_and_uninstalled(tmp_path):
     subprocess.run([*make, "install"], env=environment, check=True)
     others = ["monitoring/alerts.yml", "monitoring/dashboard.json"]
     others += [f"kubernetes/{name}.yaml" for name in ("disruption-budget", "network-policy", "services", "stateful-set")]
+    others += ["kubernetes/bootstrap.yaml", "kubernetes/defaults.yaml", "helm/holdfast"]
     recipes = [f"{folder}/{name}.py" for folder in ("python", "python-etcd3") for name in ("configuration", "election", "registration")]
     others += ["python/client.py", "python-etcd3/cluster.py", *recipes]
     assert sorted(str(f.relative_to(place)) for f in place.glob("*/*")) == sorted([*FILES, *others])
