@@ -20,7 +20,8 @@ LIBRARY_PACKAGES = $(shell sed -n 's/^HF_$(PACKAGE_LINES)(.*\[\([^]]*\)\])$$/\1/
 BUILD_PACKAGES = gcc libc6-dev make autoconf lowdown protobuf-compiler protobuf-c-compiler $(LIBRARY_PACKAGES)
 SITE_PACKAGES = mkdocs mkdocs-material
 DEB_PACKAGES = $(BUILD_PACKAGES) $(SITE_PACKAGES) build-essential debhelper po-debconf
-TEST_PACKAGES = libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
+# Earlier releases, which tests and benchmarks compare with, need libarchive.
+TEST_PACKAGES = libarchive-dev libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
 	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml python3-fusepy e2fsprogs \
 	python3-etcd3 python3-etcd3gw etcd-client python3-h2 python3-consul python3-jsonschema openapi-specification age zstd
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
@@ -29,7 +30,7 @@ TIDY_PACKAGES = python3 clang-format
 LINT_PACKAGES = python3 python3-pytest libcmocka-dev git clang-tidy flake8 mypy shellcheck eslint golang-go \
 	golang-etcd-server-dev node-typescript valgrind
 BROWSER_PACKAGES = $(TEST_PACKAGES) $(SITE_PACKAGES) chromium chromium-driver python3-selenium
-BENCH_PACKAGES = python3 python3-pytest python3-requests python3-cryptography wrk git golang-go golang-etcd-server-dev \
+BENCH_PACKAGES = libarchive-dev python3 python3-pytest python3-requests python3-cryptography wrk git golang-go golang-etcd-server-dev \
 	linux-perf strace libdevel-nytprof-perl time age valgrind python3-h2 e2fsprogs
 COMPATIBILITY_PACKAGES = $(TEST_PACKAGES) jq umoci golang-go golang-etcd-server-dev $(PATRONI_PACKAGES)
 PATRONI_PACKAGES = patroni python3-etcd postgresql-common libicu-dev libxml2-dev liblz4-1 tzdata
