@@ -323,7 +323,12 @@ def test_killed_in_any_step_a_repair_goes_on(nodes, cluster):
         wait_until(back, f"n3 to be back, killed in call {at}")
         assert status(c)["incarnation"] != before
         wait_until(lambda: [m["role"] for m in status(a)["members"]] == ["voter"] * 3, "three voters")
-        assert put(c, f"after-{at}", "1").ok
+        was_killed = "consensus worker was killed" in c.log()
+        if not (answer := put(c, f"after-{at}", "1")).ok:
+            # This repair has taken fewer calls, so the kill has hit the put.
+            assert answer.status_code == 503 and not was_killed
+            c.wait_log("consensus worker was killed")
+            assert put(c, f"after-{at}", "1").ok
         wait_equal(cluster)
         remove_what_is_aside(c)
         return c.log()
