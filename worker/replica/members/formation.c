@@ -90,16 +90,25 @@ void formation_compare(struct replica *r)
 
 /* ---- clusters that this node must not join by itself ---- */
 
+static const char *how_to_join_again(const struct replica *r)
+{
+	if (r->way == FORMATION_JOINING)
+		return "it asks the others to add it";
+	if (r->o.joins)
+		return "restart it, so that it asks the addresses in [cluster] join to add it";
+	return "set [cluster] join to the HTTP addresses of the others, in place of [cluster] members, and "
+	       "restart it";
+}
+
 static void bar_for_lost_data(struct replica *r, uint64_t cluster, const char *why)
 {
 	if (r->barred != NULL || r->o.new_cluster)
 		return;
 	r->barred = xasprintf(
 	    "this node has no data, and %s of the cluster %016" PRIx64
-	    "; it serves no keys until it has joined again: set [cluster] join to the HTTP addresses of the "
-	    "others, in place of [cluster] members, and restart it. Only if that cluster is given up, start "
-	    "it with --new-cluster",
-	    why, cluster);
+	    "; it serves no keys until it has joined again: %s. Only if that cluster is given up, start it "
+	    "with --new-cluster",
+	    why, cluster, how_to_join_again(r));
 	log_warnx("%s", r->barred);
 }
 
