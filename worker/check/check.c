@@ -1,5 +1,6 @@
 #include "worker/check/check.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -96,6 +97,7 @@ static void report_data(struct member_check *m, bool is_running)
 	for (struct reader r = reader_of(buf_bytes(&m->oversized)); r.left > 0;) {
 		const struct bytes text = wire_get_bytes(&r);
 
+		assert(text.data != NULL);
 		log_errorx("%.*s", (int)text.size, (const char *)text.data);
 	}
 	if (m->load.doubt != NULL && is_running && !m->load.is_corrupt)
