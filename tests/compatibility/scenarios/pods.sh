@@ -130,7 +130,7 @@ with_own_keys() {
 		new_key tls -CA "$W/ca.crt" -CAkey "$W/ca.key" -addext basicConstraints=CA:FALSE \
 			-addext "subjectAltName=DNS:*.$DOMAIN,DNS:holdfast,DNS:holdfast.default.svc,DNS:$DOMAIN" &&
 		k create secret generic own --from-file="$W/secret,$W/ca.crt,$W/tls.crt,$W/tls.key" &&
-		install_chart --set tls.secretName=own,tls.peerSecretName=own && none_lost
+		fails "would get no pod" install_chart --set replicas=1 && install_chart --set tls.secretName=own,tls.peerSecretName=own && none_lost
 }
 chart() {
 	step "MinIO has a bucket" bucket || give_up

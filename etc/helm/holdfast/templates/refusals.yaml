@@ -26,10 +26,15 @@
 {{- end }}
 {{- end }}
 
-{{- if and .Release.IsInstall .Values.restore.from }}
+{{- if .Release.IsInstall }}
 {{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items }}
 {{- if regexMatch (printf "^data-%s-[0-9]+$" $name) .metadata.name }}
+{{- if $.Values.restore.from }}
 {{- fail (printf "restore.from needs new volumes, but the claim %s exists: nodes with old data would revive the old cluster" .metadata.name) }}
+{{- end }}
+{{- if ge (atoi (trimPrefix (printf "data-%s-" $name) .metadata.name)) (int $.Values.replicas) }}
+{{- fail (printf "the claim %s would get no pod: raise replicas to the former number, or delete the claim if its member was removed" .metadata.name) }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}
