@@ -5,7 +5,9 @@ import os
 import tempfile
 import time
 
-from packages import Debian, packages_of  # first: it sets the path
+import pytest
+
+from packages import FROM, Debian, packages_of  # first: it sets the path
 
 from install import postgresql
 from nodes import Nodes, free_port, wait_until
@@ -25,6 +27,30 @@ def test_an_installation_serves_etcdctl_and_a_purge_keeps_the_data():
         assert "is kept" in debian.must("apt-get purge holdfast-etcd 2>&1") and debian.run("pgrep holdfast").returncode == 1
         debian.install("HEAD", OURS)
         assert debian.must("etcdctl get --print-value-only color") == "red\n"
+
+
+@pytest.mark.parametrize("earlier", FROM)
+def test_an_upgrade_keeps_the_data_the_settings_and_the_service(earlier):
+    if not any(packages_of(earlier).glob("holdfast-etcd_*.deb")):
+        pytest.skip(f"{earlier} has no holdfast-etcd")
+    with contextlib.ExitStack() as stack:
+        hosts, urls = three_machines(stack)
+        for host in hosts:
+            host.must("apt-get install etcd-client")
+            host.install(earlier, OURS)
+        wait_until(lambda: all(host.run("systemctl is-active etcd").returncode == 0 for host in hosts), "three ready nodes")
+        etcdctls = [f"etcdctl --endpoints {client}" for client, _ in urls.values()]
+        hosts[0].must(f"{etcdctls[0]} put k old")
+        members = hosts[0].must(f"{etcdctls[0]} member list")
+        for number, (host, etcdctl) in enumerate(zip(hosts, etcdctls)):
+            settings = host.must("cat /etc/default/etcd")
+            assert host.runs(earlier, "etcd")
+            host.install("HEAD", OURS)
+            assert host.runs("HEAD", "etcd") and host.must("systemctl is-active etcd; systemctl is-enabled etcd") == "active\nenabled\n"
+            assert host.must("cat /etc/default/etcd") == settings
+            host.must(f"{etcdctl} put k{number} {number}")
+        for host, etcdctl in zip(hosts, etcdctls):
+            assert host.must(f"{etcdctl} get --prefix --print-value-only k; {etcdctl} member list") == "old\n0\n1\n2\n" + members
 
 
 def test_the_purge_of_the_replaced_package_costs_nothing(root):

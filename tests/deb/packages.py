@@ -26,7 +26,8 @@ from nodes import BUILD, ROOT  # noqa: E402
 PLACE = pathlib.Path(BUILD, "deb-check")
 DEBS = PLACE / "debs"
 FIRST_RELEASE = "95ea27a"  # 0.2.0
-EARLIER = [*os.environ.get("FROM", "").split(), FIRST_RELEASE]
+FROM = os.environ.get("FROM", "").split()
+EARLIER = [*FROM, FIRST_RELEASE]
 APT = "DEBIAN_FRONTEND=noninteractive apt-get -qq -o Dpkg::Use-Pty=0 --no-install-recommends"
 
 
