@@ -1,9 +1,8 @@
-"""The system tests on the static program. SYSTEM names some of their files or folders."""
+"""The system tests on the static program. SYSTEM names some of them, or their folders, as for tests/run."""
 
 import os
 import pathlib
 import subprocess
-import sys
 import tempfile
 
 from artefacts import NATIVE, output_of, tree_of
@@ -13,7 +12,7 @@ NAMES = "etcd", "holdfastd", "holdfastctl", "holdfast-worker"
 
 
 def test_the_system_tests_pass():
-    output_of("make", "-C", ROOT, "system-needs")
+    output_of("make", "-C", ROOT, "system-needs", "packages-browser")
     with tempfile.TemporaryDirectory(dir=BUILD) as place:
         os.chmod(place, 0o755)  # some workers are not root's
         build, program = pathlib.Path(place), tree_of(NATIVE, place) / "sbin/holdfastd"
@@ -21,6 +20,6 @@ def test_the_system_tests_pass():
             os.link(program, build / name)
         for name in set(os.listdir(BUILD)) - {*NAMES, NATIVE, build.name}:
             os.symlink(os.path.join(BUILD, name), build / name)
-        command = [sys.executable, "-B", "-m", "pytest", "-q", "-p", "no:cacheprovider", "-p", "without_preloads"]
-        command += (os.environ.get("SYSTEM") or "tests/system").split()
-        subprocess.run(command, cwd=ROOT, env=os.environ | {"BUILD": place, "PYTHONPATH": os.path.dirname(__file__)}, check=True)
+        variables = {"SYSTEM_BUILD": place, "PYTEST_PLUGINS": "without_preloads", "PYTHONPATH": os.path.dirname(__file__)}
+        chosen = [f"system:{name}" for name in (os.environ.get("SYSTEM") or "*").split()]
+        subprocess.run(["tests/run", *chosen], cwd=ROOT, env=os.environ | variables, check=True)

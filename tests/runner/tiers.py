@@ -198,12 +198,12 @@ def fuzz_jobs():
 
 
 def system_jobs():
-    """A process for each file."""
-    files = system_files()
+    """A process for each file. SYSTEM_BUILD names another folder with the programs."""
+    files, build = system_files(), os.environ.get("SYSTEM_BUILD", "build")
     names = [name for name in files if name != "sanitizer"]
     names.sort(key=lambda name: LONGEST.index(name) if name in LONGEST else len(LONGEST))
     return [
-        pytest_job("system", "build", n, files[n], alone=n in ALONE, tier=LONG if n in LONG_SYSTEM else CHECK, folder=mirrored_by(files[n]))
+        pytest_job("system", build, n, files[n], alone=n in ALONE, tier=LONG if n in LONG_SYSTEM else CHECK, folder=mirrored_by(files[n]))
         for n in names
     ]
 
