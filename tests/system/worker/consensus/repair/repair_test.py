@@ -161,10 +161,9 @@ def remove_what_is_aside(node):
         shutil.rmtree(path) if os.path.isdir(path) else os.unlink(path)
 
 
-@pytest.fixture
-def cluster(nodes):
-    """Of three, with logs of several segments that were cut already."""
-    made = nodes.cluster(3, log_segment="64KiB", log_budget="256KiB", state_cache="1MiB")
+def cluster_with_cut_logs(nodes, budget):
+    """Of three. A compaction keeps two segments less than the budget has room for."""
+    made = nodes.cluster(3, log_segment="64KiB", log_budget=budget, state_cache="1MiB")
     with requests.Session() as session:
         for i in range(700):
             assert session.put(f"{made[0].url}/v1/kv/fill{i % 300:03}", data=b"%04d" % i * 300, timeout=PATIENCE).ok
@@ -172,8 +171,13 @@ def cluster(nodes):
     return made
 
 
-def test_damage_of_one_of_three_under_load(nodes, cluster):
-    a, b, c = cluster
+@pytest.fixture
+def cluster(nodes):
+    return cluster_with_cut_logs(nodes, "256KiB")
+
+
+def test_damage_of_one_of_three_under_load(nodes):
+    cluster = a, b, c = cluster_with_cut_logs(nodes, "512KiB")
     # With a new key for each write, most of the time would go into ever larger images.
     load = Load(nodes, (a, b, c), *"--connections 3 --rate 300 --keys 1000 --tokens --retry 30 --reads 30 --value_size 6000".split())
     load.wait_writes(200)
