@@ -334,9 +334,11 @@ packages-fuzz: ; @$(PACKAGES) $(FUZZ_PACKAGES) || :
 
 $(foreach b,$(GCC_BUILDS),$(call objects,$(b),$(TEST_SOURCES))): | packages-test
 
-# Debian 12 has promtool only in the server's package, whose installation would open port 9090 for good.
+# Debian 12 has promtool only in the server's package, whose installation would open port 9090 for good. Debian 13 has it apart.
 build/prometheus: | packages-test
-	@echo "  GET  $@"; .ci/unpack prometheus $@
+	@echo "  GET  $@"; rm -rf $@.both; .ci/unpack prometheus $@.both
+	@cd $@.both; [ -e usr/bin/promtool ] || { ../../.ci/unpack promtool tool && mv tool/usr/bin/promtool usr/bin; }
+	@mv -T $@.both $@
 check long system-needs mutants: | $(if $(shell command -v prometheus >/dev/null && command -v promtool),,build/prometheus)
 # Likewise etcd, which would open port 2379.
 build/etcd-server: | packages-test

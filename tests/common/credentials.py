@@ -18,6 +18,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from nodes import free_port
 
 PEM = serialization.Encoding.PEM
+SIGNS_CERTIFICATES = x509.KeyUsage(*[False] * 5, key_cert_sign=True, crl_sign=True, encipher_only=False, decipher_only=False)
 
 
 def write_private(path, text):
@@ -55,8 +56,14 @@ class Authority:
         made = x509.CertificateBuilder().subject_name(subject(name)).issuer_name(subject(self.name))
         made = made.public_key(key.public_key()).serial_number(x509.random_serial_number())
         made = made.not_valid_before(now - 30 * day).not_valid_after(now + days * day)
+        # From Python 3.13 on, a client demands the identifiers of the keys, and an authority's two critical extensions.
+        made = made.add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
+        made = made.add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(self.key.public_key()), critical=False)
         for extension in extensions:
-            made = made.add_extension(extension, critical=False)
+            is_authority = isinstance(extension, x509.BasicConstraints) and extension.ca
+            made = made.add_extension(extension, critical=is_authority)
+            if is_authority:
+                made = made.add_extension(SIGNS_CERTIFICATES, critical=True)
         return made.sign(self.key, hashes.SHA256()).public_bytes(PEM).decode()
 
     def issue(self, *names, days=90, path=None, extensions=()):

@@ -179,7 +179,11 @@ def test_keys_that_only_root_can_read_come_as_credentials(service, machine):
     assert service.put("two", "--unix-socket /run/holdfast/http http://localhost").endswith(" 200")
     machine.must("rm /etc/credstore/holdfast.secret; holdfastd --make-secret /etc/credstore/holdfast.secret")
     service("reload")
-    service.wait_log(r"the configuration was reloaded changes=1: .*/secret \(new content\)", seen)
+    if int(machine.must("systemctl --version").split()[1]) <= 252:  # that of Debian 12
+        service.wait_log(r"the configuration was reloaded changes=1: .*/secret \(new content\)", seen)
+    else:
+        service("restart")
+    machine.must(f"cmp /etc/credstore/holdfast.secret /proc/{service.show('MainPID')}/root/run/credentials/holdfast.service/secret")
 
 
 def test_a_wrong_configuration_is_not_started_over_and_over(service, machine):

@@ -343,7 +343,7 @@ def test_bench_counts_its_writes_and_leaves_no_key(nodes):
 ASK_SHELL = {
     "bash": 'source script; COMP_LINE=$LINE COMP_POINT=${#LINE} COMP_CWORD=0 COMP_WORDS=("${LINE##* }"); _holdfastctl; echo ${COMPREPLY[@]}',
     "zsh": 'compdef() { :; }; compadd() { shift; print -- ${(M)@:#$PREFIX*}; }; source ./script; words=(${=LINE}); CURRENT=$#words; PREFIX=$words[-1]; _holdfastctl',
-    "fish": "source script; complete -C $LINE | cut -f1",
+    "fish": "source script; complete -C $LINE | cut -f1 | string match -- (string split ' ' -- $LINE)[-1]'*'; true",
 }
 
 
