@@ -117,8 +117,8 @@ def test_the_continuous_backup_works_under_the_unit_as_its_page_says(debian):
     target = "/var/backups/holdfast"
     lose_node = "systemctl stop holdfast && find /var/lib/holdfast -mindepth 1 -delete"
 
-    def follow(heading, page="docs/operate/BACKUP.md"):
-        script = documents.scripts_of(page, heading)[0].replace(" --credentials s3", "").replace("14:30", "2")
+    def follow(heading, page="docs/operate/BACKUP.md", flags=""):
+        script = documents.scripts_of(page, heading)[0].replace(" --credentials s3", "").replace(" --restore", f"{flags} --restore")
         return debian.must(f"cd /root; TARGET={target} sh -e", script.replace("s3://my-bucket/production", target))
 
     debian.install("HEAD")
@@ -136,7 +136,7 @@ def test_the_continuous_backup_works_under_the_unit_as_its_page_says(debian):
     assert "promoted" in follow("Promote the standby", "docs/operate/STANDBY.md") and debian.must("holdfastctl get color") == "blue"
 
     debian.must(f"rm {CONF} && {lose_node}")
-    follow("From the continuous backup")
+    follow("From the continuous backup", flags=" --until 2")
     assert debian.must(f"rm -r {target}/* && systemctl start holdfast && holdfastctl get color") == "red"
 
 
