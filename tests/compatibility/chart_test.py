@@ -9,6 +9,7 @@ import pytest
 import yaml
 
 import install
+from documents import scripts_of
 from nodes import BUILD, PATIENCE, ROOT
 
 CHART = os.path.join(ROOT, "etc/helm/holdfast")
@@ -51,6 +52,7 @@ def test_the_plain_manifests_are_those_of_the_chart(run, tmp_path):
 
 @pytest.mark.parametrize("values, cause", [
     ("image.tag=", "set image.tag"),
+    ("image.tag=0.11.0+1234567", "write - in its place"),
     ("replica=5", "replica"),
     ("replicas=0", "replicas"),
     ("tls.enabled=false", "access.enabled needs tls.enabled"),
@@ -61,6 +63,11 @@ def test_the_plain_manifests_are_those_of_the_chart(run, tmp_path):
 def test_wrong_values_are_refused(run, values, cause):
     done = run("helm", "template", "store", CHART, "--kube-version=1.34.0", IMAGE, f"--set={values}")
     assert done.returncode != 0 and cause in done.stderr
+
+
+def test_the_page_renders_the_chart(run):
+    done = run("sh", "-ec", f"cd {ROOT}\n{scripts_of('docs/operate/KUBERNETES.md', 'Without Helm')[1]}")
+    assert done.returncode == 0 and named(filter(None, yaml.safe_load_all(done.stdout)), "StatefulSet", "holdfast"), done.stderr
 
 
 def test_holdfastd_takes_the_arguments_and_the_keys(run, tmp_path):

@@ -3,6 +3,9 @@
 {{- if not (regexMatch "^[a-z][-a-z0-9]{0,39}$" $name) }}
 {{- fail "the release's name is that of the pods and Services: it must begin with a letter, and have at most 40 characters and no dot" }}
 {{- end }}
+{{- if contains "+" .Values.image.tag }}
+{{- fail "image.tag cannot have a +; write - in its place, as the release's image does" }}
+{{- end }}
 {{- if and .Values.access.enabled (not .Values.tls.enabled) }}
 {{- fail "access.enabled needs tls.enabled, because the nodes are admins by their certificate" }}
 {{- end }}
