@@ -115,21 +115,26 @@ def write_configuration(path: Path, pages: Path, site: Path) -> None:
 
 
 def embed_search(site: Path) -> None:
-    """A page that is a file may load scripts, but neither JSON nor a worker. So one script has both, for the theme's `__search`."""
+    """A page that is a file may load scripts, but neither JSON nor a worker. So one script has both.
+
+    Version 8 of the theme takes the index from `__search`. Version 9 loads search_index.js and then takes `__index`, or from a server the JSON.
+    """
     index = json.loads((site / "search/search_index.json").read_text(encoding="utf-8"))
     # The pages for developers would bury the answers to a user's question.
     index["docs"] = [entry for entry in index["docs"] if not entry["location"].startswith(("docs/decisions/", "docs/develop/"))]
     (worker,) = site.glob("assets/javascripts/workers/search.*.min.js")
     blob = f'new Blob([{json.dumps(worker.read_text(encoding="utf-8"))}], {{type: "text/javascript"}})'
-    script = f"__search.worker = URL.createObjectURL({blob});\n__search.index = Promise.resolve({json.dumps(index)});\n"
-    (site / "search/search.js").write_text(script, encoding="utf-8")
+    script = f"Worker = class extends Worker {{ constructor() {{ super(URL.createObjectURL({blob})); }} }};\n"
+    script += f"var __index = {json.dumps(index)};\n__search.index = Promise.resolve(__index);\n"
+    for name, text in ("search.js", script), ("search_index.js", "// search.js has the index.\n"), ("search_index.json", json.dumps(index)):
+        (site / "search" / name).write_text(text, encoding="utf-8")
 
 
 def remove_unused(site: Path) -> None:
     """What only a web server, a debugger or another language would need."""
     for folder in "lunr", "workers":
         shutil.rmtree(site / "assets/javascripts" / folder)
-    for pattern in "**/*.map", "sitemap.xml*", "404.html", "search/search_index.json":
+    for pattern in "**/*.map", "sitemap.xml*", "404.html":
         for path in list(site.glob(pattern)):
             path.unlink()
 
