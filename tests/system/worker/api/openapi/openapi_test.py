@@ -1,7 +1,6 @@
 """GET /openapi.json: the document itself, and the real answers of every route against it. The tests share one node."""
 
 import concurrent.futures
-import json
 import re
 import shutil
 import tempfile
@@ -9,12 +8,13 @@ import tempfile
 import jsonschema
 import pytest
 import requests
+import yaml
 
 from nodes import PATIENCE, Nodes, free_port, wait_until
 from openapi import Described, objects_in, operations_of, resolve
 from under_load import is_ready
 
-OFFICIAL_SCHEMA = "/usr/share/openapi-specification/schemas/v3.0/schema.json"
+OFFICIAL_SCHEMA = "/usr/share/openapi-specification/schemas/v3.0/schema.yaml"
 NOT_UTF8 = "/w=="
 LINES = {"Accept": "application/x-ndjson"}
 
@@ -37,7 +37,7 @@ def api():
 def test_it_is_openapi_3(api):
     document = api.published
     with open(OFFICIAL_SCHEMA, encoding="utf-8") as f:
-        jsonschema.Draft4Validator(json.load(f)).validate(document)
+        jsonschema.Draft4Validator(yaml.safe_load(f)).validate(document)
     assert document["info"]["version"] == api("getVersion", 200)["version"]
     assert len(operations_of(document)) == sum(map(len, document["paths"].values())), "two operations have one id"
     for _, template, operation in operations_of(document).values():
