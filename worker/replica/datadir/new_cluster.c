@@ -22,8 +22,9 @@ struct new_cluster new_cluster_plan_for(
     enum new_cluster_work work, const char *id, const struct raft_member *old)
 {
 	struct new_cluster r = { .work = work, .next = identity_new(id) };
-	struct raft_member m = { r.next.incarnation, RAFT_VOTER, bytes_text(id), old->peer, old->http, 0,
-		FEATURE_LEVEL_MOST, old->listing };
+	/* Addresses that were the node's own word count as those of its first start, so that a start may change them. */
+	struct raft_member m = { r.next.incarnation, RAFT_VOTER, bytes_text(id), old->peer, old->http,
+		old->start != 0, FEATURE_LEVEL_MOST, old->listing };
 	struct buf members = { 0 };
 
 	m.listing.member_id = raft_member_id(old);
@@ -38,8 +39,8 @@ struct new_cluster new_cluster_plan_for(
 struct new_cluster new_cluster_plan(
     enum new_cluster_work work, const char *id, const char *peer, const char *http)
 {
-	return new_cluster_plan_for(
-	    work, id, &(struct raft_member){ .peer = bytes_text(peer), .http = bytes_text(http) });
+	return new_cluster_plan_for(work, id,
+	    &(struct raft_member){ .peer = bytes_text(peer), .http = bytes_text(http), .start = 1 });
 }
 
 void new_cluster_free(struct new_cluster *r)

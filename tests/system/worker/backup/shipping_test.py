@@ -171,7 +171,7 @@ def test_a_restored_copy_with_the_same_configuration_has_a_history_of_its_own(no
     ship(node, "a")
     copy, _ = target.restore()
     copy.options |= node.options
-    copy.start().wait_log("has announced its addresses")
+    copy.start()
     points = {status(n)["cluster"]: ship(n, n.id) for n in (copy, node)}
     assert len(points) == 2 and {cluster: target.point(history=cluster + "-1") for cluster in points} == points
 

@@ -118,6 +118,18 @@ def grow(nodes, first, *names, **options):
     return grown
 
 
+def test_a_restored_node_that_starts_at_other_addresses_announces_both(nodes):
+    (old,) = nodes.cluster(1)
+    requests.put(f"{old.url}/v1/kv/a", data=b"1", timeout=PATIENCE).raise_for_status()
+    path = os.path.join(nodes.directory, "backup")
+    with open(path, "wb") as f:
+        f.write(backup_of(old).content)
+    planned, moved = nodes.node("m1"), nodes.node("m1")
+    assert planned.http != moved.http and restore(planned, path)[0] == 0
+    moved.start().wait_log("has announced its addresses")
+    wait_until(lambda: [(m["peer"], m["http"]) for m in status(moved)["members"]] == [(moved.peer, moved.url)], "the new addresses")
+
+
 def test_s7_backup_under_load_is_restored_elsewhere(nodes):
     a, b, c = nodes.cluster(3)
     follower = next(n for n in (a, b, c) if n is not leader_of([a, b, c]))

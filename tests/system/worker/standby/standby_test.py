@@ -44,7 +44,6 @@ def test_it_follows_refuses_clients_and_becomes_a_cluster_once_the_primary_is_qu
     primary.stop()
     assert f"promoted at revision {revision} of" in promote(standby)
     assert Api(standby)("GET /v1/kv")["keys"] == keys and metric_of(standby, "standby") == 0
-    standby.wait_log("has announced its addresses")
     assert ship(standby, "new") == own.point() and "no standby runs" in promote(standby, status=69)
     assert standby.stop() == 0 and "new" in Api(standby.start()).keys()
 
