@@ -3,6 +3,7 @@
 import base64
 import contextlib
 import json
+import os
 import signal
 import socket
 import time
@@ -387,6 +388,14 @@ def test_unread_answers_of_writes_go_to_the_excess_before_one_is_dropped(nodes):
         assert metric(node, "timeouts_total") > 0 and metric(node, "excess_bytes") <= 33 * MIB
 
 
+def is_asleep(pid):
+    """Do all its threads wait for something?"""
+    try:
+        return all("\nState:\tS" in read_text(f"/proc/{pid}/task/{thread}/status") for thread in os.listdir(f"/proc/{pid}/task"))
+    except (FileNotFoundError, ProcessLookupError):  # a thread has just ended
+        return False
+
+
 def test_a_read_is_answered_while_the_results_of_writes_queue_for_its_http_worker(nodes):
     node = nodes.node(http_workers=1, supervisor_silence="10m", **OPTIONS).start()
     Client(node.http)("Put", key=b"k", value=bytes(500000))
@@ -401,8 +410,15 @@ def test_a_read_is_answered_while_the_results_of_writes_queue_for_its_http_worke
         read_answer(answers)
         node.signal(signal.SIGSTOP, http_worker)
         node.signal(signal.SIGCONT, "consensus")
-        wait_until(lambda: anonymous_bytes(consensus) > full, "the results to queue")
+        wait_until(lambda: anonymous_bytes(consensus) > full and is_asleep(consensus), "the results to queue")
+        # The two take turns, or the queue could drain before the read arrives.
+        node.signal(signal.SIGSTOP, "consensus")
         reader.sendall(get("/v1/kv/o"))
+        node.signal(signal.SIGCONT, http_worker)
+        wait_until(lambda: is_asleep(node.workers()[http_worker]), "the read to be passed on")
+        node.signal(signal.SIGSTOP, http_worker)
+        node.signal(signal.SIGCONT, "consensus")
+        wait_until(lambda: is_asleep(consensus), "the read to be judged")
         node.signal(signal.SIGCONT, http_worker)
         assert read_answer(answers)[0] == 200
 
