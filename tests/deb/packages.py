@@ -74,7 +74,7 @@ def lend_packaging(source):
     entries = changelog.read_text()
     changelog.write_text(entries[entries.index("holdfast (0.2.0)") :])
     rules = source / "debian/rules"
-    rules.write_text(re.sub(r".* -pholdfast-etcd .*\n| -Nholdfast-etcd| all site", "", rules.read_text()))
+    rules.write_text(re.sub(r".* -pholdfast-etcd .*\n| -Nholdfast-etcd| all site", "", rules.read_text()).replace("kv/format/", "kv/"))
     control = source / "debian/control"
     text = control.read_text().replace("Build-Depends:", "Build-Depends: libinih-dev,")
     control.write_text("\n\n".join(text.split("\n\n")[:2]) + "\n")
