@@ -80,7 +80,7 @@ def test_a_node_that_joins_is_there_before_the_one_that_it_asks(nodes):
     n2 = nodes.node("n2")
     n2.options["join"] = f"{n2.http}, {n1.http}"  # itself is left out
     n2.start()
-    n2.wait_log(f"{n1.http} does not add this node to its cluster, and is asked again: Couldn't connect")
+    n2.wait_log(f"{n1.http} does not add this node to its cluster, and is asked again: Could(n't| not) connect")
     # It forms no cluster of its own, and does not take its emptiness for one's content.
     answer = put(n2, "a", b"1", timeout="2s")
     assert (answer.status_code, answer.headers["Holdfast-Applied"]) == (503, "no")
@@ -92,7 +92,7 @@ def test_a_node_that_joins_is_there_before_the_one_that_it_asks(nodes):
     n1.start()
     wait_voters([n1, n2], "n1", "n2")
     assert put(n2, "a", b"1").status_code == 201
-    assert n2.log().count("is asked again: Couldn't connect") == 1
+    assert n2.log().count("is asked again: Could") == 1
     assert n2.http not in "".join(line for line in n2.log().splitlines() if "does not add" in line)
 
 
