@@ -152,9 +152,12 @@ def test_an_unread_answer_counts_once_for_its_principal_in_each_measurement(node
     access, _ = guarded([node])
     token = access.principal("slow", "")
     ask(node, token, "PUT /v1/kv/large", "x" * MIB)
+    # The kernel remembers reordered packets by address, and then takes the whole answer. So this address is one that no other test uses.
+    source = "127.1.{}.{}".format(*divmod(int(node.http.split(":")[1]), 256))
+    request = head("GET /v1/kv/large HTTP/1.1", "Host: h", f"Authorization: Bearer {token}")
     with contextlib.ExitStack() as stack:
         for _ in range(4):
-            assert begin(stack, node, head("GET /v1/kv/large HTTP/1.1", "Host: h", f"Authorization: Bearer {token}")).recv(1)
+            assert begin(stack, node, request, source=source).recv(1)
         earlier = measure(node, 3, access.admin, "clients")
         held = held_by_client(node, access.admin)
         assert list(held) == ["slow"] and MIB / 2 < held["slow"] < 1.5 * MIB, "equal answers share their memory"
