@@ -4,10 +4,13 @@ import subprocess
 
 import pytest
 
+# These are about how the separate programs find each other.
+OF_SEPARATE_PROGRAMS = ("test_an_installed_tree_runs_from_elsewhere", "test_the_separate_etcd_names_the_program_that_it_lacks")
+
 
 @pytest.fixture(autouse=True)
 def skip_what_needs_shared_libraries(request, monkeypatch):
-    if "fake" in request.fixturenames:
+    if "fake" in request.fixturenames or request.node.name in OF_SEPARATE_PROGRAMS:
         pytest.skip("the static program takes no other worker")
     start = subprocess.Popen.__init__
 

@@ -2,6 +2,7 @@
 
 import os
 import pathlib
+import re
 import shutil
 import subprocess
 
@@ -23,7 +24,9 @@ def run(*command):
 @pytest.mark.parametrize("program, suffix", [("etcd", ""), ("etcd", "-3.6.new"), ("holdfastd", ""), ("holdfastctl", "")])
 def test_it_acts_by_its_name(nodes, program, suffix):
     done = run(copy_as(nodes, program + suffix), "--version")
-    assert (done.returncode, done.stdout) == (0, run(os.path.join(BUILD, program), "--version").stdout)
+    separate = run(os.path.join(BUILD, program), "--version")
+    # A release names its commit by seven digits, and make by as many as git finds needed.
+    assert done.returncode == 0 and len({re.sub(r"(\+\w{7})\w+", r"\1", ran.stdout) for ran in (done, separate)}) == 1
 
 
 @pytest.mark.parametrize("name", ["etcdctl", "store"])
