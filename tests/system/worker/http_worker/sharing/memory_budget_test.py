@@ -401,13 +401,14 @@ def test_a_read_is_answered_while_the_results_of_writes_queue_for_its_http_worke
     Client(node.http)("Put", key=b"k", value=bytes(500000))
     http_worker = next(name for name in node.workers() if name != "consensus")
     consensus = node.workers()["consensus"]
-    full = anonymous_bytes(consensus) + 80 * MIB
+    full = anonymous_bytes(consensus) + 56 * MIB  # the queue takes 64 MiB of the results at least, and usually all 95
     with contextlib.ExitStack() as stack:
         node.signal(signal.SIGSTOP, "consensus")
         stack.enter_context(streams(node, "/etcdserverpb.KV/Txn", 200, message(PUT_AND_GET.SerializeToString()), ends=True))
         reader = begin(stack, node, get("/livez"), source="127.0.0.1")
         answers = stack.enter_context(reader.makefile("rb"))
         read_answer(answers)
+        wait_until(lambda: is_asleep(node.workers()[http_worker]), "the writes to be passed on")
         node.signal(signal.SIGSTOP, http_worker)
         node.signal(signal.SIGCONT, "consensus")
         wait_until(lambda: anonymous_bytes(consensus) > full and is_asleep(consensus), "the results to queue")
