@@ -117,7 +117,8 @@ def write_configuration(path: Path, pages: Path, site: Path) -> None:
 def embed_search(site: Path) -> None:
     """A page that is a file may load scripts, but neither JSON nor a worker. So one script has both.
 
-    Version 8 of the theme takes the index from `__search`. Version 9 loads search_index.js and then takes `__index`, or from a server the JSON.
+    Version 8 of the theme takes the index from `__search`. Version 9 loads search_index.js and then takes `__index`,
+    or from a server the JSON.
     """
     index = json.loads((site / "search/search_index.json").read_text(encoding="utf-8"))
     # The pages for developers would bury the answers to a user's question.
