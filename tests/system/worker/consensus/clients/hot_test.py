@@ -1,11 +1,9 @@
 """Measurements of real nodes: GET /v1/hot, GET /v1/clients and holdfastctl top."""
 
 import contextlib
-import glob
 import http.client
 import json
 import os
-import pathlib
 import pty
 import select
 import signal
@@ -17,7 +15,7 @@ import pytest
 
 from ctl import Ctl, ready
 from guarded import ask, guarded, put
-from memory_budget_test import EVERYTHING, GATEWAY_RANGE, MIB, begin, pb, start_filled
+from memory_budget_test import EVERYTHING, GATEWAY_RANGE, MIB, begin, is_asleep, pb, start_filled
 from nodes import PATIENCE, bearer, wait_until
 from principals import Access
 from raw_http import head, read_chunks, read_head
@@ -26,8 +24,7 @@ from strangers_test import message, streams
 
 def is_at_rest(node):
     """Then no message is on its way between its processes."""
-    paths = [path for pid in node.pids() for path in glob.glob(f"/proc/{pid}/task/*/stat")]
-    return all(pathlib.Path(path).read_text().rpartition(")")[2].split()[0] == "S" for path in paths * 3)
+    return all(map(is_asleep, [*node.pids()] * 3))
 
 
 def measure(node, seconds, token="", route="hot"):
