@@ -125,6 +125,14 @@ def is_alive(pid):
     return stat[stat.rindex(")") + 2] != "Z"
 
 
+def is_asleep(pid):
+    """Do all its threads wait for something?"""
+    try:
+        return all("\nState:\tS" in read_text(f"/proc/{pid}/task/{thread}/status") for thread in os.listdir(f"/proc/{pid}/task"))
+    except (FileNotFoundError, ProcessLookupError):  # a thread has just ended
+        return False
+
+
 def kill_those(pids):
     """Kills (-9) all that still run. A worker may have ended by itself, because its supervisor has."""
     for pid in pids:

@@ -38,7 +38,7 @@ def test_an_upgrade_keeps_the_data_the_settings_and_the_service(earlier):
         for host in hosts:
             host.must("apt-get install etcd-client")
             host.install(earlier, OURS)
-        wait_until(lambda: all(host.run("systemctl is-active etcd").returncode == 0 for host in hosts), "three ready nodes")
+        wait_until_active(hosts)
         etcdctls = [f"etcdctl --endpoints {client}" for client, _ in urls.values()]
         hosts[0].must(f"{etcdctls[0]} put k old")
         members = hosts[0].must(f"{etcdctls[0]} member list")
@@ -84,6 +84,10 @@ def three_machines(stack, *packages):
     return hosts, urls
 
 
+def wait_until_active(hosts):
+    wait_until(lambda: all(host.run("systemctl is-active etcd").returncode == 0 for host in hosts), "etcd.service on every machine")
+
+
 def test_three_machines_swap_the_package_one_by_one():
     """SWAP_PAUSE=600 waits that many seconds between two machines."""
     with contextlib.ExitStack() as stack:
@@ -91,7 +95,7 @@ def test_three_machines_swap_the_package_one_by_one():
         for host in hosts:
             host.must("systemctl enable --now --no-block etcd")
         etcdctl, pids = f"etcdctl --endpoints {urls['b'][0]}", []
-        wait_until(lambda: all(host.run("systemctl is-active etcd").returncode == 0 for host in hosts), "three etcds")
+        wait_until_active(hosts)
         members = hosts[0].must(f"{etcdctl} member list")
         for number, host in enumerate(hosts):
             time.sleep(int(os.environ.get("SWAP_PAUSE", "0")) if number else 0)
@@ -109,7 +113,7 @@ def test_three_machines_form_a_cluster_by_their_defaults_and_serve_patroni():
         hosts, urls = three_machines(stack)
         for host in hosts:
             host.install("HEAD", OURS)
-        wait_until(lambda: all(host.run("systemctl is-active etcd").returncode == 0 for host in hosts), "three ready nodes")
+        wait_until_active(hosts)
         nodes = Nodes(stack.enter_context(tempfile.TemporaryDirectory(prefix="hf-")))
         stack.callback(nodes.clean_up)
         os.chmod(nodes.directory, 0o755)

@@ -30,8 +30,7 @@ def installer_replaces_a_member(world, dice, _seconds):
     insist("add", bool, peerURLs=[peer_url(node)], isLearner=True)
     (place,) = places()
     node.options = {name: value for name, value in options.items() if name != "members"} | initial_options(node, world.all, exists=True)
-    if world.tls == "certificates":  # without a list of members, it knows no names that it may trust
-        node.options["peer-tls-names"] += "".join(f", {n.id}" for n in others)
+    world.trust_members(node.options)
     world.lose_disk(node)
     kill_the_leader()
     wait_until(lambda: places()[0].get("name") == node.id, f"{node.id} in its place")

@@ -218,8 +218,7 @@ class Clone(Node):
     def __init__(self, world, member):
         options = {name: value for name, value in member.options.items() if name != "members"}
         options["join"] = ", ".join(f"https://{n.https}" if n.https else n.http for n in world.all)
-        if world.tls == "certificates":
-            options["peer-tls-names"] += "".join(f", {n.id}" for n in world.all)
+        world.trust_members(options)
         super().__init__(world, "clone", options, member.program)
         self.member = member
         world.protect(self)
@@ -268,6 +267,11 @@ class World(nodes.Nodes):
         self.access = Access(leader_of(self.all)).switch(True) if access else None
         for node in self.all if access else []:
             node.options["cluster-token-file"] = write_private(node.data + ".token", self.access.admin)  # from its next start on
+
+    def trust_members(self, options):
+        """For the options of a node without a list of members, which would know no names of certificates to trust."""
+        if self.tls == "certificates":
+            options["peer-tls-names"] += "".join(f", {n.id}" for n in self.all)
 
     def begin_round(self):
         self.damaged.clear()

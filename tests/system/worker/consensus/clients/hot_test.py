@@ -15,8 +15,8 @@ import pytest
 
 from ctl import Ctl, ready
 from guarded import ask, guarded, put
-from memory_budget_test import EVERYTHING, GATEWAY_RANGE, MIB, begin, is_asleep, pb, start_filled
-from nodes import PATIENCE, bearer, wait_until
+from memory_budget_test import EVERYTHING, GATEWAY_RANGE, MIB, begin, pb, start_filled
+from nodes import PATIENCE, bearer, is_asleep, wait_until
 from principals import Access
 from raw_http import head, read_chunks, read_head
 from strangers_test import message, streams

@@ -3,7 +3,6 @@
 import base64
 import contextlib
 import json
-import os
 import signal
 import socket
 import time
@@ -20,7 +19,7 @@ from etcd_peer import Client
 from etcd_streams_test import Watches
 from http2_test import Client as Http2Client
 from metric_text import scrape
-from nodes import PATIENCE, anonymous_bytes, read_text, wait_until
+from nodes import PATIENCE, anonymous_bytes, is_asleep, read_text, wait_until
 from principals import Access
 from raw_http import BrokenOff, connect, get, head, put, read_answer, read_chunks, read_head
 from strangers_test import message, streams
@@ -386,14 +385,6 @@ def test_unread_answers_of_writes_go_to_the_excess_before_one_is_dropped(nodes):
     Client(node.http)("DeleteRange", key=b"o")
     with unread_writes(node, 150):
         assert metric(node, "timeouts_total") > 0 and metric(node, "excess_bytes") <= 33 * MIB
-
-
-def is_asleep(pid):
-    """Do all its threads wait for something?"""
-    try:
-        return all("\nState:\tS" in read_text(f"/proc/{pid}/task/{thread}/status") for thread in os.listdir(f"/proc/{pid}/task"))
-    except (FileNotFoundError, ProcessLookupError):  # a thread has just ended
-        return False
 
 
 def test_a_read_is_answered_while_the_results_of_writes_queue_for_its_http_worker(nodes):
