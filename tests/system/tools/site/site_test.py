@@ -7,7 +7,7 @@ import urllib.parse
 
 import pytest
 
-from browser import Browser
+from browser import Browser, served
 from documents import read
 from nodes import PATIENCE, ROOT, wait_until
 
@@ -72,11 +72,17 @@ def test_the_reference_has_every_row_of_the_tables(site, pages):
     assert missing("etcd", lambda name: f"--{name}", "launcher/flag.def", r'^\w+\((?:\w+, )?"([^"]+)"') == []
 
 
-def test_the_search_works_from_files(site, nodes):
+@pytest.fixture(name="url", params=["files", "server"])
+def url_fixture(site, request):
+    with served(site) as port:
+        yield site.as_uri() if request.param == "files" else f"http://127.0.0.1:{port}"
+
+
+def test_the_search_works(url, nodes):
     browser = Browser(nodes.directory)
     try:
         browser.screen()
-        browser.driver.get((site / "docs/operate/BACKUP.html").as_uri())
+        browser.driver.get(f"{url}/docs/operate/BACKUP.html")
         browser.driver.find_element("name", "query").send_keys("max_txn_ops")
         found = "return [...document.querySelectorAll('a.md-search-result__link')].map(a => a.href).find(a => a.includes('options.html#'))"
         browser.driver.get(wait_until(lambda: browser.run(found), "a result of the search"))

@@ -1,15 +1,13 @@
 """`make browser`: pages in a real browser try to write. `make check` leaves this out, because it starts Chromium many times."""
 
-import functools
-import http.server
 import itertools
 import pathlib
 import re
 import subprocess
-import threading
 
 import pytest
 from api_client import Api
+from browser import served
 
 PAGE = """<body><script>
 const node = "NODE", name = location.hostname;
@@ -35,11 +33,8 @@ LOADS = {
 
 @pytest.fixture(name="port")
 def site_port(tmp_path):
-    handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=tmp_path)
-    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as site:
-        threading.Thread(target=site.serve_forever).start()
-        yield site.server_port
-        site.shutdown()
+    with served(tmp_path) as port:
+        yield port
 
 
 def open_in_chromium(url, directory):

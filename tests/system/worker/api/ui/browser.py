@@ -1,6 +1,10 @@
 """Debian's Chromium, driven as a person would: by the texts of buttons and labels."""
 
+import contextlib
+import functools
+import http.server
 import os
+import threading
 
 from nodes import BUILD, PATIENCE, wait_until
 from selenium import webdriver
@@ -18,6 +22,18 @@ FLAGS = [
 SCREENSHOTS = os.path.join(BUILD, "screenshots")
 # The dialog on top, or else the page.
 FRONT = "(//body | //dialog[@open])[last()]"
+
+
+@contextlib.contextmanager
+def served(folder):
+    """The port on 127.0.0.1 of a web server for its files."""
+    handler = functools.partial(http.server.SimpleHTTPRequestHandler, directory=folder)
+    with http.server.ThreadingHTTPServer(("127.0.0.1", 0), handler) as server:
+        threading.Thread(target=server.serve_forever).start()
+        try:
+            yield server.server_port
+        finally:
+            server.shutdown()
 
 
 class Browser:
