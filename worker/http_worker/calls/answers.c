@@ -238,7 +238,9 @@ static void on_consensus_gone(void *arg)
 	}
 	dispatch_forget_credit(h);
 	audit_give_up(h->audit);
-	log_warnx("the consensus worker is gone unknown=%zu waiting=%zu", lost, flights_count(h->flights));
+	/* Only the supervisor knows whether this end was asked for, and warns if it was not. */
+	(lost > 0 ? log_warnx : log_info)(
+	    "the consensus worker is gone unknown=%zu waiting=%zu", lost, flights_count(h->flights));
 	/* The messages that the server was paused for were dropped with the connection. */
 	server_pause(h->server, false);
 }
