@@ -12,6 +12,8 @@ import install
 # The tests wait for a line of the log without a deadline.
 SECONDS = 180
 AT_ONCE = 4
+# These fill two cores, and fail for a delay of 150 ms. So they run alone.
+TIMED = "TestWatchDelay"
 PASSED, FAILED, SKIPPED = "passed", "failed", "skipped"
 # The namespace of processes ends all that a test has left running.
 ISOLATED = ["unshare", "--net", "--pid", "--mount-proc", "--fork", "--kill-child", "sh", "-c", 'ip link set lo up && "$@"', "sh"]
@@ -48,5 +50,7 @@ def run_one(name, program, logs):
 def run(tests, program, logs):
     """Returns the outcome of each test. The folder `logs` gets what each has printed."""
     os.makedirs(logs, exist_ok=True)
+    untimed = [name for name in tests if not name.startswith(TIMED)]
     with concurrent.futures.ThreadPoolExecutor(AT_ONCE) as pool:
-        return dict(zip(tests, pool.map(lambda name: run_one(name, program, logs), tests)))
+        outcomes = dict(zip(untimed, pool.map(lambda name: run_one(name, program, logs), untimed)))
+    return outcomes | {name: run_one(name, program, logs) for name in tests if name.startswith(TIMED)}
