@@ -23,7 +23,7 @@ DEB_PACKAGES = $(BUILD_PACKAGES) $(SITE_PACKAGES) build-essential debhelper po-d
 # Earlier releases, which tests and benchmarks compare with, need libarchive.
 TEST_PACKAGES = libarchive-dev libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
 	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml python3-fusepy e2fsprogs \
-	python3-etcd3 python3-etcd3gw etcd-client python3-h2 python3-consul python3-jsonschema openapi-specification age zstd
+	python3-etcd3 python3-etcd3gw etcd-client python3-h2 python3-consul python3-jsonschema python3-dnslib openapi-specification age zstd
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) $(PATRONI_PACKAGES) git lintian
 TIDY_PACKAGES = python3 clang-format

@@ -10,9 +10,15 @@ LAUNCHER = os.path.join(BUILD, "etcd")
 REAL_ETCD = os.environ.get("ETCD") or shutil.which("etcd") or os.path.join(ROOT, "build/etcd-server/usr/bin/etcd")
 
 
+def bound_url(node, url):
+    scheme, address = url.split("://", 1)
+    return f"{scheme}://{node.bound(address)}"
+
+
 def flags_of(node):
-    return [f"--name={node.id}", f"--data-dir={node.data}", f"--listen-client-urls={node.url}", f"--advertise-client-urls={node.url}",
-            f"--listen-peer-urls={peer_url(node)}", f"--initial-advertise-peer-urls={peer_url(node)}"]
+    return [f"--name={node.id}", f"--data-dir={node.data}",
+            f"--listen-client-urls={bound_url(node, node.url)}", f"--advertise-client-urls={node.url}",
+            f"--listen-peer-urls={bound_url(node, peer_url(node))}", f"--initial-advertise-peer-urls={peer_url(node)}"]
 
 
 def workers_flag(node):
@@ -29,8 +35,8 @@ def launch(node, *flags, **variables):
     return node.launch(**variables)
 
 
-def launch_cluster(nodes, count, *flags, **variables):
-    members = [nodes.node(f"n{i + 1}") for i in range(count)]
+def launch_cluster(nodes, count, *flags, prepare=lambda node: node, **variables):
+    members = [prepare(nodes.node(f"n{i + 1}")) for i in range(count)]
     for node in members:
         launch(node, initial_cluster(members), *flags, **variables)
     for node in members:

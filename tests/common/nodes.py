@@ -96,6 +96,10 @@ def free_port():
     return next(port for port in claimed_ports if is_free(port, reuse=False))
 
 
+def port_of(address):
+    return int(address.rsplit(":", 1)[1])
+
+
 def read_text(path):
     with open(path, encoding="utf-8", errors="replace") as f:
         return f.read()
@@ -156,6 +160,7 @@ class Node:
         self.http = f"127.0.0.1:{free_port()}"
         self.peer = f"127.0.0.1:{free_port()}"
         self.url = f"http://{self.http}"
+        self.listen_host = None  # it listens there, whatever host its addresses have; "" for every interface
         self.https = None  # HOST:PORT of a second listener, which speaks TLS (credentials.py)
         self.log_path = self.data + ".log"
         self.options = {"http-workers": str(HTTP_WORKERS), **options}  # names as in [section] name, "section-name"
@@ -165,9 +170,23 @@ class Node:
         self.had_wrong_clock = False
         self.seen = 0  # how much of the log belongs to earlier starts
 
+    @property
+    def host(self):
+        return self.peer.rsplit(":", 1)[0]
+
+    def take_name(self, name, peer_port=None):
+        """Its addresses get this host (name_server.py). It advertises them, unless its options name others."""
+        self.http, self.peer = f"{name}:{port_of(self.http)}", f"{name}:{peer_port or port_of(self.peer)}"
+        self.url = f"http://{self.http}"
+        self.options = {"http-advertise": self.http, "peer-advertise": self.peer} | self.options
+
+    def bound(self, address):
+        """Where it listens for this address of its own."""
+        return address if self.listen_host is None else f"{self.listen_host}:{port_of(address)}"
+
     def command(self):
-        listen = f"{self.http}, tls://{self.https}" if self.https else self.http
-        flags = ["--id", self.id, "--data", self.data, "--http", listen, "--peer", self.peer]
+        listen = self.bound(self.http) + (f", tls://{self.bound(self.https)}" if self.https else "")
+        flags = ["--id", self.id, "--data", self.data, "--http", listen, "--peer", self.bound(self.peer)]
         for name, value in self.options.items():
             flags += [f"--{name}", str(value)]
         return [self.program, *flags]
@@ -301,7 +320,7 @@ class Node:
         return sorted(glob.glob(os.path.join(self.data, "state", "values.*")))
 
     def ports_are_free(self):
-        return all(is_free(int(address.rsplit(":", 1)[1])) for address in (self.http, self.peer))
+        return all(is_free(port_of(address)) for address in (self.http, self.peer))
 
 
 def restart_all(nodes):

@@ -21,6 +21,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(HERE), "common"))
 sys.path += sorted({os.path.dirname(path) for path in glob.glob(f"{HERE}/**/*.py", recursive=True)})
 
 # pylint: disable=wrong-import-position
+from name_server import NameServer, NotPermitted  # noqa: E402
 from nodes import BUILD, SANITIZED, Nodes  # noqa: E402
 
 # A node fills a segment with zeros, and reads it from the device after a kill. With the default size, the tests would mostly wait for
@@ -56,6 +57,17 @@ def nodes(request):
         shutil.rmtree(directory)
     if reports:
         pytest.fail("\n".join(reports))
+
+
+@pytest.fixture
+def names(nodes):
+    """The name server of this test and its processes (tests/common/name_server.py)."""
+    try:
+        server = NameServer(nodes.directory)
+    except NotPermitted as error:
+        pytest.skip(str(error))
+    yield server
+    server.close()
 
 
 @pytest.fixture(scope="session")

@@ -8,48 +8,15 @@ import socket
 import pytest
 import requests
 
-from nodes import BUILD, is_alive, wait_until
+from nodes import is_alive, port_of, wait_until
 from systemd_test import Listener
 from under_load import is_ready, leader_of
-
-SHIM = os.path.join(BUILD, "tests/system/preload/late_names.so")
-
-
-class Names:
-    """Those that resolve; all that end in .test do not before they are said here."""
-
-    def __init__(self, directory):
-        self.path = os.path.join(directory, "names")
-        self.say()
-
-    def say(self, *names):
-        with open(self.path + ".new", "w", encoding="ascii") as f:
-            f.writelines(f"{name}\n" for name in names)
-        os.rename(self.path + ".new", self.path)
-
-    def environment(self):
-        return {"LD_PRELOAD": SHIM, "LATE_NAMES": self.path}
-
-
-@pytest.fixture
-def names(nodes):
-    return Names(nodes.directory)
-
-
-def port_of(address):
-    return int(address.rsplit(":", 1)[1])
 
 
 def rename(node, which, name):
     """It listens there by a name; `which` is "http" or "peer"."""
     setattr(node, which, f"{name}:{port_of(getattr(node, which))}")
     return node
-
-
-def asks(node, worker):
-    """The resolver, by a thread of the supervisor (None) or of that worker."""
-    pid = node.process.pid if worker is None else node.workers().get(worker)
-    return pid is not None and len(os.listdir(f"/proc/{pid}/task")) > 1
 
 
 def serves(node):
@@ -62,12 +29,12 @@ def serves(node):
 @pytest.mark.parametrize("which", ["http", "peer"])
 def test_a_name_that_does_not_resolve_at_boot_is_waited_for(nodes, names, which):
     n = rename(nodes.node(), which, "late.test")
-    n.launch(**names.environment())
+    n.launch()
     n.wait_log(f"warning: cannot listen on late.test:.*{which}] listen.* its name does not resolve")
     n.signal(signal.SIGHUP)
     n.wait_log("the configuration was reloaded")
     assert n.process.poll() is None and not serves(n)
-    names.say("late.test")
+    names.set("late.test", "127.0.0.1")
     n.wait_workers()
     assert n.log().count("does not resolve") == 1
     assert serves(n)
@@ -77,7 +44,7 @@ def test_a_name_that_does_not_resolve_at_boot_is_waited_for(nodes, names, which)
 @pytest.mark.parametrize("which", ["http", "peer"])
 def test_a_node_that_waits_for_a_name_stops_when_it_is_told_to(nodes, names, which):
     n = rename(nodes.node(), which, "late.test")
-    n.launch(**names.environment())
+    n.launch()
     n.wait_log("its name does not resolve")
     pids = n.pids()
     assert n.stop() == 0
@@ -85,12 +52,12 @@ def test_a_node_that_waits_for_a_name_stops_when_it_is_told_to(nodes, names, whi
     assert os.listdir(n.data) == ["lock"]
 
 
-@pytest.mark.parametrize("which, worker", [("http", None), ("peer", "consensus")])
-def test_a_node_whose_resolver_does_not_answer_stops_when_it_is_told_to(nodes, names, which, worker):
-    names.say("hang")
+@pytest.mark.parametrize("which", ["http", "peer"])
+def test_a_node_whose_resolver_does_not_answer_stops_when_it_is_told_to(nodes, names, which):
+    names.hang("late.test")
     n = rename(nodes.node(), which, "late.test")
-    n.launch(**names.environment())
-    wait_until(lambda: asks(n, worker), "a question")
+    n.launch()
+    wait_until(lambda: names.is_awaited("late.test"), "a question")
     assert n.stop() == 0
 
 
@@ -137,14 +104,14 @@ def test_a_node_that_waits_for_its_directory_stops_when_it_is_told_to(nodes):
 def test_systemd_is_asked_for_time_while_a_name_is_waited_for(nodes, names):
     listener = Listener(os.path.join(nodes.directory, "notify"))
     n = rename(rename(nodes.node(), "peer", "peer.test"), "http", "http.test")
-    n.launch(NOTIFY_SOCKET=listener.path, **names.environment())
+    n.launch(NOTIFY_SOCKET=listener.path)
     listener.wait(r"STATUS=waiting to listen on http.test:\d+ \(\[http\] listen\)")
     listener.wait("EXTEND_TIMEOUT_USEC=30000000")
-    names.say("http.test")
+    names.set("http.test", "127.0.0.1")
     listener.wait(r"STATUS=consensus worker: waiting to listen on peer.test:\d+ \(\[peer\] listen\), 0 %")
     listener.wait("EXTEND_TIMEOUT_USEC=30000000")
     assert "READY=1" not in listener.heard
-    names.say("http.test", "peer.test")
+    names.set("peer.test", "127.0.0.1")
     listener.wait("READY=1")
     listener.socket.close()
     assert n.stop() == 0
@@ -153,14 +120,15 @@ def test_systemd_is_asked_for_time_while_a_name_is_waited_for(nodes, names):
 def test_a_resolver_that_does_not_answer_is_no_reason_for_the_watchdog(nodes, names):
     """systemd would kill the node, and its successor, as long as the name server is down."""
     listener = Listener(os.path.join(nodes.directory, "notify"))
-    names.say("hang")
+    names.hang("n2.test")
+    names.hang("n3.test")
     n = nodes.node()
     n.options["members"] = f"n1={n.peer}, n2=n2.test:1, n3=n3.test:1"
-    n.start(**names.environment(), NOTIFY_SOCKET=listener.path, WATCHDOG_USEC="300000")
+    n.start(NOTIFY_SOCKET=listener.path, WATCHDOG_USEC="300000")
     listener.wait("READY=1")
+    wait_until(lambda: names.is_awaited("n2.test") or names.is_awaited("n3.test"), "a question")
     for _ in range(15):  # said three times in that time
         listener.wait("WATCHDOG=1")
-    assert asks(n, "consensus")
     listener.socket.close()
     assert n.stop() == 0
 
@@ -169,17 +137,18 @@ def test_members_whose_names_resolve_later_form_their_cluster(nodes, names):
     made = [nodes.node(f"n{i}") for i in (1, 2, 3)]
     for n in made:
         n.options["members"] = ", ".join(f"{m.id}={m.id}.test:{port_of(m.peer)}" for m in made)
-        n.start(**names.environment())
+        n.start()
     made[0].wait_log(r"n2.test.*Name or service not known")
-    names.say("n1.test", "n2.test", "n3.test")
+    for n in made:
+        names.set(f"{n.id}.test", "127.0.0.1")
     assert leader_of(made) in made
 
 
 def test_a_node_joins_when_the_name_that_it_joins_at_resolves(nodes, names):
     n1 = nodes.node("n1").start()
     assert serves(n1)
-    n2 = nodes.node("n2", join=f"n1.test:{port_of(n1.http)}").start(**names.environment())
+    n2 = nodes.node("n2", join=f"n1.test:{port_of(n1.http)}").start()
     n2.wait_log("n1.test")
     assert n2.process.poll() is None and not is_ready(n2)
-    names.say("n1.test")
+    names.set("n1.test", "127.0.0.1")
     wait_until(lambda: is_ready(n2), "a member")
