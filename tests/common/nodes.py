@@ -340,12 +340,14 @@ class Nodes:
         self.options = options
         self.mark = uuid.uuid4().hex
         self.all = []
+        self.on_new = lambda node: node  # called for each node that is made
 
     def node(self, node_id="n1", program=None, **options):
         """A node, not started. Options by flag, with _ for each -: raft_election="300ms". None leaves one out."""
         options = {name.replace("_", "-"): value for name, value in (self.options | options).items() if value is not None}
         node = Node(self, node_id, options, program or SUPERVISOR)
         self.all.append(node)
+        self.on_new(node)
         return node
 
     def cluster(self, count, prepare=lambda node: node, **options):

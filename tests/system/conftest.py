@@ -67,7 +67,18 @@ def names(nodes):
     except NotPermitted as error:
         pytest.skip(str(error))
     yield server
+    # Without the server, a node would ask the machine's own resolver.
+    if SANITIZED:
+        nodes.end_in_order()
+    nodes.clean_up()
     server.close()
+
+
+@pytest.fixture(params=["addresses", "names"])
+def also_with_names(request, nodes):
+    """The test runs twice. The second time, every node is known only by a DNS name."""
+    if request.param == "names":
+        nodes.on_new = request.getfixturevalue("names").give
 
 
 @pytest.fixture(scope="session")
