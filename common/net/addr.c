@@ -329,6 +329,21 @@ char *endpoint_url(const char *text)
 	return xasprintf("%s://%.*s", endpoint_scheme(&e), (int)e.bare.size, e.bare.data);
 }
 
+static size_t measure_host(const struct addr *a)
+{
+	const size_t size = strlen(a->host);
+
+	return size > 1 && a->host[size - 1] == '.' ? size - 1 : size;
+}
+
+bool addr_same(struct bytes a, struct bytes b)
+{
+	struct addr x, y;
+
+	return addr_parse(a, &x) && addr_parse(b, &y) && strcmp(x.port, y.port) == 0 &&
+	       measure_host(&x) == measure_host(&y) && strncasecmp(x.host, y.host, measure_host(&x)) == 0;
+}
+
 bool endpoint_same(struct bytes a, struct bytes b)
 {
 	struct endpoint x, y;

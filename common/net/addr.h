@@ -16,6 +16,9 @@ struct addr {
 /* False if the text is not an address. */
 bool addr_parse(struct bytes text, struct addr *out);
 
+/* Are both texts the same address, apart from upper case and a final dot? Doesn't ask the resolver. */
+bool addr_same(struct bytes a, struct bytes b);
+
 /* An address for HTTP: HOST:PORT, perhaps after http://, https:// or tls://, or else unix:PATH or unixs:PATH. A path begins
  * with / or ./ */
 struct endpoint {

@@ -212,7 +212,7 @@ struct binding *binding_new(
 
 void binding_free(struct binding *b)
 {
-	if (b == NULL || b->lookup != NULL)
+	if (b == NULL)
 		return;
 	names_free(b->names);
 	loop_timer_free(b->again);

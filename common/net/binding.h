@@ -23,8 +23,7 @@ struct binding_events {
  * Unix socket. `option` is the name of the option it comes from. Copies `where`, borrows the rest. */
 struct binding *binding_new(
     struct loop *l, const char *where, const char *option, const struct binding_events *events, void *arg);
-/* Accepts NULL. If the resolver is still working, which may take long, the memory is not freed before the process
- * ends. */
+/* Accepts NULL. */
 void binding_free(struct binding *b);
 
 #endif

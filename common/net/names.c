@@ -2,26 +2,38 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/queue.h>
 
 #include "common/net/addr.h"
-#include "common/os/lane_thread.h"
+#include "common/os/thread.h"
 #include "common/net/names.h"
+
+/* The threads of one `struct names`. Only lookups that hang can come near it. */
+#define LOOKUPS_MOST 512
 
 struct names {
 	struct loop *loop;
-	struct lane *lane; /* NULL until the first name is asked for */
+	struct loop_wakeup *wakeup; /* NULL until the first name is asked for */
 	LIST_HEAD(, lookup) lookups;
+	size_t count;
 };
 
 struct lookup {
-	struct job job;
 	LIST_ENTRY(lookup) link;
 	char *text;
-	int status;
+	bool has_thread;
+	pthread_t thread;
+	const char *problem;
 	struct addresses found;
 	lookup_answer *answer; /* NULL: the answer is no longer wanted */
 	void *arg;
+	/* Under `lookup_lock`: */
+	struct names *names; /* NULL: that was freed, so the thread frees the lookup */
+	bool is_over;
 };
+
+/* One for the process, because a thread may outlive its `struct names`. */
+static pthread_mutex_t lookup_lock = PTHREAD_MUTEX_INITIALIZER;
 
 static int resolve(const char *text, int flags, struct addresses *out)
 {
@@ -89,38 +101,61 @@ const char *address_text(const struct sockaddr_storage *a, socklen_t size, char 
 	return out;
 }
 
-static struct lookup *lookup_of(struct job *job)
+size_t addresses_find(const struct addresses *all, const struct address *a)
 {
-	return (struct lookup *)job;
+	size_t i = 0;
+
+	while (i < all->count &&
+	       (all->list[i].size != a->size || memcmp(&all->list[i].storage, &a->storage, a->size) != 0))
+		i++;
+	return i;
 }
 
 static void free_lookup(struct lookup *q)
 {
-	LIST_REMOVE(q, link);
+	if (q->has_thread)
+		thread_must(pthread_join(q->thread, NULL));
 	free(q->text);
 	free(q);
 }
 
-static void look_up(void *arg, struct jobs *jobs)
+static void *look_up(void *arg)
 {
-	struct job *job;
+	struct lookup *q = arg;
+	const int status = resolve(q->text, AI_ADDRCONFIG, &q->found);
 
-	(void)arg;
-	STAILQ_FOREACH (job, jobs, link) {
-		struct lookup *q = lookup_of(job);
-
-		q->status = resolve(q->text, AI_ADDRCONFIG, &q->found);
-	}
+	q->problem = status == 0 ? NULL : gai_strerror(status);
+	thread_must(pthread_mutex_lock(&lookup_lock));
+	q->is_over = true;
+	if (q->names != NULL)
+		loop_wakeup_send(q->names->wakeup);
+	else
+		free_lookup(q);
+	thread_must(pthread_mutex_unlock(&lookup_lock));
+	return NULL;
 }
 
-static void answer_lookup(void *arg, struct job *job)
+/* Returns NULL if no lookup is over. */
+static struct lookup *take_ended_lookup(struct names *n)
 {
-	struct lookup *q = lookup_of(job);
+	struct lookup *q;
 
-	(void)arg;
-	if (q->answer != NULL)
-		q->answer(q->arg, &q->found, q->status == 0 ? NULL : gai_strerror(q->status));
-	free_lookup(q);
+	thread_must(pthread_mutex_lock(&lookup_lock));
+	for (q = LIST_FIRST(&n->lookups); q != NULL && !q->is_over;)
+		q = LIST_NEXT(q, link);
+	thread_must(pthread_mutex_unlock(&lookup_lock));
+	if (q != NULL) {
+		LIST_REMOVE(q, link);
+		n->count--;
+	}
+	return q;
+}
+
+static void answer_lookups(void *arg)
+{
+	for (struct lookup *q; (q = take_ended_lookup(arg)) != NULL; free_lookup(q))
+		if (q->answer != NULL)
+			q->answer(q->arg, &q->found, q->problem);
 }
 
 struct names *names_new(struct loop *l)
@@ -138,9 +173,18 @@ void names_free(struct names *n)
 
 	if (n == NULL)
 		return;
-	lane_free(n->lane);
-	while ((q = LIST_FIRST(&n->lookups)) != NULL)
-		free_lookup(q);
+	thread_must(pthread_mutex_lock(&lookup_lock));
+	while ((q = LIST_FIRST(&n->lookups)) != NULL) {
+		LIST_REMOVE(q, link);
+		q->names = NULL;
+		if (q->has_thread && !q->is_over) {
+			thread_must(pthread_detach(q->thread));
+			q->has_thread = false;
+		} else
+			free_lookup(q);
+	}
+	thread_must(pthread_mutex_unlock(&lookup_lock));
+	loop_wakeup_free(n->wakeup);
 	free(n);
 }
 
@@ -151,13 +195,19 @@ struct lookup *names_ask(struct names *n, const char *text, lookup_answer *answe
 	q->text = xstrdup(text);
 	q->answer = answer;
 	q->arg = arg;
+	q->names = n;
 	LIST_INSERT_HEAD(&n->lookups, q, link);
-	if (n->lane == NULL) {
-		n->lane = lane_thread_new(
-		    n->loop, "names", (struct lane_work){ .turn = look_up, .done = answer_lookup, .arg = n });
-		lane_thread_waits_outside(n->lane);
+	if (n->wakeup == NULL)
+		n->wakeup = loop_wakeup_new(n->loop, answer_lookups, n);
+	/* The lock keeps the thread alive until it has its name. */
+	thread_must(pthread_mutex_lock(&lookup_lock));
+	q->has_thread = n->count++ < LOOKUPS_MOST && thread_try_start("names", look_up, q, &q->thread) == 0;
+	thread_must(pthread_mutex_unlock(&lookup_lock));
+	if (!q->has_thread) {
+		q->problem = "no thread is left for the lookup";
+		q->is_over = true;
+		loop_wakeup_send(n->wakeup);
 	}
-	lane_submit(n->lane, &q->job);
 	return q;
 }
 

@@ -8,7 +8,7 @@
 
 /*
  * Converts "host:port" to socket addresses without blocking the loop. Numeric addresses are converted at once. Names
- * are looked up with getaddrinfo(3) on a lane of its own, which is started with the first name. So names mean the
+ * are looked up with getaddrinfo(3), each in a thread of its own, so that no lookup waits for another. Names mean the
  * same as in other programs of the machine (nsswitch, the current hosts file, resolved). libevent's own resolver
  * doesn't guarantee that: it reads its files only once, and ignores a dead name server for up to an hour.
  */
@@ -23,6 +23,9 @@ struct addresses {
 	struct address list[ADDRESSES_MOST];
 	size_t count;
 };
+
+/* The index of the address in the list; `count` if it is not there. */
+size_t addresses_find(const struct addresses *all, const struct address *a);
 
 /* Converts a numeric "host:port"; false if it isn't one. Never blocks. */
 bool address_numeric(const char *text, struct address *out);
@@ -40,10 +43,10 @@ const char *address_text(const struct sockaddr_storage *a, socklen_t size, char 
 
 struct names;
 struct names *names_new(struct loop *l);
-/* Waits for a lookup in progress, for as long as the resolver takes. Accepts NULL. */
+/* Does not wait for lookups in progress, whose answers are dropped. Not from within an answer. Accepts NULL. */
 void names_free(struct names *n);
 
-/* Looks up a name. The answer comes in a later turn; `problem` is NULL, or says why nothing was found. */
+/* Looks up a name. The answer comes in a later turn; `problem` is NULL, or says in static memory why nothing was found. */
 struct lookup;
 typedef void lookup_answer(void *arg, const struct addresses *found, const char *problem);
 struct lookup *names_ask(struct names *n, const char *text, lookup_answer *answer, void *arg);

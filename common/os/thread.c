@@ -15,19 +15,28 @@ void thread_must(int error)
 	(void)error;
 }
 
-pthread_t thread_start(const char *name, void *(*run)(void *arg), void *arg)
+int thread_try_start(const char *name, void *(*run)(void *arg), void *arg, pthread_t *out)
 {
 	char short_name[16];
 	sigset_t all, before;
-	pthread_t thread;
+	int error;
 
 	/* The thread inherits this mask. */
 	sigfillset(&all);
 	thread_must(pthread_sigmask(SIG_SETMASK, &all, &before));
-	if ((errno = pthread_create(&thread, NULL, run, arg)) != 0)
-		fatal(EX_OSERR, "cannot start the thread %s", name);
+	error = pthread_create(out, NULL, run, arg);
 	thread_must(pthread_sigmask(SIG_SETMASK, &before, NULL));
 	snprintf(short_name, sizeof(short_name), "%s", name);
-	thread_must(pthread_setname_np(thread, short_name));
+	if (error == 0)
+		thread_must(pthread_setname_np(*out, short_name));
+	return error;
+}
+
+pthread_t thread_start(const char *name, void *(*run)(void *arg), void *arg)
+{
+	pthread_t thread;
+
+	if ((errno = thread_try_start(name, run, arg, &thread)) != 0)
+		fatal(EX_OSERR, "cannot start the thread %s", name);
 	return thread;
 }

@@ -110,6 +110,14 @@ static enum hello_verdict on_identify(
 	return m->identifies;
 }
 
+static enum peer_fit on_fit(void *arg, const struct peer_hello *hello, struct bytes dialed)
+{
+	(void)arg;
+	(void)hello;
+	(void)dialed;
+	return FIT_POSSIBLE;
+}
+
 static bool on_routes(void *arg, struct bytes address, struct peer_routes *out)
 {
 	const struct member *m = arg;
@@ -123,6 +131,7 @@ static bool on_routes(void *arg, struct bytes address, struct peer_routes *out)
 static const struct peer_events events = {
 	.routes = on_routes,
 	.identify = on_identify,
+	.fit = on_fit,
 	.hello = on_hello,
 	.forgot = on_forgot,
 	.refused = on_refused,

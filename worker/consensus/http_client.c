@@ -43,6 +43,7 @@ static void set_up(
 	SET(handle, CURLOPT_PROTOCOLS_STR, "http,https");
 	SET(handle, CURLOPT_PROXY, ""); /* ignore proxies in the environment */
 	SET(handle, CURLOPT_NOSIGNAL, 1L); /* signals are unsafe in a process with several threads */
+	SET(handle, CURLOPT_QUICK_EXIT, 1L); /* otherwise libcurl waits for a lookup beyond the timeout */
 	SET(handle, CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_MS);
 	SET(handle, CURLOPT_TIMEOUT_MS, (long)ANSWER_MS);
 	if (body != NULL) {

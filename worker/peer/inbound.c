@@ -6,6 +6,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "common/net/addr.h"
 #include "common/report/log.h"
 #include "common/tls/tls.h"
 #include "worker/peer/inbound.h"
@@ -48,13 +49,17 @@ static void replace_inbound(struct peer *p, struct peer_node *n)
 	p->events->lost(p->arg, n->incarnation);
 }
 
-static void nudge_outbound(struct peer *p, const struct peer_hello *hello)
+static void nudge_outbound(struct peer *p, const struct peer_node *n, const struct peer_hello *hello)
 {
 	struct outbound *l;
 
 	/* The node is up, so dial it now rather than at the next attempt. */
 	TAILQ_FOREACH (l, &p->outbound, entry) {
-		if (l->incarnation == hello->incarnation || bytes_equal(bytes_text(l->address), hello->peer))
+		const bool is_claimed = addr_same(bytes_text(l->address), hello->peer);
+
+		if (is_claimed && n->outbound == NULL)
+			outbound_forget_answers(l);
+		if (is_claimed || l->incarnation == hello->incarnation)
 			outbound_nudge(l);
 	}
 }
@@ -73,7 +78,7 @@ static void admit_inbound(struct inbound *g, const struct peer_hello *hello)
 	log_debug("node %s connected from %s incarnation=%016" PRIx64, g->name, channel_far(g->channel),
 	    hello->incarnation);
 	p->events->hello(p->arg, hello, NULL);
-	nudge_outbound(p, hello);
+	nudge_outbound(p, g->node, hello);
 }
 
 static void pass_to_outbound(struct inbound *g, const struct peer_hello *hello, struct peer_hello *reply)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/net/addr.h"
 #include "common/report/log.h"
 #include "common/tls/tls.h"
 #include "worker/peer/outbound.h"
@@ -24,7 +25,7 @@ static void wait_again(struct outbound *l)
 /* After an attempt. There is no pause between the routes of one round. */
 static void try_again_soon(struct outbound *l)
 {
-	if (l->next >= l->addresses.count && l->route_number + 1 < l->route_count)
+	if (l->next >= l->route->addresses.count && l->route_number + 1 < l->route_count)
 		loop_timer_set(l->again, loop_now(l->peer->loop));
 	else
 		wait_again(l);
@@ -44,10 +45,10 @@ static void log_unreachable(struct outbound *l, const char *why)
 	*complaint = xstrdup(why);
 	allowed = log_limit_allows(&l->changes, loop_now(l->peer->loop), LOG_LIMIT_CHANGES);
 	if (allowed && l->lost != NULL)
-		log_warnx("lost node %s at %s: %s; dialing again: %s", l->name, l->route, l->lost, why);
+		log_warnx("lost node %s at %s: %s; dialing again: %s", l->name, l->route->text, l->lost, why);
 	else if (allowed)
 		(tls_is_refusal(why) ? log_warnx : log_info)(
-		    "cannot reach %s, dialing again: %s", l->route, why);
+		    "cannot reach %s, dialing again: %s", l->route->text, why);
 	free(l->lost);
 	l->lost = NULL;
 }
@@ -65,17 +66,17 @@ static void say_connected(struct outbound *l, const struct peer_hello *hello)
 	l->name = bytes_dup_text(hello->id);
 	l->start = hello->start;
 	if (l->tls_problem != NULL && log_limit_allows(&l->changes, l->up_since, LOG_LIMIT_CHANGES))
-		log_warnx("the connection to node %s at %s is in plain text: %s", l->name, l->route,
+		log_warnx("the connection to node %s at %s is in plain text: %s", l->name, l->route->text,
 		    l->tls_problem);
 	if (l->reversed && log_limit_allows(&l->changes, l->up_since, LOG_LIMIT_CHANGES))
 		log_warnx(
 		    "calls to node %s at %s fail over TLS, so this node sends on a connection from that one",
 		    l->name, l->address);
 	else if (again)
-		log_debug("connected to node %s at %s again", l->name, l->route);
+		log_debug("connected to node %s at %s again", l->name, l->route->text);
 	else if (log_limit_allows(&l->changes, l->up_since, LOG_LIMIT_CHANGES))
 		log_info("connected to node %s at %s incarnation=%016" PRIx64 " start=%" PRIu64, l->name,
-		    l->route, hello->incarnation, hello->start);
+		    l->route->text, hello->incarnation, hello->start);
 }
 
 static void on_outbound_connected(void *arg, struct channel *c)
@@ -117,6 +118,48 @@ void outbound_expect_call(struct outbound *l)
 					       (struct span){ l->peer->options.retry_most.ns / 4 }));
 }
 
+/* Of the node that was last accepted here. */
+static enum peer_fit ask_fit(const struct outbound *l)
+{
+	const struct peer_hello hello = {
+		.incarnation = l->incarnation, .id = bytes_text(l->name), .peer = bytes_text(l->claim)
+	};
+
+	return l->peer->events->fit(l->peer->arg, &hello, bytes_text(l->address));
+}
+
+static bool is_provisional(const struct outbound *l)
+{
+	return l->node != NULL && !l->reversed && (l->route->is_name || l->route_count > 1) &&
+	       ask_fit(l) != FIT_MEMBER;
+}
+
+void outbound_review(struct outbound *l)
+{
+	if (l->is_under_review || !is_provisional(l))
+		return;
+	l->is_under_review = true;
+	loop_timer_set(l->again, instant_add(loop_now(l->peer->loop), l->peer->options.retry_most));
+}
+
+/* A node that may be in the wrong place is left when the name points elsewhere. A stranger is left if there is any other place. */
+static void review_connection(struct outbound *l)
+{
+	l->is_under_review = false;
+	if (!is_provisional(l))
+		return;
+	if (!route_has(l->route, &l->to)) {
+		l->next = 0;
+		outbound_retire(l, "its name has another address now");
+	} else if (ask_fit(l) != FIT_POSSIBLE && (l->route->addresses.count > 1 || l->route_count > 1)) {
+		l->next = addresses_find(&l->route->addresses, &l->to) + 1;
+		outbound_retire(l, "it is not the member with that address");
+	} else {
+		route_look_up(l->route, l->peer->names);
+		outbound_review(l);
+	}
+}
+
 static void go_up(struct outbound *l, const struct peer_hello *hello)
 {
 	struct peer *p = l->peer;
@@ -132,6 +175,11 @@ static void go_up(struct outbound *l, const struct peer_hello *hello)
 	l->far_reverses = hello->reverses;
 	memset(l->failed_over_tls, 0, sizeof(l->failed_over_tls));
 	say_connected(l, hello);
+	free(l->claim);
+	l->claim = bytes_dup_text(hello->peer);
+	l->boot = hello->boot;
+	l->awaits_lookup = l->is_under_review = false;
+	outbound_review(l);
 	outbound_expect_call(l);
 	p->events->hello(p->arg, hello, &dialed);
 }
@@ -147,6 +195,8 @@ static void on_outbound_hello(void *arg, struct channel *c, const struct peer_he
 	v = peer_node_judge(p, hello, c, l, &unsaid);
 	if (!hello_verdict_disbelieves(v))
 		l->incarnation = hello->incarnation;
+	l->boot = 0;
+	route_note_boot(l->route, &l->to, v == HELLO_WELCOME || v == HELLO_DIVERTED ? hello->boot : 0);
 	if (v != HELLO_WELCOME) {
 		/* Use the longest pause, because the reason for a refusal seldom goes away quickly. */
 		l->retry = p->options.retry_most;
@@ -158,10 +208,20 @@ static void on_outbound_hello(void *arg, struct channel *c, const struct peer_he
 		return;
 	}
 	/* This address works, so try it first next time. */
-	l->next = (l->next + l->addresses.count - 1) % l->addresses.count;
+	l->next = addresses_find(&l->route->addresses, &l->to);
 	free(l->complaints[l->route_number]);
 	l->complaints[l->route_number] = NULL;
 	go_up(l, hello);
+}
+
+/* The node's own address has waited while this one led there. */
+static void nudge_twins(const struct outbound *l)
+{
+	struct outbound *other;
+
+	TAILQ_FOREACH (other, &l->peer->outbound, entry)
+		if (other->incarnation == l->incarnation)
+			outbound_nudge(other);
 }
 
 static void go_down(struct outbound *l)
@@ -171,12 +231,15 @@ static void go_down(struct outbound *l)
 	struct peer_node *n = l->node;
 
 	assert(n->outbound == l);
+	if (is_provisional(l))
+		nudge_twins(l);
 	l->node = NULL;
 	/* Reset the pause only if the connection has lasted. Otherwise this node would dial without pause while the
 	 * other one closes each connection after its hello. */
 	if (instant_between(l->up_since, now).ns >= p->options.retry_most.ns)
 		l->retry = p->options.retry_least;
-	log_debug("the connection to node %s at %s ended: %s", l->name, l->route, channel_reason(l->channel));
+	log_debug(
+	    "the connection to node %s at %s ended: %s", l->name, l->route->text, channel_reason(l->channel));
 	free(l->lost);
 	l->lost = xstrdup(channel_reason(l->channel));
 	n->outbound = NULL;
@@ -248,37 +311,57 @@ static void open_channel(struct outbound *l)
 	l->channel = channel_dial(l->peer->loop, &l->to, &o, &dialed_events, l);
 }
 
-static void dial(struct outbound *l)
+/* Does another address lead to this process? A call would replace that connection, and the other address would then be dialed to
+ * replace this one, without end. */
+static bool is_reached_elsewhere(const struct outbound *l, uint64_t boot)
 {
-	assert(l->channel == NULL && l->node == NULL && l->next < l->addresses.count);
-	l->to = l->addresses.list[l->next++];
-	open_channel(l);
+	const struct outbound *other;
+
+	TAILQ_FOREACH (other, &l->peer->outbound, entry)
+		if (boot != 0 && other->node != NULL && other->node->known.boot == boot)
+			return true;
+	return false;
 }
 
-static void on_outbound_addresses(void *arg, const struct addresses *found, const char *problem)
+/* Has this address led to its own node, which is connected at another one? Then there is nothing to look for. */
+static bool is_twin(const struct outbound *l)
+{
+	if (!is_reached_elsewhere(l, l->boot))
+		return false;
+	return ask_fit(l) == FIT_MEMBER ||
+	       (ask_fit(l) == FIT_POSSIBLE && addr_same(bytes_text(l->claim), bytes_text(l->address)));
+}
+
+/* Dials the next address of the present route that may lead to a node without a connection. */
+static void dial(struct outbound *l)
+{
+	const struct route *r = l->route;
+
+	assert(l->channel == NULL && l->node == NULL);
+	l->awaits_lookup = false;
+	while (l->next < r->addresses.count && is_reached_elsewhere(l, r->boots[l->next]))
+		l->next++;
+	if (l->next < r->addresses.count) {
+		l->to = r->addresses.list[l->next++];
+		open_channel(l);
+		return;
+	}
+	if (r->addresses.count == 0)
+		log_unreachable(
+		    l, r->problem != NULL ? r->problem : "the lookup of its name has no answer yet");
+	try_again_soon(l);
+}
+
+static void on_route_answer(void *arg, struct route *r, bool is_new)
 {
 	struct outbound *l = arg;
 
-	l->lookup = NULL;
-	/* If the lookup fails, keep using the addresses from the last one. */
-	if (problem == NULL)
-		l->addresses = *found;
-	l->next = 0;
-	if (l->addresses.count > 0)
+	if (r != l->route)
+		return;
+	if (is_new)
+		l->next = 0;
+	if (l->channel == NULL && (is_new || l->awaits_lookup))
 		dial(l);
-	else {
-		log_unreachable(l, problem);
-		try_again_soon(l);
-	}
-}
-
-/* Does another address already lead to the same node? Dialing this one would replace that connection, and the other
- * address would then be dialed to replace this one, without end. */
-static bool is_twin(const struct outbound *l)
-{
-	struct peer_node *n = l->incarnation == 0 ? NULL : peer_node_find(l->peer, l->incarnation);
-
-	return n != NULL && n->outbound != NULL && n->outbound != l;
 }
 
 /* Asks for the routes each time, because they may change while the address stays. */
@@ -293,47 +376,41 @@ static void ask_routes(const struct outbound *l, struct peer_routes *out)
 	snprintf(out->list[0], sizeof(out->list[0]), "%s", l->address);
 }
 
-static void take_next_route(struct outbound *l)
+static void dial_next_route(struct outbound *l)
 {
 	struct peer_routes routes;
-	const char *route;
 
 	ask_routes(l, &routes);
 	l->route_count = routes.count;
 	l->route_number = l->route != NULL && l->route_number + 1 < l->route_count ? l->route_number + 1 : 0;
 	l->allows_plain = routes.allows_plain[l->route_number];
-	route = routes.list[l->route_number];
-	if (l->route != NULL && strcmp(l->route, route) == 0)
-		return;
-	free(l->route);
-	l->route = xstrdup(route);
-	l->addresses.count = 0;
-}
-
-static void dial_next_route(struct outbound *l)
-{
-	struct addresses found = { .count = 1 };
-
-	take_next_route(l);
-	if (address_numeric(l->route, &found.list[0]))
-		on_outbound_addresses(l, &found, NULL);
+	l->route = &l->routes[l->route_number];
+	route_set(l->route, routes.list[l->route_number]);
+	l->next = 0;
+	/* A slow lookup goes on in the background. It holds up neither the known addresses nor the other routes. */
+	l->awaits_lookup = route_look_up(l->route, l->peer->names);
+	if (l->awaits_lookup)
+		loop_timer_set(l->again, instant_add(loop_now(l->peer->loop), l->peer->options.retry_most));
 	else
-		l->lookup = names_ask(l->peer->names, l->route, on_outbound_addresses, l);
+		dial(l);
 }
 
 static void redial(void *arg)
 {
 	struct outbound *l = arg;
 
-	if (l->channel != NULL || l->lookup != NULL || !l->peer->spoken)
+	if (l->node != NULL)
+		review_connection(l);
+	if (l->channel != NULL || !l->peer->spoken)
 		return;
 	if (is_twin(l)) {
+		l->awaits_lookup = false;
 		l->retry = l->peer->options.retry_most;
 		wait_again(l);
 		return;
 	}
 	/* Try all addresses of the last lookup before the next one. */
-	if (l->next < l->addresses.count)
+	if (l->route != NULL && (l->awaits_lookup || l->next < l->route->addresses.count))
 		dial(l);
 	else
 		dial_next_route(l);
@@ -346,6 +423,8 @@ struct outbound *outbound_new(struct peer *p, struct bytes address)
 	l->peer = p;
 	l->address = bytes_dup_text(address);
 	l->retry = p->options.retry_least;
+	for (size_t i = 0; i < PEER_ROUTES_MOST; i++)
+		l->routes[i] = (struct route){ .on_answer = on_route_answer, .arg = l };
 	l->again = loop_timer_new(p->loop, redial, l);
 	loop_timer_set(l->again, loop_now(p->loop));
 	TAILQ_INSERT_TAIL(&p->outbound, l, entry);
@@ -357,14 +436,15 @@ void outbound_free(struct outbound *l)
 	TAILQ_REMOVE(&l->peer->outbound, l, entry);
 	if (l->node != NULL)
 		l->node->outbound = NULL;
-	lookup_forget(l->lookup);
 	channel_close(l->channel);
 	loop_timer_free(l->again);
 	free(l->address);
 	free(l->name);
-	free(l->route);
-	for (size_t i = 0; i < PEER_ROUTES_MOST; i++)
+	free(l->claim);
+	for (size_t i = 0; i < PEER_ROUTES_MOST; i++) {
+		route_fini(&l->routes[i]);
 		free(l->complaints[i]);
+	}
 	free(l->lost);
 	free(l->tls_problem);
 	free(l);
@@ -382,8 +462,15 @@ void outbound_remove(struct outbound *l)
 
 void outbound_nudge(struct outbound *l)
 {
-	if (l->channel == NULL && l->lookup == NULL && !is_twin(l))
+	if (l->channel == NULL && !l->awaits_lookup)
 		loop_timer_set(l->again, loop_now(l->peer->loop));
+}
+
+void outbound_forget_answers(struct outbound *l)
+{
+	l->boot = 0;
+	for (size_t i = 0; i < PEER_ROUTES_MOST; i++)
+		memset(l->routes[i].boots, 0, sizeof(l->routes[i].boots));
 }
 
 void outbound_retire(struct outbound *l, const char *why)
@@ -429,8 +516,6 @@ struct outbound *outbound_find_shut_out(struct peer *p, const struct peer_hello 
 void outbound_take_reverse(
     struct outbound *l, struct channel *c, const struct peer_hello *hello, bool outdated)
 {
-	lookup_forget(l->lookup);
-	l->lookup = NULL;
 	free(l->tls_problem);
 	l->tls_problem = NULL;
 	channel_close(l->channel);

@@ -3,21 +3,23 @@
 
 #include "worker/peer/channel.h"
 #include "worker/peer/context.h"
+#include "worker/peer/route.h"
 
 /* An address to which this node keeps a connection. */
 struct outbound {
 	TAILQ_ENTRY(outbound) entry;
 	struct peer *peer;
 	char *address;
-	char *route; /* the one that is being dialed; NULL before the first */
+	struct route routes[PEER_ROUTES_MOST];
+	struct route *route; /* the one that is being dialed; NULL before the first */
 	size_t route_number, route_count;
 	bool allows_plain; /* as in struct peer_routes */
 	bool failed_over_tls[PEER_ROUTES_MOST]; /* the last attempt on each route */
-	struct addresses addresses; /* the result of the last lookup of that route */
-	size_t next; /* index of the address to dial next */
+	size_t next; /* index of the address of that route to dial next */
+	bool awaits_lookup; /* the pause ends with the answer for that route */
 	struct address to; /* the one that was dialed last */
-	struct lookup *lookup; /* NULL: no lookup is in progress */
 	struct channel *channel; /* NULL: not connected */
+	bool is_under_review; /* `again` is set for the present connection */
 	bool reversed; /* the other node has dialed it */
 	bool far_reverses; /* as the hello on it says */
 	bool greeted; /* this node has said hello on it */
@@ -29,9 +31,11 @@ struct outbound {
 	struct peer_node *node; /* NULL before its hello is accepted, and once it is replaced */
 	uint64_t incarnation; /* of the node that last answered at this address; 0: none */
 	char *name; /* the id of that node, for the log; NULL: none */
+	char *claim; /* the peer address in its hello; NULL: none */
+	uint64_t boot; /* in that hello; 0: no longer known */
 	struct instant up_since;
 	struct span retry; /* the next pause before dialing */
-	struct loop_timer *again; /* dials when the pause is over */
+	struct loop_timer *again; /* dials when the pause is over; while connected, looks the name up again */
 	struct log_limit changes; /* limits log lines about this address */
 	char *lost; /* why the last connection ended; NULL: it was logged, or the node is back */
 	uint64_t start; /* the start number in its last hello */
@@ -46,6 +50,10 @@ void outbound_free(struct outbound *l);
 void outbound_remove(struct outbound *l);
 /* Dials without waiting for the end of the pause, because the node is likely to answer. */
 void outbound_nudge(struct outbound *l);
+/* A node that is not reached claims this address, so the nodes that have answered there before may be gone. */
+void outbound_forget_answers(struct outbound *l);
+/* The members may have changed. Unless the connection leads to the address's own member, the search for that goes on. */
+void outbound_review(struct outbound *l);
 /* Ends the connection, which must exist, for a reason of this node's own, and dials again. `why` is for the log. */
 void outbound_retire(struct outbound *l, const char *why);
 /* Ends a connection that has carried an outdated hello, and dials again. `why` is for the log. */

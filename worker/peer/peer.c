@@ -79,6 +79,8 @@ static void replace_peers(struct transport *t, const struct bytes *addresses, si
 		next = TAILQ_NEXT(l, entry);
 		if (!l->removed && !is_address_wanted(l, addresses, count))
 			outbound_remove(l);
+		else
+			outbound_review(l);
 	}
 	for (size_t i = 0; i < count; i++) {
 		if (find_outbound(p, addresses[i]) == NULL)

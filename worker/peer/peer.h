@@ -14,7 +14,7 @@
  *
  * Both ends begin with a hello, the dialer first. A node refuses connections
  * for the reasons in hello.h, and closes a connection at the first invalid byte. It dials again when a dialed
- * connection ends.
+ * connection ends. A name is looked up and dialed again until its own member answers there (docs/decisions/0095).
  *
  * While certificates or schemes are changed node by node, TLS may let only one of two nodes dial the other. That one then dials a
  * second, reverse connection, on which it receives. The other node takes it in place of a dialed one, but only for an address
@@ -44,6 +44,14 @@ struct peer_routes {
 	size_t count;
 };
 
+/* How the node that has answered at an address relates to the member that is listed there. */
+enum peer_fit {
+	FIT_MEMBER, /* it is that member */
+	FIT_POSSIBLE, /* no member is listed there, or it has that member's id or claims the address */
+	FIT_STRANGER, /* nothing suggests that it is that member, or it was removed */
+	FIT_OTHER_MEMBER, /* it is listed at another address. A name that leads to it counts as diverted */
+};
+
 struct peer_events {
 	/* Fills `out` with the routes to an address of set_peers(). False, or NULL: the address is its only route. All other events
 	 * name that address, whichever route was taken. */
@@ -54,6 +62,8 @@ struct peer_events {
 	 * about that hello. */
 	enum hello_verdict (*identify)(
 	    void *arg, const struct peer_hello *hello, const struct peer_evidence *e);
+	/* Only the incarnation, the id and the peer address of the hello count. Asked again after each set_peers(). */
+	enum peer_fit (*fit)(void *arg, const struct peer_hello *hello, struct bytes dialed);
 	/* This node has accepted the hello of another one. `dialed` is the address if this node dialed, else NULL.
 	 * Both are borrowed for the call. If the connection replaces another in the same direction, the end of that
 	 * one is reported first. */
@@ -117,8 +127,7 @@ struct peer_connections {
 };
 struct peer_connections peer_connections(struct transport *t);
 
-/* Closes all connections without events. Waits for a name lookup in progress, which may take seconds, so a process
- * that is about to exit need not call it. Accepts NULL. */
+/* Closes all connections without events. Accepts NULL. */
 void peer_close(struct transport *t);
 
 #endif

@@ -31,13 +31,23 @@ static void log_refusal(struct peer *p, struct log_limit *log_limit, const struc
 	    h->cluster);
 }
 
+/* The replica would take the node for the member with that name. A stranger may be a new member that spells the name in another
+ * way, but not at an address that the name no longer has. */
+static bool is_misled(const struct outbound *l, const struct peer_hello *hello)
+{
+	const enum peer_fit fit = l->peer->events->fit(l->peer->arg, hello, bytes_text(l->address));
+
+	return l->route->is_name &&
+	       (fit == FIT_OTHER_MEMBER || (fit == FIT_STRANGER && l->route->problem != NULL));
+}
+
 enum hello_verdict peer_node_judge(struct peer *p, const struct peer_hello *hello, const struct channel *c,
     const struct outbound *dialer, struct peer_hello *reply)
 {
 	const struct peer_evidence evidence = { dialer != NULL ? dialer->address : NULL,
 		channel_is_protected(c), channel_certificate(c), channel_far(c),
-		dialer != NULL ? dialer->route : NULL };
-	const char *far = dialer != NULL ? dialer->route : channel_far(c);
+		dialer != NULL ? dialer->route->text : NULL };
+	const char *far = dialer != NULL ? dialer->route->text : channel_far(c);
 	struct peer_node *n = peer_node_find(p, hello->incarnation);
 	struct hello_known known = n == NULL ? (struct hello_known){ 0 } : n->known;
 	struct log_limit *of_strangers = dialer != NULL ? &p->refused_answers : &p->refusals;
@@ -47,6 +57,8 @@ enum hello_verdict peer_node_judge(struct peer *p, const struct peer_hello *hell
 	known.connected = n != NULL && n->inbound != NULL;
 	if ((v = p->events->identify(p->arg, hello, &evidence)) == HELLO_WELCOME)
 		v = hello_check(&p->hello, hello, known);
+	if (v == HELLO_WELCOME && dialer != NULL && is_misled(dialer, hello))
+		v = HELLO_DIVERTED;
 	*reply = p->hello;
 	if (hello_is_other_life(v, hello, known) && p->events->forgot(p->arg, hello, reply))
 		v = HELLO_FORGOT;

@@ -80,6 +80,7 @@ static void set_up_sts_call(struct sts_call *c)
 	curl_easy_setopt(c->curl, CURLOPT_POSTFIELDS, buf_text(&c->form));
 	curl_easy_setopt(c->curl, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
 	curl_easy_setopt(c->curl, CURLOPT_NOSIGNAL, 1L);
+	curl_easy_setopt(c->curl, CURLOPT_QUICK_EXIT, 1L); /* do not wait for a lookup that hangs */
 	curl_easy_setopt(c->curl, CURLOPT_CONNECTTIMEOUT_MS, STS_CONNECT_MS);
 	curl_easy_setopt(c->curl, CURLOPT_ERRORBUFFER, c->curl_text);
 	curl_easy_setopt(c->curl, CURLOPT_WRITEFUNCTION, on_sts_data);

@@ -54,6 +54,15 @@ static enum hello_verdict on_identify(
 	return roster_identify(n->worker->conf, raft == NULL ? n->initial : raft_config(raft), hello, e);
 }
 
+static enum peer_fit on_fit(void *arg, const struct peer_hello *hello, struct bytes dialed)
+{
+	const struct network *n = arg;
+	const struct raft *raft = replica_raft(n->replica);
+	const struct raft_config *first = n->initial == NULL && n->listed.count > 0 ? &n->listed : n->initial;
+
+	return roster_fit(n->worker->conf, raft == NULL ? first : raft_config(raft), hello, dialed);
+}
+
 static void on_peer_hello(void *arg, const struct peer_hello *hello, const struct bytes *dialed)
 {
 	struct network *n = arg;
@@ -114,6 +123,7 @@ static const struct peer_events network_events = {
 	.routes = on_routes,
 	.needs_plain = on_needs_plain,
 	.identify = on_identify,
+	.fit = on_fit,
 	.hello = on_peer_hello,
 	.forgot = on_forgot,
 	.refused = on_peer_refused,

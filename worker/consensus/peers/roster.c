@@ -12,6 +12,8 @@ struct roster {
 	struct known_node {
 		struct bytes id, peer, urls;
 		bool expected; /* it should answer at that address */
+		bool is_present; /* a member, or without a configuration a listed node */
+		uint64_t incarnation; /* 0: unknown */
 	} list[ROSTER_MAX];
 	size_t count;
 };
@@ -33,10 +35,13 @@ static void fill_roster(struct roster *r, const struct conf *c, const struct raf
 
 		while (raft_members_next(&all, &m))
 			enrol(r, (struct known_node){ m.id, m.peer, m.listing.peer_urls,
-				     (m.roles & RAFT_GONE) == 0 && !m.listing.unstarted });
+				     (m.roles & RAFT_GONE) == 0 && !m.listing.unstarted,
+				     (m.roles & RAFT_GONE) == 0, m.listing.unstarted ? 0 : m.incarnation });
 	}
 	while (addr_next_member(&listed, &id, &peer))
-		enrol(r, (struct known_node){ .id = id, .peer = peer, .expected = config == NULL });
+		enrol(r,
+		    (struct known_node){
+			.id = id, .peer = peer, .expected = config == NULL, .is_present = config == NULL });
 }
 
 /* A known id needs that node's own certificate. Any known node may use an unknown id, as --recover-alone does. */
@@ -138,7 +143,42 @@ static bool is_diverted(const struct roster *r, const struct peer_hello *hello, 
 			return false;
 		expects_another = true;
 	}
-	return expects_another && !bytes_equal(hello->peer, dialed);
+	return expects_another && !addr_same(hello->peer, dialed);
+}
+
+static bool is_listed_at(const struct known_node *n, struct bytes address)
+{
+	struct endpoint e;
+
+	for (struct bytes rest = n->urls, url; member_urls_next(&rest, &url);)
+		if (endpoint_parse_url(url, &e) && addr_same(e.bare, address))
+			return true;
+	return addr_same(n->peer, address);
+}
+
+enum peer_fit roster_fit(const struct conf *c, const struct raft_config *config,
+    const struct peer_hello *hello, struct bytes dialed)
+{
+	bool is_listed = false, resembles_this = false, resembles_other = false;
+	struct roster r = { .count = 0 };
+
+	fill_roster(&r, c, config);
+	for (const struct known_node *n = r.list; n < r.list + r.count; n++) {
+		const bool is_here = is_listed_at(n, dialed), is_same = n->incarnation == hello->incarnation;
+
+		if (!n->is_present)
+			continue;
+		if (is_here && is_same)
+			return FIT_MEMBER;
+		is_listed |= is_here;
+		if (is_same || bytes_equal(n->id, hello->id) || is_listed_at(n, hello->peer))
+			*(is_here ? &resembles_this : &resembles_other) = true;
+	}
+	if (!is_listed)
+		return FIT_POSSIBLE;
+	if (config != NULL && raft_config_is_gone(config, hello->incarnation))
+		return FIT_STRANGER;
+	return resembles_this ? FIT_POSSIBLE : resembles_other ? FIT_OTHER_MEMBER : FIT_STRANGER;
 }
 
 enum hello_verdict roster_identify(const struct conf *c, const struct raft_config *config,

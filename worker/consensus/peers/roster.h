@@ -14,5 +14,8 @@
 /* Answers identify() of struct peer_events. `config` is NULL while this node has none. Pure. */
 enum hello_verdict roster_identify(const struct conf *c, const struct raft_config *config,
     const struct peer_hello *hello, const struct peer_evidence *e);
+/* Answers fit() in the same way. */
+enum peer_fit roster_fit(const struct conf *c, const struct raft_config *config,
+    const struct peer_hello *hello, struct bytes dialed);
 
 #endif

@@ -115,9 +115,35 @@ static void another_node_must_claim_the_address_that_was_dialed(void **state)
 	assert_int_equal(answers("three:9000", "n4", "10.0.0.3:9000"), HELLO_WELCOME);
 }
 
+static enum peer_fit fit_of(const char *dialed, uint64_t incarnation, const char *id, const char *claimed)
+{
+	const struct peer_hello hello = {
+		.id = bytes_text(id), .incarnation = incarnation, .peer = bytes_text(claimed)
+	};
+
+	return roster_fit(conf, &config, &hello, bytes_text(dialed));
+}
+
+static void only_its_incarnation_ends_the_search_for_a_member(void **state)
+{
+	(void)state;
+	assert_int_equal(fit_of("two:9000", 2, "renamed", "one:9000"), FIT_MEMBER);
+	assert_int_equal(fit_of("TWO.:9000", 2, "n2", "two:9000"), FIT_MEMBER);
+	assert_int_equal(fit_of("two:9000", 9, "n2", "10.0.0.2:9000"), FIT_POSSIBLE);
+	assert_int_equal(fit_of("two:9000", 1, "n1", "Two.:9000"), FIT_POSSIBLE);
+	assert_int_equal(fit_of("three:9000", 1, "n1", "one:9000"), FIT_POSSIBLE);
+	assert_int_equal(fit_of("two:9000", 9, "n9", "two:9001"), FIT_STRANGER);
+	assert_int_equal(fit_of("two:9000", 3, "n3", "two:9000"), FIT_STRANGER);
+	assert_int_equal(fit_of("two:9000", 1, "renamed", "nine:9000"), FIT_OTHER_MEMBER);
+	assert_int_equal(fit_of("two:9000", 9, "n1", "nine:9000"), FIT_OTHER_MEMBER);
+	assert_int_equal(fit_of("two:9000", 9, "n9", "one:9000"), FIT_OTHER_MEMBER);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+		    only_its_incarnation_ends_the_search_for_a_member, set_up, tear_down),
 		cmocka_unit_test(a_common_name_does_not_count),
 		cmocka_unit_test_setup_teardown(
 		    a_certificate_names_the_member_or_is_listed, set_up, tear_down),
