@@ -1,11 +1,17 @@
 """A rolling restart: each node is stopped by TERM and started again, under load. A client that turns to another node
-where one refuses or is away sees no write fail."""
+where one refuses or is away sees no write fail.
+
+BEFORE names a directory with the programs of an earlier build. The cluster then begins with those, and each restart is an upgrade.
+"""
+
+import os
 
 import pytest
 
-from nodes import wait_until
+from nodes import BUILD, SUPERVISOR, wait_until
 from under_load import Load, check_history, is_ready, leader_of, status, wait_equal
 
+BEFORE = os.path.abspath(os.environ.get("BEFORE", BUILD))
 KINDS = [["--reads", "30"], ["--keys", "20", "--reads", "40", "--cas", "20", "--deletes", "10"]]
 
 
@@ -21,6 +27,7 @@ def leader_last(left, cluster):
 def restart(node, others):
     """TERM, and a start; returns when it is ready and has applied all that the others had by then."""
     assert node.stop() == 0, node.log()
+    node.program = SUPERVISOR
     node.start()
     wait_until(lambda: is_ready(node), f"{node.id} to be ready")
     had = max(s["applied"] for s in [wait_until(lambda: status(n), f"the status of {n.id}") for n in others])
@@ -29,7 +36,7 @@ def restart(node, others):
 
 @pytest.mark.parametrize("choose", [leader_last, leader_first], ids=["leader_last", "leader_first"])
 def test_no_write_fails_while_every_node_is_restarted(nodes, choose):
-    cluster = nodes.cluster(3)
+    cluster = nodes.cluster(3, program=os.path.join(BEFORE, "holdfastd"))
     leader_of(cluster)
     loads = [Load(nodes, cluster, "--connections", "8", "--tokens", *kind) for kind in KINDS]
     left, order = list(cluster), []
@@ -48,4 +55,4 @@ def test_no_write_fails_while_every_node_is_restarted(nodes, choose):
     assert [(f["writes"]["failed"], f["writes"]["unknown"], f["wrong"]) for f in figures] == [(0, 0, 0)] * len(loads)
     writes = sum(f["writes"]["ok"] for f in figures)
     gap = max(f["longest_gap_us"] for f in figures) / 1000
-    print(f"restarted {', '.join(order)}: {writes} writes, 0 failed; longest gap {gap:g} ms")
+    print(f"restarted {', '.join(order)} from {BEFORE}: {writes} writes, 0 failed; longest gap {gap:g} ms")
