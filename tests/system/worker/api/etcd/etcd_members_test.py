@@ -72,6 +72,7 @@ def test_a_majority_founds_with_the_ids_of_etcd_and_the_rest_comes_later(nodes):
     assert call(c, "maintenance/status")["leader"] in member_ids
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_a_learner_is_added_promoted_moved_renamed_and_removed(nodes):
     (a,), b = found(nodes, 1), nodes.node("n2")
     for urls in [], ["nonsense"], ["http://h"], ["http://h:1/path"], ["http://h:1,http://h:2"], ["http://h:1"] * 99:
@@ -90,7 +91,8 @@ def test_a_learner_is_added_promoted_moved_renamed_and_removed(nodes):
     assert call(b, "maintenance/status")["isLearner"] and ids(b) == (ids(a)[0], two)
     assert change(a, "update", ID=two, peerURLs=[peer_url(a)]) == "Peer URLs already exists"
     b.stop()
-    b.id, b.peer = "renamed", f"127.0.0.1:{free_port()}"
+    b.id, b.peer = "renamed", f"{b.host}:{free_port()}"
+    b.options["peer-advertise"] = b.peer
     urls = [peer_url(b), "https://localhost:1"]
     assert change(a, "update", ID=two, peerURLs=urls) == "ok"
     wait_ready(launch(b, [b]))
@@ -103,6 +105,7 @@ def test_a_learner_is_added_promoted_moved_renamed_and_removed(nodes):
     assert "the member has been permanently removed from the cluster" in b.log()
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_a_member_without_its_data_is_refused_as_new_and_returns_as_existing(nodes):
     a, _, c = members = found(nodes, 3)
     put(a, "kept")

@@ -59,6 +59,7 @@ def grown(nodes):
     return [n1, n2, n3]
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_from_one_to_three_by_join_and_on_without(nodes):
     n1, n2, n3 = cluster = grown(nodes)
     assert put(n3, "a", b"1").status_code == 201
@@ -75,6 +76,7 @@ def test_from_one_to_three_by_join_and_on_without(nodes):
     wait_equal(cluster)
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_a_node_that_joins_is_there_before_the_one_that_it_asks(nodes):
     n1 = nodes.node("n1")
     n2 = nodes.node("n2")
@@ -127,6 +129,7 @@ def test_lists_in_another_order_on_each_node_form_one_cluster(nodes, orders):
     assert len({status(n)["cluster"] for n in cluster}) == 1
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_lists_that_differ_form_nothing_and_a_corrected_one_is_enough(nodes):
     n1, n2, n3 = cluster = listed(nodes, (1, 2, 3), (1, 2, 3), (1, 2, 3))
     right = n2.options["members"]
@@ -147,6 +150,7 @@ def test_lists_that_differ_form_nothing_and_a_corrected_one_is_enough(nodes):
     assert all(status(n)["problem"] is None for n in cluster)
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_nobody_is_drawn_into_a_cluster_that_another_list_formed(nodes):
     n1, n2, n3 = listed(nodes, (1, 2, 3), (2, 3), (2, 3))
     launch_all([n2, n3])
@@ -164,6 +168,7 @@ def test_nobody_is_drawn_into_a_cluster_that_another_list_formed(nodes):
     assert status(n1)["problem"] is None
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_d12_a_wiped_node_joins_again_under_its_id(nodes):
     cluster = grown(nodes)
     assert put(cluster[0], "a", b"1").status_code == 201
@@ -181,6 +186,7 @@ def test_d12_a_wiped_node_joins_again_under_its_id(nodes):
     wait_equal(cluster)
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_who_is_refused_says_why_once_and_keeps_asking(nodes):
     n1, stranger = nodes.node("n1").start(), nodes.node("x").start()
     assert put(n1, "a", b"1").status_code == 201
@@ -210,6 +216,7 @@ def clone_of(nodes, member, name="clone", **options):
     return clone
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_a_second_node_with_the_id_of_a_live_member_does_not_take_its_place(nodes):
     n1 = nodes.node("node1").start()
     n2 = nodes.node("node2", join=n1.http).start()
@@ -242,6 +249,7 @@ def test_a_second_node_with_the_id_of_a_live_member_does_not_take_its_place(node
     assert status(n2)["problem"] is None
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_a_second_node_with_the_id_of_a_member_takes_its_place_when_an_operator_says_so(nodes):
     n1, n2, n3 = grown(nodes)
     assert put(n1, "a", b"1").status_code == 201
@@ -273,6 +281,7 @@ def test_two_nodes_that_are_no_members_pass_no_request_to_each_other(nodes):
             assert get(n, "a").content == b"1"
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_a_clone_of_the_whole_configuration_learns_that_it_is_not_the_member(nodes):
     """It gives the address of the member as its own, at which that one answers and is there already."""
     n1 = nodes.node("node1").start()
@@ -303,6 +312,7 @@ def warnings(node):
     return status(node)["warnings"]
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_a_node_that_has_a_cluster_of_its_own_says_that_join_names_another(nodes):
     """It said «info: join is ignored», and served data of its own."""
     n1, n2 = nodes.node("n1").start(), nodes.node("n2").start()
@@ -360,6 +370,7 @@ def joined_everywhere(nodes):
     return cluster
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_join_on_every_node_the_first_is_told_once_to_found(nodes):
     n1, n2, n3 = cluster = joined_everywhere(nodes)
     n1.options["cluster-bootstrap"] = "yes"
@@ -422,6 +433,7 @@ def test_nodes_that_are_all_told_to_found_say_that_there_are_several_clusters(no
     n2.wait_log("belongs to a cluster: this node joins that one and founds none")
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_a_node_that_is_told_to_found_joins_the_cluster_that_is_there(nodes):
     n1, n2, n3 = cluster = joined_everywhere(nodes)
     n1.options["cluster-bootstrap"] = "yes"

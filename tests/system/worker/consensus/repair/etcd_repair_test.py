@@ -102,6 +102,7 @@ def wait_needed(node, others, *user):
 
 
 @pytest.mark.parametrize("harm", HARMS)
+@pytest.mark.usefixtures("also_with_names")
 def test_a_member_returns_with_access_control_on(nodes, harm):
     *others, node = launch_cluster(nodes, 3, "--bcrypt-cost=4")
     root = enable_auth(others[1])
@@ -162,6 +163,7 @@ def test_members_whose_flags_have_stale_peer_urls(nodes):
     wait_needed(node, others)
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_the_founder_of_a_cluster_that_has_grown_loses_its_state(nodes):
     """As with kubeadm: neither its flags nor its identity name another member."""
     (node,) = members = launch_cluster(nodes, 1)
@@ -201,6 +203,7 @@ def test_a_single_member_gives_up_and_advises_no_join(nodes):
     assert "no member has called" in node.log() and "[cluster]" not in node.log()
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_a_member_returns_twice_from_the_same_copy(nodes):
     *others, node = launch_cluster(nodes, 3)
     put(User(others[0]), "before")
@@ -216,6 +219,7 @@ def test_a_member_returns_twice_from_the_same_copy(nodes):
     wait_needed(node, others)
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_a_member_that_was_removed_and_added_again_does_not_take_the_new_place(nodes):
     first, _, node = launch_cluster(nodes, 3, "--bcrypt-cost=4")
     root = enable_auth(first)

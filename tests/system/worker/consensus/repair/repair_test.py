@@ -230,6 +230,7 @@ def test_damage_of_a_majority_is_left_as_it_is(nodes, cluster):
     assert put(a, "x", "1", timeout="500ms").status_code in (503, 504)
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_repair_is_an_option(nodes, cluster):
     _, _, c = cluster
     c.options["node-repair"] = "no"
@@ -243,6 +244,7 @@ def test_repair_is_an_option(nodes, cluster):
     wait_equal(cluster)
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_one_that_was_removed_does_not_come_back_by_damage(nodes, cluster):
     a, _, c = cluster
     c.stop()
@@ -253,6 +255,7 @@ def test_one_that_was_removed_does_not_come_back_by_damage(nodes, cluster):
     assert [m["id"] for m in status(a)["members"]] == ["n1", "n2"]
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_pages_that_are_damaged_at_work_end_the_worker_and_not_the_node(nodes, cluster):
     a = leader_of(cluster)
     c = next(n for n in cluster if n is not a)
@@ -280,6 +283,7 @@ def test_pages_that_are_damaged_at_work_end_the_worker_and_not_the_node(nodes, c
     wait_equal(cluster)
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_a_log_that_is_damaged_at_work_ends_the_worker_and_not_the_node(nodes):
     """A leader reads its log again for a follower that was away, and finds it damaged."""
     cluster = nodes.cluster(3, log_segment="256KiB", raft_cache="1MiB")
@@ -346,6 +350,7 @@ def test_killed_in_any_step_a_repair_goes_on(nodes, cluster):
 
 
 @pytest.mark.parametrize("running", [True, False])
+@pytest.mark.usefixtures("also_with_names")
 def test_d13_a_disk_that_was_set_back_comes_back_as_a_wiped_one(nodes, running):
     """An earlier copy of the data directory is put back. The leader knows that this node has acknowledged more."""
     cluster = nodes.cluster(3, raft_election="1500ms")  # the leader that knows it stays

@@ -47,6 +47,7 @@ def wait_members(nodes, wanted):
     wait_until(lambda: all(members(n) == wanted for n in nodes), f"the members {wanted}")
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_a_cluster_grows_from_one_to_three(nodes):
     n1, n2, n3 = (nodes.node(f"n{i}").start() for i in (1, 2, 3))
     assert put(n1, "first", b"1").status_code == 201
@@ -145,6 +146,7 @@ def test_a_removed_follower_and_a_removed_leader_still_serve(nodes):
     assert members(last) == {last.id: "voter"}
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_m10_a_wiped_node_comes_back_as_another_incarnation(nodes):
     cluster = wait_ready(nodes.cluster(3))
     assert put(cluster[0], "a", b"1").status_code == 201
@@ -190,6 +192,7 @@ def test_a_removed_node_that_is_started_again_says_everywhere_what_to_do(nodes):
     wait_members(cluster, {n.id: "voter" for n in cluster})
 
 
+@pytest.mark.usefixtures("also_with_names")
 def test_two_live_nodes_of_one_id_the_older_is_out_when_an_operator_says_so(nodes):
     cluster = wait_ready(nodes.cluster(3))
     assert put(cluster[0], "a", b"1").status_code == 201
