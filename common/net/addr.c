@@ -105,6 +105,13 @@ static struct place place_of(const struct addr *a)
 	return p;
 }
 
+bool addr_has_name(const struct addr *a)
+{
+	struct in_addr in;
+
+	return a->host[0] != '\0' && strchr(a->host, ':') == NULL && inet_pton(AF_INET, a->host, &in) != 1;
+}
+
 bool addr_is_loopback(const struct addr *a)
 {
 	struct place p = place_of(a);
@@ -342,6 +349,17 @@ bool addr_same(struct bytes a, struct bytes b)
 
 	return addr_parse(a, &x) && addr_parse(b, &y) && strcmp(x.port, y.port) == 0 &&
 	       measure_host(&x) == measure_host(&y) && strncasecmp(x.host, y.host, measure_host(&x)) == 0;
+}
+
+char *endpoint_at_peer_host(struct bytes url, struct bytes peer)
+{
+	struct endpoint e;
+	struct addr a;
+
+	if (!endpoint_parse(url, &e) || e.kind != ENDPOINT_TLS || !addr_parse(peer, &a) ||
+	    a.host[0] == '\0' || strcasecmp(a.host, e.addr.host) == 0)
+		return NULL;
+	return xasprintf("https://%.*s%s", (int)(peer.size - strlen(a.port)), peer.data, e.addr.port);
 }
 
 bool endpoint_same(struct bytes a, struct bytes b)

@@ -43,8 +43,14 @@ size_t endpoint_count(const char *list, bool tls_only);
 const char *endpoint_scheme(const struct endpoint *e);
 /* Returns SCHEME://HOST:PORT, which the caller frees. A text that is not an endpoint is copied. */
 char *endpoint_url(const char *text);
+/* Returns an https:// URL with the host of a peer address in place of its own, which the caller frees. NULL if the URL has no TLS
+ * or has that host already, or if a text is malformed. */
+char *endpoint_at_peer_host(struct bytes url, struct bytes peer);
 /* Are both texts endpoints with the same HOST:PORT, whatever their schemes? */
 bool endpoint_same(struct bytes a, struct bytes b);
+
+/* Is the host a name, and no IP address? */
+bool addr_has_name(const struct addr *a);
 
 /* Can only this machine reach the address? Doesn't ask the resolver: of all names only "localhost" counts. */
 bool addr_is_loopback(const struct addr *a);

@@ -1,5 +1,6 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
+#include <string.h>
 
 #include "common/tls/context.h"
 
@@ -144,4 +145,27 @@ bool tls_authorities_suffice(const struct conf_file *f, const struct conf_file *
 	sk_X509_pop_free(list, X509_free);
 	sk_X509_pop_free(chain, X509_free);
 	return strong && !needed;
+}
+
+/* The common name counts only if there are no alternative names. A final dot of the host does not count. */
+bool tls_covers_host(const struct conf_file *f, const struct addr *a)
+{
+	STACK_OF(X509) *list = parse_certificates(f);
+	X509 *x = sk_X509_value(list, 0);
+	const size_t size = strlen(a->host);
+	bool covers = false;
+
+	if (x != NULL && size > 0) {
+		const bool has_names = tls_names_some_host(x);
+		const unsigned flags = X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS |
+				       (has_names ? X509_CHECK_FLAG_NEVER_CHECK_SUBJECT : 0);
+
+		covers =
+		    has_names && !addr_has_name(a)
+			? X509_check_ip_asc(x, a->host, 0) == 1
+			: X509_check_host(x, a->host, size - (a->host[size - 1] == '.'), flags, NULL) == 1 ||
+			      X509_check_host(x, a->host, size, flags, NULL) == 1;
+	}
+	sk_X509_pop_free(list, X509_free);
+	return covers;
 }

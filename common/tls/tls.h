@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "common/conf/conf.h"
+#include "common/net/addr.h"
 
 /*
  * The TLS settings of one port: versions, ciphers, keys, and whom to trust (docs/decisions/0026). The supervisor makes
@@ -55,6 +56,9 @@ bool tls_names_node(struct x509_st *certificate, struct bytes id, struct bytes p
 bool tls_names_some_host(struct x509_st *certificate);
 /* Does it have any name of a list like [peer] tls_names? */
 bool tls_names_any(struct x509_st *certificate, const char *names);
+
+/* Would a client accept the first certificate of the file for the host of this address? The rules are libcurl's. */
+bool tls_covers_host(const struct conf_file *f, const struct addr *a);
 
 /* Describes in the empty *why those authorities of a file whose keys are too weak. False if all are, or one that has
  * signed a certificate in `own`, which may be NULL. */
