@@ -29,3 +29,22 @@ void conf_report(const struct conf *running, const struct conf *wanted, const ch
 	status_config_put(to, &(struct status_config){ bytes_text(refused), buf_bytes(&options) });
 	buf_free(&options);
 }
+
+void conf_report_amend(struct buf *report, const char *section, const char *name, const char *value)
+{
+	struct buf old = *report, options = { 0 };
+	struct reader r = reader_of(buf_bytes(&old));
+	struct status_config config = { 0 };
+	struct status_option o;
+
+	status_config_get(&r, &config);
+	for (r = reader_of(config.options); r.left > 0 && status_option_get(&r, &o);) {
+		if (bytes_equal(o.section, bytes_text(section)) && bytes_equal(o.name, bytes_text(name)))
+			o.value = o.wanted = bytes_text(value);
+		status_option_put(&options, &o);
+	}
+	*report = (struct buf){ 0 };
+	status_config_put(report, &(struct status_config){ config.refused, buf_bytes(&options) });
+	buf_free(&options);
+	buf_free(&old);
+}

@@ -11,11 +11,13 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "common/conf/conf_type.h"
 #include "common/text/encoding.h"
 #include "common/ipc/ipc.h"
 #include "common/net/pem.h"
 #include "common/random.h"
 #include "common/tls/tls.h"
+#include "daemon/advertised.h"
 #include "daemon/backup_check.h"
 #include "daemon/self_signed.h"
 
@@ -301,6 +303,7 @@ enum err credentials_read(struct conf *c, const struct conf *running, struct buf
 
 	if (e == ERR_OK)
 		e = self_signed_complete(c, true, why);
+	advertised_settle(c);
 	return e != ERR_OK ? e : credentials_check(c, running, why);
 }
 
@@ -313,8 +316,20 @@ enum err credentials_test(struct conf *c, struct buf *why)
 	if (e == ERR_OK && (e = self_signed_complete(c, false, why)) == ERR_OK &&
 	    (e = credentials_check(c, running, why)) == ERR_OK)
 		e = backup_check_files(c, backup_check_url(c), why);
+	advertised_settle(c);
 	conf_free(running);
 	return e;
+}
+
+void credentials_settle_address(struct conf *c)
+{
+	const struct conf_type *type;
+	struct buf reason = { 0 };
+
+	if (credentials_read_file(c, conf_find("http", "tls_certificate", &type), &reason) == ERR_OK)
+		advertised_settle(c);
+	buf_free(&c->http_tls_certificate.content);
+	buf_free(&reason);
 }
 
 /* --- expiry --- */
@@ -346,6 +361,7 @@ void credentials_report(const struct conf *c, struct metrics *m)
 		if (f->path[0] != '\0')
 			log_validity(&certificates[i], f->path, v);
 	}
+	metric_set(m->advertised_address_uncovered, !advertised_check(c));
 }
 
 /* --- --make-secret --- */

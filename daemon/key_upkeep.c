@@ -1,7 +1,9 @@
 #include "daemon/key_upkeep.h"
 
 #include "common/random.h"
+#include "daemon/advertised.h"
 #include "daemon/backup_keys.h"
+#include "daemon/conf_report.h"
 #include "daemon/credentials.h"
 
 /* How often the key of session tickets is replaced, and certificates that expire are logged. */
@@ -35,12 +37,23 @@ static void schedule_key_poll(struct key_upkeep *u)
 	loop_timer_set(u->poll_due, every.ns == 0 ? INSTANT_NEVER : instant_add(clock_now(), every));
 }
 
+static void follow_certificate(struct key_upkeep *u, struct reload *plan)
+{
+	if (!advertised_settle(u->conf))
+		return;
+	log_info("with its new certificate, this node advertises %s", u->conf->http_advertise);
+	plan->replace_consensus = true;
+	conf_report_amend(&u->workers->env->conf_report, "http", "advertise", u->conf->http_advertise);
+	workers_report_conf(u->workers);
+}
+
 static void on_key_poll_due(void *arg)
 {
 	struct key_upkeep *u = arg;
 	struct reload plan;
 
 	if (certificate_poll_run(&u->certificates, u->conf, &plan)) {
+		follow_certificate(u, &plan);
 		keep_up_tls(u);
 		workers_reload(u->workers, plan);
 	}

@@ -13,6 +13,7 @@
 #include "common/report/etcd_words.h"
 #include "common/report/journal.h"
 #include "config.h"
+#include "daemon/advertised.h"
 #include "daemon/args.h"
 #include "daemon/backup_keys.h"
 #include "daemon/credentials.h"
@@ -121,12 +122,15 @@ int main(int argc, char **argv)
 	}
 	if (what == ARGS_RUN || what == ARGS_TEST || what == ARGS_RECOVER)
 		must_read_credentials(c, what == ARGS_TEST);
+	else if (c != NULL)
+		credentials_settle_address(c);
 	switch (what) {
 	case ARGS_RUN:
 		return run_node(c, argv);
 	case ARGS_TEST:
 		name_files_read(c);
 		preflight_check(c);
+		advertised_check(c);
 		puts("the configuration is good");
 		break;
 	case ARGS_CHECK_ETCD:

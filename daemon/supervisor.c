@@ -217,16 +217,10 @@ static void log_exposure(const struct conf *c)
 		log_warnx("%s", conf_exposure(c));
 }
 
-static void report_conf_to(void *arg, struct child *c)
-{
-	(void)arg;
-	child_report_conf(c);
-}
-
 static void publish_conf(struct supervisor *s, const struct conf *wanted, const char *refused)
 {
 	conf_report(s->conf, wanted, refused, &s->env.conf_report);
-	workers_each(&s->workers, report_conf_to, NULL);
+	workers_report_conf(&s->workers);
 }
 
 /* Takes the configuration. */

@@ -233,6 +233,17 @@ void workers_start(struct workers *k)
 	workers_balance(k);
 }
 
+static void report_conf_to(void *arg, struct child *c)
+{
+	(void)arg;
+	child_report_conf(c);
+}
+
+void workers_report_conf(struct workers *k)
+{
+	workers_each(k, report_conf_to, NULL);
+}
+
 static void reload_child(void *arg, struct child *c)
 {
 	(void)arg;

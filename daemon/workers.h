@@ -33,6 +33,8 @@ void workers_balance(struct workers *k);
 /* Sends env->conf to all workers. Replaces those that can't change their
  * configuration while they run. */
 void workers_reload(struct workers *k, struct reload plan);
+/* Sends env->conf_report to those that serve it. */
+void workers_report_conf(struct workers *k);
 /* Replaces the standby worker by a consensus worker. */
 void workers_promote(struct workers *k);
 /* Call it when a worker has been reaped, before it is started again. */

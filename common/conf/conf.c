@@ -158,6 +158,7 @@ void conf_free(struct conf *c)
 	free(c->literal_id);
 	free(c->former_id);
 	free(c->former_data);
+	free(c->listener_url);
 	buf_free(&c->files_read);
 	free(c);
 }

@@ -142,6 +142,8 @@ static enum err fill_http_advertise(struct conf *c, struct buf *why)
 	address = is_given ? xstrdup(c->http_advertise) : addr_reachable(listens);
 	e = set_and_free(c, "http", "advertise",
 	    xasprintf("%s%s", listener.kind == ENDPOINT_TLS ? "https://" : "", address), why);
+	if (!is_given)
+		c->listener_url = xstrdup(c->http_advertise);
 	free(address);
 	free(listens);
 	return e;
