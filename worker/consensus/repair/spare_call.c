@@ -23,7 +23,9 @@ struct spare_call {
 	struct loop_timer *end;
 	struct instant until;
 	enum spare_outcome outcome;
-	struct buf *text;
+	struct buf *text; /* NULL: no verdict is awaited */
+	spare_call_fn on_member; /* may be NULL */
+	void *arg;
 };
 
 static bool is_own_cluster(const struct spare_call *c, uint64_t cluster)
@@ -61,6 +63,8 @@ static void on_caller_hello(void *arg, const struct peer_hello *hello, const str
 	(void)dialed;
 	if (!is_own_cluster(c, hello->cluster))
 		return;
+	if (c->on_member != NULL)
+		c->on_member(c->arg, hello->http, hello->peer);
 	if (c->outcome == SPARE_NO_CALL || c->outcome == SPARE_NO_LEADER)
 		c->outcome = hello->tells_spare ? SPARE_NO_LEADER : SPARE_OLD_CALL;
 }
@@ -80,7 +84,7 @@ static void on_caller_frame(void *arg, uint64_t from, struct bytes frame)
 	struct peer_spare m;
 
 	(void)from;
-	if (wire_get_u8(&reader) != PEER_SPARE || !peer_spare_get(&reader, &m) ||
+	if (c->text == NULL || wire_get_u8(&reader) != PEER_SPARE || !peer_spare_get(&reader, &m) ||
 	    !is_own_cluster(c, m.cluster) || m.objection.size > OBJECTION_BYTES_MOST ||
 	    m.peers.size > RAFT_MEMBERS_MAX * (size_t)(PEER_TEXT_BYTES_MAX + 2))
 		return;
@@ -163,17 +167,26 @@ static void take_calls(struct spare_call *c)
 	peer_close(t);
 }
 
-enum spare_outcome spare_call_await(const struct spare_check *q, struct instant until, struct buf *text)
+static enum spare_outcome run_calls(struct spare_call c)
 {
 	/* The worker's loop is in the middle of a turn, and the replica that it would call is not open. */
-	struct spare_call c = { .q = q, .loop = loop_new(), .until = until, .text = text };
-
-	if (q->members != NULL)
-		raft_config_get(&c.known, 0, q->members);
+	c.loop = loop_new();
+	if (c.q->members != NULL)
+		raft_config_get(&c.known, 0, c.q->members);
 	c.end = loop_timer_new(c.loop, on_call_end, c.loop);
 	take_calls(&c);
 	loop_timer_free(c.end);
 	loop_free(c.loop);
 	raft_config_free(&c.known);
 	return c.outcome;
+}
+
+enum spare_outcome spare_call_await(const struct spare_check *q, struct instant until, struct buf *text)
+{
+	return run_calls((struct spare_call){ .q = q, .until = until, .text = text });
+}
+
+void spare_call_listen(const struct spare_check *q, spare_call_fn on_member, void *arg)
+{
+	run_calls((struct spare_call){ .q = q, .on_member = on_member, .arg = arg });
 }

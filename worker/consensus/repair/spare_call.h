@@ -20,4 +20,8 @@ enum spare_outcome {
  * Replaces `text` with the objection for SPARE_NEEDED, and with the peer addresses of the other members for SPARE_GRANTED. */
 enum spare_outcome spare_call_await(const struct spare_check *q, struct instant until, struct buf *text);
 
+/* For any damaged node: blocks for some seconds, and passes on the addresses that each calling member announces. */
+typedef void (*spare_call_fn)(void *arg, struct bytes http, struct bytes peer);
+void spare_call_listen(const struct spare_check *q, spare_call_fn on_member, void *arg);
+
 #endif

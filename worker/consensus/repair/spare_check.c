@@ -17,6 +17,8 @@
 
 struct surveyed {
 	char *address;
+	char *by_peer; /* the same port at the host of the member's peer address; NULL: none */
+	const char *asked; /* the one of these two that the last round has used */
 	json_t *said; /* its answer in the last round; NULL: none */
 	char *problem;
 };
@@ -32,8 +34,10 @@ struct survey {
 
 /* --- the addresses --- */
 
-static void add_address(struct survey *o, struct bytes address)
+/* `peer` is the peer address of the same node, or empty. */
+static void add_address(struct survey *o, struct bytes address, struct bytes peer)
 {
+	struct surveyed *x = o->list;
 	struct bytes scheme = bytes_text("http://");
 
 	if (bytes_begins(address, scheme))
@@ -41,10 +45,12 @@ static void add_address(struct survey *o, struct bytes address)
 	if (address.size == 0 || o->count == ADDRESSES_MAX ||
 	    endpoint_same(address, bytes_text(o->q->conf->http_advertise)))
 		return;
-	for (size_t i = 0; i < o->count; i++)
-		if (bytes_equal(address, bytes_text(o->list[i].address)))
-			return;
-	o->list[o->count++] = (struct surveyed){ .address = bytes_dup_text(address) };
+	while (x < o->list + o->count && !bytes_equal(address, bytes_text(x->address)))
+		x++;
+	if (x == o->list + o->count)
+		o->list[o->count++] = (struct surveyed){ .address = bytes_dup_text(address) };
+	if (x->by_peer == NULL)
+		x->by_peer = endpoint_at_peer_host(address, peer);
 }
 
 static void add_known(struct survey *o)
@@ -55,11 +61,11 @@ static void add_known(struct survey *o)
 
 	while (raft_members_next(&all, &m))
 		if ((m.roles & RAFT_GONE) == 0 && !bytes_equal(m.id, bytes_text(o->q->conf->node_id)))
-			add_address(o, m.http);
+			add_address(o, m.http, m.peer);
 	while (addr_next(&more, &address))
-		add_address(o, address);
+		add_address(o, address, (struct bytes){ 0 });
 	for (more = bytes_text(o->q->others); addr_next(&more, &address);)
-		add_address(o, address);
+		add_address(o, address, (struct bytes){ 0 });
 }
 
 static const char *text_in(const json_t *object, const char *name)
@@ -84,13 +90,26 @@ static bool is_hex(const json_t *object, const char *name, uint64_t wanted)
 
 /* --- a round of questions --- */
 
+/* A member of version 0.11 may advertise an address that its certificate does not cover. */
+static void request_status(const struct survey *o, struct surveyed *x, struct http_client_answer *asked)
+{
+	const char *path = "/v1/status?timeout=1s";
+
+	x->asked = x->address;
+	http_client_request(asked, &o->keys, x->asked, path, NULL);
+	if (!asked->has_other_name || x->by_peer == NULL)
+		return;
+	x->asked = x->by_peer;
+	http_client_request(asked, &o->keys, x->asked, path, NULL);
+}
+
 static void ask_one(struct survey *o, size_t i, struct http_client_answer *asked)
 {
 	struct surveyed *x = &o->list[i];
 	size_t n;
 	json_t *m;
 
-	http_client_request(asked, &o->keys, x->address, "/v1/status?timeout=1s", NULL);
+	request_status(o, x, asked);
 	json_decref(x->said);
 	x->said = asked->status != 200
 		      ? NULL
@@ -104,7 +123,7 @@ static void ask_one(struct survey *o, size_t i, struct http_client_answer *asked
 		? xstrdup(asked->problem)
 		: xasprintf("it answered with status %ld, but not as a Holdfast node", asked->status);
 	json_array_foreach(json_object_get(x->said, "members"), n, m)
-	    add_address(o, bytes_text(text_in(m, "http")));
+	    add_address(o, bytes_text(text_in(m, "http")), bytes_text(text_in(m, "peer")));
 }
 
 static void ask_all(struct survey *o)
@@ -192,11 +211,19 @@ static char *judge_answers(struct survey *o)
 		return xstrdup("it knows no other node to ask");
 	buf_append_text(&b, "no leader has answered");
 	for (size_t i = 0; i < o->count; i++)
-		buf_printf(&b, "%s %s: %s", i == 0 ? ";" : ",", o->list[i].address,
+		buf_printf(&b, "%s %s: %s", i == 0 ? ";" : ",", o->list[i].asked,
 		    o->list[i].problem != NULL ? o->list[i].problem : text_in(o->list[i].said, "role"));
 	text = xstrdup(buf_text(&b));
 	buf_free(&b);
 	return text;
+}
+
+static const char *working_address(const struct survey *o, const char *address)
+{
+	for (size_t i = 0; i < o->count; i++)
+		if (o->list[i].said != NULL && strcmp(o->list[i].address, address) == 0)
+			return o->list[i].asked;
+	return address;
 }
 
 /* Under the program etcd a node joins through the peer port, whoever has given the verdict. Every version can add it there. */
@@ -208,8 +235,13 @@ static void list_members(const struct survey *o, struct spare_answer *out)
 	struct survey found = { .q = o->q };
 	size_t n;
 
-	json_array_foreach(members, n, m) if (!is_text(m, "id", o->q->conf->node_id))
-	    add_address(&found, bytes_text(text_in(m, by_peers ? "peer" : "http")));
+	json_array_foreach(members, n, m)
+	{
+		const char *address = by_peers ? text_in(m, "peer") : working_address(o, text_in(m, "http"));
+
+		if (!is_text(m, "id", o->q->conf->node_id))
+			add_address(&found, bytes_text(address), (struct bytes){ 0 });
+	}
 	for (size_t i = 0; i < found.count; i++) {
 		buf_printf(list, "%s%s", i > 0 ? ", " : "", found.list[i].address);
 		free(found.list[i].address);
@@ -220,6 +252,7 @@ static void free_others(struct survey *o)
 {
 	for (size_t i = 0; i < o->count; i++) {
 		free(o->list[i].address);
+		free(o->list[i].by_peer);
 		free(o->list[i].problem);
 		json_decref(o->list[i].said);
 	}
@@ -243,6 +276,19 @@ static bool survey_client_ports(struct survey *o, struct spare_answer *out)
 	return false;
 }
 
+static void on_member_call(void *arg, struct bytes http, struct bytes peer)
+{
+	add_address(arg, http, peer);
+}
+
+static bool has_member_answered(const struct survey *o)
+{
+	for (size_t i = 0; i < o->count; i++)
+		if (is_of_cluster(o, o->list[i].said))
+			return true;
+	return false;
+}
+
 static bool ask_over_http(struct survey *o, struct instant until, struct spare_answer *out)
 {
 	const struct timespec pause = { .tv_nsec = PAUSE_MS * 1000000L };
@@ -252,7 +298,11 @@ static bool ask_over_http(struct survey *o, struct instant until, struct spare_a
 		if (o->out || o->denials == o->count || instant_passed(until, clock_now()))
 			return false;
 		buf_clear(&out->why);
-		nanosleep(&pause, NULL);
+		/* One answer names all members. Without any, they may have changed their addresses while this node was down. */
+		if (has_member_answered(o))
+			nanosleep(&pause, NULL);
+		else
+			spare_call_listen(o->q, on_member_call, o);
 	}
 	return true;
 }

@@ -10,7 +10,8 @@
  * quarantined. Then a majority still has everything that this node has lost.
  *
  * A node with peer URLs hears that from the leader (spare_call.h). Any other node asks each member for GET /v1/status. So does
- * the first kind if nobody calls, or if the leader may run a version that gives no verdict.
+ * the first kind if nobody calls, or if the leader may run a version that gives no verdict. While no member answers, a node of the
+ * second kind listens for their calls, which tell it their present addresses.
  */
 struct spare_check {
 	const struct conf *conf; /* of this node; the addresses in [cluster] join are asked too */
