@@ -1,5 +1,7 @@
 #include "worker/replica/members/replace.h"
 
+#include "common/net/addr.h"
+
 static bool is_connected(const struct replica *r, uint64_t incarnation)
 {
 	const struct node *a = node_find(r, incarnation);
@@ -33,17 +35,29 @@ static bool is_wiped(const struct replica *r, const struct member_change *c, con
 	return bytes_equal(old->peer, c->peer) && !is_connected(r, old->incarnation);
 }
 
+/* A node that joins has no [cluster] members to tell it its host name, so by default it advertises an IP address. */
 static char *describe_holder(
     const struct replica *r, const struct member_change *c, const struct raft_member *old)
 {
-	return xasprintf("the id %.*s is in use by the member at %.*s, which %s, so the node at %.*s is not "
-			 "added: give it an id of its own and an empty data directory; if that member is "
-			 "lost for good, set \"replace\":true, or start the new node with --replace",
+	const bool is_alive =
+	    is_connected(r, old->incarnation) || old->incarnation == r->identity.incarnation;
+	struct buf text = { 0 };
+	struct addr a;
+	char *sentence;
+
+	buf_printf(&text,
+	    "the id %.*s is in use by the member at %.*s, which %s, so the node at %.*s is not added: ",
 	    (int)old->id.size, (const char *)old->id.data, (int)old->peer.size, (const char *)old->peer.data,
-	    is_connected(r, old->incarnation) || old->incarnation == r->identity.incarnation
-		? "is alive"
-		: "may come back",
-	    (int)c->peer.size, (const char *)c->peer.data);
+	    is_alive ? "is alive" : "may come back", (int)c->peer.size, (const char *)c->peer.data);
+	if (!is_alive && addr_parse(old->peer, &a) && addr_has_name(&a))
+		buf_printf(&text,
+		    "if it has taken over that host name, set [peer] advertise = %.*s; otherwise ",
+		    (int)old->peer.size, (const char *)old->peer.data);
+	buf_append_text(&text, "give it an id of its own and an empty data directory; if that member is "
+			       "lost for good, set \"replace\":true, or start the new node with --replace");
+	sentence = xstrdup(buf_text(&text));
+	buf_free(&text);
+	return sentence;
 }
 
 char *replace_objection(const struct replica *r, const struct member_change *c, const struct node *newcomer)
