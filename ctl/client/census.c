@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/net/addr.h"
 #include "ctl/client/endpoints.h"
 
 #define TRIES_MOST 3
@@ -32,6 +33,21 @@ bool site_is_foreign(const struct census *c, const struct site *s)
 	return doc_has(s->status, "cluster") && !have_same(s->status, c->view, "cluster");
 }
 
+/* A member of version 0.11 may advertise an address that its certificate does not cover. */
+static void try_peer_host(struct site *s, struct query *q, struct span patience)
+{
+	struct trip *t = trip_start(s->by_peer, q, patience);
+
+	trip_finish(t);
+	if (t->status == 0) {
+		trip_free(t);
+		return;
+	}
+	trip_free(s->trip);
+	s->trip = t;
+	s->url = s->by_peer;
+}
+
 static void visit_sites(struct census *c, size_t from, struct span patience)
 {
 	struct query q = query_new("GET", "/v1/status");
@@ -40,6 +56,8 @@ static void visit_sites(struct census *c, size_t from, struct span patience)
 		s->trip = trip_start(s->url, &q, patience);
 	for (struct site *s = c->sites + from; s < c->sites + c->count; s++) {
 		trip_finish(s->trip);
+		if (s->by_peer != NULL && trip_is_misnamed(s->trip))
+			try_peer_host(s, &q, patience);
 		if (s->trip->status == 200 && doc_has(trip_json(s->trip), "incarnation"))
 			s->status = trip_json(s->trip);
 	}
@@ -94,8 +112,10 @@ static void place_members(struct census *c)
 				found = true;
 			}
 		if (!found && c->count < SITES_MOST)
-			c->sites[c->count++] =
-			    (struct site){ .name = doc_text(m, "id"), .url = doc_text(m, "http") };
+			c->sites[c->count++] = (struct site){ .name = doc_text(m, "id"),
+				.url = doc_text(m, "http"),
+				.by_peer = endpoint_at_peer_host(
+				    bytes_text(doc_text(m, "http")), bytes_text(doc_text(m, "peer"))) };
 	}
 }
 
@@ -131,8 +151,10 @@ void census_take(struct census *c, struct span patience)
 
 void census_free(struct census *c)
 {
-	for (size_t i = 0; i < c->count; i++)
+	for (size_t i = 0; i < c->count; i++) {
 		trip_free(c->sites[i].trip);
+		free(c->sites[i].by_peer);
+	}
 }
 
 void census_fetch(const struct census *c, const char *path, struct trip *out[SITES_MOST])

@@ -272,7 +272,7 @@ static void note_borrowed_try(struct trip *t)
 		json_object_set_new_nocheck(borrowers, t->url, json_true());
 	} else if (t->fault == FAULT_TLS || t->fault == FAULT_CERTIFICATE) {
 		json_object_del(borrowers, t->url);
-		if (in->first_problem != NULL)
+		if (in->first_problem != NULL && !trip_is_misnamed(t))
 			snprintf(in->problem, sizeof(in->problem), "%s", in->first_problem);
 	}
 }
@@ -409,6 +409,12 @@ const char *trip_header(struct trip *t, const char *name)
 bool trip_is_denied(const struct trip *t)
 {
 	return t->status == 401 || t->status == 403;
+}
+
+/* libcurl has one code for all faults of a certificate, and checks the name last. */
+bool trip_is_misnamed(const struct trip *t)
+{
+	return t->fault == FAULT_CERTIFICATE && strstr(t->inside->problem, "subject name") != NULL;
 }
 
 time_t trip_date(struct trip *t)

@@ -71,6 +71,8 @@ static const char *choose_advice(const struct verdict *v)
 						  "--resume to begin again"
 						: "the cluster was replaced or restored, or the endpoints "
 						  "are of several; begin again";
+	if (trip_is_misnamed(v->trip))
+		return "give --endpoints a name or address that is in the node's certificate";
 	if (v->trip->fault == FAULT_TLS || v->trip->fault == FAULT_CERTIFICATE)
 		return "check the scheme of the endpoints, --tls-ca, --tls-certificate and --tls-key";
 	if (!v->trip->sent)

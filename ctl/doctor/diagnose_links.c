@@ -41,6 +41,8 @@ static enum finding explain_silence(const struct census *c, const struct patient
 		return FINDING_DENIED;
 	if (t->fault == FAULT_CERTIFICATE && strstr(trip_problem(t), "expired") != NULL)
 		return FINDING_CERTIFICATE_EXPIRED;
+	if (trip_is_misnamed(t))
+		return FINDING_MISNAMED;
 	if (t->fault == FAULT_CERTIFICATE || t->fault == FAULT_TLS)
 		return FINDING_TLS;
 	if (t->status == 503 && strstr(trip_problem(t), STANDBY_TEXT) != NULL)
@@ -180,6 +182,10 @@ void diagnose_links(const struct exam *x, json_t *found)
 			findings_add(found, FINDING_WRONG_CLUSTER, s->name,
 			    "belongs to cluster %s, but %s to %s", doc_text(s->status, "cluster"),
 			    doc_text(c->view, "node"), doc_text(c->view, "cluster"));
+		else if (has_lost_its_data(c, s) &&
+			 strstr(doc_text(s->status, "problem"), "[peer] advertise =") != NULL)
+			findings_add_at(
+			    found, FINDING_NAME_UNSET, s->name, p->peer, doc_text(s->status, "problem"));
 		else if (has_lost_its_data(c, s))
 			findings_add_at(found, FINDING_WIPED, s->name, doc_text(s->status, "peer"),
 			    doc_has(s->status, "problem") ? doc_text(s->status, "problem")

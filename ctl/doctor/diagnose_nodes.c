@@ -191,6 +191,21 @@ static void diagnose_certificates(const struct patient *p, json_t *found)
 	}
 }
 
+/* What this machine finds at the address counts first, because a proxy there may have a certificate of its own. */
+static void diagnose_advertised(const struct patient *p, json_t *found)
+{
+	const char *url = doc_text(p->site->member != NULL ? p->site->member : p->site->status, "http");
+	const bool works = p->listed != NULL ? p->listed->status != 0 : strcmp(url, p->site->url) == 0;
+
+	if (p->listed == NULL || !trip_is_misnamed(p->listed)) {
+		if (works || !(series_value(p->metrics, "holdfast_advertised_address_uncovered") > 0))
+			return;
+		url = doc_text(p->site->status, "http");
+	}
+	findings_add(found, FINDING_UNCOVERED, p->site->name,
+	    "advertises %s, which its certificate does not cover, so clients and nodes refuse it there", url);
+}
+
 static void diagnose_processes(const struct patient *p, json_t *found)
 {
 	const char *name = p->site->name;
@@ -293,6 +308,7 @@ void diagnose_nodes(const struct exam *x, json_t *found)
 		diagnose_token(x, p, found);
 		diagnose_backups(p, found);
 		diagnose_certificates(p, found);
+		diagnose_advertised(p, found);
 		diagnose_processes(p, found);
 		denied |= trip_is_denied(x->configs[i]);
 	}

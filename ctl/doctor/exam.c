@@ -38,12 +38,17 @@ static void compare_clock(struct patient *p)
 		     seconds_between(t->ended, clock_now()) + p->clock_error_s;
 }
 
-static void admit_patient(struct patient *p, const struct site *s)
+static void admit_patient(struct patient *p, const struct site *s, struct query *probe)
 {
+	const char *listed = doc_text(s->member, "http");
+
 	p->site = s;
 	p->peer = doc_text(s->member != NULL ? s->member : s->status, "peer");
 	if (*p->peer != '\0')
 		p->knock = trip_knock(p->peer, census_patience());
+	if (s->status != NULL && strncmp(listed, "https:", strlen("https:")) == 0 &&
+	    strcmp(listed, s->url) != 0)
+		p->listed = trip_start(listed, probe, census_patience());
 	compare_clock(p);
 }
 
@@ -212,18 +217,22 @@ struct exam *exam_take(bool writes)
 	struct exam *x = xcalloc(1, sizeof(*x));
 	struct census *c = &x->census;
 	struct trip *before[SITES_MOST];
+	struct query probe = query_new("GET", "/livez");
 
 	x->write_s = NAN;
 	census_take(c, census_patience());
 	for (size_t i = 0; i < c->count; i++)
-		admit_patient(&x->patients[i], &c->sites[i]);
+		admit_patient(&x->patients[i], &c->sites[i], &probe);
 	census_fetch(c, "/v1/config", x->configs);
 	for (size_t i = 0; i < c->count; i++) {
 		if (x->patients[i].knock != NULL)
 			trip_finish(x->patients[i].knock);
+		if (x->patients[i].listed != NULL)
+			trip_finish(x->patients[i].listed);
 		if (x->configs[i] != NULL && x->configs[i]->status == 200)
 			x->patients[i].config = trip_json(x->configs[i]);
 	}
+	query_free(&probe);
 	census_fetch(c, "/metrics", before);
 	if (writes && may_try_writes(c))
 		try_writes(x);
@@ -240,8 +249,10 @@ struct exam *exam_take(bool writes)
 
 void exam_free(struct exam *x)
 {
-	for (size_t i = 0; i < x->census.count; i++)
+	for (size_t i = 0; i < x->census.count; i++) {
 		trip_free(x->patients[i].knock);
+		trip_free(x->patients[i].listed);
+	}
 	census_forget(&x->census, x->configs);
 	census_forget(&x->census, x->metrics);
 	census_free(&x->census);

@@ -9,6 +9,7 @@ struct patient {
 	const struct site *site;
 	const char *peer; /* where the others look for it; "": unknown */
 	struct trip *knock; /* at that address */
+	struct trip *listed; /* to its listed https:// address, if it has answered at another */
 	struct trip *metrics;
 	json_t *config;
 	bool audit_stuck; /* it cannot write its audit log */
