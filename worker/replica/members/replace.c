@@ -32,7 +32,7 @@ static bool is_lost(const struct replica *r, const struct raft_member *old)
  * machine, with an empty disk. */
 static bool is_wiped(const struct replica *r, const struct member_change *c, const struct raft_member *old)
 {
-	return bytes_equal(old->peer, c->peer) && !is_connected(r, old->incarnation);
+	return addr_same(old->peer, c->peer) && !is_connected(r, old->incarnation);
 }
 
 /* A node that joins has no [cluster] members to tell it its host name, so by default it advertises an IP address. */
