@@ -70,7 +70,7 @@ LONG_SYSTEM = ("crash", "repair", "valgrind", "image", "kills", "ipc_kills", "lo
                "etcd_peer_tls", "etcd_peer_changes", "etcd_check", "small_volume", "etcd_takeover_places",
                "limit_lines", "slow_client", "shipping_s3", "hot", "half_close", "addresses", "value_damage", "backup_schedule", "recover",
                "promotion", "copied_directory", "shipper", "backup_worker", "scrub", "passing_on", "restore_target",
-               "etcd_readers", "etcd_rights", "restore_clock",
+               "etcd_readers", "etcd_rights", "restore_clock", "advertised",
                "login_keys", "restore_missing", "etcd_installers", "etcd_spellings", "s3_ahead", "s3_dialects", "etcd_restored",
                "peer_names")
 # System tests that fail when a leader changes or a start takes seconds, which a busy machine may bring about.
