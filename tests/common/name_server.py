@@ -42,6 +42,12 @@ def plain(name):
     return str(name).lower().removesuffix(".")
 
 
+def enter_mount_namespace():
+    if ctypes.CDLL(None).unshare(CLONE_NEWNS) != 0:
+        raise NotPermitted("mounting is not permitted")
+    subprocess.run(["mount", "--make-rprivate", "/"], check=True)
+
+
 def bind_in_new_network(listener):
     """Picks a /24 of the loopback network that no other name server has, and returns its first three numbers."""
     for number in random.sample(range(1 << 8, 255 << 8), 100):
@@ -56,16 +62,16 @@ def bind_in_new_network(listener):
 
 
 class NameServer:
-    def __init__(self, directory, address=None, resolver=PATIENT):
-        """It listens on this address, or on one of the loopback network. resolver: further lines of resolv.conf."""
+    def __init__(self, directory, address=None, resolver=PATIENT, has_namespace=False):
+        """It listens on this address, or on one of the loopback network. resolver: further lines of resolv.conf.
+        has_namespace: the whole process is in a mount namespace of its own already."""
         self.lock = threading.Lock()
         self.records = {}  # the addresses of each name
         self.held = {}  # for each name that hangs: the last query of each asker and type
         self.asked = collections.Counter()  # the number of queries for each name
         self.numbers = itertools.count(1)
-        if ctypes.CDLL(None).unshare(CLONE_NEWNS) != 0:
-            raise NotPermitted("mounting is not permitted")
-        subprocess.run(["mount", "--make-rprivate", "/"], check=True)
+        if not has_namespace:
+            enter_mount_namespace()
         with contextlib.ExitStack() as undo:
             self.socket = undo.enter_context(socket.socket(socket.AF_INET, socket.SOCK_DGRAM))
             if address:

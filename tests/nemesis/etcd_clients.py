@@ -16,6 +16,8 @@ import time
 
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"  # no child uses the library, and its handlers would delay each fork
 os.environ["GRPC_VERBOSITY"] = "NONE"
+# While every call fails at once, only this timer drives a new connection. By default a handshake would take 5 s for each step.
+os.environ["GRPC_CLIENT_CHANNEL_BACKUP_POLL_INTERVAL_MS"] = "50"
 
 import grpc  # noqa: E402
 from etcd3 import etcdrpc  # noqa: E402

@@ -185,6 +185,11 @@ class Node(nodes.Node):
                 os.unlink(path)
         self.resize_disk(DISK_BYTES)
 
+    def empty_disk(self):
+        for name in os.listdir(self.data):
+            path = os.path.join(self.data, name)
+            shutil.rmtree(path) if os.path.isdir(path) and not os.path.islink(path) else os.unlink(path)
+
     def resize_disk(self, size):
         run("mount", "-o", f"remount,size={size}", self.data)
 
@@ -236,6 +241,9 @@ class Clone(Node):
 
 
 class World(nodes.Nodes):
+    NODE, PROTECTION = Node, Protection
+    WORKLOADS = None  # the names of those that run here; None for all
+
     def __init__(self, count, tls=None, access=False, keeps_past=False):
         """tls: None, or one of Protection.KINDS. keeps_past: the archives have room for all revisions of a round."""
         run("mount", "-t", "tmpfs", "-o", "mode=755", "tmpfs", "/run")
@@ -246,6 +254,7 @@ class World(nodes.Nodes):
         run("ip", "link", "add", "switch", "type", "bridge")
         run("ip", "address", "add", CLIENTS, "dev", "switch")
         run("ip", "link", "set", "switch", "up")
+        self.before_nodes()
         self.lock = threading.Lock()
         self.cut = set()  # (from, to): what is sent does not arrive
         self.refused = False  # and whoever sent it is told so, by the reset of its connection
@@ -260,13 +269,20 @@ class World(nodes.Nodes):
         # The index of an archive counts as memory, and in 256 KiB it reaches back only about 12,000 revisions.
         small["window_memory"], small["window_disk"] = ("1MiB", "128MiB") if keeps_past else ("256KiB", "512KiB")
         self.tls, self.keeps_past = tls, keeps_past
-        self.protect = Protection(self, tls) if tls else lambda node: node
+        self.protect = self.PROTECTION(self, tls) if tls else lambda node: node
         names = {"peer_tls_names": "clone"} if tls == "certificates" else {}
         self.conf = write_private(os.path.join(DIRECTORY, "all.conf"), "")  # for options that a nemesis sets by a reload
         self.cluster(count, self.protect, **names, config=self.conf, limits_request="1s", state_scrub="1s", **small)
         self.access = Access(leader_of(self.all)).switch(True) if access else None
         for node in self.all if access else []:
             node.options["cluster-token-file"] = write_private(node.data + ".token", self.access.admin)  # from its next start on
+
+    def before_nodes(self):
+        """For a subclass. The network is there."""
+
+    def traits(self):
+        """How it is set up, in words."""
+        return [f"{len(self.all)} nodes", self.tls or "plain", *["access"] * bool(self.access)]
 
     def trust_members(self, options):
         """For the options of a node without a list of members, which would know no names of certificates to trust."""
@@ -284,7 +300,7 @@ class World(nodes.Nodes):
 
     def node(self, node_id="n1", program=None, **options):
         options = {name.replace("_", "-"): value for name, value in options.items()}
-        node = Node(self, node_id, options, program or os.path.join(BUILD, "holdfastd"))
+        node = self.NODE(self, node_id, options, program or os.path.join(BUILD, "holdfastd"))
         self.all.append(node)
         return node
 
@@ -363,9 +379,7 @@ class World(nodes.Nodes):
     def lose_disk(self, node):
         """It starts on an empty one."""
         kill_at_once([node])
-        for name in os.listdir(node.data):
-            path = os.path.join(node.data, name)
-            shutil.rmtree(path) if os.path.isdir(path) and not os.path.islink(path) else os.unlink(path)
+        node.empty_disk()
         self.lost.append(node)
         node.launch()
 

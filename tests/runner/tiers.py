@@ -235,7 +235,7 @@ def lint_jobs():
 def nemesis_jobs():
     """One job for each tier, because two clusters with all their clients would starve each other."""
     how = {"tell": True, "waits": True}
-    long_series = ("faults", "access", "disks", "neighbours")
+    long_series = ("faults", "access", "disks", "neighbours", "names", "names-tls", "names-etcd", "names-etcd-tls")
     return [
         Job("nemesis", "a few rounds", ["tests/nemesis/run", "--fixed", "short"], seconds=1200, **how),
         Job("nemesis", "more rounds", ["tests/nemesis/run", "--fixed", *long_series], seconds=2400, tier=LONG, **how),
