@@ -38,6 +38,19 @@ static bool is_host(struct bytes host, bool bracketed)
 	return host.size > 0 || !bracketed;
 }
 
+/* A URL has %25 for the % before a zone (RFC 6874). But %251 may also be the number of an interface. */
+static void decode_zone(char *host)
+{
+	char *zone = strchr(host, '%'), name[IF_NAMESIZE], *end;
+	unsigned long number;
+
+	if (zone == NULL || strncmp(zone, "%25", 3) != 0 || zone[3] == '\0')
+		return;
+	number = strtoul(zone + 1, &end, 10);
+	if (*end != '\0' || if_indextoname((unsigned)number, name) == NULL)
+		memmove(zone + 1, zone + 3, strlen(zone + 3) + 1);
+}
+
 bool addr_parse(struct bytes text, struct addr *out)
 {
 	struct bytes host, port;
@@ -57,6 +70,7 @@ bool addr_parse(struct bytes text, struct addr *out)
 	if (!is_host(host, bracketed) || host.size >= sizeof(out->host) || !parse_port(port, out->port))
 		return false;
 	memcpy(out->host, host.data, host.size);
+	decode_zone(out->host);
 	return true;
 }
 

@@ -9,7 +9,7 @@
 
 /* Addresses as people write them: HOST:PORT, [IPV6]:PORT, or :PORT for all addresses of the machine. */
 struct addr {
-	char host[256]; /* without brackets; empty: all addresses */
+	char host[256]; /* without brackets, and with a plain % before a zone; empty: all addresses */
 	char port[6]; /* 1 to 65535, decimal */
 };
 

@@ -20,12 +20,14 @@ struct names {
 
 struct lookup {
 	LIST_ENTRY(lookup) link;
-	char *text;
+	char *text; /* the name: the question, or for a reverse lookup the answer */
+	bool is_reverse; /* of the first address in `found` */
 	bool has_thread;
 	pthread_t thread;
 	const char *problem;
 	struct addresses found;
-	lookup_answer *answer; /* NULL: the answer is no longer wanted */
+	lookup_answer *answer; /* both NULL: the answer is no longer wanted */
+	lookup_reverse_answer *reverse_answer;
 	void *arg;
 	/* Under `lookup_lock`: */
 	struct names *names; /* NULL: that was freed, so the thread frees the lookup */
@@ -101,12 +103,16 @@ const char *address_text(const struct sockaddr_storage *a, socklen_t size, char 
 	return out;
 }
 
+bool address_equal(const struct address *a, const struct address *b)
+{
+	return a->size == b->size && memcmp(&a->storage, &b->storage, a->size) == 0;
+}
+
 size_t addresses_find(const struct addresses *all, const struct address *a)
 {
 	size_t i = 0;
 
-	while (i < all->count &&
-	       (all->list[i].size != a->size || memcmp(&all->list[i].storage, &a->storage, a->size) != 0))
+	while (i < all->count && !address_equal(&all->list[i], a))
 		i++;
 	return i;
 }
@@ -119,10 +125,21 @@ static void free_lookup(struct lookup *q)
 	free(q);
 }
 
+static int resolve_reverse(const struct address *a, char **out)
+{
+	char host[NI_MAXHOST];
+	const int status = getnameinfo(
+	    (const struct sockaddr *)&a->storage, a->size, host, sizeof(host), NULL, 0, NI_NAMEREQD);
+
+	*out = status == 0 ? xstrdup(host) : NULL;
+	return status;
+}
+
 static void *look_up(void *arg)
 {
 	struct lookup *q = arg;
-	const int status = resolve(q->text, AI_ADDRCONFIG, &q->found);
+	const int status = q->is_reverse ? resolve_reverse(&q->found.list[0], &q->text)
+					 : resolve(q->text, AI_ADDRCONFIG, &q->found);
 
 	q->problem = status == 0 ? NULL : gai_strerror(status);
 	thread_must(pthread_mutex_lock(&lookup_lock));
@@ -156,6 +173,8 @@ static void answer_lookups(void *arg)
 	for (struct lookup *q; (q = take_ended_lookup(arg)) != NULL; free_lookup(q))
 		if (q->answer != NULL)
 			q->answer(q->arg, &q->found, q->problem);
+		else if (q->reverse_answer != NULL)
+			q->reverse_answer(q->arg, q->text);
 }
 
 struct names *names_new(struct loop *l)
@@ -188,13 +207,11 @@ void names_free(struct names *n)
 	free(n);
 }
 
-struct lookup *names_ask(struct names *n, const char *text, lookup_answer *answer, void *arg)
+static struct lookup *start_lookup(struct names *n, const struct lookup *question)
 {
-	struct lookup *q = xcalloc(1, sizeof(*q));
+	struct lookup *q = xmalloc(sizeof(*q));
 
-	q->text = xstrdup(text);
-	q->answer = answer;
-	q->arg = arg;
+	*q = *question;
 	q->names = n;
 	LIST_INSERT_HEAD(&n->lookups, q, link);
 	if (n->wakeup == NULL)
@@ -211,8 +228,23 @@ struct lookup *names_ask(struct names *n, const char *text, lookup_answer *answe
 	return q;
 }
 
+struct lookup *names_ask(struct names *n, const char *text, lookup_answer *answer, void *arg)
+{
+	return start_lookup(n, &(struct lookup){ .text = xstrdup(text), .answer = answer, .arg = arg });
+}
+
+struct lookup *names_ask_reverse(
+    struct names *n, const struct address *a, lookup_reverse_answer *answer, void *arg)
+{
+	return start_lookup(
+	    n, &(struct lookup){
+		   .is_reverse = true, .found = { { *a }, 1 }, .reverse_answer = answer, .arg = arg });
+}
+
 void lookup_forget(struct lookup *q)
 {
-	if (q != NULL)
-		q->answer = NULL;
+	if (q == NULL)
+		return;
+	q->answer = NULL;
+	q->reverse_answer = NULL;
 }

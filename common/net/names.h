@@ -24,6 +24,7 @@ struct addresses {
 	size_t count;
 };
 
+bool address_equal(const struct address *a, const struct address *b);
 /* The index of the address in the list; `count` if it is not there. */
 size_t addresses_find(const struct addresses *all, const struct address *a);
 
@@ -50,6 +51,10 @@ void names_free(struct names *n);
 struct lookup;
 typedef void lookup_answer(void *arg, const struct addresses *found, const char *problem);
 struct lookup *names_ask(struct names *n, const char *text, lookup_answer *answer, void *arg);
+/* Likewise for the name of an address. `host` is borrowed, and NULL if there is none. */
+typedef void lookup_reverse_answer(void *arg, const char *host);
+struct lookup *names_ask_reverse(
+    struct names *n, const struct address *a, lookup_reverse_answer *answer, void *arg);
 /* The answer is no longer wanted. Accepts NULL. */
 void lookup_forget(struct lookup *q);
 

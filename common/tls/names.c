@@ -1,5 +1,6 @@
 #include <openssl/x509v3.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/net/addr.h"
 #include "common/tls/tls.h"
@@ -16,6 +17,16 @@ static bool has_alternative_name(struct x509_st *certificate, struct bytes name)
 
 	free(text);
 	return named;
+}
+
+/* A final dot only keeps the resolver from its search domains, and a zone names an interface of this machine. */
+static bool names_peer_host(struct x509_st *certificate, const char *host)
+{
+	size_t size = strcspn(host, "%");
+
+	if (size > 1 && host[size - 1] == '.' && has_alternative_name(certificate, bytes_of(host, size - 1)))
+		return true;
+	return has_alternative_name(certificate, bytes_of(host, size));
 }
 
 bool tls_names_any(struct x509_st *certificate, const char *names)
@@ -36,7 +47,7 @@ bool tls_names_node(struct x509_st *certificate, struct bytes id, struct bytes p
 	struct addr a;
 
 	return has_alternative_name(certificate, id) ||
-	       (addr_parse(peer, &a) && has_alternative_name(certificate, bytes_text(a.host)));
+	       (addr_parse(peer, &a) && names_peer_host(certificate, a.host));
 }
 
 bool tls_names_some_host(struct x509_st *certificate)

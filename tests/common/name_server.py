@@ -67,6 +67,7 @@ class NameServer:
         has_namespace: the whole process is in a mount namespace of its own already."""
         self.lock = threading.Lock()
         self.records = {}  # the addresses of each name
+        self.pointers = {}  # the name of each address
         self.held = {}  # for each name that hangs: the last query of each asker and type
         self.asked = collections.Counter()  # the number of queries for each name
         self.numbers = itertools.count(1)
@@ -96,6 +97,13 @@ class NameServer:
         """The name has these addresses from now on, of IPv4 or IPv6."""
         with self.lock:
             self.records[plain(name)] = [ipaddress.ip_address(address) for address in addresses]
+
+    def set_reverse(self, address, name):
+        """The address has this name from now on. Returns the name that resolvers ask for."""
+        asked = ipaddress.ip_address(address).reverse_pointer
+        with self.lock:
+            self.pointers[asked] = name
+        return asked
 
     def remove(self, name):
         with self.lock:
@@ -145,7 +153,9 @@ class NameServer:
 
     def answer(self, query, asker):
         reply, addresses = query.reply(), self.records.get(plain(query.q.qname))
-        if addresses is None:
+        if plain(query.q.qname) in self.pointers:
+            reply.add_answer(dnslib.RR(query.q.qname, dnslib.QTYPE.PTR, rdata=dnslib.PTR(self.pointers[plain(query.q.qname)]), ttl=0))
+        elif addresses is None:
             reply.header.rcode = dnslib.RCODE.NXDOMAIN
         for address in addresses or []:
             kind, data = RECORD_TYPES[address.version]

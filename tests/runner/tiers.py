@@ -72,7 +72,7 @@ LONG_SYSTEM = ("crash", "repair", "valgrind", "image", "kills", "ipc_kills", "lo
                "promotion", "copied_directory", "shipper", "backup_worker", "scrub", "passing_on", "restore_target",
                "etcd_readers", "etcd_rights", "restore_clock", "advertised",
                "login_keys", "restore_missing", "etcd_installers", "etcd_spellings", "s3_ahead", "s3_dialects", "etcd_restored",
-               "peer_names")
+               "peer_names", "etcd_peer_hosts")
 # System tests that fail when a leader changes or a start takes seconds, which a busy machine may bring about.
 ALONE = ("flow", "stalled_log", "locks")
 # Long system tests that are not about the device. Their nodes lie in memory if there is room, which takes a seventh less processor time.

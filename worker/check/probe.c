@@ -49,7 +49,7 @@ static bool is_certificate_welcome(const struct probe *p, struct x509_st *certif
 	char from[ADDRESS_TEXT_BYTES];
 	const char *dialed = is_dialed ? p->address : NULL;
 	const struct peer_evidence e = { dialed, true, certificate,
-		address_text(&p->from.storage, p->from.size, from), dialed };
+		address_text(&p->from.storage, p->from.size, from), dialed, false };
 
 	return roster_identify(p->plan->conf, p->plan->members, &(struct peer_hello){ 0 }, &e) !=
 	       HELLO_UNNAMED;
@@ -62,7 +62,7 @@ static bool judge_dialed_certificate(const struct probe *p, struct x509_st *cert
 		   p->endpoint.addr.host);
 }
 
-/* etcd also resolves the host names of a caller's certificate, and matches wildcards with the names of its address. */
+/* Both programs resolve the host names of a caller's certificate, and match wildcards with the names of its address. */
 static bool may_pass_by_resolver(const struct probe *p, struct x509_st *certificate)
 {
 	struct buf hosts = { 0 };
@@ -79,14 +79,13 @@ static bool may_pass_by_resolver(const struct probe *p, struct x509_st *certific
 	return may_pass;
 }
 
-/* If etcd takes the call for no reason that can be seen here, then it sees another address, or has the flag. So will Holdfast. */
-static bool judge_own_certificate(const struct probe *p, bool has_etcd_answered)
+/* For a member that runs Holdfast already. One that runs etcd shows by its answer that it takes the call, and so will Holdfast. */
+static bool judge_own_certificate(const struct probe *p)
 {
 	struct x509_st *own = tls_call_own_certificate(p->tls, true);
 	char from[NI_MAXHOST];
 
-	if (p->plan->is_own || is_certificate_welcome(p, own, false) ||
-	    (has_etcd_answered && !may_pass_by_resolver(p, own)))
+	if (p->plan->is_own || is_certificate_welcome(p, own, false) || may_pass_by_resolver(p, own))
 		return true;
 	return fail_probe(p, PROBE_UNFIT,
 	    "calls come from %s, and --peer-cert-file names neither that address nor the host of a member; "
@@ -157,7 +156,7 @@ static bool judge_answer(const struct probe *p, const char *answer, const struct
 		return p->tls != NULL || p->plan->is_dialed_in_plain ||
 		       fail_probe(p, PROBE_UNFIT, "it takes only TLS; give this member --peer-cert-file");
 	if (answer[0] == '\0' && with_tls)
-		return judge_own_certificate(p, false) &&
+		return judge_own_certificate(p) &&
 		       fail_probe(p, PROBE_UNFIT,
 			   "it ends the call after the handshake; it must trust the authority of this "
 			   "member's certificate, allow its names, and not have "
@@ -172,7 +171,7 @@ static bool judge_answer(const struct probe *p, const char *answer, const struct
 		return fail_probe(p, PROBE_UNFIT,
 		    "a proxy for HTTP answers there; let it pass plain TCP, as Holdfast's peers speak no "
 		    "HTTP");
-	return !with_tls || judge_own_certificate(p, true);
+	return true;
 }
 
 static bool call_address(struct probe *p)

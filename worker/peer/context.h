@@ -17,6 +17,7 @@ struct peer {
 	const struct peer_events *events;
 	void *arg;
 	struct names *names;
+	struct caller_names *caller_names;
 	struct loop_batch *flush;
 	struct random random;
 	/* Callers with a hello, callers without one, and nodes that this one has dialed. So no kind silences another. */

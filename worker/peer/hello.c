@@ -86,6 +86,8 @@ const char *hello_verdict_text(enum hello_verdict v)
 		return "claims the incarnation of a member with another id";
 	case HELLO_UNNAMED:
 		return "has a certificate that names neither this member nor any of [peer] tls_names";
+	case HELLO_UNRESOLVED:
+		return "must call again, when the names in its certificate have been looked up";
 	case HELLO_DIVERTED:
 		return "is not the member that was dialed, and does not claim that address: the connection "
 		       "was diverted";

@@ -20,6 +20,7 @@ enum hello_verdict {
 	/* The node is not who it claims to be. hello_check() cannot know that; identify() in struct peer_events does. */
 	HELLO_IMPOSTOR, /* its incarnation is that of a member with another id */
 	HELLO_UNNAMED, /* its certificate has no accepted name */
+	HELLO_UNRESOLVED, /* or none so far (worker/peer/caller_names.h) */
 	HELLO_DIVERTED, /* the connection was meant for another member */
 };
 

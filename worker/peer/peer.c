@@ -8,6 +8,7 @@
 
 #include "common/net/addr.h"
 #include "common/report/log.h"
+#include "worker/peer/caller_names.h"
 #include "worker/peer/inbound.h"
 #include "worker/peer/outbound.h"
 #include "worker/peer/peer_node.h"
@@ -252,6 +253,7 @@ struct transport *peer_open(
 	};
 	p->renew = loop_timer_new(l, renew_connections, p);
 	p->names = names_new(l);
+	p->caller_names = caller_names_new(l);
 	p->flush = loop_batch_new(l, flush_channels, p);
 	TAILQ_INIT(&p->outbound);
 	TAILQ_INIT(&p->nodes);
@@ -281,6 +283,7 @@ void peer_close(struct transport *t)
 	tls_unref(p->channel.tls);
 	loop_timer_free(p->renew);
 	names_free(p->names);
+	caller_names_free(p->caller_names);
 	loop_batch_free(p->flush);
 	buf_free(&p->hello_bytes);
 	free(p);

@@ -32,6 +32,7 @@ struct peer_evidence {
 	struct x509_st *certificate; /* or NULL */
 	const char *from; /* the far end of the connection, IP:PORT */
 	const char *route; /* with `dialed`: the one of its routes that was taken */
+	bool is_resolved; /* the resolver ties a name of the caller's certificate to its address */
 };
 
 /* The addresses at which one node may answer. They are dialed in turn, until one leads to it. */

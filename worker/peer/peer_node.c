@@ -2,6 +2,7 @@
 #include <stdlib.h>
 
 #include "common/report/log.h"
+#include "worker/peer/caller_names.h"
 #include "worker/peer/inbound.h"
 #include "worker/peer/outbound.h"
 #include "worker/peer/peer_node.h"
@@ -24,9 +25,10 @@ static void log_refusal(struct peer *p, struct log_limit *log_limit, const struc
 {
 	if (v == HELLO_SELF || !log_limit_allows(log_limit, loop_now(p->loop), LOG_LIMIT_REFUSALS))
 		return;
-	(v == HELLO_OLD || v == HELLO_COPY || v == HELLO_FORGOT ? log_errorx : log_warnx)(
-	    "node %.*s at %s is refused: it %s incarnation=%016" PRIx64 " start=%" PRIu64
-	    " cluster=%016" PRIx64,
+	(v == HELLO_OLD || v == HELLO_COPY || v == HELLO_FORGOT ? log_errorx
+	    : v == HELLO_UNRESOLVED                             ? log_info
+				    : log_warnx)("node %.*s at %s is refused: it %s incarnation=%016" PRIx64
+						 " start=%" PRIu64 " cluster=%016" PRIx64,
 	    (int)h->id.size, (const char *)h->id.data, far, hello_verdict_text(v), h->incarnation, h->start,
 	    h->cluster);
 }
@@ -41,12 +43,24 @@ static bool is_misled(const struct outbound *l, const struct peer_hello *hello)
 	       (fit == FIT_OTHER_MEMBER || (fit == FIT_STRANGER && l->route->problem != NULL));
 }
 
+/* The resolver is asked only if its word would admit the caller. */
+static enum hello_verdict identify_peer(
+    struct peer *p, const struct peer_hello *hello, struct peer_evidence e)
+{
+	const enum hello_verdict v = p->events->identify(p->arg, hello, &e);
+
+	e.is_resolved = true;
+	if (v == HELLO_UNNAMED && e.dialed == NULL && p->events->identify(p->arg, hello, &e) == HELLO_WELCOME)
+		return caller_names_judge(p->caller_names, e.certificate, e.from);
+	return v;
+}
+
 enum hello_verdict peer_node_judge(struct peer *p, const struct peer_hello *hello, const struct channel *c,
     const struct outbound *dialer, struct peer_hello *reply)
 {
 	const struct peer_evidence evidence = { dialer != NULL ? dialer->address : NULL,
 		channel_is_protected(c), channel_certificate(c), channel_far(c),
-		dialer != NULL ? dialer->route->text : NULL };
+		dialer != NULL ? dialer->route->text : NULL, false };
 	const char *far = dialer != NULL ? dialer->route->text : channel_far(c);
 	struct peer_node *n = peer_node_find(p, hello->incarnation);
 	struct hello_known known = n == NULL ? (struct hello_known){ 0 } : n->known;
@@ -55,14 +69,16 @@ enum hello_verdict peer_node_judge(struct peer *p, const struct peer_hello *hell
 
 	known.lives = n != NULL && n->outbound != NULL;
 	known.connected = n != NULL && n->inbound != NULL;
-	if ((v = p->events->identify(p->arg, hello, &evidence)) == HELLO_WELCOME)
+	if ((v = identify_peer(p, hello, evidence)) == HELLO_WELCOME)
 		v = hello_check(&p->hello, hello, known);
 	if (v == HELLO_WELCOME && dialer != NULL && is_misled(dialer, hello))
 		v = HELLO_DIVERTED;
 	*reply = p->hello;
 	if (hello_is_other_life(v, hello, known) && p->events->forgot(p->arg, hello, reply))
 		v = HELLO_FORGOT;
-	if (v != HELLO_WELCOME)
+	if (v == HELLO_UNRESOLVED)
+		log_refusal(p, &p->strays, hello, far, v);
+	else if (v != HELLO_WELCOME)
 		log_refusal(p, n != NULL ? &n->refusals : of_strangers, hello, far, v);
 	return v;
 }

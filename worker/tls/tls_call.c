@@ -1,5 +1,6 @@
 #include "worker/tls/tls_call.h"
 
+#include <ctype.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
@@ -63,6 +64,18 @@ struct x509_st *tls_call_own_certificate(struct tls *t, bool dials)
 	return own;
 }
 
+/* With a comma, a blank or a NUL, one name would pass for another. */
+static bool is_plain_host(const ASN1_STRING *name)
+{
+	for (int i = 0; i < ASN1_STRING_length(name); i++) {
+		const int c = ASN1_STRING_get0_data(name)[i];
+
+		if (!isalnum(c) && c != '.' && c != '-' && c != '_' && c != '*')
+			return false;
+	}
+	return true;
+}
+
 void tls_call_list_hosts(struct x509_st *certificate, struct buf *out)
 {
 	GENERAL_NAMES *names = X509_get_ext_d2i(certificate, NID_subject_alt_name, NULL, NULL);
@@ -70,7 +83,7 @@ void tls_call_list_hosts(struct x509_st *certificate, struct buf *out)
 	for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
 		const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
 
-		if (name->type == GEN_DNS)
+		if (name->type == GEN_DNS && is_plain_host(name->d.dNSName))
 			buf_printf(out, "%s%.*s", out->size > 0 ? "," : "",
 			    ASN1_STRING_length(name->d.dNSName),
 			    (const char *)ASN1_STRING_get0_data(name->d.dNSName));

@@ -61,9 +61,11 @@ static bool has_known_name(const struct roster *r, struct x509_st *certificate, 
 	return names_any && !id_known;
 }
 
+/* Go matches no certificate with an address that has a zone. */
 static bool names_host_of(struct x509_st *certificate, struct bytes address)
 {
-	return tls_names_node(certificate, (struct bytes){ 0 }, address);
+	return memchr(address.data, '%', address.size) == NULL &&
+	       tls_names_node(certificate, (struct bytes){ 0 }, address);
 }
 
 static bool names_by_dns(struct x509_st *certificate, struct bytes address)
@@ -75,7 +77,7 @@ static bool names_by_dns(struct x509_st *certificate, struct bytes address)
 	       inet_pton(AF_INET, a.host, &ip) != 1 && names_host_of(certificate, address);
 }
 
-/* etcd resolves the host names of a certificate. The loop must not wait for that, so those of known nodes count instead. */
+/* The host of a known node counts without a lookup, so that members reach each other while the name server is down. */
 static bool names_known_host(const struct roster *r, const struct conf *c, struct x509_st *certificate)
 {
 	struct bytes initial = bytes_text(c->etcd_initial_cluster), item, name, url;
@@ -114,7 +116,7 @@ static bool is_certified(
 		return has_known_name(r, e->certificate, id);
 	if (e->dialed != NULL)
 		return names_host_of(e->certificate, bytes_text(e->route));
-	return c->peer_tls_any_caller || c->peer_tls_anonymous_callers ||
+	return e->is_resolved || c->peer_tls_any_caller || c->peer_tls_anonymous_callers ||
 	       !tls_names_some_host(e->certificate) || names_caller(e->certificate, e->from) ||
 	       names_known_host(r, c, e->certificate);
 }

@@ -171,12 +171,9 @@ def test_one_url_that_answers_is_enough(nodes):
     check_and_swap(members)
 
 
-def test_a_certificate_that_etcd_takes_by_its_resolver_is_a_problem(nodes):
+def test_a_certificate_that_etcd_takes_by_its_resolver_is_no_problem(nodes):
     """Calls come from 127.0.0.1, which is localhost."""
     members = start(nodes, "ab", WITH_TLS, *peer_tls(Authority(nodes), "127.0.0.9", "localhost"))
-    assert_findings(check(members[0])["problem"], "calls come from 127.0.0.1")
-    for node in members:
-        node.more.append("--experimental-peer-skip-client-san-verification")
     check_and_swap(members)
 
 

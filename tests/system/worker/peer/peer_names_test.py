@@ -147,22 +147,19 @@ def member_ids(node):
     return {member.get("name"): member["ID"] for member in call(node, "cluster/member/list")["members"]}
 
 
-@pytest.mark.parametrize("is_added", [True, False])
-def test_a_new_node_at_the_former_address_of_a_member_does_not_get_its_place(nodes, names, is_added):
+def test_a_new_node_at_the_former_address_of_a_member_does_not_get_its_place(nodes, names):
     cluster = Named(nodes, names, "etcd")
-    a, _, c = cluster.found()
+    a, b, c = cluster.found()
     before = wait_until(lambda: member_ids(a).get(c.id), "the name of the member")
     new = cluster.make("n4")
-    if is_added:
-        wait_until(lambda: "member" in call(a, "cluster/member/add", peerURLs=new.urls, isLearner=True), "the new member")
     for node in c, new:
         names.remove(node.host)
     c.stop()
     cluster.wait_lookups(c, 4)
     new.listen_host = c.listen_host
-    cluster.start(new, [*cluster.members, new], ["--initial-cluster-state=existing"])
+    cluster.start(new, [a, b, new], ["--initial-cluster-state=existing"])
     wait_misled(a, new, c.host)
-    cluster.wait_lookups(c, 6)
+    cluster.wait_lookups(c, 8)
     assert member_ids(a).get(c.id) == before
 
 

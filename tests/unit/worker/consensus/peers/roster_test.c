@@ -61,7 +61,8 @@ static enum hello_verdict shows(const char *name, const char *id, uint64_t incar
 	const struct peer_hello hello = {
 		.id = bytes_text(id), .incarnation = incarnation, .peer = bytes_text("www:9000")
 	};
-	const struct peer_evidence e = { NULL, true, tls_case_certificate(name, NULL), "192.0.2.1:5", NULL };
+	const struct peer_evidence e = { NULL, true, tls_case_certificate(name, NULL), "192.0.2.1:5", NULL,
+		false };
 	enum hello_verdict v = roster_identify(conf, &config, &hello, &e);
 
 	X509_free(e.certificate);
@@ -102,7 +103,7 @@ static enum hello_verdict answers(const char *dialed, const char *id, const char
 	};
 
 	return roster_identify(
-	    conf, &config, &hello, &(struct peer_evidence){ dialed, true, NULL, NULL, dialed });
+	    conf, &config, &hello, &(struct peer_evidence){ dialed, true, NULL, NULL, dialed, false });
 }
 
 static void another_node_must_claim_the_address_that_was_dialed(void **state)
@@ -113,6 +114,27 @@ static void another_node_must_claim_the_address_that_was_dialed(void **state)
 	assert_int_equal(answers("two:9000", "n4", "four:9000"), HELLO_DIVERTED);
 	assert_int_equal(answers("two:9000", "n4", "two:9000"), HELLO_WELCOME);
 	assert_int_equal(answers("three:9000", "n4", "10.0.0.3:9000"), HELLO_WELCOME);
+}
+
+static enum hello_verdict shows_at(const char *name, const char *route)
+{
+	const struct peer_evidence e = { route, true, tls_case_certificate(name, NULL), "192.0.2.1:5", route,
+		true };
+	enum hello_verdict v = roster_identify(conf, &config, &(struct peer_hello){ .incarnation = 9 }, &e);
+
+	X509_free(e.certificate);
+	return v;
+}
+
+static void a_dialed_host_is_compared_with_its_certificate_as_in_go(void **state)
+{
+	(void)state;
+	set("peer", "tls_by_address", "yes");
+	assert_int_equal(shows_at("a.test", "A.Test.:1"), HELLO_WELCOME);
+	assert_int_equal(shows_at("a.test.", "a.test.:1"), HELLO_WELCOME);
+	assert_int_equal(shows_at("a.test", "a.test..:1"), HELLO_UNNAMED);
+	assert_int_equal(shows_at("a.test", "b.test.:1"), HELLO_UNNAMED);
+	assert_int_equal(shows_at("fe80::1", "[fe80::1%25lo]:1"), HELLO_UNNAMED);
 }
 
 static enum peer_fit fit_of(const char *dialed, uint64_t incarnation, const char *id, const char *claimed)
@@ -144,6 +166,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(
 		    only_its_incarnation_ends_the_search_for_a_member, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+		    a_dialed_host_is_compared_with_its_certificate_as_in_go, set_up, tear_down),
 		cmocka_unit_test(a_common_name_does_not_count),
 		cmocka_unit_test_setup_teardown(
 		    a_certificate_names_the_member_or_is_listed, set_up, tear_down),
