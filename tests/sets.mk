@@ -43,7 +43,7 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/
 @identity = @disk @wire $(patsubst %,worker/replica/datadir/%.c,identity checked_file) common/os/random_secret.c common/report/log.c
 @new_cluster = @identity @kv worker/replica/datadir/new_cluster.c worker/log/ worker/raft/config.c worker/raft/entry.c common/random.c
 # Without the log of messages, which some tests keep in memory (tests/unit/kept_log.c).
-@replica = @kv worker/replica/ worker/raft/ worker/log/ worker/tls/digest.c common/ipc/member.c \
+@replica = @kv @addr worker/replica/ worker/raft/ worker/log/ worker/tls/digest.c common/ipc/member.c \
 	common/os/ballast.c common/os/disk.c common/os/lane.c common/os/random_secret.c common/os/sync_queue.c \
 	@limit_lines common/report/metric.c common/report/status.c \
 	common/clock.c common/err.c common/fair_queue.c common/random.c
