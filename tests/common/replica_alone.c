@@ -401,6 +401,7 @@ void alone_hello_as(
 		.peer = address,
 		.http = bytes_text("http://there"),
 		.level = (uint16_t)a->level_said,
+		.keeps_disputes = !a->forget_disputes,
 	};
 
 	replica_on_hello(a->replica, &hello, dialed ? &address : NULL, a->now);

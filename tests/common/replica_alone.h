@@ -51,6 +51,7 @@ struct alone {
 	unsigned level_most; /* the highest feature level that it knows; used from the next start on */
 	unsigned load_lanes; /* 0: one; used from the next start on */
 	unsigned level_said; /* the level in the hellos of the other nodes */
+	bool forget_disputes; /* their hellos are those of a version that does */
 	struct initial_cluster initial; /* borrowed; used from the next start on */
 	bool has_login_keys; /* and a time of day, ALONE_WALL_MS; used from the next start on */
 	bool joins; /* it waits to join a cluster; used from the next start on */

@@ -23,7 +23,7 @@ static void want(struct universe *u, enum member_kind kind, struct node *n, bool
 	struct churn *c = &u->churn;
 
 	story_tell(u, n->number, "nemesis: shall be %s", kind == MEMBER_ADD ? "added" : "removed");
-	c->busy = true;
+	c->busy = c->has_wanted = true;
 	c->lost = lost;
 	c->clone = clone;
 	c->kind = kind;
@@ -35,6 +35,11 @@ static void want(struct universe *u, enum member_kind kind, struct node *n, bool
 	if (c->by_itself)
 		joins_restart(n);
 	ask_later(u, span_us(10), span_ms(500));
+}
+
+void churn_remove(struct universe *u, struct node *n)
+{
+	want(u, MEMBER_REMOVE, n, false, false);
 }
 
 /* Whoever looks after it sees the mistake. */
@@ -290,7 +295,7 @@ bool strike_members(struct universe *u)
 	}
 	if (u->plan.faults[FAULT_WIPE] || c->quorum.incoming.count < 2)
 		return false;
-	want(u, MEMBER_REMOVE, n, false, false);
+	churn_remove(u, n);
 	return true;
 }
 

@@ -20,6 +20,7 @@ struct node;
 struct churn {
 	struct random dice;
 	bool busy; /* a change is wanted */
+	bool has_wanted; /* one was, at any time */
 	bool clone; /* of a node with the id of a member */
 	bool by_itself; /* its node asks for it */
 	bool lost; /* of a node whose disk is lost: never given up */
@@ -38,6 +39,8 @@ struct churn {
 void churn_start(struct universe *u);
 /* This member says that its disk was set back: it gets an empty one, and is added again. */
 void churn_set_back_noticed(struct universe *u, struct node *n);
+/* Asks for the removal of this member, until that is done or given up. No other change may be wanted. */
+void churn_remove(struct universe *u, struct node *n);
 void churn_on_answer(struct universe *u, struct node *n, const struct ipc_answer *a);
 /* Nothing is wanted any more; a leader has said the last word on who is a member, nobody is left half-way, and whoever is
  * out knows it. */

@@ -522,17 +522,22 @@ void clients_start(struct universe *u)
 void clients_probe(struct universe *u)
 {
 	for (int i = 0; i < u->plan.nodes; i++) {
-		if (!laws_member(u, &u->nodes[i]))
+		if (!laws_member(u, &u->nodes[i]) || u->nodes[i].is_gone || !clients_have_probed(u, i))
 			continue;
 		client_of(u, (uint64_t)(CLIENTS_MAX + i))->probes = PROBES;
 		think(u, (uint64_t)(CLIENTS_MAX + i));
 	}
 }
 
+bool clients_have_probed(const struct universe *u, int node)
+{
+	return u->clients.list[CLIENTS_MAX + node].probes == 0;
+}
+
 bool clients_probed(const struct universe *u)
 {
 	for (int i = 0; i < u->plan.nodes; i++)
-		if (u->clients.list[CLIENTS_MAX + i].probes > 0)
+		if (!clients_have_probed(u, i))
 			return false;
 	return true;
 }

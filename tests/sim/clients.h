@@ -59,6 +59,7 @@ void clients_on_crash(struct universe *u, struct node *n);
 void clients_check_waiting(struct universe *u);
 /* After healing: the probers begin. */
 void clients_probe(struct universe *u);
+bool clients_have_probed(const struct universe *u, int node);
 bool clients_probed(const struct universe *u);
 void clients_stop(struct universe *u);
 /* Nothing is asked any more, and nobody waits. */

@@ -449,14 +449,16 @@ static void check_announced(struct universe *u, struct node *n, const struct raf
 static void check_members(struct universe *u, struct node *n, const struct raft *r, const struct raft_view *v)
 {
 	const struct raft_config *now = raft_config(r);
+	struct raft_member self;
 
 	laws_see_members(u, r);
 	check_announced(u, n, now);
 	if (v->role != RAFT_LEADER)
 		return;
 	if (n->led_term != v->term && !quorum_has(&now->quorum, n->incarnation) &&
-	    !quorum_has(&raft_config_committed(r)->quorum, n->incarnation))
-		universe_fail(u, "n%d leads and is no voter", n->number + 1);
+	    !quorum_has(&raft_config_committed(r)->quorum, n->incarnation) &&
+	    !(raft_config_find(now, n->incarnation, &self) && (self.roles & RAFT_WANTED) != 0))
+		universe_fail(u, "n%d leads and is no voter, nor about to become one", n->number + 1);
 	if (n->led_term == v->term && now->index != n->config.index)
 		check_step(u, n, now, v);
 	n->config = *now;
@@ -505,6 +507,7 @@ void laws_on_turn(struct universe *u, struct node *n)
 	if (v.commit > n->commit)
 		check_committed(u, n, r, &v);
 	check_members(u, n, r, &v);
+	losses_on_turn(n, r);
 	login_laws_on_turn(n);
 	access_laws_on_turn(n);
 	if (v.role != RAFT_LEADER || n->led_term == v.term)

@@ -16,7 +16,7 @@
  *	what is committed stays, the same everywhere, and every later
  *	leader has it							(views)
  *	members change one step at a time: learners, or into and out of a
- *	joint configuration; who leads is a voter		(views)
+ *	joint configuration; who leads is a voter, or about to be one	(views)
  *	states are equal at equal indexes, and only grow in one life	(tables)
  *	the feature level rises at one index, never falls, and is one that
  *	all members have announced and the node knows	(tables, views)

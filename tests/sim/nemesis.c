@@ -50,6 +50,7 @@ static bool (*const strikes[FAULTS])(struct universe *u) = {
 	[FAULT_PURGE] = strike_purge,
 	[FAULT_LONG_ENTRY] = strike_long_entry,
 	[FAULT_ALL_SLOW] = strike_all_slow,
+	[FAULT_QUICK_RESTART] = strike_quick_restart,
 };
 
 void nemesis_count(struct universe *u, enum fault f)

@@ -397,6 +397,8 @@ static void on_frame(struct universe *u, const struct event *e)
 		return;
 	if (stays_in_the_wire(u, from, to, e->data) || !spare_laws_pass_in(here, blob_bytes(e->data)))
 		return;
+	if (late_answers_take(here, from, e->data))
+		return;
 	u->deeds.frames++;
 	spoil(u, e->data);
 	replica_on_frame(here->replica, l->near, blob_bytes(e->data), node_now(here));
@@ -494,6 +496,7 @@ static bool send_flat_frame(struct transport *transport, uint64_t incarnation, s
 		if (l->in_flight + frame.size > QUEUE_BYTES_MAX)
 			break;
 		laws_on_frame(u, n, frame);
+		late_answers_on_frame(n, frame);
 		if (!spare_laws_pass_out(n, &u->nodes[to], incarnation, frame))
 			return true;
 		if (l->broken || (u->sabotage == SABOTAGE_HASH && frame.data[0] == PEER_HASH))

@@ -291,6 +291,10 @@ static void on_answer(void *arg, uint32_t client, const struct ipc_answer *answe
 		flood_on_answer(n, answer);
 		return;
 	}
+	if (client == DISPUTE_CLIENT) {
+		disputes_on_answer(n, answer);
+		return;
+	}
 	if (client == SIM_HTTP_CLIENT) {
 		sim_http_on_answer(n, answer);
 		return;
@@ -647,7 +651,7 @@ bool node_serves(const struct node *n)
 
 static void on_start(struct universe *u, const struct event *e)
 {
-	if (u->nodes[e->a].replica == NULL && !swap_holds(&u->nodes[e->a]))
+	if (u->nodes[e->a].replica == NULL && !u->nodes[e->a].is_gone && !swap_holds(&u->nodes[e->a]))
 		node_start(&u->nodes[e->a]);
 }
 

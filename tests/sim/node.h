@@ -51,6 +51,7 @@ struct node {
 	struct disk_relief *ballast_relief;
 	struct instant full_until; /* the filesystem, filled by somebody else */
 	struct scarcity scarcity;
+	bool is_gone; /* it does not start again */
 	bool wiped; /* it is not the disk that it began with */
 	uint64_t purged; /* in this life, as far as its laws were checked */
 	const char *purge_doing; /* this and the next: purge_laws_note_running() */

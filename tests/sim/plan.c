@@ -459,6 +459,14 @@ static void draw_revocations(struct plan *p)
 	p->faults[FAULT_REVOKE] = p->access_grace.ns > 0;
 }
 
+/* One seed in six, if it kills nodes or hands over the leadership anyway. */
+static void draw_quick_restarts(struct plan *p)
+{
+	p->faults[FAULT_QUICK_RESTART] = p->nodes >= rows[FAULT_QUICK_RESTART].nodes && p->seed % 6 == 2 &&
+					 p->seed > 200 &&
+					 (p->faults[FAULT_KILL] || p->faults[FAULT_TRANSFER]);
+}
+
 bool plan_is_disaster(uint64_t seed)
 {
 	return seed / 10000 == DISASTER_SEED / 10000;
@@ -509,6 +517,7 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 	draw_delete_limits(p);
 	draw_scarcity(p);
 	draw_all_slow(p);
+	draw_quick_restarts(p);
 	/* One seed in eight and those from 9000 to 9999, but none that was kept for an earlier bug. */
 	p->ships = (seed % 8 == 7 && seed > 200) || seed / 1000 == 9;
 	quicken(p);

@@ -220,15 +220,22 @@ static bool given(struct universe *u)
 	return backups_ended(u);
 }
 
-/* The time with faults, and the recovery from them. */
-static void live(struct universe *u)
+void universe_heal(struct universe *u)
 {
-	while (!instant_passed((struct instant){ u->plan.length.ns }, u->now))
-		universe_step(u);
 	nemesis_heal(u);
 	backups_heal(u);
 	shippers_heal(u);
 	u->healed = true;
+}
+
+/* The time with faults, and the recovery from them. */
+static void live(struct universe *u)
+{
+	while (!instant_passed((struct instant){ u->plan.length.ns }, u->now)) {
+		universe_step(u);
+		losses_try(u);
+	}
+	universe_heal(u);
 	run_until(u, is_swapped, "some member has not taken over from etcd");
 	run_until(u, churn_settled, "the members are not those that were wanted");
 	run_until(u, states_are_sound, "some node still has no state that is trusted");
@@ -293,6 +300,8 @@ void universe_begin(struct universe *u, const struct plan *p, enum sabotage sabo
 	nemesis_start(u);
 	churn_start(u);
 	joins_start(u);
+	losses_start(u);
+	late_answers_start(u);
 	backups_start(u);
 	watchers_start(u);
 	tenants_start(u);
@@ -339,6 +348,7 @@ void universe_run(struct universe *u, const struct plan *p, enum sabotage sabota
 		hoarders_run(u);
 		live(u);
 		check_history(u);
+		disputes_try(u);
 	}
 	u->deeds.simulated_ms = (uint64_t)span_to_ms((struct span){ u->now.ns });
 	if (u->backups.kept != NULL && universe_idle(u) == NULL) {
@@ -399,6 +409,7 @@ void universe_free(struct universe *u)
 	login_laws_fini(&u->logins);
 	backups_fini(u);
 	swap_fini(u);
+	late_answers_fini(u);
 	disaster_fini(u);
 	mem_files_free(&u->shippers.files);
 	history_fini(&u->history);

@@ -6,8 +6,11 @@
 #include "tests/sim/installer.h"
 #include "tests/sim/clients.h"
 #include "tests/sim/disaster.h"
+#include "tests/sim/disputes.h"
+#include "tests/sim/late_answers.h"
 #include "tests/sim/laws.h"
 #include "tests/sim/login_laws.h"
+#include "tests/sim/losses.h"
 #include "tests/sim/nemesis.h"
 #include "tests/sim/net.h"
 #include "tests/sim/node.h"
@@ -80,6 +83,9 @@ struct universe {
 	struct history history;
 	struct nemesis nemesis;
 	struct churn churn;
+	struct losses losses;
+	struct late_answers late_answers;
+	struct disputes disputes;
 	struct backups backups;
 	struct swap swap;
 	struct shippers shippers;
@@ -112,6 +118,8 @@ struct span universe_time_to_leader(struct universe *u, const struct plan *p);
 /* For a test that runs a universe by itself, one event at a time. */
 void universe_begin(struct universe *u, const struct plan *p, enum sabotage sabotage, bool aloud);
 void universe_step(struct universe *u);
+/* Ends all faults. Nodes that are down start again, unless they are gone. */
+void universe_heal(struct universe *u);
 /* Runs until somebody leads, and returns the time that it took. Fails beyond `most`. */
 struct span universe_until_led(struct universe *u, struct span most);
 /* Why it does not count although nothing was wrong; NULL when it counts. */

@@ -32,6 +32,9 @@ static enum err load_marks(struct kv *kv)
 	if ((e = mark_load(kv->table, &kv->scratch, MARK_COPY, &mark, &kv->is_copy)) != ERR_OK)
 		return e;
 	kv->copied_index = kv->is_copy ? mark.index : 0;
+	if ((e = mark_load(kv->table, &kv->scratch, MARK_DISPUTE, &mark, &there)) != ERR_OK)
+		return e;
+	kv->disputed = there ? mark.index : 0;
 	if ((e = mark_load(kv->table, &kv->scratch, MARK_QUARANTINE, &mark, &there)) == ERR_OK && there)
 		kv->quarantine = bytes_dup_text(mark.text);
 	return e;
@@ -373,7 +376,7 @@ enum err kv_move_log(struct kv *kv, uint64_t term, uint64_t index, struct bytes 
 	    (e = kv_write_changes(kv, term, index, kv->meta.time_ms, changes)) == ERR_OK)
 		e = kv_commit(kv);
 	kv_changes_free(changes);
-	return e;
+	return e != ERR_OK ? e : kv_dispute(kv, 0);
 }
 
 enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes members, unsigned level)
@@ -422,12 +425,18 @@ bool kv_is_copy(const struct kv *kv)
 	return kv->is_copy;
 }
 
+/* `e` is the result of changing a mark. */
+static enum err flush_mark(struct kv *kv, enum err e)
+{
+	kv->unwritten = true;
+	return e != ERR_OK || (e = kv_commit(kv)) != ERR_OK ? e : table_flush(kv->table);
+}
+
 enum err kv_confirm(struct kv *kv)
 {
-	enum err e = mark_remove(kv->table, MARK_COPY);
+	enum err e = flush_mark(kv, mark_remove(kv->table, MARK_COPY));
 
-	kv->unwritten = true;
-	if (e != ERR_OK || (e = kv_commit(kv)) != ERR_OK || (e = table_flush(kv->table)) != ERR_OK)
+	if (e != ERR_OK)
 		return e;
 	kv->is_copy = false;
 	return ERR_OK;
@@ -435,10 +444,10 @@ enum err kv_confirm(struct kv *kv)
 
 enum err kv_quarantine(struct kv *kv, struct bytes why)
 {
-	enum err e = mark_store(kv->table, &kv->scratch, MARK_QUARANTINE, kv->meta.applied_index, why);
+	enum err e =
+	    flush_mark(kv, mark_store(kv->table, &kv->scratch, MARK_QUARANTINE, kv->meta.applied_index, why));
 
-	kv->unwritten = true;
-	if (e != ERR_OK || (e = kv_commit(kv)) != ERR_OK || (e = table_flush(kv->table)) != ERR_OK)
+	if (e != ERR_OK)
 		return e;
 	free(kv->quarantine);
 	kv->quarantine = bytes_dup_text(why);
@@ -449,4 +458,19 @@ enum err kv_quarantine(struct kv *kv, struct bytes why)
 const char *kv_quarantined(const struct kv *kv)
 {
 	return kv->quarantine;
+}
+
+enum err kv_dispute(struct kv *kv, uint64_t index)
+{
+	if (index == kv->disputed)
+		return ERR_OK;
+	kv->disputed = index;
+	return flush_mark(kv, index == 0
+				  ? mark_remove(kv->table, MARK_DISPUTE)
+				  : mark_store(kv->table, &kv->scratch, MARK_DISPUTE, index, bytes_text("")));
+}
+
+uint64_t kv_disputed(const struct kv *kv)
+{
+	return kv->disputed;
 }

@@ -154,9 +154,13 @@ enum err kv_confirm(struct kv *kv);
 enum err kv_quarantine(struct kv *kv, struct bytes why);
 /* Says why the state must not be trusted; NULL if it may be. Borrowed. */
 const char *kv_quarantined(const struct kv *kv);
+/* Notes that no majority of the voters had one state at this index; 0 removes the mark. If that is news, it commits everything written
+ * so far, and is durable when it returns. The mark is in no hash and no image. */
+enum err kv_dispute(struct kv *kv, uint64_t index);
+uint64_t kv_disputed(const struct kv *kv);
 /* Moves the state ahead to another position of the log, as if the entries between had changed nothing but the members
  * and the feature level. The revision becomes that index, and the window begins there. All locks are released,
- * and leases have their whole time again. Commits. */
+ * leases have their whole time again, and a dispute is over. Commits. */
 enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes members, unsigned level);
 /* The same, but the revision and the window stay. */
 enum err kv_move_log(struct kv *kv, uint64_t term, uint64_t index, struct bytes members, unsigned level);

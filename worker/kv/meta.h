@@ -22,6 +22,7 @@ enum err aged_floor_store(struct table *t, struct buf *scratch, uint64_t revisio
 /* Marks of the whole state, by their keys. */
 #define MARK_COPY "image" /* it came by an image, and kv_confirm() has not been called since */
 #define MARK_QUARANTINE "distrust" /* it must not be trusted; the text says why */
+#define MARK_DISPUTE "dispute" /* no majority of the voters had one state at the mark's index */
 
 /* If the table has no such mark, *there is false and *mark is unchanged. The mark's text is borrowed from `scratch`. */
 enum err mark_load(

@@ -37,6 +37,7 @@ struct kv {
 	uint64_t cramped; /* a backfill has run out of room within this revision; 0: none */
 	bool is_copy; /* the state came by an image and is not confirmed yet */
 	uint64_t copied_index; /* the index of that image */
+	uint64_t disputed; /* kv_dispute() */
 	char *quarantine; /* why the state must not be trusted; NULL: it may be */
 	struct window *window;
 	uint64_t entry_wall_ms; /* the time of day of the entry being applied; 0: it has none */

@@ -28,21 +28,6 @@ static bool is_joint(const struct raft *r)
 	return config_now(r)->quorum.outgoing.count > 0;
 }
 
-/* Would a majority of the new voters be reachable? If not, the change is refused, because the cluster could not
- * commit anything afterwards. */
-static bool can_go_on(const struct raft *r, const struct raft_draft *d, struct instant now)
-{
-	struct quorum next = { 0 };
-
-	/* A new leader takes all members for heard at first. An unstarted one never answers, and only a majority can replace it. */
-	if (2 * draft_unstarted_voters(d) >= draft_voters(d))
-		return false;
-	for (size_t i = 0; i < d->count; i++)
-		if (d->members[i].roles & RAFT_VOTER)
-			next.incoming.ids[next.incoming.count++] = d->members[i].incarnation;
-	return next.incoming.count > 0 && quorum_is_heard(r, &next, now);
-}
-
 static enum err propose_draft(
     struct raft *r, const struct raft_draft *d, struct instant now, struct raft_pos *pos)
 {
@@ -53,10 +38,19 @@ static enum err propose_draft(
 	return e;
 }
 
+/* A majority of the new voters must answer, or the cluster could commit nothing afterwards (M13). A new leader gives them an
+ * election timeout for that. */
 static enum err propose_voters(
     struct raft *r, const struct raft_draft *d, struct instant now, struct raft_pos *pos)
 {
-	return can_go_on(r, d, now) ? propose_draft(r, d, now, pos) : ERR_NO_QUORUM;
+	struct quorum next = { 0 };
+
+	for (size_t i = 0; i < d->count; i++)
+		if (d->members[i].roles & RAFT_VOTER)
+			next.incoming.ids[next.incoming.count++] = d->members[i].incarnation;
+	if (quorum_passes(r, &next, now, true, is_answering))
+		return propose_draft(r, d, now, pos);
+	return quorum_is_heard(r, &next, now) ? ERR_CHANGING : ERR_NO_QUORUM;
 }
 
 /* ---- requested changes ---- */
@@ -260,7 +254,7 @@ enum err raft_change(struct raft *r, enum raft_change_kind kind, const struct ra
     struct instant now, struct raft_pos *pos)
 {
 	/* During a transfer nothing is added to the log (T1). */
-	if (r->role != RAFT_LEADER || r->transfer_to != 0)
+	if (r->role != RAFT_LEADER || raft_is_handing_over(r))
 		return ERR_NOT_LEADER;
 	if (!raft_may_change(r))
 		return ERR_CHANGING;
@@ -299,7 +293,7 @@ static bool has_caught_up(struct raft *r, uint64_t id, struct instant now)
 {
 	struct progress *p = progress_of(r, id);
 
-	if (p == NULL || !is_heard(r, p, now))
+	if (p == NULL || !is_answering(r, p, now))
 		return false;
 	if (p->goal == 0)
 		begin_round(r, p, now);
@@ -360,16 +354,22 @@ static void step_aside(struct raft *r, struct instant now)
 	become_follower(r, r->hard.term, 0, now);
 }
 
+/* A leader that leaves must not take the last trusted state with it. Until one of the others has an image, it goes on (M14). */
+static bool has_successor(const struct raft *r)
+{
+	const struct progress *p = furthest(r, false);
+
+	return voter_set_has(&config_now(r)->quorum.incoming, r->o.self) || (p != NULL && p->round > 0);
+}
+
 void drive_change(struct raft *r, struct instant now)
 {
-	if (r->role != RAFT_LEADER)
+	if (r->role != RAFT_LEADER || raft_is_handing_over(r) || !is_config_committed(r))
 		return;
-	if (r->transfer_to != 0 || !is_config_committed(r))
-		return;
-	if (is_joint(r))
+	if (is_joint(r) && has_successor(r))
 		leave_joint(r, now);
 	else if (!is_voter(r))
 		step_aside(r, now);
-	else
+	else if (!is_joint(r))
 		promote(r, now);
 }

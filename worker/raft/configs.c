@@ -59,11 +59,42 @@ const struct raft_config *raft_config(const struct raft *r)
 	return config_now(r);
 }
 
-const struct raft_config *raft_config_committed(const struct raft *r)
+/* The one in force at `index`, or else the first. */
+static const struct raft_config *find_config(const struct raft *r, uint64_t index)
 {
 	size_t i = r->config_count - 1;
 
-	while (i > 0 && r->configs[i].index > r->log.commit)
+	while (i > 0 && r->configs[i].index > index)
 		i--;
 	return &r->configs[i];
+}
+
+const struct raft_config *raft_config_committed(const struct raft *r)
+{
+	return find_config(r, r->log.commit);
+}
+
+const struct raft_config *raft_config_at(const struct raft *r, struct raft_pos committed)
+{
+	const struct raft_config *c = find_config(r, committed.index);
+	const bool has_it = committed.index <= r->log.commit || raft_log_matches(&r->log, committed);
+
+	return has_it && c->index != 0 && c->index <= committed.index ? c : NULL;
+}
+
+bool raft_lacks_config(const struct raft *r, struct raft_pos *base)
+{
+	*base = r->log.base;
+	return r->configs[0].index == 0 && base->index > 0;
+}
+
+void raft_learn_config(struct raft *r, uint64_t base, uint64_t index, struct blob *data)
+{
+	struct raft_config c;
+
+	if (r->configs[0].index != 0 || base != r->log.base.index || index == 0 || index > base ||
+	    !raft_config_get(&c, index, data))
+		return;
+	raft_config_free(&r->configs[0]);
+	r->configs[0] = c;
 }

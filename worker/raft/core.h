@@ -112,7 +112,8 @@ struct raft {
 	struct raft_log log;
 
 	/* The committed configuration that was in force at log.base, or a later one, and all configurations after it.
-	 * The last one is in force. The older ones are kept because truncation may bring them back (M4). */
+	 * The last one is in force. The older ones are kept because truncation may bring them back (M4). On a quarantined
+	 * node the first may have index 0: it is empty, or a guess. */
 	struct raft_config *configs;
 	size_t config_count, config_cap;
 
@@ -122,6 +123,7 @@ struct raft {
 	struct instant election_at; /* when to start the next election */
 	struct instant heartbeat_at, quorum_check_at;
 	struct instant heard; /* when the leader was heard last */
+	uint64_t timeouts; /* that have passed since then without an election of this node */
 	bool lost; /* the leader's connection has closed, and it has not been heard since */
 	struct raft_pos answered; /* its last acceptance of an append on this connection */
 
@@ -148,6 +150,7 @@ struct raft {
 	uint64_t transfer_to; /* 0: none under way */
 	bool transfer_told;
 	struct instant transfer_until;
+	struct instant resign_at; /* a quarantined leader steps down then, unless a transfer is under way */
 
 	/* Space on the disks (space.c). */
 	enum raft_space space; /* on this node's disk */

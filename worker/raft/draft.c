@@ -41,15 +41,6 @@ size_t draft_voters(const struct raft_draft *d)
 	return count_with(d, RAFT_VOTER);
 }
 
-size_t draft_unstarted_voters(const struct raft_draft *d)
-{
-	size_t count = 0;
-
-	for (size_t i = 0; i < d->count; i++)
-		count += (d->members[i].roles & RAFT_VOTER) && d->members[i].listing.unstarted;
-	return count;
-}
-
 static void take_out(struct raft_draft *d, size_t i)
 {
 	memmove(&d->members[i], &d->members[i + 1], (d->count - i - 1) * sizeof(d->members[0]));

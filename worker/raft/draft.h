@@ -35,7 +35,6 @@ enum err draft_learner(struct raft_draft *d, const struct raft_member *m);
 void draft_remove(struct raft_draft *d, uint64_t incarnation);
 
 size_t draft_voters(const struct raft_draft *d);
-size_t draft_unstarted_voters(const struct raft_draft *d);
 /* Returns the data of an ENTRY_CONFIG; the caller owns the reference. */
 struct blob *draft_blob(const struct raft_draft *d);
 

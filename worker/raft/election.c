@@ -20,6 +20,8 @@
 #define LOST_SPREAD_MS 45
 /* A slow write of term and vote may have met a disk that hung, so it prolongs an election by this much at most. */
 #define PROLONGED_MS_MAX 8000
+/* A node that could not stay leader leaves so many elections to the others. */
+#define STAND_IN_TIMEOUTS 2
 
 static struct span random_span(struct raft *r, struct span below)
 {
@@ -86,7 +88,7 @@ static void start_leading(struct raft *r, struct instant now)
 	r->led_from_ms = r->log.last_time_ms;
 	r->round = r->round_confirmed = 0;
 	r->heartbeat_at = instant_add(now, r->o.heartbeat);
-	r->quorum_check_at = instant_add(now, r->o.election);
+	r->quorum_check_at = r->resign_at = instant_add(now, r->o.election);
 	/* Committing an entry of this term tells the leader which older entries are committed (§6.4). */
 	add_noop(r, r->log.last_time_ms);
 }
@@ -122,6 +124,7 @@ static void become_leader(struct raft *r, struct instant now)
 	r->role = RAFT_LEADER;
 	r->stands = false;
 	r->leader = r->o.self;
+	r->timeouts = 0;
 	thrift_begin(r, now);
 	start_leading(r, now);
 	check(r);
@@ -217,6 +220,23 @@ static bool may_be_needed(const struct raft *r)
 	return is_voter(r) || quorum_has(&raft_config_committed(r)->quorum, r->o.self);
 }
 
+static bool is_wanted(const struct raft *r)
+{
+	struct raft_member self;
+
+	return raft_config_find(config_now(r), r->o.self, &self) && (self.roles & RAFT_WANTED) != 0;
+}
+
+/* A quarantined voter, or a learner that is a voter in another node's log, may have the newest log of a majority. It then refuses
+ * all candidates. So in the end it stands itself, only to pass that log on (E18). A guess at the members is no basis for that. */
+static bool may_stand(const struct raft *r)
+{
+	if (may_be_needed(r) && !r->quarantined)
+		return true;
+	return r->timeouts >= STAND_IN_TIMEOUTS && config_now(r)->index != 0 && !is_alone(r) &&
+	       (may_be_needed(r) || is_wanted(r));
+}
+
 /* While a term or vote is being written, an election is under way, and a new one would only discard it (E17). */
 static bool waits_for_disk(const struct raft *r, struct instant now)
 {
@@ -238,8 +258,9 @@ void prolong_election(struct raft *r, struct instant now)
 void stand(struct raft *r, struct instant now)
 {
 	/* These nodes do not become leader, but they go on voting (E12). */
-	if (!may_be_needed(r) || waits_for_disk(r, now) || r->quarantined) {
+	if (!may_stand(r) || waits_for_disk(r, now)) {
 		r->leader = 0;
+		r->timeouts++;
 		reset_election(r, now);
 		return;
 	}

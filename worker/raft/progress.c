@@ -64,6 +64,11 @@ bool is_heard(const struct raft *r, const struct progress *p, struct instant now
 	return !instant_passed(instant_add(p->heard, r->o.election), now);
 }
 
+bool is_answering(const struct raft *r, const struct progress *p, struct instant now)
+{
+	return p->answered && is_heard(r, p, now);
+}
+
 struct progress_question {
 	const struct raft *r;
 	struct instant now;

@@ -19,8 +19,10 @@ void need_image(struct progress *p);
 /* Notes what the member's answer to this round of heartbeats said about its state. */
 void note_quarantined(struct progress *p, bool quarantined, uint64_t round);
 
-/* Has the member answered within the last election timeout? */
+/* Has the member answered within the last election timeout, or has this leader not led that long? */
 bool is_heard(const struct raft *r, const struct progress *p, struct instant now);
+/* Has it answered within that time, and in this term? */
+bool is_answering(const struct raft *r, const struct progress *p, struct instant now);
 /* Does a majority pass this check? `self` is the result for this node. */
 typedef bool progress_check(const struct raft *r, const struct progress *p, struct instant now);
 bool quorum_passes(

@@ -71,7 +71,7 @@ struct raft_start {
 	size_t run_count;
 	uint64_t applied; /* the last index in the state, which is therefore committed */
 	/* The ENTRY_CONFIG entries, beginning with the one in force at `applied`, which may lie before the log's
-	 * beginning. For a quarantined node there may be none: it learns the members from an image. */
+	 * beginning. A quarantined node may have none, or begin with a guess at index 0 (raft_lacks_config()). */
 	const struct entries *configs;
 	const struct entries *tail; /* the entries applied + 1 to last */
 	bool quarantined; /* as after raft_quarantine(): then `applied` is base.index and `tail` is empty */
@@ -122,12 +122,12 @@ enum raft_change_kind {
 /* Begins a change of members (§4) by proposing its first configuration. The next steps follow automatically, also
  * under another leader. The change is complete when the entry at `pos` is committed; if nothing has to change, `pos`
  * is the current configuration's. Errors: ERR_NOT_LEADER; ERR_CHANGING: another change is under way, or this leader
- * has committed nothing yet (M1, M2); ERR_NO_QUORUM: a majority of the new voters has not answered within the last
- * election timeout; ERR_CONFLICT: it is the last voter, or an incarnation that was removed; ERR_NOT_FOUND;
+ * has committed nothing yet (M1, M2), or is new and still waits for the new voters' answers; ERR_NO_QUORUM: a majority of them has
+ * not answered within the last election timeout (M13); ERR_CONFLICT: it is the last voter, or an incarnation that was removed; ERR_NOT_FOUND;
  * ERR_TOO_LARGE; ERR_VERSION: the new member, or at RAFT_RAISE a current one, has not announced the feature level. */
 enum err raft_change(struct raft *r, enum raft_change_kind kind, const struct raft_member *m,
     struct instant now, struct raft_pos *pos);
-/* For a leader: false while raft_change() would return ERR_CHANGING. */
+/* For a leader: false while another change is under way, or it has committed nothing yet. */
 bool raft_may_change(const struct raft *r);
 
 /* Asks for the index that the state must have applied before it can answer a linearizable read (§6.4). The index
@@ -144,7 +144,7 @@ void raft_await(struct raft *r, uint64_t peer, uint64_t index);
  * transfer is under way; ERR_NOT_FOUND: there is no such other voter, or its disk is full and this node's is not. */
 enum err raft_transfer(struct raft *r, uint64_t target, struct instant now);
 
-/* Is such a transfer under way? */
+/* Is such a transfer under way? A quarantined leader is always about to make one. */
 bool raft_is_handing_over(const struct raft *r);
 
 /*
@@ -185,9 +185,9 @@ void raft_compact(struct raft *r, struct raft_pos base);
 
 /*
  * From now on this node's state is not trusted, until raft_install() replaces it. No entries are handed out to be
- * applied. The node still appends, acknowledges and votes, but starts no elections and is no target of a transfer. A
- * leader asks for no images and transfers its leadership; it steps down if nobody has taken over within an election
- * timeout, even if it is the only voter.
+ * applied. The node still appends, acknowledges and votes, but is no target of a transfer, and stands only when the others have
+ * elected nobody for some timeouts (E18). As a leader it takes no entries, asks for no images, and transfers its leadership. It steps
+ * down if nobody has taken over or stored more of its log within an election timeout, even if it is the only voter.
  */
 void raft_quarantine(struct raft *r, struct instant now);
 bool raft_is_quarantined(const struct raft *r);
@@ -305,6 +305,13 @@ const struct raft_config *raft_config(const struct raft *r);
 /* The last committed configuration, or if none is known to be committed, the first one. */
 const struct raft_config *raft_config_committed(const struct raft *r);
 
+/* The one in force at an entry that some node knows to be committed; NULL if this node cannot tell. */
+const struct raft_config *raft_config_at(const struct raft *r, struct raft_pos committed);
+/* Has this node lost, with its state, the configuration that was in force at the log's beginning? Sets *base to that position. */
+bool raft_lacks_config(const struct raft *r, struct raft_pos *base);
+/* Passes what raft_config_at() has returned on another node for that position; takes a reference. Ignored if it is outdated or malformed. */
+void raft_learn_config(struct raft *r, uint64_t base, uint64_t index, struct blob *data);
+
 /* On a leader, how long the oldest unapplied entry has been waiting, since it was proposed or since this node began
  * to lead. An entry that is proposed now will hardly be applied sooner. 0 on other nodes, and if nothing waits. */
 struct span raft_backlog(const struct raft *r, struct instant now);
@@ -334,7 +341,9 @@ bool raft_accepts(const struct raft *r, struct instant now);
 struct raft_peer_view {
 	uint64_t match, next;
 	enum raft_space space; /* as it reported last */
-	struct instant heard; /* {0}: never in this term */
+	struct instant
+	    heard; /* or when this node began to lead; {0}: it was added since, and has not answered */
+	bool answered; /* in this term */
 	bool needs_image; /* it applies no further entries until it has installed one */
 	bool quarantined; /* as it reported last */
 	struct instant

@@ -32,7 +32,7 @@ static enum err propose_entry(
     struct raft *r, struct entry e, bool has_space, struct instant now, struct raft_pos *pos)
 {
 	/* During a transfer nothing is added, because the target must catch up (T1). */
-	if (r->role != RAFT_LEADER || r->transfer_to != 0)
+	if (r->role != RAFT_LEADER || raft_is_handing_over(r))
 		return ERR_NOT_LEADER;
 	if (!has_space)
 		return ERR_FULL;
@@ -221,6 +221,7 @@ static void accept_leader(struct raft *r, const struct raft_message *m, struct i
 	become_follower(r, m->term, m->from, now);
 	r->heard = now;
 	r->lost = false;
+	r->timeouts = 0;
 	reset_election(r, now);
 }
 
@@ -292,6 +293,8 @@ static void on_append_accepted(struct raft *r, struct progress *p, uint64_t inde
 	if (index > p->match) {
 		p->match = index;
 		pace_note_match(p, r->now);
+		if (r->quarantined) /* it stays for as long as its log is of use */
+			r->resign_at = instant_add(r->now, r->o.election);
 		count_commit(r);
 	}
 	if (p->next <= p->match)
@@ -413,7 +416,7 @@ bool raft_peer_view(const struct raft *r, uint64_t peer, struct raft_peer_view *
 
 	if (p == NULL)
 		return false;
-	*out = (struct raft_peer_view){ p->match, p->next, p->space, p->heard,
+	*out = (struct raft_peer_view){ p->match, p->next, p->space, p->heard, p->answered,
 		p->state == PROGRESS_IMAGE || p->quarantined, p->quarantined, p->confirmed };
 	return true;
 }

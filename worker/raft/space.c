@@ -115,7 +115,7 @@ size_t count_acceptable(const struct raft *r, const struct entries *list, size_t
 
 bool raft_accepts(const struct raft *r, struct instant now)
 {
-	return raft_confirmed(r, now) && r->transfer_to == 0 && raft_disk(r, now) != RAFT_DISK_HANGS &&
+	return raft_confirmed(r, now) && !raft_is_handing_over(r) && raft_disk(r, now) != RAFT_DISK_HANGS &&
 	       takes_writes(r, now);
 }
 

@@ -22,7 +22,7 @@ enum err raft_transfer(struct raft *r, uint64_t target, struct instant now)
 
 	if (r->role != RAFT_LEADER)
 		return ERR_NOT_LEADER;
-	if (r->transfer_to != 0)
+	if (raft_is_handing_over(r))
 		return ERR_BUSY;
 	/* A voter with space is preferred; without one, any will do. */
 	p = target == 0 ? furthest(r, true) : progress_of(r, target);
@@ -63,12 +63,19 @@ void raft_set_sync(struct raft *r, struct instant since, struct instant now)
 		yield_for_disk(r, now);
 }
 
-/* Tells the target to start its election when it has the whole log: with less it could lose. */
+/* Tells the target to start its election when it has the whole log: with less it could lose. A quarantined leader without a
+ * target takes the first voter that gets there. */
 void drive_transfer(struct raft *r)
 {
-	const struct progress *p = r->transfer_to != 0 ? progress_of(r, r->transfer_to) : NULL;
+	const struct progress *p = r->transfer_to != 0 ? progress_of(r, r->transfer_to)
+				   : r->quarantined    ? furthest(r, false)
+						       : NULL;
 
-	if (p == NULL || r->transfer_told || p->match != r->log.last.index)
+	if (p == NULL || p->match != r->log.last.index)
+		return;
+	if (r->transfer_to == 0)
+		begin_transfer(r, p, r->now);
+	if (r->transfer_told)
 		return;
 	r->transfer_told = true;
 	send_now(r, RAFT_TIMEOUT_NOW, p->id);
@@ -80,7 +87,7 @@ bool tick_transfer(struct raft *r, struct instant now)
 {
 	if (r->transfer_to != 0 && instant_passed(r->transfer_until, now))
 		r->transfer_to = 0;
-	if (r->transfer_to != 0 || !r->quarantined)
+	if (r->transfer_to != 0 || !r->quarantined || !instant_passed(r->resign_at, now))
 		return yield_for_disk(r, now);
 	become_follower(r, r->hard.term, 0, now);
 	return false;
@@ -88,5 +95,5 @@ bool tick_transfer(struct raft *r, struct instant now)
 
 bool raft_is_handing_over(const struct raft *r)
 {
-	return r->transfer_to != 0;
+	return r->transfer_to != 0 || (r->quarantined && r->role == RAFT_LEADER);
 }

@@ -2,8 +2,10 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "common/report/log.h"
+#include "worker/replica/base/nodes.h"
 #include "worker/replica/requests/request.h"
 #include "worker/replica/snapshot/image_send.h"
 #include "worker/replica/state/state.h"
@@ -22,6 +24,7 @@ struct agreement {
 	uint64_t copies; /* image_send_installed() when this file last looked */
 	uint64_t term, leader; /* the fields below belong to this term and leader */
 	uint64_t decided; /* the last index at which the right hash is known */
+	uint64_t dispute; /* the index of the one that the leader has; 0: none, or it has not said so */
 	struct instant say_at; /* when to report the undecided hashes to the leader */
 	/* On the leader: */
 	struct hash_votes hash_votes;
@@ -45,6 +48,37 @@ void agreement_fini(struct replica *r)
 }
 
 /* ---- trust ---- */
+
+static void log_dispute(uint64_t index)
+{
+	log_errorx("THE STATES OF THE VOTERS DIFFER and no majority of all voters has the same: no "
+		   "writes are taken, and no reads but stale ones, until one has index=%" PRIu64,
+	    index);
+}
+
+static void set_disputed(struct replica *r, uint64_t index)
+{
+	if (index == r->disputed)
+		return;
+	if (r->disputed == 0)
+		log_dispute(index);
+	else if (index == 0)
+		log_info("the voters' states no longer differ without a majority: writes are taken again");
+	r->disputed = index;
+	marks_dispute(r, index);
+}
+
+/* The leader's word begins a dispute here, but only a comparison of this node's own state ends it. There are two exceptions: a
+ * quarantined state is never compared, and a leader of an earlier version forgets disputes. */
+static void follow_dispute(struct replica *r)
+{
+	const struct agreement *a = r->agreement;
+	const struct node *leader = node_find(r, a->leader);
+
+	if (a->dispute > r->disputed || (a->leader != 0 && r->quarantined != NULL) ||
+	    (leader != NULL && !leader->keeps_disputes))
+		set_disputed(r, a->dispute);
+}
 
 static void take_out_of_use(struct replica *r, struct bytes why)
 {
@@ -87,6 +121,8 @@ void agreement_open(struct replica *r)
 	struct state_marks marks = marks_read(r);
 
 	r->agreement->copy = marks.is_copy;
+	if ((r->disputed = marks.disputed) != 0)
+		log_dispute(r->disputed);
 	if (marks.quarantined != NULL)
 		take_out_of_use(r, bytes_text(marks.quarantined));
 }
@@ -101,6 +137,11 @@ void agreement_replaced(struct replica *r)
 {
 	r->agreement->replacing = false;
 	r->agreement->copy = true;
+	/* The mark has gone with the old state. */
+	if (r->agreement->dispute != 0)
+		marks_dispute(r, r->disputed);
+	else
+		set_disputed(r, 0);
 	/* Evidence about the old state arrived while the image was being installed, and quarantined the core again.
 	 * The node then needs another image. */
 	if (r->quarantined == NULL || raft_is_quarantined(r->raft))
@@ -127,10 +168,14 @@ static void compare_hash(struct replica *r, uint64_t index)
 	/* The two arrive in any order: a node that lags hears the right hash before it has applied that index. */
 	if (mine == NULL || right == NULL)
 		return;
-	if (!state_hash_is(mine, right->hash))
+	if (!state_hash_is(mine, right->hash)) {
 		quarantine(r, mine, right);
-	else if (r->agreement->copy)
+		return;
+	}
+	if (r->agreement->copy)
 		confirm_state(r);
+	if (index >= r->disputed)
+		set_disputed(r, 0);
 }
 
 static void take_right(struct replica *r, struct state_hash right)
@@ -145,23 +190,12 @@ static void take_right(struct replica *r, struct state_hash right)
 	compare_hash(r, right.index);
 }
 
-static void set_disputed(struct replica *r, uint64_t index)
-{
-	if (index != 0 && r->disputed == 0)
-		log_errorx("THE STATES OF THE VOTERS DIFFER and no majority of all voters has the same: no "
-			   "writes are taken, and no reads but stale ones, until one has index=%" PRIu64,
-		    index);
-	else if (index == 0 && r->disputed != 0)
-		log_info("the voters' states no longer differ without a majority: writes are taken again");
-	r->disputed = index;
-}
-
 /* ---- on the leader ---- */
 
 static void send_agreed(struct replica *r, uint64_t to, const struct state_hash *p)
 {
 	struct agreement *a = r->agreement;
-	struct peer_agreed m = { a->term, p->index, p->hash.high, p->hash.low, r->disputed };
+	struct peer_agreed m = { a->term, p->index, p->hash.high, p->hash.low, a->dispute };
 
 	wire_put_u8(&r->frame, PEER_AGREED);
 	peer_agreed_put(&r->frame, &m);
@@ -179,19 +213,20 @@ static void send_agreed_to_all(struct replica *r)
 
 /* Returns the index at which the voters disagree without a majority, or 0. While some voters have not reported, the
  * leader waits for them before it declares a dispute: a voter that lags may decide it. A dispute keeps the index at
- * which it was found, also when the states differ at later indexes, so that it is logged and announced once. */
+ * which it was found, also when the states differ at later indexes, and lasts until there is an agreement at that index or later. */
 static uint64_t find_dispute(struct replica *r, const struct hash_votes_outcome *o)
 {
 	struct agreement *a = r->agreement;
-	bool lasts = r->disputed > a->agreed.index && r->disputed > o->agreed.index;
 
 	if (o->unclear == 0)
 		a->unclear_until = INSTANT_NEVER;
 	else if (a->unclear_until.ns == INSTANT_NEVER.ns)
 		a->unclear_until = instant_add(r->now, span_times(r->o.election, REPORT_TIMEOUTS));
+	if (a->dispute > MAX(a->agreed.index, o->agreed.index))
+		return a->dispute;
 	if (o->split == 0 && !instant_passed(a->unclear_until, r->now))
 		return 0;
-	return lasts ? r->disputed : o->split != 0 ? o->split : o->unclear;
+	return o->split != 0 ? o->split : o->unclear;
 }
 
 /* Call it when a member has reported, the voters have changed, or a timeout is over. Returns true if there was news,
@@ -201,13 +236,14 @@ static bool judge_states(struct replica *r)
 	struct agreement *a = r->agreement;
 	struct hash_votes_outcome o = hash_votes_outcome(&a->hash_votes, &raft_config(r->raft)->quorum);
 	uint64_t disputed = find_dispute(r, &o);
-	bool news = o.agreed.index > a->agreed.index || disputed != r->disputed;
+	bool news = o.agreed.index > a->agreed.index || disputed != a->dispute;
 
-	set_disputed(r, disputed);
+	a->dispute = disputed;
 	if (o.agreed.index > a->agreed.index) {
 		a->agreed = o.agreed;
 		take_right(r, o.agreed);
 	}
+	follow_dispute(r);
 	if (news)
 		send_agreed_to_all(r);
 	return news;
@@ -231,12 +267,11 @@ void on_hash(struct replica *r, uint64_t from, const struct peer_hash *m)
 	if (hash_votes_judge(&a->hash_votes, &raft_config(r->raft)->quorum, said.index, &right) ==
 	    HASH_VOTES_AGREED)
 		send_agreed(r, from, &right);
-	else if (said.index < a->agreed.index || r->disputed != 0)
+	else if (said.index < a->agreed.index || a->dispute != 0)
 		send_agreed(r, from, &a->agreed);
 }
 
-/* A node has installed a copy of this leader's state. The leader adds a no-op with data to the log, and every node
- * notes its hash at that index, so that a wrong copy is found soon. Versions that don't know the data ignore it. */
+/* Adds a no-op with data to the log, at which every node notes its hash. Versions that don't know the data ignore it. */
 static void ask_for_hashes(struct replica *r)
 {
 	struct blob *data = blob_new(bytes_text("point"));
@@ -245,6 +280,30 @@ static void ask_for_hashes(struct replica *r)
 	if (raft_propose(r->raft, ENTRY_NOOP, data, r->now, &pos) != ERR_OK)
 		log_debug("the states are compared at the next regular index only");
 	blob_unref(data);
+}
+
+void on_disputed(struct replica *r, uint64_t from, const struct peer_disputed *m)
+{
+	struct agreement *a = r->agreement;
+
+	/* States are compared at committed entries, and only a leader that was replaced lacks one. */
+	if (!judges(r) || !raft_config_has(raft_config(r->raft), from) ||
+	    m->index > raft_view(r->raft).last.index)
+		return;
+	/* The dispute is over, but the sender has missed the comparison that ended it. */
+	if (m->index <= a->agreed.index) {
+		ask_for_hashes(r);
+		return;
+	}
+	a->dispute = MAX(a->dispute, m->index);
+	a->say_at = r->now;
+	follow_dispute(r);
+}
+
+void agreement_warn_reader(struct replica *r, uint64_t reader)
+{
+	if (r->agreement->dispute != 0 && judges(r))
+		send_agreed(r, reader, &r->agreement->agreed);
 }
 
 /* ---- on followers ---- */
@@ -263,12 +322,13 @@ void on_agreed(struct replica *r, uint64_t from, const struct peer_agreed *m)
 	if (m->index != 0)
 		take_right(r, (struct state_hash){ .index = m->index, .hash = { m->high, m->low } });
 	/* A dispute at or before the last decided index has ended. */
-	set_disputed(r, m->disputed > a->decided ? m->disputed : 0);
+	a->dispute = m->disputed > a->decided ? m->disputed : 0;
+	follow_dispute(r);
 }
 
-static bool has_to_say(const struct agreement *a)
+static bool has_to_say(const struct replica *r)
 {
-	return state_hashes_last(&a->noted).index > a->decided;
+	return state_hashes_last(&r->agreement->noted).index > r->agreement->decided || r->disputed != 0;
 }
 
 /* Frames may be lost silently, so the node repeats every hash that the leader has not decided. */
@@ -276,6 +336,11 @@ static void say_hashes(struct replica *r, const struct raft_view *v)
 {
 	struct agreement *a = r->agreement;
 
+	if (r->disputed > a->dispute) {
+		wire_put_u8(&r->frame, PEER_DISPUTED);
+		peer_disputed_put(&r->frame, &(struct peer_disputed){ r->disputed });
+		send_frame(r, v->leader);
+	}
 	for (size_t i = 0; i < a->noted.count; i++) {
 		const struct state_hash *p = &a->noted.list[i];
 		struct peer_hash m = { p->index, p->hash.high, p->hash.low, a->copy };
@@ -286,7 +351,7 @@ static void say_hashes(struct replica *r, const struct raft_view *v)
 		peer_hash_put(&r->frame, &m);
 		send_frame(r, v->leader);
 	}
-	a->say_at = has_to_say(a) ? instant_add(r->now, r->o.election) : INSTANT_NEVER;
+	a->say_at = has_to_say(r) ? instant_add(r->now, r->o.election) : INSTANT_NEVER;
 }
 
 /* ---- on every node ---- */
@@ -298,7 +363,7 @@ struct instant agreement_deadline(const struct replica *r)
 	if (a->leader == 0)
 		return INSTANT_NEVER;
 	/* In a dispute the time for late reports is already over. */
-	return r->disputed != 0 ? a->say_at : instant_least(a->say_at, a->unclear_until);
+	return a->dispute != 0 ? a->say_at : instant_least(a->say_at, a->unclear_until);
 }
 
 void agreement_note(struct replica *r, struct state_hash p)
@@ -331,7 +396,7 @@ static void begin_comparison(struct replica *r, const struct raft_view *v)
 	a->agreed = (struct state_hash){ 0 };
 	a->hash_votes.count = 0;
 	a->unclear_until = INSTANT_NEVER;
-	set_disputed(r, 0);
+	a->dispute = v->role == RAFT_LEADER ? r->disputed : 0;
 	a->say_at = r->now;
 }
 
@@ -353,8 +418,11 @@ static void lead_comparison(struct replica *r)
 		p.copy = a->copy;
 		hash_votes_say(&a->hash_votes, r->identity.incarnation, p);
 	}
-	if (!judge_states(r) && look && r->disputed != 0)
+	if (!judge_states(r) && look && a->dispute != 0)
 		send_agreed_to_all(r); /* members that have nothing to report must know of the dispute, too */
+	/* The others have ended it at an index at which this node has noted nothing. */
+	if (look && r->disputed != 0 && a->dispute == 0)
+		ask_for_hashes(r);
 	if (r->disputed != 0)
 		a->say_at = instant_add(r->now, r->o.election);
 }
@@ -365,7 +433,7 @@ static void note_at_rest(struct replica *r)
 {
 	struct state_hash p = { .index = r->meta.applied_index, .hash = kv_state_hash(&r->meta) };
 
-	if (r->disputed != 0 && p.index > state_hashes_last(&r->agreement->noted).index)
+	if (r->agreement->dispute != 0 && p.index > state_hashes_last(&r->agreement->noted).index)
 		agreement_note(r, p);
 }
 
@@ -376,7 +444,9 @@ void agreement_turn(struct replica *r)
 
 	if (v.term != a->term || v.leader != a->leader)
 		begin_comparison(r, &v);
+	follow_dispute(r);
 	note_at_rest(r);
+	/* A node has installed a copy of this leader's state. If that is wrong, it is found soon. */
 	if (v.role == RAFT_LEADER && a->copies != image_send_installed(r))
 		ask_for_hashes(r);
 	a->copies = image_send_installed(r);

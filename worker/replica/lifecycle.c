@@ -105,7 +105,6 @@ enum err replica_open(
 	r->put_status = status_put;
 	r->describe_wait = status_describe_wait;
 	r->opened = r->backfill_since = r->now = now;
-	r->next_number = 1;
 	r->hello_due = r->peers_due = true;
 	copy_options(r, o);
 	parts_init(r);

@@ -10,6 +10,7 @@
 #include "worker/replica/members/join.h"
 #include "worker/replica/members/joiners.h"
 #include "worker/replica/members/login_key.h"
+#include "worker/replica/members/lost_config.h"
 #include "worker/replica/members/other_clusters.h"
 #include "worker/replica/members/outage.h"
 #include "worker/replica/members/removal.h"
@@ -136,6 +137,10 @@ static void on_raft(struct replica *r, uint64_t from, struct bytes rest)
 	} else if (takes_part(r) && (m.type != RAFT_APPEND || level_knows(r, &m.append.entries))) {
 		peer_meter_time(r, &m);
 		rollback_note(r, &m);
+		if (m.type == RAFT_PREVOTE)
+			lost_config_ask(r, from);
+		if (m.type == RAFT_READ)
+			agreement_warn_reader(r, from);
 		raft_receive(r->raft, &m, r->now);
 		if (m.type == RAFT_APPEND && m.term == raft_view(r->raft).term)
 			lag_note_commit(r, m.append.commit);
@@ -200,6 +205,9 @@ void replica_on_frame(struct replica *r, uint64_t incarnation, struct bytes fram
 		FRAME(SHIPPED, shipped)
 		FRAME(COMPACTED, compacted)
 		FRAME(CLOCK, clock)
+		FRAME(DISPUTED, disputed)
+		FRAME(CONFIG_ASK, config_ask)
+		FRAME(CONFIG_TELL, config_tell)
 #undef FRAME
 	case PEER_FORM_ASK:
 		on_form_ask(r, incarnation);

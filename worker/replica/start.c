@@ -22,6 +22,8 @@
 #define MESSAGE_BYTES_MAX (512 * 1024)
 #define WINDOW_BYTES_MAX (8 * 1024 * 1024)
 #define TAIL_READ_BYTES (4 * 1024 * 1024)
+/* Each run numbers its requests and questions in a range of its own, so an answer to an earlier run fits none (D11). */
+#define RUN_NUMBER_BITS 40
 
 /* The largest message of each kind must fit into a frame; RESERVE is for the other fields. An append holds one
  * operation or up to MESSAGE_BYTES_MAX. A piece of an image holds at least one record, and a token's record holds a
@@ -58,6 +60,9 @@ static enum err read_logged_members(
 
 	*index = r->quarantined != NULL ? found->base.index : r->meta.applied_index;
 	if (e == ERR_OK && known.pos.index <= *index) {
+		/* Later ones may have left the log since the state was last written, so this is only a guess. */
+		if (r->meta.applied_index < *index)
+			known.pos.index = 0;
 		known.data = blob_new(buf_bytes(&members));
 		entries_add(configs, &known);
 		blob_unref(known.data);
@@ -85,10 +90,9 @@ static enum err read_log(
 			entries_add(configs, &one.data[0]);
 		entries_free(&one);
 	}
-	/* The log was compacted and the state is lost. The founding members are the only ones known: somebody to
-	 * connect to. */
+	/* The log was compacted and the state is lost. The founding members are a guess: somebody to connect to. */
 	if (e == ERR_OK && configs->count == 0)
-		entries_add(configs, &(struct entry){ { 1, 1 }, 0, ENTRY_CONFIG, r->identity.founding });
+		entries_add(configs, &(struct entry){ { 0, 0 }, 0, ENTRY_CONFIG, r->identity.founding });
 	while (e == ERR_OK && r->quarantined == NULL && next <= found->last.index) {
 		size_t before = tail->count;
 
@@ -295,6 +299,7 @@ enum err start_open(struct replica *r)
 	enum err e = say_damaged(r, PART_IDENTITY, open_identity(r));
 
 	slow_disk_note_sync(r, instant_between(began, lane_now(r)));
+	r->next_number = (r->identity.start << RUN_NUMBER_BITS) + 1;
 	if (e != ERR_OK || (e = say_damaged(r, PART_STATE, open_state(r))) != ERR_OK)
 		return e;
 	if (r->identity.phase == IDENTITY_REMOVED)

@@ -59,6 +59,7 @@ static struct spare_answer ask_others(const struct repair *r, enum replica_part 
 	q.seems_alone = r->conf->node_repair == REPAIR_AUTO && !knows_others(r, &k);
 	if (q.seems_alone && r->conf->etcd_peer_urls[0] == '\0')
 		refuse(part, "it knows of no other voters; if there are some, name them in [cluster] join");
+	q.keeps_log = part == PART_STATE;
 	q.cluster = k.identity.cluster;
 	q.incarnation = k.identity.incarnation;
 	q.members = k.members;

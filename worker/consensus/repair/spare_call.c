@@ -118,7 +118,7 @@ static void on_call_end(void *arg)
 
 /* The damaged incarnation must not speak, and the next one does not exist yet. A stand-in says the hello. It is the same at each
  * start, so that a node which is restarted again and again does not fill the others' lists of nodes. */
-static void say_damaged_hello(struct transport *t, const struct conf *conf)
+static void say_damaged_hello(struct transport *t, const struct conf *conf, bool keeps_log)
 {
 	struct buf name = { 0 };
 
@@ -132,7 +132,7 @@ static void say_damaged_hello(struct transport *t, const struct conf *conf)
 				   .peer = bytes_text(conf->peer_advertise),
 				   .build = bytes_text(PACKAGE_VERSION),
 				   .level = FEATURE_LEVEL_MOST,
-				   .damaged = 1 });
+				   .damaged = keeps_log ? DAMAGE_STATE : DAMAGE_ANY });
 	buf_free(&name);
 }
 
@@ -160,7 +160,7 @@ static void take_calls(struct spare_call *c)
 	t = peer_open(c->loop, listener, &o, &caller_events, c);
 	more = more_listeners_open(c->loop, conf, t);
 	peer_protect(t, tls_for_peers(conf), conf->peer_protect == PROTECT_OFFER);
-	say_damaged_hello(t, conf);
+	say_damaged_hello(t, conf, c->q->keeps_log);
 	wait_for_verdict(c);
 	loop_run(c->loop);
 	more_listeners_free(more);

@@ -198,6 +198,29 @@ static char *count_voters(struct survey *o, const json_t *leader)
 	return NULL;
 }
 
+static const json_t *find_listed(const json_t *said, const char *id)
+{
+	const json_t *m;
+	size_t n;
+
+	json_array_foreach(json_object_get(said, "members"), n, m) if (is_text(m, "id", id)) return m;
+	return NULL;
+}
+
+/* A node that keeps its log forgets no vote and no entry. It needs only one voter with a trusted state, and may be needed to elect it. */
+static bool can_get_state(const struct survey *o)
+{
+	for (size_t i = 0; o->q->keeps_log && i < o->count; i++) {
+		const json_t *said = o->list[i].said;
+
+		if (is_of_cluster(o, said) && json_is_null(json_object_get(said, "quarantined")) &&
+		    is_text(find_listed(said, text_in(said, "node")), "role", "voter") &&
+		    is_hex(find_listed(said, o->q->conf->node_id), "incarnation", o->q->incarnation))
+			return true;
+	}
+	return false;
+}
+
 /* Returns NULL if the others can do without this node, else the reason why not, which the caller frees. */
 static char *judge_answers(struct survey *o)
 {
@@ -207,6 +230,8 @@ static char *judge_answers(struct survey *o)
 
 	if (leader != NULL)
 		return count_voters(o, leader);
+	if (can_get_state(o))
+		return NULL;
 	if (o->count == 0)
 		return xstrdup("it knows no other node to ask");
 	buf_append_text(&b, "no leader has answered");

@@ -19,6 +19,7 @@ struct spare_check {
 	uint64_t cluster, incarnation; /* of this node; 0: no longer known */
 	struct blob *members; /* a configuration, perhaps outdated; may be NULL */
 	const char *others; /* further addresses to ask, as in [cluster] join; may be empty */
+	bool keeps_log; /* only its state is damaged, so one other voter with a trusted state suffices */
 	bool seems_alone; /* it knows of no other voters, and gives up soon unless a member calls */
 };
 

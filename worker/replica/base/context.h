@@ -217,7 +217,8 @@ void fail_by_lanes(struct replica *r);
 /* Sends r->frame to this node and empties it. False if it could not be sent (transport_send()). */
 bool send_frame(struct replica *r, uint64_t to);
 
-/* For a request or a question of this node. Both come from one counter, so their numbers tell which was first. Never 0. */
+/* For a request or a question of this node. Both come from one counter, so their numbers tell which was first. Never 0, nor
+ * a number of an earlier run. */
 uint64_t unused_number(struct replica *r);
 
 /* Does this node take part in raft? A removed node keeps its log, but stays silent. */

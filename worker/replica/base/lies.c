@@ -130,6 +130,13 @@ static const char *find_agreed_lie(const struct replica *r, uint64_t from, const
 	return lie != NULL ? lie : find_leading_lie(r, from, m->term);
 }
 
+static const char *find_lost_config_lie(const struct replica *r, const struct peer_config_tell *m)
+{
+	if (m->index == 0 || m->index > m->base)
+		return "its configuration was not in force at that index";
+	return find_config_lie(r, m->data);
+}
+
 /* ---- requests ---- */
 
 static const char *find_forward_lie(uint64_t from, const struct peer_forward *m)
@@ -186,6 +193,9 @@ const char *lies_in_frame(const struct replica *r, uint64_t from, struct bytes f
 		CHECK(IMAGE_ACK, image_ack, find_index_lie(m.index))
 		CHECK(ROOM, room, find_index_lie(m.index))
 		CHECK(CLOCK, clock, find_index_lie(m.last))
+		CHECK(DISPUTED, disputed, find_index_lie(m.index))
+		CHECK(CONFIG_ASK, config_ask, find_index_lie(m.base))
+		CHECK(CONFIG_TELL, config_tell, find_lost_config_lie(r, &m))
 #undef CHECK
 	case PEER_HELLO:
 	case PEER_SPARE: /* a node that waits for it has no replica */

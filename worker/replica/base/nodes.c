@@ -173,6 +173,8 @@ void nodes_learn(struct replica *r, const struct peer_hello *hello, const struct
 	n->start = hello->start;
 	n->boot = hello->boot;
 	n->level = hello->level;
+	n->keeps_log = hello->damaged == DAMAGE_STATE;
+	n->keeps_disputes = hello->keeps_disputes != 0;
 	set_node_text(&n->id, hello->id);
 	set_node_text(&n->peer, hello->peer);
 	set_node_text(&n->http, hello->http);

@@ -14,12 +14,14 @@ struct node {
 	uint64_t founds;
 	struct instant pledged_until; /* members/etcd_formation.c */
 	struct instant damaged_since; /* when it was dialed and said so; {0}: it is not (members/spare.c) */
+	bool keeps_log; /* only its state is damaged */
 	struct peer_takeover report; /* members/takeover.c */
 	struct instant report_until;
 	char *list; /* the nodes that form or formed its cluster; empty: not said */
 	char *dialed; /* the address at which this node dialed it; NULL: not dialed */
 	char *dialed_me; /* the address at which it says it dialed this node; NULL: not said */
 	uint64_t visits; /* the cluster to which it passes its requests without being a member; 0: none */
+	bool keeps_disputes; /* as in its hello */
 	bool has_login_key; /* members/login_key.c */
 	bool removed; /* it knows that it is no longer a member */
 	bool reachable; /* the connection that this node dialed is open */

@@ -61,6 +61,9 @@ enum traffic_class traffic_class(struct bytes frame)
 	case PEER_COMPACTED:
 	case PEER_SPARE:
 	case PEER_CLOCK:
+	case PEER_DISPUTED:
+	case PEER_CONFIG_ASK:
+	case PEER_CONFIG_TELL:
 	case PEER_PIECE:
 		break;
 	}

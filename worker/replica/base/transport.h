@@ -28,6 +28,13 @@ const char *peer_type_name(enum peer_type type);
 /* `members` of a JOIN from a takeover or a repair, whose list may be old. */
 #define JOIN_ANY_MEMBERS 0
 
+/* `damaged` of a hello. */
+enum peer_damage {
+	DAMAGE_NONE = 0,
+	DAMAGE_ANY = 1,
+	DAMAGE_STATE = 2, /* it keeps its log and its identity */
+};
+
 /* The receiver's answer about an image. */
 enum image_state {
 	IMAGE_UNDER_WAY = 0,

@@ -49,6 +49,7 @@ static void say_hello(struct replica *r)
 		.client_urls = bytes_text(r->o.client_urls),
 		.founds = etcd_formation_founds(r),
 		.tells_spare = 1,
+		.keeps_disputes = 1,
 		.listed_cluster = r->raft != NULL ? raft_config(r->raft)->cluster_id : 0,
 	};
 

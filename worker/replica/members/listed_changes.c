@@ -31,13 +31,19 @@ struct listed_members listed_members_of(const struct raft_config *c)
 	return all;
 }
 
-static bool is_answering(const struct replica *r, const struct raft_member *m)
+static bool has_answered(const struct replica *r, const struct raft_member *m)
 {
 	struct raft_peer_view v;
 
 	return m->incarnation == r->identity.incarnation ||
-	       (raft_peer_view(r->raft, m->incarnation, &v) && v.heard.ns != 0 &&
+	       (raft_peer_view(r->raft, m->incarnation, &v) && v.answered &&
 		   !instant_passed(instant_add(v.heard, r->o.election), r->now));
+}
+
+/* A new leader holds the change until all members have had the time to answer it (M13). */
+static enum err refuse_for_silence(const struct replica *r, enum err e)
+{
+	return instant_passed(instant_add(r->led_since, r->o.election), r->now) ? e : ERR_CHANGING;
 }
 
 /* The members other than the one that a change names. A learner that will become a voter by itself counts as a voter. */
@@ -62,7 +68,7 @@ static struct other_members count_other_members(const struct replica *r, const s
 		}
 		others.voters++;
 		others.started_voters += !m->listing.unstarted;
-		others.answering_voters += is_answering(r, m);
+		others.answering_voters += has_answered(r, m);
 	}
 	return others;
 }
@@ -81,7 +87,7 @@ static enum err reserve_place(struct replica *r, const struct member_change *c, 
 	if (!c->learner && others.voters > 1 && others.started_voters <= (others.voters + 1) / 2)
 		return ERR_UNSTARTED;
 	if (others.answering_voters < others.voters)
-		return ERR_NO_QUORUM;
+		return refuse_for_silence(r, ERR_NO_QUORUM);
 	if (c->learner && others.learners >= r->o.learners_max)
 		return ERR_LEARNERS;
 	/* Until its node brings a name, /v1/members shows and removes it by this one. */
@@ -96,7 +102,9 @@ static enum err promote_listed(struct replica *r, const struct raft_member *m, s
 
 	if (!(m->roles & RAFT_LEARNER) || (m->listing.unstarted && m->roles != RAFT_LEARNER))
 		return ERR_NOT_LEARNER;
-	if (!is_answering(r, m) || !raft_peer_view(r->raft, m->incarnation, &v) || v.needs_image ||
+	if (!has_answered(r, m))
+		return refuse_for_silence(r, ERR_LEARNER_LAGS);
+	if (!raft_peer_view(r->raft, m->incarnation, &v) || v.needs_image ||
 	    v.match + IN_SYNC_ENTRIES < raft_view(r->raft).commit)
 		return ERR_LEARNER_LAGS;
 	return raft_change(r->raft, RAFT_PROMOTE, m, r->now, pos);

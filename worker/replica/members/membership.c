@@ -30,7 +30,8 @@ void membership_route(struct replica *r, struct pending *p, const struct raft_vi
 {
 	enum err e;
 
-	if (v->leader == 0) {
+	/* A quarantined leader cannot judge an admin, and is about to hand over. */
+	if (v->leader == 0 || (v->role == RAFT_LEADER && r->quarantined != NULL)) {
 		pending_move(r->pendings, p, STAGE_ROUTE);
 	} else if (p->needs > level_now(r)) {
 		refuse_for_level(r, p);

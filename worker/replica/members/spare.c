@@ -15,6 +15,13 @@ static bool is_sound_since(const struct replica *r, uint64_t incarnation, struct
 	       v.confirmed.ns > since.ns && !instant_passed(instant_add(v.confirmed, r->o.election), r->now);
 }
 
+/* A node that keeps its log forgets no vote and no entry. It needs only one voter with a trusted state, and may be needed to elect it. */
+static bool can_replace_state(const struct replica *r, const struct node *damaged)
+{
+	return damaged->keeps_log && r->quarantined == NULL &&
+	       quorum_has(&raft_config(r->raft)->quorum, r->identity.incarnation);
+}
+
 /* Writes why the node at this place must not repair itself yet; nothing if it may. */
 static void object_to_repair(
     const struct replica *r, const struct node *damaged, const struct raft_member *place, struct buf *why)
@@ -28,6 +35,8 @@ static void object_to_repair(
 			 is_sound_since(r, voters->ids[i], damaged->damaged_since);
 	if (member != NULL && member->connected)
 		buf_append_text(why, "another process of this member is connected to the leader");
+	else if (can_replace_state(r, damaged))
+		return;
 	else if (raft_config(r->raft)->quorum.outgoing.count > 0)
 		buf_append_text(why, "the voters are just being changed");
 	else if (sound < needed)
@@ -49,6 +58,9 @@ static void tell_damaged_node(struct replica *r, const struct node *damaged)
 		return;
 	if (!place->listing.unstarted && bytes_equal(place->id, bytes_text(damaged->id)))
 		verdict.incarnation = place->incarnation;
+	/* Only the leader knows for certain that a member was replaced. */
+	if (verdict.incarnation == 0 && !leads(r))
+		return;
 	object_to_repair(r, damaged, place, &why);
 	for (const struct raft_member *m = all.list; m < all.list + all.count; m++)
 		if (m != place && verdict.incarnation != 0 && why.size == 0)
@@ -69,6 +81,8 @@ void spare_tick(struct replica *r)
 	size_t i = 0;
 
 	while ((n = node_next(r, &i)) != NULL)
-		if (n->damaged_since.ns != 0 && n->reachable && raft_confirmed(r->raft, r->now))
+		if (n->damaged_since.ns != 0 && n->reachable &&
+		    (raft_confirmed(r->raft, r->now) ||
+			(raft_view(r->raft).leader == 0 && can_replace_state(r, n))))
 			tell_damaged_node(r, n);
 }

@@ -395,5 +395,6 @@ struct bytes gate_vouch(const struct replica *r, const struct pending *p)
 
 enum err gate_check_admin(struct replica *r, uint64_t from, struct bytes credential)
 {
-	return gate_judge_admin(r, gate_believe(r, from, credential));
+	return r->quarantined != NULL ? ERR_NOT_LEADER
+				      : gate_judge_admin(r, gate_believe(r, from, credential));
 }

@@ -61,17 +61,19 @@ static void keep_outcome(struct replica *r, struct apply_batch *w, const struct 
 }
 
 /* The indexes at which worker/replica/agreement.h compares the states. */
-static bool is_hash_due(const struct replica *r, const struct entry *e)
+static bool is_hash_due(const struct replica *r, const struct entry *e, uint64_t term_before)
 {
-	return e->pos.index % r->o.hash_every == 0 || (e->type == ENTRY_NOOP && blob_bytes(e->data).size > 0);
+	return e->pos.index % r->o.hash_every == 0 ||
+	       (e->type == ENTRY_NOOP && (e->pos.term > term_before || blob_bytes(e->data).size > 0));
 }
 
 /* The hash must be that of exactly this index, wherever the batch ends: all nodes compare it. */
-static void note_hash(const struct replica *r, struct apply_batch *w, const struct entry *e)
+static void note_hash(
+    const struct replica *r, struct apply_batch *w, const struct entry *e, uint64_t term_before)
 {
 	const struct kv_meta *meta = kv_meta(r->kv);
 
-	if (is_hash_due(r, e))
+	if (is_hash_due(r, e, term_before))
 		state_hashes_add(&w->hashes,
 		    (struct state_hash){ .index = meta->applied_index, .hash = kv_state_hash(meta) });
 }
@@ -101,6 +103,7 @@ static enum err run_apply(struct replica *r, struct work *work)
 	leader_clock_set(r, &w->clock);
 	kv_changes_set_fed(a->changes, w->watched);
 	for (size_t i = 0; i < w->entries.count; i++) {
+		const uint64_t term_before = kv_meta(r->kv)->applied_term;
 		size_t from = w->results.size;
 		enum err e;
 
@@ -116,7 +119,7 @@ static enum err run_apply(struct replica *r, struct work *work)
 			copy_access_changes(a->changes, &w->access);
 		began = slow_entries_note(&w->slow, w->entries.data[i].pos.index, began, lane_now(r));
 		keep_outcome(r, w, &w->entries.data[i], from);
-		note_hash(r, w, &w->entries.data[i]);
+		note_hash(r, w, &w->entries.data[i], term_before);
 	}
 	/* A large delete must not keep its memory until the next entry. */
 	kv_changes_clear(a->changes);

@@ -8,12 +8,14 @@
 struct mark_work {
 	struct work work;
 	char *why;
+	uint64_t index;
 	void (*done)(struct replica *r);
 };
 
 struct state_marks marks_read(const struct replica *r)
 {
-	return (struct state_marks){ kv_is_image(r->kv), kv_is_copy(r->kv), kv_quarantined(r->kv) };
+	return (struct state_marks){ kv_is_image(r->kv), kv_is_copy(r->kv), kv_quarantined(r->kv),
+		kv_disputed(r->kv) };
 }
 
 enum err marks_quarantine_now(struct replica *r, const char *why)
@@ -37,6 +39,13 @@ static enum err run_confirm(struct replica *r, struct work *work)
 
 	(void)work;
 	return e != ERR_OK ? e : kv_confirm(r->kv);
+}
+
+static enum err run_dispute(struct replica *r, struct work *work)
+{
+	enum err e = write_behind_commit(r);
+
+	return e != ERR_OK ? e : kv_dispute(r->kv, ((struct mark_work *)work)->index);
 }
 
 /* ---- on the loop ---- */
@@ -67,4 +76,13 @@ void marks_confirm(struct replica *r)
 	static const struct work_kind kind = { run_confirm, NULL, work_free, PART_STATE, "the state" };
 
 	state_queue_submit(r, STATE_BARRIER, &kind, xcalloc(1, sizeof(struct work)));
+}
+
+void marks_dispute(struct replica *r, uint64_t index)
+{
+	static const struct work_kind kind = { run_dispute, NULL, work_free, PART_STATE, "the state" };
+	struct mark_work *w = xcalloc(1, sizeof(*w));
+
+	w->index = index;
+	state_queue_submit(r, STATE_BARRIER, &kind, &w->work);
 }

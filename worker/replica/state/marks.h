@@ -8,6 +8,7 @@ struct state_marks {
 	bool is_image; /* kv_is_image() */
 	bool is_copy; /* kv_is_copy() */
 	const char *quarantined; /* why; borrowed until the lane starts; NULL: the state is not quarantined */
+	uint64_t disputed; /* kv_disputed() */
 };
 
 /* --- before the lane starts --- */
@@ -22,5 +23,7 @@ enum err marks_quarantine_now(struct replica *r, const char *why);
 void marks_quarantine(struct replica *r, const char *why, void (*done)(struct replica *r));
 /* Notes that other nodes have confirmed a state that came as an image. */
 void marks_confirm(struct replica *r);
+/* Notes the index of a dispute, or with 0 that there is none. */
+void marks_dispute(struct replica *r, uint64_t index);
 
 #endif

@@ -9,6 +9,7 @@ import requests
 
 from metric_text import scrape
 from nodes import BUILD, wait_until
+from offline import offline
 from under_load import Load, check_history, leader_of, status, wait_equal
 
 TIMEOUT = 30
@@ -119,8 +120,59 @@ def test_two_states_that_differ_stop_writes_until_one_is_taken_out(nodes):
         assert read(n, 1, "linearizable").status_code == read(n, 1, "leader").status_code == 503
         assert read(n, 1, "stale").content == VALUE + b"1"
     leader_of(cluster).wait_log("THE STATES OF THE VOTERS DIFFER")
+    # Neither a restart nor an election ends it, and a node knows it before it has met any other.
+    for n in cluster:
+        assert n.stop() == 0
+    assert status(bad.start())["disputed"] == 65536
+    good.start()
+    assert requests.post(leader_of(cluster).url + "/v1/leader", json={}, timeout=TIMEOUT).ok
+    for n in cluster:
+        assert read(n, 7, "linearizable").json()["code"] == "disputed"
     assert requests.delete(f"{good.url}/v1/members/{bad.id}", timeout=TIMEOUT).ok
     assert requests.put(url(good, 1), data=VALUE, timeout=TIMEOUT).ok
     assert read(good, 1, "linearizable").content == VALUE
     # The point, or where they came to rest behind it.
     assert status(good)["disputed"] is None and status(good)["agreed"]["index"] >= 65536
+
+
+def differ_unnoticed(nodes, count):
+    """Stopped nodes with the same log. The second one has another state, and no comparison has shown that yet."""
+    cluster = nodes.cluster(count, state_scrub="0s")
+    fill(cluster[0])
+    wait_equal(cluster)
+    assert cluster[1].stop() == 0
+    rot(cluster[1], 7)
+    cluster[1].start()
+    wait_until(lambda: requests.put(url(cluster[0], 7), data=VALUE, timeout=TIMEOUT).ok, "a write")
+    wait_until(lambda: read(cluster[1], 7, "stale").content == VALUE, "its arrival")
+    for n in cluster:
+        n.kill_all()
+    return cluster
+
+
+def test_a_node_that_missed_the_end_of_a_dispute_does_not_serve_its_wrong_state(nodes):
+    good, bad, late = differ_unnoticed(nodes, 3)
+    good.start(), bad.start()
+    # The first entry of the new term is compared.
+    for n in (good, bad):
+        wait_until(lambda n=n: status(n)["disputed"], f"the dispute at {n.id}")
+    assert bad.stop() == 0
+    late.start()
+    wait_until(lambda: requests.put(url(good, 1), data=VALUE, timeout=TIMEOUT).ok, "the end of the dispute")
+    bad.start().wait_log("is trusted again")
+    assert "THE STATES OF THE VOTERS DIFFER" in bad.log()
+    wait_equal([good, bad, late])
+    wait_until(lambda: read(bad, 1, "linearizable").content == VALUE, "a read at the repaired node")
+    assert status(bad)["disputed"] is None
+
+
+def test_a_recovery_ends_a_dispute(nodes):
+    cluster = good, _ = differ_unnoticed(nodes, 2)
+    for n in cluster:
+        n.start()
+    wait_until(lambda: status(good)["disputed"], "the dispute")
+    for n in cluster:
+        assert n.stop() == 0
+    assert offline(good, "--recover-alone", typed="yes\n")[0] == 0
+    assert "THE STATES OF THE VOTERS DIFFER" not in good.start().log()
+    assert requests.put(url(good, 1), data=VALUE, timeout=TIMEOUT).ok

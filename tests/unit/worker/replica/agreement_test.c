@@ -2,7 +2,7 @@
  * States are compared: what a replica says of its own, what it makes of what others say of theirs, and how it serves when its
  * own must not be used.
  *
- * links: @replica_alone common/report/log.c
+ * links: @replica_alone tests/common/agreement_case.c common/report/log.c
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -14,6 +14,7 @@
 
 #include "common/report/log.h"
 #include "common/report/status.h"
+#include "tests/common/agreement_case.h"
 #include "tests/common/mem_table.h"
 #include "tests/common/mem_tables.h"
 #include "tests/common/replica_alone.h"
@@ -21,133 +22,6 @@
 #include "worker/replica/base/context.h"
 #include "worker/replica/agreement.h"
 #include "worker/replica/state/scan.h"
-
-#define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
-#define EVERY ALONE_HASH_EVERY
-#define ELECTION_MS 500
-#define PATIENCE_MS (10 * ELECTION_MS)
-#define TERM 2
-
-/* --- what it says, and hears --- */
-
-static size_t count_to(const struct alone *a, enum peer_type type, uint64_t to)
-{
-	size_t count = 0;
-
-	for (size_t i = 0; i < a->frame_count; i++)
-		count += a->frames[i].to == to && a->frames[i].bytes->data[0] == (uint8_t)type;
-	return count;
-}
-
-/* The last frame of this type to this node, behind its type. */
-static struct reader last_to(const struct alone *a, enum peer_type type, uint64_t to)
-{
-	for (size_t i = a->frame_count; i > 0; i--) {
-		struct bytes frame = blob_bytes(a->frames[i - 1].bytes);
-
-		if (a->frames[i - 1].to == to && frame.data[0] == (uint8_t)type)
-			return reader_of(bytes_of(frame.data + 1, frame.size - 1));
-	}
-	fail();
-	return reader_of((struct bytes){ NULL, 0 });
-}
-
-static struct peer_hash last_hash(const struct alone *a, uint64_t to)
-{
-	struct reader r = last_to(a, PEER_HASH, to);
-	struct peer_hash m;
-
-	assert_true(peer_hash_get(&r, &m));
-	return m;
-}
-
-static struct peer_agreed last_agreed(const struct alone *a, uint64_t to)
-{
-	struct reader r = last_to(a, PEER_AGREED, to);
-	struct peer_agreed m;
-
-	assert_true(peer_agreed_get(&r, &m));
-	return m;
-}
-
-static void hear_agreed(struct alone *a, uint64_t from, struct peer_agreed m)
-{
-	struct buf frame = { 0 };
-
-	wire_put_u8(&frame, PEER_AGREED);
-	peer_agreed_put(&frame, &m);
-	alone_receive(a, from, &frame);
-}
-
-/* `wrong` is what the sender's state differs by. */
-static void hear_hash(struct alone *a, uint64_t from, struct peer_hash m, uint64_t wrong)
-{
-	struct buf frame = { 0 };
-
-	m.low += wrong;
-	wire_put_u8(&frame, PEER_HASH);
-	peer_hash_put(&frame, &m);
-	alone_receive(a, from, &frame);
-}
-
-static void expect(const struct alone *a, uint64_t id, enum err e, enum applied applied)
-{
-	assert_non_null(alone_answered(a, id));
-	assert_int_equal(alone_answered(a, id)->error, e);
-	assert_int_equal(alone_answered(a, id)->applied, applied);
-}
-
-/* --- what it says of itself, as GET /v1/status --- */
-
-struct told {
-	uint64_t agreed, disputed;
-	bool quarantined;
-};
-
-static struct told status_of(struct alone *a)
-{
-	static uint64_t id = 1000;
-	struct ipc_request q = { .id = ++id, .kind = REQUEST_STATUS };
-	struct status_node s;
-	struct reader r;
-
-	replica_request(a->replica, 1, &q, a->now);
-	alone_pass(a, 0);
-	r = reader_of(blob_bytes(alone_answered(a, id)->result));
-	assert_true(status_node_get(&r, &s));
-	return (struct told){ s.agreed, s.disputed, s.quarantined.size > 0 };
-}
-
-/* --- a follower of 2 --- */
-
-static struct alone *new_follower(void)
-{
-	struct alone *a = alone_follower_of(LIST, 2);
-
-	for (uint64_t other = 2; other <= 3; other++)
-		alone_hello(a, other, replica_view(a->replica).cluster, true);
-	alone_append(a, 2, TERM, alone_view(a).last, 0);
-	alone_clear(a);
-	return a;
-}
-
-static void apply(struct alone *a, size_t count)
-{
-	alone_append(a, 2, TERM, alone_view(a).last, count);
-}
-
-static struct alone *follower_at(uint64_t index)
-{
-	struct alone *a = new_follower();
-
-	apply(a, index - alone_view(a).last.index);
-	return a;
-}
-
-static struct peer_agreed right_at(struct peer_hash mine, uint64_t wrong)
-{
-	return (struct peer_agreed){ TERM, mine.index, mine.high, mine.low + wrong, 0 };
-}
 
 /* One that had a write and reads under way is told that its state at 4 is not what it should be. */
 static struct alone *quarantined(void)
@@ -160,9 +34,21 @@ static struct alone *quarantined(void)
 	return a;
 }
 
+/* The states have been compared at the first entry of the term. */
+static struct alone *compared_follower_at(uint64_t index)
+{
+	struct alone *a = follower_at(2);
+
+	assert_int_equal(last_hash(a, 2).index, 2);
+	hear_agreed(a, 2, right_at(last_hash(a, 2), 0));
+	alone_clear(a);
+	apply(a, index - 2);
+	return a;
+}
+
 static void point_is_said_to_the_leader_until_it_is_settled(void **state)
 {
-	struct alone *a = follower_at(EVERY - 1);
+	struct alone *a = compared_follower_at(EVERY - 1);
 	struct peer_hash first;
 
 	(void)state;
@@ -257,13 +143,14 @@ static void point_is_said_again_to_another_leader(void **state)
 	hear_agreed(a, 2, right_at(last_hash(a, 2), 0));
 	alone_clear(a);
 	alone_raft(a, &m);
-	assert_int_equal(count_to(a, PEER_HASH, 3), 1);
+	assert_int_equal(count_to(a, PEER_HASH, 3), 2); /* and the first entry of the term */
+	assert_int_equal(last_hash(a, 3).index, EVERY);
 	alone_free(a);
 }
 
 static void point_is_said_again_when_the_leader_is_back(void **state)
 {
-	struct alone *a = follower_at(EVERY);
+	struct alone *a = compared_follower_at(EVERY);
 
 	(void)state;
 	alone_clear(a);
@@ -455,45 +342,6 @@ static void state_is_not_handed_on_any_more(void **state)
 	alone_free(a);
 }
 
-static void dispute_is_told_by_the_leader_and_ends_with_it(void **state)
-{
-	struct alone *a = follower_at(EVERY);
-	struct raft_message m = { .type = RAFT_HEARTBEAT, .from = 3, .term = TERM + 1 };
-
-	(void)state;
-	hear_agreed(a, 2, (struct peer_agreed){ .term = TERM, .disputed = EVERY });
-	assert_int_equal(status_of(a).disputed, EVERY);
-	alone_write(a, 1, "key");
-	expect(a, 1, ERR_DISPUTED, APPLIED_NO);
-	alone_read(a, 2, LEVEL_LINEARIZABLE, "key");
-	expect(a, 2, ERR_DISPUTED, APPLIED_NO);
-	alone_read(a, 3, LEVEL_STALE, "key");
-	expect(a, 3, ERR_OK, APPLIED_NO);
-	alone_raft(a, &m);
-	assert_int_equal(status_of(a).disputed, 0);
-	alone_write(a, 4, "key");
-	assert_null(alone_answered(a, 4));
-	/* What another leader found is over. */
-	hear_agreed(a, 2, (struct peer_agreed){ .term = TERM, .disputed = EVERY });
-	assert_int_equal(status_of(a).disputed, 0);
-	alone_free(a);
-}
-
-/* --- the leader --- */
-
-/* Its log is at EVERY, and so is its state; *mine is what that has. */
-static struct alone *leader_at_point(struct peer_hash *mine)
-{
-	struct alone *a = follower_at(EVERY);
-
-	*mine = last_hash(a, 2);
-	alone_elect(a); /* its no-op follows */
-	alone_accept_all(a);
-	assert_true(alone_view(a).commit > EVERY);
-	alone_clear(a);
-	return a;
-}
-
 static void leader_tells_all_what_is_right(void **state)
 {
 	struct peer_hash mine;
@@ -577,141 +425,6 @@ static void leader_with_the_wrong_state_hands_over(void **state)
 	alone_free(a);
 }
 
-static void voters_without_a_majority_stop_writes(void **state)
-{
-	struct peer_hash mine;
-	struct alone *a = leader_at_point(&mine);
-
-	(void)state;
-	hear_hash(a, 2, mine, 1);
-	hear_hash(a, 3, mine, 2);
-	assert_int_equal(status_of(a).disputed, EVERY);
-	assert_false(status_of(a).quarantined);
-	for (uint64_t other = 2; other <= 3; other++)
-		assert_int_equal(last_agreed(a, other).disputed, EVERY);
-	alone_write(a, 1, "key");
-	expect(a, 1, ERR_DISPUTED, APPLIED_NO);
-	alone_read(a, 2, LEVEL_LINEARIZABLE, "key");
-	expect(a, 2, ERR_DISPUTED, APPLIED_NO);
-	alone_read(a, 3, LEVEL_LEADER, "key");
-	expect(a, 3, ERR_DISPUTED, APPLIED_NO);
-	alone_read(a, 4, LEVEL_STALE, "key");
-	expect(a, 4, ERR_OK, APPLIED_NO);
-	/* Who comes again hears it again. */
-	alone_clear(a);
-	hear_hash(a, 2, mine, 1);
-	assert_int_equal(last_agreed(a, 2).disputed, EVERY);
-	/* It was a mistake of the other: it says so. */
-	hear_hash(a, 2, mine, 0);
-	assert_int_equal(status_of(a).disputed, 0);
-	assert_int_equal(last_agreed(a, 3).disputed, 0);
-	alone_write(a, 5, "key");
-	alone_accept(a, 2);
-	expect(a, 5, ERR_OK, APPLIED_NO);
-	alone_free(a);
-}
-
-static void forwarded_write_is_refused_in_a_dispute(void **state)
-{
-	struct peer_hash mine;
-	struct alone *a = leader_at_point(&mine);
-	struct peer_refuse refused;
-	uint64_t last;
-	struct reader r;
-
-	(void)state;
-	hear_hash(a, 2, mine, 1);
-	hear_hash(a, 3, mine, 2);
-	last = alone_view(a).last.index;
-	alone_forward(a, 2, 1, alone_view(a).term, 5);
-	r = last_to(a, PEER_REFUSE, 2);
-	assert_true(peer_refuse_get(&r, &refused));
-	assert_int_equal(refused.error, ERR_DISPUTED);
-	assert_int_equal(alone_view(a).last.index, last);
-	alone_free(a);
-}
-
-/* The third is down: it might say who of the two is right, but for how long is one to wait? */
-static void voters_that_differ_wait_for_the_others_for_a_while(void **state)
-{
-	struct peer_hash mine;
-	struct alone *a = leader_at_point(&mine);
-
-	(void)state;
-	hear_hash(a, 2, mine, 1);
-	assert_int_equal(status_of(a).disputed, 0);
-	for (int64_t ms = 0; ms < PATIENCE_MS; ms += 100) {
-		assert_int_equal(status_of(a).disputed, 0);
-		alone_accept_all(a); /* a majority is heard */
-		alone_clear(a);
-		alone_pass(a, 100);
-	}
-	assert_int_equal(status_of(a).disputed, EVERY);
-	assert_true(replica_deadline(a->replica).ns > a->now.ns);
-	alone_write(a, 1, "key");
-	expect(a, 1, ERR_DISPUTED, APPLIED_NO);
-	hear_hash(a, 3, mine, 0);
-	assert_int_equal(status_of(a).disputed, 0);
-	assert_int_equal(status_of(a).agreed, EVERY);
-	alone_free(a);
-}
-
-/* The third was started anew since then and does not know any more what it had there; no write takes them to the next
- * point. But all of them come to rest at one index. */
-static void what_they_hold_at_rest_settles_a_dispute(void **state)
-{
-	struct peer_hash mine, rest;
-	struct alone *a = leader_at_point(&mine);
-
-	(void)state;
-	alone_write(a, 1, "behind the point");
-	alone_accept_all(a);
-	hear_hash(a, 2, mine, 1);
-	for (int64_t ms = 0; ms < PATIENCE_MS; ms += 100) {
-		alone_accept_all(a);
-		alone_pass(a, 100);
-	}
-	assert_int_equal(status_of(a).disputed, EVERY);
-	rest = (struct peer_hash){ a->replica->meta.applied_index, a->replica->meta.hash.high,
-		a->replica->meta.hash.low, 0 };
-	assert_true(rest.index > EVERY);
-	hear_hash(a, 2, rest, 1);
-	assert_int_equal(status_of(a).disputed, EVERY);
-	/* The third may not have heard of it. */
-	alone_clear(a);
-	for (int64_t ms = 0; ms <= ELECTION_MS; ms += 100) {
-		alone_accept_all(a);
-		alone_pass(a, 100);
-	}
-	assert_int_equal(last_agreed(a, 3).disputed, EVERY);
-	hear_hash(a, 3, rest, 0);
-	assert_int_equal(status_of(a).disputed, 0);
-	assert_int_equal(last_agreed(a, 2).index, rest.index);
-	assert_int_equal(last_agreed(a, 2).low, rest.low);
-	assert_false(status_of(a).quarantined);
-	alone_free(a);
-}
-
-static void follower_started_anew_says_what_it_holds_in_a_dispute(void **state)
-{
-	struct alone *a = follower_at(EVERY + 1);
-	struct peer_hash at_point = last_hash(a, 2);
-
-	(void)state;
-	alone_kill(a);
-	for (uint64_t other = 2; other <= 3; other++)
-		alone_hello(a, other, replica_view(a->replica).cluster, true);
-	apply(a, 0);
-	alone_clear(a);
-	alone_pass(a, 0);
-	assert_int_equal(alone_sent(a, PEER_HASH), 0);
-	hear_agreed(a, 2, (struct peer_agreed){ .term = TERM, .disputed = EVERY });
-	assert_int_equal(count_to(a, PEER_HASH, 2), 1);
-	assert_int_equal(last_hash(a, 2).index, EVERY + 1);
-	assert_int_equal(last_hash(a, 2).low, at_point.low); /* it was an entry that does nothing */
-	alone_free(a);
-}
-
 static void later_leader_judges_anew(void **state)
 {
 	struct peer_hash mine;
@@ -748,16 +461,10 @@ int main(void)
 		cmocka_unit_test(quarantined_node_without_a_leader_waits),
 		cmocka_unit_test(what_waited_for_its_own_state_does_so_no_more),
 		cmocka_unit_test(state_is_not_handed_on_any_more),
-		cmocka_unit_test(dispute_is_told_by_the_leader_and_ends_with_it),
 		cmocka_unit_test(leader_tells_all_what_is_right),
 		cmocka_unit_test(copy_does_not_outvote_the_leader),
 		cmocka_unit_test(strangers_count_nothing),
 		cmocka_unit_test(leader_with_the_wrong_state_hands_over),
-		cmocka_unit_test(voters_without_a_majority_stop_writes),
-		cmocka_unit_test(forwarded_write_is_refused_in_a_dispute),
-		cmocka_unit_test(voters_that_differ_wait_for_the_others_for_a_while),
-		cmocka_unit_test(what_they_hold_at_rest_settles_a_dispute),
-		cmocka_unit_test(follower_started_anew_says_what_it_holds_in_a_dispute),
 		cmocka_unit_test(later_leader_judges_anew),
 	};
 

@@ -202,8 +202,7 @@ static uint64_t passed_on(const struct alone *a)
 	return number;
 }
 
-/* The leader answers a read that this node passed on before it was killed. The node has begun to count its reads from
- * the start again, so a new read has the same number. */
+/* The leader answers a read that this node passed on before it was killed. The first read of its next life has another number. */
 static void d11_answer_to_a_read_of_a_former_life_is_dropped(void **state)
 {
 	struct alone *a = alone_new(LIST);
@@ -218,10 +217,9 @@ static void d11_answer_to_a_read_of_a_former_life_is_dropped(void **state)
 	alone_clear(a);
 	other_leads(a, 2, 2);
 	alone_read(a, 2, LEVEL_LEADER, "key");
-	assert_int_equal(passed_on(a), number);
 	tell(a, 2, 1, number);
 	assert_null(alone_answered(a, 2));
-	tell(a, 2, 2, number);
+	tell(a, 2, 2, passed_on(a));
 	assert_int_equal(alone_answered(a, 2)->error, ERR_TOO_LARGE);
 	alone_free(a);
 }

@@ -66,7 +66,8 @@ void transfer_route(struct replica *r, struct pending *p, const struct raft_view
 	struct raft_member leader;
 	enum err e;
 
-	if (!find_leader_member(r, v->leader, &leader)) {
+	if (!find_leader_member(r, v->leader, &leader) ||
+	    (v->role == RAFT_LEADER && r->quarantined != NULL)) {
 		pending_move(r->pendings, p, STAGE_ROUTE);
 	} else if (is_asked_for(p, &leader)) {
 		answer_status(r, p);

@@ -291,8 +291,7 @@ void on_tell(struct replica *r, uint64_t from, const struct peer_tell *m)
 
 	read_asks_note_answer(r);
 	/* The answer may be for an earlier run or attempt, or may have come too late. */
-	if (m->start != r->identity.start || p == NULL ||
-	    (p->stage != STAGE_ASKED && p->stage != STAGE_PASSED))
+	if (p == NULL || (p->stage != STAGE_ASKED && p->stage != STAGE_PASSED))
 		return;
 	if (from != p->passed_to) {
 		lies_refuse(r, from, "TELL", "another node was asked");

@@ -99,8 +99,8 @@ static void gather_ready(struct replica *r)
 /* May this node still answer from its state? If not, the read is routed again. */
 static bool may_answer(struct replica *r, struct pending *p)
 {
-	/* The state was quarantined while the lane read it, or has become too old. */
-	if (r->quarantined != NULL || (p->level == LEVEL_STALE && !gate_is_current(r))) {
+	/* The state was quarantined or disputed while the read was under way, or has become too old. */
+	if (r->quarantined != NULL || (p->level == LEVEL_STALE ? !gate_is_current(r) : r->disputed != 0)) {
 		attempt_again(r, p);
 		return false;
 	}

@@ -209,25 +209,42 @@ def test_damage_of_one_of_three_under_load(nodes):
     assert did["state.db", "truncate"] == did["state.db", "delete"] == "state by image"
 
 
-def test_damage_of_a_majority_is_left_as_it_is(nodes, cluster):
+@pytest.mark.parametrize("third", ["is sound", "is down"])
+def test_damage_of_a_majority_is_left_as_it_is(nodes, cluster, third):
+    """A log needs a majority of the others, and a state needs one of them."""
     a, b, c = cluster
     c.stop()
     c.start()  # a start ends with a checkpoint: more than half of state.db is older than the last one
     for n in cluster:
         n.stop()
-    damaged = [FILES["first segment"](b), FILES["state.db"](c)]
+    damaged = [FILES["first segment"](b), FILES["first segment" if third == "is sound" else "state.db"](c)]
     for path in damaged:
         truncate(path)
     names = {n: sorted(os.listdir(n.data)) for n in cluster}
     contents = [content_of(path) for path in damaged]
-    a.start(), b.launch(), c.launch()
+    if third == "is sound":
+        a.start()
+    b.launch(), c.launch()
     for n in (b, c):
         wait_until(lambda n=n: n.process.poll() is not None, "the end of its patience", 2 * PATIENCE)
         assert n.wait_exit() == DAMAGED, n.log()
         assert re.search(r"is damaged, and the node does not repair itself: .*every file is left as it is", n.log())
         assert sorted(os.listdir(n.data)) == names[n]
     assert contents == [content_of(path) for path in damaged]
-    assert put(a, "x", "1", timeout="500ms").status_code in (503, 504)
+    if third == "is sound":
+        assert put(a, "x", "1", timeout="500ms").status_code in (503, 504)
+
+
+def test_one_sound_node_repairs_a_state_and_then_a_log(cluster):
+    a, b, c = cluster
+    wait_equal(cluster)
+    for n in cluster:
+        n.stop()
+    truncate(FILES["first segment"](b))
+    delete(FILES["state.db"](c))
+    a.start(), b.launch(), c.launch()
+    wait_until(lambda: is_back(b) and is_back(c), "both to be back")
+    wait_equal(cluster)
 
 
 @pytest.mark.usefixtures("also_with_names")

@@ -89,6 +89,11 @@ static void m7_removed_leader_lets_another_stand(void **state)
 	struct raft_message m;
 
 	(void)state;
+	alone_pass(a, 100);
+	alone_raft(a, &(struct raft_message){ .type = RAFT_HEARTBEAT_ANSWER,
+			  .from = 2,
+			  .term = alone_view(a).term,
+			  .heartbeat_answer.round = 1 });
 	change(a, 1, MEMBER_REMOVE, "n1", "");
 	alone_accept_all(a); /* joint */
 	assert_null(alone_answered(a, 1));

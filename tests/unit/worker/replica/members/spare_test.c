@@ -181,6 +181,30 @@ static void a_leader_without_a_majority_gives_no_verdict(void **state)
 	assert_int_equal(alone_sent(*state, PEER_SPARE), 0);
 }
 
+static void one_trusted_voter_suffices_for_a_node_that_keeps_its_log(void **state)
+{
+	struct alone *a = *state;
+	struct peer_hello hello = { .incarnation = STAND_IN,
+		.start = 1,
+		.id = bytes_text("n3"),
+		.peer = bytes_text("n3:1"),
+		.damaged = DAMAGE_STATE };
+
+	replica_on_lost(a->replica, 3, a->now);
+	replica_on_hello(a->replica, &hello, &hello.peer, a->now);
+	assert_string_equal(next_verdict(a), GRANTED);
+	alone_pass(a, 2 * (int64_t)ELECTION_MS);
+	assert_int_equal(alone_view(a).leader, 0);
+	alone_clear(a);
+	alone_pass(a, 2 * (int64_t)ELECTION_MS);
+	assert_true(alone_sent(a, PEER_SPARE) > 0);
+	hello.id = bytes_text("other");
+	replica_on_hello(a->replica, &hello, &hello.peer, a->now);
+	alone_clear(a);
+	alone_pass(a, 2 * (int64_t)ELECTION_MS);
+	assert_int_equal(alone_sent(a, PEER_SPARE), 0);
+}
+
 static void a_member_that_still_runs_is_not_repaired(void **state)
 {
 	struct alone *a = *state;
@@ -232,6 +256,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_voter_that_has_gone_does_not_count, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(
 		    a_leader_without_a_majority_gives_no_verdict, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+		    one_trusted_voter_suffices_for_a_node_that_keeps_its_log, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_member_that_still_runs_is_not_repaired, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_node_with_another_name_learns_no_member, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(

@@ -236,6 +236,35 @@ static void refused_write_goes_to_the_next_leader_or_is_answered(void **state)
 	alone_free(a);
 }
 
+static void restart_in_same_term(struct alone *a)
+{
+	alone_kill(a);
+	for (int dialed = 0; dialed <= 1; dialed++)
+		alone_hello(a, 2, replica_view(a->replica).cluster, dialed);
+	alone_append(a, 2, 2, alone_view(a).last, 0);
+	alone_clear(a);
+}
+
+/* The leader has held the old write while this node restarted. It has proposed the new one, so that must not be repeated or denied. */
+static void d11_refusal_for_an_earlier_run_hits_no_write_of_this_one(void **state)
+{
+	struct alone *a = alone_follower_of(LIST, 2);
+	uint64_t old;
+
+	(void)state;
+	restart_in_same_term(a);
+	alone_write(a, 1, "old");
+	old = number_forwarded(a);
+	restart_in_same_term(a);
+	alone_write(a, 2, "new");
+	refuse(a, 2, old, ERR_NOT_LEADER);
+	alone_pass(a, 200);
+	assert_int_equal(alone_sent(a, PEER_FORWARD), 1);
+	refuse(a, 2, old, ERR_BUSY);
+	assert_null(alone_answered(a, 2));
+	alone_free(a);
+}
+
 /* A newer node may know errors that this one does not. */
 static void unknown_error_is_taken_for_busy(void **state)
 {
@@ -600,6 +629,7 @@ int main(void)
 		cmocka_unit_test(read_that_is_passed_on_has_the_time_that_its_asker_said),
 		cmocka_unit_test(follower_tells_that_it_does_not_lead),
 		cmocka_unit_test(refused_write_goes_to_the_next_leader_or_is_answered),
+		cmocka_unit_test(d11_refusal_for_an_earlier_run_hits_no_write_of_this_one),
 		cmocka_unit_test(unknown_error_is_taken_for_busy),
 		cmocka_unit_test(operation_larger_than_a_frame_is_not_proposed),
 		cmocka_unit_test(forwarded_write_that_would_come_too_late_is_not_proposed),
