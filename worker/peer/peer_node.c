@@ -23,12 +23,13 @@ struct peer_node *peer_node_find(struct peer *p, uint64_t incarnation)
 static void log_refusal(struct peer *p, struct log_limit *log_limit, const struct peer_hello *h,
     const char *far, enum hello_verdict v)
 {
+	void (*say)(const char *, ...) = v == HELLO_UNRESOLVED ? log_info : log_warnx;
+
 	if (v == HELLO_SELF || !log_limit_allows(log_limit, loop_now(p->loop), LOG_LIMIT_REFUSALS))
 		return;
-	(v == HELLO_OLD || v == HELLO_COPY || v == HELLO_FORGOT ? log_errorx
-	    : v == HELLO_UNRESOLVED                             ? log_info
-				    : log_warnx)("node %.*s at %s is refused: it %s incarnation=%016" PRIx64
-						 " start=%" PRIu64 " cluster=%016" PRIx64,
+	(v == HELLO_OLD || v == HELLO_COPY || v == HELLO_FORGOT ? log_errorx : say)(
+	    "node %.*s at %s is refused: it %s incarnation=%016" PRIx64 " start=%" PRIu64
+	    " cluster=%016" PRIx64,
 	    (int)h->id.size, (const char *)h->id.data, far, hello_verdict_text(v), h->incarnation, h->start,
 	    h->cluster);
 }
