@@ -9,8 +9,8 @@
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/listed_changes.h"
 
-/* A node that takes etcd's directory over has read its id there, and its flags may say anything. For others the address counts as
- * well as the text, because the cluster may know the node's host by another name. */
+/* A node that takes etcd's directory over has read its id there, and its flags may say anything. For others the text of a URL counts
+ * first, because a stale record may lead to the node. Then the address counts, because the cluster may know its host by another name. */
 static const struct raft_member *find_place(
     const struct replica *r, const struct listed_members *all, const struct node *joiner)
 {
@@ -19,9 +19,10 @@ static const struct raft_member *find_place(
 		    joiner->report.cluster == raft_config(r->raft)->cluster_id)
 			return m;
 	for (const struct raft_member *m = all->list; m < all->list + all->count; m++)
-		if (raft_member_has_urls(m) &&
-		    (node_at_member(r, m) == joiner ||
-			member_urls_overlap(m->listing.peer_urls, bytes_text(joiner->peer_urls))))
+		if (member_urls_overlap(m->listing.peer_urls, bytes_text(joiner->peer_urls)))
+			return m;
+	for (const struct raft_member *m = all->list; m < all->list + all->count; m++)
+		if (raft_member_has_urls(m) && node_at_member(r, m) == joiner)
 			return m;
 	return NULL;
 }

@@ -276,6 +276,29 @@ static void a_place_goes_to_one_node_under_its_own_incarnation(void **state)
 	alone_free(a);
 }
 
+/* The record of n4 still has the address that n5 has inherited. */
+static void a_node_gets_the_place_with_its_own_url_first(void **state)
+{
+	struct alone *a = lead_with_a_reserved_place(true);
+	const struct bytes stale = bytes_text("n4:1");
+
+	(void)state;
+	assert_int_equal(reserve(a, 500, "n5:1", false), ERR_OK);
+	greet_as(a, 5, "n5", "n5:1", 0);
+	replica_on_hello(a->replica,
+	    &(struct peer_hello){ .incarnation = 5,
+		.start = 1,
+		.id = bytes_text("n5"),
+		.peer = bytes_text("n5:1"),
+		.level = FEATURE_LEVEL_MOST,
+		.peer_urls = bytes_text("n5:1") },
+	    &stale, a->now);
+	assert_string_equal(ask_for_place(a, 5, 3), "");
+	assert_int_equal(listed(a, 500).incarnation, 5);
+	assert_true(listed(a, RESERVED).listing.unstarted);
+	alone_free(a);
+}
+
 static void an_earlier_version_is_asked_for_no_learner(void **state)
 {
 	struct alone *a = alone_follower_of("n1=n1:1, n2=n2:1, n3=n3:1", 2);
@@ -300,6 +323,7 @@ int main(void)
 		cmocka_unit_test(a_node_that_is_to_join_founds_nothing),
 		cmocka_unit_test(a_reserved_voter_has_no_vote_and_a_repetition_adds_no_second),
 		cmocka_unit_test(a_place_goes_to_one_node_under_its_own_incarnation),
+		cmocka_unit_test(a_node_gets_the_place_with_its_own_url_first),
 		cmocka_unit_test(an_earlier_version_is_asked_for_no_learner),
 	};
 
