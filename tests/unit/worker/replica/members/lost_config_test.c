@@ -99,7 +99,8 @@ static bool stands(struct alone *a)
 	struct raft_message sent;
 
 	alone_clear(a);
-	alone_pass(a, LONG_MS);
+	for (int timeouts = 0; timeouts < 5; timeouts++)
+		alone_pass(a, LONG_MS);
 	return alone_sent_raft(a, RAFT_PREVOTE, &sent) > 0;
 }
 
