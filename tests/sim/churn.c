@@ -42,6 +42,11 @@ void churn_remove(struct universe *u, struct node *n)
 	want(u, MEMBER_REMOVE, n, false, false);
 }
 
+void churn_add(struct universe *u, struct node *n)
+{
+	want(u, MEMBER_ADD, n, false, false);
+}
+
 /* Whoever looks after it sees the mistake. */
 static void unmask_later(struct universe *u)
 {

@@ -37,6 +37,8 @@ struct churn {
 };
 
 void churn_start(struct universe *u);
+/* Has the node added as a voter. No other change may be wanted. */
+void churn_add(struct universe *u, struct node *n);
 /* This member says that its disk was set back: it gets an empty one, and is added again. */
 void churn_set_back_noticed(struct universe *u, struct node *n);
 /* Asks for the removal of this member, until that is done or given up. No other change may be wanted. */

@@ -202,6 +202,12 @@ static void configure_joiner(struct node *n)
 	j->witness = NULL;
 }
 
+void joins_bootstrap(struct node *n)
+{
+	configure_joiner(n);
+	n->joiner.client.bootstrap = true;
+}
+
 void joins_start(struct universe *u)
 {
 	for (int i = 0; i < u->plan.nodes; i++) {
@@ -210,8 +216,7 @@ void joins_start(struct universe *u)
 	}
 	if (!u->plan.faults[FAULT_JOIN] || u->plan.members > 1 || u->plan.restored)
 		return;
-	configure_joiner(&u->nodes[0]);
-	u->nodes[0].joiner.client.bootstrap = true;
+	joins_bootstrap(&u->nodes[0]);
 }
 
 void joins_restart(struct node *n)

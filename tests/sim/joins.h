@@ -32,6 +32,8 @@ struct joiner {
 	const struct node *asked;
 };
 
+/* Gives the node [cluster] join and bootstrap, from its next start on. */
+void joins_bootstrap(struct node *n);
 /* Gives the first node [cluster] join and bootstrap, if it is to found the cluster alone. */
 void joins_start(struct universe *u);
 /* Starts a node that is no member again, with [cluster] join. It keeps that option until its disk is wiped. */

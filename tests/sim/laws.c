@@ -303,6 +303,8 @@ void laws_on_commit(struct universe *u, struct node *n, const struct kv_meta *me
 {
 	struct law_index *i = index_at(&u->laws, meta->applied_index);
 
+	if (founders_is_apart(n))
+		return;
 	if (meta->applied_index < n->applied)
 		universe_fail(u, "n%d applies %" PRIu64 " behind %" PRIu64, n->number + 1,
 		    meta->applied_index, n->applied);
@@ -481,6 +483,8 @@ void laws_on_turn(struct universe *u, struct node *n)
 	struct replica_view shown = replica_view(n->replica);
 	struct raft_view v;
 
+	if (founders_is_apart(n))
+		return;
 	/* A sabotage makes liars of honest nodes, and is there to try the other laws. */
 	if (shown.last_lie != NULL && u->sabotage == SABOTAGE_NONE)
 		universe_fail(u, "n%d has refused an honest message: %s", n->number + 1, shown.last_lie);

@@ -269,6 +269,8 @@ static bool faults_happened(const struct arguments *a, const struct totals *t)
 {
 	bool all = true;
 
+	if (a->seed / 10000 == FOUNDERS_SEED / 10000)
+		return true;
 	for (int f = 0; f < FAULTS; f++) {
 		if (a->universes < ALL_FAULTS_IN || !may_have_fault(a, f) || t->deeds.faults[f] > 0)
 			continue;

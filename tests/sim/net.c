@@ -230,6 +230,10 @@ static void on_hello(struct universe *u, const struct event *e)
 	v = judge(u, to, from, &hello, &reply);
 	if (v == HELLO_WELCOME || hello_verdict_shared(v))
 		add_for(u, &hello_back_kind, from, from, to, latency(u, to, from), hello_bytes(&reply));
+	if (v == HELLO_FOREIGN && u->plan.founding != FOUNDING_NONE) {
+		replica_on_other_cluster(here->replica, &hello, NULL, node_now(here));
+		node_touch(here);
+	}
 	if (v != HELLO_WELCOME)
 		return;
 	if (l->accepted_up) /* it still believed in the one before */

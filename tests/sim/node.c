@@ -287,6 +287,10 @@ static void on_answer(void *arg, uint32_t client, const struct ipc_answer *answe
 		disaster_on_answer(n, answer);
 		return;
 	}
+	if (client == FOUNDERS_CLIENT) {
+		founders_on_answer(n, answer);
+		return;
+	}
 	if (client == FLOOD_CLIENT) {
 		flood_on_answer(n, answer);
 		return;
@@ -341,7 +345,7 @@ static void members_text(const struct node *n, struct buf *out)
 	const struct universe *u = n->universe;
 	int count = u->plan.members;
 
-	for (int i = 0; count > 1 && i < count; i++) {
+	for (int i = 0; (count > 1 || u->plan.founding == FOUNDING_LIST_OF_ONE) && i < count; i++) {
 		const struct node *listed = &u->nodes[(n->number + i) % count];
 
 		buf_printf(out, "%sn%d=%s", i == 0 ? "" : ", ", listed->number + 1, listed->address);
@@ -507,7 +511,8 @@ bool node_start(struct node *n)
 	}
 	sim_disk_unflip_never(n->disk);
 	u->deeds.restarts += n->life > 1;
-	windows_on_start(n);
+	if (!founders_is_apart(n))
+		windows_on_start(n);
 	sim_http_on_start(n);
 	slow_reader_on_start(n);
 	shippers_on_start(n);
@@ -645,7 +650,7 @@ bool node_relays(const struct node *n)
 bool node_serves(const struct node *n)
 {
 	return node_up(n) && !swap_is_unfinished(n) &&
-	       (replica_view(n->replica).cluster != 0 || n->joiner.joins ||
+	       (replica_view(n->replica).cluster != 0 || n->joiner.joins || founders_is_apart(n) ||
 		   (!n->wiped && n->number < n->universe->plan.members));
 }
 

@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "tests/sim/disaster.h"
+#include "tests/sim/founders.h"
 #include "worker/kv/format/feature.h"
 
 /* An entry of a client's write without its value, about. */
@@ -483,6 +484,10 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 		disaster_draw(p);
 		return;
 	}
+	if (founders_have_seed(seed)) {
+		founders_draw(p);
+		return;
+	}
 	p->nodes = draw_nodes(&r);
 	draw_faults(p, &r);
 	draw_replica(p, &r);
@@ -565,7 +570,7 @@ void plan_command(const struct plan *p, struct buf *out)
 {
 	const char *between = " --only ";
 
-	if (p->idle && !p->is_disaster) {
+	if (p->idle && !p->is_disaster && p->founding == FOUNDING_NONE) {
 		buf_append_text(out, "build/tests/sim --long-times");
 		return;
 	}
@@ -603,6 +608,10 @@ void plan_tell(const struct plan *p, struct buf *out)
 {
 	const char *between = "";
 
+	if (p->founding != FOUNDING_NONE) {
+		founders_tell(p, out);
+		return;
+	}
 	buf_printf(out,
 	    "%d nodes, election %d ms, %d clients, %d tenants%s, values to %zu, segments %d KiB, logs to %d "
 	    "KiB, %s; ",

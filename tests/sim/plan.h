@@ -51,6 +51,7 @@ struct plan {
 	bool swapped; /* or rather all members take over from an etcd that has it (swap.h) */
 	bool ships; /* the nodes have a continuous backup */
 	bool is_disaster; /* all its faults are aimed at that (disaster.h) */
+	int founding; /* enum founding_way (founders.h) */
 	bool installed; /* the members come in etcd's way (installer.h) */
 	unsigned old_level; /* the feature level that the programs know before an upgrade */
 	int nodes;

@@ -198,7 +198,7 @@ enum err __wrap_apply_entry(
 	bool is_first = e->pos.index == model_last(&u->model)->index + 1;
 	enum err error = __real_apply_entry(kv, e, changes, result);
 
-	if (error != ERR_OK || n == NULL)
+	if (error != ERR_OK || n == NULL || founders_is_apart(n))
 		return error;
 	u->deeds.cases[CASE_REMOVAL_OVERTAKEN] += is_removing;
 	if (is_first)

@@ -9,7 +9,8 @@ static const struct event_kind squeeze_kind, quota_reload_kind;
 /* A rotten state has lost a key, so it would count another use. */
 static bool has_state_quota(const struct universe *u)
 {
-	return u->plan.seed % 3 == 1 && !u->drawn.faults[FAULT_ROT] && !u->plan.is_disaster;
+	return u->plan.seed % 3 == 1 && !u->drawn.faults[FAULT_ROT] && !u->plan.is_disaster &&
+	       u->plan.founding == FOUNDING_NONE;
 }
 
 uint64_t squeeze_option_of(const struct universe *u, const struct node *n)

@@ -344,6 +344,8 @@ void universe_run(struct universe *u, const struct plan *p, enum sabotage sabota
 	universe_begin(u, p, sabotage, aloud);
 	if (p->is_disaster) {
 		disaster_live(u);
+	} else if (p->founding != FOUNDING_NONE) {
+		founders_live(u);
 	} else {
 		hoarders_run(u);
 		live(u);
@@ -386,7 +388,7 @@ const char *universe_idle(const struct universe *u)
 	uint64_t seconds = (uint64_t)span_to_ms(u->drawn.length) / 1000;
 
 	/* The client of a disaster often rests. */
-	if (u->deeds.acked < seconds && !u->drawn.is_disaster)
+	if (u->deeds.acked < seconds && !u->drawn.is_disaster && u->drawn.founding == FOUNDING_NONE)
 		return "too few writes were acknowledged";
 	if (u->deeds.reads == 0)
 		return "nothing was read";

@@ -8,6 +8,7 @@
 #include "tests/sim/disaster.h"
 #include "tests/sim/disputes.h"
 #include "tests/sim/late_answers.h"
+#include "tests/sim/founders.h"
 #include "tests/sim/laws.h"
 #include "tests/sim/login_laws.h"
 #include "tests/sim/losses.h"
@@ -90,6 +91,7 @@ struct universe {
 	struct swap swap;
 	struct shippers shippers;
 	struct disaster disaster;
+	struct founders founders;
 	struct watchers watchers;
 	struct tenants tenants;
 	struct users users;

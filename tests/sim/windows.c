@@ -269,7 +269,7 @@ void windows_on_work(struct node *n)
 {
 	uint64_t floor = n->window.floor;
 
-	if (node_dies(n))
+	if (node_dies(n) || founders_is_apart(n))
 		return;
 	note_harm(n);
 	/* An entry that has failed is applied in part. The node stops, and nobody sees that state. */
