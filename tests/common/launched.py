@@ -31,7 +31,8 @@ def initial_cluster(members):
 
 
 def launch(node, *flags, **variables):
-    node.command = lambda: [LAUNCHER, *flags_of(node), "--holdfast-log-segment=8MiB", workers_flag(node), *flags]
+    node.command = lambda: [LAUNCHER, *flags_of(node), "--holdfast-log-segment=8MiB", workers_flag(node),
+                            *node.short_listening("--holdfast-"), *flags]
     return node.launch(**variables)
 
 

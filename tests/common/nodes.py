@@ -14,6 +14,7 @@ A node has two HTTP workers, as on a machine with four cores. HTTP_WORKERS gives
 """
 
 import contextlib
+import functools
 import glob
 import os
 import random
@@ -152,6 +153,13 @@ def remove_files_of_faketime(log):
                 os.unlink(f"/dev/shm/{name}_{pid}")
 
 
+@functools.cache
+def knows_listen_first(program):
+    """An earlier release, which BUILD may name, would refuse the option."""
+    with open(program, "rb") as f:
+        return b"listen_first" in f.read()
+
+
 class Node:
     def __init__(self, nodes, node_id, options, program):
         self.nodes = nodes
@@ -189,7 +197,15 @@ class Node:
         flags = ["--id", self.id, "--data", self.data, "--http", listen, "--peer", self.bound(self.peer)]
         for name, value in self.options.items():
             flags += [f"--{name}", str(value)]
-        return [self.program, *flags]
+        return [self.program, *flags, *self.short_listening("--")]
+
+    def short_listening(self, prefix):
+        """The flags that spare a new node the wait for an old cluster. One that may have lost its disk gets none."""
+        is_new = self.process is None and sum(node.id == self.id for node in self.nodes.all) == 1
+        is_alone = "join" not in self.options and "," not in self.options.get("members", "")
+        if is_new and is_alone and self.program == SUPERVISOR and knows_listen_first(SUPERVISOR):
+            return [f"{prefix}cluster-listen-first=1ms"]
+        return []
 
     def launch(self, **environment):
         """Starts the supervisor without waiting."""

@@ -233,6 +233,7 @@ static enum err open_replica(struct alone *a)
 		.build = "1.0",
 		.members = a->members,
 		.joins = a->joins,
+		.new_cluster = a->new_cluster,
 		.initial = a->initial,
 		.learners_max = 1,
 		.replace_after = a->replace_after,

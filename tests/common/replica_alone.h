@@ -16,6 +16,7 @@
 #define ALONE_HASH_EVERY 4
 #define ALONE_CLIENT 1
 #define ALONE_WALL_MS 100
+#define ALONE_LISTEN_MS 1500 /* before it founds a cluster alone */
 
 struct alone_lane {
 	struct lane lane;
@@ -55,6 +56,7 @@ struct alone {
 	struct initial_cluster initial; /* borrowed; used from the next start on */
 	bool has_login_keys; /* and a time of day, ALONE_WALL_MS; used from the next start on */
 	bool joins; /* it waits to join a cluster; used from the next start on */
+	bool new_cluster; /* likewise */
 	struct fake_disk *disk;
 	struct ballast *ballast; /* NULL: the disk never gets full */
 	struct tables *tables; /* mem_tables */

@@ -3,12 +3,13 @@
 
 #include "tests/common/fake_disk.h"
 #include "tests/fuzz/common/fuzz.h"
+#include "worker/replica/datadir/alone_note.h"
 #include "worker/replica/datadir/new_cluster.h"
 #include "worker/replica/datadir/repair_note.h"
 #include "worker/standby/rivals.h"
 
-/* DATA/unfinished, DATA/repair and a standby's sightings: taken as they are, and with a checksum that fits. What can be read is
- * written and read again as the same; a node starts on no unfinished one. */
+/* DATA/unfinished, DATA/repair, DATA/identity-alone and a standby's sightings: taken as they are, and with a checksum that fits.
+ * What can be read is written and read again as the same; a node starts on no unfinished one. */
 
 static void try_unfinished(struct disk *d)
 {
@@ -41,6 +42,16 @@ static void try_repair(struct disk *d)
 	repair_note_free(&second);
 }
 
+static void try_alone(struct disk *d)
+{
+	struct alone_note first, second;
+
+	if (alone_note_read(&first, d) != ERR_OK)
+		return;
+	assert(alone_note_write(&first, d) == ERR_OK && alone_note_read(&second, d) == ERR_OK);
+	assert(first.cluster == second.cluster && first.caller == second.caller);
+}
+
 static void try_sightings(struct bytes record)
 {
 	const struct backup_history own = { 0xc1, 1 };
@@ -64,6 +75,8 @@ static void try_file(struct bytes file)
 
 	fake_disk_put(disk, "unfinished", file);
 	fake_disk_put(disk, "repair", file);
+	fake_disk_put(disk, ALONE_NOTE, file);
+	try_alone(fake_disk_of(disk));
 	try_unfinished(fake_disk_of(disk));
 	try_repair(fake_disk_of(disk));
 	fake_disk_free(disk);

@@ -21,6 +21,7 @@ LONG_UNIVERSES = 1000  # from this number on, the simulator checks that each of 
 SWAP_SEED, CHECK_SWAPS, LONG_SWAPS = 20000, 20, 200  # from this seed on, a universe ends with a takeover from etcd
 SHIPPING_SEED = 9000  # this one and the next have a continuous backup
 DISASTER_SEED, CHECK_DISASTERS, LONG_DISASTERS = 30000, 50, 500  # from this seed on, all faults are aimed at that backup
+FOUNDERS_SEED, CHECK_FOUNDERS, LONG_FOUNDERS = 80000, 30, 300  # from this seed on, a founder loses its disk
 MUTATIONS = 1000
 # Universes that showed something once. When plans are drawn in another way they are universes like any other.
 KEPT_SEEDS = (
@@ -69,7 +70,7 @@ LONG_SYSTEM = ("crash", "repair", "valgrind", "image", "kills", "ipc_kills", "lo
                "slow_disks", "request_memory", "etcd_log_level", "etcd_names", "etcd_peer_urls", "etcd_client_ports",
                "etcd_peer_tls", "etcd_peer_changes", "etcd_check", "small_volume", "etcd_takeover_places",
                "limit_lines", "slow_client", "shipping_s3", "hot", "half_close", "addresses", "value_damage", "backup_schedule", "recover",
-               "promotion", "copied_directory", "shipper", "backup_worker", "scrub", "passing_on", "restore_target",
+               "promotion", "copied_directory", "forgotten_members", "shipper", "backup_worker", "scrub", "passing_on", "restore_target",
                "etcd_readers", "etcd_rights", "restore_clock", "advertised",
                "login_keys", "restore_missing", "etcd_installers", "etcd_spellings", "s3_ahead", "s3_dialects", "etcd_restored",
                "peer_names", "etcd_peer_hosts")
@@ -179,6 +180,9 @@ def sim_jobs():
         sim_job("build", DISASTER_SEED, CHECK_DISASTERS),
         sim_job("build", DISASTER_SEED + CHECK_DISASTERS, LONG_DISASTERS, tier=LONG),
         sim_job("build/asan", DISASTER_SEED, SANITIZED_UNIVERSES, tier=LONG),
+        sim_job("build", FOUNDERS_SEED, CHECK_FOUNDERS),
+        sim_job("build", FOUNDERS_SEED + CHECK_FOUNDERS, LONG_FOUNDERS, tier=LONG),
+        sim_job("build/asan", FOUNDERS_SEED, SANITIZED_UNIVERSES, tier=LONG),
         sim_job("build", SWAP_SEED, CHECK_SWAPS, "--seconds", "3"),
         sim_job("build", SWAP_SEED + CHECK_SWAPS, LONG_SWAPS, "--seconds", "3", tier=LONG),
         sim_job("build/asan", SWAP_SEED, SANITIZED_UNIVERSES, "--seconds", "3", tier=LONG),

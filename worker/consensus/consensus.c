@@ -271,6 +271,7 @@ static enum err try_replica(
 		.build = PACKAGE_VERSION,
 		.members = conf->cluster_members,
 		.new_cluster = conf->cluster_new_cluster,
+		.listen_first = conf->cluster_listen_first,
 		.replace_after = conf->cluster_replace_after,
 		.joins = conf->cluster_join[0] != '\0' || c->repair.join != NULL,
 		.peer_urls = conf->etcd_peer_urls,

@@ -5,6 +5,7 @@
 
 #include "common/text/shell.h"
 #include "worker/offline/offline.h"
+#include "worker/replica/datadir/alone_note.h"
 #include "worker/replica/datadir/new_cluster.h"
 #include "worker/worker.h"
 
@@ -24,7 +25,7 @@ static void note_foreign_name(void *arg, const char *name)
 	buf_printf(&contents->names, "%s%s", contents->names.size > 0 ? ", " : "", name);
 	contents->beyond_start |= strcmp(name, "identity") != 0 && strcmp(name, "ballast") != 0 &&
 				  strcmp(name, "window") != 0 && strcmp(name, "state") != 0 &&
-				  strcmp(name, "state.0") != 0;
+				  strcmp(name, "state.0") != 0 && strcmp(name, ALONE_NOTE) != 0;
 }
 
 /* Has the node never had a cluster, nor keys? A package starts such a node when it is installed. */

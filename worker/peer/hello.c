@@ -19,6 +19,8 @@ static bool malformed(const struct peer_hello *h)
 	for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++)
 		if (counters[i] > RAFT_COUNTER_MAX)
 			return true;
+	if (h->roll.size % sizeof(uint32_t) != 0 || h->roll.size > PEER_TEXT_BYTES_MAX)
+		return true;
 	return h->incarnation == 0 || h->id.size == 0 || h->version_least > h->version_most;
 }
 

@@ -8,6 +8,7 @@
 #include "worker/replica/base/answer_streams.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/kv/access/principals.h"
+#include "worker/replica/members/formation.h"
 #include "worker/replica/members/login_key.h"
 #include "worker/replica/local.h"
 #include "worker/replica/requests/answer.h"
@@ -40,7 +41,7 @@ static void take_request(struct replica *r, uint32_t client, const struct ipc_re
 	enum limit which;
 	enum err e;
 
-	if (local_serves(request.kind) && gate_is_open(r, q)) {
+	if (local_serves(request.kind) && gate_is_open(r, q) && !formation_holds(r, request.kind)) {
 		wake_parts(r, WAKE_ALL);
 		local_serve(r, request.kind, request.level, client, q->id, q->credential,
 		    request_deadline(r, &request));
@@ -82,8 +83,8 @@ struct ipc_cluster replica_standing(const struct replica *r)
 		.level = (uint16_t)r->meta.level,
 		.login_key = login_key_list(r),
 		.sessions_index = relays ? UINT64_MAX : r->meta.sessions_index,
-		.leaderless =
-		    r->raft != NULL ? v.leader == 0 && !elects_itself(r) : formation_needs_others(r) };
+		.leaderless = r->raft != NULL ? r->barred != NULL || (v.leader == 0 && !elects_itself(r))
+					      : formation_needs_others(r) };
 }
 
 uint64_t replica_watch_revision(const struct replica *r)

@@ -8,6 +8,7 @@
 #include "worker/replica/datadir/new_cluster.h"
 #include "worker/replica/log/compaction.h"
 #include "worker/replica/log/log_files.h"
+#include "worker/replica/members/formation.h"
 #include "worker/replica/members/hello.h"
 #include "worker/replica/snapshot/image_receive.h"
 #include "worker/replica/state/state.h"
@@ -115,6 +116,7 @@ enum err replica_open(
 		return e;
 	}
 	start_lanes(r);
+	formation_listen(r);
 	hello_turn(r);
 	*out = r;
 	return ERR_OK;

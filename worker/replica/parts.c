@@ -18,6 +18,7 @@
 #include "worker/replica/members/etcd_formation.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/join.h"
+#include "worker/replica/members/late_call.h"
 #include "worker/replica/members/level_raise.h"
 #include "worker/replica/members/login_key.h"
 #include "worker/replica/members/membership.h"

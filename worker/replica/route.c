@@ -126,8 +126,16 @@ static void route_one(struct replica *r, struct pending *p, const struct raft_vi
 		wake_parts(r, WAKE_ALL);
 	/* The order of these tests matters: a relayed request must not reach the branches that use this node's own
 	 * state, and only a member has a raft core. */
+	if (formation_holds(r, p->kind)) {
+		pending_move(r->pendings, p, STAGE_ROUTE);
+		return;
+	}
 	if (local_serves(p->kind)) {
 		route_local(r, p);
+		return;
+	}
+	if (r->raft != NULL && r->barred != NULL) {
+		answer_error(r, p, ERR_FOREIGN, APPLIED_NO, r->barred);
 		return;
 	}
 	if (!relay_is_due(r, p) && !gate_passes(r, p))

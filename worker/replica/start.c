@@ -8,6 +8,7 @@
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/log/log_files.h"
 #include "worker/replica/members/formation.h"
+#include "worker/replica/members/late_call.h"
 #include "worker/replica/members/removal.h"
 #include "worker/replica/members/visit.h"
 #include "worker/replica/agreement.h"
@@ -304,8 +305,9 @@ enum err start_open(struct replica *r)
 		return e;
 	if (r->identity.phase == IDENTITY_REMOVED)
 		removal_note(r, 0);
-	e = formation_open(r);
-	return e != ERR_OK ? e : say_damaged(r, PART_LOG, open_log(r));
+	if ((e = formation_open(r)) != ERR_OK || (e = say_damaged(r, PART_LOG, open_log(r))) != ERR_OK)
+		return e;
+	return late_call_open(r);
 }
 
 void start_formed(struct replica *r)

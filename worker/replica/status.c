@@ -23,7 +23,7 @@
 
 enum node_role status_role(const struct replica *r, const struct raft_view *v)
 {
-	if (r->raft == NULL)
+	if (r->raft == NULL || r->barred != NULL)
 		return ROLE_UNFORMED;
 	if (r->removed != NULL)
 		return ROLE_REMOVED;
@@ -213,7 +213,7 @@ void status_put(struct replica *r, struct buf *out)
 	if (r->raft != NULL) {
 		v = raft_view(r->raft);
 		put_log(r, &v, &s, &members);
-		if (r->removed == NULL)
+		if (takes_part(r))
 			put_place(r, &v, &s);
 	} else if (formation_state(r) == FORMATION_ALONE) {
 		put_alone(r, &s, &members);
@@ -269,6 +269,8 @@ char *status_describe_wait(const struct replica *r)
 {
 	char *waits = outage_describe_wait(r);
 
+	if (waits == NULL && formation_state(r) == FORMATION_ALONE && !formation_has_listened(r))
+		return xstrdup(FORMATION_LISTENS);
 	if (waits == NULL && formation_problem(r) != NULL)
 		waits = xstrdup(formation_problem(r));
 	return waits;

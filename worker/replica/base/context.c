@@ -124,6 +124,13 @@ const char *join_flag(const struct replica *r)
 	return r->o.peer_urls[0] != '\0' ? "--initial-cluster-state=existing" : "--join";
 }
 
+const char *new_cluster_flag(const struct replica *r)
+{
+	if (r->o.peer_urls[0] != '\0')
+		return "--force-new-cluster";
+	return r->o.joins ? "--new-cluster in place of [cluster] join" : "--new-cluster";
+}
+
 bool leads(const struct replica *r)
 {
 	return r->raft != NULL && raft_view(r->raft).role == RAFT_LEADER;

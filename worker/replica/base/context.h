@@ -85,7 +85,9 @@ struct replica {
 	/* The cluster that this node passes its requests to without being a member; 0: none (members/visit.c). */
 	uint64_t visits;
 	char *visits_why; /* why it does so; NULL: it does not */
-	char *barred; /* why this node must not form a cluster; NULL: it may (members/formation.c) */
+	/* Why this node must not form a cluster, or serve the one that it has formed; NULL: it may (members/formation.c, members/late_call.c). */
+	char *barred;
+	uint64_t founds; /* as in this node's hello (members/etcd_formation.c) */
 	enum formation_state way; /* to a cluster: one of the first four states (members/formation.c) */
 	struct raft_view seen; /* the leader and term at the end of the last turn (replica/replica.c) */
 	struct instant led_since; /* when this node was last elected (replica/replica.c) */
@@ -180,6 +182,7 @@ struct replica {
 	struct change_queue *change_queue;
 	struct level_watch *level_watch;
 	struct other_clusters *other_clusters;
+	struct late_call *late_call;
 	struct outage *outage;
 	struct persistence *persistence;
 	struct applier *applier;
@@ -221,10 +224,10 @@ bool send_frame(struct replica *r, uint64_t to);
  * a number of an earlier run. */
 uint64_t unused_number(struct replica *r);
 
-/* Does this node take part in raft? A removed node keeps its log, but stays silent. */
+/* Does this node take part in raft? A removed or barred node keeps its log, but stays silent. */
 static inline bool takes_part(const struct replica *r)
 {
-	return r->raft != NULL && r->removed == NULL;
+	return r->raft != NULL && r->removed == NULL && r->barred == NULL;
 }
 
 /* Is it a member of the newest or the committed configuration? Another node may be one that this node does not know
@@ -232,6 +235,8 @@ static inline bool takes_part(const struct replica *r)
 bool is_known_member(const struct replica *r, uint64_t incarnation);
 /* For advice: the flag with which a node of this one's kind joins a cluster. Static memory. */
 const char *join_flag(const struct replica *r);
+/* The same for the flag that confirms a new cluster. */
+const char *new_cluster_flag(const struct replica *r);
 /* Is this node the leader? */
 bool leads(const struct replica *r);
 

@@ -7,7 +7,7 @@ enum formation_state formation_state(const struct replica *r)
 	if (r->removed != NULL)
 		return FORMATION_REMOVED;
 	if (r->raft != NULL)
-		return FORMATION_MEMBER;
+		return r->barred != NULL ? FORMATION_BARRED : FORMATION_MEMBER;
 	if (r->visits_why != NULL)
 		return FORMATION_VISITING;
 	return r->barred != NULL ? FORMATION_BARRED : r->way;

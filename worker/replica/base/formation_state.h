@@ -13,13 +13,14 @@
  *	JOINING -> VISITING		the cluster refuses this node, because a member has its id
  *	ALONE, LISTED, JOINING -> BARRED	a cluster knows this node's id from lost data, or was formed with another list
  *	any of these -> MEMBER		the node founds a cluster, or a member says that it was added (on_adopt())
+ *	MEMBER -> BARRED		it has founded its cluster alone, and the leader of its old one calls (members/late_call.h)
  *	MEMBER -> REMOVED		its removal is committed
  *
  * A node enters only one cluster, always through form() in members/formation.c. It stays in its state until its log is on disk.
  */
 enum formation_state {
-	/* It needs no other node. It answers reads from its empty state, and its first write founds a cluster (formation.h).
-	 * If [cluster] members names only this node, it founds without a write. */
+	/* It needs no other node, but requests wait while it listens for an old cluster. Then it answers reads from its empty state,
+	 * and its first write founds a cluster (formation.h). If [cluster] members names only this node, it founds without a write. */
 	FORMATION_ALONE,
 	/* It founds a cluster with all nodes of [cluster] members, or learns that they have (formation.h). Requests wait. */
 	FORMATION_LISTED,
@@ -27,7 +28,7 @@ enum formation_state {
 	FORMATION_JOINING,
 	/* It has an initial cluster, which it joins, founds or takes over from etcd (etcd_formation.h). Requests wait. */
 	FORMATION_ETCD,
-	/* It must found no cluster, and waits for an operator (formation.h). Requests are refused with the reason. */
+	/* It must neither found a cluster nor serve one, and waits for an operator (formation.h). Requests are refused with the reason. */
 	FORMATION_BARRED,
 	/* It still asks to be added, and passes requests on to the members (visit.h). That holds even if it is barred. */
 	FORMATION_VISITING,

@@ -183,6 +183,7 @@ void nodes_learn(struct replica *r, const struct peer_hello *hello, const struct
 	set_node_text(&n->peer_urls, hello->peer_urls);
 	set_node_text(&n->client_urls, hello->client_urls);
 	n->founds = hello->founds;
+	n->listed_cluster = hello->listed_cluster;
 	n->visits = hello->visits;
 	n->has_login_key = false;
 	n->log_first = 0;

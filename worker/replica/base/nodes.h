@@ -11,7 +11,7 @@ struct node {
 	unsigned level; /* the highest feature level that it knows */
 	char *id, *peer, *http, *build;
 	char *peer_urls, *client_urls;
-	uint64_t founds;
+	uint64_t founds, listed_cluster;
 	struct instant pledged_until; /* members/etcd_formation.c */
 	struct instant damaged_since; /* when it was dialed and said so; {0}: it is not (members/spare.c) */
 	bool keeps_log; /* only its state is damaged */

@@ -86,6 +86,7 @@ struct replica_options {
 	/* A node with the id of a member may replace that member after this much silence; 0: never. */
 	struct span replace_after;
 	bool new_cluster; /* form a cluster of one node, even if another cluster knows this id */
+	struct span listen_first; /* before it founds a cluster alone; 0: the default */
 	struct span election, heartbeat, prompt; /* as in struct raft_options */
 	struct span request; /* the longest time that a request may wait */
 	uint64_t segment_bytes;

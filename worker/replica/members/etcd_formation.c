@@ -1,6 +1,7 @@
 #include "worker/replica/members/etcd_formation.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <sysexits.h>
@@ -37,6 +38,7 @@ void etcd_formation_init(struct replica *r)
 	assert(valid);
 	for (size_t i = 0; i < f->initial.count; i++)
 		raft_config_find(&f->initial, f->initial.members[i], &f->members[i]);
+	r->founds = r->o.initial.exists ? 0 : f->initial.cluster_id;
 	f->again = r->now;
 	f->found_at = INSTANT_NEVER;
 }
@@ -51,14 +53,20 @@ static bool seeks_initial_cluster(const struct replica *r)
 	return r->way == FORMATION_ETCD && formation_is_open(r);
 }
 
+static bool is_only_founder(const struct replica *r)
+{
+	return r->etcd_formation->initial.count == 1 && !r->o.initial.exists && r->o.initial.takeover == NULL;
+}
+
+/* The only founder has no list of others. Any node may call it, but only its old cluster counts. */
+static bool may_have_my_place(const struct replica *r, const struct node *n)
+{
+	return n->cluster != 0 && (!is_only_founder(r) || n->cluster == formation_claimant(r));
+}
+
 static bool is_own_place(const struct replica *r, const struct raft_member *m)
 {
 	return m->listing.member_id == r->o.initial.member_id;
-}
-
-uint64_t etcd_formation_founds(const struct replica *r)
-{
-	return r->o.initial.exists ? 0 : r->etcd_formation->initial.cluster_id;
 }
 
 static bool is_initial_address(const struct replica *r, const char *address)
@@ -79,7 +87,7 @@ size_t etcd_formation_peers(const struct replica *r, struct bytes *addresses)
 
 	/* The leader may have been added after this node's list was written. */
 	while (seeks_initial_cluster(r) && count < RAFT_MEMBERS_MAX && (n = node_next(r, &next)) != NULL)
-		if (n->connected && (n->cluster != 0 || r->o.initial.takeover != NULL) &&
+		if (n->connected && (may_have_my_place(r, n) || r->o.initial.takeover != NULL) &&
 		    !is_initial_address(r, n->peer))
 			addresses[count++] = bytes_text(n->peer);
 	for (size_t i = 0; i < f->initial.count; i++)
@@ -101,7 +109,7 @@ static bool ask_to_join(struct replica *r)
 	size_t i = 0;
 
 	while ((n = node_next(r, &i)) != NULL) {
-		if (!n->reachable || n->cluster == 0)
+		if (!n->reachable || !may_have_my_place(r, n))
 			continue;
 		wire_put_u8(&r->frame, PEER_JOIN);
 		peer_join_put(&r->frame, &m);
@@ -137,9 +145,7 @@ static const struct node *find_cofounder(const struct replica *r, const struct r
 {
 	const struct node *n = node_at_member(r, m);
 
-	return n != NULL && n->founds == etcd_formation_founds(r) && bytes_equal(bytes_text(n->id), m->id)
-		   ? n
-		   : NULL;
+	return n != NULL && n->founds == r->founds && bytes_equal(bytes_text(n->id), m->id) ? n : NULL;
 }
 
 /* A node that cannot call this one would hear pledges, but could tell nobody of its cluster. */
@@ -166,7 +172,7 @@ static bool give_pledge(struct replica *r)
 		return true;
 	f->bound_until = instant_add(r->now, PLEDGE_BINDS);
 	wire_put_u8(&r->frame, PEER_PLEDGE);
-	peer_pledge_put(&r->frame, &(struct peer_pledge){ etcd_formation_founds(r) });
+	peer_pledge_put(&r->frame, &(struct peer_pledge){ r->founds });
 	send_frame(r, founder);
 	return false;
 }
@@ -175,7 +181,7 @@ void on_pledge(struct replica *r, uint64_t from, const struct peer_pledge *m)
 {
 	struct node *n = node_find(r, from);
 
-	if (n != NULL && m->cluster_id == etcd_formation_founds(r))
+	if (n != NULL && m->cluster_id == r->founds)
 		n->pledged_until = instant_add(r->now, PLEDGE_COUNTS);
 }
 
@@ -209,6 +215,10 @@ void etcd_formation_tick(struct replica *r)
 		takeover_tick(r, f->members, f->initial.count);
 		if (!formation_is_held_by_etcd(r))
 			ask_to_join(r);
+		return;
+	}
+	if (is_only_founder(r) && (formation_claimant(r) != 0 || !formation_has_listened(r))) {
+		ask_to_join(r);
 		return;
 	}
 	if (!ask_to_join(r) && !r->o.initial.exists && give_pledge(r))
@@ -257,6 +267,18 @@ static void describe_initial_wait(const struct replica *r, struct buf *text)
 		}
 }
 
+static void describe_lone_wait(const struct replica *r, struct buf *text)
+{
+	if (formation_claimant(r) == 0)
+		buf_append_text(text, FORMATION_LISTENS);
+	else
+		buf_printf(text,
+		    "this node has no data, and its name is that of a member of the cluster %016" PRIx64
+		    "; it waits for a leader of that cluster to add it again. Only if that cluster is given "
+		    "up, start it once with %s",
+		    formation_claimant(r), new_cluster_flag(r));
+}
+
 char *etcd_formation_describe_wait(const struct replica *r)
 {
 	struct buf text = { 0 };
@@ -265,6 +287,8 @@ char *etcd_formation_describe_wait(const struct replica *r)
 	if (r->o.initial.takeover != NULL)
 		takeover_describe_wait(
 		    r, r->etcd_formation->members, r->etcd_formation->initial.count, &text);
+	else if (is_only_founder(r))
+		describe_lone_wait(r, &text);
 	else
 		describe_initial_wait(r, &text);
 	made = xstrdup(buf_text(&text));

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "worker/replica/datadir/alone_note.h"
 #include "worker/replica/log/log_files.h"
 #include "worker/replica/base/work.h"
 
@@ -10,6 +11,7 @@ struct form_work {
 	struct work work;
 	struct first_log *log; /* not for the lane: only the loop uses it */
 	struct identity identity;
+	bool is_alone;
 	struct wal *wal;
 	struct wal_found found;
 };
@@ -25,7 +27,11 @@ static enum err run_form(struct replica *r, struct work *work)
 	struct wal_options o = log_options(r, &w->identity);
 	enum err e;
 
-	/* The identity first: if a crash follows, the next start creates the log from it (datadir/identity.h). */
+	/* No crash may leave the cluster without its note. */
+	if (w->is_alone &&
+	    (e = alone_note_write(&(struct alone_note){ w->identity.cluster, 0 }, r->env.disk)) != ERR_OK)
+		return e;
+	/* Then the identity: if a crash follows, the next start creates the log from it (datadir/identity.h). */
 	if ((e = identity_save(&w->identity, r->env.disk)) != ERR_OK)
 		return e;
 	if ((e = log_make(r, &w->identity)) != ERR_OK)
@@ -68,6 +74,7 @@ void first_log_create(struct replica *r, struct first_log *l, uint64_t cluster, 
 	assert(!l->creating && cluster != 0);
 	l->creating = true;
 	w->log = l;
+	w->is_alone = l->is_alone;
 	w->identity = r->identity;
 	w->identity.id = xstrdup(r->identity.id);
 	w->identity.phase = IDENTITY_FORMING;

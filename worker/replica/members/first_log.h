@@ -8,6 +8,7 @@
  * formation.h decides which cluster that is. A zeroed struct is ready for use.
  */
 struct first_log {
+	bool is_alone; /* set it before first_log_create(), which then writes datadir/alone_note.h */
 	bool creating; /* the log lane is at work; r->identity is still unformed */
 	/* r->identity and r->wal are set, and `found` waits for first_log_take(); never with `creating`. */
 	bool ready;

@@ -7,8 +7,10 @@
 #include "common/report/log.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/members/first_log.h"
+#include "worker/replica/members/late_call.h"
 #include "worker/replica/members/removal.h"
 #include "worker/replica/members/static_list.h"
+#include "worker/replica/requests/attempt.h"
 
 /* How long to listen for other nodes first. They dial a node that is down about once a second. */
 #define LISTEN_MS 1500
@@ -23,6 +25,8 @@ struct formation {
 	char *unanswered;
 	struct instant unanswered_since;
 	bool wanted; /* a write or a change of members waits for a cluster */
+	struct instant listens_until;
+	bool awaited; /* requests wait for that time */
 	/* The cluster in which this node's id belongs to another incarnation; 0: none is known. */
 	uint64_t claimed;
 	struct instant claimed_at;
@@ -41,9 +45,12 @@ static bool is_me(const struct replica *r, const struct listed_member *l)
 	return strcmp(l->id, r->identity.id) == 0;
 }
 
+static void bar_if_claimed(struct replica *r);
+
 void formation_allow_founding(struct replica *r)
 {
 	r->way = formation_list(r)->count > 1 ? FORMATION_LISTED : FORMATION_ALONE;
+	bar_if_claimed(r);
 }
 
 static bool may_found(const struct replica *r)
@@ -80,6 +87,30 @@ bool formation_is_open(const struct replica *r)
 	return r->identity.phase == IDENTITY_UNFORMED && !r->formation->log.creating;
 }
 
+/* The start may have taken long, and nobody could call meanwhile. */
+void formation_listen(struct replica *r)
+{
+	const struct span length = r->o.listen_first.ns != 0 ? r->o.listen_first : span_ms(LISTEN_MS);
+	const struct instant now = instant_passed(r->now, lane_now(r)) ? lane_now(r) : r->now;
+
+	r->formation->listens_until = r->o.new_cluster ? r->now : instant_add(now, length);
+}
+
+bool formation_has_listened(const struct replica *r)
+{
+	return instant_passed(r->formation->listens_until, r->now);
+}
+
+bool formation_holds(struct replica *r, enum request_kind kind)
+{
+	if (formation_state(r) != FORMATION_ALONE || formation_has_listened(r) ||
+	    (kind != REQUEST_READ && kind != REQUEST_PROBE && kind != REQUEST_BACKUP))
+		return false;
+	r->formation->awaited = true;
+	wake_parts(r, WAKE_ALL);
+	return true;
+}
+
 void formation_compare(struct replica *r)
 {
 	if (formation_is_open(r))
@@ -110,6 +141,22 @@ static void bar_for_lost_data(struct replica *r, uint64_t cluster, const char *w
 	    "with --new-cluster",
 	    why, cluster, how_to_join_again(r));
 	log_warnx("%s", r->barred);
+}
+
+static void bar_if_claimed(struct replica *r)
+{
+	if (r->way == FORMATION_ALONE && r->formation->claimed != 0)
+		bar_for_lost_data(r, r->formation->claimed, "its id is that of a member");
+}
+
+static void take_claim(struct replica *r, uint64_t cluster)
+{
+	if (!formation_is_open(r) || r->formation->claimed != 0 || cluster == 0 || r->o.new_cluster)
+		return;
+	r->formation->claimed = cluster;
+	r->formation->claimed_at = r->formation->again = r->now;
+	r->peers_due |= r->way == FORMATION_ETCD;
+	bar_if_claimed(r);
 }
 
 /* Refuses a cluster that was formed with another list. Only an operator may add this node to it. */
@@ -171,6 +218,8 @@ void formation_hello(struct replica *r, const struct peer_hello *hello, const st
 		removal_tell(r, hello->incarnation);
 	else if (dialed != NULL && hello->cluster == 0)
 		claim(r, hello);
+	else if (dialed == NULL && late_call_names_me(r, hello))
+		take_claim(r, hello->cluster);
 	look_at_founders(r, hello, dialed);
 	formation_compare(r);
 	if (!formation_is_open(r))
@@ -201,6 +250,7 @@ static struct raft_member founder_other(const struct node *a, const char *peer)
 void formation_found(struct replica *r, const struct raft_member *founders, size_t count)
 {
 	struct buf founding = { 0 };
+	const uint64_t cluster = identity_new_cluster();
 	unsigned level = r->o.level_most;
 
 	for (size_t i = 0; i < count; i++)
@@ -208,7 +258,10 @@ void formation_found(struct replica *r, const struct raft_member *founders, size
 	raft_config_begin(&founding, level);
 	for (size_t i = 0; i < count; i++)
 		raft_config_put(&founding, level, &founders[i]);
-	form(r, identity_new_cluster(), buf_bytes(&founding));
+	r->formation->log.is_alone = count == 1 && !r->o.new_cluster;
+	if (r->formation->log.is_alone)
+		late_call_expect(r, cluster);
+	form(r, cluster, buf_bytes(&founding));
 	buf_free(&founding);
 }
 
@@ -302,22 +355,28 @@ static void form_alone(struct replica *r)
 
 void formation_tick(struct replica *r)
 {
-	struct span listen = span_ms(LISTEN_MS);
-
+	if (r->formation->awaited && (formation_has_listened(r) || r->barred != NULL)) {
+		r->formation->awaited = false;
+		attempt_all(r, STAGE_ROUTE, STAGE_NEW);
+	}
 	if (!formation_is_open(r) || r->barred != NULL || !instant_passed(r->formation->again, r->now))
 		return;
 	r->formation->again = instant_add(r->now, span_ms(ASK_MS));
+	if (r->way == FORMATION_ALONE && !formation_has_listened(r)) {
+		r->formation->again = r->formation->listens_until;
+		return;
+	}
 	/* Joining an existing cluster comes before forming one: a listed node that was wiped must not found a second
 	 * cluster. */
 	if (formation_list(r)->count > 0) {
 		if (!ask_a_formed_one(r) && may_found(r) && r->formation->listed.difference == NULL &&
 		    is_founder(r))
 			form_with_all(r);
-	} else if (r->formation->claimed != 0 && !r->o.new_cluster) {
+	} else if (r->formation->claimed != 0 && r->way == FORMATION_JOINING) {
 		/* Wait a moment first: the cluster may be just adding this node (on_adopt()). */
-		if (instant_passed(instant_add(r->formation->claimed_at, listen), r->now))
+		if (instant_passed(instant_add(r->formation->claimed_at, span_ms(LISTEN_MS)), r->now))
 			bar_for_lost_data(r, r->formation->claimed, "its id is that of a member");
-	} else if (r->formation->wanted && instant_passed(instant_add(r->opened, listen), r->now)) {
+	} else if (r->formation->wanted) {
 		form_alone(r);
 	}
 }
@@ -367,14 +426,26 @@ void on_adopt(struct replica *r, uint64_t from, const struct peer_adopt *m)
 	blob_unref(founding);
 }
 
+/* Could this node's options have founded the cluster of that node? */
+static bool is_founded_like_me(const struct replica *r, const struct node *a)
+{
+	if (r->way == FORMATION_ETCD)
+		return a->listed_cluster == r->founds;
+	return !static_list_differs(&r->formation->listed, a->list);
+}
+
+/* With other options, an operator has asked for a new cluster. A forgotten member must not prevent that, so only a roll counts then. */
 void on_claim(struct replica *r, uint64_t from, const struct peer_claim *m)
 {
-	(void)from;
-	if (!formation_is_open(r) || r->formation->claimed != 0 || m->cluster == 0 ||
-	    r->way == FORMATION_ETCD)
-		return;
-	r->formation->claimed = m->cluster;
-	r->formation->claimed_at = r->formation->again = r->now;
+	const struct node *a = node_find(r, from);
+
+	if (a == NULL || is_founded_like_me(r, a))
+		take_claim(r, m->cluster);
+}
+
+uint64_t formation_claimant(const struct replica *r)
+{
+	return r->formation->claimed;
 }
 
 void formation_dial_back(struct replica *r, uint64_t incarnation)
@@ -421,14 +492,17 @@ void on_form(struct replica *r, uint64_t from, const struct peer_form *m)
 
 bool formation_take_log(struct replica *r, struct wal_found *found)
 {
-	return first_log_take(&r->formation->log, found);
+	if (!first_log_take(&r->formation->log, found))
+		return false;
+	free(r->barred);
+	r->barred = NULL;
+	return true;
 }
 
 void formation_over(struct replica *r)
 {
-	free(r->barred);
 	free(r->formation->unanswered);
-	r->barred = r->formation->unanswered = NULL;
+	r->formation->unanswered = NULL;
 	formation_compare(r);
 	if (raft_config_has(raft_config(r->raft), r->identity.incarnation))
 		log_info("formed the cluster %016" PRIx64 " members=%zu", r->identity.cluster,
@@ -472,7 +546,9 @@ bool formation_is_answered(const struct replica *r)
 struct instant formation_deadline(const struct replica *r)
 {
 	const struct formation *f = r->formation;
-	bool waits = f->listed.members.count > 0 || f->wanted || f->claimed != 0;
+	bool waits =
+	    f->listed.members.count > 0 || f->wanted || (f->claimed != 0 && r->way != FORMATION_ETCD);
+	struct instant at = r->raft == NULL && r->barred == NULL && waits ? f->again : INSTANT_NEVER;
 
-	return r->raft == NULL && r->barred == NULL && waits ? f->again : INSTANT_NEVER;
+	return f->awaited ? instant_least(at, r->barred != NULL ? r->now : f->listens_until) : at;
 }

@@ -4,12 +4,14 @@
 #include "worker/replica/base/context.h"
 
 /*
- * The entry into a cluster, in which all ways of base/formation_state.h end, and the two simplest ways. A node alone forms a
- * cluster at its first write. With a static list, the node with the lowest id asks all others. It forms the cluster only
+ * The entry into a cluster, in which all ways of base/formation_state.h end, and the two simplest ways. A node alone listens for an
+ * old cluster, and then forms one at its first write. With a static list, the node with the lowest id asks all others. It forms the cluster only
  * when every one of them has said that it has no cluster and has the same list. Ids are random and not derived from
  * the list, and nobody votes before that.
  */
 struct member_list;
+
+#define FORMATION_LISTENS "this node has no data, and listens for an old cluster before it founds a new one"
 
 void formation_init(struct replica *r);
 void formation_fini(struct replica *r);
@@ -17,6 +19,14 @@ void formation_fini(struct replica *r);
 enum err formation_open(struct replica *r);
 /* Gives the node the way that it would have without [cluster] join. */
 void formation_allow_founding(struct replica *r);
+
+/* Call it when the node begins to take calls. It listens for [cluster] listen_first from then on. */
+void formation_listen(struct replica *r);
+bool formation_has_listened(const struct replica *r);
+/* Must a request of this kind wait in STAGE_ROUTE, because the node is alone and still listens? It is routed again afterwards. */
+bool formation_holds(struct replica *r, enum request_kind kind);
+/* The cluster that knows this node's id from lost data; 0: none has said so. */
+uint64_t formation_claimant(const struct replica *r);
 
 /* A write or a change of members needs a cluster. */
 void formation_want(struct replica *r);

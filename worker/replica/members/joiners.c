@@ -36,14 +36,16 @@ static bool is_running(const struct replica *r, const struct raft_member *m)
 
 /* Returns why the node may not take the place, which the caller frees; NULL if it may. Scripts know etcd's phrases. */
 static char *object_to_place(
-    const struct replica *r, const struct node *joiner, const struct raft_member *place)
+    const struct replica *r, const struct node *joiner, const struct raft_member *place, size_t members)
 {
 	const struct raft_config *c = raft_config(r->raft);
+	/* The first node of a cluster that has grown keeps its flags for good, and etcd takes it back with them. */
+	const bool is_as_new = joiner->founds != 0 && members != 1;
 
 	if (place == NULL)
 		return xasprintf(
 		    "no member has the peer URL %s; add it with etcdctl member add", joiner->peer_urls);
-	if (!place->listing.unstarted && (joiner->founds != 0 || is_running(r, place)))
+	if (!place->listing.unstarted && (is_as_new || is_running(r, place)))
 		return xasprintf("member %" PRIx64 " has already been bootstrapped; if its data is lost, "
 				 "start it with --initial-cluster-state=existing. That fetches the running "
 				 "cluster's data; for a restore or a new cluster, stop all members first",
@@ -91,7 +93,7 @@ static void judge_joiner(struct replica *r, const struct node *joiner, size_t me
 		    xasprintf(
 			"--initial-cluster has %zu members, and the cluster %zu: member count is unequal",
 			members, all.count));
-	else if ((why = object_to_place(r, joiner, place)) != NULL)
+	else if ((why = object_to_place(r, joiner, place, members)) != NULL)
 		refuse_joiner(r, joiner, why);
 	else
 		give_place(r, joiner, place);

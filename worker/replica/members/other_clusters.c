@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/report/log.h"
+#include "worker/replica/members/late_call.h"
 
 /* When a warning is outdated. A node that still believes in a member dials it every second. */
 #define FORGET_MS 30000
@@ -179,6 +180,6 @@ void other_clusters_hello(struct replica *r, const struct peer_hello *hello, con
 		return;
 	if (dialed != NULL)
 		warn_of_member(r, hello, *dialed);
-	else
+	else if (!late_call_hear(r, hello))
 		warn_of_caller(r, hello);
 }

@@ -6,7 +6,7 @@
 /*
  * Detects a second cluster that was formed by accident. That happens if a node was started without `join` and took a
  * write, or if a node lost its disk and was started while the other members were down. Clusters are never merged, but
- * both sides warn the operator and say what to do.
+ * both sides warn the operator and say what to do. In the clearest case the second cluster stops instead (late_call.h).
  */
 void other_clusters_init(struct replica *r);
 void other_clusters_fini(struct replica *r);

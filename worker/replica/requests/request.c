@@ -262,7 +262,7 @@ void request_read_done(struct replica *r, const struct raft_read_done *done)
 /* Without a leader no request can be routed. Trying anyway would copy each waiting write for a new number. */
 static void try_routes(struct replica *r)
 {
-	if (r->raft == NULL || r->removed != NULL || raft_view(r->raft).leader != 0)
+	if (!takes_part(r) || raft_view(r->raft).leader != 0)
 		attempt_all(r, STAGE_ROUTE, STAGE_NEW);
 }
 

@@ -141,6 +141,9 @@ static enum err check_backup_source(const struct replica *r, bool alone, const c
 	*why = "this node was removed from its cluster: ask a member for a backup";
 	if (r->removed != NULL)
 		return ERR_FOREIGN;
+	*why = r->barred;
+	if (r->raft != NULL && r->barred != NULL)
+		return ERR_FOREIGN;
 	*why = "this node belongs to no cluster yet, so there is nothing to back up";
 	if (r->raft == NULL && !alone)
 		return ERR_CONFLICT;

@@ -107,10 +107,13 @@ static void golden_bytes(void **state)
 		1, 1, /* damaged, tells_spare */
 		1, 0, /* reverses, reversed */
 		18, 0, 0, 0, 0, 0, 0, 0, /* listed_cluster */
+		1, /* keeps_disputes */
+		4, 0, 0, 0, 'r', 'o', 'l', 'l', /* roll */
 	};
 	struct peer_hello h = { 1, 2, 3, 4, 5, 6, 7, 8, bytes_text("n1"), bytes_text("h:1"),
 		bytes_text("http"), bytes_text("1.0"), bytes_text("n1=h:1"), 9, 1, 10, bytes_text("g:2"), 11,
-		12, 13, 14, 15, 16, bytes_text("p"), bytes_text("c"), 17, 1, 1, 1, 0, 18 };
+		12, 13, 14, 15, 16, bytes_text("p"), bytes_text("c"), 17, 1, 1, 1, 0, 18, 1,
+		bytes_text("roll") };
 	struct buf b = { 0 };
 
 	(void)state;
@@ -143,6 +146,12 @@ static void texts_and_counters_have_limits(void **state)
 		*texts[i] = bytes_of("n2\0x", 4);
 		assert_int_equal(hello_check(&mine, &h, unknown), HELLO_MALFORMED);
 	}
+	h = good;
+	for (h.roll = bytes_of(text, 0); h.roll.size <= 8; h.roll.size++)
+		assert_int_equal(
+		    hello_check(&mine, &h, unknown), h.roll.size % 4 == 0 ? HELLO_WELCOME : HELLO_MALFORMED);
+	h.roll.size = PEER_TEXT_BYTES_MAX + 4;
+	assert_int_equal(hello_check(&mine, &h, unknown), HELLO_MALFORMED);
 	for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++) {
 		h = good;
 		*counters[i] = UINT64_MAX - 1;

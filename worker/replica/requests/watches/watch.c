@@ -292,7 +292,7 @@ void watches_turn(struct replica *r)
 
 	if (r->quarantined != NULL)
 		watches_visit(r, end_quarantined);
-	if (formation_passes_on(r))
+	if (formation_passes_on(r) || r->barred != NULL)
 		watches_visit(r, end_outside);
 	if (lag_lasting(r) != LAG_NONE)
 		watches_visit(r, end_lagging);

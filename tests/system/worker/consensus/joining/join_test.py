@@ -349,11 +349,10 @@ def test_a_first_node_that_lost_its_data_while_the_others_were_down_is_found_out
     for n in (n2, n3):
         n.wait_log(f"warning: the node at {n1.peer}, where this cluster, .*, has its member n1, belongs to another cluster, {status(n1)['cluster']}")
         assert any("stop it, empty its data directory and start it with --join" in w for w in warnings(n))
-    n1.wait_log(f"warning: the node n[23] at .* takes this one for a member of its cluster, {status(n2)['cluster']}")
-    assert any("stop it, empty its data directory and start it with --join" in w for w in warnings(n1))
-    assert f"warn cluster: {warnings(n1)[0]}" in readyz(n1)[1]
+    found = n1.wait_log(f"error: (this node has stopped serving: .* running cluster {status(n2)['cluster']}.*start it with --join.*)")[1]
+    assert found in readyz(n1)[1]
     # Nothing was merged, and the remedy is one.
-    assert get(n2, "a").content == b"1" and get(n1, "a").content == b"other"
+    assert get(n2, "a").content == b"1" and get(n1, "a").status_code == 503
     n1.stop()
     shutil.rmtree(n1.data)
     n1.options["join"] = n2.http

@@ -132,6 +132,7 @@ static void room_comes_back_by_itself(void **state)
 	struct alone *a = alone_new_on("n1=n1:1", marks().full + marks().ballast - 1);
 
 	(void)state;
+	alone_pass(a, ALONE_LISTEN_MS);
 	alone_write(a, 1, "k");
 	alone_pass(a, 0);
 	expect(a, 1, ERR_FULL);
@@ -157,6 +158,7 @@ static void nothing_fails_when_the_last_byte_goes_under_writes(void **state)
 	uint64_t id = 1;
 
 	(void)state;
+	alone_pass(a, ALONE_LISTEN_MS);
 	memset(key, 'k', sizeof(key) - 1);
 	alone_write(a, id, "k");
 	for (int i = 0; i < 10; i++)

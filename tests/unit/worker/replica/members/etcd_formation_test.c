@@ -15,6 +15,7 @@
 #include "common/report/log.h"
 #include "common/ipc/member.h"
 #include "tests/common/replica_alone.h"
+#include "worker/replica/members/late_call.h"
 
 #define CLUSTER_ID 77
 #define RESERVED 400
@@ -207,6 +208,7 @@ static struct alone *lead_with_a_reserved_place(bool learner)
 {
 	struct alone *a = start_initial("1", false);
 
+	alone_pass(a, ALONE_LISTEN_MS);
 	for (int i = 0; i < 20; i++)
 		alone_pass(a, 100);
 	assert_int_equal(reserve(a, RESERVED, "n4:1", learner), ERR_OK);
@@ -299,6 +301,23 @@ static void a_node_gets_the_place_with_its_own_url_first(void **state)
 	alone_free(a);
 }
 
+static void an_unstarted_member_is_not_on_the_roll(void **state)
+{
+	struct alone *a = start_initial("123", false);
+	struct buf roll = { 0 };
+
+	(void)state;
+	greet_as(a, 2, "n2", "n2:1", CLUSTER_ID);
+	pledge_for(a, 2, 3000);
+	alone_hello(a, 2, replica_cluster(a->replica), false);
+	alone_elect(a);
+	alone_accept(a, 2);
+	late_call_put_roll(a->replica, &roll);
+	assert_int_equal(roll.size, 2 * sizeof(uint32_t));
+	buf_free(&roll);
+	alone_free(a);
+}
+
 static void an_earlier_version_is_asked_for_no_learner(void **state)
 {
 	struct alone *a = alone_follower_of("n1=n1:1, n2=n2:1, n3=n3:1", 2);
@@ -324,6 +343,7 @@ int main(void)
 		cmocka_unit_test(a_reserved_voter_has_no_vote_and_a_repetition_adds_no_second),
 		cmocka_unit_test(a_place_goes_to_one_node_under_its_own_incarnation),
 		cmocka_unit_test(a_node_gets_the_place_with_its_own_url_first),
+		cmocka_unit_test(an_unstarted_member_is_not_on_the_roll),
 		cmocka_unit_test(an_earlier_version_is_asked_for_no_learner),
 	};
 

@@ -186,6 +186,7 @@ static void node_that_may_form_a_cluster_alone_is_its_leader_and_only_voter(void
 	struct reader r;
 
 	(void)state;
+	alone_pass(a, ALONE_LISTEN_MS);
 	probe(a, 1);
 	s = told(a, 1);
 	assert_true(s.served && s.counts && s.accepts && s.confirmed && s.caught_up);

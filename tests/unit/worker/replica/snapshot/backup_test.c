@@ -113,6 +113,9 @@ static void a_single_node_has_a_backup_before_its_first_write(void **state)
 
 	(void)state;
 	ask(a, 1);
+	alone_pass(a, 1000);
+	assert_int_equal(a->stream.size, 0);
+	alone_pass(a, 500);
 	credit(a, 1, PLENTY);
 	expect_image(a, 0, 0);
 	assert_int_equal(replica_cluster(a->replica), 0);
