@@ -76,6 +76,8 @@ void rollback_hear(struct replica *r, const struct peer_hello *hello)
 		    (int)hello->id.size, (const char *)hello->id.data);
 		give_log_up(r);
 	}
+	if (hello->forgot_term == 0)
+		return;
 	if (r->failed || is_foreign || hello->forgot_boot == r->identity.boot ||
 	    raft_pos_compare(r->opened_at, accepted) >= 0)
 		return;
