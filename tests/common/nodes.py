@@ -174,6 +174,7 @@ class Node:
         self.options = {"http-workers": str(HTTP_WORKERS), **options}  # names as in [section] name, "section-name"
         self.program = program
         self.process = None
+        self.launches = 0
         self.log_pipe = None  # a LogPipe: the node writes to that, and it into the log
         self.had_wrong_clock = False
         self.seen = 0  # how much of the log belongs to earlier starts
@@ -201,7 +202,7 @@ class Node:
 
     def short_listening(self, prefix):
         """The flags that spare a new node the wait for an old cluster. One that may have lost its disk gets none."""
-        is_new = self.process is None and sum(node.id == self.id for node in self.nodes.all) == 1
+        is_new = self.launches <= 1 and sum(node.id == self.id for node in self.nodes.all) == 1
         is_alone = "join" not in self.options and "," not in self.options.get("members", "")
         if is_new and is_alone and self.program == SUPERVISOR and knows_listen_first(SUPERVISOR):
             return [f"{prefix}cluster-listen-first=1ms"]
@@ -210,6 +211,7 @@ class Node:
     def launch(self, **environment):
         """Starts the supervisor without waiting."""
         assert self.process is None or self.process.poll() is not None
+        self.launches += 1
         self.seen = os.path.getsize(self.log_path) if os.path.exists(self.log_path) else 0
         with open(self.log_path, "ab") as log:
             output = log if self.log_pipe is None else self.log_pipe.to
