@@ -35,13 +35,13 @@ void raft_quarantine(struct raft *r, struct instant now)
 {
 	if (r->quarantined)
 		return;
+	r->quarantined = true;
 	r->now = now;
 	entries_free(&r->fetched);
 	if (r->role == RAFT_LEADER)
-		raft_transfer(r, 0, now); /* if nobody can take over, tick_transfer() steps down */
+		r->resign_at = instant_add(now, r->o.election);
 	else if (r->role != RAFT_FOLLOWER)
 		become_follower(r, r->hard.term, 0, now);
-	r->quarantined = true;
 	check(r);
 }
 

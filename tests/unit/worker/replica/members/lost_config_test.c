@@ -133,24 +133,24 @@ static void e18_it_stands_only_when_a_candidate_has_told_it_the_members(void **s
 /* Its log went on without it, and may have had further configurations. */
 static void members_in_a_state_that_ends_before_the_log_are_a_guess(void **state)
 {
-	struct alone *a = alone_leader_of(LIST);
-	struct tables *early = a->tables;
-	struct alone *cut = leader_with_cut_log();
-	struct tables *own = cut->tables;
+	static const uint8_t filler[4000];
+	struct alone *a = alone_follower_of(LIST, 2);
 
 	(void)state;
-	a->lanes_finish = true;
-	alone_pass(a, LONG_MS);
-	cut->tables = early;
-	cut->state_lost = "the test has set it back";
-	a->tables = mem_tables_new();
-	a->state_lost = "the test has taken it";
-	alone_kill(a);
-	restart_beside_n2(cut);
-	assert_in_range(replica_view(cut->replica).applied, 1, alone_view(cut).first - 2);
-	assert_false(stands(cut));
-	mem_tables_free(own);
-	alone_free(cut);
+	alone_append(a, 2, alone_view(a).term, alone_view(a).last, 1);
+	a->log_budget = 1;
+	a->image_budget = WAL_SEGMENT_LEAST;
+	a->state_lost = "the test distrusts it";
+	restart_beside_n2(a);
+	while (alone_view(a).first <= replica_view(a->replica).applied + 1) {
+		alone_append_one(a, 2, ENTRY_NOOP, blob_new(bytes_of(filler, sizeof(filler))));
+		alone_pass(a, 1);
+		alone_clear(a);
+	}
+	assert_true(stands(a));
+	restart_beside_n2(a);
+	assert_true(replica_view(a->replica).applied > 0);
+	assert_false(stands(a));
 	alone_free(a);
 }
 
