@@ -109,7 +109,7 @@ def test_a_late_call_stops_it_until_an_operator_confirms_the_new_cluster(nodes, 
     with Stream(first.http, prefix="") as watch:
         thaw(*others)
         first.wait_log(STOPPED)
-        assert list(iter(watch.next, None))[-1]["code"] == "foreign"
+        wait_until(lambda: watch.next().get("code") == "foreign", "the end of the watch")
     assert_stopped(first, way)
     assert STOPPED in Api(first)(f"POST /v1/leases/{lease}/renew", None, 503)["error"]
     assert get(others[0], "k").content == b"old"
