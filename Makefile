@@ -486,7 +486,7 @@ site: ## the manual as a site with a search, in build/site; it needs no server a
 
 OVERVIEWS = build/holdfast-cluster.7 build/holdfast-http.7
 build/holdfast-cluster.7: SUMMARY = runbooks, and how to operate a cluster of Holdfast
-build/holdfast-cluster.7: $(patsubst %,docs/operate/%.md,RUNBOOKS OPERATIONS CLUSTER MONITORING BACKUP BACKUP-FILES CONTINUOUS-BACKUP STANDBY STORAGE PROXIES UPGRADING)
+build/holdfast-cluster.7: $(patsubst %,docs/operate/%.md,RUNBOOKS OPERATIONS CLUSTER NAMES MONITORING BACKUP BACKUP-FILES CONTINUOUS-BACKUP STANDBY STORAGE PROXIES UPGRADING)
 build/holdfast-http.7: SUMMARY = the HTTP API of Holdfast
 build/holdfast-http.7: $(patsubst %,docs/use/%.md,HTTP KEYS HISTORY TRANSACTIONS WATCHES LOCKS) $(patsubst %,docs/operate/%.md,ACCESS ADMIN)
 $(OVERVIEWS): build/%.7: tools/print_man

@@ -1,4 +1,4 @@
-"""Nodes with DNS names, and certificates that have no IP address: docs/operate/SECURITY.md "The advertised address"."""
+"""Nodes with DNS names, and certificates that have no IP address: docs/operate/NAMES.md "The advertised address"."""
 
 import glob
 import json
@@ -226,7 +226,7 @@ def test_the_address_follows_a_new_certificate(nodes, names, poll):
 
 
 class Machine:
-    """A node of docs/operate/SECURITY.md "With DNS names", on a loopback address and with ports of its own."""
+    """A node of docs/operate/NAMES.md "A cluster with names", on a loopback address and with ports of its own."""
 
     def __init__(self, nodes, names, host, conf, ports):
         self.node = nodes.node(host)
@@ -252,7 +252,7 @@ def blocks_of(page, heading):
 @pytest.mark.parametrize("host", ["kv3.example.com", "KV3.Example.com", None], ids=["to the letter", "upper case", "no advertise at first"])
 def test_a_node_of_the_manual_is_replaced_under_its_name(nodes, names, host):
     functions, _ = blocks_of("SECURITY.md", "With your own authority")
-    issue, conf = blocks_of("SECURITY.md", "With DNS names")
+    issue, conf = blocks_of("NAMES.md", "A cluster with names")
     subprocess.run(["bash", "-ec", functions + issue], cwd=nodes.directory, capture_output=True, timeout=PATIENCE, check=True)
     ports = {"8443": str(free_port()), "9000": str(free_port())}
     machines = [Machine(nodes, names, host, conf, ports).node.launch() for host in ("kv1", "kv2", "kv3")]
