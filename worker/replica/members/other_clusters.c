@@ -98,8 +98,19 @@ static void warn_of(struct replica *r, enum warning kind, uint64_t cluster, stru
 	}
 }
 
+/* Returns NULL if there is no such warning, or if it is over. */
+static struct warning_note *find_warning(struct replica *r, enum warning kind, uint64_t cluster)
+{
+	struct warning_note *n = find_note(r, kind, cluster);
+
+	return n->kind == kind && n->cluster == cluster && !is_over(r, n) ? n : NULL;
+}
+
+/* A cluster at a member's address has a warning of its own, which does not advise emptying this node first. */
 void other_clusters_found(struct replica *r, const char *address, uint64_t cluster)
 {
+	if (find_warning(r, WARNING_MEMBER, cluster) != NULL)
+		return;
 	warn_of(r, WARNING_JOIN, cluster, span_ms(0),
 	    xasprintf("this node belongs to the cluster %016" PRIx64
 		      ", but the address %s in [cluster] join belongs to another cluster, %016" PRIx64
@@ -141,11 +152,14 @@ static void log_displacement(struct replica *r, size_t voter, uint64_t their_id)
 static void warn_of_member(struct replica *r, const struct peer_hello *hello, struct bytes dialed)
 {
 	const struct raft_config *c = raft_config(r->raft);
+	struct warning_note *of_join;
 	struct raft_member m;
 
 	for (size_t i = 0; i < c->count; i++) {
 		if (!raft_config_find(c, c->members[i], &m) || !bytes_equal(m.peer, dialed))
 			continue;
+		if ((of_join = find_warning(r, WARNING_JOIN, hello->cluster)) != NULL)
+			of_join->cluster = 0;
 		if (r->o.peer_urls[0] != '\0' && (m.roles & RAFT_VOTER) != 0)
 			log_displacement(r, i, hello->listed_cluster);
 		warn_of(r, WARNING_MEMBER, hello->cluster, span_ms(0),

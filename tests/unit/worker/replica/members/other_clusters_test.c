@@ -88,6 +88,22 @@ static void warning_about_join_stays_until_it_is_no_longer_true(void **state)
 	alone_free(a);
 }
 
+/* The first node has lost its disk. The advice for an address in join would empty the nodes that have the data, and outlast the cure. */
+static void lost_member_at_an_address_of_join_is_warned_of_once(void **state)
+{
+	struct alone *a = alone_follower_of(LIST, 2);
+
+	(void)state;
+	other_clusters_found(a->replica, "n3:2", OTHER_CLUSTER);
+	meet_stranger(a, "n3", "n3:1");
+	other_clusters_found(a->replica, "n3:2", OTHER_CLUSTER);
+	assert_non_null(strstr(alone_warnings(a), "its member n3"));
+	assert_null(strstr(alone_warnings(a), "[cluster] join"));
+	alone_pass(a, 31000);
+	assert_string_equal(alone_warnings(a), "");
+	alone_free(a);
+}
+
 /* Three nodes were started with --bootstrap. */
 static void every_other_cluster_is_warned_of(void **state)
 {
@@ -107,6 +123,7 @@ int main(void)
 		cmocka_unit_test(member_of_another_cluster_is_warned_of),
 		cmocka_unit_test(caller_that_takes_this_node_for_a_member_is_warned_of),
 		cmocka_unit_test(warning_about_join_stays_until_it_is_no_longer_true),
+		cmocka_unit_test(lost_member_at_an_address_of_join_is_warned_of_once),
 		cmocka_unit_test(every_other_cluster_is_warned_of),
 	};
 
