@@ -178,6 +178,8 @@ void diagnose_links(const struct exam *x, json_t *found)
 
 		if (s->status == NULL)
 			diagnose_silent(c, p, found);
+		else if (strstr(doc_text(s->status, "problem"), "has stopped serving") != NULL)
+			findings_add(found, FINDING_STOPPED, s->name, "%s", doc_text(s->status, "problem"));
 		else if (site_is_foreign(c, s))
 			findings_add(found, FINDING_WRONG_CLUSTER, s->name,
 			    "belongs to cluster %s, but %s to %s", doc_text(s->status, "cluster"),

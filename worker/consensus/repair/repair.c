@@ -50,6 +50,7 @@ static struct spare_answer ask_others(const struct repair *r, enum replica_part 
 	struct repair_known k;
 	struct spare_check q = { .conf = r->conf, .listener = r->listener, .others = r->others };
 	struct spare_answer answer;
+	bool may_have_grown;
 
 	if (r->conf->node_repair == REPAIR_NO)
 		refuse(part, "[node] repair is no");
@@ -57,8 +58,10 @@ static struct spare_answer ask_others(const struct repair *r, enum replica_part 
 	if (k.identity.phase == IDENTITY_REMOVED)
 		refuse(part, "it was removed from its cluster");
 	q.seems_alone = r->conf->node_repair == REPAIR_AUTO && !knows_others(r, &k);
-	if (q.seems_alone && r->conf->etcd_peer_urls[0] == '\0')
-		refuse(part, "it knows of no other voters; if there are some, name them in [cluster] join");
+	/* If the founders are all that it knows, a member of the grown cluster may call. */
+	may_have_grown = k.members != NULL && k.members == k.identity.founding;
+	if (q.seems_alone && r->conf->etcd_peer_urls[0] == '\0' && !may_have_grown)
+		refuse(part, SPARE_SEEMS_ALONE);
 	q.keeps_log = part == PART_STATE;
 	q.cluster = k.identity.cluster;
 	q.incarnation = k.identity.incarnation;

@@ -233,7 +233,9 @@ static char *judge_answers(struct survey *o)
 	if (can_get_state(o))
 		return NULL;
 	if (o->count == 0)
-		return xstrdup("it knows no other node to ask");
+		return xstrdup(o->q->seems_alone && o->q->conf->etcd_peer_urls[0] == '\0'
+				   ? SPARE_SEEMS_ALONE
+				   : "it knows no other node to ask");
 	buf_append_text(&b, "no leader has answered");
 	for (size_t i = 0; i < o->count; i++)
 		buf_printf(&b, "%s %s: %s", i == 0 ? ";" : ",", o->list[i].asked,
@@ -318,6 +320,8 @@ static bool ask_over_http(struct survey *o, struct instant until, struct spare_a
 {
 	const struct timespec pause = { .tv_nsec = PAUSE_MS * 1000000L };
 
+	if (o->count == 0)
+		spare_call_listen(o->q, on_member_call, o);
 	while (!survey_client_ports(o, out)) {
 		/* Waiting does not help if there is nobody to ask, or if all deny access. */
 		if (o->out || o->denials == o->count || instant_passed(until, clock_now()))

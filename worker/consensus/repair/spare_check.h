@@ -23,6 +23,8 @@ struct spare_check {
 	bool seems_alone; /* it knows of no other voters, and gives up soon unless a member calls */
 };
 
+#define SPARE_SEEMS_ALONE "it knows of no other voters; if there are some, name them in [cluster] join"
+
 struct spare_answer {
 	struct buf why; /* the check has failed */
 	/* Where the node joins again: the other members' addresses for clients, or else their peer addresses. */

@@ -2,6 +2,7 @@
 
 import base64
 import shutil
+import subprocess
 
 import pytest
 import requests
@@ -10,7 +11,7 @@ from api_client import Api
 from etcd_members import call, peer_url
 from launched import initial_cluster, launch
 from members_test import add, get, put
-from nodes import PATIENCE, wait_until
+from nodes import BUILD, PATIENCE, wait_until
 from under_load import is_ready, status, wait_ready
 from watcher import Stream
 
@@ -126,4 +127,29 @@ def test_a_late_call_stops_it_until_an_operator_confirms_the_new_cluster(nodes, 
     first.stop()
     del first.options["cluster-new-cluster"]
     start_first(first, way).wait_log(WARNED)
+    assert_serves(first)
+
+
+def test_doctor_leads_to_the_runbook_by_which_its_writes_can_be_read(nodes):
+    first, others = cluster_beside_frozen_one(nodes, "bare")
+    thaw(*others)
+    first.wait_log(STOPPED)
+    for asked in first, others[0]:
+        said = subprocess.run([BUILD + "/holdfastctl", "-e", asked.http, "doctor"], capture_output=True, text=True, check=False).stdout
+        assert '"A node has stopped serving"' in " ".join(said.split()), said
+    first.stop()
+    aside = nodes.node(first.id, cluster_new_cluster="yes")
+    aside.data = shutil.move(first.data, first.data + ".aside")
+    aside.log_path = aside.data + ".log"
+    assert get(aside.start(), "k").content == b"new"
+
+
+def test_it_repairs_its_state_although_its_options_name_nobody(nodes):
+    first, second, third = grown(nodes, "bare")
+    wait_until(lambda: [m["role"] for m in status(second)["members"]] == ["voter"] * 3, "three voters")
+    third.kill_all()
+    first.kill_all()
+    with open(first.data + "/state/state.db", "r+b") as f:
+        f.write(b"\x55" * 8192)
+    first.launch().wait_log("is trusted again")
     assert_serves(first)
