@@ -58,6 +58,7 @@ KEPT_SEEDS = (
     ("a removal while a late founder has joined, but has no vote yet", "--seed 540"),
     ("the same, long after the founding", "--seed 760"),
     ("a small revision in pieces, while others have overdrawn the memory", "--seed 1798503774917 --seconds 53"),
+    ("members at their limit of requests that ask each other for the past", "--seed 902370 --seconds 8"),
 )
 # System tests in the order in which they begin; the others follow. A long one that begins last would run on alone.
 LONGEST = ("slow_disks", "crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills", "http_api", "join", "log_budget",

@@ -1,5 +1,7 @@
 #include "worker/replica/requests/passing/remote.h"
 
+#include <stdlib.h>
+
 #include "common/net/flow.h"
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/base/lies.h"
@@ -206,18 +208,27 @@ static bool is_old_ask(struct node *a, const struct peer_ask *m)
 }
 
 /* Nothing was done for the request, so the other node may ask another member. */
-static void refuse_relayed(struct replica *r, uint64_t from, const struct peer_ask *m, uint64_t start)
+static void refuse_ask(
+    struct replica *r, const struct node *from, const struct peer_ask *m, enum err e, const char *what)
 {
-	struct peer_tell answer = { .start = start,
+	char *text = xasprintf("the node to which the request was passed on %s", what);
+	struct peer_tell answer = { .start = from->start,
 		.number = m->number,
-		.error = ERR_NOT_LEADER,
+		.error = e,
 		.applied = APPLIED_NO,
-		.text = bytes_text(
-		    "the node to which the request was passed on is no member of the cluster either") };
+		.text = bytes_text(text) };
 
 	wire_put_u8(&r->frame, PEER_TELL);
 	peer_tell_put(&r->frame, &answer);
-	send_frame(r, from);
+	send_frame(r, from->incarnation);
+	free(text);
+}
+
+/* Members that are full of reads of the past, and ask each other for it, would all wait until their time is over. */
+static bool is_asked_for_past(const struct replica *r, const struct peer_ask *m)
+{
+	return m->kind == REQUEST_READ && m->relayed == 0 && r->raft != NULL &&
+	       raft_view(r->raft).role != RAFT_LEADER;
 }
 
 void on_ask(struct replica *r, uint64_t from, const struct peer_ask *m)
@@ -244,11 +255,14 @@ void on_ask(struct replica *r, uint64_t from, const struct peer_ask *m)
 		return;
 	}
 	if (m->relayed != 0 && relay_is_outside(r)) {
-		refuse_relayed(r, from, m, a->start);
+		refuse_ask(r, a, m, ERR_NOT_LEADER, "is no member of the cluster either");
 		return;
 	}
-	if ((p = request_take(r, CLIENT_REMOTE, unused_number(r), &q, &e)) == NULL)
+	if ((p = request_take(r, CLIENT_REMOTE, unused_number(r), &q, &e)) == NULL) {
+		if (e == ERR_BUSY && is_asked_for_past(r, m))
+			refuse_ask(r, a, m, e, "is busy; repeat it later");
 		return;
+	}
 	p->remote = from;
 	p->remote_start = a->start;
 	p->id = m->number;

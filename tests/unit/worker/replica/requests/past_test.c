@@ -309,6 +309,26 @@ static void a_stale_history_ends_at_the_own_floor(void **state)
 	expect_reach(5);
 }
 
+static void a_member_at_its_limit_tells_the_asking_one(void **state)
+{
+	struct buf txn = { 0 }, frame = { 0 };
+
+	(void)state;
+	a->replica->o.requests_max = 1;
+	ask(LEVEL_STALE, 2, 0);
+	alone_clear(a);
+	alone_put_txn(&txn, &(struct kv_step){ .kind = STEP_COUNT, .flags = KV_REVISION, .revision = 2 });
+	wire_put_u8(&frame, PEER_ASK);
+	peer_ask_put(&frame, &(struct peer_ask){ .number = 1,
+				 .kind = REQUEST_READ,
+				 .level = LEVEL_STALE,
+				 .time_ms = time_ms,
+				 .operation = buf_bytes(&txn) });
+	alone_receive(a, OTHER, &frame);
+	assert_int_equal(alone_sent(a, PEER_TELL), 1);
+	buf_free(&txn);
+}
+
 static void hear_heartbeats_only(int count)
 {
 	for (int i = 0; i < count; i++) {
@@ -514,6 +534,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 		    a_read_of_the_level_leader_does_not_end_at_the_leader, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_leader_asks_its_followers, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_member_at_its_limit_tells_the_asking_one, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_member_that_fails_is_passed_over_unless_it_is_only_busy, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_watch_awaits_all_members_for_two_minutes, setup, teardown),
