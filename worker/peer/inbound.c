@@ -129,6 +129,8 @@ static void on_inbound_frame(void *arg, struct channel *c, struct bytes frame)
 	struct inbound *g = arg;
 
 	(void)c;
+	g->node->unanswered_since.ns = 0;
+	g->node->is_silent = false;
 	g->peer->events->frame(g->peer->arg, g->node->incarnation, frame);
 }
 

@@ -10,6 +10,9 @@
 #include "worker/peer/outbound.h"
 #include "worker/peer/peer_node.h"
 
+/* The kernel repeats a SYN after one second, and then only after two more. An empty node does not listen for so long. */
+#define DIAL_CHECKS_MOST 2
+
 /* Waits for 80 to 120 % of the pause, so that nodes don't dial at the same time, and doubles it for the next time. */
 static void wait_again(struct outbound *l)
 {
@@ -22,10 +25,13 @@ static void wait_again(struct outbound *l)
 		l->retry = l->peer->options.retry_most;
 }
 
-/* After an attempt. There is no pause between the routes of one round. */
+/* After an attempt. There is no pause after one that has hung, or between the routes of one round. */
 static void try_again_soon(struct outbound *l)
 {
-	if (l->next >= l->route->addresses.count && l->route_number + 1 < l->route_count)
+	const bool has_hung = l->dial_checks >= DIAL_CHECKS_MOST;
+
+	l->dial_checks = 0;
+	if (has_hung || (l->next >= l->route->addresses.count && l->route_number + 1 < l->route_count))
 		loop_timer_set(l->again, loop_now(l->peer->loop));
 	else
 		wait_again(l);
@@ -142,6 +148,27 @@ void outbound_review(struct outbound *l)
 	loop_timer_set(l->again, instant_add(loop_now(l->peer->loop), l->peer->options.retry_most));
 }
 
+static void follow_name(struct outbound *l)
+{
+	l->next = 0;
+	outbound_retire(l, "its name has another address now");
+}
+
+void outbound_note_sent(struct outbound *l)
+{
+	struct peer_node *n = l->node;
+	const struct instant now = loop_now(l->peer->loop);
+
+	if (n->unanswered_since.ns == 0) {
+		n->unanswered_since = now;
+	} else if (instant_between(n->unanswered_since, now).ns >= l->peer->options.retry_most.ns &&
+		   !l->reversed) {
+		n->unanswered_since = now;
+		n->is_silent = true;
+		route_look_up(l->route, l->peer->names);
+	}
+}
+
 /* A node that may be in the wrong place is left when the name points elsewhere. A stranger is left if there is any other place. */
 static void review_connection(struct outbound *l)
 {
@@ -149,8 +176,7 @@ static void review_connection(struct outbound *l)
 	if (!is_provisional(l))
 		return;
 	if (!route_has(l->route, &l->to)) {
-		l->next = 0;
-		outbound_retire(l, "its name has another address now");
+		follow_name(l);
 	} else if (ask_fit(l) != FIT_POSSIBLE && (l->route->addresses.count > 1 || l->route_count > 1)) {
 		l->next = addresses_find(&l->route->addresses, &l->to) + 1;
 		outbound_retire(l, "it is not the member with that address");
@@ -178,7 +204,9 @@ static void go_up(struct outbound *l, const struct peer_hello *hello)
 	free(l->claim);
 	l->claim = bytes_dup_text(hello->peer);
 	l->boot = hello->boot;
-	l->awaits_lookup = l->is_under_review = false;
+	l->awaits_lookup = l->is_under_review = l->node->is_silent = false;
+	l->node->unanswered_since.ns = 0;
+	l->dial_checks = 0;
 	outbound_review(l);
 	outbound_expect_call(l);
 	p->events->hello(p->arg, hello, &dialed);
@@ -303,12 +331,30 @@ struct channel_options outbound_channel_options(const struct outbound *l)
 	return o;
 }
 
+static void check_dial_later(struct outbound *l)
+{
+	loop_timer_set(l->again, instant_add(loop_now(l->peer->loop),
+				     (struct span){ l->peer->options.hello.ns / (DIAL_CHECKS_MOST + 1) }));
+}
+
+/* A machine that is off refuses nothing. Its successor must be called soon, at this address or at another. */
+static void check_dial(struct outbound *l)
+{
+	if (++l->dial_checks >= DIAL_CHECKS_MOST && !channel_was_connected(l->channel)) {
+		channel_fail(l->channel, "no connection in time");
+		return;
+	}
+	route_look_up(l->route, l->peer->names);
+	check_dial_later(l);
+}
+
 static void open_channel(struct outbound *l)
 {
 	const struct channel_options o = outbound_channel_options(l);
 
 	l->greeted = l->refused = l->retired = l->outdated = l->reversed = false;
 	l->channel = channel_dial(l->peer->loop, &l->to, &o, &dialed_events, l);
+	check_dial_later(l);
 }
 
 /* Does another address lead to this process? A call would replace that connection, and the other address would then be dialed to
@@ -362,6 +408,8 @@ static void on_route_answer(void *arg, struct route *r, bool is_new)
 		l->next = 0;
 	if (l->channel == NULL && (is_new || l->awaits_lookup))
 		dial(l);
+	else if (l->channel != NULL && (l->node == NULL || l->node->is_silent) && !route_has(r, &l->to))
+		follow_name(l);
 }
 
 /* Asks for the routes each time, because they may change while the address stays. */
@@ -401,6 +449,8 @@ static void redial(void *arg)
 
 	if (l->node != NULL)
 		review_connection(l);
+	else if (l->channel != NULL)
+		check_dial(l);
 	if (l->channel != NULL || !l->peer->spoken)
 		return;
 	if (is_twin(l)) {

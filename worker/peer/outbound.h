@@ -19,6 +19,7 @@ struct outbound {
 	bool awaits_lookup; /* the pause ends with the answer for that route */
 	struct address to; /* the one that was dialed last */
 	struct channel *channel; /* NULL: not connected */
+	unsigned dial_checks; /* how often the present attempt has been found unfinished */
 	bool is_under_review; /* `again` is set for the present connection */
 	bool reversed; /* the other node has dialed it */
 	bool far_reverses; /* as the hello on it says */
@@ -35,7 +36,8 @@ struct outbound {
 	uint64_t boot; /* in that hello; 0: no longer known */
 	struct instant up_since;
 	struct span retry; /* the next pause before dialing */
-	struct loop_timer *again; /* dials when the pause is over; while connected, looks the name up again */
+	struct loop_timer
+	    *again; /* dials when the pause is over; while there is a channel, looks the name up again */
 	struct log_limit changes; /* limits log lines about this address */
 	char *lost; /* why the last connection ended; NULL: it was logged, or the node is back */
 	uint64_t start; /* the start number in its last hello */
@@ -54,6 +56,8 @@ void outbound_nudge(struct outbound *l);
 void outbound_forget_answers(struct outbound *l);
 /* The members may have changed. Unless the connection leads to the address's own member, the search for that goes on. */
 void outbound_review(struct outbound *l);
+/* A frame was queued on the connection. If the node stays silent, its name is looked up, because it may have a successor. */
+void outbound_note_sent(struct outbound *l);
 /* Ends the connection, which must exist, for a reason of this node's own, and dials again. `why` is for the log. */
 void outbound_retire(struct outbound *l, const char *why);
 /* Ends a connection that has carried an outdated hello, and dials again. `why` is for the log. */

@@ -100,6 +100,7 @@ static bool send_peer_frame(struct transport *t, uint64_t incarnation, struct ro
 
 	if (n == NULL || n->outbound == NULL || !channel_send(n->outbound->channel, frame, most))
 		return false;
+	outbound_note_sent(n->outbound);
 	loop_batch_ask(p->flush);
 	return true;
 }

@@ -11,6 +11,8 @@ struct peer_node {
 	uint64_t incarnation;
 	struct hello_known known;
 	bool reached; /* this node has dialed its latest process successfully */
+	struct instant unanswered_since; /* of the first frame to it since its last one; 0: none */
+	bool is_silent; /* that was long ago */
 	struct inbound *inbound; /* the connection that it dialed, or NULL */
 	struct outbound *outbound; /* the connection that this node dialed, or NULL */
 	struct log_limit refusals; /* limits log lines about it */

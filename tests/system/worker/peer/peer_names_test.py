@@ -1,5 +1,7 @@
 """Members with DNS names. A name is dialed until its own member answers there, and no lookup waits for another."""
 
+import socket
+
 import pytest
 import requests
 
@@ -161,6 +163,17 @@ def test_a_new_node_at_the_former_address_of_a_member_does_not_get_its_place(nod
     wait_misled(a, new, c.host)
     cluster.wait_lookups(c, 8)
     assert member_ids(a).get(c.id) == before
+
+
+def test_the_name_of_a_silent_member_is_followed(nodes, names):
+    cluster = Named(nodes, names, "holdfastd")
+    a, _, c = cluster.found()
+    c.freeze()
+    with socket.create_server((names.new_address(), cluster.port)) as successor:
+        names.set(c.host, successor.getsockname()[0])
+        successor.settimeout(PATIENCE)
+        successor.accept()[0].close()
+    a.wait_log("its name has another address now")
 
 
 @PLAIN

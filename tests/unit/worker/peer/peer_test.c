@@ -6,9 +6,12 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
+#include "common/net/addr.h"
 #include "common/report/log.h"
 #include "tests/common/peer_net.h"
 #include "worker/peer/channel.h"
@@ -223,6 +226,33 @@ static void why_an_address_leads_to_nobody_is_told(void **state)
 	net_dial(A, B);
 	net_await(a_was_not_answered);
 	assert_string_equal(A->unanswered, "Connection refused");
+}
+
+/* The full queue of a listener drops SYNs, as a machine does that is off. */
+static void a_silent_address_is_dialed_again_without_a_pause(void **state)
+{
+	struct peer_options o = net_quick();
+	const int off = net_listen(), waiting = socket(AF_INET, SOCK_STREAM, 0);
+	struct address at = { .size = sizeof(at.storage) };
+	char text[ADDRESS_TEXT_BYTES];
+	struct bytes address;
+
+	(void)state;
+	assert_int_equal(listen(off, 0), 0);
+	assert_int_equal(getsockname(off, (struct sockaddr *)&at.storage, &at.size), 0);
+	assert_int_equal(connect(waiting, (struct sockaddr *)&at.storage, at.size), 0);
+	o.hello = span_ms(30);
+	o.retry_least = o.retry_most = span_ms(3600000);
+	net_speak(net_open_on(0, net_listen(), &o));
+	address = bytes_text(address_text(&at.storage, at.size, text));
+	transport_set_peers(A->transport, &address, 1);
+	for (int i = 0; i < 2; i++) {
+		A->unanswered[0] = '\0';
+		net_await(a_was_not_answered);
+		assert_string_equal(A->unanswered, "no connection in time");
+	}
+	close(waiting);
+	close(off);
 }
 
 static void a_port_in_use_is_told(void **state)
@@ -592,6 +622,8 @@ int main(void)
 		    a_heartbeat_overtakes_answers_that_have_begun_to_leave, net_setup, net_teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_node_that_comes_back_is_reached_again, net_setup, net_teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_silent_address_is_dialed_again_without_a_pause, net_setup, net_teardown),
 		cmocka_unit_test_setup_teardown(a_port_in_use_is_told, net_setup, net_teardown),
 		cmocka_unit_test_setup_teardown(the_queue_is_bounded, net_setup, net_teardown),
 		cmocka_unit_test_setup_teardown(another_cluster_id_is_said_anew, net_setup, net_teardown),
