@@ -30,6 +30,7 @@ struct formation {
 	/* The cluster in which this node's id belongs to another incarnation; 0: none is known. */
 	uint64_t claimed;
 	struct instant claimed_at;
+	uint64_t on_roll; /* the cluster whose leader has called this node as a member; 0: none */
 	uint64_t misnamed; /* the last listed node that was logged for having another id */
 	struct instant again; /* when to try again to form a cluster */
 };
@@ -159,6 +160,12 @@ static void take_claim(struct replica *r, uint64_t cluster)
 	bar_if_claimed(r);
 }
 
+static void take_roll(struct replica *r, uint64_t cluster)
+{
+	r->formation->on_roll = cluster;
+	take_claim(r, cluster);
+}
+
 /* Refuses a cluster that was formed with another list. Only an operator may add this node to it. */
 static void bar_for_other_list(
     struct replica *r, uint64_t cluster, const char *who, const char *where, const char *list)
@@ -219,7 +226,7 @@ void formation_hello(struct replica *r, const struct peer_hello *hello, const st
 	else if (dialed != NULL && hello->cluster == 0)
 		claim(r, hello);
 	else if (dialed == NULL && late_call_names_me(r, hello))
-		take_claim(r, hello->cluster);
+		take_roll(r, hello->cluster);
 	look_at_founders(r, hello, dialed);
 	formation_compare(r);
 	if (!formation_is_open(r))
@@ -311,7 +318,11 @@ static void form_with_all(struct replica *r)
 		}
 		founders[i] = founder_other(a, l->peer);
 	}
-	formation_found(r, founders, formation_list(r)->count);
+	/* All listed nodes are empty, but their cluster may have grown beyond them. */
+	if (r->formation->on_roll != 0)
+		bar_for_lost_data(r, r->formation->on_roll, "its id is that of a member");
+	if (r->barred == NULL)
+		formation_found(r, founders, formation_list(r)->count);
 }
 
 /* A member of the existing cluster answers by dialing this node's advertised address. If no answer comes, another

@@ -21,8 +21,8 @@
 #define CALLER 9
 #define THREE "n1=n1:1, n2=n2:1, n3=n3:1"
 
-/* A node of the old cluster dials n1:1. Its roll has this member, or is empty. */
-static void call_with(struct alone *a, const char *member, const char *founders)
+/* A node of the old cluster dials. Its roll has this member, or is empty. */
+static void call_at(struct alone *a, const char *dialed, const char *member, const char *founders)
 {
 	struct peer_hello hello = { .cluster = OLD_CLUSTER,
 		.incarnation = CALLER,
@@ -30,7 +30,7 @@ static void call_with(struct alone *a, const char *member, const char *founders)
 		.id = bytes_text("n9"),
 		.peer = bytes_text("n9:1"),
 		.list = bytes_text(founders),
-		.dialed = bytes_text("n1:1") };
+		.dialed = bytes_text(dialed) };
 	struct buf roll = { 0 };
 
 	if (member != NULL) {
@@ -44,6 +44,11 @@ static void call_with(struct alone *a, const char *member, const char *founders)
 		replica_on_hello(a->replica, &hello, NULL, a->now);
 	buf_free(&roll);
 	alone_pass(a, 0);
+}
+
+static void call_with(struct alone *a, const char *member, const char *founders)
+{
+	call_at(a, "n1:1", member, founders);
 }
 
 static void claim_as_survivor(struct alone *a, const char *founders)
@@ -144,6 +149,24 @@ static void only_a_leader_bars_a_node_whose_list_was_changed(void **state)
 	alone_free(a);
 }
 
+static void only_a_leader_keeps_several_empty_founders_from_founding(void **state)
+{
+	(void)state;
+	for (int leads = 0; leads < 2; leads++) {
+		struct alone *a = alone_new(THREE);
+
+		if (leads)
+			call_with(a, "n1=n1:1", THREE);
+		else
+			claim_as_survivor(a, THREE);
+		alone_hello(a, 2, 0, true);
+		alone_hello(a, 3, 0, true);
+		pass_seconds(a, 1);
+		assert_int_equal(replica_raft(a->replica) == NULL, leads);
+		alone_free(a);
+	}
+}
+
 static void a_late_call_stops_the_node_until_it_is_confirmed(void **state)
 {
 	struct alone *a = found_alone();
@@ -172,6 +195,7 @@ static void a_call_for_another_node_stops_nothing(void **state)
 	call_with(a, NULL, "");
 	call_with(a, "n2=n1:1", "");
 	call_with(a, "n1=n2:1", "");
+	call_at(a, "n1.elsewhere:1", "n1=n1.elsewhere:1", "");
 	assert_int_equal(try_requests(a), ERR_OK);
 	alone_free(a);
 }
@@ -310,6 +334,7 @@ int main(void)
 		cmocka_unit_test(a_restart_does_not_listen),
 		cmocka_unit_test(a_claim_bars_at_once),
 		cmocka_unit_test(only_a_leader_bars_a_node_whose_list_was_changed),
+		cmocka_unit_test(only_a_leader_keeps_several_empty_founders_from_founding),
 		cmocka_unit_test(a_late_call_stops_the_node_until_it_is_confirmed),
 		cmocka_unit_test(a_call_for_another_node_stops_nothing),
 		cmocka_unit_test(a_cluster_without_its_own_note_is_not_stopped),
