@@ -23,7 +23,7 @@ struct reader last_to(const struct alone *a, enum peer_type type, uint64_t to)
 	for (size_t i = a->frame_count; i > 0; i--) {
 		struct bytes frame = blob_bytes(a->frames[i - 1].bytes);
 
-		if (a->frames[i - 1].to == to && frame.data[0] == (uint8_t)type)
+		if (a->frames[i - 1].to == to && frame.size > 0 && frame.data[0] == (uint8_t)type)
 			return reader_of(bytes_of(frame.data + 1, frame.size - 1));
 	}
 	fail();

@@ -61,7 +61,7 @@ static struct reader last_frame(const struct alone *a, enum peer_type type)
 	for (size_t i = a->frame_count; i > 0; i--) {
 		struct bytes frame = blob_bytes(a->frames[i - 1].bytes);
 
-		if (frame.data[0] == (uint8_t)type)
+		if (frame.size > 0 && frame.data[0] == (uint8_t)type)
 			return reader_of(bytes_of(frame.data + 1, frame.size - 1));
 	}
 	fail();
