@@ -74,7 +74,7 @@ LONG_SYSTEM = ("crash", "repair", "valgrind", "image", "kills", "ipc_kills", "lo
                "promotion", "copied_directory", "forgotten_members", "shipper", "backup_worker", "scrub", "passing_on", "restore_target",
                "etcd_readers", "etcd_rights", "restore_clock", "advertised",
                "login_keys", "restore_missing", "etcd_installers", "etcd_spellings", "s3_ahead", "s3_dialects", "etcd_restored",
-               "peer_names", "etcd_peer_hosts")
+               "peer_names", "etcd_peer_hosts", "first_node")
 # System tests that fail when a leader changes or a start takes seconds, which a busy machine may bring about.
 ALONE = ("flow", "stalled_log", "locks")
 # Long system tests that are not about the device. Their nodes lie in memory if there is room, which takes a seventh less processor time.
@@ -93,6 +93,7 @@ class Job:
     junit: str = None  # where pytest leaves its report; else TAP on stdout is read
     waits: bool = False  # it waits for real nodes most of the time, and runs beside jobs that keep a core busy
     alone: bool = False  # nothing else runs meanwhile: it uses all cores, or a busy machine may make it fail
+    crowd: bool = False  # it is dozens of processes with deadlines, and gets three shares of the processors
     tell: bool = False  # what it says beside its results is shown when all is well, too
     tier: str = CHECK  # None: it runs only when its kind is named
     folder: str = ""  # of the product, which its file mirrors; it ends with a slash
@@ -239,7 +240,7 @@ def lint_jobs():
 
 def nemesis_jobs():
     """One job for each tier, because two clusters with all their clients would starve each other."""
-    how = {"tell": True, "waits": True}
+    how = {"tell": True, "waits": True, "crowd": True}
     long_series = ("faults", "access", "disks", "neighbours", "names", "names-tls", "names-etcd", "names-etcd-tls")
     return [
         Job("nemesis", "a few rounds", ["tests/nemesis/run", "--fixed", "short"], seconds=1200, **how),
