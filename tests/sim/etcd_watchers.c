@@ -206,9 +206,11 @@ static void check_compact_revision(
     struct universe *u, const struct node *n, const struct client_watch *w, uint64_t told)
 {
 	const uint64_t next = w->wish.at + 1;
+	/* The replica may have died, or have been repaired, while its HTTP worker still had the answer. */
+	const bool was_unfit =
+	    !node_up(n) || replica_view(n->replica).quarantined || instant_passed(w->asked, n->relayed);
 
-	/* The replica may have died while its HTTP worker still had the answer. */
-	etcd_law(u, told > next || (told == next && (!node_up(n) || replica_view(n->replica).quarantined)),
+	etcd_law(u, told > next || (told == next && was_unfit),
 	    "compacted: the watch could not have started earlier than it is told");
 	etcd_law(u, told <= MAX(next, model_last(&u->model)->revision + 1),
 	    "compacted: the watch is told to skip a revision that does not exist yet");

@@ -117,7 +117,7 @@ static const struct event_kind watch_kind = { "watch", on_watch };
 
 /* ---- the end ---- */
 
-#define CATCH_UP_REVISIONS_LEAST 100 /* in PLAN_RECOVERY */
+#define CATCH_UP_REVISIONS_LEAST 100 /* in PLAN_RECOVERY, unless the network is too slow for that */
 
 static bool all_equal(struct universe *u)
 {
@@ -175,12 +175,13 @@ static void run_until(struct universe *u, bool (*done)(struct universe *), const
 static void run_until_watchers(struct universe *u, bool (*current)(struct universe *),
     uint64_t (*slowest)(const struct universe *), const char *what)
 {
+	const int64_t possible = PLAN_RECOVERY.ns / MAX(4 * u->plan.latency_most.ns, 1);
 	uint64_t reached = slowest(u);
 	struct instant limit = instant_add(u->now, PLAN_RECOVERY);
 
 	while (!current(u)) {
 		if (instant_passed(limit, u->now)) {
-			if (slowest(u) < reached + CATCH_UP_REVISIONS_LEAST)
+			if (slowest(u) < reached + (uint64_t)MIN(CATCH_UP_REVISIONS_LEAST, possible))
 				fail_to_recover(u, what);
 			reached = slowest(u);
 			limit = instant_add(u->now, PLAN_RECOVERY);
