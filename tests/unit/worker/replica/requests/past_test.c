@@ -314,9 +314,7 @@ static void a_member_at_its_limit_tells_the_asking_one(void **state)
 	struct buf txn = { 0 }, frame = { 0 };
 
 	(void)state;
-	a->replica->o.requests_max = 1;
-	ask(LEVEL_STALE, 2, 0);
-	alone_clear(a);
+	a->replica->o.requests_max = 0;
 	alone_put_txn(&txn, &(struct kv_step){ .kind = STEP_COUNT, .flags = KV_REVISION, .revision = 2 });
 	wire_put_u8(&frame, PEER_ASK);
 	peer_ask_put(&frame, &(struct peer_ask){ .number = 1,
