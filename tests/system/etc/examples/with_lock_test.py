@@ -28,6 +28,11 @@ def start_job(node, name, first=":"):
         return script, *map(int, script.stdout.readline().split())
 
 
+def wait_guard(script):
+    """It starts just after the job, and then leaves the script's session."""
+    wait_until(lambda: any("--guard" in line and os.getsid(pid) == pid for pid, line in children_of(script.pid).items()), "the guard")
+
+
 def test_a_job_never_outlives_its_lock_or_its_script(nodes):
     """All cases at once, because each takes seconds."""
     node, doomed = nodes.node("n1").start(), nodes.node("n2").start()
@@ -37,6 +42,7 @@ def test_a_job_never_outlives_its_lock_or_its_script(nodes):
     evicted, stubborn_job, token = start_job(node, "evicted", "trap '' TERM")
     requests.delete(f"{node.url}/v1/locks/evicted?token={token}", timeout=PATIENCE).raise_for_status()
     killed, orphan, _ = start_job(node, "killed")
+    wait_guard(killed)
     killed.kill()
     killed.wait()
     assert evicted.wait(PATIENCE) == 75 and not is_alive(stubborn_job)
@@ -71,7 +77,7 @@ def test_no_process_of_a_job_meets_the_next_holder(nodes):
         child = "" if name == "usr1" else "env -i"
         scripts[name] = start_job(node, name, f"{child} {worker} {path} & (setsid {worker} {path} &)")[0]
         workers[name] = wait_until(lambda: len(pids := path.read_text().split()) == 2 and list(map(int, pids)))
-        wait_until(lambda: any("--guard" in line for line in children_of(scripts[name].pid).values()))
+        wait_guard(scripts[name])
     survivors = {}
 
     def all_are_free():
