@@ -1,9 +1,9 @@
 #include "worker/consensus/peers/roster.h"
 
-#include <arpa/inet.h>
 #include <string.h>
 
 #include "common/ipc/member.h"
+#include "common/ipc/member_address.h"
 #include "common/net/addr.h"
 
 #define ROSTER_MAX (1 + 2 * RAFT_MEMBERS_MAX + RAFT_GONE_MAX)
@@ -70,11 +70,9 @@ static bool names_host_of(struct x509_st *certificate, struct bytes address)
 
 static bool names_by_dns(struct x509_st *certificate, struct bytes address)
 {
-	struct in_addr ip;
 	struct addr a;
 
-	return addr_parse(address, &a) && strchr(a.host, ':') == NULL &&
-	       inet_pton(AF_INET, a.host, &ip) != 1 && names_host_of(certificate, address);
+	return addr_parse(address, &a) && addr_has_name(&a) && names_host_of(certificate, address);
 }
 
 /* The host of a known node counts without a lookup, so that members reach each other while the name server is down. */
@@ -148,16 +146,6 @@ static bool is_diverted(const struct roster *r, const struct peer_hello *hello, 
 	return expects_another && !addr_same(hello->peer, dialed);
 }
 
-static bool is_listed_at(const struct known_node *n, struct bytes address)
-{
-	struct endpoint e;
-
-	for (struct bytes rest = n->urls, url; member_urls_next(&rest, &url);)
-		if (endpoint_parse_url(url, &e) && addr_same(e.bare, address))
-			return true;
-	return addr_same(n->peer, address);
-}
-
 enum peer_fit roster_fit(const struct conf *c, const struct raft_config *config,
     const struct peer_hello *hello, struct bytes dialed)
 {
@@ -166,14 +154,15 @@ enum peer_fit roster_fit(const struct conf *c, const struct raft_config *config,
 
 	fill_roster(&r, c, config);
 	for (const struct known_node *n = r.list; n < r.list + r.count; n++) {
-		const bool is_here = is_listed_at(n, dialed), is_same = n->incarnation == hello->incarnation;
+		const bool is_here = member_is_at(n->peer, n->urls, dialed),
+			   is_same = n->incarnation == hello->incarnation;
 
 		if (!n->is_present)
 			continue;
 		if (is_here && is_same)
 			return FIT_MEMBER;
 		is_listed |= is_here;
-		if (is_same || bytes_equal(n->id, hello->id) || is_listed_at(n, hello->peer))
+		if (is_same || bytes_equal(n->id, hello->id) || member_is_at(n->peer, n->urls, hello->peer))
 			*(is_here ? &resembles_this : &resembles_other) = true;
 	}
 	if (!is_listed)

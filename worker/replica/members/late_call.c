@@ -4,8 +4,7 @@
 #include <stdlib.h>
 
 #include "common/crc.h"
-#include "common/ipc/member.h"
-#include "common/net/addr.h"
+#include "common/ipc/member_address.h"
 #include "common/report/log.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/datadir/alone_note.h"
@@ -58,16 +57,6 @@ void late_call_tick(struct replica *r)
 
 /* ---- the node that is called ---- */
 
-static bool is_my_address(const struct replica *r, struct bytes address)
-{
-	struct endpoint e;
-
-	for (struct bytes rest = bytes_text(r->o.peer_urls), url; member_urls_next(&rest, &url);)
-		if (endpoint_parse_url(url, &e) && addr_same(e.bare, address))
-			return true;
-	return addr_same(bytes_text(r->o.peer), address);
-}
-
 /* The name of another cluster's member may still lead here, and ids like etcd-0 are common. */
 bool late_call_names_me(const struct replica *r, const struct peer_hello *hello)
 {
@@ -75,7 +64,7 @@ bool late_call_names_me(const struct replica *r, const struct peer_hello *hello)
 
 	for (struct reader reader = reader_of(hello->roll); reader.left >= sizeof(mine);)
 		if (wire_get_u32(&reader) == mine)
-			return is_my_address(r, hello->dialed);
+			return member_is_at(bytes_text(r->o.peer), bytes_text(r->o.peer_urls), hello->dialed);
 	return false;
 }
 
