@@ -177,6 +177,11 @@ bool shipper_take_check(struct shipper *s, enum err verdict)
 		shipment_inspect(&s->deltas, (struct backup_history){ h.cluster, x->found.older_timeline });
 		return false;
 	}
+	/* A point that was first reported during the search is newer than the listing, or lost. Another look tells. */
+	if (x->vouched == 0 && s->duty.vouched != 0 && s->duty.timeline != 0) {
+		shipper_begin_inspection(s);
+		return false;
+	}
 	if (x->fallback.history.timeline != 0 && (x->own == 0 || x->own == x->fallback.history.timeline))
 		adopt_inspection(s, &x->fallback);
 	else

@@ -262,6 +262,24 @@ static void a_new_shipper_learns_of_a_loss_from_the_heartbeat_or_from_other_node
 	assert_int_equal(gaps(c), 2);
 }
 
+static void a_loss_counts_although_its_point_is_reported_only_during_the_search(void **state)
+{
+	struct shipper_case *c = start_at(state, 2);
+
+	shipper_case_remove(c, "");
+	c->duty.ships = false;
+	shipper_case_start(c);
+	c->duty.ships = c->lanes[0].hangs = true;
+	shipper_case_pass(c, 2000);
+	c->duty.vouched = 2;
+	c->duty.timeline = 1;
+	shipper_case_pass(c, 2000);
+	c->lanes[0].hangs = false;
+	shipper_case_pass(c, 2000);
+	assert_int_equal(gaps(c), 1);
+	expect_restorable(c);
+}
+
 static void a_new_base_does_not_hide_the_loss_of_the_earlier_ones(void **state)
 {
 	struct shipper_case *c = start_at(state, 2);
@@ -597,6 +615,8 @@ int main(void)
 		    without_a_heartbeat_the_pruning_notices_a_lost_base, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_new_shipper_learns_of_a_loss_from_the_heartbeat_or_from_other_nodes, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_loss_counts_although_its_point_is_reported_only_during_the_search, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_new_base_does_not_hide_the_loss_of_the_earlier_ones, setup, teardown),
 		cmocka_unit_test_setup_teardown(
