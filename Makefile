@@ -38,7 +38,7 @@ DEMO_PACKAGES = python3 curl
 FUZZ_PACKAGES = clang libclang-rt-dev python3
 
 # These targets install what is missing. All others name it and stop, unless `deps` is given with them.
-INSTALLING = deps demo check long
+INSTALLING = deps demo check long extra
 PACKAGES = .ci/packages $(if $(filter $(INSTALLING),$(MAKECMDGOALS)),--install)
 
 # --- configuration ---
@@ -193,7 +193,7 @@ build/one/holdfast.o: $(call objects,build,release/main.c worker/library_threads
 build/one/holdfastd: build/one/holdfast.o
 	$(link) $^ $(ALL_LIBS) -lm
 DEPENDENCIES += build/obj/release/main.d
-check long system-needs: build/one/holdfastd
+check long extra system-needs: build/one/holdfastd
 
 # What `holdfastd --version` adds to the version: +COMMIT in a checkout that is not at a version's tag, else nothing. Where git
 # refuses to say, as for root in another user's checkout, it stays as it is.
@@ -339,11 +339,11 @@ build/prometheus: | packages-test
 	@echo "  GET  $@"; rm -rf $@.both; .ci/unpack prometheus $@.both
 	@cd $@.both; [ -e usr/bin/promtool ] || { ../../.ci/unpack promtool tool && mv tool/usr/bin/promtool usr/bin; }
 	@mv -T $@.both $@
-check long system-needs mutants: | $(if $(shell command -v prometheus >/dev/null && command -v promtool),,build/prometheus)
+check long extra system-needs mutants: | $(if $(shell command -v prometheus >/dev/null && command -v promtool),,build/prometheus)
 # Likewise etcd, which would open port 2379.
 build/etcd-server: | packages-test
 	@echo "  GET  $@"; .ci/unpack etcd-server $@
-check long system-needs mutants: | $(if $(shell command -v etcd),,build/etcd-server)
+check long extra system-needs mutants: | $(if $(shell command -v etcd),,build/etcd-server)
 
 UNIT := $(UNIT_build) $(UNIT_build/asan)
 # Only these programs are built with ThreadSanitizer. tests/runner/tiers.py has the tests' names too.
@@ -358,8 +358,12 @@ check: $(SHIPPED) $(FUZZ_build) | packages-nspawn packages-browser packages-tidy
 	@set -f; tests/run --tier check --began $(BEGAN) $(ONLY)
 
 .PHONY: long
-long: $(SHIPPED) $(PROGRAMS_build/asan) $(UNIT_build/asan) $(FUZZ_build/asan) $(TSAN) compile_commands.json | packages-compatibility packages-lint ## what check leaves out: sanitizers, valgrind, linters, 1,000 universes, more nemeses, Kubernetes and Patroni, mutants of changed files; ONLY as for check
+long: $(SHIPPED) $(PROGRAMS_build/asan) $(UNIT_build/asan) $(FUZZ_build/asan) $(TSAN) compile_commands.json | packages-compatibility packages-lint ## what check leaves out: sanitizers, valgrind, linters, more universes and nemeses, Kubernetes and Patroni, mutants of changed files; ONLY as for check
 	@set -f; FILES= tests/run --tier long --began $(BEGAN) $(ONLY)
+
+.PHONY: extra
+extra: $(SHIPPED) | packages-test ## what .ci/run has no time for: 1,000 universes; ONLY as for check
+	@set -f; tests/run --tier extra --began $(BEGAN) $(ONLY)
 
 .PHONY: quick
 quick: all build/tests/raft-script build/tests/sim | packages-test ## before a commit: the tests of what changed, the Raft scripts and a few seeds, in one build
@@ -492,7 +496,7 @@ build/holdfast-http.7: $(patsubst %,docs/use/%.md,HTTP KEYS HISTORY TRANSACTIONS
 $(OVERVIEWS): build/%.7: tools/print_man
 	@$(PACKAGES) lowdown
 	@echo "  GEN  $@"; mkdir -p $(@D); tools/print_man $* '$(SUMMARY)' $(filter %.md,$^) >$@
-check long system-needs install: $(OVERVIEWS)
+check long extra system-needs install: $(OVERVIEWS)
 
 etc/holdfast.conf: build/tools/print_conf
 	@build/tools/print_conf >$@

@@ -1,7 +1,7 @@
-"""What there is to run: the jobs of every kind of test, each in one of two tiers.
+"""What there is to run: the jobs of every kind of test, each in one of three tiers.
 
-`make check` runs the tier CHECK: every kind of test in the shipped build. `make long` runs the tier LONG.
-When CHECK outgrows its time, a job moves to LONG. No job is made smaller to save time.
+`make check` runs the tier CHECK: every kind of test in the shipped build. `make long` runs the tier LONG, and .ci/run runs those two.
+`make extra` runs the tier EXTRA. When a tier outgrows its time, a job moves to the next. No job is made smaller to save time.
 """
 
 import dataclasses
@@ -14,7 +14,8 @@ import subprocess
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 CORES = len(os.sched_getaffinity(0))
-TIERS = CHECK, LONG = "check", "long"
+TIERS = CHECK, LONG, EXTRA = "check", "long", "extra"
+CI_TIERS = CHECK, LONG
 BUILDS = {"build": "", "build/asan": " (sanitized)"}  # and what the names of their jobs end with
 QUICK_UNIVERSES, CHECK_UNIVERSES, SANITIZED_UNIVERSES = 10, 50, 10
 LONG_UNIVERSES = 1000  # from this number on, the simulator checks that each of its faults and cases has occurred
@@ -192,7 +193,7 @@ def sim_jobs():
         *(Job("sim", name, ["build/tests/sim", *arguments.split()]) for name, arguments in KEPT_SEEDS),
         sim_job("build/asan", SHIPPING_SEED, SANITIZED_UNIVERSES // 2, tier=LONG),
         sim_job("build/asan", 1, SANITIZED_UNIVERSES, tier=LONG),
-        sim_job("build", 1, LONG_UNIVERSES, "--jobs", str(CORES), seconds=3000, alone=True, tell=True, tier=LONG),
+        sim_job("build", 1, LONG_UNIVERSES, "--jobs", str(CORES), seconds=3000, alone=True, tell=True, tier=EXTRA),
     ]
 
 

@@ -8,7 +8,7 @@ import subprocess
 import pytest
 
 import tiers
-from tiers import CHECK, LONG, ROOT
+from tiers import CHECK, EXTRA, LONG, ROOT
 
 
 @pytest.fixture(autouse=True)
@@ -22,7 +22,7 @@ def words_of(tier):
 
 
 def test_every_system_test_runs_whole_in_a_tier():
-    words = words_of(CHECK) | words_of(LONG)
+    words = words_of(CHECK) | words_of(LONG) | words_of(EXTRA)
     assert set(glob.glob("tests/system/**/*_test.py", root_dir=ROOT, recursive=True)) <= words
     assert "-k" not in words
 

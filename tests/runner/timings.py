@@ -1,4 +1,4 @@
-"""Where the time of a run went. build/timings/NAME.json keeps it: `check` and `long` for whole tiers, `last` for any other run."""
+"""Where the time of a run went. build/timings/NAME.json keeps it: the name of the tier for a whole one, `last` for any other run."""
 
 import dataclasses
 import json
