@@ -347,7 +347,7 @@ check long extra system-needs mutants: | $(if $(shell command -v etcd),,build/et
 
 UNIT := $(UNIT_build) $(UNIT_build/asan)
 # Only these programs are built with ThreadSanitizer. tests/runner/tiers.py has the tests' names too.
-TSAN := build/tsan/holdfastd build/tsan/holdfast-worker $(filter %/lane_test %/deputy_test,$(UNIT_build/tsan))
+TSAN := build/tsan/holdfastd build/tsan/holdfast-worker $(filter %/lane_test %/deputy_test %/doublewrite_test,$(UNIT_build/tsan))
 
 # The tiers are the tables of tests/runner/tiers.py. The runner reports how long make took before it.
 BEGAN := $(shell date +%s)

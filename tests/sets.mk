@@ -33,7 +33,7 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/
 # --- parts of the worker ---
 
 @kv = @wire worker/kv/ common/soft_assert.c -lxxhash
-@store = @kv @disk @log worker/store/ common/random.c -ldb
+@store = @kv @disk @log worker/store/ common/random.c common/os/random_secret.c common/os/thread.c -ldb
 @chain = @kv @log @text worker/backup/chain/ worker/backup/target/target.c worker/raft/ worker/replica/state/apply_entry.c \
 	common/format/age_keys.c common/os/random_secret.c common/text/encoding.c common/text/moment.c common/text/timestamp.c \
 	common/err.c common/random.c -lcrypto -lzstd

@@ -27,8 +27,9 @@ int thread_try_start(const char *name, void *(*run)(void *arg), void *arg, pthre
 	error = pthread_create(out, NULL, run, arg);
 	thread_must(pthread_sigmask(SIG_SETMASK, &before, NULL));
 	snprintf(short_name, sizeof(short_name), "%s", name);
+	/* This fails where /proc is read-only. */
 	if (error == 0)
-		thread_must(pthread_setname_np(*out, short_name));
+		pthread_setname_np(*out, short_name);
 	return error;
 }
 

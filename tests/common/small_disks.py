@@ -58,7 +58,7 @@ def fill(node, leave=0):
 
 
 def count_state_logs(node):
-    return len(glob.glob(f"{node.data}/state.0/log.*"))
+    return len(glob.glob(f"{node.data}/state.0/log.0*"))
 
 
 def squeeze(node, leave):

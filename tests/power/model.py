@@ -130,8 +130,7 @@ class Content:
 
 
 class File:
-    def __init__(self, atom):
-        self.atom = atom  # bytes that are written as a whole, or not
+    def __init__(self):
         self.durable = Content()
         self.pending = []
 
@@ -149,7 +148,7 @@ class File:
         return content
 
     def chance(self, dice):
-        """What the disk may have: of each atom the content after any of its writes."""
+        """What the disk may have: of each sector the content after any of its writes."""
         if any(r.kind == RESIZE for r in self.pending):
             return self.whole(dice.randint(0, len(self.pending)))
         content = Content(self.durable)
@@ -160,8 +159,8 @@ class File:
             at = 0
             while at < len(r.more):
                 begin = r.offset + at
-                size = min(self.atom - begin % self.atom, len(r.more) - at)
-                pieces[begin // self.atom].append((begin, r.more[at : at + size]))
+                size = min(SECTOR - begin % SECTOR, len(r.more) - at)
+                pieces[begin // SECTOR].append((begin, r.more[at : at + size]))
                 at += size
         share = dice.choice((0.0, 0.1, 0.5, 0.9, 1.0))
         for writes in pieces.values():
@@ -210,11 +209,6 @@ class Directory:
         return names
 
 
-def atom_of(name):
-    """Berkeley DB overwrites pages of 4096 bytes in place and relies on a device that writes one whole."""
-    return PAGE if name.endswith(".db") or name.startswith("__db.") else SECTOR
-
-
 class Disk:
     """The data directory of one node, from what it holds at first through every record."""
 
@@ -237,7 +231,7 @@ class Disk:
             elif os.path.isdir(whole):
                 here.durable[name] = self.scan(top, inside)
             else:
-                here.durable[name] = self.inodes[inode] = File(atom_of(name))
+                here.durable[name] = self.inodes[inode] = File()
                 here.durable[name].durable.load(whole)
         here.names = dict(here.durable)
         return here
@@ -276,7 +270,7 @@ class Disk:
                 if known is what:
                     self.paths[inode] = r.more.decode()
             return
-        made = {CREATE: lambda: File(atom_of(name)), MKDIR: Directory, SYMLINK: lambda: Link(r.more.decode()), UNLINK: lambda: None}
+        made = {CREATE: File, MKDIR: Directory, SYMLINK: lambda: Link(r.more.decode()), UNLINK: lambda: None}
         what = made[r.kind]()
         folder.change(r.at, {name: what})
         if r.inode:

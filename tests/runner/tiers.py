@@ -227,7 +227,7 @@ def tsan_jobs():
     to turn that off."""
     fixed = ["setarch", "--addr-no-randomize"]
     may_fix = subprocess.run([*fixed, "true"], capture_output=True, check=False, timeout=60).returncode == 0
-    jobs = [Job("tsan", name, [f"build/tsan/tests/unit/{name}"], tier=LONG) for name in ("lane_test", "deputy_test")]
+    jobs = [Job("tsan", name, [f"build/tsan/tests/unit/{name}"], tier=LONG) for name in ("lane_test", "deputy_test", "doublewrite_test")]
     jobs.append(pytest_job("tsan", "build/tsan", "nodes", "tests/system/worker/races.py", tier=LONG))
     return [dataclasses.replace(job, command=fixed + job.command) for job in jobs] if may_fix else jobs
 

@@ -230,6 +230,7 @@ static struct tables *make_store(struct consensus *c)
 	    .cache_bytes = conf->state_cache,
 	    .log_file_bytes = (uint32_t)replica_state_log_bytes(conf->log_segment),
 	    .value_file_bytes = replica_value_file_bytes(conf->log_segment),
+	    .has_atomic_pages = !conf->state_doublewrite,
 	    .disk = c->disk,
 	    .progress = on_recovery,
 	    .progress_arg = c,

@@ -47,6 +47,7 @@ struct offline offline_open(const struct conf *c)
 		.cache_bytes = c->state_cache,
 		.log_file_bytes = (uint32_t)replica_state_log_bytes(c->log_segment),
 		.value_file_bytes = replica_value_file_bytes(c->log_segment),
+		.has_atomic_pages = !c->state_doublewrite,
 	};
 
 	if (c->etcd_process)

@@ -343,12 +343,12 @@ static enum err flush_and_note(struct environment *s)
 		return handles_fail(s, "flush its log", error);
 	place = (struct synced_lsn){ stat->st_disk_file, stat->st_disk_offset };
 	free(stat);
-	return synced_raise(s->synced, place);
+	return synced_raise(s->file.synced, place);
 }
 
 enum err btree_note_checkpoint(struct environment *s)
 {
-	enum err e = synced_measure(s->synced, s->pages);
+	enum err e = synced_measure(s->file.synced, s->pages);
 
 	return e == ERR_OK ? flush_and_note(s) : e;
 }
@@ -360,7 +360,7 @@ static enum err flush_log(struct environment *s)
 	int error;
 
 	files_write_out(s->pages);
-	if (synced_was_needed(s->synced))
+	if (synced_was_needed(s->file.synced))
 		return flush_and_note(s);
 	error = handles_flush_log(s);
 	return error == 0 ? ERR_OK : handles_fail(s, "flush its log", error);
@@ -417,7 +417,7 @@ static enum err btree_checkpoint(struct table *t)
 		return sync_pages(s);
 	if ((e = flush_and_note(s)) != ERR_OK)
 		return e;
-	began = synced_lsn(s->synced);
+	began = synced_lsn(s->file.synced);
 	s->checkpoint_file = log_file(s);
 	files_take_time(s->pages);
 	files_between_steps(flush_between, s);

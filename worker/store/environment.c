@@ -11,12 +11,13 @@
 #include "common/report/log.h"
 #include "worker/store/btree.h"
 #include "worker/store/dir.h"
+#include "worker/store/doublewrite.h"
 #include "worker/store/files.h"
 #include "worker/store/logs.h"
 #include "worker/store/page_cache.h"
 #include "worker/store/synced.h"
+#include "worker/store/torn_pages.h"
 #include "worker/store/value_dir.h"
-#include "worker/store/zero_pages.h"
 
 #define LOG_BUFFER_BYTES (1024U * 1024)
 /* Each cached page has a mutex. By default Berkeley DB creates them all at the start, which takes 7 % of the cache's size even
@@ -140,7 +141,7 @@ static enum err open_pages(struct environment *s)
 
 	s->pages = open(path, O_RDONLY | O_CLOEXEC);
 	if (s->pages != -1 && fstat(s->pages, &st) == 0) {
-		s->inode = st.st_ino;
+		page_file_add(&s->file, &st);
 	} else {
 		e = err_from_errno(errno);
 		log_error("state: cannot open %s", path);
@@ -157,7 +158,7 @@ static enum err open_begun(struct environment *s, const struct environment_size 
 	    (e = open_tables(s, STATE_FILE, DB_AUTO_COMMIT)) != ERR_OK || (e = open_pages(s)) != ERR_OK)
 		return e;
 	/* Not earlier: pages of zeros are normal during recovery. */
-	zero_pages_watch(s->pages, true);
+	s->file.is_recovered = true;
 	s->has_log = true;
 	return ERR_OK;
 }
@@ -165,7 +166,7 @@ static enum err open_begun(struct environment *s, const struct environment_size 
 static enum err check_pages(struct environment *s)
 {
 	char *path = xasprintf("%s/" STATE_FILE, s->home);
-	uint64_t least = synced_size(s->synced);
+	uint64_t least = synced_size(s->file.synced);
 	enum err e = ERR_DAMAGED;
 	struct stat st;
 
@@ -176,7 +177,7 @@ static enum err check_pages(struct environment *s)
 			   " bytes\"",
 		    path, (long long)st.st_size, least);
 	} else {
-		s->inode = st.st_ino;
+		page_file_add(&s->file, &st);
 		e = ERR_OK;
 	}
 	free(path);
@@ -188,10 +189,32 @@ static enum err check_state_files(struct environment *s)
 {
 	enum err e;
 
-	if ((e = synced_open(&s->synced, s->home)) != ERR_OK ||
-	    (e = logs_check(s->home, synced_lsn(s->synced))) != ERR_OK)
+	if ((e = synced_open(&s->file.synced, s->home)) != ERR_OK ||
+	    (e = logs_check(s->home, synced_lsn(s->file.synced))) != ERR_OK)
 		return e;
 	return check_pages(s);
+}
+
+/* Pages may have been torn even if this run is to make no copies. */
+static enum err protect_pages(struct environment *s, const struct environment_size *size)
+{
+	enum err e;
+
+	if ((s->directory = files_open_home(s->home)) == NULL)
+		return ERR_IO;
+	if ((e = torn_pages_repair(s->directory, synced_epoch(s->file.synced))) != ERR_OK)
+		return e;
+	return doublewrite_open(&s->file.doublewrite, s->directory, s->file.synced, size->doublewrite_bytes);
+}
+
+/* Recovery records a checkpoint, and syncs the tables only if it has changed them. No copy may be older than a checkpoint. */
+static enum err recover_state(struct environment *s, const struct environment_size *size)
+{
+	enum err e = open_begun(s, size);
+
+	if (e == ERR_OK && s->file.doublewrite != NULL)
+		e = doublewrite_sync(s->file.doublewrite);
+	return e == ERR_OK ? btree_note_checkpoint(s) : e;
 }
 
 static enum err give(struct environment *s, enum err e, struct table **out)
@@ -212,10 +235,10 @@ enum err environment_open(struct table **out, const char *home, const struct env
 	s->progress = size->progress;
 	s->progress_arg = size->progress_arg;
 	if ((e = page_cache_drop(home)) == ERR_OK && (e = check_state_files(s)) == ERR_OK &&
-	    (e = page_cache_unmark(home)) == ERR_OK) {
+	    (e = page_cache_unmark(home)) == ERR_OK && (e = protect_pages(s, size)) == ERR_OK) {
 		handles_enter(&s->table);
 		/* The value files need this sync too (value_dir_new()). */
-		if ((e = open_begun(s, size)) == ERR_OK && (e = btree_note_checkpoint(s)) == ERR_OK)
+		if ((e = recover_state(s, size)) == ERR_OK)
 			e = dir_sync(home);
 		if (e == ERR_OK)
 			handles_forget_complaint(s);
@@ -268,7 +291,7 @@ static enum err close_handles(struct environment *s, uint32_t flags)
 		error = first_error(error, s->db->close(s->db, flags));
 	if (s->env != NULL)
 		error = first_error(error, s->env->close(s->env, 0));
-	zero_pages_watch(s->pages, false);
+	s->file.is_recovered = false;
 	if (s->pages != -1)
 		close(s->pages);
 	s->pages = -1;
@@ -292,7 +315,7 @@ enum err environment_start(struct table *t, const struct environment_size *size)
 	if ((error = s->env->log_flush(s->env, NULL)) != 0)
 		return handles_fail(s, "flush its log", error);
 	if ((e = dir_sync(s->home)) != ERR_OK || (e = synced_make(s->home)) != ERR_OK ||
-	    (e = synced_open(&s->synced, s->home)) != ERR_OK)
+	    (e = synced_open(&s->file.synced, s->home)) != ERR_OK || (e = protect_pages(s, size)) != ERR_OK)
 		return e;
 	return btree_note_checkpoint(handles_enter(t));
 }
@@ -325,8 +348,11 @@ void environment_close(struct table *t)
 	/* This writes and syncs all pages, and so learns of every write that has failed. */
 	if (close_handles(s, s->has_log ? 0 : DB_NOSYNC) == ERR_OK && s->has_log && s->faults.sync_error == 0)
 		page_cache_mark(s->home);
-	files_write_for(NULL, 0, NULL);
-	synced_close(s->synced);
+	files_write_for(NULL, NULL);
+	page_file_remove(&s->file);
+	doublewrite_close(s->file.doublewrite);
+	disk_posix_free(s->directory);
+	synced_close(s->file.synced);
 	value_dir_free(s->value_files);
 	buf_free(&s->cursor.key);
 	buf_free(&s->key);

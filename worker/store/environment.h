@@ -8,6 +8,7 @@
 struct environment_size {
 	uint64_t cache_bytes;
 	uint32_t log_file_bytes;
+	uint32_t doublewrite_bytes; /* 0: pages are written once, and a torn one is damage */
 	/* Reports the progress of recovery in environment_open(); may be NULL. */
 	void (*progress)(void *arg, uint64_t done, uint64_t total);
 	void *progress_arg;

@@ -17,7 +17,10 @@
 #include "common/report/log.h"
 #include "common/mem.h"
 #include "worker/store/dir.h"
+#include "worker/store/doublewrite.h"
 #include "worker/store/files.h"
+#include "worker/store/page_file.h"
+#include "worker/store/page_format.h"
 #include "worker/store/synced.h"
 
 /* A thread that writes slowly waits for the disk when this many bytes are on their way to it. */
@@ -27,7 +30,6 @@
 #define RESTS_MS 2000
 /* The shortest time between two calls of the function from files_between_steps(). */
 #define CALL_MS 30
-#define PAGE_BYTES 4096U
 
 static int create(const char *path, int flags, mode_t mode)
 {
@@ -63,20 +65,20 @@ static int open_db_file(const char *path, int flags, ...)
 }
 
 static struct disk *relieved;
-static __thread struct synced *synced_in_force;
-static __thread ino_t pages_inode;
+static __thread bool is_in_force;
+static __thread struct doublewrite *own_doublewrite;
 static __thread struct files_faults *noted;
 
-void files_write_for(struct synced *m, ino_t pages, struct files_faults *faults)
+void files_write_for(const struct page_file *pages, struct files_faults *faults)
 {
-	synced_in_force = m;
-	pages_inode = pages;
+	is_in_force = pages != NULL && pages->synced != NULL;
+	own_doublewrite = pages != NULL ? pages->doublewrite : NULL;
 	noted = faults;
 }
 
 static bool relieve_write(void)
 {
-	if (synced_in_force != NULL)
+	if (is_in_force)
 		return relieved != NULL && disk_relieve(relieved);
 	if (noted != NULL)
 		noted->full = true;
@@ -170,6 +172,10 @@ static void rest_from_step(void)
 
 	if (atomic_load(&hurried))
 		return;
+	if (own_doublewrite != NULL) {
+		doublewrite_wait(own_doublewrite);
+		sync_file_range(behind.fd, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE);
+	}
 	wait_for_disk();
 	took = instant_between(behind.since, clock_now());
 	if (took.ns > span_ms(REST_MS).ns)
@@ -207,18 +213,23 @@ void files_write_out(int fd)
 	sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
 }
 
-/* Berkeley DB uses a replaced write function for pages too, after a seek. So pages are recognized by their file. */
-static bool is_of_pages(int fd, size_t size)
-{
-	struct stat st;
-
-	return size % PAGE_BYTES == 0 && (synced_in_force != NULL || behind.on) && fstat(fd, &st) == 0 &&
-	       st.st_ino == pages_inode;
-}
-
 static int earlier_sync_error(void)
 {
 	return noted == NULL ? 0 : atomic_load(&noted->sync_error);
+}
+
+static int errno_of_doublewrite(enum err e)
+{
+	return e == ERR_OK ? 0 : e == ERR_NO_SPACE ? ENOSPC : EIO;
+}
+
+static int sync_descriptor(int fd)
+{
+	const struct page_file *pages = page_file_find(fd);
+
+	if (pages != NULL && pages->doublewrite != NULL)
+		return errno_of_doublewrite(doublewrite_sync(pages->doublewrite));
+	return fdatasync(fd) == 0 ? 0 : errno;
 }
 
 /* Returns 0 or an errno, as Berkeley DB expects. */
@@ -226,9 +237,8 @@ static int sync_db_file(int fd)
 {
 	int error = earlier_sync_error();
 
-	if (error != 0 || fdatasync(fd) == 0)
+	if (error != 0 || (error = sync_descriptor(fd)) == 0)
 		return error;
-	error = errno;
 	if (noted != NULL)
 		atomic_store(&noted->sync_error, error);
 	if (relieved != NULL)
@@ -260,7 +270,7 @@ static bool cut_log_for_zeros(int fd, const uint8_t *from, size_t size)
 	off_t end;
 
 	if (!recovers || size != PAGE_BYTES || from[0] != 0 || memcmp(from, from + 1, size - 1) != 0 ||
-	    fstat(fd, &st) == -1 || st.st_ino == pages_inode || (end = lseek(fd, PAGE_BYTES, SEEK_CUR)) == -1)
+	    fstat(fd, &st) == -1 || (end = lseek(fd, PAGE_BYTES, SEEK_CUR)) == -1)
 		return false;
 	if (st.st_size <= end - PAGE_BYTES || ftruncate(fd, end - PAGE_BYTES) == 0)
 		return true;
@@ -268,39 +278,64 @@ static bool cut_log_for_zeros(int fd, const uint8_t *from, size_t size)
 	return false;
 }
 
-/* Writes all bytes or returns -1, because Berkeley DB takes a short write of a replaced function for an error. */
-static ssize_t write_all(int fd, const void *from, size_t size)
+/* These return 0 or an errno. */
+static int write_bytes(int fd, const void *from, size_t size)
 {
-	bool pages;
-
-	if ((errno = earlier_sync_error()) != 0)
-		return -1;
-	if (cut_log_for_zeros(fd, from, size))
-		return (ssize_t)size;
-	pages = is_of_pages(fd, size);
-	/* A page is written only after its part of the log. */
-	if (!pages && (errno = files_finish_syncs(noted)) != 0)
-		return -1;
-	if (pages && synced_in_force != NULL && synced_page(synced_in_force, from) != ERR_OK) {
-		errno = EIO;
-		return -1;
-	}
 	for (size_t done = 0; done < size;) {
 		ssize_t n = write(fd, (const char *)from + done, size - done);
 
 		if (n == -1 && !may_go_on())
-			return -1;
+			return errno;
 		done += n > 0 ? (size_t)n : 0;
 	}
-	if (pages && behind.on)
-		write_behind(lseek(fd, 0, SEEK_CUR) - (off_t)size, size);
-	return (ssize_t)size;
+	return 0;
+}
+
+/* Berkeley DB has synced the page's part of the log, and has moved the descriptor to its place. */
+static int write_page(const struct page_file *pages, int fd, const void *page)
+{
+	const off_t offset = lseek(fd, 0, SEEK_CUR);
+	int error;
+
+	if (offset == -1 || (pages->synced != NULL && synced_page(pages->synced, page) != ERR_OK))
+		return EIO;
+	if (pages->doublewrite != NULL)
+		return errno_of_doublewrite(
+		    doublewrite_put(pages->doublewrite, (uint32_t)(offset / PAGE_BYTES), page));
+	if ((error = write_bytes(fd, page, PAGE_BYTES)) == 0 && behind.on)
+		write_behind(offset, PAGE_BYTES);
+	return error;
+}
+
+static int write_db_file(int fd, const void *from, size_t size)
+{
+	const struct page_file *pages = size == PAGE_BYTES ? page_file_find(fd) : NULL;
+	int error = earlier_sync_error();
+
+	if (error != 0)
+		return error;
+	if (pages != NULL)
+		return write_page(pages, fd, from);
+	if (cut_log_for_zeros(fd, from, size))
+		return 0;
+	error = files_finish_syncs(noted);
+	return error != 0 ? error : write_bytes(fd, from, size);
+}
+
+/* Writes all bytes or returns -1, because Berkeley DB takes a short write of a replaced function for an error. */
+static ssize_t write_all(int fd, const void *from, size_t size)
+{
+	return (errno = write_db_file(fd, from, size)) == 0 ? (ssize_t)size : -1;
 }
 
 static int truncate_file(int fd, off_t size)
 {
-	return synced_in_force != NULL && is_of_pages(fd, 0) ? synced_truncate(synced_in_force, fd, size)
-							     : ftruncate(fd, size);
+	const struct page_file *pages = page_file_find(fd);
+
+	if (pages != NULL && pages->doublewrite != NULL)
+		doublewrite_cut(pages->doublewrite, (uint32_t)(size / PAGE_BYTES));
+	return pages != NULL && pages->synced != NULL ? synced_truncate(pages->synced, fd, size)
+						      : ftruncate(fd, size);
 }
 
 void files_take_over(void)
@@ -315,4 +350,20 @@ void files_take_over(void)
 void files_relieve(struct disk *d)
 {
 	relieved = d;
+}
+
+static bool relieve_home(struct disk_relief *r)
+{
+	(void)r;
+	return relieved != NULL && disk_relieve(relieved);
+}
+
+struct disk *files_open_home(const char *home)
+{
+	static struct disk_relief relief = { relieve_home };
+	struct disk *d = disk_posix_new(home);
+
+	if (d != NULL)
+		d->relief = &relief;
+	return d;
 }

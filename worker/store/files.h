@@ -7,7 +7,7 @@
 #include "common/os/disk.h"
 
 /* Replaces the functions with which Berkeley DB writes its files, for the whole process. */
-struct synced;
+struct page_file;
 
 /* What keeps a state from writing. After either of the first two, it can only be closed. */
 struct files_faults {
@@ -27,13 +27,10 @@ int files_finish_syncs(struct files_faults *faults);
  * power failure the pages could exist while the log file is missing. */
 void files_take_over(void);
 
-/* Says for which state this thread writes until the next call: the one with this synced position, whose tables are in
- * the file with this inode. Before a page is written that refers to a later log record, the position is raised. A write
- * that finds no space may ask for some (files_relieve).
- *
- * NULL stands for a state that is not in force. A full disk is then noted in *faults, because Berkeley DB would go on to try
- * other pages, and in the end report a lack of memory. */
-void files_write_for(struct synced *m, ino_t pages, struct files_faults *faults);
+/* Says for which state this thread writes until the next call; NULL: for none. If it is in force, a write that finds no space may ask
+ * for some (files_relieve). Otherwise a full disk is noted in *faults, because Berkeley DB would go on to try other pages, and in the
+ * end report a lack of memory. */
+void files_write_for(const struct page_file *pages, struct files_faults *faults);
 
 /* Says whether this thread is in Berkeley DB's recovery. That erases the rest of the last log file by writing zeros, which would be
  * up to a whole file at every start. They become a hole instead. */
@@ -57,5 +54,7 @@ void files_write_out(int fd);
 /* From now on, a write that finds no space asks this disk to free some (disk_relieve); NULL: it just fails. This
  * matters because after a failed write Berkeley DB can't even recover until there is space again. */
 void files_relieve(struct disk *d);
+/* Opens the directory of a state in force, whose writes ask for space in the same way. As disk_posix_new(). */
+struct disk *files_open_home(const char *home);
 
 #endif

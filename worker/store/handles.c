@@ -13,7 +13,7 @@ struct environment *handles_enter(struct table *t)
 {
 	struct environment *s = (struct environment *)t;
 
-	files_write_for(s->synced, s->inode, &s->faults);
+	files_write_for(&s->file, &s->faults);
 	files_take_time(s->has_log ? -1 : s->pages);
 	return s;
 }

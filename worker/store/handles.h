@@ -5,15 +5,14 @@
 
 #include "worker/store/environment.h"
 #include "worker/store/files.h"
+#include "worker/store/page_file.h"
+#include "worker/store/page_format.h"
 #include "worker/store/row_cursor.h"
 #include "worker/store/stretches.h"
 
 /* The open Berkeley DB handles of one state, and the errors that Berkeley DB reports about it. environment.c opens and
  * closes them; btree.c reads and writes through them. */
-struct synced;
 
-#define STATE_FILE "state.db"
-#define PAGE_BYTES 4096U
 #define NO_PAGE UINT64_MAX
 
 struct environment {
@@ -33,11 +32,11 @@ struct environment {
 	/* File and offset of the log when the last complete checkpoint began; 0: there was none. */
 	_Atomic uint64_t checkpointed;
 	bool has_log; /* false: commits do nothing */
-	ino_t inode; /* of the file of the tables; 0: none */
+	struct page_file file;
+	struct disk *directory; /* `home`, for the doublewrite file; NULL: not open */
 	int pages; /* a descriptor of the file of the tables; -1: none */
 	void (*progress)(void *arg, uint64_t done, uint64_t total);
 	void *progress_arg;
-	struct synced *synced; /* NULL: it is not in force, or not yet */
 	struct files_faults faults;
 	char *complaint; /* Berkeley DB's first error message; NULL: none */
 	uint64_t bad_page; /* the page that this message names */

@@ -10,6 +10,7 @@
 #include "common/buf.h"
 #include "common/report/log.h"
 #include "worker/store/logs.h"
+#include "worker/store/page_format.h"
 
 /* The head of a record, in the machine's byte order (HDR in log.h of Berkeley DB 5.3), and the first record of a file
  * (LOGP). `before` is the offset of the previous record. A length of 0 means that no records follow. */
@@ -48,16 +49,6 @@ static enum err report_log_damage(const struct walk *w, const char *reason)
 	return ERR_DAMAGED;
 }
 
-/* Berkeley DB's hash for log records (__ham_func4). */
-static uint32_t sum_of(const uint8_t *at, size_t size)
-{
-	uint32_t h = 0;
-
-	for (size_t i = 0; i < size; i++)
-		h = h * 33 + at[i];
-	return h;
-}
-
 /* Reads and checks one record; *more is false at the end. */
 static enum err walk_record(struct walk *w, bool *more)
 {
@@ -77,7 +68,7 @@ static enum err walk_record(struct walk *w, bool *more)
 	buf_clear(&w->record);
 	if (size > 0 && fread(buf_extend(&w->record, size), size, 1, w->file) != 1)
 		return fail_log_check(w, "read");
-	if ((sum_of(w->record.data, size) ^ h.before ^ h.bytes) != h.checksum)
+	if ((page_sum(0, w->record.data, size) ^ h.before ^ h.bytes) != h.checksum)
 		return report_log_damage(w, "the checksum of a record is wrong");
 	if (w->at == 0)
 		w->first_before = h.before;

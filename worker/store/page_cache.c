@@ -9,7 +9,7 @@
 #include "common/os/disk.h"
 #include "common/report/log.h"
 #include "worker/store/dir.h"
-#include "worker/store/handles.h"
+#include "worker/store/page_format.h"
 #include "worker/store/state_dir.h"
 #include "worker/store/value_file.h"
 

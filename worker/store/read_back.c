@@ -13,13 +13,11 @@
 
 #include "common/report/log.h"
 #include "worker/kv/values/value_files.h"
+#include "worker/store/doublewrite.h"
 #include "worker/store/handles.h"
 
-/* Places in a page, in the machine's byte order (PAGE and BTMETA of Berkeley DB 5.3). Page 0 has the metadata. */
+/* In page 0, in the machine's byte order. */
 #define LAST_PAGE_AT 32
-#define CHECKSUM_AT 28
-#define META_CHECKSUM_AT 492
-#define CHECKSUM_BYTES 4
 
 /* A slice of the file of the tables, as the device has it. It is one allocation, and does not point to its environment. */
 struct device_slice {
@@ -95,14 +93,6 @@ static bool must_be_on_device(const struct device_slice *d, const void *page)
 	return ((uint64_t)changed->file << 32 | changed->offset) < d->checkpointed;
 }
 
-/* Berkeley DB puts the checksum only into the copy that it writes. */
-static bool pages_are_equal(db_pgno_t number, const uint8_t *a, const uint8_t *b)
-{
-	size_t checksum = number == 0 ? META_CHECKSUM_AT : CHECKSUM_AT, rest = checksum + CHECKSUM_BYTES;
-
-	return memcmp(a, b, checksum) == 0 && memcmp(a + rest, b + rest, PAGE_BYTES - rest) == 0;
-}
-
 static enum err copy_page(struct environment *s, db_pgno_t number, void *to)
 {
 	DB_MPOOLFILE *cache = s->db->get_mpf(s->db);
@@ -126,7 +116,7 @@ static enum err compare_device_slice(
 	*differing = NO_PAGE;
 	for (db_pgno_t i = 0; e == ERR_OK && *differing == NO_PAGE && d->first + i < end; i++)
 		if ((e = copy_page(s, d->first + i, page)) == ERR_OK && must_be_on_device(d, page) &&
-		    !pages_are_equal(d->first + i, (uint8_t *)page, d->pages + (size_t)i * PAGE_BYTES))
+		    !page_equals(d->first + i, (uint8_t *)page, d->pages + (size_t)i * PAGE_BYTES))
 			*differing = d->first + i;
 	return e;
 }
@@ -159,6 +149,8 @@ static enum err check_device_pages(struct environment *s, uint64_t offset, uint6
 		return e;
 	if ((error = s->env->memp_trickle(s->env, 100, &written)) != 0)
 		return handles_fail(s, "write its pages", error);
+	if (s->file.doublewrite != NULL && (e = doublewrite_sync(s->file.doublewrite)) != ERR_OK)
+		return e;
 	if ((e = find_differing_page(s, offset, end, &differing)) != ERR_OK || differing == NO_PAGE)
 		return e;
 	log_errorx("the state is damaged file=%s/" STATE_FILE " offset=%" PRIu64 " reason=\"page %" PRIu64

@@ -12,6 +12,7 @@
 #include "common/mem.h"
 #include "worker/store/dir.h"
 #include "worker/store/page_cache.h"
+#include "worker/store/page_format.h"
 #include "worker/store/state_dir.h"
 #include "worker/store/synced.h"
 #include "worker/store/value_file.h"
@@ -72,7 +73,7 @@ enum err state_dir_find(const char *data_dir, uint64_t *number)
 
 bool state_dir_owns(const char *name)
 {
-	return strcmp(name, "state.db") == 0 || strcmp(name, "synced") == 0 ||
+	return strcmp(name, STATE_FILE) == 0 || strcmp(name, "synced") == 0 ||
 	       strcmp(name, SYNCED_DRAFT) == 0 || strcmp(name, PAGE_CACHE_MARK) == 0 ||
 	       strncmp(name, "log.", 4) == 0 || strncmp(name, "__db.", 5) == 0 || value_file_is_name(name);
 }

@@ -10,14 +10,16 @@
 #include "worker/store/dir.h"
 #include "worker/store/environment.h"
 #include "worker/store/files.h"
+#include "worker/store/page_file.h"
 #include "worker/store/state_copy.h"
 #include "worker/store/state_dir.h"
 #include "worker/store/store.h"
 #include "worker/store/value_dir.h"
-#include "worker/store/zero_pages.h"
 
 /* Smaller values stay in the btree (docs/decisions/0049). */
 #define VALUE_BYTES_LEAST 128
+/* The doublewrite file has this part of the size of a log file, and so shrinks on a small disk too. */
+#define DOUBLEWRITE_PARTS 4
 
 struct store {
 	struct tables tables;
@@ -226,10 +228,11 @@ struct tables *store_new(const struct store_options *o)
 	s->data_dir = xstrdup(o->data_dir);
 	s->disk = o->disk;
 	s->value_file_bytes = o->value_file_bytes;
-	s->size =
-	    (struct environment_size){ o->cache_bytes, o->log_file_bytes, o->progress, o->progress_arg };
+	s->size = (struct environment_size){ o->cache_bytes, o->log_file_bytes,
+		o->has_atomic_pages ? 0 : o->log_file_bytes / DOUBLEWRITE_PARTS, o->progress,
+		o->progress_arg };
 	files_take_over();
-	zero_pages_take_over();
+	page_file_take_over();
 	db_env_set_func_malloc(allocate_cleared);
 	files_relieve(o->disk);
 	return &s->tables;

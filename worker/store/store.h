@@ -22,6 +22,7 @@ struct store_options {
 	uint64_t cache_bytes; /* of the state in force; others use little */
 	uint32_t log_file_bytes; /* of the store's own log: STORE_LOG_FILE_LEAST at least */
 	uint32_t value_file_bytes; /* as file_bytes in struct value_files */
+	bool has_atomic_pages; /* the disk tears no page, so none is copied (doublewrite.h) */
 	/* The data directory. If a write to the state in force finds no space, it asks this disk to free some
 	 * (disk_relieve). There is one disk for the whole process. NULL: states cannot have value files. */
 	struct disk *disk;

@@ -10,6 +10,7 @@
 
 #include "common/crc.h"
 #include "common/os/disk.h"
+#include "common/random.h"
 #include "common/report/log.h"
 #include "common/wire.h"
 #include "worker/store/synced.h"
@@ -17,10 +18,12 @@
 #define NAME "synced"
 #define FORMAT 1
 /* Each copy has a block of its own: format u32, file u32, offset u32, CRC-32C of these; size u64, CRC-32C of the size
- * and the first three fields. Older versions write only the first four fields, and truncate the file of the tables
- * without lowering the size. The second CRC then no longer matches, which makes the size unknown. */
-#define PLACE_BYTES 16
-#define COPY_BYTES 28
+ * and the first three fields; the epoch u64 and its CRC likewise. Older versions write only the first four or six fields.
+ * They truncate the file of the tables without lowering the size, or write pages without copies. The further CRCs then no
+ * longer match, which makes their numbers unknown. */
+#define SIZE_AT 16
+#define EPOCH_AT 28
+#define COPY_BYTES 40
 #define COPY_APART 4096
 #define FILE_BYTES (2 * COPY_APART)
 
@@ -29,6 +32,7 @@ struct synced {
 	pthread_mutex_t lock;
 	_Atomic uint64_t place; /* file and offset in one word, read without the lock */
 	uint64_t size; /* the least length of the file of the tables */
+	_Atomic uint64_t epoch;
 	_Atomic uint64_t truncations; /* of that file */
 	unsigned copy; /* the copy that was written last */
 	atomic_bool needed; /* for synced_was_needed() */
@@ -43,19 +47,25 @@ static enum err fail_synced(const char *doing, const char *home)
 }
 
 /* Continues from the first CRC instead of including it, which would give the same sum for any position. */
-static uint32_t sum_of_size(const uint8_t *at)
+static uint32_t sum_of_number(const uint8_t *at, size_t field)
 {
-	return crc32c(wire_load_u32(at + 12), bytes_of(at + PLACE_BYTES, 8));
+	return crc32c(wire_load_u32(at + 12), bytes_of(at + field, 8));
 }
 
-static void encode(uint8_t *at, struct synced_lsn p, uint64_t size)
+static void encode_number(uint8_t *at, size_t field, uint64_t number)
+{
+	wire_store_u64(at + field, number);
+	wire_store_u32(at + field + 8, sum_of_number(at, field));
+}
+
+static void encode(uint8_t *at, struct synced_lsn p, uint64_t size, uint64_t epoch)
 {
 	wire_store_u32(at, FORMAT);
 	wire_store_u32(at + 4, p.file);
 	wire_store_u32(at + 8, p.offset);
 	wire_store_u32(at + 12, crc32c(0, bytes_of(at, 12)));
-	wire_store_u64(at + PLACE_BYTES, size);
-	wire_store_u32(at + 24, sum_of_size(at));
+	encode_number(at, SIZE_AT, size);
+	encode_number(at, EPOCH_AT, epoch);
 }
 
 static bool decode(const uint8_t *at, struct synced_lsn *p)
@@ -64,9 +74,9 @@ static bool decode(const uint8_t *at, struct synced_lsn *p)
 	return wire_load_u32(at) == FORMAT && wire_load_u32(at + 12) == crc32c(0, bytes_of(at, 12));
 }
 
-static uint64_t decode_size(const uint8_t *at)
+static uint64_t decode_number(const uint8_t *at, size_t field)
 {
-	return wire_load_u32(at + 24) == sum_of_size(at) ? wire_load_u64(at + PLACE_BYTES) : 0;
+	return wire_load_u32(at + field + 8) == sum_of_number(at, field) ? wire_load_u64(at + field) : 0;
 }
 
 static uint64_t pack(struct synced_lsn p)
@@ -85,8 +95,8 @@ enum err synced_make(const char *home)
 		errno = EEXIST;
 		return fail_synced("make", home);
 	}
-	encode(content, (struct synced_lsn){ 0, 0 }, 0);
-	encode(content + COPY_APART, (struct synced_lsn){ 0, 0 }, 0);
+	encode(content, (struct synced_lsn){ 0, 0 }, 0, 0);
+	encode(content + COPY_APART, (struct synced_lsn){ 0, 0 }, 0, 0);
 	d = disk_posix_new(home);
 	e = d == NULL ? ERR_IO : disk_replace(d, "", NAME, bytes_of(content, sizeof(content)));
 	disk_posix_free(d);
@@ -102,6 +112,13 @@ static enum err report_synced_damage(const char *home, const char *reason)
 	return ERR_DAMAGED;
 }
 
+static bool is_second_copy_newer(uint8_t content[2][COPY_BYTES], const struct synced_lsn places[2])
+{
+	if (pack(places[0]) != pack(places[1]))
+		return pack(places[0]) < pack(places[1]);
+	return decode_number(content[0], EPOCH_AT) < decode_number(content[1], EPOCH_AT);
+}
+
 static enum err read_copies(struct synced *m, const char *home)
 {
 	uint8_t content[2][COPY_BYTES] = { { 0 } };
@@ -115,9 +132,10 @@ static enum err read_copies(struct synced *m, const char *home)
 	}
 	if (!whole[0] && !whole[1])
 		return report_synced_damage(home, "both of its copies are damaged");
-	m->copy = !whole[0] || (whole[1] && pack(places[0]) < pack(places[1])) ? 1 : 0;
+	m->copy = !whole[0] || (whole[1] && is_second_copy_newer(content, places)) ? 1 : 0;
 	m->place = pack(places[m->copy]);
-	m->size = decode_size(content[m->copy]);
+	m->size = decode_number(content[m->copy], SIZE_AT);
+	m->epoch = decode_number(content[m->copy], EPOCH_AT);
 	return ERR_OK;
 }
 
@@ -175,7 +193,7 @@ static enum err write_next(struct synced *m, struct synced_lsn place)
 	unsigned copy = 1 - m->copy;
 
 	assert(pack(place) >= m->place);
-	encode(content, place, m->size);
+	encode(content, place, m->size, m->epoch);
 	ssize_t written = pwrite(m->fd, content, sizeof(content), (off_t)copy * COPY_APART);
 
 	if (written != -1 && written != (ssize_t)sizeof(content))
@@ -266,6 +284,23 @@ int synced_truncate(struct synced *m, int pages, off_t size)
 	m->truncations++;
 	pthread_mutex_unlock(&m->lock);
 	return bad;
+}
+
+uint64_t synced_epoch(struct synced *m)
+{
+	return m->epoch;
+}
+
+/* The numbers rise, so that they tell which copy of the content is newer. */
+enum err synced_next_epoch(struct synced *m)
+{
+	enum err e;
+
+	pthread_mutex_lock(&m->lock);
+	m->epoch = 1 + (m->epoch != 0 ? m->epoch : random_secret() / 2);
+	e = write_next(m, synced_lsn(m));
+	pthread_mutex_unlock(&m->lock);
+	return tell_failure(e);
 }
 
 bool synced_was_needed(struct synced *m)

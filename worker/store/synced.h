@@ -15,6 +15,8 @@
  * The file also records a length that the file of the tables must have at least. If that file is shorter, it was
  * truncated. Recovery would skip the missing pages, and new pages would make the file long again.
  *
+ * It also has the number of the epoch whose copies may repair torn pages (doublewrite.h).
+ *
  * The file has two copies of its content, which are written in turn, so that a torn write leaves one intact. Any thread
  * may raise the position.
  */
@@ -51,6 +53,10 @@ uint64_t synced_size(struct synced *m);
 enum err synced_measure(struct synced *m, int pages);
 /* Truncates the file of the tables like ftruncate(), but lowers the recorded length first. */
 int synced_truncate(struct synced *m, int pages, off_t size);
+/* 0: none is known, also after a version that makes no copies has raised the position. */
+uint64_t synced_epoch(struct synced *m);
+/* Begins an epoch with a number that no earlier copy has, durably. ERR_IO, ERR_NO_SPACE. */
+enum err synced_next_epoch(struct synced *m);
 /* Has a page been written since the last call? */
 bool synced_was_needed(struct synced *m);
 

@@ -126,7 +126,7 @@ FILES = {
     "log/begins": lambda n: os.path.join(n.data, "log", "begins"),
     "identity": lambda n: os.path.join(n.data, "identity"),
     "state.db": lambda n: state(n, "state.db"),
-    "log of the state": lambda n: state(n, "log.*"),
+    "log of the state": lambda n: state(n, "log.0*"),
     "link to the state": lambda n: os.path.join(n.data, "state"),
 }
 
