@@ -9,6 +9,7 @@
 #include <string.h>
 #include <sys/file.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sysexits.h>
 #include <unistd.h>
 
@@ -20,6 +21,15 @@
 #include "daemon/workers.h"
 #include "daemon/datadir.h"
 
+/* Asks for the effective user. Before Linux 5.8, glibc's faccessat() would ask for the real one, who is still root. euidaccess() reads
+ * the mode instead, but knows no ACLs. */
+static bool may_access(const char *path, int mode)
+{
+	if (syscall(SYS_faccessat2, AT_FDCWD, path, mode, AT_EACCESS) == 0)
+		return true;
+	return (errno == ENOSYS || errno == EPERM) && euidaccess(path, mode) == 0;
+}
+
 /* Can the user replace the file at this path by another one, such as a link? */
 static bool controls(const char *path, const struct user *u)
 {
@@ -27,7 +37,7 @@ static bool controls(const char *path, const struct user *u)
 	bool may;
 
 	user_become(u);
-	may = faccessat(AT_FDCWD, dirname(copy), W_OK, AT_EACCESS) == 0;
+	may = may_access(dirname(copy), W_OK);
 	user_return(u);
 	free(copy);
 	return may;
@@ -217,7 +227,7 @@ static char *find_closed(const char *path)
 
 	if (strcmp(parent, "/") != 0 && strcmp(parent, ".") != 0)
 		closed = find_closed(parent);
-	if (closed == NULL && faccessat(AT_FDCWD, parent, X_OK, AT_EACCESS) == -1)
+	if (closed == NULL && !may_access(parent, X_OK))
 		closed = strcmp(parent, ".") == 0 ? get_current_dir_name() : xstrdup(parent);
 	free(copy);
 	return closed;

@@ -27,14 +27,20 @@ static void set_socket_option(int fd, int level, int name, int value)
 		fatal(EX_OSERR, "cannot set option %d of a listening socket", name);
 }
 
-/* Accepted connections inherit these options from the listening socket. */
+static void try_socket_option(int fd, int level, int name, int value)
+{
+	if (setsockopt(fd, level, name, &value, sizeof(value)) == -1)
+		log_debug("cannot set option %d.%d of a listening socket", level, name);
+}
+
+/* Accepted connections inherit these options from the listening socket. They work without them, only less well. */
 static void set_for_connections(int fd)
 {
-	set_socket_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
-	set_socket_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
-	set_socket_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, KEEPALIVE_IDLE_S);
-	set_socket_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, KEEPALIVE_EVERY_S);
-	set_socket_option(fd, IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_COUNT);
+	try_socket_option(fd, IPPROTO_TCP, TCP_NODELAY, 1);
+	try_socket_option(fd, SOL_SOCKET, SO_KEEPALIVE, 1);
+	try_socket_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, KEEPALIVE_IDLE_S);
+	try_socket_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, KEEPALIVE_EVERY_S);
+	try_socket_option(fd, IPPROTO_TCP, TCP_KEEPCNT, KEEPALIVE_COUNT);
 }
 
 /* Returns -1 and sets errno on errors, also if this machine has no such addresses. */
@@ -52,17 +58,9 @@ static int open_socket(const struct address *a)
 	return fd;
 }
 
-/* With SO_REUSEPORT, bind() would succeed although another process of the same user has the port. So the first socket
- * is bound without it, and gets it afterwards, so that the others can join. */
-static int bind_socket(int fd, const struct address *a, bool first)
+static int bind_socket(int fd, const struct address *a)
 {
-	if (!first)
-		set_socket_option(fd, SOL_SOCKET, SO_REUSEPORT, 1);
-	if (bind(fd, (const struct sockaddr *)&a->storage, a->size) == -1)
-		return -1;
-	if (first)
-		set_socket_option(fd, SOL_SOCKET, SO_REUSEPORT, 1);
-	return 0;
+	return bind(fd, (const struct sockaddr *)&a->storage, a->size);
 }
 
 static int close_listeners(const int *fds, size_t count)
@@ -148,12 +146,13 @@ size_t listen_take_over(int fds[LISTEN_MAX], uint64_t *consul)
 	return (size_t)count;
 }
 
-static int open_group(const struct address *a, bool alone, int fds[LISTEN_SOCKETS])
+int listen_open_beside(const struct address *a, int fds[LISTEN_SOCKETS])
 {
 	for (size_t i = 0; i < LISTEN_SOCKETS; i++) {
 		if ((fds[i] = open_socket(a)) == -1)
 			return close_listeners(fds, i);
-		if (bind_socket(fds[i], a, alone && i == 0) == -1)
+		set_socket_option(fds[i], SOL_SOCKET, SO_REUSEPORT, 1);
+		if (bind_socket(fds[i], a) == -1)
 			return close_listeners(fds, i + 1);
 	}
 	for (size_t i = 0; i < LISTEN_SOCKETS; i++)
@@ -162,14 +161,17 @@ static int open_group(const struct address *a, bool alone, int fds[LISTEN_SOCKET
 	return 0;
 }
 
+/* With SO_REUSEPORT, bind() would succeed although another process of the same user has the port. So a socket without it tries first. */
 int listen_open(const struct address *a, int fds[LISTEN_SOCKETS])
 {
-	return open_group(a, true, fds);
-}
+	const int probe = open_socket(a);
 
-int listen_open_beside(const struct address *a, int fds[LISTEN_SOCKETS])
-{
-	return open_group(a, false, fds);
+	if (probe == -1)
+		return errno;
+	if (bind_socket(probe, a) == -1)
+		return close_listeners(&probe, 1);
+	close(probe);
+	return listen_open_beside(a, fds);
 }
 
 /* Is this a socket that a killed process has left behind? */

@@ -1,4 +1,5 @@
 #define _GNU_SOURCE
+#include <dirent.h>
 #include <err.h>
 #include <fcntl.h>
 #include <linux/close_range.h>
@@ -27,6 +28,19 @@
 /* The Makefile defines COMMIT: "+69b4a20" in a git checkout that is not at a version's tag, otherwise "". */
 #define VERSION_LINE PACKAGE_NAME " " PACKAGE_VERSION COMMIT
 
+/* What close_range() does from Linux 5.11 on. */
+static void mark_listed_descriptors(void)
+{
+	DIR *list = opendir("/proc/self/fd");
+
+	if (list == NULL)
+		return;
+	for (const struct dirent *entry; (entry = readdir(list)) != NULL;)
+		if (atoi(entry->d_name) > STDERR_FILENO)
+			fcntl(atoi(entry->d_name), F_SETFD, FD_CLOEXEC);
+	closedir(list);
+}
+
 /* Descriptors 0 to 2 must be open. Otherwise a socket could get one of these numbers, and receive the log. All other
  * inherited descriptors are kept from the workers. */
 static void tidy_descriptors(void)
@@ -37,7 +51,8 @@ static void tidy_descriptors(void)
 		;
 	if (fd != -1)
 		close(fd);
-	close_range(STDERR_FILENO + 1, ~0u, CLOSE_RANGE_CLOEXEC);
+	if (close_range(STDERR_FILENO + 1, ~0u, CLOSE_RANGE_CLOEXEC) == -1)
+		mark_listed_descriptors();
 }
 
 /* Under the program etcd, the command line is etcd's. The process takes its name too, which exec has changed. */

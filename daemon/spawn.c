@@ -160,8 +160,7 @@ static void become_worker(const struct spawn *s, const char *program, pid_t pare
 		die("cannot become the user of the workers");
 	/* A second safeguard; the first is the end of the channel. This comes after user_drop(), because changing the
 	 * user clears it. */
-	if (prctl(PR_SET_PDEATHSIG, SIGKILL) == -1)
-		die("cannot ask for a signal when the supervisor dies");
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	/* The supervisor may have died before prctl(). */
 	if (getppid() != parent)
 		_exit(EX_UNAVAILABLE);

@@ -73,7 +73,10 @@ static void on_operation_over(void *arg)
 static void nng_must(int error)
 {
 	if (error != 0)
-		fatalx(EX_OSERR, "cannot set up NNG: %s", nng_strerror(error));
+		fatalx(EX_OSERR, "cannot set up NNG: %s%s", nng_strerror(error),
+		    error == NNG_ENOMEM ? ", or no thread can be started: check the limit of tasks, and that "
+					  "no seccomp profile refuses clone3"
+					: "");
 }
 
 static void init_operation(struct operation *o, struct ipc_link *k)

@@ -113,10 +113,10 @@ __attribute__((noreturn)) static void become_credential_command(
 	const int null = open("/dev/null", O_RDWR);
 	sigset_t none;
 
+	prctl(PR_SET_PDEATHSIG, SIGKILL);
 	/* In a session of its own it has no terminal to wait for, and one signal ends all that it starts. */
-	if (setsid() == -1 || prctl(PR_SET_PDEATHSIG, SIGKILL) == -1 || getppid() != c->parent ||
-	    dup2(output, STDOUT_FILENO) == -1 || dup2(null, STDIN_FILENO) == -1 ||
-	    dup2(null, STDERR_FILENO) == -1)
+	if (setsid() == -1 || getppid() != c->parent || dup2(output, STDOUT_FILENO) == -1 ||
+	    dup2(null, STDIN_FILENO) == -1 || dup2(null, STDERR_FILENO) == -1)
 		_exit(STATUS_NOT_STARTED);
 	if (close_range(STDERR_FILENO + 1, ~0U, 0) == -1)
 		for (int fd = STDERR_FILENO + 1; fd < c->descriptors_max; fd++)
