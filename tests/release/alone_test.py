@@ -9,12 +9,12 @@ import pytest
 
 import install
 from artefacts import NATIVE, inside, output_of, unpack
-from credentials import Authority
+from credentials import Authority, with_https, write_private
 from launched import flags_of
 from nodes import PATIENCE, wait_until
 from s3_servers import BUCKET, KEY_ID, SECRET, Minio
 from shipping import private_file
-from under_load import metric_of
+from under_load import is_ready, metric_of, wait_equal
 
 S3_HOST = "backups.holdfast.test"
 DEBIAN, RHEL, ALPINE = "etc/ssl/certs/ca-certificates.crt", "etc/pki/tls/certs/ca-bundle.crt", "etc/ssl/cert.pem"
@@ -56,10 +56,14 @@ def etcdctl(node, *words):
     return output_of(install.etcdctl(), f"--endpoints={node.url}", f"--dial-timeout={PATIENCE}s", f"--command-timeout={PATIENCE}s", *words)
 
 
-def start_alone(node, root, *flags):
+def alone(node, root, *command):
     """Without the variables in which this machine may name its authorities."""
     clean = ["env", "-i", f"PATH={os.environ['PATH']}", *map("=".join, node.nodes.environment().items())]
-    node.command = lambda: [*clean, *inside(root, "/etcd", *flags_of(node), *flags)]
+    node.command = lambda: [*clean, *inside(root, *command)]
+
+
+def start_alone(node, root, *flags):
+    alone(node, root, "/etcd", *flags_of(node), *flags)
     node.launch().wait_log("all workers are at work")
     return node
 
@@ -91,3 +95,23 @@ def test_it_ships_a_backup_over_tls_by_host_name(nodes, root, bundle, is_trusted
     else:
         node.wait_log("SSL certificate problem")
     assert ("<Key>prod/" in s3.ask("GET", "?list-type=2").stdout) == is_trusted
+
+
+def test_nodes_with_certificates_of_a_system_authority_join_and_repair(nodes, root):
+    authority = Authority(nodes)
+    (root / DEBIAN).parent.mkdir(parents=True)
+    (root / DEBIAN).write_text(authority.pem)
+    (root / "holdfastd").symlink_to("etcd")
+    cluster = [with_https(nodes.node(name, program="/holdfastd"), authority) for name in ("n1", "n2", "n3")]
+    for node in cluster:
+        del node.options["cluster-tls-ca"]
+        node.options |= {"join": f"https://{cluster[0].https}"} if node is not cluster[0] else {}
+        shutil.copy(node.options["http-tls-key"], root / nodes.directory[1:])
+        alone(node, root, *node.command())
+        node.launch().wait_log("all workers are at work")
+        wait_until(lambda: is_ready(node), f"the join of {node.id}")
+    node.stop()
+    write_private(f"{root}{node.data}/identity", "damaged")
+    node.launch().wait_log("by joining at https://")
+    wait_until(lambda: is_ready(node), "the repair")
+    wait_equal(cluster)

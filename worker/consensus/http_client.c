@@ -1,4 +1,5 @@
 #include <curl/curl.h>
+#include <openssl/ssl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
@@ -90,13 +91,23 @@ static void set_pem(CURL *handle, CURLoption option, struct blob *pem)
 		SET(handle, option, &borrowed);
 }
 
+/* libcurl looks there by itself only if it is given no other authorities, or was built with the name of a directory. */
+static CURLcode trust_system(CURL *handle, void *context, void *arg)
+{
+	(void)handle;
+	(void)arg;
+	SSL_CTX_set_default_verify_paths(context);
+	return CURLE_OK;
+}
+
 static void set_up_tls(CURL *handle, const struct http_client_keys *t)
 {
 	SET(handle, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
-	/* This replaces the system's file of authorities, but not its directory. */
 	set_pem(handle, CURLOPT_CAINFO_BLOB, t->authorities);
 	if (!t->trusts_system)
 		SET(handle, CURLOPT_CAPATH, NULL);
+	else if (t->authorities->size > 0)
+		SET(handle, CURLOPT_SSL_CTX_FUNCTION, trust_system);
 	set_pem(handle, CURLOPT_SSLCERT_BLOB, t->certificate);
 	set_pem(handle, CURLOPT_SSLKEY_BLOB, t->key);
 }

@@ -288,6 +288,14 @@ def test_nodes_join_redirect_and_repair_over_tls(nodes, kind):
     wait_equal(cluster)
 
 
+def test_a_node_with_a_certificate_also_trusts_the_authorities_of_the_system(nodes, authority):
+    first = with_https(nodes.node("n1"), authority).start()
+    second = with_https(nodes.node("n2", join=f"https://{first.https}"), authority)
+    del second.options["cluster-tls-ca"]
+    second.start(SSL_CERT_FILE=authority.path)
+    wait_until(lambda: is_ready(second), "the join")
+
+
 def test_a_node_joins_no_server_that_it_cannot_trust(nodes, authority):
     first = with_https(nodes.node("n1"), authority).start()
     trusted = write_private(nodes.directory + "/trusted", Authority(nodes).pem)
