@@ -23,12 +23,15 @@ DEB_PACKAGES = $(BUILD_PACKAGES) $(SITE_PACKAGES) build-essential debhelper po-d
 # Earlier releases, which tests and benchmarks compare with, need libarchive.
 TEST_PACKAGES = libarchive-dev libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
 	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml python3-fusepy e2fsprogs \
-	python3-etcd3 python3-etcd3gw etcd-client python3-h2 python3-consul python3-jsonschema python3-dnslib openapi-specification age zstd
+	python3-etcd3 python3-etcd3gw etcd-client python3-h2 python3-consul python3-jsonschema python3-dnslib python3-seccomp \
+	openapi-specification age zstd
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) $(PATRONI_PACKAGES) git lintian
+# For real filesystems, and gVisor.
+SYSTEMS_PACKAGES = $(TEST_PACKAGES) libfuse3-dev mount xfsprogs btrfs-progs runsc
 TIDY_PACKAGES = python3 clang-format
 LINT_PACKAGES = python3 python3-pytest libcmocka-dev git clang-tidy flake8 mypy shellcheck eslint golang-go \
-	golang-etcd-server-dev node-typescript valgrind
+	golang-etcd-server-dev node-typescript valgrind libfuse3-dev
 BROWSER_PACKAGES = $(TEST_PACKAGES) $(SITE_PACKAGES) chromium chromium-driver python3-selenium
 BENCH_PACKAGES = libarchive-dev python3 python3-pytest python3-requests python3-cryptography wrk git golang-go golang-etcd-server-dev \
 	linux-perf strace libdevel-nytprof-perl time age valgrind python3-h2 e2fsprogs
@@ -265,6 +268,10 @@ PRELOADS := $(patsubst %.c,build/%.so,$(wildcard tests/*/preload/*.c))
 build/%.so: %.c config.mk
 	@echo "  LD   $@"; mkdir -p $(@D)
 	@$(CC) $(STRICT) -O2 -fPIC -shared -o $@ $< -ldl
+VOLATILE_DISK = build/tests/power/real/volatile_disk
+$(VOLATILE_DISK): build/obj/tests/power/real/volatile_disk.o build/libcommon.a
+	$(link) $^ -lfuse3
+build/obj/tests/power/real/volatile_disk.o: | packages-systems
 # It includes a header of valgrind.
 LOCKSTEP = build/tests/bench/preload/lockstep.so
 $(LOCKSTEP): | packages-valgrind
@@ -319,11 +326,12 @@ configure: ## makes ./configure, for other paths or another compiler; `make` kee
 deps: ## installs the Debian packages that the build needs, and with `make deps TARGET` those of that target
 	@$(PACKAGES) $(BUILD_PACKAGES)
 
-.PHONY: packages-valgrind packages-test packages-nspawn packages-tidy packages-lint packages-bench packages-demo packages-fuzz packages-browser packages-compatibility
+.PHONY: packages-valgrind packages-test packages-nspawn packages-tidy packages-lint packages-bench packages-demo packages-fuzz packages-browser packages-compatibility packages-systems
 packages-test: ; @$(PACKAGES) $(TEST_PACKAGES)
 packages-valgrind: ; @$(PACKAGES) valgrind
 packages-nspawn: ; @$(PACKAGES) $(NSPAWN_PACKAGES)
 packages-browser: ; @$(PACKAGES) $(BROWSER_PACKAGES)
+packages-systems: ; @$(PACKAGES) $(SYSTEMS_PACKAGES)
 packages-tidy: ; @$(PACKAGES) $(TIDY_PACKAGES)
 packages-lint: ; @$(PACKAGES) $(LINT_PACKAGES)
 packages-bench: ; @$(PACKAGES) $(BENCH_PACKAGES)
@@ -358,7 +366,7 @@ check: $(SHIPPED) $(FUZZ_build) | packages-nspawn packages-browser packages-tidy
 	@set -f; tests/run --tier check --began $(BEGAN) $(ONLY)
 
 .PHONY: long
-long: $(SHIPPED) $(PROGRAMS_build/asan) $(UNIT_build/asan) $(FUZZ_build/asan) $(TSAN) compile_commands.json | packages-compatibility packages-lint ## what check leaves out: sanitizers, valgrind, linters, more universes and nemeses, Kubernetes and Patroni, mutants of changed files; ONLY as for check
+long: $(SHIPPED) $(PROGRAMS_build/asan) $(UNIT_build/asan) $(FUZZ_build/asan) $(TSAN) $(VOLATILE_DISK) compile_commands.json | packages-compatibility packages-lint ## what check leaves out: sanitizers, valgrind, linters, more universes and nemeses, Kubernetes and Patroni, mutants of changed files; ONLY as for check
 	@set -f; FILES= tests/run --tier long --began $(BEGAN) $(ONLY)
 
 .PHONY: extra
@@ -440,6 +448,10 @@ nemesis: $(filter build/holdfast% build/etcd build/linear build/tests/nemesis/% 
 .PHONY: power
 power: $(filter build/holdfast% %/uncount,$(PROGRAMS_build)) $(PRELOADS) | packages-test ## real nodes under simulated power loss, CUTS=n (200), and killed in KILLS=n calls (60); SEED=n draws the same
 	@tests/power/run --cuts $(or $(CUTS),200) --kills $(or $(KILLS),60) $(if $(SEED),--seed $(SEED))
+
+.PHONY: power-real
+power-real: all $(PRELOADS) $(VOLATILE_DISK) | packages-systems ## a node under power cuts on the kernel's FILESYSTEM=name (ext4), CUTS=n (100); WITH=--help names the further flags; takes root
+	@tests/power/real/run $(or $(FILESYSTEM),ext4) $(or $(CUTS),100) $(if $(SEED),--seed $(SEED)) $(WITH)
 
 .PHONY: sanitized
 sanitized: $(PROGRAMS_build/asan) | packages-test ## some of them with the sanitizers' build, whose leak checker is asked too

@@ -61,6 +61,14 @@ KEPT_SEEDS = (
     ("a small revision in pieces, while others have overdrawn the memory", "--seed 1798503774917 --seconds 53"),
     ("members at their limit of requests that ask each other for the past", "--seed 902370 --seconds 8"),
 )
+# Power cuts on real filesystems.
+REAL_CUTS = (
+    ("ext4", "ext4 16 --kinds=load,recovery,purge,kill,stop"),
+    ("a small ext4 volume", "ext4-default 12 --size=256 --atomic=4096 --kinds=recovery,purge"),
+    ("XFS", "xfs 8 --kinds=load,recovery,purge"),
+    ("btrfs", "btrfs 8 --kinds=load,recovery,purge"),
+    ("torn pages without copies", "ext4 300 --kinds=recovery,purge --option=state-doublewrite=no --expect-loss=checksum"),
+)
 # System tests in the order in which they begin; the others follow. A long one that begins last would run on alone.
 LONGEST = ("slow_disks", "crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills", "http_api", "join", "log_budget",
            "ui", "agreement", "slow_client", "members", "restore", "tls_http", "window")
@@ -75,7 +83,7 @@ LONG_SYSTEM = ("crash", "repair", "valgrind", "image", "kills", "ipc_kills", "lo
                "promotion", "copied_directory", "forgotten_members", "shipper", "backup_worker", "scrub", "passing_on", "restore_target",
                "etcd_readers", "etcd_rights", "restore_clock", "advertised",
                "login_keys", "restore_missing", "etcd_installers", "etcd_spellings", "s3_ahead", "s3_dialects", "etcd_restored",
-               "peer_names", "etcd_peer_hosts", "first_node")
+               "peer_names", "etcd_peer_hosts", "first_node", "sandbox")
 # System tests that fail when a leader changes or a start takes seconds, which a busy machine may bring about.
 ALONE = ("flow", "stalled_log", "locks")
 # Long system tests that are not about the device. Their nodes lie in memory if there is room, which takes a seventh less processor time.
@@ -250,7 +258,9 @@ def nemesis_jobs():
 
 
 def power_jobs():
-    return [Job("power", "a few cuts", ["tests/power/run", "--cuts", "12", "--kills", "8"], seconds=1200, tell=True, waits=True)]
+    how = {"seconds": 1200, "tell": True, "waits": True}
+    real = [Job("power", name, ["tests/power/real/run", *words.split(), "--seed=1"], tier=LONG, **how) for name, words in REAL_CUTS]
+    return [Job("power", "a few cuts", ["tests/power/run", "--cuts", "12", "--kills", "8"], **how), *real]
 
 
 def nspawn_jobs():
