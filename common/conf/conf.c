@@ -279,6 +279,7 @@ void conf_encode(const struct conf *c, const char *files_of, struct buf *to)
 	}
 	wire_put_u64(to, c->volume.bytes);
 	wire_put_u64(to, c->volume.largest_bytes);
+	wire_put_bytes(to, bytes_text(c->listener_url != NULL ? c->listener_url : ""));
 	buf_free(&text);
 }
 
@@ -287,6 +288,7 @@ enum err conf_decode(struct bytes from, struct conf **out)
 	struct reader r = reader_of(from);
 	struct conf *c = conf_new();
 	struct buf why = { 0 };
+	struct bytes listener_url;
 	enum err e = ERR_OK;
 
 	*out = NULL;
@@ -304,6 +306,8 @@ enum err conf_decode(struct bytes from, struct conf **out)
 	}
 	c->volume.bytes = wire_get_u64(&r);
 	c->volume.largest_bytes = wire_get_u64(&r);
+	if ((listener_url = wire_get_bytes(&r)).size > 0)
+		c->listener_url = bytes_dup_text(listener_url);
 	buf_free(&why);
 	if (e != ERR_OK || !reader_done(&r)) {
 		conf_free(c);

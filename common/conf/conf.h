@@ -103,7 +103,7 @@ struct conf {
 	char *literal_id; /* [node] id as it was typed (conf_input.h), or NULL. Not encoded. */
 	/* [node] id and data without a line that versions before 0.6.0 ignored (conf_input.h), or NULL. Not encoded. */
 	char *former_id, *former_data;
-	/* The default of [http] advertise that the listeners give; NULL if the option is set. Not encoded. */
+	/* The default of [http] advertise that the listeners give; NULL if the option is set. */
 	char *listener_url;
 	struct buf
 	    files_read; /* the paths of the configuration files, with commas between them. Not encoded. */

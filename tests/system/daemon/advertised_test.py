@@ -74,6 +74,17 @@ def test_an_address_that_is_set_stays(nodes, address, warns):
     assert chosen(nodes, Authority(nodes).issue("kv1.corp.test"), *words) == (address, warns)
 
 
+def test_a_node_that_is_told_to_join_only_its_own_name_waits_unless_it_was_given_that_address(nodes):
+    node = nodes.node(peer_advertise="localhost:9000")
+    node.https = f"127.0.0.1:{free_port()}"
+    node.options["http-tls-certificate"] = node.options["http-tls-key"] = Authority(nodes).issue("localhost")
+    node.options["join"] = f"https://localhost:{port_of(node.https)}"
+    node.launch().wait_log("has not been added yet")
+    assert node.stop() == 0
+    node.options["http-advertise"] = node.options["join"]
+    assert node.launch().wait_exit() == 78
+
+
 def findings_of(ctl):
     """Those of doctor about addresses and certificates; a busy machine causes others."""
     report = json.loads(ctl.start("-o json doctor --read-only").communicate(timeout=2 * PATIENCE)[0])

@@ -149,23 +149,23 @@ static char *make_join_body(const struct conf *c)
 	return text;
 }
 
-static bool is_own_http(const struct conf *c, struct bytes address)
+static bool is_own_http(const struct conf *c, const char *own, struct bytes address)
 {
 	struct bytes list = bytes_text(c->http_listen), listener;
 
 	while (addr_next(&list, &listener))
 		if (endpoint_same(address, listener))
 			return true;
-	return endpoint_same(address, bytes_text(c->http_advertise));
+	return endpoint_same(address, bytes_text(own));
 }
 
-static struct join_list list_other_addresses(const struct conf *c, const char *text)
+static struct join_list list_other_addresses(const struct conf *c, const char *own, const char *text)
 {
 	struct bytes left = bytes_text(text), address;
 	struct join_list list = { 0 };
 
 	while (addr_next(&left, &address)) {
-		if (is_own_http(c, address))
+		if (is_own_http(c, own, address))
 			continue;
 		list.addresses =
 		    (char **)xreallocarray((void *)list.addresses, list.count + 1, sizeof(*list.addresses));
@@ -213,6 +213,8 @@ struct join_lane *join_lane_start(const struct worker *w, struct replica *r, con
 	const struct conf *c = w->conf;
 	const struct replica_view v = replica_view(r);
 	const bool repairs = repair_join != NULL && repair_join[0] != '\0' && v.cluster == 0;
+	/* A name that the node has chosen by its certificate may stand for the others too. */
+	const char *given = c->listener_url != NULL ? c->listener_url : c->http_advertise;
 	struct join_lane *j;
 
 	if (!v.removed)
@@ -224,10 +226,10 @@ struct join_lane *join_lane_start(const struct worker *w, struct replica *r, con
 		return NULL;
 	j = xcalloc(1, sizeof(*j));
 	*j = (struct join_lane){ .worker = w, .replica = r, .body = make_join_body(c) };
-	j->client = (struct join_client){ .join = list_other_addresses(c, c->cluster_join),
+	j->client = (struct join_client){ .join = list_other_addresses(c, given, c->cluster_join),
 		.bootstrap = c->cluster_bootstrap,
 		.repairs = repairs,
-		.repair = list_other_addresses(c, repairs ? repair_join : ""),
+		.repair = list_other_addresses(c, c->http_advertise, repairs ? repair_join : ""),
 		.seed = random_secret(),
 		.ask = submit_join_request,
 		.arg = j };
