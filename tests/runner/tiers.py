@@ -60,6 +60,7 @@ KEPT_SEEDS = (
     ("the same, long after the founding", "--seed 760"),
     ("a small revision in pieces, while others have overdrawn the memory", "--seed 1798503774917 --seconds 53"),
     ("members at their limit of requests that ask each other for the past", "--seed 902370 --seconds 8"),
+    ("a watch on slow wires, whose past only the third member that is asked has", "--seed 3003956 --seconds 4"),
 )
 # Power cuts on real filesystems.
 REAL_CUTS = (

@@ -170,12 +170,12 @@ static void run_until(struct universe *u, bool (*done)(struct universe *), const
 
 /*
  * A piece of events ends with its slice, and a plan's slices may hold one revision only. If another member must supply them, each
- * revision costs two round trips. So watchers get more time for as long as the slowest of them comes on.
+ * revision costs two round trips for each member that is asked in turn. So watchers get more time for as long as the slowest comes on.
  */
 static void run_until_watchers(struct universe *u, bool (*current)(struct universe *),
     uint64_t (*slowest)(const struct universe *), const char *what)
 {
-	const int64_t possible = PLAN_RECOVERY.ns / MAX(4 * u->plan.latency_most.ns, 1);
+	const int64_t possible = PLAN_RECOVERY.ns / MAX(4 * u->plan.latency_most.ns * (u->plan.nodes - 1), 1);
 	uint64_t reached = slowest(u);
 	struct instant limit = instant_add(u->now, PLAN_RECOVERY);
 
