@@ -68,12 +68,19 @@ struct bytes page_batch_seal(struct page_batch *b, uint64_t epoch)
 	return bytes_of(b->bytes, page_batch_bytes(b));
 }
 
+size_t page_batch_measure(const struct page_batch *b, uint64_t epoch)
+{
+	const size_t count = wire_load_u32(b->bytes + COUNT_AT);
+	const bool is_head = wire_load_u32(b->bytes + FORMAT_AT) == FORMAT &&
+			     wire_load_u64(b->bytes + EPOCH_AT) == epoch && count <= PAGE_BATCH_MAX;
+
+	return is_head ? (1 + count) * PAGE_BYTES : 0;
+}
+
 bool page_batch_parse(struct page_batch *b, size_t size, uint64_t epoch)
 {
 	b->count = 0;
-	if (size < PAGE_BYTES || wire_load_u32(b->bytes + FORMAT_AT) != FORMAT ||
-	    wire_load_u64(b->bytes + EPOCH_AT) != epoch ||
-	    wire_load_u32(b->bytes + COUNT_AT) >= size / PAGE_BYTES)
+	if (size < PAGE_BYTES || page_batch_measure(b, epoch) == 0 || page_batch_measure(b, epoch) > size)
 		return false;
 	b->count = wire_load_u32(b->bytes + COUNT_AT);
 	for (size_t i = 0; i < b->count; i++)

@@ -32,6 +32,8 @@ void page_batch_cut(struct page_batch *b, uint32_t end);
 size_t page_batch_bytes(const struct page_batch *b);
 /* Writes the head, and returns the bytes for the file. The pages may be read meanwhile. */
 struct bytes page_batch_seal(struct page_batch *b, uint64_t epoch);
+/* b->bytes begin with a page that was read from the file. Returns the size of the batch, or 0 if that is no head of this epoch. */
+size_t page_batch_measure(const struct page_batch *b, uint64_t epoch);
 /* The first `size` of b->bytes were read from the file. True if they begin with a whole batch of this epoch, which `b` then is. */
 bool page_batch_parse(struct page_batch *b, size_t size, uint64_t epoch);
 

@@ -2,10 +2,13 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/mem.h"
 #include "common/report/log.h"
 #include "worker/store/page_batch.h"
+
+#define SECTOR_BYTES 512
 
 struct page_repair {
 	struct disk_file *copies, *pages;
@@ -13,35 +16,57 @@ struct page_repair {
 	uint64_t repaired;
 };
 
+/* False: the bytes have failed two reads in a row. */
+static bool read_twice(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)
+{
+	for (int attempt = 0; attempt < 2; attempt++)
+		if (disk_read(f, offset, to, size, got) == ERR_OK)
+			return true;
+	return false;
+}
+
+/* Berkeley DB's checksum misses some small changes. The first sector has it and the log position, and so tells the version. */
+static bool is_torn(uint32_t number, const uint8_t *page, const uint8_t *copy)
+{
+	return memcmp(page, copy, SECTOR_BYTES) == 0 ? memcmp(page, copy, PAGE_BYTES) != 0
+						     : !page_is_whole(number, page);
+}
+
 /* A page beyond the end of the file was never written, or was cut off since. */
 static enum err repair_page(struct page_repair *r, uint32_t number, const uint8_t *copy)
 {
 	const uint64_t offset = (uint64_t)number * PAGE_BYTES;
 	uint8_t page[PAGE_BYTES];
 	size_t got;
-	const enum err e = disk_read(r->pages, offset, page, PAGE_BYTES, &got);
 
-	if (e != ERR_OK || got == 0 || (got == PAGE_BYTES && page_is_whole(number, page)))
-		return e;
+	if (read_twice(r->pages, offset, page, PAGE_BYTES, &got) &&
+	    (got == 0 || (got == PAGE_BYTES && !is_torn(number, page, copy))))
+		return ERR_OK;
 	r->repaired++;
 	return disk_write(r->pages, offset, bytes_of(copy, PAGE_BYTES));
+}
+
+/* An unreadable batch ends the copies. A page that needs a later one is then found as damage. */
+static bool read_batch(struct page_repair *r, uint64_t at, uint64_t epoch)
+{
+	struct page_batch *b = &r->batch;
+	size_t got;
+
+	return read_twice(r->copies, at, b->bytes, PAGE_BYTES, &got) && got == PAGE_BYTES &&
+	       read_twice(r->copies, at, b->bytes, page_batch_measure(b, epoch), &got) &&
+	       page_batch_parse(b, got, epoch);
 }
 
 /* The first copy of a page is as good as the last. The disk might have kept any write of the epoch, and recovery redoes the rest. */
 static enum err repair_from_batches(struct page_repair *r, uint64_t epoch)
 {
 	struct page_batch *b = &r->batch;
-	size_t got;
-	enum err e;
+	enum err e = ERR_OK;
 
-	for (uint64_t at = 0;; at += page_batch_bytes(b)) {
-		e = disk_read(r->copies, at, b->bytes, sizeof(b->bytes), &got);
-		if (e != ERR_OK || !page_batch_parse(b, got, epoch))
-			return e;
-		for (uint32_t i = 0; i < b->count; i++)
-			if ((e = repair_page(r, b->numbers[i], page_batch_at(b, i))) != ERR_OK)
-				return e;
-	}
+	for (uint64_t at = 0; e == ERR_OK && read_batch(r, at, epoch); at += page_batch_bytes(b))
+		for (uint32_t i = 0; e == ERR_OK && i < b->count; i++)
+			e = repair_page(r, b->numbers[i], page_batch_at(b, i));
+	return e;
 }
 
 enum err torn_pages_repair(struct disk *home, uint64_t epoch)

@@ -25,6 +25,7 @@
 #define PAGES 400 /* from 1 on */
 #define FILE_BYTES ((uint64_t)300 * PAGE_BYTES)
 #define SUM_AT 28
+#define BATCH_PAGES 128 /* that are written without a sync */
 #define PUTS 1200
 #define PUTS_A_SYNC 500
 
@@ -238,6 +239,58 @@ static void damage_behind_a_sync_is_not_repaired(void **state)
 	end_rig(&r);
 }
 
+/* The pages 1 to BATCH_PAGES are in their places, and their epoch has not ended. */
+static void write_one_batch(struct rig *r)
+{
+	uint8_t page[PAGE_BYTES];
+
+	begin_rig(r);
+	open_rig(r);
+	for (uint32_t n = 1; n <= BATCH_PAGES; n++)
+		assert_int_equal(put_page(r, n), ERR_OK);
+	while (doublewrite_get(r->d, 1, page))
+		doublewrite_wait(r->d);
+}
+
+/* One more in a byte and 33 less in the next is no change to Berkeley DB. */
+static void a_torn_page_that_fits_its_checksum_is_repaired(void **state)
+{
+	size_t at = 7 * PAGE_BYTES + 600;
+	const uint8_t *file;
+	struct rig r;
+
+	(void)state;
+	write_one_batch(&r);
+	for (file = fake_disk_file(r.disk, STATE_FILE).data; file[at] == 255 || file[at + 1] < 33;)
+		at++;
+	fake_disk_flip(r.disk, STATE_FILE, at, (uint8_t)(file[at] ^ (file[at] + 1)));
+	fake_disk_flip(r.disk, STATE_FILE, at + 1, (uint8_t)(file[at + 1] ^ (file[at + 1] - 33)));
+	assert_true(page_is_whole(7, file + (size_t)7 * PAGE_BYTES) && count_wrong_pages(&r) == 1);
+	assert_int_equal(repair(&r), ERR_OK);
+	assert_int_equal(count_wrong_pages(&r), 0);
+	end_rig(&r);
+}
+
+static void no_unreadable_sector_fails_a_repair(void **state)
+{
+	struct rig r;
+
+	(void)state;
+	write_one_batch(&r);
+	fake_disk_flip(r.disk, STATE_FILE, 7 * PAGE_BYTES + 600, 1);
+	fake_disk_fail_reads(r.disk, DOUBLEWRITE_FILE, PAGE_BYTES, 2);
+	assert_true(repair(&r) == ERR_OK && count_wrong_pages(&r) == 1);
+	fake_disk_fail_reads(r.disk, DOUBLEWRITE_FILE, PAGE_BYTES, 1);
+	assert_true(repair(&r) == ERR_OK && count_wrong_pages(&r) == 0);
+	fake_disk_flip(r.disk, STATE_FILE, 7 * PAGE_BYTES + 600, 1);
+	fake_disk_fail_reads(r.disk, DOUBLEWRITE_FILE, FILE_BYTES - 1, 100);
+	assert_true(repair(&r) == ERR_OK && count_wrong_pages(&r) == 0);
+	fake_disk_flip(r.disk, STATE_FILE, 7 * PAGE_BYTES + 600, 1);
+	fake_disk_fail_reads(r.disk, STATE_FILE, (uint64_t)7 * PAGE_BYTES, 100);
+	assert_true(repair(&r) == ERR_OK && count_wrong_pages(&r) == 0);
+	end_rig(&r);
+}
+
 static void a_disk_that_has_filled_up_since_the_start_takes_the_copies(void **state)
 {
 	struct rig r;
@@ -301,6 +354,8 @@ int main(void)
 		cmocka_unit_test(after_a_failed_sync_no_call_succeeds_and_the_pages_are_still_served),
 		cmocka_unit_test(pages_behind_a_cut_are_not_written),
 		cmocka_unit_test(damage_behind_a_sync_is_not_repaired),
+		cmocka_unit_test(a_torn_page_that_fits_its_checksum_is_repaired),
+		cmocka_unit_test(no_unreadable_sector_fails_a_repair),
 		cmocka_unit_test(a_disk_that_has_filled_up_since_the_start_takes_the_copies),
 		cmocka_unit_test(without_space_for_the_file_a_small_one_does),
 		cmocka_unit_test(a_batch_keeps_its_bytes_and_any_change_shows),
