@@ -217,7 +217,8 @@ def test_a_handshake_has_a_deadline(nodes, authority):
 
 @pytest.mark.parametrize("most, halves, given_up", [(10, 300, 150), (10000, 1500, 476)], ids=["connections", "handshakes"])
 def test_half_handshakes_are_limited_and_keep_no_client_out(nodes, authority, most, halves, given_up):
-    node = with_https(nodes.node(http_workers=1, http_connections_max=most, http_header_timeout="1h"), authority).start()
+    no_timeouts = {"http_header_timeout": "1h", "http_idle_timeout": "1h"}
+    node = with_https(nodes.node(http_workers=1, http_connections_max=most, **no_timeouts), authority).start()
     with connect(node, authority.client()) as bystander:
         assert ask(bystander, get("/livez"))[0] == 200
         with forger.half_handshakes(node.https, halves, forger.client_hello()) as sockets:
