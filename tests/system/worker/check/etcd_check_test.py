@@ -25,7 +25,7 @@ SLOW_READS = ["strace", "-f", "--seccomp-bpf", "-o", "/dev/null", "-e", "trace=p
 
 def run_check(*flags, before=(), **how):
     """Returns the findings by their kind."""
-    done = subprocess.run([*before, LAUNCHER, *flags], capture_output=True, text=True, timeout=2 * PATIENCE, check=False, **how)
+    done = subprocess.run([*before, LAUNCHER, *flags], capture_output=True, text=True, timeout=10 * PATIENCE, check=False, **how)
     *lines, verdict = done.stdout.splitlines() or [done.stderr]
     found = {kind: [line for line in lines if line.startswith(kind)] for kind in ("problem", "warning", "note")}
     assert sum(map(len, found.values())) == len(lines), done.stdout

@@ -127,7 +127,7 @@ static bool count_new_value(void *arg, struct bytes key, struct bytes record)
 	return t->copy == NULL || table_put(t->copy, TABLE_KEYS, key, record) == ERR_OK;
 }
 
-static enum err read_new_keys(void)
+static enum err scan_new_keys(void)
 {
 	struct tally tally = { 0 };
 	struct table *t;
@@ -139,6 +139,21 @@ static enum err read_new_keys(void)
 		assert_int_equal(tally.new_values, KEYS);
 	store_leave(t);
 	return e;
+}
+
+/* In a process of its own, because Berkeley DB frees nothing once it has met damage. */
+static enum err read_new_keys(void)
+{
+	int status;
+	const pid_t child = fork();
+
+	if (child == 0) {
+		setenv("CMOCKA_TEST_ABORT", "1", 1);
+		_exit((int)scan_new_keys());
+	}
+	assert_int_equal(waitpid(child, &status, 0), child);
+	assert_true(WIFEXITED(status));
+	return (enum err)WEXITSTATUS(status);
 }
 
 static void die_in(void (*work)(void))

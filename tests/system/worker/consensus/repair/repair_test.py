@@ -49,6 +49,13 @@ def truncate(path):
         f.truncate(os.path.getsize(path) // 2)
 
 
+def spoil_head(segment):
+    """Unlike the loss of its second half, which may be unused, this is always damage."""
+    with open(segment, "r+b") as f:
+        f.seek(20)
+        f.write(bytes([content_of(segment)[20] ^ 1]))
+
+
 def delete(path):
     os.unlink(path)
 
@@ -219,7 +226,7 @@ def test_damage_of_a_majority_is_left_as_it_is(nodes, cluster, third):
         n.stop()
     damaged = [FILES["first segment"](b), FILES["first segment" if third == "is sound" else "state.db"](c)]
     for path in damaged:
-        truncate(path)
+        truncate(path) if path.endswith("state.db") else spoil_head(path)
     names = {n: sorted(os.listdir(n.data)) for n in cluster}
     contents = [content_of(path) for path in damaged]
     if third == "is sound":
@@ -240,7 +247,7 @@ def test_one_sound_node_repairs_a_state_and_then_a_log(cluster):
     wait_equal(cluster)
     for n in cluster:
         n.stop()
-    truncate(FILES["first segment"](b))
+    spoil_head(FILES["first segment"](b))
     delete(FILES["state.db"](c))
     a.start(), b.launch(), c.launch()
     wait_until(lambda: is_back(b) and is_back(c), "both to be back")
