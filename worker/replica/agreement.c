@@ -84,6 +84,7 @@ static void take_out_of_use(struct replica *r, struct bytes why)
 {
 	/* They must not be reported any more: a quarantined node is no witness. */
 	r->agreement->noted.count = 0;
+	free(r->quarantined);
 	r->quarantined = xasprintf("this node is quarantined: %.*s; until it has received another member's "
 				   "state, it passes requests on to the leader",
 	    (int)why.size, (const char *)why.data);
