@@ -9,6 +9,8 @@
 
 /* The pages of the state are not full, and the archive has each change twice. */
 #define DISK_BYTES_PER_BYTE 2
+/* Before the room is measured, a start has made an empty state. That takes at most this part of the free space, and 1 MiB. */
+#define START_PARTS 128
 
 static bool read_etcd_data(const struct etcd_load *l, struct importer *im)
 {
@@ -54,7 +56,7 @@ bool etcd_load_has_room(const struct etcd_load *l, struct buf *why)
 	buf_printf(why,
 	    "To take writes it needs %" PRIu64 " MiB, and the disk has %" PRIu64
 	    " MiB free. Free some space, enlarge the volume, or compact and defragment etcd.",
-	    (needed >> 20) + 1, space >> 20);
+	    ((needed + needed / START_PARTS) >> 20) + 2, space >> 20);
 	return false;
 }
 

@@ -12,7 +12,9 @@
 
 /* So many pages are worth a sync. A batch has more if they have arrived while the last one was written. */
 #define BATCH_PAGES_MIN 128U
-/* If the file cannot be allocated, it grows to this size like any other file of the state. */
+/* The file takes only this part of the free space, so that no plan for a nearly full disk need count it. */
+#define FREE_SPACE_PARTS 256
+/* If even this cannot be allocated, it grows like any other file of the state. */
 #define FILE_BYTES_MIN ((uint64_t)(1 + BATCH_PAGES_MIN) * PAGE_BYTES)
 
 struct doublewrite {
@@ -196,13 +198,16 @@ static enum err remove_copies(struct disk *home)
 
 static enum err open_copies(struct doublewrite *d, struct disk *home, uint64_t bytes)
 {
+	uint64_t size, space;
 	enum err e;
 
 	if ((e = disk_open(home, DOUBLEWRITE_FILE, DISK_WRITE, &d->copies)) == ERR_NOT_FOUND)
 		e = disk_open(home, DOUBLEWRITE_FILE, DISK_CREATE, &d->copies);
-	if (e != ERR_OK || (e = disk_sync_dir(home, "")) != ERR_OK)
+	if (e != ERR_OK || (e = disk_sync_dir(home, "")) != ERR_OK ||
+	    (e = disk_size(d->copies, &size)) != ERR_OK || (e = disk_space(home, &space)) != ERR_OK)
 		return e;
-	d->size = MAX(bytes, FILE_BYTES_MIN);
+	size = MIN(MAX(size, space / FREE_SPACE_PARTS), bytes);
+	d->size = MAX(size, FILE_BYTES_MIN);
 	if ((e = disk_resize(d->copies, d->size)) == ERR_NO_SPACE) {
 		d->size = FILE_BYTES_MIN;
 		e = ERR_OK;

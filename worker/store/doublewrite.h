@@ -15,7 +15,7 @@ struct doublewrite;
 struct synced;
 
 /* The tables must be whole and synced. `home` is the directory of the state; it and `synced` are borrowed until the close. The file is
- * given `bytes`, if there is space. With 0 it is removed, and *out is NULL. */
+ * given up to `bytes`. With 0 it is removed, and *out is NULL. */
 enum err doublewrite_open(struct doublewrite **out, struct disk *home, struct synced *synced, uint64_t bytes);
 /* Pages that are still held are lost. Accepts NULL. */
 void doublewrite_close(struct doublewrite *d);

@@ -305,14 +305,29 @@ static void a_disk_that_has_filled_up_since_the_start_takes_the_copies(void **st
 	end_rig(&r);
 }
 
-static void without_space_for_the_file_a_small_one_does(void **state)
+static void without_any_space_it_opens_and_the_file_grows_later(void **state)
 {
 	struct rig r;
 
 	(void)state;
 	begin_rig(&r);
-	fake_disk_set_free(r.disk, FILE_BYTES / 2);
+	fake_disk_set_free(r.disk, 0);
 	open_rig(&r);
+	fake_disk_set_free(r.disk, FILE_BYTES / 2);
+	assert_true(write_at_random(&r, &(struct random){ 1 }) == ERR_OK && sync_rig(&r) == ERR_OK);
+	assert_int_equal(count_wrong_pages(&r), 0);
+	end_rig(&r);
+}
+
+static void on_a_nearly_full_disk_a_small_file_does(void **state)
+{
+	struct rig r;
+
+	(void)state;
+	begin_rig(&r);
+	fake_disk_set_free(r.disk, 2 * FILE_BYTES);
+	open_rig(&r);
+	assert_int_equal(fake_disk_file(r.disk, DOUBLEWRITE_FILE).size, (1 + BATCH_PAGES) * PAGE_BYTES);
 	assert_true(write_at_random(&r, &(struct random){ 1 }) == ERR_OK && sync_rig(&r) == ERR_OK);
 	assert_int_equal(count_wrong_pages(&r), 0);
 	end_rig(&r);
@@ -357,7 +372,8 @@ int main(void)
 		cmocka_unit_test(a_torn_page_that_fits_its_checksum_is_repaired),
 		cmocka_unit_test(no_unreadable_sector_fails_a_repair),
 		cmocka_unit_test(a_disk_that_has_filled_up_since_the_start_takes_the_copies),
-		cmocka_unit_test(without_space_for_the_file_a_small_one_does),
+		cmocka_unit_test(without_any_space_it_opens_and_the_file_grows_later),
+		cmocka_unit_test(on_a_nearly_full_disk_a_small_file_does),
 		cmocka_unit_test(a_batch_keeps_its_bytes_and_any_change_shows),
 	};
 
