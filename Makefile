@@ -366,11 +366,11 @@ check: $(SHIPPED) $(FUZZ_build) | packages-nspawn packages-browser packages-tidy
 	@set -f; tests/run --tier check --began $(BEGAN) $(ONLY)
 
 .PHONY: long
-long: $(SHIPPED) $(PROGRAMS_build/asan) $(UNIT_build/asan) $(FUZZ_build/asan) $(TSAN) $(VOLATILE_DISK) compile_commands.json | packages-compatibility packages-lint ## what check leaves out: sanitizers, valgrind, linters, more universes and nemeses, Kubernetes and Patroni, mutants of changed files; ONLY as for check
+long: $(SHIPPED) $(PROGRAMS_build/asan) $(UNIT_build/asan) $(FUZZ_build/asan) $(VOLATILE_DISK) compile_commands.json | packages-compatibility packages-lint ## the second tier: sanitized unit tests, linters, the longer system tests, real filesystems, Kubernetes and Patroni; ONLY as for check
 	@set -f; FILES= tests/run --tier long --began $(BEGAN) $(ONLY)
 
 .PHONY: extra
-extra: $(SHIPPED) | packages-test ## what .ci/run has no time for: 1,000 universes; ONLY as for check
+extra: $(SHIPPED) $(PROGRAMS_build/asan) $(TSAN) | packages-test ## the third tier: 1,000 universes, most nemeses, sanitized nodes, valgrind, data races, mutants of changed files; ONLY as for check
 	@set -f; tests/run --tier extra --began $(BEGAN) $(ONLY)
 
 .PHONY: quick
@@ -411,7 +411,7 @@ fuzz-corpus: $(FUZZ_build) $(FUZZ_build/asan) ## the inputs that are kept, tests
 	@tests/run fuzz
 
 .PHONY: sim
-sim: $(filter %/sim,$(PROGRAMS_build) $(PROGRAMS_build/asan)) | packages-test ## the simulation of both tiers; SEED=n tells the story of one universe
+sim: $(filter %/sim,$(PROGRAMS_build) $(PROGRAMS_build/asan)) | packages-test ## the simulation of all tiers; SEED=n tells the story of one universe
 	@$(if $(SEED),build/tests/sim --seed $(SEED) --verbose,tests/run sim)
 
 .PHONY: cover

@@ -1,4 +1,4 @@
-"""Which mutants the long tier tries: those of the files that changed last."""
+"""Which mutants `make extra` tries: those of the files that changed last."""
 
 import itertools
 import os

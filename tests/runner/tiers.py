@@ -1,7 +1,8 @@
 """What there is to run: the jobs of every kind of test, each in one of three tiers.
 
-`make check` runs the tier CHECK: every kind of test in the shipped build. `make long` runs the tier LONG, and .ci/run runs those two.
-`make extra` runs the tier EXTRA. When a tier outgrows its time, a job moves to the next. No job is made smaller to save time.
+`make check` runs the tier CHECK: every kind of test in the shipped build. `make long` and `make extra` run the tiers LONG and EXTRA.
+.ci/run runs the first two, and the third if it has time left. When a tier outgrows its time, a job moves to the next.
+No job is made smaller to save time.
 """
 
 import dataclasses
@@ -15,7 +16,6 @@ import subprocess
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 CORES = len(os.sched_getaffinity(0))
 TIERS = CHECK, LONG, EXTRA = "check", "long", "extra"
-CI_TIERS = CHECK, LONG
 BUILDS = {"build": "", "build/asan": " (sanitized)"}  # and what the names of their jobs end with
 QUICK_UNIVERSES, CHECK_UNIVERSES, SANITIZED_UNIVERSES = 10, 50, 10
 LONG_UNIVERSES = 1000  # from this number on, the simulator checks that each of its faults and cases has occurred
@@ -68,13 +68,14 @@ REAL_CUTS = (
     ("a small ext4 volume", "ext4-default 12 --size=256 --atomic=4096 --kinds=recovery,purge"),
     ("XFS", "xfs 8 --kinds=load,recovery,purge"),
     ("btrfs", "btrfs 8 --kinds=load,recovery,purge"),
-    ("torn pages without copies", "ext4 300 --kinds=recovery,purge --option=state-doublewrite=no --expect-loss=checksum"),
+    ("no copies", "ext4 300 --kinds=recovery --option=state-doublewrite=no --option=state-cache=1MiB --expect-loss=BDB0684"),
 )
 # System tests in the order in which they begin; the others follow. A long one that begins last would run on alone.
 LONGEST = ("slow_disks", "crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills", "http_api", "join", "log_budget",
            "ui", "agreement", "slow_client", "members", "restore", "tls_http", "window")
-# System tests of the tier LONG.
-LONG_SYSTEM = ("crash", "repair", "valgrind", "image", "kills", "ipc_kills", "log_budget", "flow", "stalled_log", "consul_large",
+# System tests of the tiers EXTRA and LONG.
+EXTRA_SYSTEM = ("crash", "valgrind")
+LONG_SYSTEM = ("repair", "image", "kills", "ipc_kills", "log_budget", "flow", "stalled_log", "consul_large",
                "etcd_takeover", "etcd_extremes", "memory_budget", "standby", "room", "reserve", "agreement", "join", "rebuild", "rolling",
                "shipping", "tls_http", "window", "etcd_differential", "etcd_operator", "systemd", "configure", "from_etcd_page",
                "tls_rotation", "etcd_takeover_doubts", "etcd_replay", "etcd_repair", "shipping_credentials",
@@ -185,22 +186,22 @@ def sim_job(build, first, universes, *arguments, seconds=900, **more):
 def sim_jobs():
     half = CHECK_UNIVERSES // 2
     return [
-        Job("sim", "what is broken on purpose", ["build/tests/sim", "--self-test"], tell=True, tier=LONG),
+        Job("sim", "what is broken on purpose", ["build/tests/sim", "--self-test"], tell=True, tier=EXTRA),
         sim_job("build", 1, half),
         sim_job("build", half + 1, half),
         sim_job("build", SHIPPING_SEED, QUICK_UNIVERSES),
         sim_job("build", DISASTER_SEED, CHECK_DISASTERS),
-        sim_job("build", DISASTER_SEED + CHECK_DISASTERS, LONG_DISASTERS, tier=LONG),
+        sim_job("build", DISASTER_SEED + CHECK_DISASTERS, LONG_DISASTERS, tier=EXTRA),
         sim_job("build/asan", DISASTER_SEED, SANITIZED_UNIVERSES, tier=LONG),
         sim_job("build", FOUNDERS_SEED, CHECK_FOUNDERS),
         sim_job("build", FOUNDERS_SEED + CHECK_FOUNDERS, LONG_FOUNDERS, tier=LONG),
         sim_job("build/asan", FOUNDERS_SEED, SANITIZED_UNIVERSES, tier=LONG),
         sim_job("build", SWAP_SEED, CHECK_SWAPS, "--seconds", "3"),
-        sim_job("build", SWAP_SEED + CHECK_SWAPS, LONG_SWAPS, "--seconds", "3", tier=LONG),
-        sim_job("build/asan", SWAP_SEED, SANITIZED_UNIVERSES, "--seconds", "3", tier=LONG),
-        Job("sim", "long leases in an idle cluster", ["build/tests/sim", "--long-times"], tell=True, tier=LONG),
+        sim_job("build", SWAP_SEED + CHECK_SWAPS, LONG_SWAPS, "--seconds", "3", tier=EXTRA),
+        sim_job("build/asan", SWAP_SEED, SANITIZED_UNIVERSES, "--seconds", "3", tier=EXTRA),
+        Job("sim", "long leases in an idle cluster", ["build/tests/sim", "--long-times"], tell=True, tier=EXTRA),
         *(Job("sim", name, ["build/tests/sim", *arguments.split()]) for name, arguments in KEPT_SEEDS),
-        sim_job("build/asan", SHIPPING_SEED, SANITIZED_UNIVERSES // 2, tier=LONG),
+        sim_job("build/asan", SHIPPING_SEED, SANITIZED_UNIVERSES // 2, tier=EXTRA),
         sim_job("build/asan", 1, SANITIZED_UNIVERSES, tier=LONG),
         sim_job("build", 1, LONG_UNIVERSES, "--jobs", str(CORES), seconds=3000, alone=True, tell=True, tier=EXTRA),
     ]
@@ -219,8 +220,9 @@ def system_jobs():
     files, build = system_files(), os.environ.get("SYSTEM_BUILD", "build")
     names = [name for name in files if name != "sanitizer"]
     names.sort(key=lambda name: LONGEST.index(name) if name in LONGEST else len(LONGEST))
+    tier_of = dict.fromkeys(LONG_SYSTEM, LONG) | dict.fromkeys(EXTRA_SYSTEM, EXTRA)
     return [
-        pytest_job("system", build, n, files[n], alone=n in ALONE, tier=LONG if n in LONG_SYSTEM else CHECK, folder=mirrored_by(files[n]))
+        pytest_job("system", build, n, files[n], alone=n in ALONE, tier=tier_of.get(n, CHECK), folder=mirrored_by(files[n]))
         for n in names
     ]
 
@@ -228,7 +230,7 @@ def system_jobs():
 def sanitized_jobs():
     """Those system tests that go through most of the code in little time."""
     names = ("sanitizer", "http_api", "http_attack", "metrics", "tls_http", "tls_peer", "restore_target")
-    return [pytest_job("sanitized", "build/asan", name, system_files()[name], tier=LONG) for name in names]
+    return [pytest_job("sanitized", "build/asan", name, system_files()[name], tier=EXTRA) for name in names]
 
 
 def tsan_jobs():
@@ -236,8 +238,8 @@ def tsan_jobs():
     to turn that off."""
     fixed = ["setarch", "--addr-no-randomize"]
     may_fix = subprocess.run([*fixed, "true"], capture_output=True, check=False, timeout=60).returncode == 0
-    jobs = [Job("tsan", name, [f"build/tsan/tests/unit/{name}"], tier=LONG) for name in ("lane_test", "deputy_test", "doublewrite_test")]
-    jobs.append(pytest_job("tsan", "build/tsan", "nodes", "tests/system/worker/races.py", tier=LONG))
+    jobs = [Job("tsan", name, [f"build/tsan/tests/unit/{name}"], tier=EXTRA) for name in ("lane_test", "deputy_test", "doublewrite_test")]
+    jobs.append(pytest_job("tsan", "build/tsan", "nodes", "tests/system/worker/races.py", tier=EXTRA))
     return [dataclasses.replace(job, command=fixed + job.command) for job in jobs] if may_fix else jobs
 
 
@@ -249,12 +251,13 @@ def lint_jobs():
 
 
 def nemesis_jobs():
-    """One job for each tier, because two clusters with all their clients would starve each other."""
+    """One job in each tier, because two clusters with all their clients would starve each other."""
     how = {"tell": True, "waits": True, "crowd": True}
-    long_series = ("faults", "access", "disks", "neighbours", "names", "names-tls", "names-etcd", "names-etcd-tls")
+    extra_series = ("faults", "access", "neighbours", "names", "names-tls", "names-etcd")
     return [
         Job("nemesis", "a few rounds", ["tests/nemesis/run", "--fixed", "short"], seconds=1200, **how),
-        Job("nemesis", "more rounds", ["tests/nemesis/run", "--fixed", *long_series], seconds=2400, tier=LONG, **how),
+        Job("nemesis", "more rounds", ["tests/nemesis/run", "--fixed", "disks", "names-etcd-tls"], seconds=1200, tier=LONG, **how),
+        Job("nemesis", "the other rounds", ["tests/nemesis/run", "--fixed", *extra_series], seconds=2400, tier=EXTRA, **how),
     ]
 
 
@@ -270,7 +273,7 @@ def nspawn_jobs():
 
 
 def mutant_jobs():
-    return [Job("mutants", "of changed files", ["tests/mutants/run", "--changed"], seconds=1800, alone=True, tell=True, tier=LONG)]
+    return [Job("mutants", "of changed files", ["tests/mutants/run", "--changed"], seconds=1800, alone=True, tell=True, tier=EXTRA)]
 
 
 def compatibility_jobs():

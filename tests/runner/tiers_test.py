@@ -28,7 +28,7 @@ def test_every_system_test_runs_whole_in_a_tier():
 
 
 def test_the_lists_of_system_tests_name_files():
-    names = {*tiers.LONGEST, *tiers.LONG_SYSTEM, *tiers.ALONE, *tiers.IN_MEMORY}
+    names = {*tiers.LONGEST, *tiers.LONG_SYSTEM, *tiers.EXTRA_SYSTEM, *tiers.ALONE, *tiers.IN_MEMORY}
     assert names <= set(tiers.system_files())
 
 
@@ -87,12 +87,13 @@ def test_a_kind_without_tests_is_an_error(monkeypatch):
 TWO_JOBS = """
 BURNS = "import time\\nwhile time.process_time() < 0.6: pass\\nprint('1..1\\\\nok 1')"
 KINDS = {"unit": lambda: [Job("unit", "burns", ["/usr/bin/python3", "-c", BURNS]), Job("unit", "bad one", ["false"], tier=LONG)]}
+KINDS["raft"] = lambda: [Job("raft", "late one", ["false"], tier=EXTRA)]
 """
 
 
 @pytest.fixture
 def run(tmp_path):
-    """tests/run in a tree whose check has a job that passes, and whose long tier has one that fails."""
+    """tests/run in a tree whose check has a job that passes, and whose other tiers have one that fails."""
     shutil.copytree(os.path.join(ROOT, "tests/runner"), tmp_path / "tests/runner")
     shutil.copy(os.path.join(ROOT, "tests/run"), tmp_path / "tests")
     with open(tmp_path / "tests/runner/tiers.py", "a", encoding="utf-8") as f:
@@ -116,3 +117,5 @@ def test_the_sum_needs_both_tiers_and_the_failed_jobs_run_again(run):
     status, lines = run("--sum")
     assert (status, lines[-1]) == (1, "1 passed, 1 failed") and "tests/run 'unit:bad one'" in lines
     assert run("--failed")[1][-1] == "0 passed, 1 failed"
+    assert run("--tier", "extra")[0] == 1
+    assert run("--sum")[1][-1] == "1 passed, 2 failed"
