@@ -224,13 +224,6 @@ static void refuse_ask(
 	free(text);
 }
 
-/* Members that are full of reads of the past, and ask each other for it, would all wait until their time is over. */
-static bool is_asked_for_past(const struct replica *r, const struct peer_ask *m)
-{
-	return m->kind == REQUEST_READ && m->relayed == 0 && r->raft != NULL &&
-	       raft_view(r->raft).role != RAFT_LEADER;
-}
-
 void on_ask(struct replica *r, uint64_t from, const struct peer_ask *m)
 {
 	struct node *a = node_find(r, from);
@@ -259,7 +252,8 @@ void on_ask(struct replica *r, uint64_t from, const struct peer_ask *m)
 		return;
 	}
 	if ((p = request_take(r, CLIENT_REMOTE, unused_number(r), &q, &e)) == NULL) {
-		if (e == ERR_BUSY && is_asked_for_past(r, m))
+		/* Without an answer the read would hold its place at the other node, usually until its time is over. */
+		if (e == ERR_BUSY && m->kind == REQUEST_READ)
 			refuse_ask(r, a, m, e, "is busy; repeat it later");
 		return;
 	}
