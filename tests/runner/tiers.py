@@ -61,6 +61,8 @@ KEPT_SEEDS = (
     ("a small revision in pieces, while others have overdrawn the memory", "--seed 1798503774917 --seconds 53"),
     ("members at their limit of requests that ask each other for the past", "--seed 902370 --seconds 8"),
     ("a watch on slow wires, whose past only the third member that is asked has", "--seed 3003956 --seconds 4"),
+    ("a probe that is repeated while its credential becomes the admin's", "--seed 3012418 --seconds 4"),
+    ("reads that are passed on to a leader at its limit of requests", "--seed 3013333 --seconds 4"),
 )
 # Power cuts on real filesystems.
 REAL_CUTS = (

@@ -82,7 +82,8 @@ static uint32_t begin_op(struct universe *u, uint64_t number)
 	} else if (is_prober(number)) {
 		int probe = client_of(u, number)->probes;
 
-		o.token = true;
+		/* A token is kept for its principal, and that would change between two attempts. */
+		o.token = !users_await_admin(u);
 		o.kind = probe >= PROBES - 1 ? OP_PUT : probe == PROBES - 2 ? OP_DELETE : OP_READ;
 		o.on_register = probe != PROBES;
 		o.conditional = probe == PROBES - 1; /* that there is none */
