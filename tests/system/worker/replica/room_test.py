@@ -229,7 +229,7 @@ def test_a_store_that_small_keys_have_filled_is_emptied(nodes, small):
     Ctl(nodes, node)("del --prefix junk/")
     wait_writable([node])
     node.wait_log("the state is rebuilt")
-    wait_until(lambda: free(node) > 12 * MIB, "the space to come back")
+    wait_until(lambda: free(node) > 12 * MIB and not status(node)["full"], "the space to come back, and the node to see it")
     assert ask(node, "PUT", "kv/new", data="later" * 1000).ok
     node.kill_all()
     assert [ask(node.start(), "GET", "kv/kept").text, ask(node, "GET", "kv/new").text] == ["large" * 1000, "later" * 1000]
