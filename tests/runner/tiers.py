@@ -70,7 +70,7 @@ REAL_CUTS = (
     ("a small ext4 volume", "ext4-default 12 --size=256 --atomic=4096 --kinds=recovery,purge"),
     ("XFS", "xfs 8 --kinds=load,recovery,purge"),
     ("btrfs", "btrfs 8 --kinds=load,recovery,purge"),
-    ("no copies", "ext4 300 --kinds=recovery --option=state-doublewrite=no --option=state-cache=1MiB --expect-loss=BDB0684"),
+    ("no copies", "ext4 400 --kinds=load,recovery,purge --option=state-doublewrite=no --expect-loss=BDB0684"),
 )
 # System tests in the order in which they begin; the others follow. A long one that begins last would run on alone.
 LONGEST = ("slow_disks", "crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills", "http_api", "join", "log_budget",
@@ -255,10 +255,10 @@ def lint_jobs():
 def nemesis_jobs():
     """One job in each tier, because two clusters with all their clients would starve each other."""
     how = {"tell": True, "waits": True, "crowd": True}
-    extra_series = ("faults", "access", "neighbours", "names", "names-tls", "names-etcd")
+    extra_series = ("faults", "disks", "neighbours", "names", "names-tls", "names-etcd")
     return [
         Job("nemesis", "a few rounds", ["tests/nemesis/run", "--fixed", "short"], seconds=1200, **how),
-        Job("nemesis", "more rounds", ["tests/nemesis/run", "--fixed", "disks", "names-etcd-tls"], seconds=1200, tier=LONG, **how),
+        Job("nemesis", "more rounds", ["tests/nemesis/run", "--fixed", "access", "names-etcd-tls"], seconds=1200, tier=LONG, **how),
         Job("nemesis", "the other rounds", ["tests/nemesis/run", "--fixed", *extra_series], seconds=2400, tier=EXTRA, **how),
     ]
 
