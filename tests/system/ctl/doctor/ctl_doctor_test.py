@@ -160,6 +160,10 @@ def test_wrong_cluster(nodes):
     ctl(f"put a 1 -e {c.start().http}")
     c.stop()
     c.peer = peer
+    c.start().wait_log("this node has stopped serving")
+    assert first_finding(ctl).startswith("n3: this node has stopped serving")
+    c.stop()
+    c.options["cluster-new-cluster"] = "yes"
     c.start()
     assert first_finding(ctl).startswith(f"n3: belongs to cluster {status(c)['cluster']}, but ")
 
