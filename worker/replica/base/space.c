@@ -30,6 +30,8 @@ struct space {
 	uint64_t reserved, settled, measured;
 	uint64_t look_settled, look_index; /* when the check on the lane began */
 	bool is_awaited; /* an entry waits for the next check */
+	uint64_t too_little; /* see space_call_too_little() */
+	struct instant too_little_until;
 };
 
 uint64_t space_checkpoint_bytes(uint64_t segment_bytes)
@@ -127,8 +129,10 @@ static void judge_space(struct replica *r)
 {
 	struct space *s = r->space;
 	struct space_view *v = &s->view;
-	enum raft_space left = MAX(
-	    space_judge(&v->marks, v->left, v->seen), v->is_paused ? RAFT_SPACE_SHORT : RAFT_SPACE_ENOUGH);
+	bool is_stuck =
+	    v->is_paused || (v->seen.free < s->too_little && !instant_passed(s->too_little_until, r->now));
+	enum raft_space left =
+	    MAX(space_judge(&v->marks, v->left, v->seen), is_stuck ? RAFT_SPACE_SHORT : RAFT_SPACE_ENOUGH);
 	/* Check more often while the disk is nearly full, because then every moment counts. */
 	bool short_of = left != RAFT_SPACE_ENOUGH || !space_has_plenty(r) || s->is_awaited;
 
@@ -309,6 +313,15 @@ void space_settle(struct replica *r, uint64_t bytes)
 void space_unpause(struct replica *r)
 {
 	r->space->is_awaited = r->space->view.is_paused = false;
+}
+
+void space_call_too_little(struct replica *r, uint64_t free, struct instant until)
+{
+	const struct space_marks *m = &r->space->view.marks;
+
+	r->space->too_little = MIN(free, BOUNDLESS_BYTES) + (m->again - m->full);
+	r->space->too_little_until = until;
+	space_look_soon(r);
 }
 
 void space_written(struct replica *r, uint64_t bytes)

@@ -79,6 +79,8 @@ bool space_fits(const struct replica *r, uint64_t bytes, uint64_t spare);
 void space_settle(struct replica *r, uint64_t bytes);
 /* The entry that did not fit is not going to be applied. */
 void space_unpause(struct replica *r);
+/* An image has not fitted into so many free bytes. The node counts as SHORT until it has clearly more, or until that time. */
+void space_call_too_little(struct replica *r, uint64_t free, struct instant until);
 /* This many bytes were written to the log, by a rebuild of the state, or by the collector. */
 void space_written(struct replica *r, uint64_t bytes);
 

@@ -52,6 +52,7 @@ struct image_receiver {
 	struct instant active; /* when the sender was last heard, or a piece was written */
 	size_t waiting_bytes; /* of all work on the lane, also that of abandoned images */
 	uint64_t room; /* the bytes that its further pieces may have */
+	uint64_t free_before; /* on the filesystem, when it began */
 	struct instant refuses_until; /* on a full disk */
 	int64_t pause_ms; /* the last such pause */
 	uint64_t done_from, done_number, done_index; /* the last image that was completed */
@@ -308,6 +309,7 @@ static void begin_incoming(struct replica *r, uint64_t from, const struct peer_i
 	g->number = m->number;
 	g->next = g->written = 0;
 	g->room = room_for_image(r);
+	g->free_before = space_of(r)->seen.free;
 	g->phase = RECEIVING_PIECES;
 	g->in = xcalloc(1, sizeof(*g->in));
 	g->in->image.term = m->term;
@@ -386,8 +388,10 @@ static void give_up_image(struct replica *r, enum err e)
 	log_warnx("could not use an image of the state: %s%s%s pieces=%" PRIu64, err_text(e),
 	    g->in->load != NULL ? ": " : "", g->in->load != NULL ? image_load_why(g->in->load) : "",
 	    g->written);
-	if (e == ERR_NO_SPACE)
+	if (e == ERR_NO_SPACE) {
 		pause_images(r);
+		space_call_too_little(r, g->free_before, g->refuses_until);
+	}
 	refuse_image(r, g->from, g->number);
 	abandon_image(r);
 }

@@ -193,6 +193,28 @@ def test_a_full_follower_that_the_log_no_longer_reaches_comes_back(nodes, small)
     wait_writable(made)
 
 
+def test_a_follower_whose_image_does_not_fit_is_full(nodes, small):
+    made = nodes.cluster(3, prepare=lambda node: small(node, 160 * MIB), **SMALL)
+    rich, _, poor = made
+    assert ask(rich, "POST", "leader", json={"id": rich.id}).ok
+    behind, numbers = status(rich)["applied"], itertools.count()
+    poor.stop()
+
+    def is_out_of_reach():
+        ask(rich, "PUT", f"kv/junk/{next(numbers) % 32}", data=os.urandom(MIB))
+        return ask(rich, "GET", "kv?count=1").json().get("count") == 32 and all(status(n)["first"] > behind + 10 for n in made[:2])
+
+    wait_until(is_out_of_reach, "the logs to be cut")
+    fill(poor, 12 * MIB)
+    poor.start().wait_log("could not use an image of the state: no space")
+    wait_until(lambda: (s := status(poor))["full"] and s["free_bytes"] > 9 * MIB, "it to be full above the mark")
+    wait_until(lambda: ask(poor, "GET", "kv/junk/31").ok, "a read to be passed on")
+    empty(poor)
+    poor.wait_log("the state was replaced by an image")
+    wait_until(lambda: not status(poor)["full"], "it to have room")
+    wait_equal(made)
+
+
 def test_a_purge_keeps_the_log_that_a_full_follower_needs(nodes, small):
     made, _ = fill_one_follower(nodes, small)
     rich, _, poor = made
