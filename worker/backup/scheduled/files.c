@@ -1,4 +1,4 @@
-#define _GNU_SOURCE /* strptime, scandirat */
+#define _GNU_SOURCE /* strptime, scandirat, qsort_r */
 #include "worker/backup/scheduled/files.h"
 
 #include <dirent.h>
@@ -36,6 +36,7 @@ void backup_files_name(struct backup_files *f, struct bytes directory, uint64_t 
 		*slash = '_';
 	f->partial = xasprintf("%spartial", f->prefix);
 	f->begun = time(NULL);
+	f->revision = UINT64_MAX;
 	f->newest = (struct backup_file){ 0 };
 }
 
@@ -76,11 +77,14 @@ static bool is_own_backup(const struct backup_files *f, const char *name, struct
 	return same;
 }
 
-/* The revision comes first, because the clock may have been wrong. */
-static int newer_backup_first(const void *left, const void *right)
+/* The revision comes first, because the clock may have been wrong. But one beyond the node's own is from before its disk was set back. */
+static int newer_backup_first(const void *left, const void *right, void *own_revision)
 {
 	const struct backup_file *a = left, *b = right;
+	const uint64_t own = *(const uint64_t *)own_revision;
 
+	if ((a->revision > own) != (b->revision > own))
+		return a->revision > own ? 1 : -1;
 	if (a->revision != b->revision)
 		return a->revision > b->revision ? -1 : 1;
 	return (a->time < b->time) - (a->time > b->time);
@@ -103,7 +107,7 @@ static struct backup_file *list_backups(struct backup_files *f, size_t *count)
 		f->target.progress++;
 	}
 	free(entries);
-	qsort(list, *count, sizeof(*list), newer_backup_first);
+	qsort_r(list, *count, sizeof(*list), newer_backup_first, &f->revision);
 	return list;
 }
 
@@ -118,7 +122,8 @@ static void prune_backups(struct backup_files *f)
 	for (size_t i = f->keep; i < count; i++) {
 		char *name = name_backup(f, &list[i]);
 
-		if (newer_backup_first(&list[i], &f->newest) != 0 && unlinkat(f->dir, name, 0) == -1)
+		if (newer_backup_first(&list[i], &f->newest, &f->revision) != 0 &&
+		    unlinkat(f->dir, name, 0) == -1)
 			log_warn("cannot remove the old backup %s/%s", f->directory, name);
 		free(name);
 		f->target.progress++;
@@ -156,8 +161,8 @@ static bool inspect_backups(struct backup_files *f)
 	list = list_backups(f, &count);
 	is_listed = list != NULL || fail_backup_call(f, "list the directory");
 	/* A backup from the future would put off the next one, and silence the alert. */
-	for (size_t i = 0; i < count && f->newest.time == 0; i++)
-		if (list[i].time <= time(NULL))
+	for (size_t i = 0; i < count; i++)
+		if (list[i].time <= time(NULL) && list[i].time > f->newest.time)
 			f->newest = list[i];
 	free(list);
 	abandon_backup(f);
@@ -166,8 +171,9 @@ static bool inspect_backups(struct backup_files *f)
 
 /* --- a new backup --- */
 
-static bool begin_backup_file(struct backup_files *f)
+static bool begin_backup_file(struct backup_files *f, uint64_t revision)
 {
+	f->revision = revision;
 	if (!open_backup_directory(f))
 		return false;
 	/* The operator may have lowered `keep` to make room. */
@@ -274,7 +280,7 @@ enum err backup_files_run(struct uploader *u, struct upload_job *j)
 		return ERR_OK;
 	}
 	/* Pieces that were queued behind a failed one must not finish the file. */
-	u->is_writing = (j->is_first ? begin_backup_file(f) : u->is_writing) &&
+	u->is_writing = (j->is_first ? begin_backup_file(f, j->file.end.revision) : u->is_writing) &&
 			append_backup_frames(f, blob_bytes(j->piece)) &&
 			(!j->is_last || finish_backup_file(f));
 	return u->is_writing ? ERR_OK : ERR_IO;

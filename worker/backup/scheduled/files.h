@@ -19,6 +19,7 @@ struct backup_files {
 	struct target target; /* of an uploader; it has no `ops` */
 	char *directory, *prefix, *partial;
 	time_t begun;
+	uint64_t revision; /* of the backup that is being written; UINT64_MAX before that */
 	uint64_t reserve;
 	_Atomic size_t keep;
 	int dir,

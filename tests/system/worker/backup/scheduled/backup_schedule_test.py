@@ -110,6 +110,18 @@ def test_only_its_own_old_files_go_and_a_restart_keeps_the_schedule(nodes, place
     assert node.stop() == 0 and set(os.listdir(place)) == names and "a backup begins" not in node.log()
 
 
+def test_backups_from_before_a_disk_was_set_back_go_first(nodes, place):
+    node = configure(nodes.node()).start()
+    put(node)
+    for day in 1, 2, 3:
+        (place / f"holdfast-{status(node)['cluster']}-n1-2020010{day}T000000Z-202.backup").write_text("abandoned")
+    configure(node, directory=place, every="1s", keep=3)
+    wait_backups(node, 3)
+    node.stop()
+    revisions = [path.stem.rsplit("-", 1)[1] for path in place.glob("*.backup")]
+    assert len(revisions) >= 3 and set(revisions) == {"2"}
+
+
 @pytest.mark.parametrize("event", ["kill", "stop", "reload", "damage", "fail"])
 def test_while_its_disk_hangs(nodes, place, tmp_path, event):
     illness = tmp_path / "illness"
