@@ -35,6 +35,9 @@ enum err backup_check_options(const struct conf *c, struct buf *why)
 	const enum err e =
 	    name == NULL ? ERR_OK : conf_refuse(c, why, "backup", name, "%s", buf_text(&problem));
 
+	if (e == ERR_OK && target_url_names_history(c->backup_target))
+		log_warnx("[backup] target ends with the name of a history, so this cluster's files lie "
+			  "within that one, and would be deleted with it; take the name off");
 	buf_free(&problem);
 	return e;
 }

@@ -37,7 +37,7 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/
 @chain = @kv @log @text worker/backup/chain/ worker/backup/target/target.c worker/raft/ worker/replica/state/apply_entry.c \
 	common/format/age_keys.c common/os/random_secret.c common/text/encoding.c common/text/moment.c common/text/timestamp.c \
 	common/err.c common/random.c -lcrypto -lzstd
-@shipper = $(patsubst %,worker/backup/%.c,shipment shipper shipper_beat shipper_results shipper_state shipper_inspection \
+@shipper = $(patsubst %,worker/backup/%.c,shipment shipper shipper_beat shipper_results shipper_state shipper_inspection shipper_reserve \
 	stages steady_clock upkeep uploader)
 @standby = $(patsubst %,worker/standby/%.c,catch_up lookout rivals standby standby_state)
 @identity = @disk @wire $(patsubst %,worker/replica/datadir/%.c,identity checked_file) common/os/random_secret.c common/report/log.c
@@ -91,5 +91,5 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/
 @sim_http = worker/api/ worker/http_worker/calls/ \
 	$(patsubst %,worker/http_worker/%.c,access/guesses meters/grpc_meter sharing/pacing sharing/seats) \
 	$(patsubst %,worker/http/%.c,core exchange message/message message/trace) worker/http/sharing/
-@sim_backup = @shipper @standby worker/backup/chain/ worker/backup/target/target.c ctl/doctor/diagnose_shipping.c ctl/doctor/series.c
+@sim_backup = common/conf/target_url.c @shipper @standby worker/backup/chain/ worker/backup/target/target.c ctl/doctor/diagnose_shipping.c ctl/doctor/series.c
 @sim = @linear @heart @sim_http @sim_backup worker/offline/takeover_files.c @value_dir

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #define S3_SCHEME "s3://"
+#define CLUSTER_DIGITS 16
 #define PREFIX_BYTES_MAX 800 /* a key of S3 has 1,024 */
 
 bool target_url_is_s3(const char *url)
@@ -16,6 +17,22 @@ bool target_url_is_meant(const char *url)
 	struct stat st;
 
 	return stat(url, &st) == 0 ? S_ISDIR(st.st_mode) && strcmp(url, "-") != 0 : target_url_is_s3(url);
+}
+
+bool target_url_names_history(const char *url)
+{
+	for (const char *name = url; strchr(name, '/') != NULL;) {
+		const char *rest;
+
+		name = strchr(name, '/') + 1;
+		rest = name + strspn(name, "0123456789abcdef");
+		if (rest - name != CLUSTER_DIGITS || rest[0] != '-' || rest[1] < '1' || rest[1] > '9')
+			continue;
+		rest += 1 + strspn(rest + 1, "0123456789");
+		if (rest[strspn(rest, "/")] == '\0')
+			return true;
+	}
+	return false;
 }
 
 void target_url_split(const char *url, struct bytes *bucket, struct bytes *prefix)

@@ -18,6 +18,7 @@
 #include "ctl/data/freshness.h"
 #include "ctl/io/input.h"
 #include "ctl/io/progress.h"
+#include "ctl/target/check.h"
 #include "ctl/target/spans.h"
 #include "worker/kv/image/image.h"
 
@@ -201,6 +202,15 @@ static void report_backup(const struct backup_check *b, const char *path, bool i
 		    head.cluster, head.revision, quantity_bytes((double)b->bytes).text);
 }
 
+static int check_continuous_backup(const char *url)
+{
+	option_exclude(OPT_CHECK, OPT_VERIFY);
+	option_exclude(OPT_CHECK, OPT_LIST);
+	option_exclude(OPT_CHECK, OPT_UNTIL);
+	option_exclude(OPT_CHECK, OPT_FROM_ETCD);
+	return check_target(url);
+}
+
 int command_backup(const struct call *call)
 {
 	const char *path = call->words[0];
@@ -210,6 +220,10 @@ int command_backup(const struct call *call)
 	int status;
 
 	from_etcd_check_options();
+	if (option_given(OPT_CHECK))
+		return check_continuous_backup(path);
+	if (path == NULL)
+		quit(EXIT_USAGE, "usage: holdfastctl backup [OPTION...] FILE");
 	option_exclude(OPT_LIST, OPT_FROM_ETCD);
 	if (option_given(OPT_LIST) || (option_given(OPT_VERIFY) && target_url_is_meant(path)))
 		return spans_report(path, option_given(OPT_VERIFY));

@@ -193,8 +193,10 @@ static void warn_of_backup_target(const struct census *c)
 		has_target |= series_value(metrics[i], "holdfast_backup_continuous") > 0;
 	census_forget(c, metrics);
 	if (has_target)
-		remark("a purge does not reach [backup] target or a standby: the values stay there for at "
-		       "least [backup] retention");
+		remark("a purge does not reach [backup] target or a standby. The cluster now ships a new "
+		       "base, unless it has one from after "
+		       "the compaction. The values leave the target once that base is older than [backup] "
+		       "retention, and the cluster has taken a write since then");
 }
 
 int command_purge(const struct call *call)

@@ -2,12 +2,34 @@
 
 #include <math.h>
 
+#include "common/conf/target_url.h"
 #include "common/text/quantity.h"
 #include "ctl/doctor/findings.h"
 #include "ctl/doctor/series.h"
 
 #define BACKUP_AGE_S_MOST 120
 #define UNSHIPPED_S_MOST 5 /* for another node to step in */
+
+/* The target of a node that took over may have lacked files because they were lost. Then the others find its heartbeat. */
+static bool has_unconfirmed_target(const struct exam *x, const struct patient *shipper)
+{
+	bool is_confirmed = true;
+
+	for (const struct patient *p = x->patients; p < x->patients + x->census.count; p++)
+		if (p != shipper && series_value(p->metrics, "holdfast_backup_continuous") != 0)
+			is_confirmed &= series_value(p->metrics, "holdfast_backup_target_confirmed") > 0;
+	return !is_confirmed && series_value(shipper->metrics, "holdfast_backup_target_lacked") > 0;
+}
+
+static bool is_target_unchecked(const struct patient *p)
+{
+	const char *heartbeat = patient_option(p, "backup", "heartbeat");
+	uint64_t ms = 1;
+
+	if (!(series_value(p->metrics, "holdfast_backup_shipping") > 0))
+		return !(series_value(p->metrics, "holdfast_backup_target_confirmed") > 0);
+	return heartbeat != NULL && quantity_parse_ms(bytes_text(heartbeat), &ms) && ms == 0;
+}
 
 struct shipping_view shipping_view_of(const struct exam *x)
 {
@@ -19,6 +41,9 @@ struct shipping_view shipping_view_of(const struct exam *x)
 			    fmax(v.age_s, series_value(p->metrics, "holdfast_backup_point_age_seconds"));
 			v.has_point &= series_value(p->metrics, "holdfast_backup_point_revision") > 0;
 			v.has_shipper |= series_value(p->metrics, "holdfast_backup_shipping") > 0;
+			v.is_split |= series_value(p->metrics, "holdfast_backup_target_differs") > 0 ||
+				      has_unconfirmed_target(x, p);
+			v.is_unchecked |= is_target_unchecked(p);
 		}
 	return v;
 }
@@ -55,6 +80,30 @@ static void diagnose_shipper(const struct patient *p, json_t *found)
 		    "shipped");
 }
 
+static void diagnose_target(const struct exam *x, const struct patient *p, json_t *found)
+{
+	const char *target = patient_option(p, "backup", "target");
+
+	if (series_value(p->metrics, "holdfast_backup_target_differs") > 0)
+		findings_add(found, FINDING_BACKUP_SPLIT, p->site->name,
+		    "does not find the shipping node's heartbeats on its own target, so one of the two looks "
+		    "in the wrong place");
+	if (has_unconfirmed_target(x, p))
+		findings_add(found, FINDING_BACKUP_SPLIT, p->site->name,
+		    "has taken over the continuous backup, but its target lacked files that were shipped, "
+		    "and the other nodes have not confirmed that it is theirs");
+	if (target != NULL && target_url_names_history(target))
+		findings_add(found, FINDING_BACKUP_NESTED, p->site->name,
+		    "has a [backup] target that ends with the name of a history, so the cluster's files lie "
+		    "within that one");
+	if (series_value(p->metrics, "holdfast_backup_unencrypted") > 0)
+		findings_add(found, FINDING_BACKUP_UNENCRYPTED, p->site->name,
+		    "ships files that are not encrypted, although another history of its target is");
+	if (series_value(p->metrics, "holdfast_backup_has_gap") > 0)
+		findings_add(found, FINDING_BACKUP_GAP, p->site->name,
+		    "knows of revisions within the retention that the continuous backup cannot restore");
+}
+
 void diagnose_shipping(const struct exam *x, json_t *found)
 {
 	const struct shipping_view v = shipping_view_of(x);
@@ -63,8 +112,10 @@ void diagnose_shipping(const struct exam *x, json_t *found)
 		findings_add(found, FINDING_BACKUP_OLD, NULL,
 		    "the continuous backup lacks the writes of the last %s or more%s",
 		    quantity_seconds(v.age_s).text, v.has_shipper ? "" : ", and no node can ship them");
-	for (const struct patient *p = x->patients; p < x->patients + x->census.count; p++)
+	for (const struct patient *p = x->patients; p < x->patients + x->census.count; p++) {
 		diagnose_shipper(p, found);
+		diagnose_target(x, p, found);
+	}
 	compare_shipping_option(x, "target", found);
 	compare_shipping_option(x, "recipients", found);
 	compare_shipping_option(x, "retention", found);

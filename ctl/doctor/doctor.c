@@ -110,8 +110,14 @@ static void print_shipping_view(struct shipping_view v)
 {
 	if (!v.has_point)
 		puts("\nThe continuous backup has no known point to restore.");
+	else if (v.is_split)
+		puts("\nThe continuous backup may lack writes, because the nodes may not see the same "
+		     "target.");
 	else if (!isnan(v.age_s))
-		printf("\nThe continuous backup was current %s.\n", quantity_age(v.age_s).text);
+		printf("\nThe continuous backup was current %s%s.\n", quantity_age(v.age_s).text,
+		    v.is_unchecked ? ", by the shipping node's word. That is not checked, because not all "
+				     "other nodes have read a heartbeat"
+				   : "");
 }
 
 int command_doctor(const struct call *call)

@@ -138,6 +138,13 @@ void reading_begin_state(struct target_reading *r, uint64_t first_index, uint64_
 	r->bar.total = last_index - first_index;
 }
 
+json_t *reading_json_of_point(struct backup_point p)
+{
+	const struct chain_text time = chain_describe_time(p.time_ms);
+
+	return json_pack("{sIss}", "revision", (json_int_t)p.revision, "time", time.text);
+}
+
 const char *reading_why(const struct target_reading *r)
 {
 	return buf_text(&r->playback.inventory.target->why);

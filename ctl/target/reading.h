@@ -1,6 +1,7 @@
 #ifndef CTL_TARGET_READING_H
 #define CTL_TARGET_READING_H
 
+#include "ctl/client/doc.h"
 #include "ctl/io/progress.h"
 #include "worker/backup/chain/restore_plan.h"
 #include "worker/backup/target/credential_source.h"
@@ -24,6 +25,8 @@ void reading_close(struct target_reading *r);
 struct backup_goal reading_goal(const struct target_reading *r, const char *option, const char *text);
 /* Replaces r->table by an empty one, which has a file without a name in TMPDIR. The bar is to go from one index to the other. */
 void reading_begin_state(struct target_reading *r, uint64_t first_index, uint64_t last_index);
+/* Returns its revision and its time. The caller owns the result. */
+json_t *reading_json_of_point(struct backup_point p);
 /* Explains the last error; borrowed. */
 const char *reading_why(const struct target_reading *r);
 /* An error ends the process. */

@@ -42,6 +42,12 @@ static void on_span_remark(struct playback *p, const char *text)
 	note_span_problem(p->arg, text);
 }
 
+static void on_span_note(void *arg, const char *text)
+{
+	(void)arg;
+	remark("%s", text);
+}
+
 static struct table *begin_span_state(void *arg, uint64_t first_index, uint64_t last_index)
 {
 	struct span_report *r = arg;
@@ -50,28 +56,21 @@ static struct table *begin_span_state(void *arg, uint64_t first_index, uint64_t 
 	return r->reading.table;
 }
 
-static json_t *json_of_point(struct backup_point p)
-{
-	const struct chain_text time = chain_describe_time(p.time_ms);
-
-	return json_pack("{sIss}", "revision", (json_int_t)p.revision, "time", time.text);
-}
-
 static void note_span(void *arg, const struct chain_span *s)
 {
 	const struct chain_text history = chain_history_name(s->history);
 	struct span_report *r = arg;
 
 	json_array_append_new(r->spans,
-	    json_pack("{sssososIsI}", "history", history.text, "from", json_of_point(s->from), "to",
-		json_of_point(s->to), "files", (json_int_t)s->files, "bytes", (json_int_t)s->bytes));
+	    json_pack("{sssososIsI}", "history", history.text, "from", reading_json_of_point(s->from), "to",
+		reading_json_of_point(s->to), "files", (json_int_t)s->files, "bytes", (json_int_t)s->bytes));
 }
 
 static void note_span_heartbeat(void *arg, struct backup_history h, struct backup_point last)
 {
 	const struct chain_text history = chain_history_name(h);
 	struct span_report *r = arg;
-	json_t *beat = json_of_point(last);
+	json_t *beat = reading_json_of_point(last);
 
 	remark("the last heartbeat of %s is of %s", history.text, doc_text(beat, "time"));
 	json_object_set_new(beat, "history", json_string(history.text));
@@ -95,8 +94,7 @@ static void print_spans(const struct span_report *r)
 		grid_add_text(&g, quantity_bytes((double)doc_number(span, "bytes")).text);
 	}
 	grid_finish(&g);
-	if (r->verifies && json_object_size(r->problems) == 0 &&
-	    playback_caveat(&r->reading.playback) == NULL)
+	if (r->verifies && json_object_size(r->problems) == 0)
 		printf("all files%s are whole, and lead to the state hashes that the cluster had\n",
 		    r->is_limited ? " of these spans" : "");
 }
@@ -132,9 +130,12 @@ int spans_report(const char *url, bool verifies)
 		.heartbeats = json_array(),
 		.problems = json_object() };
 	struct playback *p = &r.reading.playback;
-	struct verification v = { p, .new_table = verifies ? begin_span_state : NULL, .on_span = note_span,
-		.on_heartbeat = note_span_heartbeat, .arg = &r };
+	struct survey survey;
+	struct verification v = { p, &survey, .new_table = verifies ? begin_span_state : NULL,
+		.on_span = note_span, .on_heartbeat = note_span_heartbeat, .on_note = on_span_note,
+		.arg = &r };
 	int status = EXIT_OK;
+	bool has_bad_files;
 	enum err e;
 
 	reading_open(&r.reading, url);
@@ -142,16 +143,19 @@ int spans_report(const char *url, bool verifies)
 	p->on_remark = on_span_remark;
 	p->inventory.on_foreign = note_foreign_target_file;
 	p->inventory.arg = &r;
+	reading_require(&r.reading, survey_take(p->inventory.target, p->inventory.history, &survey));
 	e = verification_run(&v);
 	output_live("");
 	reading_require(&r.reading, e);
+	has_bad_files = json_object_size(r.problems) > 0;
 	if (playback_caveat(p) != NULL)
-		remark("%s", playback_caveat(p));
+		note_span_problem(&r, playback_caveat(p));
 	(option_wants_json() ? print_spans_as_json : print_spans)(&r);
 	if (json_array_size(r.spans) == 0)
 		status = v.lacks_key ? EXIT_DENIED : EXIT_DAMAGED;
 	else if (verifies && json_object_size(r.problems) > 0)
-		status = EXIT_DAMAGED;
+		status = !has_bad_files && v.heartbeat_error == ERR_PERMISSION ? EXIT_DENIED : EXIT_DAMAGED;
+	free(survey.list);
 	reading_close(&r.reading);
 	json_decref(r.spans);
 	json_decref(r.heartbeats);

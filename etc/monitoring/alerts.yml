@@ -237,6 +237,33 @@ groups:
           summary: The node {{ $labels.instance }} has no keys for its target, or a copy of its disks ships there too.
           runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#the-continuous-backup-lags
 
+      - alert: HoldfastContinuousBackupSplit
+        expr: holdfast_backup_target_differs == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The node {{ $labels.instance }} does not see the target to which its cluster ships.
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#the-continuous-backup-lags
+
+      - alert: HoldfastContinuousBackupUnencrypted
+        expr: holdfast_backup_unencrypted == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The node {{ $labels.instance }} ships plain files to an encrypted target.
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#the-continuous-backup-lags
+
+      - alert: HoldfastStandbyHeartbeatOverdue
+        expr: holdfast_standby_heartbeat_overdue == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: The standby {{ $labels.instance }} sees no life of its primary on its target.
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#the-continuous-backup-lags
+
       - alert: HoldfastStandbyLags
         expr: holdfast_standby_lag_seconds > 120
         for: 5m

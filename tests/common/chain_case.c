@@ -53,7 +53,7 @@ void chain_case_init(struct chain_case *c)
 	struct kv *kv;
 
 	*c = (struct chain_case){ .playback.inventory = { .target = mem_target_new(&c->files, NULL, NULL),
-				      .history = { CLUSTER, 1 } } };
+				      .history = { CLUSTER, 1, "" } } };
 	age_parse_identities(bytes_text(IDENTITY), &c->playback.identities, &scratch);
 	age_parse_recipients(RECIPIENT, &c->recipient, &scratch);
 	kv_open(&kv, t);

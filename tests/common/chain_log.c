@@ -33,7 +33,7 @@ void chain_log_init(struct chain_log *l, struct target *t, uint64_t now_ms)
 {
 	struct buf config = { 0 };
 
-	*l = (struct chain_log){ .inventory = { .target = t, .history = { CLUSTER, 1 } },
+	*l = (struct chain_log){ .inventory = { .target = t, .history = { CLUSTER, 1, "" } },
 		.now_ms = now_ms,
 		.table = mem_table_new(),
 		.changes = kv_changes_new(),

@@ -31,8 +31,8 @@ static enum err list_counted(struct target *t, const struct target_listing *l)
 	const enum err e = r->on_request != NULL ? r->on_request(r, l->folder) : ERR_OK;
 
 	return e != ERR_OK ? e
-			   : inner->ops->list(inner,
-				 &(struct target_listing){ l->folder, l->after, count_listed_name, &c });
+			   : inner->ops->list(inner, &(struct target_listing){ l->folder, l->after,
+							 count_listed_name, &c, l->of_folders });
 }
 
 static enum err read_counted(struct target *t, const char *name, struct sink to)

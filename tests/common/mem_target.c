@@ -74,15 +74,18 @@ static enum err list_files(struct target *t, const struct target_listing *l)
 
 	for (size_t i = 0; goes_on && i < f->count; i++) {
 		const char *name = f->list[i].name;
-		const size_t top = strcspn(name, "/");
+		size_t top;
 
-		if (l->folder[0] == '\0' && (i == 0 || strncmp(name, f->list[i - 1].name, top + 1) != 0)) {
+		if (!bytes_begins(bytes_text(name), bytes_text(l->folder)))
+			continue;
+		top = strlen(l->folder) + strcspn(name + strlen(l->folder), "/");
+		if (l->of_folders && name[top] == '/' &&
+		    (i == 0 || strncmp(name, f->list[i - 1].name, top + 1) != 0)) {
 			char *folder = bytes_dup_text(bytes_of(name, top));
 
 			goes_on = l->visit(l->arg, folder, 0);
 			free(folder);
-		} else if (l->folder[0] != '\0' && bytes_begins(bytes_text(name), bytes_text(l->folder)) &&
-			   strcmp(name, l->after) > 0) {
+		} else if (!l->of_folders && strcmp(name, l->after) > 0) {
 			goes_on = l->visit(l->arg, name, f->list[i].content->size);
 		}
 	}

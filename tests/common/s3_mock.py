@@ -82,7 +82,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         prefix, objects = self.query["prefix"], dict(self.server.objects)
         after = base64.b64decode(self.query.get("continuation-token", "")[2:]).decode() or self.query.get("start-after", "")
         folder = re.compile(re.escape(prefix) + ("[^/]*/?" if "delimiter" in self.query else ".*"))
-        names = sorted({found[0] for key in objects if (found := folder.match(key)) and found[0] > after})
+        keys = {*objects, *dict(self.server.older)} if self.server.lists_deleted_folders and "delimiter" in self.query else objects
+        names = sorted({found[0] for key in keys if (found := folder.match(key)) and found[0] > after})
         page, text = names[: self.server.page], ""
         for name in page:
             if name in objects:
@@ -97,7 +98,14 @@ class Handler(http.server.BaseHTTPRequestHandler):
     def on_versions(self):
         objects, older, entries = dict(self.server.objects), dict(self.server.older), []
         marker, version = self.query.get("key-marker", ""), int(self.query.get("version-id-marker", 0))
-        for key in sorted(key for key in {*objects, *older} if key.startswith(self.query["prefix"])):
+        prefix = self.query["prefix"]
+        keys = sorted(key for key in {*objects, *older} if key.startswith(prefix))
+        if "delimiter" in self.query and self.server.groups_versions:
+            folders = sorted({found[0] for key in keys if key > marker and (found := re.match(re.escape(prefix) + "[^/]*/", key))})
+            text = "".join(f"<CommonPrefixes><Prefix>{escape(name)}</Prefix></CommonPrefixes>" for name in folders[: self.server.page])
+            text += f"<IsTruncated>{str(len(folders) > self.server.page).lower()}</IsTruncated>"
+            return 200, f"<ListVersionsResult xmlns='s3'>{text}</ListVersionsResult>".encode()
+        for key in keys:
             versions = [*older.get(key, []), objects.get(key)]
             for number in range(len(versions), 0, -1):
                 if key > marker or (key == marker and number < version):
@@ -205,7 +213,8 @@ class S3(http.server.ThreadingHTTPServer):
     `counts` has the number of each action, `requests` each (action, key), and `most` the most "requests" and "connections" at once.
     `encryption` has the headers that a policy demands, `roots` other names for elements, and `base_path` the path of the endpoint.
     With `is_versioned`, `older` has the noncurrent versions of each key, oldest first. None is a delete marker. A key that is in
-    `older` but not in `objects` has a marker as its current version."""
+    `older` but not in `objects` has a marker as its current version. With `lists_deleted_folders`, a list shows a folder that has only
+    such keys, as on MinIO. Without `groups_versions`, a list of versions ignores its delimiter."""
 
     request_queue_size = 128
 
@@ -217,6 +226,7 @@ class S3(http.server.ThreadingHTTPServer):
         self.delay, self.keeps_connections, self.connections_limit = 0, True, 1000
         self.encryption, self.roots, self.base_path = {}, {}, ""
         self.is_versioned, self.older, self.rules, self.requests = False, {}, [], []
+        self.lists_deleted_folders, self.groups_versions = False, True
         self.lock, self.present, self.most = threading.Lock(), collections.Counter(), collections.Counter()
         self.endpoint = f"{'https' if tls else 'http'}://localhost:{self.server_port}"
         self.awake, self.sleepless = threading.Event(), set()

@@ -2,6 +2,7 @@
 
 import glob
 import itertools
+import json
 import pathlib
 import re
 import shutil
@@ -104,6 +105,32 @@ def wait_shipped(*cluster):
 def ship(node, key, value="v"):
     put(node, key, value)
     return wait_shipped(node)
+
+
+def findings(ctl):
+    """The codes of what doctor finds. It writes nothing, and a busy machine may make it find a problem."""
+    process = ctl.start("-o json doctor --read-only")
+    return {finding["code"] for finding in json.loads(process.communicate(timeout=2 * PATIENCE)[0])["findings"]}
+
+
+def wait_followed(standby, point):
+    wait_until(lambda: metric_of(standby, "standby_revision") == point[0], f"revision {point[0]} on the standby")
+    return standby
+
+
+def promote(standby, *more, status=0):
+    code, said = offline(standby, "--promote", *more)
+    assert code == status, said
+    return said
+
+
+def history_of(node, timeline=1):
+    return f"{status(node)['cluster']}-{timeline}"
+
+
+def copy_data(node, to):
+    """Of a node that has stopped, or is frozen."""
+    shutil.copytree(node.data, to, symlinks=True, ignore=shutil.ignore_patterns("*.sock"))
 
 
 def shipper_of(cluster):

@@ -247,7 +247,8 @@ void standby_case_beat(struct standby_case *c, struct backup_history h, uint64_t
 {
 	const struct inventory v = { .target = c->chain.playback.inventory.target, .history = h };
 
-	heartbeat_write(&v, &(struct heartbeat){ .complete = { index, index, time_ms },
+	heartbeat_write(&v, &(struct heartbeat){ .complete = { index, index, time_ms,
+						     c->chain.points[MIN(index, CHAIN_CASE_ENTRIES)].tag },
 				.shipper = 1,
 				.sequence = ++c->beats,
 				.period_ms = 10000,

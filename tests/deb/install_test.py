@@ -117,8 +117,8 @@ def test_the_continuous_backup_works_under_the_unit_as_its_page_says(debian):
     target = "/var/backups/holdfast"
     lose_node = "systemctl stop holdfast && find /var/lib/holdfast -mindepth 1 -delete"
 
-    def follow(heading, page="docs/operate/BACKUP.md", flags=""):
-        script = documents.scripts_of(page, heading)[0].replace(" --credentials s3", "").replace(" --restore", f"{flags} --restore")
+    def follow(heading, page="docs/operate/BACKUP.md", flags="", number=0):
+        script = documents.scripts_of(page, heading)[number].replace(" --credentials s3", "").replace(" --restore", f"{flags} --restore")
         return debian.must(f"cd /root; TARGET={target} sh -e", script.replace("s3://my-bucket/production", target))
 
     debian.install("HEAD")
@@ -126,6 +126,7 @@ def test_the_continuous_backup_works_under_the_unit_as_its_page_says(debian):
     debian.write(CONF, f"[backup]\ntarget = {target}\nrecipients = {debian.must('age-keygen -y /root/backup.key')}")
     debian.must("systemctl reload holdfast")
     wait_until(lambda: "backup was current" in debian.run("holdfastctl doctor").stdout)
+    follow("Check the backup")
     debian.must(f"holdfastctl put color blue && {lose_node}")
     assert "as of revision=3 " in follow("A drill")
 
@@ -136,7 +137,7 @@ def test_the_continuous_backup_works_under_the_unit_as_its_page_says(debian):
     assert "promoted" in follow("Promote the standby", "docs/operate/STANDBY.md") and debian.must("holdfastctl get color") == "blue"
 
     debian.must(f"rm {CONF} && {lose_node}")
-    follow("From the continuous backup", flags=" --until 2")
+    follow("Restore a lost cluster", flags=" --until 2", number=1)
     assert debian.must(f"rm -r {target}/* && systemctl start holdfast && holdfastctl get color") == "red"
 
 

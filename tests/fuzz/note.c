@@ -54,7 +54,7 @@ static void try_alone(struct disk *d)
 
 static void try_sightings(struct bytes record)
 {
-	const struct backup_history own = { 0xc1, 1 };
+	const struct backup_history own = { 0xc1, 1, "" };
 	struct rivals first = { 0 }, second = { 0 };
 	struct buf once = { 0 }, twice = { 0 };
 

@@ -40,11 +40,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	struct s3_client c = { .target = &t };
 	struct s3_upload u = { .client = &c, .part_bytes = 2 };
 
-	for (unsigned way = 0; way < 3; way++) {
-		const struct target_listing l = { way == 0 ? "" : "d/", "a", check_listed_name, NULL };
+	for (unsigned way = 0; way < 4; way++) {
+		const struct target_listing l = { way == 0 ? "" : "d/", "a", check_listed_name, NULL,
+			way % 3 == 0 };
 
 		answers = bytes_of(data, size);
-		(way == 2 ? s3_list_deleted : s3_list_files)(&c, "p/", &l);
+		(way >= 2 ? s3_list_deleted : s3_list_files)(&c, "p/", &l);
 	}
 	answers = bytes_of(data, size);
 	s3_upload_begin(&u, xstrdup("k"));

@@ -87,13 +87,14 @@ LONG_SYSTEM = ("repair", "image", "kills", "ipc_kills", "log_budget", "flow", "s
                "promotion", "copied_directory", "forgotten_members", "shipper", "backup_worker", "scrub", "passing_on", "restore_target",
                "etcd_readers", "etcd_rights", "restore_clock", "advertised",
                "login_keys", "restore_missing", "etcd_installers", "etcd_spellings", "s3_ahead", "s3_dialects", "etcd_restored",
+               "backup_check", "restore_histories", "standby_copies",
                "peer_names", "etcd_peer_hosts", "first_node", "sandbox")
 # System tests that fail when a leader changes or a start takes seconds, which a busy machine may bring about.
 ALONE = ("flow", "stalled_log", "locks")
 # Long system tests that are not about the device. Their nodes lie in memory if there is room, which takes a seventh less processor time.
 IN_MEMORY = ("repair", "image", "kills", "ipc_kills", "http_api", "join", "agreement", "members", "restore", "tls_http", "tls_peer")
 # So do those that one late sync would fail: doctor calls it a problem, the log warns of it, and a leader gives way.
-IN_MEMORY += ("ctl_doctor", "log_lines", "shipper", "shipping", "shipping_credentials", "slow_disks")
+IN_MEMORY += ("backup_check", "standby_copies", "ctl_doctor", "log_lines", "shipper", "shipping", "shipping_credentials", "slow_disks")
 MEMORY_DIR, MEMORY_BYTES_LEAST = "/dev/shm", 8 << 30
 
 

@@ -12,8 +12,9 @@
  *
  *	no node and no heartbeat shows a point that was never shipped
  *	no node shows an age below that of a write which it has and the target lacks
- *	doctor has a finding if the target has taken nothing for 15 s while a write waits, and none after the faults
+ *	doctor has a finding if the target has taken nothing for 15 s while a write waits, and after the faults only that of a loss
  *	the loss of a history is counted as a gap, and nothing is counted unless files were harmed
+ *	no node doubts its target or its promise unless files were harmed, or the target has failed it
  *	a cluster that was set back writes no entries of its own into a history in which a name tells of others
  *	a whole base is removed only if a later one is older than the retention, unless the shipper began with a fast clock
  *	a node that stops has shipped what it had applied, or it warns; after the faults it does not warn
@@ -83,8 +84,12 @@ void findings_add(json_t *all, enum finding kind, const char *node, const char *
 {
 	va_list args;
 
-	(void)kind;
 	(void)node;
+	/* A loss shows until the retention has passed, and without a heartbeat no node confirms the target that has had one. */
+	if (universe_running->healed && universe_running->disaster.has_harmed_files &&
+	    (kind == FINDING_BACKUP_GAP ||
+		(kind == FINDING_BACKUP_SPLIT && universe_running->shippers.options.heartbeat.ns == 0)))
+		return;
 	va_start(args, format);
 	json_array_append_new(all, json_vsprintf(format, args));
 	va_end(args);
@@ -183,6 +188,17 @@ static void check_gaps(struct universe *u)
 	if (u->shippers.gaps > 0 && !d->has_harmed_files)
 		universe_fail(
 		    u, "a shipper counts a gap, although no file was harmed and the logs have all entries");
+	for (const struct node *n = u->nodes; n < u->nodes + u->plan.nodes; n++) {
+		const struct metrics *m = n->shipper != NULL ? shippers_metrics_of(n) : NULL;
+
+		if (m == NULL || d->has_harmed_files)
+			continue;
+		if (m->backup_has_gap->value > 0 ||
+		    (m->backup_target_lacked->value + m->backup_target_differs->value > 0 &&
+			!u->plan.faults[FAULT_OUTAGE]))
+			universe_fail(
+			    u, "n%d misses files on its target, although none was harmed", n->number + 1);
+	}
 	if (d->owes_gap && u->shippers.gaps > d->gaps_before_loss) {
 		u->deeds.cases[CASE_LOSS_COUNTED]++;
 		d->owes_gap = false;

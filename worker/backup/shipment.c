@@ -129,6 +129,12 @@ void shipment_beat(struct shipment *s, struct backup_history h, struct beat beat
 	submit_shipment_job(s, (struct upload_job){ .task = UPLOAD_BEAT, .beat = beat });
 }
 
+void shipment_look(struct shipment *s, struct backup_history h)
+{
+	begin_shipment(s, SHIPMENT_LOOK, h);
+	submit_shipment_job(s, (struct upload_job){ .task = UPLOAD_LOOK });
+}
+
 /* --- answers --- */
 
 static uint64_t date_shipment(const struct shipment *s, uint64_t last_write_ms)

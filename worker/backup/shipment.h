@@ -13,7 +13,8 @@ enum shipment_kind {
 	SHIPMENT_CHECK,
 	SHIPMENT_INSPECTION,
 	SHIPMENT_PRUNE,
-	SHIPMENT_BEAT
+	SHIPMENT_BEAT,
+	SHIPMENT_LOOK
 };
 
 struct shipment_end {
@@ -51,6 +52,8 @@ void shipment_check(struct shipment *s, struct backup_point point);
 void shipment_inspect(struct shipment *s, struct backup_history h);
 void shipment_prune(struct shipment *s, struct backup_history h, uint64_t now_ms, uint64_t retention_ms);
 void shipment_beat(struct shipment *s, struct backup_history h, struct beat beat);
+/* Reads the heartbeat. */
+void shipment_look(struct shipment *s, struct backup_history h);
 /* Ends the work without that call. */
 void shipment_cancel(struct shipment *s);
 

@@ -5,6 +5,7 @@
 
 #include "common/report/log.h"
 #include "worker/backup/shipper_beat.h"
+#include "worker/backup/shipper_reserve.h"
 #include "worker/backup/shipper_results.h"
 #include "worker/backup/shipper_inspection.h"
 
@@ -29,6 +30,9 @@ static void send_shipper_report(struct shipper *s)
 	    s->stages.base == BASE_OWED || s->bases.kind == SHIPMENT_BASE || s->deltas.kind == SHIPMENT_DELTA;
 
 	metric_set(s->env.metrics->backup_shipping, is_healthy);
+	metric_set(
+	    s->env.metrics->backup_has_gap, s->is_short || !instant_passed(s->gap_until, shipper_now(s)));
+	metric_set(s->env.metrics->backup_unencrypted, s->is_unencrypted);
 	s->env.report(s->env.arg, &(struct ipc_shipper){ .is_first = s->stages.turn == TURN_NEW,
 				      .is_active = stages_have_turn(&s->stages),
 				      .is_placed = shipper_is_placed(s),
@@ -42,6 +46,10 @@ static void send_shipper_report(struct shipper *s)
 				      .target = s->o.target,
 				      .timeline = s->chain.history.timeline,
 				      .paid = s->paid,
+				      .beat_ms = s->beat_ms,
+				      .promised_revision = s->promise.revision,
+				      .promised_ms = s->promise.time_ms,
+				      .retention_ms = s->promise.retention_ms,
 				      .is_leaving = s->stages.stop != STOP_NONE });
 	shipper_note(s, EVENT_REPORTED);
 	shipper_check(s);
@@ -125,6 +133,9 @@ static void advance_bases(struct shipper *s)
 	/* A stop begins a base only if no delta would move the point. */
 	if (s->stages.stop != STOP_NONE && (s->stages.base == BASE_FRESH || shipper_is_continued(s)))
 		return;
+	/* The retention ends the files with purged values only once a later base is there. */
+	if (s->chain.base.end.revision < s->duty.purged)
+		shipper_note(s, EVENT_BASE_WANTED);
 	if (s->stages.base != BASE_FRESH && instant_passed(s->base_backoff.until, shipper_now(s)))
 		begin_next_base(s);
 	else if (instant_passed(s->prune_at, shipper_now(s)))
@@ -138,6 +149,9 @@ static void give_turn_up(struct shipper *s)
 	shipper_note(s, EVENT_TURN_TAKEN);
 	metric_set(s->env.metrics->backup_shipping, 0);
 	metric_set(s->env.metrics->backup_rival, 0);
+	metric_set(s->env.metrics->backup_target_lacked, 0);
+	s->is_short = s->is_unencrypted = false;
+	s->beat_ms = 0;
 	shipper_drop_troubles(s);
 	shipment_cancel(&s->deltas);
 	shipment_cancel(&s->bases);
@@ -160,8 +174,10 @@ void shipper_on_duty(struct shipper *s, const struct ipc_duty *m)
 		shipper_note(s, EVENT_STOP_ENDED);
 	shipper_take_present(s);
 	if (m->ships) {
-		if (!stages_have_turn(&s->stages))
+		if (!stages_have_turn(&s->stages)) {
 			shipper_note(s, EVENT_TURN_GIVEN);
+			shipper_leave_reserve(s);
+		}
 		advance_deltas(s);
 		advance_bases(s);
 	} else if (stages_have_turn(&s->stages)) {
@@ -170,6 +186,8 @@ void shipper_on_duty(struct shipper *s, const struct ipc_duty *m)
 		/* A wrong setting must show before this node is needed. */
 		shipper_note(s, EVENT_TARGET_TRIED);
 		shipper_begin_inspection(s);
+	} else {
+		shipper_look_if_due(s);
 	}
 	shipper_check(s);
 }
@@ -206,7 +224,10 @@ void shipper_refresh(struct shipper *s)
 	s->delta_backoff = s->base_backoff = (struct backoff){ 0 };
 	shipper_note(s, EVENT_REFRESHED);
 	s->failure_lines = (struct log_limit){ 0 };
-	s->inspection_at = shipper_now(s);
+	s->inspection_at = s->look.at = shipper_now(s);
+	/* Without a heartbeat the other nodes can never confirm this one's target, so the operator's word counts. */
+	if (s->o.heartbeat.ns == 0)
+		metric_set(s->env.metrics->backup_target_lacked, 0);
 }
 
 void shipper_drain(struct shipper *s)

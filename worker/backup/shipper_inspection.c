@@ -14,34 +14,39 @@ static struct instant next_inspection_time(const struct shipper *s)
 
 /* --- what an inspection tells --- */
 
-/* Another node prunes a base only when a later one is older than the retention. */
-static bool has_lost_known_base(const struct shipper *s, const struct target_inspection *found)
+/* Returns whether bases have vanished since it last looked. Any clock that is ahead may have pruned, so the latest date counts. */
+static bool settle_promise(struct shipper *s, const struct target_inspection *found)
 {
-	const uint64_t known = s->chain.base.end.index;
-	const int64_t half_ms = span_to_ms(s->o.retention) / 2;
-	const bool is_too_early = span_to_ms(instant_between(s->inspected, shipper_now(s))) < half_ms ||
-				  shipper_age_ms(s, found->oldest_base) < (uint64_t)half_ms;
+	const struct backup_point oldest = found->oldest_base, before = s->chain.oldest_base;
+	const uint64_t now_ms = MAX(s->env.wall_clock(s->env.arg), found->heartbeat.written_ms);
+	const bool was_short = s->is_short;
 
-	return known != 0 &&
-	       (found->base.end.index < known || (found->oldest_base.index > known && is_too_early));
+	s->promise = promise_later(s->promise, found->heartbeat.promise);
+	if (found->history.timeline == s->search.own)
+		s->promise = promise_later(s->promise, s->search.promise);
+	s->promise.retention_ms = MIN(s->promise.retention_ms, (uint64_t)span_to_ms(s->o.retention));
+	s->is_short = !promise_is_kept(s->promise, oldest, now_ms);
+	if (!s->is_short)
+		shipper_promise_from(s, oldest);
+	return s->is_short && (!was_short || (before.index != 0 && oldest.index > before.index));
 }
 
 /* What lost deltas had is shipped again, or becomes a gap when the log lacks it too. */
 static void report_lost_files(struct shipper *s, const struct target_inspection *found)
 {
 	const struct chain_text history = chain_history_name(found->history);
-	uint64_t known = s->chain.point.index;
+	const uint64_t vouched = found->history.timeline == s->search.own ? s->search.vouched : 0;
+	const bool has_lost_bases = settle_promise(s, found);
+	uint64_t known = MAX(s->chain.point.index, vouched);
 
 	if (!shipper_is_placed(s))
 		known = MAX(known, found->heartbeat.complete.index);
-	if (found->history.timeline == s->search.own)
-		known = MAX(known, s->search.vouched);
-	if (has_lost_known_base(s, found)) {
-		log_warnx("the continuous backup has lost its base with %s",
-		    chain_describe_point(s->chain.base.end).text);
-		metric_add(s->env.metrics->backup_gaps_total, 1);
-	} else if (known != 0 && found->point.index == 0) {
+	if (known != 0 && found->point.index == 0) {
 		log_warnx("the continuous backup has lost its bases history=%s", history.text);
+		metric_add(s->env.metrics->backup_gaps_total, 1);
+	} else if (has_lost_bases) {
+		log_warnx(
+		    "the continuous backup has lost its base with %s", promise_describe(s->promise).text);
 		metric_add(s->env.metrics->backup_gaps_total, 1);
 	} else if (found->point.index < known) {
 		log_warnx("the continuous backup has lost files after %s history=%s",
@@ -49,6 +54,17 @@ static void report_lost_files(struct shipper *s, const struct target_inspection 
 	}
 	if (found->point.index < known)
 		shipper_note(s, EVENT_GAPS_FORGOTTEN);
+	/* The files may be lost, or this node may look in the wrong place. Only the other nodes can tell. */
+	if (found->point.index < vouched)
+		metric_set(s->env.metrics->backup_target_lacked, 1);
+}
+
+static void report_plain_files(struct shipper *s, const struct target_inspection *found)
+{
+	if (found->is_beside_encrypted && !s->is_unencrypted)
+		log_warnx("the continuous backup is not encrypted, although another history of its target "
+			  "is; set [backup] recipients");
+	s->is_unencrypted = found->is_beside_encrypted;
 }
 
 /* An older timeline that rests is only the past of disks that were set back. */
@@ -56,14 +72,15 @@ static void report_rival(struct shipper *s, const struct target_inspection *foun
 {
 	const bool has_newer = found->newest_timeline > found->history.timeline;
 	const struct backup_history other = { found->history.cluster,
-		has_newer ? found->newest_timeline : found->older_timeline };
+		has_newer ? found->newest_timeline : found->older_timeline, "" };
 	bool has_rival;
 
 	if (found->older_timeline != s->chain.older_timeline)
 		s->rival_until = shipper_now(s);
 	else if (s->chain.older_mark != 0 && found->older_mark > s->chain.older_mark)
 		s->rival_until = next_inspection_time(s);
-	has_rival = has_newer || !instant_passed(s->rival_until, shipper_now(s));
+	has_rival = has_newer || !instant_passed(s->rival_until, shipper_now(s)) ||
+		    (!instant_passed(s->ousted_until, shipper_now(s)) && other.timeline != 0);
 	if (has_rival)
 		log_warnx("the continuous backup goes on in %s, but a copy of this cluster's disks has "
 			  "shipped into %s",
@@ -88,6 +105,8 @@ static void adopt_inspection(struct shipper *s, const struct target_inspection *
 
 	if (!backup_history_equal(s->chain.history, found->history)) {
 		s->chain = (struct target_inspection){ .newest_timeline = found->newest_timeline };
+		s->promise = (struct backup_promise){ 0 };
+		s->beat_ms = 0;
 		shipper_note(s, EVENT_GAPS_FORGOTTEN);
 	}
 	/* A copy that has just left for a timeline of its own may have shipped into this one before. */
@@ -100,6 +119,7 @@ static void adopt_inspection(struct shipper *s, const struct target_inspection *
 	}
 	report_lost_files(s, found);
 	report_rival(s, found);
+	report_plain_files(s, found);
 	s->chain = *found;
 	s->inspected = s->search.began;
 	s->verified = found->point.index;
@@ -123,15 +143,18 @@ void shipper_begin_inspection(struct shipper *s)
 	if (!shipper_is_placed(s) && s->duty.timeline != 0) {
 		s->search.own = s->duty.timeline;
 		s->search.vouched = s->duty.vouched;
+		s->search.promise = (struct backup_promise){ s->duty.promised_revision, s->duty.promised_ms,
+			s->duty.retention_ms };
 	}
-	shipment_inspect(&s->deltas, (struct backup_history){ s->duty.cluster, timeline });
+	shipment_inspect(&s->deltas, (struct backup_history){ s->duty.cluster, timeline, "" });
 }
 
 /* No timeline on the target is this cluster's. It keeps its own number if that folder has vanished. */
 static void adopt_empty_timeline(struct shipper *s)
 {
 	const struct search *x = &s->search;
-	struct target_inspection empty = { .history = { s->duty.cluster, x->own },
+	struct target_inspection empty = { .history = { s->duty.cluster, x->own, "" },
+		.is_beside_encrypted = x->found.is_beside_encrypted,
 		.newest_timeline = x->found.newest_timeline };
 
 	if (empty.history.timeline == 0)
@@ -148,6 +171,8 @@ static void note_refuted_timeline(struct shipper *s)
 {
 	struct search *x = &s->search;
 
+	if (shipper_is_placed(s))
+		s->ousted_until = next_inspection_time(s);
 	if (x->refuted.timeline == 0)
 		x->refuted = x->found.history;
 	if (x->own == x->found.history.timeline)
@@ -174,7 +199,8 @@ bool shipper_take_check(struct shipper *s, enum err verdict)
 		return false;
 	}
 	if (x->found.older_timeline != 0) {
-		shipment_inspect(&s->deltas, (struct backup_history){ h.cluster, x->found.older_timeline });
+		shipment_inspect(
+		    &s->deltas, (struct backup_history){ h.cluster, x->found.older_timeline, "" });
 		return false;
 	}
 	/* A point that was first reported during the search is newer than the listing, or lost. Another look tells. */

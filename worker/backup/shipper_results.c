@@ -6,6 +6,7 @@
 #include "common/report/log.h"
 #include "worker/backup/shipper_beat.h"
 #include "worker/backup/shipper_inspection.h"
+#include "worker/backup/shipper_reserve.h"
 
 #define PAUSE_MS_FIRST 500
 #define DELTA_PAUSE_MS_MAX 4000
@@ -134,6 +135,7 @@ static void take_log_gap(struct shipper *s)
 		    "the continuous backup has a gap after %s: the log has moved on, so a new base follows",
 		    chain_describe_point(c->shipped).text);
 		metric_add(s->env.metrics->backup_gaps_total, 1);
+		s->gap_until = instant_add(shipper_now(s), s->o.retention);
 	}
 	/* The base behind the gap may be there already. */
 	c->shipped = c->shipped.index < c->point.index ? c->point : (struct backup_point){ 0 };
@@ -200,6 +202,10 @@ static void take_adoption(struct shipper *s)
 static void take_pruning(struct shipper *s, struct pruning found)
 {
 	s->prune_at = found.has_more ? shipper_now(s) : INSTANT_NEVER;
+	if (found.oldest_base.index != 0) {
+		s->chain.oldest_base = found.oldest_base;
+		shipper_promise_from(s, found.oldest_base);
+	}
 	if (found.newest_base < s->chain.base.end.index)
 		s->inspection_at = shipper_now(s);
 }
@@ -238,12 +244,15 @@ static void take_success(struct shipper *s, const struct shipment_end *end)
 		break;
 	case SHIPMENT_BEAT:
 		shipper_take_beat(s, &end->job->beat);
+		if (end->job->beat.is_founded)
+			s->beat_ms = end->job->beat.heartbeat.written_ms;
 		if (s->failed == SHIPMENT_BEAT)
 			note_shipping_success(s);
 		break;
 	case SHIPMENT_PRUNE:
 		take_pruning(s, end->job->pruning);
 		break;
+	case SHIPMENT_LOOK:
 	case SHIPMENT_NONE:
 		break;
 	}
@@ -254,7 +263,9 @@ void shipper_take_result(struct shipper *s, const struct shipment_end *end)
 	const bool is_verdict =
 	    end->kind == SHIPMENT_CHECK && (end->error == ERR_COMPACTED || end->error == ERR_CONFLICT);
 
-	if (end->error == ERR_OK || is_verdict)
+	if (end->kind == SHIPMENT_LOOK)
+		shipper_take_look(s, end);
+	else if (end->error == ERR_OK || is_verdict)
 		take_success(s, end);
 	else if (end->kind == SHIPMENT_DELTA && end->error == ERR_COMPACTED)
 		take_log_gap(s);

@@ -60,6 +60,14 @@ bool shipper_is_chain_too_long(const struct shipper *s)
 	       MAX(base_ms, point_ms) - MIN(base_ms, point_ms) > shipper_base_age_ms(s);
 }
 
+void shipper_promise_from(struct shipper *s, struct backup_point oldest)
+{
+	if (oldest.revision >= s->promise.revision)
+		s->promise =
+		    (struct backup_promise){ .revision = oldest.revision, .time_ms = oldest.time_ms };
+	s->promise.retention_ms = (uint64_t)span_to_ms(s->o.retention);
+}
+
 void shipper_note(struct shipper *s, enum stage_event e)
 {
 	stages_take(&s->stages, e, 0);
@@ -70,11 +78,12 @@ void shipper_check(const struct shipper *s)
 	const enum shipment_kind small = s->deltas.kind, large = s->bases.kind;
 	const struct target_inspection *c = &s->chain;
 
-	assert(small != SHIPMENT_BASE && small != SHIPMENT_PRUNE);
-	assert(large == SHIPMENT_NONE || large == SHIPMENT_BASE || large == SHIPMENT_PRUNE);
+	assert(small != SHIPMENT_BASE && small != SHIPMENT_PRUNE && small != SHIPMENT_LOOK);
+	assert(large == SHIPMENT_NONE || large == SHIPMENT_BASE || large == SHIPMENT_PRUNE ||
+	       large == SHIPMENT_LOOK);
 	/* Without the turn, it only looks at the target. */
-	assert(stages_have_turn(&s->stages) ||
-	       (large == SHIPMENT_NONE && (small == SHIPMENT_NONE || small == SHIPMENT_INSPECTION)));
+	assert(stages_have_turn(&s->stages) || ((large == SHIPMENT_NONE || large == SHIPMENT_LOOK) &&
+						   (small == SHIPMENT_NONE || small == SHIPMENT_INSPECTION)));
 	/* A file goes only into a history whose end has been checked. */
 	assert(small != SHIPMENT_DELTA ||
 	       (shipper_is_placed(s) && backup_history_equal(s->deltas.history, c->history)));

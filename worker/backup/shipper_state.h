@@ -19,10 +19,22 @@ struct search {
 	struct instant began;
 	uint32_t own; /* the timeline into which the cluster has last shipped; 0: unknown or refuted */
 	uint64_t vouched; /* up to this index, as the duty said at that time */
+	struct backup_promise promise; /* for that timeline, likewise */
 	struct target_inspection found; /* until it is checked */
 	/* One that the log can neither confirm nor refute; timeline 0: none. */
 	struct target_inspection fallback;
 	struct backup_history refuted; /* the first one; timeline 0: none */
+};
+
+enum look_verdict { LOOK_UNSURE, LOOK_CONFIRMED, LOOK_DIFFERS };
+
+/* What a node that does not ship has seen of the heartbeats of the one that does (shipper_reserve.h). */
+struct look {
+	enum look_verdict verdict;
+	struct instant at; /* of the next one */
+	uint64_t claimant, claimed_ms; /* as the duty said before the last one */
+	uint64_t missed_ms; /* the claim that the last one did not find; 0: it did */
+	struct heartbeat found;
 };
 
 struct shipper {
@@ -40,6 +52,13 @@ struct shipper {
 	uint64_t paying,
 	    paid; /* the duty's debt when the last base began, and when the last one began that has arrived */
 	struct instant rival_until; /* the older timeline counts as growing */
+	struct instant
+	    ousted_until; /* so does one that a copy has continued while this node shipped into it */
+	struct backup_promise promise; /* for the history of `chain` */
+	bool is_short; /* that history does not reach back so far */
+	struct instant gap_until; /* then the last gap in its deltas is older than the retention */
+	bool is_unencrypted; /* it ships plain files beside an encrypted history */
+	struct look look;
 	struct instant inspection_at, delta_at;
 	struct instant prune_at; /* INSTANT_NEVER: an inspection or a delta sets it */
 	struct instant prune_pause; /* until then, a delta sets none */
@@ -49,6 +68,7 @@ struct shipper {
 	struct steady_clock beat_clock;
 	struct backup_point present; /* BEAT_CONFIRMED: its index and time */
 	uint64_t beats; /* the sequence number of the last heartbeat */
+	uint64_t beat_ms; /* the date in the last one that has arrived in this turn; 0: none has */
 	uint64_t verified; /* the end of the files when they were last listed */
 
 	struct instant drain_until, hang_until; /* the limits of a stop */
@@ -73,6 +93,8 @@ bool shipper_is_continued(const struct shipper *s);
 /* After this time, or this weight of deltas, the chain gets a new base. */
 uint64_t shipper_base_age_ms(const struct shipper *s);
 bool shipper_is_chain_too_long(const struct shipper *s);
+/* Promises the history from this base on, unless the promise has moved beyond it already. */
+void shipper_promise_from(struct shipper *s, struct backup_point oldest);
 /* For an event without an index. */
 void shipper_note(struct shipper *s, enum stage_event e);
 /* Asserts the invariants. They hold whatever the target and other nodes have said. */

@@ -22,21 +22,51 @@ static void drop_cut_files(struct chain_files *files)
 	files->count = kept;
 }
 
-static enum err inspect_timelines(struct target *t, struct target_inspection *out)
+static bool note_encrypted_name(void *arg, const char *name, uint64_t size)
 {
-	struct backup_history *h = &out->history, *list;
-	size_t count;
-	const enum err e = inventory_histories(t, &list, &count);
+	const char *suffix = strrchr(name, '.');
 
-	for (size_t i = 0; i < count; i++)
-		if (list[i].cluster == h->cluster)
-			out->newest_timeline = MAX(out->newest_timeline, list[i].timeline);
+	(void)size;
+	*(bool *)arg = suffix != NULL && strcmp(suffix, ".age") == 0;
+	return true;
+}
+
+/* By its newest base. Shipping works without the right to list other histories. */
+static bool has_encrypted_base(struct target *t, const char *folder)
+{
+	bool is_encrypted = false;
+
+	t->ops->list(t, &(struct target_listing){ folder, "", note_encrypted_name, .arg = &is_encrypted });
+	return is_encrypted;
+}
+
+/* The root itself has bases if the target ends with the name of a history. */
+static bool has_encrypted_neighbour(
+    struct target *t, const struct history_list *all, struct backup_history own)
+{
+	for (size_t i = 0; i < all->count; i++)
+		if (!backup_history_equal(all->list[i], own) &&
+		    has_encrypted_base(t, chain_folder(all->list[i], true).text))
+			return true;
+	return has_encrypted_base(t, "base/");
+}
+
+static enum err inspect_timelines(struct target *t, uint32_t keys, struct target_inspection *out)
+{
+	struct backup_history *h = &out->history;
+	struct history_list all;
+	const enum err e = inventory_histories(t, &all);
+
+	for (size_t i = 0; i < all.count; i++)
+		if (all.list[i].cluster == h->cluster)
+			out->newest_timeline = MAX(out->newest_timeline, all.list[i].timeline);
 	if (h->timeline == 0)
 		h->timeline = out->newest_timeline;
-	for (size_t i = 0; i < count; i++)
-		if (list[i].cluster == h->cluster && list[i].timeline < h->timeline)
-			out->older_timeline = MAX(out->older_timeline, list[i].timeline);
-	free(list);
+	for (size_t i = 0; i < all.count; i++)
+		if (all.list[i].cluster == h->cluster && all.list[i].timeline < h->timeline)
+			out->older_timeline = MAX(out->older_timeline, all.list[i].timeline);
+	out->is_beside_encrypted = e == ERR_OK && keys == 0 && has_encrypted_neighbour(t, &all, *h);
+	free(all.list);
 	return e;
 }
 
@@ -107,9 +137,9 @@ enum err upkeep_inspect(
 	enum err e;
 
 	*out = (struct target_inspection){ .history = h };
-	if ((e = inspect_timelines(t, out)) != ERR_OK || out->history.timeline == 0)
+	if ((e = inspect_timelines(t, keys, out)) != ERR_OK || out->history.timeline == 0)
 		return e;
-	older.history = (struct backup_history){ h.cluster, out->older_timeline };
+	older.history = (struct backup_history){ h.cluster, out->older_timeline, "" };
 	if (out->older_timeline != 0 && inspect_history(t, keys, &older) == ERR_OK)
 		out->older_mark = older.furthest.index + older.heartbeat.sequence;
 	e = inspect_history(t, keys, out);
@@ -130,9 +160,9 @@ static enum err verify_beat(const struct inventory *v, struct beat *b)
 	drop_cut_files(&bases);
 	if (e == ERR_OK)
 		e = inventory_chain(v, from, (struct backup_goal){ 0 }, &chain);
-	b->is_founded = e == ERR_OK && last_point_of(&bases).index == b->base &&
-			chain.end.index == end.index && chain.end.tag == end.tag &&
-			chain.stray.end.index <= end.index;
+	b->is_founded = e == ERR_OK && last_point_of(&bases).index == b->base && bases.count > 0 &&
+			bases.list[0].end.index == b->oldest_base && chain.end.index == end.index &&
+			chain.end.tag == end.tag && chain.stray.end.index <= end.index;
 	free(bases.list);
 	free(chain.deltas.list);
 	if (b->is_founded)
@@ -174,6 +204,7 @@ enum err upkeep_prune(const struct inventory *v, uint64_t now_ms, uint64_t reten
 	const size_t needed = find_oldest_needed_base(&files, now_ms, retention_ms);
 
 	out->newest_base = files.count > 0 ? files.list[files.count - 1].end.index : 0;
+	out->oldest_base = needed > 0 ? files.list[needed].end : (struct backup_point){ 0 };
 	/* Bases go first, so that none is ever left with a hole in its chain. */
 	if (needed > 0)
 		files.count = needed;

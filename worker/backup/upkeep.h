@@ -13,6 +13,7 @@ struct target_inspection {
 	struct backup_point shipped; /* the end of the deltas, which may be before that base */
 	uint64_t weight; /* of the chain's deltas */
 	bool has_other_keys; /* a file of the chain is for other recipients than `keys` */
+	bool is_beside_encrypted; /* there are no recipients, but another history has them */
 	struct backup_point oldest_base,
 	    previous_base; /* the latter is the one before `base`, if there is one */
 	struct heartbeat heartbeat;
@@ -33,7 +34,7 @@ uint64_t upkeep_weigh(const struct chain_file *delta);
 /* A heartbeat, and the files on which it rests. */
 struct beat {
 	struct heartbeat heartbeat;
-	uint64_t base; /* the index of the newest one */
+	uint64_t oldest_base, base; /* the indexes of the oldest and the newest one */
 	uint64_t verified; /* the deltas up to this index have been listed; it rises with the call */
 	bool is_founded; /* those files are there, and no later ones. The call finds out, unless it is set */
 };
@@ -44,6 +45,7 @@ enum err upkeep_beat(const struct inventory *v, struct beat *b);
 struct pruning {
 	bool has_more;
 	uint64_t newest_base; /* its index; 0: there is none */
+	struct backup_point oldest_base; /* that is left; zeros: it has removed no base */
 };
 
 /* Removes some of the files that no point within the retention needs. The newest chain stays. */

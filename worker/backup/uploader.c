@@ -46,6 +46,12 @@ static enum err run_upload_job(struct uploader *u, struct upload_job *j)
 		    j->retention_ms, &j->pruning);
 	case UPLOAD_BEAT:
 		return upkeep_beat(&(struct inventory){ .target = t, .history = j->history }, &j->beat);
+	case UPLOAD_LOOK:
+		/* A node ships without the right to read the heartbeat. Any other failure counts as a missing one. */
+		return heartbeat_read(&(struct inventory){ .target = t, .history = j->history },
+			   &j->beat.heartbeat) == ERR_PERMISSION
+			   ? ERR_PERMISSION
+			   : ERR_OK;
 	case UPLOAD_ABANDON:
 		t->ops->abandon(t);
 	}

@@ -7,7 +7,7 @@
 
 /* A lane with a target of its own, which does all of a shipper's work that blocks or computes. */
 
-enum upload_task { UPLOAD_WRITE, UPLOAD_ABANDON, UPLOAD_INSPECT, UPLOAD_PRUNE, UPLOAD_BEAT };
+enum upload_task { UPLOAD_WRITE, UPLOAD_ABANDON, UPLOAD_INSPECT, UPLOAD_PRUNE, UPLOAD_BEAT, UPLOAD_LOOK };
 
 struct upload_job {
 	struct job job;
@@ -17,7 +17,7 @@ struct upload_job {
 	struct blob *piece; /* WRITE: of a base, or the payload of one frame of a delta */
 	bool is_first, is_last;
 	uint64_t now_ms, retention_ms; /* PRUNE */
-	struct beat beat; /* BEAT */
+	struct beat beat; /* BEAT. LOOK: only `heartbeat`, which is the result */
 	uint64_t attempt;
 	/* Results: */
 	char *failure; /* NULL: none */

@@ -128,6 +128,31 @@ bool target_input_fall_back(struct target_input *in)
 	return goes_on;
 }
 
+/* The state is restored already, so a failure here is only a warning. */
+static void report_input_history(const struct inventory *v)
+{
+	struct buf text = { 0 };
+	struct heartbeat beat;
+	struct surveyed own;
+	struct survey all;
+
+	if (heartbeat_read(v, &beat) == ERR_OK)
+		heartbeat_describe(&beat, clock_wall_ms(), &text);
+	else
+		buf_append_text(&text, "whose heartbeat cannot be read");
+	printf("it is from the history %s, %s\n", chain_history_name(v->history).text, buf_text(&text));
+	if (survey_take(v->target, (struct backup_history){ 0 }, &all) != ERR_OK)
+		log_warnx("cannot look for newer histories on the target: %s", buf_text(&v->target->why));
+	own = survey_find(&all, v->history);
+	for (const struct surveyed *x = all.list; x < all.list + all.count; x++) {
+		buf_clear(&text);
+		if (!backup_history_equal(x->history, v->history) && survey_compare(x, &own, &text))
+			log_warnx("%s; its writes are not restored", buf_text(&text));
+	}
+	free(all.list);
+	buf_free(&text);
+}
+
 void target_input_report(const struct target_input *in)
 {
 	const struct kv_hash hash = kv_state_hash(&in->meta);
@@ -137,4 +162,5 @@ void target_input_report(const struct target_input *in)
 	printf("that is the state at time=%s index=%" PRIu64 " hash=%016" PRIx64 "%016" PRIx64 "\n",
 	    chain_describe_time(in->playback.reached.time_ms).text, in->meta.applied_index, hash.high,
 	    hash.low);
+	report_input_history(&in->playback.inventory);
 }

@@ -33,7 +33,7 @@ enum err target_input_plan(struct target_input *in);
 enum err target_input_load(struct target_input *in, struct table *t, struct image_head *head);
 /* Logs the error of the load, if it had one. True: load another table. */
 bool target_input_fall_back(struct target_input *in);
-/* Prints the point that was loaded. */
+/* Prints the point that was loaded, and the age of its history's heartbeat. Warns of histories that may have later writes. */
 void target_input_report(const struct target_input *in);
 
 #endif

@@ -8,11 +8,13 @@
 #include "common/report/log.h"
 #include "worker/backup/chain/restore_plan.h"
 #include "worker/backup/upkeep.h"
+#include "worker/raft/entry.h"
 
 #define PROGRESS_MS 2000
 /* In a hurry it stops fetching after this long, but not before it has had a state for as long. */
 #define HURRIED_MS 12000
 #define PAGE_FILES 1000 /* in one answer to a listing */
+#define LOW_BEATS_LEAST 2 /* one may have been under way while the newest files arrived */
 #define TIDY_BYTES ((uint64_t)32 << 20)
 /* What it costs to replace even a small state, as in upkeep_weigh(). */
 #define LOAD_WEIGHT ((uint64_t)4 << 20)
@@ -232,6 +234,11 @@ static enum err read_own_heartbeat(struct catch_up *c)
 	if (e == ERR_DAMAGED)
 		e = heartbeat_read(&p->inventory, &read);
 	if (e == ERR_OK && read.complete.index != 0) {
+		const bool is_new = c->beaten.index != 0 && (read.shipper != c->heartbeat.shipper ||
+								read.sequence != c->heartbeat.sequence);
+
+		c->low_beats = read.complete.index < p->reached.index ? c->low_beats + is_new : 0;
+		c->beaten = read.complete;
 		/* That of a second shipper may name less, which makes the first no less true. */
 		if (read.complete.index < c->heartbeat.complete.index)
 			read.complete = c->heartbeat.complete;
@@ -251,13 +258,67 @@ static enum err reach_heartbeat(struct catch_up *c)
 	return e == ERR_OK ? gap_check_heartbeat(&p->inventory, &c->heartbeat, p->reached) : e;
 }
 
+/* --- a state that is ahead of its target --- */
+
+/* Sets *end to the newest file, but lists the deltas before the state's last entry only if none has reached that. */
+static enum err find_target_end(struct catch_up *c, struct backup_point *end)
+{
+	const struct playback *p = &c->playback;
+	struct chain_files deltas = { 0 };
+	enum err e = ERR_OK;
+
+	*end = c->bases.list[c->bases.count - 1].end;
+	if (end->index < p->reached.index &&
+	    (e = inventory_deltas(&p->inventory, p->reached.index - 1, &deltas)) == ERR_OK &&
+	    deltas.count == 0)
+		e = inventory_deltas(&p->inventory, end->index, &deltas);
+	if (deltas.count > 0)
+		*end = deltas.list[deltas.count - 1].end;
+	free(deltas.list);
+	return e;
+}
+
+/*
+ * A target that has merely lost its newest files shows nothing later than the state: a living primary ships them again before its next
+ * heartbeat. So a target that goes on below the state, or ends with another entry at the same index, has another log.
+ */
+static enum err check_own_log(struct catch_up *c)
+{
+	const struct playback *p = &c->playback;
+	const struct kv_meta *m = kv_meta(c->state.kv);
+	struct backup_point end = c->beaten;
+	enum err e = ERR_OK;
+	bool is_other;
+
+	if (end.index < m->applied_index && (e = find_target_end(c, &end)) != ERR_OK)
+		return e;
+	if (end.index < m->applied_index)
+		is_other = c->low_beats >= LOW_BEATS_LEAST ||
+			   (end.revision != m->revision &&
+			       MAX(end.time_ms, c->beaten.time_ms) > MAX(p->reached.time_ms, m->wall_ms));
+	else
+		is_other = end.index == m->applied_index && end.tag != entry_tag(m->applied_term, m->time_ms);
+	if (!is_other)
+		return e;
+	return target_fail(p->inventory.target, ERR_CONFLICT,
+	    "the history %s goes on at revision %" PRIu64 " without the standby's revision %" PRIu64
+	    ", so the primary's disks were set back; to follow it, stop the standby and empty its data "
+	    "directory",
+	    chain_history_name(p->inventory.history).text, end.revision, m->revision);
+}
+
 enum err catch_up_run(struct catch_up *c, bool lists_bases)
 {
+	const uint64_t index = c->playback.reached.index;
 	enum err e;
 
 	c->told = catch_up_now(c);
 	if ((e = reach_history_end(c, lists_bases)) == ERR_OK)
 		e = reach_heartbeat(c);
+	if (c->playback.reached.index != index)
+		c->low_beats = 0;
+	else if (e == ERR_OK && lists_bases)
+		e = check_own_log(c);
 	if (e != ERR_TIMEOUT)
 		return e;
 	/* That tells how much is left. */

@@ -13,6 +13,10 @@ struct catch_up {
 	struct chain chain;
 	uint64_t stride; /* the revisions whose deltas it lists at once */
 	struct heartbeat heartbeat; /* the last one that was there */
+	struct backup_point
+	    beaten; /* by that very heartbeat, which may be less than an earlier one has named */
+	unsigned
+	    low_beats; /* how often the heartbeat has changed, and stayed below the state, since that last moved */
 	struct backup_point suspect; /* the end of the last delta after which the state hash was wrong */
 	bool shuns_suspect; /* that happened to a new state too, so the fault is the file's */
 	uint64_t tidied_bytes;

@@ -30,6 +30,7 @@ static void describe_view(const struct lookout *l, struct view *v)
 	v->point.revision = c->state.kv != NULL ? kv_meta(c->state.kv)->revision : 0;
 	v->horizon = catch_up_horizon(c);
 	v->has_heartbeat = heartbeat_counts(&c->heartbeat, v->horizon);
+	v->heartbeat = c->heartbeat;
 	v->overdue_at = l->overdue_at;
 	v->rival = rival != NULL ? *rival : (struct rival){ 0 };
 	v->current_ms = l->rivals.current_ms;
@@ -183,7 +184,9 @@ void lookout_run(struct lookout *l, enum standby_stage stage, struct view *out)
 					       instant_passed(l->inspection_at, now) };
 	if (stage == STANDBY_CONFIRMING)
 		ask_primary_members(l, out);
-	if (restore_choose_history(inventory_of_lookout(l)) != ERR_OK)
+	/* With a state it stays in its history, and one within that is a rival like any other. */
+	if (restore_choose_history(inventory_of_lookout(l)) != ERR_OK ||
+	    (l->catch_up.state.kv == NULL && restore_enter_history(&l->catch_up.playback) != ERR_OK))
 		note_view_failure(l, out);
 	else
 		read_standby_target(l, stage, out);
@@ -191,5 +194,6 @@ void lookout_run(struct lookout *l, enum standby_stage stage, struct view *out)
 		ask_primary_members(l, out);
 	if (out->has_inspected)
 		l->inspection_at = out->has_failed ? now : instant_add(now, l->inspection_period);
+	rivals_name_outlived(&l->rivals, &out->doubts);
 	describe_view(l, out);
 }

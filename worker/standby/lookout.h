@@ -25,6 +25,7 @@ struct view {
 	struct buf doubts; /* that do not forbid a promotion; each begins with a semicolon */
 	bool shows_life; /* the history has grown, or its heartbeat has changed, since the round before */
 	bool has_heartbeat; /* that shippers keep up */
+	struct heartbeat heartbeat;
 	struct instant overdue_at; /* unless the heartbeat changes before; zero: there is none */
 	bool has_inspected; /* it has looked for rivals and bases */
 	struct rival rival; /* the foremost; zeros: there is none */

@@ -75,19 +75,30 @@ static struct rival *find_rival(const struct rivals *r, struct backup_history h)
 /* A history that has left the target keeps its standing, because its writes were made all the same. */
 enum err rivals_inspect(struct rivals *r, const struct inventory *own)
 {
-	struct backup_history *list;
-	size_t count;
-	enum err e = inventory_histories(own->target, &list, &count);
+	struct history_list all;
+	const enum err root = inventory_tree(own->target, (struct backup_history){ 0 }, &all);
+	enum err e = root;
 
-	for (size_t i = 0; e == ERR_OK && i < count; i++) {
-		if (backup_history_equal(list[i], own->history))
-			continue;
-		if (find_rival(r, list[i]) == NULL)
-			add_rival(r, (struct rival){ .history = list[i] });
-		e = inspect_rival(r, find_rival(r, list[i]), own->target);
+	if (root == ERR_PERMISSION) {
+		free(all.list);
+		e = inventory_tree(own->target, own->history, &all);
 	}
-	free(list);
-	return e;
+	for (size_t i = 0; e == ERR_OK && i < r->count; i++)
+		r->list[i].is_later_timeline = false;
+	for (size_t i = 0; e == ERR_OK && i < all.count; i++) {
+		const struct backup_history h = all.list[i];
+		struct rival *x;
+
+		if (backup_history_equal(h, own->history))
+			continue;
+		if (find_rival(r, h) == NULL)
+			add_rival(r, (struct rival){ .history = h });
+		x = find_rival(r, h);
+		e = inspect_rival(r, x, own->target);
+		x->is_later_timeline = backup_history_supersedes(h, own->history) && x->end_ms != 0;
+	}
+	free(all.list);
+	return e != ERR_OK ? e : root;
 }
 
 /* --- judging --- */
@@ -97,7 +108,7 @@ void rivals_outlive(struct rivals *r)
 	for (size_t i = 0; i < r->count; i++) {
 		struct rival *x = &r->list[i];
 
-		if (x->is_unjudged)
+		if (x->is_unjudged || x->is_later_timeline)
 			continue;
 		x->is_neighbour |= x->floor_ms != 0 && x->standing != RIVAL_OUTLIVED;
 		x->standing = RIVAL_OUTLIVED;
@@ -135,6 +146,8 @@ void rivals_judge(struct rivals *r, const struct own_history *own)
 		/* Time that merely passes must not turn a wrong date into a credible one. */
 		if (x->is_unjudged || (x->standing == RIVAL_AHEAD && own->end_ms > r->own_ms))
 			x->standing = is_dated_earlier(x, own) ? RIVAL_DATED_EARLIER : RIVAL_AHEAD;
+		if (x->is_later_timeline)
+			x->standing = RIVAL_AHEAD;
 		x->is_unjudged = false;
 		is_current &= x->standing != RIVAL_AHEAD;
 	}
@@ -157,7 +170,28 @@ const struct rival *rivals_foremost(const struct rivals *r)
 	return foremost;
 }
 
+void rivals_name_outlived(const struct rivals *r, struct buf *to)
+{
+	for (const struct rival *x = r->list; x < r->list + r->count; x++)
+		if (x->standing == RIVAL_OUTLIVED && x->floor_ms != 0)
+			buf_printf(to,
+			    "; the history %s has grown beside it until %s, and its writes are not here",
+			    chain_history_name(x->history).text, chain_describe_time(x->end_ms).text);
+}
+
 /* --- keeping --- */
+
+/* Rows of version 0.11 have no name. */
+static struct backup_history history_of_sighting(const struct sighting_row *row)
+{
+	char *name = bytes_dup_text(row->name);
+	struct backup_history h;
+
+	if (!chain_parse_history(name, &h))
+		h = (struct backup_history){ row->cluster, row->timeline, "" };
+	free(name);
+	return h;
+}
 
 void rivals_put(const struct rivals *r, struct backup_history own, struct buf *to)
 {
@@ -168,11 +202,12 @@ void rivals_put(const struct rivals *r, struct backup_history own, struct buf *t
 	wire_put_bytes(to, buf_bytes(&record));
 	for (size_t i = 0; i < r->count; i++) {
 		const struct rival *x = &r->list[i];
+		const struct chain_text name = chain_history_name(x->history);
 
 		buf_clear(&record);
-		sighting_row_put(
-		    &record, &(struct sighting_row){ x->history.cluster, x->history.timeline, x->index,
-				 x->shipper, x->sequence, x->end_ms, x->floor_ms, (uint8_t)x->standing });
+		sighting_row_put(&record,
+		    &(struct sighting_row){ x->history.cluster, x->history.timeline, x->index, x->shipper,
+			x->sequence, x->end_ms, x->floor_ms, (uint8_t)x->standing, bytes_text(name.text) });
 		wire_put_bytes(to, buf_bytes(&record));
 	}
 	buf_free(&record);
@@ -184,16 +219,17 @@ void rivals_get(struct rivals *r, struct backup_history own, struct bytes from)
 	struct sighting_head head;
 	struct sighting_row row;
 
-	if (!sighting_head_get(&record, &head) ||
-	    !backup_history_equal((struct backup_history){ head.cluster, head.timeline }, own))
+	if (!sighting_head_get(&record, &head) || head.cluster != own.cluster ||
+	    head.timeline != own.timeline)
 		return;
 	r->own_ms = head.own_ms;
 	r->current_ms = head.current_ms;
 	for (record = reader_of(wire_get_bytes(&all)); sighting_row_get(&record, &row);
 	     record = reader_of(wire_get_bytes(&all)))
-		add_rival(
-		    r, (struct rival){ { row.cluster, row.timeline }, row.index, row.shipper, row.sequence,
-			   row.end_ms, row.floor_ms, .standing = MIN(row.standing, RIVAL_AHEAD) });
+		if (!backup_history_equal(history_of_sighting(&row), own))
+			add_rival(r,
+			    (struct rival){ history_of_sighting(&row), row.index, row.shipper, row.sequence,
+				row.end_ms, row.floor_ms, .standing = MIN(row.standing, RIVAL_AHEAD) });
 }
 
 void rivals_free(struct rivals *r)

@@ -26,6 +26,8 @@ struct rival {
 	enum rival_standing standing;
 	bool is_unjudged; /* it has grown since the last rivals_judge() */
 	bool is_neighbour; /* both have been seen to grow in turn */
+	/* The target has it, and it is a later timeline of the own cluster. Either of the two may be that of a copy, so it stays ahead. */
+	bool is_later_timeline;
 };
 
 /* Begin with zeros. */
@@ -53,6 +55,9 @@ void rivals_outlive(struct rivals *r);
 void rivals_judge(struct rivals *r, const struct own_history *own);
 /* Returns the rival with the highest standing, or NULL. Valid until the next inspection. */
 const struct rival *rivals_foremost(const struct rivals *r);
+
+/* Appends a clause with a semicolon for each outlived rival that was seen to grow. */
+void rivals_name_outlived(const struct rivals *r, struct buf *to);
 
 void rivals_put(const struct rivals *r, struct backup_history own, struct buf *to);
 /* Ignores what is malformed, or was put for another history. */

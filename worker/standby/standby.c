@@ -137,11 +137,14 @@ static void explain_standby_lack(const struct view *v, struct buf *to)
 		    chain_history_name(v->history).text);
 	else if (v->rival.standing == RIVAL_AHEAD)
 		buf_printf(to, "; the history %s may be newer", chain_history_name(v->rival.history).text);
+	if (is_behind && v->rival.is_later_timeline)
+		buf_append_text(to, "; if it is that of a copy of the primary's disks, move it away instead");
 }
 
 static void show_standby(const struct standby *s)
 {
 	const struct standby_status now = standby_status(s);
+	const bool is_overdue = s->view.has_heartbeat && instant_passed(s->view.overdue_at, s->current_at);
 	struct buf text = { 0 };
 
 	if (now.point.index == 0)
@@ -152,13 +155,14 @@ static void show_standby(const struct standby *s)
 	if (s->is_overtaken)
 		buf_printf(
 		    &text, "; the history %s has taken over", chain_history_name(s->view.rival.history).text);
-	else if (!now.is_stuck && s->view.has_heartbeat && instant_passed(s->view.overdue_at, s->current_at))
+	else if (!now.is_stuck && is_overdue)
 		buf_append_text(&text, "; the primary's heartbeat is overdue");
 	if (now.is_stuck)
 		buf_append_text(&text, STANDBY_FAILURE_TEXT);
 	metric_set(s->env.metrics->standby, 1);
 	metric_set(s->env.metrics->standby_lag_seconds, (uint64_t)now.lag.ns);
 	metric_set(s->env.metrics->standby_revision, now.point.revision);
+	metric_set(s->env.metrics->standby_heartbeat_overdue, is_overdue);
 	s->env.show(s->env.arg, buf_text(&text));
 	buf_free(&text);
 }
@@ -270,13 +274,18 @@ static void qualify_promotion(struct view *v, struct buf *to)
 
 static void conclude_promotion(struct standby *s)
 {
+	struct buf age = { 0 };
+
 	if (!s->round.has_converted) {
 		end_promotion(s, EX_CONFIG, "new revisions follow from the clock, and that is wrong: set it");
 		return;
 	}
 	qualify_promotion(&s->view, &s->round.cluster);
-	end_promotion(s, EX_OK, "promoted at %s: %s", chain_describe_point(s->view.point).text,
-	    buf_text(&s->round.cluster));
+	heartbeat_describe(&s->view.heartbeat, s->env.wall_clock(s->env.arg), &age);
+	end_promotion(s, EX_OK, "promoted at %s from the history %s, %s: %s",
+	    chain_describe_point(s->view.point).text, chain_history_name(s->view.history).text,
+	    buf_text(&age), buf_text(&s->round.cluster));
+	buf_free(&age);
 }
 
 /* --- the lag --- */

@@ -23,7 +23,12 @@ void standby_state_open(
 	must_keep_standby(s, tables_open(env->tables, &s->table));
 	if (noted.timeline == 0)
 		return;
-	if (named.timeline != 0 && !backup_history_equal(named, noted)) {
+	/* A history may have been moved to another folder. */
+	if (named.cluster == noted.cluster && named.timeline == noted.timeline &&
+	    !backup_history_is_within(noted, named))
+		noted = named;
+	if (named.timeline != 0 && !backup_history_equal(named, noted) &&
+	    !backup_history_is_within(noted, named)) {
 		log_warnx("the standby's state is of the history %s; it stays unused until a base of %s "
 			  "replaces it",
 		    chain_history_name(noted).text, chain_history_name(named).text);

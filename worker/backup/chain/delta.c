@@ -11,6 +11,7 @@
 struct chain_text delta_inner_name(struct backup_history h, struct chain_file f)
 {
 	f.is_encrypted = false;
+	h.within[0] = '\0';
 	return chain_file_name(h, &f);
 }
 

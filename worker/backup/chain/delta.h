@@ -14,7 +14,7 @@
 #define WIRE_PREFIX delta
 #include "common/wire_declare.h"
 
-/* Returns the name that the head has. It stays valid if somebody encrypts or decrypts the file. */
+/* Returns the name that the head has. It stays valid if somebody encrypts or decrypts the file, or moves its history. */
 struct chain_text delta_inner_name(struct backup_history h, struct chain_file f);
 /* Appends the payload of the first frame. */
 void delta_put_head(struct buf *to, struct backup_history h, const struct chain_file *f,

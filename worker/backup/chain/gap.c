@@ -40,8 +40,11 @@ enum err gap_explain_beginning(const struct inventory *v, const struct chain_fil
 
 enum err gap_read_heartbeat(const struct inventory *v, struct heartbeat *out)
 {
-	const enum err e = heartbeat_read(v, out);
+	enum err e = heartbeat_read(v, out);
 
+	/* Some servers give an empty file while it is being replaced. */
+	if (e == ERR_DAMAGED)
+		e = heartbeat_read(v, out);
 	return e == ERR_OK
 		   ? e
 		   : target_fail(v->target, e,
@@ -89,11 +92,11 @@ bool gap_find_deleted(const struct inventory *v, uint64_t index, struct buf *tex
 	const struct buf why = t->why;
 
 	t->why = (struct buf){ 0 };
-	if (target_list_deleted(
-		t, &(struct target_listing){ deltas.text, delta.text, on_deleted_file, &s }) == ERR_OK &&
+	if (target_list_deleted(t,
+		&(struct target_listing){ deltas.text, delta.text, on_deleted_file, .arg = &s }) == ERR_OK &&
 	    s.found.end.index == 0)
 		target_list_deleted(
-		    t, &(struct target_listing){ bases.text, base.text, on_deleted_file, &s });
+		    t, &(struct target_listing){ bases.text, base.text, on_deleted_file, .arg = &s });
 	buf_free(&t->why);
 	t->why = why;
 	if (s.found.end.index != 0)

@@ -1,5 +1,6 @@
 #include "worker/backup/chain/heartbeat.h"
 
+#include <inttypes.h>
 #include <stdio.h>
 #include <sys/param.h>
 
@@ -47,7 +48,7 @@ static bool parse_heartbeat(struct bytes content, struct backup_history h, struc
 	if (!heartbeat_file_get(&r, &f) || f.cluster != h.cluster || f.timeline != h.timeline)
 		return false;
 	*out = (struct heartbeat){ { f.index, f.revision, f.time_ms, f.tag }, f.shipper, f.sequence,
-		f.period_ms, f.written_ms };
+		f.period_ms, f.written_ms, { f.promised_revision, f.promised_ms, f.retention_ms } };
 	return true;
 }
 
@@ -65,10 +66,10 @@ static bool is_heartbeat_absent(const struct inventory *v)
 	struct chain_text folder = heartbeat_name(v->history), after = folder;
 	bool is_listed = false;
 
-	strchr(folder.text, '/')[1] = '\0';
+	strrchr(folder.text, '/')[1] = '\0';
 	after.text[strlen(after.text) - 1] = '\0';
 	return v->target->ops->list(v->target, &(struct target_listing){ folder.text, after.text,
-						   note_listed_heartbeat, &is_listed }) == ERR_OK &&
+						   note_listed_heartbeat, .arg = &is_listed }) == ERR_OK &&
 	       !is_listed;
 }
 
@@ -97,7 +98,8 @@ enum err heartbeat_write(const struct inventory *v, const struct heartbeat *h)
 
 	heartbeat_file_put(
 	    &payload, &(struct heartbeat_file){ v->history.cluster, v->history.timeline, h->shipper,
-			  h->sequence, p.index, p.revision, p.tag, p.time_ms, h->period_ms, h->written_ms });
+			  h->sequence, p.index, p.revision, p.tag, p.time_ms, h->period_ms, h->written_ms,
+			  h->promise.revision, h->promise.time_ms, h->promise.retention_ms });
 	delta_put_frame(&frame, &crc, buf_bytes(&payload));
 	if ((e = t->ops->begin(t, name.text)) != ERR_OK ||
 	    (e = t->ops->append(t, buf_bytes(&frame))) != ERR_OK || (e = t->ops->finish(t)) != ERR_OK)
@@ -114,4 +116,21 @@ bool heartbeat_counts(const struct heartbeat *h, struct backup_point newest)
 
 	return p.index != 0 && (newest.index <= p.index || newest.time_ms <= written_ms ||
 				   (newest.time_ms - written_ms) / PERIODS_BEHIND_MOST <= h->period_ms);
+}
+
+void heartbeat_describe(const struct heartbeat *h, uint64_t now_ms, struct buf *to)
+{
+	const uint64_t written_ms = MAX(h->written_ms, h->complete.time_ms);
+	const uint64_t age_s = (now_ms - MIN(now_ms, written_ms)) / 1000;
+
+	if (h->complete.index == 0) {
+		buf_append_text(to, "which has no heartbeat to tell until when its cluster ran");
+		return;
+	}
+	buf_printf(to, "whose last heartbeat is of %s, ", chain_describe_time(written_ms).text);
+	if (age_s >= 3600)
+		buf_printf(to, "%" PRIu64 " h ", age_s / 3600);
+	if (age_s >= 60)
+		buf_printf(to, "%" PRIu64 " min ", age_s / 60 % 60);
+	buf_printf(to, "%" PRIu64 " s ago", age_s % 60);
 }

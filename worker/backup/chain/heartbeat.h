@@ -2,6 +2,7 @@
 #define WORKER_BACKUP_CHAIN_HEARTBEAT_H
 
 #include "worker/backup/chain/inventory.h"
+#include "worker/backup/chain/promise.h"
 
 /*
  * The file HISTORY/heartbeat, which a living cluster rewrites whether it is busy or idle (docs/decisions/0080). It lies outside the folders
@@ -15,6 +16,7 @@ struct heartbeat {
 	uint64_t shipper, sequence;
 	uint64_t period_ms; /* after which the next one is due */
 	uint64_t written_ms; /* as the name of a file would have had it */
+	struct backup_promise promise; /* zeros from version 0.11 */
 };
 
 struct chain_text heartbeat_name(struct backup_history h);
@@ -23,5 +25,7 @@ enum err heartbeat_read(const struct inventory *v, struct heartbeat *out);
 enum err heartbeat_write(const struct inventory *v, const struct heartbeat *h);
 /* Says whether there is one that shippers have kept up to this end of the files. Those of earlier versions write none. */
 bool heartbeat_counts(const struct heartbeat *h, struct backup_point newest);
+/* Appends for people how old it is, or that there is none, as a clause that begins with "which" or "whose". */
+void heartbeat_describe(const struct heartbeat *h, uint64_t now_ms, struct buf *to);
 
 #endif

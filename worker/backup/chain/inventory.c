@@ -7,22 +7,60 @@
 
 static bool note_listed_history(void *arg, const char *name, uint64_t size)
 {
-	struct backup_history h = { 0 };
+	struct history_list *all = arg;
+	struct backup_history h;
 
 	(void)size;
-	if (chain_parse_history(name, &h))
-		buf_append(arg, bytes_of(&h, sizeof(h)));
+	if (!chain_parse_history(name, &h))
+		return true;
+	for (size_t i = 0; i < all->count; i++)
+		if (backup_history_equal(all->list[i], h))
+			return true;
+	all->list = xreallocarray(all->list, all->count + 1, sizeof(h));
+	all->list[all->count++] = h;
 	return true;
 }
 
-enum err inventory_histories(struct target *t, struct backup_history **list, size_t *count)
+/* `outer` is zeros for the root. */
+static enum err list_histories_within(
+    struct target *t, struct backup_history outer, bool of_versions, struct history_list *all)
 {
-	struct buf found = { 0 };
-	const enum err e = t->ops->list(t, &(struct target_listing){ "", "", note_listed_history, &found });
+	char *folder = outer.timeline != 0 ? xasprintf("%s/", chain_history_name(outer).text) : xstrdup("");
+	const struct target_listing l = { folder, "", note_listed_history, all, .of_folders = true };
+	const enum err e = of_versions ? target_list_deleted(t, &l) : t->ops->list(t, &l);
 
-	*list = (struct backup_history *)found.data;
-	*count = found.size / sizeof(**list);
+	free(folder);
 	return e;
+}
+
+enum err inventory_histories(struct target *t, struct history_list *out)
+{
+	*out = (struct history_list){ 0 };
+	return list_histories_within(t, (struct backup_history){ 0 }, false, out);
+}
+
+/* The rights may cover only the folders that a history has itself. */
+enum err inventory_tree(struct target *t, struct backup_history top, struct history_list *out)
+{
+	enum err e = ERR_OK;
+
+	*out = (struct history_list){ 0 };
+	if (top.timeline != 0)
+		note_listed_history(out, chain_history_name(top).text, 0);
+	else
+		e = inventory_histories(t, out);
+	for (size_t i = 0; e == ERR_OK && i < out->count; i++)
+		if ((e = list_histories_within(t, out->list[i], false, out)) == ERR_PERMISSION)
+			e = ERR_OK;
+	return e;
+}
+
+void inventory_add_hidden(struct target *t, struct backup_history top, struct history_list *all)
+{
+	if (top.timeline == 0)
+		list_histories_within(t, top, true, all);
+	for (size_t i = 0; i < all->count; i++)
+		list_histories_within(t, all->list[i], true, all);
 }
 
 static void add_chain_file(struct chain_files *files, const struct chain_file *f)
@@ -63,7 +101,7 @@ static enum err list_chain_files(struct file_listing l, bool of_bases, const cha
 	const struct chain_text folder = chain_folder(l.inventory->history, of_bases);
 	struct target *t = l.inventory->target;
 	const enum err e =
-	    t->ops->list(t, &(struct target_listing){ folder.text, after, on_listed_file, &l });
+	    t->ops->list(t, &(struct target_listing){ folder.text, after, on_listed_file, .arg = &l });
 
 	return l.is_unsorted
 		   ? target_fail(t, ERR_IO, "the target does not list its files in the order of their names")

@@ -40,8 +40,17 @@ bool chain_advance(struct chain *c, const struct chain_file *f);
 void chain_follow(
     const struct chain_files *deltas, struct backup_point from, struct backup_goal goal, struct chain *out);
 
-/* Sets *list, which the caller frees, to the histories of a target. */
-enum err inventory_histories(struct target *t, struct backup_history **list, size_t *count);
+struct history_list {
+	struct backup_history *list; /* the caller frees it, also after an error */
+	size_t count;
+};
+
+/* The histories at the root of a target. */
+enum err inventory_histories(struct target *t, struct history_list *out);
+/* The history `top` and all that lie within it. With zeros, all of the target. */
+enum err inventory_tree(struct target *t, struct backup_history top, struct history_list *out);
+/* Appends to such a tree the histories that only the versions of a bucket show. It ignores errors. */
+void inventory_add_hidden(struct target *t, struct backup_history top, struct history_list *all);
 
 /* These replace the content of *out, which begins as zeros. */
 enum err inventory_bases(const struct inventory *v, struct chain_files *out);

@@ -27,12 +27,25 @@ __attribute__((format(printf, 1, 2))) static struct chain_text format_chain_text
 
 bool backup_history_equal(struct backup_history a, struct backup_history b)
 {
-	return a.cluster == b.cluster && a.timeline == b.timeline;
+	return a.cluster == b.cluster && a.timeline == b.timeline && strcmp(a.within, b.within) == 0;
+}
+
+bool backup_history_is_within(struct backup_history inner, struct backup_history outer)
+{
+	const struct chain_text folder = format_chain_text("%s/", chain_history_name(outer).text);
+
+	return bytes_begins(bytes_text(inner.within), bytes_text(folder.text));
+}
+
+bool backup_history_supersedes(struct backup_history later, struct backup_history earlier)
+{
+	return later.cluster == earlier.cluster && later.timeline > earlier.timeline &&
+	       strcmp(later.within, earlier.within) == 0;
 }
 
 struct chain_text chain_history_name(struct backup_history h)
 {
-	return format_chain_text("%016" PRIx64 "-%" PRIu32, h.cluster, h.timeline);
+	return format_chain_text("%s%016" PRIx64 "-%" PRIu32, h.within, h.cluster, h.timeline);
 }
 
 struct chain_text chain_folder(struct backup_history h, bool of_bases)
@@ -80,11 +93,18 @@ static uint64_t take_name_number(const char **at, const char *mark, int base)
 
 bool chain_parse_history(const char *name, struct backup_history *out)
 {
-	const char *at = name;
-
-	out->cluster = take_name_number(&at, "", 16);
-	out->timeline = (uint32_t)take_name_number(&at, "-", 10);
-	return out->timeline > 0 && strcmp(name, chain_history_name(*out).text) == 0;
+	*out = (struct backup_history){ 0 };
+	for (const char *at = name; (size_t)(at - name) < sizeof(out->within); at++) {
+		memcpy(out->within, name, (size_t)(at - name));
+		out->cluster = take_name_number(&at, "", 16);
+		out->timeline = (uint32_t)take_name_number(&at, "-", 10);
+		if (out->timeline == 0 || !bytes_equal(bytes_of(name, (size_t)(at - name)),
+					      bytes_text(chain_history_name(*out).text)))
+			return false;
+		if (*at != '/')
+			return *at == '\0';
+	}
+	return false;
 }
 
 bool chain_parse_file(struct backup_history h, const char *name, struct chain_file *out)

@@ -15,6 +15,8 @@
 struct backup_history {
 	uint64_t cluster;
 	uint32_t timeline; /* from 1 */
+	/* The histories in whose folders it lies, each with a slash. That happens if [backup] target ends with the name of one. */
+	char within[96];
 };
 
 /* The state after an entry. */
@@ -35,10 +37,15 @@ struct chain_file {
 };
 
 struct chain_text {
-	char text[224];
+	char text[320];
 };
 
 bool backup_history_equal(struct backup_history a, struct backup_history b);
+/* Does the first lie in the folder of the second, at any depth? */
+bool backup_history_is_within(struct backup_history inner, struct backup_history outer);
+/* Is the first a later timeline of the second's cluster, in the same folder? */
+bool backup_history_supersedes(struct backup_history later, struct backup_history earlier);
+/* The path of its folder, without a last slash. */
 struct chain_text chain_history_name(struct backup_history h);
 bool chain_parse_history(const char *name, struct backup_history *out);
 /* The folder of the bases or of the deltas, with its slash. */

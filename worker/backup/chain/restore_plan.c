@@ -37,40 +37,90 @@ char *restore_split_url(const char *url, struct backup_history *history)
 	for (size_t size = strlen(root);
 	     size > 1 && root[size - 1] == '/' && strstr(root, "://") != root + size - 3; size--)
 		root[size - 1] = '\0';
-	name = strrchr(root, '/');
-	if (!chain_parse_history(name != NULL ? name + 1 : root, history))
+	for (name = root; name != NULL && !chain_parse_history(name, history);)
+		name = strchr(name, '/') != NULL ? strchr(name, '/') + 1 : NULL;
+	if (name == NULL)
 		*history = (struct backup_history){ 0 };
-	else if (name == NULL)
+	else if (name == root)
 		memcpy(root, ".", sizeof("."));
 	else
-		name[name == root] = '\0';
+		name[name == root + 1 ? 0 : -1] = '\0';
 	return root;
+}
+
+/* Whoever names the outer history gets the inner one too. */
+static bool is_history_on_offer(const struct survey *s, const struct surveyed *x)
+{
+	for (size_t i = 0; i < s->count; i++)
+		if (!s->list[i].is_discarded && backup_history_is_within(x->history, s->list[i].history))
+			return false;
+	return !x->is_discarded;
 }
 
 enum err restore_choose_history(struct inventory *v)
 {
-	struct backup_history *list = NULL;
-	struct buf names = { 0 };
+	struct buf names = { 0 }, deleted = { 0 };
+	const struct surveyed *chosen = NULL;
+	struct survey s;
 	size_t count = 0;
 	enum err e;
 
 	if (v->history.timeline != 0)
 		return ERR_OK;
-	e = inventory_histories(v->target, &list, &count);
-	for (size_t i = 0; i < count; i++)
-		buf_printf(&names, " /%s", chain_history_name(list[i]).text);
-	if (e == ERR_OK && count == 0)
-		e = target_fail(v->target, ERR_NOT_FOUND,
-		    "no cluster has shipped a backup to this target; check its whole path");
+	e = survey_take(v->target, v->history, &s);
+	for (const struct surveyed *x = s.list; x < s.list + s.count; x++) {
+		if (!is_history_on_offer(&s, x))
+			continue;
+		chosen = x;
+		count++;
+		buf_printf(&names, " /%s", chain_history_name(x->history).text);
+		if (x->is_deleted)
+			buf_printf(&deleted,
+			    "; all files of %s were deleted, but the bucket still has them, so remove their "
+			    "delete markers",
+			    chain_history_name(x->history).text);
+	}
+	if (e == ERR_OK && chosen == NULL)
+		e = target_fail(v->target, ERR_NOT_FOUND, RESTORE_NO_HISTORY);
 	else if (e == ERR_OK && count > 1)
 		e = target_fail(v->target, ERR_CONFLICT,
 		    "the target has %zu histories, which holdfastctl backup --list shows; append one to its "
-		    "name:%s",
-		    count, buf_text(&names));
+		    "name:%s%s",
+		    count, buf_text(&names), buf_text(&deleted));
+	else if (e == ERR_OK && chosen->is_deleted)
+		e = target_fail(v->target, ERR_NOT_FOUND, "there is no base%s", buf_text(&deleted));
 	else if (e == ERR_OK)
-		v->history = list[0];
+		v->history = chosen->history;
 	buf_free(&names);
-	free(list);
+	buf_free(&deleted);
+	free(s.list);
+	return e;
+}
+
+static bool begins_by_goal(const struct surveyed *x, struct backup_goal goal)
+{
+	return x->oldest.index != 0 && (goal.revision == 0 || x->oldest.revision <= goal.revision) &&
+	       (goal.time_ms == 0 || x->oldest.time_ms <= goal.time_ms);
+}
+
+enum err restore_enter_history(struct playback *p)
+{
+	struct inventory *v = &p->inventory;
+	struct survey s;
+	const enum err e = survey_take(v->target, v->history, &s);
+	struct surveyed newest = survey_find(&s, v->history);
+
+	for (const struct surveyed *x = s.list; x < s.list + s.count; x++)
+		if (begins_by_goal(x, p->goal) && x->last_ms > newest.last_ms)
+			newest = *x;
+	free(s.list);
+	if (e != ERR_OK || backup_history_equal(newest.history, v->history))
+		return e;
+	target_fail(v->target, e, "the history %s lies within %s and is newer, so it is read in its place",
+	    chain_history_name(newest.history).text, chain_history_name(v->history).text);
+	if (p->on_remark != NULL)
+		p->on_remark(p, buf_text(&v->target->why));
+	v->history = newest.history;
 	return e;
 }
 
@@ -225,7 +275,7 @@ enum err restore_plan_make(struct restore_plan *plan, struct playback *p)
 	enum err e = restore_choose_history(v);
 
 	p->caveat[0] = '\0';
-	if (e != ERR_OK)
+	if (e != ERR_OK || (e = restore_enter_history(p)) != ERR_OK)
 		return e;
 	/* The lists come after it, so they have all the files that it tells of. One that cannot be read counts as none. */
 	if (p->goal.revision == 0 && gap_read_heartbeat(v, &plan->heartbeat) != ERR_OK &&
@@ -247,7 +297,7 @@ enum err restore_plan_run(struct restore_plan *plan, struct playback *p, struct 
 	struct kv *kv = NULL;
 	enum err e = playback_base(p, &plan->bases.list[plan->base], t);
 
-	plan->has_bad_base = e == ERR_DAMAGED || e == ERR_NOT_FOUND;
+	plan->has_bad_base = e == ERR_DAMAGED || e == ERR_NOT_FOUND || p->lacks_key;
 	if (e == ERR_OK && (e = playback_open_state(p, t, &kv)) == ERR_OK &&
 	    (e = playback_deltas(p, &plan->chain.deltas, kv)) == ERR_OK)
 		*out = *kv_meta(kv);
@@ -264,8 +314,12 @@ bool restore_plan_fall_back(struct restore_plan *plan, struct playback *p)
 	if (!plan->has_bad_base)
 		return false;
 	plan->has_bad_base = false;
+	/* The bases for the same recipients would fail in the same way. */
+	while (p->lacks_key && plan->base > 0 &&
+	       plan->bases.list[plan->base - 1].keys == plan->bases.list[plan->base].keys)
+		plan->base--;
 	if (!choose_earlier_base(plan, p->goal)) {
-		buf_append_text(&t->why, "; there is no earlier base");
+		buf_append_text(&t->why, p->lacks_key ? "" : "; there is no earlier base");
 		return false;
 	}
 	damage = xstrdup(buf_text(&t->why));

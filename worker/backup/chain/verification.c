@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
-#include "worker/backup/chain/gap.h"
+#include "worker/backup/chain/restore_plan.h"
 
 #define BASE_LEAD_MS 120000 /* twice the longest interval */
 
@@ -29,6 +29,12 @@ static void tell_problem(struct history_check *c, const char *text)
 {
 	c->findings++;
 	c->playback->on_remark(c->playback, text);
+}
+
+static void tell_note(const struct history_check *c, const char *text)
+{
+	if (c->verification->on_note != NULL)
+		c->verification->on_note(c->verification->arg, text);
 }
 
 /* After a change of recipients, an identity may fit only some of the files. */
@@ -216,14 +222,42 @@ static void check_listed_files(struct history_check *c, size_t first)
 		check_newest_files(c, newest);
 }
 
+/* A history may be too young to reach back to `since`. Only a promise tells that from lost bases. */
+static void check_oldest_base(struct history_check *c)
+{
+	const struct verification *v = c->verification;
+	const struct backup_point oldest = c->bases.list[0].end;
+	const struct backup_promise promise = v->promise.revision != 0 ? v->promise : c->heartbeat.promise;
+	const bool is_lost =
+	    !promise_is_kept(promise, oldest, MAX(c->playback->now_ms, c->heartbeat.written_ms));
+	const bool has_since = backup_goal_is_given(v->since);
+	struct buf text = { 0 };
+
+	if (has_since ? !is_point_after(oldest, v->since) : !is_lost)
+		return;
+	buf_printf(&text, "the history %s reaches back only to %s",
+	    chain_history_name(c->playback->inventory.history).text, chain_describe_point(oldest).text);
+	if (is_lost)
+		buf_printf(&text, ": its older bases are missing, for it should reach back to %s",
+		    promise_describe(promise).text);
+	if (is_lost && (has_since || v->promise.revision != 0))
+		tell_problem(c, buf_text(&text));
+	else
+		tell_note(c, buf_text(&text));
+	buf_free(&text);
+}
+
 static void check_history(struct history_check *c)
 {
 	const struct inventory *v = &c->playback->inventory;
 	size_t first;
+	enum err e;
 
 	/* The lists come after it, so they have all the files that it tells of. One that cannot be read counts as none. */
-	if (gap_read_heartbeat(v, &c->heartbeat) != ERR_OK)
+	if ((e = gap_read_heartbeat(v, &c->heartbeat)) != ERR_OK) {
+		c->verification->heartbeat_error = e;
 		snprintf(c->playback->caveat, sizeof(c->playback->caveat), "%s", buf_text(&v->target->why));
+	}
 	if ((c->failure = inventory_bases(v, &c->bases)) != ERR_OK)
 		return;
 	c->oldest = c->good = (struct backup_point){ 0 };
@@ -233,6 +267,7 @@ static void check_history(struct history_check *c)
 		check_newest_files(c, c->oldest);
 		return;
 	}
+	check_oldest_base(c);
 	first = find_first_checked_base(c);
 	if ((c->failure = inventory_deltas(v, c->bases.list[first].end.index, &c->deltas)) != ERR_OK)
 		return;
@@ -267,28 +302,38 @@ static bool ends_before_span(const struct history_check *c)
 	       (since.revision > end.revision || since.time_ms > MAX(end.time_ms, c->due_ms));
 }
 
+static void take_history(struct history_check *c, const struct surveyed *x)
+{
+	c->playback->inventory.history = x->history;
+	if (x->is_discarded) {
+		char *text = xasprintf(
+		    "the older history %s was deleted, and is left out", chain_history_name(x->history).text);
+
+		tell_note(c, text);
+		free(text);
+		return;
+	}
+	/* The pruning may have left only bases that are newer than our list. */
+	do
+		check_history(c);
+	while (c->failure == ERR_OK && c->bases.count > 0 &&
+	       is_base_pruned(c, c->bases.list[c->bases.count - 1].end));
+	if (c->failure == ERR_OK)
+		note_history_end(c);
+}
+
 enum err verification_run(struct verification *v)
 {
 	struct inventory *inventory = &v->playback->inventory;
 	struct history_check c = { .verification = v, .playback = v->playback };
-	struct backup_history *histories = NULL;
-	size_t count = 1;
+	struct surveyed own = { .history = inventory->history };
+	const struct survey all = v->survey != NULL ? *v->survey : (struct survey){ &own, 1 };
 
 	v->playback->caveat[0] = '\0';
-	if (inventory->history.timeline == 0)
-		c.failure = inventory_histories(inventory->target, &histories, &count);
-	if (c.failure == ERR_OK && count == 0)
-		tell_problem(&c, "no cluster has shipped a backup to this target; check its whole path");
-	for (size_t i = 0; c.failure == ERR_OK && i < count; i++) {
-		inventory->history = histories != NULL ? histories[i] : inventory->history;
-		/* The pruning may have left only bases that are newer than our list. */
-		do
-			check_history(&c);
-		while (c.failure == ERR_OK && c.bases.count > 0 &&
-		       is_base_pruned(&c, c.bases.list[c.bases.count - 1].end));
-		if (c.failure == ERR_OK)
-			note_history_end(&c);
-	}
+	if (all.count == 0)
+		tell_problem(&c, RESTORE_NO_HISTORY);
+	for (size_t i = 0; c.failure == ERR_OK && i < all.count; i++)
+		take_history(&c, &all.list[i]);
 	if (c.failure == ERR_OK && ends_before_span(&c))
 		c.failure = target_fail(inventory->target, ERR_NOT_FOUND,
 		    "the target ends before that span: its files and heartbeats reach only revision %" PRIu64
@@ -297,7 +342,6 @@ enum err verification_run(struct verification *v)
 	if (c.failure == ERR_OK && c.findings == 0)
 		c.failure = target_fail(
 		    inventory->target, ERR_NOT_FOUND, "the target does not reach back to that span");
-	free(histories);
 	free(c.bases.list);
 	free(c.deltas.list);
 	free(c.chain.deltas.list);

@@ -70,7 +70,7 @@ static enum err walk_target_name(struct directory_walk *w, const char *name, uns
 	w->directory->target.progress++;
 	if (stat(path, &st) == -1)
 		e = errno == ENOENT ? ERR_OK : fail_on_path(&w->directory->target, "look at", path);
-	else if (l->folder[0] == '\0')
+	else if (l->of_folders)
 		w->is_over = S_ISDIR(st.st_mode) && !l->visit(l->arg, name, 0);
 	else if (S_ISDIR(st.st_mode) && depth < DEPTH_MAX)
 		e = walk_target_folder(w, folder, depth + 1);

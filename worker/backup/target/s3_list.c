@@ -60,7 +60,7 @@ static void free_s3_list(struct s3_list *l)
 static void visit_s3_key(struct s3_list *l, bool is_folder)
 {
 	/* Consoles make empty objects that stand for folders. */
-	if (l->key.size == 0 || is_folder != (l->listing->folder[0] == '\0') ||
+	if (l->key.size == 0 || is_folder != l->listing->of_folders ||
 	    is_folder != (l->key.data[l->key.size - 1] == '/'))
 		return;
 	l->key.size -= is_folder;
@@ -95,7 +95,7 @@ static const char *make_s3_list_query(struct s3_list *l)
 		buf_append_text(&l->query, "&");
 	}
 	put_s3_key_parameter(
-	    l, folder[0] == '\0' ? "delimiter=%2F&list-type=2&prefix=" : "list-type=2&prefix=", folder);
+	    l, l->listing->of_folders ? "delimiter=%2F&list-type=2&prefix=" : "list-type=2&prefix=", folder);
 	if (l->token.size == 0 && l->listing->after[0] != '\0')
 		put_s3_key_parameter(l, "&start-after=", l->listing->after);
 	return buf_text(&l->query);
@@ -140,6 +140,28 @@ static void on_s3_version_element(void *arg, const char *path, const char *text)
 	}
 }
 
+/* A server may ignore the delimiter, and list keys. The next page begins behind the folder, because '0' follows '/'. */
+static void on_s3_version_folder(void *arg, const char *path, const char *text)
+{
+	struct s3_list *l = arg;
+	const size_t depth = strlen(l->prefix) + strlen(l->listing->folder);
+	const char *slash = strlen(text) > depth ? strchr(text + depth, '/') : NULL;
+
+	path = xml_below_root(path);
+	if (strcmp(path, "/IsTruncated") == 0)
+		l->is_truncated = strcmp(text, "true") == 0;
+	if (strcmp(path, "/Version/Key") != 0 && strcmp(path, "/DeleteMarker/Key") != 0 &&
+	    strcmp(path, "/CommonPrefixes/Prefix") != 0)
+		return;
+	replace_s3_text(&l->key, text);
+	if (slash != NULL) {
+		l->key.size = (size_t)(slash - text);
+		visit_s3_name(l, buf_text(&l->key) + strlen(l->prefix), l->listing->after);
+		buf_append_text(&l->key, "0");
+	}
+	note_s3_key(l);
+}
+
 /* A key's current version comes first. So the next page begins with the next key, and the many versions of a heartbeat cost one page. */
 enum err s3_list_deleted(struct s3_client *c, const char *prefix, const struct target_listing *listing)
 {
@@ -150,6 +172,7 @@ enum err s3_list_deleted(struct s3_client *c, const char *prefix, const struct t
 	do {
 		replace_s3_text(&l.token, buf_text(&l.last));
 		buf_clear(&l.query);
+		buf_append_text(&l.query, listing->of_folders ? "delimiter=%2F&" : "");
 		if (l.token.size > 0)
 			put_s3_key_parameter(&l, "key-marker=", buf_text(&l.token));
 		put_s3_key_parameter(&l, l.token.size > 0 ? "&prefix=" : "prefix=", listing->folder);
@@ -158,7 +181,8 @@ enum err s3_list_deleted(struct s3_client *c, const char *prefix, const struct t
 		/* A server that knows no versions may answer with anything. */
 		if ((e = s3_send(c, &(struct s3_request){ "GET", "", .query = buf_text(&l.query) })) ==
 		    ERR_OK)
-			xml_walk(buf_bytes(&c->answer.body), on_s3_version_element, &l);
+			xml_walk(buf_bytes(&c->answer.body),
+			    listing->of_folders ? on_s3_version_folder : on_s3_version_element, &l);
 	} while (l.is_truncated && !l.is_over && !bytes_equal(buf_bytes(&l.last), buf_bytes(&l.token)));
 	free_s3_list(&l);
 	return c->answer.may_pass ? e : ERR_OK;

@@ -31,11 +31,12 @@ struct sink {
 };
 
 struct target_listing {
-	const char *folder; /* ends with a slash. "": list only the root's folders, without their slashes */
+	const char *folder; /* ends with a slash, or is "" for the root */
 	const char *after; /* only higher names; may be empty */
 	bool (*visit)(
 	    void *arg, const char *name, uint64_t size); /* false ends the list; must not call the target */
 	void *arg;
+	bool of_folders; /* it visits only the folders right in `folder`, without their last slashes */
 };
 
 struct target_ops {
@@ -63,6 +64,7 @@ struct target_ops {
 void target_announce(struct target *t, const char *name, uint64_t size);
 /*
  * Visits the files that a delete marker hides, in the order of their names, with the size 0. The folder may be any beginning of their names.
+ * With `of_folders` it visits those that have any version, in any order and perhaps again. Some servers list no folder that has only delete markers.
  * A target that keeps no versions, or does not let us list them, has none. So only a failure that may pass is an error. It may change t->why.
  */
 enum err target_list_deleted(struct target *t, const struct target_listing *l);

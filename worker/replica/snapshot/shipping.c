@@ -9,6 +9,7 @@
 #include "worker/replica/snapshot/backup_rota.h"
 #include "worker/replica/snapshot/base_debt.h"
 #include "worker/replica/snapshot/present.h"
+#include "worker/replica/state/state.h"
 
 #define SILENCE_MS 1500 /* three reports */
 #define STEP_MS 1000 /* from one place in the rota to the next */
@@ -36,8 +37,10 @@ struct shipping {
 	struct instant point_at; /* when it was last the present, or the wait for one began */
 	bool has_target;
 	uint32_t target; /* as in this node's reports */
-	uint64_t vouched; /* the last `index` that is known to be of that target */
-	uint32_t timeline; /* of `vouched` */
+	struct peer_shipped vouched; /* the last point that is known to be of that target */
+	/* The last word of another shipper, whatever its target is called: */
+	uint64_t claimant;
+	struct peer_shipped claim;
 };
 
 static uint64_t first_needed_by_shipper(const struct replica *r)
@@ -76,10 +79,8 @@ static void note_shipped_point(struct replica *r, const struct peer_shipped *m)
 		s->point_at.ns = r->now.ns - span_ms((int64_t)MIN(m->age_ms, AGE_MS_MAX)).ns;
 	s->index = m->index;
 	s->revision = m->revision;
-	if (m->target == s->target) {
-		s->vouched = m->index;
-		s->timeline = m->timeline;
-	}
+	if (m->target == s->target)
+		s->vouched = *m;
 }
 
 void shipping_show(struct replica *r, bool has_target)
@@ -88,8 +89,10 @@ void shipping_show(struct replica *r, bool has_target)
 	const bool is_doubtful = has_target && base_debt_number(r) != 0 && r->quarantined == NULL;
 	struct shipping *s = r->shipping;
 
-	if (!has_target)
-		s->index = s->revision = s->vouched = s->timeline = 0;
+	if (!has_target) {
+		s->index = s->revision = 0;
+		s->vouched = (struct peer_shipped){ 0 };
+	}
 	/* The point of an idle cluster does not age. */
 	if ((s->index >= r->meta.applied_index && !is_doubtful) ||
 	    (s->index == 0 && !(has_target && s->has_target)))
@@ -98,6 +101,11 @@ void shipping_show(struct replica *r, bool has_target)
 	metric_set(r->metrics->backup_continuous, has_target);
 	metric_set(r->metrics->backup_point_revision, is_doubtful ? 0 : s->revision);
 	metric_set(r->metrics->backup_point_age_seconds, (uint64_t)instant_between(s->point_at, r->now).ns);
+	metric_set(r->metrics->backup_timeline, s->vouched.timeline);
+	metric_set(r->metrics->backup_promised_revision, s->vouched.promised_revision);
+	metric_set(r->metrics->backup_promised_time_seconds, s->vouched.promised_ms / 1000);
+	metric_set(r->metrics->backup_promised_retention_seconds,
+	    (uint64_t)span_ms((int64_t)MIN(s->vouched.retention_ms, AGE_MS_MAX)).ns);
 }
 
 void on_shipped(struct replica *r, uint64_t from, const struct peer_shipped *m)
@@ -115,6 +123,8 @@ void on_shipped(struct replica *r, uint64_t from, const struct peer_shipped *m)
 	s->covered_until = instant_add(r->now, span_ms(SILENCE_MS));
 	if (from < r->identity.incarnation)
 		s->outranked_until = s->covered_until;
+	s->claimant = m->beat_ms != 0 ? from : 0;
+	s->claim = *m;
 	note_shipped_point(r, m);
 }
 
@@ -210,7 +220,7 @@ static bool must_drain(struct replica *r)
 		s->drain = DRAIN_BEHIND;
 		s->drain_to = last_committed_here(r);
 	}
-	if (s->vouched >= s->drain_to)
+	if (s->vouched.index >= s->drain_to)
 		s->drain = DRAIN_COMPLETE;
 	return s->drain == DRAIN_BEHIND;
 }
@@ -248,7 +258,7 @@ static void note_backup_worker(struct replica *r, const struct ipc_shipper *repo
 	if (report->is_first)
 		s->index = s->revision = 0;
 	if (report->target != s->target)
-		s->vouched = s->timeline = 0;
+		s->vouched = (struct peer_shipped){ 0 };
 	s->target = report->target;
 	s->was_placed |= report->is_placed;
 	if (!report->is_leaving)
@@ -260,7 +270,8 @@ static bool settle_turn(struct replica *r, const struct ipc_shipper *report)
 {
 	const struct peer_shipped own = { report->is_leaving ? 0 : r->meta.applied_index, report->index,
 		report->revision, report->age_ms, present_needs_clock(r), report->target, report->is_leaving,
-		report->timeline };
+		report->timeline, report->beat_ms, report->promised_revision, report->promised_ms,
+		report->retention_ms };
 	const struct shipping *s = r->shipping;
 	bool ships;
 
@@ -275,6 +286,20 @@ static bool settle_turn(struct replica *r, const struct ipc_shipper *report)
 		note_shipped_point(r, &own);
 	tell_other_shippers(r, ships && report->is_healthy ? &own : NULL);
 	return ships;
+}
+
+static void pass_claims_on(const struct replica *r, struct ipc_duty *duty)
+{
+	const struct shipping *s = r->shipping;
+
+	duty->vouched = s->vouched.index;
+	duty->timeline = s->vouched.timeline;
+	duty->promised_revision = s->vouched.promised_revision;
+	duty->promised_ms = s->vouched.promised_ms;
+	duty->retention_ms = s->vouched.retention_ms;
+	duty->claimant = instant_passed(s->covered_until, r->now) ? 0 : s->claimant;
+	duty->claimed_timeline = s->claim.timeline;
+	duty->claimed_ms = s->claim.beat_ms;
 }
 
 struct ipc_duty shipping_take_report(struct replica *r, const struct ipc_shipper *report)
@@ -302,8 +327,8 @@ struct ipc_duty shipping_take_report(struct replica *r, const struct ipc_shipper
 	duty.ships = settle_turn(r, report);
 	duty.is_urgent = compaction_is_demanded(r) && !compaction_is_out(r);
 	duty.others_first = first_of_other_logs(r);
-	duty.vouched = s->vouched;
-	duty.timeline = s->timeline;
+	duty.purged = purger_view(r).purged;
+	pass_claims_on(r, &duty);
 	if (!duty.ships || report->is_healthy) {
 		s->held_after = report->shipped;
 		s->held_until =

@@ -54,6 +54,9 @@ HEALTHY = {
     "backup_shipping_failures_total": "1+0",
     "backup_credentials_failing": "0+0",
     "backup_rival": "0+0",
+    "backup_target_differs": "0+0",
+    "backup_unencrypted": "0+0",
+    "standby_heartbeat_overdue": "0+0",
     "standby": "0+0",
     "standby_lag_seconds": "0+0",
 }
@@ -93,6 +96,9 @@ CASES = [
     ("ContinuousBackupFails", {}, {"backup_shipping_failures_total": "0+1"}),
     ("ContinuousBackupGap", {}, {"backup_gaps_total": "0+1"}),
     ("", {}, {"standby": "1+0", "applied_index": "0+0", "standby_lag_seconds": "61+0"}),
+    ("ContinuousBackupSplit", {}, {"backup_target_differs": "1+0"}),
+    ("ContinuousBackupUnencrypted", {}, {"backup_unencrypted": "1+0"}),
+    ("StandbyHeartbeatOverdue", {}, {"standby": "1+0", "standby_heartbeat_overdue": "1+0"}),
     ("StandbyLags", {}, {"standby": "1+0", "standby_lag_seconds": "0+60"}),
 ]
 

@@ -176,6 +176,17 @@ def test_the_base_that_a_quarantine_owes_follows_after_a_restart(nodes):
     wait_until(lambda: not pathlib.Path(victim.data, "repair.base").exists(), "the end of the debt")
 
 
+def test_a_purge_brings_a_base_so_that_the_retention_ends_the_secret_on_an_idle_cluster(nodes):
+    target = Target(nodes)
+    ctl, node = ready(nodes, **target.options, backup_retention="6s")
+    wait_shipped(node), ship(node, "key", "the secret")
+    with_secret = target.files("*")
+    ctl(f"compact {ship(node, 'key', 'its successor')[0]}")
+    said = ctl("purge").err
+    wait_until(lambda: not any(path.exists() for path in with_secret), "the end of the files with the secret")
+    assert "once that base is older than [backup] retention" in said and wait_shipped(node)[0] == target.point()[0]
+
+
 def test_doctor_reports_refused_deletes_while_they_last_and_markers_get_one_warning(nodes, s3):
     target = Target(nodes, f"s3://{BUCKET}", s3.credentials())
     s3.is_versioned, rule = True, s3.refuse("delete")

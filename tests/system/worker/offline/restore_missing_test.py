@@ -105,7 +105,7 @@ def test_gaps_cost_no_further_list(nodes, s3):
         s3.store(f"{base.rsplit('/', 1)[0]}/{index}-{rest}", s3.objects[base]), s3.store(name, None)
     s3.counts.clear()
     assert len(Ctl(nodes).json(f"backup --list {target.url} {target.flags}")["spans"]) == 5
-    assert s3.counts["list"] == 4, "the histories, the bases, the deltas, and the bases again"
+    assert s3.counts["list"] == 5, "the histories, those within them, the bases, the deltas, and the bases again"
 
 
 def test_an_empty_delta_is_a_hole_and_an_overlapping_one_stands_in_for_a_damaged_one(nodes):

@@ -16,22 +16,11 @@ from api_client import Api
 from credentials import Protection
 from ctl import Ctl
 from nodes import free_port, wait_until
-from offline import offline, wrong_clock
+from offline import wrong_clock
 from principals import Access
 from s3_mock import BUCKET, S3
-from shipping import Target, make_identity, put, ship, shipper_of, wait_shipped
+from shipping import Target, make_identity, promote, put, ship, shipper_of, wait_followed, wait_shipped
 from under_load import Load, metric_of, status
-
-
-def wait_followed(standby, point):
-    wait_until(lambda: metric_of(standby, "standby_revision") == point[0], f"revision {point[0]} on the standby")
-    return standby
-
-
-def promote(standby, *more, status=0):
-    code, said = offline(standby, "--promote", *more)
-    assert code == status, said
-    return said
 
 
 @pytest.mark.parametrize("successor", ["restored", "set back"])

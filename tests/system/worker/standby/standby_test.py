@@ -13,18 +13,8 @@ from backup_file import crc32c
 from ctl import Ctl
 from nodes import wait_until
 from offline import RECORD, offline, wrong_clock
-from shipping import SHORT_LOG, Target, outrun_the_log, put, ship, wait_shipped
+from shipping import SHORT_LOG, Target, outrun_the_log, promote, put, ship, wait_followed, wait_shipped
 from under_load import Load, metric_of, status
-
-
-def wait_followed(standby, point):
-    wait_until(lambda: metric_of(standby, "standby_revision") == point[0], f"revision {point[0]} on the standby")
-
-
-def promote(standby, *more, status=0):
-    code, said = offline(standby, "--promote", *more)
-    assert code == status, said
-    return said
 
 
 def test_it_follows_refuses_clients_and_becomes_a_cluster_once_the_primary_is_quiet(nodes):

@@ -81,14 +81,14 @@ static void a_heartbeat_keeps_its_bytes_and_any_change_shows(void **state)
 {
 	struct shipper_case *c = *state;
 	const struct inventory *v = &c->chain.playback.inventory;
-	struct heartbeat h = { { 3, 4, 5, 6 }, 1, 2, 7, 8 };
+	struct heartbeat h = { { 3, 4, 5, 6 }, 1, 2, 7, 8, { 9, 10, 11 } };
 	struct buf golden = { 0 };
 
 	assert_int_equal(heartbeat_write(v, &h), ERR_OK);
 	assert_string_equal(c->chain.files.list[0].name, "00000000000000c1-1/heartbeat");
 	buf_append(&golden, blob_bytes(c->chain.files.list[0].content));
-	expect_hex(buf_bytes(&golden), "48000000"
-				       "5f9b78c0"
+	expect_hex(buf_bytes(&golden), "60000000"
+				       "bdf9ea26"
 				       "c100000000000000"
 				       "01000000"
 				       "0100000000000000"
@@ -98,7 +98,10 @@ static void a_heartbeat_keeps_its_bytes_and_any_change_shows(void **state)
 				       "06000000"
 				       "0500000000000000"
 				       "0700000000000000"
-				       "0800000000000000");
+				       "0800000000000000"
+				       "0900000000000000"
+				       "0a00000000000000"
+				       "0b00000000000000");
 	for (size_t i = 0; i < golden.size; i++) {
 		mem_files_put(&c->chain.files, heartbeat_name(v->history).text, bytes_of(golden.data, i));
 		assert_int_equal(heartbeat_read(v, &h), ERR_DAMAGED);
@@ -108,6 +111,19 @@ static void a_heartbeat_keeps_its_bytes_and_any_change_shows(void **state)
 		golden.data[i] ^= 1;
 	}
 	buf_free(&golden);
+}
+
+static void a_heartbeat_of_version_0_11_has_no_promise(void **state)
+{
+	static const uint8_t file[80] = {
+		0x48, 0, 0, 0, 0x5f, 0x9b, 0x78, 0xc0,
+		0xc1, [16] = 1, [20] = 1, [28] = 2, [36] = 3, [44] = 4, [52] = 6, [56] = 5, [64] = 7, [72] = 8
+	};
+	struct shipper_case *c = *state;
+
+	mem_files_put(&c->chain.files, "00000000000000c1-1/heartbeat", bytes_of(file, sizeof(file)));
+	assert_true(shipper_case_heartbeat(c, 1).written_ms == 8 &&
+		    shipper_case_heartbeat(c, 1).promise.revision == 0);
 }
 
 static void an_idle_cluster_rewrites_its_heartbeat_only_with_a_majority(void **state)
@@ -331,6 +347,7 @@ static void a_shipper_whose_timeline_was_continued_leaves_it_and_reports_while_i
 	shipper_case_pass(c, 12000);
 	assert_true(
 	    shipper_case_heartbeat(c, 1).sequence == 1 && shipper_case_heartbeat(c, 2).complete.index == 2);
+	assert_int_equal(c->metrics.backup_rival->value, 1);
 	ship_as_copy(c, 1, 4, false);
 	reload(c);
 	reload(c);
@@ -584,6 +601,7 @@ static void a_base_pays_only_the_debt_under_which_it_began(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(a_heartbeat_of_version_0_11_has_no_promise, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_base_that_a_slow_clock_has_dated_ends_no_chain_early, setup, teardown),
 		cmocka_unit_test_setup_teardown(

@@ -24,12 +24,13 @@
 #define WAITS STANDBY_CASE_WAITS
 #define RESTORED ((uint64_t)1 << 42) /* an index */
 
-static const struct backup_history own = { 0xc1, 1 }, timeline = { 0xc1, 2 }, stranger = { 0xa0, 1 };
+static const struct backup_history own = { 0xc1, 1, "" }, timeline = { 0xc1, 2, "" },
+				   stranger = { 0xa0, 1, "" };
 /* The ways in which another history begins. */
 static const struct successor {
 	struct backup_history history;
 	uint64_t index;
-} successors[] = { { { 0xc1, 2 }, 2 }, { { 0xa0, 1 }, RESTORED }, { { 0xf0, 1 }, 2 } };
+} successors[] = { { { 0xc1, 2, "" }, 2 }, { { 0xa0, 1, "" }, RESTORED }, { { 0xf0, 1, "" }, 2 } };
 static const int64_t skews_ms[] = { 0, 2 * MINUTE, -2 * MINUTE, 400 * DAY, -400 * DAY };
 #define COUNT(list) (sizeof(list) / sizeof((list)[0]))
 
@@ -153,6 +154,7 @@ static void the_wait_for_a_heartbeat_counts_from_its_last_change_or_the_start(vo
 	assert_null(strstr(buf_text(&c.shown), "overdue"));
 	standby_case_pass(&c, MINUTE);
 	expect_text(&c.shown, "the primary's heartbeat is overdue");
+	assert_int_equal(c.metrics->standby_heartbeat_overdue->value, 1);
 	restart(DAY);
 	assert_int_equal(standby_case_promote(&c, false, 29 * SECOND), WAITS);
 	standby_withdraw(c.standby);
@@ -341,7 +343,7 @@ static void each_kind_of_growth_of_an_old_history_forbids_a_promotion(void **sta
 static void a_history_that_the_own_has_outlived_does_not_count(void **state)
 {
 	(void)state;
-	for (size_t i = 0; i < COUNT(successors); i++) {
+	for (size_t i = 1; i < COUNT(successors); i++) {
 		for (size_t k = 0; k < COUNT(skews_ms); k++, begin_again()) {
 			follow();
 			ship_other(successors[i].history, successors[i].index, 0, skews_ms[k]);
@@ -350,9 +352,39 @@ static void a_history_that_the_own_has_outlived_does_not_count(void **state)
 			standby_case_pass(&c, 10 * SECOND);
 			assert_false(standby_status(c.standby).is_stuck);
 			restart(MINUTE);
-			expect_promotion(false, 3, "");
+			expect_promotion(false, 3, "has grown beside it");
 		}
 	}
+}
+
+static void a_later_timeline_forbids_a_promotion_until_it_has_left_the_target(void **state)
+{
+	(void)state;
+	follow();
+	ship_other(timeline, 2, 0, 0);
+	for (unsigned i = 0; i < 3; i++) {
+		standby_case_pass(&c, 10 * SECOND);
+		beat(3, 0);
+	}
+	standby_case_pass(&c, SECOND);
+	expect_text(&c.shown, "has taken over");
+	expect_refusal("if it is that of a copy");
+	standby_case_remove(&c, "*-2/*");
+	standby_case_pass(&c, 11 * SECOND);
+	beat(3, 0);
+	standby_case_pass(&c, SECOND);
+	expect_promotion(false, 3, "the history 00000000000000c1-2 has grown beside it");
+}
+
+static void a_history_within_the_own_is_a_rival_also_after_a_restart(void **state)
+{
+	(void)state;
+	follow();
+	ship_other((struct backup_history){ 0xa0, 1, "00000000000000c1-1/" }, RESTORED, 0, 0);
+	expect_refusal("the history 00000000000000c1-1/00000000000000a0-1 is newer");
+	standby_case_remove(&c, "*a0-1/*");
+	restart(0);
+	expect_refusal("the history 00000000000000c1-1/00000000000000a0-1 is newer");
 }
 
 /* The standby starts after both have ended. */
@@ -371,8 +403,8 @@ static void where_it_has_not_seen_the_order_only_consistent_dates_count(void **s
 {
 	(void)state;
 	for (size_t i = 0; i < COUNT(successors); i++) {
-		assert_int_equal(judge_by_dates(successors[i], -MINUTE, 0), EX_OK);
-		expect_text(&c.reply, "only by its dates");
+		assert_int_equal(judge_by_dates(successors[i], -MINUTE, 0), i == 0 ? EX_TEMPFAIL : EX_OK);
+		expect_text(&c.reply, i == 0 ? "is newer than" : "only by its dates");
 		assert_int_equal(judge_by_dates(successors[i], SECOND, 0), EX_TEMPFAIL);
 		assert_int_equal(judge_by_dates(successors[i], SECOND, DAY), EX_TEMPFAIL);
 		assert_int_equal(judge_by_dates(successors[i], DAY, 0), EX_TEMPFAIL);
@@ -459,6 +491,40 @@ static void cut_or_changed_sightings_do_no_harm(void **state)
 			expect_refusal("is newer than");
 	}
 	buf_free(&whole);
+}
+
+/* --- a state that is ahead of its target --- */
+
+static void lose_newest_delta(void)
+{
+	follow();
+	standby_case_remove(&c, "*/delta/*");
+	restart(0);
+}
+
+static void a_target_that_has_only_lost_its_newest_files_allows_a_promotion(void **state)
+{
+	(void)state;
+	lose_newest_delta();
+	standby_case_beat(&c, own, 2, c.chain.points[2].time_ms);
+	expect_promotion(false, 3, "");
+}
+
+static void a_target_that_goes_on_below_the_state_forbids_a_promotion(void **state)
+{
+	(void)state;
+	for (unsigned kind = 0; kind < 4; kind++, begin_again()) {
+		lose_newest_delta();
+		/* A later heartbeat, a later base, another entry at the same index, and heartbeats of a slow clock. */
+		if (kind == 0)
+			beat(2, 0);
+		else if (kind < 3)
+			ship_other(own, 1 + kind, kind - 1, kind == 1 ? 0 : -DAY);
+		for (unsigned i = 0; kind == 3 && i < 3; i++, standby_case_pass(&c, 10 * SECOND))
+			beat(2, -DAY);
+		expect_refusal("without the standby's revision 3");
+		assert_true(standby_status(c.standby).is_stuck);
+	}
 }
 
 /* --- the lag --- */
@@ -553,6 +619,10 @@ int main(void)
 		TEST(a_history_that_began_after_the_own_ended_forbids_a_promotion),
 		TEST(each_kind_of_growth_of_an_old_history_forbids_a_promotion),
 		TEST(a_history_that_the_own_has_outlived_does_not_count),
+		TEST(a_later_timeline_forbids_a_promotion_until_it_has_left_the_target),
+		TEST(a_history_within_the_own_is_a_rival_also_after_a_restart),
+		TEST(a_target_that_has_only_lost_its_newest_files_allows_a_promotion),
+		TEST(a_target_that_goes_on_below_the_state_forbids_a_promotion),
 		TEST(where_it_has_not_seen_the_order_only_consistent_dates_count),
 		TEST(a_predecessor_with_dates_in_the_future_does_not_count),
 		TEST(old_files_after_an_absence_do_not_outlive_a_newer_history),

@@ -129,7 +129,7 @@ static enum err list_markers(const char *const *pages, const char *after, const 
 	buf_clear(&s3.queries);
 	buf_clear(&s3.names);
 	return s3_list_deleted(
-	    &s3.client, "p/", &(struct target_listing){ "d", after, note_name, (void *)last });
+	    &s3.client, "p/", &(struct target_listing){ "d", after, note_name, .arg = (void *)last });
 }
 
 static void only_current_markers_are_visited_and_each_once(void **state)

@@ -155,6 +155,25 @@ static void a_node_that_stops_ships_until_its_own_target_has_what_it_has_committ
 	assert_false(report(a, leaving).ships);
 }
 
+static void a_claim_counts_for_any_target_while_its_node_ships_and_a_promise_only_for_the_own(void **state)
+{
+	struct alone *a = *state;
+	const struct ipc_shipper idle = { 0 };
+	struct peer_shipped m = { report(a, idle).applied, .target = TARGET + 1, .timeline = 3, .beat_ms = 70,
+		.promised_revision = 9 };
+	struct ipc_duty duty;
+
+	hear_shipper(a, m);
+	duty = report(a, idle);
+	assert_true(duty.claimant == 2 && duty.claimed_timeline == 3 && duty.claimed_ms == 70);
+	assert_int_equal(duty.promised_revision, 0);
+	m.target = TARGET;
+	hear_shipper(a, m);
+	alone_pass(a, 2000);
+	duty = report(a, idle);
+	assert_true(duty.claimant == 0 && duty.promised_revision == 9);
+}
+
 static void the_base_that_a_quarantine_owes_outlives_starts_until_it_is_paid(void **state)
 {
 	struct alone *a = *state;
@@ -243,6 +262,9 @@ int main(void)
 		    the_base_that_a_quarantine_owes_outlives_starts_until_it_is_paid, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_target_that_ends_on_another_tag_has_another_log, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_claim_counts_for_any_target_while_its_node_ships_and_a_promise_only_for_the_own, setup,
+		    teardown),
 		cmocka_unit_test(a_sole_member_knows_which_writes_it_cannot_have_shipped),
 	};
 

@@ -1,0 +1,326 @@
+#include "ctl/target/check.h"
+
+#include <inttypes.h>
+#include <poll.h>
+#include <stdlib.h>
+#include <sys/param.h>
+
+#include "ctl/cli/options.h"
+#include "ctl/io/output.h"
+#include "ctl/target/claim.h"
+#include "ctl/target/reading.h"
+#include "worker/backup/chain/verification.h"
+
+#define AWAITED_INTERVALS 3 /* beyond --timeout */
+#define INTERVAL_MS_MAX 60000
+#define POLL_MS 500
+
+struct target_check {
+	struct target_reading reading; /* comes first, because it is the `arg` of its playback */
+	struct claim claim;
+	uint64_t revision; /* the cluster's, when the check began */
+	struct instant deadline; /* for its files to arrive */
+	struct backup_history named; /* by the URL; zeros: none */
+	struct survey survey;
+	struct chain_files bases;
+	struct backup_point from, to;
+	const char *key; /* what became of it: "fits", "not tried" or "not needed"; NULL: no base was read */
+	json_t *problems, *warnings, *notes;
+	int status;
+};
+
+/* Takes the text, which need not be UTF-8. */
+static void add_check_line(json_t *lines, const char *lead, char *text)
+{
+	for (char *c = text; *c != '\0'; c++)
+		if (*c < ' ' || *c > '~')
+			*c = '?';
+	if (lead != NULL)
+		remark("%s%s", lead, text);
+	json_array_append_new(lines, json_string(text));
+	free(text);
+}
+
+static void fail_check(struct target_check *c, char *text)
+{
+	add_check_line(c->problems, "", text);
+	c->status = EXIT_DAMAGED;
+}
+
+static void warn_in_check(struct target_check *c, char *text)
+{
+	add_check_line(c->warnings, "warning: ", text);
+}
+
+/* False: the time is over. */
+static bool pause_check(const struct target_check *c, const char *awaited)
+{
+	if (instant_passed(c->deadline, clock_now()))
+		return false;
+	output_live(awaited);
+	poll(NULL, 0, POLL_MS);
+	return true;
+}
+
+/* --- the history --- */
+
+/* A restore of the URL reaches only the history that it names, and those within that. */
+static const struct surveyed *find_claimed_history(const struct target_check *c)
+{
+	const struct backup_history claimed = c->claim.history;
+	const struct surveyed *found = NULL;
+
+	for (const struct surveyed *x = c->survey.list; x < c->survey.list + c->survey.count; x++) {
+		const struct backup_history h = x->history;
+
+		if (h.cluster != claimed.cluster ||
+		    (claimed.timeline != 0 && h.timeline != claimed.timeline) ||
+		    (c->named.timeline != 0 && !backup_history_equal(h, c->named) &&
+			!backup_history_is_within(h, c->named)))
+			continue;
+		if (found == NULL || x->last_ms > found->last_ms)
+			found = x;
+	}
+	return found;
+}
+
+/* The rights may cover only the history that the URL names. */
+static bool look_for_claimed_history(struct target_check *c)
+{
+	struct inventory *v = &c->reading.playback.inventory;
+	const struct surveyed *found;
+	enum err e;
+
+	free(c->survey.list);
+	if ((e = survey_take(v->target, (struct backup_history){ 0 }, &c->survey)) == ERR_PERMISSION &&
+	    c->named.timeline != 0) {
+		free(c->survey.list);
+		e = survey_take(v->target, c->named, &c->survey);
+	}
+	reading_require(&c->reading, e);
+	found = find_claimed_history(c);
+	v->history = found != NULL ? found->history : (struct backup_history){ 0 };
+	if (found != NULL)
+		reading_require(&c->reading, inventory_bases(v, &c->bases));
+	return found != NULL && c->bases.count > 0;
+}
+
+static void tell_of_other_histories(struct target_check *c)
+{
+	const struct surveyed own = survey_find(&c->survey, c->reading.playback.inventory.history);
+	const struct chain_text name = chain_history_name(own.history);
+
+	if (own.history.within[0] != '\0')
+		warn_in_check(c, xasprintf("the history %s lies within another, and would be deleted with "
+					   "it; [backup] target should not end with the name of a history",
+				     name.text));
+	for (const struct surveyed *x = c->survey.list; x < c->survey.list + c->survey.count; x++) {
+		struct buf text = { 0 };
+
+		if (backup_history_equal(x->history, own.history))
+			continue;
+		if (own.history.timeline == 0)
+			buf_printf(
+			    &text, "the target has the history %s", chain_history_name(x->history).text);
+		if (own.history.timeline != 0 && survey_compare(x, &own, &text))
+			warn_in_check(c, xstrdup(buf_text(&text)));
+		else
+			add_check_line(c->notes, NULL, xstrdup(buf_text(&text)));
+		buf_free(&text);
+	}
+}
+
+/* --- its files --- */
+
+static void on_check_problem(struct playback *p, const char *text)
+{
+	fail_check(p->arg, xstrdup(text));
+}
+
+static void on_check_note(void *arg, const char *text)
+{
+	add_check_line(((struct target_check *)arg)->notes, NULL, xstrdup(text));
+}
+
+static void on_check_span(void *arg, const struct chain_span *span)
+{
+	struct target_check *c = arg;
+
+	c->from = span->from;
+	c->to = span->to;
+}
+
+static void check_file_names(struct target_check *c)
+{
+	struct playback *p = &c->reading.playback;
+	struct verification v = { p, .promise = c->claim.promise, .on_span = on_check_span,
+		.on_note = on_check_note, .arg = c };
+	enum err e;
+
+	if (option_given(OPT_SINCE))
+		v.since = reading_goal(&c->reading, "--since", option_text(OPT_SINCE));
+	p->on_remark = on_check_problem;
+	output_live("listing the files");
+	if ((e = verification_run(&v)) == ERR_NOT_FOUND)
+		fail_check(c, xstrdup(reading_why(&c->reading)));
+	else
+		reading_require(&c->reading, e);
+	if (playback_caveat(p) != NULL)
+		warn_in_check(c, xstrdup(playback_caveat(p)));
+	if (v.promise.revision == 0)
+		warn_in_check(c, xstrdup("how far back the files should reach was not checked, because no "
+					 "node has told that"));
+}
+
+/* Only an admin learns the interval from the cluster. The period of a heartbeat is at least as long. */
+static void allow_for_unknown_interval(struct target_check *c)
+{
+	struct heartbeat h;
+
+	heartbeat_read(&c->reading.playback.inventory, &h);
+	c->deadline = instant_add(c->deadline,
+	    span_ms((int64_t)(h.period_ms != 0 ? MIN(h.period_ms, INTERVAL_MS_MAX) : INTERVAL_MS_MAX)));
+}
+
+static void await_claimed_revision(struct target_check *c)
+{
+	const struct inventory *v = &c->reading.playback.inventory;
+	struct chain chain = { 0 };
+	uint64_t revision;
+
+	if (c->claim.interval_ms == 0)
+		allow_for_unknown_interval(c);
+	/* The long list may have used up the time, so the last look comes after the deadline. */
+	for (bool may_wait = true; c->to.revision < c->revision && may_wait; c->to = chain.end) {
+		may_wait = pause_check(c, "waiting for the cluster's revision to arrive");
+		reading_require(&c->reading, inventory_chain(v, c->to, (struct backup_goal){ 0 }, &chain));
+	}
+	free(chain.deltas.list);
+	if (c->to.revision < c->revision)
+		fail_check(c, xasprintf("the cluster's revision %" PRIu64
+					" has not arrived: the target ends at %s; the shipping node fails, "
+					"or writes to another place; run holdfastctl doctor",
+				  c->revision, chain_describe_point(c->to).text));
+	else if (c->to.revision > c->revision && c->to.revision > (revision = claim_ask_revision()))
+		fail_check(c, xasprintf("the target has %s, but the cluster has only revision %" PRIu64
+					": these files are from another copy of its disks",
+				  chain_describe_point(c->to).text, revision));
+}
+
+/* The first whole frame names the cluster and the revision. */
+static enum err stop_behind_head(struct playback *p, struct kv *kv)
+{
+	(void)kv;
+	return p->bytes > 0 ? ERR_BUSY : ERR_OK;
+}
+
+static void read_newest_base(struct target_check *c)
+{
+	const struct chain_file *base = &c->bases.list[c->bases.count - 1];
+	struct playback *p = &c->reading.playback;
+	enum err e;
+
+	p->on_progress = stop_behind_head;
+	e = playback_base(p, base, NULL);
+	if (e == ERR_OK || e == ERR_BUSY) {
+		c->key = base->is_encrypted ? "fits" : "not needed";
+	} else if (p->lacks_key && p->identities.count == 0) {
+		c->key = "not tried";
+	} else {
+		fail_check(c, xstrdup(reading_why(&c->reading)));
+		c->status = e == ERR_PERMISSION ? EXIT_DENIED : e == ERR_IO ? EXIT_FAILED : EXIT_DAMAGED;
+	}
+}
+
+/* --- the command --- */
+
+static void print_check(const struct target_check *c)
+{
+	const struct backup_history h = c->reading.playback.inventory.history;
+
+	for (size_t i = 0; i < json_array_size(c->notes); i++)
+		puts(json_string_value(json_array_get(c->notes, i)));
+	if (c->status != EXIT_OK)
+		return;
+	printf("the backup has the cluster's revision %" PRIu64
+	       " in the history %s, and reaches back to %s\n",
+	    c->revision, chain_history_name(h).text, chain_describe_point(c->from).text);
+	if (strcmp(c->key, "not tried") == 0)
+		puts("it is encrypted; to try the key too, name it with --identity");
+	else
+		puts(strcmp(c->key, "fits") == 0 ? "the key opens its newest base" : "it is not encrypted");
+}
+
+static void print_check_as_json(const struct target_check *c)
+{
+	const struct backup_history h = c->reading.playback.inventory.history;
+	const bool has_span = c->to.index != 0;
+	json_t *all = json_pack("{sbsosIso*so*so*ss*sOsOsO}", "healthy", c->status == EXIT_OK, "cluster",
+	    json_sprintf("%016" PRIx64, c->claim.history.cluster), "revision", (json_int_t)c->revision,
+	    "history", h.timeline != 0 ? json_string(chain_history_name(h).text) : NULL, "from",
+	    has_span ? reading_json_of_point(c->from) : NULL, "to",
+	    has_span ? reading_json_of_point(c->to) : NULL, "key", c->key, "problems", c->problems,
+	    "warnings", c->warnings, "notes", c->notes);
+
+	doc_print(stdout, all);
+	json_decref(all);
+}
+
+static void run_target_check(struct target_check *c)
+{
+	bool is_found;
+
+	while (!(is_found = look_for_claimed_history(c)) &&
+	       pause_check(c, "waiting for the cluster's first base"))
+		claim_ask(&c->claim);
+	/* A first base may have arrived since the cluster was asked. */
+	if (is_found && c->claim.promise.revision == 0 && pause_check(c, "")) {
+		claim_ask(&c->claim);
+		is_found = look_for_claimed_history(c);
+	}
+	tell_of_other_histories(c);
+	if (c->claim.doubters.size > 0)
+		warn_in_check(c, xasprintf("the nodes do not all see the same target: that of %s lacks the "
+					   "shipping node's heartbeat",
+				     buf_text(&c->claim.doubters)));
+	if (!is_found) {
+		fail_check(c, xasprintf("the target has no base of the history that the cluster %016" PRIx64
+					" ships; check its whole path, and run holdfastctl doctor",
+				  c->claim.history.cluster));
+		return;
+	}
+	check_file_names(c);
+	if (c->to.index != 0)
+		await_claimed_revision(c);
+	read_newest_base(c);
+}
+
+int check_target(const char *url)
+{
+	struct target_check c = { .revision = claim_ask_revision(),
+		.problems = json_array(),
+		.warnings = json_array(),
+		.notes = json_array() };
+
+	claim_ask(&c.claim);
+	if (!c.claim.has_target)
+		quit(EXIT_DAMAGED,
+		    "the cluster has no continuous backup: no node that answers has a [backup] target");
+	if (url == NULL && c.claim.target == NULL)
+		quit(EXIT_USAGE, "name the target, because only an admin can ask the cluster for it");
+	reading_open(&c.reading, url != NULL ? url : c.claim.target);
+	c.named = c.reading.playback.inventory.history;
+	c.deadline = instant_add(instant_add(clock_now(), option_span(OPT_TIMEOUT)),
+	    span_ms((int64_t)(AWAITED_INTERVALS * c.claim.interval_ms)));
+	run_target_check(&c);
+	output_live("");
+	(option_wants_json() ? print_check_as_json : print_check)(&c);
+	reading_close(&c.reading);
+	claim_free(&c.claim);
+	free(c.survey.list);
+	free(c.bases.list);
+	json_decref(c.problems);
+	json_decref(c.warnings);
+	json_decref(c.notes);
+	return c.status;
+}

@@ -1,0 +1,23 @@
+#ifndef CTL_TARGET_CLAIM_H
+#define CTL_TARGET_CLAIM_H
+
+#include "worker/backup/chain/promise.h"
+
+/* What a running cluster says of its continuous backup. A cluster that does not answer ends the process. */
+struct claim {
+	struct backup_history history; /* timeline 0: no node knows it, or they are of version 0.11 */
+	struct backup_promise promise;
+	bool has_target; /* some node has one */
+	/* [backup] target and interval. NULL and 0 for a caller who is no admin. */
+	char *target;
+	uint64_t interval_ms;
+	struct buf doubters; /* the nodes whose target lacks the shipper's heartbeat, with commas */
+};
+
+/* *c begins as zeros, and may be asked for again. */
+void claim_ask(struct claim *c);
+void claim_free(struct claim *c);
+/* Returns a revision that no acknowledged write is beyond. */
+uint64_t claim_ask_revision(void);
+
+#endif
