@@ -10,6 +10,7 @@
 #include "common/report/log.h"
 #include "launcher/child.h"
 #include "launcher/holdfastd.h"
+#include "launcher/member_dir.h"
 #include "launcher/translate.h"
 
 /* --- the judgement --- */
@@ -56,6 +57,7 @@ static bool judge_swap(const struct settings *s)
 		is_accepted = false;
 		add_accepted_options(s, &a);
 	}
+	is_accepted &= member_dir_fits_guard(paths.data, paths.wal, settings_join(s));
 	holdfastd_add_takeover(s, &paths, &a);
 	return holdfastd_run(&a, (const char *[]){ "--check-etcd", NULL }) && is_accepted;
 }

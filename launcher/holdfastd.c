@@ -83,6 +83,8 @@ struct arguments holdfastd_begin(const struct member_paths *paths)
 	arguments_add(&a, "%s", program);
 	arguments_add(&a, "--config=/dev/null");
 	arguments_add(&a, "--node-data=%s", paths->node);
+	if (paths->wal != NULL)
+		arguments_add(&a, "--etcd-wal-dir=%s", paths->wal);
 	free(program);
 	return a;
 }
@@ -92,6 +94,4 @@ void holdfastd_add_takeover(const struct settings *s, const struct member_paths 
 	arguments_add(a, "--etcd-take-over=%s", paths->data);
 	arguments_add(
 	    a, "--etcd-take-over-alone=%s", settings_is_on(s, FLAG_FORCE_NEW_CLUSTER) ? "yes" : "no");
-	if (paths->wal != NULL)
-		arguments_add(a, "--etcd-wal-dir=%s", paths->wal);
 }

@@ -38,7 +38,6 @@ static bool only_asks(const struct settings *s)
 __attribute__((noreturn)) static void start_member(const struct settings *s, char **argv)
 {
 	const struct member_paths paths = holdfastd_paths(s);
-	const bool joins = strcmp(settings_text(s, FLAG_INITIAL_CLUSTER_STATE), "existing") == 0;
 	struct arguments a = holdfastd_begin(&paths);
 
 	translate_log_flags(s, &a);
@@ -53,7 +52,7 @@ __attribute__((noreturn)) static void start_member(const struct settings *s, cha
 	if (!holdfastd_run(&a, (const char *[]){ "-T", NULL }))
 		fatalx(EXIT_FAILURE, "this member cannot start with these flags");
 
-	if (!member_dir_claim(paths.data, paths.wal, joins))
+	if (!member_dir_claim(paths.data, paths.wal, settings_join(s)))
 		holdfastd_add_takeover(s, &paths, &a);
 	else if (settings_is_on(s, FLAG_FORCE_NEW_CLUSTER) && access(paths.node, F_OK) == 0 &&
 		 !holdfastd_run(&a, (const char *[]){ "--recover-alone", "--yes", NULL }))

@@ -1,7 +1,9 @@
 #include "launcher/member_dir.h"
 
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <fnmatch.h>
 #include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
@@ -157,6 +159,51 @@ static void guard_new_directory(const struct member_dirs *m, bool joins)
 	free(identity);
 }
 
+static bool has_any_file(const char *path, const char *below, const char *pattern)
+{
+	char *directory = xasprintf("%s/%s", path, below);
+	DIR *d = opendir(directory);
+	bool found = d == NULL && errno != ENOENT;
+
+	for (const struct dirent *e; d != NULL && !found && (e = readdir(d)) != NULL;)
+		found = fnmatch(pattern, e->d_name, FNM_PERIOD) == 0;
+	if (d != NULL)
+		closedir(d);
+	free(directory);
+	return found;
+}
+
+bool member_dir_fits_guard(const char *path, const char *wal_path, bool joins)
+{
+	struct disk *d = access(path, R_OK | X_OK) == 0 ? disk_posix_new(path) : NULL;
+	struct etcd_guard guard = { 0 };
+	const bool has_taken_over =
+	    d != NULL && etcd_guard_read(&guard, d) == ERR_OK && guard.done && !guard.had_none;
+	bool fits = false;
+
+	if (has_taken_over && wal_path != NULL && has_any_file(wal_path, "", "0*.wal") &&
+	    !has_any_file(wal_path, "", ETCD_GUARD_NAME) && has_any_file(path, "member/snap", "db"))
+		log_errorx(
+		    "Holdfast has taken over in %s, but %s has etcd's log without the file ffff*, so etcd "
+		    "may have taken writes since; nothing was changed. To go on with etcd's data, see "
+		    "\"If the swap fails\" in docs/move/FROM-ETCD.md. If etcd has not run, move the "
+		    "files 0*.wal away",
+		    path, wal_path);
+	else if (has_taken_over && !joins && !has_any_file(path, MEMBER_DIR_NODE, "*"))
+		log_errorx(
+		    "Holdfast has taken over in %s, but " MEMBER_DIR_NODE " is gone, and this member must "
+		    "not found an empty cluster; nothing was changed. To go on with etcd's old files, "
+		    "remove " ETCD_WAL_DIR "/ffff*, as \"If the swap fails\" in docs/move/FROM-ETCD.md "
+		    "says. To fetch the data from a running cluster, add "
+		    "--initial-cluster-state=existing. To begin without data, move member/ away",
+		    path);
+	else
+		fits = true;
+	buf_free(&guard.founders);
+	disk_posix_free(d);
+	return fits;
+}
+
 /* Beside the guard, member/snap/db means nothing: etcd makes an empty one before it looks at its WAL. */
 bool member_dir_claim(const char *path, const char *wal_path, bool joins)
 {
@@ -172,6 +219,8 @@ bool member_dir_claim(const char *path, const char *wal_path, bool joins)
 	m.has_guard = e == ERR_OK;
 	m.has_log = count_etcd_files(m.disk, path, ETCD_WAL_DIR) > 0;
 	m.has_database = count_etcd_files(m.disk, path, "member/snap") > 0;
+	if (!member_dir_fits_guard(path, wal_path, joins))
+		exit(EXIT_FAILURE);
 	if (guard.had_none && m.has_log)
 		fatalx(EXIT_FAILURE,
 		    "files of etcd were copied over those of Holdfast in %s; restore into an empty directory",

@@ -9,5 +9,7 @@
 /* Creates the directory and its guard (common/format/etcd_guard.h), durably. Returns false and changes nothing if it has data of
  * etcd that must be taken over first. `wal_path` is --wal-dir, or NULL. With `joins` the node will found no cluster. */
 bool member_dir_claim(const char *path, const char *wal_path, bool joins);
+/* Changes nothing. Logs why, and returns false, if the guard tells of a finished takeover that has been half undone. */
+bool member_dir_fits_guard(const char *path, const char *wal_path, bool joins);
 
 #endif

@@ -129,6 +129,11 @@ const char *settings_text(const struct settings *s, enum flag_id id)
 	return s->values[id] != NULL ? s->values[id] : etcd_flags[id].preset;
 }
 
+bool settings_join(const struct settings *s)
+{
+	return strcmp(settings_text(s, FLAG_INITIAL_CLUSTER_STATE), "existing") == 0;
+}
+
 bool settings_is_on(const struct settings *s, enum flag_id id)
 {
 	return strcmp(settings_text(s, id), "true") == 0;

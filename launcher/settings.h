@@ -52,6 +52,8 @@ void settings_free(struct settings *s);
 /* These return the default if the flag was not given. */
 const char *settings_text(const struct settings *s, enum flag_id id);
 bool settings_is_on(const struct settings *s, enum flag_id id);
+/* Is the member to join a cluster, and to found none? */
+bool settings_join(const struct settings *s);
 int64_t settings_number(const struct settings *s, enum flag_id id);
 
 /* Is the word in this list with commas? Case counts. */

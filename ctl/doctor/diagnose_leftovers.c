@@ -1,16 +1,79 @@
+#include <stdlib.h>
+
 #include "ctl/doctor/diagnose.h"
 #include "ctl/doctor/series.h"
 #include "ctl/io/output.h"
 
+/* The values of holdfast_etcd_leftover_proof. */
+enum { LEFT_PROVEN = 1, LEFT_BEHIND, LEFT_NOT_COMPARABLE, LEFT_CONTRADICTED, LEFT_PENDING };
+
+static double leftover_bytes(const struct patient *p)
+{
+	return series_value(p->metrics, "holdfast_etcd_leftover_bytes");
+}
+
+static double leftover_proof(const struct patient *p)
+{
+	return series_value(p->metrics, "holdfast_etcd_leftover_proof");
+}
+
+/* Returns why this member's files, if it has any, may be the only right copy. NULL: they are not. */
+static const char *doubt_leftover(const struct patient *p)
+{
+	if (p == NULL || !(leftover_bytes(p) >= 0))
+		return "could not be asked";
+	if (leftover_proof(p) == LEFT_PENDING)
+		return "has not compared its files yet";
+	if (leftover_bytes(p) == 0 || leftover_proof(p) == LEFT_PROVEN || leftover_proof(p) == LEFT_BEHIND)
+		return NULL;
+	if (leftover_proof(p) == LEFT_CONTRADICTED)
+		return "has files that contradict the import";
+	return leftover_proof(p) == LEFT_NOT_COMPARABLE ? "cannot compare its files with the import"
+							: "runs a version that does not compare its files";
+}
+
+/* Returns the first such reason among all members, which the caller frees; or NULL. */
+static char *doubt_any_leftover(const struct exam *x)
+{
+	const json_t *members = json_object_get(x->census.view, "members"), *m;
+
+	for (size_t i = 0; (m = json_array_get(members, i)) != NULL; i++) {
+		const char *id = doc_text(m, "id"), *doubt;
+		const struct patient *found = NULL;
+
+		for (const struct patient *p = x->patients; p < x->patients + x->census.count; p++)
+			if (p->site->member == m && !site_is_foreign(&x->census, p->site))
+				found = p;
+		if ((doubt = doubt_leftover(found)) != NULL)
+			return xasprintf("%s %s", id[0] != '\0' ? id : doc_text(m, "peer"), doubt);
+	}
+	return NULL;
+}
+
 void diagnose_leftovers(const struct exam *x, json_t *found)
 {
-	for (const struct patient *p = x->patients; p < x->patients + x->census.count; p++) {
-		const double bytes = series_value(p->metrics, "holdfast_etcd_leftover_bytes");
+	char *any = doubt_any_leftover(x);
 
-		if (bytes > 0)
-			findings_add(found, FINDING_ETCD_LEFTOVER, p->site->name,
+	for (const struct patient *p = x->patients; p < x->patients + x->census.count; p++) {
+		/* A node may answer without being a member. */
+		const char *own = doubt_leftover(p);
+		char *doubt = own != NULL ? xasprintf("it %s", own) : NULL;
+		const char *why = doubt != NULL ? doubt : any;
+
+		if (leftover_proof(p) == LEFT_CONTRADICTED)
+			findings_add(found, FINDING_ETCD_CONTRADICTED, p->site->name,
+			    "has files of etcd with other data than the cluster has imported, so the cluster "
+			    "may "
+			    "lack writes");
+		if (leftover_bytes(p) > 0)
+			findings_add(found, why != NULL ? FINDING_ETCD_UNPROVEN : FINDING_ETCD_LEFTOVER,
+			    p->site->name,
 			    "still has etcd's database member/snap/db (%s), which gets no writes: a job that "
-			    "copies it saves old data",
-			    quantity_bytes(bytes).text);
+			    "copies it saves old data. The migration is %s%s",
+			    quantity_bytes(leftover_bytes(p)).text,
+			    why != NULL ? "not proven, because " : "proven on all members",
+			    why != NULL ? why : "");
+		free(doubt);
 	}
+	free(any);
 }

@@ -4,15 +4,17 @@ import os
 
 import pytest
 
-from nodes import ROOT
+from nodes import ROOT, read_text
 
 SHARED = os.path.abspath(os.path.join(ROOT, os.environ.get("SHARED", "../shared")))
 
 
-def readme_of(store):
-    """The text of that server's README. The test is skipped without it."""
-    name = f"dialects/{store}.README.md"
+def path(name):
+    """The test is skipped without that file."""
     if not os.path.exists(os.path.join(SHARED, name)):
         pytest.skip(f"it needs data that others wrote, and $SHARED has no {name}")
-    with open(os.path.join(SHARED, name), encoding="utf-8") as f:
-        return f.read()
+    return os.path.join(SHARED, name)
+
+
+def readme_of(store):
+    return read_text(path(f"dialects/{store}.README.md"))

@@ -101,7 +101,7 @@ static void audit_step(struct replica *r, const struct skipped_part *p)
 	static const struct transport_ops ops = {
 		.set_hello = trap_hello, .set_peers = trap_peers, .send = trap_frame
 	};
-	struct transport traps = { &ops };
+	struct transport traps = { .ops = &ops };
 	const struct replica_env env = r->env;
 	struct watched list[3] = { { r, sizeof(*r), "changes struct replica" } };
 	size_t count = 1;

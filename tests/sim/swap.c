@@ -87,11 +87,15 @@ static void run_etcd_term(struct universe *u)
 	}
 }
 
-/* As if another member had been put back for a while: this one commits an entry of a new term, or one beyond the source's log. */
+/* As if another member had been put back for a while: this one commits an entry of a new term, or one beyond the source's log.
+ * Or its log is sound, but its database has writes that the source has missed. */
 static void let_etcd_go_on(struct universe *u, struct swap_member *m)
 {
 	const struct swap_member *source = member_of(u->swap.source);
 
+	m->went_on = true;
+	if ((m->has_more_writes = one_in(u, 3)))
+		return;
 	if (one_in(u, 2)) {
 		append_entries(m, ++u->swap.term, 1);
 	} else {
@@ -100,7 +104,6 @@ static void let_etcd_go_on(struct universe *u, struct swap_member *m)
 		append_entries(m, m->terms[m->last], 1);
 	}
 	m->commit = m->last;
-	m->went_on = true;
 }
 
 /* --- a node --- */
@@ -181,7 +184,7 @@ static void enter_election(struct node *n, struct initial_cluster *initial)
 	const int members = n->universe->plan.members;
 
 	for (int i = 0; i < 2 * TAKEOVER_DIGESTS; i++)
-		wire_put_u64(&m->outline, 0);
+		wire_put_u64(&m->outline, i == 0 && m->has_more_writes ? UINT64_MAX : 0);
 	for (uint64_t i = 0; i <= m->last; i++)
 		if (i == 0 || i == m->last || m->terms[i] != m->terms[i + 1]) {
 			wire_put_u64(&m->outline, m->terms[i]);
@@ -194,6 +197,7 @@ static void enter_election(struct node *n, struct initial_cluster *initial)
 		.own = { INSTALLER_CLUSTER_ID, initial->member_id, m->terms[m->last], m->last,
 		    m->files.guard.vote, .locked = m->files.locked, .outline = buf_bytes(&m->outline) },
 		.committed = { m->terms[m->commit], m->commit },
+		.has_data = true,
 		.voter_sets = buf_bytes(&m->voters),
 		.is_voter = true,
 		.save = on_swap_step,

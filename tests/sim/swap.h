@@ -24,7 +24,8 @@ struct swap_member {
 	bool has_wal_dir;
 	bool comes_last; /* when the others have taken over */
 	bool has_locked; /* its guard is durable */
-	bool went_on; /* beyond the source's log */
+	bool went_on; /* beyond the source's log, or as in the next */
+	bool has_more_writes; /* its revision lies beyond the imported one */
 	bool was_emptied;
 	struct takeover rule; /* this and the rest are of the present life */
 	struct takeover_files files;

@@ -77,6 +77,10 @@ static void report_member_names(struct member_check *m)
 	struct initial_cluster initial = { 0 };
 	bool are_good = true;
 
+	if (etcd_members_find(&d->members, d->wal.member_id) == NULL)
+		log_errorx(
+		    "this member is not among those that its own files list. If it has just been added, "
+		    "let it catch up; if it was removed, do not swap it");
 	for (size_t i = 0; i < d->members.count; i++) {
 		if (!initial_cluster_takes_member(d, i)) {
 			log_errorx("%s", buf_text(&m->work.why));

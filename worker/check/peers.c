@@ -10,7 +10,7 @@
 
 #include "common/ipc/member.h"
 #include "common/report/log.h"
-#include "worker/check/probe.h"
+#include "worker/check/survey.h"
 #include "worker/consensus/peers/peer_routes.h"
 #include "worker/kv/format/feature.h"
 
@@ -167,6 +167,27 @@ static void report_own_member(struct etcd_member *m, const struct member_calls *
 	buf_free(&failures);
 }
 
+/* --- the running etcd --- */
+
+static void survey_in_child(
+    struct probe_plan plan, struct etcd_directory *d, const struct member_calls *calls)
+{
+	struct bytes urls[ETCD_MEMBERS_MAX] = { 0 };
+	int status;
+
+	for (size_t i = 0; i < d->members.count; i++)
+		for (size_t u = calls[i].count; u-- > 0;)
+			if (calls[i].results[u].outcome == PROBE_GOOD)
+				urls[i] = calls[i].urls[u];
+	if (fork_caller()) {
+		survey_members(plan, d, urls);
+		_exit(EXIT_SUCCESS);
+	}
+	if (wait(&status) == -1 || status != 0)
+		log_warnx(
+		    "not checked: the members and their data, because an etcd has not answered in time");
+}
+
 void peers_check(const struct conf *c, struct etcd_directory *d, bool is_running)
 {
 	const size_t bytes = ETCD_MEMBERS_MAX * sizeof(struct member_calls);
@@ -191,6 +212,7 @@ void peers_check(const struct conf *c, struct etcd_directory *d, bool is_running
 	for (size_t i = 0; i < d->members.count && d->members.count > 1; i++)
 		(d->members.list[i].id == d->wal.member_id ? report_own_member : report_other_member)(
 		    &d->members.list[i], &calls[i], is_running);
+	survey_in_child(plan, d, calls);
 	raft_config_free(&members);
 	munmap(calls, bytes);
 }

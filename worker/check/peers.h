@@ -9,7 +9,7 @@
 
 /* Does etcd, or anything else, have the node's peer port? */
 bool peers_is_port_taken(const struct conf *c);
-/* Calls all peer URLs of the directory's members at once, and logs the findings. */
+/* Calls all peer URLs of the directory's members at once, and logs the findings. Then it asks those that answer (survey.h). */
 void peers_check(const struct conf *c, struct etcd_directory *d, bool is_running);
 
 #endif

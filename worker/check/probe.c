@@ -14,7 +14,8 @@
 #include "worker/peer/frame.h"
 #include "worker/tls/tls_call.h"
 
-#define ANSWER_BYTES_MOST 4096
+#define ANSWER_BYTES_MOST ((size_t)1 << 20)
+#define HEAD_END "\r\n\r\n"
 #define CLUSTER_HEADER "\r\nX-Etcd-Cluster-ID:"
 #define TLS_ALERT 0x15
 #define SKIP_FLAG "--peer-skip-client-san-verification"
@@ -96,31 +97,28 @@ static bool judge_own_certificate(const struct probe *p)
 
 /* --- the call --- */
 
-/* Leaves the head of the answer in `answer`, as a text. */
-static void request_member_list(const struct probe *p, int fd, struct tls_call *tls, char *answer)
+/* Appends the answer up to the end of its head, or with `is_whole` up to the end of the connection. HTTP/1.0 has no chunks. */
+static void request_of_etcd(const struct probe *p, int fd, struct tls_call *tls, const char *path,
+    const char *body, bool is_whole, struct buf *answer)
 {
 	char *request =
-	    xasprintf("GET /members HTTP/1.1\r\nHost: %s\r\nConnection: close\r\n\r\n", p->address);
-	ssize_t n = 1;
-	char *end = NULL;
+	    xasprintf("GET %s HTTP/1.%d\r\nHost: %s\r\nConnection: close\r\nContent-Length: %zu\r\n\r\n%s",
+		path, !is_whole, p->address, strlen(body), body);
+	char piece[4096];
 
 	/* If that fails, the far end may still have sent its reason. */
 	if (tls != NULL)
 		tls_call_send(tls, bytes_text(request));
 	else
 		send(fd, request, strlen(request), MSG_NOSIGNAL);
-	answer[0] = '\0';
-	for (size_t size = 0;
-	     n > 0 && (end = strstr(answer, "\r\n\r\n")) == NULL && size < ANSWER_BYTES_MOST - 1;) {
-		const size_t room = ANSWER_BYTES_MOST - 1 - size;
+	while (answer->size < ANSWER_BYTES_MOST && (is_whole || strstr(buf_text(answer), HEAD_END) == NULL)) {
+		const ssize_t n = tls != NULL ? tls_call_receive(tls, piece, sizeof(piece))
+					      : recv(fd, piece, sizeof(piece), 0);
 
-		n = tls != NULL ? tls_call_receive(tls, answer + size, room)
-				: recv(fd, answer + size, room, 0);
-		size += n > 0 ? (size_t)n : 0;
-		answer[size] = '\0';
+		if (n <= 0)
+			break;
+		buf_append(answer, bytes_of(piece, (size_t)n));
 	}
-	if (end != NULL)
-		*end = '\0';
 	free(request);
 }
 
@@ -178,7 +176,8 @@ static bool call_address(struct probe *p)
 {
 	const bool with_tls = p->endpoint.kind == ENDPOINT_TLS;
 	const int fd = sockets_connect(p->plan->conf, &p->to, &p->from);
-	char answer[ANSWER_BYTES_MOST], problem[TLS_REASON_BYTES] = "";
+	char problem[TLS_REASON_BYTES] = "";
+	struct buf answer = { 0 };
 	struct tls_call *tls = NULL;
 	bool is_good = false;
 
@@ -187,9 +186,10 @@ static bool call_address(struct probe *p)
 	if (with_tls && (p->tls == NULL || (tls = tls_call_open(p->tls, fd, problem)) == NULL)) {
 		is_good = p->plan->is_dialed_in_plain || fail_probe(p, PROBE_UNFIT, "%s", problem);
 	} else if (!with_tls || judge_dialed_certificate(p, tls_call_certificate(tls))) {
-		request_member_list(p, fd, tls, answer);
-		is_good = judge_answer(p, answer, tls);
+		request_of_etcd(p, fd, tls, "/members", "", false, &answer);
+		is_good = judge_answer(p, buf_text(&answer), tls);
 	}
+	buf_free(&answer);
 	if (tls != NULL)
 		tls_call_close(tls);
 	close(fd);
@@ -245,6 +245,46 @@ void probe_url(const struct probe_plan *plan, struct probe_result *out)
 	}
 	free(p.address);
 	tls_unref(p.tls);
+}
+
+static bool get_from_address(const struct probe *p, const char *path, const char *body, struct buf *out)
+{
+	const int fd = sockets_connect(p->plan->conf, &p->to, NULL);
+	const bool with_tls = p->endpoint.kind == ENDPOINT_TLS;
+	char problem[TLS_REASON_BYTES];
+	struct tls_call *tls =
+	    fd != -1 && with_tls && p->tls != NULL ? tls_call_open(p->tls, fd, problem) : NULL;
+	struct buf answer = { 0 };
+	const char *end;
+
+	if (fd != -1 && with_tls == (tls != NULL))
+		request_of_etcd(p, fd, tls, path, body, true, &answer);
+	if ((end = strstr(buf_text(&answer), HEAD_END)) != NULL)
+		buf_append_text(out, end + strlen(HEAD_END));
+	if (tls != NULL)
+		tls_call_close(tls);
+	if (fd != -1)
+		close(fd);
+	buf_free(&answer);
+	return end != NULL;
+}
+
+bool probe_get(const struct probe_plan *plan, const char *path, const char *body, struct buf *out)
+{
+	struct probe p = { .plan = plan, .tls = tls_for_peers(plan->conf) };
+	struct addresses found;
+	bool has_answer = false;
+
+	if (endpoint_parse_url(plan->url, &p.endpoint) && sockets_resolve(&p.endpoint.addr, &found)) {
+		p.address = bytes_dup_text(p.endpoint.bare);
+		for (size_t i = 0; i < found.count && !has_answer; i++) {
+			p.to = found.list[i];
+			has_answer = get_from_address(&p, path, body, out);
+		}
+	}
+	free(p.address);
+	tls_unref(p.tls);
+	return has_answer;
 }
 
 bool probe_own_listener(const struct conf *c)

@@ -32,6 +32,8 @@ struct probe_result {
 
 /* Fills *out as it goes, so that it is valid also if the process is ended. */
 void probe_url(const struct probe_plan *plan, struct probe_result *out);
+/* Appends the body of etcd's answer to a GET, whatever its status. False: there is none. */
+bool probe_get(const struct probe_plan *plan, const char *path, const char *body, struct buf *out);
 /* Does anything accept a connection at [peer] listen? */
 bool probe_own_listener(const struct conf *c);
 

@@ -386,7 +386,7 @@ static void begin_serving(void *arg)
 	loop_at_turn_end(c->worker->loop, on_turn_end, c);
 	c->join = join_lane_start(c->worker, c->replica, c->repair.join);
 	c->shipper = backup_link_start(c->worker, c->replica);
-	etcd_leftover_watch(c->worker);
+	etcd_leftover_watch(c->worker, c->replica);
 	worker_ready(c->worker);
 }
 

@@ -72,7 +72,7 @@ static bool read_wal_files(struct etcd_directory *d, const char *folder)
 	struct dirent **names = NULL;
 	const int count = scandir(folder, &names, is_wal_of_etcd, alphasort);
 
-	if (count <= 0)
+	if ((d->lacks_log = count <= 0))
 		work_fail(d->work, ERR_DAMAGED, "%s has no log that can be read", folder);
 	for (int i = 0; i < count; i++) {
 		const int fd = open_member_file(d, folder, names[i]->d_name, false);
@@ -192,6 +192,7 @@ static void examine_entry(struct etcd_directory *d, uint64_t index)
 	const bool is_committed = index <= MAX(d->wal.commit, d->consistent_index);
 
 	/* A leader that has only proposed its own removal has the newest log, so nobody else may get its vote. */
+	d->members.is_applied = index <= d->consistent_index;
 	d->members.staying = is_committed ? 0 : d->wal.member_id;
 	if (head != NULL)
 		examine_request(d, entry, head);
@@ -227,6 +228,7 @@ static bool read_etcd_folders(struct etcd_directory *d, const char *snap_folder,
 		return work_fail(w, ERR_DAMAGED,
 		    "its log has a hole after entry %" PRIu64 ", and its database is of entry %" PRIu64,
 		    d->wal.last.index, d->consistent_index);
+	etcd_members_read_known(&d->members, &d->db);
 	note_voter_set(d, true);
 	for (uint64_t index = snapshot.index + 1; index <= d->wal.last.index && w->error == ERR_OK; index++)
 		examine_entry(d, index);
@@ -293,8 +295,7 @@ bool etcd_directory_import(struct etcd_directory *d, struct importer *im)
 {
 	if (!replay_begin(im))
 		return false;
-	if (im->builder == NULL)
-		im->census = key_census_new(&d->db);
+	im->census = key_census_new(&d->db);
 	import_database(im, &d->db, !d->has_more);
 	for (uint64_t index = d->consistent_index + 1; index <= d->wal.last.index && d->work->error == ERR_OK;
 	     index++) {

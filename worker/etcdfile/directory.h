@@ -16,6 +16,7 @@ struct etcd_directory {
 	uint64_t consistent_index;
 	uint64_t v2_keys; /* keys of the v2 API, which are not taken over */
 	bool is_live; /* etcd may be running on it */
+	bool lacks_log; /* that is why it has failed */
 	bool has_more; /* the log may change what the database has */
 	struct v2_keys v2; /* only while it is being opened */
 	struct buf files; /* their descriptors */

@@ -8,6 +8,7 @@
 #include "worker/etcdfile/import_extras.h"
 #include "worker/etcdfile/import_users.h"
 #include "worker/etcdfile/schema.h"
+#include "worker/kv/values/value_frame.h"
 
 /* Clients must be able to keep revisions in a double. */
 #define REVISION_MAX (UINT64_C(1) << 52)
@@ -15,6 +16,13 @@
 #define SHOWN_KEY_BYTES 100
 #define OVERSIZED_NOTED_MOST 100
 #define TTL_S_LEAST 2
+
+/* How the state stores a key. */
+#define ROW_HEAD_BYTES 48 /* the numbers of a record, and Berkeley DB's own */
+#define STUB_BYTES 32
+#define APART_BYTES_LEAST 128
+#define TREE_PAGE_BYTES 4096
+#define KEY_IN_PAGE_BYTES_MOST 1000 /* a longer one gets pages of its own */
 
 /* --- meta --- */
 
@@ -117,6 +125,28 @@ bool import_check_sizes(struct importer *im, struct bytes key, size_t value_byte
 	return false;
 }
 
+/* Pages may be half empty, and the inner ones repeat keys. */
+static size_t count_tree_row(size_t key_bytes, size_t value_bytes)
+{
+	const size_t in_page = key_bytes <= KEY_IN_PAGE_BYTES_MOST ? key_bytes : 0;
+	const size_t leaf = 2 * (in_page + ROW_HEAD_BYTES + value_bytes);
+
+	return leaf + leaf * in_page / (TREE_PAGE_BYTES / 2) +
+	       (key_bytes > in_page ? howmany(key_bytes + ROW_HEAD_BYTES, TREE_PAGE_BYTES) * TREE_PAGE_BYTES
+				    : 0);
+}
+
+uint32_t import_count_put(struct importer *im, size_t key_bytes, size_t value_bytes, bool is_leased)
+{
+	const bool is_apart = value_bytes >= APART_BYTES_LEAST;
+	const size_t key = MIN(key_bytes, KV_KEY_BYTES_MAX);
+	const size_t tree = count_tree_row(key, is_apart ? STUB_BYTES : value_bytes) +
+			    (is_leased ? count_tree_row(key + sizeof(uint64_t), 0) : 0);
+
+	im->disk_bytes += tree + (is_apart ? value_frame_bytes(key, value_bytes) : 0);
+	return (uint32_t)tree;
+}
+
 static void import_change(struct importer *im, uint64_t revision, bool deletes, const Etcd__KeyValue *kv)
 {
 	const struct kv_record r = { .key = field_bytes(kv->key),
@@ -160,12 +190,12 @@ static void on_key_row(void *arg, struct bytes key, struct bytes value)
 		work_fail(im->work, ERR_DAMAGED,
 		    "a row after revision %" PRIu64 " has no revision as its key", im->meta.revision);
 	im->meta.revision = MAX(im->meta.revision, revision);
-	im->key_bytes += key.size + value.size;
 	/* An empty row only raises the revision. */
 	if (value.size == 0 || (kv = message_unpack(im->work, &etcd__key_value__descriptor, value)) == NULL)
 		return;
 	if (im->census != NULL)
-		key_census_add_row(im->census, kv, deletes, revision <= im->meta.compacted);
+		key_census_add_row(im->census, kv, deletes, revision <= im->meta.compacted,
+		    deletes ? 0 : import_count_put(im, kv->key.len, kv->value.len, kv->lease != 0));
 	if (im->builder != NULL && im->work->error == ERR_OK && revision == im->meta.compacted)
 		check_compaction_row(
 		    im, big_endian_of(bytes_of(key.data + 9, 8)), deletes, field_bytes(kv->key));
@@ -204,6 +234,7 @@ bool import_lease(struct importer *im, int64_t id, int64_t ttl_s)
 	if (id == 0 || ttl_s > (int64_t)(KV_GRANT_TTL_MS_MAX / 1000))
 		return work_fail(
 		    im->work, ERR_DAMAGED, "its lease %" PRId64 " has an impossible id or time to live", id);
+	im->disk_bytes += count_tree_row(sizeof(id), STUB_BYTES);
 	return im->builder == NULL || work_ok(im->work, builder_grant(im->builder, (uint64_t)id,
 							    (uint64_t)MAX(ttl_s, TTL_S_LEAST) * 1000));
 }
@@ -251,6 +282,7 @@ bool import_database(struct importer *im, const struct bolt *db, bool is_final)
 	im->meta = (struct kv_meta){
 		.applied_term = 1, .revision = MAX(stored.compacted, 1), .compacted = stored.compacted
 	};
+	im->index = stored.index;
 	/* Holdfast's files lack the deletions of the compaction's revision, and their positions do not show it. */
 	im->past_from = MAX(stored.compacted + bolt_has_bucket(db, bucket_names[BUCKET_HOLDFAST]), 2);
 	if (!import_users(im, db) || !bolt_walk(db, bucket_names[BUCKET_ALARM], on_alarm_row, im) ||
@@ -262,13 +294,22 @@ bool import_database(struct importer *im, const struct bolt *db, bool is_final)
 	if (im->census != NULL) {
 		im->digest.revision = im->meta.revision;
 		im->compacted_digest.revision = im->meta.compacted;
-		key_census_finish(im->census, &im->digest.sum, &im->compacted_digest.sum);
+		im->disk_bytes -= key_census_finish(im->census, &im->digest.sum, &im->compacted_digest.sum);
 	}
 	if (bolt_has_bucket(db, bucket_names[BUCKET_HOLDFAST]))
-		im->extras = is_final && import_extras(im, db) ? EXTRAS_TAKEN : EXTRAS_OUTDATED;
+		im->extras = import_extras(im, db, is_final) ? EXTRAS_TAKEN : EXTRAS_OUTDATED;
 	if (MAX(im->meta.revision, MAX(im->meta.applied_index, im->meta.applied_term)) > REVISION_MAX)
 		return work_fail(im->work, ERR_TOO_LARGE, "its revision is above 2^52, the limit");
 	return im->work->error == ERR_OK && (im->builder == NULL || detach_orphans(im));
+}
+
+uint64_t import_digest_keys(struct importer *im)
+{
+	uint64_t sum = im->digest.sum, unused;
+
+	if (im->meta.revision != im->digest.revision)
+		key_census_finish(im->census, &sum, &unused);
+	return sum;
 }
 
 bool import_finish(struct importer *im)

@@ -29,7 +29,7 @@ struct importer {
 	/* The first reason why the result may differ from etcd's data, with its remedy, in whole sentences. Empty: none. The work goes on. */
 	struct buf doubt;
 	struct buf settled; /* likewise, the first entry whose verdict rests on `last_version` */
-	/* After a pass over a directory without a builder: the keys of etcd's database, at its revision and at its last compaction.
+	/* After a pass with a census: the keys of etcd's database, at its revision and at its last compaction.
 	 * Sound members have the same sum for the same revision, whatever their logs have. */
 	struct key_digest {
 		uint64_t revision;
@@ -42,14 +42,17 @@ struct importer {
 		EXTRAS_OUTDATED, /* Holdfast has written the file, but etcd has changed it since; only etcd's part counts */
 		EXTRAS_TAKEN,
 	} extras;
-	uint64_t cluster; /* with EXTRAS_TAKEN, the one that has written it */
-	uint64_t key_bytes; /* of the rows of keys, past ones included */
+	uint64_t cluster; /* of Holdfast, that has written it; or 0 */
+	uint64_t index; /* of the last entry of etcd's log that the database has */
+	/* What the state takes on the disk at most, without its past. Until a census has ended, each row counts as another key. */
+	uint64_t disk_bytes;
 	/* Keys whose lease etcd has lost; it would keep them for ever, and so they get none. */
 	uint64_t orphans;
 
 	unsigned oversized_count;
 	struct principals *principals; /* etcd's users and roles */
-	struct key_census *census; /* in place of a builder, if entries will follow */
+	struct key_census
+	    *census; /* the caller may set it; needed without a builder, if entries will follow */
 	bool knows_release; /* by `last_version` */
 	unsigned checks; /* those of release.h that replay makes */
 	bool has_skipped_grants; /* replay has refused a permission that early releases take */
@@ -70,6 +73,8 @@ struct importer {
 bool import_consistent_index(const struct bolt *db, uint64_t *index);
 /* `is_final` says that no entry will change it. Only then may Holdfast's own bucket count. */
 bool import_database(struct importer *im, const struct bolt *db, bool is_final);
+/* With a builder and a census: returns the sum of the keys after the entries that were replayed. */
+uint64_t import_digest_keys(struct importer *im);
 bool import_finish(struct importer *im);
 void import_fini(struct importer *im);
 
@@ -79,6 +84,8 @@ void import_fini(struct importer *im);
 void import_begin_revision(struct importer *im, uint64_t revision);
 /* Fails, and names the key, unless Holdfast takes these sizes. */
 bool import_check_sizes(struct importer *im, struct bytes key, size_t value_bytes);
+/* Adds a put to `disk_bytes`, and returns the part that lies in the B-tree. */
+uint32_t import_count_put(struct importer *im, size_t key_bytes, size_t value_bytes, bool is_leased);
 bool import_lease(struct importer *im, int64_t id, int64_t ttl_s);
 /* Calls `visit` for the keys of a range, or of a lease within it, until that returns false. It may change the key. */
 bool import_each_key(struct importer *im, uint64_t lease, struct range range,

@@ -8,7 +8,7 @@ struct extras_reading {
 	struct importer *im;
 	enum bucket bucket; /* that is being digested */
 	struct kv_hash digest;
-	bool is_current;
+	bool is_final, is_current;
 	struct image_frame_head head;
 	struct buf record;
 };
@@ -26,7 +26,7 @@ static void read_extras_head(struct extras_reading *x, struct reader *r)
 	const uint8_t format = wire_get_u8(r);
 	const uint64_t high = wire_get_u64(r), low = wire_get_u64(r);
 
-	x->is_current = high == x->digest.high && low == x->digest.low;
+	x->is_current = x->is_final && high == x->digest.high && low == x->digest.low;
 	image_frame_head_get(r, &x->head);
 	if (x->is_current && (format != EXTRAS_FORMAT || x->head.format > IMAGE_FORMAT_REVISION ||
 				 x->head.level > FEATURE_LEVEL_MOST))
@@ -73,22 +73,22 @@ static void on_extras_row(void *arg, struct bytes key, struct bytes value)
 			work_fail(x->im->work, ERR_DAMAGED, "its bucket holdfast has a malformed record");
 }
 
-bool import_extras(struct importer *im, const struct bolt *db)
+bool import_extras(struct importer *im, const struct bolt *db, bool is_final)
 {
-	struct extras_reading x = { .im = im };
+	struct extras_reading x = { .im = im, .is_final = is_final };
 
-	for (x.bucket = 0; x.bucket < BUCKET_COUNT; x.bucket++)
+	for (x.bucket = 0; is_final && x.bucket < BUCKET_COUNT; x.bucket++)
 		if (bucket_is_digested(x.bucket))
 			bolt_walk(db, bucket_names[x.bucket], on_digested_row, &x);
 	bolt_walk(db, bucket_names[BUCKET_HOLDFAST], on_extras_row, &x);
 	buf_free(&x.record);
+	im->cluster = x.head.cluster;
 	if (!x.is_current || im->work->error != ERR_OK)
 		return false;
 	if (im->builder != NULL && (builder_hash(im->builder).high != x.head.hash_high ||
 				       builder_hash(im->builder).low != x.head.hash_low))
 		return work_fail(im->work, ERR_DAMAGED,
 		    "its records do not add up to the state hash that Holdfast has written");
-	im->cluster = x.head.cluster;
 	im->meta.applied_term = x.head.term;
 	im->meta.applied_index = x.head.index;
 	im->meta.time_ms = x.head.time_ms;

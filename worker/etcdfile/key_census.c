@@ -7,7 +7,7 @@
 
 struct census_row {
 	uint64_t name; /* the hash of its key */
-	uint64_t number;
+	uint64_t number : 40, tree_bytes : 24;
 	uint64_t share; /* the hash of the whole record; 0: a deletion */
 };
 
@@ -22,7 +22,7 @@ struct attachment {
 struct key_census {
 	const struct bolt *db;
 	struct buf rows; /* after key_census_finish(): the last one of each key, by name */
-	uint64_t compacted_rows;
+	uint64_t added_rows, compacted_rows;
 	struct attachment *attachments;
 	bool has_stored_attachments;
 	struct buf room;
@@ -76,11 +76,13 @@ static size_t count_census_rows(const struct key_census *c)
 	return c->rows.size / sizeof(struct census_row);
 }
 
-void key_census_add_row(struct key_census *c, const Etcd__KeyValue *kv, bool deletes, bool is_compacted)
+void key_census_add_row(
+    struct key_census *c, const Etcd__KeyValue *kv, bool deletes, bool is_compacted, uint32_t tree_bytes)
 {
 	struct census_row row = make_census_row(c, kv);
 
-	row.number = count_census_rows(c);
+	row.number = c->added_rows++ & ((UINT64_C(1) << 40) - 1);
+	row.tree_bytes = tree_bytes & ((1U << 24) - 1);
 	if (deletes)
 		row.share = 0;
 	c->compacted_rows += is_compacted;
@@ -102,10 +104,11 @@ static int compare_census_rows(const void *a, const void *b)
 				  : (x->number > y->number) - (x->number < y->number);
 }
 
-void key_census_finish(struct key_census *c, uint64_t *sum, uint64_t *compacted_sum)
+uint64_t key_census_finish(struct key_census *c, uint64_t *sum, uint64_t *compacted_sum)
 {
 	struct census_row *rows = (struct census_row *)c->rows.data;
 	const size_t count = count_census_rows(c);
+	uint64_t replaced = 0;
 	size_t kept = 0;
 
 	/* Callers take 0 for unknown, but the lack of keys is known. */
@@ -121,9 +124,15 @@ void key_census_finish(struct key_census *c, uint64_t *sum, uint64_t *compacted_
 		if (is_last) {
 			*sum += rows[i].share;
 			rows[kept++] = rows[i];
+		} else if (rows[i].tree_bytes > rows[i + 1].tree_bytes) {
+			replaced += rows[i + 1].tree_bytes;
+			rows[i + 1].tree_bytes = rows[i].tree_bytes;
+		} else {
+			replaced += rows[i].tree_bytes;
 		}
 	}
 	c->rows.size = kept * sizeof(*rows);
+	return replaced;
 }
 
 static bool is_row_current(struct key_census *c, const Etcd__KeyValue *kv)

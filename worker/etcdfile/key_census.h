@@ -3,7 +3,7 @@
 
 #include "worker/etcdfile/bolt_reader.h"
 
-/* What a pass without a builder knows of etcd's keys. It takes 24 bytes for each row of the database, and keeps no values. */
+/* What a pass knows of etcd's keys without asking a builder. It takes 24 bytes for each row of the database, and keeps no values. */
 struct key_census;
 
 /* Borrows the database. NULL: the log begins without any keys. */
@@ -11,10 +11,13 @@ struct key_census *key_census_new(const struct bolt *db);
 /* Accepts NULL. */
 void key_census_free(struct key_census *c);
 
-/* Takes the rows of keys, in their order. `is_compacted`: its revision is at or before the last compaction. */
-void key_census_add_row(struct key_census *c, const Etcd__KeyValue *kv, bool deletes, bool is_compacted);
-/* Ends the rows. Hashes the keys that are present now, and those that were at the compaction. Their past does not count. */
-void key_census_finish(struct key_census *c, uint64_t *sum, uint64_t *compacted_sum);
+/* Takes the rows of keys, in their order. `is_compacted`: its revision is at or before the last compaction. `tree_bytes`: what it
+ * takes in the state's B-tree. */
+void key_census_add_row(
+    struct key_census *c, const Etcd__KeyValue *kv, bool deletes, bool is_compacted, uint32_t tree_bytes);
+/* Hashes the keys that are present now, and those that were at the compaction. Their past does not count. Returns the `tree_bytes`
+ * of all rows but the largest of each key. More rows may follow, and then only *sum is right. */
+uint64_t key_census_finish(struct key_census *c, uint64_t *sum, uint64_t *compacted_sum);
 
 /* Notes that an entry of the log may have attached this key. */
 void key_census_attach(struct key_census *c, uint64_t lease, struct bytes key);

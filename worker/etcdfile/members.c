@@ -43,6 +43,7 @@ void etcd_members_fini(struct etcd_members *all)
 	for (size_t i = 0; i < all->count; i++)
 		free_etcd_member(&all->list[i]);
 	buf_free(&all->removed);
+	buf_free(&all->known);
 }
 
 static struct bytes text_of_json(const json_t *string)
@@ -160,22 +161,54 @@ bool etcd_members_load(struct etcd_members *all, struct bytes file, struct v2_ke
 	return all->work->error == ERR_OK;
 }
 
+/* --- the database --- */
+
+static void on_known_member(void *arg, struct bytes key, struct bytes value)
+{
+	char *id = bytes_dup_text(key);
+
+	(void)value;
+	wire_put_u64(arg, strtoull(id, NULL, 16));
+	free(id);
+}
+
+bool etcd_members_read_known(struct etcd_members *all, const struct bolt *db)
+{
+	return bolt_walk(db, "members", on_known_member, &all->known) &&
+	       bolt_walk(db, "members_removed", on_known_member, &all->known);
+}
+
 /* --- the log --- */
+
+static bool is_id_among(const struct buf *ids, uint64_t id)
+{
+	for (struct reader r = reader_of(buf_bytes(ids)); r.left > 0;)
+		if (wire_get_u64(&r) == id)
+			return true;
+	return false;
+}
+
+/* etcd's limit of learners may have been another when it applied the change, so the database tells whether it took a second one.
+ * Before 3.6 that is all it can be trusted with: its bucket keeps the members from before a restore, and may miss a promotion. */
+static bool is_learner_refused(const struct etcd_members *all, uint64_t id, uint64_t others)
+{
+	return others > 0 && !is_id_among(&all->known, id) &&
+	       (all->is_applied || others >= all->learners_max);
+}
 
 static bool is_member_refused(const struct etcd_members *all, const struct etcd_member *m)
 {
 	uint64_t learners = 0;
 
-	for (struct reader r = reader_of(buf_bytes(&all->removed)); r.left > 0;)
-		if (wire_get_u64(&r) == m->id)
-			return true;
+	if (is_id_among(&all->removed, m->id))
+		return true;
 	for (const struct etcd_member *other = all->list; other < all->list + all->count; other++) {
 		if (other->id != m->id &&
 		    member_urls_overlap(buf_bytes(&other->peer_urls), buf_bytes(&m->peer_urls)))
 			return true;
 		learners += other->learner && other->id != m->id;
 	}
-	return m->learner && learners >= all->learners_max;
+	return m->learner && is_learner_refused(all, m->id, learners);
 }
 
 static void apply_conf_change(struct etcd_members *all, const Etcd__ConfChange *c)

@@ -1,6 +1,7 @@
 #ifndef WORKER_ETCDFILE_MEMBERS_H
 #define WORKER_ETCDFILE_MEMBERS_H
 
+#include "worker/etcdfile/bolt_reader.h"
 #include "worker/etcdfile/v2_keys.h"
 
 /* etcd's members, as its snapshot and its log have them. Set the first two fields, and zero the rest. */
@@ -18,11 +19,14 @@ struct etcd_members {
 	} list[ETCD_MEMBERS_MAX];
 	size_t count;
 	uint64_t staying; /* the id of a member that no change removes; the caller may set it */
-	struct buf removed; /* ids */
+	bool is_applied; /* the database has the outcome of the next change; the caller may set it */
+	struct buf removed, known; /* ids */
 };
 
 /* Takes the content of a file .snap. The keys of the v2 API, which lie beside the members, go to `keys`. */
 bool etcd_members_load(struct etcd_members *all, struct bytes file, struct v2_keys *keys);
+/* Notes which members the database has, or has had. */
+bool etcd_members_read_known(struct etcd_members *all, const struct bolt *db);
 /* Takes a ConfChange. One that etcd refuses changes nothing. */
 bool etcd_members_change(struct etcd_members *all, struct bytes encoded);
 /* Takes the name and the client URLs that a member has published. */

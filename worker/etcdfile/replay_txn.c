@@ -54,8 +54,10 @@ static bool pass_nested_txn(struct txn_replay *t, ProtobufCBinaryData encoded, t
 
 static void examine_logged_put(struct importer *im, const Etcd__PutRequest *q)
 {
-	if (import_check_sizes(im, field_bytes(q->key), q->value.len) && im->census != NULL)
-		key_census_attach(im->census, (uint64_t)q->lease, field_bytes(q->key));
+	if (!import_check_sizes(im, field_bytes(q->key), q->value.len) || im->builder != NULL)
+		return;
+	key_census_attach(im->census, (uint64_t)q->lease, field_bytes(q->key));
+	import_count_put(im, q->key.len, q->value.len, q->lease != 0);
 }
 
 static bool examine_logged_txn(struct txn_replay *t, const Etcd__TxnRequest *q)
@@ -168,6 +170,8 @@ static bool choose_txn_path(struct txn_replay *t, const Etcd__TxnRequest *q)
 bool replay_delete_key(struct importer *im, const void *arg, struct bytes key)
 {
 	(void)arg;
+	if (im->census != NULL)
+		key_census_add_row(im->census, &(Etcd__KeyValue){ .key = field_of(key) }, true, false, 0);
 	return work_ok(im->work, builder_delete(im->builder, key));
 }
 
@@ -180,6 +184,15 @@ static void replay_put(struct importer *im, const Etcd__PutRequest *q)
 	r.version++;
 	r.value = q->ignore_value ? r.value : field_bytes(q->value);
 	r.lease = q->ignore_lease ? r.lease : (uint64_t)q->lease;
+	if (im->census != NULL)
+		key_census_add_row(im->census,
+		    &(Etcd__KeyValue){ .key = q->key,
+			.value = field_of(r.value),
+			.create_revision = (int64_t)r.create,
+			.mod_revision = (int64_t)r.modify,
+			.version = (int64_t)r.version,
+			.lease = (int64_t)r.lease },
+		    false, false, import_count_put(im, r.key.size, r.value.size, r.lease != 0));
 	if (im->work->error == ERR_OK)
 		work_ok(im->work, builder_put(im->builder, &r));
 }

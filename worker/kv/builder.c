@@ -208,6 +208,13 @@ enum err builder_set(struct builder *b, enum kv_table table, struct bytes key, s
 	return replace_built_row(b, table, key);
 }
 
+enum err builder_set_origin(struct builder *b, const struct kv_origin *origin)
+{
+	buf_clear(&b->record);
+	kv_origin_put(&b->record, origin);
+	return replace_built_row(b, TABLE_SETTINGS, bytes_text(SETTING_ORIGIN));
+}
+
 struct kv_hash builder_hash(const struct builder *b)
 {
 	return b->hash;

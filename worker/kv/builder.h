@@ -30,6 +30,7 @@ enum err builder_list(struct builder *b, uint64_t lease, struct range range, str
 struct bytes builder_begin_revision(struct builder *b, uint64_t revision);
 /* Writes any record of an image, or with an empty one deletes it. */
 enum err builder_set(struct builder *b, enum kv_table table, struct bytes key, struct bytes record);
+enum err builder_set_origin(struct builder *b, const struct kv_origin *origin);
 struct kv_hash builder_hash(const struct builder *b);
 
 /* Adds a lease, or replaces it. */

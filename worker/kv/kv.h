@@ -2,6 +2,7 @@
 #define WORKER_KV_KV_H
 
 #include "worker/kv/format/format.h"
+#include "worker/kv/origin.h"
 #include "worker/kv/table/table.h"
 
 /*
@@ -66,6 +67,9 @@ struct kv_meta {
 	unsigned level; /* the feature level; stored in TABLE_SETTINGS, the same on all nodes */
 	uint64_t revision; /* of the last change of a key or a lock; at least 1 */
 	uint64_t compacted; /* no node reads below this revision; stored in TABLE_SETTINGS */
+	uint64_t
+	    moved; /* the revision of the last kv_move_log(), which may have undone any change; 0: none */
+	struct kv_origin origin; /* of TABLE_SETTINGS, like the former */
 	uint64_t sessions_index; /* of the last entry that opened or ended a session; in TABLE_LEASES */
 	int64_t
 	    token_growth; /* the bytes by which the table of tokens has grown since kv_open(); not stored */

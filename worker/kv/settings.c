@@ -58,11 +58,16 @@ enum err settings_load(struct kv *kv)
 	enum err e;
 
 	if ((e = setting_read(kv->table, &kv->scratch, SETTING_LEVEL, &level)) != ERR_OK ||
-	    (e = setting_read(kv->table, &kv->scratch, SETTING_MOVED, &kv->moved)) != ERR_OK ||
+	    (e = setting_read(kv->table, &kv->scratch, SETTING_MOVED, &kv->meta.moved)) != ERR_OK ||
 	    (e = setting_read(kv->table, &kv->scratch, SETTING_COMPACTED_AT, &kv->compacted_at)) != ERR_OK ||
 	    (e = setting_read(kv->table, &kv->scratch, SETTING_FORGOTTEN_FOR, &forgotten_for)) != ERR_OK ||
 	    (e = setting_read(kv->table, &kv->scratch, SETTING_COMPACTED, &kv->meta.compacted)) != ERR_OK)
 		return e;
+	buf_clear(&kv->scratch);
+	e = table_get(kv->table, TABLE_SETTINGS, bytes_text(SETTING_ORIGIN), &kv->scratch);
+	if (e != ERR_OK && e != ERR_NOT_FOUND)
+		return e;
+	kv->meta.origin = kv_origin_of(buf_bytes(&kv->scratch));
 	kv->meta.level = (unsigned)level;
 	/* The last compaction may have come before the feature level. */
 	kv->meta.forgets = level >= FEATURE_LEVEL_PURGE && kv->meta.compacted > 0 &&

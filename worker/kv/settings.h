@@ -8,6 +8,7 @@
 #define SETTING_LEVEL "level"
 #define SETTING_COMPACTED "compacted"
 #define SETTING_MOVED "moved" /* from FEATURE_LEVEL_SESSIONS on */
+#define SETTING_ORIGIN "origin" /* no number, but the record of origin.h */
 /* From FEATURE_LEVEL_PURGE on, indexes of entries (tokens.h): */
 #define SETTING_COMPACTED_AT "compacted-at" /* of the last compaction that was not below an earlier one */
 #define SETTING_FORGOTTEN_FOR "forgotten-for" /* the same, once no remembered answer has its values */

@@ -17,7 +17,6 @@ struct kv {
 	struct table *table; /* that of the removals */
 	struct values values;
 	struct kv_meta meta;
-	uint64_t moved; /* the revision of the last kv_move(), which may have undone any change; 0: none */
 	uint64_t compacted_at; /* SETTING_COMPACTED_AT */
 	uint64_t spared; /* kv_spare() */
 	uint64_t row_bytes; /* kv_row_bytes() */

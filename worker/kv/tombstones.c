@@ -225,6 +225,6 @@ enum err step_last_change(struct run *r, const struct kv_step *s, struct kv_step
 	search.run = r;
 	if (s->key.size > 0 && s->limit > 0)
 		search_readable_keys(&search, range_of(SCOPE_PREFIX, s->key, s->to, &r->kv->range_end));
-	result->last_change = later_revision(search.revision, r->kv->moved);
+	result->last_change = later_revision(search.revision, r->kv->meta.moved);
 	return slice_pause(r, r->error, bytes_of(&search, sizeof(search)));
 }

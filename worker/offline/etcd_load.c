@@ -1,22 +1,34 @@
 #include "worker/offline/etcd_load.h"
 
 #include <inttypes.h>
+#include <sys/param.h>
 
 #include "common/report/log.h"
+#include "worker/etcdfile/key_census.h"
 #include "worker/replica/replica.h"
 #include "worker/replica/state/segment_files.h"
 #include "worker/replica/state/window_dir.h"
 
-/* The pages of the state are not full, and the archive has each change twice. */
-#define DISK_BYTES_PER_BYTE 2
 /* Before the room is measured, a start has made an empty state. That takes at most this part of the free space, and 1 MiB. */
 #define START_PARTS 128
 
-static bool read_etcd_data(const struct etcd_load *l, struct importer *im)
+static bool read_etcd_data(struct etcd_load *l, struct importer *im)
 {
-	im->last_version = l->conf->etcd_last_version;
-	return l->directory != NULL ? etcd_directory_import(l->directory, im)
-				    : import_database(im, l->db, true);
+	im->last_version = l->conf != NULL ? l->conf->etcd_last_version : NULL;
+	if (l->directory != NULL) {
+		etcd_directory_import(l->directory, im);
+	} else {
+		im->census = key_census_new(l->db);
+		import_database(im, l->db, true);
+	}
+	l->is_own = im->extras == EXTRAS_TAKEN;
+	l->cluster = im->cluster;
+	return im->work->error == ERR_OK;
+}
+
+static uint64_t count_reserve(const struct etcd_load *l)
+{
+	return replica_space_for_writes(l->disk, l->conf->log_segment, l->conf->log_budget);
 }
 
 bool etcd_load_check(struct etcd_load *l)
@@ -29,8 +41,9 @@ bool etcd_load_check(struct etcd_load *l)
 		l->doubt = xstrdup(buf_text(&im.doubt));
 	if (im.settled.size > 0)
 		log_warnx("%s", buf_text(&im.settled));
-	l->state_bytes = DISK_BYTES_PER_BYTE * im.key_bytes;
-	if (l->directory == NULL && disk_space(l->disk, &space) == ERR_OK && space < l->state_bytes)
+	l->state_bytes = im.disk_bytes;
+	if (l->directory == NULL && l->disk != NULL && disk_space(l->disk, &space) == ERR_OK &&
+	    space < l->state_bytes)
 		work_fail(im.work, ERR_NO_SPACE,
 		    "it needs about %" PRIu64 " MiB, and the disk has %" PRIu64 " MiB free",
 		    (l->state_bytes >> 20) + 1, space >> 20);
@@ -41,14 +54,14 @@ bool etcd_load_check(struct etcd_load *l)
 	buf_free(&alarms);
 	l->digests[0] = im.digest;
 	l->digests[1] = im.compacted_digest;
+	l->index = im.index;
 	import_fini(&im);
 	return im.work->error == ERR_OK;
 }
 
 bool etcd_load_has_room(const struct etcd_load *l, struct buf *why)
 {
-	const uint64_t needed =
-	    l->state_bytes + replica_space_for_writes(l->disk, l->conf->log_segment, l->conf->log_budget);
+	const uint64_t needed = l->state_bytes + count_reserve(l);
 	uint64_t space;
 
 	if (disk_space(l->disk, &space) != ERR_OK || space >= needed)
@@ -69,24 +82,58 @@ struct loaded_past {
 	struct segment_files files;
 	struct segment_draft draft;
 	uint64_t last;
+	const struct importer *importer;
+	uint64_t room; /* for the state and the segments together */
+	struct buf written; /* the last revision, the base and the size of each segment (u64 each) */
+	struct reader kept; /* the end of that: those that were not removed again */
+	uint64_t kept_bytes, dropped_to;
 };
 
+/* The state must fit, so the past gives way to all that the state may have grown to. */
+static void drop_oldest_segments(struct loaded_past *p)
+{
+	while (p->kept.left > 0 && p->importer->disk_bytes + p->kept_bytes > p->room) {
+		p->dropped_to = wire_get_u64(&p->kept);
+		segment_files_remove(p->files.disk, wire_get_raw(&p->kept, sizeof(uint64_t)));
+		p->kept_bytes -= wire_get_u64(&p->kept);
+	}
+}
+
+static void note_loaded_segment(struct loaded_past *p, const struct segment *s)
+{
+	const size_t dropped = p->written.size - p->kept.left;
+
+	wire_put_u64(&p->written, s->summary.last);
+	wire_put_u64(&p->written, s->summary.base);
+	wire_put_u64(&p->written, s->file_bytes);
+	p->kept = reader_of(buf_bytes(&p->written));
+	wire_get_raw(&p->kept, dropped);
+	p->kept_bytes += s->file_bytes;
+}
+
+/* The start of the node drops the segments before one that is missing. */
 static void write_loaded_segment(struct loaded_past *p)
 {
 	struct segment *s;
+	enum err e;
 
-	if (p->draft.revisions.size > 0 &&
-	    work_ok(p->work, segment_files_write(p->files.disk, &p->draft, p->owner, &s))) {
-		const enum err e = segment_files_name(&p->files, s);
-
-		if (e == ERR_OK)
-			segment_free(s);
-		work_ok(p->work, e);
+	if (p->draft.revisions.size == 0)
+		return;
+	if ((e = segment_files_write(p->files.disk, &p->draft, p->owner, &s)) == ERR_OK &&
+	    (e = segment_files_name(&p->files, s)) == ERR_OK) {
+		note_loaded_segment(p, s);
+		segment_free(s);
 	}
+	if (e == ERR_NO_SPACE)
+		p->room = 0;
+	else
+		work_ok(p->work, e);
+	drop_oldest_segments(p);
+	if (e == ERR_NO_SPACE)
+		p->dropped_to = p->last;
 	segment_draft_clear(&p->draft);
 }
 
-/* The start of the node drops the segments before a gap. */
 static void on_loaded_revision(void *arg, const struct window_revision *revision)
 {
 	struct loaded_past *p = arg;
@@ -97,6 +144,7 @@ static void on_loaded_revision(void *arg, const struct window_revision *revision
 		window_begin_draft(p->window, revision->number - 1, 0, &p->draft);
 	window_revision_put(&p->draft.revisions, revision);
 	p->last = revision->number;
+	drop_oldest_segments(p);
 }
 
 /* --- the state --- */
@@ -120,6 +168,26 @@ static void warn_of_import(const struct etcd_load *l, const struct importer *im)
 	buf_free(&alarms);
 }
 
+static bool record_origin(const struct etcd_load *l, struct importer *im)
+{
+	const struct kv_origin origin = {
+		.database = { im->index, im->digest.revision, im->digest.sum },
+		.compacted = { 0, im->compacted_digest.revision, im->compacted_digest.sum },
+		.imported = { MAX(l->directory->wal.last.index, im->index), im->meta.revision,
+		    import_digest_keys(im) },
+		.overruled = l->overruled,
+	};
+
+	return work_ok(im->work, builder_set_origin(im->builder, &origin));
+}
+
+static uint64_t measure_import_room(const struct etcd_load *l)
+{
+	uint64_t space;
+
+	return disk_space(l->disk, &space) == ERR_OK ? space - MIN(space, count_reserve(l)) : UINT64_MAX;
+}
+
 bool etcd_load_state(struct etcd_load *l, const struct new_cluster *plan, struct table *t)
 {
 	struct file_work *w = l->db->work;
@@ -130,18 +198,23 @@ bool etcd_load_state(struct etcd_load *l, const struct new_cluster *plan, struct
 		.work = w, .builder = builder_new(t), .on_revision = on_loaded_revision, .arg = &past
 	};
 
+	past.importer = &im;
+	past.room = measure_import_room(l);
 	window_set_limit(past.window, l->conf->window_memory);
 	segment_files_init(&past.files, l->disk);
 	if (work_ok(w, window_dir_make(l->disk)) &&
 	    work_ok(w, segment_files_clear(&past.files, past.window)) && read_etcd_data(l, &im) &&
-	    import_finish(&im)) {
+	    (l->directory == NULL || record_origin(l, &im)) && import_finish(&im)) {
 		write_loaded_segment(&past);
 		warn_of_import(l, &im);
+		if (past.dropped_to != 0)
+			log_warnx("the disk has no room for all of etcd's past revisions, so the oldest are "
+				  "dropped; reads and watches get \"compacted\" below revision=%" PRIu64,
+			    past.dropped_to);
 	}
 	l->meta = im.meta;
-	l->is_own = im.extras == EXTRAS_TAKEN;
-	l->cluster = im.cluster;
 	segment_draft_clear(&past.draft);
+	buf_free(&past.written);
 	window_free(past.window);
 	builder_free(im.builder);
 	import_fini(&im);

@@ -9,29 +9,34 @@
 struct etcd_load {
 	const struct bolt *db;
 	struct etcd_directory *directory; /* that has it; NULL: it is a snapshot */
+	/* etcd_load_check() needs neither of the next two. */
 	struct disk *disk; /* the node's data directory */
 	const struct conf *conf; /* borrowed for each call; a reload replaces it */
 	struct buf *oversized; /* as in struct importer, for etcd_load_check() */
+	uint64_t overruled; /* as in struct kv_origin */
 
 	/* After etcd_load_check(). */
 	char *
 	    alarms; /* etcd_alarms_describe() of all that are no doubt, or NULL; only with `oversized`. The caller frees it */
 	bool is_corrupt; /* the doubt is the alarm CORRUPT */
 	char *doubt; /* as in struct importer, or NULL; the caller frees it */
-	uint64_t state_bytes; /* what the state and its past will take on the disk, at most */
+	uint64_t state_bytes; /* what the state will take on the disk at most, without its past */
 	struct key_digest digests[2];
+	uint64_t index; /* as in struct importer */
 
 	/* After etcd_load_state(). */
 	struct kv_meta meta;
-	bool is_own; /* Holdfast has written the file, and all of its state is back */
-	uint64_t cluster; /* then: the one that has written it */
+
+	/* After either. */
+	uint64_t cluster; /* of Holdfast, that has written the file; or 0 */
+	bool is_own; /* etcd has not changed it since, so all of that state comes back */
 };
 
 /* Reads everything and writes nothing. False: Holdfast cannot take it, or the disk is too small for a snapshot. */
 bool etcd_load_check(struct etcd_load *l);
 /* After that: could the node take writes with the space that is free now? If not, appends cause and remedy as sentences. */
 bool etcd_load_has_room(const struct etcd_load *l, struct buf *why);
-/* Fills an empty table, and replaces the archive of the window. */
+/* Fills an empty table, and replaces the archive of the window. That gets the newest revisions for which the disk has room. */
 bool etcd_load_state(struct etcd_load *l, const struct new_cluster *plan, struct table *t);
 /* Then lets the cluster begin with etcd's revision and these members. */
 enum err etcd_load_begin_cluster(

@@ -55,11 +55,8 @@ static enum takeover_stage find_takeover_stage(struct takeover_files *f, bool wa
 		return TAKEOVER_EMPTIED;
 	if (is_formed)
 		return TAKEOVER_CLUSTER;
-	/* A vote was for a cluster that is now given up. */
-	if (f->alone) {
+	if (f->alone)
 		buf_clear(&f->guard.founders);
-		f->guard.vote = 0;
-	}
 	return TAKEOVER_ELECTION;
 }
 
@@ -108,7 +105,9 @@ enum err takeover_files_lock(
 		if ((e = checked_file_save(f->node, SOURCE_FILE, &record)) != ERR_OK)
 			return e;
 	}
-	f->guard.vote = vote;
+	/* A node that goes on alone keeps the vote that it has overruled, for the record of its import. */
+	if (!f->alone)
+		f->guard.vote = vote;
 	buf_append(&f->guard.founders, founders);
 	f->locked = true;
 	return etcd_guard_write(&f->guard, f->etcd, f->wal);

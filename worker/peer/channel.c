@@ -26,7 +26,7 @@ struct channel {
 	struct handshake *handshake; /* NULL outside PHASE_HANDSHAKE */
 	struct channel_options options;
 	bool dialed, connected, timed_out;
-	bool far_requires_tls;
+	bool far_requires_tls, far_is_etcd;
 	enum phase phase;
 	struct frame_reader reader;
 	struct send_queues send_queues;
@@ -139,6 +139,8 @@ static void refuse_with_magic(struct channel *c, const char *magic, const char *
 static void refuse_protocol(struct channel *c, struct bytes first)
 {
 	c->far_requires_tls = c->dialed && memcmp(first.data, FRAME_MAGIC_TLS, first.size) == 0;
+	/* How a request for /raft/stream or /raft/probing begins. */
+	c->far_is_etcd = bytes_equal(first, bytes_text("GET /raf"));
 	if (c->far_requires_tls)
 		channel_fail(c, "the other side requires TLS: this node needs the cluster's [peer] "
 				"secret_file or a tls_certificate");
@@ -428,6 +430,11 @@ const char *channel_reason(const struct channel *c)
 bool channel_was_connected(const struct channel *c)
 {
 	return c->connected;
+}
+
+bool channel_is_from_etcd(const struct channel *c)
+{
+	return c->far_is_etcd;
 }
 
 bool channel_failed_over_tls(const struct channel *c)

@@ -142,6 +142,8 @@ static void on_inbound_over(void *arg, struct channel *c)
 	const char *note = channel_failed_over_tls(c) ? p->options.rejection_note : NULL;
 
 	assert(n == NULL || n->inbound == g);
+	if (channel_is_from_etcd(c))
+		p->transport.etcd_called = loop_now(p->loop);
 	if (n != NULL) {
 		log_debug("node %s from %s is gone: %s", g->name, channel_far(c), channel_reason(c));
 		n->inbound = NULL;

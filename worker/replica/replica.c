@@ -14,6 +14,7 @@
 #include "worker/replica/members/login_key.h"
 #include "worker/replica/members/membership.h"
 #include "worker/replica/members/removal.h"
+#include "worker/replica/members/takeover.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/past/backfiller.h"
 #include "worker/replica/requests/gate.h"
@@ -256,6 +257,11 @@ void replica_flush(struct replica *r, struct instant now)
 		step_with_raft(r);
 	step_after_raft(r);
 	parts_end_turn(r);
+}
+
+bool replica_tell_origin(const struct replica *r, struct peer_takeover *out, struct buf *origin)
+{
+	return takeover_make_answer(r, out, origin);
 }
 
 struct replica_view replica_view(const struct replica *r)

@@ -3,6 +3,7 @@
 
 #include "worker/replica/base/join_client.h"
 #include "worker/replica/base/options.h"
+#include "worker/replica/base/takeover_proof.h"
 
 /*
  * A replica combines the raft core, the log, the state machine and the requests that wait for them. It reaches the
@@ -134,6 +135,8 @@ struct replica_view {
 	const char *last_lie; /* why another node's message was last refused; static; NULL: none was */
 };
 struct replica_view replica_view(const struct replica *r);
+/* What its cluster has imported of etcd, as takeover_make_answer() tells it. */
+bool replica_tell_origin(const struct replica *r, struct peer_takeover *out, struct buf *origin);
 /* Does it know a leader, and have the role for which it was added? */
 bool replica_is_established(const struct replica *r);
 /* The cluster that this node's answers come from: its own, or the one that it passes requests to; 0: none. */

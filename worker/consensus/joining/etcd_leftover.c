@@ -8,7 +8,7 @@
 
 #include "common/format/etcd_guard.h"
 #include "common/os/lane_thread.h"
-#include "worker/etcdfile/bolt_reader.h"
+#include "worker/consensus/joining/etcd_outline.h"
 #include "worker/etcdfile/schema.h"
 
 #define LOOK_EVERY span_ms(500)
@@ -16,12 +16,21 @@
 static struct etcd_leftover {
 	struct job job;
 	struct worker *worker;
-	char *root, *path; /* etcd's data directory, and its database */
+	const struct replica *replica;
+	char *root, *path, *wal; /* etcd's data directory, its database, and its --wal-dir or NULL */
 	struct lane *lane;
 	struct loop_timer *timer;
-	struct timespec changed; /* the file, before it was last read */
+	enum proof told; /* in the log */
+
+	/* The lane sets these. */
+	struct timespec changed; /* the database, before it was last read */
 	uint64_t bytes; /* at the last look; 0: there is no such file, or it has no data */
+	struct file_work work; /* of that reading */
+	struct takeover files;
+	struct buf outline;
 } leftover;
+
+/* --- on the lane --- */
 
 static void stop_at_first_row(void *work, struct bytes key, struct bytes value)
 {
@@ -31,20 +40,44 @@ static void stop_at_first_row(void *work, struct bytes key, struct bytes value)
 }
 
 /* etcd makes an empty database whenever it is started by mistake. One that cannot be read may have anything. */
-static bool has_etcd_data(const char *path)
+static bool has_etcd_data(int fd)
 {
 	static const enum bucket buckets[] = { BUCKET_KEY, BUCKET_LEASE, BUCKET_USERS, BUCKET_ROLES };
-	const int fd = open(path, O_RDONLY | O_CLOEXEC);
 	struct file_work work = { 0 };
 	struct bolt db;
 	bool is_empty = fd != -1 && bolt_open(&db, &work, fd);
 
 	for (size_t i = 0; is_empty && i < sizeof(buckets) / sizeof(buckets[0]); i++)
 		is_empty = bolt_walk(&db, bucket_names[buckets[i]], stop_at_first_row, &work);
-	if (fd != -1)
-		close(fd);
 	buf_free(&work.why);
 	return !is_empty;
+}
+
+static void forget_leftover_failure(struct etcd_leftover *l)
+{
+	l->work.error = ERR_OK;
+	buf_clear(&l->work.why);
+}
+
+/* If etcd's log has been removed already, the database is all that is left to compare. */
+static void read_leftover(struct etcd_leftover *l, int fd)
+{
+	struct etcd_directory d;
+	struct etcd_load load = { &d.db, &d, .disk = NULL };
+
+	forget_leftover_failure(l);
+	if (!etcd_directory_peek(&d, &l->work, l->root, ETCD_MEMBERS_MAX, l->wal) && d.lacks_log) {
+		forget_leftover_failure(l);
+		load.directory = NULL;
+		bolt_open(&d.db, &l->work, fd);
+	}
+	buf_clear(&l->outline);
+	if (l->work.error == ERR_OK && etcd_load_check(&load))
+		l->files = etcd_outline_files(&load, &l->outline);
+	/* Leases and users count too. */
+	l->files.has_data = true;
+	free(load.doubt);
+	etcd_directory_close(&d);
 }
 
 static void look_for_leftover(void *arg, struct jobs *jobs)
@@ -56,9 +89,62 @@ static void look_for_leftover(void *arg, struct jobs *jobs)
 	if (stat(l->path, &st) == -1 || !S_ISREG(st.st_mode)) {
 		l->bytes = 0;
 	} else if (st.st_ctim.tv_sec != l->changed.tv_sec || st.st_ctim.tv_nsec != l->changed.tv_nsec) {
+		const int fd = open(l->path, O_RDONLY | O_CLOEXEC);
+
 		l->changed = st.st_ctim;
-		l->bytes = has_etcd_data(l->path) ? (uint64_t)st.st_size : 0;
+		if ((l->bytes = has_etcd_data(fd) ? (uint64_t)st.st_size : 0) > 0)
+			read_leftover(l, fd);
+		if (fd != -1)
+			close(fd);
 	}
+}
+
+/* --- on the loop --- */
+
+static void tell_proof(struct etcd_leftover *l, enum proof proof, const struct peer_takeover *cluster)
+{
+	struct buf why = { 0 };
+
+	if (l->work.error != ERR_OK)
+		buf_append(&why, buf_bytes(&l->work.why));
+	else if (proof == PROOF_NOT_COMPARABLE)
+		buf_append_text(&why, kv_origin_of(cluster->origin).overruled != 0
+					  ? "it was forced, although another member may have had later data"
+					  : "the cluster has no record of it at their revision");
+	else
+		proof_describe_sides(&l->files, cluster, &why);
+	if (proof == PROOF_CONTRADICTED)
+		log_errorx(
+		    "etcd's files in %s contradict the import, and may be the only right copy: %s. Keep "
+		    "them on all members, and see \"If the swap fails\" in docs/move/FROM-ETCD.md",
+		    l->root, buf_text(&why));
+	else if (proof == PROOF_NOT_COMPARABLE)
+		log_warnx(
+		    "etcd's files in %s cannot be compared with the import: %s", l->root, buf_text(&why));
+	else
+		log_info("etcd's files in %s %s the import: %s", l->root,
+		    proof == PROOF_PROVEN ? "prove" : "are behind", buf_text(&why));
+	l->told = proof;
+	buf_free(&why);
+}
+
+/* The verdict stands while the node cannot tell, as during a quarantine. */
+static enum proof judge_leftover(struct etcd_leftover *l)
+{
+	struct peer_takeover cluster;
+	struct buf origin = { 0 };
+
+	if (replica_tell_origin(l->replica, &cluster, &origin)) {
+		enum proof proof;
+
+		/* This node is a member, with or without a leader. */
+		cluster.leaderless = false;
+		proof = l->work.error == ERR_OK ? proof_judge(&l->files, &cluster) : PROOF_NOT_COMPARABLE;
+		if (proof != l->told)
+			tell_proof(l, proof, &cluster);
+	}
+	buf_free(&origin);
+	return l->told;
 }
 
 static void on_leftover_seen(void *arg, struct job *job)
@@ -68,11 +154,13 @@ static void on_leftover_seen(void *arg, struct job *job)
 
 	(void)job;
 	if (l->bytes > 0 && m->etcd_leftover_bytes->value == 0)
-		log_warnx("%s is etcd's old database, which gets no writes: a job that copies it saves old "
-			  "data. Make backups with "
-			  "etcdctl snapshot save. When all is well, remove member/snap and member/wal/0* "
-			  "from %s, and 0* from any --wal-dir. Keep the file ffff*",
+		log_warnx(
+		    "%s is etcd's old database, which gets no writes: a job that copies it saves old "
+		    "data. Make backups with etcdctl snapshot save. When holdfastctl doctor advises it, "
+		    "remove member/snap and member/wal/0* from %s, and 0* from any --wal-dir. Keep the "
+		    "file ffff*",
 		    l->path, l->root);
+	metric_set(m->etcd_leftover_proof, l->bytes > 0 ? judge_leftover(l) : PROOF_NO_FILES);
 	metric_set(m->etcd_leftover_bytes, l->bytes);
 	if (l->bytes > 0)
 		loop_timer_set(l->timer, instant_add(loop_now(l->worker->loop), LOOK_EVERY));
@@ -90,14 +178,20 @@ static void on_leftover_due(void *arg)
 }
 
 /* The node's directory is member/holdfast in etcd's, also if holdfastd runs on it later. */
-void etcd_leftover_watch(struct worker *w)
+void etcd_leftover_watch(struct worker *w, const struct replica *r)
 {
 	struct etcd_leftover *l = &leftover;
 	char *data = xstrdup(w->conf->node_data), *root = dirname(dirname(data));
 	char *path = xasprintf("%s/member/snap/db", root), *guard = xasprintf("%s/" ETCD_GUARD_PATH, root);
 
 	if (access(path, F_OK) == 0 && (w->conf->etcd_process || access(guard, F_OK) == 0)) {
-		*l = (struct etcd_leftover){ .worker = w, .root = xstrdup(root), .path = xstrdup(path) };
+		*l = (struct etcd_leftover){ .worker = w,
+			.replica = r,
+			.root = xstrdup(root),
+			.path = xstrdup(path),
+			.wal = w->conf->etcd_wal_dir[0] != '\0' ? xstrdup(w->conf->etcd_wal_dir) : NULL,
+			.told = PROOF_PENDING };
+		metric_set(w->metrics->etcd_leftover_proof, PROOF_PENDING);
 		l->lane = lane_thread_new(
 		    w->loop, "leftover", (struct lane_work){ look_for_leftover, on_leftover_seen, l });
 		l->timer = loop_timer_new(w->loop, on_leftover_due, l);

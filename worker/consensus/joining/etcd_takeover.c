@@ -3,10 +3,10 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
 #include <sysexits.h>
 
 #include "common/report/log.h"
+#include "worker/consensus/joining/etcd_outline.h"
 #include "worker/consensus/joining/initial_cluster.h"
 #include "worker/consensus/joining/membership_report.h"
 #include "worker/offline/etcd_load.h"
@@ -14,7 +14,6 @@
 
 /* Nodes that are started together have found each other by then. */
 #define TELL_EVERY span_ms(3000)
-#define OUTLINE_PAIR_BYTES (2 * sizeof(uint64_t))
 
 struct etcd_takeover {
 	struct takeover rule;
@@ -93,23 +92,10 @@ static void keep_only_own_member(struct etcd_takeover *t)
 	buf_clear(&d->voter_sets);
 }
 
-static struct bytes make_outline(struct etcd_takeover *t)
-{
-	for (size_t i = 0; i < TAKEOVER_DIGESTS; i++) {
-		wire_put_u64(&t->outline, t->load.digests[i].revision);
-		wire_put_u64(&t->outline, t->load.digests[i].sum);
-	}
-	etcd_wal_put_terms(&t->directory.wal,
-	    TAKEOVER_OUTLINE_BYTES_MAX / OUTLINE_PAIR_BYTES - TAKEOVER_DIGESTS, &t->outline);
-	return buf_bytes(&t->outline);
-}
-
 static void stand_for_election(struct etcd_takeover *t, struct initial_cluster *initial)
 {
 	const struct conf *c = t->worker->conf;
 	struct etcd_directory *d = &t->directory;
-	const struct wal_position committed =
-	    etcd_wal_position(&d->wal, MAX(d->wal.commit, d->consistent_index));
 	const struct etcd_member *own;
 
 	if (c->etcd_take_over_alone)
@@ -126,14 +112,14 @@ static void stand_for_election(struct etcd_takeover *t, struct initial_cluster *
 		    d->v2_keys);
 	raft_config_get(&t->members, 0, initial->members);
 	own = etcd_members_find(&d->members, d->wal.member_id);
-	t->rule = (struct takeover){
-		.own = { d->wal.cluster_id, d->wal.member_id, d->wal.last.term, d->wal.last.index,
-		    t->files.guard.vote, .locked = t->files.locked, .outline = make_outline(t) },
-		.committed = { committed.term, committed.index },
-		.voter_sets = buf_bytes(&d->voter_sets),
-		.is_voter = own != NULL && !own->learner,
-		.save = on_takeover_step,
-	};
+	t->rule = etcd_outline_files(&t->load, &t->outline);
+	t->rule.own = (struct peer_takeover){ d->wal.cluster_id, d->wal.member_id, d->wal.last.term,
+		d->wal.last.index, t->files.alone ? 0 : t->files.guard.vote, .locked = t->files.locked,
+		.outline = t->rule.own.outline, .applied = t->rule.own.applied };
+	t->rule.may_undo_restore &= c->etcd_initial_cluster_exists;
+	t->rule.voter_sets = buf_bytes(&d->voter_sets);
+	t->rule.is_voter = own != NULL && !own->learner;
+	t->rule.save = on_takeover_step;
 	initial->takeover = &t->rule;
 	log_info("%s has data of etcd cluster=%" PRIx64 " member=%" PRIx64 " last=%" PRIu64 ".%" PRIu64
 		 " members=%zu",
@@ -155,7 +141,15 @@ static enum err fill_from_etcd(void *arg, struct table *table)
 
 static void import_as_source(struct etcd_takeover *t, struct tables *tables)
 {
-	log_info("this member has etcd's newest data, and imports it");
+	t->load.overruled = t->files.guard.vote;
+	if (t->load.overruled != 0)
+		log_warnx(
+		    "this member goes on alone, although it has voted for member %" PRIx64
+		    ". So its own files may lack writes that etcd has acknowledged. Keep etcd's files on "
+		    "all members, and see \"If the swap fails\" in docs/move/FROM-ETCD.md",
+		    t->load.overruled);
+	else
+		log_info("this member has etcd's newest data, and imports it");
 	work_ok(&t->work,
 	    takeover_files_import(&t->files, tables, fill_from_etcd, t, t->worker->conf->log_segment));
 	require_etcd_files(t);
@@ -278,8 +272,9 @@ void etcd_takeover_turn(struct etcd_takeover *t, const struct replica *r)
 		worker_must(takeover_files_finish(&t->files), "write " ETCD_GUARD_PATH " in", t->path);
 		etcd_directory_close(&t->directory);
 		*metric_board_taking_over(t->worker->board) = false;
-		log_info("this node has taken over from etcd; in %s, member/snap and member/wal/0* are no "
-			 "longer needed",
+		log_info(
+		    "this node has taken over from etcd; in %s, keep member/snap and member/wal/0* until "
+		    "holdfastctl doctor advises removing them",
 		    t->path);
 	} else if (replica_view(r).cluster == 0 && instant_passed(t->tell_at, loop_now(t->worker->loop))) {
 		tell_takeover_wait(t, r);

@@ -144,10 +144,10 @@ enum err step_history(struct run *r, const struct kv_step *s, struct kv_step_res
 	return ERR_OK;
 }
 
-/* A restore has skipped the revisions below kv->moved, and the old cluster may have changed the key in them. */
+/* A restore has skipped the revisions below kv->meta.moved, and the old cluster may have changed the key in them. */
 static bool has_held_since(const struct kv *kv, const struct record *record, uint64_t revision)
 {
-	return record->modify == revision || (record->modify < revision && revision >= kv->moved);
+	return record->modify == revision || (record->modify < revision && revision >= kv->meta.moved);
 }
 
 enum err versions_aim_below_floor(struct run *r, const struct kv_step *s)

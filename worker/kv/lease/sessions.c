@@ -111,7 +111,7 @@ static uint64_t read_sessions_index(struct run *r)
 {
 	uint64_t index = row_read_number(r, sessions_index_row);
 
-	return MAX(index, MAX(r->kv->moved, 1));
+	return MAX(index, MAX(r->kv->meta.moved, 1));
 }
 
 enum err step_get_session(struct run *r, const struct kv_step *s, struct kv_step_result *result)

@@ -205,6 +205,6 @@ enum err step_lookup(struct run *r, const struct kv_step *s, struct kv_step_resu
 	appended = reader_of(bytes_of(r->out->data + start, r->out->size - start));
 	result->last_change =
 	    kv_record_get(&appended, &record) ? record.modify : tombstones_of_key(r, s->key);
-	result->last_change = MAX(result->last_change, r->kv->moved);
+	result->last_change = MAX(result->last_change, r->kv->meta.moved);
 	return r->error;
 }

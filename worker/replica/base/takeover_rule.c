@@ -1,5 +1,7 @@
 #include "worker/replica/base/takeover_rule.h"
 
+#include "worker/replica/base/takeover_proof.h"
+
 struct reports {
 	const struct peer_takeover *list;
 	size_t count;
@@ -60,48 +62,14 @@ static bool is_vote_free(const struct takeover *t, struct reports all)
 	return t->own.vote == 0 || (chosen != NULL && chosen->vote != 0);
 }
 
-static bool digests_differ(struct bytes one, struct bytes other)
-{
-	struct reader a = reader_of(one);
-
-	for (int i = 0; i < TAKEOVER_DIGESTS; i++) {
-		const uint64_t revision = wire_get_u64(&a), digest = wire_get_u64(&a);
-		struct reader b = reader_of(other);
-
-		for (int j = 0; j < TAKEOVER_DIGESTS; j++) {
-			const uint64_t other_revision = wire_get_u64(&b), other_digest = wire_get_u64(&b);
-
-			if (revision == other_revision && digest != 0 && other_digest != 0 &&
-			    digest != other_digest)
-				return true;
-		}
-	}
-	return false;
-}
-
-/* Nothing is known of the entries before the outline's first position, but that their terms are not higher. */
-static bool has_position(struct bytes outline, struct raft_pos pos)
-{
-	struct reader r = reader_of(outline);
-
-	wire_get_raw(&r, sizeof(uint64_t) * 2 * TAKEOVER_DIGESTS);
-	for (bool is_first = true; r.left > 0 && !r.bad; is_first = false) {
-		const uint64_t term = wire_get_u64(&r), index = wire_get_u64(&r);
-
-		if (index >= pos.index)
-			return is_first ? pos.term <= term : pos.term == term;
-	}
-	return false;
-}
-
 static enum takeover_doubt judge_report(const struct takeover *t, const struct peer_takeover *p)
 {
+	const enum takeover_doubt doubt = proof_find_doubt(t, p);
+
 	if (t->voter_sets.size == 0)
 		return TAKEOVER_NO_DOUBT;
-	if (p->formed && p->outline.size > 0 && !has_position(p->outline, t->committed))
-		return TAKEOVER_ETCD_WENT_ON;
-	if (digests_differ(t->own.outline, p->outline))
-		return TAKEOVER_KEYS_DIFFER;
+	if (doubt != TAKEOVER_NO_DOUBT)
+		return doubt;
 	/* Only a locked node gets votes, and only from earlier logs. */
 	return p->vote == t->own.member && outranks(p, &t->own) ? TAKEOVER_PUT_BACK : TAKEOVER_NO_DOUBT;
 }

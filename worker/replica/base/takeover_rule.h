@@ -21,7 +21,12 @@
 
 struct takeover {
 	struct peer_takeover own; /* borrows its outline */
-	struct raft_pos committed; /* as far as its own files know */
+	/* About its files of etcd: */
+	struct raft_pos committed;
+	bool has_data;
+	uint64_t written_by; /* they were restored from a snapshot of this cluster of Holdfast; or 0 */
+	bool may_undo_restore; /* etcd has changed nothing since, and the node is to join a running cluster */
+
 	struct bytes voter_sets; /* as in worker/etcdfile/directory.h; empty: it goes on alone */
 	bool is_voter; /* after its last entry */
 	/* Makes `locked`, `vote` and `source` durable, and with `is_source` the cluster's first configuration. */
@@ -40,6 +45,9 @@ struct takeover {
 enum takeover_doubt {
 	TAKEOVER_NO_DOUBT,
 	TAKEOVER_KEYS_DIFFER, /* from those of the other node, at the same revision */
+	TAKEOVER_REVISIONS_DIFFER, /* at the same index, or its own lies beyond the import */
+	TAKEOVER_NO_IMPORT, /* the other node's cluster began empty */
+	TAKEOVER_RESTORED, /* from a snapshot of the other node's cluster */
 	TAKEOVER_ETCD_WENT_ON, /* it has a committed entry that the source lacks */
 	TAKEOVER_PUT_BACK, /* it has a vote for a later log than it has now */
 };

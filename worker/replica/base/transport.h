@@ -1,6 +1,7 @@
 #ifndef WORKER_REPLICA_BASE_TRANSPORT_H
 #define WORKER_REPLICA_BASE_TRANSPORT_H
 
+#include "common/clock.h"
 #include "common/rope.h"
 #include "common/wire.h"
 
@@ -71,6 +72,7 @@ enum traffic_class traffic_class(struct bytes frame);
 
 struct transport {
 	const struct transport_ops *ops;
+	struct instant etcd_called; /* when a member of etcd last called in its own protocol; {0}: never */
 };
 
 struct transport_ops {

@@ -19,6 +19,8 @@
 #define WAIT_FOR_ALL span_ms(1500)
 /* One refusal is not final: the leader may not have dialed this node's URL yet, or not have noticed the end of its predecessor. */
 #define REFUSALS_FOR span_ms(3000)
+/* A running member of etcd dials the others several times a second. */
+#define ETCD_CALL_COUNTS span_ms(3000)
 
 struct etcd_formation {
 	struct raft_config initial; /* has the reference of r->o.initial.members; empty if there is none */
@@ -202,6 +204,14 @@ static size_t list_founders(const struct replica *r, struct raft_member *founder
 	return started;
 }
 
+/* Then an initial member that is missing may be that etcd, and the others have been given wrong directories. */
+static bool is_called_by_etcd(const struct replica *r)
+{
+	const struct instant called = r->env.transport->etcd_called;
+
+	return called.ns != 0 && !instant_passed(instant_add(called, ETCD_CALL_COUNTS), r->now);
+}
+
 void etcd_formation_tick(struct replica *r)
 {
 	struct etcd_formation *f = r->etcd_formation;
@@ -223,7 +233,7 @@ void etcd_formation_tick(struct replica *r)
 	}
 	if (!ask_to_join(r) && !r->o.initial.exists && give_pledge(r))
 		started = list_founders(r, founders);
-	if (started <= f->initial.count / 2)
+	if (started <= f->initial.count / 2 || (started < f->initial.count && is_called_by_etcd(r)))
 		f->found_at = INSTANT_NEVER;
 	else if (started == f->initial.count || instant_passed(f->found_at, r->now))
 		formation_found(r, founders, f->initial.count);
@@ -260,6 +270,10 @@ static void describe_initial_wait(const struct replica *r, struct buf *text)
 		if (!is_own_place(r, m))
 			buf_printf(text, "; %.*s at %.*s %s", (int)m->id.size, (const char *)m->id.data,
 			    (int)m->peer.size, (const char *)m->peer.data, describe_initial_member(r, m));
+	if (!r->o.initial.exists && is_called_by_etcd(r))
+		buf_append_text(text, ". A running etcd takes this node for one of its members, but the data "
+				      "directory has no data of etcd, so this node founds no cluster. Check "
+				      "--data-dir and its mount; for a new cluster, stop that etcd");
 	for (size_t i = 0; (n = node_next(r, &i)) != NULL;)
 		if (n->reachable && n->cluster != 0) {
 			buf_append_text(text, ". " OUTAGE_LATE_MEMBER);

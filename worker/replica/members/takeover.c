@@ -6,6 +6,7 @@
 
 #include "common/report/log.h"
 #include "worker/replica/base/nodes.h"
+#include "worker/replica/base/takeover_proof.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/outage.h"
 
@@ -24,49 +25,85 @@ static const char *describe_doubt(enum takeover_doubt doubt, const struct peer_t
 {
 	if (doubt == TAKEOVER_PUT_BACK)
 		return "has voted for later data of this member than its directory has now. The takeover "
-		       "must "
-		       "begin again, and this member must come last";
+		       "must begin again, and this member must come last";
 	if (doubt == TAKEOVER_ETCD_WENT_ON)
 		return "has taken over without entries that etcd has committed here. Only one of the two "
 		       "histories can go on";
+	if (doubt == TAKEOVER_NO_IMPORT)
+		return "belongs to a cluster that began empty, and has imported no data of etcd. Stop its "
+		       "nodes, and check their --data-dir";
+	if (doubt == TAKEOVER_RESTORED)
+		return "belongs to the cluster from whose snapshot this directory was restored, in which "
+		       "this "
+		       "member has already been bootstrapped. For a restore, stop all members first, and "
+		       "restore the snapshot on that one too";
 	if (m->formed)
-		return "has taken over with other keys or values at the same revision. Either this member is "
-		       "corrupt or the running cluster is, so keep etcd's files on all members until you "
-		       "know";
-	return "has other keys or values at the same revision, so etcd's data is corrupt on one of the two. "
-	       "Start etcd again on both, compare the members with etcdctl endpoint hashkv --cluster, and "
-	       "replace "
-	       "the "
-	       "one that differs";
+		return doubt == TAKEOVER_KEYS_DIFFER
+			   ? "has taken over with other keys or values at the same revision. Either this "
+			     "member "
+			     "is corrupt or the running cluster is, so keep etcd's files on all members "
+			     "until you "
+			     "know"
+			   : "has taken over with a revision that contradicts this member's. One of the two "
+			     "lacks writes, so keep etcd's files on all members";
+	return doubt == TAKEOVER_KEYS_DIFFER
+		   ? "has other keys or values at the same revision, so etcd's data is corrupt on one of the "
+		     "two. Start etcd again on both, compare the members with etcdctl endpoint hashkv "
+		     "--cluster, and replace the one that differs"
+		   : "has a revision that contradicts this member's, so etcd has missed a write on one of "
+		     "the "
+		     "two. Start etcd again on both, compare the members with etcdctl endpoint hashkv "
+		     "--cluster, and replace the one that differs";
 }
 
 /* A node that has locked etcd out goes on, because no other program would start there. */
-static void act_on_doubt(struct replica *r, const struct node *n, const char *cause)
+static void act_on_doubt(
+    struct replica *r, const struct node *n, enum takeover_doubt doubt, const struct peer_takeover *m)
 {
 	struct takeover *t = r->o.initial.takeover;
-	char *why = xasprintf("the takeover is refused: %s %s; docs/move/FROM-ETCD.md has the steps; nothing "
-			      "of etcd's was changed",
-	    n->id, cause);
+	struct buf cause = { 0 };
+	char *why;
 
+	buf_printf(&cause, "%s %s. ", n->id, describe_doubt(doubt, m));
+	proof_describe_sides(t, m, &cause);
+	why = xasprintf("the takeover is refused: %s; docs/move/FROM-ETCD.md has the steps; nothing of "
+			"etcd's was changed",
+	    buf_text(&cause));
 	if (!t->own.locked)
 		fail_with(r, EX_CONFIG, why);
 	else if (!t->has_warned)
-		log_warnx("etcd is locked out already, so the takeover goes on in spite of this: %s %s",
-		    n->id, cause);
+		log_warnx("etcd is locked out already, so the takeover goes on in spite of this: %s",
+		    buf_text(&cause));
 	t->has_warned = true;
+	buf_free(&cause);
 	free(why);
 }
 
-static void answer_report(struct replica *r, uint64_t from)
+bool takeover_make_answer(const struct replica *r, struct peer_takeover *out, struct buf *origin)
 {
 	const struct takeover *t = r->o.initial.takeover;
 
-	formation_dial_back(r, from);
-	send_report(r, from,
-	    &(struct peer_takeover){ raft_config(r->raft)->cluster_id,
+	if (!takes_part(r) || r->meta.applied_index == 0 || r->quarantined != NULL)
+		return false;
+	kv_origin_put(origin, &r->meta.origin);
+	*out = (struct peer_takeover){ raft_config(r->raft)->cluster_id,
 		replica_member_id(r, r->identity.incarnation), .formed = 1,
 		.leaderless = raft_view(r->raft).leader == 0,
-		.outline = t != NULL ? buf_bytes(&t->source) : r->o.initial.etcd_source });
+		.outline = t != NULL ? buf_bytes(&t->source) : r->o.initial.etcd_source,
+		.own_cluster = r->identity.cluster, .moved = r->meta.moved, .origin = buf_bytes(origin) };
+	return true;
+}
+
+/* The asker locks etcd out when it gets an answer. So a node is silent until its state tells where it came from. */
+static void answer_report(struct replica *r, uint64_t from)
+{
+	struct peer_takeover answer;
+	struct buf origin = { 0 };
+
+	formation_dial_back(r, from);
+	if (takeover_make_answer(r, &answer, &origin))
+		send_report(r, from, &answer);
+	buf_free(&origin);
 }
 
 void on_takeover(struct replica *r, uint64_t from, const struct peer_takeover *m)
@@ -78,9 +115,9 @@ void on_takeover(struct replica *r, uint64_t from, const struct peer_takeover *m
 	if (n == NULL)
 		return;
 	if (t != NULL && m->cluster == t->own.cluster && (doubt = takeover_hear(t, m)) != TAKEOVER_NO_DOUBT)
-		act_on_doubt(r, n, describe_doubt(doubt, m));
+		act_on_doubt(r, n, doubt, m);
 	n->report = *m;
-	n->report.outline = (struct bytes){ NULL, 0 };
+	n->report.outline = n->report.origin = (struct bytes){ NULL, 0 };
 	n->report_until = instant_add(r->now, REPORT_COUNTS);
 	if (!m->formed && takes_part(r))
 		answer_report(r, from);
@@ -177,7 +214,8 @@ static const char *describe_etcd_place(const struct replica *r, const struct raf
 	if (n != NULL)
 		return "waits too";
 	if (m->listing.member_id == r->o.initial.takeover->own.vote)
-		return "has the newest data, and is importing it or must be started";
+		return "has the newest data, and is importing it or must be started (if it is lost for good, "
+		       "see \"If the swap fails\" in docs/move/FROM-ETCD.md)";
 	return node_at_member(r, m) != NULL ? "runs Holdfast, but has not reported this cluster's data"
 					    : "runs etcd or is down";
 }

@@ -10,6 +10,9 @@ void takeover_tick(struct replica *r, const struct raft_member *members, size_t 
 void takeover_describe_wait(
     const struct replica *r, const struct raft_member *members, size_t count, struct buf *text);
 
+/* Says what this node's cluster has imported. *out borrows `origin`, which is empty at first. False: its state does not tell yet. */
+bool takeover_make_answer(const struct replica *r, struct peer_takeover *out, struct buf *origin);
+
 void on_takeover(struct replica *r, uint64_t from, const struct peer_takeover *m);
 
 #endif

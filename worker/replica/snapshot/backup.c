@@ -84,7 +84,8 @@ static void on_backup_begun(struct replica *r, struct scan_user *u, uint64_t rev
 		return;
 	if (!r->backup->unformed)
 		put_staleness(r, &first);
-	log_info("a backup begins revision=%" PRIu64 "%s", revision, first.stale ? " stale=yes" : "");
+	(first.stale ? log_warnx : log_info)(
+	    "a backup begins revision=%" PRIu64 "%s", revision, first.stale ? " stale=yes" : "");
 	r->backup->stream.revision = revision;
 	r->put_status(r, &status);
 	first.result = buf_bytes(&status);

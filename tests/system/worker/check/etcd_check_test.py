@@ -14,6 +14,7 @@ from credentials import Authority
 from etcd_data import client_of, files_of_etcd, launch_etcd, serving
 from etcd_users import User, b64
 from launched import LAUNCHER, REAL_ETCD, flags_of, launch
+from migrations import run_check
 from nodes import PATIENCE
 from small_disks import MIB, FILLER, fill, small_fixture  # noqa: F401
 from wired import peer_tls, start_wired_etcds, swap_wired, wire, wired_flags, writes
@@ -21,17 +22,6 @@ from wired import peer_tls, start_wired_etcds, swap_wired, wire, wired_flags, wr
 PLAIN, WITH_TLS = "http://127.0.0.1:{p}", "https://127.0.0.9:{p}"
 # One walk of the database then outlasts many commits, as that of a large one does.
 SLOW_READS = ["strace", "-f", "--seccomp-bpf", "-o", "/dev/null", "-e", "trace=pread64", "-e", "inject=pread64:delay_enter=300"]
-
-
-def run_check(*flags, before=(), **how):
-    """Returns the findings by their kind."""
-    done = subprocess.run([*before, LAUNCHER, *flags], capture_output=True, text=True, timeout=10 * PATIENCE, check=False, **how)
-    *lines, verdict = done.stdout.splitlines() or [done.stderr]
-    found = {kind: [line for line in lines if line.startswith(kind)] for kind in ("problem", "warning", "note")}
-    assert sum(map(len, found.values())) == len(lines), done.stdout
-    assert (done.returncode, verdict.split(".")[0]) == (
-        (1, "This member is not ready for the swap") if found["problem"] else (0, "This member is ready for the swap")), done.stdout
-    return found
 
 
 def check(node, *flags, **how):
@@ -62,7 +52,8 @@ def test_a_sound_member_passes_and_nothing_is_touched(nodes, tmp_path):
     trace = tmp_path / "trace"
     found = check(a, "--max-wals=9", f"--log-outputs={tmp_path}/log", before=["strace", "-f", "-o", trace])
     assert_findings(found["problem"] + found["warning"])
-    assert_findings(found["note"], "--max-wals is ignored", "(b) can be reached", "(c) can be reached", "would listen where")
+    assert_findings(found["note"], "--max-wals is ignored", "(b) can be reached", "(c) can be reached", "would listen where",
+                    "3 members have the same data")
     for line in trace.read_text().splitlines():
         assert not any(f" {name}(" in line for name in ("flock", "listen", "mkdir", "mkdirat", "rename", "unlink", "fsync")), line
         assert not any(word in line for word in ("O_CREAT", "O_RDWR|", "F_SETLK", "F_OFD_SETLK")), line
@@ -70,6 +61,7 @@ def test_a_sound_member_passes_and_nothing_is_touched(nodes, tmp_path):
         node.stop()
     before = files_of_etcd(a), sorted(pathlib.Path(a.data).rglob("*"))
     assert_findings(check(a)["warning"], "(b) does not answer", "(c) does not answer")
+    assert any("not checked: the members and their data" in line for line in check(a)["note"])
     assert (files_of_etcd(a), sorted(pathlib.Path(a.data).rglob("*"))) == before
     writes([launch_etcd(node, *wired_flags(node)) for node in members])
     a.stop()

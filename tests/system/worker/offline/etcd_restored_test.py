@@ -1,7 +1,5 @@
 """The program etcd on a directory of etcd's, and on one that etcdctl has restored from a snapshot of either store."""
 
-import subprocess
-
 import pytest
 import requests
 from etcd3.etcdrpc import rpc_pb2 as pb
@@ -10,11 +8,8 @@ from etcd_data import EVERYTHING, client_of, events_between, launch_etcd, servin
 from etcd_members import peer_url
 from etcd_users import User, b64, enable_auth
 from launched import initial_cluster, launch
+from migrations import etcdctl
 from nodes import PATIENCE, bearer, wait_until
-
-
-def etcdctl(*words):
-    subprocess.run(["etcdctl", f"--command-timeout={PATIENCE}s", f"--dial-timeout={PATIENCE}s", *words], check=True, timeout=2 * PATIENCE)
 
 
 def start(node, program=launch):

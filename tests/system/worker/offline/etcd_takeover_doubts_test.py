@@ -7,44 +7,13 @@ import shutil
 
 import pytest
 
-from etcd_data import EVERYTHING, GUARD, client_of, contents, files_of_etcd, launch_etcd, serving, start_etcds, unlock
+from etcd_data import EVERYTHING, GUARD, client_of, files_of_etcd, launch_etcd, serving, start_etcds, unlock
 from etcd_members import call, peer_url
 from etcd_users import User, b64
 from launched import LAUNCHER, flags_of, initial_cluster, launch
+from migrations import JOIN, join_empty, keys, put, refusal, swap_in_order, three_etcds, write_unfinished_guard
 from nodes import wait_until
 from small_disks import FILLER, MIB, fill, small_fixture  # noqa: F401
-
-JOIN = "--initial-cluster-state=existing"
-
-
-def put(node, key, value=""):
-    wait_until(lambda: "header" in call(node, "kv/put", key=b64(key), value=b64(value)), f"a put at {node.id}")
-
-
-def keys(node):
-    return {kv.key.decode(): kv.value.decode() for kv in contents(User(serving(node)))["keys"]}
-
-
-def three_etcds(nodes):
-    members = start_etcds([nodes.node(name) for name in "abc"])
-    put(members[0], "first")
-    return members
-
-
-def swap_in_order(*members):
-    for node in members:
-        node.stop()
-        launch(node)
-    for node in members:
-        node.wait_log("has taken over from etcd")
-
-
-def refusal(node, *flags):
-    before = files_of_etcd(node)
-    launch(node, *flags)
-    wait_until(lambda: node.process.poll() is not None or os.path.exists(f"{node.data}/{GUARD}"), "the verdict")
-    assert files_of_etcd(node) == before and node.wait_exit() == 1 and "nothing of etcd's was changed" in node.log()
-    return node.log()
 
 
 def copy_of(node):
@@ -54,11 +23,6 @@ def copy_of(node):
 def put_back(node, copy):
     shutil.rmtree(node.data)
     os.rename(copy, node.data)
-
-
-def join_empty(node, members):
-    shutil.rmtree(node.data)
-    return launch(node, initial_cluster(members), JOIN)
 
 
 # --- room ---
@@ -117,17 +81,10 @@ def test_a_disk_that_fills_while_the_node_waits_is_refused_but_not_once_etcd_is_
     wait_until(lambda: a.process.poll() is not None or os.path.exists(f"{a.data}/{GUARD}"), "the verdict")
     assert not os.path.exists(f"{a.data}/{GUARD}") and a.wait_exit() == 1 and "MiB free" in a.log()
     swap_in_order(c)
-    shutil.copy(f"{nodes.directory}/{write_unfinished_guard(nodes)}", f"{a.data}/{GUARD}")
+    write_unfinished_guard(nodes, a)
     launch(a).wait_log("(?s)the takeover goes on in spite of this.*etcd is locked out of")
     os.unlink(f"{a.data}/{FILLER}")
     assert keys(a).keys() == {"first"}
-
-
-def write_unfinished_guard(nodes):
-    """The second guard of --wal-dir is one of a node that has only locked etcd out. Returns its path below the nodes' directory."""
-    launch(node := nodes.node("other"), f"--wal-dir={nodes.directory}/wal").wait_log("all workers are at work")
-    node.stop()
-    return "wal/" + os.path.basename(GUARD)
 
 
 def test_a_node_whose_files_are_removed_while_it_waits_leaves_the_takeover_to_the_others(nodes):
@@ -185,7 +142,7 @@ def test_or_the_data_of_holdfast(nodes):
 def test_a_locked_node_only_warns_of_another_history(nodes):
     _, b, _ = let_etcd_go_on(nodes)
     b.stop()
-    shutil.copy(f"{nodes.directory}/{write_unfinished_guard(nodes)}", f"{b.data}/{GUARD}")
+    write_unfinished_guard(nodes, b)
     launch(b).wait_log("(?s)in spite of this: a has taken over without entries.*waits for a leader to add it")
 
 
