@@ -8,7 +8,7 @@
 #include "ctl/cli/options.h"
 #include "ctl/io/output.h"
 #include "ctl/target/claim.h"
-#include "ctl/target/reading.h"
+#include "ctl/target/wide_list.h"
 #include "worker/backup/chain/verification.h"
 
 #define AWAITED_INTERVALS 3 /* beyond --timeout */
@@ -150,11 +150,16 @@ static void on_check_span(void *arg, const struct chain_span *span)
 	c->to = span->to;
 }
 
+static enum err list_for_check(void *arg, uint64_t index, uint64_t known, struct chain_files *out)
+{
+	return wide_list_deltas(arg, index, known, out);
+}
+
 static void check_file_names(struct target_check *c)
 {
 	struct playback *p = &c->reading.playback;
-	struct verification v = { p, .promise = c->claim.promise, .on_span = on_check_span,
-		.on_note = on_check_note, .arg = c };
+	struct verification v = { p, .promise = c->claim.promise, .list_deltas = list_for_check,
+		.on_span = on_check_span, .on_note = on_check_note, .arg = c };
 	enum err e;
 
 	if (option_given(OPT_SINCE))

@@ -98,6 +98,7 @@ void reading_open(struct target_reading *r, const char *url)
 					  .now_ms = clock_wall_ms(),
 					  .wait = wait_for_reading,
 					  .arg = r } };
+	r->root = root;
 	r->credentials = credentials;
 	if (option_given(OPT_IDENTITY)) {
 		input_read(option_text(OPT_IDENTITY), KEY_FILE_BYTES_MOST, &identities);
@@ -107,7 +108,6 @@ void reading_open(struct target_reading *r, const char *url)
 	r->tables = store_new(&(struct store_options){ .data_dir = draft_temporary_directory() });
 	buf_free(&identities);
 	buf_free(&why);
-	free(root);
 }
 
 void reading_close(struct target_reading *r)
@@ -116,6 +116,7 @@ void reading_close(struct target_reading *r)
 	store_free(r->tables);
 	target_close(r->playback.inventory.target);
 	credential_source_free(r->credentials);
+	free(r->root);
 }
 
 struct backup_goal reading_goal(const struct target_reading *r, const char *option, const char *text)

@@ -10,6 +10,7 @@
 /* The target of a continuous backup, with the keys of --credentials and --identity. It must not be moved. */
 struct target_reading {
 	struct playback playback;
+	char *root; /* the URL without the name of a history */
 	struct credential_source *credentials;
 	struct tables *tables;
 	struct table *table; /* temporary; or NULL */

@@ -142,7 +142,13 @@ enum err inventory_old_deltas(const struct inventory *v, uint64_t index, size_t 
 
 enum err inventory_deltas(const struct inventory *v, uint64_t index, struct chain_files *out)
 {
-	struct file_selection s = { out, UINT64_MAX, SIZE_MAX };
+	return inventory_deltas_until(v, index, UINT64_MAX, out);
+}
+
+enum err inventory_deltas_until(
+    const struct inventory *v, uint64_t index, uint64_t last, struct chain_files *out)
+{
+	struct file_selection s = { out, last, SIZE_MAX };
 
 	out->count = 0;
 	return list_chain_files((struct file_listing){ v, select_chain_file, .arg = &s }, false,

@@ -59,6 +59,9 @@ enum err inventory_old_deltas(
     const struct inventory *v, uint64_t index, size_t most, struct chain_files *out);
 /* All deltas that end after `index`. */
 enum err inventory_deltas(const struct inventory *v, uint64_t index, struct chain_files *out);
+/* Those of them that end at `last` or before. */
+enum err inventory_deltas_until(
+    const struct inventory *v, uint64_t index, uint64_t last, struct chain_files *out);
 /* The chain ends with the delta that has the goal's revision or index. No time ends it. */
 enum err inventory_chain(
     const struct inventory *v, struct backup_point from, struct backup_goal goal, struct chain *out);

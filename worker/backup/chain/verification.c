@@ -247,6 +247,15 @@ static void check_oldest_base(struct history_check *c)
 	buf_free(&text);
 }
 
+static enum err list_checked_deltas(struct history_check *c, uint64_t index)
+{
+	const struct verification *v = c->verification;
+	const uint64_t known = MAX(c->bases.list[c->bases.count - 1].end.index, c->heartbeat.complete.index);
+
+	return v->list_deltas != NULL ? v->list_deltas(v->arg, index, known, &c->deltas)
+				      : inventory_deltas(&c->playback->inventory, index, &c->deltas);
+}
+
 static void check_history(struct history_check *c)
 {
 	const struct inventory *v = &c->playback->inventory;
@@ -269,7 +278,7 @@ static void check_history(struct history_check *c)
 	}
 	check_oldest_base(c);
 	first = find_first_checked_base(c);
-	if ((c->failure = inventory_deltas(v, c->bases.list[first].end.index, &c->deltas)) != ERR_OK)
+	if ((c->failure = list_checked_deltas(c, c->bases.list[first].end.index)) != ERR_OK)
 		return;
 	look_for_oldest_base(c);
 	check_listed_files(c, first);

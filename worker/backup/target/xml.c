@@ -23,7 +23,8 @@ static void on_xml_start(void *arg, const char *name, const char **attributes)
 	struct xml_walker *w = arg;
 
 	(void)attributes;
-	buf_printf(&w->path, "/%s", skip_xml_prefix(name));
+	buf_append_text(&w->path, "/");
+	buf_append_text(&w->path, skip_xml_prefix(name));
 	buf_clear(&w->text);
 }
 

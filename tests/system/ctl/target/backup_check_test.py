@@ -1,5 +1,6 @@
 """holdfastctl backup --check, and the nodes that read the heartbeat."""
 
+import json
 import signal
 import time
 
@@ -178,7 +179,7 @@ def put_earlier_names(s3, count):
 
 
 def test_it_lists_each_name_once_and_reads_two_files(nodes, s3):
-    """A week has 605 pages of names, so one list of them is all that fits into half a minute."""
+    """A week has 605 pages of names. Here are 100, which it lists in four ranges at once."""
     source, target = Target(nodes), Target(nodes, f"s3://{BUCKET}", s3.credentials())
     first = nodes.node(**source.options).start()
     ship(first, "a"), first.stop()
@@ -187,10 +188,16 @@ def test_it_lists_each_name_once_and_reads_two_files(nodes, s3):
     wait_shipped(node.start()), ship(node, "b")
     wait_until(lambda: any(key.endswith("heartbeat") for key in list(s3.objects)), "a heartbeat")
     node.signal(signal.SIGSTOP, "backup")
-    put_earlier_names(s3, 2000)
-    s3.page = 20
+    put_earlier_names(s3, 4000)
+    s3.page = 40
     s3.counts.clear()
-    report = Ctl(nodes, node).json(f"backup --check {target.flags}")
+    ctl, rule = Ctl(nodes, node), s3.hold("list", "/delta/")
+    process = ctl.start(f"-o json backup --check {target.flags}")
+    wait_until(lambda: len(rule.keys) >= 4, "four lists at once")
+    rule.end()
+    report = json.loads(ctl.finish(process).out)
+    assert report["revision"] - report["from"]["revision"] > 4000
+    assert 100 < s3.counts["list"] + s3.counts["versions"] < 120 and s3.counts["get"] <= 3, s3.counts
+    s3.refuse("list", "/delta/", times=1)
+    assert "AccessDenied" in ctl(f"backup --check {target.flags}", status=7).err
     node.signal(signal.SIGCONT, "backup")
-    assert report["revision"] - report["from"]["revision"] > 2000
-    assert 100 < s3.counts["list"] + s3.counts["versions"] < 115 and s3.counts["get"] <= 3, s3.counts
