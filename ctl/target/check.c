@@ -229,6 +229,9 @@ static void read_newest_base(struct target_check *c)
 	e = playback_base(p, base, NULL);
 	if (e == ERR_OK || e == ERR_BUSY) {
 		c->key = base->is_encrypted ? "fits" : "not needed";
+		if (!base->is_encrypted && p->identities.count > 0)
+			warn_in_check(c, xstrdup("you have named a key, but the newest base is not "
+						 "encrypted; set [backup] recipients"));
 	} else if (p->lacks_key && p->identities.count == 0) {
 		c->key = "not tried";
 	} else {

@@ -78,6 +78,20 @@ def test_object_lock_takes_heartbeats_and_keeps_what_was_deleted(nodes):
     wait_until(lambda: ship(node, "a") and "lifecycle rule" in node.log(), "the warning about versions")
 
 
+def test_the_check_and_a_restore_tell_histories_behind_real_delete_markers_apart(nodes):
+    s3 = LockedMinio(nodes)
+    target, histories = s3.target("prod"), []
+    for name in "old", "new":
+        node = nodes.node(name, **target.options).start()
+        point = ship(node, name)
+        histories.append(Ctl(nodes, node).json(f"backup --check {target.flags}")["history"])
+        node.stop()
+    s3.mc("rm", "--recursive", "--force", f"s3/{BUCKET}/prod/{histories[0]}/")
+    assert target.point() == point and len(spans_of(nodes, target)) == 1
+    s3.mc("rm", "--recursive", "--force", f"s3/{BUCKET}/prod/{histories[1]}/")
+    assert f"all files of {histories[1]} were deleted" in target.restore(status=64)[1]
+
+
 @on_both
 def test_parts_names_of_hosts_and_removal(nodes, server):
     s3 = server(nodes)
@@ -86,6 +100,7 @@ def test_parts_names_of_hosts_and_removal(nodes, server):
     full = [put(node, n, os.urandom(1 << 20)) for n in range(20)][-1]
     wait_until(lambda: ship(node, "a") and spans_of(nodes, target, "--list")[0]["from"]["revision"] > full, "the end of old chains")
     last = wait_shipped(node)
+    Ctl(nodes, node)(f"backup --check {target.flags}")
     assert metric_of(node, "backup_shipping_failures_total") == 0
     assert node.stop() == 0 and len(spans_of(nodes, target)) == 1 and target.point() == last
     assert "SignatureDoesNotMatch" in s3.target(aws_secret_access_key="wrong").restore(status=77)[1]

@@ -6,6 +6,7 @@ import time
 
 import pytest
 
+from api_client import Api
 from ctl import Ctl, ready
 from nodes import wait_until
 from offline import offline
@@ -56,6 +57,16 @@ def test_without_a_target_it_fails_and_without_a_heartbeat_doctor_has_not_checke
     node.options |= Target(nodes).options | {"backup_heartbeat": "0s"}
     ship(node.start(), "a")
     assert "it is not encrypted" in ctl("backup --check").out and "not checked" in ctl("doctor --read-only").out
+
+
+def test_a_caller_who_is_no_admin_must_name_the_target(nodes):
+    target = Target(nodes)
+    ctl, node = ready(nodes, **target.options)
+    wait_shipped(node)
+    token = private_file(target.path.with_suffix(".token"), Api(node).principal("cron", "read keys a"))
+    Api(node).protect()
+    assert "name the target" in ctl(f"backup --check --token-file {token}", status=2).err
+    ctl(f"backup --check {target.url} --token-file {token}")
 
 
 def test_a_cluster_whose_target_ends_with_a_history_is_found_and_warned_of(nodes):

@@ -58,6 +58,7 @@ def test_a_promotion_tells_the_age_of_the_heartbeat_and_plain_files_after_it_are
     standby.options["backup-target"] = standby.options.pop("backup-follow")
     ship(standby.start(), "b")
     assert "continuous_backup_unencrypted" in findings(Ctl(nodes, standby)) and "is not encrypted, although" in standby.log()
+    assert "warning: you have named a key" in Ctl(nodes, standby)(f"backup --check {target.flags}").err
     assert re.search(rf"from the history {history}, whose last heartbeat is of \S+, .*\d+ s ago", said)
     standby.stop()
     standby.options["backup-recipients"] = target.options["backup_recipients"]
