@@ -17,6 +17,7 @@
 #define ANSWER_BYTES_MOST ((size_t)1 << 20)
 #define HEAD_END "\r\n\r\n"
 #define CLUSTER_HEADER "\r\nX-Etcd-Cluster-ID:"
+#define LENGTH_HEADER "\r\nContent-Length:"
 #define TLS_ALERT 0x15
 #define SKIP_FLAG "--peer-skip-client-san-verification"
 
@@ -97,7 +98,18 @@ static bool judge_own_certificate(const struct probe *p)
 
 /* --- the call --- */
 
-/* Appends the answer up to the end of its head, or with `is_whole` up to the end of the connection. HTTP/1.0 has no chunks. */
+/* etcd may take five seconds to close a connection, so that is awaited only for a body without a length. */
+static bool has_answer_ended(struct buf *answer, bool is_whole)
+{
+	const char *text = buf_text(answer), *end = strstr(text, HEAD_END);
+	const char *length = strcasestr(text, LENGTH_HEADER);
+
+	return end != NULL && (!is_whole || (length != NULL && length < end &&
+						strlen(end + strlen(HEAD_END)) >=
+						    strtoull(length + strlen(LENGTH_HEADER), NULL, 10)));
+}
+
+/* Appends the head of the answer, and with `is_whole` also its body. HTTP/1.0 has no chunks. */
 static void request_of_etcd(const struct probe *p, int fd, struct tls_call *tls, const char *path,
     const char *body, bool is_whole, struct buf *answer)
 {
@@ -111,7 +123,7 @@ static void request_of_etcd(const struct probe *p, int fd, struct tls_call *tls,
 		tls_call_send(tls, bytes_text(request));
 	else
 		send(fd, request, strlen(request), MSG_NOSIGNAL);
-	while (answer->size < ANSWER_BYTES_MOST && (is_whole || strstr(buf_text(answer), HEAD_END) == NULL)) {
+	while (answer->size < ANSWER_BYTES_MOST && !has_answer_ended(answer, is_whole)) {
 		const ssize_t n = tls != NULL ? tls_call_receive(tls, piece, sizeof(piece))
 					      : recv(fd, piece, sizeof(piece), 0);
 
