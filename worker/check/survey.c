@@ -12,7 +12,8 @@
 #define ANSWER_SECONDS 120 /* etcd reads its whole database for a hash */
 #define CATCH_UP span_ms(10000)
 #define CATCH_UP_PAUSE_US 100000
-#define COMPARISONS_MOST 3 /* a compaction may come in between */
+#define COMPARISONS_MOST 4 /* a compaction may come in between */
+#define COMPARISON_PAUSE_SECONDS 2
 
 struct surveyed {
 	const struct etcd_member *member;
@@ -22,6 +23,7 @@ struct surveyed {
 	/* Of the last comparison. */
 	enum { HASH_UNKNOWN, HASH_KNOWN, HASH_NOT_REACHED } outcome;
 	uint64_t revision, compacted, hash;
+	uint64_t first_compacted; /* in the first comparison */
 };
 
 struct survey {
@@ -152,7 +154,7 @@ static void report_hashes(const struct survey *s, uint64_t revision)
 	const struct surveyed *first = find_first_hash(s);
 	struct buf found = { 0 }, unchecked = { 0 };
 	size_t compared = 0;
-	bool differ = false;
+	bool differ = false, is_missed = false;
 
 	for (const struct surveyed *m = s->all; m < s->all + s->count; m++) {
 		if (m->outcome == HASH_NOT_REACHED) {
@@ -162,7 +164,13 @@ static void report_hashes(const struct survey *s, uint64_t revision)
 			buf_printf(&found, "; %s has the hash %" PRIu64, m->name, m->hash);
 			differ |= m->hash != first->hash;
 			compared++;
+		} else if (m->outcome == HASH_KNOWN && m->compacted == m->first_compacted &&
+			   first->compacted == first->first_compacted) {
+			buf_printf(&found, "; %s stays compacted at revision %" PRIu64 ", and %s at %" PRIu64,
+			    m->name, m->compacted, first->name, first->compacted);
+			differ = true;
 		} else {
+			is_missed |= m->answers;
 			buf_printf(&unchecked, "%s%s", unchecked.size > 0 ? ", " : "", m->name);
 		}
 	}
@@ -175,7 +183,7 @@ static void report_hashes(const struct survey *s, uint64_t revision)
 	else if (compared > 1)
 		log_info("%zu members have the same data at revision %" PRIu64, compared, revision);
 	if (unchecked.size > 0)
-		log_info(
+		(is_missed ? log_warnx : log_info)(
 		    "not checked: whether the data is the same at %s, where no etcd has told a hash that "
 		    "can be compared",
 		    buf_text(&unchecked));
@@ -187,8 +195,12 @@ static void compare_data(struct survey *s)
 {
 	uint64_t revision = collect_hashes(s);
 
-	for (int i = 1; i < COMPARISONS_MOST && !are_hashes_comparable(s); i++)
+	for (struct surveyed *m = s->all; m < s->all + s->count; m++)
+		m->first_compacted = m->outcome == HASH_KNOWN ? m->compacted : UINT64_MAX;
+	for (int i = 1; i < COMPARISONS_MOST && !are_hashes_comparable(s); i++) {
+		sleep(COMPARISON_PAUSE_SECONDS);
 		revision = collect_hashes(s);
+	}
 	report_hashes(s, revision);
 }
 

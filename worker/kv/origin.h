@@ -18,8 +18,7 @@ struct kv_point {
 struct kv_origin {
 	struct kv_point database, compacted; /* the source's database, and its last compaction */
 	struct kv_point imported; /* after the rest of its log. All zeros: there is no record */
-	uint64_t
-	    overruled; /* a member for which the source had voted before it was forced to go on alone; or 0 */
+	uint64_t overruled; /* a voter without which the source was forced to go on; or 0 */
 };
 
 void kv_origin_put(struct buf *b, const struct kv_origin *o);

@@ -1,8 +1,11 @@
 #include "worker/consensus/joining/etcd_leftover.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
 #include <stdlib.h>
+#include <string.h>
+#include <sys/param.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -84,9 +87,14 @@ static void look_for_leftover(void *arg, struct jobs *jobs)
 {
 	struct etcd_leftover *l = arg;
 	struct stat st;
+	const int error = stat(l->path, &st) == -1 ? errno : 0;
 
 	(void)jobs;
-	if (stat(l->path, &st) == -1 || !S_ISREG(st.st_mode)) {
+	if (error != 0 && error != ENOENT) {
+		work_fail(&l->work, ERR_IO, "cannot look at %s: %s", l->path, strerror(error));
+		l->changed = (struct timespec){ 0 };
+		l->bytes = MAX(l->bytes, 1);
+	} else if (error != 0 || !S_ISREG(st.st_mode)) {
 		l->bytes = 0;
 	} else if (st.st_ctim.tv_sec != l->changed.tv_sec || st.st_ctim.tv_nsec != l->changed.tv_nsec) {
 		const int fd = open(l->path, O_RDONLY | O_CLOEXEC);
@@ -184,7 +192,8 @@ void etcd_leftover_watch(struct worker *w, const struct replica *r)
 	char *data = xstrdup(w->conf->node_data), *root = dirname(dirname(data));
 	char *path = xasprintf("%s/member/snap/db", root), *guard = xasprintf("%s/" ETCD_GUARD_PATH, root);
 
-	if (access(path, F_OK) == 0 && (w->conf->etcd_process || access(guard, F_OK) == 0)) {
+	if ((access(path, F_OK) == 0 || errno == EIO) &&
+	    (w->conf->etcd_process || access(guard, F_OK) == 0)) {
 		*l = (struct etcd_leftover){ .worker = w,
 			.replica = r,
 			.root = xstrdup(root),

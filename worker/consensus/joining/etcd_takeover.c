@@ -49,7 +49,8 @@ static void refuse_if_in_doubt(struct etcd_takeover *t)
 	if (doubts.size > 0 && !t->files.locked)
 		fatalx(EX_IOERR,
 		    "cannot take over %s, and nothing of etcd's was changed. %s If a majority has taken over "
-		    "already, empty this directory instead, and start with --initial-cluster-state=existing",
+		    "already, move this directory aside instead, and start with "
+		    "--initial-cluster-state=existing",
 		    t->path, buf_text(&doubts));
 	if (doubts.size > 0)
 		log_warnx("etcd is locked out already, so the takeover goes on in spite of this: %s",
@@ -139,14 +140,30 @@ static enum err fill_from_etcd(void *arg, struct table *table)
 		   : t->work.error;
 }
 
+/* Returns a voter whose log the election has not heard, because this node is the only founder; or 0. */
+static uint64_t find_overruled_voter(const struct etcd_takeover *t)
+{
+	const struct etcd_members *all = &t->directory.members;
+	struct raft_members founders = raft_members_of(buf_bytes(&t->files.guard.founders));
+	struct raft_member m;
+	uint64_t found = 0;
+
+	if (raft_members_next(&founders, &m) && raft_members_next(&founders, &m))
+		return 0;
+	for (const struct etcd_member *other = all->list; other < all->list + all->count; other++)
+		if (!other->learner && other->id != t->directory.wal.member_id &&
+		    (found == 0 || other->id == t->files.guard.vote))
+			found = other->id;
+	return found;
+}
+
 static void import_as_source(struct etcd_takeover *t, struct tables *tables)
 {
-	t->load.overruled = t->files.guard.vote;
-	if (t->load.overruled != 0)
-		log_warnx(
-		    "this member goes on alone, although it has voted for member %" PRIx64
-		    ". So its own files may lack writes that etcd has acknowledged. Keep etcd's files on "
-		    "all members, and see \"If the swap fails\" in docs/move/FROM-ETCD.md",
+	if ((t->load.overruled = find_overruled_voter(t)) != 0)
+		log_warnx("this member goes on alone, %s member %" PRIx64
+			  ". So its own files may lack writes that etcd has acknowledged. Keep etcd's files "
+			  "on all members, and see \"If the swap fails\" in docs/move/FROM-ETCD.md",
+		    t->files.guard.vote != 0 ? "although it has voted for" : "without having heard",
 		    t->load.overruled);
 	else
 		log_info("this member has etcd's newest data, and imports it");

@@ -204,12 +204,13 @@ static size_t list_founders(const struct replica *r, struct raft_member *founder
 	return started;
 }
 
-/* Then an initial member that is missing may be that etcd, and the others have been given wrong directories. */
+/* Then this node has probably been given the wrong directory, unless all of several initial members are new. */
 static bool is_called_by_etcd(const struct replica *r)
 {
 	const struct instant called = r->env.transport->etcd_called;
 
-	return called.ns != 0 && !instant_passed(instant_add(called, ETCD_CALL_COUNTS), r->now);
+	return called.ns != 0 && !r->o.new_cluster &&
+	       !instant_passed(instant_add(called, ETCD_CALL_COUNTS), r->now);
 }
 
 void etcd_formation_tick(struct replica *r)
@@ -227,7 +228,8 @@ void etcd_formation_tick(struct replica *r)
 			ask_to_join(r);
 		return;
 	}
-	if (is_only_founder(r) && (formation_claimant(r) != 0 || !formation_has_listened(r))) {
+	if (is_only_founder(r) &&
+	    (formation_claimant(r) != 0 || !formation_has_listened(r) || is_called_by_etcd(r))) {
 		ask_to_join(r);
 		return;
 	}
@@ -270,10 +272,6 @@ static void describe_initial_wait(const struct replica *r, struct buf *text)
 		if (!is_own_place(r, m))
 			buf_printf(text, "; %.*s at %.*s %s", (int)m->id.size, (const char *)m->id.data,
 			    (int)m->peer.size, (const char *)m->peer.data, describe_initial_member(r, m));
-	if (!r->o.initial.exists && is_called_by_etcd(r))
-		buf_append_text(text, ". A running etcd takes this node for one of its members, but the data "
-				      "directory has no data of etcd, so this node founds no cluster. Check "
-				      "--data-dir and its mount; for a new cluster, stop that etcd");
 	for (size_t i = 0; (n = node_next(r, &i)) != NULL;)
 		if (n->reachable && n->cluster != 0) {
 			buf_append_text(text, ". " OUTAGE_LATE_MEMBER);
@@ -305,6 +303,11 @@ char *etcd_formation_describe_wait(const struct replica *r)
 		describe_lone_wait(r, &text);
 	else
 		describe_initial_wait(r, &text);
+	if (r->o.initial.takeover == NULL && !r->o.initial.exists && is_called_by_etcd(r))
+		buf_append_text(&text,
+		    ". A running etcd takes this node for one of its members, but the data "
+		    "directory has no data of etcd, so this node founds no cluster. Check "
+		    "--data-dir and its mount; for a new cluster, stop that etcd");
 	made = xstrdup(buf_text(&text));
 	buf_free(&text);
 	return made;

@@ -37,13 +37,19 @@ static uint32_t roll_entry(struct bytes id, struct bytes address)
 	return crc32c(crc32c(crc32c(0, id), bytes_text("=")), address);
 }
 
+/* After a takeover, a member that has run only as etcd is unstarted, but has told its client URLs. */
+static bool has_ever_run(const struct raft_member *m)
+{
+	return !m->listing.unstarted || m->listing.client_urls.size > 0;
+}
+
 void late_call_put_roll(const struct replica *r, struct buf *out)
 {
 	const struct raft_config *c = roll_index(r) != 0 ? raft_config_committed(r->raft) : NULL;
 	struct raft_member m;
 
 	for (size_t i = 0; c != NULL && i < c->count; i++)
-		if (raft_config_find(c, c->members[i], &m) && !m.listing.unstarted)
+		if (raft_config_find(c, c->members[i], &m) && has_ever_run(&m))
 			wire_put_u32(out, roll_entry(m.id, m.peer));
 }
 

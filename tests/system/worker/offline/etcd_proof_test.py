@@ -1,9 +1,11 @@
 """Each member compares etcd's files with what the cluster has imported, and doctor advises their removal only after that."""
 
+import concurrent.futures
 import os
 import pathlib
 import re
 import shutil
+import threading
 
 import pytest
 
@@ -128,13 +130,31 @@ def test_a_member_that_has_missed_a_write_fails_the_check_and_is_refused(nodes):
     assert all("second" in keys(node) for node in members)
 
 
-def test_a_write_that_etcd_applies_on_some_members_only_is_found(nodes):
+def miss_a_write(node, members):
     """The member that is asked refuses a Txn that reads a future revision. The others leave the read out, and apply the rest."""
-    a, b, c = three_etcds(nodes)
-    assert "future revision" in User(serving(b))("kv/txn", success=[{"request_put": {"key": b64("odd")}},
-                                                                    {"request_range": {"key": b64("odd"), "revision": 99}}])
+    steps = [{"request_put": {"key": b64("odd")}}, {"request_range": {"key": b64("odd"), "revision": 99}}]
+    wait_until(lambda: "future revision" in str(call(node, "kv/txn", success=steps)), "the refusal")
+    assert ["odd" in keys(other) for other in members] == [other is not node for other in members]
+
+
+def test_the_check_finds_a_member_that_has_missed_a_compaction(nodes):
+    a, b, _ = members = three_etcds(nodes)
+    miss_a_write(b, members)
+    revision = User(a).read("kv/range", key=b64("odd"))["header"]["revision"]
+    User(a).set_up("kv/compaction", "mvcc: required revision has been compacted", revision=revision)
+    done = threading.Event()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        pool.submit(lambda: [put(a, "busy") for _ in iter(lambda: done.wait(0.05), True)])
+        try:
+            assert "stays compacted at revision" in problems(a)
+        finally:
+            done.set()
+
+
+def test_a_write_that_etcd_applies_on_some_members_only_is_found(nodes):
+    a, b, c = members = three_etcds(nodes)
+    miss_a_write(b, members)
     put(a, "owner", "new")
-    assert "odd" in keys(a) and "odd" not in keys(b)
     assert "different data" in problems(c)
     a.stop()
     launch(a).wait_log("can still be started here")
@@ -233,7 +253,33 @@ def test_new_nodes_found_no_cluster_beside_a_running_etcd_and_their_cluster_is_r
     assert [keys(node).keys() for node in [launch(node) for node in members]] == [{"first"}] * 3
 
 
+def test_the_first_node_of_a_grown_etcd_waits_beside_it_and_is_stopped_by_its_successor(nodes):
+    """Its flags name only itself, as under kubeadm."""
+    a, b, c = members = three_etcds(nodes)
+    flags = initial_cluster([a]), f"--data-dir={a.data}.wrong"
+    a.stop()
+    launch(a, *flags, "--holdfast-cluster-listen-first=5s").wait_log("A running etcd takes this node for one of its members")
+    stop(b, c)
+    assert keys(a) == {}
+    for node in b, c:
+        launch(node)
+    a.wait_log("this node has stopped serving")
+    a.stop()
+    launch(a)
+    assert [keys(node).keys() for node in members] == [{"first"}] * 3
+
+
 # --- the loss of the source ---
+
+
+def test_a_node_that_is_forced_without_the_other_voters_proves_nothing(nodes):
+    a, b, c = three_etcds(nodes)
+    keys(a)
+    a.stop()
+    put(b, "second")
+    stop(b, c)
+    launch(a, "--force-new-cluster").wait_log("without having heard member .*may lack writes")
+    assert proof_of(serving(a)) == NOT_COMPARABLE and not any(map(advises_removal, leftovers(a)))
 
 
 def test_a_node_that_is_forced_against_its_vote_says_so_and_proves_nothing(nodes):
