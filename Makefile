@@ -445,6 +445,10 @@ compatibility: all build/holdfast-load | packages-compatibility ## Kubernetes, T
 nemesis: $(filter build/holdfast% build/etcd build/linear build/tests/nemesis/% %/rot,$(PROGRAMS_build)) $(PRELOADS) | packages-test ## what is done to nodes while clients record histories, for MINUTES=n (20); SEED=n repeats what was drawn; TLS=yes|no and ACCESS=yes|no for all clusters; NAMES=mixed|holdfastd|etcd for the nemeses of DNS names; takes root
 	@tests/nemesis/run $(if $(MINUTES),--minutes $(MINUTES)) $(if $(TLS),--tls $(TLS)) $(if $(ACCESS),--access $(ACCESS)) $(if $(NAMES),--names $(NAMES)) $(if $(SEED),--seed $(SEED))
 
+.PHONY: mistakes
+mistakes: all | packages-test ## the manual's procedures for a swap, a restore and a standby, with every single mistake of an operator; ONLY=pattern for some
+	@tests/mistakes/run $(if $(ONLY),--only '$(ONLY)')
+
 .PHONY: power
 power: $(filter build/holdfast% %/uncount,$(PROGRAMS_build)) $(PRELOADS) | packages-test ## real nodes under simulated power loss, CUTS=n (200), and killed in KILLS=n calls (60); SEED=n draws the same
 	@tests/power/run --cuts $(or $(CUTS),200) --kills $(or $(KILLS),60) $(if $(SEED),--seed $(SEED))

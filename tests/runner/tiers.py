@@ -299,6 +299,7 @@ KINDS = {
     "nspawn": nspawn_jobs,
     "nemesis": nemesis_jobs,
     "power": power_jobs,
+    "mistakes": lambda: [Job("mistakes", "a sample", ["tests/mistakes/run", "--sample", "--jobs=2"], seconds=1200, waits=True, tier=LONG)],
     "counts": lambda: [Job("counts", "steady", ["tests/bench/steady_counts"], seconds=1800, tier=LONG)],
     "sanitized": sanitized_jobs,
     "system": system_jobs,
