@@ -255,7 +255,8 @@ class Members(Machines):
     advice = (
         ("has no data of etcd that this user can read", repeat_step),
         ("FROM-ETCD.md|data of both etcd and Holdfast|illegal tag 0", go_back_to_etcds_files),
-        ("does not answer at .* Start it|another cluster answers|does not have the keys|etcdmain: .* already been bootstrapped", start_the_missing),
+        ("does not answer at .* Start it|another cluster answers", start_the_missing),
+        ("does not have the keys|etcdmain: .* already been bootstrapped", start_the_missing),
         ("to join it, start with --initial-cluster-state=existing", join_as_told),
         ("^doctor", replace_the_remaining),
     )

@@ -23,12 +23,12 @@ struct takeover {
 	struct peer_takeover own; /* borrows its outline */
 	/* About its files of etcd: */
 	struct raft_pos committed;
-	bool has_data;
 	uint64_t written_by; /* they were restored from a snapshot of this cluster of Holdfast; or 0 */
 	bool may_undo_restore; /* etcd has changed nothing since, and the node is to join a running cluster */
-
-	struct bytes voter_sets; /* as in worker/etcdfile/directory.h; empty: it goes on alone */
+	bool has_data;
 	bool is_voter; /* after its last entry */
+	struct bytes voter_sets; /* as in worker/etcdfile/directory.h; empty: it goes on alone */
+
 	/* Makes `locked`, `vote` and `source` durable, and with `is_source` the cluster's first configuration. */
 	enum err (*save)(struct takeover *t, struct bytes founders);
 

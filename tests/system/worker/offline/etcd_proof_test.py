@@ -14,10 +14,10 @@ from etcd_data import EVERYTHING, GUARD, client_of, launch_etcd, serving, start_
 from etcd_members import call, peer_url
 from etcd_users import User, b64
 from launched import LAUNCHER, flags_of, initial_cluster, launch
-from migrations import (JOIN, advises_removal, join_empty, keys, leftovers, problems, put, refusal, restore_snapshot, save_snapshot,
+from migrations import (JOIN, advises_removal, keys, leftovers, problems, put, refusal, restore_snapshot, save_snapshot,
                         swap_in_order, three_etcds, write_unfinished_guard)
 from nodes import wait_until
-from small_disks import FILLER, MIB, fill, small_fixture  # pylint: disable=unused-import
+from small_disks import FILLER, MIB, fill, small_fixture  # noqa: F401
 from under_load import metric_of
 
 PROVEN, BEHIND, NOT_COMPARABLE, CONTRADICTED, PENDING = range(1, 6)
