@@ -13,12 +13,22 @@
 /* The target of a node that took over may have lacked files because they were lost. Then the others find its heartbeat. */
 static bool has_unconfirmed_target(const struct exam *x, const struct patient *shipper)
 {
-	bool is_confirmed = true;
+	size_t confirming = 0, doubting = 0, silent = 0;
 
-	for (const struct patient *p = x->patients; p < x->patients + x->census.count; p++)
-		if (p != shipper && series_value(p->metrics, "holdfast_backup_continuous") != 0)
-			is_confirmed &= series_value(p->metrics, "holdfast_backup_target_confirmed") > 0;
-	return !is_confirmed && series_value(shipper->metrics, "holdfast_backup_target_lacked") > 0;
+	for (const struct patient *p = x->patients; p < x->patients + x->census.count; p++) {
+		const double has_target = series_value(p->metrics, "holdfast_backup_continuous");
+
+		if (p == shipper || has_target == 0)
+			continue;
+		if (isnan(has_target))
+			silent++;
+		else if (series_value(p->metrics, "holdfast_backup_target_confirmed") > 0)
+			confirming++;
+		else
+			doubting++;
+	}
+	return (doubting > 0 || (silent > 0 && confirming == 0)) &&
+	       series_value(shipper->metrics, "holdfast_backup_target_lacked") > 0;
 }
 
 static bool is_target_unchecked(const struct patient *p)

@@ -21,7 +21,9 @@ static bool settle_promise(struct shipper *s, const struct target_inspection *fo
 	const uint64_t now_ms = MAX(s->env.wall_clock(s->env.arg), found->heartbeat.written_ms);
 	const bool was_short = s->is_short;
 
-	s->promise = promise_later(s->promise, found->heartbeat.promise);
+	/* One that was left behind while heartbeats were off knows nothing of the prunings since. */
+	if (s->o.heartbeat.ns != 0 && heartbeat_counts(&found->heartbeat, found->point))
+		s->promise = promise_later(s->promise, found->heartbeat.promise);
 	if (found->history.timeline == s->search.own)
 		s->promise = promise_later(s->promise, s->search.promise);
 	s->promise.retention_ms = MIN(s->promise.retention_ms, (uint64_t)span_to_ms(s->o.retention));

@@ -23,7 +23,6 @@ static struct inventory *inventory_of_lookout(struct lookout *l)
 static void describe_view(const struct lookout *l, struct view *v)
 {
 	const struct catch_up *c = &l->catch_up;
-	const struct rival *rival = rivals_foremost(&l->rivals);
 
 	v->history = c->playback.inventory.history;
 	v->point = c->state.kv != NULL ? c->playback.reached : (struct backup_point){ 0 };
@@ -32,7 +31,7 @@ static void describe_view(const struct lookout *l, struct view *v)
 	v->has_heartbeat = heartbeat_counts(&c->heartbeat, v->horizon);
 	v->heartbeat = c->heartbeat;
 	v->overdue_at = l->overdue_at;
-	v->rival = rival != NULL ? *rival : (struct rival){ 0 };
+	v->rival = rivals_foremost(&l->rivals);
 	v->current_ms = l->rivals.current_ms;
 }
 

@@ -103,14 +103,20 @@ enum err rivals_inspect(struct rivals *r, const struct inventory *own)
 
 /* --- judging --- */
 
+/* A later timeline is ahead only while the target has it. Then what was seen of it counts again. */
+static enum rival_standing standing_of(const struct rival *x)
+{
+	return x->is_later_timeline ? RIVAL_AHEAD : x->standing;
+}
+
 void rivals_outlive(struct rivals *r)
 {
 	for (size_t i = 0; i < r->count; i++) {
 		struct rival *x = &r->list[i];
 
-		if (x->is_unjudged || x->is_later_timeline)
+		if (x->is_unjudged)
 			continue;
-		x->is_neighbour |= x->floor_ms != 0 && x->standing != RIVAL_OUTLIVED;
+		x->is_neighbour |= x->floor_ms != 0 && x->standing != RIVAL_OUTLIVED && !x->is_later_timeline;
 		x->standing = RIVAL_OUTLIVED;
 	}
 }
@@ -146,25 +152,24 @@ void rivals_judge(struct rivals *r, const struct own_history *own)
 		/* Time that merely passes must not turn a wrong date into a credible one. */
 		if (x->is_unjudged || (x->standing == RIVAL_AHEAD && own->end_ms > r->own_ms))
 			x->standing = is_dated_earlier(x, own) ? RIVAL_DATED_EARLIER : RIVAL_AHEAD;
-		if (x->is_later_timeline)
-			x->standing = RIVAL_AHEAD;
 		x->is_unjudged = false;
-		is_current &= x->standing != RIVAL_AHEAD;
+		is_current &= standing_of(x) != RIVAL_AHEAD;
 	}
 	r->own_ms = MAX(own->end_ms, 1);
 	if (is_current)
 		r->current_ms = own->read_ms;
 }
 
-const struct rival *rivals_foremost(const struct rivals *r)
+struct rival rivals_foremost(const struct rivals *r)
 {
-	const struct rival *foremost = NULL;
+	struct rival foremost = { .standing = RIVAL_OUTLIVED };
 
 	for (size_t i = 0; i < r->count; i++) {
-		const struct rival *x = &r->list[i];
+		struct rival x = r->list[i];
 
-		if (foremost == NULL || x->standing > foremost->standing ||
-		    (x->standing == foremost->standing && foremost->is_neighbour))
+		x.standing = standing_of(&x);
+		if (i == 0 || x.standing > foremost.standing ||
+		    (x.standing == foremost.standing && foremost.is_neighbour))
 			foremost = x;
 	}
 	return foremost;
@@ -173,7 +178,7 @@ const struct rival *rivals_foremost(const struct rivals *r)
 void rivals_name_outlived(const struct rivals *r, struct buf *to)
 {
 	for (const struct rival *x = r->list; x < r->list + r->count; x++)
-		if (x->standing == RIVAL_OUTLIVED && x->floor_ms != 0)
+		if (standing_of(x) == RIVAL_OUTLIVED && x->floor_ms != 0)
 			buf_printf(to,
 			    "; the history %s has grown beside it until %s, and its writes are not here",
 			    chain_history_name(x->history).text, chain_describe_time(x->end_ms).text);

@@ -53,8 +53,8 @@ enum err rivals_inspect(struct rivals *r, const struct inventory *own);
 void rivals_outlive(struct rivals *r);
 /* Call it after an inspection, when the own history has been read to its end. */
 void rivals_judge(struct rivals *r, const struct own_history *own);
-/* Returns the rival with the highest standing, or NULL. Valid until the next inspection. */
-const struct rival *rivals_foremost(const struct rivals *r);
+/* Returns the rival with the highest standing, or zeros. */
+struct rival rivals_foremost(const struct rivals *r);
 
 /* Appends a clause with a semicolon for each outlived rival that was seen to grow. */
 void rivals_name_outlived(const struct rivals *r, struct buf *to);

@@ -108,10 +108,12 @@ enum err restore_enter_history(struct playback *p)
 	struct inventory *v = &p->inventory;
 	struct survey s;
 	const enum err e = survey_take(v->target, v->history, &s);
-	struct surveyed newest = survey_find(&s, v->history);
+	const struct surveyed named = survey_find(&s, v->history);
+	struct surveyed newest = named;
 
 	for (const struct surveyed *x = s.list; x < s.list + s.count; x++)
-		if (begins_by_goal(x, p->goal) && x->last_ms > newest.last_ms)
+		if (begins_by_goal(x, p->goal) && x->oldest.time_ms >= named.last_ms &&
+		    x->last_ms > newest.last_ms)
 			newest = *x;
 	free(s.list);
 	if (e != ERR_OK || backup_history_equal(newest.history, v->history))

@@ -24,7 +24,7 @@ char *restore_split_url(const char *url, struct backup_history *history);
 /* Finds the history, unless the inventory has one. ERR_CONFLICT: there are several. */
 enum err restore_choose_history(struct inventory *v);
 /* A URL that names a history may also have been some cluster's target. So this moves on to the newest history within the playback's,
- * if that is newer, and does not begin after the goal. */
+ * if that has begun after the playback's had ended, and not after the goal. */
 enum err restore_enter_history(struct playback *p);
 
 /* The plan begins as zeros. This reads names and the heartbeat, and for a time also deltas (time_search.h). If the time lies after the

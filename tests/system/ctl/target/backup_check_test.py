@@ -69,6 +69,39 @@ def test_a_caller_who_is_no_admin_must_name_the_target(nodes):
     ctl(f"backup --check {target.url} --token-file {token}")
 
 
+def test_a_new_target_that_one_node_confirms_is_no_finding_while_another_is_down(nodes):
+    old, new = Target(nodes), Target(nodes)
+    _, *cluster = ready(nodes, 3, **old.options, backup_heartbeat="300ms")
+    put(leader_of(cluster), "a"), wait_shipped(*cluster)
+    first = shipper_of(cluster)
+    for node in sorted(cluster, key=lambda node: node is first):
+        node.stop()
+        node.options["backup-target"] = new.url
+        node.start()
+        wait_until(lambda: node is first or metric_of(node, "backup_target_differs") or metric_of(node, "backup_shipping"), "its look")
+    wait_until(lambda: sum(metric_of(node, "backup_target_confirmed") for node in cluster) == 2, "two nodes that confirm")
+    shipper = shipper_of(cluster)
+    next(node for node in cluster if node is not shipper and node is not leader_of(cluster)).stop()
+    wait_until(lambda: SPLIT not in findings(Ctl(nodes, shipper)), "the other node's word to count")
+
+
+def test_a_heartbeat_that_was_left_behind_promises_nothing(nodes):
+    target = Target(nodes)
+    ctl, node = ready(nodes, **target.options)
+    ship(node, "a")
+    wait_until(lambda: list(target.path.glob("*/heartbeat")), "a heartbeat")
+    first = target.files("base")[0]
+    node.stop()
+    node.options |= {"backup-heartbeat": "0s", "backup-retention": "1s"}
+    node.start()
+    wait_until(lambda: put(node, "a") and not first.exists(), "the pruning")
+    node.stop()
+    node.options["backup-retention"] = "7d"
+    ship(node.start(), "b")
+    ctl("backup --check")
+    assert GAP not in findings(ctl)
+
+
 def test_a_cluster_whose_target_ends_with_a_history_is_found_and_warned_of(nodes):
     target = Target(nodes)
     primary = nodes.node(**target.options).start()

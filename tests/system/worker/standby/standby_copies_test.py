@@ -29,6 +29,25 @@ def test_a_standby_that_follows_a_copy_of_the_primary_is_not_promoted(nodes):
     assert f"later writes may be lost: the history {moved}" in promote(standby, "--force")
 
 
+def test_a_copy_that_the_primary_has_outlived_stops_a_promotion_only_until_its_history_is_moved(nodes):
+    target = Target(nodes)
+    options = target.options | {"backup_heartbeat": "300ms"}
+    primary, copy = nodes.node(**options).start(), nodes.node("copy", **options)
+    ship(primary, "a")
+    copy.id, stale = primary.id, history_of(primary, 2)
+    primary.stop(), copy_data(primary, copy.data), ship(primary.start(), "b")
+    standby = wait_followed(target.standby().start(), ship(primary, "c"))
+    ship(copy.start(), "of the copy"), copy.stop()
+    standby.wait_log(stale)
+    for key in "de":
+        last = ship(primary, key)
+        wait_followed(standby, last)
+    primary.kill_all()
+    assert f"the history {stale}" in promote(standby, status=75)
+    (target.path / stale).rename(target.path.with_name("moved"))
+    assert f"promoted at revision {last[0]} " in promote(standby)
+
+
 def test_a_standby_that_is_ahead_of_a_new_target_is_not_promoted(nodes):
     target, new = Target(nodes), Target(nodes)
     primary = nodes.node(**target.options).start()

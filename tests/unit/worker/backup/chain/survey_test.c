@@ -82,6 +82,9 @@ static void the_newest_history_within_the_named_one_is_taken_unless_the_goal_lie
 	expect_choice(r, A, (struct backup_goal){ .time_ms = CHAIN_READER_TIME_MS + 19999 }, A);
 	put_base(&r->files, A, 40);
 	expect_choice(r, A, newest, A);
+	/* The outer cluster has lived on beside the inner ones, so they are not its successors, whichever has ended last. */
+	put_base(&r->files, A "/" B "/" C, 50);
+	expect_choice(r, A, newest, A);
 }
 
 static void a_folder_that_only_holds_a_history_is_none_itself(void **state)
