@@ -96,6 +96,7 @@ class Sites(Machines):
     def join(self, node, _):
         node.options.pop("members", None)
         node.options["join"] = self.node("a").http
+        node.options["backup-target"] = self.node("a").options.get("backup-target", self.target.url)
         self.start(node)
 
     def wait_ready(self):
