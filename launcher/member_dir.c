@@ -1,9 +1,7 @@
 #include "launcher/member_dir.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
-#include <fnmatch.h>
 #include <libgen.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,7 +22,8 @@ static void make_directories(const char *path, bool for_owner)
 	if (access(path, F_OK) == -1) {
 		if (errno == ENOENT && strcmp(parent, path) != 0)
 			make_directories(parent, for_owner);
-		if (mkdir(path, 0700) == -1)
+		/* Another member may have made it meanwhile, and "d/." is there as soon as d is. */
+		if (mkdir(path, 0700) == -1 && errno != EEXIST)
 			fatal(EXIT_FAILURE, "cannot create the directory %s", path);
 		/* A parent may let others write, but not read. */
 		if ((fd = open(parent, O_RDONLY | O_CLOEXEC)) == -1)
@@ -104,13 +103,21 @@ static bool is_usual_wal_dir(const char *path, const char *wal_path)
 	return same;
 }
 
-static void look_into_wal_dir(struct member_dirs *m)
+static void open_wal_dir(struct member_dirs *m)
 {
 	make_directories(m->wal_path, true);
 	if (is_usual_wal_dir(m->path, m->wal_path))
 		return;
 	log_warnx("Holdfast's own log lies in %s/" MEMBER_DIR_NODE ", not in --wal-dir", m->path);
 	m->wal = open_directory("--wal-dir", m->wal_path);
+}
+
+static void count_member_files(struct member_dirs *m)
+{
+	m->has_log = count_etcd_files(m->disk, m->path, ETCD_WAL_DIR) > 0;
+	m->has_database = count_etcd_files(m->disk, m->path, "member/snap") > 0;
+	if (m->wal == NULL)
+		return;
 	m->wal_has_log = count_etcd_files(m->wal, m->wal_path, "") > 0;
 	if (etcd_guard_find_in_wal(m->wal, &m->wal_has_guard) != ERR_OK)
 		fatalx(EXIT_FAILURE, "cannot read %s", m->wal_path);
@@ -159,48 +166,59 @@ static void guard_new_directory(const struct member_dirs *m, bool joins)
 	free(identity);
 }
 
-static bool has_any_file(const char *path, const char *below, const char *pattern)
+static void note_any_file(void *arg, const char *name)
 {
-	char *directory = xasprintf("%s/%s", path, below);
-	DIR *d = opendir(directory);
-	bool found = d == NULL && errno != ENOENT;
-
-	for (const struct dirent *e; d != NULL && !found && (e = readdir(d)) != NULL;)
-		found = fnmatch(pattern, e->d_name, FNM_PERIOD) == 0;
-	if (d != NULL)
-		closedir(d);
-	free(directory);
-	return found;
+	*(bool *)arg |= name[0] != '.';
 }
 
-bool member_dir_fits_guard(const char *path, const char *wal_path, bool joins)
+static bool has_node_files(const struct member_dirs *m)
 {
-	struct disk *d = access(path, R_OK | X_OK) == 0 ? disk_posix_new(path) : NULL;
-	struct etcd_guard guard = { 0 };
-	const bool has_taken_over =
-	    d != NULL && etcd_guard_read(&guard, d) == ERR_OK && guard.done && !guard.had_none;
-	bool fits = false;
+	bool found = false;
+	const enum err e = disk_list(m->disk, MEMBER_DIR_NODE, note_any_file, &found);
 
-	if (has_taken_over && wal_path != NULL && has_any_file(wal_path, "", "0*.wal") &&
-	    !has_any_file(wal_path, "", ETCD_GUARD_NAME) && has_any_file(path, "member/snap", "db"))
+	return found || (e != ERR_OK && e != ERR_NOT_FOUND);
+}
+
+static bool fits_guard(const struct member_dirs *m, const struct etcd_guard *guard, bool joins)
+{
+	if (!guard->done || guard->had_none)
+		return true;
+	if (m->wal_has_log && !m->wal_has_guard && m->has_database)
 		log_errorx(
 		    "Holdfast has taken over in %s, but %s has etcd's log without the file ffff*, so etcd "
 		    "may have taken writes since; nothing was changed. To go on with etcd's data, see "
 		    "\"If the swap fails\" in docs/move/FROM-ETCD.md. If etcd has not run, move the "
 		    "files 0*.wal away",
-		    path, wal_path);
-	else if (has_taken_over && !joins && !has_any_file(path, MEMBER_DIR_NODE, "*"))
+		    m->path, m->wal_path);
+	else if (!joins && !has_node_files(m))
 		log_errorx(
 		    "Holdfast has taken over in %s, but " MEMBER_DIR_NODE " is gone, and this member must "
 		    "not found an empty cluster; nothing was changed. To go on with etcd's old files, "
 		    "remove " ETCD_WAL_DIR "/ffff*, as \"If the swap fails\" in docs/move/FROM-ETCD.md "
 		    "says. To fetch the data from a running cluster, add "
 		    "--initial-cluster-state=existing. To begin without data, move member/ away",
-		    path);
+		    m->path);
 	else
-		fits = true;
+		return true;
+	return false;
+}
+
+bool member_dir_fits_guard(const char *path, const char *wal_path, bool joins)
+{
+	struct member_dirs m = { path, wal_path,
+		.disk = access(path, R_OK | X_OK) == 0 ? disk_posix_new(path) : NULL };
+	struct etcd_guard guard = { 0 };
+	bool fits = true;
+
+	if (m.disk != NULL && etcd_guard_read(&guard, m.disk) == ERR_OK) {
+		if (wal_path != NULL && access(wal_path, R_OK | X_OK) == 0)
+			m.wal = disk_posix_new(wal_path);
+		count_member_files(&m);
+		fits = fits_guard(&m, &guard, joins);
+	}
+	disk_posix_free(m.disk);
+	disk_posix_free(m.wal);
 	buf_free(&guard.founders);
-	disk_posix_free(d);
 	return fits;
 }
 
@@ -213,13 +231,12 @@ bool member_dir_claim(const char *path, const char *wal_path, bool joins)
 
 	need_permission("--data-dir", path, "/member");
 	if (wal_path != NULL)
-		look_into_wal_dir(&m);
+		open_wal_dir(&m);
 	if ((e = etcd_guard_read(&guard, m.disk)) != ERR_OK && e != ERR_NOT_FOUND)
 		fatalx(EXIT_FAILURE, "cannot read %s/" ETCD_GUARD_PATH ": %s", path, err_text(e));
 	m.has_guard = e == ERR_OK;
-	m.has_log = count_etcd_files(m.disk, path, ETCD_WAL_DIR) > 0;
-	m.has_database = count_etcd_files(m.disk, path, "member/snap") > 0;
-	if (!member_dir_fits_guard(path, wal_path, joins))
+	count_member_files(&m);
+	if (!fits_guard(&m, &guard, joins))
 		exit(EXIT_FAILURE);
 	if (guard.had_none && m.has_log)
 		fatalx(EXIT_FAILURE,

@@ -71,6 +71,12 @@ def test_a_name_that_other_members_would_not_take_is_refused(nodes):
     assert launch(node).wait_exit() == 1 and "512" in node.log()
 
 
+def test_a_new_data_directory_may_end_with_a_dot(nodes):
+    node = nodes.node()
+    node.data += "/new/."
+    launch(node).wait_log(READY)
+
+
 @pytest.mark.parametrize("depth", [1, 9])
 def test_the_data_directory_may_have_a_long_path(nodes, depth):
     node = nodes.node()
