@@ -1,11 +1,9 @@
 #include <stdlib.h>
 
+#include "common/format/etcd_proof.h"
 #include "ctl/doctor/diagnose.h"
 #include "ctl/doctor/series.h"
 #include "ctl/io/output.h"
-
-/* The values of holdfast_etcd_leftover_proof. */
-enum { LEFT_PROVEN = 1, LEFT_BEHIND, LEFT_NOT_COMPARABLE, LEFT_CONTRADICTED, LEFT_PENDING };
 
 static double leftover_bytes(const struct patient *p)
 {
@@ -22,14 +20,14 @@ static const char *doubt_leftover(const struct patient *p)
 {
 	if (p == NULL || !(leftover_bytes(p) >= 0))
 		return "could not be asked";
-	if (leftover_proof(p) == LEFT_PENDING)
+	if (leftover_proof(p) == PROOF_PENDING)
 		return "has not compared its files yet";
-	if (leftover_bytes(p) == 0 || leftover_proof(p) == LEFT_PROVEN || leftover_proof(p) == LEFT_BEHIND)
+	if (leftover_bytes(p) == 0 || leftover_proof(p) == PROOF_PROVEN || leftover_proof(p) == PROOF_BEHIND)
 		return NULL;
-	if (leftover_proof(p) == LEFT_CONTRADICTED)
+	if (leftover_proof(p) == PROOF_CONTRADICTED)
 		return "has files that contradict the import";
-	return leftover_proof(p) == LEFT_NOT_COMPARABLE ? "cannot compare its files with the import"
-							: "runs a version that does not compare its files";
+	return leftover_proof(p) == PROOF_NOT_COMPARABLE ? "cannot compare its files with the import"
+							 : "runs a version that does not compare its files";
 }
 
 /* Returns the first such reason among all members, which the caller frees; or NULL. */
@@ -60,7 +58,7 @@ void diagnose_leftovers(const struct exam *x, json_t *found)
 		char *doubt = own != NULL ? xasprintf("it %s", own) : NULL;
 		const char *why = doubt != NULL ? doubt : any;
 
-		if (leftover_proof(p) == LEFT_CONTRADICTED)
+		if (leftover_proof(p) == PROOF_CONTRADICTED)
 			findings_add(found, FINDING_ETCD_CONTRADICTED, p->site->name,
 			    "has files of etcd with other data than the cluster has imported, so the cluster "
 			    "may "

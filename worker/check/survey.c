@@ -11,11 +11,11 @@
 
 #define ANSWER_SECONDS 120 /* etcd reads its whole database for a hash */
 #define CATCH_UP span_ms(10000)
-#define CATCH_UP_PAUSE_US 100000
+#define CATCH_UP_PAUSE_US 100000 /* it grows, because each question costs etcd a hash */
 #define COMPARISONS_MOST 4 /* a compaction may come in between */
 #define COMPARISON_PAUSE_SECONDS 2
 
-struct surveyed {
+struct asked_etcd {
 	const struct etcd_member *member;
 	const char *name;
 	struct bytes url;
@@ -26,14 +26,14 @@ struct surveyed {
 	uint64_t first_compacted; /* in the first comparison */
 };
 
-struct survey {
+struct etcd_survey {
 	struct probe_plan plan;
-	struct surveyed all[ETCD_MEMBERS_MAX];
+	struct asked_etcd all[ETCD_MEMBERS_MAX];
 	size_t count;
 };
 
 /* Numbers become doubles, because ids are beyond jansson's integers. NULL: it has not answered with JSON. */
-static json_t *ask_etcd(struct survey *s, const struct surveyed *m, const char *path, const char *body)
+static json_t *ask_etcd(struct etcd_survey *s, const struct asked_etcd *m, const char *path, const char *body)
 {
 	struct buf text = { 0 };
 	json_t *answer = NULL;
@@ -59,7 +59,7 @@ static bool is_listed_alike(const json_t *list, const struct etcd_member *m)
 	return false;
 }
 
-static void compare_member_list(struct survey *s, struct surveyed *m)
+static void compare_member_list(struct etcd_survey *s, struct asked_etcd *m)
 {
 	json_t *list = ask_etcd(s, m, "/members", "");
 	bool is_same = json_array_size(list) == s->count;
@@ -85,7 +85,7 @@ static uint64_t number_in(const json_t *object, const char *name)
 }
 
 /* Revision 0 is the member's present one. */
-static void ask_for_hash(struct survey *s, struct surveyed *m, uint64_t revision)
+static void ask_for_hash(struct etcd_survey *s, struct asked_etcd *m, uint64_t revision)
 {
 	char *question = xasprintf("{\"revision\":%" PRIu64 "}", revision);
 	json_t *answer = m->answers ? ask_etcd(s, m, "/members/hashkv", question) : NULL;
@@ -99,14 +99,15 @@ static void ask_for_hash(struct survey *s, struct surveyed *m, uint64_t revision
 }
 
 /* It asks for no future revision, to which etcd 3.4 gives no answer at all. */
-static void await_hash(struct survey *s, struct surveyed *m, uint64_t revision)
+static void await_hash(struct etcd_survey *s, struct asked_etcd *m, uint64_t revision)
 {
 	const struct instant deadline = instant_add(clock_now(), CATCH_UP);
 
-	while (m->outcome == HASH_KNOWN && m->revision < revision) {
+	for (useconds_t pause = CATCH_UP_PAUSE_US; m->outcome == HASH_KNOWN && m->revision < revision;
+	     pause += CATCH_UP_PAUSE_US) {
 		const bool is_last_try = instant_passed(deadline, clock_now());
 
-		usleep(CATCH_UP_PAUSE_US);
+		usleep(pause);
 		ask_for_hash(s, m, 0);
 		if (is_last_try && m->outcome == HASH_KNOWN && m->revision < revision)
 			m->outcome = HASH_NOT_REACHED;
@@ -116,47 +117,47 @@ static void await_hash(struct survey *s, struct surveyed *m, uint64_t revision)
 }
 
 /* Asks all for their hashes at the highest revision, and returns that. At a lower one, a missed last write would not show. */
-static uint64_t collect_hashes(struct survey *s)
+static uint64_t collect_hashes(struct etcd_survey *s)
 {
 	uint64_t highest = 0;
 
-	for (struct surveyed *m = s->all; m < s->all + s->count; m++) {
+	for (struct asked_etcd *m = s->all; m < s->all + s->count; m++) {
 		ask_for_hash(s, m, 0);
 		highest = MAX(highest, m->revision);
 	}
-	for (struct surveyed *m = s->all; m < s->all + s->count; m++)
+	for (struct asked_etcd *m = s->all; m < s->all + s->count; m++)
 		await_hash(s, m, highest);
 	return highest;
 }
 
-static const struct surveyed *find_first_hash(const struct survey *s)
+static const struct asked_etcd *find_first_hash(const struct etcd_survey *s)
 {
-	for (const struct surveyed *m = s->all; m < s->all + s->count; m++)
+	for (const struct asked_etcd *m = s->all; m < s->all + s->count; m++)
 		if (m->outcome == HASH_KNOWN)
 			return m;
 	return NULL;
 }
 
 /* etcd's hash covers the past too, so it depends on the last compaction. */
-static bool are_hashes_comparable(const struct survey *s)
+static bool are_hashes_comparable(const struct etcd_survey *s)
 {
-	const struct surveyed *first = find_first_hash(s);
+	const struct asked_etcd *first = find_first_hash(s);
 
-	for (const struct surveyed *m = s->all; m < s->all + s->count; m++)
+	for (const struct asked_etcd *m = s->all; m < s->all + s->count; m++)
 		if (m->answers && m->outcome != HASH_NOT_REACHED &&
 		    (m->outcome == HASH_UNKNOWN || m->compacted != first->compacted))
 			return false;
 	return true;
 }
 
-static void report_hashes(const struct survey *s, uint64_t revision)
+static void report_hashes(const struct etcd_survey *s, uint64_t revision)
 {
-	const struct surveyed *first = find_first_hash(s);
+	const struct asked_etcd *first = find_first_hash(s);
 	struct buf found = { 0 }, unchecked = { 0 };
 	size_t compared = 0;
 	bool differ = false, is_missed = false;
 
-	for (const struct surveyed *m = s->all; m < s->all + s->count; m++) {
+	for (const struct asked_etcd *m = s->all; m < s->all + s->count; m++) {
 		if (m->outcome == HASH_NOT_REACHED) {
 			buf_printf(&found, "; %s stays at revision %" PRIu64, m->name, m->revision);
 			differ = true;
@@ -191,11 +192,11 @@ static void report_hashes(const struct survey *s, uint64_t revision)
 	buf_free(&unchecked);
 }
 
-static void compare_data(struct survey *s)
+static void compare_data(struct etcd_survey *s)
 {
 	uint64_t revision = collect_hashes(s);
 
-	for (struct surveyed *m = s->all; m < s->all + s->count; m++)
+	for (struct asked_etcd *m = s->all; m < s->all + s->count; m++)
 		m->first_compacted = m->outcome == HASH_KNOWN ? m->compacted : UINT64_MAX;
 	for (int i = 1; i < COMPARISONS_MOST && !are_hashes_comparable(s); i++) {
 		sleep(COMPARISON_PAUSE_SECONDS);
@@ -206,13 +207,13 @@ static void compare_data(struct survey *s)
 
 void survey_members(struct probe_plan plan, struct etcd_directory *d, const struct bytes *urls)
 {
-	struct survey s = { plan, .count = d->members.count };
+	struct etcd_survey s = { plan, .count = d->members.count };
 	bool any_answers = false;
 
 	for (size_t i = 0; i < s.count; i++) {
 		struct etcd_member *m = &d->members.list[i];
 
-		s.all[i] = (struct surveyed){ m, m->name.size > 0 ? buf_text(&m->name) : "a new member",
+		s.all[i] = (struct asked_etcd){ m, m->name.size > 0 ? buf_text(&m->name) : "a new member",
 			.url = urls[i] };
 	}
 	for (size_t i = 0; i < s.count; i++) {

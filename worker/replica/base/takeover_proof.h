@@ -1,6 +1,7 @@
 #ifndef WORKER_REPLICA_BASE_TAKEOVER_PROOF_H
 #define WORKER_REPLICA_BASE_TAKEOVER_PROOF_H
 
+#include "common/format/etcd_proof.h"
 #include "worker/replica/base/takeover_rule.h"
 
 /*
@@ -8,16 +9,6 @@
  * (docs/decisions/0099). Sound members of etcd have the same revision at the same index, and the same keys at the same revision.
  * Of `t`, only `own.applied`, the digests in `own.outline`, and the fields about its files count.
  */
-
-/* The values of holdfast_etcd_leftover_proof. */
-enum proof {
-	PROOF_NO_FILES,
-	PROOF_PROVEN, /* the cluster has imported these keys at this revision */
-	PROOF_BEHIND, /* the member had not applied all that was imported, and has nothing else */
-	PROOF_NOT_COMPARABLE,
-	PROOF_CONTRADICTED,
-	PROOF_PENDING,
-};
 
 enum takeover_doubt proof_find_doubt(const struct takeover *t, const struct peer_takeover *p);
 /* `cluster` is an answer, with `formed`. Never returns the first or the last value. */
