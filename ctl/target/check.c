@@ -139,7 +139,11 @@ static void on_check_problem(struct playback *p, const char *text)
 
 static void on_check_note(void *arg, const char *text)
 {
-	add_check_line(((struct target_check *)arg)->notes, NULL, xstrdup(text));
+	json_t *notes = ((struct target_check *)arg)->notes;
+	const char *last = json_string_value(json_array_get(notes, json_array_size(notes) - 1));
+
+	if (last == NULL || strcmp(last, text) != 0)
+		add_check_line(notes, NULL, xstrdup(text));
 }
 
 static void on_check_span(void *arg, const struct chain_span *span)
@@ -158,8 +162,8 @@ static enum err list_for_check(void *arg, uint64_t index, uint64_t known, struct
 static void check_file_names(struct target_check *c)
 {
 	struct playback *p = &c->reading.playback;
-	struct verification v = { p, .promise = c->claim.promise, .list_deltas = list_for_check,
-		.on_span = on_check_span, .on_note = on_check_note, .arg = c };
+	struct verification v = { p, .promise = c->claim.promise, .reads_joints = true,
+		.list_deltas = list_for_check, .on_span = on_check_span, .on_note = on_check_note, .arg = c };
 	enum err e;
 
 	if (option_given(OPT_SINCE))
@@ -226,6 +230,7 @@ static void read_newest_base(struct target_check *c)
 	enum err e;
 
 	p->on_progress = stop_behind_head;
+	p->bytes = 0;
 	e = playback_base(p, base, NULL);
 	if (e == ERR_OK || e == ERR_BUSY) {
 		c->key = base->is_encrypted ? "fits" : "not needed";

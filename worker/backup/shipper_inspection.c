@@ -61,6 +61,20 @@ static void report_lost_files(struct shipper *s, const struct target_inspection 
 		metric_set(s->env.metrics->backup_target_lacked, 1);
 }
 
+/* A restore cannot tell which of two logs is meant, so only a base leads past their joint. */
+static void report_fork(struct shipper *s, const struct target_inspection *found)
+{
+	if (!found->is_forked)
+		return;
+	if (s->stages.base == BASE_FRESH) {
+		log_warnx("the continuous backup has a gap: a copy of this cluster's disks has shipped files "
+			  "between its own, so a new base follows history=%s",
+		    chain_history_name(found->history).text);
+		metric_add(s->env.metrics->backup_gaps_total, 1);
+	}
+	s->gap_until = instant_add(shipper_now(s), s->o.retention);
+}
+
 static void report_plain_files(struct shipper *s, const struct target_inspection *found)
 {
 	if (found->is_beside_encrypted && !s->is_unencrypted)
@@ -121,6 +135,7 @@ static void adopt_inspection(struct shipper *s, const struct target_inspection *
 	}
 	report_lost_files(s, found);
 	report_rival(s, found);
+	report_fork(s, found);
 	report_plain_files(s, found);
 	s->chain = *found;
 	s->inspected = s->search.began;
@@ -130,7 +145,8 @@ static void adopt_inspection(struct shipper *s, const struct target_inspection *
 	s->inspection_at = instant_least(s->inspection_at, next_inspection_time(s));
 	s->prune_at = shipper_now(s);
 	shipper_note(s, EVENT_PLACED);
-	if (found->point.index == 0 || found->has_other_keys || is_mixed || shipper_is_chain_too_long(s))
+	if (found->point.index == 0 || found->has_other_keys || is_mixed || found->is_forked ||
+	    found->has_more_joints || shipper_is_chain_too_long(s))
 		shipper_note(s, EVENT_BASE_WANTED);
 }
 
@@ -183,11 +199,25 @@ static void note_refuted_timeline(struct shipper *s)
 		s->chain = (struct target_inspection){ 0 };
 }
 
+static void check_next_point(struct shipper *s)
+{
+	const struct search *x = &s->search;
+
+	shipment_check(
+	    &s->deltas, x->checked < x->found.joint_count ? x->found.joints[x->checked] : x->found.furthest);
+}
+
 bool shipper_take_check(struct shipper *s, enum err verdict)
 {
 	struct search *x = &s->search;
 	const struct backup_history h = x->found.history;
 
+	if (x->checked < x->found.joint_count) {
+		x->found.is_forked |= verdict == ERR_CONFLICT;
+		x->checked++;
+		check_next_point(s);
+		return false;
+	}
 	if (verdict == ERR_OK || (verdict == ERR_COMPACTED && shipper_is_placed(s))) {
 		adopt_inspection(s, &x->found);
 		return true;
@@ -220,8 +250,9 @@ bool shipper_take_check(struct shipper *s, enum err verdict)
 bool shipper_take_inspection(struct shipper *s, const struct target_inspection *found)
 {
 	s->search.found = *found;
+	s->search.checked = 0;
 	if (found->furthest.index == 0)
 		return shipper_take_check(s, ERR_COMPACTED);
-	shipment_check(&s->deltas, found->furthest);
+	check_next_point(s);
 	return false;
 }

@@ -21,6 +21,7 @@ struct search {
 	uint64_t vouched; /* up to this index, as the duty said at that time */
 	struct backup_promise promise; /* for that timeline, likewise */
 	struct target_inspection found; /* until it is checked */
+	size_t checked; /* of its joints; then comes its furthest entry */
 	/* One that the log can neither confirm nor refute; timeline 0: none. */
 	struct target_inspection fallback;
 	struct backup_history refuted; /* the first one; timeline 0: none */

@@ -80,6 +80,16 @@ static struct backup_point last_point_of(const struct chain_files *files)
 	return files->count > 0 ? files->list[files->count - 1].end : (struct backup_point){ 0 };
 }
 
+static void note_joint_point(struct target_inspection *out, struct backup_point p)
+{
+	if (out->joint_count > 0 && out->joints[out->joint_count - 1].index == p.index)
+		return;
+	if (out->joint_count < UPKEEP_JOINT_POINTS_MOST)
+		out->joints[out->joint_count++] = p;
+	else
+		out->has_more_joints = true;
+}
+
 static enum err inspect_newest_chain(
     const struct inventory *v, const struct chain_files *bases, uint32_t keys, struct target_inspection *out)
 {
@@ -94,7 +104,13 @@ static enum err inspect_newest_chain(
 	out->point = chain.end;
 	out->furthest = further_point(out->furthest, chain.stray.end);
 	out->has_other_keys = out->base.keys != keys;
+	if (chain.deltas.count > 0)
+		note_joint_point(out, out->base.end);
 	for (size_t i = 0; i < chain.deltas.count; i++) {
+		if (i > 0 && chain.deltas.list[i].is_joint) {
+			note_joint_point(out, chain.deltas.list[i - 1].end);
+			note_joint_point(out, chain.deltas.list[i].end);
+		}
 		out->weight += upkeep_weigh(&chain.deltas.list[i]);
 		out->has_other_keys |= chain.deltas.list[i].keys != keys;
 	}
@@ -163,6 +179,8 @@ static enum err verify_beat(const struct inventory *v, struct beat *b)
 	b->is_founded = e == ERR_OK && last_point_of(&bases).index == b->base && bases.count > 0 &&
 			bases.list[0].end.index == b->oldest_base && chain.end.index == end.index &&
 			chain.end.tag == end.tag && chain.stray.end.index <= end.index;
+	for (size_t i = 0; i < chain.deltas.count; i++)
+		b->is_founded &= !chain.deltas.list[i].is_joint;
 	free(bases.list);
 	free(chain.deltas.list);
 	if (b->is_founded)

@@ -5,6 +5,8 @@
 
 /* What a shipper does on its target besides writing files. The calls block, and their errors are the target's. */
 
+#define UPKEEP_JOINT_POINTS_MOST 32
+
 /* Where a cluster's files end. */
 struct target_inspection {
 	struct backup_history history;
@@ -17,6 +19,11 @@ struct target_inspection {
 	struct backup_point oldest_base,
 	    previous_base; /* the latter is the one before `base`, if there is one */
 	struct heartbeat heartbeat;
+	/* The chain leads to its end only if these are of one log: its base, and the ends on both sides of each joint. */
+	struct backup_point joints[UPKEEP_JOINT_POINTS_MOST];
+	size_t joint_count;
+	bool has_more_joints; /* than there is room for */
+	bool is_forked; /* the shipper sets it if its log contradicts one of them */
 	/* That any file tells of, also behind a hole; zeros: the history is empty. */
 	struct backup_point furthest;
 	/* The cluster's timelines on the target; 0: there is none. */
@@ -36,7 +43,8 @@ struct beat {
 	struct heartbeat heartbeat;
 	uint64_t oldest_base, base; /* the indexes of the oldest and the newest one */
 	uint64_t verified; /* the deltas up to this index have been listed; it rises with the call */
-	bool is_founded; /* those files are there, and no later ones. The call finds out, unless it is set */
+	bool
+	    is_founded; /* those files are there, and no later ones or new joints. The call finds out, unless it is set */
 };
 
 /* Writes the heartbeat only if it is founded. So none vouches for lost files, or goes into a history that a copy has continued. */

@@ -207,14 +207,23 @@ bool chain_advance(struct chain *c, const struct chain_file *f)
 struct chain_search {
 	struct chain *chain;
 	struct backup_goal goal;
+	bool has_twin; /* another delta ends where the chain does, but with another entry */
 };
 
 static bool extend_chain(void *arg, const struct chain_file *f)
 {
-	const struct chain_search *s = arg;
+	struct chain_search *s = arg;
+	struct chain_files *deltas = &s->chain->deltas;
+	const struct backup_point end = s->chain->end;
+	struct chain_file next = *f;
 
-	if (chain_advance(s->chain, f))
-		add_chain_file(&s->chain->deltas, f);
+	if (chain_advance(s->chain, f)) {
+		next.is_joint = s->has_twin || (deltas->count > 0 && f->end.index - f->entries < end.index);
+		s->has_twin = false;
+		add_chain_file(deltas, &next);
+	} else if (f->end.index == end.index && f->end.tag != end.tag) {
+		s->has_twin = true;
+	}
 	return !backup_goal_is_within(s->goal, s->chain->end);
 }
 
@@ -230,7 +239,7 @@ static bool begin_chain(const struct chain_search *s, struct backup_point from)
 void chain_follow(
     const struct chain_files *deltas, struct backup_point from, struct backup_goal goal, struct chain *out)
 {
-	struct chain_search s = { out, goal };
+	struct chain_search s = { out, .goal = goal };
 	bool goes_on = begin_chain(&s, from);
 
 	for (size_t i = 0; goes_on && i < deltas->count; i++)
@@ -240,7 +249,7 @@ void chain_follow(
 enum err inventory_chain(
     const struct inventory *v, struct backup_point from, struct backup_goal goal, struct chain *out)
 {
-	struct chain_search s = { out, goal };
+	struct chain_search s = { out, .goal = goal };
 
 	if (!begin_chain(&s, from))
 		return ERR_OK;

@@ -33,7 +33,10 @@ struct chain_file {
 	uint64_t entries; /* 0: it is a base */
 	uint32_t keys; /* a checksum of the recipients */
 	bool is_encrypted;
-	uint64_t size; /* not in the name */
+	/* Not in the name: */
+	uint64_t size;
+	/* In a chain: two shippers have met at its start. If one was a copy of the cluster's disks, a restore stops there. */
+	bool is_joint;
 };
 
 struct chain_text {

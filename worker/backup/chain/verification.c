@@ -91,6 +91,26 @@ static bool verify_base(struct history_check *c, const struct chain_file *base, 
 	return !(e == ERR_NOT_FOUND && is_base_pruned(c, base->end)) && passes_verification(c, e);
 }
 
+/* Names cannot tell two nodes of the cluster from a node and a copy of its disks. Returns the last point that a restore reaches. */
+static struct backup_point read_joints(struct history_check *c, struct backup_point last)
+{
+	const struct chain_files *deltas = &c->chain.deltas;
+	struct playback *p = c->playback;
+
+	for (const struct chain_file *f = deltas->list; f < deltas->list + deltas->count; last = f++->end) {
+		struct buf stamps = { 0 };
+		const enum err e = f->is_joint ? playback_scan(p, f, last, &stamps) : ERR_OK;
+
+		buf_free(&stamps);
+		if (e == ERR_PERMISSION && p->lacks_key)
+			tell_note(c, "two nodes have shipped at once; their files were not compared, because "
+				     "no --identity opens them");
+		else if (e != ERR_NOT_FOUND && !passes_verification(c, e))
+			break;
+	}
+	return last;
+}
+
 /* Returns the last good point of the chain; zeros if its base is bad, or if the pruning has overtaken us. */
 static struct backup_point verify_chain(struct history_check *c, const struct chain_file *base)
 {
@@ -101,8 +121,10 @@ static struct backup_point verify_chain(struct history_check *c, const struct ch
 	struct kv *kv;
 	enum err e;
 
+	if (v->new_table == NULL && !verify_base(c, base, NULL))
+		return none;
 	if (v->new_table == NULL)
-		return verify_base(c, base, NULL) ? c->chain.end : none;
+		return v->reads_joints ? read_joints(c, base->end) : c->chain.end;
 	t = v->new_table(v->arg, base->end.index, c->chain.end.index);
 	if (!verify_base(c, base, t) || !passes_verification(c, playback_open_state(p, t, &kv)))
 		return none;

@@ -22,6 +22,7 @@ struct verification {
 	struct backup_goal since, until;
 	/* Lends an empty table until its next call, for the entries between these indexes. NULL: only names are read. */
 	struct table *(*new_table)(void *arg, uint64_t first_index, uint64_t last_index);
+	bool reads_joints; /* without a table, it still reads the deltas at which two shippers have met */
 	/* In place of inventory_deltas(). The files are known to reach `known`. May be NULL. */
 	enum err (*list_deltas)(void *arg, uint64_t index, uint64_t known, struct chain_files *out);
 	void (*on_span)(void *arg, const struct chain_span *span);

@@ -1,6 +1,7 @@
 """holdfastctl backup --check, and the nodes that read the heartbeat."""
 
 import json
+import shutil
 import signal
 import time
 
@@ -11,8 +12,8 @@ from ctl import Ctl, ready
 from nodes import wait_until
 from offline import offline
 from s3_mock import BUCKET, S3
-from shipping import (Target, findings, history_of, make_identity, private_file, promote, put, ship, shipper_of, wait_followed,
-                      wait_shipped)
+from shipping import (Target, copy_data, findings, history_of, make_identity, private_file, promote, put, ship, shipper_of,
+                      wait_followed, wait_shipped)
 from under_load import leader_of, metric_of
 
 SPLIT, GAP = "continuous_backup_split", "continuous_backup_gap"
@@ -48,6 +49,32 @@ def test_a_healthy_cluster_passes_and_all_its_nodes_see_one_target(nodes):
     wait_until(lambda: sum(metric_of(node, "backup_target_confirmed") for node in cluster) == 2, "two nodes that confirm")
     assert not {code for code in findings(ctl) if code in (SPLIT, GAP)}
     ctl("backup --check --list", status=2), ctl("backup", status=2)
+
+
+def test_a_delta_that_a_copy_of_the_disk_has_left_fails_the_check_and_brings_a_base(nodes):
+    target, aside = Target(nodes), Target(nodes)
+    options = {"backup_heartbeat": "0s", "supervisor_silence": "10m"}
+    ctl, node = ready(nodes, **target.options, **options)
+    wait_shipped(node), ship(node, "a")
+    copy = nodes.node("copy", **aside.options, **options)
+    copy.id = node.id
+    node.freeze(), copy_data(node, copy.data), shutil.copytree(target.path, aside.path, dirs_exist_ok=True), node.thaw()
+    before = set(aside.files("delta"))
+    copy.start(), wait_until(lambda: set(aside.files("delta")) - before, "a delta of the copy"), copy.stop()
+    node.signal(signal.SIGSTOP, "backup")
+    for n in range(9):
+        put(node, n)
+    node.signal(signal.SIGCONT, "backup")
+    wait_shipped(node)
+    for delta in set(aside.files("delta")) - before:
+        shutil.copy(delta, target.path / delta.relative_to(aside.path))
+    assert "continues another log" in ctl("backup --check", status=10).err
+    node.hang_up()
+    wait_until(lambda: len(target.files("base")) == 2, "a new base")
+    wait_until(lambda: GAP in findings(ctl), "the finding")
+    point = ship(node, "b")
+    assert target.point() == point
+    ctl(f"backup --check --since {point[0]}")
 
 
 def test_without_a_target_it_fails_and_without_a_heartbeat_doctor_has_not_checked(nodes):

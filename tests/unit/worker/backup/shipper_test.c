@@ -356,6 +356,50 @@ static void a_shipper_whose_timeline_was_continued_leaves_it_and_reports_while_i
 	assert_true(c->metrics.backup_rival->value == 0 && gaps(c) == 0);
 }
 
+static void a_file_of_a_copy_between_its_own_is_a_gap_and_brings_a_base(void **state)
+{
+	/* Its own deltas end at 2, 4 and 7. */
+	static const struct {
+		uint64_t end, entries;
+	} files[] = { { 3, 1 }, { 4, 2 }, { 6, 4 }, { 5, 0 } };
+
+	for (size_t i = 0; i < sizeof(files) / sizeof(*files); i++) {
+		struct shipper_case *c = start_at(state, 2);
+		struct chain_file f = { .end = c->chain.points[files[i].end], .entries = files[i].entries };
+
+		f.end.tag--;
+		f.end.time_ms--;
+		/* So that all the files arrive between two heartbeats. */
+		while (shipper_case_heartbeat(c, 1).sequence < 2)
+			shipper_case_pass(c, 500);
+		c->duty.applied = 3;
+		shipper_case_write(c);
+		c->duty.applied = 6;
+		shipper_case_write(c);
+		chain_case_write(&c->chain, &f, buf_bytes(&c->chain.images[files[i].end]));
+		shipper_case_pass(c, 30000);
+		assert_true(gaps(c) == 1 && c->metrics.backup_has_gap->value == 1);
+		assert_int_equal(shipper_case_count(c, "-1/base/0000000000000007"), 1);
+		expect_restorable(c);
+		teardown(state);
+		setup(state);
+	}
+}
+
+static void deltas_of_two_nodes_may_overlap(void **state)
+{
+	struct shipper_case *c = start_at(state, 5);
+
+	chain_case_ship_delta(&c->chain, 2, 5);
+	chain_case_ship_delta(&c->chain, 3, 6);
+	c->duty.applied = 6;
+	shipper_case_write(c);
+	shipper_case_pass(c, 30000);
+	assert_true(gaps(c) == 0 && shipper_case_count(c, "-1/base/") == 1);
+	assert_int_equal(shipper_case_heartbeat(c, 1).complete.index, 7);
+	expect_restorable(c);
+}
+
 static void disks_that_were_set_back_again_go_into_no_timeline_that_is_merely_old(void **state)
 {
 	struct shipper_case *c = *state;
@@ -644,6 +688,9 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 		    a_shipper_whose_timeline_was_continued_leaves_it_and_reports_while_it_grows, setup,
 		    teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_file_of_a_copy_between_its_own_is_a_gap_and_brings_a_base, setup, teardown),
+		cmocka_unit_test_setup_teardown(deltas_of_two_nodes_may_overlap, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    disks_that_were_set_back_again_go_into_no_timeline_that_is_merely_old, setup, teardown),
 		cmocka_unit_test_setup_teardown(
