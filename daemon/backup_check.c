@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "common/conf/etcd_mode.h"
 #include "common/conf/s3_profile.h"
 #include "common/conf/target_url.h"
 #include "common/format/age_keys.h"
@@ -94,7 +95,8 @@ void backup_check_warn(const struct conf *c, const struct conf_file *f, const ch
 	struct buf why = { 0 };
 	struct stat st;
 
-	if (!c->etcd_process && stat(f->path, &st) == 0 && !conf_file_is_private(&st))
+	if (!etcd_mode_has(c, ETCD_MODE_READABLE_KEYS) && stat(f->path, &st) == 0 &&
+	    !conf_file_is_private(&st))
 		log_warnx(
 		    "other users can read %s (mode %04o); run chmod 600 on it", f->path, st.st_mode & 07777);
 	if (f == &c->backup_credentials_file && target_url_is_s3(url))

@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/conf/conf_type.h"
+#include "common/conf/etcd_mode.h"
 #include "common/text/encoding.h"
 #include "common/ipc/ipc.h"
 #include "common/net/pem.h"
@@ -80,7 +81,7 @@ static enum err read_credential(
 		buf_printf(reason, "cannot read %s: %s", f->path, strerror(errno));
 	} else if (!S_ISREG(st.st_mode)) {
 		buf_printf(reason, "%s is not a regular file", f->path);
-	} else if (strcmp(o->type, "key") == 0 && !c->etcd_process &&
+	} else if (strcmp(o->type, "key") == 0 && !etcd_mode_has(c, ETCD_MODE_READABLE_KEYS) &&
 		   (is_lenient ? conf_file_writer(&st) == CONF_FILE_ANYBODY : !conf_file_is_private(&st))) {
 		e = ERR_PERMISSION;
 		buf_printf(reason, "other users have access to %s (mode %04o); run chmod 600 on it", f->path,
@@ -212,7 +213,7 @@ static enum err check_own_certificates(const struct conf *c, const struct conf *
 	struct buf reason = { 0 }, before = { 0 };
 	enum err e = tls_check_own_certificates(c, &reason);
 
-	if (e != ERR_OK && c->etcd_process &&
+	if (e != ERR_OK && etcd_mode_has(c, ETCD_MODE_DOUBTFUL_OWN_CERTIFICATE) &&
 	    (running == NULL || !conf_has_peer_tls(running) ||
 		tls_check_own_certificates(running, &before) != ERR_OK)) {
 		log_warnx("%s", buf_text(&reason));

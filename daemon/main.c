@@ -11,6 +11,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "common/conf/etcd_mode.h"
 #include "common/report/etcd_words.h"
 #include "common/report/journal.h"
 #include "config.h"
@@ -102,7 +103,7 @@ static void must_read_credentials(struct conf *c, bool tests)
 
 	if (e == ERR_OK)
 		return;
-	if (c->etcd_process)
+	if (etcd_mode_has(c, ETCD_MODE_EXIT_STATUS))
 		fatalx(EX_CONFIG, "%s", buf_text(&why));
 	warnx("%s", buf_text(&why));
 	_exit(e == ERR_PERMISSION ? EX_NOPERM : EX_CONFIG);
@@ -132,7 +133,7 @@ int main(int argc, char **argv)
 	what = args_read(argv, &c, &offline);
 	if (c != NULL) {
 		log_set_json(c->etcd_json_log);
-		log_set_fatal_status(c->etcd_process ? EXIT_FAILURE : 0);
+		log_set_fatal_status(etcd_mode_has(c, ETCD_MODE_EXIT_STATUS) ? EXIT_FAILURE : 0);
 		volume_fit(c, volume_measure(c->node_data));
 	}
 	if (what == ARGS_RUN || what == ARGS_TEST || what == ARGS_RECOVER)

@@ -7,6 +7,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "common/conf/etcd_mode.h"
 #include "common/net/addr.h"
 #include "common/conf/conf_input.h"
 #include "common/text/encoding.h"
@@ -139,7 +140,8 @@ static struct user likely_user(const struct conf *c)
 	struct user u = user_of_node(c);
 	struct stat st;
 
-	if (!u.drop && !c->etcd_process && stat(c->node_data, &st) == 0 && st.st_uid != u.uid) {
+	if (!u.drop && !etcd_mode_has(c, ETCD_MODE_SHARED_DIRECTORY) && stat(c->node_data, &st) == 0 &&
+	    st.st_uid != u.uid) {
 		char *owner = user_name(u.uid = st.st_uid);
 
 		log_warnx("the data directory %s belongs to user %s, so the node must run as that user",

@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/conf/etcd_mode.h"
 #include "config.h"
 #include "common/report/process.h"
 #include "daemon/args.h"
@@ -75,7 +76,7 @@ static void report_ready(struct supervisor *s)
 	s->serves = false;
 	if (!s->starting)
 		return;
-	if (s->conf->etcd_process && !s->established) {
+	if (etcd_mode_has(s->conf, ETCD_MODE_READY_WITH_LEADER) && !s->established) {
 		notify_status("waiting for a majority of the cluster");
 		return;
 	}
@@ -515,7 +516,7 @@ int supervise(struct conf *conf, char **argv)
 	/* Higher than the generations of an earlier supervisor, whose workers may still be sending messages. */
 	s.env.generation = (uint64_t)s.env.start.ns / 1000;
 	/* etcd's only message is READY=1, and some who start it take the first for that. */
-	if (conf->etcd_process)
+	if (etcd_mode_has(conf, ETCD_MODE_QUIET_START))
 		notify_keep_quiet(span_ms(20000));
 	s.watched = notify_watchdog(&s.watchdog);
 	s.check = loop_timer_new(s.loop, on_check, &s);
@@ -534,7 +535,7 @@ int supervise(struct conf *conf, char **argv)
 	for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
 		loop_signal_free(signals[i]);
 	loop_free(s.loop);
-	if (s.conf->etcd_process)
+	if (etcd_mode_has(s.conf, ETCD_MODE_EXIT_STATUS))
 		s.status = end_as_etcd(&s);
 	conf_free(s.conf);
 	return s.status;

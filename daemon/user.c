@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/conf/conf.h"
+#include "common/conf/etcd_mode.h"
 #include "common/os/owner.h"
 #include "common/report/log.h"
 #include "common/mem.h"
@@ -36,9 +37,9 @@ struct user user_of_node(const struct conf *c)
 	static char *data;
 	struct user u = user_find(c->node_user);
 
-	if (c->etcd_process && data == NULL)
+	if (etcd_mode_has(c, ETCD_MODE_SHARED_DIRECTORY) && data == NULL)
 		data = xstrdup(c->node_data);
-	u.etcd_data = c->etcd_process ? data : NULL;
+	u.etcd_data = etcd_mode_has(c, ETCD_MODE_SHARED_DIRECTORY) ? data : NULL;
 	return u;
 }
 

@@ -212,16 +212,25 @@ static void translate_auth(const struct settings *s, struct arguments *out)
 	    out, "--etcd-certificate-users=%s", settings_is_on(s, FLAG_CLIENT_CERT_AUTH) ? "yes" : "no");
 }
 
+static void add_option(struct arguments *out, const char *name, const char *value)
+{
+	char *flag = xstrdup(name);
+
+	for (char *c = flag; (c = strchr(c, '_')) != NULL;)
+		*c = '-';
+	arguments_add(out, "--%s=%s", flag, value);
+	free(flag);
+}
+
 static void add_constant_options(const struct settings *s, struct arguments *out)
 {
-	static const char *const always[] = { "--etcd-process=yes", "--etcd-probes=yes", "--etcd-metrics=yes",
-		"--etcd-open-members=yes", "--etcd-snapshots=yes", "--http-dialects=etcd",
-		/* As in etcd. After a takeover, all clients wait for the first image. */
-		"--raft-image-rate=0" };
-
 	(void)s;
-	for (size_t i = 0; i < sizeof(always) / sizeof(always[0]); i++)
-		arguments_add(out, "%s", always[i]);
+	arguments_add(out, "--etcd-process=yes");
+#define SUBJECT(title)
+#define DIFFERENCE(NAME, holdfastd, etcd, who)
+#define ALWAYS(section, name, value, why) add_option(out, #section "-" #name, value);
+#define PRESET(section, name, value, flag)
+#include "common/conf/etcd_mode.def"
 }
 
 static void translate_name(const struct settings *s, struct arguments *out)

@@ -4,6 +4,7 @@
 #include <sys/param.h>
 
 #include "common/conf/conf_type.h"
+#include "common/conf/etcd_mode.h"
 #include "common/net/addr.h"
 #include "common/text/ini_file.h"
 #include "common/wire.h"
@@ -399,7 +400,7 @@ bool conf_follows_peer_schemes(const struct conf *c)
 	    endpoint_count(c->etcd_more_peer_listen, false) > endpoint_count(c->etcd_more_peer_listen, true);
 
 	return c->peer_tls_by_address && c->peer_protect == PROTECT_AUTO &&
-	       (c->etcd_process || has_plain_listener);
+	       (etcd_mode_has(c, ETCD_MODE_PLAIN_PEER_URLS) || has_plain_listener);
 }
 
 bool conf_is_peer_listen_plain(const struct conf *c)

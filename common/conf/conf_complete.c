@@ -6,6 +6,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "common/conf/etcd_mode.h"
 #include "common/net/addr_input.h"
 #include "common/conf/conf_input.h"
 #include "common/conf/conf_type.h"
@@ -133,7 +134,7 @@ static enum err fill_http_advertise(struct conf *c, struct buf *why)
 		return ERR_OK;
 	if (!(is_given && find_advertised(c, given.addr.port, &listener)) &&
 	    !find_advertised(c, NULL, &listener))
-		return is_given || c->etcd_process
+		return is_given || etcd_mode_has(c, ETCD_MODE_ONLY_UNIX_SOCKETS)
 			   ? ERR_OK
 			   : conf_refuse(c, why, "http", "listen",
 				 "other nodes cannot reach a Unix socket: add HOST:PORT, or set [http] "

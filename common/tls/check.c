@@ -1,5 +1,6 @@
 #include "common/tls/context.h"
 #include "common/tls/crl.h"
+#include "common/conf/etcd_mode.h"
 
 /* The supervisor's check of all files that a configuration names for TLS. */
 
@@ -29,7 +30,7 @@ static enum err check_crl_file(const struct conf *c, const char *section, const 
 	struct crl *crl = path[0] == '\0' ? NULL : crl_read(path, &reason);
 	enum err e = ERR_OK;
 
-	if (reason.size > 0 && c->etcd_process)
+	if (reason.size > 0 && etcd_mode_has(c, ETCD_MODE_MISSING_CRL))
 		log_warnx(
 		    "[%s] tls_crl: %s; until that is mended, every certificate that it applies to is refused",
 		    section, buf_text(&reason));

@@ -1,6 +1,7 @@
 #include <openssl/x509v3.h>
 #include <sysexits.h>
 
+#include "common/conf/etcd_mode.h"
 #include "common/tls/context.h"
 
 /* The settings of the peer port. With certificates, accepted and dialed connections have their own. */
@@ -72,7 +73,7 @@ enum err tls_make_for_peers(const struct conf *c, struct tls **out, struct buf *
 		return tls_finish(t, tls_secrets_parse(c, &t->secrets, why), out);
 	}
 	/* Scripts look for these words of Go. Two nodes always agree on a suite, so an alert is about the certificate. */
-	if (c->etcd_process)
+	if (etcd_mode_has(c, ETCD_MODE_GO_TLS_PHRASES))
 		t->alert_note = " (remote error: tls: bad certificate)";
 	t->dialing = new_peer_tls();
 	if ((e = load_direction(c, t, false, why)) == ERR_OK)

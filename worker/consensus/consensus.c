@@ -2,6 +2,7 @@
 #include <stdlib.h>
 #include <sysexits.h>
 
+#include "common/conf/etcd_mode.h"
 #include "config.h"
 #include "common/net/addr.h"
 #include "common/net/binding.h"
@@ -282,7 +283,7 @@ static enum err try_replica(
 			       ? *initial
 			       : (struct initial_cluster){ c->repair.peers.data, .exists = true },
 		.learners_max = (unsigned)conf->etcd_max_learners,
-		.awaits_past = conf->etcd_process,
+		.awaits_past = etcd_mode_has(conf, ETCD_MODE_AWAITED_HISTORY),
 		.repairs = conf->node_repair != REPAIR_NO,
 		.state_lost = c->repair.lost,
 		.election = conf->raft_election,
@@ -398,7 +399,7 @@ static void on_peer_bound(void *arg)
 	binding_free(c->binding);
 	c->binding = NULL;
 	worker_progress_end(w);
-	if (w->conf->etcd_process)
+	if (etcd_mode_has(w->conf, ETCD_MODE_FILES_FOR_OWNER))
 		owner_create_for(w->conf->node_data);
 	network_open(&c->network, w, c->listener);
 	c->disk = disk_posix_new(w->conf->node_data);

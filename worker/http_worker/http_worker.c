@@ -9,6 +9,7 @@
 #include "common/report/log.h"
 #include "common/random.h"
 #include "config.h"
+#include "worker/api/call_mode.h"
 #include "worker/api/json/json_load.h"
 #include "worker/http_worker/calls/answers.h"
 #include "worker/http_worker/sharing/pools.h"
@@ -181,7 +182,7 @@ static void take_live_options(struct http *h, const struct conf *conf)
 	h->logins.ttl = conf->access_login_ttl;
 	h->logins.lifetime = conf->access_login_lifetime;
 	h->env.node.open_members = conf->etcd_open_members;
-	h->env.node.etcd_process = conf->etcd_process;
+	call_mode_set(&h->env.node, conf);
 	h->env.node.etcd_snapshots = conf->etcd_snapshots;
 	h->guesses.ban = conf->limits_address_ban;
 	h->env.progress_ms = (uint32_t)span_to_ms(conf->http_watch_progress);

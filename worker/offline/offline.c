@@ -4,6 +4,7 @@
 #include <sysexits.h>
 #include <unistd.h>
 
+#include "common/conf/etcd_mode.h"
 #include "common/net/addr.h"
 #include "common/os/owner.h"
 #include "common/report/log.h"
@@ -50,7 +51,7 @@ struct offline offline_open(const struct conf *c)
 		.has_atomic_pages = !c->state_doublewrite,
 	};
 
-	if (c->etcd_process)
+	if (etcd_mode_has(c, ETCD_MODE_FILES_FOR_OWNER))
 		owner_create_for(c->node_data);
 	state.disk = o.disk = disk_posix_new(c->node_data);
 	if (o.disk == NULL)

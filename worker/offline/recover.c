@@ -5,6 +5,7 @@
 #include <sysexits.h>
 #include <time.h>
 
+#include "common/conf/etcd_mode.h"
 #include "common/report/log.h"
 #include "worker/offline/recover.h"
 #include "worker/replica/state/apply_entry.h"
@@ -340,7 +341,7 @@ static int recover(struct recovery *r, bool yes)
 	int status;
 	enum err e;
 
-	if (r->o->conf->etcd_process && has_no_cluster(r->o->disk))
+	if (etcd_mode_has(r->o->conf, ETCD_MODE_NEEDLESS_RECOVERY) && has_no_cluster(r->o->disk))
 		return EX_OK;
 	if ((status = read_identity(r)) != EX_OK)
 		return status;
@@ -351,7 +352,7 @@ static int recover(struct recovery *r, bool yes)
 		log_errorx("this node cannot be recovered from: %s", err_text(e));
 		return worker_status(e);
 	}
-	if (r->o->conf->etcd_process && is_only_member(r))
+	if (etcd_mode_has(r->o->conf, ETCD_MODE_NEEDLESS_RECOVERY) && is_only_member(r))
 		return EX_OK;
 	plan(r);
 	recovery_show(r);

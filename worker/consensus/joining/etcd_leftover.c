@@ -9,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/conf/etcd_mode.h"
 #include "common/format/etcd_guard.h"
 #include "common/os/lane_thread.h"
 #include "worker/consensus/joining/etcd_outline.h"
@@ -193,7 +194,7 @@ void etcd_leftover_watch(struct worker *w, const struct replica *r)
 	char *path = xasprintf("%s/member/snap/db", root), *guard = xasprintf("%s/" ETCD_GUARD_PATH, root);
 
 	if ((access(path, F_OK) == 0 || errno == EIO) &&
-	    (w->conf->etcd_process || access(guard, F_OK) == 0)) {
+	    (etcd_mode_has(w->conf, ETCD_MODE_LEFTOVER_DATABASE) || access(guard, F_OK) == 0)) {
 		*l = (struct etcd_leftover){ .worker = w,
 			.replica = r,
 			.root = xstrdup(root),

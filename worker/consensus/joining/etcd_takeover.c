@@ -5,6 +5,7 @@
 #include <string.h>
 #include <sysexits.h>
 
+#include "common/conf/etcd_mode.h"
 #include "common/report/log.h"
 #include "worker/consensus/joining/etcd_outline.h"
 #include "worker/consensus/joining/initial_cluster.h"
@@ -216,7 +217,7 @@ static struct etcd_takeover *take_over_etcd(
 	struct etcd_takeover *t = xmalloc(sizeof(*t));
 	enum takeover_stage stage;
 
-	if (!c->etcd_process || c->etcd_peer_urls[0] == '\0')
+	if (!etcd_mode_has(c, ETCD_MODE_MIGRATION) || c->etcd_peer_urls[0] == '\0')
 		fatalx(EX_CONFIG, "[etcd] take_over needs process and peer_urls");
 	*t = (struct etcd_takeover){
 		.files = { disk, open_etcd_disk(c->etcd_take_over),

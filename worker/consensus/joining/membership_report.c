@@ -2,6 +2,7 @@
 
 #include <inttypes.h>
 
+#include "common/conf/etcd_mode.h"
 #include "common/report/log.h"
 #include "worker/raft/raft.h"
 
@@ -28,7 +29,7 @@ void membership_report_turn(struct membership_report *told, struct worker *w, co
 {
 	struct replica_view v;
 
-	if (!w->conf->etcd_process || told->removed)
+	if (!etcd_mode_has(w->conf, ETCD_MODE_MEMBERSHIP_REPORT) || told->removed)
 		return;
 	v = replica_view(r);
 	log_leadership(told, r, &v);

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "common/conf/etcd_mode.h"
 #include "common/random.h"
 #include "common/report/log.h"
 #include "worker/consensus/joining/initial_cluster.h"
@@ -166,10 +167,12 @@ void network_open(struct network *n, struct worker *w, int listener)
 	o.seed = random_secret();
 	o.source = address_of_ip(w->conf->peer_source);
 	o.is_plain = conf_is_peer_listen_plain(w->conf);
-	o.reverses = w->conf->etcd_process;
+	o.reverses = etcd_mode_has(w->conf, ETCD_MODE_REVERSE_CONNECTIONS);
 	o.bars_certificates = w->conf->peer_tls_crl[0] != '\0' || w->conf->peer_tls_allowed_cn[0] != '\0' ||
 			      w->conf->peer_tls_allowed_hostname[0] != '\0';
-	o.rejection_note = w->conf->etcd_process ? " (rejected connection on peer endpoint)" : NULL;
+	o.rejection_note = etcd_mode_has(w->conf, ETCD_MODE_GO_TLS_PHRASES)
+			       ? " (rejected connection on peer endpoint)"
+			       : NULL;
 	n->worker = w;
 	read_listed_members(n);
 	n->transport = peer_open(w->loop, listener, &o, &network_events, n);

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "common/conf/etcd_mode.h"
 #include "common/net/addr.h"
 #include "common/wire.h"
 #include "worker/consensus/http_client.h"
@@ -257,7 +258,8 @@ static const char *working_address(const struct survey *o, const char *address)
 static void list_members(const struct survey *o, struct spare_answer *out)
 {
 	const json_t *members = json_object_get(find_confirmed_leader(o), "members"), *m;
-	const bool by_peers = o->q->conf->etcd_process && o->q->conf->etcd_peer_urls[0] != '\0';
+	const bool by_peers =
+	    etcd_mode_has(o->q->conf, ETCD_MODE_REPAIR_BY_PEER_PORT) && o->q->conf->etcd_peer_urls[0] != '\0';
 	struct buf *list = by_peers ? &out->peers : &out->http;
 	struct survey found = { .q = o->q };
 	size_t n;

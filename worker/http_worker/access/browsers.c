@@ -1,5 +1,6 @@
 #include "worker/http_worker/access/browsers.h"
 
+#include "common/conf/etcd_mode.h"
 #include "common/net/addr.h"
 #include "worker/http/message/origin.h"
 #include "worker/http_worker/role.h"
@@ -39,7 +40,7 @@ bool browsers_refuse_host(const struct conf *conf, const struct exchange *x, con
 	response_header(out, "Content-Type", "text/plain; charset=utf-8");
 	buf_printf(&out->own,
 	    "this node does not answer to the name in the Host header; use TLS, or add the name to %s\n",
-	    conf->etcd_process ? "--host-whitelist" : "[http] hosts");
+	    etcd_mode_has(conf, ETCD_MODE_HOST_WHITELIST_NAME) ? "--host-whitelist" : "[http] hosts");
 	response_own_body(out);
 	return true;
 }

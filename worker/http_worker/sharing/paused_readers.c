@@ -1,5 +1,6 @@
 #include "worker/http_worker/sharing/paused_readers.h"
 
+#include "common/conf/etcd_mode.h"
 #include "worker/http_worker/sharing/pools.h"
 
 /* Allotments wait for moments in any burst. Room is lacking if they do so for this long. */
@@ -45,7 +46,7 @@ bool paused_readers_are_spared(void *arg)
 	struct http *h = arg;
 	struct paused_readers *p = &h->paused_readers;
 
-	if (h->worker->conf->etcd_process && p->looked.ns != http_now(h).ns) {
+	if (etcd_mode_has(h->worker->conf, ETCD_MODE_PAUSED_READERS) && p->looked.ns != http_now(h).ns) {
 		const bool has_just_looked =
 		    !instant_passed(instant_add(p->looked, span_ms(LOOK_GAP_MS)), http_now(h));
 		const bool is_needed = is_memory_needed(h, has_just_looked);

@@ -1,5 +1,6 @@
 #include <inttypes.h>
 
+#include "worker/api/call_mode.h"
 #include "worker/api/etcd/cluster/alarm.h"
 #include "worker/api/etcd/served.h"
 #include "worker/api/etcd_version.h"
@@ -96,8 +97,8 @@ const struct unary etcd_hash = { &etcd__empty__descriptor, parse_for_status, ren
 static enum grpc_code parse_etcd_defragment(struct unary_call *c, const void *request)
 {
 	(void)request;
-	c->op->kind = c->node->etcd_process ? REQUEST_DEFRAGMENT : REQUEST_PURGE;
-	c->op->wait_ms = c->node->etcd_process ? DEFRAGMENT_MS_MAX : 0;
+	c->op->kind = call_mode_has(c->node, ETCD_MODE_DEFRAGMENT_WAITS) ? REQUEST_DEFRAGMENT : REQUEST_PURGE;
+	c->op->wait_ms = call_mode_has(c->node, ETCD_MODE_DEFRAGMENT_WAITS) ? DEFRAGMENT_MS_MAX : 0;
 	return GRPC_OK;
 }
 
