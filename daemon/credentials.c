@@ -150,8 +150,8 @@ static enum err clean_credential(struct conf *c, const struct conf_option *o, st
 		if (!encoding_read_lines(buf_bytes(&raw), &f->content, &reason))
 			problem = "is not a text file";
 	} else if (f == &c->access_login_key_file) {
-		/* The secret of an HMAC may be any bytes. */
-		if (!pem_read(buf_bytes(&raw), &f->content, &reason))
+		/* The secret of an HMAC may be any bytes. To pem_read(), most of them are text between blocks. */
+		if (!pem_read(buf_bytes(&raw), &f->content, &reason) || f->content.size == 0)
 			buf_append(&f->content, buf_bytes(&raw));
 	} else if (!pem_read(buf_bytes(&raw), &f->content, &reason)) {
 		problem = "is not a file in PEM format, or a damaged one";
