@@ -144,6 +144,17 @@ static void load_stored_members(struct etcd_members *all, struct bytes json, str
 	json_decref(store);
 }
 
+/* Before 3.5.31 and 3.6.12, MemberUpdate made the store forget that a member is a learner. Raft still gave it no vote. */
+static void mark_raft_learners(struct etcd_members *all, const Etcd__ConfState *state)
+{
+	for (size_t i = 0; i < state->n_learners; i++) {
+		struct etcd_member *m = etcd_members_find(all, state->learners[i]);
+
+		if (m != NULL)
+			m->learner = true;
+	}
+}
+
 bool etcd_members_load(struct etcd_members *all, struct bytes file, struct v2_keys *keys)
 {
 	Etcd__SnapFile *outer = message_unpack(all->work, &etcd__snap_file__descriptor, file);
@@ -153,6 +164,8 @@ bool etcd_members_load(struct etcd_members *all, struct bytes file, struct v2_ke
 		inner = message_unpack(all->work, &etcd__raft_snapshot__descriptor, field_bytes(outer->data));
 	if (inner != NULL)
 		load_stored_members(all, field_bytes(inner->data), keys);
+	if (inner != NULL && inner->metadata != NULL && inner->metadata->conf_state != NULL)
+		mark_raft_learners(all, inner->metadata->conf_state);
 	if (all->count == 0)
 		work_fail(
 		    all->work, ERR_DAMAGED, "its newest file .snap has a wrong checksum, or no members");

@@ -183,6 +183,18 @@ def test_the_members_come_from_the_log_and_its_snapshot(nodes):
     assert members_of(User(b)) == members
 
 
+def test_a_learner_stays_one_although_an_update_has_made_etcd_list_it_as_a_voter(nodes):
+    user = User(*start_etcds([nodes.node()], "--snapshot-count=3"))
+    added = user.must("cluster/member/add", peerURLs=[f"http://127.0.0.1:{free_port()}"], isLearner=True)["member"]["ID"]
+    user.must("cluster/member/update", ID=added, peerURLs=[f"http://127.0.0.1:{free_port()}"])
+    for _ in range(20):
+        user.must("kv/put", key=b64("k"))
+    user.node.stop()
+    launch(user.node).wait_log("has taken over from")
+    assert [m["ID"] for m in members_of(user)[1] if m.get("isLearner")] == [added]
+    user.set_up("kv/put", key=b64("k"))
+
+
 def test_a_watch_begins_at_the_last_compaction(nodes):
     user = User(*start_etcds([nodes.node()]))
     for key in "abab":
