@@ -6,6 +6,7 @@ from etcd_members import call
 from nodes import wait_until
 
 ELECTION = ("no leader", "leader changed", "timed out")
+ALL_RIGHTS = [{"permType": "READWRITE", "range_end": "AA=="}]
 
 
 def b64(data):
@@ -66,9 +67,10 @@ class User:
             self.set_up("auth/role/grant", name=name, perm={"permType": kind, **span(*keys)})
 
     def rights(self):
+        """etcd 3.4 shows no permission for the role root. That counts as the one which later versions show."""
         users, roles = (self.read(f"auth/{what}/list").get(what + "s", []) for what in ("user", "role"))
         return ({name: self.read("auth/user/get", name=name).get("roles") for name in users},
-                {name: self.read("auth/role/get", role=name).get("perm") for name in roles})
+                {name: self.read("auth/role/get", role=name).get("perm", ALL_RIGHTS if name == "root" else None) for name in roles})
 
 
 def enable_auth(node):

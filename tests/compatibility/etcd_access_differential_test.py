@@ -50,6 +50,8 @@ class Store:
         except grpc.RpcError as e:
             return e.details(), e.code()
         answer.ClearField("header")
+        if method == "RoleGet" and fields["role"] == "root":  # Holdfast shows the one permission of etcd 3.7.
+            answer.ClearField("perm")
         digests = {"Txn": lambda: answer.succeeded, "LeaseTimeToLive": lambda: sorted(answer.keys),
                    "LeaseLeases": lambda: sorted(lease.ID for lease in answer.leases)}
         return "ok", digests.get(method, lambda: answer)()

@@ -195,6 +195,7 @@ static void put_purge(const struct replica *r, struct status_node *s)
 	struct purger_view v = purger_view(r);
 
 	s->compacted = r->meta.compacted;
+	s->compacted_before = r->last_compaction.to == s->compacted ? r->last_compaction.from : s->compacted;
 	s->purged = v.purged;
 	s->purge_doing = bytes_text(v.doing != NULL ? v.doing : "");
 	s->purge_done = v.done;

@@ -42,6 +42,11 @@ enum wake {
 	WAKE_ALL = UINT8_MAX,
 };
 
+/* A compaction has raised kv_meta.compacted. Zeroed memory stands for none. */
+struct compaction_step {
+	uint64_t from, to;
+};
+
 /*
  * What the parts of a replica share. Each part is a file with its own header and its own private struct, to which
  * this struct has a pointer. Facts that several parts read are kept here. Each is written by only one part, which is
@@ -68,6 +73,7 @@ struct replica {
 	struct span other_sync;
 	struct instant other_sync_at;
 	struct kv_meta meta; /* as of the last apply that the loop has taken over (state/applier.c) */
+	struct compaction_step last_compaction; /* that this run has applied; likewise */
 	int64_t token_growth; /* likewise */
 	struct principals *principals; /* likewise (requests/gate.c) */
 	uint64_t principals_version; /* rises whenever they change */

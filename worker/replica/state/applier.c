@@ -94,6 +94,7 @@ static enum err run_apply(struct replica *r, struct work *work)
 {
 	struct apply_batch *w = (struct apply_batch *)work;
 	struct applier *a = r->applier;
+	const struct kv_meta *meta = kv_meta(r->kv);
 	uint64_t row_bytes = kv_row_bytes(r->kv);
 	struct instant began = lane_now(r);
 
@@ -103,7 +104,7 @@ static enum err run_apply(struct replica *r, struct work *work)
 	leader_clock_set(r, &w->clock);
 	kv_changes_set_fed(a->changes, w->watched);
 	for (size_t i = 0; i < w->entries.count; i++) {
-		const uint64_t term_before = kv_meta(r->kv)->applied_term;
+		const uint64_t term_before = meta->applied_term, compacted_before = meta->compacted;
 		size_t from = w->results.size;
 		enum err e;
 
@@ -114,6 +115,8 @@ static enum err run_apply(struct replica *r, struct work *work)
 		w->has_deferred |= write_behind_note(r, entry_bytes(&w->entries.data[i]), a->changes);
 		if (w->watched && (e = feed_add(&w->feed, r->kv, a->changes, w->previous)) != ERR_OK)
 			return e;
+		if (meta->compacted != compacted_before)
+			w->last_compaction = (struct compaction_step){ compacted_before, meta->compacted };
 		locks_list_affected(a->changes, &w->woken);
 		if (kv_changes_touch(a->changes, TABLE_ACCESS))
 			copy_access_changes(a->changes, &w->access);
@@ -124,7 +127,7 @@ static enum err run_apply(struct replica *r, struct work *work)
 	/* A large delete must not keep its memory until the next entry. */
 	kv_changes_clear(a->changes);
 	w->row_bytes = kv_row_bytes(r->kv) - row_bytes;
-	w->meta = *kv_meta(r->kv);
+	w->meta = *meta;
 	w->token_growth = kv_token_growth(r->kv);
 	w->survey_outdated = kv_survey_is_outdated(r->kv);
 	return ERR_OK;
@@ -197,6 +200,8 @@ static void finish_apply(struct replica *r, struct work *work)
 	soft_assert(w->meta.applied_index > r->meta.applied_index && w->meta.level >= r->meta.level);
 	/* The meta data first: answers carry the revision. */
 	adopt_meta(r, &w->meta);
+	if (w->last_compaction.to != 0)
+		r->last_compaction = w->last_compaction;
 	r->token_growth = w->token_growth;
 	if (w->has_deferred) {
 		write_behind_await_removal(r, w->reserved, w->row_bytes);

@@ -30,6 +30,7 @@ struct apply_batch {
 	size_t outcome_count, outcome_cap;
 	struct buf results;
 	struct kv_meta meta; /* after the last entry */
+	struct compaction_step last_compaction;
 	struct state_hashes hashes; /* at the indexes at which all nodes compare them */
 	bool has_deferred; /* the table still has rows that the entries have deleted */
 	struct slow_entries slow;

@@ -69,23 +69,35 @@ static enum grpc_code parse_user_get(struct unary_call *c, const void *request)
 const struct unary etcd_user_get = { &etcd__name_request__descriptor, parse_user_get, render_user_get,
 	{ ERR_OK } };
 
+static void put_permission(struct buf *out, unsigned rights, struct bytes key, struct bytes end)
+{
+	Etcd__PermissionsResponse part = ETCD__PERMISSIONS_RESPONSE__INIT;
+	Etcd__Permission item = ETCD__PERMISSION__INIT, *list = &item;
+
+	item.perm_type = (int32_t)rights - 1;
+	item.key = proto_data(key);
+	item.range_end = proto_data(end);
+	part.n_perm = 1;
+	part.perm = &list;
+	proto_pack(out, &part.base);
+}
+
 static enum grpc_code render_role_get(struct unary_call *c, const struct answer *a)
 {
+	const struct kv_principal role = principal_of_answer(a);
 	struct buf room = { 0 };
 	struct kv_grant g;
 
 	unary_put_header(c, a->result.revision);
-	for (struct reader r = reader_of(principal_of_answer(a).grants); kv_grant_get(&r, &g);) {
-		Etcd__PermissionsResponse part = ETCD__PERMISSIONS_RESPONSE__INIT;
-		Etcd__Permission item = ETCD__PERMISSION__INIT, *list = &item;
-
+	/* It may do everything, whatever it was granted. */
+	if (bytes_equal(role.name, bytes_text(KV_ROOT))) {
+		put_permission(c->out, RIGHT_READ | RIGHT_WRITE, bytes_text(""), bytes_of("", 1));
+		return GRPC_OK;
+	}
+	for (struct reader r = reader_of(role.grants); kv_grant_get(&r, &g);) {
 		g = kv_grant_with_end(g, &room);
-		item.perm_type = g.rights - 1;
-		item.key = proto_data(g.prefix);
-		item.range_end = proto_data(g.end);
-		part.n_perm = g.realm == REALM_KEYS;
-		part.perm = &list;
-		proto_pack(c->out, &part.base);
+		if (g.realm == REALM_KEYS)
+			put_permission(c->out, g.rights, g.prefix, g.end);
 	}
 	buf_free(&room);
 	return GRPC_OK;

@@ -62,8 +62,10 @@ static enum grpc_code render_etcd_hash(struct unary_call *c, const struct answer
 
 	if (h->has_status && (code = hash_page(h, c, a)) != GRPC_OK)
 		return code;
+	/* At the revision of a compaction, etcd answers with what that compaction has left in its memory. */
 	if (!h->has_status)
-		h->compacted = a->status.compacted;
+		h->compacted = h->pager.step.revision == a->status.compacted ? a->status.compacted_before
+									     : a->status.compacted;
 	if (!h->has_status || h->pager.page.more) {
 		h->has_status = true;
 		unary_ask_keys(c, &h->pager, NULL);
