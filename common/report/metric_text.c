@@ -385,12 +385,29 @@ static void put_quota_series(
 
 /* --- etcd's metrics --- */
 
+static void put_known_peers(struct buf *to, const struct metrics *m, const struct metric_row *row)
+{
+	const uint64_t own = m->etcd_server_id->value;
+
+	for (size_t cell = 0; cell <= METRIC_MEMBERS; cell++) {
+		const uint64_t id = cell < METRIC_MEMBERS ? m->member_ids[cell] : own;
+
+		if (id != 0)
+			buf_printf(
+			    to, "%s{Local=\"%" PRIx64 "\",Remote=\"%" PRIx64 "\"} 1\n", row->name, own, id);
+	}
+}
+
 static void put_member_series(
     struct buf *to, const struct metric_board *b, const struct metric_row *row, size_t slot)
 {
 	const struct metrics *m = &b->slots[slot];
 	char label[32];
 
+	if (row->axes[0] == AXIS_REMOTE) {
+		put_known_peers(to, m, row);
+		return;
+	}
 	if (row->axes[0] == AXIS_SERVER_ID) {
 		buf_printf(
 		    to, "%s{server_id=\"%" PRIx64 "\"} 1\n", row->name, (uint64_t)m->etcd_server_id->value);
@@ -454,7 +471,8 @@ void metric_put_text(const struct metric_board *b, const struct metric_words *w,
 		if (row->axes[0] >= AXIS_ETCD && !as_etcd)
 			continue;
 		put_metric_head(to, row);
-		if (row->axes[0] == AXIS_SERVER_ID || row->axes[0] == AXIS_TO || row->axes[0] == AXIS_FROM)
+		if (row->axes[0] == AXIS_SERVER_ID || row->axes[0] == AXIS_TO || row->axes[0] == AXIS_FROM ||
+		    row->axes[0] == AXIS_REMOTE)
 			put_series_of_members(to, b, row);
 		if (row->axes[0] == AXIS_PROCESS && as_etcd && is_summed_for_etcd(row))
 			put_cell(

@@ -126,6 +126,7 @@ struct call {
 	uint64_t spared;
 	int status; /* for the metrics, in place of the response's; 0: none */
 	uint8_t grpc_code; /* likewise, if `status` is set */
+	uint32_t messages_read, messages_put; /* of gRPC; the metrics take them away */
 	enum err refusal; /* for the audit log, if it refuses after a flight with `may_refuse` */
 	void *data;
 };

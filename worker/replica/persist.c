@@ -80,18 +80,34 @@ static enum err run_install(struct replica *r, const struct persist_work *w)
 	return wal_reset(log, w->base, w->base_time_ms, w->hard);
 }
 
+static void meter_log_write(struct replica *r, const struct entries *written, struct instant began)
+{
+	struct metrics *m = r->metrics;
+	uint64_t bytes = m->etcd_disk_wal_write_bytes_total->value;
+
+	for (size_t i = 0; i < written->count; i++)
+		bytes += entry_bytes(&written->data[i]);
+	metric_set(m->etcd_disk_wal_write_bytes_total, bytes);
+	metric_observe_span(m->etcd_disk_wal_write_duration_seconds, instant_between(began, lane_now(r)));
+}
+
 static enum err run_persist(struct replica *r, struct work *work)
 {
 	struct persist_work *w = (struct persist_work *)work;
+	struct instant began;
 	enum err e;
 
 	r->persistence->unsynced = true;
 	r->persistence->entries += w->entries.count;
 	if (w->install != NULL && (e = run_install(r, w)) != ERR_OK)
 		return e;
+	began = lane_now(r);
 	/* run_install() has written the hard state already. */
-	return wal_append(r->wal, w->hard_changed && w->install == NULL ? &w->hard : NULL, w->entries.data,
+	e = wal_append(r->wal, w->hard_changed && w->install == NULL ? &w->hard : NULL, w->entries.data,
 	    w->entries.count);
+	if (e == ERR_OK)
+		meter_log_write(r, &w->entries, began);
+	return e;
 }
 
 static enum err run_fetch(struct replica *r, struct work *work)

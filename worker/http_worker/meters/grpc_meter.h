@@ -5,8 +5,8 @@
 
 /* Counts calls of etcd's API as etcd does, with [etcd] metrics. Any call may be passed. */
 
-void grpc_meter_begin(const struct served_call *s, size_t received);
-void grpc_meter_bytes(const struct served_call *s, size_t received, size_t sent);
-void grpc_meter_end(const struct served_call *s);
+void grpc_meter_begin(struct served_call *s, size_t received);
+void grpc_meter_bytes(struct served_call *s, size_t received, size_t sent);
+void grpc_meter_end(struct served_call *s);
 
 #endif

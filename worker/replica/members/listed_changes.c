@@ -86,7 +86,8 @@ static enum err reserve_place(struct replica *r, const struct member_change *c, 
 		return ERR_URL_IN_USE;
 	if (!c->learner && others.voters > 1 && others.started_voters <= (others.voters + 1) / 2)
 		return ERR_UNSTARTED;
-	if (others.answering_voters < others.voters)
+	/* As in etcd, the new member counts as a silent voter, even a learner. Only a single voter can never outnumber it. */
+	if (others.answering_voters < others.voters && others.answering_voters <= (others.voters + 1) / 2)
 		return refuse_for_silence(r, ERR_NO_QUORUM);
 	if (c->learner && others.learners >= r->o.learners_max)
 		return ERR_LEARNERS;
@@ -99,6 +100,7 @@ static enum err reserve_place(struct replica *r, const struct member_change *c, 
 static enum err promote_listed(struct replica *r, const struct raft_member *m, struct raft_pos *pos)
 {
 	struct raft_peer_view v;
+	enum err e;
 
 	if (!(m->roles & RAFT_LEARNER) || (m->listing.unstarted && m->roles != RAFT_LEARNER))
 		return ERR_NOT_LEARNER;
@@ -107,7 +109,10 @@ static enum err promote_listed(struct replica *r, const struct raft_member *m, s
 	if (!raft_peer_view(r->raft, m->incarnation, &v) || v.needs_image ||
 	    v.match + IN_SYNC_ENTRIES < raft_view(r->raft).commit)
 		return ERR_LEARNER_LAGS;
-	return raft_change(r->raft, RAFT_PROMOTE, m, r->now, pos);
+	e = raft_change(r->raft, RAFT_PROMOTE, m, r->now, pos);
+	metric_add(
+	    r->metrics->etcd_server_learner_promote_successes, e == ERR_OK && m->roles == RAFT_LEARNER);
+	return e;
 }
 
 static enum err update_listed(

@@ -45,6 +45,7 @@ static void note_principals(struct replica *r, bool was_on)
 	r->principals_version++;
 	metric_set(r->metrics->access_enabled, is_enforced(r));
 	metric_set(r->metrics->principals, principals_count(r->principals));
+	metric_set(r->metrics->etcd_debugging_auth_revision, principals_revision(r->principals));
 	if (is_enforced(r) == was_on)
 		return;
 	r->gate->switched_on = r->now;

@@ -151,6 +151,7 @@ static void enter_purge_phase(struct replica *r, enum purger_phase phase)
 	if (p->phase == PURGER_TABLE || phase == PURGER_TABLE)
 		rebuild_demand(r, phase == PURGER_TABLE);
 	p->phase = phase;
+	metric_set(r->metrics->etcd_disk_defrag_inflight, phase != PURGER_IDLE);
 	p->table = r->table;
 	p->moved = r->now;
 	if (phase == PURGER_IDLE)

@@ -102,12 +102,18 @@ bool grpc_read_request(
     struct call *c, const struct request *q, const ProtobufCMessageDescriptor *type, struct bytes *message)
 {
 	((struct grpc_call *)c->data)->request_type = type;
-	return grpc_transport_of(c)->read_request(c, q->body, message);
+	if (!grpc_transport_of(c)->read_request(c, q->body, message))
+		return false;
+	c->messages_read++;
+	return true;
 }
 
 bool grpc_read_message(struct call *c, struct bytes *input, size_t most, struct bytes *message)
 {
-	return grpc_transport_of(c)->read_message(c, input, most, message);
+	if (!grpc_transport_of(c)->read_message(c, input, most, message))
+		return false;
+	c->messages_read++;
+	return true;
 }
 
 size_t grpc_begin_message(struct call *c)
@@ -118,6 +124,7 @@ size_t grpc_begin_message(struct call *c)
 
 void grpc_end_message(struct call *c, size_t start, const ProtobufCMessageDescriptor *type)
 {
+	c->messages_put++;
 	grpc_transport_of(c)->end_message(c, start, type);
 }
 
@@ -132,6 +139,7 @@ void grpc_put_message(struct call *c, const ProtobufCMessage *message)
 void grpc_begin_parts(struct call *c, const ProtobufCMessageDescriptor *type, uint64_t size)
 {
 	((struct grpc_call *)c->data)->in_parts = true;
+	c->messages_put++;
 	grpc_transport_of(c)->begin_parts(c, type, size);
 }
 

@@ -94,7 +94,7 @@ def test_a_learner_is_added_promoted_moved_renamed_and_removed(nodes):
     b.id, b.peer = "renamed", f"{b.host}:{free_port()}"
     b.options["peer-advertise"] = b.peer
     urls = [peer_url(b), "https://localhost:1"]
-    assert change(a, "update", ID=two, peerURLs=urls) == "ok"
+    assert change(a, "update", ID=two, peerURLs=urls) == "ok" and listed(a)[two]["isLearner"]
     wait_ready(launch(b, [b]))
     wait_until(lambda: change(b, "promote", ID=two) == "ok", "the promotion")
     assert change(a, "promote", ID=two) == "can only promote a learner member"
@@ -103,6 +103,30 @@ def test_a_learner_is_added_promoted_moved_renamed_and_removed(nodes):
     assert change(b, "remove", ID=two) == "ok"
     assert b.wait_exit() == 0 == b.launch().wait_exit()
     assert "the member has been permanently removed from the cluster" in b.log()
+
+
+def test_one_of_five_is_replaced_by_adding_its_successor_first(nodes):
+    *living, lost = members = found(nodes, 5)
+    a, new = living[0], nodes.node("new")
+    wait_until(lambda: all(m.get("clientURLs") for m in listed(a).values()), "all members")
+    wait_equal(members)
+    lost_id = ids(lost)[1]
+    lost.kill_all()
+
+    def has_been_silent():
+        contacts = requests.get(leader_of(living).url + "/v1/members", timeout=PATIENCE).json().get("members", [])
+        return any(m["id"] == lost.id and (m["contact_ms"] or 0) > 3000 for m in contacts)
+
+    def apply_change(verb, if_repeated, **body):
+        wait_until(lambda: change(a, verb, **body) in ("ok", if_repeated), f"member {verb}")
+
+    wait_until(has_been_silent, "the leader to miss the member")
+    apply_change("add", "Peer URLs already exists", peerURLs=[peer_url(new)], isLearner=True)
+    wait_ready(launch(new, [*members, new], exists=True))
+    apply_change("promote", "can only promote a learner member", ID=ids(new)[1])
+    apply_change("remove", "member not found", ID=lost_id)
+    put(new, "replaced")
+    assert sorted(m["name"] for m in listed(a).values() if not m.get("isLearner")) == [n.id for n in (*living, new)]
 
 
 @pytest.mark.usefixtures("also_with_names")

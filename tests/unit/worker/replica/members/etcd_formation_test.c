@@ -252,6 +252,85 @@ static void a_reserved_voter_has_no_vote_and_a_repetition_adds_no_second(void **
 	alone_free(a);
 }
 
+static void grant_votes(struct alone *a, uint8_t type, uint64_t term, uint64_t voters)
+{
+	for (uint64_t from = 2; from <= voters; from++) {
+		struct raft_message grant = { .type = type, .from = from, .term = term };
+
+		if (type == RAFT_PREVOTE_ANSWER)
+			grant.prevote_answer.granted = 1;
+		else
+			grant.vote_answer.granted = 1;
+		alone_raft(a, &grant);
+	}
+}
+
+/* Returns a leader that has heard only the first `answering` voters, itself included, for more than an election timeout. */
+static struct alone *lead_with_silent_voters(uint64_t voters, uint64_t answering)
+{
+	static const struct {
+		const char *name, *peer;
+	} nodes[] = { { "n2", "n2:1" }, { "n3", "n3:1" }, { "n4", "n4:1" }, { "n5", "n5:1" },
+		{ "n6", "n6:1" }, { "n7", "n7:1" } };
+	char order[] = "1234567";
+	struct alone *a;
+	uint64_t term;
+
+	order[voters] = '\0';
+	a = start_initial(order, false);
+	for (uint64_t i = 2; i <= voters; i++)
+		greet_as(a, i, nodes[i - 2].name, nodes[i - 2].peer, CLUSTER_ID);
+	for (uint64_t i = 2; i <= voters; i++) {
+		struct buf frame = { 0 };
+
+		wire_put_u8(&frame, PEER_PLEDGE);
+		peer_pledge_put(&frame, &(struct peer_pledge){ CLUSTER_ID });
+		alone_receive(a, i, &frame);
+	}
+	alone_pass(a, 100);
+	assert_non_null(replica_raft(a->replica));
+	for (uint64_t i = 2; i <= voters; i++)
+		alone_hello_as(
+		    a, i, nodes[i - 2].name, nodes[i - 2].peer, replica_cluster(a->replica), false);
+	alone_pass(a, 2000);
+	term = alone_view(a).term + 1;
+	grant_votes(a, RAFT_PREVOTE_ANSWER, term, voters);
+	grant_votes(a, RAFT_VOTE_ANSWER, term, voters);
+	for (int turn = 0; turn < 30; turn++) {
+		alone_clear(a);
+		alone_pass(a, 100);
+		for (uint64_t i = 2; i <= (turn < 5 ? voters : answering); i++)
+			alone_accept(a, i);
+	}
+	assert_int_equal(alone_view(a).role, RAFT_LEADER);
+	return a;
+}
+
+static void an_addition_needs_a_majority_that_does_without_the_new_member(void **state)
+{
+	static const struct {
+		uint64_t voters, answering;
+		bool is_allowed;
+	} cases[] = { { 2, 2, true }, { 3, 3, true }, { 3, 2, false }, { 4, 3, true }, { 5, 4, true },
+		{ 5, 3, false }, { 6, 4, true }, { 7, 5, true }, { 7, 4, false } };
+
+	(void)state;
+	for (size_t i = 0; i < 2 * sizeof(cases) / sizeof(cases[0]); i++) {
+		const struct member_change change = { MEMBER_RESERVE, .peer = bytes_text("n9:1"),
+			.peer_urls = bytes_text("n9:1"), .learner = i % 2, .member_id = 900 };
+		struct alone *a = lead_with_silent_voters(cases[i / 2].voters, cases[i / 2].answering);
+
+		alone_change(a, 1, &change);
+		for (uint64_t from = 2; from <= cases[i / 2].answering; from++)
+			alone_accept(a, from);
+		assert_non_null(alone_answered(a, 1));
+		assert_int_equal(
+		    alone_answered(a, 1)->error, cases[i / 2].is_allowed ? ERR_OK : ERR_NO_QUORUM);
+		assert_true(!cases[i / 2].is_allowed || !(listed(a, 900).roles & RAFT_VOTER));
+		alone_free(a);
+	}
+}
+
 static void a_place_goes_to_one_node_under_its_own_incarnation(void **state)
 {
 	struct alone *a = lead_with_a_reserved_place(true);
@@ -341,6 +420,7 @@ int main(void)
 		cmocka_unit_test(nothing_is_founded_beside_a_cluster_or_with_another_token),
 		cmocka_unit_test(a_node_that_is_to_join_founds_nothing),
 		cmocka_unit_test(a_reserved_voter_has_no_vote_and_a_repetition_adds_no_second),
+		cmocka_unit_test(an_addition_needs_a_majority_that_does_without_the_new_member),
 		cmocka_unit_test(a_place_goes_to_one_node_under_its_own_incarnation),
 		cmocka_unit_test(a_node_gets_the_place_with_its_own_url_first),
 		cmocka_unit_test(an_unstarted_member_is_not_on_the_roll),

@@ -93,9 +93,11 @@ static void defragment_is_answered_only_when_it_is_done(void **state)
 	alone_ask(a, REQUEST_ID, REQUEST_DEFRAGMENT);
 	pass_seconds(a, 30);
 	assert_null(alone_answered(a, REQUEST_ID));
+	assert_int_equal(a->replica->metrics->etcd_disk_defrag_inflight->value, 1);
 	a->upkeep_waits = false;
 	pass_seconds(a, 1);
 	assert_int_equal(alone_answered(a, REQUEST_ID)->error, ERR_OK);
+	assert_int_equal(a->replica->metrics->etcd_disk_defrag_inflight->value, 0);
 	expect_purged(a);
 	alone_free(a);
 }
