@@ -37,11 +37,11 @@ __attribute__((noreturn, format(printf, 2, 3))) static void refuse(int status, c
 	char *text;
 
 	va_start(ap, format);
+	if (etcd_words_apply())
+		fatalx(EXIT_FAILURE, "%s", etcd_words_vprintf(format, ap).text);
 	if (vasprintf(&text, format, ap) == -1)
 		abort();
 	va_end(ap);
-	if (etcd_words_apply())
-		fatalx(EXIT_FAILURE, "%s", text);
 	escape_text(&line, bytes_text(text), "\\");
 	fprintf(stderr, "holdfastd: %s\n", buf_text(&line));
 	_exit(status);
@@ -76,14 +76,28 @@ static void note_flag_origin(const struct scan *s, struct conf *c, size_t option
 	free(origin);
 }
 
+/* Puts the flag before *why, which begins with the name of the option. The program etcd has respelled the value, so that is left out. */
+static const char *explain_flag(const struct scan *s, struct buf *why)
+{
+	char *said = xstrdup(buf_text(why));
+
+	buf_clear(why);
+	if (etcd_words_apply() && s->flag[0] == '-' && said[0] == '[')
+		buf_append_text(why,
+		    etcd_words_printf("-%.*s: [%s", (int)strcspn(s->flag + 1, "="), s->flag + 1, said + 1)
+			.text);
+	else
+		buf_printf(why, "%s: %s", s->flag, said);
+	free(said);
+	return buf_text(why);
+}
+
 /* `before` is put before the value. Quotation marks reach a value from files like Docker's --env-file. */
 static void set_from_flag(struct scan *s, struct conf *c, const char *section, const char *name,
     const char *before, const char *literal)
 {
 	size_t option = find_option(section, name);
 	char *clean = conf_input_clean(literal), *value = xasprintf("%s%s", before, clean);
-	/* The program etcd has respelled the value. */
-	const int shown = (int)(etcd_words_apply() ? strcspn(s->flag, "=") : strlen(s->flag));
 	struct buf why = { 0 };
 
 	/* A list from the layer below is replaced, not extended. */
@@ -92,9 +106,9 @@ static void set_from_flag(struct scan *s, struct conf *c, const char *section, c
 	s->given[option] = true;
 	if (conf_input_set(c, conf_option(option), &(struct conf_input){ .value = value, .literal = literal },
 		&why) != ERR_OK)
-		refuse(EX_CONFIG, "%.*s: %s", shown, s->flag, buf_text(&why));
+		refuse(EX_CONFIG, "%s", explain_flag(s, &why));
 	if (why.size > 0 && !s->quiet)
-		log_warnx("%.*s: %s", shown, s->flag, buf_text(&why));
+		log_warnx("%s", explain_flag(s, &why));
 	buf_free(&why);
 	free(value);
 	free(clean);

@@ -10,6 +10,7 @@
 #include "common/conf/etcd_mode.h"
 #include "common/net/addr.h"
 #include "common/conf/conf_input.h"
+#include "common/report/etcd_words.h"
 #include "common/text/encoding.h"
 #include "daemon/datadir.h"
 
@@ -62,10 +63,11 @@ static void check_socket_places(const struct conf *c, const char *listeners, con
 
 		if (e.kind == ENDPOINT_UNIX && lstat(path, &st) == 0 && !S_ISSOCK(st.st_mode))
 			fatalx(EX_TEMPFAIL, "cannot listen on %s (%s): another file has that name", path,
-			    option);
+			    etcd_words_of(option).text);
 		if (e.kind == ENDPOINT_UNIX && access(parent, F_OK) == -1 &&
 		    strcmp(parent, c->node_run) != 0 && strcmp(parent, c->node_data) != 0)
-			log_warn("a start would fail, unless systemd makes %s for %s", parent, option);
+			log_warn("a start would fail, unless systemd makes %s for %s", parent,
+			    etcd_words_of(option).text);
 		free(parent);
 		free(path);
 	}
@@ -77,7 +79,7 @@ static void check_output_directory(const char *path, const char *option, const c
 	struct stat st;
 
 	if (stat(path, &st) == 0 ? !S_ISDIR(st.st_mode) : errno == ENOENT || errno == ENOTDIR)
-		log_warnx("%s: there is no directory %s, so %s", option, path, harm);
+		log_warnx("%s: there is no directory %s, so %s", etcd_words_of(option).text, path, harm);
 }
 
 static void check_output_places(const struct conf *c)

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "common/report/etcd_words.h"
+
 static void put_setting(const struct conf *c, const struct conf_option *o, struct buf *told)
 {
 	size_t before = told->size;
@@ -16,7 +18,8 @@ static void put_change(
 {
 	const struct conf_file *file = conf_file_of(to, o);
 
-	buf_printf(told, "%s[%s] %s = ", told->size > 0 ? ", " : "", o->section, o->name);
+	buf_printf(told, "%s%s = ", told->size > 0 ? ", " : "",
+	    etcd_words_printf("[%s] %s", o->section, o->name).text);
 	put_setting(to, o, told);
 	buf_append_text(told, " (");
 	if (file != NULL && strcmp(file->path, conf_file_of(from, o)->path) == 0)
@@ -31,7 +34,8 @@ static enum err refuse_change(
 {
 	buf_clear(told);
 	conf_put_origin(to, o, told);
-	buf_printf(told, "[%s] %s: it cannot change while the node runs; it is \"", o->section, o->name);
+	buf_printf(told, "%s: it cannot change while the node runs; it is \"",
+	    etcd_words_printf("[%s] %s", o->section, o->name).text);
 	conf_put_value(from, o, told);
 	buf_append_text(told, "\", and would be \"");
 	conf_put_value(to, o, told);

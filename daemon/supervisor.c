@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/conf/etcd_mode.h"
+#include "common/report/etcd_words.h"
 #include "config.h"
 #include "common/report/process.h"
 #include "daemon/args.h"
@@ -215,7 +216,7 @@ static void on_stop_signal(void *arg, int number)
 static void log_exposure(const struct conf *c)
 {
 	if (conf_exposure(c) != NULL)
-		log_warnx("%s", conf_exposure(c));
+		log_warnx("%s", etcd_words_of(conf_exposure(c)).text);
 }
 
 static void publish_conf(struct supervisor *s, const struct conf *wanted, const char *refused)

@@ -9,7 +9,9 @@ sources = $(call with_generated,$(call with_words,$(call files_of,$(call expande
 files_of = $(filter-out !% $(patsubst !%,%,$(filter !%,$(1))),$(filter %.c,$(1)) $(call below,$(filter %/,$(1))))
 with_generated = $(1) $(if $(filter worker/api/etcd/rpc/proto.c worker/etcdfile/% ctl/etcd/%,$(1)),build/etcd.pb-c.c)
 # What writes messages brings the table that respells them.
-with_words = $(sort $(1) $(if $(filter common/report/log.c daemon/args.c worker/api/etcd/rpc/error.c,$(1)),common/report/etcd_words.c))
+WORDED = common/conf/% common/net/binding.c common/tls/% ctl/doctor/% daemon/% worker/api/etcd/% worker/backup/% worker/consensus/% worker/http_worker/% \
+	worker/offline/% worker/peer/% worker/replica/% worker/standby/%
+with_words = $(sort $(1) $(if $(filter common/report/log.c $(WORDED),$(1)),common/report/etcd_words.c))
 
 # --- parts of common/ ---
 

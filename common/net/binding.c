@@ -9,6 +9,7 @@
 
 #include "common/net/addr.h"
 #include "common/net/binding.h"
+#include "common/report/etcd_words.h"
 #include "common/report/log.h"
 
 #define PAUSE_MIN span_ms(250)
@@ -20,8 +21,7 @@
 
 struct binding {
 	struct loop *loop;
-	char *where, *what;
-	const char *option;
+	char *where, *what, *option;
 	const struct binding_events *events;
 	void *arg;
 	struct names *names;
@@ -198,7 +198,7 @@ struct binding *binding_new(
 	b->loop = l;
 	b->where = xstrdup(where);
 	b->what = xasprintf("waiting to listen on %s (%s)", where, option);
-	b->option = option;
+	b->option = xstrdup(etcd_words_of(option).text);
 	b->events = events;
 	b->arg = arg;
 	b->names = names_new(l);
@@ -218,5 +218,6 @@ void binding_free(struct binding *b)
 	loop_timer_free(b->again);
 	free(b->where);
 	free(b->what);
+	free(b->option);
 	free(b);
 }

@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
-#define TEXT_BYTES_MAX 4096
 #define FLAG_BYTES_MAX 128
 #define END_OF(table) ((table) + sizeof(table) / sizeof((table)[0]))
 
@@ -134,14 +134,17 @@ static bool ends_with_label(const char *text, size_t size, const char *label, co
 	       strncmp(text + size - 2, end, 2) == 0;
 }
 
-void etcd_words_rewrite(char *text, size_t room)
+/* `is_foreign` has a verdict for each byte of the text; NULL: all are ours. */
+static void translate_own_words(char *text, size_t room, const bool *is_foreign)
 {
-	char out[TEXT_BYTES_MAX + FLAG_BYTES_MAX];
+	char out[ETCD_WORDS_BYTES + FLAG_BYTES_MAX];
 	struct rewording r = { .end = NULL };
 	size_t size = 0;
 
-	for (const char *at = text; *at != '\0' && size + 1 < TEXT_BYTES_MAX;) {
-		const size_t used = at == text || strchr(" (", at[-1]) != NULL ? find_replacement(&r, at) : 0;
+	for (const char *at = text; *at != '\0' && size + 1 < ETCD_WORDS_BYTES;) {
+		const bool begins_word = at == text || strchr(" (", at[-1]) != NULL;
+		const bool is_own = is_foreign == NULL || !is_foreign[at - text];
+		const size_t used = begins_word && is_own ? find_replacement(&r, at) : 0;
 
 		if (used == 0)
 			out[size++] = *at;
@@ -156,4 +159,77 @@ void etcd_words_rewrite(char *text, size_t room)
 		at += used > 0 ? used : 1;
 	}
 	snprintf(text, room, "%.*s", (int)size, out);
+}
+
+/* How many bytes the first `size` of the format give. */
+static size_t measure_format(const char *format, size_t size, va_list args)
+{
+	char part[ETCD_WORDS_BYTES];
+	va_list again;
+	int printed;
+
+	if (size >= sizeof(part))
+		return ETCD_WORDS_BYTES;
+	snprintf(part, sizeof(part), "%.*s", (int)size, format);
+	va_copy(again, args);
+	printed = vsnprintf(NULL, 0, part, again);
+	va_end(again);
+	return MIN((size_t)printed, ETCD_WORDS_BYTES);
+}
+
+void etcd_words_vformat(char *text, size_t room, const char *format, va_list args)
+{
+	bool is_foreign[ETCD_WORDS_BYTES] = { false };
+
+	for (const char *at = format; (at = strchr(at, '%')) != NULL;) {
+		const size_t from = measure_format(format, (size_t)(at - format), args);
+
+		at += 1 + strspn(at + 1, "#-+ '.*0123456789hljztL");
+		at += *at != '\0';
+		for (size_t i = measure_format(format, (size_t)(at - format), args); i > from; i--)
+			is_foreign[i - 1] = true;
+	}
+	vsnprintf(text, MIN(room, ETCD_WORDS_BYTES), format, args);
+	translate_own_words(text, room, is_foreign);
+}
+
+struct etcd_words etcd_words_translate(const char *own)
+{
+	struct etcd_words w;
+
+	snprintf(w.text, sizeof(w.text), "%s", own);
+	translate_own_words(w.text, sizeof(w.text), NULL);
+	return w;
+}
+
+struct etcd_words etcd_words_vprintf(const char *format, va_list args)
+{
+	struct etcd_words w;
+
+	if (etcd_words_apply())
+		etcd_words_vformat(w.text, sizeof(w.text), format, args);
+	else
+		vsnprintf(w.text, sizeof(w.text), format, args);
+	return w;
+}
+
+struct etcd_words etcd_words_printf(const char *format, ...)
+{
+	struct etcd_words w;
+	va_list args;
+
+	va_start(args, format);
+	w = etcd_words_vprintf(format, args);
+	va_end(args);
+	return w;
+}
+
+struct etcd_words etcd_words_of(const char *own)
+{
+	return etcd_words_apply() ? etcd_words_translate(own) : etcd_words_printf("%s", own);
+}
+
+void etcd_words_rewrite(char *text, size_t room)
+{
+	translate_own_words(text, room, NULL);
 }

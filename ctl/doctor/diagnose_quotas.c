@@ -17,13 +17,15 @@ static void report_used_quota(const json_t *quota, json_t *found)
 	struct buf text = { 0 };
 	const bool has_prefix = doc_bytes(quota, "prefix", &prefix);
 
-	buf_append_text(&text, has_prefix ? "the quota of the prefix \"" : "[state] quota");
 	escape_text(&text, buf_bytes(&prefix), "");
 	buf_printf(
 	    &text, "%s is %s: ", has_prefix ? "\"" : "", quota_share(quota) < 1 ? "nearly used" : "used up");
 	quota_put_use(quota, &text);
-	findings_add(
-	    found, has_prefix ? FINDING_QUOTA_USED : FINDING_STATE_QUOTA_USED, NULL, "%s", buf_text(&text));
+	if (has_prefix)
+		findings_add(
+		    found, FINDING_QUOTA_USED, NULL, "the quota of the prefix \"%s", buf_text(&text));
+	else
+		findings_add(found, FINDING_STATE_QUOTA_USED, NULL, "[state] quota%s", buf_text(&text));
 	buf_free(&prefix);
 	buf_free(&text);
 }

@@ -1,10 +1,9 @@
 #include "ctl/doctor/etcd_advice.h"
 
 #include <math.h>
-#include <stdio.h>
 #include <string.h>
 
-#include "common/report/etcd_words.h"
+#include "ctl/doctor/findings.h"
 #include "ctl/doctor/series.h"
 
 /* Only an admin may read the configuration. Without it, etcd's metrics tell. */
@@ -14,15 +13,6 @@ static bool is_started_as_etcd(const struct patient *p)
 
 	return process != NULL ? strcmp(process, "yes") == 0
 			       : !isnan(series_value(p->metrics, "etcd_server_has_leader"));
-}
-
-static void reword_finding(json_t *finding, const char *key)
-{
-	char text[4096];
-
-	snprintf(text, sizeof(text), "%s", doc_text(finding, key));
-	etcd_words_rewrite(text, sizeof(text));
-	json_object_set_new(finding, key, json_string(text));
 }
 
 /* A node that is down is taken to run as the others do. */
@@ -43,9 +33,9 @@ void etcd_advice_give(const struct exam *x, json_t *found)
 {
 	json_t *finding;
 
-	for (size_t i = 0; (finding = json_array_get(found, i)) != NULL; i++)
-		if (is_about_etcd(x, finding)) {
-			reword_finding(finding, "text");
-			reword_finding(finding, "remedy");
-		}
+	for (size_t i = 0; (finding = json_array_get(found, i)) != NULL; i++) {
+		if (is_about_etcd(x, finding))
+			json_object_update(finding, json_object_get(finding, FINDING_IN_ETCD_WORDS));
+		json_object_del(finding, FINDING_IN_ETCD_WORDS);
+	}
 }

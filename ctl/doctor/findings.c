@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "common/report/etcd_words.h"
+
 #define PROBLEM "problem"
 #define WARNING "warning"
 
@@ -22,36 +24,51 @@ static enum finding kind_of_finding(const json_t *finding)
 	return kind;
 }
 
-/* Takes the text. */
-static void insert_finding(json_t *all, enum finding kind, const char *node, const char *peer, json_t *text)
+static json_t *fill_remedy(const char *pattern, const char *node, const char *peer)
 {
 	struct buf remedy = { 0 };
-	size_t place = json_array_size(all);
+	json_t *filled;
 
-	for (const char *at = kinds[kind].remedy; *at != '\0'; at++)
+	for (const char *at = pattern; *at != '\0'; at++)
 		buf_append(&remedy, *at == '@'   ? bytes_text(node)
 				    : *at == '^' ? bytes_text(peer)
 						 : bytes_of(at, 1));
+	filled = json_string(buf_text(&remedy));
+	buf_free(&remedy);
+	return filled;
+}
+
+/* Takes the text. Whether the node runs in etcd mode is decided later, so the finding has both wordings. */
+static void insert_finding(
+    json_t *all, enum finding kind, const char *node, const char *peer, json_t *text, const char *etcd_text)
+{
+	size_t place = json_array_size(all);
+
 	while (place > 0 && kind_of_finding(json_array_get(all, place - 1)) > kind)
 		place--;
 	json_array_insert_new(all, place,
-	    json_pack("{ssssss?so?ss}", "code", kinds[kind].code, "severity", kinds[kind].severity, "node",
-		node, "text", text, "remedy", buf_text(&remedy)));
-	buf_free(&remedy);
+	    json_pack("{ssssss?so?sos{so*so}}", "code", kinds[kind].code, "severity", kinds[kind].severity,
+		"node", node, "text", text, "remedy", fill_remedy(kinds[kind].remedy, node, peer),
+		FINDING_IN_ETCD_WORDS, "text", json_string(etcd_text), "remedy",
+		fill_remedy(etcd_words_translate(kinds[kind].remedy).text, node, peer)));
 }
 
 void findings_add(json_t *all, enum finding kind, const char *node, const char *format, ...)
 {
+	char etcd_text[ETCD_WORDS_BYTES];
 	va_list args;
 
 	va_start(args, format);
-	insert_finding(all, kind, node, "PEER", json_vsprintf(format, args));
+	etcd_words_vformat(etcd_text, sizeof(etcd_text), format, args);
+	va_end(args);
+	va_start(args, format);
+	insert_finding(all, kind, node, "PEER", json_vsprintf(format, args), etcd_text);
 	va_end(args);
 }
 
 void findings_add_at(json_t *all, enum finding kind, const char *node, const char *peer, const char *text)
 {
-	insert_finding(all, kind, node, peer, json_string(text));
+	insert_finding(all, kind, node, peer, json_string(text), text);
 }
 
 bool finding_is_problem(const json_t *finding)

@@ -5,6 +5,9 @@
 
 /* The findings of doctor: a JSON array of objects with code, severity, node, text and remedy, in the order of finding.def. */
 
+/* Until etcd_advice_give(), each has a member of this name too: its text and remedy for a node in etcd mode. */
+#define FINDING_IN_ETCD_WORDS "etcd"
+
 enum finding {
 #define FINDING(NAME, ...) FINDING_##NAME,
 #include "ctl/doctor/finding.def"

@@ -5,6 +5,7 @@
 #include <sysexits.h>
 
 #include "common/net/addr.h"
+#include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "worker/consensus/http_client.h"
 
@@ -153,7 +154,7 @@ static const char *tls_problem_of(CURLcode e, const char *said, struct http_clie
 		advice = "does it accept this node's [cluster] tls_certificate?";
 	else
 		return NULL;
-	snprintf(out->detail, sizeof(out->detail), "%s; %s", said, advice);
+	snprintf(out->detail, sizeof(out->detail), "%s; %.140s", said, etcd_words_of(advice).text);
 	return out->detail;
 }
 

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "common/net/addr.h"
+#include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "common/random.h"
 #include "config.h"
@@ -142,9 +143,9 @@ static size_t fit_connections(const struct conf *conf)
 	    "([http] connections_max), raise it to %zu (LimitNOFILE, ulimit -Hn)",
 	    fit, files, wanted, wanted + DESCRIPTORS_SPARE);
 	if (conf->http_connections_max != 0)
-		log_warnx("%s", text);
+		log_warnx("%s", etcd_words_of(text).text);
 	else
-		log_info("%s", text);
+		log_info("%s", etcd_words_of(text).text);
 	return fit;
 }
 

@@ -6,6 +6,7 @@
 #include <time.h>
 
 #include "common/conf/etcd_mode.h"
+#include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "worker/offline/recover.h"
 #include "worker/replica/state/apply_entry.h"
@@ -49,7 +50,9 @@ static int check_identity(const struct recovery *r)
 	}
 	if (r->again && r->plan.work == NEW_CLUSTER_RESTORE)
 		return recovery_refuse(EX_CONFIG,
-		    "a restore into this directory was interrupted; repeat it (holdfastd --restore)");
+		    etcd_words_of(
+			"a restore into this directory was interrupted; repeat it (holdfastd --restore)")
+			.text);
 	if (i->phase == IDENTITY_REMOVED)
 		return recovery_refuse(EX_CONFIG,
 		    "this node was removed from its cluster earlier, so its data is old. "

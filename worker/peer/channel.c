@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 
 #include "common/net/byte_stream.h"
+#include "common/report/etcd_words.h"
 #include "worker/peer/channel.h"
 #include "worker/peer/frame.h"
 #include "worker/peer/frame_reader.h"
@@ -88,7 +89,8 @@ void channel_fail(struct channel *c, const char *format, ...)
 	if (c->phase == PHASE_OVER)
 		return;
 	va_start(ap, format);
-	vsnprintf(c->reason, sizeof(c->reason), format, ap);
+	snprintf(c->reason, sizeof(c->reason), "%.*s", (int)sizeof(c->reason) - 1,
+	    etcd_words_vprintf(format, ap).text);
 	va_end(ap);
 	enter_channel_phase(c, PHASE_OVER);
 	handshake_cancel(c->handshake);
@@ -132,7 +134,7 @@ static void fail_by_errno(struct channel *c, int error)
 static void refuse_with_magic(struct channel *c, const char *magic, const char *why)
 {
 	byte_stream_write(c->stream, &(struct iovec){ (void *)(uintptr_t)magic, FRAME_MAGIC_BYTES }, 1);
-	channel_fail(c, "%s", why);
+	channel_fail(c, "%s", etcd_words_of(why).text);
 }
 
 /* `first` is what has arrived in place of the magic. */

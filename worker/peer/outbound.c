@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/net/addr.h"
+#include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "common/tls/tls.h"
 #include "worker/peer/outbound.h"
@@ -229,7 +230,7 @@ static void on_outbound_hello(void *arg, struct channel *c, const struct peer_he
 		/* Use the longest pause, because the reason for a refusal seldom goes away quickly. */
 		l->retry = p->options.retry_most;
 		l->refused = true;
-		p->events->refused(p->arg, &dialed, hello_verdict_text(v));
+		p->events->refused(p->arg, &dialed, etcd_words_of(hello_verdict_text(v)).text);
 		if (v == HELLO_FOREIGN)
 			p->events->other_cluster(p->arg, hello, &dialed);
 		channel_fail(c, "refused");

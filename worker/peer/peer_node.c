@@ -1,6 +1,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "worker/peer/caller_names.h"
 #include "worker/peer/inbound.h"
@@ -30,8 +31,8 @@ static void log_refusal(struct peer *p, struct log_limit *log_limit, const struc
 	(v == HELLO_OLD || v == HELLO_COPY || v == HELLO_FORGOT ? log_errorx : say)(
 	    "node %.*s at %s is refused: it %s incarnation=%016" PRIx64 " start=%" PRIu64
 	    " cluster=%016" PRIx64,
-	    (int)h->id.size, (const char *)h->id.data, far, hello_verdict_text(v), h->incarnation, h->start,
-	    h->cluster);
+	    (int)h->id.size, (const char *)h->id.data, far, etcd_words_of(hello_verdict_text(v)).text,
+	    h->incarnation, h->start, h->cluster);
 }
 
 /* The replica would take the node for the member with that name. A stranger may be a new member that spells the name in another

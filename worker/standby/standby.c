@@ -7,6 +7,7 @@
 #include <sysexits.h>
 
 #include "common/ipc/promotion.h"
+#include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "common/report/log_limit.h"
 #include "worker/standby/lookout.h"
@@ -131,10 +132,11 @@ static void explain_standby_lack(const struct view *v, struct buf *to)
 		buf_printf(
 		    to, "; the primary had reached at least %s", chain_describe_point(v->horizon).text);
 	if (is_behind)
-		buf_printf(to,
-		    "%sthe history %s is newer than %s; to follow it, name it at the end of [backup] follow",
-		    v->has_failed ? "; " : "", chain_history_name(v->rival.history).text,
-		    chain_history_name(v->history).text);
+		buf_append_text(to, etcd_words_printf("%sthe history %s is newer than %s; to follow it, name "
+						      "it at the end of [backup] follow",
+					v->has_failed ? "; " : "", chain_history_name(v->rival.history).text,
+					chain_history_name(v->history).text)
+					.text);
 	else if (v->rival.standing == RIVAL_AHEAD)
 		buf_printf(to, "; the history %s may be newer", chain_history_name(v->rival.history).text);
 	if (is_behind && v->rival.is_later_timeline)

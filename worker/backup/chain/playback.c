@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/report/etcd_words.h"
 #include "worker/backup/chain/delta.h"
 #include "worker/backup/chain/envelope.h"
 #include "worker/kv/hash.h"
@@ -70,7 +71,7 @@ static enum err play_file(
 	buf_free(&f->rest);
 	if (p->lacks_key && p->identities.count == 0)
 		buf_printf(&t->why, "; name the secret key with %s",
-		    p->identity_option != NULL ? p->identity_option : "--identity");
+		    etcd_words_of(p->identity_option != NULL ? p->identity_option : "--identity").text);
 	return e == ERR_OK ? e : target_fail(t, e, "%s: %s", name.text, buf_text(&t->why));
 }
 

@@ -2,16 +2,18 @@
 
 #include <stdio.h>
 
+#include "common/report/etcd_words.h"
+
 enum err target_fail(struct target *t, enum err e, const char *format, ...)
 {
-	char text[3072];
+	struct etcd_words why;
 	va_list ap;
 
 	va_start(ap, format);
-	vsnprintf(text, sizeof(text), format, ap);
+	why = etcd_words_vprintf(format, ap);
 	va_end(ap);
 	buf_clear(&t->why);
-	buf_append_text(&t->why, text);
+	buf_append_text(&t->why, why.text);
 	return e;
 }
 

@@ -9,6 +9,7 @@
 #include "common/net/addr.h"
 #include "common/os/lane_thread.h"
 #include "common/random.h"
+#include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "worker/consensus/http_client.h"
 #include "worker/raft/raft.h"
@@ -87,9 +88,10 @@ static char *explain_join_answer(const struct join_lane *j, const char *sentence
 	/* This node closes the leader's connection if it refuses its certificate, and the leader does not learn why. */
 	if (j->request == JOIN_POST_MEMBER && j->worker->conf->peer_tls_certificate.path[0] != '\0' &&
 	    strstr(why, "closed by the other side") != NULL)
-		return xasprintf(
-		    "%s; does this node's [peer] tls_names cover the leader's certificate?", why);
-	return xstrdup(why);
+		return xstrdup(etcd_words_printf(
+		    "%s; does this node's [peer] tls_names cover the leader's certificate?", why)
+				   .text);
+	return xstrdup(why == a->denial ? etcd_words_of(why).text : why);
 }
 
 /* Borrows from the document. */

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/net/addr.h"
+#include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "worker/consensus/repair/spare_check.h"
 #include "worker/kv/format/feature.h"
@@ -53,7 +54,7 @@ static struct spare_answer ask_others(const struct repair *r, enum replica_part 
 	bool may_have_grown;
 
 	if (r->conf->node_repair == REPAIR_NO)
-		refuse(part, "[node] repair is no");
+		refuse(part, etcd_words_of("[node] repair is no").text);
 	repair_look(&k, r->disk, r->tables, part);
 	if (k.identity.phase == IDENTITY_REMOVED)
 		refuse(part, "it was removed from its cluster");
@@ -61,7 +62,7 @@ static struct spare_answer ask_others(const struct repair *r, enum replica_part 
 	/* If the founders are all that it knows, a member of the grown cluster may call. */
 	may_have_grown = k.members != NULL && k.members == k.identity.founding;
 	if (q.seems_alone && r->conf->etcd_peer_urls[0] == '\0' && !may_have_grown)
-		refuse(part, SPARE_SEEMS_ALONE);
+		refuse(part, etcd_words_of(SPARE_SEEMS_ALONE).text);
 	q.keeps_log = part == PART_STATE;
 	q.cluster = k.identity.cluster;
 	q.incarnation = k.identity.incarnation;

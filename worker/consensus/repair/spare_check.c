@@ -6,6 +6,7 @@
 
 #include "common/conf/etcd_mode.h"
 #include "common/net/addr.h"
+#include "common/report/etcd_words.h"
 #include "common/wire.h"
 #include "worker/consensus/http_client.h"
 #include "worker/consensus/repair/spare_call.h"
@@ -119,7 +120,7 @@ static void ask_one(struct survey *o, size_t i, struct http_client_answer *asked
 	free(x->problem);
 	x->problem =
 	    x->said != NULL         ? NULL
-	    : asked->denial != NULL ? xstrdup(asked->denial)
+	    : asked->denial != NULL ? xstrdup(etcd_words_of(asked->denial).text)
 	    : asked->problem != NULL
 		? xstrdup(asked->problem)
 		: xasprintf("it answered with status %ld, but not as a Holdfast node", asked->status);

@@ -1,5 +1,6 @@
 #include "worker/http_worker/sharing/seats.h"
 
+#include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "worker/http_worker/calls/calls.h"
 
@@ -104,8 +105,8 @@ static void report_limit(
 {
 	if (log_limit_allows(&all->reports, now, LOG_LIMIT_REFUSALS))
 		log_warnx("this HTTP worker has reached its limit of %zu %s; %s has %zu of them limit=%s",
-		    all->sizes[which], limit_words[which], flow_name(largest->key.flow).text,
-		    largest->shares[which].amount, limit_name(which));
+		    all->sizes[which], etcd_words_of(limit_words[which]).text,
+		    flow_name(largest->key.flow).text, largest->shares[which].amount, limit_name(which));
 }
 
 static bool is_same_caller(const struct exchange *a, const struct exchange *b)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/members/first_log.h"
@@ -140,7 +141,7 @@ static void bar_for_lost_data(struct replica *r, uint64_t cluster, const char *w
 	    "this node has no data, and %s of the cluster %016" PRIx64
 	    "; it serves no keys until it has joined again: %s. Only if that cluster is given up, start it "
 	    "with --new-cluster",
-	    why, cluster, how_to_join_again(r));
+	    why, cluster, etcd_words_of(how_to_join_again(r)).text);
 	log_warnx("%s", r->barred);
 }
 
@@ -174,12 +175,17 @@ static void bar_for_other_list(
 
 	if (r->barred != NULL || r->o.new_cluster)
 		return;
-	buf_printf(&text,
-	    "this node does not join the cluster %016" PRIx64
-	    ", which was formed with another list than its own [cluster] members: %s at %s ",
-	    cluster, who, where);
+	buf_append_text(
+	    &text, etcd_words_printf(
+		       "this node does not join the cluster %016" PRIx64
+		       ", which was formed with another list than its own [cluster] members: %s at %s ",
+		       cluster, who, where)
+		       .text);
 	member_list_put_difference(&text, formation_list(r), list);
-	buf_printf(&text, "; add this node with POST /v1/members, start it with --join, or correct its list");
+	buf_append_text(
+	    &text, etcd_words_printf(
+		       "; add this node with POST /v1/members, start it with --join, or correct its list")
+		       .text);
 	r->barred = xstrdup(buf_text(&text));
 	buf_free(&text);
 	log_warnx("%s", r->barred);

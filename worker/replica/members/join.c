@@ -5,6 +5,7 @@
 #include <sys/param.h>
 
 #include "common/random.h"
+#include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "worker/replica/members/addresses.h"
 #include "worker/replica/members/formation.h"
@@ -272,10 +273,11 @@ char *join_describe_wait(const struct replica *r)
 			return xasprintf(
 			    NOT_ADDED "%s: %.*s", s->address, quoted_obstacle_size(s->told), s->told);
 	}
-	return xstrdup(
+	return xstrdup(etcd_words_printf(
 	    NOT_ADDED "no node in [cluster] join answers and has a leader; if there is no cluster yet, "
 		      "start the first node, and only that one, once with --bootstrap, or restore a "
-		      "backup on it");
+		      "backup on it")
+			   .text);
 }
 
 /* ---- step 3: comparing clusters ---- */

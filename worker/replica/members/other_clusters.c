@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "worker/replica/members/late_call.h"
 
@@ -112,12 +113,14 @@ void other_clusters_found(struct replica *r, const char *address, uint64_t clust
 	if (find_warning(r, WARNING_MEMBER, cluster) != NULL)
 		return;
 	warn_of(r, WARNING_JOIN, cluster, span_ms(0),
-	    xasprintf("this node belongs to the cluster %016" PRIx64
-		      ", but the address %s in [cluster] join belongs to another cluster, %016" PRIx64
-		      ": if they were meant to be one cluster, stop this node, empty its data directory and "
-		      "start it with --join (the data written to it is lost), or do that with the nodes of "
-		      "the other; else remove that address from join",
-		r->identity.cluster, address, cluster));
+	    xstrdup(etcd_words_printf(
+		"this node belongs to the cluster %016" PRIx64
+		", but the address %s in [cluster] join belongs to another cluster, %016" PRIx64
+		": if they were meant to be one cluster, stop this node, empty its data directory and "
+		"start it with --join (the data written to it is lost), or do that with the nodes of "
+		"the other; else remove that address from join",
+		r->identity.cluster, address, cluster)
+			.text));
 }
 
 static bool leaves_no_majority(const struct raft_config *c, uint32_t voters)

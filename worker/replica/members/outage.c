@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/members/etcd_formation.h"
@@ -114,8 +115,9 @@ static char *describe_unformed(const struct replica *r)
 		count++;
 	}
 	if (count == 0)
-		text = xasprintf(
-		    "the cluster is not formed yet, although all nodes in [cluster] members answer");
+		text = xstrdup(etcd_words_printf(
+		    "the cluster is not formed yet, although all nodes in [cluster] members answer")
+				   .text);
 	else
 		text = xasprintf("the cluster is not formed yet: %s %s not answer", buf_text(&missing),
 		    count == 1 ? "does" : "do");

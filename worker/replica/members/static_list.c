@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "worker/replica/base/nodes.h"
 
@@ -53,8 +54,10 @@ static char *describe_difference(const struct replica *r, const struct static_li
 		if (!prevents_cluster(l, a))
 			continue;
 		buf_printf(&text, "%s%s at %s ",
-		    text.size > 0 ? "; "
-				  : "no cluster is formed, because the [cluster] members lists differ: ",
+		    text.size > 0
+			? "; "
+			: etcd_words_of("no cluster is formed, because the [cluster] members lists differ: ")
+			      .text,
 		    a->id, a->peer);
 		member_list_put_difference(&text, &l->members, a->list);
 	}
