@@ -26,4 +26,5 @@ def test_the_page_has_each_option_that_differs(tmp_path):
     as_etcd = printed_options(tmp_path, LAUNCHER, "--holdfast-print")
     page = pathlib.Path(ROOT, "docs/move/ETCD-MODE.md").read_text(encoding="utf-8")
     listed = {option: (ours, theirs) for option, ours, theirs in re.findall(r"(?m)^\| `(\[\w+\] \w+)` \| (\S+) \| (\S+) \|", page)}
-    assert listed == {option: (value, as_etcd[option]) for option, value in plain.items() if value != as_etcd[option] and option not in IN_THE_TEXT}
+    differing = {option for option, value in plain.items() if value != as_etcd[option]} - IN_THE_TEXT
+    assert listed == {option: (plain[option], as_etcd[option]) for option in differing}
