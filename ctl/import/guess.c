@@ -11,7 +11,15 @@
 /* Random base64 of this size has letters of both cases. */
 #define OPAQUE_BYTES_LEAST 16
 
-enum looks { LOOKS_EMPTY, LOOKS_ENCODED, LOOKS_NOT_BASE64, LOOKS_WORD, LOOKS_SHORT_TEXT, LOOKS_OPAQUE };
+enum looks {
+	LOOKS_EMPTY,
+	LOOKS_ENCODED,
+	LOOKS_NOT_BASE64,
+	LOOKS_WORD,
+	LOOKS_JUMBLE,
+	LOOKS_SHORT_TEXT,
+	LOOKS_OPAQUE
+};
 
 static size_t count_characters(struct bytes text, int (*is_of_class)(int))
 {
@@ -22,11 +30,28 @@ static size_t count_characters(struct bytes text, int (*is_of_class)(int))
 	return count;
 }
 
+static int is_ascii_text(int c)
+{
+	return isprint(c) || c == '\t' || c == '\n' || c == '\r';
+}
+
+/* People write "ext4", "INFO" and "ReadOnly", but not "q8tZ". */
+static bool has_jumbled_case(struct bytes text)
+{
+	for (size_t at = 1; at < text.size; at++)
+		if (isupper(text.data[at]) && (at + 1 == text.size || !islower(text.data[at + 1])))
+			return count_characters(text, islower) > 0;
+	return false;
+}
+
 static enum looks judge_base64(struct bytes text, struct bytes decoded)
 {
 	const bool is_text = text.size <= SHORT_BYTES ? count_characters(decoded, isalnum) == decoded.size
 						      : text_is_plain(decoded);
 
+	/* Many numbers decode to UTF-8, but base64 of ASCII never begins with a digit. */
+	if (count_characters(text, isdigit) == text.size)
+		return LOOKS_WORD;
 	if (is_text || text.data[text.size - 1] == '=')
 		return LOOKS_ENCODED;
 	if (text.size >= OPAQUE_BYTES_LEAST && count_characters(text, isupper) > 0 &&
@@ -35,7 +60,9 @@ static enum looks judge_base64(struct bytes text, struct bytes decoded)
 	/* "file" and "Disk" decode to text too. */
 	if (count_characters(bytes_of(text.data + 1, text.size - 1), islower) == text.size - 1)
 		return LOOKS_WORD;
-	return text_is_plain(decoded) ? LOOKS_SHORT_TEXT : LOOKS_WORD;
+	if (count_characters(decoded, is_ascii_text) == decoded.size)
+		return LOOKS_SHORT_TEXT;
+	return has_jumbled_case(text) || decoded.data[0] == '\0' ? LOOKS_JUMBLE : LOOKS_WORD;
 }
 
 /* `literal` is a value of JSON, as it is written. Some encoders escape the slash. */
@@ -71,7 +98,8 @@ void guess_add(struct guess *g, struct bytes entry)
 	g->encoded_keys += judge_literal(json_find_member(entry, "key")) == LOOKS_ENCODED;
 	g->encoded += value == LOOKS_ENCODED;
 	g->not_base64 += value == LOOKS_NOT_BASE64;
-	g->words += value == LOOKS_WORD;
+	g->words += value == LOOKS_WORD || value == LOOKS_JUMBLE;
+	g->jumbles += value == LOOKS_JUMBLE;
 	g->short_texts += value == LOOKS_SHORT_TEXT;
 	g->opaque += value == LOOKS_OPAQUE;
 }
@@ -102,9 +130,12 @@ enum entry_form guess_form(const struct guess *g)
 	/* Consul takes a file without flags, but no tool writes etcd's keys without their revisions. So that is only a suspicion. */
 	if (guess_keys_are_encoded(g))
 		return ENTRY_BARE;
-	/* Beside a value that is surely encoded, a word is three binary bytes. Beside a word, a short text is an accident. */
+	/* Beside a value that is surely encoded, a jumble is a few binary bytes, but "8080" may be either. */
+	if (g->not_base64 == 0 && g->encoded > 0)
+		return g->words == g->jumbles ? ENTRY_CONSUL : ENTRY_BARE;
+	/* Beside a word, a short text is an accident. */
 	if (g->not_base64 == 0)
-		return g->encoded > 0 || g->words == 0 ? ENTRY_CONSUL : ENTRY_PLAIN;
+		return g->words == 0 ? ENTRY_CONSUL : ENTRY_PLAIN;
 	/* A plain file may hold a few secrets in base64. A file in base64 may hold a few mistakes. */
 	return g->not_base64 + g->words + g->short_texts > g->encoded ? ENTRY_PLAIN : ENTRY_BARE;
 }

@@ -11,7 +11,8 @@ struct guess {
 	size_t entries, encoded_keys; /* of the bare entries */
 	size_t encoded; /* values in base64 that is padded, or decodes to text */
 	size_t not_base64, words; /* a word is valid base64 by accident */
-	size_t short_texts; /* four characters that decode to text, but not to letters and digits alone */
+	size_t jumbles; /* those of the words that nobody would write, such as "q8tZ" */
+	size_t short_texts; /* four characters that decode to ASCII, but not to letters and digits alone */
 	size_t opaque; /* long values in base64 that decode to binary data, and may be tokens */
 	enum entry_form others; /* the form of the last entry that is not bare */
 };

@@ -91,8 +91,8 @@ def stored_with_remark(ctl, entries, options=""):
 
 def test_an_array_of_consul_needs_no_flags(ctl):
     word, token = base64.b64decode("blue"), bytes(range(130, 178))
-    for values in ([b"0.5"], [b"db.example.com", b"1.0"], [b"a b", b"", b"[]\n"], ["\u00e91".encode()],
-                   [token], [token, b"1.0"], [word, b"secret!"]):
+    for values in ([b"0.5"], [b"db.example.com", b"1.0"], [b"a b", b"", b"[]\n"], ["\u00e9t\u00e91".encode()],
+                   [token], [token, b"1.0"], [base64.b64decode("q8tZ"), b"\0\1\2", b"secret!"]):
         entries = [{"key": f"k{n}", "value": base64.b64encode(value).decode()} for n, value in enumerate(values)]
         stored, remark = stored_with_remark(ctl, entries)
         assert stored == values and "read as base64" in remark and "--format plain" in remark
@@ -102,12 +102,18 @@ def test_an_array_of_consul_needs_no_flags(ctl):
 
 
 def test_words_that_are_valid_base64_are_kept_with_a_remark(ctl):
-    for values in (["blue"], ["file"], ["disk"], ["AAEC"], ["true", "MC41"]):
+    for values in (["blue"], ["file"], ["disk"], ["AAEC"], ["true", "MC41"],
+                   ["3600"], ["1500", "2500"], ["36003600"], ["ext4"], ["x509"], ["w500"]):
         entries = [{"key": f"k{n}", "value": value} for n, value in enumerate(values)]
         stored, remark = stored_with_remark(ctl, entries)
         assert stored == [value.encode() for value in values] and "kept as they are written" in remark and "--format consul" in remark
         assert stored_with_remark(ctl, entries, "--format consul") == ([base64.b64decode(value) for value in values], "")
     assert stored_with_remark(ctl, pairs({"a": "MC41", "b": "no base64"})) == ([b"MC41", b"no base64"], "")
+
+
+def test_a_number_or_a_word_beside_an_encoded_value_is_refused(ctl):
+    for value in "8080", "3600", "36003600", "blue", "ext4", "INFO", "ReadOnly", "/tmp":
+        assert "--format plain" in refusal(ctl, pairs({"a": value, "b": b64("a secret")})), value
 
 
 def test_other_json_is_not_taken_for_settings(ctl):
