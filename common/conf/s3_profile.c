@@ -3,6 +3,7 @@
 
 #include <ctype.h>
 #include <fnmatch.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "common/text/encoding.h"
@@ -11,6 +12,7 @@
 #define REGION_BYTES_MAX 64 /* libcurl's limit */
 #define AMAZON ".amazonaws.com"
 #define MISNAMED_ADDRESS "has an address, so it must say endpoint_url"
+#define IGNORED_ADDRESS " has an address that is ignored; if it is that of S3, set endpoint_url"
 #define KEY_SOURCES "give keys, credential_process, or web_identity_token_file with role_arn"
 
 static const struct s3_setting {
@@ -37,6 +39,9 @@ static const char *const server_names[] = { "*endpoint", "*endpoint*url", "*endp
 	"host*name", "host?base", "*url", "server", "address", NULL };
 static const char *const other_server_names[] = { "sso_*", "*proxy*", "*ec2_metadata*", "*use_*_endpoint",
 	"*_sts", "aws_container_*", "host_bucket", "credential_process", NULL };
+/* Patterns of names whose server is that of S3. Other servers may belong to a program that shares the file. */
+static const char *const s3_server_names[] = { "endpoint*", "*s3*", "aws*", "*minio*", "host?base", "http",
+	"https", NULL };
 
 enum section_kind { SECTION_NONE, SECTION_PROFILE, SECTION_SERVICES, SECTION_OTHER };
 
@@ -59,7 +64,7 @@ struct profile_reader {
 	struct bytes wanted;
 	/* Is the wanted profile there? It is if the file has no profiles. */
 	bool has_profile;
-	bool is_named, has_services, file_has_endpoint;
+	bool is_named, has_services, has_any_services, file_has_endpoint, file_has_keys;
 	/* Does any profile have the setting `services`? */
 	bool refers_to_services;
 	/* The first of unserved_settings in the profile; or NULL. */
@@ -215,6 +220,21 @@ static bool matches_any_pattern(struct bytes name, const char *const *patterns)
 	return *patterns != NULL;
 }
 
+static bool is_http_url(const char *url)
+{
+	return strncasecmp(url, "https://", 8) == 0 || strncasecmp(url, "http://", 7) == 0;
+}
+
+/* As in s3://bucket/x or postgres://db. After the name `endpoint`, it is a mistyped http. */
+static bool has_other_scheme(const struct profile_line *l)
+{
+	static const char *const urls[] = { "*://*", NULL };
+	static const char *const ours[] = { "*http://*", "*https://*", NULL };
+
+	return matches_any_pattern(l->text, urls) && !matches_any_pattern(l->text, ours) &&
+	       !text_is(l->name, "endpoint");
+}
+
 static bool has_address(const struct profile_line *l)
 {
 	static const char *const forms[] = { "*://*", "*[a-z0-9.]:[0-9]*[0-9]", "*]:[0-9]*", NULL };
@@ -222,6 +242,7 @@ static bool has_address(const struct profile_line *l)
 		"*[0-9]:[0-9][0-9]:[0-9][0-9]*", "* [0-9]:[0-5][0-9]", "* [0-2][0-9]:[0-5][0-9]", NULL };
 
 	return l->value.size > 0 && !matches_any_pattern(l->name, other_server_names) &&
+	       !has_other_scheme(l) &&
 	       (matches_any_pattern(l->name, server_names) ||
 		   (matches_any_pattern(l->text, forms) && !matches_any_pattern(l->text, no_forms)));
 }
@@ -247,6 +268,7 @@ static void choose_profile(struct profile_reader *r)
 
 	for (struct profile_line l = { .next = r->text }; take_profile_line(&l);) {
 		r->refers_to_services |= text_is(l.name, "services") && l.value.size > 0;
+		r->has_any_services |= l.kind == SECTION_SERVICES;
 		if (l.kind != SECTION_PROFILE)
 			continue;
 		has_several |= only.size > 0 && !bytes_equal(only, l.section);
@@ -322,6 +344,7 @@ static bool read_profile_file(struct profile_reader *r)
 	}
 	default_profile_field(&p->endpoint, p->any_endpoint);
 	r->file_has_endpoint = p->endpoint != NULL;
+	r->file_has_keys = p->key_id != NULL || p->process != NULL || p->token_file != NULL;
 	return true;
 }
 
@@ -404,30 +427,51 @@ static const char *explain_unused_address(const struct profile_reader *r, const 
 	return find_service_endpoint(r->profile, l) == NULL ? MISNAMED_ADDRESS " below a line s3 =" : NULL;
 }
 
-/* With an address that is passed over, the requests would go to Amazon, or to the server of some variable. */
+static bool check_unused_line(struct profile_reader *r, const struct profile_line *l)
+{
+	const char *problem = explain_unused_address(r, l);
+	char line[32];
+
+	if (problem == NULL || is_address_in_use(r->profile, l->value))
+		return true;
+	if (l->kind == SECTION_SERVICES || matches_any_pattern(l->name, s3_server_names) ||
+	    is_http_url((const char *)l->value.data))
+		return refuse_profile_line(r, l, problem);
+	snprintf(line, sizeof(line), "line %u", l->number);
+	warn_of_profile(r->profile, line, IGNORED_ADDRESS);
+	return true;
+}
+
+/* With an address that is passed over, the requests would go to Amazon, or to the server of some variable. So one that is
+ * meant for S3 is refused. One that may belong to another program must not stop the backup, and gets a warning. */
 static bool check_unused_addresses(struct profile_reader *r)
 {
 	struct s3_profile *p = r->profile;
-	const char *problem;
 
-	for (struct profile_line l = { .next = r->text }; !r->file_has_endpoint && take_profile_line(&l);)
-		if ((problem = explain_unused_address(r, &l)) != NULL && !is_address_in_use(p, l.value))
-			return refuse_profile_line(r, &l, problem);
-	if (p->services != NULL && !r->has_services && !r->file_has_endpoint) {
+	if (r->file_has_endpoint)
+		return true;
+	for (struct profile_line l = { .next = r->text }; take_profile_line(&l);)
+		if (!check_unused_line(r, &l))
+			return false;
+	if (p->services != NULL && !r->has_any_services) {
+		warn_of_profile(
+		    p, "services", " is ignored, because the file has no section [services NAME]");
+	} else if (p->services != NULL && !r->has_services) {
 		buf_append_text(&r->problem, "services names no section [services NAME] with a setting");
 		return false;
 	}
 	for (const char *const *name = foreign_endpoint_variables; *name != NULL; name++) {
 		const struct bytes address = read_aws_variable(*name);
 
-		if (address.size == 0 || is_address_in_use(p, address) || r->file_has_endpoint)
+		if (address.size == 0 || is_address_in_use(p, address))
 			continue;
-		if (p->endpoint == NULL) {
+		if (p->endpoint == NULL && !r->file_has_keys) {
 			buf_printf(
 			    &r->problem, "%s has an address, so set AWS_ENDPOINT_URL or endpoint_url", *name);
 			return false;
 		}
-		warn_of_profile(p, *name, " is ignored, because AWS_ENDPOINT_URL counts");
+		warn_of_profile(p, *name,
+		    p->endpoint == NULL ? IGNORED_ADDRESS : " is ignored, because AWS_ENDPOINT_URL counts");
 	}
 	return true;
 }
@@ -481,8 +525,7 @@ static bool choose_key_source(struct profile_reader *r)
 
 static bool is_endpoint_url(const char *url)
 {
-	return url == NULL || (is_word_without(url, "@?#") && (strncasecmp(url, "https://", 8) == 0 ||
-								  strncasecmp(url, "http://", 7) == 0));
+	return url == NULL || (is_word_without(url, "@?#") && is_http_url(url));
 }
 
 static const char *find_web_identity_problem(const struct s3_profile *p)

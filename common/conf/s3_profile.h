@@ -18,7 +18,7 @@ struct s3_profile {
 /*
  * Reads the content of a file like ~/.aws/credentials or ~/.aws/config, which may be empty. It takes the profile that AWS_PROFILE
  * names, or else [default], or else the only one. The environment gives what the file lacks, but key id, secret and token come from
- * one place. It fails rather than pass over an address that may be meant for S3. Then it returns NULL, and appends a sentence without
+ * one place. It fails rather than pass over an address that is meant for S3. Then it returns NULL, and appends a sentence without
  * any value to *why.
  */
 struct s3_profile *s3_profile_read(struct bytes file, struct buf *why);

@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include <cmocka.h>
@@ -151,9 +152,8 @@ static void the_endpoint_of_a_service_wins(void **state)
 static void an_address_that_would_be_passed_over_is_refused(void **state)
 {
 	static const char *const lines[] = { "host_base = h:9000", "host_base = h", "AWS_ENDPOINT=h:9000",
-		"export S3_ENDPOINT='h.example'", "Host: 10.0.0.1", "endpoint-url = h", "minio = h:9000",
-		"h:9000", "https://h", "x = [::1]:9000", "url = h", "x = HTTP://h", "s3 = h:9000",
-		"S3_HOST=h" };
+		"export S3_ENDPOINT='h.example'", "endpoint-url = h", "minio = h:9000", "https://h",
+		"x = HTTP://h", "s3 = h:9000", "S3_HOST=h", "endpoint = htps://h" };
 
 	setup(state);
 	for (int has_fallback = 0; has_fallback < 2; has_fallback++) {
@@ -190,6 +190,38 @@ static void an_address_that_would_be_passed_over_is_refused(void **state)
 	expect_way("", "keys http://fallback; AWS_ENDPOINT is ignored, because AWS_ENDPOINT_URL counts");
 	unsetenv("AWS_ENDPOINT_URL");
 	expect_way("", "AWS_ENDPOINT has an address, so set AWS_ENDPOINT_URL or endpoint_url");
+}
+
+#define IGNORED_ADDRESS " has an address that is ignored; if it is that of S3, set endpoint_url"
+
+static void the_lines_of_other_programs_do_not_stop_the_shipping(void **state)
+{
+	static const char *const urls[] = { "WALG_S3_PREFIX=s3://bucket/pg", "url = s3://bucket/x",
+		"DATABASE_URL=postgres://localhost:5432/x", "export JDBC='jdbc:mysql://db/x'",
+		"AWS_BUCKET=S3://b", "s3://bucket/x", "DOCKER_HOST=unix:///run/docker.sock" };
+	static const char *const servers[] = { "host = db1", "Host: 10.0.0.1", "h:9000", "x = [::1]:9000",
+		"url = h", "REDIS=cache:6379", "OTLP_ENDPOINT=collector:4317",
+		"RESTIC_REPOSITORY=rest:https://h/x" };
+	char file[256];
+
+	setup(state);
+	for (size_t i = 0; i < sizeof(urls) / sizeof(urls[0]); i++) {
+		snprintf(file, sizeof(file), KEYS "%s", urls[i]);
+		expect_way(file, "keys Amazon");
+	}
+	for (size_t i = 0; i < sizeof(servers) / sizeof(servers[0]); i++) {
+		snprintf(file, sizeof(file), KEYS "%s", servers[i]);
+		expect_way(file, "keys Amazon; line 3" IGNORED_ADDRESS);
+	}
+	expect_way(KEYS "host = db1\nhost_base = h", "line 4 " MISNAMED);
+	expect_way(KEYS "SERVICES=s3,sqs",
+	    "keys Amazon; services is ignored, because the file has no section [services NAME]");
+	setenv("S3_ENDPOINT", "h:9000", 1);
+	expect_way(KEYS, "keys Amazon; S3_ENDPOINT" IGNORED_ADDRESS);
+	unsetenv("S3_ENDPOINT");
+	setenv("AWS_ENDPOINT_URL", "http://a", 1);
+	expect_way(KEYS "WALG_S3_PREFIX=s3://bucket/pg", "keys http://a");
+	expect_way(KEYS "host = db1", "keys http://a; line 3" IGNORED_ADDRESS);
 }
 
 static void addresses_that_do_no_harm_pass(void **state)
@@ -270,6 +302,7 @@ int main(void)
 		cmocka_unit_test(no_setting_of_encryption_stops_the_shipping),
 		cmocka_unit_test(the_endpoint_of_a_service_wins),
 		cmocka_unit_test(an_address_that_would_be_passed_over_is_refused),
+		cmocka_unit_test(the_lines_of_other_programs_do_not_stop_the_shipping),
 		cmocka_unit_test(addresses_that_do_no_harm_pass),
 		cmocka_unit_test(static_keys_win_and_other_ways_are_served_or_named),
 		cmocka_unit_test(a_token_goes_to_the_server_that_is_meant),

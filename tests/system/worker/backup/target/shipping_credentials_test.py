@@ -315,3 +315,11 @@ def test_an_endpoint_is_used_or_refused(nodes, s3, elsewhere, more, variables, s
     target = Target(nodes, URL, s3.credentials(endpoint_url="") + more.format(s3.endpoint.removeprefix("http://")))
     said = Ctl(nodes)(f"backup --list {URL} {target.flags}", status=status, AWS_ENDPOINT_URL=elsewhere.endpoint, **variables)
     assert cause in said.err
+
+
+def test_the_lines_of_other_programs_do_not_stop_the_shipping(nodes, s3):
+    target = Target(nodes, URL, s3.credentials(endpoint_url="") + "WALG_S3_PREFIX=s3://bucket/pg\nhost = db1\n")
+    node = nodes.node(**target.options).start(AWS_ENDPOINT_URL=s3.endpoint)
+    ship(node, "a")
+    for said in node.log(), Ctl(nodes)(f"backup --list {URL} {target.flags}", AWS_ENDPOINT_URL=s3.endpoint).err:
+        assert "has an address that is ignored" in said
