@@ -143,6 +143,52 @@ static void clean_list(const struct conf_option *o, const char *text, struct buf
 	}
 }
 
+static bool is_host_list(const struct conf_option *o)
+{
+	return strcmp(o->name, "hosts") == 0 || strcmp(o->name, "tls_allowed_hostname") == 0;
+}
+
+/* These lists are plain text, because etcd's flags may give them any item, even an empty one. */
+static bool is_text_list(const struct conf_option *o)
+{
+	return is_host_list(o) || strcmp(o->name, "tls_allowed_cn") == 0 ||
+	       strcmp(o->name, "tls_ciphers") == 0;
+}
+
+static void note_odd_item(const struct conf_option *o, struct bytes item, struct buf *note)
+{
+	char *text = bytes_dup_text(item);
+	const char *colon = strchr(text, ':');
+	struct buf hidden = { 0 };
+
+	if (unicode_find_hidden(item, &hidden))
+		buf_printf(note, "an item has %s inside", buf_text(&hidden));
+	else if (is_host_list(o) &&
+		 (strpbrk(text, " ;/") != NULL || (colon != NULL && colon == strrchr(text, ':'))))
+		buf_printf(note,
+		    "\"%s\" matches no host; write names without a scheme or a port, and commas between them",
+		    text);
+	buf_free(&hidden);
+	free(text);
+}
+
+/* Drops what stands around the items. Empty items stay: without them a list could become empty, and so allow everybody. */
+static void clean_text_list(const struct conf_option *o, const char *text, struct buf *to, struct buf *note)
+{
+	for (const char *at = text;; at++) {
+		const struct bytes typed = bytes_of(at, strcspn(at, ","));
+		const struct bytes item = strchr(text, ',') != NULL ? encoding_strip(typed) : typed;
+
+		if (at != text)
+			buf_append_text(to, item.size > 0 && item.data != typed.data ? ", " : ",");
+		buf_append(to, item);
+		if (note->size == 0)
+			note_odd_item(o, item, note);
+		if (*(at += typed.size) == '\0')
+			return;
+	}
+}
+
 /* --- paths --- */
 
 /* Has a node used this path? A directory that this user may not enter is taken for a node's. */
@@ -332,6 +378,8 @@ enum err conf_input_set(
 
 	if (find_list_kind(o) != NULL)
 		clean_list(o, in->value, &value);
+	else if (is_text_list(o))
+		clean_text_list(o, in->value, &value, &note);
 	else if (!has_type(o, "path") && conf_file_of(c, o) == NULL)
 		buf_append_text(&value, in->value);
 	else if (!clean_path(o, in, &value, &note))

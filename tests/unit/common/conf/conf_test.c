@@ -12,6 +12,7 @@
 
 #include "common/net/addr.h"
 #include "common/conf/conf.h"
+#include "common/conf/conf_input.h"
 #include "common/text/ini_file.h"
 #include "common/os/memory.h"
 #include "common/conf/conf_type.h"
@@ -270,6 +271,9 @@ static void typed_files_read_like_clean_ones(void **state)
 		{ "[http]\nlisten = 127.0.0.1:1 ; 10.0.0.1:1", "[http]\nlisten = 127.0.0.1:1" },
 		{ "[http]\nlisten = 127.0.0.1 ; 10.0.0.1", "[http]\nlisten = 127.0.0.1" },
 		{ "[http]\norigins = http://a ; http://b # two", "[http]\norigins = http://a" },
+		{ "[http]\nhosts = 127.0.0.1,\u00a0localhost\u200b,\t\u201ca\u201d",
+		    "[http]\nhosts = 127.0.0.1, localhost, a" },
+		{ "[http]\ntls_ciphers = A\u00a0,\u202fB", "[http]\ntls_ciphers = A, B" },
 		{ "[http]\ndialects = m2 ; hraft", "[http]\ndialects = m2" },
 		{ "[consul]\nlisten = 127.0.0.1:1 ; 10.0.0.1:1", "[consul]\nlisten = 127.0.0.1:1" },
 		{ "[cluster]\njoin = a:1 ; db2", "[cluster]\njoin = a:1" },
@@ -306,6 +310,38 @@ static void typed_files_read_like_clean_ones(void **state)
 	}
 	buf_free(&why);
 	buf_free(&printed);
+}
+
+static void lists_of_text_lose_only_what_stands_around_their_items(void **state)
+{
+	static const char *const cases[][5] = {
+		{ "http", "hosts", "a,b, ::1", "a,b, ::1", "" },
+		{ "http", "hosts", "a\u00a0b", "a\u00a0b", "a no-break space (U+00A0) inside" },
+		{ "http", "hosts", "a, b c", "a, b c", "\"b c\" matches no host" },
+		{ "http", "hosts", "a:8080", "a:8080", "\"a:8080\" matches no host" },
+		{ "http", "tls_allowed_cn", "Ann Lee,\u00a0system:node", "Ann Lee, system:node", "" },
+		{ "http", "tls_allowed_hostname", "a\ufeff,\u2009b", "a, b", "" },
+		{ "peer", "tls_allowed_cn", "\u00a0,\u00a0", ",", "" },
+		{ "peer", "tls_allowed_hostname", "'a', b\u00adc", "a, b\u00adc", "(U+00AD) inside" },
+	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+		const char *const *is = cases[i];
+		const struct conf_input typed = { .value = is[2], .literal = is[2] };
+		const struct conf_type *type;
+		struct conf *c = conf_new(), *wanted = conf_new();
+		struct buf why = { 0 };
+
+		assert_int_equal(conf_set(wanted, is[0], is[1], is[3], &why), ERR_OK);
+		assert_int_equal(conf_input_set(c, conf_find(is[0], is[1], &type), &typed, &why), ERR_OK);
+		if (!conf_equal(c, wanted) || strstr(buf_text(&why), is[4]) == NULL ||
+		    (why.size > 0) != (is[4][0] != '\0'))
+			fail_msg("%s: %s", is[2], buf_text(&why));
+		conf_free(c);
+		conf_free(wanted);
+		buf_free(&why);
+	}
 }
 
 static void what_cannot_be_read_safely_names_its_cause(void **state)
@@ -662,6 +698,7 @@ int main(void)
 		cmocka_unit_test(a_file_is_read),
 		cmocka_unit_test(a_bad_file_is_refused_with_its_line),
 		cmocka_unit_test(typed_files_read_like_clean_ones),
+		cmocka_unit_test(lists_of_text_lose_only_what_stands_around_their_items),
 		cmocka_unit_test(what_cannot_be_read_safely_names_its_cause),
 		cmocka_unit_test(a_long_line_is_not_cut_in_two),
 		cmocka_unit_test(a_line_of_400_bytes_is_read_whole),
