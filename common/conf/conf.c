@@ -6,6 +6,7 @@
 #include "common/conf/conf_type.h"
 #include "common/conf/etcd_mode.h"
 #include "common/net/addr.h"
+#include "common/report/etcd_words.h"
 #include "common/text/ini_file.h"
 #include "common/wire.h"
 
@@ -120,16 +121,19 @@ enum err conf_refuse(
     const struct conf *c, struct buf *why, const char *section, const char *name, const char *format, ...)
 {
 	const struct conf_type *type;
+	const char *origin = conf_origin(c, conf_find(section, name, &type));
 	va_list ap;
-	char *text;
 
+	/* A flag is translated too, but the name of a file is not. */
+	if (origin != NULL && origin[0] == '-')
+		buf_append_text(why, etcd_words_printf("-%s: [%s] %s: ", origin + 1, section, name).text);
+	else if (origin != NULL)
+		buf_append_text(why, etcd_words_printf("%s: [%s] %s: ", origin, section, name).text);
+	else
+		buf_append_text(why, etcd_words_printf("[%s] %s: ", section, name).text);
 	va_start(ap, format);
-	if (vasprintf(&text, format, ap) == -1)
-		abort();
+	buf_append_text(why, etcd_words_vprintf(format, ap).text);
 	va_end(ap);
-	conf_put_origin(c, conf_find(section, name, &type), why);
-	buf_printf(why, "[%s] %s: %s", section, name, text);
-	free(text);
 	return ERR_BAD_REQUEST;
 }
 

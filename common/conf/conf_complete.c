@@ -12,6 +12,7 @@
 #include "common/conf/conf_type.h"
 #include "common/os/memory.h"
 #include "common/os/processors.h"
+#include "common/report/etcd_words.h"
 
 /* Fills in options that depend on others or on the machine, and checks that the options fit together. */
 
@@ -308,7 +309,13 @@ static void put_listener(const struct conf *c, const char *section, const char *
 	const struct conf_type *type;
 	const char *origin = conf_origin(c, conf_find(section, "listen", &type));
 
-	buf_printf(to, "%s ([%s] listen = %s)", origin == NULL ? "the default" : origin, section, address);
+	if (origin != NULL && origin[0] == '-')
+		buf_append_text(
+		    to, etcd_words_printf("-%s ([%s] listen = %s)", origin + 1, section, address).text);
+	else
+		buf_append_text(to, etcd_words_printf("%s ([%s] listen = %s)",
+					origin == NULL ? "the default" : origin, section, address)
+					.text);
 }
 
 /* Would listening on `e` prevent listening on an endpoint of the list? In its own list, an address may stand once with TLS and
@@ -500,7 +507,8 @@ static enum err check_tls_options(const struct conf *c, struct buf *why)
 
 	for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
 		if (rules[i].wrong)
-			return conf_refuse(c, why, rules[i].section, rules[i].name, "%s", rules[i].why);
+			return conf_refuse(
+			    c, why, rules[i].section, rules[i].name, "%s", etcd_words_of(rules[i].why).text);
 	return ERR_OK;
 }
 
