@@ -54,18 +54,25 @@ enum grpc_code etcd_fail(struct buf *why, enum etcd_error e)
 
 enum grpc_code etcd_fail_with(struct buf *why, enum grpc_code code, const char *format, ...)
 {
-	char text[512];
+	struct etcd_words said;
 	va_list args;
 
 	va_start(args, format);
 	/* Format before `why` is cleared, because an argument may point into it. */
-	vsnprintf(text, sizeof(text), format, args);
+	said = etcd_words_vprintf(format, args);
 	va_end(args);
-	if (etcd_words_apply())
-		etcd_words_rewrite(text, sizeof(text));
 	buf_clear(why);
-	buf_printf(why, "holdfast: %s", text);
+	buf_printf(why, "holdfast: %.511s", said.text);
 	return code;
+}
+
+enum grpc_code etcd_fail_with_text(struct buf *why, enum grpc_code code, enum err e, struct bytes text)
+{
+	/* These quote keys and names, and name no option. */
+	const bool quotes_client = e == ERR_QUOTA || e == ERR_FORBIDDEN;
+	const struct etcd_words said = etcd_words_printf("%.*s", (int)text.size, (const char *)text.data);
+
+	return etcd_fail_with(why, code, "%s", quotes_client ? said.text : etcd_words_of(said.text).text);
 }
 
 /* Clients try another node after Unavailable, and after nothing else. */
@@ -107,8 +114,7 @@ enum grpc_code etcd_fail_for(struct buf *why, const struct answer *a)
 	for (size_t i = 0; i < sizeof(equivalents) / sizeof(equivalents[0]); i++)
 		if (equivalents[i].ours == a->error)
 			return etcd_fail(why, equivalents[i].theirs);
-	return etcd_fail_with(
-	    why, choose_grpc_code(a->error), "%.*s", (int)text.size, (const char *)text.data);
+	return etcd_fail_with_text(why, choose_grpc_code(a->error), a->error, text);
 }
 
 enum grpc_code etcd_fail_for_running(struct buf *why, const struct answer *a, bool by_login)

@@ -36,6 +36,8 @@ enum grpc_code etcd_fail(struct buf *why, enum etcd_error e);
 /* Fails for a reason that etcd does not have. The text begins with "holdfast: ". */
 enum grpc_code etcd_fail_with(struct buf *why, enum grpc_code code, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
+/* The same with the text that another layer has made for this error. */
+enum grpc_code etcd_fail_with_text(struct buf *why, enum grpc_code code, enum err e, struct bytes text);
 /* Fails for an answer that has an error: with etcd's error if there is one of that meaning, else with the answer's
  * sentence. Uses `error`, `text`, `needs` and `result.error`. */
 enum grpc_code etcd_fail_for(struct buf *why, const struct answer *a);

@@ -126,8 +126,7 @@ int gateway_refuse(
 {
 	struct buf text = { 0 };
 	enum grpc_code code = e == ERR_TOO_LARGE
-				  ? etcd_fail_with(&text, GRPC_RESOURCE_EXHAUSTED, "%.*s", (int)why.size,
-					(const char *)why.data)
+				  ? etcd_fail_with_text(&text, GRPC_RESOURCE_EXHAUSTED, e, why)
 				  : etcd_fail_for(&text, &(struct answer){ .error = e, .text = why });
 
 	(void)q;
