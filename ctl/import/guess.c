@@ -30,7 +30,7 @@ static size_t count_characters(struct bytes text, int (*is_of_class)(int))
 	return count;
 }
 
-static int is_ascii_text(int c)
+static int is_typed_ascii(int c)
 {
 	return isprint(c) || c == '\t' || c == '\n' || c == '\r';
 }
@@ -60,7 +60,7 @@ static enum looks judge_base64(struct bytes text, struct bytes decoded)
 	/* "file" and "Disk" decode to text too. */
 	if (count_characters(bytes_of(text.data + 1, text.size - 1), islower) == text.size - 1)
 		return LOOKS_WORD;
-	if (count_characters(decoded, is_ascii_text) == decoded.size)
+	if (count_characters(decoded, is_typed_ascii) == decoded.size)
 		return LOOKS_SHORT_TEXT;
 	return has_jumbled_case(text) || decoded.data[0] == '\0' ? LOOKS_JUMBLE : LOOKS_WORD;
 }
