@@ -29,6 +29,8 @@ NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) $(PATRONI_PACKAGES) git lintian
 # For real filesystems, and gVisor.
 SYSTEMS_PACKAGES = $(TEST_PACKAGES) libfuse3-dev mount xfsprogs btrfs-progs runsc
+# The oldest releases need libinih.
+PROMISES_PACKAGES = $(TEST_PACKAGES) git libinih-dev
 TIDY_PACKAGES = python3 clang-format
 LINT_PACKAGES = python3 python3-pytest libcmocka-dev git clang-tidy flake8 mypy shellcheck eslint golang-go \
 	golang-etcd-server-dev node-typescript valgrind libfuse3-dev
@@ -326,12 +328,13 @@ configure: ## makes ./configure, for other paths or another compiler; `make` kee
 deps: ## installs the Debian packages that the build needs, and with `make deps TARGET` those of that target
 	@$(PACKAGES) $(BUILD_PACKAGES)
 
-.PHONY: packages-valgrind packages-test packages-nspawn packages-tidy packages-lint packages-bench packages-demo packages-fuzz packages-browser packages-compatibility packages-systems
+.PHONY: packages-valgrind packages-test packages-nspawn packages-tidy packages-lint packages-bench packages-demo packages-fuzz packages-browser packages-compatibility packages-systems packages-promises
 packages-test: ; @$(PACKAGES) $(TEST_PACKAGES)
 packages-valgrind: ; @$(PACKAGES) valgrind
 packages-nspawn: ; @$(PACKAGES) $(NSPAWN_PACKAGES)
 packages-browser: ; @$(PACKAGES) $(BROWSER_PACKAGES)
 packages-systems: ; @$(PACKAGES) $(SYSTEMS_PACKAGES)
+packages-promises: ; @$(PACKAGES) $(PROMISES_PACKAGES)
 packages-tidy: ; @$(PACKAGES) $(TIDY_PACKAGES)
 packages-lint: ; @$(PACKAGES) $(LINT_PACKAGES)
 packages-bench: ; @$(PACKAGES) $(BENCH_PACKAGES)
@@ -441,6 +444,10 @@ compatibility: all build/holdfast-load | packages-compatibility ## Kubernetes, T
 	@echo "Missing programs are installed into $(or $(PROGRAMS),build/programs): from conda-forge by micromamba, and from Debian 13."
 	@tests/run compatibility
 
+.PHONY: promises
+promises: all | packages-promises ## programs and data of all earlier releases on this build; FROM='commits' for others; builds them in build/releases, or RELEASES_DIR=folder
+	@tests/run promises
+
 .PHONY: nemesis
 nemesis: $(filter build/holdfast% build/etcd build/linear build/tests/nemesis/% %/rot,$(PROGRAMS_build)) $(PRELOADS) | packages-test ## what is done to nodes while clients record histories, for MINUTES=n (20); SEED=n repeats what was drawn; TLS=yes|no and ACCESS=yes|no for all clusters; NAMES=mixed|holdfastd|etcd for the nemeses of DNS names; takes root
 	@tests/nemesis/run $(if $(MINUTES),--minutes $(MINUTES)) $(if $(TLS),--tls $(TLS)) $(if $(ACCESS),--access $(ACCESS)) $(if $(NAMES),--names $(NAMES)) $(if $(SEED),--seed $(SEED))
@@ -531,8 +538,11 @@ docs/man/holdfastctl.1: build/holdfastctl
 docs/man/etcd.1: build/etcd
 	@$< --manual >$@
 
+docs/move/ETCD-MODE.md: tools/print_etcd_mode common/conf/etcd_mode.def common/conf/option.def
+	@$< >$@
+
 .PHONY: generate
-generate: docs/man/etcd.1 docs/man/holdfastctl.1 etc/holdfast.conf docs/man/holdfast.conf.5 docs/man/holdfastd.8 generate-limits ## what is kept in the tree and made from tables: etc/holdfast.conf, the manual
+generate: docs/move/ETCD-MODE.md docs/man/etcd.1 docs/man/holdfastctl.1 etc/holdfast.conf docs/man/holdfast.conf.5 docs/man/holdfastd.8 generate-limits ## what is kept in the tree and made from tables: etc/holdfast.conf, the manual
 
 .PHONY: tidy
 tidy: build/etcd build/holdfastctl build/tools/print_conf build/tools/print_limits build/tools/print_man | packages-tidy ## layering, dead prototypes, generated files, formatting

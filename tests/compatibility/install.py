@@ -104,9 +104,9 @@ def consul():
     return from_conda("consul", "consul=1.7.3")
 
 
-def helm(version="4.2.0"):
+def helm(version="4.2.0", optional=False):
     """The folder with the program helm."""
-    return from_conda(f"helm-{version}", f"kubernetes-helm={version}")
+    return from_conda(f"helm-{version}", f"kubernetes-helm={version}", optional=optional)
 
 
 def minio():

@@ -10,6 +10,7 @@ import fnmatch
 import functools
 import glob
 import os
+import runpy
 import shutil
 import subprocess
 
@@ -153,10 +154,11 @@ def in_builds(kind, name, program, *arguments, **more):
     ]
 
 
-def pytest_job(kind, build, name, *arguments, seconds=1200, **more):
+def pytest_job(kind, build, name, *arguments, seconds=1200, variables=(), **more):
     report = f"{build}/tests/{kind}/{name}.xml"
-    in_memory = name in IN_MEMORY and os.path.isdir(MEMORY_DIR) and shutil.disk_usage(MEMORY_DIR).free >= MEMORY_BYTES_LEAST
-    command = ["/usr/bin/env", f"BUILD={build}", *([f"NODES_DIR={MEMORY_DIR}"] if in_memory else [])]
+    has_room = os.path.isdir(MEMORY_DIR) and shutil.disk_usage(MEMORY_DIR).free >= MEMORY_BYTES_LEAST
+    in_memory = has_room and (name in IN_MEMORY or kind == "promises")
+    command = ["/usr/bin/env", f"BUILD={build}", *variables, *([f"NODES_DIR={MEMORY_DIR}"] if in_memory else [])]
     command += ["/usr/bin/python3", "-m", "pytest", "-v", "--tb=short", "-p", "no:cacheprovider"]
     command += ["-o", "junit_family=xunit2", f"--junitxml={report}", *arguments]
     return Job(kind, name + BUILDS.get(build, ""), command, seconds=seconds, junit=report, waits=True, **more)
@@ -279,6 +281,17 @@ def mutant_jobs():
     return [Job("mutants", "of changed files", ["tests/mutants/run", "--changed"], seconds=1800, alone=True, tell=True, tier=EXTRA)]
 
 
+def promise_jobs():
+    """FROM names other commits than the releases. Only the newest release is in a tier."""
+    known = runpy.run_path(os.path.join(ROOT, "tests/promises/releases.py"))
+    jobs = [pytest_job("promises", "build", "rules", "tests/promises/rules_test.py")]
+    for commit in os.environ.get("FROM", "").split() or reversed(known["RELEASES"]):
+        how = {"variables": [f"RELEASE={commit}"], "seconds": 3000, "tell": True, "tier": LONG if commit == known["NEWEST"] else None}
+        for part in "interfaces", "storage":
+            jobs.append(pytest_job("promises", "build", f"{part}-of-{commit.replace('/', '-')}", "-s", f"tests/promises/{part}", **how))
+    return jobs
+
+
 def compatibility_jobs():
     """One after the other, because a control plane of Kubernetes keeps two cores busy. Only the short scenarios are in a tier."""
     names = expected(f"tests/compatibility/{os.environ.get('T') or '*'}_test.py", "_test.py")
@@ -296,6 +309,7 @@ KINDS = {
     "unit": unit_jobs,
     "raft": raft_jobs,
     "fuzz": fuzz_jobs,
+    "promises": promise_jobs,
     "nspawn": nspawn_jobs,
     "nemesis": nemesis_jobs,
     "power": power_jobs,

@@ -13,7 +13,7 @@ from tiers import CHECK, EXTRA, LONG, ROOT
 
 @pytest.fixture(autouse=True)
 def whole_tree(monkeypatch):
-    for name in ("T", "FILES"):
+    for name in ("T", "FILES", "FROM"):
         monkeypatch.delenv(name, raising=False)
 
 
@@ -41,6 +41,13 @@ def test_check_needs_one_build_and_long_repeats_its_programs_with_the_sanitizers
 
 def test_of_the_compatibility_tests_only_the_short_ones_are_in_a_tier():
     assert [(job.name, job.tier) for job in tiers.select(None, ["compatibility"]) if job.tier] == [("short", LONG)]
+
+
+def test_every_test_of_the_promises_runs_in_a_tier_for_the_newest_release():
+    words = words_of(CHECK) | words_of(LONG)
+    files = glob.glob("tests/promises/**/*_test.py", root_dir=ROOT, recursive=True)
+    assert files and [path for path in files if not {path, os.path.dirname(path)} & words] == []
+    assert len([word for word in words if word.startswith("RELEASE=")]) == 1
 
 
 def test_a_title_selects_its_job_alone():

@@ -1,0 +1,91 @@
+"""Does today's build keep the two promises that a release has made? `make promises`
+
+interfaces/: A program that was written for it keeps working. One script runs on both builds, and today's answers must contain the old ones.
+storage/: What it has stored opens whole.
+
+RELEASE names the commit, by default the newest of releases.py. Each test gets the Builds `old` and `new`, and a Verdict.
+"""
+
+import inspect
+import os
+import pathlib
+import shutil
+import sys
+import tempfile
+import traceback
+
+import pytest
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+sys.path += [HERE, *(os.path.join(os.path.dirname(HERE), folder) for folder in ("common", "compatibility", "bench"))]
+
+from builds import Build, built_tree  # noqa: E402 (it is found by the line above)
+from nodes import BUILD, ROOT, Nodes, read_text  # noqa: E402
+from releases import NEWEST  # noqa: E402
+from verdict import Verdict  # noqa: E402
+
+RELEASE = os.environ.get("RELEASE") or NEWEST
+ATTEMPTS = 3
+
+
+@pytest.fixture(scope="session")
+def old_tree():
+    return built_tree(RELEASE)
+
+
+@pytest.fixture
+def nodes(monkeypatch):
+    """Their directory is the current one."""
+    made = Nodes(tempfile.mkdtemp(prefix="hf-", dir=os.environ.get("NODES_DIR", "/tmp")))
+    monkeypatch.chdir(made.directory)
+    yield made
+    made.clean_up()
+    shutil.rmtree(made.directory)
+
+
+@pytest.fixture
+def old(old_tree, nodes):
+    return Build(nodes, old_tree, old_tree + "/build", complete=RELEASE == NEWEST)
+
+
+@pytest.fixture
+def new(nodes):
+    return Build(nodes, ROOT, BUILD, complete=False)
+
+
+@pytest.fixture
+def verdict(old):
+    return Verdict(old.version)
+
+
+def begin_again(nodes, verdict):
+    nodes.clean_up()
+    nodes.all.clear()
+    for path in pathlib.Path(nodes.directory).iterdir():
+        (shutil.rmtree if path.is_dir() else os.unlink)(path)
+    verdict.clear()
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_pyfunc_call(pyfuncitem):
+    """A machine that stalls changes answers too, by a timeout or an election. A broken promise shows in every attempt."""
+    test, fixtures = pyfuncitem.obj, pyfuncitem.funcargs
+    if "verdict" not in fixtures:
+        return None
+    verdict, nodes = fixtures["verdict"], fixtures["nodes"]
+    for attempt in range(1, ATTEMPTS + 1):
+        try:
+            test(**{name: fixtures[name] for name in inspect.signature(test).parameters})
+        except Exception as error:
+            traceback.print_exc()
+            verdict.probe(f"{pyfuncitem.name} did not come to its end", [repr(error)])
+        if not verdict.falls or verdict.is_final or attempt == ATTEMPTS:
+            break
+        print(f"\n# {pyfuncitem.name} begins again after: {verdict.falls[0]}", flush=True)
+        begin_again(nodes, verdict)
+    print("", *verdict.lines, sep="\n", flush=True)
+    if verdict.falls:
+        for path in filter(os.path.exists, (node.log_path for node in nodes.all[-4:])):
+            print(f"--- the end of {path}:", *(line[:300] for line in read_text(path).splitlines()[-15:]), sep="\n")
+        pytest.fail("\n".join(verdict.falls), pytrace=False)
+    return True

@@ -1,0 +1,43 @@
+"""The rules of the comparison itself. These tests need no earlier release."""
+
+import re
+
+import pytest
+
+from accepted import ACCEPTED
+from answers import Answer, differences
+from documents import read, section
+from releases import RELEASES
+from verdict import Verdict
+
+
+def test_each_accepted_difference_has_its_row():
+    rows = re.findall(r"^\| ([\d.]+) \| (.*?) \|", section(read("docs/operate/UPGRADING.md"), "What to check"), re.M)
+    assert [one for one in ACCEPTED if not any(since == one.since and one.row in text for since, text in rows)] == []
+
+
+def test_the_releases_are_in_the_changelog():
+    assert set(RELEASES.values()) <= set(re.findall(r"^## \[?([\d.]+)", read("CHANGELOG.md"), re.M))
+
+
+def test_a_difference_stays_only_for_earlier_versions_and_without_another_fault():
+    known = "RuntimeDirectory=holdfast/%i is gone"
+    for version, faults, word in ((0, 1), [known], "stays"), ((0, 3), [known], "FALL"), ((0, 1), [known, "User= is gone"], "FALL"):
+        verdict = Verdict(version)
+        verdict.probe("systemd", faults)
+        assert verdict.lines[0].split()[0] == word and bool(verdict.falls) == (word == "FALL")
+
+
+@pytest.mark.parametrize("status, body, headers, is_kept", [
+    (200, '{"key":"a","revision":9,"list":[1],"new":1}', {"etag": "2", "content-type": "a/b", "new": "1"}, True),
+    (201, '{"key":"a","revision":1,"list":[1]}', None, False),
+    (200, '{"key":"b","revision":1,"list":[1]}', None, False),
+    (200, '{"key":"a","revision":"1","list":[1]}', None, False),
+    (200, '{"key":"a","list":[1]}', None, False),
+    (200, '{"key":"a","revision":1,"list":[1,2]}', None, False),
+    (200, '{"key":"a","revision":1,"list":[1]}', {"content-type": "a/b"}, False),
+    (200, '{"key":"a","revision":1,"list":[1]}', {"etag": "1", "content-type": "a/c"}, False),
+])
+def test_an_answer_may_only_gain(status, body, headers, is_kept):
+    old = Answer(200, '{"key":"a","revision":1,"list":[1]}', {"etag": "1", "content-type": "a/b"}, "exact")
+    assert (differences(old, Answer(status, body, headers or old.headers, "exact")) == []) == is_kept
