@@ -68,6 +68,8 @@ struct auth_token auth_token_of(const struct settings *s)
 {
 	const char *flag = settings_text(s, FLAG_AUTH_TOKEN);
 	const struct bytes ttl = find_token_option(flag, ",ttl=");
+	const bool only_verifies =
+	    find_token_option(flag, ",priv-key=").size == 0 && find_token_option(flag, ",pub-key=").size > 0;
 	uint64_t ms = JWT_TTL_DEFAULT_MS;
 
 	if (!bytes_equal(bytes_of(flag, strcspn(flag, ",")), bytes_text("jwt"))) {
@@ -81,5 +83,8 @@ struct auth_token auth_token_of(const struct settings *s)
 		fatalx(EXIT_FAILURE, "the ttl of --auth-token must be a duration such as 10m");
 	if (ms < 1000)
 		log_warnx("--auth-token: the ttl is raised to 1s, so every login ends after one second");
-	return (struct auth_token){ MAX(ms, 1), find_token_key(flag) };
+	if (only_verifies)
+		log_warnx("--auth-token has a pub-key= but no priv-key=. Unlike etcd, Holdfast then takes "
+			  "passwords, and no token that another system has signed");
+	return (struct auth_token){ MAX(ms, 1), find_token_key(flag), only_verifies };
 }

@@ -7,6 +7,7 @@
 struct auth_token {
 	uint64_t lifetime_ms; /* 0: the tokens are simple ones, which end when they are idle */
 	char *key_file; /* owned; or NULL */
+	bool only_verifies; /* it has no private key, so etcd would take no password */
 };
 
 /* Exits if the ttl is no duration. */

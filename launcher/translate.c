@@ -207,6 +207,8 @@ static void translate_auth(const struct settings *s, struct arguments *out)
 	if (token.key_file != NULL)
 		arguments_add(out, "--access-login-key-file=%s", token.key_file);
 	free(token.key_file);
+	if (token.only_verifies)
+		arguments_add(out, "--etcd-jwt-verify-only=yes");
 	add_bcrypt_cost(s, out);
 	arguments_add(
 	    out, "--etcd-certificate-users=%s", settings_is_on(s, FLAG_CLIENT_CERT_AUTH) ? "yes" : "no");

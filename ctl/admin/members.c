@@ -72,11 +72,16 @@ int command_add(const struct call *call)
 int command_remove(const struct call *call)
 {
 	struct query q = query_new("DELETE", "/v1/members/");
+	int status;
 
 	confirm_ask(
 	    "Remove the member %s for good? To replace it, use add --replace instead.", call->words[0]);
 	percent_encode(&q.target, bytes_text(call->words[0]));
-	return ask_for_members(&q);
+	if ((status = ask_for_members(&q)) == EXIT_OK)
+		remark(
+		    "if that member was compromised and clients log in with passwords, also run holdfastctl "
+		    "access revoke-logins");
+	return status;
 }
 
 int command_transfer(const struct call *call)

@@ -86,6 +86,16 @@ void diagnose_access(const struct exam *x, json_t *found)
 {
 	diagnose_spare_tokens(x->principals, found);
 	diagnose_missing_root(x, found);
-	for (size_t i = 0; i < x->census.count; i++)
-		diagnose_open_prefixes(x, &x->patients[i], found);
+	if (x->settings != NULL && !doc_is(x->settings, "strict_rights"))
+		findings_add(found, FINDING_LOOSE_RIGHTS, NULL,
+		    "strict rights are off, so a user that etcdctl makes can compact the history and keep "
+		    "the leases of others alive, whatever its roles");
+	for (const struct patient *p = x->patients; p < x->patients + x->census.count; p++) {
+		diagnose_open_prefixes(x, p, found);
+		if (doc_is(x->census.view, "access") &&
+		    patient_has_option(p, "etcd", "jwt_verify_only", "yes"))
+			findings_add(found, FINDING_UNUSED_PASSWORDS, p->site->name,
+			    "takes passwords, which etcd refuses with only a pub-key= in --auth-token, and "
+			    "takes no token that another system has signed");
+	}
 }

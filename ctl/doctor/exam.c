@@ -177,6 +177,7 @@ static void check_admins(struct exam *x)
 	x->principals = fetch_exam_principals(x);
 	if (!doc_is(x->census.view, "access"))
 		return;
+	x->settings = fetch_exam_list(x, "/v1/settings");
 	x->admin_by_certificate = x->principals == NULL;
 	for (size_t i = 0; (principal = json_array_get(x->principals, i)) != NULL; i++)
 		x->admin_by_certificate |= doc_is(principal, "admin") && doc_has(principal, "certificate");
@@ -259,6 +260,7 @@ void exam_free(struct exam *x)
 	json_decref(x->quotas);
 	json_decref(x->missed);
 	json_decref(x->principals);
+	json_decref(x->settings);
 	free(x->write_problem);
 	free(x);
 }

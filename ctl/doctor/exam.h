@@ -27,6 +27,7 @@ struct exam {
 	/* Empty quotas: their `prefix`, a `similar` one (slash_hint.h), and its `keys`. NULL: not checked. */
 	json_t *missed;
 	json_t *principals; /* all of GET /v1/access; NULL: no node has answered that */
+	json_t *settings; /* GET /v1/settings, while access control is on; likewise */
 	bool admin_by_certificate; /* some admin may be known by a certificate */
 	double write_s; /* the fastest write */
 	int write_status; /* an exit status */

@@ -241,6 +241,7 @@ static enum err open_replica(struct alone *a)
 		.scrub = a->scrub,
 		.load_lanes = a->load_lanes,
 		.level_most = a->level_most,
+		.login_source = a->login_source,
 		.repairs = a->repairs,
 		.state_lost = a->state_lost,
 		.election = span_ms(ELECTION_MS),

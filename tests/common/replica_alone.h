@@ -55,6 +55,7 @@ struct alone {
 	bool forget_disputes; /* their hellos are those of a version that does */
 	struct initial_cluster initial; /* borrowed; used from the next start on */
 	bool has_login_keys; /* and a time of day, ALONE_WALL_MS; used from the next start on */
+	uint64_t login_source; /* likewise */
 	bool joins; /* it waits to join a cluster; used from the next start on */
 	bool new_cluster; /* likewise */
 	struct fake_disk *disk;

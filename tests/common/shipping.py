@@ -107,9 +107,9 @@ def ship(node, key, value="v"):
     return wait_shipped(node)
 
 
-def findings(ctl):
+def findings(ctl, flags=""):
     """The codes of what doctor finds. It writes nothing, and a busy machine may make it find a problem."""
-    process = ctl.start("-o json doctor --read-only")
+    process = ctl.start(f"-o json doctor --read-only {flags}")
     return {finding["code"] for finding in json.loads(process.communicate(timeout=2 * PATIENCE)[0])["findings"]}
 
 

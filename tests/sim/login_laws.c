@@ -58,11 +58,15 @@ void login_laws_configure(struct node *n, struct replica_options *o, struct repl
 	env->make_secret = make_numbered_secret;
 }
 
-static void note_removals(struct login_laws *l, const struct raft_config *now)
+static void note_removals(struct universe *u, const struct raft_config *now)
 {
+	struct login_laws *l = &u->logins;
 	const struct raft_config *before = &l->members;
+	const struct model_point *entry = model_at_index(&u->model, now->index);
+	const bool ends_logins = before->count > 0 && entry != NULL && entry->index == now->index &&
+				 model_removal_ends_logins(entry->access, before->level);
 
-	for (size_t i = 0; before->level >= FEATURE_LEVEL_LOGIN_EPOCHS && i < before->count; i++) {
+	for (size_t i = 0; ends_logins && i < before->count; i++) {
 		const struct known_removal removal = { before->members[i], now->index };
 
 		if (!raft_config_has(now, removal.incarnation))
@@ -104,7 +108,7 @@ void login_laws_on_turn(struct node *n)
 	if (ring.size == 0)
 		return;
 	if (u->laws.config.index != u->logins.members.index)
-		note_removals(&u->logins, &u->laws.config);
+		note_removals(u, &u->laws.config);
 	for (size_t i = 0; i < ring.size / sizeof(*keys); i++)
 		find_known_key(&u->logins, &keys[i])->holders[n->number] = n->incarnation;
 	if (laws_member(u, n))

@@ -8,9 +8,9 @@
 
 /*
  * The keys of logins (docs/decisions/0082). Nodes have them only where connections lose no single frames: in half of those
- * universes, and in all with FAULT_REVOKE. Now and then a node starts with another key file.
+ * universes, and in all with FAULT_REVOKE. Now and then a node starts with another key file. With one, it stores its keys.
  *
- *	a member that has applied a removal signs with no key that the removed node has ever held
+ *	a member that has applied a removal that ends logins signs with no key that the removed node has ever held
  *	a member signs with no key that was made in an epoch before that of its state
  *	in the end all members have the same keys
  */

@@ -53,6 +53,7 @@ struct model_change {
 struct model_access {
 	uint64_t since; /* the index at which it was switched on; 0: it is off */
 	uint64_t login_epoch, login_floor; /* the least epochs of a login, and of an ended one */
+	uint64_t settings; /* enum cluster_setting */
 	struct bytes hash_secret; /* empty: none */
 	struct kv_principal list[MODEL_PRINCIPALS]; /* one without a name does not exist */
 };
@@ -162,6 +163,7 @@ extern const struct model_access model_no_access;
 struct bytes model_principal_name(size_t place);
 /* Appends the credential of a login that the principal makes now. */
 void model_put_login(const struct model_access *a, const struct kv_principal *p, struct buf *out);
+bool model_removal_ends_logins(const struct model_access *a, unsigned level);
 /* Applies an ENTRY_CONFIG to the members of `next`, and to its logins. */
 void model_set_members(struct model *m, struct model_point *next, struct bytes members);
 /* These return NULL for an unknown token, login or caller. */

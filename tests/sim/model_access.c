@@ -1,4 +1,5 @@
 #include "tests/sim/model_trial.h"
+#include "worker/kv/format/setting.h"
 #include "worker/kv/hash.h"
 #include "worker/raft/config.h"
 
@@ -157,9 +158,15 @@ static bool stays_member(struct bytes members, uint64_t incarnation)
 	return false;
 }
 
+bool model_removal_ends_logins(const struct model_access *a, unsigned level)
+{
+	return level == FEATURE_LEVEL_LOGIN_EPOCHS || (a->settings & CLUSTER_REMOVAL_ENDS_LOGINS) != 0;
+}
+
 void model_set_members(struct model *m, struct model_point *next, struct bytes members)
 {
 	struct model_access a = *next->access;
+	struct raft_members first = raft_members_of(members);
 	struct raft_member was;
 	bool removes = false;
 
@@ -167,7 +174,11 @@ void model_set_members(struct model *m, struct model_point *next, struct bytes m
 		removes |= was.roles != RAFT_GONE && !was.listing.unstarted &&
 			   !stays_member(members, was.incarnation);
 	next->members = (struct bytes){ model_keep(m, members), members.size };
-	a.login_epoch += removes && next->level >= FEATURE_LEVEL_LOGIN_EPOCHS;
+	/* Until an entry is applied, the level is that of the one before. */
+	a.login_epoch += removes && model_removal_ends_logins(next->access, model_last(m)->level);
+	if (next->index == 1 && next->level >= FEATURE_LEVEL_SETTINGS && raft_members_next(&first, &was) &&
+	    was.listing.peer_urls.size > 0)
+		a.settings = CLUSTER_STRICT_RIGHTS;
 	next->access = model_keep(m, bytes_of(&a, sizeof(a)));
 }
 
@@ -227,6 +238,8 @@ void trial_access_step(
 		a.hash_secret = a.hash_secret.size > 0 ? a.hash_secret : s->value;
 	else if (s->kind == STEP_REVOKE_LOGINS)
 		said->count = a.login_floor = ++a.login_epoch;
+	else if (s->kind == STEP_PUT_SETTINGS)
+		said->count = a.settings = (a.settings & ~(uint64_t)s->limit) | s->number;
 	else if (s->kind == STEP_SET_ACCESS)
 		a.since = s->number == 0 ? 0 : a.since != 0 ? a.since : t->point.index;
 	else if (s->kind == STEP_PUT_PRINCIPAL &&

@@ -1,5 +1,6 @@
 #include "tests/sim/access_laws.h"
 #include "tests/sim/quota_laws.h"
+#include "worker/kv/format/setting.h"
 
 #define ADMIN 1 /* its place among the principals */
 #define USER_LEASE 0x7a0000 /* the first of their ids */
@@ -111,6 +112,20 @@ static struct kv_step draw_revocation(struct universe *u, size_t place, struct b
 		.options = KV_TOKEN_ONLY, .value = buf_bytes(value) };
 }
 
+static bool wants_settings(struct universe *u)
+{
+	return !users_await_admin(u) && model_last(&u->model)->level >= FEATURE_LEVEL_SETTINGS &&
+	       dice_chance(&u->users.login_dice, 60000);
+}
+
+static struct kv_step draw_settings(struct universe *u)
+{
+	const uint32_t named = 1 + (uint32_t)random_below(&u->users.login_dice, CLUSTER_SETTINGS_ALL);
+
+	return (struct kv_step){ STEP_PUT_SETTINGS, .flags = KV_EXTENDED, .limit = named,
+		.number = dice_chance(&u->users.login_dice, 700000) ? named : 0 };
+}
+
 static void draw_admin_request(struct universe *u, struct user *user)
 {
 	size_t place = users_await_admin(u) ? ADMIN : pick(u, MODEL_PRINCIPALS);
@@ -123,6 +138,9 @@ static void draw_admin_request(struct universe *u, struct user *user)
 		s = (struct kv_step){ STEP_SET_ALARM, .flags = KV_EXTENDED, .limit = !has_admins_alarm(u) };
 	} else if (wants_revocation(u)) {
 		s = draw_revocation(u, place, &value);
+	} else if (wants_settings(u)) {
+		s = draw_settings(u);
+		user->level_needed = FEATURE_LEVEL_SETTINGS;
 	} else if (!users_await_admin(u) && pick(u, on ? 50 : 2) == 0) {
 		s = (struct kv_step){ STEP_SET_ACCESS, .flags = KV_EXTENDED, .number = !on };
 	} else if (!users_await_admin(u) && knows_quotas(u) && pick(u, 3) == 0) {

@@ -119,6 +119,24 @@ static void report_data(struct member_check *m, bool is_running)
 	buf_free(&room);
 }
 
+/* Holdfast has the rights of a maintained etcd, with exceptions for the clients of older ones. */
+static void report_access(const struct member_check *m)
+{
+	if (m->conf->etcd_jwt_verify_only)
+		(m->is_locked ? log_warnx : log_errorx)(ETCD_LOAD_VERIFY_ONLY);
+	if (!m->load.has_access_control)
+		return;
+	if (!m->conf->etcd_jwt_verify_only && m->conf->access_login_lifetime.ns != 0)
+		log_info("Holdfast takes no JWT, so each client must log in again, and tokens that another "
+			 "system signs will fail");
+	log_info("as in etcd since 3.5.28 and 3.6.9, only the role root will compact, and the renewal of a "
+		 "new lease will need the right to write its keys. Unlike there, a lease that exists at the "
+		 "swap needs no user for its renewal");
+	if (m->conf->etcd_open_members)
+		log_info("unlike etcd since 3.5.28 and 3.6.9, Holdfast shows the members, the status and the "
+			 "alarms to callers without a user; --holdfast-etcd-open-members=no ends that");
+}
+
 static void report_unreadable(struct member_check *m)
 {
 	log_errorx("cannot take over %s: %s%s", m->path, buf_text(&m->work.why),
@@ -209,6 +227,7 @@ static bool check_files_and_peers(struct member_check *m)
 	report_earlier_takeover(m);
 	if (is_read)
 		report_data(m, is_running);
+	report_access(m);
 	if (m->conf->etcd_peer_urls[0] != '\0')
 		peers_check(m->conf, d, is_running);
 	else

@@ -11,7 +11,7 @@
  *
  *	import_database(), perhaps replay_entry() for the rest of etcd's log, import_finish(), import_fini()
  *
- * Set the first six fields, and zero the rest.
+ * Set the first seven fields, and zero the rest.
  */
 struct importer {
 	struct file_work *work;
@@ -25,6 +25,7 @@ struct importer {
 	/* Without a builder, a key or value that is too large can be noted here and fail nothing: a text of the wire format for each of
 	 * the first hundred. May be NULL. */
 	struct buf *oversized;
+	bool is_strict; /* the state gets CLUSTER_STRICT_RIGHTS, unless Holdfast has written the file */
 
 	/* The first reason why the result may differ from etcd's data, with its remedy, in whole sentences. Empty: none. The work goes on. */
 	struct buf doubt;

@@ -167,6 +167,8 @@ bool import_write_users(struct importer *im, bool enforced)
 		users_put_number(&rows, ACCESS_SWITCH_KEY, enforced);
 		users_put_number(&rows, ACCESS_REVISION_KEY, principals_revision(im->principals));
 	}
+	if (im->is_strict)
+		users_put_number(&rows, ACCESS_SETTINGS_KEY, CLUSTER_STRICT_RIGHTS);
 	for (struct reader r = reader_of(buf_bytes(&rows)); r.left > 0 && im->work->error == ERR_OK;) {
 		const struct bytes key = wire_get_bytes(&r);
 

@@ -134,8 +134,10 @@ enum err kv_apply_command(struct kv *kv, uint64_t index, uint64_t time_ms, struc
  * all later entries; it never falls. */
 enum err kv_apply_members(
     struct kv *kv, uint64_t index, struct bytes members, unsigned level, struct kv_changes *changes);
-/* Adds a new epoch of logins to those changes, for an entry that removes a member. Below its feature level it does nothing. */
+/* Adds a new epoch of logins to those changes, for an entry that removes a member, if the level and the settings call for it. */
 enum err kv_retire_logins(struct kv *kv, struct kv_changes *changes);
+/* Adds strict rights to those changes, for the first entry of a cluster, if its level has them. */
+enum err kv_found_strict(struct kv *kv, unsigned level, struct kv_changes *changes);
 /* Appends the last members that were written, and sets the index of their entry. ERR_NOT_FOUND: there are none. */
 enum err kv_members(struct kv *kv, uint64_t *index, struct buf *members);
 

@@ -1,3 +1,4 @@
+#include "worker/kv/access/principals.h"
 #include "worker/offline/etcd_load.h"
 
 #include <inttypes.h>
@@ -23,6 +24,7 @@ static bool read_etcd_data(struct etcd_load *l, struct importer *im)
 	}
 	l->is_own = im->extras == EXTRAS_TAKEN;
 	l->cluster = im->cluster;
+	l->has_access_control = im->principals != NULL && principals_enforced(im->principals) != 0;
 	return im->work->error == ERR_OK;
 }
 
@@ -198,6 +200,7 @@ bool etcd_load_state(struct etcd_load *l, const struct new_cluster *plan, struct
 		.work = w, .builder = builder_new(t), .on_revision = on_loaded_revision, .arg = &past
 	};
 
+	im.is_strict = l->level >= FEATURE_LEVEL_SETTINGS;
 	past.importer = &im;
 	past.room = measure_import_room(l);
 	window_set_limit(past.window, l->conf->window_memory);

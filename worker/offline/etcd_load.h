@@ -14,6 +14,7 @@ struct etcd_load {
 	const struct conf *conf; /* borrowed for each call; a reload replaces it */
 	struct buf *oversized; /* as in struct importer, for etcd_load_check() */
 	uint64_t overruled; /* as in struct kv_origin */
+	unsigned level; /* the feature level of the new cluster, for etcd_load_state() */
 
 	/* After etcd_load_check(). */
 	char *
@@ -30,7 +31,15 @@ struct etcd_load {
 	/* After either. */
 	uint64_t cluster; /* of Holdfast, that has written the file; or 0 */
 	bool is_own; /* etcd has not changed it since, so all of that state comes back */
+	bool has_access_control;
 };
+
+/* Why [etcd] jwt_verify_only refuses a takeover. */
+#define ETCD_LOAD_VERIFY_ONLY                                                                                \
+	"--auth-token has a pub-key= but no priv-key=, so etcd takes only tokens that another system has "   \
+	"signed. Holdfast would refuse those, and take the users' passwords instead. Give each user a "      \
+	"password that is meant to work, or none, move the clients to passwords or certificates, and add "   \
+	"priv-key= or remove the flag."
 
 /* Reads everything and writes nothing. False: Holdfast cannot take it, or the disk is too small for a snapshot. */
 bool etcd_load_check(struct etcd_load *l);

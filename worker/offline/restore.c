@@ -70,6 +70,7 @@ static enum err load_etcd_snapshot(struct restoration *r, struct table *t)
 {
 	const struct kv_meta *m = &r->etcd.meta;
 
+	r->etcd.level = FEATURE_LEVEL_MOST;
 	etcd_load_state(&r->etcd, &r->plan, t);
 	r->head = (struct image_head){ .cluster = r->etcd.cluster,
 		.term = m->applied_term,

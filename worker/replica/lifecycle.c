@@ -1,3 +1,4 @@
+#include "worker/replica/members/login_key.h"
 #include "worker/replica/replica.h"
 
 #include <stdlib.h>
@@ -115,6 +116,7 @@ enum err replica_open(
 		replica_close(r);
 		return e;
 	}
+	login_key_load(r);
 	start_lanes(r);
 	formation_listen(r);
 	hello_turn(r);

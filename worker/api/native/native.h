@@ -117,6 +117,11 @@ void native_render_set_access(const struct answer *a, struct response *out);
 enum err native_parse_revoke_logins(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_revoke_logins(const struct answer *a, struct response *out);
 
+/* settings.c */
+enum err native_parse_get_settings(const struct request *q, struct bytes rest, struct operation *op);
+enum err native_parse_put_settings(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_settings(const struct answer *a, struct response *out);
+
 /* inspect.c */
 enum err native_parse_inspect(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_config(const struct answer *a, struct response *out);

@@ -47,6 +47,8 @@ static void refuse_if_in_doubt(struct etcd_takeover *t)
 	if (!etcd_load_has_room(&t->load, &doubts) && t->load.doubt != NULL)
 		buf_append_text(&doubts, " ");
 	buf_append_text(&doubts, t->load.doubt != NULL ? t->load.doubt : "");
+	if (t->worker->conf->etcd_jwt_verify_only)
+		buf_printf(&doubts, "%s" ETCD_LOAD_VERIFY_ONLY, doubts.size > 0 ? " " : "");
 	if (doubts.size > 0 && !t->files.locked)
 		fatalx(EX_IOERR,
 		    "cannot take over %s, and nothing of etcd's was changed. %s If a majority has taken over "
@@ -136,6 +138,7 @@ static enum err fill_from_etcd(void *arg, struct table *table)
 	struct etcd_takeover *t = arg;
 	struct takeover_files *f = &t->files;
 
+	t->load.level = raft_members_of(buf_bytes(&f->guard.founders)).level;
 	return etcd_load_state(&t->load, &f->plan, table)
 		   ? etcd_load_begin_cluster(&t->load, &f->plan, table, buf_bytes(&f->guard.founders))
 		   : t->work.error;

@@ -5,6 +5,7 @@
 #include "common/ipc/member.h"
 #include "common/text/base64.h"
 #include "common/text/json_string.h"
+#include "worker/kv/format/setting.h"
 #include "worker/kv/txn/txn_walk.h"
 
 struct audited_keys {
@@ -42,6 +43,7 @@ static const char *const step_words[UINT8_MAX + 1] = {
 	[STEP_REMOVE_GRANT] = "revoke",
 	[STEP_GET_LOGIN] = "login",
 	[STEP_REVOKE_LOGINS] = "revoke_logins",
+	[STEP_PUT_SETTINGS] = "settings",
 	[STEP_SET_QUOTA] = "put",
 	[STEP_DELETE_QUOTA] = "delete",
 };
@@ -108,6 +110,14 @@ static void put_quota_change(struct buf *to, const struct kv_step *s)
 		buf_printf(to, ",\"max_keys\":%" PRIu64, limits.max_keys);
 }
 
+static void put_settings_change(struct buf *to, const struct kv_step *s)
+{
+#define CLUSTER_SETTING(NAME, bit, name)                                                                     \
+	if ((s->limit & CLUSTER_##NAME) != 0)                                                                \
+		buf_printf(to, ",\"" #name "\":%s", (s->number & CLUSTER_##NAME) != 0 ? "true" : "false");
+#include "worker/kv/format/setting.def"
+}
+
 static void put_audit_subject(struct buf *to, const struct txn_part *p)
 {
 	if (p->step != NULL && kv_step_edits_users(p->step) && p->scope == SCOPE_KEY)
@@ -128,6 +138,8 @@ static void put_audit_subject(struct buf *to, const struct txn_part *p)
 		put_principal_change(to, p->step);
 	if (p->step != NULL && (p->step->kind == STEP_SET_QUOTA || p->step->kind == STEP_DELETE_QUOTA))
 		put_quota_change(to, p->step);
+	if (p->step != NULL && p->step->kind == STEP_PUT_SETTINGS)
+		put_settings_change(to, p->step);
 	if (p->step != NULL && p->step->lease != 0)
 		buf_printf(to, ",\"lease\":\"%" PRId64 "\"", (int64_t)p->step->lease);
 }

@@ -48,6 +48,9 @@ bool access_change_is_valid(const struct kv_step *s, unsigned level)
 
 	if (kv_step_edits_users(s))
 		return users_edit_is_valid(s);
+	if (s->kind == STEP_PUT_SETTINGS)
+		return (s->limit | CLUSTER_SETTINGS_ALL) == CLUSTER_SETTINGS_ALL &&
+		       (s->number | s->limit) == s->limit;
 	if (s->kind != STEP_PUT_PRINCIPAL)
 		return s->number <= 1;
 	kv_principal_get(&r, &p);

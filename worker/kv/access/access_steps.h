@@ -3,7 +3,7 @@
 
 #include "worker/kv/txn/run_context.h"
 
-/* Is this PUT_PRINCIPAL, DELETE_PRINCIPAL or SET_ACCESS well-formed, and within the limits? */
+/* Is this PUT_PRINCIPAL, DELETE_PRINCIPAL, SET_ACCESS or PUT_SETTINGS well-formed, and within the limits? */
 bool access_change_is_valid(const struct kv_step *s, unsigned level);
 
 /* The steps of access control (kv.h). They return a refusal, or the table's error. */

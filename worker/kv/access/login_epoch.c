@@ -15,16 +15,19 @@ static enum err put_next_epoch(struct kv *kv, const char *key, struct kv_changes
 
 enum err kv_retire_logins(struct kv *kv, struct kv_changes *changes)
 {
-	if (kv->meta.level < FEATURE_LEVEL_LOGIN_EPOCHS)
-		return ERR_OK;
-	return put_next_epoch(kv, ACCESS_LOGIN_EPOCH_KEY, changes);
+	const bool ends_logins =
+	    kv->meta.level < FEATURE_LEVEL_SETTINGS
+		? kv->meta.level >= FEATURE_LEVEL_LOGIN_EPOCHS
+		: (principals_settings(kv->principals) & CLUSTER_REMOVAL_ENDS_LOGINS) != 0;
+
+	return ends_logins ? put_next_epoch(kv, ACCESS_LOGIN_EPOCH_KEY, changes) : ERR_OK;
 }
 
 enum err step_revoke_logins(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	(void)s;
 	said->count = principals_login_epoch(r->kv->principals) + 1;
-	if (run_ok(r, kv_retire_logins(r->kv, r->changes)))
+	if (run_ok(r, put_next_epoch(r->kv, ACCESS_LOGIN_EPOCH_KEY, r->changes)))
 		run_ok(r, put_next_epoch(r->kv, ACCESS_LOGIN_FLOOR_KEY, r->changes));
 	return r->error;
 }

@@ -15,6 +15,7 @@ enum err permit_for(
 	if (p == NULL || p->is.generation != caller.generation)
 		return ERR_UNAUTHENTICATED;
 	out->limited = p->admin ? NULL : p;
+	out->is_strict = !p->admin && (principals_settings(all) & CLUSTER_STRICT_RIGHTS) != 0;
 	return ERR_OK;
 }
 
@@ -181,7 +182,8 @@ static enum err permit_part(void *arg, const struct txn_part *part)
 		t->is_deferred = true;
 		return ERR_OK;
 	case SUBJECT_CLUSTER:
-		if (part->step->kind == STEP_COMPACT && principal_is_etcd_user(t->permit->limited))
+		if (part->step->kind == STEP_COMPACT && principal_is_etcd_user(t->permit->limited) &&
+		    !t->permit->is_strict)
 			return ERR_OK;
 		break;
 	}

@@ -14,6 +14,7 @@ struct permit {
 	/* A refusal replaces its content by what the caller lacks, such as "write app/x" or "admin". It is printable ASCII, and
 	 * empty if the caller is unknown. Borrowed. */
 	struct buf *needs;
+	bool is_strict; /* CLUSTER_STRICT_RIGHTS limits this caller */
 };
 
 /* Fails if the principal has been deleted, or has a later generation. */

@@ -30,7 +30,7 @@ struct principals {
 	struct principal *by_name, *by_number, *by_digest, *by_certificate;
 	struct role *roles;
 	struct merged_grants *merged;
-	uint64_t enforced, revision;
+	uint64_t enforced, revision, settings;
 	uint64_t login_epoch, login_floor;
 	struct buf hash_secret; /* its record */
 	size_t admins;
@@ -241,6 +241,8 @@ enum err principals_set(struct principals *all, struct bytes key, struct bytes r
 		return set_stored_number(&all->login_epoch, record);
 	if (bytes_equal(key, bytes_text(ACCESS_LOGIN_FLOOR_KEY)))
 		return set_stored_number(&all->login_floor, record);
+	if (bytes_equal(key, bytes_text(ACCESS_SETTINGS_KEY)))
+		return set_stored_number(&all->settings, record);
 	if (bytes_equal(key, bytes_text(ACCESS_HASH_SECRET_KEY)))
 		return set_stored_hash_secret(all, record);
 	if (bytes_begins(key, bytes_text(ACCESS_ROLE_PREFIX)))
@@ -281,6 +283,7 @@ struct principals *principals_copy(const struct principals *from)
 
 	all->enforced = from->enforced;
 	all->revision = from->revision;
+	all->settings = from->settings;
 	all->login_epoch = from->login_epoch;
 	all->login_floor = from->login_floor;
 	buf_append(&all->hash_secret, buf_bytes(&from->hash_secret));
@@ -313,6 +316,11 @@ uint64_t principals_enforced(const struct principals *all)
 uint64_t principals_login_epoch(const struct principals *all)
 {
 	return all->login_epoch;
+}
+
+uint64_t principals_settings(const struct principals *all)
+{
+	return all->settings;
 }
 
 size_t principals_count(const struct principals *all)

@@ -4,6 +4,7 @@
 #include <uthash.h>
 
 #include "worker/kv/access/coverage.h"
+#include "worker/kv/format/setting.h"
 
 /*
  * TABLE_ACCESS in memory, so that a check costs no read. The table has each principal under its name. While access control is
@@ -19,6 +20,7 @@ struct principals;
 #define ACCESS_LOGIN_EPOCH_KEY "\5"
 #define ACCESS_LOGIN_FLOOR_KEY "\6" /* the epoch that the last REVOKE_LOGINS began */
 #define ACCESS_HASH_SECRET_KEY "\4"
+#define ACCESS_SETTINGS_KEY "\7"
 
 struct principal {
 	struct kv_principal is; /* borrows from `record` */
@@ -50,6 +52,8 @@ size_t principals_roles(const struct principals *all);
 uint64_t principals_revision(const struct principals *all);
 /* No login of an earlier epoch is valid (docs/decisions/0082). It begins at 0. */
 uint64_t principals_login_epoch(const struct principals *all);
+/* The bits of enum cluster_setting that are on. */
+uint64_t principals_settings(const struct principals *all);
 /* The key of the digests that stand in for the state hash (docs/decisions/0084). Empty: none was set since access control was
  * last switched on. */
 struct bytes principals_hash_secret(const struct principals *all);

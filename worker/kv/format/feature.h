@@ -11,7 +11,7 @@
  */
 
 /* The highest level that this program knows: the last row of the table. */
-#define FEATURE_LEVEL_MOST 13
+#define FEATURE_LEVEL_MOST 14
 /* From this level on, the revision counts the entries that changed a key. Below it, the revision is the log index. */
 #define FEATURE_LEVEL_REVISIONS 2
 #define FEATURE_LEVEL_LEASES 3
@@ -40,6 +40,7 @@
 #define FEATURE_LEVEL_RENEWALS 13
 #define FEATURE_LEVEL_LOGIN_EPOCHS 13
 #define FEATURE_LEVEL_HASH_SECRET 13
+#define FEATURE_LEVEL_SETTINGS 14
 
 /* Describes what a level adds, as a phrase for operators. Static memory. */
 const char *feature_text(unsigned level);

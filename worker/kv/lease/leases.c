@@ -60,6 +60,12 @@ enum err lease_permit_step(const struct principals *all, const struct permit *p,
 	return (s->options & KV_IF_PUBLIC) == 0 || lease_is_public(all, lease) ? ERR_OK : permit_leases(p);
 }
 
+bool lease_is_guarded_by_keys(
+    const struct principals *all, const struct permit *p, const struct lease_record *lease)
+{
+	return p->is_strict && lease->owner == 0 && !lease_is_public(all, lease);
+}
+
 /* Counts the rows of a lease in some ranges. It halves those, so that many ranges without rows cost little. */
 static uint64_t count_rows_within(struct run *r, struct row row, const struct range *ranges, size_t count)
 {

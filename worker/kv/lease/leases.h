@@ -17,6 +17,9 @@ void lease_require_to_attach(struct run *r, const struct kv_step *s);
 /* May the caller take this RENEW or GET_LEASE, which permit_txn() has let pass? Errors: those of permit.h. */
 enum err lease_permit_step(const struct principals *all, const struct permit *p, const struct kv_step *s,
     const struct lease_record *lease);
+/* Must the caller show a right to all that the lease holds, to renew it? Only the table can tell whether it has. */
+bool lease_is_guarded_by_keys(
+    const struct principals *all, const struct permit *p, const struct lease_record *lease);
 /* Counts the keys (ROW_ATTACHED) or the locks (ROW_CLAIM) of a lease for which the caller has none of these rights. */
 uint64_t lease_count_ungranted(struct run *r, uint64_t lease, enum row_kind kind, unsigned rights);
 

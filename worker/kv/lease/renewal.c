@@ -65,7 +65,8 @@ static enum err on_hazard_part(void *arg, const struct txn_part *part)
 		raise_hazard(arg, timers_lock_hash(s->key));
 		raise_hazard(arg, timers_lock_hash(bytes_text(ANY_PRINCIPAL)));
 	}
-	if (s->kind == STEP_SET_ACCESS || s->kind == STEP_REVOKE_LOGINS || kv_step_edits_users(s))
+	if (s->kind == STEP_SET_ACCESS || s->kind == STEP_REVOKE_LOGINS || s->kind == STEP_PUT_SETTINGS ||
+	    kv_step_edits_users(s))
 		raise_hazard(arg, timers_lock_hash(bytes_text(ACCESS_SWITCH)));
 	return ERR_OK;
 }
@@ -133,6 +134,7 @@ static bool may_caller_renew(const struct renewal_context *c, struct bytes crede
 	bool may = permit_for_credential(c->principals, credential, &needs, &permit) == ERR_OK &&
 		   permit_txn(&permit, txn, false) == ERR_OK &&
 		   lease_permit_step(c->principals, &permit, s, lease) == ERR_OK &&
+		   !lease_is_guarded_by_keys(c->principals, &permit, lease) &&
 		   (lease->owner == 0 || permit_lease(&permit, lease->owner) == ERR_OK);
 
 	buf_free(&needs);

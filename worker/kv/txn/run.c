@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "worker/kv/access/access_steps.h"
+#include "worker/kv/access/cluster_settings.h"
 #include "worker/kv/access/login_epoch.h"
 #include "worker/kv/txn/conditional.h"
 #include "worker/kv/history/change_list.h"

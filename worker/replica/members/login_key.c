@@ -7,10 +7,13 @@
 #include "common/report/log.h"
 #include "worker/kv/access/principals.h"
 #include "worker/replica/base/nodes.h"
-#include "worker/replica/members/login_ring.h"
+#include "worker/replica/members/login_file.h"
+#include "worker/replica/requests/gate.h"
 
 struct login_keys {
-	struct login_ring ring; /* none is beyond the epoch of the state, so only its members get them */
+	/* None is beyond the epoch of the state, so only its members get them. Those of the file may be, until the gate has caught up. */
+	struct login_ring ring;
+	struct login_file file;
 	struct login_ring ahead; /* of a member that has applied more than this node */
 	uint64_t ahead_from;
 	uint64_t started_ms; /* Unix time of this run */
@@ -21,6 +24,23 @@ void login_key_init(struct replica *r)
 	r->login_keys = xcalloc(1, sizeof(*r->login_keys));
 	if (r->env.make_secret != NULL)
 		r->login_keys->started_ms = r->env.wall_clock();
+}
+
+void login_key_load(struct replica *r)
+{
+	struct login_keys *k = r->login_keys;
+
+	if (r->env.make_secret == NULL)
+		return;
+	login_file_read(r, &k->file);
+	k->ring = k->file.saved;
+	if (k->ring.count > 0)
+		gate_doubt_logins(r);
+}
+
+struct instant login_key_deadline(const struct replica *r)
+{
+	return login_file_deadline(r, &r->login_keys->file);
 }
 
 void login_key_fini(struct replica *r)
@@ -77,6 +97,9 @@ static void renew_login_key(struct replica *r)
 	struct login_keys *k = r->login_keys;
 	const struct ipc_login_key *present = &k->ring.keys[0];
 
+	/* The state was set back, and its file was not. */
+	if (present->epoch > epoch && !gate_doubts_logins(r))
+		k->ring = (struct login_ring){ 0 };
 	/* The entry that began the epoch may have removed the sender. */
 	if (present->epoch < epoch && shares_login_keys(r, node_find(r, k->ahead_from)))
 		take_login_keys(r, &k->ahead);
@@ -107,9 +130,10 @@ static bool send_login_keys(struct replica *r, uint64_t to)
 	return send_frame(r, to);
 }
 
+/* A stored key may have been revoked while this node was down. A member that lags too would take it without any doubt. */
 static bool is_owed_login_keys(const struct replica *r, const struct node *n)
 {
-	return !n->has_login_key && n->reachable && shares_login_keys(r, n);
+	return !n->has_login_key && n->reachable && shares_login_keys(r, n) && !gate_doubts_logins(r);
 }
 
 bool login_key_is_owed(const struct replica *r)
@@ -129,6 +153,7 @@ void login_key_turn(struct replica *r)
 	if (r->env.make_secret == NULL)
 		return;
 	renew_login_key(r);
+	login_file_turn(r, &r->login_keys->file, &r->login_keys->ring);
 	for (size_t i = 0; (n = node_next(r, &i)) != NULL;)
 		if (is_owed_login_keys(r, n))
 			n->has_login_key = send_login_keys(r, n->incarnation);

@@ -4,11 +4,14 @@
 #include "worker/replica/base/context.h"
 
 /*
- * The keys with which HTTP workers sign the tokens of logins (docs/decisions/0082). They are only in memory, so that no backup can
- * forge one. The state has only their epoch. A member that lacks a key for it makes one, and the members tell each other theirs.
- * The oldest wins, so tokens last while any member runs.
+ * The keys with which HTTP workers sign the tokens of logins (docs/decisions/0082). The state has only their epoch, so that
+ * no backup can forge one. A member that lacks a key for it makes one, and the members tell each other theirs.
+ * The oldest wins, so tokens last while any member runs, or has the key in its login_file.h.
  */
 void login_key_init(struct replica *r);
+/* Call it once the identity is read. Blocks. */
+void login_key_load(struct replica *r);
+struct instant login_key_deadline(const struct replica *r);
 void login_key_fini(struct replica *r);
 
 /* Follows the epoch of the state, and tells the members that have not had the present keys since they connected. */

@@ -16,6 +16,7 @@ struct gate {
 	struct instant current_until;
 	struct instant switched_on; /* as this run of the node saw it */
 	bool has_state; /* holds_own_admission() was true once */
+	bool doubts_logins;
 	struct buf needs;
 };
 
@@ -119,6 +120,16 @@ static bool can_catch_up(const struct replica *r)
 	return takes_part(r) && r->quarantined == NULL;
 }
 
+void gate_doubt_logins(struct replica *r)
+{
+	r->gate->doubts_logins = true;
+}
+
+bool gate_doubts_logins(const struct replica *r)
+{
+	return r->gate->doubts_logins;
+}
+
 bool gate_is_current(const struct replica *r)
 {
 	return !is_enforced(r) || !instant_passed(r->gate->current_until, r->now);
@@ -135,7 +146,8 @@ static struct instant question_due(const struct replica *r)
 	const struct gate *g = r->gate;
 	bool waited_for = pending_first(r->pendings, STAGE_GATED) != NULL;
 
-	if (!(waited_for || is_enforced(r)) || !can_catch_up(r) || raft_view(r->raft).leader == 0)
+	if (!(waited_for || is_enforced(r) || g->doubts_logins) || !can_catch_up(r) ||
+	    raft_view(r->raft).leader == 0)
 		return INSTANT_NEVER;
 	return waited_for || g->barrier.question != 0 ? read_barrier_due(r, &g->barrier) : g->next_question;
 }
@@ -173,6 +185,9 @@ void gate_release(struct replica *r)
 		gate_leader_changed(r);
 	if (!read_barrier_is_passed(r, &g->barrier))
 		return;
+	if (g->doubts_logins)
+		wake_parts(r, WAKE_ALL);
+	g->doubts_logins = false;
 	/* Requests and questions take their numbers from one counter. */
 	while ((p = pending_first(r->pendings, STAGE_GATED)) != NULL && p->number < g->barrier.question) {
 		p->caught_up = true;
@@ -244,13 +259,20 @@ static bool shows_own_state(const struct pending *p)
 	       (p->kind == REQUEST_READ && p->level == LEVEL_STALE);
 }
 
+static bool shows_doubted_login(const struct replica *r, const struct pending *p)
+{
+	return r->gate->doubts_logins && p->credential.size > 0 &&
+	       (p->credential.data[0] == CREDENTIAL_LOGIN || p->credential.data[0] == CREDENTIAL_ENDED_LOGIN);
+}
+
 static bool must_catch_up(const struct replica *r, const struct pending *p, enum err verdict)
 {
 	bool needs_no_leader = shows_own_state(p) || p->kind == REQUEST_STATUS || p->kind == REQUEST_PROBE ||
 			       p->kind == REQUEST_INSPECT || p->kind == REQUEST_PURGE ||
 			       p->kind == REQUEST_DEFRAGMENT;
 
-	if (p->caught_up || (verdict == ERR_OK && !is_for_admins(p->kind)) || !can_catch_up(r))
+	if (p->caught_up || (verdict == ERR_OK && !is_for_admins(p->kind) && !shows_doubted_login(r, p)) ||
+	    !can_catch_up(r))
 		return false;
 	return !needs_no_leader || raft_view(r->raft).leader != 0;
 }

@@ -36,6 +36,11 @@ struct blob *gate_narrow_watch(struct replica *r, struct bytes credential, struc
 /* Errors: those of permit.h. */
 enum err gate_judge_admin(struct replica *r, struct bytes credential);
 
+/* For a node that starts with stored keys of logins. They may have been revoked meanwhile, and an entry names no epoch. So a request
+ * with a login waits until the gate has caught up once. */
+void gate_doubt_logins(struct replica *r);
+bool gate_doubts_logins(const struct replica *r);
+
 /* Does this node know whether access control is on? */
 bool gate_can_judge(const struct replica *r);
 /* Always true while access control is off. */

@@ -27,6 +27,15 @@ static bool removes_started_member(struct bytes before, struct bytes after)
 	return false;
 }
 
+/* The entry itself must tell, because no option of a node may change what it does. */
+static bool is_founded_like_etcd(struct bytes members)
+{
+	struct raft_members all = raft_members_of(members);
+	struct raft_member m;
+
+	return raft_members_next(&all, &m) && raft_member_has_urls(&m);
+}
+
 static enum err apply_config(struct kv *kv, const struct entry *e, struct kv_changes *changes)
 {
 	const struct bytes members = blob_bytes(e->data);
@@ -36,6 +45,8 @@ static enum err apply_config(struct kv *kv, const struct entry *e, struct kv_cha
 
 	if (error == ERR_OK || error == ERR_NOT_FOUND)
 		error = kv_apply_members(kv, e->pos.index, members, raft_members_of(members).level, changes);
+	if (error == ERR_OK && e->pos.index == 1 && is_founded_like_etcd(members))
+		error = kv_found_strict(kv, raft_members_of(members).level, changes);
 	if (error == ERR_OK && removes_started_member(buf_bytes(&before), members))
 		error = kv_retire_logins(kv, changes);
 	buf_free(&before);

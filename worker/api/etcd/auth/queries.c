@@ -45,6 +45,8 @@ static enum grpc_code render_auth_status(struct unary_call *c, const struct answ
 static enum grpc_code parse_auth_status(struct unary_call *c, const void *request)
 {
 	(void)request;
+	/* As in etcd 3.7, so that a client can learn whether it must log in. */
+	c->op->as_node = true;
 	return ask_about_access(c, (struct kv_step){ .kind = STEP_GET_ACCESS });
 }
 

@@ -1,14 +1,17 @@
 """When the tokens of logins end: by time, and with their key (docs/decisions/0082)."""
 
+import concurrent.futures
 import pathlib
 import secrets
 import time
 
 import grpc
+import pytest
 import requests
 
 from ctl import Ctl
-from ended_logins_test import INVALID, SHORT, answer_of, launch_one, metadata, renew
+from ended_logins_test import INVALID, SHORT, answer_of, launch_one, metadata, renew, token_of
+from etcd_data import serving
 from etcd_members import call
 from etcd_streams_test import Watches, connect
 from etcd_users import User, b64, enable_auth
@@ -127,8 +130,65 @@ def test_another_key_file_ends_the_logins_once(nodes):
     assert has_ended(second) and has_ended(first) and log_in("app", cluster)
 
 
-def test_a_removal_ends_logins_but_not_their_renewals(nodes):
+@pytest.mark.parametrize("count", [1, 3])
+def test_with_a_key_file_logins_outlast_a_restart_of_all(nodes, count):
+    cluster = launch_cluster(nodes, count, "--bcrypt-cost=4", jwt_flag(nodes, "a"))
+    files = [pathlib.Path(node.data, "member/holdfast/login-keys") for node in cluster]
+    enable_auth(cluster[0])
+    app = log_in("app", cluster)
+
+    def restart(*flags):
+        for node in cluster:
+            node.stop()
+        for node in cluster:
+            launch(node, initial_cluster(cluster), "--bcrypt-cost=4", *flags)
+        # The first answer counts, because some clients give up after one refusal.
+        return [works(app, serving(node)) for node in cluster]
+
+    wait_until(lambda: all(map(pathlib.Path.exists, files)) and len({file.read_bytes() for file in files}) == 1, "one key in all files")
+    assert {file.stat().st_mode & 0o777 for file in files} == {0o600}
+    assert all(restart(jwt_flag(nodes, "a")))
+    assert not any(restart(jwt_flag(nodes, "b")))
+    app = log_in("app", cluster)
+    assert not any(restart())
+    wait_until(lambda: not any(map(pathlib.Path.exists, files)), "the end of the files")
+
+
+def test_a_stored_key_serves_no_login_that_was_revoked_meanwhile(nodes):
+    *rest, away = cluster = launch_cluster(nodes, 3, "--bcrypt-cost=4", jwt_flag(nodes, "a"))
+    enable_auth(rest[0])
+    root, app = log_in("root", cluster), log_in("app", cluster)
+    files = [pathlib.Path(node.data, "member/holdfast/login-keys") for node in cluster]
+    wait_until(lambda: all(map(pathlib.Path.exists, files)) and len({file.read_bytes() for file in files}) == 1, "one key in all files")
+    away.stop()
+    wait_until(lambda: requests.delete(rest[0].url + "/v1/logins", headers=bearer(token_of(root)), timeout=PATIENCE).status_code < 500)
+    for node in rest:
+        node.freeze()
+    launch(away, initial_cluster(cluster), "--bcrypt-cost=4", jwt_flag(nodes, "a")).wait_workers()
+    app.node = away
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        answer = pool.submit(answer_of, app, "kv/put", key=b64("w"))
+        for node in rest:
+            node.thaw()
+        assert answer.result() == INVALID
+
+
+def test_logins_outlast_a_removal(nodes):
+    *rest, removed = cluster = nodes.cluster(3, access_bcrypt_cost=4)
+    enable_auth(serving(rest[0]))
+    root, app = log_in("root", cluster), log_in("app", rest)
+    with connect(rest[1]) as channel, Watches(channel, metadata(app)) as watches:
+        assert not watches.create(b"r").canceled
+        assert "access revoke-logins" in Ctl(nodes, *rest)(f"remove {removed.id}", HOLDFAST_TOKEN=token_of(root)).err
+        root.node = rest[0]
+        root.set_up("kv/put", key=b64("r"))
+        assert next(watches).events
+    assert all(works(app, node) for node in rest)
+
+
+def test_by_a_setting_a_removal_ends_logins_but_not_their_renewals(nodes):
     *rest, removed = launch_cluster(nodes, 3, "--bcrypt-cost=4")
+    Ctl(nodes, *rest)("access settings removal_ends_logins=yes")
     enable_auth(rest[0])
     root, app = log_in("root", [*rest, removed]), log_in("app", rest)
     answer_of(app, "lease/grant", ID=SHORT, TTL=SHORT)

@@ -174,6 +174,117 @@ static void whoever_attaches_to_a_lease_without_an_owner_needs_its_keys(void **s
 	expect_attaching(3, ERR_OK);
 }
 
+static void set_strict(bool on)
+{
+	administer(
+	    STEP(PUT_SETTINGS, .limit = CLUSTER_STRICT_RIGHTS, .number = on ? CLUSTER_STRICT_RIGHTS : 0));
+}
+
+static bool renews_on_the_loop_as_own(uint64_t id, const struct hazards *hazards)
+{
+	static const uint8_t credential[1 + KV_DIGEST_BYTES] = { CREDENTIAL_TOKEN, 1 };
+	const struct renewal_context context = { d.kv->timers, kv_principals(d.kv), hazards, 1 };
+	struct buf txn = { 0 }, result = { 0 };
+	bool renewed;
+
+	kv_step_put(&steps, &STEP(RENEW, .lease = id));
+	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
+	renewed = renewal_try(&context, bytes_of(credential, sizeof(credential)), buf_bytes(&txn), &result);
+	buf_clear(&steps);
+	buf_free(&txn);
+	buf_free(&result);
+	return renewed;
+}
+
+static void expect_own_renewal(uint64_t id, enum err verdict, bool on_the_loop)
+{
+	become("own");
+	assert_int_equal(read_step(STEP(RENEW, .lease = id)), verdict);
+	assert_int_equal(write_step(STEP(RENEW, .lease = id)), verdict);
+	assert_int_equal(renews_on_the_loop_as_own(id, &(struct hazards){ 0 }), on_the_loop);
+}
+
+static uint64_t count_listed(const char *name)
+{
+	become(name);
+	assert_int_equal(read_step(STEP(LIST_LEASES)), ERR_OK);
+	return drive_step(&d.result, 0).count;
+}
+
+static void strict_rights_guard_a_lease_without_an_owner_by_its_keys(void **state)
+{
+	(void)state;
+	lead(1);
+	grant(1, 9000);
+	switch_on();
+	become("own");
+	grant(2, 9000);
+	become("ann");
+	for (uint64_t id = 3; id <= 6; id++)
+		grant(id, 9000);
+	d.caller = CALLER_NODE;
+	for (uint64_t id = 1; id <= 3; id++)
+		attach(id, 1, 1);
+	assert_int_equal(write_step(STEP(PUT, .key = T("n/x"), .lease = 4)), ERR_OK);
+	assert_int_equal(write_step(STEP(LOCK, .key = T("other"), .lease = 5)), ERR_OK);
+	survey();
+	expect_own_renewal(3, ERR_OK, true);
+	assert_int_equal(count_listed("ann"), 5);
+	set_strict(true);
+	expect_own_renewal(1, ERR_OK, true); /* it is public */
+	expect_own_renewal(2, ERR_OK, true);
+	expect_own_renewal(3, ERR_FORBIDDEN, false);
+	expect_own_renewal(4, ERR_OK, false);
+	expect_own_renewal(5, ERR_FORBIDDEN, false);
+	assert_int_equal(count_listed("ann"), 1);
+	assert_int_equal(count_listed(KV_ROOT), 6);
+}
+
+static void no_renewal_overtakes_strict_rights(void **state)
+{
+	struct buf txn = { 0 }, command = { 0 };
+	struct hazards hazards = { 0 };
+
+	(void)state;
+	lead(1);
+	switch_on();
+	become("ann");
+	grant(1, 9000);
+	survey();
+	assert_true(renews_on_the_loop_as_own(1, &hazards));
+	kv_step_put(
+	    &steps, &STEP(PUT_SETTINGS, .limit = CLUSTER_STRICT_RIGHTS, .number = CLUSTER_STRICT_RIGHTS));
+	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
+	buf_clear(&steps);
+	kv_command_put(&command, &(struct kv_command){ .txn = buf_bytes(&txn) });
+	hazards_add(&hazards, 99, buf_bytes(&command));
+	assert_false(renews_on_the_loop_as_own(1, &hazards));
+	hazards_drop(&hazards, UINT64_MAX);
+	buf_free(&txn);
+	buf_free(&command);
+}
+
+static void with_strict_rights_only_an_admin_compacts(void **state)
+{
+	const struct kv_step compaction = PLAIN(COMPACT, .flags = KV_REVISION, .revision = 1);
+
+	(void)state;
+	lead_at_level(1, FEATURE_LEVEL_SETTINGS - 1);
+	switch_on();
+	d.caller = CALLER_NODE;
+	assert_int_equal(write_step(STEP(PUT_SETTINGS, .limit = 1, .number = 1)), ERR_BAD_REQUEST);
+	drive_raise(&d, FEATURE_LEVEL_SETTINGS);
+	assert_int_equal(write_step(STEP(PUT_SETTINGS, .limit = CLUSTER_SETTINGS_ALL + 1)), ERR_BAD_REQUEST);
+	assert_int_equal(write_step(STEP(PUT_SETTINGS, .limit = 1, .number = 2)), ERR_BAD_REQUEST);
+	for (int is_strict = 0; is_strict < 2; is_strict++) {
+		set_strict(is_strict);
+		become("ann");
+		assert_int_equal(write_step(compaction), is_strict ? ERR_FORBIDDEN : ERR_OK);
+		become(KV_ROOT);
+		assert_int_equal(write_step(compaction), ERR_OK);
+	}
+}
+
 static bool ends_logins(struct kv_step s)
 {
 	const uint64_t stamp = principal_named("ann")->stamp;
@@ -209,6 +320,9 @@ int main(void)
 		TEST(a_second_switch_makes_public_only_what_was_granted_in_between),
 		TEST(an_older_level_stores_no_flag),
 		TEST(whoever_attaches_to_a_lease_without_an_owner_needs_its_keys),
+		TEST(strict_rights_guard_a_lease_without_an_owner_by_its_keys),
+		TEST(no_renewal_overtakes_strict_rights),
+		TEST(with_strict_rights_only_an_admin_compacts),
 		TEST(the_stored_hash_ends_no_login),
 	};
 

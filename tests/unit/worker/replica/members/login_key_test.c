@@ -12,7 +12,7 @@
 #include "tests/common/replica_alone.h"
 #include "worker/kv/access/principals.h"
 #include "worker/replica/base/context.h"
-#include "worker/replica/members/login_ring.h"
+#include "worker/replica/members/login_file.h"
 
 #define LEADER 2
 #define OTHER 3
@@ -73,6 +73,13 @@ static void remove_other(unsigned level)
 static void revoke_logins(void)
 {
 	alone_replicate(a, LEADER, &(struct kv_step){ STEP_REVOKE_LOGINS, .flags = KV_EXTENDED });
+}
+
+static void let_removals_end_logins(void)
+{
+	alone_replicate(a, LEADER,
+	    &(struct kv_step){ STEP_PUT_SETTINGS, .flags = KV_EXTENDED, .limit = CLUSTER_REMOVAL_ENDS_LOGINS,
+		.number = CLUSTER_REMOVAL_ENDS_LOGINS });
 }
 
 static struct ipc_login_key key_of(uint64_t epoch, uint8_t made_ms, uint64_t source)
@@ -146,6 +153,7 @@ static void test_a_removed_member_neither_gets_nor_gives_the_next_key(void **sta
 {
 	(void)state;
 	join_at_level(FEATURE_LEVEL_MOST);
+	let_removals_end_logins();
 	receive_key(OTHER, key_of(1, OLDER, 0));
 	remove_other(FEATURE_LEVEL_MOST);
 	receive_key(OTHER, key_of(1, OLDER, 0));
@@ -160,6 +168,7 @@ static void test_a_member_that_never_started_has_had_no_key(void **state)
 	(void)state;
 	begin_at_level(FEATURE_LEVEL_MOST);
 	commit_members(FEATURE_LEVEL_MOST, RAFT_LEARNER, true);
+	let_removals_end_logins();
 	commit_members(FEATURE_LEVEL_MOST, RAFT_GONE, true);
 	expect_key(0, 0, 0, OWN);
 }
@@ -250,6 +259,7 @@ static void test_a_removal_leaves_the_renewals_and_a_revocation_does_not(void **
 	    &(struct kv_step){ STEP_ADD_USER, bytes_text("ann"),
 		.value = bytes_text("$2b$04$.....................................................") });
 	assert_true(is_taken(CREDENTIAL_LOGIN, 0));
+	let_removals_end_logins();
 	remove_other(FEATURE_LEVEL_MOST);
 	assert_false(is_taken(CREDENTIAL_LOGIN, 0));
 	assert_true(is_taken(CREDENTIAL_LOGIN, 1));
@@ -261,9 +271,133 @@ static void test_a_removal_leaves_the_renewals_and_a_revocation_does_not(void **
 	assert_true(is_taken(CREDENTIAL_ENDED_LOGIN, 2));
 }
 
+static void test_a_removal_ends_the_logins_only_at_the_level_before_settings(void **state)
+{
+	(void)state;
+	join_at_level(FEATURE_LEVEL_LOGIN_EPOCHS);
+	remove_other(FEATURE_LEVEL_LOGIN_EPOCHS);
+	expect_key(0, 1, 0, OWN);
+	alone_free(a);
+	join_at_level(FEATURE_LEVEL_SETTINGS);
+	remove_other(FEATURE_LEVEL_SETTINGS);
+	expect_key(0, 0, 0, OWN);
+}
+
+/* --- stored keys --- */
+
+static void restart_with_source(uint64_t source)
+{
+	a->login_source = source;
+	alone_kill(a);
+	alone_clear(a);
+	alone_hello(a, LEADER, a->replica->identity.cluster, true);
+	alone_raft(a, &(struct raft_message){ .type = RAFT_HEARTBEAT, .from = LEADER, .term = 2 });
+}
+
+static void store_older_key(void)
+{
+	join_at_level(FEATURE_LEVEL_MOST);
+	restart_with_source(7);
+	receive_key(LEADER, key_of(0, OLDER, 7));
+	alone_pass(a, 1);
+}
+
+static void give_index(void)
+{
+	alone_raft(
+	    a, &(struct raft_message){ .type = RAFT_READ_ANSWER,
+		   .from = LEADER,
+		   .term = 2,
+		   .read_answer = { a->replica->identity.start, alone_asked(a), alone_view(a).last.index } });
+	alone_pass(a, 1);
+}
+
+static void test_a_stored_key_counts_only_with_its_key_file(void **state)
+{
+	bool is_there;
+
+	(void)state;
+	store_older_key();
+	restart_with_source(7);
+	expect_key(0, 0, 0, OLDER);
+	restart_with_source(8);
+	expect_key(0, 0, 0, OWN);
+	restart_with_source(7);
+	expect_key(0, 0, 0, OWN);
+	restart_with_source(0);
+	assert_int_equal(disk_find(fake_disk_of(a->disk), "", LOGIN_FILE, &is_there), ERR_OK);
+	assert_false(is_there);
+}
+
+static void test_a_stored_key_counts_only_in_its_cluster_and_undamaged(void **state)
+{
+	struct login_file f = { 0 };
+
+	(void)state;
+	store_older_key();
+	a->replica->identity.cluster++;
+	login_file_read(a->replica, &f);
+	a->replica->identity.cluster--;
+	assert_true(f.saved.count == 0 && f.is_stale);
+	fake_disk_flip(a->disk, LOGIN_FILE, 60, 1);
+	restart_with_source(7);
+	expect_key(0, 0, 0, OWN);
+}
+
+static void write_as_ann(void)
+{
+	const struct principal *p = principal_by_name(a->replica->principals, bytes_text("ann"));
+	struct buf credential = { 0 }, txn = { 0 };
+
+	wire_put_u8(&credential, CREDENTIAL_LOGIN);
+	wire_put_u64(&credential, p->is.number);
+	wire_put_u64(&credential, p->stamp);
+	wire_put_u64(&credential, 0);
+	alone_put_txn(&txn, &(struct kv_step){ STEP_PUT, .key = bytes_text("k") });
+	replica_request(a->replica, ALONE_CLIENT,
+	    &(struct ipc_request){ .id = 1,
+		.kind = REQUEST_WRITE,
+		.time_ms = 5000,
+		.credential = buf_bytes(&credential),
+		.operation = buf_bytes(&txn) },
+	    a->now);
+	alone_pass(a, 1);
+	buf_free(&credential);
+	buf_free(&txn);
+}
+
+static void test_a_stored_key_serves_and_spreads_only_after_catching_up(void **state)
+{
+	(void)state;
+	store_older_key();
+	alone_replicate(a, LEADER,
+	    &(struct kv_step){ STEP_ADD_USER, bytes_text("ann"),
+		.value = bytes_text("$2b$04$.....................................................") });
+	alone_replicate(
+	    a, LEADER, &(struct kv_step){ STEP_GRANT_ROLE, bytes_text("ann"), .value = bytes_text(KV_ROOT) });
+	alone_replicate(a, LEADER, &(struct kv_step){ STEP_SET_ACCESS, .flags = KV_EXTENDED, .number = 1 });
+	restart_with_source(7);
+	write_as_ann();
+	assert_true(
+	    count_told(LEADER) == 0 && alone_sent(a, PEER_FORWARD) == 0 && alone_answered(a, 1) == NULL);
+	revoke_logins();
+	give_index();
+	give_index();
+	assert_int_equal(alone_answered(a, 1)->error, ERR_UNAUTHENTICATED);
+	assert_true(count_told(LEADER) == 1 && alone_sent(a, PEER_FORWARD) == 0);
+	expect_key(0, 1, 0, OWN);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_teardown(
+		    test_a_removal_ends_the_logins_only_at_the_level_before_settings, end_alone),
+		cmocka_unit_test_teardown(test_a_stored_key_counts_only_with_its_key_file, end_alone),
+		cmocka_unit_test_teardown(
+		    test_a_stored_key_counts_only_in_its_cluster_and_undamaged, end_alone),
+		cmocka_unit_test_teardown(
+		    test_a_stored_key_serves_and_spreads_only_after_catching_up, end_alone),
 		cmocka_unit_test_teardown(
 		    test_the_oldest_key_wins_also_from_a_program_without_epochs, end_alone),
 		cmocka_unit_test_teardown(test_nothing_changes_the_key_below_the_level, end_alone),

@@ -1,0 +1,65 @@
+#include "worker/api/json/json_field.h"
+#include "worker/api/native/answer.h"
+#include "worker/api/native/native.h"
+#include "worker/api/native/result.h"
+#include "worker/kv/format/setting.h"
+
+/* The route /v1/settings. */
+
+static const struct named_setting {
+	const char *name;
+	enum cluster_setting bit;
+} named_settings[] = {
+#define CLUSTER_SETTING(NAME, bit, name) { #name, CLUSTER_##NAME },
+#include "worker/kv/format/setting.def"
+	{ 0 }
+};
+
+/* It begins with a comma and a blank. */
+static const char setting_names[] =
+#define CLUSTER_SETTING(NAME, bit, name) ", " #name
+#include "worker/kv/format/setting.def"
+    ;
+
+enum err native_parse_get_settings(const struct request *q, struct bytes rest, struct operation *op)
+{
+	(void)q;
+	(void)rest;
+	operation_of_step(op, REQUEST_READ, &(struct kv_step){ .kind = STEP_GET_SETTINGS });
+	return ERR_OK;
+}
+
+static enum err take_settings(struct operation *op, json_t *body)
+{
+	struct kv_step step = { .kind = STEP_PUT_SETTINGS, .flags = KV_EXTENDED };
+
+	for (const struct named_setting *s = named_settings; s->name != NULL; s++) {
+		const json_t *value = json_object_get(body, s->name);
+
+		if (value != NULL && !json_is_boolean(value))
+			return operation_refuse(op, ERR_BAD_REQUEST, "%s must be true or false", s->name);
+		step.limit |= value != NULL ? s->bit : 0;
+		step.number |= json_is_true(value) ? s->bit : 0;
+	}
+	if (step.limit == 0)
+		return operation_refuse(op, ERR_BAD_REQUEST, "name a setting: %s", setting_names + 2);
+	operation_of_step(op, REQUEST_WRITE, &step);
+	return ERR_OK;
+}
+
+enum err native_parse_put_settings(const struct request *q, struct bytes rest, struct operation *op)
+{
+	(void)rest;
+	return field_take_body(op, q->body, setting_names + 2, take_settings);
+}
+
+void native_render_settings(const struct answer *a, struct response *out)
+{
+	struct kv_step_result said;
+	const bool good = native_first_step(a, &said);
+
+	for (const struct named_setting *s = named_settings; s->name != NULL; s++)
+		buf_printf(&out->own, "%s\"%s\":%s", s == named_settings ? "{" : ",", s->name,
+		    good && (said.count & s->bit) != 0 ? "true" : "false");
+	native_end_body(a, good, out);
+}

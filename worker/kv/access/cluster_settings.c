@@ -1,0 +1,37 @@
+#include "worker/kv/access/cluster_settings.h"
+
+static enum err put_cluster_settings(struct kv *kv, uint64_t settings, struct kv_changes *changes)
+{
+	struct bytes old;
+	const enum err e =
+	    changes_begin(changes, kv->table, TABLE_ACCESS, bytes_text(ACCESS_SETTINGS_KEY), &old);
+
+	if (e != ERR_OK)
+		return e;
+	number_record_put(&changes->bytes, &(struct number_record){ settings });
+	changes_end(changes);
+	return ERR_OK;
+}
+
+enum err kv_found_strict(struct kv *kv, unsigned level, struct kv_changes *changes)
+{
+	return level < FEATURE_LEVEL_SETTINGS ? ERR_OK
+					      : put_cluster_settings(kv, CLUSTER_STRICT_RIGHTS, changes);
+}
+
+enum err step_put_settings(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	const uint64_t named = s->limit, before = principals_settings(r->kv->principals);
+
+	said->count = (before & ~named) | s->number;
+	if (said->count != before)
+		run_ok(r, put_cluster_settings(r->kv, said->count, r->changes));
+	return r->error;
+}
+
+enum err step_get_settings(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	(void)s;
+	said->count = principals_settings(r->kv->principals);
+	return ERR_OK;
+}

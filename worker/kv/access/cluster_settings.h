@@ -1,0 +1,10 @@
+#ifndef WORKER_KV_ACCESS_CLUSTER_SETTINGS_H
+#define WORKER_KV_ACCESS_CLUSTER_SETTINGS_H
+
+#include "worker/kv/txn/run_context.h"
+
+/* The steps for principals_settings(). kv.h has the other way to change them, kv_found_strict(). */
+enum err step_put_settings(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+enum err step_get_settings(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+
+#endif
