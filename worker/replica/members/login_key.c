@@ -91,6 +91,15 @@ static bool is_from_other_key_file(const struct replica *r, const struct ipc_log
 	       be64toh(made_ms) < r->login_keys->started_ms;
 }
 
+/* A first key file replaces none, so no login need end. Version 0.11 took a file of plain text for none, and would outbid the result. */
+static void adopt_login_key(struct replica *r, struct ipc_login_key key)
+{
+	key.turn++;
+	key.source = r->o.login_source;
+	if (r->meta.level >= FEATURE_LEVEL_SETTINGS)
+		take_login_keys(r, &(struct login_ring){ 1, { key } });
+}
+
 static void renew_login_key(struct replica *r)
 {
 	const uint64_t epoch = principals_login_epoch(r->principals);
@@ -105,6 +114,8 @@ static void renew_login_key(struct replica *r)
 		take_login_keys(r, &k->ahead);
 	if (k->ring.count == 0 || present->epoch < epoch) {
 		make_login_key(r, epoch, 0);
+	} else if (is_from_other_key_file(r, present) && present->source == 0) {
+		adopt_login_key(r, *present);
 	} else if (is_from_other_key_file(r, present)) {
 		log_info("all logins end, because their key was made with another [access] login_key_file");
 		make_login_key(r, present->epoch, present->turn + 1);

@@ -344,6 +344,21 @@ static void test_a_stored_key_counts_only_in_its_cluster_and_undamaged(void **st
 	expect_key(0, 0, 0, OWN);
 }
 
+static void test_a_first_key_file_takes_the_key_over(void **state)
+{
+	(void)state;
+	join_at_level(FEATURE_LEVEL_SETTINGS - 1);
+	a->level_most = a->level_said = FEATURE_LEVEL_SETTINGS;
+	restart_with_source(7);
+	receive_key(LEADER, key_of(0, OLDER, 0));
+	expect_key(0, 0, 0, OLDER);
+	commit_members(FEATURE_LEVEL_SETTINGS, RAFT_VOTER, false);
+	expect_key(0, 0, 1, OLDER);
+	restart_with_source(8);
+	receive_key(LEADER, (struct ipc_login_key){ .turn = 1, .source = 7, .secret = { [7] = OLDER } });
+	expect_key(0, 0, 2, OWN);
+}
+
 static void write_as_ann(void)
 {
 	const struct principal *p = principal_by_name(a->replica->principals, bytes_text("ann"));
@@ -391,6 +406,7 @@ static void test_a_stored_key_serves_and_spreads_only_after_catching_up(void **s
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_teardown(test_a_first_key_file_takes_the_key_over, end_alone),
 		cmocka_unit_test_teardown(
 		    test_a_removal_ends_the_logins_only_at_the_level_before_settings, end_alone),
 		cmocka_unit_test_teardown(test_a_stored_key_counts_only_with_its_key_file, end_alone),
