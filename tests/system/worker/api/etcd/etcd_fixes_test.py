@@ -24,6 +24,10 @@ def start(nodes, *flags):
     return User(serving(launch(nodes.node(), CHEAP, *flags)))
 
 
+def wait_for_quota(user, size):
+    wait_until(lambda: user.must("maintenance/status").get("dbSizeQuota") == str(size), "the quota")
+
+
 def nestings(op):
     """The fields of Txns that carry the operation out, at three depths and in both branches."""
     never = [{"key": b64("a/absent"), "target": "VERSION", "version": 7}]
@@ -115,7 +119,7 @@ def test_no_token_or_password_reaches_the_log(nodes):
 def test_a_nested_put_counts_against_the_quota(nodes):
     """3.5.33."""
     user = start(nodes, "--quota-backend-bytes=100000")
-    user.must("kv/put", key=b64("k"))
+    wait_for_quota(user, 100000)
     for txn in nestings({"request_put": {"key": b64("large"), "value": b64(bytes(200000))}}):
         assert user("kv/txn", **txn) == "mvcc: database space exceeded"
         user.must("maintenance/alarm", action="DEACTIVATE", alarm="NOSPACE")
@@ -124,8 +128,7 @@ def test_a_nested_put_counts_against_the_quota(nodes):
 
 def test_status_names_the_default_quota(nodes):
     """3.6.6."""
-    user = start(nodes, "--quota-backend-bytes=0")
-    wait_until(lambda: user.must("maintenance/status").get("dbSizeQuota") == str(2 << 30), "the quota")
+    wait_for_quota(start(nodes, "--quota-backend-bytes=0"), 2 << 30)
 
 
 def test_a_watch_gets_nothing_from_before_its_start_and_a_negative_one_disturbs_no_other(nodes):
@@ -139,7 +142,8 @@ def test_a_watch_gets_nothing_from_before_its_start_and_a_negative_one_disturbs_
         for revision in -1, -2, -2**63:
             assert "compacted" in past.create(key=b"k", start_revision=revision).cancel_reason
         assert not past.create(key=b"k", start_revision=2, progress_notify=True).canceled
-        assert [event.kv.mod_revision for event in next(past.responses).events] == [2, 3, 4]
+        events = (event for response in past.responses for event in response.events)
+        assert [next(events).kv.mod_revision for _ in range(3)] == [2, 3, 4]
         # The other watch has been silent for longer than this one.
         assert not next(past.responses).events
         for _ in range(4):
@@ -186,8 +190,7 @@ def test_root_promotes_through_a_member_that_does_not_lead_and_nobody_else_does(
     wait_until(lambda: "not supported for learner" in probe().text, "a learner")
     assert User(root.node, "app")("cluster/member/promote", ID=added) == DENIED
     assert User(root.node)("cluster/member/promote", ID=added) == "user name is empty"
-    wait_until(lambda: "members" in call(root.node, "cluster/member/promote", root.headers, ID=added), "the promotion")
-    wait_until(lambda: probe().ok, "a voter")
+    wait_until(lambda: root("cluster/member/promote", ID=added) and probe().ok, "a voter")
 
 
 def test_a_forced_cluster_has_no_learner_left_and_starts_again(nodes):

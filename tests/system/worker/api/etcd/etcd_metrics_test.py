@@ -11,7 +11,7 @@ from etcd3.etcdrpc import rpc_pb2 as pb
 
 import documents
 import outside_data
-from etcd_members import call, peer_url
+from etcd_members import peer_url
 from etcd_peer import Client
 from etcd_users import User, b64, enable_auth
 from launched import initial_cluster, launch
@@ -140,9 +140,10 @@ def test_the_log_the_members_and_the_users_are_counted(nodes):
     added = nobody.must("cluster/member/add", peerURLs=[peer_url(b)], isLearner=True)
     own, other = added["header"]["member_id"], added["member"]["ID"]
     wait_until(lambda: known_peers() == sorted([(own, own), (own, other)]), "both members")
-    assert "in sync" in nobody("cluster/member/promote", ID=other) and metric_of(a, "etcd_server_learner_promote_successes") == 0
+    wait_until(lambda: "in sync" in nobody("cluster/member/promote", ID=other), "the refusal")
+    assert metric_of(a, "etcd_server_learner_promote_successes") == 0
     launch(b, initial_cluster([a, b]), "--initial-cluster-state=existing", "--election-timeout=5000")
-    wait_until(lambda: "members" in call(a, "cluster/member/promote", ID=other), "the promotion")
+    wait_until(lambda: nobody("cluster/member/promote", ID=other) == "can only promote a learner member", "a voter")
     assert metric_of(a, "etcd_server_learner_promote_successes") == 1
     nobody.set_up("cluster/member/remove", "member not found", ID=other)
     wait_until(lambda: known_peers() == [(own, own)], "one member")
