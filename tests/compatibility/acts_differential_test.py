@@ -1,5 +1,6 @@
-"""The same random acts of an operator on three members of etcd 3.5 and of Holdfast, while Go's client and Patroni's hold watches,
-leases and locks. What they all see is equal, or docs/move/ETCD.md lists the difference. The folder acts has the parts.
+"""The same random acts of an operator on three members of etcd 3.5 and of Holdfast, while four clients hold watches, leases and locks:
+Go's, Patroni's, python3-etcd3 and npm's etcd3. What they all see is equal, or docs/move/ETCD.md lists the difference.
+The folder acts has the parts.
 
 ACTS_SEED=n is the first seed, ACTS_SEQUENCES=n their number, and ACTS_JOBS=n the number of clusters at a time.
 build/acts keeps the logs of sequences that differ, and etcd's steps for each seed until the test changes.
@@ -14,7 +15,7 @@ import pathlib
 import shutil
 
 import programs
-from acts import differences
+from acts import differences, libraries
 from acts.clients import GO_PROGRAM
 from acts.run import FOLDER, run
 from install import etcd, etcdctl, tell
@@ -70,6 +71,7 @@ def test_operators_and_clients_see_the_same():
     first, count, jobs = (int(os.environ.get(f"ACTS_{name}", default)) for name, default in (("SEED", 1), ("SEQUENCES", 20), ("JOBS", 6)))
     os.makedirs(FOLDER, exist_ok=True)
     programs.build_go(GO_PROGRAM, str(PARTS / "client.go"))
+    libraries.programs()
     with concurrent.futures.ProcessPoolExecutor(jobs) as pool:
         steps, listed, reports = zip(*pool.map(judge, range(first, first + count)))
     for words, times in collections.Counter(words for some in listed for words in some).most_common():

@@ -1,4 +1,4 @@
-"""Acts on passwords, users, roles and tokens. Each function takes a Sequence, and leaves both clients able to work."""
+"""Acts on passwords, users, roles and tokens. Each function takes a Sequence, and leaves all clients able to work."""
 
 import time
 
@@ -29,7 +29,7 @@ def new_password_for_root(s):
 
 def new_password_that_clients_know(s):
     password = f"app-{len(s.steps)}"
-    for client in s.go, s.patroni:
+    for client in s.go, s.patroni, *s.libraries:
         client.tell(password)
     s.note("a new password for app, which its clients know", passwd(s, "app", password))
 

@@ -8,20 +8,27 @@ import re
 Difference = collections.namedtuple("Difference", "words act aspect etcd holdfast")
 ANY, OK, REFUSED = "", '"ok"', r'^\["etcdserver: invalid auth token"\]$'
 OUTDATED, ALL, ENDED = "revision of auth store is old", '"all"', r'^\["ended: '
+EVENTS, CALLS = "^(Go|Python|Node) events$", "^(Python|Node) (lock|write)$"
 # Now and then Go's watch ends or repeats events after a member of etcd has gone. Holdfast must deliver each event once all the same.
 RACE = Difference("etcd's own watch has not delivered each event once", ANY, "Go events", ANY, ALL)
 LISTED = [
     Difference("A client certificate without a common name", "^check", "^health without a user", "is healthy", "user name is empty"),
-    Difference("only writes that add bytes are refused", ANY, "(Go|Patroni) write", "database space exceeded", OK),
-    Difference("etcd calls every JWT outdated", ANY, "earlier token|Patroni write", OUTDATED, OK),
+    Difference("only writes that add bytes are refused", ANY, "(Go|Patroni|Python|Node) write", "database space exceeded", OK),
+    Difference("etcd calls every JWT outdated", ANY, f"earlier token|Patroni write|{CALLS}", OUTDATED, OK),
     Difference("etcd calls every JWT outdated", "^a new password for app", "earlier token", OUTDATED, REFUSED),
+    Difference("etcd calls every JWT outdated", "^a new password for app", CALLS, OUTDATED, "invalid auth token|authentication failed"),
     Difference("Setting the same password again ends no token", "^the same password for app", "earlier token", REFUSED, OK),
+    Difference("Setting the same password again ends no token", "^the same password for app", CALLS, "invalid auth token", OK),
+    Difference("only root compacts", "^check", "^compaction by app", "future revision", "permission denied"),
+    Difference("`auth status` needs no user", "^check", "^auth status without a user", "^.Error: ", "^.Authentication Status: true"),
     Difference("A new member takes the tokens of earlier logins", "^member add", "earlier token", 'auth token", "ok"', r'^\["ok"\]$'),
-    Difference("when a member is removed or all have stopped", "^member remove|^kill all|^snapshot restore", "earlier token", OK, REFUSED),
-    Difference("a watch whose permission is revoked", "^take the rights", "Go events", ALL, ENDED),
-    Difference("a watch or Observe whose user gets a new password", "do not know$", "Go events", ALL, ENDED),
+    Difference("when all members have stopped", "^snapshot restore", "earlier token", OK, REFUSED),
+    Difference("a watch whose permission is revoked", "^take the rights", EVENTS, ALL, ENDED),
+    Difference("a watch or Observe whose user gets a new password", "do not know$", EVENTS, ALL, ENDED),
+    Difference("python3-etcd3 and npm's etcd3 never log in again for a watch", "clients know$", "^(Python|Node) events$", ALL,
+               "ended: .*invalid auth token"),
     Difference("give Patroni its password before", "do not know$", "Patroni (loop|cache|write)", ANY, '^("cannot log in"|null)$'),
-    Difference("that has no user at `auth enable`", "^auth enable", "Go events", ALL, ENDED),
+    Difference("that has no user at `auth enable`", "^auth enable", EVENTS, ALL, ENDED),
 ]
 
 

@@ -41,6 +41,9 @@ def check(s):
     printed = {"health": health(s), "health without a user": health(s, user=""), "auth": cluster.etcdctl("auth", "status").split("\n")[0]}
     if cluster.tls:
         printed["health with a stranger's certificate"] = health(s, user="", certificate=cluster.tls.issue("probe"))
+    printed["auth status without a user"] = cluster.etcdctl("auth", "status", user="").split("\n")[0]
+    if s.auth:
+        printed["compaction by app"] = cluster.etcdctl("compact", "1000000", user=f"app:{s.passwords['app']}")
     printed["hashes"] = len({cluster.as_root(member, "maintenance/hashkv").get("hash") for member in cluster.members})
     statuses = [cluster.call(member, "maintenance/status") for member in cluster.members]
     printed["errors"] = json.dumps([status.get("errors") for status in statuses])

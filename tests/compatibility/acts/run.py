@@ -21,7 +21,8 @@ def weights(s):
         access.new_password_behind_clients: 2, access.toggle_auth: 2 if s.auth else 8, access.revoke_from_clients: 1, access.edit_rights: 3,
         access.outlast_a_token: 5 * (s.auth and s.setup.token_seconds == SHORT_TOKEN_SECONDS),
         access.new_jwt_key: 2 * (s.auth and s.setup.jwt),
-        members.restart_one: 3, members.rolling_restart: 1, members.restart_all: 1, members.move_leader: 2, members.grow_or_shrink: 3,
+        members.restart_one: 3, members.rolling_restart: 1, members.restart_all: 4 if s.auth and s.setup.jwt else 1,
+        members.move_leader: 2, members.grow_or_shrink: 3,
         members.new_peer_url: 1, members.mistaken_change: 1, members.renew_certificates: 3 * bool(tls),
         members.revoke_a_certificate: 4 * s.setup.crl, members.new_authority: bool(tls and tls.authority is not tls.next_authority),
         maintenance.compact: 2, maintenance.defragment: 1, maintenance.alarm: 2, maintenance.check: 2, maintenance.save_and_restore: 2,
@@ -46,7 +47,7 @@ def run(program, etcdctl, seed, logs):
         calls = " > ".join(frame.name for frame in traceback.extract_tb(error.__traceback__))
         s.steps.append([act.__name__, {"failure": f"{calls}: {error!r}, after {s.seen}"}])
     finally:
-        s.stop_clients()
+        s.end_clients()
         nodes.clean_up()
         shutil.rmtree(logs, ignore_errors=True)
         shutil.copytree(nodes.directory, logs, ignore=lambda _, names: [name for name in names if not name.endswith(".log")])

@@ -4,6 +4,7 @@ import collections
 import itertools
 import random
 
+from acts import libraries
 from acts.clients import MARKS, GoClient, Patroni
 from acts.cluster import Cluster
 from etcd_users import b64, span
@@ -30,6 +31,7 @@ class Sequence:
         self.seen = None  # of the step that has begun
         self.passwords = {"root": "root-0", "app": "app-0"}
         self.go = self.patroni = self.token = None
+        self.libraries = []
         self.marks, self.locks = 0, itertools.count()
         self.told = 0  # the last mark that Go's client was to see
 
@@ -39,6 +41,7 @@ class Sequence:
 
     def begin(self):
         cluster = self.cluster
+        self.libraries += (libraries.Library(self, name, *program) for name, program in libraries.programs().items())
         cluster.members = [cluster.new_member() for _ in range(3)]
         cluster.start(*cluster.members)
         for name, password in self.passwords.items():
@@ -69,9 +72,18 @@ class Sequence:
         self.stop_clients()
         self.patroni = Patroni(self.cluster, self.passwords["app"])
         self.restart_go()
+        for library in self.libraries:
+            library.start(f"/service/locks/{next(self.locks)}")
         self.patroni.answer()
 
+    def end_clients(self):
+        while self.libraries:
+            self.libraries.pop().end()
+        self.stop_clients()
+
     def stop_clients(self):
+        for library in self.libraries:
+            library.ask("stop")
         for client in filter(None, (self.go, self.patroni)):
             client.stop()
         self.go = self.patroni = None
@@ -113,7 +125,10 @@ class Sequence:
         if (seen["Go events"] or []) == [str(mark) for mark in range(self.told + 1, self.marks + 1)]:
             seen["Go events"] = "all"
         self.told = self.marks
+        lasts = self.auth and self.setup.token_seconds != SHORT_TOKEN_SECONDS
+        login_counts = not self.auth or self.setup.by_certificate or lasts and (self.setup.jwt or not restarted)
+        for library in self.libraries:
+            seen |= {f"{library.name} {aspect}": value for aspect, value in library.look(login_counts).items()}
         self.steps.append([act, seen])
         self.seen = None
-        lasts = self.auth and self.setup.token_seconds != SHORT_TOKEN_SECONDS
         self.token = lasts and self.cluster.log_in(self.cluster.running()[0], "app", self.passwords["app"])
