@@ -20,8 +20,7 @@ BIO *tls_open_pem(struct bytes text)
 /* Without a passphrase, even an empty one, OpenSSL would ask for it on the terminal. */
 static char no_passphrase[] = "";
 
-/* Returns NULL if the file has no certificate, or a damaged one. */
-static STACK_OF(X509) * parse_certificates(const struct conf_file *f)
+STACK_OF(X509) * tls_parse_certificates(const struct conf_file *f)
 {
 	STACK_OF(X509) *list = sk_X509_new_null();
 	BIO *in = tls_open_pem(buf_bytes(&f->content));
@@ -52,7 +51,7 @@ enum err tls_load_certificate(
 	const char *key_name = is_for_dialing ? "tls_client_key" : "tls_key";
 	BIO *in = tls_open_pem(buf_bytes(&key_file->content));
 	EVP_PKEY *key = PEM_read_bio_PrivateKey(in, NULL, NULL, no_passphrase);
-	STACK_OF(X509) *chain = parse_certificates(certificate);
+	STACK_OF(X509) *chain = tls_parse_certificates(certificate);
 	X509 *own = sk_X509_shift(chain);
 	enum err e = ERR_OK;
 
@@ -76,7 +75,7 @@ enum err tls_load_certificate(
 
 enum err tls_load_authorities(const struct loading *l, const char *name, const struct conf_file *f)
 {
-	STACK_OF(X509) *list = parse_certificates(f);
+	STACK_OF(X509) *list = tls_parse_certificates(f);
 	X509_STORE *store = SSL_CTX_get_cert_store(l->ctx);
 
 	if (list == NULL)
@@ -100,7 +99,7 @@ static time_t unix_time_of(const ASN1_TIME *t)
 
 struct tls_validity tls_validity(const struct conf_file *f)
 {
-	STACK_OF(X509) *list = f->content.size > 0 ? parse_certificates(f) : NULL;
+	STACK_OF(X509) *list = f->content.size > 0 ? tls_parse_certificates(f) : NULL;
 	struct tls_validity v = { 0 };
 
 	for (int i = 0; i < sk_X509_num(list); i++) {
@@ -126,8 +125,8 @@ static bool has_issued_any(X509 *authority, STACK_OF(X509) * chain)
 
 bool tls_authorities_suffice(const struct conf_file *f, const struct conf_file *own, struct buf *why)
 {
-	STACK_OF(X509) *list = f->content.size > 0 ? parse_certificates(f) : NULL;
-	STACK_OF(X509) *chain = list != NULL && own != NULL ? parse_certificates(own) : NULL;
+	STACK_OF(X509) *list = f->content.size > 0 ? tls_parse_certificates(f) : NULL;
+	STACK_OF(X509) *chain = list != NULL && own != NULL ? tls_parse_certificates(own) : NULL;
 	bool strong = list == NULL, needed = false;
 
 	for (int i = 0; i < sk_X509_num(list); i++) {
@@ -150,7 +149,7 @@ bool tls_authorities_suffice(const struct conf_file *f, const struct conf_file *
 /* The common name counts only if there are no alternative names. A final dot of the host does not count. */
 bool tls_covers_host(const struct conf_file *f, const struct addr *a)
 {
-	STACK_OF(X509) *list = parse_certificates(f);
+	STACK_OF(X509) *list = tls_parse_certificates(f);
 	X509 *x = sk_X509_value(list, 0);
 	const size_t size = strlen(a->host);
 	bool covers = false;

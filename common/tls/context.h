@@ -40,6 +40,8 @@ enum err tls_finish(struct tls *t, enum err e, struct tls **out);
 
 /* Borrows the text. The caller frees the result. */
 BIO *tls_open_pem(struct bytes text);
+/* Returns NULL if the file has no certificate, or a damaged one. The caller frees the list and its items. */
+STACK_OF(X509) * tls_parse_certificates(const struct conf_file *f);
 enum err tls_load_certificate(
     const struct loading *l, const struct conf_file *certificate, const struct conf_file *key_file);
 /* `name` is that of the option. */

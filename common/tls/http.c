@@ -90,7 +90,7 @@ enum err tls_make_for_http(
 		tls_must(SSL_CTX_set_num_tickets(t->ctx, 1));
 	} else if (e == ERR_OK) {
 		tls_verify_every_connection(t->ctx, c->http_tls_clients == CLIENTS_REQUIRE);
-		tls_policy_use(&t->policy, t->ctx, c->http_tls_crl, c->http_tls_allowed_cn,
+		tls_policy_use(&t->policy, t->ctx, c, c->http_tls_crl, c->http_tls_allowed_cn,
 		    c->http_tls_allowed_hostname);
 		e = tls_load_authorities(&l, "tls_client_ca", &c->http_tls_client_ca);
 	}

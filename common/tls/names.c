@@ -50,6 +50,23 @@ bool tls_names_node(struct x509_st *certificate, struct bytes id, struct bytes p
 	       (addr_parse(peer, &a) && names_peer_host(certificate, a.host));
 }
 
+bool tls_names_by_wildcard(struct x509_st *certificate, struct bytes host)
+{
+	const unsigned flags = X509_CHECK_FLAG_NO_WILDCARDS | X509_CHECK_FLAG_NEVER_CHECK_SUBJECT;
+	char *text = bytes_dup_text(
+	    bytes_of(host.data, host.size - (host.size > 0 && host.data[host.size - 1] == '.')));
+	char *dot = strchr(text, '.');
+	bool named = dot != NULL && dot > text && text[strspn(text, "0123456789.")] != '\0' &&
+		     strpbrk(text, ":*") == NULL;
+
+	if (named) {
+		dot[-1] = '*';
+		named = X509_check_host(certificate, dot - 1, 0, flags, NULL) == 1;
+	}
+	free(text);
+	return named;
+}
+
 bool tls_names_some_host(struct x509_st *certificate)
 {
 	int found;

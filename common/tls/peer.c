@@ -2,6 +2,7 @@
 #include <sysexits.h>
 
 #include "common/conf/etcd_mode.h"
+#include "common/tls/chain.h"
 #include "common/tls/context.h"
 
 /* The settings of the peer port. With certificates, accepted and dialed connections have their own. */
@@ -29,7 +30,7 @@ static enum err load_trust(const struct loading *l, struct tls *t, bool verifies
 		return ERR_OK;
 	}
 	tls_policy_use(
-	    &t->policy, t->ctx, c->peer_tls_crl, c->peer_tls_allowed_cn, c->peer_tls_allowed_hostname);
+	    &t->policy, t->ctx, c, c->peer_tls_crl, c->peer_tls_allowed_cn, c->peer_tls_allowed_hostname);
 	if (c->peer_tls_ca.path[0] != '\0')
 		return tls_load_authorities(l, "tls_ca", &c->peer_tls_ca);
 	tls_must(SSL_CTX_set_default_verify_paths(t->ctx));
@@ -129,14 +130,14 @@ static enum err check_own_certificate(const struct conf *c, const struct tls *t,
 	tls_must(
 	    X509_STORE_CTX_set_purpose(check, dials ? X509_PURPOSE_SSL_CLIENT : X509_PURPOSE_SSL_SERVER));
 	X509_STORE_CTX_set_flags(check, X509_V_FLAG_NO_CHECK_TIME);
-	if (X509_verify_cert(check) == 1)
+	if (chain_verify(check, !dials, tls_is_like_go(c)) == CHAIN_ACCEPTED)
 		e = check_own_name(c, ctx, is_for_dialing, why);
 	else
 		e = conf_refuse(c, why, "peer", is_for_dialing ? "tls_client_certificate" : "tls_certificate",
 		    "%s must be signed by an authority in %s, for %s: %s",
 		    is_for_dialing ? c->peer_tls_client_certificate.path : c->peer_tls_certificate.path,
 		    c->peer_tls_ca.path[0] != '\0' ? c->peer_tls_ca.path : "the system's store", users,
-		    X509_verify_cert_error_string(X509_STORE_CTX_get_error(check)));
+		    chain_explain(X509_STORE_CTX_get_error(check)));
 	X509_STORE_CTX_free(check);
 	return e;
 }

@@ -3,8 +3,11 @@
 #include <openssl/x509v3.h>
 #include <stdlib.h>
 
+#include "common/conf/etcd_mode.h"
 #include "common/net/addr.h"
+#include "common/tls/chain.h"
 #include "common/tls/crl.h"
+#include "common/tls/tls.h"
 
 /* Of several common names, Go knows only the last. */
 static bool has_common_name(X509 *certificate, struct bytes wanted)
@@ -70,14 +73,16 @@ static int judge_revocation(const char *path, STACK_OF(X509) * shown)
 static int verify_with_policy(X509_STORE_CTX *check, void *arg)
 {
 	const struct tls_policy *p = arg;
+	const SSL *ssl = X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
 	X509 *certificate = X509_STORE_CTX_get0_cert(check);
 	int verdict = X509_V_OK;
 
-	if (X509_verify_cert(check) != 1)
+	if (chain_verify(check, !SSL_is_server(ssl), p->like_go) != CHAIN_ACCEPTED)
 		return 0;
 	if (!is_name_allowed(certificate, p->common_names, has_common_name))
 		verdict = X509_V_ERR_APPLICATION_VERIFICATION;
-	else if (!is_name_allowed(certificate, p->host_names, has_host_name))
+	else if (!is_name_allowed(certificate, p->host_names, has_host_name) &&
+		 !(p->like_go && is_name_allowed(certificate, p->host_names, tls_names_by_wildcard)))
 		verdict = X509_V_ERR_HOSTNAME_MISMATCH;
 	else if (p->crl_path[0] != '\0')
 		verdict = judge_revocation(p->crl_path, X509_STORE_CTX_get0_untrusted(check));
@@ -85,11 +90,28 @@ static int verify_with_policy(X509_STORE_CTX *check, void *arg)
 	return verdict == X509_V_OK;
 }
 
-void tls_policy_use(struct tls_policy *p, SSL_CTX *ctx, const char *crl_path, const char *common_names,
-    const char *host_names)
+void tls_policy_use(struct tls_policy *p, SSL_CTX *ctx, const struct conf *c, const char *crl_path,
+    const char *common_names, const char *host_names)
 {
-	*p = (struct tls_policy){ xstrdup(crl_path), xstrdup(common_names), xstrdup(host_names) };
+	*p = (struct tls_policy){ xstrdup(crl_path), xstrdup(common_names), xstrdup(host_names),
+		tls_is_like_go(c) };
 	SSL_CTX_set_cert_verify_callback(ctx, verify_with_policy, p);
+}
+
+static int verify_server_like_go(X509_STORE_CTX *check, void *arg)
+{
+	(void)arg;
+	return chain_verify(check, true, true) == CHAIN_ACCEPTED;
+}
+
+void tls_policy_verify_like_go(SSL_CTX *ctx)
+{
+	SSL_CTX_set_cert_verify_callback(ctx, verify_server_like_go, NULL);
+}
+
+bool tls_is_like_go(const struct conf *c)
+{
+	return etcd_mode_has(c, ETCD_MODE_CERTIFICATES_LIKE_GO);
 }
 
 void tls_policy_fini(struct tls_policy *p)
@@ -109,6 +131,6 @@ const char *tls_policy_explain(long verdict)
 	case X509_V_ERR_UNABLE_TO_GET_CRL:
 		return "this node's revocation list is missing, unreadable or damaged";
 	default:
-		return X509_verify_cert_error_string(verdict);
+		return chain_explain(verdict);
 	}
 }

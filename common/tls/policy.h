@@ -3,9 +3,12 @@
 
 #include <openssl/ssl.h>
 
+#include "common/conf/conf.h"
+
 /* Which of the certificates that the authorities have signed are accepted. Begin with zeros. */
 struct tls_policy {
 	char *crl_path, *common_names, *host_names;
+	bool like_go; /* see chain.h */
 };
 
 /*
@@ -13,8 +16,10 @@ struct tls_policy {
  * Each handshake reads the revocation list (crl.h), and fails if it cannot. The names are lists with commas, and the
  * certificate needs a name of each list. The context borrows `p`.
  */
-void tls_policy_use(struct tls_policy *p, SSL_CTX *ctx, const char *crl_path, const char *common_names,
-    const char *host_names);
+void tls_policy_use(struct tls_policy *p, SSL_CTX *ctx, const struct conf *c, const char *crl_path,
+    const char *common_names, const char *host_names);
+/* Verifies the chain of the server as a policy does, and nothing else. For a context of libcurl. */
+void tls_policy_verify_like_go(SSL_CTX *ctx);
 void tls_policy_fini(struct tls_policy *p);
 /* Explains a result of SSL_get_verify_result(). Static memory. */
 const char *tls_policy_explain(long verdict);

@@ -30,6 +30,10 @@ struct tls_ticket_key {
 enum err tls_check(const struct conf *c, struct buf *why);
 /* After tls_check(): would nodes with the same options accept the certificates that this one shows them? Errors are as there. */
 enum err tls_check_own_certificates(const struct conf *c, struct buf *why);
+/* Logs an error for each certificate of the configuration that works with etcd, but would not here. */
+void tls_report_unlike_etcd(const struct conf *c);
+/* Does this node also accept the certificates that only Go's rules allow (chain.h)? */
+bool tls_is_like_go(const struct conf *c);
 /* Both return a reference that the caller owns, or NULL if the port speaks no TLS. A mistake that tls_check() would
  * have found ends the process with 78. */
 struct tls *tls_for_peers(const struct conf *c);
@@ -52,6 +56,8 @@ bool tls_is_refusal(const char *explanation);
 /* Does the certificate name this node's id, or the host of its peer address? Only subject alternative names count. */
 struct x509_st;
 bool tls_names_node(struct x509_st *certificate, struct bytes id, struct bytes peer);
+/* Does it have a wildcard for the first label of the host? Go also takes those that OpenSSL does not: *.etcd, or with an underscore. */
+bool tls_names_by_wildcard(struct x509_st *certificate, struct bytes host);
 /* Does it have any alternative name that is a host name or an IP address? */
 bool tls_names_some_host(struct x509_st *certificate);
 /* Does it have any name of a list like [peer] tls_names? */

@@ -11,6 +11,7 @@
 #include "common/format/etcd_guard.h"
 #include "common/net/addr.h"
 #include "common/report/log.h"
+#include "common/tls/tls.h"
 #include "worker/check/peers.h"
 #include "worker/consensus/joining/initial_cluster.h"
 #include "worker/offline/etcd_load.h"
@@ -244,6 +245,7 @@ bool check_etcd_member(const struct conf *c)
 	bool is_complete = etcd != NULL && volume != NULL;
 
 	m.load = (struct etcd_load){ &m.directory.db, &m.directory, volume, c, .oversized = &m.oversized };
+	tls_report_unlike_etcd(c);
 	if (!is_complete) {
 		log_errorx(
 		    "%s has no data of etcd that this user can read; run the check as etcd's user, with the "

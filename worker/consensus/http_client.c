@@ -7,6 +7,8 @@
 #include "common/net/addr.h"
 #include "common/report/etcd_words.h"
 #include "common/report/log.h"
+#include "common/tls/policy.h"
+#include "common/tls/tls.h"
 #include "worker/consensus/http_client.h"
 
 #define CONNECT_MS 2000
@@ -72,6 +74,7 @@ struct http_client_keys http_client_keys_of(const struct conf *c)
 		.certificate = blob_new(buf_bytes(&certificate->content)),
 		.key = blob_new(buf_bytes(&key->content)),
 		.trusts_system = !has_authorities,
+		.like_go = tls_is_like_go(c),
 		.token = token,
 	};
 }
@@ -92,12 +95,16 @@ static void set_pem(CURL *handle, CURLoption option, struct blob *pem)
 		SET(handle, option, &borrowed);
 }
 
-/* libcurl looks there by itself only if it is given no other authorities, or was built with the name of a directory. */
-static CURLcode trust_system(CURL *handle, void *context, void *arg)
+static CURLcode set_up_trust(CURL *handle, void *context, void *arg)
 {
+	const struct http_client_keys *t = arg;
+
 	(void)handle;
-	(void)arg;
-	SSL_CTX_set_default_verify_paths(context);
+	/* libcurl looks there by itself only if it is given no other authorities, or was built with the name of a directory. */
+	if (t->trusts_system && t->authorities->size > 0)
+		SSL_CTX_set_default_verify_paths(context);
+	if (t->like_go)
+		tls_policy_verify_like_go(context);
 	return CURLE_OK;
 }
 
@@ -107,8 +114,10 @@ static void set_up_tls(CURL *handle, const struct http_client_keys *t)
 	set_pem(handle, CURLOPT_CAINFO_BLOB, t->authorities);
 	if (!t->trusts_system)
 		SET(handle, CURLOPT_CAPATH, NULL);
-	else if (t->authorities->size > 0)
-		SET(handle, CURLOPT_SSL_CTX_FUNCTION, trust_system);
+	if (t->like_go || (t->trusts_system && t->authorities->size > 0)) {
+		SET(handle, CURLOPT_SSL_CTX_FUNCTION, set_up_trust);
+		SET(handle, CURLOPT_SSL_CTX_DATA, t);
+	}
 	set_pem(handle, CURLOPT_SSLCERT_BLOB, t->certificate);
 	set_pem(handle, CURLOPT_SSLKEY_BLOB, t->key);
 }

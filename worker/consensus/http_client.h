@@ -21,6 +21,7 @@ struct http_client_answer {
 struct http_client_keys {
 	struct blob *authorities, *certificate, *key; /* each may be empty */
 	bool trusts_system; /* besides `authorities` */
+	bool like_go; /* see common/tls/chain.h */
 	char *token; /* may be empty */
 };
 struct http_client_keys http_client_keys_of(const struct conf *c);

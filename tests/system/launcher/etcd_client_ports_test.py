@@ -206,10 +206,10 @@ def test_each_handshake_follows_the_revocation_list(nodes, tmp_path, program):
 def test_allowed_host_names_match_as_in_go(nodes, program):
     need_etcd_3_5(program)
     authority, node = Authority(nodes), nodes.node()
-    allowed = "a.db.example,Upper.example,dot.example.,10.0.0.1,[fd00::1],.any.example,only-subject"
+    allowed = "a.db.example,Upper.example,dot.example.,10.0.0.1,[fd00::1],.any.example,only-subject,n1.etcd"
     start(node, program, "yaml", listen_client_urls=f"https://{node.http}", client_cert_allowed_hostname=allowed,
           **tls_flags(authority, authority.issue("a.db.example")))
-    served = ["a.db.example", "*.db.example", "upper.example", "dot.example", "10.0.0.1", "fd00::1"]
+    served = ["a.db.example", "*.db.example", "upper.example", "dot.example", "10.0.0.1", "fd00::1", "*.etcd"]
     for name in *served, "b.db.example", "a*.db.example", "x.a.db.example", "x.any.example", "10.0.0.2":
         assert (status(node.http, context=context_of(authority.issue(name))) == 200) == (name in served), name
     bare = authority.sign("only-subject", authority.key, 90)

@@ -105,6 +105,15 @@ static bool names_caller(struct x509_st *certificate, const char *from)
 		   certificate, a.host + (bytes_begins(bytes_text(a.host), mapped) ? mapped.size : 0));
 }
 
+static bool names_dialed_host(const struct conf *c, struct x509_st *certificate, struct bytes route)
+{
+	struct addr a;
+
+	return names_host_of(certificate, route) ||
+	       (tls_is_like_go(c) && addr_parse(route, &a) &&
+		   tls_names_by_wildcard(certificate, bytes_text(a.host)));
+}
+
 static bool is_certified(
     const struct roster *r, const struct conf *c, struct bytes id, const struct peer_evidence *e)
 {
@@ -113,7 +122,7 @@ static bool is_certified(
 	if (!c->peer_tls_by_address)
 		return has_known_name(r, e->certificate, id);
 	if (e->dialed != NULL)
-		return names_host_of(e->certificate, bytes_text(e->route));
+		return names_dialed_host(c, e->certificate, bytes_text(e->route));
 	return e->is_resolved || c->peer_tls_any_caller || c->peer_tls_anonymous_callers ||
 	       !tls_names_some_host(e->certificate) || names_caller(e->certificate, e->from) ||
 	       names_known_host(r, c, e->certificate);

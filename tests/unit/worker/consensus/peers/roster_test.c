@@ -135,6 +135,11 @@ static void a_dialed_host_is_compared_with_its_certificate_as_in_go(void **state
 	assert_int_equal(shows_at("a.test", "a.test..:1"), HELLO_UNNAMED);
 	assert_int_equal(shows_at("a.test", "b.test.:1"), HELLO_UNNAMED);
 	assert_int_equal(shows_at("fe80::1", "[fe80::1%25lo]:1"), HELLO_UNNAMED);
+	assert_int_equal(shows_at("*.etcd", "n1.etcd:1"), HELLO_UNNAMED);
+	conf->etcd_process = true;
+	assert_int_equal(shows_at("*.etcd", "n1.etcd:1"), HELLO_WELCOME);
+	assert_int_equal(shows_at("*.etcd", "n1.other:1"), HELLO_UNNAMED);
+	conf->etcd_process = false;
 }
 
 static enum peer_fit fit_of(const char *dialed, uint64_t incarnation, const char *id, const char *claimed)

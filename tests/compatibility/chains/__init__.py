@@ -1,0 +1,1 @@
+"""Generated chains of certificates, and the two programs that judge them."""
