@@ -5,6 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/report/etcd_words.h"
+
 /* Elliptic curves only: a stranger who chose a large finite-field group could make a handshake far more expensive. */
 #define GROUPS "X25519:P-256:P-384:P-521"
 /* Forward secrecy and authenticated encryption. */
@@ -109,7 +111,8 @@ void tls_explain(const struct tls *t, const struct ssl_st *ssl, char *out)
 	long verdict = SSL_get_verify_result(ssl);
 
 	if (t->secrets.count > 0 && explain_with_secret(reason) != NULL)
-		snprintf(out, TLS_REASON_BYTES, "%s", explain_with_secret(reason));
+		snprintf(out, TLS_REASON_BYTES, "%.*s", TLS_REASON_BYTES - 1,
+		    etcd_words_of(explain_with_secret(reason)).text);
 	else if (verdict != X509_V_OK && !SSL_session_reused(ssl))
 		snprintf(out, TLS_REASON_BYTES, WE_REFUSE ": %s", tls_policy_explain(verdict));
 	else if (reason == SSL_R_WRONG_VERSION_NUMBER)

@@ -56,7 +56,7 @@ static void restrict_ciphers(SSL_CTX *ctx, const char *names)
 static enum err leave_out_tls_1_3(const struct loading *l)
 {
 	if (SSL_CTX_get_min_proto_version(l->ctx) == TLS1_3_VERSION)
-		return conf_refuse(l->conf, l->why, "http", "tls_max", "%s",
+		return conf_refuse(l->conf, l->why, "http", "tls_max",
 		    l->conf->http_tls_min == PROTOCOL_1_3 ? "it must not be below [http] tls_min"
 							  : "TLS 1.2 needs a suite with ECDHE, and with GCM "
 							    "or CHACHA20, in [http] tls_ciphers");
