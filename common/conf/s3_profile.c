@@ -40,8 +40,8 @@ static const char *const server_names[] = { "*endpoint", "*endpoint*url", "*endp
 static const char *const other_server_names[] = { "sso_*", "*proxy*", "*ec2_metadata*", "*use_*_endpoint",
 	"*_sts", "aws_container_*", "host_bucket", "credential_process", NULL };
 /* Patterns of names whose server is that of S3. Other servers may belong to a program that shares the file. */
-static const char *const s3_server_names[] = { "endpoint*", "*s3*", "aws*", "*minio*", "host?base", "http",
-	"https", NULL };
+static const char *const s3_server_names[] = { "endpoint*", "*s3*", "aws?endpoint*", "*minio*", "host?base",
+	"http", "https", NULL };
 
 enum section_kind { SECTION_NONE, SECTION_PROFILE, SECTION_SERVICES, SECTION_OTHER };
 

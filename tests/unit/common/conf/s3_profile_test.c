@@ -200,7 +200,7 @@ static void the_lines_of_other_programs_do_not_stop_the_shipping(void **state)
 		"DATABASE_URL=postgres://localhost:5432/x", "export JDBC='jdbc:mysql://db/x'",
 		"AWS_BUCKET=S3://b", "s3://bucket/x", "DOCKER_HOST=unix:///run/docker.sock" };
 	static const char *const servers[] = { "host = db1", "Host: 10.0.0.1", "h:9000", "x = [::1]:9000",
-		"url = h", "REDIS=cache:6379", "OTLP_ENDPOINT=collector:4317",
+		"url = h", "REDIS=cache:6379", "OTLP_ENDPOINT=collector:4317", "AWS_RDS_ENDPOINT=db:5432",
 		"RESTIC_REPOSITORY=rest:https://h/x" };
 	char file[256];
 
