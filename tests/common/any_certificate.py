@@ -45,7 +45,8 @@ def integer(value, tag=2):
 
 def oid(text):
     first, second, *rest = map(int, text.split("."))
-    groups = [(n >> shift & 127 | (128 if shift else 0)) for n in (40 * first + second, *rest) for shift in (21, 14, 7, 0) if n >> shift or not shift]
+    numbers = 40 * first + second, *rest
+    groups = [n >> shift & 127 | (128 if shift else 0) for n in numbers for shift in (21, 14, 7, 0) if n >> shift or not shift]
     return der(6, bytes(groups))
 
 
@@ -91,7 +92,8 @@ class Key:
         self.kind, self.private = kind, KEYS[kind]()
         self.public = self.private.public_key().public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
         self.id = hashlib.sha256(self.public).digest()[:20]
-        self.pem = self.private.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()).decode()
+        form = serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
+        self.pem = self.private.private_bytes(*form).decode()
 
     def algorithm(self, digest):
         if self.kind == "Ed25519":

@@ -23,8 +23,8 @@ Verdicts = collections.namedtuple("Verdicts", "go etcd_mode holdfastd etcd_mode_
 
 def build_go_judge(folder):
     go = os.path.join(install.from_conda("go", GO), "go")
-    environment = os.environ | {"GOCACHE": os.path.join(install.PROGRAMS, "go-cache"), "GOTOOLCHAIN": "local", "GOPROXY": "off", "GOROOT": "",
-                                "GO111MODULE": "on", "CGO_ENABLED": "0", "XDG_CONFIG_HOME": str(folder)}
+    environment = os.environ | {"GOCACHE": os.path.join(install.PROGRAMS, "go-cache"), "GOTOOLCHAIN": "local", "GOPROXY": "off",
+                                "GOROOT": "", "GO111MODULE": "on", "CGO_ENABLED": "0", "XDG_CONFIG_HOME": str(folder)}
     subprocess.run([go, "telemetry", "off"], env=environment, check=True, timeout=SECONDS)
     subprocess.run([go, "build", "-o", folder / "judge", f"{HERE}/judge.go"], env=environment, check=True, timeout=SECONDS)
     return [folder / "judge"]

@@ -11,11 +11,11 @@ NAMES = ["DNS:a.example.com", "DNS:A.Example.COM", "DNS:example.com", "DNS:b.a.e
          "URI:spiffe://example.com/etcd", "URI:https://a.example.com:2379/x"]
 ODD_NAMES = ["DNS:*.example.com", "DNS:a.example.com.", "DNS:a..example.com", "DNS:é.example.com", "URI:urn:etcd", "URI:https://10.1.2.3/",
              "URI:https://me@a.example.com/", "URI:https://example.com./", "email:nobody"]
-CONSTRAINTS = ["DNS:example.com", "DNS:example.com", "DNS:.example.com", "DNS:a.example.com", "DNS:localhost", "DNS:other.org", "IP:127.0.0.0/8",
-               "IP:10.0.0.0/15", "IP:::/0", "email:example.com", "email:.example.com", "email:me@example.com", "URI:example.com",
-               "URI:.example.com"]
-LEAF_USAGES = [[], ["digitalSignature"], ["digitalSignature", "keyEncipherment"], ["keyEncipherment", "dataEncipherment"], ["nonRepudiation"],
-               ["keyAgreement"], ["keyCertSign"]]
+CONSTRAINTS = ["DNS:example.com", "DNS:example.com", "DNS:.example.com", "DNS:a.example.com", "DNS:localhost", "DNS:other.org",
+               "IP:127.0.0.0/8", "IP:10.0.0.0/15", "IP:::/0", "email:example.com", "email:.example.com", "email:me@example.com",
+               "URI:example.com", "URI:.example.com"]
+LEAF_USAGES = [[], ["digitalSignature"], ["digitalSignature", "keyEncipherment"], ["keyEncipherment", "dataEncipherment"],
+               ["nonRepudiation"], ["keyAgreement"], ["keyCertSign"]]
 PURPOSES = [["server", "client"], ["server", "client"], ["any"], ["any", "code"], ["server"], ["client"], ["code"]]
 
 
@@ -102,7 +102,8 @@ class Drawing(random.Random):
         if self.chance(8):
             c.names = [self.choice(NAMES)]
         if self.chance(25):
-            permitted, excluded = (self.sample(CONSTRAINTS, count) for count in self.choice([(1, 0), (3, 0), (5, 0), (0, 1), (0, 2), (3, 1)]))
+            counts = self.choice([(1, 0), (3, 0), (5, 0), (0, 1), (0, 2), (3, 1)])
+            permitted, excluded = (self.sample(CONSTRAINTS, count) for count in counts)
             if self.chance(10, "constraint on subjects"):
                 self.choice([permitted, excluded]).append("DIR:acme")
             c.more.append(name_constraints(permitted, excluded, self.chance(60)))

@@ -33,7 +33,8 @@ def new_ca(**how):
 
 
 def issue(ca, *recipes):
-    return Certificate(**{"subject": name(CN="node"), "issuer": ca, "names": [f"IP:{HOST}"]} | {k: v for r in recipes for k, v in RECIPES[r].items()})
+    usual = {"subject": name(CN="node"), "issuer": ca, "names": [f"IP:{HOST}"]}
+    return Certificate(**usual | {k: v for r in recipes for k, v in RECIPES[r].items()})
 
 
 def file_of(nodes, *chain, with_key=True):
@@ -77,8 +78,8 @@ def test_clients_are_served_and_their_forged_twins_are_not(nodes, start):
 
 def test_holdfastd_refuses_them(nodes):
     ca, port = new_ca(), free_port()
-    own = file_of(nodes, issue(ca))
-    node = nodes.node(http_tls_certificate=own, http_tls_key=own, http_tls_clients="require", http_tls_client_ca=file_of(nodes, ca, with_key=False))
+    own, trusted = file_of(nodes, issue(ca)), file_of(nodes, ca, with_key=False)
+    node = nodes.node(http_tls_certificate=own, http_tls_key=own, http_tls_clients="require", http_tls_client_ca=trusted)
     node.https, node.secure = f"{HOST}:{port}", port
     node.start()
     assert is_served(node, issue(ca))
@@ -116,9 +117,9 @@ def test_a_call_to_the_http_port_of_another_node_accepts_such_a_server(nodes):
     first.https = f"{HOST}:{free_port()}"
     first.options.update({"http-tls-certificate": own, "http-tls-key": own})
     first.start()
-    join = f"https://{first.https}"
+    join, foreign = f"https://{first.https}", file_of(nodes, new_ca(), with_key=False)
     nodes.node("b", join=join, cluster_tls_ca=trusted).launch().wait_log("self.signed certificate")
-    nodes.node("c", join=join, cluster_tls_ca=file_of(nodes, new_ca(), with_key=False), etcd_process="yes").launch().wait_log("local issuer")
+    nodes.node("c", join=join, cluster_tls_ca=foreign, etcd_process="yes").launch().wait_log("local issuer")
     nodes.node("d", join=join, cluster_tls_ca=trusted, etcd_process="yes").launch()
     wait_until(lambda: len(call(first, "cluster/member/list").get("members", [])) == 2, "the new member")
 
