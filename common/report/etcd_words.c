@@ -228,8 +228,3 @@ struct etcd_words etcd_words_of(const char *own)
 {
 	return etcd_words_apply() ? etcd_words_translate(own) : etcd_words_printf("%s", own);
 }
-
-void etcd_words_rewrite(char *text, size_t room)
-{
-	translate_own_words(text, room, NULL);
-}

@@ -38,7 +38,4 @@ struct etcd_words etcd_words_printf(const char *format, ...) __attribute__((form
 struct etcd_words etcd_words_vprintf(const char *format, va_list args) __attribute__((format(printf, 1, 0)));
 struct etcd_words etcd_words_of(const char *own);
 
-/* Translates all of a finished message. */
-void etcd_words_rewrite(char *text, size_t room);
-
 #endif

@@ -302,9 +302,10 @@ __attribute__((format(printf, 5, 0))) static void write_line(
 	if (level > most_level)
 		return;
 	head = 1 + put_line_head(line + 1, sizeof(line) - 1, level, is_journal());
-	vsnprintf(text, sizeof(text), format, ap);
 	if (etcd_words_apply())
-		etcd_words_rewrite(text, sizeof(text));
+		etcd_words_vformat(text, sizeof(text), format, ap);
+	else
+		vsnprintf(text, sizeof(text), format, ap);
 	size = put_printable(line, head, text);
 	if (error != 0 || cause != NULL) {
 		size = put_printable(line, size, ": ");

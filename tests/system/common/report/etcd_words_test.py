@@ -79,6 +79,22 @@ def test_a_start_that_fails_names_flags(nodes, flags, advice):
     assert_in_etcds_words(node.log())
 
 
+@pytest.mark.parametrize("name", ["a --join b", "a [http] tls_key", "a (--http-listen"])
+def test_a_path_stays_as_it_was_typed(nodes, name):
+    node = launch(nodes.node(), f"--peer-cert-file={name}", f"--peer-key-file={name}")
+    assert node.wait_exit() == 1 and f'"--peer-cert-file: cannot read {name}: ' in node.log(), node.log()
+    node = launch(nodes.node(), f"--log-outputs=no/{name}")
+    assert node.wait_exit() == 1 and f"cannot write to no/{name}: " in node.log(), node.log()
+
+
+def test_a_prefix_stays_as_it_was_typed(nodes):
+    node, prefix = serving(launch(nodes.node())), "a --join b"
+    Ctl(nodes, node)(f"quota set '{prefix}' --max-keys 1")
+    User(node)("kv/put", key=b64(prefix))
+    assert f'the quota of the prefix "{prefix}"' in User(node)("kv/put", key=b64(prefix + "2"))
+    assert f'the quota of the prefix "{prefix}"' in Ctl(nodes, node).start("doctor").communicate(timeout=2 * PATIENCE)[0].decode()
+
+
 def test_the_log_and_the_answers_of_a_running_member_name_flags(nodes):
     node = serving(launch(nodes.node()))
     assert "(--holdfast-limits-key)" in User(node)("kv/put", key=b64("k" * 5000))

@@ -29,33 +29,55 @@ static void messages_name_the_flags_of_etcd(void **state)
 		    "compare --peer-cert-file, --peer-trusted-ca-file and the allowed names with" },
 		{ "", NULL },
 	};
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+		assert_string_equal(etcd_words_translate(rows[i][0]).text, rows[i][rows[i][1] != NULL]);
+}
+
+__attribute__((format(printf, 3, 4))) static const char *formatted(
+    char *text, size_t room, const char *format, ...)
+{
+	va_list args;
+
+	va_start(args, format);
+	etcd_words_vformat(text, room, format, args);
+	va_end(args);
+	return text;
+}
+
+static void arguments_stay_as_they_are(void **state)
+{
 	char text[200];
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
-		snprintf(text, sizeof(text), "%s", rows[i][0]);
-		etcd_words_rewrite(text, sizeof(text));
-		assert_string_equal(text, rows[i][rows[i][1] != NULL]);
-	}
+	assert_string_equal(formatted(text, sizeof(text), "%s: use --join", "/a --join b"),
+	    "/a --join b: use --initial-cluster-state=existing");
+	assert_string_equal(formatted(text, sizeof(text), "%3zu%% of %.*s ([%s] %s)", (size_t)7, 9,
+				"[node] id, cut", "log", "slow"),
+	    "  7% of [node] id (--warning-unary-request-duration)");
+	assert_string_equal(formatted(text, sizeof(text), "[peer] tls_key or %s, %s--join", "tls_ca", ""),
+	    "--peer-key-file or tls_ca, --initial-cluster-state=existing");
 }
 
 static void a_message_that_grows_is_cut(void **state)
 {
-	char small[12] = "[log] slow", large[9000] = "";
+	char small[12], large[9000] = "";
 
 	(void)state;
-	etcd_words_rewrite(small, sizeof(small));
-	assert_string_equal(small, "--warning-u");
+	assert_string_equal(formatted(small, sizeof(small), "[log] slow"), "--warning-u");
 	for (size_t at = 0; at < 8000;)
 		at += (size_t)snprintf(large + at, sizeof(large) - at, "[log] slow ");
-	etcd_words_rewrite(large, sizeof(large));
-	assert_in_range(strlen(large), 4000, 4300);
+	assert_in_range(strlen(etcd_words_translate(large).text), 4000, 4300);
+	assert_memory_equal(
+	    formatted(small, sizeof(small), "%s %s --join", large, large), large, sizeof(small) - 1);
 }
 
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(messages_name_the_flags_of_etcd),
+		cmocka_unit_test(arguments_stay_as_they_are),
 		cmocka_unit_test(a_message_that_grows_is_cut),
 	};
 
