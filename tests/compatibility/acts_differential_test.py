@@ -63,8 +63,8 @@ def judge(seed):
 
 
 def test_the_page_lists_each_known_difference():
-    page = " ".join(pathlib.Path(ROOT, "docs/move/ETCD.md").read_text(encoding="utf-8").split())
-    assert [row.words for row in differences.LISTED if row.words not in page] == []
+    page = " ".join(" ".join(read_text(f"{ROOT}/docs/move/{name}.md") for name in ("ETCD", "ETCD-VERSIONS")).split())
+    assert [row.words for row in [*differences.LISTED, differences.ROOT_ROLE] if row.words not in page] == []
 
 
 def test_operators_and_clients_see_the_same():

@@ -1,16 +1,18 @@
-"""The differences that docs/move/ETCD.md lists, and the comparison of two stores' steps."""
+"""The differences that docs/move/ETCD.md and ETCD-VERSIONS.md list, and the comparison of two stores' steps."""
 
 import collections
 import json
 import re
 
-# `words` stand in ETCD.md. The others are patterns: for the act, for the aspect, and for what was seen on either store, as JSON.
+# `words` stand in those pages. The others are patterns: for the act, for the aspect, and for what was seen on either store, as JSON.
 Difference = collections.namedtuple("Difference", "words act aspect etcd holdfast")
 ANY, OK, REFUSED = "", '"ok"', r'^\["etcdserver: invalid auth token"\]$'
 OUTDATED, ALL, ENDED = "revision of auth store is old", '"all"', r'^\["ended: '
 EVENTS, CALLS = "^(Go|Python|Node) events$", "^(Python|Node) (lock|write)$"
 # Now and then Go's watch ends or repeats events after a member of etcd has gone. Holdfast must deliver each event once all the same.
 RACE = Difference("etcd's own watch has not delivered each event once", ANY, "Go events", ANY, ALL)
+ROOT_ROLE = Difference("`role get root` shows one permission", "^edit rights", "^printed", ANY, ANY)
+ROOT_RANGE = r"\n\t[, <open ended> (prefix )"
 LISTED = [
     Difference("A client certificate without a common name", "^check", "^health without a user", "is healthy", "user name is empty"),
     Difference("only writes that add bytes are refused", ANY, "(Go|Patroni|Python|Node) write", "database space exceeded", OK),
@@ -19,6 +21,7 @@ LISTED = [
     Difference("etcd calls every JWT outdated", "^a new password for app", CALLS, OUTDATED, "invalid auth token|authentication failed"),
     Difference("Setting the same password again ends no token", "^the same password for app", "earlier token", REFUSED, OK),
     Difference("Setting the same password again ends no token", "^the same password for app", CALLS, "invalid auth token", OK),
+    Difference("they outlast `auth disable`", "^auth enable", CALLS, "invalid auth token", OK),
     Difference("only root compacts", "^check", "^compaction by app", "future revision", "permission denied"),
     Difference("`auth status` needs no user", "^check", "^auth status without a user", "^.Error: ", "^.Authentication Status: true"),
     Difference("A new member takes the tokens of earlier logins", "^member add", "earlier token", 'auth token", "ok"', r'^\["ok"\]$'),
@@ -44,5 +47,6 @@ def compare(theirs, ours):
         failed = "failure" in etcd | holdfast
         for aspect in ["failure"] if failed else etcd | holdfast:
             seen = act, aspect, json.dumps(etcd.get(aspect)), json.dumps(holdfast.get(aspect))
+            rows = [*LISTED, RACE, *[ROOT_ROLE] * (seen[2] == seen[3].replace(ROOT_RANGE, ""))]
             if failed or seen[2] != seen[3]:
-                yield number, *seen[1:], next((row for row in [*LISTED, RACE] if all(map(re.search, row[1:], seen))), None)
+                yield number, *seen[1:], next((row for row in rows if all(map(re.search, row[1:], seen))), None)

@@ -23,7 +23,7 @@ async function persist(call) {
     try {
       return await call();
     } catch (error) {
-      const passes = isRecoverableError(error) || error.code === UNAVAILABLE;
+      const passes = (isRecoverableError(error) && !error.message.includes("space exceeded")) || error.code === UNAVAILABLE;
       if (!passes || Date.now() > deadline) throw error;
     }
   }
