@@ -304,7 +304,7 @@ def test_random_ranges_under_random_permissions_get_the_verdicts_of_etcd(nodes, 
     assert 50 < sum(verdicts) < len(verdicts) - 50
     assert (ours["keys"], ours["revision"]) == (theirs["keys"], theirs["revision"])
     for role, granted in theirs["rights"][1].items():
-        assert ours["rights"][1][role] == ([p for p in granted or [] if covers_a_key(p)] or None)
+        assert ours["rights"][1][role] == ([p for p in granted or [] if role == "root" or covers_a_key(p)] or None)
 
 
 def test_random_requests_of_a_user_get_the_verdicts_of_its_release(nodes):

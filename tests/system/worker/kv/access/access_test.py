@@ -23,6 +23,7 @@ BODIES = {
     "POST /v1/compact": {"revision": 1},
     "POST /v1/members": {"id": "n9", "peer": "127.0.0.1:1"},
     "PUT /v1/access": {"enabled": False},
+    "PUT /v1/settings": {"strict_rights": False},
     "PUT /v1/quotas/*": {"max_keys": 1},
     "POST /key": {"k": "v"},
     "POST /key/": {"k": "v"},
