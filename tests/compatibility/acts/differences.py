@@ -15,6 +15,7 @@ ROOT_ROLE = Difference("`role get root` shows one permission", "^edit rights", "
 ROOT_RANGE = r"\n\t[, <open ended> (prefix )"
 LISTED = [
     Difference("A client certificate without a common name", "^check", "^health without a user", "is healthy", "user name is empty"),
+    Difference("A client certificate without a common name", "^auth enable", CALLS, "permission denied", "user name is empty"),
     Difference("only writes that add bytes are refused", ANY, "(Go|Patroni|Python|Node) write", "database space exceeded", OK),
     Difference("etcd calls every JWT outdated", ANY, f"earlier token|Patroni write|{CALLS}", OUTDATED, OK),
     Difference("etcd calls every JWT outdated", "^a new password for app", "earlier token", OUTDATED, REFUSED),
