@@ -8,7 +8,6 @@ RELEASE names the commit, by default the newest of releases.py. Each test gets t
 
 import inspect
 import os
-import pathlib
 import shutil
 import sys
 import tempfile
@@ -25,7 +24,6 @@ from releases import NEWEST  # noqa: E402
 from verdict import Verdict  # noqa: E402
 
 RELEASE = os.environ.get("RELEASE") or NEWEST
-ATTEMPTS = 3
 
 
 @pytest.fixture(scope="session")
@@ -58,31 +56,18 @@ def verdict(old):
     return Verdict(old.version)
 
 
-def begin_again(nodes, verdict):
-    nodes.clean_up()
-    nodes.all.clear()
-    for path in pathlib.Path(nodes.directory).iterdir():
-        (shutil.rmtree if path.is_dir() else os.unlink)(path)
-    verdict.clear()
-
-
 @pytest.hookimpl(tryfirst=True)
 def pytest_pyfunc_call(pyfuncitem):
-    """A machine that stalls changes answers too, by a timeout or an election. A broken promise shows in every attempt."""
+    """A test prints all its probes, and fails if one has fallen."""
     test, fixtures = pyfuncitem.obj, pyfuncitem.funcargs
     if "verdict" not in fixtures:
         return None
     verdict, nodes = fixtures["verdict"], fixtures["nodes"]
-    for attempt in range(1, ATTEMPTS + 1):
-        try:
-            test(**{name: fixtures[name] for name in inspect.signature(test).parameters})
-        except Exception as error:
-            traceback.print_exc()
-            verdict.probe(f"{pyfuncitem.name} did not come to its end", [repr(error)])
-        if not verdict.falls or verdict.is_final or attempt == ATTEMPTS:
-            break
-        print(f"\n# {pyfuncitem.name} begins again after: {verdict.falls[0]}", flush=True)
-        begin_again(nodes, verdict)
+    try:
+        test(**{name: fixtures[name] for name in inspect.signature(test).parameters})
+    except Exception as error:
+        traceback.print_exc()
+        verdict.probe(f"{pyfuncitem.name} did not come to its end", [repr(error)])
     print("", *verdict.lines, sep="\n", flush=True)
     if verdict.falls:
         for path in filter(os.path.exists, (node.log_path for node in nodes.all[-4:])):

@@ -4,17 +4,10 @@ from accepted import ACCEPTED
 from builds import version_of
 
 
-class Lost(str):
-    """A fault of stored data. No busy machine explains it, so its test gets no second attempt."""
-
-
 class Verdict:
     def __init__(self, old_version):
         self.accepted = [one for one in ACCEPTED if old_version < version_of(one.since)]
-        self.clear()
-
-    def clear(self):
-        self.lines, self.falls, self.is_final = [], [], False
+        self.lines, self.falls = [], []
 
     def probe(self, name, faults):
         reasons = [one.why for one in self.accepted if all(one.probe in f"{name}: {fault}" for fault in faults)]
@@ -26,7 +19,6 @@ class Verdict:
             more = f" (+{len(faults) - 4} more)" if len(faults) > 4 else ""
             self.lines.append(f"FALL {name}: " + "; ".join(str(fault)[:260] for fault in faults[:4]) + more)
             self.falls.append(self.lines[-1])
-            self.is_final |= any(isinstance(fault, Lost) for fault in faults)
 
     def compare(self, title, then, now):
         """Of two Records. Each answer that differs is a probe, and all others are one."""

@@ -5,7 +5,7 @@ import json
 import threading
 
 from either import UNANSWERED, request, wait_for
-from verdict import Lost, unless
+from verdict import unless
 
 PAUSE_SECONDS = 0.005
 
@@ -45,6 +45,6 @@ class Load(threading.Thread):
 
     def faults(self, keys):
         revisions = list(self.acknowledged.values())
-        lost = [Lost(f"{key} was acknowledged at {revision}, and is {keys.get(key)}")
+        lost = [f"{key} was acknowledged at {revision}, and is {keys.get(key)}"
                 for key, revision in self.acknowledged.items() if keys.get(key, ())[:4] != (key, revision, revision, 1)]
-        return self.wrong + unless(revisions == sorted(set(revisions)), Lost("revisions do not rise")) + lost
+        return self.wrong + unless(revisions == sorted(set(revisions)), "revisions do not rise") + lost

@@ -9,7 +9,7 @@ import urllib.parse
 from answers import as_json
 from either import b64, log_in, many_writes, request, run, wait_for
 from nodes import PATIENCE, bearer, wait_until
-from verdict import Lost, unless
+from verdict import unless
 
 TYPES = [None, "text/plain; charset=utf-8", "image/png", "text/caf\xe9", "a/" + "b" * 1022]
 ODD_KEYS = [bytes(range(256)), b"\0", b"\xff\xfe", b"k" * 4096, "ключ/é".encode(), b"a b+c%2F?#", b"a\r\nb"]
@@ -232,8 +232,8 @@ class Stored:
     def faults(self, node, restored=False, load=None):
         """A restore keeps neither locks nor the answers of writes. The keys in load/ were written later, by a Load or a test."""
         now = self.read(node)
-        faults = [Lost(f"{key!r:.40}: {then!r:.80} -> {now.get(key)!r:.80}") for key, then in self.keys.items() if now.get(key) != then]
-        faults += [Lost(f"{key!r:.40} has appeared") for key in now if key not in self.keys and not key.startswith(b"load/")]
+        faults = [f"{key!r:.40}: {then!r:.80} -> {now.get(key)!r:.80}" for key, then in self.keys.items() if now.get(key) != then]
+        faults += [f"{key!r:.40} has appeared" for key in now if key not in self.keys and not key.startswith(b"load/")]
         if load:
             faults += load.faults(now)
         if not restored:
