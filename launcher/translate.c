@@ -203,7 +203,7 @@ static void translate_auth(const struct settings *s, struct arguments *out)
 
 	add_duration(out, "access-login-ttl", token.lifetime_ms != 0 ? token.lifetime_ms : idle_ms, 1000,
 	    720 * HOUR_MS);
-	add_duration(out, "access-login-lifetime", token.lifetime_ms, 1000, 720 * HOUR_MS);
+	add_duration(out, "access-login-lifetime", token.lifetime_ms, 1000, 876000 * HOUR_MS);
 	if (token.key_file != NULL)
 		arguments_add(out, "--access-login-key-file=%s", token.key_file);
 	free(token.key_file);

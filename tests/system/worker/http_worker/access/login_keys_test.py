@@ -80,6 +80,14 @@ def test_the_ttl_of_a_jwt_is_a_fixed_end(nodes):
     assert time.monotonic() - began > 1.9 and "auth-token" not in node.log()
 
 
+def test_the_ttl_of_a_jwt_may_be_years(nodes):
+    node = launch_one(nodes, jwt_flag(nodes, "a", ",ttl=87600h"))
+    options = requests.get(node.url + "/v1/config", timeout=PATIENCE).json()["options"]
+    assert [option["value"] for option in options if option["name"] == "login_lifetime"] in (["87600h"], ["3650d"])
+    add_root(node)
+    assert works(User(node, "root"))
+
+
 def test_a_jwt_lasts_five_minutes_by_default_and_starts_without_its_key(nodes):
     node = launch_one(nodes, "--auth-token=jwt,sign-method=RS256,priv-key=absent.pem", "--auth-token-ttl=1")
     add_root(node)
