@@ -6,6 +6,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/tls/policy.h"
 #include "config.h"
 #include "ctl/client/cluster.h"
 #include "ctl/client/credentials.h"
@@ -131,13 +132,24 @@ static bool can_borrow_certificate(void)
 	return option_given(OPT_CERT) && !option_given(OPT_TLS_CERTIFICATE);
 }
 
+/* A cluster that came from etcd may have certificates that only etcdctl's rules accept. */
+static CURLcode trust_like_etcdctl(CURL *easy, void *context, void *arg)
+{
+	(void)easy;
+	(void)arg;
+	tls_policy_verify_like_go(context);
+	return CURLE_OK;
+}
+
 static void set_tls_files(const struct trip_inside *in)
 {
 	enum option_id authority = in->borrows && can_borrow_authority() ? OPT_CACERT : OPT_TLS_CA;
 	bool borrowed = in->borrows && can_borrow_certificate();
 
-	if (option_given(authority))
+	if (option_given(authority)) {
 		curl_easy_setopt(in->easy, CURLOPT_CAPATH, NULL);
+		curl_easy_setopt(in->easy, CURLOPT_SSL_CTX_FUNCTION, trust_like_etcdctl);
+	}
 	set_trip_pem(in->easy, authority, CURLOPT_CAINFO_BLOB, CURLOPT_CAINFO);
 	set_trip_pem(
 	    in->easy, borrowed ? OPT_CERT : OPT_TLS_CERTIFICATE, CURLOPT_SSLCERT_BLOB, CURLOPT_SSLCERT);

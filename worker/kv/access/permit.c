@@ -223,8 +223,11 @@ enum err permit_leases(const struct permit *p)
 
 enum err permit_lease(const struct permit *p, uint64_t owner)
 {
-	return p->limited == NULL || p->limited->is.number == owner ? ERR_OK
-								    : deny(p, "ownership of the lease");
+	/* The anonymous principal has the number that stands for no owner. */
+	const bool owns =
+	    p->limited == NULL || (p->limited->is.number == owner && !(p->is_strict && owner == 0));
+
+	return owns ? ERR_OK : deny(p, "ownership of the lease");
 }
 
 enum err permit_lease_keys(const struct permit *p, uint64_t hidden)

@@ -34,12 +34,6 @@ static bool require_lease_of_step(struct run *r, const struct kv_step *s, struct
 	       run_ok(r, lease_permit_step(r->kv->principals, &r->permit, s, lease));
 }
 
-static uint64_t count_ungranted_holdings(struct run *r, uint64_t id, enum kv_right right)
-{
-	return lease_count_ungranted(r, id, ROW_ATTACHED, right) +
-	       lease_count_ungranted(r, id, ROW_CLAIM, right);
-}
-
 enum err step_renew(struct run *r, const struct kv_step *s)
 {
 	struct lease_record lease;
@@ -47,7 +41,8 @@ enum err step_renew(struct run *r, const struct kv_step *s)
 	if (!require_lease_of_step(r, s, &lease))
 		return r->error;
 	if (lease_is_guarded_by_keys(r->kv->principals, &r->permit, &lease) &&
-	    !run_ok(r, permit_lease_keys(&r->permit, count_ungranted_holdings(r, s->lease, RIGHT_WRITE))))
+	    !run_ok(
+		r, permit_lease_keys(&r->permit, lease_count_ungranted_holdings(r, s->lease, RIGHT_WRITE))))
 		return r->error;
 	if (r->changes != NULL) {
 		lease_update(r, s->lease, lease);
@@ -73,7 +68,7 @@ static bool may_end_unowned_lease(struct run *r, uint64_t id, const struct lease
 /* An unowned lease without keys could be anybody's, so only those who know its id can end it. etcd lists it. */
 static bool is_lease_listed(struct run *r, uint64_t id, const struct lease_record *lease)
 {
-	if (r->permit.is_strict && lease->owner == 0 && count_ungranted_holdings(r, id, RIGHT_READ) > 0)
+	if (r->permit.is_strict && lease->owner == 0 && lease_count_ungranted_holdings(r, id, RIGHT_READ) > 0)
 		return false;
 	return permit_lease(&r->permit, lease->owner) == ERR_OK ||
 	       (lease->owner == 0 && principal_is_etcd_user(r->permit.limited)) ||

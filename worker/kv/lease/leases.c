@@ -41,6 +41,10 @@ void lease_require_to_attach(struct run *r, const struct kv_step *s)
 	if (is_checked && s->lease != r->checked_lease)
 		run_ok(r, permit_lease_keys(
 			      &r->permit, lease_count_ungranted(r, s->lease, ROW_ATTACHED, RIGHT_WRITE)));
+	/* Or a stranger's key would keep the holder of a lock from renewing. */
+	if (is_checked && r->permit.is_strict)
+		run_ok(r, permit_lease_keys(
+			      &r->permit, lease_count_ungranted(r, s->lease, ROW_CLAIM, RIGHT_WRITE)));
 }
 
 /* A lease is *public* if it has no owner, and existed when access control was switched on or the state came from etcd, unless a
@@ -94,6 +98,12 @@ uint64_t lease_count_ungranted(struct run *r, uint64_t lease, enum row_kind kind
 	granted += kind == ROW_CLAIM ? REALM_LOCKS : REALM_KEYS;
 	return granted->count == 0 ? count
 				   : count - count_rows_within(r, row, granted->ranges, granted->count);
+}
+
+uint64_t lease_count_ungranted_holdings(struct run *r, uint64_t lease, unsigned rights)
+{
+	return lease_count_ungranted(r, lease, ROW_ATTACHED, rights) +
+	       lease_count_ungranted(r, lease, ROW_CLAIM, rights);
 }
 
 uint64_t lease_life_ms(const struct lease_record *lease)

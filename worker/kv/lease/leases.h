@@ -22,6 +22,8 @@ bool lease_is_guarded_by_keys(
     const struct principals *all, const struct permit *p, const struct lease_record *lease);
 /* Counts the keys (ROW_ATTACHED) or the locks (ROW_CLAIM) of a lease for which the caller has none of these rights. */
 uint64_t lease_count_ungranted(struct run *r, uint64_t lease, enum row_kind kind, unsigned rights);
+/* The same for its keys and its locks together. */
+uint64_t lease_count_ungranted_holdings(struct run *r, uint64_t lease, unsigned rights);
 
 /* Returns an id that no lease has. */
 uint64_t lease_choose_id(struct run *r);

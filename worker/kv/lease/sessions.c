@@ -124,19 +124,30 @@ enum err step_get_session(struct run *r, const struct kv_step *s, struct kv_step
 	return r->error;
 }
 
+static bool is_session_listed(struct run *r, uint64_t id, const struct lease_record *lease)
+{
+	if (r->permit.is_strict && lease->owner == 0 && r->permit.limited->is.number == 0)
+		return lease_count_ungranted_holdings(r, id, RIGHT_READ) == 0;
+	return permit_lease(&r->permit, lease->owner) == ERR_OK;
+}
+
+/* With strict rights, hidden sessions do not end a page, because its end tells an id. */
 enum err step_list_sessions(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
-	struct row_list list = rows_list(r, session_row(s->lease), run_page_keys(r, s));
-	size_t start = r->out->size;
+	struct row_list list = rows_list(
+	    r, session_row(s->lease), r->permit.is_strict ? KV_PAGE_SKIPS_MAX : run_page_keys(r, s));
+	size_t start = r->out->size, count = 0;
 	struct lease_record lease;
 	struct row row = { 0 };
 	bool shown = true;
 
 	result->sessions_index = read_sessions_index(r);
-	while (r->out->size - start < r->limits->page_bytes && rows_next(&list, &row)) {
-		shown = lease_read(r, row.number, &lease) && permit_lease(&r->permit, lease.owner) == ERR_OK;
+	while (count < run_page_keys(r, s) && r->out->size - start < r->limits->page_bytes &&
+	       rows_next(&list, &row)) {
+		shown = lease_read(r, row.number, &lease) && is_session_listed(r, row.number, &lease);
 		if (shown)
 			session_append(r, row.number);
+		count += shown;
 	}
 	result->more = rows_remain(&list);
 	if (result->more && !shown)

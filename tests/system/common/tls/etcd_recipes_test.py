@@ -8,6 +8,7 @@ import pytest
 
 from any_certificate import Certificate, Key, chain_file, name, name_constraints, netscape_type, policy_constraints
 from credentials import write_private
+from ctl import Ctl
 from etcd_check_test import assert_findings, check
 from etcd_data import launch_etcd
 from etcd_members import call
@@ -74,6 +75,17 @@ def test_clients_are_served_and_their_forged_twins_are_not(nodes, start):
     writes([start(node, *client_flags(node, ca, issue(ca)))])
     assert [recipe for recipe in RECIPES if not is_served(node, issue(ca, recipe))] == []
     assert not any(is_served(node, twin) for recipe in RECIPES for twin in issue(ca, recipe).twins(Key()))
+
+
+def test_holdfastctl_trusts_such_a_server_but_not_its_twin(nodes):
+    ca, node = new_ca(), nodes.node()
+    own = issue(ca, "the subject of its CA", "no digitalSignature")
+    client, trusted = file_of(nodes, issue(ca)), file_of(nodes, ca, with_key=False)
+    for certificate, status in (own, 0), (own.twins(Key())[1], 5):
+        writes([launch(node, *client_flags(node, ca, certificate))])
+        flags = f"-e https://{HOST}:{node.secure} --tls-ca {trusted} --tls-certificate {client} --tls-key {client}"
+        Ctl(nodes, node)(f"{flags} put a b", status=status)
+        node.stop()
 
 
 def test_holdfastd_refuses_them(nodes):

@@ -3,6 +3,7 @@
 import subprocess
 
 import pytest
+import requests
 
 from ctl import Ctl
 from ended_logins_test import DENIED, LONG, NOBODY, SHORT, answer_of, grant_both, launch_one, native, renew, token_of
@@ -10,7 +11,7 @@ from etcd_data import serving, start_etcds
 from etcd_users import User, b64, enable_auth
 from launched import flags_of, launch, launch_cluster
 from migrations import problems, refusal, run_check, save_snapshot
-from nodes import read_text, wait_until
+from nodes import PATIENCE, free_port, read_text, wait_until
 from offline import offline
 from shipping import Target, findings, point_of, wait_shipped
 from under_load import status
@@ -63,6 +64,32 @@ def test_an_ended_login_renews_only_what_its_user_may_write(nodes):
     app.must("kv/put", key=b64("a/lock"), lease=SHORT), root.must("kv/put", key=b64("leader"), lease=LONG)
     root.must("auth/user/changepw", name="app", password="new")
     assert (renew(app, SHORT), renew(app, LONG)) == (SHORT, DENIED)
+
+
+def test_no_other_way_ends_a_foreign_lease_or_shows_its_id(nodes):
+    consul = f"127.0.0.1:{free_port()}"
+    node = nodes.node(access_bcrypt_cost=4, consul_listen=consul).start()
+
+    def new_session(key):
+        session = requests.put(f"http://{consul}/v1/session/create", timeout=PATIENCE).json()["ID"]
+        assert requests.put(f"http://{consul}/v1/kv/{key}?acquire={session}", timeout=PATIENCE).json()
+        return session
+
+    hidden, own = [new_session(f"secret/{n}") for n in range(3)], new_session("pub/a")
+    root, app, nobody = enable_auth(node), User(node, "app"), User(node)
+    assert native(node, "PUT", "/v1/settings", token_of(root), strict_rights=True).ok
+    assert native(node, "PUT", "/v1/access/anonymous", token_of(root), grants=[{"prefix": "pub/", "allow": ["read", "write"]}]).ok
+    assert native(node, "GET", "/v1/sessions?limit=1", token_of(app)).json()["next"] is None
+    assert [session["ID"] for session in requests.get(f"http://{consul}/v1/session/list", timeout=PATIENCE).json()] == [own]
+    assert [requests.put(f"http://{consul}/v1/session/destroy/{s}", timeout=PATIENCE).ok for s in (hidden[0], own)] == [False, True]
+    grant_both(root), root.must("kv/put", key=b64("leader"), lease=SHORT)
+    assert nobody("lease/revoke", ID=SHORT) == NOBODY
+
+    root.add("holder")
+    assert native(node, "PUT", "/v1/roles/holder", token_of(root), grants=[{"prefix": "job", "on": "locks", "allow": ["write"]}]).ok
+    holder = User(node, "holder")
+    lease = int(native(node, "POST", "/v1/locks/job", token_of(holder), ttl=f"{SHORT}s").json()["lease"])
+    assert app("kv/put", key=b64("a/x"), lease=lease) == DENIED and renew(holder, lease) == SHORT
 
 
 def test_holdfastd_keeps_its_rights_until_an_admin_switches(nodes):
