@@ -9,6 +9,7 @@ import pathlib
 import random
 
 import grpc
+import requests
 from etcd3.etcdrpc import rpc_pb2 as pb, rpc_pb2_grpc as stubs
 
 from credentials import Authority
@@ -36,6 +37,9 @@ class Store:
             services = stubs.KVStub, stubs.LeaseStub, stubs.AuthStub, stubs.WatchStub
             self.methods[name] = {method: call for service in services for method, call in vars(service(channel)).items()}
         wait_until(lambda: self.ask("root", None, "UserList", {})[0] == "ok", "the store")
+        if program == LAUNCHER:  # etcd has had strict rights only since 3.5.28
+            requests.put(node.url + "/v1/settings", json={"strict_rights": False}, verify=authority.path, cert=own,
+                         timeout=PATIENCE).raise_for_status()
 
     def ask(self, user, password, method, fields):
         """With a password it has root's certificate, which the token must beat."""

@@ -32,6 +32,7 @@ static const struct sample {
 	{ "DELETE", "/v1/locks/*", "token=5", "" },
 	{ "POST", "/v1/compact", "", "{\"revision\":2}" },
 	{ "PUT", "/v1/access", "", "{\"enabled\":true}" },
+	{ "PUT", "/v1/settings", "", "{\"strict_rights\":true}" },
 	{ "PUT", "/v1/quotas/*", "", "{\"max_keys\":1}" },
 	{ "POST", "/v1/members", "", "{\"id\":\"n\",\"peer\":\"h:1\"}" },
 	{ "any", "/set", "key=k&val=v", "" },
