@@ -1,22 +1,22 @@
 #include "worker/kv/access/cluster_settings.h"
 
-static enum err put_cluster_settings(struct kv *kv, uint64_t settings, struct kv_changes *changes)
+enum err access_put_number(struct kv *kv, const char *key, uint64_t number, struct kv_changes *changes)
 {
 	struct bytes old;
-	const enum err e =
-	    changes_begin(changes, kv->table, TABLE_ACCESS, bytes_text(ACCESS_SETTINGS_KEY), &old);
+	const enum err e = changes_begin(changes, kv->table, TABLE_ACCESS, bytes_text(key), &old);
 
 	if (e != ERR_OK)
 		return e;
-	number_record_put(&changes->bytes, &(struct number_record){ settings });
+	number_record_put(&changes->bytes, &(struct number_record){ number });
 	changes_end(changes);
 	return ERR_OK;
 }
 
 enum err kv_found_strict(struct kv *kv, unsigned level, struct kv_changes *changes)
 {
-	return level < FEATURE_LEVEL_SETTINGS ? ERR_OK
-					      : put_cluster_settings(kv, CLUSTER_STRICT_RIGHTS, changes);
+	return level < FEATURE_LEVEL_SETTINGS
+		   ? ERR_OK
+		   : access_put_number(kv, ACCESS_SETTINGS_KEY, CLUSTER_STRICT_RIGHTS, changes);
 }
 
 enum err step_put_settings(struct run *r, const struct kv_step *s, struct kv_step_result *said)
@@ -25,7 +25,7 @@ enum err step_put_settings(struct run *r, const struct kv_step *s, struct kv_ste
 
 	said->count = (before & ~named) | s->number;
 	if (said->count != before)
-		run_ok(r, put_cluster_settings(r->kv, said->count, r->changes));
+		run_ok(r, access_put_number(r->kv, ACCESS_SETTINGS_KEY, said->count, r->changes));
 	return r->error;
 }
 

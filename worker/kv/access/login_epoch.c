@@ -1,16 +1,10 @@
 #include "worker/kv/access/login_epoch.h"
 
+#include "worker/kv/access/cluster_settings.h"
+
 static enum err put_next_epoch(struct kv *kv, const char *key, struct kv_changes *changes)
 {
-	struct bytes old;
-	const enum err e = changes_begin(changes, kv->table, TABLE_ACCESS, bytes_text(key), &old);
-
-	if (e != ERR_OK)
-		return e;
-	number_record_put(
-	    &changes->bytes, &(struct number_record){ principals_login_epoch(kv->principals) + 1 });
-	changes_end(changes);
-	return ERR_OK;
+	return access_put_number(kv, key, principals_login_epoch(kv->principals) + 1, changes);
 }
 
 enum err kv_retire_logins(struct kv *kv, struct kv_changes *changes)
