@@ -52,7 +52,7 @@ groups:
           severity: warning
         annotations:
           summary: The leader of {{ $labels.job }} keeps changing.
-          description: Run holdfastctl status, start the voters that are down, and check their peer ports. Do not empty a data directory. See "No leader" in man holdfast-cluster.
+          description: The network or CPU is probably too slow for the election timeout. Run holdfastctl doctor, and raise [raft] election on all nodes while you investigate. See "No leader" in man holdfast-cluster.
           runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#no-leader
 
       - alert: HoldfastWorkerDied
