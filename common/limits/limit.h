@@ -8,7 +8,7 @@
 /*
  * The two rules by which clients share the limits of limit.def (docs/decisions/0085). A lone client may use a limit up. Beyond it,
  * limit_admits() lets a modest client overdraw, and limit_displaces() says whether another client must give way.
- * The functions are pure: the caller counts.
+ * The memory limits admit by a rule of their own (memory_pool.h). The functions are pure: the caller counts.
  */
 enum limit {
 	LIMIT_NONE,

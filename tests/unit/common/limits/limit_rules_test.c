@@ -12,12 +12,23 @@ static bool admits(enum limit which, uint64_t by_all, uint64_t by_client, uint64
 	return limit_admits(which, (struct limit_use){ 6400, by_all, by_client }, more);
 }
 
-static void a_lone_client_may_use_a_limit_up(void **state)
+/* These are the rows that limit_admits() decides. Of a memory limit, a lone client gets only half (memory_pool_test.c). */
+static void a_lone_client_uses_a_limit_up_and_a_newcomer_still_gets_in(void **state)
 {
+	static const enum limit rows[] = { LIMIT_BUFFERS, LIMIT_WORK, LIMIT_FLIGHTS, LIMIT_KEPT_REQUESTS,
+		LIMIT_KEPT_WATCHES, LIMIT_KEPT_LOCKS, LIMIT_REQUESTS, LIMIT_REQUEST_BYTES,
+		LIMIT_FORWARDED_WRITES, LIMIT_FORWARDED_BYTES };
+
 	(void)state;
-	for (enum limit which = LIMIT_NONE + 1; which < LIMIT_COUNT; which++) {
-		assert_true(admits(which, 6399, 6399, 1));
-		assert_false(admits(which, 6399, 6399, 2));
+	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+		uint64_t first = 0, second = 0;
+
+		while (admits(rows[i], first, first, 1))
+			first++;
+		while (admits(rows[i], first + second, second, 1))
+			second++;
+		assert_int_equal(first, 6400);
+		assert_int_equal(second, rows[i] == LIMIT_BUFFERS ? 400 : 100);
 	}
 }
 
@@ -77,7 +88,7 @@ static void a_size_follows_from_the_option(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(a_lone_client_may_use_a_limit_up),
+		cmocka_unit_test(a_lone_client_uses_a_limit_up_and_a_newcomer_still_gets_in),
 		cmocka_unit_test(modest_clients_overdraw_as_their_row_says),
 		cmocka_unit_test(the_smallest_limit_has_room_for_a_newcomer),
 		cmocka_unit_test(only_a_modest_client_is_spared_even_below_the_limit),
