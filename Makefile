@@ -24,7 +24,7 @@ DEB_PACKAGES = $(BUILD_PACKAGES) $(SITE_PACKAGES) build-essential debhelper po-d
 TEST_PACKAGES = libarchive-dev libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
 	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml python3-fusepy e2fsprogs \
 	python3-etcd3 python3-etcd3gw etcd-client python3-h2 python3-consul python3-jsonschema python3-dnslib python3-seccomp \
-	openapi-specification age zstd
+	openapi-specification age zstd jq gpg gpg-agent gpgv
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) $(PATRONI_PACKAGES) git lintian
 # For real filesystems, and gVisor.
@@ -37,19 +37,19 @@ LINT_PACKAGES = python3 python3-pytest libcmocka-dev git clang-tidy flake8 mypy 
 BROWSER_PACKAGES = $(TEST_PACKAGES) $(SITE_PACKAGES) chromium chromium-driver python3-selenium
 BENCH_PACKAGES = libarchive-dev python3 python3-pytest python3-requests python3-cryptography wrk git golang-go golang-etcd-server-dev \
 	linux-perf strace libdevel-nytprof-perl time age valgrind python3-h2 e2fsprogs iproute2 iptables libnetfilter-queue-dev
-COMPATIBILITY_PACKAGES = $(TEST_PACKAGES) jq umoci golang-go golang-etcd-server-dev $(PATRONI_PACKAGES)
+COMPATIBILITY_PACKAGES = $(TEST_PACKAGES) umoci golang-go golang-etcd-server-dev $(PATRONI_PACKAGES)
 PATRONI_PACKAGES = patroni python3-etcd postgresql-common libicu-dev libxml2-dev liblz4-1 tzdata
 DEMO_PACKAGES = python3 curl
 FUZZ_PACKAGES = clang libclang-rt-dev python3
 
 # These targets install what is missing. All others name it and stop, unless `deps` is given with them.
-INSTALLING = deps demo check long extra
+INSTALLING = deps demo check long extra nightly
 PACKAGES = .ci/packages $(if $(filter $(INSTALLING),$(MAKECMDGOALS)),--install)
 export MAKE_WORDS = $(strip $(MAKECMDGOALS) $(MAKEOVERRIDES))
 
 # --- configuration ---
 
-NOT_BUILDING = help clean distclean configure deb release site format unit-links
+NOT_BUILDING = help clean distclean configure deb release release-sign site format unit-links
 ifneq ($(filter-out $(NOT_BUILDING),$(or $(MAKECMDGOALS),all)),)
 include config.mk
 endif
@@ -88,8 +88,8 @@ export T
 # T is a test's name, or a folder if it has a slash.
 UNIT_TESTS := $(if $(findstring /,$(T)),$(call below,tests/unit/$(T),*_test.c),$(call below,tests/unit,$(or $(T),*)_test.c))
 
-GCC_BUILDS = build build/asan build/tsan build/cover
-BUILDS = $(GCC_BUILDS) build/fuzz
+FULL_BUILDS = build build/asan build/tsan build/cover
+BUILDS = $(FULL_BUILDS) build/fuzz
 
 STRICT = -std=gnu11 -Wall -Wextra -Wshadow -Werror -pthread -I.
 # For x86, gcc clears and copies structs by string instructions, which are slow to start.
@@ -111,7 +111,10 @@ build/obj/tests/unit/%: CFLAGS += -O1
 build/obj/tests/fuzz/%: CFLAGS += -O1 -Wno-conversion
 FAST_LINKER := $(if $(shell command -v ld.gold),-fuse-ld=gold)
 build/tests/unit/% build/tests/fuzz/% build/asan/tests/%: LDFLAGS += $(FAST_LINKER)
-FLAGS_build/cover = -O0 --coverage -fprofile-update=atomic
+# Tests kill most of their nodes, and gcov's counters would die with them. With %c, clang keeps them in a mapped file.
+FLAGS_build/cover = -O1 -fprofile-instr-generate='$(CURDIR)/build/cover/counts/%2m%c.profraw' -fprofile-update=atomic
+build/cover/%: CC = clang
+build/cover/obj/%: CFLAGS += -g0 -w -fcoverage-mapping -mllvm -runtime-counter-relocation
 
 # $(call objects,directory of the build,sources)
 objects = $(patsubst %.c,$(1)/obj/%.o,$(2))
@@ -210,14 +213,14 @@ build/commit: always
 	fi; \
 	[ -e $@ ] && [ "$$(cat $@)" = "$$commit" ] || echo "$$commit" >$@
 .PHONY: always
-$(foreach b,$(GCC_BUILDS),$(b)/obj/daemon/main.o): build/commit
-$(foreach b,$(GCC_BUILDS),$(b)/obj/daemon/main.o): DEFINES += -DCOMMIT='"$(shell cat build/commit)"'
+$(foreach b,$(FULL_BUILDS),$(b)/obj/daemon/main.o): build/commit
+$(foreach b,$(FULL_BUILDS),$(b)/obj/daemon/main.o): DEFINES += -DCOMMIT='"$(shell cat build/commit)"'
 
 # The paths that the programs know. holdfastd also knows the way from its own directory to its worker's.
 WORKERDIR = $(libexecdir)/holdfast
-$(foreach b,$(GCC_BUILDS),$(b)/obj/daemon/%.o $(b)/obj/ctl/%.o): DEFINES += -DSYSCONFDIR='"$(sysconfdir)"'
-$(foreach b,$(GCC_BUILDS),$(b)/obj/launcher/holdfastd.o $(b)/obj/ctl/setup/service.o): DEFINES += -DSBINDIR='"$(sbindir)"'
-$(foreach b,$(GCC_BUILDS),$(b)/obj/daemon/spawn.o): DEFINES += -DWORKERDIR='"$(WORKERDIR)"' \
+$(foreach b,$(FULL_BUILDS),$(b)/obj/daemon/%.o $(b)/obj/ctl/%.o): DEFINES += -DSYSCONFDIR='"$(sysconfdir)"'
+$(foreach b,$(FULL_BUILDS),$(b)/obj/launcher/holdfastd.o $(b)/obj/ctl/setup/service.o): DEFINES += -DSBINDIR='"$(sbindir)"'
+$(foreach b,$(FULL_BUILDS),$(b)/obj/daemon/spawn.o): DEFINES += -DWORKERDIR='"$(WORKERDIR)"' \
 	-DWORKERDIR_FROM_SBINDIR='"$(shell realpath -ms --relative-to=$(sbindir) $(WORKERDIR))"'
 
 # The page at /ui/, as rows of C. The folder is a prerequisite, so that a removed file is noticed.
@@ -263,7 +266,7 @@ FUZZED_kubernetes = ctl/data/kubernetes_object.c
 FUZZED_etcd_bolt = tests/fuzz/common/etcd_file.c
 FUZZED_etcd_wal = $(FUZZED_etcd_bolt)
 FUZZED_import = $(filter-out %/import.c %/source.c,$(wildcard ctl/import/*.c))
-$(foreach b,build build/asan,$(foreach t,$(FUZZ),$(eval $(call fuzz,$(b),$(t),$(FUZZ_COMMON) tests/fuzz/common/driver.c))))
+$(foreach b,build build/asan build/cover,$(foreach t,$(FUZZ),$(eval $(call fuzz,$(b),$(t),$(FUZZ_COMMON) tests/fuzz/common/driver.c))))
 $(foreach t,$(FUZZ),$(eval $(call fuzz,build/fuzz,$(t),$(FUZZ_COMMON) -fsanitize=fuzzer)))
 
 # What a test preloads into a node's processes.
@@ -294,11 +297,11 @@ $(1)/tests/unit/$(2): $(call objects,$(1),$(3)) tests/sets.mk
 UNIT_$(1) += $(1)/tests/unit/$(2)
 endef
 # $(call units,name,sources,flags): its rules in all builds.
-units = $(foreach b,$(GCC_BUILDS),$(eval $(call unit,$(b),$(1),$(2),$(3))))
+units = $(foreach b,$(FULL_BUILDS),$(eval $(call unit,$(b),$(1),$(2),$(3))))
 units_of = $(call units,$(basename $(notdir $(firstword $(1)))),$(call sources,$(1)),$(filter -%,$(1)))
 $(foreach t,$(UNIT_LINKS),$(call units_of,$(call links_of,$(t))))
 # All else that they link belongs to a program, whose rule has added it.
-DEPENDENCIES += $(foreach b,$(GCC_BUILDS),$(patsubst %.c,$(b)/obj/%.d,$(call below,tests/unit)))
+DEPENDENCIES += $(foreach b,$(FULL_BUILDS),$(patsubst %.c,$(b)/obj/%.d,$(call below,tests/unit)))
 
 -include $(sort $(DEPENDENCIES))
 
@@ -332,7 +335,7 @@ configure: ## makes ./configure, for other paths or another compiler; `make` kee
 deps: ## installs the Debian packages that the build needs, and with `make deps TARGET` those of that target
 	@$(PACKAGES) $(BUILD_PACKAGES)
 
-.PHONY: packages-valgrind packages-test packages-nspawn packages-tidy packages-lint packages-bench packages-demo packages-fuzz packages-browser packages-compatibility packages-systems packages-promises
+.PHONY: packages-cover packages-valgrind packages-test packages-nspawn packages-tidy packages-lint packages-bench packages-demo packages-fuzz packages-browser packages-compatibility packages-systems packages-promises
 packages-test: ; @$(PACKAGES) $(TEST_PACKAGES)
 packages-valgrind: ; @$(PACKAGES) valgrind
 packages-nspawn: ; @$(PACKAGES) $(NSPAWN_PACKAGES)
@@ -343,11 +346,15 @@ packages-tidy: ; @$(PACKAGES) $(TIDY_PACKAGES)
 packages-lint: ; @$(PACKAGES) $(LINT_PACKAGES)
 packages-bench: ; @$(PACKAGES) $(BENCH_PACKAGES)
 packages-compatibility: ; @$(PACKAGES) $(COMPATIBILITY_PACKAGES)
+packages-cover: ; @$(PACKAGES) $(BROWSER_PACKAGES) $(FUZZ_PACKAGES) llvm acl
 packages-demo: ; @$(PACKAGES) $(DEMO_PACKAGES)
 # Without them it goes on with what there is.
 packages-fuzz: ; @$(PACKAGES) $(FUZZ_PACKAGES) || :
 
-$(foreach b,$(GCC_BUILDS),$(call objects,$(b),$(TEST_SOURCES))): | packages-test
+$(foreach b,$(FULL_BUILDS),$(call objects,$(b),$(TEST_SOURCES))): | packages-test
+ALL_SOURCES = $(call below,common ctl daemon launcher tests worker) build/etcd.pb-c.c
+$(call objects,build/fuzz,$(ALL_SOURCES)): | packages-fuzz packages-test
+$(call objects,build/cover,$(ALL_SOURCES)): | packages-cover
 
 # Debian 12 has promtool only in the server's package, whose installation would open port 9090 for good. Debian 13 has it apart.
 build/prometheus: | packages-test
@@ -358,7 +365,7 @@ check long extra system-needs mutants: | $(if $(shell command -v prometheus >/de
 # Likewise etcd, which would open port 2379.
 build/etcd-server: | packages-test
 	@echo "  GET  $@"; .ci/unpack etcd-server $@
-check long extra system-needs mutants: | $(if $(shell command -v etcd),,build/etcd-server)
+check long extra nightly mistakes system-needs mutants: | $(if $(shell command -v etcd),,build/etcd-server)
 
 UNIT := $(UNIT_build) $(UNIT_build/asan)
 # Only these programs are built with ThreadSanitizer. tests/runner/tiers.py has the tests' names too.
@@ -380,9 +387,13 @@ long: $(SHIPPED) $(PROGRAMS_build/asan) $(UNIT_build/asan) $(FUZZ_build/asan) $(
 extra: $(SHIPPED) $(PROGRAMS_build/asan) $(TSAN) | packages-test ## the third tier: 1,000 universes, most nemeses, sanitized nodes, valgrind, data races, mutants of changed files; ONLY as for check
 	@set -f; tests/run --tier extra --began $(BEGAN) $(ONLY)
 
+.PHONY: nightly
+nightly: $(PROGRAMS_build) $(PRELOADS) $(VOLATILE_DISK) $(FUZZ_build/fuzz) $(FUZZ_build/asan) | packages-systems ## simulation, fuzzers, nemeses, power cuts and erring operators with fresh seeds, for MINUTES=n (120); ONLY='power fuzzers' for some; SEED=n draws the same; takes root
+	@tests/nightly/run $(MINUTES:%=--minutes %) $(SEED:%=--seed %) $(if $(ONLY),--only $(ONLY))
+
 .PHONY: quick
 quick: all build/tests/raft-script build/tests/sim | packages-test ## before a commit: runs the tests of what changed, the Raft scripts and a few seeds, in one build
-	@$(MAKE) -s --no-print-directory GCC_BUILDS= unit-links >build/unit_links
+	@$(MAKE) -s --no-print-directory FULL_BUILDS= unit-links >build/unit_links
 	@tests/quick/choose build/unit_links >build/quick
 	@$(MAKE) -s --no-print-directory PACKAGES='$(PACKAGES)' MAKE_WORDS=quick build/tests/sim \
 		$$(sed -n 's|^unit:|build/tests/unit/|p; s|^system:ui:.*|system-needs packages-browser|p; s|^system:.*|system-needs|p' build/quick)
@@ -422,8 +433,8 @@ sim: $(filter %/sim,$(PROGRAMS_build) $(PROGRAMS_build/asan)) | packages-test ##
 	@$(if $(SEED),build/tests/sim --seed $(SEED) --verbose,tests/run sim)
 
 .PHONY: cover
-cover: $(UNIT_build/cover) $(filter %/raft-script %/sim,$(PROGRAMS_build/cover)) | packages-test ## which lines of the worker's heart unit tests, scripts and simulation reach
-	@tests/cover
+cover: $(PROGRAMS_build/cover) $(UNIT_build/cover) $(FUZZ_build/cover) system-needs ## which lines of each folder the tests reach, system tests included; ONLY='system:join' adds to the last counts
+	@set -f; tests/coverage/run $(ONLY)
 
 .PHONY: mutants
 mutants: $(if $(M)$(COMPILE),,$(SHIPPED)) | packages-test ## deliberate bugs, each of which the tests must find; M=name for one, SEEDS=n of the simulation, ALL=1 goes on after the first test that finds it, COMPILE=1 only compiles them
@@ -499,6 +510,11 @@ image: all ## the OCI archive build/holdfast-etcd.tar, with the program etcd; IM
 release: ## the static program of the last commit in tarballs and images, in build/release; ARCHITECTURES=amd64 for one; CLIENT_TOOLS=folder adds etcdctl; takes root and the network
 	@$(PACKAGES) debootstrap debian-archive-keyring git
 	@release/build
+
+.PHONY: release-sign
+release-sign: ## signs the checksums of the release in FOLDER=path (build/release) with the OpenPGP key KEY=fingerprint
+	@$(PACKAGES) gpg gpg-agent
+	@release/sign "$${FOLDER:-build/release}" "$$KEY"
 
 .PHONY: release-check
 release-check: | packages-nspawn ## tries what `make release` has written; T=name for a part; takes root

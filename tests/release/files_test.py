@@ -1,6 +1,7 @@
 """What the tarballs and images contain, and that each does its job."""
 
 import filecmp
+import json
 import os
 import pathlib
 import re
@@ -23,7 +24,16 @@ NOTICES += ["GNU LESSER GENERAL PUBLIC LICENSE", "TERMS AND CONDITIONS FOR USE, 
 
 def test_every_file_has_its_checksum():
     checked = re.findall(r"(.*): OK", output_of("sha256sum", "--check", "SHA256SUMS", cwd=RELEASE))
-    assert sorted([*checked, "SHA256SUMS"]) == sorted(os.listdir(RELEASE))
+    assert {*checked, "SHA256SUMS"} == set(os.listdir(RELEASE)) - {"SHA256SUMS.asc"}
+
+
+@each_architecture
+def test_the_sbom_has_the_program_and_its_libraries(architecture, tmp_path):
+    program, *libraries = json.loads(artefact(f"*-{architecture}.spdx.json").read_text())["packages"]
+    shipped = tree_of(architecture, tmp_path) / program["packageFileName"]
+    assert program["checksums"][0]["checksumValue"] == output_of("sha256sum", shipped).split()[0]
+    listed = re.findall(r"(?m)^([^#\s]+) (\S+)$", artefact(f"*-{architecture}-libraries.txt").read_text())
+    assert [(library["name"], library["versionInfo"]) for library in libraries] == listed
 
 
 @each_architecture

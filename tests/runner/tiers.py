@@ -169,6 +169,7 @@ def pytest_job(kind, build, name, *arguments, seconds=1200, variables=(), **more
 
 def runner_jobs():
     tests = (("choose", "tests/quick/choose_test.py"), ("tiers", "tests/runner/tiers_test.py"))
+    tests += (("nightly", "tests/nightly/nightly_test.py"), ("coverage", "tests/coverage/shares_test.py"))
     return [Job("runner", "run_test", ["tests/run_test"]), *(pytest_job("runner", "build", name, path) for name, path in tests)]
 
 

@@ -484,7 +484,7 @@ static void draw_first_admins(struct plan *p)
 
 bool plan_is_disaster(uint64_t seed)
 {
-	return seed / 10000 == DISASTER_SEED / 10000;
+	return seed / 10000 == DISASTER_SEED / 10000 || seed >= FRESH_DISASTERS_SEED;
 }
 
 void plan_draw(struct plan *p, uint64_t seed, struct span length)

@@ -24,6 +24,8 @@ bool fault_find(const char *name, enum fault *out);
 #define NODES_MAX 7
 /* The ten thousand seeds from this one on are disasters (disaster.h). */
 #define DISASTER_SEED 30000
+/* So are all from this one on, for searches with fresh seeds. */
+#define FRESH_DISASTERS_SEED (UINT64_C(1) << 60)
 #define PLAN_LENGTH span_ms(60000) /* unless another is asked for */
 /* After healing every kind of request is answered by every node, and all states are equal, within this. */
 #define PLAN_RECOVERY span_ms(15000)
