@@ -47,6 +47,8 @@ static const char conclusion[] =
     "Written by the install command, so that root can act as an admin on a node's machine.\n"
     "It has the lowest precedence, and is ignored if a CA or a certificate is set elsewhere.\n"
     ".SH ENVIRONMENT\nVariables override the files, and options override variables.\n"
+    "The commands lock, run and watch pass their settings to CMD as variables.\n"
+    "If a holdfastctl there names another file with \\-\\-config, that file overrides them.\n"
     ".TP\n.B HOLDFAST_ENDPOINTS, HOLDFAST_TOKEN_FILE, ...\nAny setting from the files, in upper case.\n"
     ".TP\n.B HOLDFAST_CONFIG, HOLDFAST_FENCE\nLike \\-\\-config and \\-\\-fence.\n"
     ".TP\n.B HOLDFAST_YES\nSet it to 1 to imply \\-\\-yes in scripts that run on a terminal.\n"

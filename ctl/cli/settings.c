@@ -5,6 +5,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "common/text/ini_file.h"
@@ -14,6 +15,9 @@
 
 #define SYSTEM_FILE SETTINGS_FOLDER "/client.conf"
 #define NAME_BYTES 48
+#define VARIABLE "holdfast_"
+/* A parent repeats each setting that it exports under this prefix. So a child can tell those from the variables of its user. */
+#define PARENTS_COPY "holdfast_parent_"
 
 static const char *token;
 static bool from_etcdctl[OPTIONS];
@@ -24,11 +28,11 @@ struct settings_file {
 };
 
 /* "token-file" is token_file in a file, and HOLDFAST_TOKEN_FILE in the environment. */
-static const char *spell_setting(enum option_id id, bool variable, char out[NAME_BYTES])
+static const char *spell_setting(enum option_id id, const char *prefix, char out[NAME_BYTES])
 {
-	snprintf(out, NAME_BYTES, "%s%s", variable ? "holdfast_" : "", option_rows[id].name);
+	snprintf(out, NAME_BYTES, "%s%s", prefix, option_rows[id].name);
 	for (char *at = out; *at != '\0'; at++)
-		*at = *at == '-' ? '_' : variable ? (char)toupper(*at) : *at;
+		*at = *at == '-' ? '_' : *prefix != '\0' ? (char)toupper(*at) : *at;
 	return out;
 }
 
@@ -42,7 +46,7 @@ static const char *find_variable(const char *name)
 static void take_variable(enum option_id id)
 {
 	char name[NAME_BYTES];
-	const char *value = find_variable(spell_setting(id, true, name));
+	const char *value = find_variable(spell_setting(id, VARIABLE, name));
 
 	if (value != NULL && !option_given(id))
 		option_set(id, value, name);
@@ -54,7 +58,7 @@ static enum option_id find_setting(const char *section, const char *name)
 	char known[NAME_BYTES];
 	enum option_id id = 0;
 
-	while (id < OPT_CONFIG && (*section != '\0' || strcmp(name, spell_setting(id, false, known)) != 0))
+	while (id < OPT_CONFIG && (*section != '\0' || strcmp(name, spell_setting(id, "", known)) != 0))
 		id++;
 	return id;
 }
@@ -154,24 +158,56 @@ static void read_etcdctl_variable(enum option_id id, const char *name)
 		option_set(id, find_variable(name), name);
 }
 
+static bool is_from_parent(enum option_id id)
+{
+	char name[NAME_BYTES];
+	const char *value = find_variable(spell_setting(id, VARIABLE, name));
+	const char *copy = find_variable(spell_setting(id, PARENTS_COPY, name));
+
+	return value != NULL && copy != NULL && strcmp(value, copy) == 0;
+}
+
+static bool is_file_of_parent(const char *path)
+{
+	char name[NAME_BYTES];
+	const char *parents = find_variable(spell_setting(OPT_CONFIG, PARENTS_COPY, name));
+	struct stat a, b;
+
+	return parents != NULL && stat(path, &a) == 0 && stat(parents, &b) == 0 && a.st_dev == b.st_dev &&
+	       a.st_ino == b.st_ino;
+}
+
+/* A child that names a file of its own may mean another cluster, so that file wins over the settings of its parent. */
+static void take_variables_and_files(void)
+{
+	bool has_own_file;
+
+	take_variable(OPT_CONFIG);
+	has_own_file = option_given(OPT_CONFIG) && !is_file_of_parent(option_text(OPT_CONFIG));
+	for (enum option_id id = 0; id < OPT_CONFIG; id++)
+		if (!has_own_file || !is_from_parent(id))
+			take_variable(id);
+	if (option_given(OPT_CONFIG))
+		take_settings_file(option_text(OPT_CONFIG), true);
+	else
+		take_usual_files();
+	for (enum option_id id = 0; id < OPT_CONFIG; id++)
+		take_variable(id);
+}
+
 void settings_gather(void)
 {
 	const char *yes = find_variable("HOLDFAST_YES");
 
 	if (!option_given(OPT_TOKEN_FILE))
 		token = find_variable("HOLDFAST_TOKEN");
-	for (enum option_id id = 0; id <= OPT_CONFIG; id++)
-		take_variable(id);
 	take_variable(OPT_FENCE);
 	read_etcdctl_variable(OPT_CACERT, "ETCDCTL_CACERT");
 	read_etcdctl_variable(OPT_CERT, "ETCDCTL_CERT");
 	read_etcdctl_variable(OPT_KEY, "ETCDCTL_KEY");
 	if (yes != NULL && strcmp(yes, "1") == 0)
 		take_variable(OPT_YES);
-	if (option_given(OPT_CONFIG))
-		take_settings_file(option_text(OPT_CONFIG), true);
-	else
-		take_usual_files();
+	take_variables_and_files();
 }
 
 bool settings_is_from_etcdctl(enum option_id id)
@@ -205,8 +241,12 @@ void settings_export(void)
 		if (id == OPT_OUTPUT || !option_given(id))
 			continue;
 		char *path = option_rows[id].kind == KIND_PATH ? make_path_absolute(option_text(id)) : NULL;
+		const char *value = path != NULL ? path : option_text(id);
+		const char *before = find_variable(spell_setting(id, VARIABLE, name));
 
-		setenv(spell_setting(id, true, name), path != NULL ? path : option_text(id), 1);
+		if (id == OPT_CONFIG || before == NULL || strcmp(before, option_text(id)) != 0)
+			setenv(spell_setting(id, PARENTS_COPY, name), value, 1);
+		setenv(spell_setting(id, VARIABLE, name), value, 1);
 		free(path);
 	}
 }

@@ -78,6 +78,25 @@ def test_an_unreadable_home_is_no_obstacle(nodes):
         path.parents[2].chmod(0o700)
 
 
+@pytest.mark.parametrize("parent", ["lock j", "run", "watch --since 0 -n 1 who", "lock j -- holdfastctl run"])
+def test_a_child_reaches_the_cluster_that_it_names(nodes, parent):
+    a, b = nodes.node("a").start(), nodes.node("b").start()
+    ctl = Ctl(nodes)
+    for name, node in ("a", a), ("b", b):
+        pathlib.Path(nodes.directory, f"{name}.conf").write_text(f"endpoints = {node.http}\n")
+        ctl(f"-c {name}.conf put who {name}")
+    for outer, inner, reached in [
+        ("holdfastctl -c a.conf", "holdfastctl", "a"),
+        ("holdfastctl -c a.conf", "holdfastctl -c b.conf", "b"),
+        ("holdfastctl -c a.conf", "env HOLDFAST_CONFIG=b.conf holdfastctl", "b"),
+        ("holdfastctl -c a.conf", "holdfastctl -c /dev/null", "a"),
+        (f"holdfastctl -e {a.http}", "holdfastctl -c b.conf", "b"),
+        (f"holdfastctl -c b.conf -e {a.http}", "holdfastctl -c ./b.conf", "a"),
+        (f"HOLDFAST_ENDPOINTS={a.http} holdfastctl", "holdfastctl -c b.conf", "a"),
+    ]:
+        assert set(shell(ctl, f"{outer} {parent} -- {inner} get who").out) == {reached}
+
+
 def test_files_are_read_as_editors_save_them(nodes):
     authority = Authority(nodes)
     node = with_https(nodes.node(http_tls_clients="require", http_tls_client_ca=authority.path), authority).start()
