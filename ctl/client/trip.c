@@ -2,6 +2,8 @@
 
 #include <curl/curl.h>
 #include <fcntl.h>
+#include <openssl/pem.h>
+#include <openssl/ssl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
@@ -27,6 +29,7 @@ struct trip_inside {
 	curl_off_t uploaded;
 	const char *declined; /* by the screen, and why */
 	json_t *json;
+	X509 *certificate; /* the node's; NULL without TLS */
 	bool borrows; /* it uses etcdctl's files for TLS */
 	char problem[PROBLEM_BYTES];
 	char *first_problem; /* of the try without those files; NULL: there was none */
@@ -72,8 +75,13 @@ static size_t on_trip_data(char *data, size_t one, size_t size, void *arg)
 static int on_trip_connected(void *arg, char *far, char *near, int far_port, int near_port)
 {
 	struct trip *t = arg;
+	struct curl_tlssessioninfo *tls = NULL;
 
 	(void)far, (void)near, (void)far_port, (void)near_port;
+	if (t->inside->certificate == NULL &&
+	    curl_easy_getinfo(t->inside->easy, CURLINFO_TLS_SSL_PTR, &tls) == CURLE_OK &&
+	    tls->backend == CURLSSLBACKEND_OPENSSL && tls->internals != NULL)
+		t->inside->certificate = SSL_get1_peer_certificate(tls->internals);
 	t->resent = t->sent;
 	t->sent = true;
 	return CURL_PREREQFUNC_OK;
@@ -398,10 +406,23 @@ void trip_free(struct trip *t)
 	curl_easy_cleanup(t->inside->easy);
 	curl_slist_free_all(t->inside->headers);
 	json_decref(t->inside->json);
+	X509_free(t->inside->certificate);
 	buf_free(&t->body);
 	free(t->inside->first_problem);
 	free(t->inside);
 	free(t);
+}
+
+bool trip_has_met_certificate(const struct trip *t, struct bytes pem)
+{
+	BIO *in = BIO_new_mem_buf(pem.data, (int)pem.size);
+	X509 *expected = in != NULL ? PEM_read_bio_X509(in, NULL, NULL, NULL) : NULL;
+	const bool is_same = expected != NULL && t->inside->certificate != NULL &&
+			     X509_cmp(expected, t->inside->certificate) == 0;
+
+	X509_free(expected);
+	BIO_free(in);
+	return is_same;
 }
 
 const char *trip_text(struct trip *t)

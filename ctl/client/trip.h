@@ -53,6 +53,8 @@ void trip_free(struct trip *t);
 bool trip_is_denied(const struct trip *t);
 /* Is the node's certificate trusted, but does not cover the address? */
 bool trip_is_misnamed(const struct trip *t);
+/* Has the node presented the first certificate of this file? */
+bool trip_has_met_certificate(const struct trip *t, struct bytes pem);
 /* The node's time of day when it answered; -1 if it is not known. */
 time_t trip_date(struct trip *t);
 

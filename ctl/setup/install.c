@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "common/conf/conf_input.h"
+#include "common/conf/conf_type.h"
 #include "ctl/cli/options.h"
 #include "ctl/cli/settings.h"
 #include "ctl/command.h"
@@ -25,7 +26,8 @@ struct installation {
 	const char *source;
 	struct conf *wanted; /* of the source */
 	struct conf *present; /* all that the service reads now */
-	const char *data;
+	const char *present_data;
+	const char *data; /* that the service will use */
 	gid_t group;
 	struct path staged;
 };
@@ -54,6 +56,11 @@ static bool is_option_among(const struct conf_option *o, const char *names)
 	return is_among;
 }
 
+static bool is_origin_below(const char *origin, const char *place)
+{
+	return origin != NULL && bytes_begins(bytes_text(origin), bytes_text(place));
+}
+
 /* The leftovers of an earlier set-up would win over the folder, and could open the node. */
 static void refuse_competing_options(const struct installation *in)
 {
@@ -63,7 +70,7 @@ static void refuse_competing_options(const struct installation *in)
 	for (size_t n = 0; (o = conf_difference(in->present, in->wanted, &n)) != NULL;) {
 		const char *origin = conf_origin(in->present, o);
 
-		if (origin == NULL || bytes_begins(bytes_text(origin), bytes_text(LINK ":")) ||
+		if (origin == NULL || is_origin_below(origin, LINK ":") ||
 		    (conf_origin(in->wanted, o) == NULL &&
 			!is_option_among(o, " cluster.members peer.secret_file peer.protect ")))
 			continue;
@@ -78,11 +85,34 @@ static void refuse_competing_options(const struct installation *in)
 static void refuse_other_member(const struct installation *in)
 {
 	if (strcmp(in->present->node_id, in->wanted->node_id) != 0 && is_trust_mutual(in->source) &&
-	    old_data_exists(in->data) && service_is_running())
+	    old_data_exists(in->present_data) && service_is_running())
 		quit(EXIT_FAILED,
 		    "nothing was installed, because this machine runs %s of the same cluster, and the folder "
 		    "is for %s. If this is the right machine, stop that node first",
 		    in->present->node_id, in->wanted->node_id);
+}
+
+/* With an empty directory, the nodes would found an empty cluster. */
+static void refuse_other_directory(const struct installation *in)
+{
+	if (!option_given(OPT_SET_ASIDE) && old_data_exists(in->present_data) && !old_data_exists(in->data))
+		quit(EXIT_FAILED,
+		    "nothing was installed, because the node's data is in %s, but with this folder it would "
+		    "use %s, which has none. "
+		    "Set [node] data in the folder's holdfast.conf, or stop the node and move the data. To "
+		    "start without it, add --set-aside",
+		    in->present_data, in->data);
+}
+
+/* A folder from another run of init lacks what an operator has added to the old one, such as the target of the backup. */
+static void warn_of_dropped_options(const struct conf *before, const struct conf *after)
+{
+	const struct conf_option *o;
+
+	for (size_t n = 0; (o = conf_difference(before, after, &n)) != NULL;)
+		if (conf_origin(before, o) != NULL && conf_origin(after, o) == NULL)
+			remark("warning: the previous folder set [%s] %s, and this one does not", o->section,
+			    o->name);
 }
 
 static void refuse_abandoned_data(const struct installation *in)
@@ -205,9 +235,24 @@ static void claim_system_folder(void)
 
 /* --- the command --- */
 
+static const char *data_directory_of(const struct conf *c)
+{
+	return c->node_data[0] != '\0' ? c->node_data : SERVICE_DATA;
+}
+
+/* The service reads holdfast.conf, then the folder, and then the operator's files in conf.d. */
+static bool stays_in_directory(const struct installation *in)
+{
+	const struct conf_type *type;
+	const char *origin = conf_origin(in->present, conf_find("node", "data", &type));
+
+	return !is_origin_below(origin, LINK ":") &&
+	       (in->wanted->node_data[0] == '\0' || is_origin_below(origin, SETTINGS_FOLDER "/conf.d/"));
+}
+
 static struct installation survey_installation(const char *source)
 {
-	struct installation in = { .source = source, .data = SERVICE_DATA };
+	struct installation in = { .source = source };
 
 	if (source[0] == '\0' || !files_exist(source, KIT_NODE_CONF) ||
 	    !files_exist(source, node_pair.certificate))
@@ -217,10 +262,8 @@ static struct installation survey_installation(const char *source)
 	in.group = service_prepare();
 	claim_system_folder();
 	in.present = files_read_conf(SETTINGS_FOLDER);
-	if (in.present->node_data[0] != '\0')
-		in.data = in.present->node_data;
-	else if (in.wanted->node_data[0] != '\0')
-		in.data = in.wanted->node_data;
+	in.present_data = data_directory_of(in.present);
+	in.data = data_directory_of(stays_in_directory(&in) ? in.present : in.wanted);
 	return in;
 }
 
@@ -259,6 +302,7 @@ static const char *activate_installation(const struct installation *in)
 	struct conf *now = files_read_conf(SETTINGS_FOLDER);
 	const bool needs_restart = differs_beyond_reload(in->present, now);
 
+	warn_of_dropped_options(in->present, now);
 	conf_free(now);
 	if (!service_is_running()) {
 		service_start();
@@ -266,6 +310,10 @@ static const char *activate_installation(const struct installation *in)
 	}
 	if (!needs_restart) {
 		service_reload();
+		/* No failure: after certificates have expired, no node is ready until most have new ones. */
+		if (old_data_exists(in->data) &&
+		    !service_is_ready(INSTALLED "/" KIT_CLIENT_CONF, in->wanted->http_advertise))
+			remark("warning: the node is not ready; restart no other node until it is");
 		return "reloaded";
 	}
 	service_stop();
@@ -282,6 +330,7 @@ int command_install(const struct call *call)
 
 	option_exclude(OPT_SET_ASIDE, OPT_KEEP_DATA);
 	in = survey_installation(call->words[0]);
+	refuse_other_directory(&in);
 	stage_installation(&in);
 	if (option_given(OPT_SET_ASIDE) || !is_update_of_node(&in))
 		retire_present_node(&in);

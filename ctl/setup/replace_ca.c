@@ -104,6 +104,8 @@ int command_cert_replace_ca(const struct call *call)
 	struct kit k = kit_open(call->words[0]);
 	const char *step = call->words[1];
 
+	if (option_given(OPT_DAYS) && strcmp(step, "switch") != 0)
+		quit(EXIT_USAGE, "only the step switch issues certificates, so give --days there");
 	if (strcmp(step, "add") == 0)
 		add_next_generation(&k);
 	else if (strcmp(step, "switch") == 0)

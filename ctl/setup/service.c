@@ -88,10 +88,24 @@ void service_reload(void)
 	    "if an option needs a restart: systemctl restart holdfast");
 }
 
+static char *word_readiness_check(const char *client_conf, const char *url, const char *timeout)
+{
+	return xasprintf("holdfastctl wait-ready --timeout %s --config %s --endpoints %s", timeout,
+	    path_quote(client_conf).text, path_quote(url).text);
+}
+
+bool service_is_ready(const char *client_conf, const char *url)
+{
+	char *command = word_readiness_check(client_conf, url, "3s");
+	const bool is_ready = run_quietly(command);
+
+	free(command);
+	return is_ready;
+}
+
 void service_wait_ready(const char *client_conf, const char *url)
 {
-	char *command = xasprintf("holdfastctl wait-ready --timeout 1m --config %s --endpoints %s",
-	    path_quote(client_conf).text, path_quote(url).text);
+	char *command = word_readiness_check(client_conf, url, "1m");
 
 	command_service(command, "the folder is installed, but the node is not ready after its restart; "
 				 "update no other node until it is");

@@ -12,6 +12,7 @@ gid_t service_prepare(void);
 /* Does holdfastd accept this folder, with its certificates and their dates? If not, it has said why. */
 bool service_accepts(const char *folder);
 bool service_is_running(void);
+bool service_is_ready(const char *client_conf, const char *url);
 void service_stop(void);
 /* Also enables it. */
 void service_start(void);

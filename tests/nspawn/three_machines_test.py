@@ -63,3 +63,14 @@ def test_no_wrong_folder_or_leftover_replaces_a_running_node(host):
     assert host.must("holdfastctl --config /root/again/admin/client.conf get a") == "1"
     host.must("rm -r /etc/holdfast && holdfastctl install --keep-data /root/again/localhost")
     assert host.must("holdfastctl get a") == "1"
+
+
+def test_no_folder_leaves_the_data_or_an_option_behind_unnoticed(host):
+    own = "printf '[node]\\ndata = /var/lib/holdfast/%s\\n' {} >>/root/{}/localhost/holdfast.conf".format
+    again = "holdfastctl install --keep-data /root/again/localhost"
+    host.must("cd /root; cp -r prod moved; holdfastctl init again localhost; printf '[log]\\njson = yes\\n' >>prod/localhost/holdfast.conf")
+    host.must(f"{own('first', 'prod')}; {own('second', 'moved')}; {INSTALL} && holdfastctl put a 1")
+    for command in again, "holdfastctl install /root/moved/localhost":
+        assert "data is in /var/lib/holdfast/first" in refusal(host, command)
+    assert "previous folder set [log] json" in host.must(f"{own('first', 'again')}; {again} 2>&1")
+    assert host.must("holdfastctl get a") == "1"

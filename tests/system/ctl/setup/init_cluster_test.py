@@ -76,6 +76,18 @@ def test_no_step_of_a_new_ca_goes_ahead_of_a_node(nodes):
     assert not list(kit.path.glob(".*"))
 
 
+def test_the_check_tells_certificates_of_equal_expiry_apart(nodes):
+    kit = Kit(nodes, 1).up()
+    for _ in range(2):
+        kit("cert renew prod --days 3650")
+        assert "another certificate" in kit("cert check prod", status=9).err
+        kit.running["127.0.0.1"].stop()
+        kit.copy_folder("127.0.0.1")
+        kit.running["127.0.0.1"].start()
+        kit("cert check prod")
+    assert "switch" in kit("cert replace-ca prod add --days 30", status=2).err
+
+
 def test_one_node_grows_to_three_and_its_founder_can_be_replaced(nodes):
     kit = Kit(nodes, 1).up()
     shutil.rmtree(kit.path / "admin")
