@@ -217,7 +217,8 @@ const struct conf_type conf_type_path = { read_text, show_text, release_text, fa
 
 static enum err read_names(void *field, const char *text, const struct conf_option *o, struct buf *why)
 {
-	if (strpbrk(text, "\"'[]()=/") == NULL)
+	/* [backup] recipients has a stricter check of its own, whose message never shows a secret key. */
+	if (strcmp(o->section, "backup") == 0 || strpbrk(text, "\"'[]()=/") == NULL)
 		return read_text(field, text, o, why);
 	buf_printf(why, "%s is not a list like n4, 10.0.0.4, *.db.example.com", text);
 	return ERR_BAD_REQUEST;

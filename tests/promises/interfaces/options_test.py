@@ -21,6 +21,12 @@ CLIENT_TLS = {"listen-client-urls": TLS, "advertise-client-urls": TLS, "cert-fil
               "client-cert-auth": "true", "client-cert-file": "crt", "client-key-file": "key"}
 PEER_TLS = {"listen-peer-urls": TLS, "initial-advertise-peer-urls": TLS, "peer-cert-file": "crt", "peer-key-file": "key",
             "peer-trusted-ca-file": "crt", "peer-client-cert-auth": "true"}
+WIDER_TYPES = {
+    "audit, file: text -> path", "backup, directory: text -> path", "cluster, join: addresses -> urls",
+    "http, advertise: addr -> url", "http, listen: addr -> listeners", "limits, key: bytes -> size",
+    "limits, value: bytes -> size", "node, data: text -> path", "node, run: text -> path",
+    "peer, tls_names: text -> names",
+}
 ETCD_SETS = [
     CLIENT_TLS,
     PEER_TLS,
@@ -72,6 +78,13 @@ def test_options(old, new, verdict):
     bounds = [(f"--{section}-{name}".replace("_", "-"), value) for section, name, *both in rows for value in both]
     faults = [fault for bound in bounds for fault in other_settings(old, new, *bound) if "status" in fault]
     verdict.probe(f"options: the {len(bounds)} least and greatest values are taken", faults)
+
+
+def test_types_of_options(old, new, verdict):
+    """A type decides how a value is read, such as what separates the items of a list."""
+    then, now = (dict(re.findall(r"^OPT\((\w+, \w+), (\w+)", build.text("common/**/option.def"), re.M)) for build in (old, new))
+    changes = {f"{name}: {kind} -> {now.get(name)}" for name, kind in then.items() if now.get(name) != kind}
+    verdict.probe(f"options: all {len(then)} have their type, or one that reads more", sorted(changes - WIDER_TYPES))
 
 
 def test_flags_and_variables(old, new, verdict):
