@@ -23,15 +23,23 @@ static void forget_short_variables(void)
 #undef FLAG
 }
 
+static bool has_own_flag(const struct settings *s, const char *flag)
+{
+	for (size_t i = 0; i < s->own.count; i++)
+		if (strcspn(s->own.list[i], "=") == strlen(flag) &&
+		    strncmp(s->own.list[i], flag, strlen(flag)) == 0)
+			return true;
+	return false;
+}
+
 /* These flags of holdfastd start nothing, so the directory stays as it is. */
 static bool only_asks(const struct settings *s)
 {
 	static const char *const questions[] = { "--print", "--T", "--test", "--t", "--help", "--version" };
 
-	for (size_t i = 0; i < s->own.count; i++)
-		for (size_t q = 0; q < sizeof(questions) / sizeof(questions[0]); q++)
-			if (strcmp(s->own.list[i], questions[q]) == 0)
-				return true;
+	for (size_t q = 0; q < sizeof(questions) / sizeof(questions[0]); q++)
+		if (has_own_flag(s, questions[q]))
+			return true;
 	return false;
 }
 
@@ -52,7 +60,7 @@ __attribute__((noreturn)) static void start_member(const struct settings *s, cha
 	if (!holdfastd_run(&a, (const char *[]){ "-T", NULL }))
 		fatalx(EXIT_FAILURE, "this member cannot start with these flags");
 
-	if (!member_dir_claim(paths.data, paths.wal, settings_join(s)))
+	if (!member_dir_claim(paths.data, paths.wal, settings_join(s), has_own_flag(s, "--restore")))
 		holdfastd_add_takeover(s, &paths, &a);
 	else if (settings_is_on(s, FLAG_FORCE_NEW_CLUSTER) && access(paths.node, F_OK) == 0 &&
 		 !holdfastd_run(&a, (const char *[]){ "--recover-alone", "--yes", NULL }))

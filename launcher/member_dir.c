@@ -223,7 +223,7 @@ bool member_dir_fits_guard(const char *path, const char *wal_path, bool joins)
 }
 
 /* Beside the guard, member/snap/db means nothing: etcd makes an empty one before it looks at its WAL. */
-bool member_dir_claim(const char *path, const char *wal_path, bool joins)
+bool member_dir_claim(const char *path, const char *wal_path, bool joins, bool restores)
 {
 	struct member_dirs m = { path, wal_path, .disk = open_directory("--data-dir", path) };
 	struct etcd_guard guard;
@@ -236,7 +236,7 @@ bool member_dir_claim(const char *path, const char *wal_path, bool joins)
 		fatalx(EXIT_FAILURE, "cannot read %s/" ETCD_GUARD_PATH ": %s", path, err_text(e));
 	m.has_guard = e == ERR_OK;
 	count_member_files(&m);
-	if (!fits_guard(&m, &guard, joins))
+	if (!fits_guard(&m, &guard, joins || restores))
 		exit(EXIT_FAILURE);
 	if (guard.had_none && m.has_log)
 		fatalx(EXIT_FAILURE,

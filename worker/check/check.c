@@ -124,7 +124,7 @@ static void report_data(struct member_check *m, bool is_running)
 static void report_access(const struct member_check *m)
 {
 	if (m->conf->etcd_jwt_verify_only)
-		(m->is_locked ? log_warnx : log_errorx)(ETCD_LOAD_VERIFY_ONLY);
+		(m->is_locked || m->load.is_own ? log_warnx : log_errorx)(ETCD_LOAD_VERIFY_ONLY);
 	if (!m->load.has_access_control)
 		return;
 	if (!m->conf->etcd_jwt_verify_only && m->conf->access_login_lifetime.ns != 0)

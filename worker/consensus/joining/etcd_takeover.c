@@ -47,7 +47,7 @@ static void refuse_if_in_doubt(struct etcd_takeover *t)
 	if (!etcd_load_has_room(&t->load, &doubts) && t->load.doubt != NULL)
 		buf_append_text(&doubts, " ");
 	buf_append_text(&doubts, t->load.doubt != NULL ? t->load.doubt : "");
-	if (t->worker->conf->etcd_jwt_verify_only)
+	if (t->worker->conf->etcd_jwt_verify_only && !t->load.is_own)
 		buf_printf(&doubts, "%s" ETCD_LOAD_VERIFY_ONLY, doubts.size > 0 ? " " : "");
 	if (doubts.size > 0 && !t->files.locked)
 		fatalx(EX_IOERR,

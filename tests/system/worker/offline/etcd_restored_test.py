@@ -1,5 +1,8 @@
 """The program etcd on a directory of etcd's, and on one that etcdctl has restored from a snapshot of either store."""
 
+import shutil
+import subprocess
+
 import pytest
 import requests
 from etcd3.etcdrpc import rpc_pb2 as pb
@@ -8,7 +11,7 @@ from etcd_data import EVERYTHING, client_of, events_between, launch_etcd, servin
 from etcd_members import peer_url
 from etcd_users import User, b64, enable_auth
 from launched import initial_cluster, launch
-from migrations import etcdctl
+from migrations import etcdctl, keys, put
 from nodes import PATIENCE, bearer, wait_until
 
 
@@ -41,6 +44,19 @@ def test_the_hash_has_a_secret_after_a_takeover_and_after_a_restore(nodes):
     node.kill_all()
     assert_digest(start(node))
     assert_digest(start(restored(node, "--user=root:root-pw")))
+
+
+def test_no_refusal_of_a_migration_stops_a_restore_of_holdfasts_own_data(nodes):
+    node, public = start(nodes.node(), launch_etcd), f"{nodes.directory}/pub.pem"
+    put(node, "first")
+    node.stop()
+    new = restored(start(node))
+    subprocess.run(f"openssl genrsa 2048 | openssl rsa -pubout -out {public}", shell=True, check=True)
+    assert keys(serving(launch(new, f"--auth-token=jwt,pub-key={public},sign-method=RS256"))).keys() == {"first"}
+    node.stop()
+    shutil.rmtree(f"{node.data}/member/holdfast")
+    assert launch(node, initial_cluster([node]), f"--holdfast-restore={node.data}.db").wait_exit() == 0
+    assert keys(start(node)).keys() == {"first"}
 
 
 @pytest.mark.parametrize("saver, first_user", [(launch_etcd, launch), (launch, launch), (launch, launch_etcd)],
