@@ -38,6 +38,12 @@ static enum err propose_draft(
 	return e;
 }
 
+/* The answer to a heartbeat needs no disk. A member that is short of space is sent no writes, so it cannot be timed. */
+static bool is_storing(const struct raft *r, const struct progress *p, struct instant now)
+{
+	return is_answering(r, p, now) && (p->space != RAFT_SPACE_ENOUGH || !pace_is_overdue(r, p, now));
+}
+
 /* A majority of the new voters must answer, or the cluster could commit nothing afterwards (M13). A new leader gives them an
  * election timeout for that. */
 static enum err propose_voters(
@@ -48,7 +54,7 @@ static enum err propose_voters(
 	for (size_t i = 0; i < d->count; i++)
 		if (d->members[i].roles & RAFT_VOTER)
 			next.incoming.ids[next.incoming.count++] = d->members[i].incarnation;
-	if (quorum_passes(r, &next, now, true, is_answering))
+	if (quorum_passes(r, &next, now, true, is_storing))
 		return propose_draft(r, d, now, pos);
 	return quorum_is_heard(r, &next, now) ? ERR_CHANGING : ERR_NO_QUORUM;
 }

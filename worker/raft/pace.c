@@ -78,6 +78,12 @@ struct span pace_patience(const struct raft *r, const struct progress *p, struct
 	return (struct span){ r->o.election.ns + MIN(2 * ns, span_ms(SHARED_DELAY_MS_MAX).ns) };
 }
 
+bool pace_is_overdue(const struct raft *r, const struct progress *p, struct instant now)
+{
+	return p->timed.index != 0 &&
+	       instant_passed(instant_add(p->timed.since, pace_patience(r, p, now)), now);
+}
+
 /* ---- a sync that is overdue ---- */
 
 /* It takes two looks, a heartbeat apart. After SIGSTOP or a suspended machine the last sync looks old, but returns in a moment. */
