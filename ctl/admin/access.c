@@ -9,6 +9,7 @@
 #include "ctl/io/grid.h"
 #include "ctl/client/pages.h"
 #include "ctl/admin/token_output.h"
+#include "ctl/client/kit_names.h"
 
 static struct query query_principal(const char *method, const char *name)
 {
@@ -150,12 +151,55 @@ static json_t *password_of_option(void)
 	return password;
 }
 
+/* Returns NULL if it is new, or cannot be read. */
+static json_t *find_principal(const char *name)
+{
+	struct query q = query_principal("GET", name);
+	struct verdict v = failover_try(&q);
+	json_t *principal = v.status == EXIT_OK ? json_incref(trip_json(v.trip)) : NULL;
+
+	if (v.status == EXIT_UNAVAILABLE)
+		verdict_require(&v);
+	verdict_free(&v);
+	return principal;
+}
+
+/* Without these links, the operator would be locked out, and no node could join or repair itself. */
+static bool is_name_from_init(const char *name)
+{
+	return strcmp(name, KIT_NODE_URI) == 0 || strcmp(name, KIT_ADMIN_URI) == 0;
+}
+
+/* Whoever adds one thing with this command may not expect that it replaces all the others. */
+static void warn_of_losses(const char *name, const json_t *before, const json_t *after)
+{
+	if (*doc_text(before, "certificate") != '\0' && !doc_has(after, "certificate"))
+		remark("warning: %s is no longer linked to the certificate %s; to keep that, repeat the "
+		       "command with --certificate-name",
+		    name, doc_text(before, "certificate"));
+	if (doc_at(before, "roles", 0) != NULL && !doc_has(after, "roles"))
+		remark("warning: %s has lost its roles; to keep them, repeat the command with --roles", name);
+	if (doc_at(before, "grants", 0) != NULL && doc_at(after, "grants", 0) == NULL &&
+	    !doc_is(after, "admin"))
+		remark("warning: %s has lost all its own permissions, because the command names none", name);
+}
+
 int command_access_set(const struct call *call)
 {
-	return send_principal(call->words[0],
-	    json_pack("{sosbss*so*so*}", "grants", grant_words_parse(call->words + 1), "admin",
-		option_given(OPT_ADMIN), "certificate", option_text(OPT_CERTIFICATE_NAME), "roles",
-		roles_of_option(), "password", password_of_option()));
+	json_t *body = json_pack("{sosbss*so*so*}", "grants", grant_words_parse(call->words + 1), "admin",
+	    option_given(OPT_ADMIN), "certificate", option_text(OPT_CERTIFICATE_NAME), "roles",
+	    roles_of_option(), "password", password_of_option());
+	json_t *before = find_principal(call->words[0]);
+	int status;
+
+	if (is_name_from_init(doc_text(before, "certificate")) && option_given(OPT_ADMIN) &&
+	    !option_given(OPT_CERTIFICATE_NAME))
+		json_object_set(body, "certificate", json_object_get(before, "certificate"));
+	if ((status = send_principal(call->words[0], json_incref(body))) == EXIT_OK)
+		warn_of_losses(call->words[0], before, body);
+	json_decref(before);
+	json_decref(body);
+	return status;
 }
 
 static int revoke_token(const char *name)

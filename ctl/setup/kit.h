@@ -1,6 +1,7 @@
 #ifndef CTL_SETUP_KIT_H
 #define CTL_SETUP_KIT_H
 
+#include "ctl/client/kit_names.h"
 #include "ctl/setup/authorities.h"
 #include "ctl/setup/hosts.h"
 
@@ -15,10 +16,6 @@
 /* These keep --names in each node's folder, and --days in each folder that it was given for. */
 #define KIT_NAMES "names"
 #define KIT_DAYS "days"
-/* The names by which the cluster knows a certificate. The first two are admins, and a client's name follows the third. */
-#define KIT_NODE_URI "urn:holdfast:node"
-#define KIT_ADMIN_URI "urn:holdfast:admin"
-#define KIT_CLIENT_URI "urn:holdfast:client:"
 
 extern const struct pair_names node_pair, client_pair;
 

@@ -115,13 +115,13 @@ def test_pages_are_one_snapshot(nodes):
 
 def test_a_write_whose_answer_is_lost_takes_effect_once(nodes):
     ctl, node = ready(nodes)
-    with Relay(node, lambda n, answer: b"") as relay:
+    with Relay(node, lambda n, answer: answer if n == 3 else b"") as relay:  # the third request is a read
         both = f"-e {relay.http},{node.http}"
         ctl(f"{both} put keyed 1")
         assert relay.count == 1
         assert "may or may not" in ctl(f"{both} put bare 1 --once", 6).err
         ctl(f"{both} access set somebody", 6)
-        assert relay.count == 3
+        assert relay.count == 4
         assert [ctl.json(f"{both} get {key}")["version"] for key in ("keyed", "bare")] == [1, 1]
     ctl(f"{both} put unsent 1 --once")
 

@@ -47,6 +47,17 @@ def test_a_client_has_only_its_grants_and_is_no_peer(nodes):
     assert requests.get(f"https://localhost:{kit.port}/set?key=a&val=b", timeout=PATIENCE, **admin).status_code == 404
 
 
+def test_access_set_names_what_it_drops_and_keeps_the_first_admins(nodes):
+    kit = Kit(nodes, 1).up()
+    for name in "admin", "nodes":
+        linked = kit.json(f"access show {name}")["certificate"]
+        assert "warning" not in kit(f"access set {name} --admin").err and kit.json(f"access show {name}")["certificate"] == linked
+    for _ in range(2):
+        assert "warning" not in kit("access set shop read:a --certificate-name shop").err
+    assert "no longer linked to the certificate shop" in kit("access set shop read:a read:b").err
+    assert "lost all its own permissions" in kit("access set shop --certificate-name shop").err
+
+
 def test_prometheus_scrapes_all_nodes_with_its_file(nodes):
     kit, address = Kit(nodes).up(), f"127.0.0.1:{free_port()}"
     conf = kit.path / "prometheus/prometheus.yml"
