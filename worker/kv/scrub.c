@@ -8,6 +8,8 @@
 
 /* Each record counts as this many bytes beyond its size. */
 #define SCRUB_RECORD_COST 256
+/* So many records share one count, which costs as much as four gets. Few leaves of the tree have fewer. */
+#define COUNTED_RECORDS 16
 
 struct scrub {
 	uint64_t offset; /* in the table's files */
@@ -29,6 +31,9 @@ struct scrub_slice {
 	struct values *values;
 	size_t left; /* bytes */
 	struct buf found;
+	bool has_counts; /* the table keeps them, and does not scan for them */
+	struct buf counted_to;
+	uint64_t uncounted; /* the records that were scanned from that key on */
 	enum err error;
 	const char *damage;
 };
@@ -71,6 +76,23 @@ static bool check_place(struct scrub_slice *p, struct bytes key)
 	return p->error == ERR_OK;
 }
 
+/* An inner page also says how many keys lie below it. An old one may lead to every key, but miscount them, or still have a leaf that was freed. */
+static bool check_count(struct scrub_slice *p, struct bytes to)
+{
+	uint64_t count = p->uncounted;
+
+	if (p->has_counts)
+		p->error = table_count(p->stored, p->scrub->table, buf_bytes(&p->counted_to), to, &count);
+	if (p->error == ERR_OK && count != p->uncounted) {
+		p->damage = "a count differs from a scan";
+		p->error = ERR_DAMAGED;
+	}
+	buf_clear(&p->counted_to);
+	buf_append(&p->counted_to, to);
+	p->uncounted = 0;
+	return p->error == ERR_OK;
+}
+
 /* The frames of a damaged file were not all read, so its live values are checked here. */
 static enum err check_scrubbed_value(struct values *v, struct bytes key, struct bytes row, size_t *cost)
 {
@@ -100,6 +122,8 @@ static bool on_scrubbed_record(void *arg, struct bytes key, struct bytes record)
 	buf_append(&s->from, key);
 	buf_extend(&s->from, 1);
 	p->left -= cost < p->left ? cost : p->left;
+	if ((++p->uncounted == COUNTED_RECORDS || p->left == 0) && !check_count(p, buf_bytes(&s->from)))
+		return false;
 	return p->left > 0;
 }
 
@@ -112,11 +136,15 @@ static enum err hash_records(struct kv *kv, size_t bytes, const char **damage)
 	struct buf from = { 0 };
 	enum err e = ERR_OK;
 
+	p.has_counts = table_facts(p.stored).counted;
+	buf_append(&p.counted_to, buf_bytes(&s->from));
 	while (e == ERR_OK && p.left > 0 && s->table <= TABLE_LAST) {
 		/* A copy, because the scan moves s->from. */
 		buf_clear(&from);
 		buf_append(&from, buf_bytes(&s->from));
 		if ((e = table_scan(kv->table, s->table, buf_bytes(&from), on_scrubbed_record, &p)) == ERR_OK)
+			e = p.error;
+		if (e == ERR_OK && p.left > 0 && !check_count(&p, (struct bytes){ 0 }))
 			e = p.error;
 		if (e == ERR_OK && p.left > 0) {
 			s->table++;
@@ -125,6 +153,7 @@ static enum err hash_records(struct kv *kv, size_t bytes, const char **damage)
 	}
 	buf_free(&from);
 	buf_free(&p.found);
+	buf_free(&p.counted_to);
 	*damage = p.damage;
 	/* A value is ordered, and the next step begins with its row. */
 	return e == ERR_BUSY ? ERR_OK : e;

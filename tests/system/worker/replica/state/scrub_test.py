@@ -51,6 +51,19 @@ def test_the_scrub_after_a_start_finds_a_lost_write_and_the_node_is_repaired(nod
     assert all(n["scrub_age_seconds"] >= 0 for n in report["nodes"])
 
 
+@pytest.mark.parametrize("method, path", [("PUT", "/k0500a"), ("DELETE", "/k0000"), ("DELETE", "?prefix=k05")])
+def test_a_lost_write_to_the_root_of_the_tree_is_found(nodes, method, path):
+    node = nodes.node().start()
+    fill(node, "a")
+    assert node.stop() == 0
+    with open(os.path.join(node.data, "state", "state.db"), "r+b") as f:
+        root = os.pread(f.fileno(), 4096, 4096)
+        requests.request(method, f"{node.start().url}/v1/kv{path}", timeout=PATIENCE).raise_for_status()
+        assert node.stop() == 0 and node.start().stop() == 0  # so that no recovery repeats the write
+        os.pwrite(f.fileno(), root, 4096)
+    assert node.launch().wait_exit() == DAMAGED and "a count differs from a scan" in node.log()
+
+
 def test_a_scrub_reads_the_disk_although_the_cache_is_right(nodes):
     n1 = nodes.node("n1", state_scrub="100ms").start()
     path = os.path.join(n1.data, "state", "state.db")
