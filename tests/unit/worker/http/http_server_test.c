@@ -101,7 +101,8 @@ static void a_long_head_behind_many_requests_was_not_read_to_its_end(void **stat
 	while (all.size < small_bytes)
 		buf_append_text(&all, request);
 	buf_append_text(&all, "GET /z HTTP/1.1\r\nHost: h\r\nA: ");
-	memset(buf_extend(&all, all_bytes - all.size), 'x', all_bytes - all.size);
+	while (all.size < all_bytes)
+		buf_append_text(&all, "x");
 	buf_append_text(&all, "\r\n\r\n");
 	say(fd, bytes_of(all.data, first_bytes));
 	for (int i = 0; i < 20; i++)
