@@ -90,6 +90,9 @@ static enum err run_command(
 	entry->caller = (struct kv_caller){ command->principal, command->generation };
 	entry->room = (command->flags & KV_ROOM) != 0 ? command->room : KV_DELETE_ROOM_MAX;
 	entry->for_token = command->token.size > 0;
+	/* A recreated cluster repeats indexes and log times, but an incarnation is random. Copies of one node differ in the time. */
+	if (kv->meta.level >= FEATURE_LEVEL_FRESH_IDS)
+		entry->id_seed = command->origin_incarnation ^ kv->entry_wall_ms;
 	/* Before the token: a revoked principal does not get its first answer again. */
 	if (!run_admit_caller(kv, entry->caller, command->txn, &entry->permit, result))
 		return ERR_OK;

@@ -41,6 +41,7 @@
 #define FEATURE_LEVEL_LOGIN_EPOCHS 13
 #define FEATURE_LEVEL_HASH_SECRET 13
 #define FEATURE_LEVEL_SETTINGS 14
+#define FEATURE_LEVEL_FRESH_IDS 14
 
 /* Describes what a level adds, as a phrase for operators. Static memory. */
 const char *feature_text(unsigned level);

@@ -139,7 +139,7 @@ uint64_t lease_choose_id(struct run *r)
 	wire_store_u64(seed, r->index);
 	wire_store_u64(seed + 8, r->time_ms);
 	do {
-		wire_store_u64(seed + 16, r->ids_tried++);
+		wire_store_u64(seed + 16, r->id_seed++);
 		id = hash_bytes(bytes_of(seed, sizeof(seed))).low & KV_LEASE_ID_MAX;
 	} while (id == 0 || lease_read(r, id, &other));
 	return id;

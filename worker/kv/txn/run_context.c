@@ -20,6 +20,7 @@ struct run run_begin(struct kv *kv, const struct run_entry *entry, struct buf *r
 		.permit = entry->permit,
 		.slice = entry->slice,
 		.revision = entry->changes == NULL ? kv->meta.revision : meta_next_revision(&kv->meta, true),
+		.id_seed = entry->id_seed,
 		.budget.room = entry->room,
 		.out = result,
 		.out_start = result == NULL ? 0 : result->size,

@@ -11,6 +11,7 @@ struct run_entry {
 	uint64_t index, time_ms;
 	struct kv_caller caller;
 	uint64_t room; /* on the disk, for a large delete */
+	uint64_t id_seed; /* for new leases */
 	bool for_token; /* the result will be kept, so it has a lower limit */
 	struct permit permit; /* the txn has passed permit_txn() */
 	struct slice *slice; /* of a read that may pause (slice.h), or NULL */
@@ -41,7 +42,7 @@ struct run {
 	uint64_t holder; /* ERR_NOT_HOLDER: the token that holds the lock */
 	struct kv_quota_refusal over_quota; /* ERR_QUOTA: why */
 	uint64_t checked_lease; /* of the last put */
-	uint64_t ids_tried; /* for new leases */
+	uint64_t id_seed; /* rises with each id that is tried for a new lease */
 	size_t ended,
 	    ended_bytes; /* keys and claims that have gone with their leases, and the bytes of those keys */
 	uint64_t ended_cost; /* at least what those and the expired keys take of the disk */

@@ -285,6 +285,45 @@ static void with_strict_rights_only_an_admin_compacts(void **state)
 	}
 }
 
+/* Writes no changes, so each call has the same index and log time. */
+static uint64_t id_chosen_for(uint64_t incarnation, uint64_t wall_ms)
+{
+	struct buf txn = { 0 }, command = { 0 }, encoded = { 0 };
+	struct kv_result result;
+	struct kv_lease lease;
+	struct reader r;
+
+	kv_step_put(&steps, &STEP(GRANT, .ttl_ms = 9000));
+	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
+	kv_command_put(&command, &(struct kv_command){ .flags = KV_WALL_TIME,
+				     .origin_incarnation = incarnation,
+				     .txn = buf_bytes(&txn),
+				     .wall_ms = wall_ms });
+	assert_int_equal(kv_apply_command(d.kv, kv_meta(d.kv)->applied_index + 1, 0, buf_bytes(&command),
+			     d.changes, &encoded),
+	    ERR_OK);
+	r = reader_of(buf_bytes(&encoded));
+	assert_true(kv_result_get(&r, &result));
+	r = reader_of(drive_step(&result, 0).records);
+	assert_true(kv_lease_get(&r, &lease));
+	buf_clear(&steps);
+	buf_free(&txn);
+	buf_free(&command);
+	buf_free(&encoded);
+	return lease.id;
+}
+
+static void a_recreated_cluster_has_other_ids_and_a_replay_has_the_same(void **state)
+{
+	(void)state;
+	lead_at_level(1, FEATURE_LEVEL_FRESH_IDS - 1);
+	assert_int_equal(id_chosen_for(1, 1000), id_chosen_for(0, 0));
+	drive_raise(&d, FEATURE_LEVEL_FRESH_IDS);
+	assert_int_equal(id_chosen_for(1, 1000), id_chosen_for(1, 1000));
+	assert_int_not_equal(id_chosen_for(1, 1000), id_chosen_for(2, 1000));
+	assert_int_not_equal(id_chosen_for(1, 1000), id_chosen_for(1, 2000));
+}
+
 static bool ends_logins(struct kv_step s)
 {
 	const uint64_t stamp = principal_named("ann")->stamp;
@@ -323,6 +362,7 @@ int main(void)
 		TEST(strict_rights_guard_a_lease_without_an_owner_by_its_keys),
 		TEST(no_renewal_overtakes_strict_rights),
 		TEST(with_strict_rights_only_an_admin_compacts),
+		TEST(a_recreated_cluster_has_other_ids_and_a_replay_has_the_same),
 		TEST(the_stored_hash_ends_no_login),
 	};
 
