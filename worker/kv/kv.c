@@ -218,7 +218,7 @@ static enum err write_change(struct kv *kv, const struct kv_change *change, bool
 	if (change->table == TABLE_ACCESS)
 		return principals_set(kv->principals, change->key, change->new_record);
 	if (change->table == TABLE_LEASES) {
-		e = timers_note_change(kv->timers, change);
+		e = timers_note_change(kv->timers, kv->principals, change);
 		return e != ERR_OK ? e : sessions_note_change(kv, change);
 	}
 	return change->table == TABLE_TOKENS ? tokens_note_change(kv, change) : ERR_OK;

@@ -48,6 +48,8 @@ enum err step_renew(struct run *r, const struct kv_step *s)
 		lease_update(r, s->lease, lease);
 	} else {
 		timers_load(r->kv->timers, s->lease, &lease);
+		if (lease_is_guarded_by_keys(r->kv->principals, &r->permit, &lease))
+			timers_note_renewer(r->kv->timers, s->lease, r->permit.limited);
 		run_ok(r, timers_renew(r->kv->timers, s->lease, &lease));
 	}
 	if ((s->options & KV_SESSION) != 0)

@@ -7,7 +7,8 @@
 #include "worker/kv/lease/leases.h"
 #include "worker/kv/txn/txn_walk.h"
 
-/* A subject is the id of a lease, or the hash of a name. If a lock and a principal have the same hash, a renewal merely waits. */
+/* A subject is the id of a lease, its complement for what the lease holds, or the hash of a name. If two subjects are equal,
+ * a renewal merely waits. */
 #define ANY_PRINCIPAL " any principal"
 #define ACCESS_SWITCH " access"
 
@@ -59,6 +60,8 @@ static enum err on_hazard_part(void *arg, const struct txn_part *part)
 		return ERR_OK;
 	if (s->kind == STEP_REVOKE || s->kind == STEP_WITHDRAW || s->kind == STEP_LOCK)
 		raise_hazard(arg, s->lease);
+	if (s->lease != 0 && s->key.size > 0)
+		raise_hazard(arg, ~s->lease);
 	if (s->kind == STEP_UNLOCK)
 		raise_hazard(arg, timers_lock_hash(s->key));
 	if (s->kind == STEP_PUT_PRINCIPAL || s->kind == STEP_DELETE_PRINCIPAL) {
@@ -126,15 +129,24 @@ static bool decode_renewal(struct bytes encoded, struct kv_step *out)
 	return kv_step_get(&reader, out) && reader.left == 0 && out->kind == STEP_RENEW;
 }
 
-static bool may_caller_renew(const struct renewal_context *c, struct bytes credential, struct bytes txn,
-    const struct kv_step *s, const struct lease_record *lease)
+static bool is_known_renewer(
+    const struct hazards *b, uint64_t id, struct lease_renewer last, const struct principal *p)
 {
+	return last.is_known && last.number == p->is.number && last.written == p->written &&
+	       find_hazard(b, ~id) == NULL;
+}
+
+static bool may_caller_renew(const struct renewal_context *c, struct bytes credential, struct bytes txn,
+    const struct kv_step *s, const struct lease_copy *copy)
+{
+	const struct lease_record *lease = &copy->record;
 	struct buf needs = { 0 };
 	struct permit permit;
 	bool may = permit_for_credential(c->principals, credential, &needs, &permit) == ERR_OK &&
 		   permit_txn(&permit, txn, false) == ERR_OK &&
 		   lease_permit_step(c->principals, &permit, s, lease) == ERR_OK &&
-		   !lease_is_guarded_by_keys(c->principals, &permit, lease) &&
+		   (!lease_is_guarded_by_keys(c->principals, &permit, lease) ||
+		       is_known_renewer(c->hazards, s->lease, copy->renewer, permit.limited)) &&
 		   (lease->owner == 0 || permit_lease(&permit, lease->owner) == ERR_OK);
 
 	buf_free(&needs);
@@ -169,7 +181,7 @@ bool renewal_try(
 	struct kv_step s;
 	bool renewed = decode_renewal(txn, &s) && timers_copy_lease(c->timers, s.lease, &lease) &&
 		       !is_lease_barred(c->hazards, s.lease, &lease) &&
-		       may_caller_renew(c, credential, txn, &s, &lease.record) &&
+		       may_caller_renew(c, credential, txn, &s, &lease) &&
 		       tell_renewed_lease(&s, &lease, &records) &&
 		       timers_renew(c->timers, s.lease, &lease.record) == ERR_OK;
 

@@ -25,6 +25,7 @@ struct lease_timer {
 	RB_ENTRY(lease_timer) by_id, by_deadline, by_bound;
 	uint64_t id, deadline_ms;
 	struct lease_record record;
+	struct lease_renewer renewer;
 	uint64_t lock; /* as in struct lease_copy */
 	struct blob *session; /* likewise; NULL: none */
 	bool described; /* `lock` and `session` are known */
@@ -175,7 +176,16 @@ static enum err note_lease_record(struct timers *t, uint64_t id, const struct kv
 	return ERR_OK;
 }
 
-static enum err note_lease_row(struct timers *t, struct row row, const struct kv_change *change)
+static void note_holding(struct lease_renewer *renewer, const struct principals *all, struct row row)
+{
+	const struct principal *p = renewer->is_known ? principal_by_number(all, renewer->number) : NULL;
+	const enum kv_realm realm = row.kind == ROW_CLAIM ? REALM_LOCKS : REALM_KEYS;
+
+	renewer->is_known = p != NULL && coverage_has_key(&p->writes[realm], row.name);
+}
+
+static enum err note_lease_row(
+    struct timers *t, const struct principals *all, struct row row, const struct kv_change *change)
 {
 	struct lease_timer *timer = find_lease_timer(t, row.number);
 	struct claim_record claim;
@@ -185,26 +195,29 @@ static enum err note_lease_row(struct timers *t, struct row row, const struct kv
 		return note_lease_record(t, row.number, change);
 	if (timer == NULL)
 		return e;
+	if (row.kind == ROW_ATTACHED || row.kind == ROW_CLAIM)
+		note_holding(&timer->renewer, all, row);
 	if (row.kind == ROW_LEASE)
 		stop_lease_timer(t, timer);
 	else if (row.kind == ROW_SESSION)
 		keep_session_copy(t, timer, change->new_record);
-	else if (change->new_record.size > 0 &&
+	else if (row.kind == ROW_CLAIM && change->new_record.size > 0 &&
 		 (e = claim_record_get(change->new_record, &claim)) == ERR_OK && claim.own)
 		timer->lock = timers_lock_hash(row.name);
 	return e;
 }
 
-enum err timers_note_change(struct timers *t, const struct kv_change *change)
+enum err timers_note_change(struct timers *t, const struct principals *all, const struct kv_change *change)
 {
 	struct row row = row_of_key(change->key);
 	enum err e;
 
 	t->outdated = true;
-	if (t->term == 0 || (row.kind != ROW_LEASE && row.kind != ROW_SESSION && row.kind != ROW_CLAIM))
+	if (t->term == 0 || (row.kind != ROW_LEASE && row.kind != ROW_SESSION && row.kind != ROW_CLAIM &&
+				row.kind != ROW_ATTACHED))
 		return ERR_OK;
 	pthread_mutex_lock(&t->mutex);
-	e = note_lease_row(t, row, change);
+	e = note_lease_row(t, all, row, change);
 	pthread_mutex_unlock(&t->mutex);
 	return e;
 }
@@ -241,6 +254,16 @@ void timers_load(struct timers *t, uint64_t id, const struct lease_record *lease
 	pthread_mutex_unlock(&t->mutex);
 }
 
+void timers_note_renewer(struct timers *t, uint64_t id, const struct principal *p)
+{
+	struct lease_timer *timer;
+
+	pthread_mutex_lock(&t->mutex);
+	if ((timer = find_lease_timer(t, id)) != NULL)
+		timer->renewer = (struct lease_renewer){ true, p->is.number, p->written };
+	pthread_mutex_unlock(&t->mutex);
+}
+
 bool timers_copy_lease(struct timers *t, uint64_t id, struct lease_copy *out)
 {
 	const struct lease_timer *timer;
@@ -252,6 +275,7 @@ bool timers_copy_lease(struct timers *t, uint64_t id, struct lease_copy *out)
 	is_known = timer != NULL && timer->described;
 	if (is_known) {
 		out->record = timer->record;
+		out->renewer = timer->renewer;
 		out->lock = timer->lock;
 	}
 	if (is_known && timer->session != NULL)

@@ -15,6 +15,8 @@
  * All times are log time in milliseconds, which runs with the leader's clock also between entries.
  */
 struct timers;
+struct principal;
+struct principals;
 
 /* --- for the thread of the state machine --- */
 
@@ -51,15 +53,24 @@ bool kv_survey_is_outdated(const struct kv *kv);
 struct timers *timers_new(void);
 void timers_free(struct timers *t);
 /* Call it after a change of TABLE_LEASES was written. Errors: those of decoding its record. */
-enum err timers_note_change(struct timers *t, const struct kv_change *change);
+enum err timers_note_change(struct timers *t, const struct principals *all, const struct kv_change *change);
 /* Gives a timer to a lease of the table that has none yet. */
 void timers_load(struct timers *t, uint64_t id, const struct lease_record *lease);
+/* Notes that this principal may write all that the lease holds in the table. */
+void timers_note_renewer(struct timers *t, uint64_t id, const struct principal *p);
 
 /* --- for any thread --- */
+
+/* A principal that may write all keys and locks of a lease, as long as its `written` is the same. */
+struct lease_renewer {
+	bool is_known;
+	uint64_t number, written;
+};
 
 /* A timer's copy of what the table says about its lease. */
 struct lease_copy {
 	struct lease_record record;
+	struct lease_renewer renewer;
 	uint64_t lock; /* timers_lock_hash() of the lock for which the lease was made; 0: none */
 	struct buf session; /* its ROW_SESSION; empty: it has none, or the timers had no room for it */
 };

@@ -234,34 +234,89 @@ static void strict_rights_guard_a_lease_without_an_owner_by_its_keys(void **stat
 	expect_own_renewal(1, ERR_OK, true); /* it is public */
 	expect_own_renewal(2, ERR_OK, true);
 	expect_own_renewal(3, ERR_FORBIDDEN, false);
-	expect_own_renewal(4, ERR_OK, false);
+	expect_own_renewal(4, ERR_OK, true);
 	expect_own_renewal(5, ERR_FORBIDDEN, false);
 	assert_int_equal(count_listed("ann"), 1);
 	assert_int_equal(count_listed(KV_ROOT), 6);
 }
 
-static void no_renewal_overtakes_strict_rights(void **state)
+static bool renewal_overtakes(uint64_t id, struct kv_step s)
 {
 	struct buf txn = { 0 }, command = { 0 };
 	struct hazards hazards = { 0 };
+	bool renewed;
 
-	(void)state;
-	lead(1);
-	switch_on();
-	become("ann");
-	grant(1, 9000);
-	survey();
-	assert_true(renews_on_the_loop_as_own(1, &hazards));
-	kv_step_put(
-	    &steps, &STEP(PUT_SETTINGS, .limit = CLUSTER_STRICT_RIGHTS, .number = CLUSTER_STRICT_RIGHTS));
+	assert_true(renews_on_the_loop_as_own(id, &hazards));
+	kv_step_put(&steps, &s);
 	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
 	buf_clear(&steps);
 	kv_command_put(&command, &(struct kv_command){ .txn = buf_bytes(&txn) });
 	hazards_add(&hazards, 99, buf_bytes(&command));
-	assert_false(renews_on_the_loop_as_own(1, &hazards));
+	renewed = renews_on_the_loop_as_own(id, &hazards);
 	hazards_drop(&hazards, UINT64_MAX);
 	buf_free(&txn);
 	buf_free(&command);
+	return renewed;
+}
+
+static void lead_with_a_lease_of_ann(bool is_strict)
+{
+	lead(1);
+	switch_on();
+	set_strict(is_strict);
+	become("ann");
+	grant(1, 9000);
+	survey();
+}
+
+static void no_renewal_overtakes_strict_rights(void **state)
+{
+	(void)state;
+	lead_with_a_lease_of_ann(false);
+	assert_true(renewal_overtakes(1, STEP(PUT, .key = T("other"), .lease = 1)));
+	assert_false(renewal_overtakes(
+	    1, STEP(PUT_SETTINGS, .limit = CLUSTER_STRICT_RIGHTS, .number = CLUSTER_STRICT_RIGHTS)));
+}
+
+static void the_loop_renews_for_the_last_renewer_until_the_lease_gets_a_foreign_key(void **state)
+{
+	(void)state;
+	lead_with_a_lease_of_ann(true);
+	expect_own_renewal(1, ERR_OK, true);
+	administer(STEP(PUT, .key = T("n/x"), .lease = 1));
+	assert_true(renewal_overtakes(1, STEP(PUT, .key = T("other"), .lease = 2)));
+	assert_false(renewal_overtakes(1, STEP(PUT, .key = T("other"), .lease = 1)));
+	administer(STEP(PUT, .key = T("other"), .lease = 1));
+	administer(STEP(PUT, .key = T("n/y"), .lease = 1));
+	expect_own_renewal(1, ERR_FORBIDDEN, false);
+	become("ann");
+	assert_int_equal(read_step(STEP(RENEW, .lease = 1)), ERR_OK);
+	expect_own_renewal(1, ERR_FORBIDDEN, false);
+	administer(PLAIN(DELETE, .key = T("other")));
+	expect_own_renewal(1, ERR_OK, true);
+	administer(STEP(LOCK, .key = T("other"), .lease = 1));
+	expect_own_renewal(1, ERR_FORBIDDEN, false);
+}
+
+static void the_loop_forgets_a_renewer_that_loses_a_grant(void **state)
+{
+	const struct kv_step losses[] = { PLAIN(REVOKE_ROLE, .key = T("own"), .value = T("more")),
+		PLAIN(DELETE_ROLE, .key = T("more")), PLAIN(PUT_ROLE, .key = T("more")) };
+	struct buf grants = { 0 };
+
+	(void)state;
+	lead_with_a_lease_of_ann(true);
+	attach(1, 1, 1);
+	kv_grant_put(&grants, &(struct kv_grant){ REALM_KEYS, RIGHT_WRITE, .prefix = T("") });
+	for (size_t i = 0; i < sizeof(losses) / sizeof(*losses); i++) {
+		administer(PLAIN(PUT_ROLE, .key = T("more"), .value = buf_bytes(&grants)));
+		administer(PLAIN(GRANT_ROLE, .key = T("own"), .value = T("more")));
+		expect_own_renewal(1, ERR_OK, true);
+		assert_false(renewal_overtakes(1, losses[i]));
+		administer(losses[i]);
+		expect_own_renewal(1, ERR_FORBIDDEN, false);
+	}
+	buf_free(&grants);
 }
 
 static void with_strict_rights_only_an_admin_compacts(void **state)
@@ -361,6 +416,8 @@ int main(void)
 		TEST(whoever_attaches_to_a_lease_without_an_owner_needs_its_keys),
 		TEST(strict_rights_guard_a_lease_without_an_owner_by_its_keys),
 		TEST(no_renewal_overtakes_strict_rights),
+		TEST(the_loop_renews_for_the_last_renewer_until_the_lease_gets_a_foreign_key),
+		TEST(the_loop_forgets_a_renewer_that_loses_a_grant),
 		TEST(with_strict_rights_only_an_admin_compacts),
 		TEST(a_recreated_cluster_has_other_ids_and_a_replay_has_the_same),
 		TEST(the_stored_hash_ends_no_login),
