@@ -1,6 +1,7 @@
 """Strict rights, and what else a maintained etcd has changed about access (docs/decisions/0101). The verdicts are those of etcd 3.7.1."""
 
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import requests
@@ -8,7 +9,7 @@ import requests
 from ctl import Ctl
 from ended_logins_test import DENIED, LONG, NOBODY, SHORT, answer_of, grant_both, launch_one, native, renew, token_of
 from etcd_data import serving, start_etcds
-from etcd_users import User, b64, enable_auth
+from etcd_users import User, b64, enable_auth, span
 from launched import flags_of, launch, launch_cluster
 from migrations import problems, refusal, run_check, save_snapshot
 from nodes import PATIENCE, free_port, read_text, wait_until
@@ -64,6 +65,18 @@ def test_an_ended_login_renews_only_what_its_user_may_write(nodes):
     app.must("kv/put", key=b64("a/lock"), lease=SHORT), root.must("kv/put", key=b64("leader"), lease=LONG)
     root.must("auth/user/changepw", name="app", password="new")
     assert (renew(app, SHORT), renew(app, LONG)) == (SHORT, DENIED)
+
+
+def test_a_user_waits_for_a_lock_with_a_lease_whose_key_it_cannot_read(nodes):
+    node = launch_one(nodes)
+    root, app = enable_auth(node), User(node, "app")
+    grant_both(app), app.must("kv/put", key=b64("w"), lease=LONG)
+    held = root.must("lock/lock", name=b64("a/l"))
+    with ThreadPoolExecutor() as pool:
+        waiter = pool.submit(app.must, "lock/lock", name=b64("a/l"), lease=LONG)
+        wait_until(lambda: waiter.done() or len(root.read("kv/range", **span("a/l/", "a/l0"))["kvs"]) == 2, "a waiter")
+        root.must("lock/unlock", key=held["key"])
+        assert waiter.result()["key"] == b64(f"a/l/{LONG:x}")
 
 
 def test_no_other_way_ends_a_foreign_lease_or_shows_its_id(nodes):
