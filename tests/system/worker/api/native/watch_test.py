@@ -1,6 +1,7 @@
 """GET /v1/watch on real nodes: every change once and in order, whatever happens to workers, nodes and readers."""
 
 import resource
+import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -199,6 +200,18 @@ def test_the_documented_cache_is_whole_after_pages_a_lost_worker_and_a_compactio
     assert next(cache) == {b"k": b"v"}
     with pytest.raises(ValueError):
         next(states([n.url], "k" * 5000))
+
+
+def test_the_documented_cache_notices_a_new_cluster(nodes):
+    n = leader_of(nodes.cluster(1))
+    put(n, "k-old")
+    cache = python_example("docs/use/WATCHES.md", "A cache in Python")["states"]([n.url], "k")
+    assert set(next(cache)) == {b"k-old"}
+    n.kill_all()
+    shutil.rmtree(n.data)
+    leader_of([n.start()])
+    put(n, "k1"), put(n, "k2")
+    assert set(next(cache)) == {b"k1", b"k2"}
 
 
 def test_a_watcher_goes_on_at_a_node_that_took_an_image(nodes):
