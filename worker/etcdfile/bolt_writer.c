@@ -106,6 +106,16 @@ void bolt_writer_add_late(
 	buf_append(&b->keys, name);
 }
 
+size_t bolt_writer_next_row(const struct bolt_writer *b)
+{
+	return count_items(b);
+}
+
+void bolt_writer_shorten(struct bolt_writer *b, size_t row, size_t value_bytes)
+{
+	item_at(b, row)->value_bytes = (uint32_t)value_bytes;
+}
+
 /* --- the plan: the metas come first, and must know the root --- */
 
 static int compare_bolt_items(const void *first, const void *second, void *writer)

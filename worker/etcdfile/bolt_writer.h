@@ -18,6 +18,10 @@ void bolt_writer_add(struct bolt_writer *b, unsigned bucket, struct bytes key, s
 /* The same for a late value of this size. `name` is the caller's own for it. */
 void bolt_writer_add_late(
     struct bolt_writer *b, unsigned bucket, struct bytes key, size_t value_bytes, struct bytes name);
+/* Returns the number that the next row will get. */
+size_t bolt_writer_next_row(const struct bolt_writer *b);
+/* Before the plan: keeps only the first bytes of that row's value. */
+void bolt_writer_shorten(struct bolt_writer *b, size_t row, size_t value_bytes);
 /* Call it after the last row. Appends the names of the late values in the order in which they are needed, by wire_put_bytes(). */
 void bolt_writer_plan(struct bolt_writer *b, struct buf *names);
 /* Copies the next late value. */

@@ -24,7 +24,18 @@ struct exporter {
 	struct principals *principals;
 	bool has_root; /* etcd's user of that name, as an admin */
 	uint64_t keys, extras_rows;
+	struct buf leases; /* the ids that etcd gets, as a sorted array */
+	struct buf leased; /* for each key with a lease: a struct leased_key, and its record for the extras */
 	struct buf extras, scratch;
+};
+
+/* An image has the keys before the leases. This is what it takes to cut the lease off a key's row afterwards. */
+struct leased_key {
+	uint64_t lease;
+	size_t row;
+	uint32_t bare_bytes; /* of the row without the lease */
+	bool is_in_extras;
+	struct kv_hash share, bare_share; /* in the digest */
 };
 
 struct exporter *exporter_new(struct file_work *w, const char *directory, uint64_t reserve)
@@ -45,6 +56,8 @@ void exporter_free(struct exporter *x)
 	bolt_writer_free(x->bolt);
 	spool_fini(&x->spool);
 	principals_free(x->principals);
+	buf_free(&x->leases);
+	buf_free(&x->leased);
 	buf_free(&x->extras);
 	buf_free(&x->scratch);
 	free(x);
@@ -81,7 +94,22 @@ static void export_extra(struct exporter *x, const struct image_frame_record *m)
 
 /* --- keys and leases --- */
 
-static struct bytes pack_exported_key(struct exporter *x, struct bytes key, const struct record *r)
+static int compare_exported_leases(const void *a, const void *b)
+{
+	const uint64_t *x = a, *y = b;
+
+	return (*x > *y) - (*x < *y);
+}
+
+static bool is_lease_exported(const struct exporter *x, uint64_t id)
+{
+	return x->leases.size > 0 && bsearch(&id, x->leases.data, x->leases.size / sizeof(id), sizeof(id),
+					 compare_exported_leases) != NULL;
+}
+
+/* The lease is the last field, so the first *bare_bytes are the same key without one. */
+static struct bytes pack_exported_key(
+    struct exporter *x, struct bytes key, const struct record *r, uint32_t *bare_bytes)
 {
 	Etcd__KeyValue kv = ETCD__KEY_VALUE__INIT;
 
@@ -90,46 +118,77 @@ static struct bytes pack_exported_key(struct exporter *x, struct bytes key, cons
 	kv.create_revision = (int64_t)r->create;
 	kv.mod_revision = (int64_t)r->modify;
 	kv.version = (int64_t)r->version;
+	*bare_bytes = (uint32_t)protobuf_c_message_get_packed_size(&kv.base);
 	kv.lease = (int64_t)r->lease;
 	return message_pack(&kv.base, &x->scratch);
 }
 
 static void supply_exported_key(struct exporter *x, const struct image_frame_record *m)
 {
+	uint32_t bare_bytes;
 	struct bytes value;
 	struct record r;
 
 	if (!work_ok(x->work, record_get(m->record, &r)))
 		return;
-	value = pack_exported_key(x, m->key, &r);
+	value = pack_exported_key(x, m->key, &r, &bare_bytes);
 	bucket_digest_add(&x->supplied, BUCKET_KEY, value);
+	if (!is_lease_exported(x, r.lease))
+		value.size = bare_bytes;
 	bolt_writer_supply(x->bolt, value);
 }
 
 static void export_key(struct exporter *x, struct image_frame_record m)
 {
 	uint8_t room[REVISION_KEY_BYTES];
+	struct leased_key k = { .row = bolt_writer_next_row(x->bolt) };
 	struct bytes key, value;
 	struct record r;
 
 	if (!work_ok(x->work, record_get(m.record, &r)))
 		return;
 	key = make_revision_key(room, r.modify, x->keys++);
-	value = pack_exported_key(x, m.key, &r);
+	value = pack_exported_key(x, m.key, &r, &k.bare_bytes);
 	if (x->spool.is_full) {
-		bucket_digest_add(&x->digest, BUCKET_KEY, value);
 		bucket_digest_add(&x->late, BUCKET_KEY, value);
 		bolt_writer_add_late(x->bolt, BUCKET_KEY, key, value.size, m.key);
 	} else {
-		export_row(x, BUCKET_KEY, key, value);
+		bolt_writer_add(x->bolt, BUCKET_KEY, key, value);
 	}
-	if (r.content_type.size == 0 && r.flags == 0 && r.lock_index == 0 && !r.expires)
-		return;
+	bucket_digest_add(r.lease != 0 ? &k.share : &x->digest, BUCKET_KEY, value);
+	if ((k.lease = r.lease) != 0)
+		bucket_digest_add(&k.bare_share, BUCKET_KEY, bytes_of(value.data, k.bare_bytes));
 	r.value.size = 0;
 	buf_clear(&x->scratch);
 	record_put(&x->scratch, &r);
 	m.record = buf_bytes(&x->scratch);
-	export_extra(x, &m);
+	k.is_in_extras = r.content_type.size > 0 || r.flags != 0 || r.lock_index != 0 || r.expires;
+	if (k.is_in_extras)
+		export_extra(x, &m);
+	if (k.lease != 0) {
+		buf_append(&x->leased, bytes_of(&k, sizeof(k)));
+		image_frame_record_put(&x->leased, &m);
+	}
+}
+
+/* No key may name a lease that etcd lacks: a put with ignore_lease would make all members panic, also at each restart. */
+static void settle_leased_keys(struct exporter *x)
+{
+	for (struct reader r = reader_of(buf_bytes(&x->leased)); r.left > 0;) {
+		struct image_frame_record m;
+		struct leased_key k;
+
+		memcpy(&k, wire_get_raw(&r, sizeof(k)).data, sizeof(k));
+		image_frame_record_get(&r, &m);
+		if (!is_lease_exported(x, k.lease)) {
+			bolt_writer_shorten(x->bolt, k.row, k.bare_bytes);
+			k.share = k.bare_share;
+			if (!k.is_in_extras)
+				export_extra(x, &m);
+		}
+		hash_add_share(&x->digest, k.share);
+	}
+	buf_free(&x->leased);
 }
 
 /* etcd would delete the keys of a lease that they are to outlive. Without the lease it keeps them. */
@@ -140,6 +199,7 @@ static void export_lease(struct exporter *x, uint64_t id, struct bytes record)
 
 	if (!work_ok(x->work, lease_record_get(record, &lease)) || (lease.flags & LEASE_DETACHES) != 0)
 		return;
+	buf_append(&x->leases, bytes_of(&id, sizeof(id)));
 	stored.id = (int64_t)id;
 	stored.ttl = (lease.flags & LEASE_ENDED) != 0 ? 1 : (int64_t)howmany(lease.ttl_ms, 1000);
 	export_row(x, BUCKET_LEASE, BIG_ENDIAN_BYTES(id), message_pack(&stored.base, &x->scratch));
@@ -235,8 +295,9 @@ static void export_record(struct exporter *x, const struct image_frame_record *m
 		export_key(x, *m);
 		return;
 	}
-	/* These follow from the keys. */
-	if (m->table == TABLE_LEASES && row_of_key(m->key).kind == ROW_ATTACHED)
+	/* These follow from etcd's keys. They come after all leases. */
+	if (m->table == TABLE_LEASES && row_of_key(m->key).kind == ROW_ATTACHED &&
+	    is_lease_exported(x, row_of_key(m->key).number))
 		return;
 	export_extra(x, m);
 	if (m->table == TABLE_ACCESS)
@@ -252,6 +313,7 @@ static void finish_export(struct exporter *x)
 	const struct bytes revision = make_revision_key(
 	    room, x->head.format < IMAGE_FORMAT_REVISION ? x->head.index : x->head.revision, 0);
 
+	settle_leased_keys(x);
 	export_row(x, BUCKET_META, bytes_text(META_FINISHED), revision);
 	export_row(x, BUCKET_META, bytes_text(META_SCHEDULED), revision);
 	/* etcdutl 3.6 shows it in `snapshot status`. Earlier versions do not read it. */

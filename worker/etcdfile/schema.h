@@ -29,7 +29,8 @@ extern const char *const bucket_names[BUCKET_COUNT + 1];
 /*
  * The rows of BUCKET_HOLDFAST are numbered. The first has EXTRAS_FORMAT (u8), the digest (two u64), and the head of the image
  * (image.def). The others have that image's records, but of keys only those with a content type, flags or the like, and without their
- * values. The digest is the sum of all rows that etcd's clients can change.
+ * values. That includes the keys of leases that etcd does not get. Only those have their ROW_ATTACHED here.
+ * The digest is the sum of all rows that etcd's clients can change.
  */
 #define EXTRAS_FORMAT 1
 

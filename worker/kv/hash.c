@@ -73,8 +73,11 @@ struct kv_hash hash_share_of_parts(struct bytes key, struct bytes head, struct b
 
 void hash_add(struct kv_hash *sum, enum kv_table table, struct bytes key, struct bytes row)
 {
-	struct kv_hash h = hash_share(table, key, row);
+	hash_add_share(sum, hash_share(table, key, row));
+}
 
+void hash_add_share(struct kv_hash *sum, struct kv_hash h)
+{
 	/* Add modulo 2^128, so that records can be removed in any order. */
 	sum->low += h.low;
 	sum->high += h.high + (sum->low < h.low ? 1 : 0);

@@ -15,6 +15,7 @@ struct kv_hash hash_share(enum kv_table table, struct bytes key, struct bytes ro
 struct kv_hash hash_share_of_parts(struct bytes key, struct bytes head, struct bytes value);
 /* Adds that share to the state hash, or removes it. */
 void hash_add(struct kv_hash *sum, enum kv_table table, struct bytes key, struct bytes row);
+void hash_add_share(struct kv_hash *sum, struct kv_hash h);
 void hash_subtract(struct kv_hash *sum, enum kv_table table, struct bytes key, struct bytes row);
 
 #endif
