@@ -22,6 +22,7 @@ static const struct {
 	[METHOD_AUTHENTICATE] = { "/etcdserverpb.Auth/Authenticate",
 	    &etcd__authenticate_response__descriptor },
 	[METHOD_USERS] = { "/etcdserverpb.Auth/UserList", &etcd__users_response__descriptor },
+	[METHOD_ROLES] = { "/etcdserverpb.Auth/RoleList", &etcd__roles_response__descriptor },
 	[METHOD_SNAPSHOT] = { "/etcdserverpb.Maintenance/Snapshot", &etcd__snapshot_response__descriptor },
 	[METHOD_RANGE] = { "/etcdserverpb.KV/Range", &etcd__range_response__descriptor },
 	[METHOD_WATCH] = { "/etcdserverpb.Watch/Watch", &etcd__watch_response__descriptor },

@@ -25,6 +25,7 @@ void etcd_client_free(struct etcd_client *client);
 enum etcd_method {
 	METHOD_AUTHENTICATE,
 	METHOD_USERS,
+	METHOD_ROLES,
 	METHOD_SNAPSHOT,
 	METHOD_RANGE,
 	METHOD_WATCH,

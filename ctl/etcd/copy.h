@@ -16,6 +16,7 @@ struct copy {
 	int64_t needed;
 	bool amid; /* the current watch has sent some events of `revision` + 1, but not all */
 	uint64_t bytes; /* of all keys and values that etcd has sent */
+	uint64_t orphans; /* keys that etcd keeps although it lacks their lease */
 	struct buf why;
 };
 

@@ -127,6 +127,10 @@ static void write_etcd_backup(struct etcd_backup *b, const struct copy *c)
 	bool is_stdout;
 	enum err e;
 
+	if (c->orphans > 0)
+		remark("%" PRIu64 " keys name a lease that etcd does not have; they stay without one, which "
+		       "compare will report",
+		    c->orphans);
 	etcd_users_add(b->users, c->builder);
 	if (b->draft.file == NULL)
 		b->draft = draft_open(b->path, 0);

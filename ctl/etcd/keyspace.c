@@ -70,6 +70,28 @@ bool keyspace_count(struct etcd_client *client, int64_t revision, uint64_t *coun
 	return kept;
 }
 
+bool keyspace_still_has(struct etcd_client *client, struct bytes key, int64_t revision)
+{
+	Etcd__RangeRequest request = ETCD__RANGE_REQUEST__INIT;
+	enum call_result outcome;
+	bool has = false;
+
+	request.key = (ProtobufCBinaryData){ key.size, (uint8_t *)key.data };
+	request.limit = 1;
+	do {
+		struct etcd_call *c = etcd_call_start(client, METHOD_RANGE, &request.base);
+		struct response_piece piece;
+
+		while ((outcome = etcd_call_receive(c, &piece)) == CALL_PIECE) {
+			const Etcd__RangeResponse *response = piece.message;
+
+			has |= response->n_kvs > 0 && response->kvs[0]->mod_revision <= revision;
+		}
+		etcd_call_end(c);
+	} while (outcome == CALL_FAILURE);
+	return has;
+}
+
 /* --- the scan --- */
 
 struct key_page {

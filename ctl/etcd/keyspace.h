@@ -9,6 +9,8 @@
 int64_t keyspace_revision(struct etcd_client *client);
 /* Counts all keys. False if the revision is compacted. */
 bool keyspace_count(struct etcd_client *client, int64_t revision, uint64_t *count);
+/* Does the key exist, unchanged since this revision? */
+bool keyspace_still_has(struct etcd_client *client, struct bytes key, int64_t revision);
 
 /*
  * Goes through all keys in order, page by page. For each page etcd walks over the whole rest of the range, to count it. So the

@@ -3,6 +3,7 @@
 #include <sys/param.h>
 
 #include "common/wire.h"
+#include "ctl/etcd/keyspace.h"
 
 /* etcd tells the time to live of one lease in each call. */
 #define CALLS_AT_ONCE 64
@@ -55,8 +56,7 @@ static bool receive_granted_ttl(struct etcd_call *call, int64_t *ttl_s)
 }
 
 /* Asks for the first few leases, and removes those from *ids that were answered. */
-static enum err copy_some_leases(
-    struct etcd_client *client, struct copy *c, struct bytes *ids, int64_t ended_ttl_s)
+static enum err copy_some_leases(struct etcd_client *client, struct copy *c, struct bytes *ids)
 {
 	size_t count = MIN(ids->size / ID_BYTES, CALLS_AT_ONCE);
 	struct etcd_call *calls[CALLS_AT_ONCE];
@@ -70,9 +70,8 @@ static enum err copy_some_leases(
 		calls[i] = etcd_call_start(client, METHOD_TIME_TO_LIVE, &request.base);
 	}
 	for (size_t i = 0; e == ERR_OK && i < count && receive_granted_ttl(calls[i], &ttl_s); i++) {
-		if (ttl_s != 0 || ended_ttl_s != 0)
-			e = copy_lease(
-			    c, (int64_t)wire_load_u64(ids->data), ttl_s != 0 ? ttl_s : ended_ttl_s);
+		if (ttl_s != 0)
+			e = copy_lease(c, (int64_t)wire_load_u64(ids->data), ttl_s);
 		*ids = bytes_of(ids->data + ID_BYTES, ids->size - ID_BYTES);
 	}
 	for (size_t i = 0; i < count; i++)
@@ -80,14 +79,13 @@ static enum err copy_some_leases(
 	return e;
 }
 
-/* With an `ended_ttl_s` of 0, a lease that has ended is left out. */
-static enum err copy_listed_leases(
-    struct etcd_client *client, struct copy *c, struct bytes ids, int64_t ended_ttl_s)
+/* A lease that etcd lacks is left out. */
+static enum err copy_listed_leases(struct etcd_client *client, struct copy *c, struct bytes ids)
 {
 	enum err e = ERR_OK;
 
 	while (e == ERR_OK && ids.size > 0)
-		e = copy_some_leases(client, c, &ids, ended_ttl_s);
+		e = copy_some_leases(client, c, &ids);
 	return e;
 }
 
@@ -102,6 +100,22 @@ static enum err list_missing_leases(struct copy *c, struct buf *ids)
 	return e;
 }
 
+/* The end of a lease deletes all its keys. So if one is left, etcd has lost the lease, and keeps them for ever. */
+static enum err settle_missing_lease(struct etcd_client *client, struct copy *c, uint64_t id)
+{
+	struct buf keys = { 0 };
+	const enum err e = builder_list(c->builder, id, (struct range){ 0 }, &keys);
+	bool is_lost = false;
+
+	for (struct reader r = reader_of(buf_bytes(&keys)); !is_lost && r.left > 0;)
+		is_lost = keyspace_still_has(client, wire_get_bytes(&r), c->revision);
+	buf_free(&keys);
+	if (e != ERR_OK)
+		return e;
+	return is_lost ? builder_detach(c->builder, id, &c->orphans)
+		       : copy_lease(c, (int64_t)id, ENDED_TTL_S);
+}
+
 enum err etcd_leases_copy(struct etcd_client *client, struct copy *c)
 {
 	struct buf ids = { 0 };
@@ -109,9 +123,12 @@ enum err etcd_leases_copy(struct etcd_client *client, struct copy *c)
 
 	/* The list is that of one member, which may lag. The time to live comes from the leader. */
 	if ((e = list_etcd_leases(client, c, &ids)) == ERR_OK &&
-	    (e = copy_listed_leases(client, c, buf_bytes(&ids), 0)) == ERR_OK &&
+	    (e = copy_listed_leases(client, c, buf_bytes(&ids))) == ERR_OK &&
 	    (e = list_missing_leases(c, &ids)) == ERR_OK)
-		e = copy_listed_leases(client, c, buf_bytes(&ids), ENDED_TTL_S);
+		e = copy_listed_leases(client, c, buf_bytes(&ids));
+	for (uint64_t id = 0;
+	     e == ERR_OK && (e = builder_next_missing_lease(c->builder, &id)) == ERR_OK && id != 0;)
+		e = settle_missing_lease(client, c, id);
 	buf_free(&ids);
 	return e;
 }

@@ -8,7 +8,8 @@
 
 /* Can Holdfast hold the leases that etcd has now? Copies none. */
 enum err etcd_leases_check(struct etcd_client *client, struct copy *c);
-/* Copies all leases. One that has keys in the copy, but has ended since, gets the shortest time to live. */
+/* Copies all leases. One that has keys in the copy, but has ended since, gets the shortest time to live. Keys that etcd
+ * keeps although it lacks their lease get none. */
 enum err etcd_leases_copy(struct etcd_client *client, struct copy *c);
 
 #endif

@@ -30,6 +30,11 @@ static void on_listed_names(void *count, const void *message)
 	*(size_t *)count += ((const Etcd__UsersResponse *)message)->n_users;
 }
 
+static void on_listed_etcd_roles(void *count, const void *message)
+{
+	*(size_t *)count += ((const Etcd__RolesResponse *)message)->n_roles;
+}
+
 static void on_snapshot_blob(void *arg, const void *message)
 {
 	const Etcd__SnapshotResponse *response = message;
@@ -44,14 +49,16 @@ static void on_snapshot_blob(void *arg, const void *message)
 struct etcd_users *etcd_users_fetch(struct etcd_client *client, const char *directory)
 {
 	struct etcd_users *u;
-	size_t count = 0;
-	const enum err e = etcd_client_ask_once(client, METHOD_USERS, on_listed_names, &count);
+	size_t count = 0, roles = 0;
+	enum err e = etcd_client_ask_once(client, METHOD_USERS, on_listed_names, &count);
 	struct bolt db;
 
+	if (e == ERR_OK && count == 0)
+		e = etcd_client_ask_once(client, METHOD_ROLES, on_listed_etcd_roles, &roles);
 	if (e != ERR_OK)
 		remark("the backup lacks etcd's users and roles, which %s; " ADVICE,
 		    e == ERR_FORBIDDEN ? "only root may count" : "it has not listed");
-	if (count == 0)
+	if (count == 0 && roles == 0)
 		return NULL;
 	u = xcalloc(1, sizeof(*u));
 	u->im.work = &u->work;

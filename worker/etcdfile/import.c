@@ -250,24 +250,12 @@ static void on_lease_row(void *arg, struct bytes key, struct bytes value)
 	message_free(lease);
 }
 
-static bool detach_orphan(struct importer *im, const void *arg, struct bytes key)
-{
-	struct kv_record r;
-
-	(void)arg;
-	if (!work_ok(im->work, builder_get(im->builder, key, &r)))
-		return false;
-	im->orphans++;
-	r.lease = 0;
-	return work_ok(im->work, builder_put(im->builder, &r));
-}
-
 static bool detach_orphans(struct importer *im)
 {
 	uint64_t lease = 0;
 
 	while (work_ok(im->work, builder_next_missing_lease(im->builder, &lease)) && lease != 0)
-		import_each_key(im, lease, (struct range){ 0 }, detach_orphan, NULL);
+		work_ok(im->work, builder_detach(im->builder, lease, &im->orphans));
 	return im->work->error == ERR_OK;
 }
 

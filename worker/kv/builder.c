@@ -236,6 +236,32 @@ enum err builder_revoke(struct builder *b, uint64_t id)
 	return e;
 }
 
+static enum err detach_built_key(struct builder *b, uint64_t id, struct bytes key)
+{
+	struct kv_record r;
+	const enum err e = builder_get(b, key, &r);
+
+	if (e != ERR_OK || r.lease != id)
+		return e != ERR_OK ? e : ERR_DAMAGED;
+	r.lease = 0;
+	return builder_put(b, &r);
+}
+
+enum err builder_detach(struct builder *b, uint64_t id, uint64_t *keys)
+{
+	struct buf listed = { 0 };
+	enum err e;
+
+	do {
+		buf_clear(&listed);
+		e = builder_list(b, id, (struct range){ 0 }, &listed);
+		for (struct reader r = reader_of(buf_bytes(&listed)); e == ERR_OK && r.left > 0; ++*keys)
+			e = detach_built_key(b, id, wire_get_bytes(&r));
+	} while (e == ERR_OK && listed.size > 0);
+	buf_free(&listed);
+	return e;
+}
+
 enum err builder_grant(struct builder *b, uint64_t id, uint64_t ttl_ms)
 {
 	/* The log time of the state is 0. To the leader, a lease that was written at index 0 would look like a revocation. */

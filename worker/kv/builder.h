@@ -39,6 +39,8 @@ enum err builder_grant(struct builder *b, uint64_t id, uint64_t ttl_ms);
 enum err builder_find_lease(struct builder *b, uint64_t id);
 /* Its keys stay. */
 enum err builder_revoke(struct builder *b, uint64_t id);
+/* Leaves all its keys without a lease, and adds their number to *keys. */
+enum err builder_detach(struct builder *b, uint64_t id, uint64_t *keys);
 uint64_t builder_leases(const struct builder *b);
 /* Advances *id to the next lease that has keys and was not granted, or else to 0. Begin with 0. */
 enum err builder_next_missing_lease(struct builder *b, uint64_t *id);

@@ -12,8 +12,10 @@ from etcd_data import contents, launch_etcd, serving, start_etcds
 from etcd_members import peer_url
 from etcd_users import User, b64, enable_auth
 from launched import initial_cluster, launch
-from nodes import PATIENCE, bearer, wait_until
+from migrations import save_snapshot
+from nodes import PATIENCE, bearer, free_port, wait_until
 from offline import base_in, offline
+from small_disks import MIB, fill as fill_disk, small_fixture  # noqa: F401
 
 
 def etcdctl(*words):
@@ -71,6 +73,30 @@ def test_a_copy_of_a_running_etcd_has_its_users(nodes, etcd):
     assert User(node, "app")("kv/put", key=b64("x")) == "permission denied"
 
 
+def test_a_copy_of_a_running_etcd_has_its_roles_without_any_user(nodes):
+    etcd, node = User(*start_etcds([nodes.node("etcd")])), nodes.node()
+    etcd.must("auth/role/add", name="app")
+    etcd.must("auth/role/grant", name="app", perm={"key": b64("x")})
+    Ctl(nodes)(f"backup copy --from-etcd {etcd.node.http}")
+    assert offline(node, "--restore", f"{nodes.directory}/copy")[0] == 0
+    assert User(serving(node.start())).rights() == etcd.rights()
+
+
+def test_keys_whose_lease_etcd_has_lost_stay_in_a_copy_as_in_a_snapshot(nodes):
+    etcd = User(*start_etcds([nodes.node("etcd")]))
+    etcd.must("lease/grant", ID=7, TTL=9000)
+    for key, value in ("a", "orphan"), ("b", "leased"), ("c", "orphan"):
+        etcd.must("kv/put", key=b64(key), value=b64(value), lease=7)
+    etcd.node.stop()
+    database = pathlib.Path(etcd.node.data, "member/snap/db")
+    database.write_bytes(database.read_bytes().replace(b"orphan\x30\x07", b"orphan\x30\x08"))
+    said = Ctl(nodes)(f"backup copy --from-etcd {serving(launch_etcd(etcd.node)).http}").err
+    for path in save_snapshot(etcd.node, "snapshot"), pathlib.Path(nodes.directory, "copy"):
+        assert offline(node := nodes.node(f"of-{path.name}"), "--restore", path)[0] == 0
+        assert [kv.lease for kv in contents(User(serving(node.start())))["keys"]] == [0, 7, 0]
+    assert "2 keys name a lease that etcd does not have" in said
+
+
 def make_cyclic(database):
     """Each branch becomes its own first child."""
     pages = bytearray(database)
@@ -116,3 +142,33 @@ def test_etcd_serves_our_snapshot_and_we_restore_it_whole(nodes):
     theirs.must("auth/user/delete", name="app")
     back.stop()
     assert typed(serving(launch(back))) == 401 and "etcd has changed this data" in back.log()
+
+
+@pytest.mark.parametrize("has_room", [True, False], ids=["spooled", "read twice"])
+def test_each_lease_that_an_exported_key_names_exists(nodes, request, has_room):
+    node, consul = nodes.node("ours"), f"127.0.0.1:{free_port()}"
+    if not has_room:
+        request.getfixturevalue("small")(node, 500 * MIB)
+    user = User(serving(launch(node, f"--holdfast-consul-listen={consul}")))
+    user.must("kv/put", key=b64("a large one comes first"), value=b64(bytes(1_400_000)))
+    for lease, end in enumerate(["detach", "delete"] * 2, 254):
+        requests.post(node.url + "/v1/leases", json={"ttl": "1h", "id": str(lease), "end": end}, timeout=PATIENCE).raise_for_status()
+        for size in 0, 5, 5000:
+            user.must("kv/put", key=b64(f"{end}/{lease}/{size}"), value=b64(bytes(size)), lease=lease)
+    for end in "release", "delete":
+        session = requests.put(f"http://{consul}/v1/session/create", json={"Behavior": end}, timeout=PATIENCE).json()["ID"]
+        assert requests.put(f"http://{consul}/v1/kv/{end}?acquire={session}", b"v", timeout=PATIENCE).json()
+    ours = contents(user)
+    if not has_room:
+        fill_disk(node, leave=2 * MIB)
+    path = save_snapshot(node, "back.db")
+
+    restore_as_etcd(path, [again := nodes.node("again")])
+    assert contents(User(serving(launch(again)))) == ours
+    restore_as_etcd(path, [back := nodes.node("back")])
+    theirs = contents(etcd := User(serving(launch_etcd(back))))
+    assert {kv.lease for kv in theirs["keys"]} == {0, *theirs["leases"]}
+    for kv in ours["keys"]:
+        kv.lease *= kv.key.startswith(b"delete")
+        etcd.must("kv/put", key=b64(kv.key), ignore_lease=True)
+    assert theirs["keys"] == ours["keys"]

@@ -174,6 +174,8 @@ static void answer_range(struct etcd_call *c, const Etcd__RangeRequest *q)
 	uint64_t bytes = 0;
 
 	assert(q->revision <= fake.revision && !q->serializable);
+	if (end.size == 0 && !q->count_only)
+		to = find_key(bytes_of(q->key.data, q->key.len)) + 1;
 	c->compacted = q->revision > 0 && q->revision < fake.compacted;
 	for (size_t key = find_key(bytes_of(q->key.data, q->key.len)); key < to; key++)
 		if (state[key].version > 0 && ++c->number <= q->limit) {
