@@ -219,7 +219,11 @@ static bool check_files_and_peers(struct member_check *m)
 	read_etcd_files(m);
 	if (!(is_read = m->work.error == ERR_OK))
 		report_unreadable(m);
-	if (m->conf->etcd_take_over_alone)
+	if (m->conf->etcd_take_over_alone && d->members.count > 1)
+		(is_running ? log_errorx : log_warnx)(
+		    "with --force-new-cluster, this member would drop all others and go on alone; remove "
+		    "that flag, unless they are lost for good and etcd is stopped here");
+	if (m->conf->etcd_take_over_alone && !is_running)
 		etcd_members_keep_only(&d->members, d->wal.member_id);
 	/* A reading that has failed in the log has not seen all changes of members. */
 	if (!is_read && d->voter_sets.size == 0)

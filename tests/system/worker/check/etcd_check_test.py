@@ -217,3 +217,13 @@ def test_files_that_change_give_no_false_finding_and_hide_no_true_one(nodes):
         finally:
             done.set()
         assert all(writer.result() > 0 for writer in writers)
+
+
+def test_a_forgotten_force_new_cluster_is_named(nodes):
+    a, b = start(nodes, "ab")
+    assert_findings(check(a, "--force-new-cluster")["problem"], "--force-new-cluster")
+    for node in a, b:
+        node.stop()
+    found = check(a, "--force-new-cluster")
+    assert_findings(found["problem"])
+    assert_findings(found["warning"], "--force-new-cluster")
