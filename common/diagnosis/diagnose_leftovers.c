@@ -29,10 +29,11 @@ static const char *doubt_leftover(const struct patient *p)
 							 : "runs a version that does not compare its files";
 }
 
-/* Returns the first such reason among all members, which the caller frees; or NULL. */
+/* Returns why the migration is not proven, which the caller frees; or NULL. */
 static char *doubt_any_leftover(const struct evidence *x)
 {
 	const json_t *members = json_object_get(x->view, "members"), *m;
+	size_t matches = 0;
 
 	for (size_t i = 0; (m = json_array_get(members, i)) != NULL; i++) {
 		const char *id = doc_text(m, "id"), *doubt;
@@ -43,7 +44,12 @@ static char *doubt_any_leftover(const struct evidence *x)
 				found = p;
 		if ((doubt = doubt_leftover(found)) != NULL)
 			return xasprintf("%s %s", id[0] != '\0' ? id : doc_text(m, "peer"), doubt);
+		matches += leftover_proof(found) == PROOF_PROVEN;
 	}
+	/* The source always matches its own digest, and a member that is behind confirms nothing. */
+	if (matches < (json_array_size(members) == 1 ? 1 : 2))
+		return xstrdup("no second member has files at the same revision to confirm it. That is "
+			       "normal if etcd was busy, or if some files are gone already");
 	return NULL;
 }
 
@@ -68,8 +74,7 @@ void diagnose_leftovers(const struct evidence *x, json_t *found)
 			    "still has etcd's database member/snap/db (%s), which gets no writes: a job that "
 			    "copies it saves old data. The migration is %s%s",
 			    quantity_bytes(leftover_bytes(p)).text,
-			    why != NULL ? "not proven, because " : "proven on all members",
-			    why != NULL ? why : "");
+			    why != NULL ? "not proven, because " : "proven", why != NULL ? why : "");
 		free(doubt);
 	}
 	free(any);

@@ -85,6 +85,11 @@ def advises_removal(finding):
     return "remove member/snap" in finding["remedy"]
 
 
+def is_unconfirmed(finding):
+    """Nothing is wrong, but etcd's files belong in an archive."""
+    return "no second member" in finding["text"] and "archive" in finding["remedy"]
+
+
 def etcdctl(*words):
     subprocess.run(["etcdctl", f"--command-timeout={PATIENCE}s", f"--dial-timeout={PATIENCE}s", *map(str, words)], check=True,
                    timeout=2 * PATIENCE, stdout=subprocess.DEVNULL)

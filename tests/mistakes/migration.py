@@ -125,11 +125,12 @@ class Members(Machines):
         if self.node("a") not in self.holdfast or not is_running(self.node("a")) or not self.has_majority(True):
             raise Told("doctor gets no answer")
         found = wait_until(lambda: [found] if "not compared" not in str(found := self.findings(self.node("a"))) else None, "the proof")[0]
-        tell_findings([finding for finding in found if not migrations.advises_removal(finding)])
+        tell_findings([finding for finding in found if not migrations.advises_removal(finding) and not migrations.is_unconfirmed(finding)])
         self.let_clients_write()
         self.wait_for_a_write()
 
     def remove_old_files(self, node, is_wrong):
+        """To the node, a move into an archive is the same."""
         data, wal = folders_of(node, is_wrong)
         shutil.rmtree(data / "member/snap", ignore_errors=True)
         for path in [*data.glob("member/wal/0*"), *wal.glob("0*")]:

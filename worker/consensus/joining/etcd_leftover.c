@@ -132,7 +132,7 @@ static void tell_proof(struct etcd_leftover *l, enum proof proof, const struct p
 		    "etcd's files in %s cannot be compared with the import: %s", l->root, buf_text(&why));
 	else
 		log_info("etcd's files in %s %s the import: %s", l->root,
-		    proof == PROOF_PROVEN ? "prove" : "are behind", buf_text(&why));
+		    proof == PROOF_PROVEN ? "match" : "are behind", buf_text(&why));
 	l->told = proof;
 	buf_free(&why);
 }

@@ -106,8 +106,10 @@ enum proof proof_judge(const struct takeover *t, const struct peer_takeover *clu
 		return PROOF_BEHIND;
 	if (kv_origin_of(cluster->origin).overruled != 0)
 		return PROOF_NOT_COMPARABLE;
+	/* A match at the compaction says nothing about the rows that the source's database has got since. */
 	for (int i = 0; i < POINTS; i++)
-		if (have_same_revision(own, other.at[i]))
+		if (i != POINT_COMPACTED && i != POINT_RECORDED_COMPACTED &&
+		    have_same_revision(own, other.at[i]))
 			return PROOF_PROVEN;
 	return other.at[POINT_IMPORTED].revision != 0 ? PROOF_BEHIND : PROOF_NOT_COMPARABLE;
 }

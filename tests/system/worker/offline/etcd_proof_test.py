@@ -14,7 +14,7 @@ from etcd_data import EVERYTHING, GUARD, client_of, launch_etcd, serving, start_
 from etcd_members import call, peer_url
 from etcd_users import User, b64
 from launched import LAUNCHER, flags_of, initial_cluster, launch
-from migrations import (JOIN, advises_removal, keys, leftovers, problems, put, refusal, restore_snapshot, save_snapshot,
+from migrations import (JOIN, advises_removal, is_unconfirmed, keys, leftovers, problems, put, refusal, restore_snapshot, save_snapshot,
                         swap_in_order, three_etcds, write_unfinished_guard)
 from nodes import wait_until
 from small_disks import FILLER, MIB, fill, small_fixture  # noqa: F401
@@ -74,6 +74,29 @@ def test_removal_is_advised_when_all_members_are_proven_or_behind(nodes):
         launch(node)
     assert [proof_of(serving(node)) for node in members] == [PROVEN, PROVEN, BEHIND]
     wait_until(lambda: [advises_removal(finding) for finding in leftovers(a)] == [True] * 3, "the advice")
+
+
+@pytest.mark.parametrize("compacts", [False, True], ids=["at any revision", "at the compaction"])
+def test_a_damaged_source_is_not_proven_by_members_that_are_behind(nodes, compacts):
+    a, b, c = members = three_etcds(nodes)
+    if compacts:
+        User(a).set_up("kv/compaction", "mvcc: required revision has been compacted", revision=2)
+    assert keys(a) == keys(c)
+    stop(a, c)
+    source, lagging = (pathlib.Path(node.data, "member/snap/db") for node in (b, c))
+    old = lagging.read_bytes()
+    launch_etcd(c)
+    put(b, "balance", "1000001")
+    stop(b, c)
+    lagging.write_bytes(old)
+    source.write_bytes(source.read_bytes().replace(b"1000001", b"9000001"))
+    for node in a, b:
+        launch(node)
+    assert keys(b)["balance"] == "9000001"
+    launch(c)
+    assert [proof_of(serving(node)) for node in members] == [BEHIND, PROVEN, BEHIND]
+    found = wait_until(lambda: len(found := leftovers(a)) == 3 and "be asked" not in str(found) and found, "the findings")
+    assert all(is_unconfirmed(finding) and not advises_removal(finding) for finding in found)
 
 
 def test_the_entries_that_the_import_has_replayed_are_proven_by_a_database_that_has_them(nodes):

@@ -61,7 +61,7 @@ static void files_are_judged_by_the_record(void **state)
 		{ { 100, 50, 0x50 }, PROOF_PROVEN },
 		{ { 98, 50, 0x50 }, PROOF_PROVEN },
 		{ { 110, 54, 0x54 }, PROOF_PROVEN },
-		{ { 40, 20, 0x20 }, PROOF_PROVEN },
+		{ { 40, 20, 0x20 }, PROOF_BEHIND },
 		{ { 90, 45, 0x45 }, PROOF_BEHIND },
 		{ { 105, 52, 0x52 }, PROOF_BEHIND },
 		{ { 0, 1, 1 }, PROOF_BEHIND },
