@@ -14,17 +14,21 @@
 #define AWAITED_INTERVALS 3 /* beyond --timeout */
 #define INTERVAL_MS_MAX 60000
 #define POLL_MS 500
+#define OVERDUE_PERIODS 3
 
 struct target_check {
 	struct target_reading reading; /* comes first, because it is the `arg` of its playback */
 	struct claim claim;
-	uint64_t revision; /* the cluster's, when the check began */
+	uint64_t revision, index; /* the cluster's, when the check began */
 	struct instant deadline; /* for its files to arrive */
 	struct backup_history named; /* by the URL; zeros: none */
 	struct survey survey;
 	struct chain_files bases;
+	struct buf samples; /* of the deltas after the newest base, the last struct chain_file for each key */
+	struct heartbeat heartbeat;
 	struct backup_point from, to;
-	const char *key; /* what became of it: "fits", "not tried" or "not needed"; NULL: no base was read */
+	const char
+	    *key; /* what became of it: "fits", "not tried" or "not needed"; NULL: a file was not read */
 	json_t *problems, *warnings, *notes;
 	int status;
 };
@@ -130,6 +134,25 @@ static void tell_of_other_histories(struct target_check *c)
 	}
 }
 
+/* A restore enters a history within another by their dates, and cannot ask the cluster. */
+static void check_choice_of_restore(struct target_check *c)
+{
+	struct playback p = { .inventory = c->reading.playback.inventory };
+	const struct backup_history own = p.inventory.history;
+
+	for (const struct surveyed *x = c->survey.list; x < c->survey.list + c->survey.count; x++)
+		if (!x->is_discarded && backup_history_is_within(p.inventory.history, x->history))
+			p.inventory.history = x->history;
+	if (c->named.timeline != 0)
+		p.inventory.history = c->named;
+	reading_require(&c->reading, restore_enter_history(&p));
+	if (!backup_history_equal(p.inventory.history, own))
+		fail_check(
+		    c, xasprintf(
+			   "a restore of this target would read the history %s, but the cluster ships to %s",
+			   chain_history_name(p.inventory.history).text, chain_history_name(own).text));
+}
+
 /* --- its files --- */
 
 static void on_check_problem(struct playback *p, const char *text)
@@ -154,9 +177,32 @@ static void on_check_span(void *arg, const struct chain_span *span)
 	c->to = span->to;
 }
 
+static void sample_deltas(struct target_check *c, const struct chain_files *deltas)
+{
+	for (size_t i = 0; i < deltas->count; i++) {
+		struct chain_file *samples = (struct chain_file *)c->samples.data;
+		const size_t count = c->samples.size / sizeof(*samples);
+		size_t k = 0;
+
+		while (k < count && samples[k].keys != deltas->list[i].keys)
+			k++;
+		if (k < count)
+			samples[k] = deltas->list[i];
+		else
+			buf_append(&c->samples, bytes_of(&deltas->list[i], sizeof(*samples)));
+	}
+}
+
 static enum err list_for_check(void *arg, uint64_t index, uint64_t known, struct chain_files *out)
 {
-	return wide_list_deltas(arg, index, known, out);
+	struct target_check *c = arg;
+	const enum err e = wide_list_deltas(arg, index, known, out);
+	struct chain chain = { 0 };
+
+	chain_follow(out, c->bases.list[c->bases.count - 1].end, (struct backup_goal){ 0 }, &chain);
+	sample_deltas(c, &chain.deltas);
+	free(chain.deltas.list);
+	return e;
 }
 
 static void check_file_names(struct target_check *c)
@@ -174,6 +220,7 @@ static void check_file_names(struct target_check *c)
 		fail_check(c, xstrdup(reading_why(&c->reading)));
 	else
 		reading_require(&c->reading, e);
+	c->heartbeat = v.heartbeat;
 	if (playback_caveat(p) != NULL)
 		warn_in_check(c, xstrdup(playback_caveat(p)));
 	if (v.promise.revision == 0)
@@ -184,11 +231,16 @@ static void check_file_names(struct target_check *c)
 /* Only an admin learns the interval from the cluster. The period of a heartbeat is at least as long. */
 static void allow_for_unknown_interval(struct target_check *c)
 {
-	struct heartbeat h;
+	const struct heartbeat h = c->heartbeat;
 
-	heartbeat_read(&c->reading.playback.inventory, &h);
 	c->deadline = instant_add(c->deadline,
 	    span_ms((int64_t)(h.period_ms != 0 ? MIN(h.period_ms, INTERVAL_MS_MAX) : INTERVAL_MS_MAX)));
+}
+
+/* Changes of principals, quotas and leases make no revision. */
+static bool has_claim_arrived(const struct target_check *c)
+{
+	return c->to.revision >= c->revision && c->to.index >= c->index;
 }
 
 static void await_claimed_revision(struct target_check *c)
@@ -200,20 +252,48 @@ static void await_claimed_revision(struct target_check *c)
 	if (c->claim.interval_ms == 0)
 		allow_for_unknown_interval(c);
 	/* The long list may have used up the time, so the last look comes after the deadline. */
-	for (bool may_wait = true; c->to.revision < c->revision && may_wait; c->to = chain.end) {
+	for (bool may_wait = true; !has_claim_arrived(c) && may_wait; c->to = chain.end) {
 		may_wait = pause_check(c, "waiting for the cluster's revision to arrive");
 		reading_require(&c->reading, inventory_chain(v, c->to, (struct backup_goal){ 0 }, &chain));
+		sample_deltas(c, &chain.deltas);
 	}
 	free(chain.deltas.list);
-	if (c->to.revision < c->revision)
-		fail_check(c, xasprintf("the cluster's revision %" PRIu64
+	if (!has_claim_arrived(c))
+		fail_check(c, xasprintf("%sthe cluster's revision %" PRIu64
 					" has not arrived: the target ends at %s; the shipping node fails, "
 					"or writes to another place; run holdfastctl doctor",
-				  c->revision, chain_describe_point(c->to).text));
+				  c->to.revision < c->revision ? "" : "a change after ", c->revision,
+				  chain_describe_point(c->to).text));
 	else if (c->to.revision > c->revision && c->to.revision > (revision = claim_ask_revision()))
 		fail_check(c, xasprintf("the target has %s, but the cluster has only revision %" PRIu64
 					": these files are from another copy of its disks",
 				  chain_describe_point(c->to).text, revision));
+}
+
+/* Only the heartbeat shows that an idle cluster still ships here. Our clock may be wrong, so one that seems overdue gets time to change. */
+static void await_overdue_heartbeat(struct target_check *c)
+{
+	const struct heartbeat *h = &c->heartbeat;
+	const bool is_off = c->claim.target != NULL && c->claim.heartbeat_ms == 0;
+	const bool is_certain = c->claim.heartbeat_ms != 0 && h->period_ms <= INTERVAL_MS_MAX;
+	struct heartbeat next;
+
+	if (is_off || !heartbeat_counts(h, c->to) ||
+	    clock_wall_ms() <= h->written_ms + OVERDUE_PERIODS * h->period_ms)
+		return;
+	c->deadline =
+	    instant_add(c->deadline, span_ms(OVERDUE_PERIODS * (int64_t)MIN(h->period_ms, INTERVAL_MS_MAX)));
+	for (bool may_wait = true; may_wait;) {
+		may_wait = pause_check(c, "waiting for the next heartbeat");
+		heartbeat_read(&c->reading.playback.inventory, &next);
+		if (next.complete.index != 0 &&
+		    (next.sequence != h->sequence || next.written_ms != h->written_ms))
+			return;
+	}
+	(is_certain ? fail_check : warn_in_check)(
+	    c, xasprintf("the heartbeat is overdue: the last one is of %s; the shipping node may be failing, "
+			 "or writing to another place; run holdfastctl doctor",
+		   chain_describe_time(h->written_ms).text));
 }
 
 /* The first whole frame names the cluster and the revision. */
@@ -223,26 +303,43 @@ static enum err stop_behind_head(struct playback *p, struct kv *kv)
 	return p->bytes > 0 ? ERR_BUSY : ERR_OK;
 }
 
-static void read_newest_base(struct target_check *c)
+/* False: it has failed the check. */
+static bool read_start_of_file(struct target_check *c, const struct chain_file *f)
 {
-	const struct chain_file *base = &c->bases.list[c->bases.count - 1];
+	const struct backup_point before = { .index = f->end.index - f->entries };
 	struct playback *p = &c->reading.playback;
+	struct buf stamps = { 0 };
 	enum err e;
 
 	p->on_progress = stop_behind_head;
 	p->bytes = 0;
-	e = playback_base(p, base, NULL);
+	e = f->entries == 0 ? playback_base(p, f, NULL) : playback_scan(p, f, before, &stamps);
+	buf_free(&stamps);
 	if (e == ERR_OK || e == ERR_BUSY) {
-		c->key = base->is_encrypted ? "fits" : "not needed";
-		if (!base->is_encrypted && p->identities.count > 0)
-			warn_in_check(c, xstrdup("you have named a key, but the newest base is not "
-						 "encrypted; set [backup] recipients"));
+		if (f->is_encrypted || c->key == NULL)
+			c->key = f->is_encrypted ? "fits" : "not needed";
+		if (!f->is_encrypted && p->identities.count > 0)
+			warn_in_check(
+			    c, xasprintf(
+				   "you have named a key, but %s is not encrypted; set [backup] recipients",
+				   f->entries == 0 ? "the newest base" : "a recent delta"));
 	} else if (p->lacks_key && p->identities.count == 0) {
 		c->key = "not tried";
 	} else {
 		fail_check(c, xstrdup(reading_why(&c->reading)));
 		c->status = e == ERR_PERMISSION ? EXIT_DENIED : e == ERR_IO ? EXIT_FAILED : EXIT_DAMAGED;
+		c->key = NULL;
 	}
+	return c->key != NULL;
+}
+
+static void read_newest_files(struct target_check *c)
+{
+	const struct chain_file *samples = (const struct chain_file *)c->samples.data;
+	bool is_good = read_start_of_file(c, &c->bases.list[c->bases.count - 1]);
+
+	for (size_t i = 0; is_good && i < c->samples.size / sizeof(*samples); i++)
+		is_good = read_start_of_file(c, &samples[i]);
 }
 
 /* --- the command --- */
@@ -261,7 +358,7 @@ static void print_check(const struct target_check *c)
 	if (strcmp(c->key, "not tried") == 0)
 		puts("it is encrypted; to try the key too, name it with --identity");
 	else
-		puts(strcmp(c->key, "fits") == 0 ? "the key opens its newest base" : "it is not encrypted");
+		puts(strcmp(c->key, "fits") == 0 ? "the key opens its newest files" : "it is not encrypted");
 }
 
 static void print_check_as_json(const struct target_check *c)
@@ -302,10 +399,14 @@ static void run_target_check(struct target_check *c)
 				  c->claim.history.cluster));
 		return;
 	}
+	if (c->survey.count > 1)
+		check_choice_of_restore(c);
 	check_file_names(c);
 	if (c->to.index != 0)
 		await_claimed_revision(c);
-	read_newest_base(c);
+	read_newest_files(c);
+	if (c->status == EXIT_OK)
+		await_overdue_heartbeat(c);
 }
 
 int check_target(const char *url)
@@ -316,6 +417,7 @@ int check_target(const char *url)
 		.notes = json_array() };
 
 	claim_ask(&c.claim);
+	c.index = c.claim.index;
 	if (!c.claim.has_target)
 		quit(EXIT_DAMAGED,
 		    "the cluster has no continuous backup: no node that answers has a [backup] target");
@@ -332,6 +434,7 @@ int check_target(const char *url)
 	claim_free(&c.claim);
 	free(c.survey.list);
 	free(c.bases.list);
+	buf_free(&c.samples);
 	json_decref(c.problems);
 	json_decref(c.warnings);
 	json_decref(c.notes);

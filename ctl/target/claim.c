@@ -30,6 +30,8 @@ static void read_claimed_options(struct claim *c, struct trip *config)
 			c->target = xstrdup(value);
 		else if (strcmp(name, "interval") == 0)
 			quantity_parse_ms(bytes_text(value), &c->interval_ms);
+		else if (strcmp(name, "heartbeat") == 0)
+			quantity_parse_ms(bytes_text(value), &c->heartbeat_ms);
 	}
 }
 
@@ -53,6 +55,7 @@ void claim_ask(struct claim *c)
 	census_fetch(&census, "/metrics", metrics);
 	census_fetch(&census, "/v1/config", configs);
 	c->history.cluster = strtoull(doc_text(census.view, "cluster"), NULL, 16);
+	c->index = (uint64_t)doc_number(census.view, "commit");
 	for (size_t i = 0; i < census.count; i++) {
 		if (site_is_foreign(&census, &census.sites[i]))
 			continue;

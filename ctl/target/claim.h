@@ -7,10 +7,11 @@
 struct claim {
 	struct backup_history history; /* timeline 0: no node knows it, or they are of version 0.11 */
 	struct backup_promise promise;
+	uint64_t index; /* of the last committed entry */
 	bool has_target; /* some node has one */
-	/* [backup] target and interval. NULL and 0 for a caller who is no admin. */
+	/* [backup] target, interval and heartbeat. NULL and 0 for a caller who is no admin. */
 	char *target;
-	uint64_t interval_ms;
+	uint64_t interval_ms, heartbeat_ms;
 	struct buf doubters; /* the nodes whose target lacks the shipper's heartbeat, with commas */
 };
 

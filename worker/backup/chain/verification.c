@@ -289,6 +289,7 @@ static void check_history(struct history_check *c)
 		c->verification->heartbeat_error = e;
 		snprintf(c->playback->caveat, sizeof(c->playback->caveat), "%s", buf_text(&v->target->why));
 	}
+	c->verification->heartbeat = c->heartbeat;
 	if ((c->failure = inventory_bases(v, &c->bases)) != ERR_OK)
 		return;
 	c->oldest = c->good = (struct backup_point){ 0 };

@@ -1,6 +1,7 @@
 #ifndef WORKER_BACKUP_CHAIN_VERIFICATION_H
 #define WORKER_BACKUP_CHAIN_VERIFICATION_H
 
+#include "worker/backup/chain/heartbeat.h"
 #include "worker/backup/chain/playback.h"
 #include "worker/backup/chain/survey.h"
 
@@ -34,6 +35,7 @@ struct verification {
 
 	bool lacks_key; /* for some file */
 	enum err heartbeat_error; /* of one that could not be read, which the playback's caveat names */
+	struct heartbeat heartbeat; /* of the last history */
 };
 
 /* A file that the pruning removes meanwhile is no problem. An error says that the target, the table or this version has failed, or

@@ -96,6 +96,59 @@ def test_a_caller_who_is_no_admin_must_name_the_target(nodes):
     ctl(f"backup --check {target.url} --token-file {token}")
 
 
+def test_a_change_without_a_revision_must_arrive_too(nodes):
+    target = Target(nodes)
+    ctl, node = ready(nodes, **target.options, backup_heartbeat="1s", supervisor_silence="10m")
+    token = private_file(target.path.with_suffix(".token"), Api(node).principal("cron", "read keys a"))
+    revision, check = ship(node, "a")[0], f"backup --check {target.url} --token-file {token}"
+    wait_until(lambda: list(target.path.glob("*/heartbeat")), "a heartbeat")
+    node.signal(signal.SIGSTOP, "backup")
+    Api(node).protect()
+    assert f"a change after the cluster's revision {revision} has not arrived" in ctl(check, status=10).err
+    node.signal(signal.SIGCONT, "backup")
+    ctl(check)
+
+
+def test_a_target_that_an_idle_cluster_has_left_fails_by_its_heartbeat(nodes):
+    target, left = Target(nodes), Target(nodes)
+    ctl, node = ready(nodes, **target.options, backup_heartbeat="300ms")
+    ship(node, "a"), wait_until(lambda: list(target.path.glob("*/heartbeat")), "a heartbeat")
+    node.freeze(), shutil.copytree(target.path, left.path, dirs_exist_ok=True), node.thaw()
+    time.sleep(1)  # three periods
+    assert "the heartbeat is overdue" in ctl(f"backup --check {left.url}", status=10).err
+    assert ctl.json("backup --check")["warnings"] == []
+
+
+def test_the_key_must_open_the_deltas_after_the_newest_base(nodes, s3):
+    target = Target(nodes, f"s3://{BUCKET}", s3.credentials(), encrypted=True)
+    ctl, node = ready(nodes, **target.options)
+    ship(node, "a"), s3.refuse("put", "/base/")
+    other, recipient = make_identity(target.path.with_suffix(".new"))
+    for recipients in recipient, target.options["backup_recipients"]:
+        node.stop()
+        node.options["backup-recipients"] = recipients
+        ship(node.start(), "b")
+        assert "another key" in ctl(f"backup --check {target.flags}", status=7).err
+    target.keys["identity"].write_text(target.keys["identity"].read_text() + other.read_text())
+    assert ctl.json(f"backup --check {target.flags}")["key"] == "fits"
+
+
+def test_it_fails_where_a_restore_would_read_another_history(nodes):
+    target = Target(nodes)
+    ctl, node = ready(nodes, **target.options, backup_heartbeat="300ms")
+    ship(node, "a")
+    outer = history_of(node)
+    for folder in outer, "", outer:
+        node.stop()
+        node.options["backup-target"] = f"{target.url}/{folder}"
+        last = ship(node.start(), "a")
+    beat = target.path / outer / outer / "heartbeat"
+    now = time.time()
+    wait_until(lambda: beat.exists() and beat.stat().st_mtime > now, "a heartbeat")
+    for history in "", outer, f"{outer}/{outer}":
+        ctl(f"backup --check {target.url}/{history}", status=0 if target.point(history=history) == last else 10)
+
+
 def test_a_new_target_that_one_node_confirms_is_no_finding_while_another_is_down(nodes):
     old, new = Target(nodes), Target(nodes)
     _, *cluster = ready(nodes, 3, **old.options, backup_heartbeat="300ms")
@@ -249,7 +302,7 @@ def put_earlier_names(s3, count):
         s3.store(f"{history}/{place}{rest}", bytes(100))
 
 
-def test_it_lists_each_name_once_and_reads_two_files(nodes, s3):
+def test_it_lists_each_name_once_and_reads_three_files(nodes, s3):
     """A week has 605 pages of names. Here are 100, which it lists in four ranges at once."""
     source, target = Target(nodes), Target(nodes, f"s3://{BUCKET}", s3.credentials())
     first = nodes.node(**source.options).start()
