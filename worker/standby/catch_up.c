@@ -46,8 +46,16 @@ static bool is_catch_up_out_of_time(const struct catch_up *c)
 {
 	const struct instant since = { MAX(c->hurried_ns, c->usable_at.ns) };
 
-	return c->state.kv != NULL &&
+	return standby_state_is_usable(&c->state) &&
 	       instant_passed(instant_add(since, span_ms(HURRIED_MS)), catch_up_now(c));
+}
+
+/* ERR_DAMAGED would blame a file of the target. */
+static enum err tidy_after_deltas(struct catch_up *c)
+{
+	standby_state_tidy(&c->state);
+	return c->state.is_damaged ? target_fail(c->env->inventory.target, ERR_IO, "it is about to load one")
+				   : ERR_OK;
 }
 
 static enum err on_catch_up_progress(struct playback *p, struct kv *kv)
@@ -57,7 +65,8 @@ static enum err on_catch_up_progress(struct playback *p, struct kv *kv)
 	log_catch_up_progress(c, kv);
 	if (kv != NULL && p->bytes - c->tidied_bytes > TIDY_BYTES) {
 		c->tidied_bytes = p->bytes;
-		standby_state_tidy(&c->state);
+		if (tidy_after_deltas(c) != ERR_OK)
+			return ERR_IO;
 	}
 	if (kv != NULL && kv_meta(kv)->applied_index == c->chain.end.index)
 		return ERR_OK;
@@ -119,7 +128,7 @@ static enum err apply_next_deltas(struct catch_up *c, struct backup_goal goal)
 	       !(c->shuns_suspect && is_suspect_delta(c, &good.list[good.count])))
 		good.count++;
 	if (e == ERR_OK && good.count > 0 && (e = playback_deltas(p, &good, c->state.kv)) == ERR_OK)
-		standby_state_tidy(&c->state);
+		e = tidy_after_deltas(c);
 	/* The next start goes on from the last commit. */
 	if (p->has_diverged && e != ERR_DAMAGED)
 		fatalx(EX_OSERR, "%s", buf_text(&c->env->inventory.target->why));
@@ -149,7 +158,7 @@ static enum err apply_new_deltas(struct catch_up *c)
 
 static enum err load_standby_base(struct catch_up *c, const struct chain_file *base)
 {
-	const bool had_state = c->state.kv != NULL;
+	const bool had_state = standby_state_is_usable(&c->state);
 	const enum err e = standby_state_load(&c->state, &c->playback, base);
 
 	if (e == ERR_OK)
@@ -203,11 +212,34 @@ static void take_short_cut(struct catch_up *c)
 		load_standby_base(c, base);
 }
 
+/* The damaged state may have the only copy of some writes, so the target must lead at least as far. */
+static enum err replace_damaged_state(struct catch_up *c)
+{
+	const struct inventory *v = &c->playback.inventory;
+	const struct backup_goal goal = { .index = c->playback.reached.index };
+	enum err e = inventory_bases(v, &c->bases);
+
+	for (size_t i = c->bases.count; e == ERR_OK && i-- > 0;) {
+		if ((e = inventory_chain(v, c->bases.list[i].end, goal, &c->chain)) != ERR_OK ||
+		    c->chain.end.index < goal.index)
+			break;
+		if ((e = load_standby_base(c, &c->bases.list[i])) != ERR_DAMAGED || i == 0)
+			return e;
+		e = ERR_OK;
+	}
+	return e != ERR_OK ? e
+			   : target_fail(v->target, ERR_NOT_FOUND,
+				 "the target lacks some of its writes; to give them up, stop the standby, "
+				 "empty its data directory and start it");
+}
+
 static enum err reach_history_end(struct catch_up *c, bool lists_bases)
 {
 	const struct inventory *v = &c->playback.inventory;
 	enum err e = ERR_OK, listing;
 
+	if (c->state.is_damaged && (e = replace_damaged_state(c)) != ERR_OK)
+		return e;
 	if (lists_bases && (e = inventory_bases(v, &c->bases)) != ERR_OK)
 		return e;
 	if (lists_bases)

@@ -32,7 +32,8 @@ void catch_up_close(struct catch_up *c);
 void catch_up_hurry(struct catch_up *c, struct instant since);
 /*
  * Applies what the history has now, and reads its heartbeat. It loads a newer base if that is cheaper than the deltas, or lies behind a gap
- * or a bad file. Without `lists_bases`, it looks for one only if it has to. Blocks, and the target explains an error.
+ * or a bad file. Without `lists_bases`, it looks for one only if it has to. It replaces a damaged state, or else fails.
+ * Blocks, and the target explains an error.
  */
 enum err catch_up_run(struct catch_up *c, bool lists_bases);
 /* The newest point that it has heard of. */

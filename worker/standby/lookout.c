@@ -6,6 +6,8 @@
 
 #define INSPECTION_INTERVALS 10
 #define INSPECTION_MS_MAX 10000
+#define SCRUB_PARTS 10 /* a scrub takes this part of each interval */
+#define SCRUB_MS_MAX 1000 /* a promotion waits meanwhile */
 /* For a heartbeat that the files have left behind. A jump of the primary's clock looks the same, so it gets a short wait all the same. */
 #define DOUBTED_PERIOD_MS_MAX 10000
 
@@ -42,6 +44,8 @@ void lookout_open(
 
 	*l = (struct lookout){ .env = env,
 		.inspection_period = span_ms(MIN(INSPECTION_INTERVALS * interval_ms, INSPECTION_MS_MAX)),
+		.scrub_period = o->scrub,
+		.scrub_slice = span_ms(MIN(interval_ms / SCRUB_PARTS, SCRUB_MS_MAX)),
 		.grace = span_ms(interval_ms + STANDBY_QUIET_MS) };
 	catch_up_open(&l->catch_up, env, o->history);
 	rivals_get(&l->rivals, inventory_of_lookout(l)->history, o->sightings);
@@ -65,6 +69,9 @@ static void note_view_failure(struct lookout *l, struct view *v)
 {
 	v->has_failed = true;
 	buf_clear(&v->why);
+	if (l->catch_up.state.is_damaged)
+		buf_append_text(&v->why,
+		    "its state is damaged, which would stop a promoted node, and no base has replaced it: ");
 	buf_append(&v->why, buf_bytes(&inventory_of_lookout(l)->target->why));
 }
 
@@ -181,6 +188,8 @@ void lookout_run(struct lookout *l, enum standby_stage stage, struct view *out)
 	view_free(out);
 	*out = (struct view){ .has_inspected = stage != STANDBY_FOLLOWING || !l->is_level ||
 					       instant_passed(l->inspection_at, now) };
+	if (stage != STANDBY_FORCED)
+		standby_state_scrub(&l->catch_up.state, l->scrub_period, l->scrub_slice);
 	if (stage == STANDBY_CONFIRMING)
 		ask_primary_members(l, out);
 	/* With a state it stays in its history, and one within that is a rival like any other. */
@@ -189,6 +198,7 @@ void lookout_run(struct lookout *l, enum standby_stage stage, struct view *out)
 		note_view_failure(l, out);
 	else
 		read_standby_target(l, stage, out);
+	assert(out->has_failed || !l->catch_up.state.is_damaged);
 	if (stage == STANDBY_ASKED && !out->has_failed)
 		ask_primary_members(l, out);
 	if (out->has_inspected)

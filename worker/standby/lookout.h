@@ -9,7 +9,7 @@ struct lookout {
 	const struct standby_env *env;
 	struct catch_up catch_up;
 	struct rivals rivals;
-	struct span inspection_period, grace;
+	struct span inspection_period, grace, scrub_period, scrub_slice;
 	struct instant inspection_at;
 	struct instant overdue_at;
 	bool is_level; /* the last round has reached the end of the own history */

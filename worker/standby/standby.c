@@ -332,6 +332,8 @@ static void run_standby_round(void *arg, struct jobs *jobs)
 	struct standby_round *r = &s->round;
 
 	(void)jobs;
+	if (s->env.must_own_files != NULL)
+		s->env.must_own_files(s->env.arg);
 	if (r->stage == STANDBY_CONVERTING)
 		r->has_converted = s->env.convert(s->env.arg, &s->lookout.catch_up.state, &r->cluster);
 	else

@@ -53,6 +53,8 @@ struct standby_env {
 	enum standby_finding (*probe)(void *arg, uint64_t cluster, struct bytes members, struct buf *who);
 	/* Makes a cluster of the state, may close it, and appends a description. False: the clock is wrong, and nothing has changed. */
 	bool (*convert)(void *arg, struct standby_state *state, struct buf *description);
+	/* Comes before each round, and ends the process if its files were taken away. May be NULL. */
+	void (*must_own_files)(void *arg);
 
 	/* These must not call the standby. Texts are borrowed. */
 	void (*wake)(void *arg, struct instant at); /* sets the one time at which standby_tick() is due */
@@ -64,6 +66,7 @@ struct standby_env {
 
 struct standby_options {
 	struct span interval;
+	struct span scrub; /* from the end of one to the next; 0: there are none */
 	struct age_keys identities;
 	struct backup_history history; /* of the state in force; zeros: that state is of no use */
 	struct bytes sightings; /* borrowed for the call; may be empty */

@@ -1,5 +1,8 @@
 #include "worker/standby/standby_directory.h"
 
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/stat.h>
 #include <sysexits.h>
 
 #include "common/ipc/promotion.h"
@@ -12,6 +15,25 @@
 void standby_directory_must_keep(const struct standby_directory *d, enum err e)
 {
 	worker_must(e, "keep the standby's state in", d->offline.conf->node_data);
+}
+
+/* Returns its inode, which must be `known` unless that is 0. The supervisor's lock may be gone too, so the status ends the whole node. */
+static uint64_t must_find_own_file(const struct standby_directory *d, const char *name, uint64_t known)
+{
+	char *path = xasprintf("%s/%s", d->offline.conf->node_data, name);
+	struct stat st = { .st_ino = known };
+
+	if (stat(path, &st) == -1 ? errno == ENOENT : known != 0 && st.st_ino != known)
+		fatalx(EX_TEMPFAIL, "%s was removed or replaced while the standby ran; start it again", path);
+	free(path);
+	return st.st_ino;
+}
+
+/* Open files take writes even after they have lost their names. */
+void standby_directory_must_own(struct standby_directory *d)
+{
+	d->socket_inode = must_find_own_file(d, PROMOTION_SOCKET, d->socket_inode);
+	must_find_own_file(d, "state/state.db", 0);
 }
 
 void standby_directory_note_history(struct standby_directory *d, struct backup_history h)
@@ -99,6 +121,9 @@ bool standby_directory_open(struct standby_directory *d, const struct conf *c)
 	e = new_cluster_read(&d->plan, d->offline.disk);
 	if (e == ERR_NOT_FOUND ? has_standby_a_cluster(d->offline.disk) : d->plan.work != NEW_CLUSTER_RESTORE)
 		return false;
+	/* A round may have written them while the directory was being emptied. */
+	if (e == ERR_NOT_FOUND)
+		disk_unlink(d->offline.disk, SIGHTINGS);
 	if (e == ERR_NOT_FOUND && (status = offline_check_empty(&d->offline, &has_node)) != EX_OK)
 		fatalx(status, "no standby can run in %s", c->node_data);
 	/* Before the first state is made, with which the directory would no longer be empty. */

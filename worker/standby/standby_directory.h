@@ -12,12 +12,14 @@
 struct standby_directory {
 	struct offline offline;
 	struct new_cluster plan;
+	uint64_t socket_inode; /* 0 before the first round */
 };
 
 /* Borrows the configuration, and completes an interrupted promotion. No state stays open. False: the directory has a cluster. */
 bool standby_directory_open(struct standby_directory *d, const struct conf *c);
 /* These serve struct standby_env and struct standby_options. */
 void standby_directory_must_keep(const struct standby_directory *d, enum err e);
+void standby_directory_must_own(struct standby_directory *d);
 void standby_directory_note_history(struct standby_directory *d, struct backup_history h);
 struct backup_history standby_directory_history(const struct standby_directory *d);
 void standby_directory_note_sightings(struct standby_directory *d, struct bytes sightings);

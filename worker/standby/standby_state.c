@@ -2,9 +2,11 @@
 
 #include "common/report/log.h"
 #include "worker/kv/history/window.h"
+#include "worker/kv/scrub.h"
 #include "worker/kv/values/collector.h"
 
 #define COLLECTOR_BYTES ((size_t)4 << 20)
+#define SCRUB_BYTES ((size_t)128 << 10)
 /* A start after a crash writes this much again. */
 #define CHECKPOINT_ROW_BYTES ((uint64_t)64 << 20)
 #define CHECKPOINT_MS 60000
@@ -12,6 +14,25 @@
 static void must_keep_standby(const struct standby_state *s, enum err e)
 {
 	s->env->must_keep(s->env->arg, e);
+}
+
+/* Takes the result of a step that has read the state. `damage` is NULL if the store has logged it. */
+static bool is_standby_step_sound(struct standby_state *s, enum err e, const char *damage)
+{
+	if (e != ERR_DAMAGED) {
+		must_keep_standby(s, e);
+		return true;
+	}
+	log_errorx("the standby's state is damaged, so it loads a base again; check its disk reason=\"%s\"",
+	    damage != NULL ? damage : "a file does not have what was written");
+	metric_add(s->env->metrics->scrub_failures_total, 1);
+	s->is_damaged = true;
+	return false;
+}
+
+bool standby_state_is_usable(const struct standby_state *s)
+{
+	return s->kv != NULL && !s->is_damaged;
 }
 
 void standby_state_open(
@@ -66,6 +87,7 @@ enum err standby_state_load(struct standby_state *s, struct playback *p, const s
 	kv_close(s->kv);
 	tables_drop(tables, s->table);
 	s->table = t;
+	s->is_damaged = false;
 	s->checkpoint_rows = 0;
 	must_keep_standby(s, playback_open_state(p, t, &s->kv));
 	must_keep_standby(s, kv_date_move(s->kv, base->end.time_ms));
@@ -81,25 +103,50 @@ static void collect_standby_garbage(struct standby_state *s)
 	struct buf removable = { 0 };
 
 	do {
-		must_keep_standby(s, collector_step(s->kv, &limits, &removable, &progress));
+		if (!is_standby_step_sound(s, collector_step(s->kv, &limits, &removable, &progress), NULL))
+			goto out;
 		must_keep_standby(s, kv_commit(s->kv));
 	} while (progress.more || progress.waits);
 	/* Until the commit that has dropped them is durable, a crash could bring back rows that point into them. */
 	must_keep_standby(s, table_flush(s->table));
 	for (struct reader numbers = reader_of(buf_bytes(&removable)); numbers.left > 0;)
 		must_keep_standby(s, files->ops->remove(files, wire_get_u64(&numbers)));
+out:
 	buf_free(&removable);
 }
 
 void standby_state_tidy(struct standby_state *s)
 {
 	collect_standby_garbage(s);
+	if (s->is_damaged)
+		return;
 	if (kv_row_bytes(s->kv) - s->checkpoint_rows < CHECKPOINT_ROW_BYTES &&
 	    !instant_passed(s->checkpoint_at, s->env->clock(s->env->arg)))
 		return;
 	must_keep_standby(s, table_checkpoint(s->table));
 	s->checkpoint_rows = kv_row_bytes(s->kv);
 	s->checkpoint_at = instant_add(s->env->clock(s->env->arg), span_ms(CHECKPOINT_MS));
+}
+
+void standby_state_scrub(struct standby_state *s, struct span period, struct span slice)
+{
+	const struct standby_env *env = s->env;
+	const struct instant began = env->clock(env->arg);
+	struct scrub_progress progress;
+
+	if (period.ns == 0 || !standby_state_is_usable(s) || !instant_passed(s->scrub_at, began))
+		return;
+	do {
+		const enum err e = scrub_step(s->kv, SCRUB_BYTES, &progress);
+
+		if (!is_standby_step_sound(s, e, progress.damage))
+			return;
+	} while (!progress.done && !instant_passed(instant_add(began, slice), env->clock(env->arg)));
+	if (!progress.done)
+		return;
+	s->scrub_at = instant_add(env->clock(env->arg), period);
+	metric_add(env->metrics->scrubs_total, 1);
+	log_info("the scrub has found the standby's state sound");
 }
 
 void standby_state_discard(struct standby_state *s)

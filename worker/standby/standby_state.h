@@ -5,14 +5,16 @@
 
 /*
  * The state of a standby. Its history is noted as long as the state in force is one of that history, so a standby goes on after a
- * restart, also without its target. All calls block. An error of the state in force ends the process.
+ * restart, also without its target. All calls block. An error of the state in force ends the process, except for damage
+ * that a scrub or the collector finds.
  */
 struct standby_state {
 	const struct standby_env *env;
 	struct table *table;
 	struct kv *kv; /* NULL: the state is of no use */
+	bool is_damaged; /* it may be the last copy, so it stays until a base replaces it */
 	uint64_t checkpoint_rows;
-	struct instant checkpoint_at;
+	struct instant checkpoint_at, scrub_at;
 };
 
 /* `noted` is the history of the state in force. Tells the playback where the state is. */
@@ -24,6 +26,10 @@ void standby_state_close(struct standby_state *s);
 enum err standby_state_load(struct standby_state *s, struct playback *p, const struct chain_file *base);
 /* Gives back the space of replaced values and of the store's log. */
 void standby_state_tidy(struct standby_state *s);
+/* Is there a state without known damage? */
+bool standby_state_is_usable(const struct standby_state *s);
+/* Goes on with a scrub for about `slice`, if one is due. The first is due at once, and the next `period` after its end; 0: never. */
+void standby_state_scrub(struct standby_state *s, struct span period, struct span slice);
 /* The state has diverged. */
 void standby_state_discard(struct standby_state *s);
 

@@ -57,6 +57,11 @@ static void must_keep_directory(void *arg, enum err e)
 	standby_directory_must_keep(&((struct standby_worker *)arg)->directory, e);
 }
 
+static void must_own_directory(void *arg)
+{
+	standby_directory_must_own(&((struct standby_worker *)arg)->directory);
+}
+
 static void note_directory_history(void *arg, struct backup_history h)
 {
 	standby_directory_note_history(&((struct standby_worker *)arg)->directory, h);
@@ -126,6 +131,7 @@ static void follow_target(struct standby_worker *s)
 {
 	struct buf sightings = { 0 };
 	struct standby_options options = { .interval = s->conf->backup_interval,
+		.scrub = s->conf->state_scrub,
 		.identities = s->input.playback.identities,
 		.history = standby_directory_history(&s->directory) };
 	const struct standby_env env = { .inventory = s->input.playback.inventory,
@@ -139,6 +145,7 @@ static void follow_target(struct standby_worker *s)
 		.note_sightings = note_directory_sightings,
 		.probe = probe_primary,
 		.convert = convert_standby_state,
+		.must_own_files = must_own_directory,
 		.wake = set_standby_timer,
 		.show = publish_standby_text,
 		.tell = tell_promoter,

@@ -1,0 +1,86 @@
+"""A standby whose own files are removed or damaged."""
+
+import os
+import pathlib
+import shutil
+
+import pytest
+import requests
+
+from api_client import Api
+from ctl import Ctl
+from nodes import PATIENCE, wait_until
+from shipping import Target, findings, promote, put, ship, wait_followed
+from under_load import metric_of
+
+VALUE = "precious" * 500
+
+
+def start_sites(nodes, **options):
+    """The base has the treasure, so its page is on the standby's disk."""
+    target = Target(nodes)
+    primary = nodes.node(backup_heartbeat="300ms").start()
+    put(primary, "treasure", VALUE), primary.stop()
+    primary.options |= target.options
+    point = ship(primary.start(), "a")
+    standby = wait_followed(target.standby(**options).start(), point)
+    return target, primary, standby
+
+
+def flip_bit(path, text):
+    with open(path, "r+b") as f:
+        os.pwrite(f.fileno(), bytes([text[0] ^ 1]), f.read().index(text))
+
+
+def promote_and_compare(primary, standby):
+    wait_followed(standby, ship(primary, "last"))
+    assert "damaged" not in promote(standby, "--force")
+    assert Api(standby)("GET /v1/kv")["keys"] == Api(primary)("GET /v1/kv")["keys"]
+    assert requests.get(f"{standby.url}/v1/kv/treasure", timeout=PATIENCE).text == VALUE
+
+
+@pytest.mark.parametrize("names", ["*", "state*"])
+def test_it_stops_when_its_files_are_removed_and_begins_again(nodes, names):
+    _, primary, standby = start_sites(nodes)
+    standby.freeze()
+    for path in list(pathlib.Path(standby.data).glob(names)):
+        if path.name != "standby.sightings":  # as if a round had written it again
+            (shutil.rmtree if path.is_dir() and not path.is_symlink() else os.unlink)(path)
+    standby.thaw()
+    assert standby.wait_exit() != 0
+    promote_and_compare(primary, standby.start())
+
+
+@pytest.mark.parametrize("place", ["value", "page"])
+def test_a_scrub_finds_damage_and_a_base_replaces_the_state(nodes, place):
+    _, primary, standby = start_sites(nodes, state_scrub="100ms")
+    flip_bit(*((standby.value_files()[0], b"precious") if place == "value" else (f"{standby.data}/state/state.db", b"treasure")))
+    standby.wait_log("(?s)standby's state is damaged.*has loaded the base")
+    assert metric_of(standby, "scrub_failures_total") == 1
+    promote_and_compare(primary, standby)
+
+
+def test_damage_that_the_collector_finds_brings_a_base_too(nodes):
+    _, primary, standby = start_sites(nodes, log_segment="1MiB", state_scrub="0s")
+    flip_bit(standby.value_files()[0], b"precious")
+
+    def has_found_it():
+        """Later files keep more live values than the first."""
+        revision = put(primary, "large", "x" * (1 << 19))
+        wait_followed(standby, ship(primary, revision, VALUE * (revision > 12) * 4))
+        return "standby's state is damaged" in standby.log()
+
+    wait_until(has_found_it, "the collector")
+    promote_and_compare(primary, standby)
+
+
+def test_a_damaged_state_with_the_last_copy_of_a_write_stays_and_is_promoted_only_by_force(nodes):
+    target, primary, standby = start_sites(nodes, state_scrub="100ms")
+    last = ship(primary, "last")
+    wait_followed(standby, last), primary.stop(), target.files("delta")[-1].unlink()
+    flip_bit(standby.value_files()[0], b"precious")
+    standby.wait_log("the target lacks some of its writes")
+    assert "standby_stuck" in findings(Ctl(nodes, standby)) and "its state is damaged" in promote(standby, status=75)
+    said = promote(standby, "--force")
+    assert f"promoted at revision {last[0]} " in said and "its state is damaged" in said
+    assert standby.wait_exit() == 74
