@@ -27,8 +27,7 @@ struct target_check {
 	struct buf samples; /* of the deltas after the newest base, the last struct chain_file for each key */
 	struct heartbeat heartbeat;
 	struct backup_point from, to;
-	const char
-	    *key; /* what became of it: "fits", "not tried" or "not needed"; NULL: a file was not read */
+	const char *key; /* "fits", "not tried" or "not needed"; NULL: a file was not read */
 	json_t *problems, *warnings, *notes;
 	int status;
 };

@@ -52,9 +52,9 @@ void op_value(const struct op *o, uint32_t number, struct buf *out)
 	buf_printf(out, "%08" PRIu32, number);
 	while (out->size < o->value_size) {
 		size_t more = o->value_size - out->size;
+		const int letter = 'a' + (int)((number + out->size / 64) % 26);
 
-		memset(buf_extend(out, more > 64 ? 64 : more), 'a' + (int)((number + out->size / 64) % 26),
-		    more > 64 ? 64 : more);
+		memset(buf_extend(out, more > 64 ? 64 : more), letter, more > 64 ? 64 : more);
 	}
 }
 

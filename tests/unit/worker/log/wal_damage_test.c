@@ -357,7 +357,9 @@ static void a_segment_under_anothers_name_is_damage(void **state)
 
 	assert_int_equal(model_append(m, 2, 2, 150, 1000), ERR_OK);
 	model_close(m);
-	fake_disk_put(m->disk, model_path(2), fake_disk_file(m->disk, model_path(3)));
+	const struct bytes third = fake_disk_file(m->disk, model_path(3));
+
+	fake_disk_put(m->disk, model_path(2), third);
 	expect_damage(m, 2, 0);
 }
 
