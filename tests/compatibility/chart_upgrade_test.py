@@ -14,6 +14,8 @@ from charts import CHART, HELM_VERSIONS, first_chart, parent_of
 from clusters import Holdfast
 from control_plane import START_SECONDS, ControlPlane
 
+IMAGE = "--set=image.repository=example.invalid/holdfast,image.tag=v1"
+
 
 class Release:
     """The release `shop` in a namespace of its own."""
@@ -92,12 +94,71 @@ def check_late_subchart(release, parent):
     assert release.names() == ["shop", "shop-holdfast"]
 
 
+def check_new_alias(release, parent):
+    release.apply(parent, "--set=holdfast.enabled=true,kv.enabled=false")
+    before, renamed = release.lasting(), "--set=holdfast.enabled=false,kv.enabled=true"
+    with pytest.raises(AssertionError, match="fullnameOverride=shop-holdfast"):
+        release.apply(parent, renamed)
+    release.apply(parent, renamed, "--set=kv.fullnameOverride=shop-holdfast")
+    assert (release.lasting(), release.before_upgrade()) == (before, [])
+    with pytest.raises(AssertionError, match="fullnameOverride=shop-holdfast"):
+        release.apply(parent, "--set=holdfast.enabled=true,holdfast.fullnameOverride=other,kv.enabled=false")
+
+
+def check_admin_name(release):
+    release.apply(CHART, IMAGE, "--set=tls.extraNames={admin.example.com}")
+    for name in "other.example.com", "example.com", "admin.example":
+        with pytest.raises(AssertionError, match=f"lacks the name {name}"):
+            release.apply(CHART, IMAGE, f"--set=access.certificateName={name}")
+    release.apply(CHART, IMAGE, "--set=access.certificateName=admin.example.com")
+    release.helm("uninstall", "--no-hooks", "shop")
+    release.apply(CHART, IMAGE, "--set=access.certificateName=original.example.com")
+    with pytest.raises(AssertionError, match="lacks the name shop-peers"):
+        release.apply(CHART, IMAGE)
+
+
+def check_named_secrets(release, first, chart, prefix=""):
+    """They outlast the release too, because the values of a restore name them."""
+    def keys():
+        return [made["data"] for made in release.objects("secrets")]
+
+    named = f"--set={prefix}tls.secretName=shop-tls,{prefix}tls.peerSecretName=shop-peer"
+    release.apply(first, IMAGE)
+    before = keys()
+    for flags in [], [f"--set={prefix}hooks=false"]:
+        release.apply(chart, IMAGE, named, *flags)
+        assert keys() == before and "ca.crt" in json.dumps(release.objects("configmaps"))
+    release.helm("uninstall", "--no-hooks", "shop")
+    release.apply(chart, IMAGE, named)
+    assert keys() == before
+
+
+def check_secret_of_the_parent(release, parent):
+    """It has the name that the chart would choose, and its new content is not visible before the upgrade."""
+    (parent / "templates").mkdir()
+    for name in "first", "second":
+        own = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "shop-tls"}, "stringData": {"tls.crt": name}}
+        (parent / "templates/own.yaml").write_text(yaml.safe_dump(own))
+        release.apply(parent, f"--set=holdfast.tls.secretName=shop-tls,holdfast.access.certificateName={name}")
+        assert release.helm("get", "manifest", "shop").count(" name: shop-tls\n") == 1
+
+
 @pytest.mark.parametrize("version", HELM_VERSIONS)
 def test_upgrades_keep_the_objects_and_only_a_new_subchart_may_found(nodes, tmp_path, version):
     plane = ControlPlane(nodes, Holdfast(nodes).endpoints())
     alone, former, late = (Release(plane, version, namespace) for namespace in ("alone", "former", "late"))
     old, parent = first_chart(tmp_path), parent_of(CHART, tmp_path / "new")
-    check_upgrade_in_place(alone, old, CHART, "--set=image.repository=example.invalid/holdfast,image.tag=v1,options.consul-listen=:8500")
+    check_upgrade_in_place(alone, old, CHART, IMAGE, "--set=options.consul-listen=:8500")
     check_upgrade_in_place(former, parent_of(old, tmp_path / "old"), parent, added=["--set=holdfast.enabled=true"])
     check_former_subchart(former, parent, parent_of(CHART, tmp_path / "alias", "locks"))
     check_late_subchart(late, parent)
+    check_new_alias(Release(plane, version, "renamed"), parent_of(CHART, tmp_path / "renamed", "kv"))
+
+
+@pytest.mark.parametrize("version", HELM_VERSIONS)
+def test_upgrades_keep_the_keys_and_the_admin(nodes, tmp_path, version):
+    plane, parent = ControlPlane(nodes, Holdfast(nodes).endpoints()), parent_of(CHART, tmp_path / "shop")
+    check_admin_name(Release(plane, version, "admin"))
+    check_named_secrets(Release(plane, version, "alone"), first_chart(tmp_path), CHART)
+    check_named_secrets(Release(plane, version, "subchart"), parent, parent, "holdfast.")
+    check_secret_of_the_parent(Release(plane, version, "parent"), parent)

@@ -86,6 +86,7 @@ access:
   # A new cluster has it from its first moment. Without hooks, an existing cluster stays as it is.
   enabled: true
   # The DNS name in that certificate which stands for the admin. Empty: NAME-peers.NAMESPACE.svc.
+  # An upgrade can change it only to a name that the certificate already has.
   certificateName: ""
   # The principal with that certificate, if a restore has given it another name, such as nodes-2. Empty: nodes.
   principal: ""

@@ -29,7 +29,9 @@ the hooks at which Helm makes it; Helm deletes it when they have succeeded
 {{- $hook := dict }}
 {{- with .hook }}{{ $hook = dict "helm.sh/hook" . "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}{{ end -}}
 labels: {{- include "holdfast.recommendedLabels" (list $ (.component | default "server") (merge $labels (.labels | default dict))) | nindent 2 }}
-{{- with merge $hook (.annotations | default dict) ($.Values.commonAnnotations | default dict) }}
+{{- /* By this path, an upgrade tells a subchart's objects from those of its parent and of other aliases. */}}
+{{- $origin := empty (include "holdfast.isSubchart" $) | ternary dict (dict "holdfast/templates" $.Template.BasePath) }}
+{{- with merge $hook $origin (.annotations | default dict) ($.Values.commonAnnotations | default dict) }}
 annotations: {{- toYaml . | nindent 2 }}
 {{- end }}
 {{- end }}

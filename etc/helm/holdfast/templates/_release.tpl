@@ -24,13 +24,33 @@ A parent's named templates replace ours, so avoid those of `helm create holdfast
 {{- end }}
 {{- end }}
 
+{{/* Whether the release has a copy of this chart at a .Template.BasePath. Helm before 3.14 may find none. It takes (list $ path). */}}
+{{- define "holdfast.isRendered" -}}
+{{- /* `include` fails on a missing template. An empty block defines one, but replaces none. */}}
+{{- tpl (printf `{{ block %q . }}{{ end }}` (print (index . 1) "/_present.tpl")) (index . 0) }}
+{{- end }}
+
+{{/* Whether this release has made an object. It takes (list $ object). */}}
+{{- define "holdfast.isInRelease" -}}
+{{ if eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" (index . 1)) (index . 0).Release.Name }}yes{{ end }}
+{{- end }}
+
+{{/* Whether a StatefulSet runs nodes of this release, under any alias. It takes (list $ set). */}}
+{{- define "holdfast.hasNodes" -}}
+{{ if contains "--data=/var/lib/holdfast/data" (toJson (index . 1).spec) }}{{ include "holdfast.isInRelease" . }}{{ end }}
+{{- end }}
+
 {{/* The name of a StatefulSet, if this chart has made it for this release. Chart 0.1 set no labels. It takes (list $ set). */}}
 {{- define "holdfast.nameIfOurs" -}}
 {{- $ := index . 0 }}{{ $set := index . 1 }}
-{{- if eq (dig "metadata" "annotations" "meta.helm.sh/release-name" "" $set) $.Release.Name }}
 {{- $chart := dig "metadata" "labels" "helm.sh/chart" "" $set }}
-{{- $hasNodes := contains "--data=/var/lib/holdfast/data" (toJson $set.spec.template.spec.containers) }}
-{{- if and $hasNodes (regexMatch (printf "^$|^%s-[0-9]+[.]" $.Chart.Name) $chart) }}{{ $set.metadata.name }}{{ end }}
+{{- if and (include "holdfast.hasNodes" .) (regexMatch (printf "^$|^%s-[0-9]+[.]" $.Chart.Name) $chart) }}{{ $set.metadata.name }}{{ end }}
+{{- end }}
+
+{{/* Whether the chart has made this Secret. A parent may have one with the same name. It takes (list $ secret). */}}
+{{- define "holdfast.madeSecret" -}}
+{{- if or (not (include "holdfast.isSubchart" (index . 0))) (dig "metadata" "annotations" "holdfast/templates" "" (index . 1)) }}
+{{- include "holdfast.isInRelease" . }}
 {{- end }}
 {{- end }}
 

@@ -52,6 +52,27 @@
 {{- end }}
 {{- end }}
 
+{{- if and .Release.IsUpgrade (not (lookup "apps/v1" "StatefulSet" .Release.Namespace $name)) (include "holdfast.isRendered" (list . .Template.BasePath)) }}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+{{- if and (include "holdfast.hasNodes" (list $ .)) (not (include "holdfast.isRendered" (list $ (dig "metadata" "annotations" "holdfast/templates" "" .)))) }}
+{{- fail (printf "this upgrade would delete the cluster %s and create %s: to keep it under a new alias, set fullnameOverride=%s; otherwise, use two upgrades" .metadata.name $name .metadata.name) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- if and .Release.IsUpgrade .Values.hooks .Values.access.enabled }}
+{{- $secret := lookup "v1" "Secret" .Release.Namespace (include "holdfast.tlsSecret" .) }}
+{{- /* A parent may replace its own Secret in this upgrade. */}}
+{{- if or (include "holdfast.madeSecret" (list . $secret)) (not (include "holdfast.isInRelease" (list . $secret))) }}
+{{- $admin := include "holdfast.adminName" . }}
+{{- $base64 := dig "data" "tls.crt" "" $secret | b64dec | regexFind "BEGIN CERTIFICATE-----[^-]+" | trimPrefix "BEGIN CERTIFICATE-----" | nospace }}
+{{- /* Helm cannot parse a certificate. In DER, a short name follows one byte with its length. */}}
+{{- if and $base64 (lt (len $admin) 128) (not (contains (printf "%c%s" (len $admin) $admin) (b64dec $base64))) }}
+{{- fail (printf "the certificate in the Secret %s lacks the name %s, so the admin would be locked out: set access.certificateName to one of its names" $secret.metadata.name $admin) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{- if include "holdfast.isNew" . }}
 {{- range (lookup "v1" "PersistentVolumeClaim" .Release.Namespace "").items }}
 {{- if regexMatch (printf "^data-%s-[0-9]+$" $name) .metadata.name }}

@@ -1,0 +1,2 @@
+{{- /* holdfast.isRendered looks for this file. */ -}}
+yes
