@@ -136,6 +136,8 @@ static void on_raft(struct replica *r, uint64_t from, struct bytes rest)
 
 	if (!readable) {
 		drop_unreadable(r, from, what[0] == '?' ? NULL : what);
+	} else if (m.from == from && rollback_hear_leader(r, &m)) {
+		/* This comes first, because the true leader's message looks like a lie to such a node. */
 	} else if ((lie = lies_in_raft(r, from, &m)) != NULL) {
 		lies_refuse(r, from, what, lie);
 	} else if (removal_is_gone(r, from)) {

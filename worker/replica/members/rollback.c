@@ -1,9 +1,11 @@
 #include "worker/replica/members/rollback.h"
 
 #include <inttypes.h>
+#include <stdlib.h>
 
 #include "common/report/log.h"
 #include "worker/replica/base/nodes.h"
+#include "worker/replica/datadir/repair_note.h"
 
 /* ---- on the leader ---- */
 
@@ -88,4 +90,38 @@ void rollback_hear(struct replica *r, const struct peer_hello *hello)
 	    (int)hello->id.size, (const char *)hello->id.data, join_flag(r), accepted.index, accepted.term,
 	    r->opened_at.index, r->opened_at.term);
 	give_log_up(r);
+}
+
+/* A leader may have removed itself, and a quarantined node may only guess at its members. */
+static bool has_elected_itself(const struct replica *r)
+{
+	const struct raft_config *c = takes_part(r) && (leads(r) || raft_view(r->raft).role == RAFT_CANDIDATE)
+					  ? raft_config(r->raft)
+					  : NULL;
+	struct raft_member me;
+
+	return c != NULL && raft_config_find(c, r->identity.incarnation, &me) &&
+	       (me.roles & RAFT_VOTER) != 0 && c->quorum.incoming.count == 1 &&
+	       c->quorum.outgoing.count == 0 && r->quarantined == NULL;
+}
+
+bool rollback_hear_leader(struct replica *r, const struct raft_message *m)
+{
+	struct repair_note note = { REPAIR_FOUND, PART_LOG, NULL, (char *)"", (char *)"", (char *)"" };
+
+	if ((m->type != RAFT_APPEND && m->type != RAFT_HEARTBEAT) || !has_elected_itself(r) ||
+	    m->term < raft_view(r->raft).term || m->term > RAFT_COUNTER_MAX)
+		return false;
+	note.why = xasprintf(
+	    "this data directory was set back to an earlier copy: this node is the only voter in it, but "
+	    "another node leads the cluster; move it aside (what was written to the copy is lost), and start "
+	    "the node %s",
+	    r->o.peer_urls[0] != '\0' ? "again" : "with --join");
+	log_errorx("%s", note.why);
+	/* Damage leaves no note on an only voter, so each restart would serve the copy again. */
+	if (repair_note_write(&note, r->env.disk) != ERR_OK)
+		log_warnx("cannot write DATA/repair; do not start this node on this data directory");
+	free(note.why);
+	give_log_up(r);
+	return true;
 }

@@ -21,5 +21,8 @@ bool rollback_has_forgotten(struct replica *r, const struct peer_hello *hello, s
 /* Handles the hello of a node that this one dialed. If it says that this node's own disk was set back, the process
  * ends. */
 void rollback_hear(struct replica *r, const struct peer_hello *hello);
+/* Nobody is elected without the only voter. So if that one has voted for itself and hears a leader of that or a later term, its disk
+ * is from before the cluster grew. Returns true then, and the process ends. */
+bool rollback_hear_leader(struct replica *r, const struct raft_message *m);
 
 #endif
