@@ -146,6 +146,25 @@ static bool has_lost_its_data(const struct evidence *x, const struct patient *p)
 	       strcmp(doc_text(p->status, "incarnation"), doc_text(p->member, "incarnation")) != 0;
 }
 
+static bool claims_to_lead(const struct evidence *x, const struct patient *p)
+{
+	return doc_has(p->status, "cluster") && !patient_is_foreign(x, p) &&
+	       strcmp(doc_text(p->status, "role"), "leader") == 0;
+}
+
+/* Leaders of different terms are normal for a moment, and one node may answer at two addresses. */
+static void diagnose_leaders(const struct evidence *x, json_t *found)
+{
+	for (const struct patient *p = x->patients; p < x->patients + x->count; p++)
+		for (const struct patient *q = x->patients; q < p && claims_to_lead(x, p); q++)
+			if (claims_to_lead(x, q) &&
+			    doc_number(p->status, "term") == doc_number(q->status, "term") &&
+			    strcmp(doc_text(p->status, "incarnation"), doc_text(q->status, "incarnation")) !=
+				0)
+				findings_add(found, FINDING_TWO_LEADERS, NULL,
+				    "split brain: %s and %s both lead in the same term", q->name, p->name);
+}
+
 void diagnose_links(const struct evidence *x, json_t *found)
 {
 	for (const struct patient *p = x->patients; p < x->patients + x->count; p++) {
@@ -176,5 +195,6 @@ void diagnose_links(const struct evidence *x, json_t *found)
 		if (is_fellow(x, p) && doc_has(x->view, "leader") && !doc_has(p->status, "leader"))
 			findings_add(found, FINDING_NO_LEADER, p->name, "does not hear the leader");
 	}
+	diagnose_leaders(x, found);
 	diagnose_quorum(x, found);
 }

@@ -114,6 +114,13 @@ static bool must_have_synced(const struct exam *x, const json_t *status)
 {
 	if (!doc_has(status, "leader") || doc_is(status, "full") || doc_has(status, "quarantined"))
 		return false;
+	/* In a split brain, the write has reached only one side. */
+	for (const struct patient *p = x->evidence.patients; p < x->evidence.patients + x->evidence.count;
+	     p++)
+		if (doc_has(p->status, "leader") &&
+		    doc_number(p->status, "term") == doc_number(status, "term") &&
+		    !json_equal(json_object_get(p->status, "leader"), json_object_get(status, "leader")))
+			return false;
 	return !isnan(x->write_s) || (x->write_status == EXIT_UNKNOWN && doc_is(status, "confirmed"));
 }
 
