@@ -51,8 +51,6 @@ __attribute__((noreturn)) static void start_member(const struct settings *s, cha
 	translate_log_flags(s, &a);
 	log_info("this is Holdfast " PACKAGE_VERSION " in the place of etcd");
 	translate_flags(s, &a);
-	if (settings_is_on(s, FLAG_FORCE_NEW_CLUSTER))
-		arguments_add(&a, "--cluster-new-cluster=yes");
 	translate_own_flags(s, &a);
 	if (only_asks(s))
 		holdfastd_become(&a, argv);

@@ -1,4 +1,5 @@
 #include "tests/sim/universe.h"
+#include "worker/replica/base/formation_state.h"
 
 /* The longest pause between two dials of a real node (worker/peer/outbound.c). */
 #define REDIAL_MOST span_ms(1200)
@@ -130,7 +131,8 @@ static void cut_victim_off(struct universe *u)
 static void lose_disk(struct universe *u)
 {
 	struct founders *f = &u->founders;
-	const int candidates = u->plan.founding == FOUNDING_BARE ? u->plan.nodes : u->plan.members;
+	const int candidates =
+	    u->plan.founding == FOUNDING_BARE || f->lists_itself ? u->plan.nodes : u->plan.members;
 	struct node *n = &u->nodes[random_below(&f->dice, (uint64_t)candidates)];
 
 	node_wipe(n);
@@ -150,7 +152,12 @@ static void restart_victim(struct universe *u)
 
 static bool can_found_alone(const struct universe *u)
 {
-	return u->plan.members == 1;
+	return u->plan.members == 1 || u->founders.lists_itself;
+}
+
+static bool returns_by_itself(const struct universe *u)
+{
+	return (u->plan.installed && can_found_alone(u)) || u->plan.founding == FOUNDING_BOOTSTRAP;
 }
 
 /* The simulated network dials more often than a real one, so the wires are cut for a while. Addresses of [cluster] join answer at once. */
@@ -167,8 +174,32 @@ static void call_in_time(struct universe *u)
 	if (node_up(f->victim) && dice_chance(&f->dice, 300000))
 		restart_victim(u);
 	pass_time(u, span_ms(6000));
-	if (u->plan.founding == FOUNDING_ETCD_OF_ONE || u->plan.founding == FOUNDING_BOOTSTRAP)
+	if (returns_by_itself(u))
 		pass_until(u, is_victim_back, "the node that lost its disk does not return to its cluster");
+}
+
+static bool has_victim_looked(struct universe *u)
+{
+	const struct node *n = u->founders.victim;
+
+	return node_up(n) && formation_state(n->replica) != FORMATION_JOINING;
+}
+
+/* All nodes are down. The victim starts first, then one member that cannot lead, and much later the rest. */
+static void call_after_outage(struct universe *u)
+{
+	struct node *victim = u->founders.victim;
+
+	for (struct node *n = u->nodes; n < u->nodes + u->plan.nodes; n++)
+		if (n != victim)
+			node_crash(n, false);
+	node_start(victim);
+	pass_until(u, has_victim_looked, "a node with bootstrap waits for nodes that are down");
+	for (int i = 1; i < u->plan.nodes; i++)
+		node_restart_later(
+		    &u->nodes[(victim->number + i) % u->plan.nodes], span_ms(i == 1 ? 1 : 5000));
+	pass_time(u, span_ms(6000));
+	pass_until(u, is_victim_back, "the node that lost its disk does not return after an outage");
 }
 
 static void found_second_cluster(struct universe *u)
@@ -232,8 +263,11 @@ void founders_live(struct universe *u)
 		joins_bootstrap(&u->nodes[0]);
 	universe_add(u, span_ms(1), &request_kind, NOBODY, 0, 0, NULL);
 	grow_cluster(u);
+	f->lists_itself = u->plan.installed && dice_chance(&f->dice, 500000);
 	lose_disk(u);
-	if (course == 0 && can_found_alone(u))
+	if (returns_by_itself(u) && dice_chance(&f->dice, 300000))
+		call_after_outage(u);
+	else if (course == 0 && can_found_alone(u))
 		call_as_survivor(u);
 	else if (course <= 2)
 		call_late(u);

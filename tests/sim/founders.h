@@ -6,13 +6,14 @@
 
 /*
  * In these universes a cluster is founded in one of the ways below, and grows to all nodes. Then a member loses its disk, and starts
- * with its original command line. It may be killed again and again. One client writes and reads at all nodes. The laws:
+ * with its original command line, or with the one that kubeadm upgrade writes. It may be killed again and again.
+ * One client writes and reads at all nodes. The laws:
  *
  *	a node that the old cluster reaches while it listens serves nothing, unless it is a member again
  *	a node with a list of several never serves by itself
  *	a node that has founded a second cluster stops serving when the old one calls, and a restart does not change that
  *	the only survivor of the old cluster stops no new one
- *	with etcd's initial cluster of one, or with [cluster] join, the node returns to its cluster by itself
+ *	with etcd's initial cluster of one, or with [cluster] join, the node returns to its cluster by itself, also after an outage
  */
 #define FOUNDERS_CLIENT 8002
 /* The ten thousand seeds from this one on are such universes, and so is one in sixteen from 100000 on. */
@@ -35,6 +36,7 @@ enum founding_way {
 struct founders {
 	struct random dice;
 	struct node *victim; /* NULL: no disk is lost yet */
+	bool lists_itself; /* its initial cluster names nobody else, as after kubeadm upgrade */
 	/* It may serve by itself what is asked before this time, because the old cluster has not called. */
 	struct instant unwarned_until;
 	uint64_t served_apart; /* how often it did */

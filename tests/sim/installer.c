@@ -19,14 +19,14 @@ static bool is_initial_member(const struct node *n)
 	return !n->wiped && n->number < n->universe->plan.members;
 }
 
-static void put_initial_member(struct buf *out, const struct node *n)
+static void put_initial_member(struct buf *out, const struct node *n, uint64_t cluster_id)
 {
 	const struct raft_member m = { .incarnation = (uint64_t)n->number + 1,
 		.roles = RAFT_VOTER,
 		.id = bytes_text(n->id),
 		.peer = bytes_text(n->address),
 		.level = FEATURE_LEVEL_MOST,
-		.listing = { INSTALLER_FIRST_MEMBER_ID + (uint64_t)n->number, INSTALLER_CLUSTER_ID,
+		.listing = { INSTALLER_FIRST_MEMBER_ID + (uint64_t)n->number, cluster_id,
 		    bytes_text(n->address), .unstarted = true } };
 
 	raft_config_put(out, FEATURE_LEVEL_MOST, &m);
@@ -35,7 +35,8 @@ static void put_initial_member(struct buf *out, const struct node *n)
 void installer_configure(struct node *n, struct replica_options *o)
 {
 	const struct universe *u = n->universe;
-	bool exists = !is_initial_member(n);
+	const bool lists_itself = n == u->founders.victim && u->founders.lists_itself;
+	bool exists = !is_initial_member(n) && !lists_itself;
 	struct buf data = { 0 };
 	struct raft_member m;
 
@@ -47,13 +48,15 @@ void installer_configure(struct node *n, struct replica_options *o)
 	if (exists && !find_member_at(&u->laws.config, n, &m))
 		return;
 	raft_config_begin(&data, FEATURE_LEVEL_MOST);
-	for (int i = 0; i < u->plan.nodes; i++)
+	if (lists_itself)
+		put_initial_member(&data, n, INSTALLER_CLUSTER_ID + 1);
+	for (int i = 0; i < u->plan.nodes && !lists_itself; i++)
 		if (exists ? find_member_at(&u->laws.config, &u->nodes[i], &m) : i < u->plan.members) {
-			put_initial_member(&data, &u->nodes[i]);
+			put_initial_member(&data, &u->nodes[i], INSTALLER_CLUSTER_ID);
 			n->initial_count++;
 		}
 	o->initial = (struct initial_cluster){ blob_new(buf_bytes(&data)),
-		INSTALLER_FIRST_MEMBER_ID + (uint64_t)n->number, exists, .takeover = NULL };
+		INSTALLER_FIRST_MEMBER_ID + (uint64_t)n->number, exists, .is_generic = lists_itself };
 	buf_free(&data);
 }
 

@@ -182,6 +182,8 @@ bool initial_cluster_parse(const struct conf *c, struct initial_cluster *out, st
 		out->members = encode_initial_members(&all, cluster_id);
 		out->member_id = find_initial_member(&all, bytes_text(c->node_id))->id;
 		out->exists = c->etcd_initial_cluster_exists;
+		out->is_generic =
+		    all.count == 1 && strcmp(c->etcd_initial_cluster_token, "etcd-cluster") == 0;
 	}
 	for (size_t i = 0; i < all.count; i++)
 		buf_free(&all.list[i].urls);

@@ -127,7 +127,7 @@ const char *join_flag(const struct replica *r)
 const char *new_cluster_flag(const struct replica *r)
 {
 	if (r->o.peer_urls[0] != '\0')
-		return "--force-new-cluster";
+		return "--holdfast-new-cluster";
 	return r->o.joins ? "--new-cluster in place of [cluster] join" : "--new-cluster";
 }
 

@@ -11,7 +11,8 @@
  *
  *	JOINING -> ALONE, LISTED	[cluster] bootstrap is set, and no address in [cluster] join has a cluster
  *	JOINING -> VISITING		the cluster refuses this node, because a member has its id
- *	ALONE, LISTED, JOINING -> BARRED	a cluster knows this node's id from lost data, or was formed with another list
+ *	ALONE, LISTED, JOINING -> BARRED	a cluster knows this node's id from lost data, or was formed with another list;
+ *					with [cluster] join, the node asks to be added meanwhile
  *	any of these -> MEMBER		the node founds a cluster, or a member says that it was added (on_adopt())
  *	MEMBER -> BARRED		it has founded its cluster alone, and the leader of its old one calls (members/late_call.h)
  *	MEMBER -> REMOVED		its removal is committed

@@ -66,6 +66,8 @@ struct initial_cluster {
 	/* Of this node among them; 0: they are only some members to ask, as in a repair. */
 	uint64_t member_id;
 	bool exists; /* the node joins it, and founds none */
+	/* It has only this node and the default token. kubeadm upgrade gives every member such flags, so they fit any cluster. */
+	bool is_generic;
 	/* The members are those of an etcd, whose data the node has; borrowed for good. Or NULL. */
 	struct takeover *takeover;
 	/* If the node has taken over at an earlier start, `source` of that takeover; borrowed for good. */

@@ -103,7 +103,8 @@ size_t etcd_formation_peers(const struct replica *r, struct bytes *addresses)
 /* Asks all that have a cluster, because this node does not know the leader. False if there is none. */
 static bool ask_to_join(struct replica *r)
 {
-	const bool lists_all = r->o.initial.takeover == NULL && r->o.initial.member_id != 0;
+	const bool lists_all =
+	    r->o.initial.takeover == NULL && r->o.initial.member_id != 0 && !r->o.initial.is_generic;
 	const struct peer_join m = { lists_all ? (uint8_t)r->etcd_formation->initial.count
 					       : JOIN_ANY_MEMBERS };
 	const struct node *n;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/ipc/member_address.h"
 #include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "worker/replica/base/nodes.h"
@@ -124,12 +125,17 @@ void formation_compare(struct replica *r)
 
 /* ---- clusters that this node must not join by itself ---- */
 
+/* The addresses in [cluster] join were down when this node looked for a cluster. join_tick() asks them again. */
+static void revoke_bootstrap(struct replica *r)
+{
+	if (r->o.joins && may_found(r))
+		r->way = FORMATION_JOINING;
+}
+
 static const char *how_to_join_again(const struct replica *r)
 {
 	if (r->way == FORMATION_JOINING)
 		return "it asks the others to add it";
-	if (r->o.joins)
-		return "restart it, so that it asks the addresses in [cluster] join to add it";
 	return "set [cluster] join to the HTTP addresses of the others, in place of [cluster] members, and "
 	       "restart it";
 }
@@ -138,6 +144,7 @@ static void bar_for_lost_data(struct replica *r, uint64_t cluster, const char *w
 {
 	if (r->barred != NULL || r->o.new_cluster)
 		return;
+	revoke_bootstrap(r);
 	r->barred = xasprintf(
 	    "this node has no data, and %s of the cluster %016" PRIx64
 	    "; it serves no keys until it has joined again: %s. Only if that cluster is given up, start it "
@@ -176,6 +183,7 @@ static void bar_for_other_list(
 
 	if (r->barred != NULL || r->o.new_cluster)
 		return;
+	revoke_bootstrap(r);
 	buf_append_text(
 	    &text, etcd_words_printf(
 		       "this node does not join the cluster %016" PRIx64
@@ -469,12 +477,19 @@ static bool is_founded_like_me(const struct replica *r, const struct node *a)
 	return !static_list_differs(&r->formation->listed, a->list);
 }
 
+/* A claim proves only the name, and the address of another cluster's member may still lead here. */
+static bool has_dialed_my_address(const struct replica *r, const struct node *a)
+{
+	return a->dialed_me != NULL &&
+	       member_is_at(bytes_text(r->o.peer), bytes_text(r->o.peer_urls), bytes_text(a->dialed_me));
+}
+
 /* With other options, an operator has asked for a new cluster. A forgotten member must not prevent that, so only a roll counts then. */
 void on_claim(struct replica *r, uint64_t from, const struct peer_claim *m)
 {
 	const struct node *a = node_find(r, from);
 
-	if (a == NULL || is_founded_like_me(r, a))
+	if (a == NULL || is_founded_like_me(r, a) || (r->o.initial.is_generic && has_dialed_my_address(r, a)))
 		take_claim(r, m->cluster);
 }
 

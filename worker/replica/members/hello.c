@@ -47,7 +47,7 @@ static void say_hello(struct replica *r)
 		.opened_index = r->opened_at.index,
 		.peer_urls = bytes_text(r->o.peer_urls),
 		.client_urls = bytes_text(r->o.client_urls),
-		.founds = r->founds,
+		.founds = r->o.initial.is_generic ? 0 : r->founds,
 		.tells_spare = 1,
 		.keeps_disputes = 1,
 		.takes_vitals = r->env.vitals != NULL,

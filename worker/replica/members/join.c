@@ -99,6 +99,12 @@ static bool must_begin_comparing(const struct replica *r)
 	return r->raft != NULL && r->join->stage != JOIN_COMPARING;
 }
 
+/* The node was free to found a cluster, but has met one since. */
+static bool must_resume_adding(const struct replica *r)
+{
+	return r->join->stage == JOIN_IDLE && r->way == FORMATION_JOINING;
+}
+
 static struct instant next_request_due(const struct join *j)
 {
 	return j->stage != JOIN_IDLE && j->asked_in == JOIN_IDLE ? j->due : INSTANT_NEVER;
@@ -110,8 +116,9 @@ struct instant join_deadline(const struct replica *r)
 
 	if (j->client == NULL)
 		return INSTANT_NEVER;
-	return must_begin_comparing(r) || j->leaderless != addresses_are_lost(r) ? r->now
-										 : next_request_due(j);
+	return must_begin_comparing(r) || must_resume_adding(r) || j->leaderless != addresses_are_lost(r)
+		   ? r->now
+		   : next_request_due(j);
 }
 
 void join_tick(struct replica *r)
@@ -122,6 +129,8 @@ void join_tick(struct replica *r)
 		return;
 	if (must_begin_comparing(r))
 		begin_asking(r, JOIN_COMPARING, takes_part(r) ? j->client->join : (struct join_list){ 0 });
+	if (must_resume_adding(r))
+		begin_asking(r, JOIN_ADDING, j->client->join);
 	if (addresses_are_lost(r) && !j->leaderless) {
 		j->pause_ms = PAUSE_LEAST_MS;
 		j->due = r->now;

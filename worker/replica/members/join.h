@@ -8,6 +8,7 @@
  *
  * 1. With [cluster] bootstrap, the node first asks each address for its cluster. It may found one if none has any, or none answers.
  *    A node that denies access has a cluster. One that answers with another error is asked again.
+ *    If the node meets a cluster before it has founded one, it goes on with step 2.
  * 2. The node asks to be added, with growing pauses. No answer makes it a member: the leader does that, over the connections between
  *    nodes. If its id is in use, it asks for the members, and visits them (visit.h).
  * 3. A member asks each address for its cluster until that is its own, because two nodes may have founded clusters at the same time.

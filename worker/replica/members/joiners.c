@@ -52,7 +52,8 @@ static char *object_to_place(
 		    raft_member_id(place));
 	if (joiner->founds != 0 && joiner->founds != c->cluster_id)
 		return xstrdup("cluster ID mismatch: the cluster was founded with another list or token; to "
-			       "join it, start with --initial-cluster-state=existing");
+			       "join it, start with --initial-cluster-state=existing and all members in "
+			       "--initial-cluster");
 	/* A new member replaces the one with its name. */
 	if (raft_config_has_name(c, bytes_text(joiner->id), raft_member_id(place)))
 		return xasprintf("another member has the name %s", joiner->id);

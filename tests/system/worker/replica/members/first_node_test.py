@@ -8,11 +8,12 @@ import pytest
 import requests
 
 from api_client import Api
+from ctl import Ctl
 from etcd_members import call, peer_url
 from launched import initial_cluster, launch
 from members_test import add, get, put
-from nodes import BUILD, PATIENCE, wait_until
-from under_load import is_ready, status, wait_ready
+from nodes import BUILD, PATIENCE, free_port, wait_until
+from under_load import is_ready, leader_of, status, wait_ready
 from watcher import Stream
 
 WAYS = "bare", "list of one", "etcd"
@@ -38,10 +39,11 @@ def start_unready(node):
     return node
 
 
-def grown(nodes, way, prepare=lambda node: node):
+def grown(nodes, way, prepare=lambda node: node, while_alone=lambda node: None):
     """Three voters, of which the first has founded the cluster alone."""
     cluster = [prepare(nodes.node(f"n{i}")) for i in (1, 2, 3)]
     assert put(start_first(cluster[0], way), "k", "old").ok
+    while_alone(cluster[0])
     for count, node in enumerate(cluster[1:], 2):
         if way == "etcd":
             wait_until(lambda node=node: "member" in call(cluster[0], "cluster/member/add", peerURLs=[peer_url(node)]), "a place")
@@ -49,6 +51,10 @@ def grown(nodes, way, prepare=lambda node: node):
         else:
             assert add(cluster[0], node.start()).ok
     return wait_ready(cluster)
+
+
+def wait_voters(cluster):
+    wait_until(lambda: all([m["role"] for m in status(n)["members"]] == ["voter"] * 3 for n in cluster), "three voters")
 
 
 def wipe(node):
@@ -80,7 +86,7 @@ def assert_stopped(node, way):
         assert answer.status_code == 503 and STOPPED in answer.text
     for path in "health", "readyz", "leader":
         assert requests.get(f"{node.url}/{path}", timeout=PATIENCE).status_code == 503
-    assert ("--force-new-cluster" if way == "etcd" else "--new-cluster") in status(node)["problem"]
+    assert ("--holdfast-new-cluster" if way == "etcd" else "--new-cluster") in status(node)["problem"]
     if way == "etcd":
         assert "header" not in call(node, "kv/range", key=KEY) and "header" not in call(node, "lease/grant", TTL=60)
 
@@ -123,11 +129,93 @@ def test_a_late_call_stops_it_until_an_operator_confirms_the_new_cluster(nodes, 
     thaw(*others)
     first.stop()
     first.options["cluster-new-cluster"] = "yes"
-    assert get(start_first(first, way, "--force-new-cluster"), "k").content == b"new"
+    assert get(start_first(first, way, "--holdfast-new-cluster"), "k").content == b"new"
     first.stop()
     del first.options["cluster-new-cluster"]
     start_first(first, way).wait_log(WARNED)
     assert_serves(first)
+
+
+@pytest.mark.parametrize("lost, flags", [(1, []), (0, ["--force-new-cluster"])])
+@pytest.mark.parametrize("has_quorum", [True, False])
+def test_a_member_that_lists_only_itself_returns(nodes, lost, flags, has_quorum):
+    """kubeadm upgrade gives each member such a list, and operators forget the flag in a unit."""
+    cluster = grown(nodes, "etcd")
+    node, third = cluster[lost], cluster[2]
+    wait_voters(cluster)
+    if not has_quorum:
+        third.kill_all()
+    wipe(node)
+    if not has_quorum:
+        wait_until(lambda: status(cluster[1 - lost])["leader"] is None, "the loss of the leader")
+    launch(node, initial_cluster([node]), *flags)
+    if not has_quorum:
+        wait_until(lambda: status(node), "its status")
+        assert not put(node, "other", "v").ok
+        third.launch()
+    assert get(wait_ready([node])[0], "k").content == b"old"
+
+
+def test_a_forgotten_force_new_cluster_confirms_no_second_cluster(nodes):
+    first, others = cluster_beside_frozen_one(nodes, "etcd")
+    first.stop()
+    start_first(first, "etcd", "--force-new-cluster")
+    thaw(*others)
+    first.wait_log(STOPPED)
+    first.stop()
+    assert_stopped(start_unready(first), "etcd")
+
+
+@pytest.mark.parametrize("listed", [3, 2])
+def test_with_bootstrap_it_joins_nodes_that_start_after_it(nodes, listed):
+    first, *others = cluster = wait_ready(nodes.cluster(3))
+    assert put(first, "k", "old").ok
+    for node in others:
+        node.stop()
+    wipe(first)
+    first.options |= {"members": ",".join(f"{n.id}={n.peer}" for n in cluster[:listed]), "cluster-bootstrap": "yes",
+                      "join": ",".join(n.http for n in others)}
+    first.launch().wait_log("this node may found one")
+    for node in others:
+        node.start()
+    assert get(wait_ready([first])[0], "k").content == b"old"
+
+
+def rolled_back(nodes, way):
+    """The first node is down, and has the disk that it had as the only voter."""
+    def copy(node):
+        node.freeze()
+        shutil.copytree(node.data, node.data + ".copy", symlinks=True, ignore=shutil.ignore_patterns("run", "lock"))
+        node.thaw()
+
+    first, *others = cluster = grown(nodes, way, while_alone=copy)
+    wait_voters(cluster)
+    wipe(first)
+    shutil.move(first.data + ".copy", first.data)
+    assert put(leader_of(others), "k", "new").ok
+    return first, others
+
+
+@pytest.mark.parametrize("way", ["bare", "etcd"])
+def test_it_gives_up_a_disk_from_before_the_cluster_grew(nodes, way):
+    first, others = rolled_back(nodes, way)
+    assert first.launch().wait_exit() == (1 if way == "etcd" else 74)
+    first.launch().wait_log("damage was found.*set back to an earlier copy")
+    if way == "bare":
+        assert first.wait_exit() == 74
+        wipe(first)
+        first.options["join"] = ",".join(n.http for n in others)
+        first.launch()
+    assert get(wait_ready([first])[0], "k").content == b"new"
+
+
+def test_doctor_names_two_leaders_of_one_term(nodes):
+    first, others = rolled_back(nodes, "bare")
+    first.peer = f"127.0.0.1:{free_port()}"
+    while status(leader_of([first.start()]))["term"] < status(leader_of(others))["term"]:
+        first.stop()
+    said = Ctl(nodes, *others)("doctor", 9).out
+    assert "both lead in the same term" in said and "disk hangs" not in said
 
 
 def test_doctor_leads_to_the_runbook_by_which_its_writes_can_be_read(nodes):
@@ -146,7 +234,7 @@ def test_doctor_leads_to_the_runbook_by_which_its_writes_can_be_read(nodes):
 
 def test_it_repairs_its_state_although_its_options_name_nobody(nodes):
     first, second, third = grown(nodes, "bare")
-    wait_until(lambda: [m["role"] for m in status(second)["members"]] == ["voter"] * 3, "three voters")
+    wait_voters([second])
     third.kill_all()
     first.kill_all()
     with open(first.data + "/state/state.db", "r+b") as f:
