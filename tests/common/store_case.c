@@ -57,7 +57,7 @@ enum err store_try(struct table **out)
 
 	store_progress = (struct store_progress){ 0 };
 	store_tables = store_case_new(store_dir);
-	if ((e = tables_open(store_tables, out)) != ERR_OK)
+	if ((e = tables_sweep(store_tables, tables_open(store_tables, out))) != ERR_OK)
 		store_free(store_tables);
 	return e;
 }

@@ -448,8 +448,8 @@ static enum err set_aside(struct tables *ts, const char *suffix)
 	return e == ERR_OK ? done : e;
 }
 
-static const struct tables_ops tables_ops = { exist, open_state, make, prepare, adopt, drop, close_table,
-	scratch, set_aside };
+static const struct tables_ops tables_ops = { exist, open_state, NULL, make, prepare, adopt, drop,
+	close_table, scratch, set_aside };
 
 void sim_tables_init(struct sim_tables *s, struct node *n)
 {

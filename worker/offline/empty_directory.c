@@ -7,6 +7,7 @@
 #include "worker/offline/offline.h"
 #include "worker/replica/datadir/alone_note.h"
 #include "worker/replica/datadir/new_cluster.h"
+#include "worker/store/state_dir.h"
 #include "worker/worker.h"
 
 struct directory_contents {
@@ -18,6 +19,7 @@ struct directory_contents {
 static void note_foreign_name(void *arg, const char *name)
 {
 	struct directory_contents *contents = arg;
+	uint64_t number;
 
 	if (strcmp(name, "lock") == 0 || strcmp(name, "run") == 0 || strcmp(name, VOLUME_NOTE) == 0 ||
 	    strcmp(name, "lost+found") == 0)
@@ -25,7 +27,7 @@ static void note_foreign_name(void *arg, const char *name)
 	buf_printf(&contents->names, "%s%s", contents->names.size > 0 ? ", " : "", name);
 	contents->beyond_start |= strcmp(name, "identity") != 0 && strcmp(name, "ballast") != 0 &&
 				  strcmp(name, "window") != 0 && strcmp(name, "state") != 0 &&
-				  strcmp(name, "state.0") != 0 && strcmp(name, ALONE_NOTE) != 0;
+				  !state_dir_number(name, &number) && strcmp(name, ALONE_NOTE) != 0;
 }
 
 /* Has the node never had a cluster, nor keys? A package starts such a node when it is installed. */

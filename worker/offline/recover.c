@@ -351,7 +351,7 @@ static int recover(struct recovery *r, bool yes)
 	/* The new identity is written last, so only the plan remains to be removed. */
 	if (r->again && r->identity.incarnation == r->plan.next.incarnation)
 		return end_recovery(r, ERR_OK);
-	if ((e = look_at_node(r)) != ERR_OK) {
+	if ((e = tables_sweep(r->o->tables, look_at_node(r))) != ERR_OK) {
 		log_errorx("this node cannot be recovered from: %s", err_text(e));
 		return worker_status(e);
 	}

@@ -113,7 +113,8 @@ enum err replica_open(
 	copy_options(r, o);
 	parts_init(r);
 	/* The ballast is created last: a start that finds damage must not write to the disk. */
-	if ((e = new_cluster_check(env->disk)) != ERR_OK || (e = start_open(r)) != ERR_OK ||
+	if ((e = new_cluster_check(env->disk)) != ERR_OK ||
+	    (e = tables_sweep(env->tables, start_open(r))) != ERR_OK ||
 	    (e = state_open_window(r)) != ERR_OK || (e = space_look(r)) != ERR_OK) {
 		replica_close(r);
 		return e;

@@ -35,15 +35,13 @@ bool standby_state_is_usable(const struct standby_state *s)
 	return s->kv != NULL && !s->is_damaged;
 }
 
-void standby_state_open(
-    struct standby_state *s, const struct standby_env *env, struct backup_history noted, struct playback *p)
+static enum err open_standby_table(struct standby_state *s, struct backup_history noted, struct playback *p)
 {
 	const struct backup_history named = p->inventory.history;
+	enum err e = tables_open(s->env->tables, &s->table);
 
-	*s = (struct standby_state){ .env = env };
-	must_keep_standby(s, tables_open(env->tables, &s->table));
-	if (noted.timeline == 0)
-		return;
+	if (e != ERR_OK || noted.timeline == 0)
+		return e;
 	/* A history may have been moved to another folder. */
 	if (named.cluster == noted.cluster && named.timeline == noted.timeline &&
 	    !backup_history_is_within(noted, named))
@@ -53,13 +51,22 @@ void standby_state_open(
 		log_warnx("the standby's state is of the history %s; it stays unused until a base of %s "
 			  "replaces it",
 		    chain_history_name(noted).text, chain_history_name(named).text);
-		return;
+		return ERR_OK;
 	}
-	must_keep_standby(s, playback_open_state(p, s->table, &s->kv));
+	if ((e = playback_open_state(p, s->table, &s->kv)) != ERR_OK)
+		return e;
 	p->inventory.history = noted;
 	p->reached = (struct backup_point){ .index = kv_meta(s->kv)->applied_index,
 		.revision = kv_meta(s->kv)->revision,
 		.time_ms = window_wall_ms(kv_window(s->kv), kv_meta(s->kv)->revision) };
+	return ERR_OK;
+}
+
+void standby_state_open(
+    struct standby_state *s, const struct standby_env *env, struct backup_history noted, struct playback *p)
+{
+	*s = (struct standby_state){ .env = env };
+	must_keep_standby(s, tables_sweep(env->tables, open_standby_table(s, noted, p)));
 }
 
 void standby_state_close(struct standby_state *s)

@@ -123,11 +123,9 @@ static void read_link_file(struct copied_link *c)
 static enum err remove_second_copy(const struct copied_link *c)
 {
 	char *aside = xasprintf("%s-copied.XXXXXX", c->path);
-	uint64_t next;
 	enum err e;
 
-	if ((e = state_dir_sweep(c->data_dir, c->match, &next)) == ERR_OK &&
-	    (e = dir_sync(c->data_dir)) == ERR_OK)
+	if ((e = state_dir_sweep(c->data_dir, c->match)) == ERR_OK && (e = dir_sync(c->data_dir)) == ERR_OK)
 		e = state_dir_remove_path(c->path);
 	/* What is left belongs to the operator. */
 	if (e == ERR_OK && access(c->path, F_OK) == 0 &&

@@ -110,15 +110,17 @@ enum err state_dir_remove(const char *data_dir, uint64_t number)
 	return e;
 }
 
-enum err state_dir_make(const char *data_dir, uint64_t number)
+enum err state_dir_make(const char *data_dir, uint64_t *number)
 {
-	char *path = state_dir_path(data_dir, number);
-	enum err e = ERR_OK;
+	char *path = state_dir_path(data_dir, *number);
+	enum err e;
+	int bad;
 
-	if (mkdir(path, 0700) == -1)
-		e = errno == EEXIST ? dir_visit(path, remove_file, path) : dir_fail("make", path);
-	if (e == ERR_OK)
-		e = dir_sync(data_dir);
+	while ((bad = mkdir(path, 0700)) == -1 && errno == EEXIST) {
+		free(path);
+		path = state_dir_path(data_dir, ++*number);
+	}
+	e = bad == 0 ? dir_sync(data_dir) : dir_fail("make", path);
 	free(path);
 	return e;
 }
@@ -163,7 +165,7 @@ enum err state_dir_guess(const char *data_dir, uint64_t *number)
 
 struct sweep {
 	const char *data_dir;
-	uint64_t keep, next;
+	uint64_t keep;
 };
 
 static enum err sweep_one(void *arg, const char *name)
@@ -171,25 +173,17 @@ static enum err sweep_one(void *arg, const char *name)
 	struct sweep *s = arg;
 	uint64_t number;
 
-	if (!state_dir_number(name, &number))
+	if (!state_dir_number(name, &number) || number == s->keep)
 		return ERR_OK;
-	if (number == s->keep) {
-		s->next = number + 1;
-		return ERR_OK;
-	}
 	return state_dir_remove(s->data_dir, number);
 }
 
-enum err state_dir_sweep(const char *data_dir, uint64_t number, uint64_t *next)
+enum err state_dir_sweep(const char *data_dir, uint64_t number)
 {
-	struct sweep s = { data_dir, number, 0 };
+	struct sweep s = { data_dir, number };
 	enum err e = dir_visit(data_dir, sweep_one, &s);
 
-	if (e == ERR_OK)
-		e = remove_new_link(data_dir);
-
-	*next = s.next;
-	return e;
+	return e != ERR_OK ? e : remove_new_link(data_dir);
 }
 
 /* Replaces the link by a rename, so that there is always one. */

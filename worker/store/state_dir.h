@@ -18,8 +18,8 @@ enum err state_dir_find(const char *data_dir, uint64_t *number);
 bool state_dir_number(const char *name, uint64_t *number);
 /* Returns the path of the directory with this number, which the caller frees. */
 char *state_dir_path(const char *data_dir, uint64_t number);
-/* Makes the directory, durably. If it exists, removes the files of a state from it. */
-enum err state_dir_make(const char *data_dir, uint64_t number);
+/* Makes a new directory, durably. Raises *number past those that exist. */
+enum err state_dir_make(const char *data_dir, uint64_t *number);
 /* Makes the link name this state, durably. The state itself must be durable already. */
 enum err state_dir_link(const char *data_dir, uint64_t number);
 /* Is this the name of one of a state's files? Others in its directory belong to the operator. */
@@ -30,9 +30,8 @@ enum err state_dir_remove_path(char *path);
 /* Finds the state in a data directory without a link: the number of the only complete state, which was in force or
  * about to be. STATE_DIR_NONE: there is none. ERR_DAMAGED: there are several. */
 enum err state_dir_guess(const char *data_dir, uint64_t *number);
-/* Removes all states but this one (STATE_DIR_NONE: all), and an unfinished link. *next is higher than the number of any
- * state that remains. */
-enum err state_dir_sweep(const char *data_dir, uint64_t number, uint64_t *next);
+/* Removes all states but this one, and an unfinished link. */
+enum err state_dir_sweep(const char *data_dir, uint64_t number);
 /* Appends -SUFFIX to the names of all directories and then of the link, durably. ERR_NOT_FOUND: there is nothing to
  * rename. */
 enum err state_dir_set_aside(const char *data_dir, const char *suffix);

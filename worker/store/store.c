@@ -28,7 +28,8 @@ struct store {
 	struct environment_size size;
 	uint32_t value_file_bytes;
 	_Atomic(struct table *) in_force; /* NULL: not open */
-	uint64_t next; /* the number of the next state */
+	uint64_t kept; /* the state that a sweep spares; STATE_DIR_NONE: none has passed its checks */
+	uint64_t next; /* the least number of the next state */
 };
 
 static struct store *store_of(struct tables *ts)
@@ -45,17 +46,25 @@ static void give_value_files(const struct store *s, struct table *t)
 		environment_take_value_files(t, value_dir_new(&o));
 }
 
+static uint64_t number_of_state(const struct table *t)
+{
+	const char *home = environment_home(t);
+
+	return strtoull(strrchr(home, '.') + 1, NULL, 10);
+}
+
 static void put_in_force(struct store *s, struct table *t)
 {
 	environment_use_reserve(t);
 	s->in_force = t;
+	s->kept = number_of_state(t);
 }
 
 static enum err store_make(struct tables *ts, struct table **out)
 {
 	struct store *s = store_of(ts);
+	enum err e = state_dir_make(s->data_dir, &s->next);
 	char *home = state_dir_path(s->data_dir, s->next);
-	enum err e = state_dir_make(s->data_dir, s->next);
 
 	*out = NULL;
 	if (e == ERR_OK)
@@ -66,13 +75,6 @@ static enum err store_make(struct tables *ts, struct table **out)
 	}
 	free(home);
 	return e;
-}
-
-static uint64_t number_of_state(const struct table *t)
-{
-	const char *home = environment_home(t);
-
-	return strtoull(strrchr(home, '.') + 1, NULL, 10);
 }
 
 static enum err store_prepare(struct tables *ts, struct table *t)
@@ -111,6 +113,9 @@ static enum err open_one(struct store *s, uint64_t number, struct table **out)
 	if (e == ERR_OK) {
 		give_value_files(s, *out);
 		put_in_force(s, *out);
+	} else if (e == ERR_NO_SPACE) {
+		/* Its files are checked before the first write. */
+		s->kept = number;
 	}
 	free(home);
 	return e;
@@ -155,14 +160,21 @@ static enum err store_open(struct tables *ts, struct table **out)
 
 	*out = NULL;
 	assert(s->in_force == NULL);
-	if ((e = find_state(s, &number)) != ERR_OK ||
-	    (e = state_dir_sweep(s->data_dir, number, &s->next)) != ERR_OK)
+	if ((e = find_state(s, &number)) != ERR_OK)
 		return e;
+	s->next = number == STATE_DIR_NONE ? 0 : number + 1;
 	e = number == STATE_DIR_NONE ? make_first(s, out) : open_one(s, number, out);
 	if (e == ERR_OK)
 		log_info("the state is open directory=%s cache=%" PRIu64 "MiB", environment_home(*out),
 		    s->size.cache_bytes / (1024 * 1024));
 	return e;
+}
+
+static enum err store_sweep(struct tables *ts)
+{
+	const struct store *s = store_of(ts);
+
+	return s->kept == STATE_DIR_NONE ? ERR_OK : state_dir_sweep(s->data_dir, s->kept);
 }
 
 static void store_close(struct tables *ts, struct table *t)
@@ -204,6 +216,7 @@ static enum err store_set_aside(struct tables *ts, const char *suffix)
 static const struct tables_ops store_ops = {
 	.exist = store_exists,
 	.open = store_open,
+	.sweep = store_sweep,
 	.make = store_make,
 	.prepare = store_prepare,
 	.adopt = store_adopt,
@@ -227,6 +240,7 @@ struct tables *store_new(const struct store_options *o)
 	s->tables.ops = &store_ops;
 	s->data_dir = xstrdup(o->data_dir);
 	s->disk = o->disk;
+	s->kept = STATE_DIR_NONE;
 	s->value_file_bytes = o->value_file_bytes;
 	s->size = (struct environment_size){ o->cache_bytes, o->log_file_bytes,
 		o->has_atomic_pages ? 0 : o->log_file_bytes / DOUBLEWRITE_PARTS, o->progress,

@@ -10,6 +10,15 @@ enum err tables_open(struct tables *ts, struct table **out)
 	return ts->ops->open(ts, out);
 }
 
+enum err tables_sweep(struct tables *ts, enum err outcome)
+{
+	enum err e = ERR_OK;
+
+	if (ts->ops->sweep != NULL && (outcome == ERR_OK || outcome == ERR_NO_SPACE))
+		e = ts->ops->sweep(ts);
+	return outcome != ERR_OK ? outcome : e;
+}
+
 enum err tables_make(struct tables *ts, struct table **out)
 {
 	return ts->ops->make(ts, out);

@@ -18,6 +18,7 @@ struct tables {
 struct tables_ops {
 	bool (*exist)(struct tables *);
 	enum err (*open)(struct tables *, struct table **out);
+	enum err (*sweep)(struct tables *); /* NULL: a crash leaves nothing behind */
 	enum err (*make)(struct tables *, struct table **out);
 	enum err (*prepare)(struct tables *, struct table *t);
 	enum err (*adopt)(struct tables *, struct table *t);
@@ -29,9 +30,13 @@ struct tables_ops {
 
 /* Is there a state that tables_open() would open? Changes nothing; logs what is wrong with the directory. */
 bool tables_exist(struct tables *ts);
-/* Opens the state in force, or makes an empty one. Removes other states that a crash has left. ERR_DAMAGED (file and
+/* Opens the state in force, or makes an empty one. Other states stay until tables_sweep(). ERR_DAMAGED (file and
  * reason are logged), ERR_VERSION, ERR_NO_SPACE, ERR_PERMISSION, ERR_IO. */
 enum err tables_open(struct tables *ts, struct table **out);
+/* Removes the other states that a crash has left. Call it before tables_make(), with the outcome of tables_open() and of all checks
+ * of that state. After an error they stay, because one of them may be the right one. ERR_NO_SPACE is the exception: the next try
+ * may need their space. Returns the first error. */
+enum err tables_sweep(struct tables *ts, enum err outcome);
 /* Makes a new, empty state for the caller to fill, which is fastest in the order of tables and keys. It may not use the
  * disk space that is reserved for the state in force, and fails with ERR_NO_SPACE instead. Its errors need not end the
  * process. Checkpoints make its content durable early, which shortens tables_adopt(). */

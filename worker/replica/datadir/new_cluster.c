@@ -147,12 +147,10 @@ enum err new_cluster_check(struct disk *d)
 enum err new_cluster_replace_state(
     struct tables *tables, enum err (*fill)(void *arg, struct table *t), void *arg)
 {
-	struct table *before, *t;
-	enum err e = tables_open(tables, &before);
+	struct table *before = NULL, *t;
+	enum err e = tables_sweep(tables, tables_open(tables, &before));
 
-	if (e != ERR_OK)
-		return e;
-	if ((e = tables_make(tables, &t)) == ERR_OK) {
+	if (e == ERR_OK && (e = tables_make(tables, &t)) == ERR_OK) {
 		if ((e = fill(arg, t)) == ERR_OK && (e = tables_adopt(tables, t)) == ERR_OK)
 			tables_close(tables, t);
 		else
