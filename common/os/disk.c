@@ -27,9 +27,20 @@ struct disk_file *disk_share(struct disk_file *f)
 	return f;
 }
 
+/* A read may report a write that has failed, or an error that passes. So only a second error shows an unreadable sector. */
+static enum err read_twice(enum err (*attempt)(struct disk_file *, uint64_t, void *, size_t, size_t *),
+    struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)
+{
+	enum err e = attempt(f, offset, to, size, got);
+
+	if (e == ERR_IO)
+		e = attempt(f, offset, to, size, got);
+	return e == ERR_IO ? ERR_DAMAGED : e;
+}
+
 enum err disk_read(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)
 {
-	return f->disk->ops->read(f, offset, to, size, got);
+	return read_twice(f->disk->ops->read, f, offset, to, size, got);
 }
 
 bool disk_read_cached(struct disk_file *f, uint64_t offset, void *to, size_t size)
@@ -45,7 +56,7 @@ enum err disk_read_device(struct disk_file *f, uint64_t offset, void *to, size_t
 {
 	const struct disk_ops *ops = f->disk->ops;
 
-	return (ops->read_device != NULL ? ops->read_device : ops->read)(f, offset, to, size, got);
+	return read_twice(ops->read_device != NULL ? ops->read_device : ops->read, f, offset, to, size, got);
 }
 
 void disk_announce(struct disk_file *f, uint64_t offset, size_t size)

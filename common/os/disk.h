@@ -81,7 +81,7 @@ enum err disk_open(struct disk *d, const char *path, enum disk_open how, struct 
 void disk_close(struct disk_file **f);
 /* Returns the file for one more user, who may call disk_read_cached() on any thread. It stays open until each user has closed it. */
 struct disk_file *disk_share(struct disk_file *f);
-/* Reads `size` bytes. *got is smaller only at the end of the file. */
+/* Reads `size` bytes. *got is smaller only at the end of the file. ERR_DAMAGED: the device has failed twice to read them. */
 enum err disk_read(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got);
 /* Reads `size` bytes, unless that would wait for the device. False: use disk_read(), which also reports an error. */
 bool disk_read_cached(struct disk_file *f, uint64_t offset, void *to, size_t size);

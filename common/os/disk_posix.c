@@ -129,7 +129,7 @@ static bool posix_read_cached(struct disk_file *f, uint64_t offset, void *to, si
 }
 
 /* A filesystem without direct reads, such as tmpfs, has nothing behind its cache. Others accept O_DIRECT, and then want a larger
- * alignment. A direct read may also report a write that has failed, so only a second error counts. */
+ * alignment. */
 static enum err posix_read_device(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)
 {
 	size_t before = offset % BLOCK_BYTES,
@@ -141,8 +141,7 @@ static enum err posix_read_device(struct disk_file *f, uint64_t offset, void *to
 	enum err e;
 
 	fcntl(fd, F_SETFL, flags | O_DIRECT);
-	if ((n = pread(fd, blocks, all, (off_t)(offset - before))) == -1)
-		n = pread(fd, blocks, all, (off_t)(offset - before));
+	n = pread(fd, blocks, all, (off_t)(offset - before));
 	error = errno;
 	fcntl(fd, F_SETFL, flags);
 	*got = n <= (ssize_t)before ? 0 : MIN((size_t)n - before, size);

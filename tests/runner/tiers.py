@@ -86,6 +86,7 @@ LONG_SYSTEM = ("repair", "image", "kills", "ipc_kills", "log_budget", "flow", "s
                "slow_disks", "request_memory", "etcd_log_level", "etcd_names", "etcd_peer_urls", "etcd_client_ports",
                "etcd_peer_tls", "etcd_peer_changes", "etcd_check", "small_volume", "etcd_takeover_places",
                "limit_lines", "slow_client", "shipping_s3", "hot", "half_close", "addresses", "value_damage", "backup_schedule", "recover",
+               "other_states", "unreadable",
                "promotion", "copied_directory", "forgotten_members", "shipper", "backup_worker", "scrub", "passing_on", "restore_target",
                "ui_locks", "etcd_readers", "etcd_rights", "restore_clock", "advertised",
                "login_keys", "restore_missing", "etcd_installers", "etcd_spellings", "s3_ahead", "s3_dialects", "etcd_restored",

@@ -1,8 +1,10 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <inttypes.h>
 #include <unistd.h>
 
+#include "common/os/disk.h"
 #include "common/report/log.h"
 #include "worker/store/dir.h"
 
@@ -24,6 +26,22 @@ enum err dir_sync(const char *dir)
 	bad = fsync(fd);
 	e = bad == 0 ? ERR_OK : dir_fail("sync", dir);
 	close(fd);
+	return e;
+}
+
+enum err dir_read(const char *home, const char *name, uint64_t offset, void *to, size_t size)
+{
+	struct disk *d = disk_posix_new(home);
+	struct disk_file *f = NULL;
+	enum err e = d == NULL ? ERR_IO : disk_open(d, name, DISK_READ, &f);
+	size_t got;
+
+	if (e == ERR_OK && (e = disk_read(f, offset, to, size, &got)) == ERR_DAMAGED)
+		log_errorx("the state is damaged file=%s/%s offset=%" PRIu64
+			   " reason=\"the device cannot read it\"",
+		    home, name, offset);
+	disk_close(&f);
+	disk_posix_free(d);
 	return e;
 }
 

@@ -195,6 +195,14 @@ static enum err check_state_files(struct environment *s)
 	return check_pages(s);
 }
 
+/* Berkeley DB reports any other unreadable page as damage, but this one as a failing disk. */
+static enum err check_first_page(const struct environment *s)
+{
+	uint8_t page[PAGE_BYTES];
+
+	return dir_read(s->home, STATE_FILE, 0, page, sizeof(page));
+}
+
 /* Pages may have been torn even if this run is to make no copies. */
 static enum err protect_pages(struct environment *s, const struct environment_size *size)
 {
@@ -202,7 +210,8 @@ static enum err protect_pages(struct environment *s, const struct environment_si
 
 	if ((s->directory = files_open_home(s->home, &s->faults)) == NULL)
 		return ERR_IO;
-	if ((e = torn_pages_repair(s->directory, synced_epoch(s->file.synced))) != ERR_OK)
+	if ((e = torn_pages_repair(s->directory, synced_epoch(s->file.synced))) != ERR_OK ||
+	    (e = check_first_page(s)) != ERR_OK)
 		return e;
 	return doublewrite_open(&s->file.doublewrite, s->directory, s->file.synced, size->doublewrite_bytes);
 }

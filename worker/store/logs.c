@@ -1,16 +1,16 @@
-#define _GNU_SOURCE
-#include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/os/disk.h"
 #include "common/report/log.h"
 #include "worker/store/logs.h"
 #include "worker/store/page_format.h"
+
+#define READ_BYTES ((size_t)256 * 1024)
 
 /* The head of a record, in the machine's byte order (HDR in log.h of Berkeley DB 5.3), and the first record of a file
  * (LOGP). `before` is the offset of the previous record. A length of 0 means that no records follow. */
@@ -26,21 +26,15 @@ struct log_head {
 struct walk {
 	const char *home;
 	uint32_t number;
-	FILE *file;
+	struct disk *directory;
+	struct disk_file *file;
 	uint64_t size;
 	uint64_t at; /* where the next record begins */
 	uint64_t last; /* where the last one began */
 	uint32_t first_before; /* `before` of the first record */
-	struct buf record;
+	struct buf loaded;
+	uint64_t loaded_at;
 };
-
-static enum err fail_log_check(const struct walk *w, const char *doing)
-{
-	enum err e = errno == ENOENT ? ERR_DAMAGED : err_from_errno(errno);
-
-	log_error("cannot %s %s/log.%010" PRIu32, doing, w->home, w->number);
-	return e;
-}
 
 static enum err report_log_damage(const struct walk *w, const char *reason)
 {
@@ -49,26 +43,43 @@ static enum err report_log_damage(const struct walk *w, const char *reason)
 	return ERR_DAMAGED;
 }
 
+/* *out borrows `size` bytes at w->at until the next call. */
+static enum err load_log_bytes(struct walk *w, size_t size, const uint8_t **out)
+{
+	const size_t most = MAX(size, READ_BYTES);
+	enum err e = ERR_OK;
+
+	if (w->at + size > w->loaded_at + w->loaded.size) {
+		buf_clear(&w->loaded);
+		w->loaded_at = w->at;
+		e = disk_read(w->file, w->at, buf_reserve(&w->loaded, most), most, &w->loaded.size);
+	}
+	*out = w->loaded.data + (w->at - w->loaded_at);
+	if (e == ERR_DAMAGED || (e == ERR_OK && w->loaded.size < size))
+		return report_log_damage(w, "the device cannot read it");
+	return e;
+}
+
 /* Reads and checks one record; *more is false at the end. */
 static enum err walk_record(struct walk *w, bool *more)
 {
 	struct record_head h;
-	size_t size;
+	const uint8_t *record;
+	enum err e;
 
 	*more = false;
 	if (w->size - w->at < sizeof(h))
 		return ERR_OK;
-	if (fread(&h, sizeof(h), 1, w->file) != 1)
-		return fail_log_check(w, "read");
+	if ((e = load_log_bytes(w, sizeof(h), &record)) != ERR_OK)
+		return e;
+	memcpy(&h, record, sizeof(h));
 	if (h.bytes == 0)
 		return ERR_OK;
 	if (h.bytes < sizeof(h) || h.bytes > w->size - w->at)
 		return report_log_damage(w, "a record has a wrong length");
-	size = h.bytes - sizeof(h);
-	buf_clear(&w->record);
-	if (size > 0 && fread(buf_extend(&w->record, size), size, 1, w->file) != 1)
-		return fail_log_check(w, "read");
-	if ((page_sum(0, w->record.data, size) ^ h.before ^ h.bytes) != h.checksum)
+	if ((e = load_log_bytes(w, h.bytes, &record)) != ERR_OK)
+		return e;
+	if ((page_sum(0, record + sizeof(h), h.bytes - sizeof(h)) ^ h.before ^ h.bytes) != h.checksum)
 		return report_log_damage(w, "the checksum of a record is wrong");
 	if (w->at == 0)
 		w->first_before = h.before;
@@ -95,37 +106,44 @@ static enum err walk_records(struct walk *w, uint64_t until)
 /* Checks the head of a file, even beyond the synced position, because Berkeley DB trusts its length. */
 static enum err check_log_head(struct walk *w)
 {
-	struct log_head head = { .magic = 0 };
+	struct log_head head;
+	const uint8_t *first;
+	enum err e = ERR_OK;
 
-	if (fread(&head, 1, sizeof(head), w->file) < sizeof(head) && ferror(w->file))
-		return fail_log_check(w, "read");
-	rewind(w->file);
+	if (w->size < sizeof(head) || (e = load_log_bytes(w, sizeof(head), &first)) != ERR_OK)
+		return e;
+	memcpy(&head, first, sizeof(head));
 	/* Berkeley DB itself recognizes a file whose head was not written because of a crash. */
-	if (w->size < sizeof(head) || (head.record.bytes == 0 && head.magic == 0 && head.file_bytes == 0) ||
+	if ((head.record.bytes == 0 && head.magic == 0 && head.file_bytes == 0) ||
 	    head.record.bytes == sizeof(head))
 		return ERR_OK;
 	return report_log_damage(w, "its head has a wrong length");
 }
 
+/* Berkeley DB reads beyond the synced position, and must not meet an unreadable sector there. */
+static enum err read_log_rest(struct walk *w)
+{
+	const uint8_t *rest;
+	enum err e = ERR_OK;
+
+	for (; e == ERR_OK && w->at < w->size; w->at = w->loaded_at + w->loaded.size)
+		e = load_log_bytes(w, 1, &rest);
+	return e;
+}
+
 static enum err open_log_file(struct walk *w)
 {
-	char *path = xasprintf("%s/log.%010" PRIu32, w->home, w->number);
-	off_t size;
+	char *name = xasprintf("log.%010" PRIu32, w->number);
+	enum err e = disk_open(w->directory, name, DISK_READ, &w->file);
 
-	w->at = w->last = 0;
-	w->file = fopen(path, "re");
-	free(path);
-	if (w->file == NULL && errno == ENOENT)
+	free(name);
+	w->at = w->last = w->loaded_at = 0;
+	buf_clear(&w->loaded);
+	if (e == ERR_NOT_FOUND)
 		return report_log_damage(w, "it is missing");
-	if (w->file == NULL)
-		return fail_log_check(w, "open");
-	if (fdatasync(fileno(w->file)) == -1)
-		return fail_log_check(w, "sync");
-	if (fseeko(w->file, 0, SEEK_END) == -1 || (size = ftello(w->file)) == -1)
-		return fail_log_check(w, "read");
-	w->size = (uint64_t)size;
-	rewind(w->file);
-	return ERR_OK;
+	if (e != ERR_OK || (e = disk_sync(w->file)) != ERR_OK)
+		return e;
+	return disk_size(w->file, &w->size);
 }
 
 /* Checks one file. `before` is the offset of the last record in the file before it, if that was checked. */
@@ -141,9 +159,9 @@ static enum err check_file(struct walk *w, struct synced_lsn whole, const uint64
 		w->at = *before;
 		e = report_log_damage(w, "records after this one are missing");
 	}
-	if (w->file != NULL)
-		fclose(w->file);
-	w->file = NULL;
+	if (e == ERR_OK)
+		e = read_log_rest(w);
+	disk_close(&w->file);
 	return e;
 }
 
@@ -173,16 +191,19 @@ static bool log_file_exists(const char *home, uint32_t number)
  * order. They are not needed, and not checked. If a file that is needed is missing, Berkeley DB notices it. */
 enum err logs_check(const char *home, struct synced_lsn whole)
 {
-	struct walk w = { .home = home };
+	struct walk w = { .home = home, .directory = disk_posix_new(home) };
 	uint32_t first = whole.file, last = whole.file;
 	enum err e = ERR_OK;
 
+	if (w.directory == NULL)
+		return ERR_IO;
 	while (first > 1 && log_file_exists(home, first - 1))
 		first--;
 	while (log_file_exists(home, last + 1))
 		last++;
 	if (last > 0)
 		e = check_log_files(&w, first > 0 ? first : 1, last, whole);
-	buf_free(&w.record);
+	buf_free(&w.loaded);
+	disk_posix_free(w.directory);
 	return e;
 }

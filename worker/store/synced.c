@@ -13,6 +13,7 @@
 #include "common/random.h"
 #include "common/report/log.h"
 #include "common/wire.h"
+#include "worker/store/dir.h"
 #include "worker/store/synced.h"
 
 #define NAME "synced"
@@ -119,15 +120,17 @@ static bool is_second_copy_newer(uint8_t content[2][COPY_BYTES], const struct sy
 	return decode_number(content[0], EPOCH_AT) < decode_number(content[1], EPOCH_AT);
 }
 
+/* An unreadable copy is damage even beside a whole one, because the kernel must read its block before it can write it. */
 static enum err read_copies(struct synced *m, const char *home)
 {
 	uint8_t content[2][COPY_BYTES] = { { 0 } };
 	struct synced_lsn places[2];
 	bool whole[2];
+	enum err e;
 
-	for (unsigned i = 0; i < 2; i++) {
-		if (pread(m->fd, content[i], COPY_BYTES, (off_t)i * COPY_APART) == -1)
-			return fail_synced("read", home);
+	for (uint64_t i = 0; i < 2; i++) {
+		if ((e = dir_read(home, NAME, i * COPY_APART, content[i], COPY_BYTES)) != ERR_OK)
+			return e;
 		whole[i] = decode(content[i], &places[i]);
 	}
 	if (!whole[0] && !whole[1])

@@ -16,15 +16,6 @@ struct page_repair {
 	uint64_t repaired;
 };
 
-/* False: the bytes have failed two reads in a row. */
-static bool read_twice(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)
-{
-	for (int attempt = 0; attempt < 2; attempt++)
-		if (disk_read(f, offset, to, size, got) == ERR_OK)
-			return true;
-	return false;
-}
-
 /* Berkeley DB's checksum misses some small changes. The first sector has it and the log position, and so tells the version. */
 static bool is_torn(uint32_t number, const uint8_t *page, const uint8_t *copy)
 {
@@ -39,7 +30,7 @@ static enum err repair_page(struct page_repair *r, uint32_t number, const uint8_
 	uint8_t page[PAGE_BYTES];
 	size_t got;
 
-	if (read_twice(r->pages, offset, page, PAGE_BYTES, &got) &&
+	if (disk_read(r->pages, offset, page, PAGE_BYTES, &got) == ERR_OK &&
 	    (got == 0 || (got == PAGE_BYTES && !is_torn(number, page, copy))))
 		return ERR_OK;
 	r->repaired++;
@@ -52,8 +43,8 @@ static bool read_batch(struct page_repair *r, uint64_t at, uint64_t epoch)
 	struct page_batch *b = &r->batch;
 	size_t got;
 
-	return read_twice(r->copies, at, b->bytes, PAGE_BYTES, &got) && got == PAGE_BYTES &&
-	       read_twice(r->copies, at, b->bytes, page_batch_measure(b, epoch), &got) &&
+	return disk_read(r->copies, at, b->bytes, PAGE_BYTES, &got) == ERR_OK && got == PAGE_BYTES &&
+	       disk_read(r->copies, at, b->bytes, page_batch_measure(b, epoch), &got) == ERR_OK &&
 	       page_batch_parse(b, got, epoch);
 }
 

@@ -330,16 +330,13 @@ static enum err reopen_value_file(struct value_files *files, uint64_t number)
 	return find_value_file(d, number, &f);
 }
 
-/* A read may report a write that has failed, or an error that passes. So only a second one shows an unreadable sector. */
-static enum err read_place_twice(
+static enum err read_value_place(
     struct value_dir *d, struct disk_file *f, struct value_place p, enum value_access access, uint8_t *to)
 {
-	enum err e = ERR_IO;
 	size_t got = 0;
+	const enum err e = value_file_read(f, p, access, to, &got);
 
-	for (int attempt = 0; attempt < 2 && e == ERR_IO; attempt++)
-		e = value_file_read(f, p, access, to, &got);
-	if (e == ERR_IO)
+	if (e == ERR_DAMAGED)
 		return report_value_damage(&d->files, p, "the device cannot read it");
 	if (e == ERR_OK && got < p.size)
 		return report_value_damage(&d->files, p, "it ends before this value");
@@ -366,7 +363,7 @@ static enum err read_value_bytes(
 		disk_announce(f, p.offset, p.size);
 		return ERR_BUSY;
 	}
-	return read_place_twice(d, f, p, access, to);
+	return read_value_place(d, f, p, access, to);
 }
 
 /* --- reading on other threads --- */

@@ -331,8 +331,8 @@ static void a_bad_sector_is_not_the_end_of_the_file(void **state)
 	direct = disk_read_device(f, 100, back, 9000, &got);
 	bad_sector = -1;
 	disk_close(&f);
-	assert_int_equal(cached, ERR_IO);
-	assert_int_equal(direct, ERR_IO);
+	assert_int_equal(cached, ERR_DAMAGED);
+	assert_int_equal(direct, ERR_DAMAGED);
 }
 
 /* Whether a page is cached is up to the kernel. */
