@@ -9,6 +9,7 @@
 #include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "worker/offline/recover.h"
+#include "worker/replica/datadir/repair_note.h"
 #include "worker/replica/state/apply_entry.h"
 #include "worker/worker.h"
 
@@ -303,7 +304,11 @@ static enum err carry_out_recovery(struct recovery *r)
 		return e;
 	if (r->wal != NULL && (e = move_state(r)) != ERR_OK)
 		return e;
-	return keep_identity(r);
+	/* A pending repair would wait for members of the old cluster. */
+	if ((e = repair_note_forget(r->o->disk)) == ERR_OK)
+		log_warnx("this node had found damage in its data, and no other member can repair it now: "
+			  "export its keys, and import them into a new cluster");
+	return e == ERR_OK || e == ERR_NOT_FOUND ? keep_identity(r) : e;
 }
 
 static int end_recovery(struct recovery *r, enum err e)

@@ -1,11 +1,13 @@
 """holdfastd --recover-alone: a cluster of three that has lost two for good, and what its one survivor makes of it."""
 
 import os
+import pathlib
 import re
 import shutil
 
 import requests
 
+from ctl import Ctl
 from nodes import PATIENCE, wait_until
 from offline import Steps, base_in, offline, short_base_now
 from under_load import leader_of, status, wait_equal, wait_ready
@@ -180,3 +182,34 @@ def test_killed_in_any_step_it_is_repeated(nodes):
         a.kill_all()
     print(f"{calls - before} calls, killed in each {every}th; {taken_up} continued an interrupted one")
     assert taken_up > 1
+
+
+def test_the_last_node_is_salvaged_as_the_manual_says(nodes):
+    """docs/operate/STORAGE.md, for a survivor whose scrub has found one corrupt value."""
+    cluster = a, _, _ = wait_ready(nodes.cluster(3))
+    values = {key: key * 100 for key in ("before", "corrupt", "later")}
+    assert all(put(a, key, value).ok for key, value in values.items())
+    wait_equal(cluster)
+    for n in cluster:
+        n.stop()
+    path = pathlib.Path(a.value_files()[0])
+    path.write_bytes(path.read_bytes().replace(b"corrupt" * 50, b"corrupt" * 49 + b"CORRUPT", 1))
+    a.launch().wait_log("damage was found while this node was running")
+    a.kill_all()
+
+    code, said = recover(a, typed="yes\n")
+    assert code == 0, said
+    a.options["state-scrub"] = "0s"
+    ctl = Ctl(nodes, a.launch())
+    a.wait_workers()
+    assert ctl("get before").out.strip() == values["before"]
+    export = ctl.start("export")
+    assert a.wait_exit() == 74
+    export.kill()
+    export.communicate()
+    a.start()
+    ctl("del corrupt")
+    new = nodes.node("new").start()
+    Ctl(nodes, new)("import", stdin=ctl("export").raw)
+    assert [get(new, key).text for key in ("before", "later")] == [values["before"], values["later"]]
+    assert "this node had found damage" in said
