@@ -110,19 +110,25 @@ enum err state_dir_remove(const char *data_dir, uint64_t number)
 	return e;
 }
 
+static enum err refuse_state_file(void *arg, const char *name)
+{
+	(void)arg;
+	return state_dir_owns(name) ? ERR_EXISTS : ERR_OK;
+}
+
 enum err state_dir_make(const char *data_dir, uint64_t *number)
 {
-	char *path = state_dir_path(data_dir, *number);
-	enum err e;
-	int bad;
+	for (;; ++*number) {
+		char *path = state_dir_path(data_dir, *number);
+		enum err e = ERR_OK;
 
-	while ((bad = mkdir(path, 0700)) == -1 && errno == EEXIST) {
+		if (mkdir(path, 0700) == -1)
+			e = errno == EEXIST ? dir_visit(path, refuse_state_file, NULL)
+					    : dir_fail("make", path);
 		free(path);
-		path = state_dir_path(data_dir, ++*number);
+		if (e != ERR_EXISTS)
+			return e != ERR_OK ? e : dir_sync(data_dir);
 	}
-	e = bad == 0 ? dir_sync(data_dir) : dir_fail("make", path);
-	free(path);
-	return e;
 }
 
 struct guess {

@@ -18,7 +18,7 @@ enum err state_dir_find(const char *data_dir, uint64_t *number);
 bool state_dir_number(const char *name, uint64_t *number);
 /* Returns the path of the directory with this number, which the caller frees. */
 char *state_dir_path(const char *data_dir, uint64_t number);
-/* Makes a new directory, durably. Raises *number past those that exist. */
+/* Makes the directory, durably. Raises *number past those that have files of a state. */
 enum err state_dir_make(const char *data_dir, uint64_t *number);
 /* Makes the link name this state, durably. The state itself must be durable already. */
 enum err state_dir_link(const char *data_dir, uint64_t number);
