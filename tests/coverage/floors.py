@@ -1,3 +1,31 @@
 """The per cent of each folder's lines that the tests must reach. A floor is raised when the share has grown, and is never lowered."""
 
-FLOORS = {}
+# Each lies one to two points below its share, because timing decides whether some lines run.
+FLOORS = {
+    "common": 97,
+    "ctl": 92,
+    "daemon": 94,
+    "launcher": 93,
+    "worker": 92,
+    "worker/api": 95,
+    "worker/api/consul": 97,
+    "worker/api/etcd": 97,
+    "worker/api/json": 98,
+    "worker/api/legacy": 98,
+    "worker/api/native": 97,
+    "worker/backup": 97,
+    "worker/check": 86,
+    "worker/consensus": 96,
+    "worker/etcdfile": 95,
+    "worker/http": 97,
+    "worker/http_worker": 98,
+    "worker/kv": 97,
+    "worker/log": 96,
+    "worker/offline": 90,
+    "worker/peer": 97,
+    "worker/raft": 98,
+    "worker/replica": 97,
+    "worker/standby": 96,
+    "worker/store": 95,
+    "worker/tls": 96,
+}

@@ -103,7 +103,7 @@ def test_every_file_of_the_product_gets_a_test():
     sources = [path for path in files if path.endswith(".c")]
     lines = run(ROOT, "env", "-i", f"PATH={os.environ['PATH']}", "make", "-s", "FULL_BUILDS=", "unit-links").splitlines()
     linked = set().union(*(chooser["inputs_of"](line.split(), sources) for line in lines))
-    product = [path for path in files if "/" in path and not path.startswith(("tests/", ".ci/"))]
+    product = [path for path in files if "/" in path and not path.startswith(("tests/", ".ci/", ".github/"))]
     assert "worker/log/wal.c" in linked and "launcher/main.c" in product
     assert [path for path in product if path not in linked and not chooser["by_folder"].tests_for(path)] == []
 
