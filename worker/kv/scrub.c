@@ -28,6 +28,7 @@ struct scrub {
 struct scrub_slice {
 	struct scrub *scrub;
 	struct table *stored;
+	struct table *scanned; /* lacks the deleted rows that are not removed yet */
 	struct values *values;
 	size_t left; /* bytes */
 	struct buf found;
@@ -82,7 +83,7 @@ static bool check_count(struct scrub_slice *p, struct bytes to)
 	uint64_t count = p->uncounted;
 
 	if (p->has_counts)
-		p->error = table_count(p->stored, p->scrub->table, buf_bytes(&p->counted_to), to, &count);
+		p->error = table_count(p->scanned, p->scrub->table, buf_bytes(&p->counted_to), to, &count);
 	if (p->error == ERR_OK && count != p->uncounted) {
 		p->damage = "a count differs from a scan";
 		p->error = ERR_DAMAGED;
@@ -136,6 +137,7 @@ static enum err hash_records(struct kv *kv, size_t bytes, const char **damage)
 	struct buf from = { 0 };
 	enum err e = ERR_OK;
 
+	p.scanned = kv->table;
 	p.has_counts = table_facts(p.stored).counted;
 	buf_append(&p.counted_to, buf_bytes(&s->from));
 	while (e == ERR_OK && p.left > 0 && s->table <= TABLE_LAST) {

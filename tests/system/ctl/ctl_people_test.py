@@ -226,7 +226,7 @@ def test_a_token_file_survives_a_second_run(ctl):
     assert "token" not in ctl.json("access token app --save-token app.token")
     assert path.read_text() not in ("", token) and path.stat().st_mode & 0o777 == 0o640
     warned = shell(ctl, "holdfastctl access set app read:a/ >app.token").err
-    assert "warning" in warned and "access token app" in warned and "warning" not in ctl("access set app").err
+    assert "warning" in warned and "access token app" in warned and "warning" not in ctl("access set app read:a/").err
     assert "access token app" in ctl(line, 1).err and not list(path.parent.glob("*.partial"))
 
 
