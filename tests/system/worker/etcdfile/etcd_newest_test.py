@@ -46,7 +46,7 @@ def test_a_killed_member_is_taken_over_with_its_past_and_its_users(nodes):
     assert "compacted" in root("kv/range", key=b64("k"), revision=19)
     assert User(node, "app")("auth/user/list") == "permission denied"
     assert [int(m["ID"]) for m in root.must("cluster/member/list")["members"]] == [m["ID"] for m in printed("single.members")["members"]]
-    node.wait_log("etcd's files in .* (prove|are behind) the import")
+    node.wait_log("etcd's files in .* (match|are behind) the import")
 
 
 def test_its_snapshot_is_restored(nodes):
