@@ -44,7 +44,7 @@ static char *doubt_any_leftover(const struct evidence *x)
 				found = p;
 		if ((doubt = doubt_leftover(found)) != NULL)
 			return xasprintf("%s %s", id[0] != '\0' ? id : doc_text(m, "peer"), doubt);
-		matches += leftover_proof(found) == PROOF_PROVEN;
+		matches += found != NULL && leftover_proof(found) == PROOF_PROVEN;
 	}
 	/* The source always matches its own digest, and a member that is behind confirms nothing. */
 	if (matches < (json_array_size(members) == 1 ? 1 : 2))

@@ -1,5 +1,6 @@
 #include "worker/etcdfile/export.h"
 
+#include <assert.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -176,9 +177,11 @@ static void settle_leased_keys(struct exporter *x)
 {
 	for (struct reader r = reader_of(buf_bytes(&x->leased)); r.left > 0;) {
 		struct image_frame_record m;
+		const struct bytes head = wire_get_raw(&r, sizeof(struct leased_key));
 		struct leased_key k;
 
-		memcpy(&k, wire_get_raw(&r, sizeof(k)).data, sizeof(k));
+		assert(head.data != NULL);
+		memcpy(&k, head.data, sizeof(k));
 		image_frame_record_get(&r, &m);
 		if (!is_lease_exported(x, k.lease)) {
 			bolt_writer_shorten(x->bolt, k.row, k.bare_bytes);
