@@ -30,7 +30,7 @@ static bool runs_with_file(struct trip *metrics, const char *option, const char 
 		   option) == (double)certificate_end(folder, name);
 }
 
-/* The expiry would not do here: all certificates that end with their CA have the same. */
+/* The expiry alone would not do: all certificates that end with their CA have the same. */
 static bool presents_certificate_of(const struct trip *t, const char *folder)
 {
 	struct buf pem = files_read_pem(folder, node_pair.certificate);
@@ -49,7 +49,9 @@ static const char *find_stale_file(struct trip *metrics, const char *dir, const 
 	if (!runs_with_file(metrics, "peer_tls_ca", current.text, nodes_ca.certificate) ||
 	    !runs_with_file(metrics, "http_tls_client_ca", current.text, clients_ca.certificate))
 		return "it still trusts an old CA; install its folder";
-	if (!presents_certificate_of(metrics, path_join(dir, name).text))
+	if (!runs_with_file(
+		metrics, "peer_tls_certificate", path_join(dir, name).text, node_pair.certificate) ||
+	    !presents_certificate_of(metrics, path_join(dir, name).text))
 		return "it has another certificate than its folder; install that folder";
 	return NULL;
 }
