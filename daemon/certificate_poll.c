@@ -1,5 +1,6 @@
 #include "daemon/certificate_poll.h"
 
+#include "common/tls/tls.h"
 #include "daemon/credentials.h"
 
 static void swap_file_contents(struct conf *a, struct conf *b)
@@ -27,6 +28,18 @@ static void refuse_certificates(struct certificate_poll *p, struct buf *why)
 	buf_append(&p->refusal, buf_bytes(why));
 }
 
+/* All nodes get their new files at once, and nobody may be watching. */
+static bool raises_doubt(const struct conf *found, const struct conf *running, struct buf *why)
+{
+	const char *doubt = tls_doubt_own_names(found);
+
+	if (doubt == NULL || tls_doubt_own_names(running) != NULL)
+		return false;
+	buf_printf(why,
+	    "other nodes may refuse the new peer certificate, because %s; a reload loads it anyway", doubt);
+	return true;
+}
+
 bool certificate_poll_run(struct certificate_poll *p, struct conf *running, struct reload *plan)
 {
 	struct conf *found = conf_copy(running);
@@ -42,6 +55,7 @@ bool certificate_poll_run(struct certificate_poll *p, struct conf *running, stru
 		p->seen = found;
 		found = NULL;
 	} else if (!readable || credentials_check(found, running, &message) != ERR_OK ||
+		   raises_doubt(found, running, &message) ||
 		   reload_plan(running, found, plan, &message) != ERR_OK) {
 		/* The next poll checks them again: a certificate that is not valid yet may be valid then. */
 		refuse_certificates(p, &message);

@@ -4,6 +4,7 @@
 #include <err.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <pwd.h>
 #include <stddef.h>
 #include <string.h>
 #include <sys/param.h>
@@ -21,6 +22,7 @@
 #include "daemon/advertised.h"
 #include "daemon/backup_check.h"
 #include "daemon/self_signed.h"
+#include "daemon/user.h"
 
 #define DAY_S (24 * 60 * 60)
 #define WARNING_S (14 * DAY_S)
@@ -226,6 +228,41 @@ static enum err check_own_certificates(const struct conf *c, const struct conf *
 	return e;
 }
 
+/* Unlike all other files, a revocation list is read by the workers. Without it they refuse every certificate. */
+static enum err check_crl_access(
+    const struct conf *c, const char *section, const char *path, const char *running_path, struct buf *why)
+{
+	struct user user;
+	bool is_denied;
+
+	if (path[0] == '\0' || getpwnam(c->node_user) == NULL || !(user = user_find(c->node_user)).drop)
+		return ERR_OK;
+	user_become(&user);
+	is_denied = faccessat(AT_FDCWD, path, R_OK, AT_EACCESS) == -1 && errno == EACCES;
+	user_return(&user);
+	if (is_denied && strcmp(path, running_path) != 0)
+		return conf_refuse(
+		    c, why, section, "tls_crl", "the user %s cannot read %s", c->node_user, path);
+	if (is_denied)
+		log_warnx("[%s] tls_crl: the user %s cannot read %s", section, c->node_user, path);
+	return ERR_OK;
+}
+
+/* What a start, a reload and a test check beyond credentials_check(). The poll would repeat the warnings for ever. */
+static enum err check_configured(const struct conf *c, const struct conf *running, struct buf *why)
+{
+	const struct conf *before = running != NULL ? running : c;
+	const char *doubt;
+	enum err e;
+
+	if ((e = credentials_check(c, running, why)) != ERR_OK)
+		return e;
+	if ((doubt = tls_doubt_own_names(c)) != NULL)
+		log_warnx("other nodes may refuse this node's peer certificate, because %s", doubt);
+	e = check_crl_access(c, "http", c->http_tls_crl, before->http_tls_crl, why);
+	return e != ERR_OK ? e : check_crl_access(c, "peer", c->peer_tls_crl, before->peer_tls_crl, why);
+}
+
 static enum err load_credential(
     struct conf *c, const struct conf_option *o, bool is_lenient, struct buf *reason)
 {
@@ -305,7 +342,7 @@ enum err credentials_read(struct conf *c, const struct conf *running, struct buf
 	if (e == ERR_OK)
 		e = self_signed_complete(c, true, why);
 	advertised_settle(c);
-	return e != ERR_OK ? e : credentials_check(c, running, why);
+	return e != ERR_OK ? e : check_configured(c, running, why);
 }
 
 enum err credentials_test(struct conf *c, struct buf *why)
@@ -315,7 +352,7 @@ enum err credentials_test(struct conf *c, struct buf *why)
 	    read_credentials(c, CREDENTIALS_PEM | CREDENTIALS_OF_CLUSTER | CREDENTIALS_OF_BACKUP, false, why);
 
 	if (e == ERR_OK && (e = self_signed_complete(c, false, why)) == ERR_OK &&
-	    (e = credentials_check(c, running, why)) == ERR_OK)
+	    (e = check_configured(c, running, why)) == ERR_OK)
 		e = backup_check_files(c, backup_check_url(c), why);
 	advertised_settle(c);
 	conf_free(running);

@@ -2,6 +2,7 @@
 #include <sysexits.h>
 
 #include "common/conf/etcd_mode.h"
+#include "common/net/addr.h"
 #include "common/tls/chain.h"
 #include "common/tls/context.h"
 
@@ -155,4 +156,32 @@ enum err tls_check_own_certificates(const struct conf *c, struct buf *why)
 		e = check_own_certificate(c, t, true, why);
 	tls_unref(t);
 	return e;
+}
+
+static bool names_advertised_host(const struct conf *c, X509 *own)
+{
+	const struct bytes peer = bytes_text(c->peer_advertise);
+	struct addr a;
+
+	return !addr_parse(peer, &a) || tls_names_node(own, bytes_text(a.host), peer) ||
+	       tls_names_by_wildcard(own, bytes_text(a.host)) || tls_names_any(own, c->peer_tls_names);
+}
+
+const char *tls_doubt_own_names(const struct conf *c)
+{
+	const char *doubt = NULL;
+	struct tls *t;
+	int verdict;
+
+	if (c->peer_secret_file.path[0] != '\0' || c->peer_tls_self_signed || (t = tls_for_peers(c)) == NULL)
+		return NULL;
+	verdict = tls_policy_judge_names(&t->dialing->policy, SSL_CTX_get0_certificate(t->ctx));
+	if (verdict == X509_V_OK && !c->peer_tls_anonymous_callers)
+		verdict = tls_policy_judge_names(&t->policy, SSL_CTX_get0_certificate(t->dialing->ctx));
+	if (verdict != X509_V_OK)
+		doubt = tls_policy_explain(verdict);
+	else if (c->peer_tls_by_address && !names_advertised_host(c, SSL_CTX_get0_certificate(t->ctx)))
+		doubt = "it does not name the host of this member's peer URL";
+	tls_unref(t);
+	return doubt;
 }

@@ -69,22 +69,27 @@ static int judge_revocation(const char *path, STACK_OF(X509) * shown)
 	return verdict;
 }
 
+int tls_policy_judge_names(const struct tls_policy *p, X509 *certificate)
+{
+	if (!is_name_allowed(certificate, p->common_names, has_common_name))
+		return X509_V_ERR_APPLICATION_VERIFICATION;
+	if (!is_name_allowed(certificate, p->host_names, has_host_name) &&
+	    !(p->like_go && is_name_allowed(certificate, p->host_names, tls_names_by_wildcard)))
+		return X509_V_ERR_HOSTNAME_MISMATCH;
+	return X509_V_OK;
+}
+
 /* The chain comes first, so that a stranger cannot make the node read a large list. */
 static int verify_with_policy(X509_STORE_CTX *check, void *arg)
 {
 	const struct tls_policy *p = arg;
 	const SSL *ssl = X509_STORE_CTX_get_ex_data(check, SSL_get_ex_data_X509_STORE_CTX_idx());
-	X509 *certificate = X509_STORE_CTX_get0_cert(check);
-	int verdict = X509_V_OK;
+	int verdict;
 
 	if (chain_verify(check, !SSL_is_server(ssl), p->like_go) != CHAIN_ACCEPTED)
 		return 0;
-	if (!is_name_allowed(certificate, p->common_names, has_common_name))
-		verdict = X509_V_ERR_APPLICATION_VERIFICATION;
-	else if (!is_name_allowed(certificate, p->host_names, has_host_name) &&
-		 !(p->like_go && is_name_allowed(certificate, p->host_names, tls_names_by_wildcard)))
-		verdict = X509_V_ERR_HOSTNAME_MISMATCH;
-	else if (p->crl_path[0] != '\0')
+	verdict = tls_policy_judge_names(p, X509_STORE_CTX_get0_cert(check));
+	if (verdict == X509_V_OK && p->crl_path[0] != '\0')
 		verdict = judge_revocation(p->crl_path, X509_STORE_CTX_get0_untrusted(check));
 	X509_STORE_CTX_set_error(check, verdict);
 	return verdict == X509_V_OK;

@@ -18,6 +18,8 @@ struct tls_policy {
  */
 void tls_policy_use(struct tls_policy *p, SSL_CTX *ctx, const struct conf *c, const char *crl_path,
     const char *common_names, const char *host_names);
+/* X509_V_OK, or why a handshake would refuse the names of the certificate. */
+int tls_policy_judge_names(const struct tls_policy *p, X509 *certificate);
 /* Verifies the chain of the server as a policy does, and nothing else. For a context of libcurl. */
 void tls_policy_verify_like_go(SSL_CTX *ctx);
 void tls_policy_fini(struct tls_policy *p);

@@ -3,10 +3,14 @@
 import os
 import tempfile
 
-from credentials import Authority, with_https, write_private
+import pytest
+
+from credentials import Authority, with_certificate, with_https, write_private
 from nodes import read_text, wait_until
 from raw_http import get
+from shipping import put
 from tls_http_test import ask, connect, is_served
+from under_load import leader_of
 
 KEY_BEGINS = "-----BEGIN PRIVATE KEY-----"
 
@@ -48,3 +52,27 @@ def test_only_a_whole_and_matching_pair_is_loaded(nodes):
     swap(volume, second)
     wait_until(lambda: is_served(node, stranger), "the new authority of clients")
     assert (node.log().count("certificates were not loaded"), node.log().count("certificates were loaded")) == (2, 2)
+
+
+@pytest.mark.parametrize("rule, names, doubt", [
+    ({"peer_tls_allowed_cn": "peer"}, ("renamed", "127.0.0.1"), "common name"),
+    ({"peer_tls_allowed_hostname": "peer"}, ("renamed", "127.0.0.1"), "allowed host names"),
+    ({"peer_tls_by_address": "yes"}, ("peer", "127.0.0.9"), "peer URL"),
+], ids=["common name", "host name", "address"])
+def test_a_renewal_that_would_part_the_nodes_waits_for_a_reload(nodes, rule, names, doubt):
+    def renew(node, *new_names):
+        authority.issue(*new_names, path=node.data + ".peer")
+        return node
+
+    authority = Authority(nodes)
+    cluster = nodes.cluster(2, lambda n: renew(with_certificate(n, authority), "peer", "127.0.0.1"),
+                            supervisor_certificate_poll="100ms", **rule)
+    for node in cluster:
+        renew(node, "peer", "127.0.0.1")
+        node.wait_log("certificates were loaded")
+        assert "may refuse" not in node.log()
+        renew(node, *names)
+        node.wait_log(f"certificates were not loaded.*{doubt}")
+    assert put(leader_of(cluster), "a")
+    assert "not reloaded" not in node.hang_up()
+    node.wait_log(f"warning: other nodes may refuse.*{doubt}")

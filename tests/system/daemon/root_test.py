@@ -1,5 +1,6 @@
 """Started as root, with another user for the workers."""
 
+import datetime
 import os
 import pwd
 import shutil
@@ -7,8 +8,12 @@ import stat
 
 import pytest
 import requests
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes
 
+from credentials import PEM, Authority, subject, with_certificate, write_private
 from nodes import BUILD, is_alive, wait_until
+from offline import offline
 
 USER = "nobody"
 
@@ -122,3 +127,18 @@ def test_a_user_that_does_not_exist_is_a_configuration_error(node):
     node.launch()
     assert node.wait_exit() == 78
     assert "there is no user no-such-user" in node.log()
+
+
+def test_a_revocation_list_that_the_workers_cannot_read_is_not_approved(node):
+    authority, now = Authority(node.nodes), datetime.datetime.now(datetime.timezone.utc)
+    empty = x509.CertificateRevocationListBuilder(subject(authority.name), now, now).sign(authority.key, hashes.SHA256())
+    crl = write_private(node.data + ".crl", empty.public_bytes(PEM).decode())
+    with_certificate(node, authority).options["config"] = write_private(node.data + ".conf", "")
+    node.start()
+    write_private(node.data + ".conf", f"[peer]\ntls_crl = {crl}\n")
+    denial = f"the user {USER} cannot read {crl}"
+    assert denial in node.hang_up() and offline(node, "-t")[0] == 78
+    node.stop()
+    assert denial in node.start().log() and "not reloaded" not in node.hang_up()
+    os.chmod(crl, 0o644)
+    assert offline(node, "-t")[0] == 0
