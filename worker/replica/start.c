@@ -268,8 +268,9 @@ static enum err open_log(struct replica *r)
 	if (e == ERR_OK)
 		e = set_state_lost(r);
 	/* Only a state that came by an image may be ahead of the log. For any other this is damage, which
-	 * start_raft() reports. */
-	if (e == ERR_OK && marks_read(r).is_image && !is_agreed(r, &found))
+	 * start_raft() reports. So it is for an image that the log has left behind. */
+	if (e == ERR_OK && marks_read(r).is_image && !is_agreed(r, &found) &&
+	    r->meta.applied_index >= found.base.index)
 		e = finish_install(r, &found);
 	if (e == ERR_OK)
 		e = start_raft(r, &found);

@@ -348,6 +348,34 @@ static void image_ends_a_quarantine(void **state)
 	end(&s);
 }
 
+static void put_one_more(struct drive *d)
+{
+	drive_put(d, "later", "value");
+}
+
+/* Someone has put an old copy of the state back. The log has entries that the node has acknowledged. */
+static void log_is_not_set_back_to_an_older_image(void **state)
+{
+	struct scene old = begin();
+	struct scene s = { .a = alone_follower_of(LIST, 2), .number = 7, .falsify = put_one_more };
+	struct tables *own = s.a->tables;
+
+	(void)state;
+	send(&old, 0, old.count);
+	replica_close(old.a->replica);
+	old.a->replica = NULL;
+	make_pieces(&s, 2, true, 0);
+	send(&s, 0, s.count);
+	s.a->tables = old.a->tables;
+	assert_int_equal(alone_restart(s.a), ERR_DAMAGED);
+	assert_int_equal(s.a->damaged, PART_STATE);
+	s.a->tables = own;
+	assert_int_equal(alone_restart(s.a), ERR_OK);
+	assert_int_equal(alone_view(s.a).last.index, s.pos.index);
+	end(&s);
+	end(&old);
+}
+
 /* It lagged, and an image was nearly there: the state lane marks the old state, and then takes the new one. Raft has let go of
  * what it would have applied behind that, so it comes once more. */
 static void quarantine_begins_while_an_image_is_put_in_force(void **state)
@@ -801,6 +829,7 @@ int main(void)
 		cmocka_unit_test(image_waits_for_the_switch_of_a_rebuild),
 		cmocka_unit_test(image_without_members_is_refused),
 		cmocka_unit_test(image_ends_a_quarantine),
+		cmocka_unit_test(log_is_not_set_back_to_an_older_image),
 		cmocka_unit_test(quarantine_begins_while_an_image_is_put_in_force),
 		cmocka_unit_test(new_state_is_not_judged_by_the_old_one),
 		cmocka_unit_test(state_of_an_image_is_a_copy_until_it_is_confirmed),
