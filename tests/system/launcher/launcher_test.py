@@ -39,10 +39,49 @@ def get(url):
      "needs --trusted-ca-file"),
     ("--listen-client-urls=127.0.0.1:1", {}, 1, "URLs such as"),
     ("--holdfast-http-workers=many", {}, 1, "http-workers"),
+    ("--client-cert-auth=", {}, 2, "flag needs an argument"),
+    ("--client-cert-auth false", {}, 1, "a switch takes its value after ="),
+    ("", {"ETCD_ELECTION_TIMEOUT": "soon"}, 1, "ETCD_ELECTION_TIMEOUT must be a whole number"),
+    ("", {"ETCD_CONFIG_FILE": "/"}, 1, "cannot read /"),
+    ("--config-file=/dev/zero", {}, 1, "it has more than"),
+    ("--auth-token=jwt,priv-key=a,sign-method=RS256,ttl=soon", {}, 1, "the ttl of --auth-token"),
+    ("--listen-client-urls=https://127.0.0.1:1 --cert-file=a --key-file=a --client-cert-file=a", {}, 1, "needs --client-key-file"),
+    ("--holdfast-check=etcd", {}, 2, "expected none or the pid"),
+    ("--holdfast-check=99999999 --name=a", {}, 1, "cannot read /proc/99999999"),
 ])
 def test_a_wrong_flag_gets_its_cause_and_leaves_no_directory(tmp_path, flags, variables, status, cause):
     done = run(tmp_path, *flags.split(), "--holdfast-print", **variables)
     assert done.returncode == status and cause in done.stderr and not os.listdir(tmp_path)
+
+
+@pytest.mark.parametrize("flags, notice", [
+    ("--log-output=stderr,stdout", "only stderr is used"),
+    ("--auto-compaction-mode=revision --auto-compaction-retention=9", "--auto-compaction-retention is ignored"),
+    ("--initial-advertise-peer-urls=https://127.0.0.1:1", "but --listen-peer-urls has not"),
+])
+def test_a_flag_without_its_full_effect_gets_a_notice(tmp_path, flags, notice):
+    done = run(tmp_path, *flags.split(), "--holdfast-print")
+    assert done.returncode == 0 and notice in done.stderr
+
+
+def test_help_and_version_have_what_scripts_seek_in_those_of_etcd(tmp_path):
+    def flags_in(done):
+        return set(re.findall(r"(?m)^ *--(?:experimental-)?([a-z0-9-]+)", done.stdout + done.stderr))
+
+    theirs = flags_in(run(tmp_path, "--help", program=REAL_ETCD))
+    assert len(theirs) > 50 and theirs <= flags_in(run(tmp_path, "--help"))
+    for program in REAL_ETCD, LAUNCHER:
+        assert re.match(r"etcd Version: 3\.\d+\.\d+\n", run(tmp_path, "--version", program=program).stdout)
+    assert not os.listdir(tmp_path)
+
+
+def test_a_forced_cluster_that_cannot_be_made_is_not_started(nodes):
+    (node,) = launch_cluster(nodes, 1)
+    wait_until(lambda: "header" in call(node, "kv/put", key="YQ=="), "a write")
+    node.stop()
+    shutil.rmtree(f"{node.data}/member/holdfast/log")
+    assert launch(node, "--force-new-cluster").wait_exit() == 1
+    assert re.search(r"(?s)the log is missing.*--force-new-cluster has failed", node.log())
 
 
 def test_yaml_as_people_save_it_reads_like_the_flags(tmp_path):
@@ -52,9 +91,9 @@ def test_yaml_as_people_save_it_reads_like_the_flags(tmp_path):
 
     wanted = run(tmp_path, "-name", "one", "--experimental-watch-progress-notify-interval=7s", "--holdfast-print").stdout
     assert "watch_progress = 7s" in wanted
-    for text in YAML, YAML.replace("\n", "\r\n"), YAML.replace("  ", "\t"), YAML.replace(" ", "\xa0"):
+    for text in YAML, YAML.replace("\n", "\r\n"), YAML.replace("  ", "\t"), YAML.replace(" ", "\xa0"), YAML.replace("dir:", "dir: ~"):
         assert [read(text.encode(encoding)).stdout for encoding in ("utf-8", "utf-8-sig", "utf-16")] == [wanted] * 3
-    for wrong in "election-timeout: soon", "  trusted-ca: a", "a: b: c":
+    for wrong in "election-timeout: soon", "  trusted-ca: a", "a: b: c", "[a]: b":
         done = read((YAML + wrong).encode())
         assert done.returncode == 1 and "c.yaml: line 6: " in done.stderr
 
