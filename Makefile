@@ -102,6 +102,8 @@ FLAGS_build/asan = -O1 -fno-omit-frame-pointer -fsanitize=address,undefined -fno
 FLAGS_build/fuzz = -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all \
 	-fno-sanitize=pointer-overflow
 build/fuzz/%: CC = clang
+# No tier compiles with clang, and a warning that only it gives must not cost a night of searching.
+build/fuzz/obj/%: CFLAGS += -Wno-error
 FLAGS_build/tsan = -Og -fsanitize=thread
 # The sanitizers' reports need only line numbers. Full debugging information takes a fifth of the time to compile.
 build/asan/% build/tsan/%: CFLAGS += -g1

@@ -75,7 +75,9 @@ void s3_ahead_announce(struct s3_ahead *a, const char *key, uint64_t size)
 	if (a->count == TARGET_AHEAD)
 		forget_first_fetch(a);
 	a->fetches[a->count++] = f = xmalloc(sizeof(*f));
-	*f = (struct s3_fetch){ .key = xstrdup(key), .size = size, .exchange = { a->client, &f->request } };
+	*f = (struct s3_fetch){
+		.key = xstrdup(key), .size = size, .exchange = { .client = a->client, .request = &f->request }
+	};
 	f->request = (struct s3_request){ "GET", f->key, .sink = { keep_fetched_piece, f } };
 }
 
