@@ -78,7 +78,7 @@ REAL_CUTS = (
 LONGEST = ("slow_disks", "crash", "repair", "valgrind", "image", "kills", "readme", "ipc_kills", "http_api", "join", "log_budget",
            "ui", "agreement", "slow_client", "members", "restore", "tls_http", "window")
 # System tests of the tiers EXTRA and LONG.
-EXTRA_SYSTEM = ("crash", "valgrind", "ui_findings")
+EXTRA_SYSTEM = ("crash", "valgrind", "ui_findings", "failing_calls")
 LONG_SYSTEM = ("repair", "image", "kills", "ipc_kills", "log_budget", "flow", "stalled_log", "consul_large",
                "etcd_takeover", "etcd_extremes", "memory_budget", "standby", "room", "reserve", "agreement", "join", "rebuild", "rolling",
                "shipping", "tls_http", "window", "etcd_differential", "etcd_operator", "systemd", "configure", "from_etcd_page",
@@ -92,14 +92,14 @@ LONG_SYSTEM = ("repair", "image", "kills", "ipc_kills", "log_budget", "flow", "s
                "login_keys", "restore_missing", "etcd_installers", "etcd_spellings", "s3_ahead", "s3_dialects", "etcd_restored",
                "backup_check", "restore_histories", "standby_copies",
                "etcd_proof", "etcd_fixes", "peer_names", "etcd_peer_hosts", "first_node", "sandbox", "init_cluster")
-LONG_SYSTEM += ("checkup", "large_answers")
+LONG_SYSTEM += ("checkup", "large_answers", "etcd_rarities")
 # System tests that fail when a leader changes or a start takes seconds, which a busy machine may bring about.
 ALONE = ("flow", "stalled_log", "locks")
 # Long system tests that are not about the device. Their nodes lie in memory if there is room, which takes a seventh less processor time.
 IN_MEMORY = ("repair", "image", "kills", "ipc_kills", "http_api", "join", "agreement", "members", "restore", "tls_http", "tls_peer")
 # So do those that one late sync would fail: doctor calls it a problem, the log warns of it, and a leader gives way.
 IN_MEMORY += ("backup_check", "standby_copies", "ctl_doctor", "log_lines", "shipper", "shipping", "shipping_credentials", "slow_disks")
-IN_MEMORY += ("checkup", "ui_findings")
+IN_MEMORY += ("checkup", "ui_findings", "failing_calls", "refusals")
 MEMORY_DIR, MEMORY_BYTES_LEAST = "/dev/shm", 8 << 30
 
 
@@ -234,7 +234,8 @@ def system_jobs():
     names.sort(key=lambda name: LONGEST.index(name) if name in LONGEST else len(LONGEST))
     tier_of = dict.fromkeys(LONG_SYSTEM, LONG) | dict.fromkeys(EXTRA_SYSTEM, EXTRA)
     return [
-        pytest_job("system", build, n, files[n], alone=n in ALONE, tier=tier_of.get(n, CHECK), folder=mirrored_by(files[n]))
+        pytest_job("system", build, n, files[n], alone=n in ALONE, tier=tier_of.get(n, CHECK), folder=mirrored_by(files[n]),
+                   seconds=3600 if n == "failing_calls" else 1200)
         for n in names
     ]
 

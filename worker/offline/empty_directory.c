@@ -15,14 +15,15 @@ struct directory_contents {
 	bool beyond_start; /* one of them is more than the first start of a node leaves */
 };
 
-/* The supervisor makes lock, run and its note before this program starts, and a separate filesystem has lost+found. */
+/* The supervisor makes lock, run and its note before this program starts, and a separate filesystem has lost+found.
+ * A restore that could not write its own note has left the draft. */
 static void note_foreign_name(void *arg, const char *name)
 {
 	struct directory_contents *contents = arg;
 	uint64_t number;
 
 	if (strcmp(name, "lock") == 0 || strcmp(name, "run") == 0 || strcmp(name, VOLUME_NOTE) == 0 ||
-	    strcmp(name, "lost+found") == 0)
+	    strcmp(name, "lost+found") == 0 || strcmp(name, UNFINISHED_NOTE ".new") == 0)
 		return;
 	buf_printf(&contents->names, "%s%s", contents->names.size > 0 ? ", " : "", name);
 	contents->beyond_start |= strcmp(name, "identity") != 0 && strcmp(name, "ballast") != 0 &&

@@ -171,6 +171,7 @@ static void report_restore(const struct restoration *r)
 static int conclude_failed_restore(const struct restoration *r, enum err e)
 {
 	const char *cause = e == ERR_VERSION ? "this version cannot read that file" : err_text(e);
+	bool has_note;
 
 	if (r->target != NULL && r->target->has_failed)
 		cause = "the line above has the reason";
@@ -179,6 +180,9 @@ static int conclude_failed_restore(const struct restoration *r, enum err e)
 	if (r->has_old_node && new_cluster_remove_note(r->o->disk) == ERR_OK)
 		log_errorx(
 		    "nothing was restored: %s; the node in %s is as it was", cause, r->o->conf->node_data);
+	else if (disk_find(r->o->disk, "", UNFINISHED_NOTE, &has_note) != ERR_OK || !has_note)
+		log_errorx("the restore has failed: %s; do not start a node in %s before one succeeds", cause,
+		    r->o->conf->node_data);
 	else
 		log_errorx("nothing was restored: %s; no node can start in %s until a restore succeeds or "
 			   "the directory is emptied",

@@ -28,6 +28,7 @@ struct store {
 	struct environment_size size;
 	uint32_t value_file_bytes;
 	_Atomic(struct table *) in_force; /* NULL: not open */
+	_Atomic bool is_link_in_doubt; /* a change of it has failed, so it may name either state */
 	uint64_t kept; /* the state that a sweep spares; STATE_DIR_NONE: none has passed its checks */
 	uint64_t next; /* the least number of the next state */
 };
@@ -88,8 +89,11 @@ static enum err store_adopt(struct tables *ts, struct table *t)
 	enum err e = environment_is_started(t) ? table_flush(t) : store_prepare(ts, t);
 
 	/* The state must be durable before the link names it. */
-	if (e == ERR_OK && (e = state_dir_link(s->data_dir, number_of_state(t))) == ERR_OK)
+	if (e != ERR_OK)
+		return e;
+	if ((e = state_dir_link(s->data_dir, number_of_state(t))) == ERR_OK)
 		put_in_force(s, t);
+	s->is_link_in_doubt = e != ERR_OK;
 	return e;
 }
 
@@ -190,7 +194,7 @@ static void store_close(struct tables *ts, struct table *t)
 static bool store_drop(struct tables *ts, struct table *t)
 {
 	struct store *s = store_of(ts);
-	bool stays = environment_home(t) == NULL || t == s->in_force;
+	bool stays = environment_home(t) == NULL || t == s->in_force || s->is_link_in_doubt;
 	uint64_t number = stays ? STATE_DIR_NONE : number_of_state(t);
 
 	if (!stays)

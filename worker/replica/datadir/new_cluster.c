@@ -15,7 +15,6 @@
 #include "common/wire_define.h"
 
 #define NEW_CLUSTER_FORMAT 1
-#define NOTE "unfinished"
 #define NOTE_BYTES_MAX 65536
 
 struct new_cluster new_cluster_plan_for(
@@ -75,12 +74,12 @@ enum err new_cluster_note(const struct new_cluster *r, struct disk *d)
 	struct buf b = { 0 };
 
 	unfinished_record_put(&b, &record);
-	return checked_file_save(d, NOTE, &b);
+	return checked_file_save(d, UNFINISHED_NOTE, &b);
 }
 
 enum err new_cluster_remove_note(struct disk *d)
 {
-	enum err e = disk_unlink(d, NOTE);
+	enum err e = disk_unlink(d, UNFINISHED_NOTE);
 
 	return e != ERR_OK ? e : disk_sync_dir(d, "");
 }
@@ -92,7 +91,7 @@ static enum err take_new_cluster(struct new_cluster *out, struct bytes file)
 
 	if (!unfinished_record_get(&r, &record) || !reader_done(&r) || record.format != NEW_CLUSTER_FORMAT ||
 	    (record.work != NEW_CLUSTER_RESTORE && record.work != NEW_CLUSTER_RECOVER)) {
-		log_errorx("the file " NOTE " is damaged and can't be read size=%zu", file.size);
+		log_errorx("the file " UNFINISHED_NOTE " is damaged and can't be read size=%zu", file.size);
 		return ERR_DAMAGED;
 	}
 	out->work = (enum new_cluster_work)record.work;
@@ -115,7 +114,7 @@ enum err new_cluster_read(struct new_cluster *out, struct disk *d)
 	enum err e;
 
 	*out = (struct new_cluster){ 0 };
-	e = checked_file_read(d, NOTE, NOTE_BYTES_MAX, &file);
+	e = checked_file_read(d, UNFINISHED_NOTE, NOTE_BYTES_MAX, &file);
 	if (e == ERR_OK)
 		e = take_new_cluster(out, buf_bytes(&file));
 	buf_free(&file);

@@ -19,6 +19,7 @@
  * Before anything is changed, new_cluster_note() writes the plan to DATA/unfinished. While that file exists, no node
  * starts, and the work can be continued from any step. The identity is written last.
  */
+#define UNFINISHED_NOTE "unfinished"
 enum new_cluster_work {
 	NEW_CLUSTER_RESTORE = 1,
 	NEW_CLUSTER_RECOVER = 2,
