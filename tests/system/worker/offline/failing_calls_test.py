@@ -100,7 +100,7 @@ def shipped_to(disk, nodes):
     """(a target with a base and deltas, the node that writes to it)"""
     target = target_on(disk, nodes)
     source = nodes.node("source", **target.options).start()
-    wait_shipped(source)
+    ship(source, "first")
     fill(source)
     wait_shipped(source)
     return target, source
