@@ -63,7 +63,7 @@ static enum err on_catch_up_progress(struct playback *p, struct kv *kv)
 	struct catch_up *c = p->arg;
 
 	log_catch_up_progress(c, kv);
-	if (kv != NULL && p->bytes - c->tidied_bytes > TIDY_BYTES) {
+	if (kv != NULL && kv == c->state.kv && p->bytes - c->tidied_bytes > TIDY_BYTES) {
 		c->tidied_bytes = p->bytes;
 		if (tidy_after_deltas(c) != ERR_OK)
 			return ERR_IO;
@@ -105,7 +105,7 @@ static bool is_suspect_delta(const struct catch_up *c, const struct chain_file *
 	return f->end.index == c->suspect.index && f->end.time_ms == c->suspect.time_ms;
 }
 
-static void discard_diverged_state(struct catch_up *c, const struct chain_files *deltas)
+static void condemn_diverged_state(struct catch_up *c, const struct chain_files *deltas)
 {
 	const struct chain_file *f = deltas->list;
 
@@ -114,7 +114,7 @@ static void discard_diverged_state(struct catch_up *c, const struct chain_files 
 	log_warnx("the standby rebuilds its state reason=\"%s\"", buf_text(&c->env->inventory.target->why));
 	c->shuns_suspect = is_suspect_delta(c, f);
 	c->suspect = f->end;
-	standby_state_discard(&c->state);
+	c->state.is_damaged = true;
 }
 
 static enum err apply_next_deltas(struct catch_up *c, struct backup_goal goal)
@@ -133,7 +133,7 @@ static enum err apply_next_deltas(struct catch_up *c, struct backup_goal goal)
 	if (p->has_diverged && e != ERR_DAMAGED)
 		fatalx(EX_OSERR, "%s", buf_text(&c->env->inventory.target->why));
 	if (p->has_diverged)
-		discard_diverged_state(c, &good);
+		condemn_diverged_state(c, &good);
 	if (e == ERR_OK && good.count < chain->deltas.count)
 		return target_fail(p->inventory.target, ERR_DAMAGED, "%s has a wrong state hash",
 		    chain_file_name(p->inventory.history, &good.list[good.count]).text);
@@ -156,11 +156,18 @@ static enum err apply_new_deltas(struct catch_up *c)
 	}
 }
 
+/* The state may have the only copy of some writes, so an earlier base needs the deltas that lead as far. */
 static enum err load_standby_base(struct catch_up *c, const struct chain_file *base)
 {
+	struct playback *p = &c->playback;
 	const bool had_state = standby_state_is_usable(&c->state);
-	const enum err e = standby_state_load(&c->state, &c->playback, base);
+	const struct backup_goal goal = { .index = MAX(p->reached.index, base->end.index) };
+	enum err e = inventory_chain(&p->inventory, base->end, goal, &c->chain);
 
+	if (e == ERR_OK && c->chain.end.index < goal.index)
+		return target_fail(p->inventory.target, ERR_NOT_FOUND, STANDBY_LAST_COPY_TEXT);
+	if (e == ERR_OK)
+		e = standby_state_load(&c->state, p, base, &c->chain.deltas);
 	if (e == ERR_OK)
 		log_info("the standby has loaded the base with %s", chain_describe_point(base->end).text);
 	if (e == ERR_OK && !had_state)
@@ -168,10 +175,10 @@ static enum err load_standby_base(struct catch_up *c, const struct chain_file *b
 	return e;
 }
 
-/* Loads the newest good base beyond the state. Without one it returns `otherwise`. */
+/* Loads the newest good base beyond the state, or any if that is unusable. Without one it returns `otherwise`. */
 static enum err load_newer_base(struct catch_up *c, enum err otherwise)
 {
-	const uint64_t index = c->state.kv != NULL ? c->playback.reached.index : 0;
+	const uint64_t index = standby_state_is_usable(&c->state) ? c->playback.reached.index : 0;
 	enum err e = otherwise;
 
 	for (size_t i = c->bases.count; i > 0 && c->bases.list[i - 1].end.index > index; i--) {
@@ -208,29 +215,8 @@ static void take_short_cut(struct catch_up *c)
 {
 	const struct chain_file *base = c->bases.count > 0 ? &c->bases.list[c->bases.count - 1] : NULL;
 
-	if (c->state.kv != NULL && base != NULL && is_base_cheaper(c, base))
+	if (standby_state_is_usable(&c->state) && base != NULL && is_base_cheaper(c, base))
 		load_standby_base(c, base);
-}
-
-/* The damaged state may have the only copy of some writes, so the target must lead at least as far. */
-static enum err replace_damaged_state(struct catch_up *c)
-{
-	const struct inventory *v = &c->playback.inventory;
-	const struct backup_goal goal = { .index = c->playback.reached.index };
-	enum err e = inventory_bases(v, &c->bases);
-
-	for (size_t i = c->bases.count; e == ERR_OK && i-- > 0;) {
-		if ((e = inventory_chain(v, c->bases.list[i].end, goal, &c->chain)) != ERR_OK ||
-		    c->chain.end.index < goal.index)
-			break;
-		if ((e = load_standby_base(c, &c->bases.list[i])) != ERR_DAMAGED || i == 0)
-			return e;
-		e = ERR_OK;
-	}
-	return e != ERR_OK ? e
-			   : target_fail(v->target, ERR_NOT_FOUND,
-				 "the target lacks some of its writes; to give them up, stop the standby, "
-				 "empty its data directory and start it");
 }
 
 static enum err reach_history_end(struct catch_up *c, bool lists_bases)
@@ -238,15 +224,14 @@ static enum err reach_history_end(struct catch_up *c, bool lists_bases)
 	const struct inventory *v = &c->playback.inventory;
 	enum err e = ERR_OK, listing;
 
-	if (c->state.is_damaged && (e = replace_damaged_state(c)) != ERR_OK)
-		return e;
 	if (lists_bases && (e = inventory_bases(v, &c->bases)) != ERR_OK)
 		return e;
 	if (lists_bases)
 		take_short_cut(c);
-	if (c->state.kv != NULL)
+	if (standby_state_is_usable(&c->state))
 		e = apply_new_deltas(c);
-	if (e == ERR_IO || e == ERR_TIMEOUT || (e == ERR_OK && c->state.kv != NULL && !lists_bases))
+	if (standby_state_is_usable(&c->state) &&
+	    (e == ERR_IO || e == ERR_TIMEOUT || (e == ERR_OK && !lists_bases)))
 		return e;
 	if (!lists_bases && (listing = inventory_bases(v, &c->bases)) != ERR_OK)
 		return listing;
@@ -347,6 +332,8 @@ enum err catch_up_run(struct catch_up *c, bool lists_bases)
 	c->told = catch_up_now(c);
 	if ((e = reach_history_end(c, lists_bases)) == ERR_OK)
 		e = reach_heartbeat(c);
+	if (c->playback.has_diverged)
+		standby_state_roll_back(&c->state, &c->playback);
 	if (c->playback.reached.index != index)
 		c->low_beats = 0;
 	else if (e == ERR_OK && lists_bases)

@@ -71,7 +71,7 @@ static void note_view_failure(struct lookout *l, struct view *v)
 	buf_clear(&v->why);
 	if (l->catch_up.state.is_damaged)
 		buf_append_text(&v->why,
-		    "its state is damaged, which would stop a promoted node, and no base has replaced it: ");
+		    "its state is damaged, which may stop a promoted node, and no base has replaced it: ");
 	buf_append(&v->why, buf_bytes(&inventory_of_lookout(l)->target->why));
 }
 
@@ -190,6 +190,8 @@ void lookout_run(struct lookout *l, enum standby_stage stage, struct view *out)
 					       instant_passed(l->inspection_at, now) };
 	if (stage != STANDBY_FORCED)
 		standby_state_scrub(&l->catch_up.state, l->scrub_period, l->scrub_slice);
+	if (stage == STANDBY_CONFIRMING || stage == STANDBY_FORCED)
+		standby_state_check_files(&l->catch_up.state);
 	if (stage == STANDBY_CONFIRMING)
 		ask_primary_members(l, out);
 	/* With a state it stays in its history, and one within that is a rival like any other. */
@@ -203,6 +205,8 @@ void lookout_run(struct lookout *l, enum standby_stage stage, struct view *out)
 		ask_primary_members(l, out);
 	if (out->has_inspected)
 		l->inspection_at = out->has_failed ? now : instant_add(now, l->inspection_period);
+	if (l->scrub_period.ns != 0 && !l->catch_up.state.is_checked)
+		buf_append_text(&out->doubts, "; no scrub has confirmed its state since it started");
 	rivals_name_outlived(&l->rivals, &out->doubts);
 	describe_view(l, out);
 }

@@ -4,6 +4,7 @@
 #include "worker/kv/history/window.h"
 #include "worker/kv/scrub.h"
 #include "worker/kv/values/collector.h"
+#include "worker/kv/values/values.h"
 
 #define COLLECTOR_BYTES ((size_t)4 << 20)
 #define SCRUB_BYTES ((size_t)128 << 10)
@@ -77,14 +78,36 @@ void standby_state_close(struct standby_state *s)
 	s->table = NULL;
 }
 
-enum err standby_state_load(struct standby_state *s, struct playback *p, const struct chain_file *base)
+static enum err fill_standby_table(
+    struct playback *p, const struct chain_file *base, const struct chain_files *deltas, struct table *t)
 {
+	struct target *target = p->inventory.target;
+	struct kv *kv;
+	enum err e = playback_base(p, base, t);
+
+	if (e != ERR_OK || deltas->count == 0 || (e = playback_open_state(p, t, &kv)) != ERR_OK)
+		return e;
+	e = playback_deltas(p, deltas, kv);
+	kv_close(kv);
+	if (e != ERR_DAMAGED)
+		return e;
+	/* An earlier base would need the same delta. */
+	return target_fail(target, ERR_NOT_FOUND, "%s; " STANDBY_LAST_COPY_TEXT, buf_text(&target->why));
+}
+
+enum err standby_state_load(struct standby_state *s, struct playback *p, const struct chain_file *base,
+    const struct chain_files *deltas)
+{
+	const struct backup_point reached = p->reached;
+	const bool had_diverged = p->has_diverged;
 	struct tables *tables = s->env->tables;
 	struct table *t;
 	enum err e;
 
 	must_keep_standby(s, tables_make(tables, &t));
-	if ((e = playback_base(p, base, t)) != ERR_OK) {
+	if ((e = fill_standby_table(p, base, deltas, t)) != ERR_OK) {
+		p->reached = reached;
+		p->has_diverged = had_diverged;
 		tables_drop(tables, t);
 		return e;
 	}
@@ -95,9 +118,10 @@ enum err standby_state_load(struct standby_state *s, struct playback *p, const s
 	tables_drop(tables, s->table);
 	s->table = t;
 	s->is_damaged = false;
+	s->is_checked = true;
 	s->checkpoint_rows = 0;
 	must_keep_standby(s, playback_open_state(p, t, &s->kv));
-	must_keep_standby(s, kv_date_move(s->kv, base->end.time_ms));
+	must_keep_standby(s, kv_date_move(s->kv, p->reached.time_ms));
 	s->env->note_history(s->env->arg, p->inventory.history);
 	return ERR_OK;
 }
@@ -151,14 +175,31 @@ void standby_state_scrub(struct standby_state *s, struct span period, struct spa
 	} while (!progress.done && !instant_passed(instant_add(began, slice), env->clock(env->arg)));
 	if (!progress.done)
 		return;
+	s->is_checked = true;
 	s->scrub_at = instant_add(env->clock(env->arg), period);
 	metric_add(env->metrics->scrubs_total, 1);
 	log_info("the scrub has found the standby's state sound");
 }
 
-void standby_state_discard(struct standby_state *s)
+void standby_state_check_files(struct standby_state *s)
 {
-	s->env->note_history(s->env->arg, (struct backup_history){ 0 });
-	kv_close(s->kv);
-	s->kv = NULL;
+	const struct values *v = standby_state_is_usable(s) ? kv_values(s->kv) : NULL;
+	enum err e = ERR_OK;
+	uint8_t byte;
+
+	for (size_t i = 0; v != NULL && e == ERR_OK && i < v->ledger.count; i++) {
+		const struct ledger_file *f = &v->ledger.files[i];
+		const struct value_place last = { f->number, (uint32_t)f->stored_size - 1, 1 };
+
+		if (f->stored_size > 0 && (e = v->files->ops->reopen(v->files, f->number)) == ERR_OK)
+			e = v->files->ops->read(v->files, last, VALUE_WAIT, &byte);
+	}
+	is_standby_step_sound(s, e, "a value file is missing or cut");
+}
+
+void standby_state_roll_back(struct standby_state *s, struct playback *p)
+{
+	standby_state_close(s);
+	must_keep_standby(s, open_standby_table(s, p->inventory.history, p));
+	p->has_diverged = false;
 }

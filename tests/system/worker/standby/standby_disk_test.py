@@ -1,5 +1,6 @@
 """A standby whose own files are removed or damaged."""
 
+import base64
 import os
 import pathlib
 import shutil
@@ -30,6 +31,10 @@ def start_sites(nodes, **options):
 def flip_bit(path, text):
     with open(path, "r+b") as f:
         os.pwrite(f.fileno(), bytes([text[0] ^ 1]), f.read().index(text))
+
+
+def cut(path):
+    os.truncate(path, 30)
 
 
 def promote_and_compare(primary, standby):
@@ -74,13 +79,40 @@ def test_damage_that_the_collector_finds_brings_a_base_too(nodes):
     promote_and_compare(primary, standby)
 
 
-def test_a_damaged_state_with_the_last_copy_of_a_write_stays_and_is_promoted_only_by_force(nodes):
+@pytest.mark.parametrize("lose", [os.unlink, cut])
+def test_a_promotion_replaces_a_state_that_lacks_a_value_file(nodes, lose):
+    _, primary, standby = start_sites(nodes, state_scrub="0s")
+    primary.stop(), lose(standby.value_files()[0])
+    assert "damaged" not in promote(standby, "--force")
+    assert requests.get(f"{standby.url}/v1/kv/treasure", timeout=PATIENCE).text == VALUE
+
+
+def test_damage_that_an_entry_meets_keeps_the_last_copy_until_the_target_is_mended(nodes):
+    target, primary, standby = start_sites(nodes, state_scrub="0s")
+    wait_followed(standby, ship(primary, "only"))
+    victim = target.files("delta")[-1]
+    whole, last = victim.read_bytes(), ship(primary, "b")
+    wait_followed(standby, last), cut(victim), flip_bit(standby.value_files()[0], b"precious")
+    key = base64.b64encode(b"treasure").decode()
+    txn = {"compare": [{"key": key, "target": "VALUE", "result": "GREATER", "value": "YQ=="}], "success": [{"request_put": {"key": "YQ=="}}]}
+    requests.post(f"{primary.url}/v3/kv/txn", json=txn, timeout=PATIENCE).raise_for_status()
+    standby.wait_log("cannot follow its target")
+    assert f"it is at revision {last[0]} " in promote(standby, status=75)
+    victim.write_bytes(whole)
+    promote_and_compare(primary, standby)
+
+
+@pytest.mark.parametrize("lose", [os.unlink, cut])
+def test_a_damaged_state_with_the_last_copy_of_a_write_stays_and_is_promoted_only_by_force(nodes, lose):
     target, primary, standby = start_sites(nodes, state_scrub="100ms")
     last = ship(primary, "last")
-    wait_followed(standby, last), primary.stop(), target.files("delta")[-1].unlink()
+    wait_followed(standby, last), primary.stop(), lose(target.files("delta")[-1])
     flip_bit(standby.value_files()[0], b"precious")
     standby.wait_log("the target lacks some of its writes")
     assert "standby_stuck" in findings(Ctl(nodes, standby)) and "its state is damaged" in promote(standby, status=75)
+    standby.stop(), standby.start()
+    assert "its state is damaged" in promote(standby, status=75)
     said = promote(standby, "--force")
+    assert "no scrub has confirmed" in said
     assert f"promoted at revision {last[0]} " in said and "its state is damaged" in said
     assert standby.wait_exit() == 74

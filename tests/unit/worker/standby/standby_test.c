@@ -600,6 +600,16 @@ static void a_forced_promotion_waits_for_a_first_state(void **state)
 	assert_null(strstr(buf_text(&c.reply), "lost"));
 }
 
+static void a_diverged_state_that_cannot_be_replaced_goes_back_to_its_last_commit(void **state)
+{
+	(void)state;
+	follow();
+	standby_case_remove(&c, "*/delta/*");
+	c.chain.hashes[4].low++;
+	chain_case_ship_delta(&c.chain, 3, 4);
+	expect_promotion(true, 3, "the target lacks some of its writes");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -634,6 +644,7 @@ int main(void)
 		TEST(after_an_absence_it_takes_a_base_if_the_deltas_outweigh_it),
 		TEST(a_forced_promotion_stops_fetching_and_says_what_it_lacks),
 		TEST(a_forced_promotion_waits_for_a_first_state),
+		TEST(a_diverged_state_that_cannot_be_replaced_goes_back_to_its_last_commit),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
