@@ -250,6 +250,7 @@ static enum err read_own_heartbeat(struct catch_up *c)
 	/* Some servers give an empty file while it is being replaced. */
 	if (e == ERR_DAMAGED)
 		e = heartbeat_read(&p->inventory, &read);
+	c->has_read_heartbeat = e == ERR_OK;
 	if (e == ERR_OK && read.complete.index != 0) {
 		const bool is_new = c->beaten.index != 0 && (read.shipper != c->heartbeat.shipper ||
 								read.sequence != c->heartbeat.sequence);
@@ -262,6 +263,17 @@ static enum err read_own_heartbeat(struct catch_up *c)
 		c->heartbeat = read;
 	}
 	return e;
+}
+
+/* It tells how much is left, and whether the primary lives. The first error keeps its explanation. */
+static void read_heartbeat_after_error(struct catch_up *c, enum err e)
+{
+	struct target *t = c->playback.inventory.target;
+	char *why = xstrdup(buf_text(&t->why));
+
+	read_own_heartbeat(c);
+	target_fail(t, e, "%s", why);
+	free(why);
 }
 
 /* A heartbeat is written after the files that it names. So if a second look does not find them, they are lost. */
@@ -330,8 +342,12 @@ enum err catch_up_run(struct catch_up *c, bool lists_bases)
 	enum err e;
 
 	c->told = catch_up_now(c);
+	c->has_read_heartbeat = false;
+	/* A silent target must not delay the round twice. */
 	if ((e = reach_history_end(c, lists_bases)) == ERR_OK)
 		e = reach_heartbeat(c);
+	else if (e != ERR_IO && c->state.kv != NULL)
+		read_heartbeat_after_error(c, e);
 	if (c->playback.has_diverged)
 		standby_state_roll_back(&c->state, &c->playback);
 	if (c->playback.reached.index != index)
@@ -340,8 +356,6 @@ enum err catch_up_run(struct catch_up *c, bool lists_bases)
 		e = check_own_log(c);
 	if (e != ERR_TIMEOUT)
 		return e;
-	/* That tells how much is left. */
-	read_own_heartbeat(c);
 	return target_fail(
 	    c->env->inventory.target, e, "a forced promotion fetches for %d s at most", HURRIED_MS / 1000);
 }

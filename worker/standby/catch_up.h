@@ -13,6 +13,7 @@ struct catch_up {
 	struct chain chain;
 	uint64_t stride; /* the revisions whose deltas it lists at once */
 	struct heartbeat heartbeat; /* the last one that was there */
+	bool has_read_heartbeat; /* in the last run, or has found that there is none */
 	struct backup_point
 	    beaten; /* by that very heartbeat, which may be less than an earlier one has named */
 	unsigned

@@ -95,6 +95,7 @@ static void follow_own_history(struct lookout *l, struct view *v)
 	struct catch_up *c = &l->catch_up;
 	const struct heartbeat before = c->heartbeat;
 	const uint64_t index = c->playback.reached.index;
+	const bool had_read = c->has_read_heartbeat;
 	const enum err e = catch_up_run(c, v->has_inspected);
 	const bool has_beaten = c->heartbeat.complete.index != 0 &&
 				(before.complete.index == 0 || c->heartbeat.shipper != before.shipper ||
@@ -102,10 +103,13 @@ static void follow_own_history(struct lookout *l, struct view *v)
 
 	if (has_beaten)
 		time_next_heartbeat(l, before.complete.index == 0 && !l->is_level);
-	v->shows_life = l->is_level && (has_beaten || c->playback.reached.index > index);
-	l->is_level = e == ERR_OK;
-	if (v->shows_life)
+	v->shows_life = (had_read && has_beaten) || (l->is_level && c->playback.reached.index > index);
+	/* A failed round has not judged the rivals. */
+	if (v->shows_life && l->is_level)
 		rivals_outlive(&l->rivals);
+	l->is_level = e == ERR_OK;
+	if (!c->has_read_heartbeat)
+		buf_append_text(&v->doubts, "; the heartbeat could not be read, so there may be a later one");
 	if (e != ERR_OK)
 		note_view_failure(l, v);
 }
@@ -201,7 +205,7 @@ void lookout_run(struct lookout *l, enum standby_stage stage, struct view *out)
 	else
 		read_standby_target(l, stage, out);
 	assert(out->has_failed || !l->catch_up.state.is_damaged);
-	if (stage == STANDBY_ASKED && !out->has_failed)
+	if (stage == STANDBY_ASKED && l->catch_up.state.kv != NULL)
 		ask_primary_members(l, out);
 	if (out->has_inspected)
 		l->inspection_at = out->has_failed ? now : instant_add(now, l->inspection_period);

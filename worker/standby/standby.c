@@ -18,6 +18,8 @@
 #define TELL_MS 5000
 /* A target that has failed a forced promotion for this time gets no second round. */
 #define FORCED_FAILURE_MS 2000
+#define RECENT_LIFE                                                                                          \
+	"the primary may still be alive, because it has just written to the target: it must be stopped"
 #define FORCE_ADVICE "; --force promotes it all the same"
 
 /* The lane's, while the round is under way. */
@@ -207,22 +209,26 @@ static void tell_of_silence(struct standby *s)
 	s->env.tell(s->env.arg, text);
 }
 
-/* Appends the reason, if the last round forbids a promotion that is not forced. */
+/* Appends the reasons, if the last round forbids a promotion that is not forced. */
 static void object_to_promotion(const struct standby *s, struct buf *to)
 {
 	const struct view *v = &s->view;
 	const struct chain_text point = chain_describe_point(v->point);
+	const bool is_stuck = v->has_failed || v->rival.standing == RIVAL_AHEAD;
 
-	if (v->has_failed || v->rival.standing == RIVAL_AHEAD) {
-		buf_printf(to, "it is at %s, and cannot catch up: ", point.text);
-		explain_standby_lack(v, to);
-	} else if (v->finding == STANDBY_FINDS_MEMBER) {
+	if (v->finding == STANDBY_FINDS_MEMBER) {
 		buf_append_text(to, "the primary still ships or serves, because its member ");
 		buf_append(to, buf_bytes(&v->who));
 		buf_append_text(to, " answers: stop it first");
 	} else if (v->shows_life && s->stage != STANDBY_ASKED) {
 		buf_printf(to, "the primary still ships, last %s: stop it first",
 		    chain_describe_point(v->horizon).text);
+	} else if (is_stuck && !instant_passed(s->alive_until, s->asked_at)) {
+		buf_append_text(to, RECENT_LIFE);
+	}
+	if (is_stuck) {
+		buf_printf(to, "%sit is at %s, and cannot catch up: ", to->size > 0 ? "; " : "", point.text);
+		explain_standby_lack(v, to);
 	}
 }
 
@@ -238,8 +244,7 @@ static void judge_promotion(struct standby *s)
 	if (s->stage != STANDBY_FORCED)
 		object_to_promotion(s, &objection);
 	else if (!instant_passed(s->alive_until, s->asked_at))
-		buf_append_text(&s->view.doubts, "; the primary may still be alive, because it has just "
-						 "written to the target: it must be stopped");
+		buf_append_text(&s->view.doubts, "; " RECENT_LIFE);
 	if (s->view.point.index == 0)
 		end_promotion(s, EX_TEMPFAIL, "it has no state: %s", buf_text(&s->view.why));
 	else if (objection.size > 0)

@@ -206,6 +206,7 @@ static void an_unreadable_heartbeat_forbids_a_promotion_but_keeps_no_delta_back(
 	c.error = ERR_IO;
 	chain_case_ship_delta(&c.chain, 3, 4);
 	expect_promotion(true, 4, "later writes may be lost");
+	expect_text(&c.reply, "the heartbeat could not be read");
 }
 
 /* --- the members --- */
@@ -248,6 +249,21 @@ static void force_tells_of_a_sign_of_life_until_the_next_is_overdue(void **state
 		standby_case_pass(&c, ((beats ? 29 : 4) + 3 * is_overdue) * SECOND);
 		expect_promotion(true, beats ? 3 : 4, is_overdue ? "" : "the primary may still be alive");
 	}
+}
+
+static void a_stuck_standby_tells_of_a_living_primary(void **state)
+{
+	(void)state;
+	follow();
+	chain_case_ship_delta(&c.chain, 5, 6);
+	standby_case_pass(&c, MINUTE);
+	c.finding = STANDBY_FINDS_MEMBER;
+	expect_refusal("its member n1 answers: stop it first; it is at revision 3");
+	c.finding = STANDBY_FINDS_NOBODY;
+	beat(6, 0);
+	expect_refusal("the primary may still be alive");
+	expect_promotion(true, 3, "the primary may still be alive");
+	expect_text(&c.reply, ", 0 s ago");
 }
 
 /* --- reasons --- */
@@ -624,6 +640,7 @@ int main(void)
 		TEST(a_member_that_answers_first_or_last_forbids_a_promotion),
 		TEST(force_waits_for_no_heartbeat_and_asks_no_member),
 		TEST(force_tells_of_a_sign_of_life_until_the_next_is_overdue),
+		TEST(a_stuck_standby_tells_of_a_living_primary),
 		TEST(a_missing_key_is_named_by_its_option),
 		TEST(a_new_reason_is_logged_at_once_and_an_old_one_seldom),
 		TEST(a_history_that_began_after_the_own_ended_forbids_a_promotion),
