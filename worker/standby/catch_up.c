@@ -162,12 +162,15 @@ static enum err load_standby_base(struct catch_up *c, const struct chain_file *b
 	struct playback *p = &c->playback;
 	const bool had_state = standby_state_is_usable(&c->state);
 	const struct backup_goal goal = { .index = MAX(p->reached.index, base->end.index) };
-	enum err e = inventory_chain(&p->inventory, base->end, goal, &c->chain);
+	struct chain chain = { 0 };
+	enum err e = inventory_chain(&p->inventory, base->end, goal, &chain);
 
-	if (e == ERR_OK && c->chain.end.index < goal.index)
-		return target_fail(p->inventory.target, ERR_NOT_FOUND, STANDBY_LAST_COPY_TEXT);
+	if (e == ERR_OK && chain.end.index < goal.index)
+		e = target_fail(p->inventory.target, ERR_NOT_FOUND, STANDBY_LAST_COPY_TEXT);
 	if (e == ERR_OK)
-		e = standby_state_load(&c->state, p, base, &c->chain.deltas);
+		e = standby_state_load(&c->state, p, base, &chain.deltas);
+	free(chain.deltas.list);
+	c->loads += e == ERR_OK;
 	if (e == ERR_OK)
 		log_info("the standby has loaded the base with %s", chain_describe_point(base->end).text);
 	if (e == ERR_OK && !had_state)
@@ -238,7 +241,14 @@ static enum err reach_history_end(struct catch_up *c, bool lists_bases)
 	if (c->bases.count == 0)
 		return target_fail(v->target, ERR_NOT_FOUND, "the target has no base in %s",
 		    chain_folder(v->history, true).text);
-	return load_newer_base(c, e);
+	/* A delta is shunned once it has spoilt two states, and a promotion needs the third. */
+	for (unsigned tries = 1;; tries++) {
+		const uint64_t loads = c->loads;
+
+		e = load_newer_base(c, e);
+		if (!c->playback.has_diverged || c->loads == loads || tries == 3)
+			return e;
+	}
 }
 
 static enum err read_own_heartbeat(struct catch_up *c)

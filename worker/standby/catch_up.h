@@ -20,6 +20,7 @@ struct catch_up {
 	    low_beats; /* how often the heartbeat has changed, and stayed below the state, since that last moved */
 	struct backup_point suspect; /* the end of the last delta after which the state hash was wrong */
 	bool shuns_suspect; /* that happened to a new state too, so the fault is the file's */
+	uint64_t loads; /* of states */
 	uint64_t tidied_bytes;
 	struct instant told; /* when progress was last logged */
 	_Atomic int64_t hurried_ns; /* the instant since which it is in a hurry, or never; for any thread */

@@ -37,6 +37,10 @@ def cut(path):
     os.truncate(path, 30)
 
 
+def spoil(path):
+    path.write_bytes(path.read_bytes()[:-9] + b"x" * 9)
+
+
 def promote_and_compare(primary, standby):
     wait_followed(standby, ship(primary, "last"))
     assert "damaged" not in promote(standby, "--force")
@@ -92,9 +96,10 @@ def test_damage_that_an_entry_meets_keeps_the_last_copy_until_the_target_is_mend
     wait_followed(standby, ship(primary, "only"))
     victim = target.files("delta")[-1]
     whole, last = victim.read_bytes(), ship(primary, "b")
-    wait_followed(standby, last), cut(victim), flip_bit(standby.value_files()[0], b"precious")
+    wait_followed(standby, last), spoil(victim), flip_bit(standby.value_files()[0], b"precious")
     key = base64.b64encode(b"treasure").decode()
-    txn = {"compare": [{"key": key, "target": "VALUE", "result": "GREATER", "value": "YQ=="}], "success": [{"request_put": {"key": "YQ=="}}]}
+    txn = {"compare": [{"key": key, "target": "VALUE", "result": "GREATER", "value": "YQ=="}],
+           "success": [{"request_put": {"key": "YQ=="}}]}
     requests.post(f"{primary.url}/v3/kv/txn", json=txn, timeout=PATIENCE).raise_for_status()
     standby.wait_log("cannot follow its target")
     assert f"it is at revision {last[0]} " in promote(standby, status=75)
@@ -102,7 +107,7 @@ def test_damage_that_an_entry_meets_keeps_the_last_copy_until_the_target_is_mend
     promote_and_compare(primary, standby)
 
 
-@pytest.mark.parametrize("lose", [os.unlink, cut])
+@pytest.mark.parametrize("lose", [os.unlink, spoil])
 def test_a_damaged_state_with_the_last_copy_of_a_write_stays_and_is_promoted_only_by_force(nodes, lose):
     target, primary, standby = start_sites(nodes, state_scrub="100ms")
     last = ship(primary, "last")

@@ -626,6 +626,18 @@ static void a_diverged_state_that_cannot_be_replaced_goes_back_to_its_last_commi
 	expect_promotion(true, 3, "the target lacks some of its writes");
 }
 
+static void a_wrong_hash_during_a_forced_promotion_costs_no_earlier_delta(void **state)
+{
+	(void)state;
+	c.chain.hashes[4].low++;
+	chain_case_ship_delta(&c.chain, 3, 4);
+	c.read_ms = SECOND;
+	standby_case_start(&c);
+	assert_int_equal(standby_case_promote(&c, true, MINUTE), EX_OK);
+	expect_text(&c.reply, "promoted at revision 3");
+	expect_text(&c.reply, "has a wrong state hash");
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -662,6 +674,7 @@ int main(void)
 		TEST(a_forced_promotion_stops_fetching_and_says_what_it_lacks),
 		TEST(a_forced_promotion_waits_for_a_first_state),
 		TEST(a_diverged_state_that_cannot_be_replaced_goes_back_to_its_last_commit),
+		TEST(a_wrong_hash_during_a_forced_promotion_costs_no_earlier_delta),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
