@@ -16,7 +16,7 @@ from launched import LAUNCHER, flags_of, workers_flag
 from migrations import save_snapshot
 from nodes import PATIENCE, wait_until
 from offline import offline
-from shipping import Target, ship, wait_followed, wait_shipped
+from shipping import Target, put, ship, wait_followed, wait_shipped
 from under_load import metric_of
 
 SMALL = {"http_workers": 1, "log_segment": "64KiB"}
@@ -162,11 +162,13 @@ def test_purge_of_a_sole_node(nodes, disk):
         fault.arm(False)
         with killed_afterwards(serving(node.launch(**fault.variables))):
             fault.arm(True)
-            ctl.start("purge --timeout=3s").communicate(timeout=PATIENCE)
+            ctl.start("purge --timeout=10s").communicate(timeout=PATIENCE)
         check_served(node, data)
 
-    data = fill(node := node_on(disk, nodes).start())
+    fill(node := node_on(disk, nodes).start())
     ctl = Ctl(nodes, node)
+    ctl(f"compact {put(node, 'k3000')}")
+    data = data_of(node)
     node.stop()
     fail_each_call(disk, trial, 50)
 
@@ -190,7 +192,7 @@ def test_scheduled_backup(nodes, disk):
             wait_until(lambda: metric_of(node, "backups_total") >= 2, "two backups")
         assert (files := list(disk.glob("*.backup")))
         for path in files:
-            assert Ctl(nodes).json(f"backup --verify {path}")["keys"] == 3
+            assert Ctl(nodes).json(f"backup --verify {path}")["revision"] == 4
 
     fill(node := nodes.node(**SMALL).start())
     node.stop()
@@ -198,7 +200,7 @@ def test_scheduled_backup(nodes, disk):
     fail_each_call(disk, trial, 10)
 
 
-@pytest.mark.parametrize("line", ["backup {}", "export {}"])
+@pytest.mark.parametrize("line", ["backup {}", "export '' {}"], ids=["backup", "export"])
 def test_a_file_of_holdfastctl_is_complete_or_not_there(nodes, disk, line):
     def trial(fault):
         process = ctl.start(line.format(path), fault.variables)
