@@ -48,7 +48,7 @@ static const char conclusion[] =
     "It has the lowest precedence, and is ignored if a CA or a certificate is set elsewhere.\n"
     ".SH ENVIRONMENT\nVariables override the files, and options override variables.\n"
     "The commands lock, run and watch pass their settings to CMD as variables.\n"
-    "If a holdfastctl there names another file with \\-\\-config, that file overrides them.\n"
+    "These override even \\-\\-config, with a warning; to use another cluster there, unset them all.\n"
     ".TP\n.B HOLDFAST_ENDPOINTS, HOLDFAST_TOKEN_FILE, ...\nAny setting from the files, in upper case.\n"
     ".TP\n.B HOLDFAST_CONFIG, HOLDFAST_FENCE\nLike \\-\\-config and \\-\\-fence.\n"
     ".TP\n.B HOLDFAST_YES\nSet it to 1 to imply \\-\\-yes in scripts that run on a terminal.\n"

@@ -15,12 +15,11 @@
 
 #define SYSTEM_FILE SETTINGS_FOLDER "/client.conf"
 #define NAME_BYTES 48
-#define VARIABLE "holdfast_"
-/* A parent repeats each setting that it exports under this prefix. So a child can tell those from the variables of its user. */
-#define PARENTS_COPY "holdfast_parent_"
 
 static const char *token;
 static bool from_etcdctl[OPTIONS];
+/* The endpoints and credentials that the command line leaves to the file of its --config. */
+static bool left_to_file[OPT_CONFIG];
 
 struct settings_file {
 	const char *path;
@@ -28,11 +27,11 @@ struct settings_file {
 };
 
 /* "token-file" is token_file in a file, and HOLDFAST_TOKEN_FILE in the environment. */
-static const char *spell_setting(enum option_id id, const char *prefix, char out[NAME_BYTES])
+static const char *spell_setting(enum option_id id, bool variable, char out[NAME_BYTES])
 {
-	snprintf(out, NAME_BYTES, "%s%s", prefix, option_rows[id].name);
+	snprintf(out, NAME_BYTES, "%s%s", variable ? "holdfast_" : "", option_rows[id].name);
 	for (char *at = out; *at != '\0'; at++)
-		*at = *at == '-' ? '_' : *prefix != '\0' ? (char)toupper(*at) : *at;
+		*at = *at == '-' ? '_' : variable ? (char)toupper(*at) : *at;
 	return out;
 }
 
@@ -46,7 +45,7 @@ static const char *find_variable(const char *name)
 static void take_variable(enum option_id id)
 {
 	char name[NAME_BYTES];
-	const char *value = find_variable(spell_setting(id, VARIABLE, name));
+	const char *value = find_variable(spell_setting(id, true, name));
 
 	if (value != NULL && !option_given(id))
 		option_set(id, value, name);
@@ -58,7 +57,7 @@ static enum option_id find_setting(const char *section, const char *name)
 	char known[NAME_BYTES];
 	enum option_id id = 0;
 
-	while (id < OPT_CONFIG && (*section != '\0' || strcmp(name, spell_setting(id, "", known)) != 0))
+	while (id < OPT_CONFIG && (*section != '\0' || strcmp(name, spell_setting(id, false, known)) != 0))
 		id++;
 	return id;
 }
@@ -66,6 +65,29 @@ static enum option_id find_setting(const char *section, const char *name)
 static bool is_client_setting(const char *section, const char *name)
 {
 	return find_setting(section, name) != OPT_CONFIG;
+}
+
+static bool is_setting_in_effect(enum option_id id, const char *value)
+{
+	struct stat a, b;
+
+	return strcmp(value, option_text(id)) == 0 ||
+	       (stat(value, &a) == 0 && stat(option_text(id), &b) == 0 && a.st_dev == b.st_dev &&
+		   a.st_ino == b.st_ino);
+}
+
+/* The job of lock, run or watch has variables that its user never set, and its own file may mean another cluster. That file cannot
+ * simply win: the variables would fill its gaps, and so send one cluster's token to the other. */
+static void warn_of_overriding_variable(enum option_id id, const char *value, const char *origin)
+{
+	const bool is_token = id == OPT_TOKEN_FILE && token != NULL;
+	char name[NAME_BYTES];
+
+	if (is_token ||
+	    (find_variable(spell_setting(id, true, name)) != NULL && !is_setting_in_effect(id, value)))
+		remark("warning: %s is overridden by the variable %s; to use another cluster, unset all "
+		       "HOLDFAST_ variables",
+		    origin, is_token ? "HOLDFAST_TOKEN" : name);
 }
 
 static bool on_client_setting(void *arg, const struct ini_entry *e, struct buf *why)
@@ -86,6 +108,8 @@ static bool on_client_setting(void *arg, const struct ini_entry *e, struct buf *
 	value = ini_file_expand(file->path, e->value);
 	if (!file->decided[id])
 		option_set(id, value, origin);
+	if (left_to_file[id])
+		warn_of_overriding_variable(id, value, origin);
 	free(value);
 	free(origin);
 	return true;
@@ -158,56 +182,26 @@ static void read_etcdctl_variable(enum option_id id, const char *name)
 		option_set(id, find_variable(name), name);
 }
 
-static bool is_from_parent(enum option_id id)
-{
-	char name[NAME_BYTES];
-	const char *value = find_variable(spell_setting(id, VARIABLE, name));
-	const char *copy = find_variable(spell_setting(id, PARENTS_COPY, name));
-
-	return value != NULL && copy != NULL && strcmp(value, copy) == 0;
-}
-
-static bool is_file_of_parent(const char *path)
-{
-	char name[NAME_BYTES];
-	const char *parents = find_variable(spell_setting(OPT_CONFIG, PARENTS_COPY, name));
-	struct stat a, b;
-
-	return parents != NULL && stat(path, &a) == 0 && stat(parents, &b) == 0 && a.st_dev == b.st_dev &&
-	       a.st_ino == b.st_ino;
-}
-
-/* A child that names a file of its own may mean another cluster, so that file wins over the settings of its parent. */
-static void take_variables_and_files(void)
-{
-	bool has_own_file;
-
-	take_variable(OPT_CONFIG);
-	has_own_file = option_given(OPT_CONFIG) && !is_file_of_parent(option_text(OPT_CONFIG));
-	for (enum option_id id = 0; id < OPT_CONFIG; id++)
-		if (!has_own_file || !is_from_parent(id))
-			take_variable(id);
-	if (option_given(OPT_CONFIG))
-		take_settings_file(option_text(OPT_CONFIG), true);
-	else
-		take_usual_files();
-	for (enum option_id id = 0; id < OPT_CONFIG; id++)
-		take_variable(id);
-}
-
 void settings_gather(void)
 {
 	const char *yes = find_variable("HOLDFAST_YES");
 
+	for (enum option_id id = OPT_ENDPOINTS; id <= OPT_TLS_KEY; id++)
+		left_to_file[id] = option_given(OPT_CONFIG) && !option_given(id);
 	if (!option_given(OPT_TOKEN_FILE))
 		token = find_variable("HOLDFAST_TOKEN");
+	for (enum option_id id = 0; id <= OPT_CONFIG; id++)
+		take_variable(id);
 	take_variable(OPT_FENCE);
 	read_etcdctl_variable(OPT_CACERT, "ETCDCTL_CACERT");
 	read_etcdctl_variable(OPT_CERT, "ETCDCTL_CERT");
 	read_etcdctl_variable(OPT_KEY, "ETCDCTL_KEY");
 	if (yes != NULL && strcmp(yes, "1") == 0)
 		take_variable(OPT_YES);
-	take_variables_and_files();
+	if (option_given(OPT_CONFIG))
+		take_settings_file(option_text(OPT_CONFIG), true);
+	else
+		take_usual_files();
 }
 
 bool settings_is_from_etcdctl(enum option_id id)
@@ -241,12 +235,8 @@ void settings_export(void)
 		if (id == OPT_OUTPUT || !option_given(id))
 			continue;
 		char *path = option_rows[id].kind == KIND_PATH ? make_path_absolute(option_text(id)) : NULL;
-		const char *value = path != NULL ? path : option_text(id);
-		const char *before = find_variable(spell_setting(id, VARIABLE, name));
 
-		if (id == OPT_CONFIG || before == NULL || strcmp(before, option_text(id)) != 0)
-			setenv(spell_setting(id, PARENTS_COPY, name), value, 1);
-		setenv(spell_setting(id, VARIABLE, name), value, 1);
+		setenv(spell_setting(id, true, name), path != NULL ? path : option_text(id), 1);
 		free(path);
 	}
 }

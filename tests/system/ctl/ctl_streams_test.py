@@ -79,22 +79,37 @@ def test_an_unreadable_home_is_no_obstacle(nodes):
 
 
 @pytest.mark.parametrize("parent", ["lock j", "run", "watch --since 0 -n 1 who", "lock j -- holdfastctl run"])
-def test_a_child_reaches_the_cluster_that_it_names(nodes, parent):
+def test_a_child_warns_if_variables_override_its_file(nodes, parent):
     a, b = nodes.node("a").start(), nodes.node("b").start()
     ctl = Ctl(nodes)
     for name, node in ("a", a), ("b", b):
         pathlib.Path(nodes.directory, f"{name}.conf").write_text(f"endpoints = {node.http}\n")
         ctl(f"-c {name}.conf put who {name}")
-    for outer, inner, reached in [
-        ("holdfastctl -c a.conf", "holdfastctl", "a"),
-        ("holdfastctl -c a.conf", "holdfastctl -c b.conf", "b"),
-        ("holdfastctl -c a.conf", "env HOLDFAST_CONFIG=b.conf holdfastctl", "b"),
-        ("holdfastctl -c a.conf", "holdfastctl -c /dev/null", "a"),
-        (f"holdfastctl -e {a.http}", "holdfastctl -c b.conf", "b"),
-        (f"holdfastctl -c b.conf -e {a.http}", "holdfastctl -c ./b.conf", "a"),
-        (f"HOLDFAST_ENDPOINTS={a.http} holdfastctl", "holdfastctl -c b.conf", "a"),
+    for outer, inner, reached, warns in [
+        ("holdfastctl -c a.conf", "holdfastctl", "a", False),
+        ("holdfastctl -c a.conf", "holdfastctl -c a.conf", "a", False),
+        ("holdfastctl -c a.conf", "holdfastctl -c b.conf", "a", True),
+        ("holdfastctl -c a.conf", "env HOLDFAST_CONFIG=b.conf holdfastctl", "a", False),
+        ("holdfastctl -c a.conf", "env -u HOLDFAST_ENDPOINTS holdfastctl -c b.conf", "b", False),
+        ("holdfastctl -c a.conf", f"holdfastctl -c a.conf -e {b.http}", "b", False),
+        ("holdfastctl -c a.conf", "holdfastctl -c /dev/null", "a", False),
+        (f"holdfastctl -e {a.http}", "holdfastctl -c b.conf", "a", True),
+        (f"holdfastctl -c b.conf -e {a.http}", "holdfastctl", "a", False),
+        (f"holdfastctl -c b.conf -e {a.http}", "holdfastctl -c ./b.conf", "a", True),
+        (f"HOLDFAST_ENDPOINTS={a.http} holdfastctl", "holdfastctl -c b.conf", "a", True),
     ]:
-        assert set(shell(ctl, f"{outer} {parent} -- {inner} get who").out) == {reached}
+        ran = shell(ctl, f"{outer} {parent} -- {inner} get who")
+        assert (set(ran.out), "overridden by the variable HOLDFAST_ENDPOINTS" in ran.err) == ({reached}, warns)
+
+
+def test_only_other_credentials_cause_a_warning(nodes):
+    ctl, _ = ready(nodes)
+    for name in "ab":
+        ctl(f"access set {name} --admin --save-token {name}.token")
+        pathlib.Path(nodes.directory, f"{name}.conf").write_text(f"token_file = {name}.token\ntimeout = 1m\n")
+    assert ctl("-c a.conf run -- holdfastctl -c ./a.conf list").err == ""
+    assert "variable HOLDFAST_TOKEN_FILE;" in ctl("-c a.conf run -- holdfastctl -c b.conf list").err
+    assert "variable HOLDFAST_TOKEN;" in shell(ctl, "HOLDFAST_TOKEN=$(cat a.token) holdfastctl -c b.conf list").err
 
 
 def test_files_are_read_as_editors_save_them(nodes):
