@@ -108,14 +108,16 @@ static void report_where_import_stops(const struct importing *im, bool in_doubt)
 
 static void import_batch(struct importing *im)
 {
+	const char *fence = option_given(OPT_FENCE) ? option_text(OPT_FENCE) : "";
 	struct query q;
 	struct verdict v;
 
 	if (json_array_size(im->steps) == 0)
 		return;
 	q = query_new("POST", "/v1/txn");
-	/* A resumed import forms the same batch with the same key, so a batch that was under way takes effect once. */
-	query_set_key(&q, (uint64_t)im->run, (uint64_t)im->items << 32 | im->crc);
+	/* A resumed import forms the same batch with the same key, so a batch that was under way takes effect once. Under a
+	 * new lock it is another request, which the server would refuse with the old key. */
+	query_set_key(&q, (uint64_t)im->run, (uint64_t)im->items << 32 | crc32c(im->crc, bytes_text(fence)));
 	query_fence(&q);
 	query_json(&q, json_pack("{sO}", "then", im->steps));
 	v = failover_try(&q);

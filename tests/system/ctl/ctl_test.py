@@ -265,6 +265,16 @@ def test_an_export_does_not_make_expiring_keys_permanent(nodes):
     wait_until(lambda: ask(node, "", "GET /v1/kv/gone").status_code == 404)
 
 
+@pytest.mark.parametrize("again", ["lock j -- holdfastctl", ""])
+def test_an_import_is_resumed_after_its_lock_has_ended(nodes, again):
+    ctl, node = ready(nodes)
+    pathlib.Path(nodes.directory, "dump").write_bytes(lines_of(1200))
+    with Relay(node, lambda n, answer: answer if n < 2 else b"") as relay:
+        ctl(f"lock j -- sh -c '! holdfastctl import dump --resume mark -t 2s -e {relay.http}'")
+    assert "imported 1200 keys" in ctl(f"{again} import dump --resume mark").out
+    assert ctl("list k/ --count").out == "1200\n"
+
+
 def test_import_and_export_are_resumed(nodes):
     ctl, node = ready(nodes)
     dump = pathlib.Path(nodes.directory, "dump")
