@@ -19,6 +19,9 @@
 #include "ctl/data/revert_preview.h"
 #include "ctl/keys/slash_hint.h"
 
+/* A second run cannot know the revision before the first. */
+#define HALFWAY_ADVICE                                                                                       \
+	"if it stops halfway, run it again with --to %lld; revision %lld has what was there before"
 #define SHOWN_KEYS_MOST 20 /* of each action */
 #define CLOCK_SKEW_MS 60000
 
@@ -144,10 +147,8 @@ static void sum_up_plan(struct reverting *r)
 		       "--detach puts them back as permanent keys",
 		    p->keys[REVERT_SKIP] - p->held);
 	if (p->transactions > 1)
-		remark(
-		    "this is too much for one transaction, and takes %lld; if it stops halfway, run it again "
-		    "with --to %lld",
-		    p->transactions, p->to);
+		remark("this is too much for one transaction, and takes %lld; " HALFWAY_ADVICE,
+		    p->transactions, p->to, p->from);
 }
 
 /* --- Writing --- */
@@ -241,10 +242,9 @@ static void carry_out_plan(struct reverting *r)
 				continue;
 			}
 			if (most == SIZE_MAX)
-				remark(
-				    "the cluster's limits allow only smaller transactions, so it takes more; "
-				    "if it stops halfway, run it again with --to %lld",
-				    r->plan.to);
+				remark("the cluster's limits allow only smaller transactions, so it takes "
+				       "more; " HALFWAY_ADVICE,
+				    r->plan.to, r->plan.from);
 			most = count / 2;
 		}
 		json_decref(transaction);

@@ -211,6 +211,8 @@ def test_a_large_revert_says_so_and_can_be_run_again(store):
     assert "takes 3" in shown and f"2000 of 2005 keys are reverted; for the rest, run it again with --to {good}" in shown
     assert store.ctl.json(line + " --yes").items() >= {"restored": 4, "changed": 1, "transactions": 1}.items()
     assert store.ctl("list e/ --values").out.split() == [word for key in keys for word in (key, key)]
+    before = shown.split(" has what was there before")[0].split()[-1]
+    assert store.ctl.json(f"revert --prefix e/ --to {before} --yes")["deleted"] == len(keys)
 
 
 def test_the_largest_values_outlast_their_revision(store):
