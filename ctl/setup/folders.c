@@ -132,6 +132,10 @@ void folder_create(const struct kit *k, const struct holder *h, bool founds)
 	templates_write(k, h, staged.text, founds);
 	refresh_folder(k, h, staged.text);
 	folder_certify(k, h, staged.text, CA_CURRENT);
+	/* The folder appears last, so that an interrupted command can be repeated. */
+	if (h->is_node && !founds)
+		for (const struct holder *other = k->holders; other < h; other++)
+			refresh_folder(k, other, path_join(k->dir, other->name).text);
 	files_rename(staged.text, folder.text);
 }
 

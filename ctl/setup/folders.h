@@ -5,7 +5,7 @@
 
 /* The folders of a kit's holders. Each has all that its holder needs, and works wherever it is copied. A failure ends the process. */
 
-/* `founds` is as for templates_write(). */
+/* `founds` is as for templates_write(). A node that is added later enters the lists of the other folders too. */
 void folder_create(const struct kit *k, const struct holder *h, bool founds);
 /* Writes a certificate from this generation of CAs into a folder. The key stays if its old certificate is of the same CA. */
 void folder_certify(const struct kit *k, const struct holder *h, const char *folder, const char *generation);

@@ -166,7 +166,6 @@ int command_cert_node(const struct call *call)
 		    k.dir);
 	node = plan_node(&k, host);
 	folder_create(&k, node, false);
-	folders_refresh(&k);
 	printf("Wrote %s. Give the machine your own files from /etc/holdfast/conf.d, if any. The node joins "
 	       "when it starts:\n",
 	    path_quote(path_join(k.dir, node->name).text).text);
@@ -218,19 +217,22 @@ int command_cert_client(const struct call *call)
 int command_cert_remove(const struct call *call)
 {
 	struct kit k = kit_open(call->words[0]);
-	const struct holder *gone = kit_must_find(&k, call->words[1]);
+	const char *name = call->words[1];
+	const struct holder *gone = kit_must_find(&k, name);
 	const struct path aside = path_date(path_join(k.dir, CA_FOLDER "/removed").text);
 	const bool is_node = gone->is_node;
 
 	if (is_node && k.node_count == 1)
-		quit(EXIT_FAILED, "%s is the only node, and stays", gone->name);
-	files_rename(path_join(k.dir, gone->name).text, aside.text);
+		quit(EXIT_FAILED, "%s is the only node, and stays", name);
+	kit_drop(&k, gone);
+	/* The folder goes last, so that an interrupted command can be repeated. */
+	if (is_node)
+		folders_refresh(&k);
+	files_rename(path_join(k.dir, name).text, aside.text);
 	printf("Moved the folder to %s; its certificate stays valid.\n", path_quote(aside.text).text);
 	printf("If you have not done so yet, also run: holdfastctl %s %.*s\n",
-	    is_node ? "remove" : "access delete", CONF_ID_BYTES_MAX, gone->name);
-	kit_drop(&k, gone);
+	    is_node ? "remove" : "access delete", CONF_ID_BYTES_MAX, name);
 	if (is_node) {
-		folders_refresh(&k);
 		puts("No folder lists that node any more. Give Prometheus its new targets, and update the "
 		     "other nodes:");
 		folders_print_installation(&k, NULL);

@@ -153,6 +153,22 @@ def test_an_interrupted_switch_cannot_be_finished_but_goes_on(kit):
     check_node(kit.path / "127.0.0.1")
 
 
+@pytest.mark.parametrize("verb, host", [("node", "127.0.0.4"), ("remove", "127.0.0.2")])
+def test_a_change_of_nodes_that_stops_halfway_can_be_repeated(kit, verb, host):
+    def lists(folder):
+        return {path.relative_to(folder): path.read_text() for path in folder.glob("*/*") if path.suffix in (".conf", ".yml")}
+
+    control = shutil.copytree(kit.path, kit.path.with_name("control"))
+    kit(f"cert {verb} control {host}")
+    obstacle = kit.path / "127.0.0.3/all-ca.crt"
+    obstacle.unlink()
+    obstacle.mkdir()
+    kit(f"cert {verb} prod {host}", 1)
+    obstacle.rmdir()
+    kit(f"cert {verb} prod {host}")
+    assert lists(kit.path) == lists(control)
+
+
 def test_names_and_lifetimes_outlast_the_loss_of_the_cas(nodes):
     kit = Kit(nodes, 1, "--names lb.example.com")
     kit("cert client prod brief --days 7")
