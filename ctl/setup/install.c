@@ -81,14 +81,15 @@ static void refuse_competing_options(const struct installation *in)
 		quit(EXIT_FAILED, "nothing was installed; remove those lines, and repeat the command");
 }
 
-/* One slip of the host name, while another node is dead, would cost the quorum. */
-static void refuse_other_member(const struct installation *in)
+/* One slip of the host name, while another node is dead, would cost the quorum. A set-up script with --set-aside that runs again
+ * would empty the whole cluster. */
+static void refuse_running_member(const struct installation *in)
 {
-	if (strcmp(in->present->node_id, in->wanted->node_id) != 0 && is_trust_mutual(in->source) &&
-	    old_data_exists(in->present_data) && service_is_running())
+	if (is_trust_mutual(in->source) && old_data_exists(in->present_data) && service_is_running())
 		quit(EXIT_FAILED,
-		    "nothing was installed, because this machine runs %s of the same cluster, and the folder "
-		    "is for %s. If this is the right machine, stop that node first",
+		    "nothing was installed, because this machine runs %s of the same cluster. To update it, "
+		    "install its own folder without --set-aside. To replace it with an empty %s, stop it "
+		    "first",
 		    in->present->node_id, in->wanted->node_id);
 }
 
@@ -271,7 +272,7 @@ static struct installation survey_installation(const char *source)
 static void retire_present_node(const struct installation *in)
 {
 	refuse_competing_options(in);
-	refuse_other_member(in);
+	refuse_running_member(in);
 	refuse_abandoned_data(in);
 	warn_of_other_machine(in->wanted);
 	service_stop();

@@ -8,6 +8,7 @@
 #include "worker/replica/datadir/identity.h"
 
 #define ASIDE "set-aside"
+#define ASIDE_PARTIAL ASIDE ".partial"
 
 static struct disk *open_old_data(const char *data)
 {
@@ -23,6 +24,8 @@ bool old_data_exists(const char *data)
 	struct disk *d;
 	bool is_unused;
 
+	if (files_exist(data, ASIDE_PARTIAL))
+		return true;
 	/* A standby, a restore and a repair have data before they have a cluster. */
 	if (files_exist(data, "log") || files_exist(data, "unfinished") || files_exist(data, "repair"))
 		return true;
@@ -71,15 +74,33 @@ struct data_move {
 static void move_data_file(void *arg, const char *name)
 {
 	const struct data_move *m = arg;
+	const struct path to = path_join(m->to.text, name);
 
-	if (strcmp(name, "lost+found") != 0 && !bytes_begins(bytes_text(name), bytes_text(ASIDE)))
-		files_rename(path_join(m->from, name).text, path_join(m->to.text, name).text);
+	if (strcmp(name, "lost+found") == 0 || bytes_begins(bytes_text(name), bytes_text(ASIDE)))
+		return;
+	/* A node that was started after an interrupted move has made some files again. */
+	files_rename(
+	    path_join(m->from, name).text, files_exist("", to.text) ? path_date(to.text).text : to.text);
 }
 
 static void make_data_folder(const char *path, const struct stat *like)
 {
 	files_make_folder(path);
 	files_require(lchown(path, like->st_uid, like->st_gid) == 0, "hand over", path);
+}
+
+/* The folder gets its final name last, so a repeated command continues an interrupted one, and the data stays together. */
+static struct path move_data_within(struct data_move *m, const struct stat *like)
+{
+	const struct path whole = path_date(path_join(m->from, ASIDE).text);
+	struct stat st;
+
+	m->to = path_join(m->from, ASIDE_PARTIAL);
+	if (lstat(m->to.text, &st) == -1 || !S_ISDIR(st.st_mode))
+		make_data_folder(m->to.text, like);
+	files_visit(m->from, move_data_file, m);
+	files_rename(m->to.text, whole.text);
+	return whole;
 }
 
 struct path old_data_set_aside(const char *data)
@@ -96,9 +117,7 @@ struct path old_data_set_aside(const char *data)
 	} else {
 		/* A mount point cannot move, and its files must stay on their volume. */
 		files_require(errno == EBUSY || errno == EXDEV, "move", m.from);
-		m.to = path_date(path_join(m.from, ASIDE).text);
-		make_data_folder(m.to.text, &st);
-		files_visit(m.from, move_data_file, &m);
+		m.to = move_data_within(&m, &st);
 	}
 	free(beside);
 	return m.to;

@@ -1,0 +1,175 @@
+"""holdfastctl install, in a mount namespace with a mock systemctl. tests/nspawn has it under a real systemd."""
+
+import os
+import shutil
+import subprocess
+
+import pytest
+
+from ctl import Ctl
+from kits import Kit
+from nodes import wait_until
+
+FOLDER = "prod/127.0.0.1"
+OTHER = "again/127.0.0.1"
+DATA = "/var/lib/holdfast"
+SYSTEMCTL = f"""#!/bin/sh
+pid=$(cat /run/pid)
+runs() {{ [ -e "/proc/$pid/exe" ]; }}
+case "$*" in
+*is-active*) runs;;
+start*) [ ! -e /run/broken ] || exit 1
+    STATE_DIRECTORY={DATA} setsid holdfastd -c /etc/holdfast --cluster-listen-first=1ms >>/run/log 2>&1 &
+    echo $! >/run/pid;;
+stop*) runs && kill $pid; while runs; do sleep 0.02; done; : >/run/pid;;
+reload*) holdfastd --reload $pid;;
+esac
+"""
+
+
+class Host:
+    """A machine whose /etc, /run and /var/lib are folders in the test's directory."""
+
+    def __init__(self, nodes):
+        self.kit = Kit(nodes, 1)
+        self.kit(f"init again 127.0.0.1 --http-port {self.kit.port} --peer-port {self.kit.peer_port}")
+        self.root = self.kit.path.parent
+        self.data = self.root / DATA[1:]
+        self.mounts = ["/etc", "/run", "/var/lib"]
+        for folder in "etc/holdfast/conf.d", "run/systemd/system", self.data:
+            (self.root / folder).mkdir(parents=True)
+        self.append("etc/passwd", "holdfast:x:0:0::/:/bin/false\n")
+        self.append("run/pid", "")
+        for name, script in ("systemctl", SYSTEMCTL), ("journalctl", "#!/bin/sh\necho the journal\n"):
+            self.append(name, script)
+            (self.root / name).chmod(0o755)
+
+    def append(self, path, text):
+        with open(self.root / path, "a") as f:
+            f.write(text)
+
+    def __call__(self, line, status=0):
+        print("#", line)
+        script = "".join(f"mount -n --bind .{path} {path}; " for path in self.mounts) + f"unset HOLDFAST_CONFIG; {line}"
+        words, pipe = ["unshare", "--mount", "sh", "-ec", script], subprocess.PIPE
+        return Ctl.finish(subprocess.Popen(words, 0, None, pipe, pipe, pipe, env=self.kit.env, cwd=self.root), status)
+
+    def install(self, words):
+        return self(f"holdfastctl install {words}; holdfastctl wait-ready -e https://127.0.0.1:{self.kit.port}")
+
+    def fill(self):
+        assert "and started" in self.install(FOLDER).out
+        self("holdfastctl put a 1")
+
+    def keys(self):
+        return self("holdfastctl list").out.split()
+
+    def refusal(self, words):
+        """What an installation says that must fail, and must touch neither the configuration nor the service."""
+        def facts():
+            return inodes(self.root / "etc"), (self.root / "run/pid").read_text()
+
+        before, said = facts(), self(f"holdfastctl install {words}", 1).err
+        assert facts() == before
+        return said
+
+
+def inodes(folder):
+    return {path.relative_to(folder): path.lstat().st_ino for path in folder.rglob("*")}
+
+
+@pytest.fixture
+def host(nodes):
+    if subprocess.run(["unshare", "--mount", "true"], check=False).returncode != 0:
+        pytest.skip("mounting is not permitted")
+    made = Host(nodes)
+    yield made
+    made("systemctl stop holdfast; [ ! -e /run/log ] || cat /run/log")
+
+
+def test_an_update_restarts_the_node_only_if_it_must(host):
+    host.fill()
+    host.kit("cert renew prod")
+    assert "and reloaded" in host.install(FOLDER).out
+    host(f"cmp {FOLDER}/node.crt /etc/holdfast/node/node.crt")
+    host.kit("cert node prod 127.0.0.2")
+    assert "and restarted" in host.install(FOLDER).out
+    host("systemctl stop holdfast; touch /run/broken")
+    assert "the journal" in host(f"holdfastctl install {FOLDER}", 1).err
+    host("rm /run/broken")
+    assert "and started" in host.install(FOLDER).out
+    assert host.keys() == ["a"]
+
+
+def test_no_running_member_is_set_aside(host):
+    host.fill()
+    host("cp -r prod grown; holdfastctl cert node grown 127.0.0.2")
+    for folder in FOLDER, "grown/127.0.0.2":
+        assert "runs 127.0.0.1 of the same cluster" in host.refusal(f"--set-aside {folder}")
+    assert host.keys() == ["a"]
+    host("systemctl stop holdfast")
+    before = inodes(host.data)
+    host.install(f"--set-aside {FOLDER}")
+    assert [inodes(aside) for aside in host.data.parent.glob("*.set-aside-*")] == [before] and host.keys() == []
+
+
+def test_an_interrupted_move_within_a_volume_is_continued(host):
+    host.mounts.append(DATA)
+    host.fill()
+    host("systemctl stop holdfast")
+    before = inodes(host.data)
+    # A mount point cannot be renamed, so each attempt gets one file further.
+    for name in sorted(path.name for path in host.data.iterdir() if not path.is_symlink()):
+        assert "busy" in host(f"mount -n --bind {DATA}/{name} {DATA}/{name}; holdfastctl install --set-aside {OTHER}", 1).err
+        assert "--set-aside" in host.refusal(OTHER)
+    (host.data / "lock").touch()  # as a start of the node does
+    host.install(f"--set-aside {OTHER}")
+    aside, = host.data.glob("set-aside*")
+    assert inodes(aside).items() > before.items() and host.keys() == []
+
+
+def test_the_data_of_an_open_node_is_never_kept(host, nodes):
+    node = nodes.node("127.0.0.1").start()
+    Ctl(nodes, node)("put a 1")
+    node.stop()
+    os.rename(node.data, host.data)
+    for flag in "", "--keep-data":
+        assert "data of an earlier node (127.0.0.1)" in host.refusal(f"{flag} {FOLDER}")
+    assert "moved the old data" in host.install(f"--set-aside {FOLDER}").out and host.keys() == []
+
+
+def test_an_unused_node_is_replaced_without_an_option(host):
+    host.kit(f"init waiting 127.0.0.2 127.0.0.3 127.0.0.4 --http-port {host.kit.port} --peer-port {host.kit.peer_port}")
+    host("holdfastctl install waiting/127.0.0.2")
+    wait_until((host.data / "identity").exists)
+    host.fill()
+
+
+def test_a_folder_of_other_cas_keeps_the_data_only_when_asked(host):
+    host.append(f"{FOLDER}/holdfast.conf", "[log]\njson = yes\n")
+    host.fill()
+    assert "another run of init" in host.refusal(OTHER)
+    assert "previous folder set [log] json" in host.install(f"--keep-data {OTHER}").err
+    shutil.rmtree(host.root / "etc/holdfast")
+    host.install(f"--keep-data {OTHER}")
+    assert host.keys() == ["a"]
+
+
+def test_no_folder_leaves_the_data_behind(host):
+    host("cp -r prod plain")
+    host.append(f"{FOLDER}/holdfast.conf", f"[node]\ndata = {DATA}/own\n")
+    host.fill()
+    assert f"data is in {DATA}/own" in host.refusal("plain/127.0.0.1")
+
+
+def test_a_wrong_folder_or_machine_is_refused(host):
+    assert "not the folder of a node" in host.refusal("prod")
+    for mistake, said in [
+        (r"printf '[node]\nid = n1\n' >/etc/holdfast/conf.d/old.conf", "old.conf:2 sets [node] id"),
+        (f": >{FOLDER}/node.key", "no private key"),
+        ("mkdir /etc/holdfast/node", "node is in the way"),
+        ("touch /etc/holdfast/conf.d/00-node.conf", "00-node.conf is in the way"),
+        ("rmdir /run/systemd/system", "does not run systemd"),
+    ]:
+        host(mistake)
+        assert said in host.refusal(FOLDER)
