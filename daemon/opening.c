@@ -3,6 +3,7 @@
 
 #include "common/report/log.h"
 #include "daemon/datadir.h"
+#include "daemon/datadir_watch.h"
 #include "daemon/notify.h"
 #include "daemon/opening.h"
 #include "daemon/spawn.h"
@@ -82,6 +83,7 @@ void opening_start(struct opening *o, struct child_env *env, void (*over)(void *
 
 	*o = (struct opening){ .env = env, .over = over, .arg = arg };
 	env->lock = datadir_open(env->conf->node_data, &env->user);
+	datadir_watch(env->conf->node_data, &env->user);
 	o->until = instant_add(now, DATADIR_PATIENCE);
 	o->again = loop_timer_new(env->loop, try_lock, o);
 	loop_timer_set(o->again, now);

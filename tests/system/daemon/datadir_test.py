@@ -1,11 +1,12 @@
 """What a new data or run directory may hold."""
 
 import os
+import subprocess
 
 import pytest
 import requests
 
-from nodes import PATIENCE, wait_until
+from nodes import PATIENCE, is_alive, wait_until
 
 COMPANIONS = [".gitkeep", ".keep", ".DS_Store", ".snapshot/x", "lost+found/x", "README", "notes.txt", "holdfast.conf", "conf.d/a.conf"]
 COMPANIONS += ["node.pem", "peer.secret", "nohup.out", "n1.log", "n1.pid"]
@@ -48,3 +49,42 @@ def test_root_does_not_give_its_home_away(nodes):
     wait_until(lambda: 'it holds ".ssh"' in node.log() or os.stat(node.data).st_uid != 0, "a verdict")
     assert os.stat(node.data).st_uid == 0
     assert node.wait_exit() == 73
+
+
+def write(node, value):
+    wait_until(lambda: requests.put(node.url + "/v1/kv/a", data=value, timeout=PATIENCE).ok, "a write")
+
+
+def expect_stop(node, pids):
+    assert node.wait_exit() == 73 and "was replaced or hidden by a mount" in node.log()
+    wait_until(lambda: not any(map(is_alive, pids)), "the end of the workers")
+
+
+@pytest.mark.parametrize("below", ["", "/data"], ids=["the directory", "its parent"])
+def test_a_node_stops_when_a_mount_hides_its_data(nodes, below):
+    node = nodes.node()
+    point = node.data
+    node.data += below
+    write(node.start(), "kept")
+    pids = node.pids()
+    if subprocess.run(["mount", "-t", "tmpfs", "holdfast-test", point], check=False).returncode != 0:
+        pytest.skip("mounting is not permitted")
+    try:
+        expect_stop(node, pids)
+        assert not os.listdir(point)
+    finally:
+        subprocess.run(["umount", "-l", point], check=True)
+    node.start()
+    wait_until(lambda: requests.get(node.url + "/v1/kv/a", timeout=PATIENCE).text == "kept", "the value")
+
+
+def test_a_node_survives_a_rename_until_another_directory_takes_the_name(nodes):
+    node = nodes.node().start()
+    write(node, "before")
+    pids = node.pids()
+    os.unlink(node.data + "/lock")
+    os.rename(node.data, node.data + ".moved")
+    node.wait_log("was moved or removed")
+    write(node, "after")
+    os.mkdir(node.data)
+    expect_stop(node, pids)
