@@ -123,6 +123,21 @@ static void fill_advertised_ports(struct conf *c)
 	add_listener_port(&c->peer_advertise, e.addr.port);
 }
 
+/* A machine may have no address yet when the node starts. Its peer address then says which one it will get. */
+static char *reachable_http_address(const struct conf *c, const char *listens)
+{
+	char *found = addr_reachable(listens);
+	struct addr http, peer;
+
+	if (strcmp(found, listens) == 0 || !addr_parse(bytes_text(found), &http) ||
+	    !addr_is_loopback(&http) || !addr_parse(bytes_text(c->peer_advertise), &peer) ||
+	    peer.host[0] == '\0' || addr_is_loopback(&peer))
+		return found;
+	free(found);
+	return xasprintf("%.*s:%s", (int)(strrchr(c->peer_advertise, ':') - c->peer_advertise),
+	    c->peer_advertise, http.port);
+}
+
 /* Afterwards an address without a scheme is a plain one. A member of etcd needs none, because the others use its peer port. */
 static enum err fill_http_advertise(struct conf *c, struct buf *why)
 {
@@ -141,7 +156,7 @@ static enum err fill_http_advertise(struct conf *c, struct buf *why)
 				 "other nodes cannot reach a Unix socket: add HOST:PORT, or set [http] "
 				 "advertise");
 	listens = bytes_dup_text(listener.bare);
-	address = is_given ? xstrdup(c->http_advertise) : addr_reachable(listens);
+	address = is_given ? xstrdup(c->http_advertise) : reachable_http_address(c, listens);
 	e = set_and_free(c, "http", "advertise",
 	    xasprintf("%s%s", listener.kind == ENDPOINT_TLS ? "https://" : "", address), why);
 	if (!is_given)
@@ -153,15 +168,15 @@ static enum err fill_http_advertise(struct conf *c, struct buf *why)
 
 static enum err fill_addresses(struct conf *c, struct buf *why)
 {
-	enum err e = fill_http_advertise(c, why);
+	enum err e = ERR_OK;
 
-	if (e == ERR_OK && c->peer_advertise[0] == '\0') {
+	if (c->peer_advertise[0] == '\0') {
 		char *listed = listed_address(c);
 
 		e = set_and_free(
 		    c, "peer", "advertise", listed != NULL ? listed : addr_reachable(c->peer_listen), why);
 	}
-	return e;
+	return e == ERR_OK ? fill_http_advertise(c, why) : e;
 }
 
 static void fill_workers(struct conf *c)

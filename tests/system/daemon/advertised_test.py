@@ -85,6 +85,18 @@ def test_a_node_that_is_told_to_join_only_its_own_name_waits_unless_it_was_given
     assert node.launch().wait_exit() == 78
 
 
+@pytest.mark.parametrize(
+    "listen, peer, host",
+    [("", "10.0.0.3", "10.0.0.3"), ("", "[fd00::3]", "[fd00::3]"), ("", "127.0.0.2", "127.0.0.1"), ("127.0.0.1", "10.0.0.3", "127.0.0.1")],
+)
+def test_a_machine_without_an_address_advertises_the_host_of_its_peer_address(listen, peer, host):
+    isolate = ["unshare", "--net", "--map-root-user"]
+    if subprocess.run([*isolate, "true"], check=False).returncode != 0:
+        pytest.skip("network namespaces are not permitted")
+    flags = ["--id", "n", "--http", f"{listen}:8080", "--peer", ":9000", "--members", f"n={peer}:9000", "-T"]
+    assert f"\nadvertise = {host}:8080\n" in subprocess.check_output([*isolate, SUPERVISOR, *flags], text=True, timeout=PATIENCE)
+
+
 def findings_of(ctl):
     """Those of doctor about addresses and certificates; a busy machine causes others."""
     report = json.loads(ctl.start("-o json doctor --read-only").communicate(timeout=2 * PATIENCE)[0])
