@@ -78,6 +78,41 @@ def test_apt_fails_if_the_node_does_not_come_back(old):
     old.write(CONF, "[node]\ndata = /proc/nowhere\n")
     with pytest.raises(AssertionError, match="is not ready after its restart"):
         old.install("HEAD")
+    assert "holdfast.service has failed" in old.must("dpkg --configure -a 2>&1")
+
+
+def test_an_upgrade_leaves_a_node_whose_host_name_has_changed(old):
+    before, name = old.pid(), old.must("hostname; hostname other").strip()
+    try:
+        assert f"Set [node] id = {name}," in old.install("HEAD") and old.pid() == before
+        old.write(CONF, f"[node]\nid = {name}\n")
+        assert "restarting" in old.install("HEAD") and old.must(f"curl -fsS {KEY}") == "red"
+    finally:
+        old.must(f"hostname {name}")
+
+
+def test_the_service_outwaits_a_directory_that_is_mounted_late(debian):
+    debian.install("HEAD")
+    debian.write("/run/systemd/system/holdfast.service.d/late.conf", "[Service]\nReadWritePaths=/mnt/late\nRestartSec=100ms\n")
+    try:
+        debian.must("systemctl daemon-reload; systemctl restart --no-block holdfast")
+        wait_until(lambda: int(debian.must("systemctl show --value -p NRestarts holdfast")) > 6, "more starts than systemd's default")
+        debian.must("mkdir /mnt/late && holdfastctl wait-ready")
+    finally:
+        debian.must("rm -rf /run/systemd/system/holdfast.service.d /mnt/late")
+
+
+def test_instances_keep_their_place_after_a_removal_and_a_purge(debian):
+    debian.install("HEAD")
+    debian.write("/etc/holdfast/n2/holdfast.conf", "[node]\nid = n2\n")
+    debian.must("systemctl disable --now holdfast && rm -r /var/lib/holdfast/* && systemctl enable --now holdfast@n2")
+    debian.must("holdfastctl put color red && dpkg --remove holdfast")
+    debian.install("HEAD")
+    assert debian.must("holdfastctl get color") == "red"
+    debian.must("dpkg --purge holdfast")
+    advice = re.search("To run them: (.*)", debian.install("HEAD"))
+    assert debian.pid() == 0 and debian.run("systemctl is-enabled holdfast").stdout == "disabled\n"
+    assert debian.must(f"{advice[1]} && holdfastctl get color") == "red"
 
 
 def test_instances_are_restarted_and_stopped_whatever_they_listen_on(debian):
