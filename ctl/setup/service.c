@@ -40,6 +40,8 @@ gid_t service_prepare(void)
 	if (user == NULL)
 		quit(EXIT_FAILED,
 		    "there is no user " SERVICE_USER "; create it with: useradd -r " SERVICE_USER);
+	/* The unit can write to the directory for backups only if that exists at its start. */
+	run_quietly("systemd-tmpfiles --create --prefix=/var/backups holdfast.conf 2>/dev/null");
 	return user->pw_gid;
 }
 
