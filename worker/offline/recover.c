@@ -9,7 +9,6 @@
 #include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "worker/offline/recover.h"
-#include "worker/replica/datadir/repair_note.h"
 #include "worker/replica/state/apply_entry.h"
 #include "worker/worker.h"
 
@@ -179,6 +178,8 @@ static enum err look_at_node(struct recovery *r)
 		return e;
 	if (!aside && (e = open_old_log(r)) != ERR_OK)
 		return e;
+	/* The note only adds a warning, so a damaged one must not prevent the recovery. */
+	(void)repair_note_read(&r->note, r->o->disk);
 	return find_members(r);
 }
 
@@ -305,9 +306,7 @@ static enum err carry_out_recovery(struct recovery *r)
 	if (r->wal != NULL && (e = move_state(r)) != ERR_OK)
 		return e;
 	/* A pending repair would wait for members of the old cluster. */
-	if ((e = repair_note_forget(r->o->disk)) == ERR_OK)
-		log_warnx("this node had found damage in its data, and no other member can repair it now: "
-			  "export its keys, and import them into a new cluster");
+	e = repair_note_forget(r->o->disk);
 	return e == ERR_OK || e == ERR_NOT_FOUND ? keep_identity(r) : e;
 }
 
@@ -357,7 +356,11 @@ static int recover(struct recovery *r, bool yes)
 	if (r->again && r->identity.incarnation == r->plan.next.incarnation)
 		return end_recovery(r, ERR_OK);
 	if ((e = tables_sweep(r->o->tables, look_at_node(r))) != ERR_OK) {
-		log_errorx("this node cannot be recovered from: %s", err_text(e));
+		if (e == ERR_NO_SPACE)
+			log_errorx("the disk of %s is full: free some space, and run this command again",
+			    r->o->conf->node_data);
+		else
+			log_errorx("this node cannot be recovered from: %s", err_text(e));
 		return worker_status(e);
 	}
 	if (etcd_mode_has(r->o->conf, ETCD_MODE_NEEDLESS_RECOVERY) && is_only_member(r))
@@ -378,6 +381,7 @@ int recover_alone(struct offline *o, bool yes)
 	struct recovery r = { .o = o };
 	int status = recover(&r, yes);
 
+	repair_note_free(&r.note);
 	raft_config_free(&r.members);
 	wal_found_free(&r.found);
 	wal_close(r.wal);

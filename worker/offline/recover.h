@@ -6,6 +6,7 @@
 #include "worker/offline/offline.h"
 #include "worker/raft/config.h"
 #include "worker/replica/datadir/new_cluster.h"
+#include "worker/replica/datadir/repair_note.h"
 
 /* A recovery, shared by recover.c, which does it, and recover_talk.c, which has the messages and questions
  * for the operator. */
@@ -20,6 +21,7 @@ struct recovery {
 	struct wal *wal; /* NULL: an earlier try has renamed it already */
 	struct wal_found found;
 	struct raft_config members; /* of the old cluster */
+	struct repair_note note; /* zeros if there is none */
 };
 
 /* Prints which node this is, and what its log and state have. */

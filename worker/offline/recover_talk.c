@@ -36,6 +36,9 @@ void recovery_show(const struct recovery *r)
 		    r->found.last.index, r->found.last.term, r->found.hard.term);
 	printf("  state  has applied index %" PRIu64 " of term %" PRIu64 "\n", m->applied_index,
 	    m->applied_term);
+	if (r->note.stage == REPAIR_FOUND)
+		printf("  it has found DAMAGE in %s, so prefer another survivor: %s\n",
+		    repair_part_name(r->note.part), r->note.why);
 	if (was_learner(r))
 		printf("  it was a learner: it may lack what a majority of the others had acknowledged\n");
 	if (r->again)
@@ -147,14 +150,20 @@ void recovery_show_end(const struct recovery *r)
 {
 	const struct conf *c = r->o->conf;
 
+	printf("node %s is the new cluster %016" PRIx64 "\n"
+	       "it goes on after revision=%" PRIu64 "\n",
+	    c->node_id, r->plan.next.cluster, r->plan.base.index);
+	if (r->note.stage == REPAIR_FOUND) {
+		printf("this node had found damage in its data, and no other member can repair it now:\n"
+		       "export its keys, import them into a new cluster, and keep all old data directories "
+		       "until then\n");
+		return;
+	}
 	printf(
-	    "node %s is the new cluster %016" PRIx64 "\n"
-	    "it goes on after revision=%" PRIu64 "\n"
 	    "next:\n"
 	    "1. start this node as usual, and check its data\n"
 	    "2. empty the data directories of the others, or take new machines, and start each with --join "
 	    "%s\n"
 	    "3. when all is well, remove log.%s and identity.%s from %s\n",
-	    c->node_id, r->plan.next.cluster, r->plan.base.index, c->http_advertise, r->plan.aside,
-	    r->plan.aside, c->node_data);
+	    c->http_advertise, r->plan.aside, r->plan.aside, c->node_data);
 }

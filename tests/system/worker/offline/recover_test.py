@@ -10,6 +10,7 @@ import requests
 from ctl import Ctl
 from nodes import PATIENCE, wait_until
 from offline import Steps, base_in, offline, short_base_now
+from repair_test import flip, is_back
 from under_load import leader_of, status, wait_equal, wait_ready
 
 
@@ -212,4 +213,17 @@ def test_the_last_node_is_salvaged_as_the_manual_says(nodes):
     new = nodes.node("new").start()
     Ctl(nodes, new)("import", stdin=ctl("export").raw)
     assert [get(new, key).text for key in ("before", "later")] == [values["before"], values["later"]]
-    assert "this node had found damage" in said
+    assert "this node had found damage" in said and "empty the data directories" not in said
+    assert "DAMAGE" in said.partition("Type yes")[0]
+
+
+def test_a_completed_repair_is_not_reported_as_damage(nodes):
+    cluster = a, _, _ = wait_ready(nodes.cluster(3))
+    a.stop()
+    flip(os.path.join(a.data, "identity"))
+    a.start()
+    wait_until(lambda: is_back(a), "n1 to be back")
+    for n in cluster:
+        n.kill_all()
+    code, said = recover(a, "--yes")
+    assert code == 0 and "found damage" not in said.lower(), said
