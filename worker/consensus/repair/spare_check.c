@@ -171,6 +171,25 @@ static bool is_reliable(const struct survey *o, const json_t *leader, const char
 	return false;
 }
 
+/* By incarnation, because an id is listed twice while its node rejoins. */
+static const json_t *find_listed(const json_t *said, uint64_t incarnation)
+{
+	const json_t *m;
+	size_t n;
+
+	json_array_foreach(
+	    json_object_get(said, "members"), n, m) if (is_hex(m, "incarnation", incarnation)) return m;
+	return NULL;
+}
+
+/* `m` has this node's id. If both are listed, the learner is the later one. */
+static bool is_successor(const struct survey *o, const json_t *leader, const json_t *m)
+{
+	const json_t *own = find_listed(leader, o->q->incarnation);
+
+	return o->q->incarnation != 0 && m != own && (own == NULL || is_text(m, "role", "learner"));
+}
+
 /* Returns NULL if enough voters are available without this node, else why not. */
 static char *count_voters(struct survey *o, const json_t *leader)
 {
@@ -182,7 +201,7 @@ static char *count_voters(struct survey *o, const json_t *leader)
 	{
 		bool me = is_text(m, "id", o->q->conf->node_id);
 
-		o->out = me && o->q->incarnation != 0 && !is_hex(m, "incarnation", o->q->incarnation);
+		o->out = me && is_successor(o, leader, m);
 		if (o->out)
 			return xstrdup("another incarnation of it is a member in its place");
 		member |= me;
@@ -200,15 +219,6 @@ static char *count_voters(struct survey *o, const json_t *leader)
 	return NULL;
 }
 
-static const json_t *find_listed(const json_t *said, const char *id)
-{
-	const json_t *m;
-	size_t n;
-
-	json_array_foreach(json_object_get(said, "members"), n, m) if (is_text(m, "id", id)) return m;
-	return NULL;
-}
-
 /* A node that keeps its log forgets no vote and no entry. It needs only one voter with a trusted state, and may be needed to elect it. */
 static bool can_get_state(const struct survey *o)
 {
@@ -216,8 +226,9 @@ static bool can_get_state(const struct survey *o)
 		const json_t *said = o->list[i].said;
 
 		if (is_of_cluster(o, said) && json_is_null(json_object_get(said, "quarantined")) &&
-		    is_text(find_listed(said, text_in(said, "node")), "role", "voter") &&
-		    is_hex(find_listed(said, o->q->conf->node_id), "incarnation", o->q->incarnation))
+		    is_text(find_listed(said, strtoull(text_in(said, "incarnation"), NULL, 16)), "role",
+			"voter") &&
+		    is_text(find_listed(said, o->q->incarnation), "id", o->q->conf->node_id))
 			return true;
 	}
 	return false;

@@ -399,3 +399,19 @@ def test_d13_a_disk_that_was_set_back_comes_back_as_a_wiped_one(nodes, running):
     assert status(c)["incarnation"] != before
     assert "its disk was set back to an earlier copy" in a.log()
     wait_equal(cluster)
+
+
+def test_a_node_that_is_damaged_again_while_it_rejoins_is_repaired(nodes):
+    nodes.options["raft_image_rate"] = "1MiB"  # so it stays a learner for some seconds
+    a, b, c = cluster_with_cut_logs(nodes, "256KiB")
+    assert all(put(a, f"large{i}", os.urandom(100_000)).ok for i in range(80))
+    c.stop()
+    flip(FILES["identity"](c))
+    c.launch().wait_log("the log is open")
+    c.kill_all()
+    assert [m["id"] for m in status(leader_of([a, b]))["members"]].count("n3") == 2
+    spoil_head(FILES["state.db"](c))
+    c.start()
+    assert "the state is set aside" in c.log()
+    wait_until(lambda: is_back(c), "n3 to be back")
+    wait_equal([a, b, c])
