@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/ipc/roles.h"
+#include "common/os/disk_doubt.h"
 #include "common/os/lane_thread.h"
 #include "common/report/process.h"
 #include "common/os/scheduling.h"
@@ -365,6 +366,8 @@ int worker_status(enum err e)
 		{ ERR_EXISTS, EX_CANTCREAT },
 	};
 
+	if (e == ERR_DAMAGED && disk_in_doubt())
+		return EX_OSERR;
 	for (size_t i = 0; i < sizeof(lasting) / sizeof(lasting[0]); i++) {
 		if (lasting[i].err == e)
 			return lasting[i].status;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "common/os/disk.h"
+#include "common/os/disk_doubt.h"
 
 enum err disk_open(struct disk *d, const char *path, enum disk_open how, struct disk_file **out)
 {
@@ -27,6 +28,18 @@ struct disk_file *disk_share(struct disk_file *f)
 	return f;
 }
 
+static __thread bool in_doubt;
+
+void disk_set_doubt(bool doubt)
+{
+	in_doubt = doubt;
+}
+
+bool disk_in_doubt(void)
+{
+	return in_doubt;
+}
+
 /* A read may report a write that has failed, or an error that passes. So only a second error shows an unreadable sector. */
 static enum err read_twice(enum err (*attempt)(struct disk_file *, uint64_t, void *, size_t, size_t *),
     struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)
@@ -35,6 +48,7 @@ static enum err read_twice(enum err (*attempt)(struct disk_file *, uint64_t, voi
 
 	if (e == ERR_IO)
 		e = attempt(f, offset, to, size, got);
+	in_doubt |= e == ERR_IO;
 	return e == ERR_IO ? ERR_DAMAGED : e;
 }
 

@@ -171,7 +171,10 @@ static enum err check_pages(struct environment *s)
 	struct stat st;
 
 	if (stat(path, &st) == -1) {
-		log_errorx("the state is damaged file=%s reason=\"it is missing\"", path);
+		if (errno == EIO)
+			e = dir_fail("examine", path);
+		else
+			log_errorx("the state is damaged file=%s reason=\"it is missing\"", path);
 	} else if ((uint64_t)st.st_size < least) {
 		log_errorx("the state is damaged file=%s offset=%lld reason=\"it ends here, and had %" PRIu64
 			   " bytes\"",

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/os/disk_doubt.h"
 #include "common/os/sync_queue.h"
 #include "common/report/log.h"
 #include "worker/store/files.h"
@@ -41,6 +42,9 @@ static void on_error(const DB_ENV *env, const char *prefix, const char *text)
 	if (s->faults.full)
 		return;
 	log_errorx("state: %s", text);
+	/* Berkeley DB may go on to report a page or a record that it could not read as missing or wrong. */
+	if (strstr(text, strerror(EIO)) != NULL)
+		disk_set_doubt(true);
 	if (s->complaint != NULL)
 		return;
 	s->complaint = xstrdup(text);

@@ -11,6 +11,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "common/os/disk_doubt.h"
 #include "common/report/log.h"
 #include "worker/kv/values/value_files.h"
 #include "worker/store/doublewrite.h"
@@ -131,6 +132,7 @@ static enum err find_differing_page(struct environment *s, uint64_t offset, uint
 		e = compare_device_slice(s, d, end, differing);
 	} else {
 		e = errno == EIO ? ERR_DAMAGED : err_from_errno(errno);
+		disk_set_doubt(true);
 		log_error("state: cannot read %s at offset %" PRIu64, d->path, offset);
 	}
 	free(d);

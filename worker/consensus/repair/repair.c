@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/net/addr.h"
+#include "common/os/disk_doubt.h"
 #include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "worker/consensus/repair/spare_check.h"
@@ -36,13 +37,18 @@ static bool knows_others(const struct repair *r, const struct repair_known *k)
 	return others;
 }
 
-/* Status 74 keeps the supervisor from starting the node again. */
-__attribute__((noreturn)) static void refuse(enum replica_part part, const char *why)
+/* Status 74 keeps the supervisor from starting the node again, so it is only for bytes that were read and are wrong. */
+__attribute__((noreturn)) static void refuse(const struct repair *r, enum replica_part part, const char *why)
 {
-	log_end(EX_IOERR,
-	    "%s is damaged, and the node does not repair itself: %s; every file is left as it is",
-	    repair_part_name(part), why);
-	_exit(EX_IOERR);
+	const bool may_pass = r->doubts_note || disk_in_doubt();
+	const int status = may_pass ? EX_OSERR : EX_IOERR;
+
+	log_end(status, "%s %s, and the node does not repair itself: %s; %s", repair_part_name(part),
+	    may_pass ? "could not be read" : "is damaged", why,
+	    may_pass ? "the next start tries again" : "every file is left as it is");
+	if (r->doubts_note)
+		must_repair(repair_note_forget(r->disk), "remove DATA/repair");
+	_exit(status);
 }
 
 /* Ends the process if this node must not be repaired. */
@@ -54,15 +60,15 @@ static struct spare_answer ask_others(const struct repair *r, enum replica_part 
 	bool may_have_grown;
 
 	if (r->conf->node_repair == REPAIR_NO)
-		refuse(part, etcd_words_of("[node] repair is no").text);
+		refuse(r, part, etcd_words_of("[node] repair is no").text);
 	repair_look(&k, r->disk, r->tables, part);
 	if (k.identity.phase == IDENTITY_REMOVED)
-		refuse(part, "it was removed from its cluster");
+		refuse(r, part, "it was removed from its cluster");
 	q.seems_alone = r->conf->node_repair == REPAIR_AUTO && !knows_others(r, &k);
 	/* If the founders are all that it knows, a member of the grown cluster may call. */
 	may_have_grown = k.members != NULL && k.members == k.identity.founding;
 	if (q.seems_alone && r->conf->etcd_peer_urls[0] == '\0' && !may_have_grown)
-		refuse(part, etcd_words_of(SPARE_SEEMS_ALONE).text);
+		refuse(r, part, etcd_words_of(SPARE_SEEMS_ALONE).text);
 	q.keeps_log = part == PART_STATE;
 	q.cluster = k.identity.cluster;
 	q.incarnation = k.identity.incarnation;
@@ -70,7 +76,7 @@ static struct spare_answer ask_others(const struct repair *r, enum replica_part 
 	log_warnx("%s is damaged: asking the others whether they can do without this node, for at most %d s",
 	    repair_part_name(part), PATIENCE_MS / 1000);
 	if (!spare_check_passes(&q, span_ms(PATIENCE_MS), &answer))
-		refuse(part, buf_text(&answer.why));
+		refuse(r, part, buf_text(&answer.why));
 	buf_free(&answer.why);
 	repair_known_free(&k);
 	return answer;
@@ -145,7 +151,7 @@ static void lose_everything(struct repair *r, enum replica_part part)
 void repair_damage(struct repair *r, enum replica_part part)
 {
 	if (part == PART_NONE || r->tried[part])
-		refuse(part, "it was damaged before, and still is");
+		refuse(r, part, "it was damaged before, and still is");
 	r->tried[part] = true;
 	if (part == PART_STATE)
 		lose_state(r);
@@ -180,7 +186,9 @@ void repair_begin(struct repair *r, const struct conf *c, struct disk *d, struct
 		log_warnx("damage was found while this node was running: %s", n.why);
 		r->noted = true;
 		r->others = n.others;
+		r->doubts_note = strcmp(n.aside, REPAIR_UNREADABLE) == 0;
 		repair_damage(r, n.part);
+		r->doubts_note = false;
 		r->others = "";
 		break;
 	case REPAIR_ASIDE:
@@ -201,4 +209,5 @@ void repair_done(struct repair *r)
 		must_repair(repair_note_forget(r->disk), "remove DATA/repair");
 	free(r->lost);
 	r->lost = NULL;
+	disk_set_doubt(false);
 }

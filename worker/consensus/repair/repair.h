@@ -8,7 +8,7 @@
 /*
  * Repairs a damaged data directory while the consensus worker opens the replica, if [node] repair allows it
  * (worker/replica/datadir/repair_note.h). If the node must not repair itself, the process logs the reason, changes no file,
- * and ends with status 74.
+ * and ends with status 74. After a failed read it ends with 71 instead, and its successor reads the files again.
  */
 struct repair {
 	const struct conf *conf;
@@ -22,6 +22,7 @@ struct repair {
 	const char *others; /* the members that DATA/repair names, while it is followed; else "" */
 	char *lost; /* why the state is missing; NULL: it is not */
 	bool noted; /* DATA/repair exists, and is to be removed when this start has succeeded */
+	bool doubts_note; /* DATA/repair is being followed, and reports only a failed read */
 	bool tried[PART_STATE + 1]; /* the parts that were already repaired in this start */
 };
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sysexits.h>
 
+#include "common/os/disk_doubt.h"
 #include "worker/replica/datadir/repair_note.h"
 #include "worker/replica/base/peer_meter.h"
 
@@ -10,6 +11,7 @@ struct lane_failure {
 	enum err error;
 	enum replica_part part;
 	const char *what;
+	bool in_doubt; /* disk_in_doubt() on that lane */
 };
 
 static enum replica_part failed_part(struct replica *r)
@@ -17,6 +19,13 @@ static enum replica_part failed_part(struct replica *r)
 	const struct lane_failure *f = atomic_load(&r->lane_failure);
 
 	return f != NULL ? f->part : PART_NONE;
+}
+
+static bool is_failure_in_doubt(struct replica *r)
+{
+	const struct lane_failure *f = atomic_load(&r->lane_failure);
+
+	return f != NULL ? f->in_doubt : disk_in_doubt();
 }
 
 void fail_with(struct replica *r, int status, const char *why)
@@ -49,6 +58,8 @@ static bool leave_to_repair(struct replica *r, const char *why)
 	if (!r->o.repairs || n.part == PART_NONE || r->raft == NULL ||
 	    raft_config(r->raft)->quorum.incoming.count < 2)
 		return false;
+	if (is_failure_in_doubt(r))
+		n.aside = (char *)REPAIR_UNREADABLE;
 	put_http_addresses(r, &others);
 	n.others = (char *)buf_text(&others);
 	e = repair_note_write(&n, r->env.disk);
@@ -61,11 +72,11 @@ void fail_by(struct replica *r, enum err e, const char *what)
 	char *why = xasprintf("%s failed: %s", what, err_text(e));
 	int status = EX_OSERR;
 
-	/* These two are not cured by a restart, so the status tells the supervisor not to try. A failed sync may be. */
+	/* These two are not cured by a restart, so the status tells the supervisor not to try. A failed sync or read may be. */
 	if (e == ERR_VERSION)
 		status = EX_CONFIG;
 	else if (e == ERR_DAMAGED && !r->failed)
-		status = leave_to_repair(r, why) ? EX_SOFTWARE : EX_IOERR;
+		status = leave_to_repair(r, why) ? EX_SOFTWARE : is_failure_in_doubt(r) ? EX_OSERR : EX_IOERR;
 	fail_with(r, status, why);
 	free(why);
 }
@@ -77,7 +88,7 @@ void lanes_note(struct replica *r, enum replica_part part, const char *what, enu
 	if (e == ERR_OK)
 		return;
 	f = xmalloc(sizeof(*f));
-	*f = (struct lane_failure){ e, part, what };
+	*f = (struct lane_failure){ e, part, what, disk_in_doubt() };
 	/* The first error is the cause; later ones may only follow from it. */
 	if (!atomic_compare_exchange_strong(&r->lane_failure, &none, f))
 		free(f);

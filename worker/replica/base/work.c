@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/os/disk_doubt.h"
 #include "worker/replica/base/context.h"
 
 /* About a sync of a fast disk. Longer turns gain more from a second core than their wake-ups cost. */
@@ -35,6 +36,7 @@ static enum err run_work(struct replica *r, struct work *w)
 
 	if (e != ERR_OK)
 		lanes_note(r, w->kind->part, w->kind->what, e);
+	disk_set_doubt(false);
 	return e;
 }
 

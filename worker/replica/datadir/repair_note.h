@@ -21,6 +21,9 @@ enum repair_stage {
 	REPAIR_JOIN = 3, /* they have been; the node must join again */
 };
 
+/* In `aside` at REPAIR_FOUND, where earlier versions ignore it: a read has failed, and the bytes may be sound. */
+#define REPAIR_UNREADABLE "unreadable"
+
 struct repair_note {
 	enum repair_stage stage;
 	enum replica_part part;
