@@ -34,6 +34,7 @@ struct plan {
 };
 
 static struct plan *plan;
+static __thread int unreadable_fd = -1; /* Holdfast repeats a failed pread(), so the next one fails too */
 
 __attribute__((constructor)) static void map_plan(void)
 {
@@ -61,6 +62,11 @@ static bool fails(const char *call, int fd, const char *name)
 	char link[32] = "/proc/self/cwd", base[PATH_MAX] = "", path[2 * PATH_MAX];
 	const int before = errno;
 
+	if (fd != -1 && fd == unreadable_fd && strcmp(call, "pread") == 0) {
+		unreadable_fd = -1;
+		errno = (int)plan->error;
+		return true;
+	}
 	if (fd != AT_FDCWD)
 		snprintf(link, sizeof(link), "/proc/self/fd/%d", fd);
 	if (name[0] != '/' && readlink(link, base, sizeof(base) - 1) == -1)
@@ -70,6 +76,7 @@ static bool fails(const char *call, int fd, const char *name)
 	    plan->calls_left < 0 || !is_new_stack() || plan->calls_left-- != 0)
 		return false;
 	snprintf(plan->failed, sizeof(plan->failed), "%s %.400s", call, path);
+	unreadable_fd = strcmp(call, "pread") == 0 ? fd : -1;
 	errno = (int)plan->error;
 	return true;
 }
