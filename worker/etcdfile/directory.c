@@ -141,6 +141,8 @@ static void note_voter_set(struct etcd_directory *d, bool is_committed)
 {
 	const size_t start = is_committed ? 0 : d->voter_sets.size;
 
+	if (is_committed)
+		d->removed_bytes = d->members.removed.size;
 	d->voter_sets.size = start;
 	wire_put_u8(&d->voter_sets, 0);
 	for (size_t i = 0; i < d->members.count; i++)

@@ -5,6 +5,9 @@
 #include "worker/etcdfile/members.h"
 #include "worker/etcdfile/wal_reader.h"
 
+/* The term of the log that etcdutl writes. The first leader has a higher one. */
+#define ETCD_RESTORED_TERM 1
+
 /* A data directory on which etcd has run, or that etcdutl has restored. Nothing in it is changed. Its whole log counts. */
 struct etcd_directory {
 	struct file_work *work;
@@ -12,6 +15,7 @@ struct etcd_directory {
 	struct etcd_members members; /* after the last entry */
 	/* The voters at the commit index, and after each change since: their number (u8) and their ids (u64). */
 	struct buf voter_sets;
+	size_t removed_bytes; /* the size of members.removed at the commit index */
 	struct bolt db;
 	uint64_t consistent_index;
 	uint64_t v2_keys; /* keys of the v2 API, which are not taken over */

@@ -1,5 +1,6 @@
 #include "worker/offline/takeover_files.h"
 
+#include "worker/replica/datadir/alone_note.h"
 #include "worker/replica/datadir/checked_file.h"
 
 #define SOURCE_FILE "source"
@@ -116,8 +117,11 @@ enum err takeover_files_lock(
 enum err takeover_files_import(struct takeover_files *f, struct tables *tables,
     enum err (*fill)(void *arg, struct table *t), void *arg, uint64_t segment_bytes)
 {
+	const struct alone_note note = { f->plan.next.cluster, 0 };
 	enum err e;
 
+	if (f->heeds_late_call && (e = alone_note_write(&note, f->node)) != ERR_OK)
+		return e;
 	if ((e = new_cluster_note(&f->plan, f->node)) != ERR_OK ||
 	    (e = new_cluster_replace_state(tables, fill, arg)) != ERR_OK)
 		return e;

@@ -19,6 +19,7 @@ struct takeover_files {
 	struct disk *etcd; /* that of etcd */
 	struct disk *wal; /* the directory of etcd's log; NULL: it lies in the former */
 	bool alone; /* the node is to be the only member */
+	bool heeds_late_call; /* the import leaves the note of a lone founder */
 
 	bool locked; /* etcd cannot start */
 	struct etcd_guard guard;

@@ -25,7 +25,7 @@ struct etcd_takeover {
 	struct etcd_directory directory; /* stays open, so that etcd cannot change what was read */
 	struct etcd_load load;
 	struct raft_config members;
-	struct buf outline;
+	struct buf outline, removed; /* the rule borrows them, also after the directory is closed */
 	struct instant tell_at; /* 0: there has been no turn yet */
 	char *told;
 };
@@ -96,6 +96,15 @@ static void keep_only_own_member(struct etcd_takeover *t)
 	buf_clear(&d->voter_sets);
 }
 
+/* Its directory may be an old copy, and its cluster may have grown since. But a restore or force asks for a new cluster. */
+static bool is_like_lone_founder(const struct etcd_takeover *t)
+{
+	const struct etcd_directory *d = &t->directory;
+
+	return d->voter_sets.size == 1 + sizeof(uint64_t) && !t->files.alone &&
+	       d->wal.last.term != ETCD_RESTORED_TERM;
+}
+
 static void stand_for_election(struct etcd_takeover *t, struct initial_cluster *initial)
 {
 	const struct conf *c = t->worker->conf;
@@ -122,6 +131,9 @@ static void stand_for_election(struct etcd_takeover *t, struct initial_cluster *
 		.outline = t->rule.own.outline, .applied = t->rule.own.applied };
 	t->rule.may_undo_restore &= c->etcd_initial_cluster_exists;
 	t->rule.voter_sets = buf_bytes(&d->voter_sets);
+	buf_append(&t->removed, bytes_of(d->members.removed.data, d->removed_bytes));
+	t->rule.removed = buf_bytes(&t->removed);
+	t->rule.listens_first = is_like_lone_founder(t);
 	t->rule.is_voter = own != NULL && !own->learner;
 	t->rule.save = on_takeover_step;
 	initial->takeover = &t->rule;
@@ -171,6 +183,7 @@ static void import_as_source(struct etcd_takeover *t, struct tables *tables)
 		    t->load.overruled);
 	else
 		log_info("this member has etcd's newest data, and imports it");
+	t->files.heeds_late_call = is_like_lone_founder(t);
 	work_ok(&t->work,
 	    takeover_files_import(&t->files, tables, fill_from_etcd, t, t->worker->conf->log_segment));
 	require_etcd_files(t);

@@ -28,6 +28,8 @@ struct takeover {
 	bool has_data;
 	bool is_voter; /* after its last entry */
 	struct bytes voter_sets; /* as in worker/etcdfile/directory.h; empty: it goes on alone */
+	struct bytes removed; /* the ids (u64) of the members that its committed entries have removed */
+	bool listens_first; /* as a lone founder does, because no other voter would notice an old copy */
 
 	/* Makes `locked`, `vote` and `source` durable, and with `is_source` the cluster's first configuration. */
 	enum err (*save)(struct takeover *t, struct bytes founders);

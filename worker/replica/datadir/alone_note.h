@@ -3,7 +3,7 @@
 
 #include "common/os/disk.h"
 
-/* The note that this node has founded a cluster alone, from an empty directory (docs/decisions/0097). */
+/* The note that this node has founded a cluster alone, from an empty directory or as etcd's only voter (docs/decisions/0097). */
 struct alone_note {
 	uint64_t cluster; /* that it has founded */
 	uint64_t caller; /* the other cluster whose leader has taken it for a member; 0: none has */

@@ -63,15 +63,21 @@ bool late_call_names_me(const struct replica *r, const struct peer_hello *hello)
 	return false;
 }
 
+static bool has_taken_over(const struct replica *r)
+{
+	return r->o.initial.etcd_source.size > 0;
+}
+
 static void bar_for_late_call(struct replica *r)
 {
 	r->barred =
 	    xasprintf("this node has stopped serving: it founded the cluster %016" PRIx64
-		      " on an empty data directory, but it is a member of the running cluster %016" PRIx64
+		      " on %s, but it is a member of the running cluster %016" PRIx64
 		      ". To return there, stop it, empty its data directory (what was written to it is "
 		      "lost), and start it %s. To keep the new cluster instead, start it once with %s",
-		r->identity.cluster, r->late_call->note.caller,
-		r->o.peer_urls[0] != '\0' ? "again" : "with --join", new_cluster_flag(r));
+		r->identity.cluster, has_taken_over(r) ? "etcd's files" : "an empty data directory",
+		r->late_call->note.caller, r->o.peer_urls[0] != '\0' ? "again" : "with --join",
+		new_cluster_flag(r));
 	log_errorx("%s", r->barred);
 }
 
@@ -130,6 +136,8 @@ bool late_call_hear(struct replica *r, const struct peer_hello *hello)
 	struct call_work *w;
 
 	if (r->late_call->note.cluster == 0 || !is_still_alone(r) || !late_call_names_me(r, hello))
+		return false;
+	if (has_taken_over(r) && hello->listed_cluster != raft_config(r->raft)->cluster_id)
 		return false;
 	r->late_call->note.caller = hello->cluster;
 	bar_for_late_call(r);

@@ -106,6 +106,20 @@ static void answer_report(struct replica *r, uint64_t from)
 	buf_free(&origin);
 }
 
+/* After etcd's --force-new-cluster, such a member may have higher terms and older data. */
+static bool is_removed_by_etcd(const struct takeover *t, const struct peer_takeover *m)
+{
+	for (struct reader ids = reader_of(t->removed); ids.left > 0;)
+		if (wire_get_u64(&ids) == m->member)
+			return true;
+	return false;
+}
+
+static bool is_report_relevant(const struct takeover *t, const struct peer_takeover *m)
+{
+	return m->cluster == t->own.cluster && (m->formed || !is_removed_by_etcd(t, m));
+}
+
 void on_takeover(struct replica *r, uint64_t from, const struct peer_takeover *m)
 {
 	struct takeover *t = r->o.initial.takeover;
@@ -114,7 +128,7 @@ void on_takeover(struct replica *r, uint64_t from, const struct peer_takeover *m
 
 	if (n == NULL)
 		return;
-	if (t != NULL && m->cluster == t->own.cluster && (doubt = takeover_hear(t, m)) != TAKEOVER_NO_DOUBT)
+	if (t != NULL && is_report_relevant(t, m) && (doubt = takeover_hear(t, m)) != TAKEOVER_NO_DOUBT)
 		act_on_doubt(r, n, doubt, m);
 	n->report = *m;
 	n->report.outline = n->report.origin = (struct bytes){ NULL, 0 };
@@ -125,10 +139,10 @@ void on_takeover(struct replica *r, uint64_t from, const struct peer_takeover *m
 
 static bool has_report(const struct replica *r, const struct node *n)
 {
-	const struct peer_takeover *own = &r->o.initial.takeover->own;
+	const struct takeover *t = r->o.initial.takeover;
 
 	return n->connected && n->reachable && !instant_passed(n->report_until, r->now) &&
-	       n->report.cluster == own->cluster && n->report.member != own->member;
+	       is_report_relevant(t, &n->report) && n->report.member != t->own.member;
 }
 
 static const struct node *find_reporter(const struct replica *r, const struct raft_member *m)
@@ -176,6 +190,8 @@ static enum err decide_and_save(struct replica *r, const struct raft_member *mem
 	for (size_t i = 0; (n = node_next(r, &i)) != NULL;)
 		if (has_report(r, n) && can_take_over_with(r, n))
 			reports[heard++] = n->report;
+	if (t->listens_first && !formation_has_listened(r))
+		return ERR_OK;
 	if (t->listens_until.ns == 0)
 		t->listens_until = instant_add(r->now, LISTEN);
 	if ((heard + 1 < count && !instant_passed(t->listens_until, r->now)) ||
@@ -188,6 +204,20 @@ static enum err decide_and_save(struct replica *r, const struct raft_member *mem
 	return e;
 }
 
+/* A removed member that heard this node could stand for election, and bind votes in vain. So a stranger must report first. */
+static bool is_owed_report(
+    const struct replica *r, const struct node *n, const struct raft_member *members, size_t count)
+{
+	if (n->cluster != 0)
+		return true;
+	if (n->report.member != 0)
+		return !is_removed_by_etcd(r->o.initial.takeover, &n->report);
+	for (const struct raft_member *m = members; m < members + count; m++)
+		if (node_at_member(r, m) == n || bytes_equal(m->id, bytes_text(n->id)))
+			return true;
+	return false;
+}
+
 void takeover_tick(struct replica *r, const struct raft_member *members, size_t count)
 {
 	const enum err e = r->failed ? ERR_OK : decide_and_save(r, members, count);
@@ -198,7 +228,7 @@ void takeover_tick(struct replica *r, const struct raft_member *members, size_t 
 	if (r->failed)
 		return;
 	for (size_t i = 0; (n = node_next(r, &i)) != NULL;)
-		if (n->reachable)
+		if (n->reachable && is_owed_report(r, n, members, count))
 			send_report(r, n->incarnation, &r->o.initial.takeover->own);
 }
 
