@@ -28,6 +28,7 @@ static struct etcd_leftover {
 
 	/* The lane sets these. */
 	struct timespec changed; /* the database, before it was last read */
+	bool is_newer; /* than the guard */
 	uint64_t bytes; /* at the last look; 0: there is no such file, or it has no data */
 	struct file_work work; /* of that reading */
 	struct takeover files;
@@ -84,6 +85,17 @@ static void read_leftover(struct etcd_leftover *l, int fd)
 	etcd_directory_close(&d);
 }
 
+static bool is_newer_than_guard(const struct etcd_leftover *l, struct timespec written)
+{
+	char *guard = xasprintf("%s/" ETCD_GUARD_PATH, l->root);
+	struct stat st;
+	const bool found = stat(guard, &st) == 0;
+
+	free(guard);
+	return found && (written.tv_sec != st.st_mtim.tv_sec ? written.tv_sec > st.st_mtim.tv_sec
+							     : written.tv_nsec > st.st_mtim.tv_nsec);
+}
+
 static void look_for_leftover(void *arg, struct jobs *jobs)
 {
 	struct etcd_leftover *l = arg;
@@ -101,6 +113,7 @@ static void look_for_leftover(void *arg, struct jobs *jobs)
 		const int fd = open(l->path, O_RDONLY | O_CLOEXEC);
 
 		l->changed = st.st_ctim;
+		l->is_newer = is_newer_than_guard(l, st.st_mtim);
 		if ((l->bytes = has_etcd_data(fd) ? (uint64_t)st.st_size : 0) > 0)
 			read_leftover(l, fd);
 		if (fd != -1)
@@ -109,6 +122,14 @@ static void look_for_leftover(void *arg, struct jobs *jobs)
 }
 
 /* --- on the loop --- */
+
+/* The time alone proves nothing: a copy of the whole directory changes it, and so does an etcd that is started by mistake. */
+static bool is_ignored_restore(const struct etcd_leftover *l, const struct peer_takeover *cluster)
+{
+	return l->work.error == ERR_OK && l->is_newer &&
+	       !bytes_equal(l->files.own.outline, cluster->outline) &&
+	       (l->files.committed.term == ETCD_RESTORED_TERM || l->files.written_by == cluster->own_cluster);
+}
 
 static void tell_proof(struct etcd_leftover *l, enum proof proof, const struct peer_takeover *cluster)
 {
@@ -122,7 +143,13 @@ static void tell_proof(struct etcd_leftover *l, enum proof proof, const struct p
 					  : "the cluster has no record of it at their revision");
 	else
 		proof_describe_sides(&l->files, cluster, &why);
-	if (proof == PROOF_CONTRADICTED)
+	if (is_ignored_restore(l, cluster))
+		log_errorx("etcd's files in %s contradict the import: a restore was copied there, and "
+			   "was not applied. This node serves the data that it had before. Stop all "
+			   "members, and restore into empty directories. To keep the present data "
+			   "instead, remove member/snap and member/wal/0*",
+		    l->root);
+	else if (proof == PROOF_CONTRADICTED)
 		log_errorx(
 		    "etcd's files in %s contradict the import, and may be the only right copy: %s. Keep "
 		    "them on all members, and see \"If the swap fails\" in docs/move/FROM-ETCD.md",
@@ -149,6 +176,8 @@ static enum proof judge_leftover(struct etcd_leftover *l)
 		/* This node is a member, with or without a leader. */
 		cluster.leaderless = false;
 		proof = l->work.error == ERR_OK ? proof_judge(&l->files, &cluster) : PROOF_NOT_COMPARABLE;
+		if (is_ignored_restore(l, &cluster))
+			proof = PROOF_CONTRADICTED;
 		if (proof != l->told)
 			tell_proof(l, proof, &cluster);
 	}
