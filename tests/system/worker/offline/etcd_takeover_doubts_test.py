@@ -6,18 +6,20 @@ import re
 import shutil
 
 import pytest
+import requests
 
 from etcd_data import EVERYTHING, GUARD, client_of, files_of_etcd, launch_etcd, serving, start_etcds, unlock
 from etcd_members import call, peer_url
 from etcd_users import User, b64
 from launched import LAUNCHER, flags_of, initial_cluster, launch
-from migrations import JOIN, join_empty, keys, put, refusal, swap_in_order, three_etcds, write_unfinished_guard
-from nodes import wait_until
+from migrations import (JOIN, join_empty, keys, leftovers, put, refusal, restore_snapshot, save_snapshot, swap_in_order, three_etcds,
+                        write_unfinished_guard)
+from nodes import PATIENCE, wait_until
 from small_disks import FILLER, MIB, fill, small_fixture  # noqa: F401
 
 
 def copy_of(node):
-    return shutil.copytree(node.data, node.data + ".copy")
+    return shutil.copytree(node.data, node.data + ".copy", symlinks=True)
 
 
 def put_back(node, copy):
@@ -218,6 +220,116 @@ def test_a_late_member_that_differs_is_kept_and_can_be_emptied_beside_its_wal_di
     assert not list(pathlib.Path(nodes.directory).glob("c*/**/ffff*"))
     shutil.rmtree(c.data)
     assert keys(launch(c, *flags, JOIN)) == {"balance": "1000001"}
+
+
+# --- directories that come back ---
+
+
+def grow(members, new, program):
+    wait_until(lambda: "members" in call(members[0], "cluster/member/add", peerURLs=[peer_url(new)]), "the addition")
+    put(serving(program(new, initial_cluster([*members, new]), JOIN)), "first", "new")
+    return new
+
+
+def test_a_member_that_etcd_has_removed_gets_no_vote_for_its_higher_term(nodes):
+    def term(node):
+        return int(User(node).must("maintenance/status")["raftTerm"])
+
+    a, b, c = three_etcds(nodes)
+    first_term = term(a)
+    a.stop()
+    while term(serving(c)) < first_term + 8:
+        for node in b, c:
+            node.kill_all()
+        start_etcds([b, c])
+    for node in b, c:
+        node.kill_all()
+    d = grow([serving(launch_etcd(a, "--force-new-cluster"))], nodes.node("d"), launch_etcd)
+    for _ in range(60):
+        put(a, "first", "new")
+    for node in a, d:
+        node.stop()
+    for node in c, a:
+        launch(node).wait_log("can still be started here|locked out")
+    assert not any(os.path.exists(f"{node.data}/{GUARD}") for node in (a, c))
+    assert keys(launch(d)) == keys(a) == {"first": "new"}
+
+
+def outgrow_a_copy(nodes):
+    """A single etcd is swapped and grown. Then it stops, and gets its first directory back."""
+    (a,) = start_etcds([nodes.node("a")])
+    put(a, "first", "old")
+    snapshot = save_snapshot(a, "before.db")
+    a.stop()
+    copy = copy_of(a)
+    b = grow([serving(launch(a))], nodes.node("b"), launch)
+    c = grow([a, b], nodes.node("c"), launch)
+    wait_until(lambda: {m["role"] for m in requests.get(f"{b.url}/v1/members", timeout=PATIENCE).json()["members"]} == {"voter"}, "voters")
+    put(c, "first", "newer")
+    a.stop()
+    put(b, "first", "newest")
+    put_back(a, copy)
+    return a, b, c, snapshot
+
+
+def test_an_old_copy_of_the_only_voter_listens_for_its_grown_cluster_but_a_restore_does_not(nodes):
+    a, b, c, snapshot = outgrow_a_copy(nodes)
+    launch(a, "--holdfast-cluster-listen-first=5s").wait_log("has already been bootstrapped|data is imported")
+    assert "data is imported" not in a.log() and a.wait_exit() == 1
+    assert keys(launch(a, initial_cluster([a, b, c]), JOIN)) == {"first": "newest"}
+    a.stop()
+    restore_snapshot(snapshot, a, [a])
+    for node in b, c:
+        node.freeze()
+    serving(launch(a, "--holdfast-cluster-listen-first=10m"))
+    for node in b, c:
+        node.thaw()
+    a.wait_log("takes this one for a member")
+    assert keys(a) == {"first": "old"}
+
+
+@pytest.mark.parametrize("has_same_id", [True, False])
+def test_an_old_copy_of_the_only_voter_is_stopped_by_a_late_call(nodes, has_same_id):
+    a, b, c, snapshot = outgrow_a_copy(nodes)
+    for node in b, c:
+        node.kill_all()
+    if not has_same_id:
+        restore_snapshot(snapshot, a, [a], "--initial-cluster-token=new")
+        serving(launch_etcd(a)).stop()
+    serving(launch(a))
+    for node in b, c:
+        launch(node)
+    serving(b)
+    if has_same_id:
+        a.wait_log("has stopped serving.*on etcd's files")
+        a.stop()
+        launch(a, "--holdfast-new-cluster")
+    a.wait_log("takes this one for a member")
+    assert keys(a) == {"first": "old"}
+
+
+@pytest.mark.parametrize("saver", ["etcd", "Holdfast"])
+def test_a_restore_that_is_copied_over_a_migrated_directory_is_a_problem(nodes, saver):
+    (a,) = start_etcds([nodes.node("a")])
+    put(a, "k", "good")
+    snapshots = {"etcd": save_snapshot(a, "before.db")}
+    swap_in_order(a)
+    snapshots["Holdfast"] = save_snapshot(a, "after.db")
+    put(a, "k", "bad")
+    a.stop()
+    migrated = copy_of(a)
+    restore_snapshot(snapshots[saver], a, [a])
+    shutil.copytree(a.data, migrated, dirs_exist_ok=True)
+    put_back(a, migrated)
+    launch(a).wait_log("etcd's files in")
+    assert "was not applied" in a.log() and "etcd_contradicted" in str(leftovers(a))
+    a.stop()
+    restore_snapshot(snapshots[saver], a, [a])
+    launch(a).wait_log("match the import")
+    a.stop()
+    os.utime(f"{a.data}/member/snap/db")
+    launch(a).wait_log("match the import")
+    assert keys(a) == {"k": "good"}
 
 
 # --- a member without a vote ---
