@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#include "common/os/disk_doubt.h"
 #include "common/crc.h"
 #include "common/ipc/member_address.h"
 #include "common/report/log.h"
@@ -84,8 +85,13 @@ static void bar_for_late_call(struct replica *r)
 enum err late_call_open(struct replica *r)
 {
 	struct alone_note *note = &r->late_call->note;
-	enum err e = alone_note_read(note, r->env.disk);
+	enum err e;
 
+	disk_set_doubt(false);
+	e = alone_note_read(note, r->env.disk);
+	/* A failed read may pass, and the note may bar this node. */
+	if (e == ERR_DAMAGED && disk_in_doubt())
+		return ERR_IO;
 	/* Damage was logged. It may have hit a healthy cluster, which does not need the note. */
 	if (e != ERR_OK)
 		return e == ERR_NOT_FOUND || e == ERR_DAMAGED ? ERR_OK : e;

@@ -125,14 +125,24 @@ def test_restore_from_a_target(nodes, disk):
     sweep_offline(disk, node_on(disk, nodes), data, "--restore", target.url)
 
 
-def test_promotion_of_a_standby_that_lags(nodes, disk):
+def test_promotion_of_a_standby(nodes, disk):
+    def trial(fault):
+        fault.arm(False)
+        with killed_afterwards(wait_followed(standby.start(**fault.variables), point)):
+            fault.arm(True)
+            status, _ = offline(standby, "--promote", "--force")
+        if status != 0:
+            with killed_afterwards(standby.launch()):
+                standby.wait_log("all workers are at work")
+                offline(standby, "--promote", "--force")
+        check_served(standby, data)
+
     target, source = shipped_to(disk, nodes)
-    standby = wait_followed(node_on(disk, nodes, backup_follow=target.url, backup_interval="100ms").start(), wait_shipped(source))
-    standby.stop()
-    ship(source, "last")
-    data = data_of(source)
+    data, point = data_of(source), wait_shipped(source)
     source.stop()
-    sweep_offline(disk, standby, data, "--promote")
+    standby = node_on(disk, nodes, backup_follow=target.url)
+    wait_followed(standby.start(), point).stop()
+    fail_each_call(disk, trial, 50)
 
 
 def test_recovery(nodes, disk):
@@ -153,7 +163,8 @@ def test_migration_from_etcd(nodes, disk):
     node.stop()
     for log in disk.glob("data/member/wal/*.wal"):
         os.truncate(log, 1 << 20)  # etcd reserves 64 MB, which each trial would copy
-    node.command = lambda: [LAUNCHER, *flags_of(node), workers_flag(node), "--holdfast-log-segment=64KiB"]
+    flags = workers_flag(node), "--holdfast-log-segment=64KiB", "--holdfast-cluster-listen-first=1ms"
+    node.command = lambda: [LAUNCHER, *flags_of(node), *flags]
     sweep_start(disk, node, data)
 
 

@@ -226,6 +226,19 @@ static void a_damaged_note_does_not_prevent_a_start(void **state)
 	alone_free(a);
 }
 
+static void a_failed_read_of_the_note_lifts_no_bar(void **state)
+{
+	struct alone *a = found_alone();
+
+	(void)state;
+	call_with(a, "n1=n1:1", "");
+	fake_disk_fail_reads(a->disk, ALONE_NOTE, 0, 2);
+	assert_int_equal(alone_restart(a), ERR_IO);
+	alone_kill(a);
+	assert_int_not_equal(try_requests(a), ERR_OK);
+	alone_free(a);
+}
+
 static void a_cluster_that_was_asked_for_is_not_stopped(void **state)
 {
 	struct alone *a = alone_new("");
@@ -339,6 +352,7 @@ int main(void)
 		cmocka_unit_test(a_call_for_another_node_stops_nothing),
 		cmocka_unit_test(a_cluster_without_its_own_note_is_not_stopped),
 		cmocka_unit_test(a_damaged_note_does_not_prevent_a_start),
+		cmocka_unit_test(a_failed_read_of_the_note_lifts_no_bar),
 		cmocka_unit_test(a_cluster_that_was_asked_for_is_not_stopped),
 		cmocka_unit_test(a_cluster_that_has_grown_is_not_stopped),
 		cmocka_unit_test(a_node_that_has_lost_its_state_is_not_stopped),
