@@ -248,7 +248,7 @@ void sim_http_on_turn(struct node *n)
 	w->watch_revision = replica_watch_revision(n->replica);
 	now = replica_standing(n->replica);
 	if (now.cluster != w->told.cluster || now.member != w->told.member || now.term != w->told.term ||
-	    now.leaderless != w->told.leaderless)
+	    now.leaderless != w->told.leaderless || now.stuck != w->told.stuck)
 		post(w, &w->to_http, (struct message){ IPC_CLUSTER, .cluster = now });
 	w->told = now;
 }

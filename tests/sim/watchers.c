@@ -6,7 +6,10 @@
 #include "tests/sim/watch_laws.h"
 #include "worker/replica/base/context.h"
 #include "worker/kv/history/events.h"
+#include "worker/replica/base/slow_disk.h"
 #include "worker/replica/requests/gate.h"
+#include "worker/replica/requests/passing/lag.h"
+#include "worker/replica/snapshot/image_receive.h"
 
 /* A node looks at the times of its watches this often. */
 #define SWEEP span_ms(100)
@@ -259,7 +262,7 @@ static void on_connect(struct universe *u, const struct event *e)
 	w->credit = w->marks = 0;
 	w->mark_least = 0;
 	w->served = u->now;
-	w->unled_since = INSTANT_NEVER;
+	w->unled_since = w->frozen_since = INSTANT_NEVER;
 	request_watch(u, w, w->accepted && once_in(u, 2));
 	grant_later(u, w);
 	node_touch(n);
@@ -375,6 +378,14 @@ static bool may_end_watch(const struct universe *u, const struct sim_watcher *w,
 	}
 }
 
+static bool may_get_stuck(const struct universe *u)
+{
+	for (int f = 0; f < FAULTS; f++)
+		if (u->drawn.faults[f] && f != FAULT_KILL && f != FAULT_PAUSE && f != FAULT_TRANSFER)
+			return true;
+	return false;
+}
+
 static void take_watch_end(struct universe *u, struct sim_watcher *w, const struct ipc_answer *a)
 {
 	story_tell(u, w->node->number, "ends watch %" PRIu64 ": %s", w->id, err_name((enum err)a->error));
@@ -386,6 +397,8 @@ static void take_watch_end(struct universe *u, struct sim_watcher *w, const stru
 		    u, w, u->plan.access_grace.ns > 0, "no leader: a grace ends without access control");
 	} else if (a->error == ERR_NO_LEADER && w->begun && replica_view(w->node->replica).lags) {
 		u->deeds.cases[CASE_WATCH_LAGGING]++;
+	} else if (a->error == ERR_NO_LEADER && lag_is_stuck(w->node->replica)) {
+		watch_law(u, w, may_get_stuck(u), "stuck: disks and network work");
 	} else if (a->error == ERR_NO_LEADER && w->begun) {
 		watch_law(u, w, w->level != LEVEL_STALE, "no leader: a stale stream is ended");
 		watch_law(u, w, !has_leader(w->node), "no leader: the node has one");
@@ -450,13 +463,29 @@ static bool is_stranded(const struct sim_watcher *w)
 	return w->level == LEVEL_STALE ? replica_view(w->node->replica).lags : !has_leader(w->node);
 }
 
+static void check_frozen(struct universe *u, struct sim_watcher *w, struct instant now)
+{
+	const struct replica *r = w->node->replica;
+	struct replica_view v = replica_view(r);
+	struct span patience = { MAX(20 * u->plan.election.ns, u->plan.request.ns) };
+	bool is_frozen = v.applied < v.commit && v.applied == w->applied && v.term == w->term && !v.leads &&
+			 has_leader(w->node) && !image_receive_is_on(r) &&
+			 slow_disk_extension(r, patience).ns == 0;
+
+	w->applied = v.applied;
+	w->term = v.term;
+	w->frozen_since = is_frozen ? instant_least(w->frozen_since, now) : INSTANT_NEVER;
+	/* The node counts time by heartbeats, of which some are lost. */
+	watch_law(u, w, now.ns - 2 * patience.ns <= w->frozen_since.ns, "stuck: the stream goes on");
+}
+
 static void check_times(struct universe *u, struct sim_watcher *w)
 {
 	struct instant now = node_now(w->node);
 
 	/* A backup's client can give a stopped machine a turn. */
 	if (!is_awake(w->node)) {
-		w->silent_since = w->unled_since = INSTANT_NEVER;
+		w->silent_since = w->unled_since = w->frozen_since = INSTANT_NEVER;
 		return;
 	}
 	if (w->credit > PIECE_HEAD_BYTES && w->at.part == 0)
@@ -465,6 +494,7 @@ static void check_times(struct universe *u, struct sim_watcher *w)
 	w->unled_since = is_stranded(w) ? instant_least(w->unled_since, now) : INSTANT_NEVER;
 	watch_law(u, w, now.ns - 2 * u->plan.election.ns - SWEEP.ns <= w->unled_since.ns,
 	    "no leader: the stream goes on");
+	check_frozen(u, w, now);
 }
 
 void watchers_on_turn(struct universe *u, struct node *n)

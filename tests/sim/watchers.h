@@ -15,6 +15,8 @@
  *	compacted	the position is below the floor of the node and of its leader, or the node is quarantined; a watch that
  *			may have the revision of the last compaction gets it
  *	no leader	a node without a leader ends its streams in time, except the stale ones; no other node does
+ *	stuck		a follower that hears its leader but applies no committed entry ends all its streams in time; restarts,
+ *			pauses and changes of leader alone end none in that way
  *	outside		a node that does not use its own state keeps no stream
  *
  * In the end every watcher must reach the present, on the stream that it has, and get the mark that it has asked for.
@@ -58,6 +60,8 @@ struct sim_watcher {
 	bool outside; /* its node did not use its own state after the last turn */
 	struct instant served; /* a read that is under way for it began no earlier */
 	struct instant silent_since, unled_since; /* by the node's clock; INSTANT_NEVER: it is not */
+	uint64_t applied, term; /* of its node */
+	struct instant frozen_since; /* likewise */
 };
 
 struct watchers {

@@ -50,6 +50,7 @@ struct call_node {
 	bool leaderless;
 	bool cut_off; /* leaderless for longer than an election takes */
 	bool stopping; /* this HTTP worker */
+	bool stuck; /* as in struct ipc_cluster */
 };
 
 /* One answer of a flight. Borrowed. */

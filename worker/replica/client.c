@@ -69,7 +69,8 @@ struct ipc_cluster replica_standing(const struct replica *r)
 		.slow_disk_ms = (uint32_t)span_to_ms(slow_disk_extension(r, r->o.request)),
 		.level = (uint16_t)r->meta.level,
 		.login_key = login_key_list(r),
-		.sessions_index = relays ? UINT64_MAX : r->meta.sessions_index,
+		.sessions_index = relays || lag_is_stuck(r) ? UINT64_MAX : r->meta.sessions_index,
+		.stuck = lag_is_stuck(r),
 		.leaderless = r->raft != NULL ? r->barred != NULL || (v.leader == 0 && !elects_itself(r))
 					      : formation_needs_others(r) };
 }

@@ -153,6 +153,8 @@ static void on_raft(struct replica *r, uint64_t from, struct bytes rest)
 		raft_receive(r->raft, &m, r->now);
 		if (m.type == RAFT_APPEND && m.term == raft_view(r->raft).term)
 			lag_note_commit(r, m.append.commit);
+		if (m.type == RAFT_HEARTBEAT && m.term == raft_view(r->raft).term)
+			lag_note_heartbeat(r, m.heartbeat.commit, image_receive_is_on(r));
 	}
 	raft_message_free(&m);
 }

@@ -56,6 +56,7 @@ static void on_cluster(void *arg, const struct ipc_cluster *m)
 	node->sessions_index = m->sessions_index;
 	node->leaderless = m->leaderless != 0;
 	node->cut_off &= node->leaderless;
+	node->stuck = m->stuck != 0;
 	named_cluster_set(h, m->cluster);
 	shared_pieces_drop_forms(&h->env.shared_pieces); /* etcd's has the term */
 }

@@ -261,6 +261,8 @@ static enum grpc_code check_contender(struct call *c, struct bytes name, struct 
 
 	if (c->env->node.stopping)
 		return etcd_fail(grpc_why(c), ETCD_STOPPED);
+	if (c->env->node.stuck)
+		return queue_fail_stuck(grpc_why(c));
 	if (value.size > limits->value_bytes)
 		return etcd_fail(grpc_why(c), ETCD_TOO_LARGE);
 	if (value.size > call_room(c))
@@ -297,6 +299,8 @@ static bool expire_contender(struct call *c)
 
 	if (w->detached && instant_passed(w->give_up, c->env->now(c)))
 		grpc_finish(c, GRPC_CANCELLED);
+	else if (!w->detached && c->env->node.stuck)
+		grpc_finish(c, queue_fail_stuck(grpc_why(c)));
 	else if (!w->detached && !grpc_expire(c) && w->grpc.needs_leader && c->env->node.cut_off)
 		grpc_finish(c, etcd_fail(grpc_why(c), ETCD_NO_LEADER));
 	return c->state != CALL_OPEN;

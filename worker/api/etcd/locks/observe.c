@@ -150,6 +150,8 @@ static void tick_observer(struct call *c)
 		return;
 	if (o->grpc.needs_leader && c->env->node.cut_off)
 		grpc_finish(c, etcd_fail(grpc_why(c), ETCD_NO_LEADER));
+	else if (c->env->node.stuck)
+		grpc_finish(c, queue_fail_stuck(grpc_why(c)));
 	else if (long_poll_is_due(c, &o->poll))
 		read_election(c);
 }

@@ -60,3 +60,8 @@ void queue_read_first(struct operation *op, struct bytes prefix)
 	queue_put_first_step(&op->txn, prefix, 0);
 	operation_end(op);
 }
+
+enum grpc_code queue_fail_stuck(struct buf *why)
+{
+	return etcd_fail_with(why, GRPC_UNAVAILABLE, "this node is cut off; repeat the call on another");
+}

@@ -21,4 +21,7 @@ struct kv_record queue_next_record(struct reader *steps);
 /* Makes the operation a read of the first record. */
 void queue_read_first(struct operation *op, struct bytes prefix);
 
+/* The failure of a call that would wait on a stuck node. It needs no `hasleader`, because the queue moves on at the other nodes. */
+enum grpc_code queue_fail_stuck(struct buf *why);
+
 #endif

@@ -1,11 +1,28 @@
 #include "worker/replica/requests/passing/lag.h"
 
+#include <inttypes.h>
+#include <sys/param.h>
+
+#include "common/report/log.h"
+#include "worker/replica/base/nodes.h"
 #include "worker/replica/base/read_barrier.h"
+#include "worker/replica/base/slow_disk.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/requests/attempt.h"
 
 #define ASK_MS 100 /* between two questions of a full node */
 #define LASTING_ELECTIONS 2
+#define STUCK_ELECTIONS 20
+
+/* This follower's progress under the leader of one term. */
+struct headway {
+	uint64_t term;
+	uint64_t commit; /* the highest that the leader has named */
+	uint64_t reached; /* applied here, and the leader knows that this node has it */
+	struct instant heard; /* the last heartbeat */
+	struct span stalled;
+	bool is_stuck;
+};
 
 struct lag_watch {
 	enum lag lag;
@@ -13,6 +30,7 @@ struct lag_watch {
 	uint64_t goal; /* the lag ends when the state has this index; 0: none is known */
 	struct read_barrier barrier;
 	uint64_t asked_leader;
+	struct headway headway;
 };
 
 void lag_init(struct replica *r)
@@ -58,9 +76,71 @@ bool lag_blocks(const struct replica *r, uint64_t index)
 	       index > (space_of(r)->is_paused ? r->submitted : raft_view(r->raft).last.index);
 }
 
+static struct headway *update_headway(struct replica *r, uint64_t commit)
+{
+	struct headway *h = &r->lag->headway;
+	uint64_t term = raft_view(r->raft).term;
+
+	if (h->term != term)
+		*h = (struct headway){ .term = term, .heard = r->now };
+	h->commit = MAX(h->commit, commit);
+	return h;
+}
+
+static bool has_stalled_too_long(const struct replica *r, struct span stalled)
+{
+	struct span usual = { MAX(span_times(r->o.election, STUCK_ELECTIONS).ns, r->o.request.ns) };
+
+	return stalled.ns >= usual.ns && stalled.ns >= usual.ns + slow_disk_extension(r, usual).ns;
+}
+
+/* It has done all that it was given. A leader sends one image at a time, so this can last. */
+static bool awaits_its_turn(const struct replica *r)
+{
+	struct raft_view v = raft_view(r->raft);
+
+	return v.commit < r->lag->headway.commit && v.commit == r->meta.applied_index &&
+	       v.durable == v.last.index;
+}
+
+/* An append names the leader's commit index, but a heartbeat only as much of it as this node has acknowledged (C4). A leader
+ * whose probe gets no answer sends no more appends, so a node that cannot reach it must assume that it misses some. */
+void lag_note_heartbeat(struct replica *r, uint64_t commit, bool receives_image)
+{
+	struct headway *h = update_headway(r, commit);
+	const struct node *leader = node_find(r, raft_view(r->raft).leader);
+	uint64_t reached = MIN(commit, r->meta.applied_index);
+	bool passes_on = r->quarantined != NULL || lag_is_on(r);
+	bool is_behind = reached < h->commit && !receives_image && !passes_on && !awaits_its_turn(r);
+
+	if (reached > h->reached || (!is_behind && leader != NULL && leader->reachable)) {
+		h->stalled = span_ms(0);
+		h->is_stuck = false;
+	} else {
+		/* A pause of this process, or a time without a leader, is no evidence. */
+		h->stalled.ns += MIN(instant_between(h->heard, r->now).ns, r->o.election.ns);
+	}
+	h->reached = MAX(h->reached, reached);
+	h->heard = r->now;
+	if (h->is_stuck || !has_stalled_too_long(r, h->stalled))
+		return;
+	h->is_stuck = true;
+	log_warnx("hears the leader but makes no progress, so it ends its watches; check its disk and its "
+		  "connection to the leader applied=%" PRIu64 " acknowledged=%" PRIu64 " commit=%" PRIu64,
+	    r->meta.applied_index, commit, h->commit);
+}
+
+bool lag_is_stuck(const struct replica *r)
+{
+	const struct headway *h = &r->lag->headway;
+
+	return h->is_stuck && h->term == raft_view(r->raft).term && raft_view(r->raft).leader != 0;
+}
+
 /* Only the first commit index becomes the goal, because a goal that moved on with the leader might never be reached. */
 void lag_note_commit(struct replica *r, uint64_t commit)
 {
+	update_headway(r, commit);
 	if (r->lag->lag == LAG_NEW && r->lag->goal == 0)
 		r->lag->goal = commit;
 }

@@ -24,7 +24,12 @@ enum lag lag_now(const struct replica *r);
 enum lag lag_lasting(const struct replica *r);
 /* Will a full disk keep the state from reaching this committed index? */
 bool lag_blocks(const struct replica *r, uint64_t index);
+/* Has this follower long heard its leader without any progress, as when its disk hangs or its messages are lost? Clients that
+ * wait for changes must then go elsewhere. It is no lag, because the node may be unable to pass requests on (docs/decisions/0081). */
+bool lag_is_stuck(const struct replica *r);
 
+/* The leader has sent a heartbeat with this commit index. */
+void lag_note_heartbeat(struct replica *r, uint64_t commit, bool receives_image);
 /* The leader has sent entries or an image, and has committed this index. */
 void lag_note_commit(struct replica *r, uint64_t commit);
 /* Call it with each answer of raft_read(), before the requests get that. */

@@ -220,6 +220,12 @@ static void end_lagging(struct replica *r, struct watch *w)
 		    "this node has no disk space for the latest writes: watch on another node");
 }
 
+static void end_stuck(struct replica *r, struct watch *w)
+{
+	watch_end(
+	    r, w, ERR_NO_LEADER, "this node hears its leader but makes no progress: watch on another node");
+}
+
 /* A node without a cluster misses nothing. */
 static bool is_led(const struct replica *r)
 {
@@ -296,6 +302,8 @@ void watches_turn(struct replica *r)
 		watches_visit(r, end_outside);
 	if (lag_lasting(r) != LAG_NONE)
 		watches_visit(r, end_lagging);
+	if (lag_is_stuck(r))
+		watches_visit(r, end_stuck);
 	while ((w = TAILQ_FIRST(&all->stages[WATCH_NEW])) != NULL)
 		watch_open(r, w);
 	if (instant_passed(watches_deadline(r), r->now))

@@ -682,6 +682,80 @@ static void a_piece_from_beyond_this_nodes_revision_is_only_for_the_watch_that_a
 	expect_seen(2, 3, 0);
 }
 
+/* Time passes with heartbeats of a leader that knows this node to have `acknowledged`. */
+static void hear_leader(int seconds, uint64_t acknowledged)
+{
+	for (int i = 0; i < 4 * seconds; i++) {
+		alone_clear(a);
+		alone_raft(a, &(struct raft_message){ .type = RAFT_HEARTBEAT,
+				  .from = LEADER,
+				  .term = 2,
+				  .heartbeat.commit = acknowledged });
+		alone_pass(a, 250);
+	}
+}
+
+static void expect_stuck(bool is_stuck)
+{
+	assert_int_equal(seen[1].error, is_stuck ? ERR_NO_LEADER : ERR_OK);
+	assert_int_equal(replica_standing(a->replica).stuck, is_stuck);
+	assert_false(replica_standing(a->replica).leaderless);
+}
+
+static void a_node_that_applies_nothing_ends_its_watches_until_it_does(void **state)
+{
+	(void)state;
+	watch(1, 10, "k", 1, PLENTY);
+	a->state_waits = true;
+	replicate_puts(1, 0);
+	hear_leader(9, alone_view(a).commit);
+	expect_stuck(false);
+	hear_leader(2, alone_view(a).commit);
+	expect_stuck(true);
+	a->state_waits = false;
+	hear_leader(1, alone_view(a).commit);
+	watch(1, 10, "k", 1, PLENTY);
+	expect_stuck(false);
+}
+
+static void a_node_that_its_leader_does_not_hear_ends_its_watches(void **state)
+{
+	uint64_t acknowledged = alone_view(a).commit;
+
+	(void)state;
+	watch(1, 10, "k", 1, PLENTY);
+	for (int i = 0; i < 11; i++) {
+		replicate_puts(1, 0);
+		hear_leader(1, acknowledged);
+	}
+	expect_stuck(true);
+}
+
+static void an_idle_node_is_stuck_only_if_it_cannot_reach_its_leader(void **state)
+{
+	(void)state;
+	watch(1, 10, "k", 1, PLENTY);
+	hear_leader(30, alone_view(a).commit);
+	expect_stuck(false);
+	replica_on_unreachable(a->replica, LEADER, a->now);
+	hear_leader(11, alone_view(a).commit);
+	expect_stuck(true);
+}
+
+static void a_node_that_catches_up_or_waits_for_an_image_is_not_stuck(void **state)
+{
+	struct raft_message probe = { .type = RAFT_APPEND, .from = LEADER, .term = 2 };
+
+	(void)state;
+	watch(1, 10, "k", 1, PLENTY);
+	for (uint64_t index = 1; index < 5; index++)
+		hear_leader(8, index);
+	probe.append = (struct raft_append){ .prev_index = 1000, .prev_term = 2, .commit = 1000 };
+	alone_raft(a, &probe);
+	hear_leader(30, 4);
+	expect_stuck(false);
+}
+
 static void a_malformed_watch_is_refused(void **state)
 {
 	(void)state;
@@ -769,6 +843,14 @@ int main(void)
 		    a_stale_watch_needs_the_state_lane_only_for_the_past_and_behind_entries, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_watch_that_has_begun_gets_no_first_answer_and_what_it_has_missed, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_node_that_applies_nothing_ends_its_watches_until_it_does, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_node_that_its_leader_does_not_hear_ends_its_watches, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    an_idle_node_is_stuck_only_if_it_cannot_reach_its_leader, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_node_that_catches_up_or_waits_for_an_image_is_not_stuck, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_malformed_watch_is_refused, setup, teardown),
 		cmocka_unit_test_setup_teardown(metrics_show_a_slow_watch_until_it_is_gone, setup, teardown),
 	};
