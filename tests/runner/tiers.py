@@ -92,7 +92,7 @@ LONG_SYSTEM = ("repair", "image", "kills", "ipc_kills", "log_budget", "flow", "s
                "login_keys", "restore_missing", "etcd_installers", "etcd_spellings", "s3_ahead", "s3_dialects", "etcd_restored",
                "backup_check", "restore_histories", "standby_copies",
                "etcd_proof", "etcd_fixes", "peer_names", "etcd_peer_hosts", "first_node", "sandbox", "init_cluster")
-LONG_SYSTEM += ("checkup", "large_answers", "etcd_rarities", "install", "standby_disk")
+LONG_SYSTEM += ("checkup", "large_answers", "etcd_rarities", "install", "standby_disk", "stuck_follower")
 # System tests that fail when a leader changes or a start takes seconds, which a busy machine may bring about.
 ALONE = ("flow", "stalled_log", "locks")
 # Long system tests that are not about the device. Their nodes lie in memory if there is room, which takes a seventh less processor time.
