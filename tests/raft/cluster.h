@@ -53,6 +53,7 @@ struct node {
 	struct raft_fetch fetches[NODES_MAX];
 	size_t fetch_count;
 	bool stalled; /* its disk completes nothing by itself */
+	bool is_state_stuck; /* its core is not told what has been applied */
 	unsigned unheard; /* a set of bits: letters to these nodes are lost */
 	unsigned images; /* a set of bits: asked for, and not over */
 };

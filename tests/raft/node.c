@@ -321,7 +321,7 @@ void node_ready(struct cluster *c, struct node *n)
 		take_ready(c, n, &rd);
 		raft_advance(n->raft);
 	}
-	if (n->raft != NULL)
+	if (n->raft != NULL && !n->is_state_stuck)
 		raft_applied(n->raft, n->state.pos.index);
 }
 

@@ -27,6 +27,7 @@
  *	settle [IDS]		everything moves among these nodes until nothing does
  *	cut FROM TO | join FROM TO	letters this way are lost, those on their way too; or arrive again
  *	stall I | resume I	I's disk completes nothing but by persist; or as before
+ *	stick I | unstick I	I's state reports no progress; or as before
  *	quiet COMMAND ...	the same without its transcript
  *	propose I DATA | propose I bytes=N
  *	propose-config I [voters=IDS] [outgoing=IDS] [learners=IDS]
@@ -233,6 +234,11 @@ static void cmd_cut(struct cluster *c, const struct words *w)
 static void cmd_stall(struct cluster *c, const struct words *w)
 {
 	cluster_node(c, number(w, 1, 0))->stalled = w->at[0][0] == 's';
+}
+
+static void cmd_stick(struct cluster *c, const struct words *w)
+{
+	cluster_node(c, number(w, 1, 0))->is_state_stuck = w->at[0][0] == 's';
 }
 
 static void cmd_settle(struct cluster *c, const struct words *w)
@@ -560,6 +566,8 @@ static const struct {
 	{ "join", cmd_cut },
 	{ "stall", cmd_stall },
 	{ "resume", cmd_stall },
+	{ "stick", cmd_stick },
+	{ "unstick", cmd_stick },
 	{ "settle", cmd_settle },
 	{ "propose", cmd_propose },
 	{ "propose-config", cmd_propose_config },

@@ -20,6 +20,8 @@ static uint64_t lesser_index(uint64_t a, uint64_t b)
 
 static void hand_out(struct raft *r, const struct entry *e)
 {
+	if (e->type == ENTRY_WRITE)
+		r->standstill.doublings = 0;
 	entries_add(&r->to_apply, e);
 	raft_log_set_applied(&r->log, e->pos.index);
 }

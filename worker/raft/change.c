@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdlib.h>
 
+#include "worker/raft/append.h"
 #include "worker/raft/configs.h"
 #include "worker/raft/draft.h"
 #include "worker/raft/election.h"
@@ -38,25 +39,55 @@ static enum err propose_draft(
 	return e;
 }
 
-/* The answer to a heartbeat needs no disk. A member that is short of space is sent no writes, so it cannot be timed. */
-static bool is_storing(const struct raft *r, const struct progress *p, struct instant now)
-{
-	return is_answering(r, p, now) && (p->space != RAFT_SPACE_ENOUGH || !pace_is_overdue(r, p, now));
-}
-
-/* A majority of the new voters must answer, or the cluster could commit nothing afterwards (M13). A new leader gives them an
- * election timeout for that. */
-static enum err propose_voters(
-    struct raft *r, const struct raft_draft *d, struct instant now, struct raft_pos *pos)
+static struct quorum quorum_after(const struct raft_draft *d)
 {
 	struct quorum next = { 0 };
 
 	for (size_t i = 0; i < d->count; i++)
 		if (d->members[i].roles & RAFT_VOTER)
 			next.incoming.ids[next.incoming.count++] = d->members[i].incarnation;
-	if (quorum_passes(r, &next, now, true, is_storing))
-		return propose_draft(r, d, now, pos);
-	return quorum_is_heard(r, &next, now) ? ERR_CHANGING : ERR_NO_QUORUM;
+	return next;
+}
+
+/* The answer to a heartbeat needs no disk, so only a fresh entry shows who stores. Where full voters count, they must get it too. */
+static void hold_trial(struct raft *r, const struct voter_set *voters, struct instant now)
+{
+	if (instant_passed(r->trial.until, now)) {
+		if (raft_time_ms(r, now) > r->log.last_time_ms)
+			add_noop(r, raft_time_ms(r, now));
+		r->trial.index = r->log.last.index;
+	}
+	r->trial.until = instant_add(now, r->o.election);
+	for (size_t i = 0; i < voters->count && !r->quorum_has_space; i++)
+		raft_feed(r, voters->ids[i], r->trial.index);
+}
+
+/* A full voter counts only if writes are refused already. */
+static bool passes_trial(const struct raft *r, uint64_t stored, enum raft_space space)
+{
+	return stored >= r->trial.index && (space == RAFT_SPACE_ENOUGH || !r->quorum_has_space);
+}
+
+static bool is_storing(const struct raft *r, const struct progress *p, struct instant now)
+{
+	return is_answering(r, p, now) && passes_trial(r, p->match, p->space);
+}
+
+/* A majority of the remaining voters must store entries, or the cluster could commit nothing afterwards (M13). A new leader
+ * gives them an election timeout to answer. */
+static enum err propose_fewer_voters(
+    struct raft *r, const struct raft_draft *d, struct instant now, struct raft_pos *pos)
+{
+	const struct quorum next = quorum_after(d);
+
+	if (!quorum_is_heard(r, &next, now))
+		return ERR_NO_QUORUM;
+	r->now = now;
+	hold_trial(r, &next.incoming, now);
+	if (!quorum_passes(r, &next, now, passes_trial(r, r->log.durable, r->space), is_storing))
+		return ERR_CHANGING;
+	r->trial.until = now;
+	return propose_draft(r, d, now, pos);
 }
 
 /* ---- requested changes ---- */
@@ -189,7 +220,7 @@ static enum err remove_named(
 	/* Without voters nobody could ever add one again. */
 	if (draft_voters(&d) == 0)
 		return ERR_CONFLICT;
-	return voter ? propose_voters(r, &d, now, pos) : propose_draft(r, &d, now, pos);
+	return voter ? propose_fewer_voters(r, &d, now, pos) : propose_draft(r, &d, now, pos);
 }
 
 /* At level 0 a configuration contains only the addresses. */
@@ -317,6 +348,7 @@ static void promote(struct raft *r, struct instant now)
 	struct raft_member m;
 	struct raft_draft d;
 	struct raft_pos pos;
+	struct quorum next;
 
 	if (c->wanted_count == 0)
 		return; /* return early, because this runs for every message */
@@ -329,7 +361,10 @@ static void promote(struct raft *r, struct instant now)
 			return;
 		/* In the same joint change, it replaces the voter that has its name. */
 		drop_rivals(&d, &m, RAFT_VOTER | RAFT_LEARNER);
-		if (propose_voters(r, &d, now, &pos) == ERR_OK)
+		/* No trial is needed: the learner has just stored entries, and makes up for the larger majority. */
+		next = quorum_after(&d);
+		if (quorum_passes(r, &next, now, true, is_answering) &&
+		    propose_draft(r, &d, now, &pos) == ERR_OK)
 			return; /* one change at a time */
 	}
 }

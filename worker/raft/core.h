@@ -35,6 +35,8 @@ struct progress {
 	uint64_t id;
 	enum progress_state state;
 	uint64_t match, next; /* match < next */
+	struct instant matched; /* when `match` rose last */
+	unsigned failed_transfers;
 	bool paused; /* probing: an append has not been answered yet */
 	bool fetching;
 	bool down; /* there is no connection */
@@ -83,6 +85,25 @@ struct pace {
 	struct instant write_began, write_ended;
 	struct span write_took;
 	struct stall stall;
+};
+
+/* A wait for an index to rise. */
+struct index_wait {
+	bool is_on;
+	uint64_t index;
+	struct instant since;
+};
+
+struct standstill {
+	struct index_wait state, quorum;
+	struct instant offered; /* when this node last offered its leadership */
+	unsigned doublings; /* of the pause after that */
+};
+
+/* The entry that the remaining voters must store before a voter is removed (M13). */
+struct removal_trial {
+	uint64_t index;
+	struct instant until; /* it lapses then, unless the removal is asked for again */
 };
 
 struct ticket {
@@ -145,6 +166,8 @@ struct raft {
 	struct instant led_since;
 	uint64_t led_from_ms; /* log time at that moment */
 	struct thrift thrift;
+	struct removal_trial trial;
+	struct standstill standstill;
 
 	/* Transfer, §3.10. */
 	uint64_t transfer_to; /* 0: none under way */

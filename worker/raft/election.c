@@ -12,6 +12,7 @@
 #include "worker/raft/pace.h"
 #include "worker/raft/progress.h"
 #include "worker/raft/read.h"
+#include "worker/raft/standstill.h"
 #include "worker/raft/thrift.h"
 
 /* Elections (§3.4, §3.6.1, §6.2, §9.6). Only the become_* functions in this file change the role. */
@@ -83,7 +84,7 @@ static void start_leading(struct raft *r, struct instant now)
 		if (vote_of(r, r->peers[i].id) == VOTE_YES)
 			r->peers[i].confirmed = r->stood;
 	}
-	r->led_since = r->yield_at = now;
+	r->led_since = r->yield_at = r->trial.until = now;
 	r->quorum_has_space = true; /* until the members report otherwise */
 	r->led_from_ms = r->log.last_time_ms;
 	r->round = r->round_confirmed = 0;
@@ -363,6 +364,8 @@ void on_timeout_now(struct raft *r, const struct raft_message *m, struct instant
 {
 	if (r->role != RAFT_FOLLOWER || m->term != r->hard.term || m->from != r->leader || !is_voter(r) ||
 	    pace_is_stalled(r, now) || r->quarantined)
+		return;
+	if (standstill_is_shared(r, now))
 		return;
 	become_candidate(r, true, now);
 }

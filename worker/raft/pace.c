@@ -48,6 +48,7 @@ void pace_end_write(struct raft *r, struct instant now)
 
 void pace_note_match(struct progress *p, struct instant now)
 {
+	p->matched = now;
 	if (p->timed.index == 0 || p->match < p->timed.index)
 		return;
 	p->timed.index = 0;
@@ -76,12 +77,6 @@ struct span pace_patience(const struct raft *r, const struct progress *p, struct
 	int64_t ns = MIN(raft_write_time(r, now).ns, answer_time(p, now).ns);
 
 	return (struct span){ r->o.election.ns + MIN(2 * ns, span_ms(SHARED_DELAY_MS_MAX).ns) };
-}
-
-bool pace_is_overdue(const struct raft *r, const struct progress *p, struct instant now)
-{
-	return p->timed.index != 0 &&
-	       instant_passed(instant_add(p->timed.since, pace_patience(r, p, now)), now);
 }
 
 /* ---- a sync that is overdue ---- */

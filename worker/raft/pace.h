@@ -20,8 +20,6 @@ void pace_note_match(struct progress *p, struct instant now);
 
 /* How long to wait for this member to store entries: an election timeout, and more if its disk and this node's are both slow. */
 struct span pace_patience(const struct raft *r, const struct progress *p, struct instant now);
-/* Has the member left an entry unstored for longer than that? */
-bool pace_is_overdue(const struct raft *r, const struct progress *p, struct instant now);
 /* Is a sync overdue? Then this node starts no election, because its own vote would have to wait behind that sync. */
 bool pace_is_stalled(const struct raft *r, struct instant now);
 /* On a leader whose sync is overdue, returns a voter whose disk has proved to be better; otherwise NULL. May add a no-op. */

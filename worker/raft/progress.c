@@ -99,6 +99,12 @@ bool quorum_is_heard(const struct raft *r, const struct quorum *quorum, struct i
 	return quorum_passes(r, quorum, now, true, is_heard);
 }
 
+/* Equals take turns, because a voter may answer heartbeats and yet never take over. */
+static bool is_further(const struct progress *a, const struct progress *b)
+{
+	return a->match != b->match ? a->match > b->match : a->failed_transfers < b->failed_transfers;
+}
+
 struct progress *furthest(const struct raft *r, bool space)
 {
 	struct progress *best = NULL;
@@ -110,7 +116,7 @@ struct progress *furthest(const struct raft *r, bool space)
 			continue;
 		if (space && (!p->answered || p->space != RAFT_SPACE_ENOUGH))
 			continue;
-		if (best == NULL || p->match > best->match)
+		if (is_heard(r, p, r->now) && (best == NULL || is_further(p, best)))
 			best = p;
 	}
 	return best;

@@ -28,7 +28,7 @@ typedef bool progress_check(const struct raft *r, const struct progress *p, stru
 bool quorum_passes(
     const struct raft *r, const struct quorum *q, struct instant now, bool self, progress_check *check);
 bool quorum_is_heard(const struct raft *r, const struct quorum *q, struct instant now);
-/* Returns the most up-to-date connected voter except this node, or NULL. Voters that are about to leave the
+/* Returns the most up-to-date other voter that is connected and heard, or NULL. Voters that are about to leave the
  * configuration are excluded. `space`: only voters that have reported space on their disks. */
 struct progress *furthest(const struct raft *r, bool space);
 

@@ -16,6 +16,7 @@
 #include "worker/raft/replication.h"
 #include "worker/raft/space.h"
 #include "worker/raft/rounds.h"
+#include "worker/raft/standstill.h"
 #include "worker/raft/thrift.h"
 #include "worker/raft/transfer.h"
 
@@ -80,6 +81,8 @@ void raft_free(struct raft *r)
 
 static void tick_leader(struct raft *r, struct instant now)
 {
+	const struct progress *successor;
+
 	if (instant_passed(r->quorum_check_at, now)) {
 		r->quorum_check_at = instant_add(now, r->o.election);
 		/* A leader without a majority steps down, so that its clients can find the new one (§6.2, E7). */
@@ -91,6 +94,8 @@ static void tick_leader(struct raft *r, struct instant now)
 	if (!tick_transfer(r, now))
 		return;
 	tick_space(r, now);
+	if (!raft_is_handing_over(r) && (successor = standstill_seek_successor(r, now)) != NULL)
+		begin_transfer(r, successor, now);
 	thrift_tick(r, now);
 	if (instant_passed(instant_least(r->heartbeat_at, round_deadline(r)), now)) {
 		r->heartbeat_at = instant_add(now, r->o.heartbeat);
@@ -310,6 +315,7 @@ bool raft_ready(struct raft *r, struct raft_ready *rd)
 	}
 	gather_persist(r, rd);
 	gather_committed(r, rd);
+	standstill_watch(r);
 	rd->ticket = r->ticket_given;
 	rd->messages = r->messages.data;
 	rd->message_count = r->messages.count;

@@ -81,12 +81,21 @@ void drive_transfer(struct raft *r)
 	send_now(r, RAFT_TIMEOUT_NOW, p->id);
 }
 
+static void give_up_transfer(struct raft *r)
+{
+	struct progress *p = progress_of(r, r->transfer_to);
+
+	if (p != NULL)
+		p->failed_transfers++;
+	r->transfer_to = 0;
+}
+
 /* If the target is dead or lags, the transfer ends when its time is up, and this leader goes on (T2). Without a trusted
  * state it steps down instead. Returns false if it did. */
 bool tick_transfer(struct raft *r, struct instant now)
 {
 	if (r->transfer_to != 0 && instant_passed(r->transfer_until, now))
-		r->transfer_to = 0;
+		give_up_transfer(r);
 	if (r->transfer_to != 0 || !r->quarantined || !instant_passed(r->resign_at, now))
 		return yield_for_disk(r, now);
 	become_follower(r, r->hard.term, 0, now);

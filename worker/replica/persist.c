@@ -159,9 +159,23 @@ void persist_fini(struct replica *r)
 	free(r->persistence->held);
 }
 
+/* Says what is stuck, if anything is, when this leader tells a voter to take over. */
+static void log_standstill(const struct replica *r)
+{
+	struct span waited = raft_backlog(r->raft, r->now);
+	bool is_committed = raft_view(r->raft).commit > r->meta.applied_index;
+
+	if (waited.ns > r->o.election.ns)
+		log_warnx("offering the leadership to another voter: an entry has waited %lld ms %s",
+		    (long long)span_to_ms(waited),
+		    is_committed ? "to be applied on this node" : "for a majority to store it");
+}
+
 void send_messages(struct replica *r, const struct raft_message *messages, size_t count)
 {
 	for (size_t i = 0; i < count; i++) {
+		if (messages[i].type == RAFT_TIMEOUT_NOW)
+			log_standstill(r);
 		peer_meter_time(r, &messages[i]);
 		wire_put_u8(&r->frame, PEER_RAFT);
 		raft_message_put_lending(&r->frame, &r->frame_loans, &messages[i]);

@@ -300,8 +300,8 @@ static bool work_on_change(struct replica *r, const struct change_ask *a)
 		return false;
 	}
 	if (e == ERR_CHANGING && why == NULL && raft_may_change(r->raft))
-		why = xstrdup(
-		    "this change needs a voter that is behind, or whose disk hangs; see holdfastctl doctor");
+		why = xstrdup("this change needs a voter that is behind, or whose disk hangs or is full; see "
+			      "holdfastctl doctor");
 	m.error = (uint16_t)e;
 	m.index = pos.index;
 	m.text = bytes_text(why != NULL ? why : explain_refusal(e, (enum member_kind)c.kind));

@@ -95,6 +95,7 @@ static void m7_removed_leader_lets_another_stand(void **state)
 			  .term = alone_view(a).term,
 			  .heartbeat_answer.round = 1 });
 	change(a, 1, MEMBER_REMOVE, "n1", "");
+	alone_accept_all(a); /* the no-op that tries the disks */
 	alone_accept_all(a); /* joint */
 	assert_null(alone_answered(a, 1));
 	alone_accept_all(a);
