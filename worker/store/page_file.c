@@ -4,8 +4,10 @@
 #include <pthread.h>
 #include <stdint.h>
 #include <string.h>
+#include <sysexits.h>
 #include <unistd.h>
 
+#include "common/report/log.h"
 #include "worker/store/doublewrite.h"
 #include "worker/store/page_format.h"
 
@@ -38,8 +40,9 @@ struct page_file *page_file_find(int fd)
 	struct page_file *f;
 	struct stat st;
 
+	/* Taken for another file, it would bypass the pages that wait for their copies. */
 	if (fstat(fd, &st) == -1)
-		return NULL;
+		fatal(EX_OSERR, "cannot examine a file of the state");
 	pthread_mutex_lock(&lock);
 	LIST_FOREACH (f, &page_files, link)
 		if (f->device == st.st_dev && f->inode == st.st_ino)
