@@ -20,6 +20,7 @@ struct exporting {
 	const char *prefix;
 	struct buf after;
 	long long revision, keys, bytes;
+	long long unknown_ttls; /* in this run */
 	struct draft draft;
 	struct progress_bar bar;
 };
@@ -98,7 +99,7 @@ static json_t *read_whole_records(long long revision, const json_t *page)
 }
 
 /* Only the present has a time left. A key that has lost it since the export's revision gets the least. */
-static void add_remaining_ttl(json_t *record)
+static void add_remaining_ttl(struct exporting *x, json_t *record)
 {
 	struct query q = query_new("GET", "/v1/kv/");
 	struct buf key = { 0 };
@@ -112,6 +113,7 @@ static void add_remaining_ttl(json_t *record)
 	if (v.status != EXIT_ABSENT)
 		verdict_require(&v);
 	ms = strtoll(trip_header(v.trip, "Holdfast-TTL"), NULL, 10);
+	x->unknown_ttls += *trip_header(v.trip, "Holdfast-TTL") == '\0';
 	json_object_set_new(record, "ttl", json_sprintf("%lldms", MAX(ms, TTL_MS_LEAST)));
 	verdict_free(&v);
 	buf_free(&key);
@@ -126,7 +128,7 @@ static void export_records(struct exporting *x, const json_t *page)
 		json_object_del(record, "revision");
 		json_object_del(record, "found");
 		if (json_object_del(record, "expires") == 0)
-			add_remaining_ttl(record);
+			add_remaining_ttl(x, record);
 		doc_put(record, &lines);
 		buf_append_text(&lines, "\n");
 	}
@@ -183,6 +185,10 @@ int command_export(const struct call *call)
 		    *x.prefix != '\0' ? "; for all keys: holdfastctl export '' FILE" : "");
 		slash_hint_give_on_terminal(bytes_text(x.prefix));
 	}
+	if (x.unknown_ttls > 0)
+		remark("warning: %lld keys had a TTL that is no longer known, so they will expire a second "
+		       "after an import; revert --detach brings them back for good",
+		    x.unknown_ttls);
 	if (target.guessed)
 		remark("exported %lld keys to %s, revision %lld", x.keys, path, x.revision);
 	if (x.draft.is_stdout || target.guessed)

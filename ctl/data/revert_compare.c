@@ -103,7 +103,8 @@ static void plan_candidates(struct planning *g)
 	g->candidate_count = 0;
 }
 
-/* The arguments are the key's records in both listings. One may be NULL. */
+/* The arguments are the key's records in both listings. One may be NULL. A backup has keys that the user's grants hide from
+ * the listing, and only a read tells those from absent ones. */
 static void add_candidate(struct planning *g, const json_t *old, json_t *present)
 {
 	bool is_unshown_deletion = old == NULL && g->deletions++ >= g->plan->shown_deletions;
@@ -112,7 +113,7 @@ static void add_candidate(struct planning *g, const json_t *old, json_t *present
 	    (struct candidate){ .name = revert_copy_name(old != NULL ? old : present),
 		    .listed = is_unshown_deletion ? json_incref(present) : NULL,
 		    .gets_old = old != NULL && g->past == NULL,
-		    .gets_present = present != NULL && !is_unshown_deletion };
+		    .gets_present = (present != NULL || g->past != NULL) && !is_unshown_deletion };
 	if (g->candidate_count == READ_KEYS_MOST)
 		plan_candidates(g);
 }

@@ -193,6 +193,13 @@ void source_close(struct source *s)
 		remark("all values look like base64, but were imported as they are; if they come from "
 		       "Consul, repeat it with --format "
 		       "consul, or name the member value64");
+	if (s->has_etcd_entries && !s->has_etcd_values && !option_given(OPT_FORMAT))
+		remark("warning: all values were imported as empty; if etcdctl ran with --keys-only, undo "
+		       "this with holdfastctl revert");
+	if (s->overrules_format)
+		remark("warning: --format %s was not applied to entries with fields of another format; keep "
+		       "only key and value",
+		    option_text(OPT_FORMAT));
 	input_text_close(&s->in);
 	entry_cutter_fini(&s->cutter);
 	buf_free(&s->document.array);
@@ -260,6 +267,18 @@ static enum entry_form choose_item_form(const struct source *s, struct bytes tex
 	return s->form;
 }
 
+static json_t *read_source_item(struct source *s, struct bytes text, uint64_t line, struct buf *why)
+{
+	const enum entry_form form = choose_item_form(s, text);
+	/* Neither of these two decodes key or value. */
+	const enum entry_form coding = form == ENTRY_HOLDFAST ? ENTRY_PLAIN : form;
+
+	s->has_etcd_entries |= form == ENTRY_ETCD;
+	s->has_etcd_values |= form == ENTRY_ETCD && json_find_member(text, "value").size > 0;
+	s->overrules_format |= option_given(OPT_FORMAT) && form != s->form && coding != s->form;
+	return entry_read(text, line, form, why);
+}
+
 /* Holdfast writes flags as a string. */
 static bool may_be_entry_of_consul(struct bytes text)
 {
@@ -288,7 +307,7 @@ static json_t *read_source_line(struct source *s, struct bytes text, long long n
 		buf_append_text(why, " may be an entry of Consul, with its value in base64: add --format "
 				     "consul if so, and --format plain if not");
 	else
-		put = entry_read(text, (uint64_t)number, choose_item_form(s, text), why);
+		put = read_source_item(s, text, (uint64_t)number, why);
 	if (put == NULL && json_begins_with(text, '{') && !json_scan_object(&(struct json_scan){ 0 }, text))
 		buf_append_text(why, "; an object must end on the line where it begins");
 	else if (put == NULL && unicode_find_hidden(text, &hidden))
@@ -297,10 +316,10 @@ static json_t *read_source_line(struct source *s, struct bytes text, long long n
 	return put;
 }
 
-static json_t *read_source_entry(const struct source *s, struct buf *why)
+static json_t *read_source_entry(struct source *s, struct buf *why)
 {
 	const struct bytes key = json_find_member(s->item, "key");
-	json_t *put = entry_read(s->item, s->cutter.entry_line, choose_item_form(s, s->item), why);
+	json_t *put = read_source_item(s, s->item, s->cutter.entry_line, why);
 
 	if (put == NULL && key.size > 0)
 		buf_printf(

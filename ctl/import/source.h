@@ -20,6 +20,7 @@ struct source {
 	struct text_input in;
 	enum entry_form form; /* of bare entries; ENTRY_BARE for lines without --format */
 	struct guess lines; /* about the lines so far */
+	bool has_etcd_entries, has_etcd_values, overrules_format; /* so far */
 	struct document document;
 	struct entry_cutter cutter;
 	struct bytes piece; /* what the cutter has not taken yet */
@@ -34,7 +35,7 @@ bool source_next(struct source *s, struct buf *why);
 json_t *source_read(struct source *s, long long number, struct buf *why);
 /* Call it when an item is refused. Says so if --format would help. */
 void source_suggest_format(const struct source *s);
-/* Warns if the lines seem to have been in base64. */
+/* Warns if the input seems to have been misread. */
 void source_close(struct source *s);
 
 #endif

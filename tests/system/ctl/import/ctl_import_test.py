@@ -200,3 +200,19 @@ def test_other_files_are_named(ctl):
     ctl("del a")
     assert "holdfastd --restore" in refusal(ctl, b"", "own")
     assert "holdfastctl import" in ctl("backup --verify export", 10).err
+
+
+@pytest.mark.parametrize("shape", ["[{}]", "{}\n"], ids=["array", "lines"])
+def test_entries_of_etcd_that_jq_has_changed_are_not_misread_in_silence(ctl, shape):
+    def said(flags, **entry):
+        return ctl(f"import {flags} -", stdin=shape.format(json.dumps({"key": b64("k"), "mod_revision": 2, **entry})).encode()).err
+
+    assert "--keys-only" in said("") and "was not applied" in said("--format plain", value="prod")
+    assert said("", value=b64("v")) == said("--format etcd") == ""
+
+
+def test_an_export_of_the_past_names_the_ttls_that_it_cannot_know(ctl):
+    revision = [ctl.json(f"put --ttl 24h {key} v")["revision"] for key in ("kept", "deleted", "permanent")][-1]
+    assert ctl(f"export --revision {revision}").err == ""
+    ctl("del deleted"), ctl("put permanent v")
+    assert "2 keys had a TTL that is no longer known" in ctl(f"export --revision {revision}").err

@@ -159,3 +159,15 @@ def test_revert_brings_a_pattern_back_behind_a_compaction(nodes):
     assert [ctl.json("get r/pods/shop/a")[name] for name in ("value64", "content_type")] == [before["value64"], "image/png"]
     assert "--all" in ctl(f"{revert} --to 2 '*'", status=2).err and "newest point" in ctl(f"{revert} --to 999 a", status=8).err
     assert "no key matches" in ctl(f"{revert} --to 2 r/").err and "only --from" in ctl("revert --to 2 a b", status=2).err
+
+
+def test_revert_takes_no_key_for_absent_that_the_grants_hide(nodes):
+    target = Target(nodes)
+    ctl, node = ready(nodes, **target.options)
+    put(node, "app/own/k")
+    revision, _ = ship(node, "app/hidden")
+    ctl("del app/own/k")
+    token = Api(node).protect().principal("user", "read,write keys app/own/")
+    revert = f"revert --from {target.url} --to {revision} --dry-run --prefix"
+    assert "hidden" not in ctl(f"{revert} app/", status=7, HOLDFAST_TOKEN=token).out
+    assert "app/own/k" in ctl(f"{revert} app/own/", HOLDFAST_TOKEN=token).out
