@@ -3,6 +3,8 @@
 #include "common/tls/tls.h"
 #include "daemon/credentials.h"
 
+#define LAST_CHANCE_S 3600
+
 static void swap_file_contents(struct conf *a, struct conf *b)
 {
 	const struct conf_option *o;
@@ -28,12 +30,20 @@ static void refuse_certificates(struct certificate_poll *p, struct buf *why)
 	buf_append(&p->refusal, buf_bytes(why));
 }
 
-/* All nodes get their new files at once, and nobody may be watching. */
+static bool expires_soon(const struct conf_file *f)
+{
+	const struct tls_validity v = tls_validity(f);
+
+	return v.until != 0 && v.until - time(NULL) < LAST_CHANCE_S;
+}
+
+/* All nodes get their new files at once, and nobody may be watching. But a doubt may be wrong, whereas an expiry is certain. */
 static bool raises_doubt(const struct conf *found, const struct conf *running, struct buf *why)
 {
-	const char *doubt = tls_doubt_own_names(found);
+	const char *doubt = tls_doubt_own_names(found, running);
 
-	if (doubt == NULL || tls_doubt_own_names(running) != NULL)
+	if (doubt == NULL || expires_soon(&running->peer_tls_certificate) ||
+	    expires_soon(&running->peer_tls_client_certificate))
 		return false;
 	buf_printf(why,
 	    "other nodes may refuse the new peer certificate, because %s; a reload loads it anyway", doubt);

@@ -167,21 +167,44 @@ static bool names_advertised_host(const struct conf *c, X509 *own)
 	       tls_names_by_wildcard(own, bytes_text(a.host)) || tls_names_any(own, c->peer_tls_names);
 }
 
-const char *tls_doubt_own_names(const struct conf *c)
+enum name_doubt { DOUBT_SERVER_NAMES, DOUBT_CALLER_NAMES, DOUBT_SERVER_HOST, DOUBT_CALLER_HOST, NAME_DOUBTS };
+
+static const char *doubt_allowed_names(const struct tls_policy *p, X509 *own)
 {
-	const char *doubt = NULL;
+	const int verdict = tls_policy_judge_names(p, own);
+
+	return verdict == X509_V_OK ? NULL : tls_policy_explain(verdict);
+}
+
+static void list_name_doubts(const struct conf *c, const char *out[static NAME_DOUBTS])
+{
+	static const char no_host[] = "it does not name the host of this node's configured peer URL";
+	X509 *server, *caller;
 	struct tls *t;
-	int verdict;
 
 	if (c->peer_secret_file.path[0] != '\0' || c->peer_tls_self_signed || (t = tls_for_peers(c)) == NULL)
-		return NULL;
-	verdict = tls_policy_judge_names(&t->dialing->policy, SSL_CTX_get0_certificate(t->ctx));
-	if (verdict == X509_V_OK && !c->peer_tls_anonymous_callers)
-		verdict = tls_policy_judge_names(&t->policy, SSL_CTX_get0_certificate(t->dialing->ctx));
-	if (verdict != X509_V_OK)
-		doubt = tls_policy_explain(verdict);
-	else if (c->peer_tls_by_address && !names_advertised_host(c, SSL_CTX_get0_certificate(t->ctx)))
-		doubt = "it does not name the host of this member's peer URL";
+		return;
+	server = SSL_CTX_get0_certificate(t->ctx);
+	caller = SSL_CTX_get0_certificate(t->dialing->ctx);
+	out[DOUBT_SERVER_NAMES] = doubt_allowed_names(&t->dialing->policy, server);
+	if (!c->peer_tls_anonymous_callers)
+		out[DOUBT_CALLER_NAMES] = doubt_allowed_names(&t->policy, caller);
+	if (c->peer_tls_by_address && !names_advertised_host(c, server))
+		out[DOUBT_SERVER_HOST] = no_host;
+	if (c->peer_tls_by_address && !c->peer_tls_anonymous_callers && !c->peer_tls_any_caller &&
+	    tls_names_some_host(caller) && !names_advertised_host(c, caller))
+		out[DOUBT_CALLER_HOST] = no_host;
 	tls_unref(t);
-	return doubt;
+}
+
+const char *tls_doubt_own_names(const struct conf *c, const struct conf *running)
+{
+	const char *now[NAME_DOUBTS] = { 0 }, *before[NAME_DOUBTS] = { 0 };
+
+	list_name_doubts(c, now);
+	list_name_doubts(running, before);
+	for (size_t i = 0; i < NAME_DOUBTS; i++)
+		if (now[i] != NULL && before[i] == NULL)
+			return now[i];
+	return NULL;
 }

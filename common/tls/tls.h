@@ -31,8 +31,8 @@ enum err tls_check(const struct conf *c, struct buf *why);
 /* After tls_check(): would nodes with the same options accept the certificates that this one shows them? Errors are as there. */
 enum err tls_check_own_certificates(const struct conf *c, struct buf *why);
 /* Why such nodes would refuse their names, or NULL. It is only a doubt, because the others may allow other names, or dial another
- * address. Static memory. */
-const char *tls_doubt_own_names(const struct conf *c);
+ * address. So one that holds for the running configuration too does not count. Static memory. */
+const char *tls_doubt_own_names(const struct conf *c, const struct conf *running);
 /* Logs an error for each certificate of the configuration that works with etcd, but would not here. */
 void tls_report_unlike_etcd(const struct conf *c);
 /* Does this node also accept the certificates that only Go's rules allow (chain.h)? */

@@ -76,3 +76,14 @@ def test_a_renewal_that_would_part_the_nodes_waits_for_a_reload(nodes, rule, nam
     assert put(leader_of(cluster), "a")
     assert "not reloaded" not in node.hang_up()
     node.wait_log(f"warning: other nodes may refuse.*{doubt}")
+
+
+@pytest.mark.parametrize("days, verdict", [(90, "not loaded"), (0.02, "loaded")], ids=["held back", "last hour"])
+def test_a_callers_certificate_that_loses_its_host_is_doubted_beside_an_older_doubt(nodes, days, verdict):
+    authority = Authority(nodes)
+    caller = authority.issue("127.0.0.1", days=days)
+    node = nodes.node(supervisor_certificate_poll="100ms", peer_tls_by_address="yes", peer_tls_allowed_cn="others",
+                      peer_tls_client_certificate=caller, peer_tls_client_key=caller)
+    assert "may refuse" not in with_certificate(node, authority).start().log()
+    authority.issue("127.0.0.9", path=caller)
+    node.wait_log(f"certificates were {verdict}")

@@ -171,3 +171,12 @@ def test_revert_takes_no_key_for_absent_that_the_grants_hide(nodes):
     revert = f"revert --from {target.url} --to {revision} --dry-run --prefix"
     assert "hidden" not in ctl(f"{revert} app/", status=7, HOLDFAST_TOKEN=token).out
     assert "app/own/k" in ctl(f"{revert} app/own/", HOLDFAST_TOKEN=token).out
+
+
+def test_a_restore_says_if_it_opens_the_cluster(nodes):
+    ctl, node = ready(nodes)
+    ctl("backup open")
+    ctl("backup closed", HOLDFAST_TOKEN=Api(node).protect().headers["Authorization"].split()[1])
+    said = [offline(nodes.node(f"r{n}", **options), "--restore", f"{nodes.directory}/{file}")
+            for n, (file, options) in enumerate([("open", {}), ("closed", {}), ("open", {"access_first_admin": "a"})])]
+    assert [(status, "access control is off" in text) for status, text in said] == [(0, True), (0, False), (0, False)]
