@@ -15,9 +15,10 @@ struct ballast {
 	struct disk *disk;
 	struct disk_file *file;
 	uint64_t bytes; /* the full size */
-	pthread_mutex_t lock; /* protects `held` and `told` */
+	pthread_mutex_t lock; /* protects the next three */
 	uint64_t held;
 	bool told;
+	bool was_needed; /* a write has taken a part */
 	atomic_bool patient;
 };
 
@@ -38,6 +39,7 @@ static bool give_part(struct ballast *b)
 		    (unsigned long long)b->held);
 	b->held = left;
 	b->told = false;
+	b->was_needed = true;
 	return true;
 }
 
@@ -54,7 +56,7 @@ static bool relieve_disk(struct disk_relief *r)
 	pthread_mutex_unlock(&b->lock);
 	if (tell)
 		log_errorx("the filesystem is full and the ballast is used up: writes wait until there is "
-			   "free space");
+			   "free space; if df shows some, check inodes (df -i) and disk quotas");
 	if (given || !patient)
 		return given;
 	/* Without the lock, so that other threads can go on. */
@@ -145,6 +147,10 @@ enum err ballast_look(struct ballast *b, uint64_t spare, struct ballast_space *o
 		e = make_whole(b);
 		if (e == ERR_OK)
 			e = disk_space(b->disk, &out->free);
+		/* If the refill has failed, a quota hides behind the free space. But a node whose writes all fit goes
+		 * on, even if its quota is too small for a ballast. */
+		if (b->was_needed && b->held < b->bytes)
+			out->free = 0;
 	}
 	out->held = b->held;
 	pthread_mutex_unlock(&b->lock);

@@ -109,6 +109,36 @@ static void it_is_made_whole_again_when_there_is_space(void **state)
 	fake_disk_free(f);
 }
 
+static enum err report_plenty(struct disk *d, uint64_t *out)
+{
+	(void)d;
+	*out = 100 * BALLAST;
+	return ERR_OK;
+}
+
+static void a_hidden_quota_counts_once_a_write_has_met_it(void **state)
+{
+	struct fake_disk *f = fake_disk_new();
+	struct disk_ops ops = *fake_disk_of(f)->ops;
+	struct disk_file *other;
+	struct ballast *b = open_on(f, &other);
+
+	(void)state;
+	ops.space = report_plenty;
+	fake_disk_of(f)->ops = &ops;
+	fake_disk_set_free(f, BALLAST - 1);
+	assert_int_equal(look(b, 0).free, 100 * BALLAST);
+	fake_disk_set_free(f, BALLAST);
+	assert_int_equal(look(b, 0).held, BALLAST);
+	assert_int_equal(grow(other, 1), ERR_OK);
+	assert_int_equal(look(b, 0).free, 0);
+	fake_disk_set_free(f, PART);
+	assert_int_equal(look(b, 0).free, 100 * BALLAST);
+	disk_close(&other);
+	ballast_close(b);
+	fake_disk_free(f);
+}
+
 static void another_life_finds_what_is_left(void **state)
 {
 	struct fake_disk *f = fake_disk_new();
@@ -165,6 +195,7 @@ int main(void)
 		cmocka_unit_test(it_is_made_only_where_enough_stays_free),
 		cmocka_unit_test(it_gives_way_part_by_part_to_a_write),
 		cmocka_unit_test(it_is_made_whole_again_when_there_is_space),
+		cmocka_unit_test(a_hidden_quota_counts_once_a_write_has_met_it),
 		cmocka_unit_test(another_life_finds_what_is_left),
 		cmocka_unit_test(a_patient_write_waits_for_space),
 	};
