@@ -309,6 +309,25 @@ static void refuse_foreign_data(const char *path, const struct user *u)
 		refuse_foreign(path, "data", is_own_data, NULL, u);
 }
 
+/* `cp -a OLD NEW` puts the data one level down if NEW exists. Instances nest in the same way, so this is no error. */
+static void warn_of_nested_data(const char *path)
+{
+	DIR *d = conf_input_has_identity(path) ? NULL : opendir(path);
+	const struct dirent *e;
+
+	while (d != NULL && (e = readdir(d)) != NULL) {
+		char *below = xasprintf("%s/%s", path, e->d_name);
+
+		if (e->d_name[0] != '.' && conf_input_has_identity(below))
+			log_warnx("%s holds no node's data, but %s does; if that belongs to this node, "
+				  "stop the node and use it as the data directory",
+			    path, below);
+		free(below);
+	}
+	if (d != NULL)
+		closedir(d);
+}
+
 void datadir_check(const struct conf *c, const struct user *u)
 {
 	refuse_foreign_data(c->node_data, u);
@@ -325,6 +344,7 @@ int datadir_open(const char *path, const struct user *u)
 	sync_name(path, make_private_dir(path, "data", u));
 	name = xasprintf("%s/lock", path);
 	user_become(u);
+	warn_of_nested_data(path);
 	/* A link is never followed, because the file is overwritten. */
 	if (u->etcd_data != NULL && lstat(name, &st) == 0 && S_ISLNK(st.st_mode) && unlink(name) == 0)
 		log_warnx("%s was a symbolic link, and is replaced by a file", name);

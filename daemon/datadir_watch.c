@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/mem.h"
+#include "common/os/emptied.h"
 #include "common/os/thread.h"
 #include "common/report/log.h"
 
@@ -66,6 +67,7 @@ static void *watch_directory(void *arg)
 	for (bool was_missing = false; !is_displaced(w); poll(&w->mounts, 1, WATCH_EVERY_MS)) {
 		const bool is_missing = is_path_missing(w->path);
 
+		emptied_refuse(w->fd, ".", w->path);
 		if (is_missing && !was_missing)
 			log_errorx("the data directory %s was moved or removed, so a restart would not find "
 				   "the data",

@@ -1,3 +1,4 @@
+#include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sysexits.h>
@@ -7,6 +8,7 @@
 #include "common/net/addr.h"
 #include "common/net/binding.h"
 #include "common/os/lane_thread.h"
+#include "common/os/emptied.h"
 #include "common/os/owner.h"
 #include "common/os/processors.h"
 #include "common/report/log.h"
@@ -434,6 +436,8 @@ static void on_peer_bound(void *arg)
 	c->disk = disk_posix_new(w->conf->node_data);
 	if (c->disk == NULL)
 		fatalx(EX_CONFIG, "there is no data directory %s", w->conf->node_data);
+	/* A restarted worker would found an empty cluster there. */
+	emptied_refuse(AT_FDCWD, w->conf->node_data, w->conf->node_data);
 	worker_must(ballast_open(&c->ballast, c->disk, replica_ballast_bytes(w->conf->log_segment)),
 	    "look for the ballast in", w->conf->node_data);
 	c->tables = make_store(c);

@@ -1,12 +1,13 @@
 """What a new data or run directory may hold."""
 
 import os
+import signal
 import subprocess
 
 import pytest
 import requests
 
-from nodes import PATIENCE, is_alive, wait_until
+from nodes import PATIENCE, is_alive, kill_those, wait_until
 
 COMPANIONS = [".gitkeep", ".keep", ".DS_Store", ".snapshot/x", "lost+found/x", "README", "notes.txt", "holdfast.conf", "conf.d/a.conf"]
 COMPANIONS += ["node.pem", "peer.secret", "nohup.out", "n1.log", "n1.pid"]
@@ -88,3 +89,42 @@ def test_a_node_survives_a_rename_until_another_directory_takes_the_name(nodes):
     write(node, "after")
     os.mkdir(node.data)
     expect_stop(node, pids)
+
+
+@pytest.mark.parametrize("command", ["rm -r $0", "rm -r $0/*", "mkdir $0.new; mv $0/* $0.new"])
+def test_a_node_stops_when_its_files_are_taken_away(nodes, command):
+    node = nodes.node().start()
+    write(node, "before")
+    pids = node.pids()
+    node.freeze()
+    subprocess.run(["sh", "-ec", command, node.data], check=True)
+    # The workers stay frozen, so that none of them misses a file first.
+    node.signal(signal.SIGCONT)
+    status = node.wait_exit()
+    kill_those(pids[1:])
+    assert status == 73 and "were deleted or moved away" in node.log()
+
+
+def test_a_restarted_worker_founds_no_cluster_in_an_emptied_directory(nodes):
+    node = nodes.node(node_run=os.path.join(nodes.directory, "run")).start()
+    write(node, "before")
+    node.signal(signal.SIGSTOP, "consensus")
+    worker = node.workers()["consensus"]
+    # The supervisor's next check comes a second after this message.
+    os.rename(node.data, node.data + ".moved")
+    node.wait_log("was moved or removed")
+    subprocess.run(["sh", "-ec", "rm -r $0.moved/*; mv $0.moved $0", node.data], check=True)
+    kill_those([worker])
+    assert node.wait_exit() == 73 and not os.listdir(node.data)
+
+
+def test_a_first_start_points_to_data_that_lies_one_level_down(nodes):
+    node = nodes.node().start()
+    write(node, "before")
+    assert node.stop() == 0 and "holds no node's data" not in node.log()
+    os.rename(node.data, node.data + ".old")
+    os.renames(node.data + ".old", node.data + "/holdfast")
+    for warnings in 1, 0:
+        write(node.start(), "after")
+        assert node.stop() == 0
+        assert node.log().count(f"holds no node's data, but {node.data}/holdfast does") == warnings

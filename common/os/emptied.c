@@ -1,0 +1,32 @@
+#include "common/os/emptied.h"
+
+#include <errno.h>
+#include <stdbool.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <sysexits.h>
+
+#include "common/mem.h"
+#include "common/report/log.h"
+
+static bool lacks_file(int at, const char *directory, const char *name)
+{
+	char *path = xasprintf("%s/%s", directory, name);
+	struct stat st;
+	const bool lacks = fstatat(at, path, &st, 0) == -1 && errno == ENOENT;
+
+	free(path);
+	return lacks;
+}
+
+void emptied_refuse(int at, const char *path, const char *name)
+{
+	/* Even a new node has its lock. But people delete lock files, and a repair sets the identity aside. */
+	if (lacks_file(at, path, "lock") && lacks_file(at, path, "repair") &&
+	    lacks_file(at, path, "identity"))
+		fatalx(EX_CANTCREAT,
+		    "the files in %s were deleted or moved away, so the node stops; a copy may lack the "
+		    "latest writes. "
+		    "Stop a node before you move its data",
+		    name);
+}
