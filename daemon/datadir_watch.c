@@ -8,7 +8,6 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sysexits.h>
 #include <unistd.h>
 
 #include "common/mem.h"
@@ -60,27 +59,32 @@ static bool is_displaced(const struct watched_directory *w)
 	return has_stayed(w) && is_path_missing(w->place) && has_stayed(w);
 }
 
+static bool notice_loss(const struct watched_directory *w)
+{
+	if (!is_displaced(w))
+		return emptied_notice(w->fd, ".", w->path);
+	log_errorx(
+	    "the data directory %s was replaced or hidden by a mount, so the node stops; its latest writes "
+	    "are in the former directory. Mount volumes before the node starts (systemd: RequiresMountsFor=)",
+	    w->path);
+	return true;
+}
+
 static void *watch_directory(void *arg)
 {
 	struct watched_directory *w = arg;
 
-	for (bool was_missing = false; !is_displaced(w); poll(&w->mounts, 1, WATCH_EVERY_MS)) {
+	for (bool was_missing = false; !notice_loss(w); poll(&w->mounts, 1, WATCH_EVERY_MS)) {
 		const bool is_missing = is_path_missing(w->path);
 
-		emptied_refuse(w->fd, ".", w->path);
 		if (is_missing && !was_missing)
 			log_errorx("the data directory %s was moved or removed, so a restart would not find "
 				   "the data",
 			    w->path);
 		was_missing = is_missing;
 	}
-	/* Not an orderly stop, whose last writes could go to the other directory. Nor a status that systemd restarts after: only the
-	 * operator knows which data is right. */
-	fatalx(EX_CANTCREAT,
-	    "the data directory %s was replaced or hidden by a mount, so the node stops; its latest writes "
-	    "are in the "
-	    "former directory. Mount volumes before the node starts (systemd: RequiresMountsFor=)",
-	    w->path);
+	kill(getpid(), DATADIR_LOST_SIGNAL);
+	return NULL;
 }
 
 void datadir_watch(const char *path, const struct user *u)

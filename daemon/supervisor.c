@@ -16,6 +16,7 @@
 #include "daemon/backup_keys.h"
 #include "daemon/conf_report.h"
 #include "daemon/credentials.h"
+#include "daemon/datadir_watch.h"
 #include "daemon/key_upkeep.h"
 #include "daemon/volume_fit.h"
 #include "daemon/workers.h"
@@ -29,6 +30,7 @@
 #define CHECK_MAX span_ms(3000)
 #define STATUS_BYTES 512
 #define STOPPING "the node is stopping; its log says why"
+#define LINGERING "the node serves nothing until it is restarted; check its data directory first"
 /* How much more time systemd is asked for, while a start or stop makes progress. */
 #define EXTENSION span_ms(30000)
 
@@ -53,6 +55,7 @@ struct supervisor {
 	enum phase phase;
 	int status; /* the exit status */
 	int stop_signal; /* 0: none has come */
+	bool lingers; /* after its workers have ended, until it is told to stop */
 	struct loop_timer *check;
 	struct instant check_due;
 	struct key_upkeep keys;
@@ -209,6 +212,47 @@ static void on_stop_signal(void *arg, int number)
 		s->phase = KILLING;
 		workers_kill(&s->workers);
 	}
+}
+
+static sigset_t block_stop_signals(void)
+{
+	sigset_t set;
+
+	sigemptyset(&set);
+	sigaddset(&set, SIGTERM);
+	sigaddset(&set, SIGINT);
+	sigprocmask(SIG_BLOCK, &set, NULL);
+	return set;
+}
+
+/* The last writes of an orderly stop could go to the other directory. And an automatic restart would serve that one, so the
+ * supervisor stays. Under a watchdog it cannot, but Holdfast's units do not restart after this status. */
+static void on_data_lost(void *arg, int number)
+{
+	struct supervisor *s = arg;
+	/* A standby serves nobody, and fetches its data again. */
+	const bool is_standby = s->workers.consensus.role != IPC_CONSENSUS;
+
+	(void)number;
+	if ((s->lingers = s->phase <= RUNNING && !s->watched && !is_standby)) {
+		log_errorx(LINGERING);
+		notify_status(LINGERING);
+	}
+	s->status = is_standby ? EX_UNAVAILABLE : EX_CANTCREAT;
+	s->phase = KILLING;
+	block_stop_signals();
+	key_upkeep_stop(&s->keys);
+	workers_dismiss(&s->workers);
+	workers_kill(&s->workers);
+	proceed(s);
+}
+
+static void linger(void)
+{
+	const sigset_t set = block_stop_signals();
+
+	signal(SIGHUP, SIG_IGN);
+	sigwait(&set, &(int){ 0 });
 }
 
 /* --- another configuration --- */
@@ -506,6 +550,7 @@ int supervise(struct conf *conf, char **argv)
 		loop_signal_new(s.loop, SIGINT, on_stop_signal, &s),
 		loop_signal_new(s.loop, SIGHUP, on_reload_signal, &s),
 		loop_signal_new(s.loop, SIGCHLD, on_child_signal, &s),
+		loop_signal_new(s.loop, DATADIR_LOST_SIGNAL, on_data_lost, &s),
 	};
 
 	s.env = (struct child_env){ .loop = s.loop,
@@ -537,6 +582,8 @@ int supervise(struct conf *conf, char **argv)
 	for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
 		loop_signal_free(signals[i]);
 	loop_free(s.loop);
+	if (s.lingers)
+		linger();
 	if (etcd_mode_has(s.conf, ETCD_MODE_EXIT_STATUS))
 		s.status = end_as_etcd(&s);
 	conf_free(s.conf);

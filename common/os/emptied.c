@@ -1,10 +1,8 @@
 #include "common/os/emptied.h"
 
 #include <errno.h>
-#include <stdbool.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sysexits.h>
 
 #include "common/mem.h"
 #include "common/report/log.h"
@@ -19,14 +17,14 @@ static bool lacks_file(int at, const char *directory, const char *name)
 	return lacks;
 }
 
-void emptied_refuse(int at, const char *path, const char *name)
+bool emptied_notice(int at, const char *path, const char *name)
 {
 	/* Even a new node has its lock. But people delete lock files, and a repair sets the identity aside. */
-	if (lacks_file(at, path, "lock") && lacks_file(at, path, "repair") &&
-	    lacks_file(at, path, "identity"))
-		fatalx(EX_CANTCREAT,
-		    "the files in %s were deleted or moved away, so the node stops; a copy may lack the "
-		    "latest writes. "
-		    "Stop a node before you move its data",
-		    name);
+	if (!lacks_file(at, path, "lock") || !lacks_file(at, path, "repair") ||
+	    !lacks_file(at, path, "identity"))
+		return false;
+	log_errorx("the files in %s were deleted or moved away, so the node stops; a copy may lack the "
+		   "latest writes. Stop a node before you move its data",
+	    name);
+	return true;
 }

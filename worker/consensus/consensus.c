@@ -437,7 +437,8 @@ static void on_peer_bound(void *arg)
 	if (c->disk == NULL)
 		fatalx(EX_CONFIG, "there is no data directory %s", w->conf->node_data);
 	/* A restarted worker would found an empty cluster there. */
-	emptied_refuse(AT_FDCWD, w->conf->node_data, w->conf->node_data);
+	if (emptied_notice(AT_FDCWD, w->conf->node_data, w->conf->node_data))
+		fatalx(EX_CANTCREAT, "there is no data to open");
 	worker_must(ballast_open(&c->ballast, c->disk, replica_ballast_bytes(w->conf->log_segment)),
 	    "look for the ballast in", w->conf->node_data);
 	c->tables = make_store(c);

@@ -7,7 +7,7 @@ import subprocess
 import pytest
 import requests
 
-from nodes import PATIENCE, is_alive, kill_those, wait_until
+from nodes import PATIENCE, is_alive, is_asleep, kill_those, wait_until
 
 COMPANIONS = [".gitkeep", ".keep", ".DS_Store", ".snapshot/x", "lost+found/x", "README", "notes.txt", "holdfast.conf", "conf.d/a.conf"]
 COMPANIONS += ["node.pem", "peer.secret", "nohup.out", "n1.log", "n1.pid"]
@@ -56,9 +56,18 @@ def write(node, value):
     wait_until(lambda: requests.put(node.url + "/v1/kv/a", data=value, timeout=PATIENCE).ok, "a write")
 
 
-def expect_stop(node, pids):
-    assert node.wait_exit() == 73 and "was replaced or hidden by a mount" in node.log()
-    wait_until(lambda: not any(map(is_alive, pids)), "the end of the workers")
+def expect_stop(node, pids, cause="was replaced or hidden by a mount"):
+    """The supervisor stays, so that nothing restarts the node on the wrong directory."""
+    node.wait_log(f"(?s){cause}.*serves nothing until it is restarted")
+    wait_until(lambda: not any(map(is_alive, pids[1:])) and node.ports_are_free() and is_asleep(pids[0]), "a supervisor that only waits")
+    assert node.stop() == 73
+
+
+def test_under_a_watchdog_a_node_without_its_directory_exits(nodes):
+    node = nodes.node().start(WATCHDOG_USEC="60000000")
+    os.rename(node.data, node.data + ".moved")
+    os.mkdir(node.data)
+    assert node.wait_exit() == 73
 
 
 @pytest.mark.parametrize("below", ["", "/data"], ids=["the directory", "its parent"])
@@ -100,9 +109,7 @@ def test_a_node_stops_when_its_files_are_taken_away(nodes, command):
     subprocess.run(["sh", "-ec", command, node.data], check=True)
     # The workers stay frozen, so that none of them misses a file first.
     node.signal(signal.SIGCONT)
-    status = node.wait_exit()
-    kill_those(pids[1:])
-    assert status == 73 and "were deleted or moved away" in node.log()
+    expect_stop(node, pids, "were deleted or moved away")
 
 
 def test_a_restarted_worker_founds_no_cluster_in_an_emptied_directory(nodes):
@@ -115,7 +122,8 @@ def test_a_restarted_worker_founds_no_cluster_in_an_emptied_directory(nodes):
     node.wait_log("was moved or removed")
     subprocess.run(["sh", "-ec", "rm -r $0.moved/*; mv $0.moved $0", node.data], check=True)
     kill_those([worker])
-    assert node.wait_exit() == 73 and not os.listdir(node.data)
+    node.wait_log("stopped status=73")
+    assert not os.listdir(node.data)
 
 
 def test_a_first_start_points_to_data_that_lies_one_level_down(nodes):

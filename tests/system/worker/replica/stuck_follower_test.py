@@ -34,12 +34,14 @@ def test_a_follower_whose_disk_hangs_ends_its_watches_and_frees_the_lock(nodes, 
         wait_until(lambda: requests.get(sick.url + "/v1/kv/l/2", timeout=30).ok, "the waiter's key")
         watch = requests.get(sick.url + "/v1/watch?key=k&level=stale", stream=True, timeout=40)
         observer = requests.post(sick.url + "/v3/election/observe", json={"name": NAME}, stream=True, timeout=40)
+        led = requests.post(sick.url + "/v3/watch", json={"create_request": {"key": "aw=="}}, headers={"Grpc-Metadata-Hasleader": "true"},
+                            stream=True, timeout=40)
         (tmp_path / sick.id).write_text("hang")
         try:
             api("POST /v3/lease/revoke", {"ID": 1})
             assert "cut off" in waiter.result().text
             assert "no_leader" in watch.text
-            assert "cut off" in observer.text
+            assert "cut off" in observer.text and "cut off" in led.text
             assert lock(leader, 3).ok
         finally:
             (tmp_path / sick.id).unlink()

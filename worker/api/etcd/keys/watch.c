@@ -289,12 +289,13 @@ static void end_compacted_watch(struct call *c, struct etcd_watch *w, const stru
 }
 
 static enum grpc_code explain_watch_error(
-    const struct watch_stream *s, const struct call_answer *given, const struct answer *a, struct buf *why)
+    const struct call *c, const struct call_answer *given, const struct answer *a, struct buf *why)
 {
+	const struct watch_stream *s = c->data;
 	const bool is_opening = given->tag == s->opening, is_over_limit = given->is_refusal && is_opening;
 
-	/* A client that has not asked for a leader would give up if it got etcd's own text. */
-	if (a->error == ERR_NO_LEADER && !s->stream.grpc.needs_leader)
+	/* A client gives up if it gets etcd's own text. That is only for one that asked for a leader, when there is none. */
+	if (a->error == ERR_NO_LEADER && !(s->stream.grpc.needs_leader && c->env->node.leaderless))
 		return etcd_fail_with(why, GRPC_UNAVAILABLE, "this node is cut off; watch on another");
 	/* A cancellation would be final, although another node can serve the watch. */
 	if (a->error == ERR_FULL)
@@ -311,7 +312,7 @@ static void fail_etcd_watch(struct call *c, struct etcd_watch *w, const struct c
 	struct watch_stream *s = c->data;
 	struct buf sentence = { 0 }, why = { 0 }, reason = { 0 };
 	struct answer a = dialect_decode(given->kind, given->from, &sentence);
-	enum grpc_code code = explain_watch_error(s, given, &a, &why);
+	enum grpc_code code = explain_watch_error(c, given, &a, &why);
 
 	buf_printf(&reason, "rpc error: code = %s desc = %s", grpc_code_name(code), buf_text(&why));
 	if (code == GRPC_UNAVAILABLE || code == GRPC_INTERNAL) {

@@ -450,6 +450,7 @@ static void a_denial_ends_one_watch_and_a_lost_leader_all(void **state)
 	expect_responses(
 	    "[-1@9 created canceled rpc error: code = PermissionDenied desc = etcdserver: permission denied]"
 	    "[0@9 canceled rpc error: code = Unauthenticated desc = etcdserver: invalid auth token]");
+	f->env.node.leaderless = true;
 	give_error(1, ERR_NO_LEADER, 0);
 	expect_status(GRPC_UNAVAILABLE, "etcdserver: no leader");
 }
