@@ -125,6 +125,13 @@ static void begin_pruning(struct shipper *s)
 	    &s->bases, s->chain.history, now_ms, (uint64_t)span_to_ms(s->o.retention) + doubted_ms);
 }
 
+/* On a slow target both are always due, so they take turns. A base that a restore needs does not wait. */
+static bool does_pruning_go_first(const struct shipper *s)
+{
+	return s->owes_pruning && s->stages.base != BASE_OWED && shipper_is_continued(s) &&
+	       !s->chain.is_forked;
+}
+
 static void advance_bases(struct shipper *s)
 {
 	if (!shipment_is_idle(&s->bases) || is_inspection_due(s) || s->deltas.kind == SHIPMENT_INSPECTION ||
@@ -136,7 +143,8 @@ static void advance_bases(struct shipper *s)
 	/* The retention ends the files with purged values only once a later base is there. */
 	if (s->chain.base.end.revision < s->duty.purged)
 		shipper_note(s, EVENT_BASE_WANTED);
-	if (s->stages.base != BASE_FRESH && instant_passed(s->base_backoff.until, shipper_now(s)))
+	if (s->stages.base != BASE_FRESH && instant_passed(s->base_backoff.until, shipper_now(s)) &&
+	    !does_pruning_go_first(s))
 		begin_next_base(s);
 	else if (instant_passed(s->prune_at, shipper_now(s)))
 		begin_pruning(s);

@@ -68,6 +68,7 @@ static void take_shipping_failure(struct shipper *s, const struct shipment_end *
 	}
 	if (end->kind == SHIPMENT_PRUNE) {
 		s->prune_at = shipper_in(s, RETRY_MS);
+		s->owes_pruning = false;
 		return;
 	}
 	/* A target that refuses to replace a file still takes deltas. */
@@ -175,6 +176,7 @@ static void take_shipped_base(struct shipper *s, const struct chain_file *f)
 	    f->size);
 	shipper_note(s, EVENT_BASE_SHIPPED);
 	s->paid = s->paying;
+	s->owes_pruning = true;
 	s->inspection_at = shipper_now(s);
 	s->base_backoff = (struct backoff){ 0, shipper_in(s, PAUSE_MS_FIRST) };
 	count_shipped_file(s, f);
@@ -202,6 +204,7 @@ static void take_adoption(struct shipper *s)
 static void take_pruning(struct shipper *s, struct pruning found)
 {
 	s->prune_at = found.has_more ? shipper_now(s) : INSTANT_NEVER;
+	s->owes_pruning = found.has_more;
 	if (found.oldest_base.index != 0) {
 		s->chain.oldest_base = found.oldest_base;
 		shipper_promise_from(s, found.oldest_base);

@@ -63,6 +63,7 @@ struct shipper {
 	struct instant inspection_at, delta_at;
 	struct instant prune_at; /* INSTANT_NEVER: an inspection or a delta sets it */
 	struct instant prune_pause; /* until then, a delta sets none */
+	bool owes_pruning; /* none has come to its end since the last base, or the last one has left files */
 	struct steady_clock prune_clock;
 
 	struct instant beat_at;

@@ -642,9 +642,34 @@ static void a_base_pays_only_the_debt_under_which_it_began(void **state)
 	assert_int_equal(shipper_case_count(c, "/base/"), 4);
 }
 
+static void bases_that_are_always_due_take_turns_with_the_pruning(void **state)
+{
+	struct shipper_case *c = *state;
+
+	c->options.retention = span_ms(40000);
+	c->options.chain_weight = 0;
+	start_at(state, 1);
+	/* Deltas outweigh each base before it arrives, and the inspection outlasts the pause after it. */
+	while (c->duty.applied < 9) {
+		c->lanes[0].hangs = false;
+		c->lanes[1].hangs = true;
+		shipper_case_write(c);
+		if (c->report.insists && c->duty.applied < 9)
+			shipper_case_write(c);
+		shipper_case_pass(c, 20000);
+		c->lanes[0].hangs = c->report.insists;
+		c->lanes[1].hangs = false;
+		shipper_case_pass(c, 1000);
+	}
+	assert_int_equal(shipper_case_count(c, BASE_1), 0);
+	expect_restorable(c);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+		    bases_that_are_always_due_take_turns_with_the_pruning, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_heartbeat_of_version_0_11_has_no_promise, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_base_that_a_slow_clock_has_dated_ends_no_chain_early, setup, teardown),
