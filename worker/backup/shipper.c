@@ -90,6 +90,7 @@ static void advance_deltas(struct shipper *s)
 	if (is_inspection_due(s)) {
 		shipper_begin_inspection(s);
 	} else if (shipper_can_beat(s)) {
+		s->env.delta_target->spared_bytes = 0;
 		shipper_begin_beat(s);
 	} else if (shipped.index != 0 && shipped.index < s->duty.applied &&
 		   (s->stages.stop != STOP_NONE || s->duty.is_urgent ||
@@ -125,6 +126,23 @@ static void begin_pruning(struct shipper *s)
 	    &s->bases, s->chain.history, now_ms, (uint64_t)span_to_ms(s->o.retention) + doubted_ms);
 }
 
+static bool has_one_base(const struct shipper *s)
+{
+	return s->chain.oldest_base.index == s->chain.base.end.index;
+}
+
+/* Nothing expires without a second base, which may be as large as the whole chain. The room goes to the deltas if that base fails all the
+ * same, and to the last writes before a stop. */
+static void spare_room_for_base(struct shipper *s)
+{
+	const bool spares =
+	    s->deltas.kind == SHIPMENT_DELTA && has_one_base(s) && s->stages.stop == STOP_NONE;
+	const uint64_t bytes = s->chain.base.size + s->chain.delta_bytes;
+
+	s->second_base_fails &= has_one_base(s);
+	s->env.delta_target->spared_bytes = spares && !s->second_base_fails ? bytes : 0;
+}
+
 /* On a slow target both are always due, so they take turns. A base that a restore needs does not wait. */
 static bool does_pruning_go_first(const struct shipper *s)
 {
@@ -142,6 +160,8 @@ static void advance_bases(struct shipper *s)
 		return;
 	/* The retention ends the files with purged values only once a later base is there. */
 	if (s->chain.base.end.revision < s->duty.purged)
+		shipper_note(s, EVENT_BASE_WANTED);
+	if (s->delta_lacks_room && has_one_base(s) && s->chain.point.index < s->duty.applied)
 		shipper_note(s, EVENT_BASE_WANTED);
 	if (s->stages.base != BASE_FRESH && instant_passed(s->base_backoff.until, shipper_now(s)) &&
 	    !does_pruning_go_first(s))
@@ -187,6 +207,7 @@ void shipper_on_duty(struct shipper *s, const struct ipc_duty *m)
 			shipper_leave_reserve(s);
 		}
 		advance_deltas(s);
+		spare_room_for_base(s);
 		advance_bases(s);
 	} else if (stages_have_turn(&s->stages)) {
 		give_turn_up(s);

@@ -160,6 +160,7 @@ static void take_shipped_delta(struct shipper *s, const struct chain_file *f)
 	if (shipper_is_continued(s) && f->end.index > c->point.index)
 		c->point = f->end;
 	c->shipped = f->end;
+	c->delta_bytes += f->size;
 	c->weight += upkeep_weigh(f);
 	if (shipper_is_chain_too_long(s))
 		shipper_note(s, EVENT_BASE_WANTED);
@@ -266,6 +267,10 @@ void shipper_take_result(struct shipper *s, const struct shipment_end *end)
 	const bool is_verdict =
 	    end->kind == SHIPMENT_CHECK && (end->error == ERR_COMPACTED || end->error == ERR_CONFLICT);
 
+	if (end->kind == SHIPMENT_DELTA)
+		s->delta_lacks_room = end->job != NULL && end->job->error == ERR_FULL;
+	if (end->kind == SHIPMENT_BASE)
+		s->second_base_fails = end->error != ERR_OK;
 	if (end->kind == SHIPMENT_LOOK)
 		shipper_take_look(s, end);
 	else if (end->error == ERR_OK || is_verdict)

@@ -111,6 +111,7 @@ static enum err inspect_newest_chain(
 			note_joint_point(out, chain.deltas.list[i - 1].end);
 			note_joint_point(out, chain.deltas.list[i].end);
 		}
+		out->delta_bytes += chain.deltas.list[i].size;
 		out->weight += upkeep_weigh(&chain.deltas.list[i]);
 		out->has_other_keys |= chain.deltas.list[i].keys != keys;
 	}

@@ -13,7 +13,7 @@ struct target_inspection {
 	struct chain_file base; /* the newest; zeros: there is none */
 	struct backup_point point; /* the end of its chain */
 	struct backup_point shipped; /* the end of the deltas, which may be before that base */
-	uint64_t weight; /* of the chain's deltas */
+	uint64_t weight, delta_bytes; /* of the chain's deltas */
 	bool has_other_keys; /* a file of the chain is for other recipients than `keys` */
 	bool is_beside_encrypted; /* there are no recipients, but another history has them */
 	struct backup_point oldest_base,

@@ -66,7 +66,8 @@ static void run_upload_jobs(void *arg, struct jobs *jobs)
 	STAILQ_FOREACH (job, jobs, link) {
 		struct upload_job *j = (struct upload_job *)job;
 
-		if ((u->run != NULL ? u->run : run_upload_job)(u, j) != ERR_OK)
+		j->error = (u->run != NULL ? u->run : run_upload_job)(u, j);
+		if (j->error != ERR_OK)
 			j->failure = xstrdup(buf_text(&u->writer.target->why));
 		u->writer.target->progress++;
 	}

@@ -20,6 +20,7 @@ struct upload_job {
 	struct beat beat; /* BEAT. LOOK: only `heartbeat`, which is the result */
 	uint64_t attempt;
 	/* Results: */
+	enum err error;
 	char *failure; /* NULL: none */
 	struct target_inspection inspection;
 	struct pruning pruning;

@@ -211,6 +211,7 @@ enum err directory_append(struct target *t, const char *root, int fd, struct byt
 
 	if (t->data_dir != NULL)
 		*reserve = free_space_beside_backups(root, t->data_dir, *reserve);
+	*reserve += t->spared_bytes;
 	/* A filesystem without a size, as some of FUSE are, has no free blocks either. */
 	if (fstatvfs(fd, &fs) == 0 && fs.f_blocks > 0 && fs.f_bavail * fs.f_frsize < *reserve + piece.size)
 		return ERR_FULL;
@@ -234,7 +235,7 @@ static enum err append_in_directory(struct target *t, struct bytes piece)
 
 	if (e == ERR_FULL)
 		return target_fail(
-		    t, ERR_IO, "less than %" PRIu64 " MiB would stay free in %s", reserve >> 20, d->root);
+		    t, e, "less than %" PRIu64 " MiB would stay free in %s", reserve >> 20, d->root);
 	return e == ERR_OK ? e : fail_on_path(t, "write to", d->root);
 }
 

@@ -8,7 +8,7 @@
  * The place to which a cluster ships its backup. A name is a path below the target's root. A file appears whole. To write its name again
  * replaces it whole, also if two nodes do so at once, and a read that succeeds has given the bytes of one of them.
  * All calls block, and one thread at a time makes them. They log nothing, and explain an error in `why`. That is ERR_NOT_FOUND if a
- * file is missing, ERR_PERMISSION, or else ERR_IO.
+ * file is missing, ERR_PERMISSION, ERR_FULL if too little would stay free, or else ERR_IO.
  */
 struct target {
 	const struct target_ops *ops;
@@ -16,6 +16,7 @@ struct target {
 	const char *
 	    data_dir; /* of the node that ships; borrowed, and set before the first call. NULL: there is none */
 	_Atomic uint64_t progress; /* rises while calls get on; for any thread */
+	_Atomic uint64_t spared_bytes; /* any thread sets it: a directory leaves this much more free */
 	_Atomic bool is_hurried; /* any thread sets it: calls give up on a silent server in seconds */
 	/* An answer has named a version or a delete marker, so a removal may free nothing; for any thread. */
 	_Atomic bool shows_versions;

@@ -27,6 +27,21 @@ def s3():
         yield server
 
 
+@pytest.fixture
+def mount(nodes):
+    paths = []
+
+    def mount_at(path, mib):
+        os.makedirs(path, exist_ok=True)
+        if subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={mib}m,mode=700", "holdfast-test", path], check=False).returncode != 0:
+            pytest.skip("mounting is not permitted")
+        paths.append(path)
+
+    yield mount_at
+    for path in paths:
+        subprocess.run(["umount", "--lazy", path], check=True)
+
+
 def findings(ctl):
     return {finding["code"] for finding in ctl.json("doctor --read-only")["findings"]}
 
@@ -217,3 +232,39 @@ def test_no_point_is_shown_when_the_history_is_lost_and_files_are_refused(nodes,
     for key in list(s3.objects):
         s3.store(key, None)
     wait_until(lambda: "has no known point" in ctl("doctor --read-only").out, "no point")
+
+
+def fill_target(node):
+    """Overwrites one key until a delta is refused."""
+    while "would stay free" not in node.log():
+        files = metric_of(node, "backup_shipped_files_total")
+        put(node, "burst", os.urandom(1 << 19))
+        wait_until(lambda: metric_of(node, "backup_shipped_files_total") > files or "would stay free" in node.log(), "a delta")
+
+
+def test_a_full_target_recovers_when_its_files_expire(nodes, mount):
+    target = Target(nodes)
+    mount(target.path, 12 + 4)
+    node = nodes.node(**target.options, log_segment="1MiB").start()
+    ship(node, "a")
+    fill_target(node)
+    wait_until(lambda: len(target.files("base")) == 2, "a second base")
+    first = min(target.files("base"))
+    for _ in range(8):
+        put(node, "burst", os.urandom(1 << 19))
+    node.stop()
+    assert first in target.files("base")
+    node.options["backup_retention"] = "2s"
+    assert ship(node.start(), "b") == target.point()
+
+
+def test_a_target_without_room_for_a_second_base_takes_deltas(nodes, mount):
+    target = Target(nodes)
+    mount(target.path, 12 + 3)
+    node = nodes.node(log_segment="1MiB").start()
+    for key in range(4):
+        put(node, key, os.urandom(1 << 19))
+    node.stop()
+    node.options.update(target.options)
+    wait_shipped(node.start())
+    assert ship(node, "a") == target.point() and len(target.files("base")) == 1
