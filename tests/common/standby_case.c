@@ -181,8 +181,8 @@ void standby_case_start(struct standby_case *c)
 	const struct standby_env env = { { .target = c->target,
 					     .history = c->chain.playback.inventory.history },
 		c->tables, &c->lanes, c->metrics, read_case_clock, read_case_wall_clock, must_keep_case,
-		note_case_history, note_case_sightings, probe_case, convert_case, NULL, wake_case, show_case,
-		tell_case, reply_to_case, c };
+		note_case_history, note_case_sightings, probe_case, convert_case, NULL, NULL, wake_case,
+		show_case, tell_case, reply_to_case, c };
 	const struct standby_options o = {
 		.interval = span_ms(1000), .history = c->noted, .sightings = buf_bytes(&c->sightings)
 	};

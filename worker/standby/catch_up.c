@@ -16,6 +16,7 @@
 #define PAGE_FILES 1000 /* in one answer to a listing */
 #define LOW_BEATS_LEAST 2 /* one may have been under way while the newest files arrived */
 #define TIDY_BYTES ((uint64_t)32 << 20)
+#define TIDY_SHARE 32 /* of the free space, if that is less: small entries take many times their size */
 /* What it costs to replace even a small state, as in upkeep_weigh(). */
 #define LOAD_WEIGHT ((uint64_t)4 << 20)
 
@@ -53,23 +54,35 @@ static bool is_catch_up_out_of_time(const struct catch_up *c)
 /* ERR_DAMAGED would blame a file of the target. */
 static enum err tidy_after_deltas(struct catch_up *c)
 {
+	c->tidied_bytes = c->playback.bytes;
 	standby_state_tidy(&c->state);
 	return c->state.is_damaged ? target_fail(c->env->inventory.target, ERR_IO, "it is about to load one")
 				   : ERR_OK;
 }
 
+static enum err make_room_for_entries(struct catch_up *c)
+{
+	const uint64_t due_bytes = MIN(TIDY_BYTES, standby_state_free_bytes(&c->state) / TIDY_SHARE);
+	enum err e;
+
+	if (c->playback.bytes - c->tidied_bytes <= due_bytes && !standby_state_is_full(&c->state))
+		return ERR_OK;
+	if ((e = tidy_after_deltas(c)) != ERR_OK || !standby_state_is_full(&c->state))
+		return e;
+	return target_fail(
+	    c->env->inventory.target, ERR_NO_SPACE, "the standby's disk is full: give it more space");
+}
+
 static enum err on_catch_up_progress(struct playback *p, struct kv *kv)
 {
 	struct catch_up *c = p->arg;
+	enum err e;
 
 	log_catch_up_progress(c, kv);
-	if (kv != NULL && kv == c->state.kv && p->bytes - c->tidied_bytes > TIDY_BYTES) {
-		c->tidied_bytes = p->bytes;
-		if (tidy_after_deltas(c) != ERR_OK)
-			return ERR_IO;
-	}
 	if (kv != NULL && kv_meta(kv)->applied_index == c->chain.end.index)
 		return ERR_OK;
+	if (kv != NULL && kv == c->state.kv && (e = make_room_for_entries(c)) != ERR_OK)
+		return e;
 	return is_catch_up_out_of_time(c) ? ERR_TIMEOUT : ERR_OK;
 }
 
@@ -127,6 +140,8 @@ static enum err apply_next_deltas(struct catch_up *c, struct backup_goal goal)
 	while (good.count < chain->deltas.count &&
 	       !(c->shuns_suspect && is_suspect_delta(c, &good.list[good.count])))
 		good.count++;
+	if (e == ERR_OK && good.count > 0)
+		e = make_room_for_entries(c);
 	if (e == ERR_OK && good.count > 0 && (e = playback_deltas(p, &good, c->state.kv)) == ERR_OK)
 		e = tidy_after_deltas(c);
 	/* The next start goes on from the last commit. */
@@ -218,7 +233,8 @@ static void take_short_cut(struct catch_up *c)
 {
 	const struct chain_file *base = c->bases.count > 0 ? &c->bases.list[c->bases.count - 1] : NULL;
 
-	if (standby_state_is_usable(&c->state) && base != NULL && is_base_cheaper(c, base))
+	if (standby_state_is_usable(&c->state) && base != NULL &&
+	    base->size < standby_state_free_bytes(&c->state) && is_base_cheaper(c, base))
 		load_standby_base(c, base);
 }
 
@@ -234,7 +250,7 @@ static enum err reach_history_end(struct catch_up *c, bool lists_bases)
 	if (standby_state_is_usable(&c->state))
 		e = apply_new_deltas(c);
 	if (standby_state_is_usable(&c->state) &&
-	    (e == ERR_IO || e == ERR_TIMEOUT || (e == ERR_OK && !lists_bases)))
+	    (e == ERR_IO || e == ERR_TIMEOUT || e == ERR_NO_SPACE || (e == ERR_OK && !lists_bases)))
 		return e;
 	if (!lists_bases && (listing = inventory_bases(v, &c->bases)) != ERR_OK)
 		return listing;

@@ -55,6 +55,7 @@ struct standby_env {
 	bool (*convert)(void *arg, struct standby_state *state, struct buf *description);
 	/* Comes before each round, and ends the process if its files were taken away. May be NULL. */
 	void (*must_own_files)(void *arg);
+	uint64_t (*free_bytes)(void *arg); /* on its disk; NULL: there are always enough */
 
 	/* These must not call the standby. Texts are borrowed. */
 	void (*wake)(void *arg, struct instant at); /* sets the one time at which standby_tick() is due */

@@ -1,5 +1,7 @@
 #include "worker/standby/standby_state.h"
 
+#include <sys/param.h>
+
 #include "common/report/log.h"
 #include "worker/kv/history/window.h"
 #include "worker/kv/scrub.h"
@@ -11,6 +13,10 @@
 /* A start after a crash writes this much again. */
 #define CHECKPOINT_ROW_BYTES ((uint64_t)64 << 20)
 #define CHECKPOINT_MS 60000
+#define LOG_FILE_BYTES_LEAST ((uint64_t)4 << 20)
+
+/* Marks of free space, in files of the store's log. Above the highest, a promoted node takes writes (docs/decisions/0009). */
+enum standby_mark { STANDBY_SPENT = 2, STANDBY_FULL = 3, STANDBY_URGENT = 5, STANDBY_PRESSED = 7 };
 
 static void must_keep_standby(const struct standby_state *s, enum err e)
 {
@@ -126,37 +132,73 @@ enum err standby_state_load(struct standby_state *s, struct playback *p, const s
 	return ERR_OK;
 }
 
-static void collect_standby_garbage(struct standby_state *s)
+uint64_t standby_state_free_bytes(const struct standby_state *s)
 {
-	const struct collector_limits limits = { .bytes = COLLECTOR_BYTES, .room = UINT64_MAX };
-	struct value_files *files = table_value_files(s->table);
-	struct collector_progress progress;
-	struct buf removable = { 0 };
-
-	do {
-		if (!is_standby_step_sound(s, collector_step(s->kv, &limits, &removable, &progress), NULL))
-			goto out;
-		must_keep_standby(s, kv_commit(s->kv));
-	} while (progress.more || progress.waits);
-	/* Until the commit that has dropped them is durable, a crash could bring back rows that point into them. */
-	must_keep_standby(s, table_flush(s->table));
-	for (struct reader numbers = reader_of(buf_bytes(&removable)); numbers.left > 0;)
-		must_keep_standby(s, files->ops->remove(files, wire_get_u64(&numbers)));
-out:
-	buf_free(&removable);
+	return s->env->free_bytes != NULL ? s->env->free_bytes(s->env->arg) : UINT64_MAX;
 }
 
-void standby_state_tidy(struct standby_state *s)
+/* A file of the store's log is as large as four value files of a small state. */
+static uint64_t standby_mark_bytes(const struct standby_state *s, enum standby_mark mark)
 {
-	collect_standby_garbage(s);
-	if (s->is_damaged)
-		return;
-	if (kv_row_bytes(s->kv) - s->checkpoint_rows < CHECKPOINT_ROW_BYTES &&
+	const struct value_files *files = table_value_files(s->table);
+
+	return mark * MAX(files != NULL ? 4 * (uint64_t)files->file_bytes : 0, LOG_FILE_BYTES_LEAST);
+}
+
+bool standby_state_is_full(const struct standby_state *s)
+{
+	return standby_state_free_bytes(s) < standby_mark_bytes(s, STANDBY_FULL);
+}
+
+/* The files of a large state outgrow the marks, so it begins while there is still room to empty one. */
+static struct collector_limits limit_standby_collector(const struct standby_state *s)
+{
+	const struct values *v = kv_values(s->kv);
+	const uint64_t space = standby_state_free_bytes(s);
+	const uint64_t lead = v->files != NULL ? 2 * values_file_bytes(v) : 0;
+
+	return (struct collector_limits){
+		.bytes = COLLECTOR_BYTES,
+		.room = collector_room(space, standby_mark_bytes(s, STANDBY_SPENT)),
+		.pressed = space < standby_mark_bytes(s, STANDBY_PRESSED) + lead,
+		.urgent = space < standby_mark_bytes(s, STANDBY_URGENT) + lead,
+	};
+}
+
+/* Rows take space in the store's log, and more when their pages are written. */
+static void checkpoint_standby_if_due(struct standby_state *s)
+{
+	const uint64_t rows = kv_row_bytes(s->kv) - s->checkpoint_rows;
+
+	if (rows <= MIN(CHECKPOINT_ROW_BYTES, standby_state_free_bytes(s) / 8) &&
 	    !instant_passed(s->checkpoint_at, s->env->clock(s->env->arg)))
 		return;
 	must_keep_standby(s, table_checkpoint(s->table));
 	s->checkpoint_rows = kv_row_bytes(s->kv);
 	s->checkpoint_at = instant_add(s->env->clock(s->env->arg), span_ms(CHECKPOINT_MS));
+}
+
+void standby_state_tidy(struct standby_state *s)
+{
+	struct value_files *files = table_value_files(s->table);
+	struct buf removable = { 0 };
+
+	for (bool more = true; more; buf_clear(&removable)) {
+		const struct collector_limits limits = limit_standby_collector(s);
+		struct collector_progress progress;
+
+		if (!is_standby_step_sound(s, collector_step(s->kv, &limits, &removable, &progress), NULL))
+			break;
+		must_keep_standby(s, kv_commit(s->kv));
+		more = progress.more || progress.waits;
+		/* Until the commit that has dropped them is durable, a crash could bring back rows that point into them. */
+		if (removable.size > 0 || !more)
+			must_keep_standby(s, table_flush(s->table));
+		for (struct reader numbers = reader_of(buf_bytes(&removable)); numbers.left > 0;)
+			must_keep_standby(s, files->ops->remove(files, wire_get_u64(&numbers)));
+		checkpoint_standby_if_due(s);
+	}
+	buf_free(&removable);
 }
 
 void standby_state_scrub(struct standby_state *s, struct span period, struct span slice)

@@ -32,6 +32,9 @@ enum err standby_state_load(struct standby_state *s, struct playback *p, const s
     const struct chain_files *deltas);
 /* Gives back the space of replaced values and of the store's log. */
 void standby_state_tidy(struct standby_state *s);
+uint64_t standby_state_free_bytes(const struct standby_state *s);
+/* Is all free space needed to collect garbage, to start and to be promoted? */
+bool standby_state_is_full(const struct standby_state *s);
 /* Is there a state without known damage? */
 bool standby_state_is_usable(const struct standby_state *s);
 /* Goes on with a scrub for about `slice`, if one is due. The first is due at once, and the next `period` after its end; 0: never. */

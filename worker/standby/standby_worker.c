@@ -62,6 +62,14 @@ static void must_own_directory(void *arg)
 	standby_directory_must_own(&((struct standby_worker *)arg)->directory);
 }
 
+static uint64_t measure_standby_disk(void *arg)
+{
+	struct standby_worker *s = arg;
+	uint64_t bytes;
+
+	return disk_space(s->directory.offline.disk, &bytes) == ERR_OK ? bytes : UINT64_MAX;
+}
+
 static void note_directory_history(void *arg, struct backup_history h)
 {
 	standby_directory_note_history(&((struct standby_worker *)arg)->directory, h);
@@ -146,6 +154,7 @@ static void follow_target(struct standby_worker *s)
 		.probe = probe_primary,
 		.convert = convert_standby_state,
 		.must_own_files = must_own_directory,
+		.free_bytes = measure_standby_disk,
 		.wake = set_standby_timer,
 		.show = publish_standby_text,
 		.tell = tell_promoter,

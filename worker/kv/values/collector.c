@@ -65,6 +65,12 @@ struct value_usage collector_measure(const struct kv *kv)
 
 /* --- emptying files --- */
 
+/* The other half is for the rows that point to the moved values. */
+uint64_t collector_room(uint64_t space, uint64_t spent)
+{
+	return space > spent ? (space - spent) / 2 : 0;
+}
+
 static bool has_too_much_garbage(const struct values *v, const struct value_usage *u)
 {
 	uint64_t garbage = u->all - u->retired - u->live;

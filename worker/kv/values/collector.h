@@ -38,6 +38,9 @@ struct collector_limits {
 	bool urgent; /* besides, its reserve is running out, so hardly any is */
 };
 
+/* Returns `room` for so much space, of which a start needs `spent`. */
+uint64_t collector_room(uint64_t space, uint64_t spent);
+
 /* The bytes of all value files. What is neither live nor retired is garbage. */
 struct value_usage {
 	uint64_t all, live, retired;

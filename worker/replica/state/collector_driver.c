@@ -184,16 +184,15 @@ struct instant collector_driver_deadline(const struct replica *r)
 	return r->collector_driver->at;
 }
 
-/* Moved values may use the ballast, but not what a start needs. The other half is for the rows that point to them. */
+/* Moved values may use the ballast. */
 static struct collector_limits limit_collector(const struct replica *r)
 {
 	const struct space_view *s = space_of(r);
-	uint64_t space = s->seen.free + s->seen.held;
 
 	return (struct collector_limits){
 		.bytes = r->o.collector_bytes,
 		.retired_bytes = space_for_window(r, r->collector_driver->window_bytes),
-		.room = space > s->marks.spent ? (space - s->marks.spent) / 2 : 0,
+		.room = collector_room(s->seen.free + s->seen.held, s->marks.spent),
 		.pressed = s->left != RAFT_SPACE_ENOUGH,
 		.urgent = space_has_less_reserve(r, 2),
 	};

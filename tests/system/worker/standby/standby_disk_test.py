@@ -1,4 +1,4 @@
-"""A standby whose own files are removed or damaged."""
+"""A standby whose own files are removed or damaged, or whose disk is small."""
 
 import base64
 import os
@@ -12,6 +12,7 @@ from api_client import Api
 from ctl import Ctl
 from nodes import PATIENCE, wait_until
 from shipping import Target, findings, promote, put, ship, wait_followed
+from small_disks import MIB, SEGMENT, empty, fill, small_fixture  # noqa: F401
 from under_load import metric_of
 
 VALUE = "precious" * 500
@@ -121,3 +122,34 @@ def test_a_damaged_state_with_the_last_copy_of_a_write_stays_and_is_promoted_onl
     assert "no scrub has confirmed" in said
     assert f"promoted at revision {last[0]} " in said and "its state is damaged" in said
     assert standby.wait_exit() == 74
+
+
+def start_small_standby(nodes, small, size):
+    target = Target(nodes)
+    primary = nodes.node(**target.options).start()
+    return primary, wait_followed(small(target.standby(log_segment=SEGMENT), size).start(), ship(primary, "treasure", VALUE))
+
+
+def test_garbage_gives_way_on_a_small_disk(nodes, small):
+    """A third of each file is garbage, which a large disk would keep."""
+    primary, standby = start_small_standby(nodes, small, 96 * MIB)
+    for i in range(1000):
+        put(primary, i if i % 3 else "again", "x" * 90000)
+    promote_and_compare(primary, standby)
+    put(standby, "new")
+
+
+def test_a_full_standby_waits_for_space_and_can_start_and_be_promoted(nodes, small):
+    primary, standby = start_small_standby(nodes, small, 48 * MIB)
+    fill(standby, 8 * MIB)
+    point = ship(primary, "a")
+    standby.wait_log("the standby's disk is full")
+    empty(standby), wait_followed(standby, point), standby.stop()
+    for i in range(120):
+        put(primary, i, "x" * (MIB // 2))
+    ship(primary, "b"), primary.stop()
+    for _ in range(2):
+        assert "disk is full" in promote(standby.start(), status=75)
+        standby.stop()
+    assert "later writes may be lost" in promote(standby.start(), "--force")
+    assert requests.get(f"{standby.url}/v1/kv/treasure", timeout=PATIENCE).text == VALUE
