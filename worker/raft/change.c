@@ -73,6 +73,19 @@ static bool is_storing(const struct raft *r, const struct progress *p, struct in
 	return is_answering(r, p, now) && passes_trial(r, p->match, p->space);
 }
 
+static bool drops_heard_voter(const struct raft *r, const struct voter_set *next, struct instant now)
+{
+	const struct voter_set *voters = &config_now(r)->quorum.incoming;
+
+	for (size_t i = 0; i < voters->count; i++) {
+		uint64_t id = voters->ids[i];
+
+		if (!voter_set_has(next, id) && (id == r->o.self || is_heard(r, progress_of(r, id), now)))
+			return true;
+	}
+	return false;
+}
+
 /* A majority of the remaining voters must store entries, or the cluster could commit nothing afterwards (M13). A new leader
  * gives them an election timeout to answer. */
 static enum err propose_fewer_voters(
@@ -82,6 +95,9 @@ static enum err propose_fewer_voters(
 
 	if (!quorum_is_heard(r, &next, now))
 		return ERR_NO_QUORUM;
+	/* Writes already do without a silent voter, and a slow disk might never pass the trial in time. */
+	if (!drops_heard_voter(r, &next.incoming, now) && quorum_passes(r, &next, now, true, is_answering))
+		return propose_draft(r, d, now, pos);
 	r->now = now;
 	hold_trial(r, &next.incoming, now);
 	if (!quorum_passes(r, &next, now, passes_trial(r, r->log.durable, r->space), is_storing))
