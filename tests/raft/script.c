@@ -30,6 +30,7 @@
  *	stick I | unstick I	I's state reports no progress; or as before
  *	quiet COMMAND ...	the same without its transcript
  *	propose I DATA | propose I bytes=N
+ *	delete I DATA		the same for a write that full disks take too
  *	propose-config I [voters=IDS] [outgoing=IDS] [learners=IDS]
  *	add I MEMBER [name=N]	leader I takes it in; N: as another incarnation of node N
  *	remove I MEMBER		and out
@@ -250,9 +251,10 @@ static void propose(struct cluster *c, const struct words *w, enum entry_type ty
 {
 	struct node *n = cluster_node(c, number(w, 1, 0));
 	struct raft_pos pos;
-	enum err e;
+	enum err e = strcmp(w->at[0], "delete") == 0 ? raft_propose_from_reserve(n->raft, data, n->now, &pos)
+						     : raft_propose(n->raft, type, data, n->now, &pos);
 
-	if ((e = raft_propose(n->raft, type, data, n->now, &pos)) != ERR_OK)
+	if (e != ERR_OK)
 		buf_printf(c->out, "%s\n", err_name(e));
 	else
 		buf_printf(c->out, "proposed %" PRIu64 ".%" PRIu64 "\n", pos.term, pos.index);
@@ -570,6 +572,7 @@ static const struct {
 	{ "unstick", cmd_stick },
 	{ "settle", cmd_settle },
 	{ "propose", cmd_propose },
+	{ "delete", cmd_propose },
 	{ "propose-config", cmd_propose_config },
 	{ "add", cmd_add },
 	{ "describe", cmd_describe },

@@ -4,6 +4,7 @@
 
 #include "worker/raft/configs.h"
 #include "worker/raft/outbox.h"
+#include "worker/raft/standstill.h"
 
 /* Hands committed entries to the state machine, and drops applied ones from memory. */
 
@@ -21,7 +22,7 @@ static uint64_t lesser_index(uint64_t a, uint64_t b)
 static void hand_out(struct raft *r, const struct entry *e)
 {
 	if (e->type == ENTRY_WRITE)
-		r->standstill.doublings = 0;
+		standstill_note_write(r);
 	entries_add(&r->to_apply, e);
 	raft_log_set_applied(&r->log, e->pos.index);
 }

@@ -98,6 +98,7 @@ struct standstill {
 	struct index_wait state, quorum;
 	struct instant offered; /* when this node last offered its leadership */
 	unsigned doublings; /* of the pause after that */
+	bool is_offered; /* the next TIMEOUT_NOW that arrives is only an offer */
 };
 
 /* The entry that the remaining voters must store before a voter is removed (M13). */
@@ -172,6 +173,7 @@ struct raft {
 	/* Transfer, §3.10. */
 	uint64_t transfer_to; /* 0: none under way */
 	bool transfer_told;
+	bool transfer_is_offer; /* the target may decline (E19) */
 	struct instant transfer_until;
 	struct instant resign_at; /* a quarantined leader steps down then, unless a transfer is under way */
 

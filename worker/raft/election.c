@@ -323,6 +323,8 @@ void on_prevote_answer(struct raft *r, const struct raft_message *m, struct inst
 {
 	bool granted = m->prevote_answer.granted;
 
+	if (granted && m->from == r->leader && m->term == r->hard.term)
+		r->standstill.is_offered = true;
 	/* A grant carries the term that was asked for, which is one higher than the sender's. */
 	if (r->role != RAFT_PRE_CANDIDATE || m->term != r->hard.term + (granted ? 1 : 0))
 		return;
@@ -362,10 +364,13 @@ void on_vote_answer(struct raft *r, const struct raft_message *m, struct instant
  * refuse it. */
 void on_timeout_now(struct raft *r, const struct raft_message *m, struct instant now)
 {
+	bool is_offer = r->standstill.is_offered;
+
+	r->standstill.is_offered = false;
 	if (r->role != RAFT_FOLLOWER || m->term != r->hard.term || m->from != r->leader || !is_voter(r) ||
 	    pace_is_stalled(r, now) || r->quarantined)
 		return;
-	if (standstill_is_shared(r, now))
+	if (is_offer && standstill_is_shared(r, now))
 		return;
 	become_candidate(r, true, now);
 }

@@ -94,8 +94,10 @@ static void tick_leader(struct raft *r, struct instant now)
 	if (!tick_transfer(r, now))
 		return;
 	tick_space(r, now);
-	if (!raft_is_handing_over(r) && (successor = standstill_seek_successor(r, now)) != NULL)
+	if (!raft_is_handing_over(r) && (successor = standstill_seek_successor(r, now)) != NULL) {
 		begin_transfer(r, successor, now);
+		r->transfer_is_offer = true;
+	}
 	thrift_tick(r, now);
 	if (instant_passed(instant_least(r->heartbeat_at, round_deadline(r)), now)) {
 		r->heartbeat_at = instant_add(now, r->o.heartbeat);

@@ -8,6 +8,8 @@
 /* In steps. A follower begins to apply an entry later than its leader, so it declines sooner than the leader offers. */
 #define OFFER_STEPS 10
 #define DECLINE_STEPS 5
+/* By then a new leader knows which voters are silent or full. */
+#define SETTLE_STEPS 2
 /* The pause after an offer doubles this often, as long as no write is committed. */
 #define DOUBLINGS_MAX 8
 
@@ -33,6 +35,18 @@ void standstill_watch(struct raft *r)
 	/* What is committed on full disks is no progress, because writes are still refused. */
 	note_wait(&r->standstill.quorum, r->role == RAFT_LEADER && lacks_quorum,
 	    r->quorum_has_space ? r->log.commit : 0, r->now);
+}
+
+static bool is_settled_leader(const struct raft *r, struct instant now)
+{
+	return r->role == RAFT_LEADER && steps_passed(r, r->led_since, SETTLE_STEPS, now);
+}
+
+/* Deletes are committed on full disks too, and only a leader knows whether other writes would be. */
+void standstill_note_write(struct raft *r)
+{
+	if (r->standstill.doublings > 0 && is_settled_leader(r, r->now) && r->quorum_has_space)
+		r->standstill.doublings = 0;
 }
 
 static bool has_waited(const struct raft *r, const struct index_wait *w, int steps, struct instant now)
@@ -77,8 +91,12 @@ const struct progress *standstill_seek_successor(struct raft *r, struct instant 
 	    !(has_waited(r, &s->quorum, OFFER_STEPS, now) && needs_unheard_voters(r, now)))
 		return NULL;
 	p = furthest(r, true);
-	if (p == NULL || !is_helping(r, p, now) ||
-	    !steps_passed(r, s->offered, OFFER_STEPS << s->doublings, now))
+	if (p == NULL || !is_helping(r, p, now) || !is_settled_leader(r, now))
+		return NULL;
+	/* A stuck node may be elected again and again. Its offers cannot go round, because stuck voters decline. */
+	if (has_waited(r, &s->state, OFFER_STEPS, now) && s->offered.ns < r->led_since.ns)
+		s->doublings = 0;
+	else if (!steps_passed(r, s->offered, OFFER_STEPS << s->doublings, now))
 		return NULL;
 	s->offered = now;
 	s->doublings = MIN(s->doublings + 1, DOUBLINGS_MAX);

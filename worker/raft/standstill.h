@@ -10,6 +10,8 @@
 
 /* Notes what this node waits for, in any role. */
 void standstill_watch(struct raft *r);
+/* Notes that a write is committed. */
+void standstill_note_write(struct raft *r);
 /* Has this node's state stood still for so long that it would be no better as a leader? */
 bool standstill_is_shared(const struct raft *r, struct instant now);
 /* On a leader, returns the voter to which an offer is due now, and counts that offer; otherwise NULL. */

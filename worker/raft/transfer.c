@@ -12,7 +12,7 @@
 void begin_transfer(struct raft *r, const struct progress *p, struct instant now)
 {
 	r->transfer_to = p->id;
-	r->transfer_told = false;
+	r->transfer_told = r->transfer_is_offer = false;
 	r->transfer_until = instant_add(now, pace_patience(r, p, now));
 }
 
@@ -78,6 +78,9 @@ void drive_transfer(struct raft *r)
 	if (r->transfer_told)
 		return;
 	r->transfer_told = true;
+	/* A pre-vote that nobody asked for marks an offer. Older releases ignore that, but would reject a new field. */
+	if (r->transfer_is_offer)
+		send_now(r, RAFT_PREVOTE_ANSWER, p->id)->prevote_answer.granted = true;
 	send_now(r, RAFT_TIMEOUT_NOW, p->id);
 }
 

@@ -159,7 +159,7 @@ void persist_fini(struct replica *r)
 	free(r->persistence->held);
 }
 
-/* Says what is stuck, if anything is, when this leader tells a voter to take over. */
+/* Says what is stuck, if anything is, when this leader makes an offer: a pre-vote followed by TIMEOUT_NOW (E19). */
 static void log_standstill(const struct replica *r)
 {
 	struct span waited = raft_backlog(r->raft, r->now);
@@ -174,7 +174,8 @@ static void log_standstill(const struct replica *r)
 void send_messages(struct replica *r, const struct raft_message *messages, size_t count)
 {
 	for (size_t i = 0; i < count; i++) {
-		if (messages[i].type == RAFT_TIMEOUT_NOW)
+		if (i > 0 && messages[i].type == RAFT_TIMEOUT_NOW &&
+		    messages[i - 1].type == RAFT_PREVOTE_ANSWER)
 			log_standstill(r);
 		peer_meter_time(r, &messages[i]);
 		wire_put_u8(&r->frame, PEER_RAFT);
