@@ -14,6 +14,7 @@ from nodes import Nodes, free_port, wait_until
 from scenario import run_scenario
 
 OURS = ["holdfast-etcd"]
+DEFAULTS = "/etc/default/etcd"
 
 
 def test_an_installation_serves_etcdctl_and_a_purge_keeps_the_data():
@@ -68,6 +69,37 @@ def test_the_purge_of_the_replaced_package_costs_nothing(root):
         assert debian.must(f"{etcdctl} get --print-value-only color") == "red\n" and debian.runs("HEAD", "etcd")
         assert debian.must(f"{etcdctl} get --print-value-only shape") == "round\n"
         assert debian.must("id etcd; cat /etc/default/etcd") == before
+
+
+def run_etcd_with_settings(debian):
+    debian.must("echo 127.0.0.1 localhost >>/etc/hosts; apt-get install etcd-server etcd-client")
+    debian.must(f"echo ETCD_DATA_DIR=/var/lib/etcd/a >>{DEFAULTS} && systemctl restart etcd && etcdctl put color red")
+    return debian.must(f"cat {DEFAULTS}")
+
+
+def unpack_only(debian):
+    package = f"/debs/{packages_of('HEAD').name}/holdfast-etcd_*.deb"
+    debian.must(f'apt-get satisfy "$(dpkg-deb -f {package} Depends)" && dpkg --remove etcd-server && dpkg --unpack {package}')
+    return package
+
+
+def test_a_reboot_in_the_middle_of_the_installation_keeps_the_settings(root):
+    with Debian("etcd-unpacked", root=root) as debian:
+        settings = run_etcd_with_settings(debian)
+        package = unpack_only(debian)
+    with Debian("etcd-unconfigured", root=root) as debian:
+        assert debian.must("systemctl start etcd && etcdctl get --print-value-only color") == "red\n"
+        debian.must(f"etcdctl put color blue && dpkg --install {package}")
+        assert debian.must(f"etcdctl get --print-value-only color && cat {DEFAULTS}") == "blue\n" + settings
+
+
+@pytest.mark.parametrize("end", ["--configure", "--remove"])
+def test_an_edit_in_the_middle_of_the_installation_is_kept(end):
+    with Debian("etcd-edited") as debian:
+        run_etcd_with_settings(debian)
+        unpack_only(debian)
+        debian.must(f"echo ETCD_LOG_LEVEL=warn >>{DEFAULTS} && dpkg --force-confold {end} holdfast-etcd")
+        assert debian.must(f"grep ^ETCD {DEFAULTS}") == "ETCD_DATA_DIR=/var/lib/etcd/a\nETCD_LOG_LEVEL=warn\n"
 
 
 def three_machines(stack, *packages):
