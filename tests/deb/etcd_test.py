@@ -2,6 +2,7 @@
 
 import contextlib
 import os
+import re
 import tempfile
 import time
 
@@ -9,6 +10,7 @@ import pytest
 
 from packages import FROM, Debian, packages_of  # first: it sets the path
 
+from documents import read
 from install import postgresql
 from nodes import Nodes, free_port, wait_until
 from scenario import run_scenario
@@ -100,6 +102,16 @@ def test_an_edit_in_the_middle_of_the_installation_is_kept(end):
         unpack_only(debian)
         debian.must(f"echo ETCD_LOG_LEVEL=warn >>{DEFAULTS} && dpkg --force-confold {end} holdfast-etcd")
         assert debian.must(f"grep ^ETCD {DEFAULTS}") == "ETCD_DATA_DIR=/var/lib/etcd/a\nETCD_LOG_LEVEL=warn\n"
+
+
+def test_the_way_back_to_etcd_asks_nothing_and_keeps_the_settings():
+    with Debian("etcd-back") as debian:
+        settings = run_etcd_with_settings(debian)
+        debian.install("HEAD", OURS)
+        debian.must("dpkg --purge etcd-server && etcdctl snapshot save /tmp/back.db && systemctl stop etcd")
+        debian.must("cd /var/lib/etcd && rm -r a && etcdctl snapshot restore /tmp/back.db --data-dir a && chown -R etcd a")
+        debian.must(re.search("`apt (install .*etcd-server)`", read("docs/move/FROM-ETCD.md")).expand(r"apt-get \1"))
+        assert debian.must(f"systemctl start etcd && etcdctl get --print-value-only color && cat {DEFAULTS}") == "red\n" + settings
 
 
 def three_machines(stack, *packages):
