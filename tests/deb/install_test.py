@@ -102,10 +102,11 @@ def test_the_service_outwaits_a_directory_that_is_mounted_late(debian):
         debian.must("rm -rf /run/systemd/system/holdfast.service.d /mnt/late")
 
 
-def test_instances_keep_their_place_after_a_removal_and_a_purge(debian):
+@pytest.mark.parametrize("tidy", ["rm -r /var/lib/holdfast/*", "test -e /var/lib/holdfast/identity"], ids=["emptied", "left"])
+def test_instances_keep_their_place_after_a_removal_and_a_purge(debian, tidy):
     debian.install("HEAD")
     debian.write("/etc/holdfast/n2/holdfast.conf", "[node]\nid = n2\n")
-    debian.must("systemctl disable --now holdfast && rm -r /var/lib/holdfast/* && systemctl enable --now holdfast@n2")
+    debian.must(f"holdfastctl wait-ready && systemctl disable --now holdfast && {tidy} && systemctl enable --now holdfast@n2")
     debian.must("holdfastctl put color red && dpkg --remove holdfast")
     debian.install("HEAD")
     assert debian.must("holdfastctl get color") == "red"
