@@ -114,6 +114,30 @@ def test_the_way_back_to_etcd_asks_nothing_and_keeps_the_settings():
         assert debian.must(f"systemctl start etcd && etcdctl get --print-value-only color && cat {DEFAULTS}") == "red\n" + settings
 
 
+def test_an_upgrade_reports_a_node_that_is_still_starting():
+    with Debian("etcd-starting") as debian:
+        peer = "http://127.0.0.1:2380"
+        members = f"a={peer},b=http://127.0.0.1:2381"
+        debian.write(DEFAULTS, f"ETCD_NAME=a\nETCD_INITIAL_ADVERTISE_PEER_URLS={peer}\nETCD_INITIAL_CLUSTER={members}\n")
+        debian.install("HEAD", OURS)
+        before = debian.pid("etcd")
+        assert "may run the old version" in debian.install("HEAD", OURS) and debian.pid("etcd") == before != 0
+
+
+@pytest.mark.parametrize("step", ["installation", "restart"])
+@pytest.mark.parametrize("way_out", ["systemctl stop etcd", "systemctl disable etcd", f"echo >{DEFAULTS}"])
+def test_dpkg_fails_until_the_node_is_back_or_given_up(step, way_out):
+    with Debian("etcd-failing") as debian:
+        if step == "restart":
+            debian.install("HEAD", OURS)
+        debian.write(DEFAULTS, "ETCD_HEARTBEAT_INTERVAL=x\n")
+        with pytest.raises(AssertionError):
+            debian.install("HEAD", OURS)
+        assert f"is not ready after its {step}" in debian.must("! dpkg --configure -a 2>&1")
+        debian.must(f"{way_out} && dpkg --configure -a")
+        assert (debian.pid("etcd") == 0) == way_out.startswith("systemctl")
+
+
 def three_machines(stack, *packages):
     """Returns them, and the client and peer URL of each."""
     urls = {name: [f"http://127.0.0.1:{free_port()}" for _ in range(2)] for name in ("a", "b", "c")}

@@ -74,11 +74,17 @@ def test_an_upgrade_starts_no_stopped_node(old):
     assert old.pid() == 0
 
 
-def test_apt_fails_if_the_node_does_not_come_back(old):
+@pytest.mark.parametrize("way_out", ["systemctl stop holdfast", "systemctl disable holdfast", f"rm {CONF}"])
+def test_apt_fails_if_the_node_does_not_come_back(old, way_out):
     old.write(CONF, "[node]\ndata = /proc/nowhere\n")
     with pytest.raises(AssertionError, match="is not ready after its restart"):
         old.install("HEAD")
-    assert "holdfast.service has failed" in old.must("dpkg --configure -a 2>&1")
+    assert "is not ready after its restart" in old.must("! dpkg --configure -a 2>&1")
+    said = old.must(f"{way_out} && dpkg --configure -a 2>&1")
+    if way_out.startswith("systemctl"):
+        assert "holdfast.service has failed" in said and old.pid() == 0
+    else:
+        assert old.must(f"curl -fsS {KEY}") == "red" and "unfinished" not in old.must("systemctl list-units --all")
 
 
 def test_an_upgrade_leaves_a_node_whose_host_name_has_changed(old):
