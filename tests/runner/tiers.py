@@ -65,6 +65,7 @@ KEPT_SEEDS = (
     ("a watch on slow wires, whose past only the third member that is asked has", "--seed 3003956 --seconds 4"),
     ("a probe that is repeated while its credential becomes the admin's", "--seed 3012418 --seconds 4"),
     ("reads that are passed on to a leader at its limit of requests", "--seed 3013333 --seconds 4"),
+    ("a write that begins before a takeover loses the admin", "--seed 9991594003398710 --seconds 5 --only LOSE,RESTORE,QUICK_RESTART"),
 )
 # Power cuts on real filesystems.
 REAL_CUTS = (

@@ -16,7 +16,11 @@ struct bytes users_admin_credential(const struct universe *u)
 
 bool users_await_admin(const struct universe *u)
 {
-	return u->plan.access_grace.ns > 0 && !model_last(&u->model)->access->list[ADMIN].admin;
+	const struct model_point *last = model_last(&u->model);
+	/* Until a takeover has chosen its source, the model is still that of the lost cluster. */
+	const bool is_outdated = u->plan.restored && last->index < MODEL_RESTORE_STEP;
+
+	return u->plan.access_grace.ns > 0 && (is_outdated || !last->access->list[ADMIN].admin);
 }
 
 /* ---- drawing requests ---- */
