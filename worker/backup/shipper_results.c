@@ -268,7 +268,7 @@ void shipper_take_result(struct shipper *s, const struct shipment_end *end)
 	    end->kind == SHIPMENT_CHECK && (end->error == ERR_COMPACTED || end->error == ERR_CONFLICT);
 
 	if (end->kind == SHIPMENT_DELTA)
-		s->delta_lacks_room = end->job != NULL && end->job->error == ERR_FULL;
+		s->delta_lacks_room = end->error != ERR_OK && end->job != NULL && end->job->error == ERR_FULL;
 	if (end->kind == SHIPMENT_BASE)
 		s->second_base_fails = end->error != ERR_OK;
 	if (end->kind == SHIPMENT_LOOK)

@@ -85,10 +85,10 @@ static bool fails(const char *call, int fd, const char *name)
 #define CALL(type, failure, call, parameters, arguments, fd, name)                                           \
 	type call parameters                                                                                 \
 	{                                                                                                    \
-		__typeof__(&call) real;                                                                      \
+		__typeof__(&(call)) real;                                                                    \
                                                                                                              \
 		*(void **)&real = dlsym(RTLD_NEXT, #call);                                                   \
-		return fails(#call, fd, name) ? failure : real arguments;                                    \
+		return fails(#call, fd, name) ? (failure) : real arguments;                                  \
 	}
 
 CALL(DIR *, NULL, opendir, (const char *name), (name), AT_FDCWD, name)
