@@ -78,9 +78,9 @@ struct shipper {
 
 	enum shipment_kind failed; /* what must succeed before it counts as healthy again */
 	unsigned troubles; /* a bit for each kind of shipment that has failed, and is still needed */
+	struct log_limit failure_lines;
 	bool delta_lacks_room; /* the last one did not fit */
 	bool second_base_fails; /* the last one has failed, and the target has had only one since */
-	struct log_limit failure_lines;
 	bool has_told_of_versions;
 };
 
