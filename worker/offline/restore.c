@@ -34,7 +34,7 @@ struct restoration {
 	struct backup_input in;
 	struct target_input *target; /* in place of that; or NULL */
 	struct etcd_load etcd;
-	bool keeps_revision, is_open;
+	bool keeps_revision;
 	struct new_cluster plan;
 	struct image_head head;
 	uint64_t keys;
@@ -83,7 +83,7 @@ static enum err load_etcd_snapshot(struct restoration *r, struct table *t)
 	return r->in.work.error;
 }
 
-static enum err protect_restored_state(struct restoration *r, struct table *t)
+static enum err protect_restored_state(const struct restoration *r, struct table *t)
 {
 	struct kv *kv;
 	enum err e = kv_open(&kv, t);
@@ -91,7 +91,8 @@ static enum err protect_restored_state(struct restoration *r, struct table *t)
 	if (e != ERR_OK)
 		return e;
 	e = kv_protect_move(kv, bytes_text(r->o->conf->access_first_admin));
-	r->is_open = principals_enforced(kv_principals(kv)) == 0;
+	if (e == ERR_OK && principals_enforced(kv_principals(kv)) == 0)
+		log_info("access control is off, as it was in the backup");
 	kv_close(kv);
 	return e;
 }
@@ -165,8 +166,6 @@ static void report_restore(const struct restoration *r)
 	if (r->o->conf->access_first_admin[0] != '\0')
 		puts("access control is on, with the admins of [access] first_admin and the principals of "
 		     "the backup");
-	if (r->is_open)
-		puts("access control is off, as it was in the backup");
 	printf("node %s is the new cluster %016" PRIx64 ", which goes on after revision=%" PRIu64 "\n",
 	    r->o->conf->node_id, r->plan.next.cluster,
 	    r->keeps_revision ? r->head.revision : r->plan.base.index);
