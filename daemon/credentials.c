@@ -257,7 +257,7 @@ static enum err check_configured(const struct conf *c, const struct conf *runnin
 
 	if ((e = credentials_check(c, running, why)) != ERR_OK)
 		return e;
-	if ((doubt = tls_doubt_own_names(c, before)) != NULL)
+	if (running != NULL && (doubt = tls_doubt_own_names(c, running)) != NULL)
 		log_warnx("other nodes may refuse this node's peer certificate, because %s", doubt);
 	e = check_crl_access(c, "http", c->http_tls_crl, before->http_tls_crl, why);
 	return e != ERR_OK ? e : check_crl_access(c, "peer", c->peer_tls_crl, before->peer_tls_crl, why);

@@ -274,7 +274,8 @@ static json_t *read_source_item(struct source *s, struct bytes text, uint64_t li
 	const enum entry_form coding = form == ENTRY_HOLDFAST ? ENTRY_PLAIN : form;
 
 	s->has_etcd_entries |= form == ENTRY_ETCD;
-	s->has_etcd_values |= form == ENTRY_ETCD && json_find_member(text, "value").size > 0;
+	if (form == ENTRY_ETCD && !s->has_etcd_values)
+		s->has_etcd_values = json_find_member(text, "value").size > 0;
 	s->overrules_format |= option_given(OPT_FORMAT) && form != s->form && coding != s->form;
 	return entry_read(text, line, form, why);
 }
