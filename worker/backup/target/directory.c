@@ -227,19 +227,10 @@ enum err directory_append(struct target *t, const char *root, int fd, struct byt
 	return ERR_OK;
 }
 
-static bool is_beside_data(const struct directory_target *d)
-{
-	struct stat there, here;
-
-	return d->target.data_dir != NULL && stat(d->root, &there) == 0 &&
-	       stat(d->target.data_dir, &here) == 0 && there.st_dev == here.st_dev;
-}
-
 static enum err append_in_directory(struct target *t, struct bytes piece)
 {
 	struct directory_target *d = directory_of_target(t);
-	/* The node gives up its history to keep the reserve free. A target that went as far would take all of that space, bit by bit. */
-	uint64_t reserve = is_beside_data(d) ? 2 * d->reserve : d->reserve;
+	uint64_t reserve = d->reserve;
 	const enum err e = directory_append(t, d->root, d->fd, piece, &reserve);
 
 	if (e == ERR_FULL)

@@ -268,18 +268,3 @@ def test_a_target_without_room_for_a_second_base_takes_deltas(nodes, mount):
     node.options.update(target.options)
     wait_shipped(node.start())
     assert ship(node, "a") == target.point() and len(target.files("base")) == 1
-
-
-def test_a_target_beside_the_data_stops_well_before_the_history_is_evicted(nodes, mount):
-    node = nodes.node(log_segment="1MiB", backup_interval="100ms")
-    mount(node.data, 48)
-    os.mkdir(place := f"{node.data}/target")
-    node.options["backup_target"] = place
-    ship(node.start(), "a")
-    # Room for three marks: the node needs two.
-    mark = status(node)["free_mark"]
-    pathlib.Path(place, "other").write_bytes(bytes(shutil.disk_usage(place).free - 3 * mark))
-    put(node, "b")
-    node.wait_log("cannot ship entries.*would stay free")
-    os.unlink(f"{place}/other")
-    wait_shipped(node)
