@@ -97,15 +97,16 @@ def test_an_upgrade_leaves_a_node_whose_host_name_has_changed(old):
         old.must(f"hostname {name}")
 
 
-def test_the_service_outwaits_a_directory_that_is_mounted_late(debian):
+def test_a_share_that_is_mounted_late_neither_stops_the_service_nor_stays_read_only(debian):
+    """With the line that docs/operate/BACKUP.md gives."""
     debian.install("HEAD")
-    debian.write("/run/systemd/system/holdfast.service.d/late.conf", "[Service]\nReadWritePaths=/mnt/late\nRestartSec=100ms\n")
+    debian.write("/run/systemd/system/holdfast.service.d/late.conf", "[Service]\nReadWritePaths=-/mnt/late\n")
     try:
-        debian.must("systemctl daemon-reload; systemctl restart --no-block holdfast")
-        wait_until(lambda: int(debian.must("systemctl show --value -p NRestarts holdfast")) > 6, "more starts than systemd's default")
-        debian.must("mkdir /mnt/late && holdfastctl wait-ready")
+        debian.must("systemctl daemon-reload && systemctl restart holdfast && holdfastctl wait-ready")
+        debian.must("mkdir /mnt/late && mount -t tmpfs share /mnt/late")
+        debian.must(f"nsenter --mount --target {debian.pid()} touch /mnt/late/backup && test -e /mnt/late/backup")
     finally:
-        debian.must("rm -rf /run/systemd/system/holdfast.service.d /mnt/late")
+        debian.must("umount /mnt/late; rm -rf /run/systemd/system/holdfast.service.d /mnt/late")
 
 
 @pytest.mark.parametrize("tidy", ["rm -r /var/lib/holdfast/*", "test -e /var/lib/holdfast/identity"], ids=["emptied", "left"])
