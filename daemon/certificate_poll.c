@@ -1,9 +1,6 @@
 #include "daemon/certificate_poll.h"
 
-#include "common/tls/tls.h"
 #include "daemon/credentials.h"
-
-#define LAST_CHANCE_S 3600
 
 static void swap_file_contents(struct conf *a, struct conf *b)
 {
@@ -30,26 +27,6 @@ static void refuse_certificates(struct certificate_poll *p, struct buf *why)
 	buf_append(&p->refusal, buf_bytes(why));
 }
 
-static bool expires_soon(const struct conf_file *f)
-{
-	const struct tls_validity v = tls_validity(f);
-
-	return v.until != 0 && v.until - time(NULL) < LAST_CHANCE_S;
-}
-
-/* All nodes get their new files at once, and nobody may be watching. But a doubt may be wrong, whereas an expiry is certain. */
-static bool raises_doubt(const struct conf *found, const struct conf *running, struct buf *why)
-{
-	const char *doubt = tls_doubt_own_names(found, running);
-
-	if (doubt == NULL || expires_soon(&running->peer_tls_certificate) ||
-	    expires_soon(&running->peer_tls_client_certificate))
-		return false;
-	buf_printf(why,
-	    "other nodes may refuse the new peer certificate, because %s; a reload loads it anyway", doubt);
-	return true;
-}
-
 bool certificate_poll_run(struct certificate_poll *p, struct conf *running, struct reload *plan)
 {
 	struct conf *found = conf_copy(running);
@@ -65,11 +42,11 @@ bool certificate_poll_run(struct certificate_poll *p, struct conf *running, stru
 		p->seen = found;
 		found = NULL;
 	} else if (!readable || credentials_check(found, running, &message) != ERR_OK ||
-		   raises_doubt(found, running, &message) ||
 		   reload_plan(running, found, plan, &message) != ERR_OK) {
 		/* The next poll checks them again: a certificate that is not valid yet may be valid then. */
 		refuse_certificates(p, &message);
 	} else {
+		credentials_warn_of_names(found, running);
 		log_info("changed certificates were loaded: %s", buf_text(&message));
 		swap_file_contents(running, found);
 		certificate_poll_fini(p);

@@ -248,17 +248,24 @@ static enum err check_crl_access(
 	return ERR_OK;
 }
 
+void credentials_warn_of_names(const struct conf *c, const struct conf *running)
+{
+	const char *doubt = tls_doubt_own_names(c, running);
+
+	if (doubt != NULL)
+		log_warnx("other nodes may refuse this node's peer certificate, because %s", doubt);
+}
+
 /* What a start, a reload and a test check beyond credentials_check(). The poll would repeat the warnings for ever. */
 static enum err check_configured(const struct conf *c, const struct conf *running, struct buf *why)
 {
 	const struct conf *before = running != NULL ? running : c;
-	const char *doubt;
 	enum err e;
 
 	if ((e = credentials_check(c, running, why)) != ERR_OK)
 		return e;
-	if (running != NULL && (doubt = tls_doubt_own_names(c, running)) != NULL)
-		log_warnx("other nodes may refuse this node's peer certificate, because %s", doubt);
+	if (running != NULL)
+		credentials_warn_of_names(c, running);
 	e = check_crl_access(c, "http", c->http_tls_crl, before->http_tls_crl, why);
 	return e != ERR_OK ? e : check_crl_access(c, "peer", c->peer_tls_crl, before->peer_tls_crl, why);
 }

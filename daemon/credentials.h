@@ -23,6 +23,8 @@ void credentials_settle_address(struct conf *c);
  * and keeps the secret and the token that `c` has. */
 enum err credentials_reread_pem(struct conf *c, struct buf *why);
 enum err credentials_check(const struct conf *c, const struct conf *running, struct buf *why);
+/* Warns if a new peer certificate has lost a name. That is no error, because only the other nodes know whether they need it. */
+void credentials_warn_of_names(const struct conf *c, const struct conf *running);
 /* Reads and checks the files of [backup] for a restore from this URL, which needs no others. Other users may read them. */
 enum err credentials_read_for_target(struct conf *c, const char *url, struct buf *why);
 /* Reads one of those, if it is named, without a check of its content. The sentence in *reason does not name the option. */

@@ -8,9 +8,7 @@ import pytest
 from credentials import Authority, with_certificate, with_https, write_private
 from nodes import read_text, wait_until
 from raw_http import get
-from shipping import put
 from tls_http_test import ask, connect, is_served
-from under_load import leader_of
 
 KEY_BEGINS = "-----BEGIN PRIVATE KEY-----"
 
@@ -59,31 +57,32 @@ def test_only_a_whole_and_matching_pair_is_loaded(nodes):
     ({"peer_tls_allowed_hostname": "peer"}, ("renamed", "127.0.0.1"), "allowed host names"),
     ({"peer_tls_by_address": "yes"}, ("peer", "127.0.0.9"), "peer URL"),
 ], ids=["common name", "host name", "address"])
-def test_a_renewal_that_would_part_the_nodes_waits_for_a_reload(nodes, rule, names, doubt):
-    def renew(node, *new_names):
+@pytest.mark.parametrize("poll", ["100ms", "1h"], ids=["poll", "reload"])
+def test_a_renewal_that_may_part_the_nodes_gets_a_warning(nodes, poll, rule, names, doubt):
+    def renew(*new_names):
+        loads = node.log().count("certificates were loaded")
         authority.issue(*new_names, path=node.data + ".peer")
-        return node
+        if poll == "1h":
+            assert "not reloaded" not in node.hang_up()
+        else:
+            wait_until(lambda: node.log().count("certificates were loaded") > loads, "the new certificate")
 
     authority = Authority(nodes)
-    cluster = nodes.cluster(2, lambda n: renew(with_certificate(n, authority), "peer", "127.0.0.1"),
-                            supervisor_certificate_poll="100ms", **rule)
-    for node in cluster:
-        renew(node, "peer", "127.0.0.1")
-        node.wait_log("certificates were loaded")
-        assert "may refuse" not in node.log()
-        renew(node, *names)
-        node.wait_log(f"certificates were not loaded.*{doubt}")
-    assert put(leader_of(cluster), "a")
-    assert "not reloaded" not in node.hang_up()
+    node = with_certificate(nodes.node(supervisor_certificate_poll=poll, **rule), authority)
+    authority.issue("peer", "127.0.0.1", path=node.data + ".peer")
+    node.start()
+    renew("peer", "127.0.0.1")
+    assert "may refuse" not in node.log()
+    renew(*names)
     node.wait_log(f"warning: other nodes may refuse.*{doubt}")
 
 
-@pytest.mark.parametrize("days, verdict", [(90, "not loaded"), (0.02, "loaded")], ids=["held back", "last hour"])
-def test_a_callers_certificate_that_loses_its_host_is_doubted_beside_an_older_doubt(nodes, days, verdict):
+def test_a_callers_certificate_that_loses_its_host_is_doubted_beside_an_older_doubt(nodes):
     authority = Authority(nodes)
-    caller = authority.issue("127.0.0.1", days=days)
+    caller = authority.issue("127.0.0.1")
     node = nodes.node(supervisor_certificate_poll="100ms", peer_tls_by_address="yes", peer_tls_allowed_cn="others",
                       peer_tls_client_certificate=caller, peer_tls_client_key=caller)
     assert "may refuse" not in with_certificate(node, authority).start().log()
     authority.issue("127.0.0.9", path=caller)
-    node.wait_log(f"certificates were {verdict}")
+    node.wait_log("certificates were loaded")
+    assert "may refuse" in node.log()
