@@ -67,3 +67,9 @@ def test_a_mistake_leaves_no_signature(release, key, content, cause):
     (release / "file").write_text(content)
     done = run(f"{ROOT}/release/sign", release, key)
     assert done.returncode == 1 and cause in done.stderr and not (release / "SHA256SUMS.asc").exists()
+
+
+def test_an_old_release_is_not_signed_in_place_of_one_that_was_copied_into_it(release):
+    (release / "release").mkdir()
+    done = run(f"{ROOT}/release/sign", release, KEY)
+    assert done.returncode == 1 and "release is a folder" in done.stderr and not (release / "SHA256SUMS.asc").exists()
