@@ -351,6 +351,14 @@ def restart_all(nodes):
         node.wait_workers()
 
 
+def failed_assertions(log_paths):
+    told = []
+    for path in filter(os.path.isfile, set(log_paths)):
+        with open(path, errors="replace") as f:
+            told += [line for line in f if "an internal check has failed" in line or ": Assertion `" in line]
+    return told
+
+
 class Nodes:
     def __init__(self, directory, **options):
         """All its nodes get these options, unless node() is given others."""
@@ -387,10 +395,7 @@ class Nodes:
 
     def take_reports(self):
         """The failed assertions in the nodes' logs, and the sanitizers' reports about all these processes since the last call."""
-        told = []
-        for path in filter(os.path.isfile, {node.log_path for node in self.all}):
-            with open(path, errors="replace") as f:
-                told += [line for line in f if "an internal check has failed" in line or ": Assertion `" in line]
+        told = failed_assertions(node.log_path for node in self.all)
         for path in glob.glob(os.path.join(self.directory, "report.*")):
             with open(path, errors="replace") as f:
                 told.append(f.read())
@@ -437,3 +442,10 @@ class Nodes:
             if node.log_pipe is not None:
                 node.log_pipe.close()
                 node.log_pipe = None
+
+    def close(self):
+        """Ends all processes and removes the directory. Then it fails if there are reports, because a worker survives a failed check."""
+        self.clean_up()
+        reports = self.take_reports()
+        shutil.rmtree(self.directory)
+        assert not reports, "\n".join(reports)

@@ -6,7 +6,6 @@ install.py gets the programs, clusters.py starts either store, and scenario.py r
 import contextlib
 import os
 import pathlib
-import shutil
 import signal
 import sys
 import tempfile
@@ -57,4 +56,4 @@ def nodes(request):
         logs = (path for path in pathlib.Path(directory).rglob("*.log") if path.parent.name != "log")  # those are Raft's
         for path in sorted(logs) if request.node.failed else []:
             print(f"--- the end of {path.relative_to(directory)}:", *(line[:400] for line in read_text(path).splitlines()[-30:]), sep="\n")
-        shutil.rmtree(directory)
+        made.close()

@@ -49,3 +49,25 @@ def test_a_search_that_hangs_is_ended(main, tmp_path, capsys):
     main.__globals__.update(OVERTIME_SECONDS=0.2, CLEANUP_SECONDS=0.2)
     assert main(AT_ONCE, [shell("trap '' INT; sleep 10000")], tmp_path) == 1
     assert "it did not end within" in capsys.readouterr().out
+
+
+def test_an_interrupt_hides_no_failure_of_the_running_search(main, tmp_path, capsys):
+    def print_until_waiting(text, **how):
+        if text.strip() == "waiting":
+            raise KeyboardInterrupt
+        print(text, **how)
+
+    main.__globals__.update(NOTE_SECONDS=0.05, print=print_until_waiting)
+    assert main([], [shell("echo '# to see it again:' sim --seed 5; echo waiting; sleep 10000"), shell("true", "two")], tmp_path) == 130
+    assert re.search(r"To repeat it:\n    sim --seed 5\n.*\n\n0 passed, 1 failed\n$", capsys.readouterr().out)
+
+
+@pytest.mark.parametrize("said, status", [("", 1), ("0 mutations", 1), ("7 mutations", 0)])
+def test_a_fuzzer_must_execute_something(tmp_path, monkeypatch, said, status):
+    monkeypatch.setenv("CORPUS", str(tmp_path / "corpus"))
+    explore = runpy.run_path(str(pathlib.Path(__file__).parents[1] / "fuzz/run"))["explore"]
+    explore.__globals__["command"] = lambda *_: ["echo", said]
+    monkeypatch.chdir(tmp_path)
+    for folder in "corpus/one", "tests/fuzz/corpus/one", "build/fuzz":
+        (tmp_path / folder).mkdir(parents=True)
+    assert explore("build/asan/tests/fuzz", "one", 1, "1")[0] == status

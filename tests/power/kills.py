@@ -91,7 +91,7 @@ class Kill:
             there = requests.get(f"{self.node.url}/v1/kv/{key}", timeout=30)
             if there.text != value:
                 self.found.append(f"{key} was acknowledged, and is {there.status_code} {there.text}")
-        return self.found, calls
+        return self.found + self.nodes.take_reports(), calls
 
 
 def run(shim, later, at):

@@ -8,7 +8,6 @@ RELEASE names the commit, by default the newest of releases.py. Each test gets t
 
 import inspect
 import os
-import shutil
 import sys
 import tempfile
 import traceback
@@ -37,8 +36,7 @@ def nodes(monkeypatch):
     made = Nodes(tempfile.mkdtemp(prefix="hf-", dir=os.environ.get("NODES_DIR", "/tmp")))
     monkeypatch.chdir(made.directory)
     yield made
-    made.clean_up()
-    shutil.rmtree(made.directory)
+    made.close()
 
 
 @pytest.fixture

@@ -1,7 +1,6 @@
 """The files that `make release` has written: `make release-check`."""
 
 import os
-import shutil
 import sys
 import tempfile
 
@@ -17,9 +16,8 @@ from nodes import Nodes, read_text  # noqa: E402 (it is found by the line above)
 def nodes():
     made = Nodes(tempfile.mkdtemp(prefix="hf-", dir="/tmp"))
     yield made
-    made.clean_up()
     # pytest shows this only after a failure, or with -s.
     for node in made.all:
         if os.path.exists(node.log_path):
             print(f"--- the end of {node.id}:", *read_text(node.log_path).splitlines()[-15:], sep="\n")
-    shutil.rmtree(made.directory)
+    made.close()

@@ -51,5 +51,5 @@ def run(program, etcdctl, seed, logs):
         nodes.clean_up()
         shutil.rmtree(logs, ignore_errors=True)
         shutil.copytree(nodes.directory, logs, ignore=lambda _, names: [name for name in names if not name.endswith(".log")])
-        shutil.rmtree(nodes.directory)
+        nodes.close()
     return s.steps

@@ -255,6 +255,8 @@ class Rounds:
         self.node.start()
         self.ledger.check(self.node.api())
         self.ledger.check_scrub(self.node.api())
+        if reports := self.node.nodes.take_reports():
+            raise Loss(reports[0].strip())
         if kind == "full":
             self.make_room()
 

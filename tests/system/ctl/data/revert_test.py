@@ -8,7 +8,6 @@ import pty
 import re
 import select
 import shlex
-import shutil
 import subprocess
 import tempfile
 import time
@@ -55,8 +54,7 @@ def store():
     try:
         yield Store(*ready(nodes))
     finally:
-        nodes.clean_up()
-        shutil.rmtree(nodes.directory)
+        nodes.close()
 
 
 def answer_question(ctl, line, answer, status, meanwhile=lambda: None):

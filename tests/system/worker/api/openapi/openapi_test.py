@@ -2,7 +2,6 @@
 
 import concurrent.futures
 import re
-import shutil
 import tempfile
 
 import jsonschema
@@ -27,8 +26,7 @@ def api():
         requests.put(node.url + "/v1/kv/first", timeout=PATIENCE).raise_for_status()
         yield Described(node)
     finally:
-        nodes.clean_up()
-        shutil.rmtree(nodes.directory)
+        nodes.close()
 
 
 # --- the document ---
