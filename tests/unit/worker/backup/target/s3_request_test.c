@@ -80,6 +80,7 @@ static void only_an_answer_of_s3_is_a_result(void **state)
 		{ "*/UploadId", "<Error><UploadId>1</UploadId></Error>", ERR_IO },
 		{ "*/UploadId", "<A><B><UploadId>1</UploadId></B></A>", ERR_IO },
 		{ "*/UploadId", "<A><UploadId>1</UploadId>", ERR_IO },
+		{ "*/UploadId", "<!DOCTYPE A [<!ENTITY e '1'>]><A><UploadId>&e;</UploadId></A>", ERR_IO },
 		{ "*", "<CompleteMultipartUploadOutput/>", ERR_OK },
 		{ "*", "<Error/>", ERR_IO },
 		{ "*", "<ErrorResponse><Error/></ErrorResponse>", ERR_IO },
