@@ -389,9 +389,12 @@ long: $(SHIPPED) $(PROGRAMS_build/asan) $(UNIT_build/asan) $(FUZZ_build/asan) $(
 extra: $(SHIPPED) $(PROGRAMS_build/asan) $(TSAN) | packages-test ## the third tier: 1,000 universes, most nemeses, sanitized nodes, valgrind, data races, mutants of changed files; ONLY as for check
 	@set -f; tests/run --tier extra --began $(BEGAN) $(ONLY)
 
-.PHONY: nightly
-nightly: $(PROGRAMS_build) $(PRELOADS) $(VOLATILE_DISK) $(FUZZ_build/fuzz) $(FUZZ_build/asan) | packages-systems ## simulation, fuzzers, nemeses, power cuts and erring operators with fresh seeds, for MINUTES=n (120); ONLY='power fuzzers' for some; SEED=n draws the same; takes root
-	@tests/nightly/run $(MINUTES:%=--minutes %) $(SEED:%=--seed %) $(if $(ONLY),--only $(ONLY))
+.PHONY: nightly nightly-arguments
+NIGHTLY_RUN = tests/nightly/run $(MINUTES:%=--minutes %) $(SEED:%=--seed %) $(if $(ONLY),--only $(ONLY))
+NIGHTLY_FUZZERS = $(if $(filter fuzzers,$(or $(ONLY),fuzzers)),$(FUZZ_build/fuzz) $(FUZZ_build/asan))
+nightly-arguments: ; @$(PACKAGES) python3 && $(NIGHTLY_RUN) --check
+nightly: nightly-arguments $(PROGRAMS_build) $(PRELOADS) $(VOLATILE_DISK) $(NIGHTLY_FUZZERS) | packages-systems ## simulation, fuzzers, nemeses, power cuts and erring operators with fresh seeds, for MINUTES=n (120); ONLY='power fuzzers' for some; SEED=n repeats a run; takes root
+	@$(NIGHTLY_RUN)
 
 .PHONY: quick
 quick: all build/tests/raft-script build/tests/sim | packages-test ## before a commit: runs the tests of what changed, the Raft scripts and a few seeds, in one build

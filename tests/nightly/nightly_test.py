@@ -25,6 +25,13 @@ def test_seeds_are_fresh_unless_one_is_given(main, tmp_path):
         assert main(AT_ONCE + words, [shell(f"echo $0 >>{tmp_path}/seeds")], tmp_path) == 0
     seeds = (tmp_path / "seeds").read_text().split()
     assert len(set(seeds)) == 3 and seeds[2] == seeds[3]
+    assert len(list(tmp_path.glob("*/*.log"))) == 4
+
+
+def test_arguments_can_be_checked_before_the_build(main, tmp_path):
+    assert main(["--check", "--only", "one"], [shell("false")], tmp_path) == 0 and not any(tmp_path.iterdir())
+    with pytest.raises(SystemExit):
+        main(["--check", "--only", "two"], [shell("false")], tmp_path)
 
 
 def test_a_failure_names_its_commands_and_its_log_and_the_next_search_runs(main, tmp_path, capsys):

@@ -237,7 +237,7 @@ static struct etcd_takeover *take_over_etcd(
 		fatalx(EX_CONFIG, "[etcd] take_over needs process and peer_urls");
 	*t = (struct etcd_takeover){
 		.files = { disk, open_etcd_disk(c->etcd_take_over),
-		    wal_dir != NULL ? open_etcd_disk(wal_dir) : NULL, c->etcd_take_over_alone },
+		    wal_dir != NULL ? open_etcd_disk(wal_dir) : NULL, .alone = c->etcd_take_over_alone },
 		.worker = w,
 		.path = xstrdup(c->etcd_take_over),
 		.work = { .progress = on_etcd_progress, .arg = w },
