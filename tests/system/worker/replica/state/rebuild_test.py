@@ -44,7 +44,11 @@ def expect_rebuilt(node):
     assert int(node.wait_log(REBUILT).group(1)) > KEYS
     wait_until(lambda: len(states(node)) == 1, "the old state to be removed")
     assert has_record_numbers(node)
-    assert sum(map(os.path.getsize, node.value_files())) > KEYS * 200 > os.path.getsize(node.data + "/state/state.db")
+    assert sum(map(os.path.getsize, node.value_files())) > KEYS * 200
+    with open(node.data + "/state/state.db", "rb") as f:
+        pages = f.read()
+    keys, values = pages.count(b"rest/"), pages.count(b"x" * 200)
+    assert keys >= KEYS and values == 0
     assert not re.search(r"damaged|state: |image", node.log())
     metrics = scrape(node)
     assert metrics.value("holdfast_rebuild_pending") == 0
