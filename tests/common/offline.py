@@ -76,6 +76,10 @@ class Steps:
         return os.path.exists(os.path.join(self.node.data, "unfinished"))
 
 
-def wrong_clock(faketime):
+def wrong_clock(faketime=None, file=None):
+    """The environment for libfaketime, with a fixed setting or one that is read from a file at each call.
+
+    Its stat() takes a lock that all processes of a node share. They all hang if one is forked or killed meanwhile, so that is off."""
     library = glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0]
-    return {"LD_PRELOAD": library, "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME": faketime}
+    setting = {"FAKETIME_TIMESTAMP_FILE": str(file), "FAKETIME_NO_CACHE": "1"} if file else {"FAKETIME": faketime}
+    return {"LD_PRELOAD": library, "FAKETIME_DONT_FAKE_MONOTONIC": "1", "NO_FAKE_STAT": "1", **setting}

@@ -26,6 +26,7 @@ import nodes
 from credentials import Protection, write_private
 from log_pipe import LogPipe
 from nodes import BUILD, bearer, is_alive, wait_until
+from offline import wrong_clock
 from principals import Access
 from under_load import leader_of, status
 
@@ -36,7 +37,6 @@ DISK_BYTES = 512 << 20  # of each node
 FILLER_BYTES = 32 << 20  # left free when a disk is shrunk: more than its node writes meanwhile
 PEERS = "10.77.0.0/28"  # the nodes; the clients are outside of it
 CLIENTS = "10.77.0.254/24"
-FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
 SICK_DISK = os.path.join(BUILD, "tests/system/preload/sick_disk.so")
 BAD_SECTORS = os.path.join(BUILD, "tests/nemesis/preload/bad_sectors.so")
 SECTOR_BYTES = 4096
@@ -110,13 +110,11 @@ class Node(nodes.Node):
         return ["ip", "netns", "exec", self.id, *super().command()]
 
     def launch(self, **environment):
-        shims = {
-            "LD_PRELOAD": f"{SICK_DISK} {BAD_SECTORS} {FAKETIME}",
+        clock = wrong_clock(file=self.clock)
+        shims = clock | {
+            "LD_PRELOAD": f"{SICK_DISK} {BAD_SECTORS} {clock['LD_PRELOAD']}",
             "BAD_SECTORS": self.bad_sectors,
             "SICK_DISK": self.sickness,
-            "FAKETIME_TIMESTAMP_FILE": self.clock,
-            "FAKETIME_DONT_FAKE_MONOTONIC": "1",
-            "FAKETIME_NO_CACHE": "1",
         }
         return super().launch(**shims, **environment)
 

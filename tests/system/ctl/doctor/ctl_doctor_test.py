@@ -1,7 +1,6 @@
 """holdfastctl doctor names the cause first, in clusters that are broken on purpose."""
 
 import contextlib
-import glob
 import os
 import re
 import resource
@@ -16,6 +15,7 @@ from ctl import Ctl, Relay, ready, wait_connected
 from full_disk_test import metric, wait_full
 from small_disks import SEGMENT, fill, small_fixture  # pylint: disable=unused-import
 from nodes import ROOT, SANITIZED, free_port, wait_until
+from offline import wrong_clock
 from under_load import leader_of, status
 
 preloads = pytest.mark.skipif(SANITIZED, reason="nothing can be preloaded before the sanitizers")
@@ -182,12 +182,11 @@ def test_expired_certificate(nodes):
 @preloads
 def test_clock_off(nodes):
     ctl, c = without_n3(nodes, raft_election="1s")
-    wrong = {"LD_PRELOAD": glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0], "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
-    c.start(**wrong, FAKETIME="+2h")
+    c.start(**wrong_clock("+2h"))
     ctl("wait-ready")
     wait_connected(nodes.all)
     assert re.findall(r"warning: (.*): its clock is 2 h ahead", ctl("doctor --read-only").out) == ["n3"]
-    assert [f["node"] for f in findings(ctl, "clock", **wrong, FAKETIME="-1h")] == ["n3", "this machine"]
+    assert [f["node"] for f in findings(ctl, "clock", **wrong_clock("-1h"))] == ["n3", "this machine"]
     c.stop()
 
 

@@ -149,9 +149,7 @@ def test_a_jump_of_the_clock_ends_no_chain_and_stops_no_base(nodes):
         wait_until(lambda: ship(node, "a") and set(target.files("base")) - bases, f"a base at {offset}")
 
     clock.write_text("+0")
-    faked = wrong_clock("") | {"FAKETIME_TIMESTAMP_FILE": str(clock), "FAKETIME_NO_CACHE": "1"}
-    del faked["FAKETIME"]
-    node = nodes.node(**target.options).start(**faked)
+    node = nodes.node(**target.options).start(**wrong_clock(file=clock))
     ship(node, "a")
     first = target.files("base")[0]
     for offset in "+25h", "+365d", "+50h":

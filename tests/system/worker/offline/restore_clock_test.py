@@ -23,8 +23,7 @@ class Clock:
     def __init__(self, node):
         self.path = pathlib.Path(f"{node.data}.clock")
         self.set(0)
-        self.environment = {name: value for name, value in wrong_clock("").items() if value}
-        self.environment |= {"FAKETIME_TIMESTAMP_FILE": str(self.path), "FAKETIME_NO_CACHE": "1"}
+        self.environment = wrong_clock(file=self.path)
 
     def set(self, seconds):
         draft = self.path.with_suffix(".draft")

@@ -4,7 +4,6 @@ A provocation takes fixtures. Most are doctor's own tests, and end as soon as do
 """
 
 import functools
-import glob
 import os
 import pathlib
 import shutil
@@ -31,6 +30,7 @@ from checkup_test import protect, raise_alarm
 from credentials import Authority, with_certificate, with_https, write_private
 from ctl import Ctl, ready
 from nodes import BUILD, PATIENCE, ROOT, free_port, port_of, wait_until
+from offline import wrong_clock
 from shipping import Target
 from small_disks import SEGMENT, fill
 from under_load import leader_of, metric_of, status
@@ -160,9 +160,7 @@ def advertise_another_host(nodes):
 
 def skip_a_month(nodes):
     clock = write_private(nodes.directory + "/clock", "+0d")
-    node = nodes.node().start(LD_PRELOAD=glob.glob("/usr/lib/*/faketime/libfaketimeMT.so.1")[0], FAKETIME_DONT_FAKE_MONOTONIC="1",
-                              FAKETIME_TIMESTAMP_FILE=clock, FAKETIME_NO_CACHE="1")
-    node.had_wrong_clock = True
+    node = nodes.node().start(**wrong_clock(file=clock))
     ctl = Ctl(nodes, node)
     ctl("put a 1")
     wait_until(lambda: metric_of(node, "scrubs_total"), "the first scrub")
