@@ -25,7 +25,7 @@ def peak_mib(node):
 
 @pytest.fixture(name="api")
 def one_node(nodes):
-    return Api(nodes.node().start())
+    return Api(nodes.node(limits_request="30s").start())
 
 
 def test_every_route_names_the_limit(api):

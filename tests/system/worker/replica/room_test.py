@@ -102,7 +102,7 @@ def test_a_delete_must_fit_on_a_majority(nodes, small):
 
 
 def test_a_follower_pauses_before_an_entry_that_does_not_fit(nodes, small):
-    made = nodes.cluster(3, prepare=small, **SMALL)
+    made = nodes.cluster(3, prepare=small, limits_request="30s", **SMALL)
     leader = leader_of(made)
     poor = next(node for node in made if node is not leader)
     put_many(leader, "many/", 60000)
