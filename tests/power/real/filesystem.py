@@ -6,6 +6,7 @@ import os
 import queue
 import subprocess
 import threading
+import uuid
 
 from nodes import ROOT, wait_until
 
@@ -26,6 +27,7 @@ FILESYSTEMS = {  # name: type, mkfs, mount options
     "btrfs-zstd": ("btrfs", "mkfs.btrfs -qf", "compress=zstd:1"),
 }
 DISK_PROGRAM = os.path.join(ROOT, "build/tests/power/real/volatile_disk")
+UUID_MARK = b"<own-fs>"  # that program tears no block that has it
 CLONE_NEWNS, MS_REC_PRIVATE, MNT_DETACH, BLKFLSBUF, SYNC_FILE_RANGE_WRITE = 0x20000, 0x44000, 2, 0x1261, 2
 
 libc = ctypes.CDLL(None, use_errno=True)
@@ -66,7 +68,10 @@ class Filesystem:
         self.loop = subprocess.check_output(["losetup", "-f", "--show", "-b", str(sector), self.file], text=True).strip()
         with open(f"/sys/block/{os.path.basename(self.loop)}/queue/write_cache", encoding="ascii") as f:
             assert "back" in f.read(), "the loop device passes no flushes"
-        made = subprocess.run([*FILESYSTEMS[self.name][1].split(), self.loop], capture_output=True, text=True, timeout=PATIENCE)
+        kind, mkfs, _ = FILESYSTEMS[self.name]
+        marked = uuid.UUID(bytes=UUID_MARK + os.urandom(8))
+        mkfs += f" -m uuid={marked}" if kind == "xfs" else f" -U {marked}"
+        made = subprocess.run([*mkfs.split(), self.loop], capture_output=True, text=True, timeout=PATIENCE)
         assert made.returncode == 0, made.stderr
         self.mount()
 

@@ -32,6 +32,7 @@
 #define BLOCK_BYTES 4096U
 #define LOG_MAGIC "\x88\x09\x04\x00"
 #define LOG_MAGIC_AT 12
+#define UUID_MARK "<own-fs>" /* filesystem.py begins each UUID with it */
 
 struct cached_write {
 	size_t at, size;
@@ -51,6 +52,16 @@ static struct {
 	long flushes_left, writes_left, flushes_at_switch, percent_kept, delay_us, to_skip, to_fail, failed;
 } disk = { .lock = PTHREAD_MUTEX_INITIALIZER, .is_not_cut = PTHREAD_COND_INITIALIZER };
 
+/* Superblocks, and the metadata of XFS, contain the filesystem's UUID. The kernel refuses to mount it if one of them is torn. */
+static size_t next_atom_size(const struct cached_write *w, size_t done)
+{
+	const size_t at = w->at + done, block = MIN(BLOCK_BYTES - at % BLOCK_BYTES, w->size - done);
+
+	if (disk.power != CUT || memmem(w->data + done, block, UUID_MARK, strlen(UUID_MARK)) != NULL)
+		return block;
+	return MIN(disk.atom - at % disk.atom, block);
+}
+
 static void empty_cache(long percent_kept)
 {
 	size_t all = 0, kept = 0;
@@ -59,7 +70,7 @@ static void empty_cache(long percent_kept)
 		const struct cached_write *w = &disk.cache[i];
 
 		for (size_t done = 0, size; done < w->size; done += size, all++) {
-			size = MIN(disk.atom - (w->at + done) % disk.atom, w->size - done);
+			size = next_atom_size(w, done);
 			if ((long)random_below(&disk.dice, 100) >= percent_kept)
 				continue;
 			memcpy(disk.durable + w->at + done, w->data + done, size);
