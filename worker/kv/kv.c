@@ -437,6 +437,11 @@ bool kv_is_copy(const struct kv *kv)
 	return kv->is_copy;
 }
 
+bool kv_was_copy(const struct kv *kv)
+{
+	return kv->copied_index != 0;
+}
+
 /* `e` is the result of changing a mark. */
 static enum err flush_mark(struct kv *kv, enum err e)
 {

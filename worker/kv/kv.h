@@ -154,6 +154,8 @@ enum err kv_commit(struct kv *kv);
 bool kv_is_image(const struct kv *kv);
 /* Did the state come by an image, without a kv_confirm() since? */
 bool kv_is_copy(const struct kv *kv);
+/* Was that so when it was opened? */
+bool kv_was_copy(const struct kv *kv);
 /* Notes that a majority of the voters has the same state, so that it no longer matters that it came by an image.
  * Durable when it returns. */
 enum err kv_confirm(struct kv *kv);

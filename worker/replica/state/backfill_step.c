@@ -40,7 +40,7 @@ static enum err run_backfill_step(struct replica *r, struct work *work)
 	/* A start would not keep the past of an image to which nothing is applied. */
 	s->awaits_entry = kv_is_image(r->kv);
 	s->lacks_archive = s->base > MAX(kv_meta(r->kv)->compacted, 1) &&
-			   s->disk_bytes / 2 < r->o.window_memory && kv_is_copy(r->kv);
+			   s->disk_bytes / 2 < r->o.window_memory && kv_was_copy(r->kv);
 	if (s->awaits_entry || !retention_may_archive(r, s->disk_bytes)) {
 		backfill_cancel(r->kv);
 		return ERR_OK;

@@ -670,9 +670,11 @@ static void quarantine_outlives_a_crash_and_not_an_image(void **state)
 	assert_true(kv_is_copy(d.kv));
 	assert_int_equal(kv_confirm(d.kv), ERR_OK);
 	assert_false(kv_is_copy(d.kv));
+	assert_true(kv_was_copy(d.kv));
 	mem_table_crash(d.table, mem_table_volatile(d.table));
 	drive_reopen(&d);
 	assert_false(kv_is_copy(d.kv));
+	assert_false(kv_was_copy(d.kv));
 	drive_stop(&d);
 	mem_table_free(fresh);
 }
