@@ -69,7 +69,12 @@ def test_a_mistake_leaves_no_signature(release, key, content, cause):
     assert done.returncode == 1 and cause in done.stderr and not (release / "SHA256SUMS.asc").exists()
 
 
-def test_an_old_release_is_not_signed_in_place_of_one_that_was_copied_into_it(release):
-    (release / "release").mkdir()
+def test_a_release_can_be_signed_again(release):
+    assert [run(f"{ROOT}/release/sign", release, KEY).returncode for _ in range(2)] == [0, 0]
+
+
+@pytest.mark.parametrize("make", ["mkdir", "touch"])
+def test_nothing_is_signed_beside_what_the_checksums_leave_out(release, make):
+    run(make, release / "newer one").check_returncode()
     done = run(f"{ROOT}/release/sign", release, KEY)
-    assert done.returncode == 1 and "release is a folder" in done.stderr and not (release / "SHA256SUMS.asc").exists()
+    assert done.returncode == 1 and "does not list newer one" in done.stderr and not (release / "SHA256SUMS.asc").exists()
