@@ -139,6 +139,13 @@ def test_garbage_gives_way_on_a_small_disk(nodes, small):
     put(standby, "new")
 
 
+def test_a_filesystem_without_a_size_is_not_full(nodes, small):
+    primary, standby = start_small_standby(nodes, small, 0)
+    assert os.statvfs(standby.data).f_blocks == 0
+    promote_and_compare(primary, standby)
+    put(standby, "new")
+
+
 def test_a_full_standby_waits_for_space_and_can_start_and_be_promoted(nodes, small):
     primary, standby = start_small_standby(nodes, small, 48 * MIB)
     fill(standby, 8 * MIB)
