@@ -50,7 +50,7 @@ struct sim_standby {
 	/* The last promotion: */
 	bool is_asked, forces;
 	struct instant asked_at;
-	uint64_t told; /* by its history, at the request */
+	struct chronicle at_request; /* only its files, of all histories: a base may yet take it to another */
 	uint64_t index; /* of the promoted state */
 	struct buf refusal; /* empty: it has succeeded */
 };
@@ -106,14 +106,15 @@ static void check_promotion(const struct sim_standby *s, const char *text)
 {
 	struct universe *u = s->universe;
 	const struct held_history own = chronicle_held(&u->disaster.chronicle, s->history);
-	const struct fact *told = era_at_index(own.era, MIN(s->told, own.told));
+	const uint64_t due = MIN(chronicle_held(&s->at_request, s->history).told, own.told);
+	const struct fact *told = era_at_index(own.era, due);
 	const struct fact *has = era_at_index(own.era, s->index);
 	const bool lacks = told == NULL || (has != NULL && has->revision < told->revision);
 
-	if (lacks && !own.has_two_logs && (!s->forces || strstr(text, "may be lost") == NULL))
+	if (due != 0 && lacks && !own.has_two_logs && (!s->forces || strstr(text, "may be lost") == NULL))
 		universe_fail(u,
 		    "a standby is promoted at index %" PRIu64 ", but the target tells of %" PRIu64, s->index,
-		    own.told);
+		    due);
 	if (!s->forces) {
 		check_silence(s, &own, text);
 		check_primary_is_dead(s);
@@ -339,6 +340,14 @@ static void stop_sim_standby(struct sim_standby *s)
 	s->is_asked = false;
 }
 
+static void copy_known_files(struct chronicle *to, const struct chronicle *from)
+{
+	free(to->files);
+	to->files = xcalloc(from->file_count + 1, sizeof(*to->files));
+	for (to->file_count = 0; to->file_count < from->file_count; to->file_count++)
+		to->files[to->file_count] = from->files[to->file_count];
+}
+
 static void ask_for_promotion(struct sim_standby *s, bool forces)
 {
 	struct universe *u = s->universe;
@@ -348,7 +357,7 @@ static void ask_for_promotion(struct sim_standby *s, bool forces)
 	s->is_asked = true;
 	s->forces = forces;
 	s->asked_at = u->now;
-	s->told = chronicle_held(&u->disaster.chronicle, s->history).told;
+	copy_known_files(&s->at_request, &u->disaster.chronicle);
 	standby_promote(s->standby, forces);
 }
 
@@ -451,5 +460,6 @@ void disaster_standby_fini(struct universe *u)
 	mem_tables_free(s->env.tables);
 	buf_free(&s->sightings);
 	buf_free(&s->refusal);
+	free(s->at_request.files);
 	free(s);
 }
