@@ -6,10 +6,12 @@
 #include "worker/kv/hash.h"
 #include "worker/kv/image/image_frame.h"
 #include "worker/kv/access/principals.h"
+#include "worker/kv/lease/rows.h"
+#include "worker/kv/settings.h"
 
 /*
  * An image from a follower or a file: bytes as they are; or payloads that get their sizes and checksums; or records
- * that get a head and an end that fit. Whatever was loaded to its end can be opened, has the hash that it says, and
+ * that get a head and an end that fit. Whatever was loaded to its end and can be opened has the hash that it says, and
  * gives an image again that loads the same.
  */
 enum { AS_IT_IS, PAYLOADS, RECORDS, WAYS };
@@ -106,15 +108,40 @@ static void scan(struct kv *kv, struct buf *out)
 	mem_table_free(aside);
 }
 
+static bool find_setting(void *found, struct bytes key, struct bytes record)
+{
+	(void)record;
+	*(bool *)found |= !bytes_equal(key, bytes_text(SETTING_LEVEL));
+	return true;
+}
+
+static bool find_sessions_index(void *found, struct bytes key, struct bytes record)
+{
+	(void)record;
+	*(bool *)found |= row_of_key(key).kind == ROW_SESSIONS_INDEX;
+	return true;
+}
+
+/* What kv_open() decodes besides principals: quotas, the settings but the level, and the index of sessions. */
+static bool has_unchecked_records(struct table *t)
+{
+	bool found = false;
+
+	assert(table_scan(t, TABLE_SETTINGS, bytes_text(""), find_setting, &found) == ERR_OK);
+	assert(table_scan(t, TABLE_LEASES, bytes_text(""), find_sessions_index, &found) == ERR_OK);
+	return found;
+}
+
 /* The loader does not look into records. A state with unreadable principals must then fail to open. */
-static bool has_readable_principals(struct table *t)
+static bool can_be_opened(struct table *t)
 {
 	struct principals *all = principals_new();
-	enum err e = principals_load(all, t);
 	struct kv *kv;
+	const enum err expected = principals_load(all, t), e = kv_open(&kv, t);
 
 	principals_free(all);
-	assert(e == ERR_OK || kv_open(&kv, t) == e);
+	kv_close(kv);
+	assert(e == expected || ((e == ERR_DAMAGED || e == ERR_VERSION) && has_unchecked_records(t)));
 	return e == ERR_OK;
 }
 
@@ -152,7 +179,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 		add_payloads(&i, input);
 	else
 		add_records(&i, input);
-	if (load(t, buf_bytes(&i.frames)) == ERR_OK && has_readable_principals(t))
+	if (load(t, buf_bytes(&i.frames)) == ERR_OK && can_be_opened(t))
 		try_again(t);
 	mem_table_free(t);
 	buf_free(&i.frames);
