@@ -93,6 +93,7 @@ def test_a_stale_address_does_not_disturb_the_member_that_has_it_now(nodes, name
     """Each call would replace the good connection to that member."""
     cluster = Named(nodes, names, "holdfastd secret")
     a, _, c = take_former_address(cluster)
+    cluster.wait_lookups(c, 10)  # a node that has just started retries so fast that it alone could make the next five
 
     def is_calm():
         before = metric_of(a, "peer_tls_handshakes_total")
