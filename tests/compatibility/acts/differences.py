@@ -26,7 +26,7 @@ LISTED = [
     Difference("only root compacts", "^check", "^compaction by app", "future revision", "permission denied"),
     Difference("`auth status` needs no user", "^check", "^auth status without a user", "^.Error: ", "^.Authentication Status: true"),
     Difference("are valid on newly added members", "^member add", "earlier token", 'auth token", "ok"', r'^\["ok"\]$'),
-    Difference("when all members have stopped", "^snapshot restore", "earlier token", OK, REFUSED),
+    Difference("restores can revoke them all", "^snapshot restore", "earlier token", OK, REFUSED),
     Difference("a watch whose permission is revoked", "^take the rights", EVENTS, ALL, ENDED),
     Difference("a watch or Observe whose user gets a new password", "do not know$", EVENTS, ALL, ENDED),
     Difference("python3-etcd3 and npm's etcd3 never log in again for a watch", "clients know$", "^(Python|Node) events$", ALL,
