@@ -221,9 +221,13 @@ def disk_loses_a_write(world, dice, seconds):
     world.damaged.add(victim.http)
     victim.stop()
     subprocess.run([os.path.join(BUILD, "tests/system/tool/rot"), victim.data, "~lost-write"], check=True)
-    is_found = victim.launch().wait_log("(its records do not add up to the state hash)|the state was replaced by an image")[1]
+    world.seclude(victim)  # it has fallen behind, and an image would replace a large state before its scrub is over
+    try:
+        victim.launch().wait_log("its records do not add up to the state hash")
+    finally:
+        world.seclude(None)
     time.sleep(seconds)
-    return None if is_found else f"{victim.id} had fallen behind, and got an image before its scrub was over"
+    return None
 
 
 def damage_value(node, value):

@@ -256,6 +256,7 @@ class World(nodes.Nodes):
         self.lock = threading.Lock()
         self.cut = set()  # (from, to): what is sent does not arrive
         self.refused = False  # and whoever sent it is told so, by the reset of its connection
+        self.secluded = None  # a node that hears no other, whatever the partition
         self.loss = 0  # per cent of what nodes send each other
         self.delays = []  # the processes that hold back what nodes send each other
         self.stopped = 0  # packets that were dropped or delayed
@@ -312,6 +313,8 @@ class World(nodes.Nodes):
                 rules.append(f"-A INPUT -s {sender} -p tcp --tcp-flags RST RST -j ACCEPT")
                 rules.append(f"-A INPUT -s {sender} -p tcp -j REJECT --reject-with tcp-reset")
             rules.append(f"-A INPUT -s {sender} -j DROP")
+        if node is self.secluded:
+            rules.append(f"-A INPUT -s {PEERS} -j DROP")
         if self.loss:
             rules.append(f"-A INPUT -s {PEERS} -m statistic --mode random --probability {self.loss / 100} -j DROP")
         if self.delays:
@@ -332,6 +335,11 @@ class World(nodes.Nodes):
     def partition(self, cut, refused=False):
         with self.lock:
             self.cut, self.refused = set(cut), refused
+            self.rewire()
+
+    def seclude(self, node):
+        with self.lock:
+            self.secluded = node
             self.rewire()
 
     def lose(self, per_cent):
