@@ -3,6 +3,7 @@
 #include <err.h>
 #include <errno.h>
 #include <nss.h>
+#include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
@@ -48,6 +49,13 @@ char *one_program_path(void)
 	return path != NULL ? path : xstrdup("/proc/self/exe");
 }
 
+/* A static program's thread-local storage leaves the break within a page. If the break then cannot grow, as under an emulator, glibc's
+ * malloc() with huge pages maps a heap of an odd size, and later aborts. */
+static void align_program_break(void)
+{
+	sbrk((intptr_t)(-(uintptr_t)sbrk(0) % (uintptr_t)getpagesize()));
+}
+
 /* The host's modules are built for its own C library. glibc has these two services built in. */
 static void refuse_host_modules(void)
 {
@@ -77,6 +85,7 @@ static bool is_called(const char *name)
 
 int main(int argc, char **argv)
 {
+	align_program_break();
 	refuse_host_modules();
 	find_host_authorities();
 	/* The program etcd keeps its command line when it becomes holdfastd. */
