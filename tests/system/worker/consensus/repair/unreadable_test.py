@@ -39,6 +39,7 @@ def test_a_start_repairs_an_unreadable_sector(nodes):
             f.write(struct.pack("3Q", st.st_dev, st.st_ino, range(0, st.st_size, SECTOR)[number]))
         c.start(LD_PRELOAD=PRELOAD, BAD_SECTORS=sectors)
         assert "set aside" in c.log() and "torn tail" not in c.log()
+        assert "the scrub of the state failed" not in c.log(), "the start has overlooked it"
         wait_until(lambda: is_back(c), "n3 to be back")
         past.expect(c, past.last)
 
