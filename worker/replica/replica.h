@@ -75,7 +75,7 @@ void replica_on_hello(
  * node's hello, in which the function notes the missing entries. */
 bool replica_has_forgotten(struct replica *r, const struct peer_hello *hello, struct peer_hello *reply);
 /* The node that answers at a dialed address was refused. `why` is the rest of a sentence that begins with that node's
- * name; it must be static memory. */
+ * name; borrowed. */
 void replica_on_refused(struct replica *r, const struct bytes *dialed, const char *why, struct instant now);
 /* No node answers at a dialed address for now. `why` ends the sentence "cannot be reached: "; borrowed. */
 void replica_on_unanswered(

@@ -22,8 +22,8 @@ struct change_ask {
 	struct instant dial_until, until;
 	/* Why the last attempt to reach the new node failed; owned; NULL: none has failed. */
 	char *unanswered;
-	/* Why the node at the address can't be added; static; NULL: no objection. */
-	const char *refused;
+	/* Why the node at the address can't be added; owned; NULL: no objection. */
+	char *refused;
 };
 
 struct change_queue {
@@ -40,6 +40,7 @@ static void free_change(struct change_ask *a)
 {
 	blob_unref(a->what);
 	free(a->unanswered);
+	free(a->refused);
 }
 
 void change_queue_fini(struct replica *r)
@@ -133,8 +134,10 @@ void change_queue_refused(struct replica *r, struct bytes address, const char *w
 	for (size_t i = 0; i < r->change_queue->count; i++) {
 		struct member_change c = change_request_decode(r->change_queue->asks[i].what);
 
-		if (bytes_equal(c.peer, address))
-			r->change_queue->asks[i].refused = why;
+		if (!bytes_equal(c.peer, address))
+			continue;
+		free(r->change_queue->asks[i].refused);
+		r->change_queue->asks[i].refused = xstrdup(why);
 	}
 }
 

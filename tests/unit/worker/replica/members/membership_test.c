@@ -204,6 +204,7 @@ static void m11_node_that_does_not_answer_is_not_added(void **state)
 
 static void node_of_another_name_is_not_added(void **state)
 {
+	char borrowed[] = "is elsewhere";
 	struct alone *a = alone_leader_of(LIST);
 	uint64_t last = alone_view(a).last.index;
 
@@ -212,8 +213,10 @@ static void node_of_another_name_is_not_added(void **state)
 	alone_hello_as(a, 4, "n5", "n4:1", 0, true);
 	assert_int_equal(alone_answered(a, 1)->error, ERR_CONFLICT);
 	change(a, 2, MEMBER_ADD, "n4", "n6:1");
-	replica_on_refused(a->replica, &(struct bytes){ (const uint8_t *)"n6:1", 4 }, "is elsewhere", a->now);
+	replica_on_refused(a->replica, &(struct bytes){ (const uint8_t *)"n6:1", 4 }, borrowed, a->now);
+	borrowed[0] = '\0';
 	alone_pass(a, 0);
+	assert_string_equal(alone_answered(a, 2)->text, "the node at that address is elsewhere");
 	assert_int_equal(alone_answered(a, 2)->error, ERR_CONFLICT);
 	assert_int_equal(alone_view(a).last.index, last);
 	alone_free(a);
