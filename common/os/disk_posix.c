@@ -16,12 +16,11 @@
 #include <unistd.h>
 
 #include "common/os/disk.h"
+#include "common/os/free_space.h"
 #include "common/report/log.h"
 
 #define BLOCK_BYTES 4096
 #define EXTENTS_AT_ONCE 128
-/* What counts as free on a filesystem that reports no size, as some of FUSE do. Callers can add to it without an overflow. */
-#define UNSIZED_FREE_BYTES ((uint64_t)1 << 50)
 
 /* The real disk. The directory is kept open, so the paths stay valid if it is renamed. */
 struct posix_disk {
@@ -351,7 +350,7 @@ static enum err posix_space(struct disk *d, uint64_t *out)
 
 	if (fstatvfs(posix_of(d)->root, &v) == -1)
 		return fail_disk_call("look for space in", "");
-	*out = v.f_blocks == 0 && v.f_bavail == 0 ? UNSIZED_FREE_BYTES : (uint64_t)v.f_bavail * v.f_frsize;
+	*out = free_space_of(&v);
 	return ERR_OK;
 }
 

@@ -3,6 +3,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "common/os/free_space.h"
+
 #define WRITE_BYTES ((size_t)1 << 20)
 
 struct spool spool_of(const char *directory, uint64_t reserve)
@@ -22,7 +24,7 @@ static bool has_room_to_spool(const struct spool *s)
 	struct statvfs fs;
 
 	return statvfs(s->directory, &fs) == 0 &&
-	       (uint64_t)fs.f_bavail * fs.f_frsize >= s->reserve + s->written + 2 * s->rest.size;
+	       free_space_of(&fs) >= s->reserve + s->written + 2 * s->rest.size;
 }
 
 /* A failure costs nothing, because the bytes stay in memory. */

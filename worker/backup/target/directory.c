@@ -213,7 +213,7 @@ enum err directory_append(struct target *t, const char *root, int fd, struct byt
 		*reserve = free_space_beside_backups(root, t->data_dir, *reserve);
 	*reserve += t->spared_bytes;
 	/* A filesystem without a size, as some of FUSE are, has no free blocks either. */
-	if (fstatvfs(fd, &fs) == 0 && fs.f_blocks > 0 && fs.f_bavail * fs.f_frsize < *reserve + piece.size)
+	if (fstatvfs(fd, &fs) == 0 && free_space_of(&fs) < *reserve + piece.size)
 		return ERR_FULL;
 	for (size_t done = 0; done < piece.size; t->progress++) {
 		const ssize_t size = write(fd, piece.data + done, piece.size - done);
