@@ -314,12 +314,12 @@ class World(nodes.Nodes):
                 rules.append(f"-A INPUT -s {sender} -p tcp -j REJECT --reject-with tcp-reset")
             rules.append(f"-A INPUT -s {sender} -j DROP")
         if node is self.secluded:
-            rules.append(f"-A INPUT -s {PEERS} -j DROP")
+            rules.append(f"-A INPUT -s {PEERS} -j SECLUDED")
         if self.loss:
             rules.append(f"-A INPUT -s {PEERS} -m statistic --mode random --probability {self.loss / 100} -j DROP")
         if self.delays:
             rules.append(f"-A INPUT -s {PEERS} -j NFQUEUE --queue-num 0 --queue-bypass")
-        return "\n".join(["*filter", ":INPUT ACCEPT [0:0]", *rules, "COMMIT", ""])
+        return "\n".join(["*filter", ":INPUT ACCEPT [0:0]", ":SECLUDED - [0:0]", "-A SECLUDED -j DROP", *rules, "COMMIT", ""])
 
     def rewire(self):
         for node in self.all:
@@ -328,9 +328,9 @@ class World(nodes.Nodes):
 
     @staticmethod
     def count_stopped(node):
-        """How many packets met the rules that it has."""
+        """How many packets met the rules of the network's nemeses."""
         listed = run("ip", "netns", "exec", node.id, "iptables", "-nvxL", "INPUT")
-        return sum(int(line.split()[0]) for line in listed.splitlines()[2:])
+        return sum(int(line.split()[0]) for line in listed.splitlines()[2:] if "SECLUDED" not in line)
 
     def partition(self, cut, refused=False):
         with self.lock:
