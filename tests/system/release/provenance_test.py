@@ -73,8 +73,8 @@ def test_a_release_can_be_signed_again(release):
     assert [run(f"{ROOT}/release/sign", release, KEY).returncode for _ in range(2)] == [0, 0]
 
 
-@pytest.mark.parametrize("make", ["mkdir", "touch"])
-def test_nothing_is_signed_beside_what_the_checksums_leave_out(release, make):
-    run(make, release / "newer one").check_returncode()
+@pytest.mark.parametrize("make, name", [("mkdir", "newer one"), ("touch", "newer one"), ("touch", ".hidden")])
+def test_nothing_is_signed_beside_what_the_checksums_leave_out(release, make, name):
+    run(make, release / name).check_returncode()
     done = run(f"{ROOT}/release/sign", release, KEY)
-    assert done.returncode == 1 and "does not list newer one" in done.stderr and not (release / "SHA256SUMS.asc").exists()
+    assert done.returncode == 1 and f"does not list {name}" in done.stderr and not (release / "SHA256SUMS.asc").exists()
