@@ -64,6 +64,19 @@ def refused(answer):
     return True
 
 
+def sweeps(leader):
+    return metric(leader, "holdfast_expiry_entries_total")
+
+
+def entries_but_sweeps(leader):
+    """A leader that lacks room sweeps expired tokens, by entries of its own."""
+    def between_sweeps():
+        swept, last = sweeps(leader), status(leader)["last"]
+        return sweeps(leader) == swept and last - swept
+
+    return wait_until(between_sweeps, "a moment without a sweep")
+
+
 def test_one_node_is_full_then_two_then_none_under_load(nodes, small):
     made = nodes.cluster(3, prepare=small, log_segment=SEGMENT)
     first = leader_of(made)
@@ -88,12 +101,12 @@ def test_one_node_is_full_then_two_then_none_under_load(nodes, small):
     wait_until(lambda: leader_of(made) is third, "the last one with room to lead")
     for n in made:
         wait_until(lambda: put(n, "refused").status_code == 503 and refused(put(n, "refused")), "a refusal")
-    before = status(third)["last"]
+    before = entries_but_sweeps(third)
     for _ in range(3):
         for n in (second, third):
             assert get(n, "refused").status_code == 404
     assert "ok   room" in ready(third)[1]
-    assert status(third)["last"] == before, "a write was proposed"
+    assert entries_but_sweeps(third) == before, "a write was proposed"
 
     # Space comes back, and so does everything.
     empty(first)
