@@ -391,6 +391,7 @@ class Nodes:
         """The environment of this test's processes."""
         report = f"log_path={self.directory}/report"
         options = {name: f"{os.environ.get(name, '')}:{report}" for name in ("ASAN_OPTIONS", "UBSAN_OPTIONS", "TSAN_OPTIONS")}
+        options["ASAN_OPTIONS"] += ":detect_stack_use_after_return=1"
         return {"HOLDFAST_TEST": self.mark, **options}
 
     def take_reports(self):
