@@ -28,6 +28,7 @@ FOUNDERS_SEED, CHECK_FOUNDERS, LONG_FOUNDERS = 80000, 30, 300  # from this seed 
 MUTATIONS = 1000
 # Universes that showed something once. When plans are drawn in another way they are universes like any other.
 KEPT_SEEDS = (
+    ("a clock that is set far back, and then less far, with a base each time", "--seed 1154935414732096010"),
     ("a standby that changes its history during a promotion", "--seed 1154920342885498928"),
     ("a gap on each side of the last base of a continuous backup", "--seed 495"),
     ("founded at a level that an older program then does not know", "--seed 4004 --seconds 10 --without PURGE"),

@@ -114,9 +114,8 @@ static void begin_next_base(struct shipper *s)
  * must agree too, or one clock that has always been fast would end all old chains. */
 static void begin_pruning(struct shipper *s)
 {
-	const uint64_t wall_ms = s->env.wall_clock(s->env.arg);
 	const uint64_t steady_ms = shipper_read_clock(s, &s->prune_clock);
-	const uint64_t now_ms = MAX(wall_ms, steady_ms);
+	const uint64_t now_ms = steady_clock_latest(&s->prune_clock, shipper_now(s));
 	const uint64_t doubted_ms = now_ms - MIN(steady_ms, s->duty.wall_ms + IDLE_AGING_MS);
 
 	s->prune_at = INSTANT_NEVER;

@@ -24,6 +24,11 @@ uint64_t steady_clock_read(struct steady_clock *c, struct instant now, uint64_t 
 	return (uint64_t)(monotonic_ms(now) + MIN(c->trusted_ms, offset_ms));
 }
 
+uint64_t steady_clock_latest(const struct steady_clock *c, struct instant now)
+{
+	return (uint64_t)(monotonic_ms(now) + MAX(c->trusted_ms, c->seen_ms));
+}
+
 void steady_clock_doubt(struct steady_clock *c, struct instant now, uint64_t sure_ms)
 {
 	c->trusted_ms = MIN(c->trusted_ms, (int64_t)sure_ms - monotonic_ms(now));

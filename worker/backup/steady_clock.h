@@ -17,6 +17,8 @@ struct steady_clock {
 
 /* Call it every second or so, also while the result is not needed. */
 uint64_t steady_clock_read(struct steady_clock *c, struct instant now, uint64_t wall_ms);
+/* The time of day without its recent jumps back. It is never before the last result of steady_clock_read(). */
+uint64_t steady_clock_latest(const struct steady_clock *c, struct instant now);
 /* Takes the difference to this earlier time of day for a part of the last jump, or for one just before the first reading. */
 void steady_clock_doubt(struct steady_clock *c, struct instant now, uint64_t sure_ms);
 
