@@ -245,7 +245,7 @@ def system_jobs():
 
 def sanitized_jobs():
     """Those system tests that go through most of the code in little time."""
-    names = ("sanitizer", "http_api", "http_attack", "metrics", "tls_http", "tls_peer", "restore_target")
+    names = ("sanitizer", "http_api", "http_attack", "metrics", "tls_http", "tls_peer", "restore_target", "join", "members")
     return [pytest_job("sanitized", "build/asan", name, system_files()[name], tier=EXTRA) for name in names]
 
 

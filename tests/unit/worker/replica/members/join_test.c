@@ -98,6 +98,25 @@ static void node_that_has_seen_a_cluster_founds_none(void **state)
 	}
 }
 
+static void only_the_last_address_is_followed_by_a_pause(void **state)
+{
+	const struct join_answer silence = { .outcome = JOIN_NO_ANSWER, .why = "the reason" };
+	const char *const at_once[] = { "POST b", "" };
+	struct alone *a = joiner_with("", (struct join_client){ .bootstrap = true });
+
+	(void)state;
+	answer(a, "GET a", (struct join_answer){ .cluster = SOME_CLUSTER });
+	for (size_t i = 0; i < 2; i++) {
+		asked[0] = '\0';
+		replica_on_join_answer(a->replica, &silence, a->now);
+		alone_pass(a, 1);
+		assert_string_equal(asked, at_once[i]);
+	}
+	alone_pass(a, LONGEST_PAUSE_MS);
+	assert_string_equal(asked, "POST a");
+	alone_free(a);
+}
+
 static void repair_ignores_bootstrap(void **state)
 {
 	struct alone *a = joiner_with("",
@@ -170,6 +189,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(bootstrap_allows_a_cluster_only_after_the_last_address),
 		cmocka_unit_test(node_that_has_seen_a_cluster_founds_none),
+		cmocka_unit_test(only_the_last_address_is_followed_by_a_pause),
 		cmocka_unit_test(repair_ignores_bootstrap),
 		cmocka_unit_test(success_that_names_another_node_leads_to_a_visit),
 		cmocka_unit_test(founder_compares_until_all_agree),
