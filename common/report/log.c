@@ -21,6 +21,9 @@
 
 /* A pipe takes up to this many bytes as a whole or not at all. */
 #define LINE_MAX_BYTES PIPE_BUF
+/* A process waits for a terminal this many milliseconds in each period. */
+#define TERMINAL_PAUSES 100
+#define TERMINAL_PERIOD_S 10
 
 static char process_name[32];
 static enum log_level most_level = LOG_LEVEL_INFO;
@@ -173,12 +176,33 @@ static ssize_t write_some(const char *text, size_t size)
 	return written;
 }
 
+/* A terminal also refuses text while another process writes to it. Only a success renews the pauses, so one that has stopped is
+ * waited for once. */
+static ssize_t write_in_turn(const char *text, size_t size)
+{
+	static _Atomic unsigned pauses;
+	static _Atomic time_t period;
+	struct timespec now;
+	ssize_t written;
+
+	while ((written = write_some(text, size)) == -1) {
+		if (pauses >= TERMINAL_PAUSES || !isatty(STDERR_FILENO))
+			return -1;
+		pauses++;
+		nanosleep(&(struct timespec){ .tv_nsec = 1000000 }, NULL);
+	}
+	clock_gettime(CLOCK_MONOTONIC, &now);
+	if (atomic_exchange(&period, now.tv_sec / TERMINAL_PERIOD_S) != now.tv_sec / TERMINAL_PERIOD_S)
+		pauses = 0;
+	return written;
+}
+
 /* The text begins with a line feed, which is written only if the line before is incomplete. Returns false if the text
  * was lost. */
 static bool write_text(const char *text, size_t size)
 {
 	size_t skipped = atomic_load(&is_cut) ? 0 : 1;
-	ssize_t written = write_some(text + skipped, size - skipped);
+	ssize_t written = write_in_turn(text + skipped, size - skipped);
 
 	if (written > 0)
 		atomic_store(&is_cut, (size_t)written < size - skipped);

@@ -18,7 +18,7 @@
  *
  * Under the program etcd, a line names etcd's flags in place of options (etcd_words.h).
  *
- * Any thread may log, and none ever waits for the reader. If a pipe, terminal or socket has no space for a line, the
+ * Any thread may log, and none waits for the reader, except briefly for a terminal. If a pipe, terminal or socket has no space for a line, the
  * line is lost and counted, and the next line that fits is preceded by the number of lost ones. A line is written as
  * a whole or not at all. If a socket or terminal takes only a part, the next line begins on a new line. A regular
  * file always has space in the page cache.
