@@ -28,12 +28,13 @@ int __wrap_statvfs(const char *path, struct statvfs *out)
 
 static uint64_t written_of_one_mib(unsigned size_mib, unsigned free_mib)
 {
-	static const uint8_t data[MIB] = { 1, [MIB - 1] = 2 };
+	static uint8_t data[MIB];
 	struct spool s = spool_of("/tmp", 10 * MIB);
 	struct file_work work = { 0 };
 	struct buf back = { 0 };
 	uint64_t written;
 
+	data[0] = data[MIB - 1] = 1;
 	filesystem = (struct statvfs){ .f_frsize = MIB, .f_blocks = size_mib, .f_bavail = free_mib };
 	spool_read(&s, &work, spool_add(&s, bytes_of(data, MIB)), MIB, &back);
 	assert_true(bytes_equal(buf_bytes(&back), bytes_of(data, MIB)));
