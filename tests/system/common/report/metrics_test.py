@@ -123,6 +123,11 @@ def test_each_process_is_described_as_the_clients_of_prometheus_do(node):
     def shown(metrics, name):
         return {dict(labels)["process"] for (n, labels) in metrics.samples if n == name}
 
+    def shows_memory(process, pid):
+        with open(f"/proc/{pid}/statm") as f:
+            resident = int(f.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
+        return resident / 4 < scrape(node).value("process_resident_memory_bytes", process=process) < resident * 4
+
     pids, metrics = processes(), scrape(node)
     for name, kind in PROCESS_METRICS.items():
         assert metrics.types[name] == kind and shown(metrics, name) == set(pids) and len(pids) == 4
@@ -132,9 +137,7 @@ def test_each_process_is_described_as_the_clients_of_prometheus_do(node):
         with open(f"/proc/{pid}/stat") as f:
             started = int(f.read().rsplit(") ", 1)[1].split()[19]) / os.sysconf("SC_CLK_TCK") + boot
         assert abs(metrics.value("process_start_time_seconds", process=process) - started) < 2
-        with open(f"/proc/{pid}/statm") as f:
-            resident = int(f.read().split()[1]) * os.sysconf("SC_PAGE_SIZE")
-        assert resident / 4 < metrics.value("process_resident_memory_bytes", process=process) < resident * 4
+        wait_until(lambda: shows_memory(process, pid), "a measurement of the memory after the start")
         limit = re.search(r"Max open files +(\d+)", open(f"/proc/{pid}/limits").read())
         assert metrics.value("process_max_fds", process=process) == int(limit[1])
         counted = lambda: scrape(node).value("process_open_fds", process=process)
