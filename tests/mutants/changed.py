@@ -27,7 +27,7 @@ def in_turns(mutants, files):
     """The mutants of these files. Each file gets its first mutant before any gets its second. A mutant's own diff is such a file."""
     of_file = {path: [] for path in files}
     for mutant in mutants:
-        for path in {f"tests/mutants/{mutant.name}.diff", *(change.path for change in mutant.changes)} & of_file.keys():
+        for path in {mutant.path, *(change.path for change in mutant.changes)} & of_file.keys():
             of_file[path].append(mutant)
     turns = itertools.chain.from_iterable(itertools.zip_longest(*of_file.values()))
     return list({mutant.name: mutant for mutant in turns if mutant and mutant.lines}.values())

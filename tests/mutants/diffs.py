@@ -1,10 +1,12 @@
 """Reads the mutants' files, and applies them to texts. tests/mutants/run describes the format."""
 
 import dataclasses
+import glob
 import os
 import re
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+FOLDER = "tests/mutants"
 SEED_RANGE = r"seeds (\d+) to (\d+)"
 
 
@@ -22,10 +24,15 @@ class Change:
 @dataclasses.dataclass
 class Mutant:
     name: str
-    lines: list  # of tests/README.md, or "node" for what is in none of them; none: a control
+    lines: list  # of tests/BUGS.md, or "node" for what is in none of them; none: a control
     text: str
     changes: list
     test: str = ""  # that must catch it: tests/unit/FOLDER/NAME_test.c, or FILE.py::FUNCTION
+
+    @property
+    def path(self):
+        """Its folder mirrors that of the first file that it changes."""
+        return os.path.join(FOLDER, os.path.dirname(self.changes[0].path), f"{self.name}.diff")
 
 
 def parse(name, text):
@@ -75,8 +82,8 @@ def read_source(path):
 
 
 def known_lines():
-    """What a mutant can stand for: the lines of the tables in tests/README.md, or none of them."""
-    rows = re.findall(r"^\| ([A-Z]\d+(?:, [A-Z]\d+)*) \|", read_source("tests/README.md"), re.MULTILINE)
+    """What a mutant can stand for: the lines of the tables in tests/BUGS.md, or none of them."""
+    rows = re.findall(r"^\| ([A-Z]\d+(?:, [A-Z]\d+)*) \|", read_source("tests/BUGS.md"), re.MULTILINE)
     return {"node", *", ".join(rows).split(", ")}
 
 
@@ -91,24 +98,39 @@ def check_test(test):
         raise Wrong(f"{path} has no {function}")
 
 
-def load(name, known):
-    mutant = parse(name, read_source(f"tests/mutants/{name}.diff"))
+def load(name, paths, known):
+    if len(paths) != 1:
+        raise Wrong(f"{' and '.join(paths)} have the same name" if paths else f"{FOLDER} has no such mutant or folder")
+    mutant = parse(name, read_source(paths[0]))
+    if mutant.path != paths[0]:
+        raise Wrong(f"it changes {mutant.changes[0].path}, so move it to {mutant.path}")
     for line in mutant.lines:
         if line not in known:
-            raise Wrong(f"tests/README.md has no line {line}")
+            raise Wrong(f"tests/BUGS.md has no line {line}")
     if mutant.test:
         check_test(mutant.test)
     mutate(mutant.changes, read_source)
     return mutant
 
 
-def load_all(names):
-    """The mutants, and what is wrong with the others."""
+def find(words):
+    """The paths by name. A word with a slash is a folder of the sources, and no word at all stands for every mutant."""
+    every, found = {}, {}
+    for path in sorted(glob.glob(f"{FOLDER}/**/*.diff", root_dir=ROOT, recursive=True)):
+        every.setdefault(os.path.basename(path).removesuffix(".diff"), []).append(path)
+    for word in words:
+        below = {name: paths for name, paths in every.items() if "/" in word and paths[0].startswith(f"{FOLDER}/{word.rstrip('/')}/")}
+        found |= below or {word: every.get(word, [])}
+    return found or every
+
+
+def load_all(words):
+    """The mutants that the words name, and what is wrong with the others."""
     known = known_lines()
     mutants, complaints = [], []
-    for name in names:
+    for name, paths in find(words).items():
         try:
-            mutants.append(load(name, known))
+            mutants.append(load(name, paths, known))
         except (Wrong, OSError) as e:
             complaints.append(f"{name}: {e}")
     return mutants, complaints
