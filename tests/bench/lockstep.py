@@ -26,6 +26,7 @@ RUN, INSTRUMENT, DUMP = range(3)
 NODES = 3
 PATIENCE = 300  # real seconds for one turn, or for the start of a process
 PATIENCE_US = 20 * 10**6  # on the nodes' clock, for an answer
+STANDSTILL_SECONDS = 3  # real time in which the nodes must do nothing, or a busy machine would get higher counts
 LATE_PACKET_MS = 50  # real time in which a packet may still be on its way through the kernel
 # Polling would never end on this clock. Workers and cache would follow the machine, and large segments take long to fill.
 OPTIONS = {"node_poll": "0s", "http_workers": 1, "state_cache": "64MiB", "log_segment": "16MiB"}
@@ -219,8 +220,8 @@ class Cluster:
     def instrument(self):
         """From now on callgrind can count, and the nodes are slow."""
         self.order_all(INSTRUMENT)
-        if abs(calls := self.count(lambda: None)["system calls"]) >= len(self.loops):
-            raise RuntimeError(f"this valgrind counts {calls} system calls where the nodes have made none")
+        if abs(calls := self.count(lambda: time.sleep(STANDSTILL_SECONDS))["system calls"]) >= len(self.loops):
+            raise RuntimeError(f"{calls} system calls while the clock stood still: a thread follows real time, or valgrind miscounts")
 
     def sum_up(self):
         sums = collections.Counter()

@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <malloc.h>
+#include <poll.h>
 #include <sched.h>
 #include <stdarg.h>
 #include <stdatomic.h>
@@ -140,6 +141,12 @@ int timerfd_settime(int ufd, int flags, const struct itimerspec *utmr, struct it
 {
 	(void)utmr;
 	return (int)syscall(SYS_timerfd_settime, ufd, flags, &(struct itimerspec){ 0 }, otmr);
+}
+
+/* Only the supervisor's watch on the data directory waits here. It would wake each real second, and for any mount on the machine. */
+int poll(struct pollfd *fds, nfds_t nfds, int timeout)
+{
+	return timeout == 0 ? ppoll(fds, nfds, &(struct timespec){ 0 }, NULL) : pause();
 }
 
 /* The same node wins the election at the same time, and hash tables collide alike. The kernel is still asked, as that counts. */
