@@ -39,11 +39,13 @@ BENCH_PACKAGES = libarchive-dev python3 python3-pytest python3-requests python3-
 	linux-perf strace libdevel-nytprof-perl time age valgrind python3-h2 e2fsprogs iproute2 iptables libnetfilter-queue-dev
 COMPATIBILITY_PACKAGES = $(TEST_PACKAGES) umoci golang-go golang-etcd-server-dev $(PATRONI_PACKAGES)
 PATRONI_PACKAGES = patroni python3-etcd postgresql-common libicu-dev libxml2-dev liblz4-1 tzdata
+RELEASE_PACKAGES = debootstrap debian-archive-keyring git
 DEMO_PACKAGES = python3 curl
 FUZZ_PACKAGES = clang libclang-rt-dev python3
 
 # These targets install what is missing. All others name it and stop, unless `deps` is given with them.
-INSTALLING = deps demo check long extra nightly
+TIERS = check ci full long extra
+INSTALLING = deps demo nightly $(TIERS)
 PACKAGES = .ci/packages $(if $(filter $(INSTALLING),$(MAKECMDGOALS)),--install)
 export MAKE_WORDS = $(strip $(MAKECMDGOALS) $(MAKEOVERRIDES))
 
@@ -156,7 +158,7 @@ SIM_WRAPPED = wal_compact allowance_cost apply_entry collector_step image_scan_b
 
 define build
 $(1)/obj/%.o: %.c config.mk
-	@echo "  CC   $$@"; mkdir -p $$(@D)
+	@echo "  CC   $$@"; [ -d $$(@D) ] || mkdir -p $$(@D)
 	@$$(CC) $$(STRICT) $$(FLAGS_$(1)) $$(DEFINES) $$(CPPFLAGS) $$(CFLAGS) -MMD -MP -c -o $$@ $$<
 
 $(call library,$(1),libcommon.a,$(SOURCES_common))
@@ -204,7 +206,7 @@ build/one/holdfast.o: $(call objects,build,release/main.c worker/library_threads
 build/one/holdfastd: build/one/holdfast.o
 	$(link) $^ $(ALL_LIBS) -lm
 DEPENDENCIES += build/obj/release/main.d
-check long extra system-needs: build/one/holdfastd
+system-needs: build/one/holdfastd
 
 # What `holdfastd --version` adds to the version: +COMMIT in a checkout that is not at a version's tag, else nothing. Where git
 # refuses to say, as for root in another user's checkout, it stays as it is.
@@ -322,11 +324,13 @@ $(COMPLETIONS): build/holdfastctl
 all: $(filter build/holdfastd build/holdfast-worker build/holdfastctl build/etcd,$(PROGRAMS_build)) $(COMPLETIONS) ## builds holdfastd, holdfast-worker, holdfastctl and etcd in build/
 
 .PHONY: help
-MAIN_TARGETS = all deps demo install deb site quick check format clean
-help: ## this list
-	@awk -F ':.*## ' -v main='$(MAIN_TARGETS)' '/^[a-z][a-z_.-]*:.*## / { row[all[++n] = $$1] = sprintf("  make %-14s %s\n", $$1, $$2) } \
-		END { print "Main targets:"; for (i = 1; i <= split(main, first, " "); i++) { printf "%s", row[first[i]]; delete row[first[i]] } \
-		print "\nOther targets:"; for (i = 1; i <= n; i++) printf "%s", row[all[i]] }' $(firstword $(MAKEFILE_LIST))
+HELP = Build:all,deps,configure,demo,install,uninstall,deb,image,release,site,clean Develop:format,generate,tidy,lint,quick \
+	Test:check,ci,full,promises Search:nightly,mutants,cover,bench
+help:
+	@awk -F ':.*## ' -v groups='$(HELP)' '/^[a-z][a-z_.-]*:.*## / { text[$$1] = $$2 } \
+		END { for (g = 1; g <= split(groups, group, " "); g++) { n = split(group[g], name, "[:,]"); print name[1] ":"; \
+			for (i = 2; i <= n; i++) printf "  make %-10s %s\n", name[i], text[name[i]]; print "" } }' $(firstword $(MAKEFILE_LIST))
+	@echo "The tiers take ONLY='unit system:join worker/log/' for some kinds, jobs or folders. tests/README.md names the kinds."
 
 .PHONY: configure
 configure: ## makes ./configure, for other paths or another compiler; `make` keeps its arguments
@@ -338,12 +342,15 @@ deps: ## installs the Debian packages that the build needs, and with `make deps 
 	@$(PACKAGES) $(BUILD_PACKAGES)
 
 .PHONY: packages-cover packages-valgrind packages-test packages-nspawn packages-tidy packages-lint packages-bench packages-demo packages-fuzz packages-browser packages-compatibility packages-systems packages-promises
+.PHONY: packages-deb-check packages-release-check
 packages-test: ; @$(PACKAGES) $(TEST_PACKAGES)
 packages-valgrind: ; @$(PACKAGES) valgrind
 packages-nspawn: ; @$(PACKAGES) $(NSPAWN_PACKAGES)
 packages-browser: ; @$(PACKAGES) $(BROWSER_PACKAGES)
 packages-systems: ; @$(PACKAGES) $(SYSTEMS_PACKAGES)
 packages-promises: ; @$(PACKAGES) $(PROMISES_PACKAGES)
+packages-deb-check: ; @$(PACKAGES) $(DEB_CHECK_PACKAGES)
+packages-release-check: ; @$(PACKAGES) $(NSPAWN_PACKAGES) $(BROWSER_PACKAGES) $(RELEASE_PACKAGES)
 packages-tidy: ; @$(PACKAGES) $(TIDY_PACKAGES)
 packages-lint: ; @$(PACKAGES) $(LINT_PACKAGES)
 packages-bench: ; @$(PACKAGES) $(BENCH_PACKAGES)
@@ -363,31 +370,43 @@ build/prometheus: | packages-test
 	@echo "  GET  $@"; rm -rf $@.both; .ci/unpack prometheus $@.both
 	@cd $@.both; [ -e usr/bin/promtool ] || { ../../.ci/unpack promtool tool && mv tool/usr/bin/promtool usr/bin; }
 	@mv -T $@.both $@
-check long extra system-needs mutants: | $(if $(shell command -v prometheus >/dev/null && command -v promtool),,build/prometheus)
+system-needs mutants: | $(if $(shell command -v prometheus >/dev/null && command -v promtool),,build/prometheus)
 # Likewise etcd, which would open port 2379.
 build/etcd-server: | packages-test
 	@echo "  GET  $@"; .ci/unpack etcd-server $@
-check long extra nightly mistakes system-needs mutants: | $(if $(shell command -v etcd),,build/etcd-server)
+.PHONY: etcd-server
+etcd-server nightly mistakes system-needs mutants: | $(if $(shell command -v etcd),,build/etcd-server)
 
 UNIT := $(UNIT_build) $(UNIT_build/asan)
-# Only these programs are built with ThreadSanitizer. tests/runner/tiers.py has the tests' names too.
-TSAN := build/tsan/holdfastd build/tsan/holdfast-worker $(filter %/lane_test %/deputy_test %/doublewrite_test,$(UNIT_build/tsan))
-
-# The tiers are the tables of tests/runner/tiers.py. The runner reports how long make took before it.
-BEGAN := $(shell date +%s)
 SHIPPED = $(PROGRAMS_build) $(PRELOADS) $(UNIT_build)
 
-.PHONY: check
-check: $(SHIPPED) $(FUZZ_build) | packages-nspawn packages-browser packages-tidy ## runs the first tier of the tests on the shipped build; ONLY='unit system:join' for some kinds or jobs
-	@set -f; tests/run --tier check --began $(BEGAN) $(ONLY)
+# tests/run asks another make for the programs of its jobs, and starts the first ones while that goes on. So it must wait for any
+# other goal of this make, which may build the same files.
+BEGAN := $(shell date +%s)
+OTHER_GOALS = $(filter-out $(TIERS) demo clean distclean,$(MAKECMDGOALS))
+.PHONY: $(TIERS)
+check: ## the basic tests, in five minutes and without root
+ci: ## what .ci/run runs after those: crashes, sanitizers, nemeses, linters and most system tests; takes root
+full: ## every test with a fixed seed, the packages, the release and real clients; resumes where it stopped; takes root
+$(TIERS): | packages-test $(OTHER_GOALS)
+	@set -f; FILES= exec tests/run --build --tier $@ --began $(BEGAN) $(ONLY)
 
-.PHONY: long
-long: $(SHIPPED) $(PROGRAMS_build/asan) $(UNIT_build/asan) $(FUZZ_build/asan) $(VOLATILE_DISK) compile_commands.json | packages-browser packages-compatibility packages-lint ## the second tier: sanitized unit tests, linters, the longer system tests, real filesystems, Kubernetes and Patroni; ONLY as for check
-	@set -f; FILES= tests/run --tier long --began $(BEGAN) $(ONLY)
-
-.PHONY: extra
-extra: $(SHIPPED) $(PROGRAMS_build/asan) $(TSAN) | packages-test ## the third tier: 1,000 universes, most nemeses, sanitized nodes, valgrind, data races, mutants of changed files; ONLY as for check
-	@set -f; tests/run --tier extra --began $(BEGAN) $(ONLY)
+# What the jobs of each kind need.
+.PHONY: system-programs $(addsuffix -needs,system sanitized nemesis power-real tidy mutants deb-check release-check)
+node_programs = $(filter $(addprefix $(1)/,holdfast% etcd linear tests/system/%),$(PROGRAMS_$(1)))
+system-programs: all $(call node_programs,build) $(PRELOADS)
+system-needs: system-programs
+sanitized-needs: system-needs $(call node_programs,build/asan)
+nemesis-needs: system-programs build/tests/nemesis/delay
+power-real-needs: all $(PRELOADS) $(VOLATILE_DISK)
+tidy-needs: build/etcd build/holdfastctl build/tools/print_conf build/tools/print_limits build/tools/print_man
+mutants-needs: system-needs $(SHIPPED)
+deb-check-needs: build/holdfast-load build/linear | packages-deb-check
+	@tests/deb/packages.py
+# A run that resumes keeps the release, if that is of the same commit and variables.
+RELEASE_MADE_OF = $$(git rev-parse HEAD) $(ARCHITECTURES) $(CLIENT_TOOLS) $$(cksum build/release/SHA256SUMS 2>&1)
+release-check-needs: system-needs | packages-release-check
+	@[ "$$(cat build/release.made 2>&1)" = "$(RELEASE_MADE_OF)" ] || { release/build && echo "$(RELEASE_MADE_OF)" >build/release.made; }
 
 .PHONY: nightly nightly-arguments
 NIGHTLY_RUN = tests/nightly/run $(MINUTES:%=--minutes %) $(SEED:%=--seed %) $(if $(ONLY),--only $(ONLY))
@@ -442,22 +461,20 @@ cover: $(PROGRAMS_build/cover) $(UNIT_build/cover) $(FUZZ_build/cover) system-ne
 	@set -f; tests/coverage/run $(ONLY)
 
 .PHONY: mutants
-mutants: $(if $(M)$(COMPILE),,$(SHIPPED)) | packages-test ## deliberate bugs, each of which the tests must find; M=name for one, SEEDS=n of the simulation, ALL=1 goes on after the first test that finds it, COMPILE=1 only compiles them
+mutants: $(if $(M)$(COMPILE),,$(SHIPPED)) | packages-test ## deliberate bugs, each of which the tests must find; M=name for one, M=worker/log/ for those of a folder
 	@tests/mutants/run $(if $(SEEDS),--seeds $(SEEDS)) $(if $(ALL),--all) $(if $(COMPILE),--compile) $(M)
 
 .PHONY: soak
 soak: $(filter build/tests/sim,$(PROGRAMS_build)) | packages-test ## the simulation with fresh seeds on all cores, for MINUTES=n (30); SEED=n for the first
 	@tests/soak $(or $(MINUTES),30) $(SEED)
 
-.PHONY: system system-needs system-programs
-system-programs: $(filter build/holdfast% build/etcd build/linear build/tests/system/%,$(PROGRAMS_build)) $(PRELOADS)
-system-needs: system-programs
+.PHONY: system
 system: system-needs | packages-browser ## the tests with real processes
 	@tests/run system
 
 .PHONY: browser
 browser: build/holdfastd build/holdfast-worker build/holdfastctl | packages-browser ## in Chromium: the page at /ui/, with screenshots in build/screenshots, and attacks by other sites
-	@/usr/bin/python3 -B -m pytest -q -s -p no:cacheprovider tests/system/worker/api/ui/*_test.py tests/system/worker/api/in_chromium.py
+	@/usr/bin/python3 -B -m pytest -q -s -p no:cacheprovider tests/system/worker/api/ui/*_test.py tests/system/worker/api/in_chromium_test.py
 
 .PHONY: compatibility
 compatibility: all build/holdfast-load | packages-compatibility ## Kubernetes, Terraform and other clients of etcd and Consul on Holdfast; T=name for one; installs them from conda-forge and Debian 13 into build/programs, or PROGRAMS=folder
@@ -469,7 +486,7 @@ promises: all | packages-promises ## programs and data of all earlier releases o
 	@tests/run promises
 
 .PHONY: nemesis
-nemesis: $(filter build/holdfast% build/etcd build/linear build/tests/nemesis/% %/rot,$(PROGRAMS_build)) $(PRELOADS) | packages-test ## what is done to nodes while clients record histories, for MINUTES=n (20); SEED=n repeats what was drawn; TLS=yes|no and ACCESS=yes|no for all clusters; NAMES=mixed|holdfastd|etcd for the nemeses of DNS names; takes root
+nemesis: nemesis-needs | packages-test ## what is done to nodes while clients record histories, for MINUTES=n (20); SEED=n repeats what was drawn; TLS=yes|no and ACCESS=yes|no for all clusters; NAMES=mixed|holdfastd|etcd for the nemeses of DNS names; takes root
 	@tests/nemesis/run $(if $(MINUTES),--minutes $(MINUTES)) $(if $(TLS),--tls $(TLS)) $(if $(ACCESS),--access $(ACCESS)) $(if $(NAMES),--names $(NAMES)) $(if $(SEED),--seed $(SEED))
 
 .PHONY: mistakes
@@ -481,15 +498,16 @@ power: $(filter build/holdfast% %/uncount,$(PROGRAMS_build)) $(PRELOADS) | packa
 	@tests/power/run --cuts $(or $(CUTS),200) --kills $(or $(KILLS),60) $(if $(SEED),--seed $(SEED))
 
 .PHONY: power-real
-power-real: all $(PRELOADS) $(VOLATILE_DISK) | packages-systems ## a node under power cuts on the kernel's FILESYSTEM=name (ext4), CUTS=n (100); WITH=--help names the further flags; takes root
+power-real: power-real-needs | packages-systems ## a node under power cuts on the kernel's FILESYSTEM=name (ext4), CUTS=n (100); WITH=--help names the further flags; takes root
 	@tests/power/real/run $(or $(FILESYSTEM),ext4) $(or $(CUTS),100) $(if $(SEED),--seed $(SEED)) $(WITH)
 
 .PHONY: sanitized
-sanitized: $(PROGRAMS_build/asan) | packages-test ## some of them with the sanitizers' build, whose leak checker is asked too
+sanitized: sanitized-needs | packages-test ## some of them with the sanitizers' build, whose leak checker is asked too
 	@tests/run sanitized
 
 .PHONY: tsan
-tsan: $(TSAN) | packages-test ## data races: lanes, the deputy and three real nodes under ThreadSanitizer
+TSAN_TESTS := $(basename $(notdir $(shell grep -l '^/\* tsan:' $(UNIT_TESTS) /dev/null)))
+tsan: all build/tsan/holdfastd build/tsan/holdfast-worker $(TSAN_TESTS:%=build/tsan/tests/unit/%) | packages-test ## data races: lanes, the deputy and three real nodes under ThreadSanitizer
 	@tests/run tsan
 
 .PHONY: valgrind
@@ -513,7 +531,7 @@ image: all ## the OCI archive build/holdfast-etcd.tar, with the program etcd; IM
 
 .PHONY: release
 release: ## the static program of the last commit in tarballs and images, in build/release; ARCHITECTURES=amd64 for one; CLIENT_TOOLS=folder adds etcdctl; takes root and the network
-	@$(PACKAGES) debootstrap debian-archive-keyring git
+	@$(PACKAGES) $(RELEASE_PACKAGES)
 	@release/build
 
 .PHONY: release-sign
@@ -526,9 +544,7 @@ release-check: | packages-nspawn ## tries what `make release` has written; T=nam
 	@/usr/bin/python3 -B -m pytest -v -s -p no:cacheprovider tests/release/$(or $(T),*)_test.py
 
 .PHONY: deb-check
-deb-check: build/holdfast-load build/linear ## the packages of the last commit in a clean Debian; T=build|etcd|install|upgrade for a part; FROM=commit upgrades from that too; takes root and the network
-	@$(PACKAGES) $(DEB_CHECK_PACKAGES)
-	@tests/deb/packages.py
+deb-check: deb-check-needs ## the packages of the last commit in a clean Debian; T=build|etcd|install|upgrade for a part; FROM=commit upgrades from that too; takes root and the network
 	@/usr/bin/python3 -B -m pytest -v -s -p no:cacheprovider tests/deb/$(or $(T),*)_test.py
 
 .PHONY: site
@@ -544,7 +560,7 @@ build/holdfast-http.7: $(patsubst %,docs/use/%.md,HTTP KEYS HISTORY TRANSACTIONS
 $(OVERVIEWS): build/%.7: tools/print_man
 	@$(PACKAGES) lowdown
 	@echo "  GEN  $@"; mkdir -p $(@D); tools/print_man $* '$(SUMMARY)' $(filter %.md,$^) >$@
-check long extra system-needs install: $(OVERVIEWS)
+system-needs install: $(OVERVIEWS)
 
 etc/holdfast.conf: build/tools/print_conf
 	@build/tools/print_conf >$@
@@ -575,7 +591,7 @@ generate: etc/helm/holdfast/alerts.yml
 generate: docs/move/ETCD-MODE.md docs/man/etcd.1 docs/man/holdfastctl.1 etc/holdfast.conf docs/man/holdfast.conf.5 docs/man/holdfastd.8 generate-limits ## what is kept in the tree and made from tables: etc/holdfast.conf, the manual
 
 .PHONY: tidy
-tidy: build/etcd build/holdfastctl build/tools/print_conf build/tools/print_limits build/tools/print_man | packages-tidy ## layering, dead prototypes, generated files, formatting
+tidy: tidy-needs | packages-tidy ## layering, dead prototypes, generated files, formatting, and the tiers' budgets
 	@tests/run tidy
 
 .PHONY: lint
@@ -595,12 +611,13 @@ bench: all $(filter build/holdfast-load build/tests/bench/%,$(PROGRAMS_build)) $
 	@tests/bench/compare $(BASE:%=--base %) $(if $(PIN),--pin) $(PARTS)
 
 .PHONY: counts-update
-counts-update: all $(LOCKSTEP) | packages-test ## rewrites the table of steady counts, which `make long` compares with
+counts-update: all $(LOCKSTEP) | packages-test ## rewrites the table of steady counts, which CI compares with
 	@tests/bench/steady_counts --update
 
 .PHONY: demo
-demo: all packages-demo ## runs three nodes on this machine, to try with curl; Ctrl-C stops them
-	@tests/demo
+# The nodes serve while the other programs are built.
+demo: build/holdfastd build/holdfast-worker packages-demo | $(OTHER_GOALS) ## runs three nodes on this machine, to try with curl; Ctrl-C stops them
+	@tests/demo --make all
 
 # What is installed, as FROM:TO:MODE.
 INSTALLED = build/holdfastd:$(sbindir)/holdfastd:755 \
@@ -649,5 +666,5 @@ clean: ## removes the build output; the arguments of ./configure are kept
 	rm -rf build compile_commands.json config.mk config.h config.log config.status configure configure~ autom4te.cache
 
 .PHONY: distclean
-distclean: clean ## forgets the arguments of ./configure, too
-	rm -f config.options
+distclean: clean ## forgets the arguments of ./configure, too, and which tests have passed
+	rm -f config.options .passes

@@ -1,6 +1,6 @@
 dnl Finds the compiler and the libraries; writes config.mk (for the Makefile) and config.h. `make` runs it by itself.
 AC_PREREQ([2.69])
-AC_INIT([holdfast], [0.12.0])
+AC_INIT([holdfast], [0.13.0])
 AC_CONFIG_SRCDIR([common/mem.h])
 AC_CONFIG_HEADERS([config.h:build/config.h.in])
 
@@ -29,7 +29,8 @@ AC_DEFUN([HF_MISSING], [hf_missing="$hf_missing
   $1 is missing; on Debian: apt-get install $2"])
 hf_missing=
 
-: ${CFLAGS=-g}
+dnl Line numbers are enough for backtraces and profiles. Variables and types, which CFLAGS=-g adds, make the build a fifth slower.
+: ${CFLAGS=-g1}
 AC_PROG_CC
 AC_CHECK_TOOL([AR], [ar], [no])
 AS_IF([test "$AR" = no], [HF_MISSING([ar], [binutils])])

@@ -18,7 +18,7 @@ jobs:
     timeout-minutes: 330
     container:
       image: debian:12
-      # The tests make namespaces, loop devices and FUSE mounts, and keep some nodes in memory.
+      # The tests make namespaces, loop devices and FUSE mounts, and keep most nodes in memory.
       options: --privileged --init --shm-size 10g --volume /dev/fuse:/dev/fuse
     env:
       # With CI=true, a test fails if it lacks the data of $SHARED, which is not in the repository.

@@ -23,6 +23,7 @@ import shutil
 import signal
 import socket
 import subprocess
+import tempfile
 import time
 import uuid
 
@@ -33,6 +34,11 @@ SANITIZED = os.path.basename(BUILD) == "asan"
 PATIENCE = 30.0  # seconds: the end of any waiting; nothing is asserted about how long it took
 HTTP_WORKERS = int(os.environ.get("HTTP_WORKERS", "2"))  # of a node, unless its test asks for another number
 TOKEN = "HOLDFAST_TOKEN"  # the variable with the token that clients show by default (principals.py)
+
+
+def new_directory():
+    """For nodes. tests/run gives each job a place, in memory unless it needs a disk. The paths of sockets must be short."""
+    return tempfile.mkdtemp(prefix="hf-", dir=os.environ.get("JOB_DIR") or os.environ.get("NODES_DIR") or "/tmp")
 
 
 def bearer(token=None):
@@ -213,6 +219,9 @@ class Node:
         assert self.process is None or self.process.poll() is not None
         self.launches += 1
         self.seen = os.path.getsize(self.log_path) if os.path.exists(self.log_path) else 0
+        own = self.nodes.environment()
+        if "ASAN_OPTIONS" in environment:  # without ours, nobody would read its reports
+            environment["ASAN_OPTIONS"] = f"{own['ASAN_OPTIONS']}:{environment['ASAN_OPTIONS']}"
         with open(self.log_path, "ab") as log:
             output = log if self.log_pipe is None else self.log_pipe.to
             self.process = subprocess.Popen(
@@ -220,7 +229,7 @@ class Node:
                 stdin=subprocess.DEVNULL,
                 stdout=output,
                 stderr=output,
-                env={**os.environ, **self.nodes.environment(), **environment},
+                env={**os.environ, **own, **environment},
             )
         self.had_wrong_clock |= "FAKETIME_DONT_FAKE_MONOTONIC" in environment
         return self

@@ -5,6 +5,7 @@ The folder acts has the parts.
 ACTS_SEED=n is the first seed, ACTS_SEQUENCES=n their number, and ACTS_JOBS=n the number of clusters at a time.
 build/acts keeps the logs of sequences that differ, and etcd's steps for each seed until the test changes.
 """
+# needs: documents
 
 import collections
 import concurrent.futures

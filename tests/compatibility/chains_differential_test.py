@@ -2,6 +2,7 @@
 
 CHAINS and SEED choose others. RELEASED may name a built checkout of a release, whose verdicts then stand in for those of OpenSSL alone.
 """
+# needs: documents
 
 import collections
 import concurrent.futures

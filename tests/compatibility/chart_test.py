@@ -1,4 +1,5 @@
 """What Helm 3 and Helm 4 render from the chart, without a cluster. pods_test.py installs it."""
+# needs: documents
 
 import base64
 import json

@@ -1,4 +1,5 @@
 """etcd 3.5's own end-to-end tests, on the program `etcd` without a wrapper. Only those count that pass on etcd itself."""
+# needs: documents
 
 import json
 import os

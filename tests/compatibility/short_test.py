@@ -1,4 +1,5 @@
-"""One short scenario each of Kubernetes and Patroni, which `make long` runs too. They must hold on a busy machine."""
+"""One short scenario each of Kubernetes and Patroni, which CI runs too. They must hold on a busy machine."""
+# tier: ci
 
 import install
 from clusters import Holdfast

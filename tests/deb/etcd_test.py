@@ -1,4 +1,5 @@
 """The package holdfast-etcd in the place of Debian's etcd-server."""
+# needs: documents
 
 import contextlib
 import os
@@ -35,7 +36,7 @@ def test_an_installation_serves_etcdctl_and_a_purge_keeps_the_data():
 @pytest.mark.parametrize("earlier", FROM)
 def test_an_upgrade_keeps_the_data_the_settings_and_the_service(earlier):
     if not any(packages_of(earlier).glob("holdfast-etcd_*.deb")):
-        pytest.skip(f"{earlier} has no holdfast-etcd")
+        pytest.skip(f"not applicable: {earlier} has no holdfast-etcd")
     with contextlib.ExitStack() as stack:
         hosts, urls = three_machines(stack)
         for host in hosts:

@@ -1,4 +1,5 @@
 """The packages on one clean machine: install, upgrade, remove, purge."""
+# needs: documents
 
 import re
 

@@ -3,6 +3,7 @@
 The cluster goes from each earlier commit to HEAD, and back as far as the feature level allows. A client whose
 connection is refused or closed may ask one other node. Any 5xx or timeout is a failure.
 """
+# needs: documents
 
 import contextlib
 import re

@@ -1,4 +1,4 @@
-"""Which mutants `make extra` tries: those of the files that changed last."""
+"""Which mutants CI tries: those of the files that changed last."""
 
 import itertools
 import os
@@ -11,7 +11,6 @@ import checkout  # noqa: E402 (it is found by the line above)
 
 COMMITS = 50
 MUTANTS_MOST = 60
-SECONDS_MOST = 360  # after which no further one begins
 
 
 def changed_files():

@@ -9,7 +9,6 @@ RELEASE names the commit, by default the newest of releases.py. Each test gets t
 import inspect
 import os
 import sys
-import tempfile
 import traceback
 
 import pytest
@@ -18,7 +17,7 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path += [HERE, *(os.path.join(os.path.dirname(HERE), folder) for folder in ("common", "compatibility", "bench"))]
 
 from builds import Build, built_tree  # noqa: E402 (it is found by the line above)
-from nodes import BUILD, ROOT, Nodes, read_text  # noqa: E402
+from nodes import BUILD, ROOT, Nodes, new_directory, read_text  # noqa: E402
 from releases import NEWEST  # noqa: E402
 from verdict import Verdict  # noqa: E402
 
@@ -33,7 +32,7 @@ def old_tree():
 @pytest.fixture
 def nodes(monkeypatch):
     """Their directory is the current one."""
-    made = Nodes(tempfile.mkdtemp(prefix="hf-", dir=os.environ.get("NODES_DIR", "/tmp")))
+    made = Nodes(new_directory())
     monkeypatch.chdir(made.directory)
     yield made
     made.close()

@@ -26,7 +26,7 @@ UNANSWERED = (OSError, http.client.HTTPException)
 
 def requires(has_it):
     if not has_it:
-        pytest.skip("the earlier release lacks the feature")
+        pytest.skip("not applicable: the earlier release lacks the feature")
 
 
 def b64(text):

@@ -1,4 +1,5 @@
 """A second build, from another folder and in new roots, gives the same bytes. It fails if Debian has updated a package meanwhile."""
+# minutes: 120
 
 import os
 import pathlib

@@ -2,19 +2,18 @@
 
 import os
 import sys
-import tempfile
 
 import pytest
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path += [os.path.join(TESTS, folder) for folder in ("common", "nspawn", "deb", "compatibility", "bench")]
 
-from nodes import Nodes, read_text  # noqa: E402 (it is found by the line above)
+from nodes import Nodes, new_directory, read_text  # noqa: E402 (it is found by the line above)
 
 
 @pytest.fixture
 def nodes():
-    made = Nodes(tempfile.mkdtemp(prefix="hf-", dir="/tmp"))
+    made = Nodes(new_directory())
     yield made
     # pytest shows this only after a failure, or with -s.
     for node in made.all:

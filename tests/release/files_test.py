@@ -70,7 +70,7 @@ def test_the_sources_have_holdfast_and_every_library(architecture):
 
 
 @each_architecture
-@pytest.mark.skipif(not os.environ.get("CLIENT_TOOLS"), reason="the release was made without CLIENT_TOOLS")
+@pytest.mark.skipif(not os.environ.get("CLIENT_TOOLS"), reason="not applicable: the release was made without CLIENT_TOOLS")
 def test_installers_find_the_packagers_tools_and_their_notices(architecture, tmp_path):
     tarball, tools = artefact(f"etcd-v*-{architecture}.tar.gz"), pathlib.Path(ROOT, os.environ["CLIENT_TOOLS"])
     output_of("tar", "-xf", tarball, "-C", tmp_path)

@@ -1,4 +1,5 @@
 """docs/operate/INSTALL.md "Install from the tarball", in a minimal Debian under systemd."""
+# needs: documents
 
 import pytest
 

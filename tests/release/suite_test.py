@@ -1,4 +1,5 @@
 """The system tests on the static program. SYSTEM names some of them, or their folders, as for tests/run."""
+# minutes: 180
 
 import os
 import pathlib

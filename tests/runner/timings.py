@@ -1,13 +1,15 @@
 """Where the time of a run went. build/timings/NAME.json keeps it: the name of the tier for a whole one, `last` for any other run."""
 
 import dataclasses
+import glob
 import json
 import os
 
-from tiers import KINDS, ROOT
+from job import ROOT
 
 FOLDER = os.path.join(ROOT, "build/timings")
 LONGEST_SHOWN, LONGEST_SECONDS_LEAST = 12, 10
+NOT_APPLICABLE = "not applicable"  # how a reason begins if no machine could run the case in this job
 
 
 @dataclasses.dataclass
@@ -20,17 +22,23 @@ class Record:
     failed: int
     skipped: int
     seconds: float
-    cpu_seconds: float  # without the processes that outlived their parents, as the workers of a killed node do
+    cpu_seconds: float
+    skip_reasons: list = dataclasses.field(default_factory=list)
 
     @property
     def title(self):
         return f"{self.kind}:{self.name}"
 
+    @property
+    def missing(self):
+        """Was a case skipped for want of something?"""
+        return any(not reason.startswith(NOT_APPLICABLE) for reason in self.skip_reasons)
+
 
 @dataclasses.dataclass
 class Run:
     name: str
-    build_seconds: float
+    build_seconds: float  # that make took before the runner began
     test_seconds: float
     records: list
 
@@ -51,6 +59,12 @@ def load(name):
         return None
 
 
+def all_records():
+    """Of all saved runs, the newest last."""
+    names = (os.path.basename(path).removesuffix(".json") for path in sorted(glob.glob(f"{FOLDER}/*.json"), key=os.path.getmtime))
+    return [record for run in map(load, names) if run for record in run.records]
+
+
 def minutes(seconds):
     return "{}:{:02}".format(*divmod(round(seconds), 60))
 
@@ -58,11 +72,10 @@ def minutes(seconds):
 def kind_table(records):
     """Jobs overlap, so their wall times add up to more than the run took."""
     lines = [f"{'kind':14}{'jobs':>6}{'passed':>8}{'failed':>8}{'skipped':>9}{'wall':>9}{'processor':>11}"]
-    for kind in KINDS:
+    for kind in sorted({r.kind for r in records}):
         rows = [(r.passed, r.failed, r.skipped, r.seconds, r.cpu_seconds) for r in records if r.kind == kind]
-        if rows:
-            passed, failed, skipped, wall, cpu = map(sum, zip(*rows))
-            lines.append(f"{kind:14}{len(rows):6}{passed:8}{failed:8}{skipped:9}{minutes(wall):>9}{minutes(cpu):>11}")
+        passed, failed, skipped, wall, cpu = map(sum, zip(*rows))
+        lines.append(f"{kind:14}{len(rows):6}{passed:8}{failed:8}{skipped:9}{minutes(wall):>9}{minutes(cpu):>11}")
     return lines
 
 
@@ -73,9 +86,8 @@ def longest_table(records):
 
 
 def total_line(run):
-    built = f"{minutes(run.build_seconds)} to install and build, " if run.build_seconds else ""
-    whole = minutes(run.build_seconds + run.test_seconds)
-    return f"{whole} in all: {built}{minutes(run.test_seconds)} to test (build/timings/{run.name}.json)"
+    whole, cpu = minutes(run.build_seconds + run.test_seconds), minutes(sum(r.cpu_seconds for r in run.records))
+    return f"{whole} in all, with {cpu} of processor time (build/timings/{run.name}.json)"
 
 
 def tables(runs):

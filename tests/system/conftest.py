@@ -22,13 +22,18 @@ sys.path += sorted({os.path.dirname(path) for path in glob.glob(f"{HERE}/**/*.py
 
 # pylint: disable=wrong-import-position
 from name_server import NameServer, NotPermitted  # noqa: E402
-from nodes import BUILD, SANITIZED, Nodes  # noqa: E402
+from nodes import BUILD, SANITIZED, Nodes, new_directory  # noqa: E402
 
 # A node fills a segment with zeros, and reads it from the device after a kill. With the default size, the tests would mostly wait for
 # the disk. log_segment=None gives a node the default.
 SEGMENT = "8MiB"
 
 collect_ignore = [] if SANITIZED else ["tests/common/sanitizer_test.py"]
+
+
+def pytest_configure(config):
+    config.addinivalue_line("markers", "smoke: runs in `make check`, whatever the tier of its file")
+    config.addinivalue_line("markers", "root: this variant of a smoke test needs root, so it stays with its file")
 
 
 @pytest.hookimpl(hookwrapper=True)
@@ -39,8 +44,7 @@ def pytest_runtest_makereport(item):
 
 @pytest.fixture
 def nodes(request):
-    # Not pytest's own directory: the paths of sockets must be short.
-    directory = tempfile.mkdtemp(prefix="hf-", dir=os.environ.get("NODES_DIR", "/tmp"))
+    directory = new_directory()
     made = Nodes(directory, log_segment=SEGMENT)
     try:
         yield made
@@ -74,7 +78,7 @@ def names(nodes):
     server.close()
 
 
-@pytest.fixture(params=["addresses", "names"])
+@pytest.fixture(params=["addresses", pytest.param("names", marks=pytest.mark.root)])
 def also_with_names(request, nodes):
     """The test runs twice. The second time, every node is known only by a DNS name."""
     if request.param == "names":

@@ -15,7 +15,7 @@
 #include "tests/fuzz/common/fuzz.h"
 
 /*
- * In place of libFuzzer, where there is none, and in `make check`, where runs must repeat: hands the target every file of
+ * In place of libFuzzer, where there is none, and in the tiers, where runs must repeat: hands the target every file of
  * its corpus, then mutations of them that follow from a seed. Prints TAP.
  *
  *	NAME [--mutations N] [--seconds N] [--seed N] [--keep DIR] FILE|DIR...

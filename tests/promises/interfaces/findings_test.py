@@ -11,7 +11,7 @@ from under_load import status
 
 def test_findings_about_an_old_member(old, new, nodes):
     if not old.complete:
-        pytest.skip("only the newest release has all of doctor's rules")
+        pytest.skip("not applicable: only the newest release has all of doctor's rules")
     a, b = nodes.node("n1", new.holdfastd), nodes.node("n2", old.holdfastd, state_scrub="0s")
     for node in a, b:
         node.options |= {"members": f"n1={a.peer}, n2={b.peer}", "raft-election": "2s"}

@@ -12,19 +12,18 @@ import shutil
 import signal
 import socket
 import subprocess
-import tempfile
 
 import pytest
 import requests
 
 from ctl import Relay, next_line, ready
 from ctl_streams_test import shell
-from nodes import PATIENCE, Nodes, wait_until
+from nodes import PATIENCE, Nodes, new_directory, wait_until
 
 
 @pytest.fixture(scope="module", name="ctl")
 def shared_ctl():
-    directory = tempfile.mkdtemp(prefix="hf-", dir="/tmp")
+    directory = new_directory()
     nodes = Nodes(directory, log_segment="8MiB")
     try:
         ctl, ctl.node = ready(nodes)

@@ -1,4 +1,5 @@
 """The commands of holdfastctl, its settings and its fail-over."""
+# needs: documents
 
 import base64
 import http.server

@@ -1,4 +1,5 @@
 """The files of secrets, keys and certificates, and the options that name them."""
+# needs: documents
 
 import os
 import re

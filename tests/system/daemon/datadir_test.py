@@ -1,4 +1,5 @@
 """What a new data or run directory may hold."""
+# needs: disk
 
 import os
 import signal

@@ -182,6 +182,7 @@ def test_what_never_changes_is_refused_with_its_line_and_nothing_else_changes(co
     c.node.wait_workers()
 
 
+@pytest.mark.smoke
 def test_a_limit_changes_at_once(configured):
     c = configured().start()
     n = c.node

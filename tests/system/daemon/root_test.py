@@ -1,4 +1,5 @@
 """Started as root, with another user for the workers."""
+# needs: root
 
 import datetime
 import os

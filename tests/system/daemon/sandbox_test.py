@@ -1,4 +1,5 @@
 """Nodes on systems that lack something: an older kernel, a strict seccomp profile, a read-only /proc, and gVisor."""
+# needs: systems
 
 import errno
 import os

@@ -83,6 +83,7 @@ def test_workers_outlive_the_signals_of_a_terminal(node):
 
 
 @pytest.mark.parametrize("name", ["consensus", "http 0"])
+@pytest.mark.smoke
 def test_a_killed_worker_is_started_anew(node, name):
     n = node(http_workers="2").start()
     before = n.workers()

@@ -1,4 +1,5 @@
 """What is shipped beside the programs: the manual and debian/control. tests/deb tries the packages."""
+# needs: documents
 
 import glob
 import os

@@ -1,4 +1,5 @@
 """debian/running-nodes before a downgrade, if the node does not answer. Scripts stand in for systemd; tests/deb has the real one."""
+# needs: documents
 
 import subprocess
 

@@ -1,4 +1,5 @@
 """holdfastd takes the variables of docker/. tests/nspawn/compose_test.py runs these nodes in containers."""
+# needs: documents
 
 import re
 import subprocess

@@ -6,6 +6,7 @@ a later example names is the one that the earlier example got.
 
 The lists of the API pages (routes, errors, fields) are compared with what a node answers, and with common/err.def.
 """
+# needs: documents
 
 import glob
 import re

@@ -1,4 +1,5 @@
 """Recipes of the manual that fail only in some settings, run there word for word."""
+# needs: documents
 
 import concurrent.futures
 import pathlib

@@ -2,6 +2,7 @@
 
 Only the ports are replaced, and the nodes get two options for a busy machine.
 """
+# needs: documents
 
 import os
 import re

@@ -1,4 +1,5 @@
 """The two configuration files of etc/ change nothing, and the settings in their comments are valid."""
+# needs: documents
 
 import re
 import subprocess

@@ -36,7 +36,7 @@ OF_ETCD = x509.Name([x509.NameAttribute(x509.NameOID.ORGANIZATION_NAME, "etcd")]
 def need_etcd_3_5(program):
     """Debian 12 has etcd 3.4, which lacks or ignores the flag. ETCD=PATH names another etcd."""
     if program == REAL_ETCD and "Version: 3.4." in subprocess.check_output([program, "--version"], text=True, timeout=PATIENCE):
-        pytest.skip("this control needs etcd 3.5")
+        pytest.skip("not applicable to etcd 3.4; compatibility:etcd35_client_ports runs this control")
 
 
 def address():

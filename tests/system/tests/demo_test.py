@@ -1,4 +1,5 @@
 """make demo, in a network namespace of its own: a node that is killed ends nothing, and comes back by hand."""
+# needs: root
 
 import os
 import re

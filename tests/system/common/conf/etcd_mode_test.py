@@ -1,4 +1,5 @@
 """docs/move/ETCD-MODE.md has each option that the program etcd sets differently, with the values that both programs really have."""
+# needs: documents
 
 import configparser
 import os

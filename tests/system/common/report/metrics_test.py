@@ -1,4 +1,5 @@
 """GET /metrics: it counts what was done, all of it and nothing else, on any HTTP worker, whoever dies."""
+# sanitized: ci
 
 import os
 import re
@@ -58,6 +59,7 @@ def test_the_reader_is_strict(text):
         Metrics(text)
 
 
+@pytest.mark.smoke
 def test_requests_are_counted_exactly_by_route_and_code(node):
     before = scrape(node)
     with requests.Session() as kept:

@@ -9,7 +9,6 @@ import re
 import select
 import shlex
 import subprocess
-import tempfile
 import time
 
 import pytest
@@ -17,7 +16,7 @@ import requests
 
 from ctl import Ctl, Relay, next_line, ready
 from guarded import guarded
-from nodes import PATIENCE, Nodes, bearer, wait_until
+from nodes import PATIENCE, Nodes, bearer, new_directory, wait_until
 from offline import offline
 
 
@@ -50,7 +49,7 @@ class Store:
 
 @pytest.fixture(scope="module")
 def store():
-    nodes = Nodes(tempfile.mkdtemp(prefix="hf-", dir="/tmp"), log_segment="8MiB")
+    nodes = Nodes(new_directory(), log_segment="8MiB")
     try:
         yield Store(*ready(nodes))
     finally:
@@ -77,6 +76,7 @@ def answer_question(ctl, line, answer, status, meanwhile=lambda: None):
     return shown.decode()
 
 
+@pytest.mark.smoke
 def test_keys_come_back_as_they_were_at_one_new_revision(store):
     store.put("a/same", "1")
     store.put("a/typed?flags=18446744073709551615", '{"x": 1}', headers={"Content-Type": "application/json"})

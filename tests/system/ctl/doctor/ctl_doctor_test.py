@@ -18,7 +18,7 @@ from nodes import ROOT, SANITIZED, free_port, wait_until
 from offline import wrong_clock
 from under_load import leader_of, status
 
-preloads = pytest.mark.skipif(SANITIZED, reason="nothing can be preloaded before the sanitizers")
+preloads = pytest.mark.skipif(SANITIZED, reason="not applicable: nothing can be preloaded before the sanitizers")
 
 
 def first_finding(ctl, options=""):
@@ -54,6 +54,7 @@ def test_a_cluster_that_is_not_formed(nodes):
     assert re.match("n1: the cluster is not formed.*\n.*start the other", first_finding(ctl))
 
 
+@pytest.mark.smoke
 def test_healthy_then_one_down_then_the_majority(nodes):
     ctl, a, b, c = ready(nodes, 3, raft_election="1s")
     ctl("doctor")

@@ -1,4 +1,5 @@
 """Clusters from holdfastctl init, with real nodes. tests/nspawn/three_machines.py has them under systemd."""
+# needs: documents
 
 import contextlib
 import shutil
@@ -25,6 +26,7 @@ def knock_at_peer_port(kit, stem):
         peer.recv(1)
 
 
+@pytest.mark.smoke
 def test_a_client_has_only_its_grants_and_is_no_peer(nodes):
     kit = Kit(nodes).up()
     script = "".join(scripts_of("docs/operate/CERTIFICATES.md", "Connect an application"))

@@ -1,5 +1,6 @@
 """etc/examples: each file is a good configuration, and the three of a folder are a cluster, with nothing changed but the
 addresses and the data directory."""
+# needs: make
 
 import glob
 import os

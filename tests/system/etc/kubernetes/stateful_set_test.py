@@ -1,4 +1,5 @@
 """Real nodes with the arguments and variables that etc/kubernetes gives to its pods. tests/compatibility/pods_test.py has kubelets."""
+# needs: documents
 
 import re
 import shutil

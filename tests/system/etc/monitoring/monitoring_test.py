@@ -1,4 +1,5 @@
 """etc/monitoring in a real Prometheus: the machine's, or the one that `make build/prometheus` has unpacked."""
+# needs: documents make
 
 import json
 import os

@@ -1,4 +1,6 @@
 """That the sanitizers' build would say it if something were wrong. Collected in that build only."""
+# tier: none
+# sanitized: ci
 
 import pytest
 

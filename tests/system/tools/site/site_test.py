@@ -1,4 +1,5 @@
 """The site of the manual builds without a warning, has the tables' reference, and works from files without a network."""
+# needs: browser documents
 
 import html
 import re

@@ -1,4 +1,4 @@
-"""Requests with the headers that browsers send. in_chromium.py has a real browser."""
+"""Requests with the headers that browsers send. in_chromium_test.py has a real browser."""
 
 from api_client import Api
 from raw_http import connect, get, head, read_answer

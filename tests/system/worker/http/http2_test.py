@@ -1,4 +1,5 @@
 """/v1 over HTTP/2, with curl and python3-h2. The unit tests have the frames, floods and deadlines."""
+# needs: documents
 
 import json
 import os

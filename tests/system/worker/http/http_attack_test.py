@@ -1,5 +1,6 @@
 """Bad input for an HTTP worker by raw sockets, each with its answer, while a bystander uses the same worker: it must
 not see an error. How long it waited at worst during each attack is printed."""
+# sanitized: ci
 
 import json
 import multiprocessing

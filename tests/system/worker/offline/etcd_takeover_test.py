@@ -1,4 +1,5 @@
 """Holdfast starts on the directories of Debian's etcd. ETCD=PATH names another one."""
+# needs: etcd
 
 import os
 import pathlib
@@ -79,6 +80,7 @@ def test_keys_past_leases_and_users_are_those_of_etcd(nodes, source):
     assert launch_etcd(node).wait_exit() != 0 and "address already" not in node.log()
 
 
+@pytest.mark.smoke
 def test_the_first_node_waits_and_the_second_takes_over(nodes):
     a, b, c = three_etcds(nodes)
     members, probes = members_of(User(a)), f"http://127.0.0.1:{free_port()}"

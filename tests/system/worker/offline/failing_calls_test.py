@@ -1,4 +1,6 @@
 """Whichever call on a file fails: work that claims success is complete, and work that has failed says so and can be repeated."""
+# tier: full
+# minutes: 60
 
 import contextlib
 import os

@@ -1,4 +1,5 @@
 """holdfastd --restore TARGET, and holdfastctl backup --verify and revert --from."""
+# sanitized: ci
 
 import datetime
 import json

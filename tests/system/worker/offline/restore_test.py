@@ -130,6 +130,7 @@ def test_a_restored_node_that_starts_at_other_addresses_announces_both(nodes):
     wait_until(lambda: [(m["peer"], m["http"]) for m in status(moved)["members"]] == [(moved.peer, moved.url)], "the new addresses")
 
 
+@pytest.mark.smoke
 def test_s7_backup_under_load_is_restored_elsewhere(nodes):
     a, b, c = nodes.cluster(3)
     follower = next(n for n in (a, b, c) if n is not leader_of([a, b, c]))

@@ -1,4 +1,5 @@
 """Three nodes that nothing happens to: what one node was told all know, and what was promised of reads holds."""
+# needs: disk
 
 import os
 import signal
@@ -16,6 +17,7 @@ def cluster(nodes):
     return nodes.cluster(3)
 
 
+@pytest.mark.smoke
 def test_every_node_takes_writes_and_shows_them_to_all(cluster):
     revisions = []
     for n in cluster:

@@ -1,5 +1,6 @@
 """Disasters under load: whatever happens, what was acknowledged is there afterwards, what carried a token is there
 once, and all nodes have the same state."""
+# needs: disk
 
 import time
 

@@ -3,6 +3,7 @@ where one refuses or is away sees no write fail.
 
 BEFORE names a directory with the programs of an earlier build. The cluster then begins with those, and each restart is an upgrade.
 """
+# needs: disk
 
 import os
 

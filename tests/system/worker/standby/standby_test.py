@@ -8,6 +8,8 @@ import struct
 import subprocess
 import time
 
+import pytest
+
 from api_client import Api
 from backup_file import crc32c
 from ctl import Ctl
@@ -17,6 +19,7 @@ from shipping import SHORT_LOG, Target, outrun_the_log, promote, put, ship, wait
 from under_load import Load, metric_of, status
 
 
+@pytest.mark.smoke
 def test_it_follows_refuses_clients_and_becomes_a_cluster_once_the_primary_is_quiet(nodes):
     target, own = Target(nodes, encrypted=True), Target(nodes)
     standby = target.standby(backup_target=own.url).start()

@@ -1,4 +1,5 @@
 """One write of a real block device fails, under ext4 and the kernel's page cache. No acknowledged write may be lost."""
+# needs: disk root
 
 import contextlib
 import ctypes

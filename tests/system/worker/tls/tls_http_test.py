@@ -1,4 +1,5 @@
 """Listeners for HTTP: with TLS, on a Unix socket, several at once; and the requests of nodes to each other."""
+# sanitized: ci
 
 import contextlib
 import hmac

@@ -1,4 +1,5 @@
 """The peer port with a secret or with certificates: strangers and their attacks (docs/operate/SECURITY.md "Between nodes")."""
+# sanitized: ci
 
 import re
 import ssl

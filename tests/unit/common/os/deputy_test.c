@@ -1,4 +1,5 @@
 /* links: @lanes -Wl,--wrap=timerfd_settime -Wl,--wrap=clock_now */
+/* tsan: ci */
 #include <pthread.h>
 #include <stdatomic.h>
 #include <sys/eventfd.h>

@@ -5,6 +5,7 @@
  *	worker/store/torn_pages.c tests/common/fake_disk.c tests/common/folder.c tests/common/hex.c common/crc.c common/random.c
  *	common/os/random_secret.c common/os/thread.c
  */
+/* tsan: ci */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

@@ -1,4 +1,5 @@
 """A program that uses python3-consul as its manual shows, on Holdfast."""
+# tier: check
 
 import concurrent.futures
 

@@ -1,4 +1,5 @@
 """The metrics of the program etcd follow their events. tests/unit/worker/replica/etcd_counters_test.c has those that need a slow node."""
+# needs: documents
 
 import contextlib
 import fnmatch

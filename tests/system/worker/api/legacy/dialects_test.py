@@ -1,5 +1,6 @@
 """The five dialects on a cluster of three, as their users' commands ask for it: every byte of the body, on the leader and
 on a follower, redirects followed and not followed."""
+# tier: check
 
 import json
 import re

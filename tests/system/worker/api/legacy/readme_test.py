@@ -3,6 +3,7 @@
 A script has every command of its README, with the program's name and the host names changed and nothing else. It also has
 the commands of docs/use/DIALECTS.md that start a node or ask one, and expects the output that is shown there.
 """
+# needs: documents
 
 import os
 import re

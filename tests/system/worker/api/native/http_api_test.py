@@ -1,4 +1,5 @@
 """The native API row by row, on a follower as on the leader."""
+# sanitized: ci
 
 import base64
 import json
@@ -237,6 +238,7 @@ def check_index(c):
     assert page.headers["Content-Type"] == "text/html; charset=utf-8" and "/v1/kv/*" in page.text
 
 
+@pytest.mark.smoke
 def test_every_row(client):
     wait_until(lambda: client.get("/readyz").status_code == 200, "readiness")
     checks = (check_one_key, check_conditions, check_what_is_not_honoured, check_list, check_batch, check_tokens)

@@ -1,4 +1,5 @@
 """Transactions, intervals and reads of the past, on real nodes."""
+# needs: documents
 
 import base64
 import os
@@ -139,6 +140,7 @@ def test_swapped_ends_are_refused(c):
     assert all("low end" in answer.text for answer in answers)
 
 
+@pytest.mark.smoke
 def test_the_documented_transfer_loses_no_update(c):
     transfer = python_example("docs/use/TRANSACTIONS.md", "Compare and swap")["transfer"]
     c.fill(a="20", b="0")

@@ -1,4 +1,5 @@
 """GET /v1/watch on real nodes: every change once and in order, whatever happens to workers, nodes and readers."""
+# needs: documents
 
 import resource
 import shutil
@@ -104,6 +105,7 @@ def test_a_long_poll_outlasts_the_limit_of_requests_and_has_whole_revisions(node
     assert "route=/v1/watch" not in n.log()
 
 
+@pytest.mark.smoke
 def test_a_watch_resumes_inside_a_revision_on_another_node_and_ends_without_a_leader(nodes):
     a, b, c = cluster = nodes.cluster(3)
     leader_of(cluster)

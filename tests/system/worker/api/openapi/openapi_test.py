@@ -2,14 +2,13 @@
 
 import concurrent.futures
 import re
-import tempfile
 
 import jsonschema
 import pytest
 import requests
 import yaml
 
-from nodes import PATIENCE, Nodes, free_port, wait_until
+from nodes import PATIENCE, Nodes, free_port, new_directory, wait_until
 from openapi import Described, objects_in, operations_of, resolve
 from under_load import is_ready
 
@@ -20,7 +19,7 @@ LINES = {"Accept": "application/x-ndjson"}
 
 @pytest.fixture(scope="module")
 def api():
-    nodes = Nodes(tempfile.mkdtemp(prefix="hf-", dir="/tmp"), log_segment="8MiB", limits_request="30s", raft_election="20s")
+    nodes = Nodes(new_directory(), log_segment="8MiB", limits_request="30s", raft_election="20s")
     try:
         (node,) = nodes.cluster(1)
         requests.put(node.url + "/v1/kv/first", timeout=PATIENCE).raise_for_status()

@@ -1,4 +1,6 @@
 """The first screen of the web UI is green only without findings. The rows of finding.def drive the test, so none can be forgotten."""
+# needs: browser
+# tier: full
 
 import collections
 import inspect

@@ -1,4 +1,5 @@
 """The page at /ui/, in Chromium. The screenshots stay in build/screenshots."""
+# needs: browser
 
 import pathlib
 import shutil

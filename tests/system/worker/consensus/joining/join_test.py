@@ -1,4 +1,5 @@
 """Nodes that are told to join a cluster, by flag or variable, on real processes."""
+# sanitized: ci
 
 import shutil
 import socket
@@ -60,6 +61,7 @@ def grown(nodes):
 
 
 @pytest.mark.usefixtures("also_with_names")
+@pytest.mark.smoke
 def test_from_one_to_three_by_join_and_on_without(nodes):
     n1, n2, n3 = cluster = grown(nodes)
     assert put(n3, "a", b"1").status_code == 201

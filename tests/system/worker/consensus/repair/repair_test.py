@@ -242,6 +242,7 @@ def test_damage_of_a_majority_is_left_as_it_is(nodes, cluster, third):
         assert put(a, "x", "1", timeout="500ms").status_code in (503, 504)
 
 
+@pytest.mark.smoke
 def test_one_sound_node_repairs_a_state_and_then_a_log(cluster):
     a, b, c = cluster
     wait_equal(cluster)

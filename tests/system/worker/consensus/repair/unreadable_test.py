@@ -1,4 +1,5 @@
 """A sector that the device cannot read is repaired like any other damage. A fault that passes needs no operator."""
+# needs: disk
 
 import glob
 import os

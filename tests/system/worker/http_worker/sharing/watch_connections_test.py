@@ -37,7 +37,7 @@ def send_a_body(s):
     return s
 
 
-@pytest.mark.skipif(SANITIZED, reason="the sanitizers keep freed memory")
+@pytest.mark.skipif(SANITIZED, reason="not applicable: the sanitizers keep freed memory")
 def test_an_idle_watch_takes_under_4_kib(nodes):
     # With huge pages, the consensus worker's heap would grow by one to three steps of 2 MiB, each of which is 350 bytes a watch.
     node, count, groups = nodes.node().start(GLIBC_TUNABLES="glibc.malloc.hugetlb=0"), 6000, 50

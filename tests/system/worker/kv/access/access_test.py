@@ -91,6 +91,7 @@ def test_probes_can_be_protected(nodes):
         admin.ask(f"GET {path}")
 
 
+@pytest.mark.smoke
 def test_principals_are_managed_and_count_at_once_on_another_node(nodes):
     a, b = followers(nodes)
     assert a("PUT /v1/access", {"enabled": True}, 409)["code"] == "no_admin"

@@ -1,4 +1,5 @@
 """The past is data: it ends by its limits, a compaction, a full disk or damage, and for no other reason. What has ended stays so."""
+# needs: disk
 
 import functools
 import json

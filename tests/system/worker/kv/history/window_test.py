@@ -1,4 +1,5 @@
 """Reads of the past on real nodes: what keeps the window, what shortens it, and that it is never wrong."""
+# needs: disk
 
 import functools
 import glob

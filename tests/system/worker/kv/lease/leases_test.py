@@ -16,6 +16,7 @@ def put(key, **more):
     return {"put": {"key": key, "value": "v", **more}}
 
 
+@pytest.mark.smoke
 def test_a_lease_is_granted_shown_listed_and_revoked(nodes):
     a, b = followers(nodes)
     first, again = (c.ask("POST /v1/leases", {"ttl": "1m"}, 201, Idempotency_Key="g") for c in (a, b))

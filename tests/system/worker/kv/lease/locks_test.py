@@ -5,6 +5,7 @@ import signal
 import socket
 import time
 
+import pytest
 import requests
 
 from api_client import Api, followers
@@ -44,6 +45,7 @@ def outcome(s, expected=200):
     return json.loads(body)
 
 
+@pytest.mark.smoke
 def test_a_lock_is_taken_changed_handed_over_and_watched(nodes):
     a, b = followers(nodes)
     lease = a.grant()

@@ -1,4 +1,5 @@
 """A compacted value is gone: at once from answers and backups, and after a purge from every file."""
+# needs: disk
 
 import base64
 import contextlib

@@ -1,6 +1,7 @@
 """A value file that is damaged, short or missing: nothing wrong is served, a cluster repairs itself, a single node ends
 only if a key has lost its value.
 """
+# needs: disk
 
 import contextlib
 import os

@@ -1,4 +1,5 @@
 """Data directories that tools have copied which know only names and bytes."""
+# needs: disk
 
 import os
 import pathlib

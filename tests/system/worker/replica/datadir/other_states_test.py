@@ -1,4 +1,5 @@
 """When a start may remove the states that the link does not name."""
+# needs: disk
 
 import os
 import pathlib

@@ -1,4 +1,5 @@
 """Members come and go, over HTTP, on real processes."""
+# sanitized: ci
 
 import random
 import shutil

@@ -1,4 +1,5 @@
 """A state of an earlier version has no value files, and may have no record numbers. Its node rebuilds it while it serves."""
+# needs: disk
 
 import glob
 import os

@@ -1,4 +1,5 @@
-"""`make browser`: pages in a real browser try to write. `make check` leaves this out, because it starts Chromium many times."""
+"""Pages in a real browser try to write."""
+# needs: browser
 
 import itertools
 import pathlib

@@ -1,0 +1,85 @@
+"""Remembers in .passes which jobs have passed on which tree, so that `make full` can resume. The file has a line of JSON for each pass."""
+
+import contextlib
+import dataclasses
+import hashlib
+import json
+import os
+import pathlib
+import re
+import sys
+import time
+
+import costs
+from job import ROOT
+from timings import Record
+
+sys.path.append(os.path.join(ROOT, "tests/common"))
+import checkout  # noqa: E402 (it is found by the line above)
+
+FILE = pathlib.Path(ROOT, ".passes")
+LINES_MOST = 20000  # some twenty trees
+SAVE_SECONDS = 10  # jobs that are shorter are saved together, because each saving looks at the whole tree
+READS_VARIABLE = re.compile(rb'environ(?:\.get\(|\[)"([A-Z_0-9]+)"')
+# Every variable that a test reads may change what it tries. So do the first of these, and the second do not.
+OTHER_VARIABLES = "CC CFLAGS CPPFLAGS LDFLAGS PYTEST_ADDOPTS PYTEST_PLUGINS ASAN_OPTIONS LSAN_OPTIONS TSAN_OPTIONS".split()
+HARMLESS_VARIABLES = {"CI", "HOME", "MAKEFLAGS", "PATH", "PROGRAMS", "RELEASES_DIR", "ROOTS", "SHARED", "T"}
+
+
+def is_document(path):
+    return path.startswith("docs/") or path.endswith(".md") or path == costs.TABLE
+
+
+def look_at_tree():
+    """For each file, what would show that it has changed."""
+    seen = {}
+    for path in [*checkout.files(), "config.mk"]:
+        with contextlib.suppress(FileNotFoundError):
+            stat = os.stat(os.path.join(ROOT, path))
+            seen[path] = stat.st_mode & 0o100, stat.st_size, stat.st_mtime_ns
+    return seen
+
+
+class Passes:
+    """Of the tree as it is now. Once a file changes, it remembers no more passes that depend on that file."""
+
+    def __init__(self):
+        self.files, self.unsaved, self.saved_at = look_at_tree(), [], time.monotonic()
+        sources, documents, names = hashlib.sha256(), hashlib.sha256(), set(OTHER_VARIABLES)
+        for path, (is_program, *_) in self.files.items():
+            content = pathlib.Path(ROOT, path).read_bytes()
+            (documents if is_document(path) else sources).update(repr((path, is_program, len(content))).encode() + content)
+            names.update(map(bytes.decode, READS_VARIABLE.findall(content)))
+        sources.update(repr([(name, os.environ[name]) for name in sorted(names - HARMLESS_VARIABLES) if os.environ.get(name)]).encode())
+        self.sources, self.documents = sources.hexdigest(), documents.hexdigest()
+        changed = checkout.git("status", "-z", "--porcelain", "--no-renames", "--untracked-files=all")
+        self.is_committed = changed is not None and all(is_document(line[3:]) for line in changed)
+
+    def key_of(self, job):
+        return hashlib.sha256(repr((self.sources, "documents" in job.needs and self.documents, job.command_line)).encode()).hexdigest()[:32]
+
+    def find(self, jobs):
+        """The records of those that have passed, by title."""
+        known = {}
+        for line in FILE.read_bytes().splitlines() if FILE.exists() else []:
+            with contextlib.suppress(ValueError, TypeError):  # its job just runs again
+                key, fields = json.loads(line)
+                known[key, Record(**fields).title] = Record(**fields)
+        return {job.title: known[self.key_of(job), job.title] for job in jobs if (self.key_of(job), job.title) in known}
+
+    def note(self, job, record):
+        if record.passed and not record.failed and not record.missing and ("commit" not in job.needs or self.is_committed):
+            self.unsaved.append((job, record))
+            if max(record.seconds, time.monotonic() - self.saved_at) > SAVE_SECONDS:
+                self.save()
+
+    def save(self):
+        changed = {path for path, _ in look_at_tree().items() ^ self.files.items()}
+        good = [(job, record) for job, record in self.unsaved if not (changed and "documents" in job.needs)]
+        if good and all(map(is_document, changed)):
+            lines = FILE.read_bytes().splitlines() if FILE.exists() else []
+            lines += [json.dumps([self.key_of(job), dataclasses.asdict(record)]).encode() for job, record in good]
+            new = FILE.with_name(f"{FILE.name}.{os.getpid()}")
+            new.write_bytes(b"\n".join(lines[-LINES_MOST:]) + b"\n")
+            new.replace(FILE)
+        self.unsaved, self.saved_at = [], time.monotonic()
