@@ -24,7 +24,7 @@ DEB_PACKAGES = $(BUILD_PACKAGES) $(SITE_PACKAGES) build-essential debhelper po-d
 TEST_PACKAGES = libarchive-dev libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
 	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml python3-fusepy e2fsprogs \
 	python3-etcd3 python3-etcd3gw etcd-client python3-h2 python3-consul python3-jsonschema python3-dnslib python3-seccomp \
-	openapi-specification age zstd jq gpg gpg-agent gpgv
+	strace openapi-specification age zstd jq gpg gpg-agent gpgv
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) $(PATRONI_PACKAGES) git lintian
 # For real filesystems, and gVisor.
@@ -210,13 +210,13 @@ system-needs: build/one/holdfastd
 
 # What `holdfastd --version` adds to the version: +COMMIT in a checkout that is not at a version's tag, else nothing. Where git
 # refuses to say, as for root in another user's checkout, it stays as it is.
-build/commit: always
+build/commit: git-head
 	@mkdir -p $(@D); commit=; \
 	if [ -e .git ] && ! git describe --exact-match --match 'v*' >/dev/null 2>&1; then \
 		commit=$$(git log -1 --format=+%h 2>/dev/null) || [ ! -e $@ ] || exit 0; \
 	fi; \
 	[ -e $@ ] && [ "$$(cat $@)" = "$$commit" ] || echo "$$commit" >$@
-.PHONY: always
+.PHONY: always git-head
 $(foreach b,$(FULL_BUILDS),$(b)/obj/daemon/main.o): build/commit
 $(foreach b,$(FULL_BUILDS),$(b)/obj/daemon/main.o): DEFINES += -DCOMMIT='"$(shell cat build/commit)"'
 
@@ -350,7 +350,7 @@ packages-browser: ; @$(PACKAGES) $(BROWSER_PACKAGES)
 packages-systems: ; @$(PACKAGES) $(SYSTEMS_PACKAGES)
 packages-promises: ; @$(PACKAGES) $(PROMISES_PACKAGES)
 packages-deb-check: ; @$(PACKAGES) $(DEB_CHECK_PACKAGES)
-packages-release-check: ; @$(PACKAGES) $(NSPAWN_PACKAGES) $(BROWSER_PACKAGES) $(RELEASE_PACKAGES)
+packages-release-check: ; @$(PACKAGES) $(NSPAWN_PACKAGES) $(BROWSER_PACKAGES) $(SYSTEMS_PACKAGES) $(RELEASE_PACKAGES)
 packages-tidy: ; @$(PACKAGES) $(TIDY_PACKAGES)
 packages-lint: ; @$(PACKAGES) $(LINT_PACKAGES)
 packages-bench: ; @$(PACKAGES) $(BENCH_PACKAGES)
@@ -404,7 +404,7 @@ mutants-needs: system-needs $(SHIPPED)
 deb-check-needs: build/holdfast-load build/linear | packages-deb-check
 	@tests/deb/packages.py
 # A run that resumes keeps the release, if that is of the same commit and variables.
-RELEASE_MADE_OF = $$(git rev-parse HEAD) $(ARCHITECTURES) $(CLIENT_TOOLS) $$(cksum build/release/SHA256SUMS 2>&1)
+RELEASE_MADE_OF = $$(git describe --always --abbrev=40) $(SOURCE_URL) $(ARCHITECTURES) $(CLIENT_TOOLS) $$(cksum build/release/SHA256SUMS 2>&1)
 release-check-needs: system-needs | packages-release-check
 	@[ "$$(cat build/release.made 2>&1)" = "$(RELEASE_MADE_OF)" ] || { release/build && echo "$(RELEASE_MADE_OF)" >build/release.made; }
 

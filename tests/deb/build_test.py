@@ -1,4 +1,5 @@
 """The packages as files, and the image that is made of them."""
+# needs: documents
 
 import hashlib
 import os

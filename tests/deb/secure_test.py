@@ -1,4 +1,5 @@
 """A secure cluster from the packages, by the manual alone."""
+# needs: documents
 
 import subprocess
 

@@ -4,11 +4,10 @@ node goes on by itself, or is started again where it was the supervisor that die
 import os
 import shutil
 import signal
-import tempfile
 
 import requests
 
-from nodes import Nodes, wait_until
+from nodes import Nodes, new_directory, wait_until
 
 WRITES = 12
 VALUE_BYTES = (1, 200, 9000)  # in turn; a value file is full after six writes
@@ -26,7 +25,7 @@ class Kill:
     def __init__(self, shim, later):
         self.shim = shim
         self.later = later  # the node was at work before: it opens what it has
-        self.nodes = Nodes(tempfile.mkdtemp(prefix="hf-", dir="/tmp"))
+        self.nodes = Nodes(new_directory())
         self.node = self.nodes.node("n1", log_segment="64KiB", log_budget="256KiB", log_image_budget="16MiB")
         self.node.options["node-run"] = os.path.join(self.nodes.directory, "run")
         self.record = os.path.join(self.nodes.directory, "record")

@@ -1,4 +1,5 @@
 """What the tarballs and images contain, and that each does its job."""
+# needs: documents
 
 import filecmp
 import json

@@ -22,5 +22,6 @@ def test_the_system_tests_pass():
         for name in set(os.listdir(BUILD)) - {*NAMES, NATIVE, build.name}:
             os.symlink(os.path.join(BUILD, name), build / name)
         variables = {"SYSTEM_BUILD": place, "PYTEST_PLUGINS": "without_preloads", "PYTHONPATH": os.path.dirname(__file__)}
+        strictly = ["--tier", "full"] if "JOB_DIR" in os.environ else []  # as a job, it must not hide the skips of these
         chosen = [f"system:{name}" for name in (os.environ.get("SYSTEM") or "*").split()]
-        subprocess.run(["tests/run", *chosen], cwd=ROOT, env=os.environ | variables, check=True)
+        subprocess.run(["tests/run", *strictly, *chosen], cwd=ROOT, env=os.environ | variables, check=True)

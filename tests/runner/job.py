@@ -1,10 +1,15 @@
 """A job: one run of a test program or of pytest, with what it needs and the tier that it belongs to."""
 
 import dataclasses
+import functools
 import os
 import shlex
+import sys
 
-ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+sys.path.append(os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "common"))
+import checkout  # noqa: E402 (it is found by the line above)
+
+ROOT = checkout.ROOT
 SHARED = os.path.abspath(os.path.join(ROOT, os.environ.get("SHARED", "../shared")))
 CORES = len(os.sched_getaffinity(0))
 TIERS = CHECK, CI, FULL = "check", "ci", "full"
@@ -13,15 +18,20 @@ PYTEST = ["/usr/bin/python3", "-m", "pytest"]
 # What a test may declare that it needs, and the targets of make that this adds.
 NEEDS = {
     "root": (),  # the job is skipped for other users
-    "network": (),  # it downloads something, so it stays in the machine's network namespace
+    "network": (),  # it downloads something, so it stays in the machine's namespaces
     "disk": (),  # its nodes keep their data on a real filesystem, and not in memory
     "make": (),  # it runs make in this tree, so it waits until the runner has built everything
     "documents": (),  # it reads them, so its pass ends when one changes
-    "commit": (),  # it tests the last commit, so its pass counts only in a tree without changes
+    "commit": (),  # it tests the last commit, so it is skipped if the tree differs from that
     "browser": ("packages-browser",),
     "systems": ("packages-systems",),  # real filesystems and gVisor
     "etcd": ("etcd-server",),  # only for `make check`; the other tiers always have it
 }
+
+
+@functools.cache
+def is_committed():
+    return checkout.git("status", "-z", "--porcelain") == []
 
 
 @dataclasses.dataclass
@@ -61,4 +71,8 @@ class Job:
     @property
     def lack(self):
         """Why it cannot run here, or "" if it can."""
-        return "it needs root" if "root" in self.needs and os.geteuid() != 0 else ""
+        if "root" in self.needs and os.geteuid() != 0:
+            return "it needs root"
+        if "commit" in self.needs and not is_committed():
+            return "it tests the last commit, so it needs a git checkout without uncommitted changes"
+        return ""

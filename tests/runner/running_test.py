@@ -25,7 +25,7 @@ class Tree:
         self.add("tests/common/checkout.py", pathlib.Path(ROOT, "tests/common/checkout.py").read_text())
         self.add("tests/runner/catalog.py", 'KINDS = {"unit": with_tables("unit")}')
         self.add(".gitignore", "/build/\n/.passes")
-        self.add("Makefile", "deps packages-test: ; @:")
+        self.add("Makefile", "deps build/commit packages-test: ; @:")
         self.add("build/ran", "")
 
     def add(self, path, text):
@@ -87,9 +87,8 @@ def test_full_repeats_only_what_has_not_passed_on_this_tree(tree):
     tree.job("bad", "false")
     tree.job("partly", "echo 1..2; echo ok 1; echo 'ok 2 - b # SKIP no such device'")
     tree.job("older", "echo 1..2; echo ok 1; echo 'ok 2 - b # SKIP not applicable: it lacks the feature'")
-    tree.job("package", needs=["commit"])
-    tree.add("source.py", 'os.environ.get("ROUNDS")')
-    always = {"bad", "partly", "package"}
+    tree.add("tests/a.py", 'os.environ.get("ROUNDS"), os.environ.get(f"SIZE_{name}")')
+    always = {"bad", "partly"}
     every = always | {"good", "reader", "older"}
     tree.run("--build", "--tier", "check")
     assert tree.ran_in_full() == every - {"good"}
@@ -97,10 +96,28 @@ def test_full_repeats_only_what_has_not_passed_on_this_tree(tree):
     assert tree.ran_in_full() == always
     tree.add("docs/page.md", "more")
     assert tree.ran_in_full() == always | {"reader"}
-    assert tree.ran_in_full(ROUNDS="1") == every
+    assert tree.ran_in_full(ROUNDS="1") == tree.ran_in_full(SIZE_A="1") == every
     tree.add("source.py", "more")
     tree.run("unit:good")  # without --build, its program may be of older sources
     assert tree.ran_in_full() == every
+
+
+def test_a_later_failure_revokes_a_pass(tree):
+    tree.job("flaky", f"test -e build/race && exit; {GOOD}")
+    assert tree.ran_in_full() == {"flaky"}
+    tree.add("build/race", "")
+    assert tree.run()[0] == 1
+    assert tree.ran_in_full() == {"flaky"}
+
+
+def test_a_test_of_the_last_commit_does_not_vouch_for_a_changed_tree(tree):
+    tree.job("package", needs=["commit"])
+    commit = "git init -q && git add -A && git -c user.name=test -c user.email=test@localhost commit -qm all"
+    subprocess.run(commit, shell=True, cwd=tree.top, env={"PATH": os.environ["PATH"]}, check=True)
+    assert tree.ran_in_full() == {"package"}
+    tree.add("source.c", "")
+    status, lines = tree.run("--build", "--tier", "full")
+    assert status == 1 and "without uncommitted changes" in "".join(lines)
 
 
 def test_no_pass_is_kept_if_a_source_changes_meanwhile(tree):
@@ -125,7 +142,7 @@ def test_a_job_begins_while_others_are_built_and_never_after_a_failed_build(tree
     tree.job("a", f"echo >build/pipe; test -e build/first || exit; {GOOD}", tier="check", targets=["first"])
     tree.job("b", targets=["second"])
     tree.job("c", tier="full", targets=["third"])
-    status, lines = tree.run("--build")
+    status, lines = tree.run("--build", MAKEFLAGS="i")
     assert (status, lines[-1]) == (1, "2 passed, 2 failed") and (tree.top / "build/ran").read_text().split() == ["a", "b"]
 
 

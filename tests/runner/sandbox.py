@@ -1,7 +1,7 @@
 """Runs one job apart from the others, and leaves nothing of it behind.
 
 The runner forks a keeper for each job. The keeper adopts the job's orphans, so it can count their CPU time and end them. The job gets a
-session, a scratch directory and, for root, a network namespace. Other users' jobs claim ranges of ports (tests/common/nodes.py).
+session, a scratch directory and, for root, its own network and mounts. Other users' jobs claim ranges of ports (tests/common/nodes.py).
 pytest is not executed but called, in a fork of the runner, which has imported it and the tests' libraries once.
 """
 
@@ -34,7 +34,8 @@ VARIABLES = {"SHARED": SHARED, "CMOCKA_MESSAGE_OUTPUT": "tap", "UBSAN_OPTIONS": 
 VARIABLES |= {"PYTHONDONTWRITEBYTECODE": "", "PYTHONPYCACHEPREFIX": f"{ROOT}/build/pycache", "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
 
 PR_SET_PDEATHSIG, PR_SET_CHILD_SUBREAPER = 1, 36
-CLONE_NEWNET, ADDR_NO_RANDOMIZE = 0x40000000, 0x40000
+CLONE_NEWNET, CLONE_NEWNS, ADDR_NO_RANDOMIZE = 0x40000000, 0x20000, 0x40000
+MS_REC, MS_PRIVATE = 0x4000, 0x40000
 SIOCSIFFLAGS, IFF_UP = 0x8914, 1
 libc = ctypes.CDLL(None)
 
@@ -64,8 +65,10 @@ def fork(work):
 # --- in the job's process ---
 
 
-def enter_own_network():
-    if libc.unshare(CLONE_NEWNET) == 0:
+def enter_own_namespaces():
+    """Its mounts then end with it, and wake no other job's nodes."""
+    if libc.unshare(CLONE_NEWNET | CLONE_NEWNS) == 0:
+        libc.mount(None, b"/", None, MS_REC | MS_PRIVATE, None)
         with socket.socket() as s:
             fcntl.ioctl(s, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
 
@@ -101,7 +104,7 @@ def become(job, scratch, in_background):
         signal.signal(number, signal.SIG_DFL)
     signal.pthread_sigmask(signal.SIG_SETMASK, [])
     if "network" not in job.needs:
-        enter_own_network()
+        enter_own_namespaces()
     if in_background:
         give_way()
     if job.kind == "tsan":

@@ -1,6 +1,6 @@
 """What systemd is told and what it hands over: the tests listen where it would. The unit files are checked by
 systemd's own tools."""
-# needs: make
+# needs: documents make
 
 import os
 import re

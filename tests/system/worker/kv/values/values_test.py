@@ -1,4 +1,5 @@
 """Value files on real nodes: their space comes back, and nobody who needs an old value notices the collector."""
+# sanitized: ci
 # needs: disk
 
 import os
