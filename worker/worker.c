@@ -344,7 +344,9 @@ void __lsan_do_leak_check(void) __attribute__((weak));
 void worker_exit(struct worker *w, int status)
 {
 	ipc_flush(w->supervisor);
-	if (__lsan_do_leak_check != NULL)
+	/* After a failure the state stays open, so that nothing more is written to it. Berkeley DB links its cached pages by
+	 * offsets, which the leak checker cannot follow. */
+	if (status == EX_OK && __lsan_do_leak_check != NULL)
 		__lsan_do_leak_check();
 	_exit(status);
 }

@@ -1,5 +1,6 @@
 """Damage on the disk: a node says which file it is and ends with 74, it never serves what is damaged, and it leaves
 every file as it was: mended, it goes on."""
+# sanitized: ci
 # needs: disk
 
 import os

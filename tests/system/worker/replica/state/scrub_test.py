@@ -1,4 +1,5 @@
 """Writes that a disk has lost without an error: a scrub or a backup finds them, and the node is repaired."""
+# sanitized: full
 # needs: disk
 
 import os
