@@ -109,5 +109,5 @@ def play(build, old, like):
 
 
 def test_consul(old, new, verdict):
-    requires(old.has("--consul-listen"))
+    requires(old.has("[consul] listen"))
     on_both(verdict, "Consul", play, old, new)

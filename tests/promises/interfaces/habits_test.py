@@ -71,14 +71,14 @@ def script(build, old):
     r, node, secure = Record(), Node(build.nodes, "n1"), address()
     make_certificate("-addext", "subjectAltName=IP:127.0.0.1", cwd=node.root)
     node.args += ["--http", f"{node.http}, tls://{secure}", "--http-tls-certificate", "crt", "--http-tls-key", "key"]
-    node.args += ["--consul-listen", "CONSUL"] * old.has("--consul-listen")
+    node.args += ["--consul-listen", "CONSUL"] * old.has("[consul] listen")
     node.start(build).ready().json("PUT", "/v1/kv/a", 1)
     shell = {"PATH": f"{build.programs}:{ENV['PATH']}", "HOLDFAST_ENDPOINTS": node.http}
     with_curl(r, node, secure)
     if old.has("/v3/kv/put"):
         with_http2(r, build, node, secure)
     with_holdfastctl(r, node, shell)
-    if old.has("--consul-listen"):
+    if old.has("[consul] listen"):
         with_consul(r, node, shell)
     end_all(build.nodes)
     return r

@@ -24,6 +24,11 @@ USES = (
     "--set=tls.enabled=false,access.enabled=false,networkPolicy.enabled=false",
     "--set=hooks=false,access.enabled=false,tls.secretName=own,tls.peerSecretName=peers",
 )
+USES_SINCE_0_12 = (
+    "--set=certManager.enabled=true,certManager.issuerRef.name=ca",
+    "--set=consul.enabled=true,metrics.enabled=true,metrics.podMonitor.enabled=true,metrics.prometheusRule.enabled=true",
+    "--set=fullnameOverride=other,service.type=LoadBalancer",
+)
 FIXED_FIELDS = {"StatefulSet": ("serviceName", "selector", "podManagementPolicy", "volumeClaimTemplates"), "Service": ("clusterIP",)}
 
 
@@ -71,10 +76,10 @@ def facts_of(made):
         yield from (f"has {word}" for word in container.get("args", []) if word.startswith(("--data=", "--id=")))
 
 
-def render(helm, chart):
+def render(helm, chart, uses):
     """(the facts of all uses, the templates that they come from)"""
     facts, templates = set(), set()
-    for use in USES:
+    for use in uses:
         command = [helm, "template", "store", chart, "--namespace=shop", "--kube-version=1.34.0", use]
         status, out, err = run([*command, "--set=image.repository=example.invalid/holdfast,image.tag=v1"], env={"HOME": os.getcwd()})
         assert status == 0, f"{chart} {use}: {err}"
@@ -85,8 +90,9 @@ def render(helm, chart):
 
 
 def test_rendered_objects(old, new, verdict, helm):
-    then, used = render(helm, copy_with_five_pods(old, "old"))
-    now, _ = render(helm, copy_with_five_pods(new, "new"))
+    uses = USES + USES_SINCE_0_12 * (old.version >= (0, 12))
+    then, used = render(helm, copy_with_five_pods(old, "old"), uses)
+    now, _ = render(helm, copy_with_five_pods(new, "new"), uses)
     with_objects = {path.name for path in pathlib.Path("old/templates").glob("*.yaml") if "\nkind: " in path.read_text()}
     assert with_objects <= used, "USES must render every template"
     verdict.probe(f"rendered chart: all {len(then)} objects, keys, ports, paths and fixed fields are there", sorted(then - now))

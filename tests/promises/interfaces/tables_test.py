@@ -15,13 +15,13 @@ COMMANDS = (
     "locks show job", "access list", "access show app", "top --interval 1s", "bench --duration 200ms --connections 1 --keys 5",
     "quota set t/a/ --max-keys 5", "quota list", "du t/ --depth 1", "role set shop read:t/", "role list",
     "access set bot --roles shop", "access list", "access set ann --roles shop --password-file password", "access list",
-    "SESSION", "lease list", "backup --list target", "compact 2 --yes", "purge",
+    "SESSION", "lease list", "backup --list target", "compact 2 --yes", "purge", "init prod 127.0.0.1", "cert list prod",
 )
 
 
 def headings(build, old, commands):
     """{command: the headings that it prints, each as a list of columns}. Each command is (its number, its line)."""
-    args = ["--consul-listen", "CONSUL"] * old.has("--consul-listen") + ["--access-bcrypt-cost", "4"] * old.has("/v1/roles")
+    args = ["--consul-listen", "CONSUL"] * old.has("[consul] listen") + ["--access-bcrypt-cost", "4"] * old.has("/v1/roles")
     target = os.path.abspath("old" if build is old else "new")
     os.mkdir(target)
     ships = old.has("[backup] retention")
@@ -31,7 +31,7 @@ def headings(build, old, commands):
     node.json("POST", "/v1/locks/job", {"ttl": "1h", "value": "alice"})
     found = {}
     for number, line in commands:
-        if line == "SESSION" and old.has("--consul-listen"):
+        if line == "SESSION" and old.has("[consul] listen"):
             request(node.consul, "PUT", "/v1/session/create", '{"Name":"a"}')
         if line == "backup --list target" and ships:
             node.wait_shipped(1)

@@ -18,7 +18,7 @@ ODD_VALUES = [b"", bytes(range(256)), b"x" * (1 << 20), "é".encode()]
 
 def storing(old):
     """Arguments with which the old build stores all that it can. With so little memory, most of the past is in the archive."""
-    args = ["--consul-listen", "CONSUL", "--window-memory", "1MiB"] * old.has("--consul-listen")
+    args = ["--consul-listen", "CONSUL", "--window-memory", "1MiB"] * old.has("[consul] listen")
     return args + ["--state-quota", "1GiB", "--etcd-max-request-bytes", "3MiB", "--access-bcrypt-cost", "4"] * old.has("/v1/roles")
 
 
@@ -45,7 +45,7 @@ class Stored:
     def __init__(self, node, old, writes):
         self.old, self.auth, self.token, self.repeats, self.views, self.past = old, {}, "", [], [], []
         self.put_keys(node)
-        for words, fill in (("/v1/locks", self.put_leases), ("/v1/compact", self.make_past), ("--consul-listen", self.use_other_apis),
+        for words, fill in (("/v1/locks", self.put_leases), ("/v1/compact", self.make_past), ("[consul] listen", self.use_other_apis),
                             ("/v1/roles", self.share), ("/v1/access", self.put_principals), ("/v1/logins", self.revoke)):
             if old.has(words):
                 fill(node)
@@ -259,7 +259,7 @@ class Stored:
         keys = self.read(node)
         faults = unless(all(one[2] < revision for key, one in keys.items() if key != b"m2"), f"revision {revision} is given out twice")
         faults += unless(count == len(keys), f"count {count}, but {len(keys)} keys")
-        if self.old.has("--consul-listen"):
+        if self.old.has("[consul] listen"):
             faults += self.session_faults(node)
         if self.old.has("/v1/logins"):
             faults += unless(node.json("DELETE", "/v1/logins", None, self.auth)["epoch"] > self.epoch, "the epoch of logins has fallen")
