@@ -1,5 +1,4 @@
-"""One short scenario each of Kubernetes and Patroni, which CI runs too. They must hold on a busy machine."""
-# tier: ci
+"""One short scenario each of Kubernetes and Patroni. They must hold on a busy machine."""
 
 import install
 from clusters import Holdfast

@@ -1,4 +1,4 @@
-"""Which mutants CI tries: those of the files that changed last."""
+"""Which mutants the tiers try: those of the files that changed last."""
 
 import itertools
 import os

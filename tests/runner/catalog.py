@@ -158,7 +158,7 @@ def promise_jobs():
     known, jobs = runpy.run_path(os.path.join(ROOT, "tests/promises/releases.py")), []
     how = {"needs": ["network", "documents"], "targets": ["all", "packages-promises"], "seconds": 3000, "cores": CLUSTER_CORES}
     for commit in os.environ.get("FROM", "").split() or reversed(known["RELEASES"]):
-        how |= {"variables": {"RELEASE": commit}, "tier": CI if commit == known["NEWEST"] else FULL, "tell": True}
+        how |= {"variables": {"RELEASE": commit}, "tier": FULL, "tell": True}
         for part in "interfaces", "storage":
             jobs.append(pytest_job("promises", f"{part}-of-{commit.replace('/', '-')}", "-s", f"tests/promises/{part}", **how))
     return jobs

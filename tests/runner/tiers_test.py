@@ -71,15 +71,11 @@ def test_of_the_compatibility_tests_only_the_short_ones_may_come_before_the_last
     assert {job.name for job in tiers.select(None, ["compatibility"]) if job.tier != FULL} <= {"short"}
 
 
-def test_full_tries_the_promises_of_all_releases():
-    assert {f"RELEASE={commit}" for commit in runpy.run_path(f"{ROOT}/tests/promises/releases.py")["RELEASES"]} <= words_of(FULL)
-
-
-def test_every_test_of_the_promises_runs_in_a_tier_for_the_newest_release():
-    words = words_of(CHECK) | words_of(CI)
+def test_every_test_of_the_promises_runs_in_a_tier_for_all_releases():
+    words = words_of(FULL)
     files = glob.glob("tests/promises/**/*_test.py", root_dir=ROOT, recursive=True)
     assert files and [path for path in files if not {path, os.path.dirname(path)} & words] == []
-    assert len([word for word in words if word.startswith("RELEASE=")]) == 1
+    assert {f"RELEASE={commit}" for commit in runpy.run_path(f"{ROOT}/tests/promises/releases.py")["RELEASES"]} <= words
 
 
 def test_a_title_selects_its_job_alone():

@@ -1,4 +1,5 @@
 """Nodes with DNS names, and certificates that have no IP address: docs/operate/NAMES.md "The advertised address"."""
+# tier: full
 # needs: documents
 
 import glob

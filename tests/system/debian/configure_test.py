@@ -1,4 +1,5 @@
 """./configure, debian/build, and where the installed programs look. A copy of the tree is configured; nothing in it is built."""
+# tier: full
 # needs: documents
 
 import os

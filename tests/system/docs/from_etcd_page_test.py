@@ -3,6 +3,7 @@
 A machine is a directory and an address in 127.0.0.0/8. Only paths, addresses, ports and the user are replaced in the commands.
 Small scripts stand in for systemctl and runuser; tests/nspawn has the real ones.
 """
+# tier: full
 # needs: documents
 
 import json

@@ -1,4 +1,5 @@
 """etcd's flags for the ports of clients and of metrics. Real etcd takes each test that it can, as the control."""
+# tier: full
 
 import datetime
 import http.client

@@ -1,4 +1,5 @@
 """What an operator of etcd types, or gets wrong, on the way to a protected cluster."""
+# tier: full
 
 import contextlib
 import json

@@ -1,4 +1,5 @@
 """Rolling changes of the peer port. Every member must serve after each step, as on etcd, which is the control."""
+# tier: full
 
 import pytest
 

@@ -1,4 +1,5 @@
 """etcd's flags for the certificates of members: whom they let in, and whom they keep out."""
+# tier: full
 
 import datetime
 import pathlib

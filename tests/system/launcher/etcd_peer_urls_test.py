@@ -1,4 +1,5 @@
 """Members that have several peer URLs, or call from another address than their certificate names."""
+# tier: full
 
 import pathlib
 import re

@@ -1,5 +1,6 @@
 """A whole node under valgrind: nothing is lost, nothing is read or written that is not there. What is not ours stands
 in tests/valgrind.supp, each with its reason."""
+# tier: full
 
 import glob
 import os

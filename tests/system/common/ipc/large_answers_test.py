@@ -1,4 +1,5 @@
 """Large answers pass through shared memory and reused buffers. Each client must get exactly its own bytes."""
+# tier: full
 
 import base64
 import collections

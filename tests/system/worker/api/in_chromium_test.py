@@ -1,4 +1,5 @@
 """Pages in a real browser try to write."""
+# tier: full
 # needs: browser
 
 import itertools

@@ -1,4 +1,5 @@
 """etcd --holdfast-check, beside Debian's etcd. After each finding comes its remedy, and then the swap."""
+# tier: full
 
 import concurrent.futures
 import os

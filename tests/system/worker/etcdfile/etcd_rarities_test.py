@@ -1,4 +1,5 @@
 """Rare contents of real etcd's files: they migrate as etcd serves them, or are refused by name and left as they are."""
+# tier: full
 
 import fcntl
 import struct

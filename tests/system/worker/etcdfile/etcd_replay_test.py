@@ -1,4 +1,5 @@
 """What a swap doubts or loses in the files of real etcd, and the remedies that it names. ETCD=PATH names another etcd."""
+# tier: full
 
 import base64
 import json

@@ -1,5 +1,6 @@
 """Clients that close their sending side behind a request (`printf ... | nc -N`): a FIN only says that no other request
 comes. Each request is answered, then the connection is closed; only a broken connection cancels anything."""
+# tier: full
 
 import glob
 import os

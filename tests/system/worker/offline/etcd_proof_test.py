@@ -1,4 +1,5 @@
 """Each member compares etcd's files with what the cluster has imported, and doctor advises their removal only after that."""
+# tier: full
 
 import concurrent.futures
 import os

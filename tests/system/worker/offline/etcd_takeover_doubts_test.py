@@ -1,4 +1,5 @@
 """A node in doubt refuses before it locks etcd out. Then etcd starts on untouched files, and the remedy lets the swap succeed."""
+# tier: full
 
 import os
 import pathlib

@@ -1,4 +1,5 @@
 """Members with DNS names. A name is dialed until its own member answers there, and no lookup waits for another."""
+# tier: full
 
 import socket
 

@@ -1,4 +1,5 @@
 """Disks that are slow on all members make writes slow. They cost no leader, no election and no request."""
+# tier: full
 
 import base64
 import concurrent.futures

@@ -1,4 +1,5 @@
 """Nodes with the default options on volumes of less than 4 GiB (docs/decisions/0009)."""
+# tier: full
 
 import os
 import pathlib

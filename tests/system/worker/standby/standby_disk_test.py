@@ -1,4 +1,5 @@
 """A standby whose own files are removed or damaged, or whose disk is small."""
+# tier: full
 
 import base64
 import os

@@ -1,5 +1,5 @@
 """Listeners for HTTP: with TLS, on a Unix socket, several at once; and the requests of nodes to each other."""
-# sanitized: ci
+# sanitized: full
 
 import contextlib
 import hmac

@@ -1,4 +1,5 @@
 """Secrets and certificates change under 64 clients, and no request fails."""
+# tier: full
 
 import pytest
 import requests

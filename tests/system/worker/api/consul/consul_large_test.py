@@ -1,4 +1,5 @@
-"""Consul's API at sizes that take too long for `make check`."""
+"""Consul's API at sizes that take too long for CI."""
+# tier: full
 
 import contextlib
 

@@ -1,4 +1,5 @@
 """etcd's API at its edges: requests of 8 MiB, long transactions, negative leases, RangeStream, Hash and the fields of 3.6."""
+# tier: full
 
 import base64
 import json

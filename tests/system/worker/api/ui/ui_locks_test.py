@@ -1,4 +1,5 @@
 """The web UI must tell the same as holdfastctl: the locks of all three APIs, and grants. The page at / leads to it."""
+# tier: full
 # needs: browser
 
 import contextlib

@@ -1,5 +1,5 @@
 """Nodes that are told to join a cluster, by flag or variable, on real processes."""
-# sanitized: ci
+# sanitized: full
 
 import shutil
 import socket

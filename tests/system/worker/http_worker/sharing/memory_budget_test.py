@@ -1,4 +1,5 @@
 """Large requests and answers of all HTTP workers share [limits] memory. They wait for room, and no client takes all of it."""
+# tier: full
 
 import base64
 import contextlib

@@ -1,4 +1,5 @@
 """What requests hold in an HTTP worker while they are under way stays within [limits] request_bytes, on every API."""
+# tier: full
 
 import base64
 import collections

@@ -1,5 +1,6 @@
 """The raft log has a budget: whatever is written, its files take no more, a start finds its way with what is left of it,
 and who misses too much gets an image."""
+# tier: full
 # needs: disk
 
 import os
