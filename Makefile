@@ -380,10 +380,14 @@ etcd-server nightly mistakes system-needs mutants: | $(if $(shell command -v etc
 UNIT := $(UNIT_build) $(UNIT_build/asan)
 SHIPPED = $(PROGRAMS_build) $(PRELOADS) $(UNIT_build)
 
-# tests/run asks another make for the programs of its jobs, and starts the first ones while that goes on. So it must wait for any
-# other goal of this make, which may build the same files.
+# tests/run and tests/demo start a make of their own, so no other goal may build the same files meanwhile. As the last goal, they
+# wait for the others. Anywhere else, the goals are made one after the other.
+OTHER_GOALS := $(filter-out $(lastword $(MAKECMDGOALS)),$(MAKECMDGOALS))
+ifneq ($(filter $(TIERS) demo,$(OTHER_GOALS)),)
+.NOTPARALLEL:
+OTHER_GOALS :=
+endif
 BEGAN := $(shell date +%s)
-OTHER_GOALS = $(filter-out $(TIERS) demo clean distclean,$(MAKECMDGOALS))
 .PHONY: $(TIERS)
 check: ## the basic tests, in five minutes and without root
 ci: ## what .ci/run runs after those: crashes, sanitizers, nemeses, linters and most system tests; takes root

@@ -13,7 +13,7 @@ from job import CORES, ROOT, TIERS, Job
 
 BUILD = "build"  # the kind of the steps
 STEP_SECONDS = 2 * 3600
-# `make check long` starts two runners, which must not write one object at once.
+# Two runners in one tree must not write one object at once.
 MAKE = ["flock", "--close", "Makefile", "make", "--no-print-directory"]
 
 

@@ -1094,8 +1094,10 @@ static void a_dialer_of_another_user_is_refused(void **state)
 	struct end consensus = { 0 }, http = { 0 };
 
 	(void)state;
-	if (geteuid() != 0)
+	if (geteuid() != 0) {
+		print_message("# SKIP only root can become another user\n");
 		skip();
+	}
 	listen_as(&consensus, 1);
 	assert_int_equal(chmod(folder, 0755), 0);
 	assert_int_equal(chmod(path, 0666), 0);
@@ -1116,8 +1118,10 @@ static void a_listener_of_another_user_is_refused(void **state)
 	pid_t pid;
 
 	(void)state;
-	if (geteuid() != 0)
+	if (geteuid() != 0) {
+		print_message("# SKIP only root can become another user\n");
 		skip();
+	}
 	assert_int_equal(chmod(folder, 0777), 0);
 	assert_int_equal(pipe(ready), 0);
 	pid = start_stranger(true, ready[1]);
