@@ -121,3 +121,14 @@ uint32_t crc32c_by_table(uint32_t crc, struct bytes b)
 {
 	return ~update_by_table(~crc, b.data, b.size);
 }
+
+/* A CRC is linear, so the difference is that of the wrong bit alone, followed by zeros. */
+bool crc32c_find_flipped_bit(uint32_t difference, size_t size, size_t *bit)
+{
+	uint32_t effect = 1;
+
+	for (*bit = size * 8; (*bit)-- > 0;)
+		if ((effect = (effect >> 1) ^ ((effect & 1) != 0 ? POLYNOMIAL : 0)) == difference)
+			return true;
+	return false;
+}

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "common/conf/conf_input.h"
+#include "common/format/data_dir.h"
 #include "common/net/addr.h"
 #include "common/report/log.h"
 #include "common/mem.h"
@@ -107,18 +108,10 @@ static bool make_directory(const char *path, const char *what, const struct user
 	return made;
 }
 
-/* The names of a node's own files in its data directory, up to the first dot or dash (state.0, state-damaged-...). */
 static bool is_own_data(const char *name, const struct conf *c)
 {
-	static const char *const own[] = { "lock", "run", "identity", "log", "state", "window", "ballast",
-		"repair", "unfinished", "standby", "source", VOLUME_NOTE };
-	size_t size = strcspn(name, ".-");
-
 	(void)c;
-	for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
-		if (strlen(own[i]) == size && memcmp(own[i], name, size) == 0)
-			return true;
-	return false;
+	return data_name_is_own(name);
 }
 
 static bool is_listener_file(const char *name, const char *listeners)

@@ -1,5 +1,6 @@
 #include "launcher/member_dir.h"
 
+#include <assert.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <libgen.h>
@@ -8,6 +9,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/format/data_dir.h"
 #include "common/format/etcd_guard.h"
 #include "common/report/log.h"
 
@@ -138,9 +140,11 @@ static bool has_node_dir(const struct member_dirs *m)
 
 static void guard_new_directory(const struct member_dirs *m, bool joins)
 {
-	char *identity = xasprintf("%s/identity", m->path);
+	char *identity = xasprintf("%s/%s", m->path, data_name(DATA_IDENTITY));
 	enum err e;
 
+	/* A guard that says "no data" must never hide a takeover. */
+	assert(!m->has_guard);
 	if (access(identity, F_OK) == 0)
 		fatalx(EXIT_FAILURE,
 		    "%s is a directory of holdfastd; move all that it has into " MEMBER_DIR_NODE " below it",
@@ -166,17 +170,13 @@ static void guard_new_directory(const struct member_dirs *m, bool joins)
 	free(identity);
 }
 
-static void note_any_file(void *arg, const char *name)
-{
-	*(bool *)arg |= name[0] != '.';
-}
-
 static bool has_node_files(const struct member_dirs *m)
 {
-	bool found = false;
-	const enum err e = disk_list(m->disk, MEMBER_DIR_NODE, note_any_file, &found);
+	struct data_survey s;
+	const enum err e = data_dir_survey(m->disk, MEMBER_DIR_NODE, &s);
 
-	return found || (e != ERR_OK && e != ERR_NOT_FOUND);
+	buf_free(&s.names);
+	return data_kind_of(s.proofs, false) != DATA_DIR_EMPTY || (e != ERR_OK && e != ERR_NOT_FOUND);
 }
 
 static bool fits_guard(const struct member_dirs *m, const struct etcd_guard *guard, bool joins)

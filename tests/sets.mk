@@ -29,7 +29,7 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c $(WORDED),$(1)),commo
 @loop = common/os/loop.c common/os/polling.c common/report/log.c common/clock.c common/mem.c -levent_core
 @lanes = @loop common/os/lane.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c
 @ipc = @lanes @buf common/ipc/ipc.c common/ipc/ipc_area.c common/ipc/ipc_link.c common/ipc/ipc_shortcut.c common/ipc/ipc_stream.c common/wire.c common/err.c -lnng
-@disk = @buf common/os/disk.c common/os/disk_posix.c common/os/sync_queue.c common/err.c
+@disk = @buf common/format/data_dir.c common/os/disk.c common/os/disk_posix.c common/os/sync_queue.c common/err.c
 @tls = @conf common/tls/ common/net/pem.c -lssl -lcrypto
 
 # --- parts of the worker ---
@@ -43,7 +43,7 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c $(WORDED),$(1)),commo
 	stages steady_clock upkeep uploader)
 @standby = $(patsubst %,worker/standby/%.c,catch_up lookout rivals standby standby_state)
 @identity = @disk @wire $(patsubst %,worker/replica/datadir/%.c,identity checked_file) common/os/random_secret.c common/report/log.c
-@new_cluster = @identity @kv worker/replica/datadir/new_cluster.c worker/log/ worker/raft/config.c worker/raft/entry.c common/random.c
+@new_cluster = @identity @kv worker/replica/datadir/new_cluster.c worker/replica/datadir/cluster_notes.c worker/log/ worker/raft/config.c worker/raft/entry.c common/random.c
 # Without the log of messages, which some tests keep in memory (tests/unit/kept_log.c).
 @replica = @kv @addr worker/replica/ worker/raft/ worker/log/ worker/tls/digest.c common/ipc/member.c \
 	common/os/ballast.c common/os/disk.c common/os/lane.c common/os/random_secret.c common/os/sync_queue.c \

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "common/format/data_dir.h"
 #include "common/net/addr_input.h"
 #include "common/conf/conf_type.h"
 #include "common/crc.h"
@@ -256,7 +257,7 @@ static bool clean_path(
 
 bool conf_input_has_identity(const char *data)
 {
-	char *path = xasprintf("%s/identity", data);
+	char *path = xasprintf("%s/%s", data, data_name(DATA_IDENTITY));
 	int error = access(path, F_OK) == 0 ? 0 : errno;
 
 	free(path);
@@ -267,7 +268,7 @@ bool conf_input_has_identity(const char *data)
 /* The file begins with its format and the id, and ends with a checksum (worker/replica/datadir/identity.def). */
 char *conf_input_stored_id(const char *data)
 {
-	char *path = xasprintf("%s/identity", data), *id = NULL;
+	char *path = xasprintf("%s/%s", data, data_name(DATA_IDENTITY)), *id = NULL;
 	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOFOLLOW);
 	uint8_t *file = xmalloc(IDENTITY_BYTES_MOST);
 	ssize_t size = fd == -1 ? -1 : read(fd, file, IDENTITY_BYTES_MOST);

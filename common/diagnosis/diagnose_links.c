@@ -104,6 +104,9 @@ static void diagnose_peer_port(const struct evidence *x, const struct patient *p
 static bool can_vote(const struct evidence *x, const json_t *member)
 {
 	for (const struct patient *p = x->patients; p < x->patients + x->count; p++)
+		if (p->member == member && doc_is(p->status, "lost_writes"))
+			return false;
+	for (const struct patient *p = x->patients; p < x->patients + x->count; p++)
 		if (p->member == member && (p->status != NULL ? strcmp(doc_text(p->status, "incarnation"),
 								    doc_text(member, "incarnation")) == 0
 							      : is_port_open(p)))
@@ -170,6 +173,9 @@ void diagnose_links(const struct evidence *x, json_t *found)
 	for (const struct patient *p = x->patients; p < x->patients + x->count; p++) {
 		if (p->status == NULL)
 			diagnose_silent(x, p, found);
+		else if (doc_is(p->status, "lost_writes"))
+			findings_add(
+			    found, FINDING_LOST_WRITES, p->name, "%s", doc_text(p->status, "problem"));
 		else if (strstr(doc_text(p->status, "problem"), "has stopped serving") != NULL)
 			findings_add(found, FINDING_STOPPED, p->name, "%s", doc_text(p->status, "problem"));
 		else if (patient_is_foreign(x, p))
@@ -192,7 +198,11 @@ void diagnose_links(const struct evidence *x, json_t *found)
 			findings_add(found, FINDING_NO_PLACE, p->name, "has not joined the cluster");
 		else
 			diagnose_peer_port(x, p, found);
-		if (is_fellow(x, p) && doc_has(x->view, "leader") && !doc_has(p->status, "leader"))
+		if (doc_has(p->status, "split_brain"))
+			findings_add(
+			    found, FINDING_SPLIT_BRAIN, p->name, "%s", doc_text(p->status, "split_brain"));
+		if (is_fellow(x, p) && doc_has(x->view, "leader") && !doc_has(p->status, "leader") &&
+		    !doc_is(p->status, "lost_writes"))
 			findings_add(found, FINDING_NO_LEADER, p->name, "does not hear the leader");
 	}
 	diagnose_leaders(x, found);

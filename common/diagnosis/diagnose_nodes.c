@@ -266,7 +266,8 @@ static void diagnose_state(const struct evidence *x, const struct patient *p, js
 		    doc_text(p->status, "version"), doc_text(view, "node"), doc_text(view, "version"));
 	for (size_t i = 0;
 	     i < NODE_WARNINGS_MOST && json_is_string(warning = doc_at(p->status, "warnings", i)); i++)
-		findings_add(found, FINDING_NODE_WARNING, p->name, "%s", json_string_value(warning));
+		if (strcmp(json_string_value(warning), doc_text(p->status, "split_brain")) != 0)
+			findings_add(found, FINDING_NODE_WARNING, p->name, "%s", json_string_value(warning));
 	if (doc_has(p->config, "refused"))
 		findings_add(found, FINDING_RELOAD_REFUSED, p->name, "has refused its last reload: %s",
 		    doc_text(p->config, "refused"));

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
+#include "common/format/data_dir.h"
 #include "common/mem.h"
 #include "common/report/log.h"
 
@@ -20,9 +21,10 @@ static bool lacks_file(int at, const char *directory, const char *name)
 bool emptied_notice(int at, const char *path, const char *name)
 {
 	/* Even a new node has its lock. But people delete lock files, and a repair sets the identity aside. */
-	if (!lacks_file(at, path, "lock") || !lacks_file(at, path, "repair") ||
-	    !lacks_file(at, path, "identity"))
-		return false;
+	for (const struct data_file *f = data_files; f < data_files + DATA_ROWS; f++)
+		if ((f->proof & (PROVES_LOCK | PROVES_IDENTITY | PROVES_REPAIR)) != 0 &&
+		    !lacks_file(at, path, f->name))
+			return false;
 	log_errorx("the files in %s were deleted or moved away, so the node stops; a copy may lack the "
 		   "latest writes. Stop a node before you move its data",
 	    name);

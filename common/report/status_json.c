@@ -108,6 +108,12 @@ static void add_place(json_t *document, const struct status_node *n)
 	json_object_set_new(document, "confirmed", json_boolean(n->confirmed != 0));
 	json_object_set_new(document, "caught_up", json_boolean(n->caught_up != 0));
 	json_object_set_new(document, "problem", status_problem_json(n));
+	if (n->lost_writes)
+		json_object_set_new(document, "lost_writes", json_true());
+	if (n->parent != 0)
+		json_object_set_new(document, "restored_from", hex_json(n->parent, NULL));
+	if (n->split_brain.size > 0)
+		json_object_set_new(document, "split_brain", doc_sentence(n->split_brain));
 }
 
 bool status_next_warning(struct bytes *left, struct bytes *sentence)

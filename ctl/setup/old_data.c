@@ -8,7 +8,6 @@
 #include "worker/replica/datadir/identity.h"
 
 #define ASIDE "set-aside"
-#define ASIDE_PARTIAL ASIDE ".partial"
 
 static struct disk *open_old_data(const char *data)
 {
@@ -20,22 +19,15 @@ static struct disk *open_old_data(const char *data)
 
 bool old_data_exists(const char *data)
 {
-	struct identity identity;
+	enum data_kind kind;
 	struct disk *d;
-	bool is_unused;
 
-	if (files_exist(data, ASIDE_PARTIAL))
-		return true;
-	/* A standby, a restore and a repair have data before they have a cluster. */
-	if (files_exist(data, "log") || files_exist(data, "unfinished") || files_exist(data, "repair"))
-		return true;
-	if (!files_exist(data, "identity"))
-		return files_exist(data, "state");
+	if (!files_exist(data, "."))
+		return false;
 	d = open_old_data(data);
-	is_unused = identity_read(&identity, d) == ERR_OK && identity.phase == IDENTITY_UNFORMED;
-	identity_free(&identity);
+	files_require(identity_judge_directory(d, &kind) == ERR_OK, "read", data);
 	disk_posix_free(d);
-	return !is_unused;
+	return kind > DATA_DIR_UNUSED;
 }
 
 bool old_data_began_protected(const char *data)
@@ -56,7 +48,7 @@ void old_data_rename_node(const char *data, const char *id)
 	struct identity identity;
 	struct disk *d;
 
-	if (!files_exist(data, "identity"))
+	if (!files_exist(data, data_name(DATA_IDENTITY)))
 		return;
 	d = open_old_data(data);
 	identity = identity_new(id);
@@ -76,7 +68,7 @@ static void move_data_file(void *arg, const char *name)
 	const struct data_move *m = arg;
 	const struct path to = path_join(m->to.text, name);
 
-	if (strcmp(name, "lost+found") == 0 || bytes_begins(bytes_text(name), bytes_text(ASIDE)))
+	if (data_files[data_row_of(name)].aside == FATE_KEPT)
 		return;
 	/* A node that was started after an interrupted move has made some files again. */
 	files_rename(
@@ -95,7 +87,7 @@ static struct path move_data_within(struct data_move *m, const struct stat *like
 	const struct path whole = path_date(path_join(m->from, ASIDE).text);
 	struct stat st;
 
-	m->to = path_join(m->from, ASIDE_PARTIAL);
+	m->to = path_join(m->from, data_name(DATA_ASIDE_PARTIAL));
 	if (lstat(m->to.text, &st) == -1 || !S_ISDIR(st.st_mode))
 		make_data_folder(m->to.text, like);
 	files_visit(m->from, move_data_file, m);

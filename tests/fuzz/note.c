@@ -4,11 +4,12 @@
 #include "tests/common/fake_disk.h"
 #include "tests/fuzz/common/fuzz.h"
 #include "worker/replica/datadir/alone_note.h"
+#include "worker/replica/datadir/cluster_notes.h"
 #include "worker/replica/datadir/new_cluster.h"
 #include "worker/replica/datadir/repair_note.h"
 #include "worker/standby/rivals.h"
 
-/* DATA/unfinished, DATA/repair, DATA/identity-alone and a standby's sightings: taken as they are, and with a checksum that fits.
+/* DATA/unfinished, DATA/repair, the notes beside the identity and a standby's sightings: taken as they are, and with a checksum that fits.
  * What can be read is written and read again as the same; a node starts on no unfinished one. */
 
 static void try_unfinished(struct disk *d)
@@ -75,7 +76,9 @@ static void try_file(struct bytes file)
 
 	fake_disk_put(disk, "unfinished", file);
 	fake_disk_put(disk, "repair", file);
-	fake_disk_put(disk, ALONE_NOTE, file);
+	fake_disk_put(disk, data_name(DATA_ALONE), file);
+	fake_disk_put(disk, data_name(DATA_LOST_WRITES), file);
+	assert(lost_writes_note_read(fake_disk_of(disk), 0) != ERR_NOT_FOUND);
 	try_alone(fake_disk_of(disk));
 	try_unfinished(fake_disk_of(disk));
 	try_repair(fake_disk_of(disk));

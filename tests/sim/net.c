@@ -498,6 +498,8 @@ static bool send_flat_frame(struct transport *transport, uint64_t incarnation, s
 	struct node *n = transport_of(transport)->node;
 	struct universe *u = n->universe;
 
+	if (stand_ins_take(n, incarnation, frame))
+		return true;
 	for (int to = 0; to < u->plan.nodes; to++) {
 		struct link *l = &u->net.links[n->number][to];
 

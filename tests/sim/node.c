@@ -508,6 +508,8 @@ bool node_start(struct node *n)
 	enum err e;
 
 	assert(n->replica == NULL);
+	if (stand_ins_hold_start(n))
+		return false;
 	begin_life(n);
 	u->story.speaker = n->number;
 	story_tell(u, n->number, "starts, life %u", n->life);

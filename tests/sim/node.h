@@ -9,6 +9,7 @@
 #include "tests/sim/flood.h"
 #include "tests/sim/joins.h"
 #include "tests/sim/slow_reader.h"
+#include "tests/sim/stand_ins.h"
 #include "tests/sim/value_damage.h"
 #include "tests/sim/windows.h"
 #include "worker/kv/kv.h"
@@ -58,6 +59,7 @@ struct node {
 	uint64_t purge_done;
 	bool rotten; /* its state is not what its log made of it */
 	struct instant relayed; /* the last moment at which it passed its requests on to other nodes */
+	struct stand_in stand_in;
 	bool losing; /* at its next start its state is set aside */
 	bool lost; /* it was, and no other has taken its place yet */
 	struct disk *copy; /* of its disk, or NULL; and of its state */

@@ -26,7 +26,7 @@ static bool read_spare_frame(struct bytes frame, struct peer_spare *out)
 	return wire_get_u8(&reader) == PEER_SPARE && peer_spare_get(&reader, out);
 }
 
-static void judge_grant(const struct node *leader, const struct node *damaged)
+void spare_laws_judge_grant(const struct node *leader, const struct node *damaged)
 {
 	struct universe *u = leader->universe;
 	const struct spare_laws *s = &u->net.spare;
@@ -51,7 +51,7 @@ bool spare_laws_pass_out(
 	if (raft != NULL && !raft_is_quarantined(raft))
 		s->sound_at[from->number] = from->universe->now;
 	if (read_spare_frame(frame, &m) && is_grant(&m) && s->damaged[to->number] == incarnation)
-		judge_grant(from, to);
+		spare_laws_judge_grant(from, to);
 	return frame.data[0] != PEER_JOIN || !s->waits[from->number];
 }
 

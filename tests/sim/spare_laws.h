@@ -21,6 +21,8 @@ struct spare_laws {
 
 /* Changes the hello that the node's replica has set. */
 void spare_laws_on_hello(struct node *n, struct peer_hello *hello);
+/* Fails the universe unless a majority has been sound since `damaged_at`. */
+void spare_laws_judge_grant(const struct node *leader, const struct node *damaged);
 /* Judges a frame that is about to be sent. False: it is held back. */
 bool spare_laws_pass_out(
     const struct node *from, const struct node *to, uint64_t incarnation, struct bytes frame);

@@ -22,6 +22,7 @@
 #include "worker/consensus/joining/initial_cluster.h"
 #include "worker/consensus/joining/join_lane.h"
 #include "worker/consensus/joining/membership_report.h"
+#include "worker/consensus/peers/listed_nodes.h"
 #include "worker/consensus/peers/network.h"
 #include "worker/consensus/repair/repair.h"
 #include "worker/kv/format/feature.h"
@@ -56,6 +57,7 @@ struct consensus {
 	struct admin_reset *admin_reset; /* NULL: none was asked for */
 	struct backup_link *shipper; /* NULL until the node serves */
 	struct checkup *checkup; /* likewise */
+	struct listed_nodes *listed_nodes; /* likewise */
 	struct loop_timer *begin, *deadline, *stop_limit;
 	struct instant armed; /* the time that `deadline` is set to */
 	struct http_workers *http_workers; /* NULL until the replica is open */
@@ -419,6 +421,7 @@ static void begin_serving(void *arg)
 	c->shipper = backup_link_start(c->worker, c->replica);
 	etcd_leftover_watch(c->worker, c->replica);
 	c->checkup = checkup_start(c->worker, c->replica);
+	c->listed_nodes = listed_nodes_watch(c->worker, c->replica, &c->network.listed);
 	worker_ready(c->worker);
 }
 

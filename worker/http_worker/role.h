@@ -52,6 +52,7 @@ struct http {
 	uint64_t received; /* bytes of results from the current consensus worker */
 	struct ipc_holds holds; /* the last HOLDS message that was sent */
 	const _Atomic uint64_t *watch_revision; /* metric_board_watch_revision() */
+	bool is_outside; /* as in struct ipc_cluster */
 	struct instant led_at; /* while the node is leaderless: since when */
 	struct heap heap;
 	struct span slow_disk; /* as in the last CLUSTER message */

@@ -58,6 +58,9 @@ enum err wal_create_at(
  * file, offset and reason are logged, and nothing has changed. ERR_VERSION (logged): a later version wrote it. */
 enum err wal_open(struct wal **out, const struct wal_options *o, struct wal_found *found);
 
+/* The position before the log's first entry. Reads only the heads of the segments, and changes nothing. Errors as for wal_open(). */
+enum err wal_peek_base(const struct wal_options *o, struct raft_pos *base);
+
 /* Does not sync. Accepts NULL. */
 void wal_close(struct wal *w);
 

@@ -1,5 +1,6 @@
 #include <assert.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "worker/log/wal_append.h"
 #include "worker/log/wal_index.h"
@@ -18,8 +19,8 @@ static enum err write_out(struct wal *w)
 
 	assert(w->synced <= s->end && s->end <= s->bytes);
 	/* For a write to a part of a block that is not in the page cache, the kernel would first read the block. */
-	if (wal_round_up(end, WAL_BLOCK) <= s->bytes)
-		buf_extend(&w->out, (size_t)(wal_round_up(end, WAL_BLOCK) - end));
+	if (end < s->bytes)
+		buf_extend(&w->out, (size_t)(MIN(wal_round_up(end, WAL_BLOCK), s->bytes) - end));
 	if ((e = disk_write(s->file, s->end, buf_bytes(&w->out))) != ERR_OK)
 		return e;
 	s->end = end;

@@ -130,3 +130,16 @@ enum err wal_find_segments(struct wal *w, struct wal_numbers *all)
 		return e;
 	return open_segments(w, all, begins);
 }
+
+enum err wal_peek_base(const struct wal_options *o, struct raft_pos *base)
+{
+	struct wal *w = wal_new(o);
+	struct wal_numbers all = { 0 };
+	const enum err e = wal_find_segments(w, &all);
+
+	if (e == ERR_OK)
+		*base = w->segments[0].head.base;
+	wal_close(w);
+	free(all.data);
+	return e;
+}

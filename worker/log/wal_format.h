@@ -43,7 +43,7 @@
  * batch and the proof that it was synced.
  *
  * Recovery. Invalid bytes in a segment that has a successor are damage. In the last segment they are damage if a later
- * batch head has a mark beyond them, and otherwise a torn tail. A crash is never mistaken for damage: whichever bytes
+ * batch head has a mark beyond them, or if no torn write explains them (wal_tear.h). A crash is never mistaken for damage: whichever bytes
  * after the last complete sync have survived, no mark among them points past that sync. Damage is always found, with
  * one exception that no single disk can avoid. Synced batches can be lost unnoticed if no intact batch follows them,
  * because the node crashed before the mark was written or lost its power before the mark was synced (worker/replica/persist.c),

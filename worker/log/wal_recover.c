@@ -9,6 +9,7 @@
 #include "worker/log/wal_index.h"
 #include "worker/log/wal_scan.h"
 #include "worker/log/wal_segment.h"
+#include "worker/log/wal_tear.h"
 
 /* Opens a log: finds its segments and its end, replays them, and copies everything that may not be durable into a new
  * segment. */
@@ -36,7 +37,9 @@ static enum err find_log_end(struct recovery *r)
 	struct wal_scan scan = wal_scan_begin(s, s->bytes, &r->buf);
 	uint64_t mark = WAL_HEAD_BYTES;
 	struct wal_record record;
+	struct wal_batch batch = { 0 };
 	struct wal_rest rest;
+	bool is_damage;
 	enum err e;
 
 	do {
@@ -44,6 +47,8 @@ static enum err find_log_end(struct recovery *r)
 			return e;
 		if (record.kind == WAL_BATCH && record.batch.mark > mark)
 			mark = record.batch.mark;
+		if (record.kind == WAL_BATCH)
+			batch = record.batch;
 	} while (record.kind != WAL_NOTHING);
 	if ((e = wal_scan_rest(s, scan.whole, &r->buf, &rest)) != ERR_OK)
 		return e;
@@ -53,6 +58,11 @@ static enum err find_log_end(struct recovery *r)
 		    rest.proof, rest.mark);
 		return wal_damaged(s->head.number, scan.offset, scan.why);
 	}
+	if ((e = wal_tear_rules_out(s, &scan, &batch, &is_damage)) != ERR_OK)
+		return e;
+	if (is_damage)
+		return wal_damaged(s->head.number, scan.offset,
+		    "the last batch is invalid, and no torn write explains that");
 	if (rest.bytes > 0)
 		log_warnx("truncated a torn tail of the raft log file=%s offset=%" PRIu64 " bytes=%" PRIu64,
 		    wal_path_of(s->head.number).text, scan.whole, rest.bytes);

@@ -1,3 +1,4 @@
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -301,6 +302,9 @@ static enum err carry_out_recovery(struct recovery *r)
 {
 	enum err e;
 
+	assert(r->plan.next.cluster != r->identity.cluster &&
+	       r->plan.next.incarnation != r->identity.incarnation);
+	r->plan.parent = r->identity.cluster;
 	if (!r->moved && (e = new_cluster_note(&r->plan, r->o->disk)) != ERR_OK)
 		return e;
 	if (r->wal != NULL && (e = move_state(r)) != ERR_OK)

@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "common/report/log.h"
-#include "worker/offline/peer_probe.h"
 #include "worker/offline/recover.h"
+#include "worker/peer/probe.h"
 
 #define PATIENCE_MS 5000
 

@@ -1,3 +1,4 @@
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -149,6 +150,9 @@ static enum err build(struct restoration *r, const char *name)
 
 	if (e == ERR_OK)
 		e = r->target != NULL ? build_from_target(r) : build_from_file(r, name);
+	/* A snapshot of etcd may not name its cluster. Its index then tells copies of one file. */
+	r->plan.parent = r->head.cluster != 0 ? r->head.cluster : r->head.index;
+	assert(e != ERR_OK || (r->plan.base.index > 0 && !r->has_old_node));
 	return e != ERR_OK ? e : new_cluster_finish(&r->plan, o->disk, o->conf->log_segment);
 }
 

@@ -27,6 +27,7 @@ struct channel {
 	struct handshake *handshake; /* NULL outside PHASE_HANDSHAKE */
 	struct channel_options options;
 	bool dialed, connected, timed_out;
+	bool heard; /* a byte has arrived */
 	bool far_requires_tls, far_is_etcd;
 	enum phase phase;
 	struct frame_reader reader;
@@ -192,6 +193,7 @@ static void read_channel(struct channel *c)
 	ssize_t got = byte_stream_read(c->stream, to, room);
 
 	if (got > 0) {
+		c->heard = true;
 		frame_reader_filled(&c->reader, (size_t)got);
 		traffic.received += (size_t)got;
 		deliver(c);
@@ -226,6 +228,9 @@ static void on_peer_handshake(void *arg, struct byte_stream *stream, const char 
 	struct channel *c = arg;
 
 	c->handshake = NULL;
+	c->heard = stream != NULL || problem != NULL;
+	if (!c->heard && c->dialed)
+		problem = HANDSHAKE_CLOSED;
 	if (stream == NULL) {
 		channel_fail(c, "%s", problem != NULL ? problem : "closed by the other side");
 		return;
@@ -432,6 +437,11 @@ const char *channel_reason(const struct channel *c)
 bool channel_was_connected(const struct channel *c)
 {
 	return c->connected;
+}
+
+bool channel_was_hung_up(const struct channel *c)
+{
+	return c->connected && !c->timed_out && !c->heard;
 }
 
 bool channel_is_from_etcd(const struct channel *c)

@@ -73,6 +73,8 @@ void channel_fail(struct channel *c, const char *format, ...) __attribute__((for
 const char *channel_reason(const struct channel *c);
 /* Has anything accepted the connection, whatever came of it? */
 bool channel_was_connected(const struct channel *c);
+/* For `over`: did the far end accept the connection, and end it before a byte had arrived? */
+bool channel_was_hung_up(const struct channel *c);
 /* Has it ended because the far end spoke the peer protocol of etcd? */
 bool channel_is_from_etcd(const struct channel *c);
 /* For a connection that has ended without an accepted hello: was it made, and has either end wanted TLS? Not if its time was over. */

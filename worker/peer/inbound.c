@@ -59,8 +59,10 @@ static void nudge_outbound(struct peer *p, const struct peer_node *n, const stru
 
 		if (is_claimed && n->outbound == NULL)
 			outbound_forget_answers(l);
-		if (is_claimed || l->incarnation == hello->incarnation)
-			outbound_nudge(l);
+		if (!is_claimed && l->incarnation != hello->incarnation)
+			continue;
+		l->is_unanswered = false;
+		outbound_nudge(l);
 	}
 }
 
@@ -83,7 +85,7 @@ static void admit_inbound(struct inbound *g, const struct peer_hello *hello)
 
 static void pass_to_outbound(struct inbound *g, const struct peer_hello *hello, struct peer_hello *reply)
 {
-	struct outbound *l = outbound_find_shut_out(g->peer, hello);
+	struct outbound *l = outbound_find_shut_out(g->peer, g->channel, hello);
 
 	if (l == NULL) {
 		channel_fail(g->channel, "no reverse connection is needed");

@@ -13,6 +13,8 @@
 
 /* The kernel repeats a SYN after one second, and then only after two more. An empty node does not listen for so long. */
 #define DIAL_CHECKS_MOST 2
+/* A listener on all addresses sees a caller of IPv4 with this prefix. */
+#define MAPPED "::ffff:"
 
 /* Waits for 80 to 120 % of the pause, so that nodes don't dial at the same time, and doubles it for the next time. */
 static void wait_again(struct outbound *l)
@@ -45,6 +47,7 @@ static void log_unreachable(struct outbound *l, const char *why)
 	char **complaint = &l->complaints[l->route_number];
 	bool allowed;
 
+	l->is_unanswered = true;
 	l->peer->events->unanswered(l->peer->arg, &dialed, why);
 	if (l->lost == NULL && *complaint != NULL && strcmp(*complaint, why) == 0)
 		return;
@@ -76,9 +79,9 @@ static void say_connected(struct outbound *l, const struct peer_hello *hello)
 		log_warnx("the connection to node %s at %s is in plain text: %s", l->name, l->route->text,
 		    l->tls_problem);
 	if (l->reversed && log_limit_allows(&l->changes, l->up_since, LOG_LIMIT_CHANGES))
-		log_warnx(
-		    "calls to node %s at %s fail over TLS, so this node sends on a connection from that one",
-		    l->name, l->address);
+		log_warnx("calls to node %s at %s fail%s, so this node sends on a connection from that one",
+		    l->name, l->address,
+		    memchr(l->failed_over_tls, true, sizeof(l->failed_over_tls)) != NULL ? " over TLS" : "");
 	else if (again)
 		log_debug("connected to node %s at %s again", l->name, l->route->text);
 	else if (log_limit_allows(&l->changes, l->up_since, LOG_LIMIT_CHANGES))
@@ -204,8 +207,9 @@ static void go_up(struct outbound *l, const struct peer_hello *hello)
 	l->node->reached = true;
 	l->up_since = loop_now(p->loop);
 	l->far_reverses = hello->reverses;
-	memset(l->failed_over_tls, 0, sizeof(l->failed_over_tls));
 	say_connected(l, hello);
+	memset(l->failed_over_tls, 0, sizeof(l->failed_over_tls));
+	l->is_unanswered = false;
 	free(l->claim);
 	l->claim = bytes_dup_text(hello->peer);
 	l->boot = hello->boot;
@@ -234,6 +238,7 @@ static void on_outbound_hello(void *arg, struct channel *c, const struct peer_he
 		/* Use the longest pause, because the reason for a refusal seldom goes away quickly. */
 		l->retry = p->options.retry_most;
 		l->refused = true;
+		l->is_unanswered = false;
 		p->events->refused(p->arg, &dialed, etcd_words_of(hello_verdict_text(v)).text);
 		if (v == HELLO_FOREIGN)
 			p->events->other_cluster(p->arg, hello, &dialed);
@@ -544,25 +549,43 @@ void outbound_renew(struct outbound *l, const char *why)
 		outbound_retire(l, why);
 }
 
-static bool is_shut_out_at(const struct outbound *l, struct bytes claimed)
+/* An address that does not answer may be that of a member that is down. No new node may take its place from another host. */
+static bool is_owner_of(const struct outbound *l, const struct channel *c, const struct peer_hello *hello)
+{
+	char text[ADDRESS_TEXT_BYTES];
+	struct addr dialed, caller;
+
+	if (l->peer->events->fit(l->peer->arg, hello, bytes_text(l->address)) == FIT_MEMBER)
+		return true;
+	return l->to.size > 0 &&
+	       addr_parse(bytes_text(address_text(&l->to.storage, l->to.size, text)), &dialed) &&
+	       addr_parse(bytes_text(channel_far(c)), &caller) &&
+	       strcmp(dialed.host,
+		   caller.host + (strncmp(caller.host, MAPPED, strlen(MAPPED)) == 0 ? strlen(MAPPED) : 0)) ==
+		   0;
+}
+
+static bool is_shut_out_at(const struct outbound *l, const struct channel *c, const struct peer_hello *hello)
 {
 	struct peer_routes routes;
 	bool is_claimed = false, has_failed = false;
 
 	ask_routes(l, &routes);
 	for (size_t i = 0; i < routes.count; i++) {
-		is_claimed |= bytes_equal(bytes_text(routes.list[i]), claimed);
+		is_claimed |= bytes_equal(bytes_text(routes.list[i]), hello->peer);
 		has_failed |= l->failed_over_tls[i];
 	}
+	has_failed |= l->is_unanswered && is_owner_of(l, c, hello);
 	return is_claimed && has_failed;
 }
 
-struct outbound *outbound_find_shut_out(struct peer *p, const struct peer_hello *hello)
+struct outbound *outbound_find_shut_out(
+    struct peer *p, const struct channel *c, const struct peer_hello *hello)
 {
 	struct outbound *l;
 
 	TAILQ_FOREACH (l, &p->outbound, entry) {
-		if (p->options.reverses && !l->removed && is_shut_out_at(l, hello->peer))
+		if (p->options.reverses && !l->removed && is_shut_out_at(l, c, hello))
 			return l;
 	}
 	return NULL;

@@ -15,6 +15,7 @@ struct outbound {
 	size_t route_number, route_count;
 	bool allows_plain; /* as in struct peer_routes */
 	bool failed_over_tls[PEER_ROUTES_MOST]; /* the last attempt on each route */
+	bool is_unanswered; /* an attempt has failed in any way since the node last called or answered */
 	size_t next; /* index of the address of that route to dial next */
 	bool awaits_lookup; /* the pause ends with the answer for that route */
 	struct address to; /* the one that was dialed last */
@@ -64,7 +65,8 @@ void outbound_retire(struct outbound *l, const char *why);
 void outbound_renew(struct outbound *l, const char *why);
 
 /* The address for which a caller with this hello may offer a reverse connection, or NULL. */
-struct outbound *outbound_find_shut_out(struct peer *p, const struct peer_hello *hello);
+struct outbound *outbound_find_shut_out(
+    struct peer *p, const struct channel *c, const struct peer_hello *hello);
 /* Takes over that connection, on which this node has accepted the hello and answered it. */
 void outbound_take_reverse(
     struct outbound *l, struct channel *c, const struct peer_hello *hello, bool outdated);

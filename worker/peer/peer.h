@@ -16,9 +16,9 @@
  * for the reasons in hello.h, and closes a connection at the first invalid byte. It dials again when a dialed
  * connection ends. A name is looked up and dialed again until its own member answers there (docs/decisions/0095).
  *
- * While certificates or schemes are changed node by node, TLS may let only one of two nodes dial the other. That one then dials a
+ * A firewall, or certificates that are changed node by node, may let only one of two nodes dial the other. That one then dials a
  * second, reverse connection, on which it receives. The other node takes it in place of a dialed one, but only for an address
- * at which its own calls are accepted and then fail over TLS. The events do not tell the two kinds apart.
+ * at which its own calls fail (docs/decisions/0026). The events do not tell the two kinds apart.
  *
  * Everything happens on the loop's thread. The functions of struct transport never call back: if set_hello() or
  * set_peers() ends a connection, the event comes in a later turn. Frames sent during a turn leave at its end, after

@@ -384,6 +384,11 @@ void count_own_vote(struct raft *r, struct instant now)
 	count_votes(r, now);
 }
 
+void raft_withdraw(struct raft *r, struct instant now)
+{
+	become_follower(r, r->hard.term, 0, now);
+}
+
 /* A leader that lives sends to this node as soon as they are connected, and its followers ignore pre-votes. */
 void raft_started(struct raft *r, struct instant now)
 {

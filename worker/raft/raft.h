@@ -354,4 +354,12 @@ bool raft_peer_view(const struct raft *r, uint64_t peer, struct raft_peer_view *
 /* The term of the entry at `index`; 0 if the log does not have it. */
 uint64_t raft_term_at(const struct raft *r, uint64_t index);
 
+/* Two reasons of raft_find_lie() that a correct node gives after a majority has lost committed entries. */
+#define RAFT_CONTRADICTION "it contradicts a committed entry"
+#define RAFT_UNSENT_ENTRIES "it acknowledges entries that were never sent"
+/* For the second: makes the next probe of this member name the leader's last entry, by which it notices the first. */
+void raft_probe_end(struct raft *r, uint64_t peer);
+/* For the first: the node neither leads nor knows a leader afterwards. */
+void raft_withdraw(struct raft *r, struct instant now);
+
 #endif

@@ -400,6 +400,14 @@ void raft_reachable(struct raft *r, uint64_t peer)
 	start_over(r, p);
 }
 
+void raft_probe_end(struct raft *r, uint64_t peer)
+{
+	struct progress *p = progress_of(r, peer);
+
+	if (p != NULL && p->state == PROGRESS_PROBE)
+		p->next = r->log.last.index + 1;
+}
+
 void raft_forgot(struct raft *r, uint64_t peer)
 {
 	struct progress *p = progress_of(r, peer);

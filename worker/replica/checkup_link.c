@@ -22,7 +22,7 @@ void replica_send_vitals(struct replica *r, struct bytes json)
 {
 	const struct node *n;
 
-	for (size_t i = 0; takes_part(r) && (n = node_next(r, &i)) != NULL;)
+	for (size_t i = 0; (takes_part(r) || r->has_lost_writes) && (n = node_next(r, &i)) != NULL;)
 		if (n->takes_vitals && n->reachable && n->cluster == r->identity.cluster &&
 		    is_known_member(r, n->incarnation)) {
 			wire_put_u8(&r->frame, PEER_VITALS);

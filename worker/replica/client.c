@@ -70,6 +70,7 @@ struct ipc_cluster replica_standing(const struct replica *r)
 		.level = (uint16_t)r->meta.level,
 		.login_key = login_key_list(r),
 		.sessions_index = relays || lag_is_stuck(r) ? UINT64_MAX : r->meta.sessions_index,
+		.outside = formation_passes_on(r),
 		.stuck = lag_is_stuck(r),
 		.leaderless = r->raft != NULL ? r->barred != NULL || (v.leader == 0 && !elects_itself(r))
 					      : formation_needs_others(r) };

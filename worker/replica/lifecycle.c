@@ -121,7 +121,7 @@ enum err replica_open(
 	}
 	login_key_load(r);
 	start_lanes(r);
-	formation_listen(r);
+	founding_listen(r);
 	hello_turn(r);
 	*out = r;
 	return ERR_OK;

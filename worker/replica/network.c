@@ -1,3 +1,6 @@
+#include <string.h>
+
+#include "worker/replica/members/lost_writes.h"
 #include "worker/replica/replica.h"
 
 #include "worker/replica/base/feature_level.h"
@@ -97,6 +100,14 @@ void replica_on_other_cluster(
 	other_clusters_hello(r, hello, dialed);
 }
 
+void replica_on_listed_node(
+    struct replica *r, const char *address, uint64_t cluster, uint64_t parent, struct instant now)
+{
+	parts_begin_call(r, now, WAKE_ALL);
+	other_clusters_found(r, r->o.peer_urls[0] != '\0' ? "--initial-cluster" : "[cluster] members",
+	    address, cluster, parent);
+}
+
 void replica_put_roll(const struct replica *r, struct instant now, struct buf *out)
 {
 	late_call_put_roll(r, now, out);
@@ -140,6 +151,9 @@ static void on_raft(struct replica *r, uint64_t from, struct bytes rest)
 		/* This comes first, because the true leader's message looks like a lie to such a node. */
 	} else if ((lie = lies_in_raft(r, from, &m)) != NULL) {
 		lies_refuse(r, from, what, lie);
+		lost_writes_hear(r, from, m.term, lie);
+		if (strcmp(lie, RAFT_UNSENT_ENTRIES) == 0)
+			raft_probe_end(r->raft, from);
 	} else if (removal_is_gone(r, from)) {
 		/* A removed node may not know it yet. It is told instead of answered. */
 		removal_tell(r, from);

@@ -83,6 +83,9 @@ void replica_on_unanswered(
 /* A connection was refused because the far end belongs to another cluster. */
 void replica_on_other_cluster(
     struct replica *r, const struct peer_hello *hello, const struct bytes *dialed, struct instant now);
+/* A node of `cluster` has answered at a peer address that only this member's options name. 0: none has. */
+void replica_on_listed_node(
+    struct replica *r, const char *address, uint64_t cluster, uint64_t parent, struct instant now);
 /* Appends `roll` of the hello with which this node greets a dialed one now. */
 void replica_put_roll(const struct replica *r, struct instant now, struct buf *out);
 /* Lets the replica ask other nodes over HTTP (members/join.h). Call it once at most. False if the node must be added, and has no

@@ -6,9 +6,11 @@
 #include "common/report/log.h"
 #include "worker/replica/base/slow_disk.h"
 #include "worker/replica/base/feature_level.h"
+#include "worker/replica/datadir/cluster_notes.h"
 #include "worker/replica/log/log_files.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/late_call.h"
+#include "worker/replica/members/lost_writes.h"
 #include "worker/replica/members/removal.h"
 #include "worker/replica/members/visit.h"
 #include "worker/replica/agreement.h"
@@ -309,7 +311,8 @@ enum err start_open(struct replica *r)
 		removal_note(r, 0);
 	if ((e = formation_open(r)) != ERR_OK || (e = say_damaged(r, PART_LOG, open_log(r))) != ERR_OK)
 		return e;
-	return late_call_open(r);
+	r->parent = parent_note_read(r->env.disk, r->identity.cluster);
+	return (e = late_call_open(r)) != ERR_OK ? e : lost_writes_open(r);
 }
 
 void start_formed(struct replica *r)

@@ -257,6 +257,9 @@ void status_put(struct replica *r, struct buf *out)
 	s.leader_id = replica_member_id(r, s.leader);
 	put_listings(r, &listings);
 	s.listings = buf_bytes(&listings);
+	s.lost_writes = r->has_lost_writes;
+	s.parent = r->parent;
+	s.split_brain = bytes_text(other_clusters_split_brain(r));
 	other_clusters_put_warnings(r, &warnings);
 	s.warnings = buf_bytes(&warnings);
 	status_node_put(out, &s);
@@ -271,7 +274,7 @@ char *status_describe_wait(const struct replica *r)
 	char *waits = outage_describe_wait(r);
 
 	if (waits == NULL && r->raft == NULL && r->barred == NULL && !formation_needs_others(r) &&
-	    !formation_has_listened(r))
+	    !founding_has_listened(r))
 		return xstrdup(FORMATION_LISTENS);
 	if (waits == NULL && formation_problem(r) != NULL)
 		waits = xstrdup(formation_problem(r));

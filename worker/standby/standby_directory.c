@@ -77,6 +77,7 @@ static void finish_promotion(struct standby_directory *d, struct kv *kv, struct 
 	standby_directory_must_keep(d, table_checkpoint(t));
 	kv_close(kv);
 	tables_close(d->offline.tables, t);
+	d->plan.parent = standby_directory_history(d).cluster;
 	standby_directory_must_keep(
 	    d, new_cluster_finish(&d->plan, d->offline.disk, d->offline.conf->log_segment));
 	disk_unlink(d->offline.disk, SIGHTINGS);
@@ -86,12 +87,10 @@ static void finish_promotion(struct standby_directory *d, struct kv *kv, struct 
 /* What is wrong with an identity is for the consensus worker to find. */
 static bool has_standby_a_cluster(struct disk *d)
 {
-	struct identity identity;
-	const enum err e = identity_read(&identity, d);
-	const bool has = e != ERR_NOT_FOUND && (e != ERR_OK || identity.phase != IDENTITY_UNFORMED);
+	enum data_kind kind;
 
-	identity_free(&identity);
-	return has;
+	return identity_judge_directory(d, &kind) != ERR_OK || kind == DATA_DIR_MEMBER ||
+	       kind == DATA_DIR_REPAIRING;
 }
 
 /* Returns false if the promotion had not changed the state yet. */

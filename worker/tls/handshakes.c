@@ -128,7 +128,7 @@ static void on_handshake_step(void *arg, struct job *job)
 	else if (h->error == EAGAIN)
 		move_handshake(h, STAGE_WAITING);
 	else if (h->error == ECONNRESET || h->error == EPIPE)
-		end_handshake(h, false, "the other side closed the connection during the TLS handshake");
+		end_handshake(h, false, tls_stream_has_read(h->stream) ? HANDSHAKE_CLOSED : NULL);
 	else if (h->error != 0)
 		end_handshake(h, false, tls_stream_error(h->stream, h->error));
 	else

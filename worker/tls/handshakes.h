@@ -24,6 +24,8 @@ struct handshakes *handshakes_new(struct loop *l);
 /* All handshakes must have ended or been cancelled. Accepts NULL. */
 void handshakes_free(struct handshakes *all);
 
+#define HANDSHAKE_CLOSED "the other side closed the connection during the TLS handshake"
+
 /* The handshake has ended, and is freed. The owner takes over the stream. If that is NULL, the socket is closed, and
  * `problem` says why; it is borrowed for the call, and NULL if the far end has left without sending anything. */
 typedef void handshake_done(void *arg, struct byte_stream *stream, const char *problem);

@@ -177,6 +177,11 @@ int tls_stream_shake(struct byte_stream *s)
 	return report_stop(t);
 }
 
+bool tls_stream_has_read(const struct byte_stream *s)
+{
+	return BIO_number_read(SSL_get_rbio(tls_stream_of(s)->ssl)) > 0;
+}
+
 static void shut_tls(struct byte_stream *s)
 {
 	struct tls_stream *t = tls_stream_of(s);

@@ -20,6 +20,8 @@ struct byte_stream *tls_stream_new(struct byte_stream *socket, struct tls *t, bo
 /* Continues the handshake as far as it can without waiting; on any thread. Returns 0 when it is complete, or -1 with
  * errno. After EAGAIN, wait for the event that reading wants. */
 int tls_stream_shake(struct byte_stream *s);
+/* Has any byte arrived from the far end? */
+bool tls_stream_has_read(const struct byte_stream *s);
 
 /* The functions below accept any kind of stream. */
 

@@ -127,7 +127,7 @@ void consul_error(const struct answer *a, struct response *out)
 	if (a->error == ERR_TOO_LARGE)
 		buf_append_text(&out->own, "Request too large: ");
 	buf_append(&out->own, a->text.size > 0 ? a->text : bytes_text(err_text(a->error)));
-	finish_plain_reply(out, status_of_error(a->error));
+	finish_plain_reply(out, a->error == ERR_UNVOUCHED ? 503 : status_of_error(a->error));
 }
 
 void consul_reply(const struct note *note, int status, struct response *out)

@@ -303,7 +303,8 @@ void http_workers_tell_cluster(struct http_workers *ds)
 	if (now.cluster == told.cluster && now.listed_cluster == told.listed_cluster &&
 	    now.member == told.member && now.term == told.term && now.leaderless == told.leaderless &&
 	    now.sessions_index == told.sessions_index && now.level == told.level && now.stuck == told.stuck &&
-	    now.slow_disk_ms == told.slow_disk_ms && bytes_equal(now.login_key, told.login_key))
+	    now.outside == told.outside && now.slow_disk_ms == told.slow_disk_ms &&
+	    bytes_equal(now.login_key, told.login_key))
 		return;
 	now.login_key.data = memcpy(ds->login_keys, now.login_key.data, now.login_key.size);
 	ds->cluster = now;

@@ -100,6 +100,7 @@ static void read_join_document(const json_t *document, struct join_answer *a)
 	const json_t *members = json_object_get(document, "members");
 
 	a->cluster = hex_in(document, "cluster");
+	a->parent = hex_in(document, "restored_from");
 	if (string_in(document, "peer") != NULL)
 		a->peer = bytes_text(string_in(document, "peer"));
 	for (size_t i = 0; i < json_array_size(members) && a->count < RAFT_MEMBERS_MAX; i++) {

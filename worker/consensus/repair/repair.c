@@ -1,3 +1,4 @@
+#include <assert.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -64,12 +65,16 @@ static struct spare_answer ask_others(const struct repair *r, enum replica_part 
 	repair_look(&k, r->disk, r->tables, part);
 	if (k.identity.phase == IDENTITY_REMOVED)
 		refuse(r, part, "it was removed from its cluster");
+	if (k.has_lost_writes)
+		refuse(r, part, "it holds acknowledged writes that its cluster has lost");
 	q.seems_alone = r->conf->node_repair == REPAIR_AUTO && !knows_others(r, &k);
 	/* If the founders are all that it knows, a member of the grown cluster may call. */
 	may_have_grown = k.members != NULL && k.members == k.identity.founding;
 	if (q.seems_alone && r->conf->etcd_peer_urls[0] == '\0' && !may_have_grown)
 		refuse(r, part, etcd_words_of(SPARE_SEEMS_ALONE).text);
-	q.keeps_log = part == PART_STATE;
+	assert(!k.keeps_log || part == PART_STATE);
+	q.keeps_log = k.keeps_log;
+	q.log_base = k.log_base;
 	q.cluster = k.identity.cluster;
 	q.incarnation = k.identity.incarnation;
 	q.members = k.members;
@@ -122,6 +127,7 @@ static void lose_state(struct repair *r)
 
 static void set_all_aside(struct repair *r, struct repair_note *n)
 {
+	assert(n->stage == REPAIR_ASIDE);
 	must_repair(repair_set_aside(r->disk, r->tables, n->aside), "set everything aside");
 	/* The stage changes only now. If the process ends before this, the next start renames the remaining files. */
 	n->stage = REPAIR_JOIN;
@@ -139,6 +145,7 @@ static void lose_everything(struct repair *r, enum replica_part part)
 	struct repair_note n = { REPAIR_ASIDE, part, xstrdup(""), repair_suffix(r->disk),
 		xstrdup(buf_text(&answer.http)), xstrdup(buf_text(&answer.peers)) };
 
+	assert(part == PART_LOG || part == PART_IDENTITY);
 	/* Write the note first. After a crash between two renames, the next start must continue the repair, and not
 	 * mistake the remaining files for a new node. */
 	must_repair(repair_note_write(&n, r->disk), "write its plan to DATA/repair");

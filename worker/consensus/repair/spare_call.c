@@ -23,8 +23,10 @@ struct spare_call {
 	struct loop_timer *end;
 	struct instant until;
 	enum spare_outcome outcome;
-	struct buf *text; /* NULL: no verdict is awaited */
-	spare_call_fn on_member; /* may be NULL */
+	struct buf *text;
+	uint64_t behind[RAFT_MEMBERS_MAX]; /* callers of an earlier version, whose grants do not count */
+	size_t behind_count;
+	spare_call_fn on_member;
 	void *arg;
 };
 
@@ -56,20 +58,41 @@ static bool may_caller_be_plain(void *arg)
 	return peer_routes_need_plain(c->q->conf, &c->known);
 }
 
+/* An earlier version grants a repair of the state however far behind it is. Only a confirmed leader has a roll.
+ * Before version 0.12, which brought `keeps_disputes`, only leaders gave verdicts. */
+static bool gives_sound_verdict(const struct spare_check *q, const struct peer_hello *hello)
+{
+	if (hello->tells_spare != TELLS_SPARE_BY_URL)
+		return hello->tells_spare >= TELLS_SPARE_TO_ALL;
+	return q->conf->etcd_peer_urls[0] != '\0' &&
+	       (!hello->keeps_disputes || hello->roll.size > 0 ||
+		   (hello->last_term >= q->log_base.term && hello->last_index >= q->log_base.index));
+}
+
+static bool is_caller_behind(const struct spare_call *c, uint64_t incarnation)
+{
+	for (size_t i = 0; i < c->behind_count; i++)
+		if (c->behind[i] == incarnation)
+			return true;
+	return false;
+}
+
 static void on_caller_hello(void *arg, const struct peer_hello *hello, const struct bytes *dialed)
 {
 	struct spare_call *c = arg;
+	const bool tells = gives_sound_verdict(c->q, hello);
 
 	(void)dialed;
 	if (!is_own_cluster(c, hello->cluster))
 		return;
-	if (c->on_member != NULL)
-		c->on_member(c->arg, hello->http, hello->peer);
+	c->on_member(c->arg, hello->http, hello->peer);
+	if (!tells && hello->tells_spare == TELLS_SPARE_BY_URL && !is_caller_behind(c, hello->incarnation) &&
+	    c->behind_count < RAFT_MEMBERS_MAX)
+		c->behind[c->behind_count++] = hello->incarnation;
 	if (c->outcome == SPARE_NO_CALL || c->outcome == SPARE_NO_LEADER)
-		c->outcome = hello->tells_spare ? SPARE_NO_LEADER : SPARE_OLD_CALL;
+		c->outcome = tells ? SPARE_NO_LEADER : SPARE_OLD_CALL;
 }
 
-/* A copy may be older than the last repair, so any incarnation at the member's address and with its name may return. */
 static enum spare_outcome read_verdict(const struct peer_spare *m)
 {
 	if (m->incarnation == 0)
@@ -83,14 +106,18 @@ static void on_caller_frame(void *arg, uint64_t from, struct bytes frame)
 	struct reader reader = reader_of(frame);
 	struct peer_spare m;
 
-	(void)from;
-	if (c->text == NULL || wire_get_u8(&reader) != PEER_SPARE || !peer_spare_get(&reader, &m) ||
+	/* The loop ends only after this turn, which may bring another voter's objection. */
+	if (c->outcome == SPARE_GRANTED || c->outcome == SPARE_REPLACED || is_caller_behind(c, from))
+		return;
+	if (wire_get_u8(&reader) != PEER_SPARE || !peer_spare_get(&reader, &m) ||
 	    !is_own_cluster(c, m.cluster) || m.objection.size > OBJECTION_BYTES_MOST ||
 	    m.peers.size > RAFT_MEMBERS_MAX * (size_t)(PEER_TEXT_BYTES_MAX + 2))
 		return;
-	c->outcome = read_verdict(&m);
 	buf_clear(c->text);
-	buf_append(c->text, c->outcome == SPARE_GRANTED ? m.peers : m.objection);
+	buf_append(c->text, read_verdict(&m) == SPARE_GRANTED ? m.peers : m.objection);
+	if (m.leaderless && read_verdict(&m) == SPARE_NEEDED)
+		return;
+	c->outcome = read_verdict(&m);
 	if (c->outcome == SPARE_NEEDED && !instant_passed(c->until, loop_now(c->loop)))
 		wait_for_verdict(c);
 	else
@@ -118,8 +145,11 @@ static void on_call_end(void *arg)
 
 /* The damaged incarnation must not speak, and the next one does not exist yet. A stand-in says the hello. It is the same at each
  * start, so that a node which is restarted again and again does not fill the others' lists of nodes. */
-static void say_damaged_hello(struct transport *t, const struct conf *conf, bool keeps_log)
+static void say_damaged_hello(struct transport *t, const struct spare_check *q)
 {
+	const struct conf *conf = q->conf;
+	/* With peer URLs any incarnation at the member's address may return, because a copy may be older than the last repair. */
+	const uint64_t stands_for = conf->etcd_peer_urls[0] == '\0' ? q->incarnation : 0;
 	struct buf name = { 0 };
 
 	buf_printf(&name, "%s %s", conf->node_id, conf->etcd_peer_urls);
@@ -132,7 +162,10 @@ static void say_damaged_hello(struct transport *t, const struct conf *conf, bool
 				   .peer = bytes_text(conf->peer_advertise),
 				   .build = bytes_text(PACKAGE_VERSION),
 				   .level = FEATURE_LEVEL_MOST,
-				   .damaged = keeps_log ? DAMAGE_STATE : DAMAGE_ANY });
+				   .damaged = q->keeps_log ? DAMAGE_STATE : DAMAGE_ANY,
+				   .stands_for = stands_for,
+				   .base_term = q->log_base.term,
+				   .base_index = q->log_base.index });
 	buf_free(&name);
 }
 
@@ -160,15 +193,19 @@ static void take_calls(struct spare_call *c)
 	t = peer_open(c->loop, listener, &o, &caller_events, c);
 	more = more_listeners_open(c->loop, conf, t);
 	peer_protect(t, tls_for_peers(conf), conf->peer_protect == PROTECT_OFFER);
-	say_damaged_hello(t, conf, c->q->keeps_log);
+	say_damaged_hello(t, c->q);
 	wait_for_verdict(c);
 	loop_run(c->loop);
 	more_listeners_free(more);
 	peer_close(t);
 }
 
-static enum spare_outcome run_calls(struct spare_call c)
+enum spare_outcome spare_call_await(
+    const struct spare_check *q, struct instant until, spare_call_fn on_member, void *arg, struct buf *text)
 {
+	struct spare_call c = { .q = q, .until = until, .text = text, .on_member = on_member, .arg = arg };
+
+	buf_clear(text);
 	/* The worker's loop is in the middle of a turn, and the replica that it would call is not open. */
 	c.loop = loop_new();
 	if (c.q->members != NULL)
@@ -179,14 +216,4 @@ static enum spare_outcome run_calls(struct spare_call c)
 	loop_free(c.loop);
 	raft_config_free(&c.known);
 	return c.outcome;
-}
-
-enum spare_outcome spare_call_await(const struct spare_check *q, struct instant until, struct buf *text)
-{
-	return run_calls((struct spare_call){ .q = q, .until = until, .text = text });
-}
-
-void spare_call_listen(const struct spare_check *q, spare_call_fn on_member, void *arg)
-{
-	run_calls((struct spare_call){ .q = q, .on_member = on_member, .arg = arg });
 }

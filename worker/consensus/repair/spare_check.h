@@ -3,15 +3,13 @@
 
 #include "common/buf.h"
 #include "common/conf/conf.h"
+#include "worker/raft/entry.h"
 
 /*
- * Checks whether the other members can do without this node. That takes a leader that a majority has confirmed, and a
- * majority of all voters that answers, not counting this node. Each of these voters must know a leader and must not be
- * quarantined. Then a majority still has everything that this node has lost.
+ * Gets the verdict on whether the other members can do without this node (worker/replica/base/repair_verdict.h).
  *
- * A node with peer URLs hears that from the leader (spare_call.h). Any other node asks each member for GET /v1/status. So does
- * the first kind if nobody calls, or if the leader may run a version that gives no verdict. While no member answers, a node of the
- * second kind listens for their calls, which tell it their present addresses.
+ * The members give it at the peer port (spare_call.h). If one of them runs a version that does not, or if none calls, this node asks
+ * for their status over HTTP, and applies the same rule for them (spare_survey.h).
  */
 struct spare_check {
 	const struct conf *conf; /* of this node; the addresses in [cluster] join are asked too */
@@ -19,10 +17,12 @@ struct spare_check {
 	uint64_t cluster, incarnation; /* of this node; 0: no longer known */
 	struct blob *members; /* a configuration, perhaps outdated; may be NULL */
 	const char *others; /* further addresses to ask, as in [cluster] join; may be empty */
-	bool keeps_log; /* only its state is damaged, so one other voter with a trusted state suffices */
+	bool keeps_log; /* only its state is damaged */
+	struct raft_pos log_base; /* then the entry before its log */
 	bool seems_alone; /* it knows of no other voters, and gives up soon unless a member calls */
 };
 
+#define SPARE_HAS_SUCCESSOR "another incarnation of it is a member in its place"
 #define SPARE_SEEMS_ALONE "it knows of no other voters; if there are some, name them in [cluster] join"
 
 struct spare_answer {

@@ -56,6 +56,7 @@ static void on_cluster(void *arg, const struct ipc_cluster *m)
 	node->sessions_index = m->sessions_index;
 	node->leaderless = m->leaderless != 0;
 	node->cut_off &= node->leaderless;
+	h->is_outside = m->outside != 0;
 	node->stuck = m->stuck != 0;
 	named_cluster_set(h, m->cluster);
 	shared_pieces_drop_forms(&h->env.shared_pieces); /* etcd's has the term */
@@ -146,6 +147,7 @@ static struct flight *find_sent_flight(const struct http *h, uint64_t id)
 static void take_answer(struct http *h, const struct ipc_answer *a)
 {
 	struct flight *f = find_sent_flight(h, a->id);
+	struct ipc_answer unvouched;
 
 	/* Late answers count too: the consensus worker has charged them. */
 	h->received += a->result.size;
@@ -153,6 +155,13 @@ static void take_answer(struct http *h, const struct ipc_answer *a)
 		waits_add(&f->call->waits, (enum limit)a->held_by, span_us(a->held_us));
 	if (f != NULL && (!pacing_take_answer(f, a) || repeat_with_login(h, f, a)))
 		return;
+	/* Only members get the keys of logins, so this token may well be valid. */
+	if (f != NULL && f->unproven && h->is_outside && a->error == ERR_UNAUTHENTICATED) {
+		unvouched = *a;
+		unvouched.error = ERR_UNVOUCHED;
+		unvouched.text = bytes_text("");
+		a = &unvouched;
+	}
 	if (f != NULL && f->password != NULL && passwords_check_login(f, a, conclude_login))
 		return;
 	audit_answer(h->audit, f, a);

@@ -93,8 +93,11 @@ struct replica {
 	/* The cluster that this node passes its requests to without being a member; 0: none (members/visit.c). */
 	uint64_t visits;
 	char *visits_why; /* why it does so; NULL: it does not */
-	/* Why this node must not form a cluster, or serve the one that it has formed; NULL: it may (members/formation.c, members/late_call.c). */
+	/* Why this node must not form a cluster, or serve the one that it has formed; NULL: it may (members/founding.c, late_call.c, lost_writes.c). */
 	char *barred;
+	bool has_lost_writes; /* that is the reason (members/lost_writes.c) */
+	size_t founder_count; /* that its options name; may be 0 (members/formation.c, etcd_formation.c) */
+	uint64_t parent; /* as in this node's hello (replica/start.c) */
 	uint64_t founds; /* as in this node's hello (members/etcd_formation.c) */
 	enum formation_state way; /* to a cluster: one of the first four states (members/formation.c) */
 	struct raft_view seen; /* the leader and term at the end of the last turn (replica/replica.c) */
@@ -178,6 +181,7 @@ struct replica {
 	struct forwarders *forwarders;
 	struct health *health;
 	struct requests *requests;
+	struct founding *founding;
 	struct formation *formation;
 	struct etcd_formation *etcd_formation;
 	struct join *join;

@@ -15,6 +15,7 @@
  *					with [cluster] join, the node asks to be added meanwhile
  *	any of these -> MEMBER		the node founds a cluster, or a member says that it was added (on_adopt())
  *	MEMBER -> BARRED		it has founded its cluster alone, and the leader of its old one calls (members/late_call.h)
+ *					or its leader contradicts its committed log (members/lost_writes.h)
  *	MEMBER -> REMOVED		its removal is committed
  *
  * A node enters only one cluster, always through form() in members/formation.c. It stays in its state until its log is on disk.

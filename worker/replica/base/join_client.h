@@ -32,6 +32,7 @@ struct join_answer {
 	const char *why; /* explains an answer that is not what was asked for; never NULL */
 	/* These come only with JOIN_OK: the node's cluster or 0, its peer address, and the members that it knows. */
 	uint64_t cluster;
+	uint64_t parent; /* as in a hello */
 	struct bytes peer;
 	size_t count;
 	uint64_t incarnations[RAFT_MEMBERS_MAX];

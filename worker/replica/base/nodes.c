@@ -174,6 +174,8 @@ void nodes_learn(struct replica *r, const struct peer_hello *hello, const struct
 	n->boot = hello->boot;
 	n->level = hello->level;
 	n->keeps_log = hello->damaged == DAMAGE_STATE;
+	n->log_base = (struct raft_pos){ hello->base_term, hello->base_index };
+	n->stands_for = hello->stands_for;
 	n->keeps_disputes = hello->keeps_disputes != 0;
 	n->takes_vitals = hello->takes_vitals != 0;
 	set_node_text(&n->id, hello->id);

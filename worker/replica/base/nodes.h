@@ -15,6 +15,8 @@ struct node {
 	struct instant pledged_until; /* members/etcd_formation.c */
 	struct instant damaged_since; /* when it was dialed and said so; {0}: it is not (members/spare.c) */
 	bool keeps_log; /* only its state is damaged */
+	struct raft_pos log_base; /* then the entry before its log */
+	uint64_t stands_for; /* as in its hello */
 	struct peer_takeover report; /* members/takeover.c */
 	struct instant report_until;
 	char *list; /* the nodes that form or formed its cluster; empty: not said */

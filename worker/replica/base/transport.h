@@ -36,6 +36,13 @@ enum peer_damage {
 	DAMAGE_STATE = 2, /* it keeps its log and its identity */
 };
 
+/* `tells_spare` of a hello: to which damaged members its program sends SPARE. */
+enum peer_tells_spare {
+	TELLS_SPARE_TO_NONE = 0,
+	TELLS_SPARE_BY_URL = 1, /* to those with peer URLs, and without regard to `base_index` */
+	TELLS_SPARE_TO_ALL = 2,
+};
+
 /* The receiver's answer about an image. */
 enum image_state {
 	IMAGE_UNDER_WAY = 0,

@@ -1,16 +1,13 @@
 #ifndef WORKER_REPLICA_DATADIR_ALONE_NOTE_H
 #define WORKER_REPLICA_DATADIR_ALONE_NOTE_H
 
-#include "common/os/disk.h"
+#include "common/format/data_dir.h"
 
 /* The note that this node has founded a cluster alone, from an empty directory or as etcd's only voter (docs/decisions/0097). */
 struct alone_note {
 	uint64_t cluster; /* that it has founded */
 	uint64_t caller; /* the other cluster whose leader has taken it for a member; 0: none has */
 };
-
-/* Its name in the data directory. Earlier versions take such a name for one of their own, and ignore the file. */
-#define ALONE_NOTE "identity-alone"
 
 /* Both are durable. Writing replaces an earlier note. */
 enum err alone_note_write(const struct alone_note *n, struct disk *d);

@@ -42,7 +42,7 @@ enum err identity_save(const struct identity *i, struct disk *d)
 	struct buf b = { 0 };
 
 	identity_record_put(&b, &record);
-	return checked_file_save(d, "identity", &b);
+	return checked_file_save(d, data_name(DATA_IDENTITY), &b);
 }
 
 static enum err take_identity(struct identity *out, struct bytes file)
@@ -89,23 +89,19 @@ struct identity identity_new(const char *id)
 	return (struct identity){ .id = xstrdup(id), .incarnation = new_incarnation() };
 }
 
-static void note_data_name(void *arg, const char *name)
-{
-	if (strcmp(name, "log") == 0 || strcmp(name, "state") == 0)
-		*(const char **)arg = strcmp(name, "log") == 0 ? "log" : "state";
-}
-
 /* Creates an identity, but only in an empty directory. If there is a log or a state, the identity file was lost, and
  * a new incarnation could break promises of the old one. */
 static enum err create_identity(struct identity *out, struct disk *d, const char *id)
 {
-	const char *there = NULL;
-	enum err e;
+	struct data_survey s;
+	const enum err e = data_dir_survey(d, "", &s);
 
-	if ((e = disk_list(d, "", note_data_name, &there)) != ERR_OK)
+	buf_free(&s.names);
+	if (e != ERR_OK)
 		return e;
-	if (there != NULL) {
-		log_errorx("the identity file is missing, but the data directory has a %s", there);
+	if (s.proofs & (PROVES_LOG | PROVES_STATE)) {
+		log_errorx("the identity file is missing, but the data directory has a %s",
+		    data_name(s.proofs & PROVES_LOG ? DATA_LOG : DATA_STATE));
 		return ERR_DAMAGED;
 	}
 	*out = identity_new(id);
@@ -118,10 +114,22 @@ enum err identity_read(struct identity *out, struct disk *d)
 	enum err e;
 
 	*out = (struct identity){ 0 };
-	e = checked_file_read(d, "identity", IDENTITY_BYTES_MAX, &file);
+	e = checked_file_read(d, data_name(DATA_IDENTITY), IDENTITY_BYTES_MAX, &file);
 	if (e == ERR_OK)
 		e = take_identity(out, buf_bytes(&file));
 	buf_free(&file);
+	return e;
+}
+
+enum err identity_judge_directory(struct disk *d, enum data_kind *out)
+{
+	struct data_survey s;
+	struct identity i;
+	const enum err e = data_dir_survey(d, "", &s);
+
+	*out = data_kind_of(s.proofs, identity_read(&i, d) == ERR_OK && i.phase == IDENTITY_UNFORMED);
+	identity_free(&i);
+	buf_free(&s.names);
 	return e;
 }
 

@@ -1,7 +1,7 @@
 #ifndef WORKER_REPLICA_DATADIR_IDENTITY_H
 #define WORKER_REPLICA_DATADIR_IDENTITY_H
 
-#include "common/os/disk.h"
+#include "common/format/data_dir.h"
 
 /*
  * The identity of a node: its name, its random incarnation, which no other node ever has, its start counter, and its
@@ -36,6 +36,8 @@ enum err identity_open(struct identity *out, struct disk *d, const char *id);
 enum err identity_rename(struct disk *d, const char *id);
 /* Only reads the file; `boot` is 0. Errors: ERR_NOT_FOUND (not logged), ERR_DAMAGED, ERR_VERSION (logged). */
 enum err identity_read(struct identity *out, struct disk *d);
+/* What the directory holds. Errors: those of listing it. */
+enum err identity_judge_directory(struct disk *d, enum data_kind *out);
 /* Returns a random id for a new cluster; never 0. */
 uint64_t identity_new_cluster(void);
 /* Returns the identity of a new node that has never been started and has no cluster. Copies the id. */

@@ -4,6 +4,7 @@
 #include "common/report/log.h"
 #include "worker/log/wal.h"
 #include "worker/raft/config.h"
+#include "worker/replica/datadir/cluster_notes.h"
 #include "worker/replica/datadir/new_cluster.h"
 #include "worker/replica/datadir/checked_file.h"
 
@@ -183,6 +184,8 @@ enum err new_cluster_finish(struct new_cluster *r, struct disk *d, uint64_t segm
 
 	/* The order makes this repeatable: the note is removed last, and until then a node refuses to start. */
 	if ((e = wal_create_at(&o, r->base, r->time_ms, (struct raft_hard){ r->base.term, 0 })) != ERR_OK)
+		return e;
+	if (r->parent != 0 && (e = parent_note_write(d, r->next.cluster, r->parent)) != ERR_OK)
 		return e;
 	r->next.phase = IDENTITY_FORMED;
 	if ((e = identity_save(&r->next, d)) != ERR_OK)

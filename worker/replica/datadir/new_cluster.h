@@ -34,6 +34,7 @@ struct new_cluster {
 	 * NULL, but a standby has the history of its state in `aside`. */
 	char *aside;
 	struct blob *others;
+	uint64_t parent; /* the cluster whose data it gets; 0: unknown. Not part of the note */
 };
 
 /* Plans a new incarnation of node `id`, alone in a new cluster. Its numbers are random. */

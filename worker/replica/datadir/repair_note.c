@@ -5,6 +5,8 @@
 #include "common/report/log.h"
 #include "common/wire.h"
 #include "worker/kv/kv.h"
+#include "worker/log/wal.h"
+#include "worker/replica/datadir/cluster_notes.h"
 #include "worker/replica/datadir/repair_note.h"
 #include "worker/replica/datadir/checked_file.h"
 
@@ -151,8 +153,10 @@ enum err repair_set_aside(struct disk *d, struct tables *ts, const char *suffix)
 {
 	enum err e;
 
-	if ((e = move_aside(d, "log", suffix)) != ERR_OK || (e = move_aside(d, "identity", suffix)) != ERR_OK)
-		return e;
+	for (enum data_row row = 0; row < DATA_ROWS; row++)
+		if (data_files[row].repair == FATE_RENAMED &&
+		    (e = move_aside(d, data_name(row), suffix)) != ERR_OK)
+			return e;
 	if ((e = tables_set_aside(ts, suffix)) != ERR_OK && e != ERR_NOT_FOUND)
 		return e;
 	return disk_sync_dir(d, "");
@@ -186,6 +190,12 @@ void repair_look(struct repair_known *out, struct disk *d, struct tables *ts, en
 		out->members = members_of_state(ts);
 	if (out->members == NULL && out->identity.founding != NULL)
 		out->members = blob_ref(out->identity.founding);
+	out->keeps_log = damaged == PART_STATE && wal_peek_base(&(struct wal_options){ .disk = d,
+								    .cluster = out->identity.cluster,
+								    .incarnation = out->identity.incarnation,
+								    .segment_bytes = WAL_SEGMENT_LEAST },
+						      &out->log_base) == ERR_OK;
+	out->has_lost_writes = lost_writes_note_read(d, out->identity.incarnation) != ERR_NOT_FOUND;
 }
 
 void repair_known_free(struct repair_known *k)

@@ -1,6 +1,7 @@
 #ifndef WORKER_REPLICA_DATADIR_REPAIR_NOTE_H
 #define WORKER_REPLICA_DATADIR_REPAIR_NOTE_H
 
+#include "worker/raft/entry.h"
 #include "worker/replica/datadir/identity.h"
 #include "worker/replica/datadir/part.h"
 #include "worker/kv/table/tables.h"
@@ -46,6 +47,9 @@ enum err repair_set_aside(struct disk *d, struct tables *ts, const char *suffix)
 struct repair_known {
 	struct identity identity; /* zeros if it can't be read */
 	struct blob *members; /* the last known configuration (raft/config.def); NULL if none is known */
+	bool keeps_log; /* only the state is known to be damaged */
+	struct raft_pos log_base; /* then the entry before the log */
+	bool has_lost_writes; /* members/lost_writes.h */
 };
 /* Tables must not be open. Logs what it can't read. */
 void repair_look(struct repair_known *out, struct disk *d, struct tables *ts, enum replica_part damaged);

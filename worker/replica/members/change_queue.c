@@ -273,10 +273,11 @@ static bool is_myself(const struct replica *r, const struct member_change *c)
 static const struct node *newcomer_of(
     const struct replica *r, const struct member_change *c, struct node *myself)
 {
-	if (c->kind != MEMBER_ADD)
-		return NULL;
-	if (!is_myself(r, c))
-		return node_at(r, c->peer);
+	const struct node *there = c->kind == MEMBER_ADD ? node_at(r, c->peer) : NULL;
+
+	/* The incarnation in a damaged node's hello only stands in for it. */
+	if (c->kind != MEMBER_ADD || !is_myself(r, c))
+		return there != NULL && there->damaged_since.ns == 0 ? there : NULL;
 	*myself = node_of_self(r);
 	return myself;
 }

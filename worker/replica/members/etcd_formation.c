@@ -19,8 +19,6 @@
 #define WAIT_FOR_ALL span_ms(1500)
 /* One refusal is not final: the leader may not have dialed this node's URL yet, or not have noticed the end of its predecessor. */
 #define REFUSALS_FOR span_ms(3000)
-/* A running member of etcd dials the others several times a second. */
-#define ETCD_CALL_COUNTS span_ms(3000)
 
 struct etcd_formation {
 	struct raft_config initial; /* has the reference of r->o.initial.members; empty if there is none */
@@ -41,6 +39,7 @@ void etcd_formation_init(struct replica *r)
 	for (size_t i = 0; i < f->initial.count; i++)
 		raft_config_find(&f->initial, f->initial.members[i], &f->members[i]);
 	r->founds = r->o.initial.exists ? 0 : f->initial.cluster_id;
+	r->founder_count = f->initial.count;
 	f->again = r->now;
 	f->found_at = INSTANT_NEVER;
 }
@@ -63,7 +62,7 @@ static bool is_only_founder(const struct replica *r)
 /* The only founder has no list of others. Any node may call it, but only its old cluster counts. */
 static bool may_have_my_place(const struct replica *r, const struct node *n)
 {
-	return n->cluster != 0 && (!is_only_founder(r) || n->cluster == formation_claimant(r));
+	return n->cluster != 0 && (!is_only_founder(r) || n->cluster == founding_claimant(r));
 }
 
 static bool is_own_place(const struct replica *r, const struct raft_member *m)
@@ -205,15 +204,6 @@ static size_t list_founders(const struct replica *r, struct raft_member *founder
 	return started;
 }
 
-/* Then this node has probably been given the wrong directory, unless all of several initial members are new. */
-static bool is_called_by_etcd(const struct replica *r)
-{
-	const struct instant called = r->env.transport->etcd_called;
-
-	return called.ns != 0 && !r->o.new_cluster &&
-	       !instant_passed(instant_add(called, ETCD_CALL_COUNTS), r->now);
-}
-
 void etcd_formation_tick(struct replica *r)
 {
 	struct etcd_formation *f = r->etcd_formation;
@@ -229,17 +219,16 @@ void etcd_formation_tick(struct replica *r)
 			ask_to_join(r);
 		return;
 	}
-	if (is_only_founder(r) &&
-	    (formation_claimant(r) != 0 || !formation_has_listened(r) || is_called_by_etcd(r))) {
-		ask_to_join(r);
-		return;
-	}
-	if (!ask_to_join(r) && !r->o.initial.exists && give_pledge(r))
+	founding_observe(r, EVIDENCE_MEMBER, ask_to_join(r));
+	/* A pledge lets another node found the cluster, so it needs the same verdict. */
+	if (!r->o.initial.exists && founding_judge(r, FOUNDERS_ALL) == FOUNDING_FOUNDS && give_pledge(r))
 		started = list_founders(r, founders);
-	if (started <= f->initial.count / 2 || (started < f->initial.count && is_called_by_etcd(r)))
+	if (started <= f->initial.count / 2)
 		f->found_at = INSTANT_NEVER;
-	else if (started == f->initial.count || instant_passed(f->found_at, r->now))
-		formation_found(r, founders, f->initial.count);
+	else if (started == f->initial.count)
+		formation_found(r, founders, f->initial.count, FOUNDERS_ALL);
+	else if (instant_passed(f->found_at, r->now))
+		formation_found(r, founders, f->initial.count, FOUNDERS_MAJORITY);
 	else
 		f->found_at = instant_least(f->found_at, instant_add(r->now, WAIT_FOR_ALL));
 }
@@ -282,14 +271,14 @@ static void describe_initial_wait(const struct replica *r, struct buf *text)
 
 static void describe_lone_wait(const struct replica *r, struct buf *text)
 {
-	if (formation_claimant(r) == 0)
+	if (founding_claimant(r) == 0)
 		buf_append_text(text, FORMATION_LISTENS);
 	else
 		buf_printf(text,
 		    "this node has no data, and its name is that of a member of the cluster %016" PRIx64
 		    "; it waits for a leader of that cluster to add it again. Only if that cluster is given "
 		    "up, start it once with %s",
-		    formation_claimant(r), new_cluster_flag(r));
+		    founding_claimant(r), new_cluster_flag(r));
 }
 
 char *etcd_formation_describe_wait(const struct replica *r)
@@ -300,11 +289,12 @@ char *etcd_formation_describe_wait(const struct replica *r)
 	if (r->o.initial.takeover != NULL)
 		takeover_describe_wait(
 		    r, r->etcd_formation->members, r->etcd_formation->initial.count, &text);
-	else if (is_only_founder(r))
+	else if (is_only_founder(r) ||
+		 (!r->o.initial.exists && founding_claimant(r) != 0 && !founding_has(r, EVIDENCE_MEMBER)))
 		describe_lone_wait(r, &text);
 	else
 		describe_initial_wait(r, &text);
-	if (r->o.initial.takeover == NULL && !r->o.initial.exists && is_called_by_etcd(r))
+	if (r->o.initial.takeover == NULL && !r->o.initial.exists && founding_has(r, EVIDENCE_ETCD_CALL))
 		buf_append_text(&text,
 		    ". A running etcd takes this node for one of its members, but the data "
 		    "directory has no data of etcd, so this node founds no cluster. Check "

@@ -1,5 +1,6 @@
 #include "worker/replica/members/formation.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,8 +15,6 @@
 #include "worker/replica/members/static_list.h"
 #include "worker/replica/requests/attempt.h"
 
-/* How long to listen for other nodes first. They dial a node that is down about once a second. */
-#define LISTEN_MS 1500
 #define ASK_MS 200
 /* How long to wait for an answer. The node that was asked dials this one once a second. */
 #define ANSWER_MS 5000
@@ -27,12 +26,7 @@ struct formation {
 	char *unanswered;
 	struct instant unanswered_since;
 	bool wanted; /* a write or a change of members waits for a cluster */
-	struct instant listens_until;
-	bool awaited; /* requests wait for that time */
-	/* The cluster in which this node's id belongs to another incarnation; 0: none is known. */
-	uint64_t claimed;
-	struct instant claimed_at;
-	uint64_t on_roll; /* the cluster whose leader has called this node as a member; 0: none */
+	bool awaited; /* requests wait while the node listens */
 	uint64_t misnamed; /* the last listed node that was logged for having another id */
 	struct instant again; /* when to try again to form a cluster */
 };
@@ -48,13 +42,11 @@ static bool is_me(const struct replica *r, const struct listed_member *l)
 	return strcmp(l->id, r->identity.id) == 0;
 }
 
-static void bar_if_claimed(struct replica *r);
-
 void formation_allow_founding(struct replica *r)
 {
 	r->way = formation_list(r)->count > 1 ? FORMATION_LISTED : FORMATION_ALONE;
 	r->formation->wanted |= r->o.first_admins[0] != '\0';
-	bar_if_claimed(r);
+	founding_judge(r, FOUNDERS_TOO_FEW);
 }
 
 static bool may_found(const struct replica *r)
@@ -68,6 +60,8 @@ enum err formation_open(struct replica *r)
 
 	if (e != ERR_OK)
 		return e;
+	if (r->o.initial.members == NULL)
+		r->founder_count = formation_list(r)->count;
 	if (r->o.initial.members != NULL)
 		r->way = FORMATION_ETCD;
 	else if (r->o.joins)
@@ -91,23 +85,9 @@ bool formation_is_open(const struct replica *r)
 	return r->identity.phase == IDENTITY_UNFORMED && !r->formation->log.creating;
 }
 
-/* The start may have taken long, and nobody could call meanwhile. */
-void formation_listen(struct replica *r)
-{
-	const struct span length = r->o.listen_first.ns != 0 ? r->o.listen_first : span_ms(LISTEN_MS);
-	const struct instant now = instant_passed(r->now, lane_now(r)) ? lane_now(r) : r->now;
-
-	r->formation->listens_until = r->o.new_cluster ? r->now : instant_add(now, length);
-}
-
-bool formation_has_listened(const struct replica *r)
-{
-	return instant_passed(r->formation->listens_until, r->now);
-}
-
 bool formation_holds(struct replica *r, enum request_kind kind)
 {
-	if (formation_state(r) != FORMATION_ALONE || formation_has_listened(r) ||
+	if (formation_state(r) != FORMATION_ALONE || founding_has_listened(r) ||
 	    (kind != REQUEST_READ && kind != REQUEST_PROBE && kind != REQUEST_BACKUP))
 		return false;
 	r->formation->awaited = true;
@@ -121,69 +101,27 @@ void formation_compare(struct replica *r)
 		static_list_compare(r, &r->formation->listed);
 	else
 		static_list_forget_difference(&r->formation->listed);
+	founding_observe(
+	    r, EVIDENCE_LISTS_DIFFER, r->way != FORMATION_ETCD && r->formation->listed.difference != NULL);
 }
 
-/* ---- clusters that this node must not join by itself ---- */
+/* ---- evidence of other clusters ---- */
 
-/* The addresses in [cluster] join were down when this node looked for a cluster. join_tick() asks them again. */
-static void revoke_bootstrap(struct replica *r)
+static void take_claim(struct replica *r, enum founding_evidence evidence, uint64_t cluster)
 {
-	if (r->o.joins && may_found(r))
-		r->way = FORMATION_JOINING;
-}
-
-static const char *how_to_join_again(const struct replica *r)
-{
-	if (r->way == FORMATION_JOINING)
-		return "it asks the others to add it";
-	return "set [cluster] join to the HTTP addresses of the others, in place of [cluster] members, and "
-	       "restart it";
-}
-
-static void bar_for_lost_data(struct replica *r, uint64_t cluster, const char *why)
-{
-	if (r->barred != NULL || r->o.new_cluster)
+	if (!formation_is_open(r) || cluster == 0)
 		return;
-	revoke_bootstrap(r);
-	r->barred = xasprintf(
-	    "this node has no data, and %s of the cluster %016" PRIx64
-	    "; it serves no keys until it has joined again: %s. Only if that cluster is given up, start it "
-	    "with --new-cluster",
-	    why, cluster, etcd_words_of(how_to_join_again(r)).text);
-	log_warnx("%s", r->barred);
-}
-
-static void bar_if_claimed(struct replica *r)
-{
-	if (r->way == FORMATION_ALONE && r->formation->claimed != 0)
-		bar_for_lost_data(r, r->formation->claimed, "its id is that of a member");
-}
-
-static void take_claim(struct replica *r, uint64_t cluster)
-{
-	if (!formation_is_open(r) || r->formation->claimed != 0 || cluster == 0 || r->o.new_cluster)
-		return;
-	r->formation->claimed = cluster;
-	r->formation->claimed_at = r->formation->again = r->now;
+	r->formation->again = r->now;
 	r->peers_due |= r->way == FORMATION_ETCD;
-	bar_if_claimed(r);
+	founding_record(r, evidence, cluster);
 }
 
-static void take_roll(struct replica *r, uint64_t cluster)
-{
-	r->formation->on_roll = cluster;
-	take_claim(r, cluster);
-}
-
-/* Refuses a cluster that was formed with another list. Only an operator may add this node to it. */
-static void bar_for_other_list(
+/* Only an operator may add this node to a cluster that was formed with another list. */
+static void note_other_list(
     struct replica *r, uint64_t cluster, const char *who, const char *where, const char *list)
 {
 	struct buf text = { 0 };
 
-	if (r->barred != NULL || r->o.new_cluster)
-		return;
-	revoke_bootstrap(r);
 	buf_append_text(
 	    &text, etcd_words_printf(
 		       "this node does not join the cluster %016" PRIx64
@@ -195,9 +133,8 @@ static void bar_for_other_list(
 	    &text, etcd_words_printf(
 		       "; add this node with POST /v1/members, start it with --join, or correct its list")
 		       .text);
-	r->barred = xstrdup(buf_text(&text));
+	founding_record_other_list(r, buf_text(&text));
 	buf_free(&text);
-	log_warnx("%s", r->barred);
 }
 
 /* Only the deciding node's option counts, and only if all founders know the feature. So each founder checks the result. */
@@ -205,12 +142,7 @@ static bool check_first_admins(struct replica *r, struct bytes founding)
 {
 	if (r->o.first_admins[0] == '\0' || raft_first_admins(founding).size > 0)
 		return true;
-	if (r->barred == NULL) {
-		r->barred = xstrdup(
-		    "this node takes no part in a new cluster without access control: give all listed nodes "
-		    "this version and its [access] first_admin, and start them on empty data directories");
-		log_warnx("%s", r->barred);
-	}
+	founding_record(r, EVIDENCE_UNPROTECTED, 0);
 	return false;
 }
 
@@ -221,7 +153,7 @@ static void look_at_founders(struct replica *r, const struct peer_hello *hello, 
 
 	if (formation_is_open(r) && may_found(r) && dialed != NULL && a->cluster != 0 &&
 	    static_list_differs(&r->formation->listed, a->list))
-		bar_for_other_list(r, a->cluster, a->id, a->dialed, a->list);
+		note_other_list(r, a->cluster, a->id, a->dialed, a->list);
 }
 
 /* A node without a cluster has the id of a member. It has lost its data, and was started with its old command line;
@@ -255,7 +187,7 @@ void formation_hello(struct replica *r, const struct peer_hello *hello, const st
 	else if (dialed != NULL && hello->cluster == 0)
 		claim(r, hello);
 	else if (dialed == NULL && late_call_names_me(r, hello))
-		take_roll(r, hello->cluster);
+		take_claim(r, EVIDENCE_ROLL, hello->cluster);
 	look_at_founders(r, hello, dialed);
 	formation_compare(r);
 	if (!formation_is_open(r))
@@ -266,6 +198,7 @@ void formation_hello(struct replica *r, const struct peer_hello *hello, const st
 /* From here on this node belongs to the cluster. */
 static void form(struct replica *r, uint64_t cluster, struct bytes founding)
 {
+	assert(formation_is_open(r));
 	r->formation->again = INSTANT_NEVER;
 	first_log_create(r, &r->formation->log, cluster, founding);
 }
@@ -283,7 +216,7 @@ static struct raft_member founder_other(const struct node *a, const char *peer)
 }
 
 /* A new cluster begins at the highest feature level that all its founders know. */
-void formation_found(struct replica *r, const struct raft_member *founders, size_t count)
+static void found_cluster(struct replica *r, const struct raft_member *founders, size_t count)
 {
 	struct buf founding = { 0 };
 	const uint64_t cluster = identity_new_cluster();
@@ -301,6 +234,15 @@ void formation_found(struct replica *r, const struct raft_member *founders, size
 	if (check_first_admins(r, buf_bytes(&founding)))
 		form(r, cluster, buf_bytes(&founding));
 	buf_free(&founding);
+}
+
+void formation_found(
+    struct replica *r, const struct raft_member *founders, size_t count, enum founders agreed)
+{
+	assert(formation_is_open(r) && count == (r->founder_count > 0 ? r->founder_count : 1));
+	assert(r->o.initial.takeover == NULL && (r->way != FORMATION_ETCD || !r->o.initial.exists));
+	if (founding_judge(r, agreed) == FOUNDING_FOUNDS)
+		found_cluster(r, founders, count);
 }
 
 /* Logged only once for each node, because this is checked several times a second. */
@@ -349,11 +291,7 @@ static void form_with_all(struct replica *r)
 		}
 		founders[i] = founder_other(a, l->peer);
 	}
-	/* All listed nodes are empty, but their cluster may have grown beyond them. */
-	if (r->formation->on_roll != 0)
-		bar_for_lost_data(r, r->formation->on_roll, "its id is that of a member");
-	if (r->barred == NULL)
-		formation_found(r, founders, formation_list(r)->count);
+	formation_found(r, founders, formation_list(r)->count, FOUNDERS_ALL);
 }
 
 /* A member of the existing cluster answers by dialing this node's advertised address. If no answer comes, another
@@ -392,35 +330,29 @@ static void form_alone(struct replica *r)
 {
 	struct raft_member me = founder_me(r, r->o.peer);
 
-	formation_found(r, &me, 1);
+	formation_found(r, &me, 1, FOUNDERS_ALL);
 }
 
 void formation_tick(struct replica *r)
 {
-	if (r->formation->awaited && (formation_has_listened(r) || r->barred != NULL)) {
+	if (r->formation->awaited && (founding_has_listened(r) || r->barred != NULL)) {
 		r->formation->awaited = false;
 		attempt_all(r, STAGE_ROUTE, STAGE_NEW);
 	}
 	if (!formation_is_open(r) || r->barred != NULL || !instant_passed(r->formation->again, r->now))
 		return;
 	r->formation->again = instant_add(r->now, span_ms(ASK_MS));
-	if (r->way == FORMATION_ALONE && !formation_has_listened(r)) {
-		r->formation->again = r->formation->listens_until;
+	if (r->way == FORMATION_ETCD)
 		return;
-	}
-	/* Joining an existing cluster comes before forming one: a listed node that was wiped must not found a second
-	 * cluster. */
-	if (formation_list(r)->count > 0) {
-		if (!ask_a_formed_one(r) && may_found(r) && r->formation->listed.difference == NULL &&
-		    is_founder(r))
-			form_with_all(r);
-	} else if (r->formation->claimed != 0 && r->way == FORMATION_JOINING) {
-		/* Wait a moment first: the cluster may be just adding this node (on_adopt()). */
-		if (instant_passed(instant_add(r->formation->claimed_at, span_ms(LISTEN_MS)), r->now))
-			bar_for_lost_data(r, r->formation->claimed, "its id is that of a member");
-	} else if (r->formation->wanted) {
+	if (r->way == FORMATION_ALONE && !founding_has_listened(r))
+		r->formation->again = founding_listens_until(r);
+	founding_observe(r, EVIDENCE_MEMBER, ask_a_formed_one(r));
+	if (formation_list(r)->count > 0 && is_founder(r))
+		form_with_all(r);
+	else if (formation_list(r)->count == 0 && r->formation->wanted)
 		form_alone(r);
-	}
+	else
+		founding_judge(r, FOUNDERS_TOO_FEW);
 }
 
 /* Returns false if this node is a founder according to a list that is not its own. If an operator has added it, it is
@@ -434,7 +366,7 @@ static bool is_founded_for_me(
 		    !static_list_differs(&r->formation->listed, list);
 
 	if (!mine)
-		bar_for_other_list(
+		note_other_list(
 		    r, cluster, a != NULL ? a->id : "a node", a != NULL ? a->peer : "unknown", list);
 	free(list);
 	return mine && (!raft_config_has(founders, r->identity.incarnation) ||
@@ -490,12 +422,7 @@ void on_claim(struct replica *r, uint64_t from, const struct peer_claim *m)
 	const struct node *a = node_find(r, from);
 
 	if (a == NULL || is_founded_like_me(r, a) || (r->o.initial.is_generic && has_dialed_my_address(r, a)))
-		take_claim(r, m->cluster);
-}
-
-uint64_t formation_claimant(const struct replica *r)
-{
-	return r->formation->claimed;
+		take_claim(r, EVIDENCE_CLAIM, m->cluster);
 }
 
 void formation_dial_back(struct replica *r, uint64_t incarnation)
@@ -532,7 +459,7 @@ void on_form(struct replica *r, uint64_t from, const struct peer_form *m)
 	if (raft_config_get(&c, 1, founding)) {
 		/* The cluster was formed with another incarnation of this node, whose data is lost. */
 		if (!raft_config_has(&c, r->identity.incarnation))
-			bar_for_lost_data(r, m->cluster, "the other listed nodes are members");
+			founding_record(r, EVIDENCE_LEFT_OUT, m->cluster);
 		else if (is_founded_for_me(r, &c, m->cluster, from))
 			form(r, m->cluster, m->founding);
 		raft_config_free(&c);
@@ -585,7 +512,13 @@ const char *formation_problem(const struct replica *r)
 {
 	const struct formation *f = r->formation;
 
-	return f->listed.difference != NULL ? f->listed.difference : f->unanswered;
+	if (f->listed.difference != NULL)
+		return f->listed.difference;
+	if (f->unanswered == NULL && formation_is_open(r) && r->way == FORMATION_LISTED &&
+	    founding_has(r, EVIDENCE_CLAIM))
+		return "this node has no data, but a running member of its old cluster still knows it, so it "
+		       "founds no new cluster. Recover from that member, or stop it";
+	return f->unanswered;
 }
 
 bool formation_is_answered(const struct replica *r)
@@ -596,9 +529,9 @@ bool formation_is_answered(const struct replica *r)
 struct instant formation_deadline(const struct replica *r)
 {
 	const struct formation *f = r->formation;
-	bool waits =
-	    f->listed.members.count > 0 || f->wanted || (f->claimed != 0 && r->way != FORMATION_ETCD);
+	bool waits = f->listed.members.count > 0 || f->wanted ||
+		     (r->raft == NULL && r->way != FORMATION_ETCD && founding_claimant(r) != 0);
 	struct instant at = r->raft == NULL && r->barred == NULL && waits ? f->again : INSTANT_NEVER;
 
-	return f->awaited ? instant_least(at, r->barred != NULL ? r->now : f->listens_until) : at;
+	return f->awaited ? instant_least(at, r->barred != NULL ? r->now : founding_listens_until(r)) : at;
 }

@@ -2,6 +2,7 @@
 #define WORKER_REPLICA_MEMBERS_FORMATION_H
 
 #include "worker/replica/base/context.h"
+#include "worker/replica/members/founding.h"
 
 /*
  * The entry into a cluster, in which all ways of base/formation_state.h end, and the two simplest ways. A node alone listens for an
@@ -20,13 +21,8 @@ enum err formation_open(struct replica *r);
 /* Gives the node the way that it would have without [cluster] join. */
 void formation_allow_founding(struct replica *r);
 
-/* Call it when the node begins to take calls. It listens for [cluster] listen_first from then on. */
-void formation_listen(struct replica *r);
-bool formation_has_listened(const struct replica *r);
 /* Must a request of this kind wait in STAGE_ROUTE, because the node is alone and still listens? It is routed again afterwards. */
 bool formation_holds(struct replica *r, enum request_kind kind);
-/* The cluster that knows this node's id from lost data; 0: none has said so. */
-uint64_t formation_claimant(const struct replica *r);
 
 /* A write or a change of members needs a cluster. */
 void formation_want(struct replica *r);
@@ -36,8 +32,9 @@ void formation_compare(struct replica *r);
 void formation_tick(struct replica *r);
 struct instant formation_deadline(const struct replica *r);
 
-/* Forms a new cluster of these members, among them this node. */
-void formation_found(struct replica *r, const struct raft_member *founders, size_t count);
+/* Forms a new cluster of these members, among them this node, if the verdict allows it. */
+void formation_found(
+    struct replica *r, const struct raft_member *founders, size_t count, enum founders agreed);
 /* Tells a member without a cluster that it belongs to this node's. */
 void formation_adopt(struct replica *r, uint64_t incarnation);
 /* A node without a cluster has asked this member something, perhaps from an address that is not dialed. From now on it is, so

@@ -296,12 +296,13 @@ static void hear_while_comparing(struct replica *r, struct seed *s, const struct
 	struct join *j = r->join;
 
 	s->agrees = a->cluster == r->identity.cluster;
+	if (a->outcome == JOIN_OK)
+		other_clusters_found(
+		    r, etcd_words_of("[cluster] join").text, s->address, a->cluster, a->parent);
 	if (s->agrees) {
 		/* The answering node comes first, because its list of members may be as outdated as this node's. */
 		addresses_take_hints(r, &a->peer, 1);
 		addresses_take_hints(r, a->peers, a->count);
-	} else if (a->cluster != 0) {
-		other_clusters_found(r, s->address, a->cluster);
 	} else if (a->outcome == JOIN_DENIED) {
 		log_untold_cluster(s, a);
 	}

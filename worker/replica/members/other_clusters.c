@@ -2,8 +2,9 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
-#include "common/report/etcd_words.h"
+#include "common/crc.h"
 #include "common/report/log.h"
 #include "worker/replica/members/late_call.h"
 
@@ -15,7 +16,7 @@
 #define CALLS_MS 5000
 
 enum warning {
-	WARNING_JOIN, /* an address in [cluster] join belongs to another cluster */
+	WARNING_JOIN, /* an address in the options belongs to another cluster */
 	WARNING_MEMBER, /* a member's address does */
 	WARNING_CALLER, /* a node of another cluster takes this one for a member */
 };
@@ -28,6 +29,8 @@ struct warning_note {
 	char *text;
 	struct instant first, last; /* when the problem was first and last seen */
 	bool said;
+	uint32_t place; /* WARNING_JOIN: a checksum of the address */
+	bool is_sibling; /* both clusters have the same parent */
 };
 
 struct other_clusters {
@@ -108,19 +111,39 @@ static struct warning_note *find_warning(struct replica *r, enum warning kind, u
 }
 
 /* A cluster at a member's address has a warning of its own, which does not advise emptying this node first. */
-void other_clusters_found(struct replica *r, const char *address, uint64_t cluster)
+void other_clusters_found(
+    struct replica *r, const char *option, const char *address, uint64_t cluster, uint64_t parent)
 {
-	if (find_warning(r, WARNING_MEMBER, cluster) != NULL)
+	const bool is_sibling = parent != 0 && parent == r->parent;
+	const uint32_t place = crc32c(0, bytes_text(address));
+	struct warning_note *n;
+
+	for (n = r->other_clusters->warnings; n < r->other_clusters->warnings + WARNINGS_MAX; n++)
+		if (n->kind == WARNING_JOIN && n->place == place && n->cluster != cluster)
+			n->cluster = 0;
+	if (cluster == 0 || cluster == r->identity.cluster ||
+	    find_warning(r, WARNING_MEMBER, cluster) != NULL)
 		return;
 	warn_of(r, WARNING_JOIN, cluster, span_ms(0),
-	    xstrdup(etcd_words_printf(
-		"this node belongs to the cluster %016" PRIx64
-		", but the address %s in [cluster] join belongs to another cluster, %016" PRIx64
-		": if they were meant to be one cluster, stop this node, empty its data directory and "
-		"start it with --join (the data written to it is lost), or do that with the nodes of "
-		"the other; else remove that address from join",
-		r->identity.cluster, address, cluster)
-			.text));
+	    xasprintf("this node belongs to the cluster %016" PRIx64
+		      ", but the address %s in %s belongs to another cluster, %016" PRIx64
+		      ": if they were meant to be one cluster, stop this node, empty its data directory and "
+		      "start it with %s (the data written to it is lost), or do that with the nodes of "
+		      "the other; else remove that address from %s%s",
+		r->identity.cluster, address, option, cluster, join_flag(r),
+		strchr(option, ' ') != NULL ? strchr(option, ' ') + 1 : option,
+		is_sibling ? ". Both were restored from the same cluster, and each accepts writes" : ""));
+	n = find_note(r, WARNING_JOIN, cluster);
+	n->place = place;
+	n->is_sibling |= is_sibling;
+}
+
+const char *other_clusters_split_brain(const struct replica *r)
+{
+	for (size_t i = 0; i < WARNINGS_MAX; i++)
+		if (r->other_clusters->warnings[i].is_sibling && !is_over(r, &r->other_clusters->warnings[i]))
+			return r->other_clusters->warnings[i].text;
+	return "";
 }
 
 static bool leaves_no_majority(const struct raft_config *c, uint32_t voters)

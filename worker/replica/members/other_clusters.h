@@ -11,8 +11,11 @@
 void other_clusters_init(struct replica *r);
 void other_clusters_fini(struct replica *r);
 
-/* An address in [cluster] join belongs to this other cluster. */
-void other_clusters_found(struct replica *r, const char *address, uint64_t cluster);
+/* A node of `cluster` answers at an address in this option; 0: none does. `parent` is as in a hello. */
+void other_clusters_found(
+    struct replica *r, const char *option, const char *address, uint64_t cluster, uint64_t parent);
+/* The warning about a cluster with this one's parent, or ""; borrowed. */
+const char *other_clusters_split_brain(const struct replica *r);
 /* The far end of a connection belongs to another cluster. `dialed` is the address if this node dialed, otherwise
  * NULL. */
 void other_clusters_hello(struct replica *r, const struct peer_hello *hello, const struct bytes *dialed);

@@ -1,6 +1,7 @@
 #include "worker/replica/members/spare.h"
 
 #include "worker/replica/base/nodes.h"
+#include "worker/replica/base/repair_verdict.h"
 #include "worker/replica/members/listed_changes.h"
 
 /* Only the answer to a heartbeat that was sent after `since` counts. An earlier one may be from a node that is damaged by now. */
@@ -15,61 +16,76 @@ static bool is_sound_since(const struct replica *r, uint64_t incarnation, struct
 	       v.confirmed.ns > since.ns && !instant_passed(instant_add(v.confirmed, r->o.election), r->now);
 }
 
-/* A node that keeps its log forgets no vote and no entry. It needs only one voter with a trusted state, and may be needed to elect it. */
-static bool can_replace_state(const struct replica *r, const struct node *damaged)
+/* Does the log or the state contain this committed entry? */
+static bool has_committed_entry(const struct replica *r, struct raft_pos pos)
 {
-	return damaged->keeps_log && r->quarantined == NULL &&
-	       quorum_has(&raft_config(r->raft)->quorum, r->identity.incarnation);
+	const struct raft_view v = raft_view(r->raft);
+
+	return pos.index <= v.commit ||
+	       (pos.index <= v.last.index && raft_term_at(r->raft, pos.index) == pos.term);
 }
 
-/* Writes why the node at this place must not repair itself yet; nothing if it may. */
-static void object_to_repair(
-    const struct replica *r, const struct node *damaged, const struct raft_member *place, struct buf *why)
+static struct repair_facts gather_repair_facts(
+    const struct replica *r, const struct node *damaged, const struct raft_member *place)
 {
-	const struct voter_set *voters = &raft_config(r->raft)->quorum.incoming;
+	const struct raft_config *c = raft_config(r->raft);
 	const struct node *member = node_find(r, place->incarnation);
-	size_t sound = 0, needed = voters->count / 2 + 1;
+	struct repair_facts f = {
+		.keeps_log = damaged->keeps_log,
+		.is_member = !place->listing.unstarted && bytes_equal(place->id, bytes_text(damaged->id)) &&
+			     (damaged->stands_for == 0 || damaged->stands_for == place->incarnation),
+		.runs_twice = member != NULL && member->connected,
+		.role = raft_view(r->raft).leader == 0 ? JUDGE_HAS_NO_LEADER : JUDGE_FOLLOWS,
+		.is_trusted_voter = r->quarantined == NULL && quorum_has(&c->quorum, r->identity.incarnation),
+		.reaches_log = has_committed_entry(r, damaged->log_base),
+		.voters_change = c->quorum.outgoing.count > 0,
+		.voters = c->quorum.incoming.count,
+	};
 
-	for (size_t i = 0; i < voters->count; i++)
-		sound += voters->ids[i] != place->incarnation &&
-			 is_sound_since(r, voters->ids[i], damaged->damaged_since);
-	if (member != NULL && member->connected)
-		buf_append_text(why, "another process of this member is connected to the leader");
-	else if (can_replace_state(r, damaged))
-		return;
-	else if (raft_config(r->raft)->quorum.outgoing.count > 0)
-		buf_append_text(why, "the voters are just being changed");
-	else if (sound < needed)
-		buf_printf(why, "of %zu voters, %zu are available without it, and %zu are needed",
-		    (size_t)voters->count, sound, needed);
+	if (raft_confirmed(r->raft, r->now))
+		f.role = JUDGE_LEADS;
+	for (size_t i = 0; i < f.voters; i++)
+		f.sound_voters += c->quorum.incoming.ids[i] != place->incarnation &&
+				  is_sound_since(r, c->quorum.incoming.ids[i], damaged->damaged_since);
+	return f;
+}
+
+/* The last match is the later incarnation of a node that rejoins. Without peer URLs a member may have moved to another one's address. */
+static const struct raft_member *find_damaged_place(
+    const struct replica *r, const struct listed_members *all, const struct node *damaged)
+{
+	const struct raft_member *place = NULL;
+
+	for (const struct raft_member *m = all->list; m < all->list + all->count; m++)
+		if (raft_member_has_urls(m) ? node_at_member(r, m) == damaged
+					    : bytes_equal(m->id, bytes_text(damaged->id)))
+			place = m;
+	return place;
 }
 
 static void tell_damaged_node(struct replica *r, const struct node *damaged)
 {
 	const struct listed_members all = listed_members_of(raft_config(r->raft));
-	struct peer_spare verdict = { .cluster = r->identity.cluster };
-	const struct raft_member *place = NULL;
+	const struct raft_member *place = find_damaged_place(r, &all, damaged);
 	struct buf why = { 0 }, peers = { 0 };
+	enum repair_verdict verdict;
+	struct repair_facts facts;
 
-	for (const struct raft_member *m = all.list; m < all.list + all.count; m++)
-		if (raft_member_has_urls(m) && node_at_member(r, m) == damaged)
-			place = m;
 	if (place == NULL)
 		return;
-	if (!place->listing.unstarted && bytes_equal(place->id, bytes_text(damaged->id)))
-		verdict.incarnation = place->incarnation;
-	/* Only the leader knows for certain that a member was replaced. */
-	if (verdict.incarnation == 0 && !leads(r))
+	facts = gather_repair_facts(r, damaged, place);
+	if ((verdict = repair_verdict_of(&facts, &why)) == REPAIR_NO_VERDICT)
 		return;
-	object_to_repair(r, damaged, place, &why);
 	for (const struct raft_member *m = all.list; m < all.list + all.count; m++)
-		if (m != place && verdict.incarnation != 0 && why.size == 0)
+		if (m != place && verdict == REPAIR_GRANTED)
 			buf_printf(&peers, "%s%.*s", peers.size > 0 ? ", " : "", (int)m->peer.size,
 			    (const char *)m->peer.data);
-	verdict.objection = buf_bytes(&why);
-	verdict.peers = buf_bytes(&peers);
 	wire_put_u8(&r->frame, PEER_SPARE);
-	peer_spare_put(&r->frame, &verdict);
+	peer_spare_put(&r->frame, &(struct peer_spare){ .cluster = r->identity.cluster,
+				      .incarnation = verdict == REPAIR_NO_MEMBER ? 0 : place->incarnation,
+				      .objection = buf_bytes(&why),
+				      .peers = buf_bytes(&peers),
+				      .leaderless = facts.role != JUDGE_LEADS });
 	send_frame(r, damaged->incarnation);
 	buf_free(&why);
 	buf_free(&peers);
@@ -81,8 +97,6 @@ void spare_tick(struct replica *r)
 	size_t i = 0;
 
 	while ((n = node_next(r, &i)) != NULL)
-		if (n->damaged_since.ns != 0 && n->reachable &&
-		    (raft_confirmed(r->raft, r->now) ||
-			(raft_view(r->raft).leader == 0 && can_replace_state(r, n))))
+		if (n->damaged_since.ns != 0 && n->reachable)
 			tell_damaged_node(r, n);
 }

@@ -4,7 +4,7 @@
 #include "worker/replica/base/context.h"
 
 /*
- * Tells a damaged member with peer URLs whether the others can do without it (docs/decisions/0017).
+ * Tells a damaged member whether the others can do without it (base/repair_verdict.h).
  *
  * Such a node cannot open its replica. It only listens, and its hello says that it is damaged. The leader dials the member's
  * address in any case, and repeats its verdict there at each tick. No other caller gets one. If only the node's state is

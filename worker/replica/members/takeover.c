@@ -190,7 +190,7 @@ static enum err decide_and_save(struct replica *r, const struct raft_member *mem
 	for (size_t i = 0; (n = node_next(r, &i)) != NULL;)
 		if (has_report(r, n) && can_take_over_with(r, n))
 			reports[heard++] = n->report;
-	if (t->listens_first && !formation_has_listened(r))
+	if (t->listens_first && !founding_has_listened(r))
 		return ERR_OK;
 	if (t->listens_until.ns == 0)
 		t->listens_until = instant_add(r->now, LISTEN);

@@ -7,6 +7,7 @@
 #include "worker/replica/base/read_barrier.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"
+#include "worker/replica/requests/passing/relay.h"
 
 #define GRACE_DEFAULT_MS 10000
 #define QUESTIONS_IN_GRACE 10
@@ -421,6 +422,31 @@ struct bytes gate_believe(const struct replica *r, uint64_t from, struct bytes c
 	return (struct bytes){ NULL, 0 };
 }
 
+/* Is the client nobody else without it? An ended login comes only with steps for public leases. */
+static bool is_needless_credential(const struct replica *r, struct bytes credential)
+{
+	struct kv_caller caller;
+
+	return !is_enforced(r) || credential.data[0] == CREDENTIAL_ENDED_LOGIN ||
+	       (principals_identify(r->principals, credential, &caller) && caller.principal == 0);
+}
+
+bool gate_admits_remote(struct replica *r, struct pending *p)
+{
+	const bool is_needless = is_needless_credential(r, blob_bytes(p->unvouched));
+
+	/* This node may not know yet that access control is on, or that the certificate is linked. Earlier versions lack ERR_UNVOUCHED. */
+	if (!is_needless)
+		answer_error(r, p, ERR_FOREIGN, APPLIED_NO, err_text(ERR_UNVOUCHED));
+	else if (p->caught_up)
+		return true;
+	else if (can_catch_up(r) && !relay_is_due(r, p))
+		hold_at_gate(r, p);
+	else
+		answer_error(r, p, ERR_NOT_LEADER, APPLIED_NO, "");
+	return false;
+}
+
 /* The leader may have applied less than this node, and not know a new admin yet. */
 struct bytes gate_vouch(const struct replica *r, const struct pending *p)
 {
@@ -429,6 +455,11 @@ struct bytes gate_vouch(const struct replica *r, const struct pending *p)
 
 enum err gate_check_admin(struct replica *r, uint64_t from, struct bytes credential)
 {
-	return r->quarantined != NULL ? ERR_NOT_LEADER
-				      : gate_judge_admin(r, gate_believe(r, from, credential));
+	const struct bytes believed = gate_believe(r, from, credential);
+
+	if (r->quarantined != NULL)
+		return ERR_NOT_LEADER;
+	if (believed.size != credential.size && !is_needless_credential(r, credential))
+		return ERR_FOREIGN;
+	return gate_judge_admin(r, believed);
 }

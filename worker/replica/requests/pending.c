@@ -201,6 +201,7 @@ void pending_free(struct pendings *s, struct pending *p)
 	flow_account_unref(&s->accounts, p->account);
 	read_progress_drop(&p->progress);
 	blob_unref(p->data);
+	blob_unref(p->unvouched);
 	buf_clear(&p->credential);
 	TAILQ_INSERT_HEAD(&s->free, p, in_stage);
 }

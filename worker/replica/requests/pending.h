@@ -77,6 +77,8 @@ struct pending {
 	struct flow_account *account; /* of that flow; a reference */
 	uint32_t work_us; /* what the flow has been charged for it */
 	struct buf credential; /* empty: none */
+	struct blob *
+	    unvouched; /* a credential of `remote` that does not count (gate_admits_remote()); owned, or NULL */
 	struct kv_caller caller;
 	bool stranger; /* its token is unknown */
 	uint64_t identified_at; /* the version of the principals as of which these two are */

@@ -348,7 +348,7 @@ void on_image(struct replica *r, uint64_t from, const struct peer_image *m)
 	struct image_receiver *g = r->image_receiver;
 	struct raft_view v;
 
-	if (r->raft == NULL || r->removed != NULL)
+	if (!takes_part(r))
 		return;
 	v = raft_view(r->raft);
 	if (v.leader != from || v.term != m->term)
@@ -403,8 +403,9 @@ static void install_image(struct replica *r)
 	struct incoming *in = g->in;
 	const char *lie = lies_in_image(r, &in->image);
 
-	if (lie != NULL) {
-		lies_refuse(r, g->from, "IMAGE", lie);
+	if (lie != NULL || r->barred != NULL) {
+		if (lie != NULL)
+			lies_refuse(r, g->from, "IMAGE", lie);
 		refuse_image(r, g->from, g->number);
 		abandon_image(r);
 	} else if (raft_install(r->raft, &in->image, r->now)) {

@@ -12,6 +12,7 @@ import pytest
 
 from credentials import Authority, new_secret, with_certificate, with_https, with_secrets, write_private
 from ctl import Ctl, Relay, ready, wait_connected
+from firewall import closed_port
 from full_disk_test import metric, wait_full
 from small_disks import SEGMENT, fill, small_fixture  # pylint: disable=unused-import
 from nodes import ROOT, SANITIZED, free_port, wait_until
@@ -69,14 +70,7 @@ def test_healthy_then_one_down_then_the_majority(nodes):
 
 def test_one_peer_unreachable(nodes):
     ctl, c = without_n3(nodes)
-    # The table goes away with the process that owns it.
-    if subprocess.run(["nft", "list", "tables"], capture_output=True, check=False).returncode != 0:
-        pytest.skip("changing the firewall is not permitted")
-    port = c.peer.split(":")[1]
-    chain = f"type filter hook input priority 0; ip daddr 127.0.0.1 tcp dport {port} reject with tcp reset;"
-    with subprocess.Popen(["nft", "-i"], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL, bufsize=0) as firewall:
-        firewall.stdin.write(f"add table ip holdfast{port} {{ flags owner; chain c {{ {chain} }}; }}\n".encode())
-        wait_until(lambda: f"holdfast{port}" in subprocess.check_output(["nft", "list", "tables"], text=True))
+    with closed_port(c.peer.split(":")[1]):
         c.start()
         assert re.match(f"n3: runs, but .* cannot reach its peer port {c.peer}", first_finding(ctl))
 

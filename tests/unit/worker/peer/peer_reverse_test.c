@@ -99,21 +99,35 @@ static void both_nodes_must_want_it(void **state)
 	}
 }
 
-static void a_caller_cannot_stand_in_for_a_node_that_is_down(void **state)
+/* B claims an address of 127.0.0.0/24, at which nothing listens. */
+static void claim_closed_port(char last_digit)
 {
 	const struct sockaddr_in any = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
 	/* It has a port, so that no other test gets that, but it does not listen. */
 	const int deaf = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	const struct peer_options o = net_quick();
 
-	(void)state;
 	assert_int_equal(bind(deaf, (const struct sockaddr *)&any, sizeof(any)), 0);
 	open_both(true, true);
 	net_open_on(2, deaf, &o);
+	C->address[strlen("127.0.0.")] = last_digit;
 	B->hello.peer = bytes_text(C->address);
 	dial_each_other();
 	net_dial(A, C);
+}
+
+static void a_caller_cannot_stand_in_for_a_node_that_is_down(void **state)
+{
+	(void)state;
+	claim_closed_port('2');
 	assert_one_direction();
+}
+
+static void a_node_behind_a_closed_port_calls_from_its_own_host(void **state)
+{
+	(void)state;
+	claim_closed_port('1');
+	net_await(are_connected_both_ways);
 }
 
 static void a_caller_must_claim_the_address_that_fails(void **state)
@@ -235,6 +249,8 @@ static void a_caller_cannot_take_the_place_of_a_connection_that_is_up(void **sta
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test_setup_teardown(
+		    a_node_behind_a_closed_port_calls_from_its_own_host, net_setup, net_teardown),
 		cmocka_unit_test_setup_teardown(
 		    frames_go_both_ways_although_only_one_can_dial, net_setup, net_teardown),
 		cmocka_unit_test_setup_teardown(

@@ -247,7 +247,7 @@ void on_ask(struct replica *r, uint64_t from, const struct peer_ask *m)
 		lies_doubt(r, from, "ASK", "the sender does not read its answers");
 		return;
 	}
-	if (m->relayed != 0 && relay_is_outside(r)) {
+	if (m->relayed != 0 && !takes_part(r)) {
 		refuse_ask(r, a, m, ERR_NOT_LEADER, "is no member of the cluster either");
 		return;
 	}
@@ -257,6 +257,8 @@ void on_ask(struct replica *r, uint64_t from, const struct peer_ask *m)
 			refuse_ask(r, a, m, e, "is busy; repeat it later");
 		return;
 	}
+	if (q.credential.size != m->credential.size)
+		p->unvouched = blob_new(m->credential);
 	p->remote = from;
 	p->remote_start = a->start;
 	p->id = m->number;
@@ -286,6 +288,8 @@ static void answer_as_told(struct replica *r, struct pending *p, const struct pe
 		a.result = m->result;
 	} else {
 		a.error = m->error < ERR_COUNT ? m->error : ERR_INTERNAL;
+		if (m->error == ERR_FOREIGN && relay_is_outside(r))
+			a.error = ERR_UNVOUCHED;
 		a.applied = m->applied == APPLIED_NO ? APPLIED_NO : APPLIED_UNKNOWN;
 		a.revision = r->meta.revision;
 		a.text = m->text;

@@ -17,8 +17,10 @@ import etcd_proof_test
 import etcd_rights_test
 import etcd_words_test
 import launcher_test
+import lost_writes_test
 import quota_test
 import requests
+import restored_twice_test
 import scrub_test
 import shipper_test
 import shipping_credentials_test
@@ -190,6 +192,8 @@ def refuse_a_reload(nodes):
 AUDIT = doctor.test_audit_log_and_backups_that_cannot_be_written
 PROVOCATIONS = {
     "CERTIFICATE_EXPIRED": doctor.test_expired_certificate,
+    "LOST_WRITES": lambda nodes: lost_writes_test.lose_writes(nodes),
+    "SPLIT_BRAIN": restored_twice_test.restore_on_all,
     "WRONG_CLUSTER": meet_another_cluster,
     "STOPPED": doctor.test_wrong_cluster,
     "ETCD_CONTRADICTED": etcd_proof_test.test_a_member_that_contradicts_serves_with_a_problem,

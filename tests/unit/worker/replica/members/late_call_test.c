@@ -220,7 +220,7 @@ static void a_damaged_note_does_not_prevent_a_start(void **state)
 	struct alone *a = found_alone();
 
 	(void)state;
-	fake_disk_flip(a->disk, ALONE_NOTE, 9, 1);
+	fake_disk_flip(a->disk, data_name(DATA_ALONE), 9, 1);
 	alone_kill(a);
 	assert_int_equal(try_requests(a), ERR_OK);
 	alone_free(a);
@@ -232,7 +232,7 @@ static void a_failed_read_of_the_note_lifts_no_bar(void **state)
 
 	(void)state;
 	call_with(a, "n1=n1:1", "");
-	fake_disk_fail_reads(a->disk, ALONE_NOTE, 0, 2);
+	fake_disk_fail_reads(a->disk, data_name(DATA_ALONE), 0, 2);
 	assert_int_equal(alone_restart(a), ERR_IO);
 	alone_kill(a);
 	assert_int_not_equal(try_requests(a), ERR_OK);

@@ -248,6 +248,57 @@ static void a_member_is_found_at_each_of_its_urls(void **state)
 	assert_string_equal(next_verdict(a), "");
 }
 
+static void a_voter_that_is_behind_the_damaged_log_objects(void **state)
+{
+	struct alone *a = *state;
+	const struct raft_pos last = alone_view(a).last;
+	struct peer_hello hello = { .incarnation = STAND_IN,
+		.start = 1,
+		.id = bytes_text("n3"),
+		.peer = bytes_text("n3:1"),
+		.damaged = DAMAGE_STATE,
+		.base_term = last.term };
+
+	replica_on_lost(a->replica, 3, a->now);
+	alone_pass(a, 3 * (int64_t)ELECTION_MS);
+	for (hello.base_index = last.index; hello.base_index <= last.index + 1; hello.base_index++) {
+		struct peer_spare m = { 0 };
+
+		replica_on_hello(a->replica, &hello, &hello.peer, a->now);
+		alone_clear(a);
+		alone_pass(a, 2 * (int64_t)ELECTION_MS);
+		for (size_t i = 0; i < a->frame_count; i++) {
+			struct reader r = reader_of(blob_bytes(a->frames[i].bytes));
+
+			if (wire_get_u8(&r) == PEER_SPARE)
+				assert_true(peer_spare_get(&r, &m));
+		}
+		assert_true(m.leaderless);
+		assert_int_equal(m.objection.size > 0, hello.base_index > last.index);
+	}
+}
+
+static void a_member_without_peer_urls_gets_the_same_verdict(void **state)
+{
+	struct peer_hello hello = { .incarnation = STAND_IN,
+		.start = 1,
+		.id = bytes_text("n3"),
+		.peer = bytes_text("n3:1"),
+		.damaged = DAMAGE_ANY,
+		.stands_for = 4 };
+	struct alone *a;
+
+	alone_free(*state);
+	a = *state = alone_leader_of("n1=n1:1, n2=n2:1, n3=n3:1");
+	alone_hello(a, 2, replica_cluster(a->replica), false);
+	damage_n3(a, "n3");
+	assert_string_equal(next_verdict(a), NEEDED);
+	answer_heartbeat(a, await_heartbeat(a), false);
+	assert_string_equal(next_verdict(a), GRANTED);
+	replica_on_hello(a->replica, &hello, &hello.peer, a->now);
+	assert_string_equal(next_verdict(a), "0: ");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -263,6 +314,10 @@ int main(void)
 		cmocka_unit_test_setup_teardown(
 		    only_the_node_at_a_members_address_gets_a_verdict, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(a_member_is_found_at_each_of_its_urls, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+		    a_voter_that_is_behind_the_damaged_log_objects, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+		    a_member_without_peer_urls_gets_the_same_verdict, set_up, tear_down),
 	};
 
 	log_set_level(LOG_LEVEL_ERROR);

@@ -1,14 +1,18 @@
+#include <assert.h>
 #include <stdlib.h>
 
 #include "common/random.h"
 #include "worker/peer/channel.h"
-#include "worker/offline/peer_probe.h"
+#include "worker/peer/probe.h"
 
 struct probe_run {
 	struct loop *loop;
 	struct names *names;
 	struct channel_options channel;
 	size_t left; /* names and connections that are under way */
+	uint64_t incarnation; /* random, so that no member mistakes it for a node that it knows */
+	void (*done)(void *arg);
+	void *arg;
 };
 
 /* The lookup of a name, or a connection to one of its addresses. */
@@ -17,7 +21,7 @@ struct attempt {
 	struct peer_probe *to;
 };
 
-/* A hello without a cluster. With a random incarnation, no member can mistake it for a node that it knows. */
+/* A hello without a cluster, which changes nothing for the node that is asked. */
 static const struct peer_hello prober = {
 	.version_least = PEER_VERSION_LEAST,
 	.version_most = PEER_VERSION_MOST,
@@ -37,7 +41,7 @@ static struct attempt *begin_attempt(struct probe_run *r, struct peer_probe *to)
 static void end_attempt(struct attempt *a)
 {
 	if (--a->run->left == 0)
-		loop_stop(a->run->loop);
+		a->run->done(a->run->arg);
 	free(a);
 }
 
@@ -51,9 +55,7 @@ static void on_probe_connected(void *arg, struct channel *c)
 {
 	struct peer_hello hello = prober;
 
-	(void)arg;
-	hello.incarnation = (random_secret() >> 1) | 1;
-	hello.boot = random_secret();
+	hello.incarnation = hello.boot = ((struct attempt *)arg)->run->incarnation;
 	channel_greet(c, &hello);
 }
 
@@ -63,6 +65,7 @@ static void on_probe_hello(void *arg, struct channel *c, const struct peer_hello
 
 	to->greeted = true;
 	to->cluster = hello->cluster;
+	to->parent = hello->parent;
 	to->incarnation = hello->incarnation;
 	free(to->id);
 	to->id = bytes_dup_text(hello->id);
@@ -73,8 +76,9 @@ static void on_probe_over(void *arg, struct channel *c)
 {
 	struct attempt *a = arg;
 
-	/* Also if the handshake has failed: a member with another secret is alive all the same. */
-	a->to->connected |= channel_was_connected(c);
+	/* Also if the handshake has failed: a member with another secret is alive all the same. A proxy accepts
+	 * for a dead one too, but then hangs up. */
+	a->to->connected |= channel_was_connected(c) && !channel_was_hung_up(c);
 	if (!a->to->greeted)
 		set_reason(a->to, channel_reason(c));
 	channel_close(c);
@@ -99,21 +103,52 @@ static void on_found(void *arg, const struct addresses *found, const char *probl
 	end_attempt(a);
 }
 
+struct probe_run *peer_probe_open(struct loop *l, struct span timeout, void (*done)(void *arg), void *arg)
+{
+	struct probe_run *r = xmalloc(sizeof(*r));
+
+	*r = (struct probe_run){ .loop = l,
+		.names = names_new(l),
+		.channel = { .timeout = timeout, .handshakes = handshakes_new(l) },
+		.incarnation = (random_secret() >> 1) | 1,
+		.done = done,
+		.arg = arg };
+	return r;
+}
+
+void peer_probe_start(struct probe_run *r, const struct conf *c, struct peer_probe *list, size_t count)
+{
+	struct attempt *round;
+
+	assert(r->left == 0 && count > 0);
+	tls_unref(r->channel.tls);
+	r->channel.tls = tls_for_peers(c);
+	r->channel.source = address_of_ip(c->peer_source);
+	/* An answer may come at once, and must not end the round. */
+	round = begin_attempt(r, NULL);
+	for (size_t i = 0; i < count; i++)
+		names_ask(r->names, list[i].address, on_found, begin_attempt(r, &list[i]));
+	end_attempt(round);
+}
+
+static void stop_probe_loop(void *arg)
+{
+	loop_stop(arg);
+}
+
 void peer_probe_run(const struct conf *c, struct peer_probe *list, size_t count, struct span timeout)
 {
-	struct probe_run r = { .loop = loop_new(),
-		.channel = { .timeout = timeout, .tls = tls_for_peers(c) } };
+	struct loop *l = loop_new();
+	struct probe_run *r = peer_probe_open(l, timeout, stop_probe_loop, l);
 
-	r.channel.handshakes = handshakes_new(r.loop);
-	r.names = names_new(r.loop);
-	for (size_t i = 0; i < count; i++)
-		names_ask(r.names, list[i].address, on_found, begin_attempt(&r, &list[i]));
-	if (r.left > 0)
-		loop_run(r.loop);
-	handshakes_free(r.channel.handshakes);
-	tls_unref(r.channel.tls);
-	names_free(r.names);
-	loop_free(r.loop);
+	peer_probe_start(r, c, list, count);
+	if (r->left > 0)
+		loop_run(l);
+	handshakes_free(r->channel.handshakes);
+	tls_unref(r->channel.tls);
+	names_free(r->names);
+	loop_free(l);
+	free(r);
 }
 
 void peer_probe_free(struct peer_probe *list, size_t count)

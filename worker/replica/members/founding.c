@@ -1,0 +1,183 @@
+#include "worker/replica/members/founding.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "common/report/etcd_words.h"
+#include "common/report/log.h"
+#include "worker/replica/base/nodes.h"
+
+/* How long to listen for other nodes first. They dial a node that is down about once a second. */
+#define LISTEN_MS 1500
+/* A running member of etcd dials the others several times a second. */
+#define ETCD_CALL_COUNTS span_ms(3000)
+
+struct founding {
+	unsigned evidence;
+	uint64_t cluster; /* of the last evidence that named one */
+	char *other_list; /* explains EVIDENCE_OTHER_LIST */
+	struct instant listens_until;
+	struct instant adds_until; /* the cluster of the first claim may be just adding this node */
+};
+
+void founding_init(struct replica *r)
+{
+	r->founding = xcalloc(1, sizeof(*r->founding));
+}
+
+void founding_fini(struct replica *r)
+{
+	free(r->founding->other_list);
+}
+
+/* The start may have taken long, and nobody could call meanwhile. */
+void founding_listen(struct replica *r)
+{
+	const struct span length = r->o.listen_first.ns != 0 ? r->o.listen_first : span_ms(LISTEN_MS);
+	const struct instant now = instant_passed(r->now, lane_now(r)) ? lane_now(r) : r->now;
+
+	r->founding->listens_until = r->o.new_cluster ? r->now : instant_add(now, length);
+}
+
+struct instant founding_listens_until(const struct replica *r)
+{
+	return r->founding->listens_until;
+}
+
+bool founding_has_listened(const struct replica *r)
+{
+	return instant_passed(r->founding->listens_until, r->now);
+}
+
+static bool is_claimant_connected(const struct replica *r)
+{
+	const struct node *n;
+
+	for (size_t i = 0; (n = node_next(r, &i)) != NULL;)
+		if (n->connected && n->sends_for == r->founding->cluster)
+			return true;
+	return false;
+}
+
+/* Its hello names no cluster, as that of an empty node does. */
+static bool reaches_damaged_node(const struct replica *r)
+{
+	const struct node *n;
+
+	for (size_t i = 0; (n = node_next(r, &i)) != NULL;)
+		if (n->reachable && n->damaged_since.ns != 0)
+			return true;
+	return false;
+}
+
+static struct founding_facts gather_founding_facts(const struct replica *r, enum founders founders)
+{
+	const struct instant called = r->env.transport->etcd_called;
+	struct founding_facts f = {
+		.way = r->way,
+		.is_alone = r->founder_count <= 1,
+		.is_forced = r->o.new_cluster,
+		.has_listened = r->way == FORMATION_JOINING ? instant_passed(r->founding->adds_until, r->now)
+							    : founding_has_listened(r),
+		.evidence = r->founding->evidence,
+		.founders = founders,
+	};
+
+	if (called.ns != 0 && !instant_passed(instant_add(called, ETCD_CALL_COUNTS), r->now))
+		f.evidence |= EVIDENCE_ETCD_CALL;
+	if (reaches_damaged_node(r))
+		f.evidence |= EVIDENCE_MEMBER;
+	/* Several founders may be emptied one after the other, and the last one has claimed the others by then. */
+	if (!f.is_alone && !is_claimant_connected(r))
+		f.evidence &= ~(unsigned)EVIDENCE_CLAIM;
+	return f;
+}
+
+bool founding_has(const struct replica *r, unsigned evidence)
+{
+	const struct founding_facts f = gather_founding_facts(r, FOUNDERS_TOO_FEW);
+
+	return (founding_evidence_of(&f) & evidence) != 0;
+}
+
+uint64_t founding_claimant(const struct replica *r)
+{
+	return founding_has(r, EVIDENCE_CLAIM | EVIDENCE_ROLL) ? r->founding->cluster : 0;
+}
+
+static char *explain_lost_data(const struct replica *r, const char *why)
+{
+	const char *how = r->o.joins ? "it asks the others to add it"
+				     : "set [cluster] join to the HTTP addresses of the others, in place of "
+				       "[cluster] members, and restart it";
+
+	return xasprintf("this node has no data, and %s of the cluster %016" PRIx64
+			 "; it serves no keys until it has joined again: %s. Only if that cluster is given "
+			 "up, start it with --new-cluster",
+	    why, r->founding->cluster, etcd_words_of(how).text);
+}
+
+/* NULL if the verdict does not bar the node. */
+static char *explain_bar(const struct replica *r, enum founding_verdict verdict)
+{
+	switch (verdict) {
+	case FOUNDING_WAITS:
+	case FOUNDING_FOUNDS:
+	case FOUNDING_JOINS:
+		break;
+	case FOUNDING_HAS_LOST_DATA:
+		return explain_lost_data(r, "its id is that of a member");
+	case FOUNDING_IS_LEFT_OUT:
+		return explain_lost_data(r, "the other listed nodes are members");
+	case FOUNDING_HAS_OTHER_LIST:
+		return xstrdup(r->founding->other_list);
+	case FOUNDING_IS_UNPROTECTED:
+		return xstrdup(
+		    "this node takes no part in a new cluster without access control: give all listed nodes "
+		    "this version and its [access] first_admin, and start them on empty data directories");
+	}
+	return NULL;
+}
+
+enum founding_verdict founding_judge(struct replica *r, enum founders founders)
+{
+	const struct founding_facts facts = gather_founding_facts(r, founders);
+	const enum founding_verdict verdict = founding_verdict_of(&facts);
+
+	assert(r->barred == NULL || verdict != FOUNDING_FOUNDS);
+	if (r->barred != NULL || (r->barred = explain_bar(r, verdict)) == NULL)
+		return verdict;
+	assert(r->raft == NULL);
+	log_warnx("%s", r->barred);
+	/* The addresses in [cluster] join were down when this node looked for a cluster. join_tick() asks them again. */
+	if (r->o.joins && r->way != FORMATION_ETCD && verdict != FOUNDING_IS_UNPROTECTED)
+		r->way = FORMATION_JOINING;
+	return verdict;
+}
+
+void founding_record(struct replica *r, enum founding_evidence evidence, uint64_t cluster)
+{
+	struct founding *f = r->founding;
+
+	if (f->cluster == 0)
+		f->adds_until = instant_add(r->now, span_ms(LISTEN_MS));
+	/* A forgotten member must not lead this node away from a cluster that has a leader. */
+	if (cluster != 0 && (evidence != EVIDENCE_CLAIM || founding_claimant(r) == 0))
+		f->cluster = cluster;
+	f->evidence |= evidence;
+	founding_judge(r, FOUNDERS_TOO_FEW);
+}
+
+void founding_record_other_list(struct replica *r, const char *explanation)
+{
+	free(r->founding->other_list);
+	r->founding->other_list = xstrdup(explanation);
+	founding_record(r, EVIDENCE_OTHER_LIST, 0);
+}
+
+void founding_observe(struct replica *r, enum founding_evidence evidence, bool holds)
+{
+	assert(evidence == EVIDENCE_MEMBER || evidence == EVIDENCE_LISTS_DIFFER);
+	r->founding->evidence = (r->founding->evidence & ~(unsigned)evidence) | (holds ? evidence : 0);
+}
