@@ -390,7 +390,7 @@ endif
 BEGAN := $(shell date +%s)
 .PHONY: $(TIERS)
 check: ## the basic tests, in five minutes and without root
-ci: ## what .ci/run runs after those: crashes, sanitizers, nemeses, linters and most system tests; takes root
+ci: ## what .ci/run runs after `make check`: crashes, sanitizers, nemeses, linters and most system tests; takes root
 full: ## every test with a fixed seed, the packages, the release and real clients; resumes where it stopped; takes root
 $(TIERS): | packages-test $(OTHER_GOALS)
 	@set -f; FILES= exec tests/run --build --tier $@ --began $(BEGAN) $(ONLY)

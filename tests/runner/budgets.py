@@ -42,7 +42,7 @@ def judge(tier, jobs, table):
     lines = [f"the tier {tier} takes {used:,.0f} of its {budget:,.0f} CPU seconds"]
     if unknown := [title for title in own if title not in table]:
         shown = ", ".join(unknown[:5]) + (f" and {len(unknown) - 5} more" if len(unknown) > 5 else "")
-        lines.append(f"That leaves out {shown}. Run them, and then `tests/run --record`.")
+        lines.append(f"No time is recorded for {shown}. Run them, and then `tests/run --record`.")
     if used > budget and tier == FULL:
         lines.append("There is no longer tier. Make jobs cheaper, or raise the budget in tests/runner/budgets.py and in the documents.")
     elif used > budget:

@@ -1,5 +1,6 @@
 """Chooses jobs: those of a tier, those that selectors name, or those of `make quick`."""
 
+import difflib
 import catalog
 from catalog import KINDS, SANITIZED, SMOKE
 from job import CHECK, CI, FULL, TIERS
@@ -30,7 +31,9 @@ def named_by(selector):
         raise LookupError(f"no such kind of test: {kind} (there are: {' '.join(KINDS)}; a folder needs a slash)")
     jobs = [job for job in every if any(catalog.is_named(name or "*", own, job.folder) for own in (job.name, short_name(job)))]
     if not jobs:
-        raise LookupError(f"{selector} names no job; `tests/run --list` names them all")
+        close = difflib.get_close_matches(selector, [job.title for job in every], 3)
+        hint = f"did you mean {' or '.join(close)}? " if close else ""
+        raise LookupError(f"{selector} names no job; {hint}`tests/run --list` names them all")
     return jobs
 
 

@@ -10,7 +10,7 @@
 
 #define PROBE_MS 3000
 #define PAUSE_LEAST_MS 1000
-#define PAUSE_WARNING_MS 5000 /* so that a warning ends soon after its cause */
+#define PAUSE_WARNING_MS 2000 /* so that a warning ends soon after its cause */
 #define PAUSE_MOST_MS 30000
 
 struct listed_nodes {
@@ -54,13 +54,12 @@ static bool has_member_at(const struct raft_config *c, const char *address)
 static void on_listed_nodes_due(void *arg)
 {
 	struct listed_nodes *l = arg;
-	const bool was_probing = l->probe_count > 0;
 
 	l->probe_count = 0;
 	for (size_t i = 0; i < l->count && replica_is_established(l->replica); i++)
 		if (!has_member_at(raft_config(replica_raft(l->replica)), l->addresses[i]))
 			l->probes[l->probe_count++] = (struct peer_probe){ .address = l->addresses[i] };
-		else if (was_probing)
+		else if (l->run != NULL)
 			replica_on_listed_node(l->replica, l->addresses[i], 0, 0, loop_now(l->worker->loop));
 	if (l->probe_count == 0) {
 		on_listed_probes(l);

@@ -130,7 +130,9 @@ void other_clusters_found(
 		      ": if they were meant to be one cluster, stop this node, empty its data directory and "
 		      "start it with %s (the data written to it is lost), or do that with the nodes of "
 		      "the other; else remove that address from %s%s",
-		r->identity.cluster, address, option, cluster, join_flag(r),
+		r->identity.cluster, address, option, cluster,
+		r->o.peer_urls[0] != '\0' ? "--initial-cluster-state=existing, after etcdctl member add"
+					  : join_flag(r),
 		strchr(option, ' ') != NULL ? strchr(option, ' ') + 1 : option,
 		is_sibling ? ". Both were restored from the same cluster, and each accepts writes" : ""));
 	n = find_note(r, WARNING_JOIN, cluster);

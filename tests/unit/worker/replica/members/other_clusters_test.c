@@ -78,7 +78,7 @@ static void warning_about_join_stays_until_it_is_no_longer_true(void **state)
 
 	(void)state;
 	for (int i = 0; i < 5; i++) {
-		other_clusters_found(a->replica, "10.0.0.1:8080", OTHER_CLUSTER);
+		other_clusters_found(a->replica, "[cluster] join", "10.0.0.1:8080", OTHER_CLUSTER, 0);
 		alone_pass(a, 60000);
 		assert_non_null(strstr(alone_warnings(a), "the address 10.0.0.1:8080 in [cluster] join"));
 	}
@@ -94,9 +94,9 @@ static void lost_member_at_an_address_of_join_is_warned_of_once(void **state)
 	struct alone *a = alone_follower_of(LIST, 2);
 
 	(void)state;
-	other_clusters_found(a->replica, "n3:2", OTHER_CLUSTER);
+	other_clusters_found(a->replica, "[cluster] join", "n3:2", OTHER_CLUSTER, 0);
 	meet_stranger(a, "n3", "n3:1");
-	other_clusters_found(a->replica, "n3:2", OTHER_CLUSTER);
+	other_clusters_found(a->replica, "[cluster] join", "n3:2", OTHER_CLUSTER, 0);
 	assert_non_null(strstr(alone_warnings(a), "its member n3"));
 	assert_null(strstr(alone_warnings(a), "[cluster] join"));
 	alone_pass(a, 31000);
@@ -110,8 +110,8 @@ static void every_other_cluster_is_warned_of(void **state)
 	struct alone *a = alone_follower_of(LIST, 2);
 
 	(void)state;
-	other_clusters_found(a->replica, "10.0.0.1:8080", OTHER_CLUSTER);
-	other_clusters_found(a->replica, "10.0.0.2:8080", OTHER_CLUSTER + 1);
+	other_clusters_found(a->replica, "[cluster] join", "10.0.0.1:8080", OTHER_CLUSTER, 0);
+	other_clusters_found(a->replica, "[cluster] join", "10.0.0.2:8080", OTHER_CLUSTER + 1, 0);
 	assert_non_null(strstr(alone_warnings(a), "the address 10.0.0.1:8080 in [cluster] join"));
 	assert_non_null(strstr(alone_warnings(a), "the address 10.0.0.2:8080 in [cluster] join"));
 	alone_free(a);
