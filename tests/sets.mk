@@ -24,7 +24,7 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c $(WORDED),$(1)),commo
 @json_string = @text @escape common/text/json_string.c
 @addr = @escape common/net/addr.c common/net/addr_input.c common/text/quantity.c common/text/encoding.c common/err.c
 @conf = @addr @log common/conf/conf.c common/conf/conf_type.c common/conf/conf_type_word.c common/text/ini_file.c common/wire.c
-@conf_file = @conf @wire common/conf/conf_file.c common/conf/conf_input.c common/conf/conf_complete.c \
+@conf_file = @conf @disk @wire common/conf/conf_file.c common/conf/conf_input.c common/conf/conf_complete.c \
 	common/os/cgroup.c common/os/home.c common/os/memory.c common/os/processors.c
 @loop = common/os/loop.c common/os/polling.c common/report/log.c common/clock.c common/mem.c -levent_core
 @lanes = @loop common/os/lane.c common/os/lane_thread.c common/os/deputy.c common/os/thread.c
@@ -45,7 +45,7 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c $(WORDED),$(1)),commo
 @identity = @disk @wire $(patsubst %,worker/replica/datadir/%.c,identity checked_file) common/os/random_secret.c common/report/log.c
 @new_cluster = @identity @kv worker/replica/datadir/new_cluster.c worker/replica/datadir/cluster_notes.c worker/log/ worker/raft/config.c worker/raft/entry.c common/random.c
 # Without the log of messages, which some tests keep in memory (tests/unit/kept_log.c).
-@replica = @kv @addr worker/replica/ worker/raft/ worker/log/ worker/tls/digest.c common/ipc/member.c \
+@replica = @kv @addr common/format/data_dir.c worker/replica/ worker/raft/ worker/log/ worker/tls/digest.c common/ipc/member.c \
 	common/os/ballast.c common/os/disk.c common/os/lane.c common/os/random_secret.c common/os/sync_queue.c \
 	@limit_lines common/report/metric.c common/report/status.c \
 	common/clock.c common/err.c common/fair_queue.c common/random.c

@@ -1,6 +1,7 @@
 """Chooses jobs: those of a tier, those that selectors name, or those of `make quick`."""
 
 import difflib
+
 import catalog
 from catalog import KINDS, SANITIZED, SMOKE
 from job import CHECK, CI, FULL, TIERS

@@ -67,13 +67,15 @@ static size_t list_others(
  * accepts connections without a hello may be a member whose process is stopped. */
 static bool still_lives(const struct recovery *r, const struct peer_probe *x)
 {
-	return x->greeted ? x->cluster == r->identity.cluster : x->connected;
+	return x->greeted ? x->cluster == r->identity.cluster || x->is_damaged : x->connected;
 }
 
 static void show_answer(const struct recovery *r, const struct raft_member *m, const struct peer_probe *x)
 {
 	printf("  %.*s at %s: ", (int)m->id.size, (const char *)m->id.data, x->address);
-	if (still_lives(r, x))
+	if (x->is_damaged)
+		printf("ANSWERS; it is damaged, but may have newer data than this node\n");
+	else if (still_lives(r, x))
 		printf(x->greeted ? "ANSWERS\n" : "SOMETHING ANSWERS (%s)\n", x->why != NULL ? x->why : "");
 	else if (x->greeted && x->cluster == 0)
 		printf("now a node %s without a cluster; the old member is gone\n", x->id);

@@ -65,6 +65,7 @@ static void on_probe_hello(void *arg, struct channel *c, const struct peer_hello
 
 	to->greeted = true;
 	to->cluster = hello->cluster;
+	to->is_damaged = hello->damaged != DAMAGE_NONE;
 	to->parent = hello->parent;
 	to->incarnation = hello->incarnation;
 	free(to->id);

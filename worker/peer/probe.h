@@ -12,6 +12,7 @@ struct peer_probe {
 	bool connected; /* something accepts connections there, and does not just hang up */
 	bool greeted; /* it is a node. From its hello: */
 	uint64_t cluster, parent, incarnation;
+	bool is_damaged; /* and waits for its repair; it names no cluster then */
 	char *id; /* NULL: not known */
 	char *why; /* why it was not reached; NULL: no reason known */
 };

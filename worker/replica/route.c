@@ -138,7 +138,7 @@ static void route_one(struct replica *r, struct pending *p, const struct raft_vi
 		answer_error(r, p, ERR_FOREIGN, APPLIED_NO, r->barred);
 		return;
 	}
-	if (p->unvouched != NULL && !gate_admits_remote(r, p))
+	if (p->unvouched != NULL && !gate_admits_remote(r, p, relay_is_due(r, p)))
 		return;
 	if (!relay_is_due(r, p) && !gate_passes(r, p))
 		return;

@@ -177,6 +177,7 @@ void nodes_learn(struct replica *r, const struct peer_hello *hello, const struct
 	n->log_base = (struct raft_pos){ hello->base_term, hello->base_index };
 	n->stands_for = hello->stands_for;
 	n->keeps_disputes = hello->keeps_disputes != 0;
+	n->refuses_unvouched = hello->refuses_unvouched != 0;
 	n->takes_vitals = hello->takes_vitals != 0;
 	set_node_text(&n->id, hello->id);
 	set_node_text(&n->peer, hello->peer);

@@ -23,7 +23,9 @@ struct node {
 	char *dialed; /* the address at which this node dialed it; NULL: not dialed */
 	char *dialed_me; /* the address at which it says it dialed this node; NULL: not said */
 	uint64_t visits; /* the cluster to which it passes its requests without being a member; 0: none */
-	bool keeps_disputes, takes_vitals; /* as in its hello */
+	bool keeps_disputes, takes_vitals, refuses_unvouched; /* as in its hello */
+	bool
+	    has_called_roll; /* it has dialed this node as a leader that has it on its roll (members/formation.c) */
 	bool has_login_key; /* members/login_key.c */
 	bool removed; /* it knows that it is no longer a member */
 	bool reachable; /* the connection that this node dialed is open */

@@ -180,8 +180,10 @@ static void claim(struct replica *r, const struct peer_hello *hello)
 void formation_hello(struct replica *r, const struct peer_hello *hello, const struct bytes *dialed)
 {
 	nodes_learn(r, hello, dialed);
-	if (dialed == NULL)
+	if (dialed == NULL) {
 		r->peers_due = true;
+		node_find(r, hello->incarnation)->has_called_roll = late_call_names_me(r, hello);
+	}
 	if (removal_is_gone(r, hello->incarnation))
 		removal_tell(r, hello->incarnation);
 	else if (dialed != NULL && hello->cluster == 0)

@@ -50,6 +50,7 @@ static void say_hello(struct replica *r)
 		.founds = r->o.initial.is_generic ? 0 : r->founds,
 		.tells_spare = TELLS_SPARE_TO_ALL,
 		.parent = r->parent,
+		.refuses_unvouched = 1,
 		.keeps_disputes = 1,
 		.takes_vitals = r->env.vitals != NULL,
 		.listed_cluster = r->raft != NULL ? raft_config(r->raft)->cluster_id : 0,

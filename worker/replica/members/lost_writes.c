@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "common/report/log.h"
+#include "worker/replica/base/nodes.h"
 #include "worker/replica/base/work.h"
 #include "worker/replica/datadir/cluster_notes.h"
 #include "worker/replica/requests/request.h"
@@ -47,9 +48,17 @@ static void free_lost_writes_note(struct replica *r, struct work *work)
 static const struct work_kind lost_writes_kind = { run_lost_writes_note, NULL, free_lost_writes_note,
 	PART_LOG, "the log" };
 
+/* This node can never learn of a member that was added after the logs had parted. */
+static bool may_lead_cluster(const struct replica *r, uint64_t from)
+{
+	const struct node *n = node_find(r, from);
+
+	return is_known_member(r, from) || (n != NULL && n->has_called_roll);
+}
+
 void lost_writes_hear(struct replica *r, uint64_t from, uint64_t term, const char *lie)
 {
-	if (strcmp(lie, RAFT_CONTRADICTION) != 0 || !takes_part(r) || !is_known_member(r, from) ||
+	if (strcmp(lie, RAFT_CONTRADICTION) != 0 || !takes_part(r) || !may_lead_cluster(r, from) ||
 	    term < raft_view(r->raft).term || raft_find_leader_lie(r->raft, from, term) != NULL)
 		return;
 	raft_withdraw(r->raft, r->now);

@@ -7,7 +7,6 @@
 #include "worker/replica/base/read_barrier.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"
-#include "worker/replica/requests/passing/relay.h"
 
 #define GRACE_DEFAULT_MS 10000
 #define QUESTIONS_IN_GRACE 10
@@ -431,7 +430,13 @@ static bool is_needless_credential(const struct replica *r, struct bytes credent
 	       (principals_identify(r->principals, credential, &caller) && caller.principal == 0);
 }
 
-bool gate_admits_remote(struct replica *r, struct pending *p)
+bool gate_needs_vouching(const struct replica *r, struct bytes credential)
+{
+	return credential.size > 0 && credential.data[0] != CREDENTIAL_TOKEN &&
+	       !is_needless_credential(r, credential);
+}
+
+bool gate_admits_remote(struct replica *r, struct pending *p, bool relays)
 {
 	const bool is_needless = is_needless_credential(r, blob_bytes(p->unvouched));
 
@@ -440,7 +445,7 @@ bool gate_admits_remote(struct replica *r, struct pending *p)
 		answer_error(r, p, ERR_FOREIGN, APPLIED_NO, err_text(ERR_UNVOUCHED));
 	else if (p->caught_up)
 		return true;
-	else if (can_catch_up(r) && !relay_is_due(r, p))
+	else if (can_catch_up(r) && !relays)
 		hold_at_gate(r, p);
 	else
 		answer_error(r, p, ERR_NOT_LEADER, APPLIED_NO, "");

@@ -113,11 +113,12 @@ static void golden_bytes(void **state)
 		19, 0, 0, 0, 0, 0, 0, 0, /* stands_for */
 		20, 0, 0, 0, 0, 0, 0, 0, 21, 0, 0, 0, 0, 0, 0, 0, /* base */
 		22, 0, 0, 0, 0, 0, 0, 0, /* parent */
+		1, /* refuses_unvouched */
 	};
 	struct peer_hello h = { 1, 2, 3, 4, 5, 6, 7, 8, bytes_text("n1"), bytes_text("h:1"),
 		bytes_text("http"), bytes_text("1.0"), bytes_text("n1=h:1"), 9, 1, 10, bytes_text("g:2"), 11,
 		12, 13, 14, 15, 16, bytes_text("p"), bytes_text("c"), 17, 1, 1, 1, 0, 18, 1,
-		bytes_text("roll"), 1, 19, 20, 21, 22 };
+		bytes_text("roll"), 1, 19, 20, 21, 22, 1 };
 	struct buf b = { 0 };
 
 	(void)state;

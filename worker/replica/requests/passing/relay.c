@@ -3,6 +3,8 @@
 #include "worker/replica/base/feature_level.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/base/space.h"
+#include "worker/replica/requests/answer.h"
+#include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/passing/forward.h"
 #include "worker/replica/requests/passing/lag.h"
 #include "worker/replica/requests/writes/proposal.h"
@@ -58,6 +60,10 @@ void relay_route(struct replica *r, struct pending *p, const struct raft_view *v
 
 	if (level_is_beyond(r, whom, p->needs))
 		refuse_for_level(r, p);
+	else if (whom != 0 && relay_is_outside(r) && !node_find(r, whom)->refuses_unvouched &&
+		 gate_needs_vouching(r, buf_bytes(&p->credential)))
+		answer_error(r, p, ERR_UNVOUCHED,
+		    p->kind == REQUEST_CHANGE && p->term != 0 ? APPLIED_UNKNOWN : APPLIED_NO, "");
 	else if (whom != 0)
 		forward_whole(r, p, whom, LEVEL_LINEARIZABLE, true);
 	else

@@ -10,6 +10,7 @@ import requests
 from ctl import Ctl, ready
 from launched import launch_cluster
 from nodes import PATIENCE, wait_until
+from offline import offline
 from repair_test import DAMAGED, PAGE, is_back, put, segments, spoil_head
 from under_load import leader_of, status, wait_equal, wait_ready
 
@@ -45,7 +46,11 @@ def test_the_only_recent_state_is_not_given_up(nodes, mode):
     b.stop()
     a.kill_all()
     spoil_head(files(b, "state/state.db")[0])
-    c.launch(), b.launch()
+    b.launch().wait_log("asking the others")
+    if mode == "holdfastd":
+        code, said = offline(c, "--recover-alone", "--yes")
+        assert code != 0 and "it is damaged, but may have newer data" in said
+    c.launch()
     wait_until(lambda: b.process.poll() is not None or files(b, "*damaged-*"), "its verdict", 3 * PATIENCE)
     assert not files(b, "*damaged-*") and "its state has writes that the available voters lack" in b.log()
     assert b.wait_exit() == DAMAGED or mode == "etcd"

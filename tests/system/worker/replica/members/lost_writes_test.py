@@ -14,7 +14,7 @@ from under_load import is_ready, leader_of, status, wait_equal
 LOST = "holds acknowledged writes that the cluster has lost"
 
 
-def lose_writes(nodes, shared=0, lost=20, later=1, size=1, **options):
+def lose_writes(nodes, shared=0, lost=20, later=1, size=1, grows=False, **options):
     """n1 has k=new, and the cluster k=newest. The numbers count writes. Returns a Ctl."""
     ctl, a, b, c = ready(nodes, 3, **options)
     assert all(put(a, "shared", b"s" * 60000).ok for _ in range(shared))
@@ -39,12 +39,17 @@ def lose_writes(nodes, shared=0, lost=20, later=1, size=1, **options):
         others("transfer")
     for _ in range(later):
         wait_until(lambda: put(b, "k", "newest").ok, "a write")
+    if grows:
+        d = nodes.node("n4", join=b.http).start()
+        wait_until(lambda: [m["role"] for m in status(d)["members"]] == ["voter"] * 4, "a new voter")
+        others("transfer n4")
     a.start()
     return ctl
 
 
-@pytest.mark.parametrize("how", [{}, {"later": 50}, {"shared": 30}, {"size": 60000, "log_segment": "64KiB", "log_budget": "256KiB"}],
-                         ids=["a shorter log", "a longer log", "a long common past", "a compacted log"])
+@pytest.mark.parametrize("how", [{}, {"later": 50}, {"shared": 30}, {"grows": True},
+                                 {"size": 60000, "log_segment": "64KiB", "log_budget": "256KiB"}],
+                         ids=["a shorter log", "a longer log", "a long common past", "an unknown leader", "a compacted log"])
 def test_it_notices_without_a_request(nodes, how):
     lose_writes(nodes, **how)
     a = nodes.all[0]

@@ -149,7 +149,7 @@ static void only_a_leader_bars_a_node_whose_list_was_changed(void **state)
 	alone_free(a);
 }
 
-static void only_a_leader_keeps_several_empty_founders_from_founding(void **state)
+static void only_a_leader_keeps_several_empty_founders_from_founding_for_good(void **state)
 {
 	(void)state;
 	for (int leads = 0; leads < 2; leads++) {
@@ -162,9 +162,30 @@ static void only_a_leader_keeps_several_empty_founders_from_founding(void **stat
 		alone_hello(a, 2, 0, true);
 		alone_hello(a, 3, 0, true);
 		pass_seconds(a, 1);
+		assert_null(replica_raft(a->replica));
+		assert_non_null(strstr(alone_problem(a), "this node has no data"));
+		replica_on_lost(a->replica, CALLER, a->now);
+		pass_seconds(a, 1);
 		assert_int_equal(replica_raft(a->replica) == NULL, leads);
 		alone_free(a);
 	}
+}
+
+static void a_damaged_member_is_no_empty_founder(void **state)
+{
+	const struct peer_hello hello = { .incarnation = 3,
+		.start = 1,
+		.id = bytes_text("n3"),
+		.peer = bytes_text("n3:1"),
+		.damaged = DAMAGE_STATE };
+	struct alone *a = alone_new(THREE);
+
+	(void)state;
+	alone_hello(a, 2, 0, true);
+	replica_on_hello(a->replica, &hello, &hello.peer, a->now);
+	pass_seconds(a, 1);
+	assert_null(replica_raft(a->replica));
+	alone_free(a);
 }
 
 static void a_late_call_stops_the_node_until_it_is_confirmed(void **state)
@@ -343,11 +364,12 @@ static void only_a_leader_that_others_confirm_has_a_roll(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_damaged_member_is_no_empty_founder),
 		cmocka_unit_test(nothing_is_served_while_the_node_listens),
 		cmocka_unit_test(a_restart_does_not_listen),
 		cmocka_unit_test(a_claim_bars_at_once),
 		cmocka_unit_test(only_a_leader_bars_a_node_whose_list_was_changed),
-		cmocka_unit_test(only_a_leader_keeps_several_empty_founders_from_founding),
+		cmocka_unit_test(only_a_leader_keeps_several_empty_founders_from_founding_for_good),
 		cmocka_unit_test(a_late_call_stops_the_node_until_it_is_confirmed),
 		cmocka_unit_test(a_call_for_another_node_stops_nothing),
 		cmocka_unit_test(a_cluster_without_its_own_note_is_not_stopped),

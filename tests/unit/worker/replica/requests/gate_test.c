@@ -250,7 +250,7 @@ static void only_a_member_can_vouch_for_an_admin(void **state)
 	switch_on();
 	assert_int_equal(gate_check_admin(a->replica, 3, CREDENTIAL_OF_NODE), ERR_OK);
 	assert_int_equal(gate_check_admin(a->replica, 3, credential_of("")), ERR_UNAUTHENTICATED);
-	assert_int_equal(gate_check_admin(a->replica, 9, CREDENTIAL_OF_NODE), ERR_UNAUTHENTICATED);
+	assert_int_equal(gate_check_admin(a->replica, 9, CREDENTIAL_OF_NODE), ERR_FOREIGN);
 	assert_int_equal(gate_check_admin(a->replica, 9, credential_of("root")), ERR_OK);
 }
 

@@ -66,6 +66,7 @@ static void follow(struct alone *a)
 {
 	alone_raft(
 	    a, &(struct raft_message){ .type = RAFT_HEARTBEAT, .from = 2, .term = alone_view(a).term + 1 });
+	alone_append(a, 2, alone_view(a).term, alone_view(a).last, 1);
 	alone_clear(a);
 }
 
@@ -90,10 +91,11 @@ static void confirm_read(struct alone *a, uint64_t index)
 static void the_present_needs_a_majority_and_all_entries_that_the_leader_has_dated(void **state)
 {
 	struct alone *a = *state;
-	const uint64_t applied = a->replica->meta.applied_index;
 	struct ipc_duty duty;
+	uint64_t applied;
 
 	follow(a);
+	applied = a->replica->meta.applied_index;
 	want_present(a);
 	hear_clock(a, 3, (struct peer_clock){ 9000, applied });
 	hear_clock(a, 2, (struct peer_clock){ 5000, applied + 1 });

@@ -1,10 +1,11 @@
-"""A damaged node repairs itself in a half upgraded cluster, whichever version it and the leader run."""
+"""Repairs and removed nodes in a half upgraded cluster."""
 
 import glob
 
 import pytest
 
 from either import by_etcd, by_holdfastd, request, requires, wait_for
+from etcd_users import enable_auth
 from verdict import unless
 
 
@@ -35,3 +36,16 @@ def test_a_repair_between_versions(old, new, verdict, form, damaged_is_new):
             title = f"{'a new' if damaged_is_new else 'an old'} node under {'an old' if leader is stays else 'a new'} leader"
             verdict.probe(f"stored: {title} repairs {part}, {form.__name__}",
                           unless(files("*damaged-*") != before and damaged.get("/v1/kv/first?level=stale")[0] == 200, damaged.log()))
+
+
+def test_a_removed_node_passes_no_login_to_an_old_member(old, new, verdict):
+    requires(old.complete)
+    first, _, removed = by_holdfastd(old, 3)
+    removed.stop()
+    removed.start(new).ready()
+    login = {"Authorization": "Bearer " + enable_auth(first).headers["Authorization"]}
+    removed.wait_answer("/v1/kv/first", login)
+    first.json("DELETE", "/v1/members/n3", None, login)
+    removed.wait_log("this node was removed")
+    statuses = {removed.get("/v1/kv/first", login)[0] for _ in range(4)}
+    verdict.probe("stored: a removed node beside old members answers a login with 503", unless(statuses == {503}, str(statuses)))
