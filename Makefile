@@ -548,7 +548,7 @@ release-check: | packages-nspawn ## tries what `make release` has written; T=nam
 	@/usr/bin/python3 -B -m pytest -v -s -p no:cacheprovider tests/release/$(or $(T),*)_test.py
 
 .PHONY: deb-check
-deb-check: deb-check-needs ## the packages of the last commit in a clean Debian; T=build|etcd|install|upgrade for a part; FROM=commit upgrades from that too; takes root and the network
+deb-check: deb-check-needs ## the packages of the last commit in a clean Debian; T=build|etcd|install|upgrade for a part; FROM=commit upgrades from that instead of the newest release; takes root and the network
 	@/usr/bin/python3 -B -m pytest -v -s -p no:cacheprovider tests/deb/$(or $(T),*)_test.py
 
 .PHONY: site

@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""tests/deb/packages.py: builds the packages of HEAD, $FROM and 0.2.0 in a clean Debian, unless they are there.
+"""tests/deb/packages.py: builds the packages of HEAD, $FROM (the newest release) and 0.2.0 in a clean Debian, unless they are there.
 
 build/deb-check keeps what is made. Remove it to begin with a new debootstrap.
 
@@ -13,6 +13,7 @@ import functools
 import os
 import pathlib
 import re
+import runpy
 import shutil
 import subprocess
 import sys
@@ -26,7 +27,7 @@ from nodes import BUILD, ROOT  # noqa: E402
 PLACE = pathlib.Path(BUILD, "deb-check")
 DEBS = PLACE / "debs"
 FIRST_RELEASE = "95ea27a"  # 0.2.0
-FROM = os.environ.get("FROM", "").split()
+FROM = os.environ.get("FROM", "").split() or [runpy.run_path(os.path.join(ROOT, "tests/promises/releases.py"))["NEWEST"]]
 EARLIER = [*FROM, FIRST_RELEASE]
 APT = "DEBIAN_FRONTEND=noninteractive apt-get -qq -o Dpkg::Use-Pty=0 --no-install-recommends"
 
