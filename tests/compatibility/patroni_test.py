@@ -29,8 +29,8 @@ def test_switchover_and_failover_through_the_api_of_consul(nodes):
 
 
 class Patroni:
-    def __init__(self, nodes, name, hosts, prelude=None, **login):
-        """`prelude` is Python that runs before Patroni."""
+    def __init__(self, nodes, name, hosts, prelude=None, network=None, **login):
+        """`prelude` is Python that runs before Patroni. Other members reach it through `network`."""
         self.name, self.port, folder = name, free_port(), os.path.join(nodes.directory, name)
         rest, address = f"127.0.0.1:{free_port()}", f"127.0.0.1:{self.port}"
         users = {"superuser": {"username": "postgres", "password": "p"}, "replication": {"username": "copy", "password": "p"}}
@@ -38,7 +38,7 @@ class Patroni:
         database |= {"pgpass": f"{folder}/pgpass", "basebackup": {"checkpoint": "fast"}, "authentication": users}
         database |= {"parameters": {"unix_socket_directories": folder, "fsync": "off", "shared_buffers": "8MB"}}
         conf = {"scope": "test", "name": name, "etcd3": {"hosts": hosts, **login}, "postgresql": database, "watchdog": {"mode": "off"}}
-        conf |= {"restapi": {"listen": rest, "connect_address": rest}}
+        conf |= {"restapi": {"listen": rest, "connect_address": network.relay(self, rest) if network else rest}}
         conf |= {"bootstrap": {"dcs": {"ttl": TTL, "loop_wait": 2, "retry_timeout": 9}, "initdb": ["no-sync", {"auth": "trust"}]}}
         os.mkdir(folder)
         user = "postgres" if os.geteuid() == 0 else None
@@ -75,13 +75,13 @@ class Patroni:
 
 
 class Site:
-    """Three members of a store and two of Patroni, which reach the members only through a network that can be cut."""
+    """Three members of a store and two of Patroni, which reach the members and each other through a network that can be cut."""
 
     def __init__(self, nodes, store):
         self.network, self.patronis, self.hosts = Network(), [], []
         self.cluster = store(nodes, advertise=self.plug_in)
         for role in "primary", "replica":
-            self.patronis.append(Patroni(nodes, f"{store.__name__}-{role}", self.hosts))
+            self.patronis.append(Patroni(nodes, f"{store.__name__}-{role}", self.hosts, network=self.network))
             self.network.parties.append(self.patronis[-1])
             wait_until(lambda: self.patronis[-1].role() == role, f"the {role}", 120)
 

@@ -110,6 +110,7 @@ def test_parts_names_of_hosts_and_removal(nodes, server):
 def test_a_lost_site_comes_back_from_more_than_a_page_of_files_and_from_its_standby(nodes, server):
     target = server(nodes).target()
     cluster, standby = Holdfast(nodes, **target.options, backup_heartbeat="1s").members, target.standby(backup_interval=None).start()
+    wait_shipped(*cluster)  # if the very first upload stalls, another node begins with a base of its own
     load = Load(nodes, cluster, "--rate", "2000", "--keys", "5000", "--value-size", "1", "--drain", "100")
     wait_until(lambda: sum(metric_of(node, "backup_shipped_files_total") for node in cluster) > 1050, "many files", 20 * PATIENCE)
     assert sum(metric_of(node, "backup_shipping_failures_total") for node in cluster) == 0

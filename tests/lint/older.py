@@ -6,7 +6,7 @@ from checkout import ROOT, git, read
 
 LIST = "tests/lint/older.txt"
 BASE = "223f896"  # the last commit whose files are exempt
-COUNT = 1216  # of the list's entries. It may only fall.
+COUNT = 1215  # of the list's entries. It may only fall.
 
 
 def entries():

@@ -95,9 +95,9 @@ def judge_junit(path, status):
     for case in root.iter("testcase"):
         name = f"{case.get('classname')}.{case.get('name')}"
         skip = case.find("skipped")
-        bad = len(case.findall("failure")) + len(case.findall("error"))
+        bad = case.findall("failure") + case.findall("error")
         if bad:
-            outcome.fail(f"not ok: {name}")
+            outcome.fail(f"not ok: {case.get('name')}: {' '.join(bad[0].get('message', '').split()):.300}")
         elif skip is not None:
             judge_skip(outcome, name, skip.get("message", ""))
         else:

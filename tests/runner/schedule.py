@@ -67,7 +67,8 @@ def judge(job, lines, status):
 
 
 def record_of(job, outcome, seconds=0, cpu_seconds=0):
-    return Record(job.kind, job.name, outcome.passed, outcome.failed, outcome.skipped, seconds, cpu_seconds, sorted(outcome.skip_reasons))
+    counts = outcome.passed, outcome.failed, outcome.skipped
+    return Record(job.kind, job.name, *counts, seconds, cpu_seconds, sorted(outcome.skip_reasons), outcome.complaints)
 
 
 def conclude(running):

@@ -24,6 +24,7 @@ class Record:
     seconds: float
     cpu_seconds: float
     skip_reasons: list = dataclasses.field(default_factory=list)
+    complaints: list = dataclasses.field(default_factory=list)
 
     @property
     def title(self):

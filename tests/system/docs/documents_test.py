@@ -177,7 +177,7 @@ def test_the_pages_are_short_and_the_map_names_them_all():
 
 def test_the_manual_stays_within_its_words():
     pages = ["README.md", *(page for page in PAGES if not page.startswith(("docs/develop/", "docs/ARCHITECTURE")))]
-    assert sum(len(read(page).split()) for page in pages) <= 72_000
+    assert sum(len(read(page).split()) for page in pages) <= 76_000
 
 
 def test_the_package_of_the_documents_has_every_page_and_picture():

@@ -65,6 +65,8 @@ def test_it_stops_when_its_files_are_removed_and_begins_again(nodes, names):
 @pytest.mark.parametrize("place", ["value", "page"])
 def test_a_scrub_finds_damage_and_a_base_replaces_the_state(nodes, place):
     _, primary, standby = start_sites(nodes, state_scrub="100ms")
+    assert standby.stop() == 0  # or a later checkpoint would write the page again, and undo the damage
+    standby.start().wait_log("state sound")
     flip_bit(*((standby.value_files()[0], b"precious") if place == "value" else (f"{standby.data}/state/state.db", b"treasure")))
     standby.wait_log("(?s)standby's state is damaged.*has loaded the base")
     assert metric_of(standby, "scrub_failures_total") == 1

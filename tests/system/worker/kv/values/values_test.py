@@ -9,7 +9,7 @@ import pytest
 import requests
 
 from backup_file import read_backup
-from nodes import PATIENCE, restart_all, wait_until
+from nodes import PATIENCE, ROOT, restart_all, wait_until
 from offline import offline
 from overwrites import CHANGES, FILE_BYTES, PREFIX, SIZES, SMALL_FILES, Overwrites, bytes_on_disk
 from past import Compacted, body_of, count_at, list_at, steps_of
@@ -152,11 +152,12 @@ def can_miss_the_cache(path):
             os.preadv(f.fileno(), [bytearray(1)], 0, os.RWF_NOWAIT)
         except OSError as e:
             return isinstance(e, BlockingIOError)
-    return False
+    return True
 
 
 def test_reads_are_right_after_the_page_cache_was_dropped(nodes):
-    node = nodes.node(state_scrub="0s", **SMALL_FILES).start()
+    device = {"LD_PRELOAD": f"{ROOT}/build/tests/system/preload/slow_device.so", "ASAN_OPTIONS": "verify_asan_link_order=0"}
+    node = nodes.node(state_scrub="0s", **SMALL_FILES).start(**device)
     writer = Overwrites(node)
     writer.churn(node)
     present = {k.key: k.value for k in writer.at(writer.last)}
@@ -169,7 +170,6 @@ def test_reads_are_right_after_the_page_cache_was_dropped(nodes):
     for read in (get_all, lambda: writer.expect(node, writer.first), lambda: writer.expect(node, writer.last, limit=7)):
         drop_cached_values(node)
         read()
-    drop_cached_values(node)
     if not any(map(can_miss_the_cache, node.value_files())):
         pytest.skip("this filesystem does not tell what is cached")
     # A miss is counted before its answer, also if nothing is written.
