@@ -26,7 +26,7 @@
 #define TERMINAL_PERIOD_S 10
 
 static char process_name[32];
-static enum log_level most_level = LOG_LEVEL_INFO;
+static _Atomic enum log_level most_level = LOG_LEVEL_INFO;
 static _Atomic bool as_json;
 static int fatal_status; /* in place of any other; 0: none */
 static bool (*journal_sink)(const struct log_entry *e);
