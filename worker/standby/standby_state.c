@@ -123,7 +123,7 @@ enum err standby_state_load(struct standby_state *s, struct playback *p, const s
 	kv_close(s->kv);
 	tables_drop(tables, s->table);
 	s->table = t;
-	s->is_damaged = false;
+	s->is_damaged = s->is_scrubbing = false;
 	s->is_checked = true;
 	s->checkpoint_rows = 0;
 	must_keep_standby(s, playback_open_state(p, t, &s->kv));
@@ -209,6 +209,10 @@ void standby_state_scrub(struct standby_state *s, struct span period, struct spa
 
 	if (period.ns == 0 || !standby_state_is_usable(s) || !instant_passed(s->scrub_at, began))
 		return;
+	/* Only checkpointed pages are compared with the device, and an idle standby makes no other checkpoint. */
+	if (!s->is_scrubbing && !standby_state_is_full(s))
+		must_keep_standby(s, table_checkpoint(s->table));
+	s->is_scrubbing = true;
 	do {
 		const enum err e = scrub_step(s->kv, SCRUB_BYTES, &progress);
 
@@ -218,6 +222,7 @@ void standby_state_scrub(struct standby_state *s, struct span period, struct spa
 	if (!progress.done)
 		return;
 	s->is_checked = true;
+	s->is_scrubbing = false;
 	s->scrub_at = instant_add(env->clock(env->arg), period);
 	metric_add(env->metrics->scrubs_total, 1);
 	log_info("the scrub has found the standby's state sound");

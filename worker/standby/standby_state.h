@@ -20,6 +20,7 @@ struct standby_state {
 	bool is_checked; /* it was loaded or scrubbed since the start, which forgets damage */
 	uint64_t checkpoint_rows;
 	struct instant checkpoint_at, scrub_at;
+	bool is_scrubbing;
 };
 
 /* `noted` is the history of the state in force. Tells the playback where the state is. */

@@ -65,7 +65,7 @@ def test_it_stops_when_its_files_are_removed_and_begins_again(nodes, names):
 @pytest.mark.parametrize("place", ["value", "page"])
 def test_a_scrub_finds_damage_and_a_base_replaces_the_state(nodes, place):
     _, primary, standby = start_sites(nodes, state_scrub="100ms")
-    assert standby.stop() == 0  # or a later checkpoint would write the page again, and undo the damage
+    assert standby.stop() == 0  # from now on it is idle, and writes no page again
     standby.start().wait_log("state sound")
     flip_bit(*((standby.value_files()[0], b"precious") if place == "value" else (f"{standby.data}/state/state.db", b"treasure")))
     standby.wait_log("(?s)standby's state is damaged.*has loaded the base")
