@@ -1,11 +1,14 @@
+#define _GNU_SOURCE /* memfd_create */
 #include "common/ipc/ipc_area.h"
 
 #include <assert.h>
+#include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/param.h>
 #include <sys/queue.h>
-#include <sys/shm.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* So that two threads never write to one cache line. */
@@ -23,40 +26,44 @@ struct area_block {
 
 struct ipc_area {
 	uint8_t *data;
+	int fd; /* until the reader has mapped it; then -1 */
 	TAILQ_HEAD(, area_block) blocks;
 	STAILQ_HEAD(, area_block) unacknowledged;
 	uint64_t placed;
 	bool was_used, is_closed;
 };
 
-static uint8_t *attach_area(int id, int flags)
+static uint8_t *attach_area(int fd, int protection)
 {
-	void *data = shmat(id, NULL, flags);
+	void *data = mmap(NULL, IPC_AREA_BYTES, protection, MAP_SHARED, fd, 0);
 
-	return (intptr_t)data == -1 ? NULL : data;
+	return data == MAP_FAILED ? NULL : data;
 }
 
 /* --- the writer --- */
 
-/* NNG passes no descriptors, but a System V segment needs only its id. Linux lets the reader attach it after its removal, so the
- * segment ends with the two processes, however they end. */
+/* NNG passes no descriptors, so the reader opens this one through /proc. Whoever else may do that can open the state's files in the
+ * same way. The descriptor is closed as soon as the reader has accepted. */
 struct ipc_area *ipc_area_new(struct ipc_area_offer *offer)
 {
-	const int id = shmget(IPC_PRIVATE, IPC_AREA_BYTES, 0600);
+	const int fd = memfd_create("holdfast-answers", MFD_CLOEXEC);
 	struct ipc_area *a;
+	struct stat facts;
 	uint8_t *data;
 
-	if (id == -1)
+	if (fd == -1)
 		return NULL;
-	data = attach_area(id, 0);
-	shmctl(id, IPC_RMID, NULL);
-	if (data == NULL)
+	if (ftruncate(fd, IPC_AREA_BYTES) == -1 || fstat(fd, &facts) == -1 ||
+	    (data = attach_area(fd, PROT_READ | PROT_WRITE)) == NULL) {
+		close(fd);
 		return NULL;
+	}
 	a = xcalloc(1, sizeof(*a));
 	a->data = data;
+	a->fd = fd;
 	TAILQ_INIT(&a->blocks);
 	STAILQ_INIT(&a->unacknowledged);
-	*offer = (struct ipc_area_offer){ (uint32_t)id, (uint32_t)getpid() };
+	*offer = (struct ipc_area_offer){ (uint32_t)fd, (uint32_t)getpid(), facts.st_dev, facts.st_ino };
 	return a;
 }
 
@@ -64,7 +71,7 @@ static void free_area_if_unused(struct ipc_area *a)
 {
 	if (!a->is_closed || !TAILQ_EMPTY(&a->blocks))
 		return;
-	shmdt(a->data);
+	munmap(a->data, IPC_AREA_BYTES);
 	free(a);
 }
 
@@ -158,6 +165,9 @@ bool ipc_area_acknowledge(struct ipc_area *a, uint64_t count)
 
 	if (count > a->placed)
 		return false;
+	if (a->fd != -1)
+		close(a->fd);
+	a->fd = -1;
 	while ((b = STAILQ_FIRST(&a->unacknowledged)) != NULL && b->number <= count) {
 		STAILQ_REMOVE_HEAD(&a->unacknowledged, by_number);
 		b->number = 0;
@@ -181,18 +191,23 @@ bool ipc_area_trim(struct ipc_area *a)
 struct bytes ipc_area_map(const struct ipc_area_offer *offer)
 {
 	const uint8_t *data = NULL;
-	struct shmid_ds facts;
+	struct stat facts;
+	char path[48];
+	int fd;
 
-	/* If the writer has ended meanwhile, the id may be another program's. */
-	if (shmctl((int)offer->id, IPC_STAT, &facts) == 0 && facts.shm_cpid == (pid_t)offer->pid &&
-	    facts.shm_segsz == IPC_AREA_BYTES)
-		data = attach_area((int)offer->id, SHM_RDONLY);
+	snprintf(path, sizeof(path), "/proc/%u/fd/%u", offer->pid, offer->fd);
+	if ((fd = open(path, O_RDONLY | O_NONBLOCK | O_NOCTTY | O_CLOEXEC)) == -1)
+		return (struct bytes){ 0 };
+	/* If the session has ended meanwhile, this may be another file. */
+	if (fstat(fd, &facts) == 0 && facts.st_dev == offer->device && facts.st_ino == offer->inode)
+		data = attach_area(fd, PROT_READ);
+	close(fd);
 	return bytes_of(data, data != NULL ? IPC_AREA_BYTES : 0);
 }
 
 void ipc_area_unmap(struct bytes *area)
 {
 	if (area->size > 0)
-		shmdt(area->data);
+		munmap((void *)area->data, area->size);
 	*area = (struct bytes){ 0 };
 }

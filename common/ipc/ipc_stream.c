@@ -134,7 +134,7 @@ static bool prepare_area(struct ipc_stream *s, size_t size)
 		if ((s->area.written = ipc_area_new(&offer)) != NULL)
 			ipc_send_area_offer(&s->ipc, &offer);
 		else
-			log_info("large answers take more CPU time, because the system gives no System V "
+			log_info("large answers take more CPU time, because the system gives no "
 				 "shared memory: %s",
 			    strerror(errno));
 	}

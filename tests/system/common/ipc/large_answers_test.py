@@ -61,11 +61,7 @@ def read_all(node, stored):
 
 def areas_of(pid):
     """The permissions and the resident KiB of each."""
-    return re.findall(r"(r.-s) .*/SYSV(?s:.*?)\nRss: +(\d+)", read_text(f"/proc/{pid}/smaps"))
-
-
-def segments_made_by(pids):
-    return [line for line in read_text("/proc/sysvipc/shm").splitlines()[1:] if int(line.split()[4]) in pids]
+    return re.findall(r"(r.-s) .*/memfd:holdfast-answers(?s:.*?)\nRss: +(\d+)", read_text(f"/proc/{pid}/smaps"))
 
 
 def test_readers_get_their_own_bytes_while_workers_stall_and_die(nodes):
@@ -99,7 +95,7 @@ def test_readers_get_their_own_bytes_while_workers_stall_and_die(nodes):
         finally:
             over.set()
     assert not any(reader.result() for reader in readers)
-    wait_until(lambda: not segments_made_by(pids), "the end of the old segments")
+    wait_until(lambda: sum(len(areas_of(pid)) for pid in node.pids()) <= 4, "the end of the old areas")
 
 
 def test_an_idle_node_gives_the_shared_memory_back(nodes):
@@ -107,12 +103,9 @@ def test_an_idle_node_gives_the_shared_memory_back(nodes):
     read_all(node, fill(node))
     workers = node.workers()
     wait_until(lambda: areas_of(workers["consensus"]) + areas_of(workers["http 0"]) == [("rw-s", "0"), ("r--s", "0")], "empty areas")
-    assert len(segments_made_by(workers.values())) == 1
-    node.kill_all()
-    wait_until(lambda: not segments_made_by(workers.values()), "the end of the segment")
 
 
-@pytest.mark.parametrize("calls", ["shmget", "shmat", "shmat:2=4096"])  # the last has SHM_RDONLY
+@pytest.mark.parametrize("calls", ["memfd_create:1=1", f"mmap:1={8 << 20}:3=1", f"mmap:1={8 << 20}:2=1:3=1"])  # the last is read-only
 def test_a_node_serves_without_shared_memory(nodes, calls):
     node = refusing(with_consul(nodes.node(http_workers=1)), errno.EPERM, calls).start()
     read_all(node, fill(node))

@@ -160,6 +160,9 @@ static void only_what_was_acknowledged_is_reused_or_trimmed(void **state)
 	uint32_t first, second, third;
 
 	(void)state;
+	offer.inode++;
+	assert_int_equal(ipc_area_map(&offer).size, 0);
+	offer.inode--;
 	assert_true(ipc_area_place(a, bytes_text("a"), &first));
 	assert_true(ipc_area_place(a, bytes_text("b"), &second));
 	assert_false(ipc_area_acknowledge(a, 3));
@@ -172,7 +175,7 @@ static void only_what_was_acknowledged_is_reused_or_trimmed(void **state)
 	assert_false(ipc_area_trim(a));
 	assert_true(ipc_area_trim(a));
 	assert_int_equal(mapped.data[second], 0);
-	offer.pid++;
+	/* The acknowledgement has ended the offer. */
 	assert_int_equal(ipc_area_map(&offer).size, 0);
 	ipc_area_unmap(&mapped);
 	ipc_area_close(a);
