@@ -9,6 +9,8 @@
 
 /* Elliptic curves only: a stranger who chose a large finite-field group could make a handshake far more expensive. */
 #define GROUPS "X25519:P-256:P-384:P-521"
+/* From OpenSSL 3.5 on. A dialer sends a key for both starred groups, so an older peer costs no further round trip. */
+#define POST_QUANTUM_GROUPS "*X25519MLKEM768/*" GROUPS
 /* Forward secrecy and authenticated encryption. */
 #define CIPHERS_1_2 "ECDHE+AESGCM:ECDHE+CHACHA20"
 /* 112 bits: RSA keys of 2048 bits, and no signatures with SHA-1. */
@@ -25,7 +27,10 @@ struct tls *tls_new(int version_least, const char *suites)
 	tls_must(SSL_CTX_set_min_proto_version(t->ctx, version_least));
 	tls_must(SSL_CTX_set_ciphersuites(t->ctx, suites));
 	tls_must(SSL_CTX_set_cipher_list(t->ctx, CIPHERS_1_2));
-	tls_must(SSL_CTX_set1_groups_list(t->ctx, GROUPS));
+	if (SSL_CTX_set1_groups_list(t->ctx, POST_QUANTUM_GROUPS) != 1) {
+		ERR_clear_error();
+		tls_must(SSL_CTX_set1_groups_list(t->ctx, GROUPS));
+	}
 	if (SSL_CTX_get_security_level(t->ctx) < SECURITY_LEVEL_LEAST)
 		SSL_CTX_set_security_level(t->ctx, SECURITY_LEVEL_LEAST);
 	SSL_CTX_set_options(t->ctx, SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION |
@@ -80,9 +85,20 @@ struct ssl_st *tls_connection(struct tls *t)
 	return ssl;
 }
 
-struct ssl_st *tls_dialed_connection(struct tls *t)
+struct ssl_st *tls_dialed_connection(struct tls *t, const struct addr *to)
 {
-	return tls_connection(t->dialing != NULL ? t->dialing : t);
+	SSL *ssl = tls_connection(t->dialing != NULL ? t->dialing : t);
+
+	/* RFC 6066 §3: neither an IP address nor a final dot. */
+	if (addr_has_name(to)) {
+		const size_t size = strlen(to->host);
+		char *name = bytes_dup_text(bytes_of(to->host, size - (to->host[size - 1] == '.')));
+
+		if (SSL_set_tlsext_host_name(ssl, name) != 1)
+			ERR_clear_error();
+		free(name);
+	}
+	return ssl;
 }
 
 /* OpenSSL's own words for these errors do not mention the secret. Returns NULL for other errors. */

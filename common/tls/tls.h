@@ -48,8 +48,8 @@ void tls_unref(struct tls *t);
 
 /* Returns OpenSSL's state for a new connection. The caller frees it, before it drops its reference to `t`. */
 struct ssl_st *tls_connection(struct tls *t);
-/* The same for a connection that this node dials. */
-struct ssl_st *tls_dialed_connection(struct tls *t);
+/* The same for a connection that this node dials. A host name in `to` is sent as the server name, for proxies. */
+struct ssl_st *tls_dialed_connection(struct tls *t, const struct addr *to);
 /* Says why the last call on the connection has failed in this thread. `out` has TLS_REASON_BYTES. */
 #define TLS_REASON_BYTES 160
 void tls_explain(const struct tls *t, const struct ssl_st *ssl, char *out);

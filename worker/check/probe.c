@@ -195,7 +195,8 @@ static bool call_address(struct probe *p)
 
 	if (fd == -1)
 		return fail_probe(p, PROBE_SILENT, "%s", strerror(errno));
-	if (with_tls && (p->tls == NULL || (tls = tls_call_open(p->tls, fd, problem)) == NULL)) {
+	if (with_tls &&
+	    (p->tls == NULL || (tls = tls_call_open(p->tls, fd, &p->endpoint.addr, problem)) == NULL)) {
 		is_good = p->plan->is_dialed_in_plain || fail_probe(p, PROBE_UNFIT, "%s", problem);
 	} else if (!with_tls || judge_dialed_certificate(p, tls_call_certificate(tls))) {
 		request_of_etcd(p, fd, tls, "/members", "", false, &answer);
@@ -264,8 +265,9 @@ static bool get_from_address(const struct probe *p, const char *path, const char
 	const int fd = sockets_connect(p->plan->conf, &p->to, NULL);
 	const bool with_tls = p->endpoint.kind == ENDPOINT_TLS;
 	char problem[TLS_REASON_BYTES];
-	struct tls_call *tls =
-	    fd != -1 && with_tls && p->tls != NULL ? tls_call_open(p->tls, fd, problem) : NULL;
+	struct tls_call *tls = fd != -1 && with_tls && p->tls != NULL
+				   ? tls_call_open(p->tls, fd, &p->endpoint.addr, problem)
+				   : NULL;
 	struct buf answer = { 0 };
 	const char *end;
 

@@ -255,8 +255,11 @@ static void begin_connection(struct channel *c)
 	enter_channel_phase(c, PHASE_HANDSHAKE);
 	loop_io_free(c->io);
 	c->io = NULL;
-	c->handshake = (c->dialed ? handshake_dial : handshake_accept)(
-	    o->handshakes, c->stream, o->tls, on_peer_handshake, c);
+	if (c->dialed)
+		c->handshake =
+		    handshake_dial(o->handshakes, c->stream, o->tls, &o->named, on_peer_handshake, c);
+	else
+		c->handshake = handshake_accept(o->handshakes, c->stream, o->tls, on_peer_handshake, c);
 	c->stream = NULL;
 }
 

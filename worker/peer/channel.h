@@ -1,6 +1,7 @@
 #ifndef WORKER_PEER_CHANNEL_H
 #define WORKER_PEER_CHANNEL_H
 
+#include "common/net/addr.h"
 #include "common/os/loop.h"
 #include "common/net/names.h"
 #include "worker/replica/base/transport.h"
@@ -37,6 +38,7 @@ struct channel_options {
 	struct handshakes *handshakes; /* with `tls`; must outlive the channel */
 	bool accepts_plain; /* with `tls`: an accepted connection may do without it */
 	struct address source; /* as in struct peer_options */
+	struct addr named; /* the address to dial, before its lookup */
 };
 
 /* Takes over the connected socket. */

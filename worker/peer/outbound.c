@@ -338,6 +338,8 @@ struct channel_options outbound_channel_options(const struct outbound *l)
 
 	if (l->tls_problem != NULL)
 		o.tls = NULL;
+	if (l->route != NULL)
+		addr_parse(bytes_text(l->route->text), &o.named);
 	return o;
 }
 

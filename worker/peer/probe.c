@@ -95,12 +95,13 @@ static const struct channel_events events = {
 static void on_found(void *arg, const struct addresses *found, const char *problem)
 {
 	struct attempt *a = arg;
+	struct channel_options o = a->run->channel;
 
+	addr_parse(bytes_text(a->to->address), &o.named);
 	if (problem != NULL)
 		set_reason(a->to, problem);
 	for (size_t i = 0; problem == NULL && i < found->count; i++)
-		channel_dial(
-		    a->run->loop, &found->list[i], &a->run->channel, &events, begin_attempt(a->run, a->to));
+		channel_dial(a->run->loop, &found->list[i], &o, &events, begin_attempt(a->run, a->to));
 	end_attempt(a);
 }
 

@@ -148,9 +148,9 @@ static void submit_handshake(struct handshake *h)
 	lane_submit(all->lane, &h->job);
 }
 
-static void begin_handshake(struct handshake *h, bool dials)
+static void begin_handshake(struct handshake *h, const struct addr *dialed)
 {
-	h->stream = tls_stream_new(h->stream, h->tls, dials);
+	h->stream = tls_stream_new(h->stream, h->tls, dialed);
 	submit_handshake(h);
 }
 
@@ -188,7 +188,7 @@ static void admit_handshake(struct handshake *h)
 	if (poll(&p, 1, 0) == 1)
 		end_handshake(h, false, "the other side closed the connection before the TLS handshake");
 	else
-		begin_handshake(h, false);
+		begin_handshake(h, NULL);
 }
 
 static void admit_handshakes(void *arg)
@@ -238,13 +238,13 @@ struct handshake *handshake_accept(
 	return h;
 }
 
-struct handshake *handshake_dial(
-    struct handshakes *all, struct byte_stream *socket, struct tls *t, handshake_done *done, void *arg)
+struct handshake *handshake_dial(struct handshakes *all, struct byte_stream *socket, struct tls *t,
+    const struct addr *to, handshake_done *done, void *arg)
 {
 	struct handshake *h = handshake_accept(all, socket, t, done, arg);
 
 	/* This node's own connections do not queue behind those of strangers. */
-	begin_handshake(h, true);
+	begin_handshake(h, to);
 	return h;
 }
 

@@ -34,8 +34,8 @@ typedef void handshake_done(void *arg, struct byte_stream *stream, const char *p
  * turn. If an accepted connection does not begin with TLS, `done` gets the plain stream back, with nothing read. */
 struct handshake *handshake_accept(
     struct handshakes *all, struct byte_stream *socket, struct tls *t, handshake_done *done, void *arg);
-struct handshake *handshake_dial(
-    struct handshakes *all, struct byte_stream *socket, struct tls *t, handshake_done *done, void *arg);
+struct handshake *handshake_dial(struct handshakes *all, struct byte_stream *socket, struct tls *t,
+    const struct addr *to, handshake_done *done, void *arg);
 /* Closes the socket, and does not call `done`. Accepts NULL. */
 void handshake_cancel(struct handshake *h);
 

@@ -11,11 +11,11 @@ struct tls_call {
 	bool is_refused;
 };
 
-struct tls_call *tls_call_open(struct tls *t, int fd, char *problem)
+struct tls_call *tls_call_open(struct tls *t, int fd, const struct addr *to, char *problem)
 {
 	struct tls_call *c = xcalloc(1, sizeof(*c));
 
-	c->ssl = tls_dialed_connection(t);
+	c->ssl = tls_dialed_connection(t, to);
 	if (SSL_set_min_proto_version(c->ssl, TLS1_2_VERSION) == 1 && SSL_set_fd(c->ssl, fd) == 1 &&
 	    SSL_connect(c->ssl) == 1)
 		return c;
@@ -57,7 +57,7 @@ struct x509_st *tls_call_certificate(const struct tls_call *c)
 
 struct x509_st *tls_call_own_certificate(struct tls *t, bool dials)
 {
-	SSL *ssl = dials ? tls_dialed_connection(t) : tls_connection(t);
+	SSL *ssl = dials ? tls_dialed_connection(t, &(struct addr){ 0 }) : tls_connection(t);
 	X509 *own = SSL_CTX_get0_certificate(SSL_get_SSL_CTX(ssl));
 
 	SSL_free(ssl);

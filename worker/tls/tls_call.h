@@ -7,7 +7,7 @@
 struct tls_call;
 
 /* Borrows the connected socket. Returns NULL if the handshake fails, and says why in `problem`, which has TLS_REASON_BYTES. */
-struct tls_call *tls_call_open(struct tls *t, int fd, char *problem);
+struct tls_call *tls_call_open(struct tls *t, int fd, const struct addr *to, char *problem);
 void tls_call_close(struct tls_call *c);
 /* Both return as send(2) and recv(2) do. */
 ssize_t tls_call_send(struct tls_call *c, struct bytes data);

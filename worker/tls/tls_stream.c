@@ -342,7 +342,7 @@ static const struct byte_stream_ops tls_ops = {
 	.is_lost = is_tls_lost,
 };
 
-struct byte_stream *tls_stream_new(struct byte_stream *socket, struct tls *tls, bool dials)
+struct byte_stream *tls_stream_new(struct byte_stream *socket, struct tls *tls, const struct addr *dialed)
 {
 	struct tls_stream *t = xcalloc(1, sizeof(*t));
 	BIO *bio = new_bio(t);
@@ -350,9 +350,9 @@ struct byte_stream *tls_stream_new(struct byte_stream *socket, struct tls *tls, 
 	t->stream = (struct byte_stream){ .ops = &tls_ops, .fd = socket->fd };
 	t->socket = socket;
 	t->tls = tls_ref(tls);
-	t->ssl = dials ? tls_dialed_connection(tls) : tls_connection(tls);
+	t->ssl = dialed != NULL ? tls_dialed_connection(tls, dialed) : tls_connection(tls);
 	SSL_set_bio(t->ssl, bio, bio);
-	if (dials)
+	if (dialed != NULL)
 		SSL_set_connect_state(t->ssl);
 	else
 		SSL_set_accept_state(t->ssl);

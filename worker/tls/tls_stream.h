@@ -15,8 +15,8 @@
 /* Does a connection that begins with this byte begin with a TLS handshake (RFC 8446 §5.1)? */
 bool tls_stream_begins(uint8_t first);
 
-/* Takes over the connected plain stream, and takes a reference to the settings. */
-struct byte_stream *tls_stream_new(struct byte_stream *socket, struct tls *t, bool dials);
+/* Takes over the connected plain stream, and takes a reference to the settings. `dialed` is NULL if it was accepted. */
+struct byte_stream *tls_stream_new(struct byte_stream *socket, struct tls *t, const struct addr *dialed);
 /* Continues the handshake as far as it can without waiting; on any thread. Returns 0 when it is complete, or -1 with
  * errno. After EAGAIN, wait for the event that reading wants. */
 int tls_stream_shake(struct byte_stream *s);

@@ -89,7 +89,8 @@ static void show_chain(SSL_CTX *other, const char *path)
 
 static long shake_hands(struct tls *t, SSL_CTX *other, bool of_server)
 {
-	SSL *near = of_server ? tls_dialed_connection(t) : tls_connection(t), *far = SSL_new(other);
+	SSL *near = of_server ? tls_dialed_connection(t, &(struct addr){ 0 }) : tls_connection(t),
+	    *far = SSL_new(other);
 	BIO *near_end, *far_end;
 	long verdict;
 

@@ -55,7 +55,7 @@ static int shake(SSL *server)
 
 	assert_int_equal(socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds), 0);
 	setsockopt(fds[0], SOL_SOCKET, SO_SNDBUF, &small, sizeof(small));
-	near = tls_stream_new(byte_stream_socket(fds[0]), settings, true);
+	near = tls_stream_new(byte_stream_socket(fds[0]), settings, &(struct addr){ 0 });
 	far = server;
 	far_fd = fds[1];
 	SSL_set_bio(far, BIO_new_socket(far_fd, BIO_NOCLOSE), BIO_new(BIO_s_mem()));
