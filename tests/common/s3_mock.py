@@ -142,7 +142,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         return 200, b""
 
     def on_complete(self):
-        upload = self.server.uploads.pop(self.query["uploadId"])
+        if (upload := self.server.uploads.pop(self.query["uploadId"], None)) is None:
+            return error(404, "NoSuchUpload")
         parts = [upload[part] for part in re.findall(r'<PartNumber>(\d+)</PartNumber><ETag>"(\w+)"</ETag>', self.body.decode())]
         if any(len(part) < PART_BYTES_LEAST for part in parts[:-1]):
             return error(400, "EntityTooSmall")

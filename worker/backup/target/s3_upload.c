@@ -1,5 +1,7 @@
 #include "worker/backup/target/s3_upload.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 #include "worker/backup/target/xml.h"
@@ -84,17 +86,47 @@ enum err s3_upload_append(struct s3_upload *u, struct bytes piece)
 	return e;
 }
 
+static bool has_s3_element(const struct s3_client *c, const char *path, const char *text)
+{
+	char *found = xml_find(buf_bytes(&c->answer.body), path);
+	const bool has = found != NULL && strcmp(found, text) == 0;
+
+	free(found);
+	return has;
+}
+
+/* If the answer to a completion is lost, some servers no longer know the upload when it is repeated. */
+static bool was_upload_completed(struct s3_upload *u, uint64_t size)
+{
+	struct buf query = { 0 };
+	char digits[24];
+	enum err e;
+
+	if (!has_s3_element(u->client, "*/Code", "NoSuchUpload"))
+		return false;
+	snprintf(digits, sizeof(digits), "%" PRIu64, size);
+	buf_append_text(&query, "list-type=2&max-keys=1&prefix=");
+	s3_encode(&query, u->key, "");
+	e = s3_send(u->client, &(struct s3_request){ "GET", "", .query = buf_text(&query) });
+	buf_free(&query);
+	return e == ERR_OK && has_s3_element(u->client, "*/Contents/Key", u->key) &&
+	       has_s3_element(u->client, "*/Contents/Size", digits);
+}
+
 static enum err complete_multipart(struct s3_upload *u)
 {
+	const uint64_t size = (uint64_t)u->part_count * u->part_bytes + u->unsent.size;
 	enum err e = send_s3_part(u, u->unsent.size);
 
 	buf_append_text(&u->parts, "</CompleteMultipartUpload>");
-	if (e == ERR_OK)
-		e = s3_send(u->client, &(struct s3_request){ "POST", u->key, buf_text(&u->id),
-					   buf_bytes(&u->parts), { "*" }, .persists = true });
-	if (e == ERR_OK)
-		buf_clear(&u->id);
-	return e;
+	if (e != ERR_OK)
+		return e;
+	e = s3_send(u->client, &(struct s3_request){ "POST", u->key, buf_text(&u->id), buf_bytes(&u->parts),
+				   { "*" }, .persists = true });
+	if (e != ERR_OK && !was_upload_completed(u, size))
+		return e;
+	buf_clear(&u->id);
+	return ERR_OK;
 }
 
 enum err s3_upload_finish(struct s3_upload *u)

@@ -68,6 +68,15 @@ def test_a_failed_upload_is_aborted_and_made_again(nodes, s3):
     assert s3.counts["abort"] == s3.counts["complete"] == 1 and not s3.uploads and "403 AccessDenied" in node.log()
 
 
+@pytest.mark.parametrize("fault, uploads", [("drop", 1), (error(404, "NoSuchUpload"), 2)])
+def test_an_upload_that_the_server_has_forgotten_counts_only_if_its_file_is_there(nodes, s3, fault, uploads):
+    target = Target(nodes, URL, s3.credentials())
+    s3.faults["complete"] = [fault]
+    node = node_with_large_state(nodes, target)
+    assert wait_shipped(node) == target.point()
+    assert (s3.counts["begin"], metric_of(node, "backup_shipping_failures_total")) == (uploads, uploads - 1)
+
+
 def has_in_memory(pid, secret):
     with open(f"/proc/{pid}/mem", "rb", 0) as memory:
         for line in pathlib.Path(f"/proc/{pid}/maps").read_text().splitlines():
