@@ -117,6 +117,24 @@ void consul_render_datacenters(const struct answer *a, struct response *out)
 	consul_reply(a->note, 200, out);
 }
 
+/* A health check asks once. A client that waits for changes wants service discovery, and must learn that there is none. */
+enum err consul_parse_services(const struct request *q, struct bytes rest, struct operation *op)
+{
+	const enum err e = consul_parse_status(q, rest, op);
+
+	if (e != ERR_OK || op->note.wait_index == 0)
+		return e;
+	return consul_refuse(
+	    op, 501, "This is Holdfast, and not a Consul agent: it has no services to wait for.");
+}
+
+void consul_render_services(const struct answer *a, struct response *out)
+{
+	buf_append_text(&out->own, "{\"consul\":[]}");
+	consul_read_headers(a, 1, out);
+	consul_reply(a->note, 200, out);
+}
+
 /* --- PUT /v1/catalog/register --- */
 
 static enum err check_registration(struct decoder *d, json_t *object)

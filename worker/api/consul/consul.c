@@ -73,6 +73,8 @@ static const struct route consul_routes[] = {
 	    .render = consul_render_self },
 	{ METHOD_GET, "/v1/catalog/datacenters", "the name of the datacenter", ROUTE_LOCAL | ROUTE_PROBE,
 	    .parse = consul_parse_status, .render = consul_render_datacenters },
+	{ METHOD_GET, "/v1/catalog/services", "a catalog without services, for health checks", ROUTE_PROBE,
+	    .parse = consul_parse_services, .render = consul_render_services },
 	{ METHOD_PUT, "/v1/catalog/register", "accepts a node without services and checks", ROUTE_BODY,
 	    .parse = consul_parse_register, .render = consul_render_register },
 	/* This route must be the last, because it matches every path. */

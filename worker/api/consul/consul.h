@@ -18,6 +18,8 @@ void consul_render_leader(const struct answer *a, struct response *out);
 void consul_render_peers(const struct answer *a, struct response *out);
 void consul_render_self(const struct answer *a, struct response *out);
 void consul_render_datacenters(const struct answer *a, struct response *out);
+enum err consul_parse_services(const struct request *q, struct bytes rest, struct operation *op);
+void consul_render_services(const struct answer *a, struct response *out);
 enum err consul_parse_register(const struct request *q, struct bytes rest, struct operation *op);
 void consul_render_register(const struct answer *a, struct response *out);
 

@@ -57,7 +57,9 @@ def test_the_listener_follows_reloads(nodes):
     assert Api(node).ask("GET /v1/kv/a").text == "1"
     assert ask(first, "GET status/leader")[1] == json.dumps(node.peer)
     assert json.loads(ask(first, "GET agent/self")[1])["Config"]["NodeName"] == "n1"
-    status, text, _ = ask(first, "GET catalog/services")
+    assert ask(first, "GET catalog/services") == (200, '{"consul":[]}', 1)
+    assert ask(first, "GET catalog/services?index=1")[0] == 501
+    status, text, _ = ask(first, "GET catalog/nodes")
     assert status == 501 and "not a Consul agent" in text and "[http] listen" in text
     for line in ("put a 2", "put a 2 --if-absent", "del --prefix a", "get a", "lease grant 1h"):
         assert "the port of [consul] listen" in Ctl(nodes)(f"-e {first} {line}", 5).err
