@@ -88,7 +88,7 @@ access:
   # The DNS name in that certificate which stands for the admin. Empty: NAME-peers.NAMESPACE.svc.
   # An upgrade can change it only to a name that the certificate already has.
   certificateName: ""
-  # The principal with that certificate, if a restore has given it another name, such as nodes-2. Empty: nodes.
+  # The principal that gets the certificate, unless another admin has it. Empty: nodes.
   principal: ""
 
 backup:
@@ -127,7 +127,12 @@ antiAffinity: required
 affinity: {}
 
 # How long an upgrade waits after a pod is ready. By then DNS should have forgotten the pod's former address.
+# Kubernetes before 1.34 does not wait.
 minReadySeconds: 30
+# RollingUpdate, or OnDelete: an upgrade restarts no pod, and you delete them in your own order. Empty: RollingUpdate.
+updateStrategy: ""
+# An upgrade that would lose the quorum is refused, unless it makes this revision of the release.
+forceRevision: 0
 
 # These go into the pods as they are.
 serviceAccountName: ""

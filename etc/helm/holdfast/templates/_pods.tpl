@@ -51,7 +51,7 @@ storageClassName: {{ quote . }}
 
 {{/*
 The spec of a Job that runs commands as a client of the cluster. The image has no shell, so each command is a container.
-It takes a dict of `root`, `steps` (a list of dicts of `name` and `command`), and perhaps `hostAliases`.
+It takes a dict of `root`, `steps` (a list of dicts of `name`, `command` and perhaps `env`), and perhaps `hostAliases`.
 */}}
 {{- define "holdfast.clientJob" -}}
 {{- $ := .root -}}
@@ -79,6 +79,9 @@ template:
           - {name: HOLDFAST_ENDPOINTS, value: {{ include "holdfast.endpoints" (list $ $.Values.replicas (include "holdfast.domain" $)) | quote }}}
           {{- if $.Values.tls.enabled }}
           {{- include "holdfast.clientKeys" $ | nindent 10 }}
+          {{- end }}
+          {{- range $variable, $value := .env }}
+          - {name: {{ $variable }}, value: {{ quote $value }}}
           {{- end }}
         volumeMounts:
           - {name: tmp, mountPath: /tmp}

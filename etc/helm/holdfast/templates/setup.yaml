@@ -7,7 +7,7 @@
 {{- /* The admin's token must not go into the log, and nobody needs it. If the admin exists, --save-token fails unless its file does. */}}
 {{- $steps = append $steps (dict "name" "token-file" "command" (list "holdfastd" "--make-secret" "/tmp/token")) }}
 {{- $admin := list "holdfastctl" "access" "set" (.Values.access.principal | default "nodes") "--admin" "--certificate-name" (include "holdfast.adminName" .) "--save-token=/tmp/token" }}
-{{- $steps = append $steps (dict "name" "admin" "command" (append $admin "--timeout=1m")) }}
+{{- $steps = append $steps (dict "name" "admin" "command" (append $admin "--timeout=1m") "env" (dict "HOLDFAST_KEEP_ADMIN" "yes")) }}
 {{- $steps = append $steps (dict "name" "enable" "command" (list "holdfastctl" "access" "enable" "--timeout=1m")) }}
 {{- end }}
 {{- if $steps }}

@@ -1,3 +1,4 @@
+{{- define "holdfast.nodePod" }}
 {{- $name := include "holdfast.baseName" . }}
 {{- $domain := printf "%s-peers.$(NAMESPACE).svc" $name }}
 {{- $secrets := dict }}
@@ -7,21 +8,7 @@
 {{- end }}
 {{- with .Values.backup.secretName }}
 {{- $_ := set $secrets "backup" . }}
-{{- end -}}
-# The nodes, with a volume each.
-apiVersion: apps/v1
-kind: StatefulSet
-metadata:
-  name: {{ $name }}
-  {{- include "holdfast.metadata" (dict "root" .) | nindent 2 }}
-spec:
-  serviceName: {{ $name }}-peers
-  replicas: {{ .Values.replicas }}
-  # The first pod cannot become ready alone. Updates still go one by one.
-  podManagementPolicy: Parallel
-  minReadySeconds: {{ .Values.minReadySeconds }}
-  selector: {matchLabels: {app: {{ $name }}}}
-  template:
+{{- end }}
     metadata:
       labels: {{- include "holdfast.podLabels" (list . "server" (dict "app" $name)) | nindent 8 }}
       {{- with .Values.podAnnotations }}
@@ -135,6 +122,27 @@ spec:
         {{- range .Values.extraVolumes }}
         - {{ toJson . }}
         {{- end }}
+{{- end }}
+
+{{- $name := include "holdfast.baseName" . -}}
+# The nodes, with a volume each.
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: {{ $name }}
+  {{- include "holdfast.metadata" (dict "root" . "annotations" (dict "holdfast/pod-hash" (include "holdfast.nodePod" . | sha256sum))) | nindent 2 }}
+spec:
+  serviceName: {{ $name }}-peers
+  replicas: {{ .Values.replicas }}
+  # The first pod cannot become ready alone. Updates still go one by one.
+  podManagementPolicy: Parallel
+  {{- with .Values.updateStrategy }}
+  updateStrategy: {type: {{ . }}{{ if eq . "OnDelete" }}, rollingUpdate: null{{ end }}}
+  {{- end }}
+  minReadySeconds: {{ .Values.minReadySeconds }}
+  selector: {matchLabels: {app: {{ $name }}}}
+  template:
+    {{- include "holdfast.nodePod" . }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec:
