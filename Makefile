@@ -93,7 +93,9 @@ UNIT_TESTS := $(if $(findstring /,$(T)),$(call below,tests/unit/$(T),*_test.c),$
 FULL_BUILDS = build build/asan build/tsan build/cover
 BUILDS = $(FULL_BUILDS) build/fuzz
 
-STRICT = -std=gnu11 -Wall -Wextra -Wshadow -Werror -pthread -I.
+# A later compiler's new warning must not stop a user's build. So only the tiers of the tests take warnings for errors.
+export WERROR ?= $(if $(filter $(TIERS),$(MAKECMDGOALS)),-Werror)
+STRICT = -std=gnu11 -Wall -Wextra -Wshadow $(WERROR) -pthread -I.
 # For x86, gcc clears and copies structs by string instructions, which are slow to start.
 NO_STRING_INSTRUCTIONS := $(shell $(CC) -mstringop-strategy=libcall -E - </dev/null >/dev/null 2>&1 && echo -mstringop-strategy=libcall)
 # -Wconversion in one build only: the sanitizers hide from gcc which values an expression can take.
@@ -248,6 +250,10 @@ build/ui_files.def: $(UI_FILES) worker/api/ui config.mk $(wildcard $(foreach f,$
 		echo "{ \"$$name\", TYPE_$${name##*.},"; od -An -v -to1 $$file | sed 's/ /\\/g; s/.*/"&"/'; echo "},"; \
 	done >$@
 $(foreach b,$(BUILDS),$(b)/obj/worker/api/native/ui.o): build/ui_files.def
+
+build/alerts.def: etc/monitoring/alerts.yml
+	@mkdir -p $(@D); od -An -v -tu1 $< | sed 's/[0-9][0-9]*/&,/g' >$@
+$(foreach b,$(BUILDS),$(b)/obj/ctl/setup/templates.o): build/alerts.def
 
 # The parts of /openapi.json, likewise.
 build/openapi_parts.def: $(sort $(wildcard worker/api/openapi/*.json)) worker/api/openapi
@@ -602,7 +608,7 @@ tidy: tidy-needs | packages-tidy ## layering, dead prototypes, generated files, 
 lint: compile_commands.json | packages-lint ## clang-tidy, flake8, mypy, shellcheck, eslint, gofmt, go vet and tsc on all but the older files; FILES='a b' for some files or folders
 	@tests/run lint
 
-compile_commands.json: always build/commit build/ui_files.def build/openapi_parts.def build/etcd.pb-c.h ## how each source is compiled, for clangd and clang-tidy; it compiles nothing
+compile_commands.json: always build/commit build/alerts.def build/ui_files.def build/openapi_parts.def build/etcd.pb-c.h ## how each source is compiled, for clangd and clang-tidy; it compiles nothing
 	@$(PACKAGES) python3
 	@tools/compile_commands $(call below,common ctl daemon launcher release tests tools worker) >$@
 

@@ -34,7 +34,7 @@ jobs:
           persist-credentials: false
       - run: .ci/run
         if: env.NIGHTLY == 'false'
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v5
         if: env.NIGHTLY == 'true'
         with:
           path: build/fuzz/corpus
@@ -42,12 +42,12 @@ jobs:
           restore-keys: corpus-
       - run: make nightly MINUTES=240
         if: env.NIGHTLY == 'true'
-      - uses: actions/cache/save@v4
+      - uses: actions/cache/save@v5
         if: always() && env.NIGHTLY == 'true'
         with:
           path: build/fuzz/corpus
           key: corpus-${{ github.run_id }}-${{ github.run_attempt }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v6
         if: failure()
         with:
           name: failures

@@ -30,11 +30,12 @@ def test_every_file_has_its_checksum():
 
 @each_architecture
 def test_the_sbom_has_the_program_and_its_libraries(architecture, tmp_path):
-    program, *libraries = json.loads(artefact(f"*-{architecture}.spdx.json").read_text())["packages"]
+    program, *libraries, system = json.loads(artefact(f"*-{architecture}.spdx.json").read_text())["packages"]
     shipped = tree_of(architecture, tmp_path) / program["packageFileName"]
     assert program["checksums"][0]["checksumValue"] == output_of("sha256sum", shipped).split()[0]
     listed = re.findall(r"(?m)^([^#\s]+) (\S+)$", artefact(f"*-{architecture}-libraries.txt").read_text())
     assert [(library["name"], library["versionInfo"]) for library in libraries] == listed
+    assert (system["name"], system["primaryPackagePurpose"]) == ("debian", "OPERATING_SYSTEM")
 
 
 @each_architecture

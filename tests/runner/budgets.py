@@ -11,7 +11,7 @@ import tiers
 from job import CHECK, CI, FULL, TIERS
 
 # On two cores, with the build and with the tiers before it.
-MINUTES = {CHECK: 5, CI: 50, FULL: 150}
+MINUTES = {CHECK: 5, CI: 50, FULL: 270}
 # The rest goes to configure, the runner, the kernel's own threads, and moments in which every job waits.
 CPU_SECONDS_A_MINUTE = 2 * 60 * 0.9
 

@@ -6,7 +6,7 @@
 
 #define FORMAT 1
 
-static const char magic[8] = "holdfast";
+static const char magic[] = { 'h', 'o', 'l', 'd', 'f', 'a', 's', 't' };
 
 /* The fields of the head, in order. */
 enum {
@@ -27,7 +27,7 @@ enum {
 	AT_CRC = WAL_HEAD_BYTES - 4
 };
 
-static const char begins_magic[8] = "hfbegins";
+static const char begins_magic[] = { 'h', 'f', 'b', 'e', 'g', 'i', 'n', 's' };
 
 /* The fields of the file `begins`. */
 enum {

@@ -23,7 +23,7 @@
 #define SENT_FRAME_REFUND (HTTP2_FRAME_COST * 8)
 
 /* The answer to this ping proves that the client has read the first GOAWAY. */
-static const uint8_t drain_ping[8] = "draining";
+static const uint8_t drain_ping[8] = { 'd', 'r', 'a', 'i', 'n', 'i', 'n', 'g' };
 
 /* --- memory: never lacking, and wiped because it may have held a token --- */
 
