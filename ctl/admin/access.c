@@ -184,7 +184,31 @@ static void warn_of_losses(const char *name, const json_t *before, const json_t 
 		remark("warning: %s has lost all its own permissions, because the command names none", name);
 }
 
-int command_access_set(const struct call *call)
+/* For the Job of the Helm chart, after a restore has given the nodes' certificate to a new admin. It is a variable, because the
+ * chart also runs older images, which would reject an option. */
+static bool keeps_other_admin(const char *name)
+{
+	const char *certificate = option_text(OPT_CERTIFICATE_NAME), *wish = getenv("HOLDFAST_KEEP_ADMIN");
+	struct pages p;
+	json_t *one;
+	bool keeps;
+
+	if (wish == NULL || strcmp(wish, "yes") != 0 || certificate == NULL || *certificate == '\0' ||
+	    !option_given(OPT_ADMIN))
+		return false;
+	p = pages_new("/v1/access", "principals");
+	do
+		one = pages_next(&p);
+	while (one != NULL && strcmp(doc_text(one, "certificate"), certificate) != 0);
+	keeps = one != NULL && doc_is(one, "admin") && strcmp(doc_text(one, "name"), name) != 0;
+	if (keeps)
+		remark("%s already belongs to the admin %s, so nothing was changed", certificate,
+		    doc_text(one, "name"));
+	pages_free(&p);
+	return keeps;
+}
+
+static int replace_principal(const struct call *call)
 {
 	json_t *body = json_pack("{sosbss*so*so*}", "grants", grant_words_parse(call->words + 1), "admin",
 	    option_given(OPT_ADMIN), "certificate", option_text(OPT_CERTIFICATE_NAME), "roles",
@@ -200,6 +224,11 @@ int command_access_set(const struct call *call)
 	json_decref(before);
 	json_decref(body);
 	return status;
+}
+
+int command_access_set(const struct call *call)
+{
+	return keeps_other_admin(call->words[0]) ? EXIT_OK : replace_principal(call);
 }
 
 static int revoke_token(const char *name)

@@ -75,11 +75,15 @@ static int finish_token_file(struct token_output *out, const char *name, json_t 
 	return status;
 }
 
+/* A job's log is opened for appending, or gets the errors too. */
 static bool is_output_an_empty_file(void)
 {
-	struct stat s;
+	struct stat s, errors;
 
-	return fstat(STDOUT_FILENO, &s) == 0 && S_ISREG(s.st_mode) && s.st_size == 0;
+	if (fstat(STDOUT_FILENO, &s) == -1 || !S_ISREG(s.st_mode) || s.st_size > 0 ||
+	    (fcntl(STDOUT_FILENO, F_GETFL) & O_APPEND) != 0)
+		return false;
+	return fstat(STDERR_FILENO, &errors) == -1 || errors.st_dev != s.st_dev || errors.st_ino != s.st_ino;
 }
 
 int token_output_finish(struct token_output *out, const char *name, json_t *answer)

@@ -36,7 +36,9 @@ struct wrong_guess {
 	const char *word, *advice;
 };
 
-static const struct wrong_guess etcdctl_options[] = {
+static const struct wrong_guess foreign_options[] = {
+	{ "recurse", "to read a prefix, try: holdfastctl list PREFIX; to delete one, give --prefix" },
+	{ "recursive", "to read a prefix, try: holdfastctl list PREFIX; to delete one, give --prefix" },
 	{ "keys-only", "for the names of keys, try: holdfastctl list PREFIX" },
 	{ "count-only", "try: holdfastctl list --count PREFIX" },
 	{ "print-value-only", "get prints only the value anyway" },
@@ -72,7 +74,7 @@ __attribute__((noreturn)) static void refuse_unknown_option(const char *word)
 	const struct option_row *nearest = option_rows;
 	unsigned distance;
 
-	for (const struct wrong_guess *g = etcdctl_options; g->word != NULL; g++)
+	for (const struct wrong_guess *g = foreign_options; g->word != NULL; g++)
 		if (strcmp(name, g->word) == 0)
 			quit(EXIT_USAGE, "there is no option %s; %s", word, g->advice);
 	for (const struct option_row *o = option_rows; o < option_rows + OPTIONS; o++)
@@ -116,6 +118,7 @@ static char **take_client_option(char **at, const char *command, char **prefix)
 static const struct wrong_guess wrong_guesses[] = {
 	{ "restore", "holdfastd --restore does that; see \"Restore a backup\" in: man holdfast-cluster. "
 		     "To undo a write, try \"revert\"" },
+	{ "kv", "leave it out, as in: holdfastctl get KEY" },
 	{ "undo", "try \"revert\"" },
 	{ "rollback", "try \"revert\"" },
 	{ "replace",
@@ -174,13 +177,15 @@ static unsigned distance_to_command(const char *word, const struct command *c)
 static void refuse_guess(const char *word)
 {
 	const struct command *nearest = commands;
+	unsigned distance;
 
 	refuse_known_guess(word);
 	for (const struct command *c = commands; c->name != NULL; c++)
 		if (distance_to_command(word, c) < distance_to_command(word, nearest))
 			nearest = c;
-	/* A command that destroys is good advice only for a slip of the finger. */
-	if (catalog_takes(nearest, OPT_YES) && distance_to_command(word, nearest) > SLIP_LETTERS_MOST)
+	distance = distance_to_command(word, nearest);
+	/* A short word is near to anything. A command that destroys is good advice only for a slip of the finger. */
+	if (distance >= strlen(word) || (catalog_takes(nearest, OPT_YES) && distance > SLIP_LETTERS_MOST))
 		quit(EXIT_USAGE, "there is no command \"%s\"; try --help", word);
 	quit(EXIT_USAGE, "there is no command \"%s\"; try \"%.*s\", or --help", word,
 	    (int)strcspn(nearest->name, " "), nearest->name);
@@ -221,7 +226,7 @@ static void put_prefix_first(char **words, char *prefix)
 }
 
 /* In a command that does not ask etcd, etcdctl's options for TLS are other names of the common ones. */
-static void translate_etcdctl_options(const struct command *c)
+static void translate_foreign_options(const struct command *c)
 {
 	if (catalog_takes(c, OPT_ETCD) || option_given(OPT_FROM_ETCD))
 		return;
@@ -304,7 +309,7 @@ struct call command_line_parse(char **argv)
 			prefix = *word;
 	if (prefix != NULL)
 		put_prefix_first(call.words, prefix);
-	translate_etcdctl_options(call.command);
+	translate_foreign_options(call.command);
 	check_call(&call);
 	return call;
 }

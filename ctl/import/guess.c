@@ -16,6 +16,7 @@ enum looks {
 	LOOKS_ENCODED,
 	LOOKS_NOT_BASE64,
 	LOOKS_WORD,
+	LOOKS_FOREIGN,
 	LOOKS_JUMBLE,
 	LOOKS_SHORT_TEXT,
 	LOOKS_OPAQUE
@@ -62,7 +63,9 @@ static enum looks judge_base64(struct bytes text, struct bytes decoded)
 		return LOOKS_WORD;
 	if (count_characters(decoded, is_typed_ascii) == decoded.size)
 		return LOOKS_SHORT_TEXT;
-	return has_jumbled_case(text) || decoded.data[0] == '\0' ? LOOKS_JUMBLE : LOOKS_WORD;
+	if (has_jumbled_case(text) || decoded.data[0] == '\0')
+		return LOOKS_JUMBLE;
+	return text_is_plain(decoded) ? LOOKS_FOREIGN : LOOKS_WORD;
 }
 
 /* `literal` is a value of JSON, as it is written. Some encoders escape the slash. */
@@ -98,7 +101,8 @@ void guess_add(struct guess *g, struct bytes entry)
 	g->encoded_keys += judge_literal(json_find_member(entry, "key")) == LOOKS_ENCODED;
 	g->encoded += value == LOOKS_ENCODED;
 	g->not_base64 += value == LOOKS_NOT_BASE64;
-	g->words += value == LOOKS_WORD || value == LOOKS_JUMBLE;
+	g->words += value == LOOKS_WORD || value == LOOKS_FOREIGN || value == LOOKS_JUMBLE;
+	g->foreign += value == LOOKS_FOREIGN;
 	g->jumbles += value == LOOKS_JUMBLE;
 	g->short_texts += value == LOOKS_SHORT_TEXT;
 	g->opaque += value == LOOKS_OPAQUE;

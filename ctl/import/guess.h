@@ -13,6 +13,7 @@ struct guess {
 	size_t not_base64, words; /* a word is valid base64 by accident */
 	size_t jumbles; /* those of the words that nobody would write, such as "q8tZ" */
 	size_t short_texts; /* four characters that decode to ASCII, but not to letters and digits alone */
+	size_t foreign; /* those of the words that decode to text, such as "w6kx" */
 	size_t opaque; /* long values in base64 that decode to binary data, and may be tokens */
 	enum entry_form others; /* the form of the last entry that is not bare */
 };

@@ -78,6 +78,16 @@ static void check_source_format(const struct source *s, struct bytes text)
 	refuse_source(file_format_explain(format == FILE_FORMAT_EMPTY ? FILE_FORMAT_TEXT : format));
 }
 
+static void warn_of_kept_base64(const struct guess *g)
+{
+	const size_t count = g->encoded + g->foreign + g->jumbles + g->short_texts + g->opaque;
+
+	if (count > 0)
+		remark("warning: %zu of %zu values may be base64, but are kept as they are written; name "
+		       "such a member value64 to decode it, or confirm with --format plain",
+		    count, g->entries);
+}
+
 static void guess_source_form(struct source *s, struct bytes array)
 {
 	struct entry_cutter cutter = { 0 };
@@ -98,11 +108,18 @@ static void guess_source_form(struct source *s, struct bytes array)
 			      "--format consul to decode "
 			      "them, or --format plain to keep them");
 	if (s->form == ENTRY_PLAIN && guess_has_two_readings(&guess))
-		remark("the values are kept as they are written, although all are valid base64; --format "
+		remark("warning: the values are kept as they are written, although all are valid base64; "
+		       "--format "
 		       "consul decodes them");
 	if (s->form == ENTRY_CONSUL && guess_has_two_readings(&guess))
-		remark("the entries have no flags, but their values are read as base64, as Consul does; "
+		remark("warning: the entries have no flags, but their values are read as base64, as Consul "
+		       "does; "
 		       "--format plain keeps them");
+	if (s->form == ENTRY_ETCD && guess_has_two_readings(&guess))
+		remark("warning: the entries without revisions are read as base64 too, like the others from "
+		       "etcd");
+	if (s->form == ENTRY_HOLDFAST || (s->form == ENTRY_PLAIN && !guess_has_two_readings(&guess)))
+		warn_of_kept_base64(&guess);
 }
 
 static void load_source_document(struct source *s)
@@ -193,6 +210,8 @@ void source_close(struct source *s)
 		remark("all values look like base64, but were imported as they are; if they come from "
 		       "Consul, repeat it with --format "
 		       "consul, or name the member value64");
+	else
+		warn_of_kept_base64(&s->lines);
 	if (s->has_etcd_entries && !s->has_etcd_values && !option_given(OPT_FORMAT))
 		remark("warning: all values were imported as empty; if etcdctl ran with --keys-only, undo "
 		       "this with holdfastctl revert");

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 
 #include "common/text/quantity.h"
+#include "common/text/text.h"
 #include "ctl/command.h"
 #include "ctl/io/confirm.h"
 #include "ctl/client/failover.h"
@@ -14,6 +15,8 @@ struct query lease_query_grant(const char *ttl)
 	struct query q = query_new_keyed("POST", "/v1/leases");
 	uint64_t ms;
 
+	if (!quantity_parse_ms(bytes_text(ttl), &ms) && text_number(bytes_text(ttl), &ms))
+		quit(EXIT_FAILED, "the TTL \"%s\" has no unit; did you mean %ss?", ttl, ttl);
 	/* Nodes of every version understand milliseconds. The node explains what is not a duration. */
 	query_json(&q, json_pack("{so}", "ttl",
 			   quantity_parse_ms(bytes_text(ttl), &ms) ? json_sprintf("%" PRIu64 "ms", ms)

@@ -6,6 +6,7 @@
 #include "common/text/text.h"
 #include "ctl/cli/options.h"
 #include "ctl/io/output.h"
+#include "ctl/setup/node_lists.h"
 #include "ctl/setup/templates.h"
 
 /* Apple's systems refuse a server whose certificate lasts longer than 825 days. A client's lasts as long as its CA: no node could
@@ -111,7 +112,7 @@ static void refresh_folder(const struct kit *k, const struct holder *h, const ch
 		if (k->names.size > 0 || files_exist(folder, KIT_NAMES))
 			files_write(folder, KIT_NAMES, buf_bytes(&k->names));
 	}
-	templates_update_lists(k, h, folder);
+	node_lists_update(k, h, folder);
 	buf_free(&clients);
 	buf_free(&trusted);
 }

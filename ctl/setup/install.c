@@ -174,6 +174,7 @@ static void stage_installed_file(void *arg, const char *name)
 	const struct path copy = path_join(in->staged.text, name);
 	struct buf content;
 	struct stat st;
+	mode_t hidden;
 
 	if (stat(path_join(in->source, name).text, &st) == -1 || !S_ISREG(st.st_mode)) {
 		remark("%s is left out, because it is no file", path_join(in->source, name).text);
@@ -181,8 +182,10 @@ static void stage_installed_file(void *arg, const char *name)
 	}
 	content = files_read(in->source, name);
 	files_write(in->staged.text, name, buf_bytes(&content));
+	/* A file that is named like a certificate may have a key too. */
+	hidden = ~st.st_mode & S_IRWXO;
 	files_require(stat(copy.text, &st) == 0 && chown(copy.text, 0, in->group) == 0 &&
-			  chmod(copy.text, st.st_mode | S_IRGRP) == 0,
+			  chmod(copy.text, (st.st_mode | S_IRGRP) & ~hidden) == 0,
 	    "hand over", copy.text);
 	buf_free(&content);
 }

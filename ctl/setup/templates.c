@@ -1,10 +1,6 @@
 #include "ctl/setup/templates.h"
 
-#include "common/text/encoding.h"
-
-#define PROMETHEUS_CONF "prometheus.yml"
-/* The line below this comment is ours. An operator who removes the comment keeps the line. */
-#define LIST_MARK "# holdfastctl cert keeps the next line up to date.\n"
+#include "ctl/setup/node_lists.h"
 
 #define NODE_PAIR "tls_certificate = $CONF_DIR/node.crt\ntls_key = $CONF_DIR/node.key\n"
 
@@ -48,7 +44,8 @@
 	LIST_MARK "endpoints =\n"
 
 static const char prometheus_template[] =
-	"# Prometheus finds the three files beside its own configuration file, and must be able to read them.\n"
+	"# Prometheus finds the four files beside its own configuration file, and must be able to read them.\n"
+	"rule_files: [alerts.yml]\n"
 	"scrape_configs:\n"
 	"  - job_name: holdfast\n"
 	"    scrape_interval: 15s\n"
@@ -60,6 +57,10 @@ static const char prometheus_template[] =
 	"    static_configs:\n"
 	"      " LIST_MARK "      - targets:\n";
 /* clang-format on */
+
+static const uint8_t alerts[] = {
+#include "build/alerts.def"
+};
 
 /* The list grows with the cluster. Otherwise the first nodes could found a second cluster while a later one has the data. */
 static void put_founding_members(const struct kit *k, struct buf *to)
@@ -93,53 +94,11 @@ void templates_write(const struct kit *k, const struct holder *h, const char *fo
 		files_write(folder, KIT_NODE_CONF, buf_bytes(&text));
 		buf_clear(&text);
 	}
-	if (strcmp(h->name, KIT_PROMETHEUS) == 0)
+	if (strcmp(h->name, KIT_PROMETHEUS) == 0) {
 		files_write(folder, PROMETHEUS_CONF, bytes_text(prometheus_template));
+		files_write(folder, "alerts.yml", bytes_of(alerts, sizeof(alerts)));
+	}
 	buf_printf(&text, CLIENT_TEMPLATE, holder_pair(h)->certificate, holder_pair(h)->key);
 	files_write(folder, KIT_CLIENT_CONF, buf_bytes(&text));
 	buf_free(&text);
-}
-
-static const struct node_list {
-	const char *file, *head, *before, *after;
-	enum kit_list list;
-	bool omits_holder;
-} node_lists[] = {
-	{ KIT_NODE_CONF, LIST_MARK "join =", " ", "", KIT_ENDPOINTS, true },
-	{ KIT_NODE_CONF, LIST_MARK "members =", " ", "", KIT_MEMBERS, false },
-	{ KIT_CLIENT_CONF, LIST_MARK "endpoints =", " ", "", KIT_ENDPOINTS, false },
-	{ PROMETHEUS_CONF, LIST_MARK "      - targets:", " [", "]", KIT_TARGETS, false },
-};
-
-static void update_node_list(
-    const struct kit *k, const struct holder *h, const char *folder, const struct node_list *l)
-{
-	struct buf raw = files_read(folder, l->file);
-	struct buf old = { 0 };
-	struct buf new = { 0 };
-	struct buf why = { 0 };
-	const char *head =
-	    encoding_read_lines(buf_bytes(&raw), &old, &why) ? strstr(buf_text(&old), l->head) : NULL;
-
-	if (head != NULL) {
-		const char *list = head + strlen(l->head);
-
-		buf_append(&new, bytes_of(old.data, (size_t)(list - (const char *)old.data)));
-		buf_append_text(&new, l->before);
-		kit_put_list(k, l->list, l->omits_holder ? h : NULL, &new);
-		buf_printf(&new, "%s%s", l->after, list + strcspn(list, "\n"));
-		if (!bytes_equal(buf_bytes(&new), buf_bytes(&old)))
-			files_write(folder, l->file, buf_bytes(&new));
-	}
-	buf_free(&why);
-	buf_free(&new);
-	buf_free(&old);
-	buf_free(&raw);
-}
-
-void templates_update_lists(const struct kit *k, const struct holder *h, const char *folder)
-{
-	for (size_t i = 0; i < sizeof(node_lists) / sizeof(node_lists[0]); i++)
-		if (files_exist(folder, node_lists[i].file))
-			update_node_list(k, h, folder, &node_lists[i]);
 }

@@ -3,10 +3,9 @@
 
 #include "ctl/setup/kit.h"
 
-/* The configuration files in a holder's folder. An operator may edit them, so each is written once. Later only its list of nodes changes. */
+/* The configuration files in a holder's folder. An operator may edit them, so each is written once. Later only its list of nodes changes (node_lists.h). */
 
 /* `founds`: a node founds the cluster with all nodes of the kit. Otherwise it joins them. */
 void templates_write(const struct kit *k, const struct holder *h, const char *folder, bool founds);
-void templates_update_lists(const struct kit *k, const struct holder *h, const char *folder);
 
 #endif

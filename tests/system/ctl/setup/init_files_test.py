@@ -2,11 +2,13 @@
 
 import datetime
 import json
+import re
 import shlex
 import shutil
 import subprocess
 
 import pytest
+import yaml
 from cryptography import x509
 
 from kits import Kit
@@ -136,6 +138,30 @@ def test_edits_stay_while_the_lists_follow_the_folders(kit):
     assert f"join = {', '.join(f'https://127.0.0.{i}:{kit.port}' for i in (2, 3, 4))}\n" in conf.read_text()
     assert "election = 1s" in conf.read_text() and own.read_text() == "endpoints = https://balancer\n"
     assert "127.0.0.4" in (kit.path / "prometheus/prometheus.yml").read_text()
+
+
+@pytest.mark.parametrize("old, new", [(r"(\w+) = ", r"\1="), (r"(\w+) = ", r"  \1    = "), ("join", "JOIN"), (", ", ",\n    ")])
+def test_a_list_that_was_reformatted_is_kept_up_to_date(kit, old, new):
+    conf, job = kit.path / "127.0.0.1/holdfast.conf", kit.path / "prometheus/prometheus.yml"
+    conf.write_text(re.sub(r"(?m)^(join|members).*", lambda line: re.sub(old, new, line[0]), conf.read_text()))
+    job.write_text(re.sub(r"targets:.*", "targets:\n        - a:1\n        - b:1\n        labels: {site: x}", job.read_text()))
+    assert "warning" not in kit("cert node prod 127.0.0.4").err
+    shown = subprocess.run([SUPERVISOR, "-T", "-c", conf], capture_output=True, text=True, check=True).stdout
+    assert [line.count(",") for line in re.findall(r"(?m)^(?:members|join) = .*127.0.0.4.*", shown)] == [3, 2]
+    assert "bootstrap = yes" in shown
+    (scraped,) = yaml.safe_load(job.read_text())["scrape_configs"][0]["static_configs"]
+    assert (len(scraped["targets"]), scraped["labels"]) == (4, {"site": "x"})
+
+
+def test_a_mark_without_its_list_gets_a_warning(kit):
+    conf = kit.path / "127.0.0.1/holdfast.conf"
+    conf.write_text(conf.read_text().replace("join =", "replace = no\njoin ="))
+    assert "127.0.0.1/holdfast.conf was not updated" in kit("cert node prod 127.0.0.4").err
+
+
+def test_prometheus_gets_the_alerts(kit):
+    (name,) = yaml.safe_load((kit.path / "prometheus/prometheus.yml").read_text())["rule_files"]
+    assert "HoldfastNoLeader" in (kit.path / "prometheus" / name).read_text()
 
 
 def test_an_interrupted_switch_cannot_be_finished_but_goes_on(kit):

@@ -173,3 +173,10 @@ def test_a_wrong_folder_or_machine_is_refused(host):
     ]:
         host(mistake)
         assert said in host.refusal(FOLDER)
+
+
+def test_a_private_file_stays_private_whatever_its_name(host):
+    host.append(f"{FOLDER}/with-key.crt", "secret")
+    (host.root / FOLDER / "with-key.crt").chmod(0o600)
+    host.install(FOLDER)
+    assert host("cd /etc/holdfast/node; stat -c %a with-key.crt ca.crt").out.split() == ["640", "644"]

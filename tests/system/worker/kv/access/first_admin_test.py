@@ -136,6 +136,9 @@ def test_a_restore_closes_an_open_cluster_and_raises_no_token(nodes, site):
     node = restored(site, ctl, "r1")
     with never_served(node):
         assert site.ctl(node.start())("get a").out == "1"
+    job = "access set nodes --admin --certificate-name machines"
+    site.ctl(node)(job, status=1)
+    assert "the admin nodes-2" in site.ctl(node)(job, HOLDFAST_KEEP_ADMIN="yes").err
     assert site.principals(node) == {"nodes": (False, None), "nodes-2": (True, "machines"), "app": (True, "boss")}
     for token in tokens:
         Ctl(nodes, node)("get a", status=7, HOLDFAST_TOKEN=token)
