@@ -2,12 +2,16 @@
 
 import json
 import os
+import pathlib
 import pty
 import re
 import subprocess
+import tempfile
 
 from answers import Record
-from either import ENV, LONG, SMALL, Node, address, b64, by_holdfastd, end_all, guard, log_in, make_certificate, request, requires, run
+from either import ENV, LONG, SMALL, Member, Node, address, b64, by_etcd, by_holdfastd, end_all, guard, log_in
+from either import make_certificate, request, requires, run, wait_for
+from launched import REAL_ETCD
 from nodes import bearer
 
 
@@ -63,6 +67,9 @@ def with_consul(r, node, shell):
     for values in ["0.5"], ["db.example.com", "1.0"]:
         seen = imported([(f"c/{value}", b64(value)) for value in values])
         r.works(f"import of {values} in Consul's form, without flags", seen == (0, values[-1].encode()), seen)
+    for values in ["db.example.com", "€"], ["é1"], ["ñu"]:
+        seen = imported([(f"c/{len(value)}", b64(value)) for value in values])
+        r.works(f"import of the short base64 {b64(values[-1])}, without flags", seen == (0, values[-1].encode()), seen)
     status = request(node.consul, "GET", "/v1/kv/a?keys&separator=;")[0]
     r.works("Consul's ?keys&separator=;", status == 200, status)
 
@@ -104,6 +111,7 @@ def login_script(build):
         node.json("PUT", "/v1/kv/later", 1, bearer(tokens["root"]))
     status = node.get("/v1/kv/first", login)[0]
     r.works("a script logs in once, removes a member, and goes on", status == 200, status)
+    r.works("a script removes a member, to end all logins", status == 401, status)
     end_all(build.nodes)
     return r
 
@@ -111,3 +119,50 @@ def login_script(build):
 def test_habits_with_logins(old, new, verdict):
     requires(old.has("/v1/roles"))
     verdict.compare("habits with logins", login_script(old), login_script(new))
+
+
+def add_etcd_users(node):
+    for line in "user add root:r", "user add app:a", "role add root", "user grant-role root root", "auth enable":
+        assert run(node.etcdctl(*line.split()))[0] == 0
+
+
+def etcd_script(build):
+    r, (node,) = Record(), by_etcd(build, 1, [*SMALL, "--access-bcrypt-cost", "4"])
+    add_etcd_users(node)
+    status, _, err = run(node.etcdctl("--user=app:a", "compact", "2"))
+    r.works("a user without the role root compacts a new cluster", status == 0, err[-40:])
+    shown = json.loads(run(node.etcdctl("--user=root:r", "role", "get", "root", "-w", "json"))[1])
+    r.works("the role root lists no permission", "perm" not in shown, shown.get("perm"))
+
+    swapped = Member(build.nodes, "n2", [])
+    swapped.start(build, [REAL_ETCD, *swapped.command(build, "--bcrypt-cost=4", f"--initial-cluster=n2=http://{swapped.peer}")[1:]])
+    add_etcd_users(swapped.ready("/health"))
+    swapped.stop()
+    make_certificate(cwd=swapped.root)
+    swapped.flags = ["--auth-token=jwt,pub-key=crt,sign-method=ES256"]
+    r.works("the swap of an etcd that only verifies JWTs", swapped.start(build).wait_answer("/readyz"), "it exits")
+    end_all(build.nodes)
+    return r
+
+
+def test_habits_of_etcd(old, new, verdict):
+    requires(old.has_etcd and old.has("/v1/roles"))
+    verdict.compare("habits of etcd", etcd_script(old), etcd_script(new))
+
+
+def heartbeat_script(build):
+    r, target = Record(), pathlib.Path(tempfile.mkdtemp(dir=build.nodes.directory))
+    (node,) = by_holdfastd(build, 1, ["--log-segment=4MiB", f"--backup-target={target}", "--backup-heartbeat=1s"])
+    node.wait_shipped(2)
+    (heartbeat,) = wait_for(lambda: list(target.rglob("heartbeat")), "a heartbeat")
+    end_all(build.nodes)
+    heartbeat.chmod(0)
+    without_privileges = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] * (os.geteuid() == 0)
+    status = run([*without_privileges, build.ctl, "backup", "--verify", target])[0]
+    r.works("backup --verify with an unreadable heartbeat", status == 0, status)
+    return r
+
+
+def test_habits_of_a_verifying_job(old, new, verdict):
+    requires(old.has("[backup] heartbeat"))
+    verdict.compare("habits of a verifying job", heartbeat_script(old), heartbeat_script(new))

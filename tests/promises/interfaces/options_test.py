@@ -117,6 +117,16 @@ def test_configuration_files(old, new, verdict):
     verdict.probe("stored: a configuration file with an item of a list behind ' ; ' means the same", faults)
 
 
+def test_lines_of_the_shipped_file(old, new, verdict):
+    """Scripts uncomment them."""
+    def lines_of(build):
+        sections = re.findall(r"(?ms)^(\[\w+\])$(.*?)(?=^\[|\Z)", build.text("etc/holdfast.conf"))
+        return {f"{section} {line}" for section, text in sections for line in re.findall(r"(?m)^#?\w+ =", text)}
+
+    assert lines_of(old)
+    verdict.probe(f"holdfast.conf: all {len(lines_of(old))} lines of options are there", sorted(lines_of(old) - lines_of(new)))
+
+
 def sets_of_flags(rows):
     """Each flag that is honoured, alone; all that are ignored; all that are refused, with their defaults; and ETCD_SETS."""
     def sample(name, kind):
