@@ -302,6 +302,27 @@ static void scan(struct scan *s, char **argv, struct conf *c)
 	}
 }
 
+/* A variable without our prefix may be meant for another program. */
+static void set_by_variable(struct scan *s, struct conf *c, const struct other_name *v, const char *value)
+{
+	const struct conf_option *o = conf_option(find_option(v->section, v->option));
+	char *origin = xstrdup(conf_origin(c, o) != NULL ? conf_origin(c, o) : "");
+	const bool is_from_file = strchr(origin, ':') != NULL;
+	struct buf before = { 0 }, after = { 0 };
+
+	conf_put_value(c, o, &before);
+	set_by(s, c, v, value);
+	conf_put_value(c, o, &after);
+	if (is_from_file && !bytes_begins(bytes_text(s->flag), bytes_text("HOLDFAST_")) &&
+	    !bytes_equal(buf_bytes(&before), buf_bytes(&after)))
+		log_warnx("the environment variable %s overrides %s, and changes [%s] %s from %s to %s; "
+			  "unset it if it is meant for another program",
+		    s->flag, origin, o->section, o->name, buf_text(&before), buf_text(&after));
+	buf_free(&before);
+	buf_free(&after);
+	free(origin);
+}
+
 static void take_variables(struct scan *s, struct conf *c, const char *prefix)
 {
 	const struct other_name *v;
@@ -312,7 +333,7 @@ static void take_variables(struct scan *s, struct conf *c, const char *prefix)
 		char *clean = conf_input_clean(value != NULL ? value : "");
 
 		if (value != NULL && clean[0] != '\0')
-			set_by(s, c, v, value);
+			set_by_variable(s, c, v, value);
 		free(clean);
 		free(name);
 	}

@@ -18,6 +18,7 @@
 #include "daemon/advertised.h"
 #include "daemon/args.h"
 #include "daemon/backup_keys.h"
+#include "daemon/core_dumps.h"
 #include "daemon/credentials.h"
 #include "daemon/offline.h"
 #include "daemon/reload_client.h"
@@ -135,6 +136,8 @@ int main(int argc, char **argv)
 		log_set_json(conf_logs_json(c));
 		log_set_fatal_status(etcd_mode_has(c, ETCD_MODE_EXIT_STATUS) ? EXIT_FAILURE : 0);
 		volume_fit(c, volume_measure(c->node_data));
+		if (!c->node_core_dumps)
+			core_dumps_forbid();
 	}
 	if (what == ARGS_RUN || what == ARGS_TEST || what == ARGS_RECOVER)
 		must_read_credentials(c, what == ARGS_TEST);

@@ -32,7 +32,7 @@ static void make_directories(const char *path, bool for_owner)
 			sync();
 		else if (fsync(fd) == -1)
 			fatal(EXIT_FAILURE, "cannot sync the directory %s", parent);
-		if (for_owner && geteuid() == 0 && stat(parent, &st) == 0 &&
+		if (for_owner && geteuid() == 0 && stat(parent, &st) == 0 && st.st_uid != 0 &&
 		    lchown(path, st.st_uid, st.st_gid) == -1)
 			log_warn("cannot give %s to the owner of %s", path, parent);
 		if (fd != -1)

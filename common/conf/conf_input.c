@@ -149,10 +149,15 @@ static bool is_host_list(const struct conf_option *o)
 	return strcmp(o->name, "hosts") == 0 || strcmp(o->name, "tls_allowed_hostname") == 0;
 }
 
+static bool is_admin_list(const struct conf_option *o)
+{
+	return strcmp(o->name, "first_admin") == 0;
+}
+
 /* These lists are plain text, because etcd's flags may give them any item, even an empty one. */
 static bool is_text_list(const struct conf_option *o)
 {
-	return is_host_list(o) || strcmp(o->name, "tls_allowed_cn") == 0 ||
+	return is_host_list(o) || is_admin_list(o) || strcmp(o->name, "tls_allowed_cn") == 0 ||
 	       strcmp(o->name, "tls_ciphers") == 0;
 }
 
@@ -168,6 +173,11 @@ static void note_odd_item(const struct conf_option *o, struct bytes item, struct
 		 (strpbrk(text, " ;/") != NULL || (colon != NULL && colon == strrchr(text, ':'))))
 		buf_printf(note,
 		    "\"%s\" matches no host; write names without a scheme or a port, and commas between them",
+		    text);
+	else if (is_admin_list(o) && strpbrk(text, " \t;[]\"'") != NULL)
+		buf_printf(note,
+		    "all of \"%s\" is one name, and only a certificate with exactly that name becomes an "
+		    "admin; put commas between names",
 		    text);
 	buf_free(&hidden);
 	free(text);
@@ -188,6 +198,52 @@ static void clean_text_list(const struct conf_option *o, const char *text, struc
 		if (*(at += typed.size) == '\0')
 			return;
 	}
+}
+
+/* A common name may have blanks, but a URI or a DNS name has none. So between those they are separators. */
+static bool split_qualified_names(const char *text, struct buf *to)
+{
+	for (size_t size; *(text += strspn(text, ",; \t")) != '\0'; text += size) {
+		const struct bytes name = encoding_strip(bytes_of(text, size = strcspn(text, ", \t")));
+		const size_t last = size - 1;
+
+		if (name.size > 0 && strcspn(text, ":.") >= last)
+			return false;
+		if (name.size > 0)
+			put_clean_item(
+			    to, encoding_strip(bytes_of(text, text[last] == ';' ? last : size)), false);
+	}
+	return true;
+}
+
+/* Takes the brackets off a list in the style of JSON or YAML. Those of an IPv6 address stay. The caller frees the result. */
+static char *unwrap_list(const struct conf_option *o, const char *text)
+{
+	const size_t size = strlen(text);
+
+	if (size > 2 && text[0] == '[' && text[size - 1] == ']') {
+		const struct bytes inside = unicode_trim(bytes_of(text + 1, size - 2));
+
+		if (encoding_strip(inside).size > 0 &&
+		    (is_admin_list(o) || encoding_closing_quote(inside) != NULL))
+			return bytes_dup_text(encoding_strip(inside));
+	}
+	return xstrdup(text);
+}
+
+static void clean_any_list(const struct conf_option *o, const char *typed, struct buf *to, struct buf *note)
+{
+	char *text = unwrap_list(o, typed);
+	struct buf split = { 0 };
+	const bool splits = is_admin_list(o) && strpbrk(text, " \t") != NULL &&
+			    split_qualified_names(text, &split) && split.size > 0;
+
+	if (is_text_list(o))
+		clean_text_list(o, splits ? buf_text(&split) : text, to, note);
+	else
+		clean_list(o, text, to);
+	buf_free(&split);
+	free(text);
 }
 
 /* --- paths --- */
@@ -377,10 +433,8 @@ enum err conf_input_set(
 	struct buf value = { 0 }, note = { 0 };
 	enum err e = ERR_OK;
 
-	if (find_list_kind(o) != NULL)
-		clean_list(o, in->value, &value);
-	else if (is_text_list(o))
-		clean_text_list(o, in->value, &value, &note);
+	if (find_list_kind(o) != NULL || is_text_list(o))
+		clean_any_list(o, in->value, &value, &note);
 	else if (!has_type(o, "path") && conf_file_of(c, o) == NULL)
 		buf_append_text(&value, in->value);
 	else if (!clean_path(o, in, &value, &note))

@@ -13,6 +13,8 @@
 
 #include "common/mem.h"
 
+static uid_t file_uid;
+
 /* With these ids the kernel also takes away the access to others' files, the signal at the parent's death, and core dumps. */
 static void set_file_ids(uid_t uid, gid_t gid)
 {
@@ -23,10 +25,12 @@ static void set_file_ids(uid_t uid, gid_t gid)
 	const int dumpable = prctl(PR_GET_DUMPABLE);
 	int death_signal = 0;
 
-	if (geteuid() != 0 || syscall(SYS_capget, &header, sets) == -1 ||
+	/* A filter of system calls may kill for these, even if they change nothing. */
+	if (uid == file_uid || geteuid() != 0 || syscall(SYS_capget, &header, sets) == -1 ||
 	    (sets[0].effective & needed) != needed)
 		return;
 	prctl(PR_GET_PDEATHSIG, &death_signal);
+	file_uid = uid;
 	setfsgid(gid);
 	setfsuid(uid);
 	syscall(SYS_capset, &header, sets);

@@ -3,13 +3,9 @@
 
 #include <sched.h>
 #include <stdlib.h>
-#include <sys/resource.h>
 
 #include "common/net/addr.h"
 #include "common/report/log.h"
-
-/* A third of the weight of other threads. */
-#define LOWER_NICENESS 5
 
 void scheduling_pin(const char *cpus, unsigned place)
 {
@@ -31,10 +27,4 @@ void scheduling_batch(void)
 {
 	if (sched_setscheduler(0, SCHED_BATCH, &(struct sched_param){ 0 }) == -1)
 		log_warn("cannot follow [node] sched_batch");
-}
-
-void scheduling_lower(void)
-{
-	/* On Linux this is a property of the thread. */
-	setpriority(PRIO_PROCESS, 0, getpriority(PRIO_PROCESS, 0) + LOWER_NICENESS);
 }

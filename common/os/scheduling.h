@@ -9,7 +9,5 @@
 void scheduling_pin(const char *cpus, unsigned place);
 /* Switches the caller to SCHED_BATCH. */
 void scheduling_batch(void);
-/* Lowers the priority of the calling thread alone. It still gets a part of a busy processor. A failure is not logged. */
-void scheduling_lower(void);
 
 #endif

@@ -23,10 +23,10 @@ static bool is_emptied(const struct values *v, const struct ledger_file *f)
 	return f->now.live == 0 && f->number != v->head;
 }
 
-/* Not the floor: after a compaction, watches still get the changes of the floor's own revision. */
+/* Not kv_floor(): until a purge, the window keeps what the revision of a compaction has replaced. */
 static uint64_t base_of(const struct kv *kv)
 {
-	return window_extent(kv->window).base;
+	return window_floor(kv->window);
 }
 
 /* ---- steps ---- */
@@ -65,7 +65,7 @@ static void check_window_disk(struct node *n, const struct collector_limits *lim
 	if (bytes_kept_after(kv, before, base) + window_extent(kv->window).archive_bytes > allowed)
 		universe_fail(u, "n%d keeps more than %" PRIu64 " bytes of files for its window",
 		    n->number + 1, allowed);
-	if (base == was.base)
+	if (window_extent(kv->window).base == was.base)
 		return;
 	if (bytes_kept_after(kv, before, base - 1) + (base <= was.recent_base ? was.archive_bytes : 0) <=
 	    allowed)

@@ -1,5 +1,7 @@
 #include "tests/sim/etcd_watch_laws.h"
 
+#include <sys/param.h>
+
 #include "tests/sim/etcd_laws.h"
 #include "tests/sim/universe.h"
 
@@ -38,7 +40,7 @@ static void check_etcd_event(
 	    "reliable: an event is left out, or has another record than was written");
 	if (!w->previous)
 		etcd_law(u, e->prev_kv == NULL, "previous: an event has a record that was not asked for");
-	else if (e->prev_kv != NULL || revision > model_last(&u->model)->compacted)
+	else if (e->prev_kv != NULL || revision > MAX(model_last(&u->model)->compacted, u->watchable_floor))
 		etcd_law(u, etcd_laws_same_record(e->prev_kv, &due->previous),
 		    "previous: an event has another record than was replaced");
 	++*next;

@@ -439,6 +439,7 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 		.window_bytes_max = p->window_bytes,
 		.uncommitted_bytes_max = p->uncommitted_bytes,
 		.window_age = p->window_age[n->number],
+		.window_step = { p->window_age[n->number].ns / 24 },
 		.window_memory = p->window_memory[n->number],
 		.access_grace = p->access_grace,
 		.first_admins = strangers_option_of(n),

@@ -81,6 +81,7 @@ struct universe {
 	struct net net;
 	struct laws laws;
 	struct model model;
+	uint64_t watchable_floor; /* the highest floor whose own events a node has kept */
 	struct clients clients;
 	struct history history;
 	struct nemesis nemesis;

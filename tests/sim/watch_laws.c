@@ -71,7 +71,7 @@ static const struct model_change *check_place(
 	return due;
 }
 
-/* A compaction that comes while the watch runs may overtake an event or not. */
+/* A compaction or aging that comes while the watch runs may overtake an event or not. */
 static void check_previous(struct universe *u, const struct sim_watcher *w, const struct watch_event *e,
     const struct model_change *due)
 {
@@ -81,7 +81,7 @@ static void check_previous(struct universe *u, const struct sim_watcher *w, cons
 	if ((w->flags & WATCH_PREVIOUS) == 0 || e->record.modify <= w->compacted)
 		watch_law(u, w, is_absent,
 		    "previous: an event has a record that is compacted, or was not asked for");
-	else if (!is_absent || e->record.modify > model_last(&u->model)->compacted)
+	else if (!is_absent || e->record.modify > MAX(model_last(&u->model)->compacted, u->watchable_floor))
 		watch_law(u, w, model_same_record(&e->previous, &due->previous),
 		    "previous: an event has another record than was replaced");
 }

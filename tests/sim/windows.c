@@ -105,6 +105,8 @@ void windows_look(struct node *n)
 	if (extent.bytes > n->universe->plan.window_memory[n->number])
 		universe_fail(n->universe, "n%d has a window that exceeds its memory", n->number + 1);
 	windows_note_archive(n);
+	if (extent.base < floor)
+		n->universe->watchable_floor = MAX(n->universe->watchable_floor, floor);
 	if (floor < w->floor)
 		w->lowered = n->universe->now;
 	if (floor != w->floor || index != w->index)
@@ -132,8 +134,8 @@ static void read_stubs_of(struct node *n, uint64_t revision)
 	struct reader changes = reader_of(window_at(kv->window, revision).changes);
 	struct window_change c;
 
-	/* Nobody reads what the revision of a compaction has replaced, so a purge may have blanked it. */
-	while (revision > kv->meta.compacted && changes.left > 0 && window_change_get(&changes, &c)) {
+	/* Nobody reads what the revision of the floor has replaced, so that may be gone. */
+	while (revision > kv_floor(kv) && changes.left > 0 && window_change_get(&changes, &c)) {
 		enum err e;
 
 		if (c.kind == WINDOW_LOCK || !row_is_stub(c.old_record))

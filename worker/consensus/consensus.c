@@ -1,6 +1,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/param.h>
 #include <sysexits.h>
 
 #include "common/conf/etcd_mode.h"
@@ -288,6 +289,14 @@ static uint64_t login_source_of(const struct conf *conf)
 	return key.size > 0 ? wire_load_u64(digest) : 0;
 }
 
+/* A watcher that resumes at the floor must find it still there, or it would read all its keys again at each attempt. */
+static struct span step_of_aging(const struct conf *conf)
+{
+	const int64_t parts = etcd_mode_has(conf, ETCD_MODE_LONG_EXPIRY_STEPS) ? 1 : 24;
+
+	return span_ms(MIN(span_to_ms(conf->window_age) / parts, (int64_t)60 * 60 * 1000));
+}
+
 static enum err try_replica(
     struct consensus *c, const struct initial_cluster *initial, enum replica_part *damaged)
 {
@@ -331,6 +340,7 @@ static enum err try_replica(
 		.scrub = conf->state_scrub,
 		.state_quota = conf->state_quota,
 		.window_age = conf->window_age,
+		.window_step = step_of_aging(conf),
 		.window_memory = conf->window_memory,
 		.window_disk = conf->window_disk,
 		.window_disk_least = volume_defaults(conf->volume).window_disk_least,

@@ -7,7 +7,6 @@
 #include "common/fair_queue.h"
 #include "common/net/flow.h"
 #include "common/os/lane_thread.h"
-#include "common/os/scheduling.h"
 #include "common/random.h"
 #include "worker/http/sharing/body_room.h"
 #include "worker/tls/access_token.h"
@@ -42,7 +41,6 @@ struct parser {
 	struct lane *lane; /* NULL until it is needed */
 	struct fair_queue *queue; /* of the jobs that are not submitted; the unit is a nanosecond */
 	size_t submitted, submitted_bytes;
-	bool lowered; /* the lane's priority; only the lane uses this */
 };
 
 enum err parser_parse_now(const struct match *m, const struct request *q, struct operation *op)
@@ -83,12 +81,9 @@ static size_t most_room_of_call(const struct call *c)
 
 static void parse_jobs(void *arg, struct jobs *jobs)
 {
-	struct parser *p = arg;
 	struct job *job;
 
-	if (!p->lowered)
-		scheduling_lower();
-	p->lowered = true;
+	(void)arg;
 	STAILQ_FOREACH (job, jobs, link) {
 		struct parse_job *j = (struct parse_job *)job;
 		const struct match *m = &j->parsed.match;

@@ -265,9 +265,10 @@ enum err builder_detach(struct builder *b, uint64_t id, uint64_t *keys)
 enum err builder_grant(struct builder *b, uint64_t id, uint64_t ttl_ms)
 {
 	/* The log time of the state is 0. To the leader, a lease that was written at index 0 would look like a revocation. */
-	const struct lease_record lease = {
-		.ttl_ms = ttl_ms, .until_ms = ttl_ms < KV_LONG_LEASE_MS ? 0 : ttl_ms, .written = 1
-	};
+	const struct lease_record lease = { .ttl_ms = ttl_ms,
+		.until_ms = ttl_ms < KV_LONG_LEASE_MS ? 0 : ttl_ms,
+		.written = 1,
+		.flags = LEASE_PUBLIC };
 	enum err e;
 
 	if (id > KV_LEASE_ID_MAX)

@@ -186,4 +186,14 @@ enum err kv_read(struct kv *kv, struct kv_caller caller, struct bytes txn, struc
 /* Returns how many values were not cached for reads and watches, since the last call. */
 uint64_t kv_take_misses(struct kv *kv);
 
+/* What entries have done, counted as etcd's metrics do. Refused ones do not count. */
+struct kv_tally {
+	uint64_t puts, put_bytes; /* of their keys and values */
+	uint64_t
+	    deletes; /* steps, whatever they have found; and keys that have ended with their lease or their time */
+	uint64_t leases_granted, leases_ended, leases_expired;
+};
+/* Returns that since the last call. */
+struct kv_tally kv_take_tally(struct kv *kv);
+
 #endif

@@ -21,6 +21,7 @@ struct kv {
 	uint64_t spared; /* kv_spare() */
 	uint64_t row_bytes; /* kv_row_bytes() */
 	int64_t token_growth; /* kv_token_growth() */
+	struct kv_tally tally;
 	bool unwritten; /* there are changes since the last commit */
 	const struct kv_limits *limits; /* of the state's feature level */
 	uint64_t tokens_max; /* as in the limits; less in tests */

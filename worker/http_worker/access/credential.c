@@ -75,6 +75,8 @@ struct bytes credential_of_flight(const struct flight *f)
 {
 	enum login_state login = f->login == LOGIN_VALID ? LOGIN_VALID : LOGIN_UNKNOWN;
 
+	if (f->drops_token)
+		return (struct bytes){ 0 };
 	if (f->login_rule == LOGIN_EVER && f->login != LOGIN_UNKNOWN)
 		login = LOGIN_ENDED;
 	return encode_credential(f->call->http, f->call->exchange, login);

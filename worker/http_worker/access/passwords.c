@@ -6,7 +6,6 @@
 #include "common/fair_queue.h"
 #include "common/net/flow.h"
 #include "common/os/lane_thread.h"
-#include "common/os/scheduling.h"
 #include "worker/http_worker/access/wrong_passwords.h"
 #include "worker/tls/bcrypt.h"
 
@@ -39,7 +38,6 @@ struct passwords {
 	struct fair_queue *repeated; /* wrong passwords that the next tick refuses */
 	struct password_job *running;
 	struct recent_table *wrong;
-	bool lowered; /* the lane's priority; only the lane uses this */
 };
 
 /* --- the lane --- */
@@ -48,11 +46,8 @@ struct passwords {
 static void run_password_job(void *arg, struct jobs *jobs)
 {
 	struct password_job *j = (struct password_job *)STAILQ_FIRST(jobs);
-	struct passwords *p = arg;
 
-	if (!p->lowered)
-		scheduling_lower();
-	p->lowered = true;
+	(void)arg;
 	j->matches = j->hash[0] != '\0' && bcrypt_matches(j->plain, j->hash);
 	if (j->hash[0] == '\0' || (!j->is_login && !j->matches))
 		bcrypt_hash(j->plain, j->cost, j->hash);

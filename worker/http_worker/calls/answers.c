@@ -113,13 +113,18 @@ static void withhold_result(struct http *h, struct flight *f)
 	calls_answer(h, f, &a);
 }
 
-/* A node that has just started may have got the key of the logins only after the request. */
+/* A node that has just started may have got the key of the logins only after the request. And a public lease needs no token, so
+ * one that etcd has issued must do no harm. */
 static bool repeat_with_login(struct http *h, struct flight *f, const struct ipc_answer *a)
 {
-	if (!f->unproven || a->error != ERR_UNAUTHENTICATED || flight_has_stream(f) ||
-	    !credential_check_flight(f))
+	if (a->error != ERR_UNAUTHENTICATED || flight_has_stream(f) || f->drops_token)
 		return false;
-	f->unproven = false;
+	if (f->unproven && credential_check_flight(f))
+		f->unproven = false;
+	else if (f->login_rule == LOGIN_EVER && f->login == LOGIN_UNKNOWN && a->text.size == 0)
+		f->drops_token = true;
+	else
+		return false;
 	flight_enter(f, FLIGHT_READY);
 	if (h->here)
 		dispatch_kept(f);
@@ -147,7 +152,7 @@ static struct flight *find_sent_flight(const struct http *h, uint64_t id)
 static void take_answer(struct http *h, const struct ipc_answer *a)
 {
 	struct flight *f = find_sent_flight(h, a->id);
-	struct ipc_answer unvouched;
+	struct ipc_answer refusal;
 
 	/* Late answers count too: the consensus worker has charged them. */
 	h->received += a->result.size;
@@ -155,12 +160,15 @@ static void take_answer(struct http *h, const struct ipc_answer *a)
 		waits_add(&f->call->waits, (enum limit)a->held_by, span_us(a->held_us));
 	if (f != NULL && (!pacing_take_answer(f, a) || repeat_with_login(h, f, a)))
 		return;
-	/* Only members get the keys of logins, so this token may well be valid. */
-	if (f != NULL && f->unproven && h->is_outside && a->error == ERR_UNAUTHENTICATED) {
-		unvouched = *a;
-		unvouched.error = ERR_UNVOUCHED;
-		unvouched.text = bytes_text("");
-		a = &unvouched;
+	if (f != NULL && a->error == ERR_UNAUTHENTICATED) {
+		refusal = *a;
+		/* Only members get the keys of logins, so this token may well be valid. */
+		if (f->unproven && h->is_outside)
+			refusal.error = ERR_UNVOUCHED;
+		/* Without a text, it is the token that is refused. */
+		if (refusal.error == ERR_UNVOUCHED || f->drops_token)
+			refusal.text = bytes_text("");
+		a = &refusal;
 	}
 	if (f != NULL && f->password != NULL && passwords_check_login(f, a, conclude_login))
 		return;

@@ -48,6 +48,7 @@ struct flight {
 	enum login_state login; /* as it counts for this flight */
 	/* It has the token of a login that this worker could not verify; it is kept until its answer. */
 	bool unproven;
+	bool drops_token; /* it was refused for its token, and asks again without, for a public lease */
 	struct password_job *password; /* passwords.h; or NULL */
 	bool signs_in; /* its answer must name the caller */
 	struct blob *caller; /* that name, or NULL; owned */

@@ -287,23 +287,25 @@ void archive_drop_through(struct archive *a, uint64_t revision)
 }
 
 /* Drops whole segments first, then whole pages. Only the page in which the time lies has to be read. */
-void archive_drop_older(struct archive *a, uint64_t time_ms)
+uint64_t archive_last_older(struct archive *a, uint64_t time_ms)
 {
 	struct window_revision next;
-	uint64_t passed = 0;
+	uint64_t last = a->base;
+	size_t s = 0;
 
-	while (a->count > 0 && a->segments[0]->summary.last_time_ms < time_ms)
-		archive_drop_through(a, a->segments[0]->summary.last);
-	for (size_t i = 0; a->count > 0 && i < a->segments[0]->page_count[SECTION_REVISIONS]; i++) {
-		struct window_page page = segment_page(a->segments[0], SECTION_REVISIONS, i);
+	for (; s < a->count && a->segments[s]->summary.last_time_ms < time_ms; s++)
+		last = a->segments[s]->summary.last;
+	for (size_t i = 0; s < a->count && i < a->segments[s]->page_count[SECTION_REVISIONS]; i++) {
+		struct window_page page = segment_page(a->segments[s], SECTION_REVISIONS, i);
 
 		if (page.time_ms >= time_ms)
 			break;
-		passed = page.revision;
+		last = MAX(last, page.revision);
 	}
-	archive_drop_through(a, passed);
-	while (a->count > 0 && archive_stamp(a, a->base + 1, &next) == ERR_OK && next.time_ms < time_ms)
-		archive_drop_through(a, a->base + 1);
+	while (
+	    last < archive_last(a) && archive_stamp(a, last + 1, &next) == ERR_OK && next.time_ms < time_ms)
+		last++;
+	return last;
 }
 
 /* Gives a segment the time of day of its base, if only that was unknown and its later times agree with it. */

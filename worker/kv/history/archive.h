@@ -94,7 +94,8 @@ void archive_replace_first(struct archive *a, struct segment *s);
 /* Drops the revisions up to this one. */
 void archive_drop_through(struct archive *a, uint64_t revision);
 /* Drops the revisions that were made before this log time. */
-void archive_drop_older(struct archive *a, uint64_t time_ms);
+/* Returns the last revision that was made before this log time, or else the base. The archive must not be empty. */
+uint64_t archive_last_older(struct archive *a, uint64_t time_ms);
 /* Frees the cached pages, but a large one only if it was not used since the last call. */
 void archive_rest(struct archive *a);
 

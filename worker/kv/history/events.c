@@ -386,7 +386,7 @@ static uint64_t least_position(struct kv *kv, const struct kv_watch *w)
 {
 	uint64_t floor = kv_floor(kv);
 
-	/* A compaction leaves the changes of its own revision in the window. */
+	/* A compaction and aging leave the changes of the floor's own revision in the window. */
 	if ((w->flags & WATCH_AT_COMPACTION) != 0 && window_extent(kv->window).base < floor)
 		return floor - 1;
 	return floor;

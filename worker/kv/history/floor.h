@@ -11,7 +11,9 @@
 
 /* Drops the revisions that were made before this log time. *has_risen: there were some, so the state needs a commit. */
 enum err floor_drop_older(struct kv *kv, uint64_t time_ms, bool *has_risen);
-/* Finds the lowest base that the window may have, after compactions, aging, and the removal of value files. */
+/* Finds the lowest floor that the window may have, after compactions, aging, and the removal of value files. */
 enum err floor_find_least(struct kv *kv, uint64_t *revision);
+/* Gives that floor to a window that was just loaded. */
+enum err floor_restore(struct kv *kv);
 
 #endif

@@ -177,10 +177,13 @@ void recent_drop_below(struct recent *w, uint64_t revision)
 		drop_oldest_revision(w);
 }
 
-void recent_drop_older(struct recent *w, uint64_t time_ms)
+uint64_t recent_last_older(const struct recent *w, uint64_t time_ms)
 {
-	while (w->base < w->newest && recent_time_ms(w, w->base + 1) < time_ms)
-		drop_oldest_revision(w);
+	uint64_t last = w->base;
+
+	while (last < w->newest && recent_time_ms(w, last + 1) < time_ms)
+		last++;
+	return last;
 }
 
 /* Returns the revision that wrote the old record of a change; 0: there is no such record, or it is malformed. */

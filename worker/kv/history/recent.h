@@ -22,7 +22,8 @@ enum err recent_record(
 bool recent_append(struct recent *w, const struct window_revision *revision);
 void recent_reset_timed(struct recent *w, uint64_t revision, uint64_t wall_ms);
 void recent_drop_below(struct recent *w, uint64_t revision);
-void recent_drop_older(struct recent *w, uint64_t time_ms);
+/* Returns the last revision that was made before this log time, or else the base. */
+uint64_t recent_last_older(const struct recent *w, uint64_t time_ms);
 
 /* Returns a new reference to a shared revision (revision_draft.h). NULL: this one is not shared. */
 struct blob *recent_share(const struct recent *w, uint64_t revision);

@@ -101,6 +101,7 @@ bool window_append(struct window *w, const struct window_revision *revision)
 void window_reset_timed(struct window *w, uint64_t revision, uint64_t wall_ms)
 {
 	recent_reset_timed(w->recent, revision, wall_ms);
+	w->floor = 0;
 	archive_drop_through(w->archive, UINT64_MAX);
 }
 
@@ -115,11 +116,9 @@ void window_drop_below(struct window *w, uint64_t revision)
 	recent_drop_below(w->recent, revision);
 }
 
-void window_drop_older(struct window *w, uint64_t time_ms)
+uint64_t window_floor(const struct window *w)
 {
-	archive_drop_older(w->archive, time_ms);
-	if (w->archive->count == 0)
-		recent_drop_older(w->recent, time_ms);
+	return MAX(window_extent(w).base, w->floor);
 }
 
 /* --- archiving --- */

@@ -56,12 +56,17 @@ void window_reset(struct window *w, uint64_t revision);
 void window_reset_timed(struct window *w, uint64_t revision, uint64_t wall_ms);
 /* Drops the revisions below this one. */
 void window_drop_below(struct window *w, uint64_t revision);
-/* Drops the revisions below a compaction. Its own revision stays for watches if it can, and is then *blanked*: the values that it has
- * replaced are zeros in memory and in later drafts, and its stubs must not be loaded. */
+/* The same, up to `newest`, and makes it the oldest revision that can be read. Its own changes stay for watches if they can, but
+ * without the values that they have replaced: its stubs must not be loaded. */
+void window_raise_floor(struct window *w, uint64_t revision);
+/* Returns that oldest revision, which is `base` or the next one. */
+uint64_t window_floor(const struct window *w);
+/* Raises the floor to a revision, which is then *blanked*: the values that it has replaced are zeros in memory and in
+ * later drafts. */
 void window_purge(struct window *w, uint64_t compacted);
 /* Is the oldest revision blanked? */
 bool window_begins_blanked(const struct window *w);
-/* Drops the revisions that were made before this log time. */
+/* Raises the floor to the last revision that was made before this log time. */
 void window_drop_older(struct window *w, uint64_t time_ms);
 
 /* --- archiving: the window drafts a segment, the caller writes it (segment.h), and the window adopts it --- */

@@ -11,6 +11,7 @@ struct window {
 	uint64_t limit;
 	uint64_t committed; /* the last revision that may be archived */
 	uint64_t tried; /* `committed` as of the last draft that had too little for a segment */
+	uint64_t floor; /* of window_raise_floor() */
 	uint64_t blanked; /* the revision that window_purge() has kept; 0: none */
 };
 

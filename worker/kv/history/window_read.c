@@ -90,18 +90,31 @@ bool window_load_part(const struct window *w, uint64_t revision)
 	       archive_load_part(w->archive, revision);
 }
 
+void window_raise_floor(struct window *w, uint64_t revision)
+{
+	if (revision <= window_floor(w))
+		return;
+	window_drop_below(w, revision);
+	w->floor = revision;
+	/* If it has written a key twice, one of its events needs a replaced value. */
+	if (!window_changes_can_blank(window_at(w, revision).changes, revision))
+		window_drop_below(w, revision + 1);
+}
+
+void window_drop_older(struct window *w, uint64_t time_ms)
+{
+	uint64_t last = w->archive->count > 0 ? archive_last_older(w->archive, time_ms) : 0;
+
+	if (w->archive->count == 0 || last == archive_last(w->archive))
+		last = recent_last_older(w->recent, time_ms);
+	window_raise_floor(w, last);
+}
+
 void window_purge(struct window *w, uint64_t compacted)
 {
-	struct bytes changes;
-
-	window_drop_below(w, compacted);
+	window_raise_floor(w, compacted);
 	if (window_extent(w).base >= compacted)
 		return;
-	changes = window_at(w, compacted).changes;
-	if (!window_changes_can_blank(changes, compacted)) {
-		window_drop_below(w, compacted + 1);
-		return;
-	}
 	w->blanked = compacted;
 	if (compacted > recent_base(w))
 		recent_blank(w->recent, compacted);

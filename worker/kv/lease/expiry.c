@@ -74,6 +74,7 @@ static size_t end_key(struct run *r, struct bytes key, bool detaches)
 	if (!(detaches ? run_read_whole(r, key, &record) : run_read_record(r, TABLE_KEYS, key, &record)))
 		return 0;
 	charge_ended_key(r, key, &record, detaches);
+	r->kv->tally.deletes += !detaches;
 	record.lease = 0;
 	if (detaches)
 		run_write_version(r, TABLE_KEYS, key, record);
@@ -159,10 +160,12 @@ uint64_t expiry_end_lease(struct run *r, uint64_t id, struct lease_record lease)
 	lease.flags |= LEASE_ENDED;
 	/* The locks go last, so that the next holder finds no key of this one. */
 	if (!is_entry_full(r) && end_attached_keys(r, id, &lease, &count) &&
-	    drop_claims(r, id, &lease, KV_PART_KEYS_MAX))
+	    drop_claims(r, id, &lease, KV_PART_KEYS_MAX)) {
 		row_delete(r, lease_row(id));
-	else
+		r->kv->tally.leases_ended++;
+	} else {
 		lease_update(r, id, lease);
+	}
 	return count;
 }
 

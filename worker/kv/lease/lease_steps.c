@@ -96,6 +96,7 @@ enum err step_revoke(struct run *r, const struct kv_step *s, struct kv_step_resu
 		return r->error;
 	if ((s->options & KV_UNCLEAN) != 0 && (lease.flags & LEASE_ENDED) == 0)
 		lease.flags |= LEASE_UNCLEAN;
+	r->kv->tally.leases_expired += s->number != 0 && (lease.flags & LEASE_ENDED) == 0;
 	said->count = expiry_end_lease(r, s->lease, lease);
 	said->more = lease_read(r, s->lease, &lease);
 	return r->error;

@@ -151,6 +151,7 @@ void lease_create(struct run *r, uint64_t id, struct lease_record lease)
 	const bool is_user = principal_is_etcd_user(principal_by_number(all, r->caller.principal));
 	struct lease_record other;
 
+	r->kv->tally.leases_granted++;
 	lease.owner = is_user ? 0 : r->caller.principal;
 	if (is_user && principals_enforced(all) != 0 && r->kv->meta.level >= FEATURE_LEVEL_RENEWALS)
 		lease.flags |= LEASE_OF_USER;

@@ -165,7 +165,7 @@ static enum err do_kind_or_give_way(struct run *r, const struct kv_step *s, stru
 	v->damaged.file = 0;
 	if ((e = do_kind(r, s, said)) != ERR_DAMAGED || !is_past)
 		return e;
-	if ((f = values_find_past_damage(v)) == NULL || f->now.replaced <= window_extent(r->kv->window).base)
+	if ((f = values_find_past_damage(v)) == NULL || f->now.replaced <= window_floor(r->kv->window))
 		return e;
 	values_mark_damaged(v, f);
 	window_drop_below(r->kv->window, f->now.replaced + 1);
@@ -185,6 +185,24 @@ struct step_place {
 	size_t at, content_at;
 };
 
+static void tally_step(struct kv_tally *t, const struct kv_step *s)
+{
+	if (s->kind == STEP_PUT || s->kind == STEP_SET) {
+		t->puts++;
+		t->put_bytes += s->key.size + s->value.size;
+	} else if (s->kind == STEP_DELETE || s->kind == STEP_DELETE_RANGE || s->kind == STEP_DELETE_IF) {
+		t->deletes++;
+	}
+}
+
+struct kv_tally kv_take_tally(struct kv *kv)
+{
+	const struct kv_tally tally = kv->tally;
+
+	kv->tally = (struct kv_tally){ 0 };
+	return tally;
+}
+
 /* Writes the head of the result twice: first to reserve its place, then with the number of records that follow it. */
 static enum err do_step(struct run *r, const struct kv_step *s)
 {
@@ -199,6 +217,7 @@ static enum err do_step(struct run *r, const struct kv_step *s)
 	if ((e = aim_view(r, s)) != ERR_OK || (e = do_kind_or_give_way(r, s, &place.said)) != ERR_OK ||
 	    (e = lifetimes_follow(r)) != ERR_OK)
 		return slice_pause(r, e, bytes_of(&place, sizeof(place)));
+	tally_step(&r->kv->tally, s);
 	/* Not earlier: the steps of a nested txn use the same buffer. */
 	buf_clear(head);
 	kv_step_result_put(head, &place.said);
@@ -336,6 +355,7 @@ enum err run_txn(
     struct kv *kv, struct bytes txn, const struct run_entry *entry, struct buf *result, bool *done)
 {
 	struct run r = run_begin(kv, entry, result);
+	const struct kv_tally before = kv->tally;
 	enum err e;
 
 	if ((r.slice == NULL || run_ok(&r, slice_begin(&r))) && run_ok(&r, do_txn(&r, txn))) {
@@ -352,6 +372,8 @@ enum err run_txn(
 	if (e == ERR_OK && entry->for_token && result->size - r.out_start > r.limits->token_result_bytes)
 		e = budget_exceed(&r.budget, BOUND_TOKEN_RESULT);
 	*done = e == ERR_OK && !r.failed;
+	if (!*done)
+		kv->tally = before;
 	if (is_refusal(e))
 		refuse_txn(&r, e);
 	else if (e != ERR_OK)

@@ -39,9 +39,9 @@ bool run_admit_caller(
 
 uint64_t kv_floor(const struct kv *kv)
 {
-	uint64_t base = window_extent(kv->window).base;
+	uint64_t floor = window_floor(kv->window);
 
-	return base > kv->meta.compacted ? base : kv->meta.compacted;
+	return floor > kv->meta.compacted ? floor : kv->meta.compacted;
 }
 
 size_t run_page_keys(const struct run *r, const struct kv_step *s)

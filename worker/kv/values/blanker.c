@@ -114,7 +114,7 @@ static void pin_past_values(
 		bool may_wait = prefetch == NULL || (b->passed == from && prefetch_has_order(prefetch));
 		struct bytes changes;
 
-		b->pinned = MAX(b->pinned, window_extent(w).base + window_begins_blanked(w));
+		b->pinned = MAX(b->pinned, window_floor(w));
 		if (b->pinned >= b->newest) {
 			end_pinning(b, limits->files_base, out);
 			return;

@@ -292,7 +292,7 @@ static enum err empty_victim(
 static const struct ledger_file *find_kept_by_window(const struct kv *kv, uint64_t *bytes)
 {
 	const struct values *v = &kv->values;
-	uint64_t base = window_extent(kv->window).base;
+	uint64_t base = window_floor(kv->window);
 	const struct ledger_file *first = NULL;
 
 	*bytes = 0;
@@ -336,7 +336,7 @@ static bool is_needed_by_past(const struct kv *kv, const struct ledger_file *f, 
 static enum err drop_unneeded_files(struct kv *kv, struct collector_progress *out)
 {
 	struct values *v = &kv->values;
-	uint64_t base = window_extent(kv->window).base;
+	uint64_t base = window_floor(kv->window);
 	enum err e = ERR_OK;
 
 	for (size_t i = v->ledger.count; e == ERR_OK && i-- > 0;) {

@@ -119,6 +119,7 @@ struct replica_options {
 	struct span write_behind; /* how long the state may put off a commit; 0: it commits each batch */
 	/* The limits of the window of recent changes (worker/kv/history/window.h); 0: the default. */
 	struct span window_age;
+	struct span window_step; /* revisions age out this often; 0: continuously */
 	uint64_t window_memory, window_disk, window_disk_least;
 	uint64_t login_source; /* as in struct ipc_login_key */
 	struct span access_grace; /* how old this node's knowledge of the principals may be; 0: the default */

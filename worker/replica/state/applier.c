@@ -153,6 +153,18 @@ static enum err run_switch(struct replica *r, struct work *work)
 	return e != ERR_OK ? e : retention_restart(r);
 }
 
+static void show_tally(struct metrics *m, struct kv_tally t)
+{
+	metric_add(m->etcd_mvcc_put_total, t.puts);
+	metric_add(m->etcd_mvcc_delete_total, t.deletes);
+	metric_set(m->etcd_debugging_mvcc_total_put_size_in_bytes,
+	    m->etcd_debugging_mvcc_total_put_size_in_bytes->value + t.put_bytes);
+	metric_add(m->etcd_debugging_lease_granted_total, t.leases_granted);
+	metric_add(m->etcd_debugging_lease_revoked_total, t.leases_ended);
+	if (m->etcd_server_is_leader->value != 0)
+		metric_add(m->etcd_debugging_server_lease_expired_total, t.leases_expired);
+}
+
 enum err applier_finish(struct replica *r)
 {
 	struct applier *a = r->applier;
@@ -161,6 +173,7 @@ enum err applier_finish(struct replica *r)
 	if (e != ERR_OK || a->entries == 0)
 		return e;
 	retention_show(r);
+	show_tally(r->metrics, kv_take_tally(r->kv));
 	metric_observe_span(r->metrics->apply_seconds, instant_between(a->began, lane_now(r)));
 	metric_observe_count(r->metrics->apply_entries, a->entries);
 	a->entries = 0;

@@ -104,8 +104,9 @@ enum err retention_restart(struct replica *r)
 uint64_t retention_oldest_ms(const struct replica *r, uint64_t now_ms)
 {
 	uint64_t age_ms = (uint64_t)span_to_ms(r->o.window_age);
+	uint64_t step_ms = (uint64_t)MAX(span_to_ms(r->o.window_step), 1);
 
-	return now_ms > age_ms ? now_ms - age_ms : 0;
+	return now_ms > age_ms ? (now_ms - age_ms) / step_ms * step_ms : 0;
 }
 
 /* The collector counts the retired value files too, but a state may have none. */
@@ -122,7 +123,7 @@ bool retention_may_archive(const struct replica *r, uint64_t disk_bytes)
 	       disk_bytes / 2 >= r->o.window_memory;
 }
 
-/* The compaction must be durable first, or a start could read the blanks of its revision as values. A backfill may have gathered
+/* The new floor must be durable first, or a start could read the blanks of its revision as values. A backfill may have gathered
  * compacted revisions too. */
 static enum err drop_compacted_revisions(struct replica *r, uint64_t compacted)
 {
@@ -144,12 +145,22 @@ static enum err purge_window_files(struct replica *r)
 	return e != ERR_OK ? e : window_saver_purge(r);
 }
 
+/* No later revision will push the last one out of an idle cluster's files, nor the expired ones that share a file with it. */
+static bool has_idle_remains(const struct replica *r)
+{
+	const struct window *w = kv_window(r->kv);
+	const struct window_extent extent = window_extent(w);
+
+	return window_floor(w) == extent.newest && extent.base < extent.newest && !window_begins_blanked(w);
+}
+
 static enum err run_trim(struct replica *r, struct work *work)
 {
 	struct trim_work *w = (struct trim_work *)work;
 	const struct kv_meta *meta = kv_meta(r->kv);
 	/* Log time comes with entries. While there are none, this node's clock continues it. */
 	uint64_t now_ms = meta->time_ms + (meta->applied_index == w->index ? w->idle_ms : 0);
+	uint64_t purges = w->purges;
 	enum err e = w->has_room ? window_saver_resume(r, now_ms, w->spare_bytes)
 				 : window_saver_pause(r, now_ms, "disk space is short");
 
@@ -159,20 +170,26 @@ static enum err run_trim(struct replica *r, struct work *work)
 	if (w->has_aged)
 		write_behind_note_own(r, 0);
 	limit_archive(kv_window(r->kv), w->disk_bytes);
-	if (w->purges != 0 && (e = drop_compacted_revisions(r, w->purges)) != ERR_OK)
+	if (w->steps_archiver && has_idle_remains(r))
+		purges = meta->revision;
+	if (purges != 0 && (e = drop_compacted_revisions(r, purges)) != ERR_OK)
 		return e;
 	if (w->steps_archiver &&
-	    (e = archiver_step(r->retention->archiver,
-		 w->purges == 0 && retention_may_archive(r, w->disk_bytes), w->flushed)) != ERR_OK)
+	    (e = archiver_step(r->retention->archiver, purges == 0 && retention_may_archive(r, w->disk_bytes),
+		 w->flushed)) != ERR_OK)
 		return e;
 	w->archive_bytes = window_extent(kv_window(r->kv)).archive_bytes;
-	w->is_empty = w->steps_archiver && window_extent(kv_window(r->kv)).bytes == 0;
+	w->is_empty = w->steps_archiver && window_floor(kv_window(r->kv)) == meta->revision;
 	r->retention->trimmed_ms = now_ms;
 	retention_show(r);
-	if ((e = window_saver_append(r)) != ERR_OK || w->purges == 0)
+	if ((e = window_saver_append(r)) != ERR_OK || purges == 0)
 		return e;
-	w->purged_base = window_extent(kv_window(r->kv)).base;
-	w->purge_error = purge_window_files(r);
+	if (w->purges != 0) {
+		w->purged_base = window_extent(kv_window(r->kv)).base;
+		w->purge_error = purge_window_files(r);
+	} else if ((e = purge_window_files(r)) != ERR_OK) {
+		log_info("expired revisions stay in the files of the history for now: %s", err_text(e));
+	}
 	return ERR_OK;
 }
 
@@ -209,7 +226,6 @@ void retention_fini(struct replica *r)
 enum err retention_open(struct replica *r)
 {
 	struct window *w = kv_window(r->kv);
-	uint64_t least;
 	enum err e;
 
 	/* The files may come from a corrupt state: the quarantined one, or the one that the image has replaced. */
@@ -217,9 +233,8 @@ enum err retention_open(struct replica *r)
 		return retention_restart(r);
 	window_set_limit(w, r->o.window_memory);
 	if ((e = window_saver_load(r)) != ERR_OK || (e = archiver_load(r->retention->archiver)) != ERR_OK ||
-	    (e = floor_find_least(r->kv, &least)) != ERR_OK)
+	    (e = floor_restore(r->kv)) != ERR_OK)
 		return e;
-	window_drop_below(w, least + 1);
 	window_drop_older(w, retention_oldest_ms(r, r->meta.time_ms));
 	if ((e = window_saver_sync(r)) != ERR_OK)
 		return e;

@@ -413,6 +413,7 @@ static void rows_do_not_overlap_and_counters_end_in_total(void **state)
 		if (strstr("etcd_server_proposals_committed_total etcd_server_proposals_applied_total "
 			   "etcd_debugging_mvcc_keys_total etcd_debugging_mvcc_watcher_total "
 			   "etcd_server_learner_promote_successes etcd_disk_wal_write_bytes_total "
+			   "etcd_debugging_mvcc_slow_watcher_total "
 			   "etcd_server_health_success etcd_server_health_failures",
 			row->name) == NULL ||
 		    row->axes[0] != AXIS_ETCD)

@@ -190,9 +190,10 @@ static void the_window_keeps_its_memory_and_its_age(void **state)
 	assert_in_range(window_extent(w).changes, 60, 100);
 	window_drop_older(w, d.time_ms - 10);
 	assert_int_equal(kv_floor(d.kv), 1001 - 10);
+	assert_int_equal(window_extent(w).base, 1001 - 11);
 	/* A value enters the window when it is replaced. */
 	put_many(0, 1, 60000);
-	assert_int_equal(window_extent(w).changes, 11);
+	assert_int_equal(window_extent(w).changes, 12);
 	put_many(0, 1, 1);
 	assert_int_equal(kv_floor(d.kv), 1003);
 	assert_int_equal(window_extent(w).bytes, 0);

@@ -269,8 +269,8 @@ static void cancel_etcd_watch(struct call *c, int64_t id)
 }
 
 /*
- * A client may start again at `compact_revision`, so that names no later revision than it must. A floor that is not from a compaction
- * allows only the revision after it. A watch that ends above the floor, as on a quarantined node, has missed nothing.
+ * A client may start again at `compact_revision`, so that names no later revision than it must. A floor that comes from an image or from
+ * a lack of room allows only the revision after it. A watch that ends above the floor, as on a quarantined node, has missed nothing.
  */
 static void end_compacted_watch(struct call *c, struct etcd_watch *w, const struct ipc_answer *a)
 {

@@ -60,6 +60,7 @@ static void try_renewal(struct replica *r, struct pending *p)
 	if (!renewal_try(&context, buf_bytes(&p->credential), blob_bytes(p->data), &all->result))
 		return;
 	metric_add(r->metrics->lease_renewals_total, 1);
+	metric_add(r->metrics->etcd_debugging_lease_renewed_total, 1);
 	answer_result(r, p, buf_bytes(&all->result), r->meta.revision);
 }
 

@@ -144,8 +144,10 @@ static void answer_read(struct replica *r, struct pending *p, struct bytes encod
 	if (encoded.size > READ_SMALL_BYTES)
 		result_holders_add(&read_queues_account(r, p)->holders, p->flow, encoded.size);
 	kv_result_get(&reader, &result);
-	if (p->prompt && p->timed && result.error == ERR_OK)
+	if (p->prompt && p->timed && result.error == ERR_OK) {
 		metric_add(r->metrics->lease_renewals_total, 1);
+		metric_add(r->metrics->etcd_debugging_lease_renewed_total, 1);
+	}
 	if (result.error == ERR_VERSION)
 		refuse_for_level(r, p);
 	else if (result.error == ERR_ENDING) /* the end may still be lost with this leader */

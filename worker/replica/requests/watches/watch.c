@@ -254,8 +254,10 @@ static void sweep_watch(struct replica *r, struct watch *w)
 	watch_answer_mark(r, w);
 	if (instant_passed(instant_add(w->sent, span_ms(w->wants.progress_ms)), r->now))
 		watch_mark_progress(r, w);
-	if (w->stage != WATCH_LIVE && w->wants.revision < all->slowest)
-		all->slowest = w->wants.revision;
+	if (w->stage != WATCH_LIVE && w->wants.revision < all->revision) {
+		all->slowest = MIN(all->slowest, w->wants.revision);
+		all->behind++;
+	}
 	if (w->stage == WATCH_STALLED)
 		watch_move(all, w, WATCH_QUEUED);
 }
@@ -268,6 +270,7 @@ static void begin_sweep(struct replica *r)
 		all->led_at = r->now;
 	piece_cache_sweep(&all->cache);
 	all->slowest = all->revision;
+	all->behind = 0;
 	all->unswept = all->count;
 	all->sweep_at = instant_add(r->now, span_ms(SWEEP_MS));
 }
@@ -287,8 +290,10 @@ static void sweep_watches(struct replica *r)
 		TAILQ_INSERT_TAIL(&all->by_sweep, w, in_sweep);
 		sweep_watch(r, w);
 	}
-	if (all->unswept == 0)
-		metric_set(r->metrics->watch_lag_revisions, all->revision - MIN(all->slowest, all->revision));
+	if (all->unswept > 0)
+		return;
+	metric_set(r->metrics->etcd_debugging_mvcc_slow_watcher_total, all->behind);
+	metric_set(r->metrics->watch_lag_revisions, all->revision - MIN(all->slowest, all->revision));
 }
 
 void watches_turn(struct replica *r)

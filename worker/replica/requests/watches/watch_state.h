@@ -57,6 +57,7 @@ struct watches {
 	struct range_tree tree;
 	uint64_t revision; /* live watches have all events up to here */
 	uint64_t slowest; /* the lowest position that the last sweep saw */
+	uint64_t behind; /* how many watches it saw below `revision` */
 	struct instant sweep_at;
 	struct instant led_at; /* when this node last had a leader that can send it entries */
 	struct piece_cache cache;

@@ -7,11 +7,13 @@ import queue
 import re
 import resource
 
+import pytest
 import requests
 from etcd3.etcdrpc import rpc_pb2 as pb
 
 import documents
 import outside_data
+from etcd_data import serving, start_etcds
 from etcd_members import peer_url
 from etcd_peer import Client
 from etcd_users import User, b64, enable_auth
@@ -152,3 +154,23 @@ def test_the_log_the_members_and_the_users_are_counted(nodes):
     revision = int(enable_auth(a).must("auth/status")["authRevision"])
     assert revision > 1
     wait_for_metric(a, "etcd_debugging_auth_revision", revision)
+
+
+@pytest.mark.parametrize("real", [True, False])
+def test_puts_deletes_and_leases_are_counted_as_in_etcd(nodes, real):
+    node = nodes.node()
+    user = User(start_etcds([node])[0] if real else serving(launch(node)))
+    puts = [{"request_put": {"key": b64(key), "value": b64("12")}} for key in "abc"]
+    user.must("kv/txn", success=puts[:2], failure=puts)
+    assert "lease not found" in user("kv/txn", success=[*puts, {"request_put": {"key": b64("d"), "lease": 9}}])
+    for _ in range(2):
+        user.must("kv/deleterange", key=b64("a"), range_end=b64("z"))
+    for lease, ttl in (1, 60), (2, 2):
+        user.must("lease/grant", ID=lease, TTL=ttl)
+    user.must("kv/put", key=b64("e"), lease=1)
+    user.must("lease/keepalive", ID=1)
+    user.must("lease/revoke", ID=1)
+    debugging = {"server_lease_expired_total": 1, "lease_granted_total": 2, "lease_revoked_total": 2, "lease_renewed_total": 1}
+    for name, count in (debugging | {"mvcc_total_put_size_in_bytes": 7, "mvcc_slow_watcher_total": 0}).items():
+        wait_for_metric(node, f"etcd_debugging_{name}", count)
+    assert (metric_of(node, "etcd_mvcc_put_total"), metric_of(node, "etcd_mvcc_delete_total")) == (3, 3)

@@ -11,9 +11,10 @@ import pytest
 import requests
 from etcd3 import etcdrpc
 
+from etcd_data import serving, start_etcds
 from etcd_streams_test import Watches, connect
 from etcd_users import User, b64, enable_auth, settled
-from launched import launch_cluster
+from launched import launch, launch_cluster
 from nodes import PATIENCE, bearer, wait_until
 
 DENIED, INVALID, NOBODY = "permission denied", "invalid auth token", "user name is empty"
@@ -175,3 +176,17 @@ def test_a_principal_cannot_make_the_lease_of_a_user_irrevocable(nodes):
     assert native(node, "PUT", f"/v1/kv/n/x?lease={SHORT}", other).status_code == 403
     assert native(node, "POST", "/v1/locks/n/x", other, lease=SHORT).status_code == 403
     app.must("lease/revoke", ID=SHORT)
+
+
+@pytest.mark.parametrize("keeps_token", [False, True])
+def test_leases_from_etcd_are_renewed_without_a_user_and_with_its_token(nodes, keeps_token):
+    (node,) = start_etcds([nodes.node()], "--bcrypt-cost=4")
+    enable_auth(node)
+    grant_both(old := User(node, "app"))
+    node.stop()
+    serving(launch(node))
+    client = old if keeps_token else User(node)
+    with connect(node) as channel:
+        assert list(map(Renewals(channel, client), (SHORT, LONG, LONG))) == [SHORT, LONG, LONG]
+    User(node, "app").must("lease/grant", ID=1, TTL=60)
+    assert renew(client, 1) == client("kv/put", key=b64("w")) == (INVALID if keeps_token else NOBODY)

@@ -8,6 +8,7 @@ import pathlib
 import random
 import resource
 import shutil
+import subprocess
 
 import pytest
 import requests
@@ -183,9 +184,13 @@ def test_age_bounds_it_under_writes_and_when_idle(nodes):
     node = nodes.node(window_age="1s").start()
     writer = Writer(node)
     wait_until(lambda: writer.churn(node, 1) or shown(node, "floor") > writer.first, "the floor to rise under writes")
-    wait_until(lambda: shown(node, "floor") == writer.last and not files_of(node), "the window and its files to go")
-    assert [shown(node, name) for name in ("bytes", "changes", "floor_age_seconds")] == [0, 0, 0]
+    wait_until(lambda: shown(node, "floor") == writer.last, "the window to expire")
     writer.expect_floor(node, writer.last)
+    for value in "secret 1", "secret 2", "last":
+        revision = requests.put(node.url + "/v1/kv/z", value, timeout=PATIENCE).json()["revision"]
+    wait_until(lambda: shown(node, "floor") == revision, "the window to expire")
+    wait_until(lambda: subprocess.run(["grep", "-rqs", "secret", f"{node.data}/window"]).returncode == 1, "its values to leave the files")
+    assert [shown(node, name) for name in ("changes", "floor_age_seconds")] == [1, 0]
 
 
 def test_memory_bounds_it_and_its_files(nodes):

@@ -469,7 +469,8 @@ static void revisions_age_one_by_one_and_their_files_go(void **state)
 	grow_to(200);
 	for (uint64_t base = 2; base <= 200; base += 1 + base % 7) {
 		window_drop_older(window(), 10 * base + 1);
-		assert_int_equal(extent().base, base);
+		assert_int_equal(window_floor(window()), base);
+		assert_in_range(extent().base, base - 1, base);
 		assert_int_equal(window_wall_ms(window(), base), wall_of(base));
 		assert_true(check_range(base, 0, KEYS, false));
 	}
