@@ -152,6 +152,10 @@ bool value_damage_explains_floor(const struct node *n, uint64_t floor)
 	const struct kv *kv = n->replica->kv;
 	const struct ledger_file *f = find_damaged_file(n, kv);
 
+	/* A purge gives up a file that was found damaged, even if the disk has been mended since. */
+	for (size_t i = 0; kv->blanker != NULL && i < kv->values.ledger.count; i++)
+		if (kv->values.ledger.files[i].damaged && floor == kv->values.ledger.files[i].now.replaced)
+			return true;
 	/* A file with live values may have lost more of them since the read. */
 	return f != NULL && f->damaged && floor <= f->now.replaced && sim_disk_spot_was_read(n->disk);
 }

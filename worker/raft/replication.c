@@ -425,6 +425,8 @@ bool raft_peer_view(const struct raft *r, uint64_t peer, struct raft_peer_view *
 	if (p == NULL)
 		return false;
 	*out = (struct raft_peer_view){ p->match, p->next, p->space, p->heard, p->answered,
-		p->state == PROGRESS_IMAGE || p->quarantined, p->quarantined, p->confirmed };
+		p->state == PROGRESS_IMAGE || p->quarantined, p->quarantined,
+		/* The end of an image clears `quarantined` even if it has failed, until the next answer. */
+		p->round > p->image_round ? p->confirmed : (struct instant){ 0 } };
 	return true;
 }
