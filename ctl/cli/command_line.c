@@ -39,6 +39,7 @@ struct wrong_guess {
 static const struct wrong_guess foreign_options[] = {
 	{ "recurse", "to read a prefix, try: holdfastctl list PREFIX; to delete one, give --prefix" },
 	{ "recursive", "to read a prefix, try: holdfastctl list PREFIX; to delete one, give --prefix" },
+	{ "cas", "try --if-revision or --if-absent" },
 	{ "keys-only", "for the names of keys, try: holdfastctl list PREFIX" },
 	{ "count-only", "try: holdfastctl list --count PREFIX" },
 	{ "print-value-only", "get prints only the value anyway" },
@@ -119,6 +120,8 @@ static const struct wrong_guess wrong_guesses[] = {
 	{ "restore", "holdfastd --restore does that; see \"Restore a backup\" in: man holdfast-cluster. "
 		     "To undo a write, try \"revert\"" },
 	{ "kv", "leave it out, as in: holdfastctl get KEY" },
+	{ "elect", "try \"lock\"" },
+	{ "operator", "try \"members\" or \"status\"" },
 	{ "undo", "try \"revert\"" },
 	{ "rollback", "try \"revert\"" },
 	{ "replace",

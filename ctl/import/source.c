@@ -203,13 +203,15 @@ void source_open(struct source *s, const char *path)
 void source_close(struct source *s)
 {
 	if (guess_keys_are_encoded(&s->lines))
-		remark("all keys and values look like base64, but were imported as they are; if they come "
+		remark("warning: all keys and values look like base64, but were imported as they are; if "
+		       "they come "
 		       "from etcd, delete these keys "
 		       "and add --format etcd, or name the members key64 and value64");
 	else if (guess_values_are_encoded(&s->lines))
-		remark("all values look like base64, but were imported as they are; if they come from "
-		       "Consul, repeat it with --format "
-		       "consul, or name the member value64");
+		remark(
+		    "warning: all values look like base64, but were imported as they are; if they come from "
+		    "Consul, repeat it with --format "
+		    "consul, or name the member value64");
 	else
 		warn_of_kept_base64(&s->lines);
 	if (s->has_etcd_entries && !s->has_etcd_values && !option_given(OPT_FORMAT))

@@ -127,6 +127,9 @@ static void update_lists_of_file(
 		remark("warning: a list of nodes in %s was not updated, so edit it yourself: %s",
 		    path_join(folder, file).text,
 		    is_text ? "no list follows the comment \"" LIST_MARK_TEXT "\"" : buf_text(&why));
+	else if (strstr(buf_text(&old), LIST_MARK_TEXT) == NULL)
+		remark("%s keeps its list of nodes, because it lacks the comment \"" LIST_MARK_TEXT "\"",
+		    path_join(folder, file).text);
 	if (is_text && !bytes_equal(buf_bytes(&new), buf_bytes(&old)))
 		files_write(folder, file, buf_bytes(&new));
 	buf_free(&why);

@@ -8,7 +8,7 @@
 #define LIST_MARK_TEXT "holdfastctl cert keeps the next line up to date."
 #define LIST_MARK "# " LIST_MARK_TEXT "\n"
 
-/* Rewrites the marked lists of nodes in the files of a folder. Warns of a mark that no list follows. */
+/* Rewrites the marked lists of nodes in the files of a folder. Tells of files that it cannot keep up to date. */
 void node_lists_update(const struct kit *k, const struct holder *h, const char *folder);
 
 #endif

@@ -26,6 +26,10 @@ class Rollout(Release):
     def wait_ready(self, count):
         wait_until(lambda: self.objects("statefulsets")[0]["status"].get("readyReplicas") == count, f"{count} ready pods", START_SECONDS)
 
+    def set_strategy(self, kind):
+        patch = json.dumps({"spec": {"updateStrategy": {"type": kind, "rollingUpdate": None}}})
+        self.plane.kubectl("patch", "-n", self.namespace, "statefulset", "shop", "-p", patch)
+
     def upgrade(self, values):
         self.apply(CHART, "--reuse-values", f"--set={values}")
 
@@ -56,15 +60,15 @@ def test_no_needed_voter_goes_down_and_a_bad_rollout_can_be_repaired(nodes, vers
     # This version fails only in the second pod.
     shop.wait_pods("v1 v2 v2"), shop.wait_ready(2)
     shop.expect_refusal("image.tag=v3", 1)
-    shop.upgrade("image.tag=v3,updateStrategy=OnDelete")
+    shop.set_strategy("OnDelete")
+    shop.upgrade("image.tag=v3")
     plane.kubectl("delete", "-n", "shop", "pod", "shop-1")
     shop.wait_pods("v1 v3 v2")
-    shop.expect_refusal("updateStrategy=RollingUpdate", 1)
     shop.set_ready(1), shop.wait_ready(3)
-    shop.upgrade("updateStrategy=RollingUpdate")
+    shop.set_strategy("RollingUpdate")
     shop.wait_pods("v1 v3 v3"), shop.set_ready(2)
 
     shop.wait_pods("v3 v3 v3"), shop.wait_ready(2)
-    assert "--set forceRevision=7" in shop.expect_refusal("image.tag=v4", 0)
-    shop.upgrade("image.tag=v4,forceRevision=7")
+    assert "--set forceRevision=6" in shop.expect_refusal("image.tag=v4", 0)
+    shop.upgrade("image.tag=v4,forceRevision=6")
     shop.wait_pods("v3 v3 v4")

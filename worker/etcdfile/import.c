@@ -114,9 +114,11 @@ bool import_check_sizes(struct importer *im, struct bytes key, size_t value_byte
 		return work_fail(im->work, ERR_DAMAGED, "it has an empty key");
 	if (key.size <= KV_KEY_BYTES_MAX && value_bytes <= KV_LARGE_VALUE_BYTES_MAX)
 		return true;
-	text = xasprintf("the key %.*s %s; start etcd again if it is stopped, delete it in etcd, and compact",
-	    (int)MIN(key.size, SHOWN_KEY_BYTES), (const char *)key.data,
-	    key.size > KV_KEY_BYTES_MAX ? "is longer than 4 KiB" : "has a value of more than 8 MiB");
+	text =
+	    xasprintf("the key %.*s%s %s; start etcd again if it is stopped, delete it in etcd, and compact",
+		(int)MIN(key.size, SHOWN_KEY_BYTES), (const char *)key.data,
+		key.size > SHOWN_KEY_BYTES ? "..." : "",
+		key.size > KV_KEY_BYTES_MAX ? "is longer than 4 KiB" : "has a value of more than 8 MiB");
 	if (im->oversized != NULL)
 		note_oversized(im, text);
 	else

@@ -129,9 +129,7 @@ affinity: {}
 # How long an upgrade waits after a pod is ready. By then DNS should have forgotten the pod's former address.
 # Kubernetes before 1.34 does not wait.
 minReadySeconds: 30
-# RollingUpdate, or OnDelete: an upgrade restarts no pod, and you delete them in your own order. Empty: RollingUpdate.
-updateStrategy: ""
-# An upgrade that would lose the quorum is refused, unless it makes this revision of the release.
+# The chart refuses an upgrade that would lose the quorum. To allow it once, set this to the number that the refusal prints.
 forceRevision: 0
 
 # These go into the pods as they are.

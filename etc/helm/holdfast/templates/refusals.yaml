@@ -53,8 +53,7 @@
 {{- /* The controller begins with the last pod, whatever the state of the others, and goes on only once that pod is ready. */}}
 {{- $size := min .spec.replicas $.Values.replicas | int }}
 {{- $changes := ne (dig "metadata" "annotations" "holdfast/pod-hash" "" .) (include "holdfast.nodePod" $ | sha256sum) }}
-{{- $resumes := and (eq .spec.updateStrategy.type "OnDelete") (lt (dig "status" "updatedReplicas" 0 . | int) (int .spec.replicas)) }}
-{{- if and (or $changes $resumes) (lt (dig "status" "readyReplicas" 0 . | int) (int .spec.replicas)) (ne (toString $.Values.updateStrategy) "OnDelete") (ne (int $.Values.forceRevision) (int $.Release.Revision)) }}
+{{- if and $changes (lt (dig "status" "readyReplicas" 0 . | int) (int .spec.replicas)) (ne .spec.updateStrategy.type "OnDelete") (ne (int $.Values.forceRevision) (int $.Release.Revision)) }}
 {{- $down := list }}
 {{- range $ordinal := until $size }}
 {{- $pod := lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $name $ordinal) }}
@@ -68,7 +67,7 @@
 {{- end }}
 {{- $first := printf "%s-%d" $name (sub $size 1) }}
 {{- if and $down (not (has $first $down)) (eq (sub $size (len $down)) (add1 (div $size 2))) }}
-{{- fail (printf "this upgrade would restart %s and lose the quorum, because of unready pods: %s. Repair them first. If they need this upgrade, add --set updateStrategy=OnDelete and delete them. To accept the outage this once, add --set forceRevision=%d" $first (join ", " $down) $.Release.Revision) }}
+{{- fail (printf "this upgrade would restart %s and lose the quorum, because of unready pods: %s. Repair them first. If they need this upgrade, see \"If a pod is not ready\" in KUBERNETES.md. To accept the outage this once, add --set forceRevision=%d" $first (join ", " $down) $.Release.Revision) }}
 {{- end }}
 {{- end }}
 {{- end }}

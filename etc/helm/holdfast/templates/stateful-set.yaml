@@ -136,9 +136,6 @@ spec:
   replicas: {{ .Values.replicas }}
   # The first pod cannot become ready alone. Updates still go one by one.
   podManagementPolicy: Parallel
-  {{- with .Values.updateStrategy }}
-  updateStrategy: {type: {{ . }}{{ if eq . "OnDelete" }}, rollingUpdate: null{{ end }}}
-  {{- end }}
   minReadySeconds: {{ .Values.minReadySeconds }}
   selector: {matchLabels: {app: {{ $name }}}}
   template:

@@ -134,7 +134,8 @@ def test_edits_stay_while_the_lists_follow_the_folders(kit):
     conf.write_text(conf.read_text() + "[raft]\nelection = 1s\n", encoding="utf-16", newline="\r\n")
     own.write_text("endpoints = https://balancer\n")
     shutil.copytree(kit.path / "127.0.0.2", kit.path / "127.0.0.2.old")
-    assert "127.0.0.2.old is left out" in kit("cert node prod 127.0.0.4").err
+    told = kit("cert node prod 127.0.0.4").err
+    assert "127.0.0.2.old is left out" in told and "admin/client.conf keeps its list" in told
     assert f"join = {', '.join(f'https://127.0.0.{i}:{kit.port}' for i in (2, 3, 4))}\n" in conf.read_text()
     assert "election = 1s" in conf.read_text() and own.read_text() == "endpoints = https://balancer\n"
     assert "127.0.0.4" in (kit.path / "prometheus/prometheus.yml").read_text()
