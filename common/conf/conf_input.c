@@ -174,7 +174,8 @@ static void note_odd_item(const struct conf_option *o, struct bytes item, struct
 		buf_printf(note,
 		    "\"%s\" matches no host; write names without a scheme or a port, and commas between them",
 		    text);
-	else if (is_admin_list(o) && strpbrk(text, " \t;[]\"'") != NULL)
+	else if (is_admin_list(o) &&
+		 (strpbrk(text, " \t;|[]{}()\"'") != NULL || strstr(text, "\uff0c") != NULL))
 		buf_printf(note,
 		    "all of \"%s\" is one name, and only a certificate with exactly that name becomes an "
 		    "admin; put commas between names",
@@ -216,26 +217,28 @@ static bool split_qualified_names(const char *text, struct buf *to)
 	return true;
 }
 
-/* Takes the brackets off a list in the style of JSON or YAML. Those of an IPv6 address stay. The caller frees the result. */
+/* Takes the brackets off a list in the style of JSON, YAML, Helm or Python. Those of an IPv6 address stay. The caller frees the result. */
 static char *unwrap_list(const struct conf_option *o, const char *text)
 {
 	const size_t size = strlen(text);
 
-	if (size > 2 && text[0] == '[' && text[size - 1] == ']') {
+	if (size > 2 && strchr("[{(", text[0]) != NULL && strchr("]})", text[size - 1]) != NULL) {
 		const struct bytes inside = unicode_trim(bytes_of(text + 1, size - 2));
+		const bool is_list = is_admin_list(o) || encoding_closing_quote(inside) != NULL ||
+				     (is_host_list(o) && strchr(text, ':') == NULL);
 
-		if (encoding_strip(inside).size > 0 &&
-		    (is_admin_list(o) || encoding_closing_quote(inside) != NULL))
+		if (is_list && encoding_strip(inside).size > 0)
 			return bytes_dup_text(encoding_strip(inside));
 	}
 	return xstrdup(text);
 }
 
-static void clean_any_list(const struct conf_option *o, const char *typed, struct buf *to, struct buf *note)
+static void clean_any_list(
+    const struct conf_option *o, const struct conf_input *in, struct buf *to, struct buf *note)
 {
-	char *text = unwrap_list(o, typed);
+	char *text = in->quoted ? xstrdup(in->value) : unwrap_list(o, in->value);
 	struct buf split = { 0 };
-	const bool splits = is_admin_list(o) && strpbrk(text, " \t") != NULL &&
+	const bool splits = is_admin_list(o) && !in->quoted && strpbrk(text, " \t") != NULL &&
 			    split_qualified_names(text, &split) && split.size > 0;
 
 	if (is_text_list(o))
@@ -434,7 +437,7 @@ enum err conf_input_set(
 	enum err e = ERR_OK;
 
 	if (find_list_kind(o) != NULL || is_text_list(o))
-		clean_any_list(o, in->value, &value, &note);
+		clean_any_list(o, in, &value, &note);
 	else if (!has_type(o, "path") && conf_file_of(c, o) == NULL)
 		buf_append_text(&value, in->value);
 	else if (!clean_path(o, in, &value, &note))

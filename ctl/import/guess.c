@@ -60,7 +60,7 @@ static enum looks judge_base64(struct bytes text, struct bytes decoded)
 		return LOOKS_OPAQUE;
 	/* "file" and "Disk" decode to text too. */
 	if (count_characters(bytes_of(text.data + 1, text.size - 1), islower) == text.size - 1)
-		return LOOKS_WORD;
+		return isdigit(text.data[0]) && text_is_plain(decoded) ? LOOKS_FOREIGN : LOOKS_WORD;
 	if (count_characters(decoded, is_typed_ascii) == decoded.size)
 		return LOOKS_SHORT_TEXT;
 	if (has_jumbled_case(text) || decoded.data[0] == '\0')

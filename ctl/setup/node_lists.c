@@ -89,7 +89,10 @@ static const char *pass_node_list(const struct node_list *l, const char *head)
 static void put_node_list(
     const struct kit *k, const struct holder *h, const struct node_list *l, const char *head, struct buf *to)
 {
-	buf_append(to, bytes_of(head, strcspn(head, "=:") + 1));
+	const size_t name_end = strcspn(head, "=:") + 1, value_at = name_end + strspn(head + name_end, " ");
+	const bool has_anchor = l->list == KIT_TARGETS && head[value_at] == '&';
+
+	buf_append(to, bytes_of(head, has_anchor ? value_at + strcspn(head + value_at, " \n") : name_end));
 	buf_append_text(to, l->list == KIT_TARGETS ? " [" : " ");
 	kit_put_list(k, l->list, l->omits_holder ? h : NULL, to);
 	buf_append_text(to, l->list == KIT_TARGETS ? "]\n" : "\n");

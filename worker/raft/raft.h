@@ -347,7 +347,7 @@ struct raft_peer_view {
 	bool needs_image; /* it applies no further entries until it has installed one */
 	bool quarantined; /* as it reported last */
 	struct instant
-	    confirmed; /* when the last heartbeat that it has answered was sent; {0}: none in this term */
+	    confirmed; /* when the last heartbeat that it has answered was sent; {0}: none in this term, or since its last image */
 };
 bool raft_peer_view(const struct raft *r, uint64_t peer, struct raft_peer_view *out);
 

@@ -27,7 +27,7 @@ def test_only_a_file_that_the_shell_may_have_emptied_gets_a_warning(nodes):
 
 def test_an_import_warns_of_values_with_two_readings(nodes):
     ctl, _ = ready(nodes)
-    for values in ["w6kx"], ["w7F1"], ["a b", "c d", "c2VjcmV0"]:
+    for values in ["w6kx"], ["w7F1"], ["5pel"], ["a b", "c d", "c2VjcmV0"]:
         entries = [{"key": f"k{i}", "value": value} for i, value in enumerate(values)]
         for text in json.dumps(entries), "\n".join(map(json.dumps, entries)):
             assert "warning" in ctl("import", stdin=text.encode()).err

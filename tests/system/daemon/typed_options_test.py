@@ -22,18 +22,19 @@ def test_the_shipped_file_has_a_line_to_uncomment_for_every_option(tmp_path):
     assert "\nkeep = 30" in printed(tmp_path, re.sub(r"(?m)^#keep =.*", "keep = 30", shipped)).stdout
 
 
-@pytest.mark.parametrize("form", ['"A", "B"', '["A", "B"]', "[A, B]", "['A','B']", "A B", '"A" "B"', "A,\u00a0B", "A,\n  B"])
+@pytest.mark.parametrize("form", ['"A", "B"', '["A", "B"]', "[A, B]", "{A,B}", "['A','B']", "A B", '"A" "B"', "A,\u00a0B", "A,\n  B"])
 def test_the_first_admins_are_read_from_any_usual_list(tmp_path, form):
     done = printed(tmp_path, f"[access]\nfirst_admin = {form.replace('A', 'urn:x:a').replace('B', 'b.example')}\n")
     assert re.search("first_admin = urn:x:a, ?b.example\n", done.stdout) and done.stderr == ""
 
 
-def test_a_name_with_a_blank_stays_one_name_with_a_warning(tmp_path):
-    done = printed(tmp_path, "[access]\nfirst_admin = Site Admin\n")
-    assert "first_admin = Site Admin\n" in done.stdout and '"Site Admin" is one name' in done.stderr
+@pytest.mark.parametrize("typed", ["Site Admin", '"a.b c.d"', "urn:a\uff0curn:b"])
+def test_an_odd_name_stays_one_name_with_a_warning(tmp_path, typed):
+    done, name = printed(tmp_path, f"[access]\nfirst_admin = {typed}\n"), typed.strip('"')
+    assert f"first_admin = {name}\n" in done.stdout and "is one name" in done.stderr
 
 
-@pytest.mark.parametrize("typed, read", [('["a.example", "b.example"]', "a.example, b.example"), ("[::1], [::2]", "[::1], [::2]")])
+@pytest.mark.parametrize("typed, read", [('["a.b", "c.d"]', "a.b, c.d"), ("[a.b, c.d]", "a.b, c.d"), ("[::1], [::2]", "[::1], [::2]")])
 def test_only_the_brackets_of_a_list_are_dropped(tmp_path, typed, read):
     assert f"hosts = {read}\n" in printed(tmp_path, f"[http]\nhosts = {typed}\n").stdout
 

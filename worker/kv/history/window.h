@@ -66,7 +66,7 @@ uint64_t window_floor(const struct window *w);
 void window_purge(struct window *w, uint64_t compacted);
 /* Is the oldest revision blanked? */
 bool window_begins_blanked(const struct window *w);
-/* Raises the floor to the last revision that was made before this log time. */
+/* Raises the floor to the last revision that was made before this log time. A node must store that floor: see floor.h. */
 void window_drop_older(struct window *w, uint64_t time_ms);
 
 /* --- archiving: the window drafts a segment, the caller writes it (segment.h), and the window adopts it --- */

@@ -226,6 +226,7 @@ void retention_fini(struct replica *r)
 enum err retention_open(struct replica *r)
 {
 	struct window *w = kv_window(r->kv);
+	bool has_aged;
 	enum err e;
 
 	/* The files may come from a corrupt state: the quarantined one, or the one that the image has replaced. */
@@ -235,9 +236,11 @@ enum err retention_open(struct replica *r)
 	if ((e = window_saver_load(r)) != ERR_OK || (e = archiver_load(r->retention->archiver)) != ERR_OK ||
 	    (e = floor_restore(r->kv)) != ERR_OK)
 		return e;
-	window_drop_older(w, retention_oldest_ms(r, r->meta.time_ms));
-	if ((e = window_saver_sync(r)) != ERR_OK)
+	if ((e = floor_drop_older(r->kv, retention_oldest_ms(r, r->meta.time_ms), &has_aged)) != ERR_OK ||
+	    (e = window_saver_sync(r)) != ERR_OK)
 		return e;
+	if (has_aged)
+		write_behind_note_own(r, 0);
 	retention_show(r);
 	log_info("the window is open floor=%" PRIu64 " revision=%" PRIu64, kv_floor(r->kv), r->meta.revision);
 	return ERR_OK;

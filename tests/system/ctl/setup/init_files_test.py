@@ -145,7 +145,7 @@ def test_edits_stay_while_the_lists_follow_the_folders(kit):
 def test_a_list_that_was_reformatted_is_kept_up_to_date(kit, old, new):
     conf, job = kit.path / "127.0.0.1/holdfast.conf", kit.path / "prometheus/prometheus.yml"
     conf.write_text(re.sub(r"(?m)^(join|members).*", lambda line: re.sub(old, new, line[0]), conf.read_text()))
-    job.write_text(re.sub(r"targets:.*", "targets:\n        - a:1\n        - b:1\n        labels: {site: x}", job.read_text()))
+    job.write_text(re.sub(r"targets:.*", "targets: &n\n        - a:1\n        - b:1\n        labels: {site: x}\nx: *n", job.read_text()))
     assert "warning" not in kit("cert node prod 127.0.0.4").err
     shown = subprocess.run([SUPERVISOR, "-T", "-c", conf], capture_output=True, text=True, check=True).stdout
     assert [line.count(",") for line in re.findall(r"(?m)^(?:members|join) = .*127.0.0.4.*", shown)] == [3, 2]

@@ -153,6 +153,8 @@ def test_so_do_those_of_real_etcd(nodes):
 def test_the_oldest_revision_moves_hourly_beside_a_writer(nodes, clock):
     """A watcher that resumes there would otherwise be compacted again at each attempt."""
     [node] = launch_cluster(nodes, 1, "--auto-compaction-retention=2", **clock.variables)
+    User(serving(node)).set_up("lease/grant", TTL=DAY)
+    clock.move(1)  # the age of a revision at log time 0 is unknown
     floors = set()
     for step in range(10):
         wait_ready([node])

@@ -9,6 +9,7 @@ import random
 import resource
 import shutil
 import subprocess
+import time
 
 import pytest
 import requests
@@ -180,6 +181,10 @@ def test_a_refusal_names_the_floor_of_the_leader_if_that_is_lower(nodes):
 # --- its bounds ---
 
 
+def wait_secret_gone(node):
+    wait_until(lambda: subprocess.run(["grep", "-rqs", "secret", f"{node.data}/window"]).returncode == 1, "the value to leave the files")
+
+
 def test_age_bounds_it_under_writes_and_when_idle(nodes):
     node = nodes.node(window_age="1s").start()
     writer = Writer(node)
@@ -189,8 +194,20 @@ def test_age_bounds_it_under_writes_and_when_idle(nodes):
     for value in "secret 1", "secret 2", "last":
         revision = requests.put(node.url + "/v1/kv/z", value, timeout=PATIENCE).json()["revision"]
     wait_until(lambda: shown(node, "floor") == revision, "the window to expire")
-    wait_until(lambda: subprocess.run(["grep", "-rqs", "secret", f"{node.data}/window"]).returncode == 1, "its values to leave the files")
+    wait_secret_gone(node)
     assert [shown(node, name) for name in ("changes", "floor_age_seconds")] == [1, 0]
+
+
+def test_what_has_expired_at_a_start_stays_expired_with_a_longer_retention(nodes):
+    node = nodes.node().start()
+    for value in "secret", "last":
+        requests.put(node.url + "/v1/kv/z", value, timeout=PATIENCE).raise_for_status()
+    time.sleep(2)
+    requests.post(node.url + "/v1/leases", json={"ttl": "1h"}, timeout=PATIENCE).raise_for_status()  # brings that time into the log
+    for node.options["window-age"] in "1s", "24h":
+        assert node.stop() == 0
+        wait_secret_gone(node.start())
+        assert requests.get(node.url + "/v1/kv/z?revision=2", timeout=PATIENCE).status_code == 410
 
 
 def test_memory_bounds_it_and_its_files(nodes):
