@@ -243,6 +243,19 @@ enum err conf_set(struct conf *c, const char *section, const char *name, const c
 	return e;
 }
 
+/* Without quotation marks, conf_input.c would drop its brackets or split it at its blanks. */
+static bool reads_as_other_list(const struct conf_option *o, const char *value)
+{
+	const bool has_brackets = strspn(value, "[{(") > 0 && strchr("]})", value[strlen(value) - 1]) != NULL;
+
+	if (strcmp(o->name, "first_admin") != 0)
+		return has_brackets && strchr(value, ':') == NULL;
+	for (const char *at = value; *at != '\0'; at++)
+		if (*at != ',' && (at[1] == ' ' || at[1] == '\t') && strpbrk(value, ":.") != NULL)
+			return true;
+	return has_brackets;
+}
+
 void conf_print(const struct conf *c, struct buf *to)
 {
 	const char *section = "";
@@ -257,7 +270,8 @@ void conf_print(const struct conf *c, struct buf *to)
 		buf_printf(to, "# %s\n%s = ", o->doc, o->name);
 		buf_clear(&value);
 		show_field(c, &rows[i], &value);
-		ini_file_put_value(to, buf_text(&value));
+		(reads_as_other_list(o, buf_text(&value)) ? ini_file_put_quoted : ini_file_put_value)(
+		    to, buf_text(&value));
 		buf_append_text(to, "\n");
 	}
 	buf_free(&value);

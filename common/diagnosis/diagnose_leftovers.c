@@ -19,14 +19,16 @@ static const char *doubt_leftover(const struct patient *p)
 {
 	if (p == NULL || !(leftover_bytes(p) >= 0))
 		return "could not be asked";
-	if (leftover_proof(p) == PROOF_PENDING)
+	if (leftover_proof(p) == (double)PROOF_PENDING)
 		return "has not compared its files yet";
-	if (leftover_bytes(p) == 0 || leftover_proof(p) == PROOF_PROVEN || leftover_proof(p) == PROOF_BEHIND)
+	if (leftover_bytes(p) == 0 || leftover_proof(p) == (double)PROOF_PROVEN ||
+	    leftover_proof(p) == (double)PROOF_BEHIND)
 		return NULL;
-	if (leftover_proof(p) == PROOF_CONTRADICTED)
+	if (leftover_proof(p) == (double)PROOF_CONTRADICTED)
 		return "has files that contradict the import";
-	return leftover_proof(p) == PROOF_NOT_COMPARABLE ? "cannot compare its files with the import"
-							 : "runs a version that does not compare its files";
+	return leftover_proof(p) == (double)PROOF_NOT_COMPARABLE
+		   ? "cannot compare its files with the import"
+		   : "runs a version that does not compare its files";
 }
 
 /* Returns why the migration is not proven, which the caller frees; or NULL. */
@@ -44,7 +46,7 @@ static char *doubt_any_leftover(const struct evidence *x)
 				found = p;
 		if ((doubt = doubt_leftover(found)) != NULL)
 			return xasprintf("%s %s", id[0] != '\0' ? id : doc_text(m, "peer"), doubt);
-		matches += found != NULL && leftover_proof(found) == PROOF_PROVEN;
+		matches += found != NULL && leftover_proof(found) == (double)PROOF_PROVEN;
 	}
 	/* The source always matches its own digest, and a member that is behind confirms nothing. */
 	if (matches < (json_array_size(members) == 1 ? 1 : 2))
@@ -63,7 +65,7 @@ void diagnose_leftovers(const struct evidence *x, json_t *found)
 		char *doubt = own != NULL ? xasprintf("it %s", own) : NULL;
 		const char *why = doubt != NULL ? doubt : any;
 
-		if (leftover_proof(p) == PROOF_CONTRADICTED)
+		if (leftover_proof(p) == (double)PROOF_CONTRADICTED)
 			findings_add(found, FINDING_ETCD_CONTRADICTED, p->name,
 			    "has files of etcd with other data than the cluster has imported, so the cluster "
 			    "may "

@@ -308,10 +308,14 @@ void ini_file_put_value(struct buf *to, const char *value)
 	const struct bytes text = bytes_text(value);
 
 	if (strpbrk(value, ";#") == NULL && encoding_closing_quote(text) == NULL &&
-	    unicode_trim(text).size == text.size) {
+	    unicode_trim(text).size == text.size)
 		buf_append(to, text);
-		return;
-	}
+	else
+		ini_file_put_quoted(to, value);
+}
+
+void ini_file_put_quoted(struct buf *to, const char *value)
+{
 	buf_append_text(to, "\"");
 	for (; *value != '\0'; value++)
 		buf_append(to, *value == '"' ? bytes_text("\"\"") : bytes_of(value, 1));

@@ -43,5 +43,7 @@ char *ini_file_expand(const char *path, const char *value);
 
 /* Appends a value so that ini_file_read() gives the same. It must have no line break. */
 void ini_file_put_value(struct buf *to, const char *value);
+/* The same, but always in quotation marks. */
+void ini_file_put_quoted(struct buf *to, const char *value);
 
 #endif

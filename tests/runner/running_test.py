@@ -175,7 +175,7 @@ def test_a_forked_pytest_has_its_own_modules_and_variables(tree):
     tree.add("a/a_test.py", "import job, os\ndef test_a(): assert job.OWN and os.environ['BUILD'] == 'build/b'\ndef test_b(): assert 0")
     tree.job("python", run="pytest a/a_test.py", build="build/b")
     status, lines = tree.run()
-    assert (status, lines[-1]) == (1, "1 passed, 1 failed") and "        not ok: a.a_test.test_b" in lines
+    assert (status, lines[-1]) == (1, "1 passed, 1 failed") and "        not ok: test_b: assert 0" in lines
 
 
 def started(waiting, cores=2):

@@ -30,8 +30,8 @@ def test_the_first_admins_are_read_from_any_usual_list(tmp_path, form):
 
 @pytest.mark.parametrize("typed", ["Site Admin", '"a.b c.d"', "urn:a\uff0curn:b"])
 def test_an_odd_name_stays_one_name_with_a_warning(tmp_path, typed):
-    done, name = printed(tmp_path, f"[access]\nfirst_admin = {typed}\n"), typed.strip('"')
-    assert f"first_admin = {name}\n" in done.stdout and "is one name" in done.stderr
+    done = printed(tmp_path, f"[access]\nfirst_admin = {typed}\n")
+    assert f"first_admin = {typed}\n" in done.stdout and "is one name" in done.stderr
 
 
 @pytest.mark.parametrize("typed, read", [('["a.b", "c.d"]', "a.b, c.d"), ("[a.b, c.d]", "a.b, c.d"), ("[::1], [::2]", "[::1], [::2]")])

@@ -25,7 +25,7 @@ enum err life_lease_field(struct operation *op, json_t *object, const char *name
 
 enum err life_parse_list(struct operation *op, enum kv_step_kind kind)
 {
-	struct kv_step step = { .kind = kind,
+	struct kv_step step = { .kind = (uint8_t)kind,
 		.flags = KV_EXTENDED,
 		.limit = native_page_limit(&op->parameters.extent),
 		.number = op->note.verbose };

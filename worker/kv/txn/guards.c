@@ -42,7 +42,7 @@ static int order_target(const struct kv_guard *g, const struct record *record)
 	case TARGET_VALUE:
 		return bytes_compare(record->value, g->value);
 	}
-	assert(!"a checked target");
+	assert(false && "a checked target");
 }
 
 static bool is_in_set(struct bytes set, uint64_t number)
@@ -74,7 +74,7 @@ static bool holds(const struct kv_guard *g, const struct record *record)
 	case RELATION_NOT_IN:
 		return !is_in_set(g->value, record->modify);
 	}
-	assert(!"a checked relation");
+	assert(false && "a checked relation");
 }
 
 /* One guard that is being evaluated. */

@@ -214,7 +214,7 @@ static void refuse_ask(
 	char *text = xasprintf("the node to which the request was passed on %s", what);
 	struct peer_tell answer = { .start = from->start,
 		.number = m->number,
-		.error = e,
+		.error = (uint16_t)e,
 		.applied = APPLIED_NO,
 		.text = bytes_text(text) };
 
