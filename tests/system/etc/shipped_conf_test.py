@@ -16,10 +16,14 @@ def test_the_file_of_a_node_has_only_defaults():
     assert output_of("holdfastd", "-T", "-c", f"{ROOT}/etc/holdfast.conf") == output_of("holdfastd", "-T", "-c", "/dev/null")
 
 
-def test_the_file_of_a_node_shows_the_basic_options_and_points_to_the_rest():
-    text = read("etc/holdfast.conf")
-    basic = re.findall(r"(?m)^OPT\(\w+, (\w+),.* BASIC,$", read("common/conf/option.def"))
-    assert re.findall(r"(?m)^#(\w+) =", text) == basic and 25 <= len(basic) <= 35
+def test_the_file_of_a_node_explains_the_basic_options_and_lists_the_rest():
+    text, table = read("etc/holdfast.conf"), read("common/conf/option.def")
+    basic = re.findall(r"(?m)^OPT\(\w+, (\w+),.* BASIC,$", table)
+    explained = re.sub(r"(?m)^# Advanced options:\n(#\w+ =.*\n)+", "", text)
+    assert re.findall(r"(?m)^# .*\n#(\w+) =", explained) == basic and 25 <= len(basic) <= 35
+    listed = [(section, name) for section, lines in re.findall(r"(?ms)^\[(\w+)\]$(.*?)(?=^\[|\Z)", text)
+              for name in re.findall(r"(?m)^#(\w+) =", lines)]
+    assert sorted(listed) == sorted(re.findall(r"(?m)^OPT\((\w+), (\w+),", table))
     assert "man holdfast.conf" in text
 
 

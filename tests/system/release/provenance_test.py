@@ -28,11 +28,14 @@ def sbom_of(folder, program):
 
 def test_the_sbom_names_the_program_and_each_library(tmp_path):
     sbom = sbom_of(tmp_path, b"one")
-    program, _, zlib = sbom["packages"]
+    program, _, zlib, system = sbom["packages"]
+    assert (system["name"], system["versionInfo"], system["primaryPackagePurpose"]) == ("debian", "13", "OPERATING_SYSTEM")
     assert program["checksums"][0]["checksumValue"] == hashlib.sha256(b"one").hexdigest()
     assert zlib["externalRefs"][0]["referenceLocator"] == "pkg:deb/debian/zlib@1:1.3.dfsg%2Breally1.3.1-1?arch=source&distro=debian-13"
     assert all(re.fullmatch(r"SPDXRef-[A-Za-z0-9.-]+", package["SPDXID"]) for package in sbom["packages"])
-    assert [link["relatedSpdxElement"] for link in sbom["relationships"]] == [package["SPDXID"] for package in sbom["packages"]]
+    links = [(link["spdxElementId"], link["relatedSpdxElement"]) for link in sbom["relationships"]]
+    links.remove((system["SPDXID"], program["SPDXID"]))
+    assert [target for _, target in links] == [package["SPDXID"] for package in sbom["packages"] if package != system]
     assert sbom["creationInfo"]["created"] == "1970-01-02T00:00:00Z" and sbom_of(tmp_path, b"one") == sbom
     assert sbom_of(tmp_path, b"two")["documentNamespace"] != sbom["documentNamespace"]
 

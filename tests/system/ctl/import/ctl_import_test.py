@@ -108,7 +108,9 @@ def test_words_that_are_valid_base64_are_kept_with_a_remark(ctl):
         stored, remark = stored_with_remark(ctl, entries)
         assert stored == [value.encode() for value in values] and "kept as they are written" in remark and "--format consul" in remark
         assert stored_with_remark(ctl, entries, "--format consul") == ([base64.b64decode(value) for value in values], "")
-    assert stored_with_remark(ctl, pairs({"a": "MC41", "b": "no base64"})) == ([b"MC41", b"no base64"], "")
+    stored, remark = stored_with_remark(ctl, pairs({"a": "MC41", "b": "no base64"}))
+    assert stored == [b"MC41", b"no base64"] and "1 of 2 values may be base64, but are kept" in remark
+    assert stored_with_remark(ctl, pairs({"a": "blue", "b": "no base64"})) == ([b"blue", b"no base64"], "")
 
 
 def test_a_number_or_a_word_beside_an_encoded_value_is_refused(ctl):
