@@ -26,7 +26,11 @@ static const char *find_wrong_backup_option(const struct conf *c, struct buf *pr
 		return "target";
 	if (!is_good_target(c->backup_follow, problem))
 		return "follow";
-	return age_parse_recipients(c->backup_recipients, &keys, problem) ? NULL : "recipients";
+	if (!age_parse_recipients(c->backup_recipients, &keys, problem))
+		return "recipients";
+	if (c->backup_encrypt_files && keys.count == 0)
+		buf_append_text(problem, "it needs a public key in [backup] recipients");
+	return problem->size == 0 ? NULL : "encrypt_files";
 }
 
 enum err backup_check_options(const struct conf *c, struct buf *why)

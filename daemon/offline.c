@@ -9,6 +9,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/conf/conf_type.h"
 #include "common/conf/target_url.h"
 #include "common/report/log.h"
 #include "daemon/credentials.h"
@@ -30,6 +31,20 @@ static void open_backup(const char *file)
 	if (dup2(fd, STDIN_FILENO) == -1)
 		fatal(EX_OSERR, "cannot pass the backup %s to the worker", file);
 	close(fd);
+}
+
+/* Only the worker learns whether the file is encrypted, and a plain one needs no key. */
+static void read_file_key(struct conf *c)
+{
+	const struct conf_type *type;
+	struct buf why = { 0 };
+
+	if (credentials_read_file(c, conf_find("backup", "identity_file", &type), &why) != ERR_OK) {
+		log_warnx(
+		    "an encrypted backup cannot be restored: [backup] identity_file: %s", buf_text(&why));
+		buf_clear(&c->backup_identity_file.content);
+	}
+	buf_free(&why);
 }
 
 static void read_target_keys(struct conf *c, const char *url)
@@ -85,12 +100,14 @@ void offline_run(struct conf *c, enum args_what what, const struct args_offline 
 	log_set_level(c->log_level);
 	spawn_program();
 	user = user_of_node(c);
-	if (has_target)
+	if (has_target) {
 		read_target_keys(c, o->file);
-	else if (restores)
+	} else if (restores) {
+		read_file_key(c);
 		open_backup(o->file);
-	else if (access(c->node_data, F_OK) == -1)
+	} else if (access(c->node_data, F_OK) == -1) {
 		fatal(EX_NOINPUT, "cannot look at the data directory %s", c->node_data);
+	}
 	lock = take_lock(c->node_data, &user);
 	volume_note(c, &user);
 	spawn_instead(argv, write_conf(c), lock, &user);

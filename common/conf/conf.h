@@ -134,6 +134,8 @@ void conf_reset(struct conf *c, const char *section, const char *name);
  * alphabetical order; later files win. *why names file and line. ERR_NOT_FOUND: there is no file; ERR_PERMISSION.
  * After an error `c` may be partly changed, so pass a copy. */
 enum err conf_read(struct conf *c, const char *path, struct buf *why);
+/* The same for the text of one file, as encoding_read_lines() gives it. */
+enum err conf_read_text(struct conf *c, const char *path, struct bytes text, struct buf *why);
 /* Fills in options that depend on others or on the machine (id, data, run, advertised addresses, number of workers),
  * and then checks that the options fit together. Call it once, after the last conf_set(). */
 enum err conf_complete(struct conf *c, struct buf *why);

@@ -198,6 +198,12 @@ static enum err read_file(struct conf *c, const char *path, struct buf *why)
 	    path, is_conf_option, on_option, &(struct reading){ .conf = c, .path = path }, why);
 }
 
+enum err conf_read_text(struct conf *c, const char *path, struct bytes text, struct buf *why)
+{
+	return ini_file_parse(
+	    path, text, is_conf_option, on_option, &(struct reading){ .conf = c, .path = path }, why);
+}
+
 static int is_part(const struct dirent *d)
 {
 	const char *end = strrchr(d->d_name, '.');

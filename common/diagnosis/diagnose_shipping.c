@@ -10,6 +10,17 @@
 #define BACKUP_AGE_S_MOST 120
 #define UNSHIPPED_S_MOST 5 /* for another node to step in */
 
+static bool lacks_credentials(const struct patient *p)
+{
+	return series_value(p->metrics, "holdfast_backup_credentials_failing") > 0;
+}
+
+/* A node without credentials finds no heartbeat on any target. */
+static bool sees_other_target(const struct patient *p)
+{
+	return series_value(p->metrics, "holdfast_backup_target_differs") > 0 && !lacks_credentials(p);
+}
+
 /* The target of a node that took over may have lacked files because they were lost. Then the others find its heartbeat. */
 static bool has_unconfirmed_target(const struct evidence *x, const struct patient *shipper)
 {
@@ -51,8 +62,7 @@ struct shipping_view shipping_view_of(const struct evidence *x)
 			    fmax(v.age_s, series_value(p->metrics, "holdfast_backup_point_age_seconds"));
 			v.has_point &= series_value(p->metrics, "holdfast_backup_point_revision") > 0;
 			v.has_shipper |= series_value(p->metrics, "holdfast_backup_shipping") > 0;
-			v.is_split |= series_value(p->metrics, "holdfast_backup_target_differs") > 0 ||
-				      has_unconfirmed_target(x, p);
+			v.is_split |= sees_other_target(p) || has_unconfirmed_target(x, p);
 			v.is_unchecked |= is_target_unchecked(p);
 		}
 	return v;
@@ -75,10 +85,10 @@ static void compare_shipping_option(const struct evidence *x, const char *name, 
 
 static void diagnose_shipper(const struct patient *p, json_t *found)
 {
-	if (series_value(p->metrics, "holdfast_backup_credentials_failing") > 0)
+	if (lacks_credentials(p))
 		findings_add(found, FINDING_BACKUP_CREDENTIALS, p->name,
 		    "has missing, wrong or expiring credentials for the continuous backup");
-	if (series_value(p->metrics, "holdfast_backup_shipping_failing") > 0)
+	else if (series_value(p->metrics, "holdfast_backup_shipping_failing") > 0)
 		findings_add(found, FINDING_SHIPPING_FAILS, p->name,
 		    "cannot list or write files of the continuous backup");
 	else if (series_value(p->metrics, "holdfast_backup_pruning_failing") > 0)
@@ -94,7 +104,7 @@ static void diagnose_target(const struct evidence *x, const struct patient *p, j
 {
 	const char *target = patient_option(p, "backup", "target");
 
-	if (series_value(p->metrics, "holdfast_backup_target_differs") > 0)
+	if (sees_other_target(p))
 		findings_add(found, FINDING_BACKUP_SPLIT, p->name,
 		    "does not find the shipping node's heartbeats on its own target, so one of the two looks "
 		    "in the wrong place");

@@ -12,6 +12,8 @@
 #define KEY_SYMBOLS 52
 #define CHECKSUM_SYMBOLS 6
 
+static const char alphabet[] = "qpzry9x8gf2tvdw0s3jn54khce6mua7l";
+
 static uint32_t add_to_bech32_sum(uint32_t sum, unsigned symbol)
 {
 	static const uint32_t generator[] = { 0x3b6a57b2, 0x26508e6d, 0x1ea119fa, 0x3d4233dd, 0x2a1462b3 };
@@ -44,7 +46,6 @@ static bool has_bech32_prefix(struct bytes word, const char *prefix)
 
 static bool decode_bech32_key(struct bytes word, const char *prefix, uint8_t *key)
 {
-	static const char alphabet[] = "qpzry9x8gf2tvdw0s3jn54khce6mua7l";
 	const size_t start = strlen(prefix) + 1;
 	uint32_t sum = sum_bech32_prefix(prefix), pending = 0;
 	unsigned bits = 0;
@@ -67,6 +68,39 @@ static bool decode_bech32_key(struct bytes word, const char *prefix, uint8_t *ke
 		}
 	}
 	return sum == 1;
+}
+
+static void put_bech32_key(struct buf *to, const char *prefix, const uint8_t *key)
+{
+	uint32_t sum = sum_bech32_prefix(prefix);
+
+	buf_printf(to, "%s1", prefix);
+	for (size_t bit = 0; bit < (size_t)KEY_SYMBOLS * 5; bit += 5) {
+		const size_t at = bit / 8;
+		const unsigned pair = (unsigned)key[at] << 8 | (at + 1 < AGE_KEY_BYTES ? key[at + 1] : 0);
+		const unsigned symbol = pair >> (11 - bit % 8) & 31;
+
+		sum = add_to_bech32_sum(sum, symbol);
+		*buf_extend(to, 1) = (uint8_t)alphabet[symbol];
+	}
+	for (unsigned i = 0; i < CHECKSUM_SYMBOLS; i++)
+		sum = add_to_bech32_sum(sum, 0);
+	for (unsigned i = CHECKSUM_SYMBOLS; i-- > 0;)
+		*buf_extend(to, 1) = (uint8_t)alphabet[(sum ^ 1) >> 5 * i & 31];
+}
+
+void age_put_recipient(struct buf *to, const uint8_t *key)
+{
+	put_bech32_key(to, RECIPIENT_PREFIX, key);
+}
+
+void age_put_identity(struct buf *to, const uint8_t *key)
+{
+	size_t at = to->size;
+
+	put_bech32_key(to, IDENTITY_PREFIX, key);
+	for (; at < to->size; at++)
+		to->data[at] = (uint8_t)toupper(to->data[at]);
 }
 
 /* Returns what is wrong with the word, or NULL. */
@@ -110,7 +144,7 @@ bool age_parse_recipients(const char *list, struct age_keys *out, struct buf *wh
 	return true;
 }
 
-bool age_parse_identities(struct bytes file, struct age_keys *out, struct buf *why)
+static bool parse_age_file(struct bytes file, const char *prefix, struct age_keys *out, struct buf *why)
 {
 	struct buf text = { 0 };
 	bool good = encoding_read_lines(file, &text, why);
@@ -119,7 +153,7 @@ bool age_parse_identities(struct bytes file, struct age_keys *out, struct buf *w
 	out->count = 0;
 	for (const char *at = buf_text(&text); good && *at != '\0'; at += strcspn(at, "\n") + 1, number++) {
 		const struct bytes word = encoding_strip(bytes_of(at, strcspn(at, "#\n")));
-		const char *problem = word.size > 0 ? add_age_key(out, word, IDENTITY_PREFIX) : NULL;
+		const char *problem = word.size > 0 ? add_age_key(out, word, prefix) : NULL;
 
 		good = problem == NULL;
 		if (!good)
@@ -130,4 +164,14 @@ bool age_parse_identities(struct bytes file, struct age_keys *out, struct buf *w
 	explicit_bzero(text.data, text.size);
 	buf_free(&text);
 	return good && out->count > 0;
+}
+
+bool age_parse_identities(struct bytes file, struct age_keys *out, struct buf *why)
+{
+	return parse_age_file(file, IDENTITY_PREFIX, out, why);
+}
+
+bool age_parse_recipients_file(struct bytes file, struct age_keys *out, struct buf *why)
+{
+	return parse_age_file(file, RECIPIENT_PREFIX, out, why);
 }

@@ -19,5 +19,11 @@ struct age_keys {
 bool age_parse_recipients(const char *list, struct age_keys *out, struct buf *why);
 /* Reads a file of age-keygen, or several in one, in any encoding of encoding.h. */
 bool age_parse_identities(struct bytes file, struct age_keys *out, struct buf *why);
+/* The same for a file of public keys, as age -R reads it. */
+bool age_parse_recipients_file(struct bytes file, struct age_keys *out, struct buf *why);
+
+/* These append one key as age-keygen writes it. */
+void age_put_recipient(struct buf *to, const uint8_t *key);
+void age_put_identity(struct buf *to, const uint8_t *key);
 
 #endif

@@ -1,6 +1,8 @@
 #ifndef COMMON_REPORT_STATUS_H
 #define COMMON_REPORT_STATUS_H
 
+#include "common/backup_record.h"
+
 /* The status of a node, which the consensus worker sends to the process that shows it. */
 
 enum node_role { ROLE_UNFORMED, ROLE_FOLLOWER, ROLE_CANDIDATE, ROLE_LEADER, ROLE_LEARNER, ROLE_REMOVED };

@@ -148,6 +148,19 @@ static json_t *agreed_json(const struct status_node *n)
 	    number_json(n->agreed), "hash", hex_json(n->agreed_high, &n->agreed_low));
 }
 
+static const char *backup_record_name(enum backup_record record)
+{
+	switch (record) {
+	case BACKUP_NEVER:
+		return "never";
+	case BACKUP_DISMISSED:
+		return "dismissed";
+	case BACKUP_EXPECTED:
+		break;
+	}
+	return "expected";
+}
+
 json_t *status_json(const struct status_node *n, uint64_t revision)
 {
 	json_t *document = json_object();
@@ -177,6 +190,9 @@ json_t *status_json(const struct status_node *n, uint64_t revision)
 	json_object_set_new(document, "feature_level", number_json(n->level));
 	json_object_set_new(document, "feature_level_most", number_json(n->level_most));
 	json_object_set_new(document, "access", json_boolean(n->access != 0));
+	if (n->remembers_backup)
+		json_object_set_new(document, "backup",
+		    json_string(backup_record_name((enum backup_record)n->backup_record)));
 	json_object_set_new(document, "members", status_members_json(n));
 	return document;
 }

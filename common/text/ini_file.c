@@ -181,6 +181,7 @@ static bool parse_ini_entry(struct ini_reader *r, struct bytes line, struct byte
 	buf_clear(&r->literal);
 	e.quoted = parse_ini_value(r, text_from(text, mark + 1));
 	parse_wrapped_lines(r, indentation);
+	e.last_line = r->line;
 	e.value = buf_text(&r->value);
 	e.literal = buf_text(&r->literal);
 	e.comment = buf_text(&r->comment);
@@ -246,6 +247,16 @@ static enum err parse_ini_lines(struct ini_reader *r, struct buf *why)
 	return good ? ERR_OK : ERR_BAD_REQUEST;
 }
 
+enum err ini_file_parse(
+    const char *path, struct bytes text, ini_knows *knows, ini_handler *on_entry, void *arg, struct buf *why)
+{
+	struct ini_reader r = {
+		.path = path, .knows = knows, .on_entry = on_entry, .arg = arg, .rest = text
+	};
+
+	return parse_ini_lines(&r, why);
+}
+
 /* Stops soon after the limit. Returns 0 or an errno. */
 static int load_ini_file(const char *path, struct buf *to)
 {
@@ -276,13 +287,7 @@ enum err ini_file_read(const char *path, ini_knows *knows, ini_handler *on_entry
 	} else if (!encoding_read_lines(buf_bytes(&raw), &text, &reason)) {
 		buf_printf(why, "%s: %s", path, buf_text(&reason));
 	} else {
-		struct ini_reader r = { .path = path,
-			.knows = knows,
-			.on_entry = on_entry,
-			.arg = arg,
-			.rest = buf_bytes(&text) };
-
-		e = parse_ini_lines(&r, why);
+		e = ini_file_parse(path, buf_bytes(&text), knows, on_entry, arg, why);
 	}
 	buf_free(&raw);
 	buf_free(&text);

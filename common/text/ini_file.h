@@ -25,7 +25,7 @@ struct ini_entry {
 	const char *comment; /* from its ; or # on; "" if there is none */
 	bool quoted;
 	bool beside_section; /* it stands on the line of its [section] */
-	unsigned line;
+	unsigned line, last_line; /* they differ for a wrapped list */
 };
 
 /* Is this the name of an option? That tells the next option from the rest of a list. */
@@ -36,6 +36,9 @@ typedef bool ini_handler(void *arg, const struct ini_entry *e, struct buf *why);
 /* Stops at the first mistake with ERR_BAD_REQUEST, and appends "PATH:LINE: " and a sentence to *why. Any other error
  * means that the file cannot be read; errno and *why say why. */
 enum err ini_file_read(const char *path, ini_knows *knows, ini_handler *on_entry, void *arg, struct buf *why);
+/* The same for a text from encoding_read_lines(). The path is for messages. */
+enum err ini_file_parse(
+    const char *path, struct bytes text, ini_knows *knows, ini_handler *on_entry, void *arg, struct buf *why);
 
 /* Replaces $CONF_DIR/ at the beginning of a value by the folder in which the file really lies, behind any links. So a folder with a
  * configuration and its keys works wherever it is copied. Other values are copied. The caller frees the result. */

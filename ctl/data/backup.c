@@ -9,6 +9,7 @@
 #include "common/conf/target_url.h"
 #include "common/format/file_format.h"
 #include "common/format/snapshot_file.h"
+#include "ctl/admin/dismiss.h"
 #include "ctl/command.h"
 #include "ctl/io/draft.h"
 #include "ctl/client/endpoints.h"
@@ -19,6 +20,7 @@
 #include "ctl/io/input.h"
 #include "ctl/io/progress.h"
 #include "ctl/target/check.h"
+#include "ctl/target/sealed.h"
 #include "ctl/target/spans.h"
 #include "worker/kv/image/image.h"
 
@@ -31,6 +33,7 @@ struct backup_check {
 	struct buf rest; /* the beginning of a frame */
 	uint64_t bytes;
 	struct draft *copy; /* NULL: none */
+	struct sealed_output sealed;
 	struct freshness *freshness;
 	struct progress_bar bar;
 };
@@ -55,10 +58,8 @@ static bool on_backup_piece(void *arg, struct bytes piece)
 	struct backup_check *b = arg;
 	size_t whole;
 
-	if (b->copy != NULL) {
-		output_bytes(b->copy->file, piece);
-		draft_flush(b->copy);
-	}
+	if (b->copy != NULL)
+		sealed_write(&b->sealed, b->copy, piece);
 	buf_append(&b->rest, piece);
 	if ((whole = image_frames_whole(buf_bytes(&b->rest))) > 0) {
 		b->error = image_load_frames(b->load, bytes_of(b->rest.data, whole));
@@ -91,7 +92,7 @@ static int judge_backup(struct backup_check *b)
 
 static int verify_backup_file(struct backup_check *b, const char *path)
 {
-	FILE *f = input_open(path);
+	FILE *f = sealed_open(path);
 	uint8_t piece[65536];
 	size_t size = fread(piece, 1, sizeof(piece), f);
 	const enum file_format format = file_format_of(bytes_of(piece, size));
@@ -176,7 +177,7 @@ static int download_backup(struct backup_check *b, const char *path, bool *is_st
 			*b->freshness = freshness_begin();
 		status = download_once(b, &d, &again);
 		*is_stdout = d.is_stdout;
-		(status == EXIT_OK ? draft_publish : draft_discard)(&d);
+		sealed_end(&b->sealed, &d, status == EXIT_OK);
 		if (!again || attempts >= MAX(endpoints_count(), DOWNLOADS_LEAST))
 			return status;
 		remark("beginning again at the next endpoint");
@@ -211,6 +212,18 @@ static int check_continuous_backup(const char *url)
 	return check_target(url);
 }
 
+static int run_backup_dismissal(const char *path)
+{
+	static const enum option_id others[] = { OPT_CHECK, OPT_VERIFY, OPT_LIST, OPT_FROM_ETCD,
+		OPT_RECIPIENTS };
+
+	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+		option_exclude(OPT_DISMISS, others[i]);
+	if (path != NULL)
+		quit(EXIT_USAGE, "--dismiss takes no FILE");
+	return dismiss_backup();
+}
+
 int command_backup(const struct call *call)
 {
 	const char *path = call->words[0];
@@ -220,6 +233,11 @@ int command_backup(const struct call *call)
 	int status;
 
 	from_etcd_check_options();
+	if (option_given(OPT_DISMISS))
+		return run_backup_dismissal(path);
+	option_exclude(OPT_RECIPIENTS, OPT_CHECK);
+	option_exclude(OPT_RECIPIENTS, OPT_LIST);
+	option_exclude(OPT_RECIPIENTS, OPT_VERIFY);
 	if (option_given(OPT_CHECK))
 		return check_continuous_backup(path);
 	if (path == NULL)
@@ -227,12 +245,14 @@ int command_backup(const struct call *call)
 	option_exclude(OPT_LIST, OPT_FROM_ETCD);
 	if (option_given(OPT_LIST) || (option_given(OPT_VERIFY) && target_url_is_meant(path)))
 		return spans_report(path, option_given(OPT_VERIFY));
-	if (option_given(OPT_IDENTITY) || option_given(OPT_CREDENTIALS))
+	if ((option_given(OPT_IDENTITY) && !option_given(OPT_VERIFY)) || option_given(OPT_CREDENTIALS))
 		quit(EXIT_USAGE, "--identity and --credentials need --list or --verify, with a directory or "
-				 "s3://BUCKET/PREFIX");
+				 "s3://BUCKET/PREFIX. To encrypt a file, give --recipients; to read it, "
+				 "--verify and --identity");
 	if (option_given(OPT_SINCE) || option_given(OPT_UNTIL))
 		quit(EXIT_USAGE,
 		    "--since and --until need --list or --verify, with a directory or s3://BUCKET/PREFIX");
+	sealed_read_recipients();
 	if (option_given(OPT_FROM_ETCD))
 		return from_etcd_backup(path);
 	status =

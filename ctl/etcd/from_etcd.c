@@ -14,6 +14,7 @@
 #include "ctl/cli/options.h"
 #include "ctl/io/output.h"
 #include "ctl/io/progress.h"
+#include "ctl/target/sealed.h"
 
 #define TRANSFERS_MOST 5
 #define FOLLOW_MS 200
@@ -25,6 +26,7 @@ struct etcd_backup {
 	struct etcd_users *users;
 	/* A file is open only while it is written, so that a failure before that leaves nothing. */
 	struct draft draft;
+	struct sealed_output sealed;
 	uint64_t bytes;
 	struct progress_bar bar;
 };
@@ -114,8 +116,7 @@ static void on_built_piece(void *arg, struct bytes piece)
 {
 	struct etcd_backup *b = arg;
 
-	output_bytes(b->draft.file, piece);
-	draft_flush(&b->draft);
+	sealed_write(&b->sealed, &b->draft, piece);
 	b->bytes += piece.size;
 	progress_bar_show(&b->bar, b->bytes, b->bytes);
 }
@@ -139,7 +140,7 @@ static void write_etcd_backup(struct etcd_backup *b, const struct copy *c)
 		quit(EXIT_FAILED, "cannot read the temporary file in %s: %s", b->directory, err_text(e));
 	}
 	is_stdout = b->draft.is_stdout;
-	draft_publish(&b->draft);
+	sealed_end(&b->sealed, &b->draft, true);
 	output_live("");
 	if (is_stdout)
 		return;

@@ -13,6 +13,7 @@
 #include "ctl/cli/options.h"
 #include "ctl/etcd/snapshot.h"
 #include "ctl/io/output.h"
+#include "ctl/target/sealed.h"
 
 /* How much of the input is read before its form is decided. */
 #define HEAD_BYTES_MOST (8u << 20)
@@ -178,7 +179,7 @@ void source_open(struct source *s, const char *path)
 	struct bytes text, line;
 	struct stat file;
 
-	*s = (struct source){ .in.file = input_open(path), .form = read_format_option() };
+	*s = (struct source){ .in.file = sealed_open(path), .form = read_format_option() };
 	if (fstat(fileno(s->in.file), &file) == 0 && S_ISDIR(file.st_mode))
 		refuse_source(
 		    "it is a directory; import one file at a time, or make a key of each file: "

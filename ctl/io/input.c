@@ -57,7 +57,10 @@ static struct bytes read_input_ahead(struct text_input *in)
 	if (in->ahead.size > INPUT_BYTES_MOST)
 		quit(EXIT_FAILED, "a line of the input has more than %u bytes", INPUT_BYTES_MOST);
 	piece = buf_reserve(&in->ahead, READ_BYTES);
-	if ((got = read(fileno(in->file), piece, READ_BYTES)) == -1)
+	/* fread() would wait for more than a slow pipe has. But a file that is being decrypted has no descriptor. */
+	got = fileno(in->file) != -1 ? read(fileno(in->file), piece, READ_BYTES)
+				     : (ssize_t)fread(piece, 1, READ_BYTES, in->file);
+	if (got == -1)
 		quit(EXIT_FAILED, "cannot read the input: %s", strerror(errno));
 	in->ahead.size += (size_t)got;
 	in->ended = got == 0;

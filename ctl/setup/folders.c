@@ -7,6 +7,7 @@
 #include "ctl/cli/options.h"
 #include "ctl/io/output.h"
 #include "ctl/setup/node_lists.h"
+#include "ctl/setup/shared.h"
 #include "ctl/setup/templates.h"
 
 /* Apple's systems refuse a server whose certificate lasts longer than 825 days. A client's lasts as long as its CA: no node could
@@ -108,9 +109,10 @@ static void refresh_folder(const struct kit *k, const struct holder *h, const ch
 	if (h->is_node) {
 		files_write(folder, clients_ca.certificate, buf_bytes(&clients));
 		buf_append(&trusted, buf_bytes(&clients));
-		files_write(folder, "all-ca.crt", buf_bytes(&trusted));
+		files_write(folder, KIT_ALL_CAS, buf_bytes(&trusted));
 		if (k->names.size > 0 || files_exist(folder, KIT_NAMES))
 			files_write(folder, KIT_NAMES, buf_bytes(&k->names));
+		shared_copy(k, h, folder);
 	}
 	node_lists_update(k, h, folder);
 	buf_free(&clients);
@@ -119,6 +121,7 @@ static void refresh_folder(const struct kit *k, const struct holder *h, const ch
 
 void folders_refresh(const struct kit *k)
 {
+	shared_check(k);
 	for (const struct holder *h = k->holders; h < k->holders + k->count; h++)
 		refresh_folder(k, h, path_join(k->dir, h->name).text);
 }
@@ -129,6 +132,8 @@ void folder_create(const struct kit *k, const struct holder *h, bool founds)
 	struct path staged;
 
 	authorities_require(k->dir, CA_CURRENT, holder_ca(h));
+	if (h->is_node)
+		shared_check(k);
 	staged = files_stage(folder.text);
 	templates_write(k, h, staged.text, founds);
 	refresh_folder(k, h, staged.text);

@@ -11,7 +11,7 @@ void folder_create(const struct kit *k, const struct holder *h, bool founds);
 void folder_certify(const struct kit *k, const struct holder *h, const char *folder, const char *generation);
 /* Has the current CA signed the holder's certificate? */
 bool folder_is_current(const struct kit *k, const struct holder *h);
-/* Gives all folders the present CAs and lists of nodes. */
+/* Gives all folders the present CAs, lists of nodes, and shared options and files. */
 void folders_refresh(const struct kit *k);
 
 /* Prints the commands that bring a node's folder to its machine. With NULL, those of all nodes. */

@@ -6,7 +6,9 @@
 #include "ctl/cli/options.h"
 #include "ctl/command.h"
 #include "ctl/io/output.h"
+#include "ctl/setup/backup_plan.h"
 #include "ctl/setup/folders.h"
+#include "ctl/setup/shared.h"
 #include "worker/kv/format/format.h"
 
 #define HTTPS_PORT "8443"
@@ -62,7 +64,8 @@ static const struct holder *plan_node(struct kit *k, struct addr peer)
 	const struct holder *other = compare_with_nodes(k, &peer);
 	struct addr http = peer;
 
-	if (is_reserved_name(peer.host, (const char *[]){ CA_FOLDER, KIT_ADMIN, KIT_PROMETHEUS, NULL }))
+	if (is_reserved_name(
+		peer.host, (const char *[]){ CA_FOLDER, KIT_ADMIN, KIT_PROMETHEUS, KIT_SHARED, NULL }))
 		quit(EXIT_USAGE,
 		    "another folder is called %s; give that host with its domain, or by its address",
 		    peer.host);
@@ -72,7 +75,7 @@ static const struct holder *plan_node(struct kit *k, struct addr peer)
 	choose_port(OPT_PEER_PORT, other != NULL ? other->peer.port : ADDR_PEER_PORT, &peer);
 	if (strcmp(http.port, peer.port) == 0)
 		quit(EXIT_USAGE, "--http-port and --peer-port are both %s, and must differ", http.port);
-	return kit_add_node(k, &http, &peer);
+	return kit_add_node(k, &http, &peer, option_given(OPT_STANDBY));
 }
 
 static void refuse_existing(const char *path, const char *advice)
@@ -113,16 +116,47 @@ static void print_first_steps(const struct kit *k)
 	printf("For the web UI:      https://%s/ui/, with the token from: holdfastctl access set YOUR-NAME "
 	       "--admin\n",
 	    hosts_add_port(first->name, first->http.port).text);
+	backup_plan_print(k);
 }
 
-int command_init(const struct call *call)
+static int update_existing_kit(const char *dir)
 {
-	const char *dir = call->words[0];
+	static const enum option_id for_new_kits[] = { OPT_HTTP_PORT, OPT_PEER_PORT, OPT_NAMES, OPT_DAYS };
+	struct conf_text options;
+	struct kit k;
+
+	if (!files_exist(dir, CA_FOLDER))
+		quit(EXIT_USAGE, "usage: holdfastctl init [OPTION...] DIR HOST...; without hosts, DIR must "
+				 "be one that init has written");
+	for (size_t i = 0; i < sizeof(for_new_kits) / sizeof(for_new_kits[0]); i++)
+		if (option_given(for_new_kits[i]))
+			quit(EXIT_USAGE, "--%s is for a new DIR; for this one, see holdfastctl cert",
+			    option_rows[for_new_kits[i]].name);
+	k = kit_open(dir);
+	if (option_given(OPT_BACKUP))
+		backup_plan_apply(&k);
+	folders_refresh(&k);
+	options = shared_read_options(&k);
+	if (!files_exist("", options.path.text))
+		shared_write_file(&k, KIT_SHARED_CONF, buf_bytes(&options.text));
+	printf("The nodes' folders now have the options of %s, and the files beside it.\nBring them to the "
+	       "nodes, one at a time:\n",
+	    path_quote(options.path.text).text);
+	folders_print_installation(&k, NULL);
+	puts("");
+	backup_plan_print(&k);
+	buf_free(&options.text);
+	kit_free(&k);
+	return EXIT_OK;
+}
+
+static int create_new_kit(const char *dir, char **hosts)
+{
 	struct kit k = kit_new(dir);
 	struct path staged;
 	struct addr host;
 
-	for (char **word = call->words + 1; *word != NULL; word++)
+	for (char **word = hosts; *word != NULL; word++)
 		for (const char *list = *word; hosts_take(&list, &host);)
 			plan_node(&k, host);
 	if (k.node_count % 2 == 0)
@@ -131,7 +165,9 @@ int command_init(const struct call *call)
 		    "than one host fewer. "
 		    "There are %zu, and \"%s\" is the directory",
 		    k.node_count, dir);
-	refuse_existing(dir, "name a new directory, or add to that cluster with holdfastctl cert");
+	refuse_existing(dir, option_given(OPT_BACKUP)
+				 ? "to give that cluster a backup, leave out the hosts"
+				 : "name a new directory, or add to that cluster with holdfastctl cert");
 	kit_add_client(&k, KIT_ADMIN);
 	kit_add_client(&k, KIT_PROMETHEUS);
 
@@ -139,6 +175,8 @@ int command_init(const struct call *call)
 	k.dir = staged.text;
 	files_make_folder(path_join(k.dir, CA_FOLDER).text);
 	authorities_create(k.dir, CA_CURRENT);
+	if (option_given(OPT_BACKUP))
+		backup_plan_apply(&k);
 	for (size_t i = 0; i < k.count; i++)
 		folder_create(&k, &k.holders[i], true);
 	files_rename(staged.text, dir);
@@ -147,6 +185,47 @@ int command_init(const struct call *call)
 	print_first_steps(&k);
 	kit_free(&k);
 	return EXIT_OK;
+}
+
+int command_init(const struct call *call)
+{
+	backup_plan_read();
+	return call->words[1] != NULL ? create_new_kit(call->words[0], call->words + 1)
+				      : update_existing_kit(call->words[0]);
+}
+
+static void require_shared_target(const struct kit *k)
+{
+	char *target = backup_plan_target(k);
+
+	if (target[0] == '\0')
+		quit(EXIT_FAILED,
+		    "a standby follows the continuous backup, so first run: holdfastctl init %s --backup "
+		    "TARGET",
+		    path_quote(k->dir).text);
+	free(target);
+}
+
+static void print_node_steps(const struct kit *k, const struct holder *node)
+{
+	const struct path folder = path_quote(path_join(k->dir, node->name).text);
+
+	if (node->is_standby) {
+		printf("Wrote %s. It has the key of the backup, which the node follows when it starts:\n",
+		    folder.text);
+		folders_print_installation(k, node);
+		puts("prometheus.yml now lists the standby too.");
+		return;
+	}
+	printf("Wrote %s. Give the machine your own files from /etc/holdfast/conf.d, if any. The node joins "
+	       "when it starts:\n",
+	    folder.text);
+	folders_print_installation(k, node);
+	puts("\nAfterwards install the other nodes' folders again, so that they look for the new node if "
+	     "they ever lose their data:");
+	for (const struct holder *h = k->holders; h < node; h++)
+		folders_print_installation(k, h);
+	puts("The clients' folders and prometheus.yml now list the new node too.");
 }
 
 int command_cert_node(const struct call *call)
@@ -164,17 +243,11 @@ int command_cert_node(const struct call *call)
 		quit(EXIT_FAILED,
 		    "%s has no folder of a node that the new one could join; copy one back from its machine",
 		    k.dir);
+	if (option_given(OPT_STANDBY))
+		require_shared_target(&k);
 	node = plan_node(&k, host);
 	folder_create(&k, node, false);
-	printf("Wrote %s. Give the machine your own files from /etc/holdfast/conf.d, if any. The node joins "
-	       "when it starts:\n",
-	    path_quote(path_join(k.dir, node->name).text).text);
-	folders_print_installation(&k, node);
-	puts("\nAfterwards install the other nodes' folders again, so that they look for the new node if "
-	     "they ever lose their data:");
-	for (const struct holder *h = k.holders; h < node; h++)
-		folders_print_installation(&k, h);
-	puts("The clients' folders and prometheus.yml now list the new node too.");
+	print_node_steps(&k, node);
 	kit_free(&k);
 	return EXIT_OK;
 }

@@ -15,7 +15,9 @@
 #include "ctl/command.h"
 #include "ctl/io/output.h"
 #include "ctl/setup/kit.h"
+#include "ctl/setup/node_conf.h"
 #include "ctl/setup/old_data.h"
+#include "ctl/setup/revival.h"
 #include "ctl/setup/service.h"
 
 #define INSTALLED SETTINGS_NODE_FOLDER
@@ -85,7 +87,14 @@ static void refuse_competing_options(const struct installation *in)
  * would empty the whole cluster. */
 static void refuse_running_member(const struct installation *in)
 {
-	if (is_trust_mutual(in->source) && old_data_exists(in->present_data) && service_is_running())
+	if (!is_trust_mutual(in->source) || !old_data_exists(in->present_data) || !service_is_running())
+		return;
+	if (option_given(OPT_RESTORE))
+		quit(EXIT_FAILED,
+		    "nothing was installed, because this machine runs %s of the same cluster. To replace "
+		    "that cluster by its backup, stop it first on every machine",
+		    in->present->node_id);
+	else
 		quit(EXIT_FAILED,
 		    "nothing was installed, because this machine runs %s of the same cluster. To update it, "
 		    "install its own folder without --set-aside. To replace it with an empty %s, stop it "
@@ -116,6 +125,19 @@ static void warn_of_dropped_options(const struct conf *before, const struct conf
 			    o->name);
 }
 
+/* The key in DIR would not open what such a node ships, and a rebuilt machine would ship elsewhere. */
+static void warn_of_overridden_backup(const struct conf *folder, const struct conf *now)
+{
+	const struct conf_option *o;
+
+	for (size_t n = 0; (o = conf_difference(folder, now, &n)) != NULL;)
+		if (strcmp(o->section, "backup") == 0 && conf_origin(folder, o) != NULL &&
+		    !is_origin_below(conf_origin(now, o), LINK ":"))
+			remark("warning: %s overrides the folder's [backup] %s; move what you need of it to "
+			       "DIR/" KIT_SHARED "/" KIT_SHARED_CONF ", and remove that line",
+			    conf_origin(now, o), o->name);
+}
+
 static void refuse_abandoned_data(const struct installation *in)
 {
 	const bool has_folder = files_exist(INSTALLED, node_pair.certificate);
@@ -123,6 +145,14 @@ static void refuse_abandoned_data(const struct installation *in)
 
 	if (option_given(OPT_SET_ASIDE) || !old_data_exists(in->data))
 		return;
+	/* holdfastd starts a failed restore over, and refuses the other kinds. */
+	if (option_given(OPT_RESTORE) && old_data_is_unfinished(in->data))
+		return;
+	if (option_given(OPT_RESTORE))
+		quit(EXIT_FAILED,
+		    "nothing was installed, because %s has data; --set-aside moves it away before the "
+		    "restore",
+		    in->data);
 	id = conf_input_stored_id(in->data);
 	/* The other nodes would join the cluster of kept data, so an open one must never be kept. */
 	if (id == NULL || strcmp(id, in->wanted->node_id) != 0 ||
@@ -200,14 +230,29 @@ static void stage_installation(struct installation *in)
 		    EXIT_FAILED, "nothing was installed, because holdfastd refuses a copy of %s", in->source);
 }
 
+/* A standby's copy of the key must not outlast its promotion. */
+static void remove_shared_key(const char *folder)
+{
+	const struct path key = path_join(folder, KIT_BACKUP_KEY);
+	struct node_conf n = node_conf_read(folder);
+
+	if (node_conf_has_file(&n.block, KIT_BACKUP_KEY))
+		files_require(unlink(key.text) == 0 || errno == ENOENT, "remove", key.text);
+	node_conf_free(&n);
+}
+
 /* A node that starts or reloads meanwhile finds all old files, or all new ones. The old folder stays, because an operator may
  * have put a key there. */
 static void publish_installation(const struct installation *in)
 {
 	if (files_exist("", INSTALLED)) {
+		const struct path before = path_date(INSTALLED ".before");
+
 		files_require(renameat2(AT_FDCWD, in->staged.text, AT_FDCWD, INSTALLED, RENAME_EXCHANGE) == 0,
 		    "replace", INSTALLED);
-		files_rename(in->staged.text, path_date(INSTALLED ".before").text);
+		files_rename(in->staged.text, before.text);
+		if (files_exist(before.text, KIT_BACKUP_KEY))
+			remove_shared_key(before.text);
 	} else {
 		files_rename(in->staged.text, INSTALLED);
 	}
@@ -285,7 +330,7 @@ static void retire_present_node(const struct installation *in)
 		old_data_rename_node(in->data, in->wanted->node_id);
 	else if (option_given(OPT_SET_ASIDE))
 		printf("moved the old data to %s\n", old_data_set_aside(in->data).text);
-	else
+	else if (!option_given(OPT_RESTORE))
 		remark(
 		    "the data keeps its own members and access control; check them with: holdfastctl doctor");
 }
@@ -304,9 +349,12 @@ static bool differs_beyond_reload(const struct conf *before, const struct conf *
 static const char *activate_installation(const struct installation *in)
 {
 	struct conf *now = files_read_conf(SETTINGS_FOLDER);
-	const bool needs_restart = differs_beyond_reload(in->present, now);
+	bool needs_restart = differs_beyond_reload(in->present, now);
 
 	warn_of_dropped_options(in->present, now);
+	warn_of_overridden_backup(in->wanted, now);
+	needs_restart |= service_allow_writes(in->wanted->backup_target);
+	needs_restart |= service_allow_writes(in->wanted->backup_directory);
 	conf_free(now);
 	if (!service_is_running()) {
 		service_start();
@@ -328,19 +376,39 @@ static const char *activate_installation(const struct installation *in)
 	return "restarted";
 }
 
-int command_install(const struct call *call)
+static void check_install_options(void)
 {
-	struct installation in;
+	static const enum option_id of_restore[] = { OPT_FROM, OPT_UNTIL, OPT_IDENTITY };
 
 	option_exclude(OPT_SET_ASIDE, OPT_KEEP_DATA);
+	option_exclude(OPT_RESTORE, OPT_KEEP_DATA);
+	for (size_t i = 0; i < sizeof(of_restore) / sizeof(of_restore[0]); i++)
+		if (option_given(of_restore[i]) && !option_given(OPT_RESTORE))
+			quit(EXIT_USAGE, "--%s needs --restore", option_rows[of_restore[i]].name);
+}
+
+int command_install(const struct call *call)
+{
+	const bool restores = option_given(OPT_RESTORE);
+	struct installation in;
+
+	check_install_options();
 	in = survey_installation(call->words[0]);
 	refuse_other_directory(&in);
 	stage_installation(&in);
-	if (option_given(OPT_SET_ASIDE) || !is_update_of_node(&in))
+	if (restores)
+		revival_prepare(in.staged.text, in.wanted,
+		    (in.wanted->backup_target[0] != '\0' ? in.wanted : in.present)->backup_target);
+	if (restores || option_given(OPT_SET_ASIDE) || !is_update_of_node(&in))
 		retire_present_node(&in);
 	publish_installation(&in);
+	if (restores)
+		revival_run(in.data);
 	printf("installed %s in " INSTALLED ", and %s holdfast.service\n", in.wanted->node_id,
 	    activate_installation(&in));
+	if (restores && in.wanted->cluster_join[0] != '\0')
+		puts("Now install the other nodes without --restore. Add --set-aside on machines that still "
+		     "have data.");
 	conf_free(in.present);
 	conf_free(in.wanted);
 	return EXIT_OK;

@@ -6,6 +6,7 @@
 
 #include "ctl/cli/options.h"
 #include "ctl/io/output.h"
+#include "ctl/setup/node_conf.h"
 #include "worker/kv/format/format.h"
 
 /* With more, the certificate would be too large for a node's configuration. */
@@ -55,9 +56,10 @@ static const struct holder *append_holder(struct kit *k, struct holder h)
 	return &k->holders[k->count++];
 }
 
-const struct holder *kit_add_node(struct kit *k, const struct addr *http, const struct addr *peer)
+const struct holder *kit_add_node(
+    struct kit *k, const struct addr *http, const struct addr *peer, bool is_standby)
 {
-	return append_holder(k, (struct holder){ xstrdup(peer->host), true, false, *http, *peer });
+	return append_holder(k, (struct holder){ xstrdup(peer->host), true, is_standby, *http, *peer });
 }
 
 const struct holder *kit_add_client(struct kit *k, const char *name)
@@ -69,7 +71,7 @@ const struct holder *kit_add_client(struct kit *k, const char *name)
 static void read_node_folder(struct kit *k, const char *folder, const char *name)
 {
 	const struct path file = path_join(folder, KIT_NODE_CONF);
-	struct conf *c = files_read_conf(file.text);
+	struct conf *c = node_conf_own_options(folder);
 	struct endpoint http;
 	struct addr peer;
 
@@ -93,6 +95,8 @@ static void on_kit_folder(void *arg, const char *name)
 	struct kit *k = arg;
 	const struct path folder = path_join(k->dir, name);
 
+	if (strcmp(name, KIT_SHARED) == 0)
+		return;
 	if (files_exist(folder.text, KIT_NODE_CONF) || files_exist(folder.text, node_pair.certificate))
 		read_node_folder(k, folder.text, name);
 	else if (kv_name_is_valid(bytes_text(name)) && (files_exist(folder.text, KIT_CLIENT_CONF) ||

@@ -16,6 +16,11 @@
 /* These keep --names in each node's folder, and --days in each folder that it was given for. */
 #define KIT_NAMES "names"
 #define KIT_DAYS "days"
+#define KIT_ALL_CAS "all-ca.crt"
+/* No host or client can have the name of this folder (shared.h). */
+#define KIT_SHARED "_shared"
+#define KIT_SHARED_CONF "options.conf"
+#define KIT_BACKUP_KEY "backup.key"
 
 extern const struct pair_names node_pair, client_pair;
 
@@ -43,7 +48,8 @@ void kit_free(struct kit *k);
 const struct holder *kit_find(const struct kit *k, const char *name);
 const struct holder *kit_must_find(const struct kit *k, const char *name);
 void kit_drop(struct kit *k, const struct holder *h);
-const struct holder *kit_add_node(struct kit *k, const struct addr *http, const struct addr *peer);
+const struct holder *kit_add_node(
+    struct kit *k, const struct addr *http, const struct addr *peer, bool is_standby);
 const struct holder *kit_add_client(struct kit *k, const char *name);
 
 enum kit_list {

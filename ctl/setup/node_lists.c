@@ -94,7 +94,11 @@ static void put_node_list(
 
 	buf_append(to, bytes_of(head, has_anchor ? value_at + strcspn(head + value_at, " \n") : name_end));
 	buf_append_text(to, l->list == KIT_TARGETS ? " [" : " ");
-	kit_put_list(k, l->list, l->omits_holder ? h : NULL, to);
+	/* Otherwise doctor on a standby's machine would examine only the primary. */
+	if (h->is_standby && strcmp(l->file, KIT_CLIENT_CONF) == 0)
+		buf_printf(to, "https://%s", hosts_add_port(h->http.host, h->http.port).text);
+	else
+		kit_put_list(k, l->list, l->omits_holder ? h : NULL, to);
 	buf_append_text(to, l->list == KIT_TARGETS ? "]\n" : "\n");
 }
 

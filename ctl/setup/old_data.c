@@ -17,17 +17,27 @@ static struct disk *open_old_data(const char *data)
 	return d;
 }
 
-bool old_data_exists(const char *data)
+static enum data_kind judge_old_data(const char *data)
 {
 	enum data_kind kind;
 	struct disk *d;
 
 	if (!files_exist(data, "."))
-		return false;
+		return DATA_DIR_EMPTY;
 	d = open_old_data(data);
 	files_require(identity_judge_directory(d, &kind) == ERR_OK, "read", data);
 	disk_posix_free(d);
-	return kind > DATA_DIR_UNUSED;
+	return kind;
+}
+
+bool old_data_exists(const char *data)
+{
+	return judge_old_data(data) > DATA_DIR_UNUSED;
+}
+
+bool old_data_is_unfinished(const char *data)
+{
+	return judge_old_data(data) == DATA_DIR_UNFINISHED;
 }
 
 bool old_data_began_protected(const char *data)

@@ -10,6 +10,8 @@
 
 /* Has a node stored anything there, or belonged to a cluster? In doubt, yes. */
 bool old_data_exists(const char *data);
+/* Is it that of a standby, or of a restore or recovery that has not ended? */
+bool old_data_is_unfinished(const char *data);
 /* Was its cluster founded with access control, as those of init are? */
 bool old_data_began_protected(const char *data);
 /* The node must be stopped for these two. The first gives an unused node the new id, and accepts a missing directory. */

@@ -3,24 +3,32 @@
 #include <pwd.h>
 #include <unistd.h>
 
+#include "ctl/cli/settings.h"
 #include "ctl/io/output.h"
 
 #define SERVICE_USER "holdfast"
+#define DROP_INS "/etc/systemd/system/holdfast.service.d"
+#define DROP_IN "backup-paths.conf"
+/* The PATH of su or sudo may lack the server's directory. */
+#define WIDER_PATH "PATH=$PATH:" SBINDIR ":/usr/local/sbin:/usr/local/bin; "
+
+static bool run_shell_script(const char *script)
+{
+	output_flush(stdout);
+	return system(script) ==
+	       0; /* NOLINT(cert-env33-c): the commands are constants, or have quoted paths */
+}
 
 /* Shows the command's output only if it fails. */
 static bool run_quietly(const char *command)
 {
-	/* The PATH of su or sudo may lack the server's directory. */
-	char *script = xasprintf("PATH=$PATH:" SBINDIR
-				 ":/usr/local/sbin:/usr/local/bin; said=$({ %s; } 2>&1 </dev/null) && exit; "
-				 "[ -z \"$said\" ] || printf '%%s\\n' \"$said\" >&2; exit 1",
+	char *script = xasprintf(WIDER_PATH "said=$({ %s; } 2>&1 </dev/null) && exit; "
+					    "[ -z \"$said\" ] || printf '%%s\\n' \"$said\" >&2; exit 1",
 	    command);
-	int status;
+	const bool is_done = run_shell_script(script);
 
-	output_flush(stdout);
-	status = system(script); /* NOLINT(cert-env33-c): the commands are constants, or have quoted paths */
 	free(script);
-	return status == 0;
+	return is_done;
 }
 
 gid_t service_prepare(void)
@@ -112,4 +120,62 @@ void service_wait_ready(const char *client_conf, const char *url)
 	command_service(command, "the folder is installed, but the node is not ready after its restart; "
 				 "update no other node until it is");
 	free(command);
+}
+
+bool service_has_cluster(const char *client_conf, const char *urls)
+{
+	char *command = xasprintf("env -u HOLDFAST_TOKEN holdfastctl list --count / --timeout 3s --config %s "
+				  "--endpoints %s >/dev/null 2>&1",
+	    path_quote(client_conf).text, path_quote(urls).text);
+	const bool has_cluster = run_quietly(command);
+
+	free(command);
+	return has_cluster;
+}
+
+static bool is_writable_for_service(const char *directory)
+{
+	char *command = xasprintf("set -f; for p in $(systemctl show --value -p ReadWritePaths holdfast); do "
+				  "case %s/ in \"${p#-}\"/*) exit 0 ;; esac; done; false",
+	    path_quote(directory).text);
+	const bool is_writable = run_quietly(command);
+
+	free(command);
+	return is_writable;
+}
+
+bool service_allow_writes(const char *directory)
+{
+	struct buf lines;
+
+	if (directory[0] != '/' || is_writable_for_service(directory))
+		return false;
+	if (strpbrk(directory, " \t\"'\\%") != NULL) {
+		remark("warning: the node can write to %s only if you add it to ReadWritePaths=, with: "
+		       "systemctl edit holdfast",
+		    directory);
+		return false;
+	}
+	mkdir(DROP_INS, 0755);
+	lines = files_exist(DROP_INS, DROP_IN) ? files_read(DROP_INS, DROP_IN) : (struct buf){ 0 };
+	if (lines.size == 0)
+		buf_append_text(&lines,
+		    "# holdfastctl install adds the directories of the [backup] options here.\n[Service]\n");
+	buf_printf(&lines, "ReadWritePaths=-%s\n", directory);
+	files_write(DROP_INS, DROP_IN, buf_bytes(&lines));
+	files_require(chmod(DROP_INS "/" DROP_IN, 0644) == 0, "write", DROP_INS "/" DROP_IN);
+	buf_free(&lines);
+	command_service("systemctl daemon-reload", "systemd has not loaded " DROP_INS "/" DROP_IN);
+	return true;
+}
+
+bool service_run_offline(const char *arguments)
+{
+	char *script = xasprintf(WIDER_PATH "holdfastd -c " SETTINGS_FOLDER " --node-user " SERVICE_USER
+					    " %s </dev/null",
+	    arguments);
+	const bool is_done = run_shell_script(script);
+
+	free(script);
+	return is_done;
 }

@@ -13,6 +13,12 @@ gid_t service_prepare(void);
 bool service_accepts(const char *folder);
 bool service_is_running(void);
 bool service_is_ready(const char *client_conf, const char *url);
+/* Does a node at one of these URLs serve? */
+bool service_has_cluster(const char *client_conf, const char *urls);
+/* Lets the unit write to a directory. True: it could not before, and a running node needs a restart. */
+bool service_allow_writes(const char *directory);
+/* Runs holdfastd with the service's configuration and user, and shows its output. `arguments` are quoted for a shell. */
+bool service_run_offline(const char *arguments);
 void service_stop(void);
 /* Also enables it. */
 void service_start(void);

@@ -1,5 +1,7 @@
 #include "ctl/setup/templates.h"
 
+#include "common/text/ini_file.h"
+#include "ctl/setup/backup_plan.h"
 #include "ctl/setup/node_lists.h"
 
 #define NODE_PAIR "tls_certificate = $CONF_DIR/node.crt\ntls_key = $CONF_DIR/node.key\n"
@@ -83,6 +85,17 @@ static void put_node_conf(const struct holder *h, struct buf *to)
 	    hosts_add_port(h->name, h->peer.port).text);
 }
 
+static void put_followed_target(const struct kit *k, struct buf *to)
+{
+	char *target = backup_plan_target(k);
+
+	buf_append_text(to,
+	    "\n[backup]\n# After a promotion, remove this line, and run: holdfastctl init DIR\nfollow = ");
+	ini_file_put_value(to, target);
+	buf_append_text(to, "\n");
+	free(target);
+}
+
 void templates_write(const struct kit *k, const struct holder *h, const char *folder, bool founds)
 {
 	struct buf text = { 0 };
@@ -91,6 +104,8 @@ void templates_write(const struct kit *k, const struct holder *h, const char *fo
 		put_node_conf(h, &text);
 		if (founds)
 			put_founding_members(k, &text);
+		if (h->is_standby)
+			put_followed_target(k, &text);
 		files_write(folder, KIT_NODE_CONF, buf_bytes(&text));
 		buf_clear(&text);
 	}

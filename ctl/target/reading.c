@@ -9,6 +9,7 @@
 #include "ctl/io/draft.h"
 #include "ctl/io/input.h"
 #include "ctl/io/output.h"
+#include "ctl/target/sealed.h"
 #include "worker/backup/target/credential_fetch.h"
 #include "worker/backup/target/open.h"
 #include "worker/store/store.h"
@@ -86,7 +87,7 @@ static struct credential_source *open_credentials(const char *root)
 
 void reading_open(struct target_reading *r, const char *url)
 {
-	struct buf identities = { 0 }, why = { 0 };
+	struct buf why = { 0 };
 	struct inventory v = { 0 };
 	char *root = restore_split_url(url, &v.history);
 	struct credential_source *credentials = open_credentials(root);
@@ -100,13 +101,8 @@ void reading_open(struct target_reading *r, const char *url)
 					  .arg = r } };
 	r->root = root;
 	r->credentials = credentials;
-	if (option_given(OPT_IDENTITY)) {
-		input_read(option_text(OPT_IDENTITY), KEY_FILE_BYTES_MOST, &identities);
-		if (!age_parse_identities(buf_bytes(&identities), &r->playback.identities, &why))
-			quit(EXIT_USAGE, "--identity: %s", buf_text(&why));
-	}
+	sealed_read_identities(&r->playback.identities);
 	r->tables = store_new(&(struct store_options){ .data_dir = draft_temporary_directory() });
-	buf_free(&identities);
 	buf_free(&why);
 }
 

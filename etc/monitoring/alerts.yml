@@ -205,6 +205,16 @@ groups:
           description: Read the reason in the log of that node. Free space or restart the reader, and reload the node. See "Audit lines are lost" in man holdfast-cluster.
           runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#audit-lines-are-lost
 
+      - alert: HoldfastBackupEnded
+        expr: max by (job) (holdfast_backup_missing) == 1
+        for: 15m
+        labels:
+          severity: critical
+        annotations:
+          summary: The cluster {{ $labels.job }} had a backup, but no running member is configured to make one.
+          description: Set the [backup] options again, or run holdfastctl backup --dismiss. See "The backup has ended" in man holdfast-cluster.
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#the-backup-has-ended
+
       - alert: HoldfastBackupOld
         expr: time() - max by (job) (holdfast_backup_last_time_seconds) > 2 * max by (job) (holdfast_backup_interval_seconds > 0)
         for: 15m

@@ -5,6 +5,7 @@
 #include "common/diagnosis/diagnose_shipping.h"
 #include "common/diagnosis/findings.h"
 #include "tests/sim/universe.h"
+#include "worker/backup/chain/heartbeat.h"
 #include "worker/replica/base/context.h"
 
 /*
@@ -18,9 +19,10 @@
  *	a cluster that was set back writes no entries of its own into a history in which a name tells of others
  *	a whole base is removed only if a later one is older than the retention, unless the shipper began with a fast clock
  *	a node that stops has shipped what it had applied, or it warns; after the faults it does not warn
+ *	after the faults the state remembers the backup, and no node has left the newest base cut whose size its heartbeat tells
  *
- * A node learns of lost files at its next inspection, and of a lost history only if it had shown a point before. It reads no file, so it
- * never learns of one that is cut but not empty. After a clock has jumped, the age of a point that a node did not see arrive counts
+ * A node learns of lost files at its next inspection, and of a lost history only if it had shown a point before. It reads no file, so of
+ * those that are cut but not empty it learns only of the newest base. After a clock has jumped, the age of a point that a node did not see arrive counts
  * from when it learned of it.
  */
 
@@ -225,6 +227,26 @@ static bool has_shipped_two_timelines(const struct chronicle *c)
 	return (timelines & (timelines - 1)) != 0;
 }
 
+static void check_newest_base(struct universe *u)
+{
+	const struct inventory v = { .target = u->disaster.target, .history = disaster_newest_history(u) };
+	struct chain_files bases = { 0 };
+	struct heartbeat beat;
+
+	heartbeat_read(&v, &beat);
+	inventory_bases(&v, &bases);
+	for (const struct written_run *r = beat.sizes.runs;
+	     bases.count > 0 && r < beat.sizes.runs + beat.sizes.count; r++) {
+		const struct chain_file *newest = &bases.list[bases.count - 1];
+
+		if (r->deltas == 0 && r->last == newest->end.index && r->time_ms == newest->end.time_ms &&
+		    r->bytes > newest->size)
+			universe_fail(u, "%s is still cut after everything was healed",
+			    chain_file_name(v.history, newest).text);
+	}
+	free(bases.list);
+}
+
 void disaster_check_calm_reports(struct universe *u)
 {
 	const uint64_t revision = model_last(&u->model)->revision;
@@ -238,6 +260,9 @@ void disaster_check_calm_reports(struct universe *u)
 			    "n%d does not show revision %" PRIu64 " as current after everything was healed",
 			    i + 1, revision);
 	}
+	if (model_last(&u->model)->access->backup_record != BACKUP_EXPECTED)
+		universe_fail(u, "the state does not remember the backup after everything was healed");
+	check_newest_base(u);
 	if (json_array_size(found) > 0 && !has_shipped_two_timelines(&u->disaster.chronicle))
 		universe_fail(u, "doctor says after everything was healed: %s",
 		    json_string_value(json_array_get(found, 0)));

@@ -272,6 +272,29 @@ static void check_content_verdict(struct universe *u, const struct held_history 
 			    index);
 }
 
+static void ignore_span(void *arg, const struct chain_span *span)
+{
+	(void)arg;
+	(void)span;
+}
+
+/* As backup --check does it, by names and sizes. */
+static void check_history_by_list(struct universe *u, const struct held_history *h)
+{
+	struct verdict verdict = { .universe = u, .held = h };
+	struct playback p = { .inventory = { .target = u->disaster.target, .history = h->history },
+		.on_remark = note_problem,
+		.arg = &verdict,
+		.now_ms = disaster_true_ms(u, u->now) };
+
+	verification_run(&(struct verification){ .playback = &p, .on_span = ignore_span });
+	if (strstr(buf_text(&verdict.problems), " was cut") != NULL && !h->has_bad_file)
+		universe_fail(u, "a check finds a cut file without a cause: %s", buf_text(&verdict.problems));
+	u->deeds.cases[CASE_CUT_FOUND_BY_SIZE] += strstr(buf_text(&verdict.problems), " of its ") != NULL ||
+						  strstr(buf_text(&verdict.problems), " lack ") != NULL;
+	buf_free(&verdict.problems);
+}
+
 static void verify_history(struct universe *u, const struct held_history *h)
 {
 	struct verdict verdict = { .universe = u, .held = h };
@@ -308,6 +331,7 @@ void disaster_read_target(struct universe *u)
 	if (history.timeline == 0)
 		return;
 	h = chronicle_held(&u->disaster.chronicle, history);
+	check_history_by_list(u, &h);
 	if (dice_chance(&u->disaster.dice, 200000))
 		verify_history(u, &h);
 	else
@@ -324,7 +348,7 @@ static bool has_cut_file(const struct chronicle *c, struct backup_history histor
 	return false;
 }
 
-/* The nodes read no file, so they do not mend one that is cut but not empty. */
+/* The nodes read no file, so they mend only the newest base if it is cut but not empty. */
 bool disaster_read_calm_target(struct universe *u)
 {
 	const struct chronicle *c = &u->disaster.chronicle;

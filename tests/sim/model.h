@@ -58,6 +58,7 @@ struct model_access {
 	uint64_t since; /* the index at which it was switched on; 0: it is off */
 	uint64_t login_epoch, login_floor; /* the least epochs of a login, and of an ended one */
 	uint64_t settings; /* enum cluster_setting */
+	uint64_t backup_record;
 	struct bytes hash_secret; /* empty: none */
 	struct kv_principal list[MODEL_PRINCIPALS]; /* one without a name does not exist */
 };

@@ -257,6 +257,8 @@ void trial_access_step(
 		said->count = a.login_floor = ++a.login_epoch;
 	else if (s->kind == STEP_PUT_SETTINGS)
 		said->count = a.settings = (a.settings & ~(uint64_t)s->limit) | s->number;
+	else if (s->kind == STEP_SET_BACKUP_RECORD)
+		a.backup_record = s->number;
 	else if (s->kind == STEP_SET_ACCESS)
 		a.since = s->number == 0 ? 0 : a.since != 0 ? a.since : t->point.index;
 	else if (s->kind == STEP_PUT_PRINCIPAL &&

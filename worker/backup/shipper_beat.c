@@ -43,17 +43,20 @@ void shipper_begin_beat(struct shipper *s)
 		/* While the cluster is busy, a heartbeat waits for the next delta. */
 		.period_ms = (uint64_t)MAX(span_to_ms(s->o.heartbeat), span_to_ms(s->o.interval)),
 		.written_ms = MAX(now_ms, s->duty.wall_ms),
-		.promise = s->promise };
+		.promise = s->promise,
+		.sizes = s->sizes };
 
 	h.complete.time_ms = s->present.time_ms;
 	shipper_note(s, EVENT_BEAT_OVER);
 	shipment_beat(&s->deltas, s->chain.history,
-	    (struct beat){
-		h, s->chain.oldest_base.index, s->chain.base.end.index, s->verified, is_inspected });
+	    (struct beat){ h, s->chain.oldest_base.index, s->chain.base.end.index, s->verified,
+		.is_founded = is_inspected });
 }
 
 void shipper_take_beat(struct shipper *s, const struct beat *b)
 {
+	if (b->has_cut_base)
+		s->inspection_at = shipper_now(s);
 	if (b->is_founded) {
 		s->verified = b->verified;
 		return;

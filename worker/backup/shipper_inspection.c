@@ -75,6 +75,22 @@ static void report_fork(struct shipper *s, const struct target_inspection *found
 	s->gap_until = instant_add(shipper_now(s), s->o.retention);
 }
 
+/* Returns whether the chain begins with a base that no restore can load. */
+static bool report_cut_base(struct shipper *s, const struct target_inspection *found)
+{
+	sizes_merge(&s->sizes, &found->heartbeat.sizes);
+	if (!sizes_is_base_cut(&s->sizes, &found->base))
+		return false;
+	if (s->stages.base == BASE_FRESH) {
+		log_warnx("the continuous backup has a gap: its newest full backup was cut short on the "
+			  "target, so a new one follows file=%s",
+		    chain_file_name(found->history, &found->base).text);
+		metric_add(s->env.metrics->backup_gaps_total, 1);
+	}
+	s->gap_until = instant_add(shipper_now(s), s->o.retention);
+	return true;
+}
+
 static void report_plain_files(struct shipper *s, const struct target_inspection *found)
 {
 	if (found->is_beside_encrypted && !s->is_unencrypted)
@@ -117,11 +133,12 @@ static uint64_t find_sure_time_ms(const struct shipper *s, const struct target_i
 
 static void adopt_inspection(struct shipper *s, const struct target_inspection *found)
 {
-	bool is_mixed;
+	bool is_mixed, has_cut_base;
 
 	if (!backup_history_equal(s->chain.history, found->history)) {
 		s->chain = (struct target_inspection){ .newest_timeline = found->newest_timeline };
 		s->promise = (struct backup_promise){ 0 };
+		s->sizes.count = 0;
 		s->beat_ms = 0;
 		shipper_note(s, EVENT_GAPS_FORGOTTEN);
 	}
@@ -137,6 +154,7 @@ static void adopt_inspection(struct shipper *s, const struct target_inspection *
 	report_rival(s, found);
 	report_fork(s, found);
 	report_plain_files(s, found);
+	has_cut_base = report_cut_base(s, found);
 	s->chain = *found;
 	s->inspected = s->search.began;
 	s->verified = found->point.index;
@@ -146,7 +164,7 @@ static void adopt_inspection(struct shipper *s, const struct target_inspection *
 	s->prune_at = shipper_now(s);
 	shipper_note(s, EVENT_PLACED);
 	if (found->point.index == 0 || found->has_other_keys || is_mixed || found->is_forked ||
-	    found->has_more_joints || shipper_is_chain_too_long(s))
+	    found->has_more_joints || has_cut_base || shipper_is_chain_too_long(s))
 		shipper_note(s, EVENT_BASE_WANTED);
 }
 

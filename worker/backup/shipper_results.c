@@ -148,6 +148,7 @@ static void take_log_gap(struct shipper *s)
 
 static void count_shipped_file(struct shipper *s, const struct chain_file *f)
 {
+	sizes_note(&s->sizes, f);
 	metric_add(s->env.metrics->backup_shipped_files_total, 1);
 	metric_add(s->env.metrics->backup_shipped_bytes_total, f->size);
 }

@@ -56,6 +56,7 @@ struct shipper {
 	struct instant
 	    ousted_until; /* so does one that a copy has continued while this node shipped into it */
 	struct backup_promise promise; /* for the history of `chain` */
+	struct written_sizes sizes; /* likewise */
 	bool is_short; /* that history does not reach back so far */
 	struct instant gap_until; /* then the last gap in its deltas is older than the retention */
 	bool is_unencrypted; /* it ships plain files beside an encrypted history */

@@ -182,6 +182,8 @@ static enum err verify_beat(const struct inventory *v, struct beat *b)
 			chain.end.tag == end.tag && chain.stray.end.index <= end.index;
 	for (size_t i = 0; i < chain.deltas.count; i++)
 		b->is_founded &= !chain.deltas.list[i].is_joint;
+	if (bases.count > 0)
+		b->has_cut_base = sizes_is_base_cut(&b->heartbeat.sizes, &bases.list[bases.count - 1]);
 	free(bases.list);
 	free(chain.deltas.list);
 	if (b->is_founded)

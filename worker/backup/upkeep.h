@@ -45,6 +45,7 @@ struct beat {
 	uint64_t verified; /* the deltas up to this index have been listed; it rises with the call */
 	bool
 	    is_founded; /* those files are there, and no later ones or new joints. The call finds out, unless it is set */
+	bool has_cut_base; /* the newest one is shorter than the heartbeat says; the call sets it */
 };
 
 /* Writes the heartbeat only if it is founded. So none vouches for lost files, or goes into a history that a copy has continued. */

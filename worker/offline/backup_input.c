@@ -37,9 +37,13 @@ static enum err take_from_file(struct backup_input *b, struct bytes piece)
 static enum err read_up_to(struct backup_input *b, size_t size)
 {
 	while (b->buf.size < size && !b->ended) {
-		ssize_t n = read(STDIN_FILENO, buf_reserve(&b->file, READ_BYTES), READ_BYTES);
+		uint8_t *room = buf_reserve(&b->file, READ_BYTES);
+		const ssize_t n = b->decrypted != NULL ? (ssize_t)fread(room, 1, READ_BYTES, b->decrypted)
+						       : read(STDIN_FILENO, room, READ_BYTES);
 		enum err e;
 
+		if (b->age.error != ERR_OK)
+			return b->age.error;
 		if (n == -1 && errno == EINTR)
 			continue;
 		if (n == -1) {
@@ -130,7 +134,36 @@ static enum err load_frames(struct backup_input *b, struct image_load *load)
 	return e;
 }
 
-enum err backup_input_open(struct backup_input *b, const char *name, const char *directory)
+static void on_decryption_failure(struct age_input *in, enum err e, const char *why)
+{
+	log_errorx("%s: the backup %s: %s", backup_input_name(((struct backup_input *)in)->name),
+	    e == ERR_DAMAGED ? "is damaged"
+	    : e == ERR_IO    ? "cannot be read"
+			     : "cannot be decrypted",
+	    why);
+}
+
+/* Begins again, with the content of the encrypted file. */
+static enum err decrypt_backup_input(struct backup_input *b, const struct conf_file *identity)
+{
+	struct buf why = { 0 };
+
+	b->age = (struct age_input){ .raw = stdin, .on_failure = on_decryption_failure };
+	if (!age_parse_identities(buf_bytes(&identity->content), &b->age.identities, &why)) {
+		log_errorx("%s is encrypted, but %s cannot decrypt it: %s", backup_input_name(b->name),
+		    identity->path, buf_text(&why));
+		buf_free(&why);
+		return ERR_PERMISSION;
+	}
+	b->decrypted = age_input_open(&b->age, buf_bytes(&b->buf));
+	snapshot_reader_free(b->reader);
+	b->reader = snapshot_reader_new();
+	buf_clear(&b->buf);
+	b->ended = false;
+	return read_up_to(b, FILE_FORMAT_HEAD_BYTES);
+}
+
+enum err backup_input_open(struct backup_input *b, const char *name, const struct conf *c)
 {
 	enum err e;
 
@@ -140,11 +173,16 @@ enum err backup_input_open(struct backup_input *b, const char *name, const char 
 		.work = { .progress = log_restoring, .arg = b } };
 	if ((e = read_up_to(b, FILE_FORMAT_HEAD_BYTES)) != ERR_OK)
 		return e;
+	if (age_is_head(buf_bytes(&b->buf)) && c->backup_identity_file.path[0] != '\0' &&
+	    (e = decrypt_backup_input(b, &c->backup_identity_file)) != ERR_OK)
+		return e;
 	b->is_of_etcd = file_format_of(buf_bytes(&b->buf)) == FILE_FORMAT_ETCD_SNAPSHOT;
 	if (!b->is_of_etcd)
 		return refuse_foreign_backup(b);
-	bolt_open(&b->db, &b->work, work_open_input(&b->work, stdin, buf_bytes(&b->buf), directory));
-	return b->work.error;
+	bolt_open(&b->db, &b->work,
+	    work_open_input(
+		&b->work, b->decrypted != NULL ? b->decrypted : stdin, buf_bytes(&b->buf), c->node_data));
+	return b->age.error != ERR_OK ? b->age.error : b->work.error;
 }
 
 enum err backup_input_load(struct backup_input *b, struct table *t, struct image_head *head)
@@ -160,11 +198,13 @@ enum err backup_input_load(struct backup_input *b, struct table *t, struct image
 
 void backup_input_close(struct backup_input *b)
 {
-	if (b->work.error != ERR_OK)
+	if (b->work.error != ERR_OK && b->age.error == ERR_OK)
 		log_errorx("%s is a snapshot of etcd that cannot be restored: %s", backup_input_name(b->name),
 		    buf_text(&b->work.why));
 	if (b->is_of_etcd)
 		close(b->db.fd);
+	if (b->decrypted != NULL)
+		fclose(b->decrypted);
 	snapshot_reader_free(b->reader);
 	buf_free(&b->work.why);
 	buf_free(&b->file);

@@ -124,7 +124,7 @@ static enum err build_from_file(struct restoration *r, const char *name)
 
 	warn_of_future_backup(name);
 	r->etcd = (struct etcd_load){ .db = &r->in.db, .disk = o->disk, .conf = o->conf };
-	if ((e = backup_input_open(&r->in, name, o->conf->node_data)) == ERR_OK && r->in.is_of_etcd &&
+	if ((e = backup_input_open(&r->in, name, o->conf)) == ERR_OK && r->in.is_of_etcd &&
 	    !etcd_load_check(&r->etcd))
 		e = r->in.work.error;
 	if (e == ERR_OK)
@@ -181,6 +181,8 @@ static int conclude_failed_restore(const struct restoration *r, enum err e)
 	bool has_note;
 
 	if (r->target != NULL && r->target->has_failed)
+		cause = "the line above has the reason";
+	if (r->in.age.error != ERR_OK)
 		cause = "the line above has the reason";
 	if (r->refusal != EX_OK)
 		cause = "there is no safe revision to go on with";

@@ -29,6 +29,7 @@
 #include "worker/replica/members/visit.h"
 #include "worker/replica/persist.h"
 #include "worker/replica/replica.h"
+#include "worker/replica/requests/admin/backup_memory.h"
 #include "worker/replica/requests/admin/hash_secret.h"
 #include "worker/replica/requests/admin/health.h"
 #include "worker/replica/requests/admin/purges.h"

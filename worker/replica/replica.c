@@ -18,6 +18,7 @@
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/past/backfiller.h"
 #include "worker/replica/requests/gate.h"
+#include "worker/replica/requests/admin/backup_memory.h"
 #include "worker/replica/requests/admin/hash_secret.h"
 #include "worker/replica/requests/admin/health.h"
 #include "worker/replica/requests/passing/interest.h"
@@ -194,6 +195,7 @@ static void step_before_raft(struct replica *r)
 	parts_visit(r, ROW_reaper, reaper_propose);
 	parts_visit(r, ROW_quota_keeper, quota_keeper_turn);
 	parts_visit(r, ROW_hash_secret, hash_secret_turn);
+	parts_visit(r, ROW_backup_memory, backup_memory_turn);
 	parts_visit(r, ROW_health, health_question);
 	parts_visit(r, ROW_backup, backup_question);
 	parts_visit(r, ROW_log_stream, log_stream_question);

@@ -259,6 +259,8 @@ void status_put(struct replica *r, struct buf *out)
 	s.listings = buf_bytes(&listings);
 	s.lost_writes = r->has_lost_writes;
 	s.parent = r->parent;
+	s.remembers_backup = r->meta.level >= FEATURE_LEVEL_BACKUP_RECORD;
+	s.backup_record = (uint8_t)principals_backup_record(r->principals);
 	s.split_brain = bytes_text(other_clusters_split_brain(r));
 	other_clusters_put_warnings(r, &warnings);
 	s.warnings = buf_bytes(&warnings);

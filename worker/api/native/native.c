@@ -139,6 +139,8 @@ static const struct route routes[] = {
 	{ METHOD_GET, "/v1/backup", "Download the state of this node.", ROUTE_REPORT, 0,
 	    PARAMETER_LEVEL | PARAMETER_TIMEOUT, .parse = native_parse_backup,
 	    .render = native_render_backup },
+	{ METHOD_POST, "/v1/backup/dismiss", "Say that the cluster needs no backup.", ROUTE_WRITE, 0,
+	    PARAMETER_TIMEOUT, .parse = native_parse_dismiss_backup, .render = native_render_dismiss_backup },
 	{ METHOD_GET, "/v1/hot", "Measure which keys and clients cost most.", 0, 0, PARAMETER_SECONDS,
 	    .parse = native_parse_hot, .render = native_render_hot },
 	{ METHOD_GET, "/v1/clients", "Measure which clients cause the most work.", 0, 0, PARAMETER_SECONDS,

@@ -119,6 +119,8 @@ void native_render_revoke_logins(const struct answer *a, struct response *out);
 enum err native_parse_get_settings(const struct request *q, struct bytes rest, struct operation *op);
 enum err native_parse_put_settings(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_settings(const struct answer *a, struct response *out);
+enum err native_parse_dismiss_backup(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_dismiss_backup(const struct answer *a, struct response *out);
 
 /* inspect.c */
 enum err native_parse_inspect(const struct request *q, struct bytes rest, struct operation *op);

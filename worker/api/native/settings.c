@@ -1,10 +1,11 @@
+#include "common/backup_record.h"
 #include "worker/api/json/json_field.h"
 #include "worker/api/native/answer.h"
 #include "worker/api/native/native.h"
 #include "worker/api/native/result.h"
 #include "worker/kv/format/setting.h"
 
-/* The route /v1/settings. */
+/* The choices of an admin for the whole cluster: /v1/settings and /v1/backup/dismiss. */
 
 static const struct named_setting {
 	const char *name;
@@ -62,4 +63,20 @@ void native_render_settings(const struct answer *a, struct response *out)
 		buf_printf(&out->own, "%s\"%s\":%s", s == named_settings ? "{" : ",", s->name,
 		    good && (said.count & s->bit) != 0 ? "true" : "false");
 	native_end_body(a, good, out);
+}
+
+enum err native_parse_dismiss_backup(const struct request *q, struct bytes rest, struct operation *op)
+{
+	(void)q;
+	(void)rest;
+	operation_of_step(op, REQUEST_WRITE,
+	    &(struct kv_step){
+		.kind = STEP_SET_BACKUP_RECORD, .flags = KV_EXTENDED, .number = BACKUP_DISMISSED });
+	return ERR_OK;
+}
+
+void native_render_dismiss_backup(const struct answer *a, struct response *out)
+{
+	buf_append_text(&out->own, "{\"backup\":\"dismissed\"");
+	native_end_body(a, true, out);
 }

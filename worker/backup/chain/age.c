@@ -135,6 +135,24 @@ void age_stream_fini(struct age_stream *s)
 	explicit_bzero(s, sizeof(*s));
 }
 
+bool age_is_head(struct bytes head)
+{
+	return bytes_begins(head, bytes_text(VERSION_LINE));
+}
+
+void age_recipients_of(const struct age_keys *identities, struct age_keys *recipients)
+{
+	for (size_t i = 0; i < identities->count; i++) {
+		EVP_PKEY *key =
+		    EVP_PKEY_new_raw_private_key(EVP_PKEY_X25519, NULL, identities->keys[i], AGE_KEY_BYTES);
+		size_t size = AGE_KEY_BYTES;
+
+		must_crypt(key != NULL && EVP_PKEY_get_raw_public_key(key, recipients->keys[i], &size) == 1);
+		EVP_PKEY_free(key);
+	}
+	recipients->count = identities->count;
+}
+
 /* --- encryption --- */
 
 /* The end of the line takes the place of the padding. */
@@ -202,6 +220,14 @@ void age_encrypt(struct age_stream *s, struct bytes piece, bool is_last, struct 
 }
 
 /* --- decryption --- */
+
+struct age_stream age_read_back(const struct age_stream *writer)
+{
+	struct age_stream s = { .has_key = writer->has_key };
+
+	memcpy(s.key, writer->key, sizeof(s.key));
+	return s;
+}
 
 static enum err fail_age_stream(struct age_stream *s, enum err e, const char *problem)
 {

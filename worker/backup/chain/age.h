@@ -15,9 +15,16 @@ struct age_stream {
 
 void age_stream_fini(struct age_stream *s);
 
+/* Does a file begin like such a stream? */
+bool age_is_head(struct bytes head);
+/* Sets *recipients to the public keys of the identities. The two may be the same. */
+void age_recipients_of(const struct age_keys *identities, struct age_keys *recipients);
+
 /* Appends the header. False: one of the keys is a point that keeps nothing secret. */
 bool age_encrypt_begin(struct age_stream *s, const struct age_keys *recipients, struct buf *out);
 void age_encrypt(struct age_stream *s, struct bytes piece, bool is_last, struct buf *out);
+/* Returns a stream that decrypts what follows the header of this one, without an identity. */
+struct age_stream age_read_back(const struct age_stream *writer);
 /* Appends only what is authenticated. Errors: ERR_PERMISSION (no identity fits), ERR_DAMAGED. */
 enum err age_decrypt(struct age_stream *s, const struct age_keys *identities, struct bytes piece,
     bool is_last, struct buf *out);

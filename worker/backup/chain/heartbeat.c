@@ -47,8 +47,10 @@ static bool parse_heartbeat(struct bytes content, struct backup_history h, struc
 	r = reader_of(payload);
 	if (!heartbeat_file_get(&r, &f) || f.cluster != h.cluster || f.timeline != h.timeline)
 		return false;
-	*out = (struct heartbeat){ { f.index, f.revision, f.time_ms, f.tag }, f.shipper, f.sequence,
-		f.period_ms, f.written_ms, { f.promised_revision, f.promised_ms, f.retention_ms } };
+	*out =
+	    (struct heartbeat){ { f.index, f.revision, f.time_ms, f.tag }, f.shipper, f.sequence, f.period_ms,
+		    f.written_ms, .promise = { f.promised_revision, f.promised_ms, f.retention_ms } };
+	sizes_get(f.sizes, &out->sizes);
 	return true;
 }
 
@@ -91,21 +93,23 @@ enum err heartbeat_write(const struct inventory *v, const struct heartbeat *h)
 {
 	const struct chain_text name = heartbeat_name(v->history);
 	const struct backup_point p = h->complete;
-	struct buf payload = { 0 }, frame = { 0 };
+	struct buf payload = { 0 }, frame = { 0 }, sizes = { 0 };
 	struct target *t = v->target;
 	uint32_t crc = 0;
 	enum err e;
 
-	heartbeat_file_put(
-	    &payload, &(struct heartbeat_file){ v->history.cluster, v->history.timeline, h->shipper,
-			  h->sequence, p.index, p.revision, p.tag, p.time_ms, h->period_ms, h->written_ms,
-			  h->promise.revision, h->promise.time_ms, h->promise.retention_ms });
+	sizes_put(&sizes, &h->sizes);
+	heartbeat_file_put(&payload,
+	    &(struct heartbeat_file){ v->history.cluster, v->history.timeline, h->shipper, h->sequence,
+		p.index, p.revision, p.tag, p.time_ms, h->period_ms, h->written_ms, h->promise.revision,
+		h->promise.time_ms, h->promise.retention_ms, buf_bytes(&sizes) });
 	delta_put_frame(&frame, &crc, buf_bytes(&payload));
 	if ((e = t->ops->begin(t, name.text)) != ERR_OK ||
 	    (e = t->ops->append(t, buf_bytes(&frame))) != ERR_OK || (e = t->ops->finish(t)) != ERR_OK)
 		t->ops->abandon(t);
 	buf_free(&payload);
 	buf_free(&frame);
+	buf_free(&sizes);
 	return e;
 }
 

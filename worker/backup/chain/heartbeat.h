@@ -1,8 +1,8 @@
 #ifndef WORKER_BACKUP_CHAIN_HEARTBEAT_H
 #define WORKER_BACKUP_CHAIN_HEARTBEAT_H
 
-#include "worker/backup/chain/inventory.h"
 #include "worker/backup/chain/promise.h"
+#include "worker/backup/chain/sizes.h"
 
 /*
  * The file HISTORY/heartbeat, which a living cluster rewrites whether it is busy or idle (docs/decisions/0080). It lies outside the folders
@@ -17,6 +17,7 @@ struct heartbeat {
 	uint64_t period_ms; /* after which the next one is due */
 	uint64_t written_ms; /* as the name of a file would have had it */
 	struct backup_promise promise; /* zeros from version 0.11 */
+	struct written_sizes sizes; /* none before version 0.14 */
 };
 
 struct chain_text heartbeat_name(struct backup_history h);

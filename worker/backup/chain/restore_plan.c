@@ -59,7 +59,7 @@ static bool is_history_on_offer(const struct survey *s, const struct surveyed *x
 
 enum err restore_choose_history(struct inventory *v)
 {
-	struct buf names = { 0 }, deleted = { 0 };
+	struct buf names = { 0 }, deleted = { 0 }, contents = { 0 };
 	const struct surveyed *chosen = NULL;
 	struct survey s;
 	size_t count = 0;
@@ -74,6 +74,10 @@ enum err restore_choose_history(struct inventory *v)
 		chosen = x;
 		count++;
 		buf_printf(&names, " /%s", chain_history_name(x->history).text);
+		buf_printf(&contents, "; %s ", chain_history_name(x->history).text);
+		survey_describe(x, &contents);
+		if (x->last_ms != 0 && !x->is_empty)
+			buf_printf(&contents, ", and ends at %s", chain_describe_time(x->last_ms).text);
 		if (x->is_deleted)
 			buf_printf(&deleted,
 			    "; all files of %s were deleted, but the bucket still has them, so remove their "
@@ -85,14 +89,15 @@ enum err restore_choose_history(struct inventory *v)
 	else if (e == ERR_OK && count > 1)
 		e = target_fail(v->target, ERR_CONFLICT,
 		    "the target has %zu histories, which holdfastctl backup --list shows; append one to its "
-		    "name:%s%s",
-		    count, buf_text(&names), buf_text(&deleted));
+		    "name:%s%s%s",
+		    count, buf_text(&names), buf_text(&deleted), buf_text(&contents));
 	else if (e == ERR_OK && chosen->is_deleted)
 		e = target_fail(v->target, ERR_NOT_FOUND, "there is no base%s", buf_text(&deleted));
 	else if (e == ERR_OK)
 		v->history = chosen->history;
 	buf_free(&names);
 	buf_free(&deleted);
+	buf_free(&contents);
 	free(s.list);
 	return e;
 }
@@ -112,7 +117,7 @@ enum err restore_enter_history(struct playback *p)
 	struct surveyed newest = named;
 
 	for (const struct surveyed *x = s.list; x < s.list + s.count; x++)
-		if (begins_by_goal(x, p->goal) && x->oldest.time_ms >= named.last_ms &&
+		if (begins_by_goal(x, p->goal) && !x->is_empty && x->oldest.time_ms >= named.last_ms &&
 		    x->last_ms > newest.last_ms)
 			newest = *x;
 	free(s.list);

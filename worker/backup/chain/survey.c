@@ -1,5 +1,6 @@
 #include "worker/backup/chain/survey.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
 
@@ -15,7 +16,7 @@ static bool note_deleted_base(void *arg, const char *name, uint64_t size)
 	return true;
 }
 
-/* The heartbeat spares it the list of the newest deltas. One that cannot be read counts as none. */
+/* The heartbeat spares it the list of all but the newest deltas. One that cannot be read counts as none. */
 static enum err date_history(struct target *t, struct surveyed *x)
 {
 	const struct inventory v = { .target = t, .history = x->history };
@@ -34,6 +35,13 @@ static enum err date_history(struct target *t, struct surveyed *x)
 	    (e = inventory_deltas(&v, newest.index, &files)) == ERR_OK && files.count > 0)
 		newest = files.list[files.count - 1].end;
 	x->last_ms = MAX(newest.time_ms, MAX(beat.written_ms, beat.complete.time_ms));
+	x->last_revision = MAX(newest.revision, beat.complete.revision);
+	if (e == ERR_OK && heartbeat_counts(&beat, newest) &&
+	    (e = inventory_deltas(&v, MAX(newest.index, beat.complete.index), &files)) == ERR_OK &&
+	    files.count > 0)
+		x->last_revision = MAX(x->last_revision, files.list[files.count - 1].end.revision);
+	/* A new cluster has revision 1 until its first write. */
+	x->is_empty = e == ERR_OK && x->oldest.index != 0 && x->last_revision <= 1;
 	if (e == ERR_OK && x->last_ms == 0)
 		target_list_deleted(
 		    t, &(struct target_listing){ bases.text, "", note_deleted_base, .arg = x });
@@ -91,6 +99,17 @@ struct surveyed survey_find(const struct survey *s, struct backup_history h)
 	return (struct surveyed){ .history = h };
 }
 
+void survey_describe(const struct surveyed *x, struct buf *to)
+{
+	if (x->oldest.index == 0)
+		buf_append_text(to, "has no full backup");
+	else if (x->is_empty)
+		buf_append_text(to, "is empty, because its cluster never had a key");
+	else
+		buf_printf(
+		    to, "has the revisions %" PRIu64 " to %" PRIu64, x->oldest.revision, x->last_revision);
+}
+
 /* A later timeline, and a history within another, have begun later whatever the clocks say. */
 bool survey_compare(const struct surveyed *other, const struct surveyed *own, struct buf *to)
 {
@@ -99,6 +118,11 @@ bool survey_compare(const struct surveyed *other, const struct surveyed *own, st
 	const bool began_later =
 	    backup_history_is_within(h, own->history) || backup_history_supersedes(h, own->history);
 
+	if (other->is_empty) {
+		buf_printf(to, "the target also has the history %s, which ", chain_history_name(h).text);
+		survey_describe(other, to);
+		return false;
+	}
 	buf_printf(to, "the target also has the history %s, which %s", chain_history_name(h).text,
 	    is_newer      ? "has newer files"
 	    : began_later ? "began later"
@@ -107,5 +131,9 @@ bool survey_compare(const struct surveyed *other, const struct surveyed *own, st
 		buf_printf(to, ", and ends at %s", chain_describe_time(other->last_ms).text);
 	if (other->is_deleted)
 		buf_append_text(to, "; delete markers hide all its files");
-	return is_newer || began_later;
+	if (other->oldest.index != 0) {
+		buf_append_text(to, "; it ");
+		survey_describe(other, to);
+	}
+	return is_newer || began_later || (own->is_empty && other->oldest.index != 0);
 }

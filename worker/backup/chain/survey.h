@@ -9,7 +9,9 @@ struct surveyed {
 	struct backup_history history;
 	/* These stay zeros for a history that is listed and alone, because nothing needs to be compared then. */
 	struct backup_point oldest; /* its first base; zeros: it has none */
-	uint64_t last_ms; /* its latest date */
+	uint64_t last_ms, last_revision; /* its latest date, and its highest revision */
+	bool
+	    is_empty; /* it has a base, but never had a key, as after a disaster if all new machines start empty */
 	bool is_deleted; /* delete markers hide all its files */
 	bool is_discarded; /* besides, a history with a base is newer */
 };
@@ -23,7 +25,9 @@ struct survey {
 enum err survey_take(struct target *t, struct backup_history top, struct survey *out);
 /* Returns that history, or one without dates if the survey lacks it. */
 struct surveyed survey_find(const struct survey *s, struct backup_history h);
-/* Appends a sentence about another history. True: it may have later writes than `own`. */
+/* Appends which revisions a history has, or that it is empty, as a clause that begins with a verb. */
+void survey_describe(const struct surveyed *x, struct buf *to);
+/* Appends a sentence about another history. True: it may have writes that `own` lacks, and is worth a warning. */
 bool survey_compare(const struct surveyed *other, const struct surveyed *own, struct buf *to);
 
 #endif

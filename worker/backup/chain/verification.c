@@ -77,6 +77,7 @@ static bool is_base_pruned(const struct history_check *c, struct backup_point ba
 
 static bool verify_base(struct history_check *c, const struct chain_file *base, struct table *t)
 {
+	const uint64_t written = sizes_of_base(&c->heartbeat.sizes, base);
 	enum err e;
 
 	if (c->verification->new_table != NULL)
@@ -84,6 +85,10 @@ static bool verify_base(struct history_check *c, const struct chain_file *base, 
 	else if (chain_file_is_cut(base))
 		e = target_fail(c->playback->inventory.target, ERR_DAMAGED, "%s was cut to %" PRIu64 " bytes",
 		    chain_file_name(c->playback->inventory.history, base).text, base->size);
+	else if (base->size < written)
+		e = target_fail(c->playback->inventory.target, ERR_DAMAGED,
+		    "%s was cut to %" PRIu64 " of its %" PRIu64 " bytes",
+		    chain_file_name(c->playback->inventory.history, base).text, base->size, written);
 	else
 		return true;
 	if (e == ERR_NOT_FOUND)
@@ -228,6 +233,26 @@ static void check_newest_files(struct history_check *c, struct backup_point newe
 	buf_free(&text);
 }
 
+/* A verification that reads the files names the very one. */
+static void check_sizes_of_deltas(struct history_check *c)
+{
+	const struct written_sizes *s = &c->heartbeat.sizes;
+	const struct inventory *v = &c->playback->inventory;
+
+	for (const struct written_run *r = s->runs;
+	     c->verification->new_table == NULL && r < s->runs + s->count; r++) {
+		const uint64_t lack =
+		    c->end.index == 0 || r->last <= c->end.index ? sizes_lack_of_deltas(r, &c->deltas) : 0;
+
+		if (lack > 0)
+			passes_verification(c, target_fail(v->target, ERR_DAMAGED,
+						   "a file in %s was cut: those up to %s lack %" PRIu64
+						   " bytes; --verify names it",
+						   chain_folder(v->history, false).text,
+						   chain_describe_time(r->time_ms).text, lack));
+	}
+}
+
 static void check_listed_files(struct history_check *c, size_t first)
 {
 	const struct backup_goal until = c->verification->until;
@@ -238,6 +263,7 @@ static void check_listed_files(struct history_check *c, size_t first)
 		return;
 	/* The next file may still have entries of the span. */
 	c->end.index = !backup_goal_is_given(until) ? 0 : last.index + (last.revision != until.revision);
+	check_sizes_of_deltas(c);
 	while (c->failure == ERR_OK && first < c->bases.count && c->bases.list[first].end.index <= last.index)
 		first = is_base_pruned(c, c->bases.list[first].end) ? first + 1 : check_span(c, first);
 	if (c->failure == ERR_OK && !backup_goal_is_within(c->end, newest))

@@ -17,6 +17,7 @@
 #include "worker/kv/image/image.h"
 
 #define STAMP "%Y%m%dT%H%M%SZ-"
+#define AGE_SUFFIX ".age"
 #define READ_BYTES ((size_t)1024 * 1024)
 /* One large sync at the end would hold up the Raft log, if that is on the same disk. */
 #define SYNC_BYTES ((uint64_t)4 * 1024 * 1024)
@@ -55,7 +56,8 @@ static char *name_backup(const struct backup_files *f, const struct backup_file 
 	struct tm tm;
 
 	strftime(stamp, sizeof(stamp), STAMP, gmtime_r(&b->time, &tm));
-	return xasprintf("%s%s%" PRIu64 ".backup", f->prefix, stamp, b->revision);
+	return xasprintf(
+	    "%s%s%" PRIu64 ".backup%s", f->prefix, stamp, b->revision, b->is_encrypted ? AGE_SUFFIX : "");
 }
 
 /* A file is ours only if we would have given it exactly this name. */
@@ -70,7 +72,8 @@ static bool is_own_backup(const struct backup_files *f, const char *name, struct
 	    (rest = strptime(name + strlen(f->prefix), STAMP, &tm)) == NULL ||
 	    fstatat(f->dir, name, &s, AT_SYMLINK_NOFOLLOW) == -1 || !S_ISREG(s.st_mode))
 		return false;
-	*out = (struct backup_file){ timegm(&tm), strtoull(rest, NULL, 10), (uint64_t)s.st_size };
+	*out = (struct backup_file){ timegm(&tm), strtoull(rest, NULL, 10), (uint64_t)s.st_size,
+		strstr(rest, AGE_SUFFIX) != NULL };
 	again = name_backup(f, out);
 	same = strcmp(name, again) == 0;
 	free(again);
@@ -148,6 +151,7 @@ static void abandon_backup(struct backup_files *f)
 		close(f->dir);
 	}
 	f->fd = f->dir = -1;
+	age_stream_fini(&f->age);
 }
 
 static bool inspect_backups(struct backup_files *f)
@@ -179,6 +183,11 @@ static bool begin_backup_file(struct backup_files *f, uint64_t revision)
 	/* The operator may have lowered `keep` to make room. */
 	prune_backups(f);
 	f->written = f->synced = 0;
+	buf_clear(&f->header);
+	if (f->recipients.count > 0 && !age_encrypt_begin(&f->age, &f->recipients, &f->header)) {
+		target_fail(&f->target, ERR_IO, "one of [backup] recipients is no usable key");
+		return false;
+	}
 	f->fd = openat(f->dir, f->partial, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	return f->fd != -1 || fail_backup_call(f, "create a file");
 }
@@ -210,20 +219,52 @@ static bool append_backup_frames(struct backup_files *f, struct bytes frames)
 	return f->written - f->synced < SYNC_BYTES || sync_backup(f);
 }
 
+static bool append_backup_piece(struct backup_files *f, struct bytes frames, bool is_last)
+{
+	if (!f->age.has_key)
+		return append_backup_frames(f, frames);
+	buf_clear(&f->sealed);
+	if (f->written == 0)
+		buf_append(&f->sealed, buf_bytes(&f->header));
+	age_encrypt(&f->age, frames, is_last, &f->sealed);
+	return append_backup_frames(f, buf_bytes(&f->sealed));
+}
+
+/* The node has no identity. So it compares the header with the one that it wrote, and decrypts with the file's own key. */
+static bool is_header_intact(struct backup_files *f)
+{
+	uint8_t *stored = buf_reserve(&f->sealed, f->header.size + 1);
+
+	return lseek(f->fd, 0, SEEK_SET) == 0 &&
+	       read(f->fd, stored, f->header.size) == (ssize_t)f->header.size &&
+	       bytes_equal(bytes_of(stored, f->header.size), buf_bytes(&f->header));
+}
+
+/* Appends the content of the file's next piece. Returns as read(2), and sets *e if the piece cannot be decrypted. */
+static ssize_t read_backup_piece(struct backup_files *f, struct age_stream *age, struct buf *to, enum err *e)
+{
+	uint8_t *room = buf_reserve(age->has_key ? &f->sealed : to, READ_BYTES);
+	const ssize_t n = read(f->fd, room, READ_BYTES);
+
+	if (n >= 0 && age->has_key)
+		*e = age_decrypt(age, NULL, bytes_of(room, (size_t)n), n == 0, to);
+	else if (n > 0)
+		to->size += (size_t)n;
+	return n;
+}
+
 static bool read_backup_back(struct backup_files *f, struct image_head *head)
 {
 	struct image_load *load = image_load_begin(NULL, FEATURE_LEVEL_MOST);
+	struct age_stream age = age_read_back(&f->age);
 	struct buf b = { 0 };
-	enum err e = ERR_OK;
+	enum err e = is_header_intact(f) ? ERR_OK : ERR_DAMAGED;
 	bool good = false;
-	ssize_t n;
+	ssize_t n = 0;
 
-	lseek(f->fd, 0, SEEK_SET);
-	while (e == ERR_OK && (n = read(f->fd, buf_reserve(&b, READ_BYTES), READ_BYTES)) > 0) {
-		size_t whole;
+	while (e == ERR_OK && (n = read_backup_piece(f, &age, &b, &e)) > 0 && e == ERR_OK) {
+		const size_t whole = image_frames_whole(buf_bytes(&b));
 
-		b.size += (size_t)n;
-		whole = image_frames_whole(buf_bytes(&b));
 		e = image_load_frames(load, bytes_of(b.data, whole));
 		buf_consume(&b, whole);
 		f->target.progress++;
@@ -232,11 +273,12 @@ static bool read_backup_back(struct backup_files *f, struct image_head *head)
 		fail_backup_call(f, "read the file back");
 	else if (e != ERR_OK || image_load_frames(load, buf_bytes(&b)) != ERR_OK ||
 		 image_load_end(load) != ERR_OK)
-		target_fail(
-		    &f->target, ERR_IO, "the file is damaged when read back: %s", image_load_why(load));
+		target_fail(&f->target, ERR_IO, "the file is damaged when read back: %s",
+		    image_load_why(load)[0] != '\0' ? image_load_why(load) : "it cannot be decrypted");
 	else
 		good = image_load_head(load, head);
 	image_load_free(load);
+	age_stream_fini(&age);
 	buf_free(&b);
 	return good;
 }
@@ -262,7 +304,7 @@ static bool finish_backup_file(struct backup_files *f)
 	struct image_head head;
 
 	if (!sync_backup(f) || !read_backup_back(f, &head) ||
-	    !publish_backup(f, (struct backup_file){ f->begun, head.revision, f->written }))
+	    !publish_backup(f, (struct backup_file){ f->begun, head.revision, f->written, f->age.has_key }))
 		return false;
 	prune_backups(f);
 	abandon_backup(f);
@@ -281,7 +323,7 @@ enum err backup_files_run(struct uploader *u, struct upload_job *j)
 	}
 	/* Pieces that were queued behind a failed one must not finish the file. */
 	u->is_writing = (j->is_first ? begin_backup_file(f, j->file.end.revision) : u->is_writing) &&
-			append_backup_frames(f, blob_bytes(j->piece)) &&
+			append_backup_piece(f, blob_bytes(j->piece), j->is_last) &&
 			(!j->is_last || finish_backup_file(f));
 	return u->is_writing ? ERR_OK : ERR_IO;
 }

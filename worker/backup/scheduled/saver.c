@@ -1,5 +1,8 @@
 #include "worker/backup/scheduled/saver.h"
 
+#include <sysexits.h>
+
+#include "common/report/log.h"
 #include "worker/backup/scheduled/files.h"
 #include "worker/backup/shipment.h"
 #include "worker/replica/replica.h"
@@ -60,12 +63,17 @@ static void on_saver_tick(void *arg)
 void saver_on_order(struct saver *s, const struct ipc_save *m)
 {
 	const struct conf *c = s->worker->conf;
+	struct buf why = { 0 };
 
 	if (s->stop_limit.ns != INSTANT_NEVER.ns)
 		return;
 	assert(shipment_is_idle(&s->shipment));
 	backup_files_name(&s->files, m->directory, m->cluster, c->node_id);
 	s->files.keep = m->keep;
+	/* The supervisor has checked them. A plain file must never take an encrypted one's place. */
+	if (!age_parse_recipients(
+		c->backup_encrypt_files ? c->backup_recipients : "", &s->files.recipients, &why))
+		fatalx(EX_CONFIG, "[backup] recipients: %s", buf_text(&why));
 	/* The data may be on the same filesystem. Below twice the mark, the node would begin to give up files. */
 	s->files.reserve = 2 * replica_free_mark_bytes(c->log_segment);
 	s->only_inspects = m->only_inspects;

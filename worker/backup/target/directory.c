@@ -33,10 +33,36 @@ static struct directory_target *directory_of_target(struct target *t)
 	return (struct directory_target *)t;
 }
 
+/* Finds the owner of the path, or of the last folder on its way that this process can look at. */
+static bool find_path_owner(const char *path, uid_t *owner)
+{
+	char *way = xstrdup(path), *slash;
+	struct stat st;
+	bool is_found;
+
+	while (!(is_found = stat(way, &st) == 0) && (slash = strrchr(way, '/')) != NULL)
+		*slash = '\0';
+	if (is_found)
+		*owner = st.st_uid;
+	free(way);
+	return is_found;
+}
+
+/* The files are private, and each new machine picks its own uid for the node's user. */
 static enum err fail_on_path(struct target *t, const char *verb, const char *path)
 {
-	return target_fail(
-	    t, errno == EACCES ? ERR_PERMISSION : ERR_IO, "cannot %s %s: %s", verb, path, strerror(errno));
+	const int error = errno;
+	const enum err e = target_fail(
+	    t, error == EACCES ? ERR_PERMISSION : ERR_IO, "cannot %s %s: %s", verb, path, strerror(error));
+	uid_t owner;
+
+	if (error == EACCES && find_path_owner(path, &owner) && owner != geteuid())
+		buf_printf(&t->why,
+		    "; it belongs to uid %u, but this process has uid %u. If that is the node's user, give "
+		    "it the same uid on all machines, and run: chown -R %u %s",
+		    (unsigned)owner, (unsigned)geteuid(), (unsigned)geteuid(), directory_of_target(t)->root);
+	errno = error;
+	return e;
 }
 
 /* --- reading --- */

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "common/diagnosis/diagnose.h"
+#include "common/diagnosis/diagnose_backup.h"
 #include "common/diagnosis/withhold.h"
 #include "worker/consensus/checkup/state_facts.h"
 #include "worker/consensus/checkup/vitals.h"
@@ -181,6 +182,7 @@ static void examine_cluster(struct checkup *c, const struct replica_facts *facts
 	admit_members(c, vitals, &x);
 	blame_broken_links(&x);
 	publish_findings(c, &x);
+	metric_set(c->worker->metrics->backup_missing, backup_has_ended(&x));
 	json_decref(quotas);
 }
 
@@ -220,6 +222,18 @@ static void send_own_vitals(struct checkup *c, const struct status_node *status)
 	json_decref(vitals);
 }
 
+/* Findings are made on demand. This one is also a metric, which must be current without anybody asking. */
+static void watch_for_ended_backup(struct checkup *c, const struct status_node *status)
+{
+	const struct conf *conf = c->worker->conf;
+
+	if (status->backup_record != BACKUP_EXPECTED || conf->backup_target[0] != '\0' ||
+	    conf->backup_directory[0] != '\0')
+		metric_set(c->worker->metrics->backup_missing, 0);
+	else
+		renew_findings(c);
+}
+
 static void on_checkup_due(void *arg)
 {
 	struct checkup *c = arg;
@@ -232,6 +246,7 @@ static void on_checkup_due(void *arg)
 	follow_fellows(c, &status);
 	if (c->round % SEND_ROUNDS == 0)
 		send_own_vitals(c, &status);
+	watch_for_ended_backup(c, &status);
 	buf_free(&encoded);
 	loop_timer_set(c->timer, instant_add(loop_now(c->worker->loop), span_ms(ROUND_MS)));
 }

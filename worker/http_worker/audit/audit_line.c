@@ -44,6 +44,7 @@ static const char *const step_words[UINT8_MAX + 1] = {
 	[STEP_GET_LOGIN] = "login",
 	[STEP_REVOKE_LOGINS] = "revoke_logins",
 	[STEP_PUT_SETTINGS] = "settings",
+	[STEP_SET_BACKUP_RECORD] = "dismiss_backup",
 	[STEP_SET_QUOTA] = "put",
 	[STEP_DELETE_QUOTA] = "delete",
 };

@@ -51,6 +51,8 @@ bool access_change_is_valid(const struct kv_step *s, unsigned level)
 	if (s->kind == STEP_PUT_SETTINGS)
 		return (s->limit | CLUSTER_SETTINGS_ALL) == CLUSTER_SETTINGS_ALL &&
 		       (s->number | s->limit) == s->limit;
+	if (s->kind == STEP_SET_BACKUP_RECORD)
+		return s->number == BACKUP_EXPECTED || s->number == BACKUP_DISMISSED;
 	if (s->kind != STEP_PUT_PRINCIPAL)
 		return s->number <= 1;
 	kv_principal_get(&r, &p);

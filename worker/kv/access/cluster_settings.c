@@ -35,3 +35,11 @@ enum err step_get_settings(struct run *r, const struct kv_step *s, struct kv_ste
 	said->count = principals_settings(r->kv->principals);
 	return ERR_OK;
 }
+
+enum err step_set_backup_record(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	(void)said;
+	if (s->number != principals_backup_record(r->kv->principals))
+		run_ok(r, access_put_number(r->kv, ACCESS_BACKUP_KEY, s->number, r->changes));
+	return r->error;
+}

@@ -9,5 +9,7 @@ enum err access_put_number(struct kv *kv, const char *key, uint64_t number, stru
 /* The steps for principals_settings(). kv.h has the other way to change them, kv_found_strict(). */
 enum err step_put_settings(struct run *r, const struct kv_step *s, struct kv_step_result *said);
 enum err step_get_settings(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+/* The step for principals_backup_record(). */
+enum err step_set_backup_record(struct run *r, const struct kv_step *s, struct kv_step_result *said);
 
 #endif

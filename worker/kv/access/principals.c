@@ -32,6 +32,7 @@ struct principals {
 	struct merged_grants *merged;
 	uint64_t enforced, revision, settings;
 	uint64_t login_epoch, login_floor;
+	uint64_t backup_record;
 	struct buf hash_secret; /* its record */
 	size_t admins;
 };
@@ -243,6 +244,8 @@ enum err principals_set(struct principals *all, struct bytes key, struct bytes r
 		return set_stored_number(&all->login_floor, record);
 	if (bytes_equal(key, bytes_text(ACCESS_SETTINGS_KEY)))
 		return set_stored_number(&all->settings, record);
+	if (bytes_equal(key, bytes_text(ACCESS_BACKUP_KEY)))
+		return set_stored_number(&all->backup_record, record);
 	if (bytes_equal(key, bytes_text(ACCESS_HASH_SECRET_KEY)))
 		return set_stored_hash_secret(all, record);
 	if (bytes_begins(key, bytes_text(ACCESS_ROLE_PREFIX)))
@@ -298,6 +301,7 @@ struct principals *principals_copy(const struct principals *from)
 	all->enforced = from->enforced;
 	all->revision = from->revision;
 	all->settings = from->settings;
+	all->backup_record = from->backup_record;
 	all->login_epoch = from->login_epoch;
 	all->login_floor = from->login_floor;
 	buf_append(&all->hash_secret, buf_bytes(&from->hash_secret));
@@ -335,6 +339,12 @@ uint64_t principals_login_epoch(const struct principals *all)
 uint64_t principals_settings(const struct principals *all)
 {
 	return all->settings;
+}
+
+enum backup_record principals_backup_record(const struct principals *all)
+{
+	return all->backup_record <= BACKUP_DISMISSED ? (enum backup_record)all->backup_record
+						      : BACKUP_EXPECTED;
 }
 
 size_t principals_count(const struct principals *all)

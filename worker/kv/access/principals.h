@@ -3,6 +3,7 @@
 
 #include <uthash.h>
 
+#include "common/backup_record.h"
 #include "worker/kv/access/coverage.h"
 #include "worker/kv/format/setting.h"
 
@@ -21,6 +22,7 @@ struct principals;
 #define ACCESS_LOGIN_FLOOR_KEY "\6" /* the epoch that the last REVOKE_LOGINS began */
 #define ACCESS_HASH_SECRET_KEY "\4"
 #define ACCESS_SETTINGS_KEY "\7"
+#define ACCESS_BACKUP_KEY "\10"
 
 struct principal {
 	struct kv_principal is; /* borrows from `record` */
@@ -56,6 +58,7 @@ uint64_t principals_revision(const struct principals *all);
 uint64_t principals_login_epoch(const struct principals *all);
 /* The bits of enum cluster_setting that are on. */
 uint64_t principals_settings(const struct principals *all);
+enum backup_record principals_backup_record(const struct principals *all);
 /* The key of the digests that stand in for the state hash (docs/decisions/0084). Empty: none was set since access control was
  * last switched on. */
 struct bytes principals_hash_secret(const struct principals *all);

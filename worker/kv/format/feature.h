@@ -11,7 +11,7 @@
  */
 
 /* The highest level that this program knows: the last row of the table. */
-#define FEATURE_LEVEL_MOST 14
+#define FEATURE_LEVEL_MOST 15
 /* From this level on, the revision counts the entries that changed a key. Below it, the revision is the log index. */
 #define FEATURE_LEVEL_REVISIONS 2
 #define FEATURE_LEVEL_LEASES 3
@@ -42,6 +42,7 @@
 #define FEATURE_LEVEL_HASH_SECRET 13
 #define FEATURE_LEVEL_SETTINGS 14
 #define FEATURE_LEVEL_FRESH_IDS 14
+#define FEATURE_LEVEL_BACKUP_RECORD 15
 
 /* Describes what a level adds, as a phrase for operators. Static memory. */
 const char *feature_text(unsigned level);

@@ -172,6 +172,8 @@ struct replica {
 	struct renewals *renewals;
 	struct quota_keeper *quota_keeper;
 	struct hash_secret *hash_secret;
+	struct backup_memory *backup_memory;
+	bool has_seen_backup; /* of any member, in this turn; snapshot/ sets it for backup_memory.h */
 	struct throttle *throttle;
 	struct write_turns *write_turns;
 	struct room *room;

@@ -58,6 +58,7 @@ struct instant backup_rota_turn(struct replica *r, struct instant own_due, struc
 	}
 	place = backup_rota_place(r, r->identity.incarnation);
 	if (!instant_passed(own_due, r->now)) {
+		r->has_seen_backup = true;
 		tell_those_behind(r, place, own_due);
 		return own_due;
 	}
@@ -70,6 +71,8 @@ struct instant backup_rota_turn(struct replica *r, struct instant own_due, struc
 
 void on_backed_up(struct replica *r, uint64_t from, const struct peer_backed_up *m)
 {
-	if (takes_part(r) && is_known_member(r, from))
-		r->backup_rota->covered_until = instant_add(r->now, span_ms(m->next_ms));
+	if (!takes_part(r) || !is_known_member(r, from))
+		return;
+	r->backup_rota->covered_until = instant_add(r->now, span_ms(m->next_ms));
+	r->has_seen_backup = true;
 }

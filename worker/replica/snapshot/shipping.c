@@ -79,6 +79,7 @@ static void note_shipped_point(struct replica *r, const struct peer_shipped *m)
 		s->point_at.ns = r->now.ns - span_ms((int64_t)MIN(m->age_ms, AGE_MS_MAX)).ns;
 	s->index = m->index;
 	s->revision = m->revision;
+	r->has_seen_backup |= m->index != 0 && !m->leaves;
 	if (m->target == s->target)
 		s->vouched = *m;
 }
@@ -100,6 +101,7 @@ void shipping_show(struct replica *r, bool has_target)
 	s->has_target = has_target;
 	metric_set(r->metrics->backup_continuous, has_target);
 	metric_set(r->metrics->backup_point_revision, is_doubtful ? 0 : s->revision);
+	metric_set(r->metrics->backup_point_index, is_doubtful ? 0 : s->index);
 	metric_set(r->metrics->backup_point_age_seconds, (uint64_t)instant_between(s->point_at, r->now).ns);
 	metric_set(r->metrics->backup_timeline, s->vouched.timeline);
 	metric_set(r->metrics->backup_promised_revision, s->vouched.promised_revision);

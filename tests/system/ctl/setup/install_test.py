@@ -1,6 +1,7 @@
 """holdfastctl install, in a mount namespace with a mock systemctl. tests/nspawn has it under a real systemd."""
 
 import os
+import re
 import shutil
 import subprocess
 
@@ -180,3 +181,60 @@ def test_a_private_file_stays_private_whatever_its_name(host):
     (host.root / FOLDER / "with-key.crt").chmod(0o600)
     host.install(FOLDER)
     assert host("cd /etc/holdfast/node; stat -c %a with-key.crt ca.crt").out.split() == ["640", "644"]
+
+
+def ship_and_lose(host, *keys):
+    """The node ships these keys, and then its machine is a new one."""
+    for key in keys:
+        host(f"holdfastctl put {key} 1")
+    host(f"holdfastctl backup --check; systemctl stop holdfast; rm -r {DATA}/* /etc/holdfast/node* /etc/holdfast/conf.d/*")
+
+
+@pytest.fixture
+def shipping_host(host):
+    (host.root / "etc/systemd/system").mkdir(parents=True)
+    (host.root / "target").mkdir()
+    host.kit(f"init prod --backup {host.root}/target")
+    host.install(FOLDER)
+    return host
+
+
+def test_a_restore_needs_only_the_folder_and_the_key_and_leaves_no_copy_of_that(shipping_host):
+    host, restore = shipping_host, f"--restore --identity - {FOLDER} <prod/backup.key"
+    assert f"ReadWritePaths=-{host.root}/target\n" in (host.root / "etc/systemd/system/holdfast.service.d/backup-paths.conf").read_text()
+    host("holdfastctl put a 1")
+    assert "stop it first" in host.refusal(restore)
+    ship_and_lose(host, "b")
+    assert "the backup is encrypted" in host(f"holdfastctl install --restore {FOLDER}", 2).err
+    said = host(f"age-keygen 2>/dev/null | holdfastctl install --restore --identity - {FOLDER}", 1).err
+    assert "another key" in said and "the node is stopped" in said and (host.root / "run/pid").read_text() == ""
+    assert "restored keys=2" in host.install(restore).out and host.keys() == ["a", "b"]
+    assert "the key opens" in host("holdfastctl backup --check --identity prod/backup.key").out
+    host("! grep -rs AGE-SECRET-KEY /etc /var/lib /run")
+
+    ship_and_lose(host, "c")
+    ends = {name: int(last) for name, last in re.findall(r"; (\S+) has the revisions \d+ to (\d+)", host(f"holdfastctl install {restore}", 1).err)}
+    host.install(f"--from {host.root}/target/{max(ends, key=ends.get)} {restore}")
+    assert len(ends) == 2 and host.keys() == ["a", "b", "c"]
+
+
+def test_a_restore_takes_a_file_and_sets_data_aside_only_if_told(shipping_host):
+    host, restore = shipping_host, f"--restore --from old.age --identity prod/backup.key {FOLDER}"
+    host("holdfastctl put a 1; holdfastctl backup --recipients prod/backup.key old.age; holdfastctl put b 1; systemctl stop holdfast")
+    assert "--set-aside moves it away before the restore" in host.refusal(restore)
+    assert "moved the old data" in host.install(f"--set-aside {restore}").out and host.keys() == ["a"]
+
+
+def test_a_machine_that_overrides_the_shared_backup_is_named(shipping_host):
+    shipping_host.append("etc/holdfast/conf.d/old.conf", f"[backup]\ntarget = {shipping_host.root}\n")
+    assert "old.conf:2 overrides the folder's [backup] target" in shipping_host.install(FOLDER).err
+
+
+def test_the_key_of_a_standby_leaves_its_machine_with_follow(host):
+    (host.root / "etc/systemd/system").mkdir(parents=True)
+    host.kit(f"init prod --backup {host.root}")
+    conf = host.root / FOLDER / "holdfast.conf"
+    host.append(conf, "[backup]\nfollow = /nowhere\n")
+    host(f"holdfastctl init prod; holdfastctl install {FOLDER}; grep -q AGE-SECRET-KEY /etc/holdfast/node/backup.key")
+    host(f"sed -i /^follow/d {conf}; systemctl stop holdfast; rm -rf {DATA}/*; holdfastctl init prod; holdfastctl install {FOLDER}")
+    host("ls -d /etc/holdfast/node.before-*; ! grep -r AGE-SECRET-KEY /etc")

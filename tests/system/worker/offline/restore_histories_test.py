@@ -1,13 +1,15 @@
 """What a restore says of its history and of the others, and what it makes of deleted histories, a lost key and a bad heartbeat."""
 
+import os
 import re
+import subprocess
 
 import pytest
 
 from ctl import Ctl
 from nodes import wait_until
 from s3_mock import BUCKET, S3
-from shipping import Target, history_of, make_identity, ship
+from shipping import Target, history_of, make_identity, ship, wait_shipped
 
 
 @pytest.fixture
@@ -40,6 +42,29 @@ def test_a_restore_tells_the_age_of_the_heartbeat_and_names_newer_histories(node
     said = target.restore(history=old)[1]
     assert re.search(rf"from the history {old}, whose last heartbeat is of \S+, .*\d+ s ago", said)
     assert f"the history {new}, which has newer files" in said and old not in target.restore(history=new)[1]
+
+
+def test_an_empty_history_is_never_recommended(nodes):
+    target = Target(nodes)
+    full, (revision, _) = ship_history(nodes, target, "full")
+    cluster = nodes.cluster(3, **target.options)
+    wait_shipped(*cluster)
+    empty = history_of(cluster[0])
+    said = target.restore(status=64)[1]
+    assert re.search(rf"{full} has the revisions \d+ to {revision}, and ends at", said) and f"{empty} is empty" in said
+    assert empty not in target.restore(history=full)[1]
+    assert re.search(rf"the history {full}, which is older.*to {revision}; its writes are not restored", target.restore(history=empty)[1])
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="it takes root")
+def test_a_target_of_another_uid_is_named_as_such(nodes):
+    target = Target(nodes)
+    ship_history(nodes, target, "only")
+    os.chmod(nodes.directory, 0o755)
+    said = target.restore("--node-user", "nobody", status=77)[1]
+    assert "it belongs to uid 0" in said
+    subprocess.run(re.search(r"chown -R \d+ \S+", said)[0].split(), check=True)
+    assert "restored keys=1" in target.restore("--node-user", "nobody")[1]
 
 
 @pytest.mark.parametrize("groups_versions", [True, False])

@@ -81,14 +81,14 @@ static void a_heartbeat_keeps_its_bytes_and_any_change_shows(void **state)
 {
 	struct shipper_case *c = *state;
 	const struct inventory *v = &c->chain.playback.inventory;
-	struct heartbeat h = { { 3, 4, 5, 6 }, 1, 2, 7, 8, { 9, 10, 11 } };
+	struct heartbeat h = { { 3, 4, 5, 6 }, 1, 2, 7, 8, { 9, 10, 11 }, { 1, { { 12, 13, 14, 2, 15 } } } };
 	struct buf golden = { 0 };
 
 	assert_int_equal(heartbeat_write(v, &h), ERR_OK);
 	assert_string_equal(c->chain.files.list[0].name, "00000000000000c1-1/heartbeat");
 	buf_append(&golden, blob_bytes(c->chain.files.list[0].content));
-	expect_hex(buf_bytes(&golden), "60000000"
-				       "bdf9ea26"
+	expect_hex(buf_bytes(&golden), "8c000000"
+				       "e43e745f"
 				       "c100000000000000"
 				       "01000000"
 				       "0100000000000000"
@@ -101,7 +101,13 @@ static void a_heartbeat_keeps_its_bytes_and_any_change_shows(void **state)
 				       "0800000000000000"
 				       "0900000000000000"
 				       "0a00000000000000"
-				       "0b00000000000000");
+				       "0b00000000000000"
+				       "28000000"
+				       "0c00000000000000"
+				       "0d00000000000000"
+				       "0e00000000000000"
+				       "0200000000000000"
+				       "0f00000000000000");
 	for (size_t i = 0; i < golden.size; i++) {
 		mem_files_put(&c->chain.files, heartbeat_name(v->history).text, bytes_of(golden.data, i));
 		assert_int_equal(heartbeat_read(v, &h), ERR_DAMAGED);
@@ -111,6 +117,18 @@ static void a_heartbeat_keeps_its_bytes_and_any_change_shows(void **state)
 		golden.data[i] ^= 1;
 	}
 	buf_free(&golden);
+}
+
+static void a_heartbeat_of_version_0_12_has_no_sizes(void **state)
+{
+	static const uint8_t file[104] = { 0x60, 0, 0, 0, 0xbd, 0xf9, 0xea, 0x26,
+		0xc1, [16] = 1, [20] = 1, [28] = 2, [36] = 3, [44] = 4, [52] = 6, [56] = 5, [64] = 7,
+		[72] = 8, [80] = 9, [88] = 10, [96] = 11 };
+	struct shipper_case *c = *state;
+
+	mem_files_put(&c->chain.files, "00000000000000c1-1/heartbeat", bytes_of(file, sizeof(file)));
+	assert_int_equal(shipper_case_heartbeat(c, 1).promise.retention_ms, 11);
+	assert_int_equal(shipper_case_heartbeat(c, 1).sizes.count, 0);
 }
 
 static void a_heartbeat_of_version_0_11_has_no_promise(void **state)
@@ -670,6 +688,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(
 		    bases_that_are_always_due_take_turns_with_the_pruning, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_heartbeat_of_version_0_12_has_no_sizes, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_heartbeat_of_version_0_11_has_no_promise, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_base_that_a_slow_clock_has_dated_ends_no_chain_early, setup, teardown),

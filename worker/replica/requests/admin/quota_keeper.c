@@ -4,7 +4,7 @@
 
 #include "common/report/log.h"
 #include "worker/replica/requests/attempt.h"
-#include "worker/replica/requests/writes/proposal.h"
+#include "worker/replica/requests/writes/own_entry.h"
 #include "worker/replica/state/state.h"
 
 #define RETRY_MS 100 /* after a proposal that was refused */
@@ -35,42 +35,24 @@ void quota_keeper_note_cost(struct replica *r, uint64_t index, uint64_t cost)
 
 static bool is_quota_entry_due(const struct replica *r)
 {
-	const struct raft_pos proposed = r->quota_keeper->proposed;
 	const struct kv_meta *meta = &r->meta;
 
 	if (meta->quotas.counting == 0 && meta->quotas.state_bytes == r->o.state_quota)
 		return false;
-	if (meta->level < FEATURE_LEVEL_QUOTAS || !takes_part(r) || !leads(r) || r->quarantined != NULL ||
-	    r->disputed != 0)
-		return false;
-	/* The state must show what earlier leaders and the last entry have done. */
-	return meta->applied_term == raft_view(r->raft).term &&
-	       (proposed.term < meta->applied_term || proposed.index <= meta->applied_index);
+	return own_entry_is_possible(r, r->quota_keeper->proposed, FEATURE_LEVEL_QUOTAS);
 }
 
-/* Straight into this leader's log. A request would be repeated under the next leader, whose option may differ. */
 static void propose_quota_entry(struct replica *r)
 {
 	struct quota_keeper *keeper = r->quota_keeper;
-	struct buf steps = { 0 };
-	struct buf txn = { 0 };
-	struct blob *command;
-	struct raft_pos pos;
+	const struct kv_step step = { .kind = STEP_COUNT_QUOTAS,
+		.flags = KV_EXTENDED,
+		.number = r->o.state_quota,
+		.limit = r->o.quota_count_keys };
 
-	kv_step_put(&steps, &(struct kv_step){ .kind = STEP_COUNT_QUOTAS,
-				.flags = KV_EXTENDED,
-				.number = r->o.state_quota,
-				.limit = r->o.quota_count_keys });
-	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
-	command = attempt_own_command(r, buf_bytes(&txn), keeper->allowance);
-	if (propose_command(r, blob_bytes(command), &pos) == ERR_OK)
-		keeper->proposed = pos;
-	else
+	if (!own_entry_propose(r, &step, keeper->allowance, &keeper->proposed))
 		keeper->propose_at = instant_add(r->now, span_ms(RETRY_MS));
 	keeper->allowance = 0;
-	blob_unref(command);
-	buf_free(&txn);
-	buf_free(&steps);
 }
 
 /* --- on every node --- */

@@ -1,0 +1,143 @@
+/*
+ * The sizes of written files.
+ *
+ * links: @wire worker/backup/chain/sizes.c
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+/* cmocka wants these before it. */
+#include <cmocka.h>
+
+#include "worker/backup/chain/sizes.h"
+
+#define FILES 400
+
+static struct chain_file delta_at(uint64_t index)
+{
+	return (
+	    struct chain_file){ .end = { index, index, 1000 + index }, .entries = 1, .size = 100 + index };
+}
+
+static struct chain_file base_at(uint64_t index)
+{
+	return (struct chain_file){ .end = { index, index, 1000 + index }, .size = 5000 + index };
+}
+
+static uint64_t total_lack(const struct written_sizes *s, struct chain_file *list, size_t count)
+{
+	uint64_t lack = 0;
+
+	for (size_t i = 0; i < s->count; i++)
+		lack += sizes_lack_of_deltas(&s->runs[i], &(struct chain_files){ list, .count = count });
+	return lack;
+}
+
+static struct written_sizes pass_through_heartbeat(const struct written_sizes *s)
+{
+	struct written_sizes read;
+	struct buf encoded = { 0 };
+
+	sizes_put(&encoded, s);
+	assert_true(encoded.size < 4096 - 256);
+	sizes_get(buf_bytes(&encoded), &read);
+	buf_free(&encoded);
+	return read;
+}
+
+/* Shippers take turns, and each begins with the heartbeat of the last. Bases come between. */
+static void each_cut_delta_is_found_also_after_a_pruning(void **state)
+{
+	struct chain_file list[FILES];
+	struct written_sizes s = { 0 };
+
+	(void)state;
+	for (size_t i = 0; i < FILES; i++) {
+		const struct chain_file base = base_at(i + 1);
+
+		list[i] = delta_at(i + 1);
+		sizes_note(&s, &list[i]);
+		if (i % 100 == 99)
+			sizes_note(&s, &base);
+		if (i % 37 == 0) {
+			const struct written_sizes earlier = pass_through_heartbeat(&s);
+
+			s.count = 0;
+			sizes_merge(&s, &earlier);
+		}
+	}
+	assert_int_equal(total_lack(&s, list, FILES), 0);
+	for (size_t i = 0; i < FILES; i++) {
+		list[i].size -= 7;
+		assert_int_equal(total_lack(&s, list, FILES), 7);
+		assert_int_equal(total_lack(&s, list + 100, FILES - 100), i >= 100 ? 7 : 0);
+		list[i].size += 7;
+	}
+}
+
+static void other_files_than_the_written_ones_are_not_judged(void **state)
+{
+	struct chain_file list[] = { delta_at(1), delta_at(2), delta_at(3) };
+	struct chain_file base = base_at(3);
+	struct written_sizes s = { 0 };
+
+	(void)state;
+	for (size_t i = 0; i < 3; i++)
+		sizes_note(&s, &list[i]);
+	sizes_note(&s, &base);
+	assert_int_equal(total_lack(&s, list + 1, 2), 0);
+	list[2].size--;
+	list[2].end.time_ms++;
+	assert_int_equal(total_lack(&s, list, 3), 0);
+	base.size--;
+	assert_true(sizes_is_base_cut(&s, &base));
+	base.end.time_ms++;
+	assert_false(sizes_is_base_cut(&s, &base));
+}
+
+static void an_older_heartbeat_shortens_no_run(void **state)
+{
+	struct chain_file list[] = { delta_at(1), delta_at(2) };
+	struct written_sizes s = { 0 };
+	struct written_sizes earlier;
+
+	(void)state;
+	sizes_note(&s, &list[0]);
+	earlier = s;
+	sizes_note(&s, &list[1]);
+	sizes_merge(&s, &earlier);
+	list[1].size--;
+	assert_int_equal(total_lack(&s, list, 2), 1);
+}
+
+static void the_newest_base_is_never_forgotten(void **state)
+{
+	const struct chain_file old = base_at(1);
+	const struct chain_file newest = base_at(2);
+	struct written_sizes s = { 0 };
+
+	(void)state;
+	sizes_note(&s, &old);
+	sizes_note(&s, &newest);
+	for (uint64_t index = 4; index < FILES; index += 2) {
+		const struct chain_file f = delta_at(index);
+
+		sizes_note(&s, &f);
+	}
+	s = pass_through_heartbeat(&s);
+	assert_int_equal(s.count, SIZES_RUNS_MOST);
+	assert_int_equal(sizes_of_base(&s, &old), 0);
+	assert_int_equal(sizes_of_base(&s, &newest), newest.size);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(each_cut_delta_is_found_also_after_a_pruning),
+		cmocka_unit_test(other_files_than_the_written_ones_are_not_judged),
+		cmocka_unit_test(an_older_heartbeat_shortens_no_run),
+		cmocka_unit_test(the_newest_base_is_never_forgotten),
+	};
+
+	return cmocka_run_group_tests_name("sizes", tests, NULL, NULL);
+}

@@ -1,0 +1,128 @@
+#include "worker/backup/chain/sizes.h"
+
+#include "common/wire.h"
+
+#define RUN_BYTES (5 * sizeof(uint64_t))
+
+static void remove_written_run(struct written_sizes *s, size_t at)
+{
+	memmove(&s->runs[at], &s->runs[at + 1], (--s->count - at) * sizeof(s->runs[0]));
+}
+
+static bool has_later_base(const struct written_sizes *s, size_t at)
+{
+	while (++at < s->count)
+		if (s->runs[at].deltas == 0)
+			return true;
+	return false;
+}
+
+static bool is_same_written_run(const struct written_run *a, const struct written_run *b)
+{
+	if (a->deltas == 0 || b->deltas == 0)
+		return a->deltas == b->deltas && a->last == b->last && a->time_ms == b->time_ms;
+	return a->first == b->first;
+}
+
+static void insert_written_run(struct written_sizes *s, struct written_run run)
+{
+	size_t at;
+
+	for (at = 0; at < s->count; at++)
+		if (is_same_written_run(&s->runs[at], &run)) {
+			remove_written_run(s, at);
+			break;
+		}
+	if (s->count == SIZES_RUNS_MOST)
+		remove_written_run(s, s->runs[0].deltas == 0 && !has_later_base(s, 0));
+	for (at = s->count++; at > 0 && s->runs[at - 1].last > run.last; at--)
+		s->runs[at] = s->runs[at - 1];
+	s->runs[at] = run;
+}
+
+static bool has_base_within(const struct written_sizes *s, uint64_t first, uint64_t last)
+{
+	for (const struct written_run *r = s->runs; r < s->runs + s->count; r++)
+		if (r->deltas == 0 && first <= r->last && r->last <= last)
+			return true;
+	return false;
+}
+
+/* A run ends at a base. The pruning removes the deltas before a base, and would leave a longer run incomplete. */
+void sizes_note(struct written_sizes *s, const struct chain_file *f)
+{
+	struct written_run run = { f->end.index, f->end.index, f->end.time_ms, f->entries != 0, f->size };
+
+	for (const struct written_run *r = s->runs; r < s->runs + s->count; r++)
+		if (f->entries != 0 && r->deltas != 0 && r->last == f->end.index - f->entries &&
+		    !has_base_within(s, r->first, r->last))
+			run = (struct written_run){ r->first, run.last, run.time_ms, r->deltas + 1,
+				r->bytes + f->size };
+	insert_written_run(s, run);
+}
+
+/* This shipper's own word is newer than any heartbeat that it has read, so it goes in last. */
+void sizes_merge(struct written_sizes *s, const struct written_sizes *earlier)
+{
+	const struct written_sizes own = *s;
+
+	*s = *earlier;
+	for (size_t i = 0; i < own.count; i++)
+		insert_written_run(s, own.runs[i]);
+}
+
+uint64_t sizes_of_base(const struct written_sizes *s, const struct chain_file *base)
+{
+	for (const struct written_run *r = s->runs; r < s->runs + s->count; r++)
+		if (r->deltas == 0 && r->last == base->end.index && r->time_ms == base->end.time_ms)
+			return r->bytes;
+	return 0;
+}
+
+bool sizes_is_base_cut(const struct written_sizes *s, const struct chain_file *base)
+{
+	return base->size < sizes_of_base(s, base);
+}
+
+uint64_t sizes_lack_of_deltas(const struct written_run *run, const struct chain_files *deltas)
+{
+	uint64_t count = 0;
+	uint64_t bytes = 0;
+	uint64_t time_ms = 0;
+
+	for (const struct chain_file *f = deltas->list; f < deltas->list + deltas->count; f++)
+		if (run->first <= f->end.index && f->end.index <= run->last) {
+			count++;
+			bytes += f->size;
+			time_ms = f->end.time_ms;
+		}
+	return count == run->deltas && count > 0 && time_ms == run->time_ms && bytes < run->bytes
+		   ? run->bytes - bytes
+		   : 0;
+}
+
+void sizes_put(struct buf *to, const struct written_sizes *s)
+{
+	for (const struct written_run *r = s->runs; r < s->runs + s->count; r++) {
+		wire_put_u64(to, r->first);
+		wire_put_u64(to, r->last);
+		wire_put_u64(to, r->time_ms);
+		wire_put_u64(to, r->deltas);
+		wire_put_u64(to, r->bytes);
+	}
+}
+
+void sizes_get(struct bytes encoded, struct written_sizes *out)
+{
+	out->count = 0;
+	for (struct reader r = reader_of(encoded); r.left >= RUN_BYTES;) {
+		struct written_run run;
+
+		run.first = wire_get_u64(&r);
+		run.last = wire_get_u64(&r);
+		run.time_ms = wire_get_u64(&r);
+		run.deltas = wire_get_u64(&r);
+		run.bytes = wire_get_u64(&r);
+		insert_written_run(out, run);
+	}
+}
