@@ -190,6 +190,8 @@ void diagnose_links(const struct evidence *x, json_t *found)
 			findings_add_at(found, FINDING_WIPED, p->name, doc_text(p->status, "peer"),
 			    doc_has(p->status, "problem") ? doc_text(p->status, "problem")
 							  : "has not joined the cluster");
+		else if (strcmp(doc_text(p->status, "role"), "removed") == 0 && doc_has(p->status, "problem"))
+			findings_add(found, FINDING_REMOVED, p->name, "%s", doc_text(p->status, "problem"));
 		else if (strstr(doc_text(p->status, "problem"), "certificate") != NULL)
 			findings_add(found, FINDING_UNTRUSTED, p->name, "%s", doc_text(p->status, "problem"));
 		else if (doc_has(p->status, "problem"))

@@ -6,6 +6,8 @@ import re
 
 ROOT = pathlib.Path(__file__).parents[2]
 READ = re.compile(r'\b(?:doc_(?:text|number|is|has|at|bytes)|json_object_get)\(\s*(?=((?:[^,"()]|\([^()]*\))*),\s*"(\w*)")')
+# A function that reads a name which it gets from its callers.
+PASSES_ON = re.compile(r"(\w+)\([^;{}()]*\bconst char \*(\w+)[,)][^;{}]*\{(?:(?!\n\}).)*?\bdoc_(?:text|number|is|has|at|bytes)\([^;()]*,\s*\2[,)]", re.S)
 # What a variable holds, by its name. The system tests compare these schemas with the answers of real nodes.
 SCHEMAS = {"NodeStatus": r"\b(status|view)$", "Member": r"\b(member|row|m)\b|_row\(", "Finding": r"^(finding|worst)$"}
 
@@ -28,6 +30,11 @@ def properties_of_api():
     return found
 
 
+def passed_on(text):
+    return [("", name) for function, _ in PASSES_ON.findall(text)
+            for arguments in re.findall(rf"\b{function}\(([^;{{}}()]*)\)", text) for name in re.findall(r'"(\w+)"', arguments)]
+
+
 def misspelt(texts):
     known = properties_of_api()
     # Doctor also reads documents that it has made itself.
@@ -35,7 +42,7 @@ def misspelt(texts):
         for call in re.findall(r"\b(?:json_pack|json_object_set\w*|doc_set_bytes)\([^;]*;", text):
             read = [name for _, name in READ.findall(call)]
             known[""].update(name for name in re.findall(r'"(\w+)"', call) if call.count(f'"{name}"') > read.count(name))
-    return [(path.name, name) for path, text in texts.items() for variable, name in READ.findall(text)
+    return [(path.name, name) for path, text in texts.items() for variable, name in READ.findall(text) + passed_on(text)
             if variable != "unit"  # the properties of systemd
             for schema in [s for s, pattern in SCHEMAS.items() if re.search(pattern, variable)] or [""] if name not in known[schema]]
 
@@ -49,6 +56,8 @@ def test_doctor_reads_only_names_that_exist():
 def test_a_wrong_name_is_found():
     text = 'doc_is(p->status, "ful"); doc_is(x->view,\n"connected"); doc_text(json_object_get(list, "qotas"), "prefx"); doc_is(m, "id");'
     assert [name for _, name in misspelt({ROOT: text})] == ["ful", "connected", "prefx", "qotas"]
+    helper = 'static bool has(const json_t *q, const char *name)\n{\n\treturn doc_has(q, name);\n}\nhas(q, "max_kyes"); has(q, "keys");'
+    assert [name for _, name in misspelt({ROOT: helper})] == ["max_kyes"]
 
 
 def test_the_manual_has_the_table_of_the_data_directory():

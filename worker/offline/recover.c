@@ -10,6 +10,7 @@
 #include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "worker/offline/recover.h"
+#include "worker/replica/datadir/cluster_notes.h"
 #include "worker/replica/state/apply_entry.h"
 #include "worker/worker.h"
 
@@ -308,6 +309,8 @@ static enum err carry_out_recovery(struct recovery *r)
 	if (!r->moved && (e = new_cluster_note(&r->plan, r->o->disk)) != ERR_OK)
 		return e;
 	if (r->wal != NULL && (e = move_state(r)) != ERR_OK)
+		return e;
+	if ((e = lost_writes_note_remove(r->o->disk)) != ERR_OK)
 		return e;
 	/* A pending repair would wait for members of the old cluster. */
 	e = repair_note_forget(r->o->disk);

@@ -10,6 +10,8 @@
 #include "worker/peer/probe.h"
 
 #define PATIENCE_MS 5000
+/* HAProxy's usual settings keep a connection for 20 s while they try a lost machine. */
+#define PROXY_PATIENCE_MS 25000
 
 int recovery_refuse(int status, const char *why)
 {
@@ -37,7 +39,9 @@ void recovery_show(const struct recovery *r)
 	printf("  state  has applied index %" PRIu64 " of term %" PRIu64 "\n", m->applied_index,
 	    m->applied_term);
 	if (r->note.stage == REPAIR_FOUND)
-		printf("  it has found DAMAGE in %s, so prefer another survivor: %s\n",
+		printf("  it has found DAMAGE in %s, so prefer another survivor: %s\n"
+		       "  but if its last entry is later than theirs, it has writes that they lack; see "
+		       "\"Salvage the last node\" in STORAGE.md\n",
 		    repair_part_name(r->note.part), r->note.why);
 	if (was_learner(r))
 		printf("  it was a learner: it may lack what a majority of the others had acknowledged\n");
@@ -85,6 +89,34 @@ static void show_answer(const struct recovery *r, const struct raft_member *m, c
 		printf("no answer (%s)\n", x->why != NULL ? x->why : "?");
 }
 
+static bool is_silent(const struct peer_probe *x)
+{
+	return x->connected && !x->greeted;
+}
+
+/* Only time tells a stopped process from a proxy that has not given up yet. */
+static void probe_silent_again(const struct conf *c, struct peer_probe *list, size_t count)
+{
+	struct peer_probe again[RAFT_MEMBERS_MAX];
+	size_t silent = 0;
+
+	for (size_t i = 0; i < count; i++)
+		if (is_silent(&list[i]))
+			again[silent++] = (struct peer_probe){ .address = list[i].address };
+	if (silent == 0)
+		return;
+	printf("something accepts connections but does not answer as a node; asking it again, for at most %d "
+	       "s\n",
+	    PROXY_PATIENCE_MS / 1000);
+	fflush(stdout);
+	peer_probe_run(c, again, silent, span_ms(PROXY_PATIENCE_MS));
+	for (size_t i = 0, next = 0; i < count; i++)
+		if (is_silent(&list[i])) {
+			peer_probe_free(&list[i], 1);
+			list[i] = again[next++];
+		}
+}
+
 int recovery_check_others(const struct recovery *r)
 {
 	struct peer_probe list[RAFT_MEMBERS_MAX];
@@ -99,6 +131,7 @@ int recovery_check_others(const struct recovery *r)
 	printf("asking the other members, for at most %d s\n", PATIENCE_MS / 1000);
 	fflush(stdout);
 	peer_probe_run(r->o->conf, list, count, span_ms(PATIENCE_MS));
+	probe_silent_again(r->o->conf, list, count);
 	for (size_t i = 0; i < count; i++) {
 		show_answer(r, &who[i], &list[i]);
 		fflush(stdout);
@@ -106,8 +139,9 @@ int recovery_check_others(const struct recovery *r)
 			continue;
 		log_errorx(
 		    "member %.*s at %s lives: start the others again, or replace them through it. If all "
-		    "of them are lost for good but this one, stop it for good first; nothing was changed",
-		    (int)who[i].id.size, (const char *)who[i].id.data, list[i].address);
+		    "of them are lost for good but this one, stop it for good first; nothing was changed%s",
+		    (int)who[i].id.size, (const char *)who[i].id.data, list[i].address,
+		    is_silent(&list[i]) ? ". If only a proxy is left at that address, stop the proxy" : "");
 		status = EX_UNAVAILABLE;
 	}
 	peer_probe_free(list, count);

@@ -173,6 +173,10 @@ static void report_restore(const struct restoration *r)
 	printf("node %s is the new cluster %016" PRIx64 ", which goes on after revision=%" PRIu64 "\n",
 	    r->o->conf->node_id, r->plan.next.cluster,
 	    r->keeps_revision ? r->head.revision : r->plan.base.index);
+	/* etcdutl is run on every member. */
+	if (strchr(r->o->conf->etcd_initial_cluster, ',') != NULL)
+		log_warnx("restore on this member only, or each one becomes a cluster of its own; start it, "
+			  "and add the others with etcdctl member add");
 }
 
 static int conclude_failed_restore(const struct restoration *r, enum err e)

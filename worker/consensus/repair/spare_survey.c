@@ -209,7 +209,8 @@ static bool is_successor(const struct survey *o, const json_t *leader, const jso
 	return o->q->incarnation != 0 && m != own && (own == NULL || is_text(m, "role", "learner"));
 }
 
-/* A status does not tell the terms of a log's entries. While the voters change, it lists the old and the new ones alike. */
+/* A status does not tell the terms of a log's entries, so only the committed ones are known to be this node's.
+ * While the voters change, it lists the old and the new ones alike. */
 static struct repair_facts read_repair_facts(const struct survey *o, const json_t *said, bool *has_successor)
 {
 	const json_t *judge = find_listed(said, strtoull(text_in(said, "incarnation"), NULL, 16)), *m;
@@ -219,7 +220,7 @@ static struct repair_facts read_repair_facts(const struct survey *o, const json_
 		.is_trusted_voter = is_text(judge, "role", "voter") && !is_text(said, "role", "unformed") &&
 				    json_is_null(json_object_get(said, "quarantined")),
 		.reaches_log =
-		    (uint64_t)json_integer_value(json_object_get(said, "last")) >= o->q->log_base.index,
+		    (uint64_t)json_integer_value(json_object_get(said, "commit")) >= o->q->log_base.index,
 	};
 	size_t n;
 

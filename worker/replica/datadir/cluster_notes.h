@@ -9,6 +9,8 @@
 enum err lost_writes_note_write(struct disk *d, uint64_t incarnation);
 /* ERR_OK if there is such a note, or ERR_NOT_FOUND. An incarnation of 0 stands for any. Other errors: those of checked_file_read(). */
 enum err lost_writes_note_read(struct disk *d, uint64_t incarnation);
+/* For a recovery. Once the identity is damaged, nothing would tell that the note is outdated. A missing one is no error. */
+enum err lost_writes_note_remove(struct disk *d);
 
 /* This node has made `cluster` from the data of `parent`, by a restore, a promotion or a recovery. */
 enum err parent_note_write(struct disk *d, uint64_t cluster, uint64_t parent);

@@ -3,6 +3,7 @@
 import contextlib
 import socket
 import threading
+import time
 
 import pytest
 
@@ -16,17 +17,24 @@ UNAVAILABLE = 69
 
 
 @contextlib.contextmanager
-def proxy_at(address, answer, reads=True):
+def proxy_at(address, answer, reads=True, seconds=0):
     """It sends the answer and hangs up. With None it stays silent, as a stopped process does."""
     def serve():
-        with server.accept()[0] as connection:
+        with contextlib.suppress(OSError):
+            while True:
+                threading.Thread(target=hang_up, args=server.accept()[:1], daemon=True).start()
+
+    def hang_up(connection):
+        with connection, contextlib.suppress(OSError):
             while reads and connection.recv(65536) and answer is None:
                 pass
+            time.sleep(seconds)
             connection.sendall(answer or b"")
 
     with socket.create_server(("127.0.0.1", int(port_of(address)))) as server:
         threading.Thread(target=serve, daemon=True).start()
         yield
+        server.shutdown(socket.SHUT_RDWR)
 
 
 @pytest.mark.parametrize("has_tls", [False, True])
@@ -40,7 +48,8 @@ def test_a_recovery_behind_proxies(nodes, has_tls):
         with proxy_at(b.peer, answer):
             code, said = offline(a, "--recover-alone", "--yes")
         assert code == UNAVAILABLE and f"member n2 at {b.peer} lives" in said
-    with proxy_at(b.peer, b""), proxy_at(c.peer, b"", reads=False):
+    # A proxy tries a lost machine for longer than a node would take to answer.
+    with proxy_at(b.peer, b"", seconds=0 if has_tls else 7), proxy_at(c.peer, b"", reads=False):
         code, said = offline(a, "--recover-alone", "--yes")
     assert code == 0, said
     assert Ctl(nodes, a.start())("get k").out.strip() == "v"

@@ -76,3 +76,6 @@ def test_it_keeps_them_until_an_operator_acts(nodes):
     shutil.copy(a.data + ".identity", identity)
     assert offline(a, "--recover-alone", "--yes")[0] == 0
     assert Ctl(nodes, a.start())("get k").out.strip() == "new"
+    a.stop()
+    flip(identity)
+    assert a.launch().wait_exit() == DAMAGED and "acknowledged writes" not in a.log().rpartition("became leader")[2]

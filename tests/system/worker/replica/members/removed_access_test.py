@@ -26,6 +26,7 @@ def test_a_linked_certificate_gets_503(nodes):
     kit("remove 127.0.0.3 --yes")
     node.wait_log("this node was removed")
     assert get("shop", "shop/color").status_code == 503
+    assert "take it out of the clients' endpoints" in kit("doctor --read-only", 9).out
     node.stop()
     node.options["consul-listen"] = f"tls://127.0.0.3:{consul}"
     node.start()

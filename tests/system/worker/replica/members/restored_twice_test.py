@@ -28,6 +28,7 @@ def restore_on(nodes, count, mode):
             node.options["join"] = ",".join(n.http for n in members)
         code, said = offline(node, f"--{'holdfast-' * (mode == 'etcd')}restore={nodes.directory}/saved")
         assert code == 0, said
+        assert ("restore on this member only" in said) == (mode == "etcd")
     wait_ready([node.launch() for node in members[:count]])
     return ctl
 
