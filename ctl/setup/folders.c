@@ -115,6 +115,7 @@ static void refresh_folder(const struct kit *k, const struct holder *h, const ch
 		shared_copy(k, h, folder);
 	}
 	node_lists_update(k, h, folder);
+	templates_add_alerts(h, folder);
 	buf_free(&clients);
 	buf_free(&trusted);
 }

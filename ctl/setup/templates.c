@@ -47,7 +47,7 @@
 
 static const char prometheus_template[] =
 	"# Prometheus finds the four files beside its own configuration file, and must be able to read them.\n"
-	"rule_files: [alerts.yml]\n"
+	"rule_files: [\"alerts*.yml\"]\n"
 	"scrape_configs:\n"
 	"  - job_name: holdfast\n"
 	"    scrape_interval: 15s\n"
@@ -109,11 +109,15 @@ void templates_write(const struct kit *k, const struct holder *h, const char *fo
 		files_write(folder, KIT_NODE_CONF, buf_bytes(&text));
 		buf_clear(&text);
 	}
-	if (strcmp(h->name, KIT_PROMETHEUS) == 0) {
+	if (strcmp(h->name, KIT_PROMETHEUS) == 0)
 		files_write(folder, PROMETHEUS_CONF, bytes_text(prometheus_template));
-		files_write(folder, "alerts.yml", bytes_of(alerts, sizeof(alerts)));
-	}
 	buf_printf(&text, CLIENT_TEMPLATE, holder_pair(h)->certificate, holder_pair(h)->key);
 	files_write(folder, KIT_CLIENT_CONF, buf_bytes(&text));
 	buf_free(&text);
+}
+
+void templates_add_alerts(const struct holder *h, const char *folder)
+{
+	if (strcmp(h->name, KIT_PROMETHEUS) == 0 && !files_exist(folder, "alerts.yml"))
+		files_write(folder, "alerts.yml", bytes_of(alerts, sizeof(alerts)));
 }

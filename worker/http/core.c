@@ -2,6 +2,8 @@
 
 #include "common/report/log.h"
 
+#define CROWDED_IDLE_MS 60000
+
 /* The kernel may buffer whole answers for a client with up to this many connections. */
 #define BUFFERED_CONNECTIONS_MAX 8
 
@@ -254,6 +256,21 @@ bool core_spares_readers(const struct server_core *s)
 }
 
 /* After a close, the kernel would give up on the rest, or answer the client's next frame with a reset. */
+static bool is_near_limit(size_t used, size_t most)
+{
+	return most > 0 && used >= most - most / 4;
+}
+
+struct span core_idle_time(const struct connection *c)
+{
+	const struct server_options *o = &c->server->options;
+	const bool is_crowded =
+	    is_near_limit(c->server->accounts.totals[LIMIT_CONNECTIONS], o->connections_max) ||
+	    is_near_limit(c->account->sockets[false], o->address_connections_max);
+
+	return is_crowded && span_to_ms(o->idle) > CROWDED_IDLE_MS ? span_ms(CROWDED_IDLE_MS) : o->idle;
+}
+
 bool core_spares_idle(const struct server_core *s, const struct conn_io *io)
 {
 	return core_spares_readers(s) && conn_io_awaits_client(io, conn_io_taken(io)) &&

@@ -180,6 +180,8 @@ void core_give_large(struct server_core *s, struct exchange *x, const struct req
 struct pace_rule core_pace_rule(const struct server_core *s);
 /* May a client stay that takes its answer more slowly than that? */
 bool core_spares_readers(const struct server_core *s);
+/* Returns how long this connection may be idle. Near a limit on connections that is at most a minute, or leaked ones would fill it. */
+struct span core_idle_time(const struct connection *c);
 /* Must an idle connection stay open, because the kernel still has the end of an answer for such a client? */
 bool core_spares_idle(const struct server_core *s, const struct conn_io *io);
 

@@ -118,6 +118,7 @@ enum err kv_apply_command(struct kv *kv, uint64_t index, uint64_t time_ms, struc
 	struct run_entry entry = { .changes = changes, .index = index, .time_ms = time_ms };
 	struct kv_result excess = { .error = ERR_ALLOWANCE,
 		.revision = meta_next_revision(&kv->meta, false) };
+	const struct kv_tally tally = kv->tally;
 	size_t start = result->size;
 	enum err e;
 
@@ -132,6 +133,7 @@ enum err kv_apply_command(struct kv *kv, uint64_t index, uint64_t time_ms, struc
 		return e;
 	if ((excess.present = allowance_cost(changes)) > command.allowance) {
 		kv_changes_clear(changes);
+		kv->tally = tally;
 		result->size = start;
 		kv_result_put(result, &excess);
 	}

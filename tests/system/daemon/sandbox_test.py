@@ -30,7 +30,7 @@ os.execv(sys.argv[3], sys.argv[3:])
 SINCE_LINUX_4_18 = "clone3 close_range epoll_pwait2 faccessat2 futex_waitv openat2 pidfd_open pidfd_send_signal"
 PR_SET_PDEATHSIG, PR_SET_NAME = 1, 15
 ONLY_HELPING = [
-    *"sched_setaffinity sched_setscheduler setpriority sync_file_range madvise".split(),
+    *"sched_setaffinity sched_setscheduler sync_file_range madvise".split(),
     *(f"prctl:0={option}" for option in (PR_SET_PDEATHSIG, PR_SET_NAME)),
     *(f"setsockopt:1={socket.IPPROTO_TCP}:2={name}" for name in (socket.TCP_NODELAY, socket.TCP_KEEPIDLE, socket.TCP_KEEPCNT)),
     f"setsockopt:1={socket.SOL_SOCKET}:2={socket.SO_KEEPALIVE}",

@@ -23,7 +23,8 @@ void conn_become_idle(struct conn *c)
 	core_count_endless(c->server, &c->charge, false);
 	buf_free(&c->exchange.head);
 	c->search = (struct head_search){ 0 };
-	conn_set_deadline(c, c->server->options.idle);
+	c->idle_since = loop_now(c->server->loop);
+	c->deadline = instant_add(c->idle_since, c->server->options.idle);
 }
 
 void conn_die(struct conn *c)

@@ -39,6 +39,7 @@ struct conn {
 	enum conn_phase phase;
 	/* During an endless answer: the next check whether the client is still there. */
 	struct instant deadline;
+	struct instant idle_since; /* in CONN_IDLE */
 	bool working; /* conn_work() is running, further up the stack */
 	bool closing; /* close the connection after this answer */
 	bool head_only;

@@ -173,6 +173,15 @@ static struct conn *conn_of_connection(struct connection *connection)
 	return (struct conn *)((char *)connection - offsetof(struct conn, connection));
 }
 
+static bool is_conn_overdue(struct conn *c)
+{
+	const struct instant now = loop_now(c->server->loop);
+
+	return instant_passed(c->deadline, now) ||
+	       (c->phase == CONN_IDLE &&
+		   instant_passed(instant_add(c->idle_since, core_idle_time(&c->connection)), now));
+}
+
 static void check_conn_timeouts(struct connection *connection)
 {
 	struct conn *c = conn_of_connection(connection);
@@ -189,7 +198,7 @@ static void check_conn_timeouts(struct connection *connection)
 		end_slow_conn(c, found);
 	else if (body_room_is_late(c->server, &c->body_room))
 		end_roomless_conn(c);
-	else if (instant_passed(c->deadline, loop_now(c->server->loop)))
+	else if (is_conn_overdue(c))
 		expire_conn(c);
 }
 

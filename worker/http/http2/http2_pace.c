@@ -124,7 +124,8 @@ static bool is_head_late(const struct http2 *c)
 static bool is_idle_too_long(const struct http2 *c)
 {
 	return TAILQ_EMPTY(&c->streams) && !(c->finite && conn_io_unsent(&c->io) > 0) &&
-	       has_lasted(c, c->active, c->server->options.idle) && !core_spares_idle(c->server, &c->io);
+	       has_lasted(c, c->active, core_idle_time(&c->connection)) &&
+	       !core_spares_idle(c->server, &c->io);
 }
 
 static void terminate_http2(struct http2 *c, nghttp2_error_code code)

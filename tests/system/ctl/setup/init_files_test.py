@@ -162,7 +162,12 @@ def test_a_mark_without_its_list_gets_a_warning(kit):
 
 def test_prometheus_gets_the_alerts(kit):
     (name,) = yaml.safe_load((kit.path / "prometheus/prometheus.yml").read_text())["rule_files"]
-    assert "HoldfastNoLeader" in (kit.path / "prometheus" / name).read_text()
+    (alerts,) = (kit.path / "prometheus").glob(name)
+    assert "HoldfastNoLeader" in alerts.read_text()
+    assert "*" in name, "Prometheus refuses a missing file, but not a pattern that matches none"
+    alerts.unlink()
+    kit("cert renew prod")
+    assert alerts.exists()
 
 
 def test_an_interrupted_switch_cannot_be_finished_but_goes_on(kit):
@@ -214,4 +219,4 @@ def test_a_standby_is_scraped_but_is_neither_member_nor_endpoint(kit):
         conf.write("[backup]\nfollow = /target\n")
     kit("cert renew prod 127.0.0.4")
     naming = {str(path.relative_to(kit.path)) for path, text in kit.files().items() if text and b"127.0.0.4" in text}
-    assert naming == {"127.0.0.4/holdfast.conf", "prometheus/prometheus.yml"}
+    assert naming == {"127.0.0.4/holdfast.conf", "127.0.0.4/client.conf", "prometheus/prometheus.yml"}

@@ -174,3 +174,9 @@ def test_puts_deletes_and_leases_are_counted_as_in_etcd(nodes, real):
     for name, count in (debugging | {"mvcc_total_put_size_in_bytes": 7, "mvcc_slow_watcher_total": 0}).items():
         wait_for_metric(node, f"etcd_debugging_{name}", count)
     assert (metric_of(node, "etcd_mvcc_put_total"), metric_of(node, "etcd_mvcc_delete_total")) == (3, 3)
+    # This write costs more than its first attempt is allowed.
+    user.must("kv/put", key=b64("large"), value=b64("x" * 1_000_000))
+    user.must("kv/put", key=b64("large"), ignore_value=True)
+    user.must("kv/deleterange", key=b64("large"))
+    wait_for_metric(node, "etcd_mvcc_delete_total", 4)
+    assert metric_of(node, "etcd_mvcc_put_total") == 5
