@@ -129,6 +129,28 @@ static bool posix_read_cached(struct disk_file *f, uint64_t offset, void *to, si
 	return n == (ssize_t)size;
 }
 
+/* Before Linux 6.1 the kernel does not say, and an encrypted file usually has no direct reads. */
+static bool ignores_direct_flag(int fd)
+{
+	struct statx st;
+
+	if (statx(fd, "", AT_EMPTY_PATH, STATX_DIOALIGN, &st) == -1)
+		return false;
+	if ((st.stx_mask & STATX_DIOALIGN) != 0)
+		return st.stx_dio_offset_align == 0;
+	return (st.stx_attributes & STATX_ATTR_ENCRYPTED) != 0;
+}
+
+void disk_prepare_direct_read(int fd, uint64_t offset, size_t size)
+{
+	/* The kernel drops only whole pages. */
+	const uint64_t page = (uint64_t)sysconf(_SC_PAGESIZE), first = offset / page * page;
+
+	if (size > 0 && ignores_direct_flag(fd))
+		posix_fadvise(
+		    fd, (off_t)first, (off_t)(roundup(offset + size, page) - first), POSIX_FADV_DONTNEED);
+}
+
 /* A filesystem without direct reads, such as tmpfs, has nothing behind its cache. Others accept O_DIRECT, and then want a larger
  * alignment. */
 static enum err posix_read_device(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got)
@@ -141,6 +163,7 @@ static enum err posix_read_device(struct disk_file *f, uint64_t offset, void *to
 	ssize_t n;
 	enum err e;
 
+	disk_prepare_direct_read(fd, offset, size);
 	fcntl(fd, F_SETFL, flags | O_DIRECT);
 	n = pread(fd, blocks, all, (off_t)(offset - before));
 	error = errno;

@@ -11,6 +11,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "common/os/disk.h"
 #include "common/os/disk_doubt.h"
 #include "common/report/log.h"
 #include "worker/kv/values/value_files.h"
@@ -38,6 +39,7 @@ static bool read_device_slice(const struct device_slice *d, int fd)
 	off_t offset = (off_t)d->first * PAGE_BYTES;
 	ssize_t got;
 
+	disk_prepare_direct_read(fd, (uint64_t)offset, size);
 	/* A filesystem without direct reads, such as tmpfs, has nothing behind its cache. */
 	fcntl(fd, F_SETFL, O_DIRECT);
 	got = pread(fd, d->pages, size, offset);

@@ -1,4 +1,5 @@
 /* links: @disk common/report/log.c tests/common/child.c tests/common/folder.c */
+#define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>
 #include <setjmp.h>
@@ -7,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cmocka.h>
@@ -335,6 +337,52 @@ static void a_bad_sector_is_not_the_end_of_the_file(void **state)
 	assert_int_equal(direct, ERR_DAMAGED);
 }
 
+static struct statx file_facts;
+static off_t dropped_from, dropped_size;
+
+/* These two replace the C library's. */
+int statx(int dirfd, const char *path, int flags, unsigned mask, struct statx *buf)
+{
+	(void)dirfd, (void)path, (void)flags, (void)mask;
+	*buf = file_facts;
+	return 0;
+}
+
+int posix_fadvise(int fd, off_t offset, off_t len, int advise)
+{
+	if (advise == POSIX_FADV_DONTNEED) {
+		dropped_from = offset;
+		dropped_size = len;
+	}
+	return syscall(SYS_fadvise64, fd, offset, len, advise) == 0 ? 0 : errno;
+}
+
+static void the_cache_is_dropped_only_where_it_would_answer_a_direct_read(void **state)
+{
+	static const struct {
+		unsigned mask, alignment, attributes;
+		bool drops;
+	} kernels[] = {
+		{ STATX_DIOALIGN, 512, 0, false },
+		{ STATX_DIOALIGN, 4096, STATX_ATTR_ENCRYPTED, false },
+		{ STATX_DIOALIGN, 0, 0, true },
+		{ 0, 0, STATX_ATTR_ENCRYPTED, true },
+		{ 0, 0, 0, false },
+	};
+	const off_t page = sysconf(_SC_PAGESIZE);
+
+	(void)state;
+	for (size_t i = 0; i < sizeof(kernels) / sizeof(kernels[0]); i++) {
+		file_facts = (struct statx){ .stx_mask = kernels[i].mask,
+			.stx_dio_offset_align = kernels[i].alignment,
+			.stx_attributes = kernels[i].attributes };
+		dropped_from = dropped_size = 0;
+		disk_prepare_direct_read(-1, (uint64_t)(2 * page - 1), 2);
+		assert_int_equal(dropped_from, kernels[i].drops ? page : 0);
+		assert_int_equal(dropped_size, kernels[i].drops ? 2 * page : 0);
+	}
+}
+
 /* Whether a page is cached is up to the kernel. */
 static void a_cached_read_gives_all_or_says_no(void **state)
 {
@@ -526,6 +574,7 @@ int main(void)
 		POSIX_TEST(a_read_is_short_only_at_the_end),
 		POSIX_TEST(a_read_of_the_device_takes_any_place_and_leaves_the_file_usable),
 		POSIX_TEST(a_bad_sector_is_not_the_end_of_the_file),
+		cmocka_unit_test(the_cache_is_dropped_only_where_it_would_answer_a_direct_read),
 		POSIX_TEST(a_cached_read_gives_all_or_says_no),
 		POSIX_TEST(a_rename_replaces),
 		POSIX_TEST(unlink_says_when_there_is_nothing),
