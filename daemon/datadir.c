@@ -295,8 +295,23 @@ static int read_pid(int fd)
 	return pread(fd, text, sizeof(text) - 1, 0) > 0 ? atoi(text) : 0;
 }
 
+static void refuse_locked_data(const char *path)
+{
+	int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+
+	if (fd == -1)
+		return;
+	if (disk_is_locked(fd))
+		fatalx(EX_CANTCREAT,
+		    "the data directory %s is encrypted and locked; nothing in it was touched; "
+		    "unlock it first (fscrypt unlock)",
+		    path);
+	close(fd);
+}
+
 static void refuse_foreign_data(const char *path, const struct user *u)
 {
+	refuse_locked_data(path);
 	/* With an identity it is certainly a node's directory. */
 	if (!conf_input_has_identity(path))
 		refuse_foreign(path, "data", is_own_data, NULL, u);

@@ -69,7 +69,9 @@ struct disk_file {
 	atomic_uint sharers; /* disk_share(); 0 at first */
 };
 
-/* Opens the directory `root`. NULL (logged) if that is no directory. Free it with disk_posix_free(), which accepts
+/* Is this open directory encrypted with fscrypt, and its key absent? Its names are scrambled then, so it seems to hold no data. */
+bool disk_is_locked(int directory);
+/* Opens the directory `root`. NULL (logged) if that is no directory, or is locked. Free it with disk_posix_free(), which accepts
  * NULL. */
 struct disk *disk_posix_new(const char *root);
 /* The same, but what root creates there will belong to the owner of `root`. */

@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <linux/fiemap.h>
 #include <linux/fs.h>
+#include <linux/fscrypt.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -399,12 +400,31 @@ static const struct disk_ops posix_ops = {
 	.write_out = posix_write_out,
 };
 
+/* The key of a policy of version 1 may be in a process's keyring, where the filesystem does not look for it. */
+bool disk_is_locked(int directory)
+{
+	struct fscrypt_get_policy_ex_arg p = { .policy_size = sizeof(p.policy) };
+	struct fscrypt_get_key_status_arg key = { .key_spec.type = FSCRYPT_KEY_SPEC_TYPE_IDENTIFIER };
+
+	if (ioctl(directory, FS_IOC_GET_ENCRYPTION_POLICY_EX, &p) == -1 ||
+	    p.policy.version != FSCRYPT_POLICY_V2)
+		return false;
+	memcpy(key.key_spec.u.identifier, p.policy.v2.master_key_identifier, FSCRYPT_KEY_IDENTIFIER_SIZE);
+	return ioctl(directory, FS_IOC_GET_ENCRYPTION_KEY_STATUS, &key) == 0 &&
+	       key.status != FSCRYPT_KEY_STATUS_PRESENT;
+}
+
 struct disk *disk_posix_new(const char *root)
 {
 	struct posix_disk *d = xcalloc(1, sizeof(*d));
 
 	d->disk.ops = &posix_ops;
 	d->root = open(root, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+	if (d->root != -1 && disk_is_locked(d->root)) {
+		close(d->root);
+		d->root = -1;
+		errno = ENOKEY;
+	}
 	if (d->root == -1) {
 		log_error("cannot open the data directory %s", root);
 		free(d);
