@@ -28,7 +28,7 @@ TEST_PACKAGES = libarchive-dev libcmocka-dev zsh fish nftables python3 python3-p
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) $(PATRONI_PACKAGES) git lintian
 # For real filesystems, and gVisor.
-SYSTEMS_PACKAGES = $(TEST_PACKAGES) libfuse3-dev mount xfsprogs btrfs-progs runsc
+SYSTEMS_PACKAGES = $(TEST_PACKAGES) libfuse3-dev mount xfsprogs btrfs-progs fscrypt runsc
 # The oldest releases need libinih.
 PROMISES_PACKAGES = $(TEST_PACKAGES) git libinih-dev
 TIDY_PACKAGES = python3 clang-format

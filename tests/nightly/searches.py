@@ -4,7 +4,8 @@ import dataclasses
 import typing
 
 # xfs-64k is left out, because it needs Linux 6.12.
-FILESYSTEMS = "ext4", "ext4-default", "ext4-writeback", "ext4-journal", "overlay", "xfs", "btrfs", "btrfs-nocow", "btrfs-zstd"
+FILESYSTEMS = ("ext4", "ext4-default", "ext4-writeback", "ext4-journal", "ext4-fscrypt", "overlay", "xfs",
+               "btrfs", "btrfs-nocow", "btrfs-zstd")
 # The simulator gives small seeds fixed roles (tests/sim/plan.h). A million universes lie between the first seeds of two runs.
 UNIVERSES_APART, FRESH_UNIVERSES, FRESH_DISASTERS = 1 << 20, 1 << 53, 1 << 60
 

@@ -19,6 +19,7 @@ FILESYSTEMS = {  # name: type, mkfs, mount options
     "ext4-journal": ("ext4", EXT4, EXT4_OPTIONS + ",data=journal"),
     "ext4-fastcommit": ("ext4", EXT4 + " -O fast_commit", EXT4_OPTIONS),
     "ext4-nojournal": ("ext4", EXT4 + " -O ^has_journal", EXT4_OPTIONS),  # e2fsck runs after each cut
+    "ext4-fscrypt": ("ext4", EXT4 + " -O encrypt", EXT4_OPTIONS),  # docs/operate/ENCRYPTION.md has the steps
     "overlay": ("ext4", EXT4, EXT4_OPTIONS),  # as a container without a volume has it
     "xfs": ("xfs", "mkfs.xfs -qf", "nouuid"),
     "xfs-64k": ("xfs", "mkfs.xfs -qf -b size=65536", "nouuid"),  # needs Linux 6.12
@@ -28,7 +29,7 @@ FILESYSTEMS = {  # name: type, mkfs, mount options
 }
 DISK_PROGRAM = os.path.join(ROOT, "build/tests/power/real/volatile_disk")
 UUID_MARK = b"<own-fs>"  # that program tears no block that has it
-CLONE_NEWNS, MS_REC_PRIVATE, MNT_DETACH, BLKFLSBUF, SYNC_FILE_RANGE_WRITE = 0x20000, 0x44000, 2, 0x1261, 2
+CLONE_NEWNS, MS_BIND, MS_REC_PRIVATE, MNT_DETACH, BLKFLSBUF, SYNC_FILE_RANGE_WRITE = 0x20000, 0x1000, 0x44000, 2, 0x1261, 2
 
 libc = ctypes.CDLL(None, use_errno=True)
 
@@ -88,8 +89,8 @@ class Filesystem:
         print(word, first, second, third, file=self.process.stdin, flush=True)
         return self.answers.get(timeout=PATIENCE)
 
-    def mount_one(self, source, kind, options):
-        must(libc.mount(source.encode(), self.root.encode(), kind.encode(), 0, options.encode()), "mount")
+    def mount_one(self, source, kind, options, flags=0):
+        must(libc.mount(source.encode(), self.root.encode(), kind.encode(), flags, options.encode()), "mount")
         self.mounts += 1
 
     def mount(self):
@@ -100,6 +101,25 @@ class Filesystem:
             for path in layers.values():
                 os.makedirs(path, exist_ok=True)
             self.mount_one("overlay", "overlay", ",".join(map("=".join, layers.items())))
+        if self.name == "ext4-fscrypt":
+            self.mount_one(self.unlock(), "none", "", MS_BIND)
+
+    def fscrypt(self, *words):
+        places = {"FSCRYPT_CONF": self.file + ".conf", "FSCRYPT_ROOT_MNT": self.root}
+        subprocess.run(["fscrypt", *words, "--quiet"], env=os.environ | places, stdin=subprocess.DEVNULL, check=True, timeout=PATIENCE)
+
+    def unlock(self):
+        """Returns the encrypted directory, which the first call makes. The kernel forgets its key at each unmount."""
+        path, key = self.root + "/encrypted", self.file + ".key"
+        if not os.path.exists(key):
+            with open(key, "wb") as f:
+                f.write(os.urandom(32))
+            os.mkdir(path)
+            self.fscrypt("setup", "--time=1ms")
+            self.fscrypt("encrypt", path, "--source=raw_key", "--name=holdfast", f"--key={key}", "--skip-unlock")
+            self.sync()
+        self.fscrypt("unlock", path, f"--key={key}")
+        return path
 
     def unmount(self):
         while self.mounts:
