@@ -89,8 +89,8 @@ enum err disk_read(struct disk_file *f, uint64_t offset, void *to, size_t size, 
 bool disk_read_cached(struct disk_file *f, uint64_t offset, void *to, size_t size);
 /* Like disk_read(), but from the device. The cache stays as it is, if the filesystem has direct reads. */
 enum err disk_read_device(struct disk_file *f, uint64_t offset, void *to, size_t size, size_t *got);
-/* Call it before a read with O_DIRECT. ext4 silently serves such a read from the cache with data=journal, and with fscrypt before
- * Linux 7.3. There, this drops the clean pages of that range. */
+/* Call it before a read with O_DIRECT. ext4 silently serves such a read from the cache with data=journal, and on many kernels with
+ * fscrypt. There, this drops the clean pages of that range. */
 void disk_prepare_direct_read(int fd, uint64_t offset, size_t size);
 /* Lets the device begin to read these bytes into the cache. Does not wait. */
 void disk_announce(struct disk_file *f, uint64_t offset, size_t size);
