@@ -264,20 +264,19 @@ static void warn_of_profile(struct s3_profile *p, const char *subject, const cha
 static void choose_profile(struct profile_reader *r)
 {
 	struct bytes only = { 0 };
-	bool has_several = false;
 
 	for (struct profile_line l = { .next = r->text }; take_profile_line(&l);) {
 		r->refers_to_services |= text_is(l.name, "services") && l.value.size > 0;
 		r->has_any_services |= l.kind == SECTION_SERVICES;
 		if (l.kind != SECTION_PROFILE)
 			continue;
-		has_several |= only.size > 0 && !bytes_equal(only, l.section);
+		r->profile->has_others |= only.size > 0 && !bytes_equal(only, l.section);
 		only = l.section;
 	}
 	r->wanted = read_aws_variable("AWS_PROFILE");
 	r->has_profile = only.size == 0;
 	if (!(r->is_named = r->wanted.size > 0))
-		r->wanted = has_several ? bytes_text("default") : only;
+		r->wanted = r->profile->has_others ? bytes_text("default") : only;
 }
 
 static bool is_in_wanted_profile(const struct profile_reader *r, const struct profile_line *l)

@@ -13,6 +13,8 @@ struct s3_profile {
 #undef SETTING
 	/* A sentence about a setting that has no effect; or NULL. */
 	char *warning;
+	/* Has the file other profiles too? */
+	bool has_others;
 };
 
 /*

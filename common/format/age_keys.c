@@ -175,3 +175,11 @@ bool age_parse_recipients_file(struct bytes file, struct age_keys *out, struct b
 {
 	return parse_age_file(file, RECIPIENT_PREFIX, out, why);
 }
+
+bool age_keys_contain(const struct age_keys *all, const uint8_t *key)
+{
+	for (size_t i = 0; i < all->count; i++)
+		if (memcmp(all->keys[i], key, AGE_KEY_BYTES) == 0)
+			return true;
+	return false;
+}

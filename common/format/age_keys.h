@@ -22,6 +22,8 @@ bool age_parse_identities(struct bytes file, struct age_keys *out, struct buf *w
 /* The same for a file of public keys, as age -R reads it. */
 bool age_parse_recipients_file(struct bytes file, struct age_keys *out, struct buf *why);
 
+bool age_keys_contain(const struct age_keys *all, const uint8_t *key);
+
 /* These append one key as age-keygen writes it. */
 void age_put_recipient(struct buf *to, const uint8_t *key);
 void age_put_identity(struct buf *to, const uint8_t *key);

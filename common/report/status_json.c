@@ -155,10 +155,12 @@ static const char *backup_record_name(enum backup_record record)
 		return "never";
 	case BACKUP_DISMISSED:
 		return "dismissed";
-	case BACKUP_EXPECTED:
+	case BACKUP_SCHEDULED:
+		return "scheduled";
+	case BACKUP_CONTINUOUS:
 		break;
 	}
-	return "expected";
+	return "continuous";
 }
 
 json_t *status_json(const struct status_node *n, uint64_t revision)

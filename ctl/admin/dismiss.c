@@ -16,12 +16,11 @@ static void refuse_configured_backup(void)
 	census_fetch(&census, "/metrics", metrics);
 	for (size_t i = 0; i < census.count; i++)
 		if (!site_is_foreign(&census, &census.sites[i]) &&
-		    backup_is_configured(trip_text(metrics[i])))
+		    backup_is_configured(trip_text(metrics[i]), doc_text(census.view, "backup")))
 			buf_printf(&names, "%s%s", names.size > 0 ? ", " : "", census.sites[i].name);
 	if (names.size > 0)
 		quit(EXIT_CONDITION,
-		    "a backup is still configured on %s; first remove [backup] target and directory there, "
-		    "and reload",
+		    "a backup is still configured on %s; first remove its [backup] options there, and reload",
 		    buf_text(&names));
 	census_forget(&census, metrics);
 	census_free(&census);
@@ -33,5 +32,5 @@ int dismiss_backup(void)
 
 	refuse_configured_backup();
 	return doc_report(failover_ask_recent(&q, "remember its backup"),
-	    "the cluster expects no backup, until a member makes one again");
+	    "the cluster expects no backup, except those that a member makes from now on");
 }

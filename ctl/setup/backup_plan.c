@@ -47,11 +47,18 @@ static void read_planned_credentials(const char *path)
 
 	input_read(path, CREDENTIALS_BYTES_MOST, &credentials);
 	s3_profile_unset_variables();
+	if (getenv("AWS_PROFILE") != NULL)
+		remark("warning: the nodes do not have your AWS_PROFILE, so they use the file's [default], "
+		       "or its only profile");
 	unsetenv("AWS_PROFILE");
 	if ((p = s3_profile_read(buf_bytes(&credentials), &why)) == NULL)
 		quit(EXIT_USAGE, "--credentials: %s: %s", path, buf_text(&why));
 	if (p->warning != NULL)
 		remark("--credentials: %s", p->warning);
+	if (p->has_others)
+		remark("warning: %s has several profiles, and every node gets the keys of all; better name a "
+		       "file with only one",
+		    path);
 	s3_profile_free(p);
 }
 
@@ -73,15 +80,12 @@ void backup_plan_read(void)
 static void add_planned_recipients(struct age_keys *all, const struct age_keys *more)
 {
 	for (size_t i = 0; i < more->count; i++) {
-		size_t at = 0;
-
-		while (at < all->count && memcmp(all->keys[at], more->keys[i], AGE_KEY_BYTES) != 0)
-			at++;
-		if (at == AGE_KEYS_MAX)
+		if (age_keys_contain(all, more->keys[i]))
+			continue;
+		if (all->count == AGE_KEYS_MAX)
 			quit(EXIT_FAILED, "the backup would have more than %d recipients; remove some",
 			    AGE_KEYS_MAX);
-		memcpy(all->keys[at], more->keys[i], AGE_KEY_BYTES);
-		all->count += at == all->count;
+		memcpy(all->keys[all->count++], more->keys[i], AGE_KEY_BYTES);
 	}
 }
 
@@ -142,6 +146,19 @@ static void remark_on_former_target(const struct conf *c, const char *path)
 		    c->backup_target);
 }
 
+/* `follow` may have the name of a generation at its end. */
+static bool follows_planned_target(const char *follow)
+{
+	const char *target = option_text(OPT_BACKUP);
+	size_t size = strlen(target);
+
+	while (size > 0 && target[size - 1] == '/')
+		size--;
+	if (strncmp(follow, target, size) != 0 || (follow[size] != '\0' && follow[size] != '/'))
+		return false;
+	return follow[size + strspn(follow + size, "/")] == '\0' || target_url_names_history(follow);
+}
+
 /* Its recipients are among the shared ones now. A standby may have credentials that can only read. */
 static void drop_own_backup_options(const struct holder *h, const char *folder)
 {
@@ -149,8 +166,7 @@ static void drop_own_backup_options(const struct holder *h, const char *folder)
 	struct conf *own = conf_text_parse(&n.own);
 
 	remark_on_former_target(own, n.own.path.text);
-	if (h->is_standby &&
-	    !bytes_begins(bytes_text(own->backup_follow), bytes_text(option_text(OPT_BACKUP))))
+	if (h->is_standby && !follows_planned_target(own->backup_follow))
 		remark("warning: the standby %s follows another target; change [backup] follow in %s",
 		    h->name, n.own.path.text);
 	conf_text_set(&n.own, "backup", "target", NULL);

@@ -211,8 +211,7 @@ static void print_node_steps(const struct kit *k, const struct holder *node)
 	const struct path folder = path_quote(path_join(k->dir, node->name).text);
 
 	if (node->is_standby) {
-		printf("Wrote %s. It has the key of the backup, which the node follows when it starts:\n",
-		    folder.text);
+		printf("Wrote %s. The node follows the backup when it starts:\n", folder.text);
 		folders_print_installation(k, node);
 		puts("prometheus.yml now lists the standby too.");
 		return;

@@ -10,6 +10,7 @@
 
 #include "common/conf/conf_input.h"
 #include "common/conf/conf_type.h"
+#include "common/format/age_keys.h"
 #include "ctl/cli/options.h"
 #include "ctl/cli/settings.h"
 #include "ctl/command.h"
@@ -136,6 +137,31 @@ static void warn_of_overridden_backup(const struct conf *folder, const struct co
 			remark("warning: %s overrides the folder's [backup] %s; move what you need of it to "
 			       "DIR/" KIT_SHARED "/" KIT_SHARED_CONF ", and remove that line",
 			    conf_origin(now, o), o->name);
+}
+
+/* Options in holdfast.conf lose to the folder, and whoever has only the former key would learn that at a restore. */
+static void warn_of_changed_backup(const struct conf *before, const struct conf *after)
+{
+	struct age_keys former, keys;
+	struct buf text = { 0 };
+
+	if (before->backup_target[0] == '\0' || after->backup_target[0] == '\0')
+		return;
+	if (strcmp(before->backup_target, after->backup_target) != 0)
+		remark("warning: the [backup] target was %s, and is now %s", before->backup_target,
+		    after->backup_target);
+	if (age_parse_recipients(before->backup_recipients, &former, &text) &&
+	    age_parse_recipients(after->backup_recipients, &keys, &text))
+		for (size_t i = 0; i < former.count; i++) {
+			if (age_keys_contain(&keys, former.keys[i]))
+				continue;
+			buf_clear(&text);
+			age_put_recipient(&text, former.keys[i]);
+			remark("warning: %s is no longer among the [backup] recipients, so its key opens "
+			       "only older files",
+			    buf_text(&text));
+		}
+	buf_free(&text);
 }
 
 static void refuse_abandoned_data(const struct installation *in)
@@ -350,9 +376,12 @@ static const char *activate_installation(const struct installation *in)
 {
 	struct conf *now = files_read_conf(SETTINGS_FOLDER);
 	bool needs_restart = differs_beyond_reload(in->present, now);
+	/* A standby has data, but is never ready. */
+	const bool is_member = now->backup_follow[0] == '\0';
 
 	warn_of_dropped_options(in->present, now);
 	warn_of_overridden_backup(in->wanted, now);
+	warn_of_changed_backup(in->present, now);
 	needs_restart |= service_allow_writes(in->wanted->backup_target);
 	needs_restart |= service_allow_writes(in->wanted->backup_directory);
 	conf_free(now);
@@ -363,7 +392,7 @@ static const char *activate_installation(const struct installation *in)
 	if (!needs_restart) {
 		service_reload();
 		/* No failure: after certificates have expired, no node is ready until most have new ones. */
-		if (old_data_exists(in->data) &&
+		if (is_member && old_data_exists(in->data) &&
 		    !service_is_ready(INSTALLED "/" KIT_CLIENT_CONF, in->wanted->http_advertise))
 			remark("warning: the node is not ready; restart no other node until it is");
 		return "reloaded";
@@ -371,7 +400,7 @@ static const char *activate_installation(const struct installation *in)
 	service_stop();
 	service_start();
 	/* The next machine must not restart before this member is back. */
-	if (old_data_exists(in->data))
+	if (is_member && old_data_exists(in->data))
 		service_wait_ready(INSTALLED "/" KIT_CLIENT_CONF, in->wanted->http_advertise);
 	return "restarted";
 }

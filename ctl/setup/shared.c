@@ -2,6 +2,7 @@
 
 #include <unistd.h>
 
+#include "common/format/age_keys.h"
 #include "ctl/io/output.h"
 #include "ctl/setup/node_conf.h"
 
@@ -134,6 +135,50 @@ static void put_shared_options(struct conf_text *options, struct buf *block)
 	}
 }
 
+static struct age_keys read_secret_keys(const char *folder)
+{
+	struct age_keys keys = { 0 };
+	struct buf why = { 0 };
+	struct buf file;
+
+	if (!files_exist(folder, KIT_BACKUP_KEY))
+		return keys;
+	file = files_read(folder, KIT_BACKUP_KEY);
+	if (!age_parse_identities(buf_bytes(&file), &keys, &why))
+		keys.count = 0;
+	buf_free(&file);
+	buf_free(&why);
+	return keys;
+}
+
+/* The operator may keep the kit's file elsewhere, and then the standby's folder has the only one at hand. */
+static void share_backup_key(struct sharing *s, const struct holder *node, struct conf_text *options)
+{
+	const struct age_keys of_kit = read_secret_keys(s->kit->dir);
+	const struct age_keys of_node = read_secret_keys(s->folder);
+	const struct path source = path_join(s->kit->dir, KIT_BACKUP_KEY);
+	bool has_more = false;
+
+	for (size_t i = 0; i < of_node.count; i++)
+		has_more |= !age_keys_contain(&of_kit, of_node.keys[i]);
+	if (has_more && node_conf_has_file(&s->present.block, KIT_BACKUP_KEY)) {
+		node_conf_put_file(&s->block, KIT_BACKUP_KEY);
+		if (s->writes)
+			remark("the standby %s keeps its " KIT_BACKUP_KEY
+			       ", because that has a key which %s lacks. To replace the copy, delete it",
+			    node->name, source.text);
+	} else if (files_exist(s->kit->dir, KIT_BACKUP_KEY)) {
+		share_file(s, s->kit->dir, KIT_BACKUP_KEY);
+	} else {
+		if (s->writes && strstr(buf_text(&options->text), "age1") != NULL)
+			remark("warning: the standby %s cannot read the backup, because %s is missing; put "
+			       "it back, and run: holdfastctl init DIR",
+			    node->name, source.text);
+		return;
+	}
+	conf_text_set(options, "backup", "identity_file", "$CONF_DIR/" KIT_BACKUP_KEY);
+}
+
 static void plan_shared_block(struct sharing *s, const struct holder *node)
 {
 	struct conf *own = node_conf_own_options(s->folder);
@@ -144,11 +189,8 @@ static void plan_shared_block(struct sharing *s, const struct holder *node)
 	/* With a target, a promotion by mistake would ship beside the living primary. */
 	if (node->is_standby)
 		conf_text_set(&options, "backup", "target", NULL);
-	if (node->is_standby && !conf_text_has(own, "backup", "identity_file") &&
-	    files_exist(s->kit->dir, KIT_BACKUP_KEY)) {
-		share_file(s, s->kit->dir, KIT_BACKUP_KEY);
-		conf_text_set(&options, "backup", "identity_file", "$CONF_DIR/" KIT_BACKUP_KEY);
-	}
+	if (node->is_standby && !conf_text_has(own, "backup", "identity_file"))
+		share_backup_key(s, node, &options);
 	put_shared_options(&options, &s->block);
 	buf_free(&options.text);
 	conf_free(own);

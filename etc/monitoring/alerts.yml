@@ -211,7 +211,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: The cluster {{ $labels.job }} had a backup, but no running member is configured to make one.
+          summary: The cluster {{ $labels.job }} had a backup, but no running member is configured to make it.
           description: Set the [backup] options again, or run holdfastctl backup --dismiss. See "The backup has ended" in man holdfast-cluster.
           runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#the-backup-has-ended
 

@@ -235,6 +235,9 @@ static void check_newest_base(struct universe *u)
 
 	heartbeat_read(&v, &beat);
 	inventory_bases(&v, &bases);
+	/* An empty base counts as lost, and the deltas since the one before it take its place. */
+	while (bases.count > 0 && bases.list[bases.count - 1].size == 0)
+		bases.count--;
 	for (const struct written_run *r = beat.sizes.runs;
 	     bases.count > 0 && r < beat.sizes.runs + beat.sizes.count; r++) {
 		const struct chain_file *newest = &bases.list[bases.count - 1];
@@ -260,7 +263,7 @@ void disaster_check_calm_reports(struct universe *u)
 			    "n%d does not show revision %" PRIu64 " as current after everything was healed",
 			    i + 1, revision);
 	}
-	if (model_last(&u->model)->access->backup_record != BACKUP_EXPECTED)
+	if (model_last(&u->model)->access->backup_record != BACKUP_CONTINUOUS)
 		universe_fail(u, "the state does not remember the backup after everything was healed");
 	check_newest_base(u);
 	if (json_array_size(found) > 0 && !has_shipped_two_timelines(&u->disaster.chronicle))

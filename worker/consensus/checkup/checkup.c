@@ -227,8 +227,8 @@ static void watch_for_ended_backup(struct checkup *c, const struct status_node *
 {
 	const struct conf *conf = c->worker->conf;
 
-	if (status->backup_record != BACKUP_EXPECTED || conf->backup_target[0] != '\0' ||
-	    conf->backup_directory[0] != '\0')
+	if (status->backup_record < BACKUP_SCHEDULED || conf->backup_target[0] != '\0' ||
+	    (status->backup_record == BACKUP_SCHEDULED && conf->backup_directory[0] != '\0'))
 		metric_set(c->worker->metrics->backup_missing, 0);
 	else
 		renew_findings(c);

@@ -52,7 +52,7 @@ bool access_change_is_valid(const struct kv_step *s, unsigned level)
 		return (s->limit | CLUSTER_SETTINGS_ALL) == CLUSTER_SETTINGS_ALL &&
 		       (s->number | s->limit) == s->limit;
 	if (s->kind == STEP_SET_BACKUP_RECORD)
-		return s->number == BACKUP_EXPECTED || s->number == BACKUP_DISMISSED;
+		return BACKUP_DISMISSED <= s->number && s->number <= BACKUP_CONTINUOUS;
 	if (s->kind != STEP_PUT_PRINCIPAL)
 		return s->number <= 1;
 	kv_principal_get(&r, &p);

@@ -343,8 +343,8 @@ uint64_t principals_settings(const struct principals *all)
 
 enum backup_record principals_backup_record(const struct principals *all)
 {
-	return all->backup_record <= BACKUP_DISMISSED ? (enum backup_record)all->backup_record
-						      : BACKUP_EXPECTED;
+	return all->backup_record < BACKUP_CONTINUOUS ? (enum backup_record)all->backup_record
+						      : BACKUP_CONTINUOUS;
 }
 
 size_t principals_count(const struct principals *all)

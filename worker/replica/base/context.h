@@ -3,6 +3,7 @@
 
 #include <stdatomic.h>
 
+#include "common/backup_record.h"
 #include "common/report/log_limit.h"
 #include "worker/replica/base/formation_state.h"
 #include "worker/replica/base/join_client.h"
@@ -173,7 +174,7 @@ struct replica {
 	struct quota_keeper *quota_keeper;
 	struct hash_secret *hash_secret;
 	struct backup_memory *backup_memory;
-	bool has_seen_backup; /* of any member, in this turn; snapshot/ sets it for backup_memory.h */
+	enum backup_record seen_backup; /* the highest of this turn; snapshot/ sets it for backup_memory.h */
 	struct throttle *throttle;
 	struct write_turns *write_turns;
 	struct room *room;

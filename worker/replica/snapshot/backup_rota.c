@@ -1,5 +1,7 @@
 #include "worker/replica/snapshot/backup_rota.h"
 
+#include <sys/param.h>
+
 /* A node that has heard of no backup waits this long at most, for each node before it. */
 #define FIRST_STEP_MS 60000
 
@@ -58,7 +60,7 @@ struct instant backup_rota_turn(struct replica *r, struct instant own_due, struc
 	}
 	place = backup_rota_place(r, r->identity.incarnation);
 	if (!instant_passed(own_due, r->now)) {
-		r->has_seen_backup = true;
+		r->seen_backup = MAX(r->seen_backup, BACKUP_SCHEDULED);
 		tell_those_behind(r, place, own_due);
 		return own_due;
 	}
@@ -74,5 +76,5 @@ void on_backed_up(struct replica *r, uint64_t from, const struct peer_backed_up 
 	if (!takes_part(r) || !is_known_member(r, from))
 		return;
 	r->backup_rota->covered_until = instant_add(r->now, span_ms(m->next_ms));
-	r->has_seen_backup = true;
+	r->seen_backup = MAX(r->seen_backup, BACKUP_SCHEDULED);
 }

@@ -79,7 +79,8 @@ static void note_shipped_point(struct replica *r, const struct peer_shipped *m)
 		s->point_at.ns = r->now.ns - span_ms((int64_t)MIN(m->age_ms, AGE_MS_MAX)).ns;
 	s->index = m->index;
 	s->revision = m->revision;
-	r->has_seen_backup |= m->index != 0 && !m->leaves;
+	if (m->index != 0 && !m->leaves)
+		r->seen_backup = BACKUP_CONTINUOUS;
 	if (m->target == s->target)
 		s->vouched = *m;
 }

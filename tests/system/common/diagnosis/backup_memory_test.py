@@ -27,13 +27,13 @@ def restart_with(ctl, node, **options):
 def test_a_backup_that_ends_is_a_problem_until_it_is_dismissed(nodes):
     target = Target(nodes)
     ctl, *cluster = ready(nodes, 3, **target.options)
-    wait_record(cluster, "expected")
+    wait_record(cluster, "continuous")
     assert "still configured on n1, n2, n3" in ctl("backup --dismiss", 4).err
     for node in cluster:
         assert not findings(ctl) & ABOUT_BACKUPS and not any(metric_of(n, "backup_missing") for n in cluster)
         restart_with(ctl, node)
     wait_until(lambda: all(metric_of(node, "backup_missing") == 1 for node in cluster), "the metric, without anybody asking")
-    assert "the cluster had a backup" in ctl("doctor", 9).out
+    assert "the cluster had a continuous backup" in ctl("doctor", 9).out
     assert "backup_ended" in {finding["code"] for finding in status(cluster[0])["findings"]}
 
     revision = status(cluster[0])["revision"]
@@ -42,7 +42,7 @@ def test_a_backup_that_ends_is_a_problem_until_it_is_dismissed(nodes):
     assert not findings(ctl) & ABOUT_BACKUPS and status(cluster[0])["revision"] == revision
 
     restart_with(ctl, cluster[0], **target.options)
-    wait_record(cluster, "expected")
+    wait_record(cluster, "continuous")
 
 
 def test_the_schedule_of_one_follower_counts_while_that_runs(nodes):
@@ -53,17 +53,33 @@ def test_the_schedule_of_one_follower_counts_while_that_runs(nodes):
     assert not findings(ctl) & ABOUT_BACKUPS
     follower = next(node for node in cluster if node is not leader_of(cluster))
     restart_with(ctl, follower, backup_directory=directory, backup_every="2s")
-    wait_record(cluster, "expected")
+    wait_record(cluster, "scheduled")
     assert not findings(ctl) & ABOUT_BACKUPS
     follower.stop()
     wait_until(lambda: "backup_ended" in findings(ctl))
+
+
+def test_a_schedule_does_not_hide_the_end_of_a_continuous_backup(nodes):
+    directory = pathlib.Path(nodes.directory, "scheduled")
+    directory.mkdir()
+    schedule = {"backup_directory": directory, "backup_every": "2s"}
+    ctl, node = ready(nodes, 1, **Target(nodes).options, **schedule)
+    ship(node, "a")
+    wait_record([node], "continuous")
+    restart_with(ctl, node, **schedule)
+    wait_until(lambda: metric_of(node, "backup_missing") == 1, "the metric")
+    assert "backup_ended" in findings(ctl)
+    ctl("backup --dismiss")
+    wait_record([node], "scheduled")
+    assert not findings(ctl) & ABOUT_BACKUPS
+    ctl("backup --dismiss", 4)
 
 
 @pytest.mark.parametrize("way", ["restore", "promotion"])
 def test_a_new_cluster_from_the_backup_expects_one_too(nodes, way):
     target = Target(nodes)
     _, node = ready(nodes, 1, **target.options, backup_heartbeat="1s")
-    wait_record([node], "expected")
+    wait_record([node], "continuous")
     point = ship(node, "a")
     heir = wait_followed(target.standby().start(), point) if way == "promotion" else None
     node.stop()

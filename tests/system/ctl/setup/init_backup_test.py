@@ -165,3 +165,27 @@ def test_a_standby_has_the_key_and_no_target_until_it_is_promoted(nodes, tmp_pat
     conf.write_text(re.sub(r"(?m)^follow = .*\n", "", conf.read_text()))
     kit("cert remove prod 127.0.0.1")
     assert options_of(kit, "127.0.0.2")["backup.target"] == str(tmp_path) and holders_of_secret_keys(kit) == {"backup.key"}
+
+
+def test_a_refresh_takes_no_key_from_a_standby(kit):
+    kit(f"init prod {BACKUP}")
+    kit("cert node prod 127.0.0.4 --standby")
+    key, copy = kit.path / "backup.key", kit.path / "127.0.0.4/backup.key"
+    away = key.rename(kit.path.with_name("safe.key"))
+    assert "keeps its backup.key" in kit("cert renew prod").err and copy.read_bytes() == away.read_bytes()
+    assert options_of(kit, "127.0.0.4")["backup.identity_file"].endswith("/backup.key")
+    assert "127.0.0.5 cannot read the backup" in kit("cert node prod 127.0.0.5 --standby").err
+    away.rename(key)
+    append(copy, make_identity(kit.path.with_name("more.key"))[0].read_text())
+    assert "keeps its backup.key" in kit("init prod").err and copy.read_text().count("AGE-SECRET") == 2
+    copy.unlink()
+    assert not kit("init prod").err and copy.read_bytes() == key.read_bytes() == (kit.path / "127.0.0.5/backup.key").read_bytes()
+    assert "follows another target" not in kit(f"init prod --backup {TARGET}/").err
+    assert "follows another target" in kit(f"init prod --backup {TARGET[:-1]}").err
+
+
+def test_credentials_with_other_profiles_get_a_warning(kit):
+    assert not kit(f"init prod {BACKUP}").err
+    private_file(kit.path.with_name("all"), f"[default]\n{KEYS}[admin]\n{KEYS}")
+    said = kit(f"init prod --backup {TARGET} --credentials all", AWS_PROFILE="admin").err
+    assert "all has several profiles" in said and "do not have your AWS_PROFILE" in said

@@ -230,11 +230,25 @@ def test_a_machine_that_overrides_the_shared_backup_is_named(shipping_host):
     assert "old.conf:2 overrides the folder's [backup] target" in shipping_host.install(FOLDER).err
 
 
+def test_a_folder_that_replaces_the_target_or_a_recipient_says_so(host):
+    (host.root / "etc/systemd/system").mkdir(parents=True)
+    for name in "old", "new":
+        (host.root / name).mkdir()
+    recipient = host("age-keygen 2>/dev/null | age-keygen -y").out.strip()
+    host.append("etc/holdfast/holdfast.conf", f"[backup]\ntarget = {host.root}/old\nrecipients = {recipient}\n")
+    host.install(FOLDER)
+    host.kit(f"init prod --backup {host.root}/new")
+    said = host.install(FOLDER).err
+    assert f"target was {host.root}/old" in said and f"{recipient} is no longer among" in said
+    assert "[backup]" not in host.install(FOLDER).err
+
+
 def test_the_key_of_a_standby_leaves_its_machine_with_follow(host):
     (host.root / "etc/systemd/system").mkdir(parents=True)
     host.kit(f"init prod --backup {host.root}")
     conf = host.root / FOLDER / "holdfast.conf"
     host.append(conf, "[backup]\nfollow = /nowhere\n")
     host(f"holdfastctl init prod; holdfastctl install {FOLDER}; grep -q AGE-SECRET-KEY /etc/holdfast/node/backup.key")
+    assert "not ready" not in host.install(FOLDER).err
     host(f"sed -i /^follow/d {conf}; systemctl stop holdfast; rm -rf {DATA}/*; holdfastctl init prod; holdfastctl install {FOLDER}")
     host("ls -d /etc/holdfast/node.before-*; ! grep -r AGE-SECRET-KEY /etc")

@@ -60,8 +60,8 @@ def test_an_idle_cluster_ships_nothing_and_its_point_does_not_age(nodes):
 def test_a_stop_and_a_purge_ship_the_last_writes_first(nodes):
     target = Target(nodes)
     ctl, node = ready(nodes, **target.options | {"backup_interval": "1m"})
-    wait_shipped(node)
-    ship(node, "a")
+    wait_shipped(node)  # the first delta has the backup's record, so all writes wait for the interval
+    put(node, "a")
     ctl(f"compact {put(node, 'a', 'new')}")
     assert "does not reach [backup] target" in ctl("purge").err
     revision = put(node, "b")
@@ -255,8 +255,7 @@ def test_a_node_without_recipients_ships_nothing_into_an_encrypted_history(nodes
 def test_the_last_survivor_ships_without_a_leader(nodes):
     target = Target(nodes)
     _, *cluster = ready(nodes, 3, **target.options | {"backup_interval": "1m"})
-    wait_shipped(*cluster)
-    put(cluster[0], "a"), wait_shipped(*cluster)
+    wait_shipped(*cluster)  # the first delta has the backup's record, so all writes wait for the interval
     survivor = (set(cluster) - {shipper_of(cluster), leader_of(cluster)}).pop()
     revision = put(survivor, "b")
     wait_until(lambda: status(survivor)["revision"] == revision)

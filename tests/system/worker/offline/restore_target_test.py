@@ -23,7 +23,7 @@ def now():
 
 
 def shipped(nodes, name="n1", **how):
-    """A target with a base at revision 2, and a delta for each of the revisions 3 to 5."""
+    """A target with a base at revision 1. Its last deltas have one of the revisions 2 to 5 each."""
     target = Target(nodes, **how)
     node = nodes.node(name, **target.options).start()
     points = [ship(node, n, os.urandom(100_000)) for n in range(4)]
@@ -34,7 +34,8 @@ def shipped(nodes, name="n1", **how):
 def test_each_revision_and_each_moment_can_be_restored_also_within_a_file(nodes):
     target = Target(nodes)
     _, node = ready(nodes, **target.options | {"backup_interval": "1m"})
-    api, history = Api(node), [(wait_shipped(node), now())]
+    # The base is at revision 1 too, but before the entry that records it.
+    api, history, recorded = Api(node), [], (wait_shipped(node), now())
     lease = api.grant("1h")
     for key in f"leased?lease={lease}", "a", "a", "b":
         put(node, key, os.urandom(300))
@@ -43,6 +44,7 @@ def test_each_revision_and_each_moment_can_be_restored_also_within_a_file(nodes)
     last = point_of(node)
     node.stop()
     assert len(target.files("delta")) <= 2 and target.point() == last
+    assert target.point("--until", 1)[0] == 1 and target.point("--until", recorded[1]) == recorded[0]
     for point, moment in history:
         assert target.point("--until", point[0]) == target.point("--until", moment) == point
     for beyond in last[0] + 1, now():
@@ -86,14 +88,14 @@ def flip(data, at):
 @pytest.mark.parametrize("encrypted", [False, True])
 def test_a_missing_cut_changed_or_foreign_file_is_named_with_the_last_good_point(nodes, encrypted):
     target, _, points = shipped(nodes, encrypted=encrypted)
-    ctl, (earlier, victim, _) = Ctl(nodes), target.files("delta")
-    whole, foreign = victim.read_bytes(), shipped(nodes, "other")[0].files("delta")[1].read_bytes()
+    ctl, (earlier, victim, _) = Ctl(nodes), target.files("delta")[-3:]
+    whole, foreign = victim.read_bytes(), shipped(nodes, "other")[0].files("delta")[-2].read_bytes()
     for content in None, b"", whole[:-1], whole[:70_000], flip(whole, 80_000), flip(whole, -2), whole + b"x", earlier.read_bytes(), foreign:
         victim.unlink() if content is None else victim.write_bytes(content)
         verified = ctl(f"backup --verify {target.url} {target.flags}", status=10)
         for said in target.restore(status=65)[1], target.restore("--until", 4, status=65)[1], verified.err:
             assert victim.name[:17] in said and "the last good point is revision 3 of" in said
-        assert " 2-3 " in verified.out
+        assert " 1-3 " in verified.out
     assert target.point("--until", 3) == points[1]
     victim.write_bytes(whole), victim.with_name("notes \x1b.txt").touch()
     assert "notes ?.txt: it is foreign" in ctl(f"backup --verify {target.url} {target.flags}", status=10).err

@@ -20,12 +20,12 @@ void backup_memory_init(struct replica *r)
 void backup_memory_turn(struct replica *r)
 {
 	const struct kv_step step = {
-		.kind = STEP_SET_BACKUP_RECORD, .flags = KV_EXTENDED, .number = BACKUP_EXPECTED
+		.kind = STEP_SET_BACKUP_RECORD, .flags = KV_EXTENDED, .number = r->seen_backup
 	};
 	struct backup_memory *m = r->backup_memory;
-	const bool is_news = r->has_seen_backup && principals_backup_record(r->principals) != BACKUP_EXPECTED;
+	const bool is_news = r->seen_backup > principals_backup_record(r->principals);
 
-	r->has_seen_backup = false;
+	r->seen_backup = BACKUP_NEVER;
 	if (!is_news || !instant_passed(m->propose_at, r->now) ||
 	    !own_entry_is_possible(r, m->proposed, FEATURE_LEVEL_BACKUP_RECORD))
 		return;

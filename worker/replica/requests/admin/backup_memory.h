@@ -3,7 +3,7 @@
 
 #include "worker/replica/base/context.h"
 
-/* The leader records in the state that a member makes backups, once r->has_seen_backup says so (docs/decisions/0110). */
+/* The leader records in the state that a member makes backups, once r->seen_backup says so (docs/decisions/0110). */
 void backup_memory_init(struct replica *r);
 
 /* Call it once a turn, before raft runs. */

@@ -286,6 +286,7 @@ def check_access(api):
         api("putRole", status, {"grants": [{"key": "k", "allow": ["read"]}, {"from": "a", "to": "c", "allow": ["write"]}]}, name="shop")
     assert api("putPrincipal", 200, {"roles": ["shop"], "password": "secret"}, name="app")["has_password"]
     assert api("revokeLogins", 200)["epoch"] > 0
+    assert api("dismissBackup", 200)["backup"] == "dismissed"
     assert api("changeSettings", 200, {"strict_rights": True}) == api("getSettings", 200)
     assert api("getSettings", 200) == {"strict_rights": True, "removal_ends_logins": False}
     assert api("listRoles", 200)["roles"] == [api("getRole", 200, name="shop")]

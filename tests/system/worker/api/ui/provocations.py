@@ -189,6 +189,30 @@ def refuse_a_reload(nodes):
     return ctl
 
 
+def remove_one(nodes):
+    ctl, *_, c = ready(nodes, 3)
+    ctl("remove n3 --yes")
+    c.wait_log("this node was removed")
+    return ctl
+
+
+def end_the_backup(nodes):
+    ctl, node = ready(nodes, 1, **Target(nodes).options)
+    wait_until(lambda: status(node)["backup"] in ("scheduled", "continuous"), "the backup's record")
+    node.stop()
+    del node.options["backup_target"]
+    node.start()
+    return ctl
+
+
+def protect_without_a_backup(nodes):
+    ctl, _ = ready(nodes, 1)
+    token = ctl.json("access set boss --admin")["token"]
+    ctl("access enable", HOLDFAST_TOKEN=token)
+    ctl.env["HOLDFAST_TOKEN"] = token
+    return ctl
+
+
 AUDIT = doctor.test_audit_log_and_backups_that_cannot_be_written
 PROVOCATIONS = {
     "CERTIFICATE_EXPIRED": doctor.test_expired_certificate,
@@ -207,6 +231,7 @@ PROVOCATIONS = {
     "WIPED": doctor.test_a_wiped_node_is_told_the_command_that_brings_it_back,
     "NAME_UNSET": take_over_a_name,
     "UNTRUSTED": functools.partial(etcd_operator_test.test_a_join_that_fails_for_a_certificate_says_so, who="n2", option="cluster-tls-ca"),
+    "REMOVED": remove_one,
     "NO_PLACE": doctor.test_a_cluster_that_is_not_formed,
     "PEER_UNREACHABLE": doctor.test_one_peer_unreachable,
     "PEER_REFUSED": cut_one_link,
@@ -219,6 +244,7 @@ PROVOCATIONS = {
     "DISK_SLOW": functools.partial(sicken, illness="slow 1500", writes=1),
     "DESCRIPTORS": doctor.test_descriptors_and_cpu,
     "NO_LEADER": freeze_two,
+    "BACKUP_ENDED": end_the_backup,
     "STANDBY": standby_test.test_it_follows_refuses_clients_and_becomes_a_cluster_once_the_primary_is_quiet,
     "BACKUP_DIFFERS": shipping_test.test_a_node_without_recipients_ships_nothing_into_an_encrypted_history,
     "BACKUP_SPLIT": split_the_target,
@@ -240,6 +266,7 @@ PROVOCATIONS = {
     "SCRUB_FAILED": scrub_test.test_the_scrub_after_a_start_finds_a_lost_write_and_the_node_is_repaired,
     "AUDIT_STUCK": functools.partial(AUDIT, required="no", code="audit_stuck", exit_status=0),
     "BACKUP_FAILS": functools.partial(AUDIT, required="no", code="audit_stuck", exit_status=0),
+    "NO_BACKUP": protect_without_a_backup,
     "ETCD_LEFTOVER": etcd_proof_test.test_removal_is_advised_when_all_members_are_proven_or_behind,
     "ETCD_UNPROVEN": etcd_proof_test.test_files_that_cannot_be_read_prove_nothing,
     "NO_TOKEN": doctor.test_a_node_without_a_token_could_not_repair_itself,

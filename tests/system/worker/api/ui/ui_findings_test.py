@@ -23,7 +23,7 @@ ROWS = [Row(*row) for row in re.findall(r'^FINDING\((\w+), "(\w+)", (\w+), (NODE
 # Doctor never has these. A test below has the first. The second takes an older build: tests/promises/interfaces/findings_test.py.
 OF_NODES_ALONE = {"WITHHELD_PROBLEM", "UNREPORTED"}
 # These cut their node off, so only that node knows the cause. Any other finding is looked for at another member, if there is one.
-ISOLATING = {"CERTIFICATE_EXPIRED", "STOPPED", "NODE_WARNING"}
+ISOLATING = {"CERTIFICATE_EXPIRED", "STOPPED", "REMOVED", "NODE_WARNING"}
 
 
 class Found(Exception):

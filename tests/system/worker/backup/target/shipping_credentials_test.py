@@ -250,7 +250,7 @@ def test_a_web_identity_of_the_variables_is_renewed_with_its_new_token(nodes, s3
     sts.seconds = 3600
     ship(node, "a"), node.stop()
     sts.faults += [(503, "<html/>"), (400, "<ErrorResponse><Error><Code>Throttling</Code></Error></ErrorResponse>")]
-    assert " 2-2 " in Ctl(nodes)(f"backup --list {URL}", **variables).out and WEB_TOKEN not in node.log()
+    assert " 1-2 " in Ctl(nodes)(f"backup --list {URL}", **variables).out and WEB_TOKEN not in node.log()
     assert "is empty" in Ctl(nodes)(f"backup --list {URL} --credentials {replace(path, '')}", status=2, **variables).err
 
 

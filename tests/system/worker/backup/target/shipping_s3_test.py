@@ -32,7 +32,7 @@ def test_requests_are_signed_and_lists_are_paged(nodes, s3, style, url):
     node = nodes.node(**target.options).start()
     points = [ship(node, n) for n in range(8)]
     assert target.point() == points[-1] and target.point("--until", 6) == points[4]
-    assert " 2-9 " in Ctl(nodes)(f"backup --verify '{url}' {target.flags}").out
+    assert " 1-9 " in Ctl(nodes)(f"backup --verify '{url}' {target.flags}").out
     assert {"path", "virtual"} & set(s3.counts) == {style} and all(f"s3://{BUCKET}/{key}".startswith(url + "/") for key in s3.objects)
 
 
@@ -118,7 +118,7 @@ def test_variables_stand_in_for_the_file(nodes, s3):
     variables = {"AWS_ACCESS_KEY_ID": KEY_ID, "AWS_SECRET_ACCESS_KEY": SECRET, "AWS_REGION": REGION, "AWS_ENDPOINT_URL_S3": s3.endpoint}
     node = nodes.node(backup_target=URL).start(**variables)
     ship(node, "a")
-    assert " 2-2 " in Ctl(nodes)(f"backup --list '{URL}'", **variables).out
+    assert " 1-2 " in Ctl(nodes)(f"backup --list '{URL}'", **variables).out
     assert [name for name, pid in node.workers().items() if has_in_memory(pid, SECRET)] == ["backup"]
 
 

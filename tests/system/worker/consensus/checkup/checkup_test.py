@@ -34,6 +34,7 @@ def protect(ctl):
     admin = ctl.env["HOLDFAST_TOKEN"] = ctl("access set root --admin").out.strip()
     ctl("access set nodes --admin --certificate-name 127.0.0.1")
     ctl("access settings strict_rights=yes")
+    ctl("backup --dismiss")
     ctl("access enable")
     return admin, ctl("access set app read:app/").out.strip()
 

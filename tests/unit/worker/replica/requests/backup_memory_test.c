@@ -74,7 +74,7 @@ static void a_backup_that_works_is_recorded_by_one_entry_without_a_revision(void
 	for (int i = 0; i < 3; i++) {
 		hear_shipper(OTHER, 2, false);
 		hear_shipper(OTHER, 2, false);
-		assert_int_equal(settled_record(), BACKUP_EXPECTED);
+		assert_int_equal(settled_record(), BACKUP_CONTINUOUS);
 	}
 	assert_int_equal(alone_view(a).last.index, last + 1);
 	assert_int_equal(a->replica->meta.revision, revision);
@@ -93,7 +93,12 @@ static void only_a_later_backup_undoes_a_dismissal(void **state)
 	hear_shipper(OTHER, 2, true);
 	assert_int_equal(settled_record(), BACKUP_DISMISSED);
 	hear_schedule(OTHER);
-	assert_int_equal(settled_record(), BACKUP_EXPECTED);
+	assert_int_equal(settled_record(), BACKUP_SCHEDULED);
+	hear_shipper(OTHER, 2, false);
+	hear_schedule(OTHER);
+	assert_int_equal(settled_record(), BACKUP_CONTINUOUS);
+	hear_schedule(OTHER);
+	assert_int_equal(settled_record(), BACKUP_CONTINUOUS);
 	alone_free(a);
 }
 
