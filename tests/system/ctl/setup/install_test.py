@@ -243,12 +243,22 @@ def test_a_folder_that_replaces_the_target_or_a_recipient_says_so(host):
     assert "[backup]" not in host.install(FOLDER).err
 
 
+def test_a_standby_is_updated_without_a_wait_for_readiness(shipping_host):
+    host, install = shipping_host, f"holdfastctl init prod; holdfastctl install {FOLDER}"
+    ship_and_lose(host, "a")
+    host.append(f"{FOLDER}/holdfast.conf", f"[backup]\nfollow = {host.root}/target\n")
+    host(install)
+    wait_until(lambda: "standby at revision 2" in host("holdfastctl doctor || true").out, "the standby's state")
+    assert "reloaded" in (said := host(install)).out and "not ready" not in said.err
+    host.append(f"{FOLDER}/holdfast.conf", "[log]\nsegment = 32MiB\n")
+    assert "restarted" in host(install).out
+
+
 def test_the_key_of_a_standby_leaves_its_machine_with_follow(host):
     (host.root / "etc/systemd/system").mkdir(parents=True)
     host.kit(f"init prod --backup {host.root}")
     conf = host.root / FOLDER / "holdfast.conf"
     host.append(conf, "[backup]\nfollow = /nowhere\n")
     host(f"holdfastctl init prod; holdfastctl install {FOLDER}; grep -q AGE-SECRET-KEY /etc/holdfast/node/backup.key")
-    assert "not ready" not in host.install(FOLDER).err
     host(f"sed -i /^follow/d {conf}; systemctl stop holdfast; rm -rf {DATA}/*; holdfastctl init prod; holdfastctl install {FOLDER}")
     host("ls -d /etc/holdfast/node.before-*; ! grep -r AGE-SECRET-KEY /etc")

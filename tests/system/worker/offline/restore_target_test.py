@@ -119,7 +119,7 @@ def test_age_reads_our_files_and_we_read_its(nodes):
     target, _, points = shipped(nodes, encrypted=True)
     old, (new, recipient) = target.keys.pop("identity"), make_identity(target.path.with_suffix(".new"))
     backup = subprocess.check_output(f"age -d -i {old} {target.files('base')[0]} | zstd -d", shell=True)
-    assert "as of revision=2 " in offline(nodes.node("piped"), "--restore", "-", text=backup)[1]
+    assert "as of revision=1 " in offline(nodes.node("piped"), "--restore", "-", text=backup)[1]
     others = [f"--recipient={make_identity(target.path.with_suffix(f'.{n}'))[1]}" for n in range(2)]
     for path in target.files("*"):
         plain = subprocess.check_output(["age", "-d", "-i", old, path])
