@@ -3,7 +3,9 @@ import sys
 
 import pytest
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "common"))
+TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+sys.path.insert(0, os.path.join(TESTS, "common"))
+sys.path += [os.path.join(TESTS, folder) for folder in ("compatibility", "bench")]  # for MinIO
 
 # pylint: disable=wrong-import-position
 from machine import Machine, Unable, make_root  # noqa: E402

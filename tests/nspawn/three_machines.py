@@ -25,7 +25,7 @@ CLONE_NEWNET = 0x40000000
 NETWORK, DOMAIN = "10.77.0", "example.com"
 RUNBOOKS = "docs/operate/RUNBOOKS.md"
 TOOLS = {
-    "ssh": """host=$2; shift 2
+    "ssh": """[ "$1" != -t ] || shift; host=$1; shift
         exec nsenter --all --target "$(cat "${0%/*}/$host.pid")" env -i PATH=/usr/local/bin:/usr/bin sh -c "cd /root; ${*#sudo }" """,
     "scp": """tar -c -C "${2%/*}" "${2##*/}" | ssh -t "${3%:}" tar -x""",
 }
