@@ -1,4 +1,5 @@
 """A restore, a promotion and a move between sites (docs/operate/BACKUP.md), with a bucket as the target.
+The nodes are set up manually; with_init.py has the steps for a cluster from holdfastctl init.
 
 The new cluster's nodes are a, b and c. Its data is right only if a restore from the target gives it too."""
 

@@ -22,6 +22,8 @@ class Step:
     on: str = ""  # the ids of the nodes, one letter each
     has_directory: bool = False
     wrong_nodes: str = ""  # where its last part is done by mistake, if not on the first node that is not among `on`
+    everywhere: str = ""  # all nodes, if it is meant for one and might be done on each
+    slips: tuple = ()  # (name, what is done in place of `act`)
 
 
 @dataclasses.dataclass(frozen=True)
@@ -32,6 +34,7 @@ class Procedure:
     sequel: tuple = ()  # steps that follow, and get their mistakes in another procedure
     nodes: str = "abc"  # one of which may be down
     mounts: str = ""  # those of which one may have another mount or target
+    needs_root: bool = False
 
 
 @dataclasses.dataclass(frozen=True)
@@ -64,6 +67,10 @@ def variants_of(step, following):
         yield "in the wrong directory", acts_of(step, True) + after
     if step.has_directory and len(step.on) > 1:
         yield f"in the wrong directory on {step.on[-1]}", (*own[:-1], (step, step.on[-1], True), *after)
+    if step.everywhere:
+        yield "on every machine", acts_of(dataclasses.replace(step, on=step.everywhere)) + after
+    for name, act in step.slips:
+        yield name, acts_of(dataclasses.replace(step, act=act)) + after
 
 
 def mistakes_of(procedure):
