@@ -14,7 +14,7 @@ import traceback
 import pytest
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path += [HERE, *(os.path.join(os.path.dirname(HERE), folder) for folder in ("common", "compatibility", "bench"))]
+sys.path += [HERE, *(os.path.join(os.path.dirname(HERE), folder) for folder in ("common", "compatibility", "bench", "mistakes"))]
 
 from builds import Build, built_tree  # noqa: E402 (it is found by the line above)
 from nodes import BUILD, ROOT, Nodes, new_directory, read_text  # noqa: E402
