@@ -526,7 +526,7 @@ valgrind: $(filter build/holdfast% build/tests/system/%,$(PROGRAMS_build)) | pac
 
 .PHONY: nspawn
 nspawn: all | packages-nspawn ## the service under a real systemd, in a container, and the nodes of docker/; takes root, and the network once
-	@tests/run nspawn:all && tests/run nspawn:init
+	@tests/run nspawn:all && tests/run nspawn:init && tests/run nspawn:disaster
 
 .PHONY: deb
 deb: ## builds the Debian packages in build/deb

@@ -206,6 +206,19 @@ static void require_shared_target(const struct kit *k)
 	free(target);
 }
 
+/* Otherwise the node would found an empty cluster, and ship that to the shared target. */
+static void require_member_to_join(const struct kit *k)
+{
+	for (const struct holder *h = k->holders; h < k->holders + k->count; h++)
+		if (h->is_node && !h->is_standby)
+			return;
+	if (files_exist(k->dir, KIT_SHARED))
+		quit(EXIT_FAILED,
+		    "%s has only standbys, which the new node cannot join. After a promotion, first remove "
+		    "[backup] follow from that node's " KIT_NODE_CONF " there",
+		    k->dir);
+}
+
 static void print_node_steps(const struct kit *k, const struct holder *node)
 {
 	const struct path folder = path_quote(path_join(k->dir, node->name).text);
@@ -244,6 +257,8 @@ int command_cert_node(const struct call *call)
 		    k.dir);
 	if (option_given(OPT_STANDBY))
 		require_shared_target(&k);
+	else
+		require_member_to_join(&k);
 	node = plan_node(&k, host);
 	folder_create(&k, node, false);
 	print_node_steps(&k, node);

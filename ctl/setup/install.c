@@ -118,10 +118,13 @@ static void refuse_other_directory(const struct installation *in)
 /* A folder from another run of init lacks what an operator has added to the old one, such as the target of the backup. */
 static void warn_of_dropped_options(const struct conf *before, const struct conf *after)
 {
+	const bool ends_standby = before->backup_follow[0] != '\0' && after->backup_follow[0] == '\0' &&
+				  after->backup_target[0] != '\0';
 	const struct conf_option *o;
 
 	for (size_t n = 0; (o = conf_difference(before, after, &n)) != NULL;)
-		if (conf_origin(before, o) != NULL && conf_origin(after, o) == NULL)
+		if (conf_origin(before, o) != NULL && conf_origin(after, o) == NULL &&
+		    !(ends_standby && is_option_among(o, " backup.follow backup.identity_file ")))
 			remark("warning: the previous folder set [%s] %s, and this one does not", o->section,
 			    o->name);
 }

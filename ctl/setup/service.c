@@ -15,8 +15,8 @@
 static bool run_shell_script(const char *script)
 {
 	output_flush(stdout);
-	return system(script) ==
-	       0; /* NOLINT(cert-env33-c): the commands are constants, or have quoted paths */
+	/* NOLINTNEXTLINE(cert-env33-c): the commands are constants, or have quoted paths */
+	return system(script) == 0;
 }
 
 /* Shows the command's output only if it fails. */

@@ -7,7 +7,8 @@ import re
 ROOT = pathlib.Path(__file__).parents[2]
 READ = re.compile(r'\b(?:doc_(?:text|number|is|has|at|bytes)|json_object_get)\(\s*(?=((?:[^,"()]|\([^()]*\))*),\s*"(\w*)")')
 # A function that reads a name which it gets from its callers.
-PASSES_ON = re.compile(r"(\w+)\([^;{}()]*\bconst char \*(\w+)[,)][^;{}]*\{(?:(?!\n\}).)*?\bdoc_(?:text|number|is|has|at|bytes)\([^;()]*,\s*\2[,)]", re.S)
+PASSES_ON = re.compile(r"(\w+)\([^;{}()]*\bconst char \*(\w+)[,)][^;{}]*\{(?:(?!\n\}).)*?"
+                       r"\bdoc_(?:text|number|is|has|at|bytes)\([^;()]*,\s*\2[,)]", re.S)
 # What a variable holds, by its name. The system tests compare these schemas with the answers of real nodes.
 SCHEMAS = {"NodeStatus": r"\b(status|view)$", "Member": r"\b(member|row|m)\b|_row\(", "Finding": r"^(finding|worst)$"}
 

@@ -256,7 +256,7 @@ bool core_spares_readers(const struct server_core *s)
 }
 
 /* After a close, the kernel would give up on the rest, or answer the client's next frame with a reset. */
-static bool is_near_limit(size_t used, size_t most)
+static bool is_near_connection_limit(size_t used, size_t most)
 {
 	return most > 0 && used >= most - most / 4;
 }
@@ -265,8 +265,8 @@ struct span core_idle_time(const struct connection *c)
 {
 	const struct server_options *o = &c->server->options;
 	const bool is_crowded =
-	    is_near_limit(c->server->accounts.totals[LIMIT_CONNECTIONS], o->connections_max) ||
-	    is_near_limit(c->account->sockets[false], o->address_connections_max);
+	    is_near_connection_limit(c->server->accounts.totals[LIMIT_CONNECTIONS], o->connections_max) ||
+	    is_near_connection_limit(c->account->sockets[false], o->address_connections_max);
 
 	return is_crowded && span_to_ms(o->idle) > CROWDED_IDLE_MS ? span_ms(CROWDED_IDLE_MS) : o->idle;
 }

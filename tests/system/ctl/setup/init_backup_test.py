@@ -124,7 +124,8 @@ def test_shared_options_and_files_reach_every_node_and_leave_again(kit):
     assert "keeps its own [http] dialects" in kit("cert renew prod").err
     append(kit.path / "127.0.0.1/holdfast.conf", "[window]\nage = 3h\n")
     kit("init prod")
-    assert [(o["window.age"], o["http.dialects"]) for o in (options_of(kit, host) for host in kit.hosts[:2])] == [("3h", "etcd"), ("2h", "etcd")]
+    options = [options_of(kit, host) for host in kit.hosts[:2]]
+    assert [(o["window.age"], o["http.dialects"]) for o in options] == [("3h", "etcd"), ("2h", "etcd")]
     assert (kit.path / "127.0.0.3/audit.crt").stat().st_mode & 0o777 == 0o600
     (shared / "audit.crt").unlink()
     (shared / "options.conf").write_text("")
@@ -189,3 +190,11 @@ def test_credentials_with_other_profiles_get_a_warning(kit):
     private_file(kit.path.with_name("all"), f"[default]\n{KEYS}[admin]\n{KEYS}")
     said = kit(f"init prod --backup {TARGET} --credentials all", AWS_PROFILE="admin").err
     assert "all has several profiles" in said and "do not have your AWS_PROFILE" in said
+
+
+def test_no_node_is_made_that_has_nobody_to_join(nodes):
+    kit = Kit(nodes, 1, f"--backup {nodes.directory}")
+    kit("cert node prod 127.0.0.2 --standby")
+    kit("cert remove prod 127.0.0.1")
+    before = kit.files()
+    assert "only standbys" in kit("cert node prod 127.0.0.3", 1).err and kit.files() == before

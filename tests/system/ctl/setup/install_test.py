@@ -213,7 +213,8 @@ def test_a_restore_needs_only_the_folder_and_the_key_and_leaves_no_copy_of_that(
     host("! grep -rs AGE-SECRET-KEY /etc /var/lib /run")
 
     ship_and_lose(host, "c")
-    ends = {name: int(last) for name, last in re.findall(r"; (\S+) has the revisions \d+ to (\d+)", host(f"holdfastctl install {restore}", 1).err)}
+    choice = host(f"holdfastctl install {restore}", 1).err
+    ends = {name: int(last) for name, last in re.findall(r"; (\S+) has the revisions \d+ to (\d+)", choice)}
     host.install(f"--from {host.root}/target/{max(ends, key=ends.get)} {restore}")
     assert len(ends) == 2 and host.keys() == ["a", "b", "c"]
 
@@ -260,5 +261,6 @@ def test_the_key_of_a_standby_leaves_its_machine_with_follow(host):
     conf = host.root / FOLDER / "holdfast.conf"
     host.append(conf, "[backup]\nfollow = /nowhere\n")
     host(f"holdfastctl init prod; holdfastctl install {FOLDER}; grep -q AGE-SECRET-KEY /etc/holdfast/node/backup.key")
-    host(f"sed -i /^follow/d {conf}; systemctl stop holdfast; rm -rf {DATA}/*; holdfastctl init prod; holdfastctl install {FOLDER}")
+    host(f"sed -i /^follow/d {conf}; systemctl stop holdfast; rm -rf {DATA}/*; holdfastctl init prod")
+    assert "previous folder" not in host(f"holdfastctl install {FOLDER}").err
     host("ls -d /etc/holdfast/node.before-*; ! grep -r AGE-SECRET-KEY /etc")

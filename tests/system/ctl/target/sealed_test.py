@@ -115,5 +115,6 @@ def test_scheduled_backups_are_encrypted_only_on_request(site):
     newest = max(directory.glob("*.age"))
     assert MARKER not in newest.read_bytes() and MARKER in site.age("-d", "-i", "one.key", newest)
     assert json.loads(site.ctl(f"--json backup --verify {newest} --identity one.key").out)["revision"] == 2
-    refusal = subprocess.run([SUPERVISOR, "-c", os.devnull, "-t", "--backup-encrypt-files=yes"], capture_output=True, text=True, cwd=site.path)
+    words = [SUPERVISOR, "-c", os.devnull, "-t", "--backup-encrypt-files=yes"]
+    refusal = subprocess.run(words, capture_output=True, text=True, cwd=site.path)
     assert refusal.returncode == 78 and "[backup] recipients" in refusal.stderr

@@ -48,7 +48,7 @@ static struct written_sizes pass_through_heartbeat(const struct written_sizes *s
 /* Shippers take turns, and each begins with the heartbeat of the last. Bases come between. */
 static void each_cut_delta_is_found_also_after_a_pruning(void **state)
 {
-	struct chain_file list[FILES];
+	struct chain_file *list = xcalloc(FILES, sizeof(*list));
 	struct written_sizes s = { 0 };
 
 	(void)state;
@@ -73,6 +73,7 @@ static void each_cut_delta_is_found_also_after_a_pruning(void **state)
 		assert_int_equal(total_lack(&s, list + 100, FILES - 100), i >= 100 ? 7 : 0);
 		list[i].size += 7;
 	}
+	free(list);
 }
 
 static void other_files_than_the_written_ones_are_not_judged(void **state)
