@@ -6,7 +6,7 @@ import subprocess
 
 import pytest
 
-from ctl import Ctl
+from ctl import Ctl, ready
 from nodes import wait_until
 from s3_mock import BUCKET, S3
 from shipping import Target, history_of, make_identity, ship, wait_shipped
@@ -54,6 +54,20 @@ def test_an_empty_history_is_never_recommended(nodes):
     assert re.search(rf"{full} has the revisions \d+ to {revision}, and ends at", said) and f"{empty} is empty" in said
     assert empty not in target.restore(history=full)[1]
     assert re.search(rf"the history {full}, which is older.*to {revision}; its writes are not restored", target.restore(history=empty)[1])
+
+
+def test_a_history_whose_writes_follow_its_heartbeat_is_not_called_empty(nodes):
+    target = Target(nodes)
+    _, node = ready(nodes, **target.options, backup_heartbeat="1s")
+    wait_shipped(node)
+    late = history_of(node)
+    heartbeat = wait_until(lambda: list(target.path.glob(f"{late}/heartbeat")), "a heartbeat")[0]
+    before_the_write = heartbeat.read_bytes()
+    ship(node, "a")
+    node.stop()
+    heartbeat.write_bytes(before_the_write)
+    ship_history(nodes, target, "other")
+    assert f"{late} has the revisions 1 to 2, " in target.restore(status=64)[1]
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="it takes root")
