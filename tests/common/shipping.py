@@ -91,13 +91,18 @@ def point_of(node):
     return indexed_point_of(node)[1]
 
 
+def awaits_record(now):
+    """That entry follows the first base, and changes the hash within a revision. Earlier feature levels have none."""
+    return now.get("backup", "continuous") != "continuous"
+
+
 def wait_shipped(*cluster):
     """Returns the present point, once the target has it."""
     leader, applied = leader_of(cluster), max(now["applied"] for now in map(status, cluster) if now)
     # A follower may apply a write, and answer it, before the leader does.
     wait_until(lambda: status(leader)["applied"] >= applied)
-    # That entry follows the first base, and changes the hash within a revision. Earlier versions have none.
-    records = wait_until(lambda: [record] if (record := status(leader).get("backup")) != "never" else None, "the backup's record")[0]
+    wait_until(lambda: not awaits_record(status(leader)), "the backup's record")
+    records = "backup" in status(leader)
     index, point = indexed_point_of(leader)
     wait_until(lambda: metric_of(leader, "backup_point_revision") == point[0], f"revision {point[0]} on the target")
     wait_until(lambda: not records or metric_of(leader, "backup_point_index") >= index, f"index {index} on the target")
@@ -107,9 +112,9 @@ def wait_shipped(*cluster):
 
 def ship(node, key, value="v"):
     """The record of the backup comes first, so that a restore to the revision of this write has the returned hash."""
-    if status(node).get("backup") == "never" or not status(node)["cluster"]:
+    if awaits_record(status(node)) or not status(node)["cluster"]:
         requests.delete(f"{node.url}/v1/kv/absent", headers=bearer(), timeout=PATIENCE)  # a lone node founds its cluster for a write
-        wait_until(lambda: (now := status(node))["applied"] > 1 and now.get("backup") != "never", "the backup's record")
+        wait_until(lambda: (now := status(node))["applied"] > 1 and not awaits_record(now), "the backup's record")
     put(node, key, value)
     return wait_shipped(node)
 
