@@ -168,7 +168,7 @@ def end_the_backup_and_bring_it_back(site):
     for machine in site.machines.values():
         machine.must("sed -i '/^# BEGIN SHARED/,/^# END SHARED/d' /etc/holdfast/node/holdfast.conf && systemctl reload holdfast")
     wait_until(lambda: backup_findings(site) == {"backup_ended"}, "doctor's finding", LONG)
-    assert "the cluster had a backup" in site.run("holdfastctl doctor", status=9)
+    assert "the cluster had a continuous backup" in site.run("holdfastctl doctor", status=9)
     wait_until(is_alerting, "the alert", LONG)
     site.run("holdfastctl put unprotected yes")
 
