@@ -272,6 +272,15 @@ static void check_content_verdict(struct universe *u, const struct held_history 
 			    index);
 }
 
+static struct playback playback_for_verdict(
+    struct universe *u, const struct held_history *h, struct verdict *verdict)
+{
+	return (struct playback){ .inventory = { .target = u->disaster.target, .history = h->history },
+		.on_remark = note_problem,
+		.arg = verdict,
+		.now_ms = disaster_true_ms(u, u->now) };
+}
+
 static void ignore_span(void *arg, const struct chain_span *span)
 {
 	(void)arg;
@@ -282,10 +291,7 @@ static void ignore_span(void *arg, const struct chain_span *span)
 static void check_history_by_list(struct universe *u, const struct held_history *h)
 {
 	struct verdict verdict = { .universe = u, .held = h };
-	struct playback p = { .inventory = { .target = u->disaster.target, .history = h->history },
-		.on_remark = note_problem,
-		.arg = &verdict,
-		.now_ms = disaster_true_ms(u, u->now) };
+	struct playback p = playback_for_verdict(u, h, &verdict);
 
 	verification_run(&(struct verification){ .playback = &p, .on_span = ignore_span });
 	if (strstr(buf_text(&verdict.problems), " was cut") != NULL && !h->has_bad_file)
@@ -298,10 +304,7 @@ static void check_history_by_list(struct universe *u, const struct held_history 
 static void verify_history(struct universe *u, const struct held_history *h)
 {
 	struct verdict verdict = { .universe = u, .held = h };
-	struct playback p = { .inventory = { .target = u->disaster.target, .history = h->history },
-		.on_remark = note_problem,
-		.arg = &verdict,
-		.now_ms = disaster_true_ms(u, u->now) };
+	struct playback p = playback_for_verdict(u, h, &verdict);
 	struct verification v = {
 		.playback = &p, .new_table = lend_table, .on_span = check_span_of, .arg = &verdict
 	};

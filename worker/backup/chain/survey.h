@@ -10,8 +10,7 @@ struct surveyed {
 	/* These stay zeros for a history that is listed and alone, because nothing needs to be compared then. */
 	struct backup_point oldest; /* its first base; zeros: it has none */
 	uint64_t last_ms, last_revision; /* its latest date, and its highest revision */
-	bool
-	    is_empty; /* it has a base, but never had a key, as after a disaster if all new machines start empty */
+	bool is_empty; /* it has a base, but never had a key */
 	bool is_deleted; /* delete markers hide all its files */
 	bool is_discarded; /* besides, a history with a base is newer */
 };
