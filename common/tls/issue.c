@@ -1,6 +1,7 @@
 #include "common/tls/issue.h"
 
 #include <arpa/inet.h>
+#include <ctype.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
@@ -52,14 +53,14 @@ static void add_extension(X509 *x, X509 *issuer, int nid, const char *value)
 	X509_EXTENSION_free(extension);
 }
 
-/* The URI comes first, because a node takes a client for the principal of its first known name. */
+/* The URIs come first, because a node takes a client for the principal of its first known name. */
 static void add_alternative_names(X509 *x, const struct tls_order *o)
 {
 	struct buf names = { 0 };
 	struct in6_addr ip;
 
-	if (o->uri != NULL)
-		buf_printf(&names, ",URI:%s", o->uri);
+	for (struct bytes rest = bytes_text(o->uris != NULL ? o->uris : ""), one; addr_next(&rest, &one);)
+		buf_printf(&names, ",URI:%.*s", (int)one.size, (const char *)one.data);
 	for (struct bytes rest = bytes_text(o->hosts != NULL ? o->hosts : ""), one; addr_next(&rest, &one);) {
 		char *host = bytes_dup_text(one);
 
@@ -160,4 +161,35 @@ bool tls_is_key_of(struct bytes key, struct bytes certificate)
 	EVP_PKEY_free(pair);
 	ERR_clear_error();
 	return fits;
+}
+
+static bool fits_in_uri_list(struct bytes uri)
+{
+	for (size_t i = 0; i < uri.size; i++)
+		if (!isgraph(uri.data[i]) || uri.data[i] == ',')
+			return false;
+	return uri.size > 0;
+}
+
+void tls_put_uris(struct bytes certificate, struct buf *to)
+{
+	X509 *x = tls_parse_first_certificate(certificate);
+	GENERAL_NAMES *names = x != NULL ? X509_get_ext_d2i(x, NID_subject_alt_name, NULL, NULL) : NULL;
+	const size_t start = to->size;
+
+	for (int i = 0; i < sk_GENERAL_NAME_num(names); i++) {
+		const GENERAL_NAME *name = sk_GENERAL_NAME_value(names, i);
+		struct bytes uri;
+
+		if (name->type != GEN_URI)
+			continue;
+		uri = bytes_of(ASN1_STRING_get0_data(name->d.ia5), (size_t)ASN1_STRING_length(name->d.ia5));
+		if (fits_in_uri_list(uri)) {
+			buf_append_text(to, to->size > start ? "," : "");
+			buf_append(to, uri);
+		}
+	}
+	GENERAL_NAMES_free(names);
+	X509_free(x);
+	ERR_clear_error();
 }

@@ -18,8 +18,8 @@ enum tls_purpose {
 struct tls_order {
 	enum tls_purpose purpose;
 	const char *organization;
-	const char *common_name, *uri,
-	    *hosts; /* each may be NULL; the last is a list of DNS names and IP addresses */
+	const char *common_name; /* may be NULL */
+	const char *uris, *hosts; /* lists with commas, or NULL; hosts are DNS names and IP addresses */
 	time_t from, until;
 	struct bytes key;
 	struct bytes issuer, issuer_key; /* both empty: it signs itself */
@@ -33,5 +33,7 @@ bool tls_issue(const struct tls_order *o, struct buf *certificate);
 /* Has one of these CAs signed the certificate? Dates do not count. */
 bool tls_is_signed_by(struct bytes certificate, struct bytes authorities);
 bool tls_is_key_of(struct bytes key, struct bytes certificate);
+/* Appends the certificate's URIs as a list for an order. It leaves out those with a comma, a blank or a control character. */
+void tls_put_uris(struct bytes certificate, struct buf *to);
 
 #endif

@@ -9,6 +9,7 @@
 #include "ctl/setup/node_lists.h"
 #include "ctl/setup/shared.h"
 #include "ctl/setup/templates.h"
+#include "ctl/setup/uris.h"
 
 /* Apple's systems refuse a server whose certificate lasts longer than 825 days. A client's lasts as long as its CA: no node could
  * warn before it expires, and deleting its principal revokes it. */
@@ -44,14 +45,12 @@ static uint64_t settle_days(const struct holder *h, const char *folder)
 }
 
 /* The common name is not the bare name, because that would sign a client in as etcd's user of that name. */
-static struct buf sign_for_holder(
-    const struct kit *k, const struct holder *h, const char *generation, struct bytes key, uint64_t days)
+static struct buf sign_for_holder(const struct kit *k, const struct holder *h, const char *folder,
+    const char *generation, struct bytes key, uint64_t days)
 {
 	char name[COMMON_NAME_BYTES_MOST + 1];
-	char *client_uri = xasprintf(KIT_CLIENT_URI "%s", h->name);
-	struct tls_order order = {
-		.purpose = PURPOSE_CLIENT, .common_name = name, .uri = client_uri, .key = key
-	};
+	char *uris = uris_choose(k, h, folder);
+	struct tls_order order = { .purpose = PURPOSE_CLIENT, .common_name = name, .uris = uris, .key = key };
 	struct buf hosts = { 0 };
 	struct buf certificate;
 
@@ -60,13 +59,10 @@ static struct buf sign_for_holder(
 		put_node_hosts(k, h, &hosts);
 		order.purpose = PURPOSE_NODE;
 		order.hosts = buf_text(&hosts);
-		order.uri = KIT_NODE_URI;
-	} else if (strcmp(h->name, KIT_ADMIN) == 0) {
-		order.uri = KIT_ADMIN_URI;
 	}
 	certificate = authorities_sign(k->dir, generation, holder_ca(h), order, days);
 	buf_free(&hosts);
-	free(client_uri);
+	free(uris);
 	return certificate;
 }
 
@@ -86,7 +82,7 @@ void folder_certify(const struct kit *k, const struct holder *h, const char *fol
 		files_write(folder, own->key, buf_bytes(&key));
 	}
 	buf_free(&certificate);
-	certificate = sign_for_holder(k, h, generation, buf_bytes(&key), days);
+	certificate = sign_for_holder(k, h, folder, generation, buf_bytes(&key), days);
 	files_write(folder, own->certificate, buf_bytes(&certificate));
 	buf_free(&certificate);
 	buf_free(&key);

@@ -9,6 +9,7 @@
 #include "ctl/setup/backup_plan.h"
 #include "ctl/setup/folders.h"
 #include "ctl/setup/shared.h"
+#include "ctl/setup/uris.h"
 #include "worker/kv/format/format.h"
 
 #define HTTPS_PORT "8443"
@@ -269,14 +270,16 @@ int command_cert_node(const struct call *call)
 static void print_client_steps(const struct kit *k, const char *name)
 {
 	const struct path folder = path_quote(path_join(k->dir, name).text);
+	char *uri = uris_first(k, name);
 
 	printf("Wrote %s. The client has no rights until you grant some, for example:\n", folder.text);
 	printf("  holdfastctl --config %s access set %s read,write:%s/ ", name_admin_conf(k->dir).text, name,
 	    name);
-	printf("--certificate-name " KIT_CLIENT_URI "%s --save-token %s/token\n", name, folder.text);
+	printf("--certificate-name %s --save-token %s/token\n", uri, folder.text);
 	puts("That also saves a token, for programs that cannot show a certificate.\n"
 	     "Then copy the folder to the client. holdfastctl takes --config client.conf, and\n"
 	     "curl and etcdctl take --cacert ca.crt --cert client.crt --key client.key.");
+	free(uri);
 }
 
 int command_cert_client(const struct call *call)

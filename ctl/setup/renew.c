@@ -5,26 +5,29 @@
 #include "ctl/command.h"
 #include "ctl/io/grid.h"
 #include "ctl/setup/folders.h"
+#include "ctl/setup/uris.h"
 
 #define DATE_BYTES 10
 #define WARNING_DAYS 30
 
 /* Without a grid, it prints a line of JSON. */
 static void list_certificate(
-    struct grid *g, const char *dir, const char *folder, const char *name, const char *kind)
+    struct grid *g, const struct kit *k, const char *folder, const char *name, const char *kind)
 {
 	const struct path file = path_join(folder, name);
-	const time_t end = certificate_end(dir, file.text);
+	const time_t end = certificate_end(k->dir, file.text);
 	const long long days = (end - time(NULL)) / TLS_DAY_S;
 	struct buf date = { 0 };
 
 	timestamp_put(&date, (uint64_t)end * 1000);
 	if (g == NULL) {
-		json_t *row = json_pack("{ss ss ss?}", "file", file.text, "kind", kind, "expires",
-		    end != 0 ? buf_text(&date) : NULL);
+		char *uri = uris_first(k, folder);
+		json_t *row = json_pack("{ss ss ss? ss*}", "file", file.text, "kind", kind, "expires",
+		    end != 0 ? buf_text(&date) : NULL, "certificate_name", uri[0] != '\0' ? uri : NULL);
 
 		doc_print(stdout, row);
 		json_decref(row);
+		free(uri);
 	} else {
 		grid_add_text(g, file.text);
 		grid_add_text(g, kind);
@@ -45,12 +48,11 @@ static void list_certificates(struct grid *g, const struct kit *k)
 
 	for (const char *const *folder = generations; *folder != NULL; folder++)
 		if (files_exist(k->dir, *folder)) {
-			list_certificate(g, k->dir, *folder, nodes_ca.certificate, "CA");
-			list_certificate(g, k->dir, *folder, clients_ca.certificate, "CA");
+			list_certificate(g, k, *folder, nodes_ca.certificate, "CA");
+			list_certificate(g, k, *folder, clients_ca.certificate, "CA");
 		}
 	for (const struct holder *h = k->holders; h < k->holders + k->count; h++)
-		list_certificate(
-		    g, k->dir, h->name, holder_pair(h)->certificate, h->is_node ? "node" : "client");
+		list_certificate(g, k, h->name, holder_pair(h)->certificate, h->is_node ? "node" : "client");
 }
 
 int command_cert_list(const struct call *call)
@@ -69,6 +71,15 @@ int command_cert_list(const struct call *call)
 	return EXIT_OK;
 }
 
+/* No other command makes this folder, if it is lost. The nodes' first_admin names its URI, so it cannot get a new one. */
+static void recreate_admin(struct kit *k)
+{
+	if (uris_were_issued(k, KIT_ADMIN, KIT_ADMIN_URI))
+		remark("warning: a removed certificate also has the name " KIT_ADMIN_URI ", so linking that "
+		       "would revive it, until you replace the CA");
+	folder_create(k, kit_add_client(k, KIT_ADMIN), false);
+}
+
 int command_cert_renew(const struct call *call)
 {
 	struct kit k = kit_open(call->words[0]);
@@ -77,9 +88,8 @@ int command_cert_renew(const struct call *call)
 
 	authorities_require(k.dir, CA_CURRENT, &nodes_ca);
 	authorities_require(k.dir, CA_CURRENT, &clients_ca);
-	/* No other command makes this folder, if it is lost. */
 	if (name != NULL && strcmp(name, KIT_ADMIN) == 0 && kit_find(&k, name) == NULL)
-		folder_create(&k, kit_add_client(&k, name), false);
+		recreate_admin(&k);
 	only = name != NULL ? kit_must_find(&k, name) : NULL;
 	folders_refresh(&k);
 	for (const struct holder *h = k.holders; h < k.holders + k.count; h++)

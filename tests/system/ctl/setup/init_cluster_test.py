@@ -49,6 +49,24 @@ def test_a_client_has_only_its_grants_and_is_no_peer(nodes):
     assert requests.get(f"https://localhost:{kit.port}/set?key=a&val=b", timeout=PATIENCE, **admin).status_code == 404
 
 
+def add_client(kit, words):
+    """Runs cert client, and the command that it prints."""
+    kit(kit(f"cert client prod {words}").out.splitlines()[1].removeprefix("  holdfastctl "))
+
+
+def test_a_reissued_name_does_not_revive_the_removed_certificate(nodes):
+    kit = Kit(nodes, 1).up()
+    add_client(kit, "bob")
+    shutil.copytree(kit.path / "bob", kit.path.with_name("leaked"))
+    kit("--config leaked/client.conf put bob/a 1")
+    kit("access delete bob --yes")
+    kit("cert remove prod bob")
+    add_client(kit, "bob")
+    kit("cert renew prod")
+    assert kit("--config prod/bob/client.conf get bob/a").out == "1"
+    kit("--config leaked/client.conf get bob/a", status=7)
+
+
 def test_access_set_names_what_it_drops_and_keeps_the_first_admins(nodes):
     kit = Kit(nodes, 1).up()
     for name in "admin", "nodes":

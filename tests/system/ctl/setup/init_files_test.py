@@ -213,6 +213,46 @@ def test_names_and_lifetimes_outlast_the_loss_of_the_cas(nodes):
     assert "lb.example.com" in names_in(kit.path / "127.0.0.1/node.crt")
 
 
+def issue(kit, name):
+    """Returns the URIs of a new client. The printed command links the first, and a second one comes with a warning."""
+    ran = kit(f"cert client prod {name}")
+    uris = names_in(kit.path / name / "client.crt")
+    assert re.findall(r"urn:\S+", ran.out) == uris[:1] and uris[-1] == f"urn:holdfast:client:{name}"
+    assert ("would revive" in ran.err) == (len(uris) > 1)
+    return uris
+
+
+def test_each_reissue_of_a_name_gets_a_new_uri_that_renewals_keep(kit):
+    kit("cert remove prod 127.0.0.3")
+    issued = [issue(kit, "bob")]
+    for _ in range(2):
+        kit("cert remove prod bob")
+        issued.append(issue(kit, "bob"))
+    assert [len(uris) for uris in issued] == [1, 2, 2] and issued[1] != issued[2]
+    assert [len(issue(kit, name)) for name in ("bo", "bobby", "127.0.0.3")] == [1, 1, 1]
+    for line in "renew prod", *(f"replace-ca prod {step} --unchecked" for step in ("add", "switch", "finish")):
+        assert "warning" not in kit(f"cert {line}").err and names_in(kit.path / "bob/client.crt") == issued[2]
+    assert f'"{issued[2][0]}"' in kit("cert list prod -o json").out
+    (kit.path / "bob/client.crt").unlink()
+    assert "would revive" in kit("cert renew prod bob").err and len(names_in(kit.path / "bob/client.crt")) == 2
+    kit("cert remove prod admin")
+    assert "would revive" in kit("cert renew prod admin").err
+
+
+def test_a_renamed_client_keeps_its_uris_but_a_copy_or_a_foreign_certificate_does_not(kit):
+    first = issue(kit, "bob")
+    (kit.path / "bob").rename(kit.path / "former")
+    second = issue(kit, "bob")
+    kit("init other 127.0.0.1")
+    kit("cert client other ann")
+    for source, name in ("prod/bob", "copy"), ("prod/admin", "deputy"), ("other/ann", "foreign"):
+        shutil.copytree(kit.path.parent / source, kit.path / name)
+    kit("cert renew prod")
+    assert len(second) == 2 and [names_in(kit.path / name / "client.crt") for name in ("former", "bob")] == [first, second]
+    for name in "copy", "deputy", "foreign":
+        assert names_in(kit.path / name / "client.crt") == [f"urn:holdfast:client:{name}"]
+
+
 def test_a_standby_is_scraped_but_is_neither_member_nor_endpoint(kit):
     kit("cert node prod 127.0.0.4")
     with open(kit.path / "127.0.0.4/holdfast.conf", "a", encoding="ascii") as conf:
