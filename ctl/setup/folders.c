@@ -1,5 +1,6 @@
 #include "ctl/setup/folders.h"
 
+#include <inttypes.h>
 #include <sys/param.h>
 
 #include "common/text/encoding.h"
@@ -26,22 +27,37 @@ static void put_node_hosts(const struct kit *k, const struct holder *h, struct b
 	buf_append_text(to, "localhost,127.0.0.1");
 }
 
-/* A short lifetime is kept in the folder, so that no later renewal prolongs it by accident. */
-static uint64_t settle_days(const struct holder *h, const char *folder)
+static bool takes_given_days(const struct holder *h)
+{
+	return option_given(OPT_DAYS) && (h->is_node || !option_given(OPT_NODES));
+}
+
+/* Returns 0 if the file is damaged. */
+static uint64_t recall_days(const struct holder *h, const char *folder)
 {
 	uint64_t days = h->is_node ? NODE_DAYS : CA_DAYS;
 
-	if (option_given(OPT_DAYS))
-		files_write(folder, KIT_DAYS, bytes_text(option_text(OPT_DAYS)));
 	if (files_exist(folder, KIT_DAYS)) {
 		struct buf saved = files_read(folder, KIT_DAYS);
 
-		if (!text_number(encoding_strip(buf_bytes(&saved)), &days) || days == 0)
-			quit(EXIT_FAILED, "%s has no number of days; remove it, or give --days",
-			    path_join(folder, KIT_DAYS).text);
+		if (!text_number(encoding_strip(buf_bytes(&saved)), &days))
+			days = 0;
 		buf_free(&saved);
 	}
 	return MIN(days, CA_DAYS);
+}
+
+/* A short lifetime is kept in the folder, so that no later renewal prolongs it by accident. */
+static uint64_t settle_days(const struct holder *h, const char *folder)
+{
+	uint64_t days;
+
+	if (takes_given_days(h))
+		files_write(folder, KIT_DAYS, bytes_text(option_text(OPT_DAYS)));
+	if ((days = recall_days(h, folder)) == 0)
+		quit(EXIT_FAILED, "%s has no number of days; remove it, or give --days",
+		    path_join(folder, KIT_DAYS).text);
+	return days;
 }
 
 /* The common name is not the bare name, because that would sign a client in as etcd's user of that name. */
@@ -86,6 +102,27 @@ void folder_certify(const struct kit *k, const struct holder *h, const char *fol
 	files_write(folder, own->certificate, buf_bytes(&certificate));
 	buf_free(&certificate);
 	buf_free(&key);
+}
+
+static void report_lifetime(const char *name, uint64_t before, uint64_t after)
+{
+	if (before == 0)
+		remark("the lifetime of %s is now %" PRIu64 " days", name, after);
+	else if (after > before)
+		remark("warning: the lifetime of %s grows from %" PRIu64 " to %" PRIu64 " days", name, before,
+		    after);
+	else if (after < before)
+		remark(
+		    "the lifetime of %s shrinks from %" PRIu64 " to %" PRIu64 " days", name, before, after);
+}
+
+void folder_renew(const struct kit *k, const struct holder *h)
+{
+	const struct path folder = path_join(k->dir, h->name);
+
+	if (takes_given_days(h))
+		report_lifetime(h->name, recall_days(h, folder.text), option_number(OPT_DAYS));
+	folder_certify(k, h, folder.text, CA_CURRENT);
 }
 
 bool folder_is_current(const struct kit *k, const struct holder *h)

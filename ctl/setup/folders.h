@@ -9,6 +9,8 @@
 void folder_create(const struct kit *k, const struct holder *h, bool founds);
 /* Writes a certificate from this generation of CAs into a folder. The key stays if its old certificate is of the same CA. */
 void folder_certify(const struct kit *k, const struct holder *h, const char *folder, const char *generation);
+/* The same for a holder's own folder and the current CAs. It says if --days changes the lifetime. */
+void folder_renew(const struct kit *k, const struct holder *h);
 /* Has the current CA signed the holder's certificate? */
 bool folder_is_current(const struct kit *k, const struct holder *h);
 /* Gives all folders the present CAs, lists of nodes, and shared options and files. */

@@ -122,7 +122,8 @@ static void print_first_steps(const struct kit *k)
 
 static int update_existing_kit(const char *dir)
 {
-	static const enum option_id for_new_kits[] = { OPT_HTTP_PORT, OPT_PEER_PORT, OPT_NAMES, OPT_DAYS };
+	static const enum option_id for_new_kits[] = { OPT_HTTP_PORT, OPT_PEER_PORT, OPT_NAMES, OPT_DAYS,
+		OPT_NODES };
 	struct conf_text options;
 	struct kit k;
 
@@ -157,6 +158,8 @@ static int create_new_kit(const char *dir, char **hosts)
 	struct path staged;
 	struct addr host;
 
+	if (option_given(OPT_NODES) && !option_given(OPT_DAYS))
+		quit(EXIT_USAGE, "--nodes needs --days, because the clients get certificates too");
 	for (char **word = hosts; *word != NULL; word++)
 		for (const char *list = *word; hosts_take(&list, &host);)
 			plan_node(&k, host);
@@ -183,6 +186,10 @@ static int create_new_kit(const char *dir, char **hosts)
 	files_rename(staged.text, dir);
 
 	k.dir = dir;
+	if (option_given(OPT_DAYS) && !option_given(OPT_NODES))
+		remark("the certificates of " KIT_ADMIN " and " KIT_PROMETHEUS " also last %" PRIu64
+		       " days; --nodes would limit --days to the nodes",
+		    option_number(OPT_DAYS));
 	print_first_steps(&k);
 	kit_free(&k);
 	return EXIT_OK;

@@ -86,6 +86,8 @@ int command_cert_renew(const struct call *call)
 	const char *name = call->words[1];
 	const struct holder *only;
 
+	if (name != NULL && option_given(OPT_NODES))
+		quit(EXIT_USAGE, "give NAME or --nodes, but not both");
 	authorities_require(k.dir, CA_CURRENT, &nodes_ca);
 	authorities_require(k.dir, CA_CURRENT, &clients_ca);
 	if (name != NULL && strcmp(name, KIT_ADMIN) == 0 && kit_find(&k, name) == NULL)
@@ -93,8 +95,8 @@ int command_cert_renew(const struct call *call)
 	only = name != NULL ? kit_must_find(&k, name) : NULL;
 	folders_refresh(&k);
 	for (const struct holder *h = k.holders; h < k.holders + k.count; h++)
-		if (only == NULL || h == only) {
-			folder_certify(&k, h, path_join(k.dir, h->name).text, CA_CURRENT);
+		if (only != NULL ? h == only : h->is_node || !option_given(OPT_NODES)) {
+			folder_renew(&k, h);
 			printf("renewed %s\n", h->name);
 		}
 	if (only == NULL || only->is_node)

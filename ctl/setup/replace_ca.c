@@ -76,7 +76,7 @@ static void switch_generation(const struct kit *k)
 	for (const struct holder *h = k->holders; h < k->holders + k->count; h++)
 		if (!folder_is_current(k, h)) {
 			authorities_require(k->dir, CA_CURRENT, holder_ca(h));
-			folder_certify(k, h, path_join(k->dir, h->name).text, CA_CURRENT);
+			folder_renew(k, h);
 		}
 	print_distribution(
 	    k, "Step 2 of 3: all folders have new keys, and certificates from the new CAs.", "finish");
@@ -106,6 +106,8 @@ int command_cert_replace_ca(const struct call *call)
 
 	if (option_given(OPT_DAYS) && strcmp(step, "switch") != 0)
 		quit(EXIT_USAGE, "only the step switch issues certificates, so give --days there");
+	if (option_given(OPT_NODES) && !option_given(OPT_DAYS))
+		quit(EXIT_USAGE, "--nodes needs --days, because the clients get new certificates too");
 	if (strcmp(step, "add") == 0)
 		add_next_generation(&k);
 	else if (strcmp(step, "switch") == 0)

@@ -66,6 +66,10 @@ MISTAKES = {
     "init new a --http-port 9000": "must differ",
     "init new a --days 0": "--days",
     "init new a --names b,urn:holdfast:admin": "not the DNS name",
+    "init new a --nodes": "needs --days",
+    "init prod --nodes": "for a new DIR",
+    "cert replace-ca prod switch --nodes": "needs --days",
+    "cert renew prod admin --nodes": "not both",
     "cert node prod 127.0.0.4,127.0.0.5": "one host",
     "cert replace-ca prod next": "add, switch and finish",
     **{f"cert client prod {name}": "reserved" for name in ("admin", "Admin", "nodes", "root", "anonymous", "ca")},
@@ -127,6 +131,41 @@ def test_a_renewal_changes_only_certificates(nodes):
         made = certificate(path)
         assert round((made.not_valid_after - made.not_valid_before) / datetime.timedelta(days=1)) == 41
         assert listed[str(path.relative_to(kit.path))].startswith(made.not_valid_after.isoformat())
+
+
+def lifetimes(kit):
+    made = {path.parent.name: certificate(path) for name in ("node", "client") for path in kit.path.glob(f"*/{name}.crt")}
+    return {name: round((one.not_valid_after - one.not_valid_before) / datetime.timedelta(days=1)) - 1 for name, one in made.items()}
+
+
+@pytest.mark.parametrize("line", ["renew prod", "replace-ca prod switch --unchecked"])
+def test_each_changed_lifetime_is_told_and_a_longer_one_is_a_warning(nodes, line):
+    kit = Kit(nodes, 1)
+    for words in "client prod guest --days 1", "client prod same --days 90", "replace-ca prod add":
+        assert not kit(f"cert {words}").err
+    ran = kit(f"cert {line} --days 90")
+    assert set(lifetimes(kit).values()) == {90} and "lifetime" not in ran.out
+    told = re.findall(r"(warning: )?the lifetime of (\S+) \w+ from (\d+) to 90 days", ran.err)
+    assert told == [("", "127.0.0.1", "730"), ("", "admin", "3650"), ("warning: ", "guest", "1"), ("", "prometheus", "3650")]
+    assert not kit(f"cert {line} --days 90").err
+    (kit.path / "guest/days").write_text("soon")
+    assert "has no number of days" in kit("cert renew prod guest", 1).err
+    assert "is now 2 days" in kit("cert renew prod guest --days 2").err
+
+
+def test_a_lifetime_can_be_limited_to_the_nodes(nodes):
+    kit = Kit(nodes, 1, "--days 40 --nodes")
+    kit("cert client prod guest --days 1")
+    clients = {"admin": 3650, "prometheus": 3650, "guest": 1}
+    assert lifetimes(kit) == clients | {"127.0.0.1": 40}
+    before = kit.files()
+    assert re.findall("renewed (.*)", kit("cert renew prod --days 90 --nodes").out) == ["127.0.0.1"]
+    assert {path.parent.name for path, text in kit.files().items() if before[path] != text} == {"127.0.0.1"}
+    assert lifetimes(kit) == clients | {"127.0.0.1": 90}
+    kit("cert replace-ca prod add")
+    kit("cert replace-ca prod switch --unchecked --days 30 --nodes")
+    assert lifetimes(kit) == clients | {"127.0.0.1": 30}
+    assert "--nodes" in kit("init other 127.0.0.1 --days 40").err
 
 
 def test_edits_stay_while_the_lists_follow_the_folders(kit):
