@@ -274,6 +274,16 @@ int command_cert_node(const struct call *call)
 	return EXIT_OK;
 }
 
+static void print_token_expiry(const struct kit *k, const char *name)
+{
+	const time_t end = certificate_end(path_join(k->dir, name).text, client_pair.certificate);
+	char text[32];
+	struct tm tm;
+
+	strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", gmtime_r(&end, &tm));
+	printf("--expires %s ", text);
+}
+
 static void print_client_steps(const struct kit *k, const char *name)
 {
 	const struct path folder = path_quote(path_join(k->dir, name).text);
@@ -282,7 +292,11 @@ static void print_client_steps(const struct kit *k, const char *name)
 	printf("Wrote %s. The client has no rights until you grant some, for example:\n", folder.text);
 	printf("  holdfastctl --config %s access set %s read,write:%s/ ", name_admin_conf(k->dir).text, name,
 	    name);
-	printf("--certificate-name %s --save-token %s/token\n", uri, folder.text);
+	printf("--certificate-name %s ", uri);
+	/* Otherwise the token in the folder would outlive the certificate beside it. */
+	if (option_given(OPT_DAYS))
+		print_token_expiry(k, name);
+	printf("--save-token %s/" KIT_TOKEN "\n", folder.text);
 	puts("That also saves a token, for programs that cannot show a certificate.\n"
 	     "Then copy the folder to the client. holdfastctl takes --config client.conf, and\n"
 	     "curl and etcdctl take --cacert ca.crt --cert client.crt --key client.key.");

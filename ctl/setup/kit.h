@@ -16,6 +16,8 @@
 /* These keep --names in each node's folder, and --days in each folder that it was given for. */
 #define KIT_NAMES "names"
 #define KIT_DAYS "days"
+/* The printed command saves a client's token under this name. */
+#define KIT_TOKEN "token"
 #define KIT_ALL_CAS "all-ca.crt"
 /* No host or client can have the name of this folder (shared.h). */
 #define KIT_SHARED "_shared"

@@ -168,6 +168,16 @@ def test_a_lifetime_can_be_limited_to_the_nodes(nodes):
     assert "--nodes" in kit("init other 127.0.0.1 --days 40").err
 
 
+def test_the_printed_token_ends_with_a_short_certificate(kit):
+    printed = kit("cert client prod brief --days 7").out
+    end = certificate(kit.path / "brief/client.crt").not_valid_after
+    assert f" --expires {end.isoformat()}Z --save-token prod/brief/token\n" in printed
+    assert "--expires" not in kit("cert client prod shop").out
+    for name in "brief", "shop":
+        (kit.path / name / "token").write_text("saved")
+    assert re.findall(r"the token in (\S+)", kit("cert renew prod").err) == ["prod/brief/token"]
+
+
 def test_edits_stay_while_the_lists_follow_the_folders(kit):
     conf, own = kit.path / "127.0.0.1/holdfast.conf", kit.path / "admin/client.conf"
     conf.write_text(conf.read_text() + "[raft]\nelection = 1s\n", encoding="utf-16", newline="\r\n")
