@@ -32,6 +32,8 @@ def test_a_client_has_only_its_grants_and_is_no_peer(nodes):
     script = "".join(scripts_of("docs/operate/CERTIFICATES.md", "Connect an application"))
     script = script.replace("kv1.example.com:8443", f"localhost:{kit.port}")
     assert subprocess.check_output(["bash", "-ec", script], cwd=nodes.directory, env=kit.env, text=True).count("blue") == 2
+    kit("--config prod/shop/client.conf lock shop/job -- true")
+    kit("--config prod/shop/client.conf lock other -- true", status=7)
     etcdctl = f"etcdctl --endpoints https://localhost:{kit.port} --cacert ca.crt --cert client.crt --key client.key"
     for words in "user add ops:secret", "role add root", "user grant-role ops root":
         subprocess.run(f"{etcdctl} {words}".split(), cwd=kit.path / "admin", check=True)
@@ -65,6 +67,13 @@ def test_a_reissued_name_does_not_revive_the_removed_certificate(nodes):
     kit("cert renew prod")
     assert kit("--config prod/bob/client.conf get bob/a").out == "1"
     kit("--config leaked/client.conf get bob/a", status=7)
+
+
+def test_the_command_that_a_terminal_shows_lets_a_client_lock(nodes):
+    kit = Kit(nodes, 1).up()
+    kit(kit.on_terminal("cert client prod shop").splitlines()[1].removeprefix("  holdfastctl "))
+    kit("--config prod/shop/client.conf lock shop/job -- true")
+    assert " access set app read,write:app/ --certificate-name " in kit("cert client prod app").out
 
 
 def test_access_set_names_what_it_drops_and_keeps_the_first_admins(nodes):
