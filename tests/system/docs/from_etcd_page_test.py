@@ -131,7 +131,7 @@ class Site:
         output = self.first.run(self.check)
         assert f"all {len(KEYS)} keys are equal" in output and "access control is on" in output
         assert "access control is off" not in output and "could not repair itself" not in output
-        assert "a stranger is refused" in output
+        assert "a stranger is refused" in output and "strict rights are off" not in output
 
 
 @pytest.fixture(name="site")
@@ -148,6 +148,7 @@ def check_protection(first):
         assert "blue" in first.etcdctl("monitor", node, "get /app/color")
         assert "permission denied" in first.etcdctl("monitor", node, "put /registry/x 2", status=1)
     assert "permission denied" in first.etcdctl("app", node, "put /registry/x 2", status=1)
+    assert "permission denied" in first.etcdctl("monitor", node, "compaction 1", status=1)
     first.etcdctl("stranger", node, "get /app/color", status=1)
     first.etcdctl("app", node, "put /app/color green")
     first.etcdctl("stranger", node, "--user patroni:secret put /service/leader pg2")
