@@ -14,7 +14,7 @@ from documents import scripts_of
 from kits import Kit
 from monitoring_test import PATH
 from nodes import PATIENCE, free_port, wait_until
-from offline import offline
+from offline import offline, wrong_clock
 
 
 def knock_at_peer_port(kit, stem):
@@ -74,6 +74,25 @@ def test_the_command_that_a_terminal_shows_lets_a_client_lock(nodes):
     kit(kit.on_terminal("cert client prod shop").splitlines()[1].removeprefix("  holdfastctl "))
     kit("--config prod/shop/client.conf lock shop/job -- true")
     assert " access set app read,write:app/ --certificate-name " in kit("cert client prod app").out
+
+
+def test_the_token_of_a_short_lived_client_ends_with_its_certificate(nodes):
+    kit = Kit(nodes, 1).up()
+    add_client(kit, "contractor --days 7")
+    add_client(kit, "shop")
+    kit("put contractor/a 1")
+    kit("put shop/a 1")
+
+    def status(name):
+        bearer = {"Authorization": f"Bearer {(kit.path / name / 'token').read_text().strip()}"}
+        url = f"https://localhost:{kit.port}/v1/kv/{name}/a"
+        return requests.get(url, headers=bearer, verify=kit.path / "admin/ca.crt", timeout=PATIENCE).status_code
+
+    for clock, expected in ("+167h", 200), ("+169h", 401):
+        kit.running["127.0.0.1"].stop()
+        kit.running["127.0.0.1"].start(**wrong_clock(clock))
+        wait_until(lambda: status("shop") == 200, "the permanent token to work")
+        assert status("contractor") == expected
 
 
 def test_access_set_names_what_it_drops_and_keeps_the_first_admins(nodes):
