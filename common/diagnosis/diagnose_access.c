@@ -1,8 +1,12 @@
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/conf/conf.h"
 #include "common/net/addr.h"
 #include "common/diagnosis/diagnose.h"
+#include "common/text/timestamp.h"
+
+#define EXPIRY_NOTICE_MS (UINT64_C(7) * 24 * 60 * 60 * 1000)
 
 /* A snapshot for etcd leaves out a principal that has only a token. */
 static bool is_root_for_etcd(const struct roll_entry *p)
@@ -13,8 +17,29 @@ static bool is_root_for_etcd(const struct roll_entry *p)
 	       (p->is_user || bytes_equal(p->certificate, root));
 }
 
+static bool precedes_expiry(const struct expiring_token *a, const struct expiring_token *b)
+{
+	return a->at_ms != b->at_ms ? a->at_ms < b->at_ms : strcmp(a->name, b->name) < 0;
+}
+
+/* Each node meets the principals in another order, but all must name the same. */
+static void enrol_expiring_token(struct roll *roll, const struct roll_entry *p)
+{
+	struct expiring_token next = { .at_ms = p->expires_ms };
+	size_t at = MIN(roll->expiring_tokens, NAMED_PRINCIPALS_MAX);
+
+	snprintf(next.name, sizeof(next.name), "%.*s", (int)p->name.size, p->name.data);
+	for (roll->expiring_tokens++; at > 0 && precedes_expiry(&next, &roll->expiring[at - 1]); at--)
+		if (at < NAMED_PRINCIPALS_MAX)
+			roll->expiring[at] = roll->expiring[at - 1];
+	if (at < NAMED_PRINCIPALS_MAX)
+		roll->expiring[at] = next;
+}
+
 void roll_add(struct roll *roll, const struct roll_entry *p)
 {
+	if (p->expires_ms > roll->now_ms && p->expires_ms - roll->now_ms <= EXPIRY_NOTICE_MS)
+		enrol_expiring_token(roll, p);
 	roll->has_root |= is_root_for_etcd(p);
 	roll->has_admin_by_certificate |= p->is_admin && p->certificate.size > 0;
 	if (p->is_user && p->has_token && roll->spare_tokens++ < NAMED_PRINCIPALS_MAX)
@@ -34,6 +59,23 @@ static void diagnose_spare_tokens(const struct roll *roll, json_t *found)
 	if (count > NAMED_PRINCIPALS_MAX)
 		findings_add(found, FINDING_SPARE_TOKEN, NULL, "more users also have a token: %zu",
 		    count - NAMED_PRINCIPALS_MAX);
+}
+
+static void diagnose_expiring_tokens(const struct roll *roll, json_t *found)
+{
+	const size_t count = roll != NULL ? roll->expiring_tokens : 0;
+	struct buf when = { 0 };
+
+	for (size_t i = 0; i < count && i < NAMED_PRINCIPALS_MAX; i++) {
+		buf_clear(&when);
+		timestamp_put(&when, roll->expiring[i].at_ms);
+		findings_add(found, FINDING_TOKEN_EXPIRES, NULL, "the token of %s expires at %s",
+		    roll->expiring[i].name, buf_text(&when));
+	}
+	if (count > NAMED_PRINCIPALS_MAX)
+		findings_add(found, FINDING_TOKEN_EXPIRES, NULL, "more tokens expire within a week: %zu",
+		    count - NAMED_PRINCIPALS_MAX);
+	buf_free(&when);
 }
 
 static void diagnose_missing_root(const struct evidence *x, json_t *found)
@@ -83,6 +125,7 @@ static void diagnose_open_prefixes(const struct evidence *x, const struct patien
 void diagnose_access(const struct evidence *x, json_t *found)
 {
 	diagnose_spare_tokens(x->roll, found);
+	diagnose_expiring_tokens(x->roll, found);
 	diagnose_missing_root(x, found);
 	if (x->has_loose_rights && doc_is(x->view, "access"))
 		findings_add(found, FINDING_LOOSE_RIGHTS, NULL,

@@ -40,6 +40,12 @@ struct roll {
 	size_t spare_tokens;
 	char spare_names[NAMED_PRINCIPALS_MAX][ROLL_NAME_BYTES_MAX + 1];
 	bool has_root, has_admin_by_certificate;
+	uint64_t now_ms; /* the caller sets it first; by default no token is about to expire */
+	size_t expiring_tokens;
+	struct expiring_token {
+		char name[ROLL_NAME_BYTES_MAX + 1];
+		uint64_t at_ms;
+	} expiring[NAMED_PRINCIPALS_MAX]; /* the earliest ones, in order */
 };
 
 struct roll_entry {
@@ -47,6 +53,7 @@ struct roll_entry {
 	bool is_admin, has_role_root;
 	bool is_user; /* of etcd, or with a password */
 	bool has_token;
+	uint64_t expires_ms; /* of that token; 0: it has none, or that never expires */
 };
 
 struct evidence {

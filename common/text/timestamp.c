@@ -6,6 +6,9 @@
 
 #include "common/wire.h"
 
+#define DAY_MS 86400000U
+#define ERA_DAYS 146097U
+#define DAYS_BEFORE_1970 719468U /* from March 1 of the year 0 */
 #define LAST_MS UINT64_C(253402300799999) /* of the year 9999 */
 
 /* strptime() would skip blanks, and take numbers of any width and the 31st of any month. */
@@ -93,14 +96,34 @@ bool timestamp_parse(struct bytes text, uint64_t *ms)
 	return reader_done(&r);
 }
 
+static void write_two_digits(uint8_t *at, unsigned number)
+{
+	at[0] = (uint8_t)('0' + (number / 10));
+	at[1] = (uint8_t)('0' + (number % 10));
+}
+
+/* Each record of a list has a time, and gmtime() with strftime() would cost more than all the rest of it. So this counts by itself, in
+ * years that begin in March, and in eras of 400 years from the year 0. */
 void timestamp_put(struct buf *to, uint64_t ms)
 {
-	uint64_t shown = MIN(ms, LAST_MS);
-	time_t seconds = (time_t)(shown / 1000);
-	char text[32];
-	struct tm tm;
+	static const char form[] = "0000-00-00T00:00:00.000Z";
+	const uint64_t shown = MIN(ms, LAST_MS);
+	const unsigned days = (unsigned)(shown / DAY_MS) + DAYS_BEFORE_1970,
+		       of_day = (unsigned)(shown % DAY_MS);
+	const unsigned of_era = days % ERA_DAYS;
+	const unsigned years = (of_era - (of_era / 1460) + (of_era / 36524) - (of_era / 146096)) / 365;
+	const unsigned of_year = of_era - ((365 * years) + (years / 4) - (years / 100));
+	const unsigned months = ((5 * of_year) + 2) / 153,
+		       year = (days / ERA_DAYS * 400) + years + (months >= 10);
+	uint8_t *at = memcpy(buf_extend(to, sizeof(form) - 1), form, sizeof(form) - 1);
 
-	buf_append(
-	    to, bytes_of(text, strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", gmtime_r(&seconds, &tm))));
-	buf_printf(to, ".%03uZ", (unsigned)(shown % 1000));
+	write_two_digits(at, year / 100);
+	write_two_digits(at + 2, year % 100);
+	write_two_digits(at + 5, ((months + 2) % 12) + 1);
+	write_two_digits(at + 8, of_year - (((153 * months) + 2) / 5) + 1);
+	write_two_digits(at + 11, of_day / 3600000);
+	write_two_digits(at + 14, of_day / 60000 % 60);
+	write_two_digits(at + 17, of_day / 1000 % 60);
+	write_two_digits(at + 20, of_day % 1000 / 10);
+	at[22] = (uint8_t)('0' + (of_day % 10));
 }

@@ -1,5 +1,6 @@
 #include "common/text/url.h"
 
+#include <ctype.h>
 #include <string.h>
 
 static uint8_t lower(uint8_t c)
@@ -70,4 +71,13 @@ bool text_query_next(struct bytes *query, struct bytes *name, struct bytes *valu
 		return true;
 	}
 	return false;
+}
+
+void percent_encode(struct buf *to, struct bytes b)
+{
+	for (size_t i = 0; i < b.size; i++)
+		if ((b.data[i] < 0x80 && isalnum(b.data[i])) || memchr("-._~", b.data[i], 4) != NULL)
+			buf_append(to, bytes_of(b.data + i, 1));
+		else
+			buf_printf(to, "%%%02X", b.data[i]);
 }

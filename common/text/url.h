@@ -8,6 +8,8 @@
 /* Appends the decoded bytes. Returns false if a '%' is not followed by two hexadecimal digits. In a query '+' stands
  * for a blank, because forms and most clients encode it so. In a path '+' stands for itself. */
 bool text_percent_decode(struct bytes text, bool query, struct buf *to);
+/* Appends the bytes, with all but letters, digits and "-._~" encoded. */
+void percent_encode(struct buf *to, struct bytes b);
 
 /* Removes the next "name=value" or "name" from the front of a query. Borrows; both parts are still encoded. Returns
  * false at the end of the query. */

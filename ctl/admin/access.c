@@ -1,7 +1,14 @@
 /* The commands for access control. */
+#include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
+#include "common/text/moment.h"
+#include "common/text/text.h"
+#include "common/text/timestamp.h"
 #include "ctl/admin/grant_words.h"
+#include "ctl/admin/losses.h"
+#include "ctl/io/byline.h"
 #include "ctl/io/input.h"
 #include "ctl/command.h"
 #include "ctl/io/confirm.h"
@@ -9,7 +16,7 @@
 #include "ctl/io/grid.h"
 #include "ctl/client/pages.h"
 #include "ctl/admin/token_output.h"
-#include "ctl/client/kit_names.h"
+#include "common/kit_names.h"
 
 static struct query query_principal(const char *method, const char *name)
 {
@@ -36,14 +43,29 @@ static bool has_token(const json_t *principal)
 	return !doc_is(principal, "etcd_user") && strcmp(doc_text(principal, "name"), "anonymous") != 0;
 }
 
+static void add_expiry_cell(struct grid *g, const json_t *principal)
+{
+	uint64_t ms = 0;
+	const bool expires = timestamp_parse(bytes_text(doc_text(principal, "expires")), &ms);
+
+	if (!has_token(principal))
+		grid_add_text(g, "");
+	else if (expires && ms <= clock_wall_ms())
+		grid_add(g, COLOUR_RED, "expired");
+	else
+		grid_add_text(g, expires ? doc_text(principal, "expires") : "never");
+}
+
 static void print_principals(const json_t *principals)
 {
 	const bool tokens = has_any_principal(principals, "has_token");
 	const bool wide =
 	    tokens || has_any_principal(principals, "roles") || has_any_principal(principals, "has_password");
-	struct grid g = grid_new(tokens ? "NAME ADMIN CERTIFICATE PASSWORD TOKEN ROLES GRANTS"
-				 : wide ? "NAME ADMIN CERTIFICATE PASSWORD ROLES GRANTS"
-					: "NAME ADMIN CERTIFICATE GRANTS");
+	const bool expiry =
+	    byline_is_wanted() && (option_given(OPT_LONG) || has_any_principal(principals, "expires"));
+	char *headings = xasprintf("NAME ADMIN CERTIFICATE %s%s%s%sGRANTS", wide ? "PASSWORD " : "",
+	    tokens ? "TOKEN " : "", wide ? "ROLES " : "", expiry ? "EXPIRES " : "");
+	struct grid g = grid_new(headings);
 	json_t *p, *role;
 
 	for (size_t i = 0; (p = json_array_get(principals, i)) != NULL; i++) {
@@ -63,10 +85,13 @@ static void print_principals(const json_t *principals)
 				grid_add_text(&g, has_token(p) ? "yes" : "no");
 			grid_add_text(&g, buf_text(&roles));
 		}
+		if (expiry)
+			add_expiry_cell(&g, p);
 		grant_words_add_cell(&g, p);
 		buf_free(&roles);
 	}
 	grid_finish(&g);
+	free(headings);
 }
 
 static int report_access_switch(json_t *answer)
@@ -103,6 +128,41 @@ int command_access_show(const struct call *call)
 	return EXIT_OK;
 }
 
+static int conclude_refused_principal(struct verdict *v)
+{
+	const char *code = doc_text(trip_json(v->trip), "code"),
+		   *error = doc_text(trip_json(v->trip), "error");
+	const bool is_new_wish = option_given(OPT_EXPIRES) || option_given(OPT_NO_TOKEN),
+		   needs_admin = strcmp(code, "no_admin") == 0;
+	const bool is_too_old = strcmp(code, "version") == 0 || strstr(error, "\"expires\"") != NULL ||
+				strstr(error, "the only member") != NULL;
+	const int status = verdict_conclude(v);
+
+	if (is_new_wish && needs_admin)
+		remark("one admin must keep a certificate, a password, or a token that never expires");
+	if (is_new_wish && is_too_old)
+		remark("%s needs a later version on all members; upgrade them, or leave it out",
+		    option_given(OPT_EXPIRES) ? "--expires" : "--no-token");
+	return status;
+}
+
+static void remark_on_expiry(const char *name, const json_t *principal)
+{
+	uint64_t ms;
+
+	if (!has_token(principal) || !timestamp_parse(bytes_text(doc_text(principal, "expires")), &ms))
+		return;
+	if (ms <= clock_wall_ms())
+		remark("warning: the token of %s has expired at %s; to extend it: holdfastctl access token "
+		       "%s --keep --expires TIME",
+		    name, doc_text(principal, "expires"), name);
+	else
+		remark("the token of %s expires at %s%s", name, doc_text(principal, "expires"),
+		    doc_has(principal, "certificate") || doc_is(principal, "has_password")
+			? "; its certificate or password does not end with it"
+			: "");
+}
+
 static int send_principal(const char *name, json_t *body)
 {
 	struct query q = query_principal("PUT", name);
@@ -115,24 +175,42 @@ static int send_principal(const char *name, json_t *body)
 	v = failover_try(&q);
 	if (v.status != EXIT_OK) {
 		token_output_abandon(&out);
-		return verdict_conclude(&v);
+		return conclude_refused_principal(&v);
 	}
 	status = token_output_finish(&out, name, trip_json(v.trip));
+	remark_on_expiry(name, trip_json(v.trip));
 	verdict_free(&v);
 	return status;
 }
 
 /* These two return NULL without their option, so that earlier versions take the request. */
-static json_t *roles_of_option(void)
+static json_t *expiry_of_option(void)
 {
-	const char *text = option_text(OPT_ROLES);
-	json_t *roles = text != NULL ? json_array() : NULL;
+	const char *text = option_text(OPT_EXPIRES);
+	const int64_t now_ms = (int64_t)clock_wall_ms();
+	struct buf time = { 0 };
+	uint64_t span_ms;
+	json_t *expiry;
+	int64_t ms;
 
-	for (size_t size; text != NULL && *text != '\0'; text += size + (text[size] == ',')) {
-		size = strcspn(text, ",");
-		json_array_append_new(roles, json_stringn(text, size));
-	}
-	return roles;
+	if (text == NULL || strcasecmp(text, "never") == 0)
+		return text == NULL ? NULL : json_null();
+	if (text_span_ms(bytes_text(text), &span_ms) && span_ms < INT64_MAX / 2)
+		ms = now_ms + (int64_t)span_ms;
+	else if (!moment_parse(bytes_text(text), now_ms, &ms))
+		quit(EXIT_USAGE,
+		    "--expires: \"%s\" is neither a duration like 7d, nor a time like 2027-03-01T14:30:00Z, "
+		    "nor never",
+		    text);
+	if (ms <= now_ms)
+		quit(EXIT_USAGE,
+		    "--expires: \"%s\" is in the past; to end a token now, try: holdfastctl access token "
+		    "NAME --revoke",
+		    text);
+	timestamp_put(&time, (uint64_t)ms);
+	expiry = json_string(buf_text(&time));
+	buf_free(&time);
+	return expiry;
 }
 
 static json_t *password_of_option(void)
@@ -170,20 +248,6 @@ static bool is_name_from_init(const char *name)
 	return strcmp(name, KIT_NODE_URI) == 0 || strcmp(name, KIT_ADMIN_URI) == 0;
 }
 
-/* Whoever adds one thing with this command may not expect that it replaces all the others. */
-static void warn_of_losses(const char *name, const json_t *before, const json_t *after)
-{
-	if (*doc_text(before, "certificate") != '\0' && !doc_has(after, "certificate"))
-		remark("warning: %s is no longer linked to the certificate %s; to keep that, repeat the "
-		       "command with --certificate-name",
-		    name, doc_text(before, "certificate"));
-	if (doc_at(before, "roles", 0) != NULL && !doc_has(after, "roles"))
-		remark("warning: %s has lost its roles; to keep them, repeat the command with --roles", name);
-	if (doc_at(before, "grants", 0) != NULL && doc_at(after, "grants", 0) == NULL &&
-	    !doc_is(after, "admin"))
-		remark("warning: %s has lost all its own permissions, because the command names none", name);
-}
-
 /* For the Job of the Helm chart, after a restore has given the nodes' certificate to a new admin. It is a variable, because the
  * chart also runs older images, which would reject an option. */
 static bool keeps_other_admin(const char *name)
@@ -210,9 +274,10 @@ static bool keeps_other_admin(const char *name)
 
 static int replace_principal(const struct call *call)
 {
-	json_t *body = json_pack("{sosbss*so*so*}", "grants", grant_words_parse(call->words + 1), "admin",
-	    option_given(OPT_ADMIN), "certificate", option_text(OPT_CERTIFICATE_NAME), "roles",
-	    roles_of_option(), "password", password_of_option());
+	json_t *body = json_pack("{sosbss*so*so*so*ss*}", "grants", grant_words_parse(call->words + 1),
+	    "admin", option_given(OPT_ADMIN), "certificate", option_text(OPT_CERTIFICATE_NAME), "roles",
+	    grant_words_roles(), "password", password_of_option(), "expires", expiry_of_option(), "token",
+	    option_given(OPT_NO_TOKEN) ? "none" : NULL);
 	json_t *before = find_principal(call->words[0]);
 	int status;
 
@@ -220,7 +285,7 @@ static int replace_principal(const struct call *call)
 	    !option_given(OPT_CERTIFICATE_NAME))
 		json_object_set(body, "certificate", json_object_get(before, "certificate"));
 	if ((status = send_principal(call->words[0], json_incref(body))) == EXIT_OK)
-		warn_of_losses(call->words[0], before, body);
+		losses_warn(call->words[0], before, body);
 	json_decref(before);
 	json_decref(body);
 	return status;
@@ -228,6 +293,8 @@ static int replace_principal(const struct call *call)
 
 int command_access_set(const struct call *call)
 {
+	option_exclude(OPT_NO_TOKEN, OPT_SAVE_TOKEN);
+	option_exclude(OPT_NO_TOKEN, OPT_EXPIRES);
 	return keeps_other_admin(call->words[0]) ? EXIT_OK : replace_principal(call);
 }
 
@@ -242,14 +309,42 @@ static int revoke_token(const char *name)
 	return doc_report(failover_ask(&q), "%s has no token now", name);
 }
 
+/* Takes the expiry. */
+static int change_expiry(const char *name, json_t *expiry)
+{
+	struct query q = query_principal("PUT", name);
+	struct verdict v;
+	json_t *answer;
+
+	if (expiry == NULL)
+		quit(EXIT_USAGE, "--keep changes only the expiry, so it needs --expires");
+	query_json(&q, json_pack("{so}", "expires", expiry));
+	if ((v = failover_try(&q)).status != EXIT_OK)
+		return conclude_refused_principal(&v);
+	answer = json_incref(trip_json(v.trip));
+	verdict_free(&v);
+	if (!has_token(answer))
+		remark(
+		    "warning: %s has no token; the expiry ends neither a certificate nor a password", name);
+	return doc_report(answer, "the token of %s %s%s", name,
+	    doc_has(answer, "expires") ? "expires at " : "never expires", doc_text(answer, "expires"));
+}
+
 int command_access_token(const struct call *call)
 {
+	json_t *expiry = expiry_of_option();
+
+	option_exclude(OPT_REVOKE, OPT_EXPIRES);
+	option_exclude(OPT_KEEP, OPT_REVOKE);
+	option_exclude(OPT_KEEP, OPT_SAVE_TOKEN);
 	if (option_given(OPT_REVOKE))
 		return revoke_token(call->words[0]);
+	if (option_given(OPT_KEEP))
+		return change_expiry(call->words[0], expiry);
 	if (!option_given(OPT_SAVE_TOKEN))
 		output_require();
 	confirm_ask("Revoke the token of %s, and make a new one?", call->words[0]);
-	return send_principal(call->words[0], json_pack("{ss}", "token", "new"));
+	return send_principal(call->words[0], json_pack("{ssso*}", "token", "new", "expires", expiry));
 }
 
 int command_access_delete(const struct call *call)
@@ -279,6 +374,7 @@ int command_access_enable(const struct call *call)
 int command_access_disable(const struct call *call)
 {
 	(void)call;
+	remark("warning: without access control, every client can see who has changed each key");
 	confirm_ask("Switch access control off, so that every client may do everything?");
 	return send_access_switch(false);
 }

@@ -67,7 +67,7 @@ static void put_grant_bound(const json_t *grant, const char *before, const char 
 	buf_free(&bound);
 }
 
-static void put_grant_argument(const json_t *grant, struct buf *to)
+void grant_words_put(const json_t *grant, struct buf *to)
 {
 	const bool is_key = doc_has(grant, "key") || doc_has(grant, "key64"),
 		   is_range = doc_has(grant, "from") || doc_has(grant, "from64");
@@ -89,7 +89,61 @@ void grant_words_add_cell(struct grid *g, const json_t *holder)
 	json_t *grant;
 
 	for (size_t i = 0; (grant = doc_at(holder, "grants", i)) != NULL; i++)
-		put_grant_argument(grant, &words);
+		grant_words_put(grant, &words);
 	grid_add_text(g, buf_text(&words));
 	buf_free(&words);
+}
+
+static bool allows_right(const json_t *grant, const char *right)
+{
+	const json_t *one;
+
+	for (size_t i = 0; json_is_string(one = doc_at(grant, "allow", i)); i++)
+		if (strcmp(json_string_value(one), right) == 0)
+			return true;
+	return false;
+}
+
+/* Both have the same bounds, or all bounds of `inner` lie within the prefix of `outer`. */
+static bool encloses_names(const json_t *outer, const json_t *inner)
+{
+	static const char *const bounds[] = { "prefix", "key", "from", "to" };
+	struct buf prefix = { 0 }, ours = { 0 }, theirs = { 0 };
+	bool is_within = doc_bytes(outer, "prefix", &prefix), is_same = true;
+
+	for (size_t i = 0; i < sizeof(bounds) / sizeof(bounds[0]); i++) {
+		const bool has = doc_bytes(inner, bounds[i], &theirs);
+
+		is_within &= !has || bytes_begins(buf_bytes(&theirs), buf_bytes(&prefix));
+		is_same &= has == doc_bytes(outer, bounds[i], &ours) &&
+			   (!has || bytes_equal(buf_bytes(&ours), buf_bytes(&theirs)));
+	}
+	buf_free(&prefix);
+	buf_free(&ours);
+	buf_free(&theirs);
+	return is_within || is_same;
+}
+
+const json_t *grant_words_find_cover(const json_t *holder, const json_t *wanted, const char *right)
+{
+	const bool on_locks = strcmp(doc_text(wanted, "on"), "locks") == 0;
+	const json_t *grant;
+
+	for (size_t i = 0; (grant = doc_at(holder, "grants", i)) != NULL; i++)
+		if (on_locks == (strcmp(doc_text(grant, "on"), "locks") == 0) && allows_right(grant, right) &&
+		    encloses_names(grant, wanted))
+			return grant;
+	return NULL;
+}
+
+json_t *grant_words_roles(void)
+{
+	const char *text = option_text(OPT_ROLES);
+	json_t *roles = text != NULL ? json_array() : NULL;
+
+	for (size_t size; text != NULL && *text != '\0'; text += size + (text[size] == ',')) {
+		size = strcspn(text, ",");
+		json_array_append_new(roles, json_stringn(text, size));
+	}
+	return roles;
 }

@@ -102,7 +102,11 @@ int token_output_finish(struct token_output *out, const char *name, json_t *answ
 	if (option_wants_json())
 		doc_report(json_incref(answer), "%s", name);
 	else
-		remark("%s has these rights now; no token has changed", name);
+		remark("%s has these rights now; %s", name,
+		    json_is_false(json_object_get(answer, "has_token")) ? "it has no token"
+									: "no token has changed");
+	if (json_is_false(json_object_get(answer, "has_token")))
+		return EXIT_OK;
 	if (emptied)
 		remark("warning: %s exists already, so the output file gets no token. If it held the token, "
 		       "the shell "

@@ -1,6 +1,5 @@
 #include "ctl/client/query.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -70,13 +69,6 @@ void query_free(struct query *q)
 	buf_free(&q->target);
 	buf_free(&q->body);
 	buf_free(&q->headers);
-}
-
-void percent_encode(struct buf *to, struct bytes b)
-{
-	for (size_t i = 0; i < b.size; i++)
-		buf_printf(
-		    to, isalnum(b.data[i]) || memchr("-._~", b.data[i], 4) ? "%c" : "%%%02X", b.data[i]);
 }
 
 void query_parameter(struct query *q, const char *name, struct bytes value)

@@ -1,6 +1,7 @@
 #ifndef CTL_CLIENT_QUERY_H
 #define CTL_CLIENT_QUERY_H
 
+#include "common/text/url.h"
 #include "ctl/client/doc.h"
 #include "ctl/cli/options.h"
 
@@ -44,8 +45,6 @@ void query_set_key(struct query *q, uint64_t high, uint64_t low);
 void query_drop_key(struct query *q);
 void query_free(struct query *q);
 
-/* Appends percent-encoded bytes. */
-void percent_encode(struct buf *to, struct bytes b);
 void query_parameter(struct query *q, const char *name, struct bytes value);
 void query_number(struct query *q, const char *name, long long value);
 /* Passes an option as the parameter of the same name, if it is given. */

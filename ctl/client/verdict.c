@@ -13,6 +13,7 @@ static const struct refusal {
 	{ "no_lease", EXIT_ABSENT, NULL },
 	{ "no_role", EXIT_ABSENT, "try: holdfastctl role list" },
 	{ "no_principal", EXIT_ABSENT, "try: holdfastctl access list" },
+	{ "not_granted", EXIT_ABSENT, "try: holdfastctl access show NAME, or holdfastctl role list" },
 	{ "no_quota", EXIT_ABSENT, "try: holdfastctl quota list" },
 	{ "quota", EXIT_FAILED, "delete keys, or ask an admin for more; see: holdfastctl quota list" },
 	{ "condition", EXIT_CONDITION,
@@ -78,6 +79,8 @@ static const char *choose_advice(const struct verdict *v)
 	if (!v->trip->sent)
 		return "is holdfastd running there? Name the nodes with --endpoints, or try: holdfastctl "
 		       "doctor";
+	if (doc_is(trip_json(v->trip), "expired"))
+		return "an admin can extend it: holdfastctl access token NAME --keep --expires TIME";
 	if (strcmp(doc_text(json_object_get(trip_json(v->trip), "quota"), "cause"), "alarm") == 0)
 		return "to see what ends it, try: holdfastctl quota list";
 	return v->status == EXIT_UNAVAILABLE ? "try: holdfastctl doctor" : find_refusal(v->trip)->advice;

@@ -4,6 +4,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "ctl/io/byline.h"
 #include "ctl/io/bookmark.h"
 #include "ctl/command.h"
 #include "ctl/io/draft.h"
@@ -127,6 +128,7 @@ static void export_records(struct exporting *x, const json_t *page)
 	for (size_t i = 0; (record = doc_at(answer, "results", i)) != NULL; i++, x->keys++) {
 		json_object_del(record, "revision");
 		json_object_del(record, "found");
+		byline_remove(record);
 		if (json_object_del(record, "expires") == 0)
 			add_remaining_ttl(x, record);
 		doc_put(record, &lines);

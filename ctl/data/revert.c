@@ -35,6 +35,7 @@ static const char *const report_members[REVERT_ACTIONS] = {
 struct reverting {
 	struct revert_plan plan;
 	struct buf key; /* the plan's */
+	struct authored_key *authored; /* with --by */
 	FILE *preview;
 	char *time; /* of the plan's revision; owned; NULL: not known */
 	struct chain_text history; /* of --from; else empty */
@@ -118,6 +119,8 @@ static void show_change(void *arg, const struct revert_change *c)
 		json_t *line = json_pack("{ss}", "action", revert_preview_verb(c->action));
 
 		json_object_update_new(line, json_deep_copy(c->name));
+		if (r->plan.author != NULL && c->note != NULL)
+			json_object_set_new(line, "note", doc_sentence(bytes_text(c->note)));
 		doc_print(stdout, line);
 		json_decref(line);
 	} else if (option_given(OPT_DRY_RUN) || r->plan.keys[c->action] <= SHOWN_KEYS_MOST) {
@@ -137,15 +140,19 @@ static void sum_up_plan(struct reverting *r)
 		fprintf(r->preview, "and %lld more; --dry-run lists all\n", hidden);
 	output_flush(r->preview);
 	if (r->keys > 0)
-		remark("back to revision %lld%s%s: %lld to restore, %lld to change, %lld to delete", p->to,
+		remark("%s%s%s revision %lld%s%s: %lld to restore, %lld to change, %lld to delete",
+		    p->author != NULL ? "undoing what " : "", p->author != NULL ? p->author : "",
+		    p->author != NULL ? " has changed since" : "back to", p->to,
 		    r->time != NULL ? " of " : "", r->time != NULL ? r->time : "", p->keys[REVERT_RESTORE],
 		    p->keys[REVERT_CHANGE], p->keys[REVERT_DELETE]);
 	if (p->held > 0)
 		remark("%lld skipped, because a running program holds them, perhaps as locks", p->held);
-	if (p->keys[REVERT_SKIP] > p->held)
+	if (p->overwritten > 0)
+		remark("%lld skipped, because they have changed again after %s", p->overwritten, p->author);
+	if (p->keys[REVERT_SKIP] > p->held + p->overwritten)
 		remark("%lld skipped, because without their lease or time to live they would never end; "
 		       "--detach puts them back as permanent keys",
-		    p->keys[REVERT_SKIP] - p->held);
+		    p->keys[REVERT_SKIP] - p->held - p->overwritten);
 	if (p->transactions > 1)
 		remark("this is too much for one transaction, and takes %lld; " HALFWAY_ADVICE,
 		    p->transactions, p->to, p->from);
@@ -181,7 +188,9 @@ __attribute__((noreturn)) static void blame_changed_key(const struct reverting *
 			doc_bytes(json_array_get(compares, i), "key", &key);
 	remark("%s has changed since the plan was made", key.size > 0 ? buf_text(&key) : "a key");
 	report_where_revert_stops(r, false);
-	quit(EXIT_CONDITION, "another run would revert that change too");
+	quit(EXIT_CONDITION, r->plan.author != NULL
+				 ? "another run would skip that key, unless the same author has changed it"
+				 : "another run would revert that change too");
 }
 
 static json_t *slice_array(const json_t *array, size_t first, size_t count)
@@ -263,7 +272,7 @@ static int report_revert(const struct reverting *r)
 		json_object_set_new(report, "history", json_string(r->history.text));
 	if (r->done == 0)
 		return doc_report(report, "nothing to revert to revision %lld", r->plan.to);
-	if (option_given(OPT_FROM))
+	if (option_given(OPT_FROM) || r->plan.author != NULL)
 		return doc_report(report,
 		    "reverted %lld key%s, revision %lld; revision %lld has what was there before", r->done,
 		    r->done == 1 ? "" : "s", r->revision, r->plan.from);
@@ -291,19 +300,26 @@ static void choose_namespace(struct reverting *r, char **words)
 
 static void plan_from_window(struct reverting *r, char **words)
 {
-	if (words[1] != NULL)
+	if (words[0] != NULL && words[1] != NULL)
 		quit(EXIT_USAGE, "usage: holdfastctl revert [OPTION...] KEY; only --from takes several");
 	if (option_given(OPT_IDENTITY) || option_given(OPT_CREDENTIALS))
 		quit(EXIT_USAGE, "--identity and --credentials need --from");
-	if (!option_given(OPT_NAMESPACE))
+	if (!option_given(OPT_NAMESPACE) && words[0] != NULL)
 		r->key = input_key(words[0]);
 	r->plan.key = buf_bytes(&r->key);
-	if (r->key.size == 0 && !option_given(OPT_ALL))
+	if (r->key.size == 0 && words[0] != NULL && !option_given(OPT_ALL))
 		quit(EXIT_USAGE, "the empty prefix would revert every key; add --all if you mean that");
 	find_revert_point(r, option_text(OPT_TO));
-	revert_compare_with_window(&r->plan);
+	if (r->plan.author != NULL)
+		r->authored = revert_compare_by_author(&r->plan);
+	else
+		revert_compare_with_window(&r->plan);
 	sum_up_plan(r);
-	if (!option_given(OPT_NAMESPACE))
+	if (r->plan.author != NULL && r->plan.matches == 0)
+		remark("%s has changed %s since revision %lld%s", r->plan.author,
+		    r->plan.is_prefix ? "no such key" : "nothing of that key", r->plan.to,
+		    r->plan.is_prefix ? "" : "; for all keys that begin with it, add --prefix");
+	else if (r->plan.author == NULL && !option_given(OPT_NAMESPACE))
 		revert_hints_give(&r->plan);
 }
 
@@ -355,12 +371,17 @@ static void plan_from_target(struct reverting *r, char **words)
 int command_revert(const struct call *call)
 {
 	struct reverting r = { .preview = option_wants_json() ? stderr : stdout,
-		.plan = { .is_prefix = option_given(OPT_PREFIX),
+		.plan = { .is_prefix = option_given(OPT_PREFIX) || call->words[0] == NULL,
+		    .author = option_text(OPT_BY),
 		    .detaches = option_given(OPT_DETACH),
 		    .on_change = show_change,
 		    .arg = &r } };
 	int status = EXIT_OK;
 
+	if (call->words[0] == NULL && (!option_given(OPT_BY) || option_given(OPT_NAMESPACE)))
+		quit(EXIT_USAGE, "usage: holdfastctl revert [OPTION...] KEY");
+	/* A backup has no authors of deletions. */
+	option_exclude(OPT_BY, OPT_FROM);
 	if (!option_given(OPT_TO))
 		quit(EXIT_USAGE, "--to must name a revision or a time; holdfastctl %s shows both",
 		    option_given(OPT_FROM) ? "backup --list TARGET" : "history KEY");
@@ -371,17 +392,21 @@ int command_revert(const struct call *call)
 	if (option_given(OPT_NAMESPACE))
 		choose_namespace(&r, call->words);
 	(option_given(OPT_FROM) ? plan_from_target : plan_from_window)(&r, call->words);
-	if (option_given(OPT_NAMESPACE) && r.plan.matches == 0 && r.plan.to != r.plan.from) {
+	if (option_given(OPT_NAMESPACE) && r.plan.matches == 0 && r.plan.to != r.plan.from &&
+	    r.plan.author == NULL) {
 		remark("no key below %s is in that namespace, neither then nor now", buf_text(&r.key));
 		slash_hint_give(buf_bytes(&r.key));
 	}
 	if (r.keys > 0 && !option_given(OPT_DRY_RUN)) {
 		if (!confirm_demand("Revert %lld key%s?", r.keys, r.keys == 1 ? "" : "s"))
 			quit(EXIT_USAGE, "nothing is reverted: there is no terminal to ask on, so add --yes");
+		if (r.authored != NULL)
+			revert_author_confirm(&r.plan, r.authored);
 		carry_out_plan(&r);
 	}
 	if (!option_given(OPT_DRY_RUN) || (r.keys == 0 && !option_wants_json()))
 		status = report_revert(&r);
+	revert_author_free(r.authored);
 	revert_plan_free(&r.plan);
 	free(r.time);
 	buf_free(&r.key);

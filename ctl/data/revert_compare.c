@@ -14,6 +14,7 @@ struct candidate {
 	json_t *name;
 	json_t *listed; /* its present record without the value, if that is enough; else NULL */
 	bool gets_old, gets_present; /* the records that must be read */
+	const struct authored_key *authored; /* has the revision of the old one; NULL: the plan has */
 };
 
 struct planning {
@@ -43,7 +44,7 @@ static struct verdict fetch_candidates(const struct planning *g, size_t first, s
 		if (s->gets_present)
 			add_get_step(steps, s->name, g->plan->from);
 		if (s->gets_old)
-			add_get_step(steps, s->name, g->plan->to);
+			add_get_step(steps, s->name, s->authored != NULL ? s->authored->before : g->plan->to);
 	}
 	q.repeat = REPEAT_FREELY;
 	query_json(&q, json_pack("{so}", "then", steps));
@@ -68,7 +69,7 @@ static void plan_candidate(struct planning *g, struct candidate *s, const json_t
 
 	if (g->past != NULL && doc_bytes(s->name, "key", &key))
 		old = past_state_get(g->past, buf_bytes(&key));
-	revert_plan_key(g->plan, s->name, old, present);
+	revert_plan_key(g->plan, s->name, old, present, s->authored != NULL ? s->authored->overwriter : NULL);
 	json_decref(old);
 	buf_free(&key);
 	json_decref(s->name);
@@ -257,13 +258,39 @@ static void end_comparison(struct planning *g)
 	revert_plan_seal(g->plan);
 }
 
+static void begin_with_present(struct revert_plan *p)
+{
+	p->from = read_present_revision();
+	if (p->to > p->from)
+		quit(EXIT_FAILED, "there is no revision %lld yet; the latest is %lld", p->to, p->from);
+}
+
+struct authored_key *revert_compare_by_author(struct revert_plan *p)
+{
+	struct planning g = { .plan = p, .read_keys = READ_KEYS_MOST };
+	struct authored_key *keys = NULL;
+
+	begin_with_present(p);
+	keys = revert_author_find(p);
+	for (const struct authored_key *k = keys; k != NULL; k = k->hh.next) {
+		if (!select_key(p, buf_bytes(&k->key)))
+			continue;
+		g.candidates[g.candidate_count] = (struct candidate){
+			.name = json_object(), .gets_old = true, .gets_present = true, .authored = k
+		};
+		doc_set_bytes(g.candidates[g.candidate_count].name, "key", buf_bytes(&k->key));
+		if (++g.candidate_count == READ_KEYS_MOST)
+			plan_candidates(&g);
+	}
+	end_comparison(&g);
+	return keys;
+}
+
 void revert_compare_with_window(struct revert_plan *p)
 {
 	struct planning g = { .plan = p, .read_keys = READ_KEYS_MOST };
 
-	p->from = read_present_revision();
-	if (p->to > p->from)
-		quit(EXIT_FAILED, "there is no revision %lld yet; the latest is %lld", p->to, p->from);
+	begin_with_present(p);
 	if (p->to < p->from && p->is_prefix) {
 		compare_listings(&g);
 	} else if (p->to < p->from) {

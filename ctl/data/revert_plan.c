@@ -231,7 +231,8 @@ static bool is_newly_held(struct revert_plan *p, const json_t *old, const json_t
 	return *id != '\0' && strcmp(id, doc_text(old, "lease")) != 0 && !json_is_false(look_up_lease(p, id));
 }
 
-void revert_plan_key(struct revert_plan *p, const json_t *name, json_t *old, const json_t *present)
+void revert_plan_key(
+    struct revert_plan *p, const json_t *name, json_t *old, const json_t *present, const char *overwriter)
 {
 	struct revert_change c = { .name = name, .old = old, .present = present };
 	const char *lost;
@@ -250,7 +251,11 @@ void revert_plan_key(struct revert_plan *p, const json_t *name, json_t *old, con
 		   : old == NULL                ? REVERT_DELETE
 		   : present == NULL            ? REVERT_RESTORE
 						: REVERT_CHANGE;
-	if (is_newly_held(p, old, present)) {
+	if (overwriter != NULL) {
+		c.action = REVERT_SKIP;
+		c.note = overwriter;
+		p->overwritten++;
+	} else if (is_newly_held(p, old, present)) {
 		c.action = REVERT_SKIP;
 		c.note = "a session or another principal's lease holds it now";
 		p->held++;

@@ -19,7 +19,7 @@ enum revert_action {
 	REVERT_RESTORE, /* the key is absent now */
 	REVERT_CHANGE,
 	REVERT_DELETE,
-	REVERT_SKIP, /* it differs, but its old lease or time to live cannot be had again, or it is held */
+	REVERT_SKIP, /* it differs, but its old lease or time to live cannot be had again, or it is held or overwritten */
 	REVERT_ACTIONS
 };
 
@@ -39,11 +39,12 @@ struct revert_queue {
 	size_t last_bytes;
 };
 
-/* Set the first eight fields, and zero the rest. */
+/* Set the first nine fields, and zero the rest. */
 struct revert_plan {
 	struct bytes key;
 	bool is_prefix;
 	struct bytes namespace; /* unless it is empty, only its keys below the prefix count */
+	const char *author; /* unless it is NULL, only its changes are undone */
 	bool detaches; /* keys that would be skipped become permanent */
 	long long to; /* at least 1, which is the empty store */
 	long long
@@ -55,6 +56,7 @@ struct revert_plan {
 	long long keys[REVERT_ACTIONS], transactions;
 	long long matches; /* the keys of a prefix or of patterns that were compared */
 	long long held; /* of the skipped keys: those that a session holds now */
+	long long overwritten; /* and those that somebody else has changed after the author */
 
 	json_t *leases; /* by id: what look_up_lease() has found */
 	struct revert_queue shrinking, others;
@@ -62,8 +64,10 @@ struct revert_plan {
 
 /* Returns a new object that has only the key of this one. */
 json_t *revert_copy_name(const json_t *record);
-/* Adds a key, and calls on_change() if it differs. A record is NULL if the key is absent at its revision. */
-void revert_plan_key(struct revert_plan *p, const json_t *name, json_t *old, const json_t *present);
+/* Adds a key, and calls on_change() if it differs. A record is NULL if the key is absent at its revision. With an
+ * `overwriter` it is skipped, and that is the note. */
+void revert_plan_key(
+    struct revert_plan *p, const json_t *name, json_t *old, const json_t *present, const char *overwriter);
 /* Call it after the last key. */
 void revert_plan_seal(struct revert_plan *p);
 /* Returns the body of the next transaction, which the caller owns. NULL: there are no more. */

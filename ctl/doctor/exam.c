@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/text/timestamp.h"
 #include "common/diagnosis/quota_share.h"
 #include "common/diagnosis/series.h"
 #include "ctl/client/failover.h"
@@ -213,6 +214,8 @@ static void enrol_listed(struct roll *roll, const json_t *p)
 		.has_token = doc_is(p, "has_token") };
 	const json_t *role;
 
+	if (!json_is_false(json_object_get(p, "has_token")))
+		timestamp_parse(bytes_text(doc_text(p, "expires")), &entry.expires_ms);
 	for (size_t i = 0; json_is_string(role = doc_at(p, "roles", i)); i++)
 		entry.has_role_root |= strcmp(json_string_value(role), "root") == 0;
 	roll_add(roll, &entry);
@@ -228,6 +231,7 @@ static void check_admins(struct exam *x)
 	if (!is_admin)
 		return;
 	principals = fetch_exam_principals(x);
+	x->roll.now_ms = clock_wall_ms();
 	for (size_t i = 0; i < json_array_size(principals); i++)
 		enrol_listed(&x->roll, json_array_get(principals, i));
 	x->evidence.roll = principals != NULL ? &x->roll : NULL;

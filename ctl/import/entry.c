@@ -6,6 +6,7 @@
 #include "common/text/encoding.h"
 #include "common/text/json_scan.h"
 #include "common/text/text.h"
+#include "ctl/io/byline.h"
 #include "ctl/import/consul_entry.h"
 
 /* The first row that fits counts, because Holdfast's records have flags too, and etcd's a version and a lease. */
@@ -111,6 +112,7 @@ static void read_holdfast_entry(json_t *entry, json_t *put)
 	json_object_del(put, "create");
 	json_object_del(put, "modify");
 	json_object_del(put, "version");
+	byline_remove(put);
 }
 
 static void set_base64(json_t *object, const char *name, struct bytes content)

@@ -3,13 +3,13 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "ctl/io/byline.h"
 #include "ctl/command.h"
 #include "ctl/client/failover.h"
 #include "ctl/io/input.h"
 #include "ctl/keys/slash_hint.h"
 
 #define PAGE_VERSIONS_MOST 1000
-#define TIME_COLUMNS 24
 #define SIZE_COLUMNS 8
 
 struct history {
@@ -27,7 +27,10 @@ static void print_history_heading(struct history *h, const json_t *newest)
 {
 	h->revision_columns =
 	    MAX(snprintf(NULL, 0, "%lld", doc_number(newest, "revision")), (int)strlen("REVISION"));
-	printf("%-*s  %-*s  CHANGE  ", h->revision_columns, "REVISION", TIME_COLUMNS, "TIME");
+	printf("%-*s  %-*s  ", h->revision_columns, "REVISION", BYLINE_TIME_COLUMNS, "TIME");
+	if (byline_is_wanted())
+		byline_print_column(bytes_text("BY"), BYLINE_AUTHOR_COLUMNS);
+	fputs("CHANGE  ", stdout);
 	if (h->is_prefix)
 		puts("KEY");
 	else
@@ -61,10 +64,14 @@ static void print_change_columns(const json_t *change)
 static void print_history_row(const struct history *h, const json_t *row)
 {
 	const char *time = doc_has(row, "time") ? doc_text(row, "time") : "-";
+	struct buf author = { 0 };
 
 	printf("%-*lld  ", h->revision_columns, doc_number(row, "revision"));
-	output_escaped(stdout, bytes_text(time));
-	printf("%*s  ", MAX(TIME_COLUMNS - (int)strlen(time), 0), "");
+	byline_print_column(bytes_text(time), BYLINE_TIME_COLUMNS);
+	byline_name_author(row, &author);
+	if (byline_is_wanted())
+		byline_print_column(buf_bytes(&author), BYLINE_AUTHOR_COLUMNS);
+	buf_free(&author);
 	(h->is_prefix ? print_change_columns : print_version_columns)(row);
 	putchar('\n');
 }
@@ -77,10 +84,12 @@ static json_t *print_history_page(struct history *h, struct query *q)
 
 	query_number(q, "limit", (long long)MIN(h->left, PAGE_VERSIONS_MOST));
 	query_option(q, OPT_LEVEL);
+	query_option(q, OPT_BY);
 	if (h->before > 0)
 		query_number(q, "before", h->before);
-	page = failover_ask_recent(
-	    q, h->is_prefix ? "show the history of a prefix" : "show the history of a key");
+	page = failover_ask_recent(q, option_given(OPT_BY) ? "tell the authors of changes"
+				      : h->is_prefix       ? "show the history of a prefix"
+							   : "show the history of a key");
 	output_live("");
 	for (size_t i = 0;
 	     h->left > 0 && (row = doc_at(page, h->is_prefix ? "changes" : "versions", i)) != NULL; i++) {
@@ -145,7 +154,7 @@ static void explain_history_end(const struct history *h, bool more)
 		    h->before, h->before);
 	else if (more)
 		remark("for older %s, add --before %lld", h->is_prefix ? "changes" : "versions", h->before);
-	else if (h->shown == 0 && h->is_prefix)
+	else if (h->shown == 0 && (h->is_prefix || option_given(OPT_BY)))
 		quit(EXIT_ABSENT, "there is no such change; the nodes keep the revisions from %lld on",
 		    h->floor);
 	else if (h->shown == 0)
@@ -158,9 +167,11 @@ static void explain_history_end(const struct history *h, bool more)
 		remark("the history ends here; the nodes keep the revisions from %lld on", h->floor);
 }
 
-/* Without a word, --prefix means all keys. */
+/* Without a word, --prefix and --by mean all keys. */
 static struct buf read_history_key(const char *word)
 {
+	if (word == NULL && option_given(OPT_BY))
+		option_set(OPT_PREFIX, "1", "--prefix");
 	if (option_given(OPT_ONLY) && !option_given(OPT_PREFIX))
 		quit(EXIT_USAGE, "--only needs --prefix, which without a KEY means all keys");
 	if (word == NULL && !option_given(OPT_PREFIX))
@@ -170,7 +181,8 @@ static struct buf read_history_key(const char *word)
 
 int command_history(const struct call *call)
 {
-	struct history h = { .key = read_history_key(call->words[0]),
+	const struct buf key = read_history_key(call->words[0]);
+	struct history h = { .key = key,
 		.is_prefix = option_given(OPT_PREFIX),
 		.before = (long long)option_number(OPT_BEFORE),
 		.left = option_given(OPT_LIMIT) ? option_number(OPT_LIMIT) : UINT64_MAX };

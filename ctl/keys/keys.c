@@ -1,6 +1,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "ctl/io/byline.h"
 #include "ctl/command.h"
 #include "ctl/io/confirm.h"
 #include "ctl/io/confirm.h"
@@ -14,14 +15,13 @@ static bool looks_like_folder(const char *word)
 	return *word != '\0' && word[strlen(word) - 1] == '/';
 }
 
-static void print_value_record(struct bytes key, struct trip *t)
+/* Adds what the headers tell to a record, and returns it. */
+static json_t *describe_value(struct trip *t, json_t *record)
 {
 	static const char *const numbers[][2] = { { "create", "Holdfast-Create-Revision" },
 		{ "modify", "ETag" }, { "version", "Holdfast-Version" } };
-	json_t *record = json_object();
+	struct buf author = { 0 };
 
-	doc_set_bytes(record, "key", key);
-	doc_set_bytes(record, "value", buf_bytes(&t->body));
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
 		const char *text = trip_header(t, numbers[i][1]);
 
@@ -33,7 +33,49 @@ static void print_value_record(struct bytes key, struct trip *t)
 		doc_set_bytes(record, "lease", bytes_text(trip_header(t, "Holdfast-Lease")));
 	if (*trip_header(t, "Holdfast-Flags") != '\0')
 		doc_set_bytes(record, "flags", bytes_text(trip_header(t, "Holdfast-Flags")));
-	doc_print(stdout, record);
+	if (*trip_header(t, "Holdfast-Time") != '\0')
+		doc_set_bytes(record, "time", bytes_text(trip_header(t, "Holdfast-Time")));
+	if (text_percent_decode(bytes_text(trip_header(t, "Holdfast-By")), false, &author) && author.size > 0)
+		doc_set_bytes(record, "by", buf_bytes(&author));
+	buf_free(&author);
+	return record;
+}
+
+static void print_value_record(struct bytes key, struct trip *t)
+{
+	json_t *record = json_object();
+
+	doc_set_bytes(record, "key", key);
+	doc_set_bytes(record, "value", buf_bytes(&t->body));
+	doc_print(stdout, describe_value(t, record));
+	json_decref(record);
+}
+
+/* On a terminal the last write is a message, so that the output is the value alone unless more was asked for. */
+static void print_value(struct trip *t)
+{
+	const struct bytes value = buf_bytes(&t->body);
+	json_t *record = describe_value(t, json_object());
+	struct buf written = { 0 }, author = { 0 };
+
+	buf_printf(&written, "revision %lld, ", doc_number(record, "modify"));
+	buf_append_text(
+	    &written, doc_has(record, "time") ? doc_text(record, "time") : "time and author unknown");
+	if (doc_bytes(record, "by", &author))
+		buf_printf(&written, ", by %s", buf_text(&author));
+	if (option_given(OPT_LONG)) {
+		output_escaped(stdout, buf_bytes(&written));
+		putchar('\n');
+	}
+	output_text(stdout, value);
+	if (output_is_terminal(stdout) && value.size > 0 && value.data[value.size - 1] != '\n')
+		putchar('\n');
+	if (byline_is_wanted() && !option_given(OPT_LONG)) {
+		output_flush(stdout);
+		remark("%s", buf_text(&written));
+	}
+	buf_free(&written);
+	buf_free(&author);
 	json_decref(record);
 }
 
@@ -69,15 +111,10 @@ int command_get(const struct call *call)
 	else if (v.status == EXIT_ABSENT && output_is_terminal(stdout) && has_keys_below(buf_bytes(&key)))
 		remark("that is a folder; for its keys, try: holdfastctl list --values %s/", buf_text(&key));
 	verdict_require(&v);
-	if (option_wants_json()) {
+	if (option_wants_json())
 		print_value_record(buf_bytes(&key), v.trip);
-	} else {
-		struct bytes value = buf_bytes(&v.trip->body);
-
-		output_text(stdout, value);
-		if (output_is_terminal(stdout) && value.size > 0 && value.data[value.size - 1] != '\n')
-			putchar('\n');
-	}
+	else
+		print_value(v.trip);
 	verdict_free(&v);
 	buf_free(&key);
 	return EXIT_OK;

@@ -1,4 +1,5 @@
 /* The command list. */
+#include "ctl/io/byline.h"
 #include "ctl/command.h"
 #include "ctl/client/failover.h"
 #include "ctl/client/pages.h"
@@ -34,6 +35,8 @@ static void print_list_entry(const json_t *entry)
 		doc_print(stdout, entry);
 		return;
 	}
+	if (byline_is_wanted())
+		byline_print(entry);
 	doc_show_bytes(entry, pages_is_folder(entry) ? "folder" : "key", values ? '\t' : '\n');
 	if (values)
 		doc_show_bytes(entry, "value", '\n');
@@ -46,6 +49,7 @@ static int list_as_tree(const struct call *call)
 	option_exclude(asked, OPT_AFTER);
 	option_exclude(asked, OPT_COUNT);
 	option_exclude(asked, OPT_ZERO);
+	option_exclude(asked, OPT_LONG);
 	return command_tree(call);
 }
 

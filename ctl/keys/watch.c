@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "common/text/base64.h"
+#include "ctl/io/byline.h"
 #include "ctl/io/bookmark.h"
 #include "ctl/client/cluster.h"
 #include "ctl/command.h"
@@ -64,6 +65,8 @@ static int run_for_change(char **program, const json_t *event)
 	setenv("HOLDFAST_REVISION", buf_text(&b), 1);
 	setenv("HOLDFAST_EVENT", doc_text(event, "type"), 1);
 	setenv("HOLDFAST_EVENT_ID", doc_text(event, "id"), 1);
+	setenv("HOLDFAST_TIME", doc_text(event, "time"), 1);
+	setenv("HOLDFAST_BY", doc_text(event, "by"), 1);
 	doc_bytes(event, "key", &b);
 	export_bytes("HOLDFAST_KEY", "HOLDFAST_KEY64", &b);
 	doc_bytes(event, "value", &b);
@@ -86,6 +89,8 @@ static int print_change(const json_t *event)
 	} else {
 		doc_show_bytes(event, "id", '\t');
 		doc_show_bytes(event, "type", '\t');
+		if (byline_is_wanted())
+			byline_print(event);
 		doc_show_bytes(event, "key", put ? '\t' : '\n');
 		if (put)
 			doc_show_bytes(event, "value", '\n');

@@ -124,8 +124,9 @@ void folder_renew(const struct kit *k, const struct holder *h)
 		report_lifetime(h->name, recall_days(h, folder.text), option_number(OPT_DAYS));
 	folder_certify(k, h, folder.text, CA_CURRENT);
 	if (files_exist(folder.text, KIT_DAYS) && files_exist(folder.text, KIT_TOKEN))
-		remark("the token in %s does not follow the new certificate: it expires as before, or never",
-		    path_join(folder.text, KIT_TOKEN).text);
+		remark("the token in %s does not follow the new certificate; to change its expiry: "
+		       "holdfastctl access token %s --keep --expires TIME",
+		    path_join(folder.text, KIT_TOKEN).text, h->name);
 }
 
 bool folder_is_current(const struct kit *k, const struct holder *h)

@@ -1,7 +1,7 @@
 #ifndef CTL_SETUP_KIT_H
 #define CTL_SETUP_KIT_H
 
-#include "ctl/client/kit_names.h"
+#include "common/kit_names.h"
 #include "ctl/setup/authorities.h"
 #include "ctl/setup/hosts.h"
 

@@ -45,7 +45,7 @@ bool old_data_began_protected(const char *data)
 	struct disk *d = open_old_data(data);
 	struct identity identity;
 	const bool is_protected = identity_read(&identity, d) == ERR_OK &&
-				  raft_first_admins(blob_bytes(identity.founding)).size > 0;
+				  raft_founding_of(blob_bytes(identity.founding)).first_admins.size > 0;
 
 	identity_free(&identity);
 	disk_posix_free(d);

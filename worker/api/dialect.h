@@ -36,6 +36,7 @@ struct answer {
 	struct bytes text; /* a sentence about the error; empty: use err_text() */
 	struct bytes needs; /* of a denial (denial.h) */
 	bool unknown_user; /* as in struct ipc_answer */
+	bool token_expired; /* likewise */
 	struct bytes principal; /* as in struct ipc_answer */
 	uint64_t revision; /* of the node that answered */
 	uint64_t age_ms; /* the age of a stale read; UINT64_MAX: not known */

@@ -76,6 +76,12 @@ static void put_excess(struct buf *why, const struct kv_result *r)
 		    "a principal",
 		    KV_ROLES_MAX, KV_ROLE_GRANT_BYTES_MAX, KV_PRINCIPAL_ROLE_BYTES_MAX);
 		break;
+	case BOUND_GRANTS:
+		buf_printf(why,
+		    "the principal would have more than %d grants, or prefixes of %d bytes in them, the "
+		    "limit; use a role",
+		    KV_GRANTS_MAX, KV_GRANT_BYTES_MAX);
+		break;
 	case BOUND_QUOTAS:
 		buf_printf(why,
 		    "the cluster would have more than %d quotas, or prefixes of %zu bytes in them, the "
@@ -146,7 +152,9 @@ struct answer dialect_decode(enum request_kind kind, const struct ipc_answer *fr
 	if (denial_is(a.error)) {
 		a.needs = a.text;
 		a.unknown_user = from->unknown_user != 0;
+		a.token_expired = from->token_expired != 0;
 		denial_put_sentence(a.error, a.needs, why);
+		buf_append_text(why, a.token_expired ? "; this token has expired" : "");
 		a.text = buf_bytes(why);
 	}
 	return a;

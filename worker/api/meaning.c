@@ -216,6 +216,12 @@ static enum err take_query_cluster(struct operation *op, struct bytes value)
 	return ERR_OK;
 }
 
+static enum err take_query_by(struct operation *op, struct bytes value)
+{
+	op->parameters.by = value;
+	return ERR_OK;
+}
+
 static enum err take_query_flags(struct operation *op, struct bytes value)
 {
 	if (!text_number(value, &op->parameters.flags))

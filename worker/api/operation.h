@@ -25,6 +25,7 @@ struct shape {
 	bool folders; /* a list has a separator */
 	bool count; /* a list has the number of keys in its range */
 	bool more; /* a delete tells whether keys remain */
+	bool lacks_bylines; /* a get has neither time nor author */
 	bool previous; /* a put or delete has the records that it replaced */
 };
 
@@ -72,7 +73,7 @@ struct parameters {
 	uint64_t token, before, flags, depth;
 	bool serializable;
 	/* The route parses these itself. They are borrowed from the request, and still encoded. */
-	struct bytes wait, since, only, progress, ttl, lease, time, cluster;
+	struct bytes wait, since, only, progress, ttl, lease, time, cluster, by;
 	size_t ranges; /* how many `range` parameters it has yet to parse */
 };
 

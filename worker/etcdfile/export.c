@@ -163,7 +163,8 @@ static void export_key(struct exporter *x, struct image_frame_record m)
 	buf_clear(&x->scratch);
 	record_put(&x->scratch, &r);
 	m.record = buf_bytes(&x->scratch);
-	k.is_in_extras = r.content_type.size > 0 || r.flags != 0 || r.lock_index != 0 || r.expires;
+	k.is_in_extras =
+	    r.content_type.size > 0 || r.flags != 0 || r.lock_index != 0 || r.expires || r.byline.size > 0;
 	if (k.is_in_extras)
 		export_extra(x, &m);
 	if (k.lease != 0) {

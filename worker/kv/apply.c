@@ -1,5 +1,6 @@
 #include <assert.h>
 
+#include "worker/kv/format/redact.h"
 #include "worker/kv/txn/allowance.h"
 #include "worker/kv/txn/check.h"
 #include "worker/kv/hash.h"
@@ -37,11 +38,15 @@ static enum err permit_repetition(
 	return permit_txn(p, txn, true);
 }
 
-static enum err repeat_first_result(struct bytes first, struct buf *result)
+static enum err repeat_first_result(
+    struct kv *kv, const struct permit *p, struct bytes first, struct buf *result)
 {
 	struct reader r = reader_of(first);
 	struct kv_result again;
 
+	buf_clear(&kv->scratch);
+	if (p->hides_authors && redact_result(first, REDACT_AUTHORS, &kv->scratch))
+		r = reader_of(buf_bytes(&kv->scratch));
 	kv_result_get(&r, &again);
 	if (!reader_done(&r))
 		return ERR_DAMAGED;
@@ -60,7 +65,7 @@ static enum err apply_once(struct kv *kv, struct token_use *use, struct bytes tx
 	enum err e = tokens_find(kv, use, changes, &first);
 
 	if (e == ERR_OK && (e = permit_repetition(kv, &entry->permit, txn, use->first_index)) == ERR_OK)
-		return repeat_first_result(first, result);
+		return repeat_first_result(kv, &entry->permit, first, result);
 	if (permit_is_refusal(e)) {
 		permit_put_refusal(&entry->permit, e, kv->meta.revision, result);
 		return ERR_OK;
@@ -80,6 +85,16 @@ static enum err apply_once(struct kv *kv, struct token_use *use, struct bytes tx
 	return tokens_remember(kv, use, bytes_of(result->data + start, result->size - start), changes);
 }
 
+/* The name is stored, because the number of a deleted principal means nothing. A node and the anonymous principal are no authors. */
+static void put_entry_byline(const struct kv *kv, uint64_t principal, struct buf *to)
+{
+	const struct principal *author =
+	    principal != 0 ? principal_by_number(kv->principals, principal) : NULL;
+
+	byline_put(to, &(struct byline){ .wall_ms = kv->entry_wall_ms,
+			   .author = author != NULL ? author->is.name : bytes_of(NULL, 0) });
+}
+
 static enum err run_command(
     struct kv *kv, const struct kv_command *command, struct run_entry *entry, struct buf *result)
 {
@@ -96,6 +111,8 @@ static enum err run_command(
 	/* Before the token: a revoked principal does not get its first answer again. */
 	if (!run_admit_caller(kv, entry->caller, command->txn, &entry->permit, result))
 		return ERR_OK;
+	if (kv->meta.level >= FEATURE_LEVEL_BYLINES)
+		put_entry_byline(kv, command->principal, &entry->changes->byline);
 	/* Sweep first: the number of tokens that remain decides whether there is room for this one. */
 	if ((e = tokens_sweep(kv, entry->time_ms, entry->changes, &alive)) != ERR_OK)
 		return e;

@@ -157,7 +157,8 @@ enum err builder_get(struct builder *b, struct bytes key, struct kv_record *out)
 	buf_clear(&b->old);
 	buf_clear(&b->told);
 	if ((e = table_get(b->table, TABLE_KEYS, key, &b->old)) != ERR_OK ||
-	    (e = values_tell(&b->values, key, buf_bytes(&b->old), false, &b->told)) != ERR_OK)
+	    (e = values_tell(
+		 &b->values, key, buf_bytes(&b->old), false, &(struct audience){ 0 }, &b->told)) != ERR_OK)
 		return e;
 	r = reader_of(buf_bytes(&b->told));
 	return kv_record_get(&r, out) ? ERR_OK : ERR_DAMAGED;

@@ -46,6 +46,7 @@ void kv_changes_free(struct kv_changes *c)
 		return;
 	forget_ranges(c);
 	buf_free(&c->bytes);
+	buf_free(&c->byline);
 	free(c->items);
 	free(c);
 }
@@ -63,6 +64,7 @@ void kv_changes_clear(struct kv_changes *c)
 		c->cap = 0;
 	}
 	buf_clear(&c->bytes);
+	buf_clear(&c->byline);
 	c->count = 0;
 	memset(c->highest, 0, sizeof(c->highest));
 	RB_INIT(&c->latest);

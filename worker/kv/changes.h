@@ -49,6 +49,7 @@ struct kv_changes {
 	RB_HEAD(latest_changes, change) latest; /* of each key */
 	uint32_t
 	    highest[TABLE_LAST + 1]; /* the item with the last key of each table, counted from 1; 0: none */
+	struct buf byline; /* of the entry, encoded; its new versions and its revision get it */
 	bool makes_revision;
 	bool deletes_key; /* of TABLE_KEYS, listed or not */
 	struct change draft; /* between begin and end */

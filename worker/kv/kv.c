@@ -386,10 +386,13 @@ enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes memb
 	return kv_move_log(kv, term, index, members, level);
 }
 
-enum err kv_protect_move(struct kv *kv, struct bytes first_admins)
+enum err kv_protect_move(struct kv *kv, struct bytes first_admins, struct buf *report)
 {
+	const struct kv_first_admins first = {
+		.names = first_admins, .level = kv->meta.level, .report = report
+	};
 	struct kv_changes *changes = kv_changes_new();
-	enum err e = kv_add_first_admins(kv, first_admins, kv->meta.applied_index, changes);
+	enum err e = kv_add_first_admins(kv, &first, kv->meta.applied_index, changes);
 
 	kv->unwritten |= kv_changes_count(changes) > 0;
 	if (e == ERR_OK)

@@ -138,8 +138,17 @@ enum err kv_apply_members(
 enum err kv_retire_logins(struct kv *kv, struct kv_changes *changes);
 /* Adds strict rights to those changes, for the first entry of a cluster, if its level has them. */
 enum err kv_found_strict(struct kv *kv, unsigned level, struct kv_changes *changes);
+/* How a cluster begins with access control (first_admins.h). */
+struct kv_first_admins {
+	struct bytes names; /* [access] first_admin */
+	uint64_t settings; /* enum cluster_setting: those that go on with it, besides strict rights */
+	unsigned level; /* of the new cluster */
+	/* NULL, or it gets two wire bytes for each name that is no admin's yet: that, and the principal made for it. Empty: it is left out. */
+	struct buf *report;
+};
 /* Adds the rows of first_admins.h to those changes. */
-enum err kv_add_first_admins(struct kv *kv, struct bytes names, uint64_t index, struct kv_changes *changes);
+enum err kv_add_first_admins(
+    struct kv *kv, const struct kv_first_admins *first, uint64_t index, struct kv_changes *changes);
 /* Appends the last members that were written, and sets the index of their entry. ERR_NOT_FOUND: there are none. */
 enum err kv_members(struct kv *kv, uint64_t *index, struct buf *members);
 
@@ -174,8 +183,9 @@ uint64_t kv_disputed(const struct kv *kv);
 enum err kv_move(struct kv *kv, uint64_t term, uint64_t index, struct bytes members, unsigned level);
 /* The same, but the revision and the window stay. */
 enum err kv_move_log(struct kv *kv, uint64_t term, uint64_t index, struct bytes members, unsigned level);
-/* Call it after either. Writes the rows of first_admins.h, so that the new cluster begins with them. Commits. */
-enum err kv_protect_move(struct kv *kv, struct bytes first_admins);
+/* Call it after either. Writes the rows of first_admins.h, so that the new cluster begins with them. `report` is as in
+ * struct kv_first_admins. Commits. */
+enum err kv_protect_move(struct kv *kv, struct bytes first_admins, struct buf *report);
 /* Call it after kv_move(). Gives the new revision a time of day, so that times before the first write find it. Commits. */
 enum err kv_date_move(struct kv *kv, uint64_t wall_ms);
 

@@ -111,10 +111,10 @@ uint64_t kv_take_misses(struct kv *kv)
 
 /* --- one slice --- */
 
-/* Changes with the grants that limit a caller. */
+/* Changes with the grants that limit a caller, and with its right to see authors. */
 static uint64_t version_of_grants(const struct permit *permit)
 {
-	return permit->limited == NULL ? 0 : permit->limited->written + 1;
+	return permit->limited == NULL ? 0 : (2 * (permit->limited->written + 1)) + permit->hides_authors;
 }
 
 static bool has_begun(const struct kv_reading *reading)

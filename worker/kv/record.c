@@ -15,7 +15,10 @@ enum attribute {
 	ATTRIBUTE_CONTENT_TYPE = 1,
 	ATTRIBUTE_EXPIRES = 2,
 	ATTRIBUTE_LOCK_INDEX = 3, /* a u64 */
+	ATTRIBUTE_BYLINE = 4,
 };
+
+#define RECORD_NUMBERS 5 /* the varints before the attributes */
 
 enum claim_bit { CLAIM_OWN = 1 << 0, CLAIM_GENERATION = 1 << 1 };
 
@@ -55,6 +58,11 @@ void record_put(struct buf *b, const struct record *r)
 	varint_put(b, r->version);
 	varint_put(b, r->lease);
 	varint_put(b, r->flags);
+	if (r->byline.size > 0) {
+		wire_put_u8(b, ATTRIBUTE_BYLINE);
+		varint_put(b, r->byline.size);
+		buf_append(b, r->byline);
+	}
 	if (r->content_type.size > 0) {
 		wire_put_u8(b, ATTRIBUTE_CONTENT_TYPE);
 		varint_put(b, r->content_type.size);
@@ -80,6 +88,8 @@ static void get_attributes(struct reader *r, struct record *out)
 	while ((tag = wire_get_u8(r)) != ATTRIBUTE_END && !r->bad) {
 		struct bytes content = get_counted(r);
 
+		if (tag == ATTRIBUTE_BYLINE)
+			out->byline = content;
 		if (tag == ATTRIBUTE_CONTENT_TYPE)
 			out->content_type = content;
 		out->expires |= tag == ATTRIBUTE_EXPIRES;
@@ -143,6 +153,25 @@ size_t row_record_bytes(struct bytes row)
 	return decode_stub(row, &s) ? s.head.size + s.place.size : row.size;
 }
 
+/* Scans call this for each row, so it only skips the numbers. */
+size_t row_bytes_without_byline(struct bytes row)
+{
+	struct stub s;
+	const bool is_stub = decode_stub(row, &s);
+	const struct bytes head = is_stub ? s.head : row;
+	const size_t bytes = head.size + (is_stub ? s.place.size : 0);
+	size_t at = 1;
+	struct reader r;
+
+	for (unsigned left = RECORD_NUMBERS; left > 0 && at < head.size; at++)
+		left -= head.data[at] < 0x80;
+	if (at >= head.size || head.data[at] != ATTRIBUTE_BYLINE)
+		return bytes;
+	r = reader_of(bytes_of(head.data + at + 1, head.size - at - 1));
+	get_counted(&r);
+	return r.bad ? bytes : bytes - (head.size - at - r.left);
+}
+
 enum err record_get(struct bytes from, struct record *out)
 {
 	struct stub stub = { .head = from };
@@ -166,8 +195,12 @@ enum err record_get(struct bytes from, struct record *out)
 	return end_record(&r);
 }
 
-static struct kv_record told_record(struct bytes key, const struct record *record, struct bytes value)
+static struct kv_record told_record(
+    struct bytes key, const struct record *record, struct bytes value, struct audience *to)
 {
+	const struct bytes byline = byline_shown(record->byline, to->hides_authors);
+
+	to->byline_bytes += kv_record_byline_bytes(byline);
 	return (struct kv_record){
 		.key = key,
 		.create = record->create,
@@ -178,18 +211,27 @@ static struct kv_record told_record(struct bytes key, const struct record *recor
 		.lease = record->lease,
 		.flags = record->flags,
 		.lock_index = record->lock_index,
+		.byline = byline,
 	};
 }
 
-static void tell_record(struct bytes key, const struct record *record, struct bytes value, struct buf *out)
+static void tell_record(
+    struct bytes key, const struct record *record, struct bytes value, struct audience *to, struct buf *out)
 {
-	const struct kv_record told = told_record(key, record, value);
+	const struct kv_record told = told_record(key, record, value, to);
 
 	kv_record_put(out, &told);
 }
 
+void record_tell_deletion(
+    struct bytes key, uint64_t revision, struct bytes byline, struct audience *to, struct buf *out)
+{
+	tell_record(key, &(struct record){ .modify = revision, .byline = byline }, (struct bytes){ NULL, 0 },
+	    to, out);
+}
+
 enum err record_tell_around_value(
-    struct bytes key, const struct stub *stub, struct buf *out, size_t *value_at)
+    struct bytes key, const struct stub *stub, struct audience *to, struct buf *out, size_t *value_at)
 {
 	struct record record;
 	struct kv_record told;
@@ -199,12 +241,12 @@ enum err record_tell_around_value(
 		return e;
 	if (record.value_size > 0)
 		return ERR_DAMAGED;
-	told = told_record(key, &record, (struct bytes){ NULL, stub->place.size });
+	told = told_record(key, &record, (struct bytes){ NULL, stub->place.size }, to);
 	*value_at = kv_record_put_around_value(out, &told);
 	return ERR_OK;
 }
 
-enum err record_tell_size(struct bytes key, struct bytes row, struct buf *out)
+enum err record_tell_size(struct bytes key, struct bytes row, struct audience *to, struct buf *out)
 {
 	struct record record;
 	uint8_t size[sizeof(uint32_t)];
@@ -213,11 +255,12 @@ enum err record_tell_size(struct bytes key, struct bytes row, struct buf *out)
 	if (e != ERR_OK)
 		return e;
 	wire_store_u32(size, (uint32_t)record.value_size);
-	tell_record(key, &record, bytes_of(size, sizeof(size)), out);
+	tell_record(key, &record, bytes_of(size, sizeof(size)), to, out);
 	return ERR_OK;
 }
 
-enum err record_tell(struct bytes key, struct bytes encoded, bool key_only, struct buf *out)
+enum err record_tell(
+    struct bytes key, struct bytes encoded, bool key_only, struct audience *to, struct buf *out)
 {
 	struct record record;
 	enum err e = record_get(encoded, &record);
@@ -225,7 +268,7 @@ enum err record_tell(struct bytes key, struct bytes encoded, bool key_only, stru
 	if (e == ERR_OK && !key_only && row_is_stub(encoded))
 		return ERR_DAMAGED;
 	if (e == ERR_OK)
-		tell_record(key, &record, key_only ? (struct bytes){ NULL, 0 } : record.value, out);
+		tell_record(key, &record, key_only ? (struct bytes){ NULL, 0 } : record.value, to, out);
 	return e;
 }
 

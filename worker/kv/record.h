@@ -24,6 +24,8 @@ struct record {
 	size_t value_size; /* also in a stub; record_put() ignores it */
 	bool expires; /* the key has a ROW_KEY_DEADLINE */
 	uint64_t lock_index; /* as in kv_record */
+	struct bytes
+	    byline; /* encoded; locks have none. It is the first attribute, for row_bytes_without_byline() */
 };
 void record_put(struct buf *b, const struct record *r);
 /* Also reads a stub. */
@@ -33,15 +35,25 @@ static inline uint64_t record_usage(struct bytes key, const struct record *r)
 {
 	return key.size + r->content_type.size + r->value_size;
 }
+
+/* The reader to whom records are told. */
+struct audience {
+	bool hides_authors;
+	size_t byline_bytes; /* what bylines have added to those records */
+};
 /* Appends an encoded record as the kv_record that clients get. ERR_DAMAGED for a stub, unless `key_only`. */
-enum err record_tell(struct bytes key, struct bytes encoded, bool key_only, struct buf *out);
+enum err record_tell(
+    struct bytes key, struct bytes encoded, bool key_only, struct audience *to, struct buf *out);
 /* The same for a record or a stub, with the size of the value in its place (KV_SIZES). */
-enum err record_tell_size(struct bytes key, struct bytes row, struct buf *out);
+enum err record_tell_size(struct bytes key, struct bytes row, struct audience *to, struct buf *out);
+/* Appends the kv_record of a deletion. */
+void record_tell_deletion(
+    struct bytes key, uint64_t revision, struct bytes byline, struct audience *to, struct buf *out);
 
 struct stub;
-/* The same for a stub, with room for the value. Sets *value_at to the offset of that room. */
+/* Like record_tell() for a stub, with room for the value. Sets *value_at to the offset of that room. */
 enum err record_tell_around_value(
-    struct bytes key, const struct stub *stub, struct buf *out, size_t *value_at);
+    struct bytes key, const struct stub *stub, struct audience *to, struct buf *out, size_t *value_at);
 
 /* TABLE_KEYS, in place of a record whose value lies in a value file (values.h): another format, offset and size (u32 each),
  * the share (u64 each, the low half first), file, head. A stub never leaves its node. */
@@ -58,6 +70,8 @@ enum err stub_get(struct bytes from, struct stub *out);
 bool row_is_stub(struct bytes row);
 /* Returns the size of the record, which is the same on every node. */
 size_t row_record_bytes(struct bytes row);
+/* The same for a row of TABLE_KEYS, as the limits of an operation count it. Otherwise a refusal would tell the length of an author's name. */
+size_t row_bytes_without_byline(struct bytes row);
 
 /* TABLE_TOKENS under (1, principal, token): format, time, index, hash of the operation, first result. */
 struct token_record {

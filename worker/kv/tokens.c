@@ -161,7 +161,7 @@ enum err tokens_find(struct kv *kv, struct token_use *use, struct kv_changes *ch
 	*first = found.result;
 	buf_clear(&kv->replayed);
 	if (is_answer_outdated(&found, (struct compaction_mark){ kv->compacted_at, kv->meta.compacted }) &&
-	    redact_result(found.result, &kv->replayed))
+	    redact_result(found.result, REDACT_VALUES, &kv->replayed))
 		*first = buf_bytes(&kv->replayed);
 	use->first_index = found.index;
 	return ERR_OK;
@@ -244,7 +244,7 @@ static enum err forget_values_of(
 		return ERR_OK;
 	f->below = t.index + 1;
 	buf_clear(&kv->scratch);
-	if (redact_result(t.result, &kv->scratch)) {
+	if (redact_result(t.result, REDACT_VALUES, &kv->scratch)) {
 		t.result = buf_bytes(&kv->scratch);
 		token_record_put(&changes->bytes, &t);
 		changes_end(changes);

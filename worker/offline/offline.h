@@ -44,6 +44,11 @@ int recover_alone(struct offline *o, bool yes);
 /* reset_access.c: leaves a note with a new admin token (admin_note.h). Prints only the token to stdout. Returns as above. */
 int reset_access(struct offline *o);
 
+/* first_admins.c: gives the moved state of a new cluster the admins of [access] first_admin, and commits. It logs which it has made and which
+ * it has left out, and appends the same sentences to `news`, each as wire bytes, unless that is NULL. Errors are the table's. */
+struct kv;
+enum err offline_protect_state(const struct offline *o, struct kv *kv, struct buf *news);
+
 /* What the data knows of the cluster that it comes from. */
 struct old_cluster {
 	uint64_t last; /* index */

@@ -91,7 +91,7 @@ static enum err protect_restored_state(const struct restoration *r, struct table
 
 	if (e != ERR_OK)
 		return e;
-	e = kv_protect_move(kv, bytes_text(r->o->conf->access_first_admin));
+	e = offline_protect_state(r->o, kv, NULL);
 	if (e == ERR_OK && principals_enforced(kv_principals(kv)) == 0)
 		log_info("access control is off, as it was in the backup");
 	kv_close(kv);

@@ -21,7 +21,7 @@ void raft_config_begin(struct buf *b, unsigned level)
 }
 
 void raft_config_put_founder(
-    struct buf *b, unsigned level, const struct raft_member *m, struct bytes first_admins)
+    struct buf *b, unsigned level, const struct raft_member *m, struct raft_founding f)
 {
 	const struct config_full full = { m->incarnation, m->roles, m->id, m->peer, m->http, m->start,
 		(uint16_t)m->level };
@@ -37,14 +37,14 @@ void raft_config_put_founder(
 	if (level >= RAFT_LEVEL_LISTINGS)
 		config_listing_put(b, &(struct config_listing){ l->member_id, l->cluster_id, l->peer_urls,
 					  l->client_urls, l->unstarted });
-	if (first_admins.size > 0)
-		config_founder_put(b, &(struct config_founder){ first_admins });
+	if (f.first_admins.size > 0)
+		config_founder_put(b, &(struct config_founder){ f.first_admins, f.settings });
 	wire_store_u32(b->data + at, (uint32_t)(b->size - at - 4));
 }
 
 void raft_config_put(struct buf *b, unsigned level, const struct raft_member *m)
 {
-	raft_config_put_founder(b, level, m, bytes_text(""));
+	raft_config_put_founder(b, level, m, (struct raft_founding){ 0 });
 }
 
 struct raft_members raft_members_of(struct bytes data)
@@ -98,7 +98,7 @@ bool raft_members_next(struct raft_members *of, struct raft_member *out)
 	return of->level == 0 ? next_plain(&of->r, out) : next_full(&of->r, of->level, out);
 }
 
-struct bytes raft_first_admins(struct bytes founding)
+struct raft_founding raft_founding_of(struct bytes founding)
 {
 	struct raft_members all = raft_members_of(founding);
 	struct reader first = reader_of(wire_get_bytes(&all.r));
@@ -106,8 +106,8 @@ struct bytes raft_first_admins(struct bytes founding)
 
 	if (all.level >= RAFT_LEVEL_FIRST_ADMINS && config_full_get(&first, &(struct config_full){ 0 }) &&
 	    config_listing_get(&first, &(struct config_listing){ 0 }) && config_founder_get(&first, &f))
-		return f.first_admins;
-	return bytes_text("");
+		return (struct raft_founding){ f.first_admins, f.settings };
+	return (struct raft_founding){ 0 };
 }
 
 static bool roles_are_known(unsigned roles)

@@ -55,11 +55,15 @@ static inline bool raft_member_has_urls(const struct raft_member *m)
  * Level 0 produces the format of the first version, in which members have no start and no level. */
 void raft_config_begin(struct buf *b, unsigned level);
 void raft_config_put(struct buf *b, unsigned level, const struct raft_member *m);
-/* The same for the first member of entry 1, which may carry [access] first_admin for the state machine. Later configurations drop it. */
+/* What the first member of entry 1 may carry for the state machine. Later configurations drop it. */
+struct raft_founding {
+	struct bytes first_admins; /* [access] first_admin; empty: it carries nothing */
+	uint64_t settings;
+};
 void raft_config_put_founder(
-    struct buf *b, unsigned level, const struct raft_member *m, struct bytes first_admins);
-/* Returns that value, which it borrows from the data. Empty: there is none. */
-struct bytes raft_first_admins(struct bytes founding);
+    struct buf *b, unsigned level, const struct raft_member *m, struct raft_founding f);
+/* The result borrows from the data. */
+struct raft_founding raft_founding_of(struct bytes founding);
 /* Puts one member in the format of level 0, whose data has no beginning. */
 void raft_member_put(struct buf *b, const struct raft_member *m);
 

@@ -7,6 +7,7 @@
 #include "worker/replica/requests/attempt.h"
 #include "worker/replica/requests/writes/charges.h"
 #include "worker/replica/requests/gate.h"
+#include "worker/replica/requests/token_clock.h"
 #include "worker/replica/requests/passing/lag.h"
 #include "worker/replica/requests/admin/quota_keeper.h"
 #include "worker/replica/requests/leases/reaper.h"
@@ -90,6 +91,7 @@ static void on_applied(struct replica *r, const struct apply_batch *w)
 	write_turns_applied(r, w);
 	for (size_t i = 0; i < w->outcome_count; i++)
 		answer_write(r, w, &w->outcomes[i]);
+	token_clock_follow(r);
 	watches_feed(r, &w->feed);
 	waiters_wake(r, buf_bytes(&w->woken));
 	if (w->survey_outdated)

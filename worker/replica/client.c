@@ -13,6 +13,7 @@
 #include "worker/replica/local.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/gate.h"
+#include "worker/replica/requests/token_clock.h"
 #include "worker/replica/requests/passing/lag.h"
 #include "worker/replica/requests/request.h"
 #include "worker/replica/requests/leases/waiters.h"
@@ -98,6 +99,7 @@ static void refuse_for_cluster(struct replica *r, uint32_t client, const struct 
 void replica_request(struct replica *r, uint32_t client, const struct ipc_request *q, struct instant now)
 {
 	r->now = now;
+	token_clock_follow(r);
 	if (q->cluster != 0 && q->cluster != replica_cluster(r)) {
 		refuse_for_cluster(r, client, q);
 		return;

@@ -37,6 +37,7 @@
 #include "worker/replica/requests/admin/transfer.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/gate.h"
+#include "worker/replica/requests/token_clock.h"
 #include "worker/replica/requests/leases/reaper.h"
 #include "worker/replica/requests/leases/renewals.h"
 #include "worker/replica/requests/leases/waiters.h"

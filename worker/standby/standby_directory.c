@@ -69,9 +69,9 @@ void standby_directory_sightings(const struct standby_directory *d, struct buf *
 		buf_clear(to);
 }
 
-static void finish_promotion(struct standby_directory *d, struct kv *kv, struct table *t)
+static void finish_promotion(struct standby_directory *d, struct kv *kv, struct table *t, struct buf *news)
 {
-	standby_directory_must_keep(d, kv_protect_move(kv, bytes_text(d->offline.conf->access_first_admin)));
+	standby_directory_must_keep(d, offline_protect_state(&d->offline, kv, news));
 	standby_directory_must_keep(d, kv_date_move(kv, base_time_ms()));
 	standby_directory_must_keep(d, table_flush(t));
 	standby_directory_must_keep(d, table_checkpoint(t));
@@ -102,7 +102,7 @@ static bool resume_promotion(struct standby_directory *d)
 	standby_directory_must_keep(d, tables_open(d->offline.tables, &t));
 	standby_directory_must_keep(d, kv_open(&kv, t));
 	if (new_cluster_has_moved(&d->plan, kv)) {
-		finish_promotion(d, kv, t);
+		finish_promotion(d, kv, t, NULL);
 		return true;
 	}
 	kv_close(kv);
@@ -131,7 +131,7 @@ bool standby_directory_open(struct standby_directory *d, const struct conf *c)
 	return d->plan.aside == NULL || d->plan.base.index == 0 || !resume_promotion(d);
 }
 
-bool standby_directory_promote(struct standby_directory *d, struct standby_state *s)
+bool standby_directory_promote(struct standby_directory *d, struct standby_state *s, struct buf *news)
 {
 	const struct kv_meta *m = kv_meta(s->kv);
 	const struct old_cluster old = { m->applied_index, m->level };
@@ -144,7 +144,7 @@ bool standby_directory_promote(struct standby_directory *d, struct standby_state
 	new_cluster_begin_at(&d->plan, base, m->applied_term, m->time_ms);
 	standby_directory_must_keep(d, new_cluster_note(&d->plan, d->offline.disk));
 	standby_directory_must_keep(d, new_cluster_move_state(&d->plan, s->kv));
-	finish_promotion(d, s->kv, s->table);
+	finish_promotion(d, s->kv, s->table, news);
 	s->kv = NULL;
 	s->table = NULL;
 	base_report(&d->offline, old, base);

@@ -25,7 +25,8 @@ struct backup_history standby_directory_history(const struct standby_directory *
 void standby_directory_note_sightings(struct standby_directory *d, struct bytes sightings);
 /* Appends nothing if their file is missing or damaged. */
 void standby_directory_sightings(const struct standby_directory *d, struct buf *to);
-/* Makes the state a cluster of one node, and closes it. False: the clock allows no safe revision, which is logged. */
-bool standby_directory_promote(struct standby_directory *d, struct standby_state *s);
+/* Makes the state a cluster of one node, and closes it. False: the clock allows no safe revision, which is logged.
+ * `news` is as in offline_protect_state(). */
+bool standby_directory_promote(struct standby_directory *d, struct standby_state *s, struct buf *news);
 
 #endif

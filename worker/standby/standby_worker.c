@@ -90,9 +90,17 @@ static bool convert_standby_state(void *arg, struct standby_state *state, struct
 {
 	struct standby_worker *s = arg;
 	const struct new_cluster *plan = &s->directory.plan;
+	struct buf news = { 0 };
 
-	if (!standby_directory_promote(&s->directory, state))
+	if (!standby_directory_promote(&s->directory, state, &news))
 		return false;
+	for (struct reader r = reader_of(buf_bytes(&news)); r.left > 0;) {
+		char *sentence = bytes_dup_text(wire_get_bytes(&r));
+
+		promoter_tell(&s->promoter, sentence);
+		free(sentence);
+	}
+	buf_free(&news);
 	buf_printf(description,
 	    "node %s is the new cluster %016" PRIx64 ", which goes on after revision=%" PRIu64,
 	    s->conf->node_id, plan->next.cluster, plan->base.index);

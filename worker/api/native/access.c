@@ -1,16 +1,15 @@
 #include <string.h>
 
-#include "common/text/json_string.h"
+#include "common/text/timestamp.h"
 #include "common/text/url.h"
 #include "worker/api/native/native.h"
 #include "worker/api/native/answer.h"
 #include "worker/api/native/grants.h"
+#include "worker/api/native/principal_json.h"
 #include "worker/api/native/range.h"
 #include "worker/api/native/result.h"
 
 /* The routes under /v1/access. */
-
-#define ROLES_GIVEN_MAX 1000
 
 /* --- requests --- */
 
@@ -34,27 +33,6 @@ static enum err take_certificate_name(struct operation *op, json_t *member, stru
 		return operation_refuse(op, ERR_TOO_LARGE, "certificate has %zu bytes, the limit is %d",
 		    name->size, KV_CERTIFICATE_BYTES_MAX);
 	return ERR_OK;
-}
-
-/* They borrow from op->to. */
-static enum err take_role_names(struct operation *op, json_t *array, struct bytes *roles)
-{
-	bool valid = array == NULL || json_is_array(array);
-
-	for (size_t i = 0; valid && i < json_array_size(array); i++) {
-		const struct bytes name = field_text(json_array_get(array, i));
-		struct buf more = { 0 };
-
-		kv_roles_change(*roles, name, true, &more);
-		buf_free(&op->to);
-		op->to = more;
-		*roles = buf_bytes(&op->to);
-		valid = kv_user_name_is_valid(name) && i < ROLES_GIVEN_MAX &&
-			roles->size <= KV_PRINCIPAL_ROLE_BYTES_MAX;
-	}
-	return valid ? ERR_OK
-		     : operation_refuse(op, ERR_BAD_REQUEST,
-			   "roles must be an array of up to %d names of roles", ROLES_GIVEN_MAX);
 }
 
 static enum err take_new_password(struct operation *op, json_t *member, struct bytes *hash)
@@ -82,10 +60,34 @@ static void make_principal_step(struct operation *op, const struct kv_principal 
 	buf_free(&value);
 }
 
+static enum err take_token_expiry(struct operation *op, json_t *member, struct kv_principal *p)
+{
+	if (member == NULL)
+		return ERR_OK;
+	p->traits |= TRAIT_EXPIRES;
+	if (json_is_null(member) ||
+	    (timestamp_parse(field_text(member), &p->expires_ms) && p->expires_ms != 0))
+		return ERR_OK;
+	return operation_refuse(
+	    op, ERR_BAD_REQUEST, "expires must be a time such as 2026-12-26T17:03:09Z, or null for never");
+}
+
+/* A body that is only about the token leaves all else as it is. */
+static uint16_t choose_token_options(json_t *body)
+{
+	const bool has_token = json_object_get(body, "token") != NULL,
+		   has_expiry = json_object_get(body, "expires") != NULL;
+
+	if (json_object_size(body) == 0 || json_object_size(body) > (size_t)has_token + has_expiry)
+		return has_token ? KV_NEW_TOKEN : 0;
+	return has_token ? KV_TOKEN_ONLY : KV_TOKEN_ONLY | KV_KEEP_TOKEN;
+}
+
 static enum err take_principal_body(struct operation *op, json_t *body)
 {
 	json_t *token = json_object_get(body, "token");
-	const bool revokes = token != NULL && field_is(token, "none");
+	const bool wants_none = token != NULL && field_is(token, "none");
+	const uint16_t options = choose_token_options(body);
 	struct kv_principal p = { 0 };
 	bool admin = false;
 	enum err e;
@@ -93,24 +95,25 @@ static enum err take_principal_body(struct operation *op, json_t *body)
 	if ((e = field_switch(op, body, "admin", &admin)) != ERR_OK ||
 	    (e = take_certificate_name(op, json_object_get(body, "certificate"), &p.certificate)) != ERR_OK ||
 	    (e = grants_take(op, json_object_get(body, "grants"), false, &op->after)) != ERR_OK ||
-	    (e = take_role_names(op, json_object_get(body, "roles"), &p.roles)) != ERR_OK ||
-	    (e = take_new_password(op, json_object_get(body, "password"), &p.password)) != ERR_OK)
+	    (e = principal_take_roles(op, json_object_get(body, "roles"), &p.roles)) != ERR_OK ||
+	    (e = take_new_password(op, json_object_get(body, "password"), &p.password)) != ERR_OK ||
+	    (e = take_token_expiry(op, json_object_get(body, "expires"), &p)) != ERR_OK)
 		return e;
-	if (token != NULL && !field_is(token, "new") && !revokes)
+	if (token != NULL && !field_is(token, "new") && !wants_none)
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "token must be \"new\"; only the server makes tokens");
-	if (revokes && json_object_size(body) > 1)
-		return operation_refuse(op, ERR_BAD_REQUEST, "a token of \"none\" must be the only member");
+	if (wants_none && p.expires_ms != 0)
+		return operation_refuse(
+		    op, ERR_BAD_REQUEST, "expires is for a token; it ends no certificate or password");
 	if (!bytes_equal(buf_bytes(&op->key), bytes_text(KV_ANONYMOUS)))
-		p.digest = bytes_of(op->new_digest.bytes, revokes ? 0 : KV_DIGEST_BYTES);
+		p.digest = bytes_of(
+		    op->new_digest.bytes, wants_none || (options & KV_KEEP_TOKEN) != 0 ? 0 : KV_DIGEST_BYTES);
 	else if (admin || token != NULL || p.certificate.size > 0 || kv_principal_is_extended(&p))
 		return operation_refuse(op, ERR_BAD_REQUEST, KV_ANONYMOUS " can have only grants");
+	p.traits |= wants_none && options == KV_NEW_TOKEN ? TRAIT_NO_TOKEN : 0;
 	p.admin = admin;
 	p.grants = buf_bytes(&op->after);
-	make_principal_step(op, &p,
-	    token == NULL                 ? 0
-	    : json_object_size(body) == 1 ? KV_TOKEN_ONLY
-					  : KV_NEW_TOKEN);
+	make_principal_step(op, &p, options);
 	return ERR_OK;
 }
 
@@ -118,9 +121,10 @@ enum err native_parse_put_principal(const struct request *q, struct bytes rest, 
 {
 	enum err e = take_principal_name(op, rest);
 
-	return e != ERR_OK ? e
-			   : field_take_body(op, q->body,
-				 "grants, admin, certificate, token, roles, password", take_principal_body);
+	return e != ERR_OK
+		   ? e
+		   : field_take_body(op, q->body,
+			 "grants, admin, certificate, token, roles, password, expires", take_principal_body);
 }
 
 static enum err ask_about_principal(
@@ -181,36 +185,13 @@ enum err native_parse_set_access(const struct request *q, struct bytes rest, str
 
 /* --- answers --- */
 
-/* Each member is left out if there is nothing to say. */
-static void put_roles_and_traits(struct buf *to, const struct kv_principal *p)
-{
-	buf_append_text(to, p->traits & TRAIT_ETCD_USER ? "\"etcd_user\":true," : "");
-	buf_append_text(to, p->traits & TRAIT_HAS_PASSWORD ? "\"has_password\":true," : "");
-	buf_append_text(to, p->traits & TRAIT_HAS_TOKEN ? "\"has_token\":true," : "");
-	buf_append_text(to, p->traits & TRAIT_LACKS_TOKEN ? "\"has_token\":false," : "");
-	for (struct reader r = reader_of(p->roles); r.left > 0 && !r.bad;) {
-		buf_append_text(to, r.left == p->roles.size ? "\"roles\":[" : ",");
-		text_put_json(to, wire_get_bytes(&r));
-	}
-	buf_append_text(to, p->roles.size > 0 ? "]," : "");
-}
-
 /* Appends the next principal as an object that is still open, and returns its name. */
 static struct bytes open_json_principal(struct buf *to, struct reader *records)
 {
 	struct kv_principal p;
 
 	kv_principal_get(records, &p);
-	buf_append_text(to, "{");
-	native_put_bytes(to, "name", p.name);
-	buf_append_text(to, p.admin != 0 ? ",\"admin\":true," : ",\"admin\":false,");
-	if (p.certificate.size > 0) {
-		native_put_bytes(to, "certificate", p.certificate);
-		buf_append_text(to, ",");
-	}
-	put_roles_and_traits(to, &p);
-	buf_append_text(to, "\"grants\":");
-	records->bad |= !grants_put_json(to, p.grants);
+	records->bad |= !principal_open_json(to, &p);
 	return p.name;
 }
 

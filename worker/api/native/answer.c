@@ -78,6 +78,8 @@ void native_error(const struct answer *a, struct response *out)
 	if (a->needs.size > 0)
 		json_object_set_new(
 		    document, "needs", json_stringn((const char *)a->needs.data, a->needs.size));
+	if (a->token_expired)
+		json_object_set_new(document, "expired", json_true());
 	if (a->note->write) {
 		const char *applied = a->applied == APPLIED_NO ? "no" : "unknown";
 

@@ -9,13 +9,10 @@
 
 static void put_time_member(struct buf *to, uint64_t wall_ms)
 {
-	if (wall_ms == 0) {
+	if (wall_ms == 0)
 		buf_append_text(to, "\"time\":null");
-		return;
-	}
-	buf_append_text(to, "\"time\":\"");
-	timestamp_put(to, wall_ms);
-	buf_append_text(to, "\"");
+	else
+		native_put_time(to, "\"time\":", wall_ms);
 }
 
 static void put_stamp_members(struct buf *to, const struct kv_stamp *stamp)
@@ -23,6 +20,32 @@ static void put_stamp_members(struct buf *to, const struct kv_stamp *stamp)
 	native_put_number(to, "\"revision\":", stamp->revision);
 	buf_append_text(to, ",");
 	put_time_member(to, stamp->wall_ms);
+}
+
+/* The window's time comes first, because /v1/revision finds revisions by that. A reader who may see authors learns that there is none. */
+static void put_change_members(
+    struct buf *to, struct kv_stamp stamp, struct bytes encoded, const struct kv_step_result *step)
+{
+	const struct byline byline = byline_of(encoded);
+
+	if (stamp.wall_ms == 0)
+		stamp.wall_ms = byline.wall_ms;
+	put_stamp_members(to, &stamp);
+	if (byline.author.size == 0 && !step->hides_authors)
+		buf_append_text(to, ",\"by\":null");
+	native_put_author(to, &byline);
+	buf_append_text(to, ",");
+}
+
+/* Decodes ?by= into op->to, which stays empty without it. */
+static enum err take_wanted_author(struct operation *op)
+{
+	if ((op->parameters.seen & PARAMETER_BY) == 0 ||
+	    (text_percent_decode(op->parameters.by, true, &op->to) && op->to.size > 0 &&
+		op->to.size <= KV_USER_NAME_BYTES_MAX))
+		return ERR_OK;
+	return operation_refuse(op, ERR_BAD_REQUEST, "by must be the name of a principal, of 1 to %d bytes",
+	    KV_USER_NAME_BYTES_MAX);
 }
 
 /* Leaves *rest at what follows the reach. */
@@ -42,24 +65,26 @@ enum err native_parse_history(const struct request *q, struct bytes rest, struct
 	enum err e = native_take_key(op, rest);
 
 	(void)q;
-	if (e == ERR_OK)
+	if (e == ERR_OK && (e = take_wanted_author(op)) == ERR_OK)
 		operation_of_step(op, REQUEST_READ,
 		    &(struct kv_step){ .kind = STEP_HISTORY,
 			.key = buf_bytes(&op->key),
+			.value = buf_bytes(&op->to),
 			.limit = native_page_limit(&op->parameters.extent),
 			.flags = op->note.shape.keys_only ? KV_EXTENDED | KV_KEYS_ONLY : KV_EXTENDED,
 			.number = op->parameters.before });
 	return e;
 }
 
-static bool put_key_version(struct buf *to, struct reader *versions, bool keys_only, struct kv_stamp *stamp)
+static bool put_key_version(struct buf *to, struct reader *versions, bool keys_only,
+    const struct kv_step_result *step, struct kv_stamp *stamp)
 {
 	struct kv_record record;
 
 	if (!kv_stamp_get(versions, stamp) || !kv_record_get(versions, &record))
 		return false;
-	put_stamp_members(to, stamp);
-	buf_append_text(to, ",");
+	put_change_members(to, *stamp, record.byline, step);
+	record.byline.size = 0;
 	if (record.version == 0)
 		buf_append_text(to, "\"deleted\":true");
 	else
@@ -78,11 +103,12 @@ void native_render_history(const struct answer *a, struct response *out)
 	native_begin_body(out, a->result.revision);
 	native_put_number(&out->own, "\"floor\":", reach.floor);
 	buf_append_text(&out->own, ",\"versions\":[");
-	for (size_t i = 0; good && r.left > 0; i++) {
+	for (size_t i = 0; good && i < step.count; i++) {
 		buf_append_text(&out->own, i == 0 ? "{" : ",{");
-		good = put_key_version(&out->own, &r, a->note->shape.keys_only, &last);
+		good = put_key_version(&out->own, &r, a->note->shape.keys_only, &step, &last);
 		buf_append_text(&out->own, "}");
 	}
+	good = good && (r.left == 0 || kv_stamp_get(&r, &last)) && reader_done(&r);
 	if (step.more != 0)
 		native_put_number(&out->own, "],\"next\":", last.revision);
 	else
@@ -113,7 +139,7 @@ enum err native_parse_changes(const struct request *q, struct bytes rest, struct
 
 	(void)q;
 	(void)rest;
-	if ((e = parse_first_change(op, &wants)) != ERR_OK ||
+	if ((e = parse_first_change(op, &wants)) != ERR_OK || (e = take_wanted_author(op)) != ERR_OK ||
 	    (e = change_query_parse_only(op, &wants.flags)) != ERR_OK)
 		return e;
 	kv_keys_put(&keys, &(struct kv_keys){ .scope = SCOPE_PREFIX, .key = buf_bytes(&op->key) });
@@ -121,6 +147,7 @@ enum err native_parse_changes(const struct request *q, struct bytes rest, struct
 	kv_watch_put(&encoded, &wants);
 	operation_of_step(op, REQUEST_READ,
 	    &(struct kv_step){ .kind = STEP_LIST_CHANGES,
+		.key = buf_bytes(&op->to),
 		.value = buf_bytes(&encoded),
 		.limit = native_page_limit(&op->parameters.extent) });
 	buf_free(&keys);
@@ -128,18 +155,17 @@ enum err native_parse_changes(const struct request *q, struct bytes rest, struct
 	return ERR_OK;
 }
 
-static bool put_listed_change(struct buf *to, struct reader *changes)
+static bool put_listed_change(struct buf *to, struct reader *changes, const struct kv_step_result *step)
 {
 	struct kv_listed_change c;
 
 	if (!kv_listed_change_get(changes, &c))
 		return false;
-	put_stamp_members(to, &(struct kv_stamp){ c.revision, c.wall_ms });
-	buf_append_text(to, ",");
+	put_change_members(to, (struct kv_stamp){ c.revision, c.wall_ms }, c.byline, step);
 	native_put_bytes(to, "key", c.key);
 	if (c.exists == 0)
 		buf_append_text(to, ",\"deleted\":true");
-	else if (c.existed == 0)
+	else if ((c.flags & LISTED_EXISTED) == 0)
 		buf_append_text(to, ",\"created\":true");
 	return true;
 }
@@ -167,7 +193,7 @@ void native_render_changes(const struct answer *a, struct response *out)
 	r = reader_of(page.events);
 	for (size_t i = 0; good && r.left > 0; i++) {
 		buf_append_text(&out->own, i == 0 ? "{" : ",{");
-		good = put_listed_change(&out->own, &r);
+		good = put_listed_change(&out->own, &r, &step);
 		buf_append_text(&out->own, "}");
 	}
 	buf_append_text(&out->own, "],\"next\":");

@@ -9,6 +9,7 @@
 #include "worker/api/native/range.h"
 #include "worker/api/native/result.h"
 #include "common/text/text.h"
+#include "common/text/timestamp.h"
 
 enum err native_take_key(struct operation *op, struct bytes rest)
 {
@@ -179,6 +180,23 @@ static void add_time_left(const struct answer *a, struct response *out)
 	response_header(out, "Holdfast-TTL", text);
 }
 
+/* There is no Last-Modified, because caches would then keep the answer. */
+static void add_byline_headers(struct bytes encoded, struct response *out)
+{
+	const struct byline byline = byline_of(encoded);
+
+	if (byline.wall_ms != 0) {
+		buf_append_text(&out->head, "Holdfast-Time: ");
+		timestamp_put(&out->head, byline.wall_ms);
+		buf_append_text(&out->head, "\r\n");
+	}
+	if (byline.author.size > 0) {
+		buf_append_text(&out->head, "Holdfast-By: ");
+		percent_encode(&out->head, byline.author);
+		buf_append_text(&out->head, "\r\n");
+	}
+}
+
 void native_render_get(const struct answer *a, struct response *out)
 {
 	struct kv_step_result step;
@@ -215,6 +233,7 @@ void native_render_get(const struct answer *a, struct response *out)
 		return;
 	response_header_number(out, "Holdfast-Create-Revision", record.create);
 	response_header_number(out, "Holdfast-Version", record.version);
+	add_byline_headers(record.byline, out);
 	if (record.content_type.size == 0 || !response_header_bytes(out, "Content-Type", record.content_type))
 		buf_append_text(&out->head, "Content-Type: application/octet-stream\r\n");
 	out->body = record.value;

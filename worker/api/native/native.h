@@ -115,6 +115,12 @@ void native_render_set_access(const struct answer *a, struct response *out);
 enum err native_parse_revoke_logins(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_revoke_logins(const struct answer *a, struct response *out);
 
+/* rights.c */
+enum err native_parse_rights(const struct request *q, struct bytes rest, struct operation *op);
+void native_revoke_error(const struct answer *a, struct response *out);
+enum err native_parse_whoami(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_whoami(const struct answer *a, struct response *out);
+
 /* settings.c */
 enum err native_parse_get_settings(const struct request *q, struct bytes rest, struct operation *op);
 enum err native_parse_put_settings(const struct request *q, struct bytes rest, struct operation *op);

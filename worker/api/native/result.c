@@ -4,6 +4,7 @@
 #include "common/text/json_string.h"
 #include "worker/api/native/answer.h"
 #include "common/text/text.h"
+#include "common/text/timestamp.h"
 
 void native_put_bytes(struct buf *to, const char *name, struct bytes value)
 {
@@ -54,8 +55,28 @@ void native_end_page(struct buf *to, bool more, struct bytes last)
 		buf_append_text(to, "\"next\":null");
 }
 
+void native_put_time(struct buf *to, const char *before, uint64_t wall_ms)
+{
+	buf_append_text(to, before);
+	buf_append_text(to, "\"");
+	timestamp_put(to, wall_ms);
+	buf_append_text(to, "\"");
+}
+
+void native_put_author(struct buf *to, const struct byline *b)
+{
+	if (b->author.size > 0) {
+		buf_append_text(to, ",");
+		native_put_bytes(to, "by", b->author);
+	}
+	if (b->is_expiry)
+		buf_append_text(to, ",\"expired\":true");
+}
+
 static void put_json_record(struct buf *to, const struct kv_record *r, bool keys_only)
 {
+	const struct byline byline = byline_of(r->byline);
+
 	native_put_bytes(to, "key", r->key);
 	if (!keys_only) {
 		buf_append_text(to, ",");
@@ -68,6 +89,9 @@ static void put_json_record(struct buf *to, const struct kv_record *r, bool keys
 		native_put_lease_id(to, ",\"lease\":", r->lease);
 	if (r->flags != 0)
 		buf_printf(to, ",\"flags\":\"%llu\"", (unsigned long long)r->flags);
+	if (byline.wall_ms != 0)
+		native_put_time(to, ",\"time\":", byline.wall_ms);
+	native_put_author(to, &byline);
 }
 
 void native_put_typed_record(struct buf *to, const struct kv_record *r, bool keys_only)
@@ -84,12 +108,15 @@ void native_put_record(struct buf *to, const struct kv_record *r)
 	native_put_typed_record(to, r, r->version == 0);
 }
 
-static bool put_step_record(struct buf *to, const struct kv_step_result *step, struct reader *records)
+static bool put_step_record(
+    struct buf *to, const struct kv_step_result *step, bool lacks_byline, struct reader *records)
 {
 	struct kv_record record;
 
 	if (!kv_record_get(records, &record))
 		return false;
+	if (lacks_byline)
+		record.byline.size = 0;
 	native_put_typed_record(to, &record, record.version == 0 || step->compacted);
 	return true;
 }
@@ -103,7 +130,7 @@ static bool put_previous(struct buf *to, const struct kv_step_result *step)
 	buf_append_text(to, many ? ",\"previous\":[" : ",\"previous\":");
 	for (size_t i = 0; r.left > 0 && (many || i == 0); i++) {
 		buf_append_text(to, i == 0 ? "{" : ",{");
-		if (!put_step_record(to, step, &r))
+		if (!put_step_record(to, step, false, &r))
 			return false;
 		buf_append_text(to, "}");
 	}
@@ -125,14 +152,14 @@ static bool put_written(struct buf *to, const struct shape *shape, const struct 
 	return !shape->previous || put_previous(to, step);
 }
 
-static bool put_found(struct buf *to, const struct kv_step_result *step)
+static bool put_found(struct buf *to, const struct shape *shape, const struct kv_step_result *step)
 {
 	struct reader r = reader_of(step->records);
 
 	buf_append_text(to, step->count == 0 ? "\"found\":false" : "\"found\":true,");
 	if (step->expires != 0)
 		buf_append_text(to, "\"expires\":true,");
-	return step->count == 0 || put_step_record(to, step, &r);
+	return step->count == 0 || put_step_record(to, step, shape->lacks_bylines, &r);
 }
 
 /* Closes the array before, and begins that of the folders which are UTF-8, or that of the others if there are any. */
@@ -207,7 +234,7 @@ bool native_put_result(
 	if (step.compacted)
 		buf_append_text(to, "\"compacted\":true,");
 	if (kind == STEP_GET)
-		return put_found(to, &step);
+		return put_found(to, shape, &step);
 	if (kind == STEP_RANGE)
 		return put_key_page(to, shape, &step) && (!shape->count || put_key_count(to, results));
 	return put_written(to, shape, &step);

@@ -32,4 +32,9 @@ void native_begin_body(struct response *out, uint64_t revision);
 /* Closes that body and completes the response. If the results were not `good`, it becomes an internal error. */
 void native_end_body(const struct answer *a, bool good, struct response *out);
 
+/* Appends `before`, and the time as a string. */
+void native_put_time(struct buf *to, const char *before, uint64_t wall_ms);
+/* Appends the members "by" and "expired", each after a comma, if the byline has them. */
+void native_put_author(struct buf *to, const struct byline *b);
+
 #endif

@@ -11,14 +11,14 @@ static const struct named_setting {
 	const char *name;
 	enum cluster_setting bit;
 } named_settings[] = {
-#define CLUSTER_SETTING(NAME, bit, name) { #name, CLUSTER_##NAME },
+#define CLUSTER_SETTING(NAME, bit, name, level) { #name, CLUSTER_##NAME },
 #include "worker/kv/format/setting.def"
 	{ 0 }
 };
 
 /* It begins with a comma and a blank. */
 static const char setting_names[] =
-#define CLUSTER_SETTING(NAME, bit, name) ", " #name
+#define CLUSTER_SETTING(NAME, bit, name, level) ", " #name
 #include "worker/kv/format/setting.def"
     ;
 

@@ -23,10 +23,14 @@ static enum err take_content_type(struct operation *op, json_t *put, struct byte
 
 enum err native_take_put(struct operation *op, json_t *put, struct buf *steps, struct outline *o)
 {
+	static const char *const ignored[] = { "time", "by", "by64", "expired" };
 	struct kv_step step = { .kind = STEP_PUT };
 	struct buf value = { 0 };
 	enum err e;
 
+	/* A record that was read can be put back as it is. The cluster alone says when and by whom. */
+	for (size_t i = 0; i < sizeof(ignored) / sizeof(ignored[0]); i++)
+		json_object_del(put, ignored[i]);
 	if ((e = field_check_names(op, put,
 		 FIELDS_KEY ", value, value64, ttl, lease, flags, content_type, previous")) == ERR_OK &&
 	    (e = field_key(op, put)) == ERR_OK && (e = field_value(op, put, &value)) == ERR_OK &&
@@ -75,6 +79,7 @@ enum err native_take_get(struct operation *op, json_t *get, struct buf *steps, s
 	    (e = field_key(op, get)) != ERR_OK || (e = take_step_revision(op, get, &o->shape)) != ERR_OK)
 		return e;
 	o->kind = STEP_GET;
+	o->shape.lacks_bylines = op->note.shape.lacks_bylines;
 	native_add_get(steps, op, &o->shape);
 	return ERR_OK;
 }

@@ -15,6 +15,7 @@
 /* Time is counted in rounds, so that a node that was frozen itself does not blame the others. */
 #define SEND_ROUNDS 3
 #define SILENT_ROUNDS_MOST 8
+#define ROLL_AGE_MS_MAX 60000
 #define VITALS_BYTES_MAX (128 * 1024)
 
 _Static_assert(RAFT_MEMBERS_MAX < PATIENTS_MOST, "each member has a patient");
@@ -176,7 +177,9 @@ static void examine_cluster(struct checkup *c, const struct replica_facts *facts
 		.roll = &c->roll,
 		.has_loose_rights = (principals_settings(facts->principals) & CLUSTER_STRICT_RIGHTS) == 0 };
 
-	if (c->roll_version != facts->principals_version)
+	/* A token comes near its expiry without any change. */
+	if (c->roll_version != facts->principals_version ||
+	    (principals_need_time(facts->principals) && clock_wall_ms() - c->roll.now_ms > ROLL_AGE_MS_MAX))
 		state_facts_roll(facts->principals, &c->roll);
 	c->roll_version = facts->principals_version;
 	admit_members(c, vitals, &x);

@@ -1,5 +1,6 @@
 #include "worker/consensus/checkup/state_facts.h"
 
+#include "common/clock.h"
 #include "worker/kv/access/principals.h"
 
 _Static_assert(KV_USER_NAME_BYTES_MAX <= ROLL_NAME_BYTES_MAX, "no name is cut");
@@ -33,12 +34,13 @@ json_t *state_facts_quotas(const struct quota_summary *summary, bool alarm)
 
 void state_facts_roll(const struct principals *all, struct roll *roll)
 {
-	*roll = (struct roll){ 0 };
+	*roll = (struct roll){ .now_ms = clock_wall_ms() };
 	for (const struct principal *p = principals_first(all); p != NULL; p = p->by_name.next)
 		roll_add(roll, &(struct roll_entry){ .name = p->is.name,
 				   .certificate = p->is.certificate,
 				   .is_admin = p->is.admin != 0,
 				   .has_role_root = p->admin,
 				   .is_user = principal_is_etcd_user(p) || p->is.password.size > 0,
-				   .has_token = p->is.digest.size > 0 });
+				   .has_token = p->is.digest.size > 0,
+				   .expires_ms = p->is.digest.size > 0 ? p->is.expires_ms : 0 });
 }

@@ -5,6 +5,7 @@
 #include "common/ipc/member.h"
 #include "common/text/base64.h"
 #include "common/text/json_string.h"
+#include "common/text/timestamp.h"
 #include "worker/kv/format/setting.h"
 #include "worker/kv/txn/txn_walk.h"
 
@@ -41,6 +42,8 @@ static const char *const step_words[UINT8_MAX + 1] = {
 	[STEP_DELETE_ROLE] = "delete",
 	[STEP_ADD_GRANT] = "grant",
 	[STEP_REMOVE_GRANT] = "revoke",
+	[STEP_ADD_RIGHTS] = "grant",
+	[STEP_REMOVE_RIGHTS] = "revoke",
 	[STEP_GET_LOGIN] = "login",
 	[STEP_REVOKE_LOGINS] = "revoke_logins",
 	[STEP_PUT_SETTINGS] = "settings",
@@ -73,10 +76,17 @@ static void put_principal_change(struct buf *to, const struct kv_step *s)
 
 	if (kv_principal_get(&r, &p) && (p.admin || kv_roles_have(p.roles, bytes_text(KV_ROOT))))
 		buf_append_text(to, ",\"admin\":true");
-	if ((s->options & (KV_NEW_TOKEN | KV_TOKEN_ONLY)) != 0)
+	if ((s->options & (KV_NEW_TOKEN | KV_TOKEN_ONLY)) != 0 && (s->options & KV_KEEP_TOKEN) == 0)
 		buf_append_text(to, p.digest.size > 0 ? ",\"new_token\":true" : ",\"no_token\":true");
 	if (p.password.size > 0)
 		buf_append_text(to, ",\"new_password\":true");
+	if ((p.traits & TRAIT_EXPIRES) == 0)
+		return;
+	buf_append_text(to, p.expires_ms != 0 ? ",\"expires\":\"" : ",\"expires\":null");
+	if (p.expires_ms != 0) {
+		timestamp_put(to, p.expires_ms);
+		buf_append_text(to, "\"");
+	}
 }
 
 static void put_user_edit(struct buf *to, const struct kv_step *s)
@@ -113,7 +123,7 @@ static void put_quota_change(struct buf *to, const struct kv_step *s)
 
 static void put_settings_change(struct buf *to, const struct kv_step *s)
 {
-#define CLUSTER_SETTING(NAME, bit, name)                                                                     \
+#define CLUSTER_SETTING(NAME, bit, name, level)                                                              \
 	if ((s->limit & CLUSTER_##NAME) != 0)                                                                \
 		buf_printf(to, ",\"" #name "\":%s", (s->number & CLUSTER_##NAME) != 0 ? "true" : "false");
 #include "worker/kv/format/setting.def"
@@ -124,7 +134,11 @@ static void put_audit_subject(struct buf *to, const struct txn_part *p)
 	if (p->step != NULL && kv_step_edits_users(p->step) && p->scope == SCOPE_KEY)
 		put_user_edit(to, p->step);
 	else if (p->subject == SUBJECT_CLUSTER && p->scope == SCOPE_KEY)
-		put_audit_bytes(to, "principal", p->key);
+		put_audit_bytes(to,
+		    p->step != NULL && kv_step_amends_rights(p->step) && p->step->number == HOLDER_ROLE
+			? "role"
+			: "principal",
+		    p->key);
 	else if (p->subject == SUBJECT_LOCKS)
 		put_audit_bytes(to, "lock", p->key);
 	else if (p->subject == SUBJECT_KEYS)
@@ -135,7 +149,7 @@ static void put_audit_subject(struct buf *to, const struct txn_part *p)
 		    p->key);
 	if (p->scope == SCOPE_INTERVAL)
 		put_audit_bytes(to, "to", p->to);
-	if (p->step != NULL && p->step->kind == STEP_PUT_PRINCIPAL)
+	if (p->step != NULL && (p->step->kind == STEP_PUT_PRINCIPAL || kv_step_amends_rights(p->step)))
 		put_principal_change(to, p->step);
 	if (p->step != NULL && (p->step->kind == STEP_SET_QUOTA || p->step->kind == STEP_DELETE_QUOTA))
 		put_quota_change(to, p->step);

@@ -1,5 +1,6 @@
 #include "worker/kv/access/access_steps.h"
 
+#include "worker/kv/access/amend.h"
 #include "worker/kv/access/users.h"
 
 static bool is_anonymous(struct bytes name)
@@ -9,16 +10,13 @@ static bool is_anonymous(struct bytes name)
 
 static bool are_grants_valid(struct bytes grants, unsigned level)
 {
-	size_t count = 0, bytes = 0;
 	struct kv_grant g;
 
-	for (struct reader r = reader_of(grants); r.left > 0; count++) {
+	for (struct reader r = reader_of(grants); r.left > 0;)
 		if (!kv_grant_get(&r, &g) || !users_grant_is_valid(&g) ||
 		    (g.has_end && level < FEATURE_LEVEL_ROLES))
 			return false;
-		bytes += g.prefix.size + g.end.size;
-	}
-	return count <= KV_GRANTS_MAX && bytes <= KV_GRANT_BYTES_MAX;
+	return true;
 }
 
 static bool removes_password(const struct kv_principal *p)
@@ -26,8 +24,9 @@ static bool removes_password(const struct kv_principal *p)
 	return bytes_equal(p->password, bytes_text(KV_NO_PASSWORD));
 }
 
-static bool is_extension_valid(const struct kv_principal *p)
+static bool is_extension_valid(const struct kv_principal *p, unsigned level)
 {
+	const unsigned traits = level >= FEATURE_LEVEL_TOKEN_EXPIRY ? TRAIT_EXPIRES | TRAIT_NO_TOKEN : 0;
 	struct bytes last = { NULL, 0 };
 
 	for (struct reader r = reader_of(p->roles); r.left > 0;) {
@@ -37,8 +36,27 @@ static bool is_extension_valid(const struct kv_principal *p)
 			return false;
 		last = role;
 	}
-	return p->traits == 0 && p->roles.size <= KV_PRINCIPAL_ROLE_BYTES_MAX &&
+	return (p->traits & ~traits) == 0 && p->roles.size <= KV_PRINCIPAL_ROLE_BYTES_MAX &&
 	       (p->password.size == 0 || removes_password(p) || kv_password_hash_is_valid(p->password));
+}
+
+static bool is_amendment_valid(const struct kv_step *s, const struct kv_principal *p, unsigned level)
+{
+	const bool only_grants = p->admin == 0 && p->roles.size == 0;
+
+	return s->number <= HOLDER_ROLE && p->admin <= 1 && p->traits == 0 &&
+	       p->digest.size + p->certificate.size + p->password.size == 0 && is_extension_valid(p, level) &&
+	       (only_grants || (s->number == HOLDER_PRINCIPAL && !is_anonymous(s->key)));
+}
+
+static bool is_token_choice_valid(const struct kv_step *s, const struct kv_principal *p)
+{
+	if ((s->options & KV_KEEP_TOKEN) != 0)
+		return s->options == (KV_KEEP_TOKEN | KV_TOKEN_ONLY) && p->traits == TRAIT_EXPIRES &&
+		       p->digest.size == 0;
+	if ((p->traits & TRAIT_NO_TOKEN) != 0)
+		return s->options == KV_NEW_TOKEN && p->digest.size == 0;
+	return p->digest.size == KV_DIGEST_BYTES;
 }
 
 bool access_change_is_valid(const struct kv_step *s, unsigned level)
@@ -49,25 +67,27 @@ bool access_change_is_valid(const struct kv_step *s, unsigned level)
 	if (kv_step_edits_users(s))
 		return users_edit_is_valid(s);
 	if (s->kind == STEP_PUT_SETTINGS)
-		return (s->limit | CLUSTER_SETTINGS_ALL) == CLUSTER_SETTINGS_ALL &&
-		       (s->number | s->limit) == s->limit;
+		return (s->limit & ~cluster_settings_known(level)) == 0 && (s->number | s->limit) == s->limit;
 	if (s->kind == STEP_SET_BACKUP_RECORD)
 		return BACKUP_DISMISSED <= s->number && s->number <= BACKUP_CONTINUOUS;
-	if (s->kind != STEP_PUT_PRINCIPAL)
+	if (s->kind != STEP_PUT_PRINCIPAL && !kv_step_amends_rights(s))
 		return s->number <= 1;
 	kv_principal_get(&r, &p);
 	if (!reader_done(&r) || p.name.size > 0 || (p.number | p.generation | p.written) != 0 ||
-	    !kv_name_is_valid(s->key) || !are_grants_valid(p.grants, level))
+	    !are_grants_valid(p.grants, level))
+		return false;
+	if (kv_step_amends_rights(s))
+		return is_amendment_valid(s, &p, level);
+	if (!kv_name_is_valid(s->key) || !users_grants_fit(p.grants))
 		return false;
 	if (kv_principal_is_extended(&p) &&
-	    (level < FEATURE_LEVEL_ROLES || is_anonymous(s->key) || !is_extension_valid(&p)))
+	    (level < FEATURE_LEVEL_ROLES || is_anonymous(s->key) || !is_extension_valid(&p, level)))
 		return false;
 	if (is_anonymous(s->key))
 		return p.admin == 0 && p.digest.size == 0 && p.certificate.size == 0 && s->options == 0;
 	if (p.digest.size == 0 && s->options == KV_TOKEN_ONLY)
-		return level >= FEATURE_LEVEL_REVOCATIONS;
-	return p.admin <= 1 && p.digest.size == KV_DIGEST_BYTES &&
-	       p.certificate.size <= KV_CERTIFICATE_BYTES_MAX;
+		return level >= FEATURE_LEVEL_REVOCATIONS && (p.traits & TRAIT_NO_TOKEN) == 0;
+	return p.admin <= 1 && is_token_choice_valid(s, &p) && p.certificate.size <= KV_CERTIFICATE_BYTES_MAX;
 }
 
 static void tell_principal(struct run *r, struct kv_principal p)
@@ -83,9 +103,12 @@ static void tell_principal(struct run *r, struct kv_principal p)
 	kv_principal_put(r->out, &p);
 }
 
+/* One whose token expires does not count as the last. Such an admin can be alone only while access control is off. */
 static bool is_last_admin(const struct run *r, const struct principal *p)
 {
-	return p != NULL && p->admin && !users_have_usable_admin(r->kv->principals, p, r->kv->meta.level);
+	return p != NULL && p->admin &&
+	       (r->kv->meta.level < FEATURE_LEVEL_TOKEN_EXPIRY || users_can_sign_in(&p->is)) &&
+	       !users_have_usable_admin(r->kv->principals, p, r->kv->meta.level);
 }
 
 /* Setting the stored hash again ends no login. */
@@ -118,6 +141,42 @@ static enum err check_new_principal(
 	return ERR_OK;
 }
 
+/* Does the step's digest, or its lack of one, take the place of the old token? */
+static bool replaces_token(
+    const struct kv_step *s, const struct principal *old, const struct kv_principal *given)
+{
+	if ((s->options & KV_KEEP_TOKEN) != 0)
+		return false;
+	if ((given->traits & TRAIT_NO_TOKEN) != 0)
+		return old != NULL && old->is.digest.size > 0;
+	return old == NULL || (s->options & (KV_NEW_TOKEN | KV_TOKEN_ONLY)) != 0 ||
+	       (old->is.digest.size == 0 && old->is.number != 0 && (old->is.traits & TRAIT_NO_TOKEN) == 0);
+}
+
+/* Adds what a PUT_PRINCIPAL does not replace unless it names it. */
+static void keep_unnamed(const struct kv_principal *old, struct kv_principal *next)
+{
+	const unsigned kept = TRAIT_ETCD_USER | (next->password.size == 0 ? TRAIT_NO_PASSWORD : 0) |
+			      (next->digest.size == 0 ? TRAIT_NO_TOKEN : 0);
+
+	if ((next->traits & TRAIT_EXPIRES) == 0)
+		next->expires_ms = old->expires_ms;
+	if (next->password.size == 0)
+		next->password = old->password;
+	next->traits |= (uint8_t)(old->traits & kept);
+}
+
+static enum err write_principal(struct run *r, const struct principal *old, const struct kv_principal *next)
+{
+	if (!run_ok(r, check_new_principal(r, old, next)))
+		return r->error;
+	buf_clear(&r->kv->scratch);
+	principal_record_put(&r->kv->scratch, next);
+	run_write(r, TABLE_ACCESS, next->name, buf_bytes(&r->kv->scratch));
+	tell_principal(r, *next);
+	return r->error;
+}
+
 enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	const struct principal *old = principal_by_name(r->kv->principals, s->key);
@@ -125,9 +184,8 @@ enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_st
 	struct kv_principal next;
 
 	said->count = old == NULL;
-	said->more = old == NULL || (old->is.digest.size == 0 && old->is.number != 0) ||
-		     (s->options & (KV_NEW_TOKEN | KV_TOKEN_ONLY)) != 0;
 	kv_principal_get(&reader, &next);
+	said->more = replaces_token(s, old, &next);
 	if ((s->options & KV_TOKEN_ONLY) != 0) {
 		if (old == NULL)
 			return ERR_NO_PRINCIPAL;
@@ -147,21 +205,59 @@ enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_st
 			!bytes_equal(next.certificate, old->is.certificate));
 		next.digest = said->more ? next.digest : old->is.digest;
 	}
-	/* --reset-access leaves no other way to be that admin. */
-	if (old != NULL && r->caller.principal != PRINCIPAL_NODE) {
-		next.traits = next.password.size > 0 ? old->is.traits & TRAIT_ETCD_USER : old->is.traits;
-		next.password = next.password.size > 0 ? next.password : old->is.password;
-	}
+	/* --reset-access leaves no other way to be that admin, and no expiry. */
+	if (old != NULL && r->caller.principal != PRINCIPAL_NODE)
+		keep_unnamed(&old->is, &next);
 	if (removes_password(&next))
 		next.password.size = 0;
+	next.traits = (uint8_t)((next.traits & ~TRAIT_EXPIRES) | (next.expires_ms != 0 ? TRAIT_EXPIRES : 0));
 	said->got_digest &= next.digest.size > 0;
-	if (!run_ok(r, check_new_principal(r, old, &next)))
-		return r->error;
-	buf_clear(&r->kv->scratch);
-	principal_record_put(&r->kv->scratch, &next);
-	run_write(r, TABLE_ACCESS, s->key, buf_bytes(&r->kv->scratch));
-	tell_principal(r, next);
-	return r->error;
+	return write_principal(r, old, &next);
+}
+
+static enum err amend_principal(struct run *r, const struct principal *old, struct amendment *a)
+{
+	struct kv_principal next = old->is;
+	const enum err e = amend_holder(a, &next);
+
+	if (e != ERR_OK)
+		return e;
+	if (!users_grants_fit(next.grants))
+		return budget_exceed(&r->budget, BOUND_GRANTS);
+	if (next.roles.size > KV_PRINCIPAL_ROLE_BYTES_MAX)
+		return budget_exceed(&r->budget, BOUND_ROLES);
+	next.written = r->index;
+	return write_principal(r, old, &next);
+}
+
+static enum err amend_role(struct run *r, struct kv_principal role, struct amendment *a)
+{
+	struct kv_step_result said = { 0 };
+	const enum err e = amend_holder(a, &role);
+
+	return e != ERR_OK
+		   ? e
+		   : step_edit_users(r,
+			 &(struct kv_step){ .kind = STEP_PUT_ROLE, .key = role.name, .value = role.grants },
+			 &said);
+}
+
+enum err step_amend_rights(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	const struct kv_principal *role = role_by_name(r->kv->principals, s->key);
+	const struct principal *p = principal_by_name(r->kv->principals, s->key);
+	struct amendment a = { .adds = s->kind == STEP_ADD_RIGHTS };
+	struct reader reader = reader_of(s->value);
+	enum err e = ERR_OK;
+
+	(void)said;
+	kv_principal_get(&reader, &a.rights);
+	if (s->number == HOLDER_ROLE)
+		e = role != NULL ? amend_role(r, *role, &a) : ERR_NO_ROLE;
+	else
+		e = p != NULL ? amend_principal(r, p, &a) : ERR_NO_PRINCIPAL;
+	amendment_fini(&a);
+	return e;
 }
 
 enum err step_delete_principal(struct run *r, const struct kv_step *s, struct kv_step_result *said)
@@ -223,6 +319,24 @@ enum err step_get_principal(struct run *r, const struct kv_step *s, struct kv_st
 	if (p == NULL)
 		return ERR_NO_PRINCIPAL;
 	tell_principal(r, p->is);
+	return ERR_OK;
+}
+
+/* Access control may be off, and then the principal may be gone. */
+enum err step_whoami(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	const struct principal *p = principal_by_number(r->kv->principals, r->caller.principal);
+	struct kv_principal caller;
+
+	(void)s;
+	if (p == NULL)
+		p = principal_by_number(r->kv->principals, 0);
+	caller = p->is;
+	caller.admin = p->admin;
+	caller.grants = principal_all_grants(p);
+	said->enforced = principals_enforced(r->kv->principals) != 0;
+	said->hides_authors = r->permit.hides_authors;
+	tell_principal(r, caller);
 	return ERR_OK;
 }
 

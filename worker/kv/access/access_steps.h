@@ -3,13 +3,15 @@
 
 #include "worker/kv/txn/run_context.h"
 
-/* Is this PUT_PRINCIPAL, DELETE_PRINCIPAL, SET_ACCESS or PUT_SETTINGS well-formed, and within the limits? */
+/* Is this change of principals, roles or settings well-formed, and within the limits? */
 bool access_change_is_valid(const struct kv_step *s, unsigned level);
 /* Adds the rows (users.h) to the run's changes. Returns its error. */
 enum err access_write_rows(struct run *r, struct bytes rows);
 
 /* The steps of access control (kv.h). They return a refusal, or the table's error. */
 enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+enum err step_amend_rights(struct run *r, const struct kv_step *s, struct kv_step_result *said);
+enum err step_whoami(struct run *r, const struct kv_step *s, struct kv_step_result *said);
 enum err step_delete_principal(struct run *r, const struct kv_step *s, struct kv_step_result *said);
 enum err step_set_access(struct run *r, const struct kv_step *s, struct kv_step_result *said);
 enum err step_set_hash_secret(struct run *r, const struct kv_step *s, struct kv_step_result *said);

@@ -1,5 +1,6 @@
 #include "worker/kv/access/first_admins.h"
 
+#include "common/kit_names.h"
 #include "worker/kv/access/access_steps.h"
 #include "worker/kv/access/users.h"
 
@@ -80,40 +81,108 @@ static void put_first_admin(const struct principals *all, const char *stem, stru
 }
 
 /* While access control was off, anybody could grant anonymous anything. */
-static void put_closing_rows(const struct principals *all, uint64_t index, struct buf *rows)
+static void put_closing_rows(
+    const struct principals *all, uint64_t settings, uint64_t index, struct buf *rows)
 {
 	if (principal_by_number(all, 0)->is.grants.size > 0)
 		users_put_number(rows, KV_ANONYMOUS, 0);
 	users_put_number(rows, ACCESS_SWITCH_KEY, index);
-	users_put_number(rows, ACCESS_SETTINGS_KEY, principals_settings(all) | CLUSTER_STRICT_RIGHTS);
+	users_put_number(
+	    rows, ACCESS_SETTINGS_KEY, principals_settings(all) | CLUSTER_STRICT_RIGHTS | settings);
 }
 
-void first_admins_put_rows(const struct principals *all, struct bytes names, uint64_t index, struct buf *rows)
+/* --- the names with which a state has begun --- */
+
+static bool has_admin_name(struct bytes list, struct bytes wanted)
 {
+	for (struct bytes name; take_admin_name(&list, &name);)
+		if (bytes_equal(name, wanted))
+			return true;
+	return false;
+}
+
+/* Below FEATURE_LEVEL_FIRST_NAMES none were recorded. But the number of its nodes' principal tells a cluster of holdfastctl init. */
+static struct bytes names_of_beginning(const struct principals *all)
+{
+	const struct principal *nodes = principal_by_certificate(all, bytes_text(KIT_NODE_URI));
+
+	if (principals_first_names(all).size == 0 && nodes != NULL && nodes->is.number >= FIRST_NUMBER)
+		return bytes_text(KIT_NODE_URI "," KIT_ADMIN_URI);
+	return principals_first_names(all);
+}
+
+static void put_names_row(const struct principals *all, struct bytes names, struct buf *rows)
+{
+	struct buf list = { 0 }, record = { 0 };
+
+	buf_append(&list, names_of_beginning(all));
+	for (struct bytes name; take_admin_name(&names, &name);)
+		if (!has_admin_name(buf_bytes(&list), name)) {
+			buf_append_text(&list, list.size > 0 ? "," : "");
+			buf_append(&list, name);
+		}
+	mark_record_put(&record, &(struct mark_record){ .text = buf_bytes(&list) });
+	if (!bytes_equal(buf_bytes(&list), principals_first_names(all))) {
+		wire_put_bytes(rows, bytes_text(ACCESS_FIRST_NAMES_KEY));
+		wire_put_bytes(rows, buf_bytes(&record));
+	}
+	buf_free(&list);
+	buf_free(&record);
+}
+
+/* While access control is off, anybody may have deleted it, and there may be no other admin. */
+static bool was_taken_away(const struct principals *all, struct bytes name)
+{
+	const struct principal *holder = principal_by_certificate(all, name);
+
+	return principals_enforced(all) != 0 && (holder == NULL || !holder->admin) &&
+	       has_admin_name(names_of_beginning(all), name);
+}
+
+void first_admins_put_rows(
+    const struct principals *all, const struct kv_first_admins *first, uint64_t index, struct buf *rows)
+{
+	struct bytes names = first->names, name;
 	struct principals *so_far;
 	struct buf row = { 0 };
-	struct bytes name;
 
 	if (names.size == 0)
 		return;
 	so_far = principals_copy(all);
 	for (const char *stem = NODES; take_admin_name(&names, &name); stem = "admin") {
-		put_first_admin(so_far, stem, name, index, &row);
+		const bool is_left_out = was_taken_away(all, name);
+
+		if (!is_left_out)
+			put_first_admin(so_far, stem, name, index, &row);
 		principals_take_rows(so_far, buf_bytes(&row));
+		if (first->report != NULL && (is_left_out || row.size > 0)) {
+			wire_put_bytes(first->report, name);
+			wire_put_bytes(first->report, is_left_out
+							  ? bytes_of(NULL, 0)
+							  : principal_by_certificate(so_far, name)->is.name);
+		}
 		buf_move(rows, &row);
 	}
+	if (first->level >= FEATURE_LEVEL_FIRST_NAMES)
+		put_names_row(all, first->names, rows);
 	if (principals_enforced(all) == 0)
-		put_closing_rows(all, index, rows);
+		put_closing_rows(all, first->settings & cluster_settings_known(first->level), index, rows);
 	principals_free(so_far);
 	buf_free(&row);
 }
 
-enum err kv_add_first_admins(struct kv *kv, struct bytes names, uint64_t index, struct kv_changes *changes)
+uint64_t first_admins_choose_settings(struct bytes names)
+{
+	return has_admin_name(names, bytes_text(KIT_NODE_URI)) ? CLUSTER_SHOW_AUTHORS : 0;
+}
+
+enum err kv_add_first_admins(
+    struct kv *kv, const struct kv_first_admins *first, uint64_t index, struct kv_changes *changes)
 {
 	struct run r = { .kv = kv, .changes = changes };
 	struct buf rows = { 0 };
 
-	first_admins_put_rows(kv->principals, names, index, &rows);
+	first_admins_put_rows(kv->principals, first, index, &rows);
 	access_write_rows(&r, buf_bytes(&rows));
 	buf_free(&rows);
 	return r.error;

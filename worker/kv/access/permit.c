@@ -16,6 +16,8 @@ enum err permit_for(
 		return ERR_UNAUTHENTICATED;
 	out->limited = p->admin ? NULL : p;
 	out->is_strict = !p->admin && (principals_settings(all) & CLUSTER_STRICT_RIGHTS) != 0;
+	out->hides_authors =
+	    !p->admin && (p->is.number == 0 || (principals_settings(all) & CLUSTER_SHOW_AUTHORS) == 0);
 	return ERR_OK;
 }
 
@@ -128,7 +130,7 @@ void permit_readable(const struct permit *p, const struct kv_watch *watch, struc
 struct txn_permit {
 	const struct permit *permit;
 	bool whole;
-	bool is_deferred; /* a step has KV_IF_PUBLIC, and judges its caller itself */
+	bool is_deferred; /* a step is for anybody, or has KV_IF_PUBLIC and judges its caller itself */
 };
 
 /* Does the result of this writing step tell something about the key? */
@@ -163,12 +165,22 @@ static enum err permit_events(const struct permit *p, const struct kv_step *s)
 	return permit_watch(p, &watch);
 }
 
+/* Such a filter would confirm a guess. */
+static bool filters_by_author(const struct kv_step *s)
+{
+	return (s->kind == STEP_HISTORY && s->value.size > 0) ||
+	       (s->kind == STEP_LIST_CHANGES && s->key.size > 0);
+}
+
 static enum err permit_part(void *arg, const struct txn_part *part)
 {
 	struct txn_permit *t = arg;
 
+	t->is_deferred |= part->step != NULL && part->step->kind == STEP_WHOAMI;
 	if (part->access == ACCESS_NONE)
 		return ERR_OK;
+	if (part->step != NULL && filters_by_author(part->step) && t->permit->hides_authors)
+		return deny(t->permit, "the right to see authors");
 	switch (part->subject) {
 	case SUBJECT_KEYS:
 		return permit_names(t, REALM_KEYS, part);

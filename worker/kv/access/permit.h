@@ -15,6 +15,7 @@ struct permit {
 	 * empty if the caller is unknown. Borrowed. */
 	struct buf *needs;
 	bool is_strict; /* CLUSTER_STRICT_RIGHTS limits this caller */
+	bool hides_authors; /* it gets bylines without their names */
 };
 
 /* Fails if the principal has been deleted, or has a later generation. */

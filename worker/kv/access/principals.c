@@ -33,8 +33,10 @@ struct principals {
 	uint64_t enforced, revision, settings;
 	uint64_t login_epoch, login_floor;
 	uint64_t backup_record;
-	struct buf hash_secret; /* its record */
-	size_t admins;
+	struct buf hash_secret, first_names; /* their records */
+	size_t admins, expiring;
+	uint64_t wall_ms; /* as last told */
+	uint64_t last_expiry, next_expiry; /* around that time; no token has its expiry between them */
 };
 
 static const struct coverage nothing[2];
@@ -114,6 +116,14 @@ static void release_merged_grants(struct principals *all, struct merged_grants *
 	free(m);
 }
 
+static void note_expiry(struct principals *all, uint64_t expires_ms)
+{
+	if (expires_ms <= all->wall_ms)
+		all->last_expiry = MAX(all->last_expiry, expires_ms);
+	else
+		all->next_expiry = MIN(all->next_expiry, expires_ms);
+}
+
 /* Takes the record. */
 static enum err add_principal(struct principals *all, struct blob *record)
 {
@@ -139,6 +149,8 @@ static enum err add_principal(struct principals *all, struct blob *record)
 		HASH_ADD_KEYPTR(by_certificate, all->by_certificate, is.certificate.data,
 		    (unsigned)is.certificate.size, p);
 	all->admins += p->admin;
+	all->expiring += is.expires_ms != 0;
+	note_expiry(all, is.expires_ms);
 	return ERR_OK;
 }
 
@@ -152,6 +164,7 @@ static void remove_principal(struct principals *all, struct principal *p)
 		HASH_DELETE(by_certificate, all->by_certificate, p);
 	soft_assert(all->admins >= p->admin);
 	all->admins -= p->admin;
+	all->expiring -= p->is.expires_ms != 0;
 	release_merged_grants(all, p->merged);
 	blob_unref(p->record);
 	free(p);
@@ -221,12 +234,12 @@ static enum err set_stored_number(uint64_t *number, struct bytes record)
 	return e;
 }
 
-static enum err set_stored_hash_secret(struct principals *all, struct bytes record)
+static enum err set_stored_mark(struct buf *mark, struct bytes record)
 {
 	struct mark_record decoded;
 
-	buf_clear(&all->hash_secret);
-	buf_append(&all->hash_secret, record);
+	buf_clear(mark);
+	buf_append(mark, record);
 	return record.size == 0 ? ERR_OK : mark_record_get(record, &decoded);
 }
 
@@ -247,7 +260,9 @@ enum err principals_set(struct principals *all, struct bytes key, struct bytes r
 	if (bytes_equal(key, bytes_text(ACCESS_BACKUP_KEY)))
 		return set_stored_number(&all->backup_record, record);
 	if (bytes_equal(key, bytes_text(ACCESS_HASH_SECRET_KEY)))
-		return set_stored_hash_secret(all, record);
+		return set_stored_mark(&all->hash_secret, record);
+	if (bytes_equal(key, bytes_text(ACCESS_FIRST_NAMES_KEY)))
+		return set_stored_mark(&all->first_names, record);
 	if (bytes_begins(key, bytes_text(ACCESS_ROLE_PREFIX)))
 		return set_stored_role(all, bytes_of(key.data + 1, key.size - 1), record);
 	if (old != NULL)
@@ -291,7 +306,10 @@ enum err principals_load(struct principals *all, struct table *t)
 
 struct principals *principals_new(void)
 {
-	return xcalloc(1, sizeof(struct principals));
+	struct principals *all = xcalloc(1, sizeof(*all));
+
+	all->next_expiry = UINT64_MAX;
+	return all;
 }
 
 struct principals *principals_copy(const struct principals *from)
@@ -305,6 +323,7 @@ struct principals *principals_copy(const struct principals *from)
 	all->login_epoch = from->login_epoch;
 	all->login_floor = from->login_floor;
 	buf_append(&all->hash_secret, buf_bytes(&from->hash_secret));
+	buf_append(&all->first_names, buf_bytes(&from->first_names));
 	for (const struct role *role = from->roles; role != NULL; role = role->hh.next)
 		add_stored_role(all, blob_ref(role->record));
 	for (const struct principal *p = from->by_name; p != NULL; p = p->by_name.next)
@@ -318,8 +337,10 @@ void principals_free(struct principals *all)
 		remove_principal(all, all->by_name);
 	while (all != NULL && all->roles != NULL)
 		remove_stored_role(all, all->roles);
-	if (all != NULL)
+	if (all != NULL) {
 		buf_free(&all->hash_secret);
+		buf_free(&all->first_names);
+	}
 	soft_assert(all == NULL || (all->merged == NULL && all->admins == 0));
 	free(all);
 }
@@ -375,6 +396,19 @@ struct bytes principals_hash_secret(const struct principals *all)
 	if (mark_record_get(buf_bytes(&all->hash_secret), &secret) != ERR_OK || secret.index != all->enforced)
 		return (struct bytes){ NULL, 0 };
 	return secret.text;
+}
+
+struct bytes principals_first_names(const struct principals *all)
+{
+	struct mark_record names;
+
+	return mark_record_get(buf_bytes(&all->first_names), &names) == ERR_OK ? names.text
+									       : bytes_of(NULL, 0);
+}
+
+struct bytes principal_all_grants(const struct principal *p)
+{
+	return p->merged != NULL ? buf_bytes(&p->merged->grants) : p->is.grants;
 }
 
 const struct principal *principals_first(const struct principals *all)
@@ -433,6 +467,44 @@ const struct principal *principal_by_certificate(const struct principals *all, s
 	return p;
 }
 
+/* --- credentials --- */
+
+bool principals_tell_time(struct principals *all, uint64_t wall_ms)
+{
+	all->wall_ms = wall_ms;
+	if (all->last_expiry <= wall_ms && wall_ms < all->next_expiry)
+		return false;
+	all->last_expiry = 0;
+	all->next_expiry = UINT64_MAX;
+	for (const struct principal *p = all->by_name; p != NULL; p = p->by_name.next)
+		note_expiry(all, p->is.expires_ms);
+	return true;
+}
+
+bool principals_need_time(const struct principals *all)
+{
+	return all->expiring > 0;
+}
+
+uint64_t principals_time_left(const struct principals *all)
+{
+	return all->expiring > 0 && all->next_expiry != UINT64_MAX ? all->next_expiry - all->wall_ms
+								   : UINT64_MAX;
+}
+
+static bool has_expired_token(const struct principals *all, const struct principal *p)
+{
+	return p != NULL && p->is.expires_ms != 0 && p->is.expires_ms <= all->wall_ms;
+}
+
+bool principals_know_expired(const struct principals *all, struct bytes credential)
+{
+	struct reader r = reader_of(credential);
+
+	return wire_get_u8(&r) == CREDENTIAL_TOKEN &&
+	       has_expired_token(all, principal_by_digest(all, wire_get_raw(&r, r.left)));
+}
+
 static const struct principal *find_logged_in(const struct principals *all, struct reader *login)
 {
 	const struct principal *p = principal_by_number(all, wire_get_u64(login));
@@ -466,7 +538,7 @@ bool principals_identify(const struct principals *all, struct bytes credential, 
 		p = principal_by_number(all, wire_get_u64(&r));
 	while (kind == CREDENTIAL_CERTIFICATE && p == NULL && r.left > 0 && !r.bad)
 		p = principal_by_certificate(all, wire_get_bytes(&r));
-	if (is_outdated_login(all, credential))
+	if (is_outdated_login(all, credential) || (kind == CREDENTIAL_TOKEN && has_expired_token(all, p)))
 		p = NULL;
 	if (p != NULL)
 		*out = (struct kv_caller){ p->is.number, p->is.generation };

@@ -23,6 +23,7 @@ struct principals;
 #define ACCESS_HASH_SECRET_KEY "\4"
 #define ACCESS_SETTINGS_KEY "\7"
 #define ACCESS_BACKUP_KEY "\10"
+#define ACCESS_FIRST_NAMES_KEY "\11"
 
 struct principal {
 	struct kv_principal is; /* borrows from `record` */
@@ -62,10 +63,20 @@ enum backup_record principals_backup_record(const struct principals *all);
 /* The key of the digests that stand in for the state hash (docs/decisions/0084). Empty: none was set since access control was
  * last switched on. */
 struct bytes principals_hash_secret(const struct principals *all);
+/* The names of [access] first_admin with which this cluster and its predecessors have begun, with commas. Empty: none is recorded. */
+struct bytes principals_first_names(const struct principals *all);
 /* Begins a walk along `by_name.next`. Its order differs from node to node. */
 const struct principal *principals_first(const struct principals *all);
 /* Likewise for roles: begin with NULL. */
 const struct kv_principal *role_next(const struct principals *all, const struct kv_principal *before);
+
+/* Tokens expire by the time that the list was last told; that of the state machine is told none. Returns true if a token has
+ * expired since the last call, or counts again because the clock was set back. */
+bool principals_tell_time(struct principals *all, uint64_t wall_ms);
+/* Has any principal an expiry? If not, the list needs no time. */
+bool principals_need_time(const struct principals *all);
+/* For this many milliseconds after the time that was told, no token expires. UINT64_MAX: none will. */
+uint64_t principals_time_left(const struct principals *all);
 
 /* These return NULL if there is none. The anonymous principal always exists. */
 const struct principal *principal_by_name(const struct principals *all, struct bytes name);
@@ -80,8 +91,13 @@ static inline bool principal_is_etcd_user(const struct principal *p)
 	return p != NULL && (p->is.traits & TRAIT_ETCD_USER) != 0;
 }
 
-/* Finds out who has shown a credential (enum credential_kind). An unknown certificate is anonymous. So is an unknown token or login, but
+/* Its own grants, and then those of its roles. Borrowed. */
+struct bytes principal_all_grants(const struct principal *p);
+
+/* Finds out who has shown a credential (enum credential_kind). An unknown certificate is anonymous. So is an unknown or expired token or login, but
  * then the result is false. */
 bool principals_identify(const struct principals *all, struct bytes credential, struct kv_caller *out);
+/* Is it a token that has expired? */
+bool principals_know_expired(const struct principals *all, struct bytes credential);
 
 #endif

@@ -67,7 +67,7 @@ bool users_have_role(const struct principals *all, struct bytes name)
 
 bool users_can_sign_in(const struct kv_principal *p)
 {
-	return p->digest.size + p->password.size + p->certificate.size > 0 ||
+	return (p->digest.size > 0 && p->expires_ms == 0) || p->password.size + p->certificate.size > 0 ||
 	       (p->traits & TRAIT_ETCD_USER) != 0;
 }
 
@@ -88,6 +88,16 @@ bool users_grant_is_valid(const struct kv_grant *g)
 		return false;
 	return !g->has_end || (g->prefix.size > 0 && (g->end.size == 0 || kv_end_is_open(g->end) ||
 							 bytes_compare(g->prefix, g->end) < 0));
+}
+
+bool users_grants_fit(struct bytes grants)
+{
+	size_t count = 0, bytes = 0;
+	struct kv_grant g;
+
+	for (struct reader r = reader_of(grants); r.left > 0 && kv_grant_get(&r, &g); count++)
+		bytes += g.prefix.size + g.end.size;
+	return count <= KV_GRANTS_MAX && bytes <= KV_GRANT_BYTES_MAX;
 }
 
 bool users_edit_is_valid(const struct kv_step *s)

@@ -26,12 +26,14 @@ const struct principal *users_find_role_owner(const struct principals *all, stru
 /* Appends the roles as etcd's clients see them: with its own role, and with root if it is an admin. */
 void users_put_shown_roles(const struct principals *all, const struct kv_principal *p, struct buf *roles);
 
-/* Has it a credential? One of etcd's users needs none, because it may come with its common name. */
+/* Has it a credential that does not expire? One of etcd's users needs none, because it may come with its common name. */
 bool users_can_sign_in(const struct kv_principal *p);
 /* Is there an admin that can sign in, other than `except`, which may be NULL? Below FEATURE_LEVEL_REVOCATIONS every admin counts. */
 bool users_have_usable_admin(const struct principals *all, const struct principal *except, unsigned level);
 
 bool users_grant_is_valid(const struct kv_grant *g);
+/* Are these valid grants within the limits for one principal? */
+bool users_grants_fit(struct bytes grants);
 /* Can it be granted? */
 bool users_have_role(const struct principals *all, struct bytes name);
 

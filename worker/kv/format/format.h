@@ -2,6 +2,7 @@
 #define WORKER_KV_FORMAT_FORMAT_H
 
 #include "common/err.h"
+#include "worker/kv/format/byline.h"
 #include "worker/kv/format/feature.h"
 #include "worker/kv/format/limits.h"
 #include "worker/kv/format/principal.h"
@@ -73,6 +74,7 @@ enum kv_option {
 	KV_SESSION = 1 << 13, /* RENEW, REVOKE: a lease that is no session counts as absent */
 	/* RENEW, GET_LEASE: the caller needs no grant for a public lease (lease/leases.h). It is told the keys of no lease. */
 	KV_IF_PUBLIC = 1 << 14,
+	KV_KEEP_TOKEN = 1 << 15, /* PUT_PRINCIPAL, with KV_TOKEN_ONLY: it gets only the expiry */
 };
 /* The outcome of a step that has a condition. In results: never reused. */
 enum kv_verdict {
@@ -100,6 +102,9 @@ enum kv_watch_flag {
 	/* It watches only the part of its one range that the caller may read, and ends when that part changes. */
 	WATCH_READABLE = 1 << 7,
 };
+enum kv_listed_flag { LISTED_EXISTED = 1 << 0 /* the key, before the change */, LISTED_BYLINE = 1 << 1 };
+/* Whose rights an ADD_RIGHTS or a REMOVE_RIGHTS changes. */
+enum kv_holder { HOLDER_PRINCIPAL = 0, HOLDER_ROLE = 1 };
 enum kv_step_flag {
 	KV_KEYS_ONLY = 1 << 0, /* RANGE, SELECT: leave values out */
 	KV_PREVIOUS = 1 << 1, /* PUT, DELETE, DELETE_RANGE: return the records that were replaced */
@@ -130,6 +135,7 @@ enum kv_bound {
 	BOUND_KEPT_BYTES = 13, /* KV_TXN_KEPT_BYTES_MAX */
 	BOUND_QUOTAS = 14, /* KV_QUOTAS_MAX, or KV_QUOTA_PREFIX_BYTES_MAX */
 	BOUND_ROLES = 15, /* KV_ROLES_MAX, KV_ROLE_GRANT_BYTES_MAX or KV_PRINCIPAL_ROLE_BYTES_MAX */
+	BOUND_GRANTS = 16, /* KV_GRANTS_MAX or KV_GRANT_BYTES_MAX */
 };
 
 /* What stands in the way of a write. In results: never reused. */
@@ -164,7 +170,7 @@ struct kv_step_result {
 		uint64_t sessions_index; /* GET_SESSION, LIST_SESSIONS */
 		uint64_t left_ms; /* TIME_LEFT */
 		uint64_t holds; /* the steps of a lock: 1 if their lease holds it */
-		uint64_t enforced; /* GET_ACCESS: 1 if access control is on */
+		uint64_t enforced; /* GET_ACCESS, WHOAMI: 1 if access control is on */
 		uint64_t stamp; /* GET_LOGIN */
 		uint64_t was_raised; /* SET_ALARM: 1 if the alarm was on before */
 	};
@@ -182,6 +188,7 @@ struct kv_step_result {
 	struct bytes records;
 	bool partial; /* RANGE, COUNT: the caller may read only a part of the range */
 	bool compacted; /* of a replayed answer: a compaction has taken the values out of `records` */
+	bool hides_authors; /* EVENTS, HISTORY, LIST_CHANGES, WHOAMI: the caller may not see them */
 };
 void kv_step_result_put(struct buf *b, const struct kv_step_result *m);
 bool kv_step_result_get(struct reader *r, struct kv_step_result *m);
@@ -194,11 +201,18 @@ struct kv_record {
 	uint64_t lease; /* 0: none */
 	uint64_t flags; /* the client's */
 	uint64_t lock_index; /* how often a session has taken it since the last plain write */
+	struct bytes byline; /* encoded */
 };
 void kv_record_put(struct buf *b, const struct kv_record *m);
 /* The same, but only makes room for the value, whose data may be NULL. Returns the offset of that room. */
 size_t kv_record_put_around_value(struct buf *b, const struct kv_record *m);
 bool kv_record_get(struct reader *r, struct kv_record *m);
+
+/* The size that this encoded byline adds to a kv_record. */
+static inline size_t kv_record_byline_bytes(struct bytes byline)
+{
+	return byline.size > 0 ? sizeof(uint32_t) + byline.size : 0;
+}
 
 /* A folder is listed as a record that has only a key, and this as `create`. */
 #define KV_FOLDER_CREATE 1
@@ -246,6 +260,11 @@ unsigned kv_txn_level(struct bytes txn, bool writes, unsigned level, unsigned mo
 static inline bool kv_step_edits_users(const struct kv_step *s)
 {
 	return s->kind >= STEP_ADD_USER && s->kind <= STEP_SET_AUTH;
+}
+
+static inline bool kv_step_amends_rights(const struct kv_step *s)
+{
+	return s->kind == STEP_ADD_RIGHTS || s->kind == STEP_REMOVE_RIGHTS;
 }
 
 /* Has this checked operation a timed step? */

@@ -63,6 +63,8 @@ void kv_principal_put(struct buf *b, const struct kv_principal *m)
 	wire_put_u8(b, m->traits);
 	wire_put_bytes(b, m->roles);
 	wire_put_bytes(b, m->password);
+	if ((m->traits & TRAIT_EXPIRES) != 0)
+		wire_put_u64(b, m->expires_ms);
 }
 
 bool kv_principal_get(struct reader *r, struct kv_principal *m)
@@ -80,6 +82,7 @@ bool kv_principal_get(struct reader *r, struct kv_principal *m)
 		m->traits = wire_get_u8(r);
 		m->roles = wire_get_bytes(r);
 		m->password = wire_get_bytes(r);
+		m->expires_ms = (m->traits & TRAIT_EXPIRES) != 0 ? wire_get_u64(r) : 0;
 		r->bad |= !kv_principal_is_extended(m);
 	}
 	return !r->bad;

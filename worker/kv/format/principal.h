@@ -37,6 +37,9 @@ enum kv_trait {
 	/* In results. They have neither for a principal of /v1 whose token is the usual one, without a password beside it. */
 	TRAIT_HAS_TOKEN = 1 << 3,
 	TRAIT_LACKS_TOKEN = 1 << 4,
+	/* The next two from FEATURE_LEVEL_TOKEN_EXPIRY on. */
+	TRAIT_EXPIRES = 1 << 5, /* it has `expires_ms` */
+	TRAIT_NO_TOKEN = 1 << 6, /* it was made without one, and gets one only on request */
 };
 
 /* A role has only `name`, `written` and `grants`. */
@@ -52,10 +55,12 @@ struct kv_principal {
 	uint8_t traits; /* enum kv_trait */
 	struct bytes roles; /* their names in order, each as wire bytes */
 	struct bytes password; /* its hash; empty: none */
+	/* From this Unix time on its token does not count, nor does one that replaces it. In a step, 0 removes the expiry. */
+	uint64_t expires_ms;
 };
 void kv_principal_put(struct buf *b, const struct kv_principal *m);
 bool kv_principal_get(struct reader *r, struct kv_principal *m);
-/* Has it one of the last three fields? */
+/* Has it one of the fields from `traits` on? */
 bool kv_principal_is_extended(const struct kv_principal *m);
 
 /* etcd's clients see the anonymous principal only while it has grants. */

@@ -1,10 +1,15 @@
 #ifndef WORKER_KV_FORMAT_REDACT_H
 #define WORKER_KV_FORMAT_REDACT_H
 
-#include "worker/kv/kv.h"
+#include "worker/kv/format/format.h"
 
-/* Appends an encoded kv_result without the values of its records, also in nested transactions. Each step that loses a value gets
- * `compacted`. False: the result has no value, so the copy is equal to it. */
-bool redact_result(struct bytes result, struct buf *out);
+enum redaction {
+	REDACT_VALUES, /* each step that loses one is marked as `compacted` */
+	REDACT_AUTHORS,
+};
+
+/* Appends the encoded kv_result of a write without the values or the authors of its records, also in nested transactions.
+ * False: it has none, so the copy is equal to it. */
+bool redact_result(struct bytes result, enum redaction what, struct buf *out);
 
 #endif

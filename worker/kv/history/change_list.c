@@ -28,6 +28,7 @@ struct change_walk {
 	struct run *run;
 	struct view *view;
 	struct kv_watch wants;
+	struct bytes author; /* empty: anybody, or nobody */
 	struct range range;
 	uint64_t floor;
 	struct change_place at;
@@ -53,17 +54,21 @@ static bool is_change_wanted(const struct change_walk *w, const struct window_ch
 	       range_has(w->range, c->key);
 }
 
-static void list_change(struct change_walk *w, const struct window_change *c, uint64_t wall_ms)
+static void list_change(
+    struct change_walk *w, const struct window_change *c, uint64_t wall_ms, struct bytes byline)
 {
 	/* A page counts as full only when one more change is wanted. So if it ends inside a revision, that has a further change. */
 	w->full = w->at.count == w->count_most || w->listed.size >= w->bytes_most;
 	if (w->full)
 		return;
-	kv_listed_change_put(&w->listed, &(struct kv_listed_change){ .revision = w->at.revision,
-					     .wall_ms = wall_ms,
-					     .existed = c->old_record.size > 0,
-					     .exists = c->kind != WINDOW_DELETE,
-					     .key = c->key });
+	kv_listed_change_put(
+	    &w->listed, &(struct kv_listed_change){ .revision = w->at.revision,
+			    .wall_ms = wall_ms,
+			    .flags = (uint8_t)((c->old_record.size > 0 ? LISTED_EXISTED : 0) |
+					       (byline.size > 0 ? LISTED_BYLINE : 0)),
+			    .exists = c->kind != WINDOW_DELETE,
+			    .key = c->key,
+			    .byline = byline_shown(byline, w->run->permit.hides_authors) });
 	w->at.count++;
 	w->at.quiet = 0;
 	w->view->work += SLICE_WORK_OF_BYTE * c->key.size;
@@ -81,6 +86,13 @@ static struct cursor *find_change_cursor(struct change_walk *w)
 	return cursors_seek(&w->view->cursors, &before);
 }
 
+static void leave_revision(struct change_walk *w)
+{
+	w->at.revision--;
+	w->at.part = w->at.passed = 0;
+	w->at.offset = 0;
+}
+
 /* Lists the wanted changes of w->at.revision that are still due. Unless the page becomes full, it moves to the revision before. */
 static enum err list_revision(struct change_walk *w)
 {
@@ -91,10 +103,17 @@ static enum err list_revision(struct change_walk *w)
 	struct cursor *cursor = w->at.passed < w->at.part ? find_change_cursor(w) : NULL;
 	struct reader r = reader_of(all.changes);
 	struct window_change c;
+	struct bytes byline;
 
 	if (e != ERR_OK)
 		return e;
+	byline = window_first_change(all.changes).byline;
 	w->at.quiet += w->at.offset == 0;
+	if (w->author.size > 0 && !bytes_equal(byline_of(byline).author, w->author)) {
+		w->view->undos++;
+		leave_revision(w);
+		return ERR_OK;
+	}
 	if (cursor != NULL && cursor->offset > w->at.offset) {
 		w->at.offset = cursor->offset;
 		w->at.passed = cursor->part;
@@ -104,7 +123,7 @@ static enum err list_revision(struct change_walk *w)
 		w->view->undos++;
 		w->at.offset = all.changes.size - r.left;
 		if (is_change_wanted(w, &c) && w->at.passed++ == w->at.part) {
-			list_change(w, &c, wall_ms);
+			list_change(w, &c, wall_ms, byline);
 			cursor = NULL;
 		} else if (cursor != NULL) {
 			cursor->part = w->at.passed;
@@ -113,11 +132,8 @@ static enum err list_revision(struct change_walk *w)
 		if (!w->full && r.left > 0 && slice_is_over(w->run))
 			return ERR_BUSY;
 	}
-	if (!w->full) {
-		w->at.revision--;
-		w->at.part = w->at.passed = 0;
-		w->at.offset = 0;
-	}
+	if (!w->full)
+		leave_revision(w);
 	return ERR_OK;
 }
 
@@ -181,6 +197,7 @@ static struct change_walk begin_change_walk(struct run *r, const struct kv_step 
 {
 	struct change_walk w = { .run = r,
 		.view = r->view,
+		.author = s->key,
 		.floor = kv_floor(r->kv),
 		.at = { .revision = r->revision, .undos_most = r->view->undos + SEARCHED_CHANGES_MAX },
 		.count_most = run_page_keys(r, s),
@@ -214,6 +231,7 @@ enum err step_list_changes(struct run *r, const struct kv_step *s, struct kv_ste
 		e = ERR_COMPACTED;
 	else if ((e = walk_revisions(&w)) == ERR_OK) {
 		result->count = w.at.count;
+		result->hides_authors = r->permit.hides_authors;
 		result->more = w.at.revision > w.floor;
 		reach_put(r->kv, !result->more, r->out);
 		kv_events_put(r->out, &(struct kv_events){ w.at.revision, w.at.part, buf_bytes(&w.listed) });

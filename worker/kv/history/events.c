@@ -84,10 +84,13 @@ static bool wants_change(const struct kv_watch *w, struct bytes key, bool delete
 
 /* --- pieces --- */
 
-struct event_piece piece_begin(const struct kv_watch *watch, size_t bytes, struct buf *out)
+struct event_piece piece_begin(
+    const struct kv_watch *watch, size_t bytes, struct audience *to, struct buf *out)
 {
 	buf_extend(out, PIECE_HEAD_BYTES);
-	return (struct event_piece){ .watch = *watch, .out = out, .start = out->size, .bytes = bytes };
+	return (struct event_piece){
+		.watch = *watch, .audience = to, .out = out, .start = out->size, .bytes = bytes
+	};
 }
 
 bool piece_offer(
@@ -112,26 +115,29 @@ static enum err tell_in_piece(struct event_piece *p, struct bytes key, struct by
 	bool key_only = (p->watch.flags & WATCH_KEYS_ONLY) != 0;
 
 	return p->values == NULL || key_only
-		   ? record_tell(key, row, key_only, p->out)
-		   : values_tell_with_placeholder(p->values, key, row, p->placeholders, p->out);
+		   ? record_tell(key, row, key_only, p->audience, p->out)
+		   : values_tell_with_placeholder(p->values, key, row, p->placeholders, p->audience, p->out);
 }
 
 enum err piece_add(struct event_piece *p, const struct kv_change *c)
 {
 	struct kv_event head = { p->number,
 		(p->watch.flags & WATCH_PREVIOUS) != 0 && c->old_record.size > 0 && p->revision > p->floor };
+	const struct audience audience = *p->audience;
 	size_t before = p->out->size;
 	enum err e = ERR_OK;
 
 	kv_event_put(p->out, &head);
 	if (c->new_record.size == 0)
-		kv_record_put(p->out, &(struct kv_record){ .key = c->key, .modify = p->revision });
+		record_tell_deletion(c->key, p->revision,
+		    c->table == TABLE_KEYS ? p->byline : bytes_of(NULL, 0), p->audience, p->out);
 	else
 		e = tell_in_piece(p, c->key, c->new_record);
 	if (e == ERR_OK && head.has_previous)
 		e = tell_in_piece(p, c->key, c->old_record);
 	if (e != ERR_OK) {
 		p->out->size = before;
+		*p->audience = audience;
 		placeholders_cut(p->placeholders, before);
 		p->full = true;
 	}
@@ -249,6 +255,7 @@ static enum err offer_revision(struct events_search *s)
 
 	if (e != ERR_OK)
 		return e;
+	p->byline = window_first_change(all).byline;
 	wire_get_raw(&r, s->place.offset);
 	while (e == ERR_OK && !p->full && r.left > 0 && window_change_get(&r, &kept)) {
 		s->place.offset = all.size - r.left;
@@ -287,7 +294,7 @@ static bool probe_key(void *arg, struct bytes key, struct bytes record)
 	struct probe *p = arg;
 	uint64_t until;
 
-	p->bytes += record.size;
+	p->bytes += record.size - (row_record_bytes(record) - row_bytes_without_byline(record));
 	if (!range_has(p->range, key))
 		return false;
 	if ((until = window_unchanged_until(p->window, p->since, key, record)) < p->until)
@@ -405,7 +412,8 @@ enum err events_read(struct run *r, struct bytes encoded, size_t bytes)
 	if (watch.revision < least_position(r->kv, &watch))
 		return ERR_COMPACTED;
 	s.range_count = watch_count_ranges(&watch);
-	s.piece = piece_begin(&watch, bytes < PIECE_BYTES_MAX ? bytes : PIECE_BYTES_MAX, r->out);
+	s.piece = piece_begin(
+	    &watch, bytes < PIECE_BYTES_MAX ? bytes : PIECE_BYTES_MAX, &r->budget.audience, r->out);
 	s.piece.values = r->view->values;
 	s.piece.placeholders = slice_placeholders(r);
 	s.piece.floor = kv_floor(r->kv);

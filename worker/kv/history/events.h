@@ -22,6 +22,8 @@ struct event_piece {
 	struct kv_watch watch; /* with the position before the piece */
 	struct values *values; /* the caller may set it; NULL: a stub is an error */
 	struct placeholders *placeholders; /* the caller may set it, to those of `out` */
+	struct audience *audience;
+	struct bytes byline; /* the caller sets it to that of the revision, for deletions */
 	uint64_t floor; /* the caller may set it; events up to this revision get no previous record */
 	struct buf *out;
 	size_t start, bytes;
@@ -30,8 +32,9 @@ struct event_piece {
 	bool full; /* that change did not fit, and the piece ends before it. The caller may set it too */
 };
 
-/* Begins a piece at the end of `out`. It takes events until it has `bytes` or more. Borrows the watch's keys. */
-struct event_piece piece_begin(const struct kv_watch *watch, size_t bytes, struct buf *out);
+/* Begins a piece at the end of `out`. It takes events until it has `bytes` or more. Borrows the watch's keys and the audience. */
+struct event_piece piece_begin(
+    const struct kv_watch *watch, size_t bytes, struct audience *to, struct buf *out);
 /* Offer the changes in order until the piece is full. Within a revision, leave out none that the watch wants. True: the
  * change is due, so call piece_add(). */
 bool piece_offer(

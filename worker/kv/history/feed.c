@@ -9,7 +9,8 @@
 
 #define FEED_RECORD_BYTES_MAX ((size_t)8 * 1024 * 1024)
 
-/* A copied change is: key, revision, table, whether it deletes, old record, new record. Both records are empty if they were left out. */
+/* A copied change is: key, revision, table, whether it deletes, old record, new record, and of a deletion the byline. Both
+ * records are empty if they were left out. */
 
 struct feed_place {
 	uint64_t shared : 24; /* which shared revision has the change, counted from 1; 0: it is copied */
@@ -20,6 +21,7 @@ struct fed_change {
 	struct kv_change change;
 	uint64_t revision;
 	bool deletes;
+	struct bytes byline; /* of a deletion */
 };
 
 static size_t count_shared(const struct feed *f)
@@ -71,21 +73,25 @@ static void add_feed_place(struct feed *f, uint64_t revision, size_t shared, siz
 	buf_append(&f->places, bytes_of(&place, sizeof(place)));
 }
 
-static enum err copy_to_feed(struct feed *f, struct kv *kv, struct kv_change c, bool previous)
+static enum err copy_to_feed(
+    struct feed *f, struct kv *kv, struct kv_change c, struct bytes byline, bool previous)
 {
+	const bool deletes = c.new_record.size == 0;
 	enum err e;
 
 	add_feed_place(f, kv->meta.revision, 0, f->changes.size);
 	wire_put_bytes(&f->changes, c.key);
 	wire_put_u64(&f->changes, kv->meta.revision);
 	wire_put_u8(&f->changes, (uint8_t)c.table);
-	wire_put_u8(&f->changes, c.new_record.size == 0);
+	wire_put_u8(&f->changes, deletes);
 	if (f->changes.size > FEED_RECORD_BYTES_MAX)
 		c.old_record.size = c.new_record.size = 0;
 	if (previous && (e = load_if_cached(f, &kv->values, &c)) != ERR_OK)
 		return e;
 	wire_put_bytes(&f->changes, c.old_record);
 	wire_put_bytes(&f->changes, c.new_record);
+	if (deletes)
+		wire_put_bytes(&f->changes, byline);
 	return ERR_OK;
 }
 
@@ -122,7 +128,7 @@ enum err feed_add(struct feed *f, struct kv *kv, const struct kv_changes *change
 			    f, kv->meta.revision, shared, &r, changes_range_at(changes, next).range->rows);
 		if (i == listed || !table_has_revisions(kv_changes_at(changes, i).table))
 			continue;
-		e = copy_to_feed(f, kv, kv_changes_at(changes, i), previous);
+		e = copy_to_feed(f, kv, kv_changes_at(changes, i), buf_bytes(&changes->byline), previous);
 		if (ranges > 0)
 			window_change_get(&r, &passed);
 	}
@@ -140,6 +146,7 @@ static struct fed_change read_shared_change(const struct feed *f, struct feed_pl
 		.change = { .table = TABLE_KEYS, .key = c.key, .old_record = c.old_record },
 		.revision = wire_load_u64(revision.data),
 		.deletes = true,
+		.byline = window_first_change(all).byline,
 	};
 }
 
@@ -158,6 +165,8 @@ static struct fed_change read_fed_change(const struct feed *f, size_t i)
 	fed.deletes = wire_get_u8(&r) != 0;
 	fed.change.old_record = wire_get_bytes(&r);
 	fed.change.new_record = wire_get_bytes(&r);
+	if (fed.deletes)
+		fed.byline = wire_get_bytes(&r);
 	return fed;
 }
 
@@ -166,10 +175,11 @@ struct bytes feed_key(const struct feed *f, size_t i)
 	return read_fed_change(f, i).change.key;
 }
 
-void feed_read(
-    const struct feed *f, size_t from, size_t to, const struct kv_watch *watch, size_t bytes, struct buf *out)
+void feed_read(const struct feed *f, size_t from, size_t to, const struct kv_watch *watch, bool hides_authors,
+    size_t bytes, struct buf *out)
 {
-	struct event_piece p = piece_begin(watch, bytes, out);
+	struct audience audience = { .hides_authors = hides_authors };
+	struct event_piece p = piece_begin(watch, bytes, &audience, out);
 
 	for (size_t i = from; i <= to && !p.full; i++) {
 		struct fed_change fed = read_fed_change(f, i);
@@ -178,6 +188,7 @@ void feed_read(
 
 		if (!piece_offer(&p, fed.revision, c.table, c.key, deletes))
 			continue;
+		p.byline = fed.byline;
 		/* A stub or a damaged record ends the piece too. The state lane deals with it when it reads the window. */
 		if (c.old_record.size == 0 && c.new_record.size == 0 &&
 		    (!deletes || (watch->flags & WATCH_PREVIOUS) != 0))

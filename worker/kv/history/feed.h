@@ -22,7 +22,7 @@ enum err feed_add(struct feed *f, struct kv *kv, const struct kv_changes *change
 struct bytes feed_key(const struct feed *f, size_t i);
 /* Appends a kv_events of about `bytes` for a watch that wants nothing outside the changes `from` to `to`, both included. If
  * it ends before f->last, the rest must be read from the window. */
-void feed_read(const struct feed *f, size_t from, size_t to, const struct kv_watch *watch, size_t bytes,
-    struct buf *out);
+void feed_read(const struct feed *f, size_t from, size_t to, const struct kv_watch *watch, bool hides_authors,
+    size_t bytes, struct buf *out);
 
 #endif

@@ -5,26 +5,31 @@
 #include "worker/kv/changes.h"
 #include "worker/kv/history/window.h"
 
-/* An encoded change of a key without the key and its old record, and the length of a lock's new record. */
-#define CHANGE_HEAD_BYTES 9
-#define LENGTH_BYTES 4
+#define LENGTH_BYTES 4 /* of a lock's new record, or of a byline */
 
-static struct window_change window_change_of(const struct kv_change *c)
+/* The first change takes the byline, and leaves *byline empty for the others. */
+static struct window_change window_change_of(const struct kv_change *c, struct bytes *byline)
 {
-	uint8_t kind = c->new_record.size == 0 ? WINDOW_DELETE : WINDOW_PUT;
+	const uint8_t kind = c->new_record.size == 0 ? WINDOW_DELETE : WINDOW_PUT;
+	const struct window_change change = { c->table == TABLE_LOCKS ? WINDOW_LOCK : kind, c->key,
+		c->old_record, c->new_record, *byline };
 
-	return (struct window_change){ c->table == TABLE_LOCKS ? WINDOW_LOCK : kind, c->key, c->old_record,
-		c->new_record };
+	byline->size = 0;
+	return change;
 }
 
 bool revision_draft_listed(const struct kv_changes *changes, size_t most, struct buf *to)
 {
+	struct bytes byline = buf_bytes(&changes->byline);
+
 	for (size_t i = 0; i < kv_changes_count(changes) && to->size <= most; i++) {
 		struct kv_change c = kv_changes_at(changes, i);
-		struct window_change change = window_change_of(&c);
+		struct window_change change;
 
-		if (table_has_revisions(c.table))
-			window_change_put(to, &change);
+		if (!table_has_revisions(c.table))
+			continue;
+		change = window_change_of(&c, &byline);
+		window_change_put(to, &change);
 	}
 	return to->size <= most;
 }
@@ -36,15 +41,17 @@ static size_t measure_changes(const struct kv_changes *changes, bool has_records
 {
 	const struct range_totals *totals = &changes->totals;
 	uint32_t rows = (uint32_t)changes->deleted.rows;
-	size_t size =
-	    (size_t)rows * CHANGE_HEAD_BYTES + totals->key_bytes + (has_records ? totals->row_bytes : 0);
+	size_t size = (size_t)rows * WINDOW_CHANGE_HEAD_BYTES + totals->key_bytes +
+		      (has_records ? totals->row_bytes : 0);
 
+	if (changes->byline.size > 0)
+		size += LENGTH_BYTES + changes->byline.size;
 	*out = (struct kept){ .count = rows, .deletions = rows };
 	for (size_t i = 0; i < kv_changes_count(changes); i++) {
 		struct kv_change c = kv_changes_at(changes, i);
 
 		if (table_has_revisions(c.table))
-			size += CHANGE_HEAD_BYTES + c.key.size + (has_records ? c.old_record.size : 0);
+			size += WINDOW_CHANGE_HEAD_BYTES + c.key.size + (has_records ? c.old_record.size : 0);
 		if (c.table == TABLE_LOCKS)
 			size += LENGTH_BYTES + c.new_record.size;
 		if (c.table != TABLE_KEYS)
@@ -68,6 +75,7 @@ struct shared_draft {
 	struct blob *blob;
 	size_t size; /* of what is filled */
 	bool has_records;
+	struct bytes byline; /* until a change has taken it */
 	struct buf piece; /* what comes next */
 };
 
@@ -81,11 +89,12 @@ static void take_draft_piece(struct shared_draft *d)
 
 static enum err draft_shared_change(void *arg, const struct kv_change *c)
 {
-	struct window_change change = window_change_of(c);
 	struct shared_draft *d = arg;
+	struct window_change change;
 
 	if (!table_has_revisions(c->table))
 		return ERR_OK;
+	change = window_change_of(c, &d->byline);
 	if (!d->has_records)
 		change.old_record.size = 0;
 	window_change_put(&d->piece, &change);
@@ -99,7 +108,8 @@ enum err revision_draft_share(
 	struct kept numbers;
 	size_t size = measure_changes(changes, has_records, &numbers);
 	struct shared_draft d = { .blob = blob_alloc(WINDOW_REVISION_HEAD_BYTES + size),
-		.has_records = has_records };
+		.has_records = has_records,
+		.byline = buf_bytes(&changes->byline) };
 	enum err e;
 
 	assert(changes->revision == NULL);

@@ -55,30 +55,58 @@ static enum err find_first_version(struct run *r, const struct kv_step *s, struc
 	return window_version_at(r->kv->window, as_of, s->key, row, out, &r->view->undos);
 }
 
-static enum err append_version(struct run *r, const struct kv_step *s, const struct window_version *v)
+/* Copies the version's row, or the byline of a deletion, because the next look at the window may overwrite it. */
+static enum err copy_version(
+    struct run *r, const struct window_version *v, struct buf *copy, struct bytes *byline)
+{
+	struct window_revision deletion = { 0 };
+	struct record record = { 0 };
+	enum err e = ERR_OK;
+
+	buf_clear(copy);
+	buf_append(copy, v->record);
+	r->view->scanned_bytes += row_bytes_without_byline(v->record);
+	if (v->record.size > 0) {
+		e = record_get(buf_bytes(copy), &record);
+		*byline = record.byline;
+		return e;
+	}
+	if (r->kv->meta.level >= FEATURE_LEVEL_BYLINES &&
+	    (e = slice_read_revision(r, v->revision, &deletion)) == ERR_OK)
+		buf_append(copy, window_first_change(deletion.changes).byline);
+	*byline = buf_bytes(copy);
+	return e;
+}
+
+/* Counts the version in the result, unless the step wants another author. */
+static enum err append_version(
+    struct run *r, const struct kv_step *s, const struct window_version *v, struct kv_step_result *result)
 {
 	struct kv *kv = r->kv;
 	struct kv_stamp stamp = { .revision = v->revision };
+	struct bytes byline = { NULL, 0 };
+	const enum err e = copy_version(r, v, &kv->scratch, &byline);
 
-	/* A copy, because the next look at the window may overwrite the row. */
-	buf_clear(&kv->scratch);
-	buf_append(&kv->scratch, v->record);
-	r->view->scanned_bytes += row_record_bytes(v->record);
+	if (e != ERR_OK || (s->value.size > 0 && !bytes_equal(byline_of(byline).author, s->value)))
+		return e;
 	if (v->revision >= kv_floor(kv))
 		stamp.wall_ms = window_wall_ms(kv->window, v->revision);
 	kv_stamp_put(r->out, &stamp);
-	if (kv->scratch.size > 0)
-		return values_tell(
-		    &kv->values, s->key, buf_bytes(&kv->scratch), (s->flags & KV_KEYS_ONLY) != 0, r->out);
-	kv_record_put(r->out, &(struct kv_record){ .key = s->key, .modify = v->revision });
+	result->count++;
+	if (v->record.size > 0)
+		return run_tell(r, s->key, buf_bytes(&kv->scratch), (s->flags & KV_KEYS_ONLY) != 0);
+	record_tell_deletion(s->key, v->revision, byline, &r->budget.audience, r->out);
 	return ERR_OK;
 }
 
 /* Offsets count from the beginning of the run's result. */
 struct history_place {
-	size_t reach_at, start;
+	size_t reach_at;
+	size_t start; /* run_result_bytes() when the page began */
 	uint64_t scanned_before; /* view->scanned_bytes when the page began */
-	uint64_t listed; /* the revision of the last version on the page; 0: there is none yet */
+	uint64_t
+	    listed; /* the revision of the last version that the page has dealt with; 0: there is none yet */
+	uint64_t passed; /* versions of other authors */
 };
 
 /* The floor may have risen during a pause. */
@@ -92,7 +120,6 @@ static enum err find_version_after_pause(struct run *r, const struct kv_step *s,
 static enum err append_versions(
     struct run *r, const struct kv_step *s, struct history_place *place, struct kv_step_result *result)
 {
-	size_t start = r->out_start + place->start;
 	uint64_t scanned_before = place->scanned_before;
 	struct window_version v = { .revision = place->listed };
 	enum err e = place->listed == 0 ? find_first_version(r, s, &v) : find_version_after_pause(r, s, &v);
@@ -101,19 +128,20 @@ static enum err append_versions(
 		/* After a compaction the window may still hold versions below the floor, which must stay hidden. */
 		bool is_last = v.revision <= kv_floor(r->kv);
 		size_t bytes =
-		    s->key.size + ((s->flags & KV_KEYS_ONLY) != 0 ? 0 : row_record_bytes(v.record));
+		    s->key.size + ((s->flags & KV_KEYS_ONLY) != 0 ? 0 : row_bytes_without_byline(v.record));
+		const uint64_t count = result->count;
 
 		if (is_last && v.record.size == 0)
 			return ERR_NOT_FOUND;
 		/* The first version always fits, so that a client makes progress. */
-		if (result->count == run_page_keys(r, s) ||
-		    (result->count > 0 &&
-			(r->out->size - start + bytes > r->limits->page_bytes ||
+		if (result->count == run_page_keys(r, s) || place->passed == KV_PAGE_SKIPS_MAX ||
+		    (place->listed != 0 &&
+			(run_result_bytes(r) - place->start + bytes > r->limits->page_bytes ||
 			    r->view->scanned_bytes - scanned_before > r->limits->page_visit_bytes)))
 			return ERR_OK;
-		if ((e = append_version(r, s, &v)) != ERR_OK)
+		if ((e = append_version(r, s, &v, result)) != ERR_OK)
 			return e;
-		result->count++;
+		place->passed += result->count == count;
 		if (is_last)
 			return ERR_NOT_FOUND;
 		place->listed = v.revision;
@@ -133,11 +161,14 @@ enum err step_history(struct run *r, const struct kv_step *s, struct kv_step_res
 
 	if (!slice_resume(r, &place, sizeof(place))) {
 		kv_reach_put(r->out, &(struct kv_reach){ 0 });
-		place.start = r->out->size - r->out_start;
+		place.start = run_result_bytes(r);
 	}
 	if ((e = append_versions(r, s, &place, result)) != ERR_OK && e != ERR_NOT_FOUND)
 		return slice_pause(r, e, bytes_of(&place, sizeof(place)));
 	result->more = e == ERR_OK;
+	result->hides_authors = r->permit.hides_authors;
+	if (result->more && place.passed > 0)
+		kv_stamp_put(r->out, &(struct kv_stamp){ .revision = place.listed });
 	buf_clear(reach);
 	reach_put(r->kv, !result->more, reach);
 	memcpy(r->out->data + r->out_start + place.reach_at, reach->data, reach->size);

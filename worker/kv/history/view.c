@@ -54,8 +54,8 @@ static enum err rewind_record(struct view *v, struct bytes key, struct bytes *re
 	v->work += WORK_OF_REWIND;
 	charge_window(v, read, undos);
 	if (record->data != present.data)
-		v->scanned_bytes +=
-		    row_record_bytes(*record) - (v->stands_in ? row_record_bytes(present) : 0);
+		v->scanned_bytes += row_bytes_without_byline(*record) -
+				    (v->stands_in ? row_bytes_without_byline(present) : 0);
 	return e;
 }
 
@@ -69,6 +69,11 @@ static enum err adjust_record(struct view *v, enum kv_table table, struct bytes 
 	return ERR_OK;
 }
 
+static size_t count_row_bytes(enum kv_table table, struct bytes row)
+{
+	return table == TABLE_KEYS ? row_bytes_without_byline(row) : row_record_bytes(row);
+}
+
 enum err view_get(struct view *v, enum kv_table table, struct bytes key, struct bytes *record)
 {
 	enum err e;
@@ -78,7 +83,7 @@ enum err view_get(struct view *v, enum kv_table table, struct bytes key, struct 
 	if ((e = table_get(v->table, table, key, &v->record)) != ERR_OK && e != ERR_NOT_FOUND)
 		return e;
 	*record = buf_bytes(&v->record);
-	v->scanned_bytes += row_record_bytes(*record);
+	v->scanned_bytes += count_row_bytes(table, *record);
 	if ((e = adjust_record(v, table, key, record)) != ERR_OK)
 		return e;
 	return record->size == 0 ? ERR_NOT_FOUND : ERR_OK;
@@ -131,7 +136,7 @@ static void visit_key(struct scan *s, struct bytes key, struct bytes record)
 	struct view *v = s->view;
 
 	v->work += WORK_OF_NEXT + key.size;
-	v->scanned_bytes += key.size + row_record_bytes(record);
+	v->scanned_bytes += key.size + count_row_bytes(s->table, record);
 	if ((s->e = adjust_record(v, s->table, key, &record)) != ERR_OK)
 		s->stopped = true;
 	else if (record.size > 0 || v->revision != 0)

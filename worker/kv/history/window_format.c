@@ -8,6 +8,37 @@
 #define WIRE_PREFIX window
 #include "common/wire_define.h"
 
+/* In `kind`, this bit announces the byline. */
+#define CHANGE_HAS_BYLINE 0x80U
+
+void window_change_put(struct buf *b, const struct window_change *m)
+{
+	uint8_t *at = buf_reserve(b, WINDOW_CHANGE_HEAD_BYTES + m->key.size + m->old_record.size);
+
+	at = wire_write_u8(at, (uint8_t)(m->kind | (m->byline.size > 0 ? CHANGE_HAS_BYLINE : 0)));
+	at = wire_write_bytes(at, m->key);
+	b->size = (size_t)(wire_write_bytes(at, m->old_record) - b->data);
+	if (m->kind == WINDOW_LOCK)
+		wire_put_bytes(b, m->new_record);
+	if (m->byline.size > 0)
+		wire_put_bytes(b, m->byline);
+}
+
+bool window_change_get(struct reader *r, struct window_change *m)
+{
+	struct reader in = *r; /* as in wire_define.h */
+	const uint8_t kind = wire_get_u8(&in);
+
+	m->kind = (uint8_t)(kind & ~CHANGE_HAS_BYLINE);
+	m->key = wire_get_bytes(&in);
+	m->old_record = wire_get_bytes(&in);
+	m->new_record = m->kind == WINDOW_LOCK ? wire_get_bytes(&in) : (struct bytes){ NULL, 0 };
+	m->byline = (kind & CHANGE_HAS_BYLINE) != 0 ? wire_get_bytes(&in) : (struct bytes){ NULL, 0 };
+	in.bad |= (kind & CHANGE_HAS_BYLINE) != 0 && m->byline.size < BYLINE_HEAD_BYTES;
+	*r = in;
+	return !in.bad;
+}
+
 void window_revision_put_before(struct buf *to, const struct window_revision *revision, size_t size)
 {
 	wire_put_u64(to, revision->number);

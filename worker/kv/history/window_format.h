@@ -12,6 +12,20 @@ enum window_change_kind { WINDOW_PUT = 0, WINDOW_DELETE = 1, WINDOW_LOCK = 2 };
 #define WIRE_PREFIX window
 #include "common/wire_declare.h"
 
+/* A change of one key or lock. Its codec is like those of window.def. It is written by hand, because the byline came later. */
+struct window_change {
+	uint8_t kind; /* enum window_change_kind */
+	struct bytes key;
+	struct bytes old_record; /* empty: the key was absent */
+	struct bytes new_record; /* only of a lock */
+	struct bytes
+	    byline; /* encoded. Only the first change of a revision has it, and it counts for all of them */
+};
+void window_change_put(struct buf *b, const struct window_change *m);
+bool window_change_get(struct reader *r, struct window_change *m);
+
+#define WINDOW_CHANGE_HEAD_BYTES                                                                             \
+	9 /* an encoded change of a key without that key, its old record and a byline */
 #define WINDOW_REVISION_HEAD_BYTES 28 /* an encoded window_revision without its changes */
 
 /* Appends what an encoded revision has before its changes, if those have `size` bytes. Only the time of day follows them. */

@@ -56,7 +56,8 @@ bool expiry_has_place_for(struct run *r, uint64_t id)
  * whose keys take three rows goes on beyond one part. */
 static void charge_ended_key(struct run *r, struct bytes key, const struct record *record, bool detaches)
 {
-	uint64_t row = KV_DELETE_ROW_ROOM + 2 * (key.size + record->content_type.size + EVENT_BYTES);
+	uint64_t row = KV_DELETE_ROW_ROOM +
+		       2 * (key.size + record->content_type.size + record->byline.size + EVENT_BYTES);
 	uint64_t rows = r->ended < KV_PART_KEYS_MAX ? 5 : 3;
 
 	if (budget_exempts_small(&r->budget, r->kv))
@@ -66,13 +67,25 @@ static void charge_ended_key(struct run *r, struct bytes key, const struct recor
 	r->is_closed |= r->ended_cost >= r->budget.room;
 }
 
+static void mark_entry_as_expiry(struct run *r)
+{
+	struct buf *byline = &r->changes->byline;
+
+	if (byline->size == 0)
+		return;
+	buf_clear(byline);
+	byline_put(byline, &(struct byline){ .wall_ms = r->kv->entry_wall_ms, .is_expiry = true });
+}
+
 /* Returns the size of the key and its value. */
-static size_t end_key(struct run *r, struct bytes key, bool detaches)
+static size_t end_key(struct run *r, struct bytes key, bool detaches, bool has_expired)
 {
 	struct record record;
 
 	if (!(detaches ? run_read_whole(r, key, &record) : run_read_record(r, TABLE_KEYS, key, &record)))
 		return 0;
+	if (has_expired && r->caller.principal == PRINCIPAL_NODE)
+		mark_entry_as_expiry(r);
 	charge_ended_key(r, key, &record, detaches);
 	r->kv->tally.deletes += !detaches;
 	record.lease = 0;
@@ -94,7 +107,8 @@ static bool end_attached_part(
 	bool all;
 
 	for (; bytes < KV_PART_BYTES_MAX && !r->is_closed && rows_next(&list, &row); ++*count, r->ended++) {
-		bytes += end_key(r, row.name, (lease->flags & LEASE_DETACHES) != 0);
+		bytes += end_key(
+		    r, row.name, (lease->flags & LEASE_DETACHES) != 0, (lease->flags & LEASE_UNCLEAN) != 0);
 		session_delay_key(r, lease, row.name);
 		/* Even if a corrupt state lacks the key, the lease must come to its end. */
 		row_delete(r, row);
@@ -181,7 +195,7 @@ enum err step_expire(struct run *r)
 		struct row deadline = row_of_key(due.name);
 
 		if (deadline.kind == ROW_KEY_DEADLINE)
-			bytes += end_key(r, deadline.name, false);
+			bytes += end_key(r, deadline.name, false, true);
 		else if (deadline.kind == ROW_DELAY_DEADLINE)
 			lock_end_delay(r, deadline.name);
 		else if (deadline.kind == ROW_ACQUIRE_DEADLINE)

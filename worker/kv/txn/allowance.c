@@ -28,7 +28,7 @@ static bool step_only_removes(enum kv_step_kind kind)
 	       kind == STEP_REVOKE || kind == STEP_EXPIRE || kind == STEP_COMPACT || kind == STEP_UNLOCK ||
 	       kind == STEP_WITHDRAW || kind == STEP_DELETE_PRINCIPAL || kind == STEP_DELETE_QUOTA ||
 	       kind == STEP_DELETE_USER || kind == STEP_REVOKE_ROLE || kind == STEP_DELETE_ROLE ||
-	       kind == STEP_REMOVE_GRANT;
+	       kind == STEP_REMOVE_GRANT || kind == STEP_REMOVE_RIGHTS;
 }
 
 /* These steps may use the reserve of a full disk. A key or a lease would end if they had to wait for space. */

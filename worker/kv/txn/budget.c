@@ -66,7 +66,7 @@ enum err budget_delete(
 	enum err e;
 
 	b->deleted++;
-	b->deleted_bytes += bytes;
+	b->deleted_bytes += key.size + row_bytes_without_byline(row) - decoded->value_size;
 	b->deleted_value_bytes += decoded->value_size;
 	b->needed_room += rows * (KV_DELETE_ROW_ROOM + 2 * bytes);
 	b->needed_room += allowance_for_quotas(kv, key, &b->last_quota);
@@ -84,7 +84,7 @@ void budget_exempt_large(struct budget *b, const struct kv *kv, size_t bytes)
 
 enum err budget_check_result(struct budget *b, const struct kv *kv, size_t bytes)
 {
-	if (bytes > kv_limits(kv->meta.level)->result_bytes + b->exempt_bytes ||
+	if (bytes > kv_limits(kv->meta.level)->result_bytes + b->exempt_bytes + b->audience.byline_bytes ||
 	    bytes > KV_LARGE_RESULT_BYTES_MAX)
 		return budget_exceed(b, BOUND_RESULT);
 	return ERR_OK;

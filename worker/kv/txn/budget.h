@@ -11,6 +11,8 @@ struct budget {
 	uint64_t room, needed_room;
 	const struct quota *last_quota; /* for allowance_for_quotas() */
 	size_t exempt_bytes; /* of the result, by budget_exempt_large() */
+	struct audience
+	    audience; /* of the result, whose bylines count towards no limit but KV_LARGE_RESULT_BYTES_MAX */
 	enum kv_bound exceeded;
 	uint64_t too_many; /* which deleted key exceeded it, counted from 1; 0: it was no deletion */
 };

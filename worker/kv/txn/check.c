@@ -229,8 +229,8 @@ static enum err check_step(struct check *c, const struct txn_part *part)
 	/* Where its page ends depends on which values a node keeps in its rows. */
 	if (s->kind == STEP_USAGE && (c->writes || s->number > KV_USAGE_DEPTH_MAX))
 		return ERR_BAD_REQUEST;
-	/* Some versions of levels 3 and 4 do not know this step. In an entry, all must refuse it alike. */
-	if (s->kind == STEP_LIST_LOCKS && c->writes)
+	/* Some versions of the levels of these steps do not know them. In an entry, all must refuse them alike. */
+	if ((s->kind == STEP_LIST_LOCKS || s->kind == STEP_WHOAMI) && c->writes)
 		return ERR_BAD_REQUEST;
 	if (s->kind >= STEP_HISTORY && s->kind <= STEP_GET_REVISION && c->writes)
 		return ERR_BAD_REQUEST;
@@ -239,7 +239,8 @@ static enum err check_step(struct check *c, const struct txn_part *part)
 		return ERR_BAD_REQUEST;
 	/* Such a step sees the principals as they were before the entry. */
 	if (((s->kind >= STEP_PUT_PRINCIPAL && s->kind <= STEP_SET_ACCESS) || kv_step_edits_users(s) ||
-		s->kind == STEP_PUT_SETTINGS || s->kind == STEP_SET_BACKUP_RECORD) &&
+		kv_step_amends_rights(s) || s->kind == STEP_PUT_SETTINGS ||
+		s->kind == STEP_SET_BACKUP_RECORD) &&
 	    (++c->access_changes > 1 || !access_change_is_valid(s, c->level)))
 		return ERR_BAD_REQUEST;
 	c->quota_steps += s->kind >= STEP_SET_QUOTA && s->kind <= STEP_SET_ALARM;

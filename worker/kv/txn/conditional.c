@@ -25,7 +25,7 @@ static void append_checked_key(struct run *r, struct bytes key, bool key_only)
 	struct bytes row;
 
 	if (run_read(r, TABLE_KEYS, key, &row))
-		run_ok(r, values_tell(&r->kv->values, key, row, key_only, r->out));
+		run_ok(r, run_tell(r, key, row, key_only));
 }
 
 /* --- SET --- */

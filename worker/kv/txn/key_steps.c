@@ -26,9 +26,7 @@ struct walk {
 
 static enum err append_previous(struct run *r, const struct kv_step *s, struct bytes key, struct bytes old)
 {
-	return (s->flags & KV_PREVIOUS) != 0 && old.size > 0
-		   ? values_tell(&r->kv->values, key, old, false, r->out)
-		   : ERR_OK;
+	return (s->flags & KV_PREVIOUS) != 0 && old.size > 0 ? run_tell(r, key, old, false) : ERR_OK;
 }
 
 static enum err begin_key_change(struct run *r, const struct kv_step *s, struct bytes *old)
@@ -36,7 +34,7 @@ static enum err begin_key_change(struct run *r, const struct kv_step *s, struct 
 	enum err e = changes_begin(r->changes, r->kv->table, TABLE_KEYS, s->key, old);
 
 	/* The changes may keep every old record in memory. */
-	r->view->scanned_bytes += row_record_bytes(*old);
+	r->view->scanned_bytes += row_bytes_without_byline(*old);
 	return e != ERR_OK ? e : append_previous(r, s, s->key, *old);
 }
 
@@ -55,6 +53,7 @@ static enum err do_put(struct run *r, const struct kv_step *s, struct kv_step_re
 	record.content_type = s->content_type;
 	record.value = s->value;
 	record.lock_index = 0;
+	record.byline = buf_bytes(&r->changes->byline);
 	if ((s->options & KV_KEEP_VALUE) == 0)
 		record.flags = s->key_flags;
 	if ((s->options & KV_KEEP_LEASE) == 0) {
@@ -127,7 +126,7 @@ enum err step_delete(struct run *r, const struct kv_step *s, struct kv_step_resu
 static enum err delete_row(struct run *r, const struct kv_step *s, struct bytes key, struct bytes row)
 {
 	bool large = r->kv->meta.level >= FEATURE_LEVEL_LARGE_DELETES;
-	const size_t before = r->out->size;
+	const size_t before = run_result_bytes(r);
 	struct record record = { 0 };
 	enum err e;
 
@@ -135,7 +134,7 @@ static enum err delete_row(struct run *r, const struct kv_step *s, struct bytes 
 	    (e = budget_delete(&r->budget, r->kv, key, row, &record)) != ERR_OK ||
 	    (e = append_previous(r, s, key, row)) != ERR_OK)
 		return e;
-	budget_exempt_large(&r->budget, r->kv, r->out->size - before);
+	budget_exempt_large(&r->budget, r->kv, run_result_bytes(r) - before);
 	if (large && (e = budget_check_result(&r->budget, r->kv, r->out->size - r->out_start)) != ERR_OK)
 		return e;
 	if (large) {

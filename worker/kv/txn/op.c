@@ -10,7 +10,12 @@
 #define STEP_RESULT_HEAD_BYTES 14
 #define RECORD_HEAD_BYTES 36
 
-enum { STEP_HAS_MORE = 1 << 0, STEP_IS_PARTIAL = 1 << 1, STEP_IS_COMPACTED = 1 << 2 };
+enum {
+	STEP_HAS_MORE = 1 << 0,
+	STEP_IS_PARTIAL = 1 << 1,
+	STEP_IS_COMPACTED = 1 << 2,
+	STEP_HIDES_AUTHORS = 1 << 3
+};
 
 void kv_step_result_put(struct buf *b, const struct kv_step_result *m)
 {
@@ -18,8 +23,9 @@ void kv_step_result_put(struct buf *b, const struct kv_step_result *m)
 
 	at = wire_write_u8(at, m->kind);
 	at = wire_write_u64(at, m->count);
-	at = wire_write_u8(at, (uint8_t)((m->more ? STEP_HAS_MORE : 0) | (m->partial ? STEP_IS_PARTIAL : 0) |
-					 (m->compacted ? STEP_IS_COMPACTED : 0)));
+	at = wire_write_u8(at,
+	    (uint8_t)((m->more ? STEP_HAS_MORE : 0) | (m->partial ? STEP_IS_PARTIAL : 0) |
+		      (m->compacted ? STEP_IS_COMPACTED : 0) | (m->hides_authors ? STEP_HIDES_AUTHORS : 0)));
 	b->size = (size_t)(wire_write_bytes(at, m->records) - b->data);
 }
 
@@ -33,6 +39,7 @@ bool kv_step_result_get(struct reader *r, struct kv_step_result *m)
 	m->more = (bits & STEP_HAS_MORE) != 0;
 	m->partial = (bits & STEP_IS_PARTIAL) != 0;
 	m->compacted = (bits & STEP_IS_COMPACTED) != 0;
+	m->hides_authors = (bits & STEP_HIDES_AUTHORS) != 0;
 	m->records = wire_get_bytes(r);
 	return !r->bad;
 }
@@ -40,18 +47,23 @@ bool kv_step_result_get(struct reader *r, struct kv_step_result *m)
 /* Records follow each other, and the first versions had no lease. So this bit of the version announces one. */
 #define HAS_LEASE (UINT64_C(1) << 63)
 #define HAS_FLAGS (UINT64_C(1) << 62) /* likewise for the flags and the lock index */
+#define HAS_BYLINE (UINT64_C(1) << 61)
 
 size_t kv_record_put_around_value(struct buf *b, const struct kv_record *m)
 {
 	bool has_flags = (m->flags | m->lock_index) != 0;
-	uint8_t *at = buf_reserve(b, RECORD_HEAD_BYTES + m->key.size + m->content_type.size + m->value.size);
+	uint8_t *at = buf_reserve(b, RECORD_HEAD_BYTES + m->key.size + m->content_type.size +
+					 kv_record_byline_bytes(m->byline) + m->value.size);
 	size_t value_at = 0;
 
 	at = wire_write_bytes(at, m->key);
 	at = wire_write_u64(at, m->create);
 	at = wire_write_u64(at, m->modify);
-	at = wire_write_u64(at, m->version | (m->lease != 0 ? HAS_LEASE : 0) | (has_flags ? HAS_FLAGS : 0));
+	at = wire_write_u64(at, m->version | (m->lease != 0 ? HAS_LEASE : 0) | (has_flags ? HAS_FLAGS : 0) |
+				    (m->byline.size > 0 ? HAS_BYLINE : 0));
 	at = wire_write_bytes(at, m->content_type);
+	if (m->byline.size > 0)
+		at = wire_write_bytes(at, m->byline);
 	value_at = (size_t)(wire_write_u32(at, (uint32_t)m->value.size) - b->data);
 	b->size = value_at + m->value.size;
 	if (m->lease != 0)
@@ -80,11 +92,12 @@ bool kv_record_get(struct reader *r, struct kv_record *m)
 	m->modify = wire_get_u64(&in);
 	m->version = wire_get_u64(&in);
 	m->content_type = wire_get_bytes(&in);
+	m->byline = (m->version & HAS_BYLINE) != 0 ? wire_get_bytes(&in) : (struct bytes){ NULL, 0 };
 	m->value = wire_get_bytes(&in);
 	m->lease = (m->version & HAS_LEASE) != 0 ? wire_get_u64(&in) : 0;
 	m->flags = (m->version & HAS_FLAGS) != 0 ? wire_get_u64(&in) : 0;
 	m->lock_index = (m->version & HAS_FLAGS) != 0 ? wire_get_u64(&in) : 0;
-	m->version &= ~(HAS_LEASE | HAS_FLAGS);
+	m->version &= ~(HAS_LEASE | HAS_FLAGS | HAS_BYLINE);
 	*r = in;
 	return !in.bad;
 }

@@ -13,7 +13,7 @@
 /* What a page keeps when it pauses, besides `overdue` and the key or the folder that it has visited last. */
 struct page_progress {
 	uint64_t skipped;
-	size_t start; /* of the page in the run's result */
+	size_t start; /* run_result_bytes() when the page began */
 	uint64_t scanned_before; /* view->scanned_bytes when the page began */
 	bool is_after_folder;
 };
@@ -103,17 +103,19 @@ static enum err append_page_record(struct page *p, struct bytes key, struct byte
 	enum err e;
 
 	if ((p->step->flags & KV_SIZES) != 0)
-		return record_tell_size(key, row, r->out);
+		return record_tell_size(key, row, &r->budget.audience, r->out);
 	e = !keys_only && overlay_has_room(r->kv->overlay) ? run_load_hot(r, key, &row) : ERR_OK;
 	return e != ERR_OK ? e : slice_tell(r, key, row, keys_only);
 }
 
-static void reserve_rest_of_page(const struct page *p, size_t bytes)
+/* Each further record may have a byline like the last. */
+static void reserve_rest_of_page(const struct page *p, size_t bytes, size_t byline_bytes)
 {
 	const size_t record = bytes / p->result->count,
 		     room = p->run->limits->page_bytes - MIN(bytes, p->run->limits->page_bytes);
+	const size_t left = p->limit - p->result->count;
 
-	buf_reserve_exactly(p->run->out, MIN(record * (p->limit - p->result->count), room + record));
+	buf_reserve_exactly(p->run->out, MIN(record * left, room + record) + (byline_bytes * left));
 }
 
 /* Appends the record to see how long the page becomes, and removes it again if the page is too long. The first record
@@ -122,7 +124,9 @@ static bool add_to_page(struct page *p, struct bytes key, struct bytes row)
 {
 	struct bytes folder = folder_of_key(p->step, key);
 	struct buf *out = p->run->out;
-	size_t before = out->size, start = p->run->out_start + p->done.start;
+	const struct audience audience = p->run->budget.audience;
+	const size_t before = out->size, had = run_result_bytes(p->run) - p->done.start;
+	size_t has = 0;
 
 	if (p->result->count == p->limit)
 		return false;
@@ -130,15 +134,16 @@ static bool add_to_page(struct page *p, struct bytes key, struct bytes row)
 		kv_record_put(out, &(struct kv_record){ .key = folder, .create = KV_FOLDER_CREATE });
 	else if ((p->e = append_page_record(p, key, row)) != ERR_OK)
 		return false;
-	if (p->result->count > 0 &&
-	    (out->size - start > p->run->limits->page_bytes || has_scanned_enough(p))) {
+	has = run_result_bytes(p->run) - p->done.start;
+	if (p->result->count > 0 && (has > p->run->limits->page_bytes || has_scanned_enough(p))) {
 		out->size = before;
+		p->run->budget.audience = audience;
 		placeholders_cut(slice_placeholders(p->run), before);
 		return false;
 	}
 	p->result->count++;
-	if (before - start < LARGE_PAGE_BYTES && out->size - start >= LARGE_PAGE_BYTES)
-		reserve_rest_of_page(p, out->size - start);
+	if (had < LARGE_PAGE_BYTES && has >= LARGE_PAGE_BYTES)
+		reserve_rest_of_page(p, has, out->size - before - (has - had));
 	buf_append(&p->listed, folder);
 	return true;
 }
@@ -225,7 +230,7 @@ enum err step_page(struct run *r, const struct kv_step *s, struct kv_step_result
 		.result = result,
 		.reverse = (s->flags & KV_REVERSE) != 0,
 		.limit = run_page_keys(r, s),
-		.done = { .start = r->out->size - r->out_start,
+		.done = { .start = run_result_bytes(r),
 		    .scanned_before = r->view->scanned_bytes,
 		    .is_after_folder = names_folder(s, s->after) && bytes_begins(s->after, s->key) },
 	};

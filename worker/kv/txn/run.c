@@ -50,18 +50,18 @@ static enum err do_list_locks(struct run *r, const struct kv_step *s, struct kv_
 	return e != ERR_OK ? e : lock_page_add_waiters(r, start);
 }
 
+static enum err do_events(struct run *r, const struct kv_step *s, struct kv_step_result *said)
+{
+	said->hides_authors = r->permit.hides_authors;
+	return events_read(r, s->value, s->limit);
+}
+
 /* These steps have nothing to say in the head of their result. */
 
 static enum err do_nested_txn(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	(void)said;
 	return do_txn(r, s->value);
-}
-
-static enum err do_events(struct run *r, const struct kv_step *s, struct kv_step_result *said)
-{
-	(void)said;
-	return events_read(r, s->value, s->limit);
 }
 
 static enum err do_excerpts(struct run *r, const struct kv_step *s, struct kv_step_result *said)
@@ -183,6 +183,7 @@ static void close_last_field(struct buf *out, size_t content_at)
 struct step_place {
 	struct kv_step_result said;
 	size_t at, content_at;
+	size_t counted_at; /* run_result_bytes() before the step */
 };
 
 static void tally_step(struct kv_tally *t, const struct kv_step *s)
@@ -206,7 +207,9 @@ struct kv_tally kv_take_tally(struct kv *kv)
 /* Writes the head of the result twice: first to reserve its place, then with the number of records that follow it. */
 static enum err do_step(struct run *r, const struct kv_step *s)
 {
-	struct step_place place = { .said.kind = s->kind, .at = r->out->size - r->out_start };
+	struct step_place place = {
+		.said.kind = s->kind, .at = r->out->size - r->out_start, .counted_at = run_result_bytes(r)
+	};
 	struct buf *head = &r->kv->scratch;
 	enum err e;
 
@@ -224,7 +227,7 @@ static enum err do_step(struct run *r, const struct kv_step *s)
 	memcpy(r->out->data + r->out_start + place.at, head->data, head->size);
 	close_last_field(r->out, r->out_start + place.content_at);
 	if (s->kind != STEP_TXN && s->kind != STEP_SELECT && s->kind != STEP_DELETE_RANGE)
-		budget_exempt_large(&r->budget, r->kv, r->out->size - r->out_start - place.at);
+		budget_exempt_large(&r->budget, r->kv, run_result_bytes(r) - place.counted_at);
 	if ((e = budget_check_result(&r->budget, r->kv, r->out->size - r->out_start)) != ERR_OK)
 		return e;
 	return budget_check_view(&r->budget, r->kv);
@@ -369,7 +372,7 @@ enum err run_txn(
 	e = r.error;
 	if (r.slice != NULL && (e == ERR_OK || e == ERR_BUSY || is_refusal(e)) && slice_end(&r))
 		return ERR_BUSY;
-	if (e == ERR_OK && entry->for_token && result->size - r.out_start > r.limits->token_result_bytes)
+	if (e == ERR_OK && entry->for_token && run_result_bytes(&r) > r.limits->token_result_bytes)
 		e = budget_exceed(&r.budget, BOUND_TOKEN_RESULT);
 	*done = e == ERR_OK && !r.failed;
 	if (!*done)

@@ -22,6 +22,7 @@ struct run run_begin(struct kv *kv, const struct run_entry *entry, struct buf *r
 		.revision = entry->changes == NULL ? kv->meta.revision : meta_next_revision(&kv->meta, true),
 		.id_seed = entry->id_seed,
 		.budget.room = entry->room,
+		.budget.audience.hides_authors = entry->permit.hides_authors,
 		.out = result,
 		.out_start = result == NULL ? 0 : result->size,
 	};
@@ -95,6 +96,16 @@ enum err run_load_hot(struct run *r, struct bytes key, struct bytes *row)
 	return e;
 }
 
+enum err run_tell(struct run *r, struct bytes key, struct bytes row, bool key_only)
+{
+	return values_tell(&r->kv->values, key, row, key_only, &r->budget.audience, r->out);
+}
+
+size_t run_result_bytes(const struct run *r)
+{
+	return r->out->size - r->out_start - r->budget.audience.byline_bytes;
+}
+
 void run_write(struct run *r, enum kv_table table, struct bytes key, struct bytes record)
 {
 	struct bytes old;
@@ -115,6 +126,8 @@ void run_write_version(struct run *r, enum kv_table table, struct bytes key, str
 	assert(record.value.size >= record.value_size || table != TABLE_KEYS);
 	record.modify = r->revision;
 	record.version++;
+	if (table == TABLE_KEYS)
+		record.byline = buf_bytes(&r->changes->byline);
 	buf_clear(&r->kv->scratch);
 	record_put(&r->kv->scratch, &record);
 	run_write(r, table, key, buf_bytes(&r->kv->scratch));

@@ -72,6 +72,10 @@ bool run_read_record(struct run *r, enum kv_table table, struct bytes key, struc
 bool run_read_whole(struct run *r, struct bytes key, struct record *out);
 /* Like values_load(), but keeps the records of keys that are read often in memory. A row whose record is too large for that stays as it is. */
 enum err run_load_hot(struct run *r, struct bytes key, struct bytes *row);
+/* Appends a row of TABLE_KEYS to the result. Errors: those of values_tell(). */
+enum err run_tell(struct run *r, struct bytes key, struct bytes row, bool key_only);
+/* The size of the result so far, as limits count it: without its bylines. */
+size_t run_result_bytes(const struct run *r);
 /* Changes a record; empty bytes delete it. Neither argument may be borrowed from the changes. */
 void run_write(struct run *r, enum kv_table table, struct bytes key, struct bytes record);
 void run_delete(struct run *r, enum kv_table table, struct bytes key);

@@ -55,7 +55,7 @@ bool selection_is_valid(struct bytes encoded)
 static bool append_selected(struct selecting *w, struct bytes key, struct bytes row)
 {
 	struct run *r = w->run;
-	const size_t before = r->out->size;
+	const size_t before = run_result_bytes(r);
 
 	if (w->step->limit > 0 && w->place.appended == w->step->limit) {
 		w->result->more = 1;
@@ -63,7 +63,7 @@ static bool append_selected(struct selecting *w, struct bytes key, struct bytes 
 	}
 	w->place.appended++;
 	w->e = slice_tell(r, key, row, (w->step->flags & KV_KEYS_ONLY) != 0);
-	budget_exempt_large(&r->budget, r->kv, r->out->size - before);
+	budget_exempt_large(&r->budget, r->kv, run_result_bytes(r) - before);
 	if (w->e == ERR_OK)
 		w->e = budget_check_result(&r->budget, r->kv, r->out->size - r->out_start);
 	return w->e == ERR_OK;
@@ -214,7 +214,8 @@ static bool on_candidate(void *arg, struct bytes key, struct bytes row)
 		return true;
 	if (w->selection.order == ORDER_KEY)
 		return append_selected(w, key, row);
-	w->e = values_tell(&w->run->kv->values, key, row, w->selection.order != ORDER_VALUE, &w->unsorted);
+	w->e = values_tell(&w->run->kv->values, key, row, w->selection.order != ORDER_VALUE,
+	    &(struct audience){ .hides_authors = true }, &w->unsorted);
 	w->run->view->work += WORK_OF_SORTING + (SLICE_WORK_OF_BYTE * (w->unsorted.size - before));
 	if (w->e == ERR_OK && w->unsorted.size >= RUN_BYTES) {
 		close_sorted_run(w);

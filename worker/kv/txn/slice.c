@@ -100,9 +100,9 @@ struct placeholders *slice_placeholders(const struct run *r)
 
 enum err slice_tell(struct run *r, struct bytes key, struct bytes row, bool key_only)
 {
-	return key_only
-		   ? record_tell(key, row, true, r->out)
-		   : values_tell_with_placeholder(&r->kv->values, key, row, slice_placeholders(r), r->out);
+	return key_only ? record_tell(key, row, true, &r->budget.audience, r->out)
+			: values_tell_with_placeholder(
+			      &r->kv->values, key, row, slice_placeholders(r), &r->budget.audience, r->out);
 }
 
 /* --- pauses --- */

@@ -119,7 +119,7 @@ static bool count_usage_of_key(void *arg, struct bytes key, struct bytes row)
 	p->open[p->depth].bytes += record_usage(key, &record);
 	rank_key_by_size(p, key, record_usage(key, &record));
 	p->keys_left--;
-	p->read_bytes += key.size + row.size;
+	p->read_bytes += key.size + row.size - (row_record_bytes(row) - row_bytes_without_byline(row));
 	buf_clear(&p->last);
 	buf_append(&p->last, key);
 	return true;

@@ -295,8 +295,8 @@ enum err values_load(struct values *v, struct bytes key, struct bytes *row)
 	return read_checked_value(v, key, &stub, value);
 }
 
-enum err values_tell_with_placeholder(
-    struct values *v, struct bytes key, struct bytes row, struct placeholders *placeholders, struct buf *out)
+enum err values_tell_with_placeholder(struct values *v, struct bytes key, struct bytes row,
+    struct placeholders *placeholders, struct audience *to, struct buf *out)
 {
 	const bool may_leave = placeholders != NULL && placeholders->from != SIZE_MAX;
 	const size_t before = out->size, missed = v->missed.size;
@@ -305,10 +305,10 @@ enum err values_tell_with_placeholder(
 	enum err e = ERR_OK;
 
 	if (!row_is_stub(row))
-		return record_tell(key, row, false, out);
+		return record_tell(key, row, false, to, out);
 	if (v->files == NULL || stub_get(row, &stub) != ERR_OK)
 		return ERR_DAMAGED;
-	if ((e = record_tell_around_value(key, &stub, out, &at)) != ERR_OK)
+	if ((e = record_tell_around_value(key, &stub, to, out, &at)) != ERR_OK)
 		return e;
 	if (may_leave && (before >= placeholders->from || placeholders->bytes > 0) &&
 	    placeholders_add(placeholders, v->files, key, &stub, at))
@@ -322,10 +322,11 @@ enum err values_tell_with_placeholder(
 	return e;
 }
 
-enum err values_tell(struct values *v, struct bytes key, struct bytes row, bool key_only, struct buf *out)
+enum err values_tell(
+    struct values *v, struct bytes key, struct bytes row, bool key_only, struct audience *to, struct buf *out)
 {
-	return key_only ? record_tell(key, row, true, out)
-			: values_tell_with_placeholder(v, key, row, NULL, out);
+	return key_only ? record_tell(key, row, true, to, out)
+			: values_tell_with_placeholder(v, key, row, NULL, to, out);
 }
 
 enum err values_check(struct values *v, struct bytes key, struct bytes row)

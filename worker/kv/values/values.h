@@ -57,10 +57,11 @@ enum err values_commit(struct values *v);
  * reads as zeros. With `prefetch` it is ERR_BUSY, as in prefetch_read(). */
 enum err values_load(struct values *v, struct bytes key, struct bytes *row);
 /* Like record_tell(), for a row. */
-enum err values_tell(struct values *v, struct bytes key, struct bytes row, bool key_only, struct buf *out);
+enum err values_tell(struct values *v, struct bytes key, struct bytes row, bool key_only, struct audience *to,
+    struct buf *out);
 /* The same with the value, but may leave a placeholder for it. `placeholders` are those of `out`, or NULL. */
-enum err values_tell_with_placeholder(
-    struct values *v, struct bytes key, struct bytes row, struct placeholders *placeholders, struct buf *out);
+enum err values_tell_with_placeholder(struct values *v, struct bytes key, struct bytes row,
+    struct placeholders *placeholders, struct audience *to, struct buf *out);
 /* Checks that the ledger counts the value of a row as live. Reads no file. */
 enum err values_check(struct values *v, struct bytes key, struct bytes row);
 

@@ -168,6 +168,7 @@ struct replica {
 	atomic_size_t paused_read_bytes; /* state/read_progress.c */
 	struct watches *watches;
 	struct gate *gate;
+	struct token_clock *token_clock;
 	struct waiters *waiters;
 	struct reaper *reaper;
 	struct renewals *renewals;

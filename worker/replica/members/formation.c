@@ -8,6 +8,7 @@
 #include "common/ipc/member_address.h"
 #include "common/report/etcd_words.h"
 #include "common/report/log.h"
+#include "worker/kv/access/first_admins.h"
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/members/first_log.h"
 #include "worker/replica/members/late_call.h"
@@ -140,7 +141,7 @@ static void note_other_list(
 /* Only the deciding node's option counts, and only if all founders know the feature. So each founder checks the result. */
 static bool check_first_admins(struct replica *r, struct bytes founding)
 {
-	if (r->o.first_admins[0] == '\0' || raft_first_admins(founding).size > 0)
+	if (r->o.first_admins[0] == '\0' || raft_founding_of(founding).first_admins.size > 0)
 		return true;
 	founding_record(r, EVIDENCE_UNPROTECTED, 0);
 	return false;
@@ -222,6 +223,8 @@ static void found_cluster(struct replica *r, const struct raft_member *founders,
 {
 	struct buf founding = { 0 };
 	const uint64_t cluster = identity_new_cluster();
+	const struct bytes admins = bytes_text(r->o.first_admins);
+	const struct raft_founding wish = { admins, first_admins_choose_settings(admins) };
 	unsigned level = r->o.level_most;
 
 	for (size_t i = 0; i < count; i++)
@@ -229,7 +232,7 @@ static void found_cluster(struct replica *r, const struct raft_member *founders,
 	raft_config_begin(&founding, level);
 	for (size_t i = 0; i < count; i++)
 		raft_config_put_founder(
-		    &founding, level, &founders[i], bytes_text(i == 0 ? r->o.first_admins : ""));
+		    &founding, level, &founders[i], i == 0 ? wish : (struct raft_founding){ 0 });
 	r->formation->log.is_alone = count == 1 && !r->o.new_cluster;
 	if (r->formation->log.is_alone)
 		late_call_expect(r, cluster);

@@ -138,6 +138,8 @@ void answer_by(struct replica *r, struct pending *p, struct ipc_answer *a)
 		a->unled = p->unled;
 		a->unknown_user =
 		    a->error == ERR_UNAUTHENTICATED && shows_common_name(buf_bytes(&p->credential));
+		a->token_expired = a->error == ERR_UNAUTHENTICATED &&
+				   principals_know_expired(r->principals, buf_bytes(&p->credential));
 		a->flow = p->flow;
 		a->work_us = p->work_us;
 		timing_put(r, p, a);

@@ -7,6 +7,8 @@
 #include "worker/replica/base/read_barrier.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"
+#include "worker/replica/requests/token_clock.h"
+#include "worker/replica/state/apply_entry.h"
 
 #define GRACE_DEFAULT_MS 10000
 #define QUESTIONS_IN_GRACE 10
@@ -45,6 +47,7 @@ static bool is_enforced(const struct replica *r)
 static void note_principals(struct replica *r, bool was_on)
 {
 	r->principals_version++;
+	token_clock_reset(r);
 	metric_set(r->metrics->access_enabled, is_enforced(r));
 	metric_set(r->metrics->principals, principals_count(r->principals));
 	metric_set(r->metrics->etcd_debugging_auth_revision, principals_revision(r->principals));
@@ -75,12 +78,13 @@ void gate_take_changes(struct replica *r, struct bytes copy)
 void gate_foresee_founding(struct replica *r)
 {
 	const struct raft_config *c = raft_config_committed(r->raft);
+	const struct kv_first_admins first = apply_first_admins(blob_bytes(r->identity.founding));
 	struct buf rows = { 0 };
 
 	if (r->meta.applied_index > 0 || r->quarantined != NULL ||
 	    !raft_config_has(c, r->identity.incarnation))
 		return;
-	first_admins_put_rows(r->principals, raft_first_admins(blob_bytes(r->identity.founding)), 1, &rows);
+	first_admins_put_rows(r->principals, &first, 1, &rows);
 	gate_take_changes(r, buf_bytes(&rows));
 	buf_free(&rows);
 }
@@ -378,6 +382,13 @@ bool gate_permits_watch(struct replica *r, struct bytes credential, const struct
 	struct permit permit;
 
 	return permit_credential(r, credential, &permit) == ERR_OK && permit_watch(&permit, watch) == ERR_OK;
+}
+
+bool gate_hides_authors(struct replica *r, struct bytes credential)
+{
+	struct permit permit;
+
+	return permit_credential(r, credential, &permit) != ERR_OK || permit.hides_authors;
 }
 
 struct blob *gate_narrow_watch(struct replica *r, struct bytes credential, struct bytes encoded)

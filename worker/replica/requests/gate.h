@@ -32,6 +32,7 @@ bool gate_is_open(struct replica *r, const struct ipc_request *q);
 /* Call it with the encoded result of an operation. True: the request was refused, or is routed again under another caller. */
 bool gate_takes_result(struct replica *r, struct pending *p, struct bytes result);
 bool gate_permits_watch(struct replica *r, struct bytes credential, const struct kv_watch *watch);
+bool gate_hides_authors(struct replica *r, struct bytes credential);
 /* If the encoded kv_watch has WATCH_READABLE, and is otherwise valid with one range, returns a valid one without that flag. Its ranges
  * are those of permit_readable(). Otherwise returns NULL. */
 struct blob *gate_narrow_watch(struct replica *r, struct bytes credential, struct bytes encoded);

@@ -36,9 +36,19 @@ static bool is_founded_like_etcd(struct bytes members)
 	return raft_members_next(&all, &m) && raft_member_has_urls(&m);
 }
 
+struct kv_first_admins apply_first_admins(struct bytes founding)
+{
+	const struct raft_founding f = raft_founding_of(founding);
+
+	return (struct kv_first_admins){
+		.names = f.first_admins, .settings = f.settings, .level = raft_members_of(founding).level
+	};
+}
+
 static enum err apply_config(struct kv *kv, const struct entry *e, struct kv_changes *changes)
 {
 	const struct bytes members = blob_bytes(e->data);
+	const struct kv_first_admins first = apply_first_admins(members);
 	struct buf before = { 0 };
 	uint64_t index;
 	enum err error = kv_members(kv, &index, &before);
@@ -48,7 +58,7 @@ static enum err apply_config(struct kv *kv, const struct entry *e, struct kv_cha
 	if (error == ERR_OK && e->pos.index == 1 && is_founded_like_etcd(members))
 		error = kv_found_strict(kv, raft_members_of(members).level, changes);
 	else if (error == ERR_OK && e->pos.index == 1)
-		error = kv_add_first_admins(kv, raft_first_admins(members), 1, changes);
+		error = kv_add_first_admins(kv, &first, 1, changes);
 	if (error == ERR_OK && removes_started_member(buf_bytes(&before), members))
 		error = kv_retire_logins(kv, changes);
 	buf_free(&before);

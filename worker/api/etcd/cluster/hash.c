@@ -45,6 +45,8 @@ static enum grpc_code hash_page(struct hashing *h, struct unary_call *c, const s
 	enum grpc_code code = unary_receive_keys(c, &h->pager, a, &none);
 
 	while (code == GRPC_OK && pager_next_key(&h->pager, &record)) {
+		/* The hash is of what etcd has too, and must not confirm a guess of an author. */
+		record.byline.size = 0;
 		buf_clear(&encoded);
 		kv_record_put(&encoded, &record);
 		h->hash = crc32c(h->hash, buf_bytes(&encoded));

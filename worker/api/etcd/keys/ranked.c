@@ -67,6 +67,7 @@ void ranked_add(struct ranked *r, const struct kv_selection *s, const struct kv_
 	uint8_t size[sizeof(uint32_t)];
 	struct ranked_entry *e = NULL;
 
+	kept.byline.size = 0;
 	if (r->has_sizes) {
 		wire_store_u32(size, (uint32_t)record->value.size);
 		kept.value = bytes_of(size, sizeof(size));

@@ -173,6 +173,15 @@ void waiters_wake(struct replica *r, struct bytes leases)
 	}
 }
 
+void waiters_wake_expired(struct replica *r)
+{
+	struct waiter *w;
+
+	RB_FOREACH (w, waiter_leases, &r->waiters->all)
+		if (principals_know_expired(r->principals, blob_bytes(w->credential)))
+			wake_waiter(r, w);
+}
+
 /* --- answers; the functions return when the waiter acts next --- */
 
 static struct instant answer_waiter(struct replica *r, struct waiter *w, struct ipc_answer a)

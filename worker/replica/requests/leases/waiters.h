@@ -24,6 +24,8 @@ enum err waiters_ask(struct replica *r, uint32_t client, const struct ipc_reques
 size_t waiters_count(const struct replica *r);
 /* Call it with the result of locks_list_affected() when entries have been applied. */
 void waiters_wake(struct replica *r, struct bytes leases);
+/* Those whose token has expired leave the line at once, because the state machine would still give them the lock. */
+void waiters_wake_expired(struct replica *r);
 
 /* Call it once a turn, before requests are routed. */
 void waiters_turn(struct replica *r);

@@ -9,6 +9,7 @@
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/passing/forward.h"
 #include "worker/replica/requests/gate.h"
+#include "worker/replica/requests/token_clock.h"
 #include "worker/replica/requests/past/past_ask.h"
 #include "worker/replica/requests/writes/proposal.h"
 #include "worker/replica/requests/passing/relay.h"
@@ -251,6 +252,13 @@ void on_ask(struct replica *r, uint64_t from, const struct peer_ask *m)
 		refuse_ask(r, a, m, ERR_NOT_LEADER, "is no member of the cluster either");
 		return;
 	}
+	/* A removed node may still run the version that the members have left. It would misread records with bylines. */
+	if (r->meta.level >= FEATURE_LEVEL_BYLINES && a->level < FEATURE_LEVEL_BYLINES &&
+	    (m->kind == REQUEST_READ || m->kind == REQUEST_WRITE)) {
+		refuse_ask(r, a, m, ERR_FOREIGN, "has a later version, whose answers this node cannot read");
+		return;
+	}
+	token_clock_follow(r);
 	if ((p = request_take(r, CLIENT_REMOTE, unused_number(r), &q, &e)) == NULL) {
 		/* Without an answer the read would hold its place at the other node, usually until its time is over. */
 		if (e == ERR_BUSY && m->kind == REQUEST_READ)

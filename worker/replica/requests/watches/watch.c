@@ -64,6 +64,7 @@ enum err watches_ask(struct replica *r, uint32_t client, const struct ipc_reques
 	w = new_watch(narrowed != NULL ? narrowed : blob_new(q->operation));
 	w->unnarrowed = narrowed != NULL ? blob_new(q->operation) : NULL;
 	w->credential = q->credential.size > 0 ? blob_new(q->credential) : NULL;
+	w->hides_authors = gate_hides_authors(r, q->credential);
 	w->flow = q->flow;
 	w->level = (enum read_level)q->level;
 	w->time_ms = q->time_ms;
@@ -174,6 +175,7 @@ static bool has_other_readable_part(struct replica *r, const struct watch *w)
 /* The watch gets no more events, and begins again with a linearizable read. That read ends it, unless this node only lags. */
 static void recheck_watch(struct replica *r, struct watch *w)
 {
+	w->hides_authors = gate_hides_authors(r, blob_bytes(w->credential));
 	if (w->unnarrowed != NULL && has_other_readable_part(r, w)) {
 		watch_end(r, w, ERR_RESTARTED, "the grants have changed");
 		return;

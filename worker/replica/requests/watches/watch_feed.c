@@ -34,16 +34,18 @@ static bool has_piece_for(const struct handout *h, const struct watch *w, const 
 	const struct kv_watch *a = &h->made_for, *b = &w->wants;
 
 	return h->piece.revision == f->last && h->piece.encoded.size <= watch_group_credit(&w->member) &&
-	       a->revision == b->revision && a->part == b->part && piece_suits_both(a, b);
+	       a->revision == b->revision && a->part == b->part && piece_suits_both(a, b) &&
+	       h->piece.hides_authors == w->hides_authors;
 }
 
 static bool make_piece_for(
     struct watches *all, struct handout *h, const struct watch *w, const struct feed *f)
 {
 	buf_clear(&all->piece);
-	feed_read(f, w->first, w->last, &w->wants, watch_group_credit(&w->member), &all->piece);
+	feed_read(
+	    f, w->first, w->last, &w->wants, w->hides_authors, watch_group_credit(&w->member), &all->piece);
 	h->made_for = w->wants;
-	return piece_check(buf_bytes(&all->piece), &h->piece);
+	return piece_check(buf_bytes(&all->piece), w->hides_authors, &h->piece);
 }
 
 /* Returns false if the watch has to read the window instead. */

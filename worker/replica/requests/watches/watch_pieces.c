@@ -2,7 +2,7 @@
 
 /* --- pieces --- */
 
-bool piece_check(struct bytes encoded, struct piece *out)
+bool piece_check(struct bytes encoded, bool hides_authors, struct piece *out)
 {
 	struct reader reader = reader_of(encoded);
 	struct watch_event event;
@@ -16,8 +16,11 @@ bool piece_check(struct bytes encoded, struct piece *out)
 		count++;
 	if (all.events.size > 0)
 		return false;
-	*out =
-	    (struct piece){ .encoded = encoded, .revision = all.revision, .part = all.part, .events = count };
+	*out = (struct piece){ .encoded = encoded,
+		.revision = all.revision,
+		.part = all.part,
+		.events = count,
+		.hides_authors = hides_authors };
 	return true;
 }
 
@@ -72,7 +75,9 @@ static struct cached_piece *store_rest_of_piece(
     struct piece_cache *c, const struct kv_watch *w, const struct piece *whole)
 {
 	struct reader reader = reader_of(whole->encoded);
-	struct piece rest = { .revision = whole->revision, .events = whole->events };
+	struct piece rest = {
+		.revision = whole->revision, .events = whole->events, .hides_authors = whole->hides_authors
+	};
 	struct cached_piece *entry;
 	struct kv_events left, ahead;
 	struct buf encoded = { 0 };
@@ -100,12 +105,13 @@ static bool is_better_piece(const struct cached_piece *a, const struct cached_pi
 						      : a->read_for.revision > b->read_for.revision;
 }
 
-const struct piece *piece_cache_find(struct piece_cache *c, const struct kv_watch *w)
+const struct piece *piece_cache_find(struct piece_cache *c, const struct kv_watch *w, bool hides_authors)
 {
 	struct cached_piece *best = NULL;
 
 	for (struct cached_piece *entry = c->entries; entry < c->entries + PIECE_CACHE_ENTRIES; entry++)
-		if (continues_watch(entry, w) && (best == NULL || is_better_piece(entry, best)))
+		if (continues_watch(entry, w) && entry->piece.hides_authors == hides_authors &&
+		    (best == NULL || is_better_piece(entry, best)))
 			best = entry;
 	if (best == NULL)
 		return NULL;

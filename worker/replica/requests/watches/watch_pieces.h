@@ -16,6 +16,8 @@ struct piece {
 	struct bytes encoded;
 	uint64_t revision;
 	uint32_t part;
+	bool
+	    hides_authors; /* so it is only for watches that may not see them, and otherwise only for those that may */
 	uint64_t events;
 	uint64_t shared; /* for ANSWER.shared; 0: no second watch has got it */
 };
@@ -32,7 +34,7 @@ struct piece_cache {
 };
 
 /* Borrows `encoded`. Returns false, and zeroes *out, if it is malformed. */
-bool piece_check(struct bytes encoded, struct piece *out);
+bool piece_check(struct bytes encoded, bool hides_authors, struct piece *out);
 /* Do the two want the same events, apart from their positions? */
 bool piece_suits_both(const struct kv_watch *a, const struct kv_watch *b);
 /* Call it before a piece of whole revisions goes to a further watch. */
@@ -41,7 +43,7 @@ void piece_share(struct piece_cache *c, struct piece *p);
 /* Copies the piece, if it is worth that. */
 void piece_cache_keep(struct piece_cache *c, const struct kv_watch *read_for, const struct piece *p);
 /* Returns the piece that takes the watch furthest, or NULL. It is valid until the next call. */
-const struct piece *piece_cache_find(struct piece_cache *c, const struct kv_watch *w);
+const struct piece *piece_cache_find(struct piece_cache *c, const struct kv_watch *w, bool hides_authors);
 /* Drops what was not used since the last call. */
 void piece_cache_sweep(struct piece_cache *c);
 void piece_cache_clear(struct piece_cache *c);

@@ -28,6 +28,7 @@ struct watch {
 	uint32_t time_ms; /* for the first read */
 	struct instant sent; /* when its last piece was */
 	bool has_request; /* a read waits in r->pendings, under the client's id */
+	bool hides_authors; /* as of the present principals */
 	bool large; /* its next piece was too large for an HTTP worker that is short of memory */
 	bool mark_requested; /* by a MARK that was not answered yet */
 	bool in_tree; /* always while it is live; while it is behind, until a feed touches it */

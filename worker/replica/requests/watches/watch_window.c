@@ -36,7 +36,7 @@ static enum err handle_watch_result(struct replica *r, struct watch *w, struct b
 	}
 	w->stream.revision = result.revision;
 	reader = reader_of(result.steps);
-	if (!kv_step_result_get(&reader, &step) || !piece_check(step.records, &piece) ||
+	if (!kv_step_result_get(&reader, &step) || !piece_check(step.records, step.hides_authors, &piece) ||
 	    piece.revision < w->wants.revision)
 		return ERR_INTERNAL;
 	/* Beyond its own revision, this node does not know who else may see the events. */
@@ -173,7 +173,7 @@ static bool take_cached_piece(struct replica *r, struct watch *w)
 	const struct piece *p;
 
 	if (w->wants.revision < r->meta.compacted || watch_is_backed_up(r, w) ||
-	    (p = piece_cache_find(&r->watches->cache, &w->wants)) == NULL ||
+	    (p = piece_cache_find(&r->watches->cache, &w->wants, w->hides_authors)) == NULL ||
 	    !watch_group_affords(&w->member, p->encoded.size) ||
 	    !gate_permits_watch(r, blob_bytes(w->credential), &w->wants))
 		return false;

@@ -1,0 +1,22 @@
+#ifndef CTL_IO_BYLINE_H
+#define CTL_IO_BYLINE_H
+
+#include "common/text/json_doc.h"
+
+/* The time and the author of a record, an event or a change of the API. */
+
+#define BYLINE_TIME_COLUMNS 24
+#define BYLINE_AUTHOR_COLUMNS 10
+
+/* Is there a terminal or --long? In a pipe the output stays as scripts know it. */
+bool byline_is_wanted(void);
+/* Replaces *to by the author's name, or by what is known in its place. */
+void byline_name_author(const json_t *record, struct buf *to);
+/* Prints the text, and pads it to a column. Two blanks follow. */
+void byline_print_column(struct bytes text, size_t columns);
+/* Prints both, as columns on a terminal, and otherwise each with a tab. */
+void byline_print(const json_t *record);
+/* Removes both from a record that is to be written to some cluster. */
+void byline_remove(json_t *record);
+
+#endif
