@@ -33,7 +33,7 @@ static void try_draft(const struct raft_config *c)
 	assert(c->level > 0 || bytes_equal(blob_bytes(data), blob_bytes(c->data)));
 	assert(raft_config_get(&again, 1, data));
 	assert(again.level == c->level && again.count == c->count && again.gone_count == c->gone_count);
-	assert(raft_first_admins(blob_bytes(data)).size == 0);
+	assert(raft_founding_of(blob_bytes(data)).first_admins.size == 0);
 	raft_config_free(&again);
 	blob_unref(data);
 }
@@ -61,11 +61,14 @@ static void try_config(struct bytes from)
 /* Any names switch access control on, make only admins without a token, and change nothing the second time. */
 static void try_first_admins(struct bytes from)
 {
-	const struct bytes names = raft_first_admins(from);
+	const struct bytes names = raft_founding_of(from).first_admins;
+	const struct kv_first_admins first = {
+		.names = names, .settings = raft_founding_of(from).settings, .level = FEATURE_LEVEL_MOST
+	};
 	struct principals *all = principals_new();
 	struct buf rows = { 0 };
 
-	first_admins_put_rows(all, names, 1, &rows);
+	first_admins_put_rows(all, &first, 1, &rows);
 	principals_take_rows(all, buf_bytes(&rows));
 	assert(principals_enforced(all) == (names.size > 0));
 	for (const struct principal *p = principals_first(all); p != NULL; p = p->by_name.next) {
@@ -74,7 +77,7 @@ static void try_first_admins(struct bytes from)
 		assert(principal_by_certificate(all, p->is.certificate) == p);
 	}
 	buf_clear(&rows);
-	first_admins_put_rows(all, names, 2, &rows);
+	first_admins_put_rows(all, &first, 2, &rows);
 	assert(rows.size == 0);
 	principals_free(all);
 	buf_free(&rows);

@@ -51,9 +51,28 @@ void access_laws_on_entry(struct universe *u)
 	count_login_cases(u, model_last(&u->model));
 }
 
+/* `who` may be NULL. The higher its number, the further ahead a node's clock is. */
+static bool has_expired(
+    const struct user *user, const struct kv_principal *who, int node, struct instant when)
+{
+	const struct universe *u = user->node->universe;
+
+	return who != NULL && who->expires_ms != 0 && user->credential.data[0] == CREDENTIAL_TOKEN &&
+	       who->expires_ms + (uint64_t)span_to_ms(instant_between(when, u->now)) +
+		       (when.ns < u->now.ns) <=
+		   node_wall_ms(u, node);
+}
+
+static const struct kv_principal *find_unexpired(const struct model_access *a, const struct user *user)
+{
+	const struct kv_principal *who = model_by_credential(a, buf_bytes(&user->credential));
+
+	return has_expired(user, who, 0, user->sent) ? NULL : who;
+}
+
 static const struct kv_principal *principal_at(const struct model_point *p, const struct user *user)
 {
-	return model_by_credential(p->access, buf_bytes(&user->credential));
+	return find_unexpired(p->access, user);
 }
 
 /* An entry names no epoch. So the epoch of a write is judged by what its node had applied when it was asked (docs/decisions/0082). */
@@ -65,7 +84,7 @@ static const struct kv_principal *find_writer(
 	*room = *p->access;
 	room->login_epoch = known->login_epoch;
 	room->login_floor = known->login_floor;
-	return model_by_credential(room, buf_bytes(&user->credential));
+	return find_unexpired(room, user);
 }
 
 static bool shows_login(const struct user *user)
@@ -87,6 +106,8 @@ static void check_refusal(struct universe *u, const struct user *user)
 		const struct model_point *p = &u->model.points[i];
 		const struct kv_principal *who = principal_at(p, user);
 
+		if (has_expired(user, who, (int)(sizeof(u->nodes) / sizeof(u->nodes[0])), u->now))
+			who = NULL;
 		lacked = model_judge(p->access, who, buf_bytes(&user->txn), whole) != ERR_OK ||
 			 (user->renews != 0 && model_judge_renewal(p->access, model_viewer(p->access, who),
 						   model_live_lease(p, user->renews)) != ERR_OK);
@@ -123,6 +144,7 @@ static bool reads_as(struct universe *u, const struct user *user, const struct m
 	if (model_judge(p->access, who, buf_bytes(&user->txn), false) != ERR_OK)
 		return false;
 	model_read(&u->model, model_viewer(p->access, who), buf_bytes(&user->txn), p->revision, &expected);
+	model_withhold_authors(p->access, model_viewer(p->access, who), &expected);
 	same = bytes_equal(result, buf_bytes(&expected));
 	u->deeds.cases[CASE_PARTIAL] +=
 	    same && model_judge(p->access, who, buf_bytes(&user->txn), true) != ERR_OK;
@@ -169,6 +191,41 @@ static void check_user_read(
 	count_usage_cases(u, r);
 }
 
+static bool sees_authors_at(const struct model_point *p, const struct user *user)
+{
+	const struct kv_principal *who = principal_at(p, user);
+
+	return p->access->since == 0 ||
+	       (who != NULL && model_sees_authors(p->access, model_viewer(p->access, who)));
+}
+
+static void check_event_byline(struct universe *u, const struct user *user, const struct kv_record *event)
+{
+	const struct model_point *made = model_at_revision(&u->model, event->modify),
+				 *last = model_last(&u->model);
+	const struct instant *applied_at = (const struct instant *)u->users.applied_at.data;
+	const struct bytes author = byline_of(event->byline).author;
+	const struct model_change *change =
+	    &u->model.changes[model_changes_until(&u->model, event->modify - 1)];
+	bool could_see = false, was_anonymous = false;
+
+	for (const struct model_point *p = made; p <= last; p++) {
+		could_see |= sees_authors_at(p, user);
+		was_anonymous |=
+		    model_judge(p->access, p->access->list, buf_bytes(&user->txn), true) == ERR_OK;
+	}
+	while (model_is_lock(change->record.key))
+		change++;
+	access_law(u, user,
+	    author.size == 0 || (could_see && bytes_equal(author, byline_of(change->record.byline).author)),
+	    "a watch gets a wrong author, or one that it may not see");
+	access_law(u, user,
+	    was_anonymous || !has_expired(user, principal_at(made, user), user->node->number,
+				 applied_at[made - u->model.points]),
+	    "a watch gets an event from after the expiry of its token");
+	u->deeds.cases[CASE_AUTHOR_WITHHELD] += author.size < byline_of(change->record.byline).author.size;
+}
+
 static void check_user_events(struct universe *u, const struct user *user, struct bytes result)
 {
 	struct reader r = reader_of(result);
@@ -186,6 +243,7 @@ static void check_user_events(struct universe *u, const struct user *user, struc
 				ERR_OK ||
 			    model_judge(p->access, p->access->list, buf_bytes(&user->txn), true) == ERR_OK;
 		access_law(u, user, granted, "a watch gets an event from after its revocation");
+		check_event_byline(u, user, &event.record);
 	}
 }
 
@@ -211,6 +269,7 @@ void access_laws_on_answer(struct universe *u, const struct user *user, const st
 	if (model_last(&u->model)->access->since == 0 || user == u->users.list)
 		return;
 	cases[CASE_GRANTED] += a->error == ERR_OK;
+	cases[CASE_TOKEN_EXPIRED] += a->token_expired;
 	if (user->renews != 0 && a->error == ERR_OK && r.error == ERR_OK)
 		cases[user->credential.size == 0 ? CASE_PUBLIC_RENEWED : CASE_USER_RENEWED]++;
 	cases[CASE_LOGIN_SERVED] += a->error == ERR_OK && shows_login(user);

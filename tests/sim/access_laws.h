@@ -11,6 +11,8 @@
  *	a read shows exactly what was granted at one index; if it is linearizable, at an index from after it was sent
  *	with access control on, a stale read is of a state that was the newest within the grace
  *	a watch gets no event from after the last index at which it was granted
+ *	a token counts for no request after every clock has passed its expiry, and gets no event from after that
+ *	an event has its author only if the watcher could see authors at some index from that event on
  *	a request is refused only if it lacked a right at some index; unless it is stale, at one from after it was sent
  *	a node that has applied a revocation takes no earlier login, whether it has that state from its disk, its log or an image
  *	every node has the secret of the hash that was first proposed since access control was switched on; in the end there is one

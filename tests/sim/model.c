@@ -35,7 +35,7 @@ bool model_same_record(const struct kv_record *a, const struct kv_record *b)
 	return a->create == b->create && a->modify == b->modify && a->version == b->version &&
 	       a->lease == b->lease && bytes_equal(a->key, b->key) && bytes_equal(a->value, b->value) &&
 	       bytes_equal(a->content_type, b->content_type) && a->flags == b->flags &&
-	       a->lock_index == b->lock_index;
+	       a->lock_index == b->lock_index && bytes_equal(a->byline, b->byline);
 }
 
 size_t model_seek(const struct model *m, struct bytes key)
@@ -149,18 +149,23 @@ static void add_point(struct model *m, const struct model_point *p)
 
 /* ---- entries ---- */
 
-static void put_without_values(struct kv_step_result step, struct buf *out)
+static void put_reduced_result(struct bytes result, bool keeps_values, struct buf *out);
+
+/* It loses either its values or its authors. */
+static void put_reduced_step(struct kv_step_result step, bool keeps_values, struct buf *out)
 {
 	struct buf records = { 0 };
 	struct kv_record record;
 
 	if (step.kind == STEP_TXN) {
-		model_forget_values(step.records, &records);
+		put_reduced_result(step.records, keeps_values, &records);
 	} else if (step.kind < STEP_GRANT || step.kind == STEP_SELECT || step.kind == STEP_LIST_FOLDER ||
 		   step.kind == STEP_SET || step.kind == STEP_DELETE_IF || step.kind == STEP_CHECK) {
 		for (struct reader r = reader_of(step.records); r.left > 0 && kv_record_get(&r, &record);) {
-			step.compacted |= record.value.size > 0;
-			record.value.size = 0;
+			step.compacted |= record.value.size > 0 && !keeps_values;
+			record.value.size = keeps_values ? record.value.size : 0;
+			if (keeps_values && record.byline.size > 0)
+				record.byline.size = BYLINE_HEAD_BYTES;
 			kv_record_put(&records, &record);
 		}
 	} else {
@@ -171,7 +176,7 @@ static void put_without_values(struct kv_step_result step, struct buf *out)
 	buf_free(&records);
 }
 
-void model_forget_values(struct bytes result, struct buf *out)
+static void put_reduced_result(struct bytes result, bool keeps_values, struct buf *out)
 {
 	struct reader reader = reader_of(result);
 	struct kv_step_result step;
@@ -180,10 +185,58 @@ void model_forget_values(struct bytes result, struct buf *out)
 
 	kv_result_get(&reader, &head);
 	for (reader = reader_of(head.steps); reader.left > 0 && kv_step_result_get(&reader, &step);)
-		put_without_values(step, &steps);
+		put_reduced_step(step, keeps_values, &steps);
 	head.steps = buf_bytes(&steps);
 	kv_result_put(out, &head);
 	buf_free(&steps);
+}
+
+void model_forget_values(struct bytes result, struct buf *out)
+{
+	put_reduced_result(result, false, out);
+}
+
+void model_withhold_authors(
+    const struct model_access *a, const struct kv_principal *viewer, struct buf *result)
+{
+	struct buf shown = { 0 };
+
+	if (model_sees_authors(a, viewer))
+		return;
+	put_reduced_result(buf_bytes(result), true, &shown);
+	buf_free(result);
+	*result = shown;
+}
+
+static void set_model_byline(struct model *m, struct byline b)
+{
+	struct buf encoded = { 0 };
+
+	byline_put(&encoded, &b);
+	m->byline = bytes_of(model_keep(m, buf_bytes(&encoded)), encoded.size);
+	buf_free(&encoded);
+}
+
+void model_mark_expiry(struct model *m)
+{
+	if (m->byline.size == 0 || m->caller != PRINCIPAL_NODE)
+		return;
+	set_model_byline(m, (struct byline){ .wall_ms = byline_of(m->byline).wall_ms, .is_expiry = true });
+	memcpy(m->last_byline, m->byline.data, m->byline.size);
+}
+
+static void sign_entry(struct model *m, const struct model_point *next, const struct kv_command *c)
+{
+	struct byline b = { .wall_ms = c->wall_ms };
+
+	m->byline = bytes_of(NULL, 0);
+	if (next->level < FEATURE_LEVEL_BYLINES)
+		return;
+	for (size_t i = 1; i < MODEL_PRINCIPALS; i++)
+		if (c->principal != 0 && next->access->list[i].number == c->principal)
+			b.author = next->access->list[i].name;
+	set_model_byline(m, b);
+	m->last_byline = (uint8_t *)model_keep(m, m->byline);
 }
 
 static void replay(const struct model_token *t, const struct model_point *now, struct buf *result)
@@ -209,6 +262,18 @@ static enum err judge_write(
 	    a, p, txn, t != NULL && p != NULL && (t->index < p->written || t->index < a->since));
 }
 
+static bool write_for_viewer(struct model *m, const struct kv_principal *viewer, struct bytes txn,
+    struct model_point *next, struct buf *result)
+{
+	const struct model_access *before = next->access;
+	const bool is_done = model_write(m, viewer, txn, next, result);
+
+	/* A refusal has no records. */
+	if (is_done || result->data[0] == ERR_CONFLICT)
+		model_withhold_authors(before, viewer, result);
+	return is_done;
+}
+
 static void apply_write(struct model *m, struct model_point *next, struct buf *result)
 {
 	struct reader reader = reader_of(blob_bytes(next->entry));
@@ -221,6 +286,7 @@ static void apply_write(struct model *m, struct model_point *next, struct buf *r
 	kv_command_get(&reader, &c);
 	m->room = (c.flags & KV_ROOM) != 0 ? c.room : KV_DELETE_ROOM_MAX;
 	m->caller = c.principal;
+	sign_entry(m, next, &c);
 	p = model_by_caller(next->access, (struct kv_caller){ c.principal, c.generation });
 	wire_put_u64(&name, c.principal);
 	buf_append(&name, c.token);
@@ -234,7 +300,9 @@ static void apply_write(struct model *m, struct model_point *next, struct buf *r
 		    result, &(struct kv_result){ .error = (uint16_t)e, .revision = next->revision });
 	} else if (t != NULL) {
 		replay(t, next, result);
-	} else if (model_write(m, model_viewer(next->access, p), c.txn, next, result) && c.token.size > 0) {
+		model_withhold_authors(next->access, model_viewer(next->access, p), result);
+	} else if (write_for_viewer(m, model_viewer(next->access, p), c.txn, next, result) &&
+		   c.token.size > 0) {
 		const void *kept = model_keep(m, buf_bytes(&name));
 
 		t = xcalloc(1, sizeof(*t));

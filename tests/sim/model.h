@@ -105,6 +105,8 @@ struct model {
 	uint64_t
 	    excess_cost; /* with which the next write is refused; 0: it is not. The model has no rows, so the caller sets it */
 	uint64_t room, caller; /* of the write that is being applied */
+	struct bytes byline; /* likewise, for its versions */
+	uint8_t *last_byline; /* the same for its deletions, which all get what the entry has at its end */
 	uint64_t chosen_id; /* for a grant without an id: any unused one is right, so the caller sets it */
 };
 
@@ -115,6 +117,11 @@ void model_fini(struct model *m);
 void model_apply(struct model *m, const struct entry *e);
 /* Appends a result as it is replayed after a compaction. */
 void model_forget_values(struct bytes result, struct buf *out);
+/* Takes the authors out of a result, unless this model_viewer() may see them. */
+void model_withhold_authors(
+    const struct model_access *a, const struct kv_principal *viewer, struct buf *result);
+/* The write that is being applied has ended a key whose time was up. */
+void model_mark_expiry(struct model *m);
 /* Forgets the entries after this index, and all tokens. */
 void model_go_back(struct model *m, uint64_t index);
 /* Forgets the entries after this index, and goes on as a cluster that was restored from there. Once only. */
@@ -176,6 +183,7 @@ const struct kv_principal *model_by_credential(const struct model_access *a, str
 const struct kv_principal *model_by_caller(const struct model_access *a, struct kv_caller caller);
 /* Returns the principal if its grants limit it, else NULL. */
 const struct kv_principal *model_viewer(const struct model_access *a, const struct kv_principal *p);
+bool model_sees_authors(const struct model_access *a, const struct kv_principal *viewer);
 /* Has it this right on all keys that begin with `prefix`? */
 bool model_grants(const struct kv_principal *p, enum kv_right right, struct bytes prefix);
 /* Has it any grant to write? */

@@ -79,6 +79,11 @@ const struct kv_principal *model_viewer(const struct model_access *a, const stru
 	return a->since == 0 || p->admin ? NULL : p;
 }
 
+bool model_sees_authors(const struct model_access *a, const struct kv_principal *viewer)
+{
+	return viewer == NULL || (viewer->number != 0 && (a->settings & CLUSTER_SHOW_AUTHORS) != 0);
+}
+
 /* ---- may do what ---- */
 
 static bool has_grant(const struct kv_principal *p, enum kv_right right, struct bytes prefix, bool or_part)
@@ -194,7 +199,8 @@ void model_set_members(struct model *m, struct model_point *next, struct bytes m
 	if (next->index == 1 && next->level >= FEATURE_LEVEL_SETTINGS && raft_members_next(&first, &was) &&
 	    was.listing.peer_urls.size > 0)
 		a.settings = CLUSTER_STRICT_RIGHTS;
-	if (next->index == 1 && bytes_equal(raft_first_admins(members), bytes_text(MODEL_FIRST_ADMINS)))
+	if (next->index == 1 &&
+	    bytes_equal(raft_founding_of(members).first_admins, bytes_text(MODEL_FIRST_ADMINS)))
 		add_model_first_admins(&a);
 	next->access = model_keep(m, bytes_of(&a, sizeof(a)));
 }
@@ -225,6 +231,10 @@ static void put_model_principal(struct trial *t, const struct kv_step *s, struct
 		wanted = *p;
 		wanted.digest = digest;
 	}
+	if ((wanted.traits & TRAIT_EXPIRES) != 0) {
+		p->expires_ms = wanted.expires_ms;
+		p->traits = p->expires_ms != 0 ? TRAIT_EXPIRES : 0;
+	}
 	/* One without a token takes the next that comes. */
 	ends_logins = s->options != 0 || (p->digest.size == 0 && p->number != 0);
 	if (ends_logins)
@@ -241,6 +251,39 @@ static void put_model_principal(struct trial *t, const struct kv_step *s, struct
 	p->certificate = wanted.certificate;
 	p->grants = wanted.grants;
 	tell_model_principal(*p, records);
+}
+
+/* The users name one grant at a time, of a prefix. */
+static void amend_model_principal(
+    struct trial *t, const struct kv_step *s, struct kv_principal *p, struct buf *records)
+{
+	const bool adds = s->kind == STEP_ADD_RIGHTS;
+	struct reader r = reader_of(s->value);
+	struct kv_principal rights;
+	struct buf grants = { 0 };
+	struct kv_grant named, g;
+	bool is_met = false;
+
+	kv_principal_get(&r, &rights);
+	r = reader_of(rights.grants);
+	kv_grant_get(&r, &named);
+	for (r = reader_of(p->grants); kv_grant_get(&r, &g);) {
+		if (g.realm == named.realm && bytes_equal(g.prefix, named.prefix)) {
+			is_met |= adds || (g.rights & named.rights) != 0;
+			g.rights = (uint8_t)(adds ? g.rights | named.rights : g.rights & ~named.rights);
+		}
+		if (g.rights != 0)
+			kv_grant_put(&grants, &g);
+	}
+	if (adds && !is_met)
+		kv_grant_put(&grants, &named);
+	if (!adds && !is_met)
+		trial_refuse(t, ERR_NOT_GRANTED, 0);
+	p->grants = grants.size > 0 ? bytes_of(model_keep(t->model, buf_bytes(&grants)), grants.size)
+				    : bytes_of(NULL, 0);
+	p->written = t->point.index;
+	tell_model_principal(*p, records);
+	buf_free(&grants);
 }
 
 void trial_access_step(
@@ -266,6 +309,8 @@ void trial_access_step(
 		put_model_principal(t, s, &a.list[place], said, records);
 	else if (a.list[place].name.size == 0)
 		trial_refuse(t, ERR_NO_PRINCIPAL, 0);
+	else if (kv_step_amends_rights(s))
+		amend_model_principal(t, s, &a.list[place], records);
 	else if (a.list[place].admin) /* there is only one */
 		trial_refuse(t, ERR_NO_ADMIN, 0);
 	else

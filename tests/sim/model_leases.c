@@ -206,7 +206,8 @@ static void charge_key(struct trial *t, struct kv_record r, bool detaches)
 {
 	uint64_t rows = t->ended < KV_PART_KEYS_MAX ? 5 : 3;
 
-	t->ended_cost += rows * (KV_DELETE_ROW_ROOM + 2 * (r.key.size + r.content_type.size + EVENT_BYTES)) +
+	t->ended_cost += rows * (KV_DELETE_ROW_ROOM +
+				    2 * (r.key.size + r.content_type.size + r.byline.size + EVENT_BYTES)) +
 			 cost_of_quotas(t, r.key) + (detaches ? r.value.size : 0);
 	t->last_ended = r.key;
 }
@@ -231,6 +232,8 @@ static bool end_part_of_keys(struct trial *t, const struct model_item *lease, ui
 		if (is_out_of_room(t) || (*count == KV_PART_KEYS_MAX && !whole))
 			return false;
 		charge_key(t, r, lease->detaches);
+		if (lease->unclean)
+			model_mark_expiry(t->model);
 		r.lease = 0;
 		if (lease->detaches)
 			trial_put(t, r);
@@ -470,8 +473,10 @@ void trial_lease_step(
 		break;
 	case STEP_EXPIRE:
 		while (!is_out_of_room(t) && (due = first_overdue(t)) != NULL) {
-			if (due->kind == ITEM_TTL)
+			if (due->kind == ITEM_TTL) {
 				charge_key(t, trial_get(t, due->name), false);
+				model_mark_expiry(t->model);
+			}
 			remove_item(t, due);
 		}
 		break;

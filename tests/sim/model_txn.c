@@ -143,6 +143,9 @@ struct kv_record trial_get(const struct trial *t, struct bytes key)
 static void add_version(struct trial *t, struct kv_record old, struct kv_record now)
 {
 	now.modify = t->point.revision;
+	if (!model_is_lock(now.key))
+		now.byline = now.version > 0 ? t->model->byline
+					     : bytes_of(t->model->last_byline, t->model->byline.size);
 	model_add(t->model, &now);
 	t->point.changes++;
 	t->point.key_bytes += model_bytes_of(&now) - model_bytes_of(&old);

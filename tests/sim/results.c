@@ -87,7 +87,7 @@ static struct kv_record decode_stored(struct bytes key, struct bytes encoded, ui
 	if (encoded.size > 0)
 		record_get(encoded, &r);
 	return (struct kv_record){ key, r.create, r.modify, r.version, r.content_type, r.value, r.lease,
-		r.flags, r.lock_index };
+		r.flags, r.lock_index, r.byline };
 }
 
 /* The table has lost the rows of a deleted range by now. So the model's next changes must be as many deletions, from its first key to
@@ -133,6 +133,8 @@ static void check_changes(struct universe *u, const struct kv_changes *changes)
 			continue;
 		was = decode_stored(c.key, c.old_record, 0);
 		is = decode_stored(c.key, c.new_record, p->revision);
+		if (c.table == TABLE_KEYS && is.version == 0)
+			is.byline = buf_bytes(&changes->byline);
 		lock_laws_on_change(u, &was, &is);
 		same = same && at < m->change_count && model_same_record(&is, &m->changes[at++].record);
 	}

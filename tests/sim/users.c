@@ -135,10 +135,53 @@ static bool wants_settings(struct universe *u)
 
 static struct kv_step draw_settings(struct universe *u)
 {
-	const uint32_t named = 1 + (uint32_t)random_below(&u->users.login_dice, CLUSTER_SETTINGS_ALL);
+	const uint32_t named = 1 + (uint32_t)random_below(&u->users.login_dice,
+				       cluster_settings_known(model_last(&u->model)->level));
 
 	return (struct kv_step){ STEP_PUT_SETTINGS, .flags = KV_EXTENDED, .limit = named,
 		.number = dice_chance(&u->users.login_dice, 700000) ? named : 0 };
+}
+
+static bool wants_amendment(struct universe *u, size_t place)
+{
+	return place > ADMIN && model_last(&u->model)->level >= FEATURE_LEVEL_BYLINES &&
+	       dice_chance(&u->users.rights_dice, 150000);
+}
+
+static struct kv_step draw_amendment(struct universe *u, size_t place, struct buf *value)
+{
+	struct random *dice = &u->users.rights_dice;
+	struct buf grants = { 0 };
+
+	kv_grant_put(&grants, &(struct kv_grant){ REALM_KEYS, (uint8_t)dice_between(dice, 1, 3),
+				  .prefix = bytes_of("za", dice_between(dice, 1, 2)) });
+	kv_principal_put(value, &(struct kv_principal){ .grants = buf_bytes(&grants) });
+	buf_free(&grants);
+	return (struct kv_step){ dice_chance(dice, 500000) ? STEP_ADD_RIGHTS : STEP_REMOVE_RIGHTS,
+		model_principal_name(place), .value = buf_bytes(value) };
+}
+
+/* In a disaster the clocks jump. */
+static bool has_expiry(const struct universe *u)
+{
+	return u->plan.faults[FAULT_REVOKE] && !u->plan.is_disaster &&
+	       model_last(&u->model)->level >= FEATURE_LEVEL_TOKEN_EXPIRY;
+}
+
+/* Only a new token gets one, so every node that knows a token knows its expiry. For a while, only some nodes' clocks have passed that. */
+static void draw_expiry(struct universe *u, struct buf *value)
+{
+	struct random *dice = &u->users.rights_dice;
+	struct reader r = reader_of(buf_bytes(value));
+	struct buf expiring = { 0 };
+	struct kv_principal p;
+
+	kv_principal_get(&r, &p);
+	p.traits = TRAIT_EXPIRES;
+	p.expires_ms = dice_chance(dice, 500000) ? node_wall_ms(u, 0) + dice_between(dice, 1, 8000) : 0;
+	kv_principal_put(&expiring, &p);
+	buf_free(value);
+	*value = expiring;
 }
 
 /* With first admins, anonymous must get no grant, and nothing would keep the admin from being deleted. */
@@ -163,7 +206,10 @@ static void draw_admin_request(struct universe *u, struct user *user)
 		s = draw_revocation(u, place, &value);
 	} else if (wants_settings(u)) {
 		s = draw_settings(u);
-		user->level_needed = FEATURE_LEVEL_SETTINGS;
+		user->level_needed = model_last(&u->model)->level;
+	} else if (wants_amendment(u, place)) {
+		s = draw_amendment(u, place, &value);
+		user->level_needed = FEATURE_LEVEL_BYLINES;
 	} else if (!users_await_admin(u) && pick(u, on ? 50 : 2) == 0) {
 		s = (struct kv_step){ STEP_SET_ACCESS, .flags = KV_EXTENDED,
 			.number = !on || u->plan.has_first_admins };
@@ -173,8 +219,12 @@ static void draw_admin_request(struct universe *u, struct user *user)
 		s = (struct kv_step){ STEP_DELETE_PRINCIPAL, .key = s.key };
 	} else {
 		draw_principal(u, place, &value);
-		s.value = buf_bytes(&value);
 		s.options = place > ADMIN && pick(u, 2) == 0 ? KV_NEW_TOKEN : 0;
+		if (s.options != 0 && has_expiry(u)) {
+			draw_expiry(u, &value);
+			user->level_needed = FEATURE_LEVEL_TOKEN_EXPIRY;
+		}
+		s.value = buf_bytes(&value);
 	}
 	buf_clear(&user->txn);
 	put_single_step(&s, &user->txn);
@@ -430,6 +480,7 @@ void users_start(struct universe *u)
 	u->users.quota_dice.state = u->plan.seed ^ 0x71756f746173;
 	u->users.lease_dice.state = u->plan.seed ^ 0x6c6561736573;
 	u->users.login_dice.state = u->plan.seed ^ 0x7265766f6b65;
+	u->users.rights_dice.state = u->plan.seed ^ 0x726967687473;
 	u->users.has_leases = dice_chance(&u->users.lease_dice, 400000);
 	u->users.list[0].kind = REQUEST_WRITE;
 	buf_append(&u->users.list[0].credential, users_admin_credential(u));

@@ -10,7 +10,7 @@
  * watch a few keys of their own. access_laws.h judges the answers. All other clients of the universe show the admin's token.
  *
  * With FAULT_REVOKE the principals also have passwords, and the users log in. The admin sets new passwords and the same ones again,
- * and revokes all logins or one token.
+ * revokes all logins or one token, and makes tokens that expire.
  */
 struct universe;
 struct node;
@@ -40,6 +40,7 @@ struct users {
 	struct random quota_dice; /* for the alarm and for usage */
 	struct random lease_dice;
 	struct random login_dice; /* for FAULT_REVOKE */
+	struct random rights_dice; /* for single grants, and for the expiry of tokens */
 	bool has_leases; /* they also grant and renew some */
 	struct user list[USERS];
 	uint64_t ids;

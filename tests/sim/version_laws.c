@@ -103,7 +103,8 @@ static void check_listed_revision(
 			continue;
 		if (!kv_listed_change_get(listed, &c) || c.revision != revision ||
 		    !bytes_equal(c.key, due->record.key) || c.exists != (due->record.version > 0) ||
-		    c.existed != (due->previous.version > 0))
+		    ((c.flags & LISTED_EXISTED) != 0) != (due->previous.version > 0) ||
+		    (!bytes_equal(c.byline, due->record.byline) && !byline_of(c.byline).is_expiry))
 			universe_fail(
 			    n->universe, "n%d lists a wrong change at %" PRIu64, n->number + 1, revision);
 		most--;

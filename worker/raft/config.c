@@ -38,7 +38,9 @@ void raft_config_put_founder(
 		config_listing_put(b, &(struct config_listing){ l->member_id, l->cluster_id, l->peer_urls,
 					  l->client_urls, l->unstarted });
 	if (f.first_admins.size > 0)
-		config_founder_put(b, &(struct config_founder){ f.first_admins, f.settings });
+		config_founder_put(b, &(struct config_founder){ f.first_admins });
+	if (f.first_admins.size > 0 && f.settings != 0)
+		config_settings_put(b, &(struct config_settings){ f.settings });
 	wire_store_u32(b->data + at, (uint32_t)(b->size - at - 4));
 }
 
@@ -103,10 +105,11 @@ struct raft_founding raft_founding_of(struct bytes founding)
 	struct raft_members all = raft_members_of(founding);
 	struct reader first = reader_of(wire_get_bytes(&all.r));
 	struct config_founder f;
+	struct config_settings s;
 
 	if (all.level >= RAFT_LEVEL_FIRST_ADMINS && config_full_get(&first, &(struct config_full){ 0 }) &&
 	    config_listing_get(&first, &(struct config_listing){ 0 }) && config_founder_get(&first, &f))
-		return (struct raft_founding){ f.first_admins, f.settings };
+		return (struct raft_founding){ f.first_admins, config_settings_get(&first, &s) ? s.bits : 0 };
 	return (struct raft_founding){ 0 };
 }
 

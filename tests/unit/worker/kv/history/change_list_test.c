@@ -52,9 +52,9 @@ static bool list_page(const char *prefix, struct kv_watch *wants, uint32_t limit
 		assert_true(kv_listed_change_get(&r, &c));
 		assert_int_equal(c.wall_ms, window_wall_ms(kv_window(d.kv), c.revision));
 		buf_printf(list, "%u%c%.*s ", (unsigned)c.revision,
-		    !c.exists   ? '-'
-		    : c.existed ? '='
-				: '+',
+		    !c.exists                         ? '-'
+		    : (c.flags & LISTED_EXISTED) != 0 ? '='
+						      : '+',
 		    (int)c.key.size, c.key.data);
 	}
 	wants->revision = page.revision;

@@ -72,7 +72,7 @@ static size_t take_piece(struct kv_watch *w, bool from_feed, uint32_t bytes, str
 
 	buf_clear(&d.out);
 	if (from_feed)
-		feed_read(&feed, 0, feed.count - 1, w, bytes, &d.out);
+		feed_read(&feed, 0, feed.count - 1, w, false, bytes, &d.out);
 	r = reader_of(from_feed ? buf_bytes(&d.out) : drive_step(read_window(w, bytes), 0).records);
 	assert_true(kv_events_get(&r, &piece) && reader_done(&r));
 	w->revision = piece.revision;
@@ -100,12 +100,12 @@ static void expect_events(uint8_t flags, struct buf *want)
 		    (flags & (c.new_record.size > 0 ? WATCH_PUTS : WATCH_DELETES)) == 0)
 			continue;
 		if (c.new_record.size > 0)
-			record_tell(c.key, c.new_record, false, want);
+			record_tell(c.key, c.new_record, false, &(struct audience){ 0 }, want);
 		else
 			kv_record_put(
 			    want, &(struct kv_record){ .key = c.key, .modify = kv_meta(d.kv)->revision });
 		if ((flags & WATCH_PREVIOUS) != 0 && c.old_record.size > 0)
-			record_tell(c.key, c.old_record, false, want);
+			record_tell(c.key, c.old_record, false, &(struct audience){ 0 }, want);
 		wire_put_u32(want, ++number);
 	}
 	if (number > 0)

@@ -329,7 +329,9 @@ static void with_strict_rights_only_an_admin_compacts(void **state)
 	d.caller = CALLER_NODE;
 	assert_int_equal(write_step(STEP(PUT_SETTINGS, .limit = 1, .number = 1)), ERR_BAD_REQUEST);
 	drive_raise(&d, FEATURE_LEVEL_SETTINGS);
-	assert_int_equal(write_step(STEP(PUT_SETTINGS, .limit = CLUSTER_SETTINGS_ALL + 1)), ERR_BAD_REQUEST);
+	assert_int_equal(
+	    write_step(STEP(PUT_SETTINGS, .limit = (uint32_t)cluster_settings_known(FEATURE_LEVEL_MOST) + 1)),
+	    ERR_BAD_REQUEST);
 	assert_int_equal(write_step(STEP(PUT_SETTINGS, .limit = 1, .number = 2)), ERR_BAD_REQUEST);
 	for (int is_strict = 0; is_strict < 2; is_strict++) {
 		set_strict(is_strict);

@@ -211,7 +211,7 @@ static void read_feed(struct drive *d, uint64_t after, struct buf *out)
 	for (size_t i = 0; i < feed.count; i++)
 		wire_put_bytes(out, feed_key(&feed, i));
 	if (feed.count > 0)
-		feed_read(&feed, 0, feed.count - 1, &watch, SIZE_MAX, out);
+		feed_read(&feed, 0, feed.count - 1, &watch, false, SIZE_MAX, out);
 	feed_free(&feed);
 	buf_free(&keys);
 }

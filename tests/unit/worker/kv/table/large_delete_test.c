@@ -286,7 +286,7 @@ static unsigned watch_deletions(bool from_feed, uint8_t flags, size_t value_byte
 		kv_watch_put(&encoded, &w);
 		step.value = buf_bytes(&encoded);
 		if (from_feed)
-			feed_read(&feed, 0, feed.count - 1, &w, step.limit, &a.d.out);
+			feed_read(&feed, 0, feed.count - 1, &w, false, step.limit, &a.d.out);
 		else
 			assert_int_equal(apart_read(&a.d, step), ERR_OK);
 		r = reader_of(from_feed ? buf_bytes(&a.d.out) : drive_step(&a.d.result, 0).records);

@@ -103,9 +103,10 @@ static void a_stub_is_never_told_as_a_record_without_a_value(void **state)
 	(void)state;
 	drive_put(&a.d, "k", "value");
 	assert_int_equal(table_get(a.d.table, TABLE_KEYS, T("k"), &b), ERR_OK);
-	assert_int_equal(record_tell(T("k"), buf_bytes(&b), false, &told), ERR_DAMAGED);
+	assert_int_equal(
+	    record_tell(T("k"), buf_bytes(&b), false, &(struct audience){ 0 }, &told), ERR_DAMAGED);
 	assert_int_equal(told.size, 0);
-	assert_int_equal(record_tell(T("k"), buf_bytes(&b), true, &told), ERR_OK);
+	assert_int_equal(record_tell(T("k"), buf_bytes(&b), true, &(struct audience){ 0 }, &told), ERR_OK);
 	buf_free(&told);
 }
 

@@ -160,7 +160,7 @@ static size_t take_events(struct drive *d, const struct feed *feed, struct kv_wa
 	kv_watch_put(&encoded, w);
 	buf_clear(&d->out);
 	if (feed != NULL)
-		feed_read(feed, 0, feed->count - 1, w, SIZE_MAX, &d->out);
+		feed_read(feed, 0, feed->count - 1, w, false, SIZE_MAX, &d->out);
 	else
 		apart_read(
 		    d, (struct kv_step){ .kind = STEP_EVENTS, .value = buf_bytes(&encoded), .limit = 1 });

@@ -146,7 +146,7 @@ static void hear_founding(enum peer_type type, uint64_t n1, unsigned level, cons
 		raft_config_put_founder(&founding, level,
 		    &(struct raft_member){ i == 0 ? n1 : i + 1, RAFT_VOTER, bytes_text(ids[i]),
 			bytes_text(peers[i]), bytes_text("http://there"), 1, level, { 0 } },
-		    bytes_text(i == 0 ? names : ""));
+		    (struct raft_founding){ .first_admins = bytes_text(i == 0 ? names : "") });
 	wire_put_u8(&frame, type);
 	if (type == PEER_FORM)
 		peer_form_put(&frame, &(struct peer_form){ CLUSTER, buf_bytes(&founding) });
@@ -301,14 +301,14 @@ static void a_node_with_the_option_can_be_added_to_an_open_cluster(void **state)
 	assert_int_equal(principals_enforced(a->replica->principals), 0);
 }
 
-static void put_lone_founding(struct buf *out, unsigned level)
+static void put_lone_founding(struct buf *out, unsigned level, uint64_t settings)
 {
 	buf_clear(out);
 	raft_config_begin(out, level);
 	raft_config_put_founder(out, level,
 	    &(struct raft_member){
 		7, RAFT_VOTER, bytes_text("n"), bytes_text("p"), bytes_text("h"), 2, level, { 0 } },
-	    bytes_text(NAMES));
+	    (struct raft_founding){ bytes_text(NAMES), settings });
 }
 
 static void the_founding_entry_keeps_its_bytes(void **state)
@@ -316,19 +316,24 @@ static void the_founding_entry_keeps_its_bytes(void **state)
 	struct buf entry = { 0 };
 
 	(void)state;
-	put_lone_founding(&entry, 14);
+	put_lone_founding(&entry, 14, 0);
 	expect_hex(buf_bytes(&entry),
 	    "0000000000000000020e00" /* HEAD */
 	    "45000000" /* the member's size */
 	    "070000000000000001010000006e0100000070010000006802000000000000000e00" /* FULL */
 	    "00000000000000000000000000000000000000000000000000" /* LISTING */
 	    "060000006b762c206f70" /* FOUNDER */);
-	assert_true(bytes_equal(raft_first_admins(buf_bytes(&entry)), bytes_text(NAMES)));
+	assert_true(bytes_equal(raft_founding_of(buf_bytes(&entry)).first_admins, bytes_text(NAMES)));
 	for (size_t size = 0; size < entry.size; size++)
-		assert_int_equal(raft_first_admins(bytes_of(entry.data, size)).size, 0);
+		assert_int_equal(raft_founding_of(bytes_of(entry.data, size)).first_admins.size, 0);
+	assert_int_equal(raft_founding_of(buf_bytes(&entry)).settings, 0);
+	put_lone_founding(&entry, 16, 4);
+	expect_hex(bytes_of(entry.data + entry.size - 18, 18),
+	    "060000006b762c206f70" /* FOUNDER */ "0400000000000000" /* SETTINGS */);
+	assert_int_equal(raft_founding_of(buf_bytes(&entry)).settings, 4);
 	/* An older node would skip the field, so no node may read it. */
-	put_lone_founding(&entry, 13);
-	assert_int_equal(raft_first_admins(buf_bytes(&entry)).size, 0);
+	put_lone_founding(&entry, 13, 0);
+	assert_int_equal(raft_founding_of(buf_bytes(&entry)).first_admins.size, 0);
 	buf_free(&entry);
 }
 
