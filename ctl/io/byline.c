@@ -50,11 +50,3 @@ void byline_print(const json_t *record)
 	print_byline_field(buf_bytes(&author), BYLINE_AUTHOR_COLUMNS);
 	buf_free(&author);
 }
-
-void byline_remove(json_t *record)
-{
-	json_object_del(record, "time");
-	json_object_del(record, "by");
-	json_object_del(record, "by64");
-	json_object_del(record, "expired");
-}

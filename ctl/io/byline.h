@@ -17,6 +17,12 @@ void byline_print_column(struct bytes text, size_t columns);
 /* Prints both, as columns on a terminal, and otherwise each with a tab. */
 void byline_print(const json_t *record);
 /* Removes both from a record that is to be written to some cluster. */
-void byline_remove(json_t *record);
+static inline void byline_remove(json_t *record)
+{
+	json_object_del(record, "time");
+	json_object_del(record, "by");
+	json_object_del(record, "by64");
+	json_object_del(record, "expired");
+}
 
 #endif

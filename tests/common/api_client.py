@@ -6,6 +6,15 @@ from nodes import PATIENCE
 from under_load import leader_of, wait_ready
 
 
+def without_bylines(answer):
+    """A copy of JSON in which no record has a time or an author."""
+    if isinstance(answer, list):
+        return [without_bylines(part) for part in answer]
+    if isinstance(answer, dict):
+        return {name: without_bylines(part) for name, part in answer.items() if name not in ("time", "by", "by64", "expired")}
+    return answer
+
+
 class Api:
     def __init__(self, node, token=None):
         self.node = node
@@ -38,7 +47,7 @@ class Api:
         return admin
 
     def keys(self):
-        return {record["key"]: record for record in self("GET /v1/kv")["keys"]}
+        return {record["key"]: without_bylines(record) for record in self("GET /v1/kv")["keys"]}
 
 
 def followers(nodes, **options):
