@@ -70,6 +70,7 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c $(WORDED),$(1)),commo
 @kv_drive = @kv tests/common/kv_drive.c tests/common/mem_table.c
 @kv_case = @kv_drive tests/common/kv_case.c
 @kv_leases = @kv_case tests/common/kv_leases.c
+@kv_people = @kv_leases tests/common/kv_people.c
 @value_dir = worker/store/value_dir.c worker/store/value_file.c
 @kv_apart = @kv_drive tests/common/kv_apart.c tests/common/fake_disk.c tests/unit/kept_log.c @value_dir \
 	common/os/disk.c common/os/sync_queue.c common/err.c common/random.c

@@ -17,7 +17,7 @@ def without_bylines(answer):
 
 class Api:
     def __init__(self, node, token=None):
-        self.node = node
+        self.node, self.token = node, token
         self.headers = {"Authorization": f"Bearer {token}"} if token else {}
 
     def ask(self, line, body=None, status=200, **headers):

@@ -94,7 +94,7 @@ static bool admit_read(
 
 enum err kv_read(struct kv *kv, struct kv_caller caller, struct bytes txn, struct buf *result)
 {
-	struct run_entry entry = { 0 };
+	struct run_entry entry = { .caller = caller };
 	bool done = false;
 
 	return admit_read(kv, caller, txn, &entry.permit, result) ? run_txn(kv, txn, &entry, result, &done)
@@ -242,7 +242,7 @@ static bool may_read_on(const struct read_attempt *a, struct permit *permit)
 static enum err attempt_slice(const struct read_attempt *a, bool waits)
 {
 	struct kv *kv = a->kv;
-	struct run_entry entry = { 0 };
+	struct run_entry entry = { .caller = a->caller };
 	enum err e = ERR_OK;
 
 	buf_clear(&kv->values.missed);

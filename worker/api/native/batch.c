@@ -3,6 +3,7 @@
 #include "worker/api/native/native.h"
 #include "worker/api/native/life.h"
 #include "worker/api/native/result.h"
+#include "worker/api/native/step.h"
 
 /* A batch that is being parsed: a JSON array of steps, each with put or delete, and optionally "if". */
 struct batch {
@@ -63,6 +64,7 @@ static enum err take_step(struct batch *b, size_t number, json_t *step)
 
 	if (json_object_size(step) != (condition != NULL ? 2 : 1) || (put != NULL) == (delete != NULL))
 		return refuse_batch(b, "a step must be an object with put or delete, and optionally if");
+	native_drop_byline(put);
 	if ((e = field_check_names(b->op, inside, names)) != ERR_OK ||
 	    (e = field_key(b->op, inside)) != ERR_OK || (e = take_condition(b, number, condition)) != ERR_OK)
 		return e;

@@ -21,16 +21,21 @@ static enum err take_content_type(struct operation *op, json_t *put, struct byte
 	return ERR_OK;
 }
 
-enum err native_take_put(struct operation *op, json_t *put, struct buf *steps, struct outline *o)
+void native_drop_byline(json_t *put)
 {
 	static const char *const ignored[] = { "time", "by", "by64", "expired" };
+
+	for (size_t i = 0; i < sizeof(ignored) / sizeof(ignored[0]); i++)
+		json_object_del(put, ignored[i]);
+}
+
+enum err native_take_put(struct operation *op, json_t *put, struct buf *steps, struct outline *o)
+{
 	struct kv_step step = { .kind = STEP_PUT };
 	struct buf value = { 0 };
 	enum err e;
 
-	/* A record that was read can be put back as it is. The cluster alone says when and by whom. */
-	for (size_t i = 0; i < sizeof(ignored) / sizeof(ignored[0]); i++)
-		json_object_del(put, ignored[i]);
+	native_drop_byline(put);
 	if ((e = field_check_names(op, put,
 		 FIELDS_KEY ", value, value64, ttl, lease, flags, content_type, previous")) == ERR_OK &&
 	    (e = field_key(op, put)) == ERR_OK && (e = field_value(op, put, &value)) == ERR_OK &&

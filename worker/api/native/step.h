@@ -11,4 +11,7 @@ enum err native_take_delete(struct operation *op, json_t *del, struct buf *steps
 enum err native_take_get(struct operation *op, json_t *get, struct buf *steps, struct outline *o);
 enum err native_take_list(struct operation *op, json_t *list, struct buf *steps, struct outline *o);
 
+/* Removes the time and the author from a put, so that a record can be put back as it was read. The cluster alone sets them. */
+void native_drop_byline(json_t *put);
+
 #endif

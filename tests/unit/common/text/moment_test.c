@@ -7,6 +7,7 @@
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -71,6 +72,31 @@ static void what_is_no_moment(void **state)
 		expect_moment(texts[i], "");
 }
 
+/* Each day from 1970 to 9999, at a time of day that moves. */
+static void times_are_written_as_the_c_library_writes_them(void **state)
+{
+	struct buf ours = { 0 };
+	char theirs[64];
+	struct tm parts;
+
+	(void)state;
+	for (uint64_t ms = 0; ms < UINT64_C(253402300800000); ms += 86400000 - 7919) {
+		const time_t seconds = (time_t)(ms / 1000);
+
+		gmtime_r(&seconds, &parts);
+		snprintf(theirs, sizeof(theirs), "%04d-%02d-%02dT%02d:%02d:%02d.%03dZ", parts.tm_year + 1900,
+		    parts.tm_mon + 1, parts.tm_mday, parts.tm_hour, parts.tm_min, parts.tm_sec,
+		    (int)(ms % 1000));
+		buf_clear(&ours);
+		timestamp_put(&ours, ms);
+		assert_string_equal(buf_text(&ours), theirs);
+	}
+	buf_clear(&ours);
+	timestamp_put(&ours, UINT64_MAX);
+	assert_string_equal(buf_text(&ours), "9999-12-31T23:59:59.999Z");
+	buf_free(&ours);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -78,6 +104,7 @@ int main(void)
 		cmocka_unit_test(times_of_day_are_local_unless_they_name_a_zone),
 		cmocka_unit_test(dates_are_checked),
 		cmocka_unit_test(what_is_no_moment),
+		cmocka_unit_test(times_are_written_as_the_c_library_writes_them),
 	};
 
 	setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1);

@@ -35,12 +35,14 @@ static struct model_key past[KV_RANDOM_PAST][KEYS]; /* by revision */
 static struct model_key *compared; /* the keys that guards see */
 static struct buf values;
 static bool has_changed;
+static bool has_bylines; /* then a write happens at a thousand times its revision */
 static bool is_refused; /* a put has found nothing to keep */
 
 static void model_start(void)
 {
 	memset(model, 0, sizeof(model));
 	compared = model;
+	has_bylines = false;
 	buf_clear(&values);
 	buf_extend(&values, 1);
 	for (int i = 0; i < KEYS; i++)
@@ -92,6 +94,10 @@ static void model_put(const struct kv_step *s, uint64_t index, struct kv_step_re
 
 static void tell(const struct model_key *k, bool keys_only, struct buf *out)
 {
+	struct buf byline = { 0 };
+
+	if (has_bylines)
+		byline_put(&byline, &(struct byline){ .wall_ms = 1000 * k->modify });
 	kv_record_put(out, &(struct kv_record){
 			       .key = name_of(k),
 			       .create = k->create,
@@ -99,7 +105,9 @@ static void tell(const struct model_key *k, bool keys_only, struct buf *out)
 			       .version = k->version,
 			       .content_type = bytes_text(k->content_type),
 			       .value = keys_only ? bytes_text("") : value_of(k),
+			       .byline = buf_bytes(&byline),
 			   });
+	buf_free(&byline);
 }
 
 static bool is_in(const struct model_key *k, enum kv_scope scope, struct bytes key, struct bytes to)
@@ -349,7 +357,9 @@ static uint64_t write_both(struct drive *d, uint64_t revision, struct bytes txn,
 		model_txn(txn, revision, want);
 	}
 	buf_clear(&d->command);
-	kv_command_put(&d->command, &(struct kv_command){ .txn = txn });
+	kv_command_put(&d->command,
+	    &(struct kv_command){
+		.flags = has_bylines ? KV_WALL_TIME : 0, .txn = txn, .wall_ms = 1000 * (revision + 1) });
 	drive_command(d, buf_bytes(&d->command), false);
 	return revision + has_changed;
 }
@@ -362,6 +372,7 @@ static void match_model_with_its_past(struct drive *d, struct apart *apart, int 
 	uint64_t revision = 1;
 
 	model_start();
+	has_bylines = kv_meta(d->kv)->level >= FEATURE_LEVEL_BYLINES;
 	window_set_limit(kv_window(d->kv), UINT64_MAX);
 	for (int i = 0; i < rounds; i++) {
 		compared = memcpy(past[revision % KV_RANDOM_PAST], model, sizeof(model));

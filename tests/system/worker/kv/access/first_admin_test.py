@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import os
+import re
 import threading
 
 import pytest
@@ -10,7 +11,7 @@ import requests
 
 from credentials import Authority, with_https
 from ctl import Ctl, ready
-from nodes import wait_until
+from nodes import TOKEN, wait_until
 from offline import offline
 from shipping import Target, promote, ship, wait_followed
 
@@ -173,3 +174,23 @@ def test_a_promotion_closes_an_open_cluster(nodes, site):
     with never_served(standby):
         promote(standby, "--force")
         assert site.ctl(standby)("get a").out == "v"
+
+
+def test_neither_a_restore_nor_a_promotion_brings_a_deleted_admin_back(nodes, site):
+    target = Target(nodes)
+    primary = site.protect(nodes.node(**target.options)).start()
+    ctl = site.ctl(primary)
+    os.environ[TOKEN] = ctl("access set keeper --admin").out.strip()
+    ctl("access delete nodes")
+    standby = site.protect(target.standby()).start()
+    wait_followed(standby, ship(primary, "a"))
+    ctl("backup file")
+    primary.stop()
+    node = nodes.node("r1", access_first_admin="machines, boss, newcomer")
+    status, restoring = offline(node, "--restore", os.path.join(nodes.directory, "file"))
+    assert status == 0 and re.search("newcomer .* is now the admin admin-2", restoring), restoring
+    for said in restoring, promote(standby, "--force"):
+        assert re.search("machines .* is left out.*--reset-access", said), said
+    for successor in site.protect(node).start(), standby:
+        site.ctl(successor)("get a")
+        site.ctl(successor, "machines")("get a", status=7)

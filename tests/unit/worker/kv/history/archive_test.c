@@ -172,7 +172,7 @@ static void write_at(uint64_t wall_ms)
 	add_put(&steps, revision);
 	buf_append(&copy, buf_bytes(&steps));
 	d.time_ms = 10 * revision;
-	d.wall_ms = wall_ms;
+	d.wall_ms = twin.wall_ms = wall_ms;
 	assert_int_equal(drive_write(&d, (struct bytes){ 0 }, NULL, &steps, NULL)->error, ERR_OK);
 	assert_int_equal(drive_write(&twin, (struct bytes){ 0 }, NULL, &copy, NULL)->error, ERR_OK);
 	buf_free(&steps);
@@ -296,15 +296,20 @@ static bool check_watch(struct kv_watch w)
 	return is_whole;
 }
 
-static bool check_events(uint64_t revision)
+static bool check_events_of(const char *prefix, uint64_t revision)
 {
 	struct buf keys = { 0 };
 	bool is_whole;
 
-	kv_keys_put(&keys, &(struct kv_keys){ .scope = SCOPE_PREFIX, .key = bytes_text("k1") });
+	kv_keys_put(&keys, &(struct kv_keys){ .scope = SCOPE_PREFIX, .key = bytes_text(prefix) });
 	is_whole = check_watch(watch_of(buf_bytes(&keys), revision));
 	buf_free(&keys);
 	return is_whole;
+}
+
+static bool check_events(uint64_t revision)
+{
+	return check_events_of("k1", revision);
 }
 
 static void check_versions(uint64_t revision, size_t k)
@@ -514,7 +519,7 @@ static void damage_only_shortens_the_window(void **state)
 
 			assert_int_equal(is_answered, extent().base == 1);
 		}
-		if (extent().base == 1 && check_events(1))
+		if (extent().base == 1 && check_events(1) && check_events_of("", 1))
 			assert_int_equal(extent().base, 1);
 		assert_true(extent().base == 1 || extent().base == last);
 		assert_true(at > 0 || strstr(kept_line(LOG_LEVEL_WARN), FIRST) != NULL);

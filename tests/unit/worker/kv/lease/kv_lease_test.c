@@ -304,7 +304,7 @@ static void rows_look_as_ever(void **state)
 	struct kv_hash before;
 
 	(void)state;
-	lead(1);
+	lead_at_level(1, FEATURE_LEVEL_BYLINES - 1);
 	before = kv_meta(d.kv)->hash;
 	grant(0, HOUR_MS);
 	grant(7, 1000);
