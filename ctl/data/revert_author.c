@@ -77,9 +77,8 @@ static void search_changes(struct change_search *s)
 		visit_change_page(s, page);
 		snprintf(progress, sizeof(progress), "searched down to revision %lld",
 		    revision_of_next_page(page));
-		output_live(progress);
+		output_live(revision_of_next_page(page) >= s->oldest ? progress : "");
 	} while (revision_of_next_page(page) >= s->oldest);
-	output_live("");
 	if (revision_of_next_page(page) == 0 && doc_number(page, "floor") >= s->oldest)
 		quit(EXIT_COMPACTED,
 		    "the past is kept only from revision %lld on, so earlier changes cannot be told by their "

@@ -46,9 +46,9 @@ class Caller:
 class HttpCaller(Caller):
     unread = b""
 
-    def send(self, method, path, body=b""):
+    def send(self, method, path, body=b"", headers=""):
         length = f"Content-Length: {len(body)}\r\n" if body else ""
-        self.socket.sendall(f"{method} {path} HTTP/1.1\r\nHost: 127.0.0.1\r\n{length}\r\n".encode() + body)
+        self.socket.sendall(f"{method} {path} HTTP/1.1\r\nHost: 127.0.0.1\r\n{headers}{length}\r\n".encode() + body)
 
     def take(self, data):
         self.unread += data

@@ -33,6 +33,7 @@ class Load:
 
     def __init__(self, cluster):
         self.cluster, self.callers = cluster, []
+        self.admin = ""  # its header, while access control is on
         self.keys = (key_of(i * 389 % KEYS) for i in itertools.count())
 
     def connect(self, kind, count=lockstep.NODES):
@@ -41,7 +42,24 @@ class Load:
         self.answers(0)
         return itertools.cycle(self.callers)
 
+    def administer(self, method, path, body):
+        self.callers[0].send(method, path, json.dumps(body).encode(), self.admin)
+        return json.loads(self.answers(1)[0])
+
+    def protect(self):
+        """Switches access control on until disconnect(). Returns the header of an application."""
+        grants = {"grants": [{"prefix": "bench/", "allow": ["read", "write"]}]}
+        admin, application = (self.administer("PUT", f"/v1/access/{name}", body | {"token": "new"})["token"]
+                              for name, body in (("admin", {"admin": True}), ("application", grants)))
+        self.admin = f"Authorization: Bearer {admin}\r\n"
+        self.administer("PUT", "/v1/access", {"enabled": True})
+        self.cluster.run_for(WRITE_SECONDS)
+        return f"Authorization: Bearer {application}\r\n"
+
     def disconnect(self):
+        if self.admin:
+            self.administer("PUT", "/v1/access", {"enabled": False})
+            self.admin = ""
         for caller in self.callers:
             caller.socket.close()
         self.cluster.run()
@@ -70,13 +88,14 @@ class Load:
             self.answers(1)
         self.disconnect()
 
-    def http(self, method, at_once):
+    def http(self, method, at_once, has_token=False):
         callers = self.connect(HttpCaller, max(at_once, lockstep.NODES))
         body, having = (VALUE, b"") if method == "PUT" else (b"", VALUE)
+        headers = self.protect() if has_token else ""
 
         def make_round():
             for caller in itertools.islice(callers, at_once):
-                caller.send(method, f"/v1/kv/{next(self.keys).decode()}", body)
+                caller.send(method, f"/v1/kv/{next(self.keys).decode()}", body, headers)
             return self.answers(at_once, having)
 
         return make_round
@@ -181,6 +200,8 @@ KINDS = {
     "large_put": Kind("gRPC Put of 64 KiB", Load.large_put, 24, WRITE_SECONDS),
     "large_range": Kind("gRPC Range of a key with 64 KiB", lambda load: load.large_range(1), 24),
     "large_page": Kind(f"gRPC Range of {len(LARGE_KEYS)} such keys", lambda load: load.large_range(len(LARGE_KEYS)), 6),
+    "token_put": Kind("HTTP put with a token, 1 caller", lambda load: load.http("PUT", 1, True), 60, WRITE_SECONDS),
+    "token_put_64": Kind("HTTP put with a token, 64 callers", lambda load: load.http("PUT", CALLERS, True), 6, WRITE_SECONDS),
 }
 IDLE = "idle"
 

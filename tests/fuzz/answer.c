@@ -39,7 +39,13 @@ static const struct http_client_answer {
 	{ METHOD_GET, "/v1/sessions", "", "" },
 	{ METHOD_POST, "/v1/locks/l", "", "{\"ttl\":\"1s\"}" },
 	{ METHOD_GET, "/v1/locks/l", "", "" },
+	{ METHOD_GET, "/v1/history/k", "by=ann", "" },
+	{ METHOD_GET, "/v1/history", "", "" },
+	{ METHOD_GET, "/v1/whoami", "", "" },
 };
+
+/* In the first byte: the rest is only the result. Such inputs stay useful when the answer gets another field. */
+#define ONLY_RESULT 0x80U
 
 static bool is_json(const char *head)
 {
@@ -77,14 +83,16 @@ static void check(struct response *out)
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct bytes input = bytes_of(data, size);
-	const struct http_client_answer *ask = &asked[fuzz_byte(&input) % (sizeof(asked) / sizeof(asked[0]))];
+	const uint8_t first = fuzz_byte(&input);
+	const struct http_client_answer *ask =
+	    &asked[(first & ~ONLY_RESULT) % (sizeof(asked) / sizeof(asked[0]))];
 	static struct request q;
 	struct operation op = { .limits = &limits, .spoken = DIALECTS_ALL, .scheme = "http" };
 	struct response out = { 0 };
 	struct about about = { "1.0", "a compiler", 1000, NULL, NULL, dialects, DIALECTS_ALL, NULL, false,
 		NULL, NULL, false };
 	struct reader r = reader_of(input);
-	struct ipc_answer a;
+	struct ipc_answer a = { .revision = 9, .result = input };
 	struct match m;
 
 	q.method = ask->method;
@@ -93,7 +101,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	q.body = bytes_text(ask->body);
 	m = route_find(dialects, DIALECTS_ALL, q.method, q.path);
 	assert(dialect_parse(&m, &q, &op) == ERR_OK);
-	if (ipc_answer_get(&r, &a)) {
+	if ((first & ONLY_RESULT) != 0 || ipc_answer_get(&r, &a)) {
 		dialect_render(&m, op.kind, &op.note, &a, &about, &out);
 		check(&out);
 	}

@@ -1,4 +1,4 @@
-"""An admin makes tokens and revokes them in three ways. A client on each node writes and reads with the latest ones.
+"""An admin makes tokens and revokes them in five ways, of which one is an expiry. A client on each node writes and reads with the latest ones.
 
     revived    a request succeeds although it began after the revocation of its token was acknowledged
     refused    a request is refused although the revocation of its token had not been sent
@@ -21,6 +21,9 @@ LIFE = 0.15  # seconds of a token
 USE_SECONDS = 2  # it lives up to that much longer until it has been used, because a slow machine may need the time
 PAUSE = 0.03
 REFUSALS = ("unauthenticated", "forbidden")
+# That time is past on every clock that a nemesis sets.
+LAST_CHANGES = [("DELETE", "", None), ("PUT", "", {"grants": []}), ("PUT", "", {"expires": "1971-01-01T00:00:00Z"}),
+                ("POST", "/revoke", grants("revocations/"))]
 
 
 @dataclasses.dataclass
@@ -72,14 +75,14 @@ class Revocations:
         """An unanswered change may take effect at any time, so it is the last one for its principal."""
         name, rights = uuid.uuid4().hex, grants("revocations/")
         said = self.admin.ask("PUT", f"/v1/access/{name}", rights, self.as_admin)
-        for method, body in (("PUT", rights | {"token": "new"}), random.choice([("DELETE", None), ("PUT", {"grants": []})])):
+        for method, verb, body in (("PUT", "", rights | {"token": "new"}), random.choice(LAST_CHANGES)):
             token = Token(name, said["token"])
             self.tokens.append(token)
             if not self.ending.wait(LIFE):
                 token.used.wait(USE_SECONDS)
             self.admin.move_on()
             token.revocation_sent = now()
-            said = self.admin.ask(method, f"/v1/access/{name}", body, self.as_admin)
+            said = self.admin.ask(method, f"/v1/access/{name}{verb}", body, self.as_admin)
             token.revoked = now()
 
     def use(self, client):

@@ -82,6 +82,7 @@ static void on_applied(struct replica *r, const struct apply_batch *w)
 		wake_parts(r, WAKE_ALL);
 	if (w->access.size > 0) {
 		gate_take_changes(r, buf_bytes(&w->access));
+		token_clock_reset(r);
 		watches_recheck(r);
 	}
 	for (size_t i = 0; i < w->hashes.count; i++)
@@ -104,6 +105,7 @@ static void on_switched(struct replica *r, struct principals *principals)
 {
 	agreement_replaced(r);
 	gate_take_principals(r, principals);
+	token_clock_reset(r);
 	watches_recheck(r);
 	watches_feed(r, &(struct feed){ 0 });
 	take_progress(r);

@@ -18,6 +18,7 @@
 #include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/passing/lag.h"
 #include "worker/replica/requests/request.h"
+#include "worker/replica/requests/token_clock.h"
 #include "worker/replica/state/state.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/log/segments.h"
@@ -287,6 +288,7 @@ static enum err open_state(struct replica *r)
 	if (e != ERR_OK)
 		return e;
 	gate_take_principals(r, state_copy_principals(r));
+	token_clock_reset(r);
 	agreement_open(r);
 	return level_check_state(r, r->meta.level);
 }

@@ -27,7 +27,7 @@ VARIES = re.compile(
     r"(?P<revision>(?<=\"revision\":)\d+|(?<=\"revision\": )\d+|(?<=ETag: \")\d+|(?<=token\":)[1-9]\d*)"
     r"|(?P<number>(?<=\nid: )\d+|(?<=\"id\":\")\d+|(?<=\"present\":)\d+|(?<=\"left\":\")\d+|(?<=TTL: )\d+|(?<=\"lease\":\")\d{19}|"
     r"(?<=\"oldest\":)\d+|(?<=\"create\":)\d+|(?<=\"modify\":)\d+|(?<=\"term\": )\d+|(?<=Revision: )\d+|(?<=-Length: )\d+)"
-    r"|(?P<date>(?<=Date: ).*)|(?P<time>(?<=\"time\":\")[\d-]{10}T[\d:.]{12}Z)"
+    r"|(?P<date>(?<=Date: ).*)|(?P<time>(?:(?<=\"time\":\")|(?<=Holdfast-Time: ))[\d-]{10}T[\d:.]{12}Z)"
     r"|(?P<id>\b[0-9a-f]{16}(?:-\d+)?\b)"
     r"|(?P<version>(?<=version\":\")[^\"]+|(?<=version=\")[^\"]+|(?<=\"build\":\")[^\"]+)"
 )

@@ -7,8 +7,7 @@
 #include "worker/replica/base/read_barrier.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"
-#include "worker/replica/requests/token_clock.h"
-#include "worker/replica/state/apply_entry.h"
+#include "worker/replica/base/founding.h"
 
 #define GRACE_DEFAULT_MS 10000
 #define QUESTIONS_IN_GRACE 10
@@ -47,7 +46,6 @@ static bool is_enforced(const struct replica *r)
 static void note_principals(struct replica *r, bool was_on)
 {
 	r->principals_version++;
-	token_clock_reset(r);
 	metric_set(r->metrics->access_enabled, is_enforced(r));
 	metric_set(r->metrics->principals, principals_count(r->principals));
 	metric_set(r->metrics->etcd_debugging_auth_revision, principals_revision(r->principals));
@@ -78,7 +76,7 @@ void gate_take_changes(struct replica *r, struct bytes copy)
 void gate_foresee_founding(struct replica *r)
 {
 	const struct raft_config *c = raft_config_committed(r->raft);
-	const struct kv_first_admins first = apply_first_admins(blob_bytes(r->identity.founding));
+	const struct kv_first_admins first = founding_first_admins(blob_bytes(r->identity.founding));
 	struct buf rows = { 0 };
 
 	if (r->meta.applied_index > 0 || r->quarantined != NULL ||

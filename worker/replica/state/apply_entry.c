@@ -2,6 +2,7 @@
 
 #include "common/report/log.h"
 #include "worker/raft/config.h"
+#include "worker/replica/base/founding.h"
 #include "worker/replica/state/apply_entry.h"
 
 static bool lists_member(struct bytes members, uint64_t incarnation)
@@ -36,19 +37,10 @@ static bool is_founded_like_etcd(struct bytes members)
 	return raft_members_next(&all, &m) && raft_member_has_urls(&m);
 }
 
-struct kv_first_admins apply_first_admins(struct bytes founding)
-{
-	const struct raft_founding f = raft_founding_of(founding);
-
-	return (struct kv_first_admins){
-		.names = f.first_admins, .settings = f.settings, .level = raft_members_of(founding).level
-	};
-}
-
 static enum err apply_config(struct kv *kv, const struct entry *e, struct kv_changes *changes)
 {
 	const struct bytes members = blob_bytes(e->data);
-	const struct kv_first_admins first = apply_first_admins(members);
+	const struct kv_first_admins first = founding_first_admins(members);
 	struct buf before = { 0 };
 	uint64_t index;
 	enum err error = kv_members(kv, &index, &before);

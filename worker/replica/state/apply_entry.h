@@ -9,7 +9,4 @@
  * not be skipped. Other errors are the table's. */
 enum err apply_entry(struct kv *kv, const struct entry *e, struct kv_changes *changes, struct buf *result);
 
-/* What the data of entry 1 says about access control. The result borrows from it. */
-struct kv_first_admins apply_first_admins(struct bytes founding);
-
 #endif

@@ -17,6 +17,8 @@
 #include "worker/replica/state/queue.h"
 #include "worker/replica/state/state.h"
 
+/* Metrics are public, and the exact growth of the window would tell the length of an author's name. */
+#define SHOWN_BYTES_STEP (UINT64_C(64) * 1024)
 #define AGE_DEFAULT_MS ((int64_t)24 * 60 * 60 * 1000)
 #define MEMORY_DEFAULT_BYTES (256 * 1024 * 1024)
 #define TRIM_MS 1000
@@ -81,8 +83,8 @@ void retention_show(struct replica *r)
 	uint64_t since_ms = floor < extent.newest ? find_floor_until_ms(r, floor) : now_ms;
 
 	archiver_look(r->retention->archiver);
-	metric_set(r->metrics->window_bytes, extent.bytes);
-	metric_set(r->metrics->window_memory_bytes, extent.bytes);
+	metric_set(r->metrics->window_bytes, roundup(extent.bytes, SHOWN_BYTES_STEP));
+	metric_set(r->metrics->window_memory_bytes, roundup(extent.bytes, SHOWN_BYTES_STEP));
 	metric_set(r->metrics->window_changes, extent.changes);
 	metric_set(r->metrics->window_floor, floor);
 	if (since_ms != 0)

@@ -16,7 +16,7 @@ from nodes import PATIENCE, TOKEN, wait_until
 from offline import offline
 from people import Team
 from shipping import SHORT_LOG, Target, outrun_the_log, promote, ship, wait_followed
-from under_load import leader_of, status, wait_equal
+from under_load import leader_of, metric_of, status, wait_equal
 from watcher import Stream
 
 TIME = r"20\d\d-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z"
@@ -183,6 +183,7 @@ def test_no_route_filter_error_or_size_tells_an_author_without_the_right(nodes, 
         assert len({guest.ask(f"GET {route}?by={name}", status=401 if is_anonymous else 403).text for name in (SECRET, "nobody")}) == 1
     assert guest("GET /v1/status")["hash"] != root("GET /v1/status")["hash"]
     assert not guest("GET /v1/whoami")["sees_authors"] and SECRET not in guest.ask("GET /metrics").text
+    assert metric_of(team.node, "window_bytes") % 65536 == metric_of(team.node, "window_memory_bytes") % 65536 == 0
 
 
 def test_open_watches_and_repeated_results_follow_the_setting(nodes):
