@@ -1,4 +1,4 @@
-// Requests to the node that served the page. The token lives in this module's variable, and nowhere else.
+// Requests to the node that served the page. The token lives in this module and in the tab's sessionStorage, and nowhere else.
 
 import { percent } from "./bytes.js";
 import { parse } from "./json.js";
@@ -6,13 +6,29 @@ import { parse } from "./json.js";
 const ANSWER_MS = 30_000; // also the longest silence of a stream
 const UNKNOWN = " The change may have taken effect; look before you repeat it.";
 
-let token = "";
+const STORED_TOKEN = "holdfast-token";
 
-export const hasToken = () => token !== "";
+// A browser that blocks storage throws. Then a reload signs out.
+function withStorage(use) {
+  try {
+    return use(sessionStorage);
+  } catch {
+    return null;
+  }
+}
+
+let token = withStorage((storage) => storage.getItem(STORED_TOKEN)) ?? "";
+
+export const hasToken = (prefix = "") => token !== "" && token.startsWith(prefix);
+
+// The next reload begins without the token.
+export const dropStoredToken = () => withStorage((storage) => storage.removeItem(STORED_TOKEN));
 
 // Sends the event "token" to the window.
 export function setToken(text) {
   token = text;
+  dropStoredToken();
+  if (token) withStorage((storage) => storage.setItem(STORED_TOKEN, token));
   dispatchEvent(new Event("token"));
 }
 
@@ -28,18 +44,18 @@ async function refusalOf(answer) {
   const body = await answer.json().catch(() => ({}));
   const text = body.error?.replace(/^then\[0\]\.get: /, "") || `the answer was ${answer.status}`;
   const message = `${text[0].toUpperCase()}${text.slice(1)}.${body.applied === "unknown" ? UNKNOWN : ""}`;
-  return Object.assign(new Error(message), { status: answer.status, code: body.code, oldest: body.oldest });
+  return Object.assign(new Error(message), { status: answer.status, code: body.code, oldest: body.oldest, expired: body.expired });
 }
 
 // Would the same request be refused again? Repeating it would only fill the audit log, or get this address banned.
 export const isFinal = (error) => error.status < 500 && error.status !== 429;
 
 // Returns a successful Response, or throws. `query` has spellings; empty ones are left out. `reads`: it changes nothing.
-export async function request(method, path, { query = {}, headers = {}, json, body, signal, reads = method === "GET" || method === "HEAD" } = {}) {
+export async function request(method, path, { query = {}, headers = {}, json, body, signal, bearer = token, reads = method === "GET" || method === "HEAD" } = {}) {
   const pairs = Object.entries(query).filter(([, value]) => value).map(([name, value]) => `${name}=${percent(`${value}`)}`);
   const prepared = new Request(`../${path}?${pairs.join("&")}`, {
     method,
-    headers: token ? { ...headers, Authorization: `Bearer ${token}` } : headers,
+    headers: bearer ? { ...headers, Authorization: `Bearer ${bearer}` } : headers,
     body: json ? JSON.stringify(json) : body,
     credentials: "omit", // else a 401 makes the browser ask for a password, and keep it
     cache: "no-store",

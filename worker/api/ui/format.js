@@ -16,9 +16,11 @@ export const count = (n, noun, nouns = `${noun}s`) => `${n.toLocaleString("en")}
 // A share above 0 never reads "0 %", and one below 1 never "100 %".
 export const percentage = (share) => (share > 0 && share < 0.01 ? "<1 %" : `${share < 1 ? Math.min(99, Math.round(100 * share)) : Math.floor(100 * share)} %`);
 
-// In the browser's time zone.
-export const moment = (time) =>
-  new Date(time).toLocaleString("en", { month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" });
+// In the browser's time zone. The present year is left out.
+export function moment(time) {
+  const date = new Date(time), year = date.getFullYear() === new Date().getFullYear() ? undefined : "numeric";
+  return date.toLocaleString("en", { year, month: "short", day: "numeric", hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" });
+}
 
 export const size = (bytes) => scaled(bytes, SIZES);
 export const span = (ms) => scaled(ms, SPANS);

@@ -2,6 +2,7 @@
 
 import { folderAddress, folderOf, within } from "./address.js";
 import { call, watch } from "./api.js";
+import { authorship, bylineOf } from "./byline.js";
 import { base64, spelled } from "./bytes.js";
 import { actions, button, fill, h, link, note, notice } from "./dom.js";
 import { count, moment } from "./format.js";
@@ -11,7 +12,7 @@ const ROWS_MAX = 200;
 const FIRST_REVISIONS = 100_000;
 const FURTHER = 10; // each further look reaches this many times as far
 
-// Returns the last deletions of names that pass test(), as a Map from key to revision, oldest first. `more`: there were others.
+// Returns the last deletions of names that pass test(), as a Map from key to revision and byline, oldest first. `more`: there were others.
 async function readDeletions(prefix, since, present, test, signal) {
   const found = new Map();
   let more = false;
@@ -21,7 +22,7 @@ async function readDeletions(prefix, since, present, test, signal) {
       const key = event.type === "delete" && spelled(event, "key");
       if (key && test(key)) {
         found.delete(key);
-        found.set(key, event.revision);
+        found.set(key, { revision: event.revision, ...bylineOf(event) });
         if (found.size > ROWS_MAX) more = found.delete(found.keys().next().value);
       }
       if ((event.type === "progress" || event.last) && event.revision >= present) return { found, more };
@@ -53,7 +54,7 @@ async function stillAbsent(keys) {
   return keys.filter((key, i) => spelled(results[i].keys[0] ?? {}, "key") !== key);
 }
 
-// `places` maps a revision to the elements that shall show its time. Where that is unknown, they keep showing the number.
+// For events without a time. `places` maps a revision to the elements that shall show it. Where that is unknown, they keep showing the number.
 async function showTimes(places, signal) {
   for (const [revision, elements] of places) {
     const { time } = await call("GET", "v1/revision", { query: { revision } }).catch(() => ({}));
@@ -69,9 +70,10 @@ export function deletedKeys(signal, prefix, text, shown) {
     const { found, more, whole } = await lookBack(prefix, revisions, test, signal);
     const keys = await stillAbsent([...found.keys()].reverse()), places = new Map();
     const rows = keys.map((key) => {
-      const revision = found.get(key), when = h("span", `deleted at revision ${revision}`);
-      places.set(revision, [...(places.get(revision) ?? []), when]);
-      return deletedRow(key, marked(within(folder, key) || key), when);
+      const deletion = found.get(key), { revision, time } = deletion, who = authorship(deletion);
+      const when = h("span", time ? `deleted ${moment(time)}` : `deleted at revision ${revision}`);
+      if (!time) places.set(revision, [...(places.get(revision) ?? []), when]);
+      return deletedRow(key, marked(within(folder, key) || key), [when, who && [" · ", who]]);
     });
     const reach = whole ? "in the history that this node keeps" : `in the last ${count(revisions, "revision")}`;
     const summary = more ? `The last ${count(ROWS_MAX, "deletion")}, excluding keys that were recreated. Search by name to find earlier ones.`

@@ -2,8 +2,9 @@
 
 import { keyAddress, replaceAddress } from "./address.js";
 import { at, call } from "./api.js";
+import { byline } from "./byline.js";
 import { difference } from "./diff.js";
-import { actions, badge, button, fill, h, loading, note, notice, when, withArrows } from "./dom.js";
+import { actions, badge, button, fill, h, loading, note, notice, withArrows } from "./dom.js";
 import { askToRestore } from "./key_restore.js";
 import { exists, readVersion } from "./record.js";
 import { valueViewer } from "./value.js";
@@ -40,7 +41,7 @@ async function describe(version, present) {
 
   if (before || exists(record)) choose(before ? "Changes" : "Whole value");
   return [
-    h("div.bar", h("div", h("h2", `Revision ${version.revision} `, kind(version, present)), note(when(version.time))), actions(restore)),
+    h("div.bar", h("div", h("h2", `Revision ${version.revision} `, kind(version, present)), note(byline(version))), actions(restore)),
     before ? h("div.tabs", { role: "group", ariaLabel: "Show" }, tabs) : note("The previous value is no longer retained."),
     body,
   ];
@@ -57,7 +58,7 @@ export async function keyHistory(signal, present, revision) {
 
   function addRow(version) {
     const href = keyAddress(present.key, { tab: "history", revision: version.revision });
-    const row = h("a", { href }, h("span", h("b", `Revision ${version.revision}`), h("span.note", when(version.time))), kind(version, present));
+    const row = h("a", { href }, h("span", h("b", `Revision ${version.revision}`), h("span.note", byline(version))), kind(version, present));
     row.onclick = (event) => {
       if (event.ctrlKey || event.metaKey || event.shiftKey) return;
       event.preventDefault();

@@ -1,6 +1,7 @@
 // The rows of folders and keys, as the folder, the search and the deleted keys show them.
 
 import { folderAddress, keyAddress } from "./address.js";
+import { byline } from "./byline.js";
 import { badge, h, keyName } from "./dom.js";
 
 const SVG = "http://www.w3.org/2000/svg";
@@ -23,7 +24,8 @@ function row(kind, href, name, details, key) {
 }
 
 export const folderRow = (folder, name) => row("folder", folderAddress(folder), name);
-export const keyRow = (key, name, { lease, modify }) => row("key", keyAddress(key), name, [lease && badge("lease"), `revision ${modify}`], key);
+export const keyRow = (key, name, record) =>
+  row("key", keyAddress(key), name, [record.lease && badge("lease"), byline(record), h("span.revision", ` · revision ${record.modify}`)], key);
 export const deletedRow = (key, name, details) => row("key", keyAddress(key, { tab: "history" }), name, details, key);
 export const rowList = (rows) => h("ul.rows", rows);
 

@@ -1,6 +1,7 @@
 // The screen of one key, with its value or its history.
 
 import { SEPARATOR, breadcrumb, keyAddress, replaceView, returnToList } from "./address.js";
+import { byline } from "./byline.js";
 import { ask } from "./dialog.js";
 import { actions, button, facts, fill, h, keyName, link, linkButton, loading, note, subnav, toast } from "./dom.js";
 import { size, span } from "./format.js";
@@ -24,7 +25,7 @@ const describe = (record) => [
     "Content type": record.type || "–",
     "Version": record.version,
     "Created": `revision ${record.create}`,
-    "Changed": `revision ${record.modify}`,
+    "Changed": [`revision ${record.modify} · `, byline(record.byline)],
     "Flags": record.flags,
     "Lease": record.lease,
     "Expires in": record.deadline && span(Math.max(0, record.deadline - Date.now())),

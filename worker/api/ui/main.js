@@ -1,7 +1,10 @@
 // The frame of the page: navigation, signing in, the theme.
 
-import { hasToken, setToken } from "./api.js";
+import { dropStoredToken, hasToken, setToken } from "./api.js";
+import { spelled } from "./bytes.js";
+import { whoami } from "./caller.js";
 import { fill, h, notice, refresh } from "./dom.js";
+import { moment } from "./format.js";
 import { monitor, startMonitor } from "./monitor.js";
 import { accessView } from "./view_access.js";
 import { clientsView } from "./view_clients.js";
@@ -9,7 +12,7 @@ import { clusterView } from "./view_cluster.js";
 import { keysView } from "./view_keys.js";
 import { locksView } from "./view_locks.js";
 import { membersView } from "./view_members.js";
-import { askForToken, signInView } from "./view_sign_in.js";
+import { askToSignIn, signInView } from "./view_sign_in.js";
 import { usageView } from "./view_usage.js";
 import { watchView } from "./view_watch.js";
 
@@ -29,7 +32,7 @@ const find = (selector) => document.querySelector(selector);
 const waitingView = () => h("p.empty", "Connecting…");
 const standIn = () => (monitor.error?.status === 401 ? signInView : monitor.status ? null : waitingView);
 
-let life, shownStandIn;
+let life, shownStandIn, callerShowings = 0;
 
 function showView() {
   const [hash, query] = location.hash.split("?");
@@ -44,15 +47,25 @@ function showView() {
   (find(".sign-in input") ?? find("main")).focus({ preventScroll: true });
 }
 
+// Nothing waits for this, because a cluster without a leader does not answer it.
+async function showCaller() {
+  const showing = ++callerShowings, caller = hasToken() && !standIn() ? await whoami() : {};
+  if (showing !== callerShowings) return;
+  const name = spelled(caller, "name"), until = caller.expires ? ` until ${moment(caller.expires)}` : "";
+  refresh(find("#caller"), name && h("b", { title: `Signed in as ${name}${until}` }, name));
+}
+
 // Without access control there is nothing to sign in to. A node that refuses its status has signInView() instead.
 function showSession() {
   const label = hasToken() ? "Sign out" : monitor.status?.access && "Sign in";
   refresh(find("#session"), label);
   find("#session").hidden = !label;
+  showCaller();
 }
 
 function showConnection() {
   const { status, error } = monitor;
+  if (error?.status === 401) dropStoredToken();
   showSession();
   refresh(find("#node"), status?.node);
   refresh(find("#offline"), error && error.status !== 401 && notice("bad", error.message));
@@ -82,7 +95,7 @@ function onKey(event) {
 
 fill(find("nav"), VIEWS.map(({ hash, title }, i) => h("a", { href: hash, title: `Shortcut: ${i + 1}` }, title)));
 find("#theme").onclick = switchTheme;
-find("#session").onclick = () => (hasToken() ? setToken("") : askForToken());
+find("#session").onclick = () => (hasToken() ? setToken("") : askToSignIn());
 monitor.addEventListener("change", showConnection);
 addEventListener("hashchange", () => {
   find("dialog")?.close();

@@ -1,8 +1,9 @@
 // Reads and writes one key. Each write names the revision that its user has seen.
 //
-// A record is { key, bytes, type, flags, lease, create, modify, version }. That of an absent key is { key }.
+// A record is { key, bytes, type, flags, lease, create, modify, version, byline }. That of an absent key is { key }.
 
 import { at, call, request } from "./api.js";
+import { bylineOf } from "./byline.js";
 import { base64, bytesOf, spelled } from "./bytes.js";
 
 // Sends the event "change" after each write of this page.
@@ -27,7 +28,7 @@ export function recordOf(key, result) {
   if (!result.found) return { key };
   const { flags, lease, create, modify, version, expires } = result;
   const type = String.fromCharCode(...(bytesOf(result, "content_type") ?? [])); // a header has one character for each byte
-  return { key, bytes: bytesOf(result, "value"), type, flags, lease, create, modify, version, expires };
+  return { key, bytes: bytesOf(result, "value"), type, flags, lease, create, modify, version, expires, byline: bylineOf(result) };
 }
 
 // The key as it was at a revision, or as it is.

@@ -1,6 +1,6 @@
 // Finds how the keys of a prefix differ from an earlier revision, and puts them back. ctl/data/revert_plan.c does that without limits.
 //
-// A change is { was, is, skipped }, with two records (record.js).
+// A change is { was, is, skipped, overwriter }, with two records (record.js). `overwriter` says who else has changed a skipped key.
 
 import { call } from "./api.js";
 import { base64, equal, spelled, toBase64 } from "./bytes.js";
@@ -47,29 +47,42 @@ async function inSlices(items, most, send) {
   }
 }
 
-const alike = (a, b) => exists(a) && exists(b) && equal(a.bytes, b.bytes) && ["type", "flags", "lease", "expires"].every((name) => a[name] === b[name]);
+function alike(a, b) {
+  if (!exists(a) || !exists(b)) return exists(a) === exists(b);
+  return equal(a.bytes, b.bytes) && ["type", "flags", "lease", "expires"].every((name) => a[name] === b[name]);
+}
 
 // A lease may have ended, or be a session's lock. Only a person can judge that, key by key.
 const changesLife = (was, is) => Boolean(was.expires) || was.lease !== is.lease;
 
-// Returns the changes that lead back to revision `to`. Calls report() with a number of keys as it goes on; that may throw.
-export async function planRevert(prefix, to, report) {
-  const present = await listKeys(prefix, undefined, report), past = await listKeys(prefix, to, report), changes = [];
-  const suspects = [...new Set([...past.keys.keys(), ...present.keys.keys()])].filter((key) => past.keys.get(key) !== present.keys.get(key)).sort();
+export function requireFewChanges(keys) {
+  if (keys > CHANGED_KEYS_MAX) throw tooMuch(count(CHANGED_KEYS_MAX, "changed key"));
+}
+
+// Returns the changes that lead from revision `from` back to the revision `before` of each suspect, which is { key, before, overwriter }.
+export async function compareVersions(suspects, from, report) {
+  const changes = [];
   let bytes = 0;
-  if (suspects.length > CHANGED_KEYS_MAX) throw tooMuch(count(CHANGED_KEYS_MAX, "changed key"));
-  await inSlices(suspects, TRANSACTION_KEYS / 2, async (keys) => {
-    const then = keys.flatMap((key) => [to, present.revision].map((revision) => ({ get: { key64: base64(key), revision } })));
+  await inSlices(suspects, TRANSACTION_KEYS / 2, async (slice) => {
+    const then = slice.flatMap(({ key, before }) => [before, from].map((revision) => ({ get: { key64: base64(key), revision } })));
     const { results } = await call("POST", "v1/txn", { json: { then }, reads: true });
-    for (const [i, key] of keys.entries()) {
+    for (const [i, { key, overwriter }] of slice.entries()) {
       const was = recordOf(key, results[2 * i]), is = recordOf(key, results[2 * i + 1]);
       bytes += (was.bytes?.length ?? 0) + (is.bytes?.length ?? 0);
-      if (!alike(was, is)) changes.push({ was, is, skipped: changesLife(was, is) });
+      if (!alike(was, is)) changes.push({ was, is, overwriter, skipped: Boolean(overwriter) || changesLife(was, is) });
     }
     if (bytes > VALUE_BYTES_MAX) throw tooMuch(`${size(VALUE_BYTES_MAX)} of changed values`);
     report(changes.length);
   });
   return changes;
+}
+
+// Finds the changes that lead back to revision `to`. Calls report() with a number of keys as it goes on; that may throw.
+export async function planRevert(prefix, to, report) {
+  const present = await listKeys(prefix, undefined, report), past = await listKeys(prefix, to, report);
+  const suspects = [...new Set([...past.keys.keys(), ...present.keys.keys()])].filter((key) => past.keys.get(key) !== present.keys.get(key)).sort();
+  requireFewChanges(suspects.length);
+  return { changes: await compareVersions(suspects.map((key) => ({ key, before: to })), present.revision, report) };
 }
 
 // Splits changes into the parts that each fit a transaction.

@@ -1,42 +1,14 @@
-// Principals, their grants, roles and tokens, and the switch of access control.
+// Principals, their grants, roles and tokens, and the switches of access control.
 
-import { at, call, setToken } from "./api.js";
-import { base64, spelled } from "./bytes.js";
+import { NEW_GRANT, askToGrant, describeRights, grantRow } from "./access_rights.js";
+import { describeExpiry, expiryField, replaceToken, showToken } from "./access_token.js";
+import { at, call } from "./api.js";
+import { forgetCaller } from "./caller.js";
 import { ask } from "./dialog.js";
-import { actions, badge, button, card, code, field, h, heading, input, note, notice, refresh, select, toast } from "./dom.js";
-import { monitor } from "./monitor.js";
+import { actions, badge, button, card, code, field, h, heading, input, notice, refresh, toast } from "./dom.js";
 import { pagedTable } from "./table.js";
 
-const NEW_GRANT = { prefix: "", on: "keys", allow: ["read"] };
-
 const pathOf = (name) => at("v1/access", name);
-
-function showToken(name, token) {
-  const verb = monitor.status?.access ? "Sign in with it" : "Use it in this tab";
-  ask({ title: `The token of ${name}`, verb, cancel: "Close", act: () => setToken(token) },
-    notice("warn", "Copy it now. It cannot be shown again."),
-    field("Token", input({ value: token, readOnly: true, onfocus: (event) => event.target.select() })));
-}
-
-const has = (grant, name) => name in grant || `${name}64` in grant;
-
-// In the form that `holdfastctl access set` takes.
-function describeGrant(grant) {
-  const isRange = has(grant, "from"), isKey = has(grant, "key");
-  const words = [grant.on === "locks" && "locks", isKey && "key", isRange && "range", ...grant.allow].filter(Boolean);
-  const keys = isRange ? `${spelled(grant, "from")}..${spelled(grant, "to") ?? ""}` : spelled(grant, isKey ? "key" : "prefix");
-  return h("div", code(`${words.join(",")}:${keys}`), keys === "" && [" ", badge(`all ${grant.on}`)]);
-}
-
-// The row's read() returns the grant as it was edited. One of a range or a single key can only be removed.
-function grantRow(grant) {
-  const removal = button("Remove", () => removal.parentNode.remove());
-  if (!has(grant, "prefix")) return h("div.bar", { read: () => grant }, describeGrant(grant), removal);
-  const allow = select(["read", "write", "read, write"], grant.allow.join(", ")), on = select(["keys", "locks"], grant.on);
-  const prefix = input({ value: spelled(grant, "prefix"), placeholder: "empty: everything" });
-  const read = () => ({ allow: allow.value.split(", "), on: on.value, prefix64: base64(prefix.value) });
-  return h("div.grant", { read }, field("Allow", allow), field("On", on), field("Prefix", prefix), removal);
-}
 
 // A PUT would silently replace the grants of an existing principal.
 async function requireUnused(name) {
@@ -52,13 +24,16 @@ async function requireUnused(name) {
 
 function edit(principal, done) {
   const name = input({ value: principal.name ?? "", required: true }), admin = input({ type: "checkbox", checked: principal.admin });
-  const certificate = input({ value: principal.certificate ?? "" }), grants = h("div.stack", principal.grants?.map(grantRow));
+  const certificate = input({ value: principal.certificate ?? "" }), grants = h("div.stack", principal.grants?.map((grant) => grantRow(grant)));
   const roles = input({ value: principal.roles?.join(", ") ?? "" });
+  const expiry = expiryField(), tokenless = input({ type: "checkbox", onchange: () => (expiry.hidden = expiry.control.disabled = tokenless.checked) });
   const act = async () => {
     const json = { admin: admin.checked, certificate: certificate.value || undefined, grants: [...grants.children].map((row) => row.read()) };
     // The name of a role may have a comma.
     if (roles.value === principal.roles?.join(", ")) json.roles = principal.roles;
     else if (roles.value.trim()) json.roles = roles.value.split(",").map((role) => role.trim());
+    if (tokenless.checked) json.token = "none";
+    else json.expires = expiry.read();
     if (!principal.name) await requireUnused(name.value);
     const { token } = await call("PUT", pathOf(name.value), { json });
     done("Saved");
@@ -67,12 +42,8 @@ function edit(principal, done) {
   ask({ title: principal.name ? `Edit ${principal.name}` : "New principal", verb: "Save", act },
     !principal.name && field("Name", name), field("Admin: may do everything", admin),
     field("Certificate name (optional)", certificate), field("Roles, with commas (optional)", roles),
+    !principal.name && [field("No token: only a certificate or a password", tokenless), expiry],
     grants, h("div", button("Add grant", () => grants.appendChild(grantRow(NEW_GRANT)).querySelector("select").focus())));
-}
-
-function replaceToken({ name }) {
-  const act = async () => showToken(name, (await call("PUT", pathOf(name), { json: { token: "new" } })).token);
-  ask({ title: `Replace the token of ${name}?`, verb: "Replace", danger: true, act }, h("p", "The old token stops working immediately."));
 }
 
 function remove({ name }, done) {
@@ -88,48 +59,68 @@ function switchTo(enabled, done) {
     : "Anyone who can reach a node will have full access."));
 }
 
-const describeSwitch = (enabled, done) => card(null, h("div.bar",
+const describeSwitch = (enabled, done) => h("div.bar",
   h("p", "Access control is ", enabled ? badge("on", "good") : [badge("off", "warn"), " so every client has full access."]),
-  button(enabled ? "Switch off" : "Switch on", () => switchTo(!enabled, done))));
+  button(enabled ? "Switch off" : "Switch on", () => switchTo(!enabled, done)));
 
-function describeRights({ admin, grants, roles = [] }) {
-  if (admin || roles.includes("root")) return badge("admin", "accent");
-  if (grants.length + roles.length === 0) return note("none");
-  return [...roles.map((role) => h("div", "role ", code(role))), ...grants.map(describeGrant)];
+function describeAuthors(shown, done) {
+  const verb = shown ? "Show to admins only" : "Show to readers";
+  const act = () => call("PUT", "v1/settings", { json: { show_authors: !shown } }).then(() => done("Saved"));
+  const effect = shown ? "Only admins will see who changed a key." : "Every principal that may read a key will see who changed it, except anonymous.";
+  return h("div.bar", h("p", "Authors of changes are shown to ", badge(shown ? "readers" : "admins only")),
+    button(verb, () => ask({ title: "Change who sees authors?", verb, act }, h("p", effect))));
 }
 
 // A cluster without roles, or one that is too old for them, gets no card.
-function rolesCard() {
-  const place = h("div");
+function rolesCard(done) {
+  const place = h("div"), listing = { folder: "v1/roles", done };
   const list = pagedTable({
-    path: "v1/roles", member: "roles", empty: "No roles.", identify: JSON.stringify,
+    path: listing.folder, member: "roles", empty: "No roles.", identify: JSON.stringify,
     onpage: (page) => page.roles.length > 0 && !place.firstChild && place.append(card("Roles", list.element)),
-    columns: { Name: (role) => h("b", role.name), Rights: describeRights },
+    columns: {
+      Name: (role) => h("b", role.name),
+      Rights: (role) => describeRights(listing, role),
+      Actions: (role) => actions(button("Grant", () => askToGrant(listing, role))),
+    },
   });
-  return place;
+  return { element: place, reload: list.reload };
 }
 
 export function accessView() {
-  const state = h("div");
+  const state = h("div"), authors = h("div"), listing = { folder: "v1/access", done };
+  const switches = Object.assign(card(null, state, authors), { hidden: true });
   const list = pagedTable({
-    path: "v1/access", member: "principals", empty: "No principals yet. Create an admin first.", identify: JSON.stringify,
-    onpage: (page) => refresh(state, describeSwitch(page.enabled, done)),
+    path: listing.folder, member: "principals", empty: "No principals yet. Create an admin first.", identify: JSON.stringify,
+    onpage: showSwitches,
     columns: {
       Name: (p) => [h("b", p.name), p.has_password && [" ", badge("password")],
         "has_token" in p && [" ", p.has_token ? badge("token", "warn") : badge("no token")]],
-      Rights: describeRights,
+      Rights: (p) => describeRights(listing, p),
       Certificate: (p) => code(p.certificate ?? "–"),
+      "Token expires": (p) => describeExpiry(p, done),
       Actions: (p) => actions(
+        button("Grant", () => askToGrant(listing, p)),
         button("Edit", () => edit(p, done)),
-        p.name !== "anonymous" && button("New token", () => replaceToken(p)),
+        p.name !== "anonymous" && button("New token", () => replaceToken(p, done)),
         button("Delete", () => remove(p, done), "danger")),
     },
   });
+  const roles = rolesCard(done);
+
+  // Without access control everybody sees authors. An older node does not know the setting.
+  async function showSwitches({ enabled }) {
+    refresh(state, describeSwitch(enabled, done));
+    switches.hidden = false;
+    const settings = enabled ? await call("GET", "v1/settings").catch(() => ({})) : {};
+    refresh(authors, "show_authors" in settings && describeAuthors(settings.show_authors, done));
+  }
 
   function done(text) {
     toast(text);
+    forgetCaller();
     list.reload();
+    roles.reload();
   }
 
-  return [heading("Access", button("New principal", () => edit({}, done), "primary")), state, card("Principals", list.element), rolesCard()];
+  return [heading("Access", button("New principal", () => edit({}, done), "primary")), switches, card("Principals", list.element), roles.element];
 }

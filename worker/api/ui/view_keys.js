@@ -12,13 +12,13 @@ let lastKey = "";
 
 export function keysView(signal, parameters) {
   const given = Object.fromEntries(parameters), cameFrom = lastKey;
-  let key, prefix;
+  let key, prefix, by;
   try {
-    [key, prefix] = [given.key, given.prefix].map((name = "") => spell(unspell(name)));
+    [key, prefix, by] = [given.key, given.prefix, given.by].map((name = "") => spell(unspell(name)));
   } catch (error) {
     return [heading("Keys", linkButton("All keys", folderAddress(""))), notice("bad", `The address has a mistake. ${error.message}`)];
   }
   lastKey = key;
   if (key) return given.tab === "edit" ? editorScreen(signal, key) : keyScreen(signal, key, given);
-  return given.tab === "new" ? newKeyScreen(signal, prefix) : folderScreen(signal, prefix, given, cameFrom);
+  return given.tab === "new" ? newKeyScreen(signal, prefix) : folderScreen(signal, prefix, { ...given, by }, cameFrom);
 }

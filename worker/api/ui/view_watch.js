@@ -2,6 +2,7 @@
 
 import { keyAddress } from "./address.js";
 import { call, isFinal, sleep, watch } from "./api.js";
+import { authorName } from "./byline.js";
 import { bytesOf, percent, spelled } from "./bytes.js";
 import { badge, button, card, code, fill, h, heading, link, note, notice, prefixForm, refresh } from "./dom.js";
 import { kubernetesObject } from "./kubernetes.js";
@@ -16,7 +17,8 @@ const COLUMNS = {
   Key: (change) => link(keyAddress(change.key, { tab: change.type === "delete" && "history" }), code(change.key)),
   Event: (change) => badge(change.type, change.type === "put" ? "good" : "bad"),
   Revision: (change) => change.revision,
-  Seen: (change) => change.seen.toTimeString().slice(0, 8),
+  Time: (change) => change.time.toTimeString().slice(0, 8),
+  Author: (change) => (change.expired ? badge("expired", "warn") : change.by ? authorName(change.by) : "–"),
   Value: (change) => change.value && code(change.value),
 };
 
@@ -28,7 +30,9 @@ const summarize = (event) => ({
   revision: event.revision,
   key: spelled(event, "key"),
   value: kubernetesObject(bytesOf(event, "value") ?? new Uint8Array())?.title ?? spelled(event, "value", VALUE_BYTES),
-  seen: new Date(),
+  time: new Date(event.time ?? Date.now()), // an older node tells none
+  by: spelled(event, "by"),
+  expired: event.expired,
 });
 
 const otherCluster = () => Object.assign(new Error("This node belongs to another cluster. Begin a new watch."), { status: 410 });

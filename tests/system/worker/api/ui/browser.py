@@ -83,6 +83,11 @@ class Browser:
             field.clear()
             field.send_keys(text)
 
+    def choose(self, **values):
+        """Sets lists and dates, for which typing depends on the locale."""
+        for label, value in values.items():
+            self.run("arguments[0].value = arguments[1]; arguments[0].dispatchEvent(new Event('change'))", self.field(label), value)
+
     def follow(self, name):
         """Opens a row of the list of folders and keys, or of versions."""
         self.find(f"//li/a[code='{name}' or span/b='{name}']").click()
@@ -115,6 +120,15 @@ class Browser:
     def shoot(self, name):
         os.makedirs(SCREENSHOTS, exist_ok=True)
         assert self.driver.save_screenshot(f"{SCREENSHOTS}/{name}.png")
+
+    def shoot_both(self, name):
+        """On a phone, which the page must fit, and on a desktop."""
+        self.screen(360, 800)
+        assert self.run("return document.documentElement.scrollWidth") == 360, name
+        assert self.run("return [...document.querySelectorAll('dialog')].every((d) => d.scrollWidth <= d.clientWidth)"), name
+        self.shoot(f"phone-{name}")
+        self.screen()
+        self.shoot(name)
 
     def errors(self):
         """Exceptions and breaches of the policy since the last call. A refused request is neither."""

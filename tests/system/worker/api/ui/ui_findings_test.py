@@ -41,8 +41,8 @@ def is_of_row(finding, row):
 def open_cluster(page, node, token=None):
     page.driver.get("about:blank")
     page.open(node, "cluster")
-    if token:
-        page.run("return import('./api.js').then((api) => api.setToken(arguments[0]))", token)
+    # The tab may still have the token of an earlier visit.
+    page.run("return import('./api.js').then((api) => (arguments[0] || api.hasToken()) && api.setToken(arguments[0]))", token or "")
 
 
 def look_for(page, row, finding, asked, token):

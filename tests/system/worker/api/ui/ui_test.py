@@ -39,6 +39,7 @@ def page_without_errors(chromium):
     chromium.screen()
     yield chromium
     print("the page at the end:", chromium.texts("body"))
+    chromium.run("try { sessionStorage.clear() } catch {}")  # the next test may use the same port
     chromium.driver.get("about:blank")
     assert chromium.errors() == []
 
@@ -168,7 +169,7 @@ def test_hostile_and_binary_keys_are_shown_and_saved_unchanged(api, page):
 
     def contents():
         names = [{name: record[name] for name in ("key", "key64") if name in record} for record in api("GET /v1/kv")["keys"]]
-        return [{**record, "modify": 0, "version": 0} for record in api("POST /v1/txn", {"then": [{"get": name} for name in names]})["results"]]
+        return [{**record, "modify": 0, "version": 0, "time": 0} for record in api("POST /v1/txn", {"then": [{"get": name} for name in names]})["results"]]
 
     before = contents()
     page.open(api.node, "keys?key=..")
@@ -256,7 +257,7 @@ def test_a_lock_is_released_and_its_lease_revoked(api, page):
     page.expect("[data-title=Lock]", ["later"])
 
 
-def test_access_is_managed_and_the_token_stays_in_memory(api, page):
+def test_access_is_managed_and_the_token_stays_in_its_tab(api, page):
     token = api.principal("root", admin=True)
     admin = Api(api.node, token)
     page.open(api.node, "access")
@@ -290,13 +291,16 @@ def test_access_is_managed_and_the_token_stays_in_memory(api, page):
     page.confirm("Sign in with it")
     admin("GET /v1/access", status=401)
     page.see("Access control is on")
-    assert page.run("return localStorage.length + sessionStorage.length") == 0 and page.driver.get_cookies() == []
+    assert page.run("return [localStorage.length, sessionStorage.length]") == [0, 1] and page.driver.get_cookies() == []
     assert "hf_" not in page.driver.current_url + page.driver.page_source
     page.click("New principal")
     page.click("Add grant")
     page.fill(Name="anonymous")
     page.confirm("Save")
     assert api.keys() == {}
+    page.driver.refresh()
+    page.expect("#caller", ["root"])
+    page.click("Sign out")
     page.driver.refresh()
     page.see("needs a valid token")
     page.expect("#session:not([hidden])", ["Sign in"])

@@ -57,7 +57,7 @@ def use_long_revisions(api, page):
 
 def revert_a_folder(api, page):
     def contents():
-        return {r.pop("key"): {**r, "create": 0, "modify": 0, "version": 0} for r in api("GET /v1/kv?prefix=db/")["keys"]}
+        return {r.pop("key"): {**r, "create": 0, "modify": 0, "version": 0, "time": 0} for r in api("GET /v1/kv?prefix=db/")["keys"]}
 
     many = {b"db/rows/%04d" % n: b"%d" % n for n in range(1001)}
     put(api, dict(list(many.items())[:1000]))
