@@ -410,7 +410,7 @@ sanitized-needs: system-needs $(call node_programs,build/asan)
 nemesis-needs: system-programs build/tests/nemesis/delay
 power-real-needs: all $(PRELOADS) $(VOLATILE_DISK)
 tidy-needs: build/etcd build/holdfastctl build/tools/print_conf build/tools/print_limits build/tools/print_man
-mutants-needs: system-needs $(SHIPPED)
+mutants-needs: system-needs $(SHIPPED) | packages-browser
 deb-check-needs: build/holdfast-load build/linear | packages-deb-check
 	@tests/deb/packages.py
 # A run that resumes keeps the release, if that is of the same commit and variables.
