@@ -43,17 +43,22 @@ static bool has_token(const json_t *principal)
 	return !doc_is(principal, "etcd_user") && strcmp(doc_text(principal, "name"), "anonymous") != 0;
 }
 
-static void add_expiry_cell(struct grid *g, const json_t *principal)
+static bool has_expired_token(const json_t *principal)
 {
 	uint64_t ms = 0;
-	const bool expires = timestamp_parse(bytes_text(doc_text(principal, "expires")), &ms);
 
+	return has_token(principal) && timestamp_parse(bytes_text(doc_text(principal, "expires")), &ms) &&
+	       ms <= clock_wall_ms();
+}
+
+static void add_expiry_cell(struct grid *g, const json_t *principal)
+{
 	if (!has_token(principal))
 		grid_add_text(g, "");
-	else if (expires && ms <= clock_wall_ms())
+	else if (has_expired_token(principal))
 		grid_add(g, COLOUR_RED, "expired");
 	else
-		grid_add_text(g, expires ? doc_text(principal, "expires") : "never");
+		grid_add_text(g, doc_has(principal, "expires") ? doc_text(principal, "expires") : "never");
 }
 
 static void print_principals(const json_t *principals)
@@ -148,11 +153,12 @@ static int conclude_refused_principal(struct verdict *v)
 
 static void remark_on_expiry(const char *name, const json_t *principal)
 {
-	uint64_t ms;
-
-	if (!has_token(principal) || !timestamp_parse(bytes_text(doc_text(principal, "expires")), &ms))
+	if (!doc_has(principal, "expires") || (!has_token(principal) && !option_given(OPT_EXPIRES)))
 		return;
-	if (ms <= clock_wall_ms())
+	if (!has_token(principal))
+		remark(
+		    "warning: %s has no token; the expiry ends neither a certificate nor a password", name);
+	else if (has_expired_token(principal))
 		remark("warning: the token of %s has expired at %s; to extend it: holdfastctl access token "
 		       "%s --keep --expires TIME",
 		    name, doc_text(principal, "expires"), name);
@@ -284,6 +290,9 @@ static int replace_principal(const struct call *call)
 	if (is_name_from_init(doc_text(before, "certificate")) && option_given(OPT_ADMIN) &&
 	    !option_given(OPT_CERTIFICATE_NAME))
 		json_object_set(body, "certificate", json_object_get(before, "certificate"));
+	/* Nobody may guard an expired token any longer, so only access token --keep revives one. */
+	if (option_given(OPT_EXPIRES) && has_expired_token(before))
+		json_object_set_new(body, "token", json_string("new"));
 	if ((status = send_principal(call->words[0], json_incref(body))) == EXIT_OK)
 		losses_warn(call->words[0], before, body);
 	json_decref(before);
@@ -324,10 +333,19 @@ static int change_expiry(const char *name, json_t *expiry)
 	answer = json_incref(trip_json(v.trip));
 	verdict_free(&v);
 	if (!has_token(answer))
-		remark(
-		    "warning: %s has no token; the expiry ends neither a certificate nor a password", name);
+		remark_on_expiry(name, answer);
 	return doc_report(answer, "the token of %s %s%s", name,
 	    doc_has(answer, "expires") ? "expires at " : "never expires", doc_text(answer, "expires"));
+}
+
+static void refuse_expired_successor(const char *name)
+{
+	json_t *principal = find_principal(name);
+
+	if (has_expired_token(principal))
+		quit(EXIT_USAGE, "the token of %s has expired, and so would the new one; add --expires TIME",
+		    name);
+	json_decref(principal);
 }
 
 int command_access_token(const struct call *call)
@@ -343,6 +361,8 @@ int command_access_token(const struct call *call)
 		return change_expiry(call->words[0], expiry);
 	if (!option_given(OPT_SAVE_TOKEN))
 		output_require();
+	if (expiry == NULL)
+		refuse_expired_successor(call->words[0]);
 	confirm_ask("Revoke the token of %s, and make a new one?", call->words[0]);
 	return send_principal(call->words[0], json_pack("{ssso*}", "token", "new", "expires", expiry));
 }

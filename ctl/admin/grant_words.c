@@ -21,10 +21,13 @@ static json_t *parse_grant_argument(const char *text)
 {
 	const char *colon = strchr(text, ':');
 	json_t *grant = json_pack("{s[]}", "allow");
-	bool is_key = false, is_range = false;
+	bool is_key = false, is_range = false, is_known = true;
 
 	if (colon == NULL)
-		quit(EXIT_USAGE, "the grant \"%s\" is not RIGHTS:PREFIX, such as read,write:app/", text);
+		quit(EXIT_USAGE,
+		    "the grant \"%s\" is not RIGHTS:PREFIX, such as read,write:app/; for a role, use --roles "
+		    "%s",
+		    text, text);
 	if (text[strlen(text) - 1] == '*')
 		remark(ARGUMENT_NO_WILDCARD, text);
 	for (struct bytes word; text < colon; text += word.size + 1) {
@@ -37,9 +40,14 @@ static json_t *parse_grant_argument(const char *text)
 			is_range = true;
 		else if (bytes_equal(word, bytes_text("readwrite"))) /* etcd's word */
 			json_object_set_new(grant, "allow", json_pack("[ss]", "read", "write"));
-		else
+		else if (bytes_equal(word, bytes_text("read")) || bytes_equal(word, bytes_text("write")))
 			json_array_append_new(json_object_get(grant, "allow"), json_stringn(text, word.size));
+		else
+			is_known = false;
 	}
+	if (!is_known || doc_at(grant, "allow", 0) == NULL)
+		quit(EXIT_FAILED, "the rights of a grant are read, write or both, as in read,write:app/ for "
+				 "keys or locks,write:app/ for locks");
 	if (is_range && !is_key)
 		set_granted_range(grant, colon + 1);
 	else

@@ -4,6 +4,7 @@
 
 #include "ctl/client/failover.h"
 #include "ctl/command.h"
+#include "ctl/io/byline.h"
 #include "ctl/io/output.h"
 
 static void add_setting(json_t *body, const char *word)
@@ -26,13 +27,18 @@ int command_access_settings(const struct call *call)
 	json_t *body = call->words[0] != NULL ? json_object() : NULL, *answer, *value;
 	struct buf lines = { 0 };
 	const char *name;
+	bool shows_authors = false;
 	int status;
 
 	for (char **word = call->words; *word != NULL; word++)
 		add_setting(body, *word);
+	/* Scripts know the line without it. */
+	shows_authors = byline_is_wanted() || option_wants_json() || doc_has(body, "show_authors");
 	if (body != NULL)
 		query_json(&q, body);
 	answer = failover_ask_recent(&q, "have settings of the cluster");
+	if (!shows_authors)
+		json_object_del(answer, "show_authors");
 	json_object_foreach(answer, name, value) buf_printf(
 	    &lines, "%s%s=%s", lines.size > 0 ? " " : "", name, json_is_true(value) ? "yes" : "no");
 	status = doc_report(answer, "%s", buf_text(&lines));

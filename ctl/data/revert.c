@@ -65,6 +65,8 @@ __attribute__((noreturn)) static void refuse_lost_point(const struct reverting *
 
 	remark("the past is kept only from revision %lld on%s%s", floor,
 	    doc_has(refusal, "time") ? ", and the earliest time is " : "", doc_text(refusal, "time"));
+	if (r->plan.author != NULL)
+		quit(EXIT_COMPACTED, "--to %lld undoes all that %s has changed since", floor, r->plan.author);
 	if (floor == 1)
 		quit(EXIT_COMPACTED, "revision 1 is the empty store, so --to 1 would delete the keys");
 	quit(EXIT_COMPACTED, "--to %lld goes back that far%s", floor,
@@ -318,7 +320,8 @@ static void plan_from_window(struct reverting *r, char **words)
 	if (r->plan.author != NULL && r->plan.matches == 0)
 		remark("%s has changed %s since revision %lld%s", r->plan.author,
 		    r->plan.is_prefix ? "no such key" : "nothing of that key", r->plan.to,
-		    r->plan.is_prefix ? "" : "; for all keys that begin with it, add --prefix");
+		    r->plan.is_prefix ? "; is the name spelt right?"
+				      : "; for all keys that begin with it, add --prefix");
 	else if (r->plan.author == NULL && !option_given(OPT_NAMESPACE))
 		revert_hints_give(&r->plan);
 }

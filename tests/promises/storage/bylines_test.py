@@ -1,9 +1,11 @@
 """The feature level that records times and authors, beside a release that has neither."""
 
+import glob
+import json
 import re
 import tempfile
 
-from either import SMALL, Node, by_holdfastd, guard, requires, run, wait_for
+from either import SMALL, Node, by_holdfastd, guard, request, requires, run, wait_for
 from nodes import bearer
 from steady_writer import Load
 from verdict import unless
@@ -30,10 +32,15 @@ def author_faults(node, root):
 def test_an_upgrade_and_its_continuous_backup_across_the_level(old, new, verdict):
     requires(old.complete and "show_authors" not in old.manual)
     target = tempfile.mkdtemp(dir=old.nodes.directory)
+
+    def bases():
+        return glob.glob(f"{target}/*/base/*")
+
     group = by_holdfastd(old, 3, ["--log-segment", "4MiB", "--backup-target", target, "--backup-interval", "200ms"])
     token = guard(group[0])["root"]
     root, env = bearer(token), {"HOLDFAST_TOKEN": token}
     group[0].wait_shipped(group[0].json("PUT", "/v1/kv/old", 1, root)["revision"])
+    old_bases = bases()
     upgrade_under_writes(group, new, root)
     wait_for(lambda: group[0].json("GET", "/v1/status", None, root)["backup"] == "continuous", "the backup's record")
     revision = group[0].json("PUT", "/v1/kv/new", 1, root)["revision"]
@@ -48,9 +55,9 @@ def test_an_upgrade_and_its_continuous_backup_across_the_level(old, new, verdict
                   unless(len(seen) == 1, str(seen)) + author_faults(group[0], root) + unless("(unknown)" in said, said))
     wait_for(lambda: any(node.gauge("backup_point_revision") == revision for node in group), "the continuous backup")
     restored = Node(new.nodes, "restored", SMALL)
-    status, _, err = run(restored.command(new, "--restore", target))
+    status, out, err = run(restored.command(new, "--restore", target))
     verdict.probe("stored: the old build's full backup and the later log replay to the same hash",
-                  unless(status == 0 and set(re.findall(r"hash=(\w+)", err)[-1:]) == seen, err))
+                  unless(status == 0 and set(re.findall(r"hash=(\w+)", out)) == seen, out + err) + unless(old_bases and bases() == old_bases, "a later base"))
     verdict.probe("stored: the restored keys have the same authors", author_faults(restored.start(new).ready(), root))
 
 
@@ -65,3 +72,12 @@ def test_the_old_export_and_import_beside_authors(old, new, verdict):
         faults += unless(status == 0, err)
     faults += unless(exports[0] == exports[1] and "root" not in exports[0], str(exports))
     verdict.probe("stored: both builds export the same, which the old one imports", faults + unless(theirs.get("/v1/kv/k")[2] == b'"v"', "no key"))
+
+
+def test_the_settings_can_be_sent_back_during_an_upgrade(old, new, verdict):
+    requires(old.complete)
+    _, _, upgraded = by_holdfastd(old, 3)
+    upgraded.stop()
+    settings = upgraded.start(new).ready().json("GET", "/v1/settings") | {"strict_rights": True}
+    status, _, said = request(upgraded.http, "PUT", "/v1/settings", json.dumps(settings))
+    verdict.probe("stored: a half upgraded cluster takes the settings that it has shown", unless(status == 200, str(said)))

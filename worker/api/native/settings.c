@@ -54,14 +54,19 @@ enum err native_parse_put_settings(const struct request *q, struct bytes rest, s
 	return field_take_body(op, q->body, setting_names + 2, take_settings);
 }
 
+/* A setting that the cluster's level lacks is left out, so that a client can send back what it has read. */
 void native_render_settings(const struct answer *a, struct response *out)
 {
-	struct kv_step_result said;
+	struct kv_step_result said = { 0 };
 	const bool good = native_first_step(a, &said);
+	const uint64_t known =
+	    said.records.size == sizeof(uint64_t) ? wire_load_u64(said.records.data) : UINT64_MAX;
 
+	buf_append_text(&out->own, "{");
 	for (const struct named_setting *s = named_settings; s->name != NULL; s++)
-		buf_printf(&out->own, "%s\"%s\":%s", s == named_settings ? "{" : ",", s->name,
-		    good && (said.count & s->bit) != 0 ? "true" : "false");
+		if ((known & s->bit) != 0)
+			buf_printf(&out->own, "%s\"%s\":%s", out->own.size > 1 ? "," : "", s->name,
+			    (said.count & s->bit) != 0 ? "true" : "false");
 	native_end_body(a, good, out);
 }
 

@@ -21,13 +21,13 @@ static void fail_flight(struct http *h, struct flight *f, enum err e, enum appli
 
 /* --- messages --- */
 
-/* Counts an invalid token. A login that has ended is no guess. Returns true if its answer has to wait. */
+/* Counts an invalid token. A login that has ended is no guess, nor is an expired token. Returns true if its answer has to wait. */
 static bool delay_guess(struct http *h, struct flight *f, const struct ipc_answer *a)
 {
 	struct span delay;
 
 	if (a->error != ERR_UNAUTHENTICATED || a->text.size > 0 || flight_has_stream(f) ||
-	    f->login == LOGIN_ENDED)
+	    f->login == LOGIN_ENDED || a->token_expired)
 		return false;
 	metric_add(h->worker->metrics->invalid_tokens_total, 1);
 	if ((delay = guesses_fail(&h->guesses, &f->call->exchange->source, http_now(h))).ns == 0)

@@ -33,6 +33,7 @@ enum err step_get_settings(struct run *r, const struct kv_step *s, struct kv_ste
 {
 	(void)s;
 	said->count = principals_settings(r->kv->principals);
+	wire_put_u64(r->out, cluster_settings_known(r->kv->meta.level));
 	return ERR_OK;
 }
 

@@ -180,7 +180,7 @@ static enum err permit_part(void *arg, const struct txn_part *part)
 	if (part->access == ACCESS_NONE)
 		return ERR_OK;
 	if (part->step != NULL && filters_by_author(part->step) && t->permit->hides_authors)
-		return deny(t->permit, "the right to see authors");
+		return deny(t->permit, "the right to see authors, which the setting show_authors gives");
 	switch (part->subject) {
 	case SUBJECT_KEYS:
 		return permit_names(t, REALM_KEYS, part);

@@ -288,7 +288,15 @@ def check_access(api):
     assert api("revokeLogins", 200)["epoch"] > 0
     assert api("dismissBackup", 200)["backup"] == "dismissed"
     assert api("changeSettings", 200, {"strict_rights": True}) == api("getSettings", 200)
-    assert api("getSettings", 200) == {"strict_rights": True, "removal_ends_logins": False}
+    assert api("getSettings", 200) == {"strict_rights": True, "removal_ends_logins": False, "show_authors": False}
+    rights = {"grants": [{"prefix": "more/", "allow": ["read"]}]}
+    for kind, name in ("Principal", "app"), ("Role", "shop"):
+        api(f"grantTo{kind}", 200, rights, name=name)
+        api(f"grantTo{kind}", 404, rights, name="nobody")
+        for status in 200, 409:
+            api(f"revokeFrom{kind}", status, rights, name=name)
+    assert api("putPrincipal", 200, {"expires": "2099-01-01T00:00:00Z"}, name="app")["expires"]
+    assert api("whoami", 200)["name"] == "admin"
     assert api("listRoles", 200)["roles"] == [api("getRole", 200, name="shop")]
     api("deleteRole", 200, name="shop")
     for name in ("getRole", "deleteRole"):

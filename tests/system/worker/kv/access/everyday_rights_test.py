@@ -135,3 +135,36 @@ def test_whoami_tells_the_principal_its_credential_and_all_its_permissions(nodes
     assert Api(team.node)("GET /v1/whoami")["name"] == "anonymous"
     assert shlex.split(team.ctl(ann)("whoami").out)[:4] == ["principal", "ann", "credential", "token"]
     team.ctl()("whoami", status=7, HOLDFAST_TOKEN="hf_unknown")
+
+
+def with_expired_token(team, name):
+    holder = team.add(name)
+    team.root(f"PUT /v1/access/{name}", {"expires": "2001-01-01T00:00:00Z"})
+    return holder
+
+
+def test_an_expired_token_is_no_guess(nodes):
+    team = Team(nodes, limits_address_failures=2, http_workers=1)
+    app = with_expired_token(team, "app")
+    for _ in range(6):
+        assert app("GET /v1/kv/k", status=401)["expired"]
+    team.ctl()("access token app --keep --expires 1d")
+
+
+def test_only_keep_revives_an_expired_token_and_no_new_one_is_born_expired(nodes):
+    team = Team(nodes)
+    ctl, app = team.ctl(), with_expired_token(team, "app")
+    assert "--expires" in ctl("access token app", status=2).err
+    assert app("GET /v1/whoami", status=401)["expired"]
+    token = ctl("access set app read:app/ --expires 1d").out.strip()
+    app("GET /v1/whoami", status=401)
+    assert Api(team.node, token)("GET /v1/whoami")["name"] == "app"
+
+
+def test_usual_mistakes_get_the_right_form(nodes):
+    ctl = Team(nodes).ctl()
+    ctl("access set app --certificate-name app.example --no-token")
+    for word in "locks:app/", "lock,write:app/":
+        assert "locks,write:app/" in ctl(f"access grant app {word}", status=1).err
+    assert "--roles viewer" in ctl("access grant app viewer", status=2).err
+    assert "has no token" in ctl("access set app --certificate-name app.example --expires 1d").err.splitlines()[-1]
