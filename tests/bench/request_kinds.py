@@ -47,14 +47,16 @@ class Load:
         return json.loads(self.answers(1)[0])
 
     def protect(self):
-        """Switches access control on until disconnect(). Returns the header of an application."""
+        """Switches access control on until disconnect(). Returns the header of an application, which has then written all keys."""
         grants = {"grants": [{"prefix": "bench/", "allow": ["read", "write"]}]}
         admin, application = (self.administer("PUT", f"/v1/access/{name}", body | {"token": "new"})["token"]
                               for name, body in (("admin", {"admin": True}), ("application", grants)))
         self.admin = f"Authorization: Bearer {admin}\r\n"
         self.administer("PUT", "/v1/access", {"enabled": True})
+        header = f"Authorization: Bearer {application}\r\n"
+        self.write_all_keys(header)
         self.cluster.run_for(WRITE_SECONDS)
-        return f"Authorization: Bearer {application}\r\n"
+        return header
 
     def disconnect(self):
         if self.admin:
@@ -81,12 +83,15 @@ class Load:
         return answers
 
     def fill(self):
-        callers = self.connect(HttpCaller, 1)
+        self.connect(HttpCaller, 1)
+        self.write_all_keys()
+        self.disconnect()
+
+    def write_all_keys(self, headers=""):
         for first in range(0, KEYS, BATCH_KEYS):
             steps = [{"put": {"key": key_of(first + i).decode(), "value": VALUE.decode()}} for i in range(BATCH_KEYS)]
-            next(callers).send("POST", "/v1/batch", json.dumps(steps).encode())
+            self.callers[0].send("POST", "/v1/batch", json.dumps(steps).encode(), headers)
             self.answers(1)
-        self.disconnect()
 
     def http(self, method, at_once, has_token=False):
         callers = self.connect(HttpCaller, max(at_once, lockstep.NODES))

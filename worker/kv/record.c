@@ -85,6 +85,13 @@ static void get_attributes(struct reader *r, struct record *out)
 {
 	uint8_t tag;
 
+	/* Nearly every record begins with a short byline. */
+	if (r->left >= 2 && r->at[0] == ATTRIBUTE_BYLINE && r->at[1] < 0x80) {
+		const size_t size = r->at[1];
+
+		wire_get_raw(r, 2);
+		out->byline = wire_get_raw(r, size);
+	}
 	while ((tag = wire_get_u8(r)) != ATTRIBUTE_END && !r->bad) {
 		struct bytes content = get_counted(r);
 

@@ -116,6 +116,12 @@ static void release_merged_grants(struct principals *all, struct merged_grants *
 	free(m);
 }
 
+/* Each write looks its caller up several times, and uthash's own function would cost most of that. */
+static unsigned hash_number(uint64_t number)
+{
+	return (unsigned)((number * UINT64_C(0x9e3779b97f4a7c15)) >> 32U);
+}
+
 static void note_expiry(struct principals *all, uint64_t expires_ms)
 {
 	if (expires_ms <= all->wall_ms)
@@ -142,7 +148,8 @@ static enum err add_principal(struct principals *all, struct blob *record)
 	p->stamp = hash_bytes(is.password).low + is.generation;
 	hold_merged_grants(all, p);
 	HASH_ADD_KEYPTR(by_name, all->by_name, is.name.data, (unsigned)is.name.size, p);
-	HASH_ADD(by_number, all->by_number, is.number, sizeof(is.number), p);
+	HASH_ADD_BYHASHVALUE(
+	    by_number, all->by_number, is.number, sizeof(is.number), hash_number(is.number), p);
 	if (is.digest.size == KV_DIGEST_BYTES)
 		HASH_ADD_KEYPTR(by_digest, all->by_digest, is.digest.data, DIGEST_SEARCH_BYTES, p);
 	if (is.certificate.size > 0)
@@ -439,7 +446,7 @@ const struct principal *principal_by_number(const struct principals *all, uint64
 {
 	const struct principal *p;
 
-	HASH_FIND(by_number, all->by_number, &number, sizeof(number), p);
+	HASH_FIND_BYHASHVALUE(by_number, all->by_number, &number, sizeof(number), hash_number(number), p);
 	return p == NULL && number == 0 ? &anonymous : p;
 }
 
