@@ -76,7 +76,8 @@ bool text_query_next(struct bytes *query, struct bytes *name, struct bytes *valu
 void percent_encode(struct buf *to, struct bytes b)
 {
 	for (size_t i = 0; i < b.size; i++)
-		if ((b.data[i] < 0x80 && isalnum(b.data[i])) || memchr("-._~", b.data[i], 4) != NULL)
+		if ((b.data[i] < 0x80 && isalnum(b.data[i])) ||
+		    (b.data[i] != 0 && strchr("-._~", b.data[i]) != NULL))
 			buf_append(to, bytes_of(b.data + i, 1));
 		else
 			buf_printf(to, "%%%02X", b.data[i]);

@@ -57,7 +57,8 @@ def test_an_upgrade_and_its_continuous_backup_across_the_level(old, new, verdict
     restored = Node(new.nodes, "restored", SMALL)
     status, out, err = run(restored.command(new, "--restore", target))
     verdict.probe("stored: the old build's full backup and the later log replay to the same hash",
-                  unless(status == 0 and set(re.findall(r"hash=(\w+)", out)) == seen, out + err) + unless(old_bases and bases() == old_bases, "a later base"))
+                  unless(status == 0 and set(re.findall(r"hash=(\w+)", out)) == seen, out + err)
+                  + unless(old_bases and bases() == old_bases, "a later base"))
     verdict.probe("stored: the restored keys have the same authors", author_faults(restored.start(new).ready(), root))
 
 
@@ -71,7 +72,8 @@ def test_the_old_export_and_import_beside_authors(old, new, verdict):
         status, _, err = run([old.ctl, "-e", node.http, "import", "-"], env=env, stdin=exports[0].encode())
         faults += unless(status == 0, err)
     faults += unless(exports[0] == exports[1] and "root" not in exports[0], str(exports))
-    verdict.probe("stored: both builds export the same, which the old one imports", faults + unless(theirs.get("/v1/kv/k")[2] == b'"v"', "no key"))
+    faults += unless(theirs.get("/v1/kv/k")[2] == b'"v"', "no key")
+    verdict.probe("stored: both builds export the same, which the old one imports", faults)
 
 
 def test_the_settings_can_be_sent_back_during_an_upgrade(old, new, verdict):

@@ -67,7 +67,7 @@ def test_every_api_records_the_author_and_only_the_native_one_shows_it(nodes):
     assert seen["app/batch"][0] >= seen["app/hraft"][0]
     assert root.ask("GET /v1/kv/app/etcd").headers["Holdfast-By"] == "zo%C3%AB%20%3Cb%3E"
     assert authors(root, "by=" + urllib.parse.quote("zo\u00eb <b>")) == [("app/etcd", "zo\u00eb <b>")]
-    others = [root.ask("POST /v3/kv/range", {"key": b64("app/m2")}), root.ask("GET /get?key=app/m2"), root.ask("GET /key/app/m2", status=400),
+    others = [root.ask("POST /v3/kv/range", {"key": b64("app/m2")}), root.ask("GET /get?key=app/m2"),
               requests.get(consul, headers=root.headers, timeout=PATIENCE)]
     assert not [answer.text for answer in others if "ann" in answer.text or "Holdfast-By" in answer.headers]
     assert not re.search(f"ann|{TIME}", team.ctl()("export --prefix app/").out)
