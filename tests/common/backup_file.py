@@ -54,8 +54,20 @@ class Hash(ctypes.Structure):
     _fields_ = [("low", ctypes.c_uint64), ("high", ctypes.c_uint64)]
 
 
+def without_author(record):
+    """The byline is the first attribute, and has the name after six bytes."""
+    at = 1
+    for _ in range(5):
+        at = next((i + 1 for i in range(at, len(record)) if record[i] < 0x80), len(record))
+    if record[at : at + 1] != b"\4":
+        return record
+    r = Reader(record[at + 1 :])
+    return record[: at + 1] + b"\6" + r.raw(r.varied())[:6] + r.raw(r.left())
+
+
 def hash_record(table, key, record):
     """What a record adds to the hash of a state (worker/kv/hash.h)."""
+    record = without_author(record) if table == KEYS else record
     data = struct.pack("<BI", table, len(key)) + key + record
     xxh3 = ctypes.CDLL("libxxhash.so.0").XXH3_128bits
     xxh3.restype = Hash

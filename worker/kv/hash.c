@@ -32,29 +32,46 @@ bool hash_equal(struct kv_hash a, struct kv_hash b)
 	return a.high == b.high && a.low == b.low;
 }
 
-/* The record is `head` and then `rest`. */
-static struct kv_hash hash_record(enum kv_table table, struct bytes key, struct bytes head, struct bytes rest)
+/* The first part is the key, and the others are the record. */
+static struct kv_hash hash_parts(enum kv_table table, const struct bytes *parts, size_t count)
 {
 	XXH3_state_t state;
 	XXH128_hash_t h;
 	uint8_t text[JOINED_BYTES_MAX];
-	const struct bytes parts[] = { key, head, rest };
 	size_t size = HASHED_HEAD_BYTES, joined = 0;
 
 	text[0] = (uint8_t)table;
-	wire_store_u32(text + 1, (uint32_t)key.size);
-	for (; joined < 3 && parts[joined].size <= sizeof(text) - size; size += parts[joined++].size)
+	wire_store_u32(text + 1, (uint32_t)parts[0].size);
+	for (; joined < count && parts[joined].size <= sizeof(text) - size; size += parts[joined++].size)
 		if (parts[joined].size > 0)
 			memcpy(text + size, parts[joined].data, parts[joined].size);
-	if (joined == 3)
+	if (joined == count)
 		return hash_bytes(bytes_of(text, size));
 	XXH3_128bits_reset(&state);
 	XXH3_128bits_update(&state, text, size);
-	for (; joined < 3; joined++)
+	for (; joined < count; joined++)
 		(XXH3_128bits_update_dispatch != NULL ? XXH3_128bits_update_dispatch : XXH3_128bits_update)(
 		    &state, parts[joined].data, parts[joined].size);
 	h = XXH3_128bits_digest(&state);
 	return (struct kv_hash){ .high = h.high64, .low = h.low64 };
+}
+
+/* The record is `head` and then `rest`. */
+static struct kv_hash hash_record(enum kv_table table, struct bytes key, struct bytes head, struct bytes rest)
+{
+	size_t at = 0;
+	const struct bytes byline = table == TABLE_KEYS ? record_find_byline(head, &at) : bytes_of(NULL, 0);
+	uint8_t nameless[1 + BYLINE_HEAD_BYTES] = { BYLINE_HEAD_BYTES }; /* with its length */
+	size_t end = 0;
+
+	if (byline.size <= BYLINE_HEAD_BYTES)
+		return hash_parts(table, (const struct bytes[]){ key, head, rest }, 3);
+	memcpy(nameless + 1, byline.data, BYLINE_HEAD_BYTES);
+	end = (size_t)(byline.data - head.data) + byline.size;
+	return hash_parts(table,
+	    (const struct bytes[]){ key, bytes_of(head.data, at + 1), bytes_of(nameless, sizeof(nameless)),
+		bytes_of(head.data + end, head.size - end), rest },
+	    5);
 }
 
 struct kv_hash hash_share(enum kv_table table, struct bytes key, struct bytes row)

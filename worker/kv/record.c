@@ -160,23 +160,33 @@ size_t row_record_bytes(struct bytes row)
 	return decode_stub(row, &s) ? s.head.size + s.place.size : row.size;
 }
 
-/* Scans call this for each row, so it only skips the numbers. */
+/* Scans and hashes call this for each row, so it only skips the numbers. */
+struct bytes record_find_byline(struct bytes record, size_t *tag_at)
+{
+	size_t at = 1;
+	struct reader r;
+	struct bytes byline;
+
+	for (unsigned left = RECORD_NUMBERS; left > 0 && at < record.size; at++)
+		left -= record.data[at] < 0x80;
+	if (at >= record.size || record.data[at] != ATTRIBUTE_BYLINE)
+		return (struct bytes){ NULL, 0 };
+	r = reader_of(bytes_of(record.data + at + 1, record.size - at - 1));
+	byline = get_counted(&r);
+	*tag_at = at;
+	return r.bad ? (struct bytes){ NULL, 0 } : byline;
+}
+
 size_t row_bytes_without_byline(struct bytes row)
 {
 	struct stub s;
 	const bool is_stub = decode_stub(row, &s);
 	const struct bytes head = is_stub ? s.head : row;
 	const size_t bytes = head.size + (is_stub ? s.place.size : 0);
-	size_t at = 1;
-	struct reader r;
+	size_t at = 0;
+	const struct bytes byline = record_find_byline(head, &at);
 
-	for (unsigned left = RECORD_NUMBERS; left > 0 && at < head.size; at++)
-		left -= head.data[at] < 0x80;
-	if (at >= head.size || head.data[at] != ATTRIBUTE_BYLINE)
-		return bytes;
-	r = reader_of(bytes_of(head.data + at + 1, head.size - at - 1));
-	get_counted(&r);
-	return r.bad ? bytes : bytes - (head.size - at - r.left);
+	return byline.size == 0 ? bytes : bytes - ((size_t)(byline.data - head.data) + byline.size - at);
 }
 
 enum err record_get(struct bytes from, struct record *out)

@@ -25,9 +25,11 @@ struct record {
 	bool expires; /* the key has a ROW_KEY_DEADLINE */
 	uint64_t lock_index; /* as in kv_record */
 	struct bytes
-	    byline; /* encoded; locks have none. It is the first attribute, for row_bytes_without_byline() */
+	    byline; /* encoded; locks have none. It is the first attribute, for record_find_byline() */
 };
 void record_put(struct buf *b, const struct record *r);
+/* Returns the byline within an encoded record that is no stub, and sets the offset of its attribute. Empty: it has none. */
+struct bytes record_find_byline(struct bytes record, size_t *tag_at);
 /* Also reads a stub. */
 enum err record_get(struct bytes from, struct record *out);
 /* What a key counts for quotas and for STEP_USAGE: all that its client can make long. */

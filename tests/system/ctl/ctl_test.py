@@ -80,7 +80,8 @@ def test_neither_a_value_nor_a_node_controls_the_terminal(nodes):
     ctl, node = ready(nodes)
     ctl("put a", stdin="\033]52;c;eA==\a\x9b2J".encode())
     ctl("put text", stdin="C:\\é\n\tb".encode())
-    assert ctl.on_terminal("get text") == "C:\\é\r\n\tb\r\n"
+    written = ctl.json("history text")["time"]
+    assert ctl.on_terminal("get text") == f"C:\\é\r\n\tb\r\nholdfastctl: revision 3, {written}\r\n"
     lines = ("get a", "get a -o json", "list --values -o json", "watch --since 1 -n 1 -o json", "export")
     assert [line for line in lines if re.search("[\033\x9b]", ctl.on_terminal(line))] == []
     with Relay(node, lambda n, answer: b'HTTP/1.0 200 OK\r\nHoldfast-Revision: 1\r\n\r\n{"lease":"\\u001bc"}') as relay:

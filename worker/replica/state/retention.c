@@ -18,7 +18,7 @@
 #include "worker/replica/state/state.h"
 
 /* Metrics are public, and the exact growth of the window would tell the length of an author's name. */
-#define SHOWN_BYTES_STEP (UINT64_C(64) * 1024)
+#define SHOWN_BYTES_STEP UINT64_C(4096)
 #define AGE_DEFAULT_MS ((int64_t)24 * 60 * 60 * 1000)
 #define MEMORY_DEFAULT_BYTES (256 * 1024 * 1024)
 #define TRIM_MS 1000

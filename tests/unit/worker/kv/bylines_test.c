@@ -13,6 +13,7 @@
 #include <cmocka.h>
 
 #include "tests/common/kv_people.h"
+#include "worker/kv/hash.h"
 #include "worker/kv/record.h"
 
 #define NOON_MS UINT64_C(1800000000000)
@@ -218,6 +219,38 @@ static void no_result_or_limit_depends_on_an_author_that_is_hidden(void **state)
 	buf_free(&of_long);
 }
 
+/* The value and the name reach beyond each length at which the hash or the encoding changes its way. */
+static void the_state_hash_covers_all_of_a_record_but_its_author(void **state)
+{
+	static const size_t sizes[] = { 0, 1, 121, 122, 300, 2100 };
+	static const uint8_t text[2100] = { 'x' };
+	struct buf byline = { 0 }, row = { 0 };
+	struct kv_hash shares[4];
+
+	(void)state;
+	for (size_t v = 0; v < sizeof(sizes) / sizeof(sizes[0]); v++)
+		for (size_t n = 1; n < sizeof(sizes) / sizeof(sizes[0]); n++) {
+			for (size_t i = 0; i < 4; i++) {
+				buf_clear(&byline);
+				buf_clear(&row);
+				byline_put(&byline, &(struct byline){ NOON_MS + (i == 2), false,
+							bytes_of(text, i > 0 ? sizes[n] : 0) });
+				record_put(&row, &(struct record){ .create = 300,
+						     .byline = buf_bytes(&byline),
+						     .content_type = T(i == 3 ? "b" : "a"),
+						     .value = bytes_of(text, sizes[v]) });
+				shares[i] = hash_share(TABLE_KEYS, T("k"), buf_bytes(&row));
+				assert_true(hash_equal(shares[i],
+				    hash_share_of_parts(T("k"), bytes_of(row.data, row.size - sizes[v]),
+					bytes_of(text, sizes[v]))));
+			}
+			assert_true(hash_equal(shares[1], shares[0]));
+			assert_false(hash_equal(shares[1], shares[2]) || hash_equal(shares[1], shares[3]));
+		}
+	buf_free(&byline);
+	buf_free(&row);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -229,6 +262,7 @@ int main(void)
 		TEST(a_repeated_result_is_judged_anew),
 		TEST(a_filter_by_author_needs_the_right_to_see_authors),
 		TEST(no_result_or_limit_depends_on_an_author_that_is_hidden),
+		TEST(the_state_hash_covers_all_of_a_record_but_its_author),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

@@ -4,18 +4,15 @@
 #include "worker/kv/access/permit.h"
 #include "worker/tls/digest.h"
 
-/* The hash covers the authors too. */
-static bool knows_all_records(const struct replica *r, struct kv_caller caller)
+static bool reads_all_keys(const struct replica *r, struct kv_caller caller)
 {
 	/* No key is empty, and etcd's grant of all keys begins at the least one. */
 	const struct range all = { .from = bytes_of("", 1) };
 	struct buf needs = { 0 }; /* stays empty */
 	struct permit p;
 
-	if (permit_for(r->principals, caller, &needs, &p) != ERR_OK ||
-	    (p.hides_authors && r->meta.level >= FEATURE_LEVEL_BYLINES))
-		return false;
-	return p.limited == NULL || coverage_has_all(&p.limited->reads[REALM_KEYS], all);
+	return permit_for(r->principals, caller, &needs, &p) == ERR_OK &&
+	       (p.limited == NULL || coverage_has_all(&p.limited->reads[REALM_KEYS], all));
 }
 
 /* Without a secret the digest is 0. */
@@ -36,7 +33,7 @@ struct bytes hash_digest_guard(
     const struct replica *r, bool can_judge, struct kv_caller caller, struct bytes status, struct buf *keyed)
 {
 	const struct bytes secret = principals_hash_secret(r->principals);
-	const bool is_guarded = r->meta.level >= FEATURE_LEVEL_HASH_SECRET && !knows_all_records(r, caller);
+	const bool is_guarded = r->meta.level >= FEATURE_LEVEL_HASH_SECRET && !reads_all_keys(r, caller);
 	/* A new member hears the agreed hash before it knows whether access control is on. */
 	const bool is_unsure = !can_judge;
 	struct reader reader = reader_of(status);
