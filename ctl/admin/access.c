@@ -43,7 +43,7 @@ static bool has_token(const json_t *principal)
 	return !doc_is(principal, "etcd_user") && strcmp(doc_text(principal, "name"), "anonymous") != 0;
 }
 
-static bool has_expired_token(const json_t *principal)
+static bool is_token_expired(const json_t *principal)
 {
 	uint64_t ms = 0;
 
@@ -55,7 +55,7 @@ static void add_expiry_cell(struct grid *g, const json_t *principal)
 {
 	if (!has_token(principal))
 		grid_add_text(g, "");
-	else if (has_expired_token(principal))
+	else if (is_token_expired(principal))
 		grid_add(g, COLOUR_RED, "expired");
 	else
 		grid_add_text(g, doc_has(principal, "expires") ? doc_text(principal, "expires") : "never");
@@ -158,7 +158,7 @@ static void remark_on_expiry(const char *name, const json_t *principal)
 	if (!has_token(principal))
 		remark(
 		    "warning: %s has no token; the expiry ends neither a certificate nor a password", name);
-	else if (has_expired_token(principal))
+	else if (is_token_expired(principal))
 		remark("warning: the token of %s has expired at %s; to extend it: holdfastctl access token "
 		       "%s --keep --expires TIME",
 		    name, doc_text(principal, "expires"), name);
@@ -291,7 +291,7 @@ static int replace_principal(const struct call *call)
 	    !option_given(OPT_CERTIFICATE_NAME))
 		json_object_set(body, "certificate", json_object_get(before, "certificate"));
 	/* Nobody may guard an expired token any longer, so only access token --keep revives one. */
-	if (option_given(OPT_EXPIRES) && has_expired_token(before))
+	if (option_given(OPT_EXPIRES) && is_token_expired(before))
 		json_object_set_new(body, "token", json_string("new"));
 	if ((status = send_principal(call->words[0], json_incref(body))) == EXIT_OK)
 		losses_warn(call->words[0], before, body);
@@ -342,7 +342,7 @@ static void refuse_expired_successor(const char *name)
 {
 	json_t *principal = find_principal(name);
 
-	if (has_expired_token(principal))
+	if (is_token_expired(principal))
 		quit(EXIT_USAGE, "the token of %s has expired, and so would the new one; add --expires TIME",
 		    name);
 	json_decref(principal);
@@ -361,9 +361,9 @@ int command_access_token(const struct call *call)
 		return change_expiry(call->words[0], expiry);
 	if (!option_given(OPT_SAVE_TOKEN))
 		output_require();
+	confirm_ask("Revoke the token of %s, and make a new one?", call->words[0]);
 	if (expiry == NULL)
 		refuse_expired_successor(call->words[0]);
-	confirm_ask("Revoke the token of %s, and make a new one?", call->words[0]);
 	return send_principal(call->words[0], json_pack("{ssso*}", "token", "new", "expires", expiry));
 }
 

@@ -47,7 +47,7 @@ static json_t *parse_grant_argument(const char *text)
 	}
 	if (!is_known || doc_at(grant, "allow", 0) == NULL)
 		quit(EXIT_FAILED, "the rights of a grant are read, write or both, as in read,write:app/ for "
-				 "keys or locks,write:app/ for locks");
+				  "keys or locks,write:app/ for locks");
 	if (is_range && !is_key)
 		set_granted_range(grant, colon + 1);
 	else
