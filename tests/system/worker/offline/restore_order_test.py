@@ -168,6 +168,6 @@ def test_the_highest_revisions_are_exact_everywhere(nodes):
         assert metric_of(n, "window_floor") <= base + 1
         assert requests.get(f"{n.url}/v1/kv/k?revision={base + 1}", timeout=PATIENCE).text == "1"
     with requests.get(f"{node.url}/v1/watch?key=k&since={base + 2}", stream=True, timeout=PATIENCE) as watch:
-        assert next(line for line in watch.iter_lines(1) if b'"modify"' in line).endswith(f'"modify":{base + 3},"version":4}}'.encode())
+        assert f'"modify":{base + 3},"version":4,'.encode() in next(line for line in watch.iter_lines(1) if b'"modify"' in line)
     assert f" {status(node)['applied']} " in ctl("status") and str(base + 3) in ctl("get", "k", "-o", "json")
     assert backup_file.read_backup(backup_of(node).content).revision == base + 3

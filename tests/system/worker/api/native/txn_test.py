@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 import requests
 
+from api_client import without_bylines
 from documents import python_example
 from nodes import PATIENCE, wait_until
 
@@ -30,13 +31,13 @@ class Client:
         return self.ask("POST", "/v1/txn", status, json=body, params=query, headers={"Idempotency-Key": token})
 
     def do(self, *steps, **query):
-        return self.post({"then": steps}, **query).json()
+        return without_bylines(self.post({"then": steps}, **query).json())
 
     def fill(self, **pairs):
         return self.do(*(put(key, value) for key, value in pairs.items()))["revision"]
 
     def list(self, query="", status=200):
-        return self.ask("GET", "/v1/kv?" + query, status).json()
+        return without_bylines(self.ask("GET", "/v1/kv?" + query, status).json())
 
     def compact(self, revision, status=200):
         return self.ask("POST", "/v1/compact", status, json={"revision": revision}).json()

@@ -61,7 +61,7 @@ def test_a_relay_cannot_name_a_principal(nodes):
     access.principal("anonymous", "open/")
     app, term = access.principal("app", "app/"), status(leader)["term"]
     with dial(leader.peer) as s:
-        s.sendall(forger.hello("stranger", int(status(leader)["cluster"], 16), STRANGER))
+        s.sendall(forger.hello("stranger", int(status(leader)["cluster"], 16), STRANGER, level=status(leader)["feature_level"]))
         s.sendall(forward(term, "as-node", PRINCIPAL_NODE) + forward(term, "as-anonymous", 0))
         for claim in (b"", b"\3", b"\2" + sized(b"boss"), proof_of(app)):
             s.sendall(relayed("claimed", claim) + removal(term, victim, claim) + transfer(term, heir, claim))

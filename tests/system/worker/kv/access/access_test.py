@@ -23,6 +23,8 @@ BODIES = {
     "POST /v1/compact": {"revision": 1},
     "POST /v1/members": {"id": "n9", "peer": "127.0.0.1:1"},
     "PUT /v1/access": {"enabled": False},
+    **{f"POST /v1/{holders}/*/{verb}": {"grants": [{"prefix": "", "allow": ["read"]}]}
+       for holders in ("access", "roles") for verb in ("grant", "revoke")},
     "PUT /v1/settings": {"strict_rights": False},
     "PUT /v1/quotas/*": {"max_keys": 1},
     "POST /key": {"k": "v"},
@@ -57,6 +59,7 @@ def test_no_route_serves_a_stranger_or_a_principal_without_grants(nodes):
             name = f"{route['method']} {route['path']}"
             query = DIALECT_QUERY if "dialects" in route else QUERIES.get(name, "")
             served = route["path"] in PROBES or (refusal == 403 and name in FOR_ANY_PRINCIPAL)
+            served |= name == "GET /v1/whoami" and token != "hf_guessed"
             status = FIXED.get(name, 200 if served else refusal)
             print(name)
             answer = Api(node, token).ask(f"{name.replace('any', 'GET').replace('*', '1')}?{query}", BODIES.get(name), status)
