@@ -55,7 +55,8 @@ def test_a_sound_member_passes_and_nothing_is_touched(nodes, tmp_path):
     assert_findings(found["problem"] + found["warning"])
     assert_findings(found["note"], "--max-wals is ignored", "(b) can be reached", "(c) can be reached", "would listen where",
                     "3 members have the same data")
-    for line in trace.read_text().splitlines():
+    # A process keeps its memory out of core dumps, which touches no file.
+    for line in (line for line in trace.read_text().splitlines() if '"/proc/self/coredump_filter"' not in line):
         assert not any(f" {name}(" in line for name in ("flock", "listen", "mkdir", "mkdirat", "rename", "unlink", "fsync")), line
         assert not any(word in line for word in ("O_CREAT", "O_RDWR|", "F_SETLK", "F_OFD_SETLK")), line
     for node in members:

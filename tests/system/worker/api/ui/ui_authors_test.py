@@ -67,7 +67,8 @@ def test_each_screen_tells_the_author(api, page):
 
     page.open(api.node, "keys?prefix=app/")
     expect_authors(page, ".rows", ["", "by deploy-bot"])
-    assert page.run("return document.querySelector('li:last-child time').dateTime") == admin.keys()["app/color"]["time"]
+    written = admin.ask("GET /v1/kv/app/color").headers["Holdfast-Time"]
+    assert page.run("return document.querySelector('li:last-child time').dateTime") == written
     page.shoot_both("authors-folder")
     page.click("Deleted")
     page.expect(NAMES, ["session", "gone"])
