@@ -113,7 +113,7 @@ def test_an_admin_remains_that_does_not_expire_and_a_reset_removes_an_expiry(nod
     code, said = offline(team.node, "--reset-access")
     assert code == 0, said
     team.node.start().wait_log("ACCESS WAS RESET")
-    assert "expires" not in Api(team.node, re.search(r"hf_[\w-]+", said)[0])("GET /v1/whoami")
+    assert "expires" not in Api(team.node, re.search(r"hf_\w{64}", said)[0])("GET /v1/whoami")
 
 
 def test_a_principal_without_a_token_gets_one_only_on_request(nodes):
