@@ -55,7 +55,7 @@ def test_switching_on_fails_no_request(nodes):
 def reset(node):
     code, said = offline(node, "--reset-access")
     assert code == 0, said
-    (token,) = re.findall(r"hf_\S+", said)
+    (token,) = re.findall(r"hf_\w{64}", said)
     return token
 
 
