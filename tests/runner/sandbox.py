@@ -163,7 +163,7 @@ def keep(job, seconds, in_background, output, report):
     for number, fd in enumerate((os.open(os.devnull, os.O_RDONLY), output, output)):
         os.dup2(fd, number)
     # The paths of sockets must be short, and some nodes run as other users.
-    scratch = tempfile.mkdtemp(prefix="hf", dir=os.environ.get("NODES_DIR") or scratch_parent(job))
+    scratch = tempfile.mkdtemp(prefix="hj", dir=os.environ.get("NODES_DIR") or scratch_parent(job))
     os.chmod(scratch, 0o755)
     pid = fork(lambda: become(job, scratch, in_background))
     if (status := wait_for(pid, seconds)) is None:
