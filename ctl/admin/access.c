@@ -77,10 +77,9 @@ static void print_principals(const json_t *principals)
 		bool admin = doc_is(p, "admin");
 		struct buf roles = { 0 };
 
-		for (size_t k = 0; json_is_string(role = doc_at(p, "roles", k)); k++) {
-			buf_printf(&roles, "%s%s", k > 0 ? "," : "", json_string_value(role));
+		grant_words_put_roles(p, &roles);
+		for (size_t k = 0; json_is_string(role = doc_at(p, "roles", k)); k++)
 			admin |= strcmp(json_string_value(role), "root") == 0;
-		}
 		grid_add_text(&g, doc_text(p, "name"));
 		grid_add_text(&g, admin ? "yes" : "no");
 		grid_add_text(&g, doc_text(p, "certificate"));

@@ -91,13 +91,27 @@ void grant_words_put(const json_t *grant, struct buf *to)
 		put_grant_bound(grant, "..", "to", to);
 }
 
+void grant_words_put_all(const json_t *holder, struct buf *to)
+{
+	const json_t *grant = NULL;
+
+	for (size_t i = 0; (grant = doc_at(holder, "grants", i)) != NULL; i++)
+		grant_words_put(grant, to);
+}
+
+void grant_words_put_roles(const json_t *principal, struct buf *to)
+{
+	const json_t *role = NULL;
+
+	for (size_t i = 0; json_is_string(role = doc_at(principal, "roles", i)); i++)
+		buf_printf(to, "%s%s", i > 0 ? "," : "", json_string_value(role));
+}
+
 void grant_words_add_cell(struct grid *g, const json_t *holder)
 {
 	struct buf words = { 0 };
-	json_t *grant;
 
-	for (size_t i = 0; (grant = doc_at(holder, "grants", i)) != NULL; i++)
-		grant_words_put(grant, &words);
+	grant_words_put_all(holder, &words);
 	grid_add_text(g, buf_text(&words));
 	buf_free(&words);
 }

@@ -5,23 +5,6 @@
 #include "ctl/client/failover.h"
 #include "ctl/command.h"
 
-/* Appends the names of the array "roles", with commas. */
-static void put_role_names(const json_t *principal, struct buf *to)
-{
-	const json_t *role = NULL;
-
-	for (size_t i = 0; json_is_string(role = doc_at(principal, "roles", i)); i++)
-		buf_printf(to, "%s%s", i > 0 ? "," : "", json_string_value(role));
-}
-
-static void put_all_grant_words(const json_t *holder, struct buf *to)
-{
-	const json_t *grant = NULL;
-
-	for (size_t i = 0; (grant = doc_at(holder, "grants", i)) != NULL; i++)
-		grant_words_put(grant, to);
-}
-
 /* --- grant and revoke --- */
 
 /* `through` is the role that has the grants, or "" for the holder's own. */
@@ -74,10 +57,10 @@ static int report_rights(json_t *holder)
 	struct buf has = { 0 };
 	int status = EXIT_OK;
 
-	put_all_grant_words(holder, &has);
+	grant_words_put_all(holder, &has);
 	if (doc_has(holder, "roles")) {
 		buf_append_text(&has, has.size > 0 ? ", and the roles " : "the roles ");
-		put_role_names(holder, &has);
+		grant_words_put_roles(holder, &has);
 	}
 	status = doc_report(holder, "%s %shas %s", doc_text(holder, "name"),
 	    doc_is(holder, "admin") ? "is an admin, and " : "",
@@ -140,8 +123,8 @@ static void print_caller(const json_t *me)
 	struct buf name = { 0 }, roles = { 0 }, grants = { 0 };
 
 	doc_bytes(me, "name", &name);
-	put_role_names(me, &roles);
-	put_all_grant_words(me, &grants);
+	grant_words_put_roles(me, &roles);
+	grant_words_put_all(me, &grants);
 	print_caller_fact("principal", buf_text(&name));
 	print_caller_fact("credential", doc_text(me, "credential"));
 	if (strcmp(doc_text(me, "credential"), "token") == 0)
