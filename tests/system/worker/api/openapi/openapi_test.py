@@ -211,7 +211,8 @@ def check_history(api):
     changes = api("listChanges", 200, prefix="app/", limit=1, before=changes["revision"])
     assert api("listChanges", 200, prefix="app/", after=changes["next"])["changes"][-1]["created"]
     api("compact", 200, {"revision": api("putKey", 201, b"", key="last")["revision"]})
-    assert api("getHistory", 200, key="first")["versions"][0]["by"] is None
+    oldest = api("getHistory", 200, key="first")["versions"][0]
+    assert (oldest["time"], oldest["by"]) == (api("listKeys", 200, prefix="first")["keys"][0]["time"], None)
     api("getHistory", 410, key="first", before=2)
     assert api("getRevision", 410, time="2020-01-01T00:00:00Z")["floor"] > 1
     assert api("watch", 410, since="1", wait="30s")["oldest"] > 1
