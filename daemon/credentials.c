@@ -151,7 +151,7 @@ static enum err clean_credential(struct conf *c, const struct conf_option *o, st
 	} else if (f == &c->peer_secret_file || strcmp(o->section, "backup") == 0) {
 		if (!encoding_read_lines(buf_bytes(&raw), &f->content, &reason))
 			problem = "is not a text file";
-	} else if (f == &c->access_login_key_file) {
+	} else if (f == &c->access_login_key_file || f == &c->etcd_jwt_key_file) {
 		/* The secret of an HMAC may be any bytes. To pem_read(), most of them are text between blocks. */
 		if (!pem_read(buf_bytes(&raw), &f->content, &reason) || f->content.size == 0)
 			buf_append(&f->content, buf_bytes(&raw));
@@ -299,7 +299,8 @@ static enum credential_kind kind_of_credential(struct conf *c, const struct conf
 {
 	const struct conf_file *f = conf_file_of(c, o);
 
-	if (f == &c->cluster_token_file || f == &c->peer_secret_file || f == &c->access_login_key_file)
+	if (f == &c->cluster_token_file || f == &c->peer_secret_file || f == &c->access_login_key_file ||
+	    f == &c->etcd_jwt_key_file)
 		return CREDENTIALS_OF_CLUSTER;
 	return strcmp(o->section, "backup") == 0 ? CREDENTIALS_OF_BACKUP : CREDENTIALS_PEM;
 }

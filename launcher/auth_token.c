@@ -11,7 +11,8 @@
 #include "common/text/quantity.h"
 
 #define JWT_TTL_DEFAULT_MS ((uint64_t)5 * 60 * 1000)
-#define SIGN_METHODS "HS256,HS384,HS512,RS256,RS384,RS512,PS256,PS384,PS512,ES256,ES384,ES512,EdDSA"
+#define ASYMMETRIC_METHODS "RS256,RS384,RS512,PS256,PS384,PS512,ES256,ES384,ES512,EdDSA"
+#define SIGN_METHODS "HS256,HS384,HS512," ASYMMETRIC_METHODS
 
 /* `start` is like ",ttl=". Empty: it is not given. */
 static struct bytes find_token_option(const char *flag, const char *start)
@@ -24,11 +25,31 @@ static struct bytes find_token_option(const char *flag, const char *start)
 	return bytes_of(found, strcspn(found, ","));
 }
 
-/* No token needs the key, so a member starts without it. */
+static bool is_readable_key(const char *path)
+{
+	struct stat st;
+
+	return stat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size > 0 && access(path, R_OK) == 0;
+}
+
+/* With a shared secret, etcd ignores pub-key=. */
+static void find_public_key(const char *flag, struct auth_token *out)
+{
+	const struct bytes method = find_token_option(flag, ",sign-method=");
+	char *path = bytes_dup_text(find_token_option(flag, ",pub-key="));
+
+	if (settings_is_listed(method, ASYMMETRIC_METHODS) && is_readable_key(path)) {
+		out->public_key_file = path;
+		out->method = method;
+	} else {
+		free(path);
+	}
+}
+
+/* No login needs the key, so a member starts without it. */
 static char *find_token_key(const char *flag)
 {
 	struct bytes named = find_token_option(flag, ",priv-key=");
-	struct stat st;
 	char *path;
 
 	if (named.size == 0)
@@ -38,7 +59,7 @@ static char *find_token_key(const char *flag)
 		return NULL;
 	}
 	path = bytes_dup_text(named);
-	if (stat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size > 0 && access(path, R_OK) == 0)
+	if (is_readable_key(path))
 		return path;
 	log_warnx("--auth-token: %s is no readable file with a key, so a change of it ends no logins", path);
 	free(path);
@@ -71,6 +92,7 @@ struct auth_token auth_token_of(const struct settings *s)
 	const bool only_verifies =
 	    find_token_option(flag, ",priv-key=").size == 0 && find_token_option(flag, ",pub-key=").size > 0;
 	uint64_t ms = JWT_TTL_DEFAULT_MS;
+	struct auth_token token;
 
 	if (!bytes_equal(bytes_of(flag, strcspn(flag, ",")), bytes_text("jwt"))) {
 		if (strcmp(flag, "simple") != 0)
@@ -83,8 +105,10 @@ struct auth_token auth_token_of(const struct settings *s)
 		fatalx(EXIT_FAILURE, "the ttl of --auth-token must be a duration such as 10m");
 	if (ms < 1000)
 		log_warnx("--auth-token: the ttl is raised to 1s, so every login ends after one second");
-	if (only_verifies)
-		log_warnx("--auth-token has a pub-key= but no priv-key=. Unlike etcd, Holdfast then takes "
-			  "passwords, and no token that another system has signed");
-	return (struct auth_token){ MAX(ms, 1), find_token_key(flag), only_verifies };
+	token = (struct auth_token){ MAX(ms, 1), find_token_key(flag), .only_verifies = only_verifies };
+	find_public_key(flag, &token);
+	if (only_verifies && token.public_key_file == NULL)
+		log_warnx("--auth-token has a pub-key= but no priv-key=, and this member cannot verify "
+			  "tokens with it");
+	return token;
 }

@@ -7,6 +7,8 @@
 struct auth_token {
 	uint64_t lifetime_ms; /* 0: the tokens are simple ones, which end when they are idle */
 	char *key_file; /* owned; or NULL */
+	char *public_key_file; /* owned; NULL: there is none that could verify a token */
+	struct bytes method; /* that goes with it; borrowed from the flag */
 	bool only_verifies; /* it has no private key, so etcd would take no password */
 };
 

@@ -207,6 +207,12 @@ static void translate_auth(const struct settings *s, struct arguments *out)
 	if (token.key_file != NULL)
 		arguments_add(out, "--access-login-key-file=%s", token.key_file);
 	free(token.key_file);
+	if (token.public_key_file != NULL) {
+		arguments_add(out, "--etcd-jwt-key-file=%s", token.public_key_file);
+		arguments_add(
+		    out, "--etcd-jwt-method=%.*s", (int)token.method.size, (const char *)token.method.data);
+	}
+	free(token.public_key_file);
 	if (token.only_verifies)
 		arguments_add(out, "--etcd-jwt-verify-only=yes");
 	add_bcrypt_cost(s, out);

@@ -4,6 +4,7 @@
 #include "common/conf/conf.h"
 #include "common/net/addr.h"
 #include "common/diagnosis/diagnose.h"
+#include "common/diagnosis/series.h"
 #include "common/text/timestamp.h"
 
 #define EXPIRY_NOTICE_MS (UINT64_C(7) * 24 * 60 * 60 * 1000)
@@ -122,6 +123,18 @@ static void diagnose_open_prefixes(const struct evidence *x, const struct patien
 		    "anybody");
 }
 
+static void diagnose_missing_keys(const struct patient *p, json_t *found)
+{
+	const double failing = series_value(p->metrics, "holdfast_issuers_failing");
+
+	if (failing > 0)
+		findings_add(found, FINDING_ISSUER_KEYS, p->name,
+		    "cannot fetch the keys of %.0f JWT issuer%s", failing, failing > 1 ? "s" : "");
+	if (series_value(p->metrics, "holdfast_etcd_jwt_key_missing") > 0)
+		findings_add(found, FINDING_ETCD_JWT_KEY, p->name,
+		    "has no key to verify etcd's JWTs, although the setting etcd_jwts is on");
+}
+
 void diagnose_access(const struct evidence *x, json_t *found)
 {
 	diagnose_spare_tokens(x->roll, found);
@@ -133,9 +146,10 @@ void diagnose_access(const struct evidence *x, json_t *found)
 		    "the leases of others alive, whatever its roles");
 	for (const struct patient *p = x->patients; p < x->patients + x->count; p++) {
 		diagnose_open_prefixes(x, p, found);
-		if (doc_is(x->view, "access") && patient_has_option(p, "etcd", "jwt_verify_only", "yes"))
+		diagnose_missing_keys(p, found);
+		if (doc_is(x->view, "access") && x->takes_passwords &&
+		    patient_has_option(p, "etcd", "jwt_verify_only", "yes"))
 			findings_add(found, FINDING_UNUSED_PASSWORDS, p->name,
-			    "takes passwords, which etcd refuses with only a pub-key= in --auth-token, and "
-			    "takes no token that another system has signed");
+			    "takes passwords, which etcd refuses with only a pub-key= in --auth-token");
 	}
 }

@@ -8,10 +8,10 @@
 #include "common/diagnosis/series.h"
 
 const char *const evidence_metrics[] = { "holdfast_advertised_", "holdfast_audit_refusals_",
-	"holdfast_audit_stuck", "holdfast_backup_", "holdfast_certificate_", "holdfast_etcd_leftover_",
-	"holdfast_log_sync_seconds", "holdfast_quota_used_ratio", "holdfast_scrub_",
-	"holdfast_worker_restarts_", "holdfast_writes_slowed", "process_cpu_pressure_", "process_max_fds",
-	"process_open_fds", "process_start_", NULL };
+	"holdfast_audit_stuck", "holdfast_backup_", "holdfast_certificate_", "holdfast_etcd_jwt_key_missing",
+	"holdfast_etcd_leftover_", "holdfast_issuers_failing", "holdfast_log_sync_seconds",
+	"holdfast_quota_used_ratio", "holdfast_scrub_", "holdfast_worker_restarts_", "holdfast_writes_slowed",
+	"process_cpu_pressure_", "process_max_fds", "process_open_fds", "process_start_", NULL };
 
 static const char *const needed_options[][2] = { { "audit", "required" }, { "backup", "heartbeat" },
 	{ "backup", "recipients" }, { "backup", "retention" }, { "backup", "target" },

@@ -67,6 +67,7 @@ struct evidence {
 	const json_t *missed;
 	const struct roll *roll;
 	bool has_loose_rights; /* the setting strict_rights is known to be off */
+	bool takes_passwords; /* the same for refuse_passwords */
 };
 
 void roll_add(struct roll *roll, const struct roll_entry *p);

@@ -60,6 +60,14 @@ enum request_kind {
 	REQUEST_DEFRAGMENT /* a PURGE that is answered only at its end */
 };
 
+/* Why a JWT of etcd stands for no user, although its signature and its time are good. */
+enum etcd_jwt_fault {
+	ETCD_JWT_NO_FAULT,
+	ETCD_JWT_REVISION_ZERO,
+	ETCD_JWT_OLD_REVISION,
+	ETCD_JWT_UNKNOWN_USER
+};
+
 /* Both ends remember this many results of ANSWER.shared, each in the slot of its number modulo this. */
 #define IPC_SHARED_SLOTS 8
 

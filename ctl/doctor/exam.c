@@ -237,6 +237,7 @@ static void check_admins(struct exam *x)
 	x->evidence.roll = principals != NULL ? &x->roll : NULL;
 	settings = doc_is(x->census.view, "access") ? fetch_exam_list(x, "/v1/settings") : NULL;
 	x->evidence.has_loose_rights = settings != NULL && !doc_is(settings, "strict_rights");
+	x->evidence.takes_passwords = !doc_is(settings, "refuse_passwords");
 	json_decref(principals);
 	json_decref(settings);
 }

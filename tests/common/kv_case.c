@@ -7,7 +7,7 @@
 
 #include "tests/common/kv_case.h"
 #include "tests/common/mem_table.h"
-#include "worker/kv/access/principals.h"
+#include "worker/kv/access/identify.h"
 
 struct drive d;
 struct buf guards, steps, otherwise;

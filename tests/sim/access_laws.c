@@ -2,7 +2,7 @@
 
 #include <inttypes.h>
 
-#include "worker/kv/access/principals.h"
+#include "worker/kv/access/identify.h"
 #include "worker/replica/base/context.h"
 
 static void access_law(struct universe *u, const struct user *user, bool holds, const char *broken)

@@ -5,7 +5,7 @@
 #include "common/limits/waits.h"
 #include "common/net/flow.h"
 #include "tests/sim/universe.h"
-#include "worker/kv/access/principals.h"
+#include "worker/kv/access/identify.h"
 #include "worker/replica/requests/reads/reads.h"
 #include "worker/replica/requests/request.h"
 

@@ -4,7 +4,7 @@
 
 #include "common/ipc/member.h"
 #include "tests/sim/access_laws.h"
-#include "worker/kv/access/principals.h"
+#include "worker/kv/access/identify.h"
 #include "worker/replica/base/context.h"
 
 #define CRASHES_MOST 3

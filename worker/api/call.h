@@ -59,7 +59,7 @@ struct call_answer {
 	enum request_kind kind;
 	const struct ipc_answer *from; /* made by the HTTP worker if it refuses the flight or gives it up */
 	bool is_refusal; /* the HTTP worker has not taken the flight */
-	bool by_login; /* the flight had the token of a login */
+	bool by_login; /* the flight had the token of a login, or a JWT that was accepted */
 };
 
 /* What all calls of a worker share. Tests make their own. */

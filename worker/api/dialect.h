@@ -26,6 +26,9 @@ struct about {
 	bool audit_stuck;
 	const struct buf *conf_report; /* a status_config */
 	const struct log_tail *log_tail;
+	struct bytes signers, issuer_reports; /* as in struct ipc_trust and struct ipc_fetched */
+	struct bytes bearer; /* the CREDENTIAL_JWT of the call; empty: it has none */
+	uint64_t (*wall_clock)(void); /* clock_wall_ms() */
 	bool etcd_probes; /* [etcd] probes */
 };
 
@@ -37,6 +40,7 @@ struct answer {
 	struct bytes needs; /* of a denial (denial.h) */
 	bool unknown_user; /* as in struct ipc_answer */
 	bool token_expired; /* likewise */
+	enum etcd_jwt_fault etcd_jwt_fault; /* likewise */
 	struct bytes principal; /* as in struct ipc_answer */
 	uint64_t revision; /* of the node that answered */
 	uint64_t age_ms; /* the age of a stale read; UINT64_MAX: not known */

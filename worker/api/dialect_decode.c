@@ -88,6 +88,9 @@ static void put_excess(struct buf *why, const struct kv_result *r)
 		    "limit; remove some",
 		    KV_QUOTAS_MAX, KV_QUOTA_PREFIX_BYTES_MAX);
 		break;
+	case BOUND_ISSUERS:
+		buf_printf(why, "the cluster has %d issuers, the limit; delete some", KV_ISSUERS_MAX);
+		break;
 	case BOUND_UNSAID:
 		break;
 	}
@@ -153,6 +156,7 @@ struct answer dialect_decode(enum request_kind kind, const struct ipc_answer *fr
 		a.needs = a.text;
 		a.unknown_user = from->unknown_user != 0;
 		a.token_expired = from->token_expired != 0;
+		a.etcd_jwt_fault = (enum etcd_jwt_fault)from->etcd_jwt_fault;
 		denial_put_sentence(a.error, a.needs, why);
 		buf_append_text(why, a.token_expired ? "; this token has expired" : "");
 		a.text = buf_bytes(why);

@@ -222,6 +222,12 @@ static enum err take_query_by(struct operation *op, struct bytes value)
 	return ERR_OK;
 }
 
+static enum err take_query_by_issuer(struct operation *op, struct bytes value)
+{
+	op->parameters.by_issuer = value;
+	return ERR_OK;
+}
+
 static enum err take_query_flags(struct operation *op, struct bytes value)
 {
 	if (!text_number(value, &op->parameters.flags))

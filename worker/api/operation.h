@@ -58,7 +58,8 @@ struct note {
 	uint64_t wait_index; /* a blocking query waits for a higher index; 0: the request does not block */
 	uint32_t wait_ms; /* of a blocking query, without its jitter */
 	unsigned variant; /* which of its requests the route has parsed; the values are the route's */
-	char *new_token; /* ROUTE_TOKEN: set by the caller after parsing; owned, and wiped at the end */
+	char *
+	    new_token; /* ROUTE_TOKEN: set by the caller after parsing. Or one that a body has brought; owned, and wiped at the end */
 	struct blob *list; /* data of the dialect, or NULL; owned */
 	struct blob *tags; /* the conditions of a read (condition.h), or NULL; owned */
 	struct blob *target; /* path and query for a redirect to the leader; NULL: no redirect; owned */
@@ -73,7 +74,7 @@ struct parameters {
 	uint64_t token, before, flags, depth;
 	bool serializable;
 	/* The route parses these itself. They are borrowed from the request, and still encoded. */
-	struct bytes wait, since, only, progress, ttl, lease, time, cluster, by;
+	struct bytes wait, since, only, progress, ttl, lease, time, cluster, by, by_issuer;
 	size_t ranges; /* how many `range` parameters it has yet to parse */
 };
 

@@ -15,6 +15,7 @@
 #include "worker/check/peers.h"
 #include "worker/consensus/joining/initial_cluster.h"
 #include "worker/offline/etcd_load.h"
+#include "worker/signon/keyring.h"
 
 /* etcd may append to its log, cut it or remove a file of it during a reading. A failure counts when it repeats. */
 #define READINGS_MOST 20
@@ -123,12 +124,15 @@ static void report_data(struct member_check *m, bool is_running)
 /* Holdfast has the rights of a maintained etcd, with exceptions for the clients of older ones. */
 static void report_access(const struct member_check *m)
 {
-	if (m->conf->etcd_jwt_verify_only)
+	const bool verifies_jwts = keyring_etcd_settings(m->conf) != 0;
+
+	if (m->conf->etcd_jwt_verify_only && !verifies_jwts)
 		(m->is_locked || m->load.is_own ? log_warnx : log_errorx)(ETCD_LOAD_VERIFY_ONLY);
 	if (!m->load.has_access_control)
 		return;
-	if (!m->conf->etcd_jwt_verify_only && m->conf->access_login_lifetime.ns != 0)
-		log_info("Holdfast takes no JWT, so each client must log in again, and tokens that another "
+	if (!m->conf->etcd_jwt_verify_only && !verifies_jwts && m->conf->access_login_lifetime.ns != 0)
+		log_info("without pub-key=, Holdfast takes no JWT, so each client must log in again, and "
+			 "tokens that another "
 			 "system signs will fail");
 	log_info("as in etcd since 3.5.28 and 3.6.9, only the role root will compact, and the renewal of a "
 		 "new lease will need the right to write its keys. Unlike there, a lease that exists at the "

@@ -29,6 +29,7 @@
 #include "worker/kv/format/feature.h"
 #include "worker/peer/peer.h"
 #include "worker/replica/replica.h"
+#include "worker/signon/keyring.h"
 #include "worker/store/store.h"
 #include "worker/tls/digest.h"
 #include "worker/worker.h"
@@ -310,6 +311,7 @@ static enum err try_replica(
 		.build = PACKAGE_VERSION,
 		.members = conf->cluster_members,
 		.first_admins = conf->access_first_admin,
+		.etcd_settings = keyring_etcd_settings(conf) & CLUSTER_ETCD_JWTS,
 		.new_cluster = conf->cluster_new_cluster,
 		.listen_first = conf->cluster_listen_first,
 		.replace_after = conf->cluster_replace_after,

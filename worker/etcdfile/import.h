@@ -25,7 +25,8 @@ struct importer {
 	/* Without a builder, a key or value that is too large can be noted here and fail nothing: a text of the wire format for each of
 	 * the first hundred. May be NULL. */
 	struct buf *oversized;
-	bool is_strict; /* the state gets CLUSTER_STRICT_RIGHTS, unless Holdfast has written the file */
+	uint64_t
+	    settings; /* the state gets these of enum cluster_setting, unless Holdfast has written the file */
 
 	/* The first reason why the result may differ from etcd's data, with its remedy, in whole sentences. Empty: none. The work goes on. */
 	struct buf doubt;

@@ -164,8 +164,8 @@ bool import_write_users(struct importer *im, bool enforced)
 		users_put_number(&rows, ACCESS_SWITCH_KEY, enforced);
 		users_put_number(&rows, ACCESS_REVISION_KEY, principals_revision(im->principals));
 	}
-	if (im->is_strict)
-		users_put_number(&rows, ACCESS_SETTINGS_KEY, CLUSTER_STRICT_RIGHTS);
+	if (im->settings != 0)
+		users_put_number(&rows, ACCESS_SETTINGS_KEY, im->settings);
 	for (struct reader r = reader_of(buf_bytes(&rows)); r.left > 0 && im->work->error == ERR_OK;) {
 		const struct bytes key = wire_get_bytes(&r);
 

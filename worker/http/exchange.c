@@ -67,6 +67,15 @@ bool exchange_is_plain_loopback(const struct exchange *x)
 	return x->ops->is_plain_loopback(x);
 }
 
+void exchange_forget_token(struct exchange *x)
+{
+	if (x->authorization.jwts.size == 0 && x->bearer == NULL)
+		return;
+	authorization_wipe(&x->authorization);
+	blob_unref(x->bearer);
+	x->bearer = NULL;
+}
+
 static size_t count_nothing_unsent(const struct exchange *x)
 {
 	(void)x;
@@ -80,7 +89,9 @@ struct exchange *exchange_copy(const struct exchange *x)
 
 	*copy = *x;
 	copy->ops = &ops;
-	copy->names = copy->head = (struct buf){ 0 };
+	copy->names = copy->head = copy->authorization.jwts = (struct buf){ 0 };
+	buf_append(&copy->authorization.jwts, buf_bytes(&x->authorization.jwts));
+	copy->bearer = x->bearer != NULL ? blob_ref(x->bearer) : NULL;
 	buf_append(&copy->names, buf_bytes(&x->names));
 	return copy;
 }
@@ -88,6 +99,7 @@ struct exchange *exchange_copy(const struct exchange *x)
 void exchange_free_copy(struct exchange *copy)
 {
 	buf_free(&copy->names);
-	explicit_bzero(&copy->authorization, sizeof(copy->authorization));
+	authorization_wipe(&copy->authorization);
+	blob_unref(copy->bearer);
 	free(copy);
 }

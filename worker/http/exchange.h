@@ -33,6 +33,8 @@ struct exchange {
 	const struct exchange_ops *ops;
 	const struct service *service; /* the service of the listener that accepted the client */
 	struct authorization authorization; /* of the request; set before request() is called */
+	struct blob
+	    *bearer; /* the credential that its JWT has got, or NULL; the code that answers sets it; owned */
 	struct buf names; /* in the client's certificate (worker/tls/client_names.h) */
 	struct buf head; /* header lines for any answer to this request; the code that answers may add some */
 	struct source source;
@@ -97,6 +99,9 @@ size_t exchange_unsent(const struct exchange *x);
 void exchange_take_allotment(struct exchange *x, struct memory_allotment *allotment);
 /* Has the client connected to a loopback address, without TLS? May take a system call. */
 bool exchange_is_plain_loopback(const struct exchange *x);
+
+/* For the connection, when the exchange is over. */
+void exchange_forget_token(struct exchange *x);
 
 /* Copies what is known about the client, for work that goes on when the exchange is over. The copy has nothing unsent, and cannot
  * be answered. */

@@ -43,6 +43,7 @@ struct http {
 	struct guesses guesses;
 	struct passwords *passwords; /* NULL until it is needed */
 	struct logins logins;
+	struct bearers *bearers;
 	struct server_traffic traffic; /* the part that was already added to the metrics */
 	struct loop_timer *sweep, *drain_over, *last_moment;
 	struct limits limits;

@@ -14,16 +14,29 @@ static void refuse_command(struct buf *result, uint64_t revision, enum err e)
 	kv_result_put(result, &(struct kv_result){ .error = (uint16_t)e, .revision = revision });
 }
 
+/* False: it is malformed, or the command has none. */
+static bool read_person(const struct kv_command *command, struct kv_person *out)
+{
+	struct reader r = reader_of(command->person);
+
+	kv_person_get(&r, out);
+	return reader_done(&r) && out->issuer.size <= KV_NAME_BYTES_MAX && out->name.size > 0 &&
+	       out->name.size <= KV_USER_NAME_BYTES_MAX && memchr(out->name.data, 0, out->name.size) == NULL;
+}
+
 static enum err check_command(const struct kv *kv, struct bytes encoded, struct kv_command *out)
 {
 	unsigned known_flags = (kv->meta.level >= FEATURE_LEVEL_ACCESS ? KV_GENERATION : 0U) |
 			       (kv->meta.level >= FEATURE_LEVEL_LARGE_DELETES ? KV_ROOM : 0U) |
 			       (kv->meta.level >= FEATURE_LEVEL_BROWSING ? KV_WALL_TIME : 0U) |
-			       (kv->meta.level >= FEATURE_LEVEL_ALLOWANCES ? KV_ALLOWANCE : 0U);
+			       (kv->meta.level >= FEATURE_LEVEL_ALLOWANCES ? KV_ALLOWANCE : 0U) |
+			       (kv->meta.level >= FEATURE_LEVEL_ISSUERS ? KV_PERSON : 0U);
 	struct reader r = reader_of(encoded);
 
 	kv_command_get(&r, out);
 	if (!reader_done(&r) || (out->flags & ~known_flags) != 0 || out->token.size > kv->limits->token_bytes)
+		return ERR_BAD_REQUEST;
+	if ((out->flags & KV_PERSON) != 0 && !read_person(out, &(struct kv_person){ 0 }))
 		return ERR_BAD_REQUEST;
 	return check_rules(out->txn, true, kv->meta.level);
 }
@@ -86,18 +99,34 @@ static enum err apply_once(struct kv *kv, struct token_use *use, struct bytes tx
 }
 
 /* The name is stored, because the number of a deleted principal means nothing. A node and the anonymous principal are no authors. */
-static void put_entry_byline(const struct kv *kv, uint64_t principal, struct buf *to)
+static void put_entry_byline(
+    const struct kv *kv, uint64_t principal, const struct kv_person *person, struct buf *to)
 {
-	const struct principal *author =
-	    principal != 0 ? principal_by_number(kv->principals, principal) : NULL;
+	const struct principal *p = principal != 0 ? principal_by_number(kv->principals, principal) : NULL;
 
-	byline_put(to, &(struct byline){ .wall_ms = kv->entry_wall_ms,
-			   .author = author != NULL ? author->is.name : bytes_of(NULL, 0) });
+	byline_put(to, &(struct byline){ .wall_ms = kv->entry_wall_ms });
+	if (person != NULL)
+		byline_put_author(to, (struct author){ person->name, person->issuer });
+	else if (p != NULL)
+		buf_append(to, p->is.name);
+}
+
+/* The node that took the request may have lagged behind the change of an issuer. */
+static bool admit_person(struct kv *kv, const struct kv_person *person, struct buf *result)
+{
+	if (principals_enforced(kv->principals) == 0 || principals_accept_person(kv->principals, person))
+		return true;
+	buf_clear(&kv->needs);
+	permit_put_refusal(
+	    &(struct permit){ .needs = &kv->needs }, ERR_UNAUTHENTICATED, kv->meta.revision, result);
+	return false;
 }
 
 static enum err run_command(
     struct kv *kv, const struct kv_command *command, struct run_entry *entry, struct buf *result)
 {
+	struct kv_person person;
+	const bool has_person = (command->flags & KV_PERSON) != 0 && read_person(command, &person);
 	uint64_t alive;
 	bool done;
 	enum err e;
@@ -109,10 +138,12 @@ static enum err run_command(
 	if (kv->meta.level >= FEATURE_LEVEL_FRESH_IDS)
 		entry->id_seed = command->origin_incarnation ^ kv->entry_wall_ms;
 	/* Before the token: a revoked principal does not get its first answer again. */
-	if (!run_admit_caller(kv, entry->caller, command->txn, &entry->permit, result))
+	if ((has_person && !admit_person(kv, &person, result)) ||
+	    !run_admit_caller(kv, entry->caller, command->txn, &entry->permit, result))
 		return ERR_OK;
 	if (kv->meta.level >= FEATURE_LEVEL_BYLINES)
-		put_entry_byline(kv, command->principal, &entry->changes->byline);
+		put_entry_byline(
+		    kv, command->principal, has_person ? &person : NULL, &entry->changes->byline);
 	/* Sweep first: the number of tokens that remain decides whether there is room for this one. */
 	if ((e = tokens_sweep(kv, entry->time_ms, entry->changes, &alive)) != ERR_OK)
 		return e;

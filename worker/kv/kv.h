@@ -136,8 +136,8 @@ enum err kv_apply_members(
     struct kv *kv, uint64_t index, struct bytes members, unsigned level, struct kv_changes *changes);
 /* Adds a new epoch of logins to those changes, for an entry that removes a member, if the level and the settings call for it. */
 enum err kv_retire_logins(struct kv *kv, struct kv_changes *changes);
-/* Adds strict rights to those changes, for the first entry of a cluster, if its level has them. */
-enum err kv_found_strict(struct kv *kv, unsigned level, struct kv_changes *changes);
+/* Adds strict rights and these settings to those changes, for the first entry of a cluster, as far as its level has them. */
+enum err kv_found_strict(struct kv *kv, unsigned level, uint64_t settings, struct kv_changes *changes);
 /* How a cluster begins with access control (first_admins.h). */
 struct kv_first_admins {
 	struct bytes names; /* [access] first_admin */

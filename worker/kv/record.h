@@ -180,7 +180,8 @@ void meta_record_put(struct buf *b, const struct kv_meta *m);
 enum err meta_record_get(struct bytes from, struct kv_meta *out);
 
 /* TABLE_META, marks of the whole state: format, the applied index when the mark was made, its text.
- * TABLE_ACCESS, the hash secret: format, the index at which access control was switched on, the secret. */
+ * TABLE_ACCESS, the hash secret: format, the index at which access control was switched on, the secret.
+ * TABLE_ACCESS, an issuer: format, the index of the entry that last wrote it, the kv_issuer. */
 struct mark_record {
 	uint64_t index;
 	struct bytes text;

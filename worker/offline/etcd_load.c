@@ -200,7 +200,7 @@ bool etcd_load_state(struct etcd_load *l, const struct new_cluster *plan, struct
 		.work = w, .builder = builder_new(t), .on_revision = on_loaded_revision, .arg = &past
 	};
 
-	im.is_strict = l->level >= FEATURE_LEVEL_SETTINGS;
+	im.settings = (l->settings | CLUSTER_STRICT_RIGHTS) & cluster_settings_known(l->level);
 	past.importer = &im;
 	past.room = measure_import_room(l);
 	window_set_limit(past.window, l->conf->window_memory);

@@ -15,6 +15,7 @@ struct etcd_load {
 	struct buf *oversized; /* as in struct importer, for etcd_load_check() */
 	uint64_t overruled; /* as in struct kv_origin */
 	unsigned level; /* the feature level of the new cluster, for etcd_load_state() */
+	uint64_t settings; /* likewise, those that it gets besides strict rights */
 
 	/* After etcd_load_check(). */
 	char *
@@ -34,12 +35,11 @@ struct etcd_load {
 	bool has_access_control;
 };
 
-/* Why [etcd] jwt_verify_only refuses a takeover. */
+/* Why [etcd] jwt_verify_only refuses a takeover if this node cannot verify the tokens. */
 #define ETCD_LOAD_VERIFY_ONLY                                                                                \
 	"--auth-token has a pub-key= but no priv-key=, so etcd takes only tokens that another system has "   \
-	"signed. Holdfast would refuse those, and take the users' passwords instead. Give each user a "      \
-	"password that is meant to work, or none, move the clients to passwords or certificates, and add "   \
-	"priv-key= or remove the flag."
+	"signed. Holdfast cannot verify those: pub-key= must name a readable public key that fits "          \
+	"sign-method=, which must be RS256, PS256, ES256, one of their longer forms, or EdDSA."
 
 /* Reads everything and writes nothing. False: Holdfast cannot take it, or the disk is too small for a snapshot. */
 bool etcd_load_check(struct etcd_load *l);

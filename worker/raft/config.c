@@ -37,9 +37,9 @@ void raft_config_put_founder(
 	if (level >= RAFT_LEVEL_LISTINGS)
 		config_listing_put(b, &(struct config_listing){ l->member_id, l->cluster_id, l->peer_urls,
 					  l->client_urls, l->unstarted });
-	if (f.first_admins.size > 0)
+	if (f.first_admins.size > 0 || f.settings != 0)
 		config_founder_put(b, &(struct config_founder){ f.first_admins });
-	if (f.first_admins.size > 0 && f.settings != 0)
+	if (f.settings != 0)
 		config_settings_put(b, &(struct config_settings){ f.settings });
 	wire_store_u32(b->data + at, (uint32_t)(b->size - at - 4));
 }

@@ -57,7 +57,7 @@ void raft_config_begin(struct buf *b, unsigned level);
 void raft_config_put(struct buf *b, unsigned level, const struct raft_member *m);
 /* What the first member of entry 1 may carry for the state machine. Later configurations drop it. */
 struct raft_founding {
-	struct bytes first_admins; /* [access] first_admin; empty: it carries nothing */
+	struct bytes first_admins; /* [access] first_admin; may be empty */
 	uint64_t settings;
 };
 void raft_config_put_founder(

@@ -7,7 +7,7 @@
 #include "worker/replica/base/context.h"
 #include "worker/replica/base/answer_streams.h"
 #include "worker/replica/base/nodes.h"
-#include "worker/kv/access/principals.h"
+#include "worker/kv/access/identify.h"
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/login_key.h"
 #include "worker/replica/local.h"
@@ -151,6 +151,12 @@ const struct kv_principal *replica_identify(const struct replica *r, struct byte
 	    principals_enforced(r->principals) == 0)
 		p = principal_by_number(r->principals, caller.principal);
 	return p == NULL ? NULL : &p->is;
+}
+
+const struct principals *replica_principals(const struct replica *r, uint64_t *version)
+{
+	*version = r->principals_version;
+	return r->principals;
 }
 
 void replica_credit(struct replica *r, uint32_t client, uint64_t id, uint32_t bytes)

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "worker/kv/access/principals.h"
+#include "worker/kv/access/identify.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/gate.h"
 #include "worker/replica/requests/admin/health.h"

@@ -41,6 +41,9 @@ void replica_request(struct replica *r, uint32_t client, const struct ipc_reques
  * NULL: access control is on, and the token is not known. */
 struct kv_principal;
 const struct kv_principal *replica_identify(const struct replica *r, struct bytes credential);
+struct principals;
+/* Borrowed until the next call of the replica. The version rises whenever they change. */
+const struct principals *replica_principals(const struct replica *r, uint64_t *version);
 /* Does the credential stand for an admin, as far as this node knows? Errors: those of permit.h. */
 enum err replica_check_admin(struct replica *r, struct bytes credential);
 /* The client can take this many more bytes of the stream that answers the request, or of a group of watches. */

@@ -37,15 +37,26 @@ static void put_change_members(
 	buf_append_text(to, ",");
 }
 
-/* Decodes ?by= into op->to, which stays empty without it. */
+/* Decodes ?by= and ?by_issuer= into op->to, which stays empty without them. */
 static enum err take_wanted_author(struct operation *op)
 {
-	if ((op->parameters.seen & PARAMETER_BY) == 0 ||
-	    (text_percent_decode(op->parameters.by, true, &op->to) && op->to.size > 0 &&
-		op->to.size <= KV_USER_NAME_BYTES_MAX))
+	const struct parameters *p = &op->parameters;
+	struct buf name = { 0 }, issuer = { 0 };
+	enum err e = ERR_OK;
+
+	if ((p->seen & (PARAMETER_BY | PARAMETER_BY_ISSUER)) == 0)
 		return ERR_OK;
-	return operation_refuse(op, ERR_BAD_REQUEST, "by must be the name of a principal, of 1 to %d bytes",
-	    KV_USER_NAME_BYTES_MAX);
+	if (!text_percent_decode(p->by, true, &name) || name.size == 0 ||
+	    name.size > KV_USER_NAME_BYTES_MAX || memchr(name.data, 0, name.size) != NULL)
+		e = operation_refuse(op, ERR_BAD_REQUEST,
+		    "by must be the name of a principal, of 1 to %d bytes", KV_USER_NAME_BYTES_MAX);
+	else if ((p->seen & PARAMETER_BY_ISSUER) != 0 &&
+		 (!text_percent_decode(p->by_issuer, true, &issuer) || !kv_name_is_valid(buf_bytes(&issuer))))
+		e = operation_refuse(op, ERR_BAD_REQUEST, "by_issuer must be the name of an issuer");
+	byline_put_author(&op->to, (struct author){ buf_bytes(&name), buf_bytes(&issuer) });
+	buf_free(&name);
+	buf_free(&issuer);
+	return e;
 }
 
 /* Leaves *rest at what follows the reach. */

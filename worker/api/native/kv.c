@@ -180,21 +180,28 @@ static void add_time_left(const struct answer *a, struct response *out)
 	response_header(out, "Holdfast-TTL", text);
 }
 
+static void add_name_header(const char *start, struct bytes name, struct response *out)
+{
+	if (name.size == 0)
+		return;
+	buf_append_text(&out->head, start);
+	percent_encode(&out->head, name);
+	buf_append_text(&out->head, "\r\n");
+}
+
 /* There is no Last-Modified, because caches would then keep the answer. */
 static void add_byline_headers(struct bytes encoded, struct response *out)
 {
 	const struct byline byline = byline_of(encoded);
+	const struct author author = byline_author(&byline);
 
 	if (byline.wall_ms != 0) {
 		buf_append_text(&out->head, "Holdfast-Time: ");
 		timestamp_put(&out->head, byline.wall_ms);
 		buf_append_text(&out->head, "\r\n");
 	}
-	if (byline.author.size > 0) {
-		buf_append_text(&out->head, "Holdfast-By: ");
-		percent_encode(&out->head, byline.author);
-		buf_append_text(&out->head, "\r\n");
-	}
+	add_name_header("Holdfast-By: ", author.name, out);
+	add_name_header("Holdfast-By-Issuer: ", author.issuer, out);
 }
 
 void native_render_get(const struct answer *a, struct response *out)

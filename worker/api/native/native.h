@@ -121,6 +121,18 @@ void native_revoke_error(const struct answer *a, struct response *out);
 enum err native_parse_whoami(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_whoami(const struct answer *a, struct response *out);
 
+/* issuers.c */
+enum err native_parse_issuer(const struct request *q, struct bytes rest, struct operation *op);
+enum err native_parse_issuers(const struct request *q, struct bytes rest, struct operation *op);
+enum err native_parse_whois(const struct request *q, struct bytes rest, struct operation *op);
+void native_render_issuer(const struct answer *a, struct response *out);
+void native_render_issuers(const struct answer *a, struct response *out);
+void native_issuer_error(const struct answer *a, struct response *out);
+void native_render_whois(const struct answer *a, struct response *out);
+void native_render_sign_in(const struct answer *a, struct response *out);
+/* The issuers with which people sign in, as a JSON array that the caller owns. */
+struct json_t *native_list_sign_ins(const struct about *about);
+
 /* settings.c */
 enum err native_parse_get_settings(const struct request *q, struct bytes rest, struct operation *op);
 enum err native_parse_put_settings(const struct request *q, struct bytes rest, struct operation *op);

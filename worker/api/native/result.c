@@ -63,12 +63,21 @@ void native_put_time(struct buf *to, const char *before, uint64_t wall_ms)
 	buf_append_text(to, "\"");
 }
 
+void native_put_person(struct buf *to, struct author author)
+{
+	if (author.name.size > 0) {
+		buf_append_text(to, ",");
+		native_put_bytes(to, "by", author.name);
+	}
+	if (author.issuer.size > 0) {
+		buf_append_text(to, ",");
+		native_put_bytes(to, "by_issuer", author.issuer);
+	}
+}
+
 void native_put_author(struct buf *to, const struct byline *b)
 {
-	if (b->author.size > 0) {
-		buf_append_text(to, ",");
-		native_put_bytes(to, "by", b->author);
-	}
+	native_put_person(to, byline_author(b));
 	if (b->is_expiry)
 		buf_append_text(to, ",\"expired\":true");
 }

@@ -32,9 +32,12 @@ void native_begin_body(struct response *out, uint64_t revision);
 /* Closes that body and completes the response. If the results were not `good`, it becomes an internal error. */
 void native_end_body(const struct answer *a, bool good, struct response *out);
 
+#define NATIVE_TIME_MS_MAX UINT64_C(253402300799999) /* the end of the year 9999 */
 /* Appends `before`, and the time as a string. */
 void native_put_time(struct buf *to, const char *before, uint64_t wall_ms);
-/* Appends the members "by" and "expired", each after a comma, if the byline has them. */
+/* Appends the members "by" and "by_issuer", each after a comma, if there are such names. */
+void native_put_person(struct buf *to, struct author author);
+/* The same for a byline, with "expired". */
 void native_put_author(struct buf *to, const struct byline *b);
 
 #endif

@@ -88,6 +88,8 @@ enum err native_parse_whoami(const struct request *q, struct bytes rest, struct 
 
 static const char *name_credential_kind(unsigned kind)
 {
+	if (kind == CREDENTIAL_JWT)
+		return "jwt";
 	if (kind == CREDENTIAL_TOKEN)
 		return "token";
 	return kind == CREDENTIAL_CERTIFICATE ? "certificate" : "password";
@@ -99,15 +101,22 @@ void native_render_whoami(const struct answer *a, struct response *out)
 	struct kv_principal caller = { 0 };
 	bool good = native_first_step(a, &step);
 	struct reader records = reader_of(step.records);
+	struct kv_person person = { 0 };
+	struct kv_bearer bearer;
+	const bool has_jwt = a->about != NULL && kv_credential_bearer(a->about->bearer, &bearer, &person);
 
 	good = good && kv_principal_get(&records, &caller) && reader_done(&records);
 	/* The expiry is that of the token, and the traits are for admins. */
 	caller.expires_ms = a->note->variant == CREDENTIAL_TOKEN ? caller.expires_ms : 0;
+	if (has_jwt && caller.number != 0)
+		caller.expires_ms = bearer.expires_ms <= NATIVE_TIME_MS_MAX ? bearer.expires_ms : 0;
 	caller.traits = 0;
 	good = good && principal_open_json(&out->own, &caller);
 	if (caller.number != 0) {
-		buf_printf(&out->own, ",\"credential\":\"%s\",", name_credential_kind(a->note->variant));
-		native_put_bytes(&out->own, "by", caller.name);
+		buf_printf(&out->own, ",\"credential\":\"%s\"",
+		    name_credential_kind(has_jwt ? CREDENTIAL_JWT : a->note->variant));
+		native_put_person(
+		    &out->own, (struct author){ has_jwt ? person.name : caller.name, person.issuer });
 	}
 	buf_printf(&out->own, ",\"sees_authors\":%s,\"access_control\":%s",
 	    step.hides_authors ? "false" : "true", step.enforced != 0 ? "true" : "false");

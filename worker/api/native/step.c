@@ -23,7 +23,7 @@ static enum err take_content_type(struct operation *op, json_t *put, struct byte
 
 void native_drop_byline(json_t *put)
 {
-	static const char *const ignored[] = { "time", "by", "by64", "expired" };
+	static const char *const ignored[] = { "time", "by", "by64", "by_issuer", "expired" };
 
 	for (size_t i = 0; i < sizeof(ignored) / sizeof(ignored[0]); i++)
 		json_object_del(put, ignored[i]);

@@ -3,12 +3,14 @@
 #include "common/text/url.h"
 #include "worker/api/native/native.h"
 #include "worker/api/native/answer.h"
+#include "worker/signon/issuer_url.h"
+#include "worker/signon/jwt.h"
 
 /* The page under /ui/. Its files tell nothing about the cluster, so anybody may have them. */
 
 /* 'self' includes stored values. Trusted Types without a policy keep any text from becoming markup or a script's URL. */
 #define PAGE_POLICY                                                                                          \
-	"default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "      \
+	"default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'%s; "    \
 	"worker-src 'none'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'; "                   \
 	"require-trusted-types-for 'script'; trusted-types 'none'"
 
@@ -53,6 +55,27 @@ static void render_no_ui_file(struct answer a, struct response *out)
 	native_error(&a, out);
 }
 
+/* The page gets its tokens from the issuers itself. */
+static void add_page_policy(const struct about *about, struct response *out)
+{
+	json_t *issuers = native_list_sign_ins(about);
+	struct buf origins = { 0 };
+	char *policy;
+
+	for (size_t i = 0; i < json_array_size(issuers); i++) {
+		const struct bytes origin =
+		    issuer_url_origin(jwt_text(json_array_get(issuers, i), "token_endpoint"));
+
+		buf_append_text(&origins, origin.size > 0 ? " " : "");
+		buf_append(&origins, origin);
+	}
+	policy = xasprintf(PAGE_POLICY, buf_text(&origins));
+	response_header(out, "Content-Security-Policy", policy);
+	free(policy);
+	buf_free(&origins);
+	json_decref(issuers);
+}
+
 void native_render_ui(const struct answer *a, struct response *out)
 {
 	const struct ui_file *file = find_ui_file(blob_bytes(a->note->list));
@@ -68,7 +91,7 @@ void native_render_ui(const struct answer *a, struct response *out)
 	if (strcmp(file->type, TYPE_html) != 0)
 		return;
 	out->own_policy = true;
-	response_header(out, "Content-Security-Policy", PAGE_POLICY);
+	add_page_policy(a->about, out);
 	response_header(out, "Referrer-Policy", "same-origin");
 }
 

@@ -175,7 +175,8 @@ static void examine_cluster(struct checkup *c, const struct replica_facts *facts
 		.quotas = quotas,
 		.unlisted_quotas = facts->quotas.unlisted,
 		.roll = &c->roll,
-		.has_loose_rights = (principals_settings(facts->principals) & CLUSTER_STRICT_RIGHTS) == 0 };
+		.has_loose_rights = (principals_settings(facts->principals) & CLUSTER_STRICT_RIGHTS) == 0,
+		.takes_passwords = (principals_settings(facts->principals) & CLUSTER_REFUSE_PASSWORDS) == 0 };
 
 	/* A token comes near its expiry without any change. */
 	if (c->roll_version != facts->principals_version ||

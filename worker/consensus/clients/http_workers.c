@@ -11,6 +11,7 @@
 #include "worker/consensus/clients/own_token.h"
 #include "worker/consensus/clients/rates.h"
 #include "worker/kv/kv.h"
+#include "worker/signon/keyring.h"
 
 /* Refuse an HTTP worker's writes while more bytes of answers than this wait for it. The large results of other requests wait for room. */
 #define WAITING_BYTES_MAX limit_size(LIMIT_ANSWER_QUEUE, 0)
@@ -43,6 +44,8 @@ struct http_workers {
 	struct rates rates;
 	struct measurements *measurements;
 	struct etcd_snapshots *snapshots;
+	struct keyring *keyring;
+	uint64_t principals_version; /* that the keyring has followed */
 	struct ipc_login_key login_keys[IPC_LOGIN_KEYS_MAX]; /* as last told; `cluster` borrows them */
 	struct ipc_cluster cluster; /* as the HTTP workers know it */
 	_Atomic uint64_t *watch_revision; /* on the board */
@@ -58,6 +61,24 @@ static void tell_measuring(void *arg, uint64_t sample)
 	for (unsigned i = 0; i < HTTP_WORKERS_MAX; i++)
 		if (ds->of[i].client != 0)
 			ipc_send_measuring(ds->of[i].ipc, &m);
+}
+
+static void broadcast_trust(void *arg, const struct ipc_trust *m)
+{
+	const struct http_workers *ds = arg;
+
+	for (unsigned i = 0; i < HTTP_WORKERS_MAX; i++)
+		if (ds->of[i].client != 0)
+			ipc_send_trust(ds->of[i].ipc, m);
+}
+
+static void broadcast_fetched(void *arg, const struct ipc_fetched *m)
+{
+	const struct http_workers *ds = arg;
+
+	for (unsigned i = 0; i < HTTP_WORKERS_MAX; i++)
+		if (ds->of[i].client != 0)
+			ipc_send_fetched(ds->of[i].ipc, m);
 }
 
 static void send_to_http_worker(void *arg, uint32_t client, const struct ipc_answer *a);
@@ -76,6 +97,8 @@ struct http_workers *http_workers_new(
 	*ds->watch_revision = 0;
 	ds->measurements = measurements_new(w, r, tell_measuring, ds);
 	ds->snapshots = etcd_snapshots_new(w, r, send_to_http_worker, ds);
+	ds->keyring = keyring_new(w, (struct keyring_listener){ broadcast_trust, broadcast_fetched, ds });
+	keyring_follow(ds->keyring, replica_principals(r, &ds->principals_version));
 	for (unsigned i = 0; i < HTTP_WORKERS_MAX; i++)
 		ds->of[i].all = ds;
 	return ds;
@@ -191,6 +214,13 @@ static void on_cost(void *arg, const struct ipc_cost *m)
 	measurements_add(d->all->measurements, m);
 }
 
+static void on_want_keys(void *arg, const struct ipc_want_keys *m)
+{
+	const struct http_worker *d = arg;
+
+	keyring_want(d->all->keyring, m->issuer);
+}
+
 static void on_cancel(void *arg, const struct ipc_cancel *m)
 {
 	struct http_worker *d = arg;
@@ -265,6 +295,7 @@ static void on_here(void *arg, uint64_t generation)
 	d->answered = d->received = d->unsent = 0;
 	memset(d->shared, 0, sizeof(d->shared));
 	ipc_send_cluster(d->ipc, &d->all->cluster);
+	keyring_repeat(d->all->keyring);
 	if (measurements_scope(d->all->measurements) != HOT_NOTHING)
 		tell_measuring(d->all, 0);
 	if (d->all->pausing)
@@ -287,6 +318,7 @@ static const struct ipc_handlers handlers = {
 	.holds = on_holds,
 	.measure = on_measure,
 	.cost = on_cost,
+	.want_keys = on_want_keys,
 	.paused = on_paused,
 	.here = on_here,
 	.gone = on_http_worker_gone,
@@ -295,10 +327,20 @@ static const struct ipc_handlers handlers = {
 
 /* --- messages to HTTP workers --- */
 
+static void follow_principals(struct http_workers *ds)
+{
+	const uint64_t before = ds->principals_version;
+	const struct principals *all = replica_principals(ds->replica, &ds->principals_version);
+
+	if (ds->principals_version != before)
+		keyring_follow(ds->keyring, all);
+}
+
 void http_workers_tell_cluster(struct http_workers *ds)
 {
 	struct ipc_cluster now = replica_standing(ds->replica), told = ds->cluster;
 
+	follow_principals(ds);
 	atomic_store_explicit(ds->watch_revision, replica_watch_revision(ds->replica), memory_order_release);
 	if (now.cluster == told.cluster && now.listed_cluster == told.listed_cluster &&
 	    now.member == told.member && now.term == told.term && now.leaderless == told.leaderless &&

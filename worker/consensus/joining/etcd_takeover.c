@@ -12,6 +12,7 @@
 #include "worker/consensus/joining/membership_report.h"
 #include "worker/offline/etcd_load.h"
 #include "worker/offline/takeover_files.h"
+#include "worker/signon/keyring.h"
 
 /* Nodes that are started together have found each other by then. */
 #define TELL_EVERY span_ms(3000)
@@ -47,7 +48,8 @@ static void refuse_if_in_doubt(struct etcd_takeover *t)
 	if (!etcd_load_has_room(&t->load, &doubts) && t->load.doubt != NULL)
 		buf_append_text(&doubts, " ");
 	buf_append_text(&doubts, t->load.doubt != NULL ? t->load.doubt : "");
-	if (t->worker->conf->etcd_jwt_verify_only && !t->load.is_own)
+	if (t->worker->conf->etcd_jwt_verify_only && keyring_etcd_settings(t->worker->conf) == 0 &&
+	    !t->load.is_own)
 		buf_printf(&doubts, "%s" ETCD_LOAD_VERIFY_ONLY, doubts.size > 0 ? " " : "");
 	if (doubts.size > 0 && !t->files.locked)
 		fatalx(EX_IOERR,
@@ -151,6 +153,7 @@ static enum err fill_from_etcd(void *arg, struct table *table)
 	struct takeover_files *f = &t->files;
 
 	t->load.level = raft_members_of(buf_bytes(&f->guard.founders)).level;
+	t->load.settings = keyring_etcd_settings(t->worker->conf);
 	return etcd_load_state(&t->load, &f->plan, table)
 		   ? etcd_load_begin_cluster(&t->load, &f->plan, table, buf_bytes(&f->guard.founders))
 		   : t->work.error;

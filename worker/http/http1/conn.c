@@ -22,6 +22,7 @@ void conn_become_idle(struct conn *c)
 	c->exchange.refused_by = LIMIT_NONE;
 	core_count_endless(c->server, &c->charge, false);
 	buf_free(&c->exchange.head);
+	exchange_forget_token(&c->exchange);
 	c->search = (struct head_search){ 0 };
 	c->idle_since = loop_now(c->server->loop);
 	c->deadline = instant_add(c->idle_since, c->server->options.idle);
@@ -58,6 +59,7 @@ void conn_free(struct conn *c)
 	core_count_endless(s, &c->charge, false);
 	buf_free(&c->exchange.names);
 	buf_free(&c->exchange.head);
+	exchange_forget_token(&c->exchange);
 	buf_free(&c->head);
 	buf_free(&c->body);
 	core_remove(s, &c->connection, &c->exchange.source);

@@ -86,6 +86,7 @@ void http2_stream_free(struct http2_stream *st)
 	memory_allotment_release(&st->exchange.allotment);
 	buf_free(&st->trailers);
 	buf_free(&st->exchange.head);
+	exchange_forget_token(&st->exchange);
 	http2_stream_queue(st, NULL);
 	TAILQ_REMOVE(&c->streams, st, link);
 	c->server->http2.streams--;

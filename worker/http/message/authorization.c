@@ -5,6 +5,7 @@
 #include "common/text/base64.h"
 #include "common/text/text.h"
 #include "common/text/url.h"
+#include "common/wire.h"
 
 /* Returns the bytes after the first `mark`; empty if there is none. */
 static struct bytes behind_mark(struct bytes text, char mark)
@@ -14,6 +15,50 @@ static struct bytes behind_mark(struct bytes text, char mark)
 	return at != NULL ? bytes_of(at + 1, text.size - (size_t)(at + 1 - text.data)) : (struct bytes){ 0 };
 }
 
+/* "e" begins the base64 of "{". */
+bool authorization_looks_like_jwt(struct bytes token)
+{
+	return token.size > 0 && token.size <= JWT_BYTES_MAX && token.data[0] == 'e' &&
+	       memchr(token.data, '.', token.size) != NULL;
+}
+
+static void wipe_jwts(struct buf *jwts)
+{
+	if (jwts->size > 0)
+		explicit_bzero(jwts->data, jwts->size);
+	buf_free(jwts);
+}
+
+/* Growing the buffer would leave copies. */
+static void keep_jwt(struct authorization *a, struct bytes token, const uint8_t digest[DIGEST_BYTES])
+{
+	struct buf all = { 0 };
+
+	buf_reserve_exactly(&all, a->jwts.size + DIGEST_BYTES + sizeof(uint32_t) + token.size);
+	buf_append(&all, buf_bytes(&a->jwts));
+	buf_append(&all, bytes_of(digest, DIGEST_BYTES));
+	wire_put_bytes(&all, token);
+	wipe_jwts(&a->jwts);
+	a->jwts = all;
+}
+
+struct bytes authorization_jwt(const struct authorization *a)
+{
+	for (struct reader r = reader_of(buf_bytes(&a->jwts)); r.left > 0;) {
+		const struct bytes digest = wire_get_raw(&r, DIGEST_BYTES), token = wire_get_bytes(&r);
+
+		if (bytes_equal(digest, bytes_of(a->digest, DIGEST_BYTES)))
+			return token;
+	}
+	return (struct bytes){ 0 };
+}
+
+void authorization_wipe(struct authorization *a)
+{
+	wipe_jwts(&a->jwts);
+	explicit_bzero(a, sizeof(*a));
+}
+
 static void hash_token(struct authorization *a, struct bytes token, uint8_t digest[DIGEST_BYTES])
 {
 	const struct bytes prefix = bytes_text(LOGIN_PREFIX);
@@ -21,6 +66,18 @@ static void hash_token(struct authorization *a, struct bytes token, uint8_t dige
 	digest_compute(token, digest);
 	if (token.size > prefix.size + sizeof(a->payload) && bytes_begins(token, prefix))
 		memcpy(a->payload, token.data + prefix.size, sizeof(a->payload));
+	if (authorization_looks_like_jwt(token))
+		keep_jwt(a, token, digest);
+}
+
+struct authorization authorization_of_token(struct bytes token)
+{
+	struct authorization a = { .given = true };
+
+	digest_compute(token, a.digest);
+	if (authorization_looks_like_jwt(token))
+		keep_jwt(&a, token, a.digest);
+	return a;
 }
 
 /* RFC 7617 §2. The user's name is ignored. */

@@ -8,6 +8,8 @@
 #define LOGIN_PREFIX "hfl_"
 #define LOGIN_PAYLOAD_DIGITS 48
 
+#define JWT_BYTES_MAX ((size_t)16 * 1024)
+
 /* What remains of the Authorization header: "Bearer TOKEN", or Basic with the token as the password. */
 struct authorization {
 	bool given;
@@ -21,10 +23,20 @@ struct authorization {
 	char payload[LOGIN_PAYLOAD_DIGITS];
 	bool logged_in; /* `digest` is of a token with that payload that was valid during this call */
 	uint64_t login_epoch; /* of the key that has signed it */
+	/* Each token that looks like a JWT, as its digest and then as wire bytes. Only such a token cannot be judged by its digest. */
+	struct buf jwts;
 };
 
-/* Overwrites the values of these headers and of X-Consul-Token in the memory that the request borrows. The head stays well-formed. */
+/* Overwrites the values of these headers and of X-Consul-Token in the memory that the request borrows. The head stays well-formed.
+ * Call authorization_wipe() for the result. */
 struct authorization authorization_take(struct request *q);
+/* The same for a token that has come in another way. */
+struct authorization authorization_of_token(struct bytes token);
+/* Leaves it as that of a request without a token. */
+void authorization_wipe(struct authorization *a);
+bool authorization_looks_like_jwt(struct bytes token);
+/* Borrows the token that counts, if it looks like a JWT. Otherwise the result is empty. */
+struct bytes authorization_jwt(const struct authorization *a);
 /* Makes a value without a scheme count as the token, as the clients of etcd's gateway need. */
 void authorization_admit_bare(struct authorization *a);
 /* Lets the parameter `token`, or else the header X-Consul-Token, take the place of Authorization, unless it is empty. The

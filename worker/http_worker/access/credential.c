@@ -30,7 +30,8 @@ bool credential_check_flight(struct flight *f)
 	f->login = credential_check_login(f->call->http, x);
 	if (x->authorization.logged_in && f->login_rule != LOGIN_NOW)
 		f->login = LOGIN_VALID;
-	return f->login != LOGIN_UNKNOWN || !shows_login(&x->authorization);
+	return f->login != LOGIN_UNKNOWN ||
+	       (!shows_login(&x->authorization) && x->authorization.jwts.size == 0);
 }
 
 static void put_certificate_names(const struct http *h, struct bytes names, struct buf *out)
@@ -68,6 +69,8 @@ static struct bytes encode_credential(const struct http *h, const struct exchang
 
 struct bytes credential_of(const struct http *h, const struct exchange *x)
 {
+	if (x->bearer != NULL)
+		return blob_bytes(x->bearer);
 	return encode_credential(h, x, x->authorization.logged_in ? LOGIN_VALID : LOGIN_UNKNOWN);
 }
 
@@ -77,6 +80,8 @@ struct bytes credential_of_flight(const struct flight *f)
 
 	if (f->drops_token)
 		return (struct bytes){ 0 };
+	if (f->jwt.credential != NULL)
+		return blob_bytes(f->jwt.credential);
 	if (f->login_rule == LOGIN_EVER && f->login != LOGIN_UNKNOWN)
 		login = LOGIN_ENDED;
 	return encode_credential(f->call->http, f->call->exchange, login);

@@ -8,7 +8,7 @@ enum login_state credential_check_login(struct http *h, struct exchange *x);
 /* Returns what the client has shown (enum credential_kind). A token goes before a certificate. Valid until the next call. */
 struct bytes credential_of(const struct http *h, const struct exchange *x);
 
-/* Sets f->login by f->login_rule. False: the token looks like that of a login, but no known key has signed it. */
+/* Sets f->login by f->login_rule. False: the token looks like a JWT, or like that of a login that no known key has signed. */
 bool credential_check_flight(struct flight *f);
 /* Like credential_of(), with the login as it counts for this flight. */
 struct bytes credential_of_flight(const struct flight *f);

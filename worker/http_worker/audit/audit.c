@@ -5,6 +5,8 @@
 #include "worker/http_worker/audit/audit_line.h"
 #include "worker/http_worker/audit/audit_queue.h"
 
+#define PERSON_BYTES_MAX (KV_NAME_BYTES_MAX + KV_USER_NAME_BYTES_MAX + 16)
+
 /* The line of a request, until its outcome is known. It belongs to the flight, or else it is an orphan. */
 struct audit_entry {
 	uint64_t id;
@@ -15,8 +17,9 @@ struct audit_entry {
 	bool awaits_answer; /* an orphan that was not cancelled; the others wait for the CALLER */
 	enum err error; /* that the client of an orphan has got */
 	UT_hash_handle hh;
-	size_t name_size, text_size;
+	size_t name_size, person_size, text_size;
 	uint8_t name[KV_USER_NAME_BYTES_MAX];
+	uint8_t person[PERSON_BYTES_MAX]; /* a kv_person, if the request had a JWT */
 	uint8_t text[]; /* address, operation and keys */
 };
 
@@ -80,6 +83,21 @@ static struct audit_entry *new_audit_entry(struct audit *au, const struct exchan
 	return e;
 }
 
+/* The flight must have one. Its JWT may have been verified since the entry was made. */
+static struct audit_entry *take_audit_entry(struct flight *f)
+{
+	struct audit_entry *e = f->audit;
+	struct kv_bearer bearer;
+
+	if (kv_credential_bearer(blob_bytes(f->jwt.credential), &bearer, &(struct kv_person){ 0 })) {
+		assert(bearer.person.size <= sizeof(e->person));
+		memcpy(e->person, bearer.person.data, bearer.person.size);
+		e->person_size = bearer.person.size;
+	}
+	f->audit = NULL;
+	return e;
+}
+
 static size_t room_for_line(const struct audit_entry *e, const struct ipc_answer *a)
 {
 	if (a->applied == APPLIED_NO && a->error != ERR_OK)
@@ -93,6 +111,7 @@ static void write_audit_entry(struct audit *au, struct audit_entry *e, const str
 	buf_clear(&au->text);
 	audit_put_principal(
 	    &au->text, a->principal.size > 0 ? a->principal : bytes_of(e->name, e->name_size));
+	audit_put_person(&au->text, bytes_of(e->person, e->person_size));
 	buf_append(&au->text, bytes_of(e->text, e->text_size));
 	audit_put_outcome(&au->text, e->kind, a);
 	if (e->hung_up)
@@ -127,9 +146,8 @@ static bool may_have_effect(const struct flight *f)
 
 static void make_orphan(struct audit *au, struct flight *f, enum err error)
 {
-	struct audit_entry *e = f->audit;
+	struct audit_entry *e = take_audit_entry(f);
 
-	f->audit = NULL;
 	e->id = f->id;
 	e->error = error;
 	HASH_ADD(hh, au->orphans, id, sizeof(e->id), e);
@@ -212,8 +230,7 @@ static void audit_flight(struct audit *au, struct flight *f, const struct ipc_an
 			    au, f->call->exchange, &f->call->call.match, f->head.kind, flight_operation(f));
 	}
 	if (f->audit != NULL)
-		write_audit_entry(au, f->audit, a);
-	f->audit = NULL;
+		write_audit_entry(au, take_audit_entry(f), a);
 }
 
 void audit_answer(struct audit *au, struct flight *f, const struct ipc_answer *a)
@@ -239,12 +256,7 @@ void audit_error(struct audit *au, struct flight *f, enum err e, enum applied ap
 
 struct audit_entry *audit_hold(struct flight *f)
 {
-	struct audit_entry *e = f->audit;
-
-	if (!f->may_refuse)
-		return NULL;
-	f->audit = NULL;
-	return e;
+	return f->may_refuse && f->audit != NULL ? take_audit_entry(f) : NULL;
 }
 
 void audit_release(struct audit *au, struct audit_entry *e, enum err refusal)

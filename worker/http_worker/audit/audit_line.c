@@ -48,6 +48,8 @@ static const char *const step_words[UINT8_MAX + 1] = {
 	[STEP_REVOKE_LOGINS] = "revoke_logins",
 	[STEP_PUT_SETTINGS] = "settings",
 	[STEP_SET_BACKUP_RECORD] = "dismiss_backup",
+	[STEP_PUT_ISSUER] = "put",
+	[STEP_DELETE_ISSUER] = "delete",
 	[STEP_SET_QUOTA] = "put",
 	[STEP_DELETE_QUOTA] = "delete",
 };
@@ -133,6 +135,8 @@ static void put_audit_subject(struct buf *to, const struct txn_part *p)
 {
 	if (p->step != NULL && kv_step_edits_users(p->step) && p->scope == SCOPE_KEY)
 		put_user_edit(to, p->step);
+	else if (p->step != NULL && (kv_step_edits_issuers(p->step) || p->step->kind == STEP_GET_ISSUER))
+		put_audit_bytes(to, "issuer", p->key);
 	else if (p->subject == SUBJECT_CLUSTER && p->scope == SCOPE_KEY)
 		put_audit_bytes(to,
 		    p->step != NULL && kv_step_amends_rights(p->step) && p->step->number == HOLDER_ROLE
@@ -256,6 +260,17 @@ void audit_put_principal(struct buf *to, struct bytes name)
 		buf_append_text(to, ",\"principal\":null");
 	else
 		put_audit_bytes(to, "principal", name);
+}
+
+void audit_put_person(struct buf *to, struct bytes encoded)
+{
+	struct reader r = reader_of(encoded);
+	struct kv_person person;
+
+	if (!kv_person_get(&r, &person) || person.issuer.size == 0)
+		return;
+	put_audit_bytes(to, "by", person.name);
+	put_audit_bytes(to, "by_issuer", person.issuer);
 }
 
 bool audit_is_refusal(enum err e)

@@ -13,6 +13,8 @@
 void audit_put_keys(struct buf *to, enum request_kind kind, struct bytes operation);
 /* An empty name is not known. */
 void audit_put_principal(struct buf *to, struct bytes name);
+/* Takes a kv_person, or nothing. */
+void audit_put_person(struct buf *to, struct bytes encoded);
 void audit_put_outcome(struct buf *to, enum request_kind kind, const struct ipc_answer *a);
 
 bool audit_is_refusal(enum err e);

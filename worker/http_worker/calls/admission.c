@@ -114,8 +114,8 @@ static void prepare_call(struct served_call *s, struct operation *op)
 {
 	if (op->signs_in) {
 		s->signs_in = true;
-		s->exchange->authorization = (struct authorization){ .given = true };
-		digest_compute(op->password, s->exchange->authorization.digest);
+		exchange_forget_token(s->exchange);
+		s->exchange->authorization = authorization_of_token(op->password);
 	}
 	if (op->kind == REQUEST_LOCK || op->kind == REQUEST_CHANGE)
 		op->random = random_secret();
@@ -131,7 +131,7 @@ static uint64_t revision_for_beginning(const struct flight *f)
 	const struct http *h = f->call->http;
 	const struct conf *conf = h->worker->conf;
 
-	if (!h->here || h->env.node.leaderless || f->audit != NULL || f->head.cluster != 0 ||
+	if (!h->here || h->env.node.leaderless || f->audit != NULL || f->unproven || f->head.cluster != 0 ||
 	    f->head.foreign_host || conf->limits_principal_requests != 0 || conf->limits_principal_bytes != 0)
 		return 0;
 	return atomic_load_explicit(h->watch_revision, memory_order_acquire);

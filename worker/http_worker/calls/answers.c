@@ -1,6 +1,7 @@
 #include "worker/http_worker/calls/answers.h"
 
 #include "common/report/log.h"
+#include "worker/http_worker/access/bearers.h"
 #include "worker/http_worker/access/credential.h"
 #include "worker/http_worker/access/passwords.h"
 #include "worker/http_worker/calls/dispatch.h"
@@ -21,13 +22,13 @@ static void fail_flight(struct http *h, struct flight *f, enum err e, enum appli
 
 /* --- messages --- */
 
-/* Counts an invalid token. A login that has ended is no guess, nor is an expired token. Returns true if its answer has to wait. */
+/* Counts an invalid token. A login that has ended is no guess, nor is an expired token, or a JWT with a good signature. Returns true if its answer has to wait. */
 static bool delay_guess(struct http *h, struct flight *f, const struct ipc_answer *a)
 {
 	struct span delay;
 
 	if (a->error != ERR_UNAUTHENTICATED || a->text.size > 0 || flight_has_stream(f) ||
-	    f->login == LOGIN_ENDED || a->token_expired)
+	    f->login == LOGIN_ENDED || a->token_expired || f->jwt.kind != JWT_REFUSED)
 		return false;
 	metric_add(h->worker->metrics->invalid_tokens_total, 1);
 	if ((delay = guesses_fail(&h->guesses, &f->call->exchange->source, http_now(h))).ns == 0)
@@ -38,6 +39,35 @@ static bool delay_guess(struct http *h, struct flight *f, const struct ipc_answe
 	/* The delay must not count as a slow request. */
 	f->call->begun = instant_add(f->call->begun, delay);
 	return true;
+}
+
+/* Returns true if the flight has ended. Others than these are short, and were admitted in time. */
+static bool end_with_jwt(struct http *h, struct flight *f)
+{
+	struct ipc_answer a;
+
+	if (f->jwt.credential == NULL ||
+	    !(flight_has_stream(f) || (f->stage == FLIGHT_SENT && f->head.wait_ms > 0)) ||
+	    !bearers_end(f, &a))
+		return false;
+	dispatch_withdraw(f);
+	audit_error(h->audit, f, (enum err)a.error, (enum applied)a.applied);
+	calls_answer(h, f, &a);
+	return true;
+}
+
+static void on_trust(void *arg, const struct ipc_trust *m)
+{
+	struct http *h = arg;
+
+	bearers_trust(h->bearers, m);
+}
+
+static void on_fetched(void *arg, const struct ipc_fetched *m)
+{
+	struct http *h = arg;
+
+	bearers_fetched(h->bearers, m);
 }
 
 static void on_cluster(void *arg, const struct ipc_cluster *m)
@@ -113,14 +143,16 @@ static void withhold_result(struct http *h, struct flight *f)
 	calls_answer(h, f, &a);
 }
 
-/* A node that has just started may have got the key of the logins only after the request. And a public lease needs no token, so
- * one that etcd has issued must do no harm. */
+/* A node that has just started may have got the key of the logins only after the request, and one that lags, an issuer. And a
+ * public lease needs no token, so one that etcd has issued must do no harm. */
 static bool repeat_with_login(struct http *h, struct flight *f, const struct ipc_answer *a)
 {
 	if (a->error != ERR_UNAUTHENTICATED || flight_has_stream(f) || f->drops_token)
 		return false;
 	if (f->unproven && credential_check_flight(f))
 		f->unproven = false;
+	else if (bearers_may_differ(f) && a->applied == APPLIED_NO)
+		f->jwt.edition = 0;
 	else if (f->login_rule == LOGIN_EVER && f->login == LOGIN_UNKNOWN && a->text.size == 0)
 		f->drops_token = true;
 	else
@@ -158,6 +190,9 @@ static void take_answer(struct http *h, const struct ipc_answer *a)
 	h->received += a->result.size;
 	if (f != NULL && a->held_us > 0)
 		waits_add(&f->call->waits, (enum limit)a->held_by, span_us(a->held_us));
+	/* No event may follow the end of a JWT, so this cannot wait for the sweep. */
+	if (f != NULL && flight_has_stream(f) && end_with_jwt(h, f))
+		f = NULL;
 	if (f != NULL && (!pacing_take_answer(f, a) || repeat_with_login(h, f, a)))
 		return;
 	if (f != NULL && a->error == ERR_UNAUTHENTICATED) {
@@ -168,6 +203,8 @@ static void take_answer(struct http *h, const struct ipc_answer *a)
 		/* Without a text, it is the token that is refused. */
 		if (refusal.error == ERR_UNVOUCHED || f->drops_token)
 			refusal.text = bytes_text("");
+		if (refusal.error != ERR_UNVOUCHED)
+			bearers_explain(f, &refusal);
 		a = &refusal;
 	}
 	if (f != NULL && f->password != NULL && passwords_check_login(f, a, conclude_login))
@@ -283,6 +320,8 @@ const struct ipc_handlers answers_ipc_handlers = {
 	.answer = on_answer,
 	.caller = on_caller,
 	.cluster = on_cluster,
+	.trust = on_trust,
+	.fetched = on_fetched,
 	.measuring = on_measuring,
 	.measured = on_measured,
 	.pause = on_pause,
@@ -311,6 +350,9 @@ static void expire_flight(struct http *h, struct flight *f)
 		    &(struct ipc_answer){ .error = ERR_UNAUTHENTICATED, .revision = h->env.node.revision });
 	else if (f->stage == FLIGHT_HASHING)
 		refuse_unhashed(h, f);
+	else if (f->stage == FLIGHT_VERIFYING)
+		fail_flight(
+		    h, f, ERR_UNVOUCHED, APPLIED_NO, "the token was not verified in time; repeat it later");
 	else if (f->stage == FLIGHT_STREAMING)
 		fail_flight(h, f, ERR_TIMEOUT, APPLIED_NO, "the next piece did not come in time");
 	else if (f->stage == FLIGHT_SENT)
@@ -339,11 +381,12 @@ static void sweep_flights(void *arg)
 	size_t at = 0;
 
 	while ((f = flights_next(h->flights, &at)) != NULL)
-		if (instant_passed(judge_flight_deadline(h, f), http_now(h)))
+		if (!end_with_jwt(h, f) && instant_passed(judge_flight_deadline(h, f), http_now(h)))
 			expire_flight(h, f);
 	h->env.node.cut_off =
 	    h->env.node.leaderless && instant_passed(instant_add(h->led_at, patience), http_now(h));
 	calls_tick(h);
+	bearers_tick(h->bearers);
 	if (h->passwords != NULL)
 		passwords_tick(h->passwords);
 	if (!TAILQ_EMPTY(&h->calls.all))
@@ -353,6 +396,7 @@ static void sweep_flights(void *arg)
 void answers_start(struct http *h)
 {
 	h->sweep = loop_timer_new(h->worker->loop, sweep_flights, h);
+	h->bearers = bearers_new(h, dispatch_kept);
 }
 
 void answers_stop(struct http *h)

@@ -2,6 +2,7 @@
 
 #include "common/net/flow.h"
 #include "config.h"
+#include "worker/http_worker/access/bearers.h"
 #include "worker/http_worker/calls/admission.h"
 #include "worker/http_worker/calls/dispatch.h"
 #include "worker/http_worker/calls/served_call.h"
@@ -15,7 +16,7 @@
 
 struct about calls_about(const struct http *h, const struct service *service)
 {
-	return (struct about){
+	struct about about = {
 		.version = PACKAGE_VERSION,
 		.build = "a C compiler of version " __VERSION__,
 		.uptime_ms = (uint64_t)span_to_ms(instant_between(h->worker->started, http_now(h))),
@@ -29,6 +30,9 @@ struct about calls_about(const struct http *h, const struct service *service)
 		.etcd_probes = h->worker->conf->etcd_probes,
 		.audit_stuck = audit_is_stuck(h->audit),
 	};
+
+	bearers_describe(h->bearers, &about);
+	return about;
 }
 
 /* --- after a function of the route --- */
@@ -149,7 +153,8 @@ void calls_adopt(struct http *h, struct exchange *x, const struct request *q, co
 void calls_answer(struct http *h, struct flight *f, const struct ipc_answer *a)
 {
 	struct served_call *s = f->call;
-	struct call_answer given = { f->tag, f->head.kind, a, .by_login = f->login != LOGIN_UNKNOWN };
+	struct call_answer given = { f->tag, f->head.kind, a,
+		.by_login = f->login != LOGIN_UNKNOWN || f->jwt.credential != NULL };
 	struct audit_entry *line = audit_hold(f);
 
 	if (!flight_has_stream(f))
@@ -331,8 +336,10 @@ static struct instant now_for_call(const struct call *c)
 static struct about about_for_call(const struct call *c)
 {
 	const struct served_call *s = (const struct served_call *)c;
+	struct about about = calls_about(s->http, s->exchange->service);
 
-	return calls_about(s->http, s->exchange->service);
+	about.bearer = blob_bytes(s->exchange->bearer);
+	return about;
 }
 
 static void wake_served_call(struct call *other)

@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "common/report/log.h"
+#include "worker/http_worker/access/bearers.h"
 #include "worker/http_worker/access/credential.h"
 #include "worker/http_worker/access/passwords.h"
 #include "worker/http_worker/meters/costs.h"
@@ -56,6 +57,8 @@ void dispatch_send(struct flight *f, struct bytes token, struct bytes operation)
 	struct instant now = http_now(h), wait_until = instant_add(f->begun, span_ms(f->head.wait_ms));
 	struct ipc_request q = f->head;
 
+	if (f->unproven && f->stage == FLIGHT_READY && bearers_hold(f))
+		return;
 	q.time_ms = flight_ms_between(instant_passed(wait_until, now) ? now : wait_until, f->deadline.due);
 	q.spare_ms = (uint32_t)span_to_ms(deadline_spare(f->deadline));
 	q.patient = f->deadline.patient;
@@ -290,6 +293,8 @@ static void remove_flight(struct flight *f, bool whole)
 	stop_flowing(f);
 	if (f->password != NULL)
 		passwords_drop(f);
+	if (f->jwt.job != NULL)
+		bearers_drop(f);
 	LIST_REMOVE(f, in_call);
 	flights_remove(h->flights, f);
 }

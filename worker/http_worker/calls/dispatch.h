@@ -14,6 +14,7 @@ void dispatch_mark(struct call *c, uint64_t flight);
 
 /* Is the request sent only once? A second time it could take effect twice. */
 bool dispatch_is_once(const struct flight *f);
+/* A flight with a JWT may first have to wait for its verdict (bearers.h). */
 void dispatch_send(struct flight *f, struct bytes token, struct bytes operation);
 /* Sends a flight that has waited for the consensus worker. */
 void dispatch_kept(struct flight *f);

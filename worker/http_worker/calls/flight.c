@@ -52,10 +52,11 @@ static bool may_enter_stage(const struct flight *f, enum flight_stage next)
 		return now != FLIGHT_VACANT;
 	case FLIGHT_READY:
 		return now == FLIGHT_VACANT || now == FLIGHT_HELD || now == FLIGHT_HASHING ||
-		       now == FLIGHT_SENT;
+		       now == FLIGHT_VERIFYING || now == FLIGHT_SENT;
 	case FLIGHT_HELD:
 	case FLIGHT_HASHING:
 		return now == FLIGHT_READY || now == FLIGHT_SENT;
+	case FLIGHT_VERIFYING:
 	case FLIGHT_SENT:
 		return now == FLIGHT_READY;
 	case FLIGHT_DELAYED:
@@ -126,6 +127,8 @@ void flights_remove(struct flights *t, struct flight *f)
 	flight_enter(f, FLIGHT_VACANT);
 	blob_unref(f->caller);
 	f->caller = NULL;
+	blob_unref(f->jwt.credential);
+	f->jwt.credential = NULL;
 	free(f->audit);
 	f->audit = NULL;
 	f->call = NULL;

@@ -8,6 +8,7 @@
 #include "worker/api/operation.h"
 #include "worker/http/sharing/accounts.h"
 #include "worker/http_worker/access/logins.h"
+#include "worker/signon/verdict.h"
 
 /*
  * The table of flights. A flight is one request of a call (calls.h) to the consensus worker. It lasts until its answer, or until
@@ -24,6 +25,7 @@ enum flight_stage {
 	FLIGHT_READY, /* for a consensus worker that takes requests */
 	FLIGHT_HELD, /* a read, for its client or for room (pacing.h) */
 	FLIGHT_HASHING, /* for bcrypt (passwords.h) */
+	FLIGHT_VERIFYING, /* for the verdict on its JWT (bearers.h) */
 	FLIGHT_SENT, /* for its first answer */
 	FLIGHT_DELAYED, /* for its deadline, when it learns that its token is not valid */
 	FLIGHT_STREAMING, /* for further answers */
@@ -46,8 +48,15 @@ struct flight {
 	bool as_node; /* likewise */
 	enum login_rule login_rule; /* likewise */
 	enum login_state login; /* as it counts for this flight */
-	/* It has the token of a login that this worker could not verify; it is kept until its answer. */
+	/* It has a JWT, or the token of a login that this worker could not verify; it is kept until its answer. */
 	bool unproven;
+	/* bearers.h */
+	struct {
+		uint64_t edition; /* of the signers by which it was judged; 0: it was not */
+		enum verdict_kind kind;
+		struct blob *credential; /* JWT_ACCEPTED, else NULL; owned */
+		struct bearer_job *job; /* FLIGHT_VERIFYING, else NULL */
+	} jwt;
 	bool drops_token; /* it was refused for its token, and asks again without, for a public lease */
 	struct password_job *password; /* passwords.h; or NULL */
 	bool signs_in; /* its answer must name the caller */

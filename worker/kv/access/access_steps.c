@@ -1,6 +1,7 @@
 #include "worker/kv/access/access_steps.h"
 
 #include "worker/kv/access/amend.h"
+#include "worker/kv/access/issuer_steps.h"
 #include "worker/kv/access/users.h"
 
 static bool is_anonymous(struct bytes name)
@@ -66,6 +67,8 @@ bool access_change_is_valid(const struct kv_step *s, unsigned level)
 
 	if (kv_step_edits_users(s))
 		return users_edit_is_valid(s);
+	if (kv_step_edits_issuers(s))
+		return issuer_step_is_valid(s);
 	if (s->kind == STEP_PUT_SETTINGS)
 		return (s->limit & ~cluster_settings_known(level)) == 0 && (s->number | s->limit) == s->limit;
 	if (s->kind == STEP_SET_BACKUP_RECORD)
@@ -107,7 +110,8 @@ static void tell_principal(struct run *r, struct kv_principal p)
 static bool is_last_admin(const struct run *r, const struct principal *p)
 {
 	return p != NULL && p->admin &&
-	       (r->kv->meta.level < FEATURE_LEVEL_TOKEN_EXPIRY || users_can_sign_in(&p->is)) &&
+	       (r->kv->meta.level < FEATURE_LEVEL_TOKEN_EXPIRY ||
+		   users_can_sign_in(r->kv->principals, &p->is)) &&
 	       !users_have_usable_admin(r->kv->principals, p, r->kv->meta.level);
 }
 
@@ -132,7 +136,7 @@ static enum err check_new_principal(
 			return ERR_NO_ROLE;
 	if (!next->admin && !kv_roles_have(next->roles, bytes_text(KV_ROOT)) && is_last_admin(r, old))
 		return ERR_NO_ADMIN;
-	if (!users_can_sign_in(next) && is_last_admin(r, old))
+	if (!users_can_sign_in(all, next) && is_last_admin(r, old))
 		return ERR_NO_ADMIN;
 	/* An operator who has lost the admin's token must get one even then. */
 	if (old == NULL && principals_count(all) >= KV_PRINCIPALS_MAX &&
@@ -177,6 +181,15 @@ static enum err write_principal(struct run *r, const struct principal *old, cons
 	return r->error;
 }
 
+static void drop_rules_of(struct run *r, const struct principal *p)
+{
+	struct buf rows = { 0 };
+
+	issuers_drop_rules(principals_issuers(r->kv->principals), p->is.number, r->index, &rows);
+	access_write_rows(r, buf_bytes(&rows));
+	buf_free(&rows);
+}
+
 enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	const struct principal *old = principal_by_name(r->kv->principals, s->key);
@@ -208,6 +221,8 @@ enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_st
 	/* --reset-access leaves no other way to be that admin, and no expiry. */
 	if (old != NULL && r->caller.principal != PRINCIPAL_NODE)
 		keep_unnamed(&old->is, &next);
+	else if (old != NULL)
+		drop_rules_of(r, old);
 	if (removes_password(&next))
 		next.password.size = 0;
 	next.traits = (uint8_t)((next.traits & ~TRAIT_EXPIRES) | (next.expires_ms != 0 ? TRAIT_EXPIRES : 0));
@@ -270,6 +285,7 @@ enum err step_delete_principal(struct run *r, const struct kv_step *s, struct kv
 	if (is_last_admin(r, p))
 		return ERR_NO_ADMIN;
 	run_delete(r, TABLE_ACCESS, s->key);
+	drop_rules_of(r, p);
 	return r->error;
 }
 
@@ -416,7 +432,10 @@ enum err step_get_login(struct run *r, const struct kv_step *s, struct kv_step_r
 
 	if (principals_enforced(r->kv->principals) == 0 && s->number == 0)
 		return ERR_OK;
-	if (p != NULL) {
+	if ((principals_settings(r->kv->principals) & CLUSTER_REFUSE_PASSWORDS) != 0 && s->number == 0) {
+		said->refuses_passwords = 1;
+		login.traits = TRAIT_NO_PASSWORD;
+	} else if (p != NULL) {
 		said->stamp = p->stamp;
 		login = (struct kv_principal){
 			.number = p->is.number, .traits = p->is.traits, .password = p->is.password

@@ -1,5 +1,7 @@
 #include "worker/kv/access/cluster_settings.h"
 
+#include "worker/kv/access/users.h"
+
 enum err access_put_number(struct kv *kv, const char *key, uint64_t number, struct kv_changes *changes)
 {
 	struct bytes old;
@@ -12,11 +14,10 @@ enum err access_put_number(struct kv *kv, const char *key, uint64_t number, stru
 	return ERR_OK;
 }
 
-enum err kv_found_strict(struct kv *kv, unsigned level, struct kv_changes *changes)
+enum err kv_found_strict(struct kv *kv, unsigned level, uint64_t settings, struct kv_changes *changes)
 {
-	return level < FEATURE_LEVEL_SETTINGS
-		   ? ERR_OK
-		   : access_put_number(kv, ACCESS_SETTINGS_KEY, CLUSTER_STRICT_RIGHTS, changes);
+	settings = (settings | CLUSTER_STRICT_RIGHTS) & cluster_settings_known(level);
+	return settings == 0 ? ERR_OK : access_put_number(kv, ACCESS_SETTINGS_KEY, settings, changes);
 }
 
 enum err step_put_settings(struct run *r, const struct kv_step *s, struct kv_step_result *said)
@@ -24,6 +25,10 @@ enum err step_put_settings(struct run *r, const struct kv_step *s, struct kv_ste
 	const uint64_t named = s->limit, before = principals_settings(r->kv->principals);
 
 	said->count = (before & ~named) | s->number;
+	if (said->count != before && (said->count & CLUSTER_REFUSE_PASSWORDS) != 0 &&
+	    principals_enforced(r->kv->principals) != 0 &&
+	    !users_keep_admin_under(r->kv->principals, said->count))
+		return ERR_NO_ADMIN;
 	if (said->count != before)
 		run_ok(r, access_put_number(r->kv, ACCESS_SETTINGS_KEY, said->count, r->changes));
 	return r->error;

@@ -70,6 +70,8 @@ static void put_first_admin(const struct principals *all, const char *stem, stru
 		return;
 	if (old == NULL && adopt_unenforced_nodes(all, stem, certificate, index, rows))
 		return;
+	if (old != NULL)
+		issuers_drop_rules(principals_issuers(all), old->is.number, index, rows);
 	was = old != NULL ? old->is : make_unused_principal(all, stem, &name);
 	users_put_principal(rows, &(struct kv_principal){ .name = was.name,
 				      .number = was.number,

@@ -1,7 +1,7 @@
 #ifndef WORKER_KV_ACCESS_PERMIT_H
 #define WORKER_KV_ACCESS_PERMIT_H
 
-#include "worker/kv/access/principals.h"
+#include "worker/kv/access/identify.h"
 
 /*
  * What a caller may do (docs/decisions/0034). The checks here need no table, so the loop can make them too. Each returns ERR_OK

@@ -30,6 +30,7 @@ struct principals {
 	struct principal *by_name, *by_number, *by_digest, *by_certificate;
 	struct role *roles;
 	struct merged_grants *merged;
+	struct issuers issuers;
 	uint64_t enforced, revision, settings;
 	uint64_t login_epoch, login_floor;
 	uint64_t backup_record;
@@ -272,6 +273,8 @@ enum err principals_set(struct principals *all, struct bytes key, struct bytes r
 		return set_stored_mark(&all->first_names, record);
 	if (bytes_begins(key, bytes_text(ACCESS_ROLE_PREFIX)))
 		return set_stored_role(all, bytes_of(key.data + 1, key.size - 1), record);
+	if (bytes_begins(key, bytes_text(ACCESS_ISSUER_PREFIX)))
+		return issuers_set(&all->issuers, bytes_of(key.data + 1, key.size - 1), record);
 	if (old != NULL)
 		remove_principal(all, old);
 	return record.size == 0 ? ERR_OK : add_principal(all, blob_new(record));
@@ -331,6 +334,7 @@ struct principals *principals_copy(const struct principals *from)
 	all->login_floor = from->login_floor;
 	buf_append(&all->hash_secret, buf_bytes(&from->hash_secret));
 	buf_append(&all->first_names, buf_bytes(&from->first_names));
+	issuers_copy(&all->issuers, &from->issuers);
 	for (const struct role *role = from->roles; role != NULL; role = role->hh.next)
 		add_stored_role(all, blob_ref(role->record));
 	for (const struct principal *p = from->by_name; p != NULL; p = p->by_name.next)
@@ -347,6 +351,7 @@ void principals_free(struct principals *all)
 	if (all != NULL) {
 		buf_free(&all->hash_secret);
 		buf_free(&all->first_names);
+		issuers_fini(&all->issuers);
 	}
 	soft_assert(all == NULL || (all->merged == NULL && all->admins == 0));
 	free(all);
@@ -362,6 +367,11 @@ uint64_t principals_enforced(const struct principals *all)
 uint64_t principals_login_epoch(const struct principals *all)
 {
 	return all->login_epoch;
+}
+
+uint64_t principals_login_floor(const struct principals *all)
+{
+	return all->login_floor;
 }
 
 uint64_t principals_settings(const struct principals *all)
@@ -411,6 +421,11 @@ struct bytes principals_first_names(const struct principals *all)
 
 	return mark_record_get(buf_bytes(&all->first_names), &names) == ERR_OK ? names.text
 									       : bytes_of(NULL, 0);
+}
+
+const struct issuers *principals_issuers(const struct principals *all)
+{
+	return &all->issuers;
 }
 
 struct bytes principal_all_grants(const struct principal *p)
@@ -474,7 +489,7 @@ const struct principal *principal_by_certificate(const struct principals *all, s
 	return p;
 }
 
-/* --- credentials --- */
+/* --- time --- */
 
 bool principals_tell_time(struct principals *all, uint64_t wall_ms)
 {
@@ -488,69 +503,18 @@ bool principals_tell_time(struct principals *all, uint64_t wall_ms)
 	return true;
 }
 
+uint64_t principals_time(const struct principals *all)
+{
+	return all->wall_ms;
+}
+
 bool principals_need_time(const struct principals *all)
 {
-	return all->expiring > 0;
+	return all->expiring > 0 || all->issuers.count > 0 || (all->settings & CLUSTER_ETCD_JWTS) != 0;
 }
 
 uint64_t principals_time_left(const struct principals *all)
 {
 	return all->expiring > 0 && all->next_expiry != UINT64_MAX ? all->next_expiry - all->wall_ms
 								   : UINT64_MAX;
-}
-
-static bool has_expired_token(const struct principals *all, const struct principal *p)
-{
-	return p != NULL && p->is.expires_ms != 0 && p->is.expires_ms <= all->wall_ms;
-}
-
-bool principals_know_expired(const struct principals *all, struct bytes credential)
-{
-	struct reader r = reader_of(credential);
-
-	return wire_get_u8(&r) == CREDENTIAL_TOKEN &&
-	       has_expired_token(all, principal_by_digest(all, wire_get_raw(&r, r.left)));
-}
-
-static const struct principal *find_logged_in(const struct principals *all, struct reader *login)
-{
-	const struct principal *p = principal_by_number(all, wire_get_u64(login));
-
-	return p != NULL && p->is.password.size > 0 && p->stamp == wire_get_u64(login) ? p : NULL;
-}
-
-static bool is_outdated_login(const struct principals *all, struct bytes credential)
-{
-	struct reader r = reader_of(credential);
-	const uint8_t kind = wire_get_u8(&r);
-	uint64_t epoch;
-
-	wire_get_raw(&r, 2 * sizeof(uint64_t));
-	epoch = wire_get_u64(&r);
-	return (kind == CREDENTIAL_LOGIN && epoch < all->login_epoch) ||
-	       (kind == CREDENTIAL_ENDED_LOGIN && epoch < all->login_floor);
-}
-
-bool principals_identify(const struct principals *all, struct bytes credential, struct kv_caller *out)
-{
-	struct reader r = reader_of(credential);
-	uint8_t kind = wire_get_u8(&r);
-	const struct principal *p = NULL;
-
-	if (kind == CREDENTIAL_TOKEN)
-		p = principal_by_digest(all, wire_get_raw(&r, r.left));
-	if (kind == CREDENTIAL_LOGIN)
-		p = find_logged_in(all, &r);
-	if (kind == CREDENTIAL_ENDED_LOGIN)
-		p = principal_by_number(all, wire_get_u64(&r));
-	while (kind == CREDENTIAL_CERTIFICATE && p == NULL && r.left > 0 && !r.bad)
-		p = principal_by_certificate(all, wire_get_bytes(&r));
-	if (is_outdated_login(all, credential) || (kind == CREDENTIAL_TOKEN && has_expired_token(all, p)))
-		p = NULL;
-	if (p != NULL)
-		*out = (struct kv_caller){ p->is.number, p->is.generation };
-	else
-		*out = kind == CREDENTIAL_NODE ? CALLER_NODE : (struct kv_caller){ 0 };
-	return p != NULL ||
-	       (kind != CREDENTIAL_TOKEN && kind != CREDENTIAL_LOGIN && kind != CREDENTIAL_ENDED_LOGIN);
 }

@@ -5,6 +5,7 @@
 
 #include "common/backup_record.h"
 #include "worker/kv/access/coverage.h"
+#include "worker/kv/access/issuers.h"
 #include "worker/kv/format/setting.h"
 
 /*
@@ -24,6 +25,7 @@ struct principals;
 #define ACCESS_SETTINGS_KEY "\7"
 #define ACCESS_BACKUP_KEY "\10"
 #define ACCESS_FIRST_NAMES_KEY "\11"
+#define ACCESS_ISSUER_PREFIX "\12" /* followed by the name */
 
 struct principal {
 	struct kv_principal is; /* borrows from `record` */
@@ -57,6 +59,8 @@ size_t principals_roles(const struct principals *all);
 uint64_t principals_revision(const struct principals *all);
 /* No login of an earlier epoch is valid (docs/decisions/0082). It begins at 0. */
 uint64_t principals_login_epoch(const struct principals *all);
+/* Nor do logins of an earlier epoch than this one renew a lease. */
+uint64_t principals_login_floor(const struct principals *all);
 /* The bits of enum cluster_setting that are on. */
 uint64_t principals_settings(const struct principals *all);
 enum backup_record principals_backup_record(const struct principals *all);
@@ -65,6 +69,7 @@ enum backup_record principals_backup_record(const struct principals *all);
 struct bytes principals_hash_secret(const struct principals *all);
 /* The names of [access] first_admin with which this cluster and its predecessors have begun, with commas. Empty: none is recorded. */
 struct bytes principals_first_names(const struct principals *all);
+const struct issuers *principals_issuers(const struct principals *all);
 /* Begins a walk along `by_name.next`. Its order differs from node to node. */
 const struct principal *principals_first(const struct principals *all);
 /* Likewise for roles: begin with NULL. */
@@ -73,7 +78,8 @@ const struct kv_principal *role_next(const struct principals *all, const struct 
 /* Tokens expire by the time that the list was last told; that of the state machine is told none. Returns true if a token has
  * expired since the last call, or counts again because the clock was set back. */
 bool principals_tell_time(struct principals *all, uint64_t wall_ms);
-/* Has any principal an expiry? If not, the list needs no time. */
+uint64_t principals_time(const struct principals *all);
+/* Has any principal an expiry, or do JWTs count? If not, the list needs no time. */
 bool principals_need_time(const struct principals *all);
 /* For this many milliseconds after the time that was told, no token expires. UINT64_MAX: none will. */
 uint64_t principals_time_left(const struct principals *all);
@@ -93,11 +99,5 @@ static inline bool principal_is_etcd_user(const struct principal *p)
 
 /* Its own grants, and then those of its roles. Borrowed. */
 struct bytes principal_all_grants(const struct principal *p);
-
-/* Finds out who has shown a credential (enum credential_kind). An unknown certificate is anonymous. So is an unknown or expired token or login, but
- * then the result is false. */
-bool principals_identify(const struct principals *all, struct bytes credential, struct kv_caller *out);
-/* Is it a token that has expired? */
-bool principals_know_expired(const struct principals *all, struct bytes credential);
 
 #endif

@@ -65,10 +65,28 @@ bool users_have_role(const struct principals *all, struct bytes name)
 	return is_root_name(name) || role_by_name(all, name) != NULL;
 }
 
-bool users_can_sign_in(const struct kv_principal *p)
+static bool can_sign_in_under(uint64_t settings, const struct kv_principal *p)
 {
-	return (p->digest.size > 0 && p->expires_ms == 0) || p->password.size + p->certificate.size > 0 ||
-	       (p->traits & TRAIT_ETCD_USER) != 0;
+	const bool is_user = (p->traits & TRAIT_ETCD_USER) != 0;
+
+	if ((p->digest.size > 0 && p->expires_ms == 0) || p->certificate.size > 0)
+		return true;
+	if ((settings & CLUSTER_REFUSE_PASSWORDS) != 0)
+		return is_user && (settings & CLUSTER_ETCD_JWTS) != 0;
+	return is_user || p->password.size > 0;
+}
+
+bool users_can_sign_in(const struct principals *all, const struct kv_principal *p)
+{
+	return can_sign_in_under(principals_settings(all), p);
+}
+
+bool users_keep_admin_under(const struct principals *all, uint64_t settings)
+{
+	for (const struct principal *p = principals_first(all); p != NULL; p = p->by_name.next)
+		if (p->admin && can_sign_in_under(settings, &p->is))
+			return true;
+	return false;
 }
 
 bool users_have_usable_admin(const struct principals *all, const struct principal *except, unsigned level)
@@ -76,7 +94,7 @@ bool users_have_usable_admin(const struct principals *all, const struct principa
 	if (level < FEATURE_LEVEL_REVOCATIONS)
 		return principals_admins(all) > (except != NULL && except->admin ? 1 : 0);
 	for (const struct principal *p = principals_first(all); p != NULL; p = p->by_name.next)
-		if (p != except && p->admin && users_can_sign_in(&p->is))
+		if (p != except && p->admin && users_can_sign_in(all, &p->is))
 			return true;
 	return false;
 }
@@ -216,7 +234,8 @@ static enum err change_password(struct user_edit *e, const struct principal *p)
 
 	if ((next.traits & TRAIT_NO_PASSWORD) == 0)
 		next.password = e->step->value;
-	if (e->level >= FEATURE_LEVEL_REVOCATIONS && !users_can_sign_in(&next) && must_stay_admin(e, p))
+	if (e->level >= FEATURE_LEVEL_REVOCATIONS && !users_can_sign_in(e->all, &next) &&
+	    must_stay_admin(e, p))
 		return ERR_NO_ADMIN;
 	next.generation++;
 	next.written = e->index;
@@ -265,6 +284,7 @@ static enum err edit_user(struct user_edit *e)
 		return revoke_role(e, p, s->value);
 	default:
 		put_access_row(e->rows, "", s->key, NULL);
+		issuers_drop_rules(principals_issuers(e->all), p->is.number, e->index, e->rows);
 		return must_stay_admin(e, p) ? ERR_NO_ADMIN : ERR_OK;
 	}
 }

@@ -26,8 +26,11 @@ const struct principal *users_find_role_owner(const struct principals *all, stru
 /* Appends the roles as etcd's clients see them: with its own role, and with root if it is an admin. */
 void users_put_shown_roles(const struct principals *all, const struct kv_principal *p, struct buf *roles);
 
-/* Has it a credential that does not expire? One of etcd's users needs none, because it may come with its common name. */
-bool users_can_sign_in(const struct kv_principal *p);
+/* Has it a credential that does not expire? One of etcd's users needs none, because it may come with its common name. With
+ * CLUSTER_REFUSE_PASSWORDS, it counts only while etcd's JWTs do. */
+bool users_can_sign_in(const struct principals *all, const struct kv_principal *p);
+/* Could any admin sign in if these were the settings? */
+bool users_keep_admin_under(const struct principals *all, uint64_t settings);
 /* Is there an admin that can sign in, other than `except`, which may be NULL? Below FEATURE_LEVEL_REVOCATIONS every admin counts. */
 bool users_have_usable_admin(const struct principals *all, const struct principal *except, unsigned level);
 

@@ -11,7 +11,7 @@
  */
 
 /* The highest level that this program knows: the last row of the table. */
-#define FEATURE_LEVEL_MOST 16
+#define FEATURE_LEVEL_MOST 17
 /* From this level on, the revision counts the entries that changed a key. Below it, the revision is the log index. */
 #define FEATURE_LEVEL_REVISIONS 2
 #define FEATURE_LEVEL_LEASES 3
@@ -46,6 +46,7 @@
 #define FEATURE_LEVEL_BYLINES 16
 #define FEATURE_LEVEL_TOKEN_EXPIRY 16
 #define FEATURE_LEVEL_FIRST_NAMES 16
+#define FEATURE_LEVEL_ISSUERS 17
 
 /* Describes what a level adds, as a phrase for operators. Static memory. */
 const char *feature_text(unsigned level);

@@ -52,7 +52,8 @@ enum kv_command_flag {
 	KV_GENERATION = 1 << 0,
 	KV_ROOM = 1 << 1,
 	KV_WALL_TIME = 1 << 2,
-	KV_ALLOWANCE = 1 << 3
+	KV_ALLOWANCE = 1 << 3,
+	KV_PERSON = 1 << 4
 };
 enum kv_option {
 	KV_SEQUENTIAL =
@@ -136,6 +137,7 @@ enum kv_bound {
 	BOUND_QUOTAS = 14, /* KV_QUOTAS_MAX, or KV_QUOTA_PREFIX_BYTES_MAX */
 	BOUND_ROLES = 15, /* KV_ROLES_MAX, KV_ROLE_GRANT_BYTES_MAX or KV_PRINCIPAL_ROLE_BYTES_MAX */
 	BOUND_GRANTS = 16, /* KV_GRANTS_MAX or KV_GRANT_BYTES_MAX */
+	BOUND_ISSUERS = 17, /* KV_ISSUERS_MAX */
 };
 
 /* What stands in the way of a write. In results: never reused. */
@@ -163,7 +165,7 @@ struct kv_step_result {
 	uint8_t kind; /* of the step */
 	union {
 		uint64_t count; /* of the records that it has returned, counted or deleted */
-		uint64_t created; /* PUT, PUT_PRINCIPAL, SET_QUOTA: 1 if that is new */
+		uint64_t created; /* PUT, PUT_PRINCIPAL, PUT_ISSUER, SET_QUOTA: 1 if that is new */
 		uint64_t verdict; /* SET, DELETE_IF, CHECK: enum kv_verdict */
 		uint64_t oldest; /* COMPACT: the highest revision up to which anybody has compacted */
 		uint64_t last_change; /* LOOKUP, LAST_CHANGE: a revision */
@@ -181,6 +183,7 @@ struct kv_step_result {
 		uint8_t expires; /* GET, TIME_LEFT: the key has a time to live; for the latter also a lease */
 		uint8_t was_compacted; /* COMPACT: it has changed nothing */
 		uint8_t got_digest; /* PUT_PRINCIPAL */
+		uint8_t refuses_passwords; /* GET_LOGIN */
 		uint8_t alarm; /* LIST_QUOTAS: it is on */
 	};
 	/* GET, RANGE, KV_PREVIOUS: records. TXN: an encoded result. A page of the past may end at a key that did not exist then.
@@ -240,9 +243,23 @@ enum credential_kind {
 	/* The same, but the login may have ended, so the stamp does not count. It comes only with a step that has KV_IF_PUBLIC,
 	 * or with no step. */
 	CREDENTIAL_ENDED_LOGIN = 5,
+	/* A kv_bearer, of a JWT that a member has verified. Earlier versions take it for none, but have no issuers either. */
+	CREDENTIAL_JWT = 6,
 };
 #define CREDENTIAL_OF_NODE bytes_of("\3", 1)
 #define CREDENTIAL_BYTES_MAX 4096
+
+/* Returns false for any other credential. Both results borrow from it. */
+static inline bool kv_credential_bearer(
+    struct bytes credential, struct kv_bearer *bearer, struct kv_person *person)
+{
+	struct reader r = reader_of(credential);
+
+	if (wire_get_u8(&r) != CREDENTIAL_JWT || !kv_bearer_get(&r, bearer))
+		return false;
+	r = reader_of(bearer->person);
+	return kv_person_get(&r, person) && reader_done(&r);
+}
 
 /* --- checks --- */
 
@@ -265,6 +282,11 @@ static inline bool kv_step_edits_users(const struct kv_step *s)
 static inline bool kv_step_amends_rights(const struct kv_step *s)
 {
 	return s->kind == STEP_ADD_RIGHTS || s->kind == STEP_REMOVE_RIGHTS;
+}
+
+static inline bool kv_step_edits_issuers(const struct kv_step *s)
+{
+	return s->kind == STEP_PUT_ISSUER || s->kind == STEP_DELETE_ISSUER;
 }
 
 /* Has this checked operation a timed step? */

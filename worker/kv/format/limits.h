@@ -97,6 +97,8 @@
 #define KV_PASSWORD_HASH_BYTES 60 /* bcrypt */
 #define KV_BCRYPT_COST_MAX 16 /* a login then takes seconds */
 #define KV_NO_PASSWORD "!" /* in place of a hash, as in shadow(5) */
+#define KV_ISSUERS_MAX 32 /* all of them fit into one result */
+#define KV_ISSUER_BYTES_MAX ((size_t)256 * 1024) /* of an encoded kv_issuer */
 
 /* Likewise for quotas. All of them fit into one result. */
 #define KV_QUOTAS_MAX 10000

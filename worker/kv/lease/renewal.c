@@ -69,7 +69,7 @@ static enum err on_hazard_part(void *arg, const struct txn_part *part)
 		raise_hazard(arg, timers_lock_hash(bytes_text(ANY_PRINCIPAL)));
 	}
 	if (s->kind == STEP_SET_ACCESS || s->kind == STEP_REVOKE_LOGINS || s->kind == STEP_PUT_SETTINGS ||
-	    kv_step_edits_users(s) || kv_step_amends_rights(s))
+	    kv_step_edits_users(s) || kv_step_amends_rights(s) || kv_step_edits_issuers(s))
 		raise_hazard(arg, timers_lock_hash(bytes_text(ACCESS_SWITCH)));
 	return ERR_OK;
 }

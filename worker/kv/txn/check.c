@@ -239,7 +239,7 @@ static enum err check_step(struct check *c, const struct txn_part *part)
 		return ERR_BAD_REQUEST;
 	/* Such a step sees the principals as they were before the entry. */
 	if (((s->kind >= STEP_PUT_PRINCIPAL && s->kind <= STEP_SET_ACCESS) || kv_step_edits_users(s) ||
-		kv_step_amends_rights(s) || s->kind == STEP_PUT_SETTINGS ||
+		kv_step_amends_rights(s) || kv_step_edits_issuers(s) || s->kind == STEP_PUT_SETTINGS ||
 		s->kind == STEP_SET_BACKUP_RECORD) &&
 	    (++c->access_changes > 1 || !access_change_is_valid(s, c->level)))
 		return ERR_BAD_REQUEST;

@@ -5,6 +5,7 @@
 
 #include "worker/kv/access/access_steps.h"
 #include "worker/kv/access/cluster_settings.h"
+#include "worker/kv/access/issuer_steps.h"
 #include "worker/kv/access/login_epoch.h"
 #include "worker/kv/txn/conditional.h"
 #include "worker/kv/history/change_list.h"
@@ -316,9 +317,10 @@ static void refuse_txn(struct run *r, enum err e)
 		.error = (uint16_t)e,
 		.revision = r->revision,
 		.failed_guard = r->budget.exceeded,
-		.present = e == ERR_COMPACTED    ? kv_floor(r->kv)
-			   : e == ERR_NOT_HOLDER ? r->holder
-						 : r->budget.too_many,
+		.present = e == ERR_COMPACTED      ? kv_floor(r->kv)
+			   : e == ERR_NOT_HOLDER   ? r->holder
+			   : e == ERR_NO_PRINCIPAL ? r->failed_rule
+						   : r->budget.too_many,
 	};
 
 	if (r->changes != NULL)
@@ -351,7 +353,8 @@ static bool is_refusal(enum err e)
 	       e == ERR_LEASE_EXISTS || e == ERR_NOT_HOLDER || e == ERR_ENDING || e == ERR_NEEDS_ENTRY ||
 	       permit_is_refusal(e) || e == ERR_NO_PRINCIPAL || e == ERR_NO_ADMIN ||
 	       e == ERR_CREDENTIAL_IN_USE || e == ERR_NO_KEY || e == ERR_QUOTA || e == ERR_NO_QUOTA ||
-	       e == ERR_NO_ROLE || e == ERR_NAME_IN_USE || e == ERR_NOT_GRANTED;
+	       e == ERR_NO_ROLE || e == ERR_NAME_IN_USE || e == ERR_NOT_GRANTED || e == ERR_NO_ISSUER ||
+	       e == ERR_AUDIENCE_IN_USE;
 }
 
 enum err run_txn(

@@ -40,6 +40,7 @@ struct run {
 	bool failed; /* a step has not passed its condition */
 	uint64_t compacts; /* the highest revision that a STEP_COMPACT has named; 0: there was none */
 	uint64_t holder; /* ERR_NOT_HOLDER: the token that holds the lock */
+	uint64_t failed_rule; /* ERR_NO_PRINCIPAL of an issuer: its place, from 1 */
 	struct kv_quota_refusal over_quota; /* ERR_QUOTA: why */
 	uint64_t checked_lease; /* of the last put */
 	uint64_t id_seed; /* rises with each id that is tried for a new lease */

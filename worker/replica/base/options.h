@@ -82,6 +82,8 @@ struct replica_options {
 	const char *build; /* the program's version, which other nodes are told */
 	const char *members; /* [cluster] members, "n1=host:port, n2=..."; "" if empty */
 	const char *first_admins; /* [access] first_admin; NULL is empty */
+	uint64_t
+	    etcd_settings; /* that a cluster gets if this node founds it in etcd's way: enum cluster_setting */
 	bool joins; /* it waits for other nodes to give it a cluster; its first write forms none */
 	const char *peer_urls, *client_urls; /* as in struct raft_listing; NULL is empty */
 	struct initial_cluster initial; /* comes before `joins` and `members` */

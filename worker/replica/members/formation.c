@@ -224,11 +224,13 @@ static void found_cluster(struct replica *r, const struct raft_member *founders,
 	struct buf founding = { 0 };
 	const uint64_t cluster = identity_new_cluster();
 	const struct bytes admins = bytes_text(r->o.first_admins);
-	const struct raft_founding wish = { admins, first_admins_choose_settings(admins) };
+	struct raft_founding wish = { admins, first_admins_choose_settings(admins) };
 	unsigned level = r->o.level_most;
 
 	for (size_t i = 0; i < count; i++)
 		level = founders[i].level < level ? founders[i].level : level;
+	if (r->way == FORMATION_ETCD)
+		wish.settings = r->o.etcd_settings & cluster_settings_known(level);
 	raft_config_begin(&founding, level);
 	for (size_t i = 0; i < count; i++)
 		raft_config_put_founder(

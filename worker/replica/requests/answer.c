@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "worker/kv/access/principals.h"
+#include "worker/kv/access/identify.h"
 #include "worker/replica/requests/admin/hash_digest.h"
 #include "worker/replica/requests/timing.h"
 
@@ -121,6 +121,22 @@ static bool shows_common_name(struct bytes credential)
 	return false;
 }
 
+/* etcd has an error for each of these. */
+static enum etcd_jwt_fault find_etcd_jwt_fault(const struct replica *r, struct bytes credential)
+{
+	struct kv_bearer bearer;
+	struct kv_person person;
+
+	if (!kv_credential_bearer(credential, &bearer, &person) || person.issuer.size > 0 ||
+	    (principals_settings(r->principals) & CLUSTER_ETCD_JWTS) == 0 ||
+	    principals_know_expired(r->principals, credential))
+		return ETCD_JWT_NO_FAULT;
+	if (person.stamp == 0)
+		return ETCD_JWT_REVISION_ZERO;
+	return person.stamp < principals_revision(r->principals) ? ETCD_JWT_OLD_REVISION
+								 : ETCD_JWT_UNKNOWN_USER;
+}
+
 void answer_by(struct replica *r, struct pending *p, struct ipc_answer *a)
 {
 	/* The node to which a request was relayed knows the name better. */
@@ -140,6 +156,8 @@ void answer_by(struct replica *r, struct pending *p, struct ipc_answer *a)
 		    a->error == ERR_UNAUTHENTICATED && shows_common_name(buf_bytes(&p->credential));
 		a->token_expired = a->error == ERR_UNAUTHENTICATED &&
 				   principals_know_expired(r->principals, buf_bytes(&p->credential));
+		if (a->error == ERR_UNAUTHENTICATED)
+			a->etcd_jwt_fault = (uint8_t)find_etcd_jwt_fault(r, buf_bytes(&p->credential));
 		a->flow = p->flow;
 		a->work_us = p->work_us;
 		timing_put(r, p, a);

@@ -16,7 +16,8 @@ struct blob *attempt_encode(const struct kv_command *c)
 	/* Each flag stands for one number. */
 	size_t numbers = 4U + (size_t)__builtin_popcount(
 				  c->flags & (KV_GENERATION | KV_ROOM | KV_ALLOWANCE | KV_WALL_TIME));
-	struct blob *blob = blob_alloc(1 + numbers * 8 + 4 + c->token.size + 4 + c->txn.size);
+	size_t person = (c->flags & KV_PERSON) != 0 ? 4 + c->person.size : 0;
+	struct blob *blob = blob_alloc(1 + numbers * 8 + person + 4 + c->token.size + 4 + c->txn.size);
 	struct buf b = { .data = blob->data, .cap = blob->size };
 
 	kv_command_put(&b, c);
@@ -45,12 +46,17 @@ static unsigned blank_stamps(const struct replica *r)
 	return will_stamp && r->raft != NULL && raft_view(r->raft).role == RAFT_LEADER ? STAMPS : 0;
 }
 
-static struct blob *make_command(
-    const struct replica *r, struct kv_command *c, struct kv_caller caller, uint64_t allowance)
+static struct blob *make_command(const struct replica *r, struct kv_command *c, struct kv_caller caller,
+    struct bytes credential, uint64_t allowance)
 {
+	struct kv_bearer bearer;
+	const bool has_person =
+	    caller.principal != 0 && kv_credential_bearer(credential, &bearer, &(struct kv_person){ 0 });
+
+	c->person = has_person ? bearer.person : bytes_of(NULL, 0);
 	c->flags =
 	    (uint8_t)((c->flags & KV_ROOM) | blank_stamps(r) | (caller.generation != 0 ? KV_GENERATION : 0) |
-		      (allowance != 0 ? KV_ALLOWANCE : 0));
+		      (allowance != 0 ? KV_ALLOWANCE : 0) | (has_person ? KV_PERSON : 0));
 	c->principal = caller.principal;
 	c->generation = caller.generation;
 	c->allowance = allowance;
@@ -88,12 +94,12 @@ static struct kv_command begin_command(const struct replica *r, struct bytes tok
 	return c;
 }
 
-struct blob *attempt_command(
-    struct replica *r, struct kv_caller caller, struct bytes token, struct bytes operation)
+struct blob *attempt_command(struct replica *r, struct kv_caller caller, struct bytes credential,
+    struct bytes token, struct bytes operation)
 {
 	struct kv_command c = begin_command(r, token, operation);
 
-	return make_command(r, &c, caller, 0);
+	return make_command(r, &c, caller, credential, 0);
 }
 
 struct blob *attempt_own_command(struct replica *r, struct bytes operation, uint64_t allowance)
@@ -101,7 +107,7 @@ struct blob *attempt_own_command(struct replica *r, struct bytes operation, uint
 	struct kv_command c = begin_command(r, (struct bytes){ NULL, 0 }, operation);
 
 	unused_number(r);
-	return make_command(r, &c, CALLER_NODE, allowance);
+	return make_command(r, &c, CALLER_NODE, CREDENTIAL_OF_NODE, allowance);
 }
 
 /* The cost may have grown by the next attempt, as when others write into a range that is to be deleted. */
@@ -123,7 +129,8 @@ void attempt_renew(struct replica *r, struct pending *p)
 	kv_command_get(&reader, &c);
 	assert(reader_done(&reader));
 	c.origin_number = p->number;
-	pending_set_data(r->pendings, p, make_command(r, &c, p->caller, p->allowance));
+	pending_set_data(
+	    r->pendings, p, make_command(r, &c, p->caller, buf_bytes(&p->credential), p->allowance));
 }
 
 void attempt_again(struct replica *r, struct pending *p)
@@ -134,8 +141,9 @@ void attempt_again(struct replica *r, struct pending *p)
 
 void attempt_as_write(struct replica *r, struct pending *p)
 {
-	pending_set_data(
-	    r->pendings, p, attempt_command(r, p->caller, (struct bytes){ NULL, 0 }, blob_bytes(p->data)));
+	pending_set_data(r->pendings, p,
+	    attempt_command(
+		r, p->caller, buf_bytes(&p->credential), (struct bytes){ NULL, 0 }, blob_bytes(p->data)));
 	p->kind = REQUEST_WRITE;
 	attempt_again(r, p);
 }

@@ -11,8 +11,8 @@
 
 /* Encodes a write as a command with the number that the next new request will get. Pass the blob to pending_new() at
  * once. */
-struct blob *attempt_command(
-    struct replica *r, struct kv_caller caller, struct bytes token, struct bytes operation);
+struct blob *attempt_command(struct replica *r, struct kv_caller caller, struct bytes credential,
+    struct bytes token, struct bytes operation);
 /* Encodes a write of this node itself, for whose result no request waits. The caller owns the blob. Without an allowance, the
  * leader estimates one. */
 struct blob *attempt_own_command(struct replica *r, struct bytes operation, uint64_t allowance);

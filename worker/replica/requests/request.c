@@ -7,7 +7,7 @@
 #include "common/limits/limit.h"
 #include "common/ipc/member.h"
 #include "common/net/flow.h"
-#include "worker/kv/access/principals.h"
+#include "worker/kv/access/identify.h"
 #include "worker/replica/requests/answer.h"
 #include "worker/replica/requests/attempt.h"
 #include "worker/replica/requests/passing/lag.h"
@@ -177,7 +177,7 @@ struct pending *request_take(
 	if ((*e = r->requests->refusing == LIMIT_NONE ? admit_request(r, q, &needs) : ERR_BUSY) != ERR_OK)
 		return NULL;
 	p = pending_new(r->pendings, client, id, flow, request_deadline(r, q),
-	    q->kind == REQUEST_WRITE ? attempt_command(r, caller, q->token, q->operation)
+	    q->kind == REQUEST_WRITE ? attempt_command(r, caller, q->credential, q->token, q->operation)
 				     : blob_new(q->operation));
 	if (q->kind == REQUEST_WRITE || q->kind == REQUEST_READ)
 		flow_accounts_note(&r->pendings->accounts, p->account, r->now);

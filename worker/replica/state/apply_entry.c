@@ -48,7 +48,8 @@ static enum err apply_config(struct kv *kv, const struct entry *e, struct kv_cha
 	if (error == ERR_OK || error == ERR_NOT_FOUND)
 		error = kv_apply_members(kv, e->pos.index, members, raft_members_of(members).level, changes);
 	if (error == ERR_OK && e->pos.index == 1 && is_founded_like_etcd(members))
-		error = kv_found_strict(kv, raft_members_of(members).level, changes);
+		error = kv_found_strict(
+		    kv, first.level, first.level >= FEATURE_LEVEL_ISSUERS ? first.settings : 0, changes);
 	else if (error == ERR_OK && e->pos.index == 1)
 		error = kv_add_first_admins(kv, &first, 1, changes);
 	if (error == ERR_OK && removes_started_member(buf_bytes(&before), members))

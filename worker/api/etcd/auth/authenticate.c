@@ -1,15 +1,17 @@
 #include <stdlib.h>
 
 #include "worker/api/etcd/calls.h"
+#include "worker/http/message/authorization.h"
 
 /* Auth.Authenticate. A password gets the token of a login. A principal's own token serves as a password too. The client gets that
- * one back, so it never ends. */
+ * one back, so it never ends. So does a JWT, which ends at its own time. */
 
 #define OWN_TOKEN_PREFIX "hf_"
 #define OWN_TOKEN_BYTES 67
 
 struct sign_in {
 	bool repeated, has_password, is_stale;
+	bool may_be_jwt; /* if it is none, it is tried as a password */
 	size_t name_bytes, password_bytes;
 	uint8_t text[]; /* both, one after the other */
 };
@@ -69,7 +71,8 @@ static enum grpc_code parse_authenticate(struct unary_call *c, const void *reque
 	c->state = s;
 	c->free_state = free_sign_in;
 	/* Clients log in before a serializable read too. A token for an outdated password is worthless once the node catches up. */
-	s->has_password = ask_to_log_in(c, s, c->node->leaderless);
+	s->may_be_jwt = authorization_looks_like_jwt(password_of(s));
+	s->has_password = !s->may_be_jwt && ask_to_log_in(c, s, c->node->leaderless);
 	return s->has_password ? GRPC_OK : ask_to_sign_in(c);
 }
 
@@ -92,7 +95,8 @@ static enum grpc_code render_login(struct unary_call *c, const struct answer *a)
 	if (unary_first_step(a).records.size == 0)
 		return etcd_fail(&c->op->why, ETCD_AUTH_NOT_ENABLED);
 	c->op->refusal = ERR_UNAUTHENTICATED;
-	return etcd_fail(&c->op->why, ETCD_NO_PASSWORD_USER);
+	return etcd_fail(
+	    &c->op->why, unary_first_step(a).refuses_passwords ? ETCD_VERIFY_ONLY : ETCD_NO_PASSWORD_USER);
 }
 
 static enum grpc_code render_authenticate(struct unary_call *c, const struct answer *a)
@@ -104,6 +108,11 @@ static enum grpc_code render_authenticate(struct unary_call *c, const struct ans
 		return s->is_stale && ask_to_log_in(c, s, false) ? GRPC_OK : etcd_fail_for(&c->op->why, a);
 	if (s->has_password && a->error == ERR_OK)
 		return render_login(c, a);
+	if (s->may_be_jwt && a->error == ERR_UNAUTHENTICATED) {
+		s->may_be_jwt = false;
+		if ((s->has_password = ask_to_log_in(c, s, c->node->leaderless)))
+			return GRPC_OK;
+	}
 	if (s->has_password && a->error == ERR_VERSION) {
 		s->has_password = false;
 		return ask_to_sign_in(c);

@@ -103,8 +103,11 @@ enum grpc_code etcd_fail_for(struct buf *why, const struct answer *a)
 
 	if (quota_refusal_is_of_state(&quota))
 		return etcd_fail(why, ETCD_NO_SPACE);
-	if (a->unknown_user && a->needs.size > 0)
+	if ((a->unknown_user && a->needs.size > 0) || a->etcd_jwt_fault == ETCD_JWT_UNKNOWN_USER)
 		return etcd_fail(why, ETCD_PERMISSION_DENIED);
+	if (a->etcd_jwt_fault != ETCD_JWT_NO_FAULT)
+		return etcd_fail(
+		    why, a->etcd_jwt_fault == ETCD_JWT_OLD_REVISION ? ETCD_OLD_REVISION : ETCD_USER_EMPTY);
 	/* If the answer names no missing grant, the caller has shown a token that is not valid. */
 	if (a->error == ERR_UNAUTHENTICATED)
 		return etcd_fail(why, a->needs.size == 0 ? ETCD_INVALID_TOKEN : ETCD_USER_EMPTY);

@@ -6,7 +6,7 @@
 #include "common/net/flow.h"
 #include "common/soft_assert.h"
 #include "worker/replica/base/answer_streams.h"
-#include "worker/kv/access/principals.h"
+#include "worker/kv/access/identify.h"
 #include "worker/kv/hash.h"
 #include "worker/replica/requests/request.h"
 

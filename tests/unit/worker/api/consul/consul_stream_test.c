@@ -8,7 +8,7 @@
 #include <cmocka.h>
 
 #include "tests/common/consul_call.h"
-#include "worker/kv/access/principals.h"
+#include "worker/kv/access/identify.h"
 
 /* Large responses of Consul's API, and the pages that its queries share, on a state machine in memory. */
 

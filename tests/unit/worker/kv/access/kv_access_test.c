@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "tests/common/kv_leases.h"
-#include "worker/kv/access/principals.h"
+#include "worker/kv/access/identify.h"
 
 #define BOTH (RIGHT_READ | RIGHT_WRITE)
 #define PLAIN(name, ...) ((struct kv_step){ .kind = STEP_##name, __VA_ARGS__ })

@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "tests/common/kv_leases.h"
-#include "worker/kv/access/principals.h"
+#include "worker/kv/access/identify.h"
 
 #define TTL_MS 20000
 #define DELAY_MS 5000

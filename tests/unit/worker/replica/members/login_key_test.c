@@ -10,7 +10,7 @@
 #include <cmocka.h>
 
 #include "tests/common/replica_alone.h"
-#include "worker/kv/access/principals.h"
+#include "worker/kv/access/identify.h"
 #include "worker/replica/base/context.h"
 #include "worker/replica/members/login_file.h"
 

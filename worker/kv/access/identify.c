@@ -1,0 +1,91 @@
+#include "worker/kv/access/identify.h"
+
+static bool has_expired_token(const struct principals *all, const struct principal *p)
+{
+	return p != NULL && p->is.expires_ms != 0 && p->is.expires_ms <= principals_time(all);
+}
+
+bool principals_know_expired(const struct principals *all, struct bytes credential)
+{
+	struct reader r = reader_of(credential);
+	struct kv_bearer bearer;
+	struct kv_person person;
+
+	if (kv_credential_bearer(credential, &bearer, &person))
+		return bearer.expires_ms <= principals_time(all);
+	return wire_get_u8(&r) == CREDENTIAL_TOKEN &&
+	       has_expired_token(all, principal_by_digest(all, wire_get_raw(&r, r.left)));
+}
+
+static const struct principal *find_logged_in(const struct principals *all, struct reader *login)
+{
+	const struct principal *p = principal_by_number(all, wire_get_u64(login));
+
+	return p != NULL && p->is.password.size > 0 && p->stamp == wire_get_u64(login) &&
+		       (principals_settings(all) & CLUSTER_REFUSE_PASSWORDS) == 0
+		   ? p
+		   : NULL;
+}
+
+static bool is_outdated_login(const struct principals *all, struct bytes credential)
+{
+	struct reader r = reader_of(credential);
+	const uint8_t kind = wire_get_u8(&r);
+	uint64_t epoch;
+
+	wire_get_raw(&r, 2 * sizeof(uint64_t));
+	epoch = wire_get_u64(&r);
+	return (kind == CREDENTIAL_LOGIN && epoch < principals_login_epoch(all)) ||
+	       (kind == CREDENTIAL_ENDED_LOGIN && epoch < principals_login_floor(all));
+}
+
+bool principals_accept_person(const struct principals *all, const struct kv_person *person)
+{
+	const struct issuer *issuer = issuers_find(principals_issuers(all), person->issuer);
+
+	if (person->issuer.size > 0)
+		return issuer != NULL && issuer->is.stamp == person->stamp;
+	return (principals_settings(all) & CLUSTER_ETCD_JWTS) != 0 &&
+	       person->stamp >= principals_revision(all);
+}
+
+static const struct principal *find_bearer(const struct principals *all, struct bytes credential)
+{
+	const struct principal *user;
+	struct kv_bearer bearer;
+	struct kv_person person;
+
+	if (!kv_credential_bearer(credential, &bearer, &person) ||
+	    bearer.expires_ms <= principals_time(all) || !principals_accept_person(all, &person))
+		return NULL;
+	if (person.issuer.size > 0)
+		return bearer.principal != 0 ? principal_by_number(all, bearer.principal) : NULL;
+	user = principal_by_name(all, person.name);
+	return principal_is_etcd_user(user) ? user : NULL;
+}
+
+bool principals_identify(const struct principals *all, struct bytes credential, struct kv_caller *out)
+{
+	struct reader r = reader_of(credential);
+	uint8_t kind = wire_get_u8(&r);
+	const struct principal *p = NULL;
+
+	if (kind == CREDENTIAL_TOKEN)
+		p = principal_by_digest(all, wire_get_raw(&r, r.left));
+	if (kind == CREDENTIAL_LOGIN)
+		p = find_logged_in(all, &r);
+	if (kind == CREDENTIAL_ENDED_LOGIN)
+		p = principal_by_number(all, wire_get_u64(&r));
+	if (kind == CREDENTIAL_JWT)
+		p = find_bearer(all, credential);
+	while (kind == CREDENTIAL_CERTIFICATE && p == NULL && r.left > 0 && !r.bad)
+		p = principal_by_certificate(all, wire_get_bytes(&r));
+	if (is_outdated_login(all, credential) || (kind == CREDENTIAL_TOKEN && has_expired_token(all, p)))
+		p = NULL;
+	if (p != NULL)
+		*out = (struct kv_caller){ p->is.number, p->is.generation };
+	else
+		*out = kind == CREDENTIAL_NODE ? CALLER_NODE : (struct kv_caller){ 0 };
+	return p != NULL || (kind != CREDENTIAL_TOKEN && kind != CREDENTIAL_LOGIN &&
+				kind != CREDENTIAL_ENDED_LOGIN && kind != CREDENTIAL_JWT);
+}
