@@ -48,7 +48,8 @@ enum err parser_parse_now(const struct match *m, const struct request *q, struct
 	char *token = match_has(m, ROUTE_TOKEN) ? access_token_new(op->new_digest.bytes) : NULL;
 	enum err e = dialect_parse(m, q, op);
 
-	op->note.new_token = token;
+	if (token != NULL)
+		op->note.new_token = token;
 	return e;
 }
 
