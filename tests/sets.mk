@@ -52,7 +52,10 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c $(WORDED),$(1)),commo
 @connections = @tls @lanes @wire worker/tls/ common/net/byte_stream.c common/net/names.c common/os/random_secret.c \
 	common/report/log_limit.c common/report/metric.c
 @http = @connections @json_string worker/http/ common/text/url.c common/fair_queue.c @limit_lines -lhttp_parser
-@api = @addr @json_string @log @wire worker/api/ worker/http/message/message.c worker/kv/format/principal.c worker/kv/txn/op.c \
+# Without its I/O.
+@signon = @text @wire $(patsubst %,worker/signon/%.c,issuer_json issuer_url jwt keys signon verdict) worker/kv/format/principal.c worker/kv/txn/op.c \
+	common/net/pem.c common/text/encoding.c common/text/json_doc.c @json_string -ljansson -lcrypto
+@api = @signon @addr @json_string @log @wire worker/api/ worker/http/message/message.c worker/http/message/authorization.c worker/tls/digest.c worker/kv/format/principal.c worker/kv/txn/op.c \
 	common/format/snapshot_file.c common/ipc/hot.c common/ipc/member.c \
 	common/report/metric.c common/report/metric_text.c common/report/status.c common/report/status_json.c common/text/json_doc.c \
 	common/text/json_scan.c common/text/timestamp.c common/text/url.c -ljansson -lcrypto
@@ -91,8 +94,8 @@ with_words = $(sort $(1) $(if $(filter common/report/log.c $(WORDED),$(1)),commo
 # What it shares with the consensus worker.
 @heart = worker/raft/ worker/kv/ worker/log/ worker/replica/ worker/peer/hello.c worker/tls/digest.c
 # Its HTTP workers, for the clients of etcd's API. tests/sim/http_stubs.c stands in for the rest.
-@sim_http = worker/api/ worker/http_worker/calls/ \
+@sim_http = worker/api/ $(patsubst %,worker/signon/%.c,issuer_json issuer_url jwt keys signon verdict) worker/http_worker/calls/ \
 	$(patsubst %,worker/http_worker/%.c,access/guesses meters/grpc_meter sharing/pacing sharing/seats) \
-	$(patsubst %,worker/http/%.c,core exchange message/message message/trace) worker/http/sharing/
+	$(patsubst %,worker/http/%.c,core exchange message/authorization message/message message/trace) worker/http/sharing/
 @sim_backup = common/conf/target_url.c @shipper @standby worker/backup/chain/ worker/backup/target/target.c common/diagnosis/diagnose_shipping.c common/diagnosis/series.c
 @sim = @linear @heart @sim_http @sim_backup worker/offline/takeover_files.c @value_dir

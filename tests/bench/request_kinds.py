@@ -4,9 +4,11 @@ import collections
 import itertools
 import json
 import subprocess
+import uuid
 
 import lockstep
 from callers import GrpcCaller, HttpCaller, message
+from issuers import Key
 from usage import device_bytes
 
 KEYS, VALUE_BYTES, BATCH_KEYS = 1000, 1500, 100
@@ -46,14 +48,24 @@ class Load:
         self.callers[0].send(method, path, json.dumps(body).encode(), self.admin)
         return json.loads(self.answers(1)[0])
 
-    def protect(self):
+    def issue_jwt(self):
+        """Returns a token like that of a pod, which stands for the application."""
+        key, account = Key("RS256"), {"name": "application", "uid": str(uuid.uuid4())}
+        claims = {"iss": "https://kubernetes.default.svc.cluster.local", "aud": ["holdfast"], "exp": 2**33, "iat": 2**30, "nbf": 2**30,
+                  "jti": str(uuid.uuid4()), "sub": "system:serviceaccount:production:application",
+                  "kubernetes.io": {"namespace": "production", "node": account, "pod": account, "serviceaccount": account}}
+        rules = [{"claims": {"sub": claims["sub"]}, "principal": "application"}]
+        self.administer("PUT", "/v1/issuers/pods", {"issuer": claims["iss"], "audience": "holdfast", "keys": {"keys": [key.jwk()]}, "rules": rules})
+        return key.sign(claims)
+
+    def protect(self, with_jwt=False):
         """Switches access control on until disconnect(). Returns the header of an application, which has then written all keys."""
         grants = {"grants": [{"prefix": "bench/", "allow": ["read", "write"]}]}
         admin, application = (self.administer("PUT", f"/v1/access/{name}", body | {"token": "new"})["token"]
                               for name, body in (("admin", {"admin": True}), ("application", grants)))
         self.admin = f"Authorization: Bearer {admin}\r\n"
         self.administer("PUT", "/v1/access", {"enabled": True})
-        header = f"Authorization: Bearer {application}\r\n"
+        header = f"Authorization: Bearer {self.issue_jwt() if with_jwt else application}\r\n"
         self.write_all_keys(header)
         self.cluster.run_for(WRITE_SECONDS)
         return header
@@ -93,10 +105,10 @@ class Load:
             self.callers[0].send("POST", "/v1/batch", json.dumps(steps).encode(), headers)
             self.answers(1)
 
-    def http(self, method, at_once, has_token=False):
+    def http(self, method, at_once, has_token=False, with_jwt=False):
         callers = self.connect(HttpCaller, max(at_once, lockstep.NODES))
         body, having = (VALUE, b"") if method == "PUT" else (b"", VALUE)
-        headers = self.protect() if has_token else ""
+        headers = self.protect(with_jwt) if has_token else ""
 
         def make_round():
             for caller in itertools.islice(callers, at_once):
@@ -207,6 +219,10 @@ KINDS = {
     "large_page": Kind(f"gRPC Range of {len(LARGE_KEYS)} such keys", lambda load: load.large_range(len(LARGE_KEYS)), 6),
     "token_put": Kind("HTTP put with a token, 1 caller", lambda load: load.http("PUT", 1, True), 60, WRITE_SECONDS),
     "token_put_64": Kind("HTTP put with a token, 64 callers", lambda load: load.http("PUT", CALLERS, True), 6, WRITE_SECONDS),
+    "token_get": Kind("HTTP get with a token, 1 caller", lambda load: load.http("GET", 1, True), 60),
+    "token_get_64": Kind("HTTP get with a token, 64 callers", lambda load: load.http("GET", CALLERS, True), 6),
+    "jwt_get": Kind("HTTP get with a pod's JWT, 1 caller", lambda load: load.http("GET", 1, True, True), 60),
+    "jwt_get_64": Kind("HTTP get with a pod's JWT, 64 callers", lambda load: load.http("GET", CALLERS, True, True), 6),
 }
 IDLE = "idle"
 

@@ -2,7 +2,7 @@
 #define TESTS_COMMON_KV_PEOPLE_H
 
 #include "tests/common/kv_leases.h"
-#include "worker/kv/access/principals.h"
+#include "worker/kv/access/identify.h"
 
 /* Principals on the state machine of kv_leases.h. A principal's token is made from its name. */
 

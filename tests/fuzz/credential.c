@@ -27,12 +27,15 @@ static void check_head(struct bytes head)
 {
 	struct framing framing;
 	struct request q;
+	struct authorization taken;
 	const char *why;
 
 	if (head_parse(head, &q, &framing, &why) != ERR_OK)
 		return;
 	check_origin(&q);
-	assert(authorization_take(&q).given == (request_header(&q, "authorization") != NULL));
+	taken = authorization_take(&q);
+	assert(taken.given == (request_header(&q, "authorization") != NULL));
+	authorization_wipe(&taken);
 	assert(head_parse(head, &q, &framing, &why) == ERR_OK);
 	for (const struct header *h = q.headers; h < q.headers + q.header_count; h++)
 		for (size_t i = 0; text_is(h->name, "authorization") && i < h->value.size; i++)
@@ -44,6 +47,7 @@ static void check_basic(struct bytes token)
 	struct request q = { .header_count = 1 };
 	struct buf pair = { 0 }, value = { 0 };
 	uint8_t digest[DIGEST_BYTES];
+	struct authorization taken;
 
 	buf_append_text(&pair, "user:");
 	buf_append(&pair, token);
@@ -51,7 +55,10 @@ static void check_basic(struct bytes token)
 	text_put_base64(&value, buf_bytes(&pair));
 	q.headers[0] = (struct header){ bytes_text("Authorization"), buf_bytes(&value) };
 	digest_compute(token, digest);
-	assert(memcmp(authorization_take(&q).digest, digest, sizeof(digest)) == 0);
+	taken = authorization_take(&q);
+	assert(memcmp(taken.digest, digest, sizeof(digest)) == 0);
+	assert(bytes_equal(authorization_jwt(&taken), token) == authorization_looks_like_jwt(token));
+	authorization_wipe(&taken);
 	buf_free(&pair);
 	buf_free(&value);
 }

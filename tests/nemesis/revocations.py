@@ -1,4 +1,5 @@
-"""An admin makes tokens and revokes them in five ways, of which one is an expiry. A client on each node writes and reads with the latest ones.
+"""An admin makes tokens and revokes them in five ways, of which one is an expiry. It also makes JWTs, which end when their
+issuer gets another key or is deleted. A client on each node writes and reads with the latest ones.
 
     revived    a request succeeds although it began after the revocation of its token was acknowledged
     refused    a request is refused although the revocation of its token had not been sent
@@ -13,6 +14,7 @@ import random
 import threading
 import uuid
 
+from issuers import Key
 from nodes import bearer, wait_until
 from principals import grants
 from roaming import Roaming, Unanswered, now
@@ -75,15 +77,30 @@ class Revocations:
         """An unanswered change may take effect at any time, so it is the last one for its principal."""
         name, rights = uuid.uuid4().hex, grants("revocations/")
         said = self.admin.ask("PUT", f"/v1/access/{name}", rights, self.as_admin)
+        if random.random() < 0.3:
+            self.administer_issuer(name)
         for method, verb, body in (("PUT", "", rights | {"token": "new"}), random.choice(LAST_CHANGES)):
-            token = Token(name, said["token"])
-            self.tokens.append(token)
-            if not self.ending.wait(LIFE):
-                token.used.wait(USE_SECONDS)
-            self.admin.move_on()
-            token.revocation_sent = now()
-            said = self.admin.ask(method, f"/v1/access/{name}{verb}", body, self.as_admin)
-            token.revoked = now()
+            said = self.offer_and_revoke(Token(name, said["token"]), method, f"/v1/access/{name}{verb}", body)
+
+    def offer_and_revoke(self, token, method, path, body):
+        self.tokens.append(token)
+        if not self.ending.wait(LIFE):
+            token.used.wait(USE_SECONDS)
+        self.admin.move_on()
+        token.revocation_sent = now()
+        said = self.admin.ask(method, path, body, self.as_admin)
+        token.revoked = now()
+        return said
+
+    def administer_issuer(self, name):
+        """It is refused while a member runs an older version, and once unanswered changes have left too many issuers."""
+        path, keys = f"/v1/issuers/{name}", (Key(), Key())
+        first, second = ({"issuer": name, "audience": "a", "keys": {"keys": [key.jwk()]},
+                          "rules": [{"claims": {"sub": "s"}, "principal": name}]} for key in keys)
+        if "code" in self.admin.ask("PUT", path, first, self.as_admin, refusals=("version", "not_found", "too_large")):
+            return
+        for key, method, body in (keys[0], "PUT", second), (keys[1], "DELETE", None):
+            self.offer_and_revoke(Token(name, key.sign({"iss": name, "aud": "a", "sub": "s", "exp": 2**40})), method, path, body)
 
     def use(self, client):
         for token in self.tokens[-2:]:

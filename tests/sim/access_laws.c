@@ -51,15 +51,38 @@ void access_laws_on_entry(struct universe *u)
 	count_login_cases(u, model_last(&u->model));
 }
 
+static bool shows_jwt(const struct user *user)
+{
+	return user->credential.size > 0 && user->credential.data[0] == CREDENTIAL_JWT;
+}
+
+/* 0: it has none. */
+static uint64_t expiry_of_credential(const struct user *user, const struct kv_principal *who)
+{
+	struct kv_bearer bearer;
+
+	if (kv_credential_bearer(buf_bytes(&user->credential), &bearer, &(struct kv_person){ 0 }))
+		return bearer.expires_ms != UINT64_MAX ? bearer.expires_ms : 0;
+	return who->expires_ms != 0 && user->credential.data[0] == CREDENTIAL_TOKEN ? who->expires_ms : 0;
+}
+
+static bool has_own_person(const struct user *user, const struct kv_command *c)
+{
+	struct kv_bearer bearer = { 0 };
+
+	kv_credential_bearer(buf_bytes(&user->credential), &bearer, &(struct kv_person){ 0 });
+	return c->principal == 0 ? c->person.size == 0 : bytes_equal(c->person, bearer.person);
+}
+
 /* `who` may be NULL. The higher its number, the further ahead a node's clock is. */
 static bool has_expired(
     const struct user *user, const struct kv_principal *who, int node, struct instant when)
 {
 	const struct universe *u = user->node->universe;
+	const uint64_t expires_ms = who != NULL ? expiry_of_credential(user, who) : 0;
 
-	return who != NULL && who->expires_ms != 0 && user->credential.data[0] == CREDENTIAL_TOKEN &&
-	       who->expires_ms + (uint64_t)span_to_ms(instant_between(when, u->now)) +
-		       (when.ns < u->now.ns) <=
+	return expires_ms != 0 &&
+	       expires_ms + (uint64_t)span_to_ms(instant_between(when, u->now)) + (when.ns < u->now.ns) <=
 		   node_wall_ms(u, node);
 }
 
@@ -84,6 +107,7 @@ static const struct kv_principal *find_writer(
 	*room = *p->access;
 	room->login_epoch = known->login_epoch;
 	room->login_floor = known->login_floor;
+	room->settings &= known->settings | ~(uint64_t)CLUSTER_REFUSE_PASSWORDS;
 	return find_unexpired(room, user);
 }
 
@@ -128,7 +152,7 @@ static void check_user_write(struct universe *u, const struct user *user, struct
 		struct kv_command c;
 
 		found = kv_command_get(&r, &c) && bytes_equal(c.txn, buf_bytes(&user->txn)) &&
-			bytes_equal(result, blob_bytes(p->result)) &&
+			bytes_equal(result, blob_bytes(p->result)) && has_own_person(user, &c) &&
 			(p[-1].access->since == 0 || c.principal == 0 ||
 			    (who != NULL && who->number == c.principal));
 	}
@@ -272,6 +296,8 @@ void access_laws_on_answer(struct universe *u, const struct user *user, const st
 	cases[CASE_TOKEN_EXPIRED] += a->token_expired;
 	if (user->renews != 0 && a->error == ERR_OK && r.error == ERR_OK)
 		cases[user->credential.size == 0 ? CASE_PUBLIC_RENEWED : CASE_USER_RENEWED]++;
+	cases[CASE_JWT_SERVED] += a->error == ERR_OK && shows_jwt(user);
+	cases[CASE_JWT_REFUSED] += a->error == ERR_UNAUTHENTICATED && shows_jwt(user);
 	cases[CASE_LOGIN_SERVED] += a->error == ERR_OK && shows_login(user);
 	cases[CASE_LOGIN_REFUSED] +=
 	    access_is_refusal(a->error) && shows_login(user) &&
@@ -325,7 +351,8 @@ void access_laws_on_turn(struct node *n)
 	for (const struct kv_principal *p = at->access->list; p < at->access->list + MODEL_PRINCIPALS; p++) {
 		if (p->password.size == 0)
 			continue;
-		check_least_epoch(n, at->access, p, CREDENTIAL_LOGIN, at->access->login_epoch);
+		if ((at->access->settings & CLUSTER_REFUSE_PASSWORDS) == 0)
+			check_least_epoch(n, at->access, p, CREDENTIAL_LOGIN, at->access->login_epoch);
 		check_least_epoch(n, at->access, p, CREDENTIAL_ENDED_LOGIN, at->access->login_floor);
 	}
 }

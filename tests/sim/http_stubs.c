@@ -1,6 +1,7 @@
 #include <assert.h>
 
 #include "worker/http/conn_io.h"
+#include "worker/http_worker/access/bearers.h"
 #include "worker/http_worker/access/credential.h"
 #include "worker/http_worker/access/passwords.h"
 #include "worker/http_worker/meters/costs.h"
@@ -49,6 +50,26 @@ void passwords_drop(struct flight *f)
 
 void passwords_tick(struct passwords *p)
 {
+}
+
+struct bearers *bearers_new(struct http *h, void (*send)(struct flight *f))
+{
+	return NULL;
+}
+
+bool bearers_hold(struct flight *f)
+{
+	return false;
+}
+
+bool bearers_may_differ(const struct flight *f)
+{
+	return false;
+}
+
+bool bearers_end(struct flight *f, struct ipc_answer *out)
+{
+	return false;
 }
 
 bool audit_begin(struct audit *au, struct flight *f, struct bytes operation)
@@ -105,6 +126,9 @@ size_t ipc_waiting(const struct ipc *i)
 	void name(__VA_ARGS__)                                                                               \
 	{                                                                                                    \
 	}
+IGNORED(bearers_describe, const struct bearers *b, struct about *about)
+IGNORED(bearers_explain, const struct flight *f, struct ipc_answer *a)
+IGNORED(bearers_tick, struct bearers *b)
 IGNORED(audit_caller, struct audit *au, struct flight *f, const struct ipc_caller *m)
 IGNORED(audit_answer, struct audit *au, struct flight *f, const struct ipc_answer *a)
 IGNORED(audit_error, struct audit *au, struct flight *f, enum err e, enum applied applied)
@@ -123,6 +147,9 @@ IGNORED(server_pause, struct server *s, bool paused)
 	{                                                                                                    \
 		assert(false);                                                                               \
 	}
+UNREACHED(bearers_drop, struct flight *f)
+UNREACHED(bearers_fetched, struct bearers *b, const struct ipc_fetched *m)
+UNREACHED(bearers_trust, struct bearers *b, const struct ipc_trust *m)
 UNREACHED(costs_of_request, struct ipc *to, const struct flight *f, struct bytes operation)
 UNREACHED(costs_of_answer, struct ipc *to, const struct flight *f, const struct ipc_answer *a)
 UNREACHED(costs_of_memory, struct http *h, uint64_t sample)

@@ -225,9 +225,19 @@ void model_mark_expiry(struct model *m)
 	memcpy(m->last_byline, m->byline.data, m->byline.size);
 }
 
+static struct kv_person person_of_entry(const struct kv_command *c)
+{
+	struct reader r = reader_of(c->person);
+	struct kv_person person;
+
+	kv_person_get(&r, &person);
+	return person;
+}
+
 static void sign_entry(struct model *m, const struct model_point *next, const struct kv_command *c)
 {
 	struct byline b = { .wall_ms = c->wall_ms };
+	struct buf signature = { 0 };
 
 	m->byline = bytes_of(NULL, 0);
 	if (next->level < FEATURE_LEVEL_BYLINES)
@@ -235,7 +245,13 @@ static void sign_entry(struct model *m, const struct model_point *next, const st
 	for (size_t i = 1; i < MODEL_PRINCIPALS; i++)
 		if (c->principal != 0 && next->access->list[i].number == c->principal)
 			b.author = next->access->list[i].name;
+	if (c->person.size > 0) {
+		buf_append(&signature, person_of_entry(c).name);
+		buf_append(&signature, bytes_of("\0" MODEL_ISSUER, sizeof(MODEL_ISSUER)));
+		b.author = buf_bytes(&signature);
+	}
 	set_model_byline(m, b);
+	buf_free(&signature);
 	m->last_byline = (uint8_t *)model_keep(m, m->byline);
 }
 
@@ -288,6 +304,9 @@ static void apply_write(struct model *m, struct model_point *next, struct buf *r
 	m->caller = c.principal;
 	sign_entry(m, next, &c);
 	p = model_by_caller(next->access, (struct kv_caller){ c.principal, c.generation });
+	if (c.person.size > 0 && next->access->since != 0 &&
+	    !model_accepts_stamp(next->access, person_of_entry(&c).stamp))
+		p = NULL;
 	wire_put_u64(&name, c.principal);
 	buf_append(&name, c.token);
 	HASH_FIND(hh, m->tokens, name.data, (unsigned)name.size, t);

@@ -54,12 +54,17 @@ struct model_change {
 #define MODEL_NODES_NAME "nodes.test"
 #define MODEL_OPERATOR_NAME "operator.test"
 #define MODEL_FIRST_ADMINS MODEL_NODES_NAME ", " MODEL_OPERATOR_NAME
+#define MODEL_ISSUER "corp"
 struct model_access {
 	uint64_t since; /* the index at which it was switched on; 0: it is off */
 	uint64_t login_epoch, login_floor; /* the least epochs of a login, and of an ended one */
 	uint64_t settings; /* enum cluster_setting */
 	uint64_t backup_record;
 	struct bytes hash_secret; /* empty: none */
+	struct {
+		uint64_t stamp; /* 0: there is none */
+		uint64_t principal; /* the number in its only rule */
+	} issuer;
 	struct kv_principal list[MODEL_PRINCIPALS]; /* one without a name does not exist */
 };
 
@@ -183,6 +188,8 @@ const struct kv_principal *model_by_credential(const struct model_access *a, str
 const struct kv_principal *model_by_caller(const struct model_access *a, struct kv_caller caller);
 /* Returns the principal if its grants limit it, else NULL. */
 const struct kv_principal *model_viewer(const struct model_access *a, const struct kv_principal *p);
+/* Does a JWT count that was judged under this stamp of the issuer? */
+bool model_accepts_stamp(const struct model_access *a, uint64_t stamp);
 bool model_sees_authors(const struct model_access *a, const struct kv_principal *viewer);
 /* Has it this right on all keys that begin with `prefix`? */
 bool model_grants(const struct kv_principal *p, enum kv_right right, struct bytes prefix);

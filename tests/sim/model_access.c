@@ -45,7 +45,15 @@ static const struct kv_principal *find_by_login(
 
 	if (p == NULL || wire_get_u64(r) < (has_ended ? a->login_floor : a->login_epoch))
 		return NULL;
-	return has_ended || (p->password.size > 0 && stamp == stamp_of(p)) ? p : NULL;
+	return has_ended || (p->password.size > 0 && stamp == stamp_of(p) &&
+				(a->settings & CLUSTER_REFUSE_PASSWORDS) == 0)
+		   ? p
+		   : NULL;
+}
+
+bool model_accepts_stamp(const struct model_access *a, uint64_t stamp)
+{
+	return stamp == a->issuer.stamp;
 }
 
 const struct kv_principal *model_by_credential(const struct model_access *a, struct bytes credential)
@@ -53,8 +61,12 @@ const struct kv_principal *model_by_credential(const struct model_access *a, str
 	struct reader r = reader_of(credential);
 	const uint8_t kind = wire_get_u8(&r);
 	bool token = kind == CREDENTIAL_TOKEN;
+	struct kv_bearer bearer;
+	struct kv_person person;
 	struct bytes shown;
 
+	if (kv_credential_bearer(credential, &bearer, &person))
+		return model_accepts_stamp(a, person.stamp) ? find_numbered(a, bearer.principal) : NULL;
 	if (kind == CREDENTIAL_LOGIN || kind == CREDENTIAL_ENDED_LOGIN)
 		return find_by_login(a, &r, kind == CREDENTIAL_ENDED_LOGIN);
 	shown = token ? wire_get_raw(&r, r.left) : wire_get_bytes(&r);
@@ -286,6 +298,36 @@ static void amend_model_principal(
 	buf_free(&grants);
 }
 
+/* The users give it one rule. */
+static void put_model_issuer(struct trial *t, const struct kv_step *s, struct model_access *a,
+    struct kv_step_result *said, struct buf *records)
+{
+	struct reader r = reader_of(s->value);
+	struct buf rules = { 0 };
+	struct kv_issuer is;
+	struct kv_rule rule;
+
+	kv_issuer_get(&r, &is);
+	r = reader_of(is.rules);
+	kv_rule_get(&r, &rule);
+	for (const struct kv_principal *p = a->list; p < a->list + MODEL_PRINCIPALS; p++)
+		rule.number = bytes_equal(p->name, rule.principal) ? p->number : rule.number;
+	if (rule.number == 0) {
+		trial_refuse(t, ERR_NO_PRINCIPAL, 1);
+		return;
+	}
+	said->created = a->issuer.stamp == 0;
+	if (said->created || a->issuer.principal != rule.number)
+		a->issuer.stamp = t->point.index;
+	a->issuer.principal = rule.number;
+	kv_rule_put(&rules, &rule);
+	is.name = s->key;
+	is.stamp = a->issuer.stamp;
+	is.rules = buf_bytes(&rules);
+	kv_issuer_put(records, &is);
+	buf_free(&rules);
+}
+
 void trial_access_step(
     struct trial *t, const struct kv_step *s, struct kv_step_result *said, struct buf *records)
 {
@@ -300,6 +342,12 @@ void trial_access_step(
 		said->count = a.login_floor = ++a.login_epoch;
 	else if (s->kind == STEP_PUT_SETTINGS)
 		said->count = a.settings = (a.settings & ~(uint64_t)s->limit) | s->number;
+	else if (s->kind == STEP_PUT_ISSUER)
+		put_model_issuer(t, s, &a, said, records);
+	else if (s->kind == STEP_DELETE_ISSUER && a.issuer.stamp == 0)
+		trial_refuse(t, ERR_NO_ISSUER, 0);
+	else if (s->kind == STEP_DELETE_ISSUER)
+		a.issuer.stamp = 0;
 	else if (s->kind == STEP_SET_BACKUP_RECORD)
 		a.backup_record = s->number;
 	else if (s->kind == STEP_SET_ACCESS)

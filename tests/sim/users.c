@@ -161,6 +161,26 @@ static struct kv_step draw_amendment(struct universe *u, size_t place, struct bu
 		model_principal_name(place), .value = buf_bytes(value) };
 }
 
+static bool wants_issuer(struct universe *u, size_t place)
+{
+	return place > ADMIN && model_last(&u->model)->level >= FEATURE_LEVEL_ISSUERS &&
+	       dice_chance(&u->users.issuer_dice, 250000);
+}
+
+static struct kv_step draw_issuer(struct universe *u, size_t place, struct buf *value)
+{
+	struct buf rules = { 0 };
+
+	if (dice_chance(&u->users.issuer_dice, 200000))
+		return (struct kv_step){ STEP_DELETE_ISSUER, .key = bytes_text(MODEL_ISSUER) };
+	kv_rule_put(&rules, &(struct kv_rule){ bytes_text("{}"), model_principal_name(place), 0 });
+	kv_issuer_put(
+	    value, &(struct kv_issuer){
+		       .url = bytes_text("u"), .audience = bytes_text("a"), .rules = buf_bytes(&rules) });
+	buf_free(&rules);
+	return (struct kv_step){ STEP_PUT_ISSUER, bytes_text(MODEL_ISSUER), .value = buf_bytes(value) };
+}
+
 /* In a disaster the clocks jump. */
 static bool has_expiry(const struct universe *u)
 {
@@ -207,6 +227,9 @@ static void draw_admin_request(struct universe *u, struct user *user)
 	} else if (wants_settings(u)) {
 		s = draw_settings(u);
 		user->level_needed = model_last(&u->model)->level;
+	} else if (wants_issuer(u, place)) {
+		s = draw_issuer(u, place, &value);
+		user->level_needed = FEATURE_LEVEL_ISSUERS;
 	} else if (wants_amendment(u, place)) {
 		s = draw_amendment(u, place, &value);
 		user->level_needed = FEATURE_LEVEL_BYLINES;
@@ -279,6 +302,25 @@ static bool are_all_members(const struct universe *u)
 	       !u->drawn.faults[FAULT_COPY] && !u->plan.restored;
 }
 
+/* As an HTTP worker makes it of a JWT. That worker also ends watches at the expiry, so the watcher's has none. */
+static void draw_bearer(struct universe *u, struct user *user)
+{
+	const struct model_access *a = model_last(&u->model)->access;
+	struct random *dice = &u->users.issuer_dice;
+	const bool expires = has_expiry(u) && user != &u->users.list[1];
+	struct buf person = { 0 };
+
+	/* The people have the names of principals. */
+	kv_person_put(&person, &(struct kv_person){ bytes_text(MODEL_ISSUER), a->issuer.stamp,
+				   model_principal_name(dice_between(dice, 1, 3)) });
+	wire_put_u8(&user->credential, CREDENTIAL_JWT);
+	kv_bearer_put(
+	    &user->credential, &(struct kv_bearer){ a->issuer.principal,
+				   expires ? node_wall_ms(u, 0) + dice_between(dice, 1, 4000) : UINT64_MAX, 0,
+				   buf_bytes(&person) });
+	buf_free(&person);
+}
+
 /* A token is used as soon as one node has applied it. */
 static void draw_credential(struct universe *u, struct user *user)
 {
@@ -286,7 +328,10 @@ static void draw_credential(struct universe *u, struct user *user)
 	    &model_last(&u->model)->access->list[ADMIN + 1 + pick(u, MODEL_DRAWN_PRINCIPALS - ADMIN - 1)];
 
 	buf_clear(&user->credential);
-	if (p->password.size > 0 && are_all_members(u) && dice_chance(&u->users.login_dice, 700000)) {
+	if (model_last(&u->model)->access->issuer.stamp != 0 && are_all_members(u) &&
+	    dice_chance(&u->users.issuer_dice, 400000)) {
+		draw_bearer(u, user);
+	} else if (p->password.size > 0 && are_all_members(u) && dice_chance(&u->users.login_dice, 700000)) {
 		model_put_login(model_last(&u->model)->access, p, &user->credential);
 	} else if (p->name.size > 0 && pick(u, 4) == 0 && are_all_members(u)) {
 		wire_put_u8(&user->credential, CREDENTIAL_CERTIFICATE);
@@ -481,6 +526,7 @@ void users_start(struct universe *u)
 	u->users.lease_dice.state = u->plan.seed ^ 0x6c6561736573;
 	u->users.login_dice.state = u->plan.seed ^ 0x7265766f6b65;
 	u->users.rights_dice.state = u->plan.seed ^ 0x726967687473;
+	u->users.issuer_dice.state = u->plan.seed ^ 0x697373756572;
 	u->users.has_leases = dice_chance(&u->users.lease_dice, 400000);
 	u->users.list[0].kind = REQUEST_WRITE;
 	buf_append(&u->users.list[0].credential, users_admin_credential(u));

@@ -11,6 +11,8 @@
  *
  * With FAULT_REVOKE the principals also have passwords, and the users log in. The admin sets new passwords and the same ones again,
  * revokes all logins or one token, and makes tokens that expire.
+ *
+ * The admin also makes, changes and deletes an issuer, and the users show the credentials of its JWTs.
  */
 struct universe;
 struct node;
@@ -41,6 +43,7 @@ struct users {
 	struct random lease_dice;
 	struct random login_dice; /* for FAULT_REVOKE */
 	struct random rights_dice; /* for single grants, and for the expiry of tokens */
+	struct random issuer_dice;
 	bool has_leases; /* they also grant and renew some */
 	struct user list[USERS];
 	uint64_t ids;

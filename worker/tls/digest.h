@@ -7,6 +7,8 @@
 
 /* Computes SHA-256, and keeps no copy of the data. For one thread only. */
 void digest_compute(struct bytes data, uint8_t out[DIGEST_BYTES]);
+/* The same, but several times faster for a long text that has come before. */
+void digest_recall(struct bytes data, uint8_t out[DIGEST_BYTES]);
 /* HMAC with SHA-256. */
 void digest_sign(struct bytes key, struct bytes data, uint8_t out[DIGEST_BYTES]);
 /* Takes the same time wherever they differ. */

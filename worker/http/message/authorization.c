@@ -59,24 +59,30 @@ void authorization_wipe(struct authorization *a)
 	explicit_bzero(a, sizeof(*a));
 }
 
+static void digest_token(struct authorization *a, struct bytes token, uint8_t digest[DIGEST_BYTES])
+{
+	if (authorization_looks_like_jwt(token)) {
+		digest_recall(token, digest);
+		keep_jwt(a, token, digest);
+	} else {
+		digest_compute(token, digest);
+	}
+}
+
 static void hash_token(struct authorization *a, struct bytes token, uint8_t digest[DIGEST_BYTES])
 {
 	const struct bytes prefix = bytes_text(LOGIN_PREFIX);
 
-	digest_compute(token, digest);
+	digest_token(a, token, digest);
 	if (token.size > prefix.size + sizeof(a->payload) && bytes_begins(token, prefix))
 		memcpy(a->payload, token.data + prefix.size, sizeof(a->payload));
-	if (authorization_looks_like_jwt(token))
-		keep_jwt(a, token, digest);
 }
 
 struct authorization authorization_of_token(struct bytes token)
 {
 	struct authorization a = { .given = true };
 
-	digest_compute(token, a.digest);
-	if (authorization_looks_like_jwt(token))
-		keep_jwt(&a, token, a.digest);
+	digest_token(&a, token, a.digest);
 	return a;
 }
 

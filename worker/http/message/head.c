@@ -7,6 +7,8 @@
 #include "common/text/text.h"
 
 #define VECTOR_BYTES 16
+#define LONG_LINE_BYTES 256
+#define AUTHORIZATION_START "authorization: "
 
 enum head_found head_find(struct head_search *s, struct bytes data, size_t *size)
 {
@@ -248,13 +250,39 @@ static void parse_part(http_parser *parser, struct bytes part)
 		http_parser_execute(parser, &settings, (const char *)part.data, part.size);
 }
 
+/* The library spends several instructions on each byte, which for a JWT is a fifth of a request's work. So it gets only the first
+ * byte of such a value. */
+static void parse_past_long_tokens(http_parser *parser, struct bytes rest)
+{
+	const size_t start = strlen(AUTHORIZATION_START);
+	const uint8_t *lf;
+
+	for (size_t at = 0; rest.size - at > LONG_LINE_BYTES &&
+			    (lf = memchr(rest.data + at, '\n', rest.size - at)) != NULL;) {
+		const size_t end = (size_t)(lf - rest.data) - 1;
+
+		if (at == 0 || end < at + LONG_LINE_BYTES ||
+		    !text_is(bytes_of(rest.data + at, start), AUTHORIZATION_START)) {
+			at = end + 2;
+			continue;
+		}
+		parse_part(parser, bytes_of(rest.data, at + start + 1));
+		if (HTTP_PARSER_ERRNO(parser) != HPE_OK ||
+		    on_header_value(parser, (const char *)rest.data + at + start, end - at - start) != 0)
+			return;
+		rest = bytes_of(rest.data + end, rest.size - end);
+		at = 2;
+	}
+	parse_part(parser, rest);
+}
+
 /* The library refuses a tab after a Content-Length, so it does not get the blanks after a value that ends in a digit. */
 static void parse_lines(http_parser *parser, struct bytes rest)
 {
 	const uint8_t *cr;
 
 	if (memchr(rest.data, '\t', rest.size) == NULL) {
-		parse_part(parser, rest);
+		parse_past_long_tokens(parser, rest);
 		return;
 	}
 	for (bool header = false; rest.size > 1 && (cr = memchr(rest.data + 1, '\r', rest.size - 1)) != NULL;
@@ -299,7 +327,7 @@ enum err head_parse(struct bytes head, struct request *q, struct framing *f, con
 	parser.data = &p;
 	parse_request(&parser, &p, head);
 	e = HTTP_PARSER_ERRNO(&parser);
-	if (e == HPE_OK && !p.complete)
+	if (e == HPE_OK && !p.complete && p.error == ERR_OK)
 		refuse_parse(&p, ERR_BAD_REQUEST, "the head of the request is incomplete");
 	if (e == HPE_OK && p.complete)
 		return ERR_OK;

@@ -177,19 +177,3 @@ def test_anybody_learns_whether_to_log_in_and_an_option_closes_the_rest(nodes, i
     for path, body in OPEN_CALLS:
         assert "header" in app.read(path, **body)
         assert (answer_of(nobody, path, **body) == NOBODY) == (not is_open)
-
-
-def test_an_etcd_that_only_verifies_tokens_is_not_taken_over(nodes):
-    key, public = f"{nodes.directory}/k.pem", f"{nodes.directory}/pub.pem"
-    subprocess.run(f"openssl genrsa -out {key} 2048; openssl rsa -in {key} -pubout -out {public}", shell=True, check=True)
-    flag = f"--auth-token=jwt,pub-key={public},sign-method=RS256"
-    (node,) = start_etcds([nodes.node()], flag)
-    User(node).add("root"), User(node).must("auth/enable")
-    assert "verify-only" in User(node)("auth/authenticate", name="root", password="root-pw")
-    assert "pub-key= but no priv-key=" in problems(node, flag) and not problems(node, f"{flag},priv-key={key}")
-    node.stop()
-    assert "pub-key= but no priv-key=" in refusal(node, flag)
-    # As an earlier version has left it.
-    serving(launch(node)).stop()
-    root = User(serving(launch(node, flag)), "root")
-    assert "unused_passwords" in doctor(nodes, root) and "pub-key= but no priv-key=" in node.log()

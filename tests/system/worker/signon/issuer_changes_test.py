@@ -1,0 +1,181 @@
+"""Issuers as data of the cluster, and what ends with an issuer, a key or a token's time."""
+
+import concurrent.futures
+import json
+import time
+
+import pytest
+import requests
+
+from api_client import Api
+from consul_nodes import with_consul
+from etcd_users import User, b64
+from issuers import Issuer, Key
+from nodes import PATIENCE, read_text, wait_until
+from offline import offline
+from people import Team
+from watcher import Stream
+
+OPS = {"groups": "ops"}, "operators"
+
+
+@pytest.fixture
+def issuer():
+    with Issuer() as issuer:
+        yield issuer
+
+
+def team_with(nodes, issuer, count=1, **options):
+    team = Team(nodes, count, **options)
+    team.add("operators")
+    issuer.register(team.root, *OPS)
+    return team
+
+
+def end_of(stream):
+    return wait_until(lambda: "code" in (event := stream.next()) and event, "the end of the watch")["code"]
+
+
+def test_a_bad_issuer_is_refused_by_the_name_of_its_member(nodes, issuer):
+    team = team_with(nodes, issuer)
+    rule = issuer.definition(OPS)["rules"][0]
+    bad_rules = [({"claims": claims}, "claims") for claims in (
+        None, {}, {"iss": "x"}, {"iss": "x", "aud": "y"}, {"groups": ["a"]}, {"k": {}}, {"a": None}, {"a": ""}, {"a": 1.5}, {"a": "b\0"})]
+    bad_rules += [({"principal": name}, "principal") for name in (None, "", "anonymous")] + [({"role": "x"}, "claims and principal")]
+    urls = "id.example.com", "http://id.example.com", "http://127.0.0.1.example.com", "http://127.0.0.1@example.com", "https://", "https://a b"
+    for change, named in (
+            *(({"issuer": url}, "issuer ") for url in (None, "", 7, " https://a", "https://a?b", *urls)),
+            *(({"keys_url": url}, "keys_url ") for url in urls),
+            *(({"audience": audience}, "audience ") for audience in (None, ["a"], "a\n", "a" * 2049)),
+            *(({"keys": keys}, "keys ") for keys in ("text", {"keys": []}, {"keys": [{"kty": "oct", "k": "AA"}]}, issuer.keys[0].jwk())),
+            *(({"rules": [rule, rule | bad]}, f"rules[1].{member}") for bad, member in bad_rules),
+            ({"rules": None}, "rules "), ({"rules": [rule] * 9000}, "rules, keys and ca"), ({"ca": "/etc/ca.pem"}, "ca "),
+            ({"keys": issuer.jwks(), "keys_url": issuer.url}, "keys_url "), ({"client_id": "other"}, "client_id "),
+            ({"scopes": ["openid"]}, "scopes "), ({"client_id": "holdfast-test", "scopes": ["email"]}, "scopes "),
+            ({"name_claim": ""}, "name_claim "), ({"jwks_uri": "x"}, "the member jwks_uri")):
+        assert team.root("PUT /v1/issuers/corp", issuer.definition(OPS) | change, 400)["error"].startswith(f"the body: {named}"), change
+    assert team.root("PUT /v1/issuers/corp", issuer.definition(OPS, ({"a": 1}, "typo")), 404)["error"].startswith(
+        "rules[1].principal: there is no principal typo")
+    assert team.root("PUT /v1/issuers/twin", issuer.definition(), 409)["error"].startswith("issuer, audience")
+    team.root("PUT /v1/issuers/a%2Fb", issuer.definition(), 400)
+    assert team.root("GET /v1/issuers/twin", status=404)["code"] == team.root("DELETE /v1/issuers/twin", status=404)["code"] == "no_issuer"
+    assert [one["name"] for one in team.root("GET /v1/issuers")["issuers"]] == ["corp"]
+
+
+def expire(team, issuer):
+    pass
+
+
+def delete(team, issuer):
+    team.root("DELETE /v1/issuers/corp")
+
+
+def withdraw_key(team, issuer):
+    issuer.keys = [Key()]
+
+
+def delete_principal(team, issuer):
+    team.root("DELETE /v1/access/operators")
+    team.add("operators")
+
+
+@pytest.mark.parametrize("end", [expire, delete, withdraw_key, delete_principal])
+def test_all_that_waits_with_a_jwt_ends_with_it_on_every_node(nodes, issuer, end):
+    team = team_with(nodes, issuer, 3, prepare=with_consul, access_keys_refresh="1s")
+    root = team.root
+    root("POST /v1/locks/job", {"ttl": "10m"})
+    index = root("PUT /v1/kv/k", "v", 201)["revision"]
+    lease = Api(team.node, issuer.token()).grant("10m")
+    ann = Api(team.node, issuer.token(exp=time.time() + (4 if end is expire else 3600)))
+    with concurrent.futures.ThreadPoolExecutor() as pool, Stream(team.cluster[1].http, token=ann.token, prefix="") as stream:
+        query = f"http://{team.cluster[2].consul}/v1/kv/k?index={index}&wait=5m"
+        blocked = pool.submit(requests.get, query, headers=ann.headers, timeout=PATIENCE)
+        watch = requests.post(f"{team.cluster[2].url}/v3/watch", json={"create_request": {"key": b64("k")}}, headers=ann.headers,
+                              timeout=PATIENCE, stream=True).iter_lines(1)
+        assert json.loads(next(watch))["result"]["created"]
+        waiter = pool.submit(ann, "POST /v1/locks/job", {"ttl": "10m", "wait": "5m"}, 401)
+        wait_until(lambda: root("GET /v1/locks/job").get("waiters"), "the waiter")
+        end(team, issuer)
+        assert end_of(stream) == "unauthenticated" and b"log in, and resume" in next(watch)
+        assert blocked.result().status_code == 403 and waiter.result()["code"] == "unauthenticated"
+    for node in team.cluster:
+        for line in "GET /v1/kv/k", "GET /v1/kv/k?level=stale", "PUT /v1/kv/k", f"POST /v1/leases/{lease}/renew":
+            assert Api(node, ann.token)(line, status=401).get("expired", False) == (end is expire), line
+            if end is withdraw_key:  # each refusal waits for a fetch
+                break
+    wait_until(lambda: not root("GET /v1/locks/job").get("waiters"), "the end of the claim")
+
+
+def test_a_watch_outlasts_all_but_a_change_of_what_its_issuer_accepts(nodes, issuer):
+    team = team_with(nodes, issuer)
+    team.add("dev"), team.add("readers", "read keys k")
+    team.root("PUT /v1/issuers/corp", issuer.definition(({"groups": "dev"}, "dev"), OPS))
+    ann = Api(team.node, issuer.token())
+    with Stream(team.node.http, token=ann.token, prefix="") as stream:
+        issuer.keys.append(Key())
+        team.root("PUT /v1/issuers/corp", team.root("GET /v1/issuers/corp"))
+        team.root("DELETE /v1/access/dev")
+        team.node.kill("consensus")
+        Api(team.node, issuer.token())("PUT /v1/kv/k", "v", 201)
+        assert stream.changes(1)[0]["key"] == "k"
+        team.root("PUT /v1/issuers/corp", issuer.definition(({"sub": "ann"}, "readers"), OPS))
+        assert end_of(stream) == "restarted"
+    ann("PUT /v1/kv/k", "v", 403)
+
+
+def test_a_node_that_lags_neither_refuses_a_new_issuer_nor_takes_a_deleted_one(nodes, issuer):
+    team = Team(nodes, 3)
+    team.add("operators")
+    late = next(node for node in team.cluster[1:] if Api(node, team.root.token)("GET /v1/status")["role"] != "leader")
+    ann = Api(late, issuer.token())
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        for change, status in (lambda: issuer.register(team.root, *OPS), 201), (lambda: delete(team, issuer), 401):
+            late.signal(19, "consensus")
+            change()
+            put = pool.submit(ann, "PUT /v1/kv/k", "v", status)
+            wait_until(lambda: "\nholdfast_http_requests_in_flight 1" in requests.get(f"{late.url}/metrics", timeout=PATIENCE).text)
+            late.signal(18, "consensus")
+            put.result()
+
+
+def test_people_of_one_group_and_a_user_with_their_name_are_told_apart(nodes, issuer):
+    audit = f"{nodes.directory}/audit"
+    team = team_with(nodes, issuer, audit_file=audit)
+    team.root("PUT /v1/access/ann", {"admin": True, "password": "ann-pw"}, 201)
+    Api(team.node, issuer.token(sub="ann"))("PUT /v1/kv/k", "1", 201)
+    Api(team.node, issuer.token(sub="bob"))("PUT /v1/kv/k", "2")
+    assert [team.root.ask("GET /v1/kv/k").headers[name] for name in ("Holdfast-By", "Holdfast-By-Issuer")] == ["bob", "corp"]
+    User(team.node, "ann").must("kv/put", key=b64("k"), value=b64("3"))
+    Api(team.node, issuer.token(sub="bob"))("GET /v1/access", status=403)
+
+    def authors(line, member):
+        return [(row["by"], row.get("by_issuer")) for row in team.root(line)[member]]
+
+    for line, member in ("GET /v1/history/k?", "versions"), ("GET /v1/history?", "changes"):
+        assert authors(line, member) == [("ann", None), ("bob", "corp"), ("ann", "corp")]
+        assert authors(f"{line}by=ann", member) == [("ann", None)]
+        assert authors(f"{line}by=ann&by_issuer=corp", member) == [("ann", "corp")]
+        assert authors(f"{line}by=ann&by_issuer=other", member) == authors(f"{line}by=operators", member) == []
+        team.root(f"{line}by=ann%00corp", status=400), team.root(f"{line}by_issuer=corp", status=400)
+    assert "Holdfast-By-Issuer" not in Api(team.node, issuer.token()).ask("GET /v1/kv/k").headers
+
+    def audited():
+        lines = [json.loads(line) for line in read_text(audit).splitlines()]
+        return {(line["principal"], line.get("by"), line.get("by_issuer"), line["outcome"]) for line in lines} >= {
+            ("operators", "ann", "corp", "ok"), ("operators", "bob", "corp", "ok"), ("ann", None, None, "ok"),
+            ("operators", "bob", "corp", "refused")}
+
+    wait_until(audited, "the lines of the audit log")
+    assert '"keys":[{"do":"put","issuer":"corp"}]' in read_text(audit) and "eyJ" not in read_text(audit)
+
+
+def test_a_restore_keeps_issuers_and_people(nodes, issuer):
+    team = team_with(nodes, issuer)
+    Api(team.node, issuer.token())("PUT /v1/kv/k", "v", 201)
+    team.ctl()(f"backup {nodes.directory}/backup")
+    restored = nodes.node("r1")
+    offline(restored, "--restore", f"{nodes.directory}/backup")
+    restored.start()
+    Api(restored, issuer.token(sub="bob"))("PUT /v1/kv/l", "v", 201)
+    assert [(record["by"], record["by_issuer"]) for record in Api(restored, team.root.token)("GET /v1/kv")["keys"]] == [
+        ("ann", "corp"), ("bob", "corp")]

@@ -1,0 +1,145 @@
+"""How the keys of an issuer are fetched, and what happens when they cannot be."""
+
+# tier: full
+# sanitized: full
+
+import concurrent.futures
+import threading
+
+import pytest
+import requests
+
+from api_client import Api
+from credentials import Authority
+from issuers import Issuer, Key, fetched
+from metric_text import scrape
+from nodes import PATIENCE, free_port, read_text, wait_until
+from people import Team
+from shipping import findings
+
+OPS = {"groups": "ops"}, "operators"
+
+
+@pytest.fixture
+def issuer():
+    with Issuer() as issuer:
+        yield issuer
+
+
+def team_of(nodes, count=1, **options):
+    team = Team(nodes, count, **options)
+    team.add("operators")
+    return team
+
+
+def test_no_request_fails_while_the_key_rotates(nodes, issuer):
+    team, done, served = team_of(nodes, 3), threading.Event(), set()
+    issuer.register(team.root, *OPS)
+
+    def work(node):
+        while not done.is_set():
+            key = issuer.keys[-1]
+            Api(node, key.sign(issuer.claims()))("GET /v1/whoami")
+            served.add((node.id, key.kid))
+
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        clients = [pool.submit(work, node) for node in team.cluster * 2]
+        try:
+            for _ in range(3):
+                issuer.keys = [issuer.keys[-1], Key()]
+                wait_until(lambda: any(c.done() for c in clients) or served >= {(node.id, issuer.keys[-1].kid) for node in team.cluster})
+        finally:
+            done.set()
+        for client in clients:
+            client.result()
+    assert all(set(headers) == {"Host", "User-Agent", "Accept"} for _, headers in issuer.requests)
+
+
+def endless(asked):
+    asked.send_response(200)
+    asked.end_headers()
+    for _ in range(100):
+        asked.wfile.write(b" " * 2**20)
+
+
+def test_each_failure_of_a_fetch_is_named_and_the_last_good_keys_serve(nodes, issuer):
+    team, working = team_of(nodes), dict(issuer.routes)
+    issuer.register(team.root, *OPS)
+    discovery = "/.well-known/openid-configuration"
+    for path, route, problem in (
+            ("/keys", endless, "more than 1 MiB"),
+            ("/keys", lambda asked: asked.reply({}, 302, Location=f"{issuer.url}/elsewhere"), "redirects are not followed"),
+            ("/keys", lambda asked: asked.reply({}, 403), "without credentials"),
+            ("/keys", lambda asked: asked.reply(b"<html>"), "no JSON object"),
+            ("/keys", lambda asked: asked.reply({"keys": 1}), "no JWKS"),
+            ("/keys", lambda asked: asked.reply({"keys": [Key().jwk(d="AA")]}), "only public keys"),
+            ("/keys", lambda asked: asked.reply({"keys": [issuer.keys[0].jwk()] * 101}), "more than 100 keys"),
+            (discovery, lambda asked: asked.reply(issuer.discovery | {"issuer": "\x1b[2Jother"}), 'calls the issuer "?[2Jother"'),
+            (discovery, lambda asked: asked.reply(issuer.discovery | {"jwks_uri": "file:///etc/passwd"}), "no jwks_uri")):
+        issuer.routes = working | {path: route}
+        fetch = issuer.register(team.root, *OPS, status=200)
+        assert fetch["keys"] == 1 and fetch["problem"].startswith("issuer: ") and problem in fetch["problem"]
+        Api(team.node, issuer.token(jti=problem))("GET /v1/whoami")
+    assert Api(team.node, Key().sign(issuer.claims()))("GET /v1/whoami", status=503)["code"] == "unvouched"
+    assert scrape(team.node).value("holdfast_issuers_failing") == 1
+    wait_until(lambda: "issuer_keys" in findings(team.ctl()), "the finding")
+    assert all(path != "/elsewhere" for path, _ in issuer.requests) and team.node.log().count("cannot fetch the keys of issuer corp") == 1
+    issuer.routes = working
+    assert "problem" not in issuer.register(team.root, *OPS, status=200)
+    wait_until(lambda: "issuer_keys" not in findings(team.ctl()), "the end of the finding")
+
+
+def test_an_issuer_that_hangs_or_is_down_delays_no_start_and_nobody_else(nodes, issuer):
+    team = team_of(nodes)
+    with Issuer() as stuck:
+        keys, stuck.routes["/keys"] = stuck.routes["/keys"], stuck.hang
+        team.root("PUT /v1/issuers/a-down", issuer.definition(OPS, issuer=f"http://127.0.0.1:{free_port()}"), 201)
+        team.root("PUT /v1/issuers/a-stuck", stuck.definition(OPS), 201)
+        issuer.register(team.root, *OPS)
+        team.node.stop()
+        team.node.start()
+        wait_until(lambda: stuck.fetches() == 2, "the fetch after the start")
+        Api(team.node, issuer.token())("PUT /v1/kv/k", "v", 201)
+        # All that has happened while the first fetch of the restarted node still hung.
+        assert team.root("GET /v1/issuers/a-stuck")["fetch"] == {"pending": True, "keys": 0}
+        assert "cannot get" in fetched(team.root, "a-down")["problem"]
+        late = Api(team.node, stuck.token())
+        assert late("PUT /v1/kv/k", "v", 503)["applied"] == "no"
+        stuck.routes["/keys"] = keys
+        stuck.closed.set()
+        wait_until(lambda: requests.get(f"{team.node.url}/v1/kv/k", headers=late.headers, timeout=PATIENCE).text == "v", "the keys")
+
+
+def test_a_flood_of_unknown_keys_causes_few_fetches_and_keeps_no_other_client_waiting(nodes, issuer):
+    team = team_of(nodes, http_workers=1)
+    issuer.register(team.root, *OPS)
+    keys, asked, gate = issuer.routes["/keys"], threading.Event(), threading.Event()
+    issuer.routes["/keys"] = lambda request: (asked.set(), gate.wait(PATIENCE), keys(request))
+    stranger = Key()
+
+    def status(n):
+        token = stranger.sign(issuer.claims(), {"kid": str(n)})
+        return requests.get(f"{team.node.url}/v1/whoami", headers=Api(team.node, token).headers, timeout=PATIENCE).status_code
+
+    with concurrent.futures.ThreadPoolExecutor(100) as pool:
+        flood = pool.map(status, range(100))
+        wait_until(lambda: asked.is_set() and scrape(team.node).value("holdfast_jwt_verifications_total") >= 100, "the flood")
+        Api(team.node, issuer.token())("PUT /v1/kv/k", "v", 201)
+        assert issuer.fetches() == 2
+        gate.set()
+        assert set(flood) <= {401, 503} and issuer.fetches() <= 3
+    assert status(100) == 401
+
+
+def test_a_private_ca_is_the_only_one_that_counts(nodes):
+    team, authority = team_of(nodes), Authority(nodes)
+    with Issuer(certificate=[authority.issue("127.0.0.1")]) as issuer:
+        assert issuer.register(team.root, *OPS)["problem"].startswith("ca: ")
+        assert issuer.register(team.root, *OPS, status=200, ca=Authority(nodes).pem)["problem"].startswith("ca: ")
+        assert issuer.register(team.root, *OPS, status=200, ca="\ufeff" + authority.pem.replace("\n", "\r\n")) == {"pending": False, "keys": 1}
+        Api(team.node, issuer.token())("GET /v1/whoami")
+        with_key = issuer.definition(OPS, ca=read_text(authority.issue("127.0.0.1")))
+        assert "no key" in team.root("PUT /v1/issuers/corp", with_key, 400)["error"]
+        # Keys from another source are not those of this one.
+        assert issuer.register(team.root, *OPS, status=200, ca=authority.pem, keys_url=f"{issuer.url}/absent")["keys"] == 0
+        Api(team.node, issuer.token())("GET /v1/whoami", status=503)

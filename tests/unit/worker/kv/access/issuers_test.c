@@ -1,0 +1,265 @@
+/*
+ * Issuers in the state machine, and the credentials of JWTs.
+ *
+ * links: @kv_people
+ */
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <string.h>
+/* cmocka wants these before it. */
+#include <cmocka.h>
+
+#include "tests/common/kv_people.h"
+#include "worker/kv/access/first_admins.h"
+#include "worker/kv/access/identify.h"
+
+#define HASH "$2a$04$aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
+#define WRITER ((struct kv_principal){ .grants = one_grant(BOTH, "") })
+
+/* It has a rule for each of the principals, which NULL ends. */
+static enum err put_issuer(const char *name, const char *audience, const char *const *principals)
+{
+	struct buf rules = { 0 }, value = { 0 };
+	enum err e;
+
+	for (; *principals != NULL; principals++)
+		kv_rule_put(&rules, &(struct kv_rule){ T("{}"), T(*principals), 0 });
+	kv_issuer_put(&value,
+	    &(struct kv_issuer){ .url = T("u"), .audience = T(audience), .rules = buf_bytes(&rules) });
+	e = write_step(PLAIN(PUT_ISSUER, .key = T(name), .value = buf_bytes(&value)));
+	buf_free(&rules);
+	buf_free(&value);
+	return e;
+}
+#define PUT_CORP(...) put_issuer("corp", "a", (const char *const[]){ __VA_ARGS__, NULL })
+
+static const struct kv_issuer *corp(void)
+{
+	return &issuers_find(principals_issuers(kv_principals(d.kv)), T("corp"))->is;
+}
+
+static const char *principals_of_rules(void)
+{
+	static char names[64];
+	struct kv_rule rule;
+	int size = 0;
+
+	names[0] = '\0';
+	for (struct reader r = reader_of(corp()->rules); r.left > 0 && kv_rule_get(&r, &rule);)
+		size += snprintf(names + size, sizeof(names) - (size_t)size, "%.*s ",
+		    (int)rule.principal.size, rule.principal.data);
+	return names;
+}
+
+/* Returns the name of the principal, or NULL. */
+static const char *identify_at(uint64_t wall_ms, struct kv_bearer bearer, struct kv_person person)
+{
+	static char name[64];
+	struct principals *all = principals_copy(kv_principals(d.kv));
+	struct buf encoded = { 0 }, credential = { 0 };
+	struct kv_caller caller;
+	struct bytes found;
+	bool is_known;
+
+	kv_person_put(&encoded, &person);
+	bearer.person = buf_bytes(&encoded);
+	wire_put_u8(&credential, CREDENTIAL_JWT);
+	kv_bearer_put(&credential, &bearer);
+	principals_tell_time(all, wall_ms);
+	is_known = principals_identify(all, buf_bytes(&credential), &caller);
+	assert_int_equal(is_known, caller.principal != 0);
+	found = principal_by_number(all, caller.principal)->is.name;
+	snprintf(name, sizeof(name), "%.*s", (int)found.size, found.data);
+	principals_free(all);
+	buf_free(&encoded);
+	buf_free(&credential);
+	return is_known ? name : NULL;
+}
+
+static enum err put_key_as(const char *principal, struct kv_person person)
+{
+	struct buf encoded = { 0 }, txn = { 0 }, command = { 0 };
+	enum err e;
+
+	kv_person_put(&encoded, &person);
+	kv_put_step(&steps, T("k"), T("v"), NONE);
+	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
+	kv_command_put(
+	    &command, &(struct kv_command){ KV_GENERATION | KV_PERSON, stored(principal)->number,
+			  stored(principal)->generation, buf_bytes(&encoded), .txn = buf_bytes(&txn) });
+	e = drive_command(&d, buf_bytes(&command), true)->error;
+	buf_clear(&steps);
+	buf_free(&encoded);
+	buf_free(&txn);
+	buf_free(&command);
+	return e;
+}
+
+static enum err switch_setting(uint32_t bits, bool on)
+{
+	return write_step(STEP(PUT_SETTINGS, .limit = bits, .number = on ? bits : 0));
+}
+
+static void an_issuer_needs_its_level_its_principals_and_an_audience_of_its_own(void **state)
+{
+	const char *const none[] = { NULL };
+	char name[8];
+
+	(void)state;
+	lead_at_level(1, FEATURE_LEVEL_ISSUERS - 1);
+	enrol("ops", WRITER);
+	assert_int_equal(PUT_CORP("ops"), ERR_BAD_REQUEST);
+	assert_int_equal(put_key_as("ops", (struct kv_person){ T("corp"), 1, T("ann") }), ERR_BAD_REQUEST);
+	drive_raise(&d, FEATURE_LEVEL_ISSUERS);
+	assert_int_equal(PUT_CORP(KV_ANONYMOUS), ERR_BAD_REQUEST);
+	assert_int_equal(PUT_CORP("ops", "nobody"), ERR_NO_PRINCIPAL);
+	assert_int_equal(d.result.present, 2);
+	assert_int_equal(PUT_CORP("ops"), ERR_OK);
+	assert_int_equal(put_issuer("twin", "a", none), ERR_AUDIENCE_IN_USE);
+	for (int i = 1; i <= KV_ISSUERS_MAX; i++) {
+		snprintf(name, sizeof(name), "i%d", i);
+		assert_int_equal(put_issuer(name, name, none), i < KV_ISSUERS_MAX ? ERR_OK : ERR_TOO_LARGE);
+	}
+	assert_int_equal(PUT_CORP("ops", "ops"), ERR_OK);
+	drive_reopen(&d);
+	assert_int_equal(read_step(PLAIN(LIST_ISSUERS, )), ERR_OK);
+	assert_int_equal(drive_step(&d.result, 0).count, KV_ISSUERS_MAX);
+	assert_int_equal(principals_count(kv_principals(d.kv)), 1);
+	assert_int_equal(principals_revision(kv_principals(d.kv)), 1);
+}
+
+static void a_verdict_ends_with_its_time_and_with_any_change_of_its_issuer(void **state)
+{
+	struct kv_person ann = { T("corp"), 0, T("ann") };
+	struct kv_bearer bearer = { .expires_ms = 1000 };
+
+	(void)state;
+	lead(1);
+	protect();
+	enrol("ops", WRITER);
+	PUT_CORP("ops");
+	ann.stamp = corp()->stamp;
+	bearer.principal = stored("ops")->number;
+	assert_int_equal(PUT_CORP("ops"), ERR_OK);
+	assert_string_equal(identify_at(999, bearer, ann), "ops");
+	assert_null(identify_at(1000, bearer, ann));
+	assert_int_equal(put_key_as("ops", ann), ERR_OK);
+	assert_int_equal(PUT_CORP("root", "ops"), ERR_OK);
+	assert_null(identify_at(0, bearer, ann));
+	assert_int_equal(put_key_as("ops", ann), ERR_UNAUTHENTICATED);
+	ann.stamp = corp()->stamp;
+	assert_int_equal(write_step(PLAIN(DELETE_ISSUER, .key = T("corp"))), ERR_OK);
+	assert_int_equal(put_key_as("ops", ann), ERR_UNAUTHENTICATED);
+	PUT_CORP("root", "ops");
+	assert_null(identify_at(0, bearer, ann));
+}
+
+static void the_person_is_the_author(void **state)
+{
+	struct kv_record record;
+	struct byline byline;
+
+	(void)state;
+	lead(1);
+	enrol("ops", WRITER);
+	assert_int_equal(
+	    put_key_as("ops", (struct kv_person){ T("corp"), 1, bytes_of("a\0b", 3) }), ERR_BAD_REQUEST);
+	assert_int_equal(put_key_as("ops", (struct kv_person){ T("corp"), 1, T("ann") }), ERR_OK);
+	assert_true(drive_get(&d, T("k"), &record));
+	byline = byline_of(record.byline);
+	assert_true(bytes_equal(byline_author(&byline).name, T("ann")));
+	assert_true(bytes_equal(byline_author(&byline).issuer, T("corp")));
+}
+
+static void rules_end_with_their_principal_and_when_it_is_made_an_admin_by_force(void **state)
+{
+	const struct kv_first_admins first = { T("cn"), .level = FEATURE_LEVEL_MOST };
+	uint64_t stamp;
+
+	(void)state;
+	lead(1);
+	enrol("a", WRITER);
+	enrol("b", WRITER);
+	enrol("c", (struct kv_principal){ .certificate = T("cn") });
+	enrol("stays", WRITER);
+	write_step(PLAIN(ADD_USER, .key = T("user")));
+	PUT_CORP("a", "stays", "b", "a", "user", "c");
+	stamp = corp()->stamp;
+	write_step(PLAIN(DELETE_PRINCIPAL, .key = T("a")));
+	enrol("a", WRITER);
+	write_step(PLAIN(DELETE_USER, .key = T("user")));
+	assert_string_equal(principals_of_rules(), "stays b c ");
+	d.caller = CALLER_NODE;
+	enrol("b", (struct kv_principal){ .admin = 1 });
+	assert_string_equal(principals_of_rules(), "stays c ");
+	assert_int_equal(corp()->stamp, stamp);
+
+	struct principals *all = principals_copy(kv_principals(d.kv));
+	struct buf rows = { 0 };
+	struct kv_rule rule;
+
+	first_admins_put_rows(all, &first, 99, &rows);
+	principals_take_rows(all, buf_bytes(&rows));
+	struct reader rest = reader_of(principals_issuers(all)->list[0].is.rules);
+
+	assert_true(principal_by_name(all, T("c"))->admin);
+	assert_true(
+	    kv_rule_get(&rest, &rule) && reader_done(&rest) && bytes_equal(rule.principal, T("stays")));
+	principals_free(all);
+	buf_free(&rows);
+}
+
+static void a_jwt_of_etcd_names_only_a_user_and_needs_the_setting_and_the_revision(void **state)
+{
+	const struct kv_bearer bearer = { .expires_ms = UINT64_MAX };
+
+	(void)state;
+	lead(1);
+	protect();
+	write_step(PLAIN(ADD_USER, .key = T("app")));
+	assert_null(identify_at(0, bearer, (struct kv_person){ NONE, 2, T("app") }));
+	switch_setting(CLUSTER_ETCD_JWTS, true);
+	assert_string_equal(identify_at(0, bearer, (struct kv_person){ NONE, 2, T("app") }), "app");
+	assert_null(identify_at(0, bearer, (struct kv_person){ NONE, 1, T("app") }));
+	assert_null(identify_at(0, bearer, (struct kv_person){ NONE, 2, T("root") }));
+	assert_null(identify_at(0, bearer, (struct kv_person){ NONE, 2, T(KV_ANONYMOUS) }));
+	assert_int_equal(put_key_as("app", (struct kv_person){ NONE, 1, T("app") }), ERR_UNAUTHENTICATED);
+}
+
+static void an_admin_remains_that_needs_no_issuer_and_no_refused_password(void **state)
+{
+	(void)state;
+	lead(1);
+	protect();
+	write_about(STEP(PUT_PRINCIPAL, .key = T("sso"), .options = KV_NEW_TOKEN),
+	    (struct kv_principal){ .admin = 1, .traits = TRAIT_NO_TOKEN });
+	assert_int_equal(PUT_CORP("sso"), ERR_OK);
+	assert_int_equal(write_step(PLAIN(DELETE_PRINCIPAL, .key = T("root"))), ERR_NO_ADMIN);
+	write_step(PLAIN(ADD_USER, .key = T("boss"), .value = T(HASH)));
+	write_step(PLAIN(GRANT_ROLE, .key = T("boss"), .value = T(KV_ROOT)));
+	assert_int_equal(switch_setting(CLUSTER_REFUSE_PASSWORDS, true), ERR_OK);
+	assert_int_equal(write_step(PLAIN(DELETE_PRINCIPAL, .key = T("root"))), ERR_NO_ADMIN);
+	assert_int_equal(switch_setting(CLUSTER_ETCD_JWTS, true), ERR_OK);
+	assert_int_equal(write_step(PLAIN(DELETE_PRINCIPAL, .key = T("root"))), ERR_OK);
+	d.caller = (struct kv_caller){ stored("boss")->number, stored("boss")->generation };
+	assert_int_equal(switch_setting(CLUSTER_ETCD_JWTS, false), ERR_NO_ADMIN);
+	assert_int_equal(switch_setting(CLUSTER_ETCD_JWTS | CLUSTER_REFUSE_PASSWORDS, false), ERR_OK);
+	assert_int_equal(switch_setting(CLUSTER_REFUSE_PASSWORDS, true), ERR_NO_ADMIN);
+}
+
+int main(void)
+{
+	const struct CMUnitTest tests[] = {
+		TEST(an_issuer_needs_its_level_its_principals_and_an_audience_of_its_own),
+		TEST(a_verdict_ends_with_its_time_and_with_any_change_of_its_issuer),
+		TEST(the_person_is_the_author),
+		TEST(rules_end_with_their_principal_and_when_it_is_made_an_admin_by_force),
+		TEST(a_jwt_of_etcd_names_only_a_user_and_needs_the_setting_and_the_revision),
+		TEST(an_admin_remains_that_needs_no_issuer_and_no_refused_password),
+	};
+
+	return cmocka_run_group_tests(tests, NULL, NULL);
+}
