@@ -2,6 +2,7 @@
 #include "common/report/log.h"
 #include "common/soft_assert.h"
 #include "ctl/cli/command_line.h"
+#include "ctl/client/sign_in.h"
 #include "ctl/io/output.h"
 #include "ctl/cli/settings.h"
 
@@ -24,6 +25,8 @@ int main(int argc, char **argv)
 	/* Its options are in the line that it completes. And the usual settings may be those of another cluster than a folder's. */
 	if (functions[call.command - commands] != command_suggest && !catalog_works_on_folder(call.command))
 		settings_gather();
+	if (catalog_works_on_folder(call.command))
+		sign_in_try(NULL);
 	status = functions[call.command - commands](&call);
 	output_flush(stdout);
 	return status;

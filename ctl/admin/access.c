@@ -9,7 +9,7 @@
 #include "ctl/admin/grant_words.h"
 #include "ctl/admin/losses.h"
 #include "ctl/io/byline.h"
-#include "ctl/io/input.h"
+#include "ctl/io/password.h"
 #include "ctl/command.h"
 #include "ctl/io/confirm.h"
 #include "ctl/client/failover.h"
@@ -188,7 +188,7 @@ static int send_principal(const char *name, json_t *body)
 	return status;
 }
 
-/* These two return NULL without their option, so that earlier versions take the request. */
+/* Returns NULL without its option, so that earlier versions take the request. */
 static json_t *expiry_of_option(void)
 {
 	const char *text = option_text(OPT_EXPIRES);
@@ -216,22 +216,6 @@ static json_t *expiry_of_option(void)
 	expiry = json_string(buf_text(&time));
 	buf_free(&time);
 	return expiry;
-}
-
-static json_t *password_of_option(void)
-{
-	struct text_input in = { 0 };
-	struct buf why = { 0 };
-	json_t *password;
-
-	if (!option_given(OPT_PASSWORD_FILE))
-		return NULL;
-	in.file = input_open(option_text(OPT_PASSWORD_FILE));
-	input_text_line(&in, &why);
-	if (why.size > 0 || (password = json_string(buf_text(&in.line))) == NULL)
-		quit(EXIT_USAGE, "the first line of --password-file is no text");
-	input_text_close(&in);
-	return password;
 }
 
 /* Returns NULL if it is new, or cannot be read. */

@@ -1,11 +1,9 @@
-/* The commands that add and remove single permissions, and whoami. */
+/* The commands that add and remove single permissions. */
 #include <string.h>
 
 #include "ctl/admin/grant_words.h"
 #include "ctl/client/failover.h"
 #include "ctl/command.h"
-
-/* --- grant and revoke --- */
 
 /* `through` is the role that has the grants, or "" for the holder's own. */
 static void warn_of_remaining_grants(
@@ -107,52 +105,4 @@ int command_role_grant(const struct call *call)
 int command_role_revoke(const struct call *call)
 {
 	return amend_rights("/v1/roles/", call->words, false);
-}
-
-/* --- whoami --- */
-
-static void print_caller_fact(const char *label, const char *text)
-{
-	printf("%-12s ", label);
-	output_escaped(stdout, bytes_text(*text != '\0' ? text : "-"));
-	putchar('\n');
-}
-
-static void print_caller(const json_t *me)
-{
-	struct buf name = { 0 }, roles = { 0 }, grants = { 0 };
-
-	doc_bytes(me, "name", &name);
-	grant_words_put_roles(me, &roles);
-	grant_words_put_all(me, &grants);
-	print_caller_fact("principal", buf_text(&name));
-	print_caller_fact("credential", doc_text(me, "credential"));
-	if (strcmp(doc_text(me, "credential"), "token") == 0)
-		print_caller_fact("expires", doc_has(me, "expires") ? doc_text(me, "expires") : "never");
-	print_caller_fact("admin", doc_is(me, "admin") ? "yes" : "no");
-	print_caller_fact("roles", buf_text(&roles));
-	print_caller_fact("permissions", buf_text(&grants));
-	print_caller_fact("sees authors", doc_is(me, "sees_authors") ? "yes" : "no");
-	output_flush(stdout);
-	if (!doc_is(me, "access_control"))
-		remark("access control is off, so every client may do everything");
-	buf_free(&name);
-	buf_free(&roles);
-	buf_free(&grants);
-}
-
-int command_whoami(const struct call *call)
-{
-	struct query q = query_new("GET", "/v1/whoami");
-	json_t *me = NULL;
-
-	(void)call;
-	output_require();
-	me = failover_ask_recent(&q, "tell who you are");
-	if (option_wants_json())
-		doc_print(stdout, me);
-	else
-		print_caller(me);
-	json_decref(me);
-	return EXIT_OK;
 }

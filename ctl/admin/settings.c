@@ -21,24 +21,33 @@ static void add_setting(json_t *body, const char *word)
 	free(name);
 }
 
+/* Scripts know the line without them. */
+static void hide_later_settings(json_t *answer, const json_t *changes)
+{
+	if (!doc_has(changes, "show_authors"))
+		json_object_del(answer, "show_authors");
+	for (const char *const *name = (const char *const[]){ "etcd_jwts", "refuse_passwords", NULL };
+	     *name != NULL; name++)
+		if (!doc_has(changes, *name) && !doc_is(answer, *name))
+			json_object_del(answer, *name);
+}
+
 int command_access_settings(const struct call *call)
 {
 	struct query q = query_new(call->words[0] != NULL ? "PUT" : "GET", "/v1/settings");
 	json_t *body = call->words[0] != NULL ? json_object() : NULL, *answer, *value;
 	struct buf lines = { 0 };
 	const char *name;
-	bool shows_authors = false;
 	int status;
 
 	for (char **word = call->words; *word != NULL; word++)
 		add_setting(body, *word);
-	/* Scripts know the line without it. */
-	shows_authors = byline_is_wanted() || option_wants_json() || doc_has(body, "show_authors");
 	if (body != NULL)
-		query_json(&q, body);
+		query_json(&q, json_incref(body));
 	answer = failover_ask_recent(&q, "have settings of the cluster");
-	if (!shows_authors)
-		json_object_del(answer, "show_authors");
+	if (!byline_is_wanted() && !option_wants_json())
+		hide_later_settings(answer, body);
+	json_decref(body);
 	json_object_foreach(answer, name, value) buf_printf(
 	    &lines, "%s%s=%s", lines.size > 0 ? " " : "", name, json_is_true(value) ? "yes" : "no");
 	status = doc_report(answer, "%s", buf_text(&lines));

@@ -87,15 +87,21 @@ const char *catalog_meaning(const struct command *c, const struct option_row *o)
 {
 	if (o == &option_rows[OPT_LIMIT] && strcmp(c->name, "du") == 0)
 		return "Show only the N largest folders of each folder, and N keys";
+	if (o == &option_rows[OPT_USER] && strcmp(c->name, "login") == 0)
+		return "Log in with the password of this user";
+	if (o == &option_rows[OPT_PASSWORD_FILE] && strcmp(c->name, "login") == 0)
+		return "Read the password from this file's first line";
 	return o->meaning;
 }
 
-void catalog_put_option(const struct option_row *o, struct buf *to)
+void catalog_put_option(const struct command *c, const struct option_row *o, struct buf *to)
 {
+	const char *value = o == &option_rows[OPT_USER] && strcmp(c->name, "login") == 0 ? "NAME" : o->value;
+
 	if (o->letter != 0)
 		buf_printf(to, "-%c, ", o->letter);
 	buf_printf(to, "--%s%s", o->name, o->value != NULL ? " " : "");
-	for (const char *at = o->value; at != NULL && *at != '\0'; at++)
+	for (const char *at = value; at != NULL && *at != '\0'; at++)
 		buf_printf(to, "%c", *at == ' ' ? '|' : *at);
 }
 

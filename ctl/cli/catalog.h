@@ -43,7 +43,7 @@ bool catalog_next_option(const struct command *c, const struct option_row **o);
 /* Returns the help of an option that catalog_next_option() has found for this command. */
 const char *catalog_meaning(const struct command *c, const struct option_row *o);
 /* Appends "-e, --endpoints LIST". */
-void catalog_put_option(const struct option_row *o, struct buf *to);
+void catalog_put_option(const struct command *c, const struct option_row *o, struct buf *to);
 /* For "lease grant" in the group "lease", returns "grant". NULL if the command is not in the group. */
 const char *catalog_subcommand(const struct command *c, const char *group);
 

@@ -46,6 +46,9 @@ static const char conclusion[] =
     ".TP\n.I /etc/holdfast/node/client.conf\n"
     "Written by the install command, so that root can act as an admin on a node's machine.\n"
     "It has the lowest precedence, and is ignored if a CA or a certificate is set elsewhere.\n"
+    ".TP\n.I ~/.local/state/holdfast/sign\\-ins.json\n"
+    "The tokens that login has stored. XDG_STATE_HOME changes the location.\n"
+    "It is refused if other users have access to it or to its directory.\n"
     ".SH ENVIRONMENT\nVariables override the files, and options override variables.\n"
     "The commands lock, run and watch pass their settings to CMD as variables.\n"
     "These override even \\-\\-config, with a warning; to use another cluster there, unset them all.\n"
@@ -85,7 +88,7 @@ static void print_roff_options(const struct command *c)
 	for (const struct option_row *o = NULL; catalog_next_option(c, &o);) {
 		struct buf form = { 0 };
 
-		catalog_put_option(o, &form);
+		catalog_put_option(c, o, &form);
 		print_roff(".TP\n.B ", buf_text(&form), "\n");
 		print_roff("", catalog_meaning(c, o), ".\n");
 		if (o->preset != NULL)

@@ -26,6 +26,7 @@ static const struct name_list {
 	{ "lock", "", "/v1/locks", "locks", "lock", true },
 	{ "lease ", "ID", "/v1/leases", "leases", "lease", false },
 	{ "access ", "NAME", "/v1/access", "principals", "name", false },
+	{ "issuer ", "NAME", "/v1/issuers", "issuers", "name", false },
 	{ "", "ID", "/v1/members", "members", "id", false },
 	{ "quota remove", "PREFIX", "/v1/quotas", "quotas", "prefix", false },
 	{ "", "KEY", "/v1/kv?keys=1&level=stale", "keys", "key", true },

@@ -4,7 +4,9 @@
 #include <string.h>
 
 #include "common/net/addr.h"
+#include "ctl/client/bearer.h"
 #include "ctl/client/endpoints.h"
+#include "ctl/client/sign_in.h"
 
 #define TRIES_MOST 3
 
@@ -88,6 +90,20 @@ static bool stands_for(const struct site *s, const json_t *member)
 	return strcmp(s->url, doc_text(member, "http")) == 0;
 }
 
+static void extend_sign_in(const struct site *s)
+{
+	json_t *m;
+
+	for (size_t i = 0; (m = doc_at(s->status, "members", i)) != NULL; i++) {
+		char *by_peer =
+		    endpoint_at_peer_host(bytes_text(doc_text(m, "http")), bytes_text(doc_text(m, "peer")));
+
+		sign_in_extend(s->url, doc_text(m, "http"));
+		sign_in_extend(s->url, by_peer);
+		free(by_peer);
+	}
+}
+
 /* Gives each member of the view a site. */
 static void place_members(struct census *c)
 {
@@ -124,19 +140,32 @@ static int compare_sites(const void *a, const void *b)
 	return strcmp(((const struct site *)a)->name, ((const struct site *)b)->name);
 }
 
-void census_take(struct census *c, struct span patience)
+static void survey_sites(struct census *c, struct span patience)
 {
 	*c = (struct census){ .count = endpoints_count() };
 	for (size_t i = 0; i < c->count; i++)
 		c->sites[i].url = endpoints_at(i);
 	for (size_t visited = 0; visited < c->count; place_members(c)) {
 		visit_sites(c, visited, patience);
-		visited = c->count;
+		while (visited < c->count)
+			extend_sign_in(&c->sites[visited++]);
 		choose_view(c);
 	}
 	for (size_t i = 0; i < c->count; i++)
 		identify_site(c, &c->sites[i]);
 	qsort(c->sites, c->count, sizeof(c->sites[0]), compare_sites);
+}
+
+void census_take(struct census *c, struct span patience)
+{
+	const unsigned edition = bearer_edition();
+
+	survey_sites(c, patience);
+	/* A refusal has the sign-in renewed. */
+	if (c->view == NULL && trip_is_denied(c->sites[0].trip) && bearer_edition() != edition) {
+		census_free(c);
+		survey_sites(c, patience);
+	}
 }
 
 void census_free(struct census *c)
@@ -197,7 +226,9 @@ void census_require(const struct census *c)
 		denied |= trip_is_denied(s->trip);
 	}
 	if (denied)
-		quit(EXIT_DENIED, "name a valid token with --token-file or HOLDFAST_TOKEN");
+		quit(EXIT_DENIED, "%s",
+		    sign_in_advice() != NULL ? sign_in_advice()
+					     : "name a valid token with --token-file or HOLDFAST_TOKEN");
 	quit(
 	    EXIT_UNAVAILABLE, "no node answers; name the nodes with --endpoints, or try: holdfastctl doctor");
 }

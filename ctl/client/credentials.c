@@ -12,7 +12,8 @@
 #include "ctl/io/output.h"
 #include "ctl/cli/settings.h"
 
-#define TOKEN_FILE_BYTES_MOST 4096
+/* The longest token fits in every encoding, with marks and line ends. */
+#define TOKEN_FILE_BYTES_MOST (4 * TOKEN_BYTES_MOST + 4096)
 #define FRESH_MS 100
 
 struct credential {
@@ -56,6 +57,13 @@ static void renew_content(struct credential *c, const struct buf *content)
 	c->edition++;
 }
 
+static bool read_token_word(struct bytes raw, struct buf *to, struct buf *why)
+{
+	if (encoding_read_word(raw, to, why) && to->size > TOKEN_BYTES_MOST)
+		buf_printf(why, "it has more than %d bytes", TOKEN_BYTES_MOST);
+	return why->size == 0;
+}
+
 static void refresh_credential(enum option_id id)
 {
 	struct credential *c = &credentials[id];
@@ -68,7 +76,7 @@ static void refresh_credential(enum option_id id)
 		(!c->rotates || !instant_passed(instant_add(c->read_at, span_ms(FRESH_MS)), clock_now()))))
 		return;
 	read = read_credential_file(c, path, token ? TOKEN_FILE_BYTES_MOST : INPUT_BYTES_MOST, &raw, &why);
-	if (read && (token ? encoding_read_word : pem_read)(buf_bytes(&raw), &clean, &why))
+	if (read && (token ? read_token_word : pem_read)(buf_bytes(&raw), &clean, &why))
 		renew_content(c, &clean);
 	else if (!c->tried && token && read)
 		quit(EXIT_USAGE, "%s must hold the token as one word: %s", path, buf_text(&why));

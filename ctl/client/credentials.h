@@ -9,6 +9,8 @@
  * While a file is missing or unusable, its last good content stays in use. Results are valid until the next call.
  */
 
+#define TOKEN_BYTES_MOST 16384
+
 /* NULL if there is none. Ends the process if the first reading fails. */
 const char *credentials_token(void);
 /* Rises whenever the token changes. */

@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "ctl/client/cluster.h"
-#include "ctl/client/credentials.h"
+#include "ctl/client/bearer.h"
 #include "ctl/client/endpoints.h"
 
 #define PAUSE_MS 100
@@ -92,12 +92,12 @@ static void launch_attempt(struct failover *f)
 	struct attempt *a = &f->open[f->count++];
 
 	*a = (struct attempt){ .position = position,
-		.token_edition = credentials_token_edition(),
+		.token_edition = bearer_edition(),
 		.pinned = *cluster_id() != '\0' && !f->unpinned };
 	if (a->pinned)
 		query_header(q, CLUSTER_HEADER, cluster_id());
 	/* The node gives up before we do, so that it can tell us why, and whether the write was applied. */
-	if (q->sink == NULL) {
+	if (q->sink == NULL && !q->untimed) {
 		query_number(q, "timeout", share_ms * 3 / 4 + 1);
 		buf_append_text(&q->target, "ms");
 	}
@@ -134,10 +134,9 @@ static bool is_attempt_due(struct failover *f)
  */
 static bool await_new_token(struct failover *f, unsigned refused)
 {
-	bool patient =
-	    token_has_worked && credentials_token_rotates() && (f->q->persistent || !token_is_given_up);
+	bool patient = token_has_worked && bearer_rotates() && (f->q->persistent || !token_is_given_up);
 
-	while (credentials_token_edition() == refused) {
+	while (bearer_edition() == refused) {
 		if (!patient || ms_until_deadline(f) <= 0 || (f->q->tick != NULL && !f->q->tick(f->q->arg))) {
 			token_is_given_up |= ms_until_deadline(f) <= 0;
 			return false;

@@ -22,6 +22,7 @@ struct query {
 	bool persistent; /* go on trying even if no endpoint accepts a connection */
 	bool heartbeats; /* the node sends something at least once in each `wait` */
 	bool confined; /* an answer from another cluster (cluster.h) is a fault */
+	bool untimed; /* the route does not take the parameter timeout */
 	bool fresh; /* use a new connection */
 	/* Sees the head of a 200 before the sink gets anything. Returns why another node should be asked; NULL: it is fine. */
 	const char *(*screen)(void *arg, struct trip *t);

@@ -10,9 +10,11 @@
 
 #include "common/tls/policy.h"
 #include "config.h"
+#include "ctl/client/bearer.h"
 #include "ctl/client/cluster.h"
 #include "ctl/client/credentials.h"
 #include "ctl/client/endpoints.h"
+#include "ctl/client/sign_in.h"
 #include "ctl/io/output.h"
 
 #define ANSWER_BYTES_MOST (64u << 20)
@@ -33,6 +35,10 @@ struct trip_inside {
 	bool borrows; /* it uses etcdctl's files for TLS */
 	char problem[PROBLEM_BYTES];
 	char *first_problem; /* of the try without those files; NULL: there was none */
+	/* Before a node gets a stored sign-in, a scout without a token asks for its cluster's id. */
+	struct trip *scout; /* owned; NULL: this trip waits for none */
+	struct trip *waiter; /* for this scout */
+	unsigned sign_in_edition; /* 0: it carries no sign-in */
 };
 
 static CURLM *multi;
@@ -165,9 +171,10 @@ static void set_tls_files(const struct trip_inside *in)
 	    CURLOPT_SSLKEY_BLOB, CURLOPT_SSLKEY);
 }
 
-static void set_credentials(struct trip_inside *in, const char *url)
+static void launch_trip(struct trip *t, bool with_token)
 {
-	const char *token = credentials_token();
+	const char *token = with_token ? bearer_token() : NULL, *url = t->url;
+	struct trip_inside *in = t->inside;
 	CURL *easy = in->easy;
 
 	in->borrows = json_object_get(borrowers, url) != NULL;
@@ -176,7 +183,10 @@ static void set_credentials(struct trip_inside *in, const char *url)
 	if (token != NULL && endpoints_trust(url)) {
 		curl_easy_setopt(easy, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
 		curl_easy_setopt(easy, CURLOPT_XOAUTH2_BEARER, token);
+		in->sign_in_edition = sign_in_edition();
 	}
+	t->began = in->heard = clock_now();
+	curl_multi_add_handle(multi, easy);
 }
 
 static void set_message(struct trip_inside *in, struct query *q)
@@ -201,7 +211,7 @@ static void set_message(struct trip_inside *in, struct query *q)
 	}
 }
 
-struct trip *trip_start(const char *url, struct query *q, struct span limit)
+static struct trip *prepare_trip(const char *url, struct query *q, struct span limit)
 {
 	bool local = strncmp(url, "unix:", 5) == 0;
 	struct trip *t = new_trip(local ? "http://localhost" : url, buf_text(&q->target), limit);
@@ -220,9 +230,26 @@ struct trip *trip_start(const char *url, struct query *q, struct span limit)
 	curl_easy_setopt(in->easy, CURLOPT_WRITEDATA, t);
 	curl_easy_setopt(in->easy, CURLOPT_PREREQFUNCTION, on_trip_connected);
 	curl_easy_setopt(in->easy, CURLOPT_PREREQDATA, t);
-	set_credentials(in, url);
 	set_message(in, q);
-	curl_multi_add_handle(multi, in->easy);
+	return t;
+}
+
+struct trip *trip_start(const char *url, struct query *q, struct span limit)
+{
+	static struct query scouting;
+	const bool has_sign_in = bearer_token() != NULL && !bearer_is_given();
+	struct trip *t = prepare_trip(url, q, limit);
+
+	if (!has_sign_in || !sign_in_covers(url) || sign_in_has_checked(url)) {
+		launch_trip(t, !has_sign_in || sign_in_covers(url));
+		return t;
+	}
+	if (scouting.method == NULL)
+		scouting = query_new("GET", "/v1/sign-in");
+	scouting.fresh = q->fresh;
+	t->inside->scout = prepare_trip(url, &scouting, limit);
+	t->inside->scout->inside->waiter = t;
+	launch_trip(t->inside->scout, false);
 	return t;
 }
 
@@ -314,8 +341,28 @@ static void end_trip(struct trip *t, CURLcode code)
 		snprintf(in->problem, sizeof(in->problem), "%s", curl_easy_strerror(code));
 	if (in->borrows)
 		note_borrowed_try(t);
+	if (in->sign_in_edition != 0 && (t->status == 401 || t->status / 100 == 2 || t->streamed))
+		sign_in_note_answer(in->sign_in_edition, t->status == 401);
 	note_unwanted_answer(t);
 	curl_multi_remove_handle(multi, in->easy);
+	trip_free(in->scout);
+	in->scout = NULL;
+}
+
+/* Frees the scout. A node of another cluster gets the request without a token, as if nobody had logged in. */
+static void follow_scout(struct trip *scout, CURLcode code)
+{
+	struct trip *t = scout->inside->waiter;
+	const char *cluster = trip_header(scout, CLUSTER_HEADER);
+
+	if (code != CURLE_OK || (*cluster == '\0' && scout->status >= 500)) {
+		snprintf(t->inside->problem, PROBLEM_BYTES, "%s", trip_problem(scout));
+		end_trip(t, code != CURLE_OK ? code : CURLE_RECV_ERROR);
+		return;
+	}
+	launch_trip(t, sign_in_check(t->url, cluster, scout->ended));
+	trip_free(scout);
+	t->inside->scout = NULL;
 }
 
 /* True only if the node has certainly not read the request, so that a write may be sent again. */
@@ -352,13 +399,17 @@ void trips_advance(void)
 	    curl_multi_perform(multi, &count) != CURLM_OK)
 		quit(EXIT_FAILED, "libcurl cannot wait for its connections");
 	for (CURLMsg *m; (m = curl_multi_info_read(multi, &count)) != NULL;) {
-		char *t;
+		const CURLcode code = m->data.result;
+		struct trip *t;
 
 		curl_easy_getinfo(m->easy_handle, CURLINFO_PRIVATE, &t);
-		if (may_need_borrowed_files((struct trip *)t, m->data.result))
-			restart_with_borrowed_files((struct trip *)t);
-		else
-			end_trip((struct trip *)t, m->data.result);
+		if (may_need_borrowed_files(t, code)) {
+			restart_with_borrowed_files(t);
+			continue;
+		}
+		end_trip(t, code);
+		if (t->inside->waiter != NULL)
+			follow_scout(t, code);
 	}
 }
 
@@ -397,7 +448,7 @@ void trip_finish(struct trip *t)
 	}
 }
 
-void trip_free(struct trip *t)
+static void release_trip(struct trip *t)
 {
 	if (t == NULL)
 		return;
@@ -411,6 +462,13 @@ void trip_free(struct trip *t)
 	free(t->inside->first_problem);
 	free(t->inside);
 	free(t);
+}
+
+void trip_free(struct trip *t)
+{
+	if (t != NULL)
+		release_trip(t->inside->scout);
+	release_trip(t);
 }
 
 bool trip_has_met_certificate(const struct trip *t, struct bytes pem)

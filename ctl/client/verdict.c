@@ -3,6 +3,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "ctl/client/bearer.h"
+#include "ctl/client/sign_in.h"
+
 /* The errors of the API that have a status or a piece of advice of their own. */
 static const struct refusal {
 	const char *code;
@@ -14,6 +17,7 @@ static const struct refusal {
 	{ "no_role", EXIT_ABSENT, "try: holdfastctl role list" },
 	{ "no_principal", EXIT_ABSENT, "try: holdfastctl access list" },
 	{ "not_granted", EXIT_ABSENT, "try: holdfastctl access show NAME, or holdfastctl role list" },
+	{ "no_issuer", EXIT_ABSENT, "try: holdfastctl issuer list" },
 	{ "no_quota", EXIT_ABSENT, "try: holdfastctl quota list" },
 	{ "quota", EXIT_FAILED, "delete keys, or ask an admin for more; see: holdfastctl quota list" },
 	{ "condition", EXIT_CONDITION,
@@ -57,6 +61,11 @@ void verdict_free(struct verdict *v)
 	json_decref(v->problems);
 }
 
+static bool is_token_a_jwt(void)
+{
+	return bearer_token() != NULL && bytes_begins(bytes_text(bearer_token()), bytes_text("eyJ"));
+}
+
 static const char *choose_advice(const struct verdict *v)
 {
 	if (v->status == EXIT_UNKNOWN)
@@ -79,6 +88,10 @@ static const char *choose_advice(const struct verdict *v)
 	if (!v->trip->sent)
 		return "is holdfastd running there? Name the nodes with --endpoints, or try: holdfastctl "
 		       "doctor";
+	if (v->trip->status == 401 && sign_in_advice() != NULL)
+		return sign_in_advice();
+	if (doc_is(trip_json(v->trip), "expired") && is_token_a_jwt())
+		return "get a new token from its issuer";
 	if (doc_is(trip_json(v->trip), "expired"))
 		return "an admin can extend it: holdfastctl access token NAME --keep --expires TIME";
 	if (strcmp(doc_text(json_object_get(trip_json(v->trip), "quota"), "cause"), "alarm") == 0)

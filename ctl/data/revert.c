@@ -8,6 +8,7 @@
 #include "common/text/text.h"
 #include "common/text/timestamp.h"
 #include "ctl/command.h"
+#include "ctl/io/byline.h"
 #include "ctl/io/confirm.h"
 #include "ctl/client/cluster.h"
 #include "ctl/client/failover.h"
@@ -324,6 +325,8 @@ static void plan_from_window(struct reverting *r, char **words)
 				      : "; for all keys that begin with it, add --prefix");
 	else if (r->plan.author == NULL && !option_given(OPT_NAMESPACE))
 		revert_hints_give(&r->plan);
+	if (r->plan.matches == 0)
+		byline_hint_at_issuer();
 }
 
 /* That may be meant, because a restored cluster has a new id. */
@@ -376,6 +379,7 @@ int command_revert(const struct call *call)
 	struct reverting r = { .preview = option_wants_json() ? stderr : stdout,
 		.plan = { .is_prefix = option_given(OPT_PREFIX) || call->words[0] == NULL,
 		    .author = option_text(OPT_BY),
+		    .issuer = byline_chosen_issuer(),
 		    .detaches = option_given(OPT_DETACH),
 		    .on_change = show_change,
 		    .arg = &r } };

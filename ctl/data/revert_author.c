@@ -1,6 +1,7 @@
 #include "ctl/data/revert_author.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "ctl/client/failover.h"
 
@@ -30,6 +31,8 @@ static json_t *fetch_change_page(const struct change_search *s, const json_t *la
 	query_number(&q, "limit", PAGE_CHANGES);
 	if (s->author != NULL)
 		query_parameter(&q, "by", bytes_text(s->author));
+	if (s->author != NULL && *s->plan->issuer != '\0')
+		query_parameter(&q, "by_issuer", bytes_text(s->plan->issuer));
 	if (s->only != NULL && s->plan->is_prefix)
 		query_parameter(&q, "only", bytes_text(s->only));
 	if (last != NULL && s->plan->is_prefix)
@@ -113,6 +116,10 @@ static char *describe_overwriter(const json_t *change)
 
 	if (doc_is(change, "expired"))
 		return xasprintf("%s has expired since", doc_is(change, "deleted") ? "it" : "its lease");
+	/* The issuer comes last, where no part of a principal's name can stand. */
+	if (doc_has(change, "by_issuer"))
+		return xasprintf("%s has %s it since (issuer %s)", doc_text(change, "by"), verb,
+		    doc_text(change, "by_issuer"));
 	return xasprintf(
 	    "%s has %s it since", doc_has(change, "by") ? doc_text(change, "by") : "somebody else", verb);
 }
@@ -124,7 +131,9 @@ static void follow_authored_key(struct change_search *s, const json_t *change, s
 
 	if (k == NULL || k->is_run_over)
 		return;
-	if (doc_bytes(change, "by", &author) && bytes_equal(buf_bytes(&author), bytes_text(s->plan->author)))
+	if (doc_bytes(change, "by", &author) &&
+	    bytes_equal(buf_bytes(&author), bytes_text(s->plan->author)) &&
+	    strcmp(doc_text(change, "by_issuer"), s->plan->issuer) == 0)
 		k->before = doc_number(change, "revision") - 1;
 	else if (k->before != 0)
 		k->is_run_over = true;

@@ -45,6 +45,7 @@ struct revert_plan {
 	bool is_prefix;
 	struct bytes namespace; /* unless it is empty, only its keys below the prefix count */
 	const char *author; /* unless it is NULL, only its changes are undone */
+	const char *issuer; /* of the author; "" for a principal */
 	bool detaches; /* keys that would be skipped become permanent */
 	long long to; /* at least 1, which is the empty store */
 	long long

@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/net/pem.h"
 #include "ctl/cli/options.h"
 #include "common/text/unicode.h"
 #include "ctl/io/output.h"
@@ -139,6 +140,25 @@ void input_read(const char *path, size_t most, struct buf *to)
 		quit(EXIT_FAILED, "cannot read %s: %s", name, strerror(errno));
 	if (f != stdin)
 		fclose(f);
+}
+
+json_t *input_authorities(const char *path)
+{
+	struct buf raw = { 0 }, pem = { 0 }, why = { 0 };
+	json_t *text;
+
+	if (path == NULL)
+		return NULL;
+	input_read(path, INPUT_BYTES_MOST, &raw);
+	if (!pem_read(buf_bytes(&raw), &pem, &why))
+		quit(EXIT_USAGE, "%s: %s", path, buf_text(&why));
+	if (strstr(buf_text(&pem), "CERTIFICATE-----") == NULL ||
+	    strstr(buf_text(&pem), "PRIVATE KEY") != NULL)
+		quit(EXIT_USAGE, "%s must hold the CA's certificates as PEM, and no private key", path);
+	text = json_string(buf_text(&pem));
+	buf_free(&raw);
+	buf_free(&pem);
+	return text;
 }
 
 struct buf input_key(const char *word)

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "common/text/encoding.h"
+#include "common/text/json_doc.h"
 
 /* Files that the user names. NULL and "-" mean standard input. A failure ends the process. */
 
@@ -36,6 +37,8 @@ bool input_text_piece(struct text_input *in);
 void input_text_close(struct text_input *in);
 /* Appends the whole file, which may have `most` bytes. */
 void input_read(const char *path, size_t most, struct buf *to);
+/* The certificates of a PEM file, as a string that the caller owns. NULL if the path is. */
+json_t *input_authorities(const char *path);
 /* The key that an argument names; for "-", standard input. It may be empty only with --prefix. The caller frees it. */
 struct buf input_key(const char *word);
 

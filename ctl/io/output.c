@@ -121,6 +121,13 @@ void output_brief(FILE *to, struct bytes b)
 		fputs("...", to);
 }
 
+void output_fact(const char *label, const char *text)
+{
+	printf("%-*s ", OUTPUT_LABEL_COLUMNS, label);
+	output_escaped(stdout, bytes_text(*text != '\0' ? text : "-"));
+	putchar('\n');
+}
+
 bool output_is_terminal(FILE *f)
 {
 	static int known = -1; /* a list asks for each record */

@@ -33,6 +33,9 @@ void output_bytes(FILE *to, struct bytes b);
 void output_escaped(FILE *to, struct bytes b);
 /* The same for the beginning of a long text, and then "...". */
 void output_brief(FILE *to, struct bytes b);
+/* Prints a line of standard output with a label and the escaped text, or a dash. */
+#define OUTPUT_LABEL_COLUMNS 12
+void output_fact(const char *label, const char *text);
 /* Is it a terminal? */
 bool output_is_terminal(FILE *f);
 /* Exact bytes, but a terminal gets no control characters other than tabs and line breaks. */

@@ -5,7 +5,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
-#include "ctl/client/credentials.h"
+#include "ctl/client/bearer.h"
 #include "ctl/job/job.h"
 #include "ctl/locks/lease.h"
 #include "ctl/cli/settings.h"
@@ -170,6 +170,8 @@ static struct job_deadline deadline_of_tenure(const struct tenure *t)
 
 static const char *explain_lateness(const struct tenure *t)
 {
+	if (t->denied && !bearer_is_given())
+		return "the cluster refuses your sign-in, and it was not renewed in time";
 	return t->denied ? "the cluster refuses the token, and its file has got no new one in time"
 			 : "no node has renewed the lease in time";
 }
@@ -186,7 +188,7 @@ static const char *defend_tenure(struct tenure *t)
 		return NULL;
 	v = renew_tenure(t, left, is_job_running);
 	/* A new token may come as long as the lease lasts. */
-	t->denied = v.status == EXIT_DENIED && v.trip->status == 401 && credentials_token_rotates();
+	t->denied = v.status == EXIT_DENIED && v.trip->status == 401 && bearer_rotates();
 	verdict_free(&v);
 	if (v.status == EXIT_OK)
 		job_set_deadline(deadline_of_tenure(t));

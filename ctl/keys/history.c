@@ -63,11 +63,10 @@ static void print_change_columns(const json_t *change)
 
 static void print_history_row(const struct history *h, const json_t *row)
 {
-	const char *time = doc_has(row, "time") ? doc_text(row, "time") : "-";
 	struct buf author = { 0 };
 
 	printf("%-*lld  ", h->revision_columns, doc_number(row, "revision"));
-	byline_print_column(bytes_text(time), BYLINE_TIME_COLUMNS);
+	byline_print_column(bytes_text(byline_time(row)), BYLINE_TIME_COLUMNS);
 	byline_name_author(row, &author);
 	if (byline_is_wanted())
 		byline_print_column(buf_bytes(&author), BYLINE_AUTHOR_COLUMNS);
@@ -85,6 +84,8 @@ static json_t *print_history_page(struct history *h, struct query *q)
 	query_number(q, "limit", (long long)MIN(h->left, PAGE_VERSIONS_MOST));
 	query_option(q, OPT_LEVEL);
 	query_option(q, OPT_BY);
+	if (*byline_chosen_issuer() != '\0')
+		query_parameter(q, "by_issuer", bytes_text(byline_chosen_issuer()));
 	if (h->before > 0)
 		query_number(q, "before", h->before);
 	page = failover_ask_recent(q, option_given(OPT_BY) ? "tell the authors of changes"
@@ -197,6 +198,8 @@ int command_history(const struct call *call)
 		more = h.is_prefix ? print_changes(&h) : print_versions(&h);
 	if (h.is_prefix && h.shown == 0)
 		slash_hint_give_on_terminal(buf_bytes(&h.key));
+	if (h.shown == 0)
+		byline_hint_at_issuer();
 	explain_history_end(&h, more);
 	buf_free(&h.key);
 	free(h.after);

@@ -37,6 +37,10 @@ static json_t *describe_value(struct trip *t, json_t *record)
 		doc_set_bytes(record, "time", bytes_text(trip_header(t, "Holdfast-Time")));
 	if (text_percent_decode(bytes_text(trip_header(t, "Holdfast-By")), false, &author) && author.size > 0)
 		doc_set_bytes(record, "by", buf_bytes(&author));
+	buf_clear(&author);
+	if (text_percent_decode(bytes_text(trip_header(t, "Holdfast-By-Issuer")), false, &author) &&
+	    author.size > 0)
+		doc_set_bytes(record, "by_issuer", buf_bytes(&author));
 	buf_free(&author);
 	return record;
 }
@@ -59,20 +63,18 @@ static void print_value(struct trip *t)
 	struct buf written = { 0 }, author = { 0 };
 
 	buf_printf(&written, "revision %lld, ", doc_number(record, "modify"));
-	buf_append_text(
-	    &written, doc_has(record, "time") ? doc_text(record, "time") : "time and author unknown");
-	if (doc_bytes(record, "by", &author))
+	buf_append_text(&written, doc_has(record, "time") ? byline_time(record) : "time and author unknown");
+	byline_name_author(record, &author);
+	if (doc_has(record, "by") || doc_has(record, "by64"))
 		buf_printf(&written, ", by %s", buf_text(&author));
-	if (option_given(OPT_LONG)) {
-		output_escaped(stdout, buf_bytes(&written));
-		putchar('\n');
-	}
+	if (option_given(OPT_LONG))
+		puts(buf_text(&written));
 	output_text(stdout, value);
 	if (output_is_terminal(stdout) && value.size > 0 && value.data[value.size - 1] != '\n')
 		putchar('\n');
 	if (byline_is_wanted() && !option_given(OPT_LONG)) {
 		output_flush(stdout);
-		remark("%s", buf_text(&written));
+		fprintf(stderr, "holdfastctl: %s\n", buf_text(&written));
 	}
 	buf_free(&written);
 	buf_free(&author);

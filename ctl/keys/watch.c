@@ -67,6 +67,7 @@ static int run_for_change(char **program, const json_t *event)
 	setenv("HOLDFAST_EVENT_ID", doc_text(event, "id"), 1);
 	setenv("HOLDFAST_TIME", doc_text(event, "time"), 1);
 	setenv("HOLDFAST_BY", doc_text(event, "by"), 1);
+	setenv("HOLDFAST_BY_ISSUER", doc_text(event, "by_issuer"), 1);
 	doc_bytes(event, "key", &b);
 	export_bytes("HOLDFAST_KEY", "HOLDFAST_KEY64", &b);
 	doc_bytes(event, "value", &b);

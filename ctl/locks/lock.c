@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "ctl/command.h"
-#include "ctl/client/credentials.h"
+#include "ctl/client/bearer.h"
 #include "ctl/locks/key_locks.h"
 #include "ctl/job/signals.h"
 #include "ctl/job/tenure.h"
@@ -184,7 +184,7 @@ static int win_lock(struct candidacy *c)
 		again |= v.status == EXIT_OK && c->tenure.cut_off && tenure_is_due(&c->tenure) &&
 			 may_wait_longer(c);
 		/* The token may have been rotated during the wait. A renewal finds out. */
-		if (v.trip->status == 401 && c->waits && credentials_token_rotates()) {
+		if (v.trip->status == 401 && c->waits && bearer_rotates()) {
 			tenure_make_due(&c->tenure);
 			again = true;
 		}
@@ -205,8 +205,7 @@ static int win_lock(struct candidacy *c)
 /* A token may lack grants for keys. Then each run of a script would leave refusals in the audit log. */
 static void warn_of_key_lock(const char *name)
 {
-	json_t *other =
-	    credentials_token() == NULL || output_is_terminal(stderr) ? key_locks_find(name) : NULL;
+	json_t *other = bearer_token() == NULL || output_is_terminal(stderr) ? key_locks_find(name) : NULL;
 
 	if (other != NULL)
 		remark("another lock with this name is held by %s; the two do not exclude each other",

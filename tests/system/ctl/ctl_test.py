@@ -363,7 +363,7 @@ ASK_SHELL = {
 def test_completion(nodes, shell):
     ctl = Ctl(nodes)
     write_private(nodes.directory + "/script", ctl(f"completion {shell}").out)
-    for line, offers in {"l": "lease list lock locks", "-e a:1 lease re": "renew revoke", "put a --if": "--if-absent --if-revision",
+    for line, offers in {"l": "lease list lock locks login logout", "-e a:1 lease re": "renew revoke", "put a --if": "--if-absent --if-revision",
                          "get --level s": "stale", "completion z": "zsh", "status --pre": ""}.items():
         env = ctl.env | {"LINE": "holdfastctl " + line}
         said = subprocess.check_output([shell, "-c", ASK_SHELL[shell]], env=env, cwd=nodes.directory, text=True, timeout=PATIENCE)

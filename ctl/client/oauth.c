@@ -1,0 +1,108 @@
+#include "ctl/client/oauth.h"
+
+#include <arpa/inet.h>
+#include <curl/curl.h>
+#include <string.h>
+
+#include "common/text/url.h"
+#include "config.h"
+#include "ctl/cli/options.h"
+#include "ctl/io/output.h"
+
+#define ISSUER_ANSWER_BYTES_MOST (1u << 20)
+
+static bool has_loopback_host(const char *url)
+{
+	CURLU *parts = curl_url();
+	struct in_addr address;
+	char *host = NULL;
+	const bool has = curl_url_set(parts, CURLUPART_URL, url, 0) == CURLUE_OK &&
+			 curl_url_get(parts, CURLUPART_HOST, &host, 0) == CURLUE_OK &&
+			 (strcmp(host, "localhost") == 0 || strcmp(host, "[::1]") == 0 ||
+			     (inet_pton(AF_INET, host, &address) == 1 &&
+				 ntohl(address.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET));
+
+	curl_free(host);
+	curl_url_cleanup(parts);
+	return has;
+}
+
+bool oauth_url_is_safe(const char *url)
+{
+	return bytes_begins(bytes_text(url), bytes_text("https://")) ||
+	       (bytes_begins(bytes_text(url), bytes_text("http://")) && has_loopback_host(url));
+}
+
+static size_t on_issuer_data(char *data, size_t one, size_t size, void *arg)
+{
+	struct buf *body = arg;
+
+	buf_append(body, bytes_of(data, one * size));
+	return body->size <= ISSUER_ANSWER_BYTES_MOST ? size : 0;
+}
+
+/* Returns the status, or 0 with the reason in *why. */
+static long send_form(const char *url, const char *ca, const char *form, struct buf *body, struct buf *why)
+{
+	struct curl_blob blob = { (void *)ca, strlen(ca), CURL_BLOB_COPY };
+	char problem[CURL_ERROR_SIZE] = "";
+	CURL *easy = curl_easy_init();
+	long status = 0;
+	CURLcode code;
+
+	if (easy == NULL)
+		quit(EXIT_FAILED, "cannot start libcurl");
+	curl_easy_setopt(easy, CURLOPT_URL, url);
+	curl_easy_setopt(easy, CURLOPT_POSTFIELDS, form);
+	curl_easy_setopt(easy, CURLOPT_USERAGENT, "holdfastctl/" PACKAGE_VERSION);
+	curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long)span_to_ms(option_span(OPT_TIMEOUT)) + 1);
+	curl_easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L);
+	curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, problem);
+	curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_issuer_data);
+	curl_easy_setopt(easy, CURLOPT_WRITEDATA, body);
+	if (has_loopback_host(url))
+		curl_easy_setopt(easy, CURLOPT_PROXY, "");
+	if (blob.len > 0) {
+		curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
+		curl_easy_setopt(easy, CURLOPT_CAINFO_BLOB, &blob);
+	}
+	if ((code = curl_easy_perform(easy)) == CURLE_OK)
+		curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
+	else if (code == CURLE_WRITE_ERROR)
+		buf_printf(why, "%s: the answer has more than %u bytes", url, ISSUER_ANSWER_BYTES_MOST);
+	else
+		buf_printf(why, "%s: %s%s", url, *problem != '\0' ? problem : curl_easy_strerror(code),
+		    code == CURLE_PEER_FAILED_VERIFICATION ? "; for a private CA, log in with --issuer-ca"
+							   : "");
+	curl_easy_cleanup(easy);
+	return status;
+}
+
+json_t *oauth_post(const json_t *sign_in, const char *url, const char *const fields[], struct buf *why)
+{
+	struct buf form = { 0 }, body = { 0 };
+	json_t *answer = NULL;
+	long status = 0;
+
+	buf_clear(why);
+	buf_append_text(&form, "client_id=");
+	percent_encode(&form, bytes_text(doc_text(sign_in, "client_id")));
+	for (; *fields != NULL; fields += 2) {
+		buf_printf(&form, "&%s=", fields[0]);
+		percent_encode(&form, bytes_text(fields[1]));
+	}
+	if (oauth_url_is_safe(url))
+		status = send_form(url, doc_text(sign_in, "issuer_ca"), buf_text(&form), &body, why);
+	else
+		buf_printf(why, "%s is neither HTTPS nor on loopback", url);
+	if (status != 0)
+		answer = doc_parse(buf_bytes(&body));
+	if (doc_has(answer, "error"))
+		buf_printf(why, "the issuer says %s%s%s", doc_text(answer, "error"),
+		    doc_has(answer, "error_description") ? ": " : "", doc_text(answer, "error_description"));
+	else if (status != 0 && (status != 200 || !json_is_object(answer)))
+		buf_printf(why, "%s answers with HTTP %ld, and not as an issuer does", url, status);
+	buf_free(&form);
+	buf_free(&body);
+	return answer;
+}

@@ -1,0 +1,106 @@
+#include "ctl/client/sign_in_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "ctl/cli/options.h"
+#include "ctl/client/doc.h"
+#include "ctl/io/draft.h"
+#include "ctl/io/output.h"
+
+#define LOCK_PAUSE_US 10000
+
+static char *state_folder, *state_path;
+
+static bool locate_sign_ins(void)
+{
+	const char *base = getenv("XDG_STATE_HOME"), *home = getenv("HOME");
+
+	if (state_path != NULL)
+		return true;
+	if (base != NULL && *base == '/')
+		state_folder = xasprintf("%s/holdfast", base);
+	else if (home != NULL && *home == '/')
+		state_folder = xasprintf("%s/.local/state/holdfast", home);
+	else
+		return false;
+	state_path = xasprintf("%s/sign-ins.json", state_folder);
+	return true;
+}
+
+static void require_private(const char *path)
+{
+	struct stat s;
+
+	if (stat(path, &s) == -1 || s.st_uid != geteuid())
+		quit(EXIT_FAILED, "%s is not yours; name another place with XDG_STATE_HOME", path);
+	if ((s.st_mode & (S_IRWXG | S_IRWXO)) != 0)
+		quit(EXIT_FAILED,
+		    "other users have access to %s, which is for your sign-ins; run: chmod go= %s", path,
+		    path);
+}
+
+json_t *sign_in_file_read(void)
+{
+	struct stat s;
+	json_t *all;
+
+	/* After sudo, HOME may still be the caller's. */
+	if (!locate_sign_ins() || stat(state_path, &s) == -1 || !S_ISREG(s.st_mode) || s.st_uid != geteuid())
+		return json_array();
+	require_private(state_folder);
+	require_private(state_path);
+	if (json_is_array(all = json_load_file(state_path, 0, NULL)))
+		return all;
+	remark("warning: %s is damaged, and is ignored; holdfastctl login replaces it", state_path);
+	json_decref(all);
+	return json_array();
+}
+
+/* The lock is on the folder, because each write replaces the file. */
+int sign_in_file_lock(void)
+{
+	const struct span patience = option_span(OPT_TIMEOUT);
+	const struct instant deadline = instant_add(instant_add(clock_now(), patience), patience);
+	int fd;
+
+	if (!locate_sign_ins())
+		quit(EXIT_FAILED,
+		    "there is no place for a sign-in; set HOME or XDG_STATE_HOME to an absolute path");
+	for (char *slash = state_path; (slash = strchr(slash + 1, '/')) != NULL; *slash = '/') {
+		*slash = '\0';
+		if (mkdir(state_path, S_IRWXU) == -1 && errno != EEXIST)
+			quit(EXIT_FAILED, "cannot make %s: %s", state_path, strerror(errno));
+	}
+	if ((fd = open(state_folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) == -1)
+		quit(EXIT_FAILED, "cannot open %s: %s", state_folder, strerror(errno));
+	require_private(state_folder);
+	while (flock(fd, LOCK_EX | LOCK_NB) == -1) {
+		if (errno != EWOULDBLOCK)
+			quit(EXIT_FAILED, "cannot lock %s: %s", state_folder, strerror(errno));
+		if (instant_passed(deadline, clock_now())) {
+			close(fd);
+			return -1;
+		}
+		usleep(LOCK_PAUSE_US);
+	}
+	return fd;
+}
+
+void sign_in_file_write(const json_t *all)
+{
+	struct draft d;
+
+	if (json_array_size(all) == 0) {
+		draft_remove(state_path);
+		return;
+	}
+	d = draft_open(state_path, 0);
+	doc_print(d.file, all);
+	draft_publish(&d);
+}
