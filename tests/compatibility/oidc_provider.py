@@ -7,7 +7,6 @@ Its login form takes any password: fill in `login` and `password`, submit, and s
 """
 
 import html
-import http.cookiejar
 import json
 import os
 import re
@@ -81,7 +80,7 @@ class Provider:
     def approve(self, url, name):
         """Does what a person does in a browser with the device flow's verification_uri_complete."""
         assert url.startswith(f"{self.url}/"), url
-        browser = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor(http.cookiejar.CookieJar()))
+        browser = urllib.request.build_opener(urllib.request.ProxyHandler({}), urllib.request.HTTPCookieProcessor())
         body = None
         for _ in range(FORMS_MOST):
             with browser.open(url, body, PATIENCE) as answer:

@@ -1,0 +1,255 @@
+"""holdfastctl login and logout: what is stored, how it is renewed, and who gets it."""
+
+import contextlib
+import os
+import pty
+import signal
+import subprocess
+import termios
+
+import pytest
+
+from credentials import Authority
+from ctl import Ctl, next_line
+from issuers import AUDIENCE, Issuer, Key
+from nodes import free_port, is_asleep, read_text, wait_until
+from sign_on import Company, DeviceIssuer
+
+
+@pytest.fixture
+def company(nodes):
+    with DeviceIssuer() as issuer:
+        yield Company(nodes, issuer)
+
+
+@contextlib.contextmanager
+def pretender(cluster, **how):
+    """Answers like a node of `cluster`, which a test may change. `tokens()` are those that it has got."""
+    with Issuer(**how) as node:
+        node.cluster, node.answer = cluster, {"issuers": [], "token": "stored", "incarnation": "1", "node": "p", "members": []}
+        node.tokens = lambda: {headers["Authorization"] for _, headers in node.requests if "Authorization" in headers}
+
+        def reply(asked):
+            asked.rfile.read(int(asked.headers.get("Content-Length", 0)))
+            asked.reply(node.answer | {"cluster": node.cluster}, **{"Holdfast-Revision": 1, "Holdfast-Cluster": node.cluster})
+
+        node.routes = dict.fromkeys(("/v1/sign-in", "/v1/whoami", "/v1/status", "/v3/auth/authenticate"), reply)
+        yield node
+
+
+def test_a_person_logs_in_works_and_logs_out(company):
+    ctl, issuer = company.user, company.issuer
+    assert "--token-file" in ctl("put k v", 7).err
+    assert not company.file.parent.exists()
+    issuer.polls, issuer.code["user_code"] = ["authorization_pending"], "WDJB\x1b[2J"
+    ran = ctl("login", HOLDFAST_TOKEN=company.root.token)
+    assert f"open {issuer.url}/verify and enter the code WDJB\\x1b[2J\n" in ran.err
+    assert "HOLDFAST_TOKEN" in ran.err
+    assert ran.out.split()[:6] == ["principal", "operators", "person", "corp\\ann", "credential", "jwt"]
+    poll = {"client_id": AUDIENCE, "grant_type": "urn:ietf:params:oauth:grant-type:device_code", "device_code": "a&b=c"}
+    assert issuer.forms == [{"client_id": AUDIENCE, "scope": "openid groups"}, poll, poll]
+    assert not any("Authorization" in headers for _, headers in issuer.requests)
+    assert [path.stat().st_mode & 0o777 for path in (company.file, company.file.parent)] == [0o600, 0o700]
+
+    ctl("put k v")
+    assert ctl.json("whoami", HOLDFAST_TOKEN=company.root.token)["name"] == "root"
+    ctl("get k", 7, XDG_STATE_HOME=f"{ctl.directory}/elsewhere")
+    for path, mode in (company.file, 0o640), (company.file.parent, 0o750):
+        path.chmod(mode)
+        assert f"chmod go= {path}\n" in ctl("get k", 1).err
+        path.chmod(mode & 0o700)
+    assert ctl("get k").out == "v"
+    assert ctl("logout").out == "logged out\n"
+    assert not os.listdir(company.file.parent)
+    ctl("get k", 7)
+    assert "not logged in" in ctl("logout").out
+
+
+def test_a_login_that_fails_stores_nothing(company):
+    ctl, issuer = company.user, company.issuer
+    assert "these issuers: corp" in ctl("login other", 3).err
+    issuer.polls = ["access_denied", "expired_token"]
+    assert "denied: the issuer says access_denied: no\\x1b[2J" in ctl("login corp", 7).err
+    assert "the code has expired" in ctl("login", 1).err
+    issuer.person = {"groups": ["guests"]}
+    assert "nothing was stored" in ctl("login", 7).err
+    # After slow_down, the next poll would come too late for this code.
+    issuer.polls, issuer.code["expires_in"], issuer.person = ["slow_down"], 6, {}
+    assert "the code has expired" in ctl("login", 1).err
+    issuer.code["verification_uri"] = "file:///etc/passwd"
+    assert "HTTPS verification_uri" in ctl("login", 1).err
+    issuer.routes["/device"] = lambda asked: issuer.take_form(asked) and asked.reply({}, 307, Location=f"{issuer.url}/moved")
+    assert "HTTP 307" in ctl("login", 1).err
+    assert "/moved" not in dict(issuer.requests)
+    issuer.routes["/device"] = lambda asked: issuer.take_form(asked) and asked.reply(b" " * (2 << 20))
+    assert "more than" in ctl("login", 1).err
+    issuer.routes["/device"] = issuer.hang
+    assert "timed out" in ctl("login --timeout 1s", 1).err
+    assert not company.file.exists()
+
+
+def test_an_issuer_in_plain_text_must_be_on_loopback(nodes):
+    with pretender("1" * 16) as node:
+        url = node.url.replace("http", "ftp")
+        node.answer["issuers"] = [{"name": "corp", "token_endpoint": url, "device_authorization_endpoint": url}]
+        assert "neither HTTPS nor on loopback" in Ctl(nodes)(f"login -e {node.url}", 1).err
+    with DeviceIssuer() as issuer, pretender("1" * 16) as node:
+        node.answer["issuers"] = [{"name": "corp", "client_id": AUDIENCE} | issuer.discovery]
+        issuer.code["verification_uri"] = "http://127.0.0.1@issuer.invalid/"
+        assert "HTTPS verification_uri" in Ctl(nodes)(f"login -e {node.url}", 1).err
+
+
+def test_commands_share_one_renewal(company):
+    ctl, issuer = company.user, company.issuer
+    ctl("login")
+    company.make_renewal_due()
+    commands = []
+
+    def answer_late(asked):
+        """The first renewal stays open until all commands have read the file."""
+        wait_until(lambda: len(commands) == 4 and all(is_asleep(command.pid) for command in commands), "the commands to wait")
+        issuer.give_tokens(asked)
+
+    issuer.routes["/token"] = answer_late
+    commands += [ctl.start("whoami") for _ in range(4)]
+    for process in commands:
+        assert ctl.finish(process).err == ""
+    assert issuer.renewals() == 1
+    assert issuer.refresh_tokens == {company.stored()[0]["refresh_token"]}
+
+
+def test_a_refused_sign_in_is_renewed_once_and_then_ends(company):
+    ctl, issuer = company.user, company.issuer
+    ctl("login")
+    for count, command in enumerate(("put k v", "status"), 1):
+        issuer.keys = [Key()]
+        issuer.register(company.root, {"groups": "ops"}, "operators", status=200)
+        wait_until(lambda: not company.root("POST /v1/whois", {"token": company.stored()[0]["token"]})["accepted"], "the withdrawal")
+        ctl(command)
+        assert issuer.renewals() == count
+
+    company.make_renewal_due()
+    issuer.routes["/token"] = lambda asked: issuer.take_form(asked) and asked.reply({}, 503)
+    assert "cannot renew your sign-in" in ctl("get k").err
+    issuer.routes["/token"] = issuer.give_tokens
+    assert ctl("get k").err == ""
+
+    company.root("DELETE /v1/issuers/corp")
+    before = issuer.renewals()
+    assert "log in again" in ctl("get k", 7).err
+    assert issuer.renewals() == before + 1
+    issuer.refresh_tokens.clear()
+    assert "your sign-in has ended; log in again" in ctl("status", 7).err
+    assert "refresh_token" not in company.stored()[0]
+
+
+def test_a_watch_and_a_lock_outlast_their_tokens(company):
+    ctl, issuer = company.user, company.issuer
+    issuer.lifetime = 3
+    ctl("login")
+    watch, lock = ctl.start("watch k --since 1 -n 1"), ctl.start("lock job --ttl 6s -- sh -c 'echo held; read line'")
+    assert next_line(lock) == "held"
+    token = company.stored()[0]["token"]
+    wait_until(lambda: not company.root("POST /v1/whois", {"token": token})["accepted"] and issuer.renewals() >= 2, "two renewals")
+    company.root("PUT /v1/kv/k", "later", 201)
+    assert "later" in ctl.finish(watch).out
+    ctl.finish(lock, stdin=b"\n")
+
+
+def test_the_issuers_ca_is_remembered(nodes):
+    authority = Authority(nodes)
+    with DeviceIssuer(certificate=[authority.issue("127.0.0.1")]) as issuer:
+        company = Company(nodes, issuer, ca=read_text(authority.path))
+        assert "--issuer-ca" in company.user("login", 1).err
+        company.user(f"login --issuer-ca {company.save('ca', read_text(authority.path))}")
+        os.remove(f"{nodes.directory}/ca")
+        company.make_renewal_due()
+        assert company.user("whoami").err == ""
+        assert issuer.renewals() == 1
+
+
+def test_a_password_is_neither_shown_nor_stored(company):
+    ctl = company.user
+    company.add("cat", password="open sesame")
+    assert "authentication failed" in ctl("login --user cat --password-file -", 7, b"wrong\n").err
+    assert "--password-file" in ctl("login --user cat", 2).err
+    assert "sesame" not in ctl("login --user cat:sesame", 2).err
+    assert not company.file.exists()
+    assert ctl.json("login --user cat --password-file -", stdin="open sesame\r\n".encode("utf-16"))["name"] == "cat"
+    ctl("logout")
+
+    master, slave = pty.openpty()
+    with open(master, "wb", 0) as keyboard, open(slave, "rb") as terminal:
+        for status in -signal.SIGTERM, 0:
+            words, pipe = ["holdfastctl", "login", "--user", "cat"], subprocess.PIPE
+            process = subprocess.Popen(words, 0, None, terminal, pipe, pipe, env=ctl.env)
+            wait_until(lambda: not termios.tcgetattr(terminal)[3] & termios.ECHO, "the end of the echo")
+            if status:
+                process.terminate()
+            else:
+                keyboard.write(b"open sesame\n")
+            ctl.finish(process, status, None)
+            assert termios.tcgetattr(terminal)[3] & termios.ECHO
+    ctl("put k v")
+    assert "sesame" not in company.file.read_text()
+    company.root("DELETE /v1/logins")
+    assert "log in again" in ctl("get k", 7).err
+
+
+def log_in(ctl, options):
+    ctl(f"login --user cat --password-file - {options}", stdin=b"any\n")
+
+
+def test_only_the_endpoints_of_the_login_get_it(nodes):
+    ctl = Ctl(nodes)
+    with pretender("1" * 16) as ours, pretender("1" * 16) as other:
+        log_in(ctl, f"-e {ours.url}")
+        for endpoints in other.url, f"{other.url},{ours.url}":
+            ctl(f"whoami -e {endpoints}")
+        assert not other.tokens()
+        other.answer["token"] = "second"
+        log_in(ctl, f"-e {other.url}")
+        ctl(f"logout -e {other.url}")
+        ours.requests.clear()
+        ctl(f"whoami -e {ours.url}")
+        assert (ours.tokens(), other.tokens()) == ({"Bearer stored"}, {"Bearer second"})
+
+
+def test_another_cluster_at_the_same_address_does_not_get_it(nodes):
+    ctl = Ctl(nodes)
+    with pretender("1" * 16) as node, pretender("1" * 16) as member:
+        log_in(ctl, f"-e {node.url}")
+        node.requests.clear()
+        node.cluster, node.answer["members"] = "2" * 16, [{"id": "m", "http": member.url}]
+        ctl(f"whoami -e {node.url}")
+        ctl(f"status -e {node.url}", 9)
+        assert member.requests
+        assert not node.tokens() | member.tokens()
+        node.cluster = "1" * 16
+        ctl(f"status -e {node.url}", 9)
+        assert node.tokens() == member.tokens() == {"Bearer stored"}
+
+
+def test_a_node_under_another_ca_does_not_get_it(nodes):
+    ctl, ours, other = Ctl(nodes), Authority(nodes), Authority(nodes)
+    with pretender("1" * 16, certificate=[ours.issue("127.0.0.1")]) as node:
+        log_in(ctl, f"-e {node.url} --tls-ca {ours.path}")
+        node.requests.clear()
+        both = f"{nodes.directory}/both.pem"
+        with open(both, "w", encoding="utf-8") as file:
+            file.write(read_text(ours.path) + read_text(other.path))
+        ctl(f"whoami -e {node.url} --tls-ca {both}")
+        assert not node.tokens()
+        ctl(f"whoami -e {node.url} --tls-ca {ours.path}")
+        assert node.tokens() == {"Bearer stored"}
+
+
+def test_it_serves_all_members_and_survives_a_node(nodes):
+    with DeviceIssuer() as issuer:
+        company = Company(nodes, issuer, 3)
+        ctl = company.user
+        ctl("login")
+        ctl(f"status -e {company.node.http}")
+        company.node.stop()
+        ctl("put k v")
+        assert "not made for all these endpoints" in ctl(f"get k -e {company.cluster[1].http},127.0.0.1:{free_port()}", 7).err
