@@ -8,6 +8,7 @@ import pytest
 import requests
 import yaml
 
+from issuers import AUDIENCE, Issuer
 from nodes import PATIENCE, Nodes, free_port, new_directory, wait_until
 from openapi import Described, objects_in, operations_of, resolve
 from under_load import is_ready
@@ -266,6 +267,38 @@ def check_quotas(api):
     assert not api("disarmAlarm", 200)["disarmed"]
 
 
+def check_issuers(api, issuer):
+    issuer.discovery |= {f"{name}_endpoint": f"{issuer.url}/{name}" for name in ("authorization", "token", "device_authorization")}
+    corp = issuer.definition(({"groups": "ops"}, "admin"), ({"a": {"b": 1, "c": True}}, "app"), client_id=AUDIENCE, scopes=["openid"])
+    for status in 201, 200:
+        api("putIssuer", status, corp, name="corp")
+    assert api("putIssuer", 409, corp, name="other")["code"] == "audience_in_use"
+    assert api("putIssuer", 404, issuer.definition(({"sub": "x"}, "nobody")), name="corp")["code"] == "no_principal"
+    api("putIssuer", 201, issuer.definition(audience="down", keys_url=f"{issuer.url}/none", name_claim="email"), name="down")
+    wait_until(lambda: api("getIssuer", 200, name="down")["fetch"].get("problem"), "a failed fetch")
+    for i in range(31):
+        api("putIssuer", 201 if i < 30 else 413, issuer.definition(audience=f"a{i}", keys=issuer.jwks()), name=f"fixed{i}")
+    assert len(api("listIssuers", 200)["issuers"]) == 32
+    wait_until(lambda: "token_endpoint" in api("listSignIns", 200)["issuers"][0], "the discovery")
+    api("deleteIssuer", 200, name="down")
+    for name in ("getIssuer", "deleteIssuer"):
+        assert api(name, 404, name="down")["code"] == "no_issuer"
+
+
+def check_a_person(api, issuer):
+    assert api("whois", 200, {"token": issuer.token()})["rule"] == 0
+    assert api("whois", 200, {"token": issuer.token(groups=None)})["reason"]
+    admin, api.token = api.token, issuer.token()
+    assert api("whoami", 200)["credential"] == "jwt"
+    api("putKey", 201, b"", key="signed")
+    api("getKey", 200, key="signed")
+    assert api("getHistory", 200, key="signed", by="ann", by_issuer="corp")["versions"][0]["by_issuer"] == "corp"
+    assert api("listChanges", 200, by="ann", by_issuer="corp")["changes"][0]["by_issuer"] == "corp"
+    api.token = issuer.token(exp=1)
+    assert api("whoami", 401)["expired"]
+    api.token = admin
+
+
 def check_access(api):
     api("switchAccessControl", 409, {"enabled": True})
     admin = api("putPrincipal", 201, {"admin": True}, name="admin")["token"]
@@ -289,7 +322,7 @@ def check_access(api):
     assert api("revokeLogins", 200)["epoch"] > 0
     assert api("dismissBackup", 200)["backup"] == "dismissed"
     assert api("changeSettings", 200, {"strict_rights": True}) == api("getSettings", 200)
-    assert api("getSettings", 200) == {"strict_rights": True, "removal_ends_logins": False, "show_authors": False}
+    assert api("getSettings", 200) == {"strict_rights": True, **dict.fromkeys(("removal_ends_logins", "show_authors", "etcd_jwts", "refuse_passwords"), False)}
     rights = {"grants": [{"prefix": "more/", "allow": ["read"]}]}
     for kind, name in ("Principal", "app"), ("Role", "shop"):
         api(f"grantTo{kind}", 200, rights, name=name)
@@ -298,6 +331,9 @@ def check_access(api):
             api(f"revokeFrom{kind}", status, rights, name=name)
     assert api("putPrincipal", 200, {"expires": "2099-01-01T00:00:00Z"}, name="app")["expires"]
     assert api("whoami", 200)["name"] == "admin"
+    with Issuer() as issuer:
+        check_issuers(api, issuer)
+        check_a_person(api, issuer)
     assert api("listRoles", 200)["roles"] == [api("getRole", 200, name="shop")]
     api("deleteRole", 200, name="shop")
     for name in ("getRole", "deleteRole"):
