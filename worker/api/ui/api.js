@@ -7,9 +7,10 @@ const ANSWER_MS = 30_000; // also the longest silence of a stream
 const UNKNOWN = " The change may have taken effect; look before you repeat it.";
 
 const STORED_TOKEN = "holdfast-token";
+const STORED_SIGN_IN = "holdfast-sign-in";
 
 // A browser that blocks storage throws. Then a reload signs out.
-function withStorage(use) {
+export function withStorage(use) {
   try {
     return use(sessionStorage);
   } catch {
@@ -18,19 +19,41 @@ function withStorage(use) {
 }
 
 let token = withStorage((storage) => storage.getItem(STORED_TOKEN)) ?? "";
+let signIn = withStorage((storage) => JSON.parse(storage.getItem(STORED_SIGN_IN))); // null unless an issuer has sent the token (sign_on.js)
+let renewer, renewal;
 
 export const hasToken = (prefix = "") => token !== "" && token.startsWith(prefix);
+export const presentSignIn = () => signIn;
 
 // The next reload begins without the token.
-export const dropStoredToken = () => withStorage((storage) => storage.removeItem(STORED_TOKEN));
+export const dropStoredToken = () => withStorage((storage) => [STORED_TOKEN, STORED_SIGN_IN].forEach((name) => storage.removeItem(name)));
 
-// Sends the event "token" to the window.
-export function setToken(text) {
+function keepToken(text, itsSignIn) {
   token = text;
+  signIn = itsSignIn;
   dropStoredToken();
   if (token) withStorage((storage) => storage.setItem(STORED_TOKEN, token));
+  if (signIn) withStorage((storage) => storage.setItem(STORED_SIGN_IN, JSON.stringify(signIn)));
+}
+
+// Sends the event "token" to the window.
+export function setToken(text, itsSignIn = null) {
+  keepToken(text, itsSignIn);
   dispatchEvent(new Event("token"));
 }
+
+// Sends the event "renewal", which leaves the views as they are. It does nothing if the user has signed out of `old` meanwhile.
+export function renewToken(old, next, text = token) {
+  if (signIn !== old) return;
+  keepToken(text, next);
+  dispatchEvent(new Event("renewal"));
+}
+
+// renew(signIn) ends with renewToken(), and never fails.
+export const setRenewer = (renew) => (renewer = renew);
+
+// Only one renewal runs at a time, because an issuer may take each refresh token only once.
+const renew = () => signIn?.refreshToken && (renewal ??= renewer(signIn).finally(() => (renewal = null)));
 
 // The path of a named thing, such as at("v1/kv", key).
 export function at(folder, name) {
@@ -50,8 +73,7 @@ async function refusalOf(answer) {
 // Would the same request be refused again? Repeating it would only fill the audit log, or get this address banned.
 export const isFinal = (error) => error.status < 500 && error.status !== 429;
 
-// Returns a successful Response, or throws. `query` has spellings; empty ones are left out. `reads`: it changes nothing.
-export async function request(method, path, { query = {}, headers = {}, json, body, signal, bearer = token, reads = method === "GET" || method === "HEAD" } = {}) {
+async function send(method, path, { query = {}, headers = {}, json, body, signal, bearer = token, reads = method === "GET" || method === "HEAD" } = {}) {
   const pairs = Object.entries(query).filter(([, value]) => value).map(([name, value]) => `${name}=${percent(`${value}`)}`);
   const prepared = new Request(`../${path}?${pairs.join("&")}`, {
     method,
@@ -66,6 +88,21 @@ export async function request(method, path, { query = {}, headers = {}, json, bo
   });
   if (!answer.ok) throw await refusalOf(answer);
   return answer;
+}
+
+// Returns a successful Response, or throws. `query` has spellings; empty ones are left out. `reads`: it changes nothing.
+// The monitor's requests keep a sign-in renewed. It is still refused after the machine has slept, or if the issuer has withdrawn its key.
+export async function request(method, path, options = {}) {
+  const sent = token, own = "bearer" in options ? null : signIn;
+  if (own && Date.now() >= own.renewAt) renew();
+  try {
+    return await send(method, path, options);
+  } catch (error) {
+    if (error.status !== 401 || !own) throw error;
+    if (token === sent) await renew();
+    if (token === sent || signIn?.subject !== own.subject) throw error;
+    return send(method, path, options);
+  }
 }
 
 export const call = async (...what) => parse(await (await request(...what)).text());

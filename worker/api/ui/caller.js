@@ -8,10 +8,11 @@ let asked = null;
 export const forgetCaller = () => (asked = null);
 
 addEventListener("token", forgetCaller);
+addEventListener("renewal", forgetCaller);
 
 /**
  * Never fails. The answer is empty while it is not known, as during an upgrade.
- * @returns {Promise<{name?: string, expires?: string, sees_authors?: boolean}>}
+ * @returns {Promise<{name?: string, by?: string, by_issuer?: string, expires?: string, sees_authors?: boolean}>}
  */
 export function whoami() {
   asked ??= call("GET", "v1/whoami").catch((error) => {

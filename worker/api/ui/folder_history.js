@@ -3,7 +3,7 @@
 
 import { folderAddress, folderOf, keyAddress, within } from "./address.js";
 import { call } from "./api.js";
-import { byline } from "./byline.js";
+import { authorText, byline, parseAuthor } from "./byline.js";
 import { spelled } from "./bytes.js";
 import { whoami } from "./caller.js";
 import { actions, badge, button, fill, form, h, input, keyName, link, note, notice } from "./dom.js";
@@ -15,11 +15,11 @@ const LEAST_REVISIONS = 5; // it reads on by itself until it has this many more
 const SHOWN_KEYS = 5; // of each revision
 const UPGRADING = "is unavailable while a node runs an earlier version. It appears when the upgrade is complete.";
 
-const historyAddress = (prefix, by) => folderAddress(prefix, { tab: "history", by });
+const historyAddress = (prefix, author) => folderAddress(prefix, { tab: "history", ...author });
 
 // Returns some revisions, each as { revision, changes, cut }, and the `after` of the next ones. There may be none yet.
-async function readRevisions(prefix, by, after) {
-  const page = await call("GET", "v1/history", { query: { prefix, by, after } });
+async function readRevisions(prefix, author, after) {
+  const page = await call("GET", "v1/history", { query: { prefix, ...author, after } });
   const revisions = [...Map.groupBy(page.changes, (change) => change.revision)]
     .map(([revision, changes]) => ({ revision, changes, cut: page.next?.startsWith(`${revision}.`) }));
   // A revision that the page has cut begins the next one, unless it fills a page alone.
@@ -30,30 +30,30 @@ async function readRevisions(prefix, by, after) {
 
 const kindOf = ({ deleted, created }) => (deleted ? badge("deleted", "bad") : created ? badge("created", "good") : badge("changed"));
 
-function revisionEntry(signal, prefix, by, { revision, changes, cut }) {
+function revisionEntry(signal, prefix, author, { revision, changes, cut }) {
   const rows = changes.slice(0, SHOWN_KEYS).map((change) => {
     const key = spelled(change, "key");
     return h("li", kindOf(change), link(keyAddress(key, { tab: "history", revision }), keyName(within(folderOf(prefix), key) || key)));
   });
   const hidden = changes.length - rows.length;
-  const revert = button(by ? "Revert this author from here" : "Revert to before this", () => askToRevert(signal, { prefix, by, to: revision - 1 }, revert));
+  const revert = button(author ? "Revert this author from here" : "Revert to before this", () => askToRevert(signal, { prefix, author, to: revision - 1 }, revert));
   return h("li",
-    h("div.bar", h("div", h("b", `Revision ${revision}`), note(byline(changes[0], (name) => historyAddress(prefix, name)))), actions(revert)),
+    h("div.bar", h("div", h("b", `Revision ${revision}`), note(byline(changes[0], (other) => historyAddress(prefix, other)))), actions(revert)),
     h("ul.changes", rows),
     hidden > 0 && note(`and ${cut ? "over " : ""}${count(hidden, "more key")}`));
 }
 
 // The field is hidden from those who may not see authors.
-export function authorFilter(prefix, by) {
-  const name = input({ type: "search", value: by, ariaLabel: "Author", placeholder: "Filter by author" });
-  const apply = () => (location.hash = historyAddress(prefix, name.value.trim()));
-  const element = Object.assign(form("form.search", apply, name, h("button", "Filter")), { hidden: !by });
+export function authorFilter(prefix, author) {
+  const name = input({ type: "search", value: author ? authorText(author) : "", title: "A principal, or a person as ISSUER\\NAME", ariaLabel: "Author", placeholder: "Filter by author" });
+  const apply = () => (location.hash = historyAddress(prefix, parseAuthor(name.value.trim())));
+  const element = Object.assign(form("form.search", apply, name, h("button", "Filter")), { hidden: !author });
   whoami().then((caller) => (element.hidden &&= !caller.sees_authors));
   return element;
 }
 
-export function folderHistory(signal, prefix, by) {
-  const list = h("ol.revisions"), end = h("div");
+export function folderHistory(signal, prefix, author) {
+  const list = h("ol.revisions"), end = h("div"), by = author && authorText(author);
   const nothing = `${by ? `${by} has changed nothing` : "Nothing has changed"} here within the retained history.`;
   let after;
 
@@ -62,8 +62,8 @@ export function folderHistory(signal, prefix, by) {
     fill(end, h("p.empty.late", "Looking for changes…"));
     try {
       do {
-        const page = await readRevisions(prefix, by, after);
-        list.append(...page.revisions.map((one) => revisionEntry(signal, prefix, by, one)));
+        const page = await readRevisions(prefix, author, after);
+        list.append(...page.revisions.map((one) => revisionEntry(signal, prefix, author, one)));
         after = page.after;
         if (after) fill(end, h("p.empty", `Looking for changes before revision ${parseInt(after, 10)}…`));
       } while (after && list.children.length < shown + LEAST_REVISIONS && !signal.aborted);

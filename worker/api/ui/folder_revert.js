@@ -1,6 +1,7 @@
 // Shows what it would change to put a folder back to an earlier revision, or to undo one author's changes, and asks.
 
 import { folderAddress, folderOf, replaceView, within } from "./address.js";
+import { authorText } from "./byline.js";
 import { ask } from "./dialog.js";
 import { difference } from "./diff.js";
 import { badge, h, keyName, note, notice, toast } from "./dom.js";
@@ -39,9 +40,9 @@ function preview(prefix, changes, wanted) {
 }
 
 // The button `origin` shows the progress until the dialog opens.
-export async function askToRevert(signal, { prefix, by, to }, origin) {
+export async function askToRevert(signal, { prefix, author, to }, origin) {
   const keys = prefix || "all keys", label = origin.textContent;
-  const title = by ? `Revert the changes of ${by} to ${keys} after revision ${to}?` : `Revert ${keys} to revision ${to}?`;
+  const title = author ? `Revert the changes of ${authorText(author)} to ${keys} after revision ${to}?` : `Revert ${keys} to revision ${to}?`;
   const report = (compared) => {
     signal.throwIfAborted();
     origin.textContent = `Comparing ${count(compared, "key")}…`;
@@ -49,7 +50,7 @@ export async function askToRevert(signal, { prefix, by, to }, origin) {
   let changes, confirm;
   origin.disabled = true;
   try {
-    ({ changes, confirm } = await (by ? planAuthorRevert(prefix, by, to, report) : planRevert(prefix, to, report)));
+    ({ changes, confirm } = await (author ? planAuthorRevert(prefix, author, to, report) : planRevert(prefix, to, report)));
   } catch (error) {
     if (!signal.aborted) ask({ title, cancel: "Close" }, notice("bad", error.message));
     return;
@@ -69,6 +70,6 @@ export async function askToRevert(signal, { prefix, by, to }, origin) {
     toast(`Reverted ${count(wanted.length, "key")}`);
     replaceView(folderAddress(prefix, { tab: "history" }));
   };
-  if (changes.length === 0) ask({ title, cancel: "Close" }, h("p", by ? "These changes are already undone." : "The keys already match that revision."));
+  if (changes.length === 0) ask({ title, cancel: "Close" }, h("p", author ? "These changes are already undone." : "The keys already match that revision."));
   else ask(wanted.length > 0 ? { title, verb: "Revert", danger: true, act } : { title, cancel: "Close" }, preview(prefix, changes, wanted));
 }

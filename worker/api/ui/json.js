@@ -8,6 +8,10 @@ const exact = (token) => (/^\d+$/.test(token) && !Number.isSafeInteger(Number(to
 // An integer that does not fit becomes a string.
 export const parse = (text) => JSON.parse(/\d{16}/.test(text) ? text.replace(TOKEN, exact) : text);
 
+// Such an integer is written as it was read by JSON.stringify(), in the browsers that can do that.
+export const parseExactly = (text) =>
+  JSON.parse(text, (_, value, context) => (context && Number.isInteger(value) && !Number.isSafeInteger(value) ? JSON.rawJSON(context.source) : value));
+
 // Splits JSON into its tokens and the white space between them. The tokens have the odd indexes.
 export const tokenize = (text) => text.split(new RegExp(`(${TOKEN.source})`));
 

@@ -54,7 +54,7 @@ async function listing(prefix, after) {
   ];
 }
 
-export function folderScreen(signal, prefix, { tab, after, by, search = "" }, cameFrom) {
+export function folderScreen(signal, prefix, { tab, after, author, search = "" }, cameFrom) {
   const deleted = tab === "deleted", past = tab === "history", tabs = h("div"), content = h("div");
   const field = input({ type: "search", value: search, ariaLabel: "Search", placeholder: prefix ? "Search this folder" : "Search all keys" });
   let run, typing;
@@ -69,7 +69,7 @@ export function folderScreen(signal, prefix, { tab, after, by, search = "" }, ca
       History: folderAddress(prefix, { tab: "history" }),
     };
     fill(tabs, subnav(parts, past ? "History" : deleted ? "Deleted" : "Browse"));
-    if (past) fill(content, folderHistory(until, prefix, by));
+    if (past) fill(content, folderHistory(until, prefix, author));
     else if (deleted) fill(content, deletedKeys(until, prefix, search, refocus));
     else if (search) fill(content, searchResults(until, prefix, search, returning, refocus));
     else fill(content, loading(listing(prefix, after), refocus));
@@ -93,6 +93,6 @@ export function folderScreen(signal, prefix, { tab, after, by, search = "" }, ca
   show(cameFrom);
   return [
     h("div.title", breadcrumb(prefix), linkButton("New key", folderAddress(prefix, { tab: "new" }), "primary")),
-    withArrows(h("section.card.panel", h("div.toolbar", tabs, past ? authorFilter(prefix, by) : form("form.search", find, field)), content)),
+    withArrows(h("section.card.panel", h("div.toolbar", tabs, past ? authorFilter(prefix, author) : form("form.search", find, field)), content)),
   ];
 }

@@ -1,11 +1,14 @@
 // The frame of the page: navigation, signing in, the theme.
 
 import { dropStoredToken, hasToken, setToken } from "./api.js";
+import { authorName, authorOf, authorText } from "./byline.js";
 import { spelled } from "./bytes.js";
 import { whoami } from "./caller.js";
+import { ask } from "./dialog.js";
 import { fill, h, notice, refresh } from "./dom.js";
 import { moment } from "./format.js";
 import { monitor, startMonitor } from "./monitor.js";
+import { finishSignOn } from "./sign_on.js";
 import { accessView } from "./view_access.js";
 import { clientsView } from "./view_clients.js";
 import { clusterView } from "./view_cluster.js";
@@ -52,7 +55,8 @@ async function showCaller() {
   const showing = ++callerShowings, caller = hasToken() && !standIn() ? await whoami() : {};
   if (showing !== callerShowings) return;
   const name = spelled(caller, "name"), until = caller.expires ? ` until ${moment(caller.expires)}` : "";
-  refresh(find("#caller"), name && h("b", { title: `Signed in as ${name}${until}` }, name));
+  const person = caller.by_issuer && authorOf(caller), title = `Signed in as ${person ? `${authorText(person)}, with the rights of ` : ""}${name}${until}`;
+  refresh(find("#caller"), person ? h("div", { title }, authorName(person), h("b.note", name)) : name && h("b", { title }, name));
 }
 
 // Without access control there is nothing to sign in to. A node that refuses its status has signInView() instead.
@@ -102,5 +106,8 @@ addEventListener("hashchange", () => {
   showView();
 });
 addEventListener("keydown", onKey);
-addEventListener("token", beginSession);
-beginSession();
+fill(find("main"), waitingView());
+finishSignOn().catch((error) => ask({ title: "The sign-in has failed", cancel: "Close" }, notice("bad", error.message))).then(() => {
+  addEventListener("token", beginSession);
+  beginSession();
+});

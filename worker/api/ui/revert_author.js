@@ -1,6 +1,7 @@
 // Plans to undo what one author has done to the keys of a prefix, by the rules of ctl/data/revert_author.c.
 
 import { call } from "./api.js";
+import { authorOf, authorText, isSameAuthor } from "./byline.js";
 import { spelled } from "./bytes.js";
 import { compareVersions, requireFewChanges } from "./revert_plan.js";
 
@@ -20,19 +21,20 @@ async function* changesDownTo(query, oldest, onpage) {
 /** @param {import("./byline.js").Byline & {deleted?: boolean}} change */
 function describeOverwriter(change) {
   if (change.expired) return `${change.deleted ? "it" : "its lease"} has expired since`;
-  return `${spelled(change, "by") ?? "somebody else"} has ${change.deleted ? "deleted" : "written"} it since`;
+  const author = authorOf(change);
+  return `${author ? authorText(author) : "somebody else"} has ${change.deleted ? "deleted" : "written"} it since`;
 }
 
 /**
  * Finds the author's last run of consecutive changes of each key. `before` is the revision before that run.
  * The nodes filter the first search, which bounds both the memory and the length of the second.
- * @param {{prefix: string, by: string, to: number, from: number}} span @param {(keys: number) => void} report
+ * @param {{prefix: string, author: import("./byline.js").Author, to: number, from: number}} span @param {(keys: number) => void} report
  * @returns {Promise<{key: string, before: number, overwriter?: string}[]>}
  */
-async function findRuns({ prefix, by, to, from }, report) {
+async function findRuns({ prefix, author, to, from }, report) {
   const runs = new Map(), query = { prefix, before: from + 1 }, onpage = () => report(runs.size);
   let lowest;
-  for await (const { key, revision } of changesDownTo({ ...query, by }, to + 1, onpage)) {
+  for await (const { key, revision } of changesDownTo({ ...query, ...author }, to + 1, onpage)) {
     requireFewChanges(runs.set(key, { key }).size);
     lowest = revision;
   }
@@ -40,7 +42,7 @@ async function findRuns({ prefix, by, to, from }, report) {
   for await (const change of changesDownTo(query, lowest, onpage)) {
     const run = runs.get(change.key);
     if (!run || run.isOver) continue;
-    if (spelled(change, "by") === by) run.before = change.revision - 1;
+    if (isSameAuthor(authorOf(change), author)) run.before = change.revision - 1;
     else if (run.before) run.isOver = true;
     else run.overwriter ??= describeOverwriter(change);
   }
@@ -50,12 +52,12 @@ async function findRuns({ prefix, by, to, from }, report) {
 }
 
 /**
- * Returns the changes (revert_plan.js) that undo what `by` has done after revision `to`. Await confirm() before writing any of them.
- * @param {string} prefix @param {string} by @param {number} to @param {(keys: number) => void} report may throw
+ * Returns the changes (revert_plan.js) that undo what `author` has done after revision `to`. Await confirm() before writing any of them.
+ * @param {string} prefix @param {import("./byline.js").Author} author @param {number} to @param {(keys: number) => void} report may throw
  */
-export async function planAuthorRevert(prefix, by, to, report) {
+export async function planAuthorRevert(prefix, author, to, report) {
   const from = (await call("GET", "v1/kv", { query: { prefix, keys: 1, limit: 1 } })).revision;
-  const changes = await compareVersions(await findRuns({ prefix, by, to, from }, report), from, report);
+  const changes = await compareVersions(await findRuns({ prefix, author, to, from }, report), from, report);
 
   // A compare cannot tell that an absent key was created and deleted again.
   async function confirm() {

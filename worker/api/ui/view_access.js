@@ -1,4 +1,4 @@
-// Principals, their grants, roles and tokens, and the switches of access control.
+// Principals, their grants, roles and tokens, the issuers, and the switches of access control.
 
 import { NEW_GRANT, askToGrant, describeRights, grantRow } from "./access_rights.js";
 import { describeExpiry, expiryField, replaceToken, showToken } from "./access_token.js";
@@ -6,6 +6,7 @@ import { at, call } from "./api.js";
 import { forgetCaller } from "./caller.js";
 import { ask } from "./dialog.js";
 import { actions, badge, button, card, code, field, h, heading, input, notice, refresh, toast } from "./dom.js";
+import { issuersCard } from "./issuer_list.js";
 import { pagedTable } from "./table.js";
 
 const pathOf = (name) => at("v1/access", name);
@@ -42,13 +43,13 @@ function edit(principal, done) {
   ask({ title: principal.name ? `Edit ${principal.name}` : "New principal", verb: "Save", act },
     !principal.name && field("Name", name), field("Admin: may do everything", admin),
     field("Certificate name (optional)", certificate), field("Roles, with commas (optional)", roles),
-    !principal.name && [field("No token: only a certificate or a password", tokenless), expiry],
+    !principal.name && [field("No token: only a certificate, a password or an issuer’s rule", tokenless), expiry],
     grants, h("div", button("Add grant", () => grants.appendChild(grantRow(NEW_GRANT)).querySelector("select").focus())));
 }
 
 function remove({ name }, done) {
   const act = () => call("DELETE", pathOf(name)).then(() => done("Deleted"));
-  ask({ title: `Delete ${name}?`, verb: "Delete", danger: true, act }, h("p", "Its clients lose access immediately."));
+  ask({ title: `Delete ${name}?`, verb: "Delete", danger: true, act }, h("p", "Its clients lose access immediately. The rules of issuers that name it are deleted too."));
 }
 
 function switchTo(enabled, done) {
@@ -63,12 +64,29 @@ const describeSwitch = (enabled, done) => h("div.bar",
   h("p", "Access control is ", enabled ? badge("on", "good") : [badge("off", "warn"), " so every client has full access."]),
   button(enabled ? "Switch off" : "Switch on", () => switchTo(!enabled, done)));
 
-function describeAuthors(shown, done) {
-  const verb = shown ? "Show to admins only" : "Show to readers";
-  const act = () => call("PUT", "v1/settings", { json: { show_authors: !shown } }).then(() => done("Saved"));
-  const effect = shown ? "Only admins will see who changed a key." : "Every principal that may read a key will see who changed it, except anonymous.";
-  return h("div.bar", h("p", "Authors of changes are shown to ", badge(shown ? "readers" : "admins only")),
-    button(verb, () => ask({ title: "Change who sees authors?", verb, act }, h("p", effect))));
+// `off` and `on` have the word for that state, the button that leaves it, and the effect of that button.
+const SETTINGS = {
+  show_authors: {
+    subject: "Authors of changes are shown to ", title: "Change who sees authors?",
+    off: ["admins only", "Show to readers", "Every principal that may read a key will see who changed it, except anonymous."],
+    on: ["readers", "Show to admins only", "Only admins will see who changed a key."],
+  },
+  refuse_passwords: {
+    subject: "Passwords are ", title: "Change the setting refuse_passwords?",
+    off: ["accepted", "Refuse passwords", "Nobody will be able to log in with a password, and all logins will end, including yours if you have used one."],
+    on: ["refused", "Accept passwords", "Every principal that has a password will be able to log in with it."],
+  },
+  etcd_jwts: {
+    subject: "etcd’s JWTs are ", title: "Change the setting etcd_jwts?",
+    off: ["refused", "Accept etcd’s JWTs", "Whoever has the private key for [etcd] jwt_key_file will be able to act as any etcd user, including root."],
+    on: ["accepted", "Refuse etcd’s JWTs", "Clients whose JWT is verified by [etcd] jwt_key_file will lose access immediately."],
+  },
+};
+
+function describeSetting(name, isOn, done) {
+  const { subject, title, on, off } = SETTINGS[name], [word, verb, effect] = isOn ? on : off;
+  const act = () => call("PUT", "v1/settings", { json: { [name]: !isOn } }).then(() => done("Saved"));
+  return h("div.bar", h("p", subject, badge(word)), button(verb, () => ask({ title, verb, act, danger: name !== "show_authors" }, h("p", effect))));
 }
 
 // A cluster without roles, or one that is too old for them, gets no card.
@@ -86,9 +104,9 @@ function rolesCard(done) {
   return { element: place, reload: list.reload };
 }
 
-export function accessView() {
-  const state = h("div"), authors = h("div"), listing = { folder: "v1/access", done };
-  const switches = Object.assign(card(null, state, authors), { hidden: true });
+export function accessView(signal) {
+  const state = h("div"), others = h("div.stack"), listing = { folder: "v1/access", done };
+  const switches = Object.assign(card(null, state, others), { hidden: true });
   const list = pagedTable({
     path: listing.folder, member: "principals", empty: "No principals yet. Create an admin first.", identify: JSON.stringify,
     onpage: showSwitches,
@@ -105,14 +123,14 @@ export function accessView() {
         button("Delete", () => remove(p, done), "danger")),
     },
   });
-  const roles = rolesCard(done);
+  const roles = rolesCard(done), issuers = issuersCard(signal, done);
 
-  // Without access control everybody sees authors. An older node does not know the setting.
+  // Without access control the settings have no effect. An older node does not know all of them.
   async function showSwitches({ enabled }) {
     refresh(state, describeSwitch(enabled, done));
     switches.hidden = false;
     const settings = enabled ? await call("GET", "v1/settings").catch(() => ({})) : {};
-    refresh(authors, "show_authors" in settings && describeAuthors(settings.show_authors, done));
+    refresh(others, Object.keys(SETTINGS).map((name) => name in settings && describeSetting(name, settings[name], done)));
   }
 
   function done(text) {
@@ -120,7 +138,8 @@ export function accessView() {
     forgetCaller();
     list.reload();
     roles.reload();
+    issuers.reload();
   }
 
-  return [heading("Access", button("New principal", () => edit({}, done), "primary")), switches, card("Principals", list.element), roles.element];
+  return [heading("Access", button("New principal", () => edit({}, done), "primary")), switches, card("Principals", list.element), roles.element, issuers.element];
 }

@@ -18,7 +18,8 @@ export function keysView(signal, parameters) {
   } catch (error) {
     return [heading("Keys", linkButton("All keys", folderAddress(""))), notice("bad", `The address has a mistake. ${error.message}`)];
   }
+  const author = by ? { by, by_issuer: given.by_issuer || undefined } : null;
   lastKey = key;
   if (key) return given.tab === "edit" ? editorScreen(signal, key) : keyScreen(signal, key, given);
-  return given.tab === "new" ? newKeyScreen(signal, prefix) : folderScreen(signal, prefix, { ...given, by }, cameFrom);
+  return given.tab === "new" ? newKeyScreen(signal, prefix) : folderScreen(signal, prefix, { ...given, author }, cameFrom);
 }

@@ -1,9 +1,10 @@
-// Asks for a token, or for a name and a password.
+// Offers the issuers, and asks for a token, or for a name and a password.
 
-import { call, hasToken, setToken } from "./api.js";
+import { call, hasToken, presentSignIn, setToken } from "./api.js";
 import { ask } from "./dialog.js";
 import { button, field, fill, form, h, input, note, notice } from "./dom.js";
 import { monitor } from "./monitor.js";
+import { beginSignOn } from "./sign_on.js";
 
 const LOGIN_PREFIX = "hfl_";
 
@@ -16,6 +17,14 @@ async function logIn(name, password) {
     else if (/authentication failed/.test(error.message)) error.message = "The name or the password is wrong.";
     throw error;
   }
+}
+
+// It stays empty without issuers, and on a node that is too old for them.
+function issuerButtons() {
+  const place = h("div.stack"), problem = h("div");
+  const choice = (issuer) => button(`Sign in with ${issuer.name}`, () => beginSignOn(issuer).catch((error) => fill(problem, notice("bad", error.message))), "primary");
+  call("GET", "v1/sign-in", { bearer: "" }).then(({ issuers }) => issuers.length > 0 && fill(place, issuers.map(choice), problem, h("p.note.or", "or")), () => {});
+  return place;
 }
 
 function credentialFields() {
@@ -37,6 +46,7 @@ function credentialFields() {
 
   choose("Token").autofocus = true;
   const fields = [
+    issuerButtons(),
     h("div.tabs", { role: "group", ariaLabel: "Sign in with" }, tabs), place,
     note("You stay signed in until you sign out or close this tab. A password is never stored."),
     !isSecureContext && notice("warn", "This connection is not encrypted. Others on the network can read what you enter."),
@@ -50,6 +60,9 @@ export function askToSignIn() {
 }
 
 function describeRefusal() {
+  const { issuer, problem } = presentSignIn() ?? {};
+  if (issuer && monitor.error.expired) return `Your sign-in has ended. Sign in again.${problem ? ` It could not be renewed. ${problem}` : ""}`;
+  if (issuer) return `You have signed in with ${issuer.name}, but this cluster refuses your ID token. Probably no rule gives you a principal. Ask an admin.`;
   if (hasToken(LOGIN_PREFIX)) return "Your login has timed out or was revoked. Sign in again.";
   if (monitor.error.expired) return "Your token has expired. Ask an admin for a new one.";
   return hasToken() && "The token is not valid. It may have been replaced or revoked.";

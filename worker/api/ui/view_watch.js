@@ -2,7 +2,7 @@
 
 import { keyAddress } from "./address.js";
 import { call, isFinal, sleep, watch } from "./api.js";
-import { authorName } from "./byline.js";
+import { authorName, authorOf } from "./byline.js";
 import { bytesOf, percent, spelled } from "./bytes.js";
 import { badge, button, card, code, fill, h, heading, link, note, notice, prefixForm, refresh } from "./dom.js";
 import { kubernetesObject } from "./kubernetes.js";
@@ -18,7 +18,7 @@ const COLUMNS = {
   Event: (change) => badge(change.type, change.type === "put" ? "good" : "bad"),
   Revision: (change) => change.revision,
   Time: (change) => change.time.toTimeString().slice(0, 8),
-  Author: (change) => (change.expired ? badge("expired", "warn") : change.by ? authorName(change.by) : "–"),
+  Author: (change) => (change.expired ? badge("expired", "warn") : change.author ? authorName(change.author) : "–"),
   Value: (change) => change.value && code(change.value),
 };
 
@@ -31,7 +31,7 @@ const summarize = (event) => ({
   key: spelled(event, "key"),
   value: kubernetesObject(bytesOf(event, "value") ?? new Uint8Array())?.title ?? spelled(event, "value", VALUE_BYTES),
   time: new Date(event.time ?? Date.now()), // an older node tells none
-  by: spelled(event, "by"),
+  author: authorOf(event),
   expired: event.expired,
 });
 
