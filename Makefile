@@ -37,7 +37,7 @@ LINT_PACKAGES = python3 python3-pytest libcmocka-dev git clang-tidy flake8 mypy 
 BROWSER_PACKAGES = $(TEST_PACKAGES) $(SITE_PACKAGES) chromium chromium-driver python3-selenium
 BENCH_PACKAGES = libarchive-dev python3 python3-pytest python3-requests python3-cryptography wrk git golang-go golang-etcd-server-dev \
 	linux-perf strace libdevel-nytprof-perl time age valgrind python3-h2 e2fsprogs iproute2 iptables libnetfilter-queue-dev
-COMPATIBILITY_PACKAGES = $(TEST_PACKAGES) umoci golang-go golang-etcd-server-dev $(PATRONI_PACKAGES)
+COMPATIBILITY_PACKAGES = $(TEST_PACKAGES) umoci golang-go golang-etcd-server-dev $(PATRONI_PACKAGES) chromium chromium-driver python3-selenium
 PATRONI_PACKAGES = patroni python3-etcd postgresql-common libicu-dev libxml2-dev liblz4-1 tzdata
 RELEASE_PACKAGES = debootstrap debian-archive-keyring git
 DEMO_PACKAGES = python3 curl
