@@ -196,6 +196,16 @@ groups:
           description: Run holdfastctl doctor to see which certificate it is, and renew it. Clients must trust a new CA before a node uses it. See "Rotate secrets" in man holdfast-cluster.
           runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#rotate-secrets
 
+      - alert: HoldfastIssuerKeysFail
+        expr: holdfast_issuers_failing > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: The node {{ $labels.instance }} cannot fetch the keys of a JWT issuer.
+          description: Read journalctl -u holdfast -g 'keys of issuer' on that node. See "An issuer fails" in man holdfast-cluster.
+          runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#an-issuer-fails
+
       - alert: HoldfastAuditLinesLost
         expr: increase(holdfast_audit_lines_lost_total[15m]) > 0
         labels:

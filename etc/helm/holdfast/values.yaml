@@ -91,6 +91,29 @@ access:
   # The principal that gets the certificate, unless another admin has it. Empty: nodes.
   principal: ""
 
+serviceAccountIssuer:
+  # Pods sign in with their projected service account tokens. It needs hooks, access control, and Holdfast 0.16 on all nodes.
+  # Each installation and upgrade replaces the issuer `kubernetes` and the principals below. A rollback does not.
+  # Switching this off deletes nothing: run `holdfastctl issuer delete kubernetes`.
+  enabled: false
+  # The issuer that `kubectl get --raw /.well-known/openid-configuration` shows. Empty: https://kubernetes.default.svc.cluster.local.
+  url: ""
+  # Where the nodes fetch the keys, such as https://kubernetes.default.svc/openid/v1/jwks. Empty: they ask the issuer.
+  # The chart's network policy restricts no egress. If one of yours does, it must allow these requests.
+  keysUrl: ""
+  # true if a public CA has signed the certificate there, as with EKS. false: the CA in the ConfigMap kube-root-ca.crt.
+  publicCA: false
+  # The audience that pods ask for. Each Holdfast cluster needs its own, and never kube-apiserver's. Empty: NAME.NAMESPACE.svc.
+  audience: ""
+  # Binds the ClusterRole system:service-account-issuer-discovery to system:unauthenticated, because the nodes send no credentials.
+  # Whoever reaches kube-apiserver can then read its public keys, unless it refuses all anonymous requests.
+  bindDiscoveryRole: false
+  # Principals without a token, and their permissions, such as {web: ["read,write:web/"]}. One that you remove here stays in the cluster.
+  principals: {}
+  # Entries like {namespace: shop, serviceAccount: web, principal: web}. The first that matches decides.
+  # Without serviceAccount, a rule matches every account of the namespace.
+  rules: []
+
 backup:
   # Where the continuous backup goes, such as s3://BUCKET/PREFIX. Empty: there is none.
   target: ""

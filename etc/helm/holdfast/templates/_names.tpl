@@ -19,6 +19,11 @@
 {{ .Values.access.certificateName | default (include "holdfast.domain" .) }}
 {{- end }}
 
+{{/* The audience of the service account tokens that this cluster accepts. */}}
+{{- define "holdfast.audience" -}}
+{{ .Values.serviceAccountIssuer.audience | default (printf "%s.%s.svc" (include "holdfast.baseName" .) .Release.Namespace) }}
+{{- end }}
+
 {{/* The DNS names of the nodes' certificate, as JSON. */}}
 {{- define "holdfast.dnsNames" -}}
 {{- $name := include "holdfast.baseName" . }}

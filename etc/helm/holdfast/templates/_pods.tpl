@@ -51,10 +51,11 @@ storageClassName: {{ quote . }}
 
 {{/*
 The spec of a Job that runs commands as a client of the cluster. The image has no shell, so each command is a container.
-It takes a dict of `root`, `steps` (a list of dicts of `name`, `command` and perhaps `env`), and perhaps `hostAliases`.
+It takes a dict of `root`, `steps` (a list of dicts of `name`, `command` and perhaps `env`), and perhaps `hostAliases` and
+`configMaps`, a dict from a folder in /etc/holdfast-job to the name of a ConfigMap.
 */}}
 {{- define "holdfast.clientJob" -}}
-{{- $ := .root -}}
+{{- $ := .root }}{{ $configMaps := .configMaps -}}
 backoffLimit: 0
 ttlSecondsAfterFinished: 86400
 template:
@@ -88,6 +89,9 @@ template:
           {{- if $.Values.tls.enabled }}
           {{- include "holdfast.secretMount" "tls" | nindent 10 }}
           {{- end }}
+          {{- range $volume, $_ := $configMaps }}
+          - {name: {{ $volume }}, mountPath: /etc/holdfast-job/{{ $volume }}, readOnly: true}
+          {{- end }}
       {{- end }}
     {{- end }}
     {{- end }}
@@ -95,5 +99,8 @@ template:
       - {name: tmp, emptyDir: {medium: Memory}}
       {{- if $.Values.tls.enabled }}
       {{- include "holdfast.secretVolume" (list "tls" (include "holdfast.tlsSecret" $)) | nindent 6 }}
+      {{- end }}
+      {{- range $volume, $configMap := $configMaps }}
+      - {name: {{ $volume }}, configMap: {name: {{ $configMap }}}}
       {{- end }}
 {{- end }}

@@ -32,6 +32,23 @@
 {{- if and ((.Values.metrics).podMonitor).enabled (not (.Values.metrics).enabled) }}
 {{- fail "metrics.podMonitor.enabled needs metrics.enabled" }}
 {{- end }}
+{{- if (.Values.serviceAccountIssuer).enabled }}
+{{- if not (and .Values.hooks .Values.access.enabled) }}
+{{- fail "serviceAccountIssuer.enabled needs hooks and access.enabled" }}
+{{- end }}
+{{- $audience := include "holdfast.audience" . }}
+{{- if or (eq $audience (.Values.serviceAccountIssuer.url | default "")) (regexMatch "^(https://)?kubernetes([.]default([.]svc.*)?)?/?$|^(api|k3s|rke2)$" $audience) }}
+{{- fail "serviceAccountIssuer.audience must not be that of kube-apiserver, or clients would send Holdfast tokens that also work there" }}
+{{- end }}
+{{- range $principal, $_ := .Values.serviceAccountIssuer.principals }}
+{{- if has $principal (list "anonymous" "nodes" $.Values.access.principal) }}
+{{- fail (printf "serviceAccountIssuer.principals cannot replace the principal %q: choose another name" $principal) }}
+{{- end }}
+{{- if not (regexMatch "^[A-Za-z0-9][-A-Za-z0-9._@]{0,63}$" $principal) }}
+{{- fail (printf "serviceAccountIssuer.principals has %q, but a name has up to 64 letters, digits and ._-@, and begins with a letter or digit" $principal) }}
+{{- end }}
+{{- end }}
+{{- end }}
 {{- if or (.Values.commonLabels).app (.Values.podLabels).app }}
 {{- fail "commonLabels and podLabels cannot have the label app, by which the chart selects its nodes" }}
 {{- end }}
