@@ -112,6 +112,15 @@ class ControlPlane:
         assert done.returncode == 0, done.stdout
         return done.stdout
 
+    def account_token(self, namespace, account, *audiences):
+        """What a kubelet projects into a pod. Without an audience, it is for kube-apiserver. The account is made if it is missing."""
+        accounts = f"/api/v1/namespaces/{namespace}/serviceaccounts"
+        self.ask("POST", "/api/v1/namespaces", {"metadata": {"name": namespace}})
+        self.ask("POST", accounts, {"metadata": {"name": account}})
+        answer = self.ask("POST", f"{accounts}/{account}/token", {"spec": {"audiences": audiences}})
+        assert answer.ok, answer.text
+        return answer.json()["status"]["token"]
+
     def metric(self, name):
         """The sum over all its labels."""
         values = re.findall(rf"^{name}(?:{{.*}})? (\S+)$", self.ask("GET", "/metrics").text, re.MULTILINE)

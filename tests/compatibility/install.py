@@ -104,6 +104,11 @@ def consul():
     return from_conda("consul", "consul=1.7.3")
 
 
+def vault():
+    """The folder with the program vault."""
+    return from_conda("vault", "vault=2.0.1")
+
+
 def helm(version="4.2.0", optional=False):
     """The folder with the program helm."""
     return from_conda(f"helm-{version}", f"kubernetes-helm={version}", optional=optional)
