@@ -22,6 +22,7 @@ PORTS = "--set=consul.enabled=true,metrics.enabled=true"
 CERT_MANAGER = "--set=certManager.enabled=true,certManager.issuerRef.name=ca"
 OPERATOR = "--set=metrics.podMonitor.enabled=true,metrics.prometheusRule.enabled=true"
 RESTORE = "--set=restore.from=s3://a/b"
+ISSUER = "--set=serviceAccountIssuer.enabled=true,serviceAccountIssuer.bindDiscoveryRole=true"
 
 
 @pytest.fixture(params=HELM_VERSIONS)
@@ -54,7 +55,7 @@ def names_of(objects, kind):
     return sorted(made["metadata"]["name"] for made in objects if made["kind"] == kind)
 
 
-@pytest.mark.parametrize("flags", [[], [IMAGE], [IMAGE, PORTS, CERT_MANAGER, OPERATOR, RESTORE]])
+@pytest.mark.parametrize("flags", [[], [IMAGE], [IMAGE, PORTS, CERT_MANAGER, OPERATOR, RESTORE, ISSUER]])
 def test_helm_has_no_complaint(run, flags):
     done = run("helm", "lint", "--strict", "--kube-version=1.34.0", CHART, *flags)
     assert done.returncode == 0, done.stdout
@@ -84,6 +85,19 @@ def test_the_plain_manifests_are_those_of_the_chart(run, tmp_path):
     ("certManager.enabled=true", "certManager.issuerRef.name"),
     ("metrics.podMonitor.enabled=true", "needs metrics.enabled"),
     ("consul.enabled=true,options.consul_listen=:1", "remove options.consul_listen"),
+    *((f"serviceAccountIssuer.enabled=true,{values}".replace("~", "serviceAccountIssuer."), cause) for values, cause in [
+        ("access.enabled=false", "needs hooks and access.enabled"),
+        ("hooks=false,tls.secretName=a,tls.peerSecretName=b", "needs hooks and access.enabled"),
+        ("~audience=https://kubernetes.default.svc.cluster.local", "must not be that of kube-apiserver"),
+        ("~audience=https://a.example,~url=https://a.example", "must not be that of kube-apiserver"),
+        ("~principals.nodes={read:a}", "cannot replace the principal"),
+        ("~principals.own={read:a},access.principal=own", "cannot replace the principal"),
+        ("~principals.--admin={read:a}", "begins with a letter or digit"),
+        ("~principals.web={--admin}", "principals"),
+        ("~rules[0].principal=web,~rules[0].serviceAccount=web", "namespace"),
+        ("~rules[0].principal=web,~rules[0].namespace=shop,~rules[0].serviceAccount=", "match pattern"),
+        ("~rules[0].principal=web,~rules[0].namespace=shop,~rules[0].account=web", "account"),
+    ]),
 ])
 def test_wrong_values_are_refused(run, values, cause):
     done = run("helm", "template", "store", CHART, "--kube-version=1.34.0", IMAGE, f"--set={values}")
@@ -150,7 +164,7 @@ def test_every_value_is_described():
     assert [name for name in defaults if f"`{name}" not in (CHART / "README.md").read_text()] == []
 
 
-@pytest.mark.parametrize("flags", [[], [PORTS], [PORTS, CERT_MANAGER, OPERATOR, RESTORE]])
+@pytest.mark.parametrize("flags", [[], [PORTS], [PORTS, CERT_MANAGER, OPERATOR, RESTORE, ISSUER]])
 def test_the_defaults_of_the_first_chart_give_the_same(run, tmp_path, flags):
     """With --reuse-values, Helm ignores the new chart's values.yaml."""
     reused = shutil.copytree(CHART, tmp_path / "reused")
@@ -159,7 +173,7 @@ def test_the_defaults_of_the_first_chart_give_the_same(run, tmp_path, flags):
     assert render(run, keys, *flags, chart=reused) == render(run, keys, *flags)
 
 
-@pytest.mark.parametrize("flags", [[], [PORTS, CERT_MANAGER, OPERATOR, RESTORE]])
+@pytest.mark.parametrize("flags", [[], [PORTS, CERT_MANAGER, OPERATOR, RESTORE, ISSUER]])
 def test_all_objects_and_pods_have_the_name_and_the_labels(run, flags):
     objects = render(run, *flags, "--set=fullnameOverride=kv,commonLabels.team=a,commonAnnotations.note=b,podLabels.tier=c")
     common = {"app.kubernetes.io/name": "holdfast", "app.kubernetes.io/instance": "store", "team": "a"}
@@ -288,3 +302,18 @@ def test_who_switches_access_control_on(run, flags, by_variable, by_flag, steps)
         assert [made["metadata"]["name"] for made in objects if re.search(f'"{way}store-peers.shop.svc"', json.dumps(made))] == names
     pods = [job["spec"]["template"]["spec"] for job in named(objects, "Job", "store-setup")]
     assert [step["name"] for pod in pods for step in pod.get("initContainers", []) + pod["containers"]] == steps
+
+
+def test_the_issuer_restarts_no_pod_and_opens_the_keys_only_on_request(run):
+    keys = "--set=tls.secretName=mine,tls.peerSecretName=ours"
+    plain, objects = render(run, keys), render(run, keys, "--set=serviceAccountIssuer.enabled=true")
+    added = [(made["kind"], made["metadata"]["name"]) for made in objects if made not in plain]
+    assert added == [("ConfigMap", "store-issuer"), ("Job", "store-issuer")]
+    assert json.loads(named(objects, "ConfigMap", "store-issuer")[0]["data"]["issuer.json"]) == {
+        "issuer": "https://kubernetes.default.svc.cluster.local", "audience": "store.shop.svc", "rules": []}
+    assert named(objects, "Job", "store-issuer")[0]["metadata"]["annotations"]["helm.sh/hook-weight"] == "2", "after founding is forbidden"
+    assert spec_of(objects, "Job", "store-issuer")["template"]["metadata"]["labels"]["store-client"] == "yes"
+    assert names_of(render(run, ISSUER), "ClusterRoleBinding") == ["store.shop-issuer-discovery"]
+    assert names_of(render(run, ISSUER, "--set=serviceAccountIssuer.enabled=false"), "ClusterRoleBinding") == []
+    public = json.dumps(render(run, ISSUER, "--set=serviceAccountIssuer.publicCA=true,serviceAccountIssuer.keysUrl=https://a.example/k"))
+    assert "https://a.example/k" in public and "issuer-ca" not in public and "kube-root-ca" not in public
