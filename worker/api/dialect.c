@@ -88,7 +88,7 @@ static enum err take_meaning(const struct match *m, const struct request *q, str
 		e = meaning_check_unused_body(op, q->body, r->parameters);
 	/* Explain the refusal even in dialects whose errors have no text, or the client could not find the reason. */
 	op->note.explain = e != ERR_OK;
-	if (e == ERR_OK && !m->dialect->open)
+	if (e == ERR_OK && !m->dialect->open && !match_has(m, ROUTE_ANY_QUERY))
 		e = meaning_take_query(op, q, r->parameters);
 	return e;
 }

@@ -66,6 +66,7 @@ enum route_flag {
 	    128, /* the call gets the body by input(): as it comes on HTTP/2, and whole on HTTP/1.1 */
 	ROUTE_PLAIN = 256, /* the body is copied or ignored, and never parsed */
 	ROUTE_MONITORING = 512, /* [metrics] listen serves it too */
+	ROUTE_ANY_QUERY = 1024, /* the query is for the page, such as an issuer's answer to a sign-in */
 };
 
 struct route {

@@ -39,7 +39,7 @@ static enum err check_own_header(struct operation *op, struct bytes name)
 {
 	static const char *const known[] = { "holdfast-fence", "holdfast-cluster", "holdfast-revision",
 		"holdfast-create-revision", "holdfast-version", "holdfast-age", "holdfast-applied",
-		"holdfast-replayed", "holdfast-found", "holdfast-time", "holdfast-by" };
+		"holdfast-replayed", "holdfast-found", "holdfast-time", "holdfast-by", "holdfast-by-issuer" };
 
 	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
 		if (text_is(name, known[i]))

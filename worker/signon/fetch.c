@@ -17,8 +17,8 @@
 #define DISCOVERY_PATH "/.well-known/openid-configuration"
 
 /* Only the first problem is kept. It may quote the issuer, and goes to logs and terminals. */
-static void __attribute__((format(printf, 2, 3)))
-note_fetch_problem(struct fetched *out, const char *format, ...)
+__attribute__((format(printf, 2, 3))) static void note_fetch_problem(
+    struct fetched *out, const char *format, ...)
 {
 	char text[640];
 	va_list args;

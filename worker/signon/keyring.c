@@ -132,7 +132,7 @@ static struct instant fetch_due(const struct keyring *k, const struct key_source
 	    s->began, s->is_wanted ? span_ms(KEYRING_GAP_MS) : k->worker->conf->access_keys_refresh);
 }
 
-static void run_fetch(void *arg, struct jobs *jobs)
+static void run_fetcher(void *arg, struct jobs *jobs)
 {
 	struct fetcher *f = (struct fetcher *)STAILQ_FIRST(jobs);
 
@@ -160,7 +160,7 @@ static void replace_buf(struct buf *kept, struct buf *newer)
 	buf_move(kept, newer);
 }
 
-static void take_fetched(struct keyring *k, struct key_source *s, struct fetcher *f)
+static void take_fetch_result(struct keyring *k, struct key_source *s, struct fetcher *f)
 {
 	struct fetched *result = &f->result;
 
@@ -191,7 +191,7 @@ static void on_fetch_over(void *arg, struct job *job)
 
 	for (struct key_source *s = k->sources; s < k->sources + k->count; s++)
 		if (s->serial == f->serial)
-			take_fetched(k, s, f);
+			take_fetch_result(k, s, f);
 	fetched_fini(&f->result);
 	blob_unref(f->issuer.record);
 	f->issuer.record = NULL;
@@ -210,7 +210,7 @@ static void begin_fetch(struct keyring *k, struct key_source *s)
 		fetch_init();
 	if (f->lane == NULL) {
 		f->lane = lane_thread_new(
-		    k->worker->loop, "keys", (struct lane_work){ run_fetch, on_fetch_over, k });
+		    k->worker->loop, "keys", (struct lane_work){ run_fetcher, on_fetch_over, k });
 		lane_thread_waits_outside(f->lane);
 	}
 	*f = (struct fetcher){ .lane = f->lane, .issuer = s->issuer, .serial = s->serial };

@@ -20,8 +20,8 @@ struct trial {
 };
 
 /* Returns false. */
-static bool __attribute__((format(printf, 3, 4)))
-end_trial(struct trial *t, enum verdict_kind kind, const char *format, ...)
+__attribute__((format(printf, 3, 4))) static bool end_trial(
+    struct trial *t, enum verdict_kind kind, const char *format, ...)
 {
 	char text[512];
 	va_list args;

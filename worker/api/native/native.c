@@ -201,8 +201,8 @@ static const struct route routes[] = {
 	    0, .parse = native_parse_status, .render = native_render_openapi },
 	{ METHOD_GET, "/ui", "Open the page for browsers.", ROUTE_LOCAL, 0, 0, .parse = native_parse_ui,
 	    .render = native_render_ui_redirect },
-	{ METHOD_GET, "/ui/*", "The files of that page.", ROUTE_LOCAL, 0, 0, .parse = native_parse_ui,
-	    .render = native_render_ui },
+	{ METHOD_GET, "/ui/*", "The files of that page.", ROUTE_LOCAL | ROUTE_ANY_QUERY, 0, 0,
+	    .parse = native_parse_ui, .render = native_render_ui },
 	{ .pattern = NULL },
 };
 

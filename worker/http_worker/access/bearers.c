@@ -312,8 +312,8 @@ void bearers_trust(struct bearers *b, const struct ipc_trust *m)
 	blob_unref(b->signers);
 	b->signers = blob_new(m->signers);
 	b->edition++;
-	while (
-	    b->remembered != NULL) /* NOLINT(clang-analyzer-unix.Malloc): what is freed has left the table */
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): what is freed has left the table */
+	while (b->remembered != NULL)
 		forget_oldest_verdict(b);
 }
 

@@ -1,7 +1,6 @@
 #include "worker/kv/access/access_steps.h"
 
 #include "worker/kv/access/amend.h"
-#include "worker/kv/access/issuer_steps.h"
 #include "worker/kv/access/users.h"
 
 static bool is_anonymous(struct bytes name)
@@ -67,8 +66,6 @@ bool access_change_is_valid(const struct kv_step *s, unsigned level)
 
 	if (kv_step_edits_users(s))
 		return users_edit_is_valid(s);
-	if (kv_step_edits_issuers(s))
-		return issuer_step_is_valid(s);
 	if (s->kind == STEP_PUT_SETTINGS)
 		return (s->limit & ~cluster_settings_known(level)) == 0 && (s->number | s->limit) == s->limit;
 	if (s->kind == STEP_SET_BACKUP_RECORD)

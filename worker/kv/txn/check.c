@@ -3,6 +3,7 @@
 #include <sys/param.h>
 
 #include "worker/kv/access/access_steps.h"
+#include "worker/kv/access/issuer_steps.h"
 #include "worker/kv/txn/conditional.h"
 #include "worker/kv/history/change_list.h"
 #include "worker/kv/history/events.h"
@@ -239,9 +240,11 @@ static enum err check_step(struct check *c, const struct txn_part *part)
 		return ERR_BAD_REQUEST;
 	/* Such a step sees the principals as they were before the entry. */
 	if (((s->kind >= STEP_PUT_PRINCIPAL && s->kind <= STEP_SET_ACCESS) || kv_step_edits_users(s) ||
-		kv_step_amends_rights(s) || kv_step_edits_issuers(s) || s->kind == STEP_PUT_SETTINGS ||
+		kv_step_amends_rights(s) || s->kind == STEP_PUT_SETTINGS ||
 		s->kind == STEP_SET_BACKUP_RECORD) &&
 	    (++c->access_changes > 1 || !access_change_is_valid(s, c->level)))
+		return ERR_BAD_REQUEST;
+	if (kv_step_edits_issuers(s) && (++c->access_changes > 1 || !issuer_step_is_valid(s)))
 		return ERR_BAD_REQUEST;
 	c->quota_steps += s->kind >= STEP_SET_QUOTA && s->kind <= STEP_SET_ALARM;
 	if (c->quota_steps > 0 && (c->steps > 1 || !quota_step_is_valid(s, c->writes)))

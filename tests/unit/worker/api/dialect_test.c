@@ -618,8 +618,7 @@ static void take_answer_line(struct golden *g, const char *line)
 
 static void render_answer(struct golden *g)
 {
-	const struct about about = { "1.0", "a compiler", 65000, NULL, NULL, dialects, g->spoken, NULL, false,
-		NULL, NULL, false };
+	const struct about about = { "1.0", "a compiler", 65000, .dialects = dialects, .spoken = g->spoken };
 	struct response out = { 0 };
 
 	g->kv.steps = buf_bytes(&g->steps);

@@ -11,7 +11,7 @@ from ended_logins_test import DENIED, LONG, NOBODY, SHORT, answer_of, grant_both
 from etcd_data import serving, start_etcds
 from etcd_users import User, b64, enable_auth, span
 from launched import flags_of, launch, launch_cluster
-from migrations import problems, refusal, run_check, save_snapshot
+from migrations import run_check, save_snapshot
 from nodes import PATIENCE, free_port, read_text, wait_until
 from offline import offline
 from shipping import Target, findings, point_of, wait_shipped

@@ -26,6 +26,8 @@ BODIES = {
     **{f"POST /v1/{holders}/*/{verb}": {"grants": [{"prefix": "", "allow": ["read"]}]}
        for holders in ("access", "roles") for verb in ("grant", "revoke")},
     "PUT /v1/settings": {"strict_rights": False},
+    "PUT /v1/issuers/*": {"issuer": "http://127.0.0.1:1", "audience": "a", "rules": []},
+    "POST /v1/whois": {"token": "e.e.e"},
     "PUT /v1/quotas/*": {"max_keys": 1},
     "POST /key": {"k": "v"},
     "POST /key/": {"k": "v"},

@@ -16,6 +16,7 @@
 #include "tests/common/replica_alone.h"
 #include "worker/consensus/clients/http_workers.h"
 #include "worker/consensus/clients/own_token.h"
+#include "worker/signon/keyring.h"
 
 /* The client number of the nth process that connects as HTTP worker 0. */
 #define CLIENT(n) ((uint32_t)(n) << 6)
@@ -78,6 +79,29 @@ DROP_MESSAGE(cluster)
 DROP_MESSAGE(measured)
 DROP_MESSAGE(measuring)
 DROP_MESSAGE(pause)
+DROP_MESSAGE(trust)
+DROP_MESSAGE(fetched)
+
+struct keyring *keyring_new(struct worker *w, struct keyring_listener listener)
+{
+	(void)w, (void)listener;
+	return NULL;
+}
+
+void keyring_follow(struct keyring *k, const struct principals *all)
+{
+	(void)k, (void)all;
+}
+
+void keyring_repeat(const struct keyring *k)
+{
+	(void)k;
+}
+
+void keyring_want(struct keyring *k, struct bytes issuer)
+{
+	(void)k, (void)issuer;
+}
 
 char *conf_socket_path(const struct conf *c, unsigned number)
 {

@@ -35,6 +35,30 @@ static void expect_digest(const char *headers, const char *start)
 	assert_null(strstr(head, "abc"));
 }
 
+static void a_long_token_is_read_and_checked_like_a_short_one(void **state)
+{
+	char token[601] = "", text[800];
+	struct framing framing;
+	struct authorization a;
+	const char *why;
+
+	(void)state;
+	memset(token, 'e', sizeof(token) - 1);
+	token[9] = '.';
+	snprintf(
+	    text, sizeof(text), "GET / HTTP/1.1\r\nAUTHORIZATION:  Bearer %s \r\nHost: h\r\n\r\n", token);
+	assert_int_equal(head_parse(bytes_text(text), &q, &framing, &why), ERR_OK);
+	a = authorization_take(&q);
+	assert_true(bytes_equal(authorization_jwt(&a), bytes_text(token)));
+	assert_true(bytes_equal(*request_header(&q, "host"), bytes_text("h")));
+	authorization_wipe(&a);
+	for (const char *bad = "\r\1\x7f"; *bad != '\0'; bad++) {
+		text[300] = *bad;
+		assert_int_equal(head_parse(bytes_text(text), &q, &framing, &why), ERR_BAD_REQUEST);
+		assert_string_equal(why, HEAD_BAD_VALUE_TEXT);
+	}
+}
+
 static void a_token_is_hashed_and_overwritten(void **state)
 {
 	const char *abc = "\xba\x78\x16\xbf", *unknown = "\0\0\0\0"; /* FIPS 180-2, B.1 */
@@ -127,6 +151,7 @@ static void headers_are_written_and_read_as_pairs(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
+		cmocka_unit_test(a_long_token_is_read_and_checked_like_a_short_one),
 		cmocka_unit_test(a_token_is_hashed_and_overwritten),
 		cmocka_unit_test(a_page_is_our_own_or_trusted_or_foreign),
 		cmocka_unit_test(only_public_names_can_be_rebound),

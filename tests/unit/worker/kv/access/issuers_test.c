@@ -106,7 +106,7 @@ static enum err switch_setting(uint32_t bits, bool on)
 static void an_issuer_needs_its_level_its_principals_and_an_audience_of_its_own(void **state)
 {
 	const char *const none[] = { NULL };
-	char name[8];
+	char name[16];
 
 	(void)state;
 	lead_at_level(1, FEATURE_LEVEL_ISSUERS - 1);
