@@ -37,6 +37,8 @@ static const struct sample {
 	{ "POST", "/v1/roles/*/grant", "", "{\"grants\":[{\"prefix\":\"p\",\"allow\":[\"read\"]}]}" },
 	{ "POST", "/v1/roles/*/revoke", "", "{\"grants\":[{\"prefix\":\"p\",\"allow\":[\"read\"]}]}" },
 	{ "PUT", "/v1/settings", "", "{\"strict_rights\":true}" },
+	{ "PUT", "/v1/issuers/*", "", "{\"issuer\":\"https://i\",\"audience\":\"a\",\"rules\":[]}" },
+	{ "POST", "/v1/whois", "", "{\"token\":\"e.e.e\"}" },
 	{ "PUT", "/v1/quotas/*", "", "{\"max_keys\":1}" },
 	{ "POST", "/v1/members", "", "{\"id\":\"n\",\"peer\":\"h:1\"}" },
 	{ "any", "/set", "key=k&val=v", "" },
@@ -395,7 +397,7 @@ static void check_parameter(struct http_client_answer a, const char *name, const
 
 static void check_parameters(const struct http_client_answer *a)
 {
-	for (size_t i = 0; i < PARAMETERS && !a->dialect->open; i++)
+	for (size_t i = 0; i < PARAMETERS && !a->dialect->open && (a->row->flags & ROUTE_ANY_QUERY) == 0; i++)
 		check_parameter(*a, parameters[i][0], parameters[i][1]);
 }
 

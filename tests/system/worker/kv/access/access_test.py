@@ -62,6 +62,7 @@ def test_no_route_serves_a_stranger_or_a_principal_without_grants(nodes):
             query = DIALECT_QUERY if "dialects" in route else QUERIES.get(name, "")
             served = route["path"] in PROBES or (refusal == 403 and name in FOR_ANY_PRINCIPAL)
             served |= name == "GET /v1/whoami" and token != "hf_guessed"
+            served |= name == "GET /v1/sign-in"
             status = FIXED.get(name, 200 if served else refusal)
             print(name)
             answer = Api(node, token).ask(f"{name.replace('any', 'GET').replace('*', '1')}?{query}", BODIES.get(name), status)
