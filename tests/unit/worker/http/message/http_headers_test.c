@@ -38,6 +38,7 @@ static void expect_digest(const char *headers, const char *start)
 static void a_long_token_is_read_and_checked_like_a_short_one(void **state)
 {
 	char token[601] = "", text[800];
+	struct request q;
 	struct framing framing;
 	struct authorization a;
 	const char *why;
