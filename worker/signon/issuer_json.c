@@ -176,8 +176,10 @@ static const char *check_rule(json_t *rule)
 		return problem;
 	if (json_object_size(claims) == (size_t)doc_has(claims, "iss") + doc_has(claims, "aud"))
 		return "claims needs a claim other than iss and aud, which every token of the issuer has";
-	if (!kv_user_name_is_valid(principal) || bytes_equal(principal, bytes_text(KV_ANONYMOUS)))
-		return "principal must be the name of a principal other than " KV_ANONYMOUS;
+	if (!json_is_null(json_object_get(rule, "principal")) &&
+	    (!kv_user_name_is_valid(principal) || bytes_equal(principal, bytes_text(KV_ANONYMOUS))))
+		return "principal must be the name of a principal other than " KV_ANONYMOUS
+		       ", or null to refuse the token";
 	return json_object_size(rule) > 2 ? "claims and principal are all that a rule may have" : NULL;
 }
 
@@ -267,7 +269,10 @@ json_t *issuer_to_json(const struct kv_issuer *is)
 		json_t *one = json_object();
 
 		json_object_set_new(one, "claims", jwt_parse_object(rule.claims));
-		doc_set_bytes(one, "principal", rule.principal);
+		if (rule.principal.size > 0)
+			doc_set_bytes(one, "principal", rule.principal);
+		else
+			json_object_set_new(one, "principal", json_null());
 		json_array_append_new(rules, one);
 	}
 	json_object_set_new(object, "rules", rules);

@@ -190,6 +190,9 @@ static bool apply_rules(struct trial *t)
 		json_decref(wanted);
 		if (!matches)
 			continue;
+		if (rule.number == 0)
+			return end_trial(
+			    t, JWT_UNWANTED, "it matches rules[%zu], which has no principal", place - 1);
 		t->verdict->rule = place;
 		t->verdict->principal = rule.principal;
 		t->bearer.principal = rule.number;
@@ -218,9 +221,13 @@ static bool read_person_name(struct trial *t, struct bytes claim)
 	char *name = bytes_dup_text(claim);
 	const bool is_unproven =
 	    json_object_get(t->token.claims, name) != find_proven_claim(t->token.claims, name);
+	const bool is_missing = json_object_get(t->token.claims, name) == NULL;
 
 	t->person.name = jwt_text(t->token.claims, name);
 	free(name);
+	if (is_missing)
+		return end_trial(t, JWT_UNWANTED, "it lacks the claim %.*s, which must name its holder",
+		    (int)claim.size, (const char *)claim.data);
 	if (is_unproven)
 		return end_trial(
 		    t, JWT_UNWANTED, "its email cannot be its name, because email_verified is not true");

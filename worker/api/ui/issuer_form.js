@@ -3,7 +3,7 @@
 import { at, call } from "./api.js";
 import { ask } from "./dialog.js";
 import { button, code, field, h, input, note, notice } from "./dom.js";
-import { parseExactly } from "./json.js";
+import { findRepeatedName, parseExactly } from "./json.js";
 import { redirectUri } from "./sign_on.js";
 
 // These say nothing about whose token it is. Those from `ref` on are of CI systems, where every customer chooses them.
@@ -13,21 +13,24 @@ const COMMON_CLAIMS = ["iss", "aud", "azp", "typ", "ver", "email_verified", "ref
 export const isBroad = (claims) => Object.keys(claims).every((name) => COMMON_CLAIMS.includes(name));
 
 function readObject(text, what, example) {
+  let object;
   try {
-    const object = parseExactly(text);
-    if (Object.getPrototypeOf(object) === Object.prototype) return object;
+    object = parseExactly(text);
   } catch {
     // It gets the same advice as JSON of another type.
   }
-  throw new Error(`${what} must be a JSON object, such as ${example}.`);
+  if (!object || Object.getPrototypeOf(object) !== Object.prototype) throw new Error(`${what} must be a JSON object, such as ${example}.`);
+  const repeated = findRepeatedName(text);
+  if (repeated !== undefined) throw new Error(`${what} has the name ${JSON.stringify(repeated)} twice.`);
+  return object;
 }
 
 function ruleRow(rule) {
-  const example = '{"groups": "ops"}', principal = input({ value: rule?.principal ?? "", required: true });
+  const example = '{"groups": "ops"}', principal = input({ value: rule?.principal ?? "", placeholder: "none: refuse the token" });
   const claims = input({ value: rule ? JSON.stringify(rule.claims) : "", required: true, placeholder: example, oninput: warn });
   const warning = notice("warn", "This rule may match everybody: none of its claims names a person, a group or an owner.");
   const row = h("li", h("div.issuer-rule", field("Claims (JSON)", claims), field("Principal", principal), button("Remove", () => row.remove()), warning));
-  const read = (i) => ({ claims: readObject(claims.value, `Rule ${i + 1}: claims`, example), principal: principal.value.trim() });
+  const read = (i) => ({ claims: readObject(claims.value, `Rule ${i + 1}: claims`, example), principal: principal.value.trim() || null });
 
   function warn() {
     try {

@@ -17,7 +17,8 @@ const describeFetch = ({ pending, keys, problem }) => [
 ];
 
 const describeRule = ({ claims, principal }) =>
-  h("div", code(visible(JSON.stringify(claims))), " → ", h("b", visible(principal)), isBroad(claims) && [" ", badge("may match everybody", "warn")]);
+  h("div", code(visible(JSON.stringify(claims))), " → ", principal === null ? badge("refused", "bad") : h("b", visible(principal)),
+    principal !== null && isBroad(claims) && [" ", badge("may match everybody", "warn")]);
 
 function removeIssuer({ name }, done) {
   const act = () => call("DELETE", at("v1/issuers", name)).then(() => done("Deleted"));

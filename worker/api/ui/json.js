@@ -12,6 +12,23 @@ export const parse = (text) => JSON.parse(/\d{16}/.test(text) ? text.replace(TOK
 export const parseExactly = (text) =>
   JSON.parse(text, (_, value, context) => (context && Number.isInteger(value) && !Number.isSafeInteger(value) ? JSON.rawJSON(context.source) : value));
 
+/**
+ * Returns a name that occurs twice in one object. JSON.parse() would silently keep the last value.
+ * @param {string} text valid JSON
+ */
+export function findRepeatedName(text) {
+  const tokens = text.match(TOKEN) ?? [], open = [];
+  for (const [i, token] of tokens.entries()) {
+    if (token === "{") open.push(new Set());
+    if (token === "}") open.pop();
+    if (tokens[i + 1] !== ":") continue;
+    const name = JSON.parse(token), names = open[open.length - 1];
+    if (names.has(name)) return name;
+    names.add(name);
+  }
+  return undefined;
+}
+
 // Splits JSON into its tokens and the white space between them. The tokens have the odd indexes.
 export const tokenize = (text) => text.split(new RegExp(`(${TOKEN.source})`));
 

@@ -1,5 +1,6 @@
 #include "worker/kv/access/access_steps.h"
 
+#include "worker/kv/access/login_epoch.h"
 #include "worker/kv/access/amend.h"
 #include "worker/kv/access/users.h"
 
@@ -178,11 +179,11 @@ static enum err write_principal(struct run *r, const struct principal *old, cons
 	return r->error;
 }
 
-static void drop_rules_of(struct run *r, const struct principal *p)
+static void void_rules_of(struct run *r, const struct principal *p, enum principal_fate fate)
 {
 	struct buf rows = { 0 };
 
-	issuers_drop_rules(principals_issuers(r->kv->principals), p->is.number, r->index, &rows);
+	issuers_void_rules(principals_issuers(r->kv->principals), p->is.number, fate, r->index, &rows);
 	access_write_rows(r, buf_bytes(&rows));
 	buf_free(&rows);
 }
@@ -219,7 +220,9 @@ enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_st
 	if (old != NULL && r->caller.principal != PRINCIPAL_NODE)
 		keep_unnamed(&old->is, &next);
 	else if (old != NULL)
-		drop_rules_of(r, old);
+		void_rules_of(r, old, PRINCIPAL_PROMOTED);
+	if (principal_is_etcd_user(old) && next.generation != old->is.generation)
+		run_ok(r, kv_end_etcd_jwts(r->kv, r->changes));
 	if (removes_password(&next))
 		next.password.size = 0;
 	next.traits = (uint8_t)((next.traits & ~TRAIT_EXPIRES) | (next.expires_ms != 0 ? TRAIT_EXPIRES : 0));
@@ -282,7 +285,7 @@ enum err step_delete_principal(struct run *r, const struct kv_step *s, struct kv
 	if (is_last_admin(r, p))
 		return ERR_NO_ADMIN;
 	run_delete(r, TABLE_ACCESS, s->key);
-	drop_rules_of(r, p);
+	void_rules_of(r, p, PRINCIPAL_DELETED);
 	return r->error;
 }
 

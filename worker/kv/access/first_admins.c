@@ -71,7 +71,7 @@ static void put_first_admin(const struct principals *all, const char *stem, stru
 	if (old == NULL && adopt_unenforced_nodes(all, stem, certificate, index, rows))
 		return;
 	if (old != NULL)
-		issuers_drop_rules(principals_issuers(all), old->is.number, index, rows);
+		issuers_void_rules(principals_issuers(all), old->is.number, PRINCIPAL_PROMOTED, index, rows);
 	was = old != NULL ? old->is : make_unused_principal(all, stem, &name);
 	users_put_principal(rows, &(struct kv_principal){ .name = was.name,
 				      .number = was.number,

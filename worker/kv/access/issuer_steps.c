@@ -45,13 +45,14 @@ static enum err number_rules(struct run *r, struct bytes rules, struct buf *out)
 	struct kv_rule rule;
 
 	for (uint64_t place = 1; reader.left > 0 && kv_rule_get(&reader, &rule); place++) {
-		const struct principal *p = principal_by_name(r->kv->principals, rule.principal);
+		const struct principal *p =
+		    rule.principal.size > 0 ? principal_by_name(r->kv->principals, rule.principal) : NULL;
 
-		if (p == NULL) {
+		if (p == NULL && rule.principal.size > 0) {
 			r->failed_rule = place;
 			return ERR_NO_PRINCIPAL;
 		}
-		rule.number = p->is.number;
+		rule.number = p != NULL ? p->is.number : 0;
 		kv_rule_put(out, &rule);
 	}
 	return ERR_OK;

@@ -90,23 +90,26 @@ void issuers_put_row(struct buf *rows, struct bytes name, const struct kv_issuer
 	buf_free(&record);
 }
 
-/* The stamp stays, because a token that another rule has taken still meets that rule first. */
-void issuers_drop_rules(const struct issuers *all, uint64_t principal, uint64_t index, struct buf *rows)
+void issuers_void_rules(
+    const struct issuers *all, uint64_t principal, enum principal_fate fate, uint64_t index, struct buf *rows)
 {
-	struct buf rest = { 0 };
+	struct buf rules = { 0 };
 	struct kv_rule rule;
 
 	for (size_t i = 0; i < all->count; i++) {
 		struct kv_issuer next = all->list[i].is;
 
-		buf_clear(&rest);
+		buf_clear(&rules);
 		for (struct reader r = reader_of(next.rules); r.left > 0 && kv_rule_get(&r, &rule);)
-			if (rule.number != principal)
-				kv_rule_put(&rest, &rule);
-		if (rest.size == next.rules.size)
+			kv_rule_put(&rules,
+			    rule.number != principal ? &rule : &(struct kv_rule){ .claims = rule.claims });
+		if (bytes_equal(buf_bytes(&rules), next.rules))
 			continue;
-		next.rules = buf_bytes(&rest);
+		next.rules = buf_bytes(&rules);
+		/* Verdicts name a principal by its number. A deleted one takes that along, and other people's watches go on. */
+		if (fate == PRINCIPAL_PROMOTED)
+			next.stamp = index;
 		issuers_put_row(rows, next.name, &next, index);
 	}
-	buf_free(&rest);
+	buf_free(&rules);
 }

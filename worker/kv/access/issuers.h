@@ -23,7 +23,9 @@ const struct issuer *issuers_find(const struct issuers *all, struct bytes name);
 
 /* These append rows (users.h). NULL deletes the issuer. */
 void issuers_put_row(struct buf *rows, struct bytes name, const struct kv_issuer *is, uint64_t index);
-/* Deletes the rules that name this principal. */
-void issuers_drop_rules(const struct issuers *all, uint64_t principal, uint64_t index, struct buf *rows);
+enum principal_fate { PRINCIPAL_DELETED, PRINCIPAL_PROMOTED };
+/* Takes the principal out of its rules, which refuse their tokens from then on. Without them, a later rule might grant those more. */
+void issuers_void_rules(const struct issuers *all, uint64_t principal, enum principal_fate fate,
+    uint64_t index, struct buf *rows);
 
 #endif

@@ -17,11 +17,19 @@ enum err kv_retire_logins(struct kv *kv, struct kv_changes *changes)
 	return ends_logins ? put_next_epoch(kv, ACCESS_LOGIN_EPOCH_KEY, changes) : ERR_OK;
 }
 
+enum err kv_end_etcd_jwts(struct kv *kv, struct kv_changes *changes)
+{
+	if ((principals_settings(kv->principals) & CLUSTER_ETCD_JWTS) == 0)
+		return ERR_OK;
+	return access_put_number(kv, ACCESS_REVISION_KEY, principals_revision(kv->principals) + 1, changes);
+}
+
 enum err step_revoke_logins(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	(void)s;
 	said->count = principals_login_epoch(r->kv->principals) + 1;
-	if (run_ok(r, put_next_epoch(r->kv, ACCESS_LOGIN_EPOCH_KEY, r->changes)))
-		run_ok(r, put_next_epoch(r->kv, ACCESS_LOGIN_FLOOR_KEY, r->changes));
+	if (run_ok(r, put_next_epoch(r->kv, ACCESS_LOGIN_EPOCH_KEY, r->changes)) &&
+	    run_ok(r, put_next_epoch(r->kv, ACCESS_LOGIN_FLOOR_KEY, r->changes)))
+		run_ok(r, kv_end_etcd_jwts(r->kv, r->changes));
 	return r->error;
 }

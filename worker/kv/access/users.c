@@ -284,7 +284,8 @@ static enum err edit_user(struct user_edit *e)
 		return revoke_role(e, p, s->value);
 	default:
 		put_access_row(e->rows, "", s->key, NULL);
-		issuers_drop_rules(principals_issuers(e->all), p->is.number, e->index, e->rows);
+		issuers_void_rules(
+		    principals_issuers(e->all), p->is.number, PRINCIPAL_DELETED, e->index, e->rows);
 		return must_stay_admin(e, p) ? ERR_NO_ADMIN : ERR_OK;
 	}
 }

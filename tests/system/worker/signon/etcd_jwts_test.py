@@ -92,7 +92,9 @@ def test_the_migration_refuses_a_key_that_it_cannot_use(nodes):
     assert "cannot verify" in refusal(node, wrong[0])
 
 
-def test_the_tokens_of_an_etcd_that_also_signs_outlast_the_migration(nodes):
+@pytest.mark.parametrize("line, body", [("DELETE /v1/logins", None), ("PUT /v1/access/app", {"password": "new", "roles": ["app"]}),
+                                        ("PUT /v1/access/app", {"token": "new"})])
+def test_the_tokens_of_an_etcd_that_also_signs_outlast_the_migration_but_no_revocation(nodes, line, body):
     key, private = Key("RS256"), pathlib.Path(nodes.directory, "private.pem")
     private.write_bytes(key.private_pem())
     flag = flag_for(nodes, key, f",priv-key={private},ttl=1h")
@@ -102,6 +104,8 @@ def test_the_tokens_of_an_etcd_that_also_signs_outlast_the_migration(nodes):
     node.stop()
     serving(launch(node, flag))
     app.must("kv/put", key=b64("a/k")), User(node, "app").must("kv/put", key=b64("a/k"))
+    Api(node, User(node, "root").headers["Authorization"])(line, body)
+    assert "is old" in app("kv/put", key=b64("a/k"))
 
 
 def test_a_founding_or_an_admin_lets_the_tokens_count_but_no_restart(nodes):

@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import json
+import subprocess
 import time
 
 import pytest
@@ -41,7 +42,7 @@ def test_a_bad_issuer_is_refused_by_the_name_of_its_member(nodes, issuer):
     rule = issuer.definition(OPS)["rules"][0]
     bad_rules = [({"claims": claims}, "claims") for claims in (
         None, {}, {"iss": "x"}, {"iss": "x", "aud": "y"}, {"groups": ["a"]}, {"k": {}}, {"a": None}, {"a": ""}, {"a": 1.5}, {"a": "b\0"})]
-    bad_rules += [({"principal": name}, "principal") for name in (None, "", "anonymous")] + [({"role": "x"}, "claims and principal")]
+    bad_rules += [({"principal": name}, "principal") for name in (7, "", "anonymous")] + [({"role": "x"}, "claims and principal")]
     urls = "id.example.com", "http://id.example.com", "http://127.0.0.1.example.com", "http://127.0.0.1@example.com", "https://", "https://a b"
     for change, named in (
             *(({"issuer": url}, "issuer ") for url in (None, "", 7, " https://a", "https://a?b", *urls)),
@@ -121,6 +122,36 @@ def test_a_watch_outlasts_all_but_a_change_of_what_its_issuer_accepts(nodes, iss
         team.root("PUT /v1/issuers/corp", issuer.definition(({"sub": "ann"}, "readers"), OPS))
         assert end_of(stream) == "restarted"
     ann("PUT /v1/kv/k", "v", 403)
+
+
+def test_deleting_a_principal_does_not_give_its_people_the_next_rule(nodes, issuer):
+    team = team_with(nodes, issuer)
+    team.add("readers", "read keys k")
+    team.root("PUT /v1/issuers/corp", issuer.definition(({"groups": "contractors"}, "readers"), OPS))
+    eve, ann = Api(team.node, issuer.token(sub="eve", groups=["ops", "contractors"])), Api(team.node, issuer.token())
+    eve("PUT /v1/kv/k", "v", 403)
+    team.root("DELETE /v1/access/readers")
+    shown = team.root("GET /v1/issuers/corp")
+    assert [rule["principal"] for rule in shown["rules"]] == [None, "operators"]
+    for again in False, True:
+        if again:
+            team.root("PUT /v1/issuers/corp", shown)
+        eve("PUT /v1/kv/k", "v", 401), eve("GET /v1/whoami", status=401), ann("GET /v1/whoami")
+    assert "rules[0], which has no principal" in json.dumps(team.root("POST /v1/whois", {"token": eve.token}))
+    team.root("PUT /v1/issuers/corp", shown | {"rules": [{"claims": {"sub": "eve"}}]}, 400)
+
+
+def test_a_reset_of_access_does_not_make_the_people_of_that_principal_admins(nodes, issuer):
+    team = Team(nodes, 3)
+    team.add("admin", "read keys app/")
+    issuer.register(team.root, {"groups": "ops"}, "admin")
+    reset, watched = [node for node in team.cluster if Api(node, team.root.token)("GET /v1/status")["role"] != "leader"]
+    with Stream(watched.http, token=issuer.token(), prefix="app/") as stream:
+        reset.stop()
+        subprocess.run([reset.program, "--reset-access", reset.data], check=True, capture_output=True, timeout=PATIENCE)
+        reset.start()
+        assert end_of(stream) in ("unauthenticated", "restarted")
+    Api(watched, issuer.token())("GET /v1/access", status=401)
 
 
 def test_a_node_that_lags_neither_refuses_a_new_issuer_nor_takes_a_deleted_one(nodes, issuer):

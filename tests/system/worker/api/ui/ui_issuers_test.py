@@ -35,6 +35,9 @@ def test_an_issuer_is_added_tested_changed_and_deleted(api, page):
         page.fill(Scopes="openid  email")
         page.click("Save")
         page.see("Rule 1: claims must be a JSON object", "dialog")
+        page.fill(Claims='{"groups": "ops", "a": {"sub": 1}, "sub": 2, "groups": "staff"}')
+        page.click("Save")
+        page.see('Rule 1: claims has the name "groups" twice', "dialog")
         page.fill(Claims='{"groups": "ops"}')
         page.click("Save")
         page.see("Rule 1: principal: there is no principal nobody", "dialog")
@@ -71,6 +74,8 @@ def test_an_issuer_is_added_tested_changed_and_deleted(api, page):
         page.confirm("Save")
         changed = admin("GET /v1/issuers/corp")
         assert len(changed["rules"]) == 1 and not changed.keys() & {"client_id", "scopes"}
+        admin("DELETE /v1/access/operators")
+        page.see("refused", "[data-title=Rules]")
         page.click("Delete", row="corp")
         page.confirm("Delete")
         assert [one["name"] for one in admin("GET /v1/issuers")["issuers"]] == ["ci"]

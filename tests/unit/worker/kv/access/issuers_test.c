@@ -49,8 +49,9 @@ static const char *principals_of_rules(void)
 
 	names[0] = '\0';
 	for (struct reader r = reader_of(corp()->rules); r.left > 0 && kv_rule_get(&r, &rule);)
-		size += snprintf(names + size, sizeof(names) - (size_t)size, "%.*s ",
-		    (int)rule.principal.size, rule.principal.data);
+		size +=
+		    snprintf(names + size, sizeof(names) - (size_t)size, "%.*s,", (int)rule.principal.size,
+			rule.principal.size > 0 ? (const char *)rule.principal.data : "");
 	return names;
 }
 
@@ -174,7 +175,7 @@ static void the_person_is_the_author(void **state)
 	assert_true(bytes_equal(byline_author(&byline).issuer, T("corp")));
 }
 
-static void rules_end_with_their_principal_and_when_it_is_made_an_admin_by_force(void **state)
+static void rules_refuse_once_their_principal_is_deleted_or_made_an_admin_by_force(void **state)
 {
 	const struct kv_first_admins first = { T("cn"), .level = FEATURE_LEVEL_MOST };
 	uint64_t stamp;
@@ -191,11 +192,12 @@ static void rules_end_with_their_principal_and_when_it_is_made_an_admin_by_force
 	write_step(PLAIN(DELETE_PRINCIPAL, .key = T("a")));
 	enrol("a", WRITER);
 	write_step(PLAIN(DELETE_USER, .key = T("user")));
-	assert_string_equal(principals_of_rules(), "stays b c ");
+	assert_string_equal(principals_of_rules(), ",stays,b,,,c,");
+	assert_int_equal(corp()->stamp, stamp);
 	d.caller = CALLER_NODE;
 	enrol("b", (struct kv_principal){ .admin = 1 });
-	assert_string_equal(principals_of_rules(), "stays c ");
-	assert_int_equal(corp()->stamp, stamp);
+	assert_string_equal(principals_of_rules(), ",stays,,,,c,");
+	assert_true(corp()->stamp > stamp);
 
 	struct principals *all = principals_copy(kv_principals(d.kv));
 	struct buf rows = { 0 };
@@ -206,8 +208,9 @@ static void rules_end_with_their_principal_and_when_it_is_made_an_admin_by_force
 	struct reader rest = reader_of(principals_issuers(all)->list[0].is.rules);
 
 	assert_true(principal_by_name(all, T("c"))->admin);
-	assert_true(
-	    kv_rule_get(&rest, &rule) && reader_done(&rest) && bytes_equal(rule.principal, T("stays")));
+	assert_int_equal(principals_issuers(all)->list[0].is.stamp, 99);
+	for (int i = 0; i < 6; i++)
+		assert_true(kv_rule_get(&rest, &rule) && (rule.number != 0) == (i == 1));
 	principals_free(all);
 	buf_free(&rows);
 }
@@ -256,7 +259,7 @@ int main(void)
 		TEST(an_issuer_needs_its_level_its_principals_and_an_audience_of_its_own),
 		TEST(a_verdict_ends_with_its_time_and_with_any_change_of_its_issuer),
 		TEST(the_person_is_the_author),
-		TEST(rules_end_with_their_principal_and_when_it_is_made_an_admin_by_force),
+		TEST(rules_refuse_once_their_principal_is_deleted_or_made_an_admin_by_force),
 		TEST(a_jwt_of_etcd_names_only_a_user_and_needs_the_setting_and_the_revision),
 		TEST(an_admin_remains_that_needs_no_issuer_and_no_refused_password),
 	};
