@@ -108,6 +108,21 @@ static json_t *await_fetch(const char *name, json_t *issuer)
 	return issuer;
 }
 
+/* A CA from --issuer-ca is in no file, so it is easily forgotten. That would lock out everybody who signs in there. */
+static void keep_issuer_ca(const char *name, json_t *issuer)
+{
+	struct query q = query_issuer("GET", name);
+	struct verdict v = failover_try(&q);
+	const json_t *old = v.status == EXIT_OK ? trip_json(v.trip) : NULL;
+
+	if (doc_has(old, "ca") && !doc_has(issuer, "keys") &&
+	    strcmp(doc_text(old, "issuer"), doc_text(issuer, "issuer")) == 0) {
+		json_object_set(issuer, "ca", json_object_get(old, "ca"));
+		remark("the issuer keeps its private CA; to remove that, set \"ca\": null");
+	}
+	verdict_free(&v);
+}
+
 int command_issuer_set(const struct call *call)
 {
 	const char *name = call->words[0];
@@ -117,6 +132,10 @@ int command_issuer_set(const struct call *call)
 
 	if (option_given(OPT_ISSUER_CA))
 		json_object_set_new(issuer, "ca", input_authorities(option_text(OPT_ISSUER_CA)));
+	else if (json_object_get(issuer, "ca") == NULL)
+		keep_issuer_ca(name, issuer);
+	else if (!doc_has(issuer, "ca"))
+		json_object_del(issuer, "ca");
 	query_json(&q, issuer);
 	issuer = await_fetch(name, failover_ask_recent(&q, ISSUERS_FEATURE));
 	fetch = json_object_get(issuer, "fetch");

@@ -137,6 +137,11 @@ bool sign_in_check(const char *url, const char *cluster, struct instant asked)
 	return is_ours;
 }
 
+void sign_in_forget_check(const char *url)
+{
+	json_integer_set(json_object_get(current.places, url), 0);
+}
+
 void sign_in_extend(const char *witness, const char *url)
 {
 	if (url != NULL && doc_number(current.places, witness) != 0 && !sign_in_covers(url))
@@ -145,22 +150,32 @@ void sign_in_extend(const char *witness, const char *url)
 
 /* --- renewal --- */
 
-/* The issuer's clock may differ from ours, so the lifetime counts and not the time of expiry. */
-static int64_t read_lifetime_ms(const char *jwt)
+/* Unverified. NULL if the token has none. */
+static json_t *read_claims(const char *token)
 {
-	const char *part = jwt + strcspn(jwt, ".") + 1;
+	const char *dot = strchr(token, '.');
 	struct buf text = { 0 };
-	double seconds;
 	json_t *claims;
 	size_t bad;
 
-	text_base64_decode_leniently(bytes_of(part, strcspn(part, ".")), BASE64_LOOSE, &text, &bad);
+	if (dot == NULL)
+		return NULL;
+	text_base64_decode_leniently(bytes_of(dot + 1, strcspn(dot + 1, ".")), BASE64_LOOSE, &text, &bad);
 	claims = doc_parse(buf_bytes(&text));
+	buf_free(&text);
+	return claims;
+}
+
+/* The issuer's clock may differ from ours, so the lifetime counts and not the time of expiry. */
+static int64_t read_lifetime_ms(const char *jwt)
+{
+	json_t *claims = read_claims(jwt);
+	double seconds;
+
 	seconds = json_number_value(json_object_get(claims, "exp")) -
 		  (doc_has(claims, "iat") ? json_number_value(json_object_get(claims, "iat"))
 					  : (double)clock_wall_ms() / 1000);
 	json_decref(claims);
-	buf_free(&text);
 	return (int64_t)(MIN(MAX(seconds, 1), LIFETIME_S_MOST) * 1000);
 }
 
@@ -277,15 +292,34 @@ void sign_in_note_answer(unsigned edition, bool refused)
 		current.is_second_try = false;
 }
 
+/* A node tells only admins why it refuses a token, and this one is about to be dropped. */
+static const char *explain_failed_trial(void)
+{
+	static struct buf text;
+	json_t *claims =
+	    doc_has(current.sign_in, "client_id") ? read_claims(doc_text(current.sign_in, "token")) : NULL;
+
+	buf_clear(&text);
+	buf_append_text(&text, "nothing was stored");
+	if (claims != NULL) {
+		buf_append_text(&text, ". An admin can compare the claims of your ID token with the issuer's "
+				       "rules and name_claim: ");
+		doc_put(claims, &text);
+	}
+	json_decref(claims);
+	return buf_text(&text);
+}
+
 const char *sign_in_advice(void)
 {
 	if (current.is_trial)
-		return "nothing was stored";
+		return explain_failed_trial();
 	if (current.mismatch != NULL || current.sign_in == NULL)
 		return current.mismatch;
 	return current.has_warned && sign_in_is_renewable()
 		   ? "try again when the issuer answers, or log in again: holdfastctl login"
-		   : "your sign-in has ended; log in again: holdfastctl login";
+		   : "your sign-in has ended; log in again: holdfastctl login. To use a certificate instead: "
+		     "holdfastctl logout";
 }
 
 /* --- login and logout --- */

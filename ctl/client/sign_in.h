@@ -28,6 +28,8 @@ bool sign_in_covers(const char *url);
 bool sign_in_has_checked(const char *url);
 /* Notes the id that a node gave to a request of that time. Returns whether it may get the token. */
 bool sign_in_check(const char *url, const char *cluster, struct instant asked);
+/* The connection to that address has ended, and another cluster may answer the next one. */
+void sign_in_forget_check(const char *url);
 /* Covers a member's address too, if the node that names it has passed the check. `url` may be NULL. */
 void sign_in_extend(const char *witness, const char *url);
 /* A token that is refused is renewed, but its successor only after it has worked. */

@@ -343,6 +343,8 @@ static void end_trip(struct trip *t, CURLcode code)
 		note_borrowed_try(t);
 	if (in->sign_in_edition != 0 && (t->status == 401 || t->status / 100 == 2 || t->streamed))
 		sign_in_note_answer(in->sign_in_edition, t->status == 401);
+	if (code != CURLE_OK || t->streamed)
+		sign_in_forget_check(t->url);
 	note_unwanted_answer(t);
 	curl_multi_remove_handle(multi, in->easy);
 	trip_free(in->scout);

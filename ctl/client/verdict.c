@@ -90,6 +90,9 @@ static const char *choose_advice(const struct verdict *v)
 		       "doctor";
 	if (v->trip->status == 401 && sign_in_advice() != NULL)
 		return sign_in_advice();
+	if (strcmp(doc_text(trip_json(v->trip), "code"), "unvouched") == 0 && sign_in_covers(v->trip->url))
+		return "the node may lack your issuer's keys. An admin sees why with: holdfastctl issuer "
+		       "list. To use a certificate instead: holdfastctl logout";
 	if (doc_is(trip_json(v->trip), "expired") && is_token_a_jwt())
 		return "get a new token from its issuer";
 	if (doc_is(trip_json(v->trip), "expired"))

@@ -58,6 +58,11 @@ def test_a_private_ca_comes_from_a_file(nodes):
         definition = json.dumps(issuer.definition(({"groups": "ops"}, "root"))).encode()
         assert "certificate" in team.ctl()("issuer set corp -", stdin=definition).err
         assert team.ctl()(f"issuer set corp - --issuer-ca {authority.path}", stdin=definition)[:2] == IS_SET
+        assert "keeps its private CA" in team.ctl()("issuer set corp -", stdin=definition).err
+        assert "problem" not in team.root("GET /v1/issuers/corp")["fetch"]
+        team.ctl()("issuer set corp -", stdin=json.dumps(json.loads(definition) | {"ca": None}).encode())
+        assert "ca" not in team.root("GET /v1/issuers/corp")
+        team.ctl()(f"issuer set corp - --issuer-ca {authority.path}", stdin=definition)
     assert team.root("GET /v1/issuers/corp")["ca"] == read_text(authority.path)
 
 

@@ -72,7 +72,8 @@ def test_a_login_that_fails_stores_nothing(company):
     assert "denied: the issuer says access_denied: no\\x1b[2J" in ctl("login corp", 7).err
     assert "the code has expired" in ctl("login", 1).err
     issuer.person = {"groups": ["guests"]}
-    assert "nothing was stored" in ctl("login", 7).err
+    refusal = ctl("login", 7).err
+    assert "nothing was stored" in refusal and '"groups":["guests"]' in refusal
     # After slow_down, the next poll would come too late for this code.
     issuer.polls, issuer.code["expires_in"], issuer.person = ["slow_down"], 6, {}
     assert "the code has expired" in ctl("login", 1).err
