@@ -8,6 +8,7 @@ void diagnose_all(const struct evidence *x, json_t *found)
 {
 	diagnose_links(x, found);
 	diagnose_nodes(x, found);
+	diagnose_sites(x, found);
 	diagnose_access(x, found);
 	diagnose_leftovers(x, found);
 	diagnose_quotas(x, found);

@@ -13,6 +13,8 @@ void diagnose_all(const struct evidence *x, json_t *found);
 void diagnose_links(const struct evidence *x, json_t *found);
 /* State, disks, certificates, clocks and processes: diagnose_nodes.c. */
 void diagnose_nodes(const struct evidence *x, json_t *found);
+/* Zones, and a tie-breaker that leads: diagnose_sites.c. */
+void diagnose_sites(const struct evidence *x, json_t *found);
 /* Credentials and names that access control leaves open: diagnose_access.c. */
 void diagnose_access(const struct evidence *x, json_t *found);
 /* What a takeover has left of etcd: diagnose_leftovers.c. */

@@ -20,7 +20,7 @@ static const char *const needed_options[][2] = { { "audit", "required" }, { "bac
 	{ "etcd", "snapshots" }, { "http", "listen" }, { "http", "tls_certificate" },
 	{ "http", "tls_clients" }, { "http", "tls_self_signed" }, { "metrics", "listen" },
 	{ "metrics", "prefixes" }, { "node", "repair" }, { "peer", "listen" }, { "raft", "election" },
-	{ "state", "quota" } };
+	{ "raft", "priority_delay" }, { "state", "quota" } };
 
 bool evidence_needs_option(struct bytes section, struct bytes name)
 {

@@ -23,4 +23,7 @@ bool member_urls_next(struct bytes *urls, struct bytes *url);
 /* Do two such lists have a URL in common? */
 bool member_urls_overlap(struct bytes a, struct bytes b);
 
+/* [raft] priority of a member that sets none, or whose version has none. */
+#define PRIORITY_DEFAULT 1
+
 #endif

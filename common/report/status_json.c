@@ -43,6 +43,18 @@ static const char *lag_why(const struct status_node *n)
 			      : "no leader is known, and only a leader would know it";
 }
 
+static void add_placement(json_t *object, const struct status_node *n, uint64_t incarnation)
+{
+	struct status_placement p = { 0 };
+	bool is_known = false;
+
+	for (struct reader r = reader_of(n->placements);
+	     !is_known && r.left > 0 && status_placement_get(&r, &p);)
+		is_known = p.incarnation == incarnation;
+	json_object_set_new(object, "priority", is_known ? json_integer(p.priority) : json_null());
+	json_object_set_new(object, "zone", is_known && p.zone.size > 0 ? text_json(p.zone) : json_null());
+}
+
 static json_t *member_json(const struct status_member *m, const struct status_node *n)
 {
 	bool leads = n->role == ROLE_LEADER;
@@ -62,6 +74,7 @@ static json_t *member_json(const struct status_member *m, const struct status_no
 	json_object_set_new(object, "contact_ms", number_json(leads ? m->contact_ms : UINT64_MAX));
 	json_object_set_new(object, "feature_level_most", number_json(m->level_most));
 	json_object_set_new(object, "version", m->build.size > 0 ? text_json(m->build) : json_null());
+	add_placement(object, n, m->incarnation);
 	return object;
 }
 
@@ -106,6 +119,9 @@ static void add_place(json_t *document, const struct status_node *n)
 	json_object_set_new(document, "leader", status_leader_json(n));
 	json_object_set_new(document, "leader_age_ms", number_json(n->leader_age_ms));
 	json_object_set_new(document, "confirmed", json_boolean(n->confirmed != 0));
+	if (n->role == ROLE_LEADER)
+		json_object_set_new(document, "leading_ms", number_json(n->leading_ms));
+	add_placement(document, n, n->incarnation);
 	json_object_set_new(document, "caught_up", json_boolean(n->caught_up != 0));
 	json_object_set_new(document, "problem", status_problem_json(n));
 	if (n->lost_writes)

@@ -3,10 +3,13 @@
 #include <string.h>
 
 #include "common/net/addr_input.h"
+#include "ctl/admin/placements.h"
 #include "ctl/command.h"
 #include "ctl/io/confirm.h"
 #include "ctl/client/failover.h"
 #include "ctl/io/grid.h"
+
+#define MEMBER_HEADINGS "NODE ROLE PEER HTTP VERSION"
 
 static int compare_members(const json_t *a, const json_t *b)
 {
@@ -24,7 +27,8 @@ static int ask_for_members(struct query *q)
 	if (option_wants_json()) {
 		doc_print(stdout, answer);
 	} else {
-		struct grid g = grid_new("NODE ROLE PEER HTTP VERSION");
+		const bool is_placed = placements_are_used(answer);
+		struct grid g = grid_new(is_placed ? MEMBER_HEADINGS PLACEMENT_HEADINGS : MEMBER_HEADINGS);
 
 		doc_sort(json_object_get(answer, "members"), compare_members);
 		for (size_t i = 0; (m = doc_at(answer, "members", i)) != NULL; i++) {
@@ -33,6 +37,8 @@ static int ask_for_members(struct query *q)
 			grid_add_text(&g, doc_text(m, "peer"));
 			grid_add_text(&g, doc_text(m, "http"));
 			grid_add_text(&g, doc_text(m, "version"));
+			if (is_placed)
+				placements_add_cells(&g, m);
 		}
 		grid_finish(&g);
 	}
@@ -88,10 +94,14 @@ int command_transfer(const struct call *call)
 {
 	struct query q = query_new("POST", "/v1/leader");
 	json_t *answer;
+	int status;
 
 	if (call->words[0] != NULL)
 		query_json(&q, json_pack("{ss}", "id", call->words[0]));
 	answer = failover_ask(&q);
-	return doc_report(answer, "%s leads in term %lld", doc_text(json_object_get(answer, "leader"), "id"),
-	    doc_number(answer, "term"));
+	status = doc_report(json_incref(answer), "%s leads in term %lld",
+	    doc_text(json_object_get(answer, "leader"), "id"), doc_number(answer, "term"));
+	placements_foresee_takeover(doc_text(json_object_get(answer, "leader"), "id"));
+	json_decref(answer);
+	return status;
 }

@@ -1,9 +1,13 @@
 /* The command status. */
 #include <sys/param.h>
 
+#include "common/report/status_json.h"
+#include "ctl/admin/placements.h"
 #include "ctl/client/census.h"
 #include "ctl/command.h"
 #include "ctl/io/grid.h"
+
+#define STATUS_HEADINGS "NODE ROLE TERM APPLIED LAG ADDRESS VERSION DISK HEARD"
 
 /* NULL if the node serves. */
 static const char *find_trouble(const struct census *c, const struct site *s)
@@ -68,12 +72,30 @@ static void add_status_row(struct grid *g, const struct census *c, const struct 
 		grid_add_text(g, "");
 }
 
+/* A node of an earlier version tells no priority, and a node that has just started may not know that of a member which is down. */
+static const json_t *find_placement_of(const struct census *c, const struct site *s)
+{
+	const json_t *known = s->status;
+
+	for (const struct site *other = c->sites; other < c->sites + c->count && !doc_has(known, "priority");
+	     other++)
+		known = site_is_foreign(c, other) ? NULL : status_find_member(other->status, s->name);
+	return known;
+}
+
 static void print_status_table(const struct census *c)
 {
-	struct grid g = grid_new("NODE ROLE TERM APPLIED LAG ADDRESS VERSION DISK HEARD");
+	bool is_placed = false;
+	struct grid g;
 
-	for (size_t i = 0; i < c->count; i++)
-		add_status_row(&g, c, &c->sites[i]);
+	for (const struct site *s = c->sites; s < c->sites + c->count; s++)
+		is_placed |= placements_are_used(s->status);
+	g = grid_new(is_placed ? STATUS_HEADINGS PLACEMENT_HEADINGS : STATUS_HEADINGS);
+	for (const struct site *s = c->sites; s < c->sites + c->count; s++) {
+		add_status_row(&g, c, s);
+		if (is_placed)
+			placements_add_cells(&g, find_placement_of(c, s));
+	}
 	grid_finish(&g);
 }
 

@@ -9,6 +9,7 @@
 #include "ctl/setup/backup_plan.h"
 #include "ctl/setup/folders.h"
 #include "ctl/setup/shared.h"
+#include "ctl/setup/sites.h"
 #include "ctl/setup/uris.h"
 #include "worker/kv/format/format.h"
 
@@ -134,6 +135,10 @@ static int update_existing_kit(const char *dir)
 		if (option_given(for_new_kits[i]))
 			quit(EXIT_USAGE, "--%s is for a new DIR; for this one, see holdfastctl cert",
 			    option_rows[for_new_kits[i]].name);
+	if (option_given(OPT_ZONE) || option_given(OPT_PRIORITY))
+		quit(EXIT_USAGE,
+		    "--zone and --priority are for new nodes; for the others, edit DIR/HOST/" KIT_NODE_CONF
+		    ", and install it again");
 	k = kit_open(dir);
 	if (option_given(OPT_BACKUP))
 		backup_plan_apply(&k);
@@ -169,6 +174,7 @@ static int create_new_kit(const char *dir, char **hosts)
 		    "than one host fewer. "
 		    "There are %zu, and \"%s\" is the directory",
 		    k.node_count, dir);
+	sites_assign(&k, k.node_count);
 	refuse_existing(dir, option_given(OPT_BACKUP)
 				 ? "to give that cluster a backup, leave out the hosts"
 				 : "name a new directory, or add to that cluster with holdfastctl cert");
@@ -268,6 +274,7 @@ int command_cert_node(const struct call *call)
 	else
 		require_member_to_join(&k);
 	node = plan_node(&k, host);
+	sites_assign(&k, 1);
 	folder_create(&k, node, false);
 	print_node_steps(&k, node);
 	kit_free(&k);

@@ -59,7 +59,11 @@ static const struct holder *append_holder(struct kit *k, struct holder h)
 const struct holder *kit_add_node(
     struct kit *k, const struct addr *http, const struct addr *peer, bool is_standby)
 {
-	return append_holder(k, (struct holder){ xstrdup(peer->host), true, is_standby, *http, *peer });
+	return append_holder(k, (struct holder){ .name = xstrdup(peer->host),
+				    .is_node = true,
+				    .is_standby = is_standby,
+				    .http = *http,
+				    .peer = *peer });
 }
 
 const struct holder *kit_add_client(struct kit *k, const char *name)
@@ -80,8 +84,11 @@ static void read_node_folder(struct kit *k, const char *folder, const char *name
 		quit(EXIT_FAILED, "%s needs a host and a port in [http] advertise and in [peer] advertise",
 		    file.text);
 	if (strcmp(peer.host, name) == 0) {
-		append_holder(
-		    k, (struct holder){ xstrdup(name), true, c->backup_follow[0] != '\0', http.addr, peer });
+		append_holder(k, (struct holder){ .name = xstrdup(name),
+				     .is_node = true,
+				     .is_standby = c->backup_follow[0] != '\0',
+				     .http = http.addr,
+				     .peer = peer });
 		recall_further_names(k, folder);
 	} else {
 		remark(
@@ -120,10 +127,17 @@ struct kit kit_open(const char *dir)
 	return k;
 }
 
+static void free_holder(const struct holder *h)
+{
+	free(h->name);
+	free(h->zone);
+	free(h->priority);
+}
+
 void kit_free(struct kit *k)
 {
 	for (size_t i = 0; i < k->count; i++)
-		free(k->holders[i].name);
+		free_holder(&k->holders[i]);
 	free(k->holders);
 	buf_free(&k->names);
 }
@@ -151,7 +165,7 @@ void kit_drop(struct kit *k, const struct holder *h)
 	const size_t at = (size_t)(h - k->holders);
 
 	k->node_count -= h->is_node;
-	free(h->name);
+	free_holder(h);
 	memmove(&k->holders[at], h + 1, (--k->count - at) * sizeof(*h));
 }
 

@@ -31,6 +31,7 @@ struct holder {
 	bool is_node;
 	bool is_standby; /* a node whose folder has [backup] follow, and which is no member */
 	struct addr http, peer; /* that a node advertises */
+	char *zone, *priority; /* for the folder of a new node (sites.h); NULL: not given */
 };
 
 struct kit {

@@ -13,6 +13,7 @@
 	"\n" \
 	"[node]\n" \
 	"id = %.*s\n" \
+	"%s" \
 	"\n" \
 	"[http]\n" \
 	"listen = tls://%s\n" \
@@ -79,10 +80,19 @@ static void put_founding_members(const struct kit *k, struct buf *to)
 static void put_node_conf(const struct holder *h, struct buf *to)
 {
 	const char *listens = addr_is_loopback(&h->peer) ? h->name : "";
+	struct buf site = { 0 };
 
-	buf_printf(to, NODE_TEMPLATE, CONF_ID_BYTES_MAX, h->name, hosts_add_port(listens, h->http.port).text,
-	    hosts_add_port(h->name, h->http.port).text, hosts_add_port(listens, h->peer.port).text,
-	    hosts_add_port(h->name, h->peer.port).text);
+	if (h->zone != NULL) {
+		buf_append_text(&site, "zone = ");
+		ini_file_put_value(&site, h->zone);
+		buf_append_text(&site, "\n");
+	}
+	if (h->priority != NULL)
+		buf_printf(&site, "\n[raft]\npriority = %s\n", h->priority);
+	buf_printf(to, NODE_TEMPLATE, CONF_ID_BYTES_MAX, h->name, buf_text(&site),
+	    hosts_add_port(listens, h->http.port).text, hosts_add_port(h->name, h->http.port).text,
+	    hosts_add_port(listens, h->peer.port).text, hosts_add_port(h->name, h->peer.port).text);
+	buf_free(&site);
 }
 
 static void put_followed_target(const struct kit *k, struct buf *to)

@@ -247,6 +247,8 @@ static enum err open_replica(struct alone *a)
 		.state_lost = a->state_lost,
 		.election = span_ms(ELECTION_MS),
 		.heartbeat = span_ms(HEARTBEAT_MS),
+		.priority = a->priority,
+		.priority_delay = span_ms(ALONE_PRIORITY_DELAY_MS),
 		.request = span_ms(5000),
 		.segment_bytes = WAL_SEGMENT_LEAST,
 		.log_budget = a->log_budget,
@@ -289,6 +291,7 @@ static struct alone *new_alone(const char *members)
 	a->now = (struct instant){ span_ms(1000000).ns };
 	a->members = members;
 	a->disk = fake_disk_new();
+	a->priority = PRIORITY_DEFAULT;
 	a->tables = mem_tables_new();
 	return a;
 }
@@ -405,6 +408,7 @@ void alone_hello_as(
 		.http = bytes_text("http://there"),
 		.level = (uint16_t)a->level_said,
 		.keeps_disputes = !a->forget_disputes,
+		.priority_plus_one = a->priority_said,
 	};
 
 	replica_on_hello(a->replica, &hello, dialed ? &address : NULL, a->now);

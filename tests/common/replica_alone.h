@@ -16,6 +16,7 @@
 #define ALONE_HASH_EVERY 4
 #define ALONE_CLIENT 1
 #define ALONE_WALL_MS 100
+#define ALONE_PRIORITY_DELAY_MS 4000
 #define ALONE_LISTEN_MS 1500 /* before it founds a cluster alone */
 
 struct alone_lane {
@@ -52,6 +53,8 @@ struct alone {
 	unsigned level_most; /* the highest feature level that it knows; used from the next start on */
 	unsigned load_lanes; /* 0: one; used from the next start on */
 	unsigned level_said; /* the level in the hellos of the other nodes */
+	unsigned priority; /* used from the next start on */
+	uint8_t priority_said; /* `priority_plus_one` in the hellos of the other nodes */
 	bool forget_disputes; /* their hellos are those of a version that does */
 	struct initial_cluster initial; /* borrowed; used from the next start on */
 	bool has_login_keys; /* and a time of day, ALONE_WALL_MS; used from the next start on */

@@ -317,3 +317,17 @@ def test_the_issuer_restarts_no_pod_and_opens_the_keys_only_on_request(run):
     assert names_of(render(run, ISSUER, "--set=serviceAccountIssuer.enabled=false"), "ClusterRoleBinding") == []
     public = json.dumps(render(run, ISSUER, "--set=serviceAccountIssuer.publicCA=true,serviceAccountIssuer.keysUrl=https://a.example/k"))
     assert "https://a.example/k" in public and "issuer-ca" not in public and "kube-root-ca" not in public
+
+
+def test_each_pod_gets_its_own_priority_and_zone(run, tmp_path):
+    objects = render(run, '--set-json=nodes=[{"zone": "a", "priority": 5}, {}, {"priority": 0}]')
+    (sites,) = named(objects, "ConfigMap", "store-sites")
+    assert "--config=/etc/holdfast-sites/$(POD).conf" in pod_of(objects)["containers"][0]["args"]
+    for number, expected in enumerate([("a", "5"), ("", "1"), ("", "0"), *[("", "1")] * 29]):
+        (tmp_path / "pod.conf").write_text(sites["data"][f"store-{number}.conf"])
+        shown = run(os.path.join(BUILD, "holdfastd"), f"--config={tmp_path}/pod.conf", "-T").stdout
+        assert tuple(re.search(rf"^#? ?{name} =(.*)", shown, re.M)[1].strip(' "') for name in ("zone", "priority")) == expected
+    assert pod_of(objects) != pod_of(render(run, '--set-json=nodes=[{"zone": "a"}]')), "a change must restart the pods"
+    (container,) = pod_of(render(run, "--set=zoneLabel=topology.kubernetes.io/zone"))["containers"]
+    assert "--node-zone=$(ZONE)" in container["args"]
+    assert {"name": "ZONE", "valueFrom": {"fieldRef": {"fieldPath": "metadata.labels['topology.kubernetes.io/zone']"}}} in container["env"]

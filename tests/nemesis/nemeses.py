@@ -369,6 +369,20 @@ def keys_rotate(world, _dice, seconds):
             reload(node)
 
 
+@nemesis("process", goes_on=True)
+def priorities_move_the_leader(world, dice, seconds):
+    """One follower after the other comes back with the highest priority. The priorities stay, so later rounds have them too."""
+    end, taken = time.monotonic() + seconds, False
+    while time.monotonic() < end:
+        chosen = dice.choice([n for n in world.all if n is not leader_of(world)])
+        best = max(int(n.options.get("raft-priority", 1)) for n in world.all)
+        chosen.options |= {"raft-priority": min(best + 1, 100), "raft-priority-delay": "1s"}
+        kill_and_start([chosen], 0)
+        with contextlib.suppress(AssertionError):  # another nemesis may keep it from leading
+            taken |= wait_until(lambda: leader_of(world) is chosen, "the takeover", seconds=5)
+    return None if taken else "no node took over"
+
+
 # --- network ---
 
 

@@ -45,6 +45,7 @@
  *				that an image brings, not the log
  *	start I
  *	started I		I is told that it has just started
+ *	priorities P1 P2 ...	all nodes that run learn these priorities of the nodes 1, 2 ...
  *	checkpoint I		I's state is durable as far as it is applied
  *	compact I INDEX		I's log is cut: it begins behind INDEX, or what is durable of the state; of a
  *				frozen node, or what is committed
@@ -482,6 +483,17 @@ static void cmd_lost(struct cluster *c, const struct words *w)
 	    instant_passed(raft_deadline(n->raft), instant_add(n->now, span_ms(50))) ? "yes" : "no");
 }
 
+static void cmd_priorities(struct cluster *c, const struct words *w)
+{
+	struct raft_priority list[WORDS_MAX];
+
+	for (size_t i = 1; i < w->count; i++)
+		list[i - 1] = (struct raft_priority){ i, (unsigned)number(w, i, 0) };
+	for (size_t i = 1; i < w->count; i++)
+		if (c->nodes[i].raft != NULL)
+			raft_set_priorities(c->nodes[i].raft, list[i - 1].priority, list, w->count - 1);
+}
+
 static void cmd_started(struct cluster *c, const struct words *w)
 {
 	struct node *n = cluster_node(c, number(w, 1, 0));
@@ -599,6 +611,7 @@ static const struct {
 	{ "lose", cmd_lose },
 	{ "lost", cmd_lost },
 	{ "started", cmd_started },
+	{ "priorities", cmd_priorities },
 	{ "unreachable", cmd_unreachable },
 	{ "reachable", cmd_reachable },
 	{ "show", cmd_show },

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "tests/sim/sick_favourite.h"
 #include "tests/sim/universe.h"
 
 #define SECOND_MS INT64_C(1000)
@@ -134,17 +135,21 @@ int long_times(void)
 	size_t count = sizeof(scenes) / sizeof(scenes[0]);
 	struct universe *u = xcalloc(1, sizeof(*u));
 	int failed = 0;
+	bool good;
 
-	printf("1..%zu\n", count);
+	printf("1..%zu\n", count + 1);
 	for (size_t i = 0; i < count; i++) {
-		bool good;
-
 		begin_idle_cluster(u);
 		good = perform(u, &scenes[i]);
 		printf("%sok %zu - %s\n", good ? "" : "not ", i + 1, scenes[i].name);
 		failed += !good;
 		universe_free(u);
 	}
+	good = sick_favourite_play(u);
+	printf("%sok %zu - a preferred node whose disk hangs while it leads causes two elections an hour\n",
+	    good ? "" : "not ", count + 1);
+	failed += !good;
+	universe_free(u);
 	free(u);
 	return failed;
 }

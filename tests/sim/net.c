@@ -508,6 +508,7 @@ static bool send_flat_frame(struct transport *transport, uint64_t incarnation, s
 		if (l->in_flight + frame.size > QUEUE_BYTES_MAX)
 			break;
 		laws_on_frame(u, n, frame);
+		priorities_on_frame(n, &u->nodes[to], frame);
 		late_answers_on_frame(n, frame);
 		if (!spare_laws_pass_out(n, &u->nodes[to], incarnation, frame))
 			return true;

@@ -454,6 +454,7 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 	/* A process that dies before this is noted in the new state leaves one that is empty, as if there had been none. */
 	n->losing = false;
 	login_laws_configure(n, &o, &env);
+	priorities_configure(n, &o);
 	if (p->installed)
 		installer_configure(n, &o);
 	else if (!n->unlisted)

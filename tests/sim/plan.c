@@ -6,6 +6,7 @@
 
 #include "tests/sim/disaster.h"
 #include "tests/sim/founders.h"
+#include "tests/sim/priorities.h"
 #include "worker/kv/format/feature.h"
 
 /* An entry of a client's write without its value, about. */
@@ -541,6 +542,7 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 	/* One seed in eight and those from 9000 to 9999, but none that was kept for an earlier bug. */
 	p->ships = (seed % 8 == 7 && seed > 200) || seed / 1000 == 9;
 	quicken(p);
+	priorities_draw(p);
 }
 
 /* A follower may have missed all that the clients wrote. To catch up in time while they go on, it must get entries several

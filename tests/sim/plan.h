@@ -64,6 +64,8 @@ struct plan {
 
 	/* the replicas' options */
 	struct span election, heartbeat, request;
+	struct span priority_delay; /* 0: all have the default priority */
+	unsigned priorities[NODES_MAX];
 	struct span access_grace; /* 0: nobody uses access control */
 	uint64_t segment_bytes, log_budget, image_budget, cache_bytes, request_bytes_max, hash_every;
 	uint32_t requests_max;

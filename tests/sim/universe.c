@@ -248,6 +248,7 @@ static void live(struct universe *u)
 	run_until(u, etcd_clients_are_served, "some client of etcd's API is not served");
 	run_until(u, tenants_are_gone, "some lease, waiter or deadline lives on");
 	run_until(u, access_laws_are_met, "the hash has no secret");
+	priorities_settle(u);
 	run_until(u, all_equal, "the nodes have not come to one state");
 	run_until(u, all_committed, "some node has not committed that state");
 	run_until(u, login_laws_are_met, "the members have different keys for logins");

@@ -16,6 +16,7 @@
 #include "tests/sim/net.h"
 #include "tests/sim/node.h"
 #include "tests/sim/plan.h"
+#include "tests/sim/priorities.h"
 #include "tests/sim/results.h"
 #include "tests/sim/shippers.h"
 #include "tests/sim/squeeze.h"
@@ -94,6 +95,7 @@ struct universe {
 	struct shippers shippers;
 	struct disaster disaster;
 	struct founders founders;
+	struct priorities priorities;
 	struct watchers watchers;
 	struct tenants tenants;
 	struct users users;

@@ -124,6 +124,7 @@ static void stop_consensus(struct worker *w, struct span idle)
 	backup_link_stop(c->shipper);
 	replica_suspend_watches(c->replica);
 	http_workers_pause(c->http_workers);
+	replica_renounce(c->replica);
 	if (replica_transfer(c->replica, consensus_now(c)) == ERR_OK)
 		c->transfer_until = instant_add(consensus_now(c), w->conf->raft_election);
 	c->stop_limit = loop_timer_new(w->loop, on_stop_limit, c);
@@ -329,6 +330,9 @@ static enum err try_replica(
 		.election = conf->raft_election,
 		.heartbeat = conf->raft_heartbeat,
 		.prompt = conf->raft_prompt,
+		.zone = conf->node_zone,
+		.priority = (unsigned)conf->raft_priority,
+		.priority_delay = conf->raft_priority_delay,
 		.request = conf->limits_request,
 		.segment_bytes = conf->log_segment,
 		.log_budget = conf->log_budget,

@@ -7,7 +7,7 @@
 static bool malformed(const struct peer_hello *h)
 {
 	const struct bytes texts[] = { h->id, h->peer, h->http, h->build, h->dialed, h->peer_urls,
-		h->client_urls };
+		h->client_urls, h->zone };
 	const uint64_t counters[] = { h->start, h->last_term, h->last_index, h->opened_term, h->opened_index,
 		h->forgot_term, h->forgot_index };
 

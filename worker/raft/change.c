@@ -9,6 +9,7 @@
 #include "worker/raft/election.h"
 #include "worker/raft/outbox.h"
 #include "worker/raft/pace.h"
+#include "worker/raft/priority.h"
 #include "worker/raft/progress.h"
 #include "worker/raft/replication.h"
 #include "worker/raft/rounds.h"
@@ -402,8 +403,11 @@ static void leave_joint(struct raft *r, struct instant now)
  * up-to-date member to start an election at once (§4.2.2). */
 static void step_aside(struct raft *r, struct instant now)
 {
-	const struct progress *p = furthest(r, false);
+	const struct progress *p = priority_choose_successor(r, false);
 
+	/* There is no time to send the rest of the log. */
+	if (p != NULL && p->match != r->log.last.index)
+		p = furthest(r, false);
 	/* These heartbeats carry the commit index, from which the others learn that the change is complete. */
 	send_heartbeats(r);
 	if (p != NULL && p->match == r->log.last.index)

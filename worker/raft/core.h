@@ -131,6 +131,7 @@ struct raft {
 	struct raft_hard hard;
 	bool hard_dirty;
 	uint64_t leader;
+	uint64_t last_leader; /* it outlasts `leader` */
 	struct raft_log log;
 
 	/* The committed configuration that was in force at log.base, or a later one, and all configurations after it.
@@ -160,6 +161,11 @@ struct raft {
 	struct instant hard_since; /* when it was given */
 	uint64_t term_limit; /* no message raises the term beyond this */
 	struct instant term_limit_until;
+
+	/* raft_set_priorities() */
+	unsigned priority;
+	struct raft_priority priorities[RAFT_MEMBERS_MAX];
+	size_t priority_count;
 
 	/* Leading. */
 	struct progress *peers; /* all members except this node */

@@ -10,6 +10,7 @@
 #include "worker/raft/invariants.h"
 #include "worker/raft/outbox.h"
 #include "worker/raft/pace.h"
+#include "worker/raft/priority.h"
 #include "worker/raft/progress.h"
 #include "worker/raft/read.h"
 #include "worker/raft/standstill.h"
@@ -116,6 +117,8 @@ void become_follower(struct raft *r, uint64_t term, uint64_t leader, struct inst
 	if (term > r->hard.term)
 		set_term(r, term, 0);
 	r->leader = leader;
+	if (leader != 0)
+		r->last_leader = leader;
 	check(r);
 }
 
@@ -124,7 +127,7 @@ static void become_leader(struct raft *r, struct instant now)
 	assert(r->stands);
 	r->role = RAFT_LEADER;
 	r->stands = false;
-	r->leader = r->o.self;
+	r->leader = r->last_leader = r->o.self;
 	r->timeouts = 0;
 	thrift_begin(r, now);
 	start_leading(r, now);
@@ -229,11 +232,12 @@ static bool is_wanted(const struct raft *r)
 }
 
 /* A quarantined voter, or a learner that is a voter in another node's log, may have the newest log of a majority. It then refuses
- * all candidates. So in the end it stands itself, only to pass that log on (E18). A guess at the members is no basis for that. */
+ * all candidates. So in the end it stands itself, only to pass that log on (E18). A guess at the members is no basis for that.
+ * A tie-breaker waits as long (E20). */
 static bool may_stand(const struct raft *r)
 {
 	if (may_be_needed(r) && !r->quarantined)
-		return true;
+		return r->timeouts >= STAND_IN_TIMEOUTS || !priority_defers(r);
 	return r->timeouts >= STAND_IN_TIMEOUTS && config_now(r)->index != 0 && !is_alone(r) &&
 	       (may_be_needed(r) || is_wanted(r));
 }
@@ -298,6 +302,16 @@ static void give_way(struct raft *r, const struct raft_message *m, struct instan
 	r->election_at = again;
 }
 
+/* A tie-breaker that refuses a candidate for its log may be the only voter that can win. So it stops waiting for the others (E20). */
+static void stop_deferring(struct raft *r, struct instant now)
+{
+	if (!priority_defers(r) || r->timeouts >= STAND_IN_TIMEOUTS || r->quarantined || !is_voter(r))
+		return;
+	r->timeouts = STAND_IN_TIMEOUTS;
+	if (r->role == RAFT_FOLLOWER && r->space == RAFT_SPACE_ENOUGH)
+		r->election_at = now;
+}
+
 /* Answers without changing the term or the vote (E2). While this node hears a leader, it doesn't answer at all: the sender is
  * cut off from the leader or impatient (§4.2.3). Nor does it agree while it writes its vote, which a faster node would discard (E17). */
 void on_prevote(struct raft *r, const struct raft_message *m, struct instant now)
@@ -312,6 +326,8 @@ void on_prevote(struct raft *r, const struct raft_message *m, struct instant now
 		return;
 	answer = send_now(r, RAFT_PREVOTE_ANSWER, m->from);
 	answer->prevote_answer.granted = grant;
+	if (!log_is_enough(r, m->prevote.last_term, m->prevote.last_index))
+		stop_deferring(r, now);
 	/* A refusal carries this node's own term, from which the sender may learn that it is behind. */
 	if (!grant)
 		return;

@@ -4,6 +4,7 @@
 
 #include "worker/raft/append.h"
 #include "worker/raft/configs.h"
+#include "worker/raft/priority.h"
 #include "worker/raft/progress.h"
 
 /* A disk is better if it is this many times faster. One step of the log has up to three syncs, and equal disks vary. */
@@ -63,8 +64,7 @@ struct span raft_write_time(const struct raft *r, struct instant now)
 	return is_known ? r->pace.write_took : span_ms(0);
 }
 
-/* How long the member takes to acknowledge a new entry. */
-static struct span answer_time(const struct progress *p, struct instant now)
+struct span pace_answer_time(const struct progress *p, struct instant now)
 {
 	int64_t waits_ns = p->timed.index != 0 ? instant_between(p->timed.since, now).ns : 0;
 
@@ -74,7 +74,7 @@ static struct span answer_time(const struct progress *p, struct instant now)
 /* An entry finds one sync under way, and then needs its own. */
 struct span pace_patience(const struct raft *r, const struct progress *p, struct instant now)
 {
-	int64_t ns = MIN(raft_write_time(r, now).ns, answer_time(p, now).ns);
+	int64_t ns = MIN(raft_write_time(r, now).ns, pace_answer_time(p, now).ns);
 
 	return (struct span){ r->o.election.ns + MIN(2 * ns, span_ms(SHARED_DELAY_MS_MAX).ns) };
 }
@@ -108,7 +108,14 @@ static bool could_lead(const struct raft *r, const struct progress *p, struct in
 	       (p->space == RAFT_SPACE_ENOUGH || r->space != RAFT_SPACE_ENOUGH || has_hung(r, now));
 }
 
-/* Returns the most up-to-date voter whose disk is better, or NULL. Only entries that were added from `since` on count. */
+static bool is_preferred(const struct raft *r, const struct progress *a, const struct progress *b)
+{
+	const unsigned of_a = priority_of(r, a->id), of_b = priority_of(r, b->id);
+
+	return of_a != of_b ? of_a > of_b : a->match > b->match;
+}
+
+/* Returns the best voter whose disk is better, or NULL. Only entries that were added from `since` on count. */
 static const struct progress *find_better(const struct raft *r, struct instant since, struct instant now)
 {
 	const struct progress *best = NULL;
@@ -117,7 +124,8 @@ static const struct progress *find_better(const struct raft *r, struct instant s
 		const struct progress *p = &r->peers[i];
 
 		if (could_lead(r, p, now) && p->timed.last_since.ns >= since.ns &&
-		    is_much_shorter(r, answer_time(p, now), now) && (best == NULL || p->match > best->match))
+		    is_much_shorter(r, pace_answer_time(p, now), now) &&
+		    (best == NULL || is_preferred(r, p, best)))
 			best = p;
 	}
 	return best;

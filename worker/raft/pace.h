@@ -18,6 +18,8 @@ void pace_note_sync(struct raft *r, struct instant since, struct instant now);
 /* The member's `match` has risen. */
 void pace_note_match(struct progress *p, struct instant now);
 
+/* How long the member takes to acknowledge a new entry. */
+struct span pace_answer_time(const struct progress *p, struct instant now);
 /* How long to wait for this member to store entries: an election timeout, and more if its disk and this node's are both slow. */
 struct span pace_patience(const struct raft *r, const struct progress *p, struct instant now);
 /* Is a sync overdue? Then this node starts no election, because its own vote would have to wait behind that sync. */

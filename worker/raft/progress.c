@@ -105,6 +105,13 @@ static bool is_further(const struct progress *a, const struct progress *b)
 	return a->match != b->match ? a->match > b->match : a->failed_transfers < b->failed_transfers;
 }
 
+bool may_succeed(const struct raft *r, const struct progress *p, bool space)
+{
+	if (p->down || p->quarantined || !voter_set_has(&config_now(r)->quorum.incoming, p->id))
+		return false;
+	return is_heard(r, p, r->now) && (!space || (p->answered && p->space == RAFT_SPACE_ENOUGH));
+}
+
 struct progress *furthest(const struct raft *r, bool space)
 {
 	struct progress *best = NULL;
@@ -112,11 +119,7 @@ struct progress *furthest(const struct raft *r, bool space)
 	for (size_t i = 0; i < r->peer_count; i++) {
 		struct progress *p = &r->peers[i];
 
-		if (p->down || p->quarantined || !voter_set_has(&config_now(r)->quorum.incoming, p->id))
-			continue;
-		if (space && (!p->answered || p->space != RAFT_SPACE_ENOUGH))
-			continue;
-		if (is_heard(r, p, r->now) && (best == NULL || is_further(p, best)))
+		if (may_succeed(r, p, space) && (best == NULL || is_further(p, best)))
 			best = p;
 	}
 	return best;

@@ -28,8 +28,10 @@ typedef bool progress_check(const struct raft *r, const struct progress *p, stru
 bool quorum_passes(
     const struct raft *r, const struct quorum *q, struct instant now, bool self, progress_check *check);
 bool quorum_is_heard(const struct raft *r, const struct quorum *q, struct instant now);
-/* Returns the most up-to-date other voter that is connected and heard, or NULL. Voters that are about to leave the
- * configuration are excluded. `space`: only voters that have reported space on their disks. */
+/* Is it a voter that is connected and heard, and not about to leave the configuration? `space`: it must also have reported
+ * space on its disk. */
+bool may_succeed(const struct raft *r, const struct progress *p, bool space);
+/* Returns the most up-to-date of those, or NULL. */
 struct progress *furthest(const struct raft *r, bool space);
 
 #endif

@@ -138,8 +138,8 @@ enum err raft_read(struct raft *r, uint64_t number, struct instant now);
 /* Tells the leader that a client of this member waits for the entry at `index`, so it must not be held back (thrift.h). */
 void raft_await(struct raft *r, uint64_t peer, uint64_t index);
 
-/* Transfers leadership (§3.10) to this voter, or if `target` is 0 to the most up-to-date one, preferably one with
- * free disk space. The target receives the rest of the log and is then told to start an election. Until it leads, or
+/* Transfers leadership (§3.10) to this voter, or if `target` is 0 to an up-to-date one, preferably with free disk space and a
+ * high priority. The target receives the rest of the log and is then told to start an election. Until it leads, or
  * the transfer's time is up (T2), proposals return ERR_NOT_LEADER. Errors: ERR_NOT_LEADER; ERR_BUSY: another
  * transfer is under way; ERR_NOT_FOUND: there is no such other voter, or its disk is full and this node's is not. */
 enum err raft_transfer(struct raft *r, uint64_t target, struct instant now);
@@ -161,6 +161,17 @@ void raft_set_sync(struct raft *r, struct instant since, struct instant now);
  * always accepted, so that the cluster can still elect leaders and serve reads.
  */
 void raft_set_space(struct raft *r, enum raft_space space, struct instant now);
+
+struct raft_priority {
+	uint64_t id;
+	unsigned priority;
+};
+/*
+ * Tells the core the priorities of this node and of the members that it hears; copies. A leader prefers a successor of a higher one.
+ * A node with 0 leaves the first elections to voters with more, unless its log is newer than theirs (E20). The core never seeks the
+ * leadership for a priority: its caller knows better whether the node is healthy.
+ */
+void raft_set_priorities(struct raft *r, unsigned own, const struct raft_priority *list, size_t count);
 
 /* Lets the leader send this member the entries up to `index`, although its space is SHORT. It lasts for this term. */
 void raft_feed(struct raft *r, uint64_t peer, uint64_t index);

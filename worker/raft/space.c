@@ -5,6 +5,7 @@
 #include "worker/raft/configs.h"
 #include "worker/raft/election.h"
 #include "worker/raft/invariants.h"
+#include "worker/raft/priority.h"
 #include "worker/raft/progress.h"
 #include "worker/raft/rounds.h"
 #include "worker/raft/transfer.h"
@@ -43,7 +44,7 @@ static void yield(struct raft *r, struct instant now)
 	struct progress *p;
 
 	if (r->space == RAFT_SPACE_ENOUGH || r->transfer_to != 0 || !instant_passed(r->yield_at, now) ||
-	    (p = furthest(r, true)) == NULL)
+	    (p = priority_choose_successor(r, true)) == NULL)
 		return;
 	r->yield_at = instant_add(now, span_times(r->o.election, 2));
 	begin_transfer(r, p, now);

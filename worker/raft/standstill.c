@@ -3,6 +3,7 @@
 #include <sys/param.h>
 
 #include "worker/raft/configs.h"
+#include "worker/raft/priority.h"
 #include "worker/raft/progress.h"
 
 /* In steps. A follower begins to apply an entry later than its leader, so it declines sooner than the leader offers. */
@@ -90,7 +91,7 @@ const struct progress *standstill_seek_successor(struct raft *r, struct instant 
 	if (!has_waited(r, &s->state, OFFER_STEPS, now) &&
 	    !(has_waited(r, &s->quorum, OFFER_STEPS, now) && needs_unheard_voters(r, now)))
 		return NULL;
-	p = furthest(r, true);
+	p = priority_choose_successor(r, true);
 	if (p == NULL || !is_helping(r, p, now) || !is_settled_leader(r, now))
 		return NULL;
 	/* A stuck node may be elected again and again. Its offers cannot go round, because stuck voters decline. */

@@ -4,6 +4,7 @@
 #include "worker/raft/election.h"
 #include "worker/raft/outbox.h"
 #include "worker/raft/pace.h"
+#include "worker/raft/priority.h"
 #include "worker/raft/progress.h"
 
 /* Leadership transfer (§3.10), so that a planned stop doesn't leave the cluster without a leader for an election
@@ -25,9 +26,9 @@ enum err raft_transfer(struct raft *r, uint64_t target, struct instant now)
 	if (raft_is_handing_over(r))
 		return ERR_BUSY;
 	/* A voter with space is preferred; without one, any will do. */
-	p = target == 0 ? furthest(r, true) : progress_of(r, target);
+	p = target == 0 ? priority_choose_successor(r, true) : progress_of(r, target);
 	if (p == NULL && target == 0)
-		p = furthest(r, false);
+		p = priority_choose_successor(r, false);
 	if (p == NULL || p->quarantined || !voter_set_has(&config_now(r)->quorum.incoming, p->id))
 		return ERR_NOT_FOUND;
 	/* A target with a full disk could not accept writes, which this leader can. */
@@ -68,7 +69,7 @@ void raft_set_sync(struct raft *r, struct instant since, struct instant now)
 void drive_transfer(struct raft *r)
 {
 	const struct progress *p = r->transfer_to != 0 ? progress_of(r, r->transfer_to)
-				   : r->quarantined    ? furthest(r, false)
+				   : r->quarantined    ? priority_choose_successor(r, false)
 						       : NULL;
 
 	if (p == NULL || p->match != r->log.last.index)

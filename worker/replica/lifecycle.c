@@ -35,6 +35,7 @@ static void copy_options(struct replica *r, const struct replica_options *o)
 	r->o.http = xstrdup(o->http);
 	r->o.build = xstrdup(o->build);
 	r->o.members = xstrdup(o->members);
+	r->o.zone = xstrdup(o->zone != NULL ? o->zone : "");
 	r->o.first_admins = xstrdup(o->first_admins != NULL ? o->first_admins : "");
 	r->o.peer_urls = xstrdup(o->peer_urls != NULL ? o->peer_urls : "");
 	r->o.client_urls = xstrdup(o->client_urls != NULL ? o->client_urls : "");
@@ -47,6 +48,7 @@ static void free_options(struct replica *r)
 	free((char *)r->o.http);
 	free((char *)r->o.build);
 	free((char *)r->o.members);
+	free((char *)r->o.zone);
 	free((char *)r->o.first_admins);
 	free((char *)r->o.peer_urls);
 	free((char *)r->o.client_urls);

@@ -24,6 +24,7 @@
 #include "worker/replica/members/membership.h"
 #include "worker/replica/members/other_clusters.h"
 #include "worker/replica/members/outage.h"
+#include "worker/replica/members/priority.h"
 #include "worker/replica/members/removal.h"
 #include "worker/replica/members/spare.h"
 #include "worker/replica/members/visit.h"

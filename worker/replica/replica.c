@@ -13,6 +13,7 @@
 #include "worker/replica/members/hello.h"
 #include "worker/replica/members/login_key.h"
 #include "worker/replica/members/membership.h"
+#include "worker/replica/members/priority.h"
 #include "worker/replica/members/removal.h"
 #include "worker/replica/members/takeover.h"
 #include "worker/replica/requests/answer.h"
@@ -51,6 +52,11 @@
 #include "worker/replica/start.h"
 
 /* Runs the turns of a replica. */
+
+void replica_renounce(struct replica *r)
+{
+	priority_renounce(r);
+}
 
 enum err replica_transfer(struct replica *r, struct instant now)
 {
@@ -191,6 +197,7 @@ static void step_before_raft(struct replica *r)
 	parts_visit(r, ROW_gate, gate_release);
 	route_new(r);
 	write_turns_release(r);
+	parts_visit(r, ROW_priority, priority_turn);
 	parts_visit(r, ROW_gate, gate_question);
 	parts_visit(r, ROW_reaper, reaper_propose);
 	parts_visit(r, ROW_quota_keeper, quota_keeper_turn);

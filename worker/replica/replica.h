@@ -65,7 +65,9 @@ void replica_spare(struct replica *r, uint64_t revision);
 /* Forgets all requests of this client. */
 void replica_forget(struct replica *r, uint32_t client);
 
-/* Call it before a stop. Asks the most up-to-date voter to take over the leadership. Errors: ERR_NOT_LEADER (nothing
+/* Call it before a stop. The node no longer asks for the leadership, whatever its priority. */
+void replica_renounce(struct replica *r);
+/* Call it before a stop. Asks an up-to-date voter to take over the leadership. Errors: ERR_NOT_LEADER (nothing
  * to transfer), ERR_NOT_FOUND (no voter can take it), ERR_BUSY (a transfer is under way). */
 enum err replica_transfer(struct replica *r, struct instant now);
 

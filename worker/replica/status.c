@@ -110,6 +110,22 @@ static void put_listings(const struct replica *r, struct buf *out)
 			put_listing(out, &all.list[i]);
 }
 
+static void put_placement(struct buf *out, const struct node *n)
+{
+	status_placement_put(
+	    out, &(struct status_placement){ n->incarnation, (uint8_t)n->priority, bytes_text(n->zone) });
+}
+
+static void put_placements(const struct replica *r, struct buf *out)
+{
+	const struct node self = node_of_self(r), *n;
+
+	put_placement(out, &self);
+	for (size_t i = 0; r->raft != NULL && (n = node_next(r, &i)) != NULL;)
+		if (n->zone != NULL && is_known_member(r, n->incarnation))
+			put_placement(out, n);
+}
+
 /* Returns what prevents this node from being a member, or an empty text. */
 static const char *find_problem(const struct replica *r)
 {
@@ -174,6 +190,7 @@ static void put_log(struct replica *r, const struct raft_view *v, struct status_
 static void put_place(struct replica *r, const struct raft_view *v, struct status_node *s)
 {
 	s->leader = v->leader;
+	s->leading_ms = r->seen.role == RAFT_LEADER ? age_ms(r->led_since, r->now) : 0;
 	s->confirmed = raft_confirmed(r->raft, r->now);
 	s->served = health_is_good(r);
 	s->counts = counts_as_wanted(r);
@@ -206,7 +223,7 @@ void status_put(struct replica *r, struct buf *out)
 {
 	char *waits = outage_describe_wait(r);
 	struct status_node s = { .role = ROLE_UNFORMED };
-	struct buf members = { 0 }, listings = { 0 }, warnings = { 0 };
+	struct buf members = { 0 }, listings = { 0 }, placements = { 0 }, warnings = { 0 };
 	struct state_hash agreed = agreement_last(r);
 	struct kv_hash hash = kv_state_hash(&r->meta);
 	struct raft_view v;
@@ -257,6 +274,8 @@ void status_put(struct replica *r, struct buf *out)
 	s.leader_id = replica_member_id(r, s.leader);
 	put_listings(r, &listings);
 	s.listings = buf_bytes(&listings);
+	put_placements(r, &placements);
+	s.placements = buf_bytes(&placements);
 	s.lost_writes = r->has_lost_writes;
 	s.parent = r->parent;
 	s.remembers_backup = r->meta.level >= FEATURE_LEVEL_BACKUP_RECORD;
@@ -267,6 +286,7 @@ void status_put(struct replica *r, struct buf *out)
 	status_node_put(out, &s);
 	buf_free(&members);
 	buf_free(&listings);
+	buf_free(&placements);
 	buf_free(&warnings);
 	free(waits);
 }

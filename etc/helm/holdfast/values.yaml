@@ -35,6 +35,12 @@ resources:
 # Further options of holdfast.conf(5), named as their flags, such as {state-quota: 8GiB}.
 options: {}
 
+# The [raft] priority and [node] zone of the first pods, in order, such as [{zone: a}, {zone: b}, {zone: c, priority: 0}].
+# They describe the pods, and do not schedule them.
+nodes: []
+# A label of each pod that gives its zone instead, such as topology.kubernetes.io/zone where Kubernetes copies that from the machine.
+zoneLabel: ""
+
 tls:
   # TLS for clients and between the nodes. An upgrade cannot change this.
   enabled: true

@@ -33,10 +33,18 @@ const COLUMNS = {
   Version: (m) => m.version || "–",
 };
 
+const PLACEMENT_COLUMNS = { Priority: (m) => String(m.priority ?? "–"), Zone: (m) => m.zone ?? "–" };
+const isPlaced = (m) => m.zone || (m.priority ?? 1) !== 1;
+
 export function memberTable(signal, moreColumns) {
-  const rows = table({ columns: { ...COLUMNS, ...moreColumns }, identify: (m) => m.id + m.incarnation, empty: "No members yet." });
+  const [plain, placed] = [{}, PLACEMENT_COLUMNS].map((placement) =>
+    table({ columns: { ...COLUMNS, ...placement, ...moreColumns }, identify: (m) => m.id + m.incarnation, empty: "No members yet." }));
   const hint = note();
+  let rows = plain;
   onStatus(signal, ({ members, leader, node }) => {
+    const wanted = members.some(isPlaced) ? placed : plain;
+    if (wanted !== rows) rows.element.replaceWith(wanted.element);
+    rows = wanted;
     rows.show(members);
     refresh(hint, leader && leader.id !== node && ["Only the leader knows each member’s lag: see ", pageLink(leader), "."]);
   });
@@ -71,9 +79,11 @@ function remove(member) {
     member.id === monitor.status.node && note("It serves this page. Continue in another member’s web UI."));
 }
 
-function transfer({ id }) {
+function transfer({ id, priority }) {
+  const [best] = monitor.status.members.filter((m) => m.role === "voter" && m.priority > (priority ?? 1)).sort((a, b) => b.priority - a.priority);
   const act = async () => toast(`${(await call("POST", "v1/leader", { json: { id } })).leader.id} leads now`);
-  ask({ title: `Make ${id} the leader?`, verb: "Transfer", act }, h("p", "Writes pause briefly during the election."));
+  ask({ title: `Make ${id} the leader?`, verb: "Transfer", act }, h("p", "Writes pause briefly during the election."),
+    best && notice("warn", `This will not last. ${best.id} has a higher priority, and takes over once it has been healthy for a while, by default a minute.`));
 }
 
 const memberActions = (m) => actions(

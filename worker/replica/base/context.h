@@ -103,6 +103,8 @@ struct replica {
 	enum formation_state way; /* to a cluster: one of the first four states (members/formation.c) */
 	struct raft_view seen; /* the leader and term at the end of the last turn (replica/replica.c) */
 	struct instant led_since; /* when this node was last elected (replica/replica.c) */
+	struct instant
+	    transfer_asked; /* when it last began a transfer on request (requests/admin/transfer.c) */
 	bool hello_due; /* what this node says about itself has changed (members/hello.c) */
 	bool peers_due; /* the list of peers to dial may have changed (members/hello.c) */
 	const char *last_lie; /* why a message was last refused; NULL: none was (base/lies.c) */
@@ -200,6 +202,7 @@ struct replica {
 	struct other_clusters *other_clusters;
 	struct late_call *late_call;
 	struct outage *outage;
+	struct priority *priority;
 	struct persistence *persistence;
 	struct applier *applier;
 	struct leader_clock *lane_clock; /* the last one that the state lane got (state/leader_clock.c) */

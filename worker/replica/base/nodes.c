@@ -19,6 +19,7 @@ static void free_node(struct node *n)
 	free(n->peer_urls);
 	free(n->client_urls);
 	free(n->list);
+	free(n->zone);
 	free(n->dialed);
 	free(n->dialed_me);
 	*n = (struct node){ 0 };
@@ -91,7 +92,9 @@ struct node node_of_self(const struct replica *r)
 		.http = (char *)r->o.http,
 		.build = (char *)r->o.build,
 		.peer_urls = (char *)r->o.peer_urls,
-		.client_urls = (char *)r->o.client_urls };
+		.client_urls = (char *)r->o.client_urls,
+		.zone = (char *)r->o.zone,
+		.priority = r->o.priority };
 }
 
 struct raft_member node_in_place_of(const struct node *n, const struct raft_member *place)
@@ -187,6 +190,11 @@ void nodes_learn(struct replica *r, const struct peer_hello *hello, const struct
 	set_node_text(&n->peer_urls, hello->peer_urls);
 	set_node_text(&n->client_urls, hello->client_urls);
 	n->founds = hello->founds;
+	/* What stands in for a damaged member tells neither. */
+	if (hello->damaged == DAMAGE_NONE) {
+		set_node_text(&n->zone, hello->zone);
+		n->priority = hello->priority_plus_one > 0 ? hello->priority_plus_one - 1U : PRIORITY_DEFAULT;
+	}
 	n->listed_cluster = hello->listed_cluster;
 	n->visits = hello->visits;
 	n->has_login_key = false;

@@ -11,6 +11,8 @@ struct node {
 	unsigned level; /* the highest feature level that it knows */
 	char *id, *peer, *http, *build;
 	char *peer_urls, *client_urls;
+	char *zone; /* NULL: neither it nor the priority is known */
+	unsigned priority;
 	uint64_t founds, listed_cluster;
 	struct instant pledged_until; /* members/etcd_formation.c */
 	struct instant damaged_since; /* when it was dialed and said so; {0}: it is not (members/spare.c) */

@@ -99,6 +99,9 @@ struct replica_options {
 	bool new_cluster; /* form a cluster of one node, even if another cluster knows this id */
 	struct span listen_first; /* before it founds a cluster alone; 0: the default */
 	struct span election, heartbeat, prompt; /* as in struct raft_options */
+	const char *zone; /* NULL is empty */
+	unsigned priority; /* as in struct raft_priority */
+	struct span priority_delay; /* members/priority.h */
 	struct span request; /* the longest time that a request may wait */
 	uint64_t segment_bytes;
 	/* The limit for all files of the log, and the additional limit while images need the log; 0: the default. */

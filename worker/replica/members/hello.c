@@ -52,6 +52,8 @@ static void say_hello(struct replica *r)
 		.parent = r->parent,
 		.refuses_unvouched = 1,
 		.keeps_disputes = 1,
+		.priority_plus_one = (uint8_t)(r->o.priority + 1),
+		.zone = bytes_text(r->o.zone),
 		.takes_vitals = r->env.vitals != NULL,
 		.listed_cluster = r->raft != NULL ? raft_config(r->raft)->cluster_id : 0,
 	};

@@ -40,6 +40,13 @@
           env:
             - {name: POD, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            {{- with .Values.zoneLabel }}
+            - {name: ZONE, valueFrom: {fieldRef: {fieldPath: {{ printf "metadata.labels['%s']" . | quote }}}}}
+            {{- end }}
+            {{- with .Values.nodes }}
+            # Nothing reads it. A change restarts the pods.
+            - {name: SITES_HASH, value: {{ toJson . | sha256sum | quote }}}
+            {{- end }}
             {{- if .Values.tls.enabled }}
             - {name: HOLDFAST_ENDPOINTS, value: "https://$(POD).{{ $domain }}:8080"}
             {{- include "holdfast.clientKeys" . | nindent 12 }}
@@ -87,6 +94,12 @@
             {{- if .Values.backup.secretName }}
             - --backup-credentials-file=/etc/holdfast-keys/backup/credentials
             {{- end }}
+            {{- if .Values.nodes }}
+            - --config=/etc/holdfast-sites/$(POD).conf
+            {{- end }}
+            {{- if .Values.zoneLabel }}
+            - --node-zone=$(ZONE)
+            {{- end }}
             {{- range $option, $value := .Values.options }}
             - {{ printf "--%s=%s" $option (include "holdfast.text" $value) | quote }}
             {{- end }}
@@ -108,6 +121,9 @@
           volumeMounts:
             - {name: data, mountPath: /var/lib/holdfast}
             - {name: tmp, mountPath: /tmp}
+            {{- if .Values.nodes }}
+            - {name: sites, mountPath: /etc/holdfast-sites, readOnly: true}
+            {{- end }}
             {{- range $volume, $_ := $secrets }}
             {{- include "holdfast.secretMount" $volume | nindent 12 }}
             {{- end }}
@@ -116,6 +132,9 @@
             {{- end }}
       volumes:
         - {name: tmp, emptyDir: {}}
+        {{- if .Values.nodes }}
+        - {name: sites, configMap: {name: {{ $name }}-sites}}
+        {{- end }}
         {{- range $volume, $secret := $secrets }}
         {{- include "holdfast.secretVolume" (list $volume $secret) | nindent 8 }}
         {{- end }}

@@ -44,21 +44,37 @@ static enum err transfer_to(struct replica *r, struct bytes id)
 	if (id.size > 0 && target == 0)
 		return ERR_NOT_FOUND;
 	e = raft_transfer(r->raft, target, r->now);
-	if (e == ERR_OK)
+	if (e == ERR_OK) {
 		log_info("hands leadership over as asked to=%.*s", id.size > 0 ? (int)id.size : 7,
 		    id.size > 0 ? (const char *)id.data : "anybody");
+		r->transfer_asked = r->now;
+	}
 	/* The member exists, but it can't lead. */
 	return e == ERR_NOT_FOUND ? ERR_CONFLICT : e;
+}
+
+static bool send_transfer(struct replica *r, uint64_t leader, const struct peer_transfer *m)
+{
+	wire_put_u8(&r->frame, PEER_TRANSFER);
+	peer_transfer_put(&r->frame, m);
+	return send_frame(r, leader);
+}
+
+void transfer_claim(struct replica *r)
+{
+	const struct raft_view v = raft_view(r->raft);
+
+	send_transfer(r, v.leader,
+	    &(struct peer_transfer){
+		v.term, unused_number(r), bytes_text(r->identity.id), CREDENTIAL_OF_NODE });
 }
 
 static void ask_leader_to_transfer(struct replica *r, struct pending *p, const struct raft_view *v)
 {
 	struct peer_transfer m = { v->term, p->number, blob_bytes(p->data), gate_vouch(r, p) };
 
-	wire_put_u8(&r->frame, PEER_TRANSFER);
-	peer_transfer_put(&r->frame, &m);
 	p->term = v->term;
-	pending_move(r->pendings, p, send_frame(r, v->leader) ? STAGE_TRANSFER : STAGE_ROUTE);
+	pending_move(r->pendings, p, send_transfer(r, v->leader, &m) ? STAGE_TRANSFER : STAGE_ROUTE);
 }
 
 void transfer_route(struct replica *r, struct pending *p, const struct raft_view *v)

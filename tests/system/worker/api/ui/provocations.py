@@ -12,12 +12,15 @@ import agreement_test
 import backup_check_test
 import ctl_doctor_test as doctor
 import etcd_client_ports_test
+import etcd_jwts_test
 import etcd_operator_test
 import etcd_proof_test
 import etcd_rights_test
 import etcd_words_test
+import everyday_rights_test
 import launcher_test
 import lost_writes_test
+import priority_test
 import quota_test
 import requests
 import restored_twice_test
@@ -33,6 +36,7 @@ from credentials import Authority, with_certificate, with_https, write_private
 from ctl import Ctl, ready
 from nodes import BUILD, PATIENCE, ROOT, free_port, port_of, wait_until
 from offline import wrong_clock
+from people import Team
 from shipping import Target
 from small_disks import SEGMENT, fill
 from under_load import leader_of, metric_of, status
@@ -43,6 +47,12 @@ def freeze_one(nodes):
     c.freeze()
     ctl.env["HOLDFAST_TIMEOUT"] = "6s"
     return ctl
+
+
+def trust_an_absent_issuer(nodes):
+    team = Team(nodes)
+    team.root("PUT /v1/issuers/corp", {"issuer": f"http://127.0.0.1:{free_port()}", "audience": "a", "rules": []}, 201)
+    return team.ctl()
 
 
 def freeze_two(nodes):
@@ -260,7 +270,10 @@ PROVOCATIONS = {
     "UNCOVERED": advertise_another_host,
     "SPARE_TOKEN": etcd_rights_test.test_a_token_beside_a_password_is_shown_and_can_be_revoked,
     "LOOSE_RIGHTS": strict_rights_test.test_holdfastd_keeps_its_rights_until_an_admin_switches,
-    "UNUSED_PASSWORDS": strict_rights_test.test_an_etcd_that_only_verifies_tokens_is_not_taken_over,
+    "UNUSED_PASSWORDS": etcd_jwts_test.test_a_founding_or_an_admin_lets_the_tokens_count_but_no_restart,
+    "ETCD_JWT_KEY": etcd_jwts_test.test_a_founding_or_an_admin_lets_the_tokens_count_but_no_restart,
+    "ISSUER_KEYS": trust_an_absent_issuer,
+    "TOKEN_EXPIRES": everyday_rights_test.test_lists_and_doctor_show_an_expiry_that_no_change_of_rights_removes,
     "NO_ROOT": etcd_rights_test.test_a_snapshot_without_root_gets_a_warning,
     "OPEN_PREFIXES": etcd_rights_test.test_an_option_takes_the_prefixes_out_of_the_metrics,
     "SCRUB_FAILED": scrub_test.test_the_scrub_after_a_start_finds_a_lost_write_and_the_node_is_repaired,
@@ -285,6 +298,10 @@ PROVOCATIONS = {
     "VERSION": run_another_version,
     "NODE_WARNING": meet_another_cluster,
     "RELOAD_REFUSED": refuse_a_reload,
+    "TIE_BREAKER_LEADS": priority_test.test_a_tie_breaker_that_leads_for_long_is_found,
+    "ZONE_QUORUM": priority_test.test_a_zone_with_the_quorum_is_found_also_while_one_of_its_nodes_is_down,
+    "ZONE_MISSING": priority_test.test_a_voter_without_a_zone_is_found_and_a_learner_counts_for_nothing,
+    "ZONE_UNKNOWN": priority_test.test_the_zone_of_a_voter_that_nobody_has_heard_is_unknown,
     "EVEN_VOTERS": doctor.test_versions_and_restarts,
     "WITHHELD_WARNING": withhold_a_quota,
 }

@@ -116,6 +116,19 @@ def test_a_member_is_added_made_leader_and_removed(nodes, api, page):
     page.expect("[data-title=Node] b", ["n1"])
 
 
+def test_priorities_and_zones_are_shown_once_a_member_has_one(nodes, api, page):
+    put(api, {b"k": b"v"})
+    page.open(api.node, "members")
+    page.expect("[data-title=Node] b", ["n1"])
+    assert page.texts("[data-title=Zone]") == []
+    api("POST /v1/members?wait=voter", {"id": "n2", "peer": nodes.node("n2", raft_priority=0, node_zone="<i>office").start().peer})
+    page.expect("[data-title=Priority]", ["1", "0"])
+    page.expect("[data-title=Zone]", ["–", "<i>office"])
+    page.click("Make leader", row="n2")
+    page.see("n1 has a higher priority", "dialog")
+    page.shoot("members-placed")
+
+
 def test_keys_are_found_by_folder_and_by_name(api, page):
     ui_keys.browse_and_search(api, page)
 

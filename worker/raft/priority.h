@@ -1,0 +1,18 @@
+#ifndef WORKER_RAFT_PRIORITY_H
+#define WORKER_RAFT_PRIORITY_H
+
+#include "worker/raft/core.h"
+
+/*
+ * What priorities change in the core (E20). They decide only who stands early, and whom a leader chooses as its successor. Votes and
+ * commits ignore them, so nodes that disagree about them lose nothing but time.
+ */
+
+/* 0 for a member that this node does not hear. */
+unsigned priority_of(const struct raft *r, uint64_t id);
+/* Has this node priority 0, while it hears a voter with more? Its last leader does not count, because that is the one that failed. */
+bool priority_defers(const struct raft *r);
+/* Like furthest(), but a voter of a higher priority wins if it keeps pace with the log. */
+struct progress *priority_choose_successor(const struct raft *r, bool space);
+
+#endif
