@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import contextlib
+import itertools
 import os
 import statistics
 import subprocess
@@ -14,13 +15,13 @@ import report
 from distance import DELAY, enter_network_namespace
 from machine import BUILD, ROOT
 
-from nodes import PATIENCE, Nodes, port_of, read_text, wait_until
+from nodes import PATIENCE, Node, Nodes, port_of, read_text, wait_until
 from under_load import Load, leader_of, status, wait_equal, wait_ready
 
 EAST, WEST, FAR = HOSTS = "127.0.0.11", "127.0.0.12", "127.0.0.13"
 NEAR_MS, FAR_MS = 2, 80
-PUTS = 21
-RESTART_ROUNDS = 5
+PUTS = 11
+RESTART_ROUNDS = 4
 FAILOVERS = 9
 TAKEOVER_SECONDS = 180
 
@@ -76,8 +77,9 @@ def lead_by(node):
 def measure_restarts(cluster):
     """Returns the median put through the first site after each restart, and how often the far voter has led then."""
     medians, far_leads = [], 0
-    for node in cluster * RESTART_ROUNDS:
-        node.stop()
+    for end, node in itertools.product((Node.stop, Node.kill_all), cluster * RESTART_ROUNDS):
+        end(node)
+        leader_of([other for other in cluster if other is not node])
         node.start()
         wait_equal(wait_ready(cluster))
         far_leads += leader_of(cluster) is cluster[2]
