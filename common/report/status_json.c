@@ -52,7 +52,7 @@ static void add_placement(json_t *object, const struct status_node *n, uint64_t 
 	     !is_known && r.left > 0 && status_placement_get(&r, &p);)
 		is_known = p.incarnation == incarnation;
 	json_object_set_new(object, "priority", is_known ? json_integer(p.priority) : json_null());
-	json_object_set_new(object, "zone", is_known && p.zone.size > 0 ? text_json(p.zone) : json_null());
+	json_object_set_new(object, "zone", is_known && p.zone.size > 0 ? doc_sentence(p.zone) : json_null());
 }
 
 static json_t *member_json(const struct status_member *m, const struct status_node *n)

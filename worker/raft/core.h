@@ -29,6 +29,7 @@ struct answer_timing {
 	struct instant since; /* when that entry was added */
 	struct instant last_since; /* the same for the last one that was acknowledged; {0}: none was */
 	struct span last_took;
+	bool was_away, last_was_away; /* the member has connected again during that time */
 };
 
 struct progress {
@@ -131,7 +132,6 @@ struct raft {
 	struct raft_hard hard;
 	bool hard_dirty;
 	uint64_t leader;
-	uint64_t last_leader; /* it outlasts `leader` */
 	struct raft_log log;
 
 	/* The committed configuration that was in force at log.base, or a later one, and all configurations after it.
@@ -166,6 +166,8 @@ struct raft {
 	unsigned priority;
 	struct raft_priority priorities[RAFT_MEMBERS_MAX];
 	size_t priority_count;
+	struct voter_set
+	    ruled_out; /* the last leader, and the voters whose logs this node has refused since */
 
 	/* Leading. */
 	struct progress *peers; /* all members except this node */

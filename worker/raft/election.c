@@ -118,7 +118,7 @@ void become_follower(struct raft *r, uint64_t term, uint64_t leader, struct inst
 		set_term(r, term, 0);
 	r->leader = leader;
 	if (leader != 0)
-		r->last_leader = leader;
+		priority_note_leader(r, leader);
 	check(r);
 }
 
@@ -127,7 +127,8 @@ static void become_leader(struct raft *r, struct instant now)
 	assert(r->stands);
 	r->role = RAFT_LEADER;
 	r->stands = false;
-	r->leader = r->last_leader = r->o.self;
+	r->leader = r->o.self;
+	priority_note_leader(r, r->o.self);
 	r->timeouts = 0;
 	thrift_begin(r, now);
 	start_leading(r, now);
@@ -302,13 +303,18 @@ static void give_way(struct raft *r, const struct raft_message *m, struct instan
 	r->election_at = again;
 }
 
-/* A tie-breaker that refuses a candidate for its log may be the only voter that can win. So it stops waiting for the others (E20). */
-static void stop_deferring(struct raft *r, struct instant now)
+/* A tie-breaker that refuses a candidate for its log may be the only voter that can win. The better voters that have not asked yet
+ * get one more timeout. If there are none, it stands at once (E20). */
+static void stop_deferring(struct raft *r, uint64_t refused, struct instant now)
 {
-	if (!priority_defers(r) || r->timeouts >= STAND_IN_TIMEOUTS || r->quarantined || !is_voter(r))
+	if (r->role != RAFT_FOLLOWER || !priority_defers(r) || r->quarantined || !is_voter(r))
 		return;
-	r->timeouts = STAND_IN_TIMEOUTS;
-	if (r->role == RAFT_FOLLOWER && r->space == RAFT_SPACE_ENOUGH)
+	if (r->timeouts < STAND_IN_TIMEOUTS) {
+		r->timeouts = STAND_IN_TIMEOUTS;
+		reset_election(r, now);
+	}
+	priority_note_refused(r, refused);
+	if (!priority_defers(r) && r->space == RAFT_SPACE_ENOUGH)
 		r->election_at = now;
 }
 
@@ -327,7 +333,7 @@ void on_prevote(struct raft *r, const struct raft_message *m, struct instant now
 	answer = send_now(r, RAFT_PREVOTE_ANSWER, m->from);
 	answer->prevote_answer.granted = grant;
 	if (!log_is_enough(r, m->prevote.last_term, m->prevote.last_index))
-		stop_deferring(r, now);
+		stop_deferring(r, m->from, now);
 	/* A refusal carries this node's own term, from which the sender may learn that it is behind. */
 	if (!grant)
 		return;

@@ -27,6 +27,7 @@ static void time_new_entries(struct raft *r)
 		if (p->timed.index == 0) {
 			p->timed.index = r->log.last.index;
 			p->timed.since = r->now;
+			p->timed.was_away = false;
 		}
 	}
 }
@@ -54,6 +55,7 @@ void pace_note_match(struct progress *p, struct instant now)
 		return;
 	p->timed.index = 0;
 	p->timed.last_since = p->timed.since;
+	p->timed.last_was_away = p->timed.was_away;
 	p->timed.last_took = instant_between(p->timed.since, now);
 }
 

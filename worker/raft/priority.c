@@ -23,6 +23,18 @@ unsigned priority_of(const struct raft *r, uint64_t id)
 	return 0;
 }
 
+void priority_note_leader(struct raft *r, uint64_t id)
+{
+	r->ruled_out.ids[0] = id;
+	r->ruled_out.count = 1;
+}
+
+void priority_note_refused(struct raft *r, uint64_t id)
+{
+	if (r->ruled_out.count < RAFT_MEMBERS_MAX && !voter_set_has(&r->ruled_out, id))
+		r->ruled_out.ids[r->ruled_out.count++] = id;
+}
+
 bool priority_defers(const struct raft *r)
 {
 	const struct voter_set *voters = &config_now(r)->quorum.incoming;
@@ -30,16 +42,28 @@ bool priority_defers(const struct raft *r)
 	if (r->priority > 0)
 		return false;
 	for (size_t i = 0; i < voters->count; i++)
-		if (voters->ids[i] != r->last_leader && priority_of(r, voters->ids[i]) > 0)
+		if (!voter_set_has(&r->ruled_out, voters->ids[i]) && priority_of(r, voters->ids[i]) > 0)
 			return true;
 	return false;
+}
+
+static bool is_prompt(const struct raft *r, struct span answer)
+{
+	return answer.ns < r->o.election.ns / 2;
+}
+
+/* The time that a member was away says nothing about its disk. */
+static bool was_slow(const struct raft *r, const struct progress *p)
+{
+	return !p->timed.last_was_away && !is_prompt(r, p->timed.last_took);
 }
 
 /* Under load the voters' logs are never equally long. One that is a few entries behind still takes over at once. */
 static bool keeps_pace(const struct raft *r, const struct progress *p, const struct progress *ahead)
 {
-	return p->match == ahead->match ||
-	       (p->state == PROGRESS_STREAM && pace_answer_time(p, r->now).ns < r->o.election.ns / 2);
+	if (p->match == ahead->match)
+		return !was_slow(r, p) || was_slow(r, ahead);
+	return p->state == PROGRESS_STREAM && is_prompt(r, pace_answer_time(p, r->now));
 }
 
 /* A voter that has failed to take over loses its turn, whatever its priority. */

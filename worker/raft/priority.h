@@ -10,8 +10,11 @@
 
 /* 0 for a member that this node does not hear. */
 unsigned priority_of(const struct raft *r, uint64_t id);
-/* Has this node priority 0, while it hears a voter with more? Its last leader does not count, because that is the one that failed. */
+/* Has this node priority 0, while it hears a voter with more that may win an election? */
 bool priority_defers(const struct raft *r);
+/* Neither may: the last leader, because it is the one that has failed, and a voter whose log this node has found too old since. */
+void priority_note_leader(struct raft *r, uint64_t id);
+void priority_note_refused(struct raft *r, uint64_t id);
 /* Like furthest(), but a voter of a higher priority wins if it keeps pace with the log. */
 struct progress *priority_choose_successor(const struct raft *r, bool space);
 

@@ -397,6 +397,7 @@ void raft_reachable(struct raft *r, uint64_t peer)
 	if (p == NULL)
 		return;
 	p->down = false;
+	p->timed.was_away = true;
 	start_over(r, p);
 }
 

@@ -105,6 +105,8 @@ struct replica {
 	struct instant led_since; /* when this node was last elected (replica/replica.c) */
 	struct instant
 	    transfer_asked; /* when it last began a transfer on request (requests/admin/transfer.c) */
+	uint64_t
+	    refused_number; /* the last that a leader has refused, if no client's request had it (requests/passing/remote.c) */
 	bool hello_due; /* what this node says about itself has changed (members/hello.c) */
 	bool peers_due; /* the list of peers to dial may have changed (members/hello.c) */
 	const char *last_lie; /* why a message was last refused; NULL: none was (base/lies.c) */

@@ -17,6 +17,7 @@ struct priority {
 	unsigned failures;
 	bool
 	    has_asked; /* which counts as one more failure, until a leader of this node's priority is elected */
+	uint64_t claim; /* the number of that request */
 	bool has_led; /* when the leader last changed */
 	bool has_renounced;
 	uint64_t term; /* in which it outranks the leader; 0: it does not */
@@ -119,12 +120,18 @@ static void count_failure(struct priority *p)
 
 static void claim_leadership(struct replica *r)
 {
+	const struct voter_set *voters = &raft_config(r->raft)->quorum.incoming;
 	struct priority *p = r->priority;
+	struct buf unreached = { 0 };
 
 	log_info("asks for the leadership, because its priority is higher than the leader's priority=%u "
 		 "healthy=%" PRId64 "s",
 	    r->o.priority, span_to_ms(instant_between(p->healthy_since, r->now)) / 1000);
-	transfer_claim(r);
+	for (size_t i = 0; i < voters->count; i++)
+		if (vote_by_connections(r, voters->ids[i]) == VOTE_NO)
+			wire_put_u64(&unreached, voters->ids[i]);
+	p->claim = transfer_claim(r, buf_bytes(&unreached));
+	buf_free(&unreached);
 	if (p->has_asked)
 		count_failure(p);
 	p->has_asked = true;
@@ -139,6 +146,9 @@ void priority_turn(struct replica *r)
 	p->term = takes_part(r) && outranks_leader(r) ? raft_view(r->raft).term : 0;
 	if (r->raft != NULL)
 		pass_priorities_on(r);
+	/* A refusal has stopped no write. */
+	if (r->refused_number == p->claim)
+		p->has_asked = false;
 	if (p->term == 0)
 		return;
 	if (p->term != term_before || !is_fit_to_lead(r))

@@ -60,18 +60,31 @@ static bool send_transfer(struct replica *r, uint64_t leader, const struct peer_
 	return send_frame(r, leader);
 }
 
-void transfer_claim(struct replica *r)
+uint64_t transfer_claim(struct replica *r, struct bytes unreached)
 {
 	const struct raft_view v = raft_view(r->raft);
+	const struct peer_transfer m = { v.term, unused_number(r), bytes_text(r->identity.id),
+		CREDENTIAL_OF_NODE, unreached };
 
-	send_transfer(r, v.leader,
-	    &(struct peer_transfer){
-		v.term, unused_number(r), bytes_text(r->identity.id), CREDENTIAL_OF_NODE });
+	send_transfer(r, v.leader, &m);
+	return m.number;
+}
+
+/* Such a voter would be left without a leader, and so would its clients. */
+static bool hears_unreached(const struct replica *r, struct bytes unreached)
+{
+	struct raft_peer_view peer;
+
+	for (struct reader list = reader_of(unreached); list.left >= sizeof(uint64_t);)
+		if (raft_peer_view(r->raft, wire_get_u64(&list), &peer) && peer.answered &&
+		    !instant_passed(instant_add(peer.heard, r->o.election), r->now))
+			return true;
+	return false;
 }
 
 static void ask_leader_to_transfer(struct replica *r, struct pending *p, const struct raft_view *v)
 {
-	struct peer_transfer m = { v->term, p->number, blob_bytes(p->data), gate_vouch(r, p) };
+	struct peer_transfer m = { v->term, p->number, blob_bytes(p->data), gate_vouch(r, p), { 0 } };
 
 	p->term = v->term;
 	pending_move(r->pendings, p, send_transfer(r, v->leader, &m) ? STAGE_TRANSFER : STAGE_ROUTE);
@@ -127,6 +140,12 @@ void on_transfer(struct replica *r, uint64_t from, const struct peer_transfer *m
 	v = raft_view(r->raft);
 	e = v.role == RAFT_LEADER && v.term == m->term ? gate_check_admin(r, from, m->credential)
 						       : ERR_NOT_LEADER;
+	if (e == ERR_OK && hears_unreached(r, m->unreached)) {
+		log_warnx("keeps the leadership, because %.*s cannot reach a voter that this node reaches; "
+			  "check the network between them",
+		    (int)m->id.size, (const char *)m->id.data);
+		e = ERR_CONFLICT;
+	}
 	if (e != ERR_OK || (e = transfer_to(r, m->id)) != ERR_OK)
 		send_refuse(r, from, m->term, m->number, e);
 }

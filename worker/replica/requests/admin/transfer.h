@@ -12,8 +12,9 @@
 
 /* On a node with a log. */
 void transfer_route(struct replica *r, struct pending *p, const struct raft_view *v);
-/* Asks the leader, which must be known, for a transfer to this node. Nobody waits for the outcome. */
-void transfer_claim(struct replica *r);
+/* Asks the leader, which must be known, for a transfer to this node. Nobody waits for the outcome. Returns the number of the
+ * request. `unreached` is as in the message. */
+uint64_t transfer_claim(struct replica *r, struct bytes unreached);
 void transfer_leader_changed(struct replica *r);
 /* The leader that was told refused. */
 void transfer_refused(struct replica *r, struct pending *p, enum err e);

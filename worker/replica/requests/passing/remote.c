@@ -161,6 +161,8 @@ void on_refuse(struct replica *r, uint64_t from, const struct peer_refuse *m)
 	enum err e = m->error < ERR_COUNT ? (enum err)m->error : ERR_BUSY;
 
 	(void)from;
+	if (p == NULL)
+		r->refused_number = m->number;
 	/* The refusal may be for an earlier attempt. */
 	if (p == NULL || p->term != m->term)
 		return;

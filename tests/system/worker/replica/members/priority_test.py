@@ -95,10 +95,11 @@ def test_a_zone_with_the_quorum_is_found_also_while_one_of_its_nodes_is_down(nod
 
 
 def test_a_voter_without_a_zone_is_found_and_a_learner_counts_for_nothing(nodes):
-    ctl, a, b, c = placed(nodes, (None, "east"), (None, "west"), (None, None))
+    ctl, a, b, c = placed(nodes, (None, "Latin-1: M\udcfcnchen"), (None, "west"), (None, None))
     learner = nodes.node("n4", node_zone="east", raft_priority=100, raft_priority_delay="1s").start()
     ctl(f"add n4 {learner.peer} --learner")
     assert "n3: has no zone" in texts_of(ctl, "zone_missing") and "zone_quorum" not in findings(ctl)
+    assert status(a)["zone"].startswith("Latin-1: M")
     assert ctl("transfer").err == ""
 
 

@@ -136,6 +136,64 @@ static void a_transfer_on_request_is_no_failure(void **state)
 	alone_free(a);
 }
 
+static void a_refused_claim_does_not_double_it(void **state)
+{
+	struct alone *a = with_priority(alone_new(LIST), 2);
+
+	(void)state;
+	replica_on_unreachable(a->replica, 3, a->now);
+	for (int claims = 0; claims < 3; claims++) {
+		struct buf refusal = { 0 };
+		struct peer_transfer m = { 0 };
+
+		assert_int_equal(delays_until_claim(a, CURRENT, 99), 1);
+		for (size_t i = 0; i < a->frame_count; i++) {
+			struct reader r = reader_of(blob_bytes(a->frames[i].bytes));
+
+			if (wire_get_u8(&r) == PEER_TRANSFER)
+				assert_true(peer_transfer_get(&r, &m));
+		}
+		assert_int_equal(m.unreached.size, sizeof(uint64_t));
+		wire_put_u8(&refusal, PEER_REFUSE);
+		peer_refuse_put(&refusal, &(struct peer_refuse){ m.term, m.number, ERR_CONFLICT });
+		alone_receive(a, 2, &refusal);
+	}
+	alone_free(a);
+}
+
+static void claim_without_third(struct alone *a)
+{
+	struct buf unreached = { 0 };
+	struct buf frame = { 0 };
+
+	wire_put_u64(&unreached, 3);
+	wire_put_u8(&frame, PEER_TRANSFER);
+	peer_transfer_put(&frame, &(struct peer_transfer){ .term = alone_view(a).term,
+				      .number = 1,
+				      .id = bytes_text("n2"),
+				      .unreached = buf_bytes(&unreached) });
+	alone_clear(a);
+	alone_receive(a, 2, &frame);
+	buf_free(&unreached);
+}
+
+static void a_leader_refuses_while_it_hears_a_voter_that_the_claimant_does_not_reach(void **state)
+{
+	struct alone *a = alone_leader_of(LIST);
+
+	(void)state;
+	claim_without_third(a);
+	assert_int_equal(alone_sent(a, PEER_REFUSE), 1);
+	assert_false(raft_is_handing_over(replica_raft(a->replica)));
+	for (int steps = 0; steps < 6; steps++) {
+		alone_accept(a, 2);
+		alone_pass(a, STEP_MS);
+	}
+	claim_without_third(a);
+	assert_true(raft_is_handing_over(replica_raft(a->replica)));
+	alone_free(a);
+}
+
 static void a_better_voter_gets_a_head_start_and_no_veto(void **state)
 {
 	struct alone *a = with_priority(alone_new(LIST), 2);
@@ -196,6 +254,8 @@ int main(void)
 		cmocka_unit_test(the_pause_doubles_after_each_vain_claim_up_to_its_limit),
 		cmocka_unit_test(a_lost_leadership_doubles_it_and_a_long_one_resets_it),
 		cmocka_unit_test(a_transfer_on_request_is_no_failure),
+		cmocka_unit_test(a_refused_claim_does_not_double_it),
+		cmocka_unit_test(a_leader_refuses_while_it_hears_a_voter_that_the_claimant_does_not_reach),
 		cmocka_unit_test(a_better_voter_gets_a_head_start_and_no_veto),
 		cmocka_unit_test(it_must_keep_up_throughout_the_pause),
 		cmocka_unit_test(it_does_not_ask_without_a_majority_in_reach),
