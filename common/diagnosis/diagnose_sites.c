@@ -1,4 +1,5 @@
 #include <string.h>
+#include <strings.h>
 
 #include "common/diagnosis/diagnose.h"
 
@@ -59,7 +60,7 @@ static void diagnose_zone_of(const struct voters *all, const struct voter *first
 	int count = 0;
 
 	for (const struct voter *v = all->list; v < all->list + all->count; v++) {
-		if (!has_zone(v) || strcmp(v->zone, first->zone) != 0)
+		if (!has_zone(v) || strcasecmp(v->zone, first->zone) != 0)
 			continue;
 		if (v < first)
 			return;

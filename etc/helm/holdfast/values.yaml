@@ -36,7 +36,7 @@ resources:
 options: {}
 
 # The [raft] priority and [node] zone of the first pods, in order, such as [{zone: a}, {zone: b}, {zone: c, priority: 0}].
-# They describe the pods, and do not schedule them.
+# They describe the pods, and do not schedule them. A pod stays with its volume, so set them once you see where each one runs.
 nodes: []
 # A label of each pod that gives its zone instead, such as topology.kubernetes.io/zone where Kubernetes copies that from the machine.
 zoneLabel: ""

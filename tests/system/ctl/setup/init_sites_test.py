@@ -1,4 +1,4 @@
-"""init and cert node give nodes their zones and priorities."""
+"""init, cert node and etcd mode give nodes their zones and priorities."""
 
 # tier: full
 
@@ -7,8 +7,11 @@ import os
 import pytest
 
 from ctl import Ctl
+from etcd_data import serving
 from kits import Kit
+from launched import launch
 from nodes import wait_until
+from under_load import status
 
 
 def test_the_nodes_get_their_values_in_the_order_of_the_hosts(nodes):
@@ -28,3 +31,8 @@ def test_a_mistake_is_named_and_nothing_is_written(nodes, flag, cause):
     ctl = Ctl(nodes)
     assert cause in ctl(f"init prod a.example b.example c.example {flag}", 2).err
     assert "prod" not in str(os.listdir(nodes.directory))
+
+
+def test_etcd_mode_takes_both_as_flags(nodes):
+    node = serving(launch(nodes.node(), "--holdfast-priority=0", "--holdfast-zone=east"))
+    assert (status(node)["priority"], status(node)["zone"]) == (0, "east")

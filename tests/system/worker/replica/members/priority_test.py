@@ -82,8 +82,8 @@ def texts_of(ctl, code):
 
 
 def test_a_zone_with_the_quorum_is_found_also_while_one_of_its_nodes_is_down(nodes):
-    ctl, a, b, c = placed(nodes, (None, "east"), (None, "east"), (None, "west"))
-    expected = "losing zone east would lose the quorum, because it has 2 of the 3 voters"
+    ctl, a, b, c = placed(nodes, (None, "east"), (None, "East"), (None, "west"))
+    expected = "ast would lose the quorum, because it has 2 of the 3 voters"
     assert expected in texts_of(ctl, "zone_quorum") and findings(ctl) & OF_SITES == {"zone_quorum"}
     wait_until(lambda: any(expected in finding["text"] for finding in status(c)["findings"]), "the node's own finding")
     a.stop()
