@@ -455,6 +455,7 @@ void agreement_turn(struct replica *r)
 		lead_comparison(r);
 	else if (v.leader != 0 && instant_passed(a->say_at, r->now))
 		say_hashes(r, &v);
+	r->is_unconfirmed = r->disputed != 0 && a->dispute == 0;
 }
 
 struct state_hash agreement_last(const struct replica *r)

@@ -91,6 +91,8 @@ struct replica {
 	char *quarantined;
 	/* No majority has the same state at this index; 0: there is no dispute (replica/agreement.c). */
 	uint64_t disputed;
+	bool
+	    is_unconfirmed; /* the others have ended that dispute, but this state has not been compared yet; likewise */
 	/* The cluster that this node passes its requests to without being a member; 0: none (members/visit.c). */
 	uint64_t visits;
 	char *visits_why; /* why it does so; NULL: it does not */

@@ -234,7 +234,7 @@ static void begin_next(struct replica *r)
 		return;
 	s->again_at = instant_add(r->now, r->o.heartbeat);
 	/* After a start, a leader may not know yet what is committed, and has no state to send. */
-	if (r->submitted == 0)
+	if (r->submitted == 0 || r->is_unconfirmed)
 		return;
 	if ((peer = next_peer(r)) == 0) {
 		s->held_up = INSTANT_NEVER;
@@ -472,6 +472,9 @@ void image_send_turn(struct replica *r)
 	if (r->image_sender->term == 0 || r->quarantined != NULL)
 		return;
 	look_after(r);
+	/* This state may be the wrong one, and its receiver would serve from it. During the dispute, that node serves nothing. */
+	if (r->is_unconfirmed && r->image_sender->peer != 0)
+		fail_image(r, "this node's state must first be compared with the majority's");
 	if (r->image_sender->peer == 0)
 		begin_next(r);
 	if (r->image_sender->peer != 0)

@@ -323,12 +323,11 @@ static void member_with_an_old_dispute_gets_another_comparison(void **state)
 	alone_free(a);
 }
 
-static void leader_that_had_a_dispute_announces_it_until_its_own_state_was_compared(void **state)
+static struct alone *leader_whose_dispute_the_others_have_ended(void)
 {
 	struct alone *a = follower_in_dispute();
 	struct peer_hash others = last_hash(a, 2);
 
-	(void)state;
 	restart(a);
 	alone_elect(a);
 	assert_int_equal(last_agreed(a, 3).disputed, EVERY);
@@ -339,11 +338,44 @@ static void leader_that_had_a_dispute_announces_it_until_its_own_state_was_compa
 	hear_hash(a, 3, others, 0);
 	assert_int_equal(last_agreed(a, 3).disputed, 0);
 	assert_int_equal(status_of(a).disputed, EVERY);
+	return a;
+}
+
+static void leader_that_had_a_dispute_announces_it_until_its_own_state_was_compared(void **state)
+{
+	struct alone *a = leader_whose_dispute_the_others_have_ended();
+
+	(void)state;
 	for (int64_t ms = 0; ms <= ELECTION_MS; ms += 100) {
 		alone_pass(a, 100);
 		alone_accept_all(a);
 	}
 	assert_int_equal(status_of(a).disputed, 0);
+	alone_free(a);
+}
+
+/* The receiver would serve from it, because the dispute is over for that node. */
+static void such_a_leader_sends_no_image_until_then(void **state)
+{
+	struct alone *a = leader_whose_dispute_the_others_have_ended();
+	struct raft_message needs_one = {
+		.type = RAFT_HEARTBEAT_ANSWER, .from = 3, .term = alone_view(a).term
+	};
+
+	(void)state;
+	alone_pass(a, 100);
+	needs_one.heartbeat_answer = (struct raft_heartbeat_answer){ .round = 1, .quarantined = 1 };
+	alone_raft(a, &needs_one);
+	alone_pass(a, 100);
+	assert_int_equal(status_of(a).disputed, EVERY);
+	assert_int_equal(alone_sent(a, PEER_IMAGE), 0);
+	for (int64_t ms = 0; ms <= ELECTION_MS; ms += 100) {
+		alone_accept(a, 2);
+		alone_raft(a, &needs_one);
+		alone_pass(a, 100);
+	}
+	assert_int_equal(status_of(a).disputed, 0);
+	assert_true(alone_sent(a, PEER_IMAGE) > 0);
 	alone_free(a);
 }
 
@@ -364,6 +396,7 @@ int main(void)
 		cmocka_unit_test(leader_learns_of_a_dispute_from_a_member_and_warns_readers),
 		cmocka_unit_test(member_with_an_old_dispute_gets_another_comparison),
 		cmocka_unit_test(leader_that_had_a_dispute_announces_it_until_its_own_state_was_compared),
+		cmocka_unit_test(such_a_leader_sends_no_image_until_then),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
