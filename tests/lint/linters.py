@@ -12,6 +12,7 @@ import subprocess
 from checkout import ROOT, read
 
 CALL_SECONDS = 300
+PYTHON_CLIENT = "clients/python/"
 # The analyser's steps for each function. Its default of 225,000 takes three times as long, and minutes on some files.
 ANALYSER_BUDGET = ["-Xclang", "-analyzer-config", "-Xclang", "max-nodes=40000"]
 SUFFIXES = {".c": "c", ".h": "c", ".def": "table", ".py": "python", ".sh": "shell", ".js": "javascript", ".mjs": "javascript"}
@@ -80,8 +81,10 @@ def flake8(paths, _new):
 
 
 def mypy(paths, _new):
-    """One at a time, because all scripts are modules of the same name."""
-    return [finding for path in paths for finding in findings_of("mypy", path)]
+    """Scripts go one at a time, because all are modules of the same name. The client library is read with its examples."""
+    scripts = [path for path in paths if not path.startswith(PYTHON_CLIENT)]
+    library = [[PYTHON_CLIENT + "holdfast", PYTHON_CLIENT + "examples"]] if scripts != paths else []
+    return [finding for group in [*library, *zip(scripts)] for finding in findings_of("mypy", *group)]
 
 
 def shellcheck(paths, _new):
