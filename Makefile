@@ -19,12 +19,15 @@ PACKAGE_LINES = $(if $(findstring --without-web-ui,$(file <config.options)),LIBR
 LIBRARY_PACKAGES = $(shell sed -n 's/^HF_$(PACKAGE_LINES)(.*\[\([^]]*\)\])$$/\1/p' configure.ac)
 BUILD_PACKAGES = gcc libc6-dev make autoconf lowdown protobuf-compiler protobuf-c-compiler $(LIBRARY_PACKAGES)
 SITE_PACKAGES = mkdocs mkdocs-material
-DEB_PACKAGES = $(BUILD_PACKAGES) $(SITE_PACKAGES) build-essential debhelper po-debconf
+WHEEL_PACKAGES = python3-setuptools python3-wheel
+DEB_PACKAGES = $(BUILD_PACKAGES) $(SITE_PACKAGES) $(WHEEL_PACKAGES) build-essential debhelper dh-python po-debconf
 # Earlier releases, which tests and benchmarks compare with, need libarchive.
 TEST_PACKAGES = libarchive-dev libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
 	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml python3-fusepy e2fsprogs \
 	python3-etcd3 python3-etcd3gw etcd-client python3-h2 python3-consul python3-jsonschema python3-dnslib python3-seccomp \
-	strace openapi-specification age zstd jq gpg gpg-agent gpgv
+	strace openapi-specification age zstd jq gpg gpg-agent gpgv python3-aiohttp
+# For installing and using the packages of the client libraries.
+CLIENTS_PACKAGES = $(TEST_PACKAGES) $(WHEEL_PACKAGES) python3-pip python3-venv git mypy
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) $(PATRONI_PACKAGES) git lintian
 # For real filesystems, and gVisor.
@@ -33,7 +36,7 @@ SYSTEMS_PACKAGES = $(TEST_PACKAGES) libfuse3-dev mount xfsprogs btrfs-progs fscr
 PROMISES_PACKAGES = $(TEST_PACKAGES) git libinih-dev
 TIDY_PACKAGES = python3 clang-format
 LINT_PACKAGES = python3 python3-pytest libcmocka-dev git clang-tidy flake8 mypy shellcheck eslint golang-go \
-	golang-etcd-server-dev node-typescript valgrind libfuse3-dev
+	golang-etcd-server-dev node-typescript valgrind libfuse3-dev python3-aiohttp
 BROWSER_PACKAGES = $(TEST_PACKAGES) $(SITE_PACKAGES) chromium chromium-driver python3-selenium
 BENCH_PACKAGES = libarchive-dev python3 python3-pytest python3-requests python3-cryptography wrk git golang-go golang-etcd-server-dev \
 	linux-perf strace libdevel-nytprof-perl time age valgrind python3-h2 e2fsprogs iproute2 iptables libnetfilter-queue-dev
@@ -348,7 +351,7 @@ deps: ## installs the Debian packages that the build needs, and with `make deps 
 	@$(PACKAGES) $(BUILD_PACKAGES)
 
 .PHONY: packages-cover packages-valgrind packages-test packages-nspawn packages-tidy packages-lint packages-bench packages-demo packages-fuzz packages-browser packages-compatibility packages-systems packages-promises
-.PHONY: packages-deb-check packages-release-check
+.PHONY: packages-deb-check packages-release-check packages-clients
 packages-test: ; @$(PACKAGES) $(TEST_PACKAGES)
 packages-valgrind: ; @$(PACKAGES) valgrind
 packages-nspawn: ; @$(PACKAGES) $(NSPAWN_PACKAGES)
@@ -357,6 +360,7 @@ packages-systems: ; @$(PACKAGES) $(SYSTEMS_PACKAGES)
 packages-promises: ; @$(PACKAGES) $(PROMISES_PACKAGES)
 packages-deb-check: ; @$(PACKAGES) $(DEB_CHECK_PACKAGES)
 packages-release-check: ; @$(PACKAGES) $(NSPAWN_PACKAGES) $(BROWSER_PACKAGES) $(SYSTEMS_PACKAGES) $(RELEASE_PACKAGES)
+packages-clients: ; @$(PACKAGES) $(CLIENTS_PACKAGES)
 packages-tidy: ; @$(PACKAGES) $(TIDY_PACKAGES)
 packages-lint: ; @$(PACKAGES) $(LINT_PACKAGES)
 packages-bench: ; @$(PACKAGES) $(BENCH_PACKAGES)
@@ -479,7 +483,7 @@ soak: $(filter build/tests/sim,$(PROGRAMS_build)) | packages-test ## the simulat
 	@tests/soak $(or $(MINUTES),30) $(SEED)
 
 .PHONY: system
-system: system-needs | packages-browser ## the tests with real processes
+system: system-needs | packages-browser packages-clients ## the tests with real processes
 	@tests/run system
 
 .PHONY: browser
@@ -540,7 +544,7 @@ image: all ## the OCI archive build/holdfast-etcd.tar, with the program etcd; IM
 	@docker/etcd-image build/holdfast-etcd.tar $(IMAGE) build/etcd build/holdfastd build/holdfast-worker build/holdfastctl $(WITH)
 
 .PHONY: release
-release: ## the static program of the last commit in tarballs and images, in build/release; ARCHITECTURES=amd64 for one; CLIENT_TOOLS=folder adds etcdctl; takes root and the network
+release: ## the static program of the last commit in tarballs and images, and the client libraries, in build/release; ARCHITECTURES=amd64 for one; CLIENT_TOOLS=folder adds etcdctl; takes root and the network
 	@$(PACKAGES) $(RELEASE_PACKAGES)
 	@release/build
 
