@@ -1,6 +1,7 @@
 """What the recipes of this folder share: calls of python3-etcd3 that outlast the death of a node.
 
-HOLDFAST_NODES has the http:// URLs of the nodes, with blanks between them. HOLDFAST_TOKEN has a token, if access control is on.
+HOLDFAST_NODES has the URLs of the nodes, with blanks between them. HOLDFAST_TOKEN has a token, if access control is on.
+For TLS, HOLDFAST_TLS_DIR names a folder with ca.crt, and perhaps client.crt and client.key, as `holdfastctl cert client` writes it.
 """
 
 import contextlib
@@ -22,20 +23,30 @@ class Lost(Exception):
     """A lease has ended, a fence has failed, or the changes that a watch needs are no longer kept."""
 
 
+def tls_files() -> dict[str, str]:
+    if not (folder := os.environ.get("HOLDFAST_TLS_DIR")):
+        raise ValueError("for https://, HOLDFAST_TLS_DIR must name a folder with ca.crt")
+    files = {"ca_cert": f"{folder}/ca.crt"}
+    if os.path.exists(f"{folder}/client.crt"):
+        files |= {"cert_cert": f"{folder}/client.crt", "cert_key": f"{folder}/client.key"}
+    return files
+
+
 class Cluster:
     """For one thread. python3-etcd3 knows one node only, so this gives it another after a failure."""
 
     def __init__(self, patience: float = 10) -> None:
         nodes = os.environ.get("HOLDFAST_NODES", "http://127.0.0.1:8080").split()
         self.nodes = [urllib.parse.urlsplit(node if "://" in node else f"http://{node}") for node in nodes]
-        if any(node.scheme != "http" for node in self.nodes):
-            raise ValueError("HOLDFAST_NODES takes http:// URLs; for TLS, give ca_cert to etcd3.client() in cluster.py")
+        if any(node.scheme not in ("http", "https") for node in self.nodes):
+            raise ValueError("HOLDFAST_NODES takes http:// and https:// URLs")
         self.patience = patience
         self.etcd = self.connect()
 
     def connect(self) -> Any:
         host, _, port = self.nodes[0].netloc.rpartition(":")
-        etcd = etcd3.client(host, port, timeout=ATTEMPT_SECONDS, grpc_options=[("grpc.max_receive_message_length", 256 << 20)])
+        tls = tls_files() if self.nodes[0].scheme == "https" else {}
+        etcd = etcd3.client(host, port, timeout=ATTEMPT_SECONDS, grpc_options=[("grpc.max_receive_message_length", 256 << 20)], **tls)
         # Without hasleader, a watch on a node that is cut off stays silent.
         etcd.metadata = [("hasleader", "true")]
         if token := os.environ.get("HOLDFAST_TOKEN"):

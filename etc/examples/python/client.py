@@ -1,6 +1,7 @@
 """What the recipes of this folder share: requests to Holdfast's /v1 that outlast the death of a node. Standard library only.
 
 HOLDFAST_NODES has the URLs of the nodes, with blanks between them. HOLDFAST_TOKEN has a token, if access control is on.
+For TLS, HOLDFAST_TLS_DIR names a folder with ca.crt, and perhaps client.crt and client.key, as `holdfastctl cert client` writes it.
 """
 
 import contextlib
@@ -8,6 +9,7 @@ import http.client
 import json
 import os
 import signal
+import ssl
 import time
 import urllib.error
 import urllib.request
@@ -26,6 +28,15 @@ class Refused(Exception):
         self.status, self.code = status, answer["code"]
 
 
+def tls_context() -> ssl.SSLContext | None:
+    if not (folder := os.environ.get("HOLDFAST_TLS_DIR")):
+        return None
+    context = ssl.create_default_context(cafile=f"{folder}/ca.crt")
+    if os.path.exists(f"{folder}/client.crt"):
+        context.load_cert_chain(f"{folder}/client.crt", f"{folder}/client.key")
+    return context
+
+
 class Client:
     """For one thread."""
 
@@ -33,6 +44,7 @@ class Client:
         nodes = os.environ.get("HOLDFAST_NODES", "http://127.0.0.1:8080").split()
         self.nodes = [node if "://" in node else f"http://{node}" for node in nodes]
         self.patience = patience
+        self.tls = tls_context()
         self.cluster = ""  # the id of the cluster that has answered last
 
     def ask(self, method: str, path: str, body: Any = None, headers: dict[str, str] | None = None, wait: float = 0) -> Any:
@@ -57,7 +69,7 @@ class Client:
 
     def attempt(self, request: urllib.request.Request, wait: float) -> Any:
         try:
-            with urllib.request.urlopen(request, timeout=wait + ATTEMPT_SECONDS) as answer:
+            with urllib.request.urlopen(request, timeout=wait + ATTEMPT_SECONDS, context=self.tls) as answer:
                 self.cluster = answer.headers.get("Holdfast-Cluster", "")
                 return json.load(answer)
         except urllib.error.HTTPError as error:
