@@ -203,7 +203,7 @@ def test_a_purge_deletes_the_data_only_after_a_yes(debian, frontend, answer):
 
 
 def test_autopkgtest(debian):
-    debian.install("HEAD")
+    debian.install("HEAD", ("holdfast", "holdfast-client", "python3-holdfast"))
     debian.must(f"apt-get install autopkgtest dpkg-dev && tar -xf /debs/{packages_of('HEAD').name}/*.tar.xz -C /tmp")
     debian.must("autopkgtest --no-built-binaries --summary /tmp/summary /tmp/holdfast/ -- null")
-    assert re.fullmatch(r"service +PASS\ncluster +PASS\n", debian.must("cat /tmp/summary"))
+    assert re.fullmatch(r"service +PASS\ncluster +PASS\npython +PASS\n", debian.must("cat /tmp/summary"))
