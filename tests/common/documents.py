@@ -19,13 +19,6 @@ def section(text, heading):
     return below[: end.start()] if end else below
 
 
-def python_example(path, heading):
-    """The names that the first block of code below a heading defines."""
-    names = {}
-    exec(section(read(path), heading).split("```")[1].removeprefix("python"), names)
-    return names
-
-
 def examples(text):
     """(command, output) of each line with a prompt in the console blocks. A command continues until its quotes are closed."""
     for block in re.findall(r"^```console\n(.*?)^```$", text, re.MULTILINE | re.DOTALL):

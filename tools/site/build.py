@@ -98,7 +98,8 @@ def with_wide_indents(text: str) -> str:
 
 
 def write_pages(folder: Path) -> None:
-    pages = {path.relative_to(ROOT): read(path) for path in [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md")]}
+    patterns = "*.md", "docs/**/*.md", "clients/*/README.md"
+    pages = {path.relative_to(ROOT): read(path) for pattern in patterns for path in ROOT.glob(pattern)}
     files = {*pages, *(path.relative_to(ROOT) for path in ROOT.glob("docs/images/*"))}
     pages = {page: with_wide_indents(with_site_links(page, text, files)) for page, text in pages.items()}
     for page, text in (generated_pages() | pages).items():

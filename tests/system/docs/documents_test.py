@@ -9,6 +9,7 @@ The lists of the API pages (routes, errors, fields) are compared with what a nod
 # needs: documents
 
 import glob
+import os
 import re
 import subprocess
 
@@ -164,15 +165,16 @@ def test_http_md_has_every_error_that_a_client_may_get():
 # --- the manual as a whole ---
 
 PAGES = sorted(page for page in glob.glob("docs/**/*.md", root_dir=ROOT, recursive=True) if "decisions" not in page)
+PAGES += sorted(glob.glob("clients/*/README.md", root_dir=ROOT))
 MAP = "docs/README.md"
 # What users and operators read.
-MANUAL = ["README.md", "CHANGELOG.md", *(page for page in PAGES if page.split("/")[1] in ("use", "operate", "move"))]
+MANUAL = ["README.md", "CHANGELOG.md", *(page for page in PAGES if page.split("/")[1] in ("use", "operate", "move", "python", "js"))]
 
 
 def test_the_pages_are_short_and_the_map_names_them_all():
     assert read("README.md").count("\n") < 150 and f"]({MAP})" in section(read("README.md"), "Documents")
     assert [page for page in PAGES if read(page).count("\n") > 450] == []
-    assert [page for page in PAGES if page != MAP and f"]({page.removeprefix('docs/')}) |" not in read(MAP)] == []
+    assert [page for page in PAGES if page != MAP and f"]({os.path.relpath(page, 'docs')}) |" not in read(MAP)] == []
 
 
 def test_the_manual_stays_within_its_words():

@@ -1,39 +1,18 @@
 """Recipes of the manual that fail only in some settings, run there word for word."""
 # needs: documents
 
-import concurrent.futures
 import pathlib
 import shutil
 import subprocess
 
 import pytest
-import requests
 
 from api_client import Api
 from credentials import Authority
 from ctl import Ctl
-from documents import python_example, scripts_of
-from nodes import PATIENCE, free_port, wait_until
+from documents import scripts_of
+from nodes import PATIENCE, free_port
 from shipping import Target, ship
-
-
-def test_a_loop_of_short_waits_renews_its_lease_until_it_gets_the_lock(nodes, monkeypatch):
-    api = Api(nodes.node().start())
-    acquire = python_example("docs/use/LOCKS.md", "Long waits")["acquire"]
-    first = api("POST /v1/locks/job", {"ttl": "1h"})["token"]
-    lease, post, asked = api.grant("1h"), requests.post, []
-    monkeypatch.setattr(requests, "post", lambda url, **how: asked.append(url.rsplit("/", 1)[1]) or post(url, **how))
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        waiter = pool.submit(acquire, api.node.url, "job", lease, 0.05)
-        try:
-            wait_until(lambda: len(asked) > 6 or waiter.done(), "three waits to end")
-        finally:
-            api(f"DELETE /v1/locks/job?token={first}")
-        assert waiter.result(PATIENCE) == api("GET /v1/locks/job")["token"] > first
-    assert asked[:6] == ["renew", "job"] * 3
-    api(f"DELETE /v1/leases/{lease}")
-    with pytest.raises(requests.HTTPError, match="404"):
-        acquire(api.node.url, "job", lease)
 
 
 @pytest.mark.parametrize("is_protected", [False, True])

@@ -1,5 +1,4 @@
 """Transactions, intervals and reads of the past, on real nodes."""
-# needs: documents
 
 import base64
 import os
@@ -10,7 +9,6 @@ import pytest
 import requests
 
 from api_client import without_bylines
-from documents import python_example
 from nodes import PATIENCE, wait_until
 
 VALUE_MAX = 1536 * 1024
@@ -142,11 +140,18 @@ def test_swapped_ends_are_refused(c):
 
 
 @pytest.mark.smoke
-def test_the_documented_transfer_loses_no_update(c):
-    transfer = python_example("docs/use/TRANSACTIONS.md", "Compare and swap")["transfer"]
+def test_a_compare_and_swap_loses_no_update(c):
+    def transfer(_):
+        while True:
+            old = c.post({"then": [{"get": {"key": key}} for key in "ab"]}).json()["results"]
+            unchanged = [{"key": record["key"], "modify": {"=": record["modify"]}} for record in old]
+            puts = [{"put": {"key": record["key"], "value": str(int(record["value"]) + change)}} for record, change in zip(old, (-1, 1))]
+            if c.post({"if": unchanged, "then": puts}).json()["succeeded"]:
+                return
+
     c.fill(a="20", b="0")
     with ThreadPoolExecutor(4) as pool:
-        list(pool.map(lambda _: transfer(c.node.url, "a", "b", 1), range(12)))
+        list(pool.map(transfer, range(12)))
     assert [key["value"] for key in c.list()["keys"]] == ["8", "12"]
 
 

@@ -1,15 +1,12 @@
 """GET /v1/watch on real nodes: every change once and in order, whatever happens to workers, nodes and readers."""
-# needs: documents
 
 import resource
-import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 import requests
 
-from documents import python_example
 from image_test import SMALL, counter, leave_behind
 from nodes import PATIENCE, wait_until
 from reload_test import Configured
@@ -181,39 +178,6 @@ def test_workers_that_are_replaced_or_stopped_lose_nothing_and_wait_for_no_watch
         assert column(w.changes(2), "modify") == [first, second] and w.connections == 2
         assert n.stop() == 0
         assert rest_of(w.stream)[-1]["type"] == "reconnect"
-
-
-def test_the_documented_cache_is_whole_after_pages_a_lost_worker_and_a_compaction(nodes):
-    states = python_example("docs/use/WATCHES.md", "A cache in Python")["states"]
-    n = leader_of(nodes.cluster(1))
-    put_all(n, [f"k+{i}" for i in range(999)])
-    put(n, "k%FE")  # ends the first page
-    put(n, "k%FF")
-    cache = states([n.url], "k")
-    assert len(next(cache)) == 1001
-    delete(n, prefix="k+")
-    assert next(cache) == {b"k\xfe": b"v", b"k\xff": b"v"}
-    n.kill_http_workers()
-    put_all(n, ["k1", "k2"])
-    assert len(next(cache)) == 4
-    n.kill_http_workers()
-    delete(n, prefix="k")
-    revision_of(requests.post(f"{n.url}/v1/compact", json={"revision": put(n, "k")}, timeout=PATIENCE))
-    assert next(cache) == {b"k": b"v"}
-    with pytest.raises(ValueError):
-        next(states([n.url], "k" * 5000))
-
-
-def test_the_documented_cache_notices_a_new_cluster(nodes):
-    n = leader_of(nodes.cluster(1))
-    put(n, "k-old")
-    cache = python_example("docs/use/WATCHES.md", "A cache in Python")["states"]([n.url], "k")
-    assert set(next(cache)) == {b"k-old"}
-    n.kill_all()
-    shutil.rmtree(n.data)
-    leader_of([n.start()])
-    put(n, "k1"), put(n, "k2")
-    assert set(next(cache)) == {b"k1", b"k2"}
 
 
 def test_a_watcher_goes_on_at_a_node_that_took_an_image(nodes):
