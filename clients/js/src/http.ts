@@ -1,0 +1,129 @@
+// One HTTP request and its response. This is the only file that touches sockets.
+
+import { Buffer } from "node:buffer";
+import * as http from "node:http";
+import * as https from "node:https";
+import { alarm, now, type Call } from "./call.js";
+import type { Credential } from "./credentials.js";
+import type { Endpoint } from "./settings.js";
+
+export interface Message {
+  readonly method: string;
+  readonly path: string;
+  readonly headers: Record<string, string>;
+  readonly body: Buffer | undefined;
+}
+
+const NEWLINE = 10;
+
+/** A client's connections. Those that are idle do not keep the process alive. */
+export class Pool {
+  readonly #plain = new http.Agent({ keepAlive: true });
+  readonly #secure = new https.Agent({ keepAlive: true });
+
+  request(endpoint: Endpoint, tls: Credential["tls"], { method, path, headers }: Message): http.ClientRequest {
+    const options = { ...endpoint.address, method, path, headers };
+    // The agent keeps the connections of different certificates apart.
+    return endpoint.tls ? https.request({ ...options, ...tls, agent: this.#secure }) : http.request({ ...options, agent: this.#plain });
+  }
+
+  async close(): Promise<void> {
+    const agents = [this.#plain, this.#secure];
+    const sockets = agents.flatMap((agent) => [...Object.values(agent.sockets), ...Object.values(agent.freeSockets)]).flat();
+    const closed = sockets.map((socket) => socket && new Promise<void>((resolve) => socket.once("close", () => resolve())));
+    agents.forEach((agent) => agent.destroy());
+    await Promise.all(closed);
+  }
+}
+
+/** Its methods throw a plain Error if the connection breaks, the time is up or the call is aborted. The owner must close it. */
+export class Exchange {
+  readonly startedAt = now();
+  /** May the node have received the request? */
+  sent = false;
+  status = 0;
+  body: Buffer = Buffer.from([]);
+  readonly #request: http.ClientRequest;
+  readonly #unlisten: () => void;
+  #headers: http.IncomingMessage["headers"] = {};
+  #chunks: AsyncIterator<Buffer> | undefined;
+  #failure: Error | undefined;
+  #interrupt: ((failure: Error) => void) | undefined;
+
+  constructor(request: http.ClientRequest, tls: boolean, call: Call) {
+    this.#request = request;
+    this.#unlisten = call.onAbort(() => this.#fail(new Error("the request was abandoned")));
+    request.on("error", (error) => this.#fail(error));
+    request.once("socket", (socket) => {
+      if (request.reusedSocket) this.sent = true;
+      else socket.once(tls ? "secureConnect" : "connect", () => (this.sent = true));
+    });
+  }
+
+  /** Did the node's certificate fail verification? */
+  get untrusted(): boolean {
+    return Boolean((this.#request.socket as { authorizationError?: unknown } | null)?.authorizationError);
+  }
+
+  header(name: string): string | undefined {
+    return this.#headers[name]?.toString();
+  }
+
+  /** Sends the request, and waits for the status and the headers. */
+  async start(body: Buffer | undefined, deadline: number): Promise<void> {
+    const response = await this.#within(deadline, new Promise<http.IncomingMessage>((resolve) => {
+      this.#request.once("response", resolve).end(body);
+    }));
+    this.status = response.statusCode ?? 0;
+    this.#headers = response.headers;
+    this.#chunks = response[Symbol.asyncIterator]();
+  }
+
+  async readBody(deadline: number): Promise<void> {
+    const chunks: Buffer[] = [];
+    for (let chunk; (chunk = await this.#read(deadline));) chunks.push(chunk);
+    this.body = Buffer.concat(chunks);
+  }
+
+  /** Silence counts only while the reader waits. A slow reader holds the node back, and uses no memory here. */
+  async *lines(silence: number): AsyncGenerator<string> {
+    let pieces: Uint8Array[] = [];
+    for (let chunk; (chunk = await this.#read(now() + silence));) {
+      let start = 0;
+      for (let end; (end = chunk.indexOf(NEWLINE, start)) !== -1; start = end + 1) {
+        yield Buffer.concat([...pieces, chunk.subarray(start, end)]).toString();
+        pieces = [];
+      }
+      pieces.push(chunk.subarray(start));
+    }
+  }
+
+  /** The connection stays in the pool if the response was read to its end. */
+  close(): void {
+    this.#unlisten();
+    if (this.#chunks || this.status === 0) this.#request.destroy();
+  }
+
+  async #read(deadline: number): Promise<Buffer | undefined> {
+    const next = this.#chunks && await this.#within(deadline, this.#chunks.next());
+    if (next && !next.done) return next.value;
+    this.#chunks = undefined;
+    return undefined;
+  }
+
+  #within<T>(deadline: number, pending: Promise<T>): Promise<T> {
+    const cancel = alarm(deadline, () => this.#fail(new Error(this.sent ? "no response in time" : "no connection in time")));
+    return new Promise<T>((resolve, reject) => {
+      this.#interrupt = reject;
+      if (this.#failure) reject(this.#failure);
+      pending.then(resolve, reject);
+    }).finally(cancel);
+  }
+
+  #fail(failure: Error): void {
+    this.#failure ??= failure;
+    this.#interrupt?.(failure);
+    this.#unlisten();
+    this.#request.destroy();
+  }
+}

@@ -1,0 +1,126 @@
+// Acquires a lock with a lease of its own, and notices when the lock is taken away.
+
+import type { Buffer } from "node:buffer";
+import { percentEncode, toText } from "./bytes.js";
+import { Call, now } from "./call.js";
+import { CompactedError, LockHeldError, LostError, UnavailableError } from "./errors.js";
+import { KeptLease, type Leases } from "./lease.js";
+import { exact } from "./records.js";
+import { duration, json, jsonBody, type Transport } from "./transport.js";
+import type { Lock } from "./types.js";
+import { leaders, lockPath } from "./watch.js";
+
+export interface Claim {
+  readonly name: Buffer;
+  readonly value: Buffer;
+  readonly ttl: number;
+  readonly waitsUntil: number;
+}
+
+// A longer silence may look like a dead connection to a proxy.
+const ROUND_MS = 60_000;
+
+export class HeldLock implements Lock {
+  readonly name: string;
+  readonly fence: string;
+  readonly lease: bigint;
+
+  constructor(name: Buffer, readonly token: number, readonly kept: KeptLease) {
+    this.name = toText(name);
+    this.fence = `${percentEncode(name)}=${token}`;
+    this.lease = kept.id;
+  }
+
+  get held(): boolean {
+    return this.kept.held;
+  }
+
+  get signal(): AbortSignal {
+    return this.kept.signal;
+  }
+
+  release(): Promise<boolean> {
+    return this.kept.release();
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.release();
+  }
+}
+
+/** An admin can release a lock and leave its lease alone, so the renewals would never notice. */
+async function guard(transport: Transport, name: Buffer, { token, kept }: HeldLock): Promise<void> {
+  while (kept.held) {
+    const call = new Call(transport.settings.timeout, [kept.signal]);
+    try {
+      for await (const leader of leaders(transport, call, name, Infinity)) {
+        if (leader?.token !== token) return kept.lose("the lock was taken away");
+      }
+    } catch (error) {
+      // A holder that may not read its lock still has the renewals and the fence.
+      if (!(error instanceof UnavailableError)) return;
+      await call.again().pause();
+    }
+  }
+}
+
+/** Waits in the queue for one round. Asking again with the same lease is harmless. */
+async function ask(transport: Transport, call: Call, claim: Claim, lease: KeptLease): Promise<number> {
+  const waitsUntil = Math.min(claim.waitsUntil, now() + ROUND_MS);
+  const fields = { lease: String(lease.id), value64: claim.value.toString("base64") };
+  const body = () => jsonBody({ ...fields, wait: duration(Math.max(0, waitsUntil - now())) });
+  const limits = call.again(Math.max(waitsUntil, now()) + call.timeout).until(lease.signal);
+  const answer = await transport.send({ method: "POST", path: lockPath(claim.name), body, cluster: lease.cluster, waitsUntil }, limits);
+  return exact(json<{ token: number }>(answer).token);
+}
+
+/** Resolves to the fencing token, or to undefined if the lease is lost first. */
+async function queue(transport: Transport, call: Call, claim: Claim, lease: KeptLease): Promise<number | undefined> {
+  for (let servedAt = now(); ;) {
+    try {
+      return await ask(transport, call, claim, lease);
+    } catch (error) {
+      call.throwIfAborted();
+      if (!lease.held || error instanceof LostError || error instanceof CompactedError) return undefined;
+      if (error instanceof LockHeldError) servedAt = now();
+      else if (!(error instanceof UnavailableError) || now() - servedAt >= transport.settings.outage) throw error;
+      else await call.again().pause();
+      if (now() >= claim.waitsUntil) throw error;
+    }
+  }
+}
+
+/** Gets another lease for a waiter that has lost its own, which happens when the cluster is down. */
+async function replace(transport: Transport, leases: Leases, call: Call, claim: Claim, lost: KeptLease): Promise<KeptLease> {
+  const limits = call.again(claim.waitsUntil + call.timeout);
+  for (;;) {
+    try {
+      return await KeptLease.grant(transport, leases, call.again(Math.min(now() + call.timeout, limits.deadline)), claim.ttl);
+    } catch (error) {
+      if (!(error instanceof UnavailableError) || limits.spent || now() - lost.renewedAt >= transport.settings.outage) throw error;
+      await limits.pause();
+    }
+  }
+}
+
+export async function acquire(transport: Transport, leases: Leases, call: Call, claim: Claim): Promise<Lock> {
+  let lease = await KeptLease.grant(transport, leases, call, claim.ttl);
+  for (;;) {
+    let token: number | undefined;
+    try {
+      token = await queue(transport, call, claim, lease);
+    } catch (error) {
+      // An abort must not wait for the cluster. The client's close still waits for this release.
+      const released = lease.release();
+      if (!call.aborted) await released;
+      throw error;
+    }
+    if (token !== undefined && lease.held) {
+      const lock = new HeldLock(claim.name, token, lease);
+      void guard(transport, claim.name, lock);
+      return lock;
+    }
+    void lease.release();
+    lease = await replace(transport, leases, call, claim, lease);
+  }
+}
