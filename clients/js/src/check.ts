@@ -30,6 +30,6 @@ export function checkBigint(value: bigint, what: string): bigint {
 }
 
 export function checkHeader(value: string, what: string): string {
-  if (typeof value !== "string" || !/^[ -~]+$/.test(value)) throw new TypeError(`${what} must be a non-empty string of printable ASCII`);
+  if (typeof value !== "string" || !/^[\t -~\x80-\xff]+$/.test(value)) throw new TypeError(`${what} must be a non-empty string that fits in a header`);
   return value;
 }

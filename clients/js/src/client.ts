@@ -15,6 +15,7 @@ import type {
   Batch, Bytes, CallOptions, Change, ClientOptions, DeleteOptions, ElectionOptions, Entry, Leader, Lease, LeaseOptions, Lock, LockOptions,
   Mirror, PutOptions, ReadOptions, Txn, TxnResult, UpdateOptions, WatchOptions, WriteOptions,
 } from "./types.js";
+import { Updater } from "./update.js";
 import { batchOf, follow, keySubject, leaders, lockSubject, prefixSubject } from "./watch.js";
 import * as writes from "./writes.js";
 
@@ -29,6 +30,7 @@ const revisionOf = ({ revision }: ReadOptions) => (revision === undefined ? unde
  */
 export class Client {
   readonly #transport: Transport;
+  readonly #updater: Updater;
   readonly #leases: Leases = new Set();
   readonly #closing = new AbortController();
   #closed: Promise<void> | undefined;
@@ -36,6 +38,7 @@ export class Client {
   /** Reads the settings and the credentials. The first call connects. */
   constructor(options: ClientOptions = {}) {
     this.#transport = new Transport(findSettings(options));
+    this.#updater = new Updater(this.#transport);
   }
 
   /** Resolves to undefined for a missing key. */
@@ -88,7 +91,7 @@ export class Client {
    */
   async update(key: Bytes, change: (old: Buffer | undefined) => Bytes | Promise<Bytes>, options: UpdateOptions = {}): Promise<Buffer> {
     if (typeof change !== "function") throw new TypeError("the change must be a function");
-    return writes.update(this.#transport, this.#call(options, "ttl", "fence"), toKey(key), change, options);
+    return this.#updater.update(this.#call(options, "ttl", "fence"), toKey(key), change, options);
   }
 
   /**

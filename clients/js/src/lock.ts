@@ -8,7 +8,7 @@ import { KeptLease, type Leases } from "./lease.js";
 import { exact } from "./records.js";
 import { duration, json, jsonBody, type Transport } from "./transport.js";
 import type { Lock } from "./types.js";
-import { leaders, lockPath } from "./watch.js";
+import { follow, lockPath, lockSubject } from "./watch.js";
 
 export interface Claim {
   readonly name: Buffer;
@@ -53,8 +53,9 @@ async function guard(transport: Transport, name: Buffer, { token, kept }: HeldLo
   while (kept.held) {
     const call = new Call(transport.settings.timeout, [kept.signal]);
     try {
-      for await (const leader of leaders(transport, call, name, Infinity)) {
-        if (leader?.token !== token) return kept.lose("the lock was taken away");
+      for await (const { records } of follow(transport, call, lockSubject(transport, name), Infinity)) {
+        // A new cluster may give another holder the same token.
+        if (records.some((record) => record.token !== token || record.lease !== String(kept.id))) return kept.lose("the lock was taken away");
       }
     } catch (error) {
       // A holder that may not read its lock still has the renewals and the fence.

@@ -1,16 +1,16 @@
-// Writes to keys: puts, deletes, transactions, and read-modify-write.
+// Writes to keys: puts, deletes and transactions.
 
 import type { Buffer } from "node:buffer";
 import { toBytes, toKey } from "./bytes.js";
 import type { Call } from "./call.js";
 import { checkBigint, checkHeader, checkInteger, checkNames, checkTtl } from "./check.js";
-import { CompactedError, ConflictError, LostError } from "./errors.js";
+import { CompactedError, LostError } from "./errors.js";
 import { KeptLease } from "./lease.js";
 import { HeldLock } from "./lock.js";
-import { get, keyPath } from "./reads.js";
+import { keyPath } from "./reads.js";
 import { entryOf, exact, type WireRecord } from "./records.js";
 import { duration, json, jsonBody, type Request, type Transport } from "./transport.js";
-import type { Attributes, Bytes, Compare, DeleteOptions, Lease, PutOptions, Step, Txn, TxnResult, UpdateOptions, WriteOptions } from "./types.js";
+import type { Attributes, Compare, DeleteOptions, Lease, PutOptions, Step, Txn, TxnResult, WriteOptions } from "./types.js";
 
 export const ATTRIBUTES = ["ttl", "lease", "flags", "contentType"];
 const FIELDS = new Map(Object.entries({ value: "value64", revision: "modify", createRevision: "create", version: "version", lease: "lease" }));
@@ -96,24 +96,4 @@ export async function txn(transport: Transport, call: Call, given: Txn, options:
     throw new CompactedError(`the transaction ran at revision ${revision}, but the values that it read were compacted`, "compacted", "unknown");
   }
   return { succeeded, revision: exact(revision), entries: gets.map((result) => (result.found ? entryOf(result) : undefined)) };
-}
-
-export type Changer = (old: Buffer | undefined) => Bytes | Promise<Bytes>;
-
-export async function update(transport: Transport, call: Call, key: Buffer, change: Changer, { ttl, fence }: UpdateOptions): Promise<Buffer> {
-  for (let round = 0; ; round++) {
-    const { entry, cluster } = await get(transport, call, key);
-    const value = toBytes(await change(entry?.value), "the result of the change");
-    const kept = { lease: ttl === undefined ? entry?.lease : undefined, flags: entry?.flags || undefined, contentType: entry?.contentType };
-    try {
-      await put(transport, call, key, value, { ...kept, ttl, fence, ifRevision: entry?.revision ?? 0 }, cluster);
-      return value;
-    } catch (error) {
-      // If the key's lease has ended since the read, the key has changed too.
-      const leaseEnded = error instanceof LostError && error.code === "no_lease" && error.applied === "no";
-      if (!(error instanceof ConflictError || leaseEnded)) throw error;
-      await call.sleep(Math.random() * Math.min(5 * 2 ** round, 200));
-      if (call.spent) throw error;
-    }
-  }
 }
