@@ -145,10 +145,13 @@ class AsyncClient:
         TTL of its own.
         """
         update = _keys.Update(self._cluster, key, ttl, fence, timeout)
-        while True:
-            value = to_bytes(change(await update.read()))
-            if await update.write(value):
-                return value
+        try:
+            while True:
+                value = to_bytes(change(await update.read()))
+                if await update.write(value):
+                    return value
+        finally:
+            await update.finish()
 
     async def watch(self, prefix: Data = "", *, exact: bool = False, since: int | None = None) -> AsyncIterator[Batch]:
         """Yields the present keys under a prefix, and then the changes of each revision, once and in order.

@@ -124,10 +124,13 @@ class Client:
         TTL of its own.
         """
         update = Update(self._client._cluster, key, ttl, fence, timeout)
-        while True:
-            value = to_bytes(change(self._thread.run(update.read())))
-            if self._thread.run(update.write(value)):
-                return value
+        try:
+            while True:
+                value = to_bytes(change(self._thread.run(update.read())))
+                if self._thread.run(update.write(value)):
+                    return value
+        finally:
+            self._clean_up(update.finish())
 
     @contextlib.contextmanager
     def mirror(self, prefix: Data = "") -> Iterator[Mirror]:

@@ -4,6 +4,7 @@ import asyncio
 import json
 import math
 import secrets
+import weakref
 from collections.abc import Coroutine
 from dataclasses import dataclass, field
 from time import monotonic
@@ -46,6 +47,7 @@ class Cluster:
         self.closed = False
         self.until_closed = Interrupter()
         self.until_moved = Interrupter()
+        self.turns: weakref.WeakValueDictionary[bytes, asyncio.Lock] = weakref.WeakValueDictionary()  # of updates, by key
         self._tasks: set[asyncio.Task[None]] = set()
 
     def deadline(self, timeout: float | None = None) -> float:

@@ -1,5 +1,7 @@
 """The requests for one key, and the read-modify-write that is made of them."""
 
+import asyncio
+import contextlib
 from time import monotonic
 
 from ._encoding import Data, path, to_bytes, without_none
@@ -41,6 +43,7 @@ class Update:
         self._deadline = cluster.deadline(timeout)
         self._last_round = last_start(self._deadline)
         self._backoff = 0.005
+        self._turn: asyncio.Lock | None = None
 
     async def read(self) -> bytes | None:
         self._old, self._cluster_id = await read(self._cluster, self._key, None, self._deadline)
@@ -56,11 +59,26 @@ class Update:
         request.cluster = request.cluster or self._cluster_id
         try:
             await self._cluster.call(request, self._deadline)
-            return True
         except HoldfastError as error:
             # If the lease has ended, then so has the key.
-            if error.code not in ("condition", "no_lease") or error.applied != "no" or monotonic() >= self._last_round:
+            if error.code not in ("condition", "no_lease") or error.applied != "no" or not await self._await_round():
                 raise
-        await pause(self._last_round, self._backoff)
-        self._backoff = min(self._backoff * 2, 0.1)
-        return False
+            return False
+        return True
+
+    async def _await_round(self) -> bool:
+        """A client's updates of one key take turns after their first conflict. Otherwise n of them would need about n * n rounds."""
+        if self._turn:
+            await pause(self._last_round, self._backoff)
+            self._backoff = min(self._backoff * 2, 0.1)
+        elif not self._cluster.closed:
+            turn = self._cluster.turns.setdefault(to_bytes(self._key), asyncio.Lock())
+            with contextlib.suppress(TimeoutError):
+                async with self._cluster.until_closed.timeout(self._last_round - monotonic()):
+                    await turn.acquire()
+                    self._turn = turn
+        return monotonic() < self._last_round
+
+    async def finish(self) -> None:
+        if self._turn:
+            self._turn.release()

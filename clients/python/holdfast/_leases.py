@@ -139,8 +139,8 @@ class Leases:
         if not wait >= 0:
             raise ValueError(f"the wait must be a number of seconds, not {wait}")
         route, fields, give_up = path("locks", name), to_field("value", value), monotonic() + wait
-        keeper = await self.grant(ttl)
         while True:
+            keeper = await self._grant_by(ttl, min(give_up, monotonic() + self._cluster.settings.outage))
             try:
                 token = await self._queue(keeper, Request("POST", route, body=fields | {"lease": str(keeper.lease)}), give_up)
             except BaseException:
@@ -149,9 +149,9 @@ class Leases:
             if token is not None:
                 keeper.on_loss(self._cluster.spawn(keeper.guard(name, token)).cancel)
                 return keeper, token
-            outage_ends = monotonic() + self._cluster.settings.outage
             await self.release(keeper)
-            keeper = await self._grant_again(ttl, give_up, outage_ends)
+            if monotonic() >= give_up and not self._cluster.closed:
+                raise UnavailableError("the lease could not be renewed while waiting for the lock", "unavailable")
 
     async def _queue(self, keeper: Keeper, request: Request, give_up: float) -> int | None:
         """Returns None if the lease is lost. Asking again with the same lease is safe, because it returns the same token."""
@@ -169,14 +169,13 @@ class Leases:
                         await pause(give_up)
         return None
 
-    async def _grant_again(self, ttl: float, give_up: float, outage_ends: float) -> Keeper:
-        if monotonic() >= give_up and not self._cluster.closed:
-            raise UnavailableError("the lease could not be renewed while waiting for the lock", "unavailable")
+    async def _grant_by(self, ttl: float, give_up: float) -> Keeper:
+        """A leader that an outage has deposed campaigns again at once, so even the first lease must outlast one."""
         while True:
             try:
                 return await self.grant(ttl)
-            except UnavailableError:
-                if monotonic() >= min(give_up, outage_ends):
+            except UnavailableError as error:
+                if error.code == "tls" or monotonic() >= give_up:
                     raise
                 await pause(give_up)
 

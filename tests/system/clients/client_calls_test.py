@@ -104,6 +104,12 @@ def test_an_update_keeps_what_belongs_to_the_key(small_world):
     assert small_world.store() == {}
 
 
+def test_many_concurrent_updates_of_one_key_all_succeed(small_world):
+    client = small_world.driver(HOLDFAST_TIMEOUT="30s")
+    calls = [client.start("increment", key="app/n") for _ in range(200)]
+    assert sorted(call.result() for call in calls) == list(range(1, 201))
+
+
 def test_a_watch_yields_whole_revisions_and_ends_with_its_loop(small_world):
     client, start = small_world.driver(), small_world.write({"app/a": "1", "app/ab": "1"})
     one, since = client.start("watch", prefix="app/a", exact=True), client.start("watch", prefix="app/", since=start)

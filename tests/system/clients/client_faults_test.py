@@ -159,6 +159,15 @@ def test_a_waiter_that_loses_its_lease_queues_again(small_world):
     rival("put", key="app/a", value="", fence=waiter.result()["fence"])
 
 
+def test_a_campaign_that_begins_in_an_outage_outlasts_it(small_world):
+    client = small_world.driver(HOLDFAST_TIMEOUT="2s")
+    client("get", key="app/a")
+    with small_world.killed("127.0.0.1"):
+        campaign = client.start("election", name="app/job", value="")
+        assert client.failure("get", key="app/a", timeout=4)[:2] == UNAVAILABLE
+    assert campaign.result()["token"] == small_world.admin("GET", "/v1/locks/app/job")["token"]
+
+
 def test_a_watch_starts_over_when_its_changes_are_compacted(small_world):
     client = small_world.driver(HOLDFAST_TIMEOUT="3s")
     small_world.write({"app/kept": "1", "app/gone": "1"})
