@@ -8,6 +8,7 @@ import pathlib
 import re
 import tarfile
 import tempfile
+import zipfile
 
 import pytest
 import requests
@@ -26,6 +27,14 @@ NOTICES += ["GNU LESSER GENERAL PUBLIC LICENSE", "TERMS AND CONDITIONS FOR USE, 
 def test_every_file_has_its_checksum():
     checked = re.findall(r"(.*): OK", output_of("sha256sum", "--check", "SHA256SUMS", cwd=RELEASE))
     assert {*checked, "SHA256SUMS"} == set(os.listdir(RELEASE)) - {"SHA256SUMS.asc"}
+
+
+def test_the_client_libraries_have_the_version_of_the_release():
+    version = artefact("holdfast-*-sources.tar").name.removeprefix("holdfast-").removesuffix("-sources.tar")
+    with zipfile.ZipFile(artefact("holdfast-*.whl")) as wheel, tarfile.open(artefact(f"holdfast-{version}.tgz")) as npm:
+        normal = re.sub(r"\+0+(?=\d+$)", "+", version)  # Python takes a commit without letters for a number
+        assert {"holdfast/py.typed", f"holdfast-{normal}.dist-info/METADATA"} < set(wheel.namelist())
+        assert json.load(npm.extractfile("package/package.json"))["version"] == version
 
 
 @each_architecture
