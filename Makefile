@@ -25,9 +25,9 @@ DEB_PACKAGES = $(BUILD_PACKAGES) $(SITE_PACKAGES) $(WHEEL_PACKAGES) build-essent
 TEST_PACKAGES = libarchive-dev libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
 	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml python3-fusepy e2fsprogs \
 	python3-etcd3 python3-etcd3gw etcd-client python3-h2 python3-consul python3-jsonschema python3-dnslib python3-seccomp \
-	strace openapi-specification age zstd jq gpg gpg-agent gpgv python3-aiohttp
-# For installing and using the packages of the client libraries.
-CLIENTS_PACKAGES = $(TEST_PACKAGES) $(WHEEL_PACKAGES) python3-pip python3-venv git mypy
+	strace openapi-specification age zstd jq gpg gpg-agent gpgv python3-aiohttp nodejs node-typescript
+# For installing the client libraries as a user does. Other builds of Node.js than Debian's bring their own npm, and conflict with its package.
+CLIENTS_PACKAGES = $(TEST_PACKAGES) $(WHEEL_PACKAGES) python3-pip python3-venv git mypy $(if $(shell command -v npm),,npm)
 NSPAWN_PACKAGES = $(TEST_PACKAGES) debootstrap systemd-container
 DEB_CHECK_PACKAGES = $(NSPAWN_PACKAGES) $(PATRONI_PACKAGES) git lintian
 # For real filesystems, and gVisor.

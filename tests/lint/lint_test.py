@@ -94,6 +94,17 @@ def test_a_mistake_in_a_new_file_fails(tree, path):
     assert re.search(rf"(?m)^# {re.escape(path)}[:(].*{rule}", output), output
 
 
+@pytest.mark.parametrize("path, text, rule", [
+    ("clients/python/holdfast/planted.py", "from ._encoding import quote\n\nquote(1)\n", "arg-type"),
+    ("clients/js/src/planted.ts", "export function untyped(x) { return x; }\n", "TS7006"),
+    ("clients/js/src/planted.ts", "debugger;\nexport {};\n", "no-debugger"),
+])
+def test_a_mistake_in_a_client_library_fails(tree, path, text, rule):
+    shutil.copytree(ROOT / "clients", tree.top / "clients")
+    tree.write(path, text)
+    tree.assert_fails(rule, path)
+
+
 def test_a_mistake_fails_in_a_tree_that_is_reached_by_a_link(tree, tmp_path_factory, monkeypatch):
     tree.write("common/planted.c", NULL_READ)
     link = tmp_path_factory.mktemp("beside") / "link"

@@ -12,7 +12,7 @@ import subprocess
 from checkout import ROOT, read
 
 CALL_SECONDS = 300
-PYTHON_CLIENT = "clients/python/"
+PYTHON_CLIENT, JS_CLIENT = "clients/python/", "clients/js/"
 # The analyser's steps for each function. Its default of 225,000 takes three times as long, and minutes on some files.
 ANALYSER_BUDGET = ["-Xclang", "-analyzer-config", "-Xclang", "max-nodes=40000"]
 SUFFIXES = {".c": "c", ".h": "c", ".def": "table", ".py": "python", ".sh": "shell", ".js": "javascript", ".mjs": "javascript"}
@@ -116,6 +116,11 @@ def tsc(paths, _new):
     return findings_of("tsc", "--noEmit", *checks, *setting, "tests/lint/imports.d.ts", *paths)
 
 
+def js_client(paths, _new):
+    """The library is one project, with its own strict settings for tsc and eslint."""
+    return findings_of(JS_CLIENT + "lint") if any(path.startswith(JS_CLIENT) for path in paths) else []
+
+
 # Name: (linter, language, the folders that it leaves out).
 LINTERS = {
     "clang-tidy": (clang_tidy, "c", ()),
@@ -125,5 +130,6 @@ LINTERS = {
     "eslint": (eslint, "javascript", ()),
     "gofmt": (gofmt, "go", ()),
     "go-vet": (go_vet, "go", ()),
-    "tsc": (tsc, "typescript", ()),
+    "tsc": (tsc, "typescript", (JS_CLIENT,)),
+    "js-client": (js_client, "typescript", ("tests/",)),
 }

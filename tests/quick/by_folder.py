@@ -5,6 +5,7 @@ tests/system without `_test.py`, or single tests as FILE::FUNCTION. They lie in 
 """
 
 ROWS = {
+    "clients/js": ["js_client"],
     "clients/python": ["python_client"],
     "common": ["datadir", "root"],
     "common/diagnosis": ["checkup", "ctl_doctor::test_healthy_then_one_down_then_the_majority"],

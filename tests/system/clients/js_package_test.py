@@ -1,5 +1,6 @@
 """The npm tarball, installed outside the checkout, runs the examples of its README and of its folder against a cluster from init."""
 # tier: full
+# needs: documents clients
 
 import json
 import os

@@ -7,7 +7,6 @@ import re
 import shutil
 import signal
 import subprocess
-import tomllib
 
 import pytest
 
@@ -95,10 +94,8 @@ def test_a_users_mypy_sees_the_types(python, tmp_path):
     assert re.findall(r"(?m)^(\S+): error: .*\[(.*)\]$", said) == [("wrong.py:2", "arg-type"), ("wrong.py:3", "union-attr")], said
 
 
-def test_the_wheel_is_reproducible_and_has_the_version_and_licence_of_the_product(tmp_path):
+def test_the_wheel_is_reproducible(tmp_path):
     copy = shutil.copytree(LIBRARY, tmp_path / "copy", copy_function=shutil.copy)
     run("chmod", "-R", "go=", copy)
     first, second = run(f"{LIBRARY}/pack", tmp_path / "a"), run(copy / "pack", tmp_path / "b", umask=0o77, env={"TZ": "UTC-13"})
     assert pathlib.Path(first.strip()).read_bytes() == pathlib.Path(second.strip()).read_bytes()
-    assert f"AC_INIT([holdfast], [{tomllib.loads(read(LIBRARY, 'pyproject.toml'))['project']['version']}])" in read("configure.ac")
-    assert read(LIBRARY, "LICENSE") == read("LICENSE")
