@@ -91,21 +91,21 @@ async function queue(transport: Transport, call: Call, claim: Claim, lease: Kept
   }
 }
 
-/** Gets another lease for a waiter that has lost its own, which happens when the cluster is down. */
-async function replace(transport: Transport, leases: Leases, call: Call, claim: Claim, lost: KeptLease): Promise<KeptLease> {
-  const limits = call.again(claim.waitsUntil + call.timeout);
+/** A candidate often needs a lease while the cluster is down, because that is what ended its last one. */
+async function obtainLease(transport: Transport, leases: Leases, call: Call, claim: Claim, servedAt: number): Promise<KeptLease> {
+  const givesUpAt = Math.min(claim.waitsUntil, servedAt + transport.settings.outage);
   for (;;) {
     try {
-      return await KeptLease.grant(transport, leases, call.again(Math.min(now() + call.timeout, limits.deadline)), claim.ttl);
+      return await KeptLease.grant(transport, leases, call.again(Math.min(now(), claim.waitsUntil) + call.timeout), claim.ttl);
     } catch (error) {
-      if (!(error instanceof UnavailableError) || limits.spent || now() - lost.renewedAt >= transport.settings.outage) throw error;
-      await limits.pause();
+      if (!(error instanceof UnavailableError) || error.code === "tls" || now() >= givesUpAt) throw error;
+      await call.again().pause();
     }
   }
 }
 
 export async function acquire(transport: Transport, leases: Leases, call: Call, claim: Claim): Promise<Lock> {
-  let lease = await KeptLease.grant(transport, leases, call, claim.ttl);
+  let lease = await obtainLease(transport, leases, call, claim, now());
   for (;;) {
     let token: number | undefined;
     try {
@@ -122,6 +122,6 @@ export async function acquire(transport: Transport, leases: Leases, call: Call, 
       return lock;
     }
     void lease.release();
-    lease = await replace(transport, leases, call, claim, lease);
+    lease = await obtainLease(transport, leases, call, claim, lease.renewedAt);
   }
 }
