@@ -29,7 +29,8 @@ def test_the_library_and_a_program_that_uses_it_compile_and_run(nodes, types):
         return done.stdout.strip()
 
     run(*tsc, "--noEmit", LIBRARY / "src/index.ts")
-    run("npm", "install", "--offline", "--no-audit", "--cache", "cache", "--prefix", ".", run(LIBRARY / "pack", ".", path=os.environ["PATH"]))
+    tarball = run(LIBRARY / "pack", ".", path=os.environ["PATH"])
+    run("npm", "install", "--offline", "--no-audit", "--cache", "cache", "--prefix", ".", tarball)
     shutil.copy(pathlib.Path(__file__).with_name("js_types_program.mts"), folder)
     run(*tsc, "js_types_program.mts")
     assert run("node", "js_types_program.mjs", nodes.node().start().url) == "1 green\nfree"
