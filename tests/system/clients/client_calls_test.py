@@ -7,6 +7,7 @@ from client_driver import contents, to_hex
 from client_world import RIGHTS
 from nodes import wait_until
 
+pytest_plugins = ["client_fixtures"]
 ODD_KEYS = [b"app/..", b"app/../x", b"app/./", b"app//", b"app/a b+c%2F?#&=", b"app/\0\r\n", b"app/\xff\xed\xb2\x80"]
 ODD_KEYS += ["app/é\u2028😀".encode()]
 

@@ -11,6 +11,7 @@ from client_driver import contents, to_hex
 from client_world import RIGHTS
 from nodes import wait_until
 
+pytest_plugins = ["client_fixtures"]
 UNAVAILABLE = "UnavailableError", "unavailable"
 
 

@@ -16,6 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from client_driver import contents, to_hex
 from nodes import wait_until
 
+pytest_plugins = ["client_fixtures"]
 FAULTS = ["killed", "paused", "partitioned"] * 2
 
 

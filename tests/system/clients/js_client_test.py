@@ -2,6 +2,7 @@
 
 from client_tour import tour
 
+pytest_plugins = ["client_fixtures"]
 DRIVERS = ["js"]
 
 
