@@ -89,8 +89,12 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	static struct request q;
 	struct operation op = { .limits = &limits, .spoken = DIALECTS_ALL, .scheme = "http" };
 	struct response out = { 0 };
-	struct about about = { "1.0", "a compiler", 1000, NULL, NULL, dialects, DIALECTS_ALL, NULL, false,
-		NULL, NULL, false };
+	struct about about = { .version = "1.0",
+		.build = "a compiler",
+		.uptime_ms = 1000,
+		.dialects = dialects,
+		.spoken = DIALECTS_ALL,
+		.wall_clock = clock_wall_ms };
 	struct reader r = reader_of(input);
 	struct ipc_answer a = { .revision = 9, .result = input };
 	struct match m;

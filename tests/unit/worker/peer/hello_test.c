@@ -114,11 +114,13 @@ static void golden_bytes(void **state)
 		20, 0, 0, 0, 0, 0, 0, 0, 21, 0, 0, 0, 0, 0, 0, 0, /* base */
 		22, 0, 0, 0, 0, 0, 0, 0, /* parent */
 		1, /* refuses_unvouched */
+		8, /* priority_plus_one */
+		1, 0, 0, 0, 'z', /* zone */
 	};
 	struct peer_hello h = { 1, 2, 3, 4, 5, 6, 7, 8, bytes_text("n1"), bytes_text("h:1"),
 		bytes_text("http"), bytes_text("1.0"), bytes_text("n1=h:1"), 9, 1, 10, bytes_text("g:2"), 11,
 		12, 13, 14, 15, 16, bytes_text("p"), bytes_text("c"), 17, 1, 1, 1, 0, 18, 1,
-		bytes_text("roll"), 1, 19, 20, 21, 22, 1 };
+		bytes_text("roll"), 1, 19, 20, 21, 22, 1, 8, bytes_text("z") };
 	struct buf b = { 0 };
 
 	(void)state;
@@ -134,8 +136,8 @@ static void texts_and_counters_have_limits(void **state)
 	const struct peer_hello good = { .incarnation = 222, .start = 1, .id = bytes_text("n2") };
 	const struct hello_known unknown = { .start = 0 };
 	struct peer_hello h;
-	struct bytes *texts[] = { &h.id, &h.peer, &h.http, &h.build, &h.dialed, &h.peer_urls,
-		&h.client_urls };
+	struct bytes *texts[] = { &h.id, &h.peer, &h.http, &h.build, &h.dialed, &h.peer_urls, &h.client_urls,
+		&h.zone };
 	uint64_t *counters[] = { &h.start, &h.last_term, &h.last_index, &h.opened_term, &h.opened_index,
 		&h.forgot_term, &h.forgot_index };
 	char text[PEER_TEXT_BYTES_MAX + 1];
