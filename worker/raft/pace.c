@@ -4,7 +4,6 @@
 
 #include "worker/raft/append.h"
 #include "worker/raft/configs.h"
-#include "worker/raft/priority.h"
 #include "worker/raft/progress.h"
 
 /* A disk is better if it is this many times faster. One step of the log has up to three syncs, and equal disks vary. */

@@ -15,14 +15,6 @@ void raft_set_priorities(struct raft *r, unsigned own, const struct raft_priorit
 	r->priority = own;
 }
 
-unsigned priority_of(const struct raft *r, uint64_t id)
-{
-	for (size_t i = 0; i < r->priority_count; i++)
-		if (r->priorities[i].id == id)
-			return r->priorities[i].priority;
-	return 0;
-}
-
 void priority_note_leader(struct raft *r, uint64_t id)
 {
 	r->ruled_out.ids[0] = id;

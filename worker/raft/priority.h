@@ -8,8 +8,6 @@
  * commits ignore them, so nodes that disagree about them lose nothing but time.
  */
 
-/* 0 for a member that this node does not hear. */
-unsigned priority_of(const struct raft *r, uint64_t id);
 /* Has this node priority 0, while it hears a voter with more that may win an election? */
 bool priority_defers(const struct raft *r);
 /* Neither may: the last leader, because it is the one that has failed, and a voter whose log this node has found too old since. */

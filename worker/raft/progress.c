@@ -12,6 +12,14 @@ struct progress *progress_of(const struct raft *r, uint64_t id)
 	return NULL;
 }
 
+unsigned priority_of(const struct raft *r, uint64_t id)
+{
+	for (size_t i = 0; i < r->priority_count; i++)
+		if (r->priorities[i].id == id)
+			return r->priorities[i].priority;
+	return 0;
+}
+
 /* Members that stay keep their progress. New ones count as not heard yet. */
 void follow_config(struct raft *r)
 {

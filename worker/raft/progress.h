@@ -7,6 +7,8 @@
 
 /* NULL if the node is no member, or if this node does not lead. */
 struct progress *progress_of(const struct raft *r, uint64_t id);
+/* 0 for a member that this node does not hear. */
+unsigned priority_of(const struct raft *r, uint64_t id);
 /* Adapts the list to a new configuration. */
 void follow_config(struct raft *r);
 

@@ -113,7 +113,7 @@ static struct span pause_before_asking(const struct replica *r)
 	return span_times(r->o.priority_delay, delays + count_better_voters(r));
 }
 
-static void count_failure(struct priority *p)
+static void double_pause(struct priority *p)
 {
 	p->failures = MIN(p->failures + 1, FAILURES_MAX);
 }
@@ -133,7 +133,7 @@ static void claim_leadership(struct replica *r)
 	p->claim = transfer_claim(r, buf_bytes(&unreached));
 	buf_free(&unreached);
 	if (p->has_asked)
-		count_failure(p);
+		double_pause(p);
 	p->has_asked = true;
 	p->healthy_since = r->now;
 }
@@ -172,7 +172,7 @@ void priority_leader_changed(struct replica *r)
 	if (p->has_led && instant_passed(instant_add(r->led_since, longest), r->now))
 		p->failures = 0;
 	else if (p->has_led && instant_passed(excused, r->now))
-		count_failure(p);
+		double_pause(p);
 	p->has_led = leads(r);
 	if (raft_view(r->raft).leader != 0 && !outranks_leader(r))
 		p->has_asked = false;
