@@ -67,7 +67,7 @@ export interface UpdateOptions extends WriteOptions {
 export interface WatchOptions extends CallOptions {
   /** Watches just this key, and not all that begin with it. */
   exact?: boolean;
-  /** Begins with the changes after this revision, and not with the present keys. */
+  /** Begins with the changes after this revision, and not with the present keys, unless it is compacted or in the future. */
   since?: number;
 }
 

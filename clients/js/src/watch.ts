@@ -9,7 +9,7 @@ import { changeOf, exact, leaderOf, type WireRecord } from "./records.js";
 import { duration, json, jsonBody, type Answer, type Request, type Transport } from "./transport.js";
 import type { Batch, Leader } from "./types.js";
 
-type WireEvent = WireRecord & { type?: string; revision?: number; last?: boolean };
+type WireEvent = WireRecord & { type?: string; revision?: number; present?: number; last?: boolean };
 
 /** What is watched: the parameters of its stream, and the way to read its present state. */
 export interface Subject {
@@ -77,6 +77,9 @@ async function* revisions(answer: Answer, call: Call): AsyncGenerator<News> {
     const { type = "" } = event;
     call.throwIfAborted();
     if (type === "compacted") throw new CompactedError("the watch has fallen behind the retained history", "compacted");
+    if (type === "start" && exact(event.revision) > exact(event.present)) {
+      throw new CompactedError("the revision is from another cluster", "other_cluster");
+    }
     if (CHANGES.includes(type)) records.push(event);
     // Any other event closes the stream.
     else if (type !== "start" && type !== "progress") return;

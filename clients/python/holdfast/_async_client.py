@@ -157,7 +157,7 @@ class AsyncClient:
         """Yields the present keys under a prefix, and then the changes of each revision, once and in order.
 
         With `exact`, it watches only that key. With `since`, it begins with the changes after that revision. If the changes that it needs
-        are no longer retained, it starts over with the present keys, in a batch whose `reset` is true.
+        are no longer retained, or `since` is in the future, it starts over with the present keys, in a batch whose `reset` is true.
         """
         async for revision in key_feed(self._cluster, prefix, exact, since, self._cluster.settings.outage):
             if revision.records or revision.reset:

@@ -83,6 +83,8 @@ class Feed:
             async for event in self._events(stream):
                 if event["type"] == "compacted":
                     raise CompactedError(event.get("error", ""), "compacted")
+                if event["type"] == "start" and event["revision"] > event["present"]:
+                    raise CompactedError("the revision is from another cluster", "other_cluster")
                 if event["type"] in ("put", "delete", "held", "free"):
                     changes.append(event)
                 if event.get("last") or (event["type"] == "progress" and not changes):

@@ -130,6 +130,16 @@ def test_a_watch_yields_whole_revisions_and_ends_with_its_loop(small_world):
     wait_until(lambda: "\nholdfast_watches 0\n" in small_world.ask("127.0.0.1", "GET", "/metrics").text, "the end of both streams")
 
 
+def test_a_watch_starts_over_if_its_revision_is_from_a_former_cluster(small_world):
+    """A cluster that was rebuilt counts from 1 again. A node would wait for the revision, and send nothing until then."""
+    client, revision = small_world.driver(), small_world.write({"app/a": "1"})
+    watch = client.start("watch", prefix="app/", since=revision + 1000)
+    first = wait_until(lambda: watch.events, "the first batch")[0]
+    assert first["reset"] and contents(change["entry"] for change in first["changes"]) == {b"app/a": b"1"}
+    revision = small_world.write({"app/b": "1"})
+    wait_until(lambda: watch.events[-1]["revision"] == revision, "the next change")
+
+
 def test_a_lock_passes_from_one_holder_to_the_next(small_world):
     first, second, name = small_world.driver(), small_world.driver(), b"app/a=b \xff"
     seen = second.start("observe", name=name)

@@ -230,7 +230,8 @@ test("close leaves no timer and no socket, even with the longest TTL", async () 
   const kinds = "[...new Set(process.getActiveResourcesInfo().filter((kind) => /Timeout|TCP/.test(kind)))].sort().join()";
   const said = await runAlone(`
     await Promise.all([client.lock("closing", { ttl: 366 * 86400000 }), client.mirror("closing/"), client.watch("closing/").next()]);
-    const calls = Promise.allSettled([client.election("closing", ""), client.watch("closing/", { since: 2 ** 52 }).next()]);
+    const since = await client.put("closing", "");
+    const calls = Promise.allSettled([client.election("closing", ""), client.watch("closing/", { since }).next()]);
     await client.get("closing");
     const before = ${kinds};
     await client.close();
