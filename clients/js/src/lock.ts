@@ -19,6 +19,7 @@ export interface Claim {
 
 // A longer silence may look like a dead connection to a proxy.
 const ROUND_MS = 60_000;
+const BACKOFF_MS = 1000;
 
 export class HeldLock implements Lock {
   readonly name: string;
@@ -49,18 +50,23 @@ export class HeldLock implements Lock {
 }
 
 /** An admin can release a lock and leave its lease alone, so the renewals would never notice. */
-async function guard(transport: Transport, name: Buffer, { token, kept }: HeldLock): Promise<void> {
-  while (kept.held) {
+async function guard(transport: Transport, { name, ttl }: Claim, { token, kept }: HeldLock): Promise<void> {
+  for (let backoff = BACKOFF_MS; kept.held;) {
     const call = new Call(transport.settings.timeout, [kept.signal]);
     try {
       for await (const { records } of follow(transport, call, lockSubject(transport, name), Infinity)) {
         // A new cluster may give another holder the same token.
         if (records.some((record) => record.token !== token || record.lease !== String(kept.id))) return kept.lose("the lock was taken away");
+        backoff = BACKOFF_MS;
       }
     } catch (error) {
-      // A holder that may not read its lock still has the renewals and the fence.
-      if (!(error instanceof UnavailableError)) return;
-      await call.again().pause();
+      if (error instanceof UnavailableError) {
+        await call.again().pause();
+      } else {
+        // A new token may come late. But a node may ban a client that keeps sending a refused one.
+        await call.again(Infinity).sleep(Math.min(backoff, ttl / 8));
+        backoff *= 2;
+      }
     }
   }
 }
@@ -118,7 +124,7 @@ export async function acquire(transport: Transport, leases: Leases, call: Call, 
     }
     if (token !== undefined && lease.held) {
       const lock = new HeldLock(claim.name, token, lease);
-      void guard(transport, claim.name, lock);
+      void guard(transport, claim, lock);
       return lock;
     }
     void lease.release();

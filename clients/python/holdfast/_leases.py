@@ -82,14 +82,20 @@ class Keeper:
             self._end()
 
     async def guard(self, name: Data, token: int) -> None:
-        """An operator can release a lock without ending its lease. A holder that may not read the lock learns that from its fence."""
-        with contextlib.suppress(HoldfastError):
-            while True:
-                with contextlib.suppress(UnavailableError):
-                    async for leader, cluster_id in lock_holders(self.cluster, name, math.inf):
-                        if leader is None or (leader.token, cluster_id) != (token, self.cluster_id):
-                            return self._end()
+        """An operator can release a lock without ending its lease, so the renewals would never notice."""
+        backoff = 1.0
+        while not self.cluster.closed:
+            try:
+                async for leader, cluster_id in lock_holders(self.cluster, name, math.inf):
+                    if leader is None or (leader.token, cluster_id) != (token, self.cluster_id):
+                        return self._end()
+                    backoff = 1.0
+            except UnavailableError:
                 await pause(math.inf)
+            except HoldfastError:
+                # A new token may come late. But a node may ban an address that sends a bad one too often.
+                await pause(math.inf, min(backoff, self.ttl * ATTEMPT_TAKES))
+                backoff *= 2
 
     def release(self) -> asyncio.Task[None]:
         if self._revocation is None:

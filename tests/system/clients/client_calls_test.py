@@ -190,6 +190,19 @@ def test_a_new_token_is_read_from_its_file(small_world):
     assert client.failure("mirror_read", of=mirror, revision=revision + 100, timeout=30)[0] == "AccessError"
 
 
+def test_a_holder_still_hears_of_a_release_after_its_new_token_came_late(small_world):
+    client = token_client(small_world)
+    lock = client.open("lock", name="app/job", ttl=3600)
+    small_world.kit("access token bot --yes --save-token next")
+    for _ in range(2):  # each waits for the new token as long as the lock's watch does
+        assert client.failure("get", key="app/a")[0] == "AccessError"
+    shutil.move(small_world.kit.path.with_name("next"), small_world.kit.path.with_name("token"))
+    assert client("held", of=lock) is True
+    small_world.kit("locks release app/job --yes")
+    small_world.driver().open("lock", name="app/job")
+    lock.wait_lost()
+
+
 def test_a_new_certificate_is_read_from_its_file(small_world):
     client, kit = small_world.driver(), small_world.kit
     assert client.failure("get", key="secret")[0] == "AccessError"
