@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import math
+import os
 import threading
 from collections.abc import AsyncIterator, ItemsView, Iterator, Mapping, ValuesView
 from time import monotonic
@@ -26,6 +27,12 @@ class Replica:
         self._error: Exception | None = None
         self._guard = threading.Lock()
         self._news = asyncio.Event()
+        self._pid = os.getpid()
+
+    @property
+    def forked(self) -> bool:
+        """In a forked process, nothing keeps the copy up to date."""
+        return self._pid != os.getpid()
 
     async def open(self) -> None:
         revisions = aiter(self.feed)
@@ -68,6 +75,8 @@ class Replica:
         self._news.clear()
 
     def _check(self) -> None:
+        if self.forked:
+            raise ClosedError("the mirror was opened before fork(); open one in each process")
         if self._error:
             raise self._error.with_traceback(None)
 
@@ -112,7 +121,7 @@ class BaseMirror(Mapping[str, Entry]):
     @property
     def connected(self) -> bool:
         """False while it looks for a node, and so may be out of date."""
-        return self._replica.feed.connected
+        return self._replica.feed.connected and not self._replica.forked
 
     def __getitem__(self, key: Data) -> Entry:
         with self._replica.entries() as entries:

@@ -156,3 +156,16 @@ def test_a_forked_process_can_use_only_a_client_that_was_idle(node):
                 os._exit(0)
         assert "fork" in wait_until(lambda: used.get("a"), "the child's write").text
         os.waitpid(child, 0)
+
+
+def test_a_mirror_refuses_reads_in_a_forked_process(node):
+    """No thread would keep it up to date there."""
+    with holdfast.Client(node.http) as db, db.mirror() as mirror:
+        if (child := os.fork()) == 0:
+            try:
+                mirror.get("a")
+            except holdfast.ClosedError as error:
+                os._exit(0 if "fork" in str(error) and not mirror.connected else 2)
+            finally:
+                os._exit(1)
+        assert os.waitpid(child, 0)[1] == 0 and len(mirror) == 0
