@@ -2,6 +2,7 @@
 
 import asyncio
 import concurrent.futures
+import contextlib
 import os
 import threading
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
@@ -16,7 +17,7 @@ class LoopThread:
     """It starts with the first call, so a server may create its client before it forks."""
 
     def __init__(self) -> None:
-        self._guard = threading.Lock()
+        self._guard = threading.RLock()  # a signal handler may use the client while its thread holds this
         self._thread: threading.Thread | None = None
         self._closed = False
 
@@ -35,7 +36,8 @@ class LoopThread:
             if self._thread is None and not self._closed:
                 self._start()
             if not self._closed and self._pid == os.getpid():
-                return asyncio.run_coroutine_threadsafe(work, self._loop)
+                with contextlib.suppress(RuntimeError):  # a signal handler has just closed the loop
+                    return asyncio.run_coroutine_threadsafe(work, self._loop)
         work.close()
         raise ClosedError() if self._closed else ClosedError("the client was in use before fork(); create one in each process")
 

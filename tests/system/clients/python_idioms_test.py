@@ -5,6 +5,7 @@ import asyncio
 import inspect
 import os
 import pickle
+import subprocess
 import sys
 import threading
 
@@ -169,3 +170,23 @@ def test_a_mirror_refuses_reads_in_a_forked_process(node):
             finally:
                 os._exit(1)
         assert os.waitpid(child, 0)[1] == 0 and len(mirror) == 0
+
+
+def test_a_signal_handler_may_close_the_client_in_the_middle_of_a_call(node):
+    program = f"""if True:
+        import asyncio, signal, holdfast
+
+        def submit(*arguments):
+            asyncio.run_coroutine_threadsafe = plain
+            signal.raise_signal(signal.SIGTERM)
+            return plain(*arguments)
+
+        db = holdfast.Client("{node.http}")
+        signal.signal(signal.SIGTERM, lambda *_: db.close())
+        plain, asyncio.run_coroutine_threadsafe = asyncio.run_coroutine_threadsafe, submit
+        try:
+            db.get("a")
+        except holdfast.ClosedError:
+            print("closed")"""
+    done = subprocess.run([sys.executable, "-Bc", program], cwd=LIBRARY, capture_output=True, text=True, timeout=PATIENCE)
+    assert (done.stdout, done.stderr) == ("closed\n", "")
