@@ -1,14 +1,32 @@
 // Deadlines and cancellation. Every time here is on the monotonic clock.
 
+import { uptime } from "node:os";
 import { AbortError, ClosedError, type HoldfastError } from "./errors.js";
 
 const TIMER_MS_MOST = 2 ** 31 - 1;
 const PAUSE_MS = 100;
+const JUMP_MS = 250;
 
 /** The reason with which a client aborts its own signal. */
 export const CLOSED = Symbol("closed");
 
-export const now = (): number => performance.now();
+let dateAhead = Date.now() - performance.now();
+let uptimeAhead = uptime() * 1000 - performance.now();
+let suspended = 0;
+
+/**
+ * performance.now() stands still while the machine is suspended, whereas leases and idempotency keys still expire.
+ * The uptime goes on, but is slow to read, so this waits for a jump of the date.
+ */
+export function now(): number {
+  const awake = performance.now();
+  if (Math.abs(Date.now() - awake - dateAhead) > JUMP_MS) {
+    const before = uptimeAhead;
+    [dateAhead, uptimeAhead] = [Date.now() - performance.now(), uptime() * 1000 - performance.now()];
+    if (uptimeAhead - before > JUMP_MS / 2) suspended += uptimeAhead - before;
+  }
+  return awake + suspended;
+}
 
 /** Returns the function that cancels the alarm. Unlike setTimeout, it never rings early, however far away the time is. */
 export function alarm(time: number, ring: () => void): () => void {

@@ -107,7 +107,7 @@ export class KeptLease implements Lease {
       try {
         const renewedAt = await renew(this.#transport, call.again(Math.min(now() + call.timeout, this.#renewedAt + this.#ttl)), grant);
         // After a pause of this process, the response may be handled before the alarm.
-        if (!this.held) return;
+        if (!this.held) break;
         this.#cancelAlarm();
         [this.#renewedAt, this.#problem] = [renewedAt, undefined];
         this.#cancelAlarm = this.#setAlarm();
@@ -118,6 +118,8 @@ export class KeptLease implements Lease {
         await (error instanceof UnavailableError ? call.pause() : call.sleep(this.#ttl / 8));
       }
     }
+    // After a suspension of the machine, the alarm is late.
+    this.lose("the lease could not be renewed in time", this.#problem);
   }
 
   async #revoke(): Promise<void> {

@@ -46,6 +46,10 @@ declare module "node:fs" {
   function statSync(path: string): { isFile(): boolean; isDirectory(): boolean };
 }
 
+declare module "node:os" {
+  function uptime(): number;
+}
+
 declare module "node:path" {
   function dirname(path: string): string;
   function join(...parts: string[]): string;

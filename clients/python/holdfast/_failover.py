@@ -7,7 +7,6 @@ import secrets
 import weakref
 from collections.abc import Coroutine
 from dataclasses import dataclass, field
-from time import monotonic
 from typing import Any
 
 from ._credentials import Credentials
@@ -15,7 +14,7 @@ from ._encoding import Json, duration, quote, without_none
 from ._errors import Applied, ClosedError, HoldfastError, UnavailableError, refusal
 from ._http import Exchange, Pool
 from ._settings import Settings, check_timeout
-from ._waiting import Interrupter, last_start, pause
+from ._waiting import Interrupter, last_start, monotonic, pause
 
 WRITE_SECONDS_MOST = 300  # the cluster remembers an Idempotency-Key for ten minutes
 NEW_TOKEN_SECONDS = 2

@@ -7,7 +7,6 @@ import json
 import ssl
 import weakref
 from collections.abc import Iterable, Mapping
-from time import monotonic
 from typing import Any
 
 import aiohttp
@@ -15,6 +14,7 @@ import yarl
 
 from ._credentials import Credential
 from ._encoding import Json
+from ._waiting import monotonic
 
 _exchange: contextvars.ContextVar["Exchange"] = contextvars.ContextVar("exchange")
 

@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-from time import monotonic
 
 from ._encoding import Data, path, to_bytes, without_none
 from ._errors import HoldfastError
@@ -10,7 +9,7 @@ from ._failover import Cluster, Request
 from ._leases import Fence, bind
 from ._records import Entry, parse_value
 from ._transactions import Put, put_options
-from ._waiting import last_start, pause
+from ._waiting import last_start, monotonic, pause
 
 
 def condition(revision: int | None) -> dict[str, str]:

@@ -4,12 +4,11 @@ import asyncio
 import contextlib
 import math
 from collections.abc import Callable
-from time import monotonic
 
 from ._encoding import Data, duration, path, quote, to_field, to_key
 from ._errors import ClosedError, CompactedError, HoldfastError, LockHeldError, LostError, UnavailableError
 from ._failover import Cluster, Request
-from ._waiting import Interrupter, pause
+from ._waiting import Interrupter, monotonic, pause
 from ._watches import lock_holders
 
 # Parts of the TTL, counted from when the last successful renewal was sent. A holder that is cut off has the rest to stop its work.

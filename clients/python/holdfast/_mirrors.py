@@ -6,12 +6,12 @@ import math
 import os
 import threading
 from collections.abc import AsyncIterator, ItemsView, Iterator, Mapping, ValuesView
-from time import monotonic
 
 from ._encoding import Data, to_key
 from ._errors import ClosedError, UnavailableError
 from ._failover import Cluster
 from ._records import Entry, parse_change
+from ._waiting import monotonic
 from ._watches import Records, key_feed
 
 

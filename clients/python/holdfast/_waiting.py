@@ -3,8 +3,13 @@
 import asyncio
 import contextlib
 import random
+import time
 from collections.abc import AsyncIterator
-from time import monotonic
+
+
+def monotonic() -> float:
+    """On Linux, time.monotonic() stands still while the machine is suspended, whereas leases and idempotency keys still expire."""
+    return time.clock_gettime(time.CLOCK_BOOTTIME) if hasattr(time, "CLOCK_BOOTTIME") else time.monotonic()
 
 
 async def pause(deadline: float, seconds: float = 0.1) -> None:

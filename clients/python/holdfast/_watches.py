@@ -3,14 +3,13 @@
 import json
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
-from time import monotonic
 
 from ._encoding import Data, Json, duration, from_field, path, to_bytes, to_field
 from ._errors import CompactedError, UnavailableError
 from ._failover import Cluster, Request
 from ._http import Exchange
 from ._records import Leader, parse_leader
-from ._waiting import pause
+from ._waiting import monotonic, pause
 
 PROGRESS_SECONDS_MOST = 60
 

@@ -239,6 +239,20 @@ test("close leaves no timer and no socket, even with the longest TTL", async () 
   assert.deepEqual(JSON.parse(said), ["TCPSocketWrap,Timeout", "", ["ClosedError", "ClosedError"]]);
 });
 
+test("the time of a suspended machine counts", async () => {
+  // Such a machine's performance.now() stands still. Meanwhile its lock expires.
+  const said = await runAlone(`
+    const [{ default: os }, { syncBuiltinESMExports }] = [await import("node:os"), await import("node:module")];
+    const [date, uptime, lock] = [Date.now, os.uptime, await client.lock("suspended", { ttl: 3_600_000 })];
+    Date.now = () => date() + 7_200_000;
+    const afterNewDate = lock.held;
+    [Date.now, os.uptime] = [() => date() + 14_400_000, () => uptime() + 7200];
+    syncBuiltinESMExports();
+    console.log(JSON.stringify([afterNewDate, lock.held]));
+    await client.close();`);
+  assert.deepEqual(JSON.parse(said), [true, false]);
+});
+
 test("a client that holds nothing lets the process end without close", async () => {
   const said = await runAlone(`
     await (await client.lock("idle")).release();

@@ -8,6 +8,7 @@ import pickle
 import subprocess
 import sys
 import threading
+import time
 
 import pytest
 
@@ -190,3 +191,17 @@ def test_a_signal_handler_may_close_the_client_in_the_middle_of_a_call(node):
             print("closed")"""
     done = subprocess.run([sys.executable, "-Bc", program], cwd=LIBRARY, capture_output=True, text=True, timeout=PATIENCE)
     assert (done.stdout, done.stderr) == ("closed\n", "")
+
+
+def test_the_time_of_a_suspended_machine_counts(node, tmp_path, monkeypatch):
+    """Such a machine's CLOCK_MONOTONIC stands still. Meanwhile its lock expires, and the cluster forgets the key of its write."""
+    def suspend(number, answer):
+        read = time.clock_gettime
+        monkeypatch.setattr(time, "clock_gettime", lambda clock: read(clock) + (7200 if clock == time.CLOCK_BOOTTIME else 0))
+        return b"HTTP/1.1 502 Bad Gateway\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
+
+    with Relay(node, suspend, str(tmp_path / "s")) as relay, holdfast.Client(relay.http) as writer, holdfast.Client(node.http) as holder:
+        with holder.election("job", "me", ttl=3600) as lock:
+            with pytest.raises(holdfast.UnavailableError) as failure:
+                writer.put("a", "1")
+            assert (failure.value.applied, relay.count, lock.held) == ("unknown", 1, False)
