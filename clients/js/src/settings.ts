@@ -121,12 +121,14 @@ function checkOptions(options: ClientOptions): void {
 
 export function findSettings(options: ClientOptions): Settings {
   checkOptions(options);
+  // A program that names its file ignores the variables. They may be about another cluster, and the two must not be mixed.
+  const inherited = (name: string) => (options.config === undefined ? variable(name) : undefined);
   const config = options.config ?? variable("HOLDFAST_CONFIG");
-  const files = readFiles(config && expandHome(config), (options.endpoints ?? variable("HOLDFAST_ENDPOINTS")) !== undefined);
+  const files = readFiles(config && expandHome(config), (options.endpoints ?? inherited("HOLDFAST_ENDPOINTS")) !== undefined);
   const find = (name: string, given?: string): Found | undefined => {
     if (given !== undefined) return { text: given, origin: name };
     const origin = `HOLDFAST_${name.toUpperCase()}`;
-    const text = variable(origin);
+    const text = inherited(origin);
     return text ? { text, origin } : files.map((file) => file.get(name)).find((found) => found?.text);
   };
   // The files are read again later, perhaps in another working directory.
@@ -134,7 +136,7 @@ export function findSettings(options: ClientOptions): Settings {
     const found = find(name, given);
     return found && resolve(expandHome(found.text));
   };
-  const token = options.token ?? (options.tokenFile ? undefined : variable("HOLDFAST_TOKEN"));
+  const token = options.token ?? (options.tokenFile ? undefined : inherited("HOLDFAST_TOKEN"));
   const tlsCa = path("tls_ca", options.tlsCa);
   const tlsCertificate = path("tls_certificate", options.tlsCertificate);
   const endpoints = find("endpoints", options.endpoints?.toString()) ?? { text: "127.0.0.1:8080", origin: "endpoints" };

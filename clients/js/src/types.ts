@@ -13,7 +13,7 @@ export type Bytes = string | Uint8Array;
 export interface ClientOptions {
   /** Each is HOST:PORT, https://HOST:PORT or unix:PATH. A string may list several, with commas. Default: 127.0.0.1:8080. */
   endpoints?: string | readonly string[];
-  /** The path of a client.conf, or of its directory. Default: that in ~/.config/holdfast, then that in /etc/holdfast. */
+  /** The path of a client.conf, or of its directory. With it, the variables are ignored. Default: ~/.config/holdfast, then /etc/holdfast. */
   config?: string;
   token?: string;
   /** This file and the three for TLS may be replaced while the client runs. */

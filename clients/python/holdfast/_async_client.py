@@ -49,8 +49,8 @@ class AsyncClient:
     """A client for one event loop.
 
     Missing settings come from holdfastctl's variables, such as HOLDFAST_ENDPOINTS, and then from its client.conf. `config` names another
-    such file, or its folder. A call fails after `timeout` seconds, by default 10. Watches and waits for a lock fail when no node has
-    served them for `outage` seconds. A write that is cancelled may still take effect.
+    such file, or its folder, which replaces both. A call fails after `timeout` seconds, by default 10. Watches and waits for a lock fail
+    when no node has served them for `outage` seconds. A write that is cancelled may still take effect.
     """
 
     def __init__(

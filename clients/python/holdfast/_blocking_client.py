@@ -74,8 +74,8 @@ class Client:
     """A client that any number of threads can share.
 
     Missing settings come from holdfastctl's variables, such as HOLDFAST_ENDPOINTS, and then from its client.conf. `config` names another
-    such file, or its folder. A call fails after `timeout` seconds, by default 10. Watches and waits for a lock fail when no node has
-    served them for `outage` seconds.
+    such file, or its folder, which replaces both. A call fails after `timeout` seconds, by default 10. Watches and waits for a lock fail
+    when no node has served them for `outage` seconds.
     """
 
     def __init__(

@@ -91,7 +91,10 @@ def _files(config: File | None) -> Iterator[Path]:
 
 
 def _inherit(config: File | None, has_endpoints: bool) -> dict[str, str]:
-    found = {name: value for name in (*_NAMES, "token") if (value := os.environ.get(f"HOLDFAST_{name.upper()}"))}
+    """A program that names its file ignores the variables. They may be about another cluster, and the two must not be mixed."""
+    names = () if config else (*_NAMES, "token")
+    found = {name: value for name in names if (value := os.environ.get(f"HOLDFAST_{name.upper()}"))}
+    config = config or os.environ.get("HOLDFAST_CONFIG")
     for path in _files(config):
         try:
             found = _parse_file(path) | found
@@ -105,7 +108,7 @@ def gather(
     endpoints: str | Sequence[str] | None, config: File | None, token: str | None, timeout: float | None, outage: float,
     **files: File | None,
 ) -> Settings:
-    found = _inherit(config or os.environ.get("HOLDFAST_CONFIG"), endpoints is not None)
+    found = _inherit(config, endpoints is not None)
     paths = {name: Path(file).expanduser().absolute() if (file := given or found.get(name)) else None for name, given in files.items()}
     if token is None and not files["token_file"]:
         token = found.get("token")

@@ -275,8 +275,11 @@ test("an argument beats a variable, which beats client.conf", async (t) => {
   t.after(() => (process.env = saved));
   process.env = { XDG_CONFIG_HOME: folder, HOLDFAST_TOKEN: "" };
   await sends({}, "from-file");
-  process.env = { HOLDFAST_TOKEN: "from-variable" };
-  await sends({ config: `${folder}/holdfast` }, "from-variable");
+  process.env = { HOLDFAST_CONFIG: `${folder}/holdfast`, HOLDFAST_TOKEN: "from-variable" };
+  await sends({}, "from-variable");
+  // The variables may be about another cluster than the file that the program names.
+  process.env.HOLDFAST_ENDPOINTS = `unix:${folder}/none`;
+  await sends({ config: `${folder}/holdfast` }, "from-file");
   await sends({ config: `${folder}/holdfast/client.conf`, token: "from-argument" }, "from-argument");
 });
 

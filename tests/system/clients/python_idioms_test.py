@@ -46,6 +46,8 @@ def test_an_argument_beats_a_variable_which_beats_the_file(tmp_path, monkeypatch
     for name, value in {"CONFIG": str(tmp_path / "client.conf"), "TIMEOUT": "500ms", "TOKEN": "other", "ENDPOINTS": ""}.items():
         monkeypatch.setenv(f"HOLDFAST_{name}", value)
     assert (settings_of().endpoints, settings_of().timeout, settings_of().token) == (found.endpoints, 0.5, "other")
+    monkeypatch.setenv("HOLDFAST_ENDPOINTS", "elsewhere:1")
+    assert settings_of(config=tmp_path) == found, "the variables may be about another cluster"
     given = settings_of("b:3", timeout=2, token_file=found.token_file)
     assert (given.endpoints, given.timeout, given.token) == (["http://b:3"], 2, None)
 
