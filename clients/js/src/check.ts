@@ -4,6 +4,10 @@ export function checkNames(object: object, names: readonly string[], what = "the
   if (typeof object !== "object" || object === null) throw new TypeError(`${what} must be an object`);
   const unknown = Object.keys(object).find((name) => !names.includes(name));
   if (unknown !== undefined) throw new TypeError(`${what} cannot have "${unknown}", only ${names.join(", ")}`);
+  for (const [name, value] of Object.entries(object)) {
+    if (value instanceof Promise) throw new TypeError(`${name} is a Promise; await it first`);
+    if (name === "ifRevision" && value === undefined) throw new TypeError("ifRevision is undefined; pass 0 if the key must be absent");
+  }
 }
 
 export function checkDuration(ms: number, what: string, least: number, most = Infinity): number {

@@ -3,7 +3,7 @@
 import type { Buffer } from "node:buffer";
 import { percentEncode, toText } from "./bytes.js";
 import type { Call } from "./call.js";
-import { HoldfastError } from "./errors.js";
+import { AccessError, HoldfastError } from "./errors.js";
 import { bytesOf, changeOf, entryOfResponse, exact, type WireRecord } from "./records.js";
 import { json, type Transport } from "./transport.js";
 import type { Change, Entry } from "./types.js";
@@ -14,6 +14,8 @@ export interface Page {
   readonly cluster: string | undefined;
   readonly records: WireRecord[];
 }
+
+const PARTIAL = "the permissions cover only a part of this prefix; ask for a longer prefix, or an admin for a grant";
 
 export const keyPath = (key: Buffer): string => `/v1/kv/${percentEncode(key)}`;
 
@@ -33,7 +35,8 @@ export async function* pages(transport: Transport, call: Call, prefix: Buffer, r
   let after: Buffer | undefined;
   do {
     const answer = await transport.send({ method: "GET", path: "/v1/kv", query: { prefix, revision, after }, cluster }, call.again());
-    const page = json<{ revision: number; keys: WireRecord[]; next?: string | null; next64?: string }>(answer);
+    const page = json<{ revision: number; keys: WireRecord[]; next?: string | null; next64?: string; partial?: boolean }>(answer);
+    if (page.partial) throw new AccessError(PARTIAL, "forbidden");
     revision = exact(page.revision);
     cluster = answer.cluster;
     after = bytesOf(page.next ?? "", page.next64);

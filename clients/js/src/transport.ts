@@ -214,7 +214,7 @@ class Delivery {
     this.transport.moveOn(position);
     if (untrusted) this.#untrusted.add(endpoint);
     else this.#untrusted.clear();
-    if (this.#untrusted.size === count) throw this.#unavailable("no node has a certificate that this client trusts", "tls");
+    if (this.#untrusted.size === count) throw this.#unavailable("no node has a certificate that this client trusts; check tlsCa and the endpoints", "tls");
     if (++this.#failures % count === 0) await this.call.pause();
     // An idempotency key belongs to its principal, so a write must keep its first credential.
     if (!this.request.once) this.#credential = this.transport.credential();

@@ -218,12 +218,19 @@ def require_held(lock: BaseLock) -> None:
         raise LostError(f"the lock {lock.name!r} may have been lost before the end of the block", "lost")
 
 
+def _require_entered(held: object, name: str) -> None:
+    if isinstance(held, (contextlib.AbstractContextManager, contextlib.AbstractAsyncContextManager)):
+        raise ValueError(f"{name} is not held yet; get it from a with statement")
+
+
 def lease_id(lease: BaseLease | int | None) -> str | None:
+    _require_entered(lease, "lease")
     return None if lease is None else str(lease.id if isinstance(lease, BaseLease) else lease)
 
 
 def bind(request: Request, fence: Fence | None, *leases: BaseLease | int | None) -> Request:
     """Adds the fence to a write. Tokens and lease ids mean something only in the cluster that issued them."""
+    _require_entered(fence, "fence")
     if fence is not None:
         request.headers["Holdfast-Fence"] = fence if isinstance(fence, str) else fence.fence
     for held in *leases, fence:

@@ -5,7 +5,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import dataclass
 
 from ._encoding import Data, Json, duration, from_field, path, to_bytes, to_field
-from ._errors import CompactedError, UnavailableError
+from ._errors import AccessError, CompactedError, UnavailableError
 from ._failover import Cluster, Request
 from ._http import Exchange
 from ._records import Leader, parse_leader
@@ -29,6 +29,8 @@ async def pages(cluster: Cluster, prefix: Data, revision: int | None = None, tim
     while True:
         answer = await cluster.call(request, cluster.deadline(timeout))
         page = answer.json()
+        if page.get("partial"):
+            raise AccessError("the permissions cover only a part of this prefix; ask for a longer prefix, or an admin for a grant", "forbidden")
         yield Records(page["revision"], page["keys"], answer.cluster)
         if not (after := from_field(page, "next")):
             return

@@ -176,6 +176,12 @@ def token_client(world, **variables):
     return world.driver(HOLDFAST_ENDPOINTS=f"127.0.0.1:{world.kit.port}", **settings | variables)
 
 
+def test_a_prefix_that_the_permissions_cover_only_in_part_is_refused(small_world):
+    client = small_world.driver()
+    small_world.write({"app/a": "1"})
+    assert client.failure("list", prefix="ap") == client.failure("mirror", prefix="ap") == ("AccessError", "forbidden", "no")
+
+
 def test_a_new_token_is_read_from_its_file(small_world):
     client = token_client(small_world)
     mirror, lock = client.open("mirror", prefix="app/"), client.open("lock", name="app/job", ttl=8)

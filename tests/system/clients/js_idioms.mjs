@@ -130,6 +130,8 @@ test("64-bit numbers are exact, and are never taken as numbers", async (t) => {
   assert.deepEqual(entries.map((entry) => [entry.lease, entry.flags]), Array(3).fill([id, flags]));
   assert.equal((await client.txn({ if: [["exact", "lease", "=", id - 1n]] })).succeeded, false);
   await assert.rejects(client.put("exact", "", { lease: Number(id) }), /^TypeError: a lease id must be a bigint/);
+  await assert.rejects(client.put("exact", "", { lease: Promise.resolve(id) }), /^TypeError: lease is a Promise/);
+  await assert.rejects(client.put("exact", "", { ifRevision: undefined }), /^TypeError: ifRevision is undefined/);
   await assert.rejects(client.put("exact", "", { flags: 1 }), /^TypeError: flags must be a bigint/);
   await assert.rejects(client.put("exact", "", { ifRevision: 2 ** 53 }), /^RangeError: ifRevision/);
   await fetch(`http://${endpoints}/v1/leases/${id}`, { method: "DELETE" });

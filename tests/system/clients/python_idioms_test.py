@@ -69,6 +69,13 @@ def test_a_bad_setting_is_named(tmp_path, text, complaint):
         holdfast.Client(config=tmp_path)
 
 
+def test_a_forgotten_with_is_named():
+    with holdfast.Client("127.0.0.1:1") as db:
+        for name, unentered in ("fence", db.lock("job")), ("lease", db.lease()):
+            with pytest.raises(ValueError, match=f"{name} is not held yet; get it from a with statement"):
+                db.put("k", "v", **{name: unentered})
+
+
 def test_both_clients_take_the_same_arguments():
     def arguments(kind):
         names = ["__init__", *(name for name in dir(kind) if not name.startswith("_"))]
