@@ -55,7 +55,8 @@ class Load:
                   "jti": str(uuid.uuid4()), "sub": "system:serviceaccount:production:application",
                   "kubernetes.io": {"namespace": "production", "node": account, "pod": account, "serviceaccount": account}}
         rules = [{"claims": {"sub": claims["sub"]}, "principal": "application"}]
-        self.administer("PUT", "/v1/issuers/pods", {"issuer": claims["iss"], "audience": "holdfast", "keys": {"keys": [key.jwk()]}, "rules": rules})
+        self.administer("PUT", "/v1/issuers/pods",
+                        {"issuer": claims["iss"], "audience": "holdfast", "keys": {"keys": [key.jwk()]}, "rules": rules})
         return key.sign(claims)
 
     def protect(self, with_jwt=False):

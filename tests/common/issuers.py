@@ -73,7 +73,8 @@ class Key:
         digest = getattr(hashes, f"SHA{alg[2:]}")()
         if alg in CURVES:
             return b"".join(map(self.number, utils.decode_dss_signature(self.private.sign(data, ec.ECDSA(digest)))))
-        return self.private.sign(data, padding.PKCS1v15() if alg[0] == "R" else padding.PSS(padding.MGF1(digest), digest.digest_size), digest)
+        scheme = padding.PKCS1v15() if alg[0] == "R" else padding.PSS(padding.MGF1(digest), digest.digest_size)
+        return self.private.sign(data, scheme, digest)
 
     def sign(self, claims, header=None, alg=None):
         """A header that is a dict adds to the usual one, and None in it removes a member."""

@@ -12,6 +12,7 @@ from ._records import Leader, parse_leader
 from ._waiting import monotonic, pause
 
 PROGRESS_SECONDS_MOST = 60
+PARTIAL = "the permissions cover only a part of this prefix; ask for a longer prefix, or an admin for a grant"
 
 
 @dataclass
@@ -30,7 +31,7 @@ async def pages(cluster: Cluster, prefix: Data, revision: int | None = None, tim
         answer = await cluster.call(request, cluster.deadline(timeout))
         page = answer.json()
         if page.get("partial"):
-            raise AccessError("the permissions cover only a part of this prefix; ask for a longer prefix, or an admin for a grant", "forbidden")
+            raise AccessError(PARTIAL, "forbidden")
         yield Records(page["revision"], page["keys"], answer.cluster)
         if not (after := from_field(page, "next")):
             return

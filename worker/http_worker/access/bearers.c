@@ -71,6 +71,7 @@ static void forget_oldest_verdict(struct bearers *b)
 {
 	struct remembered *oldest = b->remembered;
 
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): what is freed has left the table */
 	HASH_DELETE(hh, b->remembered, oldest);
 	blob_unref(oldest->credential);
 	free(oldest);
@@ -312,7 +313,6 @@ void bearers_trust(struct bearers *b, const struct ipc_trust *m)
 	blob_unref(b->signers);
 	b->signers = blob_new(m->signers);
 	b->edition++;
-	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): what is freed has left the table */
 	while (b->remembered != NULL)
 		forget_oldest_verdict(b);
 }

@@ -25,7 +25,8 @@ def test_the_nodes_get_their_values_in_the_order_of_the_hosts(nodes):
 
 
 @pytest.mark.parametrize("flag, cause", [
-    ("--zone a,b", "one value for each host, separated by commas: 3, not 2"), ("--priority 1,1,0,", "3, not 4"), ("--zone a,,c", "empty value"),
+    ("--zone a,b", "one value for each host, separated by commas: 3, not 2"), ("--priority 1,1,0,", "3, not 4"),
+    ("--zone a,,c", "empty value"),
     ("--priority 1,101,0", "100"), ("--priority 1,high,0", "high"), ("--zone 'a,b\nid = x,c'", "zone"), (f"--zone a,b,{'c' * 129}", "128")])
 def test_a_mistake_is_named_and_nothing_is_written(nodes, flag, cause):
     ctl = Ctl(nodes)

@@ -44,7 +44,8 @@ def protect(node):
 def outcomes(node, key):
     """What each token gets for a read and a write."""
     now, stranger = int(time.time()), Key(key.alg)
-    revision = next(n for n in range(1, 99) if "header" in holder(node, key.sign({"username": "root", "revision": n}))("kv/range", key="AA=="))
+    revision = next(n for n in range(1, 99)
+                    if "header" in holder(node, key.sign({"username": "root", "revision": n}))("kv/range", key="AA=="))
     good = {"username": "app", "revision": revision}
     tokens = {name: key.sign(good | claims) for name, claims in {
         "present revision": {}, "later revision": {"revision": FOREVER}, "fraction": {"revision": revision + 0.5},
@@ -124,7 +125,8 @@ def test_a_founding_or_an_admin_lets_the_tokens_count_but_no_restart(nodes):
     native = Api(earlier, ctl.env["HOLDFAST_TOKEN"]).principal("native", admin=True)
     ctl("access settings etcd_jwts=yes refuse_passwords=yes")
     as_user(earlier, key).must("kv/put", key=b64("k"))
-    assert login("kv/put", key=b64("k")) == "invalid auth token" and as_user(earlier, key, "native")("kv/put", key=b64("k")) == "permission denied"
+    assert login("kv/put", key=b64("k")) == "invalid auth token"
+    assert as_user(earlier, key, "native")("kv/put", key=b64("k")) == "permission denied"
     ctl.env["HOLDFAST_TOKEN"] = native
     assert not findings(ctl) & {"unused_passwords", "etcd_jwt_key"}
     earlier.stop()

@@ -43,7 +43,8 @@ def test_a_bad_issuer_is_refused_by_the_name_of_its_member(nodes, issuer):
     bad_rules = [({"claims": claims}, "claims") for claims in (
         None, {}, {"iss": "x"}, {"iss": "x", "aud": "y"}, {"groups": ["a"]}, {"k": {}}, {"a": None}, {"a": ""}, {"a": 1.5}, {"a": "b\0"})]
     bad_rules += [({"principal": name}, "principal") for name in (7, "", "anonymous")] + [({"role": "x"}, "claims and principal")]
-    urls = "id.example.com", "http://id.example.com", "http://127.0.0.1.example.com", "http://127.0.0.1@example.com", "https://", "https://a b"
+    urls = ("id.example.com", "http://id.example.com", "http://127.0.0.1.example.com", "http://127.0.0.1@example.com",
+            "https://", "https://a b")
     for change, named in (
             *(({"issuer": url}, "issuer ") for url in (None, "", 7, " https://a", "https://a?b", *urls)),
             *(({"keys_url": url}, "keys_url ") for url in urls),

@@ -136,7 +136,8 @@ def test_a_private_ca_is_the_only_one_that_counts(nodes):
     with Issuer(certificate=[authority.issue("127.0.0.1")]) as issuer:
         assert issuer.register(team.root, *OPS)["problem"].startswith("ca: ")
         assert issuer.register(team.root, *OPS, status=200, ca=Authority(nodes).pem)["problem"].startswith("ca: ")
-        assert issuer.register(team.root, *OPS, status=200, ca="\ufeff" + authority.pem.replace("\n", "\r\n")) == {"pending": False, "keys": 1}
+        from_windows = "\ufeff" + authority.pem.replace("\n", "\r\n")
+        assert issuer.register(team.root, *OPS, status=200, ca=from_windows) == {"pending": False, "keys": 1}
         Api(team.node, issuer.token())("GET /v1/whoami")
         with_key = issuer.definition(OPS, ca=read_text(authority.issue("127.0.0.1")))
         assert "no key" in team.root("PUT /v1/issuers/corp", with_key, 400)["error"]

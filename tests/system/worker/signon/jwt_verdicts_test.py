@@ -144,7 +144,8 @@ def test_each_algorithm_counts_with_a_key_of_its_own_kind(nodes, issuer):
 
 def test_the_first_rule_whose_claims_all_match_decides(nodes, issuer):
     team = Team(nodes)
-    rules = [({"groups": "ops", "mfa": True}, "a"), ({"kubernetes.io": {"namespace": "prod"}}, "b"), ({"id": 7}, "c"), ({"groups": "ops"}, "d")]
+    rules = [({"groups": "ops", "mfa": True}, "a"), ({"kubernetes.io": {"namespace": "prod"}}, "b"), ({"id": 7}, "c"),
+             ({"groups": "ops"}, "d")]
     for _, name in rules:
         team.add(name)
     team.root("PUT /v1/issuers/corp", issuer.definition(*rules), 201)
@@ -170,7 +171,8 @@ def test_a_token_may_have_16_kib_and_is_verified_once(nodes, issuer):
     assert 16380 <= len(largest) <= 16384 < len(beyond)
     with requests.Session() as session:
         for _ in range(20):
-            assert session.get(f"{team.node.url}/v1/whoami", headers=Api(team.node, largest).headers, timeout=PATIENCE).json()["by"] == "ann"
+            answer = session.get(f"{team.node.url}/v1/whoami", headers=Api(team.node, largest).headers, timeout=PATIENCE)
+            assert answer.json()["by"] == "ann"
     assert scrape(team.node).value("holdfast_jwt_verifications_total") == 1
     Api(team.node, beyond)("GET /v1/whoami", status=401)
 
@@ -199,5 +201,6 @@ def test_only_an_admin_learns_of_issuers_and_verdicts(nodes, issuer):
             ("PUT /v1/issuers/own", issuer.definition(audience="own")), ("POST /v1/whois", {"token": ann.token}):
         ann(line, body, 403), nobody(line, body, 401)
     assert nobody("GET /v1/sign-in")["issuers"] == [
-        {"name": "corp", "issuer": issuer.url, "client_id": AUDIENCE, "scopes": ["openid", "email"], "token_endpoint": f"{issuer.url}/token"}]
+        {"name": "corp", "issuer": issuer.url, "client_id": AUDIENCE, "scopes": ["openid", "email"],
+         "token_endpoint": f"{issuer.url}/token"}]
     assert f"connect-src 'self' {issuer.url};" in nobody.ask("GET /ui/").headers["Content-Security-Policy"]

@@ -322,7 +322,8 @@ def check_access(api):
     assert api("revokeLogins", 200)["epoch"] > 0
     assert api("dismissBackup", 200)["backup"] == "dismissed"
     assert api("changeSettings", 200, {"strict_rights": True}) == api("getSettings", 200)
-    assert api("getSettings", 200) == {"strict_rights": True, **dict.fromkeys(("removal_ends_logins", "show_authors", "etcd_jwts", "refuse_passwords"), False)}
+    off = "removal_ends_logins", "show_authors", "etcd_jwts", "refuse_passwords"
+    assert api("getSettings", 200) == {"strict_rights": True, **dict.fromkeys(off, False)}
     rights = {"grants": [{"prefix": "more/", "allow": ["read"]}]}
     for kind, name in ("Principal", "app"), ("Role", "shop"):
         api(f"grantTo{kind}", 200, rights, name=name)
