@@ -118,6 +118,7 @@ def test_a_watch_outlasts_all_but_a_change_of_what_its_issuer_accepts(nodes, iss
         team.root("PUT /v1/issuers/corp", team.root("GET /v1/issuers/corp"))
         team.root("DELETE /v1/access/dev")
         team.node.kill("consensus")
+        ann("GET /v1/kv/k", status=404)  # unlike a write, it is sent again to the next worker
         Api(team.node, issuer.token())("PUT /v1/kv/k", "v", 201)
         assert stream.changes(1)[0]["key"] == "k"
         team.root("PUT /v1/issuers/corp", issuer.definition(({"sub": "ann"}, "readers"), OPS))
