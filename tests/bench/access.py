@@ -8,7 +8,9 @@ import time
 from machine import Cluster, cpu_seconds, fill, show_machine  # first: the path of tests/common comes with it
 from tls import KEYS, measure
 
+from api_client import Api
 from guesser import guess
+from issuers import pod_token
 from nodes import TOKEN
 from principals import Access
 from under_load import Load, leader_of
@@ -26,6 +28,28 @@ def compare(cluster, access, token, what, rounds):
             access.switch(on)
             os.environ[TOKEN] = token if on else ""
             seen[on].append(measure(cluster, what, CONNECTIONS, 1))
+    return ratios_of(seen)
+
+
+def compare_jwt(cluster, token, jwt, connections, rounds):
+    """Gets with a permanent token, and with a JWT that the node has seen before."""
+    seen = {False: [], True: []}
+    for i in range(rounds):
+        for with_jwt in (i % 2 == 0, i % 2 == 1):
+            os.environ[TOKEN] = jwt if with_jwt else token
+            seen[with_jwt].append(measure(cluster, "get", connections, 1))
+    return ratios_of(seen)
+
+
+def show_jwt(cluster, access, token, rounds):
+    definition, jwt = pod_token("bench")
+    Api(leader_of(cluster.all), access.admin)("PUT /v1/issuers/pods", definition, 201)
+    print(f"\nthe same for a token and a JWT of {len(jwt)} bytes, by connections")
+    for connections in 1, CONNECTIONS:
+        print(f"get{connections:12}{compare_jwt(cluster, token, jwt, connections, rounds)}", flush=True)
+
+
+def ratios_of(seen):
     line = ""
     for off, on in zip(zip(*seen[False]), zip(*seen[True])):
         low, middle, high = statistics.quantiles([b / a for a, b in zip(off, on)], method="inclusive")
@@ -58,5 +82,6 @@ def bench_access(rounds, seconds):
             for what in ("put", "get"):
                 print(f"{what}{count:12}{compare(cluster, access, token, what, rounds)}", flush=True)
         access.switch(True)
+        show_jwt(cluster, access, token, rounds)
         os.environ[TOKEN] = token
         show_guessing(cluster, token, seconds)

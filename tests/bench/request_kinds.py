@@ -4,11 +4,10 @@ import collections
 import itertools
 import json
 import subprocess
-import uuid
 
 import lockstep
 from callers import GrpcCaller, HttpCaller, message
-from issuers import Key
+from issuers import pod_token
 from usage import device_bytes
 
 KEYS, VALUE_BYTES, BATCH_KEYS = 1000, 1500, 100
@@ -50,14 +49,9 @@ class Load:
 
     def issue_jwt(self):
         """Returns a token like that of a pod, which stands for the application."""
-        key, account = Key("RS256"), {"name": "application", "uid": str(uuid.uuid4())}
-        claims = {"iss": "https://kubernetes.default.svc.cluster.local", "aud": ["holdfast"], "exp": 2**33, "iat": 2**30, "nbf": 2**30,
-                  "jti": str(uuid.uuid4()), "sub": "system:serviceaccount:production:application",
-                  "kubernetes.io": {"namespace": "production", "node": account, "pod": account, "serviceaccount": account}}
-        rules = [{"claims": {"sub": claims["sub"]}, "principal": "application"}]
-        self.administer("PUT", "/v1/issuers/pods",
-                        {"issuer": claims["iss"], "audience": "holdfast", "keys": {"keys": [key.jwk()]}, "rules": rules})
-        return key.sign(claims)
+        definition, token = pod_token("application")
+        self.administer("PUT", "/v1/issuers/pods", definition)
+        return token
 
     def protect(self, with_jwt=False):
         """Switches access control on until disconnect(). Returns the header of an application, which has then written all keys."""

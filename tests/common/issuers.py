@@ -170,3 +170,13 @@ class Issuer(http.server.ThreadingHTTPServer):
 
 def fetched(admin, name="corp"):
     return wait_until(lambda: not (fetch := admin(f"GET /v1/issuers/{name}")["fetch"])["pending"] and fetch, "a fetch")
+
+
+def pod_token(principal):
+    """Returns an issuer, and a token of it that looks like a pod's and names the principal."""
+    key, account = Key("RS256"), {"name": "application", "uid": str(uuid.uuid4())}
+    claims = {"iss": "https://kubernetes.default.svc.cluster.local", "aud": ["holdfast"], "exp": 2**33, "iat": 2**30, "nbf": 2**30,
+              "jti": str(uuid.uuid4()), "sub": "system:serviceaccount:production:application",
+              "kubernetes.io": {"namespace": "production", "node": account, "pod": account, "serviceaccount": account}}
+    rules = [{"claims": {"sub": claims["sub"]}, "principal": principal}]
+    return {"issuer": claims["iss"], "audience": "holdfast", "keys": {"keys": [key.jwk()]}, "rules": rules}, key.sign(claims)
