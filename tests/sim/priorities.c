@@ -65,17 +65,34 @@ static bool is_led_by_the_best(struct universe *u)
 	return r != NULL;
 }
 
+/* False: a better voter has got space again, so the leadership has to move once more. */
+static bool stays_settled(struct universe *u)
+{
+	const struct instant end = instant_add(u->now, span_times(u->plan.priority_delay, STEADY_DELAYS));
+	const struct node *leader = node_leading(u);
+
+	while (!instant_passed(end, u->now)) {
+		universe_step(u);
+		if (is_led_by_the_best(u))
+			continue;
+		if (node_leading(u) != leader)
+			universe_fail(u, "a voter of the best priority does not keep the leadership");
+		return false;
+	}
+	return true;
+}
+
 void priorities_settle(struct universe *u)
 {
 	const struct span delay = u->plan.priority_delay;
 	/* Each better node may wait for the longest pause, and begins again under each new leader. */
-	struct instant limit = instant_add(instant_add(u->now, PLAN_RECOVERY),
+	const struct instant limit = instant_add(instant_add(u->now, PLAN_RECOVERY),
 	    span_times(delay, (int64_t)(PRIORITY_DELAYS_MAX + NODES_MAX) * u->plan.nodes));
-	uint64_t elections = u->deeds.elections;
+	const uint64_t elections = u->deeds.elections;
 
 	if (delay.ns == 0)
 		return;
-	while (!is_led_by_the_best(u)) {
+	while (!is_led_by_the_best(u) || !stays_settled(u)) {
 		if (instant_passed(limit, u->now))
 			universe_fail(
 			    u, "the healed cluster does not come under a voter of the best priority");
@@ -85,10 +102,4 @@ void priorities_settle(struct universe *u)
 		universe_fail(u, "the healed cluster takes %" PRIu64 " elections to settle",
 		    u->deeds.elections - elections);
 	u->deeds.cases[CASE_SETTLED_LATE] += u->deeds.elections > elections;
-	limit = instant_add(u->now, span_times(delay, STEADY_DELAYS));
-	while (!instant_passed(limit, u->now)) {
-		universe_step(u);
-		if (!is_led_by_the_best(u))
-			universe_fail(u, "a voter of the best priority does not keep the leadership");
-	}
 }
