@@ -250,7 +250,7 @@ static void parse_part(http_parser *parser, struct bytes part)
 		http_parser_execute(parser, &settings, (const char *)part.data, part.size);
 }
 
-/* The library spends several instructions on each byte, which for a JWT is a fifth of a request's work. So it gets only the first
+/* The library spends several instructions on each byte, which for a JWT is much of a request's work. So it gets only the first
  * byte of such a value. */
 static void parse_past_long_tokens(http_parser *parser, struct bytes rest)
 {

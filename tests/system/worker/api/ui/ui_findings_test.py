@@ -75,8 +75,8 @@ def test_the_first_screen_shows_what_doctor_finds(row, nodes, page, request, mon
                 look_for(page, row, finding, asked, read_text(file).strip() if file else env.get("HOLDFAST_TOKEN"))
                 raise Found
 
-    def start_and_consult(ctl, line, env=None, **how):
-        process = start(ctl, line, env, **how)
+    def start_and_consult(ctl, line, env=None, *more, **how):
+        process = start(ctl, line, env, *more, **how)
         if "doctor" in line.split():
             process.wait(2 * PATIENCE)
             consult(ctl, line, env)
