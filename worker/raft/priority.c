@@ -39,7 +39,7 @@ bool priority_defers(const struct raft *r)
 	return false;
 }
 
-static bool is_prompt(const struct raft *r, struct span answer)
+static bool is_quick_answer(const struct raft *r, struct span answer)
 {
 	return answer.ns < r->o.election.ns / 2;
 }
@@ -47,7 +47,7 @@ static bool is_prompt(const struct raft *r, struct span answer)
 /* The time that a member was away says nothing about its disk. */
 static bool was_slow(const struct raft *r, const struct progress *p)
 {
-	return !p->timed.last_was_away && !is_prompt(r, p->timed.last_took);
+	return !p->timed.last_was_away && !is_quick_answer(r, p->timed.last_took);
 }
 
 /* Under load the voters' logs are never equally long. One that is a few entries behind still takes over at once. */
@@ -55,7 +55,7 @@ static bool keeps_pace(const struct raft *r, const struct progress *p, const str
 {
 	if (p->match == ahead->match)
 		return !was_slow(r, p) || was_slow(r, ahead);
-	return p->state == PROGRESS_STREAM && is_prompt(r, pace_answer_time(p, r->now));
+	return p->state == PROGRESS_STREAM && is_quick_answer(r, pace_answer_time(p, r->now));
 }
 
 /* A voter that has failed to take over loses its turn, whatever its priority. */
