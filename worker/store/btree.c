@@ -47,9 +47,15 @@ static enum err btree_get(struct table *t, enum kv_table table, struct bytes key
 {
 	struct environment *s = handles_enter(t);
 	struct bytes k = make_key(s, table, key);
+	const struct late_row *late = table == TABLE_KEYS ? late_rows_from(&s->late, k) : NULL;
 	DBT data = dbt_behind(record, GUESS_BYTES);
-	int error = row_cursor_open(&s->cursor, s->db, s->txn);
+	int error;
 
+	if (late != NULL && bytes_equal(late->key, k)) {
+		buf_append(record, late->record);
+		return ERR_OK;
+	}
+	error = row_cursor_open(&s->cursor, s->db, s->txn);
 	if (error == 0 && (error = row_cursor_get(&s->cursor, k, &data)) == DB_BUFFER_SMALL) {
 		data = dbt_behind(record, data.size);
 		error = row_cursor_get(&s->cursor, k, &data);
@@ -83,13 +89,39 @@ static int begin_change(struct environment *s)
 	return error != 0 ? error : row_cursor_open(&s->cursor, s->db, s->txn);
 }
 
+/* Those that are due, or all. */
+static int insert_late_rows(struct environment *s, bool all)
+{
+	struct late_row *row;
+	int error = 0;
+
+	while (error == 0 && (row = late_rows_take(&s->late, all)) != NULL) {
+		if ((error = begin_change(s)) == 0)
+			error = row_cursor_put(&s->cursor, row->key, row->record);
+		free(row);
+	}
+	return error;
+}
+
+/* A state without a log is filled table by table, so at the end of the tree. There Berkeley DB fills the pages by itself. */
+static int put_row(struct environment *s, enum kv_table table, struct bytes key, struct bytes record)
+{
+	int error;
+
+	if (table != TABLE_KEYS || !s->has_log)
+		return row_cursor_put(&s->cursor, key, record);
+	if ((error = insert_late_rows(s, !late_rows_rise_to(&s->late, key))) != 0)
+		return error;
+	return late_rows_offer(&s->late, key, record) ? 0 : row_cursor_put(&s->cursor, key, record);
+}
+
 static enum err btree_put(struct table *t, enum kv_table table, struct bytes key, struct bytes record)
 {
 	struct environment *s = handles_enter(t);
 	int error = begin_change(s);
 
 	if (error == 0)
-		error = row_cursor_put(&s->cursor, make_key(s, table, key), record);
+		error = put_row(s, table, make_key(s, table, key), record);
 	return error == 0 ? ERR_OK : handles_fail(s, "write", error);
 }
 
@@ -98,17 +130,21 @@ static enum err btree_remove(struct table *t, enum kv_table table, struct bytes 
 	struct environment *s = handles_enter(t);
 	int error = begin_change(s);
 
-	if (error == 0)
+	if (error == 0 && (table != TABLE_KEYS || (error = insert_late_rows(s, true)) == 0))
 		error = row_cursor_remove(&s->cursor, make_key(s, table, key));
 	assert(error != DB_NOTFOUND);
 	return error == 0 ? ERR_OK : handles_fail(s, "delete", error);
 }
 
-/* For a scan or a count. */
-static int open_cursor(struct environment *s, DBC **cursor)
+/* For a scan or a count that sees no key of the table below `from`. */
+static int open_cursor(struct environment *s, enum kv_table table, struct bytes from, DBC **cursor)
 {
-	int error = row_cursor_close(&s->cursor);
+	const struct bytes least = make_key(s, table, from);
+	int error =
+	    table == TABLE_KEYS && late_rows_from(&s->late, least) != NULL ? insert_late_rows(s, true) : 0;
 
+	if (error == 0)
+		error = row_cursor_close(&s->cursor);
 	return error != 0 ? error : s->db->cursor(s->db, s->txn, cursor, 0);
 }
 
@@ -168,9 +204,9 @@ static enum err btree_scan(struct table *t, enum kv_table table, struct bytes fr
 	DBC *cursor;
 	int error;
 
-	make_key(s, table, from);
-	if ((error = open_cursor(s, &cursor)) != 0)
+	if ((error = open_cursor(s, table, from, &cursor)) != 0)
 		return handles_fail(s, "begin a scan", error);
+	make_key(s, table, from);
 	while (
 	    (error = read_ahead(s, cursor, where, size, &data)) == 0 && visit_all(&data, table, visit, arg)) {
 		where = DB_NEXT;
@@ -216,7 +252,7 @@ static enum err btree_scan_back(struct table *t, enum kv_table table, struct byt
 	DBC *cursor;
 	int error;
 
-	if ((error = open_cursor(s, &cursor)) != 0)
+	if ((error = open_cursor(s, table, bytes_text(""), &cursor)) != 0)
 		return handles_fail(s, "begin a scan", error);
 	make_upper_bound(s, table, below);
 	if ((error = move_below(s, cursor, &key)) == 0)
@@ -310,7 +346,7 @@ static enum err btree_count(
 	DBC *cursor;
 	int error;
 
-	if ((error = open_cursor(s, &cursor)) != 0)
+	if ((error = open_cursor(s, table, from, &cursor)) != 0)
 		return handles_fail(s, "begin a count", error);
 	if (has_record_numbers(s->db))
 		error = count_by_numbers(s, cursor, table, from, to, count);
@@ -323,8 +359,10 @@ static enum err btree_commit(struct table *t)
 {
 	struct environment *s = handles_enter(t);
 	DB_TXN *txn = s->txn;
-	int error = row_cursor_close(&s->cursor);
+	int error = insert_late_rows(s, true);
 
+	if (error == 0)
+		error = row_cursor_close(&s->cursor);
 	if (error == 0 && txn != NULL) {
 		/* The handle is invalid after commit(), even if that fails. */
 		s->txn = NULL;

@@ -44,6 +44,7 @@ static struct environment *new_environment(const char *home)
 	struct environment *s = xcalloc(1, sizeof(*s));
 
 	s->table.ops = &btree_ops;
+	late_rows_init(&s->late);
 	s->pages = -1;
 	s->bad_page = NO_PAGE;
 	s->home = home == NULL ? NULL : xstrdup(home);
@@ -392,6 +393,7 @@ void environment_close(struct table *t)
 	buf_free(&s->key);
 	buf_free(&s->found);
 	buf_free(&s->bulk);
+	late_rows_free(&s->late);
 	stretches_clear(&s->stretches);
 	free(s->complaint);
 	free(s->home);

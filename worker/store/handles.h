@@ -5,6 +5,7 @@
 
 #include "worker/store/environment.h"
 #include "worker/store/files.h"
+#include "worker/store/late_rows.h"
 #include "worker/store/page_file.h"
 #include "worker/store/page_format.h"
 #include "worker/store/row_cursor.h"
@@ -21,6 +22,7 @@ struct environment {
 	DB *db;
 	DB_TXN *txn; /* of the uncommitted changes; NULL: there are none */
 	struct row_cursor cursor; /* of that transaction */
+	struct late_rows late; /* of TABLE_KEYS; they belong to that transaction too */
 	struct buf key; /* table number and key */
 	struct buf found; /* the last key that a scan has found */
 	struct buf bulk; /* records that a scan has read ahead */
