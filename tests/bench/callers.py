@@ -29,10 +29,13 @@ class Caller:
     """One connection. A subclass has take(data), which adds to `answers`."""
 
     def __init__(self, node):
-        host, port = node.http.split(":")
-        self.socket = socket.create_connection((host, int(port)), timeout=60)
+        self.socket = self.connect(node)
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.answers = []
+
+    def connect(self, node):
+        host, port = node.http.split(":")
+        return socket.create_connection((host, int(port)), timeout=60)
 
     def receive(self):
         self.socket.setblocking(False)
@@ -61,6 +64,8 @@ class HttpCaller(Caller):
 
 
 class GrpcCaller(Caller):
+    scheme = "http"
+
     def __init__(self, node):
         super().__init__(node)
         self.h2, self.unread, self.unsent = h2.connection.H2Connection(), {}, []
@@ -81,7 +86,7 @@ class GrpcCaller(Caller):
     def open(self, method):
         """Returns a new stream. Its headers leave with its first message."""
         stream = self.h2.get_next_available_stream_id()
-        target = {":method": "POST", ":scheme": "http", ":path": f"/etcdserverpb.{method}", ":authority": "127.0.0.1"}
+        target = {":method": "POST", ":scheme": self.scheme, ":path": f"/etcdserverpb.{method}", ":authority": "127.0.0.1"}
         self.h2.send_headers(stream, [*target.items(), ("content-type", "application/grpc"), ("te", "trailers")])
         return stream
 

@@ -7,7 +7,7 @@ import sys
 
 import programs
 import report
-from stores import Etcd, Holdfast
+from secure_stores import kinds_of_store
 from usage import thread_usage
 
 SECONDS = 4
@@ -68,8 +68,8 @@ def measure_store(store, a):
     """Returns the figures as {name: (value, unit)}, and the threads of some."""
     store.leader()
     rates = ",".join(map(str, a.rates or STEADY_RATES))
-    command = [programs.apiload(), "-parts", a.work or PARTS, "-rates", rates, "-dur", f"{a.seconds or SECONDS}s"]
-    command += ["-keys", str(a.api_keys or KEYS), "-endpoints", ",".join(store.url(node).removeprefix("http://") for node in store.all)]
+    command = [programs.apiload(), *store.client_flags, "-parts", a.work or PARTS, "-rates", rates, "-dur", f"{a.seconds or SECONDS}s"]
+    command += ["-keys", str(a.api_keys or KEYS), "-endpoints", ",".join(store.url(node).partition("//")[2] for node in store.all)]
     command += ["-pids", ",".join(str(pid) for node in store.all for pid in store.pids(node))]
     figures, threads, before = {}, {}, busy_us(store)
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as load:
@@ -89,7 +89,8 @@ def measure_store(store, a):
 
 def compare(a, base, results):
     """Each round goes into `results`, by the names of the stores."""
-    makers = [lambda: Holdfast(**dict(a.option))] + [lambda: Holdfast("base", program=base)] * bool(base) + [Etcd] * (not a.no_etcd)
+    holdfast, etcd = kinds_of_store(a, is_admin=True)  # it compacts, like kube-apiserver
+    makers = [lambda: holdfast(**dict(a.option))] + [lambda: holdfast("base", program=base)] * bool(base) + [etcd] * (not a.no_etcd)
     for _ in range(a.rounds):
         for make in makers:
             with make() as store:

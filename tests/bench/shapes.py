@@ -19,7 +19,8 @@ import time
 
 import requests
 import shapes_report
-from stores import Case, Etcd, Holdfast, is_overloaded
+from secure_stores import kinds_of_store
+from stores import Case, is_overloaded
 from usage import anonymous_mib, disk_mib
 
 
@@ -169,11 +170,12 @@ def measure_store(store, shape, arguments):
 
 def compare(arguments, base, results, save):
     """Fills results["shapes"][shape][store], and calls save() after each. A store that fails does not end the run."""
-    makers = {"holdfast": lambda nodes: Holdfast(count=nodes, **dict(arguments.option))}
+    holdfast, etcd = kinds_of_store(arguments)
+    makers = {"holdfast": lambda nodes: holdfast(count=nodes, **dict(arguments.option))}
     if base:
-        makers[arguments.base[0]] = lambda nodes: Holdfast(arguments.base[0], count=nodes, program=base)
+        makers[arguments.base[0]] = lambda nodes: holdfast(arguments.base[0], count=nodes, program=base)
     if not arguments.no_etcd:
-        makers["etcd"] = Etcd
+        makers["etcd"] = etcd
     for shape, (name, make) in itertools.product(dict.fromkeys(arguments.shape or ROWS), makers.items()):
         print(time.strftime("%H:%M:%S"), f"{shape}: {name}")
         try:

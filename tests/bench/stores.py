@@ -46,9 +46,11 @@ class Store:
     url(node), data(node), processes(node) and applied(node) for a node.
     """
 
+    client_flags = ()  # for etcdload and apiload
+
     def etcdload(self, nodes, wrapper=(), **flags):
         """Returns the figures by operation."""
-        command = [*wrapper, programs.etcdload(), "-endpoints", ",".join(map(self.url, nodes))]
+        command = [*wrapper, programs.etcdload(), *self.client_flags, "-endpoints", ",".join(map(self.url, nodes))]
         return json.loads(subprocess.check_output(command + [f"-{name}={value}" for name, value in flags.items()]))
 
     def load(self, keys, size):
@@ -177,11 +179,14 @@ class Etcd(Store):
         self.kill()
         shutil.rmtree(self.directory)
 
+    def client_side(self, node):
+        return f"--listen-client-urls {node} --advertise-client-urls {node}"
+
     def launch(self):
         members = ",".join(f"{name}={peer}" for name, peer in self.peers.items())
         for url, name in self.names.items():
             flags = f"""--name {name} --data-dir {name} --initial-cluster {members}
-                --quota-backend-bytes {8 << 30} --listen-client-urls {url} --advertise-client-urls {url}
+                --quota-backend-bytes {8 << 30} {self.client_side(url)}
                 --listen-peer-urls {self.peers[name]} --initial-advertise-peer-urls {self.peers[name]}"""
             with open(self.data(url) + ".log", "ab") as log:
                 self.all[url] = subprocess.Popen([*self.command, *flags.split()], cwd=self.directory, stderr=log)

@@ -7,6 +7,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"flag"
 	"fmt"
 	"math/rand"
@@ -29,6 +30,7 @@ var (
 	parts     = flag.String("parts", "fill,basic,list,past,fanout,watches,leases,mutex,delete", "also: steady")
 	rates     = flag.String("rates", "1000,2000,4000,6000,8000,10000,13000", "updates a second that steady tries")
 	pids      = flag.String("pids", "", "the servers' processes, comma separated")
+	pem       = flag.String("cert", "", "for mutual TLS: a file with the client's certificate and its key")
 	ctx       = context.Background()
 	clients   []*clientv3.Client
 	value     string
@@ -359,8 +361,14 @@ func steady() {
 
 func main() {
 	flag.Parse()
+	var secure *tls.Config
+	if *pem != "" {
+		pair, err := tls.LoadX509KeyPair(*pem, *pem)
+		must(err)
+		secure = &tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true} // the benchmark has started the store itself
+	}
 	for i := 0; i < 4; i++ {
-		c, err := clientv3.New(clientv3.Config{Endpoints: strings.Split(*endpoints, ","), DialTimeout: 5 * time.Second})
+		c, err := clientv3.New(clientv3.Config{Endpoints: strings.Split(*endpoints, ","), DialTimeout: 5 * time.Second, TLS: secure})
 		must(err)
 		clients = append(clients, c)
 	}
