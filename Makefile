@@ -600,8 +600,11 @@ docs/move/ETCD-MODE.md: tools/print_etcd_mode common/conf/etcd_mode.def common/c
 etc/helm/holdfast/alerts.yml: always
 	@cp etc/monitoring/alerts.yml $@
 
+docs/decisions/README.md: always
+	@tools/print_decisions >$@
+
 .PHONY: generate
-generate: etc/helm/holdfast/alerts.yml
+generate: etc/helm/holdfast/alerts.yml docs/decisions/README.md
 generate: docs/move/ETCD-MODE.md docs/man/etcd.1 docs/man/holdfastctl.1 etc/holdfast.conf docs/man/holdfast.conf.5 docs/man/holdfastd.8 generate-limits ## what is kept in the tree and made from tables: etc/holdfast.conf, the manual
 
 .PHONY: tidy

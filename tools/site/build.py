@@ -58,8 +58,6 @@ def generated_pages() -> dict[Path, str]:
     titles = {path: title for group in map_entries().values() for title, path in group.items()}
     pages = {path: reference.from_manual_page(ROOT / path, titles[path]) for path in STAND_INS if path.parent.name == "man"}
     pages[METRIC_TABLES[0]] = reference.from_metric_tables([ROOT / path for path in METRIC_TABLES], titles[METRIC_TABLES[0]])
-    decisions = [f"* [{read(path).splitlines()[0].lstrip('# ')}]({path.name})\n" for path in sorted(ROOT.glob("docs/decisions/0*.md"))]
-    pages[Path("docs/decisions")] = "# Decisions\n\n" + "".join(decisions)
     pages[Path("LICENSE")] = f"# Licence\n\n```text\n{read(Path('LICENSE'))}```\n"
     return {STAND_INS[path]: text for path, text in pages.items()}
 
