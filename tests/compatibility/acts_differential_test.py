@@ -4,6 +4,10 @@ The folder acts has the parts.
 
 ACTS_SEED=n is the first seed, ACTS_SEQUENCES=n their number, and ACTS_JOBS=n the number of clusters at a time.
 build/acts keeps the logs of sequences that differ, and etcd's steps for each seed until the test changes.
+
+The acts change passwords, rights, members and certificates, or restart, compact, defragment, raise an alarm and restore. After each
+one, the test compares what etcdctl printed and what the clients see. A difference fails it, unless acts/differences.py has it. A
+failure prints its seed and acts. The test needs micromamba and npm.
 """
 # needs: documents
 

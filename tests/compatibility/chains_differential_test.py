@@ -1,6 +1,8 @@
 """Generated chains of certificates, judged by the verifier of Go and by our TLS settings.
 
 CHAINS and SEED choose others. RELEASED may name a built checkout of a release, whose verdicts then stand in for those of OpenSSL alone.
+
+There are 2,000 chains, and two forged twins of each accepted one.
 """
 # needs: documents
 

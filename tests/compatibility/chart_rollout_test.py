@@ -1,4 +1,7 @@
-"""Upgrades of the chart beside an unready pod. The controller is real, and the test takes the part of the kubelets."""
+"""Upgrades of the chart beside an unready pod. The controller is real, and the test takes the part of the kubelets.
+
+No upgrade may take a needed voter down, and a bad rollout can be repaired.
+"""
 
 import json
 

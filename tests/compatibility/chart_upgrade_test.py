@@ -1,6 +1,8 @@
 """The chart's names and hooks depend on what a namespace has, which `helm template` cannot see. Here Helm has an API server.
 
 Nothing runs pods, so the hooks are only rendered. pods_test.py runs them.
+
+Helm 3 and 4 upgrade the chart of 0.11 in place, also as a subchart.
 """
 
 import json

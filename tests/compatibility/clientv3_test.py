@@ -1,4 +1,7 @@
-"""Mutex, Election and STM of etcd's Go client, while leaders die. concurrency.go checks their guarantees."""
+"""Mutex, Election and STM of etcd's Go client, while leaders die. concurrency.go checks their guarantees.
+
+Five leaders are killed. There is one holder at a time, and no transfer is lost.
+"""
 
 import json
 import os

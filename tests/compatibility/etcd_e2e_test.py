@@ -1,4 +1,8 @@
-"""etcd 3.5's own end-to-end tests, on the program `etcd` without a wrapper. Only those count that pass on etcd itself."""
+"""etcd 3.5's own end-to-end tests, on the program `etcd` without a wrapper. Only those count that pass on etcd itself.
+
+They come from Debian 13's source package. Each failure must be in the table of docs/develop/ETCD-CONFORMANCE.md. The test needs root,
+and an idle machine for three tests of delays.
+"""
 # needs: documents
 
 import json

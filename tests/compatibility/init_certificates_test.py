@@ -1,4 +1,7 @@
-"""The certificates of holdfastctl init, before the verifiers that are strictest. Each must also refuse another cluster's CA."""
+"""The certificates of holdfastctl init, before the verifiers that are strictest. Each must also refuse another cluster's CA.
+
+They are curl, Go, Python 3.13, Node and Chromium.
+"""
 
 import os
 import subprocess

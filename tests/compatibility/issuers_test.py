@@ -1,4 +1,7 @@
-"""Real issuers of JWTs: kube-apiserver for its service accounts, and Vault. Each rotates its key under load."""
+"""Real issuers of JWTs: kube-apiserver for its service accounts, and Vault. Each rotates its key under load.
+
+No request may fail.
+"""
 
 import base64
 import concurrent.futures

@@ -1,4 +1,7 @@
-"""kubeadm with real kubelets and pods, on the programs of the image that `make image` builds."""
+"""kubeadm with real kubelets and pods, on the programs of the image that `make image` builds.
+
+It tries init, joins, a killed leader, upgrade, reset, restore, and the swap from etcd. It needs root and cgroup v1.
+"""
 
 import os
 import re

@@ -2,6 +2,8 @@
 
 Each object is created at step 0, and patched to steps 1 and 2. Every other one is then deleted. So a watcher knows which event
 must come next. ConfigMaps are watched through kube-apiserver's cache, Events directly in the store.
+
+The test fails for a lost object, a missed event, or more relists than on etcd.
 """
 
 import concurrent.futures

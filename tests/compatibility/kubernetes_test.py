@@ -1,4 +1,8 @@
-"""The control plane of Kubernetes 1.34 on three nodes, driven by the scenario kubernetes.sh."""
+"""The control plane of Kubernetes 1.34 on three nodes, driven by the scenario kubernetes.sh.
+
+It runs without kubelets: plain, with TLS and access control, and held for 450 seconds, until kube-apiserver has compared its caches
+with the store.
+"""
 
 import pytest
 

@@ -1,4 +1,7 @@
-"""A control plane of Kubernetes takes etc/kubernetes. There is no kubelet: machines and the states of pods are only objects."""
+"""A control plane of Kubernetes takes etc/kubernetes. There is no kubelet: machines and the states of pods are only objects.
+
+It must obey their anti-affinity and disruption budget.
+"""
 
 import os
 

@@ -1,4 +1,7 @@
-"""Holdfast with a later OpenSSL and a later compiler than Debian 12 has."""
+"""Holdfast with a later OpenSSL and a later compiler than Debian 12 has.
+
+A node on OpenSSL 3.6 uses post-quantum key exchange, and a plain `make` has no -Werror.
+"""
 
 import os
 import subprocess

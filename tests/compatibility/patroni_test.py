@@ -1,6 +1,8 @@
 """Patroni keeps the state of a PostgreSQL cluster in Holdfast, through etcd's JSON gateway or Consul's API.
 
 short_test.py has the switchover and failover through the gateway.
+
+When members are killed or cut off, there are never two primaries, and no failover that etcd does not have.
 """
 
 import contextlib

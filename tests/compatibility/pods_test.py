@@ -1,4 +1,17 @@
-"""The chart and the plain manifests under real kubelets. POD_IMAGE names an archive with the image; by default it is made of the build."""
+"""The chart and the plain manifests under real kubelets. POD_IMAGE names an archive with the image; by default it is made of the build.
+
+It needs root, cgroup v1 and the git history. docs/develop/EVIDENCE.md "The Helm chart" has the setup. It checks that:
+
+* The chart starts three pods with TLS, access control, Consul's API, metrics and a continuous backup to MinIO.
+* No write fails or is lost during a rolling upgrade to another tag of the same image, deletion of the leader's pod, loss of a volume,
+  or scaling.
+* Scaling down is blocked until the member is removed, empty pods never form a cluster, and a restore recovers every write.
+* A reinstallation with user-supplied Secrets reuses the old volumes.
+* The 0.11 chart and then its image upgrade under load, keeping volumes, keys, principals and settings.
+* An unauthenticated client can never read or write a key, from before the first start. This covers installations with and without
+  hooks, and a subchart restoring an open cluster's backup.
+* The plain manifests start a cluster, and apply over the earlier manifests under load.
+"""
 
 import json
 import os

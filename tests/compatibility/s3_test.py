@@ -1,4 +1,7 @@
-"""The continuous backup on MinIO, SeaweedFS and rclone, encrypted."""
+"""The continuous backup on MinIO, SeaweedFS and rclone, encrypted.
+
+It tries a base of 100 MB, a lost site, 50 restores after kills and an outage, and a namespace of Kubernetes that comes back.
+"""
 
 import os
 import random

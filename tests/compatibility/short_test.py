@@ -1,4 +1,7 @@
-"""One short scenario each of Kubernetes and Patroni. They must hold on a busy machine."""
+"""One short scenario each of Kubernetes and Patroni. They must hold on a busy machine.
+
+Kubernetes loses no object and no event when the leader is killed. Patroni switches over and fails over.
+"""
 
 import install
 from clusters import Holdfast

@@ -1,4 +1,7 @@
-"""Terraform and OpenTofu keep and lock their state in Holdfast, through Consul's API."""
+"""Terraform and OpenTofu keep and lock their state in Holdfast, through Consul's API.
+
+Two runs at once outlive the leader. etcdctl reads a state, curl watches it, and holdfastctl reverts it.
+"""
 
 import base64
 import json

@@ -1,4 +1,7 @@
-"""The packages as files, and the image that is made of them."""
+"""The packages as files, and the image that is made of them.
+
+It runs lintian, `make deps deb` in another root, which must give the same hashes, and the Dockerfile's last stage without Docker.
+"""
 # needs: documents
 
 import hashlib

@@ -1,4 +1,8 @@
-"""The package holdfast-etcd in the place of Debian's etcd-server."""
+"""The package holdfast-etcd in the place of Debian's etcd-server.
+
+It is tried alone, and after etcd-server with its purge and a reboot. On three machines it runs below Patroni, and in an upgrade from
+the newest release or from FROM=COMMIT.
+"""
 # needs: documents
 
 import contextlib

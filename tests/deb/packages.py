@@ -6,6 +6,8 @@ build/deb-check keeps what is made. Remove it to begin with a new debootstrap.
     clean/      debootstrap's minimum with systemd. apt has downloaded what the tests install
     builder/    the same with the Build-Depends and ccache
     debs/       the packages, by commit
+
+A commit without debian/ is packaged with the present one.
 """
 
 import contextlib

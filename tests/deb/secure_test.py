@@ -1,4 +1,8 @@
-"""A secure cluster from the packages, by the manual alone."""
+"""A secure cluster from the packages, by the manual alone.
+
+Three machines with DNS names get it from `holdfastctl init`, and go through its runbooks under writes. Meanwhile a client without
+credentials tries every port.
+"""
 # needs: documents
 
 import subprocess

@@ -9,7 +9,11 @@
 #include "worker/http/message/origin.h"
 #include "common/text/text.h"
 
-/* The input is the head of a request, which must lose its token and stay well-formed. It is also a token, which Basic must carry. */
+/*
+ * The input is the head of a request, which must lose its token and stay well-formed. It is also a token, which Basic must carry.
+ *
+ * Only a listed origin is trusted.
+ */
 
 #define TRUSTED "https://a.example"
 

@@ -16,7 +16,11 @@ static void read_database(struct importer *im, int fd)
 		import_database(im, &db, true);
 }
 
-/* etcd's database, as a list of pages without their last zeros. The first meta page gets its checksum. */
+/*
+ * etcd's database, as a list of pages without their last zeros. The first meta page gets its checksum.
+ *
+ * It is refused with a cause, or gives a state that has its hash.
+ */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct bytes input = bytes_of(data, size);

@@ -1,4 +1,8 @@
-/* The requests of etcd's unary methods, one after the other on one state. Each is a method (u8) and a message. */
+/*
+ * The requests of etcd's unary methods, one after the other on one state. Each is a method (u8) and a message.
+ *
+ * Each operation passes the consensus worker's check. A failure has a text, and changes nothing.
+ */
 #include <assert.h>
 
 #include "tests/common/etcd_drive.h"

@@ -67,7 +67,11 @@ static void put_record(struct buf *file, const Etcd__WalRecord *record)
 	buf_free(&packed);
 }
 
-/* A file of etcd's log, as a list of records that begin with their type and get their checksum. Type 0 is raw bytes. */
+/*
+ * A file of etcd's log, as a list of records that begin with their type and get their checksum. Type 0 is raw bytes.
+ *
+ * It is read, or refused with a cause.
+ */
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	Etcd__WalRecord record = ETCD__WAL_RECORD__INIT;

@@ -1,4 +1,8 @@
-/* What holdfastctl imports, in any format and encoding. The first byte is the size of the pieces, which must not matter. */
+/*
+ * What holdfastctl imports, in any format and encoding. The first byte is the size of the pieces, which must not matter.
+ *
+ * A refusal has a reason.
+ */
 #include <assert.h>
 #include <sys/param.h>
 

@@ -9,6 +9,8 @@
 /*
  * Results are lent, placed and acknowledged in any order. Each has a byte of its own. It must still have only that when the reader
  * takes it, or when its loan ends.
+ *
+ * The segment ends with its users.
  */
 struct marked {
 	struct bytes bytes;

@@ -5,7 +5,11 @@
 #include "worker/raft/draft.h"
 #include "worker/raft/message.h"
 
-/* Messages between raft cores, and the members and first admins that an entry of the log names. */
+/*
+ * Messages between raft cores, and the members and first admins that an entry of the log names.
+ *
+ * Encoding them again gives the same bytes, and nodes that are no members form no quorum.
+ */
 
 static void try_message(struct bytes from)
 {

@@ -1,4 +1,8 @@
-/* The envelope of a snapshot. An input is the size of the pieces (u8) and bytes, which are read as a file, and written as a backup. */
+/*
+ * The envelope of a snapshot. An input is the size of the pieces (u8) and bytes, which are read as a file, and written as a backup.
+ *
+ * The verdict is the same wherever the bytes are split, and reading and writing are inverse.
+ */
 #include <assert.h>
 #include <sys/param.h>
 

@@ -1,4 +1,8 @@
-/* The vitals of other members come from the network, and go through all rules of the diagnosis on the consensus worker's loop. */
+/*
+ * The vitals of other members come from the network, and go through all rules of the diagnosis on the consensus worker's loop.
+ *
+ * The findings are complete, bounded in number, and equally severe for all callers.
+ */
 #include <assert.h>
 
 #include "common/diagnosis/diagnose.h"

@@ -1,6 +1,9 @@
 """The linters: which files each one reads, and how it is called. Their settings are dot files at the top of the tree.
 
 A linter takes its files and the set of all new files. It returns its findings as texts; none means that all is well.
+
+mypy reads only the Python outside tests/, where every function needs annotations. A script without a known suffix is recognised by its
+first line. clang-tidy's analyser has a budget of steps for each function, so it may miss a mistake on a long path.
 """
 
 import concurrent.futures

@@ -1,4 +1,8 @@
-"""The list of files that are older than `make lint`, older.txt, and the guards that keep it from growing."""
+"""The list of files that are older than `make lint`, older.txt, and the guards that keep it from growing.
+
+The linters leave those files alone, and findings in their headers are dropped. The list's length must equal COUNT. Every entry must
+exist, and descend from a file of BASE. The check of descent is skipped where git lacks that commit.
+"""
 
 import os
 

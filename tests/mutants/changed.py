@@ -1,4 +1,7 @@
-"""Which mutants the tiers try: those of the files that changed last."""
+"""Which mutants the tiers try: those of the files that changed last.
+
+Those are the uncommitted files and the files of the last 50 commits. The files take turns, the newest first.
+"""
 
 import itertools
 import os

@@ -2,6 +2,9 @@
 
 The law: while a majority has room for its live keys, the cluster comes back by itself. So each of these waits for that while
 the disks are still as it made them, before World.heal().
+
+Every node must then serve every kind of request, and a majority must be ready. Only a node that is still full may be unready. A node
+that runs on a full disk and never reports it fails the round.
 """
 
 import concurrent.futures

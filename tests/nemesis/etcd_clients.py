@@ -2,6 +2,8 @@
 
 EtcdRegisters adds its operations to the history of the registers. EtcdWatches watches the accounts of the transfers, with several
 watches on each stream. Both have the methods of workloads.Recorded.
+
+Those streams ask for progress all the time, and each response must have whole revisions.
 """
 
 import collections

@@ -1,4 +1,7 @@
-"""A contest for one lock (tests/common/contest.py) as a workload."""
+"""A contest for one lock (tests/common/contest.py) as a workload.
+
+The clients are processes, so a nemesis can pause the holder.
+"""
 
 from contest import Contest, count_ordered_pairs, flaws_of, of_kind
 from nodes import wait_until

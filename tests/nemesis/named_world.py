@@ -2,6 +2,10 @@
 
 A node has two addresses. The clients use the one that stays. The other members use the one that moves, under the name ID.db.test,
 which the node advertises on both ports. Its certificates have only names.
+
+The clusters take turns: plain text, a secret and certificates, under holdfastd and in etcd mode. There --peer-auto-tls stands for the
+secret. The workloads are register, set, counter and etcd register. The resolver waits longer for an answer than the test does, so a
+node that waits for a hanging lookup fails the round.
 """
 
 import itertools

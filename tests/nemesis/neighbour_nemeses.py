@@ -1,6 +1,9 @@
 """Nemeses that are a noisy neighbour: a client with an address of its own, and with access control a principal of its own.
 
 The workloads must go on beside it. Its own requests may fail, but a list that it gets whole must be right.
+
+It floods the nodes with puts, leaves large lists unread, opens thousands of silent streams without a token, or deletes many keys at
+once.
 """
 
 import asyncio

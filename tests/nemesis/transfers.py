@@ -5,6 +5,9 @@ the number of keys varies. The history has one JSON object on each line.
 
 An audit may get 410 only below a floor that is possible, and only from a node that has a reason to lack the revision. If one
 node has no such reason, then in the end every node must answer, because it asks the others.
+
+A transaction must succeed exactly if its compares hold. Reasons count in the clusters that have room for the whole past (--past whole):
+they are an image, damage and a bad disk.
 """
 
 import concurrent.futures

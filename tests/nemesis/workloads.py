@@ -5,6 +5,11 @@ knows what each violation is, reads every node at the end, and takes revisions a
 linearizability (tests/linear), which takes nothing at its word. transfers.py, watches.py, lifetimes.py, locks.py and
 revocations.py have clients and judges of their own. etcd_clients.py adds clients of gRPC to two workloads,
 etcd_elections.py has those of its locks and elections, and consul_clients.py has those of Consul's API.
+
+    register      puts, deletes and compare-and-sets are linearizable
+    leader reads  reads at level=leader are at most one second behind
+    set           no value with an idempotency token is lost or doubled
+    counter       each key's version counts its writes exactly
 """
 
 import os

@@ -1,6 +1,8 @@
 """The backup of a cluster from holdfastctl init, under a real systemd, with a real MinIO and Prometheus.
 
 It is set up by the manual, outlasts new machines, is missed when it ends, and brings the cluster back after the loss of all machines.
+
+It prints how many commands the restore took, and how many writes were lost. It needs micromamba, for MinIO.
 """
 
 import collections

@@ -4,6 +4,12 @@ interfaces/: A program that was written for it keeps working. One script runs on
 storage/: What it has stored opens whole.
 
 RELEASE names the commit, by default the newest of releases.py. Each test gets the Builds `old` and `new`, and a Verdict.
+
+Answers are statuses, headers, fields, metrics, options, columns, units and the rendered chart. Stored things are data directories,
+backups, exports, the directory of `init`, the target of a continuous backup and its standby, also in a rolling upgrade.
+
+A release's tests are skipped if git lacks its commit. So are those of features that it lacks, and the rendering of the chart if there
+is no micromamba to install helm.
 """
 
 import inspect

@@ -1,4 +1,8 @@
-"""The file etcd alone, in a root without libraries, whose nsswitch.conf names modules that cannot be loaded."""
+"""The file etcd alone, in a root without libraries, whose nsswitch.conf names modules that cannot be loaded.
+
+It takes over a directory of etcd, serves etcdctl, and ships a backup to MinIO over TLS. Nodes with certificates of one of the system's
+CAs join, and repair themselves.
+"""
 
 import os
 import pathlib

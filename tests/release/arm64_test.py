@@ -1,4 +1,7 @@
-"""The program for arm64 under qemu-user, beside that for amd64. It needs Linux 6.7, where a user namespace has its own binfmt_misc."""
+"""The program for arm64 under qemu-user, beside that for amd64. It needs Linux 6.7, where a user namespace has its own binfmt_misc.
+
+The unit tests of formats run, and the program leads two amd64 nodes on a directory of amd64.
+"""
 
 import shutil
 

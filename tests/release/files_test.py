@@ -1,4 +1,8 @@
-"""What the tarballs and images contain, and that each does its job."""
+"""What the tarballs and images contain, and that each does its job.
+
+It checks the checksums, SBOMs, notices, sources and the images' size. It starts a node from the tarball and from each image's root, and
+links the objects again.
+"""
 # needs: documents
 
 import filecmp

@@ -1,4 +1,7 @@
-"""docs/operate/INSTALL.md "Install from the tarball", in a minimal Debian under systemd."""
+"""docs/operate/INSTALL.md "Install from the tarball", in a minimal Debian under systemd.
+
+It is also tried with BusyBox and without root. Three machines then do what tests/deb/secure_test.py does with the packages.
+"""
 # needs: documents
 
 import pytest

@@ -1,4 +1,7 @@
-"""kubeadm with real kubelets and pods, on the image as `make release` writes it."""
+"""kubeadm with real kubelets and pods, on the image as `make release` writes it.
+
+It needs cgroup v1.
+"""
 
 import os
 import subprocess

@@ -1,5 +1,9 @@
 #!/usr/bin/python3 -B
-"""Do the committed CPU times of each tier fit into its budget? Prints TAP, and runs no test."""
+"""Do the committed CPU times of each tier fit into its budget? Prints TAP, and runs no test.
+
+A minute of budget is 108 CPU seconds, or 90 % of two cores. If a tier exceeds its budget, this names jobs to move to the next one. If
+the last tier is too long, make jobs cheaper or raise its budget here.
+"""
 
 import fnmatch
 import os

@@ -1,4 +1,8 @@
-"""Remembers in .passes which jobs have passed on which tree, so that `make full` can resume. The file has a line of JSON for each pass."""
+"""Remembers in .passes which jobs have passed on which tree, so that `make full` can resume. The file has a line of JSON for each pass.
+
+Every tier records its passes, under a hash of the sources, the configuration and the variables that tests read. A changed document
+repeats only the jobs that read documents. A later failure revokes a pass.
+"""
 
 import contextlib
 import hashlib

@@ -14,6 +14,9 @@
  *	and none refuses without a cause
  *
  * The truth is the chronicle's. The files that judge it say what exactly they demand, and where nobody can know the truth.
+ *
+ * The shipper, the restore, the verification, the standby and doctor are the product's own. `build/tests/sim --seed 30000 --universes
+ * 2000` fails if one of the disasters' cases never occurs.
  */
 #define DISASTER_CLIENT 8001
 

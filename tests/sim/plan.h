@@ -4,7 +4,21 @@
 #include "common/buf.h"
 #include "tests/sim/dice.h"
 
-/* What a seed draws before its universe begins: its size, its speeds, its clients and its faults. */
+/*
+ * What a seed draws before its universe begins: its size, its speeds, its clients and its faults.
+ *
+ * Some ranges of seeds have a theme, which a share of the other seeds has too:
+ *
+ *	 9000 to  9999	a continuous backup (shippers.h)
+ *	20000 to 29999	a takeover from etcd (swap.h)
+ *	30000 to 39999	disasters (disaster.h)
+ *	40000 to 49999	logins and their revocation (users.h)
+ *	50000 to 59999	priorities (priorities.h)
+ *	60000 to 69999	mostly nodes that join (joins.h)
+ *	70000 to 79999	mostly [access] first_admin (strangers.h)
+ *	80000 to 89999	wiped founders (founders.h)
+ *	90000 to 99999	repairs (stand_ins.h)
+ */
 
 enum fault {
 #define FAULT(NAME, text, nodes, in_million) FAULT_##NAME,

@@ -12,6 +12,8 @@
  *
  * A fuse makes it die in the middle of a later call: that call has half its effect, and from there on everything
  * is ERR_IO, until the disk is started again.
+ *
+ * Writes also fail behind the page cache. They stay readable until a start drops the cache, and only the next sync says so.
  */
 struct sim_disk_counts {
 	struct loss_counts writes;

@@ -12,6 +12,8 @@
  *
  * The laws: there is one source, and it has all that etcd has committed; etcd commits nothing afterwards; a guard that a node has
  * reported stays; no sound member is refused; and one on which etcd has gone on is refused before it writes a guard.
+ *
+ * A member that has more writes than the import is refused too.
  */
 #define SWAP_ENTRIES_MAX 256
 

@@ -8,6 +8,9 @@
 /*
  * Clients that use leases, times to live and locks, one request at a time each. They renew at the last moment, pause beyond
  * it, and go on as if they still had their lock. They cancel waits, and send them again to other nodes.
+ *
+ * Some open sessions and compete for keys. Meanwhile leaders stall with a renewal in hand, and clocks drift by up to 4 %, stand still,
+ * and jump ahead. Fences must hold whatever the clocks do.
  */
 
 #define TENANT_CLIENT 5000 /* the first */

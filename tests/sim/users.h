@@ -13,6 +13,8 @@
  * revokes all logins or one token, and makes tokens that expire.
  *
  * The admin also makes, changes and deletes an issuer, and the users show the credentials of its JWTs.
+ *
+ * With access control, locks run only under the admin's token, and etcd's roles not at all. Unit and system tests cover those.
  */
 struct universe;
 struct node;

@@ -10,6 +10,8 @@
  *
  *	no scrub passes over it, as long as its file has live values
  *	it stops a node only if it lies in a present value, and then as damage, which a repair follows
+ *
+ * Some seeds scrub in small steps, and their disks lose records without an error. A scrub must find those, and nothing else.
  */
 struct node;
 

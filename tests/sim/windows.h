@@ -19,6 +19,9 @@
  *	every stub in it can be read
  *	all this holds for the revisions that it fetches from other members too
  *	no file from before an image outlives it, not even after a loss of power
+ *
+ * Each node's window has its own age and size, from less than one change to the whole run. Nodes die while they create, write and
+ * remove its files. Those calls also fail, reads fail or return a wrong bit, and the files are damaged between starts.
  */
 struct node;
 

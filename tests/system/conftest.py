@@ -5,6 +5,9 @@
 
 In the sanitizers' build (BUILD=build/asan) its nodes are stopped in order first, so that their leak checkers are asked;
 a report of any process is a failure.
+
+Tests of joining, replacing and repairing a node use `also_with_names`, and so run with addresses and with DNS names. Without root,
+tests with names are skipped.
 """
 
 import glob

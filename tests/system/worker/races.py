@@ -1,4 +1,7 @@
-"""Three nodes under ThreadSanitizer: `make tsan`. The fixture `nodes` fails the test if any process leaves a report."""
+"""Three nodes under ThreadSanitizer: `make tsan`. The fixture `nodes` fails the test if any process leaves a report.
+
+Six clients write, read and list, one watches, one takes a backup, and the nodes stop in order.
+"""
 
 from concurrent.futures import ThreadPoolExecutor
 

@@ -1,4 +1,7 @@
-"""etc/monitoring in a real Prometheus: the machine's, or the one that `make build/prometheus` has unpacked."""
+"""etc/monitoring in a real Prometheus: the machine's, or the one that `make build/prometheus` has unpacked.
+
+Every query of the dashboard runs on the metrics of three nodes, and promtool gets a case for each alert.
+"""
 # needs: documents make
 
 import json

@@ -1,4 +1,8 @@
-"""Whichever call on a file fails: work that claims success is complete, and work that has failed says so and can be repeated."""
+"""Whichever call on a file fails: work that claims success is complete, and work that has failed says so and can be repeated.
+
+It repeats a restore, a promotion, a recovery, a start, a migration, a purge and each kind of backup. Each time another call fails,
+until every call stack has had its turn. tests/common/failing_call.py has the variables that choose the error and repeat one trial.
+"""
 # tier: full
 # minutes: 60
 

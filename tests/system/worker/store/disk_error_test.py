@@ -1,4 +1,7 @@
-"""One write of a real block device fails, under ext4 and the kernel's page cache. No acknowledged write may be lost."""
+"""One write of a real block device fails, under ext4 and the kernel's page cache. No acknowledged write may be lost.
+
+It is tried with small and with large values, and needs root and FUSE.
+"""
 # needs: disk root
 
 import contextlib
