@@ -114,7 +114,7 @@ TERMS = {
     "operate/ADMIN": ["health check"],
     "operate/AUDIT": ["audit log"],
     "operate/BACKUP": ["point-in-time recovery", "disaster recovery", "restore"],
-    "operate/CLUSTER": ["bootstrap", "learner"],
+    "operate/CLUSTER": ["bootstrap", "learner", "make one node not become leader"],
     "operate/FAIRNESS": ["rate limiting"],
     "operate/KUBERNETES": ["Helm"],
     "operate/MONITORING": ["Prometheus", "Grafana"],
@@ -124,11 +124,13 @@ TERMS = {
     "operate/SECURITY": ["mTLS", "encryption at rest"],
     "operate/SIZING": ["sizing", "hardware", "regions", "election timeout"],
     "operate/SPEED": ["throughput", "latency", "tuning"],
-    "operate/SSO": ["OIDC", "LDAP", "SSO"],
+    "operate/SSO": ["OIDC", "LDAP", "SSO", "single sign-on"],
     "operate/STORAGE": ["fsync", "compaction", "defragmentation", "corruption"],
     "operate/UPGRADING": ["rolling upgrade", "downgrade"],
+    "use/HISTORY": ["who changed a key", "when was a key modified"],
     "use/HTTP": ["consistency"],
     "use/LOCKS": ["TTL", "fencing token"],
+    "use/USAGE": ["is anyone still reading from this cluster"],
 }
 
 
