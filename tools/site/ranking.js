@@ -34,6 +34,8 @@ function countWords(words, terms) {
 lunr.Index.prototype.search = function (text) {
   const typed = text.toLowerCase().match(/\w(?:[\w.]*\w)?/g) ?? [];
   const words = typed.map((word) => ({ word, stem: stemOf(word) }));
+  // The index has no stop words, so no title can match the "on" of "single sign-on".
+  const indexable = typed.filter((word) => lunr.stopWordFilter(new lunr.Token(word))).length;
   const results = this.query((query) => {
     for (const { word, stem } of words) {
       query.term(stem, { usePipeline: false });
@@ -46,7 +48,7 @@ lunr.Index.prototype.search = function (text) {
     result.score *= countWords(words, found) ** 2;
     // Version 8 also indexes each page whole. That hit leads to the top, and would hide the section that matches.
     const inTitle = found.filter((term) => "title" in result.matchData.metadata[term]);
-    if (!result.ref.includes("#") && countWords(words, inTitle) < words.length) result.score *= PAGE_TEXT_BOOST;
+    if (!result.ref.includes("#") && countWords(words, inTitle) < indexable) result.score *= PAGE_TEXT_BOOST;
   }
   return results;
 };
