@@ -250,7 +250,7 @@ static enum err open_replica(struct alone *a)
 		.priority = a->priority,
 		.priority_delay = span_ms(ALONE_PRIORITY_DELAY_MS),
 		.request = span_ms(5000),
-		.segment_bytes = WAL_SEGMENT_LEAST,
+		.segment_bytes = a->segment_bytes != 0 ? a->segment_bytes : WAL_SEGMENT_LEAST,
 		.log_budget = a->log_budget,
 		.image_budget = a->image_budget,
 		.requests_max = 1000,

@@ -94,6 +94,7 @@ struct alone {
 	bool
 	    lanes_finish; /* closing lets the lanes finish their work; otherwise it is lost, as when a process dies */
 	/* Used from the next start on; 0: the default. */
+	uint64_t segment_bytes; /* 0: the least */
 	uint64_t log_budget, image_budget, cache_bytes, request_bytes_max;
 	uint64_t read, to_read; /* the last progress report while the log was read */
 	const char *state_lost; /* used from the next start on; NULL: the state is there */

@@ -267,8 +267,7 @@ static void take_persist(struct replica *r, struct work *work)
 	if (w->entries.count == 0)
 		return;
 	entry_times_durable(r, w->entries.data[w->entries.count - 1].pos.index);
-	if (wal_spare(r->wal) == WAL_SPARE_DUE)
-		segments_want_fill(r);
+	segments_note_logged(r, &w->entries);
 }
 
 static void free_persist(struct replica *r, struct work *work)

@@ -1,13 +1,20 @@
 #include "worker/replica/log/segments.h"
 
+#include <sys/param.h>
+
 #include "worker/replica/base/chore.h"
 #include "worker/replica/base/space.h"
 #include "worker/replica/log/compaction_budget.h"
 
 #define FULL_MS 1000 /* how long to wait before filling again on a full disk */
+/* All members need the next file at the same time. To write its zeros at full speed would delay the syncs of them all. So a step
+ * of wal_fill() follows the last after this time, or when this much has been logged: the log then takes half of its last quarter. */
+#define FILL_PAUSE_MS 100
+#define FILL_PAUSE_BYTES ((uint64_t)32 * 1024)
 
 /* The fields after each chore belong to the lane while that chore is busy. */
 struct segments {
+	uint64_t logged_bytes; /* that no step of filling has kept up with */
 	struct chore fill;
 	bool fills_more;
 	bool is_disk_full;
@@ -41,10 +48,25 @@ void segments_init(struct replica *r)
 	r->segments = xcalloc(1, sizeof(*r->segments));
 }
 
-void segments_want_fill(struct replica *r)
+static void want_fill(struct replica *r)
 {
+	struct segments *s = r->segments;
+
+	chore_want(r, &s->fill, span_ms(s->logged_bytes < FILL_PAUSE_BYTES ? FILL_PAUSE_MS : 0));
+}
+
+void segments_note_logged(struct replica *r, const struct entries *entries)
+{
+	struct segments *s = r->segments;
+
+	if (wal_spare(r->wal) != WAL_SPARE_DUE) {
+		s->logged_bytes = FILL_PAUSE_BYTES; /* the first step does not wait */
+		return;
+	}
+	for (size_t i = 0; i < entries->count; i++)
+		s->logged_bytes += entry_bytes(&entries->data[i]);
 	if (!compaction_has_surplus(r))
-		chore_want(r, &r->segments->fill, span_ms(0));
+		want_fill(r);
 }
 
 bool segments_await_recycling(const struct replica *r)
@@ -69,7 +91,9 @@ static void on_filled(struct replica *r, struct work *w)
 	if (s->is_disk_full)
 		chore_want(r, &s->fill, span_ms(FULL_MS));
 	else if (s->fills_more)
-		chore_want(r, &s->fill, span_ms(0));
+		want_fill(r);
+	else /* after its pause, a further step could begin a file where one would be recycled */
+		s->fill.due = false;
 }
 
 static void on_swept(struct replica *r, struct work *w)
@@ -93,8 +117,10 @@ void segments_turn(struct replica *r)
 {
 	struct segments *s = r->segments;
 
-	if (instant_passed(time_of_fill(r), r->now))
+	if (instant_passed(time_of_fill(r), r->now)) {
+		s->logged_bytes -= MIN(s->logged_bytes, FILL_PAUSE_BYTES);
 		chore_begin(r, &s->fill, &fill_kind);
+	}
 	if (!instant_passed(chore_time(&s->sweep), r->now))
 		return;
 	s->may_recycle = space_of(r)->left == RAFT_SPACE_ENOUGH;

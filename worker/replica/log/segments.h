@@ -9,8 +9,8 @@
  */
 void segments_init(struct replica *r);
 
-/* Does nothing while a compaction could free a file instead. */
-void segments_want_fill(struct replica *r);
+/* These entries are durable. Fills the next file if that is due, unless a compaction could free one instead. */
+void segments_note_logged(struct replica *r, const struct entries *entries);
 /* Is the file for the next segment due, and left to such a compaction? */
 bool segments_await_recycling(const struct replica *r);
 void segments_want_sweep(struct replica *r);

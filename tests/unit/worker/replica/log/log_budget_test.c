@@ -126,6 +126,50 @@ static void a_steady_log_recycles_all_its_files(void **state)
 	alone_free(a);
 }
 
+#define LARGE_SEGMENT ((uint64_t)8 * 1024 * 1024)
+
+/* Writes until the node begins the file for its next segment. */
+static struct alone *begin_to_fill(void)
+{
+	struct alone *a = begin("");
+
+	a->segment_bytes = LARGE_SEGMENT;
+	a->log_budget = 16 * LARGE_SEGMENT;
+	alone_kill(a);
+	alone_pass(a, 2000);
+	while (wal_spare(a->replica->wal) == WAL_SPARE_TAKEN)
+		write_some(a, 1);
+	return a;
+}
+
+/* All members reach that point together, and a burst of zeros would delay their syncs. */
+static void a_light_load_gets_its_next_segment_slowly(void **state)
+{
+	struct alone *a = begin_to_fill();
+
+	(void)state;
+	for (int i = 0; i < 100; i++) {
+		write_some(a, i % 20 == 0);
+		alone_pass(a, 10);
+	}
+	assert_in_range(fake_disk_file(a->disk, WAL_NEXT).size, LARGE_SEGMENT / 4, LARGE_SEGMENT / 2);
+	for (int i = 0; i < 300; i++)
+		alone_pass(a, 10);
+	assert_int_equal(wal_spare(a->replica->wal), WAL_SPARE_READY);
+	alone_free(a);
+}
+
+static void a_heavy_load_gets_its_next_segment_in_time(void **state)
+{
+	struct alone *a = begin_to_fill();
+
+	(void)state;
+	while (wal_spare(a->replica->wal) == WAL_SPARE_DUE)
+		write_some(a, 1);
+	assert_int_equal(wal_spare(a->replica->wal), WAL_SPARE_READY);
+	alone_free(a);
+}
+
 /* After a start, checkpoints and compaction must not wait for new writes. */
 static void a_log_beyond_its_budget_is_cut_after_a_start(void **state)
 {
@@ -483,6 +527,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(the_log_stays_within_its_budget),
 		cmocka_unit_test(a_steady_log_recycles_all_its_files),
+		cmocka_unit_test(a_light_load_gets_its_next_segment_slowly),
+		cmocka_unit_test(a_heavy_load_gets_its_next_segment_in_time),
 		cmocka_unit_test(a_log_beyond_its_budget_is_cut_after_a_start),
 		cmocka_unit_test(a_loss_of_power_at_any_time_leaves_a_log_that_reaches_the_state),
 		cmocka_unit_test(d7_the_log_is_cut_behind_what_was_applied_when_the_checkpoint_began),
