@@ -54,7 +54,7 @@ export MAKE_WORDS = $(strip $(MAKECMDGOALS) $(MAKEOVERRIDES))
 
 # --- configuration ---
 
-NOT_BUILDING = help clean distclean configure deb release release-sign site format unit-links
+NOT_BUILDING = help clean distclean configure deb profile release release-sign site format unit-links
 ifneq ($(filter-out $(NOT_BUILDING),$(or $(MAKECMDGOALS),all)),)
 include config.mk
 endif
@@ -103,7 +103,15 @@ STRICT = -std=gnu11 -Wall -Wextra -Wshadow $(WERROR) -pthread -I.
 NO_STRING_INSTRUCTIONS := $(shell $(CC) -mstringop-strategy=libcall -E - </dev/null >/dev/null 2>&1 && echo -mstringop-strategy=libcall)
 # -Wconversion in one build only: the sanitizers hide from gcc which values an expression can take.
 # -fno-plt saves a jump in each call of a library.
-FLAGS_build = -O2 -Wconversion -fno-plt $(NO_STRING_INSTRUCTIONS)
+FLAGS_build = -O2 -Wconversion -fno-plt $(NO_STRING_INSTRUCTIONS) $(PGO_$(PGO))
+# For ./configure --enable-pgo (docs/decisions/0115). No sanitizer finds a breach of the rules of aliasing, and across files it could do harm.
+PGO_generate = -fno-strict-aliasing -fprofile-generate -fprofile-update=atomic -Wl,--undefined=__gcov_dump
+PGO_yes = -fno-strict-aliasing -flto=auto $(if $(wildcard $(PROFILE)),$(PGO_USE) $(PGO_INLINING))
+# Nothing is optimized for size: neither what the training ran seldom or never, nor a function that has changed since.
+PGO_USE = -fprofile-use -fprofile-correction -fprofile-partial-training --param=hot-bb-count-ws-permille=1000 \
+	-Wno-missing-profile -Wno-coverage-mismatch
+# A request passes through many small functions. These limits save another 7 % of its instructions.
+PGO_INLINING = $(addprefix --param=,max-inline-insns-auto=60 max-inline-insns-single=200 inline-heuristics-hint-percent=600 inline-min-speedup=15)
 FLAGS_build/asan = -O1 -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all
 # clang takes NULL + 0 for an overflow; C2y allows it, and so do all compilers.
 FLAGS_build/fuzz = -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all \
@@ -127,7 +135,7 @@ build/cover/obj/%: CFLAGS += -g0 -w -fcoverage-mapping -mllvm -runtime-counter-r
 
 # $(call objects,directory of the build,sources)
 objects = $(patsubst %.c,$(1)/obj/%.o,$(2))
-link = @echo "  LD   $@"; mkdir -p $(@D); $(CC) -pthread $(LDFLAGS) -Wl,--as-needed -o $@
+link = @echo "  LD   $@"; mkdir -p $(@D); $(CC) -pthread $(if $(filter yes,$(PGO)),$(CFLAGS)) $(LDFLAGS) -Wl,--as-needed -o $@
 
 # $(call library,build,name,sources): of an archive a program gets what it refers to.
 define library
@@ -197,16 +205,27 @@ $(call program,$(1),$(c:%.c=%),$(c) worker/worker.c,$$(EVENT_LIBS) $$(NNG_LIBS))
 endef
 $(foreach b,$(BUILDS),$(eval $(call build,$(b))))
 
+# GCC looks for the profile of an object beside it. Counts that an earlier configuration has left must not be among them.
+ifeq ($(PGO),yes)
+$(call objects,build,$(call below,common ctl daemon launcher release worker) build/etcd.pb-c.c): build/profile.unpacked
+build/profile.unpacked: $(wildcard $(PROFILE)) config.mk
+	@mkdir -p build/obj; find build/obj -name '*.gcda' -delete
+	@$(if $(wildcard $(PROFILE)),tar -x --no-same-owner -f $(PROFILE) -C build/obj &&) touch $@
+endif
+
 # All programs in one file (docs/decisions/0088). A release links build/one/holdfast.o statically, and the tests link it to the shared
 # libraries. The objects hide their symbols, because the programs have names in common with each other and with libsystemd's archive.
 ONE_PARTS = ctl daemon launcher worker
 $(foreach p,$(ONE_PARTS),$(eval build/one/$(p).o: $(call objects,build,$(filter-out worker/library_threads.c,$(SOURCES_$(p))))))
 build/one/ctl.o: build/libkv.a
+# The worker gets its own copy of common/, so that link-time optimization can inline from it.
+build/one/worker.o: build/libcommon.a
+RELINK = $(CC) -r $(if $(filter yes,$(PGO)),$(FLAGS_build) $(CFLAGS) -flinker-output=nolto-rel)
 $(ONE_PARTS:%=build/one/%.o): build/one/%.o:
-	@echo "  LD   $@"; mkdir -p $(@D); $(CC) -r -o $@ $(sort $(filter %.o,$^)) $(filter %.a,$^)
+	@echo "  LD   $@"; mkdir -p $(@D); $(RELINK) -o $@ $(sort $(filter %.o,$^)) $(filter %.a,$^)
 	@$(OBJCOPY) --redefine-sym main=$*_main --keep-global-symbol=$*_main $@
 build/one/holdfast.o: $(call objects,build,release/main.c worker/library_threads.c) $(ONE_PARTS:%=build/one/%.o) build/libcommon.a
-	@echo "  LD   $@"; $(CC) -r -o $@ $^
+	@echo "  LD   $@"; $(RELINK) -o $@ $^
 	@$(OBJCOPY) --keep-global-symbol=main --keep-global-symbol=sysconf $@
 build/one/holdfastd: build/one/holdfast.o
 	$(link) $^ $(ALL_LIBS) -lm
@@ -547,6 +566,11 @@ image: all ## the OCI archive build/holdfast-etcd.tar, with the program etcd; IM
 release: ## the static program of the last commit in tarballs and images, and the client libraries, in build/release; ARCHITECTURES=amd64 for one; CLIENT_TOOLS=folder adds etcdctl; takes root and the network
 	@$(PACKAGES) $(RELEASE_PACKAGES)
 	@release/build
+
+.PHONY: profile
+profile: | packages-bench ## records the profiles by which the packages and the release are optimized, in release/profiles; takes root and the network
+	@$(PACKAGES) $(RELEASE_PACKAGES) $(BUILD_PACKAGES) dpkg-dev xz-utils
+	@release/profile
 
 .PHONY: release-sign
 release-sign: ## signs the checksums of the release in FOLDER=path (build/release) with the OpenPGP key KEY=fingerprint

@@ -32,7 +32,23 @@ hf_missing=
 dnl Line numbers are enough for backtraces and profiles. Variables and types, which CFLAGS=-g adds, make the build a fifth slower.
 : ${CFLAGS=-g1}
 AC_PROG_CC
-AC_CHECK_TOOL([AR], [ar], [no])
+AC_ARG_ENABLE([pgo],
+	[AS_HELP_STRING([--enable-pgo], [build with link-time and profile-guided optimization, like the packages; takes GCC.
+		With =generate, the programs record a profile])],
+	[PGO=$enableval], [PGO=no])
+AS_CASE([$PGO], [no], [], [yes|generate],
+	[AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[
+		#if __GNUC__ < 10 || defined(__clang__)
+		#error
+		#endif
+		]])], [], [AC_MSG_ERROR([--enable-pgo takes GCC 10 or later, and $CC is something else])])],
+	[AC_MSG_ERROR([--enable-pgo is "$PGO"; it must be yes, no or generate])])
+dnl GCC reads only the profiles of its own version.
+AS_IF([test "$PGO" != no], [PROFILE=release/profiles/$($CC -dumpmachine)-gcc-$($CC -dumpfullversion).tar.xz], [PROFILE=])
+AS_IF([test "$PGO" = yes && test ! -e "$PROFILE"],
+	[AC_MSG_WARN([there is no $PROFILE, so only link-time optimization is used; `make profile` records one])])
+dnl Only gcc-ar is sure to find the symbols in objects for link-time optimization.
+AS_IF([test "$PGO" = yes], [AC_CHECK_TOOL([AR], [gcc-ar], [no])], [AC_CHECK_TOOL([AR], [ar], [no])])
 AS_IF([test "$AR" = no], [HF_MISSING([ar], [binutils])])
 AC_CHECK_TOOL([OBJCOPY], [objcopy], [objcopy])
 dnl protobuf-c has deprecated protoc-c for a plugin of protoc, but does not always bring protoc along.
@@ -43,7 +59,7 @@ AC_CHECK_PROGS([PROTOC], [protoc], [protoc-c])
 AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[_Static_assert(sizeof(void *) == 8 && sizeof(long) == 8, "");]])], [],
 	[AC_MSG_ERROR([Holdfast needs a 64-bit system, and $CC does not compile for one])])
 
-hf_variables="CC AR OBJCOPY PROTOC CFLAGS CPPFLAGS LDFLAGS ALL_LIBS WEB_UI cross_compiling PACKAGE_TARNAME HF_DIRECTORIES"
+hf_variables="CC AR OBJCOPY PROTOC CFLAGS CPPFLAGS LDFLAGS ALL_LIBS WEB_UI PGO PROFILE cross_compiling PACKAGE_TARNAME HF_DIRECTORIES"
 
 ALL_LIBS=
 

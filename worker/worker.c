@@ -340,6 +340,8 @@ void worker_progress_end(struct worker *w)
 /* Is there in the build with the sanitizers; without exit handlers nobody else asks it. Reports and ends the process
  * where something is lost. */
 void __lsan_do_leak_check(void) __attribute__((weak));
+/* Likewise in the build that records a profile. It writes the counts. */
+void __gcov_dump(void) __attribute__((weak));
 
 void worker_exit(struct worker *w, int status)
 {
@@ -348,6 +350,8 @@ void worker_exit(struct worker *w, int status)
 	 * offsets, which the leak checker cannot follow. */
 	if (status == EX_OK && __lsan_do_leak_check != NULL)
 		__lsan_do_leak_check();
+	if (__gcov_dump != NULL)
+		__gcov_dump();
 	_exit(status);
 }
 

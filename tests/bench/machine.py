@@ -144,7 +144,7 @@ def fill_part(node, prefix, numbers, value_bytes):
         steps = ",".join(f'{{"put":{{"key":"{prefix}{first + i:08d}","value":"{value}"}}}}' for i in range(BATCH))
         status = 503
         while status == 503:
-            connection.request("POST", "/v1/batch", f"[{steps}]", {"Content-Type": "application/json"})
+            connection.request("POST", "/v1/batch", f"[{steps}]", {"Content-Type": "application/json"} | bearer())
             answer = connection.getresponse()
             answer.read()
             status = answer.status

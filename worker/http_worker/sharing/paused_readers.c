@@ -1,5 +1,7 @@
 #include "worker/http_worker/sharing/paused_readers.h"
 
+#include <sys/param.h>
+
 #include "common/conf/etcd_mode.h"
 #include "worker/http_worker/sharing/pools.h"
 
@@ -31,7 +33,7 @@ static bool is_backup_in_the_way(struct http *h, bool has_just_looked)
 	uint64_t refusals = 0;
 	bool is_full = false;
 
-	for (unsigned slot = 0; slot < *h->responses.board.count; slot++) {
+	for (unsigned slot = 0; slot < MIN(*h->responses.board.count, METRIC_SLOTS); slot++) {
 		const struct metrics *m = metric_slot(h->worker->board, slot);
 
 		refusals += m->backup_refusals_total->value;
