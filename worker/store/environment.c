@@ -364,7 +364,8 @@ void environment_discard(struct table *t)
 	/* After a panic, as from a commit without space, Berkeley DB would not free its cache. */
 	if (s->env != NULL)
 		s->env->set_flags(s->env, DB_NOPANIC, 1);
-	/* An abort would read back what is no longer written. */
+	/* An abort would read back what is no longer written. So the commit must have nothing to insert, which could fail. */
+	late_rows_free(&s->late);
 	table_commit(t);
 }
 

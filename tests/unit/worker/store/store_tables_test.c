@@ -1,7 +1,7 @@
 /*
  * States that are built, adopted, dropped and set aside.
  *
- * links: @store_case @kv_drive tests/common/kv_random.c tests/common/image_copy.c
+ * links: @store_case @kv_drive tests/common/kv_random.c tests/common/image_copy.c -Wl,--wrap=handles_fail
  */
 #define _GNU_SOURCE
 #include <dirent.h>
@@ -555,6 +555,43 @@ static void a_prepared_state_fails_instead_of_waiting_for_space(void **state)
 	store_leave(old);
 }
 
+static unsigned failures;
+
+struct environment;
+enum err __real_handles_fail(const struct environment *s, const char *doing, int error);
+enum err __wrap_handles_fail(const struct environment *s, const char *doing, int error);
+
+enum err __wrap_handles_fail(const struct environment *s, const char *doing, int error)
+{
+	failures++;
+	return __real_handles_fail(s, doing, error);
+}
+
+/* Small rows with rising keys wait to be inserted (late_rows.h). If that failed during the drop, it would end in an abort. */
+static void a_dropped_state_inserts_no_waiting_rows(void **state)
+{
+	static const uint8_t value[40];
+	struct table *old = enter_with_reserve();
+	char key[16];
+
+	(void)state;
+	for (size_t size = 20; size < sizeof(value); size += 2) {
+		struct table *new = make();
+		unsigned i = 0;
+
+		assert_int_equal(tables_prepare(store_tables, new), ERR_OK);
+		disk.full = true;
+		do
+			snprintf(key, sizeof(key), "%06u", i++);
+		while (table_put(new, TABLE_KEYS, T(key), bytes_of(value, size)) == ERR_OK);
+		failures = 0;
+		assert_true(tables_drop(store_tables, new));
+		assert_int_equal(failures, 0);
+		disk.full = false;
+	}
+	store_leave(old);
+}
+
 static void a_replaced_state_needs_no_space_to_give_its_own_back(void **state)
 {
 	struct table *old = enter_with_reserve(), *new = make();
@@ -780,6 +817,7 @@ int main(void)
 		TEST(a_scratch_table_takes_little_memory_and_leaves_nothing),
 		TEST(a_load_without_space_takes_nothing_of_what_is_put_by),
 		TEST(a_prepared_state_fails_instead_of_waiting_for_space),
+		TEST(a_dropped_state_inserts_no_waiting_rows),
 		TEST(a_replaced_state_needs_no_space_to_give_its_own_back),
 		TEST(a_state_that_is_set_aside_is_kept_and_an_empty_one_begins),
 		TEST(s6_an_image_goes_from_one_state_into_another_on_disk),
