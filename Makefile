@@ -211,6 +211,10 @@ $(call objects,build,$(call below,common ctl daemon launcher release worker) bui
 build/profile.unpacked: $(wildcard $(PROFILE)) config.mk
 	@mkdir -p build/obj; find build/obj -name '*.gcda' -delete
 	@$(if $(wildcard $(PROFILE)),tar -x --no-same-owner -f $(PROFILE) -C build/obj &&) touch $@
+# The linker's --wrap does not reach a call that has been inlined, so these tests would lose their checks.
+.PHONY: without-pgo
+$(call objects,build,$(filter tests/unit/% tests/sim/%,$(TEST_SOURCES))): | without-pgo
+without-pgo: ; @echo "the unit tests and the simulator need a tree without --enable-pgo; run ./configure again" >&2; exit 1
 endif
 
 # All programs in one file (docs/decisions/0088). A release links build/one/holdfast.o statically, and the tests link it to the shared
@@ -434,7 +438,7 @@ nemesis-needs: system-programs build/tests/nemesis/delay
 power-real-needs: all $(PRELOADS) $(VOLATILE_DISK)
 tidy-needs: build/etcd build/holdfastctl build/tools/print_conf build/tools/print_limits build/tools/print_man
 mutants-needs: system-needs $(SHIPPED) | packages-browser
-deb-check-needs: build/holdfast-load build/linear | packages-deb-check
+deb-check-needs: all build/holdfast-load build/linear $(LOCKSTEP) | packages-deb-check
 	@tests/deb/packages.py
 # A run that resumes keeps the release, if that is of the same commit and variables.
 RELEASE_MADE_OF = $$(git describe --always --abbrev=40) $(SOURCE_URL) $(ARCHITECTURES) $(CLIENT_TOOLS) $$(cksum build/release/SHA256SUMS 2>&1)
@@ -582,7 +586,7 @@ release-check: | packages-nspawn ## tries what `make release` has written; T=nam
 	@/usr/bin/python3 -B -m pytest -v -s -p no:cacheprovider tests/release/$(or $(T),*)_test.py
 
 .PHONY: deb-check
-deb-check: deb-check-needs ## the packages of the last commit in a clean Debian; T=build|etcd|install|upgrade for a part; FROM=commit upgrades from that instead of the newest release; takes root and the network
+deb-check: deb-check-needs ## the packages of the last commit in a clean Debian; T=build|etcd|install|optimized|upgrade for a part; FROM=commit upgrades from that instead of the newest release; takes root and the network
 	@/usr/bin/python3 -B -m pytest -v -s -p no:cacheprovider tests/deb/$(or $(T),*)_test.py
 
 .PHONY: site

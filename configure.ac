@@ -41,7 +41,8 @@ AS_CASE([$PGO], [no], [], [yes|generate],
 		#if __GNUC__ < 10 || defined(__clang__)
 		#error
 		#endif
-		]])], [], [AC_MSG_ERROR([--enable-pgo takes GCC 10 or later, and $CC is something else])])],
+		]])], [],
+		[AC_MSG_WARN([--enable-pgo has no effect, because $CC is not GCC 10 or later]); PGO=no])],
 	[AC_MSG_ERROR([--enable-pgo is "$PGO"; it must be yes, no or generate])])
 dnl GCC reads only the profiles of its own version.
 AS_IF([test "$PGO" != no], [PROFILE=release/profiles/$($CC -dumpmachine)-gcc-$($CC -dumpfullversion).tar.xz], [PROFILE=])

@@ -68,6 +68,34 @@ def test_a_path_that_cannot_work_is_refused(tree, argument, cause):
     assert done.returncode != 0 and cause in done.stderr
 
 
+def optimizations_of(tree, arguments):
+    """Returns the flags for that with which a file is compiled, and what configure has complained of."""
+    warnings = sh(tree, f"./configure {arguments}").stderr
+    return set(re.findall(r"-flto|-fprofile-use|-fprofile-generate", output_of(tree, "make -n -W common/mem.c build/obj/common/mem.o"))), warnings
+
+
+def test_only_enable_pgo_makes_the_build_slow(tree):
+    assert optimizations_of(tree, "") == (set(), "")
+    assert optimizations_of(tree, "--enable-pgo=generate") == ({"-fprofile-generate"}, "")
+    done = sh(tree, "./configure --enable-pgo=sometimes")
+    assert done.returncode != 0 and "it must be yes, no or generate" in done.stderr
+
+
+def test_a_profile_is_used_only_by_its_own_compiler(tree):
+    profile = output_of(tree, "echo release/profiles/$(gcc -dumpmachine)-gcc-$(gcc -dumpfullversion).tar.xz").strip()
+    output_of(tree, f"rm -f {profile}")
+    flags, warnings = optimizations_of(tree, "--enable-pgo")
+    assert flags == {"-flto"} and f"there is no {profile}" in warnings
+    output_of(tree, f"mkdir -p build/obj && touch new.gcda build/obj/old.gcda && tar -cJf {profile} new.gcda")
+    assert optimizations_of(tree, "--enable-pgo") == ({"-flto", "-fprofile-use"}, "")
+    assert output_of(tree, "make -s build/profile.unpacked && find build/obj -name '*.gcda'") == "build/obj/new.gcda\n"
+
+
+def test_another_compiler_builds_without_pgo(tree):
+    flags, warnings = optimizations_of(tree, "--enable-pgo CPPFLAGS=-D__clang__")
+    assert flags == set() and "--enable-pgo has no effect" in warnings
+
+
 def test_the_packages_are_built_in_a_checkout_without_git(tmp_path):
     """A script stands in for dpkg-buildpackage."""
     shutil.copytree(os.path.join(ROOT, "debian"), tmp_path / "debian")
