@@ -136,3 +136,12 @@ def test_the_image_of_etcd_serves(nodes):
     image = unpack_image(artefact(IMAGES[1]), NATIVE, root)["config"]
     node.command = lambda: inside(root, *image["Cmd"], *flags_of(node), workers_flag(node))
     assert call(node.start(), "kv/put", key="YQ==")["header"]["revision"] == "2"
+
+
+def test_the_program_for_amd64_was_optimized_by_a_profile(tmp_path):
+    """GCC has functions that it knows to be hot only then. A new version of it in Debian 13 needs `make profile`."""
+    if "amd64" not in ARCHITECTURES:
+        pytest.skip("not applicable: only amd64 has a profile")
+    objects = unpack("holdfast-*-linux-amd64-objects.tar.gz", tmp_path)
+    sections = dict(re.findall(r"(?m)^(\.text\S*) +(\d+)", output_of("size", "-A", objects / "holdfast.o")))
+    assert int(sections.get(".text.hot", 0)) > int(sections[".text"]) / 10
