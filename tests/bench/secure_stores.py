@@ -5,6 +5,7 @@ Each node also has a plain port, over which the benchmark sets up access and ask
 
 import contextlib
 import functools
+import os
 import socket
 import ssl
 
@@ -14,7 +15,7 @@ from callers import GrpcCaller, message
 from stores import Etcd, Holdfast, encoded
 
 from credentials import Authority
-from nodes import PATIENCE, free_port
+from nodes import PATIENCE, TOKEN, free_port
 from principals import Access
 
 CLIENT = "application"
@@ -55,7 +56,7 @@ class WithCertificate:
 class SecureHoldfast(WithCertificate, Holdfast):
     def __init__(self, name="holdfast", is_admin=False, **options):
         super().__init__(name, tls="certificates", **options)
-        self.is_admin = is_admin
+        self.is_admin, self.token = is_admin, ""
         self.options |= {"http_tls_clients": "require", "http_tls_client_ca": self.protect.https.path}
         self.issue_client(self.protect.https)
 
@@ -64,10 +65,15 @@ class SecureHoldfast(WithCertificate, Holdfast):
             super().__enter__()
             undo.push(self)
             self.access = Access(self.leader())
+            self.token = os.environ[TOKEN]
             self.access.principal(CLIENT, "", certificate=CLIENT, admin=self.is_admin)
             self.access.switch(True)
             undo.pop_all()
         return self
+
+    def leader(self):
+        os.environ[TOKEN] = self.token  # another cluster may have put its own there
+        return super().leader()
 
     def url(self, node):
         return f"https://{node.https}"

@@ -7,7 +7,7 @@ import statistics
 import time
 
 import report
-from disk_trace import SLOW_SECONDS, DiskTrace
+from disk_trace import BEFORE_SECONDS, SLOW_SECONDS, DiskTrace
 from rates import KEYS, REST_SECONDS, VALUE_BYTES
 from secure_stores import kinds_of_store
 from stores import UNDER_WAY
@@ -18,10 +18,13 @@ STALLS_SHOWN = 12
 MIB = 1 << 20
 # Less than this does not keep a device busy for a slow fsync's time.
 LARGE_BYTES = 2 * MIB
+LEGEND = f"""\
+A stall is a time in which some fsync took {SLOW_SECONDS * 1000:g} ms or more. It counts for whoever wrote or freed most around it, or for
+nobody if that was under {LARGE_BYTES // MIB} MiB. Then the device was slow by itself."""
 
 
-def in_words(bursts):
-    return ", ".join(f"{owner} {what} {size / MIB:.1f}" for (owner, what), size in bursts.most_common(4) if size >= MIB / 10)
+def in_words(bursts, count=4):
+    return ", ".join(f"{owner} {what} {size / MIB:.1f}" for (owner, what), size in bursts.most_common(count) if size >= MIB / 10)
 
 
 def cause_of(stall):
@@ -49,7 +52,7 @@ def measure_round(stores, a):
         {"at": s.began, "ms": (s.ended - s.began) * 1000, "synced": sorted(map(" ".join, s.synced)), "around": in_words(s.bursts), "cause": cause_of(s)}
         for s in trace.stalls
     ]
-    return {"waits": waits, "stalls": stalls}
+    return {"waits": waits, "stalls": stalls, "largest": in_words(trace.largest_bursts(), 10)}
 
 
 def compare(a, base, results, save):
@@ -58,13 +61,15 @@ def compare(a, base, results, save):
     for _ in range(a.rounds):
         with contextlib.ExitStack() as stack:
             results.append(measure_round([stack.enter_context(make()) for make in makers], a))
-        print(time.strftime("%H:%M:%S"), results[-1]["waits"])
+        waits = results[-1]["waits"]
+        print(time.strftime("%H:%M:%S"), "; ".join(f"{name}: p99 {w['p99_us']:,} µs, longest {w['max_us']:,}" for name, w in waits.items()))
+        print(f"  the most MiB in {BEFORE_SECONDS} s: {results[-1]['largest']}")
         save()
 
 
 def table_of_waits(rounds):
     causes = collections.Counter(stall["cause"] for r in rounds for stall in r["stalls"])
-    rows = [report.head("", *WAITS.values(), "longest of each round", f"stalls of {SLOW_SECONDS * 1000:g} ms or more beside its bursts")]
+    rows = [report.head("", *WAITS.values(), "longest of each round", "stalls after its bursts")]
     for name in rounds[0]["waits"]:
         waits = (statistics.median(r["waits"][name][wait] for r in rounds) / 1000 for wait in WAITS)
         longest = ", ".join(report.figure(r["waits"][name]["max_us"] / 1000) for r in rounds)
@@ -79,4 +84,4 @@ def table_of_stalls(rounds):
 
 
 def table(rounds):
-    return f"{table_of_waits(rounds)}\n\n{table_of_stalls(rounds)}" if rounds else ""
+    return f"{table_of_waits(rounds)}\n\n{LEGEND}\n\n{table_of_stalls(rounds)}" if rounds else ""
