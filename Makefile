@@ -213,8 +213,8 @@ build/profile.unpacked: $(wildcard $(PROFILE)) config.mk
 	@$(if $(wildcard $(PROFILE)),tar -x --no-same-owner -f $(PROFILE) -C build/obj &&) touch $@
 # The linker's --wrap does not reach a call that has been inlined, so these tests would lose their checks.
 .PHONY: without-pgo
-$(call objects,build,$(filter tests/unit/% tests/sim/%,$(TEST_SOURCES))): | without-pgo
-without-pgo: ; @echo "the unit tests and the simulator need a tree without --enable-pgo; run ./configure again" >&2; exit 1
+$(call objects,build,$(filter tests/unit/% tests/sim/%,$(TEST_SOURCES))) $(TIERS) quick: | without-pgo
+without-pgo: ; @echo "the unit tests and the simulator need a tree without --enable-pgo; run ./configure without it" >&2; exit 1
 endif
 
 # All programs in one file (docs/decisions/0088). A release links build/one/holdfast.o statically, and the tests link it to the shared
@@ -356,7 +356,7 @@ $(COMPLETIONS): build/holdfastctl
 all: $(filter build/holdfastd build/holdfast-worker build/holdfastctl build/etcd,$(PROGRAMS_build)) $(COMPLETIONS) ## builds holdfastd, holdfast-worker, holdfastctl and etcd in build/
 
 .PHONY: help
-HELP = Build:all,deps,configure,demo,install,uninstall,deb,image,release,site,clean Develop:format,generate,tidy,lint,quick \
+HELP = Build:all,deps,configure,demo,install,uninstall,deb,image,release,profile,site,clean Develop:format,generate,tidy,lint,quick \
 	Test:check,ci,full,promises Search:nightly,mutants,cover,bench
 help:
 	@awk -F ':.*## ' -v groups='$(HELP)' '/^[a-z][a-z_.-]*:.*## / { text[$$1] = $$2 } \

@@ -47,7 +47,8 @@ AS_CASE([$PGO], [no], [], [yes|generate],
 dnl GCC reads only the profiles of its own version.
 AS_IF([test "$PGO" != no], [PROFILE=release/profiles/$($CC -dumpmachine)-gcc-$($CC -dumpfullversion).tar.xz], [PROFILE=])
 AS_IF([test "$PGO" = yes && test ! -e "$PROFILE"],
-	[AC_MSG_WARN([there is no $PROFILE, so only link-time optimization is used; `make profile` records one])])
+	[AC_MSG_WARN([there is no $PROFILE, so only link-time optimization is used; docs/develop/RELEASES.md says how to record one])],
+	[test "$PGO" = yes], [AC_MSG_NOTICE([optimizing by $PROFILE])])
 dnl Only gcc-ar is sure to find the symbols in objects for link-time optimization.
 AS_IF([test "$PGO" = yes], [AC_CHECK_TOOL([AR], [gcc-ar], [no])], [AC_CHECK_TOOL([AR], [ar], [no])])
 AS_IF([test "$AR" = no], [HF_MISSING([ar], [binutils])])

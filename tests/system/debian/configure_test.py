@@ -91,6 +91,11 @@ def test_a_profile_is_used_only_by_its_own_compiler(tree):
     assert output_of(tree, "make -s build/profile.unpacked && find build/obj -name '*.gcda'") == "build/obj/new.gcda\n"
 
 
+def test_an_optimized_tree_refuses_the_tests_at_once(tree):
+    done = sh(tree, "./configure --enable-pgo && make PACKAGES=: check")
+    assert done.returncode != 0 and "need a tree without --enable-pgo" in done.stderr and "  CC " not in done.stdout
+
+
 def test_another_compiler_builds_without_pgo(tree):
     flags, warnings = optimizations_of(tree, "--enable-pgo CPPFLAGS=-D__clang__")
     assert flags == set() and "--enable-pgo has no effect" in warnings
