@@ -7,6 +7,7 @@ import pytest
 from accepted import ACCEPTED
 from answers import Answer, differences
 from documents import read, section
+from messages import ROOT, files_in, lost, shown_phrases
 from releases import RELEASES
 from verdict import Verdict
 
@@ -26,6 +27,24 @@ def test_each_accepted_difference_has_its_upgrade_note():
 
 def test_the_releases_are_in_the_changelog():
     assert set(RELEASES.values()) <= set(re.findall(r"^## \[?([\d.]+)", read("CHANGELOG.md"), re.M))
+
+
+def test_the_sources_have_each_message_that_a_script_may_match():
+    assert lost(files_in(ROOT)) == []
+
+
+def test_a_reworded_message_is_noticed():
+    files = files_in(ROOT)
+    files["worker/replica/state/applier.c"] = files["worker/replica/state/applier.c"].replace("level is %u now", "level is now %u")
+    assert lost(files) == ["the feature level is % now"]
+
+
+def test_examples_quotations_and_patterns_count_as_shown():
+    source = """puts("moved %" PRIu64 " keys, " "revision %d\\n"); warn("the disk has melted; cool it"); warn("a pump has failed today");
+                warn("nobody shows this line"); /* "moved in a comment" */"""
+    page = "```\nmoved 3 keys, revision 4\n```\nIf it says `disk has\nmelted`, nobody shows this line."
+    files = {"ctl/a.c": source, "README.md": page, "etc/monitoring/alerts.yml": "Read journalctl -g 'pump has failed|valve'."}
+    assert shown_phrases(files) == {"moved % keys, revision %", "disk has melted", "pump has failed"}
 
 
 def test_a_difference_stays_only_for_earlier_versions_and_without_another_fault():
