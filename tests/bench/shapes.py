@@ -130,6 +130,7 @@ def measure(store, shape, arguments):
     yield {"load_s": store.load(shape.keys, shape.size), "fixed_rate": rate}
     store.settle()
     loaded = largest_disk(store)
+    yield {"loaded_mib": loaded.total() - loaded["ballast"]}
     for _ in range(arguments.rounds):
         yield run_requests(store, shape, "put", seconds)
         yield run_requests(store, shape, "get", math.ceil(seconds / 2))

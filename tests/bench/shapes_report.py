@@ -18,6 +18,7 @@ FIGURES = {
     "get_p99_us": Figure("p99 get latency", "ms", 1000),
     "load_s": Figure("load", "s", 1),
     "memory_mib": Figure("memory", "MiB", 1),
+    "loaded_mib": Figure("disk after the load, without reserve", "MiB", 1),
     "disk_mib": Figure("disk", "MiB", 1),
     "restart_s": Figure("restart", "s", 1),
 }
@@ -32,7 +33,7 @@ LEGEND = """\
   It counts from when the request was due. One request in a hundred waits longer than the p99.
 * **The load** writes every key once, by Txns of 100 keys or 1 MiB from eight callers.
 * **Memory** is the anonymous resident memory of the largest node, with all its processes.
-* **Disk** is the largest data directory after the puts, with log and reserve.
+* **Disk** is the largest data directory after the puts, with log and reserve. After the load, both stores have had the same writes.
 * **A restart** lasts from `kill -9` of all nodes, right after the puts of 64 callers, to the first linearizable read."""
 
 
