@@ -129,6 +129,7 @@ def measure(store, shape, arguments):
     seconds, rate = arguments.seconds or SECONDS, arguments.rate or min(RATE, RATE_BYTES // shape.size)
     yield {"load_s": store.load(shape.keys, shape.size), "fixed_rate": rate}
     store.settle()
+    time.sleep(arguments.rest)
     loaded = largest_disk(store)
     yield {"loaded_mib": loaded.total() - loaded["ballast"]}
     for _ in range(arguments.rounds):
