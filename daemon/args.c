@@ -259,8 +259,8 @@ static void refuse_command_word(const struct scan *s)
 static void take_data_directory(struct scan *s, struct conf *c)
 {
 	if (s->data != NULL)
-		refuse(EX_USAGE, "\"%s\" is not expected here: the data directory is %s already", s->flag,
-		    s->data);
+		refuse(EX_USAGE, "unexpected argument \"%s\": the data directory is already set to %s",
+		    s->flag, s->data);
 	s->data = s->flag;
 	set_from_flag(s, c, "node", "data", "", s->flag);
 }
@@ -354,8 +354,8 @@ static bool holds_node(const char *data)
 static void stay_with_data(struct conf *c, const char *usual)
 {
 	if (usual[0] != '\0' && holds_node(usual) && !conf_input_has_identity(c->node_data)) {
-		log_warnx("[node] data: the node's data lies in %s, so %s is not used; move it while the "
-			  "node is stopped",
+		log_warnx("[node] data: the node's data is in %s, so %s is not used; move it while the node "
+			  "is stopped",
 		    usual, c->node_data);
 		free(c->node_data);
 		c->node_data = xstrdup(usual);

@@ -41,8 +41,8 @@ enum err backup_check_options(const struct conf *c, struct buf *why)
 	    name == NULL ? ERR_OK : conf_refuse(c, why, "backup", name, "%s", buf_text(&problem));
 
 	if (e == ERR_OK && target_url_names_history(c->backup_target))
-		log_warnx("[backup] target ends with the name of a history, so this cluster's files lie "
-			  "within that one, and would be deleted with it; take the name off");
+		log_warnx("[backup] target ends with the name of a history, so this cluster's files are "
+			  "stored inside that generation and would be deleted with it; remove the name");
 	buf_free(&problem);
 	return e;
 }
@@ -106,7 +106,7 @@ void backup_check_warn(const struct conf *c, const struct conf_file *f, const ch
 	if (f == &c->backup_credentials_file && target_url_is_s3(url))
 		p = s3_profile_read(buf_bytes(&f->content), &why);
 	if (p != NULL && p->warning != NULL)
-		log_warnx("the credentials for S3: %s", p->warning);
+		log_warnx("S3 credentials: %s", p->warning);
 	if (p != NULL && p->process != NULL)
 		warn_of_open_program(p->process);
 	s3_profile_free(p);

@@ -24,7 +24,7 @@ static void on_limit(void *arg)
 {
 	struct child *c = arg;
 
-	log_warnx("%s worker does not stop in time, killing it pid=%d", c->name, (int)c->pid);
+	log_warnx("%s worker did not stop in time, killing it pid=%d", c->name, (int)c->pid);
 	child_kill(c);
 }
 
@@ -62,7 +62,7 @@ static void on_child_hello(void *arg, const struct ipc_hello *m)
 		return;
 	c->state = CHILD_READY;
 	c->heard = loop_now(c->env->loop);
-	log_info("%s worker is at work pid=%d after=%" PRId64 "ms", c->name, (int)c->pid,
+	log_info("%s worker is ready pid=%d after=%" PRId64 "ms", c->name, (int)c->pid,
 	    span_to_ms(instant_between(c->started, c->heard)));
 	c->env->on_ready(c->env->arg, c);
 }
@@ -170,7 +170,7 @@ void child_start(struct child *c)
 	c->stuck = span_ms(0);
 	c->version = c->env->version;
 	if (ipc_pair(fds) != ERR_OK)
-		fatal(EX_OSERR, "cannot make a channel to the %s worker", c->name);
+		fatal(EX_OSERR, "cannot create a channel to the %s worker", c->name);
 	c->pid = spawn(c, fds[1]);
 	/* Otherwise the channel would stay open when the worker ends. */
 	close(fds[1]);
@@ -250,7 +250,7 @@ void child_check(struct child *c, struct span silence)
 	if (c->state != CHILD_READY)
 		return;
 	if (instant_between(c->heard, now).ns > silence.ns) {
-		log_errorx("%s worker gives no sign of life, killing it pid=%d silent=%" PRId64 "ms", c->name,
+		log_errorx("%s worker is unresponsive, killing it pid=%d silent=%" PRId64 "ms", c->name,
 		    (int)c->pid, span_to_ms(instant_between(c->heard, now)));
 		child_kill(c);
 		return;
@@ -282,7 +282,7 @@ static void log_death(const struct child *c, int status)
 	else if (c->state == CHILD_STOPPING)
 		log_info("%s worker stopped pid=%d status=%d", c->name, (int)c->pid, WEXITSTATUS(status));
 	else
-		log_warnx("%s worker ended pid=%d status=%d lived=%" PRId64 "ms", c->name, (int)c->pid,
+		log_warnx("%s worker exited pid=%d status=%d lived=%" PRId64 "ms", c->name, (int)c->pid,
 		    WEXITSTATUS(status), lived_ms);
 }
 

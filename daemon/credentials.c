@@ -117,8 +117,8 @@ static enum err check_replacements(const struct conf *c, const struct conf *runn
 		    (now < v.from || now > v.until) &&
 		    !bytes_equal(buf_bytes(&f->content), buf_bytes(&old->content)))
 			return conf_refuse(c, why, o->section, o->name,
-			    "%s is not valid now, only from %s to %s", f->path, date_text(v.from, from),
-			    date_text(v.until, until));
+			    "%s is not currently valid; it is valid from %s to %s", f->path,
+			    date_text(v.from, from), date_text(v.until, until));
 	}
 	return ERR_OK;
 }
@@ -156,7 +156,7 @@ static enum err clean_credential(struct conf *c, const struct conf_option *o, st
 		if (!pem_read(buf_bytes(&raw), &f->content, &reason) || f->content.size == 0)
 			buf_append(&f->content, buf_bytes(&raw));
 	} else if (!pem_read(buf_bytes(&raw), &f->content, &reason)) {
-		problem = "is not a file in PEM format, or a damaged one";
+		problem = "is not in PEM format, or is corrupt";
 	}
 	if (problem != NULL)
 		buf_printf(why, "%s %s: %s", f->path, problem, buf_text(&reason));
@@ -178,7 +178,7 @@ enum err credentials_check_size(const struct conf *c, struct buf *why)
 	buf_free(&message);
 	if (size <= CONFIGURATION_BYTES_MAX)
 		return ERR_OK;
-	buf_printf(why, "the options and their files have %zu bytes together, and the limit is %zu", size,
+	buf_printf(why, "the options and their files total %zu bytes, but the limit is %zu", size,
 	    CONFIGURATION_BYTES_MAX);
 	return ERR_BAD_REQUEST;
 }
@@ -419,7 +419,7 @@ void credentials_make_secret(const char *path)
 	struct buf line = { 0 };
 
 	if (fd == -1 && errno == EEXIST)
-		errx(EX_CANTCREAT, "%s exists, and is not overwritten: name another file", path);
+		errx(EX_CANTCREAT, "%s already exists and was not overwritten; choose another file", path);
 	if (fd == -1)
 		err(EX_CANTCREAT, "cannot create %s", path);
 	random_secret_bytes(secret, sizeof(secret));

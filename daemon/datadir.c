@@ -187,9 +187,9 @@ static void refuse_foreign(const char *path, const char *what,
 		if (is_foreign_login_file(path, e->d_name, u) ||
 		    (!is_companion_file(e->d_name) && !is_own(e->d_name, c)))
 			fatalx(EX_CANTCREAT,
-			    "%s cannot be the %s directory: it holds \"%s\", which is not Holdfast's; "
-			    "nothing in it was touched; name a directory that is empty or does not exist, "
-			    "or make this one private to user %s (chown, chmod 700)",
+			    "%s cannot be the %s directory: it contains \"%s\", which does not belong to "
+			    "Holdfast; nothing in it was touched; choose a directory that is empty or does "
+			    "not exist, or make this one private to user %s (chown, chmod 700)",
 			    path, what, e->d_name, user_name(u->uid));
 	if (d != NULL)
 		closedir(d);
@@ -202,12 +202,12 @@ __attribute__((noreturn)) static void refuse_owner(
 
 	if (u->drop || geteuid() != 0)
 		fatalx(EX_CANTCREAT,
-		    "the %s directory %s belongs to user %s, and the node runs as %s: run it as the owner, "
-		    "or give it the directory (chown -R)",
+		    "the %s directory %s belongs to user %s, but the node runs as %s: run it as the owner, "
+		    "or change the directory's owner (chown -R)",
 		    what, path, theirs, mine);
 	fatalx(EX_CANTCREAT,
-	    "the %s directory %s belongs to user %s, and this process runs as %s: run it as the owner "
-	    "(runuser -u OWNER -- holdfastd ...), or name the owner in [node] user",
+	    "the %s directory %s belongs to user %s, but this process runs as %s: run it as the owner "
+	    "(runuser -u OWNER -- holdfastd ...), or set [node] user to the owner",
 	    what, path, theirs, mine);
 }
 
@@ -236,8 +236,8 @@ __attribute__((noreturn)) static void refuse_unusable(
 	if (closed == NULL)
 		fatal(EX_CANTCREAT, "cannot use the %s directory %s", what, path);
 	fatalx(EX_CANTCREAT,
-	    "the node runs as user %s, who may not enter %s on the way to the %s directory %s: let that user "
-	    "through (chmod o+x %s), or name another directory",
+	    "the node runs as user %s, who cannot enter %s on the path to the %s directory %s: give that "
+	    "user access (chmod o+x %s), or choose another directory",
 	    user_name(u->uid), closed, what, path, closed);
 }
 
@@ -248,7 +248,7 @@ static void warn_of_sharing(const char *path, const struct stat *st, const struc
 
 	if (st->st_uid != u->uid)
 		log_warnx(
-		    "the directory %s belongs to user %s, and this member runs as %s", path, theirs, mine);
+		    "the directory %s belongs to user %s, but this member runs as %s", path, theirs, mine);
 	if ((st->st_mode & 077) != 0)
 		log_warnx("other users have access to the directory %s (mode %04o); 0700 is recommended",
 		    path, st->st_mode & 07777);
@@ -267,7 +267,7 @@ static bool make_private_dir(const char *path, const char *what, const struct us
 	if (stat(path, &st) == -1)
 		refuse_unusable(path, what, u);
 	if (!S_ISDIR(st.st_mode))
-		fatalx(EX_CANTCREAT, "cannot use the %s directory: %s is no directory", what, path);
+		fatalx(EX_CANTCREAT, "cannot use the %s directory: %s is not a directory", what, path);
 	if (u->etcd_data != NULL)
 		warn_of_sharing(path, &st, u);
 	else if (st.st_uid != u->uid)
@@ -327,8 +327,8 @@ static void warn_of_nested_data(const char *path)
 		char *below = xasprintf("%s/%s", path, e->d_name);
 
 		if (e->d_name[0] != '.' && conf_input_has_identity(below))
-			log_warnx("%s holds no node's data, but %s does; if that belongs to this node, "
-				  "stop the node and use it as the data directory",
+			log_warnx("%s contains no node data, but %s does; if that belongs to this node, stop "
+				  "the node and use it as the data directory",
 			    path, below);
 		free(below);
 	}
@@ -355,7 +355,7 @@ int datadir_open(const char *path, const struct user *u)
 	warn_of_nested_data(path);
 	/* A link is never followed, because the file is overwritten. */
 	if (u->etcd_data != NULL && lstat(name, &st) == 0 && S_ISLNK(st.st_mode) && unlink(name) == 0)
-		log_warnx("%s was a symbolic link, and is replaced by a file", name);
+		log_warnx("%s was a symbolic link; replacing it with a file", name);
 	fd = open(name, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
 	if (fd == -1)
 		fatal(errno == EACCES ? EX_NOPERM : EX_CANTCREAT, "cannot open %s", name);
@@ -373,7 +373,7 @@ bool datadir_lock(int fd, const char *path, bool last)
 	if (errno != EWOULDBLOCK)
 		fatal(EX_OSERR, "cannot lock %s/lock", path);
 	if (last)
-		fatalx(EX_TEMPFAIL, "the data directory %s is in use by process %d; stop that one first",
+		fatalx(EX_TEMPFAIL, "the data directory %s is in use by process %d; stop that process first",
 		    path, read_pid(fd));
 	return false;
 }

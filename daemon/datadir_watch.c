@@ -63,9 +63,9 @@ static bool notice_loss(const struct watched_directory *w)
 {
 	if (!is_displaced(w))
 		return emptied_notice(w->fd, ".", w->path);
-	log_errorx(
-	    "the data directory %s was replaced or hidden by a mount, so the node stops; its latest writes "
-	    "are in the former directory. Mount volumes before the node starts (systemd: RequiresMountsFor=)",
+	log_errorx("the data directory %s was replaced or hidden by a mount, so the node is stopping; its "
+		   "latest writes are in the original directory. Mount volumes before the node starts "
+		   "(systemd: RequiresMountsFor=)",
 	    w->path);
 	return true;
 }

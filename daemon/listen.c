@@ -122,8 +122,7 @@ size_t listen_take_over(int fds[LISTEN_MAX], uint64_t *consul)
 
 	*consul = 0;
 	if (count < 0 || count > LISTEN_MAX)
-		fatalx(
-		    EX_CONFIG, "cannot use the sockets that systemd has passed: the limit is %d", LISTEN_MAX);
+		fatalx(EX_CONFIG, "cannot use the sockets passed by systemd: the limit is %d", LISTEN_MAX);
 	for (int i = 0; i < count; i++) {
 		int fd = SD_LISTEN_FDS_START + i, flags = fcntl(fd, F_GETFL);
 
@@ -131,9 +130,7 @@ size_t listen_take_over(int fds[LISTEN_MAX], uint64_t *consul)
 			set_for_connections(fd);
 		else if (!is_unix_listener(fd))
 			fatalx(EX_CONFIG,
-			    "socket %d of those that systemd has passed does not listen on a TCP port or a "
-			    "Unix socket",
-			    i);
+			    "socket %d passed by systemd is not listening on a TCP port or a Unix socket", i);
 		if (flags == -1 || fcntl(fd, F_SETFL, flags | O_NONBLOCK) == -1)
 			fatal(EX_OSERR, "cannot make a socket non-blocking");
 		fds[i] = fd;

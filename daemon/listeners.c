@@ -64,7 +64,7 @@ void listeners_init(struct listeners *all, const struct conf *c)
 		list_addresses(all, c->consul_listen, FOR_CONSUL);
 	list_addresses(all, c->metrics_listen, FOR_METRICS);
 	if (!has_room(all))
-		fatalx(EX_CONFIG, "systemd has passed %zu sockets, which leaves no room for %zu addresses",
+		fatalx(EX_CONFIG, "systemd passed %zu sockets, too many to also listen on %zu addresses",
 		    all->passed, all->count);
 }
 
@@ -131,7 +131,7 @@ static const char *open_at_once(struct listener *l, const struct listeners *old,
 	else if ((error = listen_open_beside(&a, l->fds)) == 0)
 		l->fd_count = LISTEN_SOCKETS;
 	if (error == EADDRINUSE)
-		return "another process has it; stop that, or choose another";
+		return "it is in use by another process; stop that process, or choose another address";
 	return error == 0 ? NULL : strerror(error);
 }
 
@@ -179,7 +179,7 @@ enum err listeners_follow(struct listeners *all, const struct conf *c, const str
 	if (all->passed_consul != 0 || !has_room(&next)) {
 		buf_clear(why);
 		e = conf_refuse(c, why, "consul", "listen",
-		    "with the sockets that systemd has passed, this change needs a restart");
+		    "this change needs a restart, because systemd passed sockets to the node");
 	} else {
 		e = open_new_listeners(&next, all, c, u, why);
 	}

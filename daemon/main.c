@@ -94,7 +94,7 @@ static void name_files_read(struct conf *c)
 	if (c->files_read.size > 0)
 		log_info("read %s", buf_text(&c->files_read));
 	else
-		log_info("read no configuration file; name one with -c");
+		log_info("no configuration file was read; specify one with -c");
 }
 
 static void must_read_credentials(struct conf *c, bool tests)

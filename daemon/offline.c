@@ -106,7 +106,7 @@ void offline_run(struct conf *c, enum args_what what, const struct args_offline 
 		read_file_key(c);
 		open_backup(o->file);
 	} else if (access(c->node_data, F_OK) == -1) {
-		fatal(EX_NOINPUT, "cannot look at the data directory %s", c->node_data);
+		fatal(EX_NOINPUT, "cannot access the data directory %s", c->node_data);
 	}
 	lock = take_lock(c->node_data, &user);
 	volume_note(c, &user);

@@ -35,10 +35,11 @@ static void check_creatable(const char *path, const char *what)
 		at = parent;
 	}
 	if (access(at, W_OK | X_OK) == -1 && (errno == EACCES || errno == EROFS) && !S_ISREG(st.st_mode))
-		log_warn("a start by this user would fail: cannot write to %s for the %s directory %s", at,
+		log_warn("starting as this user would fail: cannot write to %s for the %s directory %s", at,
 		    what, path);
 	else if (!S_ISDIR(st.st_mode))
-		fatalx(EX_CANTCREAT, "cannot use the %s directory: %s is no directory, or lies in a file",
+		fatalx(EX_CANTCREAT,
+		    "cannot use the %s directory: %s is not a directory, or one of its parents is a file",
 		    what, at);
 	free(at);
 }
@@ -49,8 +50,8 @@ static void check_ownership(const char *path, const char *what, const struct use
 
 	/* Root hands its own directories over. */
 	if (u->drop && stat(path, &st) == 0 && st.st_uid != u->uid && st.st_uid != 0)
-		fatalx(EX_CANTCREAT, "the %s directory %s belongs to user %s, and not to [node] user", what,
-		    path, user_name(st.st_uid));
+		fatalx(EX_CANTCREAT, "the %s directory %s belongs to user %s, not to [node] user", what, path,
+		    user_name(st.st_uid));
 }
 
 static void check_socket_places(const struct conf *c, const char *listeners, const char *option)
@@ -66,7 +67,7 @@ static void check_socket_places(const struct conf *c, const char *listeners, con
 			    etcd_words_of(option).text);
 		if (e.kind == ENDPOINT_UNIX && access(parent, F_OK) == -1 &&
 		    strcmp(parent, c->node_run) != 0 && strcmp(parent, c->node_data) != 0)
-			log_warn("a start would fail, unless systemd makes %s for %s", parent,
+			log_warn("startup would fail unless systemd creates %s for %s", parent,
 			    etcd_words_of(option).text);
 		free(parent);
 		free(path);
@@ -117,9 +118,8 @@ static void check_joining(const struct conf *c)
 	for (struct bytes list = bytes_text(c->cluster_join), one; addr_next(&list, &one);)
 		others |= !is_own_endpoint(c, one);
 	if (!others && !c->cluster_bootstrap)
-		fatalx(EX_CONFIG,
-		    "[cluster] join names this node alone; name members of the cluster, or start its "
-		    "first node with --bootstrap, once");
+		fatalx(EX_CONFIG, "[cluster] join lists only this node; list members of the cluster, or "
+				  "start its first node once with --bootstrap");
 	if (!encoding_check(bytes_text(c->node_id), 1, &why))
 		fatalx(EX_CONFIG, "[node] id of a node that joins must be UTF-8");
 }

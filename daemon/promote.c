@@ -19,9 +19,9 @@ static void await_promotion_reply(int fd)
 	for (unsigned waits = 1; poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1, WAIT_MS) == 0;
 	     waits++) {
 		if (waits == WAITS_MOST)
-			errx(EX_TEMPFAIL,
-			    "the standby has not answered for ten minutes; its log says what it does");
-		warnx("the standby still reads the target, or waits for it to stay quiet");
+			errx(EX_TEMPFAIL, "the standby has not responded for ten minutes; see its log for "
+					  "what it is doing");
+		warnx("the standby is still reading the backup target, or waiting for uploads to it to stop");
 	}
 }
 
@@ -34,7 +34,7 @@ static int read_promotion_reply(int fd, struct buf *text)
 	await_promotion_reply(fd);
 	if ((size = recv(fd, reply, sizeof(reply), 0)) < 1)
 		errx(EX_UNAVAILABLE,
-		    "the standby has ended without an answer; its log says whether it is a cluster now");
+		    "the standby exited without responding; see its log for whether it was promoted");
 	buf_clear(text);
 	escape_text(text, bytes_of(reply + 1, (size_t)size - 1), "");
 	return reply[0];
@@ -49,7 +49,9 @@ int promote_standby(const char *data, bool forces)
 
 	if (fd == -1 && (errno == ENOENT || errno == ECONNREFUSED))
 		errx(EX_UNAVAILABLE,
-		    "no standby runs in %s: name its data directory, unless it is a cluster already", data);
+		    "no standby is running in %s: specify its data directory, unless it has already been "
+		    "promoted",
+		    data);
 	if (fd == -1)
 		err(errno == EACCES ? EX_NOPERM : EX_UNAVAILABLE, "cannot reach the standby in %s", data);
 	send(fd, request, sizeof(request), MSG_NOSIGNAL);

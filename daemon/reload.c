@@ -37,7 +37,7 @@ static enum err refuse_change(
 	buf_printf(told, "%s: it cannot change while the node runs; it is \"",
 	    etcd_words_printf("[%s] %s", o->section, o->name).text);
 	conf_put_value(from, o, told);
-	buf_append_text(told, "\", and would be \"");
+	buf_append_text(told, "\", and the new value is \"");
 	conf_put_value(to, o, told);
 	buf_append_text(told, "\"");
 	return ERR_BAD_REQUEST;

@@ -26,7 +26,7 @@ static int connect_to_supervisor(pid_t supervisor)
 
 	if (fd == -1 || setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience)) == -1 ||
 	    setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience)) == -1)
-		err(EX_OSERR, "cannot make a socket");
+		err(EX_OSERR, "cannot create a socket");
 	if (connect(fd, (struct sockaddr *)&at, size) == 0 &&
 	    getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &peer_size) == 0 && peer.pid == supervisor)
 		return fd;
@@ -59,9 +59,8 @@ static int reload_by_signal(pid_t supervisor)
 	}
 	if (kill(supervisor, SIGHUP) == -1)
 		err(EX_UNAVAILABLE, "cannot signal process %d", (int)supervisor);
-	warnx("process %d got SIGHUP, but cannot report the outcome, perhaps because it is of an earlier "
-	      "version: "
-	      "see its log",
+	warnx("process %d got SIGHUP, but cannot report the outcome, perhaps because it runs an earlier "
+	      "version: see its log",
 	    (int)supervisor);
 	return EX_OK;
 }
@@ -105,11 +104,12 @@ static int await_reload(int fd)
 	}
 	if (size == 0 || errno != EAGAIN)
 		return print_reload_reply(
-		    "the node has ended, or takes a reload only from root and its own user", EX_UNAVAILABLE);
+		    "the node has exited, or accepts a reload only from root and its own user",
+		    EX_UNAVAILABLE);
 	/* A new consensus worker may replay its log for longer. */
 	if (accepted)
 		return print_reload_reply("not all workers are ready yet; see the node's log", EX_OK);
-	return print_reload_reply("the node does not answer; it reloads when it runs again", EX_TEMPFAIL);
+	return print_reload_reply("the node is not responding; it will reload when it resumes", EX_TEMPFAIL);
 }
 
 int reload_client_run(pid_t supervisor)

@@ -103,7 +103,8 @@ struct reload_socket *reload_socket_open(struct loop *l, void (*on_request)(void
 
 	*s = (struct reload_socket){ .listener = fd, .on_request = on_request, .arg = arg };
 	if (fd == -1 || bind(fd, (struct sockaddr *)&at, size) == -1 || listen(fd, SOMAXCONN) == -1)
-		log_warn("holdfastd --reload will not learn the outcome of a reload: cannot listen on @%s",
+		log_warn("holdfastd --reload will not be able to report the outcome of a reload: cannot "
+			 "listen on @%s",
 		    at.sun_path + 1);
 	else
 		s->io = loop_io_new(l, fd, on_reload_client, NULL, s);

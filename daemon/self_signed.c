@@ -53,7 +53,7 @@ static enum err save_pair(const struct signed_port *p, bool is_key_new)
 		e = save_in_parent(p->key->path, &p->key->content);
 	}
 	if (e == ERR_OK && (e = save_in_parent(p->certificate->path, &p->certificate->content)) == ERR_OK)
-		log_info("made the self-signed certificate %s", p->certificate->path);
+		log_info("created the self-signed certificate %s", p->certificate->path);
 	return e;
 }
 

@@ -76,8 +76,7 @@ const char *spawn_program(void)
 		path = WORKERDIR "/holdfast-worker";
 	if (access(path, X_OK) == -1)
 		fatal(EX_UNAVAILABLE,
-		    "cannot find holdfast-worker, neither beside this program, nor in %s from there, nor at "
-		    "%s",
+		    "cannot find holdfast-worker next to this program, in %s relative to it, or at %s",
 		    WORKERDIR_FROM_SBINDIR, path);
 	hold_program(path);
 	return path;
@@ -157,7 +156,7 @@ static void become_worker(const struct spawn *s, const char *program, pid_t pare
 	place_descriptors(fds, count);
 	set_environment(s);
 	if (!user_drop(s->user))
-		die("cannot become the user of the workers");
+		die("cannot switch to the workers' user");
 	/* A second safeguard; the first is the end of the channel. This comes after user_drop(), because changing the
 	 * user clears it. */
 	prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -180,7 +179,7 @@ void spawn_instead(const char *const *argv, int conf, int lock, const struct use
 	place_descriptors((int[]){ conf, lock }, lock != -1 ? 2 : 1);
 	set_environment_number("HOLDFAST_CONF", FIRST_INHERITED);
 	if (!user_drop(user))
-		die("cannot become the user of the workers");
+		die("cannot switch to the workers' user");
 	reset_signals();
 	execv(program, (char *const *)argv);
 	die(program);

@@ -64,7 +64,7 @@ struct supervisor {
 /* The status line of a running node for systemd. */
 static void put_status(const struct supervisor *s, char out[static STATUS_BYTES])
 {
-	snprintf(out, STATUS_BYTES, "at work, with %" PRIu64 " http workers", s->conf->http_workers);
+	snprintf(out, STATUS_BYTES, "running with %" PRIu64 " http workers", s->conf->http_workers);
 }
 
 /* Reports to systemd if all workers are ready now. Whoever waits for etcd's line sends a request next, so a node that waits in a
@@ -81,12 +81,12 @@ static void report_ready(struct supervisor *s)
 	if (!s->starting)
 		return;
 	if (etcd_mode_has(s->conf, ETCD_MODE_READY_WITH_LEADER) && !s->established) {
-		notify_status("waiting for a majority of the cluster");
+		notify_status("waiting for a quorum");
 		return;
 	}
 	s->starting = false;
 	s->started = true;
-	log_info("all workers are at work http_workers=%" PRIu64, s->conf->http_workers);
+	log_info("all workers have started http_workers=%" PRIu64, s->conf->http_workers);
 	put_status(s, status);
 	notify_ready(status);
 	reload_socket_reply(s->reloads, RELOAD_DONE, "");
@@ -128,8 +128,8 @@ static void warn_of_unshipped_writes(const struct supervisor *s)
 
 	if (s->started && s->conf->backup_target[0] != '\0' && c->role == IPC_CONSENSUS &&
 	    c->state != CHILD_READY)
-		log_warnx("this node stops, but the continuous backup may lack its last writes, because the "
-			  "consensus worker is not at work");
+		log_warnx("this node is stopping, but the continuous backup may lack its last writes, "
+			  "because the consensus worker is not ready");
 }
 
 /* Takes the next step of stopping, if the workers of the last one have ended. */
@@ -206,9 +206,7 @@ static void on_stop_signal(void *arg, int number)
 		s->stop_signal = number;
 		begin_stop(s, EX_OK);
 	} else if (s->phase != KILLING) {
-		log_warnx(
-		    "a second signal came while the node was stopping: the workers are killed signal=%d",
-		    number);
+		log_warnx("received a second signal while stopping: killing the workers signal=%d", number);
 		s->phase = KILLING;
 		workers_kill(&s->workers);
 	}
@@ -371,7 +369,7 @@ static void restart(struct supervisor *s, struct child *c, bool was_ready)
 {
 	if (child_restart(c, was_ready))
 		return;
-	log_errorx("%s worker died %d times within a minute before it was at work, stopping", c->name,
+	log_errorx("%s worker died %d times within a minute before it became ready, stopping", c->name,
 	    RESTART_FAILURES_MAX);
 	begin_stop(s, EX_UNAVAILABLE);
 }
@@ -387,7 +385,8 @@ static void on_death(struct supervisor *s, struct child *c, int status)
 		return;
 	}
 	if (is_permanent(status) && c->role != IPC_BACKUP) {
-		log_errorx("%s worker cannot work here, stopping status=%d", c->name, WEXITSTATUS(status));
+		log_errorx("%s worker failed and will not be restarted, stopping status=%d", c->name,
+		    WEXITSTATUS(status));
 		begin_stop(s, WEXITSTATUS(status));
 		return;
 	}
@@ -475,7 +474,7 @@ static void open_metrics(struct supervisor *s)
 
 	s->env.board = metric_board_new(&s->env.board_fd, 0);
 	if (s->env.board == NULL)
-		fatal(EX_OSERR, "cannot make the memory for metrics");
+		fatal(EX_OSERR, "cannot allocate shared memory for metrics");
 	*metric_board_taking_over(s->env.board) = s->conf->etcd_take_over[0] != '\0';
 	slot = metric_slot_take(s->env.board);
 	metric_slot_name(s->env.board, slot, PROCESS_SUPERVISOR, 0);

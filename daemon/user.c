@@ -28,7 +28,7 @@ struct user user_find(const char *name)
 		fatalx(EX_CONFIG, "there is no user %s ([node] user)", name);
 	u = (struct user){ .drop = p->pw_uid != 0, .uid = p->pw_uid, .gid = p->pw_gid };
 	if (u.drop && setgroups(0, NULL) == -1)
-		fatal(EX_NOPERM, "cannot give up supplementary groups");
+		fatal(EX_NOPERM, "cannot drop supplementary groups");
 	return u;
 }
 

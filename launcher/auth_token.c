@@ -55,13 +55,13 @@ static char *find_token_key(const char *flag)
 	if (named.size == 0)
 		named = find_token_option(flag, ",pub-key=");
 	if (named.size == 0) {
-		log_warnx("--auth-token: jwt has no priv-key=, so no change of a key ends logins");
+		log_warnx("--auth-token: jwt has no priv-key=, so changing a key will not revoke logins");
 		return NULL;
 	}
 	path = bytes_dup_text(named);
 	if (is_readable_key(path))
 		return path;
-	log_warnx("--auth-token: %s is no readable file with a key, so a change of it ends no logins", path);
+	log_warnx("--auth-token: %s is not a readable key file, so changing it will not revoke logins", path);
 	free(path);
 	return NULL;
 }
@@ -96,15 +96,15 @@ struct auth_token auth_token_of(const struct settings *s)
 
 	if (!bytes_equal(bytes_of(flag, strcspn(flag, ",")), bytes_text("jwt"))) {
 		if (strcmp(flag, "simple") != 0)
-			log_warnx("--auth-token is neither simple nor jwt with options, so it counts as "
-				  "simple: no ttl= and no key in it has an effect");
+			log_warnx("--auth-token is neither simple nor jwt with options, so it is treated as "
+				  "simple: any ttl= or key in it is ignored");
 		return (struct auth_token){ 0 };
 	}
 	judge_jwt_options(flag);
 	if (ttl.size > 0 && !quantity_parse_ms(ttl, &ms))
 		fatalx(EXIT_FAILURE, "the ttl of --auth-token must be a duration such as 10m");
 	if (ms < 1000)
-		log_warnx("--auth-token: the ttl is raised to 1s, so every login ends after one second");
+		log_warnx("--auth-token: the ttl is raised to 1s, so every login expires after one second");
 	token = (struct auth_token){ MAX(ms, 1), find_token_key(flag), .only_verifies = only_verifies };
 	find_public_key(flag, &token);
 	if (only_verifies && token.public_key_file == NULL)

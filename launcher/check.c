@@ -118,7 +118,7 @@ int check_swap(const struct settings *s)
 	int ends[2];
 
 	if (pipe2(ends, O_CLOEXEC) == -1)
-		fatal(EXIT_FAILURE, "cannot make a pipe");
+		fatal(EXIT_FAILURE, "cannot create a pipe");
 	if ((child = child_fork()) == 0) {
 		dup2(ends[1], STDERR_FILENO);
 		translate_log_format(false);
@@ -132,7 +132,7 @@ int check_swap(const struct settings *s)
 	else if (problems == 0)
 		puts("The check has ended before it was complete. Do not swap yet.");
 	else
-		printf("This member is not ready for the swap. Mend %s, and check again.\n",
+		printf("This member is not ready for the swap. Fix %s, and check again.\n",
 		    problems == 1 ? "the problem" : "the problems");
 	fflush(stdout);
 	return is_ready ? EXIT_SUCCESS : EXIT_FAILURE;

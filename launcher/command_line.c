@@ -70,8 +70,8 @@ static void read_flags(struct settings *s, char **argv)
 			break;
 		if (strcmp(*word, "grpc-proxy") == 0 || strcmp(*word, "gateway") == 0)
 			fatalx(EXIT_FAILURE,
-			    "etcd %s is not part of Holdfast; keep a copy of etcd's own program for it, "
-			    "which works in front of Holdfast",
+			    "etcd %s is not part of Holdfast; keep a copy of etcd's own binary for this "
+			    "command: it works in front of Holdfast",
 			    *word);
 		if ((*word)[0] != '-')
 			fatalx(EXIT_FAILURE,
@@ -155,7 +155,7 @@ static void read_flags_and_file(struct settings *s, char **argv, char **environm
 	read_config_file(&file, path);
 	for (enum flag_id id = 0; id < FLAG_COUNT; id++)
 		if (id != FLAG_CONFIG_FILE && s->values[id] != NULL)
-			log_warnx("--%s does not count beside a configuration file", etcd_flags[id].name);
+			log_warnx("--%s is ignored when a configuration file is given", etcd_flags[id].name);
 	for (size_t i = 0; i < s->own.count; i++)
 		arguments_add(&file.own, "%s", s->own.list[i]);
 	settings_free(s);
@@ -192,7 +192,7 @@ static void read_running_etcd(struct settings *s, const char *pid)
 
 	for (enum flag_id id = 0; id < FLAG_COUNT; id++)
 		if (s->values[id] != NULL)
-			log_warnx("--%s does not count beside the pid of etcd", etcd_flags[id].name);
+			log_warnx("--%s is ignored when the pid of etcd is given", etcd_flags[id].name);
 	running_etcd_read(pid, &command_line, &environment);
 	read_flags_and_file(&running, command_line.list, environment.list);
 	for (size_t i = 0; i < s->own.count; i++)

@@ -186,7 +186,7 @@ static bool read_mapping(
 	}
 	if (node->type != YAML_MAPPING_NODE || depth > DEPTH_MAX)
 		return refuse_node(
-		    y, node, "this", "lines of the form key: value, with a blank after the colon");
+		    y, node, "this", "lines of the form key: value, with a space after the colon");
 	for (const yaml_node_pair_t *p = node->data.mapping.pairs.start;
 	     valid && p < node->data.mapping.pairs.top; p++) {
 		const yaml_node_t *value = yaml_document_get_node(&y->document, p->value);

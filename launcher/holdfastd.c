@@ -21,7 +21,7 @@ static char *find_holdfastd(void)
 	if (access(path, X_OK) == 0)
 		return path;
 	if (access(SBINDIR "/holdfastd", X_OK) == -1)
-		fatal(EXIT_FAILURE, "cannot find holdfastd, neither at %s nor in " SBINDIR, path);
+		fatal(EXIT_FAILURE, "cannot find holdfastd at %s or in " SBINDIR, path);
 	free(path);
 	return xstrdup(SBINDIR "/holdfastd");
 }

@@ -49,7 +49,7 @@ __attribute__((noreturn)) static void start_member(const struct settings *s, cha
 	struct arguments a = holdfastd_begin(&paths);
 
 	translate_log_flags(s, &a);
-	log_info("this is Holdfast " PACKAGE_VERSION " in the place of etcd");
+	log_info("this is Holdfast " PACKAGE_VERSION " running in place of etcd");
 	translate_flags(s, &a);
 	translate_own_flags(s, &a);
 	if (only_asks(s))
@@ -62,7 +62,7 @@ __attribute__((noreturn)) static void start_member(const struct settings *s, cha
 		holdfastd_add_takeover(s, &paths, &a);
 	else if (settings_is_on(s, FLAG_FORCE_NEW_CLUSTER) && access(paths.node, F_OK) == 0 &&
 		 !holdfastd_run(&a, (const char *[]){ "--recover-alone", "--yes", NULL }))
-		fatalx(EXIT_FAILURE, "--force-new-cluster has failed");
+		fatalx(EXIT_FAILURE, "--force-new-cluster failed");
 	holdfastd_become(&a, argv);
 }
 

@@ -34,7 +34,7 @@ static void make_directories(const char *path, bool for_owner)
 			fatal(EXIT_FAILURE, "cannot sync the directory %s", parent);
 		if (for_owner && geteuid() == 0 && stat(parent, &st) == 0 && st.st_uid != 0 &&
 		    lchown(path, st.st_uid, st.st_gid) == -1)
-			log_warn("cannot give %s to the owner of %s", path, parent);
+			log_warn("cannot chown %s to the owner of %s", path, parent);
 		if (fd != -1)
 			close(fd);
 	}
@@ -110,7 +110,7 @@ static void open_wal_dir(struct member_dirs *m)
 	make_directories(m->wal_path, true);
 	if (is_usual_wal_dir(m->path, m->wal_path))
 		return;
-	log_warnx("Holdfast's own log lies in %s/" MEMBER_DIR_NODE ", not in --wal-dir", m->path);
+	log_warnx("Holdfast's own log is stored in %s/" MEMBER_DIR_NODE ", not in --wal-dir", m->path);
 	m->wal = open_directory("--wal-dir", m->wal_path);
 }
 
@@ -147,22 +147,21 @@ static void guard_new_directory(const struct member_dirs *m, bool joins)
 	assert(!m->has_guard);
 	if (access(identity, F_OK) == 0)
 		fatalx(EXIT_FAILURE,
-		    "%s is a directory of holdfastd; move all that it has into " MEMBER_DIR_NODE " below it",
+		    "%s is a holdfastd data directory; move all its contents into " MEMBER_DIR_NODE
+		    " below it",
 		    m->path);
 	if (m->has_database && m->wal_has_guard && !joins)
 		fatalx(EXIT_FAILURE,
-		    "%s has a database of etcd from before the takeover, whose log was removed; nothing was "
-		    "changed. To fetch the data from the other members, add "
-		    "--initial-cluster-state=existing. "
-		    "Otherwise make a new directory of member/snap/db with etcdutl snapshot restore "
-		    "--skip-hash-check",
+		    "%s contains an etcd database from before the migration, whose log was removed; nothing "
+		    "was changed. To fetch the data from the other members, add "
+		    "--initial-cluster-state=existing. Otherwise create a new data directory from "
+		    "member/snap/db with etcdutl snapshot restore --skip-hash-check",
 		    m->path);
 	if (m->has_database && !m->wal_has_guard)
 		fatalx(EXIT_FAILURE,
-		    "%s has a database of etcd without its log; nothing was changed. If etcd had --wal-dir, "
-		    "give the same here. "
-		    "Otherwise make a new directory of member/snap/db with etcdutl snapshot restore "
-		    "--skip-hash-check",
+		    "%s contains an etcd database without its log; nothing was changed. If etcd had "
+		    "--wal-dir, pass the same value here. Otherwise create a new data directory from "
+		    "member/snap/db with etcdutl snapshot restore --skip-hash-check",
 		    m->path);
 	if ((e = etcd_guard_write(&(struct etcd_guard){ .done = true, .had_none = true }, m->disk, m->wal)) !=
 	    ERR_OK)
@@ -184,19 +183,18 @@ static bool fits_guard(const struct member_dirs *m, const struct etcd_guard *gua
 	if (!guard->done || guard->had_none)
 		return true;
 	if (m->wal_has_log && !m->wal_has_guard && m->has_database)
-		log_errorx(
-		    "Holdfast has taken over in %s, but %s has etcd's log without the file ffff*, so etcd "
-		    "may have taken writes since; nothing was changed. To go on with etcd's data, see "
-		    "\"If the swap fails\" in docs/move/FROM-ETCD.md. If etcd has not run, move the "
-		    "files 0*.wal away",
+		log_errorx("Holdfast has taken over in %s, but %s has etcd's log without the file ffff*, so "
+			   "etcd may have taken writes since; nothing was changed. To continue with etcd's "
+			   "data, see \"If the swap fails\" in docs/move/FROM-ETCD.md. If etcd has not run, "
+			   "move the files 0*.wal away",
 		    m->path, m->wal_path);
 	else if (!joins && !has_node_files(m))
-		log_errorx(
-		    "Holdfast has taken over in %s, but " MEMBER_DIR_NODE " is gone, and this member must "
-		    "not found an empty cluster; nothing was changed. To go on with etcd's old files, "
-		    "remove " ETCD_WAL_DIR "/ffff*, as \"If the swap fails\" in docs/move/FROM-ETCD.md "
-		    "says. To fetch the data from a running cluster, add "
-		    "--initial-cluster-state=existing. To begin without data, move member/ away",
+		log_errorx("Holdfast has taken over in %s, but " MEMBER_DIR_NODE
+			   " is gone, and this member must not bootstrap an empty cluster; nothing was "
+			   "changed. To continue with etcd's old files, remove " ETCD_WAL_DIR
+			   "/ffff*, as \"If the swap fails\" in docs/move/FROM-ETCD.md says. To fetch the "
+			   "data from a running cluster, add --initial-cluster-state=existing. To start "
+			   "without data, move member/ away",
 		    m->path);
 	else
 		return true;
@@ -240,13 +238,12 @@ bool member_dir_claim(const char *path, const char *wal_path, bool joins, bool r
 		exit(EXIT_FAILURE);
 	if (guard.had_none && m.has_log)
 		fatalx(EXIT_FAILURE,
-		    "files of etcd were copied over those of Holdfast in %s; restore into an empty directory",
-		    path);
+		    "etcd's files were copied over Holdfast's in %s; restore into an empty directory", path);
 	/* Without a node, the guard is that of an earlier directory, and the log beside it may be too. */
 	if (!m.has_guard && m.has_log && m.wal_has_log && m.wal_has_guard && !has_node_dir(&m))
 		fatalx(EXIT_FAILURE,
-		    "both %s and %s/" ETCD_WAL_DIR " have a log of etcd; remove the files 0*.wal that do not "
-		    "belong to the database in member/snap",
+		    "both %s and %s/" ETCD_WAL_DIR " contain an etcd WAL; remove the files 0*.wal that do "
+		    "not belong to the database in member/snap",
 		    wal_path, path);
 	if (!m.has_guard && !has_data_of_etcd(&m, joins)) {
 		guard_new_directory(&m, joins);

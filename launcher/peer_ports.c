@@ -109,11 +109,11 @@ static void translate_peer_auto_tls(const struct settings *s, struct arguments *
 
 	if (find_peer_check(s) != NULL)
 		fatalx(EXIT_FAILURE,
-		    "--peer-auto-tls checks no certificate, so --%s would keep nobody out; remove that flag, "
-		    "or give "
-		    "--peer-cert-file and --peer-key-file",
+		    "--peer-auto-tls does not verify certificates, so --%s would have no effect; remove that "
+		    "flag, or give --peer-cert-file and --peer-key-file",
 		    find_peer_check(s));
-	log_warnx("--peer-auto-tls authenticates nobody: whoever reaches the peer port can pose as a member");
+	log_warnx("--peer-auto-tls provides no authentication: anyone who can reach the peer port can pose "
+		  "as a member");
 	arguments_add(out, "--peer-tls-self-signed=yes");
 	arguments_add(out, "--peer-tls-anonymous-callers=yes");
 	arguments_add(out, "--peer-tls-certificate=%s/fixtures/peer/cert.pem", data);
@@ -142,8 +142,8 @@ static void translate_peer_certificates(
 		if (s->values[check->flag] != NULL)
 			arguments_add(out, "--%s=%s", check->option, s->values[check->flag]);
 	if (find_peer_check(s) == NULL && !settings_is_on(s, FLAG_PEER_CLIENT_CERT_AUTH)) {
-		log_warnx(
-		    "without --peer-trusted-ca-file, whoever reaches the peer port can pose as a member");
+		log_warnx("without --peer-trusted-ca-file, anyone who can reach the peer port can pose as a "
+			  "member");
 		arguments_add(out, "--peer-tls-anonymous-callers=yes");
 	}
 	if (settings_is_on(s, FLAG_PEER_SKIP_CLIENT_SAN_VERIFICATION))
@@ -155,9 +155,9 @@ static void warn_of_plain_peer_port(const struct settings *s, const struct url_l
 {
 	if (s->values[FLAG_PEER_CERT_FILE] != NULL || find_peer_check(s) != NULL ||
 	    settings_is_on(s, FLAG_PEER_CLIENT_CERT_AUTH))
-		log_warnx("--listen-peer-urls has no https:// URL, so callers need no certificate");
+		log_warnx("--listen-peer-urls has no https:// URL, so connecting peers need no certificate");
 	if (advertised->has_tls)
-		log_warnx("--initial-advertise-peer-urls has https://, but --listen-peer-urls has not");
+		log_warnx("--initial-advertise-peer-urls has https://, but --listen-peer-urls does not");
 }
 
 static void translate_peer_port(

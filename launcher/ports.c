@@ -57,8 +57,8 @@ static void translate_own_certificate(const struct settings *s, bool is_self_sig
 	if (is_self_signed) {
 		const char *data = holdfastd_paths(s).data;
 
-		log_warnx(
-		    "--auto-tls authenticates nobody: clients cannot tell this member from an impostor");
+		log_warnx("--auto-tls provides no authentication: clients cannot tell this member from an "
+			  "impostor");
 		arguments_add(out, "--http-tls-self-signed=yes");
 		arguments_add(out, "--http-tls-certificate=%s/fixtures/client/cert.pem", data);
 		arguments_add(out, "--http-tls-key=%s/fixtures/client/key.pem", data);
@@ -78,7 +78,7 @@ static void translate_client_checks(const struct settings *s, bool is_self_signe
 
 	if (s->values[FLAG_TRUSTED_CA_FILE] == NULL &&
 	    (is_self_signed || !settings_is_on(s, FLAG_CLIENT_CERT_AUTH))) {
-		warn_of_idle_flags(s, checks, "clients show no certificate without --trusted-ca-file");
+		warn_of_idle_flags(s, checks, "clients present no certificate without --trusted-ca-file");
 		return;
 	}
 	urls_add_needed_file(s, FLAG_TRUSTED_CA_FILE, "http-tls-client-ca", "--client-cert-auth", out);

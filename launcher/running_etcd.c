@@ -48,7 +48,7 @@ void running_etcd_read(const char *pid, struct arguments *command_line, struct a
 		fatalx(EXIT_FAILURE, "process %s has no command line; give the pid of etcd", pid);
 	if (strstr(basename(command_line->list[0]), "holdfastd") != NULL ||
 	    has_launcher_variable(environment))
-		fatalx(EXIT_FAILURE, "process %s runs Holdfast already", pid);
+		fatalx(EXIT_FAILURE, "process %s is already running Holdfast", pid);
 	if (strstr(basename(command_line->list[0]), "etcd") == NULL)
 		fatalx(EXIT_FAILURE, "process %s is not etcd, but %s", pid, command_line->list[0]);
 	if (chdir(directory) == -1)

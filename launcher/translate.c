@@ -140,8 +140,8 @@ static int64_t bound_number(const struct settings *s, enum flag_id id, int64_t l
 		      taken = given < 1 ? given : MIN(MAX(given, least), most);
 
 	if (taken != given)
-		log_warnx("--%s is %s to %" PRId64 ", the %s that Holdfast takes", etcd_flags[id].name,
-		    taken < given ? "lowered" : "raised", taken, taken < given ? "most" : "least");
+		log_warnx("--%s is %s to %" PRId64 ", the %s that Holdfast accepts", etcd_flags[id].name,
+		    taken < given ? "lowered" : "raised", taken, taken < given ? "maximum" : "minimum");
 	return taken;
 }
 
@@ -181,8 +181,8 @@ static void translate_compaction(const struct settings *s, struct arguments *out
 	if (choose_word(s, FLAG_AUTO_COMPACTION_MODE, "periodic, revision") == 0)
 		add_duration(out, "window-age", ms, 1000, hours_max * HOUR_MS);
 	else if (ms != 0)
-		log_info(
-		    "--auto-compaction-retention is ignored: the past ends by its age, not by revisions");
+		log_info("--auto-compaction-retention is ignored: history expires by age, not by number of "
+			 "revisions");
 }
 
 /* etcd takes its default for a cost that bcrypt does not know. */
@@ -193,7 +193,7 @@ static void add_bcrypt_cost(const struct settings *s, struct arguments *out)
 	if (cost >= 4 && cost <= 31)
 		arguments_add(out, "--access-bcrypt-cost=%" PRId64, bound_number(s, FLAG_BCRYPT_COST, 4, 16));
 	else
-		log_warnx("--bcrypt-cost is not from 4 to 31, so the default is used");
+		log_warnx("--bcrypt-cost is not between 4 and 31, so the default is used");
 }
 
 static void translate_auth(const struct settings *s, struct arguments *out)

@@ -58,8 +58,7 @@ static void keep_to_ourselves(int fd)
 	int flags = fcntl(fd, F_GETFD);
 
 	if (flags == -1 || fcntl(fd, F_SETFD, flags | FD_CLOEXEC) == -1)
-		fatal(
-		    EX_USAGE, "descriptor %d was not handed on; workers are started by holdfastd alone", fd);
+		fatal(EX_USAGE, "descriptor %d was not inherited; only holdfastd can start workers", fd);
 }
 
 static void take_sockets(struct worker *w)
@@ -67,7 +66,7 @@ static void take_sockets(struct worker *w)
 	long count = number_in_environment("LISTEN_FDS");
 
 	if (number_in_environment("LISTEN_PID") != getpid() || count < 0 || count > SOCKETS_MAX)
-		fatalx(EX_USAGE, "workers are started by holdfastd alone");
+		fatalx(EX_USAGE, "only holdfastd can start workers");
 	for (int i = 0; i < count; i++) {
 		life.sockets[i] = FIRST_INHERITED + i;
 		keep_to_ourselves(life.sockets[i]);
@@ -86,11 +85,11 @@ static void take_metrics(struct worker *w, unsigned slot)
 		close(life.board);
 	w->metrics = w->board == NULL ? NULL : metric_slot(w->board, slot);
 	if (w->metrics == NULL) {
-		log_warnx("this worker has no place in the memory for metrics: /metrics does not count what "
-			  "it does");
+		log_warnx("this worker has no slot in the shared memory for metrics: /metrics will not "
+			  "include its activity");
 		w->board = metric_board_new(NULL, routes);
 		if (w->board == NULL)
-			fatal(EX_OSERR, "cannot make the memory for metrics");
+			fatal(EX_OSERR, "cannot allocate memory for metrics");
 		slot = metric_slot_take(w->board);
 		w->metrics = metric_slot(w->board, slot);
 	}
@@ -127,7 +126,7 @@ static void raise_descriptor_limit(void)
 		return;
 	limit.rlim_cur = limit.rlim_max;
 	if (setrlimit(RLIMIT_NOFILE, &limit) == -1)
-		log_warn("cannot raise the limit of open files");
+		log_warn("cannot raise the limit on open files");
 }
 
 /* Once a process has several threads, the kernel stops the caller for many milliseconds each time it enlarges the table
@@ -179,8 +178,8 @@ static void name_process(const struct worker *w)
 static void take_sent_conf(struct worker *w, struct bytes options, struct bytes ticket_key)
 {
 	if (conf_decode(options, &life.conf) != ERR_OK || ticket_key.size != sizeof(w->ticket_key))
-		fatalx(EX_SOFTWARE,
-		    "the configuration cannot be read; supervisor and worker are of different builds");
+		fatalx(EX_SOFTWARE, "the configuration cannot be read; the supervisor and the worker are "
+				    "from different builds");
 	w->conf = life.conf;
 	memcpy(&w->ticket_key, ticket_key.data, ticket_key.size);
 	log_set_level(w->conf->log_level);
@@ -193,7 +192,7 @@ static void on_config(void *arg, const struct ipc_config *m)
 	struct worker *w = arg;
 
 	if (w->role != NULL)
-		fatalx(EX_SOFTWARE, "a second configuration came");
+		fatalx(EX_SOFTWARE, "received a second configuration");
 	take_sent_conf(w, m->options, m->ticket_key);
 	w->generation = m->generation;
 	w->number = m->number;
@@ -271,7 +270,7 @@ static void on_stop(void *arg, const struct ipc_stop *m)
 static void on_supervisor_gone(void *arg)
 {
 	(void)arg;
-	log_warnx("the supervisor is gone: this worker ends");
+	log_warnx("the supervisor is gone: this worker is exiting");
 	_exit(EX_UNAVAILABLE);
 }
 

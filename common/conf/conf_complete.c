@@ -299,11 +299,11 @@ static enum err check_node_id(const struct conf *c, struct buf *why)
 		return ERR_OK;
 	if (strlen(id) > CONF_ID_BYTES_MAX)
 		return conf_refuse(
-		    c, why, "node", "id", "it must not have more than %d bytes", CONF_ID_BYTES_MAX);
+		    c, why, "node", "id", "it must not be longer than %d bytes", CONF_ID_BYTES_MAX);
 	if (conf_is_node_id(id))
 		return ERR_OK;
 	return conf_refuse(c, why, "node", "id",
-	    "\"%s\" is not a valid name: it must not be empty or contain blanks or = , ; /", id);
+	    "\"%s\" is not a valid name: it must not be empty or contain spaces or = , ; /", id);
 }
 
 static enum err check_advertised(const struct conf *c, struct buf *why)
@@ -353,7 +353,7 @@ static enum err check_distinct(const struct conf *c, const char *section, const 
 
 	for (struct bytes rest = bytes_text(list); endpoint_next(&rest, &e);)
 		if (collides(&e, rest, true))
-			return conf_refuse(c, why, section, "listen", "two of the listeners need %.*s",
+			return conf_refuse(c, why, section, "listen", "two of the listeners use %.*s",
 			    (int)e.bare.size, e.bare.data);
 	return ERR_OK;
 }
@@ -373,7 +373,8 @@ static enum err check_apart(
 		put_listener(c, a->section, a->list, why);
 		buf_append_text(why, " and ");
 		put_listener(c, b->section, b->list, why);
-		buf_printf(why, " are the same port of this machine: %s and %s need one each; change either",
+		buf_printf(why,
+		    " are the same port on this machine: %s and %s need separate ports; change one of them",
 		    a->users, b->users);
 		return ERR_BAD_REQUEST;
 	}
@@ -434,7 +435,7 @@ static enum err check_relations(const struct conf *c, struct buf *why)
 		    c, why, "etcd", "peer_urls", "it can't be combined with [cluster] members or join");
 	if (c->etcd_peer_urls[0] != '\0' && c->access_first_admin[0] != '\0')
 		return conf_refuse(c, why, "access", "first_admin",
-		    "a cluster that is formed with etcd's flags cannot have it");
+		    "it can't be used in a cluster formed with etcd's flags");
 	if (c->access_first_admin[0] != '\0' &&
 	    c->access_first_admin[strspn(c->access_first_admin, ", ")] == '\0')
 		return conf_refuse(c, why, "access", "first_admin", "it names no admin");
@@ -513,9 +514,9 @@ static enum err check_tls_options(const struct conf *c, struct buf *why)
 		{ "peer", "tls_client_certificate", peer_client != is_file_set(&c->peer_tls_client_key),
 		    "set it together with [peer] tls_client_key" },
 		{ "peer", "tls_anonymous_callers", c->peer_tls_anonymous_callers && (peer_ca || peer_policy),
-		    "it can't be combined with options that check the certificates of callers" },
+		    "it can't be combined with options that check the certificates of connecting peers" },
 		{ "peer", "tls_self_signed", c->peer_tls_self_signed && !c->peer_tls_anonymous_callers,
-		    "it authenticates nobody, so it needs [peer] tls_anonymous_callers" },
+		    "it provides no authentication, so it needs [peer] tls_anonymous_callers" },
 		{ "peer", "protect", c->peer_protect != PROTECT_AUTO && !conf_has_peer_tls(c),
 		    "it needs [peer] secret_file or tls_certificate" },
 		{ "cluster", "join",
@@ -547,29 +548,26 @@ static bool is_peer_port_local(const struct conf *c)
 const char *conf_exposure(const struct conf *c)
 {
 	if (c->peer_protect == PROTECT_OFFER)
-		return "the peer port is not protected yet: [peer] protect is offer, which stops no active "
-		       "attacker; "
-		       "set it to require when all nodes speak TLS";
+		return "the peer port is not protected yet: [peer] protect is offer, which does not stop an "
+		       "active attacker; set it to require once all nodes use TLS";
 	if (is_peer_port_local(c))
 		return NULL;
 	if (conf_is_peer_listen_plain(c) ||
 	    (conf_follows_peer_schemes(c) && strstr(c->etcd_peer_urls, "http://") != NULL))
-		return "the peer port is not protected yet: it has an http:// URL, which stops no active "
-		       "attacker; "
-		       "leave all members only https:// peer URLs";
+		return "the peer port is not protected yet: it has an http:// URL, which does not stop an "
+		       "active attacker; give all members only https:// peer URLs";
 	if (c->peer_tls_anonymous_callers)
-		return "the peer port is not protected: it encrypts, but whoever reaches it can read and "
-		       "change all data; "
-		       "give all members certificates of an authority, and name that in [peer] tls_ca";
+		return "the peer port is not protected: it is encrypted, but anyone who can reach it can "
+		       "read and change all data; give all members certificates from a CA, and name that CA "
+		       "in [peer] tls_ca";
 	if (is_file_set(&c->peer_tls_certificate) && !is_file_set(&c->peer_tls_ca) &&
 	    c->peer_tls_allowed_cn[0] == '\0' && c->peer_tls_allowed_hostname[0] == '\0')
-		return "the peer port is not protected: it takes certificates of any authority that the "
-		       "system trusts; "
-		       "name the members' own authority in [peer] tls_ca";
+		return "the peer port is not protected: it accepts certificates from any CA that the system "
+		       "trusts; name the members' own CA in [peer] tls_ca";
 	if (conf_has_peer_tls(c))
 		return NULL;
-	return "the peer port is not protected: whoever reaches it can read and change all data, and remove "
-	       "members; set [peer] secret_file";
+	return "the peer port is not protected: anyone who can reach it can read and change all data, and "
+	       "remove members; set [peer] secret_file";
 }
 
 enum err conf_complete(struct conf *c, struct buf *why)

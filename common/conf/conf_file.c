@@ -45,7 +45,7 @@ static bool check_comment_marks(const struct conf_option *o, const struct ini_en
 	if (clear || e->quoted)
 		return true;
 	buf_printf(why,
-	    "[%s] %s: %s: put blanks around the # or ; of a comment, or quotation marks around the value",
+	    "[%s] %s: %s: put spaces around the # or ; of a comment, or quotation marks around the value",
 	    o->section, o->name, e->value);
 	return false;
 }
@@ -75,7 +75,7 @@ static const char *take_commented_items(
 static void warn_of_comment(
     const struct reading *r, const struct conf_option *o, const struct ini_entry *e, const char *comment)
 {
-	log_warnx("%s:%u: [%s] %s: \"%s\" is a comment, and no part of the list; separate items with commas",
+	log_warnx("%s:%u: [%s] %s: \"%s\" is a comment, not part of the list; separate items with commas",
 	    r->path, e->line, o->section, o->name, comment);
 }
 
@@ -162,7 +162,7 @@ static bool on_option(void *arg, const struct ini_entry *e, struct buf *why)
 		return refuse_unknown_option(r, e, why);
 	seen = &r->seen[number_of_option(o)];
 	if (*seen != 0 && !type->repeats) {
-		buf_printf(why, "[%s] %s was given in line %u already", o->section, o->name, *seen);
+		buf_printf(why, "[%s] %s was already set on line %u", o->section, o->name, *seen);
 		return false;
 	}
 	if (!check_comment_marks(o, e, why))

@@ -168,7 +168,7 @@ static void note_odd_item(const struct conf_option *o, struct bytes item, struct
 	struct buf hidden = { 0 };
 
 	if (unicode_find_hidden(item, &hidden))
-		buf_printf(note, "an item has %s inside", buf_text(&hidden));
+		buf_printf(note, "an item contains %s", buf_text(&hidden));
 	else if (is_host_list(o) &&
 		 (strpbrk(text, " ;/") != NULL || (colon != NULL && colon == strrchr(text, ':'))))
 		buf_printf(note,
@@ -268,7 +268,7 @@ static bool check_typed_text(const char *text, bool quoted, struct buf *why)
 	}
 	if (!unicode_find_hidden(bytes_text(text), &name))
 		return true;
-	buf_printf(why, "it has %s inside", buf_text(&name));
+	buf_printf(why, "it contains %s", buf_text(&name));
 	buf_free(&name);
 	return false;
 }
@@ -302,9 +302,9 @@ static bool clean_path(
 		    buf_text(to), path != NULL ? path : "another name");
 		good = true;
 	} else if (path == NULL) {
-		buf_printf(why, "the home directory in %s is not known; write the whole path", in->value);
+		buf_printf(why, "the home directory in %s is unknown; use the full path", in->value);
 	} else if (missing_part(path)[0] == '$') {
-		buf_printf(why, "variables are not expanded in %s; write the whole path", path);
+		buf_printf(why, "variables are not expanded in %s; use the full path", path);
 	} else if ((good = check_typed_text(missing_part(path), in->quoted, why))) {
 		buf_append_text(to, path);
 	}
@@ -373,9 +373,8 @@ void conf_input_settle_place(struct conf *c, const char *default_id)
 	    !has_stored_id(&former, id))
 		return;
 	data = conf_data_path(&former, id);
-	log_warnx(
-	    "earlier versions ignored an option on the line of [node], so the node has its data as %s in %s, "
-	    "and keeps both; write those values into the file",
+	log_warnx("earlier versions ignored an option on the same line as [node], so the node stored its "
+		  "data under the id %s in %s, and keeps using both; write those values into the file",
 	    id, data);
 	set_conf_field(&c->node_id, id);
 	set_conf_field(&c->node_data, data);
@@ -426,7 +425,7 @@ static void note_word_for_off(const struct conf_option *o, const char *word, str
 	    has_type(o, "listeners") || has_type(o, "addr") || has_type(o, "url") || has_type(o, "urls");
 
 	if (host || has_type(o, "path"))
-		buf_printf(note, "\"%s\" is taken for the name of a %s, and turns nothing off", word,
+		buf_printf(note, "\"%s\" is treated as a %s name, and does not disable anything", word,
 		    host ? "host" : "file");
 }
 

@@ -134,7 +134,7 @@ static enum err read_span(void *field, const char *text, const struct conf_optio
 {
 	uint64_t ns;
 	enum err e = read_quantity(
-	    &ns, text, quantity_parse_ns, "a time with its unit like 500ms, 1.5s, 2m, 1h30m, 1d", o, why);
+	    &ns, text, quantity_parse_ns, "a duration with a unit, like 500ms, 1.5s, 2m, 1h30m, 1d", o, why);
 
 	if (e == ERR_OK)
 		*(conf_span *)field = (struct span){ (int64_t)ns };
@@ -176,7 +176,7 @@ static enum err check_line(const char *text, struct buf *why)
 			return ERR_BAD_REQUEST;
 		}
 	if (size > 0 && (text[0] == ' ' || text[size - 1] == ' ')) {
-		buf_append_text(why, "it must not begin or end with a blank");
+		buf_append_text(why, "it must not begin or end with a space");
 		return ERR_BAD_REQUEST;
 	}
 	return ERR_OK;

@@ -113,7 +113,7 @@ static enum err read_choice(unsigned *field, const char *text, const struct word
 		*field = w->value;
 		return ERR_OK;
 	}
-	buf_printf(why, "\"%s\" is none of", text);
+	buf_printf(why, "\"%s\" is not one of", text);
 	for (w = words; w->text != NULL; w++)
 		buf_printf(why, "%s %s", w == words ? "" : ",", w->text);
 	return ERR_BAD_REQUEST;
@@ -244,10 +244,10 @@ static enum err read_dialects(void *field, const char *text, const struct conf_o
 	do {
 		size = strcspn(at, LIST_BLANKS);
 		if (!take_dialect(at, size, &set)) {
-			buf_printf(why, "\"%.*s\" is none of", (int)size, at);
+			buf_printf(why, "\"%.*s\" is not one of", (int)size, at);
 			for (const struct word *w = dialect_words; w->text != NULL; w++)
 				buf_printf(why, " %s,", w->text);
-			buf_append_text(why, " and all and none stand alone");
+			buf_append_text(why, " or \"all\" or \"none\" on its own");
 			return ERR_BAD_REQUEST;
 		}
 		at += size;

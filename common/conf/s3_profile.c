@@ -384,7 +384,7 @@ static void choose_encryption(struct s3_profile *p)
 	if (p->kms_key != NULL &&
 	    (!is_word_without(p->kms_key, "") || text_is(bytes_of_setting(chosen), "AES256"))) {
 		warn_of_profile(
-		    p, "sse_kms_key_id", " is ignored: it must have no blanks, and needs aws:kms");
+		    p, "sse_kms_key_id", " is ignored: it must have no spaces, and needs aws:kms");
 		s3_profile_set(&p->kms_key, bytes_text(""));
 	}
 }
@@ -470,7 +470,8 @@ static bool check_unused_addresses(struct profile_reader *r)
 			return false;
 		}
 		warn_of_profile(p, *name,
-		    p->endpoint == NULL ? IGNORED_ADDRESS : " is ignored, because AWS_ENDPOINT_URL counts");
+		    p->endpoint == NULL ? IGNORED_ADDRESS
+					: " is ignored, because AWS_ENDPOINT_URL takes precedence");
 	}
 	return true;
 }
@@ -509,12 +510,11 @@ static bool choose_key_source(struct profile_reader *r)
 			    p, unserved != NULL ? unserved : other, " is ignored, because there are keys");
 		s3_profile_set(&p->token_file, bytes_text(""));
 	} else if (unserved != NULL) {
-		buf_printf(&r->problem, "%s is not served, and there is no aws_access_key_id; " KEY_SOURCES,
-		    unserved);
+		buf_printf(&r->problem,
+		    "%s is not supported, and there is no aws_access_key_id; " KEY_SOURCES, unserved);
 	} else if (other == NULL) {
 		buf_printf(&r->problem,
-		    "there is no aws_access_key_id, neither in the file's profile nor in AWS_ACCESS_KEY_ID; "
-		    "%s",
+		    "there is no aws_access_key_id in the file's profile or in AWS_ACCESS_KEY_ID; %s",
 		    lost != NULL ? lost : KEY_SOURCES);
 	}
 	if (p->key_id != NULL || p->token_file != NULL)
@@ -530,23 +530,24 @@ static bool is_endpoint_url(const char *url)
 static const char *find_web_identity_problem(const struct s3_profile *p)
 {
 	if (p->role == NULL)
-		return "there is a web_identity_token_file, but no role_arn beside it";
+		return "there is a web_identity_token_file, but no role_arn";
 	if (!is_endpoint_url(p->sts_endpoint))
-		return "the endpoint of STS must be https://HOST[:PORT] or http://HOST[:PORT]";
+		return "the STS endpoint must be https://HOST[:PORT] or http://HOST[:PORT]";
 	/* The token is a secret, and may be meant for the other server alone. */
 	if (p->sts_endpoint == NULL && p->endpoint != NULL && strstr(p->endpoint, AMAZON) == NULL)
-		return "S3 is not Amazon's, so name the endpoint of STS too, as in AWS_ENDPOINT_URL_STS";
+		return "the S3 endpoint is not Amazon's, so set the STS endpoint too, for example in "
+		       "AWS_ENDPOINT_URL_STS";
 	return NULL;
 }
 
 static const char *find_profile_problem(const struct s3_profile *p)
 {
 	if (p->key_id == NULL && p->secret != NULL)
-		return "there is no aws_access_key_id beside the aws_secret_access_key";
+		return "there is an aws_secret_access_key, but no aws_access_key_id";
 	if (p->key_id != NULL && p->secret == NULL)
-		return "there is a key id, but no aws_secret_access_key beside it";
+		return "there is a key id, but no aws_secret_access_key";
 	if (!is_word_without(p->key_id, "") || !is_word_without(p->token, ""))
-		return "aws_access_key_id and aws_session_token must be ASCII without blanks";
+		return "aws_access_key_id and aws_session_token must be ASCII without spaces";
 	if (!is_word_without(p->region, ":/@?#.") || strlen(p->region) > REGION_BYTES_MAX)
 		return "region must be a name like eu-central-1";
 	if (!is_endpoint_url(p->endpoint))

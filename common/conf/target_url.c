@@ -59,8 +59,8 @@ const char *target_url_problem(const char *url)
 	for (size_t i = 0; i < bucket.size; i++)
 		if (!isalnum(bucket.data[i]) && strchr("-._", bucket.data[i]) == NULL)
 			return "a bucket's name has letters, digits, dots and dashes; server and keys belong "
-			       "into the credentials";
+			       "in the credentials";
 	if (strchr(url, '?') != NULL)
-		return "a target takes no parameters; server and region belong into the credentials";
-	return prefix.size > PREFIX_BYTES_MAX ? "the prefix has more than 800 bytes" : NULL;
+		return "a target takes no parameters; server and region belong in the credentials";
+	return prefix.size > PREFIX_BYTES_MAX ? "the prefix is longer than 800 bytes" : NULL;
 }

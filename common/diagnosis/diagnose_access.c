@@ -54,11 +54,11 @@ static void diagnose_spare_tokens(const struct roll *roll, json_t *found)
 
 	for (size_t i = 0; i < count && i < NAMED_PRINCIPALS_MAX; i++)
 		findings_add(found, FINDING_SPARE_TOKEN, NULL,
-		    "the user %s also has a token, which etcdctl does not show and a new password "
-		    "does not end",
+		    "the user %s also has a token, which etcdctl does not show and a new password does not "
+		    "revoke",
 		    roll->spare_names[i]);
 	if (count > NAMED_PRINCIPALS_MAX)
-		findings_add(found, FINDING_SPARE_TOKEN, NULL, "more users also have a token: %zu",
+		findings_add(found, FINDING_SPARE_TOKEN, NULL, "additional users with a token: %zu",
 		    count - NAMED_PRINCIPALS_MAX);
 }
 
@@ -74,8 +74,8 @@ static void diagnose_expiring_tokens(const struct roll *roll, json_t *found)
 		    roll->expiring[i].name, buf_text(&when));
 	}
 	if (count > NAMED_PRINCIPALS_MAX)
-		findings_add(found, FINDING_TOKEN_EXPIRES, NULL, "more tokens expire within a week: %zu",
-		    count - NAMED_PRINCIPALS_MAX);
+		findings_add(found, FINDING_TOKEN_EXPIRES, NULL,
+		    "additional tokens that expire within a week: %zu", count - NAMED_PRINCIPALS_MAX);
 	buf_free(&when);
 }
 
@@ -87,8 +87,8 @@ static void diagnose_missing_root(const struct evidence *x, json_t *found)
 		saves_for_etcd |= patient_has_option(&x->patients[i], "etcd", "snapshots", "yes");
 	if (saves_for_etcd && x->roll != NULL && doc_is(x->view, "access") && !x->roll->has_root)
 		findings_add(found, FINDING_NO_ROOT, NULL,
-		    "snapshots have access control on but no user root, so etcd would not be healthy on "
-		    "them, and may have no admin");
+		    "snapshots have access control enabled but no root user, so an etcd restored from one "
+		    "would be unhealthy, and might have no admin");
 }
 
 /* Loopback counts too, because the certificates also keep out the other users of the machine. */
@@ -142,14 +142,14 @@ void diagnose_access(const struct evidence *x, json_t *found)
 	diagnose_missing_root(x, found);
 	if (x->has_loose_rights && doc_is(x->view, "access"))
 		findings_add(found, FINDING_LOOSE_RIGHTS, NULL,
-		    "strict rights are off, so a user that etcdctl makes can compact the history and keep "
-		    "the leases of others alive, whatever its roles");
+		    "strict rights are off, so a user created with etcdctl can compact the history and keep "
+		    "other users' leases alive, regardless of its roles");
 	for (const struct patient *p = x->patients; p < x->patients + x->count; p++) {
 		diagnose_open_prefixes(x, p, found);
 		diagnose_missing_keys(p, found);
 		if (doc_is(x->view, "access") && x->takes_passwords &&
 		    patient_has_option(p, "etcd", "jwt_verify_only", "yes"))
 			findings_add(found, FINDING_UNUSED_PASSWORDS, p->name,
-			    "takes passwords, which etcd refuses with only a pub-key= in --auth-token");
+			    "accepts passwords, which etcd refuses when --auth-token has only a pub-key=");
 	}
 }

@@ -18,7 +18,7 @@ static double leftover_proof(const struct patient *p)
 static const char *doubt_leftover(const struct patient *p)
 {
 	if (p == NULL || !(leftover_bytes(p) >= 0))
-		return "could not be asked";
+		return "could not be queried";
 	if (leftover_proof(p) == (double)PROOF_PENDING)
 		return "has not compared its files yet";
 	if (leftover_bytes(p) == 0 || leftover_proof(p) == (double)PROOF_PROVEN ||
@@ -51,7 +51,7 @@ static char *doubt_any_leftover(const struct evidence *x)
 	/* The source always matches its own digest, and a member that is behind confirms nothing. */
 	if (matches < (json_array_size(members) == 1 ? 1 : 2))
 		return xstrdup("no second member has files at the same revision to confirm it. That is "
-			       "normal if etcd was busy, or if some files are gone already");
+			       "normal if etcd was busy, or if some files were already deleted");
 	return NULL;
 }
 
@@ -67,14 +67,13 @@ void diagnose_leftovers(const struct evidence *x, json_t *found)
 
 		if (leftover_proof(p) == (double)PROOF_CONTRADICTED)
 			findings_add(found, FINDING_ETCD_CONTRADICTED, p->name,
-			    "has files of etcd with other data than the cluster has imported, so the cluster "
-			    "may "
-			    "lack writes");
+			    "has etcd files whose data differs from what the cluster imported, so the "
+			    "cluster may be missing writes");
 		if (leftover_bytes(p) > 0)
 			findings_add(found, why != NULL ? FINDING_ETCD_UNPROVEN : FINDING_ETCD_LEFTOVER,
 			    p->name,
-			    "still has etcd's database member/snap/db (%s), which gets no writes: a job that "
-			    "copies it saves old data. The migration is %s%s",
+			    "still has etcd's database member/snap/db (%s), which is no longer updated: a "
+			    "job that copies it saves stale data. The migration is %s%s",
 			    quantity_bytes(leftover_bytes(p)).text,
 			    why != NULL ? "not proven, because " : "proven", why != NULL ? why : "");
 		free(doubt);

@@ -85,18 +85,20 @@ static void diagnose_peer_port(const struct evidence *x, const struct patient *p
 		if (is_fellow(x, other) && ask_witnesses(x, other).cut > w.cut)
 			return;
 	if (find_true_address(p) != NULL)
-		findings_add(found, FINDING_WRONG_ADDRESS, name, "is at %s, but the others look for it at %s",
-		    find_true_address(p), patient_peer(p));
+		findings_add(found, FINDING_WRONG_ADDRESS, name,
+		    "is at %s, but the other nodes expect it at %s", find_true_address(p), patient_peer(p));
 	else if (p->peer_port == TRIAL_NONE)
 		findings_add(
-		    found, FINDING_PEER_REFUSED, name, "has no connection with %d of the others", w.cut);
+		    found, FINDING_PEER_REFUSED, name, "has no connection to %d of the other nodes", w.cut);
 	else if (!is_port_open(p))
 		findings_add(found, FINDING_PEER_UNREACHABLE, name,
-		    "runs, but %d of the others and this machine cannot reach its peer port %s (%s)", w.cut,
-		    patient_peer(p), p->peer_problem);
+		    "is running, but %d of the other nodes and this machine cannot reach its peer port %s "
+		    "(%s)",
+		    w.cut, patient_peer(p), p->peer_problem);
 	else
 		findings_add(found, FINDING_PEER_REFUSED, name,
-		    "has no connection with %d of the others, though this machine reaches its peer port %s",
+		    "has no connection to %d of the other nodes, although this machine can reach its peer "
+		    "port %s",
 		    w.cut, patient_peer(p));
 }
 
@@ -131,12 +133,12 @@ static void diagnose_quorum(const struct evidence *x, json_t *found)
 	}
 	if (voters > 0 && present <= voters / 2)
 		findings_add(found, FINDING_NO_QUORUM, NULL,
-		    "a leader needs %d of the %d voters, and these are missing:%s", voters / 2 + 1, voters,
+		    "a quorum needs %d of the %d voters, and these are missing:%s", voters / 2 + 1, voters,
 		    buf_text(&missing));
 	else if (view != NULL && !doc_has(view, "leader"))
 		findings_add(found, FINDING_NO_LEADER, NULL, "there is no leader");
 	if (voters > 0 && voters % 2 == 0)
-		findings_add(found, FINDING_EVEN_VOTERS, NULL, "%d voters survive no more failures than %d",
+		findings_add(found, FINDING_EVEN_VOTERS, NULL, "%d voters tolerate no more failures than %d",
 		    voters, voters - 1);
 	buf_free(&missing);
 }
@@ -165,7 +167,8 @@ static void diagnose_leaders(const struct evidence *x, json_t *found)
 			    strcmp(doc_text(p->status, "incarnation"), doc_text(q->status, "incarnation")) !=
 				0)
 				findings_add(found, FINDING_TWO_LEADERS, NULL,
-				    "split brain: %s and %s both lead in the same term", q->name, p->name);
+				    "split brain: %s and %s are both leader in the same term", q->name,
+				    p->name);
 }
 
 void diagnose_links(const struct evidence *x, json_t *found)
@@ -180,7 +183,7 @@ void diagnose_links(const struct evidence *x, json_t *found)
 			findings_add(found, FINDING_STOPPED, p->name, "%s", doc_text(p->status, "problem"));
 		else if (patient_is_foreign(x, p))
 			findings_add(found, FINDING_WRONG_CLUSTER, p->name,
-			    "belongs to cluster %s, but %s to %s", doc_text(p->status, "cluster"),
+			    "belongs to cluster %s, but %s belongs to %s", doc_text(p->status, "cluster"),
 			    doc_text(x->view, "node"), doc_text(x->view, "cluster"));
 		else if (has_lost_its_data(x, p) &&
 			 strstr(doc_text(p->status, "problem"), "[peer] advertise =") != NULL)
@@ -205,7 +208,7 @@ void diagnose_links(const struct evidence *x, json_t *found)
 			    found, FINDING_SPLIT_BRAIN, p->name, "%s", doc_text(p->status, "split_brain"));
 		if (is_fellow(x, p) && doc_has(x->view, "leader") && !doc_has(p->status, "leader") &&
 		    !doc_is(p->status, "lost_writes"))
-			findings_add(found, FINDING_NO_LEADER, p->name, "does not hear the leader");
+			findings_add(found, FINDING_NO_LEADER, p->name, "has no contact with the leader");
 	}
 	diagnose_leaders(x, found);
 	diagnose_quorum(x, found);

@@ -41,20 +41,21 @@ static void diagnose_syncs(const struct patient *p, json_t *found)
 
 	if (p->unsynced_s > 0) {
 		findings_add(found, FINDING_DISK_SLOW, name,
-		    "has not synced a write within %s; its disk hangs, unless it is receiving a whole state",
+		    "has not completed an fsync within %s; its disk is hung, unless it is receiving a "
+		    "snapshot",
 		    quantity_seconds(p->unsynced_s).text);
 		return;
 	}
 	if (p->sync_s > election * SYNC_SHARE_SLOW) {
 		findings_add(found, FINDING_DISK_SLOW, name,
-		    "needs %s for a sync; %s election timeout of %s supports at most %s",
+		    "takes %s per fsync; %s election timeout of %s supports at most %s",
 		    quantity_seconds(p->sync_s).text, which, quantity_seconds(election).text,
 		    quantity_seconds(election * SYNC_SHARE_SLOW).text);
 		return;
 	}
 	if (p->sync_s > election * SYNC_SHARE_SLUGGISH) {
 		findings_add(found, FINDING_DISK_SLUGGISH, name,
-		    "needs %s for a sync, which is slow: with %s election timeout of %s it should stay below "
+		    "takes %s per fsync, which is slow: with %s election timeout of %s it should stay below "
 		    "%s, and above %s elections can fail",
 		    quantity_seconds(p->sync_s).text, which, quantity_seconds(election).text,
 		    quantity_seconds(election * SYNC_SHARE_SLUGGISH).text,
@@ -64,7 +65,7 @@ static void diagnose_syncs(const struct patient *p, json_t *found)
 	for (struct series s = { 0 }; series_next(p->metrics, "holdfast_log_sync_seconds_bucket", &s);)
 		if (sscanf(s.label, "%lf", &bound) == 1 && bound >= election && s.value < all * 0.999) {
 			findings_add(found, FINDING_DISK_SLUGGISH, name,
-			    "%.0f of %.0f syncs since its start took over %s", all - s.value, all,
+			    "%.0f of %.0f fsyncs since it started took over %s", all - s.value, all,
 			    quantity_seconds(bound).text);
 			return;
 		}
@@ -77,12 +78,12 @@ static void diagnose_space(const struct patient *p, json_t *found)
 
 	if (doc_is(p->status, "full"))
 		findings_add(found, FINDING_DISK_FULL, p->name,
-		    "takes no writes: %s are free, and it needs %s", quantity_bytes(left).text,
+		    "rejects writes: %s are free, and it needs %s", quantity_bytes(left).text,
 		    quantity_bytes(mark * 1.25 + (double)doc_number(p->status, "ballast_whole") -
 				   (double)doc_number(p->status, "ballast_bytes"))
 			.text);
 	else if (doc_has(p->status, "free_bytes") && left < 4 * mark)
-		findings_add(found, FINDING_DISK_LOW, p->name, "has %s free, and takes no writes below %s",
+		findings_add(found, FINDING_DISK_LOW, p->name, "has %s free, and will reject writes below %s",
 		    quantity_bytes(left).text, quantity_bytes(mark).text);
 }
 
@@ -97,10 +98,10 @@ static void diagnose_scrubs(const struct patient *p, json_t *found)
 		      series_value(p->metrics, "process_start_time_seconds{process=\"consensus\"}");
 	if (failures > 0)
 		findings_add(found, FINDING_SCRUB_FAILED, p->name,
-		    "has found its state damaged since its start; times: %.0f", failures);
+		    "has found corruption in its state since it started (count: %.0f)", failures);
 	if (every == 0)
 		findings_add(found, FINDING_SCRUB_OFF, p->name,
-		    "does not scrub its state, so a write that its disk loses stays unseen");
+		    "does not scrub its state, so a write lost by its disk would go unnoticed");
 	else if (age > every + SCRUB_S_MOST)
 		findings_add(found, FINDING_SCRUB_LATE, p->name, "has not finished a scrub for %s",
 		    quantity_seconds(age).text);
@@ -116,7 +117,7 @@ static void diagnose_audit(const struct patient *p, json_t *found)
 	if (required != NULL ? strcmp(required, "yes") == 0
 			     : series_value(p->metrics, "holdfast_audit_refusals_total") > 0)
 		findings_add(found, FINDING_UNAUDITED, p->name,
-		    "takes no writes: it cannot write its audit log, and [audit] required is set");
+		    "rejects writes: it cannot write its audit log, and [audit] required is set");
 	else
 		findings_add(found, FINDING_AUDIT_STUCK, p->name, "cannot write its audit log");
 }
@@ -178,7 +179,7 @@ static void diagnose_open_access(const struct evidence *x, json_t *found)
 static void diagnose_backups(const struct patient *p, json_t *found)
 {
 	if (series_value(p->metrics, "holdfast_backup_failing") > 0)
-		findings_add(found, FINDING_BACKUP_FAILS, p->name, "its last scheduled backup has failed");
+		findings_add(found, FINDING_BACKUP_FAILS, p->name, "its last scheduled backup failed");
 }
 
 static void diagnose_certificates(const struct patient *p, json_t *found)
@@ -211,7 +212,9 @@ static void diagnose_advertised(const struct patient *p, json_t *found)
 		url = doc_text(p->status, "http");
 	}
 	findings_add(found, FINDING_UNCOVERED, p->name,
-	    "advertises %s, which its certificate does not cover, so clients and nodes refuse it there", url);
+	    "advertises %s, which its certificate does not cover, so clients and nodes refuse to connect to "
+	    "that address",
+	    url);
 }
 
 static void diagnose_processes(const struct patient *p, json_t *found)
@@ -232,7 +235,7 @@ static void diagnose_processes(const struct patient *p, json_t *found)
 	for (struct series s = { 0 }; series_next(p->metrics, "holdfast_worker_restarts_total", &s);)
 		if (s.value > 0)
 			findings_add(found, FINDING_RESTARTS, name,
-			    "has lost %.0f %s workers since its start", s.value, s.label);
+			    "has lost %.0f %s workers since it started", s.value, s.label);
 }
 
 /* Only the leader knows how many entries a member's log lacks. */
@@ -259,8 +262,8 @@ static void diagnose_state(const struct evidence *x, const struct patient *p, js
 	if (lag > LAG_ENTRIES_MOST)
 		findings_add(found, FINDING_LAG, p->name, "is %.0f entries behind", lag);
 	if (series_value(p->metrics, "holdfast_writes_slowed") > 0)
-		findings_add(
-		    found, FINDING_LAG, p->name, "slows writes, because its log is over [log] budget");
+		findings_add(found, FINDING_LAG, p->name,
+		    "is throttling writes, because its log is over [log] budget");
 	if (strcmp(doc_text(p->status, "version"), doc_text(view, "version")) != 0)
 		findings_add(found, FINDING_VERSION, p->name, "runs version %s, but %s runs %s",
 		    doc_text(p->status, "version"), doc_text(view, "node"), doc_text(view, "version"));
@@ -269,7 +272,7 @@ static void diagnose_state(const struct evidence *x, const struct patient *p, js
 		if (strcmp(json_string_value(warning), doc_text(p->status, "split_brain")) != 0)
 			findings_add(found, FINDING_NODE_WARNING, p->name, "%s", json_string_value(warning));
 	if (doc_has(p->config, "refused"))
-		findings_add(found, FINDING_RELOAD_REFUSED, p->name, "has refused its last reload: %s",
+		findings_add(found, FINDING_RELOAD_REFUSED, p->name, "refused its last reload: %s",
 		    doc_text(p->config, "refused"));
 }
 

@@ -18,8 +18,8 @@ static void report_used_quota(const json_t *quota, json_t *found)
 	const bool has_prefix = doc_bytes(quota, "prefix", &prefix);
 
 	escape_text(&text, buf_bytes(&prefix), "");
-	buf_printf(
-	    &text, "%s is %s: ", has_prefix ? "\"" : "", quota_share(quota) < 1 ? "nearly used" : "used up");
+	buf_printf(&text, "%s is %s: ", has_prefix ? "\"" : "",
+	    quota_share(quota) < 1 ? "nearly used up" : "used up");
 	quota_put_use(quota, &text);
 	if (has_prefix)
 		findings_add(
@@ -56,7 +56,7 @@ static void diagnose_quota_use(const json_t *list, size_t unlisted, json_t *foun
 		report_used_quota(json_array_get(used, i), found);
 	if (json_array_size(used) > NAMED_QUOTAS_MAX)
 		findings_add(found, FINDING_QUOTA_USED, NULL,
-		    "more quotas are nearly used: %zu; see holdfastctl quota list",
+		    "additional quotas that are nearly used up: %zu; see holdfastctl quota list",
 		    json_array_size(used) + unlisted - NAMED_QUOTAS_MAX);
 	json_decref(used);
 }

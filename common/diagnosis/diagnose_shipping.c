@@ -96,8 +96,8 @@ static void diagnose_shipper(const struct patient *p, json_t *found)
 		    "cannot remove old files of the continuous backup, so its target keeps growing");
 	if (series_value(p->metrics, "holdfast_backup_rival") > 0)
 		findings_add(found, FINDING_BACKUP_RIVAL, p->name,
-		    "finds another history of this cluster on its target, which a copy of the disks has "
-		    "shipped");
+		    "found another generation (history) of this cluster on its target, shipped from a copy "
+		    "of the disks");
 }
 
 static void diagnose_target(const struct evidence *x, const struct patient *p, json_t *found)
@@ -106,22 +106,24 @@ static void diagnose_target(const struct evidence *x, const struct patient *p, j
 
 	if (sees_other_target(p))
 		findings_add(found, FINDING_BACKUP_SPLIT, p->name,
-		    "does not find the shipping node's heartbeats on its own target, so one of the two looks "
-		    "in the wrong place");
+		    "does not find the shipping node's heartbeats on its own target, so one of the two is "
+		    "using the wrong location");
 	if (has_unconfirmed_target(x, p))
 		findings_add(found, FINDING_BACKUP_SPLIT, p->name,
-		    "has taken over the continuous backup, but its target lacked files that were shipped, "
-		    "and the other nodes have not confirmed that it is theirs");
+		    "took over the continuous backup, but its target was missing files that had been "
+		    "shipped, and the other nodes have not confirmed that they use the same target");
 	if (target != NULL && target_url_names_history(target))
 		findings_add(found, FINDING_BACKUP_NESTED, p->name,
-		    "has a [backup] target that ends with the name of a history, so the cluster's files lie "
-		    "within that one");
+		    "has a [backup] target that ends with the name of a history (a backup generation), so "
+		    "the cluster's files are nested inside it");
 	if (series_value(p->metrics, "holdfast_backup_unencrypted") > 0)
 		findings_add(found, FINDING_BACKUP_UNENCRYPTED, p->name,
-		    "ships files that are not encrypted, although another history of its target is");
+		    "ships files that are not encrypted, although another generation on its target is "
+		    "encrypted");
 	if (series_value(p->metrics, "holdfast_backup_has_gap") > 0)
 		findings_add(found, FINDING_BACKUP_GAP, p->name,
-		    "knows of revisions within the retention that the continuous backup cannot restore");
+		    "reports revisions within the retention period that the continuous backup cannot "
+		    "restore");
 }
 
 void diagnose_shipping(const struct evidence *x, json_t *found)
@@ -130,7 +132,7 @@ void diagnose_shipping(const struct evidence *x, json_t *found)
 
 	if (v.age_s > (v.has_shipper ? BACKUP_AGE_S_MOST : UNSHIPPED_S_MOST))
 		findings_add(found, FINDING_BACKUP_OLD, NULL,
-		    "the continuous backup lacks the writes of the last %s or more%s",
+		    "the continuous backup is missing the writes of the last %s or more%s",
 		    quantity_seconds(v.age_s).text, v.has_shipper ? "" : ", and no node can ship them");
 	for (const struct patient *p = x->patients; p < x->patients + x->count; p++) {
 		diagnose_shipper(p, found);

@@ -112,8 +112,8 @@ static void diagnose_tie_breaker(const struct evidence *x, const struct voters *
 		if (doc_has(p->status, "leading_ms") && doc_number(p->status, "priority") == 0 &&
 		    !patient_is_foreign(x, p) && has_led_for_long(p))
 			findings_add(found, FINDING_TIE_BREAKER_LEADS, p->name,
-			    "has priority 0, but has led for %s, because no better voter stays healthy and "
-			    "reaches the others",
+			    "has priority 0, but has been the leader for %s, because no voter with a higher "
+			    "priority stays healthy and can reach the others",
 			    quantity_seconds((double)doc_number(p->status, "leading_ms") / 1000).text);
 }
 

@@ -68,7 +68,7 @@ void quota_put_alarm(const json_t *list, struct buf *to)
 
 	buf_append_text(to, "the alarm NOSPACE is on, so no write may add bytes: ");
 	buf_append_text(
-	    to, quota_alarm_is_by_admin(list) ? "an admin has raised it" : "[state] quota is nearly used");
+	    to, quota_alarm_is_by_admin(list) ? "an admin raised it" : "[state] quota is nearly used up");
 	if (bytes > 0)
 		buf_printf(to, ", and %lld byte%s must be freed", bytes, bytes == 1 ? "" : "s");
 }

@@ -113,12 +113,12 @@ static const char *add_age_key(struct age_keys *to, struct bytes word, const cha
 		return NULL;
 	}
 	if (has_bech32_prefix(word, prefix))
-		return "is mistyped or cut, or is no X25519 key";
+		return "is mistyped or truncated, or is not an X25519 key";
 	if (has_bech32_prefix(word, IDENTITY_PREFIX))
 		return "is a secret key; age-keygen -y FILE prints its public key";
 	if (has_bech32_prefix(word, RECIPIENT_PREFIX))
 		return "is a public key; the secret one begins with AGE-SECRET-KEY-1";
-	return "is no key of age-keygen; SSH keys, plugins and passphrases are not supported";
+	return "is not a key from age-keygen; SSH keys, plugins and passphrases are not supported";
 }
 
 static int compare_age_keys(const void *a, const void *b)
@@ -160,7 +160,7 @@ static bool parse_age_file(struct bytes file, const char *prefix, struct age_key
 			buf_printf(why, "line %u %s", number, problem);
 	}
 	if (good && out->count == 0)
-		buf_append_text(why, "it has no key");
+		buf_append_text(why, "it contains no key");
 	explicit_bzero(text.data, text.size);
 	buf_free(&text);
 	return good && out->count > 0;

@@ -38,6 +38,6 @@ void snapshot_reader_free(struct snapshot_reader *r);
 /* Takes the next bytes of the file, and appends some of the backup. Empty bytes are the end of the file. ERR_DAMAGED: the
  * envelope is damaged. After the end or an error the reader can only be freed. */
 enum err snapshot_reader_put(struct snapshot_reader *r, struct bytes file, struct buf *backup);
-#define SNAPSHOT_DAMAGE "it is cut short, or the SHA-256 at its end is wrong"
+#define SNAPSHOT_DAMAGE "it is truncated, or the SHA-256 at its end is wrong"
 
 #endif

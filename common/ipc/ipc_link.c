@@ -74,8 +74,8 @@ static void nng_must(int error)
 {
 	if (error != 0)
 		fatalx(EX_OSERR, "cannot set up NNG: %s%s", nng_strerror(error),
-		    error == NNG_ENOMEM ? ", or no thread can be started: check the limit of tasks, and that "
-					  "no seccomp profile refuses clone3"
+		    error == NNG_ENOMEM ? ", or no thread can be started: check the task limit, and that no "
+					  "seccomp profile refuses clone3"
 					: "");
 }
 
@@ -420,9 +420,9 @@ static void log_nng_version(void)
 	static bool logged;
 
 	if (!logged)
-		log_info("the workers talk through NNG, %s version=%s",
-		    ipc_shortcut_is_tested(nng_version()) ? "with the shortcut for tested versions"
-							  : "by its documented interface alone",
+		log_info("the workers communicate through NNG, %s version=%s",
+		    ipc_shortcut_is_tested(nng_version()) ? "using the fast path for tested versions"
+							  : "using only its documented interface",
 		    nng_version());
 	logged = true;
 }

@@ -56,7 +56,7 @@ static int find_stream_socket(const char *path, bool accepted)
 	bool has_shut = false;
 
 	if (descriptors == NULL) {
-		log_warn("a connection between workers goes without the shortcut: cannot read /proc/self/fd");
+		log_warn("a connection between workers cannot use the fast path: cannot read /proc/self/fd");
 		return -1;
 	}
 	while ((entry = readdir(descriptors)) != NULL) {
@@ -77,7 +77,7 @@ static int find_stream_socket(const char *path, bool accepted)
 		return found;
 	/* If the only fitting sockets are shut, the peer has gone already, and no connection goes on. */
 	if (count > 1 || !has_shut)
-		log_info("a connection between workers goes without the shortcut: its socket was not found "
+		log_info("a connection between workers cannot use the fast path: its socket was not found "
 			 "candidates=%d",
 		    count);
 	return -1;

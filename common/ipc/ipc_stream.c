@@ -134,8 +134,8 @@ static bool prepare_area(struct ipc_stream *s, size_t size)
 		if ((s->area.written = ipc_area_new(&offer)) != NULL)
 			ipc_send_area_offer(&s->ipc, &offer);
 		else
-			log_info("large answers take more CPU time, because the system gives no "
-				 "shared memory: %s",
+			log_info("large responses will take more CPU time, because shared memory is "
+				 "unavailable: %s",
 			    strerror(errno));
 	}
 	if (s->area.is_accepted && !s->area.has_pages)
@@ -178,8 +178,8 @@ static bool accept_area(struct ipc_stream *s, struct reader *r)
 	if (s->area.read.size > 0)
 		ipc_send_area_taken(&s->ipc, &(struct ipc_area_taken){ 0 });
 	else
-		log_info(
-		    "large answers take more CPU time, because this worker cannot map their shared memory");
+		log_info("large responses will take more CPU time, because this worker cannot map their "
+			 "shared memory");
 	return true;
 }
 
@@ -275,7 +275,8 @@ static bool take_greeting(struct ipc_stream *s)
 	if (r.bad)
 		return true;
 	if (greeting != GREETING) {
-		log_warnx("closed a connection between workers: the other process is no worker of this node");
+		log_warnx(
+		    "closed a connection between workers: the other process is not a worker of this node");
 		return false;
 	}
 	loop_timer_set(s->greeting_due, INSTANT_NEVER);

@@ -48,7 +48,8 @@ __attribute__((noreturn)) static void refuse(const struct binding *b, int error)
 		    b->where, b->option);
 	if (error == EADDRINUSE)
 		fatalx(EX_TEMPFAIL,
-		    "cannot listen on %s (%s): another process has the port; stop it, or choose another port",
+		    "cannot listen on %s (%s): the port is in use by another process; stop that process, or "
+		    "choose another port",
 		    b->where, b->option);
 	errno = error;
 	fatal(error == EACCES || error == EPERM ? EX_NOPERM : EX_CONFIG, "cannot listen on %s (%s)", b->where,
@@ -58,7 +59,7 @@ __attribute__((noreturn)) static void refuse(const struct binding *b, int error)
 static void succeed(struct binding *b)
 {
 	if (b->told[0] != '\0')
-		log_info("listens on %s (%s) now after=%" PRId64 "ms", b->where, b->option,
+		log_info("now listening on %s (%s) after=%" PRId64 "ms", b->where, b->option,
 		    span_to_ms(instant_between(b->begun, loop_now(b->loop))));
 	b->events->over(b->arg);
 }
@@ -102,7 +103,8 @@ static void wait_for_port(struct binding *b)
 
 	if (b->busy_until.ns == INSTANT_NEVER.ns) {
 		b->busy_until = instant_add(now, BUSY_MAX);
-		log_waiting(b, LOG_LEVEL_INFO, "waiting up to 5 s: another process still has the port");
+		log_waiting(
+		    b, LOG_LEVEL_INFO, "waiting up to 5 s: the port is still in use by another process");
 		b->events->waits(b->arg, b->what);
 	}
 	if (instant_passed(b->busy_until, now))

@@ -95,7 +95,7 @@ static bool check_between_blocks(struct pem_reader *r, struct bytes text, struct
 		return true;
 	buf_printf(why,
 	    begins ? "line %u must begin with " DASHES "BEGIN, with five plain dashes at both ends"
-		   : "line %u ends a block that has no line " DASHES "BEGIN",
+		   : "line %u ends a block that has no " DASHES "BEGIN line",
 	    r->line);
 	return false;
 }
@@ -144,7 +144,7 @@ bool pem_read(struct bytes raw, struct buf *to, struct buf *why)
 		good = parse_pem_line(&r, bytes_of(text.data + at, size), why);
 	}
 	if (good && r.begun != 0) {
-		buf_printf(why, "line %u begins a block that has no line " DASHES "END", r.begun);
+		buf_printf(why, "line %u begins a block that has no " DASHES "END line", r.begun);
 		good = false;
 	}
 	explicit_bzero(text.data, text.size);

@@ -35,7 +35,7 @@ static bool give_part(struct ballast *b)
 	if (b->held == 0 || disk_resize(b->file, left) != ERR_OK)
 		return false;
 	if (b->held == b->bytes)
-		log_warnx("no space is left on the filesystem: using a part of the ballast held=%llu",
+		log_warnx("no space is left on the filesystem: using part of the reserve held=%llu",
 		    (unsigned long long)b->held);
 	b->held = left;
 	b->told = false;
@@ -55,7 +55,7 @@ static bool relieve_disk(struct disk_relief *r)
 	b->told = b->told || tell;
 	pthread_mutex_unlock(&b->lock);
 	if (tell)
-		log_errorx("the filesystem is full and the ballast is used up: writes wait until there is "
+		log_errorx("the filesystem is full and the reserve is used up: writes wait until there is "
 			   "free space; if df shows some, check inodes (df -i) and disk quotas");
 	if (given || !patient)
 		return given;

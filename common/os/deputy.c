@@ -50,7 +50,7 @@ static void *run_deputy(void *arg)
 
 	for (bool ending = false; !ending;) {
 		if (read(d->alarm_fd, &count, sizeof(count)) == -1 && errno != EINTR)
-			fatal(EX_OSERR, "cannot read the timer of the loop's deputy");
+			fatal(EX_OSERR, "cannot read the timer of the event loop's helper thread");
 		thread_must(pthread_mutex_lock(&d->lock));
 		d->alarm_serves = (struct instant){ 0 };
 		if (d->absent)
@@ -65,7 +65,7 @@ static void *run_deputy(void *arg)
 static void set_deputy_alarm(const struct deputy *d, struct span after)
 {
 	if (timerfd_settime(d->alarm_fd, 0, &(struct itimerspec){ .it_value.tv_nsec = after.ns }, NULL) == -1)
-		fatal(EX_OSERR, "cannot set the timer of the loop's deputy");
+		fatal(EX_OSERR, "cannot set the timer of the event loop's helper thread");
 }
 
 void deputy_cover(struct deputy *d, void (*work)(void *arg), void *arg, struct instant now, bool more_follows)
@@ -105,7 +105,7 @@ struct deputy *deputy_new(struct loop *l)
 	thread_must(pthread_mutex_init(&d->lock, NULL));
 	thread_must(pthread_cond_init(&d->changed, NULL));
 	if ((d->alarm_fd = timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC)) == -1)
-		fatal(EX_OSERR, "cannot make a timer for the deputy of the loop");
+		fatal(EX_OSERR, "cannot create a timer for the event loop's helper thread");
 	d->back = loop_wakeup_new(l, on_thread_back, NULL);
 	d->thread = thread_start("deputy", run_deputy, d);
 	return d;

@@ -25,7 +25,7 @@ bool emptied_notice(int at, const char *path, const char *name)
 		if ((f->proof & (PROVES_LOCK | PROVES_IDENTITY | PROVES_REPAIR)) != 0 &&
 		    !lacks_file(at, path, f->name))
 			return false;
-	log_errorx("the files in %s were deleted or moved away, so the node stops; a copy may lack the "
+	log_errorx("the files in %s were deleted or moved away, so the node is stopping; a copy may lack the "
 		   "latest writes. Stop a node before you move its data",
 	    name);
 	return true;

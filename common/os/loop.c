@@ -81,7 +81,7 @@ struct loop_signal {
 static void *must_event(void *made)
 {
 	if (made == NULL)
-		fatal(EX_OSERR, "cannot make a part of the event loop");
+		fatal(EX_OSERR, "cannot create part of the event loop");
 	return made;
 }
 
@@ -360,7 +360,7 @@ struct loop_wakeup *loop_wakeup_new(struct loop *l, void (*on_woken)(void *arg),
 
 	*w = (struct loop_wakeup){ l, eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK), NULL, on_woken, arg };
 	if (w->fd == -1)
-		fatal(EX_OSERR, "cannot make an eventfd");
+		fatal(EX_OSERR, "cannot create an eventfd");
 	/* Each write is an edge, so the counter of 64 bits need never be read. */
 	w->event = must_event(event_new(l->base, w->fd, EV_READ | EV_ET | EV_PERSIST, on_wakeup, w));
 	set_event(w->event, true);

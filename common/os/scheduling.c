@@ -20,11 +20,11 @@ void scheduling_pin(const char *cpus, unsigned place)
 	CPU_ZERO(&set);
 	CPU_SET(cpu, &set);
 	if (sched_setaffinity(0, sizeof(set), &set) == -1)
-		log_warn("cannot run on processor %zu of [node] cpus, so the kernel chooses", cpu);
+		log_warn("cannot run on CPU %zu from [node] cpus, so the kernel will choose one", cpu);
 }
 
 void scheduling_batch(void)
 {
 	if (sched_setscheduler(0, SCHED_BATCH, &(struct sched_param){ 0 }) == -1)
-		log_warn("cannot follow [node] sched_batch");
+		log_warn("cannot apply [node] sched_batch");
 }

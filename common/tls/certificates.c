@@ -63,7 +63,7 @@ STACK_OF(X509) * tls_parse_certificate_text(struct bytes text)
 static enum err refuse_pem(const struct loading *l, const char *name, const struct conf_file *f)
 {
 	return conf_refuse(l->conf, l->why, l->section, name,
-	    "%s has no certificate in PEM format, or a damaged one", f->path);
+	    "%s has no certificate in PEM format, or a corrupt one", f->path);
 }
 
 enum err tls_load_certificate(
@@ -159,7 +159,7 @@ bool tls_authorities_suffice(const struct conf_file *f, const struct conf_file *
 		}
 		needed |= has_issued_any(sk_X509_value(list, i), chain);
 		buf_printf(why,
-		    "%sauthority %d has a key of %d bits, which is too weak: all that it signs is refused",
+		    "%sCA %d has a key of %d bits, which is too weak: every certificate it signs is refused",
 		    why->size > 0 ? "; " : "", i + 1, EVP_PKEY_get_bits(key));
 	}
 	sk_X509_pop_free(list, X509_free);

@@ -196,7 +196,7 @@ const char *chain_explain(long verdict)
 {
 	switch (verdict) {
 	case GO_RULES_UNSUPPORTED:
-		return "a certificate has an algorithm or an encoding that etcd does not take either";
+		return "a certificate has an algorithm or an encoding that etcd does not accept either";
 	case GO_RULES_POLICIES:
 		return "its chain has policy constraints or mappings, and OpenSSL refuses its subject, key "
 		       "identifier or usage";

@@ -32,7 +32,7 @@ static enum err check_crl_file(const struct conf *c, const char *section, const 
 
 	if (reason.size > 0 && etcd_mode_has(c, ETCD_MODE_MISSING_CRL))
 		log_warnx(
-		    "[%s] tls_crl: %s; until that is mended, every certificate that it applies to is refused",
+		    "[%s] tls_crl: %s; until that is fixed, every certificate that it applies to is refused",
 		    section, buf_text(&reason));
 	else if (reason.size > 0)
 		e = conf_refuse(c, why, section, "tls_crl", "%s", buf_text(&reason));

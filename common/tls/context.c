@@ -111,7 +111,7 @@ static const char *explain_with_secret(int reason)
 	case SSL_R_SSLV3_ALERT_HANDSHAKE_FAILURE:
 		return "the other side does not accept the first secret in this node's [peer] secret_file";
 	case SSL_R_CERTIFICATE_VERIFY_FAILED:
-		return "the other side shows a certificate, and this node uses [peer] secret_file";
+		return "the other side presents a certificate, but this node uses [peer] secret_file";
 	}
 	return NULL;
 }

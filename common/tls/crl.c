@@ -60,7 +60,7 @@ struct crl *crl_parse(struct bytes file, struct buf *why)
 	    rest.size < file.size ? encoding_strip(rest).size == 0 : parse_pem_lists(crl, file, &detail);
 	ERR_clear_error();
 	if (!is_whole || sk_X509_CRL_num(crl->lists) == 0) {
-		buf_printf(why, "it has no list in PEM or DER format, or a damaged one%s%s",
+		buf_printf(why, "it has no list in PEM or DER format, or a corrupt one%s%s",
 		    detail.size > 0 ? ": " : "", buf_text(&detail));
 		crl_free(crl);
 		crl = NULL;
@@ -83,7 +83,7 @@ static const char *read_crl_file(int fd, struct buf *to)
 		to->size += (size_t)n;
 	if (n == -1)
 		return strerror(errno);
-	return to->size > CRL_BYTES_MAX ? "it has more than 32 MiB" : NULL;
+	return to->size > CRL_BYTES_MAX ? "it is larger than 32 MiB" : NULL;
 }
 
 struct crl *crl_read(const char *path, struct buf *why)

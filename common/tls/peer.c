@@ -135,7 +135,7 @@ static enum err check_own_certificate(const struct conf *c, const struct tls *t,
 		e = check_own_name(c, ctx, is_for_dialing, why);
 	else
 		e = conf_refuse(c, why, "peer", is_for_dialing ? "tls_client_certificate" : "tls_certificate",
-		    "%s must be signed by an authority in %s, for %s: %s",
+		    "%s must be signed by a CA in %s, for %s: %s",
 		    is_for_dialing ? c->peer_tls_client_certificate.path : c->peer_tls_certificate.path,
 		    c->peer_tls_ca.path[0] != '\0' ? c->peer_tls_ca.path : "the system's store", users,
 		    chain_explain(X509_STORE_CTX_get_error(check)));

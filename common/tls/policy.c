@@ -134,7 +134,7 @@ const char *tls_policy_explain(long verdict)
 	case X509_V_ERR_HOSTNAME_MISMATCH:
 		return "it has none of the allowed host names";
 	case X509_V_ERR_UNABLE_TO_GET_CRL:
-		return "this node's revocation list is missing, unreadable or damaged";
+		return "this node's revocation list is missing, unreadable or corrupt";
 	default:
 		return chain_explain(verdict);
 	}

@@ -60,9 +60,9 @@ enum err tls_secrets_parse(const struct conf *c, struct tls_secrets *s, struct b
 			continue;
 		if (s->count == TLS_SECRETS_MAX)
 			e = conf_refuse(c, why, "peer", "secret_file",
-			    "%s has more than %d secrets, the limit", f->path, TLS_SECRETS_MAX);
+			    "%s has more than the limit of %d secrets", f->path, TLS_SECRETS_MAX);
 		else if (unicode_find_hidden(bytes_text(line), &hidden))
-			e = conf_refuse(c, why, "peer", "secret_file", "line %u of %s has %s inside", n,
+			e = conf_refuse(c, why, "peer", "secret_file", "line %u of %s contains %s", n,
 			    f->path, buf_text(&hidden));
 		else if (!parse_secret(line, &s->list[s->count++]))
 			e = conf_refuse(c, why, "peer", "secret_file",

@@ -39,8 +39,8 @@ static void report_own_chain(
 	const int verdict = chain != NULL ? judge_unlike_go(c, chain, authorities, is_server) : X509_V_OK;
 
 	if (verdict != X509_V_OK)
-		log_errorx("Holdfast would refuse %s and certificates like it, although an authority in %s "
-			   "has signed it: %s. Issue new ones",
+		log_errorx("Holdfast would refuse %s and certificates like it, although a CA in %s signed "
+			   "it: %s. Issue new ones",
 		    own->path, authorities->path, chain_explain(verdict));
 	sk_X509_pop_free(chain, X509_free);
 }
@@ -54,8 +54,8 @@ static void report_unfit_usage(const struct conf *c)
 	if (x != NULL && EVP_PKEY_is_a(X509_get0_pubkey(x), "EC") &&
 	    (X509_get_key_usage(x) & KU_DIGITAL_SIGNATURE) == 0 && c->http_tls_min != PROTOCOL_1_3)
 		(c->http_tls_max == PROTOCOL_1_2 ? log_errorx : log_warnx)(
-		    "%s has an ECDSA key without the key usage digitalSignature, so it serves no client of "
-		    "TLS 1.2. Issue one with that usage",
+		    "%s has an ECDSA key without the key usage digitalSignature, so it cannot serve TLS 1.2 "
+		    "clients. Issue one with that usage",
 		    c->http_tls_certificate.path);
 	sk_X509_pop_free(chain, X509_free);
 }

@@ -155,16 +155,16 @@ static void remark_on_expiry(const char *name, const json_t *principal)
 	if (!doc_has(principal, "expires") || (!has_token(principal) && !option_given(OPT_EXPIRES)))
 		return;
 	if (!has_token(principal))
-		remark(
-		    "warning: %s has no token; the expiry ends neither a certificate nor a password", name);
+		remark("warning: %s has no token; the expiry does not apply to a certificate or a password",
+		    name);
 	else if (is_token_expired(principal))
-		remark("warning: the token of %s has expired at %s; to extend it: holdfastctl access token "
+		remark("warning: the token of %s expired at %s; to extend it: holdfastctl access token "
 		       "%s --keep --expires TIME",
 		    name, doc_text(principal, "expires"), name);
 	else
 		remark("the token of %s expires at %s%s", name, doc_text(principal, "expires"),
 		    doc_has(principal, "certificate") || doc_is(principal, "has_password")
-			? "; its certificate or password does not end with it"
+			? "; its certificate or password does not expire with it"
 			: "");
 }
 
@@ -209,7 +209,7 @@ static json_t *expiry_of_option(void)
 		    text);
 	if (ms <= now_ms)
 		quit(EXIT_USAGE,
-		    "--expires: \"%s\" is in the past; to end a token now, try: holdfastctl access token "
+		    "--expires: \"%s\" is in the past; to revoke a token now, try: holdfastctl access token "
 		    "NAME --revoke",
 		    text);
 	timestamp_put(&time, (uint64_t)ms);
@@ -295,7 +295,7 @@ static int revoke_token(const char *name)
 	struct query q = query_principal("PUT", name);
 
 	if (option_given(OPT_SAVE_TOKEN))
-		quit(EXIT_USAGE, "--revoke makes no token that --save-token could save");
+		quit(EXIT_USAGE, "--revoke creates no token, so --save-token has nothing to save");
 	confirm_ask("Revoke the token of %s?", name);
 	query_json(&q, json_pack("{ss}", "token", "none"));
 	return doc_report(failover_ask(&q), "%s has no token now", name);
@@ -344,7 +344,7 @@ int command_access_token(const struct call *call)
 		return change_expiry(call->words[0], expiry);
 	if (!option_given(OPT_SAVE_TOKEN))
 		output_require();
-	confirm_ask("Revoke the token of %s, and make a new one?", call->words[0]);
+	confirm_ask("Revoke the token of %s, and create a new one?", call->words[0]);
 	if (expiry == NULL)
 		refuse_expired_successor(call->words[0]);
 	return send_principal(call->words[0], json_pack("{ssso*}", "token", "new", "expires", expiry));
@@ -355,7 +355,7 @@ int command_access_delete(const struct call *call)
 	struct query q = query_principal("DELETE", call->words[0]);
 	json_t *answer;
 
-	confirm_ask("Delete the principal %s, with its token and its grants?", call->words[0]);
+	confirm_ask("Delete the principal %s, with its token and its permissions?", call->words[0]);
 	answer = failover_ask(&q);
 	return doc_report(answer, "deleted %lld", doc_number(answer, "deleted"));
 }

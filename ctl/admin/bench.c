@@ -99,7 +99,7 @@ static void count_bench_trip(struct bench *b, struct bench_client *c)
 		latency_add(&b->recent, took);
 	} else {
 		if (b->failures[c->writes]++ == 0)
-			remark("a %s has failed: %s: %s", kind_names[c->writes], endpoints_at(c->endpoint),
+			remark("a %s failed: %s: %s", kind_names[c->writes], endpoints_at(c->endpoint),
 			    trip_problem(c->trip));
 		c->endpoint++;
 		c->rested = instant_add(clock_now(), span_ms(REST_MS));

@@ -33,7 +33,7 @@ static void print_configs(const json_t *all)
 	grid_finish(&g);
 	for (size_t i = 0; (config = json_array_get(all, i)) != NULL; i++)
 		if (doc_has(config, "refused"))
-			remark("%s has refused its last reload: %s", doc_text(config, "node"),
+			remark("%s refused its last reload: %s", doc_text(config, "node"),
 			    doc_text(config, "refused"));
 }
 

@@ -27,7 +27,7 @@ static json_t *request_device_code(const json_t *issuer, const json_t *sign_in)
 	if (*doc_text(code, "device_code") == '\0' || *doc_text(code, "user_code") == '\0' ||
 	    !oauth_url_is_safe(doc_text(code, "verification_uri")))
 		quit(EXIT_FAILED,
-		    "the issuer's answer lacks a device_code, a user_code or an HTTPS verification_uri");
+		    "the issuer's response lacks a device_code, a user_code or an HTTPS verification_uri");
 	buf_free(&scopes);
 	buf_free(&why);
 	return code;
@@ -87,7 +87,7 @@ void device_flow_run(const json_t *issuer, json_t *sign_in)
 	    oauth_url_is_safe(complete) ? "confirm" : "enter", doc_text(code, "user_code"));
 	answer = poll_for_tokens(code, sign_in);
 	if (!sign_in_take_tokens(sign_in, answer))
-		quit(EXIT_FAILED, "the issuer's answer has no ID token that is a JWT of up to %d bytes",
+		quit(EXIT_FAILED, "the issuer's response has no ID token that is a JWT of up to %d bytes",
 		    TOKEN_BYTES_MOST);
 	json_decref(answer);
 	json_decref(code);

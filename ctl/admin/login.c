@@ -105,9 +105,9 @@ static json_t *sign_in_at_issuer(const char *name)
 	if (!doc_has(issuer, "token_endpoint") || !doc_has(issuer, "device_authorization_endpoint"))
 		quit(EXIT_FAILED, "%s %s", doc_text(issuer, "name"),
 		    doc_has(issuer, "token_endpoint")
-			? "does not offer the device flow; put a token of it in a file for --token-file"
-			: "has not told the node its endpoints; an admin sees why with: holdfastctl issuer "
-			  "list");
+			? "does not offer the device flow; put one of its tokens in a file for --token-file"
+			: "has not told the node its endpoints; an admin can see why with: holdfastctl "
+			  "issuer list");
 	sign_in = json_pack("{ssssso*}", "client_id", doc_text(issuer, "client_id"), "token_endpoint",
 	    doc_text(issuer, "token_endpoint"), "issuer_ca", ca);
 	device_flow_run(issuer, sign_in);
@@ -148,7 +148,7 @@ static void examine_login_endpoint(const char *url)
 	if (is_local && url[strlen("unix:")] != '/')
 		quit(EXIT_USAGE, "a sign-in is bound to its endpoints, so %s needs an absolute path", url);
 	if (!is_local && !oauth_url_is_safe(url))
-		remark("warning: %s has no TLS, so others on the network can take your sign-in", url);
+		remark("warning: %s has no TLS, so others on the network can steal your sign-in", url);
 }
 
 int command_login(const struct call *call)
@@ -173,8 +173,9 @@ int command_login(const struct call *call)
 	sign_in_replace(sign_in);
 	json_decref(sign_in);
 	if (is_overridden)
-		remark("warning: the token of HOLDFAST_TOKEN or a token file is used instead, as long as it "
-		       "is set");
+		remark(
+		    "warning: the token from HOLDFAST_TOKEN or a token file is used instead, as long as it "
+		    "is set");
 	return report_caller(me);
 }
 

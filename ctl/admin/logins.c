@@ -9,7 +9,7 @@ int command_access_revoke_logins(const struct call *call)
 	json_t *answer;
 
 	(void)call;
-	confirm_ask("End all logins, so that every user must give its password again?");
+	confirm_ask("Revoke all logins, so that every user must enter their password again?");
 	answer = failover_ask(&q);
 	return doc_report(answer, "all logins have ended");
 }

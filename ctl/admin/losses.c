@@ -99,8 +99,8 @@ void losses_warn(const char *name, const json_t *before, const json_t *after)
 		put_command_word(&command, "--certificate-name ", doc_text(linked, "certificate"));
 	buf_append_text(&command, doc_is(before, "admin") || doc_is(after, "admin") ? " --admin" : "");
 	if (has_lost || (linked == before && doc_has(before, "certificate"))) {
-		remark("access set replaces all that %s had, whereas access grant only adds. To get back "
-		       "what it has lost:",
+		remark("access set replaces everything that %s had, whereas access grant only adds. To "
+		       "restore what it lost:",
 		    name);
 		remark("%s", buf_text(&command) + 1);
 	}

@@ -64,7 +64,7 @@ int command_add(const struct call *call)
 
 	if (option_given(OPT_REPLACE))
 		confirm_ask(
-		    "Replace the member %s for good by the node at %s?", call->words[0], call->words[1]);
+		    "Permanently replace the member %s with the node at %s?", call->words[0], call->words[1]);
 	/* The node explains what is not an address. Earlier versions refuse any "learner". */
 	query_json(&q,
 	    json_pack("{ssssss*sbso*}", "id", call->words[0], "peer", peer != NULL ? peer : call->words[1],
@@ -81,7 +81,7 @@ int command_remove(const struct call *call)
 	int status;
 
 	confirm_ask(
-	    "Remove the member %s for good? To replace it, use add --replace instead.", call->words[0]);
+	    "Permanently remove the member %s? To replace it, use add --replace instead.", call->words[0]);
 	percent_encode(&q.target, bytes_text(call->words[0]));
 	if ((status = ask_for_members(&q)) == EXIT_OK)
 		remark(

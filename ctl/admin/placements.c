@@ -40,9 +40,9 @@ void placements_foresee_takeover(const char *leader_id)
 		    doc_number(m, "priority") > doc_number(best, "priority"))
 			best = m;
 	if (best != leader)
-		remark("this will not last: %s has priority %lld, and %s only %lld. So %s takes over once it "
-		       "has been healthy for [raft] priority_delay, by default a minute. To prevent that, "
-		       "change [raft] priority",
+		remark("this is temporary: %s has priority %lld, and %s only %lld, so %s will become the "
+		       "leader once it has been healthy for [raft] priority_delay, by default a minute. To "
+		       "prevent that, change [raft] priority",
 		    doc_text(best, "id"), doc_number(best, "priority"), leader_id,
 		    doc_number(leader, "priority"), doc_text(best, "id"));
 	verdict_free(&v);

@@ -70,7 +70,7 @@ static void remark_on_alarm(const json_t *list)
 
 	quota_put_alarm(list, &text);
 	remark("%s", buf_text(&text));
-	remark("%s", quota_alarm_is_by_admin(list) ? "an admin can end it with: holdfastctl quota disarm"
+	remark("%s", quota_alarm_is_by_admin(list) ? "an admin can clear it with: holdfastctl quota disarm"
 						   : "delete keys (holdfastctl du), or raise [state] quota");
 	buf_free(&text);
 }
@@ -173,7 +173,7 @@ static void refuse_mistyped_prefix(const char *prefix)
 	if (*prefix != '\0' && prefix[strlen(prefix) - 1] == '*')
 		quit(EXIT_USAGE, ARGUMENT_NO_WILDCARD, prefix);
 	if (has_outer_blank(bytes_text(prefix)))
-		quit(EXIT_USAGE, "the prefix \"%s\" begins or ends with a blank; leave that out", prefix);
+		quit(EXIT_USAGE, "the prefix \"%s\" begins or ends with whitespace; remove it", prefix);
 }
 
 /* Returns the quota of exactly this prefix, which the caller owns, or NULL. */
@@ -229,7 +229,7 @@ int command_quota_set(const struct call *call)
 	if (doc_is(quota, "counting"))
 		remark("the quota is set, but not all keys are counted yet; see: holdfastctl quota list");
 	else if (quota_share(quota) > 1)
-		remark("the prefix is over its quota already, so it cannot grow");
+		remark("the prefix is already over its quota, so it cannot grow");
 	else if (doc_number(quota, "keys") == 0)
 		slash_hint_give(bytes_text(prefix));
 	quota_put_use(quota, &line);

@@ -61,7 +61,7 @@ int command_role_delete(const struct call *call)
 	struct query q = query_role("DELETE", call->words[0]);
 	json_t *answer;
 
-	confirm_ask("Delete the role %s, and take it from all principals?", call->words[0]);
+	confirm_ask("Delete the role %s, and revoke it from all principals?", call->words[0]);
 	answer = failover_ask(&q);
 	return doc_report(answer, "deleted %lld", doc_number(answer, "deleted"));
 }

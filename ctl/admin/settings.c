@@ -44,7 +44,7 @@ int command_access_settings(const struct call *call)
 		add_setting(body, *word);
 	if (body != NULL)
 		query_json(&q, json_incref(body));
-	answer = failover_ask_recent(&q, "have settings of the cluster");
+	answer = failover_ask_recent(&q, "store cluster settings");
 	if (!byline_is_wanted() && !option_wants_json())
 		hide_later_settings(answer, body);
 	json_decref(body);

@@ -47,7 +47,7 @@ static void save_new_token(struct token_output *out, const char *token)
 	/* The service that reads the file must still be able to. */
 	if (stat(out->path, &old) == 0 &&
 	    (fchown(fd, old.st_uid, old.st_gid) == -1 || fchmod(fd, old.st_mode & ACCESSPERMS) == -1))
-		remark("%s does not keep its owner and mode: %s", out->path, strerror(errno));
+		remark("cannot preserve the owner and mode of %s: %s", out->path, strerror(errno));
 	draft_publish(&out->draft);
 }
 
@@ -62,7 +62,7 @@ static int finish_token_file(struct token_output *out, const char *name, json_t 
 		json_object_del(answer, "token");
 	} else {
 		draft_discard(&out->draft);
-		remark("%s has these rights now; no token has changed", name);
+		remark("%s now has these permissions; no token has changed", name);
 		if (stat(out->path, &s) == -1 || s.st_size == 0) {
 			remark("%s has no token, and the old one cannot be shown again; to replace it: "
 			       "holdfastctl access token %s --save-token %s",
@@ -102,15 +102,14 @@ int token_output_finish(struct token_output *out, const char *name, json_t *answ
 	if (option_wants_json())
 		doc_report(json_incref(answer), "%s", name);
 	else
-		remark("%s has these rights now; %s", name,
+		remark("%s now has these permissions; %s", name,
 		    json_is_false(json_object_get(answer, "has_token")) ? "it has no token"
 									: "no token has changed");
 	if (json_is_false(json_object_get(answer, "has_token")))
 		return EXIT_OK;
 	if (emptied)
-		remark("warning: %s exists already, so the output file gets no token. If it held the token, "
-		       "the shell "
-		       "has erased that. The token is still valid, but cannot be shown again",
+		remark("warning: %s already exists, so the output file gets no token. If it held the token, "
+		       "the shell has erased it. The token is still valid, but cannot be shown again",
 		    name);
 	if (emptied || !option_wants_json())
 		remark("for a new token, which revokes the old one: holdfastctl access token %s --save-token "

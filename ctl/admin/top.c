@@ -232,9 +232,9 @@ static void print_top_report(json_t *report, size_t clients_most)
 	else if (doc_at(report, "nodes", 0) != NULL)
 		print_client_table(report);
 	json_object_foreach(json_object_get(report, "missing"), node, problem)
-	    remark("%s is left out: %s", node, json_string_value(problem));
+	    remark("%s was skipped: %s", node, json_string_value(problem));
 	if (!doc_is(report, "exact"))
-		remark("there are very many clients, so the figures of each may be a little too low");
+		remark("there are very many clients, so each client's figures may be slightly too low");
 }
 
 /* --- the screen --- */
@@ -268,7 +268,7 @@ __attribute__((noreturn)) static void refresh_top_screen(const struct census *c,
 		const size_t nodes = json_array_size(json_object_get(report, "nodes"));
 
 		output_live("");
-		printf(CLEAR_SCREEN "The last %llds on %zu node%s. Ctrl-C ends this.\n\n", seconds, nodes,
+		printf(CLEAR_SCREEN "The last %llds on %zu node%s. Press Ctrl-C to exit.\n\n", seconds, nodes,
 		    nodes == 1 ? "" : "s");
 		print_top_report(
 		    report, option_given(OPT_LIMIT) ? option_number(OPT_LIMIT) : count_screen_rows(report));

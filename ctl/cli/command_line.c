@@ -145,7 +145,7 @@ static const struct wrong_guess wrong_guesses[] = {
 	{ "quota rm", "try \"quota remove\"" },
 	{ "quota get", "try \"quota list\"" },
 	{ "quota show", "try \"quota list\"" },
-	{ "defrag", "space comes back by itself; \"purge\" removes compacted values from the files" },
+	{ "defrag", "space is reclaimed automatically; \"purge\" removes compacted values from the files" },
 	{ "user", "try \"access\"" },
 	{ "auth", "try \"access\"" },
 	{ 0 },

@@ -197,5 +197,6 @@ bool option_wants_json(void)
 void option_exclude(enum option_id a, enum option_id b)
 {
 	if (option_given(a) && option_given(b))
-		quit(EXIT_USAGE, "--%s does not go with --%s", option_rows[a].name, option_rows[b].name);
+		quit(EXIT_USAGE, "--%s cannot be combined with --%s", option_rows[a].name,
+		    option_rows[b].name);
 }

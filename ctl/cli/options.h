@@ -30,6 +30,6 @@ uint64_t argument_lease(const char *text, const char *origin);
 
 /* The format of a message about an argument that is a prefix, or ends with one. */
 #define ARGUMENT_NO_WILDCARD                                                                                 \
-	"the * in \"%s\" is no wildcard; leave it out to cover all that begins with the rest"
+	"the * in \"%s\" is not a wildcard; leave it out to match everything that begins with the rest"
 
 #endif

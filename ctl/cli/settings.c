@@ -127,7 +127,7 @@ static void on_unreadable_settings(const char *path, int error, bool required)
 		quit(
 		    EXIT_USAGE, "cannot read %s: %s; name another file with --config", path, strerror(error));
 	if (there || (needed && error != ENOENT && error != ENOTDIR))
-		remark("cannot read %s: %s; going on without it", path, strerror(error));
+		remark("cannot read %s: %s; continuing without it", path, strerror(error));
 }
 
 static void take_settings_file(const char *path, bool required)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/ipc/promotion.h"
 #include "common/net/addr.h"
 #include "ctl/client/bearer.h"
 #include "ctl/client/endpoints.h"
@@ -217,14 +218,19 @@ void census_demand(struct census *c)
 
 void census_require(const struct census *c)
 {
-	bool denied = false;
+	bool denied = false, only_standbys = true;
 
 	if (c->view != NULL)
 		return;
 	for (const struct site *s = c->sites; s < c->sites + c->count; s++) {
 		remark("%s: %s", s->url, site_problem(s));
 		denied |= trip_is_denied(s->trip);
+		only_standbys &= strstr(site_problem(s), STANDBY_TEXT) != NULL;
 	}
+	if (only_standbys)
+		quit(EXIT_UNAVAILABLE,
+		    "a standby serves no clients until it is promoted; name the primary's nodes with "
+		    "--endpoints, or check the standby with: holdfastctl doctor");
 	if (denied)
 		quit(EXIT_DENIED, "%s",
 		    sign_in_advice() != NULL ? sign_in_advice()

@@ -312,7 +312,7 @@ json_t *failover_ask_recent(struct query *q, const char *feature)
 		refuse_earlier_version(&v, feature);
 	verdict_require(&v);
 	if ((answer = json_incref(trip_json(v.trip))) == NULL)
-		quit(EXIT_FAILED, "the answer of %s is not JSON", endpoints_at(position));
+		quit(EXIT_FAILED, "the response from %s is not JSON", endpoints_at(position));
 	verdict_free(&v);
 	return answer;
 }

@@ -101,7 +101,8 @@ json_t *oauth_post(const json_t *sign_in, const char *url, const char *const fie
 		buf_printf(why, "the issuer says %s%s%s", doc_text(answer, "error"),
 		    doc_has(answer, "error_description") ? ": " : "", doc_text(answer, "error_description"));
 	else if (status != 0 && (status != 200 || !json_is_object(answer)))
-		buf_printf(why, "%s answers with HTTP %ld, and not as an issuer does", url, status);
+		buf_printf(why, "%s answers with HTTP %ld, which is not a valid response from an issuer", url,
+		    status);
 	buf_free(&form);
 	buf_free(&body);
 	return answer;

@@ -66,7 +66,7 @@ static void fetch_page(struct pages *p)
 	p->at = 0;
 	p->revision = doc_number(p->page, "revision");
 	if (first && !p->quiet && doc_is(p->page, "partial"))
-		remark("your grants cover only a part of these %s", p->array);
+		remark("your permissions cover only some of these %s", p->array);
 }
 
 json_t *pages_next(struct pages *p)

@@ -214,7 +214,7 @@ static bool spend_refresh_token(json_t *sign_in)
 	const bool is_decided = why.size == 0 || strcmp(doc_text(answer, "error"), "invalid_grant") == 0;
 
 	if (why.size == 0 && !sign_in_take_tokens(sign_in, answer))
-		buf_append_text(&why, "the issuer gives no new ID token");
+		buf_append_text(&why, "the issuer returned no new ID token");
 	if (why.size > 0 && is_decided)
 		json_object_del(sign_in, "refresh_token");
 	if (why.size > 0 && !current.has_warned)

@@ -38,7 +38,8 @@ static void require_private(const char *path)
 	struct stat s;
 
 	if (stat(path, &s) == -1 || s.st_uid != geteuid())
-		quit(EXIT_FAILED, "%s is not yours; name another place with XDG_STATE_HOME", path);
+		quit(EXIT_FAILED, "%s is owned by another user; choose another directory with XDG_STATE_HOME",
+		    path);
 	if ((s.st_mode & (S_IRWXG | S_IRWXO)) != 0)
 		quit(EXIT_FAILED,
 		    "other users have access to %s, which is for your sign-ins; run: chmod go= %s", path,
@@ -57,7 +58,7 @@ json_t *sign_in_file_read(void)
 	require_private(state_path);
 	if (json_is_array(all = json_load_file(state_path, 0, NULL)))
 		return all;
-	remark("warning: %s is damaged, and is ignored; holdfastctl login replaces it", state_path);
+	remark("warning: %s is corrupt, and is ignored; holdfastctl login replaces it", state_path);
 	json_decref(all);
 	return json_array();
 }
@@ -70,12 +71,12 @@ int sign_in_file_lock(void)
 	int fd;
 
 	if (!locate_sign_ins())
-		quit(EXIT_FAILED,
-		    "there is no place for a sign-in; set HOME or XDG_STATE_HOME to an absolute path");
+		quit(EXIT_FAILED, "no directory is available to store the sign-in; set HOME or "
+				  "XDG_STATE_HOME to an absolute path");
 	for (char *slash = state_path; (slash = strchr(slash + 1, '/')) != NULL; *slash = '/') {
 		*slash = '\0';
 		if (mkdir(state_path, S_IRWXU) == -1 && errno != EEXIST)
-			quit(EXIT_FAILED, "cannot make %s: %s", state_path, strerror(errno));
+			quit(EXIT_FAILED, "cannot create %s: %s", state_path, strerror(errno));
 	}
 	if ((fd = open(state_folder, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) == -1)
 		quit(EXIT_FAILED, "cannot open %s: %s", state_folder, strerror(errno));

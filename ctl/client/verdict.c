@@ -29,7 +29,7 @@ static const struct refusal {
 	{ "forbidden", EXIT_DENIED, NULL },
 	{ "compacted", EXIT_COMPACTED, NULL },
 	{ "no_admin", EXIT_FAILED, "try: holdfastctl access set NAME --admin" },
-	{ "id_in_use", EXIT_FAILED, "if that member is gone for good, add --replace" },
+	{ "id_in_use", EXIT_FAILED, "if that member is permanently lost, add --replace" },
 	{ "unreachable", EXIT_FAILED, "start the node first, and give its peer address" },
 	{ "no_quorum", EXIT_FAILED, "try: holdfastctl status" },
 	{ NULL, EXIT_FAILED, NULL },
@@ -73,14 +73,14 @@ static const char *choose_advice(const struct verdict *v)
 	if (v->foreign && !v->all_foreign)
 		return option_given(OPT_RESUME)
 			   ? "only nodes of another cluster answer; if the cluster was replaced or restored, "
-			     "remove the file of --resume to begin again"
+			     "remove the --resume file to start over"
 			   : "only nodes of another cluster answer; if the cluster was replaced or restored, "
-			     "begin again";
+			     "start over";
 	if (v->foreign)
-		return option_given(OPT_RESUME) ? "the cluster was replaced or restored; remove the file of "
-						  "--resume to begin again"
-						: "the cluster was replaced or restored, or the endpoints "
-						  "are of several; begin again";
+		return option_given(OPT_RESUME)
+			   ? "the cluster was replaced or restored; remove the --resume file to start over"
+			   : "the cluster was replaced or restored, or the endpoints belong to different "
+			     "clusters; start over";
 	if (trip_is_misnamed(v->trip))
 		return "give --endpoints a name or address that is in the node's certificate";
 	if (v->trip->fault == FAULT_TLS || v->trip->fault == FAULT_CERTIFICATE)
@@ -98,7 +98,7 @@ static const char *choose_advice(const struct verdict *v)
 	if (doc_is(trip_json(v->trip), "expired"))
 		return "an admin can extend it: holdfastctl access token NAME --keep --expires TIME";
 	if (strcmp(doc_text(json_object_get(trip_json(v->trip), "quota"), "cause"), "alarm") == 0)
-		return "to see what ends it, try: holdfastctl quota list";
+		return "to see how to clear it, try: holdfastctl quota list";
 	return v->status == EXIT_UNAVAILABLE ? "try: holdfastctl doctor" : find_refusal(v->trip)->advice;
 }
 

@@ -80,12 +80,12 @@ static int judge_backup(struct backup_check *b)
 	if (b->error == ERR_OK)
 		return EXIT_OK;
 	if (image_load_head(b->load, &head) && head.level > FEATURE_LEVEL_MOST) {
-		remark("the backup is damaged, or has more than this version knows at feature level %u; "
-		       "upgrade: %s",
+		remark("the backup is corrupt, or has data of feature level %u that this version does not "
+		       "support; upgrade: %s",
 		    head.level, image_load_why(b->load));
 		return EXIT_FAILED;
 	}
-	remark("the backup %s: %s", b->error == ERR_VERSION ? "cannot be checked" : "is damaged",
+	remark("the backup %s: %s", b->error == ERR_VERSION ? "cannot be checked" : "is corrupt",
 	    image_load_why(b->load));
 	return b->error == ERR_VERSION ? EXIT_FAILED : EXIT_DAMAGED;
 }
@@ -108,7 +108,7 @@ static int verify_backup_file(struct backup_check *b, const char *path)
 		return EXIT_OK;
 	}
 	if (file_format_is_no_backup(format))
-		quit(EXIT_DAMAGED, "this is no backup of Holdfast: %s", file_format_explain(format));
+		quit(EXIT_DAMAGED, "this is not a Holdfast backup: %s", file_format_explain(format));
 	b->bar.total = input_size(f);
 	reader = snapshot_reader_new();
 	while ((e = snapshot_reader_put(reader, bytes_of(piece, size), &backup)) == ERR_OK &&
@@ -124,7 +124,7 @@ static int verify_backup_file(struct backup_check *b, const char *path)
 	if (e == ERR_OK)
 		return judge_backup(b);
 	output_live("");
-	remark("the backup is damaged: " SNAPSHOT_DAMAGE);
+	remark("the backup is corrupt: " SNAPSHOT_DAMAGE);
 	return EXIT_DAMAGED;
 }
 
@@ -180,7 +180,7 @@ static int download_backup(struct backup_check *b, const char *path, bool *is_st
 		sealed_end(&b->sealed, &d, status == EXIT_OK);
 		if (!again || attempts >= MAX(endpoints_count(), DOWNLOADS_LEAST))
 			return status;
-		remark("beginning again at the next endpoint");
+		remark("starting over with the next endpoint");
 	}
 }
 

@@ -78,11 +78,12 @@ static json_t *read_as_of(long long revision, json_t *steps)
 	query_json(&q, json_pack("{so}", "then", steps));
 	v = failover_try(&q);
 	if (v.status == EXIT_COMPACTED && !v.foreign)
-		remark("revision %lld is gone; --live does without it", revision);
+		remark("revision %lld is no longer retained; use --live to export without a fixed revision",
+		    revision);
 	verdict_require(&v);
 	answer = json_incref(trip_json(v.trip));
 	if (!doc_has(answer, "results"))
-		quit(EXIT_FAILED, "the answer has no results");
+		quit(EXIT_FAILED, "the response has no results");
 	verdict_free(&v);
 	return answer;
 }
@@ -154,7 +155,7 @@ static bool export_page(struct exporting *x, bool first)
 	if (pinned == 0)
 		x->revision = doc_number(answer, "revision");
 	if (first && doc_is(page, "partial"))
-		remark("your grants cover only a part of these keys");
+		remark("your permissions cover only some of these keys");
 	x->bar.total += (uint64_t)doc_number(page, "count");
 	export_records(x, page);
 	if (shown)
@@ -189,7 +190,7 @@ int command_export(const struct call *call)
 	}
 	if (x.unknown_ttls > 0)
 		remark("warning: %lld keys had a TTL that is no longer known, so they will expire a second "
-		       "after an import; revert --detach brings them back for good",
+		       "after an import; revert --detach restores them as permanent keys",
 		    x.unknown_ttls);
 	if (target.guessed)
 		remark("exported %lld keys to %s, revision %lld", x.keys, path, x.revision);

@@ -49,11 +49,11 @@ struct export_target export_target_choose(char **words)
 	/* A guess must not cost the user a file. */
 	if (lstat(first, &s) == 0)
 		quit(EXIT_USAGE,
-		    "no key begins with \"%s\", and a file of that name exists; to replace it by all keys: "
-		    "holdfastctl export '' FILE",
+		    "no key begins with \"%s\", and a file of that name exists; to overwrite it with an "
+		    "export of all keys: holdfastctl export '' FILE",
 		    first);
-	remark(
-	    "no key begins with \"%s\", so that is the file for all keys, as in: holdfastctl export '' FILE",
+	remark("no key begins with \"%s\", so it is taken as the file to export all keys to, as in: "
+	       "holdfastctl export '' FILE",
 	    first);
 	return (struct export_target){ .prefix = "", .path = first, .guessed = true };
 }

@@ -100,7 +100,7 @@ bool freshness_report(const struct freshness *f, json_t *report)
 	}
 	if (f->age_ms >= 0) {
 		json_object_set_new(report, "age_ms", json_integer(f->age_ms));
-		buf_printf(&text, "; its node last heard from a leader %s before",
+		buf_printf(&text, "; its node last heard from a leader %s earlier",
 		    quantity_seconds((double)f->age_ms / 1000).text);
 	}
 	remark("the backup is stale: %s", buf_text(&text));

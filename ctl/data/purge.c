@@ -176,10 +176,9 @@ static void print_purges_as_json(const struct cluster_purge *p)
 static void explain_what_stays(long long compacted, long long present)
 {
 	if (present > compacted)
-		remark("values that were replaced or deleted after revision %lld stay, and the present "
-		       "revision is %lld; "
-		       "to remove them too, which ends undo for all keys: holdfastctl compact %lld && "
-		       "holdfastctl purge",
+		remark("values that were replaced or deleted after revision %lld remain, and the current "
+		       "revision is %lld; to remove them too, which discards the history of all keys: "
+		       "holdfastctl compact %lld && holdfastctl purge",
 		    compacted, present, present);
 }
 
@@ -193,10 +192,10 @@ static void warn_of_backup_target(const struct census *c)
 		has_target |= series_value(trip_text(metrics[i]), "holdfast_backup_continuous") > 0;
 	census_forget(c, metrics);
 	if (has_target)
-		remark("a purge does not reach [backup] target or a standby. The cluster now ships a new "
-		       "base, unless it has one from after "
-		       "the compaction. The values leave the target once that base is older than [backup] "
-		       "retention, and the cluster has taken a write since then");
+		remark("a purge does not reach [backup] target or a standby. The cluster now writes a new "
+		       "full backup, unless it has one from after the compaction. The values leave the "
+		       "target once that backup is older than [backup] retention, and the cluster has taken "
+		       "a write since then");
 }
 
 int command_purge(const struct call *call)
@@ -207,7 +206,7 @@ int command_purge(const struct call *call)
 
 	(void)call;
 	if (p.compacted <= 1)
-		remark("nothing is compacted yet, so all past values stay");
+		remark("nothing is compacted yet, so all old values remain");
 	census_demand(&c);
 	p.query = query_new("POST", "/v1/purge");
 	purge_members(&p, &c);
@@ -223,10 +222,10 @@ int command_purge(const struct call *call)
 	}
 	if (status != EXIT_OK)
 		remark("the members that were missed may still have compacted values; repeat this when they "
-		       "are well");
+		       "are healthy");
 	if (doc_number(c.view, "feature_level") < FEATURE_LEVEL_PURGE) {
-		remark("below feature level %d, answers that Idempotency-Keys remember keep their values; "
-		       "repeat this after the upgrade",
+		remark("below feature level %d, responses stored for Idempotency-Keys still contain their "
+		       "values; repeat this after the upgrade",
 		    FEATURE_LEVEL_PURGE);
 		status = status == EXIT_OK ? EXIT_UNHEALTHY : status;
 	}

@@ -22,7 +22,7 @@
 
 /* A second run cannot know the revision before the first. */
 #define HALFWAY_ADVICE                                                                                       \
-	"if it stops halfway, run it again with --to %lld; revision %lld has what was there before"
+	"if it stops halfway, run it again with --to %lld; revision %lld has the previous state"
 #define SHOWN_KEYS_MOST 20 /* of each action */
 #define CLOCK_SKEW_MS 60000
 
@@ -64,7 +64,7 @@ __attribute__((noreturn)) static void refuse_lost_point(const struct reverting *
 {
 	const long long floor = doc_number(refusal, "floor");
 
-	remark("the past is kept only from revision %lld on%s%s", floor,
+	remark("history is retained only from revision %lld on%s%s", floor,
 	    doc_has(refusal, "time") ? ", and the earliest time is " : "", doc_text(refusal, "time"));
 	if (r->plan.author != NULL)
 		quit(EXIT_COMPACTED, "--to %lld undoes all that %s has changed since", floor, r->plan.author);
@@ -94,7 +94,8 @@ static void find_revert_point(struct reverting *r, const char *text)
 	}
 	v = failover_try(&q);
 	if (v.status == EXIT_ABSENT && time.size > 0)
-		quit(EXIT_FAILED, "that node's version knows no times of revisions; give --to a revision");
+		quit(EXIT_FAILED,
+		    "that node's version does not record the times of revisions; give --to a revision");
 	is_below_floor = v.status == EXIT_COMPACTED && !v.foreign;
 	/* The oldest version of a key may have been written below the floor, and then a get still finds it. */
 	if (is_below_floor && (time.size > 0 || r->plan.is_prefix))
@@ -103,7 +104,7 @@ static void find_revert_point(struct reverting *r, const char *text)
 	if (time.size > 0 || (v.status != EXIT_ABSENT && v.status != EXIT_FAILED && !is_below_floor))
 		verdict_require(&v);
 	if (v.status == EXIT_OK && doc_number(trip_json(v.trip), "revision") < 1)
-		quit(EXIT_FAILED, "the answer names no revision");
+		quit(EXIT_FAILED, "the response has no revision");
 	if (v.status == EXIT_OK)
 		r->plan.to = doc_number(trip_json(v.trip), "revision");
 	if (v.status == EXIT_OK && doc_has(trip_json(v.trip), "time"))
@@ -153,11 +154,11 @@ static void sum_up_plan(struct reverting *r)
 	if (p->overwritten > 0)
 		remark("%lld skipped, because they have changed again after %s", p->overwritten, p->author);
 	if (p->keys[REVERT_SKIP] > p->held + p->overwritten)
-		remark("%lld skipped, because without their lease or time to live they would never end; "
-		       "--detach puts them back as permanent keys",
+		remark("%lld skipped, because without their lease or time to live they would never expire; "
+		       "--detach restores them as permanent keys",
 		    p->keys[REVERT_SKIP] - p->held - p->overwritten);
 	if (p->transactions > 1)
-		remark("this is too much for one transaction, and takes %lld; " HALFWAY_ADVICE,
+		remark("this is too much for one transaction, so it takes %lld of them; " HALFWAY_ADVICE,
 		    p->transactions, p->to, p->from);
 }
 
@@ -290,7 +291,7 @@ static void choose_namespace(struct reverting *r, char **words)
 	const char *name = option_text(OPT_NAMESPACE);
 
 	if (name[0] == '\0' || strpbrk(name, "/*") != NULL)
-		quit(EXIT_USAGE, "--namespace: \"%s\" is no name of a namespace", name);
+		quit(EXIT_USAGE, "--namespace: \"%s\" is not a valid namespace name", name);
 	r->key = input_key(words[0]);
 	if (words[1] != NULL || strpbrk(buf_text(&r->key), "*\\") != NULL)
 		quit(EXIT_USAGE, "with --namespace, give only the API server's prefix, such as /registry");
@@ -337,11 +338,11 @@ static void name_history(struct reverting *r, struct backup_history history)
 	r->history = chain_history_name(history);
 	snprintf(id, sizeof(id), "%016" PRIx64, history.cluster);
 	if (cluster_is_other(id))
-		remark("the history %s is that of another cluster: this one is %s, and its own keys that "
-		       "match would be replaced or deleted",
+		remark("backup generation %s belongs to another cluster: this cluster is %s, and its "
+		       "matching keys would be replaced or deleted",
 		    r->history.text, cluster_id());
 	else
-		remark("the past is that of the history %s", r->history.text);
+		remark("reading the earlier state from backup generation %s", r->history.text);
 }
 
 static void plan_from_target(struct reverting *r, char **words)
@@ -367,7 +368,7 @@ static void plan_from_target(struct reverting *r, char **words)
 	revert_compare_with_target(&r->plan, &past, &patterns);
 	name_history(r, past.playback.inventory.history);
 	if (r->plan.matches == 0 && !option_given(OPT_NAMESPACE))
-		remark("no key matches, neither then nor now%s",
+		remark("no key matches, either then or now%s",
 		    patterns.list[0].count > 1 ? "" : "; a prefix needs a * or --prefix");
 	sum_up_plan(r);
 	reading_close(&past);
@@ -401,7 +402,7 @@ int command_revert(const struct call *call)
 	(option_given(OPT_FROM) ? plan_from_target : plan_from_window)(&r, call->words);
 	if (option_given(OPT_NAMESPACE) && r.plan.matches == 0 && r.plan.to != r.plan.from &&
 	    r.plan.author == NULL) {
-		remark("no key below %s is in that namespace, neither then nor now", buf_text(&r.key));
+		remark("no key below %s is in that namespace, either then or now", buf_text(&r.key));
 		slash_hint_give(buf_bytes(&r.key));
 	}
 	if (r.keys > 0 && !option_given(OPT_DRY_RUN)) {

@@ -39,7 +39,7 @@ static json_t *fetch_change_page(const struct change_search *s, const json_t *la
 		query_parameter(&q, "after", bytes_text(doc_text(last, "next")));
 	else if (last != NULL || s->newest != 0)
 		query_number(&q, "before", last != NULL ? doc_number(last, "next") : s->newest + 1);
-	return failover_ask_recent(&q, "tell the authors of changes");
+	return failover_ask_recent(&q, "show the authors of changes");
 }
 
 /* Returns the revision in or below which the next page begins; 0 if there is none. */
@@ -84,8 +84,8 @@ static void search_changes(struct change_search *s)
 	} while (revision_of_next_page(page) >= s->oldest);
 	if (revision_of_next_page(page) == 0 && doc_number(page, "floor") >= s->oldest)
 		quit(EXIT_COMPACTED,
-		    "the past is kept only from revision %lld on, so earlier changes cannot be told by their "
-		    "author",
+		    "history is retained only from revision %lld on, so the authors of earlier changes are "
+		    "unknown",
 		    doc_number(page, "floor"));
 	json_decref(page);
 }

@@ -56,7 +56,7 @@ static json_t *found_record(const json_t *answer, size_t step)
 	json_t *result = doc_at(answer, "results", step);
 
 	if (!doc_has(result, "found"))
-		quit(EXIT_FAILED, "the answer lacks a result");
+		quit(EXIT_FAILED, "the response lacks a result");
 	return doc_is(result, "found") ? result : NULL;
 }
 
@@ -90,9 +90,9 @@ static void plan_candidates(struct planning *g)
 		}
 		if (v.status == EXIT_COMPACTED && !v.foreign && g->past == NULL)
 			quit(EXIT_COMPACTED,
-			    "the past is kept only from revision %lld on, and what the key held at revision "
-			    "%lld "
-			    "is no longer known; holdfastctl history KEY shows the versions that are",
+			    "history is retained only from revision %lld on, and what the key held at "
+			    "revision %lld is no longer known; holdfastctl history KEY shows the retained "
+			    "versions",
 			    doc_number(trip_json(v.trip), "oldest"), g->plan->to);
 		verdict_require(&v);
 		if (v.trip->body.size < TRANSACTION_BYTES_MOST / 2)

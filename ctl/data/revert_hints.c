@@ -77,7 +77,7 @@ static bool has_revision_changed_keys(const struct revert_plan *p)
 
 static void remark_on_absent_keys(const struct revert_plan *p)
 {
-	remark("%s, neither then nor now", p->is_prefix ? "no key begins with that" : "there is no such key");
+	remark("%s, either then or now", p->is_prefix ? "no key begins with that" : "there is no such key");
 	if (p->is_prefix)
 		slash_hint_give(p->key);
 }
@@ -93,8 +93,8 @@ void revert_hints_give(const struct revert_plan *p)
 	if (!p->is_prefix && past.longer)
 		remark("that is one key; for all keys that begin with it, add --prefix");
 	else if (is_empty && p->to > 1 && has_revision_changed_keys(p))
-		remark("that is how revision %lld left things; to undo it too, give --to %lld", p->to,
-		    p->to - 1);
+		remark("that is the state after revision %lld; to undo that revision too, give --to %lld",
+		    p->to, p->to - 1);
 	else if (is_empty && past.known && !past.itself && !past.longer)
 		remark_on_absent_keys(p);
 }

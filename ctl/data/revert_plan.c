@@ -21,7 +21,7 @@ static FILE *open_spool(void)
 	FILE *f = fd >= 0 && unlink(path) == 0 ? fdopen(fd, "w+") : NULL;
 
 	if (f == NULL)
-		quit(EXIT_FAILED, "cannot make a temporary file in %s: %s; name another folder in TMPDIR",
+		quit(EXIT_FAILED, "cannot create a temporary file in %s: %s; set TMPDIR to another directory",
 		    directory, strerror(errno));
 	free(path);
 	return f;
@@ -36,7 +36,7 @@ static void spool_transaction(struct revert_queue *q)
 	doc_put(q->last, &line);
 	buf_append_text(&line, "\n");
 	if (fwrite(line.data, 1, line.size, q->earlier) != line.size || fflush(q->earlier) != 0)
-		quit(EXIT_FAILED, "cannot write the temporary file: %s; name another folder in TMPDIR",
+		quit(EXIT_FAILED, "cannot write the temporary file: %s; set TMPDIR to another directory",
 		    strerror(errno));
 	buf_free(&line);
 	json_decref(q->last);
@@ -101,7 +101,7 @@ static json_t *take_transaction(struct revert_queue *q)
 	if (q->earlier == NULL || !input_line(q->earlier, &line))
 		q->last = NULL;
 	else if ((next = doc_parse(buf_bytes(&line))) == NULL)
-		quit(EXIT_FAILED, "the temporary file is damaged");
+		quit(EXIT_FAILED, "the temporary file is corrupt");
 	buf_free(&line);
 	return next;
 }

@@ -33,6 +33,9 @@ char *diagnose_silence(const struct exam *x, size_t i, enum finding *kind)
 	const struct site *s = &x->census.sites[i];
 
 	*kind = explain_silence(&x->evidence, p, s->trip);
+	if (*kind == FINDING_STANDBY)
+		return xasprintf("serves no clients until it is promoted, which is normal for a standby (%s)",
+		    site_problem(s));
 	if (p->peer_port == TRIAL_NONE)
 		return xasprintf("gives no status (%s)", site_problem(s));
 	return xasprintf("gives no status at %s (%s); its peer port %s is %s", s->url, site_problem(s),
@@ -53,10 +56,10 @@ void diagnose_outside(const struct exam *x, json_t *found)
 		findings_add(found, FINDING_UNCHECKED, NULL,
 		    "the configurations were not checked, and the default election timeout was assumed");
 	if (x->write_status == EXIT_UNAVAILABLE || x->write_status == EXIT_UNKNOWN)
-		findings_add(found, FINDING_WRITE_FAILS, NULL, "a write has failed: %s", x->write_problem);
+		findings_add(found, FINDING_WRITE_FAILS, NULL, "a test write failed: %s", x->write_problem);
 	if (x->write_s > WRITE_S_MOST)
-		findings_add(
-		    found, FINDING_WRITE_SLOW, NULL, "a write takes %s", quantity_seconds(x->write_s).text);
+		findings_add(found, FINDING_WRITE_SLOW, NULL, "a test write took %s",
+		    quantity_seconds(x->write_s).text);
 }
 
 /* The exam has judged those by newer facts. */

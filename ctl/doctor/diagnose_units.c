@@ -19,10 +19,12 @@ static const struct unit_rule {
 	{ "NeedDaemonReload", "yes", false, FINDING_UNIT_STALE, "its files have changed" },
 	{ "Restart", "no", false, FINDING_UNIT_SETTING, "it stays down after a crash" },
 	{ "KillMode", "mixed", true, FINDING_UNIT_SETTING, "its workers are not stopped in order" },
-	{ "OOMPolicy", "continue", true, FINDING_UNIT_SETTING, "one worker without memory ends the node" },
+	{ "OOMPolicy", "continue", true, FINDING_UNIT_SETTING,
+	    "the whole node stops if one worker runs out of memory" },
 	{ "CPUQuotaPerSecUSec", "infinity", true, FINDING_UNIT_SETTING,
 	    "a throttled leader misses heartbeats" },
-	{ "MemoryHigh", "infinity", true, FINDING_UNIT_SETTING, "the kernel stalls the node above it" },
+	{ "MemoryHigh", "infinity", true, FINDING_UNIT_SETTING,
+	    "the kernel stalls the node above that limit" },
 	{ 0 },
 };
 
@@ -62,8 +64,8 @@ static void diagnose_unit(const struct exam *x, const json_t *unit, json_t *foun
 			findings_add(found, r->kind, name, "has %s=%s: %s", r->property,
 			    doc_text(unit, r->property), r->harm);
 	if (files > 0 && files < FILES_LEAST)
-		findings_add(
-		    found, FINDING_UNIT_SETTING, name, "has LimitNOFILE=%llu: it takes fewer clients", files);
+		findings_add(found, FINDING_UNIT_SETTING, name,
+		    "has LimitNOFILE=%llu: it can accept fewer clients", files);
 }
 
 /* systemctl prints lines of NAME=VALUE, and an empty line between units. Without systemd it prints nothing. */

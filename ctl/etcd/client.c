@@ -64,11 +64,12 @@ static void add_etcd_endpoint(struct bytes text)
 	if ((text = encoding_strip(text)).size == 0)
 		return;
 	if (members.count++ == ENDPOINTS_MOST)
-		quit(EXIT_USAGE, "there are more than %d endpoints of etcd", ENDPOINTS_MOST);
+		quit(EXIT_USAGE, "more than %d etcd endpoints were given", ENDPOINTS_MOST);
 	if (text.data[text.size - 1] == '/')
 		text.size--;
 	if (!endpoint_parse(text, e) || e->kind == ENDPOINT_UNIX || e->addr.host[0] == '\0')
-		quit(EXIT_USAGE, "the endpoint \"%.*s\" of etcd is not http://HOST:PORT or https://HOST:PORT",
+		quit(EXIT_USAGE,
+		    "the etcd endpoint \"%.*s\" must have the form http://HOST:PORT or https://HOST:PORT",
 		    (int)text.size, text.data);
 }
 
@@ -177,8 +178,8 @@ static void check_etcd_cluster(const struct etcd_call *c)
 		return;
 	if (members.cluster != 0 && header->cluster_id != members.cluster)
 		quit(EXIT_COMPACTED,
-		    "%s belongs to another cluster (%016" PRIx64 ") than this command began in (%016" PRIx64
-		    ")",
+		    "%s belongs to another cluster (%016" PRIx64
+		    "), not the one that this command started with (%016" PRIx64 ")",
 		    name_etcd_member(c->client), header->cluster_id, members.cluster);
 	members.cluster = header->cluster_id;
 }
@@ -194,7 +195,7 @@ enum call_result etcd_call_poll(struct etcd_call *c, struct span wait, struct re
 	c->message = protobuf_c_message_unpack(
 	    etcd_methods[c->method].response, NULL, piece.fields.size, piece.fields.data);
 	if (c->message == NULL)
-		quit(EXIT_FAILED, "%s: its answer is malformed", name_etcd_member(c->client));
+		quit(EXIT_FAILED, "%s: its response is malformed", name_etcd_member(c->client));
 	members.reached = true;
 	check_etcd_cluster(c);
 	*out = (struct response_piece){ c->message, piece.last };
@@ -207,7 +208,7 @@ enum call_result etcd_call_receive(struct etcd_call *c, struct response_piece *o
 
 	if (outcome != CALL_SILENCE)
 		return outcome;
-	etcd_client_note_failure(c->client, "no answer within --timeout");
+	etcd_client_note_failure(c->client, "no response within --timeout");
 	return CALL_FAILURE;
 }
 

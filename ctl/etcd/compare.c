@@ -27,7 +27,7 @@ static void advance_comparison(struct comparison *c)
 	c->ours = pages_next(&c->pages);
 	if (c->ours != NULL &&
 	    (!doc_bytes(c->ours, "key", &c->key) || !doc_bytes(c->ours, "value", &c->value)))
-		quit(EXIT_FAILED, "the node has sent a record without a key or a value");
+		quit(EXIT_FAILED, "the node sent a record without a key or a value");
 }
 
 /* False if that was the last one that is wanted. */
@@ -111,8 +111,8 @@ static bool run_comparison(struct comparison *c, struct etcd_client *client, int
 	key_scan_end(&scan);
 	if (result == SCAN_COMPACTED)
 		quit(EXIT_COMPACTED,
-		    "etcd has compacted revision %" PRId64
-		    " while it was compared; stop its writers, or try again",
+		    "etcd compacted revision %" PRId64
+		    " during the comparison; stop its writers, or try again",
 		    revision);
 	return result == SCAN_DONE && pass_own_keys(c, NULL);
 }

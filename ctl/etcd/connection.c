@@ -153,7 +153,7 @@ static void trust_etcd_authorities(SSL_CTX *context, enum option_id id)
 	for (X509 *x; (x = PEM_read_bio_X509(pem, NULL, NULL, "")) != NULL; X509_free(x))
 		count += X509_STORE_add_cert(SSL_CTX_get_cert_store(context), x) == 1;
 	BIO_free(pem);
-	require_tls_file(count > 0, id, "the certificates of authorities");
+	require_tls_file(count > 0, id, "CA certificates");
 }
 
 static void show_etcd_certificate(SSL_CTX *context, enum option_id id, enum option_id key_id)
@@ -214,7 +214,7 @@ static void explain_tls_failure(const struct connection *c, struct buf *why)
 		    X509_verify_cert_error_string(verdict));
 		return;
 	}
-	buf_printf(why, "TLS has failed: %s", reason != NULL ? reason : "no reason is known");
+	buf_printf(why, "TLS failed: %s", reason != NULL ? reason : "unknown reason");
 	if (reason != NULL && strstr(reason, "alert") != NULL)
 		buf_append_text(why, "; check --cert and --key");
 }

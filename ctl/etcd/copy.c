@@ -11,14 +11,15 @@ static enum err refuse_copied_key(
 	buf_append_text(&c->why, "the key \"");
 	for (size_t i = 0; i < MIN(key.size, KEY_BYTES_SHOWN); i++)
 		*buf_extend(&c->why, 1) = key.data[i] != 0 ? key.data[i] : '?';
-	buf_printf(&c->why, "%s\" has %s%zu bytes, and Holdfast takes %zu; change it in etcd, or delete it",
+	buf_printf(&c->why,
+	    "%s\" has %s%zu bytes, but Holdfast's limit is %zu; change it in etcd, or delete it",
 	    key.size > KEY_BYTES_SHOWN ? "..." : "", part, size, most);
 	return ERR_BAD_REQUEST;
 }
 
 static enum err refuse_malformed(struct copy *c, const char *what)
 {
-	buf_printf(&c->why, "etcd has sent an impossible %s", what);
+	buf_printf(&c->why, "etcd sent an invalid %s", what);
 	return ERR_BAD_REQUEST;
 }
 
@@ -28,7 +29,7 @@ enum err copy_check_lease(struct copy *c, int64_t id, uint64_t count)
 		return refuse_malformed(c, "lease");
 	if (count <= KV_LEASES_MAX)
 		return ERR_OK;
-	buf_printf(&c->why, "etcd has more than the %d leases that Holdfast takes", KV_LEASES_MAX);
+	buf_printf(&c->why, "etcd has more leases than Holdfast's limit of %d", KV_LEASES_MAX);
 	return ERR_BAD_REQUEST;
 }
 

@@ -129,8 +129,8 @@ static void write_etcd_backup(struct etcd_backup *b, const struct copy *c)
 	enum err e;
 
 	if (c->orphans > 0)
-		remark("%" PRIu64 " keys name a lease that etcd does not have; they stay without one, which "
-		       "compare will report",
+		remark("%" PRIu64 " keys refer to a lease that etcd does not have; they are copied without a "
+				  "lease, which compare will report",
 		    c->orphans);
 	etcd_users_add(b->users, c->builder);
 	if (b->draft.file == NULL)
@@ -157,8 +157,9 @@ static void warn_of_etcd_writers(struct transfer *t)
 	int64_t present = keyspace_revision(t->calls);
 
 	if (present > t->copy.revision)
-		remark("etcd has gone on to revision %" PRId64
-		       ", which the backup lacks: a writer is still running, or a lease has ended",
+		remark("etcd has advanced to revision %" PRId64
+		       ", which the backup lacks: a writer is still running, or a lease has expired or been "
+		       "revoked",
 		    present);
 }
 
@@ -193,10 +194,10 @@ int from_etcd_backup(const char *path)
 	for (unsigned transfers = 1; !attempt_etcd_backup(&b); transfers++) {
 		if (transfers == TRANSFERS_MOST)
 			quit(EXIT_COMPACTED,
-			    "etcd has compacted changes before they were copied, %d times; let it compact "
+			    "etcd compacted changes before they could be copied, %d times; make it compact "
 			    "less often",
 			    TRANSFERS_MOST);
-		remark("etcd has compacted changes before they were copied; beginning again");
+		remark("etcd compacted changes before they could be copied; starting over");
 	}
 	etcd_client_free(b.calls);
 	etcd_client_free(b.watches);

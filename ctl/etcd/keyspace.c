@@ -45,7 +45,7 @@ static bool ask_etcd_count(struct etcd_client *client, Etcd__RangeRequest reques
 		etcd_call_end(c);
 	} while (outcome == CALL_FAILURE);
 	if ((outcome == CALL_END || request.revision == 0) && (out->revision <= 0 || out->count < 0))
-		quit(EXIT_FAILED, "etcd's answer has no revision, or a negative count");
+		quit(EXIT_FAILED, "etcd's response has no revision, or a negative count");
 	return outcome == CALL_END;
 }
 
@@ -136,7 +136,7 @@ static void pass_scanned_key(struct key_scan *scan, struct key_page *page, const
 
 	if (bytes_compare(key, buf_bytes(&scan->from)) < 0 ||
 	    (page->end.size > 0 && bytes_compare(key, buf_bytes(&page->end)) >= 0))
-		quit(EXIT_FAILED, "etcd's answer has keys out of order");
+		quit(EXIT_FAILED, "etcd's response has keys out of order");
 	if (page->keys++ == 0)
 		buf_append(&page->first, key);
 	page->last_bytes = (int64_t)(key.size + record->value.len);
@@ -158,7 +158,7 @@ static size_t shared_prefix_bytes(struct bytes a, struct bytes b)
 static enum key_scan_result plan_next_page(struct key_scan *scan, const struct key_page *page)
 {
 	if (page->more && page->keys == 0)
-		quit(EXIT_FAILED, "etcd's answer has no keys, but says that there are more");
+		quit(EXIT_FAILED, "etcd's response has no keys, but says that there are more");
 	if (!page->more && page->end.size == 0)
 		return SCAN_DONE;
 	if (page->more) {

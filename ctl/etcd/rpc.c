@@ -76,8 +76,7 @@ static void fail_rpc_channel(struct rpc_channel *c, const char *why)
 		next = LIST_NEXT(r, in_channel);
 		fail_rpc(r, RPC_UNAVAILABLE, why);
 		if (maybe_tls)
-			buf_append_text(
-			    &r->why, "; is it etcd's port for clients, and does it need https://?");
+			buf_append_text(&r->why, "; is it etcd's client port, and does it need https://?");
 	}
 }
 
@@ -117,7 +116,7 @@ static int on_rpc_data(
 	pieces_add(&r->pieces, bytes_of(data, size));
 	r->last_received = clock_now();
 	if (r != c->awaited && r->pieces.in.size > UNREAD_BYTES_MAX)
-		fail_rpc(r, RPC_DATA_LOSS, "its answer is too large");
+		fail_rpc(r, RPC_DATA_LOSS, "its response is too large");
 	return 0;
 }
 
@@ -137,7 +136,7 @@ static int on_rpc_close(nghttp2_session *session, int32_t id, uint32_t error, vo
 		return 0;
 	detach_rpc(r);
 	if (!r->has_status) {
-		fail_rpc(r, RPC_UNAVAILABLE, "the call was broken off: ");
+		fail_rpc(r, RPC_UNAVAILABLE, "the call was aborted: ");
 		buf_append_text(&r->why, nghttp2_http2_strerror(error));
 	}
 	return 0;
@@ -199,7 +198,7 @@ void rpc_channel_close(struct rpc_channel *c)
 {
 	if (c == NULL)
 		return;
-	fail_rpc_channel(c, "the connection was given up");
+	fail_rpc_channel(c, "the connection was abandoned");
 	nghttp2_session_del(c->session);
 	connection_close(c->connection);
 	buf_free(&c->out);
@@ -221,7 +220,7 @@ static bool turn_rpc_channel(struct rpc_channel *c, struct instant deadline)
 	if (c->awaited->channel == NULL)
 		return true;
 	if (size < 0 || !nghttp2_session_want_read(c->session)) {
-		fail_rpc_channel(c, "the connection has ended, or does not carry HTTP/2");
+		fail_rpc_channel(c, "the connection was closed, or does not carry HTTP/2");
 		return true;
 	}
 	/* After a failed write there may still be a better reason to read, such as an alert of TLS. */
@@ -290,9 +289,9 @@ void rpc_free(struct rpc *r)
 static enum rpc_result conclude_rpc(struct rpc *r)
 {
 	if (r->status == RPC_OK && r->stream)
-		fail_rpc(r, RPC_UNAVAILABLE, "the stream has ended");
+		fail_rpc(r, RPC_UNAVAILABLE, "the stream was closed");
 	else if (r->status == RPC_OK && (r->responses != 1 || !pieces_are_done(&r->pieces)))
-		fail_rpc(r, RPC_INTERNAL, "its answer is not one whole message");
+		fail_rpc(r, RPC_INTERNAL, "its response is not exactly one complete message");
 	return RPC_ENDED;
 }
 
@@ -318,7 +317,7 @@ enum rpc_result rpc_read(struct rpc *r, struct span silence, struct piece *out)
 		return RPC_PIECE;
 	}
 	fail_rpc(r, RPC_DATA_LOSS,
-	    result == PIECES_TOO_LARGE ? "it has a record of more than 12 MiB" : "its answer is malformed");
+	    result == PIECES_TOO_LARGE ? "it has a record of more than 12 MiB" : "its response is malformed");
 	return RPC_ENDED;
 }
 

@@ -73,8 +73,8 @@ void etcd_snapshot_verify(FILE *in, struct bytes head, const char *path)
 		quit(s.work.error == ERR_DAMAGED ? EXIT_DAMAGED : EXIT_FAILED,
 		    "this is a snapshot of etcd that cannot be restored: %s", buf_text(&s.work.why));
 	if (!s.db.has_digest)
-		remark("it has no SHA-256, like a copy of member/snap/db, so a changed value would go "
-		       "unnoticed");
+		remark("the snapshot has no SHA-256, like a copy of member/snap/db, so a corrupt value would "
+		       "go unnoticed");
 	keys = builder_keys(s.im.builder);
 	doc_report(
 	    json_pack("{sosIsIsI}", "cluster", json_sprintf("%016" PRIx64, s.im.cluster), "revision",
@@ -117,7 +117,7 @@ FILE *etcd_snapshot_export(FILE *in, struct bytes head)
 	    read_etcd_snapshot(&s, in, head) ? work_open_temporary(&s.work, draft_temporary_directory()) : -1;
 
 	if (fd == -1 || !import_each_key(&s.im, 0, (struct range){ 0 }, export_snapshot_key, &fd))
-		quit(EXIT_FAILED, "nothing is imported: it is a snapshot of etcd, but %s",
+		quit(EXIT_FAILED, "nothing was imported: it is a snapshot of etcd, but %s",
 		    buf_text(&s.work.why));
 	free_read_snapshot(&s);
 	lseek(fd, 0, SEEK_SET);

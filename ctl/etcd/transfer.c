@@ -69,7 +69,7 @@ static bool catch_up_with_etcd(struct transfer *t)
 
 	if ((t->present = keyspace_revision(t->calls)) < known)
 		quit(EXIT_COMPACTED,
-		    "etcd's revision has gone back from %" PRId64 " to %" PRId64 "; was it restored?", known,
+		    "etcd's revision went back from %" PRId64 " to %" PRId64 "; was it restored?", known,
 		    t->present);
 	while (t->copy.revision < MAX(t->present, t->copy.needed))
 		if (!advance_etcd_watch(t, NULL))

@@ -8,7 +8,7 @@
 #include "ctl/io/progress.h"
 #include "worker/etcdfile/import_users.h"
 
-#define ADVICE "make principals in their place: holdfastctl access set --help"
+#define ADVICE "create principals to replace them: holdfastctl access set --help"
 
 struct etcd_users {
 	struct file_work work;
@@ -57,7 +57,7 @@ struct etcd_users *etcd_users_fetch(struct etcd_client *client, const char *dire
 		e = etcd_client_ask_once(client, METHOD_ROLES, on_listed_etcd_roles, &roles);
 	if (e != ERR_OK)
 		remark("the backup lacks etcd's users and roles, which %s; " ADVICE,
-		    e == ERR_FORBIDDEN ? "only root may count" : "it has not listed");
+		    e == ERR_FORBIDDEN ? "only root may count" : "etcd did not list");
 	if (count == 0 && roles == 0)
 		return NULL;
 	u = xcalloc(1, sizeof(*u));
@@ -70,8 +70,8 @@ struct etcd_users *etcd_users_fetch(struct etcd_client *client, const char *dire
 	output_live("");
 	if (u->work.error == ERR_OK)
 		return u;
-	remark(
-	    "the backup lacks etcd's %zu users and all roles, for which its snapshot is needed: %s; " ADVICE,
+	remark("the backup lacks etcd's %zu users and all roles, which can only be copied from its snapshot: "
+	       "%s; " ADVICE,
 	    count, buf_text(&u->work.why));
 	free_etcd_users(u);
 	return NULL;

@@ -11,7 +11,7 @@
 /* Of a key with its escapes. It is far above any key that a node takes. */
 #define PATH_BYTES_MOST (32u << 10)
 #define SHOWN_BYTES_MOST 200
-#define OR_AS_SETTINGS "; --format plain takes its members for keys all the same"
+#define OR_AS_SETTINGS "; --format plain imports its members as keys anyway"
 
 struct document_reader {
 	struct document *document;
@@ -85,8 +85,8 @@ static bool read_answer_of_etcd(struct document_reader *r, struct bytes object)
 	for (struct json_member m; !has_entries && json_next_member(&rest, &m);)
 		if (!text_is(m.name, "header") && !text_is(m.name, "kvs") &&
 		    !text_is(json_unquoted(m.value), "0")) {
-			buf_append_text(r->why, "it is an answer of etcd that has no keys; run etcdctl get "
-						"--prefix PREFIX -w json");
+			buf_append_text(r->why,
+			    "it is an etcd response without keys; run etcdctl get --prefix PREFIX -w json");
 			return false;
 		}
 	if (has_entries && !has_values && r->named != ENTRY_ETCD) {
@@ -109,7 +109,7 @@ static bool check_is_no_answer(struct document_reader *r, struct bytes object)
 		{ "errorCode", "message", "an error message" },
 		{ "code", "message", "an error message" },
 		{ "level", "msg", "a line of a log" },
-		{ "action", "node", "an answer of etcd's API v2, and import reads that of v3" },
+		{ "action", "node", "an etcd v2 response, but import reads only v3" },
 	};
 
 	for (size_t i = 0; r->named == ENTRY_BARE && i < sizeof(answers) / sizeof(answers[0]); i++)
@@ -175,8 +175,9 @@ static bool read_settings(struct document_reader *r, struct bytes object, bool i
 		return false;
 	if (!is_alone) {
 		buf_printf(r->why,
-		    "it has several objects, and that at line %" PRIu64 " has neither key nor key64; "
-		    "give each the members key and value, or merge them with jq -s add",
+		    "it has several objects, and the one at line %" PRIu64
+		    " has neither key nor key64; give each the members key and value, or merge them with jq "
+		    "-s add",
 		    r->line);
 		return false;
 	}

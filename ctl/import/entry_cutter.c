@@ -41,7 +41,7 @@ static enum cut_result scan_array_byte(struct entry_cutter *a, uint8_t c, struct
 			return CUT_INCOMPLETE;
 		buf_printf(why, "line %" PRIu64 " has %s", a->line_ends + 1,
 		    a->place == CUTTER_OUTSIDE ? "text after the end of the array"
-					       : "something in the array that is no object");
+					       : "something in the array that is not an object");
 		return CUT_REFUSED;
 	}
 	if (scan_within_entry(a, c))
@@ -65,7 +65,7 @@ enum cut_result entry_cutter_next(struct entry_cutter *a, struct bytes *piece, b
 		return result;
 	if (a->place == CUTTER_IN_ARRAY)
 		buf_printf(
-		    why, "the input ends at line %" PRIu64 ", before its array does", a->line_ends + 1);
+		    why, "the input ends at line %" PRIu64 ", before its array is closed", a->line_ends + 1);
 	else
 		buf_printf(why,
 		    "the entry at line %" PRIu64

@@ -19,9 +19,8 @@
 #define HEAD_BYTES_MOST (8u << 20)
 #define SHOWN_KEY_BYTES_MOST 200
 #define WHAT_IMPORT_READS                                                                                    \
-	"import reads JSON: an export of Holdfast or Consul, that of etcdctl get -w json, an array of "      \
-	"objects with key and value, "                                                                       \
-	"or an object of settings"
+	"import reads JSON: a Holdfast or Consul export, the output of etcdctl get -w json, an array of "    \
+	"objects with key and value, or an object of settings"
 
 /* --- the format --- */
 
@@ -132,7 +131,7 @@ static void load_source_document(struct source *s)
 			refuse_source(
 			    xasprintf("it is not valid UTF-%d; save it as UTF-8", s->in.decoder.unit * 8));
 		if (text.size + s->in.line.size > DOCUMENT_BYTES_MOST)
-			refuse_source("an object of JSON may have 1 GiB; write one entry on each line, or "
+			refuse_source("a JSON object is limited to 1 GiB; write one entry on each line, or "
 				      "import a prefix at a time");
 		buf_append(&text, buf_bytes(&s->in.line));
 	} while (!s->in.ended);
@@ -143,7 +142,7 @@ static void load_source_document(struct source *s)
 	if (s->document.partial)
 		remark("etcd has more keys than this file; run etcdctl get without --limit to get all");
 	if (s->document.form == ENTRY_ETCD && strchr(buf_text(&s->document.array), '{') == NULL)
-		remark("the answer of etcd has no keys; check the prefix, and that etcdctl get had --prefix");
+		remark("the etcd response has no keys; check the prefix, and that etcdctl get had --prefix");
 	s->may_be_settings = s->document.may_be_settings && s->document.form == s->form;
 	s->form = s->document.form;
 	s->piece = buf_bytes(&s->document.array);
@@ -327,8 +326,8 @@ static json_t *read_source_line(struct source *s, struct bytes text, long long n
 	if (json_begins_with(text, '['))
 		buf_append_text(why, " begins an array; write one object on each line");
 	else if (s->form == ENTRY_BARE && may_be_entry_of_consul(text))
-		buf_append_text(why, " may be an entry of Consul, with its value in base64: add --format "
-				     "consul if so, and --format plain if not");
+		buf_append_text(why, " may be a Consul entry, with its value in base64: add --format consul "
+				     "if so, and --format plain if not");
 	else
 		put = read_source_item(s, text, (uint64_t)number, why);
 	if (put == NULL && json_begins_with(text, '{') && !json_scan_object(&(struct json_scan){ 0 }, text))

@@ -25,7 +25,7 @@ json_t *bookmark_load(const char *kind)
 		quit(EXIT_USAGE, "%s is not the position of this %s; give --resume a file of its own", path,
 		    kind);
 	if (cluster_is_other(doc_text(mark, "cluster")))
-		quit(EXIT_USAGE, "%s belongs to another cluster than --cluster-id names", path);
+		quit(EXIT_USAGE, "%s belongs to a different cluster than --cluster-id names", path);
 	cluster_adopt(doc_text(mark, "cluster"));
 	return mark;
 }

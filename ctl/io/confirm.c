@@ -77,7 +77,7 @@ __attribute__((format(printf, 1, 0))) static void ask_question(const char *forma
 	(void)vsnprintf(question, sizeof(question), format, args);
 	show_question(question);
 	if (!read_confirmation())
-		quit(EXIT_FAILED, "nothing was changed; answer y to go on, or add --yes");
+		quit(EXIT_FAILED, "nothing was changed; answer y to continue, or add --yes");
 }
 
 void confirm_ask(const char *format, ...)

@@ -34,8 +34,7 @@ static FILE *open_partial(const char *path, uint64_t keep)
 	if (s.st_uid != geteuid() || s.st_nlink != 1)
 		quit(EXIT_FAILED, "%s is not yours alone; remove it, or write to standard output", path);
 	if ((uint64_t)s.st_size < keep)
-		quit(EXIT_FAILED, "%s is shorter than it was; remove the file of --resume to begin again",
-		    path);
+		quit(EXIT_FAILED, "%s is shorter than it was; remove the --resume file to start over", path);
 	require_written(ftruncate(fd, (off_t)keep) == 0, path);
 	return fdopen(fd, "a");
 }

@@ -20,7 +20,7 @@ static json_t *read_password_line(const char *path)
 
 	input_text_line(&in, &why);
 	if (why.size > 0 || (password = json_string(buf_text(&in.line))) == NULL)
-		quit(EXIT_USAGE, "%s is no text",
+		quit(EXIT_USAGE, "%s is not valid text",
 		    path != NULL ? "the first line of --password-file" : "the password");
 	input_text_close(&in);
 	return password;

@@ -48,7 +48,7 @@ static timer_t create_watchdog(void)
 	timer_t timer;
 
 	if (timer_create(CLOCK_MONOTONIC, &event, &timer) == -1)
-		quit(EXIT_CANNOT_RUN, "cannot make a timer: %s", strerror(errno));
+		quit(EXIT_CANNOT_RUN, "cannot create a timer: %s", strerror(errno));
 	return timer;
 }
 

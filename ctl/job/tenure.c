@@ -103,7 +103,7 @@ void tenure_end(const struct tenure *t)
 		q.timeout.ns = MIN(q.timeout.ns, span_ms(LAST_TRY_MS).ns);
 	v = failover_try(&q);
 	if (v.status != EXIT_OK && v.status != EXIT_ABSENT && !v.foreign)
-		remark("cannot revoke lease %" PRId64 ", so it ends by itself: %s", (int64_t)t->lease,
+		remark("cannot revoke lease %" PRId64 ", so it is left to expire: %s", (int64_t)t->lease,
 		    trip_problem(v.trip));
 	verdict_free(&v);
 }
@@ -172,7 +172,7 @@ static const char *explain_lateness(const struct tenure *t)
 {
 	if (t->denied && !bearer_is_given())
 		return "the cluster refuses your sign-in, and it was not renewed in time";
-	return t->denied ? "the cluster refuses the token, and its file has got no new one in time"
+	return t->denied ? "the cluster refuses the token, and its file was not updated in time"
 			 : "no node has renewed the lease in time";
 }
 
@@ -225,7 +225,7 @@ static const char *cover_job(struct tenure *t)
 static int report_job(const struct tenure *t, struct job_result result, const char *loss, const char *name)
 {
 	if (result.end == JOB_SWEPT)
-		remark("%s has left processes behind, and they were stopped", name);
+		remark("%s left processes behind, which were stopped", name);
 	if (loss == NULL && result.end == JOB_OVERDUE)
 		loss = explain_lateness(t);
 	if (loss == NULL && result.end == JOB_UNGUARDED)

@@ -351,7 +351,7 @@ static void remark_on_usage(const struct usage *u, const char *prefix)
 	else if (is_empty)
 		slash_hint_give(bytes_text(prefix));
 	if (u->partial)
-		remark("your grants cover only a part of these keys");
+		remark("your permissions cover only some of these keys");
 	if (u->count == 2 && !option_given(OPT_DEPTH) && !option_wants_json() &&
 	    !output_is_terminal(stdout) && (depth = find_branching_depth(bytes_text(prefix))) > 1)
 		remark("there is only one folder at this depth; to see more, add --depth %" PRIu64, depth);

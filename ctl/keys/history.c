@@ -88,7 +88,7 @@ static json_t *print_history_page(struct history *h, struct query *q)
 		query_parameter(q, "by_issuer", bytes_text(byline_chosen_issuer()));
 	if (h->before > 0)
 		query_number(q, "before", h->before);
-	page = failover_ask_recent(q, option_given(OPT_BY) ? "tell the authors of changes"
+	page = failover_ask_recent(q, option_given(OPT_BY) ? "show the authors of changes"
 				      : h->is_prefix       ? "show the history of a prefix"
 							   : "show the history of a key");
 	output_live("");
@@ -160,9 +160,8 @@ static void explain_history_end(const struct history *h, bool more)
 		    h->floor);
 	else if (h->shown == 0)
 		quit(EXIT_ABSENT,
-		    "the key has no version; the nodes keep the revisions from %lld on; for all keys that "
-		    "begin "
-		    "with it, add --prefix",
+		    "the key has no versions; the nodes keep the revisions from %lld on; for all keys that "
+		    "begin with it, add --prefix",
 		    h->floor);
 	else if (h->floor > 1)
 		remark("the history ends here; the nodes keep the revisions from %lld on", h->floor);

@@ -215,7 +215,7 @@ int command_compact(const struct call *call)
 	query_json(
 	    &q, json_pack("{sI}", "revision", (json_int_t)argument_number(call->words[0], "REVISION")));
 	confirm_ask(
-	    "Forget all revisions before %s? Nobody can read or restore them afterwards.", call->words[0]);
+	    "Discard all revisions before %s? Nobody can read or restore them afterwards.", call->words[0]);
 	answer = failover_ask(&q);
 	return doc_report(answer, "the oldest revision is %lld", doc_number(answer, "oldest"));
 }

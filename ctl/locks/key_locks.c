@@ -167,7 +167,7 @@ json_t *key_locks_list(const char *prefix)
 	struct lock_search s = { .locks = json_object(), .timeout = option_span(OPT_TIMEOUT) };
 
 	if (!search_key_locks(&s, prefix, PAGE_RECORDS, LISTED_PAGES_MOST))
-		remark("locks of etcd's and Consul's clients may be missing, because %s",
+		remark("locks held by etcd and Consul clients may be missing, because %s",
 		    s.unavailable ? "no node has answered" : "there are too many keys; give a longer prefix");
 	return end_lock_search(&s, prefix, false);
 }

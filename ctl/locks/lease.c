@@ -89,7 +89,7 @@ int command_lease_revoke(const struct call *call)
 	json_t *answer;
 
 	query_fence(&q);
-	confirm_ask("End the lease %s now, with its keys and locks?", call->words[0]);
+	confirm_ask("Revoke the lease %s now, deleting its keys and releasing its locks?", call->words[0]);
 	answer = failover_ask(&q);
 	return doc_report(answer, "revoked, revision %lld", doc_number(answer, "revision"));
 }

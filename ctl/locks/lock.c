@@ -82,7 +82,7 @@ static int keep_waiters_lease(struct candidacy *c)
 		return EXIT_OK;
 	}
 	if (v.status == EXIT_ABSENT && tenure_may_have_expired(&c->tenure) && may_wait_longer(c)) {
-		remark("the lease has run out meanwhile; lining up for the lock %s again", c->name);
+		remark("the lease expired while waiting; queueing for the lock %s again", c->name);
 		verdict_free(&v);
 		return obtain_lease(c);
 	}

@@ -19,8 +19,8 @@ static json_t *read_lock_state(const char *name)
 	lock = failover_ask(&q);
 	doc_set_bytes(lock, "lock", bytes_text(name));
 	if (!doc_is(lock, "held") && (other = key_locks_find(name)) != NULL) {
-		remark("this lock is the key %s of a client of Consul or etcd; to take it away, try: "
-		       "holdfastctl lease revoke %s, which ends all keys and locks of that lease",
+		remark("this lock is the key %s of a Consul or etcd client; to release it, try: holdfastctl "
+		       "lease revoke %s, which also deletes that lease's other keys and releases its locks",
 		    doc_text(other, "key"), doc_text(other, "lease"));
 		json_object_set_new(lock, "key_lock", other);
 	}
@@ -144,7 +144,7 @@ int command_locks_release(const struct call *call)
 		return doc_report(answer, "%s is not held", name);
 	}
 	confirm_ask(
-	    "Take the lock %s from \"%.200s\", which may still be at work?", name, doc_text(lock, "value"));
+	    "Take the lock %s from \"%.200s\", which may still be running?", name, doc_text(lock, "value"));
 	q = query_new_keyed("DELETE", "/v1/locks/");
 	percent_encode(&q.target, bytes_text(name));
 	query_number(&q, "token", doc_number(lock, "token"));

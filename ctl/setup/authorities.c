@@ -57,8 +57,8 @@ static struct buf read_authority(const char *folder, const struct pair_names *ca
 {
 	if (certificate_end(folder, ca->certificate) == 0)
 		quit(EXIT_FAILED,
-		    "the CA certificate %s is missing or damaged; put it back from your backup, or from the "
-		    "folder of a node",
+		    "the CA certificate %s is missing or corrupt; restore it from your backup, or from a "
+		    "node's directory",
 		    path_join(folder, ca->certificate).text);
 	return files_read_pem(folder, ca->certificate);
 }
@@ -71,10 +71,10 @@ void authorities_require(const char *dir, const char *generation, const struct p
 
 	if (!tls_is_key_of(buf_bytes(&key), buf_bytes(&certificate)))
 		quit(EXIT_FAILED,
-		    "the CA key %s is %s, so nothing can be signed. The cluster does not need it to run. Put "
-		    "it back from your backup, or replace the CA: holdfastctl cert replace-ca --help",
+		    "the CA key %s is %s, so nothing can be signed. The cluster does not need it to run. "
+		    "Restore it from your backup, or replace the CA: holdfastctl cert replace-ca --help",
 		    path_join(folder.text, ca->key).text,
-		    files_exist(folder.text, ca->key) ? "damaged, encrypted or that of another CA"
+		    files_exist(folder.text, ca->key) ? "corrupt, encrypted or the key of another CA"
 						      : "missing");
 	if (certificate_end(folder.text, ca->certificate) <= time(NULL))
 		quit(EXIT_FAILED,

@@ -29,8 +29,8 @@ static void check_planned_target(const char *url)
 		quit(EXIT_USAGE, "--backup takes s3://BUCKET/PREFIX, or the absolute path of a directory "
 				 "that all nodes share");
 	if (target_url_names_history(url))
-		quit(EXIT_USAGE, "--backup: take the name of the generation off the end, because each "
-				 "cluster makes its own");
+		quit(EXIT_USAGE, "--backup: remove the generation's name from the end, because each cluster "
+				 "creates its own");
 	if (unicode_find_hidden(bytes_text(url), &why))
 		quit(EXIT_USAGE, "--backup: the target has %s", buf_text(&why));
 	if (conf_set(c, "backup", "target", url, &why) != ERR_OK)
@@ -56,8 +56,8 @@ static void read_planned_credentials(const char *path)
 	if (p->warning != NULL)
 		remark("--credentials: %s", p->warning);
 	if (p->has_others)
-		remark("warning: %s has several profiles, and every node gets the keys of all; better name a "
-		       "file with only one",
+		remark("warning: %s has several profiles, and every node gets the keys of all; prefer a file "
+		       "with only one profile",
 		    path);
 	s3_profile_free(p);
 }
@@ -142,7 +142,7 @@ static bool has_node_folder(const struct kit *k, const struct holder *h)
 static void remark_on_former_target(const struct conf *c, const char *path)
 {
 	if (c->backup_target[0] != '\0' && strcmp(c->backup_target, option_text(OPT_BACKUP)) != 0)
-		remark("%s had the target %s. The files there stay, until you delete them", path,
+		remark("%s had the target %s. The files there remain until you delete them", path,
 		    c->backup_target);
 }
 
@@ -217,14 +217,14 @@ void backup_plan_apply(const struct kit *k)
 	if (key.size > 0)
 		files_write(k->dir, KIT_BACKUP_KEY, buf_bytes(&key));
 	if (key.size > 0 && recipients.count > 1)
-		remark("made the key " KIT_BACKUP_KEY
+		remark("created the key " KIT_BACKUP_KEY
 		       ", and kept the other recipients. Keep their keys too, for the older files");
 	if (option_given(OPT_CREDENTIALS))
 		shared_write_file(k, CREDENTIALS, buf_bytes(&credentials));
 	else if (target_url_is_s3(option_text(OPT_BACKUP)) &&
 		 !conf_text_has(common, "backup", "credentials_file"))
-		remark("warning: without --credentials, a rebuilt machine lacks the keys for S3, unless its "
-		       "environment has them");
+		remark("warning: without --credentials, a rebuilt machine will have no S3 credentials, "
+		       "unless its environment has them");
 	shared_write_file(k, KIT_SHARED_CONF, buf_bytes(&options.text));
 	remark_on_former_target(common, options.path.text);
 	for (const struct holder *h = k->holders; h < k->holders + k->count; h++)
@@ -266,8 +266,8 @@ void backup_plan_print(const struct kit *k)
 			    path_quote(path_join(k->dir, KIT_BACKUP_KEY).text).text, path_quote(k->dir).text);
 		puts("");
 		if (!target_url_is_s3(target))
-			printf("The directory %s must be one mount on all machines, which the user holdfast "
-			       "can write under the same uid.\n",
+			printf("The directory %s must be the same shared mount on all machines, writable by "
+			       "the user holdfast with the same uid on each.\n",
 			    target);
 	}
 	free(target);

@@ -55,7 +55,7 @@ static uint64_t settle_days(const struct holder *h, const char *folder)
 	if (takes_given_days(h))
 		files_write(folder, KIT_DAYS, bytes_text(option_text(OPT_DAYS)));
 	if ((days = recall_days(h, folder)) == 0)
-		quit(EXIT_FAILED, "%s has no number of days; remove it, or give --days",
+		quit(EXIT_FAILED, "%s does not contain a number of days; remove it, or give --days",
 		    path_join(folder, KIT_DAYS).text);
 	return days;
 }
@@ -124,7 +124,7 @@ void folder_renew(const struct kit *k, const struct holder *h)
 		report_lifetime(h->name, recall_days(h, folder.text), option_number(OPT_DAYS));
 	folder_certify(k, h, folder.text, CA_CURRENT);
 	if (files_exist(folder.text, KIT_DAYS) && files_exist(folder.text, KIT_TOKEN))
-		remark("the token in %s does not follow the new certificate; to change its expiry: "
+		remark("the token in %s is not renewed with the certificate; to change its expiry: "
 		       "holdfastctl access token %s --keep --expires TIME",
 		    path_join(folder.text, KIT_TOKEN).text, h->name);
 }
@@ -189,7 +189,7 @@ static void print_node_installation(const struct kit *k, const struct holder *h)
 	const struct host_port target = hosts_add_port(h->name, "");
 
 	if (addr_is_loopback(&h->peer))
-		printf("  holdfastd -c %s &    # or restart it, if it runs\n",
+		printf("  holdfastd -c %s &    # or restart it, if it is running\n",
 		    path_quote(path_join(folder.text, KIT_NODE_CONF).text).text);
 	else
 		printf("  scp -r %s %s && ssh -t %s 'sudo holdfastctl install %s && rm -r %s'\n",

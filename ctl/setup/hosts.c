@@ -16,7 +16,7 @@ static const char *find_name_mistake(const char *name)
 	if (strchr(name, '/') != NULL || strchr(name, '@') != NULL)
 		return "leave out any scheme, user or path";
 	if (strchr(name, ':') != NULL)
-		return "ports go into --http-port and --peer-port, and an IPv6 address has no zone";
+		return "ports belong in --http-port and --peer-port, and an IPv6 address has no zone";
 	if (name[strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-.")] != '\0')
 		return "a name has only ASCII letters, digits, dashes and dots";
 	for (const char *label = name;; label++) {

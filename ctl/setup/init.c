@@ -69,7 +69,8 @@ static const struct holder *plan_node(struct kit *k, struct addr peer)
 	if (is_reserved_name(
 		peer.host, (const char *[]){ CA_FOLDER, KIT_ADMIN, KIT_PROMETHEUS, KIT_SHARED, NULL }))
 		quit(EXIT_USAGE,
-		    "another folder is called %s; give that host with its domain, or by its address",
+		    "the name %s is reserved for another directory; give that host with its domain, or by "
+		    "its address",
 		    peer.host);
 	if (k->node_count == CONF_MEMBERS_MAX)
 		quit(EXIT_USAGE, "a cluster has at most %d members", CONF_MEMBERS_MAX);
@@ -83,7 +84,7 @@ static const struct holder *plan_node(struct kit *k, struct addr peer)
 static void refuse_existing(const char *path, const char *advice)
 {
 	if (files_exist("", path))
-		quit(EXIT_FAILED, "%s exists already, and nothing was changed; %s", path, advice);
+		quit(EXIT_FAILED, "%s already exists, and nothing was changed; %s", path, advice);
 }
 
 static struct path name_admin_conf(const char *dir)
@@ -100,7 +101,7 @@ static void print_first_steps(const struct kit *k)
 	const struct holder *first = &k->holders[0];
 	const struct path dir = path_quote(k->dir);
 
-	printf("Wrote %s. It has the keys of the CAs, so keep it private, and back it up.\n\n", dir.text);
+	printf("Wrote %s. It contains the CA keys, so keep it private, and back it up.\n\n", dir.text);
 	if (addr_is_loopback(&first->peer))
 		puts("1. Start the nodes. They keep their data in the current directory:");
 	else
@@ -108,7 +109,7 @@ static void print_first_steps(const struct kit *k)
 		       "%s (nodes). Then:\n",
 		    first->http.port, first->peer.port);
 	folders_print_installation(k, NULL);
-	printf("\n2. The cluster forms when all nodes run. Use it as its admin:\n"
+	printf("\n2. The cluster forms once all nodes are running. Use it as its admin:\n"
 	       "  export HOLDFAST_CONFIG=%s\n"
 	       "  holdfastctl wait-ready --cluster --timeout 1m && holdfastctl status\n\n",
 	    name_admin_conf(k->dir).text);
@@ -130,7 +131,7 @@ static int update_existing_kit(const char *dir)
 
 	if (!files_exist(dir, CA_FOLDER))
 		quit(EXIT_USAGE, "usage: holdfastctl init [OPTION...] DIR HOST...; without hosts, DIR must "
-				 "be one that init has written");
+				 "be one that init created");
 	for (size_t i = 0; i < sizeof(for_new_kits) / sizeof(for_new_kits[0]); i++)
 		if (option_given(for_new_kits[i]))
 			quit(EXIT_USAGE, "--%s is for a new DIR; for this one, see holdfastctl cert",
@@ -146,8 +147,8 @@ static int update_existing_kit(const char *dir)
 	options = shared_read_options(&k);
 	if (!files_exist("", options.path.text))
 		shared_write_file(&k, KIT_SHARED_CONF, buf_bytes(&options.text));
-	printf("The nodes' folders now have the options of %s, and the files beside it.\nBring them to the "
-	       "nodes, one at a time:\n",
+	printf("The nodes' directories now have the options from %s, and the files next to it.\nInstall them "
+	       "on the nodes, one at a time:\n",
 	    path_quote(options.path.text).text);
 	folders_print_installation(&k, NULL);
 	puts("");
@@ -170,9 +171,8 @@ static int create_new_kit(const char *dir, char **hosts)
 			plan_node(&k, host);
 	if (k.node_count % 2 == 0)
 		quit(EXIT_USAGE,
-		    "name an odd number of hosts, usually 3 or 5: an even number survives no more failures "
-		    "than one host fewer. "
-		    "There are %zu, and \"%s\" is the directory",
+		    "name an odd number of hosts, usually 3 or 5: an even number tolerates no more failures "
+		    "than one host fewer. There are %zu, and \"%s\" is the directory",
 		    k.node_count, dir);
 	sites_assign(&k, k.node_count);
 	refuse_existing(dir, option_given(OPT_BACKUP)
@@ -193,7 +193,7 @@ static int create_new_kit(const char *dir, char **hosts)
 
 	k.dir = dir;
 	if (option_given(OPT_DAYS) && !option_given(OPT_NODES))
-		remark("the certificates of " KIT_ADMIN " and " KIT_PROMETHEUS " also last %" PRIu64
+		remark("the certificates of " KIT_ADMIN " and " KIT_PROMETHEUS " are also valid for %" PRIu64
 		       " days; --nodes would limit --days to the nodes",
 		    option_number(OPT_DAYS));
 	print_first_steps(&k);
@@ -247,11 +247,11 @@ static void print_node_steps(const struct kit *k, const struct holder *node)
 	       "when it starts:\n",
 	    folder.text);
 	folders_print_installation(k, node);
-	puts("\nAfterwards install the other nodes' folders again, so that they look for the new node if "
+	puts("\nAfterwards install the other nodes' directories again, so that they look for the new node if "
 	     "they ever lose their data:");
 	for (const struct holder *h = k->holders; h < node; h++)
 		folders_print_installation(k, h);
-	puts("The clients' folders and prometheus.yml now list the new node too.");
+	puts("The clients' directories and prometheus.yml now list the new node too.");
 }
 
 int command_cert_node(const struct call *call)
@@ -263,11 +263,12 @@ int command_cert_node(const struct call *call)
 
 	if (!hosts_take(&list, &host) || hosts_take(&list, &host))
 		quit(EXIT_USAGE, "name one host");
-	refuse_existing(
-	    path_join(k.dir, host.host).text, "a new machine with the same name installs that folder again");
+	refuse_existing(path_join(k.dir, host.host).text,
+	    "for a new machine with the same name, install that directory again");
 	if (k.node_count == 0)
 		quit(EXIT_FAILED,
-		    "%s has no folder of a node that the new one could join; copy one back from its machine",
+		    "%s has no directory for a node that the new one could join; copy one back from its "
+		    "machine",
 		    k.dir);
 	if (option_given(OPT_STANDBY))
 		require_shared_target(&k);
@@ -296,7 +297,7 @@ static void print_client_steps(const struct kit *k, const char *name)
 	const struct path folder = path_quote(path_join(k->dir, name).text);
 	char *uri = uris_first(k, name);
 
-	printf("Wrote %s. The client has no rights until you grant some, for example:\n", folder.text);
+	printf("Wrote %s. The client has no permissions until you grant some, for example:\n", folder.text);
 	printf("  holdfastctl --config %s access set %s read,write:%s/ ", name_admin_conf(k->dir).text, name,
 	    name);
 	/* A script that runs this line must not grant more than it did with earlier versions. */
@@ -307,8 +308,8 @@ static void print_client_steps(const struct kit *k, const char *name)
 	if (option_given(OPT_DAYS))
 		print_token_expiry(k, name);
 	printf("--save-token %s/" KIT_TOKEN "\n", folder.text);
-	puts("That also saves a token, for programs that cannot show a certificate.\n"
-	     "Then copy the folder to the client. holdfastctl takes --config client.conf, and\n"
+	puts("That also saves a token, for programs that cannot present a certificate.\n"
+	     "Then copy the directory to the client. holdfastctl takes --config client.conf, and\n"
 	     "curl and etcdctl take --cacert ca.crt --cert client.crt --key client.key.");
 	free(uri);
 }
@@ -321,8 +322,8 @@ int command_cert_client(const struct call *call)
 
 	if (!kv_name_is_valid(bytes_text(name)))
 		quit(EXIT_USAGE,
-		    "\"%s\" is no name for a client, which has up to %d letters, digits and . _ - @, and "
-		    "begins with a letter or a digit",
+		    "\"%s\" is not a valid client name: use up to %d letters, digits and . _ - @, and begin "
+		    "with a letter or a digit",
 		    name, KV_NAME_BYTES_MAX);
 	/* The advice below would take the rights of those principals away. */
 	if (is_reserved_name(
@@ -344,22 +345,22 @@ int command_cert_remove(const struct call *call)
 	const bool is_node = gone->is_node;
 
 	if (is_node && k.node_count == 1)
-		quit(EXIT_FAILED, "%s is the only node, and stays", name);
+		quit(EXIT_FAILED, "%s is the only node, so it cannot be removed", name);
 	kit_drop(&k, gone);
 	/* The folder goes last, so that an interrupted command can be repeated. */
 	if (is_node)
 		folders_refresh(&k);
 	files_rename(path_join(k.dir, name).text, aside.text);
-	printf("Moved the folder to %s; its certificate stays valid.\n", path_quote(aside.text).text);
+	printf("Moved the directory to %s; its certificate stays valid.\n", path_quote(aside.text).text);
 	printf("If you have not done so yet, also run: holdfastctl %s %.*s\n",
 	    is_node ? "remove" : "access delete", CONF_ID_BYTES_MAX, name);
 	if (is_node) {
-		puts("No folder lists that node any more. Give Prometheus its new targets, and update the "
-		     "other nodes:");
+		puts("That node is no longer listed in any directory. Give Prometheus its new targets, and "
+		     "update the other nodes:");
 		folders_print_installation(&k, NULL);
 		if (k.node_count < 3)
-			puts("Each restart will pause so small a cluster. If you will add a node, do that "
-			     "first.");
+			puts("Each restart will pause a cluster this small. If you plan to add a node, do "
+			     "that first.");
 	}
 	kit_free(&k);
 	return EXIT_OK;

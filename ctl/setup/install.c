@@ -77,7 +77,8 @@ static void refuse_competing_options(const struct installation *in)
 		    (conf_origin(in->wanted, o) == NULL &&
 			!is_option_among(o, " cluster.members peer.secret_file peer.protect ")))
 			continue;
-		remark("%s sets [%s] %s differently from the folder", origin, o->section, o->name);
+		remark("%s sets [%s] %s differently from the directory being installed", origin, o->section,
+		    o->name);
 		competes |= !is_option_among(o, " http.listen http.dialects http.tls_clients peer.listen ");
 	}
 	if (competes)
@@ -93,12 +94,12 @@ static void refuse_running_member(const struct installation *in)
 	if (option_given(OPT_RESTORE))
 		quit(EXIT_FAILED,
 		    "nothing was installed, because this machine runs %s of the same cluster. To replace "
-		    "that cluster by its backup, stop it first on every machine",
+		    "that cluster with its backup, stop it first on every machine",
 		    in->present->node_id);
 	else
 		quit(EXIT_FAILED,
 		    "nothing was installed, because this machine runs %s of the same cluster. To update it, "
-		    "install its own folder without --set-aside. To replace it with an empty %s, stop it "
+		    "install its own directory without --set-aside. To replace it with an empty %s, stop it "
 		    "first",
 		    in->present->node_id, in->wanted->node_id);
 }
@@ -108,10 +109,9 @@ static void refuse_other_directory(const struct installation *in)
 {
 	if (!option_given(OPT_SET_ASIDE) && old_data_exists(in->present_data) && !old_data_exists(in->data))
 		quit(EXIT_FAILED,
-		    "nothing was installed, because the node's data is in %s, but with this folder it would "
-		    "use %s, which has none. "
-		    "Set [node] data in the folder's holdfast.conf, or stop the node and move the data. To "
-		    "start without it, add --set-aside",
+		    "nothing was installed, because the node's data is in %s, but with the directory being "
+		    "installed it would use %s, which has none. Set [node] data in that directory's "
+		    "holdfast.conf, or stop the node and move the data. To start without it, add --set-aside",
 		    in->present_data, in->data);
 }
 
@@ -125,8 +125,9 @@ static void warn_of_dropped_options(const struct conf *before, const struct conf
 	for (size_t n = 0; (o = conf_difference(before, after, &n)) != NULL;)
 		if (conf_origin(before, o) != NULL && conf_origin(after, o) == NULL &&
 		    !(ends_standby && is_option_among(o, " backup.follow backup.identity_file ")))
-			remark("warning: the previous folder set [%s] %s, and this one does not", o->section,
-			    o->name);
+			remark(
+			    "warning: the previously installed directory set [%s] %s, and this one does not",
+			    o->section, o->name);
 }
 
 /* The key in DIR would not open what such a node ships, and a rebuilt machine would ship elsewhere. */
@@ -137,8 +138,9 @@ static void warn_of_overridden_backup(const struct conf *folder, const struct co
 	for (size_t n = 0; (o = conf_difference(folder, now, &n)) != NULL;)
 		if (strcmp(o->section, "backup") == 0 && conf_origin(folder, o) != NULL &&
 		    !is_origin_below(conf_origin(now, o), LINK ":"))
-			remark("warning: %s overrides the folder's [backup] %s; move what you need of it to "
-			       "DIR/" KIT_SHARED "/" KIT_SHARED_CONF ", and remove that line",
+			remark("warning: %s overrides [backup] %s of the directory being installed; move "
+			       "what you need to DIR/" KIT_SHARED "/" KIT_SHARED_CONF
+			       ", and remove that line",
 			    conf_origin(now, o), o->name);
 }
 
@@ -160,7 +162,7 @@ static void warn_of_changed_backup(const struct conf *before, const struct conf 
 				continue;
 			buf_clear(&text);
 			age_put_recipient(&text, former.keys[i]);
-			remark("warning: %s is no longer among the [backup] recipients, so its key opens "
+			remark("warning: %s is no longer among the [backup] recipients, so its key decrypts "
 			       "only older files",
 			    buf_text(&text));
 		}
@@ -194,11 +196,12 @@ static void refuse_abandoned_data(const struct installation *in)
 	if (!option_given(OPT_KEEP_DATA))
 		quit(EXIT_FAILED,
 		    "nothing was installed, because %s has data, and %s. --set-aside moves the data away, "
-		    "for a new cluster. --keep-data keeps it, if the other members get folders of the same "
-		    "CA",
+		    "for a new cluster. --keep-data keeps it, if the other members get directories with the "
+		    "same CA",
 		    in->data,
-		    has_folder ? "this folder is from another run of init, or skips a step of cert replace-ca"
-			       : "the folder that it was installed with is gone");
+		    has_folder ? "the directory being installed is from another run of init, or skips a step "
+				 "of cert replace-ca"
+			       : "the directory that it was installed with is gone");
 	free(id);
 }
 
@@ -218,8 +221,8 @@ static void warn_of_other_machine(const struct conf *c)
 		    a.host);
 	} else if ((fd = socket(address.ss_family, SOCK_DGRAM | SOCK_CLOEXEC, 0)) != -1) {
 		if (bind(fd, (struct sockaddr *)&address, size) == -1 && errno == EADDRNOTAVAIL)
-			remark(
-			    "warning: %s is no address of this machine; is this the right folder?", a.host);
+			remark("warning: %s is not an address of this machine; is this the right directory?",
+			    a.host);
 		close(fd);
 	}
 }
@@ -236,7 +239,7 @@ static void stage_installed_file(void *arg, const char *name)
 	mode_t hidden;
 
 	if (stat(path_join(in->source, name).text, &st) == -1 || !S_ISREG(st.st_mode)) {
-		remark("%s is left out, because it is no file", path_join(in->source, name).text);
+		remark("%s was skipped, because it is not a regular file", path_join(in->source, name).text);
 		return;
 	}
 	content = files_read(in->source, name);
@@ -245,7 +248,7 @@ static void stage_installed_file(void *arg, const char *name)
 	hidden = ~st.st_mode & S_IRWXO;
 	files_require(stat(copy.text, &st) == 0 && chown(copy.text, 0, in->group) == 0 &&
 			  chmod(copy.text, (st.st_mode | S_IRGRP) & ~hidden) == 0,
-	    "hand over", copy.text);
+	    "set the owner and mode of", copy.text);
 	buf_free(&content);
 }
 
@@ -253,7 +256,7 @@ static void stage_installation(struct installation *in)
 {
 	in->staged = files_stage(INSTALLED);
 	files_visit(in->source, stage_installed_file, in);
-	files_require(chmod(in->staged.text, 0755) == 0, "hand over", in->staged.text);
+	files_require(chmod(in->staged.text, 0755) == 0, "set the mode of", in->staged.text);
 	if (!service_accepts(in->staged.text))
 		quit(
 		    EXIT_FAILED, "nothing was installed, because holdfastd refuses a copy of %s", in->source);
@@ -335,7 +338,7 @@ static struct installation survey_installation(const char *source)
 	if (source[0] == '\0' || !files_exist(source, KIT_NODE_CONF) ||
 	    !files_exist(source, node_pair.certificate))
 		quit(EXIT_FAILED,
-		    "%s is not the folder of a node; name a copy of DIR/HOST from holdfastctl init", source);
+		    "%s is not a node's directory; name a copy of DIR/HOST from holdfastctl init", source);
 	in.wanted = files_read_conf(path_join(source, KIT_NODE_CONF).text);
 	in.group = service_prepare();
 	claim_system_folder();
@@ -360,8 +363,8 @@ static void retire_present_node(const struct installation *in)
 	else if (option_given(OPT_SET_ASIDE))
 		printf("moved the old data to %s\n", old_data_set_aside(in->data).text);
 	else if (!option_given(OPT_RESTORE))
-		remark(
-		    "the data keeps its own members and access control; check them with: holdfastctl doctor");
+		remark("the existing data keeps its members and access control settings; check them with: "
+		       "holdfastctl doctor");
 }
 
 static bool differs_beyond_reload(const struct conf *before, const struct conf *after)
@@ -397,7 +400,7 @@ static const char *activate_installation(const struct installation *in)
 		/* No failure: after certificates have expired, no node is ready until most have new ones. */
 		if (is_member && old_data_exists(in->data) &&
 		    !service_is_ready(INSTALLED "/" KIT_CLIENT_CONF, in->wanted->http_advertise))
-			remark("warning: the node is not ready; restart no other node until it is");
+			remark("warning: the node is not ready; do not restart another node until it is");
 		return "reloaded";
 	}
 	service_stop();

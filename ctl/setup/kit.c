@@ -92,7 +92,7 @@ static void read_node_folder(struct kit *k, const char *folder, const char *name
 		recall_further_names(k, folder);
 	} else {
 		remark(
-		    "%s is left out, because its [peer] advertise names another host, %s", folder, peer.host);
+		    "%s was skipped, because its [peer] advertise names another host, %s", folder, peer.host);
 	}
 	conf_free(c);
 }
@@ -118,11 +118,11 @@ struct kit kit_open(const char *dir)
 
 	files_require(fd != -1, "open the cluster's directory", dir);
 	if (flock(fd, LOCK_EX | LOCK_NB) == -1 && errno == EWOULDBLOCK)
-		quit(EXIT_FAILED, "another holdfastctl is at work in %s", dir);
+		quit(EXIT_FAILED, "another holdfastctl is already working in %s", dir);
 	files_visit(dir, on_kit_folder, &k);
 	if (k.count == 0 && !files_exist(dir, CA_FOLDER))
 		quit(EXIT_FAILED,
-		    "%s has no folder " CA_FOLDER "; name the directory that holdfastctl init has written",
+		    "%s has no subdirectory " CA_FOLDER "; name the directory that holdfastctl init created",
 		    dir);
 	return k;
 }

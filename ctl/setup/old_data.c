@@ -88,7 +88,7 @@ static void move_data_file(void *arg, const char *name)
 static void make_data_folder(const char *path, const struct stat *like)
 {
 	files_make_folder(path);
-	files_require(lchown(path, like->st_uid, like->st_gid) == 0, "hand over", path);
+	files_require(lchown(path, like->st_uid, like->st_gid) == 0, "set the owner of", path);
 }
 
 /* The folder gets its final name last, so a repeated command continues an interrupted one, and the data stays together. */

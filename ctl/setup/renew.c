@@ -75,8 +75,8 @@ int command_cert_list(const struct call *call)
 static void recreate_admin(struct kit *k)
 {
 	if (uris_were_issued(k, KIT_ADMIN, KIT_ADMIN_URI))
-		remark("warning: a removed certificate also has the name " KIT_ADMIN_URI ", so linking that "
-		       "would revive it, until you replace the CA");
+		remark("warning: a removed certificate also has the name " KIT_ADMIN_URI
+		       ", so linking that name would make it usable again, until you replace the CA");
 	folder_create(k, kit_add_client(k, KIT_ADMIN), false);
 }
 
@@ -100,10 +100,10 @@ int command_cert_renew(const struct call *call)
 			printf("renewed %s\n", h->name);
 		}
 	if (only == NULL || only->is_node)
-		puts("\nBring the new certificates to the nodes:");
+		puts("\nInstall the new certificates on the nodes:");
 	folders_print_installation(&k, only);
-	printf("A client needs its new client.crt only before its old one expires. To confirm that no node "
-	       "lacks its own:\n  holdfastctl cert check %s\n",
+	printf("Give each client its new client.crt at any time before the old one expires. To confirm that "
+	       "every node has its new certificate:\n  holdfastctl cert check %s\n",
 	    path_quote(k.dir).text);
 	kit_free(&k);
 	return EXIT_OK;

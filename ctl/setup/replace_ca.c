@@ -26,17 +26,18 @@ static void require_step_on_nodes(const struct kit *k, const char *step, const c
 	census_free(&c);
 	if (!has_arrived)
 		quit(EXIT_UNHEALTHY,
-		    "nothing was changed, because those nodes do not show the result of the step %s. Install "
-		    "their folders, and repeat this command. For a node that is gone, see cert remove. If "
-		    "this machine cannot reach the nodes, add --unchecked",
+		    "nothing was changed, because those nodes do not show the result of step %s. Install "
+		    "their directories, and repeat this command. For a node that is gone, see cert remove. "
+		    "If this machine cannot reach the nodes, add --unchecked",
 		    step);
 }
 
 static void print_distribution(const struct kit *k, const char *result, const char *next_step)
 {
-	printf("%s\n\nGive every client and Prometheus its folder again, and restart those that read it only "
-	       "once.\n"
-	       "Clients with a token, and browsers, need only ca.crt. Then update the nodes:\n",
+	printf(
+	    "%s\n\nGive every client and Prometheus its directory again, and restart those that read it only "
+	    "once.\n"
+	    "Clients with a token, and browsers, need only ca.crt. Then update the nodes:\n",
 	    result);
 	folders_print_installation(k, NULL);
 	puts("\nWhen ALL clients and nodes have their files:");
@@ -57,7 +58,7 @@ static void add_next_generation(const struct kit *k)
 		authorities_create(k->dir, CA_NEXT);
 	}
 	folders_refresh(k);
-	print_distribution(k, "Step 1 of 3: all folders trust both the old and the new CAs.", "switch");
+	print_distribution(k, "Step 1 of 3: all directories trust both the old and the new CAs.", "switch");
 }
 
 static void switch_generation(const struct kit *k)
@@ -79,7 +80,7 @@ static void switch_generation(const struct kit *k)
 			folder_renew(k, h);
 		}
 	print_distribution(
-	    k, "Step 2 of 3: all folders have new keys, and certificates from the new CAs.", "finish");
+	    k, "Step 2 of 3: all directories have new keys, and certificates from the new CAs.", "finish");
 }
 
 static void retire_generation(const struct kit *k)
@@ -96,7 +97,7 @@ static void retire_generation(const struct kit *k)
 		remark("no replacement is under way, so the CAs stay as they are; the first step is add");
 	}
 	folders_refresh(k);
-	print_distribution(k, "Step 3 of 3: all folders trust only the current CAs.", NULL);
+	print_distribution(k, "Step 3 of 3: all directories trust only the current CAs.", NULL);
 }
 
 int command_cert_replace_ca(const struct call *call)

@@ -36,11 +36,11 @@ static void take_revival_key(const char *path)
 void revival_prepare(const char *folder, const struct conf *node, const char *target)
 {
 	if (node->backup_follow[0] != '\0')
-		quit(EXIT_FAILED,
-		    "nothing was installed, because this is the folder of a standby; promote that instead");
+		quit(EXIT_FAILED, "nothing was installed, because this is a standby's directory; promote the "
+				  "standby instead");
 	if (!option_given(OPT_FROM) && target[0] == '\0')
-		quit(EXIT_USAGE,
-		    "the folder has no [backup] target; name a target or a backup file with --from");
+		quit(EXIT_USAGE, "the node's directory sets no [backup] target; name a target or a backup "
+				 "file with --from");
 	if (option_given(OPT_FROM) && path_is_standard(option_text(OPT_FROM)))
 		quit(EXIT_USAGE, "--from takes a target or a file, and not standard input");
 	if (!option_given(OPT_FROM) && node->backup_recipients[0] != '\0' && !option_given(OPT_IDENTITY))
@@ -52,8 +52,8 @@ void revival_prepare(const char *folder, const struct conf *node, const char *ta
 	if (node->cluster_join[0] != '\0' &&
 	    service_has_cluster(path_join(folder, KIT_CLIENT_CONF).text, node->cluster_join))
 		quit(EXIT_FAILED,
-		    "nothing was installed, because a cluster still serves at %s. To replace it, first stop "
-		    "every node: systemctl stop holdfast",
+		    "nothing was installed, because a cluster is still serving at %s. To replace it, first "
+		    "stop every node: systemctl stop holdfast",
 		    node->cluster_join);
 }
 
@@ -70,10 +70,9 @@ void revival_run(const char *data)
 		buf_printf(&arguments, " --identity /proc/self/fd/%d", key_fd);
 	buf_printf(&arguments, " %s", path_quote(data).text);
 	if (!service_run_offline(buf_text(&arguments)))
-		quit(EXIT_FAILED, "the folder is installed, but nothing was restored for the reason above, "
-				  "and the node is stopped. "
-				  "Install no other node yet, and repeat this command. To name a generation, "
-				  "add --from TARGET/GENERATION");
+		quit(EXIT_FAILED, "the directory is installed, but nothing was restored for the reason "
+				  "above, and the node is stopped. Repeat this command before you install "
+				  "any other node. To name a generation, add --from TARGET/GENERATION");
 	if (key_fd != -1)
 		close(key_fd);
 	buf_free(&arguments);

@@ -79,7 +79,7 @@ static void command_service(const char *command, const char *failure)
 
 void service_stop(void)
 {
-	command_service("systemctl stop holdfast", "the node does not stop");
+	command_service("systemctl stop holdfast", "cannot stop the node");
 }
 
 /* systemd has a deadline for its other jobs, but a node that waits for an address or reads much data prolongs its start. */
@@ -87,14 +87,14 @@ void service_start(void)
 {
 	command_service("systemctl reset-failed holdfast 2>&-; systemctl --quiet enable holdfast && timeout "
 			"60 systemctl start holdfast",
-	    "the folder is installed, but the node has failed or is still starting; see the lines above, "
+	    "the directory is installed, but the node has failed or is still starting; see the lines above, "
 	    "and: systemctl status holdfast");
 }
 
 void service_reload(void)
 {
 	command_service("systemctl reload holdfast",
-	    "the folder is installed, but the node keeps its old configuration for the reason above; "
+	    "the directory is installed, but the node keeps its old configuration for the reason above; "
 	    "if an option needs a restart: systemctl restart holdfast");
 }
 
@@ -117,8 +117,8 @@ void service_wait_ready(const char *client_conf, const char *url)
 {
 	char *command = word_readiness_check(client_conf, url, "1m");
 
-	command_service(command, "the folder is installed, but the node is not ready after its restart; "
-				 "update no other node until it is");
+	command_service(command, "the directory is installed, but the node is not ready after its restart; "
+				 "do not update another node until it is");
 	free(command);
 }
 
@@ -165,7 +165,7 @@ bool service_allow_writes(const char *directory)
 	files_write(DROP_INS, DROP_IN, buf_bytes(&lines));
 	files_require(chmod(DROP_INS "/" DROP_IN, 0644) == 0, "write", DROP_INS "/" DROP_IN);
 	buf_free(&lines);
-	command_service("systemctl daemon-reload", "systemd has not loaded " DROP_INS "/" DROP_IN);
+	command_service("systemctl daemon-reload", "systemd did not load " DROP_INS "/" DROP_IN);
 	return true;
 }
 

@@ -86,11 +86,13 @@ static void on_shared_file(void *arg, const char *name)
 		return;
 	if (is_name_of_own_file(name) || strchr(name, '\n') != NULL)
 		quit(EXIT_FAILED,
-		    "%s cannot go to all nodes under that name; move it away. Shared options belong "
+		    "%s cannot be copied to all nodes under that name; move it away. Shared options belong "
 		    "in " KIT_SHARED_CONF,
 		    p.text);
 	if (stat(p.text, &st) == -1 || !S_ISREG(st.st_mode))
-		quit(EXIT_FAILED, "%s cannot go to all nodes, because it is no file; move it away", p.text);
+		quit(EXIT_FAILED,
+		    "%s cannot be copied to all nodes, because it is not a regular file; move it away",
+		    p.text);
 	share_file(s, s->source.text, name);
 }
 
@@ -117,7 +119,7 @@ static void yield_to_own_options(const struct sharing *s, const struct conf *own
 		    options->path.text);
 	for (size_t n = 0; s->writes && (o = conf_difference(own, common, &n)) != NULL;)
 		if (conf_origin(own, o) != NULL && conf_origin(common, o) != NULL)
-			remark("%s keeps its own [%s] %s, and not the shared one", s->present.own.path.text,
+			remark("%s keeps its own [%s] %s instead of the shared one", s->present.own.path.text,
 			    o->section, o->name);
 	for (size_t n = 0; (o = conf_option(n)) != NULL; n++)
 		if (conf_origin(own, o) != NULL && conf_origin(common, o) != NULL)
@@ -165,7 +167,7 @@ static void share_backup_key(struct sharing *s, const struct holder *node, struc
 		node_conf_put_file(&s->block, KIT_BACKUP_KEY);
 		if (s->writes)
 			remark("the standby %s keeps its " KIT_BACKUP_KEY
-			       ", because that has a key which %s lacks. To replace the copy, delete it",
+			       ", because it contains a key that %s lacks. To replace the copy, delete it",
 			    node->name, source.text);
 	} else if (files_exist(s->kit->dir, KIT_BACKUP_KEY)) {
 		share_file(s, s->kit->dir, KIT_BACKUP_KEY);
@@ -205,15 +207,15 @@ static void share_with_node(const struct kit *k, const struct holder *node, cons
 
 	if (s.present.is_edited)
 		quit(EXIT_FAILED,
-		    "somebody has edited the shared options in %s. Move that change to %s/" KIT_SHARED_CONF
+		    "the shared options in %s were edited. Move that change to %s/" KIT_SHARED_CONF
 		    " or below them, and remove the lines from BEGIN SHARED to END SHARED",
 		    s.present.own.path.text, s.source.text);
 	if (files_exist(k->dir, KIT_SHARED))
 		plan_shared_block(&s, node);
 	else if (s.present.block.size > 0)
 		quit(EXIT_FAILED,
-		    "%s has shared options, but %s is missing. Bring it back, or make it an empty folder to "
-		    "drop them",
+		    "%s has shared options, but %s is missing. Restore it, or create it as an empty "
+		    "directory to drop them",
 		    s.present.own.path.text, s.source.text);
 	if (writes) {
 		files_visit(folder, on_file_of_node, &s);

@@ -48,11 +48,11 @@ static const char *find_stale_file(struct trip *metrics, const char *dir, const 
 		return trip_problem(metrics);
 	if (!runs_with_file(metrics, "peer_tls_ca", current.text, nodes_ca.certificate) ||
 	    !runs_with_file(metrics, "http_tls_client_ca", current.text, clients_ca.certificate))
-		return "it still trusts an old CA; install its folder";
+		return "it still trusts an old CA; install its directory";
 	if (!runs_with_file(
 		metrics, "peer_tls_certificate", path_join(dir, name).text, node_pair.certificate) ||
 	    !presents_certificate_of(metrics, path_join(dir, name).text))
-		return "it has another certificate than its folder; install that folder";
+		return "its certificate differs from the one in its directory; install that directory";
 	return NULL;
 }
 
@@ -68,8 +68,8 @@ static bool runs_with_folder(const struct kit *k, const struct site *s)
 		if (h->is_node && endpoint_same(bytes_text(s->url),
 				      bytes_text(hosts_add_port(h->http.host, h->http.port).text)))
 			node = h;
-	problem =
-	    node != NULL ? find_stale_file(metrics, k->dir, node->name) : "it is a member, but has no folder";
+	problem = node != NULL ? find_stale_file(metrics, k->dir, node->name)
+			       : "it is a member, but has no directory";
 	if (problem != NULL)
 		remark("%s: %s", s->name, problem);
 	trip_free(metrics);

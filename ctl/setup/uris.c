@@ -84,7 +84,7 @@ static char *make_client_uris(const struct kit *k, const char *name)
 	unique = xasprintf("%s:%016" PRIx64, plain, random_secret());
 	remark(
 	    "warning: the name %s was issued before, so link only --certificate-name %s. The plain name %s "
-	    "would revive the removed certificate",
+	    "would make the removed certificate usable again",
 	    name, unique, plain);
 	both = xasprintf("%s,%s", unique, plain);
 	free(unique);

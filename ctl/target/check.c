@@ -114,8 +114,8 @@ static void tell_of_other_histories(struct target_check *c)
 	const struct chain_text name = chain_history_name(own.history);
 
 	if (own.history.within[0] != '\0')
-		warn_in_check(c, xasprintf("the history %s lies within another, and would be deleted with "
-					   "it; [backup] target should not end with the name of a history",
+		warn_in_check(c, xasprintf("generation %s is nested in another, and would be deleted with "
+					   "it; [backup] target should not end with the name of a generation",
 				     name.text));
 	for (const struct surveyed *x = c->survey.list; x < c->survey.list + c->survey.count; x++) {
 		struct buf text = { 0 };
@@ -124,7 +124,7 @@ static void tell_of_other_histories(struct target_check *c)
 			continue;
 		if (own.history.timeline == 0)
 			buf_printf(
-			    &text, "the target has the history %s", chain_history_name(x->history).text);
+			    &text, "the target has generation %s", chain_history_name(x->history).text);
 		if (own.history.timeline != 0 && survey_compare(x, &own, &text))
 			warn_in_check(c, xstrdup(buf_text(&text)));
 		else
@@ -148,7 +148,7 @@ static void check_choice_of_restore(struct target_check *c)
 	if (!backup_history_equal(p.inventory.history, own))
 		fail_check(
 		    c, xasprintf(
-			   "a restore of this target would read the history %s, but the cluster ships to %s",
+			   "a restore of this target would read generation %s, but the cluster ships to %s",
 			   chain_history_name(p.inventory.history).text, chain_history_name(own).text));
 }
 
@@ -223,8 +223,9 @@ static void check_file_names(struct target_check *c)
 	if (playback_caveat(p) != NULL)
 		warn_in_check(c, xstrdup(playback_caveat(p)));
 	if (v.promise.revision == 0)
-		warn_in_check(c, xstrdup("how far back the files should reach was not checked, because no "
-					 "node has told that"));
+		warn_in_check(c,
+		    xstrdup(
+			"did not check how far back the backup should reach, because no node reported it"));
 }
 
 /* Only an admin learns the interval from the cluster. The period of a heartbeat is at least as long. */
@@ -259,8 +260,8 @@ static void await_claimed_revision(struct target_check *c)
 	free(chain.deltas.list);
 	if (!has_claim_arrived(c))
 		fail_check(c, xasprintf("%sthe cluster's revision %" PRIu64
-					" has not arrived: the target ends at %s; the shipping node fails, "
-					"or writes to another place; run holdfastctl doctor",
+					" has not arrived: the target ends at %s; the shipping node is "
+					"failing, or writing elsewhere; run holdfastctl doctor",
 				  c->to.revision < c->revision ? "" : "a change after ", c->revision,
 				  chain_describe_point(c->to).text));
 	else if (c->to.revision > c->revision && c->to.revision > (revision = claim_ask_revision()))
@@ -290,8 +291,8 @@ static void await_overdue_heartbeat(struct target_check *c)
 			return;
 	}
 	(is_certain ? fail_check : warn_in_check)(
-	    c, xasprintf("the heartbeat is overdue: the last one is of %s; the shipping node may be failing, "
-			 "or writing to another place; run holdfastctl doctor",
+	    c, xasprintf("the heartbeat is overdue: the last one was at %s; the shipping node may be "
+			 "failing, or writing elsewhere; run holdfastctl doctor",
 		   chain_describe_time(h->written_ms).text));
 }
 
@@ -318,10 +319,9 @@ static bool read_start_of_file(struct target_check *c, const struct chain_file *
 		if (f->is_encrypted || c->key == NULL)
 			c->key = f->is_encrypted ? "fits" : "not needed";
 		if (!f->is_encrypted && p->identities.count > 0)
-			warn_in_check(
-			    c, xasprintf(
-				   "you have named a key, but %s is not encrypted; set [backup] recipients",
-				   f->entries == 0 ? "the newest base" : "a recent delta"));
+			warn_in_check(c,
+			    xasprintf("a key was given, but %s is not encrypted; set [backup] recipients",
+				f->entries == 0 ? "the newest full backup" : "a recent incremental backup"));
 	} else if (p->lacks_key && p->identities.count == 0) {
 		c->key = "not tried";
 	} else {
@@ -355,7 +355,7 @@ static void print_check(const struct target_check *c)
 	       " in the history %s, and reaches back to %s\n",
 	    c->revision, chain_history_name(h).text, chain_describe_point(c->from).text);
 	if (strcmp(c->key, "not tried") == 0)
-		puts("it is encrypted; to try the key too, name it with --identity");
+		puts("it is encrypted; to test the key too, pass it with --identity");
 	else
 		puts(strcmp(c->key, "fits") == 0 ? "the key opens its newest files" : "it is not encrypted");
 }
@@ -380,7 +380,7 @@ static void run_target_check(struct target_check *c)
 	bool is_found;
 
 	while (!(is_found = look_for_claimed_history(c)) &&
-	       pause_check(c, "waiting for the cluster's first base"))
+	       pause_check(c, "waiting for the cluster's first full backup"))
 		claim_ask(&c->claim);
 	/* A first base may have arrived since the cluster was asked. */
 	if (is_found && c->claim.promise.revision == 0 && pause_check(c, "")) {
@@ -389,13 +389,14 @@ static void run_target_check(struct target_check *c)
 	}
 	tell_of_other_histories(c);
 	if (c->claim.doubters.size > 0)
-		warn_in_check(c, xasprintf("the nodes do not all see the same target: that of %s lacks the "
-					   "shipping node's heartbeat",
+		warn_in_check(c, xasprintf("the nodes do not all see the same target: the one seen by %s "
+					   "lacks the shipping node's heartbeat",
 				     buf_text(&c->claim.doubters)));
 	if (!is_found) {
-		fail_check(c, xasprintf("the target has no base of the history that the cluster %016" PRIx64
-					" ships; check its whole path, and run holdfastctl doctor",
-				  c->claim.history.cluster));
+		fail_check(c,
+		    xasprintf("the target has no full backup of the generation that the cluster %016" PRIx64
+			      " ships; check its full path, and run holdfastctl doctor",
+			c->claim.history.cluster));
 		return;
 	}
 	if (c->survey.count > 1)
@@ -421,7 +422,7 @@ int check_target(const char *url)
 		quit(EXIT_DAMAGED,
 		    "the cluster has no continuous backup: no node that answers has a [backup] target");
 	if (url == NULL && c.claim.target == NULL)
-		quit(EXIT_USAGE, "name the target, because only an admin can ask the cluster for it");
+		quit(EXIT_USAGE, "specify the target, because only an admin can ask the cluster for it");
 	reading_open(&c.reading, url != NULL ? url : c.claim.target);
 	c.named = c.reading.playback.inventory.history;
 	c.deadline = instant_add(instant_add(clock_now(), option_span(OPT_TIMEOUT)),

@@ -35,7 +35,7 @@ static void wait_for_reading(struct playback *p, unsigned ms)
 	struct target_reading *r = p->arg;
 
 	if (!r->has_waited)
-		remark("waiting for the cluster's next heartbeat, which says that the target has all writes "
+		remark("waiting for the cluster's next heartbeat, to confirm that the target has all writes "
 		       "up to that time");
 	r->has_waited = true;
 	poll(NULL, 0, (int)ms);
@@ -129,7 +129,7 @@ void reading_begin_state(struct target_reading *r, uint64_t first_index, uint64_
 {
 	tables_drop(r->tables, r->table);
 	if (tables_scratch(r->tables, &r->table) != ERR_OK)
-		quit(EXIT_FAILED, "cannot make a temporary file in %s; name another folder in TMPDIR",
+		quit(EXIT_FAILED, "cannot create a temporary file in %s; set TMPDIR to another directory",
 		    draft_temporary_directory());
 	r->first_index = first_index;
 	r->bar.total = last_index - first_index;

@@ -34,9 +34,9 @@ static void on_sealed_failure(struct age_input *in, enum err e, const char *why)
 	(void)in;
 	output_live("");
 	if (e == ERR_PERMISSION)
-		quit(EXIT_DENIED, "--identity does not open the backup: %s", why);
+		quit(EXIT_DENIED, "--identity cannot decrypt the backup: %s", why);
 	if (e == ERR_DAMAGED)
-		quit(EXIT_DAMAGED, "the backup is damaged: %s", why);
+		quit(EXIT_DAMAGED, "the backup is corrupt: %s", why);
 	quit(EXIT_FAILED, "cannot read the backup: %s", why);
 }
 
@@ -55,7 +55,7 @@ FILE *sealed_open(const char *path)
 	sealed_read_identities(&in.identities);
 	size = fread(head, 1, sizeof(head), in.raw);
 	if (!age_is_head(bytes_of(head, size)))
-		remark("warning: you have named a key, but the file is not encrypted with age");
+		remark("warning: a key was given, but the file is not encrypted with age");
 	return age_input_open(&in, bytes_of(head, size));
 }
 
@@ -102,7 +102,8 @@ void sealed_read_recipients(void)
 				    : read_recipients_file(text, &why)))
 		quit(EXIT_USAGE, "--recipients: %s", buf_text(&why));
 	if (!age_encrypt_begin(&trial, &recipients, &header))
-		quit(EXIT_USAGE, "--recipients: one of the keys would keep nothing secret");
+		quit(
+		    EXIT_USAGE, "--recipients: one of the keys is insecure and would not protect the backup");
 	age_stream_fini(&trial);
 	buf_free(&header);
 }

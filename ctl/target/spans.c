@@ -31,7 +31,7 @@ static void note_span_problem(struct span_report *r, const char *text)
 
 static void note_foreign_target_file(void *arg, const char *name)
 {
-	char *text = xasprintf("%s: it is foreign, and is ignored", name);
+	char *text = xasprintf("%s: ignored, because it does not belong to this backup", name);
 
 	note_span_problem(arg, text);
 	free(text);
@@ -72,7 +72,7 @@ static void note_span_heartbeat(void *arg, struct backup_history h, struct backu
 	struct span_report *r = arg;
 	json_t *beat = reading_json_of_point(last);
 
-	remark("the last heartbeat of %s is of %s", history.text, doc_text(beat, "time"));
+	remark("the last heartbeat of %s was at %s", history.text, doc_text(beat, "time"));
 	json_object_set_new(beat, "history", json_string(history.text));
 	json_array_append_new(r->heartbeats, beat);
 }
@@ -120,7 +120,7 @@ static void limit_verification(struct span_report *r, struct verification *v)
 	r->is_limited = option_given(OPT_SINCE) || option_given(OPT_UNTIL);
 	if ((v->until.revision != 0 && v->since.revision > v->until.revision) ||
 	    (v->until.time_ms != 0 && v->since.time_ms > v->until.time_ms))
-		quit(EXIT_USAGE, "--since lies after --until");
+		quit(EXIT_USAGE, "--since is later than --until");
 }
 
 int spans_report(const char *url, bool verifies)

@@ -12,7 +12,7 @@ HOUR = 3600
 
 def wait_image(cluster, patience=HOUR):
     """Somebody sends one."""
-    wait_until(lambda: any("sends an image" in n.log() for n in cluster.all), "an image", patience)
+    wait_until(lambda: any("sending a snapshot" in n.log() for n in cluster.all), "an image", patience)
 
 
 def catch_up(cluster, follower, kills):

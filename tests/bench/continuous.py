@@ -138,7 +138,7 @@ def bench_away(deltas=2000):
             time.sleep(0.03)
         primary.stop()
         primary.options["backup-recipients"] += "," + make_identity(target.path / "second.key")[1]
-        primary.start().wait_log("has a new base")
+        primary.start().wait_log("shipped a new full backup")
         primary.stop()
         s3.delay, s3.page = 0.03, 1000
         for standby, what in zip(standbys, ("and a new base", "alone")):

@@ -79,13 +79,13 @@ class Lines:
 
     def checkpoints(self):
         """Those of each node."""
-        pattern = r"the state is checkpointed took=(\d+)ms"
+        pattern = r"checkpoint finished took=(\d+)ms"
         return [[(end - int(took) * 1000, end) for end, took in self.find(n, pattern)] for n in self.nodes]
 
     def images(self):
         """From the first word of the sender to the node's own that it has it."""
-        began = [at for n in self.nodes for at, _ in self.find(n, r"sends an image of the state (to)")]
-        over = [at for n in self.nodes for at, _ in self.find(n, r"an image of the state was installed (by)")]
+        began = [at for n in self.nodes for at, _ in self.find(n, r"sending a snapshot (to)")]
+        over = [at for n in self.nodes for at, _ in self.find(n, r"the snapshot was installed (by)")]
         return list(zip(sorted(began), sorted(over)))
 
 

@@ -65,7 +65,7 @@ def move_to_image(first, second, third):
         first.signal(signal.SIGSTOP, name)
     while status(third)["first"] <= last + 200:
         fill(third, 0, 2000)
-    second.start().wait_log("the state was replaced by an image")
+    second.start().wait_log("installed a snapshot")
     wait_until(lambda: is_ready(second), f"{second.id} to be ready")
     first.kill_all()
     wait_until(lambda: metric(second, "watches") == WATCHERS, "the watchers to arrive")

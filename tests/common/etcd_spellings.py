@@ -30,6 +30,6 @@ def number(text):
 def wait_for_start(node):
     """With the longest election timeout, the first leader may take a minute."""
     if LONGEST_ELECTION in node.command():
-        node.wait_log("starting etcd server|consensus worker is at work")
+        node.wait_log("starting etcd server|consensus worker is ready")
     else:
         serving(node)

@@ -41,5 +41,5 @@ def launch_cluster(nodes, count, *flags, prepare=lambda node: node, **variables)
     for node in members:
         launch(node, initial_cluster(members), *flags, **variables)
     for node in members:
-        node.wait_log("all workers are at work")
+        node.wait_log("all workers (have started|are at work)")
     return members

@@ -68,7 +68,7 @@ def join_empty(node, members):
 
 def write_unfinished_guard(nodes, node):
     """As if the node had locked etcd out. The second guard of --wal-dir is such a one."""
-    launch(other := nodes.node("other"), f"--wal-dir={nodes.directory}/wal").wait_log("all workers are at work")
+    launch(other := nodes.node("other"), f"--wal-dir={nodes.directory}/wal").wait_log("all workers have started")
     other.stop()
     shutil.copy(f"{nodes.directory}/wal/{os.path.basename(GUARD)}", f"{node.data}/{GUARD}")
 

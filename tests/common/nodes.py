@@ -248,7 +248,7 @@ class Node:
                 raise AssertionError(f"{self.id} ended with status {self.process.returncode}:\n{self.log()}")
             pids = {name: pid for name, pid in self.workers().items() if name != "backup"}
             log = self.log()
-            said = re.findall(r"is at work pid=(\d+)", log)
+            said = re.findall(r"is (?:ready|at work) pid=(\d+)", log)
             return len(pids) == wanted and all(str(pid) in said for pid in pids.values()) and are_connected(log)
 
         def are_connected(log):

@@ -206,7 +206,7 @@ static void on_progress(void *arg, const char *doing, uint64_t done, uint64_t to
 {
 	struct alone *a = arg;
 
-	if (strcmp(doing, "reading the window") == 0)
+	if (strcmp(doing, "reading the history") == 0)
 		return;
 	assert(strcmp(doing, "reading the log") == 0);
 	a->read = done;

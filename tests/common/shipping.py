@@ -166,4 +166,4 @@ def outrun_the_log(node, follower=None):
 
 
 SHORT_LOG = {"log_segment": "1MiB", "log_budget": "4MiB", "log_image_budget": "1MiB"}
-GAP_PAUSE = "leaves the continuous backup to the others"  # in the log
+GAP_PAUSE = "is leaving the continuous backup to the other nodes"  # in the log

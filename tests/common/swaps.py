@@ -128,7 +128,7 @@ def compare_with_etcd(members, ours, program):
     """etcd goes on with the files of the source and of just enough of its voters, so it elects the same log."""
     logs = {node: read_text(node.log_path) for node in members}
     (source,) = [node for node in members if "has etcd's newest data" in logs[node]]
-    last = {node: tuple(map(int, re.findall(r"has data of etcd .* last=(\d+)\.(\d+)", logs[node])[-1])) for node in members}
+    last = {node: tuple(map(int, re.findall(r"found etcd data in .* last=(\d+)\.(\d+)", logs[node])[-1])) for node in members}
     majority = [source, *(node for node in members if node is not source and last[node] <= last[source])][: len(members) // 2 + 1]
     for node in members:
         node.kill_all()
@@ -138,7 +138,7 @@ def compare_with_etcd(members, ours, program):
         launch_etcd(node, program=program)
     source.wait_log("ready to serve")
     theirs = contents(User(serving(source), "root"), since=1)
-    assert set(re.findall(r"is imported revision=(\d+)", logs[source])) <= {str(theirs["revision"])}
+    assert set(re.findall(r"imported etcd's data revision=(\d+)", logs[source])) <= {str(theirs["revision"])}
     assert theirs["events"] == ours["events"][: theirs["revision"] - 1]
     assert theirs["rights"] == ours["rights"] and theirs["leases"].keys() <= ours["leases"].keys()
 

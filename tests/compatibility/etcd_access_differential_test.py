@@ -29,7 +29,7 @@ class Store:
         node.command = lambda: [program, *flags_of(node), initial_cluster([node]), f"--cert-file={own}", f"--key-file={own}",
                                 f"--trusted-ca-file={authority.path}", "--client-cert-auth", "--bcrypt-cost=4",
                                 *[workers_flag(node)] * (program == LAUNCHER)]
-        node.launch().wait_log("ready to serve|all workers are at work")
+        node.launch().wait_log("ready to serve|all workers have started")
         self.methods = {}
         for name in "root", *USERS:
             ca, pem = (pathlib.Path(path).read_bytes() for path in (authority.path, authority.issue(name)))

@@ -173,7 +173,7 @@ def test_three_machines_swap_the_package_one_by_one():
         for number, host in enumerate(hosts):
             time.sleep(int(os.environ.get("SWAP_PAUSE", "0")) if number else 0)
             host.install("HEAD", OURS)
-            status = "at work" if number else "waits until a majority"
+            status = "running with" if number else "waits until a majority"
             wait_until(lambda h=host, s=status: s in h.must("systemctl show -p StatusText etcd"), status)
             wait_until(lambda h=host, n=number: h.run(f"{etcdctl} put k{n} {n}").returncode == 0, "a write")
             pids.append(host.pid("etcd"))

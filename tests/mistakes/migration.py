@@ -88,7 +88,7 @@ class Members(Machines):
 
     def start_holdfast(self, node, is_wrong=False):
         self.start(node, launch, is_wrong)
-        wait_until(lambda: not is_running(node) or "consensus worker is at work" in node.log(), f"Holdfast on {node.id}")
+        wait_until(lambda: not is_running(node) or "consensus worker is ready" in node.log(), f"Holdfast on {node.id}")
 
     def has_majority(self, of_holdfast):
         return sum(is_running(n) and n not in self.astray and (n in self.holdfast) == of_holdfast for n in self.all.values()) >= 2
@@ -254,8 +254,8 @@ class Members(Machines):
         return WAY_BACK
 
     advice = (
-        ("has no data of etcd that this user can read", repeat_step),
-        ("FROM-ETCD.md|data of both etcd and Holdfast|illegal tag 0", go_back_to_etcds_files),
+        ("has no etcd data that this user can read", repeat_step),
+        ("FROM-ETCD.md|data from both etcd and Holdfast|both etcd and Holdfast data|illegal tag 0", go_back_to_etcds_files),
         ("does not answer at .* Start it|another cluster answers", start_the_missing),
         ("does not have the keys|etcdmain: .* already been bootstrapped", start_the_missing),
         ("to join it, start with --initial-cluster-state=existing", join_as_told),

@@ -151,7 +151,7 @@ class Site(Machines):
     def install(self, node, is_wrong=False, flags=""):
         code, said = node.run(f"holdfastctl install {'earlier' if is_wrong else 'prod'}/{HOSTS[node.id]} {flags}")
         self.watched = self.watched | {node} if is_running(node) else self.watched - {node}
-        if code != 0 or "overrides the folder's" in said:
+        if code != 0 or "overrides [backup]" in said:
             raise Told(" ".join(said.splitlines()))
 
     def add_backup(self):
@@ -209,7 +209,7 @@ class Unprotected(Site):
         self.down = ""
         return BACKUP + LATER
 
-    advice = (("overrides the folder's", remove_own_target), ("", begin_again))
+    advice = ((r"overrides \[backup\]", remove_own_target), ("", begin_again))
 
 
 class Destroyed(Site):
@@ -357,7 +357,7 @@ class Followed(Site):
             return STANDBY[2:] + LATER
         return (Step("make the standby again", Followed.renew_standby), *STANDBY[2:], *LATER)
 
-    advice = (("this directory is that of a standby", put_follow_back), ("", go_on))
+    advice = (("this directory belongs to a standby", put_follow_back), ("", go_on))
 
 
 LATER = (Step("live on", Site.live_on),)

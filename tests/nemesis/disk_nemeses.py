@@ -235,7 +235,7 @@ def sector_of_a_value_is_unreadable(world, dice, seconds):
     # Again and again, because the collector may have moved the value.
     wait_until(lambda: has_met_sector(victim, logged) or spoil_sectors(victim, value), f"{victim.id} to meet the sector")
     time.sleep(seconds)
-    wait_until(lambda: "was replaced by an image" in victim.log_from(logged), f"the repair of {victim.id}", 2 * PATIENCE)
+    wait_until(lambda: "installed a snapshot" in victim.log_from(logged), f"the repair of {victim.id}", 2 * PATIENCE)
     wait_back(world)
     wait_until(lambda: value_on(victim) == value, f"the value on {victim.id} after its repair")
 

@@ -121,7 +121,7 @@ def record_of(kv):
 def was_quarantined(node, logged):
     """Since its log had that many bytes. The status says so, unless the repair was quicker than the question."""
     now = status(node)
-    return bool(now and now["quarantined"] or re.search("this node is quarantined|was replaced by an image", node.log_from(logged)))
+    return bool(now and now["quarantined"] or re.search("this node is quarantined|installed a snapshot", node.log_from(logged)))
 
 
 def facts_of_compaction(world, node, logged, compact_revision):

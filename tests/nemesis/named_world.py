@@ -144,7 +144,7 @@ class EtcdNode(NamedNode):
         return ["ip", "netns", "exec", self.id, LAUNCHER, *(f"--{flag}={value}" for flag, value in flags.items())]
 
     def wait_workers(self):
-        self.wait_log("all workers are at work")
+        self.wait_log("all workers have started")
 
 
 class EtcdWorld(NamedWorld):

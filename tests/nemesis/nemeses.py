@@ -160,7 +160,7 @@ def images_begun(world):
     count = 0
     for node in world.all:
         with open(node.log_path, encoding="utf-8", errors="replace") as f:
-            count += f.read().count("receives an image of the state")
+            count += f.read().count("receiving a snapshot from=")
     return count
 
 

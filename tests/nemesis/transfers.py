@@ -138,7 +138,7 @@ class Transfers:
         if not self.world.keeps_past:
             return set()
         whole = [node for node in self.nodes if not node.may_forget and node.http not in self.world.damaged]
-        return {node.id for node in whole if "receives an image" not in node.log_from(self.logged[node.id])}
+        return {node.id for node in whole if "receiving a snapshot from=" not in node.log_from(self.logged[node.id])}
 
     def audit_opening(self, node, must_have):
         """By now, only an archive has that revision."""

@@ -129,8 +129,8 @@ class Node(nodes.Node):
 
     def has_paused_window(self):
         """After a lack of space or an error, a node keeps the past only in memory for a minute."""
-        lines = re.findall("the window is (open|kept in memory only|kept on disk again)", self.log_from(0))
-        return lines[-1:] == ["kept in memory only"]
+        lines = re.findall("opened the history|the window is kept in memory only|the history is kept on disk again", self.log_from(0))
+        return lines[-1:] == ["the window is kept in memory only"]
 
     def is_up(self):
         return self.process is not None and self.process.poll() is None

@@ -141,7 +141,7 @@ def refuse_a_restore_beside_the_cluster(site):
     machine = site.machines["kv1"]
     facts = "find /etc/holdfast -printf '%p %i\n' | sort; systemctl show -p MainPID holdfast"
     before = machine.must(facts)
-    assert "a cluster still serves" in site.run(restore_and_check()[0], status=1)
+    assert "a cluster is still serving" in site.run(restore_and_check()[0], status=1)
     assert machine.must(facts) == before
 
 

@@ -64,7 +64,7 @@ def test_it_is_ready_when_start_returns(service):
     assert service.put("one").endswith(" 201")
     assert service.show("Type") == "notify"
     assert service.show("ActiveState") == "active"
-    assert service.show("StatusText") == "at work, with 1 http workers"
+    assert service.show("StatusText") == "running with 1 http workers"
 
 
 def test_doctor_knows_the_unit(service, machine):
@@ -158,7 +158,7 @@ def test_a_reload_that_needs_a_restart_fails_and_says_why(service, machine):
     service.kill(signal.SIGHUP, pid)
     service.wait_log(r"the configuration was reloaded changes=1", seen)
     service("reload")
-    assert service.show("StatusText") == "at work, with 1 http workers"
+    assert service.show("StatusText") == "running with 1 http workers"
 
 
 def test_keys_that_only_root_can_read_come_as_credentials(service, machine):

@@ -230,7 +230,7 @@ def renew_certificates(site, _):
     pids, (before, _) = site.pids(), served_certificates(site)
     renew, check = scripts_of(RUNBOOKS, "Renew certificates")
     printed = site.run(renew)
-    assert site.run(check, status=9).count("has another certificate") == 3
+    assert site.run(check, status=9).count("its certificate differs") == 3
     site.install_as_printed(printed)
     site.run(check)
     wait_until(lambda: set.__eq__(*served_certificates(site)), "the new certificates")

@@ -52,7 +52,7 @@ def test_no_wrong_folder_or_leftover_replaces_a_running_node(host):
     assert "old.conf:2 sets [node] id" in refusal(host, INSTALL)
     host.must(f"rm /etc/holdfast/conf.d/old.conf; umask 077; {INSTALL} && holdfastctl put a 1")
     assert "try sudo" in host.run("runuser -u nobody -- holdfastctl status").stderr
-    assert "not the folder of a node" in refusal(host, "holdfastctl install /root/prod")
+    assert "not a node's directory" in refusal(host, "holdfastctl install /root/prod")
     host.must("cd /root; holdfastctl init again localhost; holdfastctl cert node prod 127.0.0.2; cp -r prod/localhost cut; : >cut/node.key")
     assert "no private key" in refusal(host, "holdfastctl install /root/cut")
     assert "runs localhost of the same cluster" in refusal(host, "holdfastctl install --set-aside /root/prod/127.0.0.2")
@@ -72,5 +72,5 @@ def test_no_folder_leaves_the_data_or_an_option_behind_unnoticed(host):
     host.must(f"{own('first', 'prod')}; {own('second', 'moved')}; {INSTALL} && holdfastctl put a 1")
     for command in again, "holdfastctl install /root/moved/localhost":
         assert "data is in /var/lib/holdfast/first" in refusal(host, command)
-    assert "previous folder set [log] json" in host.must(f"{own('first', 'again')}; {again} 2>&1")
+    assert "previously installed directory set [log] json" in host.must(f"{own('first', 'again')}; {again} 2>&1")
     assert host.must("holdfastctl get a") == "1"

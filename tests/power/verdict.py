@@ -113,7 +113,7 @@ def check_past(batches, time_us, node, has_own_past, first_floor, tally):
     known = max(model.changes, default=0)
     oldest = max(compaction_after(known), first_floor)
     # Later revisions were made again from the log.
-    opened = re.search(r"the window is open floor=(\d+) revision=(\d+)", node.log())
+    opened = re.search(r"opened the history floor=(\d+) revision=(\d+)", node.log())
     floor, loaded = map(int, opened.groups()) if opened else (1, 0)
     if has_own_past and floor > oldest:
         yield f"{node.id}: the past begins at revision {floor}, but no compaction was above {oldest}"
@@ -180,7 +180,7 @@ def d14_nothing_acknowledged_is_lost(nodes, histories, batches, time_us, first_f
             found += check_batches(batches, time_us, node)
             found += check_bulk(node)
             found += check_past(batches, time_us, node, node.id not in copies, first_floor, tally)
-            node.wait_log("the scrub has found the state sound")
+            node.wait_log("scrub finished: no corruption found")
         for history in histories:
             found += check_tokens(history, nodes[-1])
         if len(nodes) == 1 and seen[0]["first"] == 1:

@@ -1,4 +1,4 @@
-"""Which words of the programs' messages a release has shown to its users, who may have taught them to a script.
+"""Which words of the programs' messages a release has shown in its manual or as a result, so that a script may match them.
 
     python3 tests/promises/messages.py TREE     prints the lines that messages.txt lacks for a release
 """
@@ -15,6 +15,7 @@ SOURCES = r"(common|ctl|daemon|launcher|worker)/.*\.(c|h|def)"
 MANUAL = r"README\.md|clients/.*README\.md|docs/(?!decisions/|develop/|.*ETCD-MODE\.md).*\.md"
 SCRIPTS = r"(systemd|docker|debian|etc/(examples|helm|kubernetes|monitoring))/(?!changelog|copyright|control|README|.*\.json).*"
 LITERAL = r'"(?:[^"\\\n]|\\.)*"'
+RESULT = rf'doc_report\((?:{LITERAL}|[^";])*;'  # prints the result line of a command
 CONVERSION = r"%[-+ #0']*(?:\d+|\*)?(?:\.(?:\d+|\*))?(?:hh?|ll?|[zjt])?[a-zA-Z]"
 ANY = "%"  # stands for a value in a message
 # Commands, options and JSON have other tests.
@@ -82,6 +83,7 @@ def shown_phrases(files):
 
     found = set(filter(is_shown_whole, messages)) | set(common_runs(messages, shown))
     found |= {part for line in shown for part in map(str.strip, re.split(r"\.\.\.|…|\b[A-Z]+\b", line)) if part in all_messages}
+    found |= {m for name, text in files.items() if name.startswith("ctl/") for call in re.findall(RESULT, text) for m in messages_in(call)}
     found = {phrase for phrase in found if is_prose(phrase) and not re.match(NAMED, phrase)}
     return {phrase for phrase in found if not any(phrase in other and phrase != other for other in found)}
 

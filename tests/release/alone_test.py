@@ -68,7 +68,7 @@ def alone(node, root, *command):
 
 def start_alone(node, root, *flags):
     alone(node, root, "/etcd", *flags_of(node), *flags)
-    node.launch().wait_log("all workers are at work")
+    node.launch().wait_log("all workers have started")
     return node
 
 
@@ -112,7 +112,7 @@ def test_nodes_with_certificates_of_a_system_authority_join_and_repair(nodes, ro
         node.options |= {"join": f"https://{cluster[0].https}"} if node is not cluster[0] else {}
         shutil.copy(node.options["http-tls-key"], root / nodes.directory[1:])
         alone(node, root, *node.command())
-        node.launch().wait_log("all workers are at work")
+        node.launch().wait_log("all workers have started")
         wait_until(lambda: is_ready(node), f"the join of {node.id}")
     node.stop()
     write_private(f"{root}{node.data}/identity", "damaged")

@@ -118,7 +118,7 @@ def test_the_tarball_runs_a_node_and_its_client(nodes):
     ctl = [tree / "bin/holdfastctl", "--config", os.devnull, "-e", node.http]
     output_of(*ctl, "put", "a", "1")
     assert output_of(*ctl, "get", "a").strip() == "1"
-    assert "with the shortcut for tested versions" in node.log() and node.stop() == 0
+    assert "using the fast path for tested versions" in node.log() and node.stop() == 0
 
 
 def test_the_image_of_holdfastd_serves_as_its_user(nodes):

@@ -350,7 +350,7 @@ void disaster_on_warning(struct universe *u, const char *text)
 {
 	struct witness *w = disaster_witness(&u->nodes[u->story.speaker]);
 
-	w->has_warned |= w->stops && strstr(text, "stops") != NULL;
+	w->has_warned |= w->stops && strstr(text, "is stopping") != NULL;
 }
 
 void disaster_check_stop(struct node *n)

@@ -294,10 +294,11 @@ static void check_history_by_list(struct universe *u, const struct held_history 
 	struct playback p = playback_for_verdict(u, h, &verdict);
 
 	verification_run(&(struct verification){ .playback = &p, .on_span = ignore_span });
-	if (strstr(buf_text(&verdict.problems), " was cut") != NULL && !h->has_bad_file)
+	if (strstr(buf_text(&verdict.problems), " was truncated") != NULL && !h->has_bad_file)
 		universe_fail(u, "a check finds a cut file without a cause: %s", buf_text(&verdict.problems));
-	u->deeds.cases[CASE_CUT_FOUND_BY_SIZE] += strstr(buf_text(&verdict.problems), " of its ") != NULL ||
-						  strstr(buf_text(&verdict.problems), " lack ") != NULL;
+	u->deeds.cases[CASE_CUT_FOUND_BY_SIZE] +=
+	    strstr(buf_text(&verdict.problems), " of its ") != NULL ||
+	    strstr(buf_text(&verdict.problems), " are missing ") != NULL;
 	buf_free(&verdict.problems);
 }
 

@@ -68,7 +68,7 @@ static void check_silence(const struct sim_standby *s, const struct held_history
 {
 	struct universe *u = s->universe;
 	const struct chronicle *c = &u->disaster.chronicle;
-	const bool has_guessed = u->disaster.has_jumped && strstr(text, "only by its dates") != NULL;
+	const bool has_guessed = u->disaster.has_jumped && strstr(text, "only judging by its dates") != NULL;
 
 	for (const struct known_file *f = c->files; f < c->files + c->file_count; f++) {
 		if (f->fate != FATE_WHOLE || !is_before(f->at, SEEN, u->now))

@@ -212,8 +212,8 @@ void shipment_tick(struct shipment *s)
 	if (s->kind == SHIPMENT_NONE || (s->kind == SHIPMENT_BASE && !s->has_answer))
 		return;
 	if (span_to_ms(uploader_stall(&s->uploader, now)) > STALL_MS)
-		end_shipment(s, ERR_IO, "the target has hung for a minute", NULL);
+		end_shipment(s, ERR_IO, "the target has not responded for a minute", NULL);
 	else if (s->uploader.jobs == 0 &&
 		 span_to_ms(instant_between(s->heard, now)) > (s->has_answer ? STALL_MS : FIRST_ANSWER_MS))
-		end_shipment(s, ERR_TIMEOUT, "this node lags, or has no leader", NULL);
+		end_shipment(s, ERR_TIMEOUT, "this node is lagging, or has no leader", NULL);
 }

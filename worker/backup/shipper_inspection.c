@@ -44,11 +44,11 @@ static void report_lost_files(struct shipper *s, const struct target_inspection 
 	if (!shipper_is_placed(s))
 		known = MAX(known, found->heartbeat.complete.index);
 	if (known != 0 && found->point.index == 0) {
-		log_warnx("the continuous backup has lost its bases history=%s", history.text);
+		log_warnx("the continuous backup has lost its bases (full backups) history=%s", history.text);
 		metric_add(s->env.metrics->backup_gaps_total, 1);
 	} else if (has_lost_bases) {
-		log_warnx(
-		    "the continuous backup has lost its base with %s", promise_describe(s->promise).text);
+		log_warnx("the continuous backup has lost its base (full backup) at %s",
+		    promise_describe(s->promise).text);
 		metric_add(s->env.metrics->backup_gaps_total, 1);
 	} else if (found->point.index < known) {
 		log_warnx("the continuous backup has lost files after %s history=%s",
@@ -67,8 +67,8 @@ static void report_fork(struct shipper *s, const struct target_inspection *found
 	if (!found->is_forked)
 		return;
 	if (s->stages.base == BASE_FRESH) {
-		log_warnx("the continuous backup has a gap: a copy of this cluster's disks has shipped files "
-			  "between its own, so a new base follows history=%s",
+		log_warnx("the continuous backup has a gap: a copy of this cluster's disks shipped files in "
+			  "between this cluster's, so a new full backup will be taken history=%s",
 		    chain_history_name(found->history).text);
 		metric_add(s->env.metrics->backup_gaps_total, 1);
 	}
@@ -82,8 +82,8 @@ static bool report_cut_base(struct shipper *s, const struct target_inspection *f
 	if (!sizes_is_base_cut(&s->sizes, &found->base))
 		return false;
 	if (s->stages.base == BASE_FRESH) {
-		log_warnx("the continuous backup has a gap: its newest full backup was cut short on the "
-			  "target, so a new one follows file=%s",
+		log_warnx("the continuous backup has a gap: its newest full backup was truncated on the "
+			  "target, so a new one will be taken file=%s",
 		    chain_file_name(found->history, &found->base).text);
 		metric_add(s->env.metrics->backup_gaps_total, 1);
 	}
@@ -94,7 +94,7 @@ static bool report_cut_base(struct shipper *s, const struct target_inspection *f
 static void report_plain_files(struct shipper *s, const struct target_inspection *found)
 {
 	if (found->is_beside_encrypted && !s->is_unencrypted)
-		log_warnx("the continuous backup is not encrypted, although another history of its target "
+		log_warnx("the continuous backup is not encrypted, although another generation on its target "
 			  "is; set [backup] recipients");
 	s->is_unencrypted = found->is_beside_encrypted;
 }
@@ -114,7 +114,7 @@ static void report_rival(struct shipper *s, const struct target_inspection *foun
 	has_rival = has_newer || !instant_passed(s->rival_until, shipper_now(s)) ||
 		    (!instant_passed(s->ousted_until, shipper_now(s)) && other.timeline != 0);
 	if (has_rival)
-		log_warnx("the continuous backup goes on in %s, but a copy of this cluster's disks has "
+		log_warnx("the continuous backup continues in %s, but a copy of this cluster's disks has "
 			  "shipped into %s",
 		    chain_history_name(found->history).text, chain_history_name(other).text);
 	metric_set(s->env.metrics->backup_rival, has_rival);
@@ -145,7 +145,7 @@ static void adopt_inspection(struct shipper *s, const struct target_inspection *
 	/* A copy that has just left for a timeline of its own may have shipped into this one before. */
 	is_mixed = found->newest_timeline > MAX(s->chain.newest_timeline, found->history.timeline);
 	if (!shipper_is_placed(s)) {
-		log_info("this node ships the continuous backup history=%s revision=%" PRIu64,
+		log_info("this node now ships the continuous backup history=%s revision=%" PRIu64,
 		    chain_history_name(found->history).text, found->point.revision);
 		if (found->point.index != 0)
 			steady_clock_doubt(&s->prune_clock, shipper_now(s), find_sure_time_ms(s, found));
@@ -196,9 +196,8 @@ static void adopt_empty_timeline(struct shipper *s)
 	if (empty.history.timeline == 0)
 		empty.history.timeline = MAX(empty.newest_timeline, empty.newest_timeline + 1);
 	if (x->refuted.timeline != 0 && x->own == 0)
-		log_warnx(
-		    "the continuous backup begins a new history: %s has entries that this cluster lacks, so "
-		    "its disks were set back or copied",
+		log_warnx("the continuous backup begins a new history: %s has entries that this cluster "
+			  "lacks, so its disks were rolled back or copied",
 		    chain_history_name(x->refuted).text);
 	adopt_inspection(s, &empty);
 }

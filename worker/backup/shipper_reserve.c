@@ -72,10 +72,10 @@ void shipper_take_look(struct shipper *s, const struct shipment_end *end)
 	    end->error == ERR_OK ? judge_look(&s->look, &end->job->beat.heartbeat) : LOOK_UNSURE;
 	if (s->look.verdict == LOOK_DIFFERS && before != LOOK_DIFFERS)
 		log_warnx("the continuous backup does not arrive on this node's target: another node writes "
-			  "heartbeats that are not there, so one of the two has a wrong mount or endpoint "
-			  "history=%s",
+			  "heartbeats that this node cannot see, so one of the two has a wrong mount or "
+			  "endpoint history=%s",
 		    chain_history_name(s->bases.history).text);
 	else if (s->look.verdict == LOOK_CONFIRMED && before == LOOK_DIFFERS)
-		log_info("the continuous backup arrives on this node's target again");
+		log_info("the continuous backup is arriving on this node's target again");
 	show_looks(s);
 }

@@ -46,7 +46,7 @@ static void lengthen_backoff(const struct shipper *s, struct backoff *b, int64_t
 static void log_shipping_failure(struct shipper *s, const struct shipment_end *end)
 {
 	static const char *const deeds[] = { [SHIPMENT_DELTA] = "ship entries",
-		[SHIPMENT_BASE] = "ship a base",
+		[SHIPMENT_BASE] = "ship a full backup",
 		[SHIPMENT_CHECK] = "compare the target with the log",
 		[SHIPMENT_INSPECTION] = "use the target",
 		[SHIPMENT_PRUNE] = "remove old files",
@@ -104,7 +104,7 @@ void shipper_take_stall(struct shipper *s)
 static void note_shipping_success(struct shipper *s)
 {
 	if (s->failed != SHIPMENT_NONE)
-		log_info("the continuous backup works again");
+		log_info("the continuous backup is working again");
 	s->failed = SHIPMENT_NONE;
 }
 
@@ -116,7 +116,8 @@ static void doubt_log_gap(struct shipper *s)
 	s->inspection_at = s->delta_at = shipper_now(s);
 	if (s->duty.others_first > s->chain.shipped.index + 1)
 		return;
-	log_info("this node leaves the continuous backup to the others, whose logs may reach back further");
+	log_info("this node is leaving the continuous backup to the other nodes, whose logs may reach back "
+		 "further");
 	shipper_note(s, EVENT_DISPLACED);
 	s->delta_backoff.until = shipper_in(s, GAP_PAUSE_MS);
 }
@@ -132,8 +133,8 @@ static void take_log_gap(struct shipper *s)
 	}
 	if (stage != GAP_REPORTED) {
 		stages_take(&s->stages, EVENT_GAP_REPORTED, c->shipped.index);
-		log_warnx(
-		    "the continuous backup has a gap after %s: the log has moved on, so a new base follows",
+		log_warnx("the continuous backup has a gap after %s: the log has moved on, so a new full "
+			  "backup will be taken",
 		    chain_describe_point(c->shipped).text);
 		metric_add(s->env.metrics->backup_gaps_total, 1);
 		s->gap_until = instant_add(shipper_now(s), s->o.retention);
@@ -174,8 +175,8 @@ static void take_shipped_delta(struct shipper *s, const struct chain_file *f)
 
 static void take_shipped_base(struct shipper *s, const struct chain_file *f)
 {
-	log_info("the continuous backup has a new base revision=%" PRIu64 " bytes=%" PRIu64, f->end.revision,
-	    f->size);
+	log_info("the continuous backup shipped a new full backup revision=%" PRIu64 " bytes=%" PRIu64,
+	    f->end.revision, f->size);
 	shipper_note(s, EVENT_BASE_SHIPPED);
 	s->paid = s->paying;
 	s->owes_pruning = true;

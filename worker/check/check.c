@@ -80,9 +80,8 @@ static void report_member_names(struct member_check *m)
 	bool are_good = true;
 
 	if (etcd_members_find(&d->members, d->wal.member_id) == NULL)
-		log_errorx(
-		    "this member is not among those that its own files list. If it has just been added, "
-		    "let it catch up; if it was removed, do not swap it");
+		log_errorx("this member is not in the member list in its own files. If it was just added, "
+			   "let it catch up; if it was removed, do not migrate it");
 	for (size_t i = 0; i < d->members.count; i++) {
 		if (!initial_cluster_takes_member(d, i)) {
 			log_errorx("%s", buf_text(&m->work.why));
@@ -107,14 +106,14 @@ static void report_data(struct member_check *m, bool is_running)
 		log_errorx("%.*s", (int)text.size, (const char *)text.data);
 	}
 	if (m->load.doubt != NULL && is_running && !m->load.is_corrupt)
-		log_info("if etcd were killed now, the takeover would be refused: %s", m->load.doubt);
+		log_info("if etcd were killed now, the migration would be refused: %s", m->load.doubt);
 	else if (m->load.doubt != NULL)
 		report_doubt("%s", m->load.doubt);
 	if (m->load.alarms != NULL)
-		log_warnx(IMPORT_ALARMS "; mend their cause, and run etcdctl alarm disarm", m->load.alarms);
+		log_warnx(IMPORT_ALARMS "; fix their cause, and run etcdctl alarm disarm", m->load.alarms);
 	if (m->directory.v2_keys > 0)
 		log_warnx(
-		    "the keys of etcd's v2 API are not taken over; copy those that you need keys=%" PRIu64,
+		    "the keys of etcd's v2 API will not be migrated; copy those that you need keys=%" PRIu64,
 		    m->directory.v2_keys);
 	if (!etcd_load_has_room(&m->load, &room))
 		report_doubt("%s", buf_text(&room));
@@ -131,15 +130,14 @@ static void report_access(const struct member_check *m)
 	if (!m->load.has_access_control)
 		return;
 	if (!m->conf->etcd_jwt_verify_only && !verifies_jwts && m->conf->access_login_lifetime.ns != 0)
-		log_info("without pub-key=, Holdfast takes no JWT, so each client must log in again, and "
-			 "tokens that another "
-			 "system signs will fail");
-	log_info("as in etcd since 3.5.28 and 3.6.9, only the role root will compact, and the renewal of a "
-		 "new lease will need the right to write its keys. Unlike there, a lease that exists at the "
-		 "swap needs no user for its renewal");
+		log_info("without pub-key=, Holdfast accepts no JWTs, so each client must log in again, and "
+			 "tokens signed by another system will fail");
+	log_info("as in etcd since 3.5.28 and 3.6.9, only the root role will be allowed to compact, and "
+		 "renewing a new lease will require permission to write its keys. Unlike in etcd, a lease "
+		 "that exists at the cutover can be renewed without a user");
 	if (m->conf->etcd_open_members)
 		log_info("unlike etcd since 3.5.28 and 3.6.9, Holdfast shows the members, the status and the "
-			 "alarms to callers without a user; --holdfast-etcd-open-members=no ends that");
+			 "alarms to unauthenticated clients; --holdfast-etcd-open-members=no turns that off");
 }
 
 static void report_unreadable(struct member_check *m)
@@ -167,14 +165,13 @@ static void report_earlier_takeover(const struct member_check *m)
 
 	/* Root can read it, but the check is for the user that runs etcd. */
 	if (stat(m->conf->node_data, &ours) == 0 && stat(m->path, &etcds) == 0 && ours.st_uid != etcds.st_uid)
-		log_warnx(
-		    "%s belongs to another user than %s, and Holdfast starts only as its owner; give it to "
-		    "etcd's user with chown -R",
+		log_warnx("%s has a different owner than %s, and Holdfast starts only as its owner; change "
+			  "the owner to etcd's user with chown -R",
 		    m->conf->node_data, m->path);
 	if (node != NULL && !m->is_locked && identity_read(&identity, node) == ERR_OK &&
 	    identity.phase != IDENTITY_UNFORMED)
-		log_errorx("%s has data of both etcd and Holdfast; remove %s to take etcd's over", m->path,
-		    m->conf->node_data);
+		log_errorx("%s has data from both etcd and Holdfast; remove %s to migrate etcd's data",
+		    m->path, m->conf->node_data);
 	identity_free(&identity);
 	disk_posix_free(node);
 }
@@ -192,9 +189,9 @@ static bool look_for_guard(struct member_check *m, struct disk *etcd)
 	else if (e != ERR_OK && e != ERR_NOT_FOUND)
 		log_errorx("cannot read %s/" ETCD_GUARD_PATH ": %s", m->path, err_text(e));
 	if (guard.done)
-		log_info("%s belongs to Holdfast already, so only the flags are checked", m->path);
+		log_info("%s already belongs to Holdfast, so only the flags are checked", m->path);
 	else if (m->is_locked)
-		log_warnx("etcd is locked out of %s; start Holdfast to finish the takeover", m->path);
+		log_warnx("etcd is locked out of %s; start Holdfast to finish the migration", m->path);
 	buf_free(&guard.founders);
 	disk_posix_free(wal);
 	return !guard.done;
@@ -207,7 +204,7 @@ static struct disk *open_future_volume(const struct member_check *m)
 	struct disk *d = open_if_there(m->conf->node_data);
 
 	if (access(parent, W_OK) == -1 && errno == EACCES)
-		log_warnx("this user cannot write to %s, so Holdfast must run as another", parent);
+		log_warnx("this user cannot write to %s, so Holdfast must run as another user", parent);
 	if (d == NULL)
 		d = open_if_there(parent);
 	free(parent);
@@ -225,8 +222,8 @@ static bool check_files_and_peers(struct member_check *m)
 		report_unreadable(m);
 	if (m->conf->etcd_take_over_alone && d->members.count > 1)
 		(is_running ? log_errorx : log_warnx)(
-		    "with --force-new-cluster, this member would drop all others and go on alone; remove "
-		    "that flag, unless they are lost for good and etcd is stopped here");
+		    "with --force-new-cluster, this member would drop all others and continue alone; remove "
+		    "that flag, unless they are permanently lost and etcd is stopped here");
 	if (m->conf->etcd_take_over_alone && !is_running)
 		etcd_members_keep_only(&d->members, d->wal.member_id);
 	/* A reading that has failed in the log has not seen all changes of members. */
@@ -240,7 +237,8 @@ static bool check_files_and_peers(struct member_check *m)
 	if (m->conf->etcd_peer_urls[0] != '\0')
 		peers_check(m->conf, d, is_running);
 	else
-		log_warnx("the other members are not called, because flags of the peer port are refused");
+		log_warnx(
+		    "the other members were not contacted, because flags for the peer port were rejected");
 	return is_read;
 }
 
@@ -255,9 +253,8 @@ bool check_etcd_member(const struct conf *c)
 	m.load = (struct etcd_load){ &m.directory.db, &m.directory, volume, c, .oversized = &m.oversized };
 	tls_report_unlike_etcd(c);
 	if (!is_complete) {
-		log_errorx(
-		    "%s has no data of etcd that this user can read; run the check as etcd's user, with the "
-		    "same --data-dir as etcd",
+		log_errorx("%s has no etcd data that this user can read; run the check as etcd's user, with "
+			   "the same --data-dir as etcd",
 		    m.path);
 	} else if (look_for_guard(&m, etcd)) {
 		is_complete = check_files_and_peers(&m);

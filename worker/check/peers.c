@@ -129,11 +129,11 @@ static void report_other_member(struct etcd_member *m, const struct member_calls
 		log_info("%s can be reached%s%s", name, failures.size > 0 ? ", though not at " : "",
 		    buf_text(&failures));
 	else if (best == PROBE_UNFIT)
-		log_errorx("Holdfast could not reach %s at %s", name, buf_text(&failures));
+		log_errorx("Holdfast would not be able to reach %s at %s", name, buf_text(&failures));
 	else
 		/* If this etcd is stopped, then the whole cluster may be. */
 		(is_running && m->name.size > 0 ? log_errorx : log_warnx)(
-		    "%s does not answer at %s. Start it, open the way to it, or use etcdctl member update or "
+		    "%s does not answer at %s. Start it, make it reachable, or use etcdctl member update or "
 		    "member remove",
 		    name, buf_text(&failures));
 	buf_free(&failures);
@@ -148,7 +148,7 @@ static void report_own_member(struct etcd_member *m, const struct member_calls *
 
 	for (const struct probe_result *r = calls->results; r < calls->results + calls->count; r++) {
 		if (r->is_listened_on && r->outcome != PROBE_UNFIT) {
-			log_info("this member would listen where the others dial it");
+			log_info("this member would listen where the other members connect to it");
 			return;
 		}
 		is_unfit &= r->outcome == PROBE_UNFIT;
@@ -157,12 +157,13 @@ static void report_own_member(struct etcd_member *m, const struct member_calls *
 	}
 	describe_calls(calls, &failures);
 	if (is_unfit)
-		log_errorx("the others could not reach this member at %s", buf_text(&failures));
+		log_errorx(
+		    "the other members would not be able to reach this member at %s", buf_text(&failures));
 	else
 		(is_forwarded || may_be_forwarded ? log_warnx : log_errorx)(
-		    "the others dial this member at %s, where it would not listen. Unless calls are "
-		    "forwarded from "
-		    "there, correct --listen-peer-urls, or use etcdctl member update",
+		    "the other members connect to this member at %s, where it would not listen. Unless "
+		    "connections are forwarded from there, correct --listen-peer-urls, or use etcdctl member "
+		    "update",
 		    buf_text(&m->peer_urls));
 	buf_free(&failures);
 }
@@ -184,8 +185,8 @@ static void survey_in_child(
 		_exit(EXIT_SUCCESS);
 	}
 	if (wait(&status) == -1 || status != 0)
-		log_warnx(
-		    "not checked: the members and their data, because an etcd has not answered in time");
+		log_warnx("not checked: the members and their data, because an etcd member did not respond "
+			  "in time");
 }
 
 void peers_check(const struct conf *c, struct etcd_directory *d, bool is_running)

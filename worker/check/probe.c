@@ -90,9 +90,8 @@ static bool judge_own_certificate(const struct probe *p)
 	if (p->plan->is_own || is_certificate_welcome(p, own, false) || may_pass_by_resolver(p, own))
 		return true;
 	return fail_probe(p, PROBE_UNFIT,
-	    "calls come from %s, and --peer-cert-file names neither that address nor the host of a member; "
-	    "add "
-	    "the address to the certificate, or give all members " SKIP_FLAG,
+	    "connections come from %s, and --peer-cert-file names neither that address nor the host of a "
+	    "member; add the address to the certificate, or give all members " SKIP_FLAG,
 	    sockets_host_of(&p->from, from));
 }
 
@@ -164,23 +163,23 @@ static bool judge_answer(const struct probe *p, const char *answer, const struct
 		return true;
 	if (!with_tls && strncmp(answer, FRAME_MAGIC_TLS, FRAME_MAGIC_BYTES) == 0)
 		return p->tls != NULL || p->plan->is_dialed_in_plain ||
-		       fail_probe(p, PROBE_UNFIT, "it takes only TLS; give this member --peer-cert-file");
+		       fail_probe(p, PROBE_UNFIT, "it accepts only TLS; give this member --peer-cert-file");
 	if (answer[0] == '\0' && with_tls)
 		return judge_own_certificate(p) &&
 		       fail_probe(p, PROBE_UNFIT,
-			   "it ends the call after the handshake; it must trust the authority of this "
-			   "member's certificate, allow its names, and not have "
-			   "it on --peer-crl-file. Behind NAT, give it " SKIP_FLAG);
+			   "it closes the connection after the handshake; it must trust the CA of this "
+			   "member's certificate, allow its names, and not have it on --peer-crl-file. "
+			   "Behind NAT, give it " SKIP_FLAG);
 	if (answer[0] == '\0')
-		return fail_probe(p, PROBE_SILENT, "it ends the call without an answer");
+		return fail_probe(p, PROBE_SILENT, "it closes the connection without a response");
 	if (cluster == NULL)
-		return fail_probe(p, PROBE_UNFIT, "what answers there is no peer port of etcd");
+		return fail_probe(p, PROBE_UNFIT, "that address is not an etcd peer port");
 	if (strtoull(cluster + strlen(CLUSTER_HEADER), NULL, 16) != p->plan->cluster_id)
 		return fail_probe(p, PROBE_UNFIT, "a member of another cluster answers there");
 	if (strcasestr(answer, "\r\nServer:") != NULL || strcasestr(answer, "\r\nVia:") != NULL)
 		return fail_probe(p, PROBE_UNFIT,
-		    "a proxy for HTTP answers there; let it pass plain TCP, as Holdfast's peers speak no "
-		    "HTTP");
+		    "an HTTP proxy answers there; make it pass plain TCP, because Holdfast's peer protocol "
+		    "is not HTTP");
 	return true;
 }
 
@@ -215,7 +214,7 @@ static bool judge_scheme(const struct probe *p)
 {
 	if (p->endpoint.kind == ENDPOINT_TLS && p->tls == NULL && !p->plan->is_dialed_in_plain)
 		return fail_probe(p, PROBE_UNFIT,
-		    "this member would speak no TLS; give it --peer-cert-file or --peer-auto-tls");
+		    "this member would not use TLS; give it --peer-cert-file or --peer-auto-tls");
 	if (p->endpoint.kind == ENDPOINT_PLAIN && p->tls != NULL && !conf_follows_peer_schemes(p->plan->conf))
 		return fail_probe(p, PROBE_UNFIT,
 		    "this member would speak only TLS there; give all members an https:// peer URL");
@@ -246,9 +245,9 @@ void probe_url(const struct probe_plan *plan, struct probe_result *out)
 	struct probe p = { .plan = plan, .result = out, .tls = tls_for_peers(plan->conf) };
 	struct addresses found;
 
-	fail_probe(&p, PROBE_SILENT, "no answer in time");
+	fail_probe(&p, PROBE_SILENT, "no response in time");
 	if (!endpoint_parse_url(plan->url, &p.endpoint)) {
-		fail_probe(&p, PROBE_UNFIT, "Holdfast takes only http:// and https://");
+		fail_probe(&p, PROBE_UNFIT, "Holdfast supports only http:// and https://");
 	} else {
 		p.address = bytes_dup_text(p.endpoint.bare);
 		if (!sockets_resolve(&p.endpoint.addr, &found))

@@ -68,9 +68,9 @@ static void compare_member_list(struct etcd_survey *s, struct asked_etcd *m)
 		is_same &= is_listed_alike(list, s->all[i].member);
 	if ((m->answers = json_is_array(list)) && !is_same)
 		log_errorx(
-		    "etcd at %s lists other voters or learners than this member's files do: %zu members "
+		    "etcd at %s lists different voters or learners than this member's files do: %zu members "
 		    "against %zu. If members are being changed, check again afterwards. Otherwise compare "
-		    "etcdctl member list at both, and replace the member that is wrong",
+		    "etcdctl member list on both, and replace the member that is wrong",
 		    m->name, json_array_size(list), s->count);
 	json_decref(list);
 }
@@ -159,7 +159,7 @@ static void report_hashes(const struct etcd_survey *s, uint64_t revision)
 
 	for (const struct asked_etcd *m = s->all; m < s->all + s->count; m++) {
 		if (m->outcome == HASH_NOT_REACHED) {
-			buf_printf(&found, "; %s stays at revision %" PRIu64, m->name, m->revision);
+			buf_printf(&found, "; %s is still at revision %" PRIu64, m->name, m->revision);
 			differ = true;
 		} else if (m->outcome == HASH_KNOWN && m->compacted == first->compacted) {
 			buf_printf(&found, "; %s has the hash %" PRIu64, m->name, m->hash);
@@ -167,8 +167,9 @@ static void report_hashes(const struct etcd_survey *s, uint64_t revision)
 			compared++;
 		} else if (m->outcome == HASH_KNOWN && m->compacted == m->first_compacted &&
 			   first->compacted == first->first_compacted) {
-			buf_printf(&found, "; %s stays compacted at revision %" PRIu64 ", and %s at %" PRIu64,
-			    m->name, m->compacted, first->name, first->compacted);
+			buf_printf(&found,
+			    "; %s is still compacted at revision %" PRIu64 ", and %s at %" PRIu64, m->name,
+			    m->compacted, first->name, first->compacted);
 			differ = true;
 		} else {
 			is_missed |= m->answers;
@@ -176,17 +177,15 @@ static void report_hashes(const struct etcd_survey *s, uint64_t revision)
 		}
 	}
 	if (differ)
-		log_errorx(
-		    "the members of etcd have different data at revision %" PRIu64 "%s. Unless one is "
-		    "only catching up, it has missed or changed a write: remove that member, and add it "
-		    "again with an empty directory",
+		log_errorx("etcd's members have different data at revision %" PRIu64
+			   "%s. Unless one is only catching up, it has missed or changed a write: remove "
+			   "that member, and add it again with an empty directory",
 		    revision, buf_text(&found));
 	else if (compared > 1)
 		log_info("%zu members have the same data at revision %" PRIu64, compared, revision);
 	if (unchecked.size > 0)
-		(is_missed ? log_warnx : log_info)(
-		    "not checked: whether the data is the same at %s, where no etcd has told a hash that "
-		    "can be compared",
+		(is_missed ? log_warnx : log_info)("not checked: whether the data is the same at %s, where "
+						   "no etcd reported a comparable hash",
 		    buf_text(&unchecked));
 	buf_free(&found);
 	buf_free(&unchecked);

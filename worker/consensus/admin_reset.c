@@ -66,8 +66,8 @@ static void on_reset_time(void *arg)
 	struct admin_reset *a = arg;
 
 	if (a->writes && instant_passed(a->writes_until, loop_now(a->loop)))
-		log_errorx("the cluster has not confirmed the new admin token; if that does not work, repeat "
-			   "--reset-access");
+		log_errorx("the cluster has not confirmed the new admin token; if the token does not work, "
+			   "run --reset-access again");
 	else
 		submit_reset(a);
 }
@@ -91,7 +91,7 @@ static void on_admin_note_removed(void *arg, struct job *job)
 
 	(void)job;
 	if (a->removal != ERR_OK) {
-		log_errorx("access is not reset, because DATA/" ADMIN_NOTE " cannot be removed: %s",
+		log_errorx("access was not reset, because DATA/" ADMIN_NOTE " cannot be removed: %s",
 		    err_text(a->removal));
 		return;
 	}
@@ -110,15 +110,14 @@ void admin_reset_answer(struct admin_reset *a, const struct ipc_answer *answer)
 		e = kv_result_get(&reader, &result) ? (enum err)result.error : ERR_MALFORMED;
 	if (e != ERR_OK) {
 		if (e != a->logged)
-			log_warnx("the new admin token is not valid yet, and this node tries again: %s",
-			    err_text(e));
+			log_warnx("the new admin token is not valid yet, retrying: %s", err_text(e));
 		a->logged = e;
 		pause_reset(a);
 	} else if (!a->writes) {
 		lane_submit(a->lane, &a->job);
 	} else {
 		log_warnx("ACCESS WAS RESET%s: the principal " ADMIN_NAME
-			  " got the token that --reset-access printed on this node, and may do everything",
+			  " now has the token that --reset-access printed on this node, and all permissions",
 		    result.replayed ? " by an earlier attempt" : "");
 	}
 }
@@ -131,7 +130,8 @@ struct admin_reset *admin_reset_start(struct loop *loop, struct disk *d, struct 
 
 	if (e != ERR_OK) {
 		if (e != ERR_NOT_FOUND)
-			log_errorx("DATA/" ADMIN_NOTE " is ignored: %s; remove it, or repeat --reset-access",
+			log_errorx("DATA/" ADMIN_NOTE
+				   " is ignored: %s; remove it, or run --reset-access again",
 			    err_text(e));
 		return NULL;
 	}

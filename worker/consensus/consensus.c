@@ -135,7 +135,7 @@ static void on_fatal(void *arg, int status, const char *why)
 {
 	struct consensus *c = arg;
 
-	log_end(status, "cannot go on: %s", why);
+	log_end(status, "cannot continue: %s", why);
 	worker_exit(c->worker, status);
 }
 
@@ -459,7 +459,7 @@ static void on_peer_bound(void *arg)
 	if (emptied_notice(AT_FDCWD, w->conf->node_data, w->conf->node_data))
 		fatalx(EX_CANTCREAT, "there is no data to open");
 	worker_must(ballast_open(&c->ballast, c->disk, replica_ballast_bytes(w->conf->log_segment)),
-	    "look for the ballast in", w->conf->node_data);
+	    "look for the ballast file in", w->conf->node_data);
 	c->tables = make_store(c);
 	open_replica(c);
 	c->http_workers = http_workers_new(w, c->replica, end_if_done, c);

@@ -143,10 +143,10 @@ static const char *denial_of(long status, const char *token)
 	if (status != 401 && status != 403)
 		return NULL;
 	if (token[0] == '\0')
-		return "its access control refuses this node: name a file with an admin's token in [cluster] "
-		       "token_file";
+		return "its access control refuses this node: set [cluster] token_file to a file with an "
+		       "admin's token";
 	return status == 401
-		   ? "it does not know the token in [cluster] token_file: put an admin's token there"
+		   ? "it does not recognize the token in [cluster] token_file: put an admin's token there"
 		   : "the principal of [cluster] token_file may not do this: make it an admin";
 }
 
@@ -156,7 +156,7 @@ static const char *tls_problem_of(CURLcode e, const char *said, struct http_clie
 	const char *advice;
 
 	if (e == CURLE_PEER_FAILED_VERIFICATION)
-		advice = "its certificate must name that host, and its authority must be in [cluster] tls_ca";
+		advice = "its certificate must name that host, and its CA must be in [cluster] tls_ca";
 	else if (e == CURLE_SSL_CONNECT_ERROR)
 		advice = "is this an HTTP address that speaks TLS?";
 	else if (e == CURLE_RECV_ERROR || e == CURLE_SEND_ERROR)
@@ -174,7 +174,7 @@ static const char *problem_of(CURLcode e)
 	case CURLE_RECV_ERROR:
 	case CURLE_UNSUPPORTED_PROTOCOL: /* libcurl mistakes other protocols for HTTP/0.9 */
 	case CURLE_WEIRD_SERVER_REPLY:
-		return "there was no HTTP answer: is this a peer address? HTTP addresses are wanted here";
+		return "no HTTP response: is this a peer address? An HTTP address is required here";
 	}
 	return curl_easy_strerror(e);
 }
@@ -190,7 +190,7 @@ void http_client_request(struct http_client_answer *out, const struct http_clien
 	CURLcode e;
 
 	if (handle == NULL || headers == NULL)
-		fatalx(EX_OSERR, "libcurl cannot start");
+		fatalx(EX_OSERR, "cannot initialize libcurl");
 	out->status = 0;
 	out->problem = NULL;
 	buf_clear(&out->body);

@@ -51,7 +51,7 @@ static bool read_live_run(
 	for (int attempts = 1; !try_live_run(b, bucket, after, wants_rows, run); attempts++) {
 		if (attempts == RUN_ATTEMPTS)
 			return work_fail(
-			    b->work, ERR_IN_USE, "etcd changes its database faster than it can be read");
+			    b->work, ERR_IN_USE, "etcd is changing its database faster than it can be read");
 		run->bytes_most /= 2;
 	}
 	run->bytes_most = MIN(2 * run->bytes_most + 1, RUN_BYTES_MOST);

@@ -45,9 +45,9 @@ static bool choose_bolt_meta(const struct bolt *b, struct bolt_meta *meta)
 		}
 	if (meta->magic == BOLT_MAGIC && meta->version > BOLT_VERSION)
 		return work_fail(b->work, ERR_VERSION,
-		    "it has version %" PRIu32 " of bbolt, and Holdfast knows only %d", meta->version,
+		    "it has bbolt format version %" PRIu32 ", but Holdfast supports only %d", meta->version,
 		    BOLT_VERSION);
-	return found || work_fail(b->work, ERR_DAMAGED, "both of its meta pages are damaged or cut off");
+	return found || work_fail(b->work, ERR_DAMAGED, "both of its meta pages are corrupt or truncated");
 }
 
 uint64_t bolt_newest_commit(const struct bolt *b)
@@ -82,7 +82,7 @@ static bool check_bolt_digest(const struct bolt *b)
 	EVP_MD_CTX_free(sha);
 	if (work_read(b->work, b->fd, end, sizeof(digest), &piece) &&
 	    memcmp(piece.data, digest, sizeof(digest)) != 0)
-		work_fail(b->work, ERR_DAMAGED, "the SHA-256 at its end does not fit its content");
+		work_fail(b->work, ERR_DAMAGED, "the SHA-256 at its end does not match its content");
 	buf_free(&piece);
 	return b->work->error == ERR_OK;
 }
@@ -105,7 +105,7 @@ bool bolt_open(struct bolt *b, struct file_work *w, int fd)
 	if (b->pages > b->bytes / MAX(b->page_bytes, 1) ||
 	    (!b->has_digest && b->bytes % PAGE_BYTES_LEAST != 0))
 		return work_fail(w, ERR_DAMAGED,
-		    "it is cut off, or has bytes added: its %" PRIu64 " bytes should be %" PRIu64
+		    "it is truncated or has extra bytes: its %" PRIu64 " bytes should be %" PRIu64
 		    " pages of %" PRIu64,
 		    b->bytes, b->pages, b->page_bytes);
 	return !b->has_digest || check_bolt_digest(b);
@@ -139,7 +139,7 @@ static bool visit_bolt_row(struct tree_walk *t, uint64_t page, struct bytes node
 	memcpy(&e, node.data + at, sizeof(e));
 	at += e.leaf.offset;
 	if (at < *used || (*used = (uint64_t)at + e.leaf.key_bytes + e.leaf.value_bytes) > node.size)
-		return refuse_bolt_page(t, page, "has a row outside of its place");
+		return refuse_bolt_page(t, page, "has a row that is out of bounds");
 	key = bytes_of(node.data + at, e.leaf.key_bytes);
 	if (bytes_compare(buf_bytes(&t->last_key), key) >= 0)
 		return refuse_bolt_page(t, page, "has a key out of order, or is part of a cycle");
@@ -191,7 +191,7 @@ static bool read_bolt_node(struct tree_walk *t, uint64_t page, struct buf *node)
 	struct bolt_head head;
 
 	if (page < 2 || page >= b->pages)
-		return refuse_bolt_page(t, page, "is referred to, but lies outside of the file");
+		return refuse_bolt_page(t, page, "is referenced, but lies outside the file");
 	if (t->depth == DEPTH_MAX || t->pages_read >= b->pages)
 		return refuse_bolt_page(t, page, "is part of a cycle");
 	if (!work_read(b->work, b->fd, page * b->page_bytes, b->page_bytes, node))
@@ -243,7 +243,7 @@ static void on_listed_bucket(void *arg, struct bytes name, struct bytes value)
 	else if (value.size >= sizeof(bucket) + sizeof(struct bolt_head))
 		walk_bolt_node(&s->rows, bytes_of(value.data + sizeof(bucket), value.size - sizeof(bucket)));
 	else
-		work_fail(s->rows.bolt->work, ERR_DAMAGED, "its bucket %s is cut off", s->name);
+		work_fail(s->rows.bolt->work, ERR_DAMAGED, "its bucket %s is truncated", s->name);
 }
 
 bool bolt_search(const struct bolt *b, const char *bucket, struct bytes after, bolt_visitor visit, void *arg)

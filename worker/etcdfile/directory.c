@@ -73,7 +73,7 @@ static bool read_wal_files(struct etcd_directory *d, const char *folder)
 	const int count = scandir(folder, &names, is_wal_of_etcd, alphasort);
 
 	if ((d->lacks_log = count <= 0))
-		work_fail(d->work, ERR_DAMAGED, "%s has no log that can be read", folder);
+		work_fail(d->work, ERR_DAMAGED, "%s has no readable log", folder);
 	for (int i = 0; i < count; i++) {
 		const int fd = open_member_file(d, folder, names[i]->d_name, false);
 
@@ -131,7 +131,8 @@ static bool open_database(struct etcd_directory *d, const char *folder, int fd, 
 		return false;
 	return (d->consistent_index >= snapshot && d->consistent_index <= INT64_MAX) ||
 	       work_fail(d->work, ERR_DAMAGED,
-		   "its database is of entry %" PRIu64 ", which does not fit its snapshot of entry %" PRIu64,
+		   "its database is at entry %" PRIu64
+		   ", which does not match its snapshot at entry %" PRIu64,
 		   d->consistent_index, snapshot);
 }
 
@@ -228,7 +229,7 @@ static bool read_etcd_folders(struct etcd_directory *d, const char *snap_folder,
 	if (d->consistent_index > d->wal.last.index && etcd_wal_has_bytes_beyond_end(&d->wal) &&
 	    !(d->is_live && bolt_newest_commit(&d->db) != commit))
 		return work_fail(w, ERR_DAMAGED,
-		    "its log has a hole after entry %" PRIu64 ", and its database is of entry %" PRIu64,
+		    "its log has a gap after entry %" PRIu64 ", and its database is at entry %" PRIu64,
 		    d->wal.last.index, d->consistent_index);
 	etcd_members_read_known(&d->members, &d->db);
 	note_voter_set(d, true);
@@ -273,7 +274,7 @@ static void doubt_corrupt_cluster(struct etcd_directory *d, struct importer *im)
 {
 	buf_clear(&im->doubt);
 	buf_append_text(
-	    &im->doubt, "The members of etcd may have different data, because it has raised the alarm ");
+	    &im->doubt, "etcd's members may have different data, because etcd has raised the alarm ");
 	etcd_alarms_describe(&im->alarms, ETCD__ALARM_TYPE__CORRUPT, &d->members, &im->doubt);
 	buf_append_text(&im->doubt, ". Start etcd again, and compare the members with `etcdctl endpoint "
 				    "hashkv --cluster`. Remove the one that differs, and add "
@@ -287,9 +288,8 @@ bool etcd_directory_is_still_there(const struct etcd_directory *d)
 	for (size_t i = 0; i < d->files.size / sizeof(int); i++)
 		if (fstat(((const int *)d->files.data)[i], &st) == 0 && st.st_nlink == 0)
 			return work_fail(d->work, ERR_NOT_FOUND,
-			    "its files were removed while this node waited. Swap the other members, then "
-			    "empty "
-			    "this directory, and start with --initial-cluster-state=existing");
+			    "its files were removed while this node was waiting. Migrate the other members, "
+			    "then empty this directory, and start with --initial-cluster-state=existing");
 	return true;
 }
 

@@ -47,7 +47,8 @@ static void on_meta_row(void *arg, struct bytes key, struct bytes value)
 		m->compacted = MAX(m->compacted, big_endian_of(value));
 	else if (bytes_equal(key, bytes_text("storageVersion")) && !is_known_storage(value))
 		work_fail(m->work, ERR_VERSION,
-		    "etcd %.*s has written it, and Holdfast knows the files up to " NEWEST_STORAGE,
+		    "it was written by etcd %.*s, but Holdfast supports etcd's files only up "
+		    "to " NEWEST_STORAGE,
 		    (int)MIN(value.size, 20), (const char *)value.data);
 }
 
@@ -55,8 +56,8 @@ static bool read_stored_meta(const struct bolt *db, struct stored_meta *m)
 {
 	*m = (struct stored_meta){ .work = db->work };
 	if (!bolt_has_bucket(db, bucket_names[BUCKET_KEY]) || !bolt_has_bucket(db, bucket_names[BUCKET_META]))
-		return work_fail(db->work, ERR_DAMAGED,
-		    "it is a database of bbolt, but lacks etcd's buckets key and meta");
+		return work_fail(
+		    db->work, ERR_DAMAGED, "it is a bbolt database, but lacks etcd's key and meta buckets");
 	return bolt_walk(db, bucket_names[BUCKET_META], on_meta_row, m);
 }
 
@@ -160,8 +161,8 @@ static void import_change(struct importer *im, uint64_t revision, bool deletes, 
 
 	if (!deletes && (r.modify != revision || r.create == 0 || r.create > r.modify || r.version == 0 ||
 			    r.version > REVISION_MAX))
-		work_fail(im->work, ERR_DAMAGED, "its row of revision %" PRIu64 " has impossible numbers",
-		    revision);
+		work_fail(
+		    im->work, ERR_DAMAGED, "its row for revision %" PRIu64 " has invalid numbers", revision);
 	if (im->work->error != ERR_OK || (deletes && r.key.size > KV_KEY_BYTES_MAX) ||
 	    !import_check_sizes(im, r.key, r.value.size) || im->builder == NULL)
 		return;
@@ -235,7 +236,7 @@ bool import_lease(struct importer *im, int64_t id, int64_t ttl_s)
 {
 	if (id == 0 || ttl_s > (int64_t)(KV_GRANT_TTL_MS_MAX / 1000))
 		return work_fail(
-		    im->work, ERR_DAMAGED, "its lease %" PRId64 " has an impossible id or time to live", id);
+		    im->work, ERR_DAMAGED, "its lease %" PRId64 " has an invalid id or time to live", id);
 	im->disk_bytes += count_tree_row(sizeof(id), STUB_BYTES);
 	return im->builder == NULL || work_ok(im->work, builder_grant(im->builder, (uint64_t)id,
 							    (uint64_t)MAX(ttl_s, TTL_S_LEAST) * 1000));

@@ -64,12 +64,12 @@ struct importer {
 };
 
 #define IMPORT_OUTDATED_EXTRAS                                                                               \
-	"etcd has changed this data since Holdfast wrote it, so only what etcd knows is taken: no tokens, "  \
-	"quotas, locks or content types"
+	"etcd has changed this data since Holdfast wrote it, so only etcd's own data is imported: no "       \
+	"tokens, quotas, locks or content types"
 
 /* Its argument is the text of etcd_alarms_describe(). */
-#define IMPORT_ALARMS "etcd's alarms are not taken over: %s"
-#define IMPORT_CORRUPT "etcd has found that its members differ, so this data may be wrong"
+#define IMPORT_ALARMS "etcd's alarms are not migrated: %s"
+#define IMPORT_CORRUPT "etcd found that its members differ, so this data may be wrong"
 
 /* Reads the index of the last entry of etcd's log that the database has. */
 bool import_consistent_index(const struct bolt *db, uint64_t *index);

@@ -30,7 +30,7 @@ static void read_extras_head(struct extras_reading *x, struct reader *r)
 	image_frame_head_get(r, &x->head);
 	if (x->is_current && (format != EXTRAS_FORMAT || x->head.format > IMAGE_FORMAT_REVISION ||
 				 x->head.level > FEATURE_LEVEL_MOST))
-		work_fail(x->im->work, ERR_VERSION, "a later version of Holdfast has written it; upgrade");
+		work_fail(x->im->work, ERR_VERSION, "it was written by a later version of Holdfast; upgrade");
 }
 
 /* The value of a key stands only in etcd's bucket. */
@@ -70,7 +70,7 @@ static void on_extras_row(void *arg, struct bytes key, struct bytes value)
 		read_extras_head(x, &r);
 	while (x->is_current && x->im->work->error == ERR_OK && !reader_done(&r))
 		if (!image_frame_record_get(&r, &m) || !take_extra_record(x, &m))
-			work_fail(x->im->work, ERR_DAMAGED, "its bucket holdfast has a malformed record");
+			work_fail(x->im->work, ERR_DAMAGED, "its holdfast bucket has a malformed record");
 }
 
 bool import_extras(struct importer *im, const struct bolt *db, bool is_final)
@@ -87,8 +87,8 @@ bool import_extras(struct importer *im, const struct bolt *db, bool is_final)
 		return false;
 	if (im->builder != NULL && (builder_hash(im->builder).high != x.head.hash_high ||
 				       builder_hash(im->builder).low != x.head.hash_low))
-		return work_fail(im->work, ERR_DAMAGED,
-		    "its records do not add up to the state hash that Holdfast has written");
+		return work_fail(
+		    im->work, ERR_DAMAGED, "its records do not match the state hash that Holdfast wrote");
 	im->meta.applied_term = x.head.term;
 	im->meta.applied_index = x.head.index;
 	im->meta.time_ms = x.head.time_ms;

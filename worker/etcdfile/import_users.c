@@ -21,8 +21,8 @@ bool import_check_role(struct importer *im, struct bytes name)
 {
 	return (kv_user_name_is_valid(name) && text_is_utf8(name)) ||
 	       work_fail(im->work, ERR_TOO_LARGE,
-		   "the name \"%.*s\" of a user or role is no text of up to %d bytes, or begins with a blank "
-		   "or !; replace it in etcd",
+		   "the user or role name \"%.*s\" is not valid text of up to %d bytes, or begins with a "
+		   "space or !; replace it in etcd",
 		   SHOWN(name), KV_USER_NAME_BYTES_MAX);
 }
 
@@ -33,7 +33,7 @@ bool import_check_user(struct importer *im, struct bytes name, struct bytes hash
 		    "it has a user " KV_ANONYMOUS ", which in Holdfast means everybody; replace it in etcd");
 	if (hash.size > 0 && !kv_password_hash_is_valid(hash))
 		return work_fail(im->work, ERR_TOO_LARGE,
-		    "the password of %.*s is no bcrypt with a cost of up to %d; change it in etcd",
+		    "the password of %.*s is not a bcrypt hash with a cost of up to %d; change it in etcd",
 		    SHOWN(name), KV_BCRYPT_COST_MAX);
 	return import_check_role(im, name);
 }
@@ -85,7 +85,7 @@ static void put_stored_roles(
 			    SHOWN(name));
 	}
 	if (roles->size > KV_PRINCIPAL_ROLE_BYTES_MAX)
-		work_fail(im->work, ERR_TOO_LARGE, "the names of the roles of %.*s have more than %zu bytes",
+		work_fail(im->work, ERR_TOO_LARGE, "the role names of %.*s total more than %zu bytes",
 		    SHOWN(name), KV_PRINCIPAL_ROLE_BYTES_MAX);
 }
 

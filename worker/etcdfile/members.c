@@ -86,8 +86,7 @@ static bool describe_etcd_member(struct etcd_member *m, struct bytes json)
 static void add_etcd_member(struct etcd_members *all, struct etcd_member *m)
 {
 	if (m->id == 0 || m->peer_urls.size == 0 || etcd_members_find(all, m->id) != NULL) {
-		work_fail(
-		    all->work, ERR_DAMAGED, "it has a member without an id of its own or without peer URLs");
+		work_fail(all->work, ERR_DAMAGED, "it has a member without a unique id or without peer URLs");
 	} else if (all->count == ETCD_MEMBERS_MAX) {
 		work_fail(all->work, ERR_TOO_LARGE, "it has more than %d members", ETCD_MEMBERS_MAX);
 	} else {
@@ -168,7 +167,7 @@ bool etcd_members_load(struct etcd_members *all, struct bytes file, struct v2_ke
 		mark_raft_learners(all, inner->metadata->conf_state);
 	if (all->count == 0)
 		work_fail(
-		    all->work, ERR_DAMAGED, "its newest file .snap has a wrong checksum, or no members");
+		    all->work, ERR_DAMAGED, "its newest .snap file has a wrong checksum, or no members");
 	message_free(inner);
 	message_free(outer);
 	return all->work->error == ERR_OK;

@@ -12,9 +12,8 @@ bool replay_begin(struct importer *im)
 	im->checks = release_assumed_checks();
 	return !im->knows_release || release_parse(version, &im->checks) ||
 	       work_fail(im->work, ERR_BAD_REQUEST,
-		   "--holdfast-etcd-last-version is \"%s\", which is no version of etcd up to 3.%d; give all "
-		   "three numbers, "
-		   "such as 3.5.16",
+		   "--holdfast-etcd-last-version is \"%s\", which is not an etcd version up to 3.%d; give "
+		   "all three numbers, such as 3.5.16",
 		   version, RELEASE_MINOR_MOST);
 }
 

@@ -160,7 +160,7 @@ void replay_user_edit(struct importer *im, uint64_t index, const Etcd__RaftReque
 			       : ERR_BAD_REQUEST;
 
 	if (e == ERR_TOO_LARGE)
-		work_fail(im->work, e, "its log has more users, roles or permissions than Holdfast takes");
+		work_fail(im->work, e, "its log has more users, roles or permissions than Holdfast supports");
 	if (e == ERR_OK)
 		import_access_rows(im, &rows);
 	buf_free(&rows);

@@ -40,7 +40,8 @@ static bool pass_nested_txn(struct txn_replay *t, ProtobufCBinaryData encoded, t
 
 	if (t->depth == KV_TXN_DEPTH_MAX)
 		return work_fail(t->im->work, ERR_TOO_LARGE,
-		    "its log ends with a Txn of more than %d levels; start etcd, and stop it in order",
+		    "its log ends with a Txn nested more than %d levels deep; start etcd, and stop it "
+		    "cleanly",
 		    KV_TXN_DEPTH_MAX);
 	q = message_unpack(t->im->work, &etcd__txn_request__descriptor, field_bytes(encoded));
 	t->depth++;

@@ -252,17 +252,16 @@ static void doubt_disputed_entry(struct verdict *v, bool admits, uint64_t index,
 	if (v->im->knows_release) {
 		buf_printf(&v->im->settled,
 		    "entry %" PRIu64
-		    " of etcd's log %s, and counts as %s by --holdfast-etcd-last-version. With a "
-		    "wrong version, the keys differ from etcd's",
+		    " of etcd's log %s, and counts as %s according to --holdfast-etcd-last-version. With a "
+		    "wrong version, the keys will differ from etcd's",
 		    index, release_describe_entry(check), admits ? "accepted" : "refused");
 		return;
 	}
 	buf_printf(&v->im->doubt,
 	    "Entry %" PRIu64
-	    " of etcd's log %s. Some versions of etcd accept it and others refuse it, and etcd's database "
-	    "is older than this entry. Start etcd again, write or delete any key, and stop etcd in order. Or "
-	    "give the version "
-	    "that has last run here, with --holdfast-etcd-last-version.",
+	    " of etcd's log %s. Some versions of etcd accept it and others refuse it, and etcd's database is "
+	    "older than this entry. Start etcd again, write or delete any key, and stop etcd cleanly. Or "
+	    "give the version that last ran here, with --holdfast-etcd-last-version.",
 	    index, release_describe_entry(check));
 }
 

@@ -52,7 +52,7 @@ static void note_wal_state(struct etcd_wal *w, const Etcd__WalState *state)
 	w->term = state->term;
 	w->commit = state->commit;
 	if (w->term > UINT32_MAX)
-		work_fail(w->work, ERR_DAMAGED, "its log has the impossible term %" PRIu64, w->term);
+		work_fail(w->work, ERR_DAMAGED, "its log has the invalid term %" PRIu64, w->term);
 }
 
 /* An index that is repeated replaces the log from there on. A gap follows a snapshot that the leader has sent. */
@@ -72,7 +72,8 @@ static void note_wal_metadata(struct wal_file *f, const Etcd__WalMetadata *m)
 	struct etcd_wal *w = f->wal;
 
 	if (w->member_id != 0 && (w->member_id != m->member_id || w->cluster_id != m->cluster_id))
-		work_fail(w->work, ERR_DAMAGED, "%s belongs to another member than the file before", f->name);
+		work_fail(
+		    w->work, ERR_DAMAGED, "%s belongs to a different member than the previous file", f->name);
 	w->member_id = m->member_id;
 	w->cluster_id = m->cluster_id;
 }
@@ -169,9 +170,9 @@ static bool read_wal_frame(struct wal_file *f, uint64_t *at)
 	f->record.size = (uint32_t)size;
 	*at = f->record.offset + size + padding;
 	if (size > RECORD_BYTES_MAX || (size + padding) % FRAME_HEAD_BYTES != 0)
-		return refuse_wal_record(f, "has a damaged length");
+		return refuse_wal_record(f, "has a corrupt length");
 	if (*at > f->bytes && (!f->is_last || f->bytes < PREALLOCATED_BYTES))
-		return refuse_wal_record(f, "needs a start of etcd for its repair: it is cut off");
+		return refuse_wal_record(f, "must be repaired by starting etcd: it is truncated");
 	if (*at > f->bytes)
 		return false;
 	if ((data = peek_wal_file(f, f->record.offset, size + padding)) == NULL)
@@ -203,7 +204,7 @@ bool etcd_wal_add_file(struct etcd_wal *w, int fd, const char *name, bool is_las
 	w->end_bytes = f.bytes;
 	buf_free(&f.ahead);
 	if (at == 0 || w->member_id == 0 || w->cluster_id == 0)
-		refuse_wal_record(&f, "lacks the ids of member and cluster");
+		refuse_wal_record(&f, "lacks the member and cluster ids");
 	return w->work->error == ERR_OK;
 }
 
@@ -233,7 +234,7 @@ bool etcd_wal_begin_after(struct etcd_wal *w, struct wal_position snapshot)
 		if (w->first > snapshot.index + 1)
 			return work_fail(w->work, ERR_DAMAGED,
 			    "its log begins at entry %" PRIu64
-			    ", and member/snap has no file for those before",
+			    ", and member/snap has no file for the earlier entries",
 			    w->first);
 		/* Otherwise the snapshot has replaced these entries. */
 		if (place_of_entry(w, snapshot.index + 1)->term >= snapshot.term)
@@ -279,7 +280,7 @@ Etcd__WalEntry *etcd_wal_read(const struct etcd_wal *w, uint64_t index)
 	struct buf encoded = { 0 };
 	Etcd__WalRecord *r;
 
-	work_tell(w->work, "going through etcd's log", index - w->first, count_wal_entries(w));
+	work_tell(w->work, "scanning etcd's log", index - w->first, count_wal_entries(w));
 	work_read(w->work, place->fd, place->offset, place->size, &encoded);
 	if ((r = message_unpack(w->work, &etcd__wal_record__descriptor, buf_bytes(&encoded))) != NULL)
 		entry = message_unpack(w->work, &etcd__wal_entry__descriptor, field_bytes(r->data));

@@ -52,7 +52,8 @@ bool work_read(struct file_work *w, int fd, uint64_t offset, size_t size, struct
 		if (n == -1)
 			return work_fail_errno(w, "read it");
 		if (n == 0)
-			return work_fail(w, ERR_DAMAGED, "it is cut off before byte %" PRIu64, offset + size);
+			return work_fail(
+			    w, ERR_DAMAGED, "it is truncated before byte %" PRIu64, offset + size);
 		done += (size_t)n;
 		to->size += (size_t)n;
 	}
@@ -77,7 +78,7 @@ int work_open_temporary(struct file_work *w, const char *directory)
 	const int fd = mkostemp(path, O_CLOEXEC);
 
 	if (fd == -1)
-		work_fail(w, ERR_IO, "cannot make a temporary file in %s: %s", directory, strerror(errno));
+		work_fail(w, ERR_IO, "cannot create a temporary file in %s: %s", directory, strerror(errno));
 	else
 		unlink(path);
 	free(path);

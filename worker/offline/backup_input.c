@@ -20,7 +20,7 @@ const char *backup_input_name(const char *name)
 
 static enum err report_backup_damage(const struct backup_input *b, const char *reason)
 {
-	log_errorx("%s: the backup is damaged offset=%" PRIu64 " reason=\"%s\"", backup_input_name(b->name),
+	log_errorx("%s: the backup is corrupt offset=%" PRIu64 " reason=\"%s\"", backup_input_name(b->name),
 	    b->offset, reason);
 	return ERR_DAMAGED;
 }
@@ -77,12 +77,12 @@ static enum err next_backup_frame(struct backup_input *b, struct bytes *frame)
 	if (b->buf.size == 0)
 		return b->offset == 0 ? report_backup_damage(b, "it is empty") : ERR_NOT_FOUND;
 	if (b->buf.size < FRAME_HEAD_BYTES)
-		return report_backup_damage(b, "it ends within a frame");
+		return report_backup_damage(b, "it ends in the middle of a frame");
 	size = frame_size(b);
 	if ((e = read_up_to(b, size)) != ERR_OK)
 		return e;
 	if (b->buf.size < size)
-		return report_backup_damage(b, "it ends within a frame");
+		return report_backup_damage(b, "it ends in the middle of a frame");
 	*frame = bytes_of(b->buf.data, size);
 	return ERR_OK;
 }
@@ -106,7 +106,7 @@ static enum err refuse_foreign_backup(const struct backup_input *b)
 	if (!file_format_is_no_backup(format))
 		return ERR_OK;
 	log_errorx(
-	    "%s is no backup of Holdfast: %s", backup_input_name(b->name), file_format_explain(format));
+	    "%s is not a Holdfast backup: %s", backup_input_name(b->name), file_format_explain(format));
 	return ERR_DAMAGED;
 }
 
@@ -137,7 +137,7 @@ static enum err load_frames(struct backup_input *b, struct image_load *load)
 static void on_decryption_failure(struct age_input *in, enum err e, const char *why)
 {
 	log_errorx("%s: the backup %s: %s", backup_input_name(((struct backup_input *)in)->name),
-	    e == ERR_DAMAGED ? "is damaged"
+	    e == ERR_DAMAGED ? "is corrupt"
 	    : e == ERR_IO    ? "cannot be read"
 			     : "cannot be decrypted",
 	    why);

@@ -8,7 +8,7 @@
 #include "worker/offline/offline.h"
 
 #define REMEDY                                                                                               \
-	"set the clock, or give --revision-floor with a number above all revisions and tokens that clients " \
+	"set the clock, or set --revision-floor to a number above all revisions and tokens that clients "    \
 	"have seen"
 
 struct date {
@@ -54,25 +54,26 @@ int base_choose(const struct offline *o, struct old_cluster old, uint64_t *base)
 		return EX_OK;
 	case BASE_CLOCK_UNSET:
 	case BASE_CLOCK_AHEAD:
-		log_errorx("new revisions follow from the clock, and it shows %s, which is wrong: " REMEDY,
+		log_errorx(
+		    "new revisions are derived from the clock, but it shows %s, which is wrong: " REMEDY,
 		    date_of_us(facts.clock_us).text);
 		break;
 	case BASE_CLOCK_BEHIND:
-		log_errorx(
-		    "new revisions follow from the clock, and it shows %s, but the old cluster has reached "
-		    "index %" PRIu64 ", which stands for %s: " REMEDY,
+		log_errorx("new revisions are derived from the clock, which shows %s, but the old cluster "
+			   "reached index %" PRIu64 ", which corresponds to %s: " REMEDY,
 		    date_of_us(facts.clock_us).text, old.last,
 		    date_of_us(revision_base_time_us(revision_base_scale(facts), old.last)).text);
 		break;
 	case BASE_EXHAUSTED:
-		log_errorx("new revisions would come too near 2^53 index=%" PRIu64 " revision_%s=%" PRIu64
+		log_errorx("new revisions would be too close to 2^53 index=%" PRIu64 " revision_%s=%" PRIu64
 			   " limit=%" PRIu64,
 		    old.last, facts.exact != 0 ? "base" : "floor", MAX(facts.floor, facts.exact),
 		    REVISION_BASE_MAX);
 		break;
 	case BASE_TOO_LOW:
-		log_errorx("--revision-base must be at least %" PRIu64
-			   ", or revisions and fencing tokens that this data knows would be given out twice",
+		log_errorx(
+		    "--revision-base must be at least %" PRIu64
+		    ", or revisions and fencing tokens already used in this data would be issued twice",
 		    revision_base_least(old.last));
 		break;
 	}
@@ -86,8 +87,8 @@ static void offer_short_revisions(struct base_facts facts)
 
 	if (base > facts.last)
 		log_warnx(
-		    "the new revisions have 16 digits, and clients in Lua keep only 14: the data is of "
-		    "feature level %u, so an earlier restore may have given out such fencing tokens. For "
+		    "the new revisions have 16 digits, but Lua clients keep only 14: the data is at feature "
+		    "level %u, so an earlier restore may have issued fencing tokens of that length. For "
 		    "short revisions, restore a backup of the old cluster with --revision-base %" PRIu64
 		    ". That is safe if no client has seen a higher revision or token, from an earlier "
 		    "restore or from this one",
@@ -106,16 +107,17 @@ void base_report(const struct offline *o, struct old_cluster old, uint64_t base)
 			  "restore or recovery needs --revision-floor",
 		    date_of_us(facts.clock_us).text, date_of_us(base_us).text);
 	else if (facts.exact != 0)
-		log_warnx("the revisions go on from --revision-base: use that number only once, because "
-			  "another cluster would give out the same revisions and fencing tokens");
+		log_warnx("revisions continue from --revision-base: use that number only once, because "
+			  "another cluster would issue the same revisions and fencing tokens");
 	else
-		log_info("a later restore goes on above this cluster if its clock is past %s",
+		log_info("a later restore will use higher revisions than this cluster, provided that its "
+			 "clock is past %s",
 		    date_of_us(base_us).text);
 	if (has_grown && MAX(facts.floor, facts.exact) == 0)
 		offer_short_revisions(facts);
 	if (has_grown)
-		log_warnx("to go back to a backup with shorter revisions later, give --revision-floor with a "
-			  "number above this cluster's revisions, or fencing tokens may fall");
+		log_warnx("if you later restore a backup with shorter revisions, set --revision-floor above "
+			  "this cluster's revisions, or fencing tokens may decrease");
 }
 
 uint64_t base_time_ms(void)

@@ -29,9 +29,9 @@ static void refuse_used_directory(const char *path, const char *names)
 {
 	char *real = realpath(path, NULL), *word = shell_word(real != NULL ? real : path);
 
-	log_errorx("a backup is restored into an empty directory only; in %s there is %s; to set that aside, "
-		   "run as root: find %s -mindepth 1 -maxdepth 1 ! -name lost+found "
-		   "-exec mv -t \"$(mktemp -d %s.old.XXXXXX)\" {} +",
+	log_errorx("a backup can only be restored into an empty directory, but %s contains %s; to move that "
+		   "aside, run as root: find %s -mindepth 1 -maxdepth 1 ! -name lost+found -exec mv -t "
+		   "\"$(mktemp -d %s.old.XXXXXX)\" {} +",
 	    path, names, word, word);
 	free(word);
 	free(real);
@@ -49,7 +49,7 @@ int offline_check_empty(const struct offline *o, bool *has_node)
 
 	new_cluster_free(&before);
 	if (again)
-		log_info("an earlier restore into %s was interrupted; this one starts over", path);
+		log_info("an earlier restore into %s was interrupted; starting over", path);
 	else if ((e = data_dir_survey(o->disk, "", &contents)) != ERR_OK)
 		status = worker_status(e);
 	else if (contents.names.size > 0 && (contents.blocks_restore || !is_unused_node(o))) {

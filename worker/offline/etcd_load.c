@@ -158,8 +158,8 @@ static void warn_of_import(const struct etcd_load *l, const struct importer *im)
 	if (im->extras == EXTRAS_OUTDATED)
 		log_warnx(IMPORT_OUTDATED_EXTRAS);
 	if (im->orphans > 0)
-		log_warnx(
-		    "some keys name a lease that etcd does not have; they stay without one keys=%" PRIu64,
+		log_warnx("some keys refer to a lease that etcd does not have; they are kept without a lease "
+			  "keys=%" PRIu64,
 		    im->orphans);
 	etcd_alarms_describe(&im->alarms, ETCD__ALARM_TYPE__ANY,
 	    l->directory != NULL ? &l->directory->members : NULL, &alarms);
@@ -211,8 +211,9 @@ bool etcd_load_state(struct etcd_load *l, const struct new_cluster *plan, struct
 		write_loaded_segment(&past);
 		warn_of_import(l, &im);
 		if (past.dropped_to != 0)
-			log_warnx("the disk has no room for all of etcd's past revisions, so the oldest are "
-				  "dropped; reads and watches get \"compacted\" below revision=%" PRIu64,
+			log_warnx(
+			    "the disk has too little free space for all of etcd's past revisions, so the "
+			    "oldest are dropped; reads and watches get \"compacted\" below revision=%" PRIu64,
 			    past.dropped_to);
 	}
 	l->meta = im.meta;

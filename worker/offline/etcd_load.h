@@ -37,8 +37,8 @@ struct etcd_load {
 
 /* Why [etcd] jwt_verify_only refuses a takeover if this node cannot verify the tokens. */
 #define ETCD_LOAD_VERIFY_ONLY                                                                                \
-	"--auth-token has a pub-key= but no priv-key=, so etcd takes only tokens that another system has "   \
-	"signed. Holdfast cannot verify those: pub-key= must name a readable public key that fits "          \
+	"--auth-token has a pub-key= but no priv-key=, so etcd accepts only tokens that another system has " \
+	"signed. Holdfast cannot verify those: pub-key= must name a readable public key that matches "       \
 	"sign-method=, which must be RS256, PS256, ES256, one of their longer forms, or EdDSA."
 
 /* Reads everything and writes nothing. False: Holdfast cannot take it, or the disk is too small for a snapshot. */

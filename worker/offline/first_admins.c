@@ -7,14 +7,14 @@ static void describe_first_admin(
 {
 	buf_clear(to);
 	if (principal.size > 0)
-		buf_printf(to, "the certificate name %.*s of [access] first_admin is now the admin %.*s",
+		buf_printf(to, "the certificate name %.*s in [access] first_admin is now the admin %.*s",
 		    (int)name.size, (const char *)name.data, (int)principal.size,
 		    (const char *)principal.data);
 	else
 		buf_printf(to,
-		    "the certificate name %.*s of [access] first_admin is left out, because the old cluster "
-		    "had taken its rights "
-		    "away. If no admin can sign in, stop the node and run: holdfastd --reset-access %s",
+		    "the certificate name %.*s in [access] first_admin was skipped, because the old cluster "
+		    "had revoked its permissions. If no admin can sign in, stop the node and run: holdfastd "
+		    "--reset-access %s",
 		    (int)name.size, (const char *)name.data, o->conf->node_data);
 }
 

@@ -28,12 +28,11 @@ struct conf *offline_take_conf(void)
 	int fd = atoi(getenv(CONF_VARIABLE));
 
 	if (fstat(fd, &st) == -1)
-		fatal(
-		    EX_USAGE, "descriptor %d was not handed on; workers are started by holdfastd alone", fd);
+		fatal(EX_USAGE, "descriptor %d was not inherited; workers are started only by holdfastd", fd);
 	buf_extend(&text, (size_t)st.st_size);
 	if (pread(fd, text.data, text.size, 0) != st.st_size || conf_decode(buf_bytes(&text), &c) != ERR_OK)
 		fatalx(EX_SOFTWARE,
-		    "the configuration cannot be read; supervisor and worker are of different builds");
+		    "the configuration cannot be read; supervisor and worker are from different builds");
 	close(fd);
 	unsetenv(CONF_VARIABLE);
 	buf_free(&text);
@@ -104,7 +103,7 @@ void offline_run(char **argv)
 	else if (strcmp(what, "reset-access") == 0)
 		status = reset_access(&o);
 	else
-		fatalx(EX_SOFTWARE, "there is no such work as \"%s\"", what);
+		fatalx(EX_SOFTWARE, "unknown task \"%s\"", what);
 	store_free(o.tables);
 	disk_posix_free(o.disk);
 	free(o.http);

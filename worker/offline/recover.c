@@ -45,8 +45,8 @@ static int check_identity(const struct recovery *r)
 	const struct identity *i = &r->identity;
 
 	if (strcmp(i->id, r->o->conf->node_id) != 0 && r->o->conf->etcd_peer_urls[0] == '\0') {
-		log_errorx("the directory is that of node %s, not of %s: give it the node's own "
-			   "configuration, or --id %s, --http and --peer",
+		log_errorx("the directory belongs to node %s, not %s: use that node's own configuration, or "
+			   "pass --id %s, --http and --peer",
 		    i->id, r->o->conf->node_id, i->id);
 		return EX_CONFIG;
 	}
@@ -56,9 +56,8 @@ static int check_identity(const struct recovery *r)
 			"a restore into this directory was interrupted; repeat it (holdfastd --restore)")
 			.text);
 	if (i->phase == IDENTITY_REMOVED)
-		return recovery_refuse(EX_CONFIG,
-		    "this node was removed from its cluster earlier, so its data is old. "
-		    "Recover another node, or restore a backup");
+		return recovery_refuse(EX_CONFIG, "this node was removed from its cluster earlier, so its "
+						  "data is stale. Recover another node, or restore a backup");
 	if (i->phase != IDENTITY_FORMED)
 		return recovery_refuse(
 		    EX_CONFIG, "this node has no cluster yet: there is nothing to recover");
@@ -80,9 +79,8 @@ static int read_identity(struct recovery *r)
 
 static enum err refuse_recovery_level(const char *what, unsigned level)
 {
-	log_errorx("the %s of this node is of feature level %u, and this version knows no level above %d: "
-		   "recover it "
-		   "with the version that it ran, or a later one",
+	log_errorx("the %s of this node is at feature level %u, and this version knows no level above %d: "
+		   "recover it with the version that it ran, or a later one",
 	    what, level, FEATURE_LEVEL_MOST);
 	return ERR_VERSION;
 }
@@ -99,8 +97,7 @@ static enum err open_old_state(struct recovery *r)
 		return refuse_recovery_level("state", kv_meta(r->kv)->level);
 	if (kv_quarantined(r->kv) == NULL)
 		return ERR_OK;
-	log_errorx(
-	    "the state of this node is not to be trusted: %s; recover another node, or restore a backup",
+	log_errorx("the state of this node cannot be trusted: %s; recover another node, or restore a backup",
 	    kv_quarantined(r->kv));
 	return ERR_DAMAGED;
 }
@@ -124,7 +121,7 @@ static enum err open_old_log(struct recovery *r)
 	if (m->applied_index >= r->found.base.index &&
 	    (m->applied_index <= r->found.last.index || (r->again && m->applied_index == r->plan.base.index)))
 		return ERR_OK;
-	log_errorx("the log does not hold what the state has applied applied=%" PRIu64 " log=%" PRIu64
+	log_errorx("the log does not contain the last applied entry applied=%" PRIu64 " log=%" PRIu64
 		   "-%" PRIu64,
 	    m->applied_index, r->found.base.index, r->found.last.index);
 	return ERR_DAMAGED;
@@ -139,14 +136,13 @@ static enum err take_members(struct recovery *r, struct bytes data, uint64_t ind
 	if (good && r->members.level > FEATURE_LEVEL_MOST)
 		return refuse_recovery_level("log", r->members.level);
 	if (!good && raft_members_of(data).later) {
-		log_errorx(
-		    "a later version wrote the members of the cluster; recover this node with that version "
-		    "index=%" PRIu64,
+		log_errorx("the cluster membership was written by a later version; recover this node with "
+			   "that version index=%" PRIu64,
 		    index);
 		return ERR_VERSION;
 	}
 	if (!good)
-		log_errorx("the members of the cluster cannot be read index=%" PRIu64, index);
+		log_errorx("the cluster membership cannot be read index=%" PRIu64, index);
 	return good ? ERR_OK : ERR_DAMAGED;
 }
 
@@ -231,9 +227,8 @@ static int choose_recovery_base(struct recovery *r)
 		    "the interrupted recovery has already chosen a revision below --revision-floor: "
 		    "complete it without that flag, then take a backup and restore it with the flag");
 	if (r->moved && r->o->revision_base != 0 && r->o->revision_base != r->plan.base.index)
-		return recovery_refuse(EX_USAGE,
-		    "the interrupted recovery has already chosen another revision than --revision-base: "
-		    "complete it without that flag");
+		return recovery_refuse(EX_USAGE, "the interrupted recovery has already chosen a revision "
+						 "other than --revision-base: complete it without that flag");
 	if (r->moved)
 		return EX_OK;
 	if ((status = base_choose(r->o, old_cluster_of_node(r), &base)) == EX_OK)
@@ -367,7 +362,7 @@ static int recover(struct recovery *r, bool yes)
 			log_errorx("the disk of %s is full: free some space, and run this command again",
 			    r->o->conf->node_data);
 		else
-			log_errorx("this node cannot be recovered from: %s", err_text(e));
+			log_errorx("cannot recover from this node: %s", err_text(e));
 		return worker_status(e);
 	}
 	if (etcd_mode_has(r->o->conf, ETCD_MODE_NEEDLESS_RECOVERY) && is_only_member(r))

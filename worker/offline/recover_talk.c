@@ -39,14 +39,15 @@ void recovery_show(const struct recovery *r)
 	printf("  state  has applied index %" PRIu64 " of term %" PRIu64 "\n", m->applied_index,
 	    m->applied_term);
 	if (r->note.stage == REPAIR_FOUND)
-		printf("  it has found DAMAGE in %s, so prefer another survivor: %s\n"
-		       "  but if its last entry is later than theirs, it has writes that they lack; see "
-		       "\"Salvage the last node\" in STORAGE.md\n",
+		printf("  CORRUPTION was found in %s, so prefer another survivor: %s\n"
+		       "  but if this node's last entry is later than theirs, it has writes that they lack; "
+		       "see \"Salvage the last node\" in STORAGE.md\n",
 		    repair_part_name(r->note.part), r->note.why);
 	if (was_learner(r))
-		printf("  it was a learner: it may lack what a majority of the others had acknowledged\n");
+		printf("  this node was a learner: it may lack writes that a quorum of the other members "
+		       "acknowledged\n");
 	if (r->again)
-		printf("  an earlier recovery was interrupted; this one continues it\n");
+		printf("  an earlier recovery was interrupted; resuming it\n");
 }
 
 static size_t list_others(
@@ -78,13 +79,13 @@ static void show_answer(const struct recovery *r, const struct raft_member *m, c
 {
 	printf("  %.*s at %s: ", (int)m->id.size, (const char *)m->id.data, x->address);
 	if (x->is_damaged)
-		printf("ANSWERS; it is damaged, but may have newer data than this node\n");
+		printf("ANSWERS; it is corrupt, but may have newer data than this node\n");
 	else if (still_lives(r, x))
 		printf(x->greeted ? "ANSWERS\n" : "SOMETHING ANSWERS (%s)\n", x->why != NULL ? x->why : "");
 	else if (x->greeted && x->cluster == 0)
-		printf("now a node %s without a cluster; the old member is gone\n", x->id);
+		printf("now node %s, which has no cluster; the old member is gone\n", x->id);
 	else if (x->greeted)
-		printf("now a node %s of another cluster; the old member is gone\n", x->id);
+		printf("now node %s of another cluster; the old member is gone\n", x->id);
 	else
 		printf("no answer (%s)\n", x->why != NULL ? x->why : "?");
 }
@@ -105,8 +106,8 @@ static void probe_silent_again(const struct conf *c, struct peer_probe *list, si
 			again[silent++] = (struct peer_probe){ .address = list[i].address };
 	if (silent == 0)
 		return;
-	printf("something accepts connections but does not answer as a node; asking it again, for at most %d "
-	       "s\n",
+	printf("something accepts connections but does not respond like a Holdfast node; retrying, for at "
+	       "most %d s\n",
 	    PROXY_PATIENCE_MS / 1000);
 	fflush(stdout);
 	peer_probe_run(c, again, silent, span_ms(PROXY_PATIENCE_MS));
@@ -127,7 +128,7 @@ int recovery_check_others(const struct recovery *r)
 
 	if (count == 0)
 		return recovery_refuse(EX_USAGE,
-		    "this node is alone in its cluster already: there is nothing to recover; start it");
+		    "this node is already alone in its cluster: there is nothing to recover; start it");
 	printf("asking the other members, for at most %d s\n", PATIENCE_MS / 1000);
 	fflush(stdout);
 	peer_probe_run(r->o->conf, list, count, span_ms(PATIENCE_MS));
@@ -137,9 +138,9 @@ int recovery_check_others(const struct recovery *r)
 		fflush(stdout);
 		if (!still_lives(r, &list[i]))
 			continue;
-		log_errorx(
-		    "member %.*s at %s lives: start the others again, or replace them through it. If all "
-		    "of them are lost for good but this one, stop it for good first; nothing was changed%s",
+		log_errorx("member %.*s at %s is still running: restart the other members, or replace them "
+			   "through it. If all the others are permanently lost and you still want to recover "
+			   "this node, stop that member permanently first; nothing was changed%s",
 		    (int)who[i].id.size, (const char *)who[i].id.data, list[i].address,
 		    is_silent(&list[i]) ? ". If only a proxy is left at that address, stop the proxy" : "");
 		status = EX_UNAVAILABLE;
@@ -153,16 +154,16 @@ int recovery_check_others(const struct recovery *r)
 void recovery_explain(const struct recovery *r)
 {
 	printf("Nobody answers. What follows is for the case that the other members are lost FOR GOOD:\n"
-	       "- this node becomes the cluster %016" PRIx64
-	       ", alone; the others can never come back into it, and are "
-	       "refused\n",
+	       "- this node becomes the only member of the new cluster %016" PRIx64
+	       "; the old members can never rejoin it and will be rejected\n",
 	    r->plan.next.cluster);
 	if (r->wal != NULL && r->found.last.index > kv_meta(r->kv)->applied_index)
-		printf("- all of its log counts as committed, also the last %" PRIu64
-		       " entries, of which this node did not know it: they may have been acknowledged\n",
-		    r->found.last.index - kv_meta(r->kv)->applied_index);
-	printf("- what only the others had is lost\n"
-	       "- its revision rises to %" PRIu64 " or more, so that none is given out twice\n"
+		printf("- its entire log is treated as committed, including the last %" PRIu64
+		       " %s not known to be committed, which may have been acknowledged\n",
+		    r->found.last.index - kv_meta(r->kv)->applied_index,
+		    r->found.last.index - kv_meta(r->kv)->applied_index == 1 ? "entry" : "entries");
+	printf("- writes that only the other members had are lost\n"
+	       "- its revision rises to %" PRIu64 " or more, so that no revision is issued twice\n"
 	       "- its old log and identity are kept in %s as log.%s and identity.%s\n",
 	    r->plan.base.index, r->o->conf->node_data, r->plan.aside, r->plan.aside);
 }
@@ -174,7 +175,7 @@ int recovery_ask(bool yes)
 	if (yes)
 		return EX_OK;
 	if (isatty(STDIN_FILENO) == 0)
-		return recovery_refuse(EX_USAGE, "there is no terminal on which to ask; confirm with --yes");
+		return recovery_refuse(EX_USAGE, "there is no terminal to prompt on; confirm with --yes");
 	printf("Type yes to do it: ");
 	fflush(stdout);
 	if (fgets(line, sizeof(line), stdin) != NULL && strcmp(line, "yes\n") == 0)
@@ -190,16 +191,15 @@ void recovery_show_end(const struct recovery *r)
 	       "it goes on after revision=%" PRIu64 "\n",
 	    c->node_id, r->plan.next.cluster, r->plan.base.index);
 	if (r->note.stage == REPAIR_FOUND) {
-		printf("this node had found damage in its data, and no other member can repair it now:\n"
+		printf("this node had found corruption in its data, and no other member can repair it now:\n"
 		       "export its keys, import them into a new cluster, and keep all old data directories "
-		       "until then\n");
+		       "until that is done\n");
 		return;
 	}
-	printf(
-	    "next:\n"
-	    "1. start this node as usual, and check its data\n"
-	    "2. empty the data directories of the others, or take new machines, and start each with --join "
-	    "%s\n"
-	    "3. when all is well, remove log.%s and identity.%s from %s\n",
+	printf("next:\n"
+	       "1. start this node as usual, and check its data\n"
+	       "2. empty the data directories of the other members, or use new machines, and start each with "
+	       "--join %s\n"
+	       "3. when all is well, remove log.%s and identity.%s from %s\n",
 	    c->http_advertise, r->plan.aside, r->plan.aside, c->node_data);
 }

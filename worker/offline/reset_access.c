@@ -21,7 +21,7 @@ static int check_is_member(const struct offline *o)
 	if (e != ERR_OK && e != ERR_NOT_FOUND)
 		return worker_status(e);
 	log_errorx(
-	    "there is no member of a cluster in %s: name the data directory of one", o->conf->node_data);
+	    "%s does not belong to a cluster member: specify a member's data directory", o->conf->node_data);
 	return e == ERR_NOT_FOUND ? EX_NOINPUT : EX_CONFIG;
 }
 
@@ -32,7 +32,7 @@ static int show_new_token(const struct offline *o, const char *token)
 	    "Start this node. When it has a leader, it makes the principal \"" ADMIN_NAME
 	    "\" an admin with this token.\n"
 	    "That principal loses its former token and certificate name. Nothing else changes.\n"
-	    "The token is shown only this once.\n",
+	    "The token is shown only once.\n",
 	    o->conf->node_data);
 	if (puts(token) != EOF && fflush(stdout) != EOF)
 		return EX_OK;

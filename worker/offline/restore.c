@@ -26,7 +26,7 @@ static void warn_of_future_backup(const char *name)
 	if (fstat(STDIN_FILENO, &st) == 0 && S_ISREG(st.st_mode) && st.st_mtime > time(NULL) + CLOCK_SLACK_S)
 		log_warnx(
 		    "%s is dated later than this machine's clock: if the clock is behind, revisions may be "
-		    "given out twice; then set it, and restore again ahead_seconds=%lld",
+		    "issued twice; in that case set the clock and restore again ahead_seconds=%lld",
 		    backup_input_name(name), (long long)(st.st_mtime - time(NULL)));
 }
 
@@ -175,7 +175,7 @@ static void report_restore(const struct restoration *r)
 	    r->keeps_revision ? r->head.revision : r->plan.base.index);
 	/* etcdutl is run on every member. */
 	if (strchr(r->o->conf->etcd_initial_cluster, ',') != NULL)
-		log_warnx("restore on this member only, or each one becomes a cluster of its own; start it, "
+		log_warnx("restore on this member only, or each one becomes a separate cluster; start it, "
 			  "and add the others with etcdctl member add");
 }
 
@@ -185,17 +185,17 @@ static int conclude_failed_restore(const struct restoration *r, enum err e)
 	bool has_note;
 
 	if (r->target != NULL && r->target->has_failed)
-		cause = "the line above has the reason";
+		cause = "see the previous line for the reason";
 	if (r->in.age.error != ERR_OK)
-		cause = "the line above has the reason";
+		cause = "see the previous line for the reason";
 	if (r->refusal != EX_OK)
-		cause = "there is no safe revision to go on with";
+		cause = "there is no safe revision to continue from";
 	if (r->has_old_node && new_cluster_remove_note(r->o->disk) == ERR_OK)
 		log_errorx(
-		    "nothing was restored: %s; the node in %s is as it was", cause, r->o->conf->node_data);
+		    "nothing was restored: %s; the node in %s is unchanged", cause, r->o->conf->node_data);
 	else if (disk_find(r->o->disk, "", UNFINISHED_NOTE, &has_note) != ERR_OK || !has_note)
-		log_errorx("the restore has failed: %s; do not start a node in %s before one succeeds", cause,
-		    r->o->conf->node_data);
+		log_errorx("the restore failed: %s; do not start a node in %s until a restore succeeds",
+		    cause, r->o->conf->node_data);
 	else
 		log_errorx("nothing was restored: %s; no node can start in %s until a restore succeeds or "
 			   "the directory is emptied",

@@ -14,7 +14,7 @@ static void warn_of_foreign_file(void *arg, const char *name)
 	struct target_input *in = arg;
 
 	if (log_limit_allows(&in->foreign_lines, clock_now(), LOG_LIMIT_REFUSALS))
-		log_warnx("a foreign file on the target is ignored: %s", name);
+		log_warnx("ignoring a file on the target that does not belong to this backup: %s", name);
 }
 
 static void log_input_progress(struct target_input *in, const struct kv *kv)
@@ -25,8 +25,8 @@ static void log_input_progress(struct target_input *in, const struct kv *kv)
 		return;
 	in->told = clock_now();
 	if (kv == NULL)
-		log_info("%s bytes=%" PRIu64, p->is_scanning ? "looking for that time" : "loading a base",
-		    p->bytes);
+		log_info("%s bytes=%" PRIu64,
+		    p->is_scanning ? "searching for the requested time" : "loading a full backup", p->bytes);
 	else
 		log_info("applying entries revision=%" PRIu64 " of %s%" PRIu64, kv_meta(kv)->revision,
 		    p->goal.time_ms != 0 ? "at most " : "",
@@ -92,7 +92,7 @@ static void wait_for_target_input(struct playback *p, unsigned ms)
 	struct target_input *in = p->arg;
 
 	if (!in->has_waited)
-		log_info("waiting for the cluster's next heartbeat, which says that the target has all "
+		log_info("waiting for the cluster's next heartbeat, to confirm that the target has all "
 			 "writes up to that time");
 	in->has_waited = true;
 	poll(NULL, 0, (int)ms);
@@ -142,7 +142,7 @@ static void report_input_history(const struct inventory *v)
 		buf_append_text(&text, "whose heartbeat cannot be read");
 	printf("it is from the history %s, %s\n", chain_history_name(v->history).text, buf_text(&text));
 	if (survey_take(v->target, (struct backup_history){ 0 }, &all) != ERR_OK)
-		log_warnx("cannot look for newer histories on the target: %s", buf_text(&v->target->why));
+		log_warnx("cannot look for newer generations on the target: %s", buf_text(&v->target->why));
 	own = survey_find(&all, v->history);
 	for (const struct surveyed *x = all.list; x < all.list + all.count; x++) {
 		buf_clear(&text);

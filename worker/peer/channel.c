@@ -110,13 +110,13 @@ static void on_channel_timer(void *arg)
 	c->timed_out |= c->phase < PHASE_FRAMES;
 	switch (c->phase) {
 	case PHASE_CONNECT:
-		channel_fail(c, "no connection in time");
+		channel_fail(c, "timed out while connecting");
 		break;
 	case PHASE_HANDSHAKE:
-		channel_fail(c, "no TLS handshake in time");
+		channel_fail(c, "the TLS handshake timed out");
 		break;
 	case PHASE_HELLO:
-		channel_fail(c, "no hello in time");
+		channel_fail(c, "timed out waiting for the peer's hello");
 		break;
 	case PHASE_FRAMES:
 		break;

@@ -63,7 +63,7 @@ static enum frame_input_kind parse_hello(struct frame_reader *f, struct bytes fr
 
 	/* Fields that a later version appends are ignored. */
 	if (wire_get_u8(&r) != PEER_HELLO || !peer_hello_get(&r, &out->hello))
-		return reject_input("the first frame is no valid hello", out);
+		return reject_input("the first frame is not a valid hello", out);
 	f->has_hello = true;
 	return INPUT_HELLO;
 }
@@ -107,7 +107,7 @@ static enum frame_input_kind parse_next_frame(struct frame_reader *f, union fram
 		if (f->hello_only || frame.data[0] != PEER_PIECE)
 			return check_frame_type(f, frame, out);
 		if (!parts_take(&f->parts, frame, &f->joined))
-			return reject_input("the other side sent a malformed piece of a frame", out);
+			return reject_input("the other side sent a malformed frame fragment", out);
 	}
 	return check_frame_type(f, f->joined, out);
 }

@@ -74,22 +74,22 @@ const char *hello_verdict_text(enum hello_verdict v)
 	case HELLO_SELF:
 		return "is this node itself";
 	case HELLO_OLD:
-		return "has an earlier start than a known process of the same incarnation: its data "
+		return "has a lower start counter than a known process of the same incarnation: its data "
 		       "directory is a COPY, which must never be started; wipe it";
 	case HELLO_RIVAL:
-		return "claims a later start than the connected process of the same incarnation, and stays "
-		       "refused until that connection ends";
+		return "claims a higher start counter than the connected process of the same incarnation, "
+		       "and is refused until that connection closes";
 	case HELLO_FORGOT:
-		return "lacks log entries that it has acknowledged: its disk was set back to an earlier copy";
+		return "lacks log entries that it acknowledged: its disk was rolled back to an earlier copy";
 	case HELLO_COPY:
-		return "has the same incarnation and start as another process: one of the two data "
+		return "has the same incarnation and start counter as another process: one of the two data "
 		       "directories is a COPY, which must never be started; wipe it";
 	case HELLO_IMPOSTOR:
 		return "claims the incarnation of a member with another id";
 	case HELLO_UNNAMED:
 		return "has a certificate that names neither this member nor any of [peer] tls_names";
 	case HELLO_UNRESOLVED:
-		return "must call again, when the names in its certificate have been looked up";
+		return "must reconnect once the names in its certificate have been resolved";
 	case HELLO_DIVERTED:
 		return "is not the member that was dialed, and does not claim that address: the connection "
 		       "was diverted";

@@ -93,7 +93,7 @@ static void pass_to_outbound(struct inbound *g, const struct peer_hello *hello, 
 	}
 	if (g->peer->options.bars_certificates && channel_is_protected(g->channel)) {
 		log_debug(
-		    "no reverse connection is taken from node %s: its certificate may be barred", g->name);
+		    "refusing a reverse connection from node %s: its certificate may be barred", g->name);
 		channel_fail(g->channel, "refused");
 		return;
 	}
@@ -147,13 +147,13 @@ static void on_inbound_over(void *arg, struct channel *c)
 	if (channel_is_from_etcd(c))
 		p->transport.etcd_called = loop_now(p->loop);
 	if (n != NULL) {
-		log_debug("node %s from %s is gone: %s", g->name, channel_far(c), channel_reason(c));
+		log_debug("node %s from %s disconnected: %s", g->name, channel_far(c), channel_reason(c));
 		n->inbound = NULL;
 		outbound_expect_call(n->outbound);
 		p->events->lost(p->arg, n->incarnation);
 	} else if (g->name == NULL && log_limit_allows(&p->strays, loop_now(p->loop), LOG_LIMIT_REFUSALS))
 		(tls_is_refusal(channel_reason(c)) ? log_warnx : log_info)(
-		    "a connection from %s to the peer port ended without a hello: %s%s", channel_far(c),
+		    "a connection from %s to the peer port closed without a hello: %s%s", channel_far(c),
 		    channel_reason(c), note != NULL ? note : "");
 	free_inbound(g);
 }

@@ -55,10 +55,11 @@ static void log_unreachable(struct outbound *l, const char *why)
 	*complaint = xstrdup(why);
 	allowed = log_limit_allows(&l->changes, loop_now(l->peer->loop), LOG_LIMIT_CHANGES);
 	if (allowed && l->lost != NULL)
-		log_warnx("lost node %s at %s: %s; dialing again: %s", l->name, l->route->text, l->lost, why);
+		log_warnx("lost the connection to node %s at %s: %s; reconnecting: %s", l->name,
+		    l->route->text, l->lost, why);
 	else if (allowed)
 		(tls_is_refusal(why) ? log_warnx : log_info)(
-		    "cannot reach %s, dialing again: %s", l->route->text, why);
+		    "cannot reach %s, retrying: %s", l->route->text, why);
 	free(l->lost);
 	l->lost = NULL;
 }
@@ -79,7 +80,8 @@ static void say_connected(struct outbound *l, const struct peer_hello *hello)
 		log_warnx("the connection to node %s at %s is in plain text: %s", l->name, l->route->text,
 		    l->tls_problem);
 	if (l->reversed && log_limit_allows(&l->changes, l->up_since, LOG_LIMIT_CHANGES))
-		log_warnx("calls to node %s at %s fail%s, so this node sends on a connection from that one",
+		log_warnx("cannot connect to node %s at %s%s, so this node sends on a connection opened by "
+			  "that node",
 		    l->name, l->address,
 		    memchr(l->failed_over_tls, true, sizeof(l->failed_over_tls)) != NULL ? " over TLS" : "");
 	else if (again)
@@ -159,7 +161,7 @@ void outbound_review(struct outbound *l)
 static void follow_name(struct outbound *l)
 {
 	l->next = 0;
-	outbound_retire(l, "its name has another address now");
+	outbound_retire(l, "its name now resolves to another address");
 }
 
 void outbound_note_sent(struct outbound *l)
@@ -276,8 +278,8 @@ static void go_down(struct outbound *l)
 	 * other one closes each connection after its hello. */
 	if (instant_between(l->up_since, now).ns >= p->options.retry_most.ns)
 		l->retry = p->options.retry_least;
-	log_debug(
-	    "the connection to node %s at %s ended: %s", l->name, l->route->text, channel_reason(l->channel));
+	log_debug("the connection to node %s at %s closed: %s", l->name, l->route->text,
+	    channel_reason(l->channel));
 	free(l->lost);
 	l->lost = xstrdup(channel_reason(l->channel));
 	n->outbound = NULL;
@@ -353,7 +355,7 @@ static void check_dial_later(struct outbound *l)
 static void check_dial(struct outbound *l)
 {
 	if (++l->dial_checks >= DIAL_CHECKS_MOST && !channel_was_connected(l->channel)) {
-		channel_fail(l->channel, "no connection in time");
+		channel_fail(l->channel, "timed out while connecting");
 		return;
 	}
 	route_look_up(l->route, l->peer->names);
@@ -406,7 +408,7 @@ static void dial(struct outbound *l)
 	}
 	if (r->addresses.count == 0)
 		log_unreachable(
-		    l, r->problem != NULL ? r->problem : "the lookup of its name has no answer yet");
+		    l, r->problem != NULL ? r->problem : "the lookup of its name has not finished yet");
 	try_again_soon(l);
 }
 

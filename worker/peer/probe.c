@@ -70,7 +70,7 @@ static void on_probe_hello(void *arg, struct channel *c, const struct peer_hello
 	to->incarnation = hello->incarnation;
 	free(to->id);
 	to->id = bytes_dup_text(hello->id);
-	channel_fail(c, "it is known who is there");
+	channel_fail(c, "the probe has identified the node");
 }
 
 static void on_probe_over(void *arg, struct channel *c)

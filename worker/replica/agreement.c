@@ -51,8 +51,8 @@ void agreement_fini(struct replica *r)
 
 static void log_dispute(uint64_t index)
 {
-	log_errorx("THE STATES OF THE VOTERS DIFFER and no majority of all voters has the same: no "
-		   "writes are taken, and no reads but stale ones, until one has index=%" PRIu64,
+	log_errorx("THE STATES OF THE VOTERS DIFFER and no quorum agrees on one state: all writes, and all "
+		   "reads except stale ones, are rejected until a quorum agrees index=%" PRIu64,
 	    index);
 }
 
@@ -63,7 +63,7 @@ static void set_disputed(struct replica *r, uint64_t index)
 	if (r->disputed == 0)
 		log_dispute(index);
 	else if (index == 0)
-		log_info("the voters' states no longer differ without a majority: writes are taken again");
+		log_info("a quorum of voters agrees on the state again: accepting writes");
 	r->disputed = index;
 	marks_dispute(r, index);
 }
@@ -279,7 +279,7 @@ static void ask_for_hashes(struct replica *r)
 	struct raft_pos pos;
 
 	if (raft_propose(r->raft, ENTRY_NOOP, data, r->now, &pos) != ERR_OK)
-		log_debug("the states are compared at the next regular index only");
+		log_debug("the states will not be compared until the next regular index");
 	blob_unref(data);
 }
 

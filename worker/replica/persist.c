@@ -74,7 +74,7 @@ static enum err run_install(struct replica *r, const struct persist_work *w)
 	if (e != ERR_OK || (e = wal_sync(log)) != ERR_OK)
 		return e;
 	e = tables_adopt(r->env.tables, w->install);
-	lanes_note(r, PART_STATE, "the switch to an image of the state", e);
+	lanes_note(r, PART_STATE, "the switch to a snapshot", e);
 	if (e != ERR_OK || !w->rebase)
 		return e;
 	return wal_reset(log, w->base, w->base_time_ms, w->hard);
@@ -166,9 +166,9 @@ static void log_standstill(const struct replica *r)
 	bool is_committed = raft_view(r->raft).commit > r->meta.applied_index;
 
 	if (waited.ns > r->o.election.ns)
-		log_warnx("offering the leadership to another voter: an entry has waited %lld ms %s",
+		log_warnx("offering leadership to another voter: an entry has waited %lld ms %s",
 		    (long long)span_to_ms(waited),
-		    is_committed ? "to be applied on this node" : "for a majority to store it");
+		    is_committed ? "to be applied on this node" : "for a quorum to store it");
 }
 
 void send_messages(struct replica *r, const struct raft_message *messages, size_t count)
@@ -221,14 +221,14 @@ static void log_disk(struct replica *r, enum raft_disk disk, struct instant sinc
 	long long ms = disk != RAFT_DISK_WORKS ? span_to_ms(instant_between(since, r->now)) : 0;
 
 	if (disk == RAFT_DISK_HANGS && !p->disk_hangs) {
-		log_warnx("the disk hangs: a sync has not returned for %lld ms%s", ms,
+		log_warnx("the disk hangs: an fsync has not returned for %lld ms%s", ms,
 		    raft_config(r->raft)->count == 1             ? ""
-		    : leads(r) && !raft_is_handing_over(r->raft) ? "; no other voter's disk is better"
+		    : leads(r) && !raft_is_handing_over(r->raft) ? "; no other voter has a healthier disk"
 								 : "; this node will not lead until it does");
 	} else if (disk != RAFT_DISK_HANGS && p->disk_hangs) {
 		log_info("the disk works again");
 	} else if (disk == RAFT_DISK_SLOW && instant_passed(p->slow_line_at, r->now)) {
-		log_warnx("the disk is slow: a sync takes %lld ms or more, and writes wait for it", ms);
+		log_warnx("the disk is slow: an fsync takes %lld ms or more, and writes wait for it", ms);
 		p->slow_line_at = instant_add(r->now, span_ms(SLOW_LINE_MS));
 	}
 	p->disk_hangs = disk == RAFT_DISK_HANGS;

@@ -115,10 +115,10 @@ static void note_leader(struct replica *r)
 		log_info("became leader term=%" PRIu64 " log=%" PRIu64 ".%" PRIu64, v.term, v.last.term,
 		    v.last.index);
 	else if (v.leader != 0 && raft_config_find(raft_config(r->raft), v.leader, &leader))
-		log_info(
-		    "follows %.*s term=%" PRIu64, (int)leader.id.size, (const char *)leader.id.data, v.term);
+		log_info("following leader %.*s term=%" PRIu64, (int)leader.id.size,
+		    (const char *)leader.id.data, v.term);
 	else if (seen->leader != 0)
-		log_info("knows no leader term=%" PRIu64, v.term);
+		log_info("this node knows no leader term=%" PRIu64, v.term);
 	*seen = v;
 	parts_leader_changed(r);
 }

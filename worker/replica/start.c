@@ -195,7 +195,7 @@ static enum err start_raft(struct replica *r, const struct wal_found *found)
 		segments_want_sweep(r);
 		state_want_checkpoint(r);
 		r->hello_due = r->peers_due = true;
-		log_info("the log is open term=%" PRIu64 " last=%" PRIu64 ".%" PRIu64 " applied=%" PRIu64,
+		log_info("opened the log term=%" PRIu64 " last=%" PRIu64 ".%" PRIu64 " applied=%" PRIu64,
 		    s.hard.term, s.last.term, s.last.index, s.applied);
 	}
 	entries_free(&configs);
@@ -212,9 +212,8 @@ static enum err finish_install(struct replica *r, struct wal_found *found)
 	struct raft_hard hard = found->hard;
 	enum err e;
 
-	log_warnx(
-	    "the log ends before the state, which was received as an image; it restarts there base=%" PRIu64
-	    ".%" PRIu64 " log=%" PRIu64 ".%" PRIu64,
+	log_warnx("the log ends before the snapshot that this node received; restarting the log at the "
+		  "snapshot base=%" PRIu64 ".%" PRIu64 " log=%" PRIu64 ".%" PRIu64,
 	    base.term, base.index, found->last.term, found->last.index);
 	if ((e = wal_reset(r->wal, base, r->meta.time_ms, hard)) != ERR_OK)
 		return e;

@@ -144,7 +144,8 @@ static json_t *discover_issuer(const struct kv_issuer *is, struct fetched *out)
 
 	if (discovered != NULL && !bytes_equal(jwt_text(discovered, "issuer"), is->url)) {
 		note_fetch_problem(out,
-		    "issuer: %.200s calls the issuer \"%.200s\"; the two must be equal, with any last slash",
+		    "issuer: %.200s calls the issuer \"%.200s\"; the two must be equal, including any "
+		    "trailing slash",
 		    url, doc_text(discovered, "issuer"));
 		json_decref(discovered);
 		discovered = NULL;
@@ -164,7 +165,7 @@ static void fetch_key_set(
 
 	out->has_keys = set != NULL && problem == NULL;
 	if (out->has_keys && out->key_count == 0)
-		problem = "has no key for signatures that is supported";
+		problem = "has no supported signing key";
 	if (problem != NULL)
 		note_fetch_problem(out, "%s: %.300s %s", member, url, problem);
 	json_decref(set);

@@ -59,9 +59,9 @@ const char *jwt_parse(struct bytes text, struct jwt *out)
 
 	*out = (struct jwt){ .header = take_jwt_part(&rest) };
 	if (out->header == NULL)
-		return "it is no JWT, or its header has a member twice";
+		return "it is not a JWT, or its header has a member twice";
 	if ((out->claims = take_jwt_part(&rest)) == NULL)
-		return "its claims are no JSON object, or one of them is there twice";
+		return "its claims are not a JSON object, or one of them appears twice";
 	out->signed_part = bytes_of(text.data, text.size - rest.size - 1);
 	if (!jwt_decode_base64(rest, &out->signature))
 		return "its signature is not base64url";

@@ -333,6 +333,6 @@ struct keyring *keyring_new(struct worker *w, struct keyring_listener listener)
 	k->sources = xcalloc(1, sizeof(*k->sources));
 	if (w->conf->etcd_jwt_key_file.path[0] != '\0' && !read_etcd_key(w->conf, &k->etcd_key))
 		log_warnx("[etcd] jwt_key_file names no public key that fits the signing method, so this "
-			  "node verifies no JWT of etcd");
+			  "node cannot verify etcd's JWTs");
 	return k;
 }

@@ -219,7 +219,7 @@ const char *keys_from_set(const json_t *set, struct buf *out, size_t *count)
 
 	*count = 0;
 	if (!json_is_array(keys))
-		return "is no JWKS, which is a JSON object with a list \"keys\"";
+		return "is not a JWKS, which is a JSON object with a list \"keys\"";
 	if (json_array_size(keys) > KEYS_MAX)
 		return "has more than 100 keys, the limit";
 	for (size_t i = 0; i < json_array_size(keys); i++) {

@@ -76,7 +76,7 @@ static bool choose_signer(struct trial *t, struct bytes signers)
 	if (t->signer.issuer.size == 0)
 		return end_trial(t, JWT_REFUSED,
 		    with_url > 0 ? "its claim aud does not have the audience of its issuer"
-				 : "its claim iss is that of no issuer");
+				 : "its claim iss matches no configured issuer");
 	t->verdict->issuer = t->person.issuer = t->issuer.name;
 	return true;
 }
@@ -94,7 +94,7 @@ static bool read_time_claim(struct trial *t, const char *name, uint64_t *ms)
 	const json_t *claim = json_object_get(t->token.claims, name);
 
 	if (claim != NULL && !json_is_number(claim))
-		return end_trial(t, JWT_REFUSED, "its claim %s is no number", name);
+		return end_trial(t, JWT_REFUSED, "its claim %s is not a number", name);
 	if (claim != NULL)
 		*ms = saturate_number(json_number_value(claim) * 1000);
 	return true;
@@ -147,7 +147,7 @@ static bool check_signature(struct trial *t)
 		return end_trial(t, JWT_REFUSED, "its signature or its alg does not fit the key");
 	return end_trial(t, JWT_NEEDS_KEYS,
 	    t->signer.has_keys ? "no key of its issuer has signed it"
-			       : "this node has not got the keys of its issuer");
+			       : "this node does not have the keys of its issuer");
 }
 
 /* --- who it is --- */
@@ -243,7 +243,7 @@ static bool read_etcd_claims(struct trial *t)
 
 	t->person.stamp = saturate_number(json_number_value(revision));
 	if (!json_is_number(revision))
-		return end_trial(t, JWT_UNWANTED, "its claim revision is no number");
+		return end_trial(t, JWT_UNWANTED, "its claim revision is not a number");
 	return read_person_name(t, bytes_text("username"));
 }
 

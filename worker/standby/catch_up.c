@@ -31,7 +31,7 @@ static void log_catch_up_progress(struct catch_up *c, const struct kv *kv)
 		return;
 	c->told = catch_up_now(c);
 	if (kv == NULL)
-		log_info("loading a base bytes=%" PRIu64, c->playback.bytes);
+		log_info("loading a full backup bytes=%" PRIu64, c->playback.bytes);
 	else
 		log_info("applying entries revision=%" PRIu64 " of %" PRIu64, kv_meta(kv)->revision,
 		    c->chain.end.revision);
@@ -56,8 +56,9 @@ static enum err tidy_after_deltas(struct catch_up *c)
 {
 	c->tidied_bytes = c->playback.bytes;
 	standby_state_tidy(&c->state);
-	return c->state.is_damaged ? target_fail(c->env->inventory.target, ERR_IO, "it is about to load one")
-				   : ERR_OK;
+	return c->state.is_damaged
+		   ? target_fail(c->env->inventory.target, ERR_IO, "one is about to be loaded")
+		   : ERR_OK;
 }
 
 static enum err make_room_for_entries(struct catch_up *c)
@@ -124,7 +125,8 @@ static void condemn_diverged_state(struct catch_up *c, const struct chain_files 
 
 	while (f->end.index <= c->playback.reached.index && f + 1 < deltas->list + deltas->count)
 		f++;
-	log_warnx("the standby rebuilds its state reason=\"%s\"", buf_text(&c->env->inventory.target->why));
+	log_warnx(
+	    "the standby is rebuilding its state reason=\"%s\"", buf_text(&c->env->inventory.target->why));
 	c->shuns_suspect = is_suspect_delta(c, f);
 	c->suspect = f->end;
 	c->state.is_damaged = true;
@@ -187,7 +189,7 @@ static enum err load_standby_base(struct catch_up *c, const struct chain_file *b
 	free(chain.deltas.list);
 	c->loads += e == ERR_OK;
 	if (e == ERR_OK)
-		log_info("the standby has loaded the base with %s", chain_describe_point(base->end).text);
+		log_info("the standby loaded the full backup at %s", chain_describe_point(base->end).text);
 	if (e == ERR_OK && !had_state)
 		c->usable_at = catch_up_now(c);
 	return e;
@@ -255,7 +257,7 @@ static enum err reach_history_end(struct catch_up *c, bool lists_bases)
 	if (!lists_bases && (listing = inventory_bases(v, &c->bases)) != ERR_OK)
 		return listing;
 	if (c->bases.count == 0)
-		return target_fail(v->target, ERR_NOT_FOUND, "the target has no base in %s",
+		return target_fail(v->target, ERR_NOT_FOUND, "the target has no full backup in %s",
 		    chain_folder(v->history, true).text);
 	/* A delta is shunned once it has spoilt two states, and a promotion needs the third. */
 	for (unsigned tries = 1;; tries++) {
@@ -356,8 +358,8 @@ static enum err check_own_log(struct catch_up *c)
 	if (!is_other)
 		return e;
 	return target_fail(p->inventory.target, ERR_CONFLICT,
-	    "the history %s goes on at revision %" PRIu64 " without the standby's revision %" PRIu64
-	    ", so the primary's disks were set back; to follow it, stop the standby and empty its data "
+	    "generation %s continues at revision %" PRIu64 " without the standby's revision %" PRIu64
+	    ", so the primary's disks were rolled back; to follow it, stop the standby and empty its data "
 	    "directory",
 	    chain_history_name(p->inventory.history).text, end.revision, m->revision);
 }
@@ -383,7 +385,7 @@ enum err catch_up_run(struct catch_up *c, bool lists_bases)
 	if (e != ERR_TIMEOUT)
 		return e;
 	return target_fail(
-	    c->env->inventory.target, e, "a forced promotion fetches for %d s at most", HURRIED_MS / 1000);
+	    c->env->inventory.target, e, "a forced promotion stops fetching after %d s", HURRIED_MS / 1000);
 }
 
 struct backup_point catch_up_horizon(const struct catch_up *c)

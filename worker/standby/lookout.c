@@ -70,8 +70,8 @@ static void note_view_failure(struct lookout *l, struct view *v)
 	v->has_failed = true;
 	buf_clear(&v->why);
 	if (l->catch_up.state.is_damaged)
-		buf_append_text(&v->why,
-		    "its state is damaged, which may stop a promoted node, and no base has replaced it: ");
+		buf_append_text(&v->why, "its state is corrupt, which may stop a promoted node, and no full "
+					 "backup has replaced it: ");
 	buf_append(&v->why, buf_bytes(&inventory_of_lookout(l)->target->why));
 }
 
@@ -132,8 +132,8 @@ static void look_for_rivals(struct lookout *l, struct view *v)
 	const enum err e = rivals_inspect(&l->rivals, own);
 
 	if (e == ERR_PERMISSION && l->env->inventory.history.timeline != 0)
-		buf_printf(
-		    &v->doubts, "; it could not look for a newer history: %s", buf_text(&own->target->why));
+		buf_printf(&v->doubts, "; it could not look for a newer generation: %s",
+		    buf_text(&own->target->why));
 	else if (e != ERR_OK)
 		note_view_failure(l, v);
 }
@@ -210,7 +210,7 @@ void lookout_run(struct lookout *l, enum standby_stage stage, struct view *out)
 	if (out->has_inspected)
 		l->inspection_at = out->has_failed ? now : instant_add(now, l->inspection_period);
 	if (l->scrub_period.ns != 0 && !l->catch_up.state.is_checked)
-		buf_append_text(&out->doubts, "; no scrub has confirmed its state since it started");
+		buf_append_text(&out->doubts, "; no scrub has verified its state since it started");
 	rivals_name_outlived(&l->rivals, &out->doubts);
 	describe_view(l, out);
 }

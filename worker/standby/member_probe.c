@@ -22,7 +22,7 @@ static CURL *begin_member_call(CURLM *all, struct bytes address, bool only_conne
 	CURL *call = curl_easy_init();
 
 	if (call == NULL)
-		fatalx(EX_OSERR, "libcurl cannot start");
+		fatalx(EX_OSERR, "cannot initialize libcurl");
 	curl_easy_setopt(call, CURLOPT_URL, url);
 	curl_easy_setopt(call, CURLOPT_PROTOCOLS_STR, "http,https");
 	curl_easy_setopt(call, CURLOPT_PROXY, "");
@@ -81,7 +81,7 @@ enum standby_finding member_probe_run(uint64_t cluster, struct bytes members, st
 	int running = 0;
 
 	if (all == NULL)
-		fatalx(EX_OSERR, "libcurl cannot start");
+		fatalx(EX_OSERR, "cannot initialize libcurl");
 	while (count < RAFT_MEMBERS_MAX && raft_members_next(&of, &m))
 		if ((m.roles & RAFT_GONE) == 0)
 			list[count++] = (struct probed_member){ m, begin_member_call(all, m.http, false),

@@ -180,7 +180,8 @@ void rivals_name_outlived(const struct rivals *r, struct buf *to)
 	for (const struct rival *x = r->list; x < r->list + r->count; x++)
 		if (standing_of(x) == RIVAL_OUTLIVED && x->floor_ms != 0)
 			buf_printf(to,
-			    "; the history %s has grown beside it until %s, and its writes are not here",
+			    "; generation %s was written in parallel until %s, and this node does not have "
+			    "its writes",
 			    chain_history_name(x->history).text, chain_describe_time(x->end_ms).text);
 }
 

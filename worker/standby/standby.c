@@ -20,7 +20,7 @@
 #define FORCED_FAILURE_MS 2000
 #define RECENT_LIFE                                                                                          \
 	"the primary may still be alive, because it has just written to the target: it must be stopped"
-#define FORCE_ADVICE "; --force promotes it all the same"
+#define FORCE_ADVICE "; --force promotes it anyway"
 
 /* The lane's, while the round is under way. */
 struct standby_round {
@@ -134,15 +134,16 @@ static void explain_standby_lack(const struct view *v, struct buf *to)
 		buf_printf(
 		    to, "; the primary had reached at least %s", chain_describe_point(v->horizon).text);
 	if (is_behind)
-		buf_append_text(to, etcd_words_printf("%sthe history %s is newer than %s; to follow it, name "
-						      "it at the end of [backup] follow",
-					v->has_failed ? "; " : "", chain_history_name(v->rival.history).text,
-					chain_history_name(v->history).text)
-					.text);
+		buf_append_text(
+		    to, etcd_words_printf(
+			    "%sgeneration %s is newer than %s; to follow it, append it to [backup] follow",
+			    v->has_failed ? "; " : "", chain_history_name(v->rival.history).text,
+			    chain_history_name(v->history).text)
+			    .text);
 	else if (v->rival.standing == RIVAL_AHEAD)
-		buf_printf(to, "; the history %s may be newer", chain_history_name(v->rival.history).text);
+		buf_printf(to, "; generation %s may be newer", chain_history_name(v->rival.history).text);
 	if (is_behind && v->rival.is_later_timeline)
-		buf_append_text(to, "; if it is that of a copy of the primary's disks, move it away instead");
+		buf_append_text(to, "; if it comes from a copy of the primary's disks, move it away instead");
 }
 
 static void show_standby(const struct standby *s)
@@ -158,7 +159,7 @@ static void show_standby(const struct standby *s)
 		    chain_describe_point(now.point).text, (double)now.lag.ns / 1e9);
 	if (s->is_overtaken)
 		buf_printf(
-		    &text, "; the history %s has taken over", chain_history_name(s->view.rival.history).text);
+		    &text, "; generation %s has taken over", chain_history_name(s->view.rival.history).text);
 	else if (!now.is_stuck && is_overdue)
 		buf_append_text(&text, "; the primary's heartbeat is overdue");
 	if (now.is_stuck)
@@ -202,7 +203,7 @@ static void tell_of_silence(struct standby *s)
 	if (!instant_passed(s->tell_at, now))
 		return;
 	s->tell_at = instant_add(now, span_ms(TELL_MS));
-	snprintf(text, sizeof(text), "the standby waits another %" PRIu32 " s for %s",
+	snprintf(text, sizeof(text), "the standby will wait another %" PRIu32 " s for %s",
 	    instant_seconds_until(end, now),
 	    end.ns == s->view.overdue_at.ns ? "the primary's heartbeat to be overdue"
 					    : "the target to stay quiet");
@@ -217,11 +218,11 @@ static void object_to_promotion(const struct standby *s, struct buf *to)
 	const bool is_stuck = v->has_failed || v->rival.standing == RIVAL_AHEAD;
 
 	if (v->finding == STANDBY_FINDS_MEMBER) {
-		buf_append_text(to, "the primary still ships or serves, because its member ");
+		buf_append_text(to, "the primary is still shipping or serving, because its member ");
 		buf_append(to, buf_bytes(&v->who));
 		buf_append_text(to, " answers: stop it first");
 	} else if (v->shows_life && s->stage != STANDBY_ASKED) {
-		buf_printf(to, "the primary still ships, last %s: stop it first",
+		buf_printf(to, "the primary is still shipping, most recently %s: stop it first",
 		    chain_describe_point(v->horizon).text);
 	} else if (is_stuck && !instant_passed(s->alive_until, s->asked_at)) {
 		buf_append_text(to, RECENT_LIFE);
@@ -268,14 +269,16 @@ static void qualify_promotion(struct view *v, struct buf *to)
 		explain_standby_lack(v, to);
 	} else if (v->rival.standing == RIVAL_DATED_EARLIER) {
 		buf_printf(to,
-		    "; the target also has the history %s, which seems older, but only by its dates: "
-		    "check that its cluster was not in use after that of %s, because its writes are not here",
+		    "; the target also has generation %s, which seems older, but only judging by its dates: "
+		    "check that its cluster was not in use after that of %s, because this node does not have "
+		    "its writes",
 		    chain_history_name(v->rival.history).text, chain_history_name(v->history).text);
 	}
 	buf_append(to, buf_bytes(&v->doubts));
 	if (v->finding == STANDBY_FINDS_UNKNOWN)
 		buf_printf(to,
-		    "; something listens in place of the member %s: make sure that the member is off",
+		    "; something is listening at the address of member %s: make sure that the member is "
+		    "stopped",
 		    buf_text(&v->who));
 }
 
@@ -284,7 +287,8 @@ static void conclude_promotion(struct standby *s)
 	struct buf age = { 0 };
 
 	if (!s->round.has_converted) {
-		end_promotion(s, EX_CONFIG, "new revisions follow from the clock, and that is wrong: set it");
+		end_promotion(
+		    s, EX_CONFIG, "new revisions are derived from the clock, which is wrong: set the clock");
 		return;
 	}
 	qualify_promotion(&s->view, &s->round.cluster);
@@ -385,7 +389,7 @@ static void take_standby_view(struct standby *s)
 	if (standby_status(s).is_stuck) {
 		log_standby_lack(s);
 	} else if (before.is_stuck) {
-		log_info("the standby follows its target again");
+		log_info("the standby is following its target again");
 		buf_clear(&s->logged_why);
 	}
 }

@@ -24,7 +24,8 @@ static uint64_t must_find_own_file(const struct standby_directory *d, const char
 	struct stat st = { .st_ino = known };
 
 	if (stat(path, &st) == -1 ? errno == ENOENT : known != 0 && st.st_ino != known)
-		fatalx(EX_TEMPFAIL, "%s was removed or replaced while the standby ran; start it again", path);
+		fatalx(EX_TEMPFAIL,
+		    "%s was removed or replaced while the standby was running; start it again", path);
 	free(path);
 	return st.st_ino;
 }

@@ -30,8 +30,9 @@ static bool is_standby_step_sound(struct standby_state *s, enum err e, const cha
 		must_keep_standby(s, e);
 		return true;
 	}
-	log_errorx("the standby's state is damaged, so it loads a base again; check its disk reason=\"%s\"",
-	    damage != NULL ? damage : "a file does not have what was written");
+	log_errorx(
+	    "the standby's state is corrupt, so it will reload a full backup; check its disk reason=\"%s\"",
+	    damage != NULL ? damage : "a file does not contain what was written to it");
 	metric_add(s->env->metrics->scrub_failures_total, 1);
 	s->is_damaged = true;
 	return false;
@@ -55,8 +56,8 @@ static enum err open_standby_table(struct standby_state *s, struct backup_histor
 		noted = named;
 	if (named.timeline != 0 && !backup_history_equal(named, noted) &&
 	    !backup_history_is_within(noted, named)) {
-		log_warnx("the standby's state is of the history %s; it stays unused until a base of %s "
-			  "replaces it",
+		log_warnx("the standby's state is from generation %s; it stays unused until a full backup of "
+			  "%s replaces it",
 		    chain_history_name(noted).text, chain_history_name(named).text);
 		return ERR_OK;
 	}
@@ -225,7 +226,7 @@ void standby_state_scrub(struct standby_state *s, struct span period, struct spa
 	s->is_scrubbing = false;
 	s->scrub_at = instant_add(env->clock(env->arg), period);
 	metric_add(env->metrics->scrubs_total, 1);
-	log_info("the scrub has found the standby's state sound");
+	log_info("scrub of the standby's state finished: no corruption found");
 }
 
 void standby_state_check_files(struct standby_state *s)
@@ -241,7 +242,7 @@ void standby_state_check_files(struct standby_state *s)
 		if (f->stored_size > 0 && (e = v->files->ops->reopen(v->files, f->number)) == ERR_OK)
 			e = v->files->ops->read(v->files, last, VALUE_WAIT, &byte);
 	}
-	is_standby_step_sound(s, e, "a value file is missing or cut");
+	is_standby_step_sound(s, e, "a value file is missing or truncated");
 }
 
 void standby_state_roll_back(struct standby_state *s, struct playback *p)

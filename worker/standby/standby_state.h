@@ -4,7 +4,7 @@
 #include "worker/standby/standby.h"
 
 #define STANDBY_LAST_COPY_TEXT                                                                               \
-	"the target lacks some of its writes; to give them up, stop the standby, empty its data directory "  \
+	"the target lacks some of its writes; to discard them, stop the standby, empty its data directory "  \
 	"and start it"
 
 /*

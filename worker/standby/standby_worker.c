@@ -189,7 +189,8 @@ static void start_standby(struct worker *w)
 	s->conf = conf_copy(w->conf);
 	target_input_open(&s->input, s->conf, s->conf->backup_follow);
 	if (!standby_directory_open(&s->directory, s->conf)) {
-		log_warnx("this node has a cluster, so it is no standby: remove [backup] follow, or empty %s",
+		log_warnx("this node already belongs to a cluster, so it is not a standby: remove [backup] "
+			  "follow, or empty %s",
 		    s->conf->node_data);
 		hand_over_to_consensus(s);
 		return;

@@ -57,7 +57,7 @@ static enum err make_handle(struct environment *s, uint64_t cache)
 	int error = db_env_create(&s->env, 0);
 
 	if (error != 0)
-		return handles_fail(s, "make an environment", error);
+		return handles_fail(s, "create an environment", error);
 	if (cache < CACHE_BYTES_MIN)
 		cache = CACHE_BYTES_MIN;
 	if ((error = handles_watch(s)) != 0 ||
@@ -124,7 +124,7 @@ static enum err open_tables(struct environment *s, const char *file, uint32_t fl
 	int error = db_create(&s->db, s->env, 0);
 
 	if (error != 0)
-		return handles_fail(s, "make a table", error);
+		return handles_fail(s, "create a table", error);
 	if ((error = s->db->set_flags(s->db, DB_CHKSUM | numbers)) != 0 ||
 	    (error = s->db->set_bt_compare(s->db, compare_keys)) != 0 ||
 	    (error = s->db->set_bt_prefix(s->db, measure_separator)) != 0 ||

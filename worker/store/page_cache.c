@@ -78,8 +78,7 @@ static enum err drop_cached_file(struct disk_file *f, const char *name)
 
 	if (e != ERR_OK) {
 		log_warnx(
-		    "an earlier write to %s has failed; the state is recovered as after a power failure",
-		    name);
+		    "an earlier write to %s failed; recovering the state as after a power failure", name);
 		e = disk_sync(f);
 	}
 	return e != ERR_OK ? e : disk_drop_cache(f);

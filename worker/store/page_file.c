@@ -42,7 +42,7 @@ struct page_file *page_file_find(int fd)
 
 	/* Taken for another file, it would bypass the pages that wait for their copies. */
 	if (fstat(fd, &st) == -1)
-		fatal(EX_OSERR, "cannot examine a file of the state");
+		fatal(EX_OSERR, "cannot examine a state file");
 	pthread_mutex_lock(&lock);
 	LIST_FOREACH (f, &page_files, link)
 		if (f->device == st.st_dev && f->inode == st.st_ino)

@@ -175,8 +175,8 @@ static enum err replace_copied_link(struct copied_link *c)
 	else if (c->is_directory)
 		e = remove_second_copy(c);
 	if (e == ERR_OK && (e = state_dir_link(c->data_dir, c->match)) == ERR_OK)
-		log_warnx(
-		    "the link to the state was not copied as a link, and now names state.%" PRIu64, c->match);
+		log_warnx("the link to the state was not copied as a link, and now points to state.%" PRIu64,
+		    c->match);
 	return e;
 }
 

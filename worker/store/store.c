@@ -141,7 +141,7 @@ static enum err find_state(const struct store *s, uint64_t *number)
 		return e;
 	if ((e = state_dir_guess(s->data_dir, number)) != ERR_OK || *number == STATE_DIR_NONE)
 		return e;
-	log_warnx("the link to the state was missing and now names state.%" PRIu64, *number);
+	log_warnx("the link to the state was missing and now points to state.%" PRIu64, *number);
 	return state_dir_link(s->data_dir, *number);
 }
 
@@ -169,7 +169,7 @@ static enum err store_open(struct tables *ts, struct table **out)
 	s->next = number == STATE_DIR_NONE ? 0 : number + 1;
 	e = number == STATE_DIR_NONE ? make_first(s, out) : open_one(s, number, out);
 	if (e == ERR_OK)
-		log_info("the state is open directory=%s cache=%" PRIu64 "MiB", environment_home(*out),
+		log_info("state opened directory=%s cache=%" PRIu64 "MiB", environment_home(*out),
 		    s->size.cache_bytes / (1024 * 1024));
 	return e;
 }

@@ -103,7 +103,7 @@ enum err synced_make(const char *home)
 	disk_posix_free(d);
 	/* The disk does not name the directory, and does not log a lack of space. */
 	if (e != ERR_OK)
-		log_errorx("cannot make %s/" NAME ": %s", home, err_text(e));
+		log_errorx("cannot create %s/" NAME ": %s", home, err_text(e));
 	return e;
 }
 

@@ -46,8 +46,8 @@ static ssize_t read_handshake_piece(struct tls_stream *t, void *to, size_t size)
 
 	if (n <= 0 || ++t->pieces <= PIECES_MAX)
 		return n;
-	snprintf(t->reason, sizeof(t->reason), "the TLS handshake came in more than %d pieces, the limit",
-	    PIECES_MAX);
+	snprintf(t->reason, sizeof(t->reason),
+	    "the TLS handshake arrived in more than the limit of %d fragments", PIECES_MAX);
 	errno = EPROTO;
 	return -1;
 }

@@ -67,8 +67,8 @@ returns_empty() {
 has_asked() { k logs "holdfast-$1" | grep "holdfast-$2.* does not add this node.*$3"; }
 # Each pod has had an answer from the others, which is when it would found a cluster.
 founds_nothing() { # scheme
-	for n in 0 1 2; do within 120 has_asked $n $(((n + 1) % 3)) "has not been added yet" || return 1; done
-	fails "has not been added yet" inside --timeout 7s put app/stray value && ready 0 || return 1
+	for n in 0 1 2; do within 120 has_asked $n $(((n + 1) % 3)) "has not yet been added" || return 1; done
+	fails "has not yet been added" inside --timeout 7s put app/stray value && ready 0 || return 1
 	for n in 0 1 2; do is "$(cluster_of "$1" $n)" null || return 1; done
 }
 lose_all_volumes() { k delete pvc -l app=holdfast --wait=false && k delete pod -l app=holdfast; }
@@ -119,7 +119,7 @@ alone_and_empty() {
 	local others
 	read -ra others <<<"$(pods 'select(.metadata.name != "holdfast-0") | .spec.nodeName')"
 	k cordon "${others[@]}" && k delete pvc data-holdfast-0 --wait=false && k delete pod -l app=holdfast &&
-		within 90 has_asked 0 2 "" && fails "has not been added yet" inside --timeout 7s put app/stray value &&
+		within 90 has_asked 0 2 "" && fails "has not yet been added" inside --timeout 7s put app/stray value &&
 		k uncordon "${others[@]}" && whole 3 && none_lost
 }
 restore() {

@@ -165,7 +165,7 @@ def test_a_watch_ends_when_its_node_is_wiped(nodes):
     down = f"127.0.0.1:{free_port()}"
     for endpoints in (f"{down},{node.http}", f"{node.http},{down}"):
         said = ctl(f"watch -p a/ --resume mark -t 1s -e {endpoints}", 8).err
-        assert "remove the file of --resume" in said and "--cluster-id" not in said
+        assert "remove the --resume file" in said and "--cluster-id" not in said
     assert "--cluster-id" in ctl(f"watch -p a/ --resume mark -e {down}", 5).err
     mark.unlink()
     assert [ctl("watch -p a/ --since 1 -n 1 --resume mark").out.split()[2] for _ in range(2)] == ["a/0", "a/1"]

@@ -167,7 +167,7 @@ def test_hints_go_to_standard_error(ctl):
     assert ctl.json("get folder/key")["flags"] == str(2**64 - 1) and "flags" not in ctl.json("get dash")
     assert "list --values folder/" in ctl.on_terminal("get folder", 3)
     assert "list" not in ctl.on_terminal("get fold", 3) + ctl("get folder", 3).err
-    assert "no wildcard" in ctl("access set starred read:a/*").err and "wildcard" not in ctl("access set starred read:a/").err
+    assert "not a wildcard" in ctl("access set starred read:a/*").err and "wildcard" not in ctl("access set starred read:a/").err
 
 
 def test_what_destroys_asks_a_person_and_no_script(ctl):
@@ -179,11 +179,11 @@ def test_what_destroys_asks_a_person_and_no_script(ctl):
         "del -p ask/": '2 keys with the prefix "ask/"',
         "del -p ask/ --once": "2 keys",
         "del -p '' --all": "the whole store",
-        f"compact {revision}": "Forget",
+        f"compact {revision}": "Discard",
         f"lease revoke {lease}": lease,
         "unlock asked": "alice",
         "remove n1": "add --replace",
-        f"add --replace n1 {ctl.node.peer}": "Replace",
+        f"add --replace n1 {ctl.node.peer}": "Permanently replace",
         "access token asked": "Revoke",
         "access delete asked": "Delete",
         "access disable": "everything",

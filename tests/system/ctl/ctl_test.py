@@ -307,7 +307,7 @@ def test_only_a_whole_backup_gets_its_name(nodes):
     path = pathlib.Path(nodes.directory, "backup")
     ctl("put a", stdin=BYTES * 400)
     with Relay(node, lambda n, answer: answer[:50000]) as relay:
-        assert "beginning again" in ctl(f"backup backup -e {relay.http},{node.http}").err
+        assert "starting over" in ctl(f"backup backup -e {relay.http},{node.http}").err
         whole = path.read_bytes()
         ctl(f"backup backup -e {relay.http}", 5)
         relay.alter = lambda n, answer: answer.replace(b"XYZ", b"xyz", 1)
@@ -337,7 +337,8 @@ def test_config_and_support(nodes):
     with tarfile.open(nodes.directory + "/s.tar.gz", "r:gz") as archive:
         files = {m.name.removeprefix("holdfast-support/"): archive.extractfile(m).read().decode() for m in archive}
     assert "n3" in files["missing.txt"] and "reload_refused" in files["doctor.json"]
-    for name, text in {"status.json": '"term"', "metrics.txt": "holdfast_term", "config.json": "secret_file", "log.txt": "at work"}.items():
+    for name, text in {"status.json": '"term"', "metrics.txt": "holdfast_term", "config.json": "secret_file",
+                       "log.txt": "worker is ready"}.items():
         assert text in files[f"node-n1/{name}"] and text in files[f"node-n2/{name}"]
     assert not re.search(f"{secret}|{token}|private-", "".join(files.values()))
 

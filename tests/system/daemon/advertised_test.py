@@ -81,7 +81,7 @@ def test_a_node_that_is_told_to_join_only_its_own_name_waits_unless_it_was_given
     node.https = f"127.0.0.1:{free_port()}"
     node.options["http-tls-certificate"] = node.options["http-tls-key"] = Authority(nodes).issue("localhost")
     node.options["join"] = f"https://localhost:{port_of(node.https)}"
-    node.launch().wait_log("has not been added yet")
+    node.launch().wait_log("has not yet been added")
     assert node.stop() == 0
     node.options["http-advertise"] = node.options["join"]
     assert node.launch().wait_exit() == 78
@@ -143,8 +143,8 @@ class Named:
 
     def expect_repair(self, node):
         node.launch()
-        node.wait_log("are set aside|does not repair itself", 2 * PATIENCE)
-        assert "does not repair itself" not in node.log()
+        node.wait_log("are set aside|will not repair itself", 2 * PATIENCE)
+        assert "will not repair itself" not in node.log()
         self.ask(node)("wait-ready")
         assert self.ctl("get color").out == "blue"
 

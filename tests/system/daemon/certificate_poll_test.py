@@ -40,7 +40,7 @@ def test_only_a_whole_and_matching_pair_is_loaded(nodes):
         swap(volume, first | {"tls.crt": second["tls.crt"]})
         node.wait_log("changed certificates were not loaded.*tls_key")
         swap(volume, second | {"tls.crt": second["tls.crt"][:300]})
-        node.wait_log("changed certificates were not loaded.*damaged")
+        node.wait_log("changed certificates were not loaded.*corrupt")
         assert is_served(node, old.client())
         swap(volume, second | {"ca.crt": old.pem})
         wait_until(lambda: is_served(node, new.client()), "the new certificate")

@@ -27,7 +27,7 @@ def test_make_secret_writes_a_private_file_once(nodes):
     assert re.fullmatch(r"[0-9a-f]{64}\n", first) and first != read_text(two)
     assert stat.S_IMODE(os.stat(one).st_mode) == 0o600
     code, said = offline(node, "--make-secret", one)
-    assert code == 73 and "is not overwritten" in said and read_text(one) == first
+    assert code == 73 and "was not overwritten" in said and read_text(one) == first
     code, said = offline(node, "--peer-secret-file", one, "-T")
     assert code == 0 and one in said and first.strip() not in said
 
@@ -62,7 +62,7 @@ def test_mistakes_are_named(nodes):
         ("--peer-secret-file " + file(f"# old\r\n\r\n {secret.upper()} \r\n"), "the configuration is good"),
         ("--peer-secret-file " + file(f"{secret}\n{secret[1:]}\n"), "line 2 of .* is not 64 hexadecimal digits"),
         ("--peer-secret-file " + file(""), "has no secret"),
-        ("--peer-secret-file " + file(f"{secret}\n" * 17), "more than 16 secrets"),
+        ("--peer-secret-file " + file(f"{secret}\n" * 17), "more than the limit of 16 secrets"),
         ("--peer-secret-file " + file("#" * 100000), "limit .* is 96 KiB"),
         ("--peer-secret-file /nowhere", "cannot read /nowhere: No such file"),
         ("--peer-secret-file " + fifo, "is not a regular file"),
@@ -72,14 +72,14 @@ def test_mistakes_are_named(nodes):
         (peer() + " --join 127.0.0.1:1", r"set \[peer\] tls_names"),
         (peer(key=a.issue("n1")), "is not the key of"),
         (peer(*[a.issue("www")] * 2), "other nodes would refuse .* the id n1"),
-        (peer(*[a.issue("n1", days=-1)] * 2), "is not valid now"),
+        (peer(*[a.issue("n1", days=-1)] * 2), "is not currently valid"),
         (peer(key=a.path), "has no private key"),
-        (peer(ca=file(a.pem + a.pem[:200])), "or a damaged one"),
-        (peer(ca=Authority(nodes).path), "must be signed by an authority"),
+        (peer(ca=file(a.pem + a.pem[:200])), "or is corrupt"),
+        (peer(ca=Authority(nodes).path), "must be signed by a CA"),
         (peer(for_servers, for_servers), "for servers and for clients: .*purpose"),
         ("--http tls://127.0.0.1:1", r"needs \[http\] tls_certificate and tls_key"),
         (f"--http-tls-certificate {own} --http-tls-key {own}", "no address begins with tls://"),
-        ("--http 127.0.0.1:1,:1", "two of the listeners need"),
+        ("--http 127.0.0.1:1,:1", "two of the listeners use"),
         ("--http unix:/run/x", "other nodes cannot reach a Unix socket"),
         ("--cluster-tls-ca " + file("nothing"), "has no certificate"),
     ]:

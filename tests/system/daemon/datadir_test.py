@@ -38,7 +38,7 @@ def test_a_companion_does_not_excuse_a_directory_that_others_use(nodes):
         os.makedirs(os.path.join(node.data, name))
     os.chmod(node.data, 0o755)
     assert node.launch().wait_exit() == 73
-    assert 'it holds "bin"' in node.log() and "chmod 700" in node.log()
+    assert 'it contains "bin"' in node.log() and "chmod 700" in node.log()
     assert os.stat(node.data).st_mode & 0o777 == 0o755
 
 
@@ -48,7 +48,7 @@ def test_root_does_not_give_its_home_away(nodes):
     os.chmod(nodes.directory, 0o755)
     os.makedirs(os.path.join(node.data, ".ssh"))
     node.launch()
-    wait_until(lambda: 'it holds ".ssh"' in node.log() or os.stat(node.data).st_uid != 0, "a verdict")
+    wait_until(lambda: 'it contains ".ssh"' in node.log() or os.stat(node.data).st_uid != 0, "a verdict")
     assert os.stat(node.data).st_uid == 0
     assert node.wait_exit() == 73
 
@@ -130,10 +130,10 @@ def test_a_restarted_worker_founds_no_cluster_in_an_emptied_directory(nodes):
 def test_a_first_start_points_to_data_that_lies_one_level_down(nodes):
     node = nodes.node().start()
     write(node, "before")
-    assert node.stop() == 0 and "holds no node's data" not in node.log()
+    assert node.stop() == 0 and "contains no node data" not in node.log()
     os.rename(node.data, node.data + ".old")
     os.renames(node.data + ".old", node.data + "/holdfast")
     for warnings in 1, 0:
         write(node.start(), "after")
         assert node.stop() == 0
-        assert node.log().count(f"holds no node's data, but {node.data}/holdfast does") == warnings
+        assert node.log().count(f"contains no node data, but {node.data}/holdfast does") == warnings

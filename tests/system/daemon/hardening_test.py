@@ -58,7 +58,7 @@ def test_no_work_of_a_member_needs_a_privileged_call_or_one_for_resources(nodes)
     subprocess.run(snapshot, cwd=nodes.directory, timeout=PATIENCE, check=True)
     for node in cluster:
         node.stop()
-        assert "worker ended" not in node.log() and "signal=31" not in node.log()
+        assert "worker exited" not in node.log() and "signal=31" not in node.log()
 
 
 def test_the_shared_memory_of_large_answers_has_no_name(nodes):

@@ -39,7 +39,7 @@ def test_a_refused_reload_fails_and_says_why(nodes):
     c.write(raft_election="400ms")
     code, said = reload(pid)
     assert code == 0 and "[raft] election = 400ms" in said, said
-    assert c.node.log().count("all workers are at work") == 2
+    assert c.node.log().count("all workers have started") == 2
     assert c.node.workers()["consensus"] != workers["consensus"]
 
 

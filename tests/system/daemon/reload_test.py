@@ -165,7 +165,7 @@ def test_a_misspelt_option_changes_nothing(configured):
 @pytest.mark.parametrize(
     "change, said",
     [
-        ({"node_id": "n9"}, '[node] id: it cannot change while the node runs; it is "n1", and would be "n9"'),
+        ({"node_id": "n9"}, '[node] id: it cannot change while the node runs; it is "n1", and the new value is "n9"'),
         ({"log_segment": "1MiB"}, "[log] segment: it cannot change while the node runs"),
         ({"cluster_members": "n1=127.0.0.1:9000", "peer_advertise": "127.0.0.1:9000"}, "[cluster] members: it cannot change while the node runs"),
     ],
@@ -203,7 +203,7 @@ def test_a_dialect_is_switched_off_and_on_at_once(configured):
     wait_until(lambda: ask() == 404, "m2 to be switched off")
     assert requests.get(n.url + "/key/a", timeout=30).text == '{"a":"1"}'
     c.write(http_dialects="m2, raft")
-    assert '[http] dialects: "raft" is none of m2, hraft, raftdb' in c.hang_up()
+    assert '[http] dialects: "raft" is not one of m2, hraft, raftdb' in c.hang_up()
     c.reload(http_dialects=None)
     wait_until(lambda: ask() == 200, "m2 to be switched on")
     assert n.workers() == before
@@ -220,7 +220,7 @@ def test_a_consensus_worker_is_replaced_for_what_it_cannot_take_over(configured)
     leader_of([n])
     assert requests.get(n.url + "/v1/kv/k", timeout=30).content == b"1"
     assert n.workers()["http 0"] == before["http 0"]
-    assert "consensus worker ended" not in n.log()  # it was asked, and ended in order
+    assert "consensus worker exited" not in n.log()  # it was asked, and ended in order
     n.wait_log("info: the consensus worker is gone unknown=0")
     assert "warning: the consensus worker is gone" not in n.log()
 
@@ -244,7 +244,7 @@ def test_a_backup_under_way_comes_to_its_end_while_its_workers_are_replaced(conf
         c.write(**change)
         c.hang_up()
         if worker == "http":
-            n.wait_log("http 1 worker is at work")
+            n.wait_log("http 1 worker is ready")
         else:
             wait_until(lambda: is_ending(n), "the consensus worker to end")
         assert is_filled(read_backup(reader.rest(), sums=False), 8)
@@ -286,7 +286,7 @@ def test_a_node_stops_at_once_though_a_worker_drains(configured):
     c.hang_up()
     wait_until(lambda: len(http_pids(n)) == 2, "two workers")
     assert n.stop() == 0
-    assert "does not stop in time" not in n.log()
+    assert "did not stop in time" not in n.log()
 
 
 def test_a_draining_worker_that_is_killed_is_not_missed(configured):

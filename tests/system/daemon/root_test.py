@@ -84,7 +84,7 @@ def test_a_directory_on_the_way_that_the_user_may_not_enter_is_named(node, nodes
     node.data = closed + "/open/data"
     node.launch()
     assert node.wait_exit() == 73
-    said = f"the node runs as user {USER} (65534), who may not enter {closed} on the way to the data directory {node.data}"
+    said = f"the node runs as user {USER} (65534), who cannot enter {closed} on the path to the data directory {node.data}"
     assert said in node.log() and f"(chmod o+x {closed})" in node.log()
     os.chmod(closed, 0o711)
     node.start()
@@ -107,8 +107,8 @@ def test_root_in_the_directory_of_a_service_user_is_told_both_users_and_the_way_
     del node.options["node-user"]
     node.launch()
     assert node.wait_exit() == 73
-    assert f"belongs to user {USER} ({pwd.getpwnam(USER).pw_uid}), and this process runs as root (0)" in node.log()
-    assert "name the owner in [node] user" in node.log()
+    assert f"belongs to user {USER} ({pwd.getpwnam(USER).pw_uid}), but this process runs as root (0)" in node.log()
+    assert "set [node] user to the owner" in node.log()
 
 
 def test_a_link_of_the_user_is_not_followed_with_the_rights_of_root(node, nodes):

@@ -239,7 +239,7 @@ def test_a_directory_that_others_use_is_not_taken_over(node, nodes, option):
         n.options["node-run"] = shared
     n.launch()
     assert n.wait_exit() == 73
-    assert f'{shared} cannot be the {option} directory: it holds "notes"' in n.log()
+    assert f'{shared} cannot be the {option} directory: it contains "notes"' in n.log()
     assert os.listdir(shared) == ["notes"]
     assert os.stat(shared).st_mode & 0o777 == 0o755
 
@@ -372,7 +372,7 @@ def test_permanent_statuses_of_a_worker_end_the_node(node, role, status):
 def test_five_failed_starts_end_the_node(node):
     n = node().launch(FAKE_HTTP="exit-1")
     assert n.wait_exit() == 69
-    assert max(n.log().count(f"http {number} worker ended") for number in range(HTTP_WORKERS)) == 5
+    assert max(n.log().count(f"http {number} worker exited") for number in range(HTTP_WORKERS)) == 5
 
 
 def test_a_worker_that_ends_with_0_is_started_anew(node):
@@ -382,9 +382,9 @@ def test_a_worker_that_ends_with_0_is_started_anew(node):
 
 def test_a_silent_worker_is_killed_and_started_anew(node):
     n = node(supervisor_silence="500ms").launch(FAKE_HTTP="deaf")
-    n.wait_log(r"http 0 worker gives no sign of life")
+    n.wait_log(r"http 0 worker is unresponsive")
     n.wait_log(r"http 0 worker was killed .* signal=9")
-    wait_until(lambda: n.log().count("http 0 worker is at work") >= 2, "the new worker")
+    wait_until(lambda: n.log().count("http 0 worker is ready") >= 2, "the new worker")
 
 
 def test_a_stopped_worker_is_killed_and_started_anew(node):
@@ -407,14 +407,14 @@ def test_a_supervisor_that_was_stopped_itself_kills_nobody(node):
     n.signal(signal.SIGCONT)
     time.sleep(1)
     assert n.workers() == before
-    assert "no sign of life" not in n.log()
+    assert "is unresponsive" not in n.log()
 
 
 @pytest.mark.parametrize("role", ["FAKE_CONSENSUS", "FAKE_HTTP"])
 def test_a_stubborn_worker_is_killed_after_its_time(node, role):
     n = node(limits_request="10ms").start(**{role: "stubborn"})
     assert n.stop() == 0
-    assert "does not stop in time" in n.log()
+    assert "did not stop in time" in n.log()
 
 
 def test_a_second_sigterm_ends_at_once(node):
@@ -447,7 +447,7 @@ def test_a_worker_does_not_run_alone(fake):
     worker = os.path.join(os.path.dirname(fake), "holdfast-worker")
     result = run(worker)
     assert result.returncode == 64
-    assert "started by holdfastd alone" in result.stderr
+    assert "only holdfastd can start workers" in result.stderr
     result = run(worker, LISTEN_PID=str(os.getpid()), LISTEN_FDS="1")
     assert result.returncode == 64
 

@@ -74,8 +74,8 @@ def test_what_is_not_read_as_it_was_meant_is_named(nodes):
         ("[raft] image_rate = Unlimited", 78, "you may mean 0,"),
         ("[cluster] replace_after = off", 78, "you may mean never"),
         ("[raft] election = off", 78, "1d\n"),
-        ("[http] listen = off", 0, "name of a host"),
-        ("[audit] file = none", 0, "name of a file"),
+        ("[http] listen = off", 0, "as a host name"),
+        ("[audit] file = none", 0, "as a file name"),
     ]:
         status, _, err = holdfastd(nodes, "-T", "-c", save(nodes, "a.conf", text + "\n"))
         assert status == wanted and (words in err if words else err == ""), (text, err)
@@ -168,12 +168,12 @@ def test_the_test_finds_what_a_start_refuses(nodes):
     members = ",".join([f"{node.id}={node.peer}", *(f"m{n}=127.0.0.1:{n + 1}" for n in range(32))])
     for flags, wanted in [
         (["--members", members], "at most 32 members"),
-        (["--data", file], "is no directory"),
-        (["--data", file + "/below"], "lies in a file"),
+        (["--data", file], "is not a directory"),
+        (["--data", file + "/below"], "one of its parents is a file"),
         (["--data", os.path.dirname(file)], "passwd"),
         (["--node-run", os.path.dirname(file)], "passwd"),
         (["--data", used.data], f"belongs to node {used.id}"),
-        (["--join", node.http], "names this node alone"),
+        (["--join", node.http], "lists only this node"),
         *[(["--node-user", "no-such-user"], "there is no user")] * (os.geteuid() == 0),
     ]:
         status, said = offline(node, "-t", *flags)
@@ -189,7 +189,7 @@ def test_the_test_names_its_files_and_missing_directories(nodes):
     for name in ("logs", "backups"):
         os.mkdir(os.path.join(nodes.directory, name))
     assert "warning" not in holdfastd(nodes, "-t", "-c", "etc")[2]
-    assert ("read no configuration file" in holdfastd(nodes, "-t", "d")[2]) != os.path.exists("/etc/holdfast")
+    assert ("no configuration file was read" in holdfastd(nodes, "-t", "d")[2]) != os.path.exists("/etc/holdfast")
 
 
 def test_a_mounted_file_wins_over_the_defaults_of_the_image(nodes):
@@ -252,7 +252,7 @@ def test_a_node_keeps_the_place_that_it_got_while_a_line_was_ignored(nodes, line
     rename_node(old, host)
     former = shutil.copytree(old.data, os.path.join(nodes.directory, f"holdfast-{host}"), symlinks=True)
     kept, warnings = printed(nodes, "-c", conf)
-    assert f"\nid = {host}\n" in kept and f"\ndata = ./holdfast-{host}\n" in kept and "keeps both" in warnings
+    assert f"\nid = {host}\n" in kept and f"\ndata = ./holdfast-{host}\n" in kept and "keeps using both" in warnings
     assert "\ndata = /other\n" in printed(nodes, "-c", conf, "--data", "/other")[0]
 
     rename_node(old, re.search(r"\nid = (.*)", fresh)[1])

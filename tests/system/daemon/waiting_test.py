@@ -87,7 +87,7 @@ def test_a_port_of_the_peers_that_stays_in_use_is_an_error_that_names_it(nodes):
         s.listen()
         n.launch()
         assert n.wait_exit() == 75
-    assert f"cannot listen on {n.peer} ([peer] listen): another process has the port" in n.log()
+    assert f"cannot listen on {n.peer} ([peer] listen): the port is in use by another process" in n.log()
 
 
 def test_a_node_that_waits_for_its_directory_stops_when_it_is_told_to(nodes):

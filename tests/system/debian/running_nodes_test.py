@@ -18,7 +18,7 @@ RAISED = "the feature level is 14 now (settings)"
     ([], False),
     ([NEW, RAISED.replace("14", "13")], False),
     ([NEW, RAISED, OLD, NEW], False),
-    ([NEW, RAISED, NEW, "belongs to no cluster yet, and joins the one at a"], False),
+    ([NEW, RAISED, NEW, "this node belongs to no cluster yet, and will join the one at a"], False),
 ])
 def test_the_journal_refuses_a_downgrade_or_the_package_warns(tmp_path, unit, journal, is_refused):
     (tmp_path / "journal").write_text("\n".join(journal))

@@ -63,7 +63,7 @@ def start(node, program, form="flag", prefix=(), **given):
         words = ["--config-file=" + write_private(node.data + ".yaml", yaml_of(flags))]
     if program == LAUNCHER:
         words.append("--holdfast-log-segment=8MiB")
-    ready = "all workers are at work" if program == LAUNCHER else "serving client traffic"
+    ready = "all workers have started" if program == LAUNCHER else "serving client traffic"
     node.command = lambda: [*prefix, "env", "-C", os.path.dirname(node.data), program, *words]
     node.launch(**variables)
     wait_until(lambda: ready in node.log() or node.process.poll() is not None, "the start")
@@ -293,7 +293,7 @@ def test_auto_tls_keeps_its_certificate_through_a_swap_and_restarts(nodes):
         return x509.load_pem_x509_certificate(text.encode())
 
     of_etcd = shown(REAL_ETCD)
-    assert shown(LAUNCHER) == of_etcd and "authenticates nobody" in node.log()
+    assert shown(LAUNCHER) == of_etcd and "provides no authentication" in node.log()
     (files / "key.pem").unlink()
     made = shown(LAUNCHER, self_signed_cert_validity=3)
     assert (made.not_valid_after - made.not_valid_before).days == 3 * 365 and (files / "key.pem").stat().st_mode & 0o77 == 0
@@ -321,7 +321,7 @@ def test_auto_tls_leaves_the_files_of_others_alone(nodes, tmp_path, name, issuer
         (tmp_path / file).write_text(text)
     launch(node, "--auto-tls", f"--listen-client-urls=https://{node.http}", f"--holdfast-http-tls-certificate={tmp_path}/real.pem",
            f"--holdfast-http-tls-key={tmp_path}/real.key")
-    node.wait_log("expired on|made the self-signed|real.key is missing")
+    node.wait_log("expired on|created the self-signed|real.key is missing")
     assert {file.name: file.read_text() for file in tmp_path.glob("real.*")} == given
     assert has_key or node.wait_exit() == 1
 

@@ -54,7 +54,7 @@ def test_the_log_has_etcds_layout_and_ready_means_ready(nodes, zone, end):
 def test_a_trial_ends_while_the_member_waits_in_a_takeover(nodes):
     first, second, _ = start_etcds([nodes.node(name) for name in "abc"])
     first.stop()
-    launch(first).wait_log("all workers are at work")
+    launch(first).wait_log("all workers have started")
     assert verdict_of_trial(first) == {ESTABLISHED} and READY not in first.log()
     launch(first)
     second.stop()
@@ -108,7 +108,7 @@ def test_only_the_supervisor_is_called_etcd(nodes):
     reload, check = (subprocess.run(command, capture_output=True, text=True, timeout=PATIENCE, check=False)
                      for command in ([f"{BUILD}/holdfastd", f"--reload={pid}"], [LAUNCHER, f"--holdfast-check={pid}"]))
     assert reload.returncode == 0 and "changes=0" in reload.stdout
-    assert check.returncode == 1 and "runs Holdfast already" in check.stderr
+    assert check.returncode == 1 and "is already running Holdfast" in check.stderr
 
 
 # --- owners, modes, names and links ---

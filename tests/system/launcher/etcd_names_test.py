@@ -85,6 +85,6 @@ def test_the_data_directory_may_have_a_long_path(nodes, depth):
     User(node).must("kv/put", key=b64("k"))
     node.kill("consensus")
     assert User(serving(node)).must("kv/range", key=b64("k"))["count"] == "1"
-    assert "without the shortcut" not in node.log().partition(READY)[0]
+    assert "cannot use the fast path" not in node.log().partition(READY)[0]
     node.stop()
     assert not list(pathlib.Path(node.data).rglob("*.sock"))

@@ -25,7 +25,7 @@ def test_a_member_behind_a_firewall_is_part_of_the_quorum(nodes, verdict):
         put(User(b.launch()), "with all")
         c.stop()
         put(User(a), "without n3")
-        wait_until(lambda: f"calls to node n2 at {b.peer} fail, so" in a.log(), "the warning")
+        wait_until(lambda: f"cannot connect to node n2 at {b.peer}, so" in a.log(), "the warning")
 
 
 def test_it_founds_a_cluster(nodes):

@@ -60,15 +60,15 @@ def test_a_join_that_fails_for_a_certificate_says_so(nodes, who, option):
         return [f for f in ctl.json("doctor", status=9)["findings"] if "certificate" in f["text"] and "tls_names" in f["remedy"]]
 
     wait_until(doctor_names_it, "the reason in doctor")
-    n2.wait_log("warning: this node has not been added yet .*certificate")
+    n2.wait_log("warning: this node has not yet been added .*certificate")
 
 
 def test_nodes_without_a_cluster_do_not_quote_each_other(nodes):
     n1, n2 = nodes.node("n1", limits_request="100ms"), nodes.node("n2")
     n1.options["join"], n2.options["join"] = n2.http, n1.http
     n1.start()
-    n2.start().wait_log("is asked again: this node has not been added yet")
-    assert status(n2)["problem"].count("has not been added yet") == 1
+    n2.start().wait_log("retrying: this node has not yet been added")
+    assert status(n2)["problem"].count("has not yet been added") == 1
 
 
 @pytest.mark.parametrize("start", ["", "x"])
@@ -95,7 +95,7 @@ def test_the_options_of_etcdctl_work_in_every_command(nodes):
     files = f"--cacert {authority.path} --cert {own} --key {own}"
     for line in ("wait-ready", "put a 1", "backup file", f"status -e {node.https}"):
         ctl(f"{line} {files}")
-    assert "--cacert does not go with --tls-ca" in ctl(f"status {files} --tls-ca {authority.path}", 2).err
+    assert "--cacert cannot be combined with --tls-ca" in ctl(f"status {files} --tls-ca {authority.path}", 2).err
     assert "--key names the private key" in ctl("put --key color blue", 2).err
     etcd = Etcd(nodes, authority=authority)
     etcd("Put", key=b"a", value=b"1")
@@ -265,7 +265,7 @@ def test_a_failed_restore_leaves_an_unused_node_as_it_was(nodes):
     for text in (b"no backup", backup[:-1]):
         new.stop()
         code, output = offline(new, "--restore", "-", text=text)
-        assert code == 65 and "is as it was" in output, output
+        assert code == 65 and "is unchanged" in output, output
         new.start()
     new.stop()
     assert offline(new, "--restore", "-", text=backup)[0] == 0

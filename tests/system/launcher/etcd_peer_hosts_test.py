@@ -115,7 +115,7 @@ def test_a_learner_that_was_away_follows_a_leader_that_has_joined_meanwhile(node
     change_members(later, "cluster/member/remove", ID=call(first, "maintenance/status")["header"]["member_id"])
     first.wait_exit()
     change_members(later, "kv/put", key="YQ==", value="Yg==")
-    learner.launch().wait_log("follows later")
+    learner.launch().wait_log("following leader later")
     wait_until(lambda: "kvs" in call(learner, "kv/range", key="YQ==", serializable=True), "the new key")
 
 

@@ -121,7 +121,7 @@ def test_an_outsider_does_not_found_join_or_repair_itself(nodes, kind):
     c.stop()
     HARMS["identity"](c)
     writes([a, b])
-    relaunch(c, policy.outsider, *joins).wait_log("joins its own again")
+    relaunch(c, policy.outsider, *joins).wait_log("will rejoin its old one")
     assert_kept_out(c, a)
     c.stop()
     writes([relaunch(c, policy.insider, *joins)])
@@ -135,7 +135,7 @@ def test_an_outsider_has_no_vote_in_a_takeover_and_the_check_says_so(nodes, kind
     assert_findings(check(a, policy.insider[-1])["problem"], REFUSES)
     a.stop()
     relaunch(a, policy.insider).wait_log("waits until a majority")
-    assert_findings(check(b)["problem"], "it ends the call after the handshake")
+    assert_findings(check(b)["problem"], "it closes the connection after the handshake")
     b.stop()
     relaunch(b, policy.outsider).wait_log("remote error: tls: bad certificate")
     a.wait_log(REFUSES)
@@ -169,7 +169,7 @@ def test_a_good_certificate_for_calls_does_not_make_up_for_the_one_for_servers(n
         launch(node, *wired_flags(node), listing(members), "--log-level=debug")
     writes([a, b])
     for node in a, b:
-        node.wait_log("no reverse connection is taken")
+        node.wait_log("refusing a reverse connection")
     wait_until(lambda: "code" in call(c, "kv/range", headers=BRIEFLY, key="YQ=="), "the client port of c")
     assert "header" not in call(c, "kv/put", headers=BRIEFLY, key="YQ==")
 
@@ -200,7 +200,7 @@ def test_the_loop_of_consensus_does_not_read_a_revocation_list(nodes):
     pid = node.workers()["consensus"]
     before = bytes_read(f"{pid}/task/{pid}")
     write_private(crl, "a comment of 16\n" * (size // 16) + pathlib.Path(crl).read_text())
-    node.wait_log("has changed, so all connections")
+    node.wait_log("has changed, reopening all peer connections")
     assert bytes_read(f"{pid}/task/{pid}") - before < size <= bytes_read(pid)
 
 
@@ -214,7 +214,7 @@ def test_certificates_for_servers_and_for_clients_pass_the_check_and_swap(nodes)
     a.more = b.more = flags
     findings = check(a)
     assert_findings(findings["problem"] + findings["warning"])
-    assert_findings(check(a, "--peer-client-cert-file=", "--peer-client-key-file=")["problem"], "could not reach member")
+    assert_findings(check(a, "--peer-client-cert-file=", "--peer-client-key-file=")["problem"], "would not be able to reach member")
     swap_wired(members)
     assert is_answered(a.urls[0], client) and not is_answered(a.urls[0], server)
 
@@ -257,12 +257,12 @@ def test_without_an_authority_the_systems_count(nodes, monkeypatch, flags, is_op
     a.wait_log(f"cannot reach .*{REFUSES}")
     assert [is_answered(a.urls[0], shown) for shown in (path_of(own), path_of(foreign), None)] == [True, is_open, is_open]
     assert (UNPROTECTED in a.log()) == ("allowed" not in str(flags))
-    assert ("any authority that the system trusts" in a.log()) == (flags == ["--peer-client-cert-auth"])
+    assert ("any CA that the system trusts" in a.log()) == (flags == ["--peer-client-cert-auth"])
 
 
 @pytest.mark.parametrize("flags, cause", [
-    ("--peer-auto-tls --peer-trusted-ca-file=a", "--peer-trusted-ca-file would keep nobody out"),
-    ("--peer-auto-tls --peer-cert-allowed-cn=a", "--peer-cert-allowed-cn would keep nobody out"),
+    ("--peer-auto-tls --peer-trusted-ca-file=a", "--peer-trusted-ca-file would have no effect"),
+    ("--peer-auto-tls --peer-cert-allowed-cn=a", "--peer-cert-allowed-cn would have no effect"),
     ("--peer-auto-tls --peer-cert-file=a", "needs --peer-key-file"),
     ("--peer-cert-file=a --peer-key-file=a --peer-client-cert-file=a", "needs --peer-client-key-file"),
     ("--peer-cert-file=a --peer-cert-allowed-cn=a --peer-cert-allowed-hostname=a", "mutually exclusive"),

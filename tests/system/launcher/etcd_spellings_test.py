@@ -60,13 +60,13 @@ SUITE = "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256"
     ("--cipher-suites=TLS_X", ["does not offer them: TLS_X", "no suite for TLS 1.2"]),
     ("--auth-token=simple", []),
     (f"{JWT},ttl=1s", []),
-    ("--auth-token=foo", ["counts as simple"]),
-    (JWT.replace("jwt", "jtw"), ["counts as simple"]),
+    ("--auth-token=foo", ["is treated as simple"]),
+    (JWT.replace("jwt", "jtw"), ["is treated as simple"]),
     ("--auth-token=jwt", ["sign-method=", "no priv-key="]),
     (JWT.replace("HS256", "HS255"), ["sign-method="]),
     (f"{JWT},tll=1m,ttl, ttl=1m", ["tll", "is ignored", "is ignored"]),
     (f"{JWT},ttl=0s", ["raised to 1s"]),
-    (f"{JWT}s", ["keys is no readable file"]),
+    (f"{JWT}s", ["keys is not a readable key file"]),
 ])
 def test_what_has_no_effect_gets_one_warning(tmp_path, flag, warnings):
     (tmp_path / "key").write_text("a key")

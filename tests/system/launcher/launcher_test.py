@@ -57,7 +57,7 @@ def test_a_wrong_flag_gets_its_cause_and_leaves_no_directory(tmp_path, flags, va
 @pytest.mark.parametrize("flags, notice", [
     ("--log-output=stderr,stdout", "only stderr is used"),
     ("--auto-compaction-mode=revision --auto-compaction-retention=9", "--auto-compaction-retention is ignored"),
-    ("--initial-advertise-peer-urls=https://127.0.0.1:1", "but --listen-peer-urls has not"),
+    ("--initial-advertise-peer-urls=https://127.0.0.1:1", "but --listen-peer-urls does not"),
 ])
 def test_a_flag_without_its_full_effect_gets_a_notice(tmp_path, flags, notice):
     done = run(tmp_path, *flags.split(), "--holdfast-print")
@@ -81,7 +81,7 @@ def test_a_forced_cluster_that_cannot_be_made_is_not_started(nodes):
     node.stop()
     shutil.rmtree(f"{node.data}/member/holdfast/log")
     assert launch(node, "--force-new-cluster").wait_exit() == 1
-    assert re.search(r"(?s)the log is missing.*--force-new-cluster has failed", node.log())
+    assert re.search(r"(?s)the log is missing.*--force-new-cluster failed", node.log())
 
 
 def test_yaml_as_people_save_it_reads_like_the_flags(tmp_path):
@@ -113,7 +113,7 @@ trusted-ca-file:
 
 def test_a_list_that_contradicts_the_advertised_url_is_refused(nodes):
     node = launch(nodes.node(), "--initial-cluster=n1=http://127.0.0.1:1")
-    assert node.wait_exit() == 1 and "another address than --initial-advertise-peer-urls" in node.log()
+    assert node.wait_exit() == 1 and "an address that differs from --initial-advertise-peer-urls" in node.log()
 
 
 def test_a_copy_under_another_name_and_address_takes_no_members_place(nodes):
@@ -169,7 +169,7 @@ def test_clients_need_a_certificate_and_a_listed_suite(nodes):
     authority, node = Authority(nodes), nodes.node()
     own, node.url = authority.issue("127.0.0.1"), f"https://{node.http}"
     launch(node, f"--cert-file={own}", f"--key-file={own}", f"--trusted-ca-file={authority.path}",
-           "--cipher-suites=TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305").wait_log("all workers are at work")
+           "--cipher-suites=TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305").wait_log("all workers have started")
 
     def suite_for(context):
         context.maximum_version = ssl.TLSVersion.TLSv1_2

@@ -53,4 +53,4 @@ def test_etcd_is_its_own_supervisor_and_workers_also_after_it_is_replaced(nodes)
 @pytest.mark.skipif(os.path.exists("/usr/sbin/holdfastd"), reason="it would find the installed holdfastd")
 def test_the_separate_etcd_names_the_program_that_it_lacks(nodes):
     done = run(copy_as(nodes, "etcd", "etcd"), *flags_of(nodes.node()))
-    assert done.returncode == 1 and f"cannot find holdfastd, neither at {nodes.directory}/holdfastd" in done.stderr.splitlines()[-1]
+    assert done.returncode == 1 and f"cannot find holdfastd at {nodes.directory}/holdfastd" in done.stderr.splitlines()[-1]

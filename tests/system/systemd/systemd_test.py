@@ -79,7 +79,7 @@ def with_file(node, text):
 def test_a_node_says_when_it_is_ready_and_when_it_stops(nodes, listener):
     n = nodes.node().start(NOTIFY_SOCKET=listener.path)
     listener.wait("READY=1")
-    listener.wait(f"STATUS=at work, with {HTTP_WORKERS} http workers")
+    listener.wait(f"STATUS=running with {HTTP_WORKERS} http workers")
     assert requests.get(n.url + "/livez", timeout=10).status_code == 200
     n.signal(signal.SIGTERM)
     listener.wait("STOPPING=1")
@@ -93,7 +93,7 @@ def test_a_manager_that_does_not_listen_holds_nobody_up_and_is_told_later(nodes,
     n.wait_log("the configuration was reloaded")
     assert n.workers()
     listener.wait("READY=1")
-    listener.wait(f"STATUS=at work, with {HTTP_WORKERS} http workers")
+    listener.wait(f"STATUS=running with {HTTP_WORKERS} http workers")
     listener.stuff()
     assert n.stop() == 0
 
@@ -117,7 +117,7 @@ def test_a_start_that_takes_long_asks_for_time_and_is_not_ready(nodes, fake, lis
     assert "READY=1" not in listener.listen()
     # An HTTP worker is at work, so a busy machine may well silence it for this long.
     assert "consensus" in n.workers() and n.log().count("consensus worker started") == 1
-    assert "consensus worker gives no sign of life" not in n.log()
+    assert "consensus worker is unresponsive" not in n.log()
     n.signal(signal.SIGTERM)
     assert n.wait_exit() == 0
 
@@ -142,7 +142,7 @@ def test_a_start_says_how_far_it_is(nodes, listener):
     n.kill_all()
     n.start(NOTIFY_SOCKET=listener.path)
     listener.wait("READY=1")
-    listener.wait(f"STATUS=at work, with {HTTP_WORKERS} http workers")
+    listener.wait(f"STATUS=running with {HTTP_WORKERS} http workers")
     for doing in ("recovering the state", "reading the log"):
         told = [w for w in listener.heard if w.startswith(f"STATUS=consensus worker: {doing}, ")]
         percents = [int(word.split()[-2]) for word in told]
@@ -270,7 +270,7 @@ def test_a_socket_of_systemd_that_is_of_no_use_is_refused(nodes, kind):
     with bound(type=socket.SOCK_DGRAM if kind == "datagrams" else socket.SOCK_STREAM) as s:
         launch_with_sockets(n, [s])
         assert n.wait_exit() == 78
-    assert "socket 0 of those that systemd has passed does not listen" in n.log()
+    assert "socket 0 passed by systemd is not listening" in n.log()
 
 
 UNITS = ["holdfast.service", "holdfast@.service"]

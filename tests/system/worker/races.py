@@ -49,7 +49,7 @@ def test_no_threads_race_during_writes_reads_a_watch_and_a_stop(nodes, monkeypat
         wait_equal(cluster)
         for node in cluster:
             assert node.stop() == 0, node.log()
-            assert "worker ended" not in node.log()
+            assert "worker exited" not in node.log()
 
 
 def test_no_threads_race_in_a_shipper_and_a_standby(nodes, monkeypatch):

@@ -36,13 +36,13 @@ class Watched:
 
     def start(self, **environment):
         self.node.launch(**environment)
-        self.node.wait_log("all workers are at work", SLOWER * PATIENCE)
+        self.node.wait_log("all workers have started", SLOWER * PATIENCE)
         return self.node
 
     def stop(self):
         """In order; what was found, by process: (its command, bytes lost, errors, the whole report)."""
         assert self.node.stop() == 0, self.node.log()
-        assert "worker ended" not in self.node.log()
+        assert "worker exited" not in self.node.log()
         found = []
         for path in glob.glob(self.reports + "*"):
             with open(path, encoding="utf-8", errors="replace") as f:

@@ -282,7 +282,8 @@ static void what_is_wrong_is_said_and_ends_it(void **state)
 		{ "--restore backup --yes", 64, "holdfastd: --yes can only be used with --recover-alone\n" },
 		{ "--restore backup --recover-alone", 64,
 		    "holdfastd: --restore and --recover-alone can't be combined\n" },
-		{ "/a /b", 64, "holdfastd: \"/b\" is not expected here: the data directory is /a already\n" },
+		{ "/a /b", 64,
+		    "holdfastd: unexpected argument \"/b\": the data directory is already set to /a\n" },
 		{ "--port http", 78,
 		    "holdfastd: --port: [http] listen: \":http\" is not an address like 10.0.0.1:8080, "
 		    "[::1]:8080, tls://:8443 or unix:/PATH (up to 100 bytes), or a list of up to 8\n" },

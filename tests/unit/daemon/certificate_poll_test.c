@@ -156,7 +156,7 @@ static void cut_missing_and_open_files_are_refused(void **state)
 
 	(void)state;
 	assert_int_equal(truncate(certificate->path, (off_t)certificate->content.size / 2), 0);
-	expect_no_change("damaged");
+	expect_no_change("corrupt");
 	assert_int_equal(truncate(certificate->path, 0), 0);
 	expect_no_change("tls_certificate");
 	assert_int_equal(unlink(certificate->path), 0);
@@ -173,7 +173,7 @@ static void an_expired_certificate_is_refused(void **state)
 	X509_gmtime_adj(X509_getm_notAfter(certificates[0]), -1);
 	assert_true(X509_sign(certificates[0], keys[0], EVP_sha256()) > 0);
 	write_certificate(&running->http_tls_certificate, "w", certificates[0]);
-	expect_no_change("is not valid now");
+	expect_no_change("is not currently valid");
 }
 
 static void a_token_waits_for_a_reload(void **state)

@@ -107,7 +107,8 @@ static void what_cannot_change_is_refused_whatever_else_does(void **state)
 	unlink(path);
 	assert_int_equal(reload_plan(from, to, &plan, &told), ERR_BAD_REQUEST);
 	buf_printf(&expected,
-	    "%s:4: [node] id: it cannot change while the node runs; it is \"a\", and would be \"b\"", path);
+	    "%s:4: [node] id: it cannot change while the node runs; it is \"a\", and the new value is \"b\"",
+	    path);
 	assert_string_equal(buf_text(&told), buf_text(&expected));
 	buf_free(&told);
 	buf_free(&expected);

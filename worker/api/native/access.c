@@ -104,7 +104,7 @@ static enum err take_principal_body(struct operation *op, json_t *body)
 		    op, ERR_BAD_REQUEST, "token must be \"new\"; only the server makes tokens");
 	if (wants_none && p.expires_ms != 0)
 		return operation_refuse(
-		    op, ERR_BAD_REQUEST, "expires is for a token; it ends no certificate or password");
+		    op, ERR_BAD_REQUEST, "expires applies only to a token, not to a certificate or password");
 	if (!bytes_equal(buf_bytes(&op->key), bytes_text(KV_ANONYMOUS)))
 		p.digest = bytes_of(
 		    op->new_digest.bytes, wants_none || (options & KV_KEEP_TOKEN) != 0 ? 0 : KV_DIGEST_BYTES);

@@ -69,9 +69,8 @@ void native_revoke_error(const struct answer *a, struct response *out)
 	struct answer explained = *a;
 
 	if (a->error == ERR_NOT_GRANTED)
-		explained.text = bytes_text(
-		    "it lacks one of these grants or roles, so nothing was revoked; name a grant by the very "
-		    "prefix, key or range that was given");
+		explained.text = bytes_text("it lacks one of these grants or roles, so nothing was revoked; "
+					    "name a grant by the exact prefix, key or range that was given");
 	native_error(&explained, out);
 }
 

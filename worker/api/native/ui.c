@@ -41,7 +41,7 @@ enum err native_parse_ui(const struct request *q, struct bytes rest, struct oper
 	struct buf name = { 0 };
 
 	if (op->ui_off)
-		return operation_refuse(op, ERR_NOT_FOUND, "[http] ui switches the page off");
+		return operation_refuse(op, ERR_NOT_FOUND, "[http] ui disables the web UI");
 	/* A generated client encodes the slash of lib/. */
 	op->note.list = blob_new(text_percent_decode(rest, false, &name) ? buf_bytes(&name) : rest);
 	buf_free(&name);
@@ -51,7 +51,7 @@ enum err native_parse_ui(const struct request *q, struct bytes rest, struct oper
 static void render_no_ui_file(struct answer a, struct response *out)
 {
 	a.error = ERR_NOT_FOUND;
-	a.text = bytes_text("the page has no such file; it begins at /ui/");
+	a.text = bytes_text("the web UI has no such file; it begins at /ui/");
 	native_error(&a, out);
 }
 

@@ -290,16 +290,16 @@ static enum err read_age_header(struct age_stream *s, const struct age_keys *ide
 	if (all.size < size && !is_last)
 		return ERR_OK;
 	if (mark == NULL || all.size < size || !bytes_begins(all, bytes_text(VERSION_LINE)))
-		return fail_age_stream(s, ERR_DAMAGED, "it has no whole header of age");
+		return fail_age_stream(s, ERR_DAMAGED, "its age header is missing or incomplete");
 	if ((e = unwrap_file_key(header, identities, file_key)) == ERR_PERMISSION)
 		return fail_age_stream(s, e,
 		    identities->count == 0 ? "it is encrypted"
-					   : "it is encrypted to another key, or its header was changed");
+					   : "it is encrypted to another key, or its header was modified");
 	if (e == ERR_OK)
 		sign_age_header(file_key, header, expected);
 	if (e != ERR_OK || !get_age_field(all.data + header.size + 1, mac) ||
 	    CRYPTO_memcmp(mac, expected, sizeof(mac)) != 0)
-		return fail_age_stream(s, ERR_DAMAGED, "its header was changed");
+		return fail_age_stream(s, ERR_DAMAGED, "its header was modified");
 	begin_age_payload(s, file_key, all.data + size - NONCE_BYTES);
 	buf_consume(&s->pending, size);
 	return ERR_OK;
@@ -322,7 +322,7 @@ enum err age_decrypt(struct age_stream *s, const struct age_keys *identities, st
 		ends = at == s->pending.size;
 		if ((chunk.size == TAG_BYTES && s->chunks > 0) ||
 		    !open_age_chunk(s->key, s->chunks, ends, chunk, buf_reserve(out, full)))
-			return fail_age_stream(s, ERR_DAMAGED, "it was cut or changed");
+			return fail_age_stream(s, ERR_DAMAGED, "it was truncated or modified");
 		out->size += chunk.size - TAG_BYTES;
 	}
 	buf_consume(&s->pending, at);

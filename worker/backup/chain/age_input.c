@@ -33,9 +33,9 @@ static void decrypt_age_input(struct age_input *in)
 		buf_append(&in->plain, buf_bytes(&in->sealed));
 	buf_clear(&in->sealed);
 	if (e == ERR_DAMAGED && in->has_ended)
-		fail_age_input(in, e, "it was cut short, or its end was changed");
+		fail_age_input(in, e, "it was truncated, or its end was modified");
 	else if (e != ERR_OK)
-		fail_age_input(in, e, in->age.has_key ? "it was changed" : in->age.problem);
+		fail_age_input(in, e, in->age.has_key ? "it was modified" : in->age.problem);
 }
 
 static ssize_t read_age_input(void *arg, char *to, size_t size)

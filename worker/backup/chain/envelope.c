@@ -18,7 +18,8 @@ enum err envelope_begin(struct envelope_writer *w, const char *name)
 	buf_clear(&w->sealed);
 	w->size = 0;
 	if (w->recipients->count > 0 && !age_encrypt_begin(&w->age, w->recipients, &w->sealed))
-		return target_fail(w->target, ERR_BAD_REQUEST, "one of [backup] recipients is no usable key");
+		return target_fail(
+		    w->target, ERR_BAD_REQUEST, "one of [backup] recipients is not a usable key");
 	return w->target->ops->begin(w->target, name);
 }
 
@@ -86,7 +87,7 @@ static enum err unpack_envelope_piece(void *arg, struct bytes piece)
 
 		if (ZSTD_isError(left))
 			return target_fail(
-			    r->target, ERR_DAMAGED, "it was changed (zstd: %s)", ZSTD_getErrorName(left));
+			    r->target, ERR_DAMAGED, "it was modified (zstd: %s)", ZSTD_getErrorName(left));
 		r->is_whole = left == 0;
 		has_more = !r->is_whole && out.pos == out.size;
 		if (out.pos > 0)
@@ -121,7 +122,7 @@ enum err envelope_read(
 	if (e == ERR_OK && identities != NULL)
 		e = decrypt_envelope_piece(&r, bytes_text(""));
 	if (e == ERR_OK && !r.is_whole)
-		e = target_fail(t, ERR_DAMAGED, "it was cut");
+		e = target_fail(t, ERR_DAMAGED, "it was truncated");
 	*lacks_key = e == ERR_PERMISSION && r.age.problem != NULL;
 	ZSTD_freeDCtx(r.zstd);
 	age_stream_fini(&r.age);

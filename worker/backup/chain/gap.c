@@ -17,7 +17,7 @@ enum err restore_explain_gap(const struct inventory *v, const struct chain *c, c
 	struct target *t = v->target;
 
 	if (is_cut)
-		target_fail(t, ERR_NOT_FOUND, "there is a gap: %s was cut to %" PRIu64 " bytes",
+		target_fail(t, ERR_NOT_FOUND, "there is a gap: %s was truncated to %" PRIu64 " bytes",
 		    chain_file_name(v->history, &c->stray).text, c->stray.size);
 	else if (c->stray.entries != 0 && (next == NULL || missing != next->end.index))
 		target_fail(t, ERR_NOT_FOUND, "there is a gap: %s-* is missing",
@@ -45,11 +45,11 @@ enum err gap_read_heartbeat(const struct inventory *v, struct heartbeat *out)
 	/* Some servers give an empty file while it is being replaced. */
 	if (e == ERR_DAMAGED)
 		e = heartbeat_read(v, out);
-	return e == ERR_OK
-		   ? e
-		   : target_fail(v->target, e,
-			 "the heartbeat cannot be read, so nothing shows that the newest files are there: %s",
-			 buf_text(&v->target->why));
+	return e == ERR_OK ? e
+			   : target_fail(v->target, e,
+				 "the heartbeat cannot be read, so it is unknown whether the newest files "
+				 "are present: %s",
+				 buf_text(&v->target->why));
 }
 
 enum err gap_check_heartbeat(const struct inventory *v, const struct heartbeat *h, struct backup_point newest)
@@ -57,9 +57,8 @@ enum err gap_check_heartbeat(const struct inventory *v, const struct heartbeat *
 	if (h->complete.index <= newest.index)
 		return ERR_OK;
 	return target_fail(v->target, ERR_NOT_FOUND,
-	    "the newest files of %s are missing: its heartbeat says that it had %s; the last good point is "
-	    "%s, "
-	    "which a restore reaches with --until %" PRIu64,
+	    "the newest files of %s are missing: its heartbeat shows that it had reached %s; the last good "
+	    "point is %s, which you can restore with --until %" PRIu64,
 	    chain_history_name(v->history).text, chain_describe_point(h->complete).text,
 	    chain_describe_point(newest).text, newest.revision);
 }

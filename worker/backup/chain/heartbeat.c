@@ -84,7 +84,8 @@ enum err heartbeat_read(const struct inventory *v, struct heartbeat *out)
 
 	*out = (struct heartbeat){ 0 };
 	if (e == ERR_DAMAGED || (e == ERR_OK && !parse_heartbeat(buf_bytes(&content), v->history, out)))
-		e = target_fail(v->target, ERR_DAMAGED, "%s: it is cut, changed or foreign", name.text);
+		e = target_fail(v->target, ERR_DAMAGED,
+		    "%s: it is truncated, modified or from another backup", name.text);
 	buf_free(&content);
 	return e == ERR_NOT_FOUND || (e == ERR_PERMISSION && is_heartbeat_absent(v)) ? ERR_OK : e;
 }
@@ -128,7 +129,7 @@ void heartbeat_describe(const struct heartbeat *h, uint64_t now_ms, struct buf *
 	const uint64_t age_s = (now_ms - MIN(now_ms, written_ms)) / 1000;
 
 	if (h->complete.index == 0) {
-		buf_append_text(to, "which has no heartbeat to tell until when its cluster ran");
+		buf_append_text(to, "which has no heartbeat to show when its cluster last ran");
 		return;
 	}
 	buf_printf(to, "whose last heartbeat is of %s, ", chain_describe_time(written_ms).text);

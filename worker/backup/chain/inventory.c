@@ -103,9 +103,8 @@ static enum err list_chain_files(struct file_listing l, bool of_bases, const cha
 	const enum err e =
 	    t->ops->list(t, &(struct target_listing){ folder.text, after, on_listed_file, .arg = &l });
 
-	return l.is_unsorted
-		   ? target_fail(t, ERR_IO, "the target does not list its files in the order of their names")
-		   : e;
+	return l.is_unsorted ? target_fail(t, ERR_IO, "the target does not list its files sorted by name")
+			     : e;
 }
 
 struct file_selection {

@@ -67,10 +67,11 @@ static enum err play_file(
 	    (struct sink){ put, f }, &p->lacks_key);
 
 	if (e == ERR_OK)
-		e = f->rest.size > 0 ? refuse_played_file(f, ERR_DAMAGED, "it ends within a frame") : end(f);
+		e = f->rest.size > 0 ? refuse_played_file(f, ERR_DAMAGED, "it ends in the middle of a frame")
+				     : end(f);
 	buf_free(&f->rest);
 	if (p->lacks_key && p->identities.count == 0)
-		buf_printf(&t->why, "; name the secret key with %s",
+		buf_printf(&t->why, "; give the secret key with %s",
 		    etcd_words_of(p->identity_option != NULL ? p->identity_option : "--identity").text);
 	return e == ERR_OK ? e : target_fail(t, e, "%s: %s", name.text, buf_text(&t->why));
 }
@@ -105,8 +106,8 @@ static enum err put_base_piece(void *arg, struct bytes piece)
 		return explain_base_load(f, e);
 	if (image_load_head(f->load, &head) && !is_named_base(f, &head))
 		return target_fail(f->playback->inventory.target, ERR_DAMAGED,
-		    "it is foreign: it has revision %" PRIu64 " of the cluster %016" PRIx64, head.revision,
-		    head.cluster);
+		    "it belongs to another backup: it has revision %" PRIu64 " of cluster %016" PRIx64,
+		    head.revision, head.cluster);
 	buf_consume(&f->rest, whole);
 	return note_played_bytes(f, whole);
 }
@@ -147,8 +148,9 @@ static enum err check_delta_link(struct playing *f, uint32_t tag)
 	if (f->index < f->link.index || (f->index == f->link.index && (tag == f->link.tag || f->is_unlinked)))
 		return ERR_OK;
 	f->is_of_other_log = true;
-	return refuse_played_file(
-	    f, ERR_DAMAGED, "it is foreign: it continues another log, as from a copy of the cluster's disks");
+	return refuse_played_file(f, ERR_DAMAGED,
+	    "it belongs to another backup: it continues a different log, such as that of a copy of the "
+	    "cluster's disks");
 }
 
 static enum err take_delta_head(struct playing *f, struct bytes payload)
@@ -160,11 +162,12 @@ static enum err take_delta_head(struct playing *f, struct bytes payload)
 	const bool is_whole = delta_head_get(&r, &h);
 
 	if (h.format > DELTA_FORMAT)
-		return refuse_played_file(f, ERR_VERSION, "a later version has made it: upgrade");
+		return refuse_played_file(
+		    f, ERR_VERSION, "it was written by a later version: upgrade Holdfast");
 	if (!is_whole || h.name.size >= sizeof(name.text))
-		return refuse_played_file(f, ERR_DAMAGED, "it is no delta");
+		return refuse_played_file(f, ERR_DAMAGED, "it is not an incremental backup");
 	if (!bytes_equal(h.name, bytes_text(name.text)))
-		return target_fail(v->target, ERR_DAMAGED, "it is foreign: it was written as %.*s",
+		return target_fail(v->target, ERR_DAMAGED, "it does not belong here: it was written as %.*s",
 		    (int)h.name.size, (const char *)h.name.data);
 	f->hash = (struct kv_hash){ h.hash_high, h.hash_low };
 	f->index = f->file->end.index - f->file->entries;
@@ -194,7 +197,8 @@ static enum err apply_played_entry(struct playing *f, const struct entry *entry,
 
 	if (!is_entry_known(entry))
 		return refuse_played_file(f, ERR_VERSION,
-		    "the cluster goes on at a feature level that this version lacks: upgrade");
+		    "the cluster moved to a feature level that this version does not support: upgrade "
+		    "Holdfast");
 	buf_clear(&f->result);
 	if ((e = apply_entry(f->kv, entry, f->changes, &f->result)) != ERR_OK ||
 	    (e = removals_step(kv_removals(f->kv), UINT64_MAX)) != ERR_OK) {
@@ -213,7 +217,7 @@ static enum err play_entry(struct playing *f, const struct entry *entry)
 	const uint32_t tag = entry_tag(stamp.term, stamp.log_ms);
 
 	if (stamp.index != ++f->index || f->index > f->file->end.index || stamp.term > RAFT_COUNTER_MAX)
-		return refuse_played_file(f, ERR_DAMAGED, "its entries are not those that its name says");
+		return refuse_played_file(f, ERR_DAMAGED, "its entries do not match its name");
 	if (f->index <= f->link.index)
 		return check_delta_link(f, tag);
 	if (f->kv != NULL && f->playback->is_at_goal)
@@ -267,7 +271,7 @@ static enum err put_delta_piece(void *arg, struct bytes piece)
 		if ((e = f->index == 0 ? take_delta_head(f, payload) : play_entries(f, payload)) != ERR_OK)
 			return e;
 	buf_consume(&f->rest, f->rest.size - left.size);
-	return e == ERR_NOT_FOUND ? ERR_OK : refuse_played_file(f, e, "it was changed: a checksum is wrong");
+	return e == ERR_NOT_FOUND ? ERR_OK : refuse_played_file(f, e, "it was modified: a checksum is wrong");
 }
 
 static enum err end_played_delta(struct playing *f)
@@ -276,7 +280,7 @@ static enum err end_played_delta(struct playing *f)
 	const struct kv_meta *m;
 
 	if (f->index != f->file->end.index)
-		return refuse_played_file(f, ERR_DAMAGED, "it was cut");
+		return refuse_played_file(f, ERR_DAMAGED, "it was truncated");
 	if (f->kv == NULL)
 		return ERR_OK;
 	m = kv_meta(f->kv);
@@ -284,7 +288,7 @@ static enum err end_played_delta(struct playing *f)
 	    (!hash_equal(kv_state_hash(m), f->hash) || m->revision != f->file->end.revision)) {
 		p->has_diverged = true;
 		return refuse_played_file(
-		    f, ERR_DAMAGED, "its entries do not lead to the state hash that the cluster had");
+		    f, ERR_DAMAGED, "its entries do not produce the state hash that the cluster had");
 	}
 	p->reached = !p->is_at_goal ? f->file->end
 				    : (struct backup_point){ m->applied_index, m->revision, f->time_ms,
@@ -316,7 +320,7 @@ static enum err play_delta(struct playing *f, struct chain_file file, uint64_t i
 			break;
 	}
 	if (e == ERR_OK && f->kv != NULL && p->on_remark != NULL) {
-		target_fail(t, e, "%s; an overlapping delta is used instead", damage);
+		target_fail(t, e, "%s; using an overlapping incremental backup instead", damage);
 		p->on_remark(p, buf_text(&t->why));
 	} else if (e == ERR_NOT_FOUND) {
 		e = target_fail(t, first, "%s", damage);

@@ -14,7 +14,7 @@
 #define HEARTBEATS_AWAITED_MOST 3 /* the first may have been under way, and their time may lag */
 #define HEARTBEAT_POLL_MS 200
 #define NO_LATER_WRITE                                                                                       \
-	"no later write follows on the target; if the shipping node lagged or its clock was fast, the "      \
+	"the target has no later write; if the shipping node lagged or its clock was fast, the "             \
 	"last writes before that time are missing"
 
 const char *restore_parse_goal(const char *text, uint64_t now_ms, struct backup_goal *out)
@@ -23,7 +23,7 @@ const char *restore_parse_goal(const char *text, uint64_t now_ms, struct backup_
 
 	*out = (struct backup_goal){ 0 };
 	if (text_number(encoding_strip(bytes_text(text)), &out->revision))
-		return out->revision == 0 ? "is no revision" : NULL;
+		return out->revision == 0 ? "is not a valid revision" : NULL;
 	if (!moment_parse(bytes_text(text), (int64_t)now_ms, &ms))
 		return "is neither a revision nor a time like " MOMENT_EXAMPLES;
 	*out = (struct backup_goal){ .time_ms = ms > 0 ? (uint64_t)ms : 1 };
@@ -88,11 +88,11 @@ enum err restore_choose_history(struct inventory *v)
 		e = target_fail(v->target, ERR_NOT_FOUND, RESTORE_NO_HISTORY);
 	else if (e == ERR_OK && count > 1)
 		e = target_fail(v->target, ERR_CONFLICT,
-		    "the target has %zu histories, which holdfastctl backup --list shows; append one to its "
-		    "name:%s%s%s",
+		    "the target has %zu generations, which holdfastctl backup --list shows; append one to "
+		    "the target's name:%s%s%s",
 		    count, buf_text(&names), buf_text(&deleted), buf_text(&contents));
 	else if (e == ERR_OK && chosen->is_deleted)
-		e = target_fail(v->target, ERR_NOT_FOUND, "there is no base%s", buf_text(&deleted));
+		e = target_fail(v->target, ERR_NOT_FOUND, "there is no full backup%s", buf_text(&deleted));
 	else if (e == ERR_OK)
 		v->history = chosen->history;
 	buf_free(&names);
@@ -123,7 +123,7 @@ enum err restore_enter_history(struct playback *p)
 	free(s.list);
 	if (e != ERR_OK || backup_history_equal(newest.history, v->history))
 		return e;
-	target_fail(v->target, e, "the history %s lies within %s and is newer, so it is read in its place",
+	target_fail(v->target, e, "generation %s is nested in %s and is newer, so it is read instead",
 	    chain_history_name(newest.history).text, chain_history_name(v->history).text);
 	if (p->on_remark != NULL)
 		p->on_remark(p, buf_text(&v->target->why));
@@ -233,7 +233,7 @@ static enum err judge_last_write(struct restore_plan *plan, struct playback *p, 
 
 	if (counts && does_heartbeat_cover_goal(plan, p)) {
 		snprintf(p->caveat, sizeof(p->caveat),
-		    "no later write follows on the target; its heartbeat says that there was none until %s",
+		    "the target has no later write; its heartbeat confirms that there was none until %s",
 		    beat.text);
 	} else if (counts && await_heartbeat(plan, p)) {
 		return ERR_BUSY;
@@ -242,7 +242,8 @@ static enum err judge_last_write(struct restore_plan *plan, struct playback *p, 
 	} else {
 		e = refuse_distant_goal(&p->inventory, newest);
 		if (counts)
-			buf_printf(&p->inventory.target->why, ", and its last heartbeat is of %s", beat.text);
+			buf_printf(
+			    &p->inventory.target->why, ", and its last heartbeat was at %s", beat.text);
 	}
 	return mention_deleted_files(p, newest, e);
 }
@@ -271,7 +272,7 @@ static enum err find_bases_and_goal(struct restore_plan *plan, struct playback *
 	if (e == ERR_OK && plan->bases.count == 0)
 		return mention_deleted_files(p, (struct backup_point){ 0 },
 		    target_fail(v->target, ERR_NOT_FOUND,
-			"there is no base in %s, so no point can be restored",
+			"there is no full backup in %s, so no point can be restored",
 			chain_folder(v->history, true).text));
 	return e != ERR_OK || p->goal.time_ms == 0 ? e : find_goal_index(plan, p);
 }
@@ -326,12 +327,12 @@ bool restore_plan_fall_back(struct restore_plan *plan, struct playback *p)
 	       plan->bases.list[plan->base - 1].keys == plan->bases.list[plan->base].keys)
 		plan->base--;
 	if (!choose_earlier_base(plan, p->goal)) {
-		buf_append_text(&t->why, p->lacks_key ? "" : "; there is no earlier base");
+		buf_append_text(&t->why, p->lacks_key ? "" : "; there is no earlier full backup");
 		return false;
 	}
 	damage = xstrdup(buf_text(&t->why));
 	if ((e = plan_from_base(plan, p)) == ERR_OK)
-		target_fail(t, e, "%s; an earlier base is used instead", damage);
+		target_fail(t, e, "%s; using an earlier full backup instead", damage);
 	else
 		target_fail(t, e, "%s; and before it, %s", damage, buf_text(&t->why));
 	free(damage);

@@ -5,7 +5,7 @@
 #include "worker/backup/chain/playback.h"
 #include "worker/backup/chain/survey.h"
 
-#define RESTORE_NO_HISTORY "no cluster has shipped a backup to this target; check its whole path"
+#define RESTORE_NO_HISTORY "no cluster has shipped a backup to this target; check its full path"
 
 /* The files that lead to the goal of a playback. Errors are as in playback.h, and ERR_NOT_FOUND if the history lacks that point. */
 struct restore_plan {

@@ -106,8 +106,7 @@ void survey_describe(const struct surveyed *x, struct buf *to)
 	else if (x->is_empty)
 		buf_append_text(to, "is empty, because its cluster never had a key");
 	else
-		buf_printf(
-		    to, "has the revisions %" PRIu64 " to %" PRIu64, x->oldest.revision, x->last_revision);
+		buf_printf(to, "has revisions %" PRIu64 " to %" PRIu64, x->oldest.revision, x->last_revision);
 }
 
 /* A later timeline, and a history within another, have begun later whatever the clocks say. */
@@ -119,11 +118,11 @@ bool survey_compare(const struct surveyed *other, const struct surveyed *own, st
 	    backup_history_is_within(h, own->history) || backup_history_supersedes(h, own->history);
 
 	if (other->is_empty) {
-		buf_printf(to, "the target also has the history %s, which ", chain_history_name(h).text);
+		buf_printf(to, "the target also has generation %s, which ", chain_history_name(h).text);
 		survey_describe(other, to);
 		return false;
 	}
-	buf_printf(to, "the target also has the history %s, which %s", chain_history_name(h).text,
+	buf_printf(to, "the target also has generation %s, which %s", chain_history_name(h).text,
 	    is_newer      ? "has newer files"
 	    : began_later ? "began later"
 			  : "is older");

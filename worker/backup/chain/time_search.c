@@ -319,14 +319,14 @@ static enum err conclude_time_search(struct time_search *s, struct time_finding 
 		return target_fail(v->target, s->refusal.error, "%s", buf_text(&s->refusal.why));
 	if (j->has_doubt)
 		return target_fail(v->target, ERR_NOT_FOUND,
-		    "the leader's clock was set back across that time, and the target cannot tell which "
-		    "write it means; name another time, or a revision");
+		    "the leader's clock was set back across that time, so the time is ambiguous; specify "
+		    "another time, or a revision");
 	if (j->taken.index == 0)
 		return gap_explain_beginning(v, s->bases);
 	if (s->base_term != 0 && !s->is_base_confirmed)
 		return target_fail(v->target, ERR_NOT_FOUND,
-		    "a clock was wrong: the base with %s is later than that time by the clock of the writes "
-		    "that follow it; name a revision",
+		    "a clock was wrong: the full backup at %s is later than that time, according to the "
+		    "writes that follow it; specify a revision",
 		    chain_describe_point(s->base->end).text);
 	*out = (struct time_finding){ j->first_late != 0 ? j->first_late - 1 : s->course.end.index,
 		j->first_late == 0 ? TIME_ENDS_BY_TARGET

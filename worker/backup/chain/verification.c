@@ -83,11 +83,12 @@ static bool verify_base(struct history_check *c, const struct chain_file *base, 
 	if (c->verification->new_table != NULL)
 		e = playback_base(c->playback, base, t);
 	else if (chain_file_is_cut(base))
-		e = target_fail(c->playback->inventory.target, ERR_DAMAGED, "%s was cut to %" PRIu64 " bytes",
+		e = target_fail(c->playback->inventory.target, ERR_DAMAGED,
+		    "%s was truncated to %" PRIu64 " bytes",
 		    chain_file_name(c->playback->inventory.history, base).text, base->size);
 	else if (base->size < written)
 		e = target_fail(c->playback->inventory.target, ERR_DAMAGED,
-		    "%s was cut to %" PRIu64 " of its %" PRIu64 " bytes",
+		    "%s was truncated to %" PRIu64 " of its %" PRIu64 " bytes",
 		    chain_file_name(c->playback->inventory.history, base).text, base->size, written);
 	else
 		return true;
@@ -108,8 +109,8 @@ static struct backup_point read_joints(struct history_check *c, struct backup_po
 
 		buf_free(&stamps);
 		if (e == ERR_PERMISSION && p->lacks_key)
-			tell_note(c, "two nodes have shipped at once; their files were not compared, because "
-				     "no --identity opens them");
+			tell_note(c, "two nodes shipped at the same time; their files were not compared, "
+				     "because no --identity decrypts them");
 		else if (e != ERR_NOT_FOUND && !passes_verification(c, e))
 			break;
 	}
@@ -245,11 +246,12 @@ static void check_sizes_of_deltas(struct history_check *c)
 		    c->end.index == 0 || r->last <= c->end.index ? sizes_lack_of_deltas(r, &c->deltas) : 0;
 
 		if (lack > 0)
-			passes_verification(c, target_fail(v->target, ERR_DAMAGED,
-						   "a file in %s was cut: those up to %s lack %" PRIu64
-						   " bytes; --verify names it",
-						   chain_folder(v->history, false).text,
-						   chain_describe_time(r->time_ms).text, lack));
+			passes_verification(
+			    c, target_fail(v->target, ERR_DAMAGED,
+				   "a file in %s was truncated: the files up to %s are missing %" PRIu64
+				   " bytes; --verify shows which one",
+				   chain_folder(v->history, false).text, chain_describe_time(r->time_ms).text,
+				   lack));
 	}
 }
 
@@ -283,10 +285,10 @@ static void check_oldest_base(struct history_check *c)
 
 	if (has_since ? !is_point_after(oldest, v->since) : !is_lost)
 		return;
-	buf_printf(&text, "the history %s reaches back only to %s",
+	buf_printf(&text, "generation %s reaches back only to %s",
 	    chain_history_name(c->playback->inventory.history).text, chain_describe_point(oldest).text);
 	if (is_lost)
-		buf_printf(&text, ": its older bases are missing, for it should reach back to %s",
+		buf_printf(&text, ": its older full backups are missing; it should reach back to %s",
 		    promise_describe(promise).text);
 	if (is_lost && (has_since || v->promise.revision != 0))
 		tell_problem(c, buf_text(&text));
@@ -320,7 +322,7 @@ static void check_history(struct history_check *c)
 		return;
 	c->oldest = c->good = (struct backup_point){ 0 };
 	if (c->bases.count == 0) {
-		passes_verification(c, target_fail(v->target, ERR_NOT_FOUND, "there is no base in %s",
+		passes_verification(c, target_fail(v->target, ERR_NOT_FOUND, "there is no full backup in %s",
 					   chain_folder(v->history, true).text));
 		check_newest_files(c, c->oldest);
 		return;
@@ -364,8 +366,8 @@ static void take_history(struct history_check *c, const struct surveyed *x)
 {
 	c->playback->inventory.history = x->history;
 	if (x->is_discarded) {
-		char *text = xasprintf(
-		    "the older history %s was deleted, and is left out", chain_history_name(x->history).text);
+		char *text = xasprintf("the older generation %s was deleted, and is skipped",
+		    chain_history_name(x->history).text);
 
 		tell_note(c, text);
 		free(text);
@@ -394,12 +396,12 @@ enum err verification_run(struct verification *v)
 		take_history(&c, &all.list[i]);
 	if (c.failure == ERR_OK && ends_before_span(&c))
 		c.failure = target_fail(inventory->target, ERR_NOT_FOUND,
-		    "the target ends before that span: its files and heartbeats reach only revision %" PRIu64
-		    " and %s",
+		    "the target ends before that time range: its files and heartbeats reach only revision "
+		    "%" PRIu64 " and %s",
 		    c.end_of_target.revision, chain_describe_time(c.end_of_target.time_ms).text);
 	if (c.failure == ERR_OK && c.findings == 0)
 		c.failure = target_fail(
-		    inventory->target, ERR_NOT_FOUND, "the target does not reach back to that span");
+		    inventory->target, ERR_NOT_FOUND, "the target does not reach back to that time range");
 	free(c.bases.list);
 	free(c.deltas.list);
 	free(c.chain.deltas.list);

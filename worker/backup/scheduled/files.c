@@ -185,7 +185,7 @@ static bool begin_backup_file(struct backup_files *f, uint64_t revision)
 	f->written = f->synced = 0;
 	buf_clear(&f->header);
 	if (f->recipients.count > 0 && !age_encrypt_begin(&f->age, &f->recipients, &f->header)) {
-		target_fail(&f->target, ERR_IO, "one of [backup] recipients is no usable key");
+		target_fail(&f->target, ERR_IO, "one of [backup] recipients is not a usable key");
 		return false;
 	}
 	f->fd = openat(f->dir, f->partial, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -209,7 +209,7 @@ static bool append_backup_frames(struct backup_files *f, struct bytes frames)
 
 	if (e == ERR_FULL) {
 		target_fail(&f->target, ERR_IO,
-		    "less than %" PRIu64 " bytes would stay free; make room, or lower [backup] keep",
+		    "less than %" PRIu64 " bytes would stay free; free some space, or lower [backup] keep",
 		    reserve);
 		return false;
 	}
@@ -293,7 +293,7 @@ static bool publish_backup(struct backup_files *f, struct backup_file b)
 		log_info(
 		    "a scheduled backup was saved file=%s/%s bytes=%" PRIu64, f->directory, name, b.bytes);
 	} else {
-		fail_backup_call(f, "give the file its name");
+		fail_backup_call(f, "rename the file");
 	}
 	free(name);
 	return good;

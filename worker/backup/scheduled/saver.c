@@ -51,11 +51,11 @@ static void on_saver_tick(void *arg)
 	loop_timer_set(s->timer, instant_add(now, span_ms(TICK_MS)));
 	if (s->shipment.kind == SHIPMENT_NONE || stall_ms <= (s->is_awaited ? AWAITED_STALL_MS : STALL_MS))
 		return;
-	on_saving_ended(
-	    s, &(struct shipment_end){ .error = ERR_IO,
-		   .why = s->is_awaited
-			      ? "nothing could be written for ten seconds, and the continuous backup waits"
-			      : "nothing could be written for a minute" });
+	on_saving_ended(s,
+	    &(struct shipment_end){ .error = ERR_IO,
+		.why = s->is_awaited
+			   ? "nothing could be written for ten seconds, and the continuous backup is waiting"
+			   : "nothing could be written for a minute" });
 	shipment_cancel(&s->shipment);
 }
 

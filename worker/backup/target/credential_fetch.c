@@ -91,7 +91,7 @@ static enum err take_key_parts(
 	f->expires_ms = 0;
 	if (!s3_profile_set_keys(f->profile, parts[KEY_ID], parts[SECRET], parts[TOKEN]))
 		return credential_fail(
-		    f, "%s gives no valid AccessKeyId, SecretAccessKey or SessionToken", giver);
+		    f, "%s returned no valid AccessKeyId, SecretAccessKey or SessionToken", giver);
 	if (end == NULL || end[0] == '\0')
 		return ERR_OK;
 	/* AWS's tools also take a time without a zone, and a zone like +0100. */
@@ -104,8 +104,8 @@ static enum err take_key_parts(
 	free(in_utc);
 	free(with_colon);
 	return is_time ? ERR_OK
-		       : credential_fail(
-			     f, "%s gives an Expiration that is not like 2030-01-31T12:00:00Z", giver);
+		       : credential_fail(f,
+			     "%s returned an Expiration that is not in the form 2030-01-31T12:00:00Z", giver);
 }
 
 enum err credential_take_json(struct credential_fetch *f, struct bytes output)
@@ -150,9 +150,10 @@ static void keep_key_part(void *arg, const char *path, const char *text)
 enum err credential_take_xml(struct credential_fetch *f, struct bytes answer)
 {
 	char *parts[KEY_PARTS] = { 0 };
-	const enum err e = xml_walk(answer, keep_key_part, parts) && parts[KEY_ID] != NULL
-			       ? take_key_parts(f, "STS", (const char *const *)parts)
-			       : credential_fail(f, "that is no answer of STS; check AWS_ENDPOINT_URL_STS");
+	const enum err e =
+	    xml_walk(answer, keep_key_part, parts) && parts[KEY_ID] != NULL
+		? take_key_parts(f, "STS", (const char *const *)parts)
+		: credential_fail(f, "the response is not from STS; check AWS_ENDPOINT_URL_STS");
 
 	for (size_t i = 0; i < KEY_PARTS; i++)
 		s3_profile_set(&parts[i], bytes_text(""));

@@ -73,7 +73,7 @@ static enum err check_credential_program(struct credential_fetch *f, const char 
 					  "path, and quote only single words");
 	if (!is_trusted_writer(conf_file_writer(&st)))
 		return credential_fail(f,
-		    "credential_process is not run, because other users can change %s; run chown root and "
+		    "credential_process was not run, because other users can change %s; run chown root and "
 		    "chmod go-w on it",
 		    program);
 	return ERR_OK;
@@ -161,12 +161,12 @@ static enum err await_credential_command(struct credential_fetch *f, pid_t pid, 
 	}
 	if (output->size > FETCHED_BYTES_MAX)
 		return credential_fail(
-		    f, "credential_process prints more than %zu KiB", FETCHED_BYTES_MAX / 1024);
+		    f, "credential_process printed more than %zu KiB", FETCHED_BYTES_MAX / 1024);
 	if (!has_ended)
-		return credential_fail(f, "credential_process has not ended in time, and was killed");
+		return credential_fail(f, "credential_process timed out and was killed");
 	if (status == 0)
 		return ERR_OK;
-	return credential_fail(f, "credential_process has ended with %s %d; run it as user %s to see why",
+	return credential_fail(f, "credential_process terminated with %s %d; run it as user %s to see why",
 	    WIFEXITED(status) ? "status" : "signal",
 	    WIFEXITED(status) ? WEXITSTATUS(status) : WTERMSIG(status), name_own_user().text);
 }
@@ -200,11 +200,11 @@ enum err credential_process_run(struct credential_fetch *f, uint32_t writer)
 
 	if (!is_trusted_writer(writer))
 		return credential_fail(f,
-		    "credential_process is not run, because other users can change the file that names it; "
-		    "give that to root or to user %s, and run chmod go-w on it",
+		    "credential_process was not run, because other users can change the file that names it; "
+		    "make root or user %s its owner, and run chmod go-w on it",
 		    name_own_user().text);
 	if (!credential_split_command(f->profile->process, &words) || words.size == 0) {
-		e = credential_fail(f, "credential_process has a quotation that does not end");
+		e = credential_fail(f, "credential_process has an unterminated quote");
 	} else {
 		c.argv = list_command_words(&words);
 		c.environment = list_command_variables();

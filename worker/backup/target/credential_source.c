@@ -129,7 +129,7 @@ static enum err take_fetched_keys(struct credential_source *s)
 	const int64_t life_ms = (int64_t)MIN(f->expires_ms - now_ms, LIFE_MS_MAX);
 
 	if (f->expires_ms != 0 && f->expires_ms <= now_ms)
-		return credential_fail(f, "the new keys have expired already; check the clock");
+		return credential_fail(f, "the new keys have already expired; check the clock");
 	s3_profile_free(s->current);
 	s->current = f->profile;
 	f->profile = NULL;
@@ -255,7 +255,7 @@ struct credential_source *credential_source_new(const char *url, const struct co
 	if (!target_url_is_s3(url))
 		return NULL;
 	if (curl_global_init(CURL_GLOBAL_SSL) != CURLE_OK)
-		fatalx(EX_OSERR, "libcurl cannot start");
+		fatalx(EX_OSERR, "cannot initialize libcurl");
 	s = xcalloc(1, sizeof(*s));
 	thread_must(pthread_mutex_init(&s->lock, NULL));
 	thread_must(pthread_cond_init(&s->changed, NULL));
@@ -334,7 +334,7 @@ enum err credential_source_get(struct credential_source *s, struct target *t, st
 		*profile = s3_profile_copy(s->current);
 	} else {
 		e = target_fail(t, s->failure != ERR_OK ? s->failure : ERR_IO, "the credentials for S3: %s",
-		    s->failure != ERR_OK ? buf_text(&s->why) : "they have not come yet");
+		    s->failure != ERR_OK ? buf_text(&s->why) : "they have not arrived yet");
 	}
 	thread_must(pthread_mutex_unlock(&s->lock));
 	return e;

@@ -115,13 +115,13 @@ static enum err explain_sts_error(struct sts_call *c, long status)
 {
 	char *code = find_sts_error_text(c, "/ErrorResponse/Error/Code", "");
 	char *message = find_sts_error_text(c, "/ErrorResponse/Error/Message",
-	    code[0] != '\0' ? "no reason is given" : "that is no answer of STS; check AWS_ENDPOINT_URL_STS");
+	    code[0] != '\0' ? "no reason given" : "the response is not from STS; check AWS_ENDPOINT_URL_STS");
 	const bool is_refusal = code[0] != '\0' && status / 100 == 4;
 
 	c->may_repeat = status >= 500 || status == 429 || strcmp(code, "Throttling") == 0 ||
 			strcmp(code, "IDPCommunicationError") == 0;
-	credential_fail(
-	    c->fetch, "STS answers the web identity with %ld %.64s: %.300s", status, code, message);
+	credential_fail(c->fetch, "STS responded to the web identity token with %ld %.64s: %.300s", status,
+	    code, message);
 	free(code);
 	free(message);
 	return is_refusal && !c->may_repeat ? ERR_PERMISSION : ERR_IO;

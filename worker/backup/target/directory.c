@@ -95,7 +95,7 @@ static enum err walk_target_name(struct directory_walk *w, const char *name, uns
 
 	w->directory->target.progress++;
 	if (stat(path, &st) == -1)
-		e = errno == ENOENT ? ERR_OK : fail_on_path(&w->directory->target, "look at", path);
+		e = errno == ENOENT ? ERR_OK : fail_on_path(&w->directory->target, "stat", path);
 	else if (l->of_folders)
 		w->is_over = S_ISDIR(st.st_mode) && !l->visit(l->arg, name, 0);
 	else if (S_ISDIR(st.st_mode) && depth < DEPTH_MAX)

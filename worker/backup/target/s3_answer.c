@@ -70,7 +70,7 @@ static void put_s3_remedy(
 	if (q->key[0] == '\0' && a->status < 500 && p->endpoint != NULL &&
 	    has_bucket_in_endpoint(p->endpoint, bucket, a->status))
 		buf_printf(
-		    &a->why, "; endpoint_url has the name of the bucket, so remove \"%s\" from it", bucket);
+		    &a->why, "; endpoint_url contains the bucket name, so remove \"%s\" from it", bucket);
 }
 
 static const char *blank_out_secret(struct buf *text, const char *secret)
@@ -92,10 +92,10 @@ static enum err explain_s3_error(struct s3_answer *a, struct s3_document *d, con
 			  strcmp(code, "SignatureDoesNotMatch") == 0;
 	if (d->message.size == 0)
 		buf_append_text(&d->message,
-		    code[0] != '\0' ? "no reason is given" : "that is no answer of S3; check endpoint_url");
+		    code[0] != '\0' ? "no reason given" : "the response is not from S3; check endpoint_url");
 	blank_out_secret(&d->message, p->secret);
-	buf_printf(&a->why, "S3 answers a %s with %ld %.64s: %.300s", d->request->method, a->status, code,
-	    blank_out_secret(&d->message, p->token));
+	buf_printf(&a->why, "S3 responded to a %s with %ld %.64s: %.300s", d->request->method, a->status,
+	    code, blank_out_secret(&d->message, p->token));
 	if (strcmp(code, "NoSuchKey") == 0)
 		return ERR_NOT_FOUND;
 	return a->status == 403 && !is_passing_s3_code(code) ? ERR_PERMISSION : ERR_IO;

@@ -47,7 +47,7 @@ void s3_client_init(
 {
 	*c = (struct s3_client){ .target = t, .bucket = bytes_dup_text(bucket), .credentials = credentials };
 	if (curl_global_init(CURL_GLOBAL_SSL) != CURLE_OK || (c->multi = curl_multi_init()) == NULL)
-		fatalx(EX_OSERR, "libcurl cannot start");
+		fatalx(EX_OSERR, "cannot initialize libcurl");
 	curl_multi_setopt(c->multi, CURLMOPT_MAXCONNECTS, TARGET_AHEAD + 1L);
 }
 
@@ -122,7 +122,7 @@ static size_t on_s3_data(char *data, size_t unit, size_t count, void *arg)
 	} else if (x->answer.body.size + piece.size <= most) {
 		buf_append(&x->answer.body, piece);
 	} else if (x->answer.status / 100 == 2) {
-		buf_printf(&x->answer.why, "an answer of S3 has more than %zu MiB", most >> 20);
+		buf_printf(&x->answer.why, "a response from S3 is larger than %zu MiB", most >> 20);
 		x->e = ERR_IO;
 	} else {
 		x->e = s3_answer_judge(&x->answer, x->request, x->profile, x->client->bucket);
@@ -211,7 +211,7 @@ void s3_exchange_begin(struct s3_exchange *x)
 	set_up_s3_transfer(t->curl, x);
 	address_s3_transfer(t, x);
 	if (curl_multi_add_handle(c->multi, t->curl) != CURLM_OK)
-		fatalx(EX_OSERR, "libcurl cannot begin a request");
+		fatalx(EX_OSERR, "libcurl cannot start a request");
 }
 
 /* Its connection stays if the answer is complete. */
@@ -243,10 +243,10 @@ static enum err explain_s3_transfer(struct s3_exchange *x, CURLcode code)
 	a->may_pass = code != CURLE_PEER_FAILED_VERIFICATION && code != CURLE_SSL_CACERT_BADFILE;
 	x->was_silent = code == CURLE_ABORTED_BY_CALLBACK || code == CURLE_OPERATION_TIMEDOUT;
 	if (!a->may_pass)
-		buf_printf(&a->why, "cannot trust S3: %s; ca_bundle names its authority", text);
+		buf_printf(&a->why, "cannot trust S3: %s; set ca_bundle to its CA certificate", text);
 	else if (code == CURLE_ABORTED_BY_CALLBACK)
 		buf_printf(
-		    &a->why, "S3 has been silent for %" PRId64 " s", patience_of_s3(x)->silence_ms / 1000);
+		    &a->why, "S3 has not responded for %" PRId64 " s", patience_of_s3(x)->silence_ms / 1000);
 	else
 		buf_printf(&a->why, "cannot reach S3: %s%s", text,
 		    code == CURLE_SSL_CONNECT_ERROR ? "; check the scheme and port of endpoint_url" : "");
@@ -276,7 +276,7 @@ void s3_client_turn(struct s3_client *c, bool waits)
 		c->waited_ns += instant_between(began, clock_now()).ns;
 	}
 	if (curl_multi_perform(c->multi, &count) != CURLM_OK)
-		fatalx(EX_OSERR, "libcurl cannot go on with its requests");
+		fatalx(EX_OSERR, "libcurl cannot continue its requests");
 	while ((m = curl_multi_info_read(c->multi, &count)) != NULL) {
 		char *x = NULL;
 

@@ -115,7 +115,7 @@ enum err s3_list_files(struct s3_client *c, const char *prefix, const struct tar
 			xml_walk(buf_bytes(&c->answer.body), on_s3_list_element, &l);
 		if (l.is_truncated && (l.token.size == 0 || l.empty_pages++ > EMPTY_PAGES_MAX))
 			e = target_fail(c->target, ERR_IO,
-			    "S3 does not continue its list; the server must know ListObjectsV2");
+			    "S3 did not continue the listing; the server must support ListObjectsV2");
 	} while (e == ERR_OK && l.is_truncated && !l.is_over);
 	free_s3_list(&l);
 	return e;

@@ -52,7 +52,7 @@ static enum err refuse_s3_part(struct s3_upload *u)
 	if (size < PART_BYTES_MAX)
 		u->part_bytes *= PART_GROWTH;
 	return target_fail(u->client->target, ERR_IO,
-	    "the file has more than %d parts of %zu MiB; the next attempt takes parts of %zu MiB",
+	    "the file has more than %d parts of %zu MiB; the next attempt will use parts of %zu MiB",
 	    S3_PARTS_MAX, size >> 20, u->part_bytes >> 20);
 }
 

@@ -112,7 +112,7 @@ static void admit_fellow(struct checkup *c, const json_t *member, struct patient
 		f->vitals = doc_parse(buf_bytes(&f->heard));
 	if (c->round - f->heard_round > SILENT_ROUNDS_MOST) {
 		p->silence = FINDING_HUNG;
-		p->silence_text = "keeps its connection, but does not report its health";
+		p->silence_text = "is still connected, but does not report its health";
 	} else if (doc_has(f->vitals, "status")) {
 		vitals_read(f->vitals, f->heard_ms, p);
 	}

@@ -121,11 +121,10 @@ static void pass_converted(struct etcd_snapshots *all, struct conversion *c)
 	} else {
 		replica_credit(all->replica, client, a.id, (uint32_t)c->piece.size);
 		if (c->has_planned && exporter_lacks_root(c->exporter))
-			log_warnx("this snapshot has access control on but no user root, so etcd would not "
-				  "be healthy on it, "
-				  "and may have no admin; before you go back to etcd, run etcdctl user add "
-				  "root and "
-				  "etcdctl user grant-role root root, and save another");
+			log_warnx(
+			    "this snapshot has access control on but no user root, so etcd would not be "
+			    "healthy on it, and may have no admin; before you roll back to etcd, run etcdctl "
+			    "user add root and etcdctl user grant-role root root, and save a new snapshot");
 		if (c->has_planned)
 			replica_repeat_backup(all->replica, client, a.id, c->again);
 		c->again = (struct buf){ 0 };

@@ -300,7 +300,7 @@ static void on_here(void *arg, uint64_t generation)
 		tell_measuring(d->all, 0);
 	if (d->all->pausing)
 		ask_to_pause(d);
-	log_debug("http worker %u is here generation=%" PRIu64, number, generation);
+	log_debug("http worker %u connected generation=%" PRIu64, number, generation);
 }
 
 static void on_answers_drained(void *arg)

@@ -107,8 +107,8 @@ static void on_measurement_over(void *arg)
 	if (e == ERR_OK)
 		report_measurement(m);
 	else
-		refuse_measurement(
-		    m->all, m->asker, m->id, e, "access has changed during the measurement; ask as an admin");
+		refuse_measurement(m->all, m->asker, m->id, e,
+		    "permissions changed during the measurement; retry as an admin");
 	end_measurement(m);
 }
 
@@ -143,8 +143,8 @@ void measurements_begin(struct measurements *all, struct ipc *asker, const struc
 	char why[128];
 
 	if (m == NULL) {
-		snprintf(why, sizeof(why), "%d measurements are under way on this node; repeat it later",
-		    MEASUREMENTS_MAX);
+		snprintf(why, sizeof(why),
+		    "%d measurements are already running on this node; try again later", MEASUREMENTS_MAX);
 		refuse_measurement(all, asker, asked->id, ERR_BUSY, why);
 		return;
 	}
@@ -160,9 +160,9 @@ void measurements_begin(struct measurements *all, struct ipc *asker, const struc
 	update_measured_scope(all, m->sample);
 	/* holdfastctl top and the web UI measure clients again and again, which would flood the log. */
 	if (m->scope == HOT_CLIENTS)
-		log_debug("measures the costs of clients seconds=%" PRIu32, asked->seconds);
+		log_debug("measuring load by client seconds=%" PRIu32, asked->seconds);
 	else
-		log_info("measures the costs of keys and clients seconds=%" PRIu32, asked->seconds);
+		log_info("measuring load by key and client seconds=%" PRIu32, asked->seconds);
 }
 
 /* --- costs --- */

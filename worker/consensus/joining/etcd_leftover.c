@@ -104,7 +104,7 @@ static void look_for_leftover(void *arg, struct jobs *jobs)
 
 	(void)jobs;
 	if (error != 0 && error != ENOENT) {
-		work_fail(&l->work, ERR_IO, "cannot look at %s: %s", l->path, strerror(error));
+		work_fail(&l->work, ERR_IO, "cannot stat %s: %s", l->path, strerror(error));
 		l->changed = (struct timespec){ 0 };
 		l->bytes = MAX(l->bytes, 1);
 	} else if (error != 0 || !S_ISREG(st.st_mode)) {
@@ -138,20 +138,21 @@ static void tell_proof(struct etcd_leftover *l, enum proof proof, const struct p
 	if (l->work.error != ERR_OK)
 		buf_append(&why, buf_bytes(&l->work.why));
 	else if (proof == PROOF_NOT_COMPARABLE)
-		buf_append_text(&why, kv_origin_of(cluster->origin).overruled != 0
-					  ? "it was forced, although another member may have had later data"
-					  : "the cluster has no record of it at their revision");
+		buf_append_text(
+		    &why, kv_origin_of(cluster->origin).overruled != 0
+			      ? "the import was forced, although another member may have had later data"
+			      : "the cluster has no record of the import at their revision");
 	else
 		proof_describe_sides(&l->files, cluster, &why);
 	if (is_ignored_restore(l, cluster))
-		log_errorx("etcd's files in %s contradict the import: a restore was copied there, and "
-			   "was not applied. This node serves the data that it had before. Stop all "
-			   "members, and restore into empty directories. To keep the present data "
-			   "instead, remove member/snap and member/wal/0*",
+		log_errorx("etcd's files in %s contradict the import: a restore was copied there, and was "
+			   "not applied. This node serves the data that it had before. Stop all members, and "
+			   "restore into empty directories. To keep the current data instead, remove "
+			   "member/snap and member/wal/0*",
 		    l->root);
 	else if (proof == PROOF_CONTRADICTED)
 		log_errorx(
-		    "etcd's files in %s contradict the import, and may be the only right copy: %s. Keep "
+		    "etcd's files in %s contradict the import, and may be the only correct copy: %s. Keep "
 		    "them on all members, and see \"If the swap fails\" in docs/move/FROM-ETCD.md",
 		    l->root, buf_text(&why));
 	else if (proof == PROOF_NOT_COMPARABLE)
@@ -192,11 +193,10 @@ static void on_leftover_seen(void *arg, struct job *job)
 
 	(void)job;
 	if (l->bytes > 0 && m->etcd_leftover_bytes->value == 0)
-		log_warnx(
-		    "%s is etcd's old database, which gets no writes: a job that copies it saves old "
-		    "data. Make backups with etcdctl snapshot save. When holdfastctl doctor advises it, "
-		    "remove member/snap and member/wal/0* from %s, and 0* from any --wal-dir. Keep the "
-		    "file ffff*",
+		log_warnx("%s is etcd's old database, which is no longer updated: any job that copies it "
+			  "saves stale data. Make backups with etcdctl snapshot save. When holdfastctl "
+			  "doctor advises it, remove member/snap and member/wal/0* from %s, and 0* from any "
+			  "--wal-dir. Keep the file ffff*",
 		    l->path, l->root);
 	metric_set(m->etcd_leftover_proof, l->bytes > 0 ? judge_leftover(l) : PROOF_NO_FILES);
 	metric_set(m->etcd_leftover_bytes, l->bytes);

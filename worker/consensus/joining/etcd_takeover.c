@@ -53,12 +53,12 @@ static void refuse_if_in_doubt(struct etcd_takeover *t)
 		buf_printf(&doubts, "%s" ETCD_LOAD_VERIFY_ONLY, doubts.size > 0 ? " " : "");
 	if (doubts.size > 0 && !t->files.locked)
 		fatalx(EX_IOERR,
-		    "cannot take over %s, and nothing of etcd's was changed. %s If a majority has taken over "
-		    "already, move this directory aside instead, and start with "
+		    "cannot take over %s, and nothing of etcd's was changed. %s If a quorum has already "
+		    "migrated, move this directory aside instead, and start with "
 		    "--initial-cluster-state=existing",
 		    t->path, buf_text(&doubts));
 	if (doubts.size > 0)
-		log_warnx("etcd is locked out already, so the takeover goes on in spite of this: %s",
+		log_warnx("etcd is already locked out, so the migration continues despite this problem: %s",
 		    buf_text(&doubts));
 	buf_free(&doubts);
 }
@@ -94,7 +94,7 @@ static void keep_only_own_member(struct etcd_takeover *t)
 	struct etcd_directory *d = &t->directory;
 
 	if (!etcd_members_keep_only(&d->members, d->wal.member_id))
-		work_fail(&t->work, ERR_CONFLICT, "its log does not have it as a member");
+		work_fail(&t->work, ERR_CONFLICT, "its log does not list it as a member");
 	buf_clear(&d->voter_sets);
 }
 
@@ -121,9 +121,8 @@ static void stand_for_election(struct etcd_takeover *t, struct initial_cluster *
 	require_etcd_files(t);
 	refuse_if_in_doubt(t);
 	if (d->v2_keys > 0)
-		log_warnx("the keys of etcd's v2 API are not taken over; copy those that you need before a "
-			  "majority "
-			  "runs Holdfast keys=%" PRIu64,
+		log_warnx("etcd's v2 keys will not be migrated; copy any that you need before a quorum runs "
+			  "Holdfast keys=%" PRIu64,
 		    d->v2_keys);
 	raft_config_get(&t->members, 0, initial->members);
 	own = etcd_members_find(&d->members, d->wal.member_id);
@@ -139,7 +138,7 @@ static void stand_for_election(struct etcd_takeover *t, struct initial_cluster *
 	t->rule.is_voter = own != NULL && !own->learner;
 	t->rule.save = on_takeover_step;
 	initial->takeover = &t->rule;
-	log_info("%s has data of etcd cluster=%" PRIx64 " member=%" PRIx64 " last=%" PRIu64 ".%" PRIu64
+	log_info("found etcd data in %s cluster=%" PRIx64 " member=%" PRIx64 " last=%" PRIu64 ".%" PRIu64
 		 " members=%zu",
 	    t->path, d->wal.cluster_id, d->wal.member_id, d->wal.last.term, d->wal.last.index,
 	    d->members.count);
@@ -179,18 +178,18 @@ static uint64_t find_overruled_voter(const struct etcd_takeover *t)
 static void import_as_source(struct etcd_takeover *t, struct tables *tables)
 {
 	if ((t->load.overruled = find_overruled_voter(t)) != 0)
-		log_warnx("this member goes on alone, %s member %" PRIx64
-			  ". So its own files may lack writes that etcd has acknowledged. Keep etcd's files "
-			  "on all members, and see \"If the swap fails\" in docs/move/FROM-ETCD.md",
-		    t->files.guard.vote != 0 ? "although it has voted for" : "without having heard",
+		log_warnx("this member is continuing alone, %s member %" PRIx64
+			  ", so its files may lack writes that etcd acknowledged. Keep etcd's files on all "
+			  "members, and see \"If the swap fails\" in docs/move/FROM-ETCD.md",
+		    t->files.guard.vote != 0 ? "although it voted for" : "without having heard from",
 		    t->load.overruled);
 	else
-		log_info("this member has etcd's newest data, and imports it");
+		log_info("this member has etcd's newest data, and is importing it");
 	t->files.heeds_late_call = is_like_lone_founder(t);
 	work_ok(&t->work,
 	    takeover_files_import(&t->files, tables, fill_from_etcd, t, t->worker->conf->log_segment));
 	require_etcd_files(t);
-	log_info("etcd's data is imported revision=%" PRIu64, t->load.meta.revision);
+	log_info("imported etcd's data revision=%" PRIu64, t->load.meta.revision);
 }
 
 /* --- the start --- */
@@ -210,20 +209,20 @@ static enum takeover_stage resume_takeover(struct etcd_takeover *t)
 	const char *data = t->worker->conf->node_data;
 	enum takeover_stage stage;
 
-	worker_must(takeover_files_open(&t->files, &stage), "read the files of the takeover in", t->path);
+	worker_must(takeover_files_open(&t->files, &stage), "read the migration's files in", t->path);
 	if (stage == TAKEOVER_MIXED)
 		fatalx(EX_CONFIG,
-		    "%s has data of both etcd and Holdfast. Remove %s to take etcd's over, or member/wal and "
-		    "member/snap to keep Holdfast's",
+		    "%s contains both etcd and Holdfast data. Remove %s to migrate etcd's data, or "
+		    "member/wal and member/snap to keep Holdfast's",
 		    t->path, data);
 	if (stage == TAKEOVER_ABANDONED)
 		fatalx(EX_CONFIG,
-		    "this node has not finished an earlier takeover; to begin again with etcd's data, remove "
+		    "this node has not finished an earlier migration; to start over with etcd's data, remove "
 		    "%s",
 		    data);
 	if (stage == TAKEOVER_EMPTIED)
 		fatalx(EX_CONFIG,
-		    "%s was emptied during the takeover; docs/move/FROM-ETCD.md tells how to begin again",
+		    "%s was emptied during the migration; see docs/move/FROM-ETCD.md for how to start over",
 		    data);
 	return stage;
 }

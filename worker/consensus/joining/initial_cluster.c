@@ -159,8 +159,8 @@ static bool check_own_member(struct initial_members *all, const struct conf *c, 
 			return refuse_initial(
 			    why, "has this node's --initial-advertise-peer-urls under another name", m->name);
 	if (!may_be_advertised(own->peer, c))
-		return refuse_initial(
-		    why, "gives this node another address than --initial-advertise-peer-urls", own->peer);
+		return refuse_initial(why,
+		    "gives this node an address that differs from --initial-advertise-peer-urls", own->peer);
 	if (c->etcd_initial_cluster_exists && all->count == 1)
 		return refuse_initial(
 		    why, "must name the members of the existing cluster, but has only this node", own->name);
@@ -214,14 +214,13 @@ bool initial_cluster_takes_member(const struct etcd_directory *d, size_t i)
 	if (name.size > PEER_TEXT_BYTES_MAX)
 		return work_fail(d->work, ERR_TOO_LARGE,
 		    "member %" PRIx64
-		    " needs a name of up to 512 bytes; restart etcd there with a shorter --name",
+		    " needs a name of at most 512 bytes; restart etcd there with a shorter --name",
 		    m->id);
 	if (m->peer_urls.size > MEMBER_URLS_BYTES_MAX || m->client_urls.size > MEMBER_URLS_BYTES_MAX ||
 	    !find_peer_address(buf_bytes(&m->peer_urls), &peer))
 		return work_fail(d->work, ERR_TOO_LARGE,
-		    "member %" PRIx64
-		    " needs up to 512 bytes of URLs with http:// or https://; change them with "
-		    "etcdctl member update, and with its --advertise-client-urls",
+		    "member %" PRIx64 " needs http:// or https:// URLs of at most 512 bytes in total; change "
+				      "them with etcdctl member update, and with its --advertise-client-urls",
 		    m->id);
 	for (size_t other = 0; other < i; other++)
 		if (name.size > 0 && bytes_equal(name, buf_bytes(&d->members.list[other].name)))

@@ -84,7 +84,7 @@ static char *explain_join_answer(const struct join_lane *j, const char *sentence
 	const char *why = a->problem != NULL ? a->problem : a->denial != NULL ? a->denial : sentence;
 
 	if (why == NULL)
-		return xasprintf("it answered with status %ld, but not as a Holdfast node", a->status);
+		return xasprintf("it responded with status %ld, but not as a Holdfast node", a->status);
 	/* This node closes the leader's connection if it refuses its certificate, and the leader does not learn why. */
 	if (j->request == JOIN_POST_MEMBER && j->worker->conf->peer_tls_certificate.path[0] != '\0' &&
 	    strstr(why, "closed by the other side") != NULL)
@@ -186,7 +186,8 @@ static void say_members(const struct replica *r, uint64_t cluster)
 	for (size_t i = 0; i < config->count; i++)
 		if (raft_config_find(config, config->members[i], &m))
 			buf_printf(&names, "%s%.*s", names.size > 0 ? ", " : "", (int)m.id.size, m.id.data);
-	log_info("belongs to the cluster %016" PRIx64 " of %s", cluster, buf_text(&names));
+	log_info(
+	    "this node belongs to the cluster %016" PRIx64 " with members %s", cluster, buf_text(&names));
 	buf_free(&names);
 }
 
@@ -198,17 +199,20 @@ static void say_cluster(const struct conf *conf, const struct replica *r, bool r
 	if (v.cluster != 0)
 		say_members(r, v.cluster);
 	else if (repairs)
-		log_info("belongs to no cluster yet, and joins its own again to repair itself");
+		log_info("this node belongs to no cluster yet, and will rejoin its old one to repair itself");
 	else if (conf->etcd_take_over[0] != '\0')
-		log_info("belongs to no cluster yet, and takes over that of etcd");
+		log_info("this node belongs to no cluster yet, and will migrate the etcd cluster in place");
 	else if (conf->etcd_peer_urls[0] != '\0')
-		log_info("belongs to no cluster yet; its initial cluster is %s", conf->etcd_initial_cluster);
+		log_info("this node belongs to no cluster yet; its initial cluster is %s",
+		    conf->etcd_initial_cluster);
 	else if (conf->cluster_join[0] != '\0')
-		log_info("belongs to no cluster yet, and joins the one at %s", conf->cluster_join);
+		log_info(
+		    "this node belongs to no cluster yet, and will join the one at %s", conf->cluster_join);
 	else if (conf->cluster_members[0] != '\0')
-		log_info("belongs to no cluster yet, and forms one with all of %s", conf->cluster_members);
+		log_info("this node belongs to no cluster yet, and will form one with all of %s",
+		    conf->cluster_members);
 	else
-		log_info("belongs to no cluster yet, and forms one alone%s",
+		log_info("this node belongs to no cluster yet, and will form a single-node cluster%s",
 		    conf->access_first_admin[0] == '\0' ? " at its first write" : "");
 }
 
@@ -239,9 +243,8 @@ struct join_lane *join_lane_start(const struct worker *w, struct replica *r, con
 		.ask = submit_join_request,
 		.arg = j };
 	if (!replica_join(r, &j->client, loop_now(w->loop)))
-		fatalx(EX_CONFIG,
-		    "[cluster] join names this node alone; name members of the cluster, or start its "
-		    "first node with --bootstrap, once");
+		fatalx(EX_CONFIG, "[cluster] join lists only this node; list members of the cluster, or "
+				  "start its first node once with --bootstrap");
 	http_client_init();
 	j->lane = lane_thread_new(w->loop, "join", (struct lane_work){ send_join_request, on_join_done, j });
 	lane_thread_waits_outside(j->lane);

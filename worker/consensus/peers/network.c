@@ -154,7 +154,7 @@ static void protect_network(struct network *n)
 /* Connections between nodes last for ever, so one whose certificate has been revoked would never be checked again. */
 static void on_new_crl(void *arg)
 {
-	log_info("[peer] tls_crl has changed, so all connections with other nodes are renewed");
+	log_info("[peer] tls_crl has changed, reopening all peer connections");
 	protect_network(arg);
 }
 

@@ -44,9 +44,9 @@ __attribute__((noreturn)) static void refuse(const struct repair *r, enum replic
 	const bool may_pass = r->doubts_note || disk_in_doubt();
 	const int status = may_pass ? EX_OSERR : EX_IOERR;
 
-	log_end(status, "%s %s, and the node does not repair itself: %s; %s", repair_part_name(part),
+	log_end(status, "%s %s, and the node will not repair itself: %s; %s", repair_part_name(part),
 	    may_pass ? "could not be read" : "is damaged", why,
-	    may_pass ? "the next start tries again" : "every file is left as it is");
+	    may_pass ? "it will try again at the next start" : "all files are left unchanged");
 	if (r->doubts_note)
 		must_repair(repair_note_forget(r->disk), "remove DATA/repair");
 	_exit(status);
@@ -117,8 +117,8 @@ static void lose_state(struct repair *r)
 	if (e != ERR_NOT_FOUND) /* the files of the state may be missing altogether */
 		must_repair(e, "set the state aside");
 	r->lost = xasprintf("its state was damaged and is set aside with the ending %s", suffix);
-	log_warnx("the state is set aside with the ending %s, and another node will send a new one; remove "
-		  "the old one when all is well",
+	log_warnx("the state was set aside with the suffix %s, and another node will send a snapshot; remove "
+		  "the old state once this node is healthy",
 	    suffix);
 	buf_free(&answer.http);
 	buf_free(&answer.peers);
@@ -158,7 +158,7 @@ static void lose_everything(struct repair *r, enum replica_part part)
 void repair_damage(struct repair *r, enum replica_part part)
 {
 	if (part == PART_NONE || r->tried[part])
-		refuse(r, part, "it was damaged before, and still is");
+		refuse(r, part, "it is still corrupt after an earlier repair attempt");
 	r->tried[part] = true;
 	if (part == PART_STATE)
 		lose_state(r);
@@ -190,7 +190,7 @@ void repair_begin(struct repair *r, const struct conf *c, struct disk *d, struct
 	must_repair(e, "read DATA/repair");
 	switch (n.stage) {
 	case REPAIR_FOUND:
-		log_warnx("damage was found while this node was running: %s", n.why);
+		log_warnx("corruption was found while this node was running: %s", n.why);
 		r->noted = true;
 		r->others = n.others;
 		r->doubts_note = strcmp(n.aside, REPAIR_UNREADABLE) == 0;

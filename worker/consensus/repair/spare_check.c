@@ -59,15 +59,15 @@ static enum spare_round follow_call(const struct spare_check *q, struct survey *
 		buf_append(&out->why,
 		    text.size > 0 ? text
 				  : bytes_text(joins_over_http(q)
-						   ? "no leader has answered"
-						   : "members have called at its peer URL, but no leader"));
+						   ? "no leader responded"
+						   : "members connected to its peer URL, but no leader did"));
 		break;
 	case SPARE_OLD_CALL:
 		return ask_client_ports(
-		    q, o, "a member of an earlier version can only be asked at its client URL", out);
+		    q, o, "a member running an older version can only be queried at its client URL", out);
 	case SPARE_NO_CALL:
 		return ask_client_ports(q, o,
-		    "no member has called at its peer URL (the others are down, or it is the only member, or "
+		    "no member connected to its peer URL (the others are down, or it is the only member, or "
 		    "it was removed)",
 		    out);
 	}

@@ -22,7 +22,7 @@ struct spare_check {
 	bool seems_alone; /* it knows of no other voters, and gives up soon unless a member calls */
 };
 
-#define SPARE_HAS_SUCCESSOR "another incarnation of it is a member in its place"
+#define SPARE_HAS_SUCCESSOR "another incarnation of it has replaced it as a member"
 #define SPARE_SEEMS_ALONE "it knows of no other voters; if there are some, name them in [cluster] join"
 
 struct spare_answer {

@@ -130,7 +130,7 @@ static void ask_one(struct survey *o, size_t i, struct http_client_answer *asked
 	    : asked->denial != NULL ? xstrdup(etcd_words_of(asked->denial).text)
 	    : asked->problem != NULL
 		? xstrdup(asked->problem)
-		: xasprintf("it answered with status %ld, but not as a Holdfast node", asked->status);
+		: xasprintf("it responded with status %ld, but not as a Holdfast node", asked->status);
 	json_array_foreach(json_object_get(x->said, "members"), n, m)
 	    add_address(o, bytes_text(text_in(m, "http")), bytes_text(text_in(m, "peer")));
 }
@@ -246,7 +246,7 @@ static void explain_answers(const struct survey *o, const char *summary, struct 
 	if (o->count == 0)
 		summary = o->q->seems_alone && o->q->conf->etcd_peer_urls[0] == '\0'
 			      ? SPARE_SEEMS_ALONE
-			      : "it knows no other node to ask";
+			      : "it knows of no other node to ask";
 	buf_append_text(why, summary);
 	for (size_t i = 0; i < o->count; i++)
 		if (o->list[i].asked != NULL)
@@ -298,7 +298,7 @@ static enum repair_verdict judge_for_member(
 	else if (verdict == REPAIR_NO_MEMBER && has_successor)
 		buf_append_text(&out->why, SPARE_HAS_SUCCESSOR);
 	else if (verdict == REPAIR_NO_MEMBER)
-		buf_printf(&out->why, "it is no member of the cluster %s any more", text_in(said, "cluster"));
+		buf_printf(&out->why, "it is no longer a member of cluster %s", text_in(said, "cluster"));
 	return verdict;
 }
 
@@ -317,7 +317,7 @@ enum repair_verdict spare_survey_judge(struct survey *o, struct spare_answer *ou
 		if (verdict != REPAIR_NO_VERDICT)
 			buf_printf(&out->why, " (%s); ", x->asked);
 	}
-	explain_answers(o, "no leader has answered", &out->why);
+	explain_answers(o, "no leader responded", &out->why);
 	return REPAIR_NO_VERDICT;
 }
 
@@ -327,7 +327,7 @@ bool spare_survey_find_members(struct survey *o, struct spare_answer *out)
 	list_members(o, find_answer_with_members(o), out);
 	if (out->http.size > 0)
 		return true;
-	explain_answers(o, "it could not join again, because no member has answered over HTTP", &out->why);
+	explain_answers(o, "it would be unable to rejoin, because no member responded over HTTP", &out->why);
 	return false;
 }
 

@@ -75,7 +75,7 @@ static void tell_audit_losses(struct audit_queue *q)
 	begin_audit_line(q);
 	buf_printf(&q->lines, ",\"lost\":%" PRIu64 "}\n", q->lost);
 	if (log_limit_allows(&q->complaints, queue_now(q), LOG_LIMIT_CHANGES))
-		log_warnx("lines of the audit log were lost lost=%" PRIu64, q->lost);
+		log_warnx("audit log lines were lost lost=%" PRIu64, q->lost);
 	q->lost = 0;
 }
 
@@ -85,7 +85,7 @@ void audit_queue_add(struct audit_queue *q, struct bytes members, size_t room)
 		metric_add(q->worker->metrics->audit_lines_lost_total, 1);
 		if (q->lost++ == 0 && log_limit_allows(&q->complaints, queue_now(q), LOG_LIMIT_CHANGES))
 			log_warnx(
-			    "the audit log does not keep up, and loses lines: check its disk or reader");
+			    "the audit log cannot keep up and is losing lines: check its disk or reader");
 		return;
 	}
 	begin_audit_line(q);
@@ -167,7 +167,7 @@ static void note_audit_error(struct audit_queue *q)
 	if (q->failing)
 		log_errorx("cannot write the audit log %s: %s", q->file.path, strerror(q->error));
 	else
-		log_info("the audit log is written again");
+		log_info("writing to the audit log has resumed");
 }
 
 static void on_audit_batch_done(void *arg, struct job *job)

@@ -117,19 +117,19 @@ static enum err load_head(struct image_load *l, struct reader *r)
 
 	/* First of all, because the head of a later format may have any length. */
 	if (h.format > IMAGE_FORMAT_REVISION)
-		return refuse_frames(l, ERR_VERSION, "the format is not known: upgrade");
+		return refuse_frames(l, ERR_VERSION, "the format is unknown: upgrade Holdfast");
 	if (!whole)
-		return report_image_damage(l, "the head is cut short");
+		return report_image_damage(l, "the header is truncated");
 	if (!reader_done(r))
-		return report_image_damage(l, "the head is too long");
+		return report_image_damage(l, "the header is too long");
 	if (h.level > l->level_most)
 		return refuse_image_level(l, h.level);
 	if (h.format != image_format_of(h.level))
-		return report_image_damage(l, "its format does not belong to its feature level");
+		return report_image_damage(l, "its format does not match its feature level");
 	if (h.format < IMAGE_FORMAT_REVISION)
 		h.revision = h.index;
 	else if (h.revision == 0 || h.revision > h.index)
-		return report_image_damage(l, "its revision is impossible");
+		return report_image_damage(l, "its revision is invalid");
 	l->head = (struct image_head){ h.term, h.index, h.time_ms, h.tokens, h.cluster,
 		{ .high = h.hash_high, .low = h.hash_low }, h.level, h.revision };
 	l->has_head = true;
@@ -151,11 +151,11 @@ static enum err load_record(struct image_load *l, const struct image_frame_recor
 	enum err e;
 
 	if (m->key.size > KV_TABLE_KEY_BYTES_MAX || m->record.size == 0)
-		return report_image_damage(l, "the size of a record is impossible");
+		return report_image_damage(l, "a record has an invalid size");
 	if (table == TABLE_KEYS && row_is_stub(row))
 		return report_image_damage(l, "a record lacks its value");
 	if (!is_in_order(l, table, m->key))
-		return report_image_damage(l, "records are not in the order of tables and keys");
+		return report_image_damage(l, "records are not sorted by table and key");
 	l->last_table = table;
 	buf_clear(&l->last_key);
 	buf_append(&l->last_key, m->key);
@@ -177,7 +177,7 @@ static enum err load_records(struct image_load *l, struct reader *r)
 		struct image_frame_record m;
 
 		if (!image_frame_record_get(r, &m))
-			return report_image_damage(l, "a record is cut short");
+			return report_image_damage(l, "a record is truncated");
 		e = load_record(l, &m);
 	}
 	/* The values need no sync yet: after a crash, nobody opens this table. */
@@ -194,9 +194,9 @@ static enum err load_end(struct image_load *l, struct reader *r)
 
 	image_frame_end_get(r, &end);
 	if (!reader_done(r))
-		return report_image_damage(l, "the end has a wrong length");
+		return report_image_damage(l, "the end marker has the wrong length");
 	if (end.records != l->records || end.bytes != l->bytes || l->head.tokens != l->tokens)
-		return report_image_damage(l, "it does not hold as many records as it says");
+		return report_image_damage(l, "the number of records differs from the declared count");
 	l->has_end = true;
 	return ERR_OK;
 }
@@ -207,9 +207,10 @@ static enum err load_payload(struct image_load *l, struct bytes payload)
 	uint8_t mark = wire_get_u8(&r);
 
 	if (l->has_end)
-		return report_image_damage(l, "it comes after the end");
+		return report_image_damage(l, "it comes after the end marker");
 	if (l->has_head != (mark != IMAGE_HEAD))
-		return report_image_damage(l, l->has_head ? "a second head" : "the head is missing");
+		return report_image_damage(
+		    l, l->has_head ? "it is a second header" : "the header is missing");
 	switch ((enum image_frame_mark)mark) {
 	case IMAGE_HEAD:
 		return load_head(l, &r);
@@ -229,7 +230,7 @@ static enum err load_frame(struct image_load *l, struct reader *r)
 
 	l->frames++;
 	if (r->bad || payload.size == 0)
-		return report_image_damage(l, "it is cut short, or no frame");
+		return report_image_damage(l, "it is truncated, or is not a frame");
 	l->crc = crc32c(l->crc, payload);
 	if (l->crc != crc)
 		return report_image_damage(l, "its checksum is wrong, or a frame before it is missing");
@@ -275,16 +276,16 @@ enum err image_load_end(struct image_load *l)
 	enum err e;
 
 	if (!l->has_end)
-		return report_image_damage(l, "the end is missing");
+		return report_image_damage(l, "the end marker is missing");
 	if (!hash_equal(l->hash, l->head.hash))
-		return report_image_damage(l, "the hash differs from the one in its head");
+		return report_image_damage(l, "the hash differs from the one in its header");
 	if (l->table == NULL)
 		return ERR_OK;
 	e = setting_read(l->table, &scratch, SETTING_LEVEL, &level);
 	if (e == ERR_DAMAGED || e == ERR_VERSION)
 		e = report_image_damage(l, "the feature level cannot be read");
 	else if (e == ERR_OK && level != l->head.level)
-		e = report_image_damage(l, "its feature level differs from the one in its head");
+		e = report_image_damage(l, "its feature level differs from the one in its header");
 	if (e == ERR_OK)
 		e = write_image_meta(&l->values, &scratch, &meta);
 	buf_free(&scratch);

@@ -15,8 +15,8 @@ enum err level_check_state(const struct replica *r, unsigned level)
 {
 	if (level <= r->o.level_most)
 		return ERR_OK;
-	log_errorx("the state of this node has feature level %u, but this version (%s) knows feature levels "
-		   "only up to %u: " ADVICE,
+	log_errorx("the state of this node has feature level %u, but this version (%s) supports feature "
+		   "levels only up to %u: " ADVICE,
 	    level, r->o.build, r->o.level_most);
 	return ERR_VERSION;
 }
@@ -52,7 +52,7 @@ static bool are_known(const struct replica *r, const struct entries *list, const
 	for (size_t i = 0; i < list->count && what == NULL; i++)
 		what = describe_unknown(r, &list->data[i]);
 	*why = what == NULL ? NULL
-			    : xasprintf("%s can't be applied: %s; this version (%s) knows feature levels "
+			    : xasprintf("%s can't be applied: %s; this version (%s) supports feature levels "
 					"only up to %u: " ADVICE,
 				  whose, what, r->o.build, r->o.level_most);
 	free(what);
@@ -62,7 +62,7 @@ static bool are_known(const struct replica *r, const struct entries *list, const
 bool level_knows(struct replica *r, const struct entries *list)
 {
 	char *why;
-	bool known = are_known(r, list, "the log of the leader", &why);
+	bool known = are_known(r, list, "the leader's log", &why);
 
 	if (!known)
 		fail_with(r, EX_CONFIG, why);
@@ -73,7 +73,7 @@ bool level_knows(struct replica *r, const struct entries *list)
 enum err level_check_log(const struct replica *r, const struct entries *list)
 {
 	char *why;
-	bool known = are_known(r, list, "the log of this node", &why);
+	bool known = are_known(r, list, "this node's log", &why);
 
 	if (!known)
 		log_errorx("%s", why);
@@ -83,8 +83,8 @@ enum err level_check_log(const struct replica *r, const struct entries *list)
 
 void level_stop_at_image(struct replica *r, const char *why)
 {
-	char *sentence = xasprintf("the state that the leader sends can't be used: %s; this version (%s) "
-				   "knows feature levels only up to %u: " ADVICE,
+	char *sentence = xasprintf("the leader's snapshot can't be used: %s; this version (%s) supports "
+				   "feature levels only up to %u: " ADVICE,
 	    why, r->o.build, r->o.level_most);
 
 	fail_with(r, EX_CONFIG, sentence);

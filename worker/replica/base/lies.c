@@ -65,9 +65,9 @@ static const char *find_change_lie(struct bytes what)
 	struct member_change c;
 
 	if (what.size > CONFIG_BYTES_MAX || !member_change_get(&reader, &c))
-		return "its change of members is malformed";
+		return "its membership change is malformed";
 	if (c.peer_urls.size > MEMBER_URLS_BYTES_MAX || (c.kind == MEMBER_RESERVE && c.member_id == 0))
-		return "its change of members has too long URLs, or no member id";
+		return "its membership change has URLs that are too long, or no member id";
 	return find_text_lie(c.id, c.peer, c.http);
 }
 
@@ -100,7 +100,7 @@ static const char *find_cluster_lie(const struct replica *r, uint64_t from, uint
 	const struct node *n = node_find(r, from);
 
 	if (cluster == 0 || (n != NULL && n->connected && n->sends_for != cluster))
-		return "it names another cluster than the sender's hello";
+		return "it names a different cluster from the sender's handshake";
 	return NULL;
 }
 
@@ -200,7 +200,7 @@ const char *lies_in_frame(const struct replica *r, uint64_t from, struct bytes f
 	case PEER_HELLO:
 	case PEER_SPARE: /* a node that waits for it has no replica */
 	case PEER_PIECE:
-		return "it is out of place";
+		return "it is not expected here";
 	case PEER_RAFT: /* lies_in_raft() */
 	case PEER_TELL: /* on_tell() knows who was asked */
 	case PEER_BACKED_UP:

@@ -39,7 +39,7 @@ enum repair_verdict repair_verdict_of(const struct repair_facts *f, struct buf *
 		    why, "there is no leader, and its state has writes that the available voters lack");
 		break;
 	case REPAIR_VOTERS_CHANGE:
-		buf_append_text(why, "the voters are just being changed");
+		buf_append_text(why, "a change of voters is in progress");
 		break;
 	case REPAIR_TOO_FEW_VOTERS:
 		buf_printf(why, "of %zu voters, %zu are available without it, and %zu are needed", f->voters,

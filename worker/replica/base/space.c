@@ -100,18 +100,18 @@ static void log_space(const struct space_view *s)
 
 	switch (s->left) {
 	case RAFT_SPACE_ENOUGH:
-		log_info("the filesystem has free space again: this node takes writes free=%llu mark=%llu "
+		log_info("the filesystem has free space again: this node accepts writes free=%llu mark=%llu "
 			 "ballast=%llu",
 		    free, full, held);
 		break;
 	case RAFT_SPACE_SHORT:
-		log_warnx("the filesystem is full: this node takes no writes until there is more space "
+		log_warnx("the filesystem is full: this node rejects writes until there is more space "
 			  "free=%llu mark=%llu ballast=%llu again=%llu",
 		    free, full, held, (unsigned long long)s->marks.again);
 		break;
 	case RAFT_SPACE_NONE:
-		log_errorx("the filesystem is full and the ballast is nearly used up: this node takes no "
-			   "more entries from other nodes either free=%llu mark=%llu ballast=%llu",
+		log_errorx("the filesystem is full and the reserve is nearly used up: this node now also "
+			   "rejects entries from other nodes free=%llu mark=%llu ballast=%llu",
 		    free, (unsigned long long)s->marks.spent, held);
 		break;
 	}
@@ -166,7 +166,7 @@ static void take_look(struct replica *r, struct work *w)
 	space_settle(r, 0);
 }
 
-static const struct work_kind look = { run_look, take_look, NULL, PART_NONE, "looking for space" };
+static const struct work_kind look = { run_look, take_look, NULL, PART_NONE, "checking free space" };
 
 void space_init(struct replica *r)
 {
@@ -290,9 +290,8 @@ bool space_reserve(struct replica *r, uint64_t bytes, uint64_t spare)
 		space_settle(r, 0);
 		return false;
 	}
-	log_warnx("the next committed entry does not fit on the filesystem: this node pauses before it, and "
-		  "frees what it can "
-		  "needed=%" PRIu64 " room=%" PRIu64,
+	log_warnx("the next committed entry does not fit on the filesystem: this node pauses before it and "
+		  "frees as much space as it can needed=%" PRIu64 " room=%" PRIu64,
 	    bytes, bytes_above(v->seen, spare));
 	v->is_paused = true;
 	judge_space(r);

@@ -135,7 +135,8 @@ void proof_describe_sides(const struct takeover *t, const struct peer_takeover *
 	} else if (p->own_cluster != 0) {
 		buf_printf(text, ", and the cluster has imported at most revision %" PRIu64, p->moved);
 	} else {
-		buf_append_text(text, p->formed ? ", and that of the source had " : ", and the other has ");
+		buf_append_text(
+		    text, p->formed ? ", and the source's database had " : ", and the other member's has ");
 		describe_point(other.at[POINT_DATABASE], text);
 	}
 }

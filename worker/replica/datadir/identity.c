@@ -163,7 +163,7 @@ enum err identity_rename(struct disk *d, const char *id)
 	enum err e = identity_read(&i, d);
 
 	if (e == ERR_OK && strcmp(i.id, id) != 0) {
-		log_warnx("this node was called %s, and is now called %s", i.id, id);
+		log_warnx("this node was renamed from %s to %s", i.id, id);
 		free(i.id);
 		i.id = xstrdup(id);
 		e = identity_save(&i, d);

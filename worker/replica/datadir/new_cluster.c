@@ -132,7 +132,7 @@ enum err new_cluster_check(struct disk *d)
 	if (e != ERR_OK)
 		return e;
 	if (r.work == NEW_CLUSTER_RESTORE && r.aside != NULL)
-		log_errorx("this directory is that of a standby: start it with [backup] follow, and run "
+		log_errorx("this directory belongs to a standby: start it with [backup] follow, and run "
 			   "holdfastd --promote");
 	else if (r.work == NEW_CLUSTER_RESTORE)
 		log_errorx("a restore into this directory was interrupted; repeat it (holdfastd --restore), "

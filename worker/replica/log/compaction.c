@@ -80,8 +80,8 @@ static void take_compaction(struct replica *r, struct work *w)
 	raft_compact(r->raft, c->base);
 	if (c->base.index + 1 == first)
 		return;
-	log_debug("the log is compacted first=%" PRIu64 " bytes=%" PRIu64, c->base.index + 1,
-	    wal_disk_bytes(r->wal));
+	log_debug(
+	    "compacted the log first=%" PRIu64 " bytes=%" PRIu64, c->base.index + 1, wal_disk_bytes(r->wal));
 	segments_want_sweep(r);
 }
 

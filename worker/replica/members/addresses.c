@@ -140,7 +140,7 @@ void addresses_follow(struct replica *r)
 		if (!raft_config_find(config, config->members[i], &m) || !follows_node(r, config, &m))
 			continue;
 		if (raft_change(r->raft, RAFT_DESCRIBE, &m, r->now, &pos) == ERR_OK)
-			log_info("member %.*s has announced its addresses %.*s, %.*s", (int)m.id.size,
+			log_info("member %.*s announced its addresses %.*s, %.*s", (int)m.id.size,
 			    (const char *)m.id.data, (int)m.peer.size, (const char *)m.peer.data,
 			    (int)m.http.size, (const char *)m.http.data);
 		return; /* one change at a time; the rest follows at the next call */
@@ -175,8 +175,8 @@ static void set_leaderless(struct replica *r, bool on)
 {
 	r->leaderless->on = on;
 	if (on)
-		log_info("no leader is known: this node now also dials the addresses in [cluster] members, "
-			 "and asks those in join for the other members");
+		log_info("no leader is known: also dialing the addresses in [cluster] members, and asking "
+			 "those in join for the other members");
 	r->peers_due = true;
 }
 

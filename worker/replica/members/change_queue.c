@@ -160,7 +160,7 @@ static const char *find_address_objection(
 	if (a->refused != NULL && there == NULL)
 		return a->refused;
 	if (there != NULL && c->id.size > 0 && !bytes_equal(bytes_text(there->id), c->id))
-		return "has another id";
+		return "has a different id";
 	return NULL;
 }
 
@@ -173,8 +173,8 @@ static void warn_of_replacement(const struct replica *r, const struct raft_membe
 		if (raft_config_find(config, config->members[i], &old) && bytes_equal(old.id, m->id) &&
 		    old.incarnation != m->incarnation)
 			log_warnx("node %.*s is REPLACED: incarnation %016" PRIx64 " at %.*s by %016" PRIx64
-				  " at %.*s; when the new one has caught up, the old one is removed and "
-				  "cannot come back",
+				  " at %.*s; once the new one has caught up, the old one will be removed and "
+				  "cannot rejoin",
 			    (int)m->id.size, (const char *)m->id.data, old.incarnation, (int)old.peer.size,
 			    (const char *)old.peer.data, m->incarnation, (int)m->peer.size,
 			    (const char *)m->peer.data);
@@ -231,8 +231,9 @@ static char *find_objection(const struct replica *r, const struct change_ask *a,
 		    "the member %s is a voter, or about to be one: to make it a learner, remove it first",
 		    there->id);
 	if (there != NULL && there->level < level_now(r))
-		return xasprintf("the node %s at that address runs %s, which does not know feature level %u "
-				 "of this cluster: upgrade it first",
+		return xasprintf(
+		    "the node %s at that address runs %s, which does not support feature level %u "
+		    "of this cluster: upgrade it first",
 		    there->id, there->build, level_now(r));
 	if (there == NULL || (text = replace_objection(r, c, there)) == NULL)
 		return NULL;
@@ -258,7 +259,7 @@ static enum err carry_out_change(struct replica *r, const struct change_ask *a, 
 	    (const char *)c->peer.data,
 	    a->unanswered != NULL
 		? a->unanswered
-		: "no node answered there in time; is it a peer address, and not an HTTP address?");
+		: "no node responded in time; is it a peer address rather than an HTTP address?");
 	return ERR_UNREACHABLE;
 }
 

@@ -243,12 +243,12 @@ static const char *describe_initial_member(const struct replica *r, const struct
 	const struct node *n = node_at_member(r, m);
 
 	if (n == NULL)
-		return "does not answer";
+		return "is not responding";
 	if (n->cluster != 0)
-		return "has a cluster, which needs a leader that reaches this node's peer URL";
+		return "belongs to a cluster, which needs a leader that can reach this node's peer URL";
 	if (r->o.initial.exists || find_cofounder(r, m) != NULL)
-		return "waits too";
-	return "has another name, or another initial cluster, state or token";
+		return "is also waiting";
+	return "has a different name, initial cluster, cluster state or token";
 }
 
 static void describe_initial_wait(const struct replica *r, struct buf *text)
@@ -256,8 +256,9 @@ static void describe_initial_wait(const struct replica *r, struct buf *text)
 	const struct etcd_formation *f = r->etcd_formation;
 	const struct node *n;
 
-	buf_append_text(text, r->o.initial.exists ? "this node waits to join its cluster"
-						  : "this node waits for a majority of its initial cluster");
+	buf_append_text(text, r->o.initial.exists
+				  ? "this node is waiting to join its cluster"
+				  : "this node is waiting for a quorum of its initial cluster");
 	for (const struct raft_member *m = f->members; m < f->members + f->initial.count; m++)
 		if (!is_own_place(r, m))
 			buf_printf(text, "; %.*s at %.*s %s", (int)m->id.size, (const char *)m->id.data,
@@ -275,9 +276,9 @@ static void describe_lone_wait(const struct replica *r, struct buf *text)
 		buf_append_text(text, FORMATION_LISTENS);
 	else
 		buf_printf(text,
-		    "this node has no data, and its name is that of a member of the cluster %016" PRIx64
-		    "; it waits for a leader of that cluster to add it again. Only if that cluster is given "
-		    "up, start it once with %s",
+		    "this node has no data, and its name belongs to a member of cluster %016" PRIx64
+		    "; it is waiting for that cluster's leader to add it again. Only if you are abandoning "
+		    "that cluster, start this node once with %s",
 		    founding_claimant(r), new_cluster_flag(r));
 }
 
@@ -295,10 +296,10 @@ char *etcd_formation_describe_wait(const struct replica *r)
 	else
 		describe_initial_wait(r, &text);
 	if (r->o.initial.takeover == NULL && !r->o.initial.exists && founding_has(r, EVIDENCE_ETCD_CALL))
-		buf_append_text(&text,
-		    ". A running etcd takes this node for one of its members, but the data "
-		    "directory has no data of etcd, so this node founds no cluster. Check "
-		    "--data-dir and its mount; for a new cluster, stop that etcd");
+		buf_append_text(
+		    &text, ". A running etcd takes this node for one of its members, but the data directory "
+			   "has no etcd data, so this node will not form a cluster. Check --data-dir and its "
+			   "mount; for a new cluster, stop that etcd");
 	made = xstrdup(buf_text(&text));
 	buf_free(&text);
 	return made;

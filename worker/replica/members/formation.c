@@ -312,8 +312,8 @@ static void note_silence(struct replica *r, const struct node *a)
 		return;
 	r->formation->unanswered =
 	    xasprintf("%s at %s belongs to the cluster %016" PRIx64
-		      " already, but does not answer this node at its advertised peer address %s: does "
-		      "another node use that address, of which this one is a copy?",
+		      " already, but does not respond to this node at its advertised peer address %s: is "
+		      "this node a copy of another node that uses that address?",
 		a->id, a->peer, a->cluster, r->o.peer);
 	log_warnx("%s", r->formation->unanswered);
 }
@@ -399,8 +399,8 @@ void on_adopt(struct replica *r, uint64_t from, const struct peer_adopt *m)
 	founding = blob_new(m->founding);
 	if (raft_config_get(&c, 1, founding)) {
 		if (is_founded_for_me(r, &c, m->cluster, from)) {
-			log_info("this node was added to the cluster %016" PRIx64 " by=%016" PRIx64,
-			    m->cluster, from);
+			log_info(
+			    "this node was added to cluster %016" PRIx64 " by=%016" PRIx64, m->cluster, from);
 			form(r, m->cluster, m->founding);
 		}
 		raft_config_free(&c);
@@ -489,7 +489,7 @@ void formation_over(struct replica *r)
 	r->formation->unanswered = NULL;
 	formation_compare(r);
 	if (raft_config_has(raft_config(r->raft), r->identity.incarnation))
-		log_info("formed the cluster %016" PRIx64 " members=%zu", r->identity.cluster,
+		log_info("formed cluster %016" PRIx64 " members=%zu", r->identity.cluster,
 		    raft_config(r->raft)->count);
 }
 
@@ -524,7 +524,7 @@ const char *formation_problem(const struct replica *r)
 	if (f->unanswered == NULL && formation_is_open(r) && r->way == FORMATION_LISTED &&
 	    founding_has(r, EVIDENCE_CLAIM))
 		return "this node has no data, but a running member of its old cluster still knows it, so it "
-		       "founds no new cluster. Recover from that member, or stop it";
+		       "will not form a new cluster. Recover from that member, or stop it";
 	return f->unanswered;
 }
 

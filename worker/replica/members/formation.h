@@ -12,7 +12,7 @@
  */
 struct member_list;
 
-#define FORMATION_LISTENS "this node has no data, and listens for an old cluster before it founds a new one"
+#define FORMATION_LISTENS "this node has no data, and is checking for an old cluster before forming a new one"
 
 void formation_init(struct replica *r);
 void formation_fini(struct replica *r);

@@ -144,9 +144,8 @@ void join_tick(struct replica *r)
 		j->client->ask(j->client->arg, j->seeds[j->next].address,
 		    j->stage == JOIN_ADDING ? JOIN_POST_MEMBER : JOIN_GET_STATUS);
 	} else if (j->stage == JOIN_LOOKING) {
-		log_info(
-		    "no address in [cluster] join belongs to a cluster: this node may found one, because "
-		    "bootstrap is set");
+		log_info("no address in [cluster] join belongs to a cluster: this node may form a new one, "
+			 "because bootstrap is set");
 		j->stage = JOIN_IDLE;
 		formation_allow_founding(r);
 	}
@@ -176,7 +175,7 @@ static bool is_news_from(struct seed *s, const char *said)
 static void log_untold_cluster(struct seed *s, const struct join_answer *a)
 {
 	if (is_news_from(s, a->why))
-		log_warnx("%s does not tell its cluster, and is asked again: %s", s->address, a->why);
+		log_warnx("cannot find out which cluster %s belongs to, retrying: %s", s->address, a->why);
 }
 
 /* ---- step 1: is there a cluster? ---- */
@@ -185,7 +184,7 @@ static void hear_while_looking(struct replica *r, struct seed *s, const struct j
 {
 	/* Only a cluster can have access control. */
 	if (a->cluster != 0 || a->outcome == JOIN_DENIED) {
-		log_info("%s belongs to a cluster: this node joins that one and founds none", s->address);
+		log_info("%s belongs to a cluster: joining it instead of forming a new one", s->address);
 		r->join->stage = JOIN_ADDING;
 	} else if (a->outcome == JOIN_ERROR || a->outcome == JOIN_NO_LEADER || a->outcome == JOIN_ID_IN_USE) {
 		/* A limit or a timeout may hide a denial. */
@@ -232,20 +231,17 @@ static void hear_while_adding(struct replica *r, struct seed *s, const struct jo
 
 	if (names_me(r, a)) {
 		if (is_news_from(s, ""))
-			log_info("the cluster of %s adds this node", s->address);
+			log_info("the cluster at %s is adding this node", s->address);
 		s->hinders = false;
 		go_on_joining(r, true);
 		return;
 	}
-	why = a->outcome != JOIN_OK
-		  ? xstrdup(a->why)
-		  : xasprintf(
-			"another node named %s answers at the peer address that this one advertises: give "
-			"this node an id and addresses of its own",
-			r->identity.id);
+	why = a->outcome != JOIN_OK ? xstrdup(a->why)
+				    : xasprintf("another node named %s responds at this node's advertised "
+						"peer address: give this node its own id and addresses",
+					  r->identity.id);
 	if (is_news_from(s, why))
-		log_warnx(
-		    "%s does not add this node to its cluster, and is asked again: %s", s->address, why);
+		log_warnx("%s does not add this node to its cluster, retrying: %s", s->address, why);
 	free(why);
 	s->hinders = is_join_obstacle(a);
 	if (a->outcome == JOIN_OK || a->outcome == JOIN_ID_IN_USE)
@@ -271,7 +267,7 @@ static int quoted_obstacle_size(const char *text)
 	return (int)size;
 }
 
-#define NOT_ADDED "this node has not been added yet to the cluster that it was told to join: "
+#define NOT_ADDED "this node has not yet been added to the cluster it is configured to join: "
 
 char *join_describe_wait(const struct replica *r)
 {
@@ -282,10 +278,9 @@ char *join_describe_wait(const struct replica *r)
 			return xasprintf(
 			    NOT_ADDED "%s: %.*s", s->address, quoted_obstacle_size(s->told), s->told);
 	}
-	return xstrdup(etcd_words_printf(
-	    NOT_ADDED "no node in [cluster] join answers and has a leader; if there is no cluster yet, "
-		      "start the first node, and only that one, once with --bootstrap, or restore a "
-		      "backup on it")
+	return xstrdup(etcd_words_printf(NOT_ADDED
+	    "no node in [cluster] join responds and has a leader; if there is no cluster yet, start the "
+	    "first node, and only that one, once with --bootstrap, or restore a backup on it")
 			   .text);
 }
 

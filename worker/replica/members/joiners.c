@@ -51,16 +51,16 @@ static char *object_to_place(
 				 "cluster's data; for a restore or a new cluster, stop all members first",
 		    raft_member_id(place));
 	if (joiner->founds != 0 && joiner->founds != c->cluster_id)
-		return xstrdup("cluster ID mismatch: the cluster was founded with another list or token; to "
-			       "join it, start with --initial-cluster-state=existing and all members in "
-			       "--initial-cluster");
+		return xstrdup("cluster ID mismatch: the cluster was formed with a different member list or "
+			       "token; to join it, start with --initial-cluster-state=existing and all "
+			       "members in --initial-cluster");
 	/* A new member replaces the one with its name. */
 	if (raft_config_has_name(c, bytes_text(joiner->id), raft_member_id(place)))
 		return xasprintf("another member has the name %s", joiner->id);
 	if (raft_config_is_gone(c, joiner->incarnation))
 		return xstrdup("it was removed from the cluster; empty its data directory");
 	if (joiner->level < c->level)
-		return xasprintf("it does not know feature level %u of the cluster; upgrade it", c->level);
+		return xasprintf("it does not support the cluster's feature level %u; upgrade it", c->level);
 	return NULL;
 }
 
@@ -79,7 +79,7 @@ static void give_place(struct replica *r, const struct node *joiner, const struc
 	struct raft_pos pos;
 
 	if (raft_change(r->raft, RAFT_ADD, &successor, r->now, &pos) == ERR_OK)
-		log_info("node %s joins as member %" PRIx64 "%s", joiner->id, raft_member_id(place),
+		log_info("node %s is joining as member %" PRIx64 "%s", joiner->id, raft_member_id(place),
 		    place->listing.unstarted ? "" : ", whose data is lost");
 }
 
@@ -92,7 +92,7 @@ static void judge_joiner(struct replica *r, const struct node *joiner, size_t me
 	if (joiner->founds == 0 && members != JOIN_ANY_MEMBERS && members != all.count)
 		refuse_joiner(r, joiner,
 		    xasprintf(
-			"--initial-cluster has %zu members, and the cluster %zu: member count is unequal",
+			"--initial-cluster has %zu members, but the cluster has %zu: member count is unequal",
 			members, all.count));
 	else if ((why = object_to_place(r, joiner, place, members)) != NULL)
 		refuse_joiner(r, joiner, why);

@@ -66,7 +66,7 @@ static bool propose_announced_level(struct replica *r)
 			continue;
 		m.level = level;
 		if (raft_change(r->raft, RAFT_DESCRIBE, &m, r->now, &pos) == ERR_OK)
-			log_info("member %.*s now knows feature level %u", (int)m.id.size,
+			log_info("member %.*s now supports feature level %u", (int)m.id.size,
 			    (const char *)m.id.data, level);
 		return true; /* one change at a time; the rest follows at the next call */
 	}
@@ -79,7 +79,8 @@ static void raise_to(struct replica *r, unsigned level)
 	struct raft_pos pos;
 
 	if (raft_change(r->raft, RAFT_RAISE, &wanted, r->now, &pos) == ERR_OK)
-		log_info("all members know feature level %u, so the cluster changes to it index=%" PRIu64,
+		log_info(
+		    "all members support feature level %u, so the cluster is switching to it index=%" PRIu64,
 		    level, pos.index);
 }
 
@@ -94,7 +95,7 @@ static void tell_missing(struct replica *r)
 	level_put_missing(r, r->o.level_most, &missing);
 	text = buf_text(&missing);
 	if (r->level_watch->told == NULL || strcmp(r->level_watch->told, text) != 0) {
-		log_info("the feature level stays at %u until all members know %u (%s): %s", level_now(r),
+		log_info("the feature level stays at %u until all members support %u (%s): %s", level_now(r),
 		    r->o.level_most, feature_text(r->o.level_most), text);
 		free(r->level_watch->told);
 		r->level_watch->told = xstrdup(text);

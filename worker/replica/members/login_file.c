@@ -54,7 +54,7 @@ static void finish_login_file(struct replica *r, struct work *work)
 void login_file_turn(struct replica *r, struct login_file *f, const struct login_ring *ring)
 {
 	static const struct work_kind kind = { run_login_file, finish_login_file, NULL, PART_NONE,
-		"the keys of logins" };
+		"the login keys" };
 	static const struct login_ring none;
 	const struct login_ring *wanted = r->o.login_source != 0 ? ring : &none;
 

@@ -117,7 +117,8 @@ static void renew_login_key(struct replica *r)
 	} else if (is_from_other_key_file(r, present) && present->source == 0) {
 		adopt_login_key(r, *present);
 	} else if (is_from_other_key_file(r, present)) {
-		log_info("all logins end, because their key was made with another [access] login_key_file");
+		log_info("revoking all logins, because their key was created with a different [access] "
+			 "login_key_file");
 		make_login_key(r, present->epoch, present->turn + 1);
 	}
 }

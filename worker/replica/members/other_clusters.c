@@ -128,8 +128,8 @@ void other_clusters_found(
 	    xasprintf("this node belongs to the cluster %016" PRIx64
 		      ", but the address %s in %s belongs to another cluster, %016" PRIx64
 		      ": if they were meant to be one cluster, stop this node, empty its data directory and "
-		      "start it with %s (the data written to it is lost), or do that with the nodes of "
-		      "the other; else remove that address from %s%s",
+		      "start it with %s (the data written to it is lost), or do that to the other cluster's "
+		      "nodes; otherwise remove that address from %s%s",
 		r->identity.cluster, address, option, cluster,
 		r->o.peer_urls[0] != '\0' ? "--initial-cluster-state=existing, after etcdctl member add"
 					  : join_flag(r),
@@ -173,8 +173,8 @@ static void log_displacement(struct replica *r, size_t voter, uint64_t their_id)
 		    "the other members belong to the cluster %" PRIx64 ", and this one to %" PRIx64, their_id,
 		    c->cluster_id);
 	else
-		log_info("established TCP streaming connection with remote peer, but that belongs to another "
-			 "cluster; this member keeps its data");
+		log_info("established TCP streaming connection with remote peer, but the peer belongs to "
+			 "another cluster; this member keeps its data");
 }
 
 static void warn_of_member(struct replica *r, const struct peer_hello *hello, struct bytes dialed)
@@ -193,11 +193,10 @@ static void warn_of_member(struct replica *r, const struct peer_hello *hello, st
 		warn_of(r, WARNING_MEMBER, hello->cluster, span_ms(0),
 		    xasprintf("the node at %.*s, where this cluster, %016" PRIx64
 			      ", has its member %.*s, belongs to another cluster, %016" PRIx64
-			      ": if that one was recovered or restored, empty this node instead, and "
-			      "add it there; "
-			      "if it lost its data directory and formed a cluster of its own, stop "
-			      "it, empty its data directory and start it with %s (the data "
-			      "written to it is lost)",
+			      ": if that cluster was recovered or restored, empty this node's data directory "
+			      "and add this node there; if that node lost its data directory and formed a "
+			      "cluster of its own, stop it, empty its data directory and start it with %s "
+			      "(the data written to it is lost)",
 			(int)dialed.size, (const char *)dialed.data, r->identity.cluster, (int)m.id.size,
 			(const char *)m.id.data, hello->cluster, join_flag(r)));
 	}
@@ -206,12 +205,12 @@ static void warn_of_member(struct replica *r, const struct peer_hello *hello, st
 static void warn_of_caller(struct replica *r, const struct peer_hello *hello)
 {
 	warn_of(r, WARNING_CALLER, hello->cluster, span_ms(CALLS_MS),
-	    xasprintf(
-		"the node %.*s at %.*s takes this one for a member of its cluster, %016" PRIx64
-		", but this node belongs to another cluster, %016" PRIx64
-		": if this one was recovered or restored, keep it, and empty the other; "
-		"if it lost its data directory and formed a cluster of its own, stop it, empty its data "
-		"directory and start it with %s (the data written to it is lost); else remove it there",
+	    xasprintf("the node %.*s at %.*s treats this node as a member of its cluster, %016" PRIx64
+		      ", but this node belongs to another cluster, %016" PRIx64
+		      ": if this node was recovered or restored, keep it, and empty the other node's data "
+		      "directory; if this node lost its data directory and formed a cluster of its own, stop "
+		      "it, empty its data directory and start it with %s (the data written to it is lost); "
+		      "otherwise remove it from that node's cluster",
 		(int)hello->id.size, (const char *)hello->id.data, (int)hello->peer.size,
 		(const char *)hello->peer.data, hello->cluster, r->identity.cluster, join_flag(r)));
 }

@@ -116,10 +116,10 @@ static char *describe_unformed(const struct replica *r)
 	}
 	if (count == 0)
 		text = xstrdup(etcd_words_printf(
-		    "the cluster is not formed yet, although all nodes in [cluster] members answer")
+		    "the cluster has not formed yet, although all nodes in [cluster] members respond")
 				   .text);
 	else
-		text = xasprintf("the cluster is not formed yet: %s %s not answer", buf_text(&missing),
+		text = xasprintf("the cluster has not formed yet: %s %s not respond", buf_text(&missing),
 		    count == 1 ? "does" : "do");
 	buf_free(&missing);
 	return text;

@@ -8,9 +8,8 @@
  * warning comes after some seconds, the next one when other nodes are missing, or after some minutes.
  */
 #define OUTAGE_LATE_MEMBER                                                                                   \
-	"A member does not vote before a leader has added it. If there is no leader, start the members "     \
-	"that "                                                                                              \
-	"have been in the cluster. If those are lost for good, start one that remains with "                 \
+	"A member cannot vote until a leader has added it. If there is no leader, start the members "        \
+	"that were already in the cluster. If those are permanently lost, start a remaining member with "    \
 	"--force-new-cluster, and add the others again, one at a time"
 
 void outage_init(struct replica *r);

@@ -124,8 +124,8 @@ static void claim_leadership(struct replica *r)
 	struct priority *p = r->priority;
 	struct buf unreached = { 0 };
 
-	log_info("asks for the leadership, because its priority is higher than the leader's priority=%u "
-		 "healthy=%" PRId64 "s",
+	log_info("requesting leadership, because this node's priority is higher than the leader's "
+		 "priority=%u healthy=%" PRId64 "s",
 	    r->o.priority, span_to_ms(instant_between(p->healthy_since, r->now)) / 1000);
 	for (size_t i = 0; i < voters->count; i++)
 		if (vote_by_connections(r, voters->ids[i]) == VOTE_NO)

@@ -68,14 +68,12 @@ void removal_tick(struct replica *r)
 
 void removal_note(struct replica *r, uint64_t index)
 {
-	r->removed =
-	    xasprintf("this node was removed from its cluster %016" PRIx64
-		      ", or replaced by another %s: to add it again, stop it, empty its data directory and "
-		      "start it with %s",
-		r->identity.cluster, r->identity.id,
-		r->o.peer_urls[0] != '\0'
-		    ? "--initial-cluster-state=existing, after etcdctl member add"
-		    : "--join; until then it passes requests on to the members that it knows");
+	r->removed = xasprintf("this node was removed from its cluster %016" PRIx64
+			       ", or replaced by another node named %s: to add it again, stop it, empty its "
+			       "data directory and start it with %s",
+	    r->identity.cluster, r->identity.id,
+	    r->o.peer_urls[0] != '\0' ? "--initial-cluster-state=existing, after etcdctl member add"
+				      : "--join; until then it forwards requests to the members it knows");
 	log_errorx("%s index=%" PRIu64, r->removed, index);
 }
 

@@ -63,7 +63,7 @@ bool rollback_has_forgotten(struct replica *r, const struct peer_hello *hello, s
 /* Reported as damage, because entries may be missing in the log; the usual repair follows. */
 static void give_log_up(struct replica *r)
 {
-	lanes_note(r, PART_LOG, "finding in the log what this node has acknowledged", ERR_DAMAGED);
+	lanes_note(r, PART_LOG, "looking up this node's acknowledged entries in the log", ERR_DAMAGED);
 	fail_by_lanes(r);
 }
 
@@ -73,8 +73,8 @@ void rollback_hear(struct replica *r, const struct peer_hello *hello)
 	bool is_foreign = r->identity.phase >= IDENTITY_FORMED && hello->cluster != r->identity.cluster;
 
 	if (!r->failed && !is_foreign && hello->copied_boot != 0 && hello->copied_boot == r->identity.boot) {
-		log_errorx("this data directory was set back to an earlier copy: %.*s knows a later run of "
-			   "this node",
+		log_errorx("this data directory was rolled back to an earlier copy: %.*s has seen a later "
+			   "run of this node",
 		    (int)hello->id.size, (const char *)hello->id.data);
 		give_log_up(r);
 	}
@@ -83,9 +83,9 @@ void rollback_hear(struct replica *r, const struct peer_hello *hello)
 	if (r->failed || is_foreign || hello->forgot_boot == r->identity.boot ||
 	    raft_pos_compare(r->opened_at, accepted) >= 0)
 		return;
-	log_errorx("this data directory was set back to an earlier copy: its log lacks entries that this "
-		   "node has acknowledged to %.*s; unless this node repairs itself, start it with %s on "
-		   "an empty data directory acknowledged=%" PRIu64 " in_term=%" PRIu64 " last=%" PRIu64
+	log_errorx("this data directory was rolled back to an earlier copy: its log lacks entries that this "
+		   "node acknowledged to %.*s; unless this node repairs itself, start it with %s on an empty "
+		   "data directory acknowledged=%" PRIu64 " in_term=%" PRIu64 " last=%" PRIu64
 		   " term=%" PRIu64,
 	    (int)hello->id.size, (const char *)hello->id.data, join_flag(r), accepted.index, accepted.term,
 	    r->opened_at.index, r->opened_at.term);
@@ -112,10 +112,9 @@ bool rollback_hear_leader(struct replica *r, const struct raft_message *m)
 	if ((m->type != RAFT_APPEND && m->type != RAFT_HEARTBEAT) || !has_elected_itself(r) ||
 	    m->term < raft_view(r->raft).term || m->term > RAFT_COUNTER_MAX)
 		return false;
-	note.why = xasprintf(
-	    "this data directory was set back to an earlier copy: this node is the only voter in it, but "
-	    "another node leads the cluster; move it aside (what was written to the copy is lost), and start "
-	    "the node %s",
+	note.why = xasprintf("this data directory was rolled back to an earlier copy: it lists this node as "
+			     "the only voter, but another node leads the cluster; move it aside (any writes "
+			     "to the copy are lost), and start the node %s",
 	    r->o.peer_urls[0] != '\0' ? "again" : "with --join");
 	log_errorx("%s", note.why);
 	/* Damage leaves no note on an only voter, so each restart would serve the copy again. */

@@ -18,7 +18,7 @@ enum err static_list_load(const struct replica *r, struct static_list *l)
 	for (size_t i = 0; i < l->members.count; i++)
 		mine += strcmp(l->members.nodes[i].id, r->identity.id) == 0;
 	if (l->members.count > 0 && mine != 1) {
-		log_errorx("[cluster] members must name this node once id=%s", r->identity.id);
+		log_errorx("[cluster] members must list this node exactly once id=%s", r->identity.id);
 		return ERR_BAD_REQUEST;
 	}
 	l->text = member_list_text(&l->members);

@@ -24,26 +24,23 @@ static void send_report(struct replica *r, uint64_t to, const struct peer_takeov
 static const char *describe_doubt(enum takeover_doubt doubt, const struct peer_takeover *m)
 {
 	if (doubt == TAKEOVER_PUT_BACK)
-		return "has voted for later data of this member than its directory has now. The takeover "
-		       "must begin again, and this member must come last";
+		return "has voted for later data of this member than its directory has now. Restart the "
+		       "migration, and start this member last";
 	if (doubt == TAKEOVER_ETCD_WENT_ON)
-		return "has taken over without entries that etcd has committed here. Only one of the two "
-		       "histories can go on";
+		return "has taken over without entries that etcd has committed here. The two have diverged, "
+		       "and only one can be kept";
 	if (doubt == TAKEOVER_NO_IMPORT)
-		return "belongs to a cluster that began empty, and has imported no data of etcd. Stop its "
+		return "belongs to a cluster that began empty, and has imported no etcd data. Stop its "
 		       "nodes, and check their --data-dir";
 	if (doubt == TAKEOVER_RESTORED)
 		return "belongs to the cluster from whose snapshot this directory was restored, in which "
-		       "this "
-		       "member has already been bootstrapped. For a restore, stop all members first, and "
-		       "restore the snapshot on that one too";
+		       "this member has already been bootstrapped. For a restore, stop all members first, "
+		       "and restore the snapshot on that member too";
 	if (m->formed)
 		return doubt == TAKEOVER_KEYS_DIFFER
 			   ? "has taken over with other keys or values at the same revision. Either this "
-			     "member "
-			     "is corrupt or the running cluster is, so keep etcd's files on all members "
-			     "until you "
-			     "know"
+			     "member is corrupt or the running cluster is, so keep etcd's files on all "
+			     "members until you know which"
 			   : "has taken over with a revision that contradicts this member's. One of the two "
 			     "lacks writes, so keep etcd's files on all members";
 	return doubt == TAKEOVER_KEYS_DIFFER
@@ -66,13 +63,13 @@ static void act_on_doubt(
 
 	buf_printf(&cause, "%s %s. ", n->id, describe_doubt(doubt, m));
 	proof_describe_sides(t, m, &cause);
-	why = xasprintf("the takeover is refused: %s; docs/move/FROM-ETCD.md has the steps; nothing of "
+	why = xasprintf("cannot migrate from etcd: %s; docs/move/FROM-ETCD.md has the steps; nothing of "
 			"etcd's was changed",
 	    buf_text(&cause));
 	if (!t->own.locked)
 		fail_with(r, EX_CONFIG, why);
 	else if (!t->has_warned)
-		log_warnx("etcd is locked out already, so the takeover goes on in spite of this: %s",
+		log_warnx("etcd is already locked out, so the migration continues despite this problem: %s",
 		    buf_text(&cause));
 	t->has_warned = true;
 	buf_free(&cause);
@@ -224,7 +221,7 @@ void takeover_tick(struct replica *r, const struct raft_member *members, size_t 
 	const struct node *n;
 
 	if (e != ERR_OK)
-		fail_by(r, e, "the file that locks etcd out");
+		fail_by(r, e, "writing the file that locks etcd out");
 	if (r->failed)
 		return;
 	for (size_t i = 0; (n = node_next(r, &i)) != NULL;)
@@ -237,15 +234,15 @@ static const char *describe_etcd_place(const struct replica *r, const struct raf
 	const struct node *n = find_reporter(r, m);
 
 	if (n != NULL && !can_take_over_with(r, n))
-		return "needs the same version of Holdfast as this node, and another --name";
+		return "needs the same version of Holdfast as this node, and a different --name";
 	if (n != NULL && n->report.formed)
 		return n->report.leaderless ? "has taken over, but has no leader"
-					    : "has taken over, and will send the state";
+					    : "has taken over, and will send a snapshot";
 	if (n != NULL)
-		return "waits too";
+		return "is also waiting";
 	if (m->listing.member_id == r->o.initial.takeover->own.vote)
-		return "has the newest data, and is importing it or must be started (if it is lost for good, "
-		       "see \"If the swap fails\" in docs/move/FROM-ETCD.md)";
+		return "has the newest data, and is importing it or must be started (if it is permanently "
+		       "lost, see \"If the swap fails\" in docs/move/FROM-ETCD.md)";
 	return node_at_member(r, m) != NULL ? "runs Holdfast, but has not reported this cluster's data"
 					    : "runs etcd or is down";
 }
@@ -255,12 +252,12 @@ void takeover_describe_wait(
 {
 	const struct takeover *t = r->o.initial.takeover;
 
-	buf_append_text(
-	    text, t->is_over ? "this node has locked etcd out, and waits for a leader to add it"
-		  : t->own.locked
-		      ? "this node has locked etcd out, and takes over with a majority of its members"
-		      : "this node waits until a majority of etcd's members runs Holdfast, and etcd can "
-			"still be started here");
+	buf_append_text(text,
+	    t->is_over ? "this node has locked etcd out, and is waiting for a leader to add it"
+	    : t->own.locked
+		? "this node has locked etcd out, and will cut over together with a quorum of etcd's members"
+		: "this node waits until a majority of etcd's members runs Holdfast, and etcd can "
+		  "still be started here");
 	for (const struct raft_member *m = members; m < members + count; m++)
 		if (m->listing.member_id != r->o.initial.member_id)
 			buf_printf(text, "; %s%.*s at %.*s %s", m->id.size > 0 ? "" : "a new member",

@@ -44,7 +44,7 @@ void visit_begin(struct replica *r, const struct join_answer *status, const char
 	visit_end(r);
 	r->visits = status->cluster;
 	r->visits_why = xasprintf(
-	    "this node was not added to the cluster, and passes requests on to its members: %s", why);
+	    "this node was not added to the cluster, and forwards requests to its members: %s", why);
 	for (; v->count < status->count; v->count++)
 		v->peers[v->count] = bytes_dup_text(status->peers[v->count]);
 	r->hello_due = r->peers_due = true;

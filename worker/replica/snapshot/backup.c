@@ -85,7 +85,7 @@ static void on_backup_begun(struct replica *r, struct scan_user *u, uint64_t rev
 	if (!r->backup->unformed)
 		put_staleness(r, &first);
 	(first.stale ? log_warnx : log_info)(
-	    "a backup begins revision=%" PRIu64 "%s", revision, first.stale ? " stale=yes" : "");
+	    "backup started revision=%" PRIu64 "%s", revision, first.stale ? " stale=yes" : "");
 	r->backup->stream.revision = revision;
 	r->put_status(r, &status);
 	first.result = buf_bytes(&status);
@@ -100,7 +100,7 @@ static void on_backup_slice(struct replica *r, struct scan_user *u, struct bytes
 	(void)u;
 	b->bytes += frames.size;
 	if (last)
-		log_backup_end(r, "a backup was read", "");
+		log_backup_end(r, "finished reading a backup", "");
 	answer_stream_send(r, &b->stream, frames, last);
 }
 

@@ -82,7 +82,7 @@ static void finish_debt_work(struct replica *r, struct work *work)
 void base_debt_turn(struct replica *r, bool ships)
 {
 	static const struct work_kind kind = { run_debt_work, finish_debt_work, NULL, PART_NONE,
-		"the note of an owed base" };
+		"recording that a full backup is due" };
 	struct base_debt *d = r->base_debt;
 	enum debt_file wanted;
 

@@ -176,7 +176,7 @@ static void free_drop(struct replica *r, struct work *work)
 	free_receive(r, work);
 }
 
-#define OF_IMAGE PART_NONE, "an image of the state"
+#define OF_IMAGE PART_NONE, "receiving a snapshot"
 static const struct work_kind pieces_kind = { run_pieces, take_pieces, free_receive, OF_IMAGE };
 static const struct work_kind finish_kind = { run_finish, take_finish, free_receive, OF_IMAGE };
 static const struct work_kind drop_kind = { run_drop_incoming, NULL, free_drop, OF_IMAGE };
@@ -303,8 +303,7 @@ static void begin_incoming(struct replica *r, uint64_t from, const struct peer_i
 {
 	struct image_receiver *g = r->image_receiver;
 
-	log_info("receives an image of the state from=%016" PRIx64 " applied=%" PRIu64, from,
-	    r->meta.applied_index);
+	log_info("receiving a snapshot from=%016" PRIx64 " applied=%" PRIu64, from, r->meta.applied_index);
 	g->from = from;
 	g->number = m->number;
 	g->next = g->written = 0;
@@ -354,7 +353,7 @@ void on_image(struct replica *r, uint64_t from, const struct peer_image *m)
 	if (v.leader != from || v.term != m->term)
 		return;
 	if (g->waiting_bytes > WAITING_BYTES_MAX) {
-		lies_doubt(r, from, "IMAGE", "too many pieces wait for the disk");
+		lies_doubt(r, from, "IMAGE", "too many pieces are waiting for the disk");
 		return;
 	}
 	if ((from != g->from || m->number != g->number) && !take_up_image(r, from, m))
@@ -385,7 +384,7 @@ static void give_up_image(struct replica *r, enum err e)
 	struct image_receiver *g = r->image_receiver;
 
 	/* image_load_why() is safe here: after an error the lane doesn't use `load` any more. */
-	log_warnx("could not use an image of the state: %s%s%s pieces=%" PRIu64, err_text(e),
+	log_warnx("could not use the snapshot: %s%s%s pieces=%" PRIu64, err_text(e),
 	    g->in->load != NULL ? ": " : "", g->in->load != NULL ? image_load_why(g->in->load) : "",
 	    g->written);
 	if (e == ERR_NO_SPACE) {
@@ -413,7 +412,7 @@ static void install_image(struct replica *r)
 	} else {
 		uint64_t index = in->image.pos.index;
 
-		log_debug("an image of the state was not newer than the state index=%" PRIu64
+		log_debug("the received snapshot is not newer than this node's state index=%" PRIu64
 			  " applied=%" PRIu64,
 		    index, r->meta.applied_index);
 		conclude_image(r, index);
@@ -461,7 +460,7 @@ void image_receive_turn(struct replica *r)
 	if (g->phase != RECEIVING_PIECES || (raft_view(r->raft).term == g->in->image.term &&
 						!instant_passed(image_receive_deadline(r), r->now)))
 		return;
-	log_info("drops an incomplete image of the state, because its sender has stopped from=%016" PRIx64
+	log_info("discarding an incomplete snapshot because its sender stopped from=%016" PRIx64
 		 " pieces=%" PRIu64,
 	    g->from, g->written);
 	abandon_image(r);
@@ -483,8 +482,7 @@ struct received_image image_receive_take(struct replica *r)
 	struct received_image image = { in->image.pos, in->table, in->kv };
 
 	assert(r->image_receiver->phase == RECEIVING_INSTALLS);
-	log_info("the state was replaced by an image index=%" PRIu64 " term=%" PRIu64, image.pos.index,
-	    image.pos.term);
+	log_info("installed a snapshot index=%" PRIu64 " term=%" PRIu64, image.pos.index, image.pos.term);
 	metric_add(r->metrics->images_received_total, 1);
 	conclude_image(r, image.pos.index);
 	in->table = NULL;

@@ -192,7 +192,7 @@ static void begin_image(struct replica *r, uint64_t peer)
 	s->begun = s->heard = s->progressed = s->rate_at = r->now;
 	s->ask_at = instant_add(r->now, r->o.election);
 	s->tell_at = instant_add(r->now, span_ms(TELL_MS));
-	log_info("sends an image of the state to=%016" PRIx64 " index=%" PRIu64, peer, s->index);
+	log_info("sending a snapshot to=%016" PRIx64 " index=%" PRIu64, peer, s->index);
 }
 
 /* Returns the first reachable member of the queue. Removes nodes that are no longer members. */
@@ -253,8 +253,7 @@ static void fail_image(struct replica *r, const char *why)
 	struct image_sender *s = r->image_sender;
 	uint64_t peer = s->peer;
 
-	log_warnx("could not send the image of the state to=%016" PRIx64 ": %s bytes=%" PRIu64, peer, why,
-	    s->bytes);
+	log_warnx("could not send the snapshot to=%016" PRIx64 ": %s bytes=%" PRIu64, peer, why, s->bytes);
 	stop_image(r);
 	s->again_at = instant_add(r->now, span_ms(AGAIN_MS));
 	/* The member still needs an image, so it goes back to the queue. */
@@ -334,8 +333,8 @@ static void log_sending(struct replica *r)
 	if (!instant_passed(s->tell_at, r->now))
 		return;
 	s->tell_at = instant_add(r->now, span_ms(TELL_MS));
-	log_info("the image of the state is under way to=%016" PRIx64 " bytes=%" PRIu64 " after=%" PRId64 "s",
-	    s->peer, s->bytes, span_to_ms(instant_between(s->begun, r->now)) / 1000);
+	log_info("still sending the snapshot to=%016" PRIx64 " bytes=%" PRIu64 " after=%" PRId64 "s", s->peer,
+	    s->bytes, span_to_ms(instant_between(s->begun, r->now)) / 1000);
 }
 
 /* How long to wait for a silent receiver. While another member waits, that is much shorter: a node that was wiped
@@ -361,11 +360,11 @@ static void send_on(struct replica *r)
 		return;
 	}
 	if (instant_passed(instant_add(s->heard, image_timeout(r)), r->now)) {
-		fail_image(r, "the receiver doesn't answer");
+		fail_image(r, "the receiver is not responding");
 		return;
 	}
 	if (instant_passed(instant_add(s->progressed, span_ms(STANDSTILL_MS)), r->now)) {
-		fail_image(r, "the receiver makes no progress");
+		fail_image(r, "the receiver is making no progress");
 		return;
 	}
 	if (!s->complete && s->waiting_bytes < WINDOW_BYTES && instant_passed(s->rate_at, r->now))
@@ -394,7 +393,7 @@ static void finish_image(struct replica *r, uint64_t index)
 	struct image_sender *s = r->image_sender;
 	uint64_t peer = s->peer;
 
-	log_info("an image of the state was installed by=%016" PRIx64 " index=%" PRIu64 " bytes=%" PRIu64
+	log_info("the snapshot was installed by=%016" PRIx64 " index=%" PRIu64 " bytes=%" PRIu64
 		 " after=%" PRId64 "ms",
 	    peer, index, s->bytes, span_to_ms(instant_between(s->begun, r->now)));
 	metric_add(r->metrics->images_sent_total, 1);
@@ -474,7 +473,7 @@ void image_send_turn(struct replica *r)
 	look_after(r);
 	/* This state may be the wrong one, and its receiver would serve from it. During the dispute, that node serves nothing. */
 	if (r->is_unconfirmed && r->image_sender->peer != 0)
-		fail_image(r, "this node's state must first be compared with the majority's");
+		fail_image(r, "this node's state must first be compared with the quorum's");
 	if (r->image_sender->peer == 0)
 		begin_next(r);
 	if (r->image_sender->peer != 0)

@@ -239,7 +239,7 @@ void shipping_stop(struct replica *r, bool has_worker)
 	if (r->acknowledged > s->drain_to)
 		s->drain = DRAIN_NONE;
 	if (has_shippable_log(r) && must_drain(r))
-		log_warnx("this node stops, but the continuous backup may lack its last writes "
+		log_warnx("this node is stopping, but the continuous backup may lack its last writes "
 			  "shipped_revision=%" PRIu64 " revision=%" PRIu64,
 		    s->revision, r->meta.revision);
 }

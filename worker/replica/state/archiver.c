@@ -197,7 +197,7 @@ static void finish_archiving(struct replica *r, struct work *work)
 }
 
 static const struct work_kind archiving_kind = { run_archiving, finish_archiving, NULL, PART_NONE,
-	"the window" };
+	"the history" };
 
 void archiver_submit(struct archiver *a)
 {

@@ -22,7 +22,7 @@ static enum err add_excerpts(struct replica *r, struct backfill_step *s, const s
 	s->took = instant_between(began, lane_now(r));
 	s->has_failed = e == ERR_BAD_REQUEST || e == ERR_TOO_LARGE || e == ERR_COMPACTED;
 	if (e == ERR_BAD_REQUEST)
-		log_warnx("another member has sent a malformed part of the past revision=%" PRIu64,
+		log_warnx("another member sent a malformed part of the history revision=%" PRIu64,
 		    s->from.revision);
 	return s->has_failed ? ERR_OK : e;
 }
@@ -77,7 +77,7 @@ static void finish_backfill_step(struct replica *r, struct work *work)
 void backfill_step_submit(struct replica *r, struct backfill_step *s)
 {
 	static const struct work_kind kind = { run_backfill_step, finish_backfill_step, NULL, PART_STATE,
-		"the window" };
+		"the history" };
 
 	s->disk_bytes = space_for_window(r, collector_driver_window_bytes(r));
 	state_queue_submit(r, STATE_BACKGROUND, &kind, &s->work);

@@ -79,7 +79,7 @@ static enum err run_checkpoint(struct replica *r, struct work *w)
 		return e;
 	chore_of(w)->table_bytes = table_facts(chore_of(w)->table).bytes;
 	metric_observe_span(r->metrics->checkpoint_seconds, took);
-	log_debug("the state is checkpointed took=%" PRId64 "ms", span_to_ms(took));
+	log_debug("checkpoint finished took=%" PRId64 "ms", span_to_ms(took));
 	return ERR_OK;
 }
 

@@ -199,7 +199,7 @@ static void begin_purge(struct replica *r)
 	p->compacted = r->meta.compacted;
 	p->level = r->meta.level;
 	p->began = r->now;
-	log_info("a purge begins compacted=%" PRIu64, p->compacted);
+	log_info("purge started compacted=%" PRIu64, p->compacted);
 	enter_purge_phase(r, PURGER_WINDOW);
 }
 
@@ -209,7 +209,7 @@ static void finish_purge(struct replica *r)
 
 	p->purged = p->compacted;
 	p->purged_level = p->level;
-	log_info("the purge is done purged=%" PRIu64 " took=%" PRId64 "ms", p->purged,
+	log_info("purge finished purged=%" PRIu64 " took=%" PRId64 "ms", p->purged,
 	    span_to_ms(instant_between(p->began, r->now)));
 	enter_purge_phase(r, p->is_asked ? PURGER_CATCHES_UP : PURGER_IDLE);
 }

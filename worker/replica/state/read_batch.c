@@ -116,7 +116,7 @@ static enum err run_reads(struct replica *r, struct work *work)
 	}
 	w->misses = kv_take_misses(r->kv);
 	if (e == ERR_OK && kv_floor(r->kv) != floor)
-		log_warnx("only past revisions used the damaged file, so this node drops them and goes on; "
+		log_warnx("only past revisions used the damaged file, so this node drops them and continues; "
 			  "check its disk floor=%" PRIu64,
 		    kv_floor(r->kv));
 	return e;

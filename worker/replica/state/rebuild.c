@@ -333,7 +333,8 @@ static void postpone_rebuild(struct replica *r, const char *why)
 	fail_demand(b, why);
 	/* An attempt that was only demanded is not repeated, and delays no other. */
 	if (b->is_old || b->is_short) {
-		log_warnx("the rebuild of the state is postponed, and it keeps its %s: %s retry=%" PRId64 "s",
+		log_warnx(
+		    "the rebuild of the state is postponed, so the state keeps its %s: %s retry=%" PRId64 "s",
 		    b->is_old ? "slower layout" : "free pages", why, b->pause_ms / 1000);
 		b->at = instant_add(r->now, span_ms(b->pause_ms));
 		b->pause_ms = 2 * b->pause_ms < PAUSE_MOST_MS ? 2 * b->pause_ms : PAUSE_MOST_MS;
@@ -377,7 +378,7 @@ static bool check_rebuild_space(struct replica *r, uint64_t bytes)
 static const char *describe_rebuild(const struct rebuild_attempt *a)
 {
 	if (a->defragments)
-		return "to give the pages of deleted keys back";
+		return "to free the pages of deleted keys";
 	if (!has_old_layout(a))
 		return "for a purge";
 	return a->source.counted ? "to move its values into files" : "to count keys without a scan";
@@ -392,7 +393,7 @@ static void begin_rebuild(struct replica *r)
 	if (!is_rebuild_needed(&b->attempt)) {
 		leave_attempt(r, REBUILD_OVER);
 	} else if (check_rebuild_space(r, b->attempt.bytes)) {
-		log_info("rebuilds the state, %s bytes=%" PRIu64, describe_rebuild(&b->attempt),
+		log_info("this node now rebuilds the state, %s bytes=%" PRIu64, describe_rebuild(&b->attempt),
 		    b->attempt.source.bytes);
 		b->began = b->told = r->now;
 		b->total = b->attempt.bytes;
@@ -410,7 +411,7 @@ static void note_batch_written(struct replica *r)
 	if (!instant_passed(instant_add(b->told, span_ms(PROGRESS_MS)), r->now))
 		return;
 	b->told = r->now;
-	log_info("still rebuilds the state records=%" PRIu64, b->attempt.target.records);
+	log_info("still rebuilding the state records=%" PRIu64, b->attempt.target.records);
 }
 
 /* A small batch was written quickly, so few changes have come since. The first round is slow whatever its size. */

@@ -190,7 +190,7 @@ static enum err run_trim(struct replica *r, struct work *work)
 		w->purged_base = window_extent(kv_window(r->kv)).base;
 		w->purge_error = purge_window_files(r);
 	} else if ((e = purge_window_files(r)) != ERR_OK) {
-		log_info("expired revisions stay in the files of the history for now: %s", err_text(e));
+		log_info("expired revisions stay in the history files for now: %s", err_text(e));
 	}
 	return ERR_OK;
 }
@@ -244,7 +244,7 @@ enum err retention_open(struct replica *r)
 	if (has_aged)
 		write_behind_note_own(r, 0);
 	retention_show(r);
-	log_info("the window is open floor=%" PRIu64 " revision=%" PRIu64, kv_floor(r->kv), r->meta.revision);
+	log_info("opened the history floor=%" PRIu64 " revision=%" PRIu64, kv_floor(r->kv), r->meta.revision);
 	return ERR_OK;
 }
 
@@ -269,11 +269,11 @@ static void take_trim(struct replica *r, struct work *work)
 		want_trim(r);
 }
 
-static const struct work_kind trim_kind = { run_trim, take_trim, NULL, PART_STATE, "the window" };
+static const struct work_kind trim_kind = { run_trim, take_trim, NULL, PART_STATE, "the history" };
 
 void state_spare(struct replica *r, uint64_t revision)
 {
-	static const struct work_kind kind = { run_spare, NULL, work_free, PART_STATE, "the window" };
+	static const struct work_kind kind = { run_spare, NULL, work_free, PART_STATE, "the history" };
 	struct spare_work *w;
 
 	if (revision == r->retention->spared)

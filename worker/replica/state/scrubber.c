@@ -79,7 +79,7 @@ static void end_scrub(struct replica *r)
 	metric_add(r->metrics->scrubs_total, 1);
 	metric_set(r->metrics->scrub_last_time_seconds, (uint64_t)time(NULL));
 	metric_set(r->metrics->scrub_last_duration_seconds, (uint64_t)took.ns);
-	log_info("the scrub has found the state sound records=%" PRIu64 " took=%" PRId64 "ms",
+	log_info("scrub finished: no corruption found records=%" PRIu64 " took=%" PRId64 "ms",
 	    s->progress.records, span_to_ms(took));
 }
 
@@ -109,7 +109,7 @@ static void finish_scrub_step(struct replica *r, struct work *w)
 	prefetcher_submit(r, &s->prefetcher);
 	if (span_to_ms(instant_between(s->logged, r->now)) >= PROGRESS_MS) {
 		s->logged = r->now;
-		log_info("the scrub goes on bytes=%" PRIu64 " records=%" PRIu64, s->progress.bytes,
+		log_info("scrub in progress bytes=%" PRIu64 " records=%" PRIu64, s->progress.bytes,
 		    s->progress.records);
 	}
 }

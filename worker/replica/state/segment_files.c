@@ -145,8 +145,8 @@ static void report_segment(struct window_reader *reader, uint64_t base, uint64_t
 	struct segment_path path = path_of_segment(base, ADOPTED);
 
 	(void)reader;
-	log_warnx("a file of past revisions is damaged or missing, so the window now begins after it file=%s "
-		  "floor=%" PRIu64,
+	log_warnx(
+	    "a history file is corrupt or missing, so the history now begins after it file=%s floor=%" PRIu64,
 	    path.text, last);
 }
 

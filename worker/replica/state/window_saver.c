@@ -24,7 +24,7 @@ static void on_window_read(void *arg, uint64_t done, uint64_t total)
 	struct replica *r = arg;
 
 	if (r->env.progress != NULL)
-		r->env.progress(r->env.arg, "reading the window", done, total);
+		r->env.progress(r->env.arg, "reading the history", done, total);
 }
 
 static struct sync_queue *find_commit_queue(void *arg)
@@ -82,7 +82,9 @@ enum err window_saver_pause(struct replica *r, uint64_t now_ms, const char *why)
 	r->window_saver->paused_until_ms = now_ms + PAUSE_MS;
 	if (was_paused)
 		return ERR_OK;
-	log_warnx("the window is kept in memory only, so a restart will lose it: %s", why);
+	log_warnx(
+	    "the window is kept in memory only, so a restart will lose the history of past revisions: %s",
+	    why);
 	return window_saver_clear(r);
 }
 
@@ -136,6 +138,6 @@ enum err window_saver_resume(struct replica *r, uint64_t now_ms, uint64_t spare_
 	r->window_saver->paused_until_ms = 0;
 	r->window_saver->resumed_ms = now_ms;
 	if ((e = window_saver_sync(r)) == ERR_OK && !window_saver_is_paused(r))
-		log_info("the window is kept on disk again after revision=%" PRIu64, kv_floor(r->kv));
+		log_info("the history is kept on disk again after revision=%" PRIu64, kv_floor(r->kv));
 	return e == ERR_NO_RESOURCES && window_saver_is_behind(r) ? ERR_OK : e;
 }

@@ -75,7 +75,7 @@ def kill_once(node, name, dice):
     since, pid, killed = os.path.getsize(node.log_path), node.workers()[name], time.time()
     os.kill(pid, signal.SIGKILL)
     links = HTTP_WORKERS if name == "consensus" else 1
-    at_work = wait_until(lambda: stamps(node, since, r"is at work pid="), f"the successor of {name}")[0]
+    at_work = wait_until(lambda: stamps(node, since, r"is ready pid="), f"the successor of {name}")[0]
     wait_until(lambda: is_answered(node), "an answer")
     answered = time.time()
 

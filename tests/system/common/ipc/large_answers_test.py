@@ -109,7 +109,7 @@ def test_an_idle_node_gives_the_shared_memory_back(nodes):
 def test_a_node_serves_without_shared_memory(nodes, calls):
     node = refusing(with_consul(nodes.node(http_workers=1)), errno.EPERM, calls).start()
     read_all(node, fill(node))
-    assert node.log().count("large answers take more CPU time") == 1
+    assert node.log().count("large responses will take more CPU time") == 1
 
 
 @pytest.mark.parametrize("prefix", ["c/", ""])

@@ -17,7 +17,7 @@ def test_a_node_confined_to_one_of_96_processors_starts_one_http_worker_and_few_
         node.launch(LD_PRELOAD=OTHER_HOST, HOST_PROCESSORS="96")
     finally:
         os.sched_setaffinity(0, mine)
-    workers = int(node.wait_log(r"all workers are at work http_workers=(\d+)")[1])
+    workers = int(node.wait_log(r"all workers have started http_workers=(\d+)")[1])
     threads = sum(len(os.listdir(f"/proc/{pid}/task")) for pid in node.pids())
     assert workers == 1 and threads < 40, f"{workers} HTTP workers, {threads} threads"
 
@@ -33,6 +33,6 @@ def test_the_consensus_worker_asks_for_huge_pages_unless_the_operator_has_chosen
     plain.launch()
     tuned.launch(GLIBC_TUNABLES="glibc.malloc.hugetlb=0")
     for node in (plain, tuned):
-        node.wait_log("all workers are at work")
+        node.wait_log("all workers have started")
     assert tunables_of(plain) == {"consensus": "glibc.malloc.hugetlb=1"}
     assert tunables_of(tuned)["consensus"] == "glibc.malloc.hugetlb=0"

@@ -44,7 +44,7 @@ def test_all_threads_of_a_worker_follow_the_scheduling_options(nodes):
 
 
 def test_a_missing_processor_is_a_warning_and_a_bad_list_an_error(nodes):
-    nodes.node(node_cpus="999").start().wait_log("cannot run on processor 999")
+    nodes.node(node_cpus="999").start().wait_log("cannot run on CPU 999")
     node = nodes.node("n2", node_cpus="0-1").launch()
     assert node.wait_exit() != 0
     assert "it must be a list of numbers" in node.log()

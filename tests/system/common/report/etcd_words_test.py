@@ -98,7 +98,7 @@ def test_a_prefix_stays_as_it_was_typed(nodes):
 def test_the_log_and_the_answers_of_a_running_member_name_flags(nodes):
     node = serving(launch(nodes.node()))
     assert "(--holdfast-limits-key)" in User(node)("kv/put", key=b64("k" * 5000))
-    node.wait_log("follows the leader's --quota-backend-bytes")
+    node.wait_log("now uses the leader's --quota-backend-bytes")
     assert_in_etcds_words(node.log())
 
 

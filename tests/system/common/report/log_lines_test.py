@@ -32,10 +32,11 @@ def test_a_leader_that_is_missed_is_a_warning_that_names_who_is_missing(nodes):
     assert put(a).status_code == 503  # slow, and no news
     b.launch()
     wait_until(lambda: put(a).ok, "a leader of two")
-    a.wait_log("info: (became leader|follows n2)")
+    a.wait_log("info: (became leader|following leader n2)")
     said = complaints(a)
     assert [line for line in said if line.startswith("no leader")] == ["no leader: 1 of 3 voters answers; missing n2, n3"]
-    assert sorted(line.split(" at ")[0] for line in said if line.startswith("lost")) == ["lost node n2", "lost node n3"]
+    assert sorted(line.split(" at ")[0] for line in said if line.startswith("lost")) == [
+        "lost the connection to node n2", "lost the connection to node n3"]
     assert not [line for line in said if "slow" in line]
 
 
@@ -46,7 +47,7 @@ def test_a_cluster_that_is_not_formed_is_a_warning_that_names_who_does_not_answe
     for n in made[1:]:
         n.start()
     for n in made[1:]:
-        n.wait_log(r"warning: the cluster is not formed yet: n1 does not answer\n")
+        n.wait_log(r"warning: the cluster has not formed yet: n1 does not respond\n")
     made[0].start()
     leader_of(made)
     assert complaints(made[0]) == []
@@ -58,12 +59,12 @@ def test_a_node_begins_by_saying_what_it_is_where_and_of_which_cluster(nodes):
     assert re.fullmatch(rf"node n1 starts version=\S+ data={n.data}", said[0])
     assert said[1] == f"clients are served on {n.http}"
     assert said[2] == f"other nodes connect to {n.peer}"
-    assert "belongs to no cluster yet, and forms one alone at its first write" in said
+    assert "this node belongs to no cluster yet, and will form a single-node cluster at its first write" in said
     assert put(n).ok
     cluster = requests.get(n.url + "/v1/status", timeout=10).json()["cluster"]
     assert n.stop() == 0
     n.start()
-    assert f"belongs to the cluster {cluster} of n1" in facts(n)
+    assert f"this node belongs to the cluster {cluster} with members n1" in facts(n)
     assert all(re.match(TIME + " ", line) for line in n.log().splitlines())
 
 
@@ -74,7 +75,7 @@ def test_a_cluster_that_forms_and_grows_warns_of_nothing(nodes):
     wait_until(lambda: is_ready(fourth), "a fourth member")
     for n in [*members, fourth]:
         assert complaints(n) == []
-        assert "lost node" not in n.log()
+        assert "lost the connection to node" not in n.log()
 
 
 def test_the_first_write_of_a_node_warns_of_nothing(nodes):

@@ -118,7 +118,7 @@ def test_a_member_with_a_forged_twin_is_kept_out_and_the_log_says_why(nodes):
         launch(node, *wired_flags(node), listing(members))
     writes(members[:2])
     members[0].wait_log("the certificate of the other side is refused: unable to get local issuer")
-    members[2].wait_log("must be signed by an authority in .*: unable to get local issuer")
+    members[2].wait_log("must be signed by a CA in .*: unable to get local issuer")
     assert "ready to serve" not in members[2].log()
 
 

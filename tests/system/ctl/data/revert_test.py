@@ -182,7 +182,7 @@ def test_a_session_keeps_a_key_that_it_has_acquired_since(store):
     for key, lease in ("old", session), ("new", session), ("plain", plain):
         store.put(f"t/{key}?lease={lease}", "held")
     ran = store.ctl(f"revert --prefix t/ --to {good} --yes --detach")
-    assert "2 skipped, because a running program" in ran.err and "never end" not in ran.err
+    assert "2 skipped, because a running program" in ran.err and "never expire" not in ran.err
     assert store.records("t/") == {key: {"value": "held", "lease": session} for key in ("t/new", "t/old")}
 
 
@@ -193,8 +193,8 @@ def test_a_revert_that_misses_its_keys_gets_a_hint(store):
     assert "add --prefix" in store.ctl(f"revert u/ --to {good} --dry-run").err
     assert f"give --to {good}" in store.ctl(f"revert --prefix u/ --to {bad}").err
     assert f"give --to {good}" in store.ctl(f"revert u/1 --to {bad}").err
-    assert "no key begins with that, neither" in store.ctl(f"revert --prefix 'u/*' --to {good}").err
-    assert "no such key, neither" in store.ctl(f"revert u/3 --to {good}").err
+    assert "no key begins with that, either" in store.ctl(f"revert --prefix 'u/*' --to {good}").err
+    assert "no such key, either" in store.ctl(f"revert u/3 --to {good}").err
     again = store.ctl.json(f"revert --prefix u/ --to {good} --yes")["revision"]
     assert f"give --to {again - 1}" in store.ctl(f"revert --prefix u/ --to {again}").err
     assert store.ctl(f"revert --prefix u/ --to {store.put('v', '')}").err == ""
@@ -209,7 +209,7 @@ def test_a_large_revert_says_so_and_can_be_run_again(store):
     assert "takes 3" in shown and f"2000 of 2005 keys are reverted; for the rest, run it again with --to {good}" in shown
     assert store.ctl.json(line + " --yes").items() >= {"restored": 4, "changed": 1, "transactions": 1}.items()
     assert store.ctl("list e/ --values").out.split() == [word for key in keys for word in (key, key)]
-    before = shown.split(" has what was there before")[0].split()[-1]
+    before = shown.split(" has the previous state")[0].split()[-1]
     assert store.ctl.json(f"revert --prefix e/ --to {before} --yes")["deleted"] == len(keys)
 
 
@@ -218,7 +218,7 @@ def test_the_largest_values_outlast_their_revision(store):
     good = max(store.put(key, value) for key, value in values.items())
     bad = max(store.put(key, b"\xff" + value[1:]) for key, value in values.items())
     line = f"revert --prefix f/ --to {good}"
-    assert "cannot make a temporary file" in store.ctl(line + " --yes", 1, TMPDIR="/nonexistent").err
+    assert "cannot create a temporary file" in store.ctl(line + " --yes", 1, TMPDIR="/nonexistent").err
     answer_question(store.ctl, line, "y", 0, lambda: store.ctl(f"compact {bad}"))
     assert all(store.ask("GET", f"/v1/kv/{key}").content == value for key, value in values.items())
     store.ctl(line + " --yes", 8)
@@ -307,7 +307,7 @@ def test_a_key_goes_back_to_the_oldest_version_that_history_shows(nodes, end_of_
     assert [ctl(f"get tf/network --revision {revision}").out for revision in (good, good + 1)] == ["good", "good"]
     for key, revision in ("tf/network", secret), ("tf/gone", good + 1), ("tf/never", good):
         ctl(f"get {key} --revision {revision}", 8)
-        assert f"kept only from revision {floor} on" in ctl(f"revert {key} --to {revision} --yes", 8).err
+        assert f"retained only from revision {floor} on" in ctl(f"revert {key} --to {revision} --yes", 8).err
     # Nobody knows any more which keys the prefix had then.
     assert f"--to {floor} goes back that far" in ctl(f"revert --prefix tf/ --to {good + 1} --yes", 8).err
     query = {"key": base64.b64encode(b"tf/network").decode(), "revision": good}
@@ -355,7 +355,7 @@ def test_an_answer_without_a_revision_does_not_mean_the_empty_store(store):
         return b'HTTP/1.0 200 OK\r\nHoldfast-Revision: 1\r\n\r\n{"revision":0}' if number == 1 else answer
 
     with Relay(store.node, spoil_first) as relay:
-        assert "names no revision" in store.ctl(f"revert h --to 0s --yes -e {relay.http}", 1).err
+        assert "response has no revision" in store.ctl(f"revert h --to 0s --yes -e {relay.http}", 1).err
     assert store.ctl("get h").out == "kept"
 
 
@@ -387,6 +387,6 @@ def test_small_limits_and_grants(nodes):
     store.delete("")
     token = access.principal("app", "app/")
     ran = store.ctl(f"revert --prefix '' --all --to {good} --yes", HOLDFAST_TOKEN=token)
-    assert "only smaller transactions" in ran.err and ran.err.count("only a part") == 1 and "is not yours" in ran.out
+    assert "only smaller transactions" in ran.err and ran.err.count("only some") == 1 and "is not yours" in ran.out
     assert store.ctl("list", HOLDFAST_TOKEN=access.admin).out.split() == keys
     store.ctl(f"revert other --to {good} --yes", 7, HOLDFAST_TOKEN=token)

@@ -52,7 +52,7 @@ def test_a_cluster_that_is_not_formed(nodes):
     node.options["members"] = f"n1={node.peer}, n2=127.0.0.1:{free_port()}"
     ctl = Ctl(nodes, node.start())
     assert " ago" not in ctl("status", 9).out
-    assert re.match("n1: the cluster is not formed.*\n.*start the other", first_finding(ctl))
+    assert re.match("n1: the cluster has not formed.*\n.*start the other", first_finding(ctl))
 
 
 @pytest.mark.smoke
@@ -72,7 +72,7 @@ def test_one_peer_unreachable(nodes):
     ctl, c = without_n3(nodes)
     with closed_port(c.peer.split(":")[1]):
         c.start()
-        assert re.match(f"n3: runs, but .* cannot reach its peer port {c.peer}", first_finding(ctl))
+        assert re.match(f"n3: is running, but .* cannot reach its peer port {c.peer}", first_finding(ctl))
 
 
 def test_wrong_secret(nodes):
@@ -89,16 +89,16 @@ def test_slow_disk(nodes):
     c.start(LD_PRELOAD=ROOT + "/build/tests/system/preload/sick_disk.so", SICK_DISK=illness)
     ctl("wait-ready")
     write_private(illness, "slow 70")
-    assert re.search("warning: n3: needs .* for a sync, which is slow: .* below 50 ms, and above 250 ms", ctl("doctor").out)
+    assert re.search("warning: n3: takes .* per fsync, which is slow: .* below 50 ms, and above 250 ms", ctl("doctor").out)
     write_private(illness, "slow 700")
-    assert re.search("problem: n3: needs .* for a sync; an election timeout of 500 ms", ctl("doctor", 9).out)
+    assert re.search("problem: n3: takes .* per fsync; an election timeout of 500 ms", ctl("doctor", 9).out)
 
 
 def test_full_disk(nodes, small):
     ctl, _, _, c = ready(nodes, 3, prepare=lambda n: small(n) if n.id == "n3" else n, log_segment=SEGMENT)
     fill(c)
     wait_full(c)
-    assert re.match(r"n3: takes no writes.*\n.*df -h", first_finding(ctl))
+    assert re.match(r"n3: rejects writes.*\n.*df -h", first_finding(ctl))
 
 
 @pytest.mark.parametrize("required, code, exit_status", [("yes", "unaudited", 9), ("no", "audit_stuck", 0)])
@@ -190,7 +190,7 @@ def test_wrong_address(nodes):
     old, c.peer = c.peer, f"127.0.0.1:{free_port()}"
     c.options["peer-advertise"] = old
     c.start()
-    assert first_finding(ctl).startswith(f"n3: is at {c.peer}, but the others look for it at {old}")
+    assert first_finding(ctl).startswith(f"n3: is at {c.peer}, but the other nodes expect it at {old}")
 
 
 def test_versions_and_restarts(nodes):

@@ -195,7 +195,7 @@ def test_what_cannot_be_moved_leaves_no_file(nodes):
     refused(f"backup out --from-etcd 127.0.0.1:{free_port()}", 5, "Connection refused")
     refused("backup out --from-etcd etcd.example", 2, "HOST:PORT")
     refused("backup out --follow", 2, "--follow needs --from-etcd")
-    refused(f"{plain} --verify", 2, "does not go with")
+    refused(f"{plain} --verify", 2, "cannot be combined with")
     refused(f"backup none/out --from-etcd {etcd.http}", 1, "cannot write")
     refused(f"backup out --from-etcd {etcd.https.replace('https', 'http')}", 5, "https://")
     refused(f"{plain} --cacert {authority.path}", 5, "begin its address with http://")

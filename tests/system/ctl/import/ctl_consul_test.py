@@ -53,7 +53,7 @@ def check_own_exports(ctl):
     ctl("import", stdin=b"[" + own.strip().replace(b"\n", b",") + b"]")
     assert take_all(ctl) == ENTRIES
     # It would be read with another value than it has.
-    assert "line 1 may be an entry of Consul" in ctl("import", 1, json.dumps(entries_of(ENTRIES)[1]).encode()).err
+    assert "line 1 may be a Consul entry" in ctl("import", 1, json.dumps(entries_of(ENTRIES)[1]).encode()).err
 
 
 def check_mistakes(ctl):
@@ -68,8 +68,8 @@ def check_mistakes(ctl):
         b'{"key":"k" "value":""}]': "entry 2, .*not JSON",
         b'{"key":"%s","value":""}]' % (b"k" * 5000): "entry 2: .*key",
         b'{"key":"k","val': "the entry at line 3 has no end",
-        b"": "ends at line 3, before its array does",
-        b"null]": "line 3 has something in the array that is no object",
+        b"": "ends at line 3, before its array is closed",
+        b"null]": "line 3 has something in the array that is not an object",
         b"] Error": "line 3 has text after the end",
     }.items():
         assert re.search(wanted + ".*; 0 entries are imported", ctl("import", 1, b'[\r\n{"key":"good","value":""},\n' + rest).err)

@@ -35,7 +35,8 @@ def imported(ctl, document, options="", **how):
 
 def refusal(ctl, document, options=""):
     err = ctl("import " + options, 1, document if isinstance(document, bytes) else json.dumps(document).encode()).err
-    assert "nothing is imported" in err and ctl("list --count").out == "0\n"
+    outcome = "nothing was imported" if document == ETCD_SNAPSHOT else "nothing is imported"
+    assert outcome in err and ctl("list --count").out == "0\n"
     return err
 
 
@@ -66,7 +67,7 @@ def test_the_json_of_etcdctl_is_decoded(ctl):
     for form in (kvs, twice.encode(), *("\n".join(json.dumps(kv, indent=i) for kv in kvs).encode() for i in (None, 2))):
         assert imported(ctl, form) == keys
     assert "--keys-only" in refusal(ctl, header | {"kvs": [empty]})
-    assert "has no keys" in refusal(ctl, header | {"count": 2})
+    assert "response without keys" in refusal(ctl, header | {"count": 2})
     assert "--limit" in ctl("import", stdin=json.dumps(answer | {"more": True}).encode()).err
 
 
@@ -121,7 +122,7 @@ def test_a_number_or_a_word_beside_an_encoded_value_is_refused(ctl):
 def test_other_json_is_not_taken_for_settings(ctl):
     for document, wanted in {
         b'{"error":"permission denied","code":7}': "an error message",
-        b'{"action":"get","node":{"key":"/a","value":"b"}}': "API v2",
+        b'{"action":"get","node":{"key":"/a","value":"b"}}': "etcd v2 response",
         b'{"revision":3,"keys":[{"key":"a","value":"b"}]}': 'member "keys" is a list of keys',
         b'{"name":"a","data":"b"}\n{"name":"c","data":"d"}': "several objects",
         b'{"a/b":1,"a":{"b":2}}': 'two members stand for the key "a/b"',
@@ -168,7 +169,7 @@ def zip_of(name):
 CONSUL_SNAPSHOT = gzip.compress(tar_of("meta.json", "state.bin", "SHA256SUMS"))
 ETCD_SNAPSHOT = (bytes(8) + b"\4" + bytes(7) + bytes.fromhex("edda0ced02")).ljust(8192, b"\0")
 FOREIGN = {
-    CONSUL_SNAPSHOT: "a snapshot of Consul",
+    CONSUL_SNAPSHOT: "a Consul snapshot",
     ETCD_SNAPSHOT: "a snapshot of etcd",
     gzip.compress(b"[]"): "gzip -dc",
     bz2.compress(b"[]"): "bzip2",

@@ -134,7 +134,7 @@ def test_a_principal_sees_its_own_folders_and_their_quotas(ctl):
     ctl.api.protect()
     ran = ctl("du --depth 2", HOLDFAST_TOKEN=token)
     assert rows(ran) == ["200 B 2 100.0% - t/", "200 B 2 100.0% 100% of 2 keys t/b/", "200 B 2 100.0% - total"]
-    assert "only a part" in ran.err and largest_keys(ran) == ["t/b/k", "t/b/l"]
+    assert "only some" in ran.err and largest_keys(ran) == ["t/b/k", "t/b/l"]
     assert "needs: read t/a/*" in ctl("du t/a/", 7, HOLDFAST_TOKEN=token).err
 
 

@@ -113,7 +113,7 @@ def test_a_damaged_key_is_not_replaced(kit):
     kit(f"init prod {BACKUP}")
     (kit.path / "backup.key").write_text((kit.path / "backup.key").read_text()[:-9])
     before = kit.files()
-    assert "mistyped or cut" in kit("init prod --backup /elsewhere", 1).err and kit.files() == before
+    assert "mistyped or truncated" in kit("init prod --backup /elsewhere", 1).err and kit.files() == before
 
 
 def test_shared_options_and_files_reach_every_node_and_leave_again(kit):
@@ -136,9 +136,9 @@ def test_shared_options_and_files_reach_every_node_and_leave_again(kit):
 @pytest.mark.parametrize("name, change, cause", [
     ("_shared/options.conf", "retension = 9d\n", "options.conf:9: there is no option"),
     ("_shared/options.conf", "follow = /elsewhere\n", "every node a standby"),
-    ("_shared/backup.key", "secret", "cannot go to all nodes"),
-    ("_shared/node.key", "secret", "cannot go to all nodes"),
-    ("127.0.0.3/holdfast.conf", None, "edited the shared options"),
+    ("_shared/backup.key", "secret", "cannot be copied to all nodes"),
+    ("_shared/node.key", "secret", "cannot be copied to all nodes"),
+    ("127.0.0.3/holdfast.conf", None, "holdfast.conf were edited"),
     ("127.0.0.3/notes", "own", "would replace the node's own file"),
 ])
 def test_a_refresh_that_would_lose_something_changes_nothing(kit, name, change, cause):

@@ -139,7 +139,7 @@ def test_the_check_tells_certificates_of_equal_expiry_apart(nodes):
     kit = Kit(nodes, 1).up()
     for _ in range(2):
         kit("cert renew prod --days 3650")
-        assert "another certificate" in kit("cert check prod", status=9).err
+        assert "its certificate differs" in kit("cert check prod", status=9).err
         kit.running["127.0.0.1"].stop()
         kit.copy_folder("127.0.0.1")
         kit.running["127.0.0.1"].start()
@@ -196,7 +196,7 @@ def test_empty_founders_wait_for_a_later_node_that_has_the_data(nodes):
         kit.copy_folder(node.id)
     for node in founders:
         node.start()
-    wait_until(lambda: "formed yet: 127.0.0.4 does not answer" in "".join(kit("status", status=9)[:2]), "the founders to wait")
+    wait_until(lambda: "formed yet: 127.0.0.4 does not respond" in "".join(kit("status", status=9)[:2]), "the founders to wait")
     assert offline(later, "--recover-alone", "--yes")[0] == 0
     later.start()
     for node in founders:

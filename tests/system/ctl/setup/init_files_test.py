@@ -59,7 +59,7 @@ MISTAKES = {
     "init new fe80::1%eth0": "no zone",
     f"init new {'a.' * 200}a": "253",
     f"init new {LONG} {LONG}m b": "first 64",
-    "init new admin": "another folder",
+    "init new admin": "reserved for another directory",
     "init new localhost a b": "loopback",
     f"init new {' '.join(f'h{i}' for i in range(33))}": "at most 32",
     "init new a --http-port 443": "1024",
@@ -73,18 +73,19 @@ MISTAKES = {
     "cert node prod 127.0.0.4,127.0.0.5": "one host",
     "cert replace-ca prod next": "add, switch and finish",
     **{f"cert client prod {name}": "reserved" for name in ("admin", "Admin", "nodes", "root", "anonymous", "ca")},
-    **{f"cert client prod {name}": "no name" for name in ("urn:holdfast:node", "urn:holdfast:admin", "a,URI:b", "../a", "''", "a" * 65)},
+    **{f"cert client prod {name}": "not a valid client name"
+       for name in ("urn:holdfast:node", "urn:holdfast:admin", "a,URI:b", "../a", "''", "a" * 65)},
 }
 FAILURES = {
-    "init prod a": "exists already",
-    "init . a": "exists already",
+    "init prod a": "already exists",
+    "init . a": "already exists",
     "init no/such a": "No such file",
-    "cert node prod 127.0.0.1": "exists already",
-    "cert client prod prometheus": "exists already",
-    "cert client prod/admin a": "holdfastctl init has written",
+    "cert node prod 127.0.0.1": "already exists",
+    "cert client prod prometheus": "already exists",
+    "cert client prod/admin a": "holdfastctl init created",
     "cert renew nowhere": "No such file",
     "cert replace-ca prod switch": "first step is add",
-    "install prod": "not the folder of a node",
+    "install prod": "not a node's directory",
 }
 
 
@@ -149,7 +150,7 @@ def test_each_changed_lifetime_is_told_and_a_longer_one_is_a_warning(nodes, line
     assert told == [("", "127.0.0.1", "730"), ("", "admin", "3650"), ("warning: ", "guest", "1"), ("", "prometheus", "3650")]
     assert not kit(f"cert {line} --days 90").err
     (kit.path / "guest/days").write_text("soon")
-    assert "has no number of days" in kit("cert renew prod guest", 1).err
+    assert "does not contain a number of days" in kit("cert renew prod guest", 1).err
     assert "is now 2 days" in kit("cert renew prod guest --days 2").err
 
 
@@ -184,7 +185,7 @@ def test_edits_stay_while_the_lists_follow_the_folders(kit):
     own.write_text("endpoints = https://balancer\n")
     shutil.copytree(kit.path / "127.0.0.2", kit.path / "127.0.0.2.old")
     told = kit("cert node prod 127.0.0.4").err
-    assert "127.0.0.2.old is left out" in told and "admin/client.conf keeps its list" in told
+    assert "127.0.0.2.old was skipped" in told and "admin/client.conf keeps its list" in told
     assert f"join = {', '.join(f'https://127.0.0.{i}:{kit.port}' for i in (2, 3, 4))}\n" in conf.read_text()
     assert "election = 1s" in conf.read_text() and own.read_text() == "endpoints = https://balancer\n"
     assert "127.0.0.4" in (kit.path / "prometheus/prometheus.yml").read_text()
@@ -267,7 +268,7 @@ def issue(kit, name):
     ran = kit(f"cert client prod {name}")
     uris = names_in(kit.path / name / "client.crt")
     assert re.findall(r"urn:\S+", ran.out) == uris[:1] and uris[-1] == f"urn:holdfast:client:{name}"
-    assert ("would revive" in ran.err) == (len(uris) > 1)
+    assert ("usable again" in ran.err) == (len(uris) > 1)
     return uris
 
 
@@ -283,9 +284,9 @@ def test_each_reissue_of_a_name_gets_a_new_uri_that_renewals_keep(kit):
         assert "warning" not in kit(f"cert {line}").err and names_in(kit.path / "bob/client.crt") == issued[2]
     assert f'"{issued[2][0]}"' in kit("cert list prod -o json").out
     (kit.path / "bob/client.crt").unlink()
-    assert "would revive" in kit("cert renew prod bob").err and len(names_in(kit.path / "bob/client.crt")) == 2
+    assert "usable again" in kit("cert renew prod bob").err and len(names_in(kit.path / "bob/client.crt")) == 2
     kit("cert remove prod admin")
-    assert "would revive" in kit("cert renew prod admin").err
+    assert "usable again" in kit("cert renew prod admin").err
 
 
 def test_a_renamed_client_keeps_its_uris_but_a_copy_or_a_foreign_certificate_does_not(kit):

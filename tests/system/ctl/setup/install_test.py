@@ -150,7 +150,7 @@ def test_a_folder_of_other_cas_keeps_the_data_only_when_asked(host):
     host.append(f"{FOLDER}/holdfast.conf", "[log]\njson = yes\n")
     host.fill()
     assert "another run of init" in host.refusal(OTHER)
-    assert "previous folder set [log] json" in host.install(f"--keep-data {OTHER}").err
+    assert "previously installed directory set [log] json" in host.install(f"--keep-data {OTHER}").err
     shutil.rmtree(host.root / "etc/holdfast")
     host.install(f"--keep-data {OTHER}")
     assert host.keys() == ["a"]
@@ -164,7 +164,7 @@ def test_no_folder_leaves_the_data_behind(host):
 
 
 def test_a_wrong_folder_or_machine_is_refused(host):
-    assert "not the folder of a node" in host.refusal("prod")
+    assert "not a node's directory" in host.refusal("prod")
     for mistake, said in [
         (r"printf '[node]\nid = n1\n' >/etc/holdfast/conf.d/old.conf", "old.conf:2 sets [node] id"),
         (f": >{FOLDER}/node.key", "no private key"),
@@ -214,7 +214,7 @@ def test_a_restore_needs_only_the_folder_and_the_key_and_leaves_no_copy_of_that(
 
     ship_and_lose(host, "c")
     choice = host(f"holdfastctl install {restore}", 1).err
-    ends = {name: int(last) for name, last in re.findall(r"; (\S+) has the revisions \d+ to (\d+)", choice)}
+    ends = {name: int(last) for name, last in re.findall(r"; (\S+) has revisions \d+ to (\d+)", choice)}
     host.install(f"--from {host.root}/target/{max(ends, key=ends.get)} {restore}")
     assert len(ends) == 2 and host.keys() == ["a", "b", "c"]
 
@@ -228,7 +228,7 @@ def test_a_restore_takes_a_file_and_sets_data_aside_only_if_told(shipping_host):
 
 def test_a_machine_that_overrides_the_shared_backup_is_named(shipping_host):
     shipping_host.append("etc/holdfast/conf.d/old.conf", f"[backup]\ntarget = {shipping_host.root}\n")
-    assert "old.conf:2 overrides the folder's [backup] target" in shipping_host.install(FOLDER).err
+    assert "old.conf:2 overrides [backup] target of the directory being installed" in shipping_host.install(FOLDER).err
 
 
 def test_a_folder_that_replaces_the_target_or_a_recipient_says_so(host):
@@ -262,5 +262,5 @@ def test_the_key_of_a_standby_leaves_its_machine_with_follow(host):
     host.append(conf, "[backup]\nfollow = /nowhere\n")
     host(f"holdfastctl init prod; holdfastctl install {FOLDER}; grep -q AGE-SECRET-KEY /etc/holdfast/node/backup.key")
     host(f"sed -i /^follow/d {conf}; systemctl stop holdfast; rm -rf {DATA}/*; holdfastctl init prod")
-    assert "previous folder" not in host(f"holdfastctl install {FOLDER}").err
+    assert "previously installed directory" not in host(f"holdfastctl install {FOLDER}").err
     host("ls -d /etc/holdfast/node.before-*; ! grep -r AGE-SECRET-KEY /etc")

@@ -32,7 +32,7 @@ def ship_second_base(target, node):
     target.keys["identity"].write_text(target.keys["identity"].read_text() + other.read_text())
     node.stop()
     node.options["backup-recipients"] = recipient
-    node.start().wait_log("has a new base")
+    node.start().wait_log("shipped a new full backup")
     return ship(node, "after the second base")
 
 
@@ -44,7 +44,7 @@ def test_a_healthy_cluster_passes_and_all_its_nodes_see_one_target(nodes):
     report = ctl.json(f"backup --check {target.url} {target.flags}")
     assert (report["healthy"], report["problems"], report["warnings"], report["key"]) == (True, [], [], "fits")
     assert (report["revision"], report["history"], report["from"]["revision"]) == (revision, history_of(cluster[0]), 1)
-    assert "name it with --identity" in ctl("backup --check").out
+    assert "pass it with --identity" in ctl("backup --check").out
     assert "another key" in ctl(f"backup --check --identity {make_identity(target.path.with_suffix('.x'))[0]}", status=7).err
     wait_until(lambda: sum(metric_of(node, "backup_target_confirmed") for node in cluster) == 2, "two nodes that confirm")
     assert not {code for code in findings(ctl) if code in (SPLIT, GAP)}
@@ -68,7 +68,7 @@ def test_a_delta_that_a_copy_of_the_disk_has_left_fails_the_check_and_brings_a_b
     wait_shipped(node)
     for delta in set(aside.files("delta")) - before:
         shutil.copy(delta, target.path / delta.relative_to(aside.path))
-    assert "continues another log" in ctl("backup --check", status=10).err
+    assert "continues a different log" in ctl("backup --check", status=10).err
     node.hang_up()
     wait_until(lambda: len(target.files("base")) == 2, "a new base")
     wait_until(lambda: GAP in findings(ctl), "the finding")
@@ -92,7 +92,7 @@ def test_a_caller_who_is_no_admin_must_name_the_target(nodes):
     wait_shipped(node)
     token = private_file(target.path.with_suffix(".token"), Api(node).principal("cron", "read keys a"))
     Api(node).protect()
-    assert "name the target" in ctl(f"backup --check --token-file {token}", status=2).err
+    assert "specify the target" in ctl(f"backup --check --token-file {token}", status=2).err
     ctl(f"backup --check {target.url} --token-file {token}")
 
 
@@ -197,10 +197,10 @@ def test_a_cluster_whose_target_ends_with_a_history_is_found_and_warned_of(nodes
     assert target.point("--until", old[0], history=outer) == old
     for url in target.url, inner_url:
         assert [span["history"] for span in ctl.json(f"backup --verify {url}")["spans"]] == [outer, inner]
-        assert f"warning: the history {inner} lies within another" in ctl(f"backup --check {url}").err
+        assert f"warning: generation {inner} is nested in another" in ctl(f"backup --check {url}").err
     code, said = offline(node, "--test")
     assert code == 0 and "ends with the name of a history" in said and "continuous_backup_nested" in findings(ctl)
-    assert f"the history {inner} is newer" in promote(second, status=75)
+    assert f"generation {inner} is newer" in promote(second, status=75)
     third = wait_followed(target.standby(backup_follow=inner_url).start(), last)
     third.stop(), node.stop(), target.path.rename(target.path.with_name("away"))
     assert f"promoted at revision {last[0]} " in promote(third.start(), "--force")
@@ -257,7 +257,7 @@ def test_older_bases_that_vanish_are_missed_also_after_a_restart(nodes):
     assert "reaches back only to" in ctl(f"{verify} --since 1h").err
     target.files("base")[0].unlink()
     for go_on in node.hang_up, lambda: (node.stop(), node.start()):
-        assert "its older bases are missing" in ctl(f"{verify} --since 2", status=10).err
+        assert "its older full backups are missing" in ctl(f"{verify} --since 2", status=10).err
         go_on()
         wait_until(lambda: GAP in findings(ctl), "the finding")
         assert "it should reach back to revision 1 of" in ctl("backup --check", status=10).err
@@ -277,7 +277,7 @@ def test_a_hole_before_the_newest_base_and_a_foreign_base_fail_it(nodes):
     victim.write_bytes(whole)
     first, second = target.files("base")
     second.write_bytes(first.read_bytes())
-    assert "it is foreign" in ctl(f"backup --check {target.flags}", status=10).err
+    assert "it belongs to another backup" in ctl(f"backup --check {target.flags}", status=10).err
 
 
 def test_what_a_shorter_retention_has_removed_is_not_missed(nodes):

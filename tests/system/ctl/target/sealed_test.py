@@ -62,8 +62,8 @@ def test_a_wrong_key_and_a_cut_file_are_named(site):
     assert "another key" in site.restore("sealed", "wrong.key", 77) and "missing.key" in site.restore("sealed", "missing.key", 77)
     payload = whole.index(b"\n", whole.index(b"\n--- ") + 1) + 1 + 16
     changed = whole[:payload] + bytes([whole[payload] ^ 1]) + whole[payload + 1 :]
-    cuts = {whole[:size]: "cut short" for size in (40, payload, payload + CHUNK, payload + CHUNK + 9, len(whole) - 1)}
-    for content, cause in (cuts | {changed: "it was changed"}).items():
+    cuts = {whole[:size]: "truncated" for size in (40, payload, payload + CHUNK, payload + CHUNK + 9, len(whole) - 1)}
+    for content, cause in (cuts | {changed: "it was modified"}).items():
         (site.path / "bad").write_bytes(content)
         assert cause in site.ctl("backup --verify bad --identity one.key", 10).err and cause in site.restore("bad", "one.key", 65)
 
@@ -90,7 +90,7 @@ def test_encrypted_snapshots_of_etcd_and_exports_are_read_too(nodes):
         assert "is complete" in site.ctl(f"backup --verify {name} --identity one.key").out
         assert "restored keys=1" in site.restore(name, "one.key")
     (site.path / "cut.age").write_bytes((site.path / "db.age").read_bytes()[:-1])
-    assert "cut short" in site.restore("cut.age", "one.key", 65)
+    assert "truncated" in site.restore("cut.age", "one.key", 65)
 
 
 def test_scheduled_backups_are_encrypted_only_on_request(site):

@@ -71,7 +71,7 @@ def test_the_three_of_them_are_a_cluster(nodes, folder):
     for node in reversed(cluster):  # those that join before the one that they join
         node.launch()
     for node in cluster:
-        node.wait_log("http 0 worker is at work")
+        node.wait_log("http 0 worker is ready")
     wanted = {node.id: node.peer for node in cluster}
     if folder == "static":
         assert requests.put(f"{cluster[1].url}/v1/kv/a", data=b"1", timeout=PATIENCE).status_code == 201

@@ -79,7 +79,7 @@ def test_empty_pods_found_nothing_without_the_config_map(pods):
     pods.stop_and_empty(*pods.all)
     pods.start(*pods.all)
     for node in pods.all:
-        node.wait_log("does not add this node.*has not been added yet")
+        node.wait_log("does not add this node.*has not yet been added")
     assert [status(node)["cluster"] for node in pods.all] == [None] * 3
 
 
@@ -88,7 +88,7 @@ def test_with_the_config_map_two_empty_pods_found_nothing_while_the_third_is_awa
     pods.stop_and_empty(*emptied)
     pods.start(*emptied)
     for node in emptied:
-        node.wait_log("this node may found one")
+        node.wait_log("this node may form a new one")
     pods.start(third)
     for node in emptied:
         node.wait_log("this node has no data, and the other listed nodes are members.*: it asks the others to add it")

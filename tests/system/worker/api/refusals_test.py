@@ -28,7 +28,7 @@ NATIVE = [
     ("PUT /v1/access/a", {"roles": "reader"}, 400, "roles must be an array"),
     ("PUT /v1/access/a", {"password": 1234}, 400, "password must be a text"),
     ("PUT /v1/access/a", {"password": "a\0b"}, 400, "no zero byte"),
-    ("PUT /v1/access/a", {"token": "none", "expires": "2099-01-01T00:00:00Z"}, 400, "expires is for a token"),
+    ("PUT /v1/access/a", {"token": "none", "expires": "2099-01-01T00:00:00Z"}, 400, "expires applies only to a token"),
     ("PUT /v1/access/a", grant(prefix="a", key="b"), 400, "either prefix, or key, or from and to"),
     ("PUT /v1/access/a", grant(key=1), 400, "key"),
     ("PUT /v1/access/a", grant(**{"from": "b", "to": "a"}), 400, "it covers no key"),

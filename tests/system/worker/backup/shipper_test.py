@@ -16,7 +16,7 @@ from s3_mock import BUCKET, S3
 from shipping import Target, put, ship, shipper_of, wait_shipped
 from under_load import leader_of, metric_of, status
 
-UNSHIPPED = "stops, but the continuous backup may lack"
+UNSHIPPED = "is stopping, but the continuous backup may lack"
 PATIENT = {"supervisor_silence": "10m"}
 
 
@@ -197,7 +197,7 @@ def test_a_purge_brings_a_base_so_that_the_retention_ends_the_secret_on_an_idle_
     ctl(f"compact {ship(node, 'key', 'its successor')[0]}")
     said = ctl("purge").err
     wait_until(lambda: not any(path.exists() for path in with_secret), "the end of the files with the secret")
-    assert "once that base is older than [backup] retention" in said and wait_shipped(node)[0] == target.point()[0]
+    assert "once that backup is older than [backup] retention" in said and wait_shipped(node)[0] == target.point()[0]
 
 
 def test_doctor_reports_refused_deletes_while_they_last_and_markers_get_one_warning(nodes, s3):

@@ -160,7 +160,7 @@ def test_old_chains_end_but_never_the_last_one_nor_those_of_another_cluster(node
     wait_until(lambda: len(set(target.files("base")) - foreign) == 1, "the last chain")
     time.sleep(1.5)
     assert foreign < set(target.files("*")) and len(spans(ctl, target)) == 2
-    assert "2 histories" in target.restore(status=64)[1]
+    assert "2 generations" in target.restore(status=64)[1]
     history = status(node)["cluster"] + "-1"
     assert target.point(history=history) == last and "oldest point is" in target.restore("--until", 2, history=history, status=65)[1]
 
@@ -300,7 +300,7 @@ def test_a_node_whose_state_was_not_trusted_ships_a_new_base(nodes):
     victim = next(node for node in cluster if node is not leader_of(cluster))
     put(victim, "a"), victim.stop()
     subprocess.run([os.path.join(BUILD, "tests/system/tool/rot"), victim.data, "a"], check=True)
-    victim.launch().wait_log("(?s)quarantined.*the continuous backup has a new base")
+    victim.launch().wait_log("(?s)quarantined.*the continuous backup shipped a new full backup")
     put(victim, "a", "new")
     assert wait_shipped(*cluster) == target.point()
 
@@ -311,8 +311,8 @@ def test_a_directory_leaves_room_on_its_filesystem(nodes):
     try:
         node = nodes.node(**target.options).start()
         put(node, "a")
-        node.wait_log("cannot ship a base.*less than 48 MiB would stay free")
-        assert "no base" in Ctl(nodes)(f"backup --list {target.url}", status=10).err
+        node.wait_log("cannot ship a full backup.*less than 48 MiB would stay free")
+        assert "no full backup" in Ctl(nodes)(f"backup --list {target.url}", status=10).err
     finally:
         subprocess.run(["umount", "--lazy", target.path], check=True)
 
@@ -320,12 +320,12 @@ def test_a_directory_leaves_room_on_its_filesystem(nodes):
 @pytest.mark.parametrize("option, value, cause", [
     ("target", "backups", "absolute path"),
     ("target", "https://127.0.0.1/bucket", "endpoint_url"),
-    ("target", "s3://id:SECRET@bucket", "belong into the credentials"),
+    ("target", "s3://id:SECRET@bucket", "belong in the credentials"),
     ("target", "s3://bucket", "no aws_access_key_id"),
     ("follow", "s3:///prefix", "bucket is missing"),
     ("recipients", "age1" + "q" * 58, "mistyped"),
     ("recipients", "AGE-SECRET-KEY-1" + "Q" * 58, "is a secret key"),
-    ("recipients", "/etc/holdfast/backup.pub", "is no key of age-keygen"),
+    ("recipients", "/etc/holdfast/backup.pub", "is not a key from age-keygen"),
 ])
 def test_a_wrong_option_is_refused_with_its_cause_and_without_its_value(nodes, option, value, cause):
     code, said = offline(nodes.node(), "--test", f"--backup-{option}", value, AWS_ACCESS_KEY_ID="")

@@ -70,7 +70,7 @@ def test_a_sound_member_passes_and_nothing_is_touched(nodes, tmp_path):
     launch(a).wait_log("waits until a majority")
     assert_findings(check(b)["problem"])
     swap_wired(members)
-    assert_findings(check(c)["note"], "belongs to Holdfast already")
+    assert_findings(check(c)["note"], "already belongs to Holdfast")
 
 
 def test_the_flags_may_come_from_variables_a_file_or_the_running_etcd(nodes, tmp_path):
@@ -84,13 +84,13 @@ def test_the_flags_may_come_from_variables_a_file_or_the_running_etcd(nodes, tmp
     node.command = lambda: ["env", "-C", nodes.directory, "ETCD_ENABLE_V2=true", REAL_ETCD, *flags_of(node), "--data-dir=a"]
     serving(node.launch())
     assert_findings(run_check(f"--holdfast-check={node.process.pid}", cwd=tmp_path)["problem"], "--enable-v2 is refused")
-    assert_findings(check(node, f"--data-dir={tmp_path}/none")["problem"], "has no data of etcd")
+    assert_findings(check(node, f"--data-dir={tmp_path}/none")["problem"], "has no etcd data")
     assert os.listdir(tmp_path) == ["c.yaml"]
 
 
 def test_a_pid_that_is_not_etcds_is_named(nodes):
     node = serving(launch(nodes.node()))
-    for pid, cause in {0: "etcd is stopped", os.getpid(): "is not etcd", node.process.pid: "runs Holdfast already"}.items():
+    for pid, cause in {0: "etcd is stopped", os.getpid(): "is not etcd", node.process.pid: "is already running Holdfast"}.items():
         done = subprocess.run([LAUNCHER, f"--holdfast-check={pid}"], capture_output=True, text=True, timeout=PATIENCE, check=False)
         assert done.returncode == 1 and cause in done.stderr
 
@@ -100,7 +100,7 @@ def test_a_directory_that_another_user_has_left_is_a_warning(nodes):
     (node,) = start(nodes, "a")
     os.mkdir(left := f"{node.data}/member/holdfast", 0o700)
     os.chown(left, 65534, 65534)
-    assert_findings(check(node)["warning"], "belongs to another user")
+    assert_findings(check(node)["warning"], "has a different owner")
 
 
 def test_all_findings_come_at_once(nodes):
@@ -130,7 +130,7 @@ def test_the_names_of_all_members_are_judged(nodes):
     for node, name in zip(members[1:], ("a", "with blank", "n" * 513)):
         restart_etcd(node, f"--name={name}")
     writes(members)
-    assert_findings(check(members[0])["problem"], "two members have the name a", "up to 512 bytes")
+    assert_findings(check(members[0])["problem"], "two members have the name a", "at most 512 bytes")
     for node in members[1:4]:
         restart_etcd(node)
     writes(members)
@@ -153,7 +153,7 @@ def test_a_member_that_is_silent_and_a_listener_elsewhere_are_problems(nodes):
     assert_findings(check(a, "--listen-peer-urls=" + a.urls[0].replace("0.0.1", "0.0.2"))["problem"], "where it would not listen")
     c.stop()
     with socket.create_server(("127.0.0.1", int(c.peer.split(":")[1]))):
-        assert_findings(check(a)["problem"], f"(c) does not answer at {c.urls[0]}: no answer in time")
+        assert_findings(check(a)["problem"], f"(c) does not answer at {c.urls[0]}: no response in time")
     writes([launch_etcd(c, *wired_flags(c))])
     check_and_swap(members)
 
@@ -172,9 +172,9 @@ def test_a_certificate_that_etcd_takes_by_its_resolver_is_no_problem(nodes):
 
 
 @pytest.mark.parametrize("wrong, phrases", [
-    ("host", ["could not reach this member"]),
+    ("host", ["would not be able to reach this member"]),
     ("authority", ["the certificate of the other side is refused"]),
-    ("scheme", ["could not reach this member", "could not reach member"]),
+    ("scheme", ["would not be able to reach this member", "would not be able to reach member"]),
 ])
 def test_certificates_are_judged_both_ways(nodes, wrong, phrases):
     authority = Authority(nodes)

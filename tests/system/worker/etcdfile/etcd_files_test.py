@@ -94,7 +94,7 @@ def test_keys_whose_lease_etcd_has_lost_stay_in_a_copy_as_in_a_snapshot(nodes):
     for path in save_snapshot(etcd.node, "snapshot"), pathlib.Path(nodes.directory, "copy"):
         assert offline(node := nodes.node(f"of-{path.name}"), "--restore", path)[0] == 0
         assert [kv.lease for kv in contents(User(serving(node.start())))["keys"]] == [0, 7, 0]
-    assert "2 keys name a lease that etcd does not have" in said
+    assert "2 keys refer to a lease that etcd does not have" in said
 
 
 def make_cyclic(database):
@@ -109,11 +109,11 @@ def make_cyclic(database):
 def test_a_damaged_snapshot_is_named_and_changes_nothing(nodes, etcd):
     whole, node = save(etcd.node).read_bytes(), nodes.node().start()
     node.stop()
-    for damaged, cause in [(whole[:100_000], "cut off"), (whole.replace(b"leased", b"lessed"), "SHA-256"),
+    for damaged, cause in [(whole[:100_000], "truncated or has extra bytes"), (whole.replace(b"leased", b"lessed"), "SHA-256"),
                            (make_cyclic(whole[:-32]), "page")]:
         assert cause in Ctl(nodes)("backup --verify -", status=10, stdin=damaged).err
         status, said = offline(node, "--restore", "-", text=damaged)
-        assert status == 65 and cause in said and "is as it was" in said
+        assert status == 65 and cause in said and "is unchanged" in said
     assert contents(User(node.start()))["keys"] == []
 
 

@@ -2,6 +2,7 @@
 # tier: full
 
 import fcntl
+import re
 import struct
 
 import pytest
@@ -61,12 +62,13 @@ def add_many_roles(user):
 
 
 @pytest.mark.parametrize("source", ["database", "log"])
-@pytest.mark.parametrize("add, cause", [(add_anonymous, "a user anonymous"), (add_large_role, "permissions"), (add_many_roles, "roles")])
+@pytest.mark.parametrize("add, cause", [(add_anonymous, "a user anonymous"), (add_large_role, "permissions"),
+                                        (add_many_roles, "roles|role names")])
 def test_rights_that_holdfast_cannot_keep_are_not_dropped(node, add, cause, source):
     end = keep_database(node) if source == "log" else node.stop
     add(User(node))
     end()
-    assert any(cause in line and '"error"' in line for line in refusal(node).splitlines())
+    assert any(re.search(cause, line) and '"error"' in line for line in refusal(node).splitlines())
 
 
 def test_a_txn_that_is_too_deep_is_not_skipped(node):
@@ -77,7 +79,7 @@ def test_a_txn_that_is_too_deep_is_not_skipped(node):
     User(serving(node.launch())).must("kv/txn", success=[operation])
     node.kill()
     database_of(node).write_bytes(old)
-    assert "start etcd, and stop it in order" in refusal(node)
+    assert "start etcd, and stop it cleanly" in refusal(node)
     serving(start_etcds([node])[0]).stop()
     assert User(serving(launch(node))).must("kv/range", **span("k"))["kvs"][0]["value"] == b64("new")
 
@@ -97,7 +99,7 @@ def test_rows_and_pages_that_etcd_cannot_have_written_are_named(node):
     whole, revision, magic = database_of(node).read_bytes(), struct.pack(">QcQ", 2, b"_", 0), struct.pack("<I", 0xED0CDAED)
     leaf = whole.index(revision) // 4096
     for old, new, cause in [(revision, revision.replace(b"_", b"-"), "has no revision as its key"),
-                            (magic + b"\2", magic + b"\3", "version 3 of bbolt"),
+                            (magic + b"\2", magic + b"\3", "bbolt format version 3"),
                             (struct.pack("<QH", leaf, 2), struct.pack("<QH", leaf, 16), "neither a branch nor a leaf")]:
         database_of(node).write_bytes(whole.replace(old, new))
         assert cause in refusal(node)

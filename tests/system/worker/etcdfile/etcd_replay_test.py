@@ -55,7 +55,7 @@ def keep_database(node):
 def refusal(node, *flags):
     before = files_of_etcd(node)
     launch(node, *flags)
-    wait_until(lambda: node.process.poll() is not None or "has data of etcd" in node.log(), "a verdict")
+    wait_until(lambda: node.process.poll() is not None or "found etcd data in" in node.log(), "a verdict")
     assert node.wait_exit() == 1 and files_of_etcd(node) == before, node.log()
     wait_until(node.ports_are_free, "the ports")
     return node.log()
@@ -133,7 +133,7 @@ def test_the_alarm_corrupt_names_its_member_and_counts_until_it_is_disarmed(node
     theirs = contents(user)
     end()
     assert contents(User(serving(launch(node)))) == theirs
-    assert f"alarms are not taken over: NOSPACE for member {int(member):x} (a)" in node.log() and "CORRUPT" not in node.log()
+    assert f"alarms are not migrated: NOSPACE for member {int(member):x} (a)" in node.log() and "CORRUPT" not in node.log()
 
 
 def test_a_snapshot_with_an_alarm_is_restored_with_a_warning(nodes):
@@ -162,10 +162,10 @@ def etcd_with_users(nodes):
 
 
 DISPUTED = {
-    "nested": (nested(put("x")), "x", "nested Txn that goes beyond", "v3.5.28"),
+    "nested": (nested(put("x")), "x", "nested Txn that exceeds", "v3.5.28"),
     "prev_kv": (put("w", prev_kv=True), "w", "lease or prev_kv", "3.6.11-0"),
     "lease": (put("w", lease=7), "w", "lease or prev_kv", "3.4.44"),
-    "nospace": (nested(put("w")), "w", "alarm NOSPACE", "3.7.1"),
+    "nospace": (nested(put("w")), "w", "NOSPACE alarm", "3.7.1"),
 }
 
 
@@ -178,14 +178,14 @@ def test_a_disputed_entry_is_refused_until_the_version_is_given(nodes, kind):
     User(node, "app")("kv/txn", success=[operation])
     theirs = contents(User(node, "root"))
     crash()
-    assert re.search(f"{cause}.*stop etcd in order.*--holdfast-etcd-last-version", refusal(node))
+    assert re.search(f"{cause}.*stop etcd cleanly.*--holdfast-etcd-last-version", refusal(node))
     shutil.copytree(node.data, copy := node.data + ".copy")
     assert contents(User(serving(launch(node, f"--holdfast-etcd-last-version={release()}")), "root")) == theirs
     node.stop()
     shutil.rmtree(node.data)
     os.rename(copy, node.data)
     assert value_of(User(serving(launch(node, f"--holdfast-etcd-last-version={stricter}")), "root"), key) == []
-    assert "counts as refused by --holdfast-etcd-last-version" in node.log()
+    assert "counts as refused according to --holdfast-etcd-last-version" in node.log()
 
 
 @pytest.mark.parametrize("writes", [True, False])
@@ -194,7 +194,7 @@ def test_a_disputed_entry_is_refused_until_etcd_has_stopped_in_order(nodes, writ
     node, crash = etcd_with_users(nodes)
     User(node, "app")("kv/txn", **{"success" if writes else "failure": [nested(put("x"))]})
     crash()
-    assert "Start etcd again, write or delete any key, and stop etcd in order" in refusal(node)
+    assert "Start etcd again, write or delete any key, and stop etcd cleanly" in refusal(node)
     root = User(serving(launch_etcd(node)), "root")
     root.must("kv/put", key=b64("any"))
     theirs = contents(root)

@@ -65,7 +65,7 @@ def test_removal_is_advised_when_all_members_are_proven_or_behind(nodes):
     swap_in_order(a, b)
     assert [proof_of(node) for node in (a, b)] == [PROVEN, PROVEN]
     found = leftovers(a)
-    assert len(found) == 2 and not any(map(advises_removal, found)) and "c could not be asked" in found[0]["text"]
+    assert len(found) == 2 and not any(map(advises_removal, found)) and "c could not be queried" in found[0]["text"]
     serving(launch(c))
     # The record outlasts a compaction and restarts.
     put(a, "third")
@@ -96,7 +96,7 @@ def test_a_damaged_source_is_not_proven_by_members_that_are_behind(nodes, compac
     assert keys(b)["balance"] == "9000001"
     launch(c)
     assert [proof_of(serving(node)) for node in members] == [BEHIND, PROVEN, BEHIND]
-    found = wait_until(lambda: len(found := leftovers(a)) == 3 and "be asked" not in str(found) and found, "the findings")
+    found = wait_until(lambda: len(found := leftovers(a)) == 3 and "be queried" not in str(found) and found, "the findings")
     assert all(is_unconfirmed(finding) and not advises_removal(finding) for finding in found)
 
 
@@ -135,12 +135,12 @@ def test_the_check_finds_other_values_at_the_same_revision(nodes):
 
 def test_a_member_that_has_missed_a_write_fails_the_check_and_is_refused(nodes):
     a, b, c = members = diverged(nodes, "b")
-    assert re.search("different data at revision .*; b stays at revision", problems(a))
+    assert re.search("different data at revision .*; b is still at revision", problems(a))
     stop(*members)
     launch(a).wait_log("can still be started here")
     launch(b)
     wait_until(lambda: any("etcd has missed a write" in n.log() or "etcd is locked out" in n.log() for n in (a, b)), "a verdict")
-    assert re.search(r"etcd's database here has revision \d+ at index \d+, and the other has revision \d+ at", a.log() + b.log())
+    assert re.search(r"etcd's database here has revision \d+ at index \d+, and the other member's has revision \d+ at", a.log() + b.log())
     for node in a, b:
         if node.process.poll() is None:
             node.kill_all()
@@ -170,7 +170,7 @@ def test_the_check_finds_a_member_that_has_missed_a_compaction(nodes):
     with concurrent.futures.ThreadPoolExecutor() as pool:
         pool.submit(lambda: [put(a, "busy") for _ in iter(lambda: done.wait(0.05), True)])
         try:
-            assert "stays compacted at revision" in problems(a)
+            assert "is still compacted at revision" in problems(a)
         finally:
             done.set()
 
@@ -237,7 +237,7 @@ def test_a_finished_guard_without_its_node_founds_no_empty_cluster(nodes):
     stop(*members)
     for node in members:
         shutil.rmtree(f"{node.data}/member/holdfast")
-        assert "must not found an empty cluster" in problems(node, initial_cluster(members))
+        assert "must not bootstrap an empty cluster" in problems(node, initial_cluster(members))
         for flags in (), ("--force-new-cluster",):
             assert launch(node, initial_cluster(members), *flags).wait_exit() == 1 and "remove member/wal/ffff*" in node.log()
         os.unlink(f"{node.data}/{GUARD}")
@@ -302,7 +302,7 @@ def test_a_node_that_is_forced_without_the_other_voters_proves_nothing(nodes):
     a.stop()
     put(b, "second")
     stop(b, c)
-    launch(a, "--force-new-cluster").wait_log("without having heard member .*may lack writes")
+    launch(a, "--force-new-cluster").wait_log("without having heard from member .*may lack writes")
     assert proof_of(serving(a)) == NOT_COMPARABLE and not any(map(advises_removal, leftovers(a)))
 
 
@@ -317,7 +317,7 @@ def test_a_node_that_is_forced_against_its_vote_says_so_and_proves_nothing(nodes
     launch(b).wait_exit()
     a.wait_log("b at .* has the newest data.*If the swap fails")
     a.stop()
-    launch(a, "--force-new-cluster").wait_log("although it has voted for member .*may lack writes")
+    launch(a, "--force-new-cluster").wait_log("although it voted for member .*may lack writes")
     assert proof_of(serving(a)) == NOT_COMPARABLE and not any(map(advises_removal, leftovers(a)))
     a.stop()
     unlock(a)
@@ -357,7 +357,7 @@ def test_a_snapshot_of_a_node_without_a_leader_is_a_warning(nodes):
     stop(*others)
     a.wait_log("no leader")
     save_snapshot(a, "back.db")
-    a.wait_log(r'"level":"warn".*a backup begins .*stale=yes')
+    a.wait_log(r'"level":"warn".*backup started .*stale=yes')
 
 
 # --- room ---

@@ -85,7 +85,7 @@ def test_a_disk_that_fills_while_the_node_waits_is_refused_but_not_once_etcd_is_
     assert not os.path.exists(f"{a.data}/{GUARD}") and a.wait_exit() == 1 and "MiB free" in a.log()
     swap_in_order(c)
     write_unfinished_guard(nodes, a)
-    launch(a).wait_log("(?s)the takeover goes on in spite of this.*etcd is locked out of")
+    launch(a).wait_log("(?s)the migration continues despite this problem.*etcd is locked out of")
     os.unlink(f"{a.data}/{FILLER}")
     assert keys(a).keys() == {"first"}
 
@@ -97,7 +97,7 @@ def test_a_node_whose_files_are_removed_while_it_waits_leaves_the_takeover_to_th
     launch(a).wait_log("can still be started here")
     shutil.rmtree(f"{a.data}/member/snap")
     launch(b)
-    assert a.wait_exit() == 1 and "removed while this node waited" in a.log() and not os.path.exists(f"{a.data}/{GUARD}")
+    assert a.wait_exit() == 1 and "removed while this node was waiting" in a.log() and not os.path.exists(f"{a.data}/{GUARD}")
     serving(launch(c))
     assert keys(join_empty(a, members)).keys() == {"first"}
 
@@ -146,7 +146,7 @@ def test_a_locked_node_only_warns_of_another_history(nodes):
     _, b, _ = let_etcd_go_on(nodes)
     b.stop()
     write_unfinished_guard(nodes, b)
-    launch(b).wait_log("(?s)in spite of this: a has taken over without entries.*waits for a leader to add it")
+    launch(b).wait_log("(?s)despite this problem: a has taken over without entries.*is waiting for a leader to add it")
 
 
 def test_a_source_that_is_put_back_is_not_elected_by_its_old_vote(nodes):
@@ -275,8 +275,8 @@ def outgrow_a_copy(nodes):
 
 def test_an_old_copy_of_the_only_voter_listens_for_its_grown_cluster_but_a_restore_does_not(nodes):
     a, b, c, snapshot = outgrow_a_copy(nodes)
-    launch(a, "--holdfast-cluster-listen-first=5s").wait_log("has already been bootstrapped|data is imported")
-    assert "data is imported" not in a.log() and a.wait_exit() == 1
+    launch(a, "--holdfast-cluster-listen-first=5s").wait_log("has already been bootstrapped|imported etcd's data")
+    assert "imported etcd's data" not in a.log() and a.wait_exit() == 1
     assert keys(launch(a, initial_cluster([a, b, c]), JOIN)) == {"first": "newest"}
     a.stop()
     restore_snapshot(snapshot, a, [a])
@@ -285,7 +285,7 @@ def test_an_old_copy_of_the_only_voter_listens_for_its_grown_cluster_but_a_resto
     serving(launch(a, "--holdfast-cluster-listen-first=10m"))
     for node in b, c:
         node.thaw()
-    a.wait_log("takes this one for a member")
+    a.wait_log("treats this node as a member")
     assert keys(a) == {"first": "old"}
 
 
@@ -305,7 +305,7 @@ def test_an_old_copy_of_the_only_voter_is_stopped_by_a_late_call(nodes, has_same
         a.wait_log("has stopped serving.*on etcd's files")
         a.stop()
         launch(a, "--holdfast-new-cluster")
-    a.wait_log("takes this one for a member")
+    a.wait_log("treats this node as a member")
     assert keys(a) == {"first": "old"}
 
 
@@ -342,8 +342,8 @@ def test_a_late_member_says_what_it_waits_for_and_how_the_survivor_goes_on(nodes
     put(a, "second")
     b.kill_all()
     c.stop()
-    launch(c).wait_log("waits for a leader to add it.*a at .* has taken over, but has no leader.*--force-new-cluster")
-    a.wait_log("no leader.*does not vote before a leader has added it.*--force-new-cluster")
+    launch(c).wait_log("is waiting for a leader to add it.*a at .* has taken over, but has no leader.*--force-new-cluster")
+    a.wait_log("no leader.*cannot vote until a leader has added it.*--force-new-cluster")
     for node in a, c:
         node.stop()
     User(serving(launch(a, "--force-new-cluster"))).must("cluster/member/add", peerURLs=[peer_url(c)])
@@ -356,6 +356,6 @@ def test_so_does_a_late_founder(nodes):
         launch(node, initial_cluster(members))
     put(serving(a), "first")
     b.kill_all()
-    launch(c, initial_cluster(members)).wait_log("does not vote before a leader has added it")
+    launch(c, initial_cluster(members)).wait_log("cannot vote until a leader has added it")
     launch(b)
     assert keys(c).keys() == {"first"}

@@ -59,7 +59,7 @@ def test_a_log_that_was_moved_to_the_usual_place_is_guarded_in_both(nodes):
     node, flag = nodes.node(), f"--wal-dir={nodes.directory}/wal"
     User(*start_etcds([node], flag)).must("kv/put", key=b64("old"))
     node.stop()
-    assert launch(node).wait_exit() == 1 and "If etcd had --wal-dir, give the same" in node.log()
+    assert launch(node).wait_exit() == 1 and "If etcd had --wal-dir, pass the same" in node.log()
     os.rename(f"{nodes.directory}/wal", f"{node.data}/member/wal")
     assert keys(launch(node, flag)) == ["old"]
     node.stop()
@@ -72,7 +72,7 @@ def test_two_logs_stop_no_takeover_that_has_begun(nodes):
     os.unlink(f"{node.data}/{GUARD}")
     for log in pathlib.Path(nodes.directory, "wal").glob("0*"):
         shutil.copy(log, f"{node.data}/member/wal")
-    assert launch(node, flag).wait_exit() == 1 and "have a log of etcd" in node.log()
+    assert launch(node, flag).wait_exit() == 1 and "contain an etcd WAL" in node.log()
     # As a crash between the two guards leaves it.
     os.mkdir(f"{node.data}/member/holdfast", 0o700)
     assert keys(launch(node, flag)) == ["old"]

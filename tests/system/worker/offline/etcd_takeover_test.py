@@ -87,7 +87,7 @@ def test_the_first_node_waits_and_the_second_takes_over(nodes):
     a.stop()
     before = files_of_etcd(a)
     launch(a, f"--listen-metrics-urls={probes}").wait_log(f"can still be started here.*b at {b.peer} runs etcd")
-    a.wait_log("all workers are at work")
+    a.wait_log("all workers have started")
     assert requests.get(probes + "/readyz", timeout=PATIENCE).ok
     with pytest.raises(requests.ConnectionError):
         requests.get(a.url + "/readyz", timeout=PATIENCE)
@@ -148,11 +148,11 @@ def test_the_others_elect_nobody_before_they_have_the_state(nodes):
         node.kill()
     for node in members:
         launch(node, "--holdfast-raft-image-rate=1MiB")
-    source = wait_until(lambda: next((node for node in members if "is imported" in node.log()), None), "a source")
-    follower = wait_until(lambda: next((node for node in members if "the log is open term=1 " in node.log()), None), "a follower")
+    source = wait_until(lambda: next((node for node in members if "imported etcd's data" in node.log()), None), "a source")
+    follower = wait_until(lambda: next((node for node in members if "opened the log term=1 " in node.log()), None), "a follower")
     source.kill_all()
     launch(source)
-    assert len(contents(User(serving(follower)))["keys"]) == 9 and "formed the cluster" not in follower.log()
+    assert len(contents(User(serving(follower)))["keys"]) == 9 and "formed cluster" not in follower.log()
 
 
 def test_a_new_member_lists_no_members_before_it_is_among_them(nodes):
@@ -162,13 +162,13 @@ def test_a_new_member_lists_no_members_before_it_is_among_them(nodes):
     user.node.stop()
     serving(launch(user.node, "--holdfast-raft-image-rate=1MiB"))
     user.must("cluster/member/add", peerURLs=[peer_url(new)], isLearner=True)
-    launch(new, initial_cluster([user.node, new]), "--initial-cluster-state=existing").wait_log("the log is open")
+    launch(new, initial_cluster([user.node, new]), "--initial-cluster-state=existing").wait_log("opened the log")
     assert "does not know the members" in User(new)("cluster/member/list")
 
 
 def test_a_directory_of_holdfastd_is_no_empty_one(nodes):
     (node := nodes.node().start()).stop()
-    assert launch(node).wait_exit() == 1 and "is a directory of holdfastd" in node.log()
+    assert launch(node).wait_exit() == 1 and "is a holdfastd data directory" in node.log()
 
 
 def test_the_members_come_from_the_log_and_its_snapshot(nodes):
@@ -229,7 +229,7 @@ def test_a_survivor_goes_on_alone_and_mixed_data_is_refused(nodes):
     assert contents(User(serving(launch(a, "--force-new-cluster")))) == theirs and len(members_of(User(a))[1]) == 1
     a.stop()
     pathlib.Path(a.data, GUARD).unlink()
-    assert launch(a).wait_exit() == 1 and "data of both etcd and Holdfast" in a.log()
+    assert launch(a).wait_exit() == 1 and "both etcd and Holdfast data" in a.log()
 
 
 def test_what_cannot_be_taken_over_is_refused_untouched(nodes):
@@ -243,9 +243,9 @@ def test_what_cannot_be_taken_over_is_refused_untouched(nodes):
         User(node).must("kv/put", key=b64("needle"))
     node.stop()
     (log,), database = pathlib.Path(node.data).glob("member/wal/*.wal"), pathlib.Path(node.data, "member/snap/db")
-    for path, damage, cause in [(log, lambda b: b.replace(b"needle", b"noodle"), "wrong checksum"), (log, lambda b: b[:300], "cut off"),
-                                (log, lambda b: b[:512] + bytes(1024) + b[1536:], "has a hole"),
-                                (database, lambda b: b[:9000], "cut off")]:
+    for path, damage, cause in [(log, lambda b: b.replace(b"needle", b"noodle"), "wrong checksum"), (log, lambda b: b[:300], "truncated"),
+                                (log, lambda b: b[:512] + bytes(1024) + b[1536:], "has a gap"),
+                                (database, lambda b: b[:9000], "truncated")]:
         whole = path.read_bytes()
         path.write_bytes(damage(whole))
         assert cause in refusal()

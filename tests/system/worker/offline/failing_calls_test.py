@@ -139,7 +139,7 @@ def test_promotion_of_a_standby(nodes, disk):
             status, _ = offline(standby, "--promote", "--force")
         if status != 0:
             with killed_afterwards(standby.launch()):
-                standby.wait_log("all workers are at work")
+                standby.wait_log("all workers have started")
                 offline(standby, "--promote", "--force")
         check_served(standby, data)
 

@@ -47,7 +47,7 @@ def test_a_recovery_behind_proxies(nodes, has_tls):
     for answer in None, TLS_ALERT, TLS_ALERT[:1]:
         with proxy_at(b.peer, answer):
             code, said = offline(a, "--recover-alone", "--yes")
-        assert code == UNAVAILABLE and f"member n2 at {b.peer} lives" in said
+        assert code == UNAVAILABLE and f"member n2 at {b.peer} is still running" in said
     # A proxy tries a lost machine for longer than a node would take to answer.
     with proxy_at(b.peer, b"", seconds=0 if has_tls else 7), proxy_at(c.peer, b"", reads=False):
         code, said = offline(a, "--recover-alone", "--yes")

@@ -42,7 +42,7 @@ def test_a_log_that_is_older_than_the_state_or_missing(pair):
     shutil.rmtree(log)
     check_refused(node, 74, "the log is missing")
     shutil.copytree(old, log)
-    check_refused(node, 74, "the log does not hold what the state has applied")
+    check_refused(node, 74, "the log does not contain the last applied entry")
 
 
 def test_a_backup_that_ends_anywhere_is_not_restored(nodes, pair):

@@ -108,10 +108,10 @@ def test_refused_while_another_member_answers_or_is_only_stopped(nodes):
     a.kill_all(), c.kill_all()
     identity = identity_of(a)
     code, said = recover(a, "--yes")
-    assert code == 69 and f"n2 at {b.peer}: ANSWERS" in said and f"member n2 at {b.peer} lives" in said
+    assert code == 69 and f"n2 at {b.peer}: ANSWERS" in said and f"member n2 at {b.peer} is still running" in said
     b.freeze()
     code, said = recover(a, "--yes")
-    assert code == 69 and f"n2 at {b.peer}: SOMETHING ANSWERS (no hello in time)" in said
+    assert code == 69 and f"n2 at {b.peer}: SOMETHING ANSWERS (timed out waiting for the peer's hello)" in said
     assert is_untouched(a, identity)
     b.thaw()
     a.start(), c.start()
@@ -122,13 +122,13 @@ def test_refused_while_another_member_answers_or_is_only_stopped(nodes):
 def test_asks_and_takes_only_yes_for_an_answer(nodes):
     a, _, _, written = left_alone(nodes, keys=3)
     identity = identity_of(a)
-    for typed, text in ((None, "there is no terminal on which to ask"), ("no\n", "cancelled"), ("y\n", "cancelled")):
+    for typed, text in ((None, "there is no terminal to prompt on"), ("no\n", "cancelled"), ("y\n", "cancelled")):
         code, said = recover(a, typed=typed)
         assert code == 64 and text in said, said
         assert is_untouched(a, identity)
     assert recover(a, "--yes")[0] == 0
     code, said = recover(a, "--yes")
-    assert code == 64 and "this node is alone in its cluster already" in said
+    assert code == 64 and "this node is already alone in its cluster" in said
     a.start()
     assert leader_of([a]) is a
     has_all(a, written)
@@ -137,14 +137,14 @@ def test_asks_and_takes_only_yes_for_an_answer(nodes):
 def test_what_it_is_not_for(nodes):
     a = nodes.node("n1")
     code, said = recover(a, "--yes")
-    assert code == 66 and "cannot look at the data directory" in said
+    assert code == 66 and "cannot access the data directory" in said
     a.start()
     a.stop()
     code, said = recover(a, "--yes")
     assert code == 78 and "this node has no cluster yet" in said
     a.id = "n9"
     code, said = recover(a, "--yes")
-    assert code == 78 and "the directory is that of node n1, not of n9" in said
+    assert code == 78 and "the directory belongs to node n1, not n9" in said
     os.unlink(os.path.join(a.data, "identity"))
     code, said = recover(a, "--yes")
     assert code == 66 and "it has no identity" in said
@@ -169,9 +169,9 @@ def test_killed_in_any_step_it_is_repeated(nodes):
             assert a.launch().wait_exit() == 78, a.log()
             assert "the recovery of this node was interrupted; repeat it" in a.log()
         code, said = recover(a, "--yes")
-        taken_up += "this one continues it" in said
+        taken_up += "resuming it" in said
         if code == 64:  # only the last words were lost
-            assert "alone in its cluster already" in said
+            assert "already alone in its cluster" in said
         else:
             assert code == 0, said
         a.start()
@@ -195,7 +195,7 @@ def test_the_last_node_is_salvaged_as_the_manual_says(nodes):
         n.stop()
     path = pathlib.Path(a.value_files()[0])
     path.write_bytes(path.read_bytes().replace(b"corrupt" * 50, b"corrupt" * 49 + b"CORRUPT", 1))
-    a.launch().wait_log("damage was found while this node was running")
+    a.launch().wait_log("corruption was found while this node was running")
     a.kill_all()
 
     code, said = recover(a, typed="yes\n")
@@ -213,8 +213,8 @@ def test_the_last_node_is_salvaged_as_the_manual_says(nodes):
     new = nodes.node("new").start()
     Ctl(nodes, new)("import", stdin=ctl("export").raw)
     assert [get(new, key).text for key in ("before", "later")] == [values["before"], values["later"]]
-    assert "this node had found damage" in said and "empty the data directories" not in said
-    assert "DAMAGE" in said.partition("Type yes")[0]
+    assert "this node had found corruption" in said and "empty the data directories" not in said
+    assert "CORRUPTION" in said.partition("Type yes")[0]
 
 
 def test_a_completed_repair_is_not_reported_as_damage(nodes):
@@ -226,4 +226,4 @@ def test_a_completed_repair_is_not_reported_as_damage(nodes):
     for n in cluster:
         n.kill_all()
     code, said = recover(a, "--yes")
-    assert code == 0 and "found damage" not in said.lower(), said
+    assert code == 0 and not re.search("corruption was found|found corruption", said.lower()), said

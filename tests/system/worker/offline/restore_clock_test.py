@@ -76,7 +76,7 @@ def test_the_fast_clock_of_the_shipper_does_not_cut_a_restore_short(nodes):
     shipper.start(**clock.environment)
     # It must not become the leader, as any voter does when the leader's sync is late.
     ctl(f"add n2 {shipper.peer} --learner")
-    shipper.wait_log("has a new base")
+    shipper.wait_log("shipped a new full backup")
     clock.set(3600)
 
     def ship_by_follower(key):

@@ -9,4 +9,4 @@ def test_a_foreign_file_is_named(nodes):
     for content, name in (FOREIGN | {b'{"error":"no leader is known"}': "it is JSON"}).items():
         status, message = offline(node, "--restore", "-", text=content)
         assert status == 65 and name in message
-        assert ("cannot be restored" if content == ETCD_SNAPSHOT else "is no backup of Holdfast") in message
+        assert ("cannot be restored" if content == ETCD_SNAPSHOT else "is not a Holdfast backup") in message

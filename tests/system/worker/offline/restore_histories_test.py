@@ -41,7 +41,7 @@ def test_a_restore_tells_the_age_of_the_heartbeat_and_names_newer_histories(node
     new, _ = ship_history(nodes, target, "new")
     said = target.restore(history=old)[1]
     assert re.search(rf"from the history {old}, whose last heartbeat is of \S+, .*\d+ s ago", said)
-    assert f"the history {new}, which has newer files" in said and old not in target.restore(history=new)[1]
+    assert f"generation {new}, which has newer files" in said and old not in target.restore(history=new)[1]
 
 
 def test_an_empty_history_is_never_recommended(nodes):
@@ -51,9 +51,9 @@ def test_an_empty_history_is_never_recommended(nodes):
     wait_shipped(*cluster)
     empty = history_of(cluster[0])
     said = target.restore(status=64)[1]
-    assert re.search(rf"{full} has the revisions \d+ to {revision}, and ends at", said) and f"{empty} is empty" in said
+    assert re.search(rf"{full} has revisions \d+ to {revision}, and ends at", said) and f"{empty} is empty" in said
     assert empty not in target.restore(history=full)[1]
-    assert re.search(rf"the history {full}, which is older.*to {revision}; its writes are not restored", target.restore(history=empty)[1])
+    assert re.search(rf"generation {full}, which is older.*to {revision}; its writes are not restored", target.restore(history=empty)[1])
 
 
 def test_a_history_whose_writes_follow_its_heartbeat_is_not_called_empty(nodes):
@@ -67,7 +67,7 @@ def test_a_history_whose_writes_follow_its_heartbeat_is_not_called_empty(nodes):
     node.stop()
     heartbeat.write_bytes(before_the_write)
     ship_history(nodes, target, "other")
-    assert f"{late} has the revisions 1 to 2, " in target.restore(status=64)[1]
+    assert f"{late} has revisions 1 to 2, " in target.restore(status=64)[1]
 
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="it takes root")
@@ -110,7 +110,7 @@ def test_an_older_history_that_was_deleted_is_only_mentioned(nodes, s3, lists_de
     target = Target(nodes, f"s3://{BUCKET}/a", s3.credentials())
     (old, _), (_, point) = (ship_history(nodes, target, name) for name in ("old", "new"))
     delete_history(s3, old)
-    assert f"the older history {old} was deleted" in Ctl(nodes)(f"backup --verify {target.url} {target.flags}").err
+    assert f"the older generation {old} was deleted" in Ctl(nodes)(f"backup --verify {target.url} {target.flags}").err
     assert target.point() == point
 
 
@@ -120,7 +120,7 @@ def test_the_old_key_alone_restores_the_last_good_point(nodes):
     point = [ship(node, n) for n in range(4)][-1]
     node.stop()
     node.options["backup-recipients"] = make_identity(target.path.with_suffix(".lost"))[1]
-    node.start().wait_log("has a new base")
+    node.start().wait_log("shipped a new full backup")
     ship(node, "later"), node.stop()
     assert target.point("--until", point[0]) == point
     assert f"the last good point is revision {point[0]} " in target.restore(status=77)[1]

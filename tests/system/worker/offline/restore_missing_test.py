@@ -70,7 +70,7 @@ def test_the_pruning_overtakes_a_verification_and_a_span_limits_one(nodes, s3):
     other, recipient = make_identity(target.path.with_suffix(".new"))
     target.keys["identity"].write_text(target.keys["identity"].read_text() + other.read_text())
     node.options["backup-recipients"] = recipient
-    node.start().wait_log("has a new base")
+    node.start().wait_log("shipped a new full backup")
     ship(node, "a"), ship(node, "b")
     node.stop()
     ctl, verify, first = Ctl(nodes), f"backup --verify {target.url} {target.flags}", names(s3, "base")[0]
@@ -81,7 +81,8 @@ def test_the_pruning_overtakes_a_verification_and_a_span_limits_one(nodes, s3):
         s3.store(name, None)
     rule.end()
     assert " 4-6 " in ctl.finish(process).out
-    assert " 4-5 " in ctl(f"{verify} --since 4 --until 5").out and "lies after" in ctl(f"{verify} --since 5 --until 4", status=2).err
+    assert " 4-5 " in ctl(f"{verify} --since 4 --until 5").out
+    assert "is later than --until" in ctl(f"{verify} --since 5 --until 4", status=2).err
     assert "need --list or --verify" in ctl("backup --since 1h file", status=2).err
 
 
@@ -122,4 +123,4 @@ def test_an_empty_delta_is_a_hole_and_an_overlapping_one_stands_in_for_a_damaged
     wait_until(lambda: target.files("delta")[-1] != last)
     node.stop()
     victim.write_bytes((kept / victim.relative_to(target.path)).read_bytes()[:-9])
-    assert "an overlapping delta is used instead" in target.restore()[1] and target.point()[0] == point[0]
+    assert "using an overlapping incremental backup instead" in target.restore()[1] and target.point()[0] == point[0]

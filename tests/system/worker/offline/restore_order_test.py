@@ -84,7 +84,7 @@ def test_s7_each_restore_goes_on_above_every_earlier_one(nodes):
 
 @pytest.mark.parametrize(
     "faketime, why",
-    [("@1999-01-01 00:00:00", "it shows 19"), ("-2d", "but the old cluster has reached"), ("@2250-06-01 00:00:00", "it shows 2250")],
+    [("@1999-01-01 00:00:00", "it shows 19"), ("-2d", "but the old cluster reached"), ("@2250-06-01 00:00:00", "it shows 2250")],
 )
 def test_a_wrong_clock_is_refused_unless_a_floor_is_named(nodes, faketime, why):
     index = time.time_ns() // 1000
@@ -147,7 +147,7 @@ def test_a_backup_from_the_future_gets_a_warning(nodes):
 def test_the_highest_revisions_are_exact_everywhere(nodes):
     base = 2**53 - 2**48
     code, said = offline(nodes.node("r"), "--restore", "-", "--revision-floor", str(base + 1), text=early_backup(0, 9))
-    assert code == 78 and "too near 2^53" in said, said
+    assert code == 78 and "too close to 2^53" in said, said
     node = restored(nodes, early_backup(0, 9), "--revision-floor", str(base))
     assert "every further restore or recovery needs --revision-floor" in node.said
     cluster = grow(nodes, leader_of([node.start()]), "follower")

@@ -98,21 +98,22 @@ def test_a_missing_cut_changed_or_foreign_file_is_named_with_the_last_good_point
         assert " 1-3 " in verified.out
     assert target.point("--until", 3) == points[1]
     victim.write_bytes(whole), victim.with_name("notes \x1b.txt").touch()
-    assert "notes ?.txt: it is foreign" in ctl(f"backup --verify {target.url} {target.flags}", status=10).err
+    verified = ctl(f"backup --verify {target.url} {target.flags}", status=10)
+    assert "notes ?.txt: ignored, because it does not belong to this backup" in verified.err
     assert target.point() == points[-1]
 
 
 def test_an_earlier_base_stands_in_for_a_bad_one(nodes):
     target, node, _ = shipped(nodes)
     target.keys["identity"], node.options["backup-recipients"] = make_identity(target.path.with_suffix(".key"))
-    node.start().wait_log("has a new base")
+    node.start().wait_log("shipped a new full backup")
     last = ship(node, "last")
     first, second = target.files("base")
     second.write_bytes(second.read_bytes()[:300_000])
     assert second.name in target.restore()[1] and target.point() == last
     assert second.name in Ctl(nodes)(f"backup --verify {target.url} {target.flags}", status=10).err
     first.write_bytes(shipped(nodes, "other")[0].files("base")[0].read_bytes())
-    assert f"{first.name}: it is foreign" in target.restore(status=65)[1]
+    assert f"{first.name}: it belongs to another backup" in target.restore(status=65)[1]
 
 
 def test_age_reads_our_files_and_we_read_its(nodes):
@@ -124,7 +125,7 @@ def test_age_reads_our_files_and_we_read_its(nodes):
     for path in target.files("*"):
         plain = subprocess.check_output(["age", "-d", "-i", old, path])
         path.write_bytes(subprocess.check_output(["age", others[0], "-r", recipient, others[1]], input=plain))
-    assert "name the secret key with --identity" in target.restore(status=77)[1]
+    assert "give the secret key with --identity" in target.restore(status=77)[1]
     assert "encrypted to another key" in target.restore("--identity", old, status=77)[1]
     Ctl(nodes)(f"backup --verify {target.url} --identity {old}", status=7)
     new.write_bytes((old.read_text() + new.read_text()).replace("\n", "\r\n").encode("utf-16"))

@@ -126,7 +126,7 @@ def test_a_restored_node_that_starts_at_other_addresses_announces_both(nodes):
         f.write(backup_of(old).content)
     planned, moved = nodes.node("m1"), nodes.node("m1")
     assert planned.http != moved.http and restore(planned, path)[0] == 0
-    moved.start().wait_log("has announced its addresses")
+    moved.start().wait_log("announced its addresses")
     wait_until(lambda: [(m["peer"], m["http"]) for m in status(moved)["members"]] == [(moved.peer, moved.url)], "the new addresses")
 
 
@@ -194,14 +194,14 @@ def test_what_is_no_whole_backup_is_refused_with_the_place(nodes, backup):
     flipped[len(backup) // 2] ^= 8
     for text, reason in (
         (b"", 'offset=0 reason="it is empty"'),
-        (b"no leader is known", 'offset=0 reason="frame 1: it is cut short, or no frame"'),
-        (backup[: len(backup) // 2], 'reason="it ends within a frame"'),
-        (backup[:-1], 'reason="it ends within a frame"'),
+        (b"no leader is known", 'offset=0 reason="frame 1: it is truncated, or is not a frame"'),
+        (backup[: len(backup) // 2], 'reason="it ends in the middle of a frame"'),
+        (backup[:-1], 'reason="it ends in the middle of a frame"'),
         (bytes(flipped), "its checksum is wrong"),
         (backup + backup, f'offset={len(backup)} reason="frame '),
     ):
         code, said = restore(node, "-", text=text)
-        assert code == 65 and "standard input: the backup is damaged offset=" in said and reason in said, said
+        assert code == 65 and "standard input: the backup is corrupt offset=" in said and reason in said, said
         assert "nothing was restored" in said
         assert node.launch().wait_exit() == 78
         assert "a restore into this directory was interrupted; repeat it" in node.log()
@@ -217,7 +217,7 @@ def test_only_into_an_empty_directory_that_nobody_is_in(nodes, backup):
     assert not os.path.exists(os.path.join(nodes.directory, "m0"))
     n1 = nodes.all[0]
     code, said = restore(n1, "-", text=backup)
-    assert code == 73 and "is restored into an empty directory only" in said and "identity" in said
+    assert code == 73 and "can only be restored into an empty directory" in said and "identity" in said
     n1.start()
     code, said = restore(n1, "-", text=backup)
     assert code == 75 and f"is in use by process {n1.process.pid}" in said

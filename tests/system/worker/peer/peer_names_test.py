@@ -175,7 +175,7 @@ def test_the_name_of_a_silent_member_is_followed(nodes, names):
         names.set(c.host, successor.getsockname()[0])
         successor.settimeout(PATIENCE)
         successor.accept()[0].close()
-    a.wait_log("its name has another address now")
+    a.wait_log("its name now resolves to another address")
 
 
 @PLAIN

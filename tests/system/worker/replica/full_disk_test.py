@@ -38,7 +38,7 @@ def metric(node, name):
 
 def wait_full(node):
     wait_until(lambda: (s := status(node)) and s["full"], f"{node.id} to be full")
-    found = node.wait_log(r"the filesystem is full: this node takes no writes until there is more space free=(\d+) mark=(\d+) ballast=(\d+)")
+    found = node.wait_log(r"the filesystem is full: this node rejects writes until there is more space free=(\d+) mark=(\d+) ballast=(\d+)")
     assert int(found[1]) < int(found[2]) == 6 * MIB or int(found[3]) < 9 * MIB
     code, text = ready(node)
     assert code == 503
@@ -48,7 +48,7 @@ def wait_full(node):
 
 def wait_room(node):
     wait_until(lambda: (s := status(node)) and not s["full"], f"{node.id} to have room")
-    node.wait_log(r"the filesystem has free space again: this node takes writes free=\d+ mark=\d+ ballast=9437184")
+    node.wait_log(r"the filesystem has free space again: this node accepts writes free=\d+ mark=\d+ ballast=9437184")
     assert "ok   room: there is room on the filesystem" in ready(node)[1]
     assert metric(node, "holdfast_full") == 0
     assert os.stat(os.path.join(node.data, "ballast")).st_blocks * 512 == 9 * MIB
@@ -182,7 +182,7 @@ def test_the_files_of_the_window_give_way_before_the_node_is_full(nodes, small):
     window = os.path.join(node.data, "window")
     wait_until(lambda: os.listdir(window), "the next commit to save the window")
     fill(node, leave=10 * MIB)
-    node.wait_log("the window is kept in memory only, so a restart will lose it: disk space is short")
+    node.wait_log("the window is kept in memory only, so a restart will lose the history of past revisions: disk space is short")
     last = put(node, "k").json()["revision"]
     assert not os.listdir(window) and "the filesystem is full" not in node.log()
     assert [k.value for k in list_at(node, "k", first)] == ["0" * 100]

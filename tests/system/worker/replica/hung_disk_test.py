@@ -34,7 +34,7 @@ def test_a_leader_whose_sync_hangs_hands_over_and_says_why(nodes):
     )
     print(f"the next write was acknowledged after {time.monotonic() - begun:.2f} s")
     assert leader_of(others) is not leader
-    leader.wait_log(r"the disk hangs: a sync has not returned for \d+ ms; this node will not lead until it does")
+    leader.wait_log(r"the disk hangs: an fsync has not returned for \d+ ms; this node will not lead until it does")
     assert status(leader)["role"] != "leader"
 
     os.unlink(f"{sick}-{leader.id}")

@@ -67,6 +67,6 @@ def test_a_node_with_a_damaged_state_passes_its_log_on(cluster):
     b.launch(), c.launch()
     wait_until(lambda: get(c, b"key") == [b"only a and b have it"], "the acknowledged write")
     b.wait_log("is trusted again")
-    assert "the state is set aside" in b.log() and "became leader" in b.log()
+    assert "the state was set aside" in b.log() and "became leader" in b.log()
     wait_until(lambda: put(b, b"key", b"later"), "a write")
     wait_equal([b, c])

@@ -16,7 +16,7 @@ from under_load import leader_of, status, wait_equal
 
 SMALL = {"log_segment": SEGMENT, "log_budget": "4MiB"}
 NO_SPACE = ("RESOURCE_EXHAUSTED", "etcdserver: mvcc: database space exceeded")
-STARVED = "the ballast is used up"
+STARVED = "the reserve is used up"
 
 
 def ask(node, method, path, **how):
@@ -189,7 +189,7 @@ def test_a_full_follower_that_the_log_no_longer_reaches_comes_back(nodes, small)
         lambda: ask(rich, "PUT", "kv/junk/more", data=os.urandom(MIB)).ok and status(rich)["first"] > behind + 10, "the log to be cut"
     )
     assert ask(rich, "DELETE", "kv?prefix=junk/").ok
-    poor.wait_log("the state was replaced by an image")
+    poor.wait_log("installed a snapshot")
     wait_writable(made)
 
 
@@ -206,11 +206,11 @@ def test_a_follower_whose_image_does_not_fit_is_full(nodes, small):
 
     wait_until(is_out_of_reach, "the logs to be cut")
     fill(poor, 12 * MIB)
-    poor.start().wait_log("could not use an image of the state: no space")
+    poor.start().wait_log("could not use the snapshot: no space")
     wait_until(lambda: (s := status(poor))["full"] and s["free_bytes"] > 9 * MIB, "it to be full above the mark")
     wait_until(lambda: ask(poor, "GET", "kv/junk/31").ok, "a read to be passed on")
     empty(poor)
-    poor.wait_log("the state was replaced by an image")
+    poor.wait_log("installed a snapshot")
     wait_until(lambda: not status(poor)["full"], "it to have room")
     wait_equal(made)
 
@@ -224,7 +224,7 @@ def test_a_purge_keeps_the_log_that_a_full_follower_needs(nodes, small):
     assert purge.status_code == 409 and "a member whose disk is full" in purge.text
     assert ask(rich, "DELETE", "kv?prefix=junk/").ok
     wait_writable(made)
-    assert "replaced by an image" not in poor.log()
+    assert "installed a snapshot" not in poor.log()
 
 
 def test_a_store_that_small_keys_have_filled_is_emptied(nodes, small):

@@ -55,7 +55,7 @@ def save(node):
 @pytest.mark.parametrize("program", ["holdfastd", "etcd"])
 def test_256_mib_take_overwrites_of_twice_their_size(nodes, small, program):
     node = small(nodes.node(log_segment=None), 256 * MIB)
-    (as_etcd(node) if program == "etcd" else node).launch().wait_log("all workers are at work")
+    (as_etcd(node) if program == "etcd" else node).launch().wait_log("all workers have started")
     wait_until(lambda: status(node), "the node")
     put(node, "first")
     write(nodes, [node], "--keys", 400, "--value_size", 64 * 1024, "--count", 8000)
@@ -172,7 +172,7 @@ def test_a_snapshot_may_be_larger_than_the_free_space(nodes, small):
     assert saving.returncode == 0 and os.path.getsize(path) > 140_000_000
     assert "the filesystem is full" not in node.log()
 
-    revision = int(node.wait_log(r"a backup begins revision=(\d+)")[1])
+    revision = int(node.wait_log(r"backup started revision=(\d+)")[1])
     assert revision < past.last
     subprocess.run(["etcdctl", "snapshot", "status", path], check=True, timeout=PATIENCE)
     assert offline(restored := nodes.node("restored"), "--restore", path)[0] == 0

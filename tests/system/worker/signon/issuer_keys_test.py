@@ -71,7 +71,7 @@ def test_each_failure_of_a_fetch_is_named_and_the_last_good_keys_serve(nodes, is
             ("/keys", lambda asked: asked.reply({}, 302, Location=f"{issuer.url}/elsewhere"), "redirects are not followed"),
             ("/keys", lambda asked: asked.reply({}, 403), "without credentials"),
             ("/keys", lambda asked: asked.reply(b"<html>"), "no JSON object"),
-            ("/keys", lambda asked: asked.reply({"keys": 1}), "no JWKS"),
+            ("/keys", lambda asked: asked.reply({"keys": 1}), "not a JWKS"),
             ("/keys", lambda asked: asked.reply({"keys": [Key().jwk(d="AA")]}), "only public keys"),
             ("/keys", lambda asked: asked.reply({"keys": [issuer.keys[0].jwk()] * 101}), "more than 100 keys"),
             (discovery, lambda asked: asked.reply(issuer.discovery | {"issuer": "\x1b[2Jother"}), 'calls the issuer "?[2Jother"'),

@@ -49,7 +49,7 @@ def test_a_named_history_that_another_has_followed_is_not_promoted(nodes, succes
     assert [finding["code"] for finding in Ctl(nodes, standby).json("doctor", status=9)["findings"]] == ["standby_stuck"]
     standby.kill_all()
     assert "is newer than" in promote(standby.start(), status=75)
-    assert "later writes may be lost: the history" in promote(standby, "--force")
+    assert "later writes may be lost: generation" in promote(standby, "--force")
 
 
 @pytest.mark.parametrize("guard", ["none", "access control", "TLS", "certificates of clients"])
@@ -75,10 +75,10 @@ def test_the_heartbeat_tells_an_idle_primary_from_a_dead_one(nodes):
         primary = nodes.node(**target.options, backup_heartbeat="2s", http_advertise=address, peer_advertise=address).start()
         standby = wait_followed(target.standby().start(), ship(primary, "a"))
         wait_until(lambda: list(target.path.glob("*/heartbeat")))
-        assert "the primary still ships, last revision 2" in promote(standby, status=75)
+        assert "the primary is still shipping, most recently revision 2" in promote(standby, status=75)
         primary.kill_all()
         said = promote(standby)
-    assert "the standby waits another" in said and "promoted at revision 2 " in said and "make sure that the member is off" in said
+    assert "the standby will wait another" in said and "promoted at revision 2 " in said and "make sure that the member is stopped" in said
 
 
 def test_a_promotion_tells_of_files_behind_delete_markers(nodes):
@@ -125,7 +125,7 @@ def test_after_an_absence_it_knows_its_lag_and_takes_the_newer_base(nodes):
         primary.stop()
         # New recipients bring a new base.
         primary.options["backup-recipients"] += "," + make_identity(target.path / "second.key")[1]
-        primary.start().wait_log("has a new base")
+        primary.start().wait_log("shipped a new full backup")
         revision = ship(primary, "c")[0]
         primary.stop()
         rule = s3.refuse("list")

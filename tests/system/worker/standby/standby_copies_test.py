@@ -25,8 +25,8 @@ def test_a_standby_that_follows_a_copy_of_the_primary_is_not_promoted(nodes):
     primary.kill_all()
     wait_followed(standby, ship(copy, "later"))
     copy.stop()
-    assert f"the history {moved} is newer" in promote(standby, status=75) and has_noticed
-    assert f"later writes may be lost: the history {moved}" in promote(standby, "--force")
+    assert f"generation {moved} is newer" in promote(standby, status=75) and has_noticed
+    assert f"later writes may be lost: generation {moved}" in promote(standby, "--force")
 
 
 def test_a_copy_that_the_primary_has_outlived_stops_a_promotion_only_until_its_history_is_moved(nodes):
@@ -43,7 +43,7 @@ def test_a_copy_that_the_primary_has_outlived_stops_a_promotion_only_until_its_h
         last = ship(primary, key)
         wait_followed(standby, last)
     primary.kill_all()
-    assert f"the history {stale}" in promote(standby, status=75)
+    assert f"generation {stale}" in promote(standby, status=75)
     (target.path / stale).rename(target.path.with_name("moved"))
     assert f"promoted at revision {last[0]} " in promote(standby)
 
@@ -77,7 +77,7 @@ def test_a_promotion_tells_the_age_of_the_heartbeat_and_plain_files_after_it_are
     standby.options["backup-target"] = standby.options.pop("backup-follow")
     ship(standby.start(), "b")
     assert "continuous_backup_unencrypted" in findings(Ctl(nodes, standby)) and "is not encrypted, although" in standby.log()
-    assert "warning: you have named a key" in Ctl(nodes, standby)(f"backup --check {target.flags}").err
+    assert "warning: a key was given" in Ctl(nodes, standby)(f"backup --check {target.flags}").err
     assert re.search(rf"from the history {history}, whose last heartbeat is of \S+, .*\d+ s ago", said)
     standby.stop()
     standby.options["backup-recipients"] = target.options["backup_recipients"]

@@ -4,6 +4,7 @@
 import base64
 import os
 import pathlib
+import re
 import shutil
 
 import pytest
@@ -45,7 +46,7 @@ def spoil(path):
 
 def promote_and_compare(primary, standby):
     wait_followed(standby, ship(primary, "last"))
-    assert "damaged" not in promote(standby, "--force")
+    assert not re.search("corrupt|damaged", promote(standby, "--force"))
     assert Api(standby)("GET /v1/kv")["keys"] == Api(primary)("GET /v1/kv")["keys"]
     assert requests.get(f"{standby.url}/v1/kv/treasure", timeout=PATIENCE).text == VALUE
 
@@ -66,9 +67,9 @@ def test_it_stops_when_its_files_are_removed_and_begins_again(nodes, names):
 def test_a_scrub_finds_damage_and_a_base_replaces_the_state(nodes, place):
     _, primary, standby = start_sites(nodes, state_scrub="100ms")
     assert standby.stop() == 0  # from now on it is idle, and writes no page again
-    standby.start().wait_log("state sound")
+    standby.start().wait_log("state finished: no corruption found")
     flip_bit(*((standby.value_files()[0], b"precious") if place == "value" else (f"{standby.data}/state/state.db", b"treasure")))
-    standby.wait_log("(?s)standby's state is damaged.*has loaded the base")
+    standby.wait_log("(?s)standby's state is corrupt.*loaded the full backup")
     assert metric_of(standby, "scrub_failures_total") == 1
     promote_and_compare(primary, standby)
 
@@ -81,7 +82,7 @@ def test_damage_that_the_collector_finds_brings_a_base_too(nodes):
         """Later files keep more live values than the first."""
         revision = put(primary, "large", "x" * (1 << 19))
         wait_followed(standby, ship(primary, revision, VALUE * (revision > 12) * 4))
-        return "standby's state is damaged" in standby.log()
+        return "standby's state is corrupt" in standby.log()
 
     wait_until(has_found_it, "the collector")
     promote_and_compare(primary, standby)
@@ -91,7 +92,7 @@ def test_damage_that_the_collector_finds_brings_a_base_too(nodes):
 def test_a_promotion_replaces_a_state_that_lacks_a_value_file(nodes, lose):
     _, primary, standby = start_sites(nodes, state_scrub="0s")
     primary.stop(), lose(standby.value_files()[0])
-    assert "damaged" not in promote(standby, "--force")
+    assert not re.search("corrupt|damaged", promote(standby, "--force"))
     assert requests.get(f"{standby.url}/v1/kv/treasure", timeout=PATIENCE).text == VALUE
 
 
@@ -118,12 +119,12 @@ def test_a_damaged_state_with_the_last_copy_of_a_write_stays_and_is_promoted_onl
     wait_followed(standby, last), primary.stop(), lose(target.files("delta")[-1])
     flip_bit(standby.value_files()[0], b"precious")
     standby.wait_log("the target lacks some of its writes")
-    assert "standby_stuck" in findings(Ctl(nodes, standby)) and "its state is damaged" in promote(standby, status=75)
+    assert "standby_stuck" in findings(Ctl(nodes, standby)) and "its state is corrupt" in promote(standby, status=75)
     standby.stop(), standby.start()
-    assert "its state is damaged" in promote(standby, status=75)
+    assert "its state is corrupt" in promote(standby, status=75)
     said = promote(standby, "--force")
-    assert "no scrub has confirmed" in said
-    assert f"promoted at revision {last[0]} " in said and "its state is damaged" in said
+    assert "no scrub has verified" in said
+    assert f"promoted at revision {last[0]} " in said and "its state is corrupt" in said
     assert standby.wait_exit() == 74
 
 

@@ -31,13 +31,13 @@ def test_it_follows_refuses_clients_and_becomes_a_cluster_once_the_primary_is_qu
     assert [finding["code"] for finding in Ctl(nodes, standby).json("doctor")["findings"]] == ["standby"]
     load = Load(nodes, [primary], "--rate", "100", "--keys", "20", "--connections", "1")
     load.wait_writes(50)
-    assert "the primary still ships" in promote(standby, status=75)
+    assert "the primary is still shipping" in promote(standby, status=75)
     load.stop()
     revision, keys = status(primary)["revision"], Api(primary)("GET /v1/kv")["keys"]
     primary.stop()
     assert f"promoted at revision {revision} of" in promote(standby)
     assert Api(standby)("GET /v1/kv")["keys"] == keys and metric_of(standby, "standby") == 0
-    assert ship(standby, "new") == own.point() and "no standby runs" in promote(standby, status=69)
+    assert ship(standby, "new") == own.point() and "no standby is running" in promote(standby, status=69)
     assert standby.stop() == 0 and "new" in Api(standby.start()).keys()
 
 
@@ -52,7 +52,7 @@ def test_it_keeps_its_state_over_a_crash_and_can_be_forced_without_its_target(no
     assert "journalctl -u holdfast -g standby" in Ctl(nodes, standby)("doctor", status=9).out
     standby.stop()
     del standby.options["backup-follow"]
-    assert standby.launch().wait_exit() == 78 and "that of a standby" in standby.log()
+    assert standby.launch().wait_exit() == 78 and "belongs to a standby" in standby.log()
     plain = standby.command
     standby.command = lambda: [*plain(), "--restore", target.url, "--follow"]
     standby.start()
@@ -73,7 +73,7 @@ def test_it_crosses_a_gap_and_gives_the_space_of_old_values_back(nodes):
     for _ in range(40):
         point = ship(primary, "large", b"x" * (1 << 19))
     wait_followed(standby, point)
-    assert standby.log().count("has loaded the base") == 2 and sum(map(os.path.getsize, standby.value_files())) < 8 << 20
+    assert standby.log().count("loaded the full backup") == 2 and sum(map(os.path.getsize, standby.value_files())) < 8 << 20
     promote(standby, "--force")
     assert Api(standby)("GET /v1/kv")["keys"] == Api(primary)("GET /v1/kv")["keys"]
 
@@ -93,7 +93,7 @@ def test_it_stops_at_a_bad_file_and_does_not_take_an_ended_history_for_a_current
     successor.options |= primary.options
     point = ship(successor.start(), "restored")
     history = status(successor)["cluster"] + "-1"
-    assert f"the history {history} is newer" in promote(standby, status=75)
+    assert f"generation {history} is newer" in promote(standby, status=75)
     standby.stop()
     standby.options["backup-follow"] += "/" + history
     wait_followed(standby.start(), point)
@@ -106,7 +106,7 @@ def test_a_promotion_watches_the_target_from_its_own_start(nodes):
     with concurrent.futures.ThreadPoolExecutor() as pool:
         refusal = pool.submit(promote, standby, status=75)
         time.sleep(0.5), wait_until(lambda: put(primary, "b") and refusal.done())
-    assert "the primary still ships" in refusal.result()
+    assert "the primary is still shipping" in refusal.result()
 
 
 def test_a_forced_promotion_takes_new_deltas_and_a_base_behind_a_gap(nodes):

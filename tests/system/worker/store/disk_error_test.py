@@ -123,4 +123,4 @@ def test_d6_acknowledged_writes_outlive_a_failed_write_and_a_reboot(nodes, files
     assert n1.stop() == 0
     filesystem.reboot()
     assert read_all(n1.start()) == records("new", size)
-    n1.wait_log("the scrub has found the state sound")
+    n1.wait_log("scrub finished: no corruption found")

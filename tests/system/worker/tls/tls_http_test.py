@@ -192,7 +192,7 @@ def test_a_new_certificate_is_used_and_connections_stay(nodes, authority):
 
 def test_a_refused_reload_leaves_even_a_new_worker_with_the_old_certificate(nodes, authority):
     node = with_https(nodes.node(), authority).start()
-    assert "is not valid now" in with_https(node, authority, days=-1).hang_up()
+    assert "is not currently valid" in with_https(node, authority, days=-1).hang_up()
     write_private(node.options["http-tls-key"], "half written")
     assert "not reloaded" in node.hang_up()
     node.kill_http_workers()

@@ -108,7 +108,7 @@ def test_a_wrong_secret_is_refused(nodes):
 
 def test_a_server_cannot_show_a_certificate_instead_of_the_secret(nodes):
     both = pair(nodes, protected, lambda n: with_certificate(n, Authority(nodes)))
-    both[0].wait_log("cannot reach .*the other side shows a certificate")
+    both[0].wait_log("cannot reach .*the other side presents a certificate")
     assert_apart(*both)
 
 

@@ -145,12 +145,12 @@ static void what_is_wrong_is_said(void **state)
 {
 	(void)state;
 	assert_complaint("raft", "election", "500",
-	    "[raft] election: \"500\" is not a time with its unit like 500ms, 1.5s, 2m, 1h30m, 1d");
+	    "[raft] election: \"500\" is not a duration with a unit, like 500ms, 1.5s, 2m, 1h30m, 1d");
 	assert_complaint("raft", "election", "-1s",
-	    "[raft] election: \"-1s\" is not a time with its unit like 500ms, 1.5s, 2m, 1h30m, 1d");
+	    "[raft] election: \"-1s\" is not a duration with a unit, like 500ms, 1.5s, 2m, 1h30m, 1d");
 	assert_complaint("raft", "election", "1ms", "[raft] election: 1ms is not between 30ms and 60s");
 	assert_complaint("raft", "election", "99999999999999999999s",
-	    "[raft] election: \"99999999999999999999s\" is not a time with its unit like 500ms, 1.5s, 2m, "
+	    "[raft] election: \"99999999999999999999s\" is not a duration with a unit, like 500ms, 1.5s, 2m, "
 	    "1h30m, 1d");
 	assert_complaint("log", "segment", "64 KiBi",
 	    "[log] segment: \"64 KiBi\" is not a number of bytes like 4096, 64KiB, 1.5MiB, 1GB");
@@ -161,22 +161,20 @@ static void what_is_wrong_is_said(void **state)
 	assert_complaint(
 	    "cluster", "new_cluster", "maybe", "[cluster] new_cluster: \"maybe\" is neither yes nor no");
 	assert_complaint("http", "on_follower", "hide",
-	    "[http] on_follower: \"hide\" is none of as-documented, forward, redirect");
+	    "[http] on_follower: \"hide\" is not one of as-documented, forward, redirect");
 	assert_complaint("http", "dialects", "m2, raft",
-	    "[http] dialects: \"raft\" is none of m2, hraft, raftdb, raft-kv-demo, raft-kv-example, etcd, "
-	    "and all "
-	    "and none stand alone");
+	    "[http] dialects: \"raft\" is not one of m2, hraft, raftdb, raft-kv-demo, raft-kv-example, etcd, "
+	    "or \"all\" or \"none\" on its own");
 	assert_complaint("http", "dialects", "none, m2",
-	    "[http] dialects: \"none\" is none of m2, hraft, raftdb, raft-kv-demo, raft-kv-example, etcd, "
-	    "and all "
-	    "and none stand alone");
+	    "[http] dialects: \"none\" is not one of m2, hraft, raftdb, raft-kv-demo, raft-kv-example, etcd, "
+	    "or \"all\" or \"none\" on its own");
 	assert_complaint("http", "dialects", "",
-	    "[http] dialects: \"\" is none of m2, hraft, raftdb, raft-kv-demo, raft-kv-example, etcd, and "
-	    "all and "
-	    "none stand alone");
-	assert_complaint("log", "level", "loud", "[log] level: \"loud\" is none of error, warn, info, debug");
+	    "[http] dialects: \"\" is not one of m2, hraft, raftdb, raft-kv-demo, raft-kv-example, etcd, or "
+	    "\"all\" or \"none\" on its own");
+	assert_complaint(
+	    "log", "level", "loud", "[log] level: \"loud\" is not one of error, warn, info, debug");
 	assert_complaint("node", "id", "a\tb", "[node] id: it must not contain control characters");
-	assert_complaint("node", "id", " a", "[node] id: it must not begin or end with a blank");
+	assert_complaint("node", "id", " a", "[node] id: it must not begin or end with a space");
 	assert_complaint("http", "listen", "he:re",
 	    "[http] listen: \"he:re\" is not an address like 10.0.0.1:8080, [::1]:8080, tls://:8443 or "
 	    "unix:/PATH (up to 100 bytes), or a list of up to 8");
@@ -231,16 +229,16 @@ static void a_bad_file_is_refused_with_its_line(void **state)
 {
 	(void)state;
 	assert_refused("[raft]\n\nelection = soon\n",
-	    ":3: [raft] election: \"soon\" is not a time with its unit like 500ms, 1.5s, 2m, 1h30m, 1d");
+	    ":3: [raft] election: \"soon\" is not a duration with a unit, like 500ms, 1.5s, 2m, 1h30m, 1d");
 	assert_refused("[raft]\nelektion = 1s\n[node]\nod = 1\n",
 	    ":2: there is no option [raft] elektion; the nearest is [raft] election");
 	assert_refused("id = n1\n", ":1: there is no option [] id; the nearest is [node] id");
-	assert_refused("[node]\nid = n1\nid = n2\n", ":3: [node] id was given in line 2 already");
+	assert_refused("[node]\nid = n1\nid = n2\n", ":3: [node] id was already set on line 2");
 	assert_refused("[node]\nid\n", ":2: this is neither [section] nor name = value" WRAP_HINT);
-	assert_refused("[node]\ndata = /disk #2\n", ":2: [node] data: /disk #2: put blanks around the # or ; "
+	assert_refused("[node]\ndata = /disk #2\n", ":2: [node] data: /disk #2: put spaces around the # or ; "
 						    "of a comment, or quotation marks around the value");
 	assert_refused("[raft]\nelection = # soon\n",
-	    ":2: [raft] election: \"\" is not a time with its unit like 500ms, 1.5s, 2m, 1h30m, 1d");
+	    ":2: [raft] election: \"\" is not a duration with a unit, like 500ms, 1.5s, 2m, 1h30m, 1d");
 	assert_refused("[node\nid = 1\n", ":1: this is neither [section] nor name = value" WRAP_HINT);
 }
 
@@ -326,13 +324,14 @@ static void lists_of_text_lose_only_what_stands_around_their_items(void **state)
 {
 	static const char *const cases[][5] = {
 		{ "http", "hosts", "a,b, ::1", "a,b, ::1", "" },
-		{ "http", "hosts", "a\u00a0b", "a\u00a0b", "a no-break space (U+00A0) inside" },
+		{ "http", "hosts", "a\u00a0b", "a\u00a0b", "contains a no-break space (U+00A0)" },
 		{ "http", "hosts", "a, b c", "a, b c", "\"b c\" matches no host" },
 		{ "http", "hosts", "a:8080", "a:8080", "\"a:8080\" matches no host" },
 		{ "http", "tls_allowed_cn", "Ann Lee,\u00a0system:node", "Ann Lee, system:node", "" },
 		{ "http", "tls_allowed_hostname", "a\ufeff,\u2009b", "a, b", "" },
 		{ "peer", "tls_allowed_cn", "\u00a0,\u00a0", ",", "" },
-		{ "peer", "tls_allowed_hostname", "'a', b\u00adc", "a, b\u00adc", "(U+00AD) inside" },
+		{ "peer", "tls_allowed_hostname", "'a', b\u00adc", "a, b\u00adc",
+		    "contains an invisible character (U+00AD)" },
 	};
 
 	(void)state;
@@ -360,8 +359,8 @@ static void what_cannot_be_read_safely_names_its_cause(void **state)
 		{ "[http] tls_clients require", ":1: this is neither" },
 		{ "[http] tls_client = require", "the nearest is [http] tls_clients" },
 		{ "[cluster]\nmembers = a=x:1,\nb=y:1", "to wrap a list" },
-		{ "[node]\ndata = /a; the disk", "put blanks around" },
-		{ "[http]\nlisten = a:1; public", "put blanks around" },
+		{ "[node]\ndata = /a; the disk", "put spaces around" },
+		{ "[http]\nlisten = a:1; public", "put spaces around" },
 		{ "[node]\ndata = \"/a", "must be closed" },
 		{ "[node]\nid = \"n1", "must be closed" },
 		{ "[node]\ndata = $HOME/a", "variables are not expanded" },
@@ -642,14 +641,17 @@ static void options_must_agree(void **state)
 	    "raft", "election", "299ms", "[raft] election: it must be at least three times [raft] heartbeat");
 	assert_disagree("peer", "listen", ":8080",
 	    "the default ([http] listen = 127.0.0.1:8080) and the default ([peer] listen = :8080) are the "
-	    "same port of this machine: HTTP clients and the other nodes need one each; change either");
+	    "same port on this machine: HTTP clients and the other nodes need separate ports; change one of "
+	    "them");
 	assert_disagree("consul", "listen", ":8080",
 	    "the default ([http] listen = 127.0.0.1:8080) and the default ([consul] listen = :8080) are the "
-	    "same port of this machine: HTTP clients and Consul's clients need one each; change either");
+	    "same port on this machine: HTTP clients and Consul's clients need separate ports; change one of "
+	    "them");
 	assert_disagree("consul", "listen", ":9000",
 	    "the default ([consul] listen = :9000) and the default ([peer] listen = 127.0.0.1:9000) are the "
-	    "same port of this machine: Consul's clients and the other nodes need one each; change either");
-	assert_disagree("consul", "listen", ":1, a:1", "[consul] listen: two of the listeners need :1");
+	    "same port on this machine: Consul's clients and the other nodes need separate ports; change one "
+	    "of them");
+	assert_disagree("consul", "listen", ":1, a:1", "[consul] listen: two of the listeners use :1");
 	assert_disagree("consul", "listen", ":1, :2, :3, :4, :5, :6, :7, :8",
 	    "[consul] listen: together with [http] listen it may have at most 8 addresses");
 	assert_disagree("consul", "listen", "tls://:1",
@@ -661,7 +663,7 @@ static void options_must_agree(void **state)
 	    "correct the list, or set [peer] advertise to the address at which the others reach it");
 	assert_disagree("cluster", "members", "n1=b:2, n2=b:2", "[cluster] members: n1=b:2 is listed twice");
 	assert_disagree("node", "id", "a b",
-	    "[node] id: \"a b\" is not a valid name: it must not be empty or contain blanks or = , ; /");
+	    "[node] id: \"a b\" is not a valid name: it must not be empty or contain spaces or = , ; /");
 	assert_disagree("state", "cache", "1023KiB",
 	    "[state] cache: it must be 0 or at least 1MiB, which is 1048576 bytes, but it is 1047552 bytes");
 	assert_disagree("limits", "memory", "16MB",

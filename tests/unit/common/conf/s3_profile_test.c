@@ -72,7 +72,7 @@ static void a_mistake_is_named_without_its_text(void **state)
 	expect(KEYS "endpont_url = https://127.0.0.1", "line 3 has an address, so it must say endpoint_url");
 	expect(KEYS "endpoint_url = http://id:secret@127.0.0.1",
 	    "endpoint_url must be https://HOST[:PORT] or http://HOST[:PORT]");
-	expect("aws_access_key_id = id", "there is a key id, but no aws_secret_access_key beside it");
+	expect("aws_access_key_id = id", "there is a key id, but no aws_secret_access_key");
 }
 
 /* `wanted` is "SOURCE ENDPOINT", with the endpoint of STS and the warning if there are any; or the refusal. */
@@ -187,7 +187,8 @@ static void an_address_that_would_be_passed_over_is_refused(void **state)
 	expect_way(OURS "endpoint_url = http://a",
 	    "line 4 has an address, but AWS_PROFILE names no section of the file");
 	setenv("AWS_ENDPOINT", "h:9000", 1);
-	expect_way("", "keys http://fallback; AWS_ENDPOINT is ignored, because AWS_ENDPOINT_URL counts");
+	expect_way(
+	    "", "keys http://fallback; AWS_ENDPOINT is ignored, because AWS_ENDPOINT_URL takes precedence");
 	unsetenv("AWS_ENDPOINT_URL");
 	expect_way("", "AWS_ENDPOINT has an address, so set AWS_ENDPOINT_URL or endpoint_url");
 }
@@ -253,7 +254,7 @@ static void addresses_that_do_no_harm_pass(void **state)
 #define WEB "role_arn = r\nweb_identity_token_file = /t\n"
 #define IGNORED " is ignored, because there are keys"
 #define UNSERVED                                                                                             \
-	" is not served, and there is no aws_access_key_id; give keys, credential_process, or "              \
+	" is not supported, and there is no aws_access_key_id; give keys, credential_process, or "           \
 	"web_identity_token_file with role_arn"
 
 static void static_keys_win_and_other_ways_are_served_or_named(void **state)
@@ -266,8 +267,7 @@ static void static_keys_win_and_other_ways_are_served_or_named(void **state)
 	    "sso_session" UNSERVED);
 	expect_way("role_arn = r\ncredential_source = Ec2InstanceMetadata", "credential_source" UNSERVED);
 	expect_way("role_arn = r\ncredential_process = /c", "role_arn without a web identity" UNSERVED);
-	expect_way(
-	    "web_identity_token_file = /t", "there is a web_identity_token_file, but no role_arn beside it");
+	expect_way("web_identity_token_file = /t", "there is a web_identity_token_file, but no role_arn");
 	expect_way(WEB "credential_process = /c", "r Amazon Amazon");
 	setenv("AWS_CONTAINER_CREDENTIALS_FULL_URI", "http://127.0.0.1:1", 1);
 	expect_way("", "AWS_CONTAINER_CREDENTIALS_FULL_URI" UNSERVED);
@@ -284,10 +284,10 @@ static void a_token_goes_to_the_server_that_is_meant(void **state)
 {
 	setup(state);
 	expect_way(WEB "endpoint_url = http://a", "r http://a http://a");
-	expect_way(WEB "s3 =\n endpoint_url = http://a",
-	    "S3 is not Amazon's, so name the endpoint of STS too, as in AWS_ENDPOINT_URL_STS");
+	expect_way(WEB "s3 =\n endpoint_url = http://a", "the S3 endpoint is not Amazon's, so set the STS "
+							 "endpoint too, for example in AWS_ENDPOINT_URL_STS");
 	expect_way(WEB "AWS_ENDPOINT_URL_STS = h:9000",
-	    "the endpoint of STS must be https://HOST[:PORT] or http://HOST[:PORT]");
+	    "the STS endpoint must be https://HOST[:PORT] or http://HOST[:PORT]");
 	setenv("AWS_ENDPOINT_URL_STS", "http://v", 1);
 	expect_way(WEB "endpoint_url = http://a", "r http://a http://v");
 	expect_way(WEB "services = x\n[services x]\nsts =\n endpoint_url = http://b", "r Amazon http://b");

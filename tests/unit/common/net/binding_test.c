@@ -173,7 +173,7 @@ static void each_reason_to_wait_is_logged_once(void **state)
 	    1);
 	assert_int_equal(
 	    count(buf_text(&said), "trying again: no interface of this machine has that address"), 1);
-	assert_int_equal(count(buf_text(&said), "info: listens on later:80 ([http] listen) now"), 1);
+	assert_int_equal(count(buf_text(&said), "info: now listening on later:80 ([http] listen)"), 1);
 	assert_int_equal(count(buf_text(&said), "\n"), 3);
 	buf_free(&said);
 }

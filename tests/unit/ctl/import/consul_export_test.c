@@ -101,7 +101,7 @@ static void an_export_that_is_cut_off_between_entries_is_refused(void **state)
 {
 	(void)state;
 	expect_entries(bytes_text("[\r\n{\"key\":\"a\",\"value\":\"\"}"), CUT_REFUSED,
-	    "a  -;the input ends at line 2, before its array does");
+	    "a  -;the input ends at line 2, before its array is closed");
 }
 
 int main(void)

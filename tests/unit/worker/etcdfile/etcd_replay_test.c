@@ -335,12 +335,12 @@ static void test_each_release_has_its_verdict(void **state)
 		bool by_default;
 		const char *accepting[5], *refusing[5];
 	} cases[] = {
-		{ write_foreign_key_nested, "nested Txn that goes", true,
+		{ write_foreign_key_nested, "nested Txn that exceeds", true,
 		    { "3.3.15", "3.4.41", "3.5.27", "3.6.8" }, { "3.4.42", "3.5.28", "3.6.9", "3.7.0" } },
 		{ read_by_put, "prev_kv", true, { "3.4.43", "3.5.29", "3.6.10" },
 		    { "3.4.44", "3.5.30", "3.6.11", "3.7.0" } },
 		{ use_foreign_lease, "whose lease", true, { "3.5.29" }, { "3.5.30" } },
-		{ use_foreign_lease_nested, "beyond the rights", true, { "3.5.29" }, { "3.5.30" } },
+		{ use_foreign_lease_nested, "its user's permissions", true, { "3.5.29" }, { "3.5.30" } },
 		{ write_nested_without_space, "NOSPACE", true, { "3.4.45", "3.5.32", "3.6.13", "3.7.0" },
 		    { "3.5.33", "3.6.14", "3.7.1" } },
 		{ delete_under_alarm, "after an alarm", false, { "3.4.45", "3.5.35" },
@@ -349,7 +349,8 @@ static void test_each_release_has_its_verdict(void **state)
 		    { "3.4.26", "3.5.9" } },
 		{ delete_backward_past_a_void_grant, "covers no key", true, { "3.4.25", "3.5.8" },
 		    { "3.4.24", "3.5.7" } },
-		{ delete_backward_among_equal_keys, "begin at one key", true, { "3.6.14" }, { "3.7.0" } },
+		{ delete_backward_among_equal_keys, "begin at the same key", true, { "3.6.14" },
+		    { "3.7.0" } },
 		{ write_own_key_nested, NULL, true, { "3.4.23", "3.7.1" }, { NULL } },
 		{ write_after_a_second_grant, NULL, true, { "3.4.23", "3.7.1" }, { NULL } },
 		{ use_foreign_lease_alone, NULL, false, { NULL }, { "3.4.23", "3.7.1" } },

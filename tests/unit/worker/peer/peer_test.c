@@ -249,7 +249,7 @@ static void a_silent_address_is_dialed_again_without_a_pause(void **state)
 	for (int i = 0; i < 2; i++) {
 		A->unanswered[0] = '\0';
 		net_await(a_was_not_answered);
-		assert_string_equal(A->unanswered, "no connection in time");
+		assert_string_equal(A->unanswered, "timed out while connecting");
 	}
 	close(waiting);
 	close(off);

@@ -122,7 +122,7 @@ static void without_a_heartbeat_five_quiet_seconds_are_enough(void **state)
 	assert_int_equal(standby_case_promote(&c, false, 4 * SECOND), WAITS);
 	chain_case_ship_delta(&c.chain, 3, 4);
 	assert_int_equal(standby_case_await(&c, SECOND), EX_TEMPFAIL);
-	expect_text(&c.reply, "the primary still ships, last revision 4");
+	expect_text(&c.reply, "the primary is still shipping, most recently revision 4");
 	chain_case_ship_delta(&c.chain, 4, 5);
 	assert_int_equal(standby_case_promote(&c, false, 5 * SECOND), EX_OK);
 	expect_text(&c.reply, "promoted at revision 5");
@@ -138,7 +138,7 @@ static void an_idle_primary_is_not_taken_for_dead_whatever_its_clock_says(void *
 		assert_int_equal(standby_case_promote(&c, false, 27 * SECOND), WAITS);
 		beat(3, skews_ms[i]);
 		assert_int_equal(standby_case_await(&c, 250), EX_TEMPFAIL);
-		expect_text(&c.reply, "the primary still ships");
+		expect_text(&c.reply, "the primary is still shipping");
 		assert_int_equal(standby_case_promote(&c, false, 29 * SECOND), WAITS);
 		assert_int_equal(standby_case_await(&c, 2 * SECOND), EX_OK);
 		expect_text(&c.told, "another 28 s for the primary's heartbeat to be overdue");
@@ -168,7 +168,7 @@ static void a_heartbeat_that_names_lost_files_forbids_a_promotion(void **state)
 	beat(5, 0);
 	follow();
 	expect_text(&c.shown, STANDBY_FAILURE_TEXT);
-	expect_refusal("are missing: its heartbeat says");
+	expect_refusal("are missing: its heartbeat shows");
 	/* Neither a shipper that knows less nor the loss of the heartbeat brings them back. */
 	beat(3, 0);
 	expect_refusal("revision 5");
@@ -201,7 +201,7 @@ static void an_unreadable_heartbeat_forbids_a_promotion_but_keeps_no_delta_back(
 	(void)state;
 	mem_files_put(&c.chain.files, heartbeat_name(own).text, bytes_text("cut"));
 	follow();
-	expect_refusal("heartbeat: it is cut");
+	expect_refusal("heartbeat: it is truncated");
 	c.failing = "*/heartbeat";
 	c.error = ERR_IO;
 	chain_case_ship_delta(&c.chain, 3, 4);
@@ -222,7 +222,7 @@ static void a_member_that_answers_first_or_last_forbids_a_promotion(void **state
 	c.finding = STANDBY_FINDS_MEMBER;
 	assert_int_equal(standby_case_await(&c, MINUTE), EX_TEMPFAIL);
 	c.finding = STANDBY_FINDS_UNKNOWN;
-	expect_promotion(false, 3, "make sure that the member is off");
+	expect_promotion(false, 3, "make sure that the member is stopped");
 }
 
 static void force_waits_for_no_heartbeat_and_asks_no_member(void **state)
@@ -303,7 +303,7 @@ static void a_new_reason_is_logged_at_once_and_an_old_one_seldom(void **state)
 	ship_other(stranger, RESTORED, 0, 0);
 	standby_case_pass(&c, 10 * SECOND);
 	log_copy_to(NULL);
-	assert_non_null(strstr(text, "the history 00000000000000a0-1"));
+	assert_non_null(strstr(text, "generation 00000000000000a0-1"));
 }
 
 /* --- other histories --- */
@@ -327,7 +327,7 @@ static void overtake(struct successor next, int64_t own_skew_ms, int64_t skew_ms
 	restart(500 * DAY);
 	expect_refusal("is newer than");
 	assert_true(lag_ms() >= 500 * DAY);
-	expect_promotion(true, 3, "later writes may be lost: the history");
+	expect_promotion(true, 3, "later writes may be lost: generation");
 }
 
 static void a_history_that_began_after_the_own_ended_forbids_a_promotion(void **state)
@@ -352,7 +352,7 @@ static void each_kind_of_growth_of_an_old_history_forbids_a_promotion(void **sta
 		else
 			standby_case_beat(&c, stranger, 20, skewed_ms(-DAY));
 		assert_int_equal(standby_case_await(&c, 250), EX_TEMPFAIL);
-		expect_text(&c.reply, "the history 00000000000000a0-1 is newer");
+		expect_text(&c.reply, "generation 00000000000000a0-1 is newer");
 	}
 }
 
@@ -368,7 +368,7 @@ static void a_history_that_the_own_has_outlived_does_not_count(void **state)
 			standby_case_pass(&c, 10 * SECOND);
 			assert_false(standby_status(c.standby).is_stuck);
 			restart(MINUTE);
-			expect_promotion(false, 3, "has grown beside it");
+			expect_promotion(false, 3, "was written in parallel");
 		}
 	}
 }
@@ -384,12 +384,12 @@ static void a_later_timeline_forbids_a_promotion_until_it_has_left_the_target(vo
 	}
 	standby_case_pass(&c, SECOND);
 	expect_text(&c.shown, "has taken over");
-	expect_refusal("if it is that of a copy");
+	expect_refusal("if it comes from a copy");
 	standby_case_remove(&c, "*-2/*");
 	standby_case_pass(&c, 11 * SECOND);
 	beat(3, 0);
 	standby_case_pass(&c, SECOND);
-	expect_promotion(false, 3, "the history 00000000000000c1-2 has grown beside it");
+	expect_promotion(false, 3, "generation 00000000000000c1-2 was written in parallel");
 }
 
 static void a_history_within_the_own_is_a_rival_also_after_a_restart(void **state)
@@ -397,10 +397,10 @@ static void a_history_within_the_own_is_a_rival_also_after_a_restart(void **stat
 	(void)state;
 	follow();
 	ship_other((struct backup_history){ 0xa0, 1, "00000000000000c1-1/" }, RESTORED, 0, 0);
-	expect_refusal("the history 00000000000000c1-1/00000000000000a0-1 is newer");
+	expect_refusal("generation 00000000000000c1-1/00000000000000a0-1 is newer");
 	standby_case_remove(&c, "*a0-1/*");
 	restart(0);
-	expect_refusal("the history 00000000000000c1-1/00000000000000a0-1 is newer");
+	expect_refusal("generation 00000000000000c1-1/00000000000000a0-1 is newer");
 }
 
 /* The standby starts after both have ended. */
@@ -420,7 +420,7 @@ static void where_it_has_not_seen_the_order_only_consistent_dates_count(void **s
 	(void)state;
 	for (size_t i = 0; i < COUNT(successors); i++) {
 		assert_int_equal(judge_by_dates(successors[i], -MINUTE, 0), i == 0 ? EX_TEMPFAIL : EX_OK);
-		expect_text(&c.reply, i == 0 ? "is newer than" : "only by its dates");
+		expect_text(&c.reply, i == 0 ? "is newer than" : "only judging by its dates");
 		assert_int_equal(judge_by_dates(successors[i], SECOND, 0), EX_TEMPFAIL);
 		assert_int_equal(judge_by_dates(successors[i], SECOND, DAY), EX_TEMPFAIL);
 		assert_int_equal(judge_by_dates(successors[i], DAY, 0), EX_TEMPFAIL);
@@ -439,7 +439,7 @@ static void a_predecessor_with_dates_in_the_future_does_not_count(void **state)
 	chain_case_ship_base(&c.chain, 2);
 	ship_other(own, 9, 0, DAY);
 	follow();
-	expect_promotion(false, 2, "only by its dates");
+	expect_promotion(false, 2, "only judging by its dates");
 }
 
 static void old_files_after_an_absence_do_not_outlive_a_newer_history(void **state)
@@ -483,7 +483,7 @@ static void rights_to_the_named_history_alone_are_enough(void **state)
 	assert_int_equal(standby_status(c.standby).point.revision, 3);
 	expect_refusal("the test refuses it");
 	c.error = ERR_PERMISSION;
-	expect_promotion(false, 3, "it could not look for a newer history");
+	expect_promotion(false, 3, "it could not look for a newer generation");
 }
 
 static void cut_or_changed_sightings_do_no_harm(void **state)
@@ -602,7 +602,7 @@ static void a_forced_promotion_stops_fetching_and_says_what_it_lacks(void **stat
 	c.read_ms = 2500;
 	assert_int_equal(standby_case_promote(&c, true, 15 * SECOND), EX_OK);
 	expect_text(&c.reply, "promoted at revision 8");
-	expect_text(&c.reply, "later writes may be lost: a forced promotion fetches for 12 s at most; the "
+	expect_text(&c.reply, "later writes may be lost: a forced promotion stops fetching after 12 s; the "
 			      "primary had reached at least revision 12");
 }
 

@@ -210,7 +210,7 @@ static void a_handshake_does_not_read_for_ever(void **state)
 	for (int i = 0; i < 5000; i++)
 		buf_append(&carried, bytes_of(hello_request, sizeof(hello_request)));
 	assert_int_equal(shake(tls_connection(settings)), EPROTO);
-	assert_non_null(strstr(tls_stream_error(near, EPROTO), "pieces"));
+	assert_non_null(strstr(tls_stream_error(near, EPROTO), "fragments"));
 }
 
 int main(void)

@@ -63,11 +63,12 @@ static void log_quota_changes(struct replica *r)
 	struct kv_quota_facts *logged = &r->quota_keeper->logged;
 
 	if (now->state_bytes != logged->state_bytes)
-		log_info("the cluster follows the leader's [state] quota bytes=%" PRIu64, now->state_bytes);
+		log_info("the cluster now uses the leader's [state] quota bytes=%" PRIu64, now->state_bytes);
 	if (now->alarm && !logged->alarm)
-		log_warnx("the alarm NOSPACE is on, so no write may add bytes; see holdfastctl quota list");
+		log_warnx("the NOSPACE alarm is raised, so writes that add bytes are rejected; see "
+			  "holdfastctl quota list");
 	if (!now->alarm && logged->alarm)
-		log_info("the alarm NOSPACE has ended");
+		log_info("the NOSPACE alarm is cleared");
 	*logged = *now;
 }
 

@@ -45,7 +45,7 @@ static enum err transfer_to(struct replica *r, struct bytes id)
 		return ERR_NOT_FOUND;
 	e = raft_transfer(r->raft, target, r->now);
 	if (e == ERR_OK) {
-		log_info("hands leadership over as asked to=%.*s", id.size > 0 ? (int)id.size : 7,
+		log_info("transferring leadership on request to=%.*s", id.size > 0 ? (int)id.size : 7,
 		    id.size > 0 ? (const char *)id.data : "anybody");
 		r->transfer_asked = r->now;
 	}
@@ -141,8 +141,8 @@ void on_transfer(struct replica *r, uint64_t from, const struct peer_transfer *m
 	e = v.role == RAFT_LEADER && v.term == m->term ? gate_check_admin(r, from, m->credential)
 						       : ERR_NOT_LEADER;
 	if (e == ERR_OK && hears_unreached(r, m->unreached)) {
-		log_warnx("keeps the leadership, because %.*s cannot reach a voter that this node reaches; "
-			  "check the network between them",
+		log_warnx("not transferring leadership, because %.*s cannot reach a voter that this node can "
+			  "reach; check the network between them",
 		    (int)m->id.size, (const char *)m->id.data);
 		e = ERR_CONFLICT;
 	}

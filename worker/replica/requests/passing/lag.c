@@ -125,8 +125,9 @@ void lag_note_heartbeat(struct replica *r, uint64_t commit, bool receives_image)
 	if (h->is_stuck || !has_stalled_too_long(r, h->stalled))
 		return;
 	h->is_stuck = true;
-	log_warnx("hears the leader but makes no progress, so it ends its watches; check its disk and its "
-		  "connection to the leader applied=%" PRIu64 " acknowledged=%" PRIu64 " commit=%" PRIu64,
+	log_warnx("this node is in contact with the leader but makes no progress, so it is closing its "
+		  "watches; check its disk and its connection to the leader applied=%" PRIu64
+		  " acknowledged=%" PRIu64 " commit=%" PRIu64,
 	    r->meta.applied_index, commit, h->commit);
 }
 

@@ -94,8 +94,7 @@ static void log_fetching(struct replica *r, bool is_fetching)
 
 	if (b->is_fetching != is_fetching)
 		log_info("%s floor=%" PRIu64,
-		    is_fetching ? "fetches older revisions from other members"
-				: "has fetched older revisions",
+		    is_fetching ? "fetching older revisions from other members" : "fetched older revisions",
 		    b->step.base);
 	b->is_fetching = is_fetching;
 }
@@ -107,9 +106,8 @@ static void pause_backfill(struct replica *r)
 	log_fetching(r, false);
 	metric_set(r->metrics->window_fetching, b->step.awaits_entry && !b->step.lacks_archive);
 	if (b->step.lacks_archive && !b->has_warned)
-		log_warnx("this node cannot fetch the past of the other members: [window] disk is less than "
-			  "twice [window] memory "
-			  "disk=%" PRIu64 " memory=%" PRIu64,
+		log_warnx("this node cannot fetch the past revisions that other members hold: [window] disk "
+			  "is less than twice [window] memory disk=%" PRIu64 " memory=%" PRIu64,
 		    b->step.disk_bytes, r->o.window_memory);
 	b->has_warned |= b->step.lacks_archive;
 	b->asked = 0;

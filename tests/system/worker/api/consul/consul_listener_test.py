@@ -70,7 +70,7 @@ def test_the_listener_follows_reloads(nodes):
 
     with bound() as taken:
         taken.listen()
-        assert "another process has it" in reload(f"{second}, 127.0.0.1:{taken.getsockname()[1]}")
+        assert "it is in use by another process" in reload(f"{second}, 127.0.0.1:{taken.getsockname()[1]}")
     assert_closed(second)
     assert "are the same port" in reload(node.http)
     node.kill(next(name for name in node.workers() if name.startswith("http")))

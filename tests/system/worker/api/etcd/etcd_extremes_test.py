@@ -67,7 +67,7 @@ def test_values_of_8_mib_take_every_way_that_a_value_takes(nodes, memory):
     assert all(serves_all(follower))
     absent.start()
     wait_equal(cluster)
-    assert "image" in absent.log() and all(serves_all(absent))
+    assert "receiving a snapshot" in absent.log() and all(serves_all(absent))
     restart_all(cluster)
     assert all(serves_all(absent))
     Ctl(nodes, follower)(f"backup {nodes.directory}/backup")

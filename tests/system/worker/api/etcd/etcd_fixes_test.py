@@ -182,7 +182,7 @@ def test_root_promotes_through_a_member_that_does_not_lead_and_nobody_else_does(
     root = enable_auth(next(node for node in cluster if node is not leader))
     root.set_up("cluster/member/add", "Peer URLs already exists", peerURLs=[peer_url(new)], isLearner=True)
     (added,) = (m["ID"] for m in root.read("cluster/member/list", linearizable=True)["members"] if m.get("isLearner"))
-    launch(new, initial_cluster([*cluster, new]), "--initial-cluster-state=existing").wait_log("all workers are at work")
+    launch(new, initial_cluster([*cluster, new]), "--initial-cluster-state=existing").wait_log("all workers have started")
 
     def probe():
         return requests.get(new.url + "/readyz/non_learner", timeout=PATIENCE)
@@ -208,7 +208,7 @@ def test_a_member_that_waits_for_the_others_stops_when_it_is_told_to(nodes):
     """3.5.18."""
     members = [nodes.node(name) for name in "abc"]
     launch(members[0], initial_cluster(members))
-    wait_until(lambda: "does not answer" in str(status(members[0])), "the wait")
+    wait_until(lambda: "is not responding" in str(status(members[0])), "the wait")
     assert members[0].stop() == -signal.SIGTERM
 
 

@@ -23,7 +23,7 @@ def launch(node, members, exists=False, **environment):
 
 def wait_ready(*members):
     for node in members:
-        node.wait_log("all workers are at work")
+        node.wait_log("all workers have started")
 
 
 def found(nodes, count):
@@ -59,8 +59,8 @@ def test_a_majority_founds_with_the_ids_of_etcd_and_the_rest_comes_later(nodes):
         systemd.bind(os.path.join(nodes.directory, "notify"))
         systemd.settimeout(PATIENCE)
         launch(a, members, NOTIFY_SOCKET=systemd.getsockname())
-        wait_until(lambda: "does not answer" in str(status(a)), "the reason for the wait")
-        assert "all workers are at work" not in a.log()
+        wait_until(lambda: "is not responding" in str(status(a)), "the reason for the wait")
+        assert "all workers have started" not in a.log()
         launch(b, members)
         wait_until(lambda: b"READY=1" in systemd.recv(999), "READY=1")
     put(a, "early")

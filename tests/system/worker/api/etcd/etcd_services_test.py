@@ -172,7 +172,7 @@ def check_snapshot(nodes, node, etcd):
         with open(path, "wb") as f:
             f.write(damaged)
         for status, said in (verify(path), offline(restored, "--restore", path)):
-            assert status != 0 and "is damaged" in said
+            assert status != 0 and "is corrupt" in said
     assert offline(restored, "--restore", "-", text=whole)[0] == 0
     every = {"key": b"\0", "range_end": b"\0"}
     assert list(Client(restored.start().http)("Range", **every).kvs) == list(client("Range", **every).kvs)

@@ -184,7 +184,7 @@ def test_a_watcher_goes_on_at_a_node_that_took_an_image(nodes):
     cluster = nodes.cluster(3, **SMALL)
     first = put(leader_of(cluster), "first")
     leader, follower = leave_behind(cluster)
-    follower.start().wait_log("the state was replaced by an image")
+    follower.start().wait_log("installed a snapshot")
     with Watcher([follower.http], since=first) as w:
         last = put(leader, "last")
         assert column(w.changes(last - first), "modify") == list(range(first + 1, last + 1))

@@ -25,7 +25,7 @@ def test_the_check_finds_a_cut_base_without_the_key_and_the_nodes_replace_it(nod
     (base,) = target.files("base")
     size = base.stat().st_size
     os.truncate(base, size // 2)
-    assert f"{base.name} was cut to {size // 2} of its {size} bytes" in ctl("backup --check", 10).err
+    assert f"{base.name} was truncated to {size // 2} of its {size} bytes" in ctl("backup --check", 10).err
     wait_until(lambda: len(target.files("base")) == 2, "a new base")
     wait_until(lambda: "continuous_backup_gap" in findings(ctl))
     assert target.point() == wait_shipped(node) and metric_of(node, "backup_gaps_total") == 1
@@ -49,5 +49,5 @@ def test_the_check_finds_a_cut_delta_of_an_earlier_shipper(nodes):
     wait_heartbeats(target)
     ctl("backup --check")
     os.truncate(delta, delta.stat().st_size - 1)
-    assert "was cut" in ctl("backup --check", 10).err
+    assert "was truncated" in ctl("backup --check", 10).err
     assert delta.name in ctl(f"backup --verify {target.url}", 10).err

@@ -107,7 +107,7 @@ def test_only_its_own_old_files_go_and_a_restart_keeps_the_schedule(nodes, place
     node.start()
     wait_until(lambda: metric(node, "backup_last_bytes") == (place / max(names - foreign)).stat().st_size, "the newest to be found")
     put(node)
-    assert node.stop() == 0 and set(os.listdir(place)) == names and "a backup begins" not in node.log()
+    assert node.stop() == 0 and set(os.listdir(place)) == names and "backup started revision=" not in node.log()
 
 
 def test_backups_from_before_a_disk_was_set_back_go_first(nodes, place):

@@ -142,10 +142,10 @@ def test_a_base_waits_for_a_scheduled_backup_but_not_for_a_hung_one(nodes, place
     node = place.start(nodes.node(**target.options))
     place.hang(node)
     target.path.mkdir()
-    node.wait_log("a scheduled backup failed .*the continuous backup waits", 10 + PATIENCE)
+    node.wait_log("a scheduled backup failed .*the continuous backup is waiting", 10 + PATIENCE)
     wait_shipped(node)
     last = ship(node, "a")
-    assert "cannot ship a base" not in node.log() and target.point() == last
+    assert "cannot ship a full backup" not in node.log() and target.point() == last
     place.heal()
     wait_backups(node)
     place.only_backup()

@@ -27,7 +27,7 @@ def ship_a_base_in_parts(nodes, target):
     node.options |= target.options
     node.start()
     wait_until(lambda: metric_of(node, "backup_point_revision") or metric_of(node, "backup_shipping_failures_total"), "an attempt")
-    assert "S3 answers" not in node.log()
+    assert "S3 responded to" not in node.log()
     return node
 
 
@@ -46,7 +46,7 @@ def test_a_policy_may_demand_the_headers_for_encryption(nodes, s3):
     assert ship(node, "a") == target.point() and node.stop() == 0
     s3.encryption = {"x-amz-server-side-encryption": "AES256"}
     target.keys["credentials"].write_text(s3.credentials(server_side_encryption="AES256"))
-    assert ship(node.start(), "b") == target.point() and "S3 answers" not in node.log()
+    assert ship(node.start(), "b") == target.point() and "S3 responded to" not in node.log()
 
 
 def test_throttling_and_a_passing_redirect_end_no_restore(nodes, s3):

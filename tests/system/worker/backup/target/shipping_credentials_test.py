@@ -135,7 +135,7 @@ def test_no_bad_file_stops_a_reload_and_the_check_still_reports_each(nodes, s3):
         (lambda: replace(path, good + "\0"), 78, "is not a text file"),
         (lambda: replace(path, good + "#" * 100000), 78, "is too large"),
         (lambda: replace(path, good, 0o666), 77, "other users have access"),
-        (lambda: replace(path, s3.credentials(**NO_KEYS, sso_session="x")), 78, "sso_session is not served.*credential_process"),
+        (lambda: replace(path, s3.credentials(**NO_KEYS, sso_session="x")), 78, "sso_session is not supported.*credential_process"),
         (lambda: (path.unlink(), os.mkfifo(path)), 78, "is not a regular file"),
         (path.unlink, 78, "No such file"),
     ], 10):
@@ -282,7 +282,7 @@ def test_no_command_is_run_from_a_file_that_others_can_write(nodes, s3):
     assert "other users can change" in Ctl(nodes)(f"backup --list {URL} {target.flags}", status=1).err
     assert "other users have access" in target.restore(status=77)[1]
     node = nodes.node(**target.options, etcd_process="yes").start()
-    node.wait_log("credential_process is not run, because other users can change the file"), wait_failing(node, 1)
+    node.wait_log("credential_process was not run, because other users can change the file"), wait_failing(node, 1)
     assert not ran.exists()
     target.keys["credentials"].chmod(0o644), node.hang_up(), wait_until(ran.exists)
 

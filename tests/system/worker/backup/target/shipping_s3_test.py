@@ -155,7 +155,7 @@ def test_a_forced_promotion_does_not_wait_for_a_silent_target(nodes, s3):
     s3.sleepless |= {"list", "put"}
     s3.awake.clear(), ship(node, "b")
     code, said = offline(standby, "--promote", "--force")
-    assert code == 0 and "later writes may be lost" in said and "silent for 2 s" in said
+    assert code == 0 and "later writes may be lost" in said and "not responded for 2 s" in said
 
 
 def test_versioning_is_told_once_and_long_before_a_pruning(nodes, s3):

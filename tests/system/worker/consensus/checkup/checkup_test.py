@@ -74,7 +74,7 @@ def test_the_alarm_is_shown_to_all_but_its_figures_are_not(nodes):
     admin, app = protect(ctl)
     raise_alarm(node, admin)
     wait_until(lambda: "must be freed" in wait_codes(node, ["quota_alarm", "quota_used"], admin)[0]["text"], "the figures")
-    assert wait_codes(node, ["quota_alarm", "withheld_warning"], app)[0]["text"].endswith("[state] quota is nearly used")
+    assert wait_codes(node, ["quota_alarm", "withheld_warning"], app)[0]["text"].endswith("[state] quota is nearly used up")
 
 
 def test_more_quotas_than_the_metrics_have_are_counted_as_doctor_does(nodes):
@@ -83,7 +83,7 @@ def test_more_quotas_than_the_metrics_have_are_counted_as_doctor_does(nodes):
     for size in range(1, 26):
         ctl(f"quota set {'k' * size} --max-keys 1")
     expected = [f for f in ctl.json("doctor --read-only")["findings"] if f["code"] == "quota_used"]
-    assert "nearly used: 15;" in expected[-1]["text"]
+    assert "nearly used up: 15;" in expected[-1]["text"]
     wait_until(lambda: findings_at(node) == expected, "doctor's findings")
 
 
@@ -107,10 +107,10 @@ def test_a_disk_that_hangs_is_a_problem_at_the_other_members_until_it_syncs_quic
     write_private(illness, "hang")
     ctl("put a 1")
     (finding,) = wait_codes(nodes.all[0], ["disk_slow"])
-    assert finding["node"] == "n3" and "has not synced a write" in finding["text"]
+    assert finding["node"] == "n3" and "has not completed an fsync" in finding["text"]
     # The cluster stays idle, so that one sync still dominates the mean since the node's start.
     write_private(illness, "")
-    wait_until(lambda: "for a sync" in str(findings_at(c)), "the end of the sync")
+    wait_until(lambda: "per fsync" in str(findings_at(c)), "the end of the sync")
     ctl("put a 2")
     wait_codes(c, [])
 

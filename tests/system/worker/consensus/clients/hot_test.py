@@ -29,10 +29,10 @@ def is_at_rest(node):
 
 def measure(node, seconds, token="", route="hot"):
     """Returns the connection when the measurement has begun. That of clients is logged only at level debug."""
-    before = node.log().count("measures the costs")
+    before = node.log().count("measuring load by")
     client = http.client.HTTPConnection(node.http, timeout=PATIENCE)
     client.request("GET", f"/v1/{route}?seconds={seconds}", headers=bearer(token))
-    wait_until(lambda: node.log().count("measures the costs") > before, "the measurement")
+    wait_until(lambda: node.log().count("measuring load by") > before, "the measurement")
     wait_until(lambda: is_at_rest(node), "all HTTP workers to know of it")
     return client
 
@@ -43,7 +43,7 @@ def test_an_admin_sees_the_costs_of_all_http_workers(nodes):
     busy, heavy = access.principal("busy", ""), access.principal("heavy", "")
     for route in ("hot", "clients"):
         assert [ask(node, token, f"GET /v1/{route}").status_code for token in ("", "wrong", busy)] == [401, 401, 403]
-    assert "measures" not in node.log()
+    assert "measuring" not in node.log()
     ask(node, heavy, "PUT /v1/kv/large", "x" * 100000)
 
     client = measure(node, 4, access.admin)
@@ -103,7 +103,7 @@ def test_top_adds_up_all_nodes_and_names_those_that_are_missing(nodes):
     ctl, *cluster = ready(nodes, 3, log_level="debug")
     table, document = (ctl.start(f"top --interval 3s -e {cluster[0].http} {more}") for more in ("-n 1", "--json"))
     for node in cluster:
-        wait_until(lambda node=node: node.log().count("measures the costs") == 2, "both measurements")
+        wait_until(lambda node=node: node.log().count("measuring load by") == 2, "both measurements")
         wait_until(lambda node=node: is_at_rest(node), "the HTTP workers to know of them")
     for node in cluster:
         put_from("127.0.0.2", node, 4)
@@ -118,7 +118,7 @@ def test_top_adds_up_all_nodes_and_names_those_that_are_missing(nodes):
 
     cluster[2].kill_all()
     ran = ctl("top --interval 1s", 9)
-    assert "n3 is left out" in ran.err and "(total)" in ran.out
+    assert "n3 was skipped" in ran.err and "(total)" in ran.out
 
 
 def held_by_client(node, token=""):
@@ -134,9 +134,9 @@ def test_top_shows_readers_that_hold_memory_and_cause_no_work(nodes):
         begin(stack, node, GATEWAY_RANGE)
         stack.enter_context(streams(node, "/etcdserverpb.KV/Range", 1, everything, "127.0.0.3", ends=True))
         wait_until(lambda: sum(MIB / 2 < held < 8 * MIB for held in held_by_client(node).values()) == 2, "a page of each list")
-        before = node.log().count("measures the costs")
+        before = node.log().count("measuring load by")
         table = ctl.start("top --interval 3s -n 1")
-        wait_until(lambda: node.log().count("measures the costs") > before and is_at_rest(node), "the measurement")
+        wait_until(lambda: node.log().count("measuring load by") > before and is_at_rest(node), "the measurement")
         client("Put", key=b"other")
         lines = [line.split() for line in ctl.finish(table).out.splitlines()]
         assert (lines[0][-1], lines[1][0], lines[1][-1]) == ("MEMORY", "127.0.0.1", "-")

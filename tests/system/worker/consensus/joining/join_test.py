@@ -84,11 +84,11 @@ def test_a_node_that_joins_is_there_before_the_one_that_it_asks(nodes):
     n2 = nodes.node("n2")
     n2.options["join"] = f"{n2.http}, {n1.http}"  # itself is left out
     n2.start()
-    n2.wait_log(f"{n1.http} does not add this node to its cluster, and is asked again: Could(n't| not) connect")
+    n2.wait_log(f"{n1.http} does not add this node to its cluster, retrying: Could(n't| not) connect")
     # It forms no cluster of its own, and does not take its emptiness for one's content.
     answer = put(n2, "a", b"1", timeout="2s")
     assert (answer.status_code, answer.headers["Holdfast-Applied"]) == (503, "no")
-    assert "told to join" in answer.json()["error"]
+    assert "configured to join" in answer.json()["error"]
     assert requests.get(f"{n2.url}/v1/kv/a?timeout=100ms", timeout=PATIENCE).status_code == 503
     assert requests.get(f"{n2.url}/readyz", timeout=PATIENCE).status_code == 503
     assert requests.get(f"{n2.url}/leader", timeout=PATIENCE).status_code == 503
@@ -96,14 +96,14 @@ def test_a_node_that_joins_is_there_before_the_one_that_it_asks(nodes):
     n1.start()
     wait_voters([n1, n2], "n1", "n2")
     assert put(n2, "a", b"1").status_code == 201
-    assert n2.log().count("is asked again: Could") == 1
+    assert n2.log().count(", retrying: Could") == 1
     assert n2.http not in "".join(line for line in n2.log().splitlines() if "does not add" in line)
 
 
 def test_a_peer_address_to_join_at_is_said_to_be_one(nodes):
     n1 = nodes.node("n1").start()
     n2 = nodes.node("n2", join=n1.peer).start()
-    n2.wait_log(f"{n1.peer} does not add this node.*is this a peer address\\? HTTP addresses are wanted here")
+    n2.wait_log(f"{n1.peer} does not add this node.*is this a peer address\\? An HTTP address is required here")
 
 
 def test_a_node_that_joins_stops_at_once_while_it_asks(nodes):
@@ -195,7 +195,7 @@ def test_who_is_refused_says_why_once_and_keeps_asking(nodes):
     assert put(stranger, "b", b"1").status_code == 201
     # By mistake it names as its own the peer address of a node of another cluster.
     n2 = nodes.node("n2", join=n1.http, peer_advertise=stranger.peer).start()
-    n2.wait_log(f"{n1.http} does not add this node to its cluster, and is asked again: the node at that address")
+    n2.wait_log(f"{n1.http} does not add this node to its cluster, retrying: the node at that address")
 
     def refusals():
         return scrape(n1).value("holdfast_http_requests_total", method="POST", route="/v1/members", code="409")
@@ -290,7 +290,7 @@ def test_a_clone_of_the_whole_configuration_learns_that_it_is_not_the_member(nod
     n2 = nodes.node("node2", join=n1.http).start()
     wait_voters([n1, n2], "node1", "node2")
     clone = clone_of(nodes, n2, join=n1.http, peer_advertise=n2.peer).start()
-    clone.wait_log("another node named node2 answers at the peer address that this one advertises")
+    clone.wait_log("another node named node2 responds at this node's advertised peer address")
     wait_until(lambda: "another node named node2" in readyz(clone)[1], "its readiness to say so")
     assert members(n1) == {"node1": "voter", "node2": "voter"}
 
@@ -300,8 +300,8 @@ def test_a_clone_with_the_list_of_the_member_says_that_it_is_none(nodes):
     launch_all(cluster)
     wait_voters(cluster, "n1", "n2", "n3")
     clone = clone_of(nodes, n3, members=n3.options["members"], peer_advertise=n3.peer).start()  # says its address, too
-    clone.wait_log(f"does not answer this node at its advertised peer address {n3.peer}")
-    assert "of which this one is a copy?" in readyz(clone)[1]
+    clone.wait_log(f"does not respond to this node at its advertised peer address {n3.peer}")
+    assert "is this node a copy of another node that uses that address?" in readyz(clone)[1]
     clone.stop()
     clone.options["peer-advertise"] = clone.peer
     clone.start()
@@ -401,7 +401,7 @@ def test_nodes_that_all_wait_for_each_other_say_that_one_must_found(nodes):
     code, text = readyz(n2)
     assert code == 503 and f"FAIL place: {status(n2)['problem']}" in text
     for n in cluster:
-        n.wait_log(f"warning: this node has not been added yet to the cluster .*{remedy}")
+        n.wait_log(f"warning: this node has not yet been added to the cluster .*{remedy}")
     n1.stop()
     n1.options["cluster-bootstrap"] = "yes"
     n1.start()
@@ -416,7 +416,7 @@ def test_nodes_that_are_all_told_to_found_say_that_there_are_several_clusters(no
         n.options["cluster-bootstrap"] = "yes"
     launch_all(cluster)
     for n in cluster:
-        n.wait_log("this node may found one")
+        n.wait_log("this node may form a new one")
     for n in cluster:
         assert put(n, "a", n.id.encode()).status_code == 201
     for n in cluster:
@@ -431,7 +431,7 @@ def test_nodes_that_are_all_told_to_found_say_that_there_are_several_clusters(no
     n2.stop()
     shutil.rmtree(n2.data)
     n2.start()
-    n2.wait_log("belongs to a cluster: this node joins that one and founds none")
+    n2.wait_log("belongs to a cluster: joining it instead of forming a new one")
 
 
 @pytest.mark.usefixtures("also_with_names")
@@ -444,7 +444,7 @@ def test_a_node_that_is_told_to_found_joins_the_cluster_that_is_there(nodes):
     n1.kill_all()
     shutil.rmtree(n1.data)
     n1.start()  # the word was left in its configuration
-    n1.wait_log("belongs to a cluster: this node joins that one and founds none")
+    n1.wait_log("belongs to a cluster: joining it instead of forming a new one")
     wait_voters(cluster, "n1", "n2", "n3")
     wait_until(lambda: get(n1, "a").content == b"1", "it to serve again")
 

@@ -14,7 +14,7 @@ from etcd_users import User, b64, enable_auth
 from launched import initial_cluster, launch, launch_cluster
 from nodes import PATIENCE, bearer, free_port, wait_until
 
-SERVES = "all workers are at work"
+SERVES = "all workers have started"
 ASKS = "asking the others whether they can do without this node"
 
 
@@ -200,7 +200,7 @@ def test_a_single_member_gives_up_and_advises_no_join(nodes):
     node.stop()
     HARMS["state"](node)
     assert node.launch().wait_exit() != 0 and not set_aside(node)
-    assert "no member has called" in node.log() and "[cluster]" not in node.log()
+    assert "no member connected" in node.log() and "[cluster]" not in node.log()
 
 
 @pytest.mark.usefixtures("also_with_names")
@@ -230,4 +230,4 @@ def test_a_member_that_was_removed_and_added_again_does_not_take_the_new_place(n
     wait_until(lambda: "member" in newly_logged_in(first, "root")("cluster/member/add", peerURLs=[peer_url(node)]), "a place")
     HARMS["identity"](node)
     assert node.launch().wait_exit() != 0 and not set_aside(node)
-    assert "another incarnation of it is a member in its place" in node.log()
+    assert "another incarnation of it has replaced it as a member" in node.log()

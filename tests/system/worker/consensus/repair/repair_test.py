@@ -141,7 +141,7 @@ FILES = {
 def what_it_said(node):
     """The first line that names damage, without its head."""
     lines = [re.sub(r"^\S+ consensus\S* \w+: ", "", line) for line in node.log().splitlines() if " consensus[" in line]
-    wanted = r"damaged|missing|does not hold|torn|BDB.*(error|PANIC|fail)"
+    wanted = r"damaged|is corrupt|missing|does not hold|torn|BDB.*(error|PANIC|fail)"
     return next((line for line in lines if re.search(wanted, line)), "-")
 
 
@@ -150,7 +150,7 @@ def what_it_did(node, before, path):
     log = node.log()
     if now["incarnation"] != before["incarnation"]:
         return "new incarnation"
-    if "the state is set aside" in log:
+    if "the state was set aside" in log:
         return "state by image"
     if os.path.dirname(path).endswith("/log") and not os.path.exists(path):
         return "went on: it was cut away before"
@@ -235,7 +235,7 @@ def test_damage_of_a_majority_is_left_as_it_is(nodes, cluster, third):
     for n in (b, c):
         wait_until(lambda n=n: n.process.poll() is not None, "the end of its patience", 2 * PATIENCE)
         assert n.wait_exit() == DAMAGED, n.log()
-        assert re.search(r"is damaged, and the node does not repair itself: .*every file is left as it is", n.log())
+        assert re.search(r"is damaged, and the node will not repair itself: .*all files are left unchanged", n.log())
         assert sorted(os.listdir(n.data)) == names[n]
     assert contents == [content_of(path) for path in damaged]
     if third == "is sound":
@@ -262,7 +262,7 @@ def test_repair_is_an_option(nodes, cluster):
     c.stop()
     flip(FILES["identity"](c))
     assert c.launch().wait_exit() == DAMAGED
-    assert "the identity is damaged, and the node does not repair itself: [node] repair is no" in c.log()
+    assert "the identity is damaged, and the node will not repair itself: [node] repair is no" in c.log()
     c.options["node-repair"] = "yes"
     c.start()
     wait_until(lambda: is_back(c), "n3 to be back")
@@ -276,7 +276,7 @@ def test_one_that_was_removed_does_not_come_back_by_damage(nodes, cluster):
     assert requests.delete(f"{a.url}/v1/members/n3", timeout=PATIENCE).ok
     flip(FILES["identity"](c))
     assert c.launch().wait_exit() == DAMAGED
-    assert "it is no member of the cluster" in c.log()
+    assert "it is no longer a member of cluster" in c.log()
     assert [m["id"] for m in status(a)["members"]] == ["n1", "n2"]
 
 
@@ -299,12 +299,12 @@ def test_pages_that_are_damaged_at_work_end_the_worker_and_not_the_node(nodes, c
             assert not answer.ok or answer.text == value
         except requests.RequestException:
             pass
-        if "damage was found while this node was running" in c.log():
+        if "corruption was found while this node was running" in c.log():
             break
-    wait_until(lambda: "damage was found while this node was running" in c.log(), "the worker to find it")
+    wait_until(lambda: "corruption was found while this node was running" in c.log(), "the worker to find it")
     wait_until(lambda: is_back(c), "it to be back")
     assert c.process.poll() is None and c.workers()["consensus"] != pid
-    assert "the state is set aside" in c.log() and not os.path.exists(os.path.join(c.data, "repair"))
+    assert "the state was set aside" in c.log() and not os.path.exists(os.path.join(c.data, "repair"))
     wait_equal(cluster)
 
 
@@ -394,11 +394,11 @@ def test_d13_a_disk_that_was_set_back_comes_back_as_a_wiped_one(nodes, running):
     shutil.rmtree(c.data)
     os.rename(copy, c.data)
     c.start()
-    c.wait_log("this data directory was set back to an earlier copy")
+    c.wait_log("this data directory was rolled back to an earlier copy")
     c.wait_log("the log was damaged: log, identity and state are set aside")
     wait_until(lambda: is_back(c), "it to be back")
     assert status(c)["incarnation"] != before
-    assert "its disk was set back to an earlier copy" in a.log()
+    assert "its disk was rolled back to an earlier copy" in a.log()
     wait_equal(cluster)
 
 
@@ -408,11 +408,11 @@ def test_a_node_that_is_damaged_again_while_it_rejoins_is_repaired(nodes):
     assert all(put(a, f"large{i}", os.urandom(100_000)).ok for i in range(80))
     c.stop()
     flip(FILES["identity"](c))
-    c.launch().wait_log("the log is open")
+    c.launch().wait_log("opened the log")
     c.kill_all()
     assert [m["id"] for m in status(leader_of([a, b]))["members"]].count("n3") == 2
     spoil_head(FILES["state.db"](c))
     c.start()
-    assert "the state is set aside" in c.log()
+    assert "the state was set aside" in c.log()
     wait_until(lambda: is_back(c), "n3 to be back")
     wait_equal([a, b, c])

@@ -49,7 +49,7 @@ def test_the_only_recent_state_is_not_given_up(nodes, mode):
     b.launch().wait_log("asking the others")
     if mode == "holdfastd":
         code, said = offline(c, "--recover-alone", "--yes")
-        assert code != 0 and "it is damaged, but may have newer data" in said
+        assert code != 0 and "it is corrupt, but may have newer data" in said
     c.launch()
     wait_until(lambda: b.process.poll() is not None or files(b, "*damaged-*"), "its verdict", 3 * PATIENCE)
     assert not files(b, "*damaged-*") and "its state has writes that the available voters lack" in b.log()
@@ -65,7 +65,7 @@ def test_a_second_state_is_repaired_while_the_first_waits_for_its_snapshot(nodes
     for node in b, c:
         node.stop()
         spoil_head(files(node, "state/state.db")[0])
-        node.launch().wait_log("the state is set aside")
+        node.launch().wait_log("the state was set aside")
         wait_until(lambda: (status(node) or {}).get("leader"), "its leader")
     assert status(b)["quarantined"]
 
@@ -75,7 +75,7 @@ def test_a_state_is_repaired_without_a_token(nodes):
     ctl("access enable", HOLDFAST_TOKEN=ctl.json("access set boss --admin")["token"])
     c.stop()
     spoil_head(files(c, "state/state.db")[0])
-    c.launch().wait_log("the state is set aside")
+    c.launch().wait_log("the state was set aside")
 
 
 def test_a_flipped_bit_in_the_last_batch_loses_no_write(nodes):

@@ -65,7 +65,7 @@ def has_all_values(node):
 
 def failures(node):
     log = pathlib.Path(node.log_path).read_text()
-    return len(re.findall("cannot go on|asking the others|does not repair|repair cannot|cannot start", log))
+    return len(re.findall("cannot continue|asking the others|will not repair|repair cannot|cannot start", log))
 
 
 def pass_outage(cluster, victims, prefix, syncs_fail):

@@ -93,7 +93,7 @@ def test_a_jwt_lasts_five_minutes_by_default_and_starts_without_its_key(nodes):
     add_root(node)
     root = User(node, "root")
     time.sleep(1.5)
-    assert works(root) and "absent.pem is no readable file" in node.log()
+    assert works(root) and "absent.pem is not a readable key file" in node.log()
 
 
 def test_a_token_that_has_ended_opens_no_watch_on_its_stream(nodes):

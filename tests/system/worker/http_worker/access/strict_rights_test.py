@@ -160,7 +160,7 @@ def test_a_migration_has_strict_rights_and_its_check_names_the_differences(nodes
     assert not any("3.5.28" in note for note in run_check("--holdfast-check", *flags_of(node))["note"])
     enable_auth(node), node.stop()
     notes = "".join(run_check("--holdfast-check", *flags_of(node))["note"])
-    assert "only the role root will compact" in notes and "--holdfast-etcd-open-members=no" in notes
+    assert "only the root role will be allowed to compact" in notes and "--holdfast-etcd-open-members=no" in notes
     launch(node).wait_log("has taken over from etcd")
     assert not compacts(User(serving(node), "app"), User(node, "root")) and renew(User(node), SHORT) == SHORT
     restored = nodes.node("restored")

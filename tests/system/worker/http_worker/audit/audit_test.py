@@ -159,7 +159,7 @@ def test_a_fifo_without_a_reader_loses_refusals_first_and_counts_them(nodes):
     time.sleep(1)
     a("PUT /v1/kv/last", "", 201)
     with open(a.path) as fifo:
-        wait_until(lambda: "written again" in a.node.log())
+        wait_until(lambda: "audit log has resumed" in a.node.log())
         lines = [json.loads(fifo.readline()) for _ in range(int(sent - lost) + 2)]
     assert lines[-2]["keys"] == [{"do": "put", "key": "last"}] and lines[-1]["lost"] == lost
     a.node.wait_log(f"were lost lost={int(lost)}")

@@ -101,7 +101,7 @@ def test_principals_come_by_image_and_backup_and_a_reset_follows_a_restore(nodes
     leader, follower = leave_behind(nodes.cluster(3, **SMALL))
     access = Access(leader).switch(True)
     app = access.principal("app", "app/")
-    follower.start().wait_log("the state was replaced by an image")
+    follower.start().wait_log("installed a snapshot")
     wait_equal(nodes.all)
     backup, restored = ask(follower, access.admin, "GET /v1/backup").content, nodes.node("r1")
     assert app[3:].encode() not in backup
@@ -137,10 +137,10 @@ def has_in_memory(pid, text):
 def test_a_denied_node_founds_no_cluster_and_joins_with_an_admins_token(nodes):
     access, first = guarded([nodes.node().start()])
     node = nodes.node("n2", join=first.http, cluster_bootstrap="yes").start()
-    node.wait_log(r"does not add this node.*name a file with an admin's token in \[cluster\] token_file")
-    assert ask(node, "", "PUT /v1/kv/k?timeout=100ms").status_code >= 500 and "may found one" not in node.log()
+    node.wait_log(r"does not add this node.*set \[cluster\] token_file to a file with an admin's token")
+    assert ask(node, "", "PUT /v1/kv/k?timeout=100ms").status_code >= 500 and "may form a new one" not in node.log()
     node.kill_all()
-    with_token(node, "hf_wrong").start().wait_log("does not add this node.*does not know the token")
+    with_token(node, "hf_wrong").start().wait_log("does not add this node.*does not recognize the token")
     with_token(node, os.environ[TOKEN]).hang_up()
     node.wait_log("does not add this node.*make it an admin")
     with_token(node, access.admin).hang_up()
@@ -149,7 +149,7 @@ def test_a_denied_node_founds_no_cluster_and_joins_with_an_admins_token(nodes):
     assert access.admin not in node.log() + offline(node, "-T")[1]
     assert [name for name, pid in node.workers().items() if has_in_memory(pid, access.admin)] == ["consensus"] and node.http_workers()
     node.kill_all()
-    with_token(node, "hf_wrong").start().wait_log("does not tell its cluster.*does not know the token")
+    with_token(node, "hf_wrong").start().wait_log("cannot find out which cluster.*does not recognize the token")
     assert put(node, access.admin) == 200
 
 
@@ -161,7 +161,7 @@ def test_a_node_that_meets_a_limit_founds_no_cluster(nodes):
     with http.server.HTTPServer(("127.0.0.1", 0), Limited) as server:
         threading.Thread(target=server.handle_request, daemon=True).start()
         node = nodes.node(join=f"127.0.0.1:{server.server_port}", cluster_bootstrap="yes").start()
-        assert node.wait_log("may found one|does not tell its cluster")[0] != "may found one"
+        assert node.wait_log("may form a new one|cannot find out which cluster")[0] != "may form a new one"
 
 
 def test_a_token_file_is_checked_like_a_key(nodes):
@@ -187,7 +187,7 @@ def test_a_denial_permits_no_repair(nodes):
     node.stop()
     pathlib.Path(node.data, "identity").write_bytes(b"damaged")
     assert node.launch().wait_exit() == 74
-    assert re.search(r"does not repair itself.*\[cluster\] token_file", node.log())
+    assert re.search(r"will not repair itself.*\[cluster\] token_file", node.log())
     assert pathlib.Path(node.data, "identity").read_bytes() == b"damaged"
     with_token(node, access.admin).start()
     wait_until(lambda: is_ready(node), "the repair")

@@ -190,7 +190,7 @@ def test_neither_a_restore_nor_a_promotion_brings_a_deleted_admin_back(nodes, si
     status, restoring = offline(node, "--restore", os.path.join(nodes.directory, "file"))
     assert status == 0 and re.search("newcomer .* is now the admin admin-2", restoring), restoring
     for said in restoring, promote(standby, "--force"):
-        assert re.search("machines .* is left out.*--reset-access", said), said
+        assert re.search("machines .* was skipped.*--reset-access", said), said
     for successor in site.protect(node).start(), standby:
         site.ctl(successor)("get a")
         site.ctl(successor, "machines")("get a", status=7)

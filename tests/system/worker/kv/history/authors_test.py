@@ -113,7 +113,7 @@ def test_they_outlast_the_principal_a_compaction_and_a_repair_by_snapshot(nodes)
     behind.stop()
     outrun_the_log(leader)
     root("POST /v1/compact", {"revision": status(leader)["revision"]})
-    behind.start().wait_log("the state was replaced by an image")
+    behind.start().wait_log("installed a snapshot")
     wait_equal(team.cluster)
     for node in leader, behind:
         assert bylines(Api(node, root.token), "&level=stale") == written

@@ -94,7 +94,7 @@ def test_a_lack_of_descriptors_delays_the_past_and_deletes_nothing(nodes):
     node.wait_log("cannot open window/" + f"{third - 1:016x}")
     resource.prlimit(pid, resource.RLIMIT_NOFILE, limits)
     assert get(node, "k", first) == (200, "first")
-    assert node.workers()["consensus"] == pid and "damaged" not in node.log()
+    assert node.workers()["consensus"] == pid and "damaged" not in node.log() and "is corrupt" not in node.log()
     assert node.stop() == 0
     assert get(node.start(), "k", first) == (200, "first")
     assert segments <= segments_of(node)
@@ -132,7 +132,7 @@ def test_a_leader_that_lacks_the_past_asks_the_members(nodes):
     # Without an archive they fetch nothing.
     new, other = (nodes.node(name, join=old.http, window_disk="512KiB") for name in ("n2", "n3"))
     for node in (new, other):
-        node.start().wait_log("the state was replaced by an image")
+        node.start().wait_log("installed a snapshot")
         node.wait_log("cannot fetch the past")
     wait_equal([old, new, other])
     wait_until(lambda: requests.post(old.url + "/v1/leader", json={"id": "n2"}, timeout=PATIENCE).ok, "n2 to lead")
@@ -162,8 +162,8 @@ def test_the_past_outlives_the_replacement_of_every_node(nodes):
     for name in ("n4", "n5", "n6"):
         gone, *cluster = cluster
         cluster.append(nodes.node(name, join=cluster[0].http, **budget).start())
-        cluster[-1].wait_log("the state was replaced by an image")
-        cluster[-1].wait_log("has fetched older revisions floor=1\n")
+        cluster[-1].wait_log("installed a snapshot")
+        cluster[-1].wait_log("fetched older revisions floor=1\n")
         wait_until(lambda gone=gone: requests.delete(f"{cluster[0].url}/v1/members/{gone.id}", timeout=PATIENCE).ok, "a removal")
         assert gone.stop() == 0
         cut_logs(cluster)

@@ -158,7 +158,7 @@ def test_a_node_that_got_an_image_asks_the_leader(nodes):
     writer = Writer(leader, value_bytes=4000)
     wait_until(lambda: writer.churn(leader) or status(leader)["first"] > 1, "the log to be cut")
     late = nodes.node("n2", join=leader.http).start()
-    late.wait_log("the state was replaced by an image")
+    late.wait_log("installed a snapshot")
     wait_equal([leader, late])
     assert shown(late, "floor") == writer.last
     for misses, level in enumerate(("stale", "linearizable"), 1):
@@ -246,7 +246,7 @@ def test_older_revisions_move_to_an_archive_that_outlasts_a_kill_and_gives_way_t
     second.write_bytes(bytes(second.stat().st_size))
     with pytest.raises(Compacted):
         list_at(node, PREFIX, writer.first)
-    node.wait_log("a file of past revisions is damaged or missing")
+    node.wait_log("a history file is corrupt or missing")
     wait_until(lambda: not first.exists() and not second.exists(), "the files before the floor to go")
     writer.expect_floor(node, int(shown(node, "floor")))
 

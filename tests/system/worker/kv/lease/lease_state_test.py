@@ -85,7 +85,7 @@ def test_a_follower_gets_leases_and_waiters_by_an_image_and_then_leads(nodes):
     waiters = [line_up(leader) for _ in range(3)]
     old.ask("PUT", "/v1/kv/k/ttl?ttl=2s")
     follower.launch()
-    wait_until(lambda: old.renew(holder) and "the state was replaced by an image" in follower.log(), "the image")
+    wait_until(lambda: old.renew(holder) and "installed a snapshot" in follower.log(), "the image")
     wait_equal(cluster)
     renewed = now()
     assert old.renew(holder)

@@ -84,7 +84,7 @@ def test_holdfastctl_counts_lists_and_removes(nodes):
     ]
     assert [text for _, _, text in findings(ctl)] == [
         'the quota of the prefix "big/00" is used up: 1000 B, 100 of 10 keys',
-        'the quota of the prefix "big/" is nearly used: 44 KiB of 1.5 MiB, 4500 of 5000 keys',
+        'the quota of the prefix "big/" is nearly used up: 44 KiB of 1.5 MiB, 4500 of 5000 keys',
     ]
     assert "\x1b" not in ctl("put '\x1b[2J\"' 1", 1).err + etcdctl(node, 'put \x1b[2J" 1')
     ratios = {"big/": 0.9, "big/00": 10, "%1B[2J%22": 0}
@@ -161,9 +161,9 @@ def test_a_limit_that_is_not_named_stays(nodes):
 def test_slips_are_named(nodes):
     ctl, node = ready(nodes)
     for line, said in {
-        "set 't/*' --max-keys 1": "no wildcard",
-        "set 't/ ' --max-keys 1": '"t/ " begins or ends with a blank',
-        "set 't/\u00a0' --max-keys 1": "with a blank",
+        "set 't/*' --max-keys 1": "not a wildcard",
+        "set 't/ ' --max-keys 1": '"t/ " begins or ends with whitespace',
+        "set 't/\u00a0' --max-keys 1": "with whitespace",
         "set --max-bytes 10 GiB": "write 10GiB as one word",
         "set t/ --max-bytes=1.5 gb": "write 1.5gb as one word",
         "set t/ 10GB": "a limit follows --max-bytes",
@@ -181,7 +181,7 @@ def test_slips_are_named(nodes):
     assert "no final slash" in ctl("quota set t --max-bytes 10").err and ctl("quota set --max-bytes 10 t/").err == ""
     assert ask(node, "PUT", "/v1/quotas/u/%20", json={"max_keys": 1}).ok and '\n"u/ " ' in ctl("quota list").out
     ctl("quota remove 'u/ '")
-    assert "no wildcard" in ctl("du 't/*'").err and "N largest folders" in ctl("du --help").out
+    assert "not a wildcard" in ctl("du 't/*'").err and "N largest folders" in ctl("du --help").out
 
 
 @pytest.mark.parametrize(
@@ -273,7 +273,7 @@ def test_the_state_quota_raises_etcds_alarm_which_ends_with_its_cause(nodes):
 
     assert ask(node, "POST", "/v3/maintenance/alarm", json={"action": "ACTIVATE", "alarm": "NOSPACE"}).ok
     for said in (ctl("quota list").err, ctl("doctor --read-only", 9).out):
-        assert "an admin has raised it" in said and "quota disarm" in said and "delete keys (holdfastctl du)" not in said
+        assert "an admin raised it" in said and "quota disarm" in said and "delete keys (holdfastctl du)" not in said
     assert "delete keys" not in ctl("put c 1", 1).err
     assert [ctl.json("quota disarm")["disarmed"] for _ in range(2)] == [True, False]
     ctl("put c 1")

@@ -141,11 +141,11 @@ def test_a_purge_leaves_no_compacted_value_in_any_file_and_keeps_the_later_past(
     wait_equal(cluster)
     for member in cluster:
         assert member.stop() == 0
-        member.start().wait_log("the scrub has found the state sound")
-        assert f"the window is open floor={revision} " in member.log()
+        member.start().wait_log("scrub finished: no corruption found")
+        assert f"opened the history floor={revision} " in member.log()
         wait_equal(cluster)
         expect_past(member, past)
-        assert holders(member) == set() and "damaged" not in member.log()
+        assert holders(member) == set() and "damaged" not in member.log() and "is corrupt" not in member.log()
 
 
 def test_a_purge_says_that_values_stay_which_are_not_compacted(nodes):
@@ -156,9 +156,9 @@ def test_a_purge_says_that_values_stay_which_are_not_compacted(nodes):
     ctl("put s X")
     present = ctl.json("del s")["revision"]
     stays = ctl("purge").err
-    assert f"after revision {old} stay" in stays and f"holdfastctl compact {present} " in stays
+    assert f"after revision {old} remain" in stays and f"holdfastctl compact {present} " in stays
     ctl(f"compact {present}")
-    assert "stay" not in ctl("purge").err
+    assert "remain" not in ctl("purge").err
 
 
 def test_a_purge_names_a_member_that_is_down_and_its_successor_gets_no_secret(nodes):
@@ -198,7 +198,7 @@ def test_etcdctl_defrag_purges_its_node_and_a_kill_brings_nothing_back(nodes, la
     for words in (["compact", str(revision)], ["defrag"]):
         command = ["etcdctl", f"--endpoints={node.http}", f"--command-timeout={PATIENCE}s", *words]
         subprocess.run(command, env={"ETCDCTL_API": "3", "PATH": os.environ["PATH"]}, capture_output=True, check=True)
-    node.wait_log(f"the purge is done purged={revision} ")
+    node.wait_log(f"purge finished purged={revision} ")
     assert holders(node) == set()
     assert call(node, "POST", "/v1/purge").json() == {"node": node.id, "compacted": revision, "purged": revision}
     assert first_event(node, b"small/10", revision) == {"kv": event}

@@ -110,7 +110,7 @@ def test_a_single_node_outlives_damaged_garbage_among_live_values(nodes):
     bad = pathlib.Path(node.value_files()[0])
     bad.write_bytes(bad.read_bytes().replace(b"dead", b"deaf", 1))
     node.start().wait_log("no key has lost its value")
-    node.wait_log("the scrub has found the state sound")
+    node.wait_log("scrub finished: no corruption found")
     expect_named(node, bad)
     keys = requests.get(f"{node.url}/v1/kv", timeout=PATIENCE).json()["keys"]
     assert [k["value"] for k in keys] == ["live" * 100, "next" * 100, "live" * 100]
@@ -124,7 +124,7 @@ def test_a_start_without_a_retired_file_only_loses_the_past(nodes):
         assert requests.put(f"{node.url}/v1/kv/{k.key}", data="small", timeout=PATIENCE).ok
     assert node.stop() == 0
     os.unlink(node.value_files()[1])
-    node.start().wait_log("the scrub has found the state sound")
+    node.start().wait_log("scrub finished: no corruption found")
     past = requests.get(f"{node.url}/v1/kv?revision={writer.last}", timeout=PATIENCE)
     assert (past.status_code, past.json()["code"]) == (410, "compacted")
     assert {k["value"] for k in requests.get(f"{node.url}/v1/kv", timeout=PATIENCE).json()["keys"]} == {"small"}
@@ -146,7 +146,7 @@ def test_a_cluster_repairs_a_stopped_follower_and_a_running_leader(nodes):
             node.launch()
         read_until_it_is_found(node, writer)
         expect_named(node, bad)
-        node.wait_log("the state is set aside")
+        node.wait_log("the state was set aside")
         wait_until(lambda: is_back(node), f"{node.id} to be back")
         wait_equal(cluster)
         writer.expect(node, writer.last, level="stale")

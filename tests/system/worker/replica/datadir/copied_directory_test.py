@@ -45,8 +45,8 @@ COPIES = {
 
 
 def start(node, program):
-    (launch(node) if program == "etcd" else node.launch()).wait_log("all workers are at work|damaged")
-    assert "damaged" not in node.log()
+    (launch(node) if program == "etcd" else node.launch()).wait_log("all workers have started|damaged|is corrupt")
+    assert "damaged" not in node.log() and "is corrupt" not in node.log()
     wait_until(lambda: status(node), "the node")
     return node
 
@@ -73,7 +73,7 @@ def test_a_copy_opens_with_all_keys_and_their_past(nodes, program, end):
         copy_over(node, copy)
         past.expect(start(node, program), past.last)
         past.expect(node, past.first)
-        node.wait_log("sound records=")
+        node.wait_log("no corruption found records=")
         Ctl(nodes, node)("put key value")
         node.stop()
         link = next(pathlib.Path(node.data).rglob("state"))

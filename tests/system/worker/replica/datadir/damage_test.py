@@ -73,7 +73,7 @@ def test_a_directory_with_a_damaged_identity_gets_nothing_else(nodes):
     before = set(os.listdir(n1.data))
     assert n1.launch().wait_exit() == DAMAGED
     n1.wait_log("the file identity is damaged")
-    n1.wait_log("every file is left as it is")
+    n1.wait_log("all files are left unchanged")
     assert set(os.listdir(n1.data)) - before <= {"lock"}
     with open(os.path.join(n1.data, "identity"), "rb") as f:
         assert f.read() == b"garbage" * 20

@@ -44,7 +44,7 @@ def test_a_start_that_finds_damage_has_deleted_no_data(nodes):
         subprocess.run(["sh", "-ec", f'cp -a "$1" "$2"; cd "$2"; {harm}', "sh", whole, node.data], check=True)
         before = data_files(node)
         node.launch()
-        wait_until(lambda: node.process.poll() is not None or "all workers are at work" in node.log(), "the end of the start")
+        wait_until(lambda: node.process.poll() is not None or "all workers have started" in node.log(), "the end of the start")
         if node.process.poll() is None:
             assert not os.path.exists(f"{node.data}/state.0"), harm
             node.kill_all()

@@ -20,12 +20,12 @@ WAYS = "bare", "list of one", "etcd"
 STOPPED = "this node has stopped serving"
 KEY = base64.b64encode(b"k").decode()
 # A node warns so when it has been called for five seconds.
-WARNED = "takes this one for a member of its cluster"
+WARNED = "treats this node as a member of its cluster"
 
 
 def start_first(node, way, *flags):
     if way == "etcd":
-        launch(node, initial_cluster([node]), *flags).wait_log("all workers are at work")
+        launch(node, initial_cluster([node]), *flags).wait_log("all workers have started")
         return node
     if way == "list of one":
         node.options["members"] = f"{node.id}={node.peer}"
@@ -47,7 +47,7 @@ def grown(nodes, way, prepare=lambda node: node, while_alone=lambda node: None):
     for count, node in enumerate(cluster[1:], 2):
         if way == "etcd":
             wait_until(lambda node=node: "member" in call(cluster[0], "cluster/member/add", peerURLs=[peer_url(node)]), "a place")
-            launch(node, initial_cluster(cluster[:count]), "--initial-cluster-state=existing").wait_log("all workers are at work")
+            launch(node, initial_cluster(cluster[:count]), "--initial-cluster-state=existing").wait_log("all workers have started")
         else:
             assert add(cluster[0], node.start()).ok
     return wait_ready(cluster)
@@ -175,7 +175,7 @@ def test_with_bootstrap_it_joins_nodes_that_start_after_it(nodes, listed):
     wipe(first)
     first.options |= {"members": ",".join(f"{n.id}={n.peer}" for n in cluster[:listed]), "cluster-bootstrap": "yes",
                       "join": ",".join(n.http for n in others)}
-    first.launch().wait_log("this node may found one")
+    first.launch().wait_log("this node may form a new one")
     for node in others:
         node.start()
     assert get(wait_ready([first])[0], "k").content == b"old"
@@ -200,7 +200,7 @@ def rolled_back(nodes, way):
 def test_it_gives_up_a_disk_from_before_the_cluster_grew(nodes, way):
     first, others = rolled_back(nodes, way)
     assert first.launch().wait_exit() == (1 if way == "etcd" else 74)
-    first.launch().wait_log("damage was found.*set back to an earlier copy")
+    first.launch().wait_log("corruption was found.*rolled back to an earlier copy")
     if way == "bare":
         assert first.wait_exit() == 74
         wipe(first)
@@ -215,7 +215,7 @@ def test_doctor_names_two_leaders_of_one_term(nodes):
     while status(leader_of([first.start()]))["term"] < status(leader_of(others))["term"]:
         first.stop()
     said = Ctl(nodes, *others)("doctor", 9).out
-    assert "both lead in the same term" in said and "disk hangs" not in said
+    assert "are both leader in the same term" in said and "disk is hung" not in said
 
 
 def test_doctor_leads_to_the_runbook_by_which_its_writes_can_be_read(nodes):

@@ -72,7 +72,7 @@ def test_it_keeps_them_until_an_operator_acts(nodes):
     identity = FILES["identity"](a)
     shutil.copy(identity, a.data + ".identity")
     flip(identity)
-    assert a.launch().wait_exit() == DAMAGED and "does not repair itself: it holds acknowledged writes" in a.log()
+    assert a.launch().wait_exit() == DAMAGED and "will not repair itself: it holds acknowledged writes" in a.log()
     shutil.copy(a.data + ".identity", identity)
     assert offline(a, "--recover-alone", "--yes")[0] == 0
     assert Ctl(nodes, a.start())("get k").out.strip() == "new"

@@ -89,7 +89,7 @@ def test_who_cannot_be_added(nodes):
         address = f"127.0.0.1:{silent.getsockname()[1]}"
         answer = requests.post(f"{n1.url}/v1/members", json={"id": "n2", "peer": address}, timeout=PATIENCE)
     assert answer.status_code == 503
-    assert f"at its peer address, {address}: no node answered there in time; is it a peer address" in answer.json()["error"]
+    assert f"at its peer address, {address}: no node responded in time; is it a peer address" in answer.json()["error"]
 
     answer = add(n1, stranger)
     assert (answer.status_code, answer.json()["code"]) == (409, "conflict")
@@ -98,7 +98,7 @@ def test_who_cannot_be_added(nodes):
 
     fresh = nodes.node("n3").start()
     answer = add(n1, fresh, node_id="n4")
-    assert answer.status_code == 409 and "has another id" in answer.json()["error"]
+    assert answer.status_code == 409 and "has a different id" in answer.json()["error"]
     assert add(n1, n1).status_code == 200  # it is there already
     answer = add(n1, n1, node_id="n4")
     assert answer.status_code == 409 and "is this node itself" in answer.json()["error"]

@@ -122,6 +122,6 @@ def test_a_tie_breaker_that_leads_for_long_is_found(nodes):
     ctl("wait-ready --cluster")
     ctl("transfer n3")
     wait_until(lambda: status(c).get("leading_ms", 0) > 10_000, "ten delays")
-    assert "has priority 0, but has led for" in texts_of(ctl, "tie_breaker_leads")
+    assert "has priority 0, but has been the leader for" in texts_of(ctl, "tie_breaker_leads")
     ctl("transfer")
     assert "tie_breaker_leads" not in findings(ctl)

@@ -54,7 +54,7 @@ def test_a_follower_that_was_down_long_catches_up_by_an_image_under_load(nodes):
     loads = Loads(nodes, cluster, *RATE)
     leader, follower = leave_behind(cluster)
     follower.start()
-    wait_until(lambda: "the state was replaced by an image" in follower.log(), "the image")
+    wait_until(lambda: "installed a snapshot" in follower.log(), "the image")
     loads.wait_writes()
     loads.end_and_check()
     assert counter(follower, "images_received_total") >= 1
@@ -62,7 +62,7 @@ def test_a_follower_that_was_down_long_catches_up_by_an_image_under_load(nodes):
     follower.kill_all()
     follower.start()
     wait_equal(cluster)
-    assert "image" not in follower.log()
+    assert "image" not in follower.log() and " snapshot" not in follower.log()
 
 
 def test_sender_and_receiver_are_killed_in_the_middle(nodes):
@@ -73,7 +73,7 @@ def test_sender_and_receiver_are_killed_in_the_middle(nodes):
     follower.start()
     for victim in (follower, leader, follower, follower):
         # In the middle of an image, whoever sends it by now.
-        wait_until(lambda: any("sends an image" in n.log() for n in cluster), "an image to begin")
+        wait_until(lambda: any("sending a snapshot" in n.log() for n in cluster), "an image to begin")
         time.sleep(random.uniform(0.05, 1.0))
         victim.kill_all()
         victim.start()
@@ -113,14 +113,14 @@ def test_a_connection_that_breaks_costs_what_was_on_its_way(nodes):
     fill(cluster[0], 1500)
     leader, follower = leave_behind(cluster)
     follower.start()
-    leader.wait_log("sends an image of the state")
+    leader.wait_log("sending a snapshot")
     time.sleep(0.5)
     follower.freeze()
     wait_until(lambda: not next(m for m in status(leader)["members"] if m["id"] == follower.id)["connected"], "the loss", 60)
     follower.thaw()
-    leader.wait_log("an image of the state was installed")
+    leader.wait_log("the snapshot was installed")
     wait_equal(cluster)
-    assert leader.log().count("sends an image of the state") == 1
+    assert leader.log().count("sending a snapshot") == 1
 
 
 def test_s8_the_follower_has_all_in_the_end_however_fast_others_write(nodes):
@@ -138,5 +138,5 @@ def test_s8_the_follower_has_all_in_the_end_however_fast_others_write(nodes):
     figures = load.stop()
     assert figures["writes"]["failed"] == figures["writes"]["unknown"] == 0, figures
     wait_equal(cluster)
-    assert leader.log().count("an image of the state was installed") == 1
+    assert leader.log().count("the snapshot was installed") == 1
     assert status(leader)["log_bytes"] < 4 << 20

@@ -50,7 +50,7 @@ def expect_rebuilt(node):
         pages = f.read()
     keys, values = pages.count(b"rest/"), pages.count(b"x" * 200)
     assert keys >= KEYS and values == 0
-    assert not re.search(r"damaged|state: |image", node.log())
+    assert not re.search(r"damaged|is corrupt|state: |image| snapshot", node.log())
     metrics = scrape(node)
     assert metrics.value("holdfast_rebuild_pending") == 0
     assert metrics.value("holdfast_rebuild_bytes_total") > KEYS * 200
@@ -78,7 +78,7 @@ def launch_until(node, name):
     number = int(os.readlink(os.path.join(node.data, "state")).split(".")[1])
     deadline = time.monotonic() + PATIENCE
     node.launch()
-    node.wait_log("the state is open")
+    node.wait_log("state opened")
     while not os.path.exists(os.path.join(node.data, f"state.{number + 1}", name)):
         assert time.monotonic() < deadline, node.log()
         time.sleep(0.001)
@@ -99,7 +99,7 @@ def test_a_node_is_killed_and_stopped_while_it_rebuilds(nodes):
             node.kill_all()
         else:
             assert node.stop() == 0
-        assert "damaged" not in node.log()
+        assert "damaged" not in node.log() and "is corrupt" not in node.log()
         if has_record_numbers(node):
             node.uncount()
         else:

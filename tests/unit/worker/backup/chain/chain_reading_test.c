@@ -113,8 +113,8 @@ static void ship_chains(struct chain_reader *r, unsigned count, unsigned writes)
 
 static void the_heartbeat_shows_that_the_newest_files_are_missing(void **state)
 {
-	static const char way_on[] = "the last good point is revision 4 of 2027-01-15T08:00:03.000Z, which a "
-				     "restore reaches with --until 4";
+	static const char way_on[] = "the last good point is revision 4 of 2027-01-15T08:00:03.000Z, which "
+				     "you can restore with --until 4";
 	struct chain_reader *r = *state;
 	struct chain_file last;
 
@@ -129,10 +129,10 @@ static void the_heartbeat_shows_that_the_newest_files_are_missing(void **state)
 	assert_int_equal(chain_reader_restore(r, (struct backup_goal){ .revision = 4 }), 4);
 	mem_files_put(&r->files, heartbeat_name(r->log.inventory.history).text, bytes_text("damaged"));
 	assert_int_equal(chain_reader_restore(r, NEWEST), 4);
-	expect_text(&r->remarks, "newest files are there: ");
+	expect_text(&r->remarks, "newest files are present: ");
 	expect_verified(r, "1-4", NULL);
 	assert_non_null(playback_caveat(&r->playback));
-	assert_non_null(strstr(playback_caveat(&r->playback), "/heartbeat: it is cut"));
+	assert_non_null(strstr(playback_caveat(&r->playback), "/heartbeat: it is truncated"));
 }
 
 static enum err deny_heartbeat(struct chain_reader *r, const char *name)
@@ -208,16 +208,16 @@ static void a_file_that_is_too_short_is_a_hole_until_the_shipper_has_mended_it(v
 
 	ship_chains(r, 1, 1);
 	chain_reader_cut(r, ship_writes(r, 1), 0);
-	expect_refusal(r, "was cut to 0 bytes; the last good point is revision 2 ");
+	expect_refusal(r, "was truncated to 0 bytes; the last good point is revision 2 ");
 	chain_reader_cut(r, ship_writes(r, 1), 20);
 	ship_writes(r, 1);
-	expect_listed(r, "1-2", "was cut to 0 bytes");
+	expect_listed(r, "1-2", "was truncated to 0 bytes");
 	r->log.shipped = 2;
 	chain_log_ship_delta(&r->log);
 	assert_int_equal(chain_reader_restore(r, NEWEST), 5);
 	expect_verified(r, "1-5", NULL);
 	chain_reader_cut(r, chain_log_ship_base(&r->log), 0);
-	expect_listed(r, "1-5", "was cut to 0 bytes");
+	expect_listed(r, "1-5", "was truncated to 0 bytes");
 }
 
 static void an_overlapping_delta_stands_in_for_a_damaged_one(void **state)
@@ -245,7 +245,7 @@ static void an_overlapping_delta_stands_in_for_a_damaged_one(void **state)
 		    4);
 		chain_reader_cut(r, twin, twin.size - 1);
 	}
-	expect_verified(r, "1-8", "an overlapping delta is used instead");
+	expect_verified(r, "1-8", "using an overlapping incremental backup instead");
 	chain_reader_cut(r, longer, 100);
 	expect_refusal(r, "0000000000000005-n3-");
 }
@@ -259,7 +259,7 @@ static void no_delta_stands_in_for_one_of_another_log(void **state)
 	ship_writes(r, 1);
 	r->log.entries[r->log.shipped = 2].time_ms--;
 	ship_writes(r, 1);
-	expect_refusal(r, "continues another log");
+	expect_refusal(r, "continues a different log");
 }
 
 static enum err deny_deltas(struct chain_reader *r, const char *name)

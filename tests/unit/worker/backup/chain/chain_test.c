@@ -128,14 +128,14 @@ static void a_delta_of_another_state_or_log_is_refused(void **state)
 	chain_case_ship_base(c, 3);
 	c->hashes[6].low++;
 	chain_case_ship_delta(c, 3, 6);
-	expect_refusal(c, NEWEST, ERR_DAMAGED, "do not lead to the state hash");
+	expect_refusal(c, NEWEST, ERR_DAMAGED, "do not produce the state hash");
 	assert_true(c->playback.has_diverged);
 	c->points[3].tag++;
 	chain_case_ship_delta(c, 3, 6);
-	expect_refusal(c, at_revision(4), ERR_DAMAGED, "continues another log");
+	expect_refusal(c, at_revision(4), ERR_DAMAGED, "continues a different log");
 	c->entries[3].time_ms++;
 	chain_case_ship_delta(c, 1, 5);
-	expect_refusal(c, at_revision(4), ERR_DAMAGED, "continues another log");
+	expect_refusal(c, at_revision(4), ERR_DAMAGED, "continues a different log");
 }
 
 static void no_changed_or_missing_byte_of_a_delta_goes_unnoticed(void **state)

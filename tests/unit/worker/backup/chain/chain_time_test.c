@@ -177,8 +177,10 @@ static void a_later_gap_or_damaged_file_does_not_refuse_an_earlier_time(void **s
 	expect_refusal(r, CHAIN_READER_TIME_MS + 12500, "there is a gap");
 	expect_revision(r, CHAIN_READER_TIME_MS + 14500, 15);
 	assert_null(playback_caveat(&r->playback));
-	expect_refusal(r, CHAIN_READER_TIME_MS + 15500, "it was cut; the last good point is revision 16 ");
-	expect_refusal(r, CHAIN_READER_TIME_MS + 16500, "it was cut; the last good point is revision 16 ");
+	expect_refusal(
+	    r, CHAIN_READER_TIME_MS + 15500, "it was truncated; the last good point is revision 16 ");
+	expect_refusal(
+	    r, CHAIN_READER_TIME_MS + 16500, "it was truncated; the last good point is revision 16 ");
 }
 
 static enum err deny_from_revision_6(struct chain_reader *r, const char *name)
@@ -263,7 +265,7 @@ static void a_damaged_file_that_is_dated_before_the_time_leaves_a_doubt(void **s
 	r->log.leader_lead_ms = r->log.shipper_lead_ms = -11000;
 	chain_reader_cut(r, ship_writes(r, 1), 100);
 	expect_revision(r, CHAIN_READER_TIME_MS + 9500, 10);
-	expect_refusal(r, CHAIN_READER_TIME_MS + 10500, "it was cut");
+	expect_refusal(r, CHAIN_READER_TIME_MS + 10500, "it was truncated");
 }
 
 static void a_base_that_is_dated_in_the_past_is_not_believed(void **state)
@@ -368,7 +370,7 @@ static void a_heartbeat_lets_an_idle_cluster_be_restored_to_any_time_before_it(v
 	expect_refusal(r, r->log.now_ms, "does not reach that far");
 	chain_log_beat(&r->log);
 	expect_revision(r, r->log.now_ms, 3);
-	expect_refusal(r, r->log.now_ms + 1, "its last heartbeat is of 2027-01-16T08:00:02");
+	expect_refusal(r, r->log.now_ms + 1, "its last heartbeat was at 2027-01-16T08:00:02");
 	mem_files_put(&r->files, name.text, bytes_text("damaged"));
 	expect_refusal(r, r->log.now_ms, "does not reach that far");
 	expect_revision(r, CHAIN_READER_TIME_MS + 2000, 3);

@@ -133,7 +133,7 @@ static void a_command_gets_its_words_without_a_shell(void **state)
 	assert_int_equal(link("command", "a b"), 0);
 	expect_run("\"./a b\"", 0, PATIENCE_MS, "<>");
 	expect_run("echo '" OBJECT("") "'", 0, PATIENCE_MS, "-");
-	expect_run("./command 'SECRET", 0, PATIENCE_MS, "a quotation that does not end");
+	expect_run("./command 'SECRET", 0, PATIENCE_MS, "an unterminated quote");
 	expect_run("X=SECRET ./command", 0, PATIENCE_MS, "No such file");
 }
 
@@ -170,8 +170,8 @@ static void a_command_that_others_can_change_is_not_run(void **state)
 static void bad_output_is_named_without_its_text(void **state)
 {
 	(void)state;
-	expect_script("echo SECRET >&2; echo '" OBJECT("") "'; exit 3", "has ended with status 3");
-	expect_script("kill $$", "has ended with signal 15");
+	expect_script("echo SECRET >&2; echo '" OBJECT("") "'; exit 3", "terminated with status 3");
+	expect_script("kill $$", "terminated with signal 15");
 	if (getpwuid(geteuid()) != NULL) {
 		char *advice = xasprintf("run it as user %s to", getpwuid(geteuid())->pw_name);
 
@@ -184,9 +184,11 @@ static void bad_output_is_named_without_its_text(void **state)
 	    "no valid AccessKeyId");
 	expect_script(
 	    "printf %s '" OBJECT(", \"SessionToken\": \"a\\r\\nHost: SECRET\"") "'", "no valid AccessKeyId");
-	expect_script("echo '" OBJECT(", \"Expiration\": \"SECRET\"") "'", "an Expiration that is not like");
-	expect_script("echo '" OBJECT(", \"Expiration\": 1900000000") "'", "an Expiration that is not like");
-	expect_script("yes SECRET", "prints more than 64 KiB");
+	expect_script(
+	    "echo '" OBJECT(", \"Expiration\": \"SECRET\"") "'", "an Expiration that is not in the form");
+	expect_script(
+	    "echo '" OBJECT(", \"Expiration\": 1900000000") "'", "an Expiration that is not in the form");
+	expect_script("yes SECRET", "printed more than 64 KiB");
 }
 
 static void times_of_expiry_are_read_in_their_usual_forms(void **state)
@@ -210,7 +212,7 @@ static void a_hanging_command_is_killed_and_a_lasting_child_is_not_awaited(void 
 {
 	(void)state;
 	write_command("sleep 100");
-	expect_run("./command", 0, 100, "has not ended in time");
+	expect_run("./command", 0, 100, "timed out and was killed");
 	expect_script("(while test -e $PWD/command; do sleep 0.1; done) & echo '" OBJECT("") "'", "-");
 }
 
@@ -250,7 +252,7 @@ static void keys_are_renewed_unasked_and_never_used_after_their_end(void **state
 	await(is_failing());
 	await(strstr(get(), "status 1") != NULL);
 	write_command("echo '" OBJECT(", \"Expiration\": \"2001-01-01T00:00:00Z\"") "'");
-	await(strstr(get(), "expired already; check the clock") != NULL);
+	await(strstr(get(), "already expired; check the clock") != NULL);
 }
 
 static void a_hanging_command_holds_neither_a_hurried_target_nor_another_file(void **state)
@@ -259,7 +261,7 @@ static void a_hanging_command_holds_neither_a_hurried_target_nor_another_file(vo
 	write_command("touch ran; sleep 100");
 	load(COMMAND, "");
 	target.is_hurried = true;
-	assert_string_equal(get(), "the credentials for S3: they have not come yet");
+	assert_string_equal(get(), "the credentials for S3: they have not arrived yet");
 	await(access("ran", F_OK) == 0);
 	target.is_hurried = false;
 	load(ENDPOINT "credential_process = echo '" OBJECT(", \"SessionToken\": \"t\"") "'", "");

@@ -97,7 +97,7 @@ static void a_majority_founds_after_it_has_waited_for_the_rest(void **state)
 	for (int i = 0; i < 30; i++)
 		alone_pass(a, 100);
 	assert_null(replica_raft(a->replica));
-	assert_non_null(strstr(alone_problem(a), "n3 at n3:1 does not answer"));
+	assert_non_null(strstr(alone_problem(a), "n3 at n3:1 is not responding"));
 	pledge_for(a, 2, 1000);
 	assert_null(replica_raft(a->replica));
 	pledge_for(a, 2, 1000);
@@ -169,7 +169,7 @@ static void nothing_is_founded_beside_a_cluster_or_with_another_token(void **sta
 	(void)state;
 	greet_as(a, 2, "n2", "n2:1", CLUSTER_ID + 1);
 	pledge_for(a, 2, 3000);
-	assert_non_null(strstr(alone_problem(a), "another initial cluster"));
+	assert_non_null(strstr(alone_problem(a), "a different name, initial cluster"));
 	greet_as(a, 2, "n2", "n2:1", CLUSTER_ID);
 	alone_hello(a, 3, 9, true);
 	pledge_for(a, 2, 3000);

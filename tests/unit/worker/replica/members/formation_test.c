@@ -138,7 +138,7 @@ static void copy_that_nobody_can_answer_says_so(void **state)
 	for (int i = 0; i < 3; i++)
 		alone_pass(a, 400);
 	assert_non_null(
-	    strstr(alone_problem(a), "does not answer this node at its advertised peer address n1:1"));
+	    strstr(alone_problem(a), "does not respond to this node at its advertised peer address n1:1"));
 	/* It goes on asking. */
 	say_form(a, 2, members, 3);
 	assert_non_null(strstr(alone_problem(a), "the other listed nodes are members of the cluster"));
@@ -400,8 +400,7 @@ static void node_whose_id_is_in_use_passes_requests_on(void **state)
 	refuse(a);
 	assert_int_equal(a->visits, CLUSTER);
 	assert_string_equal(a->peers, "m1:1 m2:1 ");
-	assert_non_null(
-	    strstr(alone_problem(a), "passes requests on to its members: the id n1 is in use by"));
+	assert_non_null(strstr(alone_problem(a), "forwards requests to its members: the id n1 is in use by"));
 	hello_as(a, 2, "m1", CLUSTER, "m1:1");
 	alone_write(a, 1, "key");
 	alone_read(a, 2, LEVEL_LINEARIZABLE, "key");
@@ -501,7 +500,7 @@ static void node_that_waits_to_join_warns_after_some_seconds(void **state)
 	}
 	log_copy_to(NULL);
 	log_set_level(LOG_LEVEL_ERROR);
-	assert_non_null(strstr((const char *)tail.text, "has not been added yet"));
+	assert_non_null(strstr((const char *)tail.text, "has not yet been added"));
 	alone_free(a);
 }
 

@@ -138,11 +138,11 @@ static void success_that_names_another_node_leads_to_a_visit(void **state)
 
 	(void)state;
 	answer(a, "POST a", (struct join_answer){ .outcome = JOIN_TLS_FAILED });
-	assert_non_null(strstr(alone_problem(a), "told to join: a: the reason"));
+	assert_non_null(strstr(alone_problem(a), "configured to join: a: the reason"));
 	answer(a, "POST b", status);
 	answer(a, "GET b", status);
 	assert_int_equal(formation_state(a->replica), FORMATION_VISITING);
-	assert_non_null(strstr(alone_problem(a), "another node named n1 answers"));
+	assert_non_null(strstr(alone_problem(a), "another node named n1 responds"));
 	assert_string_equal(asked, "POST a");
 	alone_free(a);
 }

@@ -250,7 +250,7 @@ static void node_below_the_level_is_not_added(void **state)
 	add(a, 5, "n4", "n4:1");
 	a->level_said = 0;
 	alone_hello_as(a, 4, "n4", "n4:1", 0, true);
-	expect_text(a, 5, ERR_CONFLICT, "does not know feature level 1 of this cluster: upgrade it first");
+	expect_text(a, 5, ERR_CONFLICT, "does not support feature level 1 of this cluster: upgrade it first");
 	assert_int_equal(alone_view(a).last.index, before);
 	a->level_said = 1;
 	alone_hello_as(a, 4, "n4", "n4:1", 0, true);

@@ -66,7 +66,7 @@ static void caller_that_takes_this_node_for_a_member_is_warned_of(void **state)
 	meet_stranger(a, "n6", NULL);
 	alone_pass(a, 2000);
 	meet_stranger(a, "n5", NULL);
-	assert_non_null(strstr(alone_warnings(a), "the node n5 at there:1 takes this one for a member"));
+	assert_non_null(strstr(alone_warnings(a), "the node n5 at there:1 treats this node as a member"));
 	assert_null(strstr(alone_warnings(a), "n6"));
 	alone_free(a);
 }

@@ -242,7 +242,7 @@ static void listed_node_whose_others_are_away_is_neither_ready_nor_leader(void *
 	assert_false(s.served || s.counts || s.accepts || s.confirmed || s.caught_up);
 	assert_int_equal(s.role, ROLE_UNFORMED);
 	assert_true(s.leader == 0 && s.members.size == 0);
-	assert_string_equal(alone_problem(a), "the cluster is not formed yet: n2, n3 do not answer");
+	assert_string_equal(alone_problem(a), "the cluster has not formed yet: n2, n3 do not respond");
 	alone_free(a);
 }
 

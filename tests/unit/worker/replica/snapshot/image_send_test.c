@@ -262,7 +262,7 @@ static void s4_receiver_that_is_silent_holds_nobody_up(void **state)
 		alone_clear(a);
 		alone_pass(a, 50);
 	}
-	assert_non_null(strstr(kept_line(LOG_LEVEL_WARN), "the receiver doesn't answer"));
+	assert_non_null(strstr(kept_line(LOG_LEVEL_WARN), "the receiver is not responding"));
 	assert_in_range(ms, 4000, 6000);
 	alone_free(a);
 }
@@ -275,7 +275,7 @@ static void s4_receiver_that_is_silent_is_given_up(void **state)
 	pass(a, 29000, false);
 	assert_int_equal(kept_line(LOG_LEVEL_WARN)[0], '\0');
 	pass(a, 2000, false);
-	assert_non_null(strstr(kept_line(LOG_LEVEL_WARN), "the receiver doesn't answer"));
+	assert_non_null(strstr(kept_line(LOG_LEVEL_WARN), "the receiver is not responding"));
 	/* Nor is another one begun as long as it is away. */
 	assert_int_equal(pass(a, 10000, false).pieces, 0);
 	assert_int_equal(mem_tables_beside(a->tables), 0);
