@@ -27,8 +27,10 @@ def test_it_follows_refuses_clients_and_becomes_a_cluster_once_the_primary_is_qu
     primary = nodes.node(**target.options, backup_heartbeat="500ms").start()
     wait_followed(standby, ship(primary, "a"))
     assert "is a standby at revision 2 of" in Api(standby)("PUT /v1/kv/b", "v", 503)["error"]
-    assert "behind its target" in Ctl(nodes, standby)("status -t 1s", status=5).err
+    refusal = Ctl(nodes, standby)("status -t 1s", status=5).err
+    assert "behind its target" in refusal and "name the primary's nodes with --endpoints" in refusal
     assert [finding["code"] for finding in Ctl(nodes, standby).json("doctor")["findings"]] == ["standby"]
+    assert "which is normal for a standby" in " ".join(Ctl(nodes, standby)("doctor").out.split())
     load = Load(nodes, [primary], "--rate", "100", "--keys", "20", "--connections", "1")
     load.wait_writes(50)
     assert "the primary is still shipping" in promote(standby, status=75)
