@@ -1,4 +1,5 @@
 """holdfastctl install, in a mount namespace with a mock systemctl. tests/nspawn has it under a real systemd."""
+# tier: full
 
 import os
 import re
