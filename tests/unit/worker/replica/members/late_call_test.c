@@ -196,7 +196,7 @@ static void a_late_call_stops_the_node_until_it_is_confirmed(void **state)
 	alone_kill(a);
 	call_with(a, "n1=n1:1", "");
 	assert_int_equal(try_requests(a), ERR_FOREIGN);
-	assert_non_null(strstr(alone_problem(a), "start this node once with --new-cluster"));
+	assert_non_null(strstr(alone_problem(a), "start it once with --new-cluster"));
 	alone_kill(a);
 	assert_int_equal(try_requests(a), ERR_FOREIGN);
 	a->new_cluster = true;
