@@ -160,18 +160,39 @@ static const json_t *find_proven_claim(const json_t *claims, const char *name)
 	return json_object_get(claims, name);
 }
 
-/* The depth of a rule is limited (issuer_json.c). */
+/* Is `text` a string such as "42" or "true", and `value` that integer or boolean? */
+static bool spells_value(const json_t *text, const json_t *value)
+{
+	char digits[32];
+
+	if (json_is_boolean(value))
+		return is_json_text(text, bytes_text(json_is_true(value) ? "true" : "false"));
+	if (!json_is_integer(value))
+		return false;
+	snprintf(digits, sizeof(digits), "%" JSON_INTEGER_FORMAT, json_integer_value(value));
+	return is_json_text(text, bytes_text(digits));
+}
+
+static bool is_wanted_value(const json_t *wanted, const json_t *claim, bool refuses)
+{
+	return json_equal(wanted, claim) ||
+	       (refuses && (spells_value(wanted, claim) || spells_value(claim, wanted)));
+}
+
+/* A rule that refuses matches in doubt too, since a later one may admit. The depth of a rule is limited (issuer_json.c). */
 /* NOLINTNEXTLINE(misc-no-recursion) */
-static bool do_claims_match(json_t *wanted, const json_t *claims)
+static bool do_claims_match(json_t *wanted, const json_t *claims, bool refuses)
 {
 	for (void *i = json_object_iter(wanted); i != NULL; i = json_object_iter_next(wanted, i)) {
-		const json_t *claim = find_proven_claim(claims, json_object_iter_key(i));
+		const char *name = json_object_iter_key(i);
+		const json_t *claim =
+		    refuses ? json_object_get(claims, name) : find_proven_claim(claims, name);
 		json_t *value = json_object_iter_value(i);
-		bool matches =
-		    json_is_object(value) ? do_claims_match(value, claim) : json_equal(value, claim);
+		bool matches = json_is_object(value) ? do_claims_match(value, claim, refuses)
+						     : is_wanted_value(value, claim, refuses);
 
 		for (size_t n = 0; !matches && n < json_array_size(claim); n++)
-			matches = json_equal(value, json_array_get(claim, n));
+			matches = is_wanted_value(value, json_array_get(claim, n), refuses);
 		if (!matches)
 			return false;
 	}
@@ -185,7 +206,7 @@ static bool apply_rules(struct trial *t)
 
 	for (size_t place = 1; rules.left > 0 && kv_rule_get(&rules, &rule); place++) {
 		json_t *wanted = jwt_parse_object(rule.claims);
-		const bool matches = do_claims_match(wanted, t->token.claims);
+		const bool matches = do_claims_match(wanted, t->token.claims, rule.number == 0);
 
 		json_decref(wanted);
 		if (!matches)
