@@ -41,12 +41,12 @@ static bool delay_guess(struct http *h, struct flight *f, const struct ipc_answe
 	return true;
 }
 
-/* Returns true if the flight has ended. Others than these are short, and were admitted in time. */
+/* Returns true if the flight has ended. Others than these were admitted in time, and are short or a backup, which runs to its end. */
 static bool end_with_jwt(struct http *h, struct flight *f)
 {
 	struct ipc_answer a;
 
-	if (f->jwt.credential == NULL ||
+	if (f->jwt.credential == NULL || f->head.kind == REQUEST_BACKUP ||
 	    !(flight_has_stream(f) || (f->stage == FLIGHT_SENT && f->head.wait_ms > 0)) ||
 	    !bearers_end(f, &a))
 		return false;
@@ -183,6 +183,7 @@ static struct flight *find_sent_flight(const struct http *h, uint64_t id)
 
 static void take_answer(struct http *h, const struct ipc_answer *a)
 {
+	const bool is_refused_waiter = a->error == ERR_UNAUTHENTICATED && a->applied != APPLIED_NO;
 	struct flight *f = find_sent_flight(h, a->id);
 	struct ipc_answer refusal;
 
@@ -190,8 +191,8 @@ static void take_answer(struct http *h, const struct ipc_answer *a)
 	h->received += a->result.size;
 	if (f != NULL && a->held_us > 0)
 		waits_add(&f->call->waits, (enum limit)a->held_by, span_us(a->held_us));
-	/* No event may follow the end of a JWT, so this cannot wait for the sweep. */
-	if (f != NULL && flight_has_stream(f) && end_with_jwt(h, f))
+	/* No event may follow the end of a JWT, so this cannot wait for the sweep. Nor can a waiter that was refused. */
+	if (f != NULL && (flight_has_stream(f) || is_refused_waiter) && end_with_jwt(h, f))
 		f = NULL;
 	if (f != NULL && (!pacing_take_answer(f, a) || repeat_with_login(h, f, a)))
 		return;

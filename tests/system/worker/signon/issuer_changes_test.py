@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import json
+import os
 import subprocess
 import time
 
@@ -124,6 +125,52 @@ def test_a_watch_outlasts_all_but_a_change_of_what_its_issuer_accepts(nodes, iss
         team.root("PUT /v1/issuers/corp", issuer.definition(({"sub": "ann"}, "readers"), OPS))
         assert end_of(stream) == "restarted"
     ann("PUT /v1/kv/k", "v", 403)
+
+
+@pytest.mark.parametrize("end", ["delete", "change"])
+def test_a_backup_that_has_started_outlasts_its_jwt(nodes, issuer, end):
+    team, size = team_with(nodes, issuer), 1 << 20
+    team.root("PUT /v1/access/operators", {"admin": True})
+    for n in range(30):  # more than the sockets hold
+        requests.put(f"{team.node.url}/v1/kv/{n}", data=os.urandom(size), headers=team.root.headers, timeout=PATIENCE).raise_for_status()
+    ann = Api(team.node, issuer.token())
+    with Stream(team.node.http, token=ann.token, prefix="") as stream, \
+            requests.get(f"{team.node.url}/v1/backup", headers=ann.headers, timeout=PATIENCE, stream=True) as backup:
+        pieces = backup.iter_content(size)
+        first = next(pieces)
+        if end == "delete":
+            delete(team, issuer)
+        else:
+            team.root("PUT /v1/issuers/corp", issuer.definition(OPS, ({"groups": "new"}, "operators")))
+        end_of(stream)
+        assert len(first) + sum(map(len, pieces)) > 30 * size
+
+
+def test_a_change_of_rules_asks_a_lock_waiter_to_try_again_if_the_refusal_comes_first(nodes, issuer):
+    team = team_with(nodes, issuer, 3, http_workers=1)
+    node = team.cluster[1]
+    team.root("POST /v1/locks/job", {"ttl": "10m"})
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        waiter = pool.submit(Api(node, issuer.token()), "POST /v1/locks/job", {"ttl": "10m", "wait": "5m"}, 503)
+        wait_until(lambda: team.root("GET /v1/locks/job").get("waiters"), "the waiter")
+        node.signal(19, "http 0")
+        team.root("PUT /v1/issuers/corp", issuer.definition(OPS, ({"sub": "eve"}, None)))
+        wait_until(lambda: not team.root("GET /v1/locks/job").get("waiters"), "the end of the claim")
+        node.signal(18, "http 0")
+        assert waiter.result()["code"] == "restarted"
+
+
+@pytest.mark.parametrize("rule, claims", [
+    *(({"email": "eve@example.com"}, {"email": "eve@example.com", "email_verified": proof}) for proof in (None, False, "true")),
+    ({"actor": 42}, {"actor": "42"}), ({"actor": "42"}, {"actor": [7, 42]}), ({"job": {"fork": True}}, {"job": {"fork": "true"}}),
+])
+def test_a_rule_that_refuses_needs_no_proof_and_no_exact_type(nodes, issuer, rule, claims):
+    team = team_with(nodes, issuer)
+    team.root("PUT /v1/issuers/corp", issuer.definition((rule, None), OPS))
+    Api(team.node, issuer.token(**claims))("GET /v1/whoami", status=401)
+    Api(team.node, issuer.token(email="ann@example.com", actor="420", job={"fork": "false"}))("GET /v1/whoami")
+    team.root("PUT /v1/issuers/corp", issuer.definition((rule, "operators")))
+    Api(team.node, issuer.token(**claims))("GET /v1/whoami", status=401)
 
 
 def test_deleting_a_principal_does_not_give_its_people_the_next_rule(nodes, issuer):
