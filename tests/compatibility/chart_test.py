@@ -317,6 +317,8 @@ def test_the_issuer_restarts_no_pod_and_opens_the_keys_only_on_request(run):
     assert names_of(render(run, ISSUER, "--set=serviceAccountIssuer.enabled=false"), "ClusterRoleBinding") == []
     public = json.dumps(render(run, ISSUER, "--set=serviceAccountIssuer.publicCA=true,serviceAccountIssuer.keysUrl=https://a.example/k"))
     assert "https://a.example/k" in public and "issuer-ca" not in public and "kube-root-ca" not in public
+    (definition,) = named(json.loads(public), "ConfigMap", "store-issuer")
+    assert json.loads(definition["data"]["issuer.json"])["ca"] is None, "which removes the CA of an earlier install"
 
 
 def test_each_pod_gets_its_own_priority_and_zone(run, tmp_path):

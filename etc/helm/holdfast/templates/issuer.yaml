@@ -8,6 +8,8 @@
 {{- $rules = append $rules (dict "claims" $claims "principal" .principal) }}
 {{- end }}
 {{- $issuer := dict "issuer" ($values.url | default "https://kubernetes.default.svc.cluster.local") "audience" (include "holdfast.audience" .) "rules" $rules }}
+{{- /* Without this, the issuer would keep the CA of an earlier install. */}}
+{{- if $values.publicCA }}{{ $_ := set $issuer "ca" nil }}{{ end }}
 {{- with $values.keysUrl }}{{ $_ := set $issuer "keys_url" . }}{{ end }}
 
 {{- $steps := list }}
