@@ -246,6 +246,21 @@ char *backup_plan_target(const struct kit *k)
 	return target;
 }
 
+static void remark_on_missing_backup_key(const struct kit *k)
+{
+	struct conf_text options = shared_read_options(k);
+	struct conf *common = conf_text_parse(&options);
+
+	if (common->backup_recipients[0] != '\0' && !files_exist(k->dir, KIT_BACKUP_KEY))
+		remark(
+		    "warning: the backup is encrypted, but %s is missing. Unless you keep a key elsewhere, "
+		    "nothing can be restored: put it back, or repeat init --backup to create a new one",
+		    path_quote(path_join(k->dir, KIT_BACKUP_KEY).text).text);
+	conf_free(common);
+	buf_free(&options.text);
+}
+
+/* The check names the target, because the nodes have a former one until they are installed again. */
 void backup_plan_print(const struct kit *k)
 {
 	const struct path shared = path_join(k->dir, KIT_SHARED);
@@ -256,7 +271,8 @@ void backup_plan_print(const struct kit *k)
 		       "FILE\n",
 		    path_quote(k->dir).text);
 	} else {
-		printf("To check the backup: holdfastctl backup --check");
+		remark_on_missing_backup_key(k);
+		printf("To check the backup: holdfastctl backup --check %s", path_quote(target).text);
 		if (target_url_is_s3(target) && files_exist(shared.text, CREDENTIALS))
 			printf(
 			    " --credentials %s", path_quote(path_join(shared.text, CREDENTIALS).text).text);

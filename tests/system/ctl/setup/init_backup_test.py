@@ -7,7 +7,7 @@ import subprocess
 import pytest
 
 from kits import Kit
-from nodes import SUPERVISOR, wait_until
+from nodes import PATIENCE, SUPERVISOR, wait_until
 from s3_mock import BUCKET, S3
 from shipping import findings, make_identity, private_file
 
@@ -53,6 +53,25 @@ def test_a_new_cluster_ships_by_the_printed_steps(nodes):
         assert "the key opens its newest files" in kit(check).out
         assert not {code for code in findings(kit) if "backup" in code}
         kit.running["127.0.0.1"].stop()
+
+
+def test_the_printed_check_fails_for_a_target_that_was_never_installed(nodes, tmp_path):
+    old, new = tmp_path / "old", tmp_path / "new"
+    old.mkdir()
+    new.mkdir()
+    kit = Kit(nodes, 1, f"--backup {old}")
+    kit.up()("put a 1")
+    kit(re.search(r"holdfastctl (backup --check.*)", kit("init prod").out)[1])
+    check = re.search(r"holdfastctl (backup --check.*)", kit(f"init prod --backup {new}").out)[1]
+    assert "has no full backup" in kit(f"{check} --timeout 1s", 10).err
+
+
+def test_an_encrypted_backup_without_its_key_brings_a_warning(kit):
+    assert "backup.key" not in kit(f"init prod {BACKUP}").err
+    (kit.path / "backup.key").unlink()
+    assert "warning: the backup is encrypted, but prod/backup.key is missing" in kit("init prod").err
+    kit(f"init prod {BACKUP}")
+    assert "is missing" not in kit("init prod").err
 
 
 def test_an_existing_directory_gets_it_and_so_does_a_later_node(kit):
@@ -160,7 +179,9 @@ def test_a_standby_has_the_key_and_no_target_until_it_is_promoted(nodes, tmp_pat
     assert holders_of_secret_keys(kit) == {"backup.key", "127.0.0.2/backup.key"}
     kit.up().node("127.0.0.2").start()
     revision = kit.json("put a 1")["revision"]
-    wait_until(lambda: f"standby at revision {revision}" in kit.finish(kit.start("-c prod/127.0.0.2/client.conf doctor")).out)
+    doctor = "-c prod/127.0.0.2/client.conf doctor"  # it fails until the standby has a state
+    wait_until(lambda: f"standby at revision {revision}".encode() in kit.start(doctor).communicate(timeout=PATIENCE)[0])
+    kit(doctor)
 
     conf = kit.path / "127.0.0.2/holdfast.conf"
     conf.write_text(re.sub(r"(?m)^follow = .*\n", "", conf.read_text()))
