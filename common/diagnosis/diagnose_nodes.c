@@ -296,7 +296,8 @@ static void diagnose_clock(const struct patient *p, const struct patient *right,
 
 	if (!isnan(off) && !clocks_agree(p, right))
 		findings_add(found, FINDING_CLOCK, p->name,
-		    "its clock is %s %s %s; this affects certificates and logs, not elections",
+		    "its clock is %s %s %s; this affects logs and the expiry of certificates and tokens, not "
+		    "elections",
 		    quantity_seconds(fabs(off)).text, off > 0 ? "ahead of" : "behind", right->name);
 }
 

@@ -43,12 +43,16 @@ static bool has_token(const json_t *principal)
 	return !doc_is(principal, "etcd_user") && strcmp(doc_text(principal, "name"), "anonymous") != 0;
 }
 
-static bool is_token_expired(const json_t *principal)
+static bool has_expiry_passed(const json_t *principal)
 {
 	uint64_t ms = 0;
 
-	return has_token(principal) && timestamp_parse(bytes_text(doc_text(principal, "expires")), &ms) &&
-	       ms <= clock_wall_ms();
+	return timestamp_parse(bytes_text(doc_text(principal, "expires")), &ms) && ms <= clock_wall_ms();
+}
+
+static bool is_token_expired(const json_t *principal)
+{
+	return has_token(principal) && has_expiry_passed(principal);
 }
 
 static void add_expiry_cell(struct grid *g, const json_t *principal)
@@ -325,7 +329,7 @@ static void refuse_expired_successor(const char *name)
 {
 	json_t *principal = find_principal(name);
 
-	if (is_token_expired(principal))
+	if (has_expiry_passed(principal))
 		quit(EXIT_USAGE, "the token of %s has expired, and so would the new one; add --expires TIME",
 		    name);
 	json_decref(principal);

@@ -161,6 +161,13 @@ def test_only_keep_revives_an_expired_token_and_no_new_one_is_born_expired(nodes
     assert Api(team.node, token)("GET /v1/whoami")["name"] == "app"
 
 
+def test_no_token_is_born_expired_after_a_revocation(nodes):
+    team = Team(nodes)
+    with_expired_token(team, "app")
+    team.ctl()("access token app --revoke")
+    assert "--expires" in team.ctl()("access token app", status=2).err
+
+
 def test_usual_mistakes_get_the_right_form(nodes):
     ctl = Team(nodes).ctl()
     ctl("access set app --certificate-name app.example --no-token")
