@@ -130,7 +130,7 @@ static void write_etcd_backup(struct etcd_backup *b, const struct copy *c)
 
 	if (c->orphans > 0)
 		remark("%" PRIu64 " keys refer to a lease that etcd does not have; they are copied without a "
-				  "lease, which compare will report",
+		       "lease, which compare will report",
 		    c->orphans);
 	etcd_users_add(b->users, c->builder);
 	if (b->draft.file == NULL)

@@ -220,7 +220,7 @@ bool initial_cluster_takes_member(const struct etcd_directory *d, size_t i)
 	    !find_peer_address(buf_bytes(&m->peer_urls), &peer))
 		return work_fail(d->work, ERR_TOO_LARGE,
 		    "member %" PRIx64 " needs http:// or https:// URLs of at most 512 bytes in total; change "
-				      "them with etcdctl member update, and with its --advertise-client-urls",
+		    "them with etcdctl member update, and with its --advertise-client-urls",
 		    m->id);
 	for (size_t other = 0; other < i; other++)
 		if (name.size > 0 && bytes_equal(name, buf_bytes(&d->members.list[other].name)))

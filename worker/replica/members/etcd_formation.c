@@ -296,10 +296,10 @@ char *etcd_formation_describe_wait(const struct replica *r)
 	else
 		describe_initial_wait(r, &text);
 	if (r->o.initial.takeover == NULL && !r->o.initial.exists && founding_has(r, EVIDENCE_ETCD_CALL))
-		buf_append_text(
-		    &text, ". A running etcd takes this node for one of its members, but the data directory "
-			   "has no etcd data, so this node will not form a cluster. Check --data-dir and its "
-			   "mount; for a new cluster, stop that etcd");
+		buf_append_text(&text,
+		    ". A running etcd takes this node for one of its members, but the data directory "
+		    "has no etcd data, so this node will not form a cluster. Check --data-dir and its "
+		    "mount; for a new cluster, stop that etcd");
 	made = xstrdup(buf_text(&text));
 	buf_free(&text);
 	return made;
