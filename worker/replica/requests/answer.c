@@ -144,6 +144,8 @@ void answer_by(struct replica *r, struct pending *p, struct ipc_answer *a)
 	    (p->kind != REQUEST_READ || a->error != ERR_OK))
 		a->principal = name_of_caller(r, p);
 	a->refused_by = (uint8_t)p->refused_by;
+	a->token_expired = a->error == ERR_UNAUTHENTICATED &&
+			   principals_know_expired(r->principals, buf_bytes(&p->credential));
 	if (p->remote != 0) {
 		tell_asker(r, p, a);
 	} else if (p->take != NULL) {
@@ -154,8 +156,6 @@ void answer_by(struct replica *r, struct pending *p, struct ipc_answer *a)
 		a->unled = p->unled;
 		a->unknown_user =
 		    a->error == ERR_UNAUTHENTICATED && shows_common_name(buf_bytes(&p->credential));
-		a->token_expired = a->error == ERR_UNAUTHENTICATED &&
-				   principals_know_expired(r->principals, buf_bytes(&p->credential));
 		if (a->error == ERR_UNAUTHENTICATED)
 			a->etcd_jwt_fault = (uint8_t)find_etcd_jwt_fault(r, buf_bytes(&p->credential));
 		a->flow = p->flow;

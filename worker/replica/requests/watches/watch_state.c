@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/soft_assert.h"
+#include "worker/kv/access/identify.h"
 #include "worker/kv/history/events.h"
 #include "worker/replica/requests/pending.h"
 
@@ -121,8 +122,13 @@ void watch_drop_read(struct replica *r, const struct watch *w)
 void watch_end(struct replica *r, struct watch *w, enum err e, const char *why)
 {
 	watch_drop_read(r, w);
-	w->stream.revision = r->meta.revision;
-	answer_stream_break(r, &w->stream, e, why);
+	answer_stream_end(r, &w->stream,
+	    (struct ipc_answer){ .error = (uint16_t)e,
+		.revision = r->meta.revision,
+		.floor = w->stream.floor,
+		.text = bytes_text(why),
+		.token_expired = e == ERR_UNAUTHENTICATED &&
+				 principals_know_expired(r->principals, blob_bytes(w->credential)) });
 	watch_free(r->watches, w);
 }
 

@@ -151,6 +151,15 @@ def test_an_expired_token_is_no_guess(nodes):
     team.ctl()("access token app --keep --expires 1d")
 
 
+def test_a_request_that_would_wait_or_stream_tells_of_an_expired_token_too(nodes):
+    team = Team(nodes)
+    app = with_expired_token(team, "app")
+    for line, body in ("GET /v1/watch?prefix=app/", None), ("GET /v1/watch?prefix=app/&since=1", None), ("GET /v1/backup", None), \
+            ("POST /v1/locks/app/job", {"ttl": "1m", "wait": "1m"}), ("GET /v1/status", None):
+        answer = requests.request(line.split()[0], team.node.url + line.split()[1], json=body, headers=app.headers, timeout=PATIENCE)
+        assert (answer.status_code, answer.json().get("expired")) == (401, True), line
+
+
 def test_only_keep_revives_an_expired_token_and_no_new_one_is_born_expired(nodes):
     team = Team(nodes)
     ctl, app = team.ctl(), with_expired_token(team, "app")
