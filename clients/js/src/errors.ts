@@ -3,7 +3,7 @@
 /** The base of all errors of this library, and the class of refusals that have none of their own. */
 export class HoldfastError extends Error {
   override readonly name: string = "HoldfastError";
-  /** The HTTP API's code, or one of `unavailable`, `tls`, `lost`, `closed` and `aborted`. */
+  /** The HTTP API's code, or one of `unavailable`, `tls`, `token_expired`, `lost`, `closed` and `aborted`. */
   readonly code: string;
   /** With "unknown", the write may have taken effect or may still do so. */
   readonly applied: "no" | "unknown";
@@ -15,7 +15,7 @@ export class HoldfastError extends Error {
   }
 }
 
-/** No node gave a result before the deadline, or none had a certificate that the client trusts. */
+/** No node gave a result before the deadline, none had a certificate that the client trusts, or the token file awaits its renewal. */
 export class UnavailableError extends HoldfastError {
   override readonly name = "UnavailableError";
 }

@@ -52,7 +52,7 @@ export const duration = (ms: number): string => `${Math.ceil(ms)}ms`;
 export const jsonBody = (value: object): Buffer => Buffer.from(JSON.stringify(value));
 export const json = <T>({ exchange }: Answer): T => JSON.parse(exchange.body.toString()) as T;
 
-function parseRefusal({ body, status }: Exchange): { code: string; error: string } {
+function parseRefusal({ body, status }: Exchange): { code: string; error: string; expired?: boolean } {
   const fallback = { code: "unavailable", error: `HTTP status ${status}` };
   try {
     return { ...fallback, ...JSON.parse(body.toString()) as object };
@@ -183,13 +183,16 @@ class Delivery {
     const applied = exchange.header("holdfast-applied");
     this.#doubt ||= Boolean(this.request.once) && (applied ? applied !== "no" : status < 400 || status >= 500);
     if (!isFromNode(exchange)) return `HTTP status ${status}, which is not from Holdfast's API`;
-    const { code, error } = parseRefusal(exchange);
+    const { code, error, expired } = parseRefusal(exchange);
     if (code === "other_cluster" && ++this.#foreignAnswers < this.transport.settings.endpoints.length) return error;
     if (exchange.header("holdfast-cluster") === this.request.cluster) this.#foreignAnswers = 0;
     // A full disk may have room for a delete, but not for the response that its key remembers.
     if (code === "full" && this.request.method === "DELETE" && !this.#doubt) this.#key = undefined;
     if (status >= 500 || status === 408 || status === 429) return error;
     if (status === 401 && !this.#doubt && await this.#awaitNewToken()) return undefined;
+    // The file may be renewed late, so watches and campaigns treat this as an outage.
+    const { tokenFile } = this.transport.settings;
+    if (expired && tokenFile !== undefined) throw this.#unavailable(`the token in ${tokenFile} has expired`, "token_expired");
     // These speak for the earlier attempts too. Other refusals may come before the node has looked up the key.
     if (code === "condition" || exchange.header("holdfast-replayed")) this.#doubt = false;
     throw new (status === 401 || status === 403 ? AccessError : ERROR_CLASSES.get(code) ?? HoldfastError)(error, code, this.#applied);

@@ -18,7 +18,7 @@ class HoldfastError(Exception):
 
 
 class UnavailableError(HoldfastError):
-    """No node served the call in time."""
+    """No node served the call in time, or the token file awaits its renewal."""
 
 
 class ConflictError(HoldfastError):

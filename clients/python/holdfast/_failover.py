@@ -109,7 +109,7 @@ class _Call:
             code, message = exchange.error()
             if self._is_final(exchange, from_node, code):
                 if exchange.status != 401 or not await self._await_new_token():
-                    raise refusal(exchange.status, code, message, self.applied)
+                    raise self._refusal(exchange, code, message)
             else:
                 await self._move_on(exchange, code, message)
         raise self._unavailable("unavailable", "no node served the request in time")
@@ -187,6 +187,12 @@ class _Call:
         self.failures += 1
         if self.failures % count == 0:
             await pause(self.deadline)
+
+    def _refusal(self, exchange: Exchange, code: str, message: str) -> HoldfastError:
+        """A token's file may be renewed late, so watches and campaigns treat its expiry as an outage."""
+        if code == "unauthenticated" and self.cluster.credentials.may_rotate and exchange.json().get("expired"):
+            return self._unavailable("token_expired", f"the token in {self.cluster.settings.token_file} has expired")
+        return refusal(exchange.status, code, message, self.applied)
 
     def _unavailable(self, code: str, summary: str) -> HoldfastError:
         problems = [f"{endpoint}: {problem}" for endpoint, problem in self.problems.items()]

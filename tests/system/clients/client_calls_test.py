@@ -209,6 +209,22 @@ def test_a_holder_still_hears_of_a_release_after_its_new_token_came_late(small_w
     lock.wait_lost()
 
 
+def test_a_mirror_and_a_watch_outlast_a_token_that_expires_before_its_file_is_renewed(small_world):
+    client, kit = token_client(small_world), small_world.kit
+    mirror, watch = client.open("mirror", prefix="app/"), client.start("watch", prefix="app/")
+    wait_until(lambda: watch.events, "the first batch")
+    kit("access token bot --keep --expires 1s")
+    wait_until(lambda: "expired" in kit("access list --long").out, "the expiry")
+    for _ in range(3):  # each waits for the new token as long as the watches do
+        assert client.failure("get", key="app/a") == ("UnavailableError", "token_expired", "no")
+    kit("access token bot --yes --expires never --save-token next")
+    shutil.move(kit.path.with_name("next"), kit.path.with_name("token"))
+    revision = small_world.write({"app/a": "1"})
+    assert contents(client("mirror_read", of=mirror, revision=revision)["entries"]) == {b"app/a": b"1"}
+    wait_until(lambda: watch.events[-1]["revision"] == revision, "the change")
+    client("stop", of=watch)
+
+
 def test_a_new_certificate_is_read_from_its_file(small_world):
     client, kit = small_world.driver(), small_world.kit
     assert client.failure("get", key="secret")[0] == "AccessError"
