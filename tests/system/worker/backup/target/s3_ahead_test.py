@@ -31,7 +31,7 @@ def test_deltas_are_fetched_ahead_and_a_failed_fetch_does_no_harm(shipped):
     with concurrent.futures.ThreadPoolExecutor() as pool:
         point = pool.submit(target.point)
         try:
-            wait_until(lambda: ("get", deltas[2]) in s3.requests, "a fetch ahead")
+            wait_until(lambda: held.keys and ("get", deltas[2]) in s3.requests, "a fetch ahead")  # they arrive in any order
         finally:
             held.end()
         assert point.result() == last
