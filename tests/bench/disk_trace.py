@@ -49,7 +49,8 @@ class DiskTrace:
                 for parent, _, names in os.walk(directory):
                     for path in parent, *(os.path.join(parent, name) for name in names):
                         with contextlib.suppress(FileNotFoundError):
-                            self.files[os.lstat(path).st_ino].append((time.monotonic(), owner, kind_of_file(os.path.relpath(path, directory))))
+                            kind = kind_of_file(os.path.relpath(path, directory))
+                            self.files[os.lstat(path).st_ino].append((time.monotonic(), owner, kind))
             if self.ending.wait(SURVEY_SECONDS):
                 return
 
@@ -99,7 +100,8 @@ class DiskTrace:
             elif at - (began := syncing.pop(thread, at)) >= SLOW_SECONDS:
                 slow.append((began, at, self.file_of(int(inode), at)))
         self.stalls = [
-            Stall(stall.began - self.began, stall.ended - self.began, stall.synced, self.bursts_around(stall)) for stall in join_overlapping(slow)
+            Stall(stall.began - self.began, stall.ended - self.began, stall.synced, self.bursts_around(stall))
+            for stall in join_overlapping(slow)
         ]
 
     def largest_bursts(self):

@@ -40,7 +40,8 @@ def measure_round(stores, a):
     keys, seconds = a.api_keys or KEYS, a.seconds or SECONDS
 
     def update(store):
-        return store.etcdload(store.all, op="put", keys=keys, size=VALUE_BYTES, callers=UNDER_WAY, rate=a.rate or RATE, seconds=seconds)["put"]
+        rate = a.rate or RATE
+        return store.etcdload(store.all, op="put", keys=keys, size=VALUE_BYTES, callers=UNDER_WAY, rate=rate, seconds=seconds)["put"]
 
     for store in stores:
         store.load(keys, VALUE_BYTES)
@@ -49,7 +50,8 @@ def measure_round(stores, a):
         waits = dict(zip((store.name for store in stores), pool.map(update, stores)))
     assert not any(its["errors"] for its in waits.values()), f"some updates have failed: {waits}"
     stalls = [
-        {"at": s.began, "ms": (s.ended - s.began) * 1000, "synced": sorted(map(" ".join, s.synced)), "around": in_words(s.bursts), "cause": cause_of(s)}
+        {"at": s.began, "ms": (s.ended - s.began) * 1000, "synced": sorted(map(" ".join, s.synced)),
+         "around": in_words(s.bursts), "cause": cause_of(s)}
         for s in trace.stalls
     ]
     return {"waits": waits, "stalls": stalls, "largest": in_words(trace.largest_bursts(), 10)}

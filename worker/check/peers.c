@@ -148,7 +148,7 @@ static void report_own_member(struct etcd_member *m, const struct member_calls *
 
 	for (const struct probe_result *r = calls->results; r < calls->results + calls->count; r++) {
 		if (r->is_listened_on && r->outcome != PROBE_UNFIT) {
-			log_info("this member would listen where the other members connect to it");
+			log_info("this member's peer listen address matches the one that the others dial");
 			return;
 		}
 		is_unfit &= r->outcome == PROBE_UNFIT;

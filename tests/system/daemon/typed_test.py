@@ -134,7 +134,7 @@ def test_secrets_and_tokens_are_read_in_every_encoding(nodes):
     for form in forms:
         path = save(nodes, "secret", form)
         status, said = offline(nodes.node(), "-t", "--peer-secret-file", path, "--cluster-token-file", path)
-        assert status == 0 and re.fullmatch(".*info: read .*\nthe configuration is good\n", said)
+        assert status == 0 and re.fullmatch(".*info: no configuration file was read.*\nthe configuration is good\n", said)
     files = iter(forms[::2])
 
     def with_next_file(node):

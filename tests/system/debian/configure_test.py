@@ -71,7 +71,8 @@ def test_a_path_that_cannot_work_is_refused(tree, argument, cause):
 def optimizations_of(tree, arguments):
     """Returns the flags for that with which a file is compiled, and what configure has complained of."""
     warnings = sh(tree, f"./configure {arguments}").stderr
-    return set(re.findall(r"-flto|-fprofile-use|-fprofile-generate", output_of(tree, "make -n -W common/mem.c build/obj/common/mem.o"))), warnings
+    commands = output_of(tree, "make -n -W common/mem.c build/obj/common/mem.o")
+    return set(re.findall(r"-flto|-fprofile-use|-fprofile-generate", commands)), warnings
 
 
 def test_only_enable_pgo_makes_the_build_slow(tree):

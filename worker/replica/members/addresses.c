@@ -175,8 +175,7 @@ static void set_leaderless(struct replica *r, bool on)
 {
 	r->leaderless->on = on;
 	if (on)
-		log_info("no leader is known: also dialing the addresses in [cluster] members, and asking "
-			 "those in join for the other members");
+		log_info("no leader is known; looking for peers through [cluster] members and join");
 	r->peers_due = true;
 }
 

@@ -53,7 +53,7 @@ def test_a_sound_member_passes_and_nothing_is_touched(nodes, tmp_path):
     trace = tmp_path / "trace"
     found = check(a, "--max-wals=9", f"--log-outputs={tmp_path}/log", before=["strace", "-f", "-o", trace])
     assert_findings(found["problem"] + found["warning"])
-    assert_findings(found["note"], "--max-wals is ignored", "(b) can be reached", "(c) can be reached", "would listen where",
+    assert_findings(found["note"], "--max-wals is ignored", "(b) can be reached", "(c) can be reached", "listen address matches",
                     "3 members have the same data")
     # A process keeps its memory out of core dumps, which touches no file.
     for line in (line for line in trace.read_text().splitlines() if '"/proc/self/coredump_filter"' not in line):
