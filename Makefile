@@ -408,7 +408,7 @@ system-needs mutants: | $(if $(shell command -v prometheus >/dev/null && command
 build/etcd-server: | packages-test
 	@echo "  GET  $@"; .ci/unpack etcd-server $@
 .PHONY: etcd-server
-etcd-server nightly mistakes system-needs mutants: | $(if $(shell command -v etcd),,build/etcd-server)
+etcd-server nightly mistakes system-needs mutants promises: | $(if $(shell command -v etcd),,build/etcd-server)
 
 UNIT := $(UNIT_build) $(UNIT_build/asan)
 SHIPPED = $(PROGRAMS_build) $(PRELOADS) $(UNIT_build)

@@ -18,7 +18,7 @@ case "$*" in
 start*) runs && exit
     STATE_DIRECTORY={DATA} setsid holdfastd -c /etc/holdfast >/run/log 2>&1 &
     pid=$!; echo $pid >/run/pid
-    until grep -qsE '(consensus|standby) worker is ready' /run/log; do runs || exit 1; sleep 0.05; done;;
+    until grep -qsE '(consensus|standby) worker is (ready|at work)' /run/log; do runs || exit 1; sleep 0.05; done;;
 stop*) runs && kill $pid; while runs; do sleep 0.05; done; : >/run/pid; : >/run/log;;
 reload*) holdfastd --reload $pid;;
 esac
