@@ -246,45 +246,41 @@ char *backup_plan_target(const struct kit *k)
 	return target;
 }
 
-static void remark_on_missing_backup_key(const struct kit *k)
-{
-	struct conf_text options = shared_read_options(k);
-	struct conf *common = conf_text_parse(&options);
-
-	if (common->backup_recipients[0] != '\0' && !files_exist(k->dir, KIT_BACKUP_KEY))
-		remark(
-		    "warning: the backup is encrypted, but %s is missing. Unless you keep a key elsewhere, "
-		    "nothing can be restored: put it back, or repeat init --backup to create a new one",
-		    path_quote(path_join(k->dir, KIT_BACKUP_KEY).text).text);
-	conf_free(common);
-	buf_free(&options.text);
-}
-
 /* The check names the target, because the nodes have a former one until they are installed again. */
 void backup_plan_print(const struct kit *k)
 {
 	const struct path shared = path_join(k->dir, KIT_SHARED);
-	char *target = backup_plan_target(k);
+	const struct path key = path_join(k->dir, KIT_BACKUP_KEY);
+	struct conf_text options = shared_read_options(k);
+	struct conf *common = conf_text_parse(&options);
+	const char *target = common->backup_target;
 
 	if (target[0] == '\0') {
 		printf("For a backup:        holdfastctl init %s --backup s3://BUCKET/PREFIX --credentials "
 		       "FILE\n",
 		    path_quote(k->dir).text);
 	} else {
-		remark_on_missing_backup_key(k);
+		const bool has_key = files_exist(k->dir, KIT_BACKUP_KEY);
+
+		if (!has_key && common->backup_recipients[0] != '\0')
+			remark("warning: the backup is encrypted, but %s is missing. Unless you keep a key "
+			       "elsewhere, nothing can be restored: put it back, or repeat init --backup to "
+			       "create a new one",
+			    path_quote(key.text).text);
 		printf("To check the backup: holdfastctl backup --check %s", path_quote(target).text);
 		if (target_url_is_s3(target) && files_exist(shared.text, CREDENTIALS))
 			printf(
 			    " --credentials %s", path_quote(path_join(shared.text, CREDENTIALS).text).text);
-		if (files_exist(k->dir, KIT_BACKUP_KEY))
+		if (has_key)
 			printf(" --identity %s\n\nNo restore is possible without that key, so keep a copy of "
 			       "%s outside the cluster.",
-			    path_quote(path_join(k->dir, KIT_BACKUP_KEY).text).text, path_quote(k->dir).text);
+			    path_quote(key.text).text, path_quote(k->dir).text);
 		puts("");
 		if (!target_url_is_s3(target))
 			printf("The directory %s must be the same shared mount on all machines, writable by "
 			       "the user holdfast with the same uid on each.\n",
 			    target);
 	}
-	free(target);
+	conf_free(common);
+	buf_free(&options.text);
 }
