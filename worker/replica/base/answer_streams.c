@@ -99,13 +99,16 @@ void answer_stream_end(struct replica *r, struct answer_stream *s, struct ipc_an
 	r->env.answer(r->env.arg, (uint32_t)s->key[0], &a);
 }
 
-void answer_stream_break(struct replica *r, struct answer_stream *s, enum err e, const char *why)
+struct ipc_answer answer_stream_error(const struct answer_stream *s, enum err e, const char *why)
 {
-	struct ipc_answer a = {
+	return (struct ipc_answer){
 		.error = (uint16_t)e, .revision = s->revision, .floor = s->floor, .text = bytes_text(why)
 	};
+}
 
-	answer_stream_end(r, s, a);
+void answer_stream_break(struct replica *r, struct answer_stream *s, enum err e, const char *why)
+{
+	answer_stream_end(r, s, answer_stream_error(s, e, why));
 }
 
 static void cancel_stream_of_client(struct replica *r, struct answer_stream *s)

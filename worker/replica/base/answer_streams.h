@@ -57,6 +57,8 @@ void answer_stream_send(struct replica *r, struct answer_stream *s, struct bytes
 void answer_stream_end(struct replica *r, struct answer_stream *s, struct ipc_answer a);
 /* Closes the stream with an error, which tells the client that the answer is incomplete. */
 void answer_stream_break(struct replica *r, struct answer_stream *s, enum err e, const char *why);
+/* The answer with which that closes it, for a caller that adds fields. */
+struct ipc_answer answer_stream_error(const struct answer_stream *s, enum err e, const char *why);
 
 /* Returns NULL if there is no such stream, or if it has ended. */
 struct answer_stream *answer_streams_find(const struct replica *r, uint32_t client, uint64_t id);

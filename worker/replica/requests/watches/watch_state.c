@@ -121,14 +121,14 @@ void watch_drop_read(struct replica *r, const struct watch *w)
 
 void watch_end(struct replica *r, struct watch *w, enum err e, const char *why)
 {
+	struct ipc_answer a;
+
 	watch_drop_read(r, w);
-	answer_stream_end(r, &w->stream,
-	    (struct ipc_answer){ .error = (uint16_t)e,
-		.revision = r->meta.revision,
-		.floor = w->stream.floor,
-		.text = bytes_text(why),
-		.token_expired = e == ERR_UNAUTHENTICATED &&
-				 principals_know_expired(r->principals, blob_bytes(w->credential)) });
+	w->stream.revision = r->meta.revision;
+	a = answer_stream_error(&w->stream, e, why);
+	a.token_expired =
+	    e == ERR_UNAUTHENTICATED && principals_know_expired(r->principals, blob_bytes(w->credential));
+	answer_stream_end(r, &w->stream, a);
 	watch_free(r->watches, w);
 }
 
