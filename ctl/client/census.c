@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/ipc/promotion.h"
 #include "common/net/addr.h"
 #include "ctl/client/bearer.h"
 #include "ctl/client/endpoints.h"
@@ -225,7 +224,7 @@ void census_require(const struct census *c)
 	for (const struct site *s = c->sites; s < c->sites + c->count; s++) {
 		remark("%s: %s", s->url, site_problem(s));
 		denied |= trip_is_denied(s->trip);
-		only_standbys &= strstr(site_problem(s), STANDBY_TEXT) != NULL;
+		only_standbys &= trip_has_met_standby(s->trip);
 	}
 	if (only_standbys)
 		quit(EXIT_UNAVAILABLE,

@@ -8,6 +8,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/ipc/promotion.h"
 #include "common/tls/policy.h"
 #include "config.h"
 #include "ctl/client/bearer.h"
@@ -502,6 +503,11 @@ const char *trip_header(struct trip *t, const char *name)
 	struct curl_header *h;
 
 	return curl_easy_header(t->inside->easy, name, 0, CURLH_HEADER, -1, &h) == CURLHE_OK ? h->value : "";
+}
+
+bool trip_has_met_standby(struct trip *t)
+{
+	return t->status == 503 && strstr(trip_problem(t), STANDBY_TEXT) != NULL;
 }
 
 bool trip_is_denied(const struct trip *t)

@@ -51,6 +51,8 @@ void trip_free(struct trip *t);
 
 /* Has the node refused our credentials? */
 bool trip_is_denied(const struct trip *t);
+/* Has a standby refused the request? */
+bool trip_has_met_standby(struct trip *t);
 /* Is the node's certificate trusted, but does not cover the address? */
 bool trip_is_misnamed(const struct trip *t);
 /* Has the node presented the first certificate of this file? */

@@ -17,7 +17,7 @@ static enum finding explain_silence(const struct evidence *x, const struct patie
 		return FINDING_MISNAMED;
 	if (t->fault == FAULT_CERTIFICATE || t->fault == FAULT_TLS)
 		return FINDING_TLS;
-	if (t->status == 503 && strstr(trip_problem(t), STANDBY_TEXT) != NULL)
+	if (trip_has_met_standby(t))
 		return strstr(trip_problem(t), STANDBY_FAILURE_TEXT) != NULL ? FINDING_STANDBY_STUCK
 									     : FINDING_STANDBY;
 	if (t->status >= 500 || (t->sent && t->fault == FAULT_SILENCE))
