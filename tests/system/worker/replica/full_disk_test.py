@@ -195,14 +195,15 @@ def test_the_files_of_the_window_give_way_before_the_node_is_full(nodes, small):
         list_at(node, "k", last - 1)
 
 
-# The window's files and the logs give back up to 1 MiB. With more left, the collector may be done after less than 2 MiB.
-@pytest.mark.parametrize("leave", [4 * MIB, 0])
+# A full node cuts its logs and drops the window's files, which gives back up to 2.4 MiB here, and it has room at 7.5 MiB. With more
+# left, the collector may be done after less than 2 MiB.
+@pytest.mark.parametrize("leave", [3 * MIB, 0])
 def test_the_collector_makes_room_on_a_full_disk(nodes, small, leave):
     node = small(nodes.node(log_segment=SEGMENT, log_budget="4MiB")).start()
     writer = Overwrites(node, keys=1000, sizes=[30000])
     # Every file keeps live values, and there is too little garbage for a disk that has room.
     writer.commit(node, {key: None for i, key in enumerate(writer.keys) if i % 3 == 0})
-    # A start ends with a checkpoint. After that the log is cut, and has no more space to give back.
+    # A start ends with a checkpoint. After that the log is cut to its budget.
     assert node.stop() == 0
     node.start()
     wait_until(lambda: len(os.listdir(node.data + "/log")) < 10, "the log to be cut")

@@ -146,6 +146,7 @@ def test_so_do_those_of_real_etcd(nodes):
     for node in cluster:
         node.stop()
         serving(node.launch())
+        clients.wait_watches(2)  # a member of etcd that stops may refuse a watch that is just resuming there, and that ends etcdctl
     clients.root = User(cluster[0], "root")
     clients.finish()
 
