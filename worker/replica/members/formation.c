@@ -195,6 +195,7 @@ void formation_hello(struct replica *r, const struct peer_hello *hello, const st
 	formation_compare(r);
 	if (!formation_is_open(r))
 		return;
+	founding_hear(r, hello, dialed != NULL);
 	r->formation->again = r->now;
 }
 
@@ -428,8 +429,12 @@ void on_claim(struct replica *r, uint64_t from, const struct peer_claim *m)
 {
 	const struct node *a = node_find(r, from);
 
-	if (a == NULL || is_founded_like_me(r, a) || (r->o.initial.is_generic && has_dialed_my_address(r, a)))
-		take_claim(r, EVIDENCE_CLAIM, m->cluster);
+	if (a != NULL && !is_founded_like_me(r, a) &&
+	    !(r->o.initial.is_generic && has_dialed_my_address(r, a)))
+		return;
+	take_claim(r, EVIDENCE_CLAIM, m->cluster);
+	if (a != NULL && formation_is_open(r) && m->cluster != 0)
+		founding_record_survivor(r, bytes_text(a->id), from);
 }
 
 void formation_dial_back(struct replica *r, uint64_t incarnation)
@@ -523,8 +528,7 @@ const char *formation_problem(const struct replica *r)
 		return f->listed.difference;
 	if (f->unanswered == NULL && formation_is_open(r) && r->way == FORMATION_LISTED &&
 	    founding_has(r, EVIDENCE_CLAIM))
-		return "this node has no data, but a running member of its old cluster still knows it, so it "
-		       "will not form a new cluster. Recover from that member, or stop it";
+		return "this node has no data, and " FORMATION_SURVIVOR;
 	return f->unanswered;
 }
 

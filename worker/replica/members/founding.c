@@ -13,8 +13,16 @@
 /* A running member of etcd dials the others several times a second. */
 #define ETCD_CALL_COUNTS span_ms(3000)
 
+/* A node that has the data of a cluster. It may have been stopped for a recovery, so it counts until it comes back empty. */
+struct survivor {
+	char *id;
+	uint64_t incarnation; /* 0: it is damaged */
+};
+
 struct founding {
 	unsigned evidence;
+	struct survivor survivors[RAFT_MEMBERS_MAX];
+	size_t survivor_count;
 	uint64_t cluster; /* of the last evidence that named one */
 	char *other_list; /* explains EVIDENCE_OTHER_LIST */
 	struct instant listens_until;
@@ -29,6 +37,8 @@ void founding_init(struct replica *r)
 void founding_fini(struct replica *r)
 {
 	free(r->founding->other_list);
+	for (size_t i = 0; i < r->founding->survivor_count; i++)
+		free(r->founding->survivors[i].id);
 }
 
 /* The start may have taken long, and nobody could call meanwhile. */
@@ -50,14 +60,40 @@ bool founding_has_listened(const struct replica *r)
 	return instant_passed(r->founding->listens_until, r->now);
 }
 
-static bool is_claimant_connected(const struct replica *r)
+static struct survivor *find_survivor(struct founding *f, struct bytes id)
 {
-	const struct node *n;
+	for (size_t i = 0; i < f->survivor_count; i++)
+		if (bytes_equal(bytes_text(f->survivors[i].id), id))
+			return &f->survivors[i];
+	return NULL;
+}
 
-	for (size_t i = 0; (n = node_next(r, &i)) != NULL;)
-		if (n->connected && n->sends_for == r->founding->cluster)
-			return true;
-	return false;
+void founding_record_survivor(struct replica *r, struct bytes id, uint64_t incarnation)
+{
+	struct founding *f = r->founding;
+	struct survivor *s = find_survivor(f, id);
+
+	if (s != NULL)
+		s->incarnation = incarnation;
+	else if (f->survivor_count < RAFT_MEMBERS_MAX)
+		f->survivors[f->survivor_count++] = (struct survivor){ bytes_dup_text(id), incarnation };
+}
+
+void founding_hear(struct replica *r, const struct peer_hello *hello, bool is_dialed)
+{
+	struct founding *f = r->founding;
+	struct survivor *s = find_survivor(f, hello->id);
+
+	if (hello->damaged != DAMAGE_NONE) {
+		if (is_dialed && s == NULL)
+			founding_record_survivor(r, hello->id, 0);
+		return;
+	}
+	/* Under its own incarnation, it is a delayed hello from before the survivor had a cluster. */
+	if (s != NULL && hello->cluster == 0 && hello->incarnation != s->incarnation) {
+		free(s->id);
+		*s = f->survivors[--f->survivor_count];
+	}
 }
 
 /* Its hello names no cluster, as that of an empty node does. */
@@ -89,8 +125,10 @@ static struct founding_facts gather_founding_facts(const struct replica *r, enum
 	if (reaches_damaged_node(r))
 		f.evidence |= EVIDENCE_MEMBER;
 	/* Several founders may be emptied one after the other, and the last one has claimed the others by then. */
-	if (!f.is_alone && !is_claimant_connected(r))
+	if (!f.is_alone && r->founding->survivor_count == 0)
 		f.evidence &= ~(unsigned)EVIDENCE_CLAIM;
+	else if (!f.is_alone)
+		f.evidence |= EVIDENCE_CLAIM;
 	return f;
 }
 

@@ -18,6 +18,9 @@ bool founding_has_listened(const struct replica *r);
 void founding_record(struct replica *r, enum founding_evidence evidence, uint64_t cluster);
 /* The same for EVIDENCE_OTHER_LIST. Copies the explanation. */
 void founding_record_other_list(struct replica *r, const char *explanation);
+/* Among several founders, EVIDENCE_CLAIM holds until each such node, and each damaged one, has said hello as an empty one. */
+void founding_record_survivor(struct replica *r, struct bytes id, uint64_t incarnation);
+void founding_hear(struct replica *r, const struct peer_hello *hello, bool is_dialed);
 /* Sets evidence that comes and goes. */
 void founding_observe(struct replica *r, enum founding_evidence evidence, bool holds);
 

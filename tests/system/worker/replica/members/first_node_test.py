@@ -3,6 +3,7 @@
 import base64
 import shutil
 import subprocess
+import time
 
 import pytest
 import requests
@@ -10,7 +11,7 @@ import requests
 from api_client import Api
 from ctl import Ctl
 from etcd_members import call, peer_url
-from launched import initial_cluster, launch
+from launched import initial_cluster, launch, launch_cluster
 from members_test import add, get, put
 from nodes import BUILD, PATIENCE, free_port, wait_until
 from under_load import is_ready, leader_of, status, wait_ready
@@ -154,6 +155,24 @@ def test_a_member_that_lists_only_itself_returns(nodes, lost, flags, has_quorum)
         assert not put(node, "other", "v").ok
         third.launch()
     assert get(wait_ready([node])[0], "k").content == b"old"
+
+
+def test_two_wiped_founders_wait_for_a_stopped_survivor_until_it_is_wiped_too(nodes):
+    *wiped, survivor = cluster = wait_ready(launch_cluster(nodes, 3))
+    for node in wiped:
+        wipe(node)
+    wait_until(lambda: status(survivor)["leader"] is None, "the loss of the leader")
+    for node in wiped:
+        node.launch()
+    for node in wiped:
+        node.wait_log("belongs to a cluster, which needs a leader")
+    survivor.stop()
+    time.sleep(4)  # a majority founds a cluster after 1.5 seconds
+    assert [status(node)["cluster"] for node in wiped] == [None, None]
+    assert "Only if you are abandoning that cluster" in get(wiped[0], "k").text
+    shutil.rmtree(survivor.data)
+    survivor.launch()
+    wait_ready(cluster)
 
 
 def test_a_forgotten_force_new_cluster_confirms_no_second_cluster(nodes):

@@ -149,6 +149,19 @@ static void only_a_leader_bars_a_node_whose_list_was_changed(void **state)
 	alone_free(a);
 }
 
+/* Another node of the survivor's name dials. */
+static void call_in_its_place(struct alone *a, uint64_t incarnation, enum peer_damage damaged)
+{
+	const struct peer_hello hello = { .incarnation = incarnation,
+		.start = 1,
+		.id = bytes_text("n9"),
+		.peer = bytes_text("n9:1"),
+		.damaged = damaged };
+
+	replica_on_hello(a->replica, &hello, NULL, a->now);
+	pass_seconds(a, 1);
+}
+
 static void only_a_leader_keeps_several_empty_founders_from_founding_for_good(void **state)
 {
 	(void)state;
@@ -165,10 +178,31 @@ static void only_a_leader_keeps_several_empty_founders_from_founding_for_good(vo
 		assert_null(replica_raft(a->replica));
 		assert_non_null(strstr(alone_problem(a), "this node has no data"));
 		replica_on_lost(a->replica, CALLER, a->now);
-		pass_seconds(a, 1);
+		call_in_its_place(a, CALLER + 1, DAMAGE_NONE);
 		assert_int_equal(replica_raft(a->replica) == NULL, leads);
 		alone_free(a);
 	}
+}
+
+/* A recovery begins by stopping it. */
+static void a_survivor_counts_until_it_is_emptied_too(void **state)
+{
+	struct alone *a = alone_new(THREE);
+
+	(void)state;
+	claim_as_survivor(a, THREE);
+	replica_on_lost(a->replica, CALLER, a->now);
+	alone_hello(a, 2, 0, true);
+	alone_hello(a, 3, 0, true);
+	pass_seconds(a, 5);
+	assert_null(replica_raft(a->replica));
+	assert_non_null(strstr(alone_problem(a), "this node has no data"));
+	call_in_its_place(a, CALLER, DAMAGE_NONE); /* a hello from before it joined, which was delayed */
+	call_in_its_place(a, CALLER + 1, DAMAGE_STATE);
+	assert_null(replica_raft(a->replica));
+	call_in_its_place(a, CALLER + 1, DAMAGE_NONE);
+	assert_non_null(replica_raft(a->replica));
+	alone_free(a);
 }
 
 static void a_damaged_member_is_no_empty_founder(void **state)
@@ -185,6 +219,12 @@ static void a_damaged_member_is_no_empty_founder(void **state)
 	replica_on_hello(a->replica, &hello, &hello.peer, a->now);
 	pass_seconds(a, 1);
 	assert_null(replica_raft(a->replica));
+	replica_on_unreachable(a->replica, 3, a->now);
+	pass_seconds(a, 1);
+	assert_non_null(strstr(alone_problem(a), "this node has no data"));
+	alone_hello(a, 3, 0, true);
+	pass_seconds(a, 1);
+	assert_non_null(replica_raft(a->replica));
 	alone_free(a);
 }
 
@@ -370,6 +410,7 @@ int main(void)
 		cmocka_unit_test(a_claim_bars_at_once),
 		cmocka_unit_test(only_a_leader_bars_a_node_whose_list_was_changed),
 		cmocka_unit_test(only_a_leader_keeps_several_empty_founders_from_founding_for_good),
+		cmocka_unit_test(a_survivor_counts_until_it_is_emptied_too),
 		cmocka_unit_test(a_late_call_stops_the_node_until_it_is_confirmed),
 		cmocka_unit_test(a_call_for_another_node_stops_nothing),
 		cmocka_unit_test(a_cluster_without_its_own_note_is_not_stopped),
