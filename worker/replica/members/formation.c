@@ -108,13 +108,16 @@ void formation_compare(struct replica *r)
 
 /* ---- evidence of other clusters ---- */
 
-static void take_claim(struct replica *r, enum founding_evidence evidence, uint64_t cluster)
+static void take_claim(
+    struct replica *r, enum founding_evidence evidence, uint64_t cluster, const struct node *by)
 {
 	if (!formation_is_open(r) || cluster == 0)
 		return;
 	r->formation->again = r->now;
 	r->peers_due |= r->way == FORMATION_ETCD;
 	founding_record(r, evidence, cluster);
+	if (by != NULL)
+		founding_record_survivor(r, bytes_text(by->id), by->incarnation);
 }
 
 /* Only an operator may add this node to a cluster that was formed with another list. */
@@ -190,7 +193,7 @@ void formation_hello(struct replica *r, const struct peer_hello *hello, const st
 	else if (dialed != NULL && hello->cluster == 0)
 		claim(r, hello);
 	else if (dialed == NULL && late_call_names_me(r, hello))
-		take_claim(r, EVIDENCE_ROLL, hello->cluster);
+		take_claim(r, EVIDENCE_ROLL, hello->cluster, NULL);
 	look_at_founders(r, hello, dialed);
 	formation_compare(r);
 	if (!formation_is_open(r))
@@ -429,12 +432,8 @@ void on_claim(struct replica *r, uint64_t from, const struct peer_claim *m)
 {
 	const struct node *a = node_find(r, from);
 
-	if (a != NULL && !is_founded_like_me(r, a) &&
-	    !(r->o.initial.is_generic && has_dialed_my_address(r, a)))
-		return;
-	take_claim(r, EVIDENCE_CLAIM, m->cluster);
-	if (a != NULL && formation_is_open(r) && m->cluster != 0)
-		founding_record_survivor(r, bytes_text(a->id), from);
+	if (a == NULL || is_founded_like_me(r, a) || (r->o.initial.is_generic && has_dialed_my_address(r, a)))
+		take_claim(r, EVIDENCE_CLAIM, m->cluster, a);
 }
 
 void formation_dial_back(struct replica *r, uint64_t incarnation)
