@@ -256,7 +256,7 @@ class Node:
             started = re.findall(r"consensus worker started pid=\d+ generation=(\d+)", log)
             if not started or self.program != SUPERVISOR:
                 return True
-            return log.count(f"the consensus worker is there generation={started[-1]} ") >= wanted - 1
+            return len(re.findall(f"the consensus worker (is there )?generation={started[-1]} ", log)) >= wanted - 1
 
         wait_until(at_work, f"the workers of {self.id}")
 

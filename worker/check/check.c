@@ -191,7 +191,8 @@ static bool look_for_guard(struct member_check *m, struct disk *etcd)
 	if (guard.done)
 		log_info("%s already belongs to Holdfast, so only the flags are checked", m->path);
 	else if (m->is_locked)
-		log_warnx("etcd is locked out of %s; start Holdfast to finish the migration", m->path);
+		log_warnx(
+		    "etcd can no longer be started on %s; start Holdfast to finish the migration", m->path);
 	buf_free(&guard.founders);
 	disk_posix_free(wal);
 	return !guard.done;

@@ -110,8 +110,8 @@ void base_report(const struct offline *o, struct old_cluster old, uint64_t base)
 		log_warnx("revisions continue from --revision-base: use that number only once, because "
 			  "another cluster would issue the same revisions and fencing tokens");
 	else
-		log_info("a later restore will use higher revisions than this cluster, provided that its "
-			 "clock is past %s",
+		log_info("if this cluster is restored again, revisions and fencing tokens will keep rising, "
+			 "as long as that machine's clock is past %s",
 		    date_of_us(base_us).text);
 	if (has_grown && MAX(facts.floor, facts.exact) == 0)
 		offer_short_revisions(facts);

@@ -153,7 +153,7 @@ static void on_inbound_over(void *arg, struct channel *c)
 		p->events->lost(p->arg, n->incarnation);
 	} else if (g->name == NULL && log_limit_allows(&p->strays, loop_now(p->loop), LOG_LIMIT_REFUSALS))
 		(tls_is_refusal(channel_reason(c)) ? log_warnx : log_info)(
-		    "a connection from %s to the peer port closed without a hello: %s%s", channel_far(c),
+		    "a connection from %s to the peer port closed during the handshake: %s%s", channel_far(c),
 		    channel_reason(c), note != NULL ? note : "");
 	free_inbound(g);
 }

@@ -41,7 +41,11 @@ static void on_error(const DB_ENV *env, const char *prefix, const char *text)
 	(void)prefix;
 	if (s->faults.full)
 		return;
-	log_errorx("state: %s", text);
+	/* Its panic only repeats the error before it, and advises a recovery by hand, which would do harm. */
+	if (strstr(text, "PANIC") != NULL)
+		log_debug("state: %s", text);
+	else
+		log_errorx("state: %s", text);
 	/* Berkeley DB may go on to report a page or a record that it could not read as missing or wrong. */
 	if (strstr(text, strerror(EIO)) != NULL)
 		disk_set_doubt(true);

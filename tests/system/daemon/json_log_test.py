@@ -13,7 +13,7 @@ def started(nodes, **options):
     configured = Configured(nodes)
     configured.write(**options)
     configured.start()
-    for last_line in "the consensus worker is there", "scrub finished":
+    for last_line in "connected to the consensus worker", "scrub finished":
         configured.node.wait_log(last_line)
     return configured
 

@@ -58,7 +58,7 @@ def is_whole(node):
     said = node.log()
     generation = re.findall(r"consensus worker started pid=\d+ generation=(\d+)", said)[-1]
     http = [f"{name}[{pid}]" for name, pid in node.workers().items() if name != "consensus"]
-    there = rf" info: the consensus worker is there generation={generation} "
+    there = rf" info: connected to the consensus worker generation={generation} "
     return all(re.search(re.escape(worker) + there, said) for worker in http) and is_ready(node)
 
 

@@ -221,8 +221,8 @@ def test_a_consensus_worker_is_replaced_for_what_it_cannot_take_over(configured)
     assert requests.get(n.url + "/v1/kv/k", timeout=30).content == b"1"
     assert n.workers()["http 0"] == before["http 0"]
     assert "consensus worker exited" not in n.log()  # it was asked, and ended in order
-    n.wait_log("info: the consensus worker is gone unknown=0")
-    assert "warning: the consensus worker is gone" not in n.log()
+    n.wait_log("info: lost the connection to the consensus worker unknown=0")
+    assert "warning: lost the connection to the consensus worker" not in n.log()
 
 
 def is_ending(node):

@@ -75,7 +75,7 @@ static enum err on_takeover_step(struct takeover *rule, struct bytes founders)
 	}
 	worker_must(takeover_files_lock(&t->files, rule->own.vote, buf_bytes(&rule->source), founders),
 	    "lock etcd out of", t->path);
-	log_info("etcd is locked out of %s vote=%" PRIx64, t->path,
+	log_info("etcd can no longer be started on %s vote=%" PRIx64, t->path,
 	    rule->is_source ? rule->own.member : rule->own.vote);
 	if (rule->is_source)
 		membership_report_send(t->worker, MEMBERSHIP_IMPORTS, "");

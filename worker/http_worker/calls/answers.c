@@ -255,8 +255,8 @@ static void on_consensus_here(void *arg, uint64_t generation)
 	struct flight *f;
 	size_t at = 0;
 
-	log_info("the consensus worker is there generation=%llu waiting=%zu", (unsigned long long)generation,
-	    flights_count(h->flights));
+	log_info("connected to the consensus worker generation=%llu waiting=%zu",
+	    (unsigned long long)generation, flights_count(h->flights));
 	h->here = true;
 	h->measuring = HOT_NOTHING;
 	/* A new consensus worker counts what it sends from zero. */
@@ -294,7 +294,8 @@ static void on_consensus_gone(void *arg)
 	audit_give_up(h->audit);
 	/* Only the supervisor knows whether this end was asked for, and warns if it was not. */
 	(lost > 0 ? log_warnx : log_info)(
-	    "the consensus worker is gone unknown=%zu waiting=%zu", lost, flights_count(h->flights));
+	    "lost the connection to the consensus worker unknown=%zu waiting=%zu", lost,
+	    flights_count(h->flights));
 	/* The messages that the server was paused for were dropped with the connection. */
 	server_pause(h->server, false);
 }

@@ -80,7 +80,7 @@ def kill_once(node, name, dice):
     answered = time.time()
 
     def find_links():
-        found = stamps(node, since, r" info: the consensus worker is there generation=")
+        found = stamps(node, since, r" info: connected to the consensus worker generation=")
         return found if len(found) >= links else None
 
     whole = max(answered, *wait_until(find_links, f"{links} workers to be connected"))

@@ -139,7 +139,7 @@ def test_a_member_that_has_missed_a_write_fails_the_check_and_is_refused(nodes):
     stop(*members)
     launch(a).wait_log("can still be started here")
     launch(b)
-    wait_until(lambda: any("etcd has missed a write" in n.log() or "etcd is locked out" in n.log() for n in (a, b)), "a verdict")
+    wait_until(lambda: any("etcd has missed a write" in n.log() or "etcd can no longer be started" in n.log() for n in (a, b)), "a verdict")
     assert re.search(r"etcd's database here has revision \d+ at index \d+, and the other member's has revision \d+ at", a.log() + b.log())
     for node in a, b:
         if node.process.poll() is None:
@@ -184,7 +184,7 @@ def test_a_write_that_etcd_applies_on_some_members_only_is_found(nodes):
     launch(a).wait_log("can still be started here")
     b.stop()
     launch(b)
-    wait_until(lambda: any("etcd has missed a write" in n.log() or "etcd is locked out" in n.log() for n in (a, b)), "a verdict")
+    wait_until(lambda: any("etcd has missed a write" in n.log() or "etcd can no longer be started" in n.log() for n in (a, b)), "a verdict")
     assert not any(os.path.exists(f"{node.data}/{GUARD}") for node in (a, b))
 
 

@@ -85,7 +85,7 @@ def test_a_disk_that_fills_while_the_node_waits_is_refused_but_not_once_etcd_is_
     assert not os.path.exists(f"{a.data}/{GUARD}") and a.wait_exit() == 1 and "MiB free" in a.log()
     swap_in_order(c)
     write_unfinished_guard(nodes, a)
-    launch(a).wait_log("(?s)the migration continues despite this problem.*etcd is locked out of")
+    launch(a).wait_log("(?s)the migration continues despite this problem.*etcd can no longer be started on")
     os.unlink(f"{a.data}/{FILLER}")
     assert keys(a).keys() == {"first"}
 
@@ -163,7 +163,7 @@ def test_a_source_that_is_put_back_is_not_elected_by_its_old_vote(nodes):
     launch(a)
     os.makedirs(f"{b.data}/member/holdfast/unfinished.new")
     launch(b).wait_exit()
-    assert "etcd is locked out" in a.log()
+    assert "etcd can no longer be started" in a.log()
     put_back(b, copy)
     assert "a has voted for later data of this member" in refusal(b)
     a.stop()
@@ -191,7 +191,8 @@ def test_members_whose_keys_differ_are_refused_without_an_alarm(nodes, busy):
     before = {node: files_of_etcd(node) for node in (a, c)}
     launch(a).wait_log("can still be started here")
     launch(c)
-    wait_until(lambda: any("other keys or values at the same revision" in n.log() or "locked out" in n.log() for n in before), "a verdict")
+    verdict = "other keys or values at the same revision|can no longer be started"
+    wait_until(lambda: any(re.search(verdict, n.log()) for n in before), "a verdict")
     for node in before:
         if node.process.poll() is None:
             node.stop()
@@ -251,7 +252,7 @@ def test_a_member_that_etcd_has_removed_gets_no_vote_for_its_higher_term(nodes):
     for node in a, d:
         node.stop()
     for node in c, a:
-        launch(node).wait_log("can still be started here|locked out")
+        launch(node).wait_log("can still be started here|can no longer be started")
     assert not any(os.path.exists(f"{node.data}/{GUARD}") for node in (a, c))
     assert keys(launch(d)) == keys(a) == {"first": "new"}
 

@@ -140,7 +140,7 @@ def test_members_that_are_a_majority_are_ready_only_after_the_import(nodes, coun
         for other in members[1:]:
             launch(other)
         node = launch(members[0], NOTIFY_SOCKET=systemd.getsockname(), **slow)
-        node.wait_log("etcd is locked out")
+        node.wait_log("etcd can no longer be started")
         illness.unlink()
         while b"READY=1" not in systemd.recv(4096):
             pass

@@ -13,7 +13,7 @@ def test_a_login_at_a_member_that_has_just_started_waits_for_the_leader(nodes):
     enable_auth(members[0])
     for node in members:
         node.stop()
-    members[0].launch().wait_log("(?s)" + ".*".join(["the consensus worker is there"] * int(members[0].options["http-workers"])))
+    members[0].launch().wait_log("(?s)" + ".*".join(["connected to the consensus worker"] * int(members[0].options["http-workers"])))
     connection = http.client.HTTPConnection(members[0].http, timeout=3 * PATIENCE)
     connection.request("POST", "/v3/auth/authenticate", json.dumps({"name": "root", "password": "root-pw"}))
     for node in members[1:]:

@@ -126,7 +126,7 @@ def test_a_watch_resumes_inside_a_revision_on_another_node_and_ends_without_a_le
 def kill_consensus(node):
     """A write that an HTTP worker sends before it has noticed the death has an unknown outcome."""
     node.kill("consensus")
-    wait_until(lambda: node.log().count("the consensus worker is gone") >= len(node.http_workers()), "all HTTP workers to notice")
+    wait_until(lambda: node.log().count("lost the connection to the consensus") >= len(node.http_workers()), "all HTTP workers to notice")
 
 
 def test_thousands_of_streams_outlive_their_consensus_worker(nodes):

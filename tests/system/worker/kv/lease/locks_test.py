@@ -159,7 +159,7 @@ def test_a_waiter_outlasts_its_consensus_worker_but_does_not_hold_up_a_stop(node
     first, second, third = line_up(a, 1, ttl="1h"), line_up(b, 2, ttl="1h"), line_up(a, 3, lease=a.grant("1h"))
     for starts, how in enumerate((signal.SIGKILL, signal.SIGTERM), 2):
         a.node.signal(how, "consensus")
-        wait_until(lambda: a.node.log().count("the consensus worker is there") == starts * len(a.node.http_workers()), "its successor")
+        wait_until(lambda: a.node.log().count("connected to the consensus worker") == starts * len(a.node.http_workers()), "its successor")
     wait_for_waiters(a, 3)
     release(b, token)
     token = outcome(first)["token"]

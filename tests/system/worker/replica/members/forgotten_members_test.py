@@ -63,7 +63,7 @@ def test_a_leader_without_the_secret_stops_no_new_cluster(nodes):
     wipe(first)
     leader_of(others)
     assert put(with_secrets(first, new_secret()).start(), "k", "new").ok
-    first.wait_log("closed without a hello")
+    first.wait_log("closed during the handshake")
     assert_serves(first)
 
 
