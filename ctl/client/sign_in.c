@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/text/base64.h"
+#include "ctl/client/background.h"
 #include "ctl/client/cluster.h"
 #include "ctl/client/credentials.h"
 #include "ctl/client/endpoints.h"
@@ -14,6 +15,7 @@
 
 #define CHECK_LASTS_MS 1000
 #define RETRY_MS 2000
+#define FIRST_WAIT_MS_MOST 1000
 #define MARGIN_MS_MOST 60000
 #define LIFETIME_S_MOST 1e9
 
@@ -24,6 +26,7 @@ static struct {
 	bool is_sought, is_trial, is_refused, is_second_try, has_warned;
 	unsigned edition;
 	struct instant retry_at;
+	struct background renewal;
 } current;
 
 /* --- the binding --- */
@@ -179,6 +182,12 @@ static int64_t read_lifetime_ms(const char *jwt)
 	return (int64_t)(MIN(MAX(seconds, 1), LIFETIME_S_MOST) * 1000);
 }
 
+/* How long before its expiry a token is renewed. */
+static int64_t choose_margin_ms(int64_t lifetime_ms)
+{
+	return MIN(lifetime_ms / 4, MARGIN_MS_MOST);
+}
+
 bool sign_in_take_tokens(json_t *sign_in, const json_t *answer)
 {
 	const char *jwt = doc_text(answer, "id_token");
@@ -190,7 +199,7 @@ bool sign_in_take_tokens(json_t *sign_in, const json_t *answer)
 	ms = read_lifetime_ms(jwt);
 	json_object_set_new(sign_in, "token", json_string(jwt));
 	json_object_set_new(
-	    sign_in, "renew_at", json_integer((int64_t)clock_wall_ms() + ms - MIN(ms / 4, MARGIN_MS_MOST)));
+	    sign_in, "renew_at", json_integer((int64_t)clock_wall_ms() + ms - choose_margin_ms(ms)));
 	if (*doc_text(answer, "refresh_token") != '\0')
 		json_object_set_new(sign_in, "refresh_token", json_string(doc_text(answer, "refresh_token")));
 	return true;
@@ -225,51 +234,108 @@ static bool spend_refresh_token(json_t *sign_in)
 	return is_decided;
 }
 
-/*
- * Returns whether it has spent the refresh token. An issuer may accept that only once, so the file is read under the lock:
- * another command may have been faster.
- */
-static bool renew_sign_in(void)
+/* Borrows from `all`. NULL if a logout or another login has replaced the current sign-in. */
+static json_t *find_current_sign_in(const json_t *all)
 {
 	static const char *const binding[] = { "endpoints", "ca", "cluster" };
+	json_t *stored = find_bound_sign_in(all);
+
+	for (size_t i = 0; i < sizeof(binding) / sizeof(binding[0]); i++)
+		if (!json_equal(
+			json_object_get(stored, binding[i]), json_object_get(current.sign_in, binding[i])))
+			return NULL;
+	return stored;
+}
+
+/* Returns whether the token has changed. */
+static bool follow_stored_sign_in(json_t *stored, bool has_asked)
+{
+	const unsigned before = current.edition;
+
+	if (stored != NULL)
+		adopt_sign_in(stored);
+	else
+		json_object_del(current.sign_in, "refresh_token");
+	if (current.edition == before)
+		return false;
+	current.is_second_try = current.is_refused && has_asked;
+	current.is_refused = false;
+	current.retry_at = clock_now();
+	return true;
+}
+
+/* An issuer may accept a refresh token only once, so the file is read under the lock: another command may have been faster. */
+static void renew_sign_in(void)
+{
 	const int lock = sign_in_file_lock();
 	json_t *all, *stored;
 	bool is_spent;
 
 	if (lock == -1)
-		return false;
-	stored = find_bound_sign_in(all = sign_in_file_read());
-	for (size_t i = 0; i < sizeof(binding) / sizeof(binding[0]); i++)
-		if (!json_equal(
-			json_object_get(stored, binding[i]), json_object_get(current.sign_in, binding[i])))
-			stored = NULL;
+		return;
+	stored = find_current_sign_in(all = sign_in_file_read());
 	is_spent = doc_has(stored, "refresh_token") && is_sign_in_due(stored) && spend_refresh_token(stored);
 	if (is_spent)
 		sign_in_file_write(all);
-	if (stored != NULL)
-		adopt_sign_in(stored);
-	else
-		json_object_del(current.sign_in, "refresh_token");
+	follow_stored_sign_in(stored, is_spent);
 	json_decref(all);
 	close(lock);
-	return is_spent;
+}
+
+static void collect_renewal(struct span patience)
+{
+	json_t *all;
+
+	if (current.renewal.pid == 0 || !background_finish(&current.renewal, patience))
+		return;
+	all = sign_in_file_read();
+	current.has_warned |= current.renewal.has_spoken;
+	if (follow_stored_sign_in(find_current_sign_in(all), false))
+		current.has_warned = false;
+	json_decref(all);
+}
+
+static bool is_token_still_valid(void)
+{
+	const int64_t margin_ms = choose_margin_ms(read_lifetime_ms(doc_text(current.sign_in, "token")));
+
+	return !current.is_refused &&
+	       (int64_t)clock_wall_ms() - margin_ms < doc_number(current.sign_in, "renew_at");
+}
+
+/*
+ * A request that has a valid token does not wait for the issuer, because it may have to renew a lease in time. Nor can the
+ * renewal be cut short, because its answer may have the only refresh token that still works.
+ */
+static void begin_renewal(void)
+{
+	const unsigned before = current.edition;
+
+	if (!is_token_still_valid())
+		renew_sign_in();
+	else if (current.renewal.pid == 0)
+		background_start(&current.renewal, renew_sign_in);
+	else
+		return;
+	if (current.edition == before)
+		current.retry_at = instant_add(clock_now(), span_ms(RETRY_MS));
 }
 
 const char *sign_in_token(void)
 {
-	if (!current.is_sought)
-		seek_sign_in();
-	if (!current.is_trial && sign_in_is_renewable() && is_sign_in_due(current.sign_in) &&
-	    instant_passed(current.retry_at, clock_now())) {
-		const unsigned before = current.edition;
-		const bool has_asked = renew_sign_in();
+	const bool is_first = !current.is_sought;
 
-		if (current.edition == before) {
-			current.retry_at = instant_add(clock_now(), span_ms(RETRY_MS));
-		} else {
-			current.is_second_try = current.is_refused && has_asked;
-			current.is_refused = false;
-		}
+	if (is_first)
+		seek_sign_in();
+	if (current.renewal.pid != 0)
+		collect_renewal(is_token_still_valid() ? span_ms(0) : option_span(OPT_TIMEOUT));
+	if (sign_in_is_renewable() && is_sign_in_due(current.sign_in) &&
+	    instant_passed(current.retry_at, clock_now())) {
+		begin_renewal();
+		/* So a short command usually reports a failure, and leaves no process behind. */
+		if (is_first)
+			collect_renewal(
+			    span_ms(MIN(span_to_ms(option_span(OPT_TIMEOUT)) / 10, FIRST_WAIT_MS_MOST)));
 	}
 	return current.sign_in != NULL ? doc_text(current.sign_in, "token") : NULL;
 }

@@ -17,7 +17,10 @@
 
 /* --- for requests --- */
 
-/* NULL if there is none. Renews it first if that is due, which may take a while. Valid until the next call. */
+/*
+ * NULL if there is none. Valid until the next call. A token that has expired or was refused is renewed first, which may take a
+ * while. One that is about to expire is renewed in the background, and only the first call waits a moment for that.
+ */
 const char *sign_in_token(void);
 /* Rises whenever the token changes. */
 unsigned sign_in_edition(void);

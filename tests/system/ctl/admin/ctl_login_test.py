@@ -6,13 +6,15 @@ import pty
 import signal
 import subprocess
 import termios
+import threading
+import time
 
 import pytest
 
 from credentials import Authority
 from ctl import Ctl, next_line
 from issuers import AUDIENCE, Issuer, Key
-from nodes import free_port, is_asleep, read_text, wait_until
+from nodes import PATIENCE, free_port, is_asleep, read_text, wait_until
 from sign_on import Company, DeviceIssuer
 
 
@@ -116,6 +118,23 @@ def test_commands_share_one_renewal(company):
     for process in commands:
         assert ctl.finish(process).err == ""
     assert issuer.renewals() == 1
+    assert issuer.refresh_tokens == {company.stored()[0]["refresh_token"]}
+
+
+def test_a_silent_issuer_holds_up_no_command_while_the_token_is_valid(company):
+    ctl, issuer, gate = company.user, company.issuer, threading.Event()
+    ctl("login")
+    company.make_renewal_due(int(time.time() * 1000))
+    before = company.stored()[0]
+    issuer.routes["/token"] = lambda asked: gate.wait(3 * PATIENCE) and issuer.give_tokens(asked)
+    try:
+        lock = ctl.start("lock job --timeout 10m -- sh -c 'echo held; read line'")
+        assert next_line(lock) == "held"
+        assert ctl.finish(lock, stdin=b"\n").err == ""
+    finally:
+        gate.set()
+    # The refresh token works only once, so the answer must be stored although the command has ended.
+    wait_until(lambda: company.stored()[0]["token"] != before["token"], "the new token")
     assert issuer.refresh_tokens == {company.stored()[0]["refresh_token"]}
 
 

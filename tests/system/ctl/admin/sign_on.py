@@ -59,8 +59,9 @@ class Company(Team):
     def stored(self):
         return json.loads(self.file.read_text())
 
-    def make_renewal_due(self):
-        self.file.write_text(json.dumps([sign_in | {"renew_at": 1} for sign_in in self.stored()]))
+    def make_renewal_due(self, since_ms=1):
+        """By default, it has been due for so long that the token counts as expired."""
+        self.file.write_text(json.dumps([sign_in | {"renew_at": since_ms} for sign_in in self.stored()]))
 
     def save(self, name, content):
         path = os.path.join(self.nodes.directory, name)
