@@ -96,11 +96,26 @@ static const json_t *choose_issuer(const json_t *offer, const char *name)
 	quit(name != NULL ? EXIT_ABSENT : EXIT_USAGE, "name one of these issuers:%s", buf_text(&names));
 }
 
+/* Each node asks the issuer for its endpoints by itself, so one may lack what the next has. The caller owns the result. */
+static json_t *fetch_sign_in_offer(const char *name)
+{
+	const size_t last = failover_position() + endpoints_count() - 1;
+
+	for (;;) {
+		struct query q = query_sign_in();
+		json_t *offer = failover_ask_recent(&q, "use issuers");
+
+		if (doc_has(choose_issuer(offer, name), "token_endpoint") || failover_position() >= last)
+			return offer;
+		json_decref(offer);
+		failover_move_on();
+	}
+}
+
 static json_t *sign_in_at_issuer(const char *name)
 {
 	json_t *ca = input_authorities(option_text(OPT_ISSUER_CA)), *offer, *sign_in;
-	struct query q = query_sign_in();
-	const json_t *issuer = choose_issuer(offer = failover_ask_recent(&q, "use issuers"), name);
+	const json_t *issuer = choose_issuer(offer = fetch_sign_in_offer(name), name);
 
 	if (!doc_has(issuer, "token_endpoint") || !doc_has(issuer, "device_authorization_endpoint"))
 		quit(EXIT_FAILED, "%s %s", doc_text(issuer, "name"),

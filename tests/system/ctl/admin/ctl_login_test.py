@@ -102,6 +102,16 @@ def test_an_issuer_in_plain_text_must_be_on_loopback(nodes):
         assert "HTTPS verification_uri" in Ctl(nodes)(f"login -e {node.url}", 1).err
 
 
+def test_login_passes_over_a_node_that_has_not_reached_the_issuer(nodes):
+    with DeviceIssuer() as issuer, pretender("1" * 16) as cut_off, pretender("1" * 16) as node:
+        cut_off.answer["issuers"] = node.answer["issuers"] = [{"name": "corp", "client_id": AUDIENCE}]
+        line = f"login -e {cut_off.url},{node.url}"
+        assert "has not told the node its endpoints" in Ctl(nodes)(line, 1).err
+        node.answer["issuers"] = [{"name": "corp", "client_id": AUDIENCE} | issuer.discovery]
+        Ctl(nodes)(line)
+        assert node.tokens()
+
+
 def test_commands_share_one_renewal(company):
     ctl, issuer = company.user, company.issuer
     ctl("login")
