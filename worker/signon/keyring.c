@@ -19,6 +19,7 @@ struct key_source {
 	uint64_t serial; /* changes whenever the keys must come from elsewhere */
 	struct fetched last; /* the keys and endpoints are the last good ones */
 	bool is_pending, is_wanted, is_running;
+	bool is_down; /* the last fetch has brought no keys */
 	unsigned failures; /* in a row */
 	struct instant began, ended; /* the last fetch */
 };
@@ -99,9 +100,10 @@ static void tell_reports(const struct keyring *k, struct ipc_fetched m)
 	size_t failing = 0;
 
 	for (const struct key_source *s = k->sources; s < k->sources + k->count; s++) {
-		signon_report_put(&reports,
-		    &(struct signon_report){ s->issuer.is.name, s->is_pending, (uint32_t)s->last.key_count,
-			buf_bytes(&s->last.problem), buf_bytes(&s->last.endpoints) });
+		signon_report_put(
+		    &reports, &(struct signon_report){ s->issuer.is.name, s->is_pending,
+				  (uint32_t)s->last.key_count, buf_bytes(&s->last.problem),
+				  buf_bytes(&s->last.endpoints), s->is_down && !s->is_pending });
 		failing += s->last.problem.size > 0;
 	}
 	metric_set(k->worker->metrics->issuers_failing, failing);
@@ -167,6 +169,7 @@ static void take_fetch_result(struct keyring *k, struct key_source *s, struct fe
 	log_fetch(s, result);
 	metric_add(k->worker->metrics->issuer_fetches_total, 1);
 	s->is_running = false;
+	s->is_down = !result->has_keys;
 	s->is_pending = s->issuer.written != f->issuer.written;
 	s->ended = loop_now(k->worker->loop);
 	s->failures = result->problem.size > 0 ? s->failures + 1 : 0;

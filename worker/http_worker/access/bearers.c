@@ -137,14 +137,21 @@ static void ask_for_keys(struct bearers *b, struct bytes issuer)
 	ipc_send_want_keys(b->http->ipc, &(struct ipc_want_keys){ issuer });
 }
 
+static bool is_issuer_down(const struct bearers *b, struct bytes issuer)
+{
+	struct signon_report report;
+
+	return signon_find_report(blob_bytes(b->reports), issuer, &report) && report.is_down;
+}
+
 static void await_keys(struct bearers *b, struct bearer_job *j, struct bytes issuer)
 {
 	j->edition = b->edition;
 	buf_append(&j->issuer, issuer);
 	TAILQ_INSERT_TAIL(&b->keyless, j, in_keyless);
 	ask_for_keys(b, issuer);
-	/* Nobody is refused then, so nobody should wait for an issuer. */
-	if (!b->is_enforced)
+	/* Without access control, nobody is refused. And if the issuer is down, the client had better ask another node at once. */
+	if (!b->is_enforced || is_issuer_down(b, issuer))
 		release_bearer(j, JWT_NEEDS_KEYS, NULL);
 }
 

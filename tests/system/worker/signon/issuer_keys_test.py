@@ -110,6 +110,15 @@ def test_an_issuer_that_hangs_or_is_down_delays_no_start_and_nobody_else(nodes, 
         wait_until(lambda: requests.get(f"{team.node.url}/v1/kv/k", headers=late.headers, timeout=PATIENCE).text == "v", "the keys")
 
 
+def test_no_request_waits_for_keys_after_a_fetch_has_failed(nodes, issuer):
+    team = team_of(nodes)
+    answers = iter([lambda asked: asked.reply({}, 503)])
+    issuer.routes["/keys"] = lambda asked: next(answers, issuer.hang)(asked)
+    assert "problem" in issuer.register(team.root, *OPS)
+    # A request that waited would run into its timeout, which has another message.
+    assert "cannot get its issuer's keys" in Api(team.node, issuer.token())("GET /v1/kv/k?timeout=3s", status=503)["error"]
+
+
 def test_a_flood_of_unknown_keys_causes_few_fetches_and_keeps_no_other_client_waiting(nodes, issuer):
     team = team_of(nodes, http_workers=1)
     issuer.register(team.root, *OPS)
