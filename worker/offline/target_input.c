@@ -148,6 +148,9 @@ static void report_input_history(const struct inventory *v)
 		buf_clear(&text);
 		if (!backup_history_equal(x->history, v->history) && survey_compare(x, &own, &text))
 			log_warnx("%s; its writes are not restored", buf_text(&text));
+		buf_clear(&text);
+		if (survey_tell_overlap(&own, x, "", &text))
+			log_warnx("%s", buf_text(&text));
 	}
 	free(all.list);
 	buf_free(&text);

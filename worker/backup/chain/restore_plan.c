@@ -59,7 +59,7 @@ static bool is_history_on_offer(const struct survey *s, const struct surveyed *x
 
 enum err restore_choose_history(struct inventory *v)
 {
-	struct buf names = { 0 }, deleted = { 0 }, contents = { 0 };
+	struct buf names = { 0 }, deleted = { 0 }, contents = { 0 }, overlap = { 0 };
 	const struct surveyed *chosen = NULL;
 	struct survey s;
 	size_t count = 0;
@@ -78,6 +78,9 @@ enum err restore_choose_history(struct inventory *v)
 		survey_describe(x, &contents);
 		if (x->last_ms != 0 && !x->is_empty)
 			buf_printf(&contents, ", and ends at %s", chain_describe_time(x->last_ms).text);
+		for (const struct surveyed *earlier = s.list; earlier < x; earlier++)
+			if (is_history_on_offer(&s, earlier))
+				survey_tell_overlap(earlier, x, "; ", &overlap);
 		if (x->is_deleted)
 			buf_printf(&deleted,
 			    "; all files of %s were deleted, but the bucket still has them, so remove their "
@@ -89,8 +92,8 @@ enum err restore_choose_history(struct inventory *v)
 	else if (e == ERR_OK && count > 1)
 		e = target_fail(v->target, ERR_CONFLICT,
 		    "the target has %zu generations, which holdfastctl backup --list shows; append one to "
-		    "the target's name:%s%s%s",
-		    count, buf_text(&names), buf_text(&deleted), buf_text(&contents));
+		    "the target's name:%s%s%s%s",
+		    count, buf_text(&names), buf_text(&deleted), buf_text(&contents), buf_text(&overlap));
 	else if (e == ERR_OK && chosen->is_deleted)
 		e = target_fail(v->target, ERR_NOT_FOUND, "there is no full backup%s", buf_text(&deleted));
 	else if (e == ERR_OK)
@@ -98,6 +101,7 @@ enum err restore_choose_history(struct inventory *v)
 	buf_free(&names);
 	buf_free(&deleted);
 	buf_free(&contents);
+	buf_free(&overlap);
 	free(s.list);
 	return e;
 }

@@ -136,3 +136,22 @@ bool survey_compare(const struct surveyed *other, const struct surveyed *own, st
 	}
 	return is_newer || began_later || (own->is_empty && other->oldest.index != 0);
 }
+
+static bool has_begun_before_end(const struct surveyed *x, const struct surveyed *other)
+{
+	return x->oldest.index != 0 && !x->is_empty && x->oldest.time_ms < other->last_ms;
+}
+
+/* The files cannot tell which of the two has served the clients, so the sentence recommends neither. */
+bool survey_tell_overlap(
+    const struct surveyed *a, const struct surveyed *b, const char *prefix, struct buf *to)
+{
+	if (a->history.cluster == b->history.cluster || !has_begun_before_end(a, b) ||
+	    !has_begun_before_end(b, a))
+		return false;
+	buf_printf(to,
+	    "%sgenerations %s and %s were written at the same time, so the one with the higher revisions may "
+	    "come from a test restore; check which one your clients used",
+	    prefix, chain_history_name(a->history).text, chain_history_name(b->history).text);
+	return true;
+}

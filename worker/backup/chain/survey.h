@@ -28,5 +28,8 @@ struct surveyed survey_find(const struct survey *s, struct backup_history h);
 void survey_describe(const struct surveyed *x, struct buf *to);
 /* Appends a sentence about another history. True: it may have writes that `own` lacks, and is worth a warning. */
 bool survey_compare(const struct surveyed *other, const struct surveyed *own, struct buf *to);
+/* If both histories were written at the same time, appends `prefix` and a sentence that says so, and returns true. */
+bool survey_tell_overlap(
+    const struct surveyed *a, const struct surveyed *b, const char *prefix, struct buf *to);
 
 #endif

@@ -44,6 +44,27 @@ def test_a_restore_tells_the_age_of_the_heartbeat_and_names_newer_histories(node
     assert f"generation {new}, which has newer files" in said and old not in target.restore(history=new)[1]
 
 
+def test_a_restore_tells_of_histories_that_were_written_at_the_same_time(nodes):
+    target = Target(nodes)
+    node = nodes.node(**target.options).start()
+    ship(node, "a")
+    real, rehearsal = history_of(node), nodes.node("rehearsal", **target.options).start()
+    ship(rehearsal, "a"), ship(node, "b")
+    node.stop()
+    ship(rehearsal, "b")
+    forgotten = history_of(rehearsal)
+    rehearsal.stop()
+    later, _ = ship_history(nodes, target, "later")
+    # A heartbeat would date these short histories by their first moment.
+    for heartbeat in target.path.glob("*/heartbeat"):
+        heartbeat.unlink()
+    for history in real, forgotten, "":
+        said = target.restore(history=history, status=0 if history else 64)[1]
+        (pair,) = re.findall(r"generations (\S+) and (\S+) were written at the same time", said)
+        assert set(pair) == {real, forgotten}
+    assert "at the same time" not in target.restore(history=later)[1]
+
+
 def test_an_empty_history_is_never_recommended(nodes):
     target = Target(nodes)
     full, (revision, _) = ship_history(nodes, target, "full")
