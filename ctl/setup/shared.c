@@ -215,7 +215,9 @@ static void share_with_node(const struct kit *k, const struct holder *node, cons
 	else if (s.present.block.size > 0)
 		quit(EXIT_FAILED,
 		    "%s has shared options, but %s is missing. Restore it, or create it as an empty "
-		    "directory to drop them",
+		    "directory to drop them, including the backup's target and recipients. To rebuild it, "
+		    "copy the lines between BEGIN SHARED and END SHARED from a node that is not a standby "
+		    "into its " KIT_SHARED_CONF ", and put the shared files that they list beside that",
 		    s.present.own.path.text, s.source.text);
 	if (writes) {
 		files_visit(folder, on_file_of_node, &s);

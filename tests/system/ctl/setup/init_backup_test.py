@@ -104,6 +104,19 @@ def test_no_recipient_is_dropped_and_the_last_key_of_the_file_is_added(kit):
     assert (first["backup.target"], second["backup.keep"]) == (TARGET, "3") and first["backup.retention"] != third["backup.retention"]
 
 
+def test_lost_shared_options_are_rebuilt_from_a_node_with_their_recipients(kit):
+    kit(f"init prod {BACKUP}")
+    old, node, shared = public_key(kit.path / "backup.key"), kit.path / "127.0.0.1", kit.path / "_shared"
+    (kit.path / "backup.key").unlink()
+    shared.rename(kit.path.with_name("lost"))
+    assert "copy the lines between BEGIN SHARED and END SHARED" in kit(f"init prod {BACKUP}", 1).err
+    shared.mkdir()
+    (shared / "options.conf").write_text(re.search(r"(?s)BEGIN SHARED.*?\n(.*)# END SHARED", (node / "holdfast.conf").read_text())[1])
+    private_file(shared / "backup-credentials", (node / "backup-credentials").read_text())
+    kit(f"init prod --backup {TARGET}")
+    assert options_of(kit, "127.0.0.2")["backup.recipients"] == f"{old}, {public_key(kit.path / 'backup.key')}"
+
+
 @pytest.mark.parametrize("hosts", ["", "127.0.0.9"])
 def test_bad_input_names_its_cause_and_changes_nothing(kit, hosts):
     kit(f"init prod {BACKUP}")
