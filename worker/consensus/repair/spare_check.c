@@ -30,6 +30,13 @@ static enum spare_round ask_client_ports(
 	return SPARE_ASKS_AGAIN;
 }
 
+/* Members have called, but the leader may be unable to. A status tells less than a call, so no other member's status overrules a
+ * caller, and a refusal is not final. */
+static enum spare_round ask_absent_leader(struct survey *o, struct spare_answer *out)
+{
+	return spare_survey_ask_leader(o, out) == REPAIR_GRANTED ? SPARE_PASSES : SPARE_ASKS_AGAIN;
+}
+
 /* A node gives up its identity only if it knows a way back. */
 static enum spare_round follow_grant(
     const struct spare_check *q, struct survey *o, struct bytes peers, struct spare_answer *out)
@@ -61,6 +68,8 @@ static enum spare_round follow_call(const struct spare_check *q, struct survey *
 				  : bytes_text(joins_over_http(q)
 						   ? "no leader responded"
 						   : "members connected to its peer URL, but no leader did"));
+		if (outcome == SPARE_NO_LEADER)
+			return ask_absent_leader(o, out);
 		break;
 	case SPARE_OLD_CALL:
 		return ask_client_ports(
@@ -90,8 +99,10 @@ bool spare_check_passes(const struct spare_check *q, struct span timeout, struct
 		    spare_call_await(q, until, spare_survey_add_caller, o, &text);
 
 		/* A silent round says less than the last call. */
-		if (outcome == SPARE_NO_CALL && was_called)
+		if (outcome == SPARE_NO_CALL && was_called) {
+			round = ask_absent_leader(o, out);
 			continue;
+		}
 		if (outcome != SPARE_NO_CALL) {
 			was_called = true;
 			end = until;

@@ -8,8 +8,8 @@
 /*
  * Gets the verdict on whether the other members can do without this node (worker/replica/base/repair_verdict.h).
  *
- * The members give it at the peer port (spare_call.h). If one of them runs a version that does not, or if none calls, this node asks
- * for their status over HTTP, and applies the same rule for them (spare_survey.h).
+ * The members give it at the peer port (spare_call.h). If one of them runs a version that does not, or if no leader calls, this node
+ * asks for their status over HTTP, and applies the same rule for them (spare_survey.h).
  */
 struct spare_check {
 	const struct conf *conf; /* of this node; the addresses in [cluster] join are asked too */

@@ -302,12 +302,32 @@ static enum repair_verdict judge_for_member(
 	return verdict;
 }
 
-enum repair_verdict spare_survey_judge(struct survey *o, struct spare_answer *out)
+static const json_t *find_answer_of_leader(const struct survey *o)
 {
-	ask_all(o);
 	for (const struct surveyed *x = o->list; x < o->list + o->count; x++)
 		if (is_of_cluster(o, x->said) && role_in_status(x->said) == JUDGE_LEADS)
-			return judge_for_member(o, x->said, out);
+			return x->said;
+	return NULL;
+}
+
+enum repair_verdict spare_survey_ask_leader(struct survey *o, struct spare_answer *out)
+{
+	const json_t *leader;
+
+	ask_all(o);
+	if ((leader = find_answer_of_leader(o)) == NULL)
+		return REPAIR_NO_VERDICT;
+	buf_clear(&out->why);
+	return judge_for_member(o, leader, out);
+}
+
+enum repair_verdict spare_survey_judge(struct survey *o, struct spare_answer *out)
+{
+	const json_t *leader;
+
+	ask_all(o);
+	if ((leader = find_answer_of_leader(o)) != NULL)
+		return judge_for_member(o, leader, out);
 	for (const struct surveyed *x = o->list; x < o->list + o->count; x++) {
 		const enum repair_verdict verdict =
 		    is_of_cluster(o, x->said) ? judge_for_member(o, x->said, out) : REPAIR_NO_VERDICT;

@@ -1,13 +1,16 @@
 """Both modes give the same verdict on a repair, and a damaged last batch gets one."""
 
+import contextlib
 import glob
 import os
 import pathlib
+import socket
 
 import pytest
 import requests
 
 from ctl import Ctl, ready
+from forger import Wiretap
 from launched import launch_cluster
 from nodes import PATIENCE, wait_until
 from offline import offline
@@ -76,6 +79,61 @@ def test_a_state_is_repaired_without_a_token(nodes):
     c.stop()
     spoil_head(files(c, "state/state.db")[0])
     c.launch().wait_log("the state was set aside")
+
+
+class Gate(Wiretap):
+    """Ends the calls of the nodes in `barred` at their hello."""
+
+    barred = ()
+
+    def pass_on(self, s):
+        with contextlib.suppress(OSError):
+            if not self.heard[s] and any(node.http.encode() in s.recv(65536, socket.MSG_PEEK) for node in self.barred):
+                s.recv(65536)
+                s.shutdown(socket.SHUT_RDWR)
+        super().pass_on(s)
+
+    def answered_call(self):
+        """An open connection on which both ends have spoken, or None."""
+        return next((s for s, other in list(self.partner.items()) if self.heard.get(s) and self.heard.get(other)), None)
+
+
+@pytest.fixture(name="gated")
+def gated_cluster(nodes):
+    """Three members, and the gate before the peer port of the last one, which is stopped."""
+
+    def prepare(node):
+        if node.id == "n3":
+            gate.target, node.options["peer-advertise"] = node.peer, gate.address
+        return node
+
+    with Gate(None) as gate:
+        a, b, c = nodes.cluster(3, prepare)
+        wait_ready([a, b, c])
+        c.stop()
+        yield a, b, c, gate
+
+
+def test_a_node_that_only_a_follower_can_call_is_repaired(gated):
+    a, b, c, gate = gated
+    gate.barred = [leader_of([a, b])]
+    spoil_head(files(c, "state/state.db")[0])
+    c.launch().wait_log("the state was set aside")
+    gate.barred = ()
+    wait_until(lambda: is_back(c), "its repair")
+
+
+def test_a_node_that_nobody_can_call_any_more_is_repaired(gated):
+    a, b, c, gate = gated
+    b.stop()
+    wait_until(lambda: not status(a)["leader"], "the loss of the leader")
+    spoil_head(segments(c)[0])
+    c.launch().wait_log("asking the others")
+    call = wait_until(gate.answered_call, "a call")
+    gate.barred = [a, b]
+    wait_until(lambda: call not in gate.partner, "the end of the call")
+    b.start()
+    c.wait_log("log, identity and state are set aside")
 
 
 def test_a_flipped_bit_in_the_last_batch_loses_no_write(nodes):
