@@ -120,16 +120,16 @@ static void double_pause(struct priority *p)
 
 static void claim_leadership(struct replica *r)
 {
-	const struct voter_set *voters = &raft_config(r->raft)->quorum.incoming;
+	const struct raft_config *c = raft_config(r->raft);
 	struct priority *p = r->priority;
 	struct buf unreached = { 0 };
 
 	log_info("requesting leadership, because this node's priority is higher than the leader's "
 		 "priority=%u healthy=%" PRId64 "s",
 	    r->o.priority, span_to_ms(instant_between(p->healthy_since, r->now)) / 1000);
-	for (size_t i = 0; i < voters->count; i++)
-		if (vote_by_connections(r, voters->ids[i]) == VOTE_NO)
-			wire_put_u64(&unreached, voters->ids[i]);
+	for (size_t i = 0; i < c->count; i++)
+		if (vote_by_connections(r, c->members[i]) == VOTE_NO)
+			wire_put_u64(&unreached, c->members[i]);
 	p->claim = transfer_claim(r, buf_bytes(&unreached));
 	buf_free(&unreached);
 	if (p->has_asked)

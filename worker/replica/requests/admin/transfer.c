@@ -70,7 +70,7 @@ uint64_t transfer_claim(struct replica *r, struct bytes unreached)
 	return m.number;
 }
 
-/* Such a voter would be left without a leader, and so would its clients. */
+/* Such a member would be left without a leader, and so would its clients. */
 static bool hears_unreached(const struct replica *r, struct bytes unreached)
 {
 	struct raft_peer_view peer;
@@ -141,8 +141,9 @@ void on_transfer(struct replica *r, uint64_t from, const struct peer_transfer *m
 	e = v.role == RAFT_LEADER && v.term == m->term ? gate_check_admin(r, from, m->credential)
 						       : ERR_NOT_LEADER;
 	if (e == ERR_OK && hears_unreached(r, m->unreached)) {
-		log_warnx("not transferring leadership, because %.*s cannot reach a voter that this node can "
-			  "reach; check the network between them",
+		log_warnx(
+		    "not transferring leadership, because %.*s cannot reach a member that this node can "
+		    "reach; check the network between them",
 		    (int)m->id.size, (const char *)m->id.data);
 		e = ERR_CONFLICT;
 	}

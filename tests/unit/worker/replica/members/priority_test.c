@@ -136,6 +136,20 @@ static void a_transfer_on_request_is_no_failure(void **state)
 	alone_free(a);
 }
 
+/* Its texts are borrowed from the frame. */
+static struct peer_transfer last_claim(const struct alone *a)
+{
+	struct peer_transfer m = { 0 };
+
+	for (size_t i = 0; i < a->frame_count; i++) {
+		struct reader r = reader_of(blob_bytes(a->frames[i].bytes));
+
+		if (wire_get_u8(&r) == PEER_TRANSFER)
+			assert_true(peer_transfer_get(&r, &m));
+	}
+	return m;
+}
+
 static void a_refused_claim_does_not_double_it(void **state)
 {
 	struct alone *a = with_priority(alone_new(LIST), 2);
@@ -144,15 +158,10 @@ static void a_refused_claim_does_not_double_it(void **state)
 	replica_on_unreachable(a->replica, 3, a->now);
 	for (int claims = 0; claims < 3; claims++) {
 		struct buf refusal = { 0 };
-		struct peer_transfer m = { 0 };
+		struct peer_transfer m;
 
 		assert_int_equal(delays_until_claim(a, CURRENT, 99), 1);
-		for (size_t i = 0; i < a->frame_count; i++) {
-			struct reader r = reader_of(blob_bytes(a->frames[i].bytes));
-
-			if (wire_get_u8(&r) == PEER_TRANSFER)
-				assert_true(peer_transfer_get(&r, &m));
-		}
+		m = last_claim(a);
 		assert_int_equal(m.unreached.size, sizeof(uint64_t));
 		wire_put_u8(&refusal, PEER_REFUSE);
 		peer_refuse_put(&refusal, &(struct peer_refuse){ m.term, m.number, ERR_CONFLICT });
@@ -191,6 +200,45 @@ static void a_leader_refuses_while_it_hears_a_voter_that_the_claimant_does_not_r
 	}
 	claim_without_third(a);
 	assert_true(raft_is_handing_over(replica_raft(a->replica)));
+	alone_free(a);
+}
+
+static void make_third_a_learner(struct alone *a)
+{
+	const struct raft_config *c = raft_config(replica_raft(a->replica));
+	struct buf data = { 0 };
+	struct raft_member m;
+
+	raft_config_begin(&data, c->level);
+	for (size_t i = 0; i < c->count; i++) {
+		assert_true(raft_config_find(c, c->members[i], &m));
+		m.roles = m.incarnation == 3 ? RAFT_LEARNER : RAFT_VOTER;
+		raft_config_put(&data, c->level, &m);
+	}
+	alone_append_one(a, 2, ENTRY_CONFIG, blob_new(buf_bytes(&data)));
+	buf_free(&data);
+}
+
+static void a_learner_is_not_cut_off_either(void **state)
+{
+	struct alone *a = with_priority(alone_new(LIST), 2);
+	struct reader unreached;
+
+	(void)state;
+	make_third_a_learner(a);
+	assert_int_equal(delays_until_claim(a, CURRENT, 99), 1);
+	assert_int_equal(last_claim(a).unreached.size, 0);
+	replica_on_unreachable(a->replica, 3, a->now);
+	assert_int_equal(delays_until_claim(a, CURRENT, 99), 2);
+	unreached = reader_of(last_claim(a).unreached);
+	assert_int_equal(wire_get_u64(&unreached), 3);
+	assert_true(reader_done(&unreached));
+
+	alone_hello(a, 3, replica_view(a->replica).cluster, true);
+	lead_for(a, STEP_MS);
+	claim_without_third(a);
+	assert_int_equal(alone_sent(a, PEER_REFUSE), 1);
+	assert_false(raft_is_handing_over(replica_raft(a->replica)));
 	alone_free(a);
 }
 
@@ -256,6 +304,7 @@ int main(void)
 		cmocka_unit_test(a_transfer_on_request_is_no_failure),
 		cmocka_unit_test(a_refused_claim_does_not_double_it),
 		cmocka_unit_test(a_leader_refuses_while_it_hears_a_voter_that_the_claimant_does_not_reach),
+		cmocka_unit_test(a_learner_is_not_cut_off_either),
 		cmocka_unit_test(a_better_voter_gets_a_head_start_and_no_veto),
 		cmocka_unit_test(it_must_keep_up_throughout_the_pause),
 		cmocka_unit_test(it_does_not_ask_without_a_majority_in_reach),
