@@ -30,13 +30,6 @@ static enum spare_round ask_client_ports(
 	return SPARE_ASKS_AGAIN;
 }
 
-/* Members have called, but the leader may be unable to. A status tells less than a call, so no other member's status overrules a
- * caller, and a refusal is not final. */
-static enum spare_round ask_absent_leader(struct survey *o, struct spare_answer *out)
-{
-	return spare_survey_ask_leader(o, out) == REPAIR_GRANTED ? SPARE_PASSES : SPARE_ASKS_AGAIN;
-}
-
 /* A node gives up its identity only if it knows a way back. */
 static enum spare_round follow_grant(
     const struct spare_check *q, struct survey *o, struct bytes peers, struct spare_answer *out)
@@ -68,8 +61,6 @@ static enum spare_round follow_call(const struct spare_check *q, struct survey *
 				  : bytes_text(joins_over_http(q)
 						   ? "no leader responded"
 						   : "members connected to its peer URL, but no leader did"));
-		if (outcome == SPARE_NO_LEADER)
-			return ask_absent_leader(o, out);
 		break;
 	case SPARE_OLD_CALL:
 		return ask_client_ports(
@@ -91,6 +82,7 @@ bool spare_check_passes(const struct spare_check *q, struct span timeout, struct
 	struct survey *o = spare_survey_new(q);
 	struct buf text = { 0 };
 	bool was_called = false;
+	bool misses_leader = false;
 
 	assert(q->keeps_log ? q->cluster != 0 && q->incarnation != 0 : q->log_base.index == 0);
 	*out = (struct spare_answer){ 0 };
@@ -100,16 +92,20 @@ bool spare_check_passes(const struct spare_check *q, struct span timeout, struct
 
 		/* A silent round says less than the last call. */
 		if (outcome == SPARE_NO_CALL && was_called) {
-			round = ask_absent_leader(o, out);
+			misses_leader |= !instant_passed(until, clock_now());
 			continue;
 		}
 		if (outcome != SPARE_NO_CALL) {
 			was_called = true;
+			misses_leader = outcome == SPARE_NO_LEADER;
 			end = until;
 		}
 		buf_clear(&out->why);
 		round = follow_call(q, o, outcome, buf_bytes(&text), out);
 	} while (round == SPARE_ASKS_AGAIN && !instant_passed(end, clock_now()));
+	/* The leader may be unable to call. It is asked last, because this node hears no call while it waits for HTTP. */
+	if (round == SPARE_ASKS_AGAIN && misses_leader && spare_survey_ask_leader(o, out) == REPAIR_GRANTED)
+		round = SPARE_PASSES;
 	buf_free(&text);
 	spare_survey_free(o);
 	return round == SPARE_PASSES;

@@ -118,7 +118,7 @@ def test_a_node_that_only_a_follower_can_call_is_repaired(gated):
     a, b, c, gate = gated
     gate.barred = [leader_of([a, b])]
     spoil_head(files(c, "state/state.db")[0])
-    c.launch().wait_log("the state was set aside")
+    c.launch().wait_log("the state was set aside", 30 + PATIENCE)
     gate.barred = ()
     wait_until(lambda: is_back(c), "its repair")
 
@@ -133,7 +133,7 @@ def test_a_node_that_nobody_can_call_any_more_is_repaired(gated):
     gate.barred = [a, b]
     wait_until(lambda: call not in gate.partner, "the end of the call")
     b.start()
-    c.wait_log("log, identity and state are set aside")
+    c.wait_log("log, identity and state are set aside", 30 + PATIENCE)
 
 
 def test_a_flipped_bit_in_the_last_batch_loses_no_write(nodes):
