@@ -290,11 +290,13 @@ char *etcd_formation_describe_wait(const struct replica *r)
 	if (r->o.initial.takeover != NULL)
 		takeover_describe_wait(
 		    r, r->etcd_formation->members, r->etcd_formation->initial.count, &text);
-	else if (is_only_founder(r) ||
-		 (!r->o.initial.exists && founding_claimant(r) != 0 && !founding_has(r, EVIDENCE_MEMBER)))
+	else if (is_only_founder(r))
 		describe_lone_wait(r, &text);
-	else if (!r->o.initial.exists && founding_has(r, EVIDENCE_CLAIM) && !founding_has(r, EVIDENCE_MEMBER))
-		buf_append_text(&text, "this node has no data, and " FORMATION_SURVIVOR);
+	else if (!r->o.initial.exists && founding_survivor_problem(r) != NULL &&
+		 !founding_has(r, EVIDENCE_MEMBER))
+		buf_append_text(&text, founding_survivor_problem(r));
+	else if (!r->o.initial.exists && founding_claimant(r) != 0 && !founding_has(r, EVIDENCE_MEMBER))
+		describe_lone_wait(r, &text);
 	else
 		describe_initial_wait(r, &text);
 	if (r->o.initial.takeover == NULL && !r->o.initial.exists && founding_has(r, EVIDENCE_ETCD_CALL))

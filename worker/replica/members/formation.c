@@ -117,7 +117,7 @@ static void take_claim(
 	r->peers_due |= r->way == FORMATION_ETCD;
 	founding_record(r, evidence, cluster);
 	if (by != NULL)
-		founding_record_survivor(r, bytes_text(by->id), by->incarnation);
+		founding_record_survivor(r, by);
 }
 
 /* Only an operator may add this node to a cluster that was formed with another list. */
@@ -459,6 +459,13 @@ void on_form_ask(struct replica *r, uint64_t from)
 	send_frame(r, from);
 }
 
+/* The node that decides may have founded a second cluster before the survivor of the first reached it. */
+static bool knows_older_cluster(const struct replica *r, uint64_t cluster)
+{
+	return founding_survivor_problem(r) != NULL && founding_claimant(r) != 0 &&
+	       founding_claimant(r) != cluster;
+}
+
 void on_form(struct replica *r, uint64_t from, const struct peer_form *m)
 {
 	struct blob *founding;
@@ -471,6 +478,8 @@ void on_form(struct replica *r, uint64_t from, const struct peer_form *m)
 		/* The cluster was formed with another incarnation of this node, whose data is lost. */
 		if (!raft_config_has(&c, r->identity.incarnation))
 			founding_record(r, EVIDENCE_LEFT_OUT, m->cluster);
+		else if (knows_older_cluster(r, m->cluster))
+			r->formation->unanswered_since = (struct instant){ 0 };
 		else if (is_founded_for_me(r, &c, m->cluster, from))
 			form(r, m->cluster, m->founding);
 		raft_config_free(&c);
@@ -525,9 +534,8 @@ const char *formation_problem(const struct replica *r)
 
 	if (f->listed.difference != NULL)
 		return f->listed.difference;
-	if (f->unanswered == NULL && formation_is_open(r) && r->way == FORMATION_LISTED &&
-	    founding_has(r, EVIDENCE_CLAIM))
-		return "this node has no data, and " FORMATION_SURVIVOR;
+	if (f->unanswered == NULL && formation_is_open(r) && r->way == FORMATION_LISTED)
+		return founding_survivor_problem(r);
 	return f->unanswered;
 }
 

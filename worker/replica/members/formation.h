@@ -13,10 +13,6 @@
 struct member_list;
 
 #define FORMATION_LISTENS "this node has no data, and is checking for an old cluster before forming a new one"
-#define FORMATION_SURVIVOR                                                                                   \
-	"will not form a new cluster, because a member of its old one may still have the data. Recover "     \
-	"from that "                                                                                         \
-	"member. To abandon the old cluster instead, stop that member, and then restart this node"
 
 void formation_init(struct replica *r);
 void formation_fini(struct replica *r);

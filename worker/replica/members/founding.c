@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/report/etcd_words.h"
 #include "common/report/log.h"
@@ -16,6 +17,7 @@
 /* A node that has the data of a cluster. It may have been stopped for a recovery, so it counts until it comes back empty. */
 struct survivor {
 	char *id;
+	char *peer;
 	uint64_t incarnation; /* 0: it is damaged */
 };
 
@@ -23,6 +25,7 @@ struct founding {
 	unsigned evidence;
 	struct survivor survivors[RAFT_MEMBERS_MAX];
 	size_t survivor_count;
+	char *survivor_problem; /* names the first one */
 	uint64_t cluster; /* of the last evidence that named one */
 	char *other_list; /* explains EVIDENCE_OTHER_LIST */
 	struct instant listens_until;
@@ -34,11 +37,18 @@ void founding_init(struct replica *r)
 	r->founding = xcalloc(1, sizeof(*r->founding));
 }
 
+static void free_survivor(struct survivor *s)
+{
+	free(s->id);
+	free(s->peer);
+}
+
 void founding_fini(struct replica *r)
 {
 	free(r->founding->other_list);
 	for (size_t i = 0; i < r->founding->survivor_count; i++)
-		free(r->founding->survivors[i].id);
+		free_survivor(&r->founding->survivors[i]);
+	free(r->founding->survivor_problem);
 }
 
 /* The start may have taken long, and nobody could call meanwhile. */
@@ -68,15 +78,38 @@ static struct survivor *find_survivor(struct founding *f, struct bytes id)
 	return NULL;
 }
 
-void founding_record_survivor(struct replica *r, struct bytes id, uint64_t incarnation)
+static void follow_survivors(struct replica *r)
 {
 	struct founding *f = r->founding;
-	struct survivor *s = find_survivor(f, id);
 
-	if (s != NULL)
-		s->incarnation = incarnation;
-	else if (f->survivor_count < RAFT_MEMBERS_MAX)
-		f->survivors[f->survivor_count++] = (struct survivor){ bytes_dup_text(id), incarnation };
+	r->peers_due = true;
+	free(f->survivor_problem);
+	f->survivor_problem = NULL;
+	if (f->survivor_count > 0)
+		f->survivor_problem = xasprintf(
+		    "this node has no data, and will not form a new cluster, because %s may still have the "
+		    "data of the old one. Recover from that member. To abandon the old cluster instead, stop "
+		    "its members, and then restart this node",
+		    f->survivors[0].id);
+}
+
+static void add_survivor(struct replica *r, const struct node *n, uint64_t incarnation)
+{
+	struct founding *f = r->founding;
+	struct survivor *s = find_survivor(f, bytes_text(n->id));
+
+	if (s != NULL) {
+		s->incarnation = incarnation != 0 ? incarnation : s->incarnation;
+	} else if (f->survivor_count < RAFT_MEMBERS_MAX) {
+		f->survivors[f->survivor_count++] =
+		    (struct survivor){ xstrdup(n->id), xstrdup(n->peer), incarnation };
+		follow_survivors(r);
+	}
+}
+
+void founding_record_survivor(struct replica *r, const struct node *n)
+{
+	add_survivor(r, n, n->incarnation);
 }
 
 void founding_hear(struct replica *r, const struct peer_hello *hello, bool is_dialed)
@@ -85,15 +118,44 @@ void founding_hear(struct replica *r, const struct peer_hello *hello, bool is_di
 	struct survivor *s = find_survivor(f, hello->id);
 
 	if (hello->damaged != DAMAGE_NONE) {
-		if (is_dialed && s == NULL)
-			founding_record_survivor(r, hello->id, 0);
+		if (is_dialed)
+			add_survivor(r, node_find(r, hello->incarnation), 0);
 		return;
 	}
 	/* Under its own incarnation, it is a delayed hello from before the survivor had a cluster. */
 	if (s != NULL && hello->cluster == 0 && hello->incarnation != s->incarnation) {
-		free(s->id);
+		free_survivor(s);
 		*s = f->survivors[--f->survivor_count];
+		follow_survivors(r);
 	}
+}
+
+static bool is_listed_id(const struct member_list *l, const char *id)
+{
+	for (size_t i = 0; i < l->count; i++)
+		if (strcmp(l->nodes[i].id, id) == 0)
+			return true;
+	return false;
+}
+
+size_t founding_survivor_peers(
+    const struct replica *r, const struct member_list *listed, struct bytes *addresses)
+{
+	const struct founding *f = r->founding;
+	size_t count = 0;
+
+	for (size_t i = 0; i < f->survivor_count && founding_survivor_problem(r) != NULL; i++)
+		if (!is_listed_id(listed, f->survivors[i].id))
+			addresses[count++] = bytes_text(f->survivors[i].peer);
+	return count;
+}
+
+const char *founding_survivor_problem(const struct replica *r)
+{
+	const bool counts =
+	    r->identity.phase == IDENTITY_UNFORMED && r->founder_count > 1 && !r->o.new_cluster;
+
+	return counts ? r->founding->survivor_problem : NULL;
 }
 
 /* Its hello names no cluster, as that of an empty node does. */
@@ -124,7 +186,7 @@ static struct founding_facts gather_founding_facts(const struct replica *r, enum
 		f.evidence |= EVIDENCE_ETCD_CALL;
 	if (reaches_damaged_node(r))
 		f.evidence |= EVIDENCE_MEMBER;
-	/* Several founders may be emptied one after the other, and the last one has claimed the others by then. */
+	/* Several founders may be emptied one after the other, and the last one has claimed the others by then. So only survivors count. */
 	if (!f.is_alone && r->founding->survivor_count == 0)
 		f.evidence &= ~(unsigned)EVIDENCE_CLAIM;
 	else if (!f.is_alone)

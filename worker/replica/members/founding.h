@@ -2,7 +2,9 @@
 #define WORKER_REPLICA_MEMBERS_FOUNDING_H
 
 #include "worker/replica/base/context.h"
+#include "worker/replica/base/nodes.h"
 #include "worker/replica/members/founding_verdict.h"
+#include "worker/replica/members/member_list.h"
 
 /* Keeps the evidence for founding_verdict.h, and bars the node when the verdict says so. */
 
@@ -18,11 +20,18 @@ bool founding_has_listened(const struct replica *r);
 void founding_record(struct replica *r, enum founding_evidence evidence, uint64_t cluster);
 /* The same for EVIDENCE_OTHER_LIST. Copies the explanation. */
 void founding_record_other_list(struct replica *r, const char *explanation);
-/* Among several founders, EVIDENCE_CLAIM holds until each such node, and each damaged one, has said hello as an empty one. */
-void founding_record_survivor(struct replica *r, struct bytes id, uint64_t incarnation);
-void founding_hear(struct replica *r, const struct peer_hello *hello, bool is_dialed);
 /* Sets evidence that comes and goes. */
 void founding_observe(struct replica *r, enum founding_evidence evidence, bool holds);
+
+/* A survivor has claimed this node, or has answered as a damaged member. Among several founders, EVIDENCE_CLAIM holds until each one has
+ * said hello as an empty node. */
+void founding_record_survivor(struct replica *r, const struct node *n);
+void founding_hear(struct replica *r, const struct peer_hello *hello, bool is_dialed);
+/* Why survivors keep this node from founding; NULL: none does. */
+const char *founding_survivor_problem(const struct replica *r);
+/* Writes the addresses of those that are not listed, and returns their number. An empty node that joins over HTTP dials nobody. */
+size_t founding_survivor_peers(
+    const struct replica *r, const struct member_list *listed, struct bytes *addresses);
 
 /* Does any of this evidence count? */
 bool founding_has(const struct replica *r, unsigned evidence);

@@ -7,7 +7,8 @@
 
 enum founding_evidence {
 	/* Of an existing cluster. */
-	EVIDENCE_CLAIM = 1 << 0, /* a member has said that it knows this node's id from lost data */
+	EVIDENCE_CLAIM =
+	    1 << 0, /* a member knows this node's id from lost data; or there is a survivor (founding.h) */
 	EVIDENCE_ROLL = 1 << 1, /* a confirmed leader has called this node as a member */
 	EVIDENCE_LEFT_OUT =
 	    1 << 2, /* the other listed nodes have founded a cluster without this incarnation */

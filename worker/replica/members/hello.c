@@ -68,7 +68,7 @@ static void say_hello(struct replica *r)
 
 /* The addresses to dial: members of two configurations, connected nodes, listed ones and so on. */
 struct dialed {
-	struct bytes list[RAFT_MEMBERS_MAX * 9 + NEWCOMERS_MAX + HINTS_MAX];
+	struct bytes list[RAFT_MEMBERS_MAX * 10 + NEWCOMERS_MAX + HINTS_MAX];
 	size_t count;
 };
 
@@ -86,6 +86,8 @@ static void add_listed(const struct replica *r, struct dialed *d)
 		if (strcmp(l->nodes[i].id, r->identity.id) != 0)
 			d->list[d->count++] = bytes_text(l->nodes[i].peer);
 	d->count += etcd_formation_peers(r, &d->list[d->count]);
+	if (r->way != FORMATION_ETCD)
+		d->count += founding_survivor_peers(r, l, &d->list[d->count]);
 }
 
 /* A member that is still listed with this node's own address is skipped, except for this node's former address:

@@ -99,6 +99,11 @@ static bool waits_for_list(const struct replica *r)
 	       formation_problem(r) == NULL && !formation_is_answered(r);
 }
 
+static bool waits_for_survivor(const struct replica *r)
+{
+	return formation_state(r) == FORMATION_LISTED && founding_survivor_problem(r) != NULL;
+}
+
 static char *describe_unformed(const struct replica *r)
 {
 	const struct member_list *list = formation_list(r);
@@ -131,6 +136,8 @@ char *outage_describe_wait(const struct replica *r)
 		return etcd_formation_describe_wait(r);
 	if (formation_state(r) == FORMATION_JOINING)
 		return join_describe_wait(r);
+	if (waits_for_survivor(r))
+		return xstrdup(founding_survivor_problem(r));
 	return waits_for_list(r) ? describe_unformed(r) : NULL;
 }
 
@@ -140,7 +147,8 @@ static bool is_out(const struct replica *r)
 {
 	const enum formation_state state = formation_state(r);
 
-	return state == FORMATION_JOINING || state == FORMATION_ETCD || waits_for_list(r) || has_no_leader(r);
+	return state == FORMATION_JOINING || state == FORMATION_ETCD || waits_for_list(r) ||
+	       waits_for_survivor(r) || has_no_leader(r);
 }
 
 static void begin_outage(struct replica *r)

@@ -169,10 +169,29 @@ def test_two_wiped_founders_wait_for_a_stopped_survivor_until_it_is_wiped_too(no
     survivor.stop()
     time.sleep(4)  # a majority founds a cluster after 1.5 seconds
     assert [status(node)["cluster"] for node in wiped] == [None, None]
-    assert "Only if you are abandoning that cluster" in get(wiped[0], "k").text
+    assert "because n3 may still have" in get(wiped[0], "k").text
     shutil.rmtree(survivor.data)
     survivor.launch()
     wait_ready(cluster)
+
+
+def test_a_founder_that_has_missed_the_survivor_gets_no_quorum_until_that_is_wiped_too(nodes):
+    first, *others = founders = wait_ready(nodes.cluster(3))
+    survivor = nodes.node("n4", join=first.http).start()
+    wait_until(lambda: [m["role"] for m in status(survivor).get("members", [])] == ["voter"] * 4, "four voters")
+    survivor.stop()
+    for node in founders:
+        wipe(node)
+    for node in survivor, *others:
+        node.launch()
+    for node in others:
+        node.wait_log("warning: .*because n4 may still have")
+    survivor.stop()
+    first.launch().wait_log("warning: no leader")
+    assert [status(node)["cluster"] for node in others] == [None, None]
+    shutil.rmtree(survivor.data)
+    survivor.launch()
+    wait_ready(founders)
 
 
 def test_a_forgotten_force_new_cluster_confirms_no_second_cluster(nodes):

@@ -196,7 +196,8 @@ static void a_survivor_counts_until_it_is_emptied_too(void **state)
 	alone_hello(a, 3, 0, true);
 	pass_seconds(a, 5);
 	assert_null(replica_raft(a->replica));
-	assert_non_null(strstr(alone_problem(a), "this node has no data"));
+	assert_non_null(strstr(alone_problem(a), "because n9 may still have"));
+	assert_non_null(strstr(a->peers, "n9:1 ")); /* an empty node that joins over HTTP dials nobody */
 	call_in_its_place(a, CALLER, DAMAGE_NONE); /* a hello from before it joined, which was delayed */
 	call_in_its_place(a, CALLER + 1, DAMAGE_STATE);
 	assert_null(replica_raft(a->replica));
