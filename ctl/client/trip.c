@@ -7,6 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include "common/ipc/promotion.h"
 #include "common/tls/policy.h"
@@ -99,6 +101,16 @@ static int on_trip_socket(void *arg, curl_socket_t fd, curlsocktype purpose)
 {
 	(void)arg, (void)purpose;
 	return fcntl(fd, F_SETFD, FD_CLOEXEC) == 0 ? CURL_SOCKOPT_OK : CURL_SOCKOPT_ERROR;
+}
+
+/* Only a reset cancels a request. After a FIN, a paused node would apply it even when its idempotency key has expired. */
+static int reset_trip_socket(void *arg, curl_socket_t fd)
+{
+	const struct linger now = { .l_onoff = 1, .l_linger = 0 };
+
+	(void)arg;
+	setsockopt(fd, SOL_SOCKET, SO_LINGER, &now, sizeof(now));
+	return close(fd);
 }
 
 static struct trip *new_trip(const char *base, const char *rest, struct span limit)
@@ -227,6 +239,7 @@ static struct trip *prepare_trip(const char *url, struct query *q, struct span l
 		curl_easy_setopt(in->easy, CURLOPT_TIMEOUT_MS, (long)span_to_ms(in->silence_most) + 1);
 	/* libcurl silently repeats a request if a reused connection breaks. */
 	curl_easy_setopt(in->easy, CURLOPT_FRESH_CONNECT, (long)(q->repeat == REPEAT_NEVER || q->fresh));
+	curl_easy_setopt(in->easy, CURLOPT_CLOSESOCKETFUNCTION, reset_trip_socket);
 	curl_easy_setopt(in->easy, CURLOPT_WRITEFUNCTION, on_trip_data);
 	curl_easy_setopt(in->easy, CURLOPT_WRITEDATA, t);
 	curl_easy_setopt(in->easy, CURLOPT_PREREQFUNCTION, on_trip_connected);

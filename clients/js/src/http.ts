@@ -3,6 +3,7 @@
 import { Buffer } from "node:buffer";
 import * as http from "node:http";
 import * as https from "node:https";
+import * as net from "node:net";
 import { alarm, now, type Call } from "./call.js";
 import type { Credential } from "./credentials.js";
 import type { Endpoint } from "./settings.js";
@@ -14,15 +15,48 @@ export interface Message {
   readonly body: Buffer | undefined;
 }
 
+interface Dialing extends net.TcpNetConnectOpts {
+  /** A request that is destroyed has no other way to end a connection that it has not got yet. */
+  readonly abandoned: AbortSignal;
+}
+
 const NEWLINE = 10;
+
+/** The TCP connection under each TLS socket. */
+const carriers = new WeakMap<net.Socket, net.Socket>();
+
+/** Node.js cannot reset a TLS socket, so this agent opens the TCP connection itself. It is in `open` until it has closed. */
+function secureAgent(open: Set<net.Socket>): https.Agent {
+  const agent = new https.Agent({ keepAlive: true });
+  // The versions of @types/node disagree about this method, so no subclass would fit them all.
+  const encrypt = (agent as unknown as { createConnection(options: object): net.Socket }).createConnection.bind(agent);
+  const createConnection = (options: Dialing, done: (error: Error | null, socket?: net.Socket) => void): void => {
+    const tcp = net.connect(options).once("error", done);
+    open.add(tcp.once("close", () => open.delete(tcp)));
+    const abandon = () => tcp.connecting && tcp.destroy(new Error("the request was abandoned"));
+    options.abandoned.addEventListener("abort", abandon, { once: true });
+    // Not earlier, because TLS would stay with the first address of a name that has several.
+    tcp.once("connect", () => {
+      try {
+        const secure = encrypt({ ...options, socket: tcp });
+        carriers.set(secure, tcp);
+        done(null, secure);
+      } catch (error) {
+        tcp.destroy(error as Error);
+      }
+    });
+  };
+  return Object.assign(agent, { createConnection });
+}
 
 /** A client's connections. Those that are idle do not keep the process alive. */
 export class Pool {
   readonly #plain = new http.Agent({ keepAlive: true });
-  readonly #secure = new https.Agent({ keepAlive: true });
+  readonly #underTls = new Set<net.Socket>();
+  readonly #secure = secureAgent(this.#underTls);
 
-  request(endpoint: Endpoint, tls: Credential["tls"], { method, path, headers }: Message): http.ClientRequest {
-    const options = { ...endpoint.address, method, path, headers };
+  request(endpoint: Endpoint, tls: Credential["tls"], { method, path, headers }: Message, abandoned: AbortSignal): http.ClientRequest {
+    const options = { ...endpoint.address, method, path, headers, abandoned };
     // The agent keeps the connections of different certificates apart.
     return endpoint.tls ? https.request({ ...options, ...tls, agent: this.#secure }) : http.request({ ...options, agent: this.#plain });
   }
@@ -30,8 +64,9 @@ export class Pool {
   async close(): Promise<void> {
     const agents = [this.#plain, this.#secure];
     const sockets = agents.flatMap((agent) => [...Object.values(agent.sockets), ...Object.values(agent.freeSockets)]).flat();
-    const closed = sockets.map((socket) => socket && new Promise<void>((resolve) => socket.once("close", () => resolve())));
-    agents.forEach((agent) => agent.destroy());
+    const all = [...sockets, ...this.#underTls];
+    const closed = all.map((socket) => socket && new Promise<void>((resolve) => socket.once("close", () => resolve())));
+    sockets.forEach((socket) => socket?.destroy());
     await Promise.all(closed);
   }
 }
@@ -44,19 +79,22 @@ export class Exchange {
   status = 0;
   body: Buffer = Buffer.from([]);
   readonly #request: http.ClientRequest;
+  readonly #overTcp: boolean;
+  readonly #abandoned = new AbortController();
   readonly #unlisten: () => void;
   #headers: http.IncomingMessage["headers"] = {};
   #chunks: AsyncIterator<Buffer> | undefined;
   #failure: Error | undefined;
   #interrupt: ((failure: Error) => void) | undefined;
 
-  constructor(request: http.ClientRequest, tls: boolean, call: Call) {
-    this.#request = request;
+  constructor(pool: Pool, endpoint: Endpoint, tls: Credential["tls"], message: Message, call: Call) {
+    const request = this.#request = pool.request(endpoint, tls, message, this.#abandoned.signal);
+    this.#overTcp = "port" in endpoint.address;
     this.#unlisten = call.onAbort(() => this.#fail(new Error("the request was abandoned")));
     request.on("error", (error) => this.#fail(error));
     request.once("socket", (socket) => {
       if (request.reusedSocket) this.sent = true;
-      else socket.once(tls ? "secureConnect" : "connect", () => (this.sent = true));
+      else socket.once(endpoint.tls ? "secureConnect" : "connect", () => (this.sent = true));
     });
   }
 
@@ -101,7 +139,7 @@ export class Exchange {
   /** The connection stays in the pool if the response was read to its end. */
   close(): void {
     this.#unlisten();
-    if (this.#chunks || this.status === 0) this.#request.destroy();
+    if (this.#chunks || this.status === 0) this.#abandon();
   }
 
   async #read(deadline: number): Promise<Buffer | undefined> {
@@ -124,6 +162,18 @@ export class Exchange {
     this.#failure ??= failure;
     this.#interrupt?.(failure);
     this.#unlisten();
-    this.#request.destroy();
+    this.#abandon();
+  }
+
+  /** Only a reset cancels a request. After a FIN, a paused node would apply it even when its idempotency key has expired. */
+  #abandon(): void {
+    if (this.#abandoned.signal.aborted) return;
+    this.#abandoned.abort();
+    const { socket, destroyed } = this.#request;
+    // A finished request counts as destroyed, and its socket may serve another. A reset fails on a socket that is shutting down.
+    const waits = this.sent && this.status === 0 && !destroyed && socket?.writable;
+    // The reset ends the request too. To destroy that as well would close its TLS socket at once, and Node.js may free its parser twice.
+    if (waits && this.#overTcp) (carriers.get(socket) ?? socket).resetAndDestroy();
+    else this.#request.destroy();
   }
 }

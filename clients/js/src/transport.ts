@@ -144,7 +144,7 @@ class Delivery {
     const message = this.#compose(share);
     // A waiting request cannot tell a hung node from a held lock, so it leaves when the client's other requests do.
     const limits = request.waitsUntil === undefined ? call : call.until(transport.moved);
-    const exchange = new Exchange(transport.pool.request(endpoint, this.#credential.tls, message), endpoint.tls, limits);
+    const exchange = new Exchange(transport.pool, endpoint, this.#credential.tls, message, limits);
     const answer = () => ({ exchange, position, cluster: exchange.header("holdfast-cluster") });
     try {
       await exchange.start(message.body, deadline);

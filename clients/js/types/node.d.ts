@@ -64,22 +64,36 @@ declare module "node:tls" {
   function createSecureContext(options: { ca?: string; cert?: string; key?: string }): object;
 }
 
+declare module "node:net" {
+  interface Socket {
+    readonly connecting: boolean;
+    readonly writable: boolean;
+    once(event: "close" | "connect" | "secureConnect", listener: () => void): this;
+    once(event: "error", listener: (error: Error) => void): this;
+    destroy(error?: Error): this;
+    resetAndDestroy(): this;
+  }
+  interface TcpNetConnectOpts {
+    host?: string;
+    port: number;
+  }
+  function connect(options: TcpNetConnectOpts): Socket;
+}
+
 declare module "node:http" {
   import { Buffer } from "node:buffer";
-  interface Socket {
-    once(event: "close" | "connect" | "secureConnect", listener: () => void): this;
-  }
+  import { Socket } from "node:net";
   class Agent {
     constructor(options: { keepAlive: boolean });
     readonly sockets: Record<string, Socket[] | undefined>;
     readonly freeSockets: Record<string, Socket[] | undefined>;
-    destroy(): void;
   }
   interface IncomingMessage extends AsyncIterable<Buffer> {
     readonly statusCode?: number;
     readonly headers: Record<string, string | string[] | undefined>;
   }
   interface ClientRequest {
+    readonly destroyed: boolean;
     readonly reusedSocket: boolean;
     readonly socket: Socket | null;
     on(event: "error", listener: (error: Error) => void): this;

@@ -4,7 +4,9 @@ import asyncio
 import contextlib
 import contextvars
 import json
+import socket
 import ssl
+import struct
 import weakref
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -16,12 +18,17 @@ from ._credentials import Credential
 from ._encoding import Json
 from ._waiting import monotonic
 
+NO_LINGER = struct.pack("ii", 1, 0)
+
 _exchange: contextvars.ContextVar["Exchange"] = contextvars.ContextVar("exchange")
 
 
 def _abort(connections: Iterable[asyncio.Transport]) -> None:
     """An orderly end of TLS would wait for the node, which may hang."""
     for connection in connections:
+        # Only a reset cancels a request. After a FIN, a paused node would apply it even when its idempotency key has expired.
+        with contextlib.suppress(AttributeError, OSError):  # the socket may be closed
+            connection.get_extra_info("socket").setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, NO_LINGER)
         with contextlib.suppress(AttributeError):  # Python 3.11 raises it if both sides have closed the connection
             connection.abort()
 
@@ -92,6 +99,7 @@ class Pool:
     def __init__(self) -> None:
         self._sessions: dict[str, aiohttp.ClientSession] = {}
         self._connections: weakref.WeakSet[asyncio.Transport] = weakref.WeakSet()
+        self._under_way: set[Exchange] = set()
 
     def _session(self, endpoint: str) -> aiohttp.ClientSession:
         if endpoint not in self._sessions:
@@ -115,6 +123,7 @@ class Pool:
             headers = headers | {"Authorization": f"Bearer {credential.token}"}
         options: Json = {"ssl": credential.tls} if url.scheme == "https" else {}
         previous = _exchange.set(exchange)
+        self._under_way.add(exchange)
         try:
             session = self._session(exchange.endpoint)
             response = await session.request(method, url, headers=headers, data=body, allow_redirects=False, **options)
@@ -128,11 +137,14 @@ class Pool:
             exchange.problem, exchange.untrusted = str(cause) or repr(cause), isinstance(cause, ssl.SSLCertVerificationError)
         finally:
             _exchange.reset(previous)
+            self._under_way.remove(exchange)
             self._connections.update(exchange.connections)
             if not exchange.status:
                 exchange.abort()
 
     async def close(self) -> None:
+        for exchange in self._under_way:
+            self._connections.update(exchange.connections)
         _abort(self._connections)
         while self._sessions:
             await self._sessions.popitem()[1].close()

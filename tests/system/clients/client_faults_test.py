@@ -7,9 +7,11 @@ import signal
 
 import pytest
 
-from client_driver import contents, to_hex
+from client_driver import Driver, contents, to_hex
 from client_world import RIGHTS
+from ctl import ready
 from nodes import wait_until
+from unread import unread_requests
 
 pytest_plugins = ["client_fixtures"]
 UNAVAILABLE = "UnavailableError", "unavailable"
@@ -30,6 +32,27 @@ def test_a_write_whose_response_is_lost_is_applied_once(world):
     with world.muted(host):
         revision = client("put", key="app/a", value="1")
     assert [version["revision"] for version in world.admin("GET", "/v1/history/app/a")["versions"]] == [revision], "applied twice"
+
+
+def test_an_abandoned_attempt_is_reset(world):
+    """A node carries out a request that is followed by an orderly close, even if it resumes after the idempotency key has expired."""
+    host = follower_of(world)
+    client = world.driver(host)
+    client("get", key="app/a")
+    with world.paused(host):
+        client("put", key="app/a", value="1", timeout=9)
+        assert unread_requests(f"{host}:{world.kit.port}") == 0, "the request still waits"
+
+
+def test_an_abandoned_attempt_is_reset_without_tls(nodes, command):
+    ctl, node = ready(nodes)
+    client = Driver(command, ctl.env, nodes.directory, None)
+    node.freeze()
+    put = client.start("put", key="a", value="1", timeout=3600)
+    wait_until(lambda: unread_requests(node.http), "the request")
+    client.finish()
+    assert put.failure() == ("ClosedError", "closed", "unknown")
+    wait_until(lambda: not unread_requests(node.http), "the reset")
 
 
 def test_a_repeated_transaction_invents_no_value_after_a_compaction(world):

@@ -15,6 +15,9 @@ BUGS = {
     "a new idempotency key for each attempt": (
         "_failover.py", '"Idempotency-Key": self.key', '"Idempotency-Key": secrets.token_hex(16)',
         faults.test_a_write_whose_response_is_lost_is_applied_once, 3, "applied twice"),
+    "an abandoned connection is closed in order": (
+        "_http.py", 'struct.pack("ii", 1, 0)', 'struct.pack("ii", 0, 0)',
+        faults.test_an_abandoned_attempt_is_reset, 3, "still waits"),
     "the holder is told late": (
         "_leases.py", "LOST_AT = 3 / 4", "LOST_AT = 3",
         faults.test_a_holder_that_is_cut_off_is_told_before_its_successor, 3, "not told in time"),

@@ -20,6 +20,7 @@ from guarded import guarded
 from nodes import PATIENCE, free_port, wait_until
 from under_load import metric_of
 from under_load import status as status_of
+from unread import unread_requests
 
 
 class Proxy(socketserver.ThreadingTCPServer):
@@ -83,6 +84,15 @@ def test_a_silent_connection_costs_only_a_part_of_the_time(nodes):
         for _, process in started.values():
             process.wait(PATIENCE)
         assert {name: (proxy.swallowed, p.returncode) for name, (proxy, p) in started.items()} == dict.fromkeys(started, (1, 0))
+
+
+def test_an_abandoned_attempt_is_reset(nodes):
+    """A node carries out a request that is followed by an orderly close, even if it resumes after the idempotency key has expired."""
+    ctl, *cluster = ready(nodes, 3)
+    cluster.sort(key=lambda node: status_of(node)["role"] == "leader")
+    cluster[0].freeze()
+    ctl(f"-e {','.join(node.http for node in cluster)} -t 9s put a 1")
+    wait_until(lambda: not unread_requests(cluster[0].http), "the reset")
 
 
 def test_a_silent_connection_does_not_use_up_a_lease_before_its_job(nodes):
