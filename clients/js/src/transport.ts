@@ -142,8 +142,8 @@ class Delivery {
     const share = Math.min(call.deadline - now(), call.timeout / 3, request.patience ?? Infinity);
     const deadline = Math.max(now(), request.waitsUntil ?? 0) + share;
     const message = this.#compose(share);
-    // A waiting request cannot tell a hung node from a held lock, so it leaves when the client's other requests do.
-    const limits = request.waitsUntil === undefined ? call : call.until(transport.moved);
+    // A waiting request or a lock's watch cannot tell a hung node from a held lock, so it leaves when the client's other requests do.
+    const limits = request.waitsUntil === undefined && request.query?.["lock"] === undefined ? call : call.until(transport.moved);
     const exchange = new Exchange(transport.pool, endpoint, this.#credential.tls, message, limits);
     const answer = () => ({ exchange, position, cluster: exchange.header("holdfast-cluster") });
     try {

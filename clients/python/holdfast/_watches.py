@@ -9,7 +9,7 @@ from ._errors import AccessError, CompactedError, UnavailableError
 from ._failover import Cluster, Request
 from ._http import Exchange
 from ._records import Leader, parse_leader
-from ._waiting import monotonic, pause
+from ._waiting import Interrupter, monotonic, pause
 
 PROGRESS_SECONDS_MOST = 60
 PARTIAL = "the permissions cover only a part of this prefix; ask for a longer prefix, or an admin for a grant"
@@ -100,9 +100,11 @@ class Feed:
     async def _events(self, stream: Exchange) -> AsyncIterator[Json]:
         """Ends when the node closes the stream or falls silent, or the client is closed."""
         unfinished = bytearray()
+        # A holder's renewals notice sooner than its watch that the node hangs.
+        moved = self._cluster.until_moved if "lock" in self._query else Interrupter()
         while not self._cluster.closed:
             try:
-                async with self._cluster.until_closed.timeout(self._cluster.settings.timeout):
+                async with self._cluster.until_closed.timeout(self._cluster.settings.timeout), moved.timeout(None):
                     data = await stream.read()
             except TimeoutError:
                 return

@@ -172,6 +172,15 @@ def test_a_holder_and_a_waiter_outlast_their_node(world, fault):
         assert waiter.result()["token"] > held.result()["token"]
 
 
+def test_a_holder_hears_of_a_forced_release_while_its_node_hangs(world):
+    host = follower_of(world)
+    lock = world.driver(host, HOLDFAST_TIMEOUT="1h").open("lock", name="app/job", ttl=12)
+    wait_until(lambda: "\nholdfast_watches 1\n" in world.ask(host, "GET", "/metrics").text, "the holder's watch")
+    with world.paused(host):
+        world.admin("DELETE", "/v1/locks/app/job", params={"token": lock.result()["token"]})
+        lock.wait_lost()
+
+
 def test_a_waiter_that_loses_its_lease_queues_again(small_world):
     holder, rival = small_world.driver(), small_world.driver()
     held = holder.open("lock", name="app/job")
