@@ -19,7 +19,7 @@ struct key_source {
 	uint64_t serial; /* changes whenever the keys must come from elsewhere */
 	struct fetched last; /* the keys and endpoints are the last good ones */
 	bool is_pending, is_wanted, is_running;
-	bool is_down; /* the last fetch has brought no keys */
+	bool is_down; /* the last fetch should have brought keys, and has not */
 	unsigned failures; /* in a row */
 	struct instant began, ended; /* the last fetch */
 };
@@ -169,7 +169,7 @@ static void take_fetch_result(struct keyring *k, struct key_source *s, struct fe
 	log_fetch(s, result);
 	metric_add(k->worker->metrics->issuer_fetches_total, 1);
 	s->is_running = false;
-	s->is_down = !result->has_keys;
+	s->is_down = !result->has_keys && s->issuer.is.keys.size == 0;
 	s->is_pending = s->issuer.written != f->issuer.written;
 	s->ended = loop_now(k->worker->loop);
 	s->failures = result->problem.size > 0 ? s->failures + 1 : 0;
@@ -183,8 +183,7 @@ static void take_fetch_result(struct keyring *k, struct key_source *s, struct fe
 	replace_buf(&s->last.problem, &result->problem);
 	if (list_signers(k))
 		tell_trust(k);
-	tell_reports(
-	    k, (struct ipc_fetched){ s->issuer.is.name, (uint64_t)s->began.ns, result->has_keys, { 0 } });
+	tell_reports(k, (struct ipc_fetched){ s->issuer.is.name, (uint64_t)s->began.ns, !s->is_down, { 0 } });
 }
 
 static void on_fetch_over(void *arg, struct job *job)

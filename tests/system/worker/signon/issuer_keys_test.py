@@ -11,7 +11,7 @@ import requests
 
 from api_client import Api
 from credentials import Authority
-from issuers import Issuer, Key, fetched
+from issuers import AUDIENCE, Issuer, Key, fetched
 from metric_text import scrape
 from nodes import PATIENCE, free_port, read_text, wait_until
 from people import Team
@@ -117,6 +117,15 @@ def test_no_request_waits_for_keys_after_a_fetch_has_failed(nodes, issuer):
     assert "problem" in issuer.register(team.root, *OPS)
     # A request that waited would run into its timeout, which has another message.
     assert "cannot get its issuer's keys" in Api(team.node, issuer.token())("GET /v1/kv/k?timeout=3s", status=503)["error"]
+
+
+def test_an_issuer_with_given_keys_is_not_down_after_its_discovery(nodes, issuer):
+    team, old = team_of(nodes), issuer.token()
+    issuer.keys = [Key()]
+    issuer.register(team.root, *OPS, keys=issuer.jwks(), client_id=AUDIENCE)
+    assert issuer.requests
+    Api(team.node, issuer.token())("GET /v1/whoami")
+    Api(team.node, old)("GET /v1/whoami", status=401)
 
 
 def test_a_flood_of_unknown_keys_causes_few_fetches_and_keeps_no_other_client_waiting(nodes, issuer):
