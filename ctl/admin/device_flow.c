@@ -4,6 +4,7 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "ctl/cli/options.h"
 #include "ctl/client/credentials.h"
 #include "ctl/client/oauth.h"
 #include "ctl/client/sign_in.h"
@@ -21,7 +22,7 @@ static json_t *request_device_code(const json_t *issuer, const json_t *sign_in)
 	for (size_t i = 0; json_is_string(scope = doc_at(issuer, "scopes", i)); i++)
 		buf_printf(&scopes, "%s%s", i > 0 ? " " : "", json_string_value(scope));
 	code = oauth_post(sign_in, doc_text(issuer, "device_authorization_endpoint"),
-	    (const char *const[]){ "scope", buf_text(&scopes), NULL }, &why);
+	    (const char *const[]){ "scope", buf_text(&scopes), NULL }, option_span(OPT_TIMEOUT), &why);
 	if (why.size > 0)
 		quit(EXIT_FAILED, "cannot begin the sign-in: %s", buf_text(&why));
 	if (*doc_text(code, "device_code") == '\0' || *doc_text(code, "user_code") == '\0' ||
@@ -53,7 +54,8 @@ static json_t *poll_for_tokens(const json_t *code, const json_t *sign_in)
 		json_t *answer;
 
 		sleep((unsigned)interval_s);
-		answer = oauth_post(sign_in, doc_text(sign_in, "token_endpoint"), fields, &why);
+		answer = oauth_post(
+		    sign_in, doc_text(sign_in, "token_endpoint"), fields, option_span(OPT_TIMEOUT), &why);
 		if (why.size == 0) {
 			buf_free(&why);
 			return answer;

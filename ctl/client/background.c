@@ -11,14 +11,12 @@
 
 #include "ctl/io/output.h"
 
-/* The command's signal handlers and its clean-up must not run a second time here. */
+/* The command's clean-up must not run a second time here. */
 static void detach_from_command(int messages)
 {
 	int null;
 
 	setsid();
-	for (int number = 1; number <= SIGRTMAX; number++)
-		signal(number, number == SIGPIPE ? SIG_IGN : SIG_DFL);
 	quit_with(NULL);
 	dup2(messages, STDERR_FILENO);
 	closefrom(STDERR_FILENO + 1);
@@ -40,13 +38,13 @@ void background_start(struct background *b, void (*work)(void))
 		return;
 	sigfillset(&all);
 	sigprocmask(SIG_BLOCK, &all, &before);
-	if ((pid = fork()) == 0)
+	/* The child keeps all signals blocked, so neither the command's handlers nor a SIGTERM interrupt its work. */
+	if ((pid = fork()) == 0) {
 		detach_from_command(ends[1]);
-	sigprocmask(SIG_SETMASK, &before, NULL);
-	if (pid == 0) {
 		work();
 		_exit(EXIT_OK);
 	}
+	sigprocmask(SIG_SETMASK, &before, NULL);
 	close(ends[1]);
 	if (pid == -1)
 		close(ends[0]);
@@ -54,9 +52,8 @@ void background_start(struct background *b, void (*work)(void))
 		*b = (struct background){ .pid = pid, .messages = ends[0] };
 }
 
-bool background_finish(struct background *b, struct span patience)
+bool background_finish(struct background *b, struct instant deadline, bool *has_spoken)
 {
-	const struct instant deadline = instant_add(clock_now(), patience);
 	struct pollfd p = { .fd = b->messages, .events = POLLIN };
 	char text[BUFSIZ];
 	ssize_t size;
@@ -69,7 +66,7 @@ bool background_finish(struct background *b, struct span patience)
 		if ((size = read(b->messages, text, sizeof(text))) > 0) {
 			output_live("");
 			output_bytes(stderr, bytes_of(text, (size_t)size));
-			b->has_spoken = true;
+			*has_spoken = true;
 		}
 	} while (size > 0);
 	close(b->messages);

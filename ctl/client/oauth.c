@@ -6,7 +6,6 @@
 
 #include "common/text/url.h"
 #include "config.h"
-#include "ctl/cli/options.h"
 #include "ctl/io/output.h"
 
 #define ISSUER_ANSWER_BYTES_MOST (1u << 20)
@@ -42,7 +41,8 @@ static size_t on_issuer_data(char *data, size_t one, size_t size, void *arg)
 }
 
 /* Returns the status, or 0 with the reason in *why. */
-static long send_form(const char *url, const char *ca, const char *form, struct buf *body, struct buf *why)
+static long send_form(
+    const char *url, const char *ca, const char *form, struct span limit, struct buf *body, struct buf *why)
 {
 	struct curl_blob blob = { (void *)ca, strlen(ca), CURL_BLOB_COPY };
 	char problem[CURL_ERROR_SIZE] = "";
@@ -55,7 +55,7 @@ static long send_form(const char *url, const char *ca, const char *form, struct 
 	curl_easy_setopt(easy, CURLOPT_URL, url);
 	curl_easy_setopt(easy, CURLOPT_POSTFIELDS, form);
 	curl_easy_setopt(easy, CURLOPT_USERAGENT, "holdfastctl/" PACKAGE_VERSION);
-	curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long)span_to_ms(option_span(OPT_TIMEOUT)) + 1);
+	curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long)span_to_ms(limit) + 1);
 	curl_easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L);
 	curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, problem);
 	curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_issuer_data);
@@ -78,7 +78,8 @@ static long send_form(const char *url, const char *ca, const char *form, struct 
 	return status;
 }
 
-json_t *oauth_post(const json_t *sign_in, const char *url, const char *const fields[], struct buf *why)
+json_t *oauth_post(
+    const json_t *sign_in, const char *url, const char *const fields[], struct span limit, struct buf *why)
 {
 	struct buf form = { 0 }, body = { 0 };
 	json_t *answer = NULL;
@@ -92,7 +93,7 @@ json_t *oauth_post(const json_t *sign_in, const char *url, const char *const fie
 		percent_encode(&form, bytes_text(fields[1]));
 	}
 	if (oauth_url_is_safe(url))
-		status = send_form(url, doc_text(sign_in, "issuer_ca"), buf_text(&form), &body, why);
+		status = send_form(url, doc_text(sign_in, "issuer_ca"), buf_text(&form), limit, &body, why);
 	else
 		buf_printf(why, "%s is neither HTTPS nor on loopback", url);
 	if (status != 0)

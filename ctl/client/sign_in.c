@@ -1,5 +1,6 @@
 #include "ctl/client/sign_in.h"
 
+#include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 #include <unistd.h>
@@ -15,6 +16,9 @@
 
 #define CHECK_LASTS_MS 1000
 #define RETRY_MS 2000
+/* Together they stay below the 20 seconds for which login and logout wait for the lock by default. */
+#define RENEWAL_START_MS 3000
+#define RENEWAL_ANSWER_MS 15000
 #define FIRST_WAIT_MS_MOST 1000
 #define MARGIN_MS_MOST 60000
 #define LIFETIME_S_MOST 1e9
@@ -23,9 +27,9 @@ static struct {
 	json_t *sign_in; /* NULL: none */
 	json_t *places; /* for each covered address, when it has last shown the right id; 0: it has not */
 	const char *mismatch; /* why a stored sign-in for these endpoints is not used */
-	bool is_sought, is_trial, is_refused, is_second_try, has_warned;
+	bool is_sought, is_in_job, is_trial, is_refused, is_second_try, has_warned;
 	unsigned edition;
-	struct instant retry_at;
+	struct instant retry_at, awaited_until;
 	struct background renewal;
 } current;
 
@@ -106,6 +110,8 @@ static void seek_sign_in(void)
 	json_t *all = sign_in_file_read(), *found = find_bound_sign_in(all);
 
 	current.is_sought = true;
+	/* Read before the first request, because lock sets it in its own process too. */
+	current.is_in_job = getenv("HOLDFAST_LEASE") != NULL;
 	if (found != NULL && count_bound_endpoints(found) < endpoints_count())
 		current.mismatch =
 		    "your sign-in was not made for all these endpoints; run: holdfastctl login";
@@ -219,7 +225,8 @@ static bool spend_refresh_token(json_t *sign_in)
 	const char *const fields[] = { "grant_type", "refresh_token", "refresh_token",
 		doc_text(sign_in, "refresh_token"), NULL };
 	struct buf why = { 0 };
-	json_t *answer = oauth_post(sign_in, doc_text(sign_in, "token_endpoint"), fields, &why);
+	json_t *answer = oauth_post(
+	    sign_in, doc_text(sign_in, "token_endpoint"), fields, span_ms(RENEWAL_ANSWER_MS), &why);
 	const bool is_decided = why.size == 0 || strcmp(doc_text(answer, "error"), "invalid_grant") == 0;
 
 	if (why.size == 0 && !sign_in_take_tokens(sign_in, answer))
@@ -228,13 +235,12 @@ static bool spend_refresh_token(json_t *sign_in)
 		json_object_del(sign_in, "refresh_token");
 	if (why.size > 0 && !current.has_warned)
 		remark("cannot renew your sign-in: %s", buf_text(&why));
-	current.has_warned = why.size > 0;
 	json_decref(answer);
 	buf_free(&why);
 	return is_decided;
 }
 
-/* Borrows from `all`. NULL if a logout or another login has replaced the current sign-in. */
+/* Borrows from `all`. NULL if none is stored with the binding of the current one. It may be from a later login. */
 static json_t *find_current_sign_in(const json_t *all)
 {
 	static const char *const binding[] = { "endpoints", "ca", "cluster" };
@@ -247,52 +253,48 @@ static json_t *find_current_sign_in(const json_t *all)
 	return stored;
 }
 
-/* Returns whether the token has changed. */
-static bool follow_stored_sign_in(json_t *stored, bool has_asked)
+/* `has_asked`: this command has just had it renewed. */
+static void follow_stored_sign_in(bool has_asked)
 {
 	const unsigned before = current.edition;
+	json_t *all = sign_in_file_read(), *stored = find_current_sign_in(all);
 
 	if (stored != NULL)
 		adopt_sign_in(stored);
 	else
 		json_object_del(current.sign_in, "refresh_token");
+	json_decref(all);
 	if (current.edition == before)
-		return false;
+		return;
 	current.is_second_try = current.is_refused && has_asked;
-	current.is_refused = false;
+	current.is_refused = current.has_warned = false;
 	current.retry_at = clock_now();
-	return true;
 }
 
-/* An issuer may accept a refresh token only once, so the file is read under the lock: another command may have been faster. */
+/*
+ * An issuer may accept a refresh token only once, so the file is read under the lock: another command may have been faster.
+ * If that one was slow, this one only waits for its result. Otherwise a queue of renewals could keep the lock without end.
+ */
 static void renew_sign_in(void)
 {
-	const int lock = sign_in_file_lock();
+	const struct instant last_start = instant_add(clock_now(), span_ms(RENEWAL_START_MS));
+	const int lock = sign_in_file_lock(span_ms(RENEWAL_START_MS + RENEWAL_ANSWER_MS));
 	json_t *all, *stored;
-	bool is_spent;
 
 	if (lock == -1)
 		return;
 	stored = find_current_sign_in(all = sign_in_file_read());
-	is_spent = doc_has(stored, "refresh_token") && is_sign_in_due(stored) && spend_refresh_token(stored);
-	if (is_spent)
+	if (!instant_passed(last_start, clock_now()) && doc_has(stored, "refresh_token") &&
+	    is_sign_in_due(stored) && spend_refresh_token(stored))
 		sign_in_file_write(all);
-	follow_stored_sign_in(stored, is_spent);
 	json_decref(all);
 	close(lock);
 }
 
-static void collect_renewal(struct span patience)
+static void collect_renewal(struct instant deadline)
 {
-	json_t *all;
-
-	if (current.renewal.pid == 0 || !background_finish(&current.renewal, patience))
-		return;
-	all = sign_in_file_read();
-	current.has_warned |= current.renewal.has_spoken;
-	if (follow_stored_sign_in(find_current_sign_in(all), false))
-		current.has_warned = false;
-	json_decref(all);
+	if (current.renewal.pid != 0 && background_finish(&current.renewal, deadline, &current.has_warned))
+		follow_stored_sign_in(true);
 }
 
 static bool is_token_still_valid(void)
@@ -303,21 +305,36 @@ static bool is_token_still_valid(void)
 	       (int64_t)clock_wall_ms() - margin_ms < doc_number(current.sign_in, "renew_at");
 }
 
-/*
- * A request that has a valid token does not wait for the issuer, because it may have to renew a lease in time. Nor can the
- * renewal be cut short, because its answer may have the only refresh token that still works.
- */
+/* In a job, a renewal that nobody waits for would outlive its command, and the guard would kill it. */
+static bool should_begin_renewal(void)
+{
+	return sign_in_is_renewable() && is_sign_in_due(current.sign_in) &&
+	       instant_passed(current.retry_at, clock_now()) &&
+	       !(current.is_in_job && is_token_still_valid());
+}
+
+/* It runs in a child and ignores --timeout, because its answer may have the only refresh token that still works. */
 static void begin_renewal(void)
 {
+	background_start(&current.renewal, renew_sign_in);
+	current.retry_at = instant_add(clock_now(), span_ms(RETRY_MS));
+	current.awaited_until = instant_add(clock_now(), option_span(OPT_TIMEOUT));
+}
+
+/*
+ * A request that has a valid token may have to renew a lease in time, so it does not wait for the issuer. Only the first one
+ * waits a moment, so that a short command usually reports a failure, and leaves no process behind.
+ */
+static void await_renewal(bool is_first)
+{
 	const unsigned before = current.edition;
+	const int64_t moment_ms = MIN(span_to_ms(option_span(OPT_TIMEOUT)) / 10, FIRST_WAIT_MS_MOST);
 
 	if (!is_token_still_valid())
-		renew_sign_in();
-	else if (current.renewal.pid == 0)
-		background_start(&current.renewal, renew_sign_in);
-	else
-		return;
-	if (current.edition == before)
+		collect_renewal(current.awaited_until);
+	else if (is_first)
+		collect_renewal(instant_add(clock_now(), span_ms(moment_ms)));
+	if (current.renewal.pid == 0 && current.edition == before)
 		current.retry_at = instant_add(clock_now(), span_ms(RETRY_MS));
 }
 
@@ -327,17 +344,18 @@ const char *sign_in_token(void)
 
 	if (is_first)
 		seek_sign_in();
-	if (current.renewal.pid != 0)
-		collect_renewal(is_token_still_valid() ? span_ms(0) : option_span(OPT_TIMEOUT));
-	if (sign_in_is_renewable() && is_sign_in_due(current.sign_in) &&
-	    instant_passed(current.retry_at, clock_now())) {
+	if (current.sign_in == NULL)
+		return NULL;
+	collect_renewal(clock_now());
+	/* A new login may have stored a token, even if this one cannot be renewed. */
+	if (current.renewal.pid == 0 && !current.is_trial &&
+	    (is_sign_in_due(current.sign_in) || current.is_second_try))
+		follow_stored_sign_in(false);
+	if (current.renewal.pid == 0 && should_begin_renewal())
 		begin_renewal();
-		/* So a short command usually reports a failure, and leaves no process behind. */
-		if (is_first)
-			collect_renewal(
-			    span_ms(MIN(span_to_ms(option_span(OPT_TIMEOUT)) / 10, FIRST_WAIT_MS_MOST)));
-	}
-	return current.sign_in != NULL ? doc_text(current.sign_in, "token") : NULL;
+	if (current.renewal.pid != 0)
+		await_renewal(is_first);
+	return doc_text(current.sign_in, "token");
 }
 
 unsigned sign_in_edition(void)
@@ -407,7 +425,7 @@ void sign_in_try(json_t *sign_in)
 
 size_t sign_in_replace(json_t *successor)
 {
-	const int lock = sign_in_file_lock();
+	const int lock = sign_in_file_lock(span_ms(2 * span_to_ms(option_span(OPT_TIMEOUT))));
 	size_t count = 0;
 	json_t *all;
 

@@ -18,8 +18,9 @@
 /* --- for requests --- */
 
 /*
- * NULL if there is none. Valid until the next call. A token that has expired or was refused is renewed first, which may take a
- * while. One that is about to expire is renewed in the background, and only the first call waits a moment for that.
+ * NULL if there is none. Valid until the next call. A token that is due or was refused gives way to a newer one in the file, or is
+ * renewed in the background. The call waits up to --timeout for that if the token has expired or was refused. Otherwise only the
+ * first call waits, for a moment.
  */
 const char *sign_in_token(void);
 /* Rises whenever the token changes. */

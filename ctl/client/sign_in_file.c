@@ -8,7 +8,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "ctl/cli/options.h"
 #include "ctl/client/doc.h"
 #include "ctl/io/draft.h"
 #include "ctl/io/output.h"
@@ -48,6 +47,7 @@ static void require_private(const char *path)
 
 json_t *sign_in_file_read(void)
 {
+	static bool has_warned;
 	struct stat s;
 	json_t *all;
 
@@ -58,16 +58,17 @@ json_t *sign_in_file_read(void)
 	require_private(state_path);
 	if (json_is_array(all = json_load_file(state_path, 0, NULL)))
 		return all;
-	remark("warning: %s is corrupt, and is ignored; holdfastctl login replaces it", state_path);
+	if (!has_warned)
+		remark("warning: %s is corrupt, and is ignored; holdfastctl login replaces it", state_path);
+	has_warned = true;
 	json_decref(all);
 	return json_array();
 }
 
 /* The lock is on the folder, because each write replaces the file. */
-int sign_in_file_lock(void)
+int sign_in_file_lock(struct span patience)
 {
-	const struct span patience = option_span(OPT_TIMEOUT);
-	const struct instant deadline = instant_add(instant_add(clock_now(), patience), patience);
+	const struct instant deadline = instant_add(clock_now(), patience);
 	int fd;
 
 	if (!locate_sign_ins())

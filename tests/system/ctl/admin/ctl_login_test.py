@@ -39,6 +39,26 @@ def pretender(cluster, **how):
         yield node
 
 
+@contextlib.contextmanager
+def late_answer(company):
+    """The issuer answers a renewal only after the block. Its refresh token works only once, so that answer must be stored."""
+    issuer, gate, before = company.issuer, threading.Event(), company.stored()[0]
+    issuer.routes["/token"] = lambda asked: gate.wait(3 * PATIENCE) and issuer.give_tokens(asked)
+    issuer.requests.clear()
+    try:
+        yield lambda: wait_until(lambda: "/token" in dict(issuer.requests), "the renewal")
+    finally:
+        gate.set()
+    wait_until(lambda: company.stored()[0]["token"] != before["token"], "the new token")
+    assert issuer.refresh_tokens == {company.stored()[0]["refresh_token"]}
+
+
+def start_job(ctl, then="true"):
+    lock = ctl.start(f"lock job --ttl 10m --grace 1s -- sh -c 'echo held; read line; {then}'")
+    assert next_line(lock) == "held"
+    return lock
+
+
 def test_a_person_logs_in_works_and_logs_out(company):
     ctl, issuer = company.user, company.issuer
     assert "--token-file" in ctl("put k v", 7).err
@@ -132,20 +152,79 @@ def test_commands_share_one_renewal(company):
 
 
 def test_a_silent_issuer_holds_up_no_command_while_the_token_is_valid(company):
-    ctl, issuer, gate = company.user, company.issuer, threading.Event()
+    ctl = company.user
     ctl("login")
     company.make_renewal_due(int(time.time() * 1000))
-    before = company.stored()[0]
-    issuer.routes["/token"] = lambda asked: gate.wait(3 * PATIENCE) and issuer.give_tokens(asked)
-    try:
+    with late_answer(company):
         lock = ctl.start("lock job --timeout 10m -- sh -c 'echo held; read line'")
         assert next_line(lock) == "held"
         assert ctl.finish(lock, stdin=b"\n").err == ""
-    finally:
-        gate.set()
-    # The refresh token works only once, so the answer must be stored although the command has ended.
-    wait_until(lambda: company.stored()[0]["token"] != before["token"], "the new token")
-    assert issuer.refresh_tokens == {company.stored()[0]["refresh_token"]}
+
+
+@pytest.mark.parametrize("is_valid", [True, False])
+def test_a_renewal_outlasts_a_short_timeout(company, is_valid):
+    company.user("login")
+    company.make_renewal_due(int(time.time() * 1000) if is_valid else 1)
+    with late_answer(company) as await_request:
+        company.user.start("whoami --timeout 500ms").communicate(timeout=PATIENCE)
+        await_request()
+        time.sleep(1)
+
+
+def test_a_renewal_does_not_keep_the_sign_ins_locked_for_a_long_timeout(company):
+    ctl, issuer = company.user, company.issuer
+    ctl("login")
+    company.make_renewal_due(int(time.time() * 1000))
+    issuer.routes["/token"] = issuer.hang
+    issuer.requests.clear()
+    ctl("whoami --timeout 10m")
+    wait_until(lambda: "/token" in dict(issuer.requests), "the renewal")
+    assert ctl("logout --timeout 15s").out == "logged out\n"
+
+
+def test_a_renewal_survives_sigterm(company):
+    company.user("login")
+    company.make_renewal_due(int(time.time() * 1000))
+    with late_answer(company) as await_request:
+        watch = company.user.start("watch k")
+        await_request()
+        os.kill(int(read_text(f"/proc/{watch.pid}/task/{watch.pid}/children")), signal.SIGTERM)
+        watch.kill()
+        watch.communicate()
+
+
+def test_a_command_in_a_job_leaves_no_renewal_behind(company):
+    ctl, issuer = company.user, company.issuer
+    ctl("login")
+    lock = start_job(ctl, "holdfastctl put k v")
+    company.make_renewal_due(int(time.time() * 1000))
+    issuer.routes["/token"] = issuer.hang
+    assert ctl.finish(lock, stdin=b"\n").err == ""
+
+    issuer.routes["/token"] = issuer.give_tokens
+    lock = start_job(ctl, "holdfastctl put k v")
+    wait_until(lambda: issuer.refresh_tokens == {company.stored()[0]["refresh_token"]} and issuer.renewals() == 1, "its own renewal")
+    company.make_renewal_due()
+    assert ctl.finish(lock, stdin=b"\n").err == ""
+    assert issuer.renewals() == 2
+
+
+@pytest.mark.parametrize("is_due", [True, False])
+def test_a_running_command_that_cannot_renew_follows_a_new_login(company, is_due):
+    ctl, issuer = company.user, company.issuer
+    issuer.renews = is_due
+    ctl("login")
+    old = company.stored()[0]["token"]
+    issuer.refresh_tokens.clear()
+    if is_due:
+        company.make_renewal_due()
+    lock = start_job(ctl)
+    assert "refresh_token" not in company.stored()[0]
+    issuer.person = {"sub": "bob"}
+    ctl("login")
+    company.root("PUT /v1/issuers/corp", issuer.definition(({"sub": "bob"}, "operators"), client_id=AUDIENCE))
+    wait_until(lambda: not company.root("POST /v1/whois", {"token": old})["accepted"], "the refusal")
+    assert "cannot revoke" not in ctl.finish(lock, stdin=b"\n").err
 
 
 def test_a_refused_sign_in_is_renewed_once_and_then_ends(company):
