@@ -262,11 +262,6 @@ void backup_plan_print(const struct kit *k)
 	} else {
 		const bool has_key = files_exist(k->dir, KIT_BACKUP_KEY);
 
-		if (!has_key && common->backup_recipients[0] != '\0')
-			remark("warning: the backup is encrypted, but %s is missing. Unless you keep a key "
-			       "elsewhere, nothing can be restored: put it back, or repeat init --backup to "
-			       "create a new one",
-			    path_quote(key.text).text);
 		printf("To check the backup: holdfastctl backup --check %s", path_quote(target).text);
 		if (target_url_is_s3(target) && files_exist(shared.text, CREDENTIALS))
 			printf(

@@ -217,8 +217,8 @@ static void share_with_node(const struct kit *k, const struct holder *node, cons
 		    "%s has shared options, but %s is missing. Restore it, or create it as an empty "
 		    "directory to drop them, including the backup's target and recipients. To rebuild it, "
 		    "copy the lines between BEGIN SHARED and END SHARED from a node that is not a standby "
-		    "into its " KIT_SHARED_CONF ", and put the shared files that they list beside that",
-		    s.present.own.path.text, s.source.text);
+		    "into %s, put the shared files that they list beside it, and repeat this command",
+		    s.present.own.path.text, s.source.text, path_join(s.source.text, KIT_SHARED_CONF).text);
 	if (writes) {
 		files_visit(folder, on_file_of_node, &s);
 		buf_clear(&s.present.block);
@@ -236,7 +236,27 @@ void shared_check(const struct kit *k)
 			share_with_node(k, h, path_join(k->dir, h->name).text, false);
 }
 
+static void warn_of_missing_backup_key(const struct kit *k)
+{
+	struct conf_text options = shared_read_options(k);
+	struct conf *common = conf_text_parse(&options);
+
+	if (common->backup_target[0] != '\0' && common->backup_recipients[0] != '\0' &&
+	    !files_exist(k->dir, KIT_BACKUP_KEY))
+		remark("warning: the backup is encrypted, but %s is missing. Unless you keep a key "
+		       "elsewhere, nothing can be restored: put it back, or repeat init --backup to "
+		       "create a new one",
+		    path_quote(path_join(k->dir, KIT_BACKUP_KEY).text).text);
+	conf_free(common);
+	buf_free(&options.text);
+}
+
 void shared_copy(const struct kit *k, const struct holder *node, const char *folder)
 {
+	static bool has_looked;
+
+	if (!has_looked)
+		warn_of_missing_backup_key(k);
+	has_looked = true;
 	share_with_node(k, node, folder, true);
 }

@@ -15,6 +15,7 @@ void shared_write_file(const struct kit *k, const char *name, struct bytes conte
 
 /* Refuses whatever would stop shared_copy() for one of the existing folders. It writes nothing. */
 void shared_check(const struct kit *k);
+/* The first call warns if the kit lacks the key of an encrypted backup. */
 void shared_copy(const struct kit *k, const struct holder *node, const char *folder);
 
 #endif

@@ -74,6 +74,14 @@ def test_an_encrypted_backup_without_its_key_brings_a_warning(kit):
     assert "is missing" not in kit("init prod").err
 
 
+def test_every_command_that_refreshes_the_nodes_warns_once_of_a_missing_key(kit):
+    kit(f"init prod {BACKUP}")
+    assert "backup.key" not in kit("cert renew prod").err
+    (kit.path / "backup.key").unlink()
+    for line in "init prod", "cert renew prod", "cert node prod 127.0.0.9", "cert replace-ca prod add":
+        assert kit(line).err.count("the backup is encrypted, but prod/backup.key is missing") == 1
+
+
 def test_an_existing_directory_gets_it_and_so_does_a_later_node(kit):
     assert "For a backup" in kit("init prod").out
     kit(f"init prod {BACKUP}")
@@ -109,7 +117,9 @@ def test_lost_shared_options_are_rebuilt_from_a_node_with_their_recipients(kit):
     old, node, shared = public_key(kit.path / "backup.key"), kit.path / "127.0.0.1", kit.path / "_shared"
     (kit.path / "backup.key").unlink()
     shared.rename(kit.path.with_name("lost"))
-    assert "copy the lines between BEGIN SHARED and END SHARED" in kit(f"init prod {BACKUP}", 1).err
+    advice = kit(f"init prod {BACKUP}", 1).err
+    assert "copy the lines between BEGIN SHARED and END SHARED" in advice
+    assert "into prod/_shared/options.conf" in advice and advice.endswith("repeat this command\n")
     shared.mkdir()
     (shared / "options.conf").write_text(re.search(r"(?s)BEGIN SHARED.*?\n(.*)# END SHARED", (node / "holdfast.conf").read_text())[1])
     private_file(shared / "backup-credentials", (node / "backup-credentials").read_text())
