@@ -392,6 +392,11 @@ static void run_target_check(struct target_check *c)
 		warn_in_check(c, xasprintf("the nodes do not all see the same target: the one seen by %s "
 					   "lacks the shipping node's heartbeat",
 				     buf_text(&c->claim.doubters)));
+	if (c->claim.dissenters.size > 0)
+		warn_in_check(c,
+		    xasprintf("the nodes do not all have the same [backup] recipients: if %s takes "
+			      "over shipping, your key may not open the new files; use the same on all nodes",
+			buf_text(&c->claim.dissenters)));
 	if (!is_found) {
 		fail_check(c,
 		    xasprintf("the target has no full backup of the generation that the cluster %016" PRIx64

@@ -17,22 +17,35 @@ static uint64_t read_claimed_number(struct trip *metrics, const char *name, doub
 	return value > 0 && value < CLAIMED_NUMBER_MOST ? (uint64_t)(value + 0.5) : 0;
 }
 
-static void read_claimed_options(struct claim *c, struct trip *config)
+/* NULL: the node has not told it. */
+static const char *find_claimed_option(struct trip *config, const char *name)
 {
 	const json_t *all = config != NULL && config->status == 200 ? trip_json(config) : NULL, *o;
 
-	for (size_t i = 0; (o = doc_at(all, "options", i)) != NULL; i++) {
-		const char *name = doc_text(o, "name"), *value = doc_text(o, "value");
+	for (size_t i = 0; (o = doc_at(all, "options", i)) != NULL; i++)
+		if (strcmp(doc_text(o, "section"), "backup") == 0 && strcmp(doc_text(o, "name"), name) == 0)
+			return doc_text(o, "value");
+	return NULL;
+}
 
-		if (strcmp(doc_text(o, "section"), "backup") != 0)
-			continue;
-		if (strcmp(name, "target") == 0 && c->target == NULL)
-			c->target = xstrdup(value);
-		else if (strcmp(name, "interval") == 0)
-			quantity_parse_ms(bytes_text(value), &c->interval_ms);
-		else if (strcmp(name, "heartbeat") == 0)
-			quantity_parse_ms(bytes_text(value), &c->heartbeat_ms);
-	}
+static void read_claimed_options(struct claim *c, struct trip *config)
+{
+	const char *value;
+
+	if ((value = find_claimed_option(config, "target")) != NULL)
+		c->target = xstrdup(value);
+	if ((value = find_claimed_option(config, "interval")) != NULL)
+		quantity_parse_ms(bytes_text(value), &c->interval_ms);
+	if ((value = find_claimed_option(config, "heartbeat")) != NULL)
+		quantity_parse_ms(bytes_text(value), &c->heartbeat_ms);
+}
+
+static bool differ_in_recipients(struct trip *config, struct trip *other)
+{
+	const char *a = find_claimed_option(config, "recipients"),
+		   *b = find_claimed_option(other, "recipients");
+
+	return a != NULL && b != NULL && strcmp(a, b) != 0;
 }
 
 /* The node that ships knows best, and the others know what it has told them. 0: the node has no target. */
@@ -73,6 +86,11 @@ void claim_ask(struct claim *c)
 			    read_claimed_number(metrics[best], "promised_time_seconds", 1000),
 			    read_claimed_number(metrics[best], "promised_retention_seconds", 1000) };
 		read_claimed_options(c, configs[best]);
+		for (size_t i = 0; i < census.count; i++)
+			if (!site_is_foreign(&census, &census.sites[i]) && rank_claimant(metrics[i]) > 0 &&
+			    differ_in_recipients(configs[i], configs[best]))
+				buf_printf(&c->dissenters, "%s%s", c->dissenters.size > 0 ? ", " : "",
+				    census.sites[i].name);
 	}
 	census_forget(&census, metrics);
 	census_forget(&census, configs);
@@ -83,6 +101,7 @@ void claim_free(struct claim *c)
 {
 	free(c->target);
 	buf_free(&c->doubters);
+	buf_free(&c->dissenters);
 	*c = (struct claim){ 0 };
 }
 

@@ -13,6 +13,8 @@ struct claim {
 	char *target;
 	uint64_t interval_ms, heartbeat_ms;
 	struct buf doubters; /* the nodes whose target lacks the shipper's heartbeat, with commas */
+	struct buf
+	    dissenters; /* those with other [backup] recipients than the shipper; only an admin learns of them */
 };
 
 /* *c begins as zeros, and may be asked for again. */

@@ -51,6 +51,18 @@ def test_a_healthy_cluster_passes_and_all_its_nodes_see_one_target(nodes):
     ctl("backup --check --list", status=2), ctl("backup", status=2)
 
 
+def test_a_member_with_other_recipients_brings_a_warning(nodes):
+    target = Target(nodes, encrypted=True)
+    ctl, *cluster = ready(nodes, 3, **target.options)
+    wait_shipped(*cluster)
+    odd = next(node for node in cluster if not metric_of(node, "backup_shipping"))
+    odd.stop()
+    odd.options["backup-recipients"] += "," + make_identity(target.path.with_suffix(".new"))[1]
+    odd.start()
+    ctl("wait-ready --cluster")
+    assert "warning: the nodes do not all have the same [backup] recipients" in ctl(f"backup --check {target.url} {target.flags}").err
+
+
 def test_a_delta_that_a_copy_of_the_disk_has_left_fails_the_check_and_brings_a_base(nodes):
     target, aside = Target(nodes), Target(nodes)
     options = {"backup_heartbeat": "0s", "supervisor_silence": "10m"}
