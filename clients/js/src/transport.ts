@@ -9,6 +9,11 @@ import { AccessError, CompactedError, ConflictError, HoldfastError, LockHeldErro
 import { Exchange, Pool, type Message } from "./http.js";
 import type { Endpoint, Settings } from "./settings.js";
 
+/** How often other clusters have answered since the request's own last did. */
+export interface Tally {
+  answers: number;
+}
+
 export interface Request {
   readonly method: "GET" | "PUT" | "POST" | "DELETE";
   readonly path: string;
@@ -20,6 +25,8 @@ export interface Request {
   readonly once?: boolean;
   /** The id of the only cluster that may serve it. */
   readonly cluster?: string;
+  /** For calls that count together, because hung nodes may use up the time of each. */
+  readonly foreign?: Tally;
   /** The longest time for one attempt, if that is less than a third of the timeout. */
   readonly patience?: number;
   /** The node is rightly silent until this time. */
@@ -105,16 +112,17 @@ export class Transport {
 class Delivery {
   readonly #problems = new Map<Endpoint, string>();
   readonly #untrusted = new Set<Endpoint>();
+  readonly #foreign: Tally;
   #credential: Credential;
   #key: string | undefined;
   /** An attempt may have been applied. */
   #doubt = false;
   #failures = 0;
-  #foreignAnswers = 0;
 
   constructor(readonly transport: Transport, readonly request: Request, readonly call: Call) {
     this.#credential = transport.credential();
     this.#key = request.once ? randomUUID() : undefined;
+    this.#foreign = request.foreign ?? { answers: 0 };
   }
 
   get #applied(): HoldfastError["applied"] {
@@ -184,8 +192,8 @@ class Delivery {
     this.#doubt ||= Boolean(this.request.once) && (applied ? applied !== "no" : status < 400 || status >= 500);
     if (!isFromNode(exchange)) return `HTTP status ${status}, which is not from Holdfast's API`;
     const { code, error, expired } = parseRefusal(exchange);
-    if (code === "other_cluster" && ++this.#foreignAnswers < this.transport.settings.endpoints.length) return error;
-    if (exchange.header("holdfast-cluster") === this.request.cluster) this.#foreignAnswers = 0;
+    if (code === "other_cluster" && ++this.#foreign.answers < this.transport.settings.endpoints.length) return error;
+    if (exchange.header("holdfast-cluster") === this.request.cluster) this.#foreign.answers = 0;
     // A full disk may have room for a delete, but not for the response that its key remembers.
     if (code === "full" && this.request.method === "DELETE" && !this.#doubt) this.#key = undefined;
     if (status >= 500 || status === 408 || status === 429) return error;

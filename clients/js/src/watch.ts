@@ -10,6 +10,7 @@ import { duration, json, jsonBody, type Answer, type Request, type Transport } f
 import type { Batch, Leader } from "./types.js";
 
 type WireEvent = WireRecord & { type?: string; revision?: number; present?: number; last?: boolean };
+type Origin = Pick<Request, "cluster" | "foreign">;
 
 /** What is watched: the parameters of its stream, and the way to read its present state. */
 export interface Subject {
@@ -90,9 +91,10 @@ async function* revisions(answer: Answer, call: Call): AsyncGenerator<News> {
   }
 }
 
-function openStream(transport: Transport, call: Call, subject: Subject, since: number, cluster: string | undefined): Promise<Answer> {
+function openStream(transport: Transport, call: Call, subject: Subject, since: number, origin: Origin): Promise<Answer> {
   const query = { ...subject.query, since, progress: duration(Math.min(call.timeout / 3, PROGRESS_MS_MOST)) };
-  return transport.send({ method: "GET", path: "/v1/watch", query, headers: { Accept: "application/x-ndjson" }, cluster, stream: true }, call);
+  const headers = { Accept: "application/x-ndjson" };
+  return transport.send({ method: "GET", path: "/v1/watch", query, headers, ...origin, stream: true }, call);
 }
 
 /** It ends only by throwing, or when its reader leaves. */
@@ -100,16 +102,18 @@ export async function* follow(transport: Transport, call: Call, subject: Subject
   let [revision, stale] = [since ?? 0, since === undefined];
   let cluster: string | undefined;
   let servedAt: number | undefined;
+  const foreign = { answers: 0 };
   for (;;) {
     try {
       if (stale) {
         const state = await subject.read(call.again());
-        [revision, cluster, stale] = [state.revision, state.cluster, false];
+        [revision, cluster, stale, foreign.answers] = [state.revision, state.cluster, false, 0];
         yield { revision, records: state.records, reset: true, connected: true };
         servedAt = now();
       }
-      const answer = await openStream(transport, call.again(), subject, revision, cluster);
+      const answer = await openStream(transport, call.again(), subject, revision, { cluster, foreign });
       cluster ??= answer.cluster;
+      foreign.answers = 0;
       servedAt = now();
       for await (const news of revisions(answer, call)) {
         revision = news.revision;

@@ -21,6 +21,13 @@ NEW_TOKEN_SECONDS = 2
 
 
 @dataclass
+class Tally:
+    """How often other clusters have answered since the request's own last did."""
+
+    answers: int = 0
+
+
+@dataclass
 class Request:
     method: str
     path: str
@@ -29,6 +36,7 @@ class Request:
     headers: dict[str, str] = field(default_factory=dict)
     write: bool = False  # it must not take effect twice
     cluster: str | None = None  # no other cluster may serve it
+    foreign: Tally | None = None  # for calls that count together, because hung nodes may use up the time of each
     stream: bool = False
     wait_until: float | None = None  # for a lock
     attempt_seconds: float = math.inf
@@ -97,7 +105,8 @@ class _Call:
         self.key = secrets.token_hex(16) if request.write else None
         self.applied: Applied = "no"
         self.problems: dict[str, str] = {}  # the last one of each endpoint
-        self.failures = self.untrusted = self.foreign = 0
+        self.failures = self.untrusted = 0
+        self.foreign = request.foreign or Tally()
 
     async def run(self) -> Exchange:
         while self._may_go_on():
@@ -157,10 +166,10 @@ class _Call:
     def _is_final(self, exchange: Exchange, from_node: bool, code: str) -> bool:
         if code == "other_cluster":
             # One node that has lost its disk must not end the leases of a healthy cluster.
-            self.foreign += 1
-            return self.foreign >= len(self.cluster.settings.endpoints)
+            self.foreign.answers += 1
+            return self.foreign.answers >= len(self.cluster.settings.endpoints)
         if from_node:
-            self.foreign = 0
+            self.foreign.answers = 0
         return from_node and exchange.status < 500 and exchange.status not in (408, 429)
 
     async def _await_new_token(self) -> bool:

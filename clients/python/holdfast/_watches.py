@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from ._encoding import Data, Json, duration, from_field, path, to_bytes, to_field
 from ._errors import AccessError, CompactedError, UnavailableError
-from ._failover import Cluster, Request
+from ._failover import Cluster, Request, Tally
 from ._http import Exchange
 from ._records import Leader, parse_leader
 from ._waiting import Interrupter, monotonic, pause
@@ -50,6 +50,7 @@ class Feed:
     def __init__(self, cluster: Cluster, query: Json, read: Callable[[], Awaitable[Records]], since: int | None, outage: float) -> None:
         self._cluster, self._query, self._read, self._since, self._outage = cluster, query, read, since, outage
         self._cluster_id: str | None = None
+        self._foreign = Tally()
         self.connected = False
 
     async def __aiter__(self) -> AsyncIterator[Records]:
@@ -65,7 +66,7 @@ class Feed:
             except CompactedError:
                 if self._since is None and monotonic() >= give_up:
                     raise  # compactions overtake every list
-                self._since = None
+                self._since, self._foreign = None, Tally()
             except UnavailableError:
                 if not self.connected and (monotonic() >= give_up or not was_served):
                     raise
@@ -78,8 +79,9 @@ class Feed:
         progress = min(self._cluster.settings.timeout / 3, PROGRESS_SECONDS_MOST)
         query = self._query | {"since": self._since, "progress": duration(progress)}
         request = Request("GET", "/v1/watch", query, headers={"Accept": "application/x-ndjson"}, cluster=self._cluster_id, stream=True)
+        request.foreign = self._foreign
         stream = await self._cluster.call(request, self._cluster.deadline())
-        self._cluster_id, self.connected = stream.cluster, True
+        self._cluster_id, self._foreign, self.connected = stream.cluster, Tally(), True
         changes: list[Json] = []
         try:
             async for event in self._events(stream):

@@ -4,6 +4,7 @@
 
 import shutil
 import signal
+import socket
 
 import pytest
 
@@ -23,6 +24,14 @@ def wait_waiters(world, count):
 
 def follower_of(world):
     return min(set(world.kit.hosts) - {world.leader()})
+
+
+def replace_cluster(small_world):
+    small_world.kit.running["127.0.0.1"].kill_all()
+    shutil.rmtree(small_world.kit.running["127.0.0.1"].data)
+    small_world.start_node("127.0.0.1")
+    small_world.admit()
+    small_world.write({"app/new": "1"})
 
 
 def test_a_write_whose_response_is_lost_is_applied_once(world):
@@ -222,12 +231,19 @@ def test_nothing_carries_over_to_a_new_cluster_at_the_same_address(small_world):
     world.write({"app/old": "1"})
     mirror, lock = client.open("mirror", prefix="app/"), client.open("lock", name="app/job", ttl=3600)
     with world.cut_off(client):
-        world.kit.running["127.0.0.1"].kill_all()
-        shutil.rmtree(world.kit.running["127.0.0.1"].data)
-        world.start_node("127.0.0.1")
-        world.admit()
-        world.write({"app/new": "1"})
+        replace_cluster(world)
         world.driver().open("lock", name="app/job")
     wait_until(lambda: contents(client("mirror_read", of=mirror)["entries"]) == {b"app/new": b"1"}, "the new cluster's keys")
     assert client.failure("put", key="app/late", value="", fence=lock)[:2] == ("CompactedError", "other_cluster")
     lock.wait_lost()
+
+
+def test_a_mirror_finds_a_new_cluster_while_the_other_endpoints_hang(small_world):
+    """No single call has the time to ask the new cluster as often as there are endpoints."""
+    world, hosts = small_world, ["127.0.0.1", "127.0.0.2", "127.0.0.3"]
+    with socket.create_server((hosts[1], world.kit.port)), socket.create_server((hosts[2], world.kit.port)):
+        client = world.driver(HOLDFAST_ENDPOINTS=",".join(map(world.url, hosts)), HOLDFAST_TIMEOUT="3s")
+        mirror = client.open("mirror", prefix="app/")
+        with world.cut_off(client):
+            replace_cluster(world)
+        wait_until(lambda: client("mirror_read", of=mirror)["entries"], "the new cluster's keys")
