@@ -91,10 +91,8 @@ bool spare_check_passes(const struct spare_check *q, struct span timeout, struct
 		    spare_call_await(q, until, spare_survey_add_caller, o, &text);
 
 		/* A silent round says less than the last call. */
-		if (outcome == SPARE_NO_CALL && was_called) {
-			misses_leader |= !instant_passed(until, clock_now());
+		if (outcome == SPARE_NO_CALL && was_called)
 			continue;
-		}
 		if (outcome != SPARE_NO_CALL) {
 			was_called = true;
 			misses_leader = outcome == SPARE_NO_LEADER;
