@@ -31,10 +31,11 @@ def spans_of(nodes, target, command="--verify", **how):
 
 
 def node_with_megabytes(nodes, count, target):
-    """Its first base has that many."""
+    """Its first base has that many. `node.filled` is the point of the last write, whose hash the backup's record changes later."""
     node = nodes.node().start()
     for n in range(count):
         put(node, n, os.urandom(1 << 20))
+    node.filled = point_of(node)
     node.stop()
     node.options |= target.options
     return node.start()
@@ -44,10 +45,10 @@ def node_with_megabytes(nodes, count, target):
 def test_a_base_of_100_megabytes_and_its_deltas_come_back(nodes, server):
     target = server(nodes).target()
     node = node_with_megabytes(nodes, 100, target)
-    base = wait_shipped(node)
+    assert wait_shipped(node)[0] == node.filled[0]
     last = [ship(node, f"later{n}") for n in range(40)][-1]
     assert metric_of(node, "backup_shipping_failures_total") == 0 and metric_of(node, "backup_shipped_bytes_total") > 100 << 20
-    assert node.stop() == 0 and target.point("--until", base[0]) == base and target.point() == last
+    assert node.stop() == 0 and target.point("--until", node.filled[0]) == node.filled and target.point() == last
     assert [span["to"]["revision"] for span in spans_of(nodes, target)] == [last[0]]
 
 
