@@ -212,9 +212,11 @@ static char *explain_lost_data(const struct replica *r, const char *why)
 				     : "set [cluster] join to the HTTP addresses of the others, in place of "
 				       "[cluster] members, and restart it";
 
-	return xasprintf("this node has no data, and %s of the cluster %016" PRIx64
-			 "; it serves no keys until it has joined again: %s. Only if that cluster is given "
-			 "up, start it with --new-cluster",
+	return xasprintf(
+	    "this node has no data, and %s of the cluster %016" PRIx64
+	    "; it serves no keys until it has joined again: %s. Joining needs a leader; if the "
+	    "quorum is permanently lost, see \"Lost quorum\" in: man holdfast-cluster. Only if that "
+	    "cluster is given up, start it with --new-cluster, which starts an empty cluster",
 	    why, r->founding->cluster, etcd_words_of(how).text);
 }
 
@@ -229,7 +231,7 @@ static char *explain_bar(const struct replica *r, enum founding_verdict verdict)
 	case FOUNDING_HAS_LOST_DATA:
 		return explain_lost_data(r, "its id is that of a member");
 	case FOUNDING_IS_LEFT_OUT:
-		return explain_lost_data(r, "the other listed nodes are members");
+		return explain_lost_data(r, "another listed node is a member");
 	case FOUNDING_HAS_OTHER_LIST:
 		return xstrdup(r->founding->other_list);
 	case FOUNDING_IS_UNPROTECTED:

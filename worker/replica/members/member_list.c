@@ -127,14 +127,14 @@ void member_list_put_difference(struct buf *out, const struct member_list *mine,
 			    there->peer, here->peer);
 		else
 			continue;
-		between = ", ";
+		between = ". It also ";
 	}
 	for (size_t i = 0; i < other.count; i++) {
 		if (find_id(mine, other.nodes[i].id) != NULL)
 			continue;
 		buf_printf(out, "%slists %s at %s, which this node does not list", between, other.nodes[i].id,
 		    other.nodes[i].peer);
-		between = ", ";
+		between = ". It also ";
 	}
 	member_list_free(&other);
 }

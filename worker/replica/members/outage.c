@@ -64,12 +64,21 @@ static void put_node_name(struct buf *to, struct bytes id)
 	buf_append(to, id);
 }
 
+/* Does an empty node of its name answer at its address? The hello of a damaged member names no cluster either. */
+static bool runs_without_data(const struct replica *r, const struct raft_member *m)
+{
+	const struct node *n = node_at_member(r, m);
+
+	return n != NULL && n->cluster == 0 && n->damaged_since.ns == 0 && !m->listing.unstarted &&
+	       n->incarnation != m->incarnation && bytes_equal(bytes_text(n->id), m->id);
+}
+
 /* For example "no leader: 1 of 3 voters answers; missing n2, n3". */
 static char *describe_missing(const struct replica *r)
 {
 	const struct raft_config *c = raft_config(r->raft);
-	size_t voters = 0, there = 0, late = 0;
-	struct buf missing = { 0 };
+	size_t voters = 0, there = 0, late = 0, empty = 0;
+	struct buf missing = { 0 }, emptied = { 0 };
 	struct raft_member m;
 	char *text;
 
@@ -82,10 +91,18 @@ static char *describe_missing(const struct replica *r)
 			there++;
 		else
 			put_node_name(&missing, m.id);
+		if (!is_node_heard(r, m.incarnation) && runs_without_data(r, &m)) {
+			put_node_name(&emptied, m.id);
+			empty++;
+		}
 	}
+	if (empty > 0)
+		buf_printf(&missing, " (%s %s)", buf_text(&emptied),
+		    empty == 1 ? "is running but has lost its data" : "are running but have lost their data");
 	text = xasprintf("no leader: %zu of %zu voters answer%s%s%s%s", there, voters, there == 1 ? "s" : "",
 	    missing.size > 0 ? "; missing " : "", buf_text(&missing),
 	    late > 0 ? ". " OUTAGE_LATE_MEMBER : "");
+	buf_free(&emptied);
 	buf_free(&missing);
 	return text;
 }

@@ -1,6 +1,7 @@
 """What the log tells an operator: what must be seen is a warning, and nothing else is."""
 
 import re
+import shutil
 
 import requests
 
@@ -38,6 +39,19 @@ def test_a_leader_that_is_missed_is_a_warning_that_names_who_is_missing(nodes):
     assert sorted(line.split(" at ")[0] for line in said if line.startswith("lost")) == [
         "lost the connection to node n2", "lost the connection to node n3"]
     assert not [line for line in said if "slow" in line]
+
+
+def test_missing_voters_that_run_without_their_data_are_named(nodes):
+    a, b, c = members = nodes.cluster(3)
+    leader_of(members)
+    wait_equal(members)
+    for node in (b, c):
+        node.kill_all()
+        shutil.rmtree(node.data)
+    b.start()
+    a.wait_log(r"warning: no leader: 1 of 3 voters answers; missing n2, n3 \(n2 is running but has lost its data\)\n")
+    c.start()
+    a.wait_log(r"warning: no leader: 1 of 3 voters answers; missing n2, n3 \(n2, n3 are running but have lost their data\)\n")
 
 
 def test_a_cluster_that_is_not_formed_is_a_warning_that_names_who_does_not_answer(nodes):

@@ -91,7 +91,7 @@ def test_with_the_config_map_two_empty_pods_found_nothing_while_the_third_is_awa
         node.wait_log("this node may form a new one")
     pods.start(third)
     for node in emptied:
-        node.wait_log("this node has no data, and the other listed nodes are members.*: it asks the others to add it")
+        node.wait_log("this node has no data, and another listed node is a member.*: it asks the others to add it")
     assert [status(node)["cluster"] for node in emptied] == [None] * 2
 
 

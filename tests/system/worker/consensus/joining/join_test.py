@@ -305,8 +305,8 @@ def test_a_clone_with_the_list_of_the_member_says_that_it_is_none(nodes):
     clone.stop()
     clone.options["peer-advertise"] = clone.peer
     clone.start()
-    clone.wait_log("the other listed nodes are members of the cluster")
-    assert "the other listed nodes are members" in readyz(clone)[1]
+    clone.wait_log("another listed node is a member of the cluster")
+    assert "another listed node is a member" in readyz(clone)[1]
     assert members(n1) == {"n1": "voter", "n2": "voter", "n3": "voter"} and status(n3)["problem"] is None
 
 

@@ -141,7 +141,7 @@ static void copy_that_nobody_can_answer_says_so(void **state)
 	    strstr(alone_problem(a), "does not respond to this node at its advertised peer address n1:1"));
 	/* It goes on asking. */
 	say_form(a, 2, members, 3);
-	assert_non_null(strstr(alone_problem(a), "the other listed nodes are members of the cluster"));
+	assert_non_null(strstr(alone_problem(a), "another listed node is a member of the cluster"));
 	alone_free(a);
 }
 
@@ -267,8 +267,8 @@ static void lists_that_differ_form_nothing_until_they_are_corrected(void **state
 	hello_listing(a, 2, "n2", 0, "n1=n1:1, n2=n2:1, n3=n9:1, n4=n4:1", "n2:1");
 	hello_listing(a, 3, "n3", 0, LIST, "n3:1");
 	assert_false(has_formed(a));
-	assert_non_null(strstr(alone_problem(a), "n2 at there:1 lists n3 at n9:1, where this node has n3:1, "
-						 "lists n4 at n4:1, which this node does "
+	assert_non_null(strstr(alone_problem(a), "n2 at there:1 lists n3 at n9:1, where this node has n3:1. "
+						 "It also lists n4 at n4:1, which this node does "
 						 "not list"));
 	hello_listing(a, 2, "n2", 0, LIST, "n2:1");
 	assert_string_equal(alone_problem(a), "");
