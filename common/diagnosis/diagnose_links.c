@@ -116,39 +116,49 @@ static bool can_vote(const struct evidence *x, const json_t *member)
 	return doc_is(member, "connected");
 }
 
-static void diagnose_quorum(const struct evidence *x, json_t *found)
-{
-	const json_t *view = x->view, *m;
-	struct buf missing = { 0 };
-	int voters = 0, present = 0;
-
-	for (size_t i = 0; (m = doc_at(view, "members", i)) != NULL; i++) {
-		if (strcmp(doc_text(m, "role"), "voter") != 0)
-			continue;
-		voters++;
-		if (can_vote(x, m))
-			present++;
-		else
-			buf_printf(&missing, " %s", doc_text(m, "id"));
-	}
-	if (voters > 0 && present <= voters / 2)
-		findings_add(found, FINDING_NO_QUORUM, NULL,
-		    "a quorum needs %d of the %d voters, and these are missing:%s", voters / 2 + 1, voters,
-		    buf_text(&missing));
-	else if (view != NULL && !doc_has(view, "leader"))
-		findings_add(found, FINDING_NO_LEADER, NULL, "there is no leader");
-	if (voters > 0 && voters % 2 == 0)
-		findings_add(found, FINDING_EVEN_VOTERS, NULL, "%d voters tolerate no more failures than %d",
-		    voters, voters - 1);
-	buf_free(&missing);
-}
-
 /* While the member of that name is connected, this node is a clone, and must not take its place. */
 static bool has_lost_its_data(const struct evidence *x, const struct patient *p)
 {
 	return p->member != NULL && doc_has(x->view, "cluster") && !doc_has(p->status, "cluster") &&
 	       !doc_is(p->member, "connected") &&
 	       strcmp(doc_text(p->status, "incarnation"), doc_text(p->member, "incarnation")) != 0;
+}
+
+static bool is_member_wiped(const struct evidence *x, const json_t *member)
+{
+	for (const struct patient *p = x->patients; p < x->patients + x->count; p++)
+		if (p->member == member && p->status != NULL && has_lost_its_data(x, p))
+			return true;
+	return false;
+}
+
+static void diagnose_quorum(const struct evidence *x, json_t *found)
+{
+	const json_t *view = x->view, *m;
+	struct buf missing = { 0 };
+	int voters = 0, present = 0, wiped = 0;
+
+	for (size_t i = 0; (m = doc_at(view, "members", i)) != NULL; i++) {
+		if (strcmp(doc_text(m, "role"), "voter") != 0)
+			continue;
+		voters++;
+		wiped += is_member_wiped(x, m);
+		if (can_vote(x, m))
+			present++;
+		else
+			buf_printf(&missing, " %s", doc_text(m, "id"));
+	}
+	/* Starting the voters that are down helps only if enough others still have their data. */
+	if (voters > 0 && present <= voters / 2)
+		findings_add(found, voters - wiped > voters / 2 ? FINDING_NO_QUORUM : FINDING_WIPED_QUORUM,
+		    NULL, "a quorum needs %d of the %d voters, and these are missing:%s", voters / 2 + 1,
+		    voters, buf_text(&missing));
+	else if (view != NULL && !doc_has(view, "leader"))
+		findings_add(found, FINDING_NO_LEADER, NULL, "there is no leader");
+	if (voters > 0 && voters % 2 == 0)
+		findings_add(found, FINDING_EVEN_VOTERS, NULL, "%d voters tolerate no more failures than %d",
+		    voters, voters - 1);
+	buf_free(&missing);
 }
 
 static bool claims_to_lead(const struct evidence *x, const struct patient *p)
@@ -190,7 +200,9 @@ void diagnose_links(const struct evidence *x, json_t *found)
 			findings_add_at(found, FINDING_NAME_UNSET, p->name, patient_peer(p),
 			    doc_text(p->status, "problem"));
 		else if (has_lost_its_data(x, p))
-			findings_add_at(found, FINDING_WIPED, p->name, doc_text(p->status, "peer"),
+			findings_add_at(found,
+			    doc_has(x->view, "leader") ? FINDING_WIPED : FINDING_WIPED_LEADERLESS, p->name,
+			    doc_text(p->status, "peer"),
 			    doc_has(p->status, "problem") ? doc_text(p->status, "problem")
 							  : "has not joined the cluster");
 		else if (strcmp(doc_text(p->status, "role"), "removed") == 0 && doc_has(p->status, "problem"))

@@ -149,6 +149,27 @@ def test_a_wiped_node_is_told_the_command_that_brings_it_back(nodes):
     wait_until(lambda: status(c)["cluster"] is not None)
 
 
+def test_wiped_voters_without_a_leader_are_sent_to_their_mounts_and_to_lost_quorum(nodes):
+    ctl, a, b, c = ready(nodes, 3)
+    for node in (b, c):
+        node.kill_all()
+    wait_until(lambda: (s := status(a)) and s["leader"] is None)
+
+    def start_empty(node):
+        shutil.rmtree(node.data)
+        node.start().wait_log("this node has no data, and (its id|another listed node)")
+
+    start_empty(b)
+    assert "remedy: start the missing voters" in first_finding(ctl, "--read-only")  # n3 would make a quorum
+    start_empty(c)
+    assert re.search("missing: n2 n3\n.*running without their data.*mount.*Lost quorum", first_finding(ctl, "--read-only"))
+    wiped = findings(ctl, "no_place", status=9)
+    assert [f["node"] for f in wiped] == ["n2", "n3"]
+    for f in wiped:
+        assert re.search("Joining needs a leader.*Lost quorum.*--new-cluster, which starts an empty cluster$", f["text"])
+        assert re.search("mount.*Lost quorum", f["remedy"]) and "--replace" not in f["remedy"]
+
+
 def test_wrong_cluster(nodes):
     ctl, c = without_n3(nodes)
     shutil.rmtree(c.data)
