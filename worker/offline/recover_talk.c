@@ -163,6 +163,7 @@ void recovery_explain(const struct recovery *r)
 		    r->found.last.index - kv_meta(r->kv)->applied_index,
 		    r->found.last.index - kv_meta(r->kv)->applied_index == 1 ? "entry" : "entries");
 	printf("- writes that only the other members had are lost\n"
+	       "- the history of past revisions is discarded\n"
 	       "- its revision rises to %" PRIu64 " or more, so that no revision is issued twice\n"
 	       "- its old log and identity are kept in %s as log.%s and identity.%s\n",
 	    r->plan.base.index, r->o->conf->node_data, r->plan.aside, r->plan.aside);
@@ -172,10 +173,13 @@ int recovery_ask(bool yes)
 {
 	char line[16] = "";
 
+	/* A pipe buffers the consequences, which must come before any error. */
+	fflush(stdout);
 	if (yes)
 		return EX_OK;
 	if (isatty(STDIN_FILENO) == 0)
-		return recovery_refuse(EX_USAGE, "there is no terminal to prompt on; confirm with --yes");
+		return recovery_refuse(
+		    EX_USAGE, "there is no terminal to prompt on; confirm with --yes; nothing was changed");
 	printf("Type yes to do it: ");
 	fflush(stdout);
 	if (fgets(line, sizeof(line), stdin) != NULL && strcmp(line, "yes\n") == 0)

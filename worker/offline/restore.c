@@ -184,6 +184,8 @@ static int conclude_failed_restore(const struct restoration *r, enum err e)
 	const char *cause = e == ERR_VERSION ? "this version cannot read that file" : err_text(e);
 	bool has_note;
 
+	if (e == ERR_DAMAGED)
+		cause = "the backup is damaged";
 	if (r->target != NULL && r->target->has_failed)
 		cause = "see the previous line for the reason";
 	if (r->in.age.error != ERR_OK)

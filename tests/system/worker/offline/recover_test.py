@@ -72,6 +72,7 @@ def test_m9_m12_the_last_of_three_goes_on_alone(nodes):
     assert status(a)["cluster"] == new[1]
     assert [m["id"] for m in status(a)["members"]] == ["n1"]
     has_all(a, written)
+    assert "the history of past revisions is discarded" in said and get(a, f"k0?revision={last}").status_code == 410
     assert put(a, "k0", "new").json()["revision"] == base_in(said) + 1 > last
     a.kill_all()
     for n in (a, b, c):  # those that were given up come back
@@ -125,6 +126,7 @@ def test_asks_and_takes_only_yes_for_an_answer(nodes):
     for typed, text in ((None, "there is no terminal to prompt on"), ("no\n", "cancelled"), ("y\n", "cancelled")):
         code, said = recover(a, typed=typed)
         assert code == 64 and text in said, said
+        assert said.endswith("; nothing was changed\n"), said
         assert is_untouched(a, identity)
     assert recover(a, "--yes")[0] == 0
     code, said = recover(a, "--yes")

@@ -202,7 +202,7 @@ def test_what_is_no_whole_backup_is_refused_with_the_place(nodes, backup):
     ):
         code, said = restore(node, "-", text=text)
         assert code == 65 and "standard input: the backup is corrupt offset=" in said and reason in said, said
-        assert "nothing was restored" in said
+        assert "nothing was restored: the backup is damaged;" in said
         assert node.launch().wait_exit() == 78
         assert "a restore into this directory was interrupted; repeat it" in node.log()
     code, said = restore(node, "-", text=backup)
