@@ -40,6 +40,9 @@ static enum err refuse_change(
 	buf_append_text(told, "\", and the new value is \"");
 	conf_put_value(to, o, told);
 	buf_append_text(told, "\"");
+	/* A node with data would refuse to start under another id. */
+	if (strcmp(o->section, "node") != 0 || strcmp(o->name, "id") != 0)
+		buf_append_text(told, "; restart the node to apply it");
 	return ERR_BAD_REQUEST;
 }
 

@@ -176,6 +176,7 @@ def test_what_never_changes_is_refused_with_its_line_and_nothing_else_changes(co
     c.write(http_workers="2", **change)
     answer = c.hang_up()
     assert f"the configuration was not reloaded: {c.path}:" in answer and said in answer
+    assert ("; restart the node to apply it" in answer) == ("node_id" not in change)
     assert c.node.workers() == before
     c.write(**({name: None for name in change if name != "node_id"} or {"node_id": "n1"}))
     assert "changes=1: [http] workers = 2 (1)" in c.hang_up()

@@ -118,8 +118,8 @@ static void lose_state(struct repair *r)
 		must_repair(e, "set the state aside");
 	r->lost = xasprintf("its state was damaged and is set aside with the ending %s", suffix);
 	log_warnx("the state was set aside with the suffix %s, and another node will send a snapshot; remove "
-		  "the old state once this node is healthy",
-	    suffix);
+		  "the old state once this node is healthy: the files *%s in the data directory",
+	    suffix, suffix);
 	buf_free(&answer.http);
 	buf_free(&answer.peers);
 	free(suffix);
