@@ -210,7 +210,7 @@ def end_the_backup(nodes):
     ctl, node = ready(nodes, 1, **Target(nodes).options)
     wait_until(lambda: status(node)["backup"] in ("scheduled", "continuous"), "the backup's record")
     node.stop()
-    del node.options["backup_target"]
+    del node.options["backup-target"]
     node.start()
     return ctl
 
