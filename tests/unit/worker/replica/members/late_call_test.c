@@ -206,19 +206,25 @@ static void a_survivor_counts_until_it_is_emptied_too(void **state)
 	alone_free(a);
 }
 
-static void a_damaged_member_is_no_empty_founder(void **state)
+static void meet_damaged_member(struct alone *a)
 {
 	const struct peer_hello hello = { .incarnation = 3,
 		.start = 1,
 		.id = bytes_text("n3"),
 		.peer = bytes_text("n3:1"),
 		.damaged = DAMAGE_STATE };
-	struct alone *a = alone_new(THREE);
 
-	(void)state;
 	alone_hello(a, 2, 0, true);
 	replica_on_hello(a->replica, &hello, &hello.peer, a->now);
 	pass_seconds(a, 1);
+}
+
+static void a_damaged_member_is_no_empty_founder(void **state)
+{
+	struct alone *a = alone_new(THREE);
+
+	(void)state;
+	meet_damaged_member(a);
 	assert_null(replica_raft(a->replica));
 	replica_on_unreachable(a->replica, 3, a->now);
 	pass_seconds(a, 1);
@@ -226,6 +232,18 @@ static void a_damaged_member_is_no_empty_founder(void **state)
 	alone_hello(a, 3, 0, true);
 	pass_seconds(a, 1);
 	assert_non_null(replica_raft(a->replica));
+	alone_free(a);
+}
+
+static void a_new_cluster_is_not_founded_with_a_damaged_member(void **state)
+{
+	struct alone *a = alone_new(THREE);
+
+	(void)state;
+	a->new_cluster = true;
+	alone_kill(a);
+	meet_damaged_member(a);
+	assert_null(replica_raft(a->replica));
 	alone_free(a);
 }
 
@@ -406,6 +424,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_damaged_member_is_no_empty_founder),
+		cmocka_unit_test(a_new_cluster_is_not_founded_with_a_damaged_member),
 		cmocka_unit_test(nothing_is_served_while_the_node_listens),
 		cmocka_unit_test(a_restart_does_not_listen),
 		cmocka_unit_test(a_claim_bars_at_once),

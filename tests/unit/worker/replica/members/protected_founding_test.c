@@ -220,13 +220,12 @@ static void a_lone_node_founds_without_a_write_and_serves_the_admin_who_waits(vo
 		assert_int_equal(answer_to(kinds[i]), ERR_UNAUTHENTICATED);
 }
 
-static void a_restart_does_not_bring_a_deleted_admin_back(void **state)
+static void change_and_restart(const struct kv_step *change)
 {
 	struct buf txn = { 0 };
 
-	(void)state;
 	start("", NAMES);
-	alone_put_txn(&txn, &(struct kv_step){ STEP_DELETE_PRINCIPAL, .key = bytes_text("admin") });
+	alone_put_txn(&txn, change);
 	replica_request(a->replica, ALONE_CLIENT,
 	    &(struct ipc_request){ .id = REQUEST_WRITE + 1,
 		.kind = REQUEST_WRITE,
@@ -238,8 +237,21 @@ static void a_restart_does_not_bring_a_deleted_admin_back(void **state)
 	pass(REQUEST_MS);
 	assert_int_equal(answer_to(REQUEST_WRITE), ERR_OK);
 	alone_kill(a);
+}
+
+static void a_restart_does_not_bring_a_deleted_admin_back(void **state)
+{
+	(void)state;
+	change_and_restart(&(struct kv_step){ STEP_DELETE_PRINCIPAL, .key = bytes_text("admin") });
 	assert_non_null(principal_by_certificate(a->replica->principals, bytes_text("kv")));
 	assert_null(principal_by_certificate(a->replica->principals, bytes_text("op")));
+}
+
+static void a_restart_does_not_turn_access_control_on_again(void **state)
+{
+	(void)state;
+	change_and_restart(&(struct kv_step){ STEP_SET_ACCESS, .flags = KV_EXTENDED });
+	assert_int_equal(principals_enforced(a->replica->principals), 0);
 }
 
 static void the_deciding_node_founds_nothing_with_an_older_one(void **state)
@@ -349,6 +361,7 @@ int main(void)
 		cmocka_unit_test_teardown(
 		    a_lone_node_founds_without_a_write_and_serves_the_admin_who_waits, teardown),
 		cmocka_unit_test_teardown(a_restart_does_not_bring_a_deleted_admin_back, teardown),
+		cmocka_unit_test_teardown(a_restart_does_not_turn_access_control_on_again, teardown),
 		cmocka_unit_test_teardown(the_deciding_node_founds_nothing_with_an_older_one, teardown),
 		cmocka_unit_test_teardown(a_founder_stays_out_if_an_older_node_has_decided, teardown),
 		cmocka_unit_test_teardown(

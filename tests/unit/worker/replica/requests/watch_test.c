@@ -586,6 +586,18 @@ static void switch_access_on(struct bytes digest_of_root)
 	buf_free(&root);
 }
 
+static void add_reader(struct bytes digest)
+{
+	struct buf grants = { 0 }, reader = { 0 };
+
+	kv_grant_put(&grants, &(struct kv_grant){ REALM_KEYS, RIGHT_READ, .prefix = bytes_text("k") });
+	kv_principal_put(&reader, &(struct kv_principal){ .digest = digest, .grants = buf_bytes(&grants) });
+	alone_replicate(a, LEADER,
+	    &(struct kv_step){ STEP_PUT_PRINCIPAL, bytes_text("reader"), .value = buf_bytes(&reader) });
+	buf_free(&grants);
+	buf_free(&reader);
+}
+
 static void give_read_index(void)
 {
 	alone_raft(
@@ -599,13 +611,16 @@ static void give_read_index(void)
 static void a_cached_piece_is_not_for_a_watch_that_has_lost_its_grant(void **state)
 {
 	static const uint8_t token[1 + KV_DIGEST_BYTES] = { CREDENTIAL_TOKEN, 'r' };
+	static const uint8_t digest_of_root[KV_DIGEST_BYTES] = { 'a' };
 
 	(void)state;
 	credential = bytes_of(token, sizeof(token));
 	watch(1, 5, "k", 1, 0);
 	credential = bytes_text("");
 	watch(2, 5, "k", 1, 0);
-	switch_access_on(bytes_of(token + 1, KV_DIGEST_BYTES));
+	/* An admin's piece would show the authors, and so not fit the second watch anyway. */
+	add_reader(bytes_of(token + 1, KV_DIGEST_BYTES));
+	switch_access_on(bytes_of(digest_of_root, sizeof(digest_of_root)));
 	/* The read that would end the second watch gets no index in time. */
 	for (int64_t ms = 0; ms < span_to_ms(a->replica->o.request) + 2000; ms += 100) {
 		alone_append(a, LEADER, 2, alone_view(a).last, 0);
