@@ -269,7 +269,7 @@ def follow_the_manual(site):
     for name in site.machines:
         assert site.run(f"holdfastctl -e {name}.{DOMAIN}:8443 list").split() == ["greeting", *writer.keys]
     found = json.loads(site.run("holdfastctl -o json doctor --read-only || true"))["findings"]
-    assert {finding["code"] for finding in found} <= {"cpu", "disk_sluggish", "disk_low"}, found
+    assert {finding["code"] for finding in found} - {"cpu", "disk_sluggish", "disk_low"} == {"no_backup"}, found
     for stranger in strangers:
         print(f"# {stranger.name} has answered {stranger.count} attempts without credentials with {sorted(stranger.statuses)}")
         assert 401 in stranger.statuses and min(stranger.statuses) >= 400

@@ -270,6 +270,18 @@ static void an_idle_cluster_notices_lost_and_cut_files_before_its_next_heartbeat
 	assert_int_equal(gaps(c), 1);
 }
 
+/* A heartbeat would tell the size of the base, and the shipper that wrote it would remember it. */
+static void without_a_heartbeat_an_empty_base_is_shipped_again(void **state)
+{
+	struct shipper_case *c = *state;
+
+	c->options.heartbeat = span_ms(0);
+	shipper_case_cut(start_at(state, 2), "/base/");
+	shipper_case_start(c);
+	shipper_case_pass(c, 2000);
+	expect_restorable(c);
+}
+
 static void without_a_heartbeat_the_pruning_notices_a_lost_base(void **state)
 {
 	struct shipper_case *c = *state;
@@ -717,6 +729,8 @@ int main(void)
 		    an_inspection_counts_the_loss_of_the_history_once, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    an_idle_cluster_notices_lost_and_cut_files_before_its_next_heartbeat, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    without_a_heartbeat_an_empty_base_is_shipped_again, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    without_a_heartbeat_the_pruning_notices_a_lost_base, setup, teardown),
 		cmocka_unit_test_setup_teardown(
