@@ -211,10 +211,11 @@ $(call objects,build,$(call below,common ctl daemon launcher release worker) bui
 build/profile.unpacked: $(wildcard $(PROFILE)) config.mk
 	@mkdir -p build/obj; find build/obj -name '*.gcda' -delete
 	@$(if $(wildcard $(PROFILE)),tar -x --no-same-owner -f $(PROFILE) -C build/obj &&) touch $@
-# The linker's --wrap does not reach a call that has been inlined, so these tests would lose their checks.
+# The linker's --wrap does not reach a call that has been inlined, so the tests that use it would lose their checks. The others
+# may link the optimized objects, as the release's tests for arm64 do.
 .PHONY: without-pgo
-$(call objects,build,$(filter tests/unit/% tests/sim/%,$(TEST_SOURCES))) $(TIERS) quick: | without-pgo
-without-pgo: ; @echo "the unit tests and the simulator need a tree without --enable-pgo; run ./configure without it" >&2; exit 1
+$(call objects,build,$(shell grep -l __wrap_ /dev/null $(filter tests/unit/% tests/sim/%,$(TEST_SOURCES)))) $(TIERS) quick: | without-pgo
+without-pgo: ; @echo "the simulator and some unit tests need a tree without --enable-pgo; run ./configure without it" >&2; exit 1
 endif
 
 # All programs in one file (docs/decisions/0088). A release links build/one/holdfast.o statically, and the tests link it to the shared
