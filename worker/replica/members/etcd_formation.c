@@ -284,18 +284,16 @@ static void describe_lone_wait(const struct replica *r, struct buf *text)
 
 char *etcd_formation_describe_wait(const struct replica *r)
 {
+	const bool is_unanswered = !r->o.initial.exists && !founding_has(r, EVIDENCE_MEMBER);
 	struct buf text = { 0 };
 	char *made;
 
 	if (r->o.initial.takeover != NULL)
 		takeover_describe_wait(
 		    r, r->etcd_formation->members, r->etcd_formation->initial.count, &text);
-	else if (is_only_founder(r))
-		describe_lone_wait(r, &text);
-	else if (!r->o.initial.exists && founding_survivor_problem(r) != NULL &&
-		 !founding_has(r, EVIDENCE_MEMBER))
+	else if (is_unanswered && founding_survivor_problem(r) != NULL)
 		buf_append_text(&text, founding_survivor_problem(r));
-	else if (!r->o.initial.exists && founding_claimant(r) != 0 && !founding_has(r, EVIDENCE_MEMBER))
+	else if (is_only_founder(r) || (is_unanswered && founding_claimant(r) != 0))
 		describe_lone_wait(r, &text);
 	else
 		describe_initial_wait(r, &text);
