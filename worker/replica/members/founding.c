@@ -3,7 +3,6 @@
 #include <assert.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "common/report/etcd_words.h"
 #include "common/report/log.h"
@@ -130,14 +129,6 @@ void founding_hear(struct replica *r, const struct peer_hello *hello, bool is_di
 	}
 }
 
-static bool is_listed_id(const struct member_list *l, const char *id)
-{
-	for (size_t i = 0; i < l->count; i++)
-		if (strcmp(l->nodes[i].id, id) == 0)
-			return true;
-	return false;
-}
-
 size_t founding_survivor_peers(
     const struct replica *r, const struct member_list *listed, struct bytes *addresses)
 {
@@ -145,7 +136,7 @@ size_t founding_survivor_peers(
 	size_t count = 0;
 
 	for (size_t i = 0; i < f->survivor_count && founding_survivor_problem(r) != NULL; i++)
-		if (!is_listed_id(listed, f->survivors[i].id))
+		if (member_list_find(listed, f->survivors[i].id) == NULL)
 			addresses[count++] = bytes_text(f->survivors[i].peer);
 	return count;
 }

@@ -101,7 +101,7 @@ char *member_list_text_of(const struct raft_config *c)
 	return text;
 }
 
-static const struct listed_member *find_id(const struct member_list *l, const char *id)
+const struct listed_member *member_list_find(const struct member_list *l, const char *id)
 {
 	for (size_t i = 0; i < l->count; i++)
 		if (strcmp(l->nodes[i].id, id) == 0)
@@ -117,7 +117,8 @@ void member_list_put_difference(struct buf *out, const struct member_list *mine,
 
 	member_list_parse(&other, bytes_text(theirs));
 	for (size_t i = 0; i < mine->count; i++) {
-		const struct listed_member *here = &mine->nodes[i], *there = find_id(&other, here->id);
+		const struct listed_member *here = &mine->nodes[i],
+					   *there = member_list_find(&other, here->id);
 
 		if (there == NULL)
 			buf_printf(out, "%sdoes not list %s, which this node lists at %s", between, here->id,
@@ -130,7 +131,7 @@ void member_list_put_difference(struct buf *out, const struct member_list *mine,
 		between = ". It also ";
 	}
 	for (size_t i = 0; i < other.count; i++) {
-		if (find_id(mine, other.nodes[i].id) != NULL)
+		if (member_list_find(mine, other.nodes[i].id) != NULL)
 			continue;
 		buf_printf(out, "%slists %s at %s, which this node does not list", between, other.nodes[i].id,
 		    other.nodes[i].peer);

@@ -22,6 +22,8 @@ struct member_list {
 /* Returns false if the text is malformed. In both cases the caller must call member_list_free(). */
 bool member_list_parse(struct member_list *out, struct bytes text);
 void member_list_free(struct member_list *l);
+/* NULL if no node of that id is listed. */
+const struct listed_member *member_list_find(const struct member_list *l, const char *id);
 /* Returns the list as a text; the caller frees it. */
 char *member_list_text(const struct member_list *l);
 /* The same for the members of a configuration. */
