@@ -17,6 +17,8 @@
 #define SILENT_ELECTIONS 10 /* the same in election timeouts, while another node waits for an image */
 /* Give up if the receiver answers, but has written nothing for this long. */
 #define STANDSTILL_MS 600000
+/* The log is kept this much longer for a member that has caught up: writes went on meanwhile, and it lacks those. */
+#define GRACE_ELECTIONS 10
 #define AGAIN_MS 2000
 /* The longest time that a backup on the leader may delay an image. */
 #define HELD_UP_MS 60000
@@ -33,7 +35,7 @@ struct image_piece {
 /* A member that has received an image, and still lacks some of the entries after it. */
 struct catching_up {
 	uint64_t peer, from, to;
-	struct instant since;
+	struct instant since, until; /* `until` is INSTANT_NEVER while `from` is below `to` */
 };
 
 struct image_sender {
@@ -402,7 +404,7 @@ static void finish_image(struct replica *r, uint64_t index)
 	/* From now on compaction must spare the entries after the image (first_needed_by_images()). */
 	if (s->behind_count < RAFT_MEMBERS_MAX)
 		s->behind[s->behind_count++] =
-		    (struct catching_up){ peer, index, raft_view(r->raft).last.index, r->now };
+		    (struct catching_up){ peer, index, raft_view(r->raft).last.index, r->now, INSTANT_NEVER };
 	raft_image_over(r->raft, peer, index, r->now);
 }
 
@@ -457,7 +459,9 @@ static void look_after(struct replica *r)
 		if (v.space != RAFT_SPACE_ENOUGH &&
 		    instant_passed(instant_add(c.since, span_ms(SILENCE_MS)), r->now))
 			continue;
-		if (c.from < c.to && !is_image_wanted(s, c.peer))
+		if (c.from >= c.to && c.until.ns == INSTANT_NEVER.ns)
+			c.until = instant_add(r->now, span_times(r->o.election, GRACE_ELECTIONS));
+		if (!instant_passed(c.until, r->now) && !is_image_wanted(s, c.peer))
 			s->behind[kept++] = c;
 	}
 	s->behind_count = kept;

@@ -138,5 +138,6 @@ def test_s8_the_follower_has_all_in_the_end_however_fast_others_write(nodes):
     figures = load.stop()
     assert figures["writes"]["failed"] == figures["writes"]["unknown"] == 0, figures
     wait_equal(cluster)
-    assert leader.log().count("the snapshot was installed") == 1
+    # Only its own images count: the other follower falls out of so small a log if it pauses for some milliseconds.
+    assert follower.log().count("installed a snapshot") == 1
     assert status(leader)["log_bytes"] < 4 << 20

@@ -354,6 +354,39 @@ static void s3_log_is_kept_for_an_image_and_for_who_catches_up(void **state)
 	alone_free(a);
 }
 
+static void accept_by_3(struct alone *a, uint64_t index)
+{
+	struct raft_message m = { .type = RAFT_APPEND_ANSWER };
+
+	m.append_answer = (struct raft_append_answer){ .accepted = 1, .index = index };
+	say_of_3(a, &m);
+}
+
+/* Writes go on while a member catches up. When it has what the log had at the end of its image, it still lacks those. */
+static void log_is_kept_a_while_for_the_writes_during_the_catching_up(void **state)
+{
+	struct alone *a = begin();
+	struct seen s = look(a);
+	uint64_t index = alone_view(a).last.index, number, last;
+
+	(void)state;
+	acknowledge(a, s.number, IMAGE_UNDER_WAY, s.last + 1, 0);
+	number = send_all(a, look(a));
+	write_some(a, 10);
+	acknowledge(a, number, IMAGE_DONE, 0, index);
+	last = alone_view(a).last.index;
+	write_some(a, 30);
+	pass(a, 20000, true);
+	accept_by_3(a, last);
+	write_some(a, 70);
+	assert_true(alone_view(a).first <= last + 1);
+	/* A member that stays behind does not hold the log for good. */
+	pass(a, 20000, true);
+	write_some(a, 60);
+	assert_true(alone_view(a).first > last + 1);
+	alone_free(a);
+}
+
 /* Both others say that n1's state is not what it should be. Raft does not know of it yet. */
 static void find_out(struct alone *a)
 {
@@ -460,6 +493,7 @@ int main(void)
 		cmocka_unit_test(s4_backup_holds_an_image_up_for_a_minute_and_no_longer),
 		cmocka_unit_test(s4_backup_is_not_broken_off_for_a_node_that_is_away),
 		cmocka_unit_test(s3_log_is_kept_for_an_image_and_for_who_catches_up),
+		cmocka_unit_test(log_is_kept_a_while_for_the_writes_during_the_catching_up),
 		cmocka_unit_test(wrong_state_goes_no_further),
 		cmocka_unit_test(wrong_state_is_not_begun_to_be_sent),
 		cmocka_unit_test(s4_leader_that_has_applied_nothing_sends_nothing),
