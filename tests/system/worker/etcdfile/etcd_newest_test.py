@@ -63,6 +63,8 @@ def test_learners_that_were_added_under_another_limit_are_members(nodes):
     members = printed("grown.members")["members"]
     for own in members:
         node = unpacked_node(nodes, "grown", own["name"])
-        found = run_check("--holdfast-check", *flags_of(node), f"--listen-peer-urls={own['peerURLs'][0]}", before=["unshare", "-n"])
+        # Both ports are the member's own, since a port that is picked at random may be its peer port.
+        ports = f"--listen-client-urls={own['clientURLs'][0]}", f"--listen-peer-urls={own['peerURLs'][0]}"
+        found = run_check("--holdfast-check", *flags_of(node), *ports, before=["unshare", "-n"])
         called = {line.split()[2] for line in found["warning"] if "does not answer" in line}
-        assert called == {f"{m['ID']:x}" for m in members if m is not own} and not found["problem"]
+        assert called == {f"{m['ID']:x}" for m in members if m is not own} and not found["problem"], found

@@ -45,9 +45,11 @@ def test_an_idle_watch_takes_under_4_kib(nodes):
     before = pss_bytes(node)
     with Crowd(node.http, [f"key={i % groups}" for i in range(count)], send_a_body) as crowd:
         assert pss_bytes(node) - before < 4096 * count
+        # One group at a time: the heap keeps the size that it had with the most events in flight, and these are not idle watches.
         for group in range(groups):
             put_key(node, group, "v" * 4096 + "end")
-        crowd.read_until(b"vend")
+            for s in crowd.sockets[group::groups]:
+                read_until(s, b"vend")
         assert pss_bytes(node) - before < 4096 * count
 
 
