@@ -65,6 +65,12 @@ def cut_one_link(nodes):
     first, second = Authority(nodes), Authority(nodes)
     ctl, c = doctor.without_n3(nodes, prepare=lambda n: with_certificate(n, first, *[second] * (n.id == "n1")))
     with_certificate(c, second, first).start()
+
+    def is_connected(node, other):
+        return any(m["id"] == other and m["connected"] for m in (status(node) or {}).get("members", []))
+
+    # Until the sound link is up at both ends, doctor may blame n1 too.
+    wait_until(lambda: is_connected(nodes.all[0], "n3") and is_connected(c, "n1"), "the link between n1 and n3")
     return ctl
 
 
