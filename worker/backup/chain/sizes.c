@@ -88,15 +88,16 @@ uint64_t sizes_lack_of_deltas(const struct written_run *run, const struct chain_
 {
 	uint64_t count = 0;
 	uint64_t bytes = 0;
-	uint64_t time_ms = 0;
+	struct backup_point end = { 0 };
 
 	for (const struct chain_file *f = deltas->list; f < deltas->list + deltas->count; f++)
 		if (run->first <= f->end.index && f->end.index <= run->last) {
-			count++;
+			if (count++ > 0 && f->end.index - f->entries != end.index)
+				return 0;
 			bytes += f->size;
-			time_ms = f->end.time_ms;
+			end = f->end;
 		}
-	return count == run->deltas && count > 0 && time_ms == run->time_ms && bytes < run->bytes
+	return count == run->deltas && count > 0 && end.time_ms == run->time_ms && bytes < run->bytes
 		   ? run->bytes - bytes
 		   : 0;
 }

@@ -96,6 +96,20 @@ static void other_files_than_the_written_ones_are_not_judged(void **state)
 	assert_false(sizes_is_base_cut(&s, &base));
 }
 
+/* A node that stops ships its last entries too, so the number of files can be right although one is lost. */
+static void a_twin_does_not_stand_in_for_a_lost_delta(void **state)
+{
+	struct chain_file list[] = { delta_at(1), delta_at(2), delta_at(3) };
+	struct written_sizes s = { 0 };
+
+	(void)state;
+	for (size_t i = 0; i < 3; i++)
+		sizes_note(&s, &list[i]);
+	list[1] = delta_at(1);
+	list[1].end.time_ms++;
+	assert_int_equal(total_lack(&s, list, 3), 0);
+}
+
 static void an_older_heartbeat_shortens_no_run(void **state)
 {
 	struct chain_file list[] = { delta_at(1), delta_at(2) };
@@ -136,6 +150,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(each_cut_delta_is_found_also_after_a_pruning),
 		cmocka_unit_test(other_files_than_the_written_ones_are_not_judged),
+		cmocka_unit_test(a_twin_does_not_stand_in_for_a_lost_delta),
 		cmocka_unit_test(an_older_heartbeat_shortens_no_run),
 		cmocka_unit_test(the_newest_base_is_never_forgotten),
 	};
