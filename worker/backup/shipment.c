@@ -193,6 +193,8 @@ void shipment_on_answer(struct shipment *s, const struct ipc_answer *a)
 		s->has_answer = true;
 		if (s->kind == SHIPMENT_DELTA)
 			begin_delta_file(s, a->result);
+		else
+			s->file.end.time_ms = MAX(s->file.end.time_ms, a->floor);
 		s->env->credit(s->env->arg, &(struct ipc_credit){ s->id, WINDOW_BYTES });
 	} else {
 		if (is_first)

@@ -106,8 +106,7 @@ static void begin_next_base(struct shipper *s)
 	const struct backup_point last = s->chain.base.end;
 
 	s->paying = s->duty.debt;
-	shipment_send_base(
-	    &s->bases, s->chain.history, last.index == s->duty.applied ? last.time_ms + 1 : s->duty.wall_ms);
+	shipment_send_base(&s->bases, s->chain.history, last.index == s->duty.applied ? last.time_ms + 1 : 0);
 }
 
 /* A jump of the clock counts when it has lasted for the retention, by which time the earlier files have expired anyway. The leader's clock

@@ -76,7 +76,7 @@ static void put_staleness(const struct replica *r, struct ipc_answer *a)
 
 static void on_backup_begun(struct replica *r, struct scan_user *u, uint64_t revision)
 {
-	struct ipc_answer first = { 0 };
+	struct ipc_answer first = { .floor = r->meta.wall_ms };
 	struct buf status = { 0 };
 
 	(void)u;
