@@ -25,6 +25,11 @@ void segment_free(struct segment *s)
 	free(s);
 }
 
+static bool has_revision(const struct window_summary *summary, uint64_t revision)
+{
+	return summary->base < revision && revision <= summary->last;
+}
+
 /* Lists the pages of a section, which begins at *offset in the file, and moves *offset behind it. */
 static bool place_pages(struct segment *s, enum segment_section section, struct bytes pages, uint64_t *offset)
 {
@@ -33,7 +38,8 @@ static bool place_pages(struct segment *s, enum segment_section section, struct 
 	size_t count = 0;
 
 	for (; r.left > 0; count++)
-		if (!window_page_get(&r, &page) || page.size == 0)
+		if (!window_page_get(&r, &page) || page.size == 0 ||
+		    (section == SECTION_REVISIONS && !has_revision(&s->summary, page.revision)))
 			return false;
 	s->pages[section] = xcalloc(count + 1, sizeof(struct page_place));
 	s->page_count[section] = count;
