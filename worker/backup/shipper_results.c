@@ -149,7 +149,7 @@ static void take_log_gap(struct shipper *s)
 
 static void count_shipped_file(struct shipper *s, const struct chain_file *f)
 {
-	sizes_note(&s->sizes, f);
+	sizes_note(&s->sizes, f, s->deltas.after.time_ms);
 	metric_add(s->env.metrics->backup_shipped_files_total, 1);
 	metric_add(s->env.metrics->backup_shipped_bytes_total, f->size);
 }

@@ -49,13 +49,13 @@ static bool has_base_within(const struct written_sizes *s, uint64_t first, uint6
 }
 
 /* A run ends at a base. The pruning removes the deltas before a base, and would leave a longer run incomplete. */
-void sizes_note(struct written_sizes *s, const struct chain_file *f)
+void sizes_note(struct written_sizes *s, const struct chain_file *f, uint64_t after_ms)
 {
 	struct written_run run = { f->end.index, f->end.index, f->end.time_ms, f->entries != 0, f->size };
 
 	for (const struct written_run *r = s->runs; r < s->runs + s->count; r++)
 		if (f->entries != 0 && r->deltas != 0 && r->last == f->end.index - f->entries &&
-		    !has_base_within(s, r->first, r->last))
+		    r->time_ms == after_ms && !has_base_within(s, r->first, r->last))
 			run = (struct written_run){ r->first, run.last, run.time_ms, r->deltas + 1,
 				r->bytes + f->size };
 	insert_written_run(s, run);

@@ -25,8 +25,9 @@ struct written_sizes {
 	struct written_run runs[SIZES_RUNS_MOST]; /* by `last` */
 };
 
-/* Notes a file that has arrived. To make room it forgets the oldest run, but never the newest base. */
-void sizes_note(struct written_sizes *s, const struct chain_file *f);
+/* Notes a file that has arrived. To make room it forgets the oldest run, but never the newest base.
+ * `after_ms` is the time of the file that a delta follows. Several files may end at one index, and only that one's run goes on. */
+void sizes_note(struct written_sizes *s, const struct chain_file *f, uint64_t after_ms);
 /* Adds what an earlier shipper knew. */
 void sizes_merge(struct written_sizes *s, const struct written_sizes *earlier);
 

@@ -24,6 +24,12 @@ static struct chain_file base_at(uint64_t index)
 	return (struct chain_file){ .end = { index, index, 1000 + index }, .size = 5000 + index };
 }
 
+/* It follows the delta that delta_at() makes. */
+static void note_file(struct written_sizes *s, const struct chain_file *f)
+{
+	sizes_note(s, f, delta_at(f->end.index - 1).end.time_ms);
+}
+
 static uint64_t total_lack(const struct written_sizes *s, struct chain_file *list, size_t count)
 {
 	uint64_t lack = 0;
@@ -56,9 +62,9 @@ static void each_cut_delta_is_found_also_after_a_pruning(void **state)
 		const struct chain_file base = base_at(i + 1);
 
 		list[i] = delta_at(i + 1);
-		sizes_note(&s, &list[i]);
+		note_file(&s, &list[i]);
 		if (i % 100 == 99)
-			sizes_note(&s, &base);
+			note_file(&s, &base);
 		if (i % 37 == 0) {
 			const struct written_sizes earlier = pass_through_heartbeat(&s);
 
@@ -84,8 +90,8 @@ static void other_files_than_the_written_ones_are_not_judged(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < 3; i++)
-		sizes_note(&s, &list[i]);
-	sizes_note(&s, &base);
+		note_file(&s, &list[i]);
+	note_file(&s, &base);
 	assert_int_equal(total_lack(&s, list + 1, 2), 0);
 	list[2].size--;
 	list[2].end.time_ms++;
@@ -104,10 +110,26 @@ static void a_twin_does_not_stand_in_for_a_lost_delta(void **state)
 
 	(void)state;
 	for (size_t i = 0; i < 3; i++)
-		sizes_note(&s, &list[i]);
+		note_file(&s, &list[i]);
 	list[1] = delta_at(1);
 	list[1].end.time_ms++;
 	assert_int_equal(total_lack(&s, list, 3), 0);
+}
+
+/* A lost delta was written again, and its shipper died before the next heartbeat. */
+static void a_run_does_not_go_on_after_another_file_than_its_last(void **state)
+{
+	struct chain_file list[] = { delta_at(1), delta_at(2) };
+	struct written_sizes s = { 0 };
+
+	(void)state;
+	note_file(&s, &list[0]);
+	list[0].end.time_ms += 5000;
+	list[0].size--;
+	sizes_note(&s, &list[1], list[0].end.time_ms);
+	assert_int_equal(total_lack(&s, list, 2), 0);
+	list[1].size--;
+	assert_int_equal(total_lack(&s, list, 2), 1);
 }
 
 static void an_older_heartbeat_shortens_no_run(void **state)
@@ -117,9 +139,9 @@ static void an_older_heartbeat_shortens_no_run(void **state)
 	struct written_sizes earlier;
 
 	(void)state;
-	sizes_note(&s, &list[0]);
+	note_file(&s, &list[0]);
 	earlier = s;
-	sizes_note(&s, &list[1]);
+	note_file(&s, &list[1]);
 	sizes_merge(&s, &earlier);
 	list[1].size--;
 	assert_int_equal(total_lack(&s, list, 2), 1);
@@ -132,12 +154,12 @@ static void the_newest_base_is_never_forgotten(void **state)
 	struct written_sizes s = { 0 };
 
 	(void)state;
-	sizes_note(&s, &old);
-	sizes_note(&s, &newest);
+	note_file(&s, &old);
+	note_file(&s, &newest);
 	for (uint64_t index = 4; index < FILES; index += 2) {
 		const struct chain_file f = delta_at(index);
 
-		sizes_note(&s, &f);
+		note_file(&s, &f);
 	}
 	s = pass_through_heartbeat(&s);
 	assert_int_equal(s.count, SIZES_RUNS_MOST);
@@ -151,6 +173,7 @@ int main(void)
 		cmocka_unit_test(each_cut_delta_is_found_also_after_a_pruning),
 		cmocka_unit_test(other_files_than_the_written_ones_are_not_judged),
 		cmocka_unit_test(a_twin_does_not_stand_in_for_a_lost_delta),
+		cmocka_unit_test(a_run_does_not_go_on_after_another_file_than_its_last),
 		cmocka_unit_test(an_older_heartbeat_shortens_no_run),
 		cmocka_unit_test(the_newest_base_is_never_forgotten),
 	};
