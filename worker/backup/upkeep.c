@@ -198,22 +198,26 @@ enum err upkeep_beat(const struct inventory *v, struct beat *b)
 	return b->is_founded ? heartbeat_write(v, &b->heartbeat) : e;
 }
 
-/* A wrong clock may have dated a base. One of the future must not keep all later ones, and one of the past must not end all earlier ones. */
+/* A wrong clock may have dated a base. One of the future must not keep all later ones, and one of the past must not end all earlier ones.
+ * One of the future cannot expose one of the past, so it takes two expired bases to end it. */
 static size_t find_oldest_needed_base(const struct chain_files *bases, uint64_t now_ms, uint64_t retention_ms)
 {
 	uint64_t needed_ms = 0;
 	size_t needed = 0;
+	bool follows_future = false;
 
 	for (size_t i = 0; i < bases->count; i++) {
 		const uint64_t time_ms = bases->list[i].end.time_ms;
+		const bool is_future = time_ms > now_ms + retention_ms;
 
-		if (chain_file_is_cut(&bases->list[i]) || time_ms > now_ms + retention_ms ||
-		    time_ms < needed_ms)
+		follows_future |= is_future;
+		if (chain_file_is_cut(&bases->list[i]) || is_future || time_ms < needed_ms)
 			continue;
 		if (time_ms + retention_ms > now_ms)
 			break;
-		needed = i;
+		needed = follows_future ? needed : i;
 		needed_ms = time_ms;
+		follows_future = false;
 	}
 	return needed;
 }

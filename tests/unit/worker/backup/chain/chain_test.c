@@ -219,7 +219,9 @@ static void a_wrong_clock_neither_ends_young_chains_nor_keeps_old_ones(void **st
 	for (uint64_t i = 1; i <= 4; i++)
 		chain_case_ship_base(c, i);
 	assert_int_equal(prune(c, 5000, 4000), 4);
-	assert_int_equal(prune(c, 6000, 4000), 3);
+	/* The second base has expired, but a slow clock may have dated it, and then the first is young too. */
+	assert_int_equal(prune(c, 6000, 4000), 4);
+	assert_int_equal(prune(c, 7000, 4000), 2);
 }
 
 static enum err decrypt(const struct chain_case *c, struct bytes file, struct buf *plain)
