@@ -32,7 +32,7 @@ struct image_piece {
 	STAILQ_ENTRY(image_piece) link;
 };
 
-/* A member that has received an image, and still lacks some of the entries after it. */
+/* A member that has received an image, and lacks some of the entries after it or is in its grace period. */
 struct catching_up {
 	uint64_t peer, from, to;
 	struct instant since, until; /* `until` is INSTANT_NEVER while `from` is below `to` */

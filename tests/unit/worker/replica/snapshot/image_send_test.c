@@ -325,6 +325,14 @@ static void s4_backup_is_not_broken_off_for_a_node_that_is_away(void **state)
 	alone_free(a);
 }
 
+static void accept_by_3(struct alone *a, uint64_t index)
+{
+	struct raft_message m = { .type = RAFT_APPEND_ANSWER };
+
+	m.append_answer = (struct raft_append_answer){ .accepted = 1, .index = index };
+	say_of_3(a, &m);
+}
+
 static void s3_log_is_kept_for_an_image_and_for_who_catches_up(void **state)
 {
 	struct alone *a = begin();
@@ -346,20 +354,10 @@ static void s3_log_is_kept_for_an_image_and_for_who_catches_up(void **state)
 	write_some(a, 30);
 	assert_true(alone_view(a).first <= index + 1);
 	/* It has caught up: nothing holds the cut up any more. */
-	m = (struct raft_message){ .type = RAFT_APPEND_ANSWER };
-	m.append_answer = (struct raft_append_answer){ .accepted = 1, .index = alone_view(a).last.index };
-	say_of_3(a, &m);
+	accept_by_3(a, alone_view(a).last.index);
 	write_some(a, 60);
 	assert_true(alone_view(a).first > index + 1);
 	alone_free(a);
-}
-
-static void accept_by_3(struct alone *a, uint64_t index)
-{
-	struct raft_message m = { .type = RAFT_APPEND_ANSWER };
-
-	m.append_answer = (struct raft_append_answer){ .accepted = 1, .index = index };
-	say_of_3(a, &m);
 }
 
 /* Writes go on while a member catches up. When it has what the log had at the end of its image, it still lacks those. */
