@@ -48,10 +48,16 @@ static bool has_base_within(const struct written_sizes *s, uint64_t first, uint6
 	return false;
 }
 
+static uint64_t first_index_of(const struct chain_file *f)
+{
+	return f->entries == 0 ? f->end.index : f->end.index - f->entries + 1;
+}
+
 /* A run ends at a base. The pruning removes the deltas before a base, and would leave a longer run incomplete. */
 void sizes_note(struct written_sizes *s, const struct chain_file *f, uint64_t after_ms)
 {
-	struct written_run run = { f->end.index, f->end.index, f->end.time_ms, f->entries != 0, f->size };
+	struct written_run run = { first_index_of(f), f->end.index, f->end.time_ms, f->entries != 0,
+		f->size };
 
 	for (const struct written_run *r = s->runs; r < s->runs + s->count; r++)
 		if (f->entries != 0 && r->deltas != 0 && r->last == f->end.index - f->entries &&
@@ -88,12 +94,13 @@ uint64_t sizes_lack_of_deltas(const struct written_run *run, const struct chain_
 {
 	uint64_t count = 0;
 	uint64_t bytes = 0;
-	struct backup_point end = { 0 };
+	struct backup_point end = { .index = run->first - 1 };
 
 	for (const struct chain_file *f = deltas->list; f < deltas->list + deltas->count; f++)
-		if (run->first <= f->end.index && f->end.index <= run->last) {
-			if (count++ > 0 && f->end.index - f->entries != end.index)
+		if (run->first <= first_index_of(f) && f->end.index <= run->last) {
+			if (first_index_of(f) != end.index + 1)
 				return 0;
+			count++;
 			bytes += f->size;
 			end = f->end;
 		}

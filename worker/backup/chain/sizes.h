@@ -13,7 +13,7 @@
 
 /* One base, or deltas that one shipper has written in a row. */
 struct written_run {
-	uint64_t first, last; /* the indexes at which its first and its last file end */
+	uint64_t first, last; /* the indexes of its first and its last entry; of a base, both are its own */
 	uint64_t time_ms; /* of its last file */
 	uint64_t deltas; /* 0: it is a base */
 	uint64_t bytes;

@@ -132,6 +132,23 @@ static void a_run_does_not_go_on_after_another_file_than_its_last(void **state)
 	assert_int_equal(total_lack(&s, list, 2), 1);
 }
 
+/* After a loss, one delta had the entries of several older ones. Then it was lost too. */
+static void a_shorter_delta_does_not_stand_in_for_the_first_of_a_run(void **state)
+{
+	struct chain_file list[] = { delta_at(5), delta_at(6) };
+	struct written_sizes s = { 0 };
+
+	(void)state;
+	list[0].entries = 5;
+	list[0].size += 400;
+	note_file(&s, &list[0]);
+	note_file(&s, &list[1]);
+	list[0].size--;
+	assert_int_equal(total_lack(&s, list, 2), 1);
+	list[0] = delta_at(5);
+	assert_int_equal(total_lack(&s, list, 2), 0);
+}
+
 static void an_older_heartbeat_shortens_no_run(void **state)
 {
 	struct chain_file list[] = { delta_at(1), delta_at(2) };
@@ -174,6 +191,7 @@ int main(void)
 		cmocka_unit_test(other_files_than_the_written_ones_are_not_judged),
 		cmocka_unit_test(a_twin_does_not_stand_in_for_a_lost_delta),
 		cmocka_unit_test(a_run_does_not_go_on_after_another_file_than_its_last),
+		cmocka_unit_test(a_shorter_delta_does_not_stand_in_for_the_first_of_a_run),
 		cmocka_unit_test(an_older_heartbeat_shortens_no_run),
 		cmocka_unit_test(the_newest_base_is_never_forgotten),
 	};
