@@ -110,10 +110,12 @@ static void begin_next_base(struct shipper *s)
 }
 
 /* A jump of the clock counts when it has lasted for the retention, by which time the earlier files have expired anyway. The leader's clock
- * must agree too, or one clock that has always been fast would end all old chains. */
+ * must agree too, or one clock that has always been fast would end all old chains. A return from a slow time is a jump too, because
+ * bases may have that time's dates. */
 static void begin_pruning(struct shipper *s)
 {
-	const uint64_t steady_ms = shipper_read_clock(s, &s->prune_clock);
+	const uint64_t read_ms = shipper_read_clock(s, &s->prune_clock);
+	const uint64_t steady_ms = MIN(read_ms, steady_clock_earliest(&s->prune_clock, shipper_now(s)));
 	const uint64_t now_ms = steady_clock_latest(&s->prune_clock, shipper_now(s));
 	const uint64_t doubted_ms = now_ms - MIN(steady_ms, s->duty.wall_ms + IDLE_AGING_MS);
 

@@ -550,6 +550,20 @@ static void a_base_that_a_slow_clock_has_dated_ends_no_chain_early(void **state)
 	assert_int_equal(shipper_case_count(c, BASE_1), 0);
 }
 
+/* Or two bases with still earlier dates would end them. */
+static void a_jump_back_puts_no_sound_base_into_the_future(void **state)
+{
+	struct shipper_case *c = start_at(state, 1);
+
+	ship_base_under_slow_clock(c, 60 * DAY);
+	ship_base_under_slow_clock(c, 50 * DAY);
+	write_each_day(c, 2);
+	shipper_case_start(c);
+	shipper_case_write(c);
+	ship_base_under_slow_clock(c, 30 * DAY);
+	assert_int_equal(shipper_case_count(c, BASE_1), 1);
+}
+
 static void a_last_write_that_a_slow_clock_has_dated_puts_no_base_into_the_future(void **state)
 {
 	struct shipper_case *c = *state;
@@ -704,6 +718,8 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_heartbeat_of_version_0_11_has_no_promise, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_base_that_a_slow_clock_has_dated_ends_no_chain_early, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_jump_back_puts_no_sound_base_into_the_future, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_last_write_that_a_slow_clock_has_dated_puts_no_base_into_the_future, setup, teardown),
 		cmocka_unit_test_setup_teardown(
