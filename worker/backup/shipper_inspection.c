@@ -14,6 +14,13 @@ static struct instant next_inspection_time(const struct shipper *s)
 
 /* --- what an inspection tells --- */
 
+/* No pruning has yet counted on a base that has only just arrived, whatever the dates say. */
+static bool is_only_new_base_left(const struct shipper *s, struct backup_point oldest)
+{
+	return s->owes_pruning && s->chain.base.end.index != 0 && oldest.index > s->chain.base.end.index &&
+	       oldest.revision > s->promise.revision;
+}
+
 /* Returns whether bases have vanished since it last looked. Any clock that is ahead may have pruned, so the latest date counts. */
 static bool settle_promise(struct shipper *s, const struct target_inspection *found)
 {
@@ -27,7 +34,7 @@ static bool settle_promise(struct shipper *s, const struct target_inspection *fo
 	if (found->history.timeline == s->search.own)
 		s->promise = promise_later(s->promise, s->search.promise);
 	s->promise.retention_ms = MIN(s->promise.retention_ms, (uint64_t)span_to_ms(s->o.retention));
-	s->is_short = !promise_is_kept(s->promise, oldest, now_ms);
+	s->is_short = !promise_is_kept(s->promise, oldest, now_ms) || is_only_new_base_left(s, oldest);
 	if (!s->is_short)
 		shipper_promise_from(s, oldest);
 	return s->is_short && (!was_short || (before.index != 0 && oldest.index > before.index));
