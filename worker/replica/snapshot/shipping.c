@@ -30,6 +30,8 @@ struct shipping {
 	struct instant outranked_until; /* by one to which a healthy shipper gives way too */
 	uint64_t applied[2]; /* the last samples of this node's own index, the older one first */
 	struct instant sample_at;
+	uint64_t shown_applied; /* that index when the metrics were last set */
+	struct instant shown_applied_since;
 	uint64_t held_after;
 	struct instant held_until;
 	/* The newest point that can be restored: */
@@ -75,8 +77,12 @@ static void note_shipped_point(struct replica *r, const struct peer_shipped *m)
 {
 	struct shipping *s = r->shipping;
 
-	if (m->index != 0 && m->index != s->index)
+	if (m->index != 0 && m->index != s->index) {
 		s->point_at.ns = r->now.ns - span_ms((int64_t)MIN(m->age_ms, AGE_MS_MAX)).ns;
+		/* The age does not include the time for which a partition has held the message. */
+		if (m->index < s->shown_applied)
+			s->point_at = instant_least(s->point_at, s->shown_applied_since);
+	}
 	s->index = m->index;
 	s->revision = m->revision;
 	if (m->index != 0 && !m->leaves)
@@ -95,6 +101,9 @@ void shipping_show(struct replica *r, bool has_target)
 		s->index = s->revision = 0;
 		s->vouched = (struct peer_shipped){ 0 };
 	}
+	if (s->shown_applied != r->meta.applied_index)
+		s->shown_applied_since = r->now;
+	s->shown_applied = r->meta.applied_index;
 	/* The point of an idle cluster does not age. */
 	if ((s->index >= r->meta.applied_index && !is_doubtful) ||
 	    (s->index == 0 && !(has_target && s->has_target)))
