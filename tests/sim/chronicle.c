@@ -160,13 +160,35 @@ bool chronicle_can_restore(const struct chronicle *c, const struct held_history 
 	return index != 0 && reach_of(c, h, index, false) >= index;
 }
 
-bool chronicle_has_entry(const struct chronicle *c, const struct held_history *h, uint64_t index)
+/* No list shows that a delta is cut, so it takes the place of the shorter ones within it. */
+static bool lies_within_cut_delta(const struct chronicle *c, const struct known_file *inner)
+{
+	for (const struct known_file *f = c->files; f < c->files + c->file_count; f++)
+		if (f->fate == FATE_CUT && backup_history_equal(f->history, inner->history) &&
+		    f->file.end.index > inner->file.end.index &&
+		    f->file.end.index - f->file.entries < inner->file.end.index - inner->file.entries)
+			return true;
+	return false;
+}
+
+static bool find_entry(
+    const struct chronicle *c, const struct held_history *h, uint64_t index, bool within_cut_ones)
 {
 	for (const struct known_file *f = c->files; f < c->files + c->file_count; f++)
 		if (f->fate == FATE_WHOLE && f->file.end.index - index < f->file.entries &&
-		    is_link_of(c, h, f))
+		    is_link_of(c, h, f) && (within_cut_ones || !lies_within_cut_delta(c, f)))
 			return true;
 	return false;
+}
+
+bool chronicle_has_entry(const struct chronicle *c, const struct held_history *h, uint64_t index)
+{
+	return find_entry(c, h, index, true);
+}
+
+bool chronicle_shows_entry(const struct chronicle *c, const struct held_history *h, uint64_t index)
+{
+	return find_entry(c, h, index, false);
 }
 
 static void hold_file(const struct chronicle *c, struct held_history *h, const struct known_file *f)
@@ -180,6 +202,7 @@ static void hold_file(const struct chronicle *c, struct held_history *h, const s
 	} else if (f->file.entries == 0 && (h->first == 0 || f->file.end.index < h->first)) {
 		h->first = f->file.end.index;
 		h->first_ms = f->file.end.time_ms;
+		h->first_revision = f->file.end.revision;
 		h->first_at = f->at;
 	}
 }
@@ -206,7 +229,7 @@ struct held_history chronicle_held(const struct chronicle *c, struct backup_hist
 
 static struct known_file read_known_file(struct universe *u, const char *name)
 {
-	struct known_file f = { .era = u->disaster.chronicle.era, .at = u->now };
+	struct known_file f = { .era = u->disaster.chronicle.era, .at = u->now, .writer = u->story.speaker };
 	char *folder = bytes_dup_text(bytes_of(name, strcspn(name, "/")));
 	struct heartbeat beat;
 

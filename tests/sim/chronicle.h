@@ -40,6 +40,7 @@ struct known_file {
 	enum file_fate fate;
 	size_t era;
 	struct instant at; /* when it was written */
+	int writer; /* the node's number */
 };
 
 struct chronicle {
@@ -57,7 +58,7 @@ struct held_history {
 	const struct era *era; /* whose log it has; the later one, if it has both */
 	bool has_two_logs; /* both eras have written entries of their own into it */
 	uint64_t first; /* the index of the oldest whole base; 0: there is none */
-	uint64_t first_ms; /* its date */
+	uint64_t first_ms, first_revision; /* its date and its revision */
 	struct instant first_at; /* when it was written */
 	uint64_t last; /* the newest index that can be restored */
 	uint64_t told; /* the newest index of which a name or a whole heartbeat tells */
@@ -91,5 +92,7 @@ struct held_history chronicle_held(const struct chronicle *c, struct backup_hist
 bool chronicle_can_restore(const struct chronicle *c, const struct held_history *h, uint64_t index);
 /* Does a whole delta have this entry? */
 bool chronicle_has_entry(const struct chronicle *c, const struct held_history *h, uint64_t index);
+/* The same, of the deltas that a search by time comes upon. */
+bool chronicle_shows_entry(const struct chronicle *c, const struct held_history *h, uint64_t index);
 
 #endif

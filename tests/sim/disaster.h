@@ -33,7 +33,8 @@ struct witness {
 	uint64_t shown; /* its metric of the newest point */
 	struct instant shown_since;
 	bool saw_history; /* it showed a point when the history was lost */
-	bool began_ahead; /* its clock, when its backup worker started */
+	struct instant began_at; /* its backup worker */
+	bool began_ahead; /* its clock at that time */
 	/* A clean stop: */
 	bool stops, has_warned;
 	uint64_t applied; /* the revision at its beginning */
@@ -55,6 +56,7 @@ struct disaster {
 	struct instant disturbed_at; /* the last fault but a clock's, or its end */
 	uint64_t copied_index; /* of the copies of all disks; 0: there are none */
 	uint64_t gaps_before_loss;
+	struct held_history lost; /* just before its loss */
 	bool owes_gap; /* a node that knew a lost history has begun it again */
 	struct sim_standby *standby;
 };
@@ -101,8 +103,7 @@ void disaster_check_reports(struct universe *u);
 void disaster_check_calm_reports(struct universe *u);
 void disaster_on_worker_start(const struct node *n);
 void disaster_on_file(const char *name, bool is_written);
-/* `begun` is when the oldest of its bases was written. */
-void disaster_on_history_lost(struct universe *u, struct instant begun);
+void disaster_on_history_lost(struct universe *u, const struct held_history *lost);
 void disaster_on_warning(struct universe *u, const char *text);
 /* The backup worker of a node that stops has ended. */
 void disaster_check_stop(struct node *n);

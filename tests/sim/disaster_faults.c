@@ -179,7 +179,7 @@ static bool lose_history(struct universe *u)
 	for (struct known_file *f = c->files; f < c->files + c->file_count; f++)
 		if (known_file_is_there(f) && backup_history_equal(f->history, held.history))
 			harm_file(u, f, FATE_LOST);
-	disaster_on_history_lost(u, held.first_at);
+	disaster_on_history_lost(u, &held);
 	reload_perhaps(u);
 	return true;
 }
@@ -374,6 +374,7 @@ static bool set_primary_back(struct universe *u)
 	u->leases = (struct lease_laws){ 0 };
 	forget_log(u);
 	u->leases = leases;
+	u->leases.has_written = false; /* the last write is not in this log */
 	model_go_back(&u->model, index);
 	chronicle_begin_era(u, index);
 	nemesis_count(u, FAULT_NEW_TIMELINE);

@@ -17,7 +17,8 @@
  *	the loss of a history is counted as a gap, and nothing is counted unless files were harmed
  *	no node doubts its target or its promise unless files were harmed, or the target has failed it
  *	a cluster that was set back writes no entries of its own into a history in which a name tells of others
- *	a whole base is removed only if a later one is older than the retention, unless the shipper began with a fast clock
+ *	a whole base is removed only if a later one is older than the retention, unless the shipper began with a fast clock, or
+ *	    a slow clock that it has not seen has dated the later one, yet not before the base that it follows
  *	a node that stops has shipped what it had applied, or it warns; after the faults it does not warn
  *	after the faults the state remembers the backup, and no node has left the newest base cut whose size its heartbeat tells
  *
@@ -44,6 +45,7 @@ struct witness *disaster_witness(const struct node *n)
 
 void disaster_on_worker_start(const struct node *n)
 {
+	disaster_witness(n)->began_at = n->universe->now;
 	disaster_witness(n)->began_ahead = n->wall_offset_ms > 0;
 	disaster_witness(n)->shown_since = n->universe->now;
 	/* Only the worker that has written the next base may have known the lost ones. */
@@ -274,22 +276,48 @@ void disaster_check_calm_reports(struct universe *u)
 
 /* ---- files ---- */
 
-void disaster_on_history_lost(struct universe *u, struct instant begun)
+void disaster_on_history_lost(struct universe *u, const struct held_history *lost)
 {
-	if (u->disaster.owes_gap || ms_since(u, begun) < NEWS_MS)
+	if (u->disaster.owes_gap || ms_since(u, lost->first_at) < NEWS_MS)
 		return;
+	u->disaster.lost = *lost;
 	u->disaster.gaps_before_loss = u->shippers.gaps;
 	for (int i = 0; i < u->plan.nodes; i++)
 		disaster_witness(&u->nodes[i])->saw_history = disaster_witness(&u->nodes[i])->shown != 0;
 }
 
-static void note_new_base(struct node *n)
+/* A cluster that was set back may return to the history that it had left, once the files that refuted it have vanished. Its log or a
+ * counted gap then leads from that history's old base to the new one. And an idle cluster's new base has all that the lost ones had. */
+static void note_new_base(struct node *n, const struct known_file *base)
 {
 	struct universe *u = n->universe;
+	const struct held_history held = chronicle_held(&u->disaster.chronicle, base->history);
+	const bool has_returned =
+	    base->history.timeline < u->disaster.lost.history.timeline && held.first < base->file.end.index;
 
-	u->disaster.owes_gap |= disaster_witness(n)->saw_history;
+	u->disaster.owes_gap |= disaster_witness(n)->saw_history && !has_returned &&
+				base->file.end.revision != u->disaster.lost.first_revision;
 	for (int i = 0; i < u->plan.nodes; i++)
 		disaster_witness(&u->nodes[i])->saw_history = false;
+}
+
+/* A base serves from its date on, unless its last write was made later. That write may have waited long for a quorum, so the entry
+ * before it tells. */
+static uint64_t find_serving_ms(const struct universe *u, const struct known_file *base)
+{
+	const struct fact *write =
+	    era_at_revision(&u->disaster.chronicle.eras[base->era], base->file.end.revision);
+	const uint64_t written_ms = disaster_true_ms(u, base->at);
+
+	if (write == NULL || write == u->disaster.chronicle.eras[base->era].facts)
+		return written_ms;
+	return MIN(written_ms, MAX(base->file.end.time_ms, disaster_true_ms(u, write[-1].at)));
+}
+
+static bool has_foreign_slow_date(const struct node *n, const struct known_file *base)
+{
+	return base->file.end.time_ms + AGE_SLACK_MS < find_serving_ms(n->universe, base) &&
+	       (base->writer != n->number || base->at.ns <= disaster_witness(n)->began_at.ns);
 }
 
 static void check_pruning(struct node *n, const struct known_file *pruned)
@@ -298,17 +326,24 @@ static void check_pruning(struct node *n, const struct known_file *pruned)
 	const struct chronicle *c = &u->disaster.chronicle;
 	const uint64_t oldest_ms =
 	    disaster_true_ms(u, u->now) - (uint64_t)span_to_ms(u->shippers.options.retention);
+	uint64_t before_ms = pruned->file.end.time_ms;
 
 	if (disaster_witness(n)->began_ahead)
 		return;
-	for (const struct known_file *f = c->files; f < c->files + c->file_count; f++)
-		if (f != pruned && known_file_is_base(f) &&
-		    backup_history_equal(f->history, pruned->history) &&
-		    f->file.end.index >= pruned->file.end.index &&
-		    disaster_true_ms(u, f->at) <= oldest_ms + AGE_SLACK_MS) {
+	for (const struct known_file *f = c->files; f < c->files + c->file_count; f++) {
+		const uint64_t date_ms = f->file.end.time_ms;
+
+		if (f == pruned || !known_file_is_base(f) ||
+		    !backup_history_equal(f->history, pruned->history) ||
+		    f->file.end.index < pruned->file.end.index)
+			continue;
+		if (find_serving_ms(u, f) <= oldest_ms + AGE_SLACK_MS ||
+		    (before_ms <= date_ms && date_ms <= oldest_ms && has_foreign_slow_date(n, f))) {
 			u->deeds.cases[CASE_BASE_PRUNED]++;
 			return;
 		}
+		before_ms = date_ms;
+	}
 	universe_fail(u, "n%d removes a base that the retention needs", n->number + 1);
 }
 
@@ -339,7 +374,7 @@ void disaster_on_file(const char *name, bool is_written)
 	if (!known_file_is_base(f) || u->story.speaker == NOBODY)
 		return;
 	if (is_written)
-		note_new_base(&u->nodes[u->story.speaker]);
+		note_new_base(&u->nodes[u->story.speaker], f);
 	else
 		check_pruning(&u->nodes[u->story.speaker], f);
 }

@@ -74,7 +74,7 @@ static void check_time(
 		is_early |= f->revision == revision;
 		if (f->revision == f[-1].revision || may_stand_still(h->era, f, time_ms))
 			continue;
-		if ((f->clocks_ms < time_ms && !warns) || chronicle_has_entry(c, h, f->index))
+		if ((f->clocks_ms < time_ms && !warns) || chronicle_shows_entry(c, h, f->index))
 			universe_fail(u,
 			    "a restore to the time %" PRIu64 " ends at revision %" PRIu64
 			    ", but revision %" PRIu64 " is of %" PRIu64,

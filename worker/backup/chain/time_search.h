@@ -10,7 +10,8 @@
  *
  * It goes back from the newest delta, by samples and by the names at or before the time, until one surely has a revision of that time or
  * earlier. From there it reads on, until 4,096 small deltas or 256 MiB have had no such revision. So it can miss only writes that lie
- * further on, between two samples, under a leader's clock that was set back behind the time while the shipper's was not.
+ * further on, between two samples, under a leader's clock that was set back behind the time while the shipper's was not. Such writes
+ * are also missed in a delta that cannot be read, even if shorter deltas behind a gap have them too.
  */
 struct time_finding {
 	uint64_t index; /* of the last entry that belongs to the time */
