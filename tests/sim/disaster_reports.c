@@ -237,8 +237,8 @@ static void check_newest_base(struct universe *u)
 
 	heartbeat_read(&v, &beat);
 	inventory_bases(&v, &bases);
-	/* An empty base counts as lost, and the deltas since the one before it take its place. */
-	while (bases.count > 0 && bases.list[bases.count - 1].size == 0)
+	/* A base without a whole header counts as lost, and the deltas since the one before it take its place. */
+	while (bases.count > 0 && chain_file_is_cut(&bases.list[bases.count - 1]))
 		bases.count--;
 	for (const struct written_run *r = beat.sizes.runs;
 	     bases.count > 0 && r < beat.sizes.runs + beat.sizes.count; r++) {
