@@ -310,6 +310,12 @@ static enum err pass_legs(struct time_search *s, size_t start, const struct hear
 	return e;
 }
 
+/* The delta that follows a base may begin before it. */
+static bool has_base_late_entry(const struct time_judge *j)
+{
+	return j->first_late != 0 && j->first_late <= j->taken.index;
+}
+
 static enum err conclude_time_search(struct time_search *s, struct time_finding *out)
 {
 	const struct inventory *v = &s->playback->inventory;
@@ -323,10 +329,10 @@ static enum err conclude_time_search(struct time_search *s, struct time_finding 
 		    "another time, or a revision");
 	if (j->taken.index == 0)
 		return gap_explain_beginning(v, s->bases);
-	if (s->base_term != 0 && !s->is_base_confirmed)
+	if ((s->base_term != 0 && !s->is_base_confirmed) || has_base_late_entry(j))
 		return target_fail(v->target, ERR_NOT_FOUND,
 		    "a clock was wrong: the full backup at %s is later than that time, according to the "
-		    "writes that follow it; specify a revision",
+		    "writes around it; specify a revision",
 		    chain_describe_point(s->base->end).text);
 	*out = (struct time_finding){ j->first_late != 0 ? j->first_late - 1 : s->course.end.index,
 		j->first_late == 0 ? TIME_ENDS_BY_TARGET
