@@ -55,6 +55,7 @@ struct supervisor {
 	enum phase phase;
 	int status; /* the exit status */
 	int stop_signal; /* 0: none has come */
+	bool has_warned_of_backup;
 	bool lingers; /* after its workers have ended, until it is told to stop */
 	struct loop_timer *check;
 	struct instant check_due;
@@ -122,14 +123,16 @@ static void on_ready(void *arg, struct child *c)
 /* --- the end --- */
 
 /* Only a consensus worker that is at work knows what the target lacks. */
-static void warn_of_unshipped_writes(const struct supervisor *s)
+static void warn_of_unshipped_writes(struct supervisor *s)
 {
 	const struct child *c = &s->workers.consensus;
 
-	if (s->started && s->conf->backup_target[0] != '\0' && c->role == IPC_CONSENSUS &&
-	    c->state != CHILD_READY)
-		log_warnx("this node is stopping, but the continuous backup may lack its last writes, "
-			  "because the consensus worker is not ready");
+	if (!s->started || s->conf->backup_target[0] == '\0' || c->role != IPC_CONSENSUS ||
+	    c->state == CHILD_READY || s->has_warned_of_backup)
+		return;
+	s->has_warned_of_backup = true;
+	log_warnx("this node is stopping, but the continuous backup may lack its last writes, "
+		  "because the consensus worker is not ready");
 }
 
 /* Takes the next step of stopping, if the workers of the last one have ended. */
@@ -381,6 +384,8 @@ static void on_death(struct supervisor *s, struct child *c, int status)
 	child_reap(c, status);
 	workers_note_death(&s->workers, c);
 	if (s->phase != RUNNING) {
+		if (c == &s->workers.consensus && status != 0)
+			warn_of_unshipped_writes(s);
 		proceed(s);
 		return;
 	}

@@ -96,6 +96,16 @@ def test_a_node_that_stops_without_its_consensus_worker_warns(nodes, s3):
     assert node.wait_exit() == 0 and UNSHIPPED in node.log()
 
 
+@pytest.mark.parametrize("end", [lambda node: node.kill("consensus"), lambda node: node.signal(signal.SIGTERM)], ids=["kill", "signal"])
+def test_a_node_warns_if_its_consensus_worker_is_killed_during_the_stop(nodes, s3, end):
+    node = nodes.node(**Target(nodes, f"s3://{BUCKET}", s3.credentials()).options, **PATIENT).start()
+    ship(node, "a"), s3.refuse("put"), put(node, "b")
+    node.signal(signal.SIGSTOP, "consensus"), node.signal(signal.SIGTERM)
+    wait_until(lambda: "backup worker stopped" in node.log(), "the end of the backup worker")
+    end(node), node.wait_exit()
+    assert node.log().count(UNSHIPPED) == 1
+
+
 def test_an_idle_follower_writes_heartbeats_by_the_leaders_clock_and_the_log_stays(nodes):
     target = Target(nodes)
     _, *cluster = ready(nodes, 3)
