@@ -13,16 +13,21 @@ import subprocess
 import time
 
 import psycopg2
+import requests
 
 from clusters import Etcd, Holdfast
+from etcd_members import call
+from etcd_users import b64
 from install import postgresql, tell
-from nodes import free_port, wait_until
+from nodes import PATIENCE, free_port, wait_until
 from partition import Network
 from scenario import run_scenario
 
 TTL = 20
 # Longer than the lease of the primary, so a failover would show.
 FAULT_SECONDS = TTL + 8
+# A primary that is cut off in the middle of its loop retries each remaining call in full before it demotes itself, on any store.
+DEMOTION_TTL = 60
 
 
 def test_switchover_and_failover_through_the_api_of_consul(nodes):
@@ -95,14 +100,29 @@ class Site:
     def primaries(self):
         return [patroni for patroni in self.patronis if patroni.role() == "primary"]
 
+    def primary_with_replica(self):
+        """By one look at each. A former primary of Patroni 3.0 that returns may overwrite the lock, so the roles can change again."""
+        by_role = {patroni.role(): patroni for patroni in self.patronis}
+        return by_role["primary"] if set(by_role) == {"primary", "replica"} else None
+
     def settle(self):
         self.network.heal()
         for member in self.cluster.members:
             if member.process.poll() is not None:
                 member.start()
         self.cluster.wait_ready()
-        wait_until(lambda: sorted(patroni.role() for patroni in self.patronis) == ["primary", "replica"], "both roles", 120)
-        [self.primary] = self.primaries()
+        self.primary = wait_until(self.primary_with_replica, "both roles", 120)
+
+    def ttl_of_lock(self):
+        member = self.cluster.members[0]
+        locks = call(member, "kv/range", key=b64("/service/test/leader")).get("kvs")
+        return int(call(member, "lease/timetolive", ID=locks[0]["lease"]).get("grantedTTL", 0)) if locks else 0
+
+    def set_ttl(self, seconds):
+        self.settle()
+        rest = self.primary.conf["restapi"]["listen"]
+        requests.patch(f"http://{rest}/config", json={"ttl": seconds}, timeout=PATIENCE).raise_for_status()
+        wait_until(lambda: self.ttl_of_lock() == seconds, "the primary's new lease", 120)
 
     def member_of_primary(self):
         return wait_until(lambda: next((owner for caller, owner in self.network.links[::-1] if caller is self.primary), None))
@@ -149,8 +169,10 @@ def test_faults_of_the_store_cause_no_more_failovers_than_on_etcd(nodes):
     for name, fault in FAULTS.items():
         ours, theirs = suffer(sites, name, fault, FAULT_SECONDS)
         assert set(ours) <= set(theirs), name
+    for site in sites:
+        site.set_ttl(DEMOTION_TTL)
     # This must cause a failover on both, which also shows that the cuts hold.
-    stories = suffer(sites, "the leader and the primary are cut off", lambda site: site.isolate(site.cluster.leader(), site.primary), 120)
+    stories = suffer(sites, "the leader and the primary are cut off", lambda site: site.isolate(site.cluster.leader(), site.primary), 180)
     assert [story[-1] for story in stories] == ["new", "new"]
     for site in sites:
         site.settle()
