@@ -166,11 +166,14 @@ def test_a_full_follower_catches_up_when_it_has_room(nodes, small):
     full = next(n for n in made if n is not leader)
     fill(full, leave=3 * MIB)
     wait_full(full)
-    left = free(full)
+    # The leader sends entries until an answer tells it. These reads bring one about.
+    assert [get(n, "k0").status_code for n in (leader, full, full)] == [404] * 3
+    left, last = free(full), status(full)["last"]
     for i in range(24):
         assert put(leader, f"k{i}", os.urandom(MIB)).ok
     assert status(full)["applied"] < status(leader)["applied"]
-    assert free(full) > left - 2 * MIB, "it was fed"
+    # One entry may still slip through. It lies both in the log and in a value file.
+    assert status(full)["last"] <= last + 1 and free(full) > left - 2 * MIB - MIB // 4, "it was fed"
     empty(full)
     wait_room(full)
     wait_equal(made)
