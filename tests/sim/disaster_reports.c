@@ -17,10 +17,12 @@
  *	the loss of a history is counted as a gap, and nothing is counted unless files were harmed
  *	no node doubts its target or its promise unless files were harmed, or the target has failed it
  *	a cluster that was set back writes no entries of its own into a history in which a name tells of others
- *	a whole base is removed only if a later one is older than the retention, unless the shipper began with a fast clock, or
- *	    a slow clock that it has not seen has dated the later one, yet not before the base that it follows
+ *	a whole base is removed only if a later one is older than the retention
  *	a node that stops has shipped what it had applied, or it warns; after the faults it does not warn
  *	after the faults the state remembers the backup, and no node has left the newest base cut whose size its heartbeat tells
+ *
+ * A wrong clock excuses an early pruning in two cases. One is a shipper that began with a fast clock. In the other, a slow clock has dated the
+ * later base, on another node or before the shipper began. That date must not be earlier than the one of the base before it.
  *
  * A node learns of lost files at its next inspection, and of a lost history only if it had shown a point before. It reads no file, so of
  * those that are cut but not empty it learns only of the newest base. After a clock has jumped, the age of a point that a node did not see arrive counts
