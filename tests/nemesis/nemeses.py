@@ -378,8 +378,9 @@ def priorities_move_the_leader(world, dice, seconds):
         best = max(int(n.options.get("raft-priority", 1)) for n in world.all)
         chosen.options |= {"raft-priority": min(best + 1, 100), "raft-priority-delay": "1s"}
         kill_and_start([chosen], 0)
-        with contextlib.suppress(AssertionError):  # another nemesis may keep it from leading
-            taken |= wait_until(lambda: leader_of(world) is chosen, "the takeover", seconds=5)
+        # It may have to install a snapshot first, and another nemesis may keep it from leading.
+        with contextlib.suppress(AssertionError):
+            taken |= wait_until(lambda: leader_of(world) is chosen, "the takeover")
     return None if taken else "no node took over"
 
 
