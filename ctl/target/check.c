@@ -379,14 +379,10 @@ static void run_target_check(struct target_check *c)
 {
 	bool is_found;
 
-	while (!(is_found = look_for_claimed_history(c)) &&
+	/* A first base is on the target some time before the node that ships knows it. */
+	while ((!(is_found = look_for_claimed_history(c)) || c->claim.owes_promise) &&
 	       pause_check(c, "waiting for the cluster's first full backup"))
 		claim_ask(&c->claim);
-	/* A first base may have arrived since the cluster was asked. */
-	if (is_found && c->claim.promise.revision == 0 && pause_check(c, "")) {
-		claim_ask(&c->claim);
-		is_found = look_for_claimed_history(c);
-	}
 	tell_of_other_histories(c);
 	if (c->claim.doubters.size > 0)
 		warn_in_check(c, xasprintf("the nodes do not all see the same target: the one seen by %s "

@@ -85,6 +85,8 @@ void claim_ask(struct claim *c)
 		    (struct backup_promise){ read_claimed_number(metrics[best], "promised_revision", 1),
 			    read_claimed_number(metrics[best], "promised_time_seconds", 1000),
 			    read_claimed_number(metrics[best], "promised_retention_seconds", 1000) };
+		c->owes_promise =
+		    series_value(trip_text(metrics[best]), "holdfast_backup_promised_revision") == 0;
 		read_claimed_options(c, configs[best]);
 		for (size_t i = 0; i < census.count; i++)
 			if (!site_is_foreign(&census, &census.sites[i]) && rank_claimant(metrics[i]) > 0 &&

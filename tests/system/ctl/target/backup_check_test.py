@@ -9,7 +9,7 @@ import pytest
 
 from api_client import Api
 from ctl import Ctl, ready
-from nodes import wait_until
+from nodes import PATIENCE, wait_until
 from offline import offline
 from s3_mock import BUCKET, S3
 from shipping import (Target, copy_data, findings, history_of, make_identity, private_file, promote, put, ship, shipper_of,
@@ -119,6 +119,19 @@ def test_a_change_without_a_revision_must_arrive_too(nodes):
     assert f"a change after the cluster's revision {revision} has not arrived" in ctl(check, status=10).err
     node.signal(signal.SIGCONT, "backup")
     ctl(check)
+
+
+def test_it_waits_until_the_node_knows_that_its_first_base_has_arrived(nodes, s3):
+    target, upload = Target(nodes, f"s3://{BUCKET}", s3.credentials()), s3.hold("put", "/base/")
+    ctl, node = ready(nodes, **target.options, supervisor_silence="10m")
+    wait_until(lambda: upload.keys, "the upload of a base")
+    node.signal(signal.SIGSTOP, "backup"), upload.end()
+    wait_until(lambda: upload.keys[0] in s3.objects, "the base")
+    s3.counts.clear()
+    process = ctl.start(f"-o json backup --check {target.flags} --timeout {PATIENCE}s")
+    wait_until(lambda: process.poll() is not None or s3.counts["list"] > 20, "several looks at the target")
+    node.signal(signal.SIGCONT, "backup")
+    assert json.loads(ctl.finish(process).out)["warnings"] == []
 
 
 def test_a_target_that_an_idle_cluster_has_left_fails_by_its_heartbeat(nodes):
