@@ -85,7 +85,8 @@ static void advance_deltas(struct shipper *s)
 {
 	const struct backup_point shipped = s->chain.shipped;
 
-	if (!shipment_is_idle(&s->deltas) || !instant_passed(s->delta_backoff.until, shipper_now(s)))
+	if (!shipment_is_idle(&s->deltas) || !instant_passed(s->delta_backoff.until, shipper_now(s)) ||
+	    !instant_passed(s->gap_pause, shipper_now(s)))
 		return;
 	if (is_inspection_due(s)) {
 		shipper_begin_inspection(s);
@@ -264,7 +265,7 @@ void shipper_drain(struct shipper *s)
 	shipper_note(s, EVENT_STOP_ASKED);
 	s->drain_until = shipper_in(s, SHIPPER_DRAIN_MS);
 	s->hang_until = shipper_in(s, HANG_MS);
-	/* A target that has failed gets one more try. A pause that leaves a gap to other nodes stays. */
+	/* A target that has failed gets one more try. */
 	if (s->failed != SHIPMENT_NONE)
 		s->delta_backoff = s->base_backoff = (struct backoff){ 0 };
 	if (s->stages.stop == STOP_DRAINING)

@@ -119,7 +119,7 @@ static void doubt_log_gap(struct shipper *s)
 	log_info("this node is leaving the continuous backup to the other nodes, whose logs may reach back "
 		 "further");
 	shipper_note(s, EVENT_DISPLACED);
-	s->delta_backoff.until = shipper_in(s, GAP_PAUSE_MS);
+	s->gap_pause = shipper_in(s, GAP_PAUSE_MS);
 }
 
 static void take_log_gap(struct shipper *s)

@@ -45,6 +45,7 @@ struct shipper {
 	struct shipment deltas; /* also inspections, checks and heartbeats */
 	struct shipment bases; /* also pruning */
 	struct backoff delta_backoff, base_backoff;
+	struct instant gap_pause; /* until then, other nodes may ship the entries that this one lacks */
 	struct ipc_duty duty; /* the last one */
 
 	struct search search;

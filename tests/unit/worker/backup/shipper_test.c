@@ -347,6 +347,21 @@ static void a_cut_delta_whose_entries_have_left_the_log_is_a_gap(void **state)
 	expect_restorable(c);
 }
 
+static void a_reload_does_not_end_the_pause_for_nodes_with_longer_logs(void **state)
+{
+	struct shipper_case *c = start_at(state, 2);
+
+	c->duty.others_first = 1;
+	c->duty.applied = c->log_first = 4;
+	shipper_case_start(c);
+	reload(c);
+	assert_int_equal(gaps(c), 0);
+	/* None of them has stepped in. */
+	shipper_case_pass(c, 8000);
+	assert_int_equal(gaps(c), 1);
+	expect_restorable(c);
+}
+
 /* --- timelines --- */
 
 static void a_shipper_stays_on_its_timeline_also_after_a_start(void **state)
@@ -714,6 +729,8 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test_setup_teardown(
 		    bases_that_are_always_due_take_turns_with_the_pruning, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_reload_does_not_end_the_pause_for_nodes_with_longer_logs, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_heartbeat_of_version_0_12_has_no_sizes, setup, teardown),
 		cmocka_unit_test_setup_teardown(a_heartbeat_of_version_0_11_has_no_promise, setup, teardown),
 		cmocka_unit_test_setup_teardown(
