@@ -36,6 +36,10 @@ def has_failed(steps):
     return any("failure" in seen for _, seen in steps)
 
 
+def has_panicked(logs):
+    return any(line.startswith("panic: ") for path in pathlib.Path(logs).glob("go.log") for line in read_text(path).splitlines())
+
+
 def steps_of_etcd(seed, logs, attempts=3):
     """Now and then Go's client panics when it resumes a watch on etcd. That leaves nothing to compare with, so etcd's half is repeated."""
     kept = KEPT / f"{seed}.json"
@@ -45,7 +49,7 @@ def steps_of_etcd(seed, logs, attempts=3):
     if not has_failed(steps):
         KEPT.mkdir(exist_ok=True)
         kept.write_text(json.dumps(steps))
-    elif attempts > 1 and any("\npanic: " in read_text(path) for path in pathlib.Path(logs).glob("go.log")):
+    elif attempts > 1 and has_panicked(logs):
         tell(f"seed {seed}: Go's client has panicked on etcd")
         return steps_of_etcd(seed, logs, attempts - 1)
     return steps
