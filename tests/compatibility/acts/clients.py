@@ -52,6 +52,8 @@ class Leader(logging.Handler):
         logging.getLogger().addHandler(self)
         self.store = etcd3.Etcd3(config | config["etcd3"])
         assert self.store.take_leader()
+        # The next act may outdate its token, and Patroni does not notice that a watch was refused.
+        wait_until(lambda: self.store._client._kv_cache._response, "Patroni's watch")
 
     def emit(self, record):
         self.refused |= record.msg.startswith("KVCache.run") and isinstance(record.args[0], etcd3.AuthFailed)
