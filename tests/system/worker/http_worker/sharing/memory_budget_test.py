@@ -104,7 +104,8 @@ def test_stalled_lists_stay_within_the_budget_and_hold_up_no_other_client(nodes,
     node, client = start_filled(nodes, http_workers=workers, limits_memory="32MiB")
     before = peaks(node)
     with contextlib.ExitStack() as stack:
-        stalled = [begin(stack, node, request) for request in [GATEWAY_RANGE, get("/v1/kv?prefix=k")] * 12]
+        # Equal pages would share one body, and need not wait.
+        stalled = [begin(stack, node, request) for i in range(12) for request in (GATEWAY_RANGE, get(f"/v1/kv?prefix=k&after=k{i:04}"))]
         wait_until(lambda: metric(node, "waiting") >= 12, "lists to wait")
         assert is_everything(from_grpc(client("Range", **EVERYTHING)))
         assert len(Api(node)("GET /v1/kv?prefix=k")["keys"]) > 10
