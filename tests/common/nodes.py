@@ -128,12 +128,15 @@ def children_of(pid):
 
 
 def is_alive(pid):
+    """A zombie keeps its sockets and locks until its other threads have ended too."""
     try:
         with open(f"/proc/{pid}/stat") as f:
             stat = f.read()
     except OSError:
         return False
-    return stat[stat.rindex(")") + 2] != "Z"
+    fields = stat[stat.rindex(")") + 2 :].split()
+    state, threads = fields[0], int(fields[17])
+    return state != "Z" or threads > 1
 
 
 def is_asleep(pid):
