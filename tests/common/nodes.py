@@ -61,6 +61,11 @@ def wait_until(condition, what="the condition", seconds=PATIENCE):
         time.sleep(min(0.01 + waited / 20, 0.1))
 
 
+def wait_all_workers(condition, what):
+    """For a condition that opens a connection, which any HTTP worker may get. A reload is logged before the workers apply it."""
+    wait_until(lambda: all(condition() for _ in range(20)), what)
+
+
 def is_free(port, reuse=True):
     """Without `reuse`, also the closed connections that linger on a port count."""
     with socket.socket() as s:

@@ -6,6 +6,7 @@ import glob
 import json
 import os
 import re
+import ssl
 import subprocess
 import textwrap
 
@@ -16,7 +17,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 import documents
 from credentials import PEM, Authority, write_private
 from ctl import Ctl
-from nodes import PATIENCE, SUPERVISOR, free_port, port_of, wait_until
+from nodes import PATIENCE, SUPERVISOR, free_port, port_of, wait_all_workers, wait_until
 
 UNAVAILABLE = 5
 WARNING = "does not cover the advertised address"
@@ -130,6 +131,11 @@ class Named:
     def certify(self, node, *covered):
         node.options["http-tls-certificate"] = node.options["http-tls-key"] = self.authority.issue(*covered, path=node.data + ".https")
 
+    def wait_certified(self, node):
+        with open(node.options["http-tls-certificate"]) as f:
+            issued, address = f.read(), (node.listen_host, port_of(node.https))
+        wait_all_workers(lambda: ssl.get_server_certificate(address, timeout=PATIENCE) in issued, f"the new certificate of {node.id}")
+
     def ask(self, *nodes):
         self.ctl.env["HOLDFAST_ENDPOINTS"] = ",".join(f"https://{n.https}" for n in nodes)
         return self.ctl
@@ -217,6 +223,7 @@ def test_a_damaged_node_learns_addresses_that_changed_while_it_was_down(nodes, n
         node.https = f"{name}:{port_of(node.https)}"
         advertise(node, f"https://{node.https}")
         assert "not reloaded" not in node.hang_up()
+        cluster.wait_certified(node)
         cluster.wait_listed(node, f"https://{node.https}")
     cluster.expect_repair(cluster.all[2])
 
@@ -226,6 +233,7 @@ def test_doctor_names_the_remedy_for_a_name_that_the_certificate_lacks(nodes, na
     first, second, third = cluster.all
     cluster.certify(third, "other.corp.test")
     third.hang_up()
+    cluster.wait_certified(third)
     cluster.wait_listed(third, by_number(third), first)
     (found,) = cluster.findings(first)
     assert found["node"] == third.id and "[http] advertise" in found["remedy"] and "--tls-ca" not in found["remedy"]
@@ -246,6 +254,7 @@ def test_the_address_follows_a_new_certificate(nodes, names, poll):
         cluster.certify(node, *covered)
         if poll == "never":
             node.hang_up()
+        cluster.wait_certified(node)
         cluster.wait_listed(node, url, cluster.all[1])
         assert url in cluster.ask(node)("config --defaults").out
 

@@ -20,7 +20,7 @@ import forger
 from credentials import Authority, Protection, with_https, write_private
 from forger import dial, read_to_end
 from metric_text import scrape
-from nodes import PATIENCE, read_text, wait_until
+from nodes import PATIENCE, read_text, wait_all_workers, wait_until
 from raw_http import get, put, read_answer
 from under_load import is_ready, leader_of, status, wait_equal, wait_ready
 
@@ -178,6 +178,7 @@ def test_client_certificates(nodes, authority, clients):
         write_private(trusted, other.pem)
         node.hang_up()
         assert s.recv(1) == b""
+    wait_all_workers(lambda: is_served(node, authority.client(foreign)), "the new authority of clients")
     assert [is_served(node, authority.client(c)) for c in (good, foreign)] == [False, True]
 
 
