@@ -19,7 +19,7 @@ import time
 
 from documents import scripts_of
 from name_server import NameServer
-from nodes import read_text, wait_until
+from nodes import read_text, wait_all_workers, wait_until
 
 CLONE_NEWNET = 0x40000000
 NETWORK, DOMAIN = "10.77.0", "example.com"
@@ -233,7 +233,7 @@ def renew_certificates(site, _):
     assert site.run(check, status=9).count("its certificate differs") == 3
     site.install_as_printed(printed)
     site.run(check)
-    wait_until(lambda: set.__eq__(*served_certificates(site)), "the new certificates")
+    wait_all_workers(lambda: set.__eq__(*served_certificates(site)), "the new certificates")
     assert not before & served_certificates(site)[0] and site.pids() == pids
 
 

@@ -17,7 +17,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 import documents
 from credentials import PEM, Authority, write_private
 from ctl import Ctl
-from nodes import PATIENCE, SUPERVISOR, free_port, port_of, wait_all_workers, wait_until
+from nodes import PATIENCE, SUPERVISOR, free_port, port_of, read_text, wait_all_workers, wait_until
 
 UNAVAILABLE = 5
 WARNING = "does not cover the advertised address"
@@ -132,8 +132,7 @@ class Named:
         node.options["http-tls-certificate"] = node.options["http-tls-key"] = self.authority.issue(*covered, path=node.data + ".https")
 
     def wait_certified(self, node):
-        with open(node.options["http-tls-certificate"]) as f:
-            issued, address = f.read(), (node.listen_host, port_of(node.https))
+        issued, address = read_text(node.options["http-tls-certificate"]), (node.listen_host, port_of(node.https))
         wait_all_workers(lambda: ssl.get_server_certificate(address, timeout=PATIENCE) in issued, f"the new certificate of {node.id}")
 
     def ask(self, *nodes):
