@@ -122,8 +122,9 @@ static void end_by_failure(void *arg, int status, const char *why)
 	fatalx(status, "%s", why);
 }
 
-static uint64_t simulated_wall_ms(void)
+static uint64_t simulated_wall_ms(void *arg)
 {
+	(void)arg;
 	return EPOCH_MS + (uint64_t)span_to_ms((struct span){ now.ns });
 }
 

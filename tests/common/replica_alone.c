@@ -213,8 +213,9 @@ static void on_progress(void *arg, const char *doing, uint64_t done, uint64_t to
 	a->to_read = total;
 }
 
-static uint64_t tell_standing_time(void)
+static uint64_t tell_standing_time(void *arg)
 {
+	(void)arg;
 	return ALONE_WALL_MS;
 }
 

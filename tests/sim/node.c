@@ -45,11 +45,9 @@ struct instant node_now(const struct node *n)
 	return (struct instant){ n->clock_offset_ns + (int64_t)passed };
 }
 
-static struct instant lane_clock(void)
+static struct instant lane_clock(void *arg)
 {
-	const struct universe *u = universe_running;
-
-	return u->story.speaker == NOBODY ? u->now : node_now(&u->nodes[u->story.speaker]);
+	return node_now(arg);
 }
 
 /* The nodes' clocks differ, some by less than the window tolerates and some by more. */
@@ -61,23 +59,12 @@ uint64_t node_wall_ms(const struct universe *u, int number)
 	return UINT64_C(1800000000000) + (uint64_t)(u->now.ns / 1000000 + wrong_ms);
 }
 
-/* A replica's wall clock takes no argument. The speaker does not say whose it is, because a client's event may call any node. */
-#define DEFINE_WALL_CLOCK(number)                                                                            \
-	static uint64_t read_wall_clock_##number(void)                                                       \
-	{                                                                                                    \
-		return node_wall_ms(universe_running, number);                                               \
-	}
-DEFINE_WALL_CLOCK(0)
-DEFINE_WALL_CLOCK(1)
-DEFINE_WALL_CLOCK(2)
-DEFINE_WALL_CLOCK(3)
-DEFINE_WALL_CLOCK(4)
-DEFINE_WALL_CLOCK(5)
-DEFINE_WALL_CLOCK(6)
+static uint64_t wall_clock(void *arg)
+{
+	const struct node *n = arg;
 
-static uint64_t (*const wall_clocks[])(void) = { read_wall_clock_0, read_wall_clock_1, read_wall_clock_2,
-	read_wall_clock_3, read_wall_clock_4, read_wall_clock_5, read_wall_clock_6 };
-_Static_assert(sizeof(wall_clocks) / sizeof(wall_clocks[0]) == NODES_MAX, "each node has a wall clock");
+	return node_wall_ms(n->universe, n->number);
+}
 
 static int64_t by_clock(const struct node *n, struct span s)
 {
@@ -416,7 +403,7 @@ static enum err open_replica(struct node *n, enum replica_part *damaged)
 		.arg = n,
 		.damaged = damaged,
 		.clock = lane_clock,
-		.wall_clock = wall_clocks[n->number],
+		.wall_clock = wall_clock,
 		.seed = random_next(&n->dice),
 	};
 	struct replica_options o = {

@@ -282,6 +282,18 @@ static void on_secret_needed(void *arg, uint8_t *out, size_t size)
 	random_secret_bytes(out, size);
 }
 
+static struct instant read_replica_clock(void *arg)
+{
+	(void)arg;
+	return clock_now();
+}
+
+static uint64_t read_replica_wall_clock(void *arg)
+{
+	(void)arg;
+	return clock_wall_ms();
+}
+
 static uint64_t login_source_of(const struct conf *conf)
 {
 	const struct bytes key = buf_bytes(&conf->access_login_key_file.content);
@@ -373,8 +385,8 @@ static enum err try_replica(
 		.damaged = damaged,
 		.seed = random_secret(),
 		.metrics = c->worker->metrics,
-		.clock = clock_now,
-		.wall_clock = clock_wall_ms,
+		.clock = read_replica_clock,
+		.wall_clock = read_replica_wall_clock,
 	};
 
 	e = replica_open(&c->replica, &o, &env, clock_now());

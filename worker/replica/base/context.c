@@ -149,5 +149,5 @@ bool leads(const struct replica *r)
 
 struct instant lane_now(const struct replica *r)
 {
-	return r->env.clock == NULL ? (struct instant){ 0 } : r->env.clock();
+	return r->env.clock == NULL ? (struct instant){ 0 } : r->env.clock(r->env.arg);
 }

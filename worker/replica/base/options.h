@@ -46,9 +46,9 @@ struct replica_env {
 	uint64_t seed; /* for random timeouts */
 	struct metrics *metrics; /* what the replica counts; may be NULL */
 	/* The time on lanes, called from their threads. NULL: the time stands still. */
-	struct instant (*clock)(void);
+	struct instant (*clock)(void *arg);
 	/* The time of day, as clock_wall_ms(). NULL: the writes that this node proposes have none. */
-	uint64_t (*wall_clock)(void);
+	uint64_t (*wall_clock)(void *arg);
 	/* Makes bytes that nobody can guess. It needs wall_clock. NULL: the node has no keys for logins. */
 	void (*make_secret)(void *arg, uint8_t *out, size_t size);
 };

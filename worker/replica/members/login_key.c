@@ -23,7 +23,7 @@ void login_key_init(struct replica *r)
 {
 	r->login_keys = xcalloc(1, sizeof(*r->login_keys));
 	if (r->env.make_secret != NULL)
-		r->login_keys->started_ms = r->env.wall_clock();
+		r->login_keys->started_ms = r->env.wall_clock(r->env.arg);
 }
 
 void login_key_load(struct replica *r)
@@ -73,7 +73,7 @@ static void take_login_keys(struct replica *r, const struct login_ring *from)
 
 static void make_login_key(struct replica *r, uint64_t epoch, uint64_t turn)
 {
-	const uint64_t made_ms = htobe64(MAX(r->env.wall_clock(), r->login_keys->started_ms));
+	const uint64_t made_ms = htobe64(MAX(r->env.wall_clock(r->env.arg), r->login_keys->started_ms));
 	struct login_ring made = { 1, { { .epoch = epoch, .turn = turn, .source = r->o.login_source } } };
 
 	r->env.make_secret(r->env.arg, made.keys[0].secret, sizeof(made.keys[0].secret));

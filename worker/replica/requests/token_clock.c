@@ -22,7 +22,7 @@ void token_clock_init(struct replica *r)
 static bool tell_time_of_day(struct replica *r)
 {
 	return principals_need_time(r->principals) && r->env.wall_clock != NULL &&
-	       principals_tell_time(r->principals, r->env.wall_clock());
+	       principals_tell_time(r->principals, r->env.wall_clock(r->env.arg));
 }
 
 static void plan_next_look(struct replica *r)

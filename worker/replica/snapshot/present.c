@@ -52,7 +52,7 @@ bool present_needs_clock(const struct replica *r)
 /* Entries that are not committed yet have their dates already, so the commit index would not do. */
 static struct peer_clock read_leader_clock(const struct replica *r)
 {
-	return (struct peer_clock){ r->env.wall_clock != NULL ? r->env.wall_clock() : 0,
+	return (struct peer_clock){ r->env.wall_clock != NULL ? r->env.wall_clock(r->env.arg) : 0,
 		raft_view(r->raft).last.index };
 }
 

@@ -17,10 +17,11 @@
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 #define COUNT(a, name) ((a)->replica->metrics->etcd_server_##name##_total->value)
 
-static struct instant slow_clock(void)
+static struct instant slow_clock(void *arg)
 {
 	static struct instant now;
 
+	(void)arg;
 	return now = instant_add(now, span_ms(100));
 }
 

@@ -28,7 +28,7 @@ static enum err propose_encoded(struct replica *r, struct bytes command, struct 
 		return raft_is_handing_over(r->raft) ? ERR_NOT_LEADER : e;
 	if (r->env.wall_clock != NULL && level_now(r) >= FEATURE_LEVEL_BROWSING) {
 		c.flags |= KV_WALL_TIME;
-		c.wall_ms = r->env.wall_clock();
+		c.wall_ms = r->env.wall_clock(r->env.arg);
 	}
 	data = own != NULL ? attempt_stamp(own, &c) : attempt_encode(&c);
 	/* Below FEATURE_LEVEL_ALLOWANCES, nothing bounds what a write takes, so none may use the reserve. */

@@ -263,10 +263,11 @@ static void the_lane_makes_no_more_than_the_loop_has_room_for(void **state)
 	alone_free(a);
 }
 
-static struct instant slow_clock(void)
+static struct instant slow_clock(void *arg)
 {
 	static struct instant now;
 
+	(void)arg;
 	return now = instant_add(now, span_ms(100));
 }
 
