@@ -32,6 +32,10 @@ jobs:
         with:
           fetch-depth: 0 # the tests build earlier releases
           persist-credentials: false
+      # The compiler here is Debian's, like that of the packages.
+      - uses: actions/setup-node@v6
+        with:
+          node-version: 26
       - run: .ci/run
         if: env.NIGHTLY == 'false'
       - uses: actions/cache/restore@v5

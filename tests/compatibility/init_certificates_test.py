@@ -28,7 +28,7 @@ CLIENTS = {
     "curl": lambda ca, url: ["curl", "-sS", "--cacert", ca, *PAIR, f"{url}/v1/kv/private"],
     "go": lambda ca, url: [install.etcdctl(), "--cacert", ca, *PAIR, "--endpoints", url, "get", "private"],
     "python": lambda ca, url: [install.from_conda("python", "python=3.13.*") + "/python", "-c", PYTHON, ca, f"{url}/v1/kv/private"],
-    "node": lambda ca, url: [install.from_conda("nodejs", "nodejs=22.21.1") + "/node", "-e", NODE, ca, f"{url}/v1/kv/private"],
+    "node": lambda ca, url: [install.node_js() + "/node", "-e", NODE, ca, f"{url}/v1/kv/private"],
     "chromium": lambda ca, url: [
         *["sh", "-ec", CHROMIUM, install.from_debian("libnss3-tools") + "/usr/bin/certutil", ca, url],
         *["--no-sandbox"] * (os.geteuid() == 0),

@@ -49,16 +49,21 @@ def from_conda(name, *packages, optional=False):
     return os.path.join(prefix, "bin")
 
 
-def from_npm(name, node_js, *packages):
-    """Installs packages, each NAME@VERSION, into a folder of that name, with the npm in `node_js`. Returns their node_modules."""
+def node_js():
+    """The folder with node and npm."""
+    return from_conda("nodejs", "nodejs=26.10.0")
+
+
+def from_npm(name, *packages):
+    """Installs packages, each NAME@VERSION, into a folder of that name. Returns their node_modules."""
     prefix = os.path.join(PROGRAMS, name)
     done = os.path.join(prefix, " ".join(packages).replace("/", "-"))
+    environment = os.environ | {"PATH": f"{node_js()}:{os.environ['PATH']}"}
     with locked():
         if not os.path.exists(done):
             tell(f"installing {' '.join(packages)} from npm into {prefix}")
             command = ["npm", "install", "--silent", "--ignore-scripts", "--no-audit", "--no-fund", "--no-update-notifier"]
             command += ["--cache", os.path.join(prefix, "cache"), "--prefix", prefix, *packages]
-            environment = os.environ | {"PATH": f"{node_js}:{os.environ['PATH']}"}
             subprocess.run(command, env=environment, stdin=subprocess.DEVNULL, timeout=INSTALL_SECONDS, check=True)
             open(done, "wb").close()
     return os.path.join(prefix, "node_modules")

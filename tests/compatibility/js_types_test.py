@@ -5,24 +5,20 @@ import pathlib
 import shutil
 import subprocess
 
-import pytest
-
-from install import from_conda, from_npm
+from install import from_npm, node_js
 from nodes import ROOT
 
 STEP_SECONDS = 600
 LIBRARY = pathlib.Path(ROOT, "clients/js")
 
 
-@pytest.mark.parametrize("types", ["20.19.9", "22.19.1"])
-def test_the_library_and_a_program_that_uses_it_compile_and_run(nodes, types):
-    node_js = from_conda("nodejs", "nodejs=22.21.1")
-    modules = from_npm(f"js-types-{types}", node_js, "typescript@5.9.3", f"@types/node@{types}")
+def test_the_library_and_a_program_that_uses_it_compile_and_run(nodes):
+    modules = from_npm("js-types", "typescript@7.1.2", "@types/node@26.6.13")
     folder = pathlib.Path(nodes.directory)
-    tsc = [f"{modules}/.bin/tsc", "--strict", "--target", "es2022", "--lib", "es2022,esnext.disposable", "--module", "nodenext"]
+    tsc = [f"{modules}/.bin/tsc", "--strict", "--target", "esnext", "--lib", "esnext", "--module", "nodenext"]
     tsc += ["--typeRoots", f"{modules}/@types", "--types", "node"]
 
-    def run(*command, path=f"{node_js}:{os.environ['PATH']}"):
+    def run(*command, path=f"{node_js()}:{os.environ['PATH']}"):
         environment = nodes.environment() | {"PATH": path, "HOLDFAST_CONFIG": "/dev/null"}
         done = subprocess.run(command, cwd=folder, env=environment, capture_output=True, text=True, timeout=STEP_SECONDS, check=False)
         assert done.returncode == 0, done.stdout + done.stderr

@@ -14,10 +14,10 @@ import subprocess
 import urllib.parse
 import urllib.request
 
-from install import from_conda, from_npm
+from install import from_npm, node_js
 from nodes import PATIENCE, free_port, read_text, wait_until
 
-PACKAGE = "oidc-provider@9.16.1"
+PACKAGE = "oidc-provider@9.17.0"
 CLIENT = "holdfast"
 SCOPES = ["openid", "email", "groups", "offline_access"]
 ACCOUNTS = {"ann": ["ops"], "bob": ["ops"], "eve": ["guests"]}
@@ -28,13 +28,12 @@ class Provider:
     """`accounts` has the groups of each name, whose address is NAME@example.org. ID tokens last for `lifetime` seconds."""
 
     def __init__(self, nodes, redirect_uris=(), accounts=None, lifetime=3600, refresh=True):
-        node_js = from_conda("nodejs", "nodejs=22.21.1")
-        environment = os.environ | nodes.environment() | {"NODE_PATH": from_npm("oidc-provider", node_js, PACKAGE)}
+        environment = os.environ | nodes.environment() | {"NODE_PATH": from_npm("oidc-provider", PACKAGE)}
         port = free_port()
         self.url, self.log, self.asked = f"http://127.0.0.1:{port}", os.path.join(nodes.directory, f"oidc-provider-{port}.log"), 0
         settings = {"url": self.url, "client_id": CLIENT, "redirect_uris": list(redirect_uris), "accounts": accounts or ACCOUNTS,
                     "lifetime": lifetime, "refresh": refresh}
-        command = [f"{node_js}/node", os.path.join(os.path.dirname(__file__), "oidc_provider.mjs"), json.dumps(settings)]
+        command = [f"{node_js()}/node", os.path.join(os.path.dirname(__file__), "oidc_provider.mjs"), json.dumps(settings)]
         with open(self.log, "wb") as log:
             self.process = subprocess.Popen(command, env=environment, stdin=subprocess.PIPE, stdout=log, stderr=log, bufsize=0)
         self.grants()

@@ -5,7 +5,7 @@ import re
 import shutil
 import subprocess
 
-from install import from_conda, from_npm, tell
+from install import from_npm, node_js, tell
 from principals import Access
 
 STEP_SECONDS = 600
@@ -13,9 +13,8 @@ GENERATOR = "@hey-api/openapi-ts@0.99.0"
 
 
 def test_a_generated_client_puts_lists_and_runs_a_transaction(nodes):
-    node_js = from_conda("nodejs", "nodejs=22.21.1")
-    modules = from_npm("openapi", node_js, GENERATOR, "typescript@5.9.3", "@types/node@22.19.1")
-    environment = os.environ | nodes.environment() | {"PATH": f"{modules}/.bin:{node_js}:{os.environ['PATH']}", "NO_COLOR": "1"}
+    modules = from_npm("openapi", GENERATOR, "typescript@7.1.2", "@types/node@26.6.13")
+    environment = os.environ | nodes.environment() | {"PATH": f"{modules}/.bin:{node_js()}:{os.environ['PATH']}", "NO_COLOR": "1"}
 
     def run(*command):
         streams = {"stdin": subprocess.DEVNULL, "stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}

@@ -1,5 +1,5 @@
 // The part of Node.js that the library uses. Debian 12 has @types/node only inside its own build of Node.js, and the library must build
-// without a network beside any other. This file is not shipped; js_package_test.py also compiles the sources against @types/node.
+// without a network beside any other. This file is not shipped; js_types_test.py also compiles the sources against @types/node.
 
 interface SymbolConstructor {
   readonly asyncDispose: unique symbol;

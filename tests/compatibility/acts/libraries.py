@@ -16,7 +16,7 @@ import select
 import subprocess
 import sys
 
-from install import from_conda, from_npm
+from install import from_npm, node_js
 from nodes import PATIENCE, read_text
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -25,9 +25,8 @@ ATTEMPTS = 3
 
 def programs():
     """{name: (command, its variables)}. It installs what is missing."""
-    node_js = from_conda("nodejs", "nodejs=22.21.1")
     return {"Python": ([sys.executable, "-B", f"{HERE}/python_client.py"], {}),
-            "Node": ([f"{node_js}/node", f"{HERE}/node_client.mjs"], {"NODE_PATH": from_npm("etcd3", node_js, "etcd3@1.1.2")})}
+            "Node": ([f"{node_js()}/node", f"{HERE}/node_client.mjs"], {"NODE_PATH": from_npm("etcd3", "etcd3@1.1.2")})}
 
 
 def has_trouble(seen):
