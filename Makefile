@@ -98,7 +98,7 @@ BUILDS = $(FULL_BUILDS) build/fuzz
 
 # A later compiler's new warning must not stop a user's build. So only the tiers of the tests take warnings for errors.
 export WERROR ?= $(if $(filter $(TIERS),$(MAKECMDGOALS)),-Werror)
-STRICT = -std=gnu11 -Wall -Wextra -Wshadow $(WERROR) -pthread -I.
+STRICT = $(C_DIALECT) -Wall -Wextra -Wshadow $(WERROR) -pthread -I.
 # For x86, gcc clears and copies structs by string instructions, which are slow to start.
 NO_STRING_INSTRUCTIONS := $(shell $(CC) -mstringop-strategy=libcall -E - </dev/null >/dev/null 2>&1 && echo -mstringop-strategy=libcall)
 # -Wconversion in one build only: the sanitizers hide from gcc which values an expression can take.
@@ -116,7 +116,8 @@ FLAGS_build/asan = -O1 -fno-omit-frame-pointer -fsanitize=address,undefined -fno
 # clang takes NULL + 0 for an overflow; C2y allows it, and so do all compilers.
 FLAGS_build/fuzz = -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all \
 	-fno-sanitize=pointer-overflow
-build/fuzz/%: CC = clang
+build/fuzz/% build/cover/%: CC = clang
+build/fuzz/% build/cover/%: C_DIALECT = -std=gnu2x
 # No tier compiles with clang, and a warning that only it gives must not cost a night of searching.
 build/fuzz/obj/%: CFLAGS += -Wno-error
 FLAGS_build/tsan = -Og -fsanitize=thread
@@ -130,7 +131,6 @@ FAST_LINKER := $(if $(shell command -v ld.gold),-fuse-ld=gold)
 build/tests/unit/% build/tests/fuzz/% build/asan/tests/%: LDFLAGS += $(FAST_LINKER)
 # Tests kill most of their nodes, and gcov's counters would die with them. With %c, clang keeps them in a mapped file.
 FLAGS_build/cover = -O1 -fprofile-instr-generate='$(CURDIR)/build/cover/counts/%2m%c.profraw' -fprofile-update=atomic
-build/cover/%: CC = clang
 build/cover/obj/%: CFLAGS += -g0 -w -fcoverage-mapping -mllvm -runtime-counter-relocation
 
 # $(call objects,directory of the build,sources)

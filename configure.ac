@@ -32,6 +32,25 @@ hf_missing=
 dnl Line numbers are enough for backtraces and profiles. Variables and types, which CFLAGS=-g adds, make the build a fifth slower.
 : ${CFLAGS=-g1}
 AC_PROG_CC
+
+dnl HF_DIALECT(flag, if the compiler lacks it). docs/decisions/0116 says which compilers must do.
+AC_DEFUN([HF_DIALECT], [
+	AC_MSG_CHECKING([whether $CC accepts $1])
+	hf_cflags=$CFLAGS
+	CFLAGS="$CFLAGS $1"
+	AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[
+		#if __STDC_VERSION__ <= 201710L
+		#error
+		#endif
+		]])], [hf_found=yes], [hf_found=no])
+	CFLAGS=$hf_cflags
+	AC_MSG_RESULT([$hf_found])
+	AS_IF([test $hf_found = yes], [C_DIALECT="$1"], [$2])
+])
+dnl Since version 15, GCC leaves the rest of a union undefined if one member is initialized. Before 14, it calls C23 gnu2x.
+HF_DIALECT([-std=gnu23 -fzero-init-padding-bits=unions],
+	[HF_DIALECT([-std=gnu2x], [AC_MSG_ERROR([Holdfast is written in C23, which $CC does not compile; use GCC 16])])])
+
 AC_ARG_ENABLE([pgo],
 	[AS_HELP_STRING([--enable-pgo], [build with link-time and profile-guided optimization, like the packages; takes GCC.
 		With =generate, the programs record a profile])],
@@ -61,7 +80,7 @@ AC_CHECK_PROGS([PROTOC], [protoc], [protoc-c])
 AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[_Static_assert(sizeof(void *) == 8 && sizeof(long) == 8, "");]])], [],
 	[AC_MSG_ERROR([Holdfast needs a 64-bit system, and $CC does not compile for one])])
 
-hf_variables="CC AR OBJCOPY PROTOC CFLAGS CPPFLAGS LDFLAGS ALL_LIBS WEB_UI PGO PROFILE cross_compiling PACKAGE_TARNAME HF_DIRECTORIES"
+hf_variables="CC C_DIALECT AR OBJCOPY PROTOC CFLAGS CPPFLAGS LDFLAGS ALL_LIBS WEB_UI PGO PROFILE cross_compiling PACKAGE_TARNAME HF_DIRECTORIES"
 
 ALL_LIBS=
 

@@ -139,7 +139,7 @@ static const struct peer_events events = {
 	.other_cluster = on_other_cluster,
 	.frame = on_frame,
 	.lost = on_lost,
-	.unreachable = on_unreachable,
+	.cannot_reach = on_unreachable,
 };
 
 static void stop_when_there(void *arg)

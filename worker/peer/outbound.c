@@ -113,7 +113,7 @@ static void replace_outbound(struct peer *p, struct peer_node *n)
 	n->outbound = NULL;
 	old->node = NULL;
 	outbound_retire(old, "another address leads to the same node");
-	p->events->unreachable(p->arg, n->incarnation);
+	p->events->cannot_reach(p->arg, n->incarnation);
 }
 
 bool outbound_needs_reverse(const struct outbound *l)
@@ -283,7 +283,7 @@ static void go_down(struct outbound *l)
 	free(l->lost);
 	l->lost = xstrdup(channel_reason(l->channel));
 	n->outbound = NULL;
-	p->events->unreachable(p->arg, n->incarnation);
+	p->events->cannot_reach(p->arg, n->incarnation);
 }
 
 static bool has_failed_over_tls(const struct outbound *l)

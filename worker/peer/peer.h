@@ -85,7 +85,7 @@ struct peer_events {
 	/* A frame from this incarnation, on the connection that it dialed; borrowed for the call. */
 	void (*frame)(void *arg, uint64_t incarnation, struct bytes frame);
 	void (*lost)(void *arg, uint64_t incarnation); /* its connection to this node ended */
-	void (*unreachable)(void *arg, uint64_t incarnation); /* this node's connection to it ended */
+	void (*cannot_reach)(void *arg, uint64_t incarnation); /* this node's connection to it ended */
 };
 
 struct peer_options {

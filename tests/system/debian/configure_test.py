@@ -68,6 +68,24 @@ def test_a_path_that_cannot_work_is_refused(tree, argument, cause):
     assert done.returncode != 0 and cause in done.stderr
 
 
+def configure_without(tree, flags):
+    """With a compiler that refuses the flags which match this pattern."""
+    compiler = tree / "older-cc"
+    compiler.write_text(f'#!/bin/sh\nfor flag; do case $flag in {flags}) exit 1 ;; esac; done\nexec cc "$@"\n')
+    compiler.chmod(0o755)
+    return sh(tree, f"./configure CC={compiler} && make -n -W common/mem.c build/obj/common/mem.o")
+
+
+def test_an_older_compiler_gets_c23_by_its_former_name(tree):
+    done = configure_without(tree, "-std=gnu23")
+    assert done.returncode == 0 and f"{tree}/older-cc -std=gnu2x -Wall" in done.stdout
+
+
+def test_a_compiler_without_c23_is_refused(tree):
+    done = configure_without(tree, "-std=gnu2?")
+    assert done.returncode != 0 and "written in C23" in done.stderr
+
+
 def optimizations_of(tree, arguments):
     """Returns the flags for that with which a file is compiled, and what configure has complained of."""
     warnings = sh(tree, f"./configure {arguments}").stderr

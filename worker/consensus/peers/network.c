@@ -141,7 +141,7 @@ static const struct peer_events network_events = {
 	.roll = on_roll,
 	.frame = on_peer_frame,
 	.lost = on_lost,
-	.unreachable = on_unreachable,
+	.cannot_reach = on_unreachable,
 };
 
 static void protect_network(struct network *n)

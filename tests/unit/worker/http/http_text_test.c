@@ -174,13 +174,13 @@ static void base64_goes_both_ways(void **state)
 /* Each byte stands at each place of the first group and of the last. */
 static void base64_has_the_digits_of_its_alphabet_only(void **state)
 {
-	static const char alphabet[64] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+	static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
 	struct buf decoded = { 0 }, again = { 0 };
 
 	(void)state;
 	for (int c = 0; c <= UINT8_MAX; c++)
 		for (size_t at = 0; at < 8; at++) {
-			const char *digit = memchr(alphabet, c, sizeof(alphabet));
+			const char *digit = memchr(alphabet, c, strlen(alphabet));
 			char encoded[] = "AAAAAAAA";
 			uint64_t bits = 0;
 
