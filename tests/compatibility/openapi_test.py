@@ -13,7 +13,8 @@ GENERATOR = "@hey-api/openapi-ts@0.99.0"
 
 
 def test_a_generated_client_puts_lists_and_runs_a_transaction(nodes):
-    modules = from_npm("openapi", GENERATOR, "typescript@7.1.2", "@types/node@26.6.13")
+    # The generator calls the compiler's JavaScript API, which TypeScript 7 lacks.
+    modules = from_npm("openapi", GENERATOR, "typescript@6.0.3", "@types/node@26.6.13")
     environment = os.environ | nodes.environment() | {"PATH": f"{modules}/.bin:{node_js()}:{os.environ['PATH']}", "NO_COLOR": "1"}
 
     def run(*command):
@@ -27,7 +28,8 @@ def test_a_generated_client_puts_lists_and_runs_a_transaction(nodes):
     said = run("openapi-ts", "--input", f"{node.url}/openapi.json", "--output", "./holdfast")
     assert not re.search(r"warn|error|deprecat|skip", said, re.IGNORECASE), said
     shutil.copy(os.path.join(os.path.dirname(__file__), "openapi_client.ts"), nodes.directory)
-    run("tsc", "--strict", "--target", "es2022", "--module", "node16", "--typeRoots", f"{modules}/@types", "openapi_client.ts")
+    types = ["--typeRoots", f"{modules}/@types", "--types", "node"]
+    run("tsc", "--strict", "--target", "es2022", "--module", "node16", *types, "openapi_client.ts")
     lines = run("node", "openapi_client.js", node.url, admin).splitlines()
     assert len(lines) == 4
     for line in lines:
