@@ -120,6 +120,17 @@ def test_another_compiler_builds_without_pgo(tree):
     assert flags == set() and "--enable-pgo has no effect" in warnings
 
 
+def test_the_packages_take_debians_compiler_although_another_comes_first(tree, tmp_path):
+    """Only Debian's has a profile."""
+    for name in "gcc", "cc", "gcc-ar":
+        (tmp_path / name).symlink_to("/bin/false")
+    write_options = output_of(tree, "debian/rules -n override_dh_auto_build | grep config.options").strip()
+    output_of(tree, f"{write_options} && rm -f config.mk && PATH={tmp_path}:$PATH make config.mk")
+    version = output_of(tree, "/usr/bin/gcc -dumpfullversion").strip()
+    configured = (tree / "config.mk").read_text()
+    assert f"-gcc-{version}.tar.xz\n" in configured and "-linux-gnu-gcc-ar\n" in configured
+
+
 def test_the_packages_are_built_in_a_checkout_without_git(tmp_path):
     """A script stands in for dpkg-buildpackage."""
     shutil.copytree(os.path.join(ROOT, "debian"), tmp_path / "debian")
