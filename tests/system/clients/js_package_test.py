@@ -33,6 +33,7 @@ def packed(tmp_path_factory):
 def installed(tmp_path_factory, tarball):
     project = tmp_path_factory.mktemp("project")
     options = ["--offline", "--no-audit", "--no-fund", "--no-update-notifier", "--cache", project / "cache", "--prefix", project]
+    options.append("--engine-strict")  # names an old Node.js as the cause
     subprocess.run(["npm", "install", *options, tarball], cwd=project, timeout=SECONDS, check=True)
     return project
 
