@@ -25,6 +25,16 @@ const NEWLINE = 10;
 /** The TCP connection under each TLS socket. */
 const carriers = new WeakMap<net.Socket, net.Socket>();
 
+/**
+ * Node.js destroys a connected socket if unread bytes wait on it when a request takes it. On a new one, those are the server's half of the
+ * handshake. There is no option for this, so the check is turned off until the handshake is over.
+ */
+function expectHandshake(secure: net.Socket): void {
+  const handle = (secure as unknown as { _handle: { hasPendingRead?: () => boolean } })._handle;
+  handle.hasPendingRead = () => false;
+  secure.once("secureConnect", () => delete handle.hasPendingRead);
+}
+
 /** Node.js cannot reset a TLS socket, so this agent opens the TCP connection itself. It is in `open` until it has closed. */
 function secureAgent(open: Set<net.Socket>): https.Agent {
   const agent = new https.Agent({ keepAlive: true });
@@ -40,6 +50,7 @@ function secureAgent(open: Set<net.Socket>): https.Agent {
       try {
         const secure = encrypt({ ...options, socket: tcp });
         carriers.set(secure, tcp);
+        expectHandshake(secure);
         done(null, secure);
       } catch (error) {
         tcp.destroy(error as Error);
