@@ -52,7 +52,8 @@ function open(s) {
     hosts: s.endpoints,
     auth,
     credentials: own ? { rootCertificate: readFileSync(s.ca), certChain: own, privateKey: own } : undefined,
-    grpcOptions: { "grpc.max_reconnect_backoff_ms": 1000, "grpc.enable_http_proxy": 0 },
+    // grpc-js would send the endpoint's address as the TLS server name, which Node.js 26 refuses.
+    grpcOptions: { "grpc.max_reconnect_backoff_ms": 1000, "grpc.enable_http_proxy": 0, "grpc.ssl_target_name_override": "localhost" },
     // No circuit breaker: while one is half open, a call that logs in again waits for itself.
     faultHandling: { host: () => noop, watchBackoff: new ConstantBackoff(250) },
     defaultCallOptions: (call) => (call.isStream ? {} : { deadline: Date.now() + PATIENCE_MS }),
