@@ -59,7 +59,7 @@ class Certificates:
 
     def renew(self, member):
         """Returns the new serial number."""
-        return serial_of(read_text(self.authority.issue(member.id, "127.0.0.1", "localhost", path=member.data + ".pem")))
+        return serial_of(read_text(self.authority.issue(member.id, "127.0.0.1", path=member.data + ".pem")))
 
     def revoke(self, *certificates):
         now = datetime.datetime.utcnow()

@@ -5,6 +5,11 @@ import { createRequire } from "node:module";
 import process from "node:process";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
+import tls from "node:tls";
+
+// grpc-js gives an endpoint's address as the TLS server name, which Node.js 26 refuses. etcd3 passes no option on to its logins.
+const { connect } = tls;
+tls.connect = ({ servername, ...options }, ...rest) => connect({ ...options, host: servername }, ...rest);
 
 const require = createRequire(import.meta.url);
 const { Etcd3, isRecoverableError } = require("etcd3");
@@ -52,8 +57,7 @@ function open(s) {
     hosts: s.endpoints,
     auth,
     credentials: own ? { rootCertificate: readFileSync(s.ca), certChain: own, privateKey: own } : undefined,
-    // grpc-js would send the endpoint's address as the TLS server name, which Node.js 26 refuses.
-    grpcOptions: { "grpc.max_reconnect_backoff_ms": 1000, "grpc.enable_http_proxy": 0, "grpc.ssl_target_name_override": "localhost" },
+    grpcOptions: { "grpc.max_reconnect_backoff_ms": 1000, "grpc.enable_http_proxy": 0 },
     // No circuit breaker: while one is half open, a call that logs in again waits for itself.
     faultHandling: { host: () => noop, watchBackoff: new ConstantBackoff(250) },
     defaultCallOptions: (call) => (call.isStream ? {} : { deadline: Date.now() + PATIENCE_MS }),
