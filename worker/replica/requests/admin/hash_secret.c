@@ -27,8 +27,7 @@ void hash_secret_turn(struct replica *r)
 {
 	struct hash_secret *h = r->hash_secret;
 	uint8_t secret[SECRET_BYTES];
-	const struct kv_step step = { .kind = STEP_SET_HASH_SECRET,
-		.value = bytes_of(secret, sizeof(secret)) };
+	const struct kv_step step = { .kind = STEP_SET_HASH_SECRET, .value = { secret, sizeof(secret) } };
 
 	if (!hash_secret_is_missing(r) || !instant_passed(h->propose_at, r->now) ||
 	    !own_entry_is_possible(r, h->proposed, FEATURE_LEVEL_HASH_SECRET))
