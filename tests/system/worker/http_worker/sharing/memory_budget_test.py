@@ -182,8 +182,12 @@ def test_lists_of_every_kind_are_larger_than_the_budget_and_wait_for_each_other(
 
 def test_a_sort_beyond_the_budget_is_served_one_at_a_time(nodes):
     node, client = start_filled(nodes, http_workers=2, limits_sort_memory="256MiB")
-    with ThreadPoolExecutor(3) as pool:
-        answers = list(pool.map(client.send, [pb.RangeRequest(**EVERYTHING, sort_target="VALUE")] * 3))
+    with ThreadPoolExecutor(3) as pool, contextlib.ExitStack() as stack:
+        # The three need not overlap. So a sort whose answer nobody reads keeps its memory until one of them waits.
+        assert begin(stack, node, post("/v3/kv/range", JSON_EVERYTHING | {"sort_target": "VALUE"})).recv(12) == b"HTTP/1.1 200"
+        pending = pool.map(client.send, [pb.RangeRequest(**EVERYTHING, sort_target="VALUE")] * 3)
+        wait_until(lambda: metric(node, "waits_total") > 0, "a sort to wait")
+    answers = list(pending)
     assert [answer for answer in answers if isinstance(answer, tuple)] == []
     assert all(is_everything(from_grpc(answer)) for answer in answers)
     assert metric(node, "waits_total") > 0
