@@ -134,19 +134,17 @@ static void on_join_done(void *arg, struct job *job)
 
 /* --- the start and the end --- */
 
-/* The caller frees it. */
+/* The caller frees it. The leader takes the HTTP address from the hello. One in the body may be outdated when the leader gets to it,
+ * and would then be kept as an operator's. */
 static char *make_join_body(const struct conf *c)
 {
-	char *http = endpoint_url(c->http_advertise);
-	json_t *document =
-	    json_pack("{s:s, s:s, s:s}", "id", c->node_id, "peer", c->peer_advertise, "http", http);
+	json_t *document = json_pack("{s:s, s:s}", "id", c->node_id, "peer", c->peer_advertise);
 	char *text;
 
 	if (document != NULL && c->cluster_replace)
 		json_object_set_new(document, "replace", json_true());
 	text = document == NULL ? NULL : json_dumps(document, JSON_COMPACT);
 	json_decref(document);
-	free(http);
 	if (text == NULL)
 		fatalx(EX_CONFIG, "[node] id of a node that joins must be UTF-8");
 	return text;

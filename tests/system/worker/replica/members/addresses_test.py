@@ -1,5 +1,8 @@
 """Nodes come back at other addresses, and find each other without an operator."""
 
+import http.server
+import socket
+
 import pytest
 import requests
 
@@ -156,6 +159,41 @@ def test_http_address_that_changed_is_where_redirects_lead(nodes):
         return [a.headers["Location"] for a in answers if a.status_code == 307] if len({a.status_code for a in answers} & {503, 504}) == 0 else []
 
     wait_until(lambda: set(redirected()) & {f"{n.url}/key" for n in made}, "redirects to where the leader is")
+
+
+def hold_back_request_to_join(node):
+    """Starts and stops the node, and returns the body of the request with which it asked to be added."""
+    bodies = []
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            bodies.append(self.rfile.read(int(self.headers["Content-Length"])))
+
+    with socket.create_server(("127.0.0.1", 0)) as seed:
+        seed.settimeout(PATIENCE)
+        node.options["join"] = f"127.0.0.1:{seed.getsockname()[1]}"
+        node.start()
+        connection, address = seed.accept()
+        with connection:
+            connection.settimeout(PATIENCE)
+            Handler(connection, address, None)
+    node.stop()
+    return bodies[0]
+
+
+def test_late_request_to_join_brings_back_no_old_address(nodes):
+    n1, n2 = nodes.node("n1").start(), nodes.node("n2")
+    assert put(n1, "first").status_code == 201
+    late = hold_back_request_to_join(n2)
+    new_http(n2)
+    name = n2.peer.replace("127.0.0.1", "localhost")  # the old peer address still leads to it
+    n2.options |= {"join": n1.http, "peer-advertise": name}
+    n2.start()
+    wait_until(lambda: [m["role"] for m in status(n1)["members"]] == ["voter"] * 2, "n2 to be a voter")
+    assert known(n1)["n2"] == (name, n2.url)
+    assert requests.post(f"{n1.url}/v1/members", data=late, timeout=PATIENCE).status_code == 200
+    assert known(n1)["n2"][1] == n2.url
+    wait_until(lambda: known(n1)["n2"] == (name, n2.url), "the peer address that n2 announces")
 
 
 def test_restart_changes_no_address_that_an_operator_gave(nodes):
