@@ -23,10 +23,12 @@ static void on_hello(void *arg, const struct peer_hello *hello, const struct byt
 
 	m->calls++;
 	m->last_hello = *hello;
-	if (dialed != NULL)
+	if (dialed != NULL) {
 		m->dialed++;
-	else
+		m->is_at_claim = bytes_equal(*dialed, hello->peer);
+	} else {
 		m->accepted++;
+	}
 	if (m->renews) {
 		unsigned calls = m->calls;
 

@@ -16,6 +16,7 @@ struct member {
 	/* What the node was told so far: */
 	unsigned accepted, dialed, lost, unreachable, refused, strangers;
 	char unanswered[160]; /* why the last dialed address had no node */
+	bool is_at_claim; /* the last node that it reached claims the address at which it was dialed */
 	struct peer_hello last_hello; /* without its texts */
 	struct buf frames; /* the payloads, one after the other */
 	unsigned frame_count;

@@ -48,10 +48,9 @@ static void send_join_request(void *arg, const char *address, enum join_request 
 	struct node *n = arg;
 	struct universe *u = n->universe;
 	struct joiner *j = &n->joiner;
-	const struct member_change change = { .kind = MEMBER_ADD,
-		.id = bytes_text(n->id),
-		.peer = bytes_text(n->address),
-		.http = bytes_text(n->http) };
+	const struct member_change change = {
+		.kind = MEMBER_ADD, .id = bytes_text(n->id), .peer = bytes_text(n->address)
+	};
 	struct buf operation = { 0 };
 
 	if (j->waits)

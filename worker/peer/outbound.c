@@ -214,6 +214,8 @@ static void go_up(struct outbound *l, const struct peer_hello *hello)
 	l->is_unanswered = false;
 	free(l->claim);
 	l->claim = bytes_dup_text(hello->peer);
+	/* The leader logs a claimed address only if the node is reached there. With peer URLs, the cluster's list counts instead. */
+	l->is_preferred = bytes_equal(hello->peer, dialed) && hello->peer_urls.size == 0;
 	l->boot = hello->boot;
 	l->awaits_lookup = l->is_under_review = l->node->is_silent = false;
 	l->node->unanswered_since.ns = 0;
@@ -371,12 +373,14 @@ static void open_channel(struct outbound *l)
 	check_dial_later(l);
 }
 
-/* Does another address lead to this process? A call would replace that connection, and the other address would then be dialed to
- * replace this one, without end. */
-static bool is_reached_elsewhere(const struct outbound *l, uint64_t boot)
+/* Must this address leave the process to another one? A call would replace that connection, and the other address would then be
+ * dialed to replace this one, without end. */
+static bool yields_to_twin(const struct outbound *l, uint64_t boot)
 {
 	const struct outbound *other;
 
+	if (boot != 0 && boot == l->boot && l->is_preferred)
+		return false;
 	TAILQ_FOREACH (other, &l->peer->outbound, entry)
 		if (boot != 0 && other->node != NULL && other->node->known.boot == boot)
 			return true;
@@ -386,7 +390,7 @@ static bool is_reached_elsewhere(const struct outbound *l, uint64_t boot)
 /* Has this address led to its own node, which is connected at another one? Then there is nothing to look for. */
 static bool is_twin(const struct outbound *l)
 {
-	if (!is_reached_elsewhere(l, l->boot))
+	if (!yields_to_twin(l, l->boot))
 		return false;
 	return ask_fit(l) == FIT_MEMBER ||
 	       (ask_fit(l) == FIT_POSSIBLE && addr_same(bytes_text(l->claim), bytes_text(l->address)));
@@ -399,7 +403,7 @@ static void dial(struct outbound *l)
 
 	assert(l->channel == NULL && l->node == NULL);
 	l->awaits_lookup = false;
-	while (l->next < r->addresses.count && is_reached_elsewhere(l, r->boots[l->next]))
+	while (l->next < r->addresses.count && yields_to_twin(l, r->boots[l->next]))
 		l->next++;
 	if (l->next < r->addresses.count) {
 		l->to = r->addresses.list[l->next++];

@@ -34,6 +34,7 @@ struct outbound {
 	uint64_t incarnation; /* of the node that last answered at this address; 0: none */
 	char *name; /* the id of that node, for the log; NULL: none */
 	char *claim; /* the peer address in its hello; NULL: none */
+	bool is_preferred; /* to any other address that leads to that node */
 	uint64_t boot; /* in that hello; 0: no longer known */
 	struct instant up_since;
 	struct span retry; /* the next pause before dialing */

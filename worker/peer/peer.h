@@ -15,6 +15,7 @@
  * Both ends begin with a hello, the dialer first. A node refuses connections
  * for the reasons in hello.h, and closes a connection at the first invalid byte. It dials again when a dialed
  * connection ends. A name is looked up and dialed again until its own member answers there (docs/decisions/0095).
+ * If several addresses lead to one node, the connection ends up at the one that its hello claims, unless it has peer URLs.
  *
  * A firewall, or certificates that are changed node by node, may let only one of two nodes dial the other. That one then dials a
  * second, reverse connection, on which it receives. The other node takes it in place of a dialed one, but only for an address

@@ -9,7 +9,7 @@
 enum join_request {
 	/* GET /v1/status */
 	JOIN_GET_STATUS,
-	/* POST /v1/members, with this node's id and its advertised addresses */
+	/* POST /v1/members, with this node's id and its advertised peer address */
 	JOIN_POST_MEMBER,
 };
 

@@ -128,8 +128,6 @@ static void forget_dialed(struct replica *r, struct bytes dialed)
 	for (size_t i = 0; i < r->nodes->count; i++) {
 		struct node *n = &r->nodes->list[i];
 
-		if (bytes_equal(bytes_text(n->peer), dialed))
-			n->has_answered_at_peer = false;
 		if (n->dialed != NULL && bytes_equal(bytes_text(n->dialed), dialed)) {
 			free(n->dialed);
 			n->dialed = NULL;
@@ -169,8 +167,6 @@ void nodes_learn(struct replica *r, const struct peer_hello *hello, const struct
 		forget_dialed(r, *dialed);
 	if ((n = node_find(r, hello->incarnation)) == NULL)
 		n = new_node(r);
-	else if (hello->start != n->start || !bytes_equal(hello->peer, bytes_text(n->peer)))
-		n->has_answered_at_peer = false;
 	n->incarnation = hello->incarnation;
 	n->cluster = hello->cluster;
 	/* An earlier run of the node is back. The later one was a copy or an impostor, so its acknowledgements don't
@@ -213,8 +209,6 @@ void nodes_learn(struct replica *r, const struct peer_hello *hello, const struct
 		n->sends_for = hello->cluster;
 		set_node_text(&n->dialed_me, hello->dialed);
 	}
-	if (node_at(r, hello->peer) == n)
-		n->has_answered_at_peer = true;
 }
 
 void nodes_lose(struct replica *r, uint64_t incarnation)

@@ -31,9 +31,6 @@ struct node {
 	bool has_login_key; /* members/login_key.c */
 	bool removed; /* it knows that it is no longer a member */
 	bool reachable; /* the connection that this node dialed is open */
-	/* This run of it has answered at `peer`. That connection may have given way to one at another address, and the transport
-	 * does not dial a second way to the same process. */
-	bool has_answered_at_peer;
 	bool connected; /* the connection that this node accepted is open */
 	/* The cluster in the hello of that connection, on which its frames arrive. `cluster` may come from an older hello
 	 * that was delayed on the other connection. */

@@ -55,7 +55,7 @@ static bool said_by(
 	if (m->incarnation == r->identity.incarnation)
 		return said_itself(r, c, m, said);
 	a = node_find(r, m->incarnation);
-	if (a == NULL || !a->reachable || !a->has_answered_at_peer)
+	if (a == NULL || !a->reachable || a->dialed == NULL || strcmp(a->dialed, a->peer) != 0)
 		return false;
 	*said = (struct said){ a->peer, a->http, a->start };
 	return true;

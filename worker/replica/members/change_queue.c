@@ -24,6 +24,8 @@ struct change_ask {
 	char *unanswered;
 	/* Why the node at the address can't be added; owned; NULL: no objection. */
 	char *refused;
+	/* The incarnation and the start counter of the node that last answered at the address; 0: none has. */
+	uint64_t answered, answered_start;
 };
 
 struct change_queue {
@@ -270,11 +272,24 @@ static bool is_myself(const struct replica *r, const struct member_change *c)
 	       (c->id.size == 0 || bytes_equal(c->id, bytes_text(r->identity.id)));
 }
 
+/* While the change waits, the connection may move to the address that the node announces. Its answer at this one still counts. */
+static const struct node *find_answered(const struct replica *r, struct change_ask *a, struct bytes address)
+{
+	const struct node *n = node_at(r, address);
+
+	if (n != NULL) {
+		a->answered = n->incarnation;
+		a->answered_start = n->start;
+	}
+	n = node_find(r, a->answered);
+	return n != NULL && n->reachable && n->start == a->answered_start ? n : NULL;
+}
+
 /* Returns the node that is to be added; NULL if it isn't known yet. */
 static const struct node *newcomer_of(
-    const struct replica *r, const struct member_change *c, struct node *myself)
+    const struct replica *r, struct change_ask *a, const struct member_change *c, struct node *myself)
 {
-	const struct node *there = c->kind == MEMBER_ADD ? node_at(r, c->peer) : NULL;
+	const struct node *there = c->kind == MEMBER_ADD ? find_answered(r, a, c->peer) : NULL;
 
 	/* The incarnation in a damaged node's hello only stands in for it. */
 	if (c->kind != MEMBER_ADD || !is_myself(r, c))
@@ -284,11 +299,11 @@ static const struct node *newcomer_of(
 }
 
 /* Returns false if the change must wait. */
-static bool work_on_change(struct replica *r, const struct change_ask *a)
+static bool work_on_change(struct replica *r, struct change_ask *a)
 {
 	struct member_change c = change_request_decode(a->what);
 	struct node myself;
-	const struct node *there = newcomer_of(r, &c, &myself);
+	const struct node *there = newcomer_of(r, a, &c, &myself);
 	struct raft_view v = raft_view(r->raft);
 	struct raft_pos pos = { 0 };
 	struct peer_changed m = { .incarnation = there != NULL ? there->incarnation : 0 };

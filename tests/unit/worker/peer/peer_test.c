@@ -564,6 +564,56 @@ static void two_addresses_of_one_node_settle_on_one(void **state)
 	free(name);
 }
 
+static bool a_reached_b_twice(void)
+{
+	return A->dialed >= 2;
+}
+
+static bool a_is_at_the_claimed_address(void)
+{
+	return A->is_at_claim;
+}
+
+/* A reaches B at the address that B claims, and then at a second one. */
+static void dial_a_second_address(const char *peer_urls)
+{
+	struct bytes addresses[2];
+	char *name;
+
+	net_open(0);
+	net_open(1)->hello.peer_urls = bytes_text(peer_urls);
+	net_speak(A);
+	net_speak(B);
+	net_dial(A, B);
+	net_await(a_dialed_b);
+	name = xasprintf("localhost%s", strchr(B->address, ':'));
+	addresses[0] = bytes_text(B->address);
+	addresses[1] = bytes_text(name);
+	transport_set_peers(A->transport, addresses, 2);
+	net_await(a_reached_b_twice);
+	free(name);
+}
+
+/* The replica goes by the address of the open connection, so that must not depend on which call came last. */
+static void the_address_that_a_node_claims_wins(void **state)
+{
+	(void)state;
+	dial_a_second_address("");
+	net_await(a_is_at_the_claimed_address);
+	net_turn_for(200);
+	assert_true(A->is_at_claim);
+	assert_true(net_send(A, B, "x"));
+	net_await(b_has_a_frame);
+}
+
+static void the_claim_of_a_node_with_peer_urls_yields(void **state)
+{
+	(void)state;
+	dial_a_second_address("http://127.0.0.1:2380");
+	net_turn_for(200);
+	assert_false(A->is_at_claim);
+}
+
 static void an_address_no_longer_wanted_is_left(void **state)
 {
 	(void)state;
@@ -644,6 +694,9 @@ int main(void)
 		    d13_copy_is_judged_by_its_log_when_no_other_is_connected, net_setup, net_teardown),
 		cmocka_unit_test_setup_teardown(
 		    two_addresses_of_one_node_settle_on_one, net_setup, net_teardown),
+		cmocka_unit_test_setup_teardown(the_address_that_a_node_claims_wins, net_setup, net_teardown),
+		cmocka_unit_test_setup_teardown(
+		    the_claim_of_a_node_with_peer_urls_yields, net_setup, net_teardown),
 		cmocka_unit_test_setup_teardown(an_address_no_longer_wanted_is_left, net_setup, net_teardown),
 		cmocka_unit_test_setup_teardown(
 		    nobody_is_let_in_before_there_is_a_hello, net_setup, net_teardown),

@@ -194,6 +194,7 @@ def test_late_request_to_join_brings_back_no_old_address(nodes):
     assert requests.post(f"{n1.url}/v1/members", data=late, timeout=PATIENCE).status_code == 200
     assert known(n1)["n2"][1] == n2.url
     wait_until(lambda: known(n1)["n2"] == (name, n2.url), "the peer address that n2 announces")
+    assert requests.post(f"{n1.url}/v1/members", json={"id": "n2", "peer": name}, timeout=PATIENCE).status_code == 200
 
 
 def test_restart_changes_no_address_that_an_operator_gave(nodes):

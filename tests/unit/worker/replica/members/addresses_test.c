@@ -27,7 +27,7 @@ struct word {
 	const char *dialed_me; /* NULL: not said */
 };
 
-static void say_without_pause(struct alone *a, struct word w)
+static void say(struct alone *a, struct word w)
 {
 	struct bytes dialed = bytes_text(w.dialed == NULL ? "" : w.dialed);
 	struct peer_hello hello = { .version_least = PEER_VERSION_LEAST,
@@ -42,11 +42,6 @@ static void say_without_pause(struct alone *a, struct word w)
 		.dialed = bytes_text(w.dialed_me == NULL ? "" : w.dialed_me) };
 
 	replica_on_hello(a->replica, &hello, w.dialed == NULL ? NULL : &dialed, a->now);
-}
-
-static void say(struct alone *a, struct word w)
-{
-	say_without_pause(a, w);
 	alone_pass(a, 200);
 }
 
@@ -125,44 +120,6 @@ static void address_is_not_taken_over_before_the_member_answered_there(void **st
 	assert_true(is_at(a, 2, "127.0.0.1:9000", "http://127.0.0.1:8080"));
 	assert_int_equal(member(a, 2).start, 2);
 	alone_free(a);
-}
-
-/* Both addresses lead to n2. The transport keeps the later connection, and does not dial the other address again. */
-static void answer_at_new_address_then_at_old(struct alone *a)
-{
-	say_without_pause(a, (struct word){ 2, 2, "name:1", "http://name", "name:1", NULL });
-	say_without_pause(a, (struct word){ 2, 2, "name:1", "http://name", "n2:1", NULL });
-}
-
-static void answer_counts_after_another_address_took_the_connection(void **state)
-{
-	struct alone *a = leader_at_level(LEVEL);
-
-	(void)state;
-	answer_at_new_address_then_at_old(a);
-	commit(a);
-	assert_true(is_at(a, 2, "name:1", "http://name"));
-	alone_free(a);
-}
-
-static void answer_counts_only_for_that_run_and_address(void **state)
-{
-	const struct word later[] = {
-		{ 2, 3, "name:1", "http://name", "n2:1", NULL }, /* another run */
-		{ 2, 2, "other:1", "http://name", "n2:1", NULL }, /* another address */
-		{ 3, 1, "n3:1", "http://there", "name:1", NULL }, /* another node is there now */
-	};
-
-	(void)state;
-	for (size_t i = 0; i < sizeof(later) / sizeof(later[0]); i++) {
-		struct alone *a = leader_at_level(LEVEL);
-
-		answer_at_new_address_then_at_old(a);
-		say(a, later[i]);
-		commit(a);
-		assert_true(is_at(a, 2, "n2:1", "http://there"));
-		alone_free(a);
-	}
 }
 
 static void two_members_that_swapped_addresses_are_taken_over(void **state)
@@ -256,6 +213,38 @@ static void http_address_that_an_operator_gave_stays(void **state)
 	alone_free(a);
 }
 
+/* A request names a second address of n2, and waits for another change. Meanwhile this run of n2 is reached at its own address. */
+static enum err post_at_second_address(uint64_t start)
+{
+	struct alone *a = leader_at_level(LEVEL);
+	struct member_change c = { .kind = MEMBER_ADD,
+		.id = bytes_text("n3"),
+		.peer = bytes_text("n3:1"),
+		.http = bytes_text("http://proxy") };
+	enum err e;
+
+	alone_change(a, 1, &c);
+	c.id = bytes_text("n2");
+	c.peer = bytes_text("second:1");
+	alone_change(a, 2, &c);
+	say(a, (struct word){ 2, 1, "n2:1", "http://there", "second:1", NULL });
+	say(a, (struct word){ 2, start, "n2:1", "http://there", "n2:1", NULL });
+	assert_null(alone_answered(a, 2));
+	for (int i = 0; i < 20 && alone_answered(a, 2) == NULL; i++)
+		commit(a);
+	assert_non_null(alone_answered(a, 2));
+	e = alone_answered(a, 2)->error;
+	alone_free(a);
+	return e;
+}
+
+static void answer_at_a_second_address_counts_for_that_run(void **state)
+{
+	(void)state;
+	assert_int_equal(post_at_second_address(1), ERR_OK);
+	assert_int_equal(post_at_second_address(2), ERR_UNREACHABLE);
+}
+
 /* 127.0.0.1:9000 leads every leader to itself: only another member can say that it is reached there. */
 static void leader_is_where_another_member_reached_it(void **state)
 {
@@ -320,12 +309,11 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(address_is_not_taken_over_before_the_member_answered_there),
-		cmocka_unit_test(answer_counts_after_another_address_took_the_connection),
-		cmocka_unit_test(answer_counts_only_for_that_run_and_address),
 		cmocka_unit_test(two_members_that_swapped_addresses_are_taken_over),
 		cmocka_unit_test(hello_that_arrives_late_changes_nothing),
 		cmocka_unit_test(restart_alone_is_no_news),
 		cmocka_unit_test(http_address_that_an_operator_gave_stays),
+		cmocka_unit_test(answer_at_a_second_address_counts_for_that_run),
 		cmocka_unit_test(leader_is_where_another_member_reached_it),
 		cmocka_unit_test(at_level_0_the_http_address_follows_the_peer_address),
 		cmocka_unit_test(node_that_lost_its_leader_dials_what_it_was_told),
