@@ -1,9 +1,11 @@
 #include <inttypes.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "tests/sim/universe.h"
 
 #define TRIES_MOST 12
+#define REQUEST_MS_MOST 3000
 #define ANSWER_SLACK span_ms(1000)
 
 static const struct event_kind ask_kind, change_kind, late_kind, unmask_kind;
@@ -62,6 +64,7 @@ static void give_up(struct universe *u)
 	story_tell(u, c->subject, "nemesis: the change is given up");
 	if (c->kind == MEMBER_ADD)
 		u->nodes[c->subject].may_be_added = true;
+	c->given_up_at = u->now;
 	c->busy = false;
 }
 
@@ -163,7 +166,7 @@ static void on_change(struct universe *u, const struct event *e)
 		change = installer_next_change(u);
 	member_change_put(&operation, &change);
 	q.operation = buf_bytes(&operation);
-	q.time_ms = (uint32_t)dice_between(dice(u), 500, 3000);
+	q.time_ms = (uint32_t)dice_between(dice(u), 500, REQUEST_MS_MOST);
 	story_tell(u, n->number, "is asked to %s n%d, within %" PRIu32 " ms",
 	    c->kind == MEMBER_ADD ? "add" : "remove", c->subject + 1, q.time_ms);
 	q.credential = users_admin_credential(u);
@@ -466,6 +469,16 @@ bool churn_settled(struct universe *u)
 			return false;
 	}
 	return true;
+}
+
+/* A partition may hold a request until the faults end, and its time begins anew where it arrives. */
+bool churn_ended(struct universe *u)
+{
+	const struct instant arrival = { MAX(u->churn.given_up_at.ns, u->plan.length.ns) };
+	const struct instant expiry =
+	    instant_add(instant_add(arrival, span_ms(REQUEST_MS_MOST)), ANSWER_SLACK);
+
+	return (u->churn.given_up_at.ns == 0 || instant_passed(expiry, u->now)) && churn_settled(u);
 }
 
 void churn_start(struct universe *u)

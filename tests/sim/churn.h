@@ -34,6 +34,7 @@ struct churn {
 	int asked;
 	unsigned life;
 	struct instant due; /* by the clock of who was asked */
+	struct instant given_up_at; /* {0}: no change was */
 };
 
 void churn_start(struct universe *u);
@@ -47,5 +48,7 @@ void churn_on_answer(struct universe *u, struct node *n, const struct ipc_answer
 /* Nothing is wanted any more; a leader has said the last word on who is a member, nobody is left half-way, and whoever is
  * out knows it. */
 bool churn_settled(struct universe *u);
+/* The same after the time with faults, and no change that was given up can still be made. */
+bool churn_ended(struct universe *u);
 
 #endif

@@ -238,7 +238,7 @@ static void live(struct universe *u)
 	}
 	universe_heal(u);
 	run_until(u, is_swapped, "some member has not taken over from etcd");
-	run_until(u, churn_settled, "the members are not those that were wanted");
+	run_until(u, churn_ended, "the members are not those that were wanted");
 	run_until(u, states_are_sound, "some node still has no state that is trusted");
 	run_until(u, upgrade_is_over, "the feature level has not risen");
 	clients_probe(u);
