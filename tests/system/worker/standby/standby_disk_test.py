@@ -6,6 +6,7 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 
 import pytest
 import requests
@@ -53,13 +54,15 @@ def promote_and_compare(primary, standby):
 
 @pytest.mark.parametrize("names", ["*", "state*"])
 def test_it_stops_when_its_files_are_removed_and_begins_again(nodes, names):
-    _, primary, standby = start_sites(nodes)
-    standby.freeze()
+    """Between two rounds. Within one, a scrub may be the first to miss them, and then a base replaces the state."""
+    _, primary, standby = start_sites(nodes, backup_interval="1m")
     for path in list(pathlib.Path(standby.data).glob(names)):
         if path.name != "standby.sightings":  # as if a round had written it again
             (shutil.rmtree if path.is_dir() and not path.is_symlink() else os.unlink)(path)
-    standby.thaw()
+    standby.signal(signal.SIGHUP)  # begins a round
     assert standby.wait_exit() != 0
+    standby.wait_log("was removed or replaced while the standby|were deleted or moved away")  # the supervisor may be first
+    standby.options["backup-interval"] = "100ms"
     promote_and_compare(primary, standby.start())
 
 
