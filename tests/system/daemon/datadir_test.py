@@ -114,17 +114,25 @@ def test_a_node_stops_when_its_files_are_taken_away(nodes, command):
 
 
 def test_a_restarted_worker_founds_no_cluster_in_an_emptied_directory(nodes):
-    node = nodes.node(node_run=os.path.join(nodes.directory, "run")).start()
-    write(node, "before")
-    node.signal(signal.SIGSTOP, "consensus")
-    worker = node.workers()["consensus"]
-    # The supervisor's next check comes a second after this message.
-    os.rename(node.data, node.data + ".moved")
-    node.wait_log("was moved or removed")
-    subprocess.run(["sh", "-ec", "rm -r $0.moved/*; mv $0.moved $0", node.data], check=True)
-    kill_those([worker])
-    node.wait_log("stopped status=73")
-    assert not os.listdir(node.data)
+    tried = []
+
+    def was_worker_first():
+        """On a busy machine the supervisor may notice first, which proves nothing of the worker."""
+        node = nodes.node(f"n{len(tried)}", node_run=os.path.join(nodes.directory, f"run{len(tried)}")).start()
+        tried.append(node)
+        write(node, "before")
+        node.signal(signal.SIGSTOP, "consensus")
+        worker = node.workers()["consensus"]
+        # The supervisor's next check comes a second after this message.
+        os.rename(node.data, node.data + ".moved")
+        node.wait_log("was moved or removed")
+        subprocess.run(["sh", "-ec", "rm -r $0.moved/*; mv $0.moved $0", node.data], check=True)
+        kill_those([worker])
+        node.wait_log("stopped status=73")
+        assert not os.listdir(node.data)
+        return "there is no data to open" in node.log()
+
+    wait_until(was_worker_first, "a worker that notices before the supervisor", 4 * PATIENCE)
 
 
 def test_a_first_start_points_to_data_that_lies_one_level_down(nodes):
