@@ -160,6 +160,7 @@ static void depose_leader(struct universe *u, const struct node *leader)
 	const struct instant limit = instant_add(u->now, span_times(u->plan.election, 4));
 
 	story_tell(u, leader->number, "nemesis: is cut off first");
+	slow_disks_end_laws(u);
 	for (int i = 0; i < u->plan.nodes; i++) {
 		net_cut(u, leader->number, i);
 		net_cut(u, i, leader->number);

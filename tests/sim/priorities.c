@@ -9,6 +9,7 @@
 
 /* So long a settled cluster is watched. */
 #define STEADY_DELAYS (NODES_MAX + 1)
+#define TRANSFER_ELECTIONS 2
 
 static unsigned priority_of_node(const struct node *n)
 {
@@ -44,6 +45,8 @@ void priorities_on_frame(struct node *from, const struct node *to, struct bytes 
 	if (!instant_passed(instant_add(*since, u->plan.priority_delay), node_now(from)))
 		universe_fail(u, "n%d claims the leadership before its delay is over", from->number + 1);
 	*since = node_now(from);
+	all->settled_at = instant_add(u->now, span_times(u->plan.election, TRANSFER_ELECTIONS));
+	slow_disks_end_laws(u);
 	u->deeds.cases[CASE_CLAIM]++;
 	u->deeds.cases[CASE_CLAIM_FROM_TIE_BREAKER] += all->of_life[to->number] == 0;
 }

@@ -20,6 +20,7 @@ struct priorities {
 	/* By each node's own clock: its start, or its last claim. */
 	struct instant calm_since[NODES_MAX];
 	unsigned of_life[NODES_MAX];
+	struct instant settled_at; /* by then the transfer of the last claim is over, on disks that work */
 };
 
 void priorities_draw(struct plan *p);

@@ -28,20 +28,39 @@ static uint64_t highest_term(const struct universe *u)
 	return term;
 }
 
+static bool awaits_verdict(const struct universe *u)
+{
+	return u->nemesis.spell.is_undisturbed && !u->nemesis.stopped;
+}
+
+static void judge_term(struct universe *u)
+{
+	const struct slow_spell *s = &u->nemesis.spell;
+
+	if (s->keeps_term && highest_term(u) != s->term)
+		universe_fail(u,
+		    "the term rose from %" PRIu64 " to %" PRIu64 " because all disks take %" PRId64 " ms",
+		    s->term, highest_term(u), span_to_ms(s->turn));
+}
+
 static void judge_spell(struct universe *u, const struct event *e)
 {
 	const struct slow_spell *s = &u->nemesis.spell;
 
 	(void)e;
-	if (u->nemesis.stopped || !is_only_fault(&u->plan))
+	if (!awaits_verdict(u))
 		return;
 	if (node_leading(u) == NULL)
 		universe_fail(u, "nobody leads on disks that take %" PRId64 " ms", span_to_ms(s->turn));
-	if (!s->has_killed && s->spared == NOBODY && highest_term(u) != s->term)
-		universe_fail(u,
-		    "the term rose from %" PRIu64 " to %" PRIu64 " because all disks take %" PRId64 " ms",
-		    s->term, highest_term(u), span_to_ms(s->turn));
+	slow_disks_end_laws(u);
 	u->deeds.cases[s->has_killed ? CASE_SLOW_ELECTION : CASE_SLOW_LEADER]++;
+}
+
+void slow_disks_end_laws(struct universe *u)
+{
+	if (awaits_verdict(u))
+		judge_term(u);
+	u->nemesis.spell.is_undisturbed = false;
 }
 
 static const struct event_kind spell_kind = { "spell", judge_spell };
@@ -67,6 +86,9 @@ bool strike_all_slow(struct universe *u)
 	s->term = highest_term(u);
 	s->has_killed = dice_chance(dice, 400000);
 	s->spared = dice_chance(dice, 400000) ? (leader->number + 1) % u->plan.nodes : NOBODY;
+	s->is_undisturbed = is_only_fault(&u->plan);
+	s->keeps_term =
+	    !s->has_killed && s->spared == NOBODY && instant_passed(u->priorities.settled_at, u->now);
 	if (s->has_killed) {
 		node_crash(leader, false);
 		node_restart_later(
