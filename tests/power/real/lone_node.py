@@ -17,6 +17,7 @@ from nodes import BUILD, ROOT, Nodes, kill_those, knows_listen_first, read_text
 PRELOAD = os.path.join(ROOT, "build/tests/power/preload/syncs.so")
 NET_ERRORS = (OSError, http.client.HTTPException)
 COUNTER = struct.Struct("i")
+WINDOW_BYTES = 4 << 20
 
 
 class Loss(Exception):
@@ -97,7 +98,7 @@ class LoneNode:
         filesystem.sync()
         self.node.data = parent + "/data"
         segment = self.dice.choice([64, 256, 256, 1024])
-        self.sizes = {"log-segment": f"{segment}KiB", "log-budget": f"{4 * segment}KiB", "window-memory": "4MiB"}
+        self.sizes = {"log-segment": f"{segment}KiB", "log-budget": f"{4 * segment}KiB", "window-memory": f"{WINDOW_BYTES >> 20}MiB"}
         self.sizes |= {"window-disk": f"{self.arguments.size // 2}MiB", "state-cache": self.dice.choice(["1MiB", "1MiB", "64MiB"])}
 
     def draw_options(self, build):

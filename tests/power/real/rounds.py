@@ -10,7 +10,7 @@ import time
 
 from filesystem import PATIENCE, write_out
 from ledger import Ledger
-from lone_node import NET_ERRORS, Down, Loss
+from lone_node import NET_ERRORS, WINDOW_BYTES, Down, Loss
 
 # Name: (weight, when the power fails). Rounds.until_NAME() leads there.
 KINDS = {
@@ -242,6 +242,14 @@ class Rounds:
                     raise Loss(f"a full disk refuses {request[0]} for good: {answer}")
                 time.sleep(0.5)
 
+    def await_archive(self):
+        """A start may find the memory for history full, and then the next writes would end the past before the archive's first step."""
+        def has_room():
+            return self.node.arguments.defaults or self.node.api().metrics()["window_bytes"] <= WINDOW_BYTES / 2
+
+        self.stats["waits for the archive"] += not has_room()
+        self.wait_for(has_room, 15)
+
     def play(self, kind):
         """Unless it is `first`, the node runs and has been checked. Raises Loss."""
         if kind != "first":
@@ -259,6 +267,8 @@ class Rounds:
             raise Loss(reports[0].strip())
         if kind == "full":
             self.make_room()
+        elif kind == "switch":
+            self.await_archive()
 
     def draw_kind(self, last, kinds):
         if last == "full":  # for a while the node keeps its past in memory only
