@@ -246,7 +246,7 @@ static void check_newest_base(struct universe *u)
 	     bases.count > 0 && r < beat.sizes.runs + beat.sizes.count; r++) {
 		const struct chain_file *newest = &bases.list[bases.count - 1];
 
-		if (r->deltas == 0 && r->last == newest->end.index && r->time_ms == newest->end.time_ms &&
+		if (r->names == 0 && r->last == newest->end.index && r->time_ms == newest->end.time_ms &&
 		    r->bytes > newest->size)
 			universe_fail(u, "%s is still cut after everything was healed",
 			    chain_file_name(v.history, newest).text);

@@ -15,7 +15,7 @@
 struct written_run {
 	uint64_t first, last; /* the indexes of its first and its last entry; of a base, both are its own */
 	uint64_t time_ms; /* of its last file */
-	uint64_t deltas; /* 0: it is a base */
+	uint64_t names; /* a checksum of its deltas' indexes and times; 0: it is a base */
 	uint64_t bytes;
 };
 

@@ -116,6 +116,24 @@ static void a_twin_does_not_stand_in_for_a_lost_delta(void **state)
 	assert_int_equal(total_lack(&s, list, 3), 0);
 }
 
+/* Two shippers wrote the same entries at different times, and only the other one's file is left. */
+static void a_smaller_twin_is_not_taken_for_a_cut_delta(void **state)
+{
+	struct chain_file list[] = { delta_at(1), delta_at(2), delta_at(3) };
+	struct written_sizes s = { 0 };
+
+	(void)state;
+	for (size_t i = 0; i < 3; i++)
+		note_file(&s, &list[i]);
+	for (size_t i = 0; i < 3; i++) {
+		list[i].size--;
+		assert_int_equal(total_lack(&s, list, 3), 1);
+		list[i].end.time_ms -= 6;
+		assert_int_equal(total_lack(&s, list, 3), 0);
+		list[i] = delta_at(i + 1);
+	}
+}
+
 /* A lost delta was written again, and its shipper died before the next heartbeat. */
 static void a_run_does_not_go_on_after_another_file_than_its_last(void **state)
 {
@@ -190,6 +208,7 @@ int main(void)
 		cmocka_unit_test(each_cut_delta_is_found_also_after_a_pruning),
 		cmocka_unit_test(other_files_than_the_written_ones_are_not_judged),
 		cmocka_unit_test(a_twin_does_not_stand_in_for_a_lost_delta),
+		cmocka_unit_test(a_smaller_twin_is_not_taken_for_a_cut_delta),
 		cmocka_unit_test(a_run_does_not_go_on_after_another_file_than_its_last),
 		cmocka_unit_test(a_shorter_delta_does_not_stand_in_for_the_first_of_a_run),
 		cmocka_unit_test(an_older_heartbeat_shortens_no_run),
