@@ -271,6 +271,13 @@ static void check_user_events(struct universe *u, const struct user *user, struc
 	}
 }
 
+/* Only a token proves itself. For any other credential, the members believe none but a member. */
+static bool lacks_voucher(const struct user *user)
+{
+	return user->credential.size > 0 && user->credential.data[0] != CREDENTIAL_TOKEN &&
+	       node_is_outside(user->node);
+}
+
 void access_laws_on_answer(struct universe *u, const struct user *user, const struct ipc_answer *a)
 {
 	struct reader reader = reader_of(a->result);
@@ -281,7 +288,7 @@ void access_laws_on_answer(struct universe *u, const struct user *user, const st
 		check_refusal(u, user);
 	else if (a->error != ERR_OK) /* watchers.c judges how watches may end */
 		access_law(u, user,
-		    user->kind == REQUEST_WATCH ||
+		    user->kind == REQUEST_WATCH || (a->error == ERR_UNVOUCHED && lacks_voucher(user)) ||
 			clients_may_get(u, user->node, user->level_needed, (enum err)a->error),
 		    "an impossible error");
 	else if (user->kind == REQUEST_WATCH)
