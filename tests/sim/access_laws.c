@@ -271,11 +271,11 @@ static void check_user_events(struct universe *u, const struct user *user, struc
 	}
 }
 
-/* Only a token proves itself. For any other credential, the members believe none but a member. */
+/* A token proves itself, and an ended login needs no proof. For any other credential, the members believe none but a member. */
 static bool lacks_voucher(const struct user *user)
 {
 	return user->credential.size > 0 && user->credential.data[0] != CREDENTIAL_TOKEN &&
-	       node_is_outside(user->node);
+	       user->credential.data[0] != CREDENTIAL_ENDED_LOGIN && node_is_outside(user->node);
 }
 
 void access_laws_on_answer(struct universe *u, const struct user *user, const struct ipc_answer *a)

@@ -46,7 +46,7 @@ void priorities_on_frame(struct node *from, const struct node *to, struct bytes 
 		universe_fail(u, "n%d claims the leadership before its delay is over", from->number + 1);
 	*since = node_now(from);
 	all->settled_at = instant_add(u->now, span_times(u->plan.election, TRANSFER_ELECTIONS));
-	slow_disks_end_laws(u);
+	slow_disks_on_claim(u);
 	u->deeds.cases[CASE_CLAIM]++;
 	u->deeds.cases[CASE_CLAIM_FROM_TIE_BREAKER] += all->of_life[to->number] == 0;
 }

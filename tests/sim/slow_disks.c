@@ -63,6 +63,17 @@ void slow_disks_end_laws(struct universe *u)
 	u->nemesis.spell.is_undisturbed = false;
 }
 
+void slow_disks_on_claim(struct universe *u)
+{
+	struct slow_spell *s = &u->nemesis.spell;
+
+	if (awaits_verdict(u))
+		judge_term(u);
+	s->keeps_term = false;
+	if (instant_passed(s->halfway, u->now))
+		s->is_undisturbed = false;
+}
+
 static const struct event_kind spell_kind = { "spell", judge_spell };
 
 bool strike_all_slow(struct universe *u)
@@ -81,6 +92,7 @@ bool strike_all_slow(struct universe *u)
 	if (!is_only_fault(&u->plan))
 		length.ns /= 4;
 	s->until = instant_add(u->now, length);
+	s->halfway = instant_add(u->now, (struct span){ length.ns / 2 });
 	/* The clients need time for enough writes. */
 	s->next = instant_add(s->until, span_times(length, is_only_fault(&u->plan) ? 1 : 4));
 	s->term = highest_term(u);

@@ -11,23 +11,25 @@
  *	if the spell began with the death of the leader, there is a new one (E17)
  *	so there is if one follower's disk stays fast, which may then take over
  *
- * An election with another cause, such as the claim of a preferred voter, ends these laws. The term must have lasted until then.
+ * Another fault ends these laws, and the term must have lasted until then. So does the claim of a preferred voter; but if half of the
+ * spell is left for its election, there must be a leader at the end.
  */
 struct universe;
 
 struct slow_spell {
-	struct instant until;
+	struct instant halfway, until;
 	struct instant next; /* no spell begins before */
 	struct span turn; /* of a lane */
 	uint64_t term; /* at its beginning */
 	bool has_killed;
-	bool keeps_term; /* nothing at its beginning gives a reason for an election */
+	bool keeps_term; /* nothing has given a reason for an election */
 	bool is_undisturbed; /* its laws still apply */
 	int spared; /* the node whose disk stays fast, or NOBODY */
 };
 
 bool strike_all_slow(struct universe *u);
-/* Call it before anything else gives a reason for an election. */
+/* Call it before another fault strikes. */
 void slow_disks_end_laws(struct universe *u);
+void slow_disks_on_claim(struct universe *u);
 
 #endif
