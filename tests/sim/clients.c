@@ -312,8 +312,9 @@ bool clients_may_get(const struct universe *u, const struct node *n, unsigned ne
 		return true;
 	case ERR_FOREIGN:
 		return u->plan.faults[FAULT_WIPE] || joins_is_barred(n);
-	case ERR_UNVOUCHED: /* it is no member, and the members have left its version behind */
-		return n->level_most < FEATURE_LEVEL_BYLINES && node_is_outside(n);
+	case ERR_UNVOUCHED: /* it is no member, and the members have left behind its version, or that of the node that it asked */
+		return u->plan.faults[FAULT_UPGRADE] && u->plan.old_level < FEATURE_LEVEL_BYLINES &&
+		       node_is_outside(n);
 	case ERR_FULL:
 		return u->plan.faults[FAULT_FULL];
 	case ERR_DISPUTED:

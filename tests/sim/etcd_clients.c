@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/limits/deadline.h"
 #include "tests/sim/access_laws.h"
 #include "tests/sim/etcd_laws.h"
 #include "tests/sim/etcd_watchers.h"
@@ -37,7 +38,8 @@ struct etcd_client {
 	uint64_t calls, known;
 	size_t first_point; /* of the model, after the call began */
 	struct sending sent;
-	bool answered;
+	struct instant began;
+	bool answered, began_healed;
 };
 
 static const struct event_kind etcd_step_kind;
@@ -172,6 +174,8 @@ static void begin_etcd_call(struct universe *u, struct etcd_client *c, struct no
 	c->sent = lease_laws_sending(u, n, c->lease);
 	c->sent.timely_term = 0; /* it has some way to go */
 	c->answered = false;
+	c->began = u->now;
+	c->began_healed = u->healed;
 	story_note(u, n->number, "gets the call %" PRIu64 " of etcd's client %" PRIu64 ", method %" PRIu64,
 	    (uint64_t[6]){ c->calls, c->call->owner, c->method });
 	sim_call_begin(c->call, n, methods[c->method].path, one_in(c, 4), methods[c->method].request);
@@ -344,6 +348,19 @@ void etcd_clients_start(struct universe *u)
 		think_a_while(u, c);
 	}
 	etcd_watchers_start(u);
+}
+
+bool etcd_clients_have_extension(const struct universe *u)
+{
+	for (size_t i = 0; u->etcd_clients != NULL && i < ETCD_CLIENTS; i++) {
+		const struct etcd_client *c = &u->etcd_clients[i];
+
+		if (c->call->node != NULL && !c->began_healed &&
+		    sim_http_was_slow_since(c->call->node, c->began) &&
+		    !instant_passed(instant_add(c->began, span_ms(DEADLINE_EXTENDED_MS_MAX)), u->now))
+			return true;
+	}
+	return false;
 }
 
 bool etcd_clients_are_served(struct universe *u)

@@ -18,6 +18,8 @@ struct universe;
 /* Does nothing if the plan has none. */
 void etcd_clients_start(struct universe *u);
 void etcd_clients_fini(struct universe *u);
+/* Is a call from before the healing within the time that a slow disk has given it? If its answer was lost, it takes all of that. */
+bool etcd_clients_have_extension(const struct universe *u);
 bool etcd_clients_are_served(struct universe *u);
 
 #endif

@@ -38,6 +38,7 @@ struct sim_http {
 	bool connected;
 	struct messages to_replica, to_http;
 	struct ipc_cluster told;
+	struct instant slow_at; /* when the replica last had a reason to extend requests for its disk */
 	_Atomic uint64_t watch_revision;
 	struct loop loop; /* its timer is that of the sweep */
 	/* The memory budget. The second account is that of another HTTP worker, which now and then takes all of it. */
@@ -251,6 +252,13 @@ void sim_http_on_turn(struct node *n)
 	    now.leaderless != w->told.leaderless || now.stuck != w->told.stuck)
 		post(w, &w->to_http, (struct message){ IPC_CLUSTER, .cluster = now });
 	w->told = now;
+	if (now.slow_disk_ms > 0)
+		w->slow_at = n->universe->now;
+}
+
+bool sim_http_was_slow_since(const struct node *n, struct instant since)
+{
+	return worker_of(n)->slow_at.ns > since.ns;
 }
 
 void sim_http_on_answer(struct node *n, const struct ipc_answer *a)

@@ -20,6 +20,8 @@ void sim_http_start(struct universe *u);
 void sim_http_fini(struct universe *u);
 /* NULL: the node takes no calls now. */
 struct http *sim_http_of(struct node *n);
+/* Has a slow disk extended the node's timeouts since then? */
+bool sim_http_was_slow_since(const struct node *n, struct instant since);
 
 void sim_http_on_start(struct node *n);
 void sim_http_on_turn(struct node *n);

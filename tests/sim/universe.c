@@ -245,6 +245,8 @@ static void live(struct universe *u)
 	run_until(u, probed, "some node does not serve");
 	clients_stop(u);
 	run_until(u, quiet, "some client is not served");
+	while (etcd_clients_have_extension(u))
+		universe_step(u);
 	run_until(u, etcd_clients_are_served, "some client of etcd's API is not served");
 	run_until(u, tenants_are_gone, "some lease, waiter or deadline lives on");
 	run_until(u, access_laws_are_met, "the hash has no secret");
