@@ -442,6 +442,11 @@ bool channel_was_connected(const struct channel *c)
 	return c->connected;
 }
 
+bool channel_has_timed_out(const struct channel *c)
+{
+	return c->timed_out;
+}
+
 bool channel_was_hung_up(const struct channel *c)
 {
 	return c->connected && !c->timed_out && !c->heard;

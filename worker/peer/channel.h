@@ -75,6 +75,8 @@ void channel_fail(struct channel *c, const char *format, ...) __attribute__((for
 const char *channel_reason(const struct channel *c);
 /* Has anything accepted the connection, whatever came of it? */
 bool channel_was_connected(const struct channel *c);
+/* For `over`: was its time up before the hello had arrived? */
+bool channel_has_timed_out(const struct channel *c);
 /* For `over`: did the far end accept the connection, and end it before a byte had arrived? */
 bool channel_was_hung_up(const struct channel *c);
 /* Has it ended because the far end spoke the peer protocol of etcd? */

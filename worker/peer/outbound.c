@@ -29,9 +29,9 @@ static void wait_again(struct outbound *l)
 }
 
 /* After an attempt. There is no pause after one that has hung, or between the routes of one round. */
-static void try_again_soon(struct outbound *l)
+static void try_again_soon(struct outbound *l, bool has_timed_out)
 {
-	const bool has_hung = l->dial_checks >= DIAL_CHECKS_MOST;
+	const bool has_hung = has_timed_out || l->dial_checks >= DIAL_CHECKS_MOST;
 
 	l->dial_checks = 0;
 	if (has_hung || (l->next >= l->route->addresses.count && l->route_number + 1 < l->route_count))
@@ -308,6 +308,7 @@ static void open_channel(struct outbound *l);
 static void on_outbound_over(void *arg, struct channel *c)
 {
 	struct outbound *l = arg;
+	const bool has_timed_out = channel_has_timed_out(c);
 
 	if (may_fall_back(l)) {
 		l->tls_problem = xstrdup(channel_reason(c));
@@ -327,7 +328,7 @@ static void on_outbound_over(void *arg, struct channel *c)
 	if (l->removed)
 		outbound_free(l);
 	else
-		try_again_soon(l);
+		try_again_soon(l, has_timed_out);
 }
 
 static const struct channel_events dialed_events = {
@@ -413,7 +414,7 @@ static void dial(struct outbound *l)
 	if (r->addresses.count == 0)
 		log_unreachable(
 		    l, r->problem != NULL ? r->problem : "the lookup of its name has not finished yet");
-	try_again_soon(l);
+	try_again_soon(l, false);
 }
 
 static void on_route_answer(void *arg, struct route *r, bool is_new)

@@ -241,23 +241,22 @@ static void a_silent_address_is_dialed_again_without_a_pause(void **state)
 	assert_int_equal(listen(off, 0), 0);
 	assert_int_equal(getsockname(off, (struct sockaddr *)&at.storage, &at.size), 0);
 	assert_int_equal(connect(waiting, (struct sockaddr *)&at.storage, at.size), 0);
+	o.hello = span_ms(30);
 	o.retry_least = o.retry_most = span_ms(3600000);
 	address = bytes_text(address_text(&at.storage, at.size, text));
-	/* If this process stalls, the channel's own deadline ends the first call, and the usual pause follows. */
-	for (o.hello = span_ms(30);; o.hello.ns *= 2) {
-		const struct instant deadline = instant_add(loop_now(net.loop), o.hello);
-
-		net_speak(net_open_on(0, net_listen(), &o));
-		transport_set_peers(A->transport, &address, 1);
-		net_await(a_was_not_answered);
+	net_speak(net_open_on(0, net_listen(), &o));
+	transport_set_peers(A->transport, &address, 1);
+	for (int i = 0; i < 3; i++) {
+		A->unanswered[0] = '\0';
+		/* In a process that stalls, the channel's own deadline comes before the last check of the dial. */
+		if (i == 1) {
+			net_turn_for(2);
+			usleep(40000);
+		}
+		if (!a_was_not_answered())
+			net_await(a_was_not_answered);
 		assert_string_equal(A->unanswered, "timed out while connecting");
-		if (!instant_passed(deadline, clock_now()))
-			break;
-		net_close(A);
 	}
-	A->unanswered[0] = '\0';
-	net_await(a_was_not_answered);
-	assert_string_equal(A->unanswered, "timed out while connecting");
 	close(waiting);
 	close(off);
 }
