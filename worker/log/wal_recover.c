@@ -53,8 +53,9 @@ static enum err find_log_end(struct recovery *r)
 	if ((e = wal_scan_rest(s, scan.whole, &r->buf, &rest)) != ERR_OK)
 		return e;
 	if (rest.mark > scan.whole) {
-		log_errorx("a later batch shows that the damaged part was synced offset=%" PRIu64
-			   " mark=%" PRIu64,
+		log_errorx(
+		    "this is corruption, not an interrupted write: later records show that this part of "
+		    "the log had been fsynced offset=%" PRIu64 " mark=%" PRIu64,
 		    rest.proof, rest.mark);
 		return wal_damaged(s->head.number, scan.offset, scan.why);
 	}

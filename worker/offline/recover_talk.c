@@ -158,8 +158,8 @@ void recovery_explain(const struct recovery *r)
 	       "; the old members can never rejoin it and will be rejected\n",
 	    r->plan.next.cluster);
 	if (r->wal != NULL && r->found.last.index > kv_meta(r->kv)->applied_index)
-		printf("- its entire log is treated as committed, including the last %" PRIu64
-		       " %s not known to be committed, which may have been acknowledged\n",
+		printf("- its entire log is treated as committed, including %" PRIu64
+		       " unconfirmed %s at its end, which may have been acknowledged\n",
 		    r->found.last.index - kv_meta(r->kv)->applied_index,
 		    r->found.last.index - kv_meta(r->kv)->applied_index == 1 ? "entry" : "entries");
 	printf("- writes that only the other members had are lost\n"

@@ -287,8 +287,8 @@ static void tell_takeover_wait(struct etcd_takeover *t, const struct replica *r)
 	t->tell_at = instant_add(loop_now(t->worker->loop), TELL_EVERY);
 	/* Bitnami's trial start ends only at one of etcd's phrases, and the others wait for this member to be replaced. */
 	if (t->told == NULL)
-		log_info("this member keeps its place while it waits, as after etcd's \"established TCP "
-			 "streaming connection with remote peer\"");
+		log_info("this member is up; start scripts that watch etcd's log need this phrase: "
+			 "\"established TCP streaming connection with remote peer\"");
 	if (t->told == NULL || strcmp(text, t->told) != 0) {
 		log_info("%s", text);
 		membership_report_send(
