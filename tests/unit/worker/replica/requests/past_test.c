@@ -385,6 +385,23 @@ static void a_repeated_read_goes_on_where_its_time_ran_out(void **state)
 	leader_tells(ERR_OK, 0);
 }
 
+/* The read of a watch asks for as many bytes as its client has room for, and each progress mark takes some of those. */
+static void a_read_goes_on_also_with_another_limit(void **state)
+{
+	struct kv_step step = { .kind = STEP_RANGE, .flags = KV_REVISION, .revision = 2, .limit = 100 };
+
+	(void)state;
+	time_ms = 300;
+	ask_step(LEVEL_STALE, &step, 0);
+	leader_tells(ERR_COMPACTED, 3);
+	hear_heartbeats_only(7);
+	assert_int_equal(alone_answered(a, 1)->error, ERR_TIMEOUT);
+	step.limit--;
+	ask_step(LEVEL_STALE, &step, 0);
+	tell(OTHER, ERR_OK, 0);
+	expect_result(ERR_OK, 0);
+}
+
 static void a_read_that_is_repeated_much_later_asks_everybody(void **state)
 {
 	(void)state;
@@ -542,6 +559,7 @@ int main(void)
 		cmocka_unit_test_setup_teardown(a_silent_member_is_passed_over, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_repeated_read_goes_on_where_its_time_ran_out, setup, teardown),
+		cmocka_unit_test_setup_teardown(a_read_goes_on_also_with_another_limit, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_read_that_is_repeated_much_later_asks_everybody, setup, teardown),
 		cmocka_unit_test_setup_teardown(
