@@ -116,6 +116,11 @@ static bool shows_login(const struct user *user)
 	return user->credential.size > 0 && user->credential.data[0] == CREDENTIAL_LOGIN;
 }
 
+static bool shows_ended_login(const struct user *user)
+{
+	return user->credential.size > 0 && user->credential.data[0] == CREDENTIAL_ENDED_LOGIN;
+}
+
 /* The oldest point of the model on which the answer may rest. */
 static size_t oldest_point(const struct user *user)
 {
@@ -132,6 +137,8 @@ static void check_refusal(struct universe *u, const struct user *user)
 
 		if (has_expired(user, who, (int)(sizeof(u->nodes) / sizeof(u->nodes[0])), u->now))
 			who = NULL;
+		if (shows_ended_login(user) && node_is_outside(user->node))
+			who = p->access->list; /* the members take its client for anybody */
 		lacked = model_judge(p->access, who, buf_bytes(&user->txn), whole) != ERR_OK ||
 			 (user->renews != 0 && model_judge_renewal(p->access, model_viewer(p->access, who),
 						   model_live_lease(p, user->renews)) != ERR_OK);
@@ -275,7 +282,7 @@ static void check_user_events(struct universe *u, const struct user *user, struc
 static bool lacks_voucher(const struct user *user)
 {
 	return user->credential.size > 0 && user->credential.data[0] != CREDENTIAL_TOKEN &&
-	       user->credential.data[0] != CREDENTIAL_ENDED_LOGIN && node_is_outside(user->node);
+	       !shows_ended_login(user) && node_is_outside(user->node);
 }
 
 void access_laws_on_answer(struct universe *u, const struct user *user, const struct ipc_answer *a)
