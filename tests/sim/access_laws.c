@@ -127,9 +127,20 @@ static size_t oldest_point(const struct user *user)
 	return user->level == LEVEL_LINEARIZABLE ? user->sent_point : 0;
 }
 
+static bool is_denied_to(const struct model_point *p, const struct kv_principal *who, const struct user *user)
+{
+	const bool whole = user->kind == REQUEST_WATCH || user->once != 0;
+
+	return model_judge(p->access, who, buf_bytes(&user->txn), whole) != ERR_OK ||
+	       (user->renews != 0 && model_judge_renewal(p->access, model_viewer(p->access, who),
+					 model_live_lease(p, user->renews)) != ERR_OK);
+}
+
 static void check_refusal(struct universe *u, const struct user *user)
 {
-	bool whole = user->kind == REQUEST_WATCH || user->once != 0, lacked = false;
+	/* The members ignore an ended login that comes from a node that is none of them. */
+	const bool may_be_anybody = shows_ended_login(user) && node_is_outside(user->node);
+	bool lacked = false;
 
 	for (size_t i = u->model.point_count; !lacked && i-- > oldest_point(user);) {
 		const struct model_point *p = &u->model.points[i];
@@ -137,11 +148,8 @@ static void check_refusal(struct universe *u, const struct user *user)
 
 		if (has_expired(user, who, (int)(sizeof(u->nodes) / sizeof(u->nodes[0])), u->now))
 			who = NULL;
-		if (shows_ended_login(user) && node_is_outside(user->node))
-			who = p->access->list; /* the members take its client for anybody */
-		lacked = model_judge(p->access, who, buf_bytes(&user->txn), whole) != ERR_OK ||
-			 (user->renews != 0 && model_judge_renewal(p->access, model_viewer(p->access, who),
-						   model_live_lease(p, user->renews)) != ERR_OK);
+		lacked =
+		    is_denied_to(p, who, user) || (may_be_anybody && is_denied_to(p, p->access->list, user));
 	}
 	access_law(u, user, lacked, "a request is refused although it was granted all the time");
 	u->deeds.cases[user->streams ? CASE_WATCH_REVOKED : CASE_DENIED]++;
