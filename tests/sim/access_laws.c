@@ -121,6 +121,14 @@ static bool shows_ended_login(const struct user *user)
 	return user->credential.size > 0 && user->credential.data[0] == CREDENTIAL_ENDED_LOGIN;
 }
 
+/* A quarantined member relays too, but the others believe it. */
+static bool is_disbelieved(const struct node *n)
+{
+	const struct replica_view v = replica_view(n->replica);
+
+	return v.visits || v.removed || (v.quarantined && !laws_member(n->universe, n));
+}
+
 /* The oldest point of the model on which the answer may rest. */
 static size_t oldest_point(const struct user *user)
 {
@@ -139,7 +147,7 @@ static bool is_denied_to(const struct model_point *p, const struct kv_principal 
 static void check_refusal(struct universe *u, const struct user *user)
 {
 	/* The members ignore an ended login that comes from a node that is none of them. */
-	const bool may_be_anybody = shows_ended_login(user) && node_is_outside(user->node);
+	const bool may_be_anybody = shows_ended_login(user) && is_disbelieved(user->node);
 	bool lacked = false;
 
 	for (size_t i = u->model.point_count; !lacked && i-- > oldest_point(user);) {
@@ -290,7 +298,7 @@ static void check_user_events(struct universe *u, const struct user *user, struc
 static bool lacks_voucher(const struct user *user)
 {
 	return user->credential.size > 0 && user->credential.data[0] != CREDENTIAL_TOKEN &&
-	       !shows_ended_login(user) && node_is_outside(user->node);
+	       !shows_ended_login(user) && is_disbelieved(user->node);
 }
 
 void access_laws_on_answer(struct universe *u, const struct user *user, const struct ipc_answer *a)
