@@ -42,15 +42,14 @@ void renewal_laws_on_proposal(struct universe *u, uint64_t index, struct bytes c
 		u->renewals.hazard = MAX(u->renewals.hazard, index);
 }
 
-/* An earlier acknowledgement in the same term shows that the leader has its timers. */
+/* Two earlier acknowledgements in the same term show that the leader has its timers. The first may have come before its survey. */
 static bool must_bypass(struct universe *u, const struct tenant *t)
 {
 	const struct model_item *lease = model_live_lease(model_last(&u->model), t->step.lease);
 
 	return lease != NULL && !lease->waits && lease->ttl_ms < KV_LONG_LEASE_MS &&
 	       MAX(lease->written, u->renewals.hazard) <= t->sent.applied && t->sent.timely_term != 0 &&
-	       t->sent.timely_term == t->renewed_term &&
-	       t->renewed_term == replica_view(t->node->replica).term;
+	       t->sent.timely_term == t->timers_term && t->timers_term == replica_view(t->node->replica).term;
 }
 
 void renewal_laws_check(struct universe *u)

@@ -242,6 +242,7 @@ static void take_lease(struct universe *u, struct tenant *t, struct reader recor
 	    "a tenant is told of another lease");
 	if (t->step.kind == STEP_RENEW) {
 		lease_laws_on_renewed(u, &t->sent, &told);
+		t->timers_term = t->sent.timely_term == t->renewed_term ? t->renewed_term : 0;
 		t->renewed_term = t->sent.timely_term == t->node->term ? t->node->term : 0;
 		u->deeds.cases[CASE_RENEWAL_BYPASSED] += renewal_laws_is_leader_held(u);
 		u->deeds.cases[CASE_RENEWAL_OVERDUE] +=

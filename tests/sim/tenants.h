@@ -28,6 +28,7 @@ struct tenant {
 	bool overslept; /* it has paused for longer than its lease lasts */
 	uint64_t given_up; /* the lease that it has just ended, and is about to renew by mistake; 0: none */
 	uint64_t renewed_term; /* of the node that has acknowledged its last timely renewal */
+	uint64_t timers_term; /* in which the one before that was acknowledged too */
 
 	/* its request */
 	struct kv_step step; /* the last one; only its numbers are valid */

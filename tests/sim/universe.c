@@ -248,9 +248,10 @@ static void live(struct universe *u)
 	while (etcd_clients_have_extension(u))
 		universe_step(u);
 	run_until(u, etcd_clients_are_served, "some client of etcd's API is not served");
+	/* Each new leader gives every lease its whole time again. */
+	priorities_settle(u);
 	run_until(u, tenants_are_gone, "some lease, waiter or deadline lives on");
 	run_until(u, access_laws_are_met, "the hash has no secret");
-	priorities_settle(u);
 	run_until(u, all_equal, "the nodes have not come to one state");
 	run_until(u, all_committed, "some node has not committed that state");
 	run_until(u, login_laws_are_met, "the members have different keys for logins");
