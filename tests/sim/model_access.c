@@ -227,6 +227,15 @@ static void tell_model_principal(struct kv_principal p, struct buf *records)
 	kv_principal_put(records, &p);
 }
 
+/* The users change an expiry by itself only to one that has come. */
+static void put_model_expiry(const struct trial *t, uint64_t expires_ms, struct kv_principal *p)
+{
+	p->generation += p->digest.size > 0 && (p->expires_ms == 0 || expires_ms < p->expires_ms);
+	p->expires_ms = expires_ms;
+	p->traits = TRAIT_EXPIRES;
+	p->written = t->point.index;
+}
+
 static void put_model_principal(struct trial *t, const struct kv_step *s, struct kv_principal *p,
     struct kv_step_result *said, struct buf *records)
 {
@@ -237,6 +246,11 @@ static void put_model_principal(struct trial *t, const struct kv_step *s, struct
 	kv_principal_get(&r, &wanted);
 	if ((said->created = p->name.size == 0))
 		*p = (struct kv_principal){ .name = s->key, .number = t->point.index };
+	if ((s->options & KV_KEEP_TOKEN) != 0) {
+		put_model_expiry(t, wanted.expires_ms, p);
+		tell_model_principal(*p, records);
+		return;
+	}
 	if (s->options == KV_TOKEN_ONLY) {
 		const struct bytes digest = wanted.digest;
 
@@ -353,7 +367,7 @@ void trial_access_step(
 	else if (s->kind == STEP_SET_ACCESS)
 		a.since = s->number == 0 ? 0 : a.since != 0 ? a.since : t->point.index;
 	else if (s->kind == STEP_PUT_PRINCIPAL &&
-		 (s->options != KV_TOKEN_ONLY || a.list[place].name.size > 0))
+		 ((s->options & KV_TOKEN_ONLY) == 0 || a.list[place].name.size > 0))
 		put_model_principal(t, s, &a.list[place], said, records);
 	else if (a.list[place].name.size == 0)
 		trial_refuse(t, ERR_NO_PRINCIPAL, 0);

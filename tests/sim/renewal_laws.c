@@ -28,7 +28,8 @@ static enum err stop_at_hazard(void *arg, const struct txn_part *part)
 	return kind == STEP_REVOKE || kind == STEP_LOCK || kind == STEP_UNLOCK || kind == STEP_WITHDRAW ||
 		       kind == STEP_PUT_PRINCIPAL || kind == STEP_DELETE_PRINCIPAL ||
 		       kind == STEP_SET_ACCESS || kind == STEP_PUT_SETTINGS || kind == STEP_ADD_RIGHTS ||
-		       kind == STEP_REMOVE_RIGHTS || kind == STEP_PUT_ISSUER || kind == STEP_DELETE_ISSUER
+		       kind == STEP_REMOVE_RIGHTS || kind == STEP_PUT_ISSUER || kind == STEP_DELETE_ISSUER ||
+		       kind == STEP_REVOKE_LOGINS
 		   ? ERR_EXISTS
 		   : ERR_OK;
 }

@@ -116,12 +116,31 @@ static bool wants_revocation(struct universe *u)
 	       dice_chance(&u->users.login_dice, 200000);
 }
 
+/* In a disaster the clocks jump. */
+static bool has_expiry(const struct universe *u)
+{
+	return u->plan.faults[FAULT_REVOKE] && !u->plan.is_disaster &&
+	       model_last(&u->model)->level >= FEATURE_LEVEL_TOKEN_EXPIRY;
+}
+
+/* The slowest clock has reached this expiry, so it revives no token. */
+static struct kv_step draw_early_expiry(struct universe *u, size_t place, struct buf *value)
+{
+	kv_principal_put(
+	    value, &(struct kv_principal){ .traits = TRAIT_EXPIRES, .expires_ms = node_wall_ms(u, 0) });
+	return (struct kv_step){ STEP_PUT_PRINCIPAL, model_principal_name(place), .flags = KV_EXTENDED,
+		.options = KV_TOKEN_ONLY | KV_KEEP_TOKEN, .value = buf_bytes(value) };
+}
+
 /* Of this principal's token, or of all logins. */
 static struct kv_step draw_revocation(struct universe *u, size_t place, struct buf *value)
 {
 	nemesis_count(u, FAULT_REVOKE);
 	if (place <= ADMIN || dice_chance(&u->users.login_dice, 400000))
 		return (struct kv_step){ STEP_REVOKE_LOGINS, .flags = KV_EXTENDED };
+	if (has_expiry(u) && model_last(&u->model)->level >= FEATURE_LEVEL_EARLIER_EXPIRY &&
+	    dice_chance(&u->users.expiry_dice, 500000))
+		return draw_early_expiry(u, place, value);
 	kv_principal_put(value, &(struct kv_principal){ 0 });
 	return (struct kv_step){ STEP_PUT_PRINCIPAL, model_principal_name(place), .flags = KV_EXTENDED,
 		.options = KV_TOKEN_ONLY, .value = buf_bytes(value) };
@@ -181,14 +200,7 @@ static struct kv_step draw_issuer(struct universe *u, size_t place, struct buf *
 	return (struct kv_step){ STEP_PUT_ISSUER, bytes_text(MODEL_ISSUER), .value = buf_bytes(value) };
 }
 
-/* In a disaster the clocks jump. */
-static bool has_expiry(const struct universe *u)
-{
-	return u->plan.faults[FAULT_REVOKE] && !u->plan.is_disaster &&
-	       model_last(&u->model)->level >= FEATURE_LEVEL_TOKEN_EXPIRY;
-}
-
-/* Only a new token gets one, so every node that knows a token knows its expiry. For a while, only some nodes' clocks have passed that. */
+/* A new token may expire by itself. For a while, only some nodes' clocks have passed that. */
 static void draw_expiry(struct universe *u, struct buf *value)
 {
 	struct random *dice = &u->users.rights_dice;
@@ -224,6 +236,8 @@ static void draw_admin_request(struct universe *u, struct user *user)
 		s = (struct kv_step){ STEP_SET_ALARM, .flags = KV_EXTENDED, .limit = !has_admins_alarm(u) };
 	} else if (wants_revocation(u)) {
 		s = draw_revocation(u, place, &value);
+		if ((s.options & KV_KEEP_TOKEN) != 0)
+			user->level_needed = FEATURE_LEVEL_EARLIER_EXPIRY;
 	} else if (wants_settings(u)) {
 		s = draw_settings(u);
 		user->level_needed = model_last(&u->model)->level;
@@ -526,6 +540,7 @@ void users_start(struct universe *u)
 	u->users.lease_dice.state = u->plan.seed ^ 0x6c6561736573;
 	u->users.login_dice.state = u->plan.seed ^ 0x7265766f6b65;
 	u->users.rights_dice.state = u->plan.seed ^ 0x726967687473;
+	u->users.expiry_dice.state = u->plan.seed ^ 0x657870697279;
 	u->users.issuer_dice.state = u->plan.seed ^ 0x697373756572;
 	u->users.has_leases = dice_chance(&u->users.lease_dice, 400000);
 	u->users.list[0].kind = REQUEST_WRITE;

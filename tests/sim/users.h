@@ -45,6 +45,7 @@ struct users {
 	struct random lease_dice;
 	struct random login_dice; /* for FAULT_REVOKE */
 	struct random rights_dice; /* for single grants, and for the expiry of tokens */
+	struct random expiry_dice; /* for one that is brought forward */
 	struct random issuer_dice;
 	bool has_leases; /* they also grant and renew some */
 	struct user list[USERS];

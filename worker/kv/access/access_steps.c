@@ -188,6 +188,14 @@ static void void_rules_of(struct run *r, const struct principal *p, enum princip
 	buf_free(&rows);
 }
 
+/* Only the node that admits a write looks at the expiry, and one that lags would admit it by the later one. */
+static bool brings_expiry_forward(
+    const struct run *r, const struct kv_principal *old, const struct kv_principal *next)
+{
+	return r->kv->meta.level >= FEATURE_LEVEL_EARLIER_EXPIRY && old->digest.size > 0 &&
+	       next->expires_ms != 0 && (old->expires_ms == 0 || next->expires_ms < old->expires_ms);
+}
+
 enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	const struct principal *old = principal_by_name(r->kv->principals, s->key);
@@ -210,10 +218,10 @@ enum err step_put_principal(struct run *r, const struct kv_step *s, struct kv_st
 	next.generation = 1;
 	if (old != NULL) {
 		next.number = old->is.number;
-		next.generation =
-		    old->is.generation +
-		    (said->more || (next.password.size > 0 && !keeps_password(r, old, next.password)) ||
-			!bytes_equal(next.certificate, old->is.certificate));
+		next.generation = old->is.generation +
+				  (said->more || brings_expiry_forward(r, &old->is, &next) ||
+				      (next.password.size > 0 && !keeps_password(r, old, next.password)) ||
+				      !bytes_equal(next.certificate, old->is.certificate));
 		next.digest = said->more ? next.digest : old->is.digest;
 	}
 	/* --reset-access leaves no other way to be that admin, and no expiry. */

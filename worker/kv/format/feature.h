@@ -47,6 +47,7 @@
 #define FEATURE_LEVEL_TOKEN_EXPIRY 16
 #define FEATURE_LEVEL_FIRST_NAMES 16
 #define FEATURE_LEVEL_ISSUERS 17
+#define FEATURE_LEVEL_EARLIER_EXPIRY 17
 
 /* Describes what a level adds, as a phrase for operators. Static memory. */
 const char *feature_text(unsigned level);

@@ -46,7 +46,7 @@ enum kv_trait {
 struct kv_principal {
 	struct bytes name;
 	uint64_t number; /* the index of the entry that made it */
-	uint64_t generation; /* rises with a new token, password or certificate name */
+	uint64_t generation; /* rises with a new token, password or certificate name, and an earlier expiry */
 	uint64_t written; /* the index of its last change */
 	uint8_t admin;
 	struct bytes digest; /* the SHA-256 of its token; empty in results, or if it has none */

@@ -2,14 +2,17 @@
 
 import concurrent.futures
 import datetime
+import http.client
+import json
 import re
 import shlex
+import signal
 
 import requests
 
 from api_client import Api
 from consul_nodes import with_consul
-from nodes import PATIENCE, wait_until
+from nodes import PATIENCE, bearer, wait_until
 from offline import offline
 from people import Team
 from shipping import findings
@@ -87,6 +90,24 @@ def test_all_that_waits_with_a_token_ends_with_it_on_every_node(nodes):
     assert "--keep --expires" in team.ctl(app)("get app/k", status=7).err
     team.ctl()("access token app --keep --expires never")
     assert app.ask("GET /v1/kv/app/k").text == "v"
+
+
+def test_a_lagging_member_takes_no_write_after_an_expiry_was_brought_forward(nodes):
+    team = Team(nodes, 3)
+    for name in "abcde":
+        token = team.add(name).token
+        leader = wait_until(lambda: next((n for n in team.cluster if Api(n, team.root.token)("GET /v1/status")["role"] == "leader"), None))
+        lagging, root = next(node for node in team.cluster if node is not leader), Api(leader, team.root.token)
+        Api(lagging, token)(f"PUT /v1/kv/{name}", "in time", 201)
+        lagging.signal(signal.SIGSTOP, "consensus")
+        root(f"PUT /v1/access/{name}", {"expires": "2001-01-01T00:00:00Z"})
+        client = http.client.HTTPConnection(lagging.http, timeout=PATIENCE)
+        client.request("PUT", f"/v1/kv/{name}", "too late", bearer(token))
+        lagging.signal(signal.SIGCONT, "consensus")
+        answer = client.getresponse()
+        assert (answer.status, json.load(answer).get("expired")) == (401, True)
+        client.close()
+        assert root.ask(f"GET /v1/kv/{name}").text == "in time"
 
 
 def test_lists_and_doctor_show_an_expiry_that_no_change_of_rights_removes(nodes):

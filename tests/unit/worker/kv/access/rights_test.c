@@ -143,6 +143,38 @@ static void only_a_step_that_names_the_expiry_or_a_reset_changes_it(void **state
 	assert_int_equal(stored("app")->expires_ms, 0);
 }
 
+/* The write was admitted by a node that has not applied the change. */
+static enum err write_across_change_of_expiry(uint64_t expires_ms)
+{
+	struct kv_caller admitted;
+
+	act_as("app");
+	admitted = d.caller;
+	act_as("root");
+	assert_int_equal(
+	    write_about(STEP(PUT_PRINCIPAL, .key = T("app"), .options = KV_TOKEN_ONLY | KV_KEEP_TOKEN),
+		EXPIRING(expires_ms)),
+	    ERR_OK);
+	d.caller = admitted;
+	return write_step(PLAIN(PUT, .key = T("a/k")));
+}
+
+static void an_earlier_expiry_stops_the_writes_that_were_admitted_without_it(void **state)
+{
+	(void)state;
+	lead_at_level(1, FEATURE_LEVEL_EARLIER_EXPIRY - 1);
+	protect();
+	enrol("app", (struct kv_principal){ .grants = one_grant(BOTH, "a/") });
+	assert_int_equal(write_across_change_of_expiry(7000), ERR_OK);
+	lead(1);
+	assert_int_equal(write_across_change_of_expiry(7000), ERR_OK);
+	assert_int_equal(write_across_change_of_expiry(6999), ERR_UNAUTHENTICATED);
+	assert_int_equal(write_across_change_of_expiry(9000), ERR_OK);
+	assert_int_equal(write_across_change_of_expiry(0), ERR_OK);
+	assert_int_equal(write_across_change_of_expiry(0), ERR_OK);
+	assert_int_equal(write_across_change_of_expiry(9000), ERR_UNAUTHENTICATED);
+}
+
 static void an_admin_remains_whose_credential_does_not_expire(void **state)
 {
 	struct kv_principal brief = EXPIRING(5000);
@@ -196,6 +228,7 @@ int main(void)
 		TEST(the_level_before_refuses_all_of_this),
 		TEST(a_token_counts_until_its_expiry_by_the_clock_of_each_node),
 		TEST(only_a_step_that_names_the_expiry_or_a_reset_changes_it),
+		TEST(an_earlier_expiry_stops_the_writes_that_were_admitted_without_it),
 		TEST(an_admin_remains_whose_credential_does_not_expire),
 		TEST(a_principal_made_without_a_token_gets_none_by_accident),
 		TEST(whoami_names_the_caller),
