@@ -28,6 +28,7 @@ struct waiter {
 	uint8_t doing; /* the kind of the first step of that request; 0: there is none */
 	bool has_asked;
 	bool in_line; /* as of the last result */
+	bool has_queued; /* as of any result */
 	bool
 	    confirms; /* that was a look, which found an unconfirmed grant; it counts as in line until then */
 	bool
@@ -216,6 +217,14 @@ static struct instant next_look(const struct replica *r, const struct waiter *w)
 	    instant_add(r->now, span_ms(third_ms > 0 && third_ms < LOOK_MS ? third_ms : LOOK_MS)));
 }
 
+/* A hand-over that drops a claim ends the lease that was made for it. Its id is free only once the leader has deleted it. */
+static bool must_outwait_own_lease(
+    const struct replica *r, const struct waiter *w, const struct kv_result *result)
+{
+	return result->error == ERR_NO_LEASE && w->doing == STEP_LOCK && w->ask.ttl_ms != 0 &&
+	       w->has_queued && !instant_passed(w->wait_until, r->now);
+}
+
 /* A refusal has no step, and so reads as neither held nor in line. */
 static struct instant take_waiter_result(struct replica *r, struct waiter *w, const struct ipc_answer *a)
 {
@@ -234,9 +243,12 @@ static struct instant take_waiter_result(struct replica *r, struct waiter *w, co
 	holds = step.holds > 0;
 	w->confirms = !holds && w->doing == STEP_GET_LOCK && lock.lease == w->ask.lease;
 	w->in_line = w->confirms || (lock.place > 0 && w->ask.wait_ms > 0 && w->doing != STEP_WITHDRAW);
+	w->has_queued |= w->in_line;
 	w->may_have_claim = !w->abandons && (holds || w->in_line);
 	if (!answer_stream_is_open(&w->stream))
 		return r->now;
+	if (must_outwait_own_lease(r, w, &result))
+		return instant_least(w->wait_until, instant_add(r->now, span_ms(RETRY_MS)));
 	/* If a look or a confirmation shows that the claim is gone, asking again either mends that or tells why. */
 	if (!holds && (w->in_line || goes_on))
 		return next_look(r, w);

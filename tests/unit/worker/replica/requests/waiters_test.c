@@ -1,5 +1,5 @@
 /*
- * Clients that ask for a lock at a node that is overloaded with such requests.
+ * Clients that ask a node for a lock: in a crowd, with a hang-up, and while their principal changes.
  *
  * links: @replica_alone common/report/log.c
  */
@@ -178,12 +178,96 @@ static void a_withdrawal_takes_the_turns_of_the_request_that_it_withdraws(void *
 	check_flow_of_withdrawal(true);
 }
 
+static void pass_slowly(struct alone *a, int ms)
+{
+	for (int i = 0; i < ms; i++)
+		alone_pass(a, 1);
+}
+
+static const uint8_t root_token[1 + KV_DIGEST_BYTES] = { CREDENTIAL_TOKEN, 1 },
+				    app_token[1 + KV_DIGEST_BYTES] = { CREDENTIAL_TOKEN, 2 };
+
+static struct kv_step_result expect_success(struct alone *a, uint64_t id)
+{
+	struct kv_step_result step;
+	struct kv_result result;
+	struct reader r;
+
+	assert_non_null(alone_answered(a, id));
+	assert_int_equal(alone_answered(a, id)->error, ERR_OK);
+	r = reader_of(blob_bytes(alone_answered(a, id)->result));
+	assert_true(kv_result_get(&r, &result));
+	assert_int_equal(result.error, ERR_OK);
+	r = reader_of(result.steps);
+	assert_true(kv_step_result_get(&r, &step));
+	return step;
+}
+
+static void ask_as(struct alone *a, const uint8_t *token, uint64_t id, struct kv_step step)
+{
+	struct buf txn = { 0 };
+
+	alone_put_txn(&txn, &step);
+	replica_request(a->replica, ALONE_CLIENT,
+	    &(struct ipc_request){ .id = id,
+		.kind = step.kind == STEP_LOCK ? REQUEST_LOCK : REQUEST_WRITE,
+		.time_ms = 1000,
+		.wait_ms = step.kind == STEP_LOCK ? 60000 : 0,
+		.credential = bytes_of(token, sizeof(root_token)),
+		.operation = buf_bytes(&txn) },
+	    a->now);
+	pass_slowly(a, 10);
+	buf_free(&txn);
+	if (step.kind != STEP_LOCK)
+		expect_success(a, id);
+}
+
+static void put_admin(
+    struct alone *a, uint64_t id, const char *name, const uint8_t *token, uint64_t expires_ms)
+{
+	struct buf principal = { 0 };
+
+	kv_principal_put(&principal, &(struct kv_principal){ .admin = 1,
+					 .digest = bytes_of(token + 1, KV_DIGEST_BYTES),
+					 .traits = expires_ms != 0 ? TRAIT_EXPIRES : 0,
+					 .expires_ms = expires_ms });
+	ask_as(a, root_token, id,
+	    (struct kv_step){ STEP_PUT_PRINCIPAL, bytes_text(name), .value = buf_bytes(&principal) });
+	buf_free(&principal);
+}
+
+/* The hand-over drops its claim and ends its lease, which the leader deletes only after a rest. */
+static void a_waiter_whose_principal_has_changed_asks_again_until_its_old_lease_is_gone(void **state)
+{
+	struct kv_step lock = { STEP_LOCK, bytes_text("job"), .flags = KV_EXTENDED, .lease = 6,
+		.ttl_ms = 5000 };
+	struct alone *a = alone_new("n1=n1:1");
+
+	(void)state;
+	a->level_most = a->level_said = FEATURE_LEVEL_MOST;
+	alone_kill(a);
+	pass_slowly(a, 2 * ALONE_LISTEN_MS);
+	put_admin(a, 1, "root", root_token, 0);
+	put_admin(a, 2, "app", app_token, 0);
+	ask_as(a, root_token, 3, (struct kv_step){ STEP_SET_ACCESS, .flags = KV_EXTENDED, .number = 1 });
+	ask_as(a, root_token, 4, lock);
+	lock.lease = 7;
+	ask_as(a, app_token, 5, lock);
+	put_admin(a, 6, "app", app_token, UINT32_MAX);
+	assert_null(alone_answered(a, 5));
+	ask_as(a, root_token, 7, (struct kv_step){ STEP_REVOKE, .flags = KV_EXTENDED, .lease = 6 });
+	pass_slowly(a, 300);
+	assert_int_not_equal(expect_success(a, 5).holds, 0);
+	alone_free(a);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(a_waiter_behind_a_crowd_is_answered_in_time),
 		cmocka_unit_test(a_hang_up_releases_the_lock_unless_the_request_may_be_repeated),
 		cmocka_unit_test(a_withdrawal_takes_the_turns_of_the_request_that_it_withdraws),
+		cmocka_unit_test(a_waiter_whose_principal_has_changed_asks_again_until_its_old_lease_is_gone),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
