@@ -1,6 +1,6 @@
 dnl Finds the compiler and the libraries; writes config.mk (for the Makefile) and config.h. `make` runs it by itself.
 AC_PREREQ([2.69])
-AC_INIT([holdfast], [0.16.0])
+AC_INIT([holdfast], [0.17.0])
 AC_CONFIG_SRCDIR([common/mem.h])
 AC_CONFIG_HEADERS([config.h:build/config.h.in])
 

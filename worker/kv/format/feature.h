@@ -11,7 +11,7 @@
  */
 
 /* The highest level that this program knows: the last row of the table. */
-#define FEATURE_LEVEL_MOST 17
+#define FEATURE_LEVEL_MOST 18
 /* From this level on, the revision counts the entries that changed a key. Below it, the revision is the log index. */
 #define FEATURE_LEVEL_REVISIONS 2
 #define FEATURE_LEVEL_LEASES 3
