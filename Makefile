@@ -520,7 +520,7 @@ compatibility: all build/holdfast-load | packages-compatibility ## Kubernetes, T
 	@tests/run compatibility
 
 .PHONY: promises
-promises: all | packages-promises ## programs and data of all earlier releases on this build; FROM='commits' for others; builds them in build/releases, or RELEASES_DIR=folder
+promises: all | packages-promises ## the programs of the previous release, and the data of all, on this build; FROM='commits' for others; builds them in build/releases, or RELEASES_DIR=folder
 	@tests/run promises
 
 .PHONY: nemesis
@@ -641,8 +641,8 @@ tidy: tidy-needs | packages-tidy ## layering, dead prototypes, generated files, 
 	@tests/run tidy
 
 .PHONY: lint
-lint: compile_commands.json | packages-lint ## clang-tidy, flake8, mypy, shellcheck, eslint, gofmt, go vet and tsc on all but the older files; FILES='a b' for some files or folders
-	@tests/run lint
+lint: compile_commands.json | packages-lint ## clang-tidy, flake8, mypy, shellcheck, eslint, gofmt, go vet and tsc on what has changed since the previous release; FILES='a b' for some files or folders
+	@tests/run lint:changed
 
 compile_commands.json: always build/commit build/alerts.def build/ui_files.def build/openapi_parts.def build/etcd.pb-c.h ## how each source is compiled, for clangd and clang-tidy; it compiles nothing
 	@$(PACKAGES) python3

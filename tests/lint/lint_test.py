@@ -154,6 +154,26 @@ def test_only_the_named_files_are_read(tree):
     tree.assert_fails("names no file", "b/misspelt.sh")
 
 
+def test_only_what_has_changed_since_the_release_is_read(tree):
+    bad = MISTAKES["tests/planted.sh"][0]
+    tree.write("released.sh", bad)
+    tree.write("released.py", MISTAKES["tests/planted.py"][0])
+    tree.write("edited.sh", "#!/bin/sh\nls\n")
+    tree.begin_history()
+    tree.write("tests/promises/releases.py", f"NEWEST = {tree.git('rev-parse', 'HEAD')!r}\n")
+    tree.assert_passes("--changed")
+    tree.assert_fails("released.sh:2")
+    for path in "edited.sh", "new.sh":
+        tree.write(path, bad)
+        tree.assert_fails(path + ":2", "--changed")
+    tree.git("add", ".")
+    tree.git("commit", "-m", "later")
+    tree.write(".flake8", (ROOT / ".flake8").read_text() + "# edited\n")
+    assert set(re.findall(r"(?m)^# (\S+?):\d", tree.lint("--changed")[1])) == {"edited.sh", "new.sh", "released.py"}
+    tree.write("tests/promises/releases.py", 'NEWEST = "0123456789"\n')
+    tree.assert_fails("released.sh:2", "--changed")
+
+
 def test_the_list_cannot_grow(tree):
     tree.write("new.sh", MISTAKES["tests/planted.sh"][0])
     tree.list_as_older("new.sh")

@@ -1,59 +1,25 @@
-"""The differences from earlier versions that stay. Each has an upgrade note, in docs/operate/UPGRADING.md or CHANGELOG.md."""
+"""The deliberate differences from the previous release. One counts only if CHANGELOG.md has its upgrade note. A release empties them."""
 
 import collections
+import re
 
-# `probe` is a part of the line that the difference would print. `since` and `row` are the version of its note, and words from it.
-Accepted = collections.namedtuple("Accepted", "probe since row why")
+from documents import read
+
+# `probe` is a part of the line that the difference would print, and `note` a part of its upgrade note.
+Accepted = collections.namedtuple("Accepted", "probe note")
 
 ACCEPTED = [
-    Accepted("RuntimeDirectory=holdfast/%i", "0.3", "The run directory of `holdfast@NAME`",
-             "stopping one unit deleted the directory of the others"),
-    Accepted("a file with ' #' in a value", "0.2", "A value with ` #` in it",
-             "it is ambiguous with a comment; quotes make it possible again"),
-    Accepted("-c with a directory that has no file yet", "0.2", "`-c` with a directory that holds no configuration",
-             "a node started with defaults where its configuration was missing"),
-    Accepted("a log line begins as before", "0.2", "A log line begins with a time that has its zone",
-             "the time had no zone"),
-    Accepted("'Content-Encoding': 'gzip'", "0.2", "`Content-Encoding: gzip` gets 400",
-             "the compressed bytes were stored as the value"),
-    Accepted("'Host': 'kv.example.com'", "0.3", "a public name in `Host`",
-             "DNS rebinding let pages of other sites write"),
-    Accepted("app.example.com", "0.3", "the `Origin` or `Referer` of another site",
-             "pages of other sites could write"),
-    Accepted("with `applied` of /v1/status", "0.3", "The revision counts changes",
-             "later releases promise a revision that is not the log index"),
-    Accepted("revision is `commit` of /v1/status", "0.3", "The revision counts changes",
-             "later releases promise a revision that is not the log index"),
-    Accepted("role of a removed node", "0.2", "A removed node has the role `removed`",
-             "it was no follower"),
-    Accepted("a dead member's id, on a new machine", "0.2", "the id of a member that may be alive",
-             "a clone evicted a live member"),
-    Accepted("with --bootstrap, while the node of its --join is down", "0.2", "A new node with `--bootstrap` founds a cluster",
-             "later releases document this as the first start"),
-    Accepted("this version knows no level above 4", "0.7", "An earlier `holdfastctl backup` fails",
-             "only a backup that names a false feature level would pass"),
-    Accepted("curl over TLS", "0.5", "curl and browsers get [HTTP/2]",
-             "scripts for later releases may read the names in lower case"),
-    Accepted("export of the empty prefix", "0.6", "`export NAME.jsonl` writes all keys to that file",
-             "a job for a later release must not end without that file"),
-    Accepted("the fifth column of access list", "0.11", "`access list` has the column TOKEN",
-             "scripts for 0.11 find TOKEN there"),
-    Accepted("PASSWORD ROLES GRANTS -> NAME ADMIN CERTIFICATE PASSWORD TOKEN ROLES", "0.11", "`access list` has the column TOKEN",
-             "scripts for 0.11 find TOKEN there"),
-    Accepted("etcdctl defrag against holdfastd", "0.11", "`etcdctl defrag` fails",
-             "success was reported for a purge that never began"),
-    Accepted("a copy that was made beside writes", "0.11", "A copy of a live target",
-             "that copy lacks writes, and the message names the --until that works"),
-    Accepted("a user without the role root compacts", "0.12", "New clusters in etcd mode or from the Helm chart have strict rights",
-             "any user could erase the history, which etcd 3.7 forbids too"),
-    Accepted("removes a member, to end all logins", "0.12", "Removing a member no longer revokes logins",
-             "scripts for 0.10 and 0.12 keep their login"),
-    Accepted("import of the short base64", "0.12", "four characters of base64",
-             "they may be plain text, which 0.12 keeps; the command warns"),
-    Accepted("with an unreadable heartbeat", "0.12", "if it cannot read the `heartbeat` file",
-             "without it, a backup that has lost its newest files would pass"),
-    Accepted("an etcd that only verifies JWTs", "0.12", "an `--auth-token` with only `pub-key=`",
-             "passwords that etcd never accepted began to work"),
-    Accepted("the role root lists no permission", "0.12", "RoleGet of `root`",
-             "etcd 3.5 and later list one"),
 ]
+
+
+def upgrade_notes(changelog):
+    """Those of its first version, one in each item."""
+    version = re.split(r"(?m)^## ", changelog)[1]
+    notes = re.search(r"(?ms)^### Upgrade notes$(.*?)(?=^### |\Z)", version)
+    return [" ".join(note.split()) for note in re.split(r"(?m)^\* ", notes[1])[1:]] if notes else []
+
+
+def with_notes(accepted=None, changelog=None):
+    """{probe: its upgrade note}"""
+    notes = upgrade_notes(changelog or read("CHANGELOG.md"))
+    return {one.probe: note for one in accepted or ACCEPTED for note in notes if one.note in note}

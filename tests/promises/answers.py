@@ -151,11 +151,11 @@ def series(node):
 
 
 def on_both(verdict, title, script, old, new):
-    """Compares the answers and metrics of one node. script(build, old, like) returns its Record and its node."""
-    then, node = script(old, old, None)
+    """Compares the answers and metrics of one node. script(build, like) returns its Record and its node."""
+    then, node = script(old, None)
     old_series = series(node)
     end_all(old.nodes)
-    now, node = script(new, old, [node])
+    now, node = script(new, [node])
     verdict.compare(title, then, now)
     verdict.probe(f"{title}: all {len(old_series)} names, types and labels of metrics are there", sorted(old_series - series(node)))
     return then, now

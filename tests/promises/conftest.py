@@ -1,15 +1,16 @@
-"""Does today's build keep the two promises that a release has made? `make promises`
+"""Does today's build keep the two promises? `make promises`
 
-interfaces/: A program that was written for it keeps working. One script runs on both builds, and today's answers must contain the old ones.
-storage/: What it has stored opens whole.
+interfaces/: A program that was written for the previous release keeps working. One script runs on both builds, and today's answers must
+contain the old ones.
+storage/: What any release has stored opens whole.
 
 RELEASE names the commit, by default the newest of releases.py. Each test gets the Builds `old` and `new`, and a Verdict.
 
 Answers are statuses, headers, fields, metrics, options, columns, units and the rendered chart. Stored things are data directories,
 backups, exports, the directory of `init`, the target of a continuous backup and its standby, also in a rolling upgrade.
 
-A release's tests are skipped if git lacks its commit. So are those of features that it lacks, and the rendering of the chart if there
-is no micromamba to install helm.
+A release's tests are skipped if git lacks its commit. So are those of data that it could not store, and the rendering of the chart
+if there is no micromamba to install helm.
 """
 
 import inspect
@@ -55,8 +56,8 @@ def new(nodes):
 
 
 @pytest.fixture
-def verdict(old):
-    return Verdict(old.version)
+def verdict():
+    return Verdict()
 
 
 @pytest.hookimpl(tryfirst=True)

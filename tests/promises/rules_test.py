@@ -4,25 +4,29 @@ import re
 
 import pytest
 
-from accepted import ACCEPTED
+from accepted import ACCEPTED, Accepted, with_notes
 from answers import Answer, differences
-from documents import read, section
+from documents import read
 from messages import ROOT, files_in, lost, shown_phrases
 from releases import RELEASES
 from verdict import Verdict
 
-
-def upgrade_notes(version):
-    """Those of the newest version are in the manual, and the others in the changelog."""
-    newest, changelog = section(read("docs/operate/UPGRADING.md"), "What to check"), read("CHANGELOG.md")
-    if f"### Version {version}\n" in newest:
-        return section(newest, f"Version {version}")
-    heading = re.search(rf"^## (\[{re.escape(version)}\.0\].*)", changelog, re.M)[1]
-    return section(section(changelog, heading), "Upgrade notes")
+CHANGELOG = """# Changelog
+## [2.0.0]
+### Upgrade notes
+* The run directory has
+  moved.
+* A new user.
+### Other changes
+* Faster.
+## [1.0.0]
+### Upgrade notes
+* An old note.
+"""
 
 
 def test_each_accepted_difference_has_its_upgrade_note():
-    assert [one for one in ACCEPTED if one.row not in upgrade_notes(one.since)] == []
+    assert [one for one in ACCEPTED if one.probe not in with_notes()] == []
 
 
 def test_the_releases_are_in_the_changelog():
@@ -30,13 +34,15 @@ def test_the_releases_are_in_the_changelog():
 
 
 def test_the_sources_have_each_message_that_a_script_may_match():
-    assert lost(files_in(ROOT)) == []
+    verdict = Verdict()
+    verdict.probe("a message is gone", lost(files_in(ROOT)))
+    assert verdict.falls == []
 
 
 def test_a_reworded_message_is_noticed():
     files = files_in(ROOT)
     files["worker/replica/state/applier.c"] = files["worker/replica/state/applier.c"].replace("level is %u now", "level is now %u")
-    assert lost(files) == ["the feature level is % now"]
+    assert set(lost(files)) - set(lost(files_in(ROOT))) == {"the feature level is % now"}
 
 
 def test_examples_quotations_and_patterns_count_as_shown():
@@ -47,12 +53,15 @@ def test_examples_quotations_and_patterns_count_as_shown():
     assert shown_phrases(files) == {"moved % keys, revision %", "disk has melted", "pump has failed"}
 
 
-def test_a_difference_stays_only_for_earlier_versions_and_without_another_fault():
-    known = "RuntimeDirectory=holdfast/%i is gone"
-    for version, faults, word in ((0, 1), [known], "stays"), ((0, 3), [known], "FALL"), ((0, 1), [known, "User= is gone"], "FALL"):
-        verdict = Verdict(version)
-        verdict.probe("systemd", faults)
-        assert verdict.lines[0].split()[0] == word and bool(verdict.falls) == (word == "FALL")
+@pytest.mark.parametrize("note, faults, falls", [
+    ("run directory has moved", ["RuntimeDirectory= is gone"], []),
+    ("run directory has moved", ["RuntimeDirectory= is gone", "User= is gone"], ["FALL systemd: User= is gone"]),
+    *((note, ["RuntimeDirectory= is gone"], ["FALL systemd: RuntimeDirectory= is gone"]) for note in ("Faster", "An old note", "Absent")),
+])
+def test_a_difference_stays_only_with_an_upgrade_note_of_this_version(note, faults, falls):
+    verdict = Verdict(with_notes([Accepted("systemd: RuntimeDirectory=", note)], CHANGELOG))
+    verdict.probe("systemd", faults)
+    assert verdict.falls == falls
 
 
 @pytest.mark.parametrize("status, body, headers, is_kept", [

@@ -1,23 +1,25 @@
 """What a test has found. It prints a line for each probe: ok, FALL, or stays for a difference of accepted.py."""
 
-from accepted import ACCEPTED
-from builds import version_of
+from accepted import with_notes
 
 
 class Verdict:
-    def __init__(self, old_version):
-        self.accepted = [one for one in ACCEPTED if old_version < version_of(one.since)]
+    def __init__(self, notes=None):
+        self.notes = with_notes() if notes is None else notes
         self.lines, self.falls = [], []
 
+    def note_of(self, difference):
+        return next((note for probe, note in self.notes.items() if probe in difference), None)
+
     def probe(self, name, faults):
-        reasons = [one.why for one in self.accepted if all(one.probe in f"{name}: {fault}" for fault in faults)]
+        notes = [self.note_of(f"{name}: {fault}") for fault in faults]
+        unexplained = [fault for fault, note in zip(faults, notes) if note is None]
+        self.lines += [f"stays {name}: {note}" for note in dict.fromkeys(filter(None, notes))]
         if not faults:
             self.lines.append(f"ok   {name}")
-        elif reasons:
-            self.lines.append(f"stays {name}: {reasons[0]}")
-        else:
-            more = f" (+{len(faults) - 4} more)" if len(faults) > 4 else ""
-            self.lines.append(f"FALL {name}: " + "; ".join(str(fault)[:260] for fault in faults[:4]) + more)
+        elif unexplained:
+            more = f" (+{len(unexplained) - 4} more)" if len(unexplained) > 4 else ""
+            self.lines.append(f"FALL {name}: " + "; ".join(str(fault)[:260] for fault in unexplained[:4]) + more)
             self.falls.append(self.lines[-1])
 
     def compare(self, title, then, now):

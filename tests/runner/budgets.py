@@ -39,20 +39,20 @@ def to_move(titles, table, excess):
 
 
 def judge(tier, jobs, table):
-    """Returns (whether the tier fits, lines that say why). Jobs of the last tier may await their first run, which a release brings."""
+    """Returns (whether the tier fits, lines that say why)."""
     rank, budget = TIERS.index(tier), MINUTES[tier] * CPU_SECONDS_A_MINUTE
-    used = sum(table[job.title].cpu_seconds for job in jobs if job.title in table and TIERS.index(job.tier) <= rank)
+    known = {job.title: costs.of(job, table) for job in jobs if TIERS.index(job.tier) <= rank}
+    used = sum(cost.cpu_seconds for cost in known.values())
     own = [job.title for job in jobs if job.tier == tier and job.kind != building.BUILD]
     lines = [f"the tier {tier} takes {used:,.0f} of its {budget:,.0f} CPU seconds"]
     if unknown := [title for title in own if title not in table]:
-        shown = ", ".join(unknown[:5]) + (f" and {len(unknown) - 5} more" if len(unknown) > 5 else "")
-        lines.append(f"No time is recorded for {shown}. Run them, and then `tests/run --record`.")
+        lines.append(f"{len(unknown)} jobs count as average ones of their kind, until `tests/run --record` enters their time.")
     if used > budget and tier == FULL:
         lines.append("There is no longer tier. Make jobs cheaper, or raise the budget in tests/runner/budgets.py and in the documents.")
     elif used > budget:
         lines.append(f"Move these jobs, or others that take as long, to the tier {TIERS[rank + 1]}:")
-        lines += [f"  {title} ({table[title].cpu_seconds:.1f} s)" for title in to_move(table.keys() & own, table, used - budget)]
-    return used <= budget and (not unknown or tier == FULL), lines
+        lines += [f"  {title} ({known[title].cpu_seconds:.1f} s)" for title in to_move(own, known, used - budget)]
+    return used <= budget, lines
 
 
 def record(records, patterns):

@@ -148,18 +148,19 @@ def sanitized_jobs():
 
 
 def lint_jobs():
-    """FILES names the files to read. Without it, the linters' own test runs too."""
+    """FILES names the files to read, whether or not they have changed."""
     files, jobs = os.environ.get("FILES", "").split(), table_jobs("lint")
-    return [dataclasses.replace(job, command=job.command + files) for job in jobs if not job.junit] if files else jobs
+    named = [dataclasses.replace(job, command=[job.command[0], *files]) for job in jobs if job.name == "changed"]
+    return named if files else jobs
 
 
 def promise_jobs():
-    """FROM names other commits than the releases."""
+    """FROM names other commits than the releases. Of a release before the newest, only the data is promised."""
     known, jobs = runpy.run_path(os.path.join(ROOT, "tests/promises/releases.py")), []
     how = {"needs": ["network", "documents"], "targets": ["all", "packages-promises"], "seconds": 3000, "cores": CLUSTER_CORES}
     for commit in os.environ.get("FROM", "").split() or reversed(known["RELEASES"]):
         how |= {"variables": {"RELEASE": commit}, "tier": FULL, "tell": True}
-        for part in "interfaces", "storage":
+        for part in ["storage"] if commit.startswith(tuple(known["EARLIER"])) else ["interfaces", "storage"]:
             jobs.append(pytest_job("promises", f"{part}-of-{commit.replace('/', '-')}", "-s", f"tests/promises/{part}", **how))
     return jobs
 

@@ -3,6 +3,7 @@
 import collections
 import functools
 import os
+import statistics
 
 from job import ROOT
 
@@ -27,8 +28,13 @@ def load():
     return table
 
 
-def of(job):
-    return load().get(job.title, Cost(0, 0))
+def of(job, table=None):
+    """A job without a recorded time is taken for an average one of its kind."""
+    table = load() if table is None else table
+    if job.title in table:
+        return table[job.title]
+    alike = [cost for title, cost in table.items() if title.startswith(job.kind + ":")] or [Cost(0, 0)]
+    return Cost(*map(statistics.fmean, zip(*alike)))
 
 
 def save(table):

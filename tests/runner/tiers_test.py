@@ -64,7 +64,7 @@ def test_check_needs_no_root_browser_or_container():
 
 def test_ci_has_the_strongest_tests():
     there = {job.title for job in tiers.select(CI, [])}
-    assert {"system:crash", "sanitized:http_api (sanitized)", "tsan:nodes", "power:a few cuts", "lint:linters"} <= there
+    assert {"system:crash", "sanitized:http_api (sanitized)", "tsan:nodes", "power:a few cuts", "lint:changed"} <= there
 
 
 def test_of_the_compatibility_tests_only_the_short_ones_may_come_before_the_last_tier():
@@ -76,6 +76,13 @@ def test_every_test_of_the_promises_runs_in_a_tier_for_all_releases():
     files = glob.glob("tests/promises/**/*_test.py", root_dir=ROOT, recursive=True)
     assert files and [path for path in files if not {path, os.path.dirname(path)} & words] == []
     assert {f"RELEASE={commit}" for commit in runpy.run_path(f"{ROOT}/tests/promises/releases.py")["RELEASES"]} <= words
+
+
+def test_interfaces_are_compared_with_the_newest_release_alone(monkeypatch):
+    known = runpy.run_path(f"{ROOT}/tests/promises/releases.py")
+    monkeypatch.delenv("FROM", raising=False)
+    assert titles("promises:interfaces*") == {f"promises:interfaces-of-{known['NEWEST']}"}
+    assert titles("promises:storage*") == {f"promises:storage-of-{commit}" for commit in known["RELEASES"]}
 
 
 def test_a_title_selects_its_job_alone():
@@ -158,9 +165,12 @@ def test_an_exceeded_budget_names_the_jobs_to_move(monkeypatch):
         assert (fits, re.findall(r"unit:(.)", " ".join(lines))) == (not named, list(named))
 
 
-def test_a_job_without_a_cost_does_not_slip_through():
-    fits, lines = budgets.judge(CI, [Job("unit", "new", [])], {})
-    assert not fits and "unit:new" in lines[-1]
+def test_a_job_without_a_cost_counts_as_an_average_one_of_its_kind(monkeypatch):
+    monkeypatch.setattr(budgets, "CPU_SECONDS_A_MINUTE", 1)
+    table = {"unit:a": Cost(1, 1), "unit:b": Cost(5, 1), "system:c": Cost(100, 1)}
+    for limit, fits in (3, True), (2, False):
+        monkeypatch.setitem(budgets.MINUTES, CI, limit)
+        assert budgets.judge(CI, [Job("unit", "new", [])], table)[0] == fits
 
 
 def test_help_describes_at_most_25_targets():

@@ -5,7 +5,7 @@ import re
 import threading
 
 from answers import Record, as_json, on_both
-from either import SMALL, b64, by_holdfastd, guard, request, requires
+from either import SMALL, b64, by_holdfastd, guard, request
 
 
 def step(verb, key, **more):
@@ -95,19 +95,17 @@ class Script:
             self.ask(method, "/v1/kv/e/t" + query, None, headers)
 
 
-def play(build, old, like):
+def play(build, like):
     script = Script(build, like)
     script.keys()
     script.indexes()
     script.sessions()
     script.transactions()
-    if old.has("/v1/sessions"):
-        script.later_routes()
+    script.later_routes()
     script.ends()
     script.tokens()
     return script.record, script.node
 
 
 def test_consul(old, new, verdict):
-    requires(old.has("[consul] listen"))
     on_both(verdict, "Consul", play, old, new)

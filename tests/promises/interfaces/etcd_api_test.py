@@ -4,7 +4,7 @@ import functools
 import re
 
 from answers import Record, as_json, on_both
-from either import SMALL, b64, by_etcd, by_holdfastd, first_lines, guard, requires, run
+from either import SMALL, b64, by_etcd, by_holdfastd, first_lines, guard, run
 from nodes import bearer
 
 LEASE = {"ID": str(2**63 - 1)}
@@ -12,9 +12,9 @@ KEY, ALL = {"key": b64("e/g")}, {"key": b64("e/"), "range_end": b64("e0")}
 
 
 class Script:
-    def __init__(self, build, old, like, form):
-        self.build, self.old, self.form, self.record = build, old, form, Record()
-        (self.node,) = form(build, 1, SMALL + ["--access-bcrypt-cost", "4"] * old.has("/v1/roles"), like)
+    def __init__(self, build, like, form):
+        self.build, self.form, self.record = build, form, Record()
+        (self.node,) = form(build, 1, [*SMALL, "--access-bcrypt-cost", "4"], like)
         self.since = self.node.status()["revision"]
         self.etcdctl = functools.partial(self.record.etcdctl, self.node)
         self.stream = functools.partial(self.record.stream, self.node.http)
@@ -129,8 +129,6 @@ class Script:
         self.etcdctl("put e/t 2 --user", app)
         token = self.post("auth/authenticate", {"name": "root", "password": tokens["root"]}, name="with a token").get("token", "")
         self.post("kv/put", KEY, token=token, name="with that token")
-        if not self.old.has("/v1/logins"):
-            return
         self.etcdctl("user get app --user", root)
         self.etcdctl("role get holdfast:app --user", root)
         if self.form is by_etcd:
@@ -140,26 +138,22 @@ class Script:
             self.post("maintenance/downgrade", body, token=token, name=str(body))
 
 
-def play(build, old, like, form):
-    script = Script(build, old, like, form)
+def play(build, like, form):
+    script = Script(build, like, form)
     script.by_etcdctl()
     script.keys_by_gateway()
     script.locks_and_leases_by_gateway()
     script.compaction()
     script.record.ask(script.node.http, "GET", "/version", how="shape")
-    if old.has("RangeStream"):
-        script.later_methods()
-    if old.has("/v1/roles"):
-        script.users()
+    script.later_methods()
+    script.users()
     script.principals()
     return script.record, script.node
 
 
 def test_holdfastd(old, new, verdict):
-    requires(old.has("/v3/kv/put"))
     on_both(verdict, "etcd", functools.partial(play, form=by_holdfastd), old, new)
 
 
 def test_the_program_etcd(old, new, verdict):
-    requires(old.has_etcd)
     on_both(verdict, "the program etcd", functools.partial(play, form=by_etcd), old, new)

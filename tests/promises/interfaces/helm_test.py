@@ -23,8 +23,6 @@ USES = (
     f"--set={BACKUP},restore.from=s3://a/c,restore.until=7,restore.secretName=age",
     "--set=tls.enabled=false,access.enabled=false,networkPolicy.enabled=false",
     "--set=hooks=false,access.enabled=false,tls.secretName=own,tls.peerSecretName=peers",
-)
-USES_SINCE_0_12 = (
     "--set=certManager.enabled=true,certManager.issuerRef.name=ca",
     "--set=consul.enabled=true,metrics.enabled=true,metrics.podMonitor.enabled=true,metrics.prometheusRule.enabled=true",
     "--set=fullnameOverride=other,service.type=LoadBalancer",
@@ -34,7 +32,6 @@ FIXED_FIELDS = {"StatefulSet": ("serviceName", "selector", "podManagementPolicy"
 
 @pytest.fixture
 def helm(old):
-    requires(old.text(f"{CHART}/Chart.yaml"))
     try:
         return os.path.join(install.helm(optional=True), "helm")
     except subprocess.SubprocessError as error:
@@ -90,9 +87,8 @@ def render(helm, chart, uses):
 
 
 def test_rendered_objects(old, new, verdict, helm):
-    uses = USES + USES_SINCE_0_12 * (old.version >= (0, 12))
-    then, used = render(helm, copy_with_five_pods(old, "old"), uses)
-    now, _ = render(helm, copy_with_five_pods(new, "new"), uses)
+    then, used = render(helm, copy_with_five_pods(old, "old"), USES)
+    now, _ = render(helm, copy_with_five_pods(new, "new"), USES)
     with_objects = {path.name for path in pathlib.Path("old/templates").glob("*.yaml") if "\nkind: " in path.read_text()}
     assert with_objects <= used, "USES must render every template"
     verdict.probe(f"rendered chart: all {len(then)} objects, keys, ports, paths and fixed fields are there", sorted(then - now))

@@ -5,7 +5,7 @@ import pathlib
 import re
 
 from answers import Record
-from either import b64, by_holdfastd, end_all, requires, run
+from either import b64, by_holdfastd, end_all, run
 
 
 def words_of(build):
@@ -19,7 +19,6 @@ def words_of(build):
 
 
 def test_words(old, new, verdict):
-    requires(old.has_ctl)
     then, now = words_of(old), words_of(new)
     verdict.probe(f"holdfastctl: all {len(then)} commands, their options, variables and statuses are there",
                   sorted(f"{part} {word}" for part, word in then - now if ("COMMON OPTIONS", word) not in now))
@@ -102,22 +101,24 @@ class Script:
         findings = json.loads(run([self.client.ctl, "-e", self.node.http, "--json", "doctor"])[1])["findings"]
         self.record.fact("doctor finds a quota that misses its keys", "quota_misses" in json.dumps(findings))
 
+    def authors_and_rights(self):
+        self.ctl("role set staff", "role grant staff read:a/ write:a/", "role revoke staff write:a/", "role revoke staff write:a/",
+                 "access grant ann --roles staff", "access revoke ann --roles staff", "access show ann", "whoami", "issuer list",
+                 "access settings", "access settings show_authors=yes", "history u/f --long")
+
     def play(self):
         self.first_commands()
-        if self.old.has("holdfastctl revert"):
-            self.past_and_folders()
-        if self.old.has("/v1/quotas"):
-            self.quotas_and_roles()
-            if self.old.has("revoke-logins"):
-                self.logins_and_namespaces()
-            self.ctl(f"compact {self.before}", how="shape", name="holdfastctl -o json compact N")
-            self.ctl("purge", how="shape")
+        self.past_and_folders()
+        self.quotas_and_roles()
+        self.logins_and_namespaces()
+        self.authors_and_rights()
+        self.ctl(f"compact {self.before}", how="shape", name="holdfastctl -o json compact N")
+        self.ctl("purge", how="shape")
         end_all(self.node.nodes)
         return self.record
 
 
 def test_output(old, new, verdict):
-    requires(old.has_ctl)
     first = Script(old, old, old, None)
     then = first.play()
     pairs = {"today's client": (new, new), "the old client, today's node": (old, new), "today's client, the old node": (new, old)}

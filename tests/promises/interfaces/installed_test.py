@@ -24,9 +24,8 @@ def names_in(text, pattern):
 def test_names(old, new, verdict):
     for what, pattern, *files in NAMES:
         then, now = (names_in(build.text(*files), pattern) for build in (old, new))
-        assert then or not old.complete, f"the pattern for the {what} finds nothing in the newest release"
-        if then:
-            verdict.probe(f"{what}: all {len(then)} are there", sorted(then - now))
+        assert then, f"the pattern for the {what} finds nothing in the newest release"
+        verdict.probe(f"{what}: all {len(then)} are there", sorted(then - now))
 
 
 def test_units(old, new, verdict):

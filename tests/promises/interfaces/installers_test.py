@@ -6,7 +6,7 @@ import os
 import re
 
 from answers import Record, as_json
-from either import Member, b64, by_etcd, end_all, initial_cluster, requires, run, wait_for
+from either import Member, b64, by_etcd, end_all, initial_cluster, run, wait_for
 from nodes import read_text
 
 
@@ -80,13 +80,12 @@ def second_member(r, build, a, b, absent):
     r.fact("a member that was removed ends", b.wait_exit())
 
 
-def script(build, old, like):
+def script(build, like):
     r, (a,) = Record(), by_etcd(build, 1, like=like)
     b, absent = (Member(build.nodes, f"n{i + 1}", like=like and like[i]) for i in (1, 2))
     statuses(r, build, a)
-    if old.has("--holdfast-check"):
-        process_and_log(r, build, a)
-        closed_ports(r, build, absent)
+    process_and_log(r, build, a)
+    closed_ports(r, build, absent)
     alarm(r, a)
     second_member(r, build, a, b, absent)
     end_all(build.nodes)
@@ -94,6 +93,5 @@ def script(build, old, like):
 
 
 def test_installers(old, new, verdict):
-    requires(old.has_etcd)
-    then, like = script(old, old, None)
-    verdict.compare("installers", then, script(new, old, like)[0])
+    then, like = script(old, None)
+    verdict.compare("installers", then, script(new, like)[0])

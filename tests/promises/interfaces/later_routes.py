@@ -1,4 +1,4 @@
-"""Requests to the routes of later releases. A part runs if the old build has it, and adds its answers to a Record."""
+"""Requests to the native routes beyond keys and members. Each part adds its answers to a Record."""
 
 import functools
 import json
@@ -168,17 +168,33 @@ def revocations(r, node, _since):
     node.json("PUT", "/v1/access", {"enabled": False}, admin)
 
 
-# With the words by which a manual names them. Each builds on the keys of those before it.
-PARTS = (("/v1/txn", transactions), ("/v1/watch", watches), ("/v1/leases", leases), ("/v1/locks", locks), ("`GET` | `/`", list_of_routes),
-         ("/v1/history", browsing), ("/v1/quotas", quotas), ("/v1/quotas", roles_and_clients), ("/v1/compact", compaction),
-         ("/v1/purge", purge), ("/v1/access", access), ("/v1/logins", revocations))
+def authors_and_rights(r, node, _since):
+    """Also tokens that expire, the settings of the cluster, and issuers."""
+    grant = {"grants": [{"prefix": "w/", "allow": ["read", "write"]}]}
+    admin = bearer(node.json("PUT", "/v1/access/adm", {"admin": True, "token": "new"})["token"])
+    eve = bearer(node.json("PUT", "/v1/access/eve", {"expires": "2100-01-01T00:00:00Z"})["token"])
+    node.json("PUT", "/v1/roles/staff", {"grants": []})
+    node.json("PUT", "/v1/access", {"enabled": True})
+    for who, headers, line, body in (
+        ("admin", admin, "POST /v1/roles/staff/grant", grant), ("admin", admin, "POST /v1/access/eve/grant", {"roles": ["staff"]}),
+        ("eve", eve, "GET /v1/whoami", None), ("eve", eve, "PUT /v1/kv/w/by", "1"), ("eve", eve, "GET /v1/history/w/by", None),
+        ("admin", admin, "GET /v1/history/w/by", None), ("admin", admin, "GET /v1/kv/w/by", None),
+        ("admin", admin, "GET /v1/history?prefix=w/&by=eve", None), ("admin", admin, "POST /v1/access/eve/revoke", grant),
+        ("admin", admin, "POST /v1/roles/staff/revoke", grant), ("admin", admin, "GET /v1/access/eve", None),
+        ("admin", admin, "GET /v1/issuers", None), ("admin", admin, "DELETE /v1/issuers/none", None),
+    ):
+        r.ask(node.http, *line.split(), body, headers, name=f"{who}, with authors: {line}")
+    node.json("PUT", "/v1/access", {"enabled": False}, admin)
 
 
-def ask_all(r, node, old):
+# Each builds on the keys of those before it.
+PARTS = (transactions, watches, leases, locks, list_of_routes, browsing, quotas, roles_and_clients, compaction, purge, access, revocations,
+         authors_and_rights)
+
+
+def ask_all(r, node):
     since = node.json("PUT", "/v1/kv/w/1", 1)["revision"]
     for path in "/", "/version", "/health", "/v1/config", "/v1/log", "/v1/hot?seconds=1", "/ui", "/ui/":
-        if old.has("`" + path.split("?")[0]):
-            r.ask(node.http, "GET", path, how="shape")
-    for words, part in PARTS:
-        if old.has(words):
-            part(r, node, since)
+        r.ask(node.http, "GET", path, how="shape")
+    for part in PARTS:
+        part(r, node, since)

@@ -9,19 +9,18 @@ from either import by_holdfastd, many_writes, wait_for
 from phrases import broken_phrases, phrases_of
 
 
-def script(build, old, like):
-    r, (node,) = Record(), by_holdfastd(build, 1, ["--access-bcrypt-cost", "4"] * old.has("/v1/roles"), like)
+def script(build, like):
+    r, (node,) = Record(), by_holdfastd(build, 1, ["--access-bcrypt-cost", "4"], like)
     first_routes.ask_all(r, node)
-    later_routes.ask_all(r, node, old)
+    later_routes.ask_all(r, node)
     many_writes(node, 66000)  # the nodes compare their states at every 65,536th entry
     wait_for(lambda: node.status()["agreed"], "an agreed hash")
     r.ask(node.http, "GET", "/v1/status", how="shape", name="GET /v1/status after 65,536 writes")
-    r.phrases = phrases_of(json.loads(node.get("/openapi.json")[2])) if old.has("/openapi.json") else set()
+    r.phrases = phrases_of(json.loads(node.get("/openapi.json")[2]))
     return r, node
 
 
 def test_one_node(old, new, verdict):
     then, now = on_both(verdict, "one node", script, old, new)
-    if then.phrases:
-        verdict.probe(f"OpenAPI: all {len(then.phrases)} paths, operations, parameters, fields and types are there",
-                      broken_phrases(then.phrases, now.phrases))
+    verdict.probe(f"OpenAPI: all {len(then.phrases)} paths, operations, parameters, fields and types are there",
+                  broken_phrases(then.phrases, now.phrases))

@@ -4,7 +4,7 @@ import os
 import pathlib
 import re
 
-from either import make_certificate, requires, run
+from either import make_certificate, run
 
 PRINT = "--holdfast-print"
 URL, TLS = "http://127.0.0.1:24999", "https://127.0.0.1:24999"  # nothing listens or dials here
@@ -21,12 +21,6 @@ CLIENT_TLS = {"listen-client-urls": TLS, "advertise-client-urls": TLS, "cert-fil
               "client-cert-auth": "true", "client-cert-file": "crt", "client-key-file": "key"}
 PEER_TLS = {"listen-peer-urls": TLS, "initial-advertise-peer-urls": TLS, "peer-cert-file": "crt", "peer-key-file": "key",
             "peer-trusted-ca-file": "crt", "peer-client-cert-auth": "true"}
-WIDER_TYPES = {
-    "audit, file: text -> path", "backup, directory: text -> path", "cluster, join: addresses -> urls",
-    "http, advertise: addr -> url", "http, listen: addr -> listeners", "limits, key: bytes -> size",
-    "limits, value: bytes -> size", "node, data: text -> path", "node, run: text -> path",
-    "peer, tls_names: text -> names",
-}
 ETCD_SETS = [
     CLIENT_TLS,
     PEER_TLS,
@@ -84,7 +78,7 @@ def test_types_of_options(old, new, verdict):
     """A type decides how a value is read, such as what separates the items of a list."""
     then, now = (dict(re.findall(r"^OPT\((\w+, \w+), (\w+)", build.text("common/**/option.def"), re.M)) for build in (old, new))
     changes = {f"{name}: {kind} -> {now.get(name)}" for name, kind in then.items() if now.get(name) != kind}
-    verdict.probe(f"options: all {len(then)} have their type, or one that reads more", sorted(changes - WIDER_TYPES))
+    verdict.probe(f"options: all {len(then)} have their type", sorted(changes))
 
 
 def test_flags_and_variables(old, new, verdict):
@@ -140,7 +134,6 @@ def sets_of_flags(rows):
 
 def test_flags_of_the_program_etcd(old, new, verdict):
     """They are also given as variables and in YAML."""
-    requires(old.has_etcd)
     rows = re.findall(r'^FLAG\(\w+, "(\S+)", (\w+), (\w+), "(.*?)"', old.text("launcher/flag.def"), re.M)
     known = set(re.findall(r"--([a-z][\w-]*)", "".join(run([new.etcd, "--help"])[1:])))
     verdict.probe(f"etcd: all {len(rows)} flags are in --help", [name for name, *_ in rows if name not in known])

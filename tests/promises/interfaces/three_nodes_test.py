@@ -36,7 +36,7 @@ def add_and_remove(r, build, one, two, four):
     r.ask(one.http, "GET", f"/join?id=n4&addr={four.peer}", name="GET /join")
     r.ask(one.http, "GET", f"/raft/join?nodeid=n4&addr={four.peer}", name="GET /raft/join")
     r.ask(two.http, "DELETE", "/v1/members/n4", how="shape")
-    wait_for(lambda: four.get("/readyz")[0] != 200 and (build.version < (0, 2) or four.status()["role"] != "follower"), "the removal")
+    wait_for(lambda: four.get("/readyz")[0] != 200 and four.status()["role"] != "follower", "the removal")
     r.fact("role of a removed node", four.status()["role"])
     r.ask(four.http, "GET", "/readyz", how="head", name="/readyz of a removed node")
 
@@ -72,7 +72,7 @@ def script(build, like):
         node.kill_all()
     be_alone(r, build, two)
     eager = Node(build.nodes, "n5", [*SMALL, "--bootstrap", "--join", one.http], four).start(build).listening()
-    r.ask(eager.ready("/readyz" if build.version >= (0, 2) else "/livez").http, "PUT", "/v1/kv/a?timeout=5s", "1",
+    r.ask(eager.ready().http, "PUT", "/v1/kv/a?timeout=5s", "1",
           name="a write to a new node with --bootstrap, while the node of its --join is down")
     end_all(build.nodes)
     return r, [one, two, three, four, twin]

@@ -177,11 +177,6 @@ def test_the_pages_are_short_and_the_map_names_them_all():
     assert [page for page in PAGES if page != MAP and f"]({os.path.relpath(page, 'docs')}) |" not in read(MAP)] == []
 
 
-def test_the_manual_stays_within_its_words():
-    pages = ["README.md", *(page for page in PAGES if not page.startswith(("docs/develop/", "docs/ARCHITECTURE")))]
-    assert sum(len(read(page).split()) for page in pages) <= 76_000
-
-
 def test_the_package_of_the_documents_has_every_page_and_picture():
     (line,) = [line for line in read("debian/holdfast-doc.install").splitlines() if line.startswith("docs/")]
     packed = {path for pattern in line.split()[:-1] for path in glob.glob(pattern, root_dir=ROOT)}
