@@ -57,6 +57,21 @@ struct bytes json_unquoted(struct bytes value)
 	return value.size >= 2 && value.data[0] == '"' ? bytes_of(value.data + 1, value.size - 2) : value;
 }
 
+const char *json_usual_mistake(struct bytes text, size_t at)
+{
+	const uint8_t c = text.data[at];
+
+	while (at > 0 && text.data[at - 1] <= ' ')
+		at--;
+	if ((c == ']' || c == '}') && at > 0 && text.data[at - 1] == ',')
+		return "no comma may follow the last element";
+	if (c == '/' || c == '#')
+		return "JSON has no comments";
+	if (c == '`')
+		return "remove the backquotes of Markdown around it";
+	return c == '\'' ? "strings need double quotation marks" : NULL;
+}
+
 /* Removes `size` bytes and the white space behind them from *rest, and returns those bytes. */
 static struct bytes cut_json_bytes(struct bytes *rest, size_t size)
 {
@@ -116,20 +131,25 @@ bool json_scan_object(struct json_scan *s, struct bytes text)
 
 /* --- members and elements --- */
 
-/* Removes one of these marks and the value behind it from *rest. The value is empty if there is no such mark. */
-static struct bytes cut_json_value(struct bytes *rest, const char *marks)
+struct bytes json_cut_value(struct bytes *rest)
 {
 	struct json_scan scan = { 0 };
 
-	if (rest->size == 0 || strchr(marks, rest->data[0]) == NULL)
-		return bytes_text("");
-	cut_json_bytes(rest, 1);
 	if (json_begins_with(*rest, '{') || json_begins_with(*rest, '['))
 		json_scan_object(&scan, *rest);
 	else
 		scan.at = json_begins_with(*rest, '"') ? json_token_size(*rest)
 						       : count_bytes_before(*rest, ",]}" BLANKS);
 	return cut_json_bytes(rest, scan.at);
+}
+
+/* Removes one of these marks and the value behind it from *rest. The value is empty if there is no such mark. */
+static struct bytes cut_json_value(struct bytes *rest, const char *marks)
+{
+	if (rest->size == 0 || strchr(marks, rest->data[0]) == NULL)
+		return bytes_text("");
+	cut_json_bytes(rest, 1);
+	return json_cut_value(rest);
 }
 
 bool json_next_member(struct bytes *rest, struct json_member *out)

@@ -22,6 +22,8 @@ size_t json_string_end(struct bytes text, size_t at);
 size_t json_token_size(struct bytes text);
 /* Returns a string without its quotation marks, and any other value as it is. */
 struct bytes json_unquoted(struct bytes value);
+/* Names a mistake that people often make, if it explains why the byte at this offset is unexpected. Otherwise NULL. */
+const char *json_usual_mistake(struct bytes text, size_t at);
 
 /* --- whole values --- */
 
@@ -52,6 +54,8 @@ struct json_member {
 	struct bytes value; /* a string has its quotation marks */
 };
 
+/* Removes the value with which *rest begins, and the white space behind it. Returns the value. */
+struct bytes json_cut_value(struct bytes *rest);
 /* *rest begins as the text of an object, or of an array. These remove the next part from it, and return false at its end. */
 bool json_next_member(struct bytes *rest, struct json_member *out);
 bool json_next_element(struct bytes *rest, struct bytes *out);

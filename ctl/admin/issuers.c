@@ -67,22 +67,13 @@ int command_issuer_show(const struct call *call)
 static json_t *read_issuer_file(const char *path)
 {
 	const char *name = path_is_standard(path) ? "the input" : path;
-	struct buf raw = { 0 }, scratch = { 0 }, why = { 0 };
-	json_error_t error;
-	struct bytes text;
-	json_t *issuer;
+	struct buf why = { 0 };
+	json_t *issuer = input_json(path, &why);
 
-	input_read(path, INPUT_BYTES_MOST, &raw);
-	if (!encoding_read_document(buf_bytes(&raw), &scratch, &text, &why))
-		quit(EXIT_USAGE, "%s: %s", name, buf_text(&why));
-	issuer = json_loadb(
-	    text.size > 0 ? (const char *)text.data : "", text.size, JSON_REJECT_DUPLICATES, &error);
 	if (issuer == NULL)
-		quit(EXIT_USAGE, "%s is not JSON: line %d: %s", name, error.line, error.text);
+		quit(EXIT_USAGE, "%s: %s", name, buf_text(&why));
 	if (!json_is_object(issuer))
 		quit(EXIT_USAGE, "%s must hold one JSON object, as issuer show prints it", name);
-	buf_free(&raw);
-	buf_free(&scratch);
 	return issuer;
 }
 

@@ -4,11 +4,13 @@
 #include <sys/param.h>
 
 #include "common/text/encoding.h"
+#include "common/text/json_check.h"
 #include "common/text/json_scan.h"
+#include "common/text/json_string.h"
 #include "common/text/text.h"
 #include "common/text/unicode.h"
 
-/* Of a key with its escapes. It is far above any key that a node takes. */
+/* It is far above any key that a node takes. */
 #define PATH_BYTES_MOST (32u << 10)
 #define SHOWN_BYTES_MOST 200
 #define OR_AS_SETTINGS "; --format plain imports its members as keys anyway"
@@ -16,10 +18,6 @@
 struct document_reader {
 	struct document *document;
 	enum entry_form named;
-	const uint8_t *copied; /* the array has the line ends before this place in the text */
-	uint64_t line; /* of that place */
-	struct buf path; /* of the member that is being read, still escaped */
-	json_t *paths; /* the set of those that were read */
 	struct buf *why;
 };
 
@@ -45,21 +43,21 @@ bool document_may_be_settings(struct bytes object)
 	return !document_is_entry(object, ENTRY_PLAIN) || entry_has_foreign_member(object);
 }
 
-static void copy_line_ends(struct document_reader *r, const uint8_t *up_to)
+static void move_in_document(struct document *d, const uint8_t *to)
 {
-	for (; r->copied < up_to; r->copied++)
-		if (*r->copied == '\n' ||
-		    (*r->copied == '\r' && (r->copied + 1 == up_to || r->copied[1] != '\n'))) {
-			buf_append_text(&r->document->array, "\n");
-			r->line++;
-		}
+	for (; d->place < to; d->place++)
+		d->line +=
+		    *d->place == '\n' || (*d->place == '\r' && (d->place + 1 == to || d->place[1] != '\n'));
 }
 
-static void copy_entry(struct document_reader *r, struct bytes entry)
+static bool check_entry_size(struct document_reader *r, struct bytes entry)
 {
-	copy_line_ends(r, entry.data);
-	json_put_compact(&r->document->array, entry);
-	buf_append_text(&r->document->array, ",");
+	if (entry.size <= ENTRY_TEXT_BYTES_MOST)
+		return true;
+	move_in_document(r->document, entry.data);
+	buf_printf(r->why, "the entry at line %" PRIu64 " has %zu bytes, the limit is %u", r->document->line,
+	    entry.size, ENTRY_TEXT_BYTES_MOST);
+	return false;
 }
 
 /* --- etcd --- */
@@ -80,7 +78,8 @@ static bool read_answer_of_etcd(struct document_reader *r, struct bytes object)
 	while (json_next_element(&kvs, &entry)) {
 		has_entries = true;
 		has_values |= has_json_member(entry, "value");
-		copy_entry(r, entry);
+		if (!check_entry_size(r, entry))
+			return false;
 	}
 	for (struct json_member m; !has_entries && json_next_member(&rest, &m);)
 		if (!text_is(m.name, "header") && !text_is(m.name, "kvs") &&
@@ -121,50 +120,39 @@ static bool check_is_no_answer(struct document_reader *r, struct bytes object)
 	return true;
 }
 
-static bool put_setting_entry(struct document_reader *r, struct bytes value)
+static bool check_setting(struct document_reader *r, struct bytes key, struct bytes value)
 {
-	const struct bytes path = buf_bytes(&r->path);
-	struct buf *to = &r->document->array;
+	const char *name = key.size > 0 ? (const char *)key.data : "";
 	struct bytes elements = value, first;
 
-	if (r->named == ENTRY_BARE && json_next_element(&elements, &first) &&
-	    document_is_entry(first, ENTRY_PLAIN)) {
+	if (key.size > PATH_BYTES_MOST)
+		buf_append_text(r->why, "the names of its members make keys that are too long");
+	else if (r->named == ENTRY_BARE && json_next_element(&elements, &first) &&
+		 document_is_entry(first, ENTRY_PLAIN))
 		buf_printf(r->why,
 		    "its member \"%.*s\" is a list of keys and values; take that out with jq" OR_AS_SETTINGS,
-		    shown_size(path), buf_text(&r->path));
-		return false;
-	}
-	if (json_object_get(r->paths, buf_text(&r->path)) != NULL) {
-		buf_printf(
-		    r->why, "two members stand for the key \"%.*s\"", shown_size(path), buf_text(&r->path));
-		return false;
-	}
-	json_object_set_new(r->paths, buf_text(&r->path), json_null());
-	copy_line_ends(r, value.data);
-	buf_printf(to, "{\"key\":\"%s\",\"value\":", buf_text(&r->path));
-	json_put_compact(to, value);
-	buf_append_text(to, "},");
-	return true;
+		    shown_size(key), name);
+	else if (value.size > ENTRY_TEXT_BYTES_MOST)
+		buf_printf(r->why, "its member \"%.*s\" would be one value of %zu bytes, the limit is %u",
+		    shown_size(key), name, value.size, ENTRY_TEXT_BYTES_MOST);
+	else
+		return true;
+	return false;
 }
 
-/* jansson has bounded the depth. */
-static bool put_settings(struct document_reader *r, struct bytes object) /* NOLINT(misc-no-recursion) */
+static bool check_all_settings(struct document_reader *r, struct bytes object)
 {
-	const size_t parent = r->path.size;
+	struct settings_walk w = { .rest = object };
 	bool good = true;
 
-	for (struct json_member m, inner; good && json_next_member(&object, &m); r->path.size = parent) {
-		struct bytes members = m.value;
-
-		buf_append_text(&r->path, parent > 0 && r->path.data[parent - 1] != '/' ? "/" : "");
-		buf_append(&r->path, m.name);
-		if (r->path.size > PATH_BYTES_MOST || r->document->array.size > DOCUMENT_BYTES_MOST) {
-			buf_append_text(r->why, "the names of its members make keys that are too long");
-			return false;
-		}
-		good = json_next_member(&members, &inner) ? put_settings(r, m.value)
-							  : put_setting_entry(r, m.value);
+	while (good && settings_walk_next(&w))
+		good = check_setting(r, buf_bytes(&w.key), w.value);
+	if (good && settings_find_repeated_key(object, &w.key)) {
+		buf_printf(
+		    r->why, "two members stand for the key \"%.*s\"", SHOWN_BYTES_MOST, buf_text(&w.key));
+		good = false;
 	}
+	settings_walk_fini(&w);
 	return good;
 }
 
@@ -178,67 +166,115 @@ static bool read_settings(struct document_reader *r, struct bytes object, bool i
 		    "it has several objects, and the one at line %" PRIu64
 		    " has neither key nor key64; give each the members key and value, or merge them with jq "
 		    "-s add",
-		    r->line);
+		    r->document->line);
 		return false;
 	}
 	if (r->named == ENTRY_BARE)
 		r->document->form = ENTRY_PLAIN;
-	return put_settings(r, object);
+	r->document->is_settings = true;
+	return check_all_settings(r, object);
 }
 
 /* --- the text --- */
 
+static struct bytes cut_document_object(struct bytes *text, size_t size)
+{
+	const struct bytes object = bytes_of(text->data, size);
+
+	*text = unicode_trim(bytes_of(text->data + size, text->size - size));
+	return object;
+}
+
 /* Takes a valid object off the text. Returns it, or nothing if it is refused. */
 static struct bytes next_valid_object(struct document_reader *r, struct bytes *text)
 {
-	json_error_t error = { 0 };
-	json_t *parsed = json_loadb((const char *)text->data, text->size,
-	    JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES | JSON_DECODE_INT_AS_REAL | JSON_DISABLE_EOF_CHECK,
-	    &error);
-	const struct bytes object = bytes_of(text->data, MIN((size_t)error.position, text->size));
-	const bool valid = json_is_object(parsed);
+	struct json_checked checked = { .mistake = "something other than an object follows an object" };
 
-	json_decref(parsed);
-	if (valid) {
-		*text = unicode_trim(bytes_of(text->data + object.size, text->size - object.size));
-		return object;
-	}
-	copy_line_ends(r, parsed == NULL ? object.data + object.size : object.data);
-	buf_printf(r->why, "line %" PRIu64 " is not JSON with keys and values: %s", r->line,
-	    parsed == NULL ? error.text : "an array follows an object");
+	if (json_begins_with(*text, '{') || json_usual_mistake(*text, 0) != NULL)
+		checked = json_check(*text);
+	if (checked.mistake[0] == '\0')
+		return cut_document_object(text, checked.end);
+	move_in_document(r->document, text->data + checked.end);
+	buf_printf(r->why, "line %" PRIu64 " is not JSON with keys and values: %s", r->document->line,
+	    checked.mistake);
 	return bytes_text("");
 }
 
 bool document_read(struct document *d, struct bytes text, struct buf *why)
 {
-	struct document_reader r = { .document = d,
-		.named = d->form,
-		.copied = text.data,
-		.line = 1,
-		.paths = json_object(),
-		.why = why };
+	struct document_reader r = { .document = d, .named = d->named = d->form, .why = why };
 	bool good = encoding_check(text, 1, why);
 
-	buf_append_text(&d->array, "[");
-	text = unicode_trim(text);
+	d->text = text;
+	document_rewind(d);
+	text = d->objects;
 	for (bool first = true; good && text.size > 0; first = false) {
 		struct bytes object;
 
-		copy_line_ends(&r, text.data);
+		move_in_document(d, text.data);
 		object = next_valid_object(&r, &text);
 		d->may_be_settings = first && text.size == 0 && document_may_be_settings(object);
 		if (object.size == 0)
 			good = false;
 		else if (document_is_entry(object, r.named) &&
 			 !(r.named == ENTRY_PLAIN && d->may_be_settings))
-			copy_entry(&r, object);
+			good = check_entry_size(&r, object);
 		else if (is_answer_of_etcd(object))
 			good = read_answer_of_etcd(&r, object);
 		else
 			good = read_settings(&r, object, first && text.size == 0);
 	}
-	buf_append_text(&d->array, "]");
-	buf_free(&r.path);
-	json_decref(r.paths);
+	document_rewind(d);
 	return good;
+}
+
+void document_rewind(struct document *d)
+{
+	settings_walk_fini(&d->settings);
+	d->objects = unicode_trim(d->text);
+	d->settings = (struct settings_walk){ .rest = d->objects };
+	d->kvs = bytes_text("");
+	d->place = d->text.data;
+	d->line = 1;
+}
+
+static bool next_setting_entry(struct document *d)
+{
+	if (!settings_walk_next(&d->settings))
+		return false;
+	move_in_document(d, d->settings.value.data);
+	buf_append_text(&d->entry, "{\"key\":");
+	text_put_json(&d->entry, buf_bytes(&d->settings.key));
+	buf_append_text(&d->entry, ",\"value\":");
+	json_put_compact(&d->entry, d->settings.value);
+	buf_append_text(&d->entry, "}");
+	return true;
+}
+
+bool document_next(struct document *d)
+{
+	struct bytes entry;
+
+	buf_clear(&d->entry);
+	if (d->is_settings)
+		return next_setting_entry(d);
+	while (!json_next_element(&d->kvs, &entry)) {
+		struct json_scan scan = { 0 };
+
+		if (!json_scan_object(&scan, d->objects))
+			return false;
+		entry = cut_document_object(&d->objects, scan.at);
+		if (document_is_entry(entry, d->named))
+			break;
+		d->kvs = json_find_member(entry, "kvs");
+	}
+	move_in_document(d, entry.data);
+	json_put_compact(&d->entry, entry);
+	return true;
+}
+
+void document_fini(struct document *d)
+{
+	settings_walk_fini(&d->settings);
+	buf_free(&d->entry);
 }

@@ -4,10 +4,14 @@
 
 #include "common/text/base64.h"
 #include "common/text/encoding.h"
+#include "common/text/json_check.h"
 #include "common/text/json_scan.h"
 #include "common/text/text.h"
 #include "ctl/io/byline.h"
 #include "ctl/import/consul_entry.h"
+
+/* The largest form has a dozen members. */
+#define ENTRY_VALUES_MOST 100
 
 /* The first row that fits counts, because Holdfast's records have flags too, and etcd's a version and a lease. */
 static const struct {
@@ -177,27 +181,62 @@ static bool convert_entry(
 	       recode_as_base64(put, "value", "value64", form, why);
 }
 
-static void explain_entry_syntax(struct bytes text, uint64_t line, const json_error_t *error, struct buf *why)
+static void explain_entry_syntax(struct bytes text, uint64_t line, const char *mistake, struct buf *why)
 {
 	struct buf miscoded = { 0 };
 
 	if (encoding_check(text, line, &miscoded))
-		buf_printf(why, " is not JSON with key and value: %s", error->text);
+		buf_printf(why, " is not JSON with key and value: %s", mistake);
 	else
 		buf_printf(why, ": %s", buf_text(&miscoded));
 	buf_free(&miscoded);
 }
 
-json_t *entry_read(struct bytes text, uint64_t line, enum entry_form form, struct buf *why)
+static json_t *load_small_entry(struct bytes text, uint64_t line, enum entry_form form, struct buf *why)
 {
 	/* Only Holdfast's entries pass their numbers on. Those of the others may be too large for jansson's integers. */
 	const size_t flags =
 	    JSON_ALLOW_NUL | JSON_REJECT_DUPLICATES | (form == ENTRY_HOLDFAST ? 0 : JSON_DECODE_INT_AS_REAL);
+	const size_t values = json_extent_of(text).values;
 	json_error_t error = { 0 };
-	json_t *entry = json_loadb((const char *)text.data, text.size, flags, &error), *put = json_object();
+	json_t *entry;
 
-	if (entry == NULL)
-		explain_entry_syntax(text, line, &error, why);
+	if (values > ENTRY_VALUES_MOST) {
+		buf_printf(why, " has %zu JSON values outside its member value, the limit is %d", values,
+		    ENTRY_VALUES_MOST);
+		return NULL;
+	}
+	if ((entry = json_loadb((const char *)text.data, text.size, flags, &error)) == NULL)
+		explain_entry_syntax(text, line, error.text, why);
+	return entry;
+}
+
+/* A value that is an array or an object is stored as its text. So an empty array stands in for its tree, which may be huge. */
+static json_t *load_entry(struct bytes text, uint64_t line, enum entry_form form, struct buf *why)
+{
+	const struct bytes value = json_find_member(text, "value");
+	struct json_checked checked;
+	struct buf rest = { 0 };
+	json_t *entry;
+
+	if (!json_begins_with(value, '{') && !json_begins_with(value, '['))
+		return load_small_entry(text, line, form, why);
+	if ((checked = json_check(value)).mistake[0] != '\0') {
+		explain_entry_syntax(text, line, checked.mistake, why);
+		return NULL;
+	}
+	buf_append(&rest, bytes_of(text.data, (size_t)(value.data - text.data)));
+	buf_append_text(&rest, "[]");
+	buf_append(&rest, bytes_of(value.data + value.size, text.size - (rest.size - 2) - value.size));
+	entry = load_small_entry(buf_bytes(&rest), line, form, why);
+	buf_free(&rest);
+	return entry;
+}
+
+json_t *entry_read(struct bytes text, uint64_t line, enum entry_form form, struct buf *why)
+{
+	json_t *entry = load_entry(text, line, form, why), *put = json_object();
+
 	if (entry == NULL || !convert_entry(entry, text, form, put, why)) {
 		json_decref(put);
 		put = NULL;

@@ -3,6 +3,8 @@
 
 #include "ctl/client/doc.h"
 
+#define ENTRY_TEXT_BYTES_MOST (16u << 20)
+
 /* An entry is the JSON object of one key. Its form says which members it may have, and which of them are in base64. */
 enum entry_form {
 	ENTRY_BARE, /* only key and value, which could be any form */

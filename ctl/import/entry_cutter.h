@@ -3,13 +3,12 @@
 
 #include "common/buf.h"
 #include "common/text/json_scan.h"
+#include "ctl/import/entry.h"
 
 /*
  * Cuts a JSON array of objects into the texts of these objects, which are its entries. The array comes in pieces and may have
  * any size. Further arrays may follow it. Only a parser can tell whether an entry is valid.
  */
-
-#define ENTRY_TEXT_BYTES_MOST (16u << 20)
 
 /* Zeroed memory is the state at the beginning of the text. */
 struct entry_cutter {

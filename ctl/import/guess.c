@@ -78,6 +78,8 @@ static enum looks judge_literal(struct bytes literal)
 
 	if (literal.size == 0 || text_is(literal, "null") || text_is(literal, "\"\""))
 		return LOOKS_EMPTY;
+	if (!json_begins_with(literal, '"'))
+		return LOOKS_NOT_BASE64;
 	string = json_loadb((const char *)literal.data, literal.size, JSON_DECODE_ANY, NULL);
 	text = bytes_of(json_string_value(string), json_string_length(string));
 	if (text.size > 0 && text_base64_decode(text, &decoded))

@@ -88,8 +88,9 @@ static void warn_of_kept_base64(const struct guess *g)
 		    count, g->entries);
 }
 
-static void guess_source_form(struct source *s, struct bytes array)
+static void guess_source_form(struct source *s)
 {
+	struct bytes array = s->text.size > 0 ? bytes_text("") : input_text_peek(&s->in, HEAD_BYTES_MOST);
 	struct entry_cutter cutter = { 0 };
 	struct guess guess = { 0 };
 	struct buf why = { 0 };
@@ -97,6 +98,9 @@ static void guess_source_form(struct source *s, struct bytes array)
 	/* A mistake ends the guess, and the import reports it when it gets there. */
 	while (entry_cutter_next(&cutter, &array, false, &why) == CUT_ENTRY)
 		guess_add(&guess, buf_bytes(&cutter.entry));
+	while (s->text.size > 0 && document_next(&s->document))
+		guess_add(&guess, buf_bytes(&s->document.entry));
+	document_rewind(&s->document);
 	entry_cutter_fini(&cutter);
 	buf_free(&why);
 	s->form = guess_form(&guess);
@@ -122,32 +126,39 @@ static void guess_source_form(struct source *s, struct bytes array)
 		warn_of_kept_base64(&guess);
 }
 
+static void check_document_size(uint64_t size)
+{
+	if (size > DOCUMENT_BYTES_MOST)
+		refuse_source("a JSON object is limited to 1 GiB; write one entry on each line, or import a "
+			      "prefix at a time");
+}
+
 static void load_source_document(struct source *s)
 {
-	struct buf text = { 0 }, why = { 0 };
+	struct buf why = { 0 };
 
+	check_document_size(s->size);
+	buf_reserve_exactly(&s->text, s->size + 1);
 	do {
 		if (!input_text_piece(&s->in))
 			refuse_source(
 			    xasprintf("it is not valid UTF-%d; save it as UTF-8", s->in.decoder.unit * 8));
-		if (text.size + s->in.line.size > DOCUMENT_BYTES_MOST)
-			refuse_source("a JSON object is limited to 1 GiB; write one entry on each line, or "
-				      "import a prefix at a time");
-		buf_append(&text, buf_bytes(&s->in.line));
+		check_document_size(s->text.size + s->in.line.size);
+		buf_append(&s->text, buf_bytes(&s->in.line));
 	} while (!s->in.ended);
+	buf_free(&s->in.ahead);
+	buf_free(&s->in.line);
 	s->document.form = s->form;
-	if (!document_read(&s->document, buf_bytes(&text), &why))
+	if (!document_read(&s->document, buf_bytes(&s->text), &why))
 		refuse_source(buf_text(&why));
-	buf_free(&text);
 	if (s->document.partial)
 		remark("etcd has more keys than this file; run etcdctl get without --limit to get all");
-	if (s->document.form == ENTRY_ETCD && strchr(buf_text(&s->document.array), '{') == NULL)
+	if (s->document.form == ENTRY_ETCD && !document_next(&s->document))
 		remark("the etcd response has no keys; check the prefix, and that etcdctl get had --prefix");
+	document_rewind(&s->document);
 	s->may_be_settings = s->document.may_be_settings && s->document.form == s->form;
 	s->form = s->document.form;
-	s->piece = buf_bytes(&s->document.array);
-	s->size = s->piece.size;
-	s->is_last_piece = true;
+	s->size = s->text.size;
 }
 
 /* A line that is too long for the head is cut short. */
@@ -197,7 +208,7 @@ void source_open(struct source *s, const char *path)
 	if (json_begins_with(text, '{'))
 		load_source_document(s);
 	if (s->form == ENTRY_BARE)
-		guess_source_form(s, s->piece.size > 0 ? s->piece : input_text_peek(&s->in, HEAD_BYTES_MOST));
+		guess_source_form(s);
 }
 
 void source_close(struct source *s)
@@ -223,7 +234,8 @@ void source_close(struct source *s)
 		    option_text(OPT_FORMAT));
 	input_text_close(&s->in);
 	entry_cutter_fini(&s->cutter);
-	buf_free(&s->document.array);
+	document_fini(&s->document);
+	buf_free(&s->text);
 }
 
 void source_suggest_format(const struct source *s)
@@ -252,7 +264,8 @@ static bool next_source_entry(struct source *s, struct buf *why)
 		    entry_cutter_next(&s->cutter, &s->piece, s->is_last_piece, why);
 
 		s->item = buf_bytes(&s->cutter.entry);
-		s->bytes += (before - s->piece.size) * (s->document.array.size > 0 ? 1 : s->in.decoder.unit);
+		s->bytes += (before - s->piece.size) * s->in.decoder.unit;
+		s->entry_line = s->cutter.entry_line;
 		if (result != CUT_INCOMPLETE || s->is_last_piece)
 			return result == CUT_ENTRY;
 		if (s->miscoded) {
@@ -266,8 +279,20 @@ static bool next_source_entry(struct source *s, struct buf *why)
 	}
 }
 
+static bool next_document_entry(struct source *s)
+{
+	const bool found = document_next(&s->document);
+
+	s->item = buf_bytes(&s->document.entry);
+	s->bytes = (uint64_t)(s->document.place - s->text.data);
+	s->entry_line = s->document.line;
+	return found;
+}
+
 bool source_next(struct source *s, struct buf *why)
 {
+	if (s->text.size > 0)
+		return next_document_entry(s);
 	return s->has_lines ? next_source_line(s, why) : next_source_entry(s, why);
 }
 
@@ -341,7 +366,7 @@ static json_t *read_source_line(struct source *s, struct bytes text, long long n
 static json_t *read_source_entry(struct source *s, struct buf *why)
 {
 	const struct bytes key = json_find_member(s->item, "key");
-	json_t *put = read_source_item(s, s->item, s->cutter.entry_line, why);
+	json_t *put = read_source_item(s, s->item, s->entry_line, why);
 
 	if (put == NULL && key.size > 0)
 		buf_printf(
@@ -361,8 +386,8 @@ json_t *source_read(struct source *s, long long number, struct buf *why)
 	if (put == NULL && s->has_lines)
 		buf_printf(why, "line %lld%s", number, buf_text(&mistake));
 	else if (put == NULL)
-		buf_printf(why, "entry %lld, at line %" PRIu64 "%s", number, s->cutter.entry_line,
-		    buf_text(&mistake));
+		buf_printf(
+		    why, "entry %lld, at line %" PRIu64 "%s", number, s->entry_line, buf_text(&mistake));
 	buf_free(&mistake);
 	return put;
 }

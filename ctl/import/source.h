@@ -21,7 +21,9 @@ struct source {
 	enum entry_form form; /* of bare entries; ENTRY_BARE for lines without --format */
 	struct guess lines; /* about the lines so far */
 	bool has_etcd_entries, has_etcd_values, overrules_format; /* so far */
+	struct buf text; /* of the document; empty if the input is none */
 	struct document document;
+	uint64_t entry_line;
 	struct entry_cutter cutter;
 	struct bytes piece; /* what the cutter has not taken yet */
 	bool is_last_piece, miscoded;

@@ -11,16 +11,15 @@
 json_t *bookmark_load(const char *kind)
 {
 	const char *path = option_text(OPT_RESUME);
-	struct buf text = { 0 };
+	struct buf why = { 0 };
 	json_t *mark;
 
 	if (path != NULL && !draft_is_file(path))
 		quit(EXIT_USAGE, "--resume needs a regular file");
 	if (path == NULL || access(path, F_OK) == -1)
 		return NULL;
-	input_read(path, INPUT_BYTES_MOST, &text);
-	mark = doc_parse(buf_bytes(&text));
-	buf_free(&text);
+	mark = input_json(path, &why);
+	buf_free(&why);
 	if (!doc_has(mark, kind))
 		quit(EXIT_USAGE, "%s is not the position of this %s; give --resume a file of its own", path,
 		    kind);

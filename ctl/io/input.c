@@ -6,12 +6,16 @@
 #include <unistd.h>
 
 #include "common/net/pem.h"
+#include "common/text/json_check.h"
+#include "common/text/json_scan.h"
 #include "ctl/cli/options.h"
 #include "common/text/unicode.h"
 #include "ctl/io/output.h"
 
 #define READ_BYTES 65536
 #define KEY_BYTES_MOST 4096
+/* Their tree takes at most 5 MB. */
+#define JSON_VALUES_MOST 20000
 
 bool path_is_standard(const char *path)
 {
@@ -140,6 +144,43 @@ void input_read(const char *path, size_t most, struct buf *to)
 		quit(EXIT_FAILED, "cannot read %s: %s", name, strerror(errno));
 	if (f != stdin)
 		fclose(f);
+}
+
+static json_t *load_small_json(struct bytes text, struct buf *why)
+{
+	const size_t values = json_extent_of(text).values;
+	struct json_checked checked;
+	json_error_t error;
+	json_t *loaded;
+
+	if (values > JSON_VALUES_MOST) {
+		buf_printf(why, "it has %zu JSON values, the limit is %d", values, JSON_VALUES_MOST);
+		return NULL;
+	}
+	loaded = json_loadb(text.size > 0 ? (const char *)text.data : "", text.size,
+	    JSON_REJECT_DUPLICATES | JSON_ALLOW_NUL, &error);
+	if (loaded != NULL || !encoding_check(text, 1, why))
+		return loaded;
+	checked = json_check(text);
+	buf_printf(why, "it is not JSON: line %d: %s", error.line,
+	    values == 0                  ? "it is empty"
+	    : checked.mistake[0] != '\0' ? checked.mistake
+					 : error.text);
+	return NULL;
+}
+
+json_t *input_json(const char *path, struct buf *why)
+{
+	struct buf raw = { 0 }, scratch = { 0 };
+	struct bytes text;
+	json_t *loaded;
+
+	input_read(path, INPUT_BYTES_MOST, &raw);
+	loaded =
+	    encoding_read_document(buf_bytes(&raw), &scratch, &text, why) ? load_small_json(text, why) : NULL;
+	buf_free(&raw);
+	buf_free(&scratch);
+	return loaded;
 }
 
 json_t *input_authorities(const char *path)

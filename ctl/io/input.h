@@ -37,6 +37,9 @@ bool input_text_piece(struct text_input *in);
 void input_text_close(struct text_input *in);
 /* Appends the whole file, which may have `most` bytes. */
 void input_read(const char *path, size_t most, struct buf *to);
+/* A small JSON document, which the caller owns. It is measured before its tree is built. NULL if it is refused; a sentence that begins
+ * with "it" or "line" was then appended to *why. */
+json_t *input_json(const char *path, struct buf *why);
 /* The certificates of a PEM file, as a string that the caller owns. NULL if the path is. */
 json_t *input_authorities(const char *path);
 /* The key that an argument names; for "-", standard input. It may be empty only with --prefix. The caller frees it. */

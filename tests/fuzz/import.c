@@ -8,6 +8,7 @@
 
 #include "common/text/base64.h"
 #include "common/text/encoding.h"
+#include "common/text/json_check.h"
 #include "common/format/file_format.h"
 #include "ctl/import/document.h"
 #include "ctl/import/entry_cutter.h"
@@ -34,26 +35,36 @@ static void tell_entry(const struct entry_cutter *cutter, struct buf *story)
 	}
 }
 
-/* The entries that are made of settings are valid JSON. */
+/* jansson is stricter only about names: it refuses \u0000 in them, and sees through their escapes. */
+static void compare_with_jansson(struct bytes text)
+{
+	const struct json_checked checked = json_check(text);
+	const bool is_valid = checked.mistake[0] == '\0';
+	json_error_t error;
+	json_t *value = json_loadb((const char *)text.data, is_valid ? checked.end : text.size,
+	    JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL | JSON_DECODE_ANY | JSON_REJECT_DUPLICATES, &error);
+
+	assert(checked.end <= text.size);
+	if (value != NULL)
+		assert(is_valid || memchr(text.data, '\0', text.size) != NULL);
+	else if (is_valid)
+		assert(json_error_code(&error) == json_error_null_byte_in_key ||
+		       json_error_code(&error) == json_error_duplicate_key ||
+		       json_error_code(&error) == json_error_stack_overflow);
+	json_decref(value);
+}
+
+/* The entries of a document are valid JSON. */
 static void check_document(struct bytes text, enum entry_form named)
 {
 	struct document d = { .form = named };
-	struct entry_cutter cutter = { 0 };
 	struct buf why = { 0 };
 	const bool good = document_read(&d, text, &why);
-	struct bytes rest = buf_bytes(&d.array);
 
 	assert(good == (why.size == 0));
-	while (good && d.form == ENTRY_PLAIN && entry_cutter_next(&cutter, &rest, true, &why) == CUT_ENTRY) {
-		json_t *entry = json_loadb(buf_text(&cutter.entry), cutter.entry.size,
-		    JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL);
-
-		assert(json_is_object(entry));
-		json_decref(entry);
-	}
-	assert(good == (why.size == 0));
-	entry_cutter_fini(&cutter);
-	buf_free(&d.array);
+	while (good && document_next(&d))
+		assert(json_check(buf_bytes(&d.entry)).end == d.entry.size);
+	document_fini(&d);
 	buf_free(&why);
 }
 
@@ -89,6 +100,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (size == 0)
 		return 0;
 	assert(file_format_explain(file_format_of(bytes_of(data + 1, size - 1))) != NULL);
+	compare_with_jansson(bytes_of(data + 1, size - 1));
 	check_document(bytes_of(data + 1, size - 1), data[0] % 2 == 0 ? ENTRY_BARE : ENTRY_PLAIN);
 	tell_export(bytes_of(data + 1, size - 1), size, &whole);
 	tell_export(bytes_of(data + 1, size - 1), data[0] + 1U, &cut);

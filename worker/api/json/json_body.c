@@ -41,27 +41,19 @@ static enum err refuse_encoding(struct operation *op)
 	return operation_refuse(op, ERR_BAD_REQUEST, "the body: %s", buf_text(&op->why));
 }
 
-/* Names the mistakes that people often make. The parser has stopped behind the byte that it did not expect. */
+/* The parser has stopped behind the byte that it did not expect. */
 static const char *cause_of_syntax_error(struct bytes text, const json_error_t *error)
 {
-	size_t end = (size_t)error->position;
-	uint8_t last;
+	const size_t end = (size_t)error->position;
+	const char *usual;
 
 	if (text.size == 0)
 		return "it is empty";
 	if (end == 0 || end > text.size || json_error_code(error) == json_error_premature_end_of_input ||
 	    strstr(error->text, "escape") != NULL)
 		return error->text;
-	last = text.data[--end];
-	while (end > 0 && text.data[end - 1] <= ' ')
-		end--;
-	if ((last == ']' || last == '}') && end > 0 && text.data[end - 1] == ',')
-		return "no comma may follow the last element";
-	if (last == '/' || last == '#')
-		return "JSON has no comments";
-	if (last == '`')
-		return "remove the backquotes of Markdown around it";
-	return last == '\'' ? "strings need double quotation marks" : error->text;
+	usual = json_usual_mistake(text, end - 1);
+	return usual != NULL ? usual : error->text;
 }
 
 static enum err refuse_json(struct operation *op, struct bytes text, const json_error_t *error)
