@@ -310,16 +310,24 @@ static void export_record(struct exporter *x, const struct image_frame_record *m
 		export_lease(x, row_of_key(m->key).number, m->record);
 }
 
+/* etcdutl takes the revision from the last row of the keys, to show it and to bump it, but no living key may be that new. So that row
+ * is the deletion of the empty key, which no request can name and no watch covers. */
+static void export_revision(struct exporter *x, uint64_t revision)
+{
+	uint8_t room[REVISION_KEY_BYTES + 1] = { [REVISION_KEY_BYTES] = 't' };
+
+	export_row(x, BUCKET_META, bytes_text(META_FINISHED), make_revision_key(room, revision, 0));
+	export_row(x, BUCKET_META, bytes_text(META_SCHEDULED), make_revision_key(room, revision, 0));
+	make_revision_key(room, revision, x->keys);
+	export_row(x, BUCKET_KEY, bytes_of(room, sizeof(room)), bytes_text(""));
+}
+
 static void finish_export(struct exporter *x)
 {
 	const uint8_t enabled = principals_enforced(x->principals) != 0;
-	uint8_t room[REVISION_KEY_BYTES];
-	const struct bytes revision = make_revision_key(
-	    room, x->head.format < IMAGE_FORMAT_REVISION ? x->head.index : x->head.revision, 0);
 
 	settle_leased_keys(x);
-	export_row(x, BUCKET_META, bytes_text(META_FINISHED), revision);
-	export_row(x, BUCKET_META, bytes_text(META_SCHEDULED), revision);
+	export_revision(x, x->head.format < IMAGE_FORMAT_REVISION ? x->head.index : x->head.revision);
 	/* etcdutl 3.6 shows it in `snapshot status`. Earlier versions do not read it. */
 	export_row(x, BUCKET_META, bytes_text("storageVersion"), bytes_text("3.6.0"));
 	export_row(x, BUCKET_AUTH, bytes_text(AUTH_ENABLED), bytes_of(&enabled, 1));

@@ -39,7 +39,7 @@ static inline bool bucket_is_digested(enum bucket b)
 	return b != BUCKET_ALARM && b != BUCKET_HOLDFAST && b != BUCKET_META;
 }
 
-/* An empty row counts for nothing, because etcdutl adds one for --bump-revision. */
+/* An empty row counts for nothing, because it only carries a revision: the snapshot's, or that of etcdutl's --bump-revision. */
 static inline void bucket_digest_add(struct kv_hash *sum, enum bucket b, struct bytes value)
 {
 	if (bucket_is_digested(b) && value.size > 0)

@@ -1,5 +1,6 @@
 """Snapshots of etcd, in both directions."""
 
+import json
 import pathlib
 import struct
 import subprocess
@@ -172,3 +173,8 @@ def test_each_lease_that_an_exported_key_names_exists(nodes, request, has_room):
         kv.lease *= kv.key.startswith(b"delete")
         etcd.must("kv/put", key=b64(kv.key), ignore_lease=True)
     assert theirs["keys"] == ours["keys"]
+
+
+def test_etcd_shows_the_revision_of_a_final_deletion(nodes):
+    root = fill(nodes.node(**{"etcd-snapshots": "yes"}).start())
+    assert json.loads(etcdctl("snapshot", "status", save(root.node), "--write-out=json"))["revision"] == contents(root)["revision"]
