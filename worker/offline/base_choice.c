@@ -80,6 +80,11 @@ int base_choose(const struct offline *o, struct old_cluster old, uint64_t *base)
 	return EX_CONFIG;
 }
 
+uint64_t base_choose_term(uint64_t last_term, uint64_t base)
+{
+	return revision_base_term(last_term, base, read_time_of_day_us());
+}
+
 /* Only the feature level has made the base long, so the operator may know better. */
 static void offer_short_revisions(struct base_facts facts)
 {

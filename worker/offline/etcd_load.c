@@ -6,6 +6,7 @@
 
 #include "common/report/log.h"
 #include "worker/etcdfile/key_census.h"
+#include "worker/offline/offline.h"
 #include "worker/replica/replica.h"
 #include "worker/replica/state/segment_files.h"
 #include "worker/replica/state/window_dir.h"
@@ -225,19 +226,27 @@ bool etcd_load_state(struct etcd_load *l, const struct new_cluster *plan, struct
 	return w->error == ERR_OK;
 }
 
+/* Patroni takes a node with a lower term than before for a stale one. etcdutl derives the id of the cluster from its flags, so a restore
+ * may keep it. Then the files do not know the last term, and neither do those of a member that goes on alone. */
+static uint64_t choose_loaded_term(const struct etcd_load *l)
+{
+	const struct etcd_directory *d = l->directory;
+	const uint64_t known = MAX(d != NULL ? d->wal.term : 0, l->meta.applied_term);
+	const bool may_be_behind =
+	    d != NULL && (d->wal.last.term == ETCD_RESTORED_TERM || l->conf->etcd_take_over_alone);
+
+	return may_be_behind && l->level >= FEATURE_LEVEL_TERM_LEAPS ? base_choose_term(known, 0) : known;
+}
+
 enum err etcd_load_begin_cluster(
     const struct etcd_load *l, struct new_cluster *plan, struct table *t, struct bytes members)
 {
-	/* Patroni takes a node with a lower term than before for a stale one. */
-	const uint64_t term = l->directory != NULL && l->directory->wal.term > l->meta.applied_term
-				  ? l->directory->wal.term
-				  : l->meta.applied_term;
 	struct kv *kv;
 	enum err e = kv_open(&kv, t);
 
 	if (e != ERR_OK)
 		return e;
-	new_cluster_begin_at(plan, l->meta.applied_index + 1, term, l->meta.time_ms);
+	new_cluster_begin_at(plan, l->meta.applied_index + 1, choose_loaded_term(l), l->meta.time_ms);
 	e = kv_move_log(kv, plan->base.term, plan->base.index, members, raft_members_of(members).level);
 	kv_close(kv);
 	return e;

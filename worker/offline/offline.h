@@ -57,6 +57,8 @@ struct old_cluster {
 
 /* base_choice.c: reads the clock and chooses the base of a new cluster (revision_base.h). Returns as above. */
 int base_choose(const struct offline *o, struct old_cluster old, uint64_t *base);
+/* Reads the clock, and returns revision_base_term(). */
+uint64_t base_choose_term(uint64_t last_term, uint64_t base);
 /* Logs what this base means for clients and for later restores. */
 void base_report(const struct offline *o, struct old_cluster old, uint64_t base);
 /* Returns the time of day that the base gets as a revision, in Unix time. */

@@ -232,7 +232,7 @@ static int choose_recovery_base(struct recovery *r)
 	if (r->moved)
 		return EX_OK;
 	if ((status = base_choose(r->o, old_cluster_of_node(r), &base)) == EX_OK)
-		new_cluster_begin_at(&r->plan, base, term, r->found.last_time_ms);
+		new_cluster_begin_at(&r->plan, base, base_choose_term(term, base), r->found.last_time_ms);
 	return status;
 }
 

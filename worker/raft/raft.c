@@ -133,7 +133,7 @@ static bool approach_term(struct raft *r, const struct raft_message *m, uint64_t
 		r->term_limit = r->hard.term + RAFT_TERM_STEP;
 		r->term_limit_until = instant_add(now, r->o.election);
 	}
-	if (m->term <= r->term_limit)
+	if (m->term <= r->term_limit || (r->hard.term <= 1 && m->term <= RAFT_FIRST_TERM_MAX))
 		become_follower(r, m->term, leader, now);
 	else if (r->term_limit > r->hard.term)
 		become_follower(r, r->term_limit, 0, now);

@@ -36,6 +36,8 @@ struct raft;
 
 /* Messages raise a node's term by at most this much in one election timeout (docs/decisions/0027). */
 #define RAFT_TERM_STEP (UINT64_C(1) << 24)
+/* A new member has seen no election, and its cluster may have begun at a distant term. It takes one up to this at once. */
+#define RAFT_FIRST_TERM_MAX (UINT64_C(1) << 52)
 /* While this many reads wait for a leader's confirmation, it ignores those of other nodes, as if they had been lost. */
 #define RAFT_READS_MAX 65536
 

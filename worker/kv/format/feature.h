@@ -48,6 +48,7 @@
 #define FEATURE_LEVEL_FIRST_NAMES 16
 #define FEATURE_LEVEL_ISSUERS 17
 #define FEATURE_LEVEL_EARLIER_EXPIRY 17
+#define FEATURE_LEVEL_TERM_LEAPS 18 /* programs that know it also know RAFT_FIRST_TERM_MAX */
 
 /* Describes what a level adds, as a phrase for operators. Static memory. */
 const char *feature_text(unsigned level);

@@ -11,6 +11,7 @@
 #define SHORT_BASE_MAX UINT64_C(1000000000000000)
 /* More than a cluster can have written after the last entry that one of its states knows. */
 #define UNKNOWN_ENTRIES (UINT64_C(1) << 30)
+#define UNKNOWN_TERMS (UINT64_C(1) << 20)
 
 enum base_scale revision_base_scale_of(uint64_t index)
 {
@@ -76,4 +77,14 @@ enum base_verdict revision_base_choose(struct base_facts facts, uint64_t *base)
 		return clock;
 	*base = MAX(facts.floor, facts.last + UNKNOWN_ENTRIES);
 	return BASE_BY_FLOOR;
+}
+
+uint64_t revision_base_term(uint64_t last_term, uint64_t base, uint64_t clock_us)
+{
+	const uint64_t base_us = revision_base_time_us(revision_base_scale_of(base), base);
+	const uint64_t by_time =
+	    revision_base_at(BASE_SCALE_SHORT, MAX(base_us, clock_us <= REVISION_BASE_MAX ? clock_us : 0));
+
+	/* Without a clock, the base of a young cluster tells no time. */
+	return by_time > MAX(last_term, UNKNOWN_ENTRIES) ? by_time : last_term + UNKNOWN_TERMS;
 }

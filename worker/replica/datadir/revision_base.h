@@ -42,6 +42,9 @@ enum base_verdict {
 enum base_verdict revision_base_choose(struct base_facts facts, uint64_t *base);
 /* Returns the lowest base with which a state can go on. */
 uint64_t revision_base_least(uint64_t last);
+/* Returns the term to leap to, for a cluster that keeps its id for etcd's clients. Patroni takes a lower term than it has seen for a
+ * stale node, and `last_term` may be behind. So the term follows the time too: the clock's, or that of `base` if it is later. */
+uint64_t revision_base_term(uint64_t last_term, uint64_t base, uint64_t clock_us);
 
 /* Returns the short scale, unless clients may hold fencing tokens of the long one. */
 enum base_scale revision_base_scale(struct base_facts facts);

@@ -107,6 +107,25 @@ static void an_exact_base_needs_no_clock_but_is_never_below_the_data(void **stat
 	expect_base((struct base_facts){ .last = 1, .exact = REVISION_BASE_MAX + 1 }, BASE_EXHAUSTED, 0);
 }
 
+static void the_term_of_a_later_recovery_is_higher_whatever_its_survivor(void **state)
+{
+	const uint64_t unset = 86400000000, terms = UINT64_C(1) << 20;
+
+	(void)state;
+	assert_int_equal(revision_base_term(8, SHORT_NOW, NOW), SHORT_NOW);
+	assert_int_equal(revision_base_term(SHORT_NOW + 5, SHORT_NOW + 100, NOW + 1000), SHORT_NOW + 100);
+	/* The scale of the revisions, an exact base and none at all make no difference. */
+	assert_int_equal(revision_base_term(8, NOW, NOW), SHORT_NOW);
+	assert_int_equal(revision_base_term(8, 500, NOW), SHORT_NOW);
+	assert_int_equal(revision_base_term(8, 0, NOW), SHORT_NOW);
+	/* A floor replaces a wrong clock, and without either there is a margin. */
+	assert_int_equal(revision_base_term(8, SHORT_NOW, unset), SHORT_NOW);
+	assert_int_equal(revision_base_term(8, NOW, REVISION_BASE_MAX + 1), SHORT_NOW);
+	assert_int_equal(revision_base_term(8, 9, unset), 8 + terms);
+	assert_int_equal(revision_base_term(SHORT_NOW + 5, 0, NOW), SHORT_NOW + 5 + terms);
+	assert_true(revision_base_term(8, REVISION_BASE_MAX, REVISION_BASE_MAX) < UINT64_C(1) << 50);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -117,6 +136,7 @@ int main(void)
 		cmocka_unit_test(revisions_have_at_most_14_digits_until_2056),
 		cmocka_unit_test(short_revisions_never_follow_higher_ones),
 		cmocka_unit_test(an_exact_base_needs_no_clock_but_is_never_below_the_data),
+		cmocka_unit_test(the_term_of_a_later_recovery_is_higher_whatever_its_survivor),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
