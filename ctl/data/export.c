@@ -145,7 +145,7 @@ static void export_records(struct exporting *x, const json_t *page)
 /* Returns whether more pages follow. */
 static bool export_page(struct exporting *x, bool first)
 {
-	bool shown = isatty(STDERR_FILENO) && !isatty(fileno(x->draft.file)), more;
+	bool shown = output_is_for_person(stderr) && !isatty(fileno(x->draft.file)), more;
 	long long pinned = option_given(OPT_LIVE) ? 0 : x->revision;
 	json_t *list =
 	    name_remainder(x, json_pack("{sbsi}", "count", first && shown, "limit", PAGE_KEYS_MOST));

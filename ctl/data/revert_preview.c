@@ -166,7 +166,7 @@ static bool show_object_title(FILE *to, const struct revert_change *c)
 	const struct bytes title = buf_bytes(old.title.size > 0 ? &old.title : &present.title);
 
 	/* Scripts read the lines in a pipe. */
-	if (title.size > 0 && output_is_terminal(to)) {
+	if (title.size > 0 && output_is_for_person(to)) {
 		output_escaped(to, title);
 		fputs("  ", to);
 	}

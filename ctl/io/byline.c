@@ -8,7 +8,7 @@
 
 bool byline_is_wanted(void)
 {
-	return option_given(OPT_LONG) || (output_is_terminal(stdout) && !option_given(OPT_ZERO));
+	return option_given(OPT_LONG) || (output_is_for_person(stdout) && !option_given(OPT_ZERO));
 }
 
 static void put_author_name(struct buf *to, const char *issuer, struct bytes name)
@@ -58,7 +58,7 @@ void byline_print_column(struct bytes text, size_t columns)
 
 static void print_byline_field(struct bytes text, size_t columns)
 {
-	if (output_is_terminal(stdout)) {
+	if (output_is_for_person(stdout)) {
 		byline_print_column(text, columns);
 		return;
 	}

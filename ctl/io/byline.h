@@ -8,7 +8,7 @@
 #define BYLINE_TIME_COLUMNS 24
 #define BYLINE_AUTHOR_COLUMNS 10
 
-/* Is there a terminal or --long? In a pipe the output stays as scripts know it. */
+/* Does a person read the output, or is there --long? */
 bool byline_is_wanted(void);
 /*
  * Replaces *to by the author's name, or by what is known in its place. The text is escaped already. A person is ISSUER\NAME,
@@ -19,7 +19,7 @@ void byline_name_author(const json_t *record, struct buf *to);
 const char *byline_time(const json_t *record);
 /* Prints text that is escaped already, and pads it to a column. Two blanks follow. */
 void byline_print_column(struct bytes text, size_t columns);
-/* Prints both, as columns on a terminal, and otherwise each with a tab. */
+/* Prints both, as columns for a person, and otherwise each with a tab. */
 void byline_print(const json_t *record);
 /* The value of --by-issuer, or "" if --by names a principal. Ends the process if --by is missing. */
 const char *byline_chosen_issuer(void);

@@ -10,6 +10,7 @@
 #include "common/text/escape.h"
 #include "ctl/cli/options.h"
 #include "ctl/io/output.h"
+#include "ctl/io/typed.h"
 
 #define QUESTION_BYTES_MOST 8192
 #define ANSWER_BYTES_MOST 8
@@ -26,15 +27,9 @@ static bool may_ask_question(void)
 	return !option_given(OPT_YES) && isatty(STDIN_FILENO) && (foreground <= 0 || foreground == getpgrp());
 }
 
-/* A shell gives each typed command a process group of its own. The commands of a script share the script's. */
-static bool was_command_typed(void)
-{
-	return getpgrp() == getpid() && getsid(0) != getpid();
-}
-
 bool confirm_is_due(void)
 {
-	return may_ask_question() && was_command_typed();
+	return may_ask_question() && typed_by_person();
 }
 
 static void show_question(const char *question)

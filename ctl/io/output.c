@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/text/escape.h"
+#include "ctl/io/typed.h"
 
 #define BRIEF_BYTES 48
 #define CHARACTER_BYTES_MOST 4
@@ -44,7 +45,7 @@ void output_live(const char *text)
 {
 	static bool shown;
 
-	if ((shown || *text != '\0') && isatty(STDERR_FILENO))
+	if ((shown || *text != '\0') && output_is_for_person(stderr))
 		fprintf(stderr, "\r%s\033[K", text);
 	shown = *text != '\0';
 }
@@ -137,6 +138,17 @@ bool output_is_terminal(FILE *f)
 	return f == stdout ? known : isatty(fileno(f));
 }
 
+bool output_is_for_person(FILE *f)
+{
+	static int is_typed = -1;
+
+	if (!output_is_terminal(f))
+		return false;
+	if (is_typed == -1)
+		is_typed = typed_by_person();
+	return is_typed;
+}
+
 void output_text(FILE *to, struct bytes b)
 {
 	if (output_is_terminal(to))
@@ -169,7 +181,7 @@ static bool wants_colour(void)
 	const char *no = getenv("NO_COLOR"), *term = getenv("TERM");
 
 	return (no == NULL || *no == '\0') && term != NULL && strcmp(term, "dumb") != 0 &&
-	       isatty(STDOUT_FILENO);
+	       output_is_for_person(stdout);
 }
 
 void output_coloured(enum colour c, const char *text)

@@ -38,6 +38,8 @@ void output_brief(FILE *to, struct bytes b);
 void output_fact(const char *label, const char *text);
 /* Is it a terminal? */
 bool output_is_terminal(FILE *f);
+/* Is it a terminal, and was the command typed there? Only then may a person get more than a script does, or another layout. */
+bool output_is_for_person(FILE *f);
 /* Exact bytes, but a terminal gets no control characters other than tabs and line breaks. */
 void output_text(FILE *to, struct bytes b);
 /* Ends the process if anything could not be written. */

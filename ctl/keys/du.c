@@ -54,7 +54,7 @@ static size_t enter_sole_subfolder(struct buf *folder)
 	query_option(&q, OPT_LEVEL);
 	v = failover_try(&q);
 	/* A terminal asks before the scan, which would wait or be refused a second time. */
-	if (output_is_terminal(stdout) && (v.status == EXIT_UNAVAILABLE || v.status == EXIT_DENIED))
+	if (output_is_for_person(stdout) && (v.status == EXIT_UNAVAILABLE || v.status == EXIT_DENIED))
 		verdict_require(&v);
 	page = v.status == EXIT_OK ? trip_json(v.trip) : NULL;
 	first = doc_at(page, "folders", 0);
@@ -353,7 +353,7 @@ static void remark_on_usage(const struct usage *u, const char *prefix)
 	if (u->partial)
 		remark("your permissions cover only some of these keys");
 	if (u->count == 2 && !option_given(OPT_DEPTH) && !option_wants_json() &&
-	    !output_is_terminal(stdout) && (depth = find_branching_depth(bytes_text(prefix))) > 1)
+	    !output_is_for_person(stdout) && (depth = find_branching_depth(bytes_text(prefix))) > 1)
 		remark("there is only one folder at this depth; to see more, add --depth %" PRIu64, depth);
 }
 
@@ -370,7 +370,7 @@ int command_du(const struct call *call)
 	output_require();
 	if (option_given(OPT_DEPTH))
 		u.depth = option_number(OPT_DEPTH);
-	else if (!option_wants_json() && output_is_terminal(stdout))
+	else if (!option_wants_json() && output_is_for_person(stdout))
 		u.depth = find_branching_depth(prefix);
 	scan_usage(&u, prefix);
 	merge_folders_by_name(&u);

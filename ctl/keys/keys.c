@@ -110,7 +110,7 @@ int command_get(const struct call *call)
 	v = failover_try(&q);
 	if (v.status == EXIT_ABSENT && looks_like_folder(call->words[0]))
 		remark("for the keys that begin with it, try: holdfastctl list --values PREFIX");
-	else if (v.status == EXIT_ABSENT && output_is_terminal(stdout) && has_keys_below(buf_bytes(&key)))
+	else if (v.status == EXIT_ABSENT && output_is_for_person(stdout) && has_keys_below(buf_bytes(&key)))
 		remark("that is a folder; for its keys, try: holdfastctl list --values %s/", buf_text(&key));
 	verdict_require(&v);
 	if (option_wants_json())

@@ -55,7 +55,7 @@ void slash_hint_give(struct bytes prefix)
 	struct buf similar = { 0 };
 	long long keys = 0;
 
-	if (slash_hint_choose(prefix, &similar) && (output_is_terminal(stderr) || is_access_control_off()))
+	if (slash_hint_choose(prefix, &similar) && (output_is_for_person(stderr) || is_access_control_off()))
 		keys = count_similar_keys(buf_bytes(&similar));
 	if (keys > 0)
 		remark(
@@ -65,6 +65,6 @@ void slash_hint_give(struct bytes prefix)
 
 void slash_hint_give_on_terminal(struct bytes prefix)
 {
-	if (output_is_terminal(stderr))
+	if (output_is_for_person(stderr))
 		slash_hint_give(prefix);
 }

@@ -55,7 +55,7 @@ struct quantity lease_duration(const json_t *lease, const char *name, bool reada
 /* Scripts parse the number and its single unit. */
 static struct quantity show_lease_time(const json_t *lease, const char *name)
 {
-	return lease_duration(lease, name, output_is_terminal(stdout));
+	return lease_duration(lease, name, output_is_for_person(stdout));
 }
 
 /* Takes the lease. */

@@ -205,7 +205,7 @@ static int win_lock(struct candidacy *c)
 /* A token may lack grants for keys. Then each run of a script would leave refusals in the audit log. */
 static void warn_of_key_lock(const char *name)
 {
-	json_t *other = bearer_token() == NULL || output_is_terminal(stderr) ? key_locks_find(name) : NULL;
+	json_t *other = bearer_token() == NULL || output_is_for_person(stderr) ? key_locks_find(name) : NULL;
 
 	if (other != NULL)
 		remark("another lock with this name is held by %s; the two do not exclude each other",

@@ -301,7 +301,7 @@ static void print_client_steps(const struct kit *k, const char *name)
 	printf("  holdfastctl --config %s access set %s read,write:%s/ ", name_admin_conf(k->dir).text, name,
 	    name);
 	/* A script that runs this line must not grant more than it did with earlier versions. */
-	if (output_is_terminal(stdout))
+	if (output_is_for_person(stdout))
 		printf("locks,write:%s/ ", name);
 	printf("--certificate-name %s ", uri);
 	/* Otherwise the token in the folder would outlive the certificate beside it. */

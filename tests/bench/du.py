@@ -28,7 +28,7 @@ def run_du(node: Node, keys: int) -> tuple[float, bool]:
     words, shown = [f"{BUILD}/holdfastctl", "du", "app/", "-e", node.http], b""
     env = {"TERM": "xterm", "HOLDFAST_CONFIG": os.devnull}
     begun = time.perf_counter()
-    with subprocess.Popen(words, stdout=slave, stderr=slave, env=env) as du, open(master, "rb", 0) as terminal:
+    with subprocess.Popen(words, stdout=slave, stderr=slave, env=env, process_group=0) as du, open(master, "rb", 0) as terminal:
         os.close(slave)
         with contextlib.suppress(OSError):  # the end of a terminal
             while more := terminal.read(65536):

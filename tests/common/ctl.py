@@ -64,9 +64,12 @@ class Ctl:
             process = subprocess.Popen(words, 0, None, terminal, pipe, pipe, env=self.env | env, cwd=self.directory, process_group=0)
             return self.finish(process, status, None)
 
-    def on_terminal(self, line, status=0, **env):
+    def on_terminal(self, line, status=0, wrapper="", **env):
+        """Runs it as a shell runs a typed command, with a terminal as its output."""
+        print(f"$ holdfastctl {line}")
         master, slave = pty.openpty()
-        process, shown = self.start(line, {"TERM": "xterm"} | env, slave), b""
+        words, env, shown = shlex.split(f"{wrapper} holdfastctl {line}"), self.env | {"TERM": "xterm"} | env, b""
+        process = subprocess.Popen(words, 0, None, subprocess.DEVNULL, slave, slave, env=env, cwd=self.directory, process_group=0)
         os.close(slave)
         with open(master, "rb", 0) as terminal, contextlib.suppress(OSError):
             while select.select([terminal], [], [], PATIENCE)[0]:

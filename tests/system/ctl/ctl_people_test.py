@@ -212,6 +212,30 @@ def test_a_script_on_a_terminal_is_asked_only_by_revert(ctl):
         assert ctl("get script/1").out == "v"
 
 
+def test_a_script_on_a_terminal_gets_the_output_of_a_pipe(ctl):
+    revision = ctl.json("put tty/only/a blue")["revision"]
+    ctl("put tty/only/b green")
+    lease = ctl.json("lease grant 90m")["lease"]
+    # Like sudo with use_pty, it starts its command in a new process group.
+    sudo = pathlib.Path(ctl.directory, "sudo")
+    sudo.write_text("#!/usr/bin/python3\nimport subprocess, sys\nsys.exit(subprocess.call(sys.argv[1:], process_group=0))\n")
+    sudo.chmod(0o755)
+    script = """sh -c '"$@"; exit $?' sh"""
+
+    def lines(text):
+        return re.sub(r"\d+(\.\d+)?m?s\b", "TIME", text).split()
+
+    for line in ("get tty/only/a", "list tty/", "list tty/ --values", "list tty/only/ --folders", "history tty/only/a", "history -p tty/",
+                 f"watch -p tty/ --since {revision} -n 1", "du tty", f"lease show {lease}"):
+        piped = lines(ctl(line, TERM="xterm").out)
+        for wrapper in script, "setsid -w", f"setsid -w {script}", f"{script} sudo":
+            shown = re.sub(r"(?m)^holdfastctl: there is only one folder.*", "", ctl.on_terminal(line, wrapper=wrapper))
+            assert lines(shown) == piped, (wrapper, line)
+        for wrapper in "", "sudo":
+            assert lines(ctl.on_terminal(line, wrapper=wrapper)) != piped, (wrapper, line)
+    assert ctl.answering("del -p tty/", b"n\n", wrapper=f"{script} sudo").out.startswith("deleted 2,")
+
+
 def test_a_token_file_survives_a_second_run(ctl):
     path = pathlib.Path(ctl.directory, "app.token")
     line = "access set app read:a/ --save-token app.token"
