@@ -18,20 +18,25 @@ static struct span patience_until(struct instant deadline)
 	return span_ms(MAX(PATIENCE_MS_LEAST, MIN(left_ms, PATIENCE_MS_MOST)));
 }
 
-static bool probe_ready(const char *url, struct instant deadline, struct buf *why)
+enum readiness { IS_READY, IS_NOT_READY, IS_STANDBY };
+
+static enum readiness probe_ready(const char *url, struct instant deadline, struct buf *why)
 {
 	struct query q = query_new("GET", "/readyz");
 	struct trip *t = trip_start(url, &q, patience_until(deadline));
-	bool ready;
+	enum readiness found = IS_READY;
 
 	trip_finish(t);
 	if (trip_is_denied(t))
 		quit(EXIT_DENIED, "%s: %s; try --token-file", url, trip_problem(t));
-	if (!(ready = t->status == 200))
+	if (t->status != 200) {
+		buf_clear(why);
 		buf_printf(why, "%s: %s", url, trip_problem(t));
+		found = trip_has_met_standby(t) ? IS_STANDBY : IS_NOT_READY;
+	}
 	trip_free(t);
 	query_free(&q);
-	return ready;
+	return found;
 }
 
 static bool probe_members(struct instant deadline, struct buf *why)
@@ -40,23 +45,31 @@ static bool probe_members(struct instant deadline, struct buf *why)
 	bool ready = true;
 
 	census_take(&c, patience_until(deadline));
+	census_drop_standbys(&c);
 	for (const struct site *s = c.sites; ready && s < c.sites + c.count; s++) {
 		if (trip_is_denied(s->trip))
 			census_require(&c);
 		if (s->status == NULL)
 			buf_printf(why, "%s: %s", s->name, site_problem(s));
-		ready = s->status != NULL && probe_ready(s->url, deadline, why);
+		ready = s->status != NULL && probe_ready(s->url, deadline, why) == IS_READY;
 	}
 	census_free(&c);
 	return ready;
 }
 
+/* A standby beside the primary's nodes would never get ready. */
 static bool probe_endpoints(struct instant deadline, struct buf *why)
 {
-	for (size_t i = 0; i < endpoints_count(); i++)
-		if (!probe_ready(endpoints_at(i), deadline, why))
+	bool is_any_ready = false;
+
+	for (size_t i = 0; i < endpoints_count(); i++) {
+		const enum readiness found = probe_ready(endpoints_at(i), deadline, why);
+
+		if (found == IS_NOT_READY)
 			return false;
-	return true;
+		is_any_ready |= found == IS_READY;
+	}
+	return is_any_ready;
 }
 
 int command_wait_ready(const struct call *call)
@@ -71,7 +84,7 @@ int command_wait_ready(const struct call *call)
 			quit(EXIT_UNAVAILABLE, "not ready after %s: %s; try: holdfastctl doctor",
 			    option_text(OPT_TIMEOUT), buf_text(&why));
 		/* A person should not wait out a long timeout to learn of a wrong certificate. */
-		if (instant_passed(hint_at, clock_now()) && isatty(STDERR_FILENO)) {
+		if (instant_passed(hint_at, clock_now()) && output_is_for_person(stderr)) {
 			remark("still waiting: %s", buf_text(&why));
 			hint_at = instant_add(clock_now(), span_ms(HINT_MS));
 		}

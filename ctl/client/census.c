@@ -168,12 +168,30 @@ void census_take(struct census *c, struct span patience)
 	}
 }
 
+static void free_site(struct site *s)
+{
+	trip_free(s->trip);
+	free(s->by_peer);
+}
+
+void census_drop_standbys(struct census *c)
+{
+	size_t kept = 0;
+
+	if (c->view == NULL)
+		return;
+	for (size_t i = 0; i < c->count; i++)
+		if (c->sites[i].member == NULL && trip_has_met_standby(c->sites[i].trip))
+			free_site(&c->sites[i]);
+		else
+			c->sites[kept++] = c->sites[i];
+	c->count = kept;
+}
+
 void census_free(struct census *c)
 {
-	for (size_t i = 0; i < c->count; i++) {
-		trip_free(c->sites[i].trip);
-		free(c->sites[i].by_peer);
-	}
+	for (size_t i = 0; i < c->count; i++)
+		free_site(&c->sites[i]);
 }
 
 void census_fetch(const struct census *c, const char *path, struct trip *out[SITES_MOST])
@@ -213,6 +231,7 @@ void census_demand(struct census *c)
 		census_take(c, census_patience());
 	}
 	census_require(c);
+	census_drop_standbys(c);
 }
 
 void census_require(const struct census *c)

@@ -86,6 +86,14 @@ static const char *pass_node_list(const struct node_list *l, const char *head)
 	return line_after(last);
 }
 
+static bool has_kit_members(const struct kit *k)
+{
+	for (const struct holder *h = k->holders; h < k->holders + k->count; h++)
+		if (h->is_node && !h->is_standby)
+			return true;
+	return false;
+}
+
 static void put_node_list(
     const struct kit *k, const struct holder *h, const struct node_list *l, const char *head, struct buf *to)
 {
@@ -94,11 +102,11 @@ static void put_node_list(
 
 	buf_append(to, bytes_of(head, has_anchor ? value_at + strcspn(head + value_at, " \n") : name_end));
 	buf_append_text(to, l->list == KIT_TARGETS ? " [" : " ");
-	/* Otherwise doctor on a standby's machine would examine only the primary. */
+	/* On a standby's machine, doctor examines both it and the primary. Once it is promoted, it answers before the primary can. */
 	if (h->is_standby && strcmp(l->file, KIT_CLIENT_CONF) == 0)
-		buf_printf(to, "https://%s", hosts_add_port(h->http.host, h->http.port).text);
-	else
-		kit_put_list(k, l->list, l->omits_holder ? h : NULL, to);
+		buf_printf(to, "https://%s%s", hosts_add_port(h->http.host, h->http.port).text,
+		    has_kit_members(k) ? ", " : "");
+	kit_put_list(k, l->list, l->omits_holder ? h : NULL, to);
 	buf_append_text(to, l->list == KIT_TARGETS ? "]\n" : "\n");
 }
 

@@ -205,6 +205,13 @@ def test_a_standby_has_the_key_and_no_target_until_it_is_promoted(nodes, tmp_pat
     doctor = "-c prod/127.0.0.2/client.conf doctor"  # it fails until the standby has a state
     wait_until(lambda: f"standby at revision {revision}".encode() in kit.start(doctor).communicate(timeout=PATIENCE)[0])
     kit(doctor)
+    for line in ("get a", "put b 1", "status", "wait-ready", "wait-ready --cluster", "config", "backup taken.backup",
+                 f"backup --check {tmp_path} --identity prod/backup.key"):
+        kit("-c prod/127.0.0.2/client.conf " + line)
+    kit.running["127.0.0.1"].kill_all()
+    assert "standby at revision" in kit(doctor, 9).out
+    for line in "get a", "status", "wait-ready", "wait-ready --cluster":
+        kit("-c prod/127.0.0.2/client.conf -t 1s " + line, 5)
 
     conf = kit.path / "127.0.0.2/holdfast.conf"
     conf.write_text(re.sub(r"(?m)^follow = .*\n", "", conf.read_text()))
