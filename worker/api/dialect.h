@@ -76,8 +76,8 @@ struct route {
 	unsigned flags; /* enum route_flag */
 	unsigned headers; /* those that it honours: enum header_bit */
 	uint64_t parameters; /* likewise: enum parameter_bit */
-	/* Turns the request into an operation. `rest` is the text that matched '*', still encoded. `op` may borrow
-	 * from `q`. With a costly body it runs on a lane, so it must not write to static memory. */
+	/* Turns the request into an operation. `rest` is the text that matched '*', still encoded, and may be a copy.
+	 * `op` may borrow from `q`. With a costly body it runs on a lane, so it must not write to static memory. */
 	enum err (*parse)(const struct request *q, struct bytes rest, struct operation *op);
 	/* Renders an answer without error. The response may borrow from it. */
 	void (*render)(const struct answer *a, struct response *out);

@@ -116,7 +116,10 @@ enum err native_parse_revoke_logins(const struct request *q, struct bytes rest, 
 void native_render_revoke_logins(const struct answer *a, struct response *out);
 
 /* rights.c */
-enum err native_parse_rights(const struct request *q, struct bytes rest, struct operation *op);
+enum err native_parse_principal_grant(const struct request *q, struct bytes rest, struct operation *op);
+enum err native_parse_principal_revoke(const struct request *q, struct bytes rest, struct operation *op);
+enum err native_parse_role_grant(const struct request *q, struct bytes rest, struct operation *op);
+enum err native_parse_role_revoke(const struct request *q, struct bytes rest, struct operation *op);
 void native_revoke_error(const struct answer *a, struct response *out);
 enum err native_parse_whoami(const struct request *q, struct bytes rest, struct operation *op);
 void native_render_whoami(const struct answer *a, struct response *out);

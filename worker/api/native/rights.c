@@ -50,18 +50,37 @@ static enum err take_role_amendment(struct operation *op, json_t *body)
 	return take_amendment(op, body, HOLDER_ROLE);
 }
 
-enum err native_parse_rights(const struct request *q, struct bytes rest, struct operation *op)
+static enum err parse_amendment(const struct request *q, struct bytes name, enum kv_holder holder,
+    enum kv_step_kind kind, struct operation *op)
 {
-	const bool of_role = bytes_begins(q->path, bytes_text("/v1/roles/"));
-	const struct bytes verb =
-	    bytes_of(rest.data + rest.size, q->path.size - (size_t)(rest.data + rest.size - q->path.data));
+	const bool of_role = holder == HOLDER_ROLE;
 
-	if (!text_percent_decode(rest, false, &op->key) || !kv_user_name_is_valid(buf_bytes(&op->key)))
+	if (!text_percent_decode(name, false, &op->key) || !kv_user_name_is_valid(buf_bytes(&op->key)))
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "no %s can have this name", of_role ? "role" : "principal");
-	op->note.variant = bytes_equal(verb, bytes_text("/grant")) ? STEP_ADD_RIGHTS : STEP_REMOVE_RIGHTS;
+	op->note.variant = kind;
 	return of_role ? field_take_body(op, q->body, "grants", take_role_amendment)
 		       : field_take_body(op, q->body, "grants, roles, admin", take_principal_amendment);
+}
+
+enum err native_parse_principal_grant(const struct request *q, struct bytes rest, struct operation *op)
+{
+	return parse_amendment(q, rest, HOLDER_PRINCIPAL, STEP_ADD_RIGHTS, op);
+}
+
+enum err native_parse_principal_revoke(const struct request *q, struct bytes rest, struct operation *op)
+{
+	return parse_amendment(q, rest, HOLDER_PRINCIPAL, STEP_REMOVE_RIGHTS, op);
+}
+
+enum err native_parse_role_grant(const struct request *q, struct bytes rest, struct operation *op)
+{
+	return parse_amendment(q, rest, HOLDER_ROLE, STEP_ADD_RIGHTS, op);
+}
+
+enum err native_parse_role_revoke(const struct request *q, struct bytes rest, struct operation *op)
+{
+	return parse_amendment(q, rest, HOLDER_ROLE, STEP_REMOVE_RIGHTS, op);
 }
 
 void native_revoke_error(const struct answer *a, struct response *out)

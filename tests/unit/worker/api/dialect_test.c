@@ -28,7 +28,7 @@
  */
 struct golden {
 	struct buf made; /* the file as it should be */
-	struct buf request; /* of the case under way */
+	struct buf request, rest; /* of the case under way */
 	struct buf result, steps; /* of the answer under way */
 	struct buf records, members;
 	struct ipc_answer answer;
@@ -291,7 +291,7 @@ static void put_operation(struct golden *g)
 
 static void put_response(struct golden *g, char mark, const struct response *r)
 {
-	const char *line = buf_text((struct buf *)(uintptr_t)&r->head), *end;
+	const char *line = buf_text(&r->head), *end;
 
 	buf_printf(&g->made, "%c %d\n", mark, r->status);
 	for (; (end = strstr(line, "\r\n")) != NULL; line = end + 2)
@@ -329,6 +329,10 @@ static void parse_request(struct golden *g)
 	g->op.scheme = "http";
 	g->op.random = 776;
 	memset(&g->op.new_digest, 'd', sizeof(g->op.new_digest));
+	/* The parser's lane has it apart from the path. */
+	buf_clear(&g->rest);
+	buf_append(&g->rest, g->match.rest);
+	g->match.rest = bytes_of(buf_text(&g->rest), g->rest.size);
 	e = dialect_parse(&g->match, &q, &g->op);
 	g->op.note.new_token = xstrdup("hf_new");
 	if (e == ERR_OK) {
@@ -745,6 +749,7 @@ static void check_file(const char *path)
 	buf_free(&file);
 	buf_free(&g.made);
 	buf_free(&g.request);
+	buf_free(&g.rest);
 	buf_free(&g.result);
 	buf_free(&g.steps);
 	buf_free(&g.records);

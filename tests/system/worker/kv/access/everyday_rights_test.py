@@ -41,6 +41,22 @@ def test_grants_that_are_made_at_once_all_take_effect(nodes):
     assert (after["certificate"], after["expires"], after["roles"]) == (before["certificate"], before["expires"], ["shop"])
 
 
+def test_a_large_grant_does_not_revoke(nodes):
+    team = Team(nodes)
+    ctl, grants = team.ctl(), " ".join(f"read,write:svc{i}/" for i in range(104))
+    for kind, path in ("role", "/v1/roles/app"), ("access", "/v1/access/app"):
+        ctl(f"{kind} set app {grants}")
+        ctl(f"{kind} grant app {grants}")
+        assert len(prefixes(team.root("GET " + path))) == 104
+        ctl(f"{kind} grant app {grants} read:more/")
+        assert len(prefixes(team.root("GET " + path))) == 105
+        padded = json.dumps({"grants": [{"prefix": "more/", "allow": ["read"]}]}) + " " * 40_000
+        for verb, count in ("grant", 105), ("revoke", 104), ("grant", 105):
+            assert len(prefixes(team.root(f"POST {path}/{verb}", padded))) == count
+        ctl(f"{kind} revoke app {grants}")
+        assert prefixes(team.root("GET " + path)) == {"more/": ["read"]}
+
+
 def test_a_revocation_takes_only_what_it_names_and_says_what_remains(nodes):
     team = Team(nodes)
     ctl, app = team.ctl(), team.add("app", "read,write keys app/", "read keys app/db/")
