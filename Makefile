@@ -112,9 +112,10 @@ PGO_USE = -fprofile-use -fprofile-correction -fprofile-partial-training --param=
 	-Wno-missing-profile -Wno-coverage-mismatch
 # A request passes through many small functions. These limits save another 7 % of its instructions.
 PGO_INLINING = $(addprefix --param=,max-inline-insns-auto=60 max-inline-insns-single=200 inline-heuristics-hint-percent=600 inline-min-speedup=15)
-FLAGS_build/asan = -O1 -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all
+# With SANITIZED, buffers move whenever they may (common/buf.h), and thresholds can be lowered (common/threshold.h).
+FLAGS_build/asan = -DSANITIZED -O1 -fno-omit-frame-pointer -fsanitize=address,undefined -fno-sanitize-recover=all
 # clang takes NULL + 0 for an overflow; C2y allows it, and so do all compilers.
-FLAGS_build/fuzz = -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all \
+FLAGS_build/fuzz = -DSANITIZED -O1 -g -fno-omit-frame-pointer -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all \
 	-fno-sanitize=pointer-overflow
 build/fuzz/% build/cover/%: CC = clang
 build/fuzz/% build/cover/%: C_DIALECT = -std=gnu2x

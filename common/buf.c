@@ -5,31 +5,71 @@
 
 #include "common/buf.h"
 
+#define CAP_LEAST 64
+
+static void set_buf_cap(struct buf *b, size_t cap)
+{
+	b->data = xrealloc(b->data, cap + 1);
+	b->cap = cap;
+}
+
+#ifdef SANITIZED
+
+/* Moving at each call would make the filling of a large buffer quadratic. So after this many calls, it copies only that much for each. */
+#define LARGE_BYTES 4096
+#define LARGE_CALLS_MOVED 64
+#define COPIED_BYTES_EACH_CALL 256
+
+static bool must_buf_move(struct buf *b, size_t size)
+{
+	if (b->cap - b->size < size)
+		return true;
+	if (b->data == NULL || b->size + size <= b->kept)
+		return false;
+	b->large_calls = b->size + size <= LARGE_BYTES ? 0 : b->large_calls + 1;
+	return b->large_calls <= LARGE_CALLS_MOVED ||
+	       b->large_calls % ((b->size + size) / COPIED_BYTES_EACH_CALL) == 0;
+}
+
+#endif
+
 void buf_grow(struct buf *b, size_t size)
 {
-	size_t cap = b->cap < 64 ? 64 : b->cap;
+	size_t cap = b->cap < CAP_LEAST ? CAP_LEAST : b->cap;
 
 	assert(size <= SIZE_MAX / 2 - b->size);
+#ifdef SANITIZED
+	/* The sanitizers' realloc() always moves. It gets no more than it must copy. */
+	if (!must_buf_move(b, size))
+		return;
+	cap = CAP_LEAST;
+	b->kept = 0;
+#endif
 	while (cap - b->size < size)
 		cap *= 2;
-	b->data = xrealloc(b->data, cap);
-	b->cap = cap;
+	set_buf_cap(b, cap);
 }
 
 void buf_reserve_exactly(struct buf *b, size_t size)
 {
-	if (b->cap - b->size >= size)
-		return;
 	assert(size <= SIZE_MAX / 2 - b->size);
-	b->cap = b->size + size;
-	b->data = xrealloc(b->data, b->cap);
+#ifdef SANITIZED
+	if (b->data != NULL && b->cap - b->size >= size && b->size + size > b->kept)
+		set_buf_cap(b, b->size + size);
+	if (b->size + size > b->kept)
+		b->kept = b->size + size;
+#endif
+	if (b->cap - b->size < size)
+		set_buf_cap(b, b->size + size);
 }
 
 void buf_shrink(struct buf *b)
 {
 	assert(b->size > 0);
-	b->cap = b->size;
-	b->data = xrealloc(b->data, b->cap);
+	set_buf_cap(b, b->size);
+#ifdef SANITIZED
+	b->kept = 0;
+#endif
 }
 
 uint8_t *buf_extend(struct buf *b, size_t size)
@@ -80,8 +120,10 @@ void buf_consume(struct buf *b, size_t size)
 		memmove(b->data, b->data + size, b->size);
 }
 
-const char *buf_text(struct buf *b)
+const char *buf_text(const struct buf *b)
 {
-	*buf_reserve(b, 1) = '\0';
+	if (b->data == NULL)
+		return "";
+	b->data[b->size] = '\0';
 	return (const char *)b->data;
 }

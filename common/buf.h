@@ -9,18 +9,29 @@
 /*
  * A growing buffer of bytes. Zeroed memory is an empty buffer. Clearing keeps the memory, so a buffer can be reused
  * without allocating.
+ *
+ * Whatever adds bytes or makes space may move the content, and forgets what lies beyond that space. In the sanitizers' builds
+ * it does so, even if there is room, so that a stale pointer fails at any size.
  */
 struct buf {
-	uint8_t *data;
+	uint8_t *data; /* has one byte more than `cap`, for the NUL of buf_text() */
 	size_t size, cap;
+#ifdef SANITIZED
+	size_t kept; /* it stays in place up to this size */
+	size_t large_calls; /* since it was last small */
+#endif
 };
+
+/* An empty buffer in somebody else's memory. It must not outgrow that, be read as text, or be freed. */
+static inline struct buf buf_over(uint8_t *memory, size_t size);
 
 /* Frees the memory. The buffer is empty and can be used again. */
 static inline void buf_free(struct buf *b);
 static inline void buf_clear(struct buf *b);
 /* Makes space for `size` more bytes, and returns where they go. Doesn't change buf->size. */
 static inline uint8_t *buf_reserve(struct buf *b, size_t size);
-/* The same if the size is final, so the buffer need not double. */
+/* The same without doubling. Until the content outgrows that space, no call moves it. So pointers stay valid, and no copy of a secret
+ * is left behind. */
 void buf_reserve_exactly(struct buf *b, size_t size);
 /* Gives back the memory beyond the content, which must not be empty. */
 void buf_shrink(struct buf *b);
@@ -35,13 +46,24 @@ void buf_move(struct buf *b, struct buf *from);
 void buf_consume(struct buf *b, size_t size);
 /* Borrows; valid until the buffer changes. */
 static inline struct bytes buf_bytes(const struct buf *b);
-/* Adds a NUL that is not counted in `size`, and returns the text; valid until the buffer changes. */
-const char *buf_text(struct buf *b);
+/* Adds a NUL that is not counted in `size`, and returns the text; valid until the buffer changes. Never moves the content. */
+const char *buf_text(const struct buf *b);
 
 /* --- inline, because each request calls them many times --- */
 
-/* The rare part of buf_reserve(). */
+/* The rare part of buf_reserve(); in the sanitizers' builds, all of it. */
 void buf_grow(struct buf *b, size_t size);
+
+static inline struct buf buf_over(uint8_t *memory, size_t size)
+{
+	struct buf b = { .cap = size };
+
+	b.data = memory;
+#ifdef SANITIZED
+	b.kept = size;
+#endif
+	return b;
+}
 
 static inline void buf_clear(struct buf *b)
 {
@@ -50,8 +72,12 @@ static inline void buf_clear(struct buf *b)
 
 static inline uint8_t *buf_reserve(struct buf *b, size_t size)
 {
+#ifdef SANITIZED
+	buf_grow(b, size);
+#else
 	if (b->cap - b->size < size)
 		buf_grow(b, size);
+#endif
 	return b->data + b->size;
 }
 

@@ -2,6 +2,7 @@
 #include <errno.h>
 #include <stdlib.h>
 
+#include "common/threshold.h"
 #include "common/ipc/ipc_area.h"
 #include "common/ipc/ipc_inside.h"
 #include "common/ipc/ipc_link.h"
@@ -21,7 +22,7 @@
 /* How much is received at once, unless a frame is longer. */
 #define RECEIVE_BYTES (64 * 1024)
 /* A smaller result is cheaper in the socket. */
-#define AREA_RESULT_BYTES_LEAST ((size_t)8 * 1024)
+#define AREA_RESULT_BYTES_LEAST threshold((size_t)8 * 1024, 1)
 /* An acknowledgement waits this long for another message to travel with. */
 #define AREA_TAKEN_MS 5
 /* An area that is unused for this long, or twice as long, gives its pages back. */

@@ -32,8 +32,8 @@ static const char *pass_marked_line(const char *line)
 static struct node_conf split_node_conf(const char *folder, bool keeps_lines)
 {
 	struct node_conf n = { .own = conf_text_read(folder, KIT_NODE_CONF) };
-	struct buf whole = n.own.text;
-	const char *begin = find_marked_line(buf_text(&whole), BEGIN_MARK);
+	struct buf whole = { 0 };
+	const char *begin = find_marked_line(buf_text(&n.own.text), BEGIN_MARK);
 	const char *end = begin != NULL ? find_marked_line(begin, END_MARK) : NULL;
 	char *expected;
 
@@ -44,7 +44,7 @@ static struct node_conf split_node_conf(const char *folder, bool keeps_lines)
 		    "%s has the line \"" BEGIN_MARK "\", but not \"" END_MARK
 		    "\"; remove the shared options there",
 		    n.own.path.text);
-	n.own.text = (struct buf){ 0 };
+	buf_move(&whole, &n.own.text);
 	buf_append(&n.own.text, bytes_of(whole.data, (size_t)(begin - (const char *)whole.data)));
 	for (const char *line = begin; keeps_lines && line <= end; line = pass_marked_line(line))
 		buf_append_text(&n.own.text, "\n");

@@ -11,7 +11,7 @@ import shlex
 import declarations
 from job import CHECK, CI, CORES, FULL, PYTEST, ROOT, Job
 
-SANITIZED, SMOKE = " (sanitized)", " (smoke)"  # how the names of such jobs end
+SANITIZED, LOW, SMOKE = " (sanitized)", " (low thresholds)", " (smoke)"  # how the names of such jobs end
 SMOKE_CASES = "smoke and not root"
 MUTATIONS = 1000
 CLUSTER_CORES = 0.5  # even a cluster that mostly waits has bursts of work
@@ -61,7 +61,7 @@ def program_job(kind, name, program, *arguments, targets=(), **fields):
 
 
 def pytest_job(kind, name, *arguments, build="build", variables=None, **fields):
-    report = f"{build}/tests/{kind}/{name.removesuffix(SANITIZED).replace(SMOKE, '-smoke')}.xml"
+    report = f"{build}/tests/{kind}/{name.removesuffix(SANITIZED).replace(LOW, '-low').replace(SMOKE, '-smoke')}.xml"
     command = [*PYTEST, "-v", "--tb=short", "-p", "no:cacheprovider", "-o", "junit_family=xunit2", f"--junitxml={report}", *arguments]
     return Job(kind, name, command, junit=report, variables={"BUILD": build, **(variables or {})}, **fields)
 
@@ -147,6 +147,16 @@ def sanitized_jobs():
     ]
 
 
+def threshold_jobs():
+    """With the sanitizers, and with ordinary inputs on the paths for large ones (common/threshold.h). All tests of the APIs have one."""
+    how = {"build": "build/asan", "targets": ["sanitized-needs"], "variables": {"LOW_THRESHOLDS": "1"}}
+    return [
+        pytest_job("thresholds", name + LOW, path, **how, **fields)
+        for name, path in system_files().items()
+        for fields in system_fields(path, "thresholds", FULL if path.startswith("tests/system/worker/api/") else None)
+    ]
+
+
 def lint_jobs():
     """FILES names the files to read, whether or not they have changed."""
     files, jobs = os.environ.get("FILES", "").split(), table_jobs("lint")
@@ -187,6 +197,7 @@ KINDS = {
     "promises": with_tables("promises", promise_jobs),
     "compatibility": lambda: release_jobs("compatibility", [], "system-needs", "packages-compatibility"),
     "sanitized": sanitized_jobs,
+    "thresholds": threshold_jobs,
     "tsan": with_tables("tsan", tsan_jobs),
     "lint": lint_jobs,
     **{kind: with_tables(kind) for kind in ("tidy", "runner", "counts", "sim", "raft")},

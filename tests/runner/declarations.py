@@ -8,7 +8,7 @@ import tomllib
 
 from job import ROOT
 
-LINE = re.compile(r"^(?:#|/\*) *(tier|sanitized|tsan|needs|minutes|cores) *:(.*?)(?:\*/)?\s*$", re.MULTILINE | re.IGNORECASE)
+LINE = re.compile(r"^(?:#|/\*) *(tier|sanitized|thresholds|tsan|needs|minutes|cores) *:(.*?)(?:\*/)?\s*$", re.MULTILINE | re.IGNORECASE)
 SMOKE = re.compile(r"^[^#\n]*pytest\.mark\.smoke\b", re.MULTILINE)
 
 

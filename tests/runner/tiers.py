@@ -3,7 +3,7 @@
 import difflib
 
 import catalog
-from catalog import KINDS, SANITIZED, SMOKE
+from catalog import KINDS, LOW, SANITIZED, SMOKE
 from job import CHECK, CI, FULL, TIERS
 
 # What each target of make runs. `make extra` is what `make full` adds to CI, but for the tests of a release.
@@ -18,8 +18,8 @@ QUICK_UNIVERSES = 10
 
 
 def short_name(job):
-    """The name of a file stands for all its cases, and the kind `sanitized` need not be said twice."""
-    return job.name.removesuffix(SANITIZED if job.kind == "sanitized" else SMOKE)
+    """The name of a file stands for all its cases, and a kind such as `sanitized` need not be said twice."""
+    return job.name.removesuffix({"sanitized": SANITIZED, "thresholds": LOW}.get(job.kind, SMOKE))
 
 
 def named_by(selector):

@@ -1,5 +1,7 @@
 #include "worker/api/body_cost.h"
 
+#include "common/threshold.h"
+
 /* jansson reads a long string at about ten nanoseconds a byte. */
 #define TEXT_BYTES_CHEAP ((size_t)32 * 1024)
 
@@ -17,9 +19,10 @@ bool body_has_many_parts(struct bytes text)
 
 bool body_is_costly(const struct match *m, struct bytes body)
 {
-	if (body.size == 0 || m->route == NULL ||
-	    (m->route->flags & (ROUTE_VALUE | ROUTE_PLAIN | ROUTE_STREAM)) != 0)
+	if (m->route == NULL || (m->route->flags & (ROUTE_VALUE | ROUTE_PLAIN | ROUTE_STREAM)) != 0)
 		return false;
+	if (thresholds_are_low() || body.size == 0)
+		return thresholds_are_low();
 	if (m->dialect->is_costly != NULL)
 		return m->dialect->is_costly(m->route, body);
 	return body.size > TEXT_BYTES_CHEAP || body_has_many_parts(body);

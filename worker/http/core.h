@@ -3,6 +3,7 @@
 
 #include <sys/queue.h>
 
+#include "common/threshold.h"
 #include "common/report/log_limit.h"
 #include "worker/http/conn_io.h"
 #include "worker/http/frames.h"
@@ -22,7 +23,7 @@
 #define CORE_LINGER_MS 1000
 
 /* A body of this size may be costly to parse (core_give_large()). */
-#define CORE_LARGE_BODY_BYTES ((size_t)64 * 1024)
+#define CORE_LARGE_BODY_BYTES threshold((size_t)64 * 1024, 1)
 
 /* A member of struct conn and of struct http2. */
 struct connection {

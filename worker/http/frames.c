@@ -1,7 +1,9 @@
 #include "worker/http/frames.h"
 
+#include "common/threshold.h"
+
 /* To copy less costs no more than two further parts. */
-#define LENT_BYTES_LEAST 4096
+#define LENT_BYTES_LEAST threshold(4096, 1)
 
 void frames_lend(struct frames *f, struct bytes bytes)
 {

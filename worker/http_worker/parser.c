@@ -158,7 +158,7 @@ static struct parse_job *new_parse_job(
 {
 	struct parse_job *j = xcalloc(1, sizeof(*j));
 
-	buf_reserve(&j->head, size_of_copies(m, q, &h->operation));
+	buf_reserve_exactly(&j->head, size_of_copies(m, q, &h->operation));
 	copy_request(j, q);
 	copy_operation(j, &h->operation);
 	j->item.owner = j;

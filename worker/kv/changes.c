@@ -2,12 +2,13 @@
 #include <stdlib.h>
 
 #include "common/soft_assert.h"
+#include "common/threshold.h"
 #include "worker/kv/changes.h"
 
 /* After a large operation, a buffer above this size is freed instead of kept. */
 #define KEEP_BYTES_MAX ((size_t)8 * 1024 * 1024)
 /* The deletion of a range lists its keys only while the list has no more bytes than this. */
-#define LISTED_BYTES_MAX ((size_t)1024 * 1024)
+#define LISTED_BYTES_MAX threshold((size_t)1024 * 1024, 64)
 
 struct kv_changes *kv_changes_new(void)
 {

@@ -1,6 +1,7 @@
 #ifndef WORKER_PEER_SEND_QUEUES_H
 #define WORKER_PEER_SEND_QUEUES_H
 
+#include "common/threshold.h"
 #include "worker/replica/base/transport.h"
 
 /*
@@ -9,7 +10,7 @@
  */
 
 /* Longer frames are sent in pieces of this size, if the far end supports that. */
-#define SEND_QUEUES_PIECE_BYTES ((size_t)32 * 1024)
+#define SEND_QUEUES_PIECE_BYTES threshold((size_t)32 * 1024, 256)
 
 /* Bytes that are appended at the end, and taken from the front. */
 struct send_buffer {

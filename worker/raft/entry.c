@@ -1,5 +1,6 @@
 #include <stdlib.h>
 
+#include "common/threshold.h"
 #include "common/rope.h"
 #include "worker/raft/entry.h"
 
@@ -47,7 +48,7 @@ size_t entry_bytes(const struct entry *e)
 }
 
 /* Smaller data costs less to copy than to refer to. */
-#define LENT_BYTES_LEAST 1024
+#define LENT_BYTES_LEAST threshold(1024, 1)
 
 void wire_put_entries(struct buf *b, struct entries list)
 {

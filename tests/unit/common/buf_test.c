@@ -83,7 +83,8 @@ static void clear_keeps_the_room(void **state)
 	before = b.data;
 	buf_clear(&b);
 	assert_int_equal(b.size, 0);
-	assert_ptr_equal(buf_reserve(&b, 5000), before);
+	assert_ptr_equal(b.data, before);
+	assert_true(b.cap >= 5000);
 	buf_free(&b);
 }
 
@@ -162,13 +163,75 @@ static void text_ends_with_a_nul_that_does_not_count(void **state)
 	(void)state;
 	assert_string_equal(buf_text(&b), "");
 	assert_int_equal(b.size, 0);
-	/* Exactly as much as the first room, so that the NUL needs more. */
-	while (b.size < b.cap)
-		buf_append_text(&b, "x");
+	buf_append_text(&b, "x");
 	assert_int_equal(strlen(buf_text(&b)), b.size);
 	buf_append_text(&b, "yz");
 	assert_string_equal(buf_text(&b) + b.size - 3, "xyz");
 	buf_free(&b);
+}
+
+static void text_never_moves_the_content(void **state)
+{
+	struct buf b = { 0 };
+
+	(void)state;
+	while (b.size < 5000) {
+		struct buf copy;
+
+		buf_append_text(&b, "x");
+		if (b.size % 1000 == 0)
+			buf_shrink(&b);
+		copy = b;
+		assert_int_equal(strlen(buf_text(&copy)), b.size);
+		assert_ptr_equal(copy.data, b.data);
+		assert_int_equal(copy.cap, b.cap);
+	}
+	buf_free(&b);
+}
+
+/* Counts the appends of one byte that move it. */
+static size_t count_moves(struct buf *b, size_t appends)
+{
+	size_t moves = 0;
+
+	for (size_t i = 0; i < appends; i++) {
+		const uintptr_t before = (uintptr_t)b->data;
+
+		buf_append_text(b, "x");
+		moves += (uintptr_t)b->data != before;
+	}
+	return moves;
+}
+
+static void an_exact_reserve_keeps_it_in_place(void **state)
+{
+	struct buf b = { 0 };
+
+	(void)state;
+	buf_append_text(&b, "head");
+	buf_reserve_exactly(&b, 10000);
+	assert_int_equal(count_moves(&b, 10000), 0);
+	buf_free(&b);
+}
+
+static void only_the_sanitizers_move_what_has_room(void **state)
+{
+#ifdef SANITIZED
+	const size_t expected = 50;
+#else
+	const size_t expected = 0;
+#endif
+
+	(void)state;
+	for (size_t size = 1; size < 3000000; size *= 5) {
+		struct buf b = { 0 };
+
+		buf_extend(&b, size);
+		buf_reserve(&b, 50);
+		assert_int_equal(count_moves(&b, 50), expected);
+		assert_int_equal(b.size, size + 50);
+		buf_free(&b);
+	}
 }
 
 int main(void)
@@ -184,6 +247,9 @@ int main(void)
 		cmocka_unit_test(a_caller_that_is_wrong_ends_the_process),
 		cmocka_unit_test(printf_appends_however_long),
 		cmocka_unit_test(text_ends_with_a_nul_that_does_not_count),
+		cmocka_unit_test(text_never_moves_the_content),
+		cmocka_unit_test(an_exact_reserve_keeps_it_in_place),
+		cmocka_unit_test(only_the_sanitizers_move_what_has_room),
 	};
 
 	return cmocka_run_group_tests_name("buf", tests, NULL, NULL);

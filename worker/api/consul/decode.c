@@ -3,6 +3,7 @@
 #include <ctype.h>
 #include <stdio.h>
 
+#include "common/threshold.h"
 #include "common/text/base64.h"
 #include "common/text/json_scan.h"
 #include "common/text/text.h"
@@ -16,7 +17,7 @@
 #define CONTAINERS_MAX 10000
 #define VALUES_MAX 300000
 /* json_load_text() is faster only for long strings, and may fail where Go does not. A body with more values is parsed once. */
-#define FEW_VALUES 4096
+#define FEW_VALUES threshold(4096, 0)
 #define LOAD_FLAGS (JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DISABLE_EOF_CHECK)
 
 void decode_fail(struct decoder *d, const char *format, ...)

@@ -1,6 +1,7 @@
 #ifndef WORKER_API_CONSUL_KEY_LIST_H
 #define WORKER_API_CONSUL_KEY_LIST_H
 
+#include "common/threshold.h"
 #include "worker/api/call.h"
 #include "worker/api/pager.h"
 
@@ -10,7 +11,7 @@
  */
 
 /* It collects no further page beyond this much JSON. */
-#define KEY_LIST_COLLECTED_BYTES ((size_t)1024 * 1024)
+#define KEY_LIST_COLLECTED_BYTES threshold((size_t)1024 * 1024, 1)
 /* The index of a list of folders is exact up to this many keys under its prefix. Beyond that it is the present revision. */
 #define KEY_LIST_INDEX_KEYS_MAX 10000
 

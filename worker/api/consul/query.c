@@ -33,7 +33,7 @@ static struct query_pairs begin_pairs(struct bytes query)
 {
 	buf_clear(&decoded);
 	/* The buffer must never move, because the pairs point into it. */
-	buf_reserve(&decoded, query.size + 1);
+	buf_reserve_exactly(&decoded, query.size + 1);
 	return (struct query_pairs){ .rest = query };
 }
 

@@ -1,12 +1,13 @@
 #ifndef WORKER_API_CONSUL_REPLY_H
 #define WORKER_API_CONSUL_REPLY_H
 
+#include "common/threshold.h"
 #include "worker/api/call.h"
 
 /* Responses as Consul gives them. Clients look at the status and search the text, so both are Consul's. */
 
 /* The most that a call sends of a body that it holds, in one turn of the loop. Each of a thousand calls may have as much unsent. */
-#define CONSUL_PIECE_BYTES ((size_t)32 * 1024)
+#define CONSUL_PIECE_BYTES threshold((size_t)32 * 1024, 256)
 
 /* For a parse function: the response is to have this status and text. Returns the error that the function returns. */
 enum err consul_refuse(struct operation *op, int status, const char *format, ...)

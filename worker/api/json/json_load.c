@@ -3,10 +3,11 @@
 #include <ctype.h>
 #include <malloc.h>
 
+#include "common/threshold.h"
 #include "common/text/json_scan.h"
 #include "common/text/json_string.h"
 
-#define LIFTED_BYTES_LEAST 64
+#define LIFTED_BYTES_LEAST threshold(64, 1)
 
 /* A string that is a value, in the order of the text. */
 struct json_literal {

@@ -199,7 +199,7 @@ static void put_new_token(const char *token, struct response *out)
 {
 	buf_append_text(&out->own, ",\"token\":\"");
 	/* Growing afterwards would leave a copy, and so would printf(). */
-	buf_reserve(&out->own, strlen(token) + strlen("\"}\n"));
+	buf_reserve_exactly(&out->own, strlen(token) + strlen("\"}\n"));
 	buf_append_text(&out->own, token);
 	buf_append_text(&out->own, "\"");
 	out->secret = true;

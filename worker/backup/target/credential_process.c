@@ -147,7 +147,7 @@ static enum err await_credential_command(struct credential_fetch *f, pid_t pid, 
 	bool has_ended = false;
 	int status = 0;
 
-	buf_reserve(output, FETCHED_BYTES_MAX + 1);
+	buf_reserve_exactly(output, FETCHED_BYTES_MAX + 1);
 	while (!has_ended && output->size <= FETCHED_BYTES_MAX && !f->is_cancelled &&
 	       !instant_passed(f->deadline, clock_now())) {
 		poll(&readable, 1, LOOK_MS);

@@ -75,8 +75,7 @@ static void put_s3_remedy(
 
 static const char *blank_out_secret(struct buf *text, const char *secret)
 {
-	buf_text(text);
-	for (char *at = (char *)text->data; secret != NULL && (at = strstr(at, secret)) != NULL;
+	for (char *at = (char *)buf_text(text); secret != NULL && (at = strstr(at, secret)) != NULL;
 	     at += strlen(secret))
 		memset(at, '*', strlen(secret));
 	return buf_text(text);

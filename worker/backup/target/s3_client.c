@@ -185,8 +185,7 @@ static void address_s3_transfer(struct s3_transfer *t, const struct s3_exchange 
 	char *rest = NULL;
 
 	s3_request_spell(x->request, x->profile, x->client->bucket, x->delivered, time(NULL), &m);
-	buf_text(&m.headers);
-	for (const char *line = strtok_r((char *)m.headers.data, "\n", &rest); line != NULL;
+	for (const char *line = strtok_r((char *)buf_text(&m.headers), "\n", &rest); line != NULL;
 	     line = strtok_r(NULL, "\n", &rest))
 		t->headers = curl_slist_append(t->headers, line);
 	curl_easy_setopt(t->curl, CURLOPT_URL, buf_text(&m.url));

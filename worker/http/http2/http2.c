@@ -157,7 +157,8 @@ static bool gather_frames(struct http2 *c)
 	ssize_t size = 0;
 
 	buf_clear(frames);
-	buf_reserve(frames, 2 * HTTP2_WRITE_BYTES); /* growing could leave a copy of a secret behind */
+	buf_reserve_exactly(
+	    frames, 2 * HTTP2_WRITE_BYTES); /* growing could leave a copy of a secret behind */
 	c->io.secret = c->finite = false;
 	while (frames->size < HTTP2_WRITE_BYTES && (size = nghttp2_session_mem_send(c->session, &data)) > 0)
 		buf_append(frames, bytes_of(data, (size_t)size));

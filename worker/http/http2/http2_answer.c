@@ -2,6 +2,7 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/threshold.h"
 #include "worker/http/compose.h"
 #include "worker/http/http2/http2_conn.h"
 
@@ -11,7 +12,7 @@
  */
 
 /* A smaller body is not worth the search for an equal one. */
-#define SHARED_BYTES_MIN ((size_t)64 * 1024)
+#define SHARED_BYTES_MIN threshold((size_t)64 * 1024, 1)
 /* The last frame of a write may go this far beyond HTTP2_WRITE_BYTES, so that it is never tiny. */
 #define WRITE_EXCESS_BYTES ((size_t)1024)
 _Static_assert(HTTP2_WRITE_BYTES >= CORE_LARGE_WRITE_BYTES, "core_send() must know a full write");

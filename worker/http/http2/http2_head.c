@@ -59,7 +59,7 @@ static void keep_field(struct http2_head *h, struct bytes name, struct bytes val
 	if (needed > h->fields.cap) {
 		struct buf larger = { 0 };
 
-		buf_reserve(&larger, needed < FIRST_FIELDS_BYTES ? FIRST_FIELDS_BYTES : 2 * needed);
+		buf_reserve_exactly(&larger, needed < FIRST_FIELDS_BYTES ? FIRST_FIELDS_BYTES : 2 * needed);
 		buf_append(&larger, buf_bytes(&h->fields));
 		http2_head_release(h);
 		h->fields = larger;

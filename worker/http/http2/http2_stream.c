@@ -125,7 +125,7 @@ struct bytes http2_stream_unsent(const struct http2_stream *st)
 void http2_stream_add_body(struct http2_stream *st, struct bytes more)
 {
 	if (st->body.size == 0 && more.size < SECRET_BODY_BYTES)
-		buf_reserve(&st->body, SECRET_BODY_BYTES);
+		buf_reserve_exactly(&st->body, SECRET_BODY_BYTES);
 	buf_append(&st->body, more);
 }
 

@@ -4,10 +4,11 @@
 #include <http_parser.h>
 #include <string.h>
 
+#include "common/threshold.h"
 #include "common/text/text.h"
 
 #define VECTOR_BYTES 16
-#define LONG_LINE_BYTES 256
+#define LONG_LINE_BYTES threshold(256, 32)
 #define AUTHORIZATION_START "authorization: "
 
 enum head_found head_find(struct head_search *s, struct bytes data, size_t *size)

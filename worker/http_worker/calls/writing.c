@@ -2,12 +2,13 @@
 
 #include <sys/param.h>
 
+#include "common/threshold.h"
 #include "worker/http_worker/calls/dispatch.h"
 #include "worker/http_worker/calls/served_call.h"
 #include "worker/http_worker/meters/grpc_meter.h"
 
 /* A larger body leaves in pieces of this size, so that the server does not copy all of it. */
-#define PIECE_BYTES ((size_t)4 * 1024 * 1024)
+#define PIECE_BYTES threshold((size_t)4 * 1024 * 1024, 256)
 
 /* Counts the response in h->response. `a` is the answer that has led to it, or NULL. */
 static void count_response(const struct served_call *s, const struct ipc_answer *a)

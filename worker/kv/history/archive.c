@@ -165,7 +165,7 @@ static void begin_partial_page(struct archive *a, struct page_span span)
 	a->partial = (struct partial_page){ .span = span };
 	a->large_page.segment = NULL;
 	buf_free(&a->large_page.content);
-	buf_reserve(&a->large_page.content, (size_t)span.size);
+	buf_reserve_exactly(&a->large_page.content, (size_t)span.size);
 }
 
 /* It leaves all errors to archive_load(), which reads the page again. */

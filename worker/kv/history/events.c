@@ -1,12 +1,13 @@
 #include "worker/kv/history/events.h"
 
+#include "common/threshold.h"
 #include "common/soft_assert.h"
 #include "worker/kv/history/watch_filter.h"
 #include "worker/kv/record.h"
 #include "worker/kv/txn/slice.h"
 
 /* Of a piece from the window. With one more event of any size, it is still a possible result. */
-#define PIECE_BYTES_MAX ((size_t)256 * 1024)
+#define PIECE_BYTES_MAX threshold((size_t)256 * 1024, 256)
 /* Writes wait while the window is searched. A piece takes no further revision after this many comparisons of keys. */
 #define COMPARISONS_MAX 10000
 /* Nor after this much was read from the archive, as window_read_bytes() counts it. The probe before it may read as much. */

@@ -4,10 +4,11 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/threshold.h"
 #include "common/soft_assert.h"
 #include "common/wire.h"
 
-#define PIECE_BYTES ((size_t)256 * 1024)
+#define PIECE_BYTES threshold((size_t)256 * 1024, 64)
 
 /* Ranges do not overlap, so their ends are in the same order as their beginnings. */
 static int compare_deleted_ranges(const struct deleted_range *a, const struct deleted_range *b)

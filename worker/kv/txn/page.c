@@ -4,11 +4,12 @@
 #include <string.h>
 #include <sys/param.h>
 
+#include "common/threshold.h"
 #include "worker/kv/txn/slice.h"
 #include "worker/kv/txn/txn_walk.h"
 
 /* A page of this size gets the memory for its likely rest at once. Each doubling of a buffer would copy it. */
-#define LARGE_PAGE_BYTES ((size_t)32 * 1024)
+#define LARGE_PAGE_BYTES threshold((size_t)32 * 1024, 64)
 
 /* What a page keeps when it pauses, besides `overdue` and the key or the folder that it has visited last. */
 struct page_progress {

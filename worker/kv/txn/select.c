@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "common/threshold.h"
 #include "worker/kv/txn/slice.h"
 #include "worker/kv/txn/txn_walk.h"
 
@@ -10,7 +11,7 @@
  * or has many. A run keeps only as many as the limit can use. When all runs have twice that, a *trim* merges them into one. The last
  * merge reads the rows again, so that only the values of the result are loaded.
  */
-#define RUN_BYTES ((size_t)1024 * 1024)
+#define RUN_BYTES threshold((size_t)1024 * 1024, 256)
 #define WORK_OF_SORTING 300 /* for each candidate */
 #define WORK_OF_COMPARISON 15
 

@@ -18,7 +18,7 @@ struct blob *attempt_encode(const struct kv_command *c)
 				  c->flags & (KV_GENERATION | KV_ROOM | KV_ALLOWANCE | KV_WALL_TIME));
 	size_t person = (c->flags & KV_PERSON) != 0 ? 4 + c->person.size : 0;
 	struct blob *blob = blob_alloc(1 + numbers * 8 + person + 4 + c->token.size + 4 + c->txn.size);
-	struct buf b = { .data = blob->data, .cap = blob->size };
+	struct buf b = buf_over(blob->data, blob->size);
 
 	kv_command_put(&b, c);
 	assert(b.data == blob->data && b.size == blob->size);

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/threshold.h"
 #include "common/report/log.h"
 #include "worker/kv/history/window.h"
 #include "worker/replica/state/queue.h"
@@ -11,11 +12,11 @@
 /* The bound on results that the state lane has produced and the loop has not taken yet. Small ones may double it. */
 #define LANE_BYTES_MAX ((size_t)4 * 1024 * 1024)
 /* A read pauses after this much work. A job of big reads begins no further one after half as much. */
-#define SLICE_WORK 700000
+#define SLICE_WORK threshold(700000, 20000)
 /* Work is only an estimate. So a job also begins no further read after big or dropped ones have taken this time. */
 #define JOB_MS 1
 /* A smaller result is not worth waking a load lane. */
-#define PLACEHOLDERS_FROM_BYTES ((size_t)32 * 1024)
+#define PLACEHOLDERS_FROM_BYTES threshold((size_t)32 * 1024, 1)
 #define RESERVED_BYTES_MAX (LANE_BYTES_MAX / 4 * 3) /* for results that have not been read yet */
 #define WORK_OF_READ 4000 /* besides its steps */
 

@@ -1,4 +1,5 @@
 """What init and cert write, and what they refuse. No node runs."""
+# sanitized: ci
 
 import datetime
 import json
@@ -310,3 +311,14 @@ def test_a_standby_is_scraped_but_is_neither_member_nor_endpoint(kit):
     kit("cert renew prod 127.0.0.4")
     naming = {str(path.relative_to(kit.path)) for path, text in kit.files().items() if text and b"127.0.0.4" in text}
     assert naming == {"127.0.0.4/holdfast.conf", "127.0.0.4/client.conf", "prometheus/prometheus.yml"}
+
+
+@pytest.mark.parametrize("size", [2048, 4096, 8192])
+def test_a_configuration_whose_size_is_a_power_of_two_is_read(kit, size):
+    conf = kit.path / "127.0.0.1/holdfast.conf"
+    text = conf.read_text()
+    conf.write_text(text + "#" * (size - len(text) - 1) + "\n")
+    assert conf.stat().st_size == size
+    for line in "cert list prod", "cert renew prod", "cert node prod 127.0.0.4":
+        kit(line, MALLOC_PERTURB_="165")
+    check_node(conf.parent)

@@ -56,7 +56,7 @@ static struct ranked_entry *allocate_ranked_entry(struct ranked *r, size_t size)
 		return xmalloc(size);
 	if (block == NULL || block->cap - block->size < size) {
 		block = (struct buf *)buf_extend(&r->blocks, sizeof(*block));
-		buf_reserve(block, MAX(size, MIN(r->bytes, BLOCK_BYTES)));
+		buf_reserve_exactly(block, MAX(size, MIN(r->bytes, BLOCK_BYTES)));
 	}
 	return (struct ranked_entry *)buf_extend(block, size);
 }

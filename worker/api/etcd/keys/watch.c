@@ -2,6 +2,7 @@
 #include <sys/param.h>
 #include <uthash.h>
 
+#include "common/threshold.h"
 #include "common/text/escape.h"
 #include "worker/api/etcd/calls.h"
 #include "worker/api/etcd/rpc/grpc_stream.h"
@@ -23,7 +24,7 @@
 /* How long a new watch may wait for a rate limit. */
 #define LIMITED_MS_MAX 30000
 /* After this many watches of a series, further ones are likely to share a message to the consensus worker (docs/decisions/0031). */
-#define SERIES_WATCHES_LEAST 3
+#define SERIES_WATCHES_LEAST threshold(3, 1)
 
 /* Most streams have one watch. */
 #undef HASH_INITIAL_NUM_BUCKETS

@@ -152,7 +152,7 @@ static bool decode_gateway_message(struct call *c, struct bytes text, size_t mos
 	enum grpc_code code;
 
 	buf_clear(&g->decoded);
-	buf_reserve(&g->decoded, text.size + SPARE_BYTES);
+	buf_reserve_exactly(&g->decoded, text.size + SPARE_BYTES);
 	code = json_mapping_decode(text, g->request_type, &g->decoded, &g->why);
 	if (has_secrets(c) && text.size > 0)
 		explicit_bzero((uint8_t *)text.data, text.size);
@@ -213,7 +213,7 @@ static void end_gateway_message(struct call *c, size_t start, const ProtobufCMes
 	struct json_writer w = { .to = &text };
 
 	((struct grpc_call *)c->data)->has_sent = true;
-	buf_reserve(&text, encoded.size + SPARE_BYTES);
+	buf_reserve_exactly(&text, encoded.size + SPARE_BYTES);
 	if (has_many_responses(c)) {
 		/* python3-etcd3gw takes each chunk for one message. */
 		c->in_lines = true;

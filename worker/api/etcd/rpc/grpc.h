@@ -1,6 +1,7 @@
 #ifndef WORKER_API_ETCD_RPC_GRPC_H
 #define WORKER_API_ETCD_RPC_GRPC_H
 
+#include "common/threshold.h"
 #include "common/text/json_scan.h"
 #include "worker/api/etcd/rpc/error.h"
 #include "worker/api/etcd/rpc/proto.h"
@@ -16,7 +17,7 @@ static inline size_t grpc_message_bytes_max(const struct limits *limits)
 }
 
 /* The gateway encodes about this many bytes of a response in one turn. */
-#define GRPC_PART_BYTES ((size_t)256 * 1024)
+#define GRPC_PART_BYTES threshold((size_t)256 * 1024, 64)
 
 /* The data of a route (method.def). */
 struct grpc_method {
