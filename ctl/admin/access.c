@@ -138,19 +138,12 @@ int command_access_show(const struct call *call)
 
 static int conclude_refused_principal(struct verdict *v)
 {
-	const char *code = doc_text(trip_json(v->trip), "code"),
-		   *error = doc_text(trip_json(v->trip), "error");
-	const bool is_new_wish = option_given(OPT_EXPIRES) || option_given(OPT_NO_TOKEN),
-		   needs_admin = strcmp(code, "no_admin") == 0;
-	const bool is_too_old = strcmp(code, "version") == 0 || strstr(error, "\"expires\"") != NULL ||
-				strstr(error, "the only member") != NULL;
+	const bool limits_token = option_given(OPT_EXPIRES) || option_given(OPT_NO_TOKEN),
+		   needs_admin = strcmp(doc_text(trip_json(v->trip), "code"), "no_admin") == 0;
 	const int status = verdict_conclude(v);
 
-	if (is_new_wish && needs_admin)
+	if (limits_token && needs_admin)
 		remark("one admin must keep a certificate, a password, or a token that never expires");
-	if (is_new_wish && is_too_old)
-		remark("%s needs a later version on all members; upgrade them, or leave it out",
-		    option_given(OPT_EXPIRES) ? "--expires" : "--no-token");
 	return status;
 }
 
@@ -192,7 +185,7 @@ static int send_principal(const char *name, json_t *body)
 	return status;
 }
 
-/* Returns NULL without its option, so that earlier versions take the request. */
+/* Returns NULL without its option. */
 static json_t *expiry_of_option(void)
 {
 	const char *text = option_text(OPT_EXPIRES);

@@ -39,10 +39,7 @@ static void print_configs(const json_t *all)
 
 static int explain_missing_config(const struct site *s, struct trip *t)
 {
-	remark("%s: %s", s->name,
-	    t == NULL          ? site_problem(s)
-	    : t->status == 404 ? "its version is too old for this"
-			       : trip_problem(t));
+	remark("%s: %s", s->name, t == NULL ? site_problem(s) : trip_problem(t));
 	return t != NULL && trip_is_denied(t) ? EXIT_DENIED : EXIT_UNHEALTHY;
 }
 

@@ -31,6 +31,6 @@ int dismiss_backup(void)
 	struct query q = query_new("POST", "/v1/backup/dismiss");
 
 	refuse_configured_backup();
-	return doc_report(failover_ask_recent(&q, "remember its backup"),
-	    "the cluster expects no backup, except those that a member makes from now on");
+	return doc_report(
+	    failover_ask(&q), "the cluster expects no backup, except those that a member makes from now on");
 }

@@ -18,7 +18,7 @@ void grant_words_put_all(const json_t *holder, struct buf *to);
 void grant_words_put_roles(const json_t *principal, struct buf *to);
 /* Returns the grant of this principal or role that allows `right` on all that `wanted` covers, or NULL. It borrows. */
 const json_t *grant_words_find_cover(const json_t *holder, const json_t *wanted, const char *right);
-/* Returns the names of --roles as a new array. NULL without that option, so that earlier versions take the request. */
+/* Returns the names of --roles as a new array. NULL without that option. */
 json_t *grant_words_roles(void);
 
 #endif

@@ -8,7 +8,6 @@
 #include "ctl/io/grid.h"
 #include "ctl/io/input.h"
 
-#define ISSUERS_FEATURE "use issuers"
 #define FETCH_PAUSE_US 50000
 
 static struct query query_issuer(const char *method, const char *name)
@@ -27,7 +26,7 @@ int command_issuer_list(const struct call *call)
 
 	(void)call;
 	output_require();
-	answer = failover_ask_recent(&q, ISSUERS_FEATURE);
+	answer = failover_ask(&q);
 	if (option_wants_json())
 		return doc_report(answer, "-");
 	g = grid_new("NAME ISSUER AUDIENCE RULES KEYS PROBLEM");
@@ -55,7 +54,7 @@ int command_issuer_show(const struct call *call)
 	json_t *answer;
 
 	output_require();
-	answer = failover_ask_recent(&q, ISSUERS_FEATURE);
+	answer = failover_ask(&q);
 	if (option_wants_json())
 		return doc_report(answer, "-");
 	json_dumpf(answer, stdout, JSON_INDENT(2) | JSON_ENSURE_ASCII);
@@ -128,7 +127,7 @@ int command_issuer_set(const struct call *call)
 	else if (!doc_has(issuer, "ca"))
 		json_object_del(issuer, "ca");
 	query_json(&q, issuer);
-	issuer = await_fetch(name, failover_ask_recent(&q, ISSUERS_FEATURE));
+	issuer = await_fetch(name, failover_ask(&q));
 	fetch = json_object_get(issuer, "fetch");
 	if (doc_is(fetch, "pending"))
 		remark("warning: the node is still fetching the keys; see: holdfastctl issuer list");
@@ -144,7 +143,7 @@ int command_issuer_delete(const struct call *call)
 	json_t *answer;
 
 	confirm_ask("Delete the issuer %s, and refuse all its tokens?", call->words[0]);
-	answer = failover_ask_recent(&q, ISSUERS_FEATURE);
+	answer = failover_ask(&q);
 	return doc_report(answer, "deleted %lld", doc_number(answer, "deleted"));
 }
 
@@ -177,7 +176,7 @@ int command_issuer_whois(const struct call *call)
 		quit(EXIT_USAGE, "the input must hold the JWT as one word: %s", buf_text(&why));
 	q.repeat = REPEAT_FREELY;
 	query_json(&q, json_pack("{ss}", "token", buf_text(&token)));
-	answer = failover_ask_recent(&q, ISSUERS_FEATURE);
+	answer = failover_ask(&q);
 	if (!(accepted = doc_is(answer, "accepted")))
 		remark("the token is refused: %s", doc_text(answer, "reason"));
 	if (option_wants_json())

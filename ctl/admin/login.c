@@ -48,7 +48,7 @@ static json_t *fetch_caller(void)
 {
 	struct query q = query_new("GET", "/v1/whoami");
 
-	return failover_ask_recent(&q, "tell who you are");
+	return failover_ask(&q);
 }
 
 /* Takes the document. */
@@ -103,7 +103,7 @@ static json_t *fetch_sign_in_offer(const char *name)
 
 	for (;;) {
 		struct query q = query_sign_in();
-		json_t *offer = failover_ask_recent(&q, "use issuers");
+		json_t *offer = failover_ask(&q);
 
 		if (doc_has(choose_issuer(offer, name), "token_endpoint") || failover_position() >= last)
 			return offer;

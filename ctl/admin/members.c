@@ -65,7 +65,7 @@ int command_add(const struct call *call)
 	if (option_given(OPT_REPLACE))
 		confirm_ask(
 		    "Permanently replace the member %s with the node at %s?", call->words[0], call->words[1]);
-	/* The node explains what is not an address. Earlier versions refuse any "learner". */
+	/* The node explains what is not an address. */
 	query_json(&q,
 	    json_pack("{ssssss*sbso*}", "id", call->words[0], "peer", peer != NULL ? peer : call->words[1],
 		"http", http != NULL ? http : option_text(OPT_HTTP), "replace", option_given(OPT_REPLACE),

@@ -80,7 +80,7 @@ static int amend_rights(const char *folder, char **words, bool adds)
 	percent_encode(&q.target, bytes_text(words[0]));
 	buf_append_text(&q.target, adds ? "/grant" : "/revoke");
 	query_json(&q, json_incref(body));
-	holder = failover_ask_recent(&q, "change single permissions");
+	holder = failover_ask(&q);
 	if (!adds)
 		warn_of_remaining_rights(words[0], body, holder);
 	json_decref(body);

@@ -4,7 +4,6 @@
 
 #include "ctl/client/failover.h"
 #include "ctl/command.h"
-#include "ctl/io/byline.h"
 #include "ctl/io/output.h"
 
 static void add_setting(json_t *body, const char *word)
@@ -21,17 +20,6 @@ static void add_setting(json_t *body, const char *word)
 	free(name);
 }
 
-/* Scripts know the line without them. */
-static void hide_later_settings(json_t *answer, const json_t *changes)
-{
-	if (!doc_has(changes, "show_authors"))
-		json_object_del(answer, "show_authors");
-	for (const char *const *name = (const char *const[]){ "etcd_jwts", "refuse_passwords", NULL };
-	     *name != NULL; name++)
-		if (!doc_has(changes, *name) && !doc_is(answer, *name))
-			json_object_del(answer, *name);
-}
-
 int command_access_settings(const struct call *call)
 {
 	struct query q = query_new(call->words[0] != NULL ? "PUT" : "GET", "/v1/settings");
@@ -43,11 +31,8 @@ int command_access_settings(const struct call *call)
 	for (char **word = call->words; *word != NULL; word++)
 		add_setting(body, *word);
 	if (body != NULL)
-		query_json(&q, json_incref(body));
-	answer = failover_ask_recent(&q, "store cluster settings");
-	if (!byline_is_wanted() && !option_wants_json())
-		hide_later_settings(answer, body);
-	json_decref(body);
+		query_json(&q, body);
+	answer = failover_ask(&q);
 	json_object_foreach(answer, name, value) buf_printf(
 	    &lines, "%s%s=%s", lines.size > 0 ? " " : "", name, json_is_true(value) ? "yes" : "no");
 	status = doc_report(answer, "%s", buf_text(&lines));

@@ -72,7 +72,7 @@ static void add_status_row(struct grid *g, const struct census *c, const struct 
 		grid_add_text(g, "");
 }
 
-/* A node of an earlier version tells no priority, and a node that has just started may not know that of a member which is down. */
+/* A node that has just started may not know the priority of a member which is down. */
 static const json_t *find_placement_of(const struct census *c, const struct site *s)
 {
 	const json_t *known = s->status;

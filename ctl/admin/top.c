@@ -116,9 +116,7 @@ static void add_site_outcome(json_t *report, const struct site *s, struct trip *
 		json_array_append_new(json_object_get(report, "nodes"), json_string(s->name));
 		return;
 	}
-	problem = t == NULL          ? site_problem(s)
-		  : t->status == 404 ? "its version is too old for this"
-				     : trip_problem(t);
+	problem = t == NULL ? site_problem(s) : trip_problem(t);
 	/* Asking again would only fill the audit log, or get this address banned. */
 	if (t != NULL && trip_is_denied(t))
 		quit(EXIT_DENIED, "%s: %s", s->name, problem);

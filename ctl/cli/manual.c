@@ -21,7 +21,6 @@ static const char introduction[] =
     "Under a lease, this happens after a third of its TTL at the latest.\n"
     "A command sticks to the cluster that responded first, and exits with status 8 in any other.\n"
     "It also does so if, until the timeout, some endpoints are down and the rest are in another cluster.\n"
-    "Older nodes do not identify their cluster in every response, so only watch checks them.\n"
     "If no endpoint accepts a connection, the command fails immediately.\n"
     ".PP\nWrites to keys and leases carry an idempotency key, so they take effect only once.\n"
     "If the disk is too full to store that key, a delete or a revocation is sent without it.\n"

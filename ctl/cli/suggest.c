@@ -103,10 +103,6 @@ static void offer_name(struct suggesting *s, struct bytes name)
 
 	if (!bytes_begins(name, typed))
 		return;
-	/* A node of an earlier version lists the keys of the folders too. */
-	for (size_t i = typed.size; s->folders && i < name.size; i++)
-		if (name.data[i] == '/')
-			name.size = i + 1;
 	if (!is_safe_to_offer(name) || bytes_equal(name, buf_bytes(&s->last)))
 		return;
 	buf_clear(&s->last);
@@ -118,27 +114,23 @@ static void offer_name(struct suggesting *s, struct bytes name)
 	buf_free(&quoted);
 }
 
-static struct verdict ask_for_names(const struct suggesting *s, const struct name_list *l, bool by_folder)
+static struct verdict ask_for_names(const struct suggesting *s, const struct name_list *l)
 {
 	struct query q = query_new("GET", l->path);
 
 	if (l->takes_prefix)
 		query_parameter(&q, "prefix", buf_bytes(&s->line.current));
-	if (by_folder)
+	if (s->folders)
 		query_parameter(&q, "separator", bytes_text("/"));
 	return failover_try(&q);
 }
 
 static void offer_names(struct suggesting *s, const struct name_list *l)
 {
-	struct verdict v = ask_for_names(s, l, s->folders);
+	struct verdict v = ask_for_names(s, l);
 	const json_t *page, *entry;
 	struct buf name = { 0 };
 
-	if (s->folders && v.status == EXIT_FAILED) {
-		verdict_free(&v);
-		v = ask_for_names(s, l, false);
-	}
 	page = v.status == EXIT_OK ? trip_json(v.trip) : NULL;
 	for (size_t i = 0; (entry = doc_at(page, l->array, i)) != NULL; i++)
 		if (doc_bytes(entry, l->member, &name))

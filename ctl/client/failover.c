@@ -17,7 +17,6 @@ struct attempt {
 	struct trip *trip;
 	size_t position;
 	unsigned token_edition;
-	bool pinned; /* it names the cluster */
 	bool overtaken; /* it was silent for too long, so the next one is due */
 };
 
@@ -28,7 +27,7 @@ struct failover {
 	struct instant deadline, next_at; /* next_at is INSTANT_NEVER while no further attempt is due */
 	struct attempt open[SHARES_MOST];
 	size_t count, failures, foreign_answers;
-	bool decided, doubt, hope, unpinned;
+	bool decided, doubt, hope;
 	bool met_own, met_foreign; /* a node of our cluster has answered, or one of another */
 };
 
@@ -91,10 +90,8 @@ static void launch_attempt(struct failover *f)
 	size_t target_size = q->target.size, headers_size = q->headers.size;
 	struct attempt *a = &f->open[f->count++];
 
-	*a = (struct attempt){ .position = position,
-		.token_edition = bearer_edition(),
-		.pinned = *cluster_id() != '\0' && !f->unpinned };
-	if (a->pinned)
+	*a = (struct attempt){ .position = position, .token_edition = bearer_edition() };
+	if (*cluster_id() != '\0')
 		query_header(q, CLUSTER_HEADER, cluster_id());
 	/* The node gives up before we do, so that it can tell us why, and whether the write was applied. */
 	if (q->sink == NULL && !q->untimed) {
@@ -146,15 +143,6 @@ static bool await_new_token(struct failover *f, unsigned refused)
 	return true;
 }
 
-/* Was the refusal about something that the next attempt does differently? */
-static bool mend_refusal(struct failover *f, const struct attempt *a)
-{
-	/* A node that does not name its cluster is too old to know the header. */
-	if (a->pinned && a->trip->status == 400 && *trip_header(a->trip, CLUSTER_HEADER) == '\0')
-		return f->unpinned = true;
-	return a->trip->status == 401 && await_new_token(f, a->token_edition);
-}
-
 /* A full disk may have room for a delete, but not for the answer that its key remembers. Without the key, no other attempt may have
  * taken effect or be under way. */
 static bool should_drop_key(const struct failover *f, struct trip *t)
@@ -174,8 +162,7 @@ static void on_attempt_failed(struct failover *f, const struct attempt *a)
 	f->hope |= (t->sent && t->fault != FAULT_TLS && t->status != 421) || t->fault == FAULT_SILENCE;
 	f->foreign_answers = t->fault == FAULT_FOREIGN ? f->foreign_answers + 1 : 0;
 	f->met_foreign |= t->fault == FAULT_FOREIGN;
-	f->met_own |=
-	    t->streamed || (t->status != 0 && (f->unpinned || *trip_header(t, CLUSTER_HEADER) != '\0'));
+	f->met_own |= t->streamed || (t->status != 0 && *trip_header(t, CLUSTER_HEADER) != '\0');
 	f->decided = t->streamed || (f->doubt && f->q->repeat == REPEAT_NEVER) ||
 		     f->foreign_answers >= MAX(endpoints_count(), SHARES_MOST);
 	if (!a->overtaken)
@@ -199,7 +186,7 @@ static void on_attempt_ended(struct failover *f, const struct attempt *a)
 		f->decided = true;
 	} else if (v->status == EXIT_UNAVAILABLE) {
 		on_attempt_failed(f, a);
-	} else if (mend_refusal(f, a)) {
+	} else if (a->trip->status == 401 && await_new_token(f, a->token_edition)) {
 		f->next_at = clock_now();
 	} else {
 		cluster_adopt(trip_header(a->trip, CLUSTER_HEADER));
@@ -284,32 +271,11 @@ struct verdict failover_try(struct query *q)
 	return *v;
 }
 
-static void refuse_earlier_version(const struct verdict *v, const char *feature)
-{
-	const json_t *answer = trip_json(v->trip);
-	const char *error = doc_text(answer, "error");
-
-	if (strcmp(doc_text(answer, "code"), "version") == 0)
-		quit(EXIT_FAILED, "the cluster cannot %s while a member runs an earlier version: %s", feature,
-		    error);
-	if ((v->trip->status == 404 && strstr(error, "no such path") != NULL) ||
-	    (v->trip->status == 400 && strstr(error, "the query has") != NULL))
-		quit(EXIT_FAILED, "%s runs an earlier version, which cannot %s; upgrade the cluster",
-		    v->trip->url, feature);
-}
-
 json_t *failover_ask(struct query *q)
-{
-	return failover_ask_recent(q, NULL);
-}
-
-json_t *failover_ask_recent(struct query *q, const char *feature)
 {
 	struct verdict v = failover_try(q);
 	json_t *answer;
 
-	if (feature != NULL)
-		refuse_earlier_version(&v, feature);
 	verdict_require(&v);
 	if ((answer = json_incref(trip_json(v.trip))) == NULL)
 		quit(EXIT_FAILED, "the response from %s is not JSON", endpoints_at(position));

@@ -20,8 +20,6 @@ struct verdict failover_try(struct query *q);
 
 /* Takes the query, and returns the JSON of a success, which the caller owns. Otherwise ends the process. */
 json_t *failover_ask(struct query *q);
-/* The same for a route or parameter that earlier versions lack. `feature` ends the sentence that says so: "list folders". */
-json_t *failover_ask_recent(struct query *q, const char *feature);
 
 /* The number of the endpoint that gets the next query. It rises with each failure. */
 size_t failover_position(void);

@@ -17,7 +17,6 @@ void pages_by_folder(struct pages *p, const char *separator)
 		quit(EXIT_USAGE, "--separator must not be empty");
 	query_parameter(&p->first, "separator", bytes_text(separator));
 	p->folders = true;
-	p->feature = "list folders";
 }
 
 bool pages_is_folder(const json_t *entry)
@@ -38,10 +37,6 @@ static void merge_folders(json_t *page)
 {
 	json_t *keys = json_object_get(page, "keys"), *name;
 
-	/* The first versions ignore a parameter that they do not know. */
-	if (!doc_has(page, "folders"))
-		quit(EXIT_FAILED,
-		    "the node runs an earlier version, which cannot list folders; upgrade the cluster");
 	for (size_t i = 0; (name = doc_at(page, "folders", i)) != NULL; i++)
 		json_array_append_new(keys, json_pack("{sO}", "folder", name));
 	for (size_t i = 0; (name = doc_at(page, "folders64", i)) != NULL; i++)
@@ -60,7 +55,7 @@ static void fetch_page(struct pages *p)
 	if (p->revision > 0 && !p->present)
 		query_number(&q, "revision", p->revision);
 	json_decref(p->page);
-	p->page = failover_ask_recent(&q, p->feature);
+	p->page = failover_ask(&q);
 	if (p->folders)
 		merge_folders(p->page);
 	p->at = 0;

@@ -10,7 +10,6 @@ struct pages {
 	struct buf after; /* empty: from the beginning; owned */
 	long long revision; /* 0: that of the first page */
 	uint64_t left; /* the most records that are still wanted */
-	const char *feature; /* as for failover_ask_recent(); NULL: every version has this list */
 	bool present; /* the list has no past, so each page is of its own revision */
 	bool folders; /* set by pages_by_folder() */
 	bool quiet; /* it does not remark on a list that the grants cut short */

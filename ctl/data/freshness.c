@@ -51,7 +51,7 @@ const char *freshness_screen(struct freshness *f, struct trip *t)
 {
 	f->revision = read_header_number(t, "Holdfast-Revision");
 	f->age_ms = read_header_number(t, "Holdfast-Age");
-	/* Nodes of older versions lack the header. */
+	/* A node that is cut off cannot know that it is current. */
 	f->current = strcmp(trip_header(t, "Holdfast-Stale"), "false") == 0 ||
 		     (f->present >= 0 && f->revision >= f->present);
 	if (f->current || !f->picky)

@@ -91,9 +91,8 @@ static void take_purge_answer(const struct cluster_purge *p, struct member_purge
 
 		m->denied = trip_is_denied(t);
 		if (!may_pass || is_longer_ago(m->heard, p->query.timeout))
-			m->missed = xstrdup(answer != NULL     ? "another node answers at its address"
-					    : t->status == 404 ? "its version is too old for this"
-							       : trip_problem(t));
+			m->missed =
+			    xstrdup(answer != NULL ? "another node answers at its address" : trip_problem(t));
 		return;
 	}
 	m->heard = clock_now();
@@ -223,12 +222,6 @@ int command_purge(const struct call *call)
 	if (status != EXIT_OK)
 		remark("the members that were missed may still have compacted values; repeat this when they "
 		       "are healthy");
-	if (doc_number(c.view, "feature_level") < FEATURE_LEVEL_PURGE) {
-		remark("below feature level %d, responses stored for Idempotency-Keys still contain their "
-		       "values; repeat this after the upgrade",
-		    FEATURE_LEVEL_PURGE);
-		status = status == EXIT_OK ? EXIT_UNHEALTHY : status;
-	}
 	query_free(&p.query);
 	census_free(&c);
 	return status;

@@ -93,15 +93,11 @@ static void find_revert_point(struct reverting *r, const char *text)
 		query_parameter(&q, "time", buf_bytes(&time));
 	}
 	v = failover_try(&q);
-	if (v.status == EXIT_ABSENT && time.size > 0)
-		quit(EXIT_FAILED,
-		    "that node's version does not record the times of revisions; give --to a revision");
 	is_below_floor = v.status == EXIT_COMPACTED && !v.foreign;
 	/* The oldest version of a key may have been written below the floor, and then a get still finds it. */
 	if (is_below_floor && (time.size > 0 || r->plan.is_prefix))
 		refuse_lost_point(r, trip_json(v.trip));
-	/* A revision needs no time, so an earlier version will do. */
-	if (time.size > 0 || (v.status != EXIT_ABSENT && v.status != EXIT_FAILED && !is_below_floor))
+	if (!is_below_floor)
 		verdict_require(&v);
 	if (v.status == EXIT_OK && doc_number(trip_json(v.trip), "revision") < 1)
 		quit(EXIT_FAILED, "the response has no revision");

@@ -39,7 +39,7 @@ static json_t *fetch_change_page(const struct change_search *s, const json_t *la
 		query_parameter(&q, "after", bytes_text(doc_text(last, "next")));
 	else if (last != NULL || s->newest != 0)
 		query_number(&q, "before", last != NULL ? doc_number(last, "next") : s->newest + 1);
-	return failover_ask_recent(&q, "show the authors of changes");
+	return failover_ask(&q);
 }
 
 /* Returns the revision in or below which the next page begins; 0 if there is none. */

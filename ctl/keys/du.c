@@ -142,7 +142,7 @@ static json_t *ask_usage_page(struct bytes prefix, uint64_t depth, struct bytes 
 		query_parameter(&q, "after", after);
 	else
 		query_number(&q, "count", 1);
-	return failover_ask_recent(&q, "add up folders");
+	return failover_ask(&q);
 }
 
 static void scan_usage(struct usage *u, struct bytes prefix)

@@ -88,9 +88,7 @@ static json_t *print_history_page(struct history *h, struct query *q)
 		query_parameter(q, "by_issuer", bytes_text(byline_chosen_issuer()));
 	if (h->before > 0)
 		query_number(q, "before", h->before);
-	page = failover_ask_recent(q, option_given(OPT_BY) ? "show the authors of changes"
-				      : h->is_prefix       ? "show the history of a prefix"
-							   : "show the history of a key");
+	page = failover_ask(q);
 	output_live("");
 	for (size_t i = 0;
 	     h->left > 0 && (row = doc_at(page, h->is_prefix ? "changes" : "versions", i)) != NULL; i++) {

@@ -92,8 +92,7 @@ static long long estimate_keys(struct bytes prefix)
 	query_number(&q, "keys", 1);
 	query_number(&q, "limit", 1);
 	v = failover_try(&q);
-	/* A cluster that is too old to count is also too old for a large deletion. */
-	if (v.status != EXIT_FAILED && v.trip->status != 403)
+	if (v.trip->status != 403)
 		verdict_require(&v);
 	/* The right to write does not include the right to read. Each attempt at too many keys would stall the cluster. */
 	keys = v.trip->status == 403 || doc_is(trip_json(v.trip), "partial")

@@ -131,7 +131,7 @@ static void mark_watch(struct following *f)
 	buf_append(&f->saved, buf_bytes(&f->since));
 }
 
-/* For a node whose answer has named no cluster: it is of an older version, or it had none when the watch began. */
+/* For a node whose answer has named no cluster, because it had none when the watch began. */
 static void ask_for_cluster(struct following *f)
 {
 	struct query q = query_new("GET", "/v1/status");

@@ -68,7 +68,6 @@ int command_locks_list(const struct call *call)
 		query_parameter(&p.first, "prefix", bytes_text(prefix));
 	if (option_given(OPT_LIMIT))
 		p.left = option_number(OPT_LIMIT);
-	p.feature = "list locks";
 	p.present = true;
 	if (!option_wants_json()) {
 		table = grid_new("LOCK TOKEN WAITERS LEASE HOLDER");

@@ -298,11 +298,8 @@ static void print_client_steps(const struct kit *k, const char *name)
 	char *uri = uris_first(k, name);
 
 	printf("Wrote %s. The client has no permissions until you grant some, for example:\n", folder.text);
-	printf("  holdfastctl --config %s access set %s read,write:%s/ ", name_admin_conf(k->dir).text, name,
-	    name);
-	/* A script that runs this line must not grant more than it did with earlier versions. */
-	if (output_is_for_person(stdout))
-		printf("locks,write:%s/ ", name);
+	printf("  holdfastctl --config %s access set %s read,write:%s/ locks,write:%s/ ",
+	    name_admin_conf(k->dir).text, name, name, name);
 	printf("--certificate-name %s ", uri);
 	/* Otherwise the token in the folder would outlive the certificate beside it. */
 	if (option_given(OPT_DAYS))

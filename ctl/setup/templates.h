@@ -7,7 +7,7 @@
 
 /* `founds`: a node founds the cluster with all nodes of the kit. Otherwise it joins them. */
 void templates_write(const struct kit *k, const struct holder *h, const char *folder, bool founds);
-/* Gives Prometheus's folder the alerts if it has none, as those of earlier versions. */
+/* Gives Prometheus's folder the alerts if it has none. */
 void templates_add_alerts(const struct holder *h, const char *folder);
 
 #endif

@@ -5,9 +5,9 @@
 
 /* What a running cluster says of its continuous backup. A cluster that does not answer ends the process. */
 struct claim {
-	struct backup_history history; /* timeline 0: no node knows it, or they are of version 0.11 */
+	struct backup_history history; /* timeline 0: no node knows it */
 	struct backup_promise promise;
-	bool owes_promise; /* it has made none yet; false for version 0.11, which makes none */
+	bool owes_promise; /* it has made none yet */
 	uint64_t index; /* of the last committed entry */
 	bool has_target; /* some node has one */
 	/* [backup] target, interval and heartbeat. NULL and 0 for a caller who is no admin. */

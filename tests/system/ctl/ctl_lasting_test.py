@@ -60,10 +60,6 @@ def wipe(node):
     return node.start()
 
 
-def as_old_node(_, answer):
-    return re.sub(rb"Holdfast-(Cluster|Stale): \w+\r\n", b"", answer)
-
-
 def test_a_silent_connection_costs_only_a_part_of_the_time(nodes):
     ctl, node = ready(nodes)
     ctl("put a 1")
@@ -224,15 +220,14 @@ def test_a_node_of_the_previous_version_is_asked_for_its_cluster(nodes):
     assert ran.out == "1\tput\ta\t1\n3\tput\ta\t1\n" and "another cluster" in ran.err
 
 
-@pytest.mark.parametrize("alter", [lambda _, answer: answer, as_old_node], ids=["new", "old"])
-def test_a_backup_is_current_or_says_how_stale_it_is(nodes, alter):
+def test_a_backup_is_current_or_says_how_stale_it_is(nodes):
     """The relay replays what a node has sent fifty revisions ago, as one that is cut off would."""
     ctl, node = ready(nodes)
     ctl("put a 1")
     with Relay(node, lambda _, answer: kept.append(answer) or answer) as relay:
         kept = []
         assert "is complete" in ctl(f"backup file -e {relay.http}").out
-        stale = alter(0, kept[-1].replace(b"Holdfast-Stale: false", b"Holdfast-Stale: true"))
+        stale = kept[-1].replace(b"Holdfast-Stale: false", b"Holdfast-Stale: true")
         for n in range(50):
             requests.put(node.url + "/v1/kv/a", "1", timeout=PATIENCE).raise_for_status()
         relay.alter = lambda _, answer: stale if b".backup" in answer else answer

@@ -101,18 +101,11 @@ def test_history(ctl):
     assert f"revisions from {first + 2} on" in ctl("history h").err
 
 
-def test_an_earlier_version_is_named_as_the_cause(ctl):
-    for lines, status, document in (
-        (["history k"], 404, {"code": "not_found", "error": "there is no such path; GET / lists them"}),
-        (["tree", "list --folders"], 400, {"code": "bad_request", "error": "the query has the parameter separator, which"}),
-        (["tree"], 400, {"code": "bad_request", "error": "the query has a parameter that this route does not take"}),
-        (["tree"], 200, {"keys": [{"key": "a/b"}]}),
-        (["tree", "history k"], 409, {"code": "version", "error": "this needs feature level 8"}),
-    ):
-        with Relay(ctl.node, lambda *_, answer=answer_of(status, document): answer) as relay:
-            for line in lines:
-                ran = ctl(f"{line} -e {relay.http}", 1)
-                assert "earlier version" in ran.err and ran.out == ""
+def test_a_feature_level_that_is_too_low_is_named_as_the_cause(ctl):
+    with Relay(ctl.node, lambda *_: answer_of(409, {"code": "version", "error": "this needs feature level 8"})) as relay:
+        for line in "tree", "history k":
+            ran = ctl(f"{line} -e {relay.http}", 1)
+            assert "needs feature level 8" in ran.err and ran.out == ""
 
 
 def test_a_prefix_is_taken_in_every_form(ctl):

@@ -13,8 +13,6 @@ import { badge, button, code, field, fill, h, input, note, select } from "./dom.
 
 export const NEW_GRANT = { prefix: "", on: "keys", allow: ["read"] };
 
-const UPGRADING = "Single rights cannot be changed while a node runs an earlier version. Edit the principal instead, or complete the upgrade.";
-
 /** @param {Grant} grant @param {string} name */
 const has = (grant, name) => name in grant || `${name}64` in grant;
 
@@ -41,9 +39,6 @@ async function amend({ folder, done }, holder, verb, json) {
   try {
     await call("POST", `${at(folder, spelled(holder, "name"))}/${verb}`, { json });
   } catch (error) {
-    // An older node lacks the route, or takes the verb for a part of the name.
-    const isUnknown = [404, 405].includes(error.status) && !["no_principal", "no_role"].includes(error.code);
-    if (error.code === "version" || isUnknown) error.message = UPGRADING;
     if (error.code === "not_granted") error.message = "Somebody has revoked this already. Nothing was changed.";
     throw error;
   }

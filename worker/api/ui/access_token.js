@@ -19,7 +19,7 @@ export function showToken(name, token) {
 const localMinute = (date) => new Date(date - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 16);
 
 /**
- * read() returns the member `expires` of a request. That is undefined if it stays, so older nodes take the request too.
+ * read() returns the member `expires` of a request. That is undefined if it stays.
  * @param {string} [expires]
  */
 export function expiryField(expires) {

@@ -11,7 +11,7 @@ addEventListener("token", forgetCaller);
 addEventListener("renewal", forgetCaller);
 
 /**
- * Never fails. The answer is empty while it is not known, as during an upgrade.
+ * Never fails. The answer is empty while it is not known.
  * @returns {Promise<{name?: string, by?: string, by_issuer?: string, expires?: string, sees_authors?: boolean}>}
  */
 export function whoami() {

@@ -13,7 +13,6 @@ import { count } from "./format.js";
 const PAGE_REVISIONS = 50;
 const LEAST_REVISIONS = 5; // it reads on by itself until it has this many more
 const SHOWN_KEYS = 5; // of each revision
-const UPGRADING = "is unavailable while a node runs an earlier version. It appears when the upgrade is complete.";
 
 const historyAddress = (prefix, author) => folderAddress(prefix, { tab: "history", ...author });
 
@@ -70,8 +69,7 @@ export function folderHistory(signal, prefix, author) {
       if (after) fill(end, button("Older changes", loadOlder));
       else fill(end, list.children.length > 0 ? note("No older history is retained.") : h("p.empty", nothing));
     } catch (error) {
-      if (error.code === "version") fill(end, notice("plain", `${by ? "The filter by author" : "Folder history"} ${UPGRADING}`));
-      else fill(end, notice("bad", error.message), button("Try again", loadOlder));
+      fill(end, notice("bad", error.message), button("Try again", loadOlder));
     }
   }
 

@@ -41,13 +41,12 @@ function tokenTest() {
 
 /** It stays hidden from those who are no admins, and in a cluster that is too old for issuers. @param {AbortSignal} signal @param {(text: string) => void} done */
 export function issuersCard(signal, done) {
-  const place = h("div"), tester = tokenTest();
+  const tester = tokenTest();
   const list = pagedTable({
     read: async () => parseExactly(await (await request("GET", "v1/issuers")).text()),
     member: "issuers", empty: "No issuers. With one, people sign in with their own accounts, and workloads need no secret.", identify: JSON.stringify,
     onpage({ issuers }) {
       tester.hidden = issuers.length === 0;
-      if (!place.firstChild) place.append(content);
     },
     columns: {
       Name: (one) => [h("b", one.name), one.client_id && [" ", badge("sign-in", "accent")]],
@@ -60,5 +59,5 @@ export function issuersCard(signal, done) {
   const content = card(null, h("div.bar", h("h2", "Issuers"), button("New issuer", () => editIssuer({}, done))), list.element, tester,
     note("The redirect URI of this page is ", code(redirectUri()), "."));
   list.keepFresh(signal);
-  return { element: place, reload: list.reload };
+  return { element: content, reload: list.reload };
 }

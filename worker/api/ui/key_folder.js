@@ -3,7 +3,7 @@
 import { SEPARATOR, breadcrumb, folderAddress, folderOf, pushAddress, replaceAddress, within } from "./address.js";
 import { call } from "./api.js";
 import { spelled } from "./bytes.js";
-import { actions, fill, form, h, input, link, linkButton, loading, note, notice, subnav, withArrows } from "./dom.js";
+import { actions, fill, form, h, input, link, linkButton, loading, note, subnav, withArrows } from "./dom.js";
 import { authorFilter, folderHistory } from "./folder_history.js";
 import { count } from "./format.js";
 import { deletedKeys } from "./key_deleted.js";
@@ -18,15 +18,7 @@ const TYPING_MS = 250;
 // Maps the address of a page to that of the page before it.
 const earlierPages = new Map();
 
-async function readPage(prefix, after) {
-  const query = { prefix, after, keys: 1, count: 1, limit: PAGE_ROWS };
-  try {
-    return await call("GET", "v1/kv", { query: { ...query, separator: SEPARATOR } });
-  } catch (error) {
-    if (error.code !== "version") throw error;
-    return { ...(await call("GET", "v1/kv", { query })), flat: true };
-  }
-}
+const readPage = (prefix, after) => call("GET", "v1/kv", { query: { prefix, after, keys: 1, count: 1, limit: PAGE_ROWS, separator: SEPARATOR } });
 
 function pager(prefix, after, next) {
   const here = folderAddress(prefix, { after }), there = folderAddress(prefix, { after: next });
@@ -45,7 +37,6 @@ async function listing(prefix, after) {
     ...page.keys.map((record) => [spelled(record, "key"), record]).map(([key, record]) => keyRow(key, within(folder, key) || key, record)),
   ];
   return [
-    page.flat && notice("plain", "Folders need version 0.6.0 on every node. Until the upgrade is complete, all keys are in one list."),
     rows.length > 0 ? rowList(rows) : h("p.empty", "No keys here. ", link(folderAddress(prefix, { tab: "deleted" }), "Look for deleted keys")),
     rows.length === 0 && !after && await slashHint(prefix, folderAddress),
     h("div.bar",

@@ -11,7 +11,6 @@ import { valueViewer } from "./value.js";
 
 const PAGE_VERSIONS = 50;
 const BOOKMARK_VERSIONS = 1000; // how far the version of an address is looked for
-const UPGRADING = "History is unavailable while a node runs a version before 0.6.0. It appears when the upgrade is complete.";
 
 // Returns null for a revision that is no longer kept.
 const readIfKept = (key, revision) => readVersion(key, revision).catch((error) => (error.code === "compacted" ? null : Promise.reject(error)));
@@ -87,13 +86,8 @@ export async function keyHistory(signal, present, revision) {
     list.children[rows]?.firstChild.focus();
   }
 
-  try {
-    do await loadPage();
-    while (next && !signal.aborted && (!first || until >= Number(revision)) && list.children.length < BOOKMARK_VERSIONS);
-  } catch (error) {
-    if (error.code === "version") return notice("plain", UPGRADING);
-    throw error;
-  }
+  do await loadPage();
+  while (next && !signal.aborted && (!first || until >= Number(revision)) && list.children.length < BOOKMARK_VERSIONS);
   if (!first) return h("p.empty", "This key does not appear in the retained history.");
   choose(...first);
   requestAnimationFrame(() => first[1].scrollIntoView({ block: "nearest", inline: "nearest" }));

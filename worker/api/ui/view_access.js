@@ -125,7 +125,7 @@ export function accessView(signal) {
   });
   const roles = rolesCard(done), issuers = issuersCard(signal, done);
 
-  // Without access control the settings have no effect. An older node does not know all of them.
+  // Without access control the settings have no effect.
   async function showSwitches({ enabled }) {
     refresh(state, describeSwitch(enabled, done));
     switches.hidden = false;

@@ -44,7 +44,7 @@ function describeQuorum(status, isHealthy) {
 // Returns a tone, a verdict and its reason.
 function summarize(status) {
   if (monitor.error) return ["warn", "Unknown", "The figures below are the last ones received from this node."];
-  // Behind a proxy, a node of an older version may answer.
+  // A node that is starting has none yet.
   if (!status.findings) return ["warn", "Unknown", "This node reports no findings. Run holdfastctl doctor."];
   const [first] = status.findings, { length } = status.findings, reason = describeQuorum(status, true);
   if (first && toneOf(first) === "bad") return ["bad", HEADLINES[first.code] ?? "Unhealthy", describeQuorum(status, false)];

@@ -88,27 +88,17 @@ function locksCard(signal, done) {
   return { element: card("Locks", form, caveat, locks.element), reload: () => search(list.prefix) };
 }
 
-// A cluster has no details until all its members are upgraded.
-async function readLeases(query) {
-  try {
-    return await call("GET", "v1/leases", { query: { ...query, verbose: 1 } });
-  } catch (error) {
-    if (error.code !== "version") throw error;
-    const page = await call("GET", "v1/leases", { query });
-    return { ...page, leases: page.leases.map((lease) => ({ ...lease, isBare: true })) };
-  }
-}
+const readLeases = (query) => call("GET", "v1/leases", { query: { ...query, verbose: 1 } });
 
 function describeKeys(lease) {
   const count = lease.key_count;
-  if (count === undefined) return note(lease.isBare ? "not known" : "no permission");
+  if (count === undefined) return note("no permission");
   if (count === 0) return note("none");
   return [code(spelled(lease, "key", VALUE_BYTES)), count > 1 && ` and ${(count - 1).toLocaleString("en")} more`];
 }
 
 function describeOwner(lease) {
   const owner = spelled(lease, "owner");
-  if (lease.isBare) return note("not known");
   return owner ? code(owner) : note(lease.owner_deleted ? "a deleted principal" : "none");
 }
 

@@ -30,7 +30,7 @@ const summarize = (event) => ({
   revision: event.revision,
   key: spelled(event, "key"),
   value: kubernetesObject(bytesOf(event, "value") ?? new Uint8Array())?.title ?? spelled(event, "value", VALUE_BYTES),
-  time: new Date(event.time ?? Date.now()), // an older node tells none
+  time: new Date(event.time ?? Date.now()), // a stored change may have none
   author: authorOf(event),
   expired: event.expired,
 });
@@ -38,10 +38,10 @@ const summarize = (event) => ({
 const otherCluster = () => Object.assign(new Error("This node belongs to another cluster. Begin a new watch."), { status: 410 });
 const askCluster = async () => (await call("GET", "v1/status")).cluster;
 
-// Nodes of older versions name no cluster in their answers, and would refuse one in the request.
-async function checkCluster(position, named) {
+// A node that has no cluster yet names none.
+function checkCluster(position, named) {
   position.cluster ??= named;
-  if (position.cluster && position.cluster !== (named ?? (await askCluster()))) throw otherCluster();
+  if (position.cluster && position.cluster !== named) throw otherCluster();
 }
 
 // Resumes at `position.since` whenever the stream ends. If that is pointless, the node refuses, and this throws.

@@ -148,10 +148,7 @@ def test_no_principal_looks_like_a_person(company):
     assert "by_issuer" not in ctl.json("get k1")
 
 
-def test_a_pipe_gets_the_later_settings_only_on_demand(company):
-    ctl = company.ctl()
-    assert ctl("access settings").out == "strict_rights=no removal_ends_logins=no\n"
-    assert "etcd_jwts=no refuse_passwords=no" in ctl("access settings --long").out
-    assert ctl("access settings etcd_jwts=no").out.split()[2:] == ["etcd_jwts=no"]
-    ctl("access settings refuse_passwords=yes")
-    assert ctl("access settings").out.split()[2:] == ["refuse_passwords=yes"]
+def test_all_settings_are_printed(company):
+    ctl, others = company.ctl(), "strict_rights=no removal_ends_logins=no show_authors=no etcd_jwts=no"
+    assert ctl("access settings").out == ctl("access settings --long").out == f"{others} refuse_passwords=no\n"
+    assert ctl("access settings refuse_passwords=yes").out == f"{others} refuse_passwords=yes\n"

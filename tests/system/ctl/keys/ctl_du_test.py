@@ -141,7 +141,7 @@ def test_a_principal_sees_its_own_folders_and_their_quotas(ctl):
 @pytest.mark.parametrize(
     "status, document, message",
     [
-        (404, {"code": "not_found", "error": "there is no such path; GET / lists them"}, "earlier version"),
+        (409, {"code": "version", "error": "this needs feature level 10"}, "needs feature level"),
         (200, {"folders": [{"folder": "other/", "depth": 1}], "next": None}, "not below the prefix"),
     ],
 )

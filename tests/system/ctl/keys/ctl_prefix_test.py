@@ -41,8 +41,6 @@ def delete(nodes, answers, options="", status=0):
     ((200, {"count": 30}), 1),
     ((200, {"count": 200_000}), 20),
     ((200, {"count": 900_000}), 30),
-    ((400, {"code": "bad_request"}), 1),
-    ((409, {"code": "version"}), 1),
 ])
 def test_the_time_grows_with_the_keys_up_to_five_minutes(nodes, count, timeouts):
     [(query, _)] = delete(nodes, [count, GONE])

@@ -69,11 +69,11 @@ def test_a_reissued_name_does_not_revive_the_removed_certificate(nodes):
     kit("--config leaked/client.conf get bob/a", status=7)
 
 
-def test_the_command_that_a_terminal_shows_lets_a_client_lock(nodes):
+def test_the_command_that_it_shows_lets_a_client_lock(nodes):
     kit = Kit(nodes, 1).up()
     kit(kit.on_terminal("cert client prod shop").splitlines()[1].removeprefix("  holdfastctl "))
     kit("--config prod/shop/client.conf lock shop/job -- true")
-    assert " access set app read,write:app/ --certificate-name " in kit("cert client prod app").out
+    assert " access set app read,write:app/ locks,write:app/ --certificate-name " in kit("cert client prod app").out
 
 
 def test_the_token_of_a_short_lived_client_ends_with_its_certificate(nodes):

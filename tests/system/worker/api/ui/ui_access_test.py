@@ -8,8 +8,6 @@ from ui_test import one_chromium, one_node, page_without_errors  # noqa: F401 (f
 
 STORED = "return [Object.values(sessionStorage), localStorage.length, document.cookie]"
 PASSWORD = "correct horse"
-REFUSE_TO_REVOKE = """const real = fetch, [status, code] = arguments;
-    window.fetch = async (q) => /revoke/.test(q.url) ? Response.json({ code }, { status }) : real(q)"""
 
 
 def revoke(page, label):
@@ -64,11 +62,6 @@ def test_single_rights_are_granted_and_revoked_beside_those_of_another_admin(api
     page.see("revoked this already", "dialog")
     assert sorted(rights("access/app")) == ["read:app/", "read:jobs/"] and rights("roles/shop") == ["read:shop/"]
     assert admin("GET /v1/access/app")["certificate"] == "app.example"
-
-    for status, code in (409, "version"), (404, "not_found"):
-        page.run(REFUSE_TO_REVOKE, status, code)
-        page.click("Revoke")
-        page.see("runs an earlier version", "dialog")
 
 
 def test_a_token_gets_an_expiry_or_is_left_out(api, page):

@@ -12,15 +12,12 @@ from ui_keys import NAMES, put
 from ui_test import MARKUP, one_chromium, one_node, page_without_errors  # noqa: F401 (fixtures)
 from ui_undo import PREVIEW, REVISIONS
 
-# Answers as a node of the previous version does.
-OLDER = """const real = fetch;
+# Answers as for keys that were stored before changes had authors.
+WITHOUT_BYLINES = """const real = fetch;
     window.fetch = async (q) => {
-        if (/whoami/.test(q.url)) return Response.json({ code: "not_found" }, { status: 404 });
-        if (/by=/.test(q.url)) return Response.json({ code: "version" }, { status: 409 });
         const answer = await real(q);
         return /v1.(kv.prefix|txn)/.test(q.url) ? new Response((await answer.text()).replace(/,"(time|by)":"[^"]*"/g, "")) : answer;
-    };
-    return import('./caller.js').then((m) => m.forgetCaller())"""
+    }"""
 SMALL_PAGES = """const real = fetch;
     window.fetch = (q) => real(/v1.history/.test(q.url) ? new Request(q.url.replace(/&limit=\\d+/, "") + "&limit=2", q) : q)"""
 
@@ -83,13 +80,12 @@ def test_each_screen_tells_the_author(api, page):
     page.click("History")
     expect_authors(page, ".history", ["by deploy-bot", "by ann", "by deploy-bot"])
 
-    page.run(OLDER)
+    page.run(WITHOUT_BYLINES)
     page.open(api.node, "keys?prefix=app/")
     page.expect(".rows .byline", ["author unknown"] * 2)
     page.open(api.node, "keys?key=app/color")
     page.expect("dl .byline", ["author unknown"])
     page.open(api.node, "keys?prefix=app/&tab=history&by=ann")
-    page.see("The filter by author is unavailable")
     page.click("Show all authors")
     page.see("Revert to before this")
 

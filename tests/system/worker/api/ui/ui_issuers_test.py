@@ -10,9 +10,6 @@ from ui_test import MARKUP, one_chromium, one_node, page_without_errors  # noqa:
 
 KEYS = "[data-title^=Keys] .badge"
 WARNING = "dialog .notice.warn:not([hidden])"
-REFUSE = """const real = fetch, [status, code] = arguments;
-    window.refused = 0;
-    window.fetch = async (q) => /v1.issuers/.test(q.url) && ++window.refused ? Response.json({ code }, { status }) : real(q)"""
 
 
 def try_token(page, token, verdict):
@@ -94,16 +91,6 @@ def test_an_edit_keeps_what_it_does_not_touch_and_shows_it_as_text(api, page):
     assert page.texts("main img, dialog img") == []
     page.confirm("Save")
     assert (definition | {"audience": "changed"}).items() <= admin("GET /v1/issuers/pods").items()
-
-
-def test_a_cluster_that_is_too_old_shows_no_issuers(api, page):
-    sign_in(page, api.protect(), "cluster")
-    for refusal in (409, "version"), (404, "not_found"):
-        page.click("Cluster")
-        page.run(REFUSE, *refusal)
-        page.click("Access")
-        page.see("Show to readers")
-        assert page.run("return refused") == 1 and page.texts("h2, .notice") == ["Principals"]
 
 
 def test_the_settings_for_jwts_and_passwords_are_switched(api, page):

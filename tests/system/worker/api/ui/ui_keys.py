@@ -9,10 +9,7 @@ from selenium.webdriver import Keys
 
 BIG = str(2**63 - 1)
 NAMES = "ul.rows code"
-# Answers as a cluster does while one of its nodes has the previous version.
-UPGRADING = """const real = fetch;
-    window.fetch = (q) => /separator=|v1.history/.test(q.url)
-        ? Promise.resolve(Response.json({ code: "version" }, { status: 409 })) : real(q)"""
+
 
 
 def put(api, pairs):
@@ -52,13 +49,6 @@ def browse_and_search(api, page):
     page.see("200 matches in the first 200 of 1,100 keys. A search pauses")
     page.click("Search further")
     page.expect(NAMES, [key[6:] for key in users[:400]])
-
-    page.run(UPGRADING)
-    page.open(api.node, "keys?prefix=teams/")
-    page.see("Folders need version")
-    page.follow("cart/on-call")
-    page.click("History")
-    page.see("upgrade is complete")
 
 
 def edit_and_restore(api, page):

@@ -111,16 +111,6 @@ def test_a_reader_sees_its_locks_and_is_not_refused_again_and_again(nodes, page)
     assert {status for status, _ in page.run("return got")} == {200} and "secret" not in page.texts("main")[0]
 
 
-def test_leases_are_listed_during_an_upgrade(api, page):
-    lease = api.grant("1h")
-    page.open(api.node, "members")
-    page.run("""const real = fetch;
-        window.fetch = async (q) => /leases.*verbose/.test(q.url) ? Response.json({ code: "version" }, { status: 409 }) : real(q)""")
-    page.click("Locks")
-    page.expect("[data-title=Lease]", [lease])
-    page.expect(OWNERS, ["not known"])
-
-
 def test_grants_are_shown_as_holdfastctl_takes_them(nodes, api, page):
     grants = ["read,write:config/prod/", "locks,write:jobs/", "key,read:flag", "range,read:a..m", "range,write:x..", "read:"]
     Ctl(nodes, api.node)(f"access set app {' '.join(grants)}")

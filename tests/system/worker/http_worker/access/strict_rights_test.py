@@ -112,13 +112,13 @@ def test_holdfastd_keeps_its_rights_until_an_admin_switches(nodes):
     ctl = admin_ctl(nodes, root)
     grant_both(root), root.must("kv/put", key=b64("leader"), lease=SHORT)
     assert compacts(app, root) and renew(app, SHORT) == SHORT and listed(app) == [SHORT, LONG]
-    assert ctl("access settings").out == "strict_rights=no removal_ends_logins=no\n" and "loose_rights" in doctor(nodes, root)
+    assert ctl("access settings").out.startswith("strict_rights=no removal_ends_logins=no ") and "loose_rights" in doctor(nodes, root)
     assert native(node, "PUT", "/v1/settings", token_of(app), strict_rights=False).status_code == 403
-    assert ctl("access settings strict-rights=yes").out == "strict_rights=yes removal_ends_logins=no\n"
+    assert ctl("access settings strict-rights=yes").out.startswith("strict_rights=yes removal_ends_logins=no ")
     assert not compacts(app, root) and renew(app, SHORT) == DENIED and listed(app) == [LONG]
     assert "loose_rights" not in doctor(nodes, root)
     wait_until(lambda: '"strict_rights":true' in read_text(audit), "the audit line")
-    assert ctl("access settings removal_ends_logins=yes").out == "strict_rights=yes removal_ends_logins=yes\n"
+    assert ctl("access settings removal_ends_logins=yes").out.startswith("strict_rights=yes removal_ends_logins=yes ")
     assert "NAME=yes" in ctl("access settings strict_rights", status=2).err
     assert "strict_rights" in ctl("access settings strict=yes", status=1).err
     for body in {}, {"strict_rights": "yes"}:
