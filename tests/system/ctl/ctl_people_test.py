@@ -216,14 +216,14 @@ def test_a_script_on_a_terminal_gets_the_output_of_a_pipe(ctl):
     script = """sh -c '"$@"; exit $?' sh"""
 
     def lines(text):
-        return re.sub(r"\d+(\.\d+)?m?s\b", "TIME", text).split()
+        """A terminal merges both streams."""
+        return sorted(re.sub(r"\d+(\.\d+)?m?s\b", "TIME", text).splitlines())
 
     for line in ("get tty/only/a", "list tty/", "list tty/ --values", "list tty/only/ --folders", "history tty/only/a", "history -p tty/",
                  f"watch -p tty/ --since {revision} -n 1", "du tty", f"lease show {lease}"):
-        piped = lines(ctl(line, TERM="xterm").out)
+        piped = lines("".join(ctl(line, TERM="xterm")[:2]))
         for wrapper in script, "setsid -w", f"setsid -w {script}", f"{script} sudo":
-            shown = re.sub(r"(?m)^holdfastctl: there is only one folder.*", "", ctl.on_terminal(line, wrapper=wrapper))
-            assert lines(shown) == piped, (wrapper, line)
+            assert lines(ctl.on_terminal(line, wrapper=wrapper)) == piped, (wrapper, line)
         for wrapper in "", "sudo":
             assert lines(ctl.on_terminal(line, wrapper=wrapper)) != piped, (wrapper, line)
     assert ctl.answering("del -p tty/", b"n\n", wrapper=f"{script} sudo").out.startswith("deleted 2,")

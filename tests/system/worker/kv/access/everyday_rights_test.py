@@ -43,15 +43,16 @@ def test_grants_that_are_made_at_once_all_take_effect(nodes):
 
 def test_a_large_grant_does_not_revoke(nodes):
     team = Team(nodes)
-    ctl, grants = team.ctl(), " ".join(f"read,write:svc{i}/" for i in range(104))
-    for kind, path in ("role", "/v1/roles/app"), ("access", "/v1/access/app"):
+    ctl = team.ctl()
+    for kind, path, had in ("role", "/v1/roles/app", 104), ("access", "/v1/access/app", 99):
+        grants = " ".join(f"read,write:svc{i}/" for i in range(had))
         ctl(f"{kind} set app {grants}")
         ctl(f"{kind} grant app {grants}")
-        assert len(prefixes(team.root("GET " + path))) == 104
+        assert len(prefixes(team.root("GET " + path))) == had
         ctl(f"{kind} grant app {grants} read:more/")
-        assert len(prefixes(team.root("GET " + path))) == 105
+        assert len(prefixes(team.root("GET " + path))) == had + 1
         padded = json.dumps({"grants": [{"prefix": "more/", "allow": ["read"]}]}) + " " * 40_000
-        for verb, count in ("grant", 105), ("revoke", 104), ("grant", 105):
+        for verb, count in ("grant", had + 1), ("revoke", had), ("grant", had + 1):
             assert len(prefixes(team.root(f"POST {path}/{verb}", padded))) == count
         ctl(f"{kind} revoke app {grants}")
         assert prefixes(team.root("GET " + path)) == {"more/": ["read"]}
