@@ -141,6 +141,8 @@ static enum err clean_credential(struct conf *c, const struct conf_option *o, st
 {
 	struct conf_file *f = conf_file_of(c, o);
 	struct buf raw = f->content, reason = { 0 };
+	/* The secret of an HMAC may be any bytes. */
+	const bool may_be_secret = f == &c->access_login_key_file || f == &c->etcd_jwt_key_file;
 	const char *problem = NULL;
 
 	f->content = (struct buf){ 0 };
@@ -151,12 +153,12 @@ static enum err clean_credential(struct conf *c, const struct conf_option *o, st
 	} else if (f == &c->peer_secret_file || strcmp(o->section, "backup") == 0) {
 		if (!encoding_read_lines(buf_bytes(&raw), &f->content, &reason))
 			problem = "is not a text file";
-	} else if (f == &c->access_login_key_file || f == &c->etcd_jwt_key_file) {
-		/* The secret of an HMAC may be any bytes. To pem_read(), most of them are text between blocks. */
-		if (!pem_read(buf_bytes(&raw), &f->content, &reason) || f->content.size == 0)
-			buf_append(&f->content, buf_bytes(&raw));
+	} else if (may_be_secret && !pem_is_meant(buf_bytes(&raw))) {
+		buf_append(&f->content, buf_bytes(&raw));
 	} else if (!pem_read(buf_bytes(&raw), &f->content, &reason)) {
 		problem = "is not in PEM format, or is corrupt";
+	} else if (may_be_secret && f->content.size == 0) {
+		buf_append(&f->content, buf_bytes(&raw));
 	}
 	if (problem != NULL)
 		buf_printf(why, "%s %s: %s", f->path, problem, buf_text(&reason));

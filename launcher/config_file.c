@@ -1,3 +1,4 @@
+#define _GNU_SOURCE /* memmem */
 #include "launcher/config_file.h"
 
 #include <ctype.h>
@@ -224,24 +225,16 @@ static bool read_documents(struct yaml_reading *y, yaml_parser_t *parser)
 	return false;
 }
 
-/* YAML forbids tabs for indentation, and knows neither the no-break spaces of text that was copied from a page nor comments
- * in Latin-1. */
-static void clean_yaml(const char *text, struct buf *out)
+/* To YAML a no-break space is a letter, so it would move an option out of its section. */
+static bool check_yaml_spaces(const char *text, struct buf *why)
 {
-	bool indents = true;
-
-	while (*text != '\0') {
-		if (indents && *text == '#') {
-			text += strcspn(text, "\n");
-		} else if (strncmp(text, "\xc2\xa0", 2) == 0) {
-			buf_append_text(out, " ");
-			text += 2;
-		} else {
-			buf_append(out, indents && *text == '\t' ? bytes_text("  ") : bytes_of(text, 1));
-			indents = *text == '\n' || (indents && isblank((unsigned char)*text));
-			text++;
+	for (unsigned number = 1; *text != '\0'; number++, text += strcspn(text, "\n") + 1)
+		if (text[strspn(text, " ")] != '#' &&
+		    memmem(text, strcspn(text, "\n"), "\u00a0", 2) != NULL) {
+			buf_printf(why, "line %u has a no-break space; replace it with a plain one", number);
+			return false;
 		}
-	}
+	return true;
 }
 
 static bool check_yaml_size(struct bytes file, struct buf *why)
@@ -260,17 +253,16 @@ static bool check_yaml_size(struct bytes file, struct buf *why)
 bool config_file_parse(struct settings *s, struct bytes file, struct buf *why)
 {
 	struct yaml_reading y = { .settings = s, .why = why };
-	struct buf lines = { 0 }, text = { 0 };
-	bool valid = check_yaml_size(file, why) && encoding_read_lines(file, &lines, why);
+	struct buf text = { 0 };
+	bool valid = check_yaml_size(file, why) && encoding_read_lines(file, &text, why) &&
+		     check_yaml_spaces(buf_text(&text), why);
 	yaml_parser_t parser;
 
-	clean_yaml(buf_text(&lines), &text);
 	if (!yaml_parser_initialize(&parser))
 		abort();
 	yaml_parser_set_input_string(&parser, (const unsigned char *)buf_text(&text), text.size);
-	valid = valid && encoding_check(buf_bytes(&text), 1, why) && read_documents(&y, &parser);
+	valid = valid && read_documents(&y, &parser);
 	yaml_parser_delete(&parser);
-	buf_free(&lines);
 	buf_free(&text);
 	return valid;
 }

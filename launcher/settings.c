@@ -102,6 +102,10 @@ const char *settings_set(struct settings *s, enum flag_id id, const char *value)
 	char *clean = bytes_dup_text(encoding_strip(bytes_text(value)));
 	const bool is_empty = clean[0] == '\0';
 
+	if (encoding_begins_with_curly_quote(bytes_text(clean))) {
+		free(clean);
+		return "a value without typographic quotation marks";
+	}
 	free(s->values[id]);
 	s->values[id] = is_empty ? NULL : normalize_value(etcd_flags[id].type, clean);
 	free(clean);

@@ -126,8 +126,9 @@ static void print_values(void)
 {
 	fputs(
 	    ".SH VALUES\n"
-	    "Spaces, invisible characters and quotation marks around a value are removed, in flags and "
-	    "variables too.\n"
+	    "Files are UTF-8, with or without a byte order mark, and their lines end with LF or CR LF.\n"
+	    "Blanks and straight quotation marks around a value are removed, in flags and variables too.\n"
+	    "A value that begins with a typographic quotation mark is refused.\n"
 	    "In a file, quotation marks protect # and ; in a value. Double a quotation mark to include it.\n"
 	    ".TP\n.B Times\n"
 	    "500ms, 1.5s, 5 s, 1h30m, 1d. The units are ns, us, ms, s, m, h, d and w, or words like min and "
@@ -144,9 +145,8 @@ static void print_values(void)
 	    "A leading ~ or ~USER expands to a home directory. Variables are not expanded.\n"
 	    ".TP\n.B Lists\n"
 	    "Commas separate the items. After a comma, a list may continue on an indented line.\n"
-	    "In a list without commas, a space and ; before another item are ambiguous.\n"
-	    "In [cluster] and [node] they count as a comma, with a warning.\n"
-	    "In [http], [peer] and [consul] they begin a comment, also with a warning.\n"
+	    "Brackets around a list are refused, and so is a ; before what could be another item. Begin such "
+	    "a comment with #.\n"
 	    ".PP\n"
 	    "If a node already stores its data under a name with literal quotation marks or ~, it keeps that "
 	    "name and logs a warning.\n",

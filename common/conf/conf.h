@@ -25,7 +25,6 @@ typedef uint64_t conf_number;
 typedef struct span conf_span;
 typedef struct span conf_silence; /* 0: never */
 typedef uint64_t conf_bytes;
-typedef uint64_t conf_size;
 typedef bool conf_bool;
 typedef char *conf_addr;
 typedef char *conf_members;
@@ -125,7 +124,7 @@ void conf_free(struct conf *c);
 /* These functions return ERR_BAD_REQUEST for mistakes, and append a sentence about the first one to *why. */
 
 /* Sets an option from a text. For an unknown option, *why names the most similar one. Lists are appended to, unless
- * they were reset. If ERR_OK is returned with a sentence in *why, the value was reduced to the maximum. */
+ * they were reset. */
 enum err conf_set(struct conf *c, const char *section, const char *name, const char *value, struct buf *why);
 /* Sets an option to its default. */
 void conf_reset(struct conf *c, const char *section, const char *name);

@@ -233,9 +233,7 @@ static void fit_default_sizes(struct conf *c)
 		c->http_body_max = MAX(c->http_body_max, 2 * c->limits_value);
 	if (has_default(c, "http", "body_max") && c->http_body_max > c->limits_request_bytes / 2)
 		c->http_body_max = c->limits_request_bytes / 2;
-	/* Earlier versions lowered a larger value to their limit, and so took such a file. */
-	if (c->limits_value > c->http_body_max &&
-	    (has_default(c, "limits", "value") || c->http_body_max >= 3 * MIB / 2))
+	if (has_default(c, "limits", "value") && c->limits_value > c->http_body_max)
 		c->limits_value = c->http_body_max;
 }
 

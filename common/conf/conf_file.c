@@ -35,81 +35,40 @@ static bool is_conf_option(const char *section, const char *name)
 	return conf_find(section, name, &type) != NULL;
 }
 
+static const struct ini_syntax conf_syntax = { .has_sections = true, .knows = is_conf_option };
+
+/* In "a:1 ; b:2" the semicolon may be meant to separate two items, or to comment one out. */
+static bool may_be_further_item(const struct conf_option *o, const struct ini_entry *e)
+{
+	const char *rest = e->comment + strspn(e->comment, "; \t");
+	char *first = bytes_dup_text(unicode_trim(bytes_of(rest, strcspn(rest, ",;#"))));
+	const bool may = e->comment[0] == ';' && e->value[0] != '\0' && conf_input_has_items(o) &&
+			 (strcmp(o->type, "members") == 0
+				 ? strchr(first, '=') != NULL
+				 : strchr(first, ' ') == NULL && strpbrk(first, "0123456789.:*") != NULL);
+
+	free(first);
+	return may;
+}
+
 /* Refuses a # or ; of which it is not clear whether it begins a comment. */
 static bool check_comment_marks(const struct conf_option *o, const struct ini_entry *e, struct buf *why)
 {
-	bool clear = e->value[0] != '#' && strstr(e->value, " #") == NULL && strstr(e->value, "\t#") == NULL;
-
-	for (const char *at = e->value; clear && (at = strchr(at, ';')) != NULL;)
-		clear = conf_input_is_item(o, e->value, ++at);
-	if (clear || e->quoted)
+	if (may_be_further_item(o, e) ||
+	    (!e->quoted && conf_input_has_items(o) && strchr(e->value, ';') != NULL))
+		buf_printf(why,
+		    "[%s] %s: a ; is ambiguous in this list; put commas between items, and # before a "
+		    "comment",
+		    o->section, o->name);
+	else if (!e->quoted && (e->value[0] == '#' || strchr(e->value, ';') != NULL ||
+				   strstr(e->value, " #") != NULL || strstr(e->value, "\t#") != NULL))
+		buf_printf(why,
+		    "[%s] %s: %s: put spaces around the # or ; of a comment, or quotation marks around the "
+		    "value",
+		    o->section, o->name, e->value);
+	else
 		return true;
-	buf_printf(why,
-	    "[%s] %s: %s: put spaces around the # or ; of a comment, or quotation marks around the value",
-	    o->section, o->name, e->value);
 	return false;
-}
-
-/* Appends the items with which a comment begins, each with its semicolon. Returns the rest of the comment. */
-static const char *take_commented_items(
-    const struct conf_option *o, const struct ini_entry *e, struct buf *items)
-{
-	const char *rest = e->comment;
-
-	while (rest[0] == ';' && e->value[0] != '\0') {
-		const char *next = rest + strspn(rest, "; \t");
-		char *item = bytes_dup_text(bytes_of(next, strcspn(next, ";#")));
-		bool is_item = conf_input_is_item(o, e->value, item);
-
-		if (is_item) {
-			buf_printf(items, "; %s", item);
-			rest = next + strlen(item);
-		}
-		free(item);
-		if (!is_item)
-			break;
-	}
-	return rest;
-}
-
-static void warn_of_comment(
-    const struct reading *r, const struct conf_option *o, const struct ini_entry *e, const char *comment)
-{
-	log_warnx("%s:%u: [%s] %s: \"%s\" is a comment, not part of the list; separate items with commas",
-	    r->path, e->line, o->section, o->name, comment);
-}
-
-/* Would a further item in this list open the node to more clients or nodes? */
-static bool admits_others(const struct conf_option *o)
-{
-	return strcmp(o->section, "http") == 0 || strcmp(o->section, "peer") == 0 ||
-	       strcmp(o->section, "consul") == 0;
-}
-
-/*
- * Returns the value, which the caller frees. In "a ; b" the semicolon may separate two items, or comment one out. It is
- * taken for a separator where a wrong guess opens the node to nobody.
- */
-static char *settle_comment(const struct reading *r, const struct conf_option *o, const struct ini_entry *e)
-{
-	struct buf items = { 0 };
-	const char *rest = take_commented_items(o, e, &items);
-	char *result;
-
-	if (items.size > 0 && (strchr(e->value, ',') != NULL || admits_others(o))) {
-		warn_of_comment(r, o, e, e->comment);
-		result = xstrdup(e->value);
-	} else {
-		if (items.size > 0)
-			log_warnx("%s:%u: [%s] %s: the semicolon is read as a comma; begin a comment with #",
-			    r->path, e->line, o->section, o->name);
-		/* It may be a mistyped member, and too few would form a cluster of their own. */
-		if (strcmp(o->type, "members") == 0 && rest[0] == ';' && strchr(rest, '=') != NULL)
-			warn_of_comment(r, o, e, rest);
-		result = xasprintf("%s%s", e->value, buf_text(&items));
-	}
-	buf_free(&items);
-	return result;
 }
 
 /* Does "name" or "[section] name" of an option stand before this equals sign, and after the start of the value? */
@@ -169,7 +128,7 @@ static bool on_option(void *arg, const struct ini_entry *e, struct buf *why)
 		return false;
 	in.value = value = strcmp(o->type, "path") == 0 || conf_file_of(r->conf, o) != NULL
 			       ? ini_file_expand(r->path, e->value)
-			       : settle_comment(r, o, e);
+			       : xstrdup(e->value);
 	warn_of_second_option(r, o, e);
 	if (e->beside_section) {
 		conf_put_value(r->conf, o, &former);
@@ -195,13 +154,13 @@ static enum err read_file(struct conf *c, const char *path, struct buf *why)
 {
 	buf_printf(&c->files_read, "%s%s", c->files_read.size > 0 ? ", " : "", path);
 	return ini_file_read(
-	    path, is_conf_option, on_option, &(struct reading){ .conf = c, .path = path }, why);
+	    path, &conf_syntax, on_option, &(struct reading){ .conf = c, .path = path }, why);
 }
 
 enum err conf_read_text(struct conf *c, const char *path, struct bytes text, struct buf *why)
 {
 	return ini_file_parse(
-	    path, text, is_conf_option, on_option, &(struct reading){ .conf = c, .path = path }, why);
+	    path, text, &conf_syntax, on_option, &(struct reading){ .conf = c, .path = path }, why);
 }
 
 static int is_part(const struct dirent *d)

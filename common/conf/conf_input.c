@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "common/format/data_dir.h"
-#include "common/net/addr_input.h"
+#include "common/net/addr.h"
 #include "common/conf/conf_type.h"
 #include "common/crc.h"
 #include "common/text/encoding.h"
@@ -33,89 +33,20 @@ char *conf_input_clean(const char *literal)
 
 /* --- lists --- */
 
-/* "was n1=host:9000" is a comment. */
-static bool is_typed_member(const char *item)
+/* Returns what separates the items, or NULL for another option. An address may be the path of a socket, with blanks. */
+static const char *find_separators(const struct conf_option *o)
 {
-	const char *equals = strchr(item, '=');
-	struct bytes id;
-	char *strict;
-	bool valid;
-
-	if (equals == NULL)
-		return false;
-	id = encoding_strip(bytes_of(item, (size_t)(equals - item)));
-	strict = addr_input_peer(encoding_strip(bytes_text(equals + 1)));
-	valid = strict != NULL && id.size > 0 && memchr(id.data, ' ', id.size) == NULL;
-	free(strict);
-	return valid;
-}
-
-static bool is_typed_name(const char *item)
-{
-	size_t last = strlen(item) - 1;
-
-	return strchr(item, ' ') == NULL && strpbrk(item, "0123456789.*") != NULL && item[last] != '.';
-}
-
-/* A plain word could be a host, but is more likely a comment. */
-static bool is_typed_endpoint(const char *item)
-{
-	char *strict =
-	    strchr(item, ':') != NULL || is_typed_name(item) ? addr_input_http(bytes_text(item)) : NULL;
-	bool valid = strict != NULL;
-
-	free(strict);
-	return valid;
-}
-
-static bool is_typed_cpu(const char *item)
-{
-	return item[strspn(item, "0123456789")] == '\0';
-}
-
-static bool is_typed_dialect(const char *item)
-{
-	struct buf why = { 0 };
-	conf_dialects set;
-	bool known =
-	    conf_type_dialects.read(&set, item, NULL, &why) == ERR_OK && set != 0 && set != DIALECTS_ALL;
-
-	buf_free(&why);
-	return known;
-}
-
-static const struct list_kind {
-	const char *type, *separators;
-	bool (*is_item)(const char *item);
-} list_kinds[] = {
-	{ "members", ",;", is_typed_member },
-	{ "urls", ",;", is_typed_endpoint },
-	{ "listeners", ",;", is_typed_endpoint },
-	{ "origins", ",; \t", is_typed_endpoint },
-	{ "names", ",; \t", is_typed_name },
-	{ "cpus", ",; \t", is_typed_cpu },
-	{ "dialects", ",;", is_typed_dialect },
-};
-
-static const struct list_kind *find_list_kind(const struct conf_option *o)
-{
-	for (size_t i = 0; i < sizeof(list_kinds) / sizeof(list_kinds[0]); i++)
-		if (has_type(o, list_kinds[i].type))
-			return &list_kinds[i];
+	if (has_type(o, "origins") || has_type(o, "names") || has_type(o, "cpus"))
+		return ", \t";
+	if (has_type(o, "members") || has_type(o, "urls") || has_type(o, "listeners") ||
+	    has_type(o, "dialects"))
+		return ",";
 	return NULL;
 }
 
-/* After an address with a port, "rack=b" and "db2" are comments. */
-bool conf_input_is_item(const struct conf_option *o, const char *list, const char *text)
+bool conf_input_has_items(const struct conf_option *o)
 {
-	const struct list_kind *kind = find_list_kind(o);
-	char *item = bytes_dup_text(encoding_strip(bytes_of(text, strcspn(text, ",;"))));
-	bool fits = kind != NULL && item[0] != '\0' && kind->is_item(item);
-
-	if (fits && (kind->is_item == is_typed_member || kind->is_item == is_typed_endpoint))
-		fits = strchr(item, ':') != NULL || strchr(list, ':') == NULL;
-	free(item);
-	return fits;
+	return find_separators(o) != NULL;
 }
 
 static void put_clean_item(struct buf *to, struct bytes item, bool member)
@@ -136,8 +67,7 @@ static void put_clean_item(struct buf *to, struct bytes item, bool member)
 static void clean_list(const struct conf_option *o, const char *text, struct buf *to)
 {
 	for (size_t size; *text != '\0'; text += size + (text[size] != '\0')) {
-		struct bytes item =
-		    encoding_strip(bytes_of(text, size = strcspn(text, find_list_kind(o)->separators)));
+		struct bytes item = encoding_strip(bytes_of(text, size = strcspn(text, find_separators(o))));
 
 		if (item.size > 0)
 			put_clean_item(to, item, has_type(o, "members"));
@@ -217,36 +147,52 @@ static bool split_qualified_names(const char *text, struct buf *to)
 	return true;
 }
 
-/* Takes the brackets off a list in the style of JSON, YAML, Helm or Python. Those of an IPv6 address stay. The caller frees the result. */
-static char *unwrap_list(const struct conf_option *o, const char *text)
+/* As in JSON, YAML, Helm or Python. The brackets of an IPv6 address and those in a common name are something else. */
+static bool is_bracketed_list(const struct conf_option *o, const char *text)
 {
 	const size_t size = strlen(text);
+	struct bytes inside;
 
-	if (size > 2 && strchr("[{(", text[0]) != NULL && strchr("]})", text[size - 1]) != NULL) {
-		const struct bytes inside = unicode_trim(bytes_of(text + 1, size - 2));
-		const bool is_list = is_admin_list(o) || encoding_closing_quote(inside) != NULL ||
-				     (is_host_list(o) && strchr(text, ':') == NULL);
-
-		if (is_list && encoding_strip(inside).size > 0)
-			return bytes_dup_text(encoding_strip(inside));
-	}
-	return xstrdup(text);
+	if (size <= 2 || strchr("[{(", text[0]) == NULL || strchr("]})", text[size - 1]) == NULL)
+		return false;
+	inside = unicode_trim(bytes_of(text + 1, size - 2));
+	return is_admin_list(o) || encoding_begins_with_quote(inside) ||
+	       encoding_begins_with_curly_quote(inside) || (is_host_list(o) && strchr(text, ':') == NULL);
 }
 
-static void clean_any_list(
+static bool has_curly_item(const char *list)
+{
+	for (struct bytes rest = bytes_text(list), item; addr_next(&rest, &item);)
+		if (encoding_begins_with_curly_quote(item))
+			return true;
+	return false;
+}
+
+/* *note gets the cause of a refusal, or a warning. */
+static bool clean_any_list(
     const struct conf_option *o, const struct conf_input *in, struct buf *to, struct buf *note)
 {
-	char *text = in->quoted ? xstrdup(in->value) : unwrap_list(o, in->value);
 	struct buf split = { 0 };
-	const bool splits = is_admin_list(o) && !in->quoted && strpbrk(text, " \t") != NULL &&
-			    split_qualified_names(text, &split) && split.size > 0;
+	const bool splits = is_admin_list(o) && !in->quoted && strpbrk(in->value, " \t") != NULL &&
+			    split_qualified_names(in->value, &split) && split.size > 0;
+	const char *mistake = NULL;
 
 	if (is_text_list(o))
-		clean_text_list(o, splits ? buf_text(&split) : text, to, note);
+		clean_text_list(o, splits ? buf_text(&split) : in->value, to, note);
 	else
-		clean_list(o, text, to);
+		clean_list(o, in->value, to);
 	buf_free(&split);
-	free(text);
+	if (!in->quoted && is_bracketed_list(o, in->value))
+		mistake = "write the list without brackets, and with commas between its items";
+	else if (conf_input_has_items(o) && strchr(in->value, ';') != NULL)
+		mistake = "put commas between the items, and no semicolons";
+	else if (has_curly_item(buf_text(to)))
+		mistake = "an item " ENCODING_CURLY;
+	if (mistake != NULL) {
+		buf_clear(note);
+		buf_append_text(note, mistake);
+	}
+	return mistake == NULL;
 }
 
 /* --- paths --- */
@@ -262,7 +208,11 @@ static bool check_typed_text(const char *text, bool quoted, struct buf *why)
 {
 	struct buf name = { 0 };
 
-	if (!quoted && encoding_closing_quote(bytes_text(text)) != NULL) {
+	if (!quoted && encoding_begins_with_curly_quote(bytes_text(text))) {
+		buf_printf(why, "%s " ENCODING_CURLY, text);
+		return false;
+	}
+	if (!quoted && encoding_begins_with_quote(bytes_text(text))) {
 		buf_printf(why, "%s begins with a quotation mark, which must be closed at its end", text);
 		return false;
 	}
@@ -292,20 +242,21 @@ static bool clean_path(
     const struct conf_option *o, const struct conf_input *in, struct buf *to, struct buf *why)
 {
 	char *path = home_expand(in->value);
+	const bool is_curly = !in->quoted && encoding_begins_with_curly_quote(bytes_text(in->value));
 	bool good = false;
 
-	if ((path == NULL || strcmp(path, in->literal) != 0) && is_path_in_use(o, in->literal)) {
+	if ((path == NULL || strcmp(path, in->literal) != 0 || is_curly) && is_path_in_use(o, in->literal)) {
 		buf_printf(to, "%s%s", in->literal[0] == '/' ? "" : "./", in->literal);
 		buf_printf(why,
 		    "%s exists under that literal name, and stays in use; move it to %s while the node is "
 		    "stopped",
-		    buf_text(to), path != NULL ? path : "another name");
+		    buf_text(to), path != NULL && !is_curly ? path : "another name");
 		good = true;
 	} else if (path == NULL) {
 		buf_printf(why, "the home directory in %s is unknown; use the full path", in->value);
 	} else if (missing_part(path)[0] == '$') {
 		buf_printf(why, "variables are not expanded in %s; use the full path", path);
-	} else if ((good = check_typed_text(missing_part(path), in->quoted, why))) {
+	} else if ((good = check_typed_text(is_curly ? path : missing_part(path), in->quoted, why))) {
 		buf_append_text(to, path);
 	}
 	free(path);
@@ -408,8 +359,9 @@ enum err conf_input_settle_id(struct conf *c, struct buf *why)
 		log_warnx("[node] id: the data belongs to the literal name %s, so the node keeps that name",
 		    c->literal_id);
 		set_conf_field(&c->node_id, c->literal_id);
-	} else if (c->etcd_peer_urls[0] == '\0' && !check_typed_text(c->node_id, false, &reason) &&
-		   !has_stored_id(c, c->node_id)) {
+	} else if ((c->etcd_peer_urls[0] == '\0' ||
+		       encoding_begins_with_curly_quote(bytes_text(c->node_id))) &&
+		   !check_typed_text(c->node_id, false, &reason) && !has_stored_id(c, c->node_id)) {
 		e = conf_refuse(c, why, "node", "id", "%s", buf_text(&reason));
 	}
 	respell_own_entry(c);
@@ -429,17 +381,28 @@ static void note_word_for_off(const struct conf_option *o, const char *word, str
 		    host ? "host" : "file");
 }
 
+/* *note gets the cause of a refusal, or a warning. The id is judged later, when the data directory is known. */
+static bool clean_value(struct conf *c, const struct conf_option *o, const struct conf_input *in,
+    struct buf *to, struct buf *note)
+{
+	if (conf_input_has_items(o) || is_text_list(o))
+		return clean_any_list(o, in, to, note);
+	if (has_type(o, "path") || conf_file_of(c, o) != NULL)
+		return clean_path(o, in, to, note);
+	buf_append_text(to, in->value);
+	if (in->quoted || is_node_option(o, "id") || !encoding_begins_with_curly_quote(bytes_text(in->value)))
+		return true;
+	buf_append_text(note, "the value " ENCODING_CURLY);
+	return false;
+}
+
 enum err conf_input_set(
     struct conf *c, const struct conf_option *o, const struct conf_input *in, struct buf *why)
 {
 	struct buf value = { 0 }, note = { 0 };
 	enum err e = ERR_OK;
 
-	if (find_list_kind(o) != NULL || is_text_list(o))
-		clean_any_list(o, in, &value, &note);
-	else if (!has_type(o, "path") && conf_file_of(c, o) == NULL)
-		buf_append_text(&value, in->value);
-	else if (!clean_path(o, in, &value, &note))
+	if (!clean_value(c, o, in, &value, &note))
 		e = ERR_BAD_REQUEST;
 	if (e == ERR_OK)
 		e = conf_set(c, o->section, o->name, buf_text(&value), why);

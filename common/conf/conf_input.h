@@ -4,8 +4,8 @@
 #include "common/conf/conf.h"
 
 /*
- * Values as people type them, in files, variables and flags: with quotation marks, invisible characters, ~, and any
- * separator in a list. These functions clean them for conf_set(), and report mistakes and warnings as that does.
+ * Values as people type them, in files, variables and flags: with straight quotation marks, blanks and ~.
+ * These functions clean them for conf_set(), and report mistakes and warnings as that does.
  *
  * A node may have been started with the literal text, and so have data under a name like ~/holdfast or "n1". It keeps
  * that name, with a warning (docs/decisions/0043). So it does if it was started while `[node] data = d` on one line was ignored.
@@ -23,8 +23,8 @@ enum err conf_input_set(
 /* Returns the value of a flag or variable without the quotation marks and spaces around it. The caller frees it. */
 char *conf_input_clean(const char *literal);
 
-/* Does the text begin with something that could be a further item of `list`, this option's value? False for other options. */
-bool conf_input_is_item(const struct conf_option *o, const char *list, const char *text);
+/* Is it a list of members, addresses or the like, whose items never have a semicolon? */
+bool conf_input_has_items(const struct conf_option *o);
 
 /* For conf_complete(): goes back to the former id and data directory, if only those have the node's data. */
 void conf_input_settle_place(struct conf *c, const char *default_id);

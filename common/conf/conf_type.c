@@ -114,22 +114,6 @@ static void show_bytes(const void *field, struct buf *to)
 
 const struct conf_type conf_type_bytes = { read_bytes, show_bytes, NULL, false };
 
-/* Larger values are reduced instead of refused: earlier versions accepted them, and an upgraded node must start with
- * its old file. */
-static enum err read_size(void *field, const char *text, const struct conf_option *o, struct buf *why)
-{
-	uint64_t wanted, most;
-
-	if (quantity_parse_bytes(bytes_text(text), &wanted) &&
-	    quantity_parse_bytes(bytes_text(o->max), &most) && wanted > most) {
-		buf_printf(why, "%s is too large; %s is used instead", text, o->max);
-		text = o->max;
-	}
-	return read_bytes(field, text, o, why);
-}
-
-const struct conf_type conf_type_size = { read_size, show_bytes, NULL, false };
-
 static enum err read_span(void *field, const char *text, const struct conf_option *o, struct buf *why)
 {
 	uint64_t ns;

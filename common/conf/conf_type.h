@@ -20,10 +20,10 @@ struct conf_type {
 
 /* conf_type_text, conf_type_span etc.: one for each type in option.def. */
 extern const struct conf_type conf_type_text, conf_type_number, conf_type_span, conf_type_bytes,
-    conf_type_size, conf_type_bool, conf_type_addr, conf_type_url, conf_type_urls, conf_type_listeners,
-    conf_type_members, conf_type_level, conf_type_follower, conf_type_probes, conf_type_origins,
-    conf_type_dialects, conf_type_repair, conf_type_silence, conf_type_file, conf_type_key, conf_type_protect,
-    conf_type_clients, conf_type_protocol, conf_type_cpus, conf_type_path, conf_type_names;
+    conf_type_bool, conf_type_addr, conf_type_url, conf_type_urls, conf_type_listeners, conf_type_members,
+    conf_type_level, conf_type_follower, conf_type_probes, conf_type_origins, conf_type_dialects,
+    conf_type_repair, conf_type_silence, conf_type_file, conf_type_key, conf_type_protect, conf_type_clients,
+    conf_type_protocol, conf_type_cpus, conf_type_path, conf_type_names;
 
 /* Finds an option and its type. NULL if there is none. */
 const struct conf_option *conf_find(const char *section, const char *name, const struct conf_type **type);

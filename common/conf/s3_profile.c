@@ -326,6 +326,10 @@ static bool read_profile_file(struct profile_reader *r)
 
 	choose_profile(r);
 	for (struct profile_line l = { .next = r->text }; take_profile_line(&l);) {
+		if (encoding_begins_with_curly_quote(l.text) || encoding_begins_with_curly_quote(l.value) ||
+		    encoding_begins_with_curly_quote(l.section))
+			return refuse_profile_line(
+			    r, &l, "has typographic quotation marks; use straight ones, or none");
 		if (!is_in_wanted_profile(r, &l))
 			continue;
 		r->has_profile |= l.kind == SECTION_PROFILE || !r->is_named;
@@ -542,6 +546,8 @@ static const char *find_web_identity_problem(const struct s3_profile *p)
 
 static const char *find_profile_problem(const struct s3_profile *p)
 {
+	if (encoding_begins_with_curly_quote(bytes_of_setting(p->secret)))
+		return "aws_secret_access_key " ENCODING_CURLY;
 	if (p->key_id == NULL && p->secret != NULL)
 		return "there is an aws_secret_access_key, but no aws_access_key_id";
 	if (p->key_id != NULL && p->secret == NULL)

@@ -1,153 +1,126 @@
 #define _GNU_SOURCE /* memmem */
 #include "common/net/pem.h"
 
+#include <limits.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+
 #include "common/text/encoding.h"
 #include "common/text/unicode.h"
 
-#define DASHES "-----"
-#define PEM_LINE_BYTES 64
-
-struct pem_reader {
-	struct buf *to;
-	unsigned line, begun; /* the line of the open block's BEGIN; 0: no block is open */
-	bool disabled; /* the last BEGIN was commented out */
-	size_t column;
+struct pem_boundaries {
+	unsigned count, first_line;
 };
 
-static const uint8_t *find_in_line(struct bytes text, const char *word)
+static bool has_pem_words(struct bytes text, const char *words)
 {
-	return text.size == 0 ? NULL : memmem(text.data, text.size, word, strlen(word));
+	return text.size > 0 && memmem(text.data, text.size, words, strlen(words)) != NULL;
 }
 
-/* Returns the text from its first visible character on. JSON and YAML spell a line break \n. */
-static struct bytes skip_pem_filler(struct bytes text)
+static bool looks_like_pem_boundary(struct bytes line)
 {
-	for (;;) {
-		size_t size = 0;
-
-		text = unicode_trim(text);
-		if (bytes_begins(text, bytes_text("\\n")) || bytes_begins(text, bytes_text("\\r")))
-			size = 2;
-		else if (encoding_closing_quote(text) != NULL)
-			size = strlen(encoding_closing_quote(text));
-		if (size == 0)
-			return text;
-		text = bytes_of(text.data + size, text.size - size);
-	}
-}
-
-static void end_pem_line(struct pem_reader *r)
-{
-	if (r->column > 0)
-		buf_append_text(r->to, "\n");
-	r->column = 0;
-}
-
-/* Copies a boundary that begins with `start` from the front of *text. False if there is none. */
-static bool copy_pem_boundary(struct pem_reader *r, struct bytes *text, const char *start)
-{
-	const size_t dashes = strlen(DASHES);
-	const uint8_t *end;
-	size_t size;
-
-	if (!bytes_begins(*text, bytes_text(start)) ||
-	    (end = find_in_line(bytes_of(text->data + dashes, text->size - dashes), DASHES)) == NULL)
+	line = unicode_trim(line);
+	if (line.size == 0 || line.data[0] == '#' || line.data[0] == ';' ||
+	    bytes_begins(line, bytes_text("//")))
 		return false;
-	size = (size_t)(end - text->data) + dashes;
-	end_pem_line(r);
-	buf_append(r->to, bytes_of(text->data, size));
-	buf_append_text(r->to, "\n");
-	*text = bytes_of(text->data + size, text->size - size);
-	return true;
+	return has_pem_words(line, "--BEGIN") || has_pem_words(line, "--END") ||
+	       has_pem_words(line, "BEGIN CERTIFICATE");
 }
 
-/* Copies base64 up to the next dash or the end of the line. */
-static void copy_pem_base64(struct pem_reader *r, struct bytes *text)
+/* *line is the number of the last line before the text, and moves on. */
+static struct pem_boundaries count_pem_boundaries(struct bytes text, unsigned *line)
 {
-	for (size_t size; text->size > 0 && text->data[0] != '-';
-	     *text = bytes_of(text->data + size, text->size - size)) {
-		uint32_t c;
+	struct pem_boundaries found = { 0 };
 
-		size = unicode_read(*text, &c);
-		if (size > 0 && (unicode_is_space(c) || unicode_is_invisible(c)))
-			continue;
-		size = 1;
-		if (c == '\\' && text->size > 1 && (text->data[1] == 'n' || text->data[1] == 'r')) {
-			size = 2;
-			continue;
-		}
-		buf_append(r->to, bytes_of(text->data, 1));
-		if (++r->column == PEM_LINE_BYTES)
-			end_pem_line(r);
+	for (const uint8_t *end; text.size > 0 && (end = memchr(text.data, '\n', text.size)) != NULL;) {
+		const size_t size = (size_t)(end - text.data);
+
+		++*line;
+		if (looks_like_pem_boundary(bytes_of(text.data, size)) && found.count++ == 0)
+			found.first_line = *line;
+		text = bytes_of(end + 1, text.size - size - 1);
 	}
+	return found;
 }
 
-static bool check_between_blocks(struct pem_reader *r, struct bytes text, struct buf *why)
+/* Copies the next block. False if there is none, or one that is damaged or has a header. */
+static bool copy_pem_block(BIO *in, BIO *out)
 {
-	const bool begins =
-	    find_in_line(text, "BEGIN CERTIFICATE") != NULL || find_in_line(text, "--BEGIN ") != NULL;
+	char *name = NULL, *header = NULL;
+	unsigned char *data = NULL;
+	long size = 0;
+	const bool copied = PEM_read_bio_ex(in, &name, &header, &data, &size,
+				PEM_FLAG_SECURE | PEM_FLAG_EAY_COMPATIBLE) == 1 &&
+			    header[0] == '\0' && PEM_write_bio(out, name, "", data, size) > 0;
 
-	if (text.data[0] == '#' || text.data[0] == ';' || bytes_begins(text, bytes_text("//"))) {
-		r->disabled |= begins;
-		return true;
-	}
-	if (!begins && (r->disabled || !bytes_begins(text, bytes_text(DASHES "END "))))
-		return true;
-	buf_printf(why,
-	    begins ? "line %u must begin with " DASHES "BEGIN, with five plain dashes at both ends"
-		   : "line %u ends a block that has no " DASHES "BEGIN line",
-	    r->line);
-	return false;
+	OPENSSL_secure_free(name);
+	OPENSSL_secure_free(header);
+	OPENSSL_secure_clear_free(data, (size_t)size);
+	return copied;
 }
 
-static bool parse_pem_line(struct pem_reader *r, struct bytes text, struct buf *why)
+/* Each block that OpenSSL reads must account for all boundaries that it has passed, and none may be left at the end. */
+static bool copy_pem_blocks(struct bytes text, BIO *in, BIO *out, struct buf *why)
 {
-	while ((text = skip_pem_filler(text)).size > 0) {
-		if (r->begun == 0) {
-			if (!copy_pem_boundary(r, &text, DASHES "BEGIN "))
-				return check_between_blocks(r, text, why);
-			r->begun = r->line;
-			r->disabled = false;
-		} else if (copy_pem_boundary(r, &text, DASHES "END ")) {
-			r->begun = 0;
-		} else if (bytes_begins(text, bytes_text("Proc-Type:"))) {
-			buf_printf(why, "line %u says that the key needs a passphrase", r->line);
-			return false;
-		} else if (text.data[0] == '-') {
-			buf_printf(why, "line %u has a stray dash in the block that begins in line %u",
-			    r->line, r->begun);
-			return false;
-		} else {
-			copy_pem_base64(r, &text);
-		}
+	unsigned line = 0;
+
+	for (bool copied = true; copied;) {
+		struct pem_boundaries found;
+		struct bytes passed = text;
+
+		if ((copied = copy_pem_block(in, out)))
+			passed.size -= BIO_ctrl_pending(in);
+		text = bytes_of(text.data + passed.size, text.size - passed.size);
+		found = count_pem_boundaries(passed, &line);
+		if (found.count == (copied ? 2 : 0))
+			continue;
+		buf_printf(why,
+		    has_pem_words(passed, "Proc-Type:")
+			? "line %u " PEM_NEEDS_PASSPHRASE
+			: "line %u belongs to a damaged block; -----BEGIN and -----END need lines of their "
+			  "own, "
+			  "without indentation or quotation marks, and only base64 between them",
+		    found.first_line);
+		return false;
 	}
 	return true;
 }
 
 bool pem_read(struct bytes raw, struct buf *to, struct buf *why)
 {
-	struct pem_reader r = { .to = to };
 	struct buf text = { 0 };
+	BIO *in, *out = BIO_new(BIO_s_secmem());
+	char *blocks;
+	long size;
 	bool good;
 
-	/* Some libraries write the NUL of their string. */
-	if (raw.size > 3 && memcmp(raw.data + raw.size - 3, "-\n", 3) == 0)
-		raw.size--;
 	/* Growing would leave copies of a key in freed memory. */
-	buf_reserve(&text, 2 * raw.size + 2);
-	buf_reserve(to, 2 * raw.size + 2);
+	buf_reserve(&text, raw.size + 2);
 	good = encoding_read_lines(raw, &text, why);
-	for (size_t at = 0, size; good && at < text.size; at += size + 1) {
-		size =
-		    (size_t)((const uint8_t *)memchr(text.data + at, '\n', text.size - at) - text.data) - at;
-		r.line++;
-		good = parse_pem_line(&r, bytes_of(text.data + at, size), why);
+	if (out == NULL || text.size > INT_MAX || (in = BIO_new_mem_buf(text.data, (int)text.size)) == NULL)
+		abort();
+	ERR_set_mark();
+	good = good && copy_pem_blocks(buf_bytes(&text), in, out, why);
+	ERR_pop_to_mark();
+	if (good && (size = BIO_get_mem_data(out, &blocks)) > 0) {
+		buf_reserve(to, (size_t)size + 1);
+		buf_append(to, bytes_of(blocks, (size_t)size));
 	}
-	if (good && r.begun != 0) {
-		buf_printf(why, "line %u begins a block that has no " DASHES "END line", r.begun);
-		good = false;
-	}
+	BIO_free(in);
+	BIO_free(out);
 	explicit_bzero(text.data, text.size);
 	buf_free(&text);
 	return good;
+}
+
+/* Wide encodings have NULs between the letters. */
+bool pem_is_meant(struct bytes raw)
+{
+	static const char start[] = "-BEGIN ";
+	size_t matched = 0;
+
+	for (size_t at = 0; at < raw.size && start[matched] != '\0'; at++)
+		if (raw.data[at] != '\0')
+			matched = raw.data[at] == (uint8_t)start[matched] ? matched + 1 : raw.data[at] == '-';
+	return start[matched] == '\0';
 }

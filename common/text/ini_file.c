@@ -11,7 +11,7 @@
 
 struct ini_reader {
 	const char *path;
-	ini_knows *knows;
+	const struct ini_syntax *syntax;
 	ini_handler *on_entry;
 	void *arg;
 	struct bytes rest; /* whole lines, each with its LF */
@@ -71,8 +71,8 @@ static const char *fold_name(struct buf *to, struct bytes name)
 static bool begins_with_option(struct ini_reader *r, struct bytes text)
 {
 	struct buf name = { 0 };
-	bool known =
-	    r->knows(buf_text(&r->section), fold_name(&name, bytes_of(text.data, find_any(text, "=: \t"))));
+	bool known = r->syntax->knows(
+	    buf_text(&r->section), fold_name(&name, bytes_of(text.data, find_any(text, "=: \t"))));
 
 	buf_free(&name);
 	return known;
@@ -98,22 +98,18 @@ static size_t find_comment(struct bytes text)
 /* Appends the content, if the text is one quotation and perhaps a comment. Returns the end of the quotation, or 0. */
 static size_t parse_quotation(struct bytes text, struct buf *to)
 {
-	const char *closing = encoding_closing_quote(text_from(text, indentation_of(text)));
-	const struct bytes mark = bytes_text(closing != NULL ? closing : "");
-	size_t before = to->size;
+	const size_t start = indentation_of(text), before = to->size;
 
-	for (size_t at = indentation_of(text) + mark.size; closing != NULL && at < text.size;) {
-		size_t size = 1;
-
-		if (bytes_begins(text_from(text, at), mark)) {
-			at += size = mark.size;
-			if (is_blank_or_comment(text_from(text, at)))
+	if (!encoding_begins_with_quote(text_from(text, start)))
+		return 0;
+	for (size_t at = start + 1; at < text.size; at++) {
+		if (text.data[at] == text.data[start]) {
+			if (is_blank_or_comment(text_from(text, ++at)))
 				return at;
-			if (!bytes_begins(text_from(text, at), mark))
+			if (text.data[at] != text.data[start])
 				break;
 		}
-		buf_append(to, bytes_of(text.data + at, size));
-		at += size;
+		buf_append(to, bytes_of(text.data + at, 1));
 	}
 	to->size = before;
 	return 0;
@@ -199,6 +195,11 @@ static bool parse_ini_line(struct ini_reader *r, struct bytes line, struct buf *
 		return parse_ini_entry(r, line, text, why);
 	if (end == text.size)
 		return refuse_syntax(why);
+	if (!r->syntax->has_sections) {
+		buf_printf(
+		    why, "this file has no sections, so remove %.*s", (int)end + 1, (const char *)text.data);
+		return false;
+	}
 	fold_name(&r->section, bytes_of(text.data + 1, end - 1));
 	text = text_from(text, end + 1);
 	text = text_from(text, indentation_of(text));
@@ -247,11 +248,11 @@ static enum err parse_ini_lines(struct ini_reader *r, struct buf *why)
 	return good ? ERR_OK : ERR_BAD_REQUEST;
 }
 
-enum err ini_file_parse(
-    const char *path, struct bytes text, ini_knows *knows, ini_handler *on_entry, void *arg, struct buf *why)
+enum err ini_file_parse(const char *path, struct bytes text, const struct ini_syntax *syntax,
+    ini_handler *on_entry, void *arg, struct buf *why)
 {
 	struct ini_reader r = {
-		.path = path, .knows = knows, .on_entry = on_entry, .arg = arg, .rest = text
+		.path = path, .syntax = syntax, .on_entry = on_entry, .arg = arg, .rest = text
 	};
 
 	return parse_ini_lines(&r, why);
@@ -273,7 +274,8 @@ static int load_ini_file(const char *path, struct buf *to)
 	return error;
 }
 
-enum err ini_file_read(const char *path, ini_knows *knows, ini_handler *on_entry, void *arg, struct buf *why)
+enum err ini_file_read(
+    const char *path, const struct ini_syntax *syntax, ini_handler *on_entry, void *arg, struct buf *why)
 {
 	struct buf raw = { 0 }, text = { 0 }, reason = { 0 };
 	int error = load_ini_file(path, &raw);
@@ -287,7 +289,7 @@ enum err ini_file_read(const char *path, ini_knows *knows, ini_handler *on_entry
 	} else if (!encoding_read_lines(buf_bytes(&raw), &text, &reason)) {
 		buf_printf(why, "%s: %s", path, buf_text(&reason));
 	} else {
-		e = ini_file_parse(path, buf_bytes(&text), knows, on_entry, arg, why);
+		e = ini_file_parse(path, buf_bytes(&text), syntax, on_entry, arg, why);
 	}
 	buf_free(&raw);
 	buf_free(&text);
@@ -312,8 +314,8 @@ void ini_file_put_value(struct buf *to, const char *value)
 {
 	const struct bytes text = bytes_text(value);
 
-	if (strpbrk(value, ";#") == NULL && encoding_closing_quote(text) == NULL &&
-	    unicode_trim(text).size == text.size)
+	if (strpbrk(value, ";#") == NULL && !encoding_begins_with_quote(text) &&
+	    !encoding_begins_with_curly_quote(text) && unicode_trim(text).size == text.size)
 		buf_append(to, text);
 	else
 		ini_file_put_quoted(to, value);

@@ -5,7 +5,7 @@
 #include "common/err.h"
 
 /*
- * The syntax of holdfast.conf and client.conf (docs/decisions/0043), in any encoding of encoding.h:
+ * The syntax of holdfast.conf and client.conf (docs/decisions/0043):
  *
  *	# a comment
  *	[section]
@@ -28,17 +28,21 @@ struct ini_entry {
 	unsigned line, last_line; /* they differ for a wrapped list */
 };
 
-/* Is this the name of an option? That tells the next option from the rest of a list. */
-typedef bool ini_knows(const char *section, const char *name);
+struct ini_syntax {
+	bool has_sections;
+	/* Is this the name of an option? That tells the next option from the rest of a list. */
+	bool (*knows)(const char *section, const char *name);
+};
 /* To refuse the entry, it appends a sentence to *why and returns false. */
 typedef bool ini_handler(void *arg, const struct ini_entry *e, struct buf *why);
 
 /* Stops at the first mistake with ERR_BAD_REQUEST, and appends "PATH:LINE: " and a sentence to *why. Any other error
  * means that the file cannot be read; errno and *why say why. */
-enum err ini_file_read(const char *path, ini_knows *knows, ini_handler *on_entry, void *arg, struct buf *why);
+enum err ini_file_read(
+    const char *path, const struct ini_syntax *syntax, ini_handler *on_entry, void *arg, struct buf *why);
 /* The same for a text from encoding_read_lines(). The path is for messages. */
-enum err ini_file_parse(
-    const char *path, struct bytes text, ini_knows *knows, ini_handler *on_entry, void *arg, struct buf *why);
+enum err ini_file_parse(const char *path, struct bytes text, const struct ini_syntax *syntax,
+    ini_handler *on_entry, void *arg, struct buf *why);
 
 /* Replaces $CONF_DIR/ at the beginning of a value by the folder in which the file really lies, behind any links. So a folder with a
  * configuration and its keys works wherever it is copied. Other values are copied. The caller frees the result. */

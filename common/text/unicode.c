@@ -22,18 +22,6 @@ static bool is_in_ranges(uint32_t c, const struct characters *list)
 	return c >= list->first;
 }
 
-void unicode_append(struct buf *to, uint32_t c)
-{
-	static const uint8_t marks[] = { 0, 0, 0xc0, 0xe0, 0xf0 };
-	size_t size = c < 0x80 ? 1 : c < 0x800 ? 2 : c < 0x10000 ? 3 : 4;
-	uint8_t *at = buf_reserve(to, size);
-
-	for (size_t i = size - 1; i > 0; i--, c >>= 6)
-		at[i] = (uint8_t)(0x80 | (c & 0x3f));
-	at[0] = (uint8_t)(marks[size] | c);
-	to->size += size;
-}
-
 bool unicode_is_control(uint32_t c)
 {
 	return c < 0x20 || (c >= 0x7f && c < 0xa0);

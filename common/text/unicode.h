@@ -7,8 +7,6 @@
 
 /* Reads the first character of a text that is not empty. Returns its size, or 0 if it is not UTF-8 (RFC 3629 §4). */
 static inline size_t unicode_read(struct bytes text, uint32_t *out);
-/* Appends a character as UTF-8. */
-void unicode_append(struct buf *to, uint32_t c);
 
 /* U+0000 to U+001F, and U+007F to U+009F. */
 bool unicode_is_control(uint32_t c);

@@ -15,7 +15,7 @@
 #define TIME_MS_MOST (UINT64_C(366) * 24 * 3600 * 1000)
 #define HEX_DIGITS 16
 
-static char *values[OPTIONS];
+static char *values[OPTIONS], *origins[OPTIONS];
 
 uint64_t argument_number(const char *text, const char *origin)
 {
@@ -64,7 +64,7 @@ uint64_t argument_lease(const char *text, const char *origin)
 	return decimal;
 }
 
-static struct span parse_time(const char *text, const char *origin)
+struct span argument_time(const char *text, const char *origin)
 {
 	uint64_t ms = 0;
 
@@ -91,7 +91,7 @@ static char *spell_time(const char *text, const char *origin)
 		const char *name;
 		int64_t ms;
 	} units[] = { { "d", 86400000 }, { "h", 3600000 }, { "m", 60000 }, { "s", 1000 }, { "ms", 1 } };
-	const int64_t ms = span_to_ms(parse_time(text, origin));
+	const int64_t ms = span_to_ms(argument_time(text, origin));
 	const char *unit = text + strspn(text, "0123456789");
 	size_t i = 0;
 
@@ -130,6 +130,10 @@ static char *spell_option(enum option_id id, const char *value, const char *orig
 	if (o->kind == KIND_PATH && access(value, F_OK) == 0)
 		return xstrdup(value);
 	clean = bytes_dup_text(encoding_strip(bytes_text(value)));
+	if (encoding_begins_with_curly_quote(bytes_text(clean)))
+		quit(EXIT_USAGE, "%s: %s " ENCODING_CURLY, origin, clean);
+	for (char *at = clean; o->kind == KIND_CHOICE && *at != '\0'; at++)
+		*at = (char)tolower((unsigned char)*at);
 	if (o->kind == KIND_TIME)
 		result = spell_time(clean, origin);
 	else if (id == OPT_SIZE || (id == OPT_MAX_BYTES && !removes_limit(id, clean)))
@@ -147,12 +151,19 @@ void option_set(enum option_id id, const char *value, const char *origin)
 
 	if (o->kind == KIND_NUMBER && !removes_limit(id, plain))
 		(id == OPT_LEASE ? argument_lease : argument_number)(plain, origin);
-	if (o->kind == KIND_TIME && parse_time(plain, origin).ns == 0 && o->preset != NULL)
+	if (o->kind == KIND_TIME && argument_time(plain, origin).ns == 0 && o->preset != NULL)
 		quit(EXIT_USAGE, "%s: the time must not be 0", origin);
 	if (o->kind == KIND_CHOICE && !is_choice(o->value, plain))
 		quit(EXIT_USAGE, "%s: \"%s\" is not one of: %s", origin, plain, o->value);
 	free(values[id]);
 	values[id] = plain;
+	free(origins[id]);
+	origins[id] = xstrdup(origin);
+}
+
+const char *option_origin(enum option_id id)
+{
+	return origins[id] != NULL ? origins[id] : option_rows[id].name;
 }
 
 void option_move(enum option_id from, enum option_id to)
@@ -186,7 +197,7 @@ uint64_t option_number(enum option_id id)
 
 struct span option_span(enum option_id id)
 {
-	return option_text(id) != NULL ? parse_time(option_text(id), option_rows[id].name) : span_ms(0);
+	return option_text(id) != NULL ? argument_time(option_text(id), option_rows[id].name) : span_ms(0);
 }
 
 bool option_wants_json(void)

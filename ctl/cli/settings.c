@@ -90,20 +90,32 @@ static void warn_of_overriding_variable(enum option_id id, const char *value, co
 		    origin, is_token ? "HOLDFAST_TOKEN" : name);
 }
 
+/* Each endpoint may have quotation marks of its own. */
+static bool check_client_value(enum option_id id, struct bytes value, const char *name, struct buf *why)
+{
+	if (value.size == 0)
+		buf_printf(why, "%s has no value; remove the line, or comment it out", name);
+	else if (encoding_begins_with_curly_quote(value))
+		buf_printf(why, "%s " ENCODING_CURLY, name);
+	else if (id != OPT_ENDPOINTS && encoding_begins_with_quote(value))
+		buf_printf(why, "%s begins with a quotation mark, which must be closed at its end", name);
+	else
+		return true;
+	return false;
+}
+
 static bool on_client_setting(void *arg, const struct ini_entry *e, struct buf *why)
 {
 	const struct settings_file *file = arg;
 	enum option_id id = find_setting(e->section, e->name);
 	char *origin, *value;
 
-	if (*e->section != '\0') {
-		buf_printf(why, "this file has no sections, so remove [%s]; see holdfastctl(1)", e->section);
-		return false;
-	}
 	if (id == OPT_CONFIG) {
 		buf_printf(why, "there is no setting \"%s\"; see holdfastctl(1)", e->name);
 		return false;
 	}
+	if (!check_client_value(id, encoding_strip(bytes_text(e->value)), e->name, why))
+		return false;
 	origin = xasprintf("%s:%u: %s", file->path, e->line, e->name);
 	value = ini_file_expand(file->path, e->value);
 	if (!file->decided[id])
@@ -138,12 +150,24 @@ static void take_settings_file(const char *path, bool required)
 
 	for (enum option_id id = 0; id < OPT_CONFIG; id++)
 		file.decided[id] = option_given(id);
-	e = ini_file_read(path, is_client_setting, on_client_setting, &file, &why);
+	e = ini_file_read(
+	    path, &(struct ini_syntax){ .knows = is_client_setting }, on_client_setting, &file, &why);
 	if (e == ERR_BAD_REQUEST)
 		quit(EXIT_USAGE, "%s", buf_text(&why));
 	if (e != ERR_OK)
 		on_unreadable_settings(path, errno, required);
 	buf_free(&why);
+}
+
+/* init makes a folder for each client, which may stand for its file. */
+static void take_named_file(const char *named)
+{
+	struct stat s;
+	char *path =
+	    xasprintf("%s%s", named, stat(named, &s) == 0 && S_ISDIR(s.st_mode) ? "/client.conf" : "");
+
+	take_settings_file(path, true);
+	free(path);
 }
 
 /* On the machine of a node from init, root acts with that node's certificate. Whoever names a CA or a certificate has other plans. */
@@ -199,7 +223,7 @@ void settings_gather(void)
 	if (yes != NULL && strcmp(yes, "1") == 0)
 		take_variable(OPT_YES);
 	if (option_given(OPT_CONFIG))
-		take_settings_file(option_text(OPT_CONFIG), true);
+		take_named_file(option_text(OPT_CONFIG));
 	else
 		take_usual_files();
 }

@@ -12,7 +12,7 @@
 #include "ctl/io/output.h"
 #include "ctl/cli/settings.h"
 
-/* The longest token fits in every encoding, with marks and line ends. */
+/* A file of the longest token in another encoding is still read, so that its refusal names the cause. */
 #define TOKEN_FILE_BYTES_MOST (4 * TOKEN_BYTES_MOST + 4096)
 #define FRESH_MS 100
 
@@ -82,6 +82,10 @@ static void refresh_credential(enum option_id id)
 		quit(EXIT_USAGE, "%s must hold the token as one word: %s", path, buf_text(&why));
 	else if (!c->tried && token)
 		quit(EXIT_FAILED, "cannot read %s: %s", path, buf_text(&why));
+	/* libcurl gets the file then, and could ask for a passphrase. But it would skip a mangled block. */
+	else if (!c->tried && pem_is_meant(buf_bytes(&raw)) &&
+		 strstr(buf_text(&why), PEM_NEEDS_PASSPHRASE) == NULL)
+		quit(EXIT_USAGE, "--%s: %s: %s", option_rows[id].name, path, buf_text(&why));
 	else if (!c->tried)
 		remark("--%s: %s: %s", option_rows[id].name, path, buf_text(&why));
 	c->tried = true;

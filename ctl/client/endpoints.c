@@ -15,6 +15,7 @@ static size_t count;
 
 static void take_endpoint(struct bytes text)
 {
+	const struct bytes local = bytes_text("unix:");
 	char *strict;
 	struct endpoint e;
 
@@ -23,10 +24,12 @@ static void take_endpoint(struct bytes text)
 	if (text.size > 1 && text.data[text.size - 1] == '/')
 		text.size--;
 	strict = addr_input_http(text);
+	if (strict == NULL && text.size > local.size && bytes_begins(text, local))
+		strict = xasprintf("unix:./%.*s", (int)(text.size - local.size), text.data + local.size);
 	if (strict == NULL || !endpoint_parse(bytes_text(strict), &e) ||
-	    (e.kind != ENDPOINT_UNIX && e.addr.host[0] == '\0'))
-		quit(EXIT_USAGE, "the endpoint \"%.*s\" is not HOST:PORT, https://HOST:PORT or unix:PATH",
-		    (int)text.size, text.data);
+	    (e.kind == ENDPOINT_UNIX ? e.has_tls : e.addr.host[0] == '\0'))
+		quit(EXIT_USAGE, "%s: the endpoint \"%.*s\" is not HOST:PORT, https://HOST:PORT or unix:PATH",
+		    option_origin(OPT_ENDPOINTS), (int)text.size, text.data);
 	if (count == ENDPOINTS_MOST)
 		quit(EXIT_USAGE, "there are more than %d endpoints", ENDPOINTS_MOST);
 	/* A user who names an authority does not expect plain text. */
@@ -34,7 +37,7 @@ static void take_endpoint(struct bytes text)
 	    (option_given(OPT_TLS_CA) || option_given(OPT_TLS_CERTIFICATE)))
 		e.kind = ENDPOINT_TLS;
 	urls[count++] = e.kind == ENDPOINT_UNIX
-			    ? bytes_dup_text(text)
+			    ? xstrdup(strict)
 			    : xasprintf("%s://%.*s", endpoint_scheme(&e), (int)e.bare.size, e.bare.data);
 	free(strict);
 }
@@ -48,7 +51,7 @@ size_t endpoints_count(void)
 	for (size_t size; (size = strcspn(list += strspn(list, SEPARATORS), SEPARATORS)) > 0; list += size)
 		take_endpoint(bytes_of(list, size));
 	if (count == 0)
-		quit(EXIT_USAGE, "the list of endpoints is empty");
+		quit(EXIT_USAGE, "%s: the list of endpoints is empty", option_origin(OPT_ENDPOINTS));
 	return count;
 }
 

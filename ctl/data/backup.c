@@ -107,6 +107,8 @@ static int verify_backup_file(struct backup_check *b, const char *path)
 		etcd_snapshot_verify(f, bytes_of(piece, size), path);
 		return EXIT_OK;
 	}
+	if (format == FILE_FORMAT_OTHER)
+		remark("this does not begin like a Holdfast backup: %s", file_format_explain(format));
 	if (file_format_is_no_backup(format))
 		quit(EXIT_DAMAGED, "this is not a Holdfast backup: %s", file_format_explain(format));
 	b->bar.total = input_size(f);

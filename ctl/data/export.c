@@ -1,6 +1,7 @@
 /* The command export. */
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/param.h>
 #include <unistd.h>
 
@@ -21,7 +22,8 @@ struct exporting {
 	const char *prefix;
 	struct buf after;
 	long long revision, keys, bytes;
-	long long unknown_ttls; /* in this run */
+	bool is_of_past; /* the user has chosen the revision */
+	long long unknown_ttl_ms; /* of --unknown-ttl, if that is a time */
 	struct draft draft;
 	struct progress_bar bar;
 };
@@ -40,6 +42,7 @@ static void resume_export(struct exporting *x)
 		    option_text(OPT_RESUME));
 	if (doc_is(mark, "live"))
 		option_set(OPT_LIVE, "1", "--live");
+	x->is_of_past |= doc_is(mark, "past");
 	doc_bytes(mark, "after", &x->after);
 	x->revision = doc_number(mark, "revision");
 	x->keys = doc_number(mark, "export");
@@ -61,8 +64,9 @@ static void mark_export(struct exporting *x)
 {
 	if (option_given(OPT_RESUME))
 		draft_sync(&x->draft);
-	bookmark_save(name_remainder(x, json_pack("{sIsIsIsb}", "export", x->keys, "bytes", x->bytes,
-					    "revision", x->revision, "live", option_given(OPT_LIVE))));
+	bookmark_save(
+	    name_remainder(x, json_pack("{sIsIsIsbsb}", "export", x->keys, "bytes", x->bytes, "revision",
+				  x->revision, "live", option_given(OPT_LIVE), "past", x->is_of_past)));
 }
 
 /* Takes the steps. The caller owns the answer. */
@@ -100,13 +104,41 @@ static json_t *read_whole_records(long long revision, const json_t *page)
 	return read_as_of(revision, steps);
 }
 
-/* Only the present has a time left. A key that has lost it since the export's revision gets the least. */
-static void add_remaining_ttl(struct exporting *x, json_t *record)
+static bool unknown_ttl_is(const char *word)
+{
+	return option_given(OPT_UNKNOWN_TTL) && strcasecmp(option_text(OPT_UNKNOWN_TTL), word) == 0;
+}
+
+static void set_record_ttl(json_t *record, long long ms)
+{
+	json_object_set_new(record, "ttl", json_sprintf("%lldms", MAX(ms, TTL_MS_LEAST)));
+}
+
+/* Returns false if the record is left out. */
+static bool settle_unknown_ttl(const struct exporting *x, json_t *record, const char *key)
+{
+	if (!option_given(OPT_UNKNOWN_TTL))
+		quit(EXIT_FAILED,
+		    "the key \"%s\" had a TTL at revision %lld, which is unknown because the key has changed "
+		    "since; say "
+		    "what to do with such keys: --unknown-ttl 24h, --unknown-ttl none or --unknown-ttl skip",
+		    key, x->revision);
+	if (x->unknown_ttl_ms > 0)
+		set_record_ttl(record, x->unknown_ttl_ms);
+	return !unknown_ttl_is("skip");
+}
+
+/*
+ * Only the present has a time left. An export of the present takes that, even if the key has changed while it runs: a key that is gone
+ * gets the least, and one that has become permanent gets none. Returns false if the record is left out.
+ */
+static bool add_remaining_ttl(const struct exporting *x, json_t *record)
 {
 	struct query q = query_new("GET", "/v1/kv/");
 	struct buf key = { 0 };
+	const char *left, *tag;
 	struct verdict v;
-	long long ms;
+	bool is_kept = true;
 
 	doc_bytes(record, "key", &key);
 	percent_encode(&q.target, buf_bytes(&key));
@@ -114,11 +146,16 @@ static void add_remaining_ttl(struct exporting *x, json_t *record)
 	v = failover_try(&q);
 	if (v.status != EXIT_ABSENT)
 		verdict_require(&v);
-	ms = strtoll(trip_header(v.trip, "Holdfast-TTL"), NULL, 10);
-	x->unknown_ttls += *trip_header(v.trip, "Holdfast-TTL") == '\0';
-	json_object_set_new(record, "ttl", json_sprintf("%lldms", MAX(ms, TTL_MS_LEAST)));
+	left = trip_header(v.trip, "Holdfast-TTL");
+	tag = trip_header(v.trip, "ETag");
+	if (x->is_of_past && (*left == '\0' || strtoll(tag + strcspn(tag, "0123456789"), NULL, 10) !=
+						   doc_number(record, "modify")))
+		is_kept = settle_unknown_ttl(x, record, buf_text(&key));
+	else if (*left != '\0' || v.status == EXIT_ABSENT)
+		set_record_ttl(record, strtoll(left, NULL, 10));
 	verdict_free(&v);
 	buf_free(&key);
+	return is_kept;
 }
 
 static void export_records(struct exporting *x, const json_t *page)
@@ -126,12 +163,13 @@ static void export_records(struct exporting *x, const json_t *page)
 	json_t *answer = read_whole_records(x->revision, page), *record;
 	struct buf lines = { 0 };
 
-	for (size_t i = 0; (record = doc_at(answer, "results", i)) != NULL; i++, x->keys++) {
+	for (size_t i = 0; (record = doc_at(answer, "results", i)) != NULL; i++) {
 		json_object_del(record, "revision");
 		json_object_del(record, "found");
 		byline_remove(record);
-		if (json_object_del(record, "expires") == 0)
-			add_remaining_ttl(x, record);
+		if (json_object_del(record, "expires") == 0 && !add_remaining_ttl(x, record))
+			continue;
+		x->keys++;
 		doc_put(record, &lines);
 		buf_append_text(&lines, "\n");
 	}
@@ -172,6 +210,10 @@ int command_export(const struct call *call)
 	struct exporting x = { .prefix = target.prefix, .revision = (long long)option_number(OPT_REVISION) };
 
 	option_exclude(OPT_LIVE, OPT_REVISION);
+	x.is_of_past = x.revision != 0;
+	if (option_given(OPT_UNKNOWN_TTL) && !unknown_ttl_is("none") && !unknown_ttl_is("skip"))
+		x.unknown_ttl_ms =
+		    MAX(span_to_ms(argument_time(option_text(OPT_UNKNOWN_TTL), "--unknown-ttl")), 1);
 	resume_export(&x);
 	if (option_given(OPT_RESUME) && !draft_is_file(path))
 		quit(EXIT_USAGE, "only an export to a regular FILE can be resumed");
@@ -188,10 +230,6 @@ int command_export(const struct call *call)
 		    *x.prefix != '\0' ? "; for all keys: holdfastctl export '' FILE" : "");
 		slash_hint_give_on_terminal(bytes_text(x.prefix));
 	}
-	if (x.unknown_ttls > 0)
-		remark("warning: %lld keys had a TTL that is no longer known, so they will expire a second "
-		       "after an import; revert --detach restores them as permanent keys",
-		    x.unknown_ttls);
 	if (target.guessed)
 		remark("exported %lld keys to %s, revision %lld", x.keys, path, x.revision);
 	if (x.draft.is_stdout || target.guessed)

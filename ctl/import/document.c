@@ -46,8 +46,7 @@ bool document_may_be_settings(struct bytes object)
 static void move_in_document(struct document *d, const uint8_t *to)
 {
 	for (; d->place < to; d->place++)
-		d->line +=
-		    *d->place == '\n' || (*d->place == '\r' && (d->place + 1 == to || d->place[1] != '\n'));
+		d->line += *d->place == '\n';
 }
 
 static bool check_entry_size(struct document_reader *r, struct bytes entry)
@@ -93,7 +92,7 @@ static bool read_answer_of_etcd(struct document_reader *r, struct bytes object)
 					"empty values with --format etcd");
 		return false;
 	}
-	r->document->form = ENTRY_ETCD;
+	r->document->has_etcd_answer = true;
 	r->document->partial |= text_is(json_find_member(object, "more"), "true");
 	return true;
 }
@@ -169,8 +168,6 @@ static bool read_settings(struct document_reader *r, struct bytes object, bool i
 		    r->document->line);
 		return false;
 	}
-	if (r->named == ENTRY_BARE)
-		r->document->form = ENTRY_PLAIN;
 	r->document->is_settings = true;
 	return check_all_settings(r, object);
 }
@@ -202,7 +199,7 @@ static struct bytes next_valid_object(struct document_reader *r, struct bytes *t
 
 bool document_read(struct document *d, struct bytes text, struct buf *why)
 {
-	struct document_reader r = { .document = d, .named = d->named = d->form, .why = why };
+	struct document_reader r = { .document = d, .named = d->named, .why = why };
 	bool good = encoding_check(text, 1, why);
 
 	d->text = text;
@@ -256,6 +253,7 @@ bool document_next(struct document *d)
 	struct bytes entry;
 
 	buf_clear(&d->entry);
+	d->form = d->is_settings ? ENTRY_PLAIN : ENTRY_ETCD;
 	if (d->is_settings)
 		return next_setting_entry(d);
 	while (!json_next_element(&d->kvs, &entry)) {
@@ -264,8 +262,10 @@ bool document_next(struct document *d)
 		if (!json_scan_object(&scan, d->objects))
 			return false;
 		entry = cut_document_object(&d->objects, scan.at);
-		if (document_is_entry(entry, d->named))
+		if (document_is_entry(entry, d->named)) {
+			d->form = ENTRY_BARE;
 			break;
+		}
 		d->kvs = json_find_member(entry, "kvs");
 	}
 	move_in_document(d, entry.data);

@@ -13,18 +13,18 @@
  */
 #define DOCUMENT_BYTES_MOST (1u << 30)
 
-/* Begin with zeroed memory, and set `form` if the user has named one. That also overrules doubts about the content. */
+/* Begin with zeroed memory, and set `named` if the user has named a form. That also overrules doubts about the content. */
 struct document {
-	enum entry_form form; /* of the bare entries; ENTRY_BARE if the document does not tell */
+	enum entry_form named;
+	bool is_settings, has_etcd_answer;
 	bool partial; /* etcd has more keys than the document */
 	bool may_be_settings; /* it is one object, for which document_may_be_settings() holds */
 	struct buf entry; /* the last of document_next(), as compact JSON */
+	enum entry_form form; /* what its place says about it; ENTRY_BARE if nothing */
 	uint64_t line; /* on which that begins */
 	const uint8_t *place; /* the same in the text */
 
 	struct bytes text, objects, kvs; /* the last two are what is left of them */
-	enum entry_form named;
-	bool is_settings;
 	struct settings_walk settings;
 };
 

@@ -1,6 +1,7 @@
 #include "ctl/import/entry.h"
 
 #include <assert.h>
+#include <ctype.h>
 
 #include "common/text/base64.h"
 #include "common/text/encoding.h"
@@ -65,6 +66,25 @@ bool entry_has_foreign_member(struct bytes text)
 	return false;
 }
 
+bool entry_may_be_encoded(struct bytes text)
+{
+	const struct bytes literal = json_find_member(text, "value");
+	json_t *value = json_begins_with(literal, '"')
+			    ? json_loadb((const char *)literal.data, literal.size, JSON_DECODE_ANY, NULL)
+			    : NULL;
+	struct buf decoded = { 0 };
+	size_t bad;
+	const bool may =
+	    value != NULL &&
+	    text_base64_decode_leniently(bytes_of(json_string_value(value), json_string_length(value)),
+		BASE64_WRAPPED, &decoded, &bad) &&
+	    decoded.size > 0;
+
+	buf_free(&decoded);
+	json_decref(value);
+	return may;
+}
+
 static json_t *make_plain_value(json_t *value, struct bytes text)
 {
 	struct buf compact = { 0 };
@@ -96,13 +116,23 @@ static bool read_plain_entry(json_t *entry, struct bytes text, json_t *put, stru
 	return true;
 }
 
+/* Borrows the member with this name in any case. */
+static json_t *find_entry_member(json_t *entry, const char *name)
+{
+	void *at = json_object_iter(entry);
+
+	while (at != NULL && !text_is(bytes_text(json_object_iter_key(at)), name))
+		at = json_object_iter_next(entry, at);
+	return json_object_iter_value(at);
+}
+
 /* etcd leaves out an empty value, and the lease 0. */
 static void read_etcd_entry(json_t *entry, struct bytes text, json_t *put)
 {
 	const struct bytes lease = json_unquoted(json_find_member(text, "lease"));
-	json_t *value = json_object_get(entry, "value");
+	json_t *value = find_entry_member(entry, "value");
 
-	json_object_set(put, "key64", json_object_get(entry, "key"));
+	json_object_set(put, "key64", find_entry_member(entry, "key"));
 	json_object_set_new(
 	    put, "value64", value == NULL || json_is_null(value) ? json_string("") : json_incref(value));
 	if (lease.size > 0 && !text_is(lease, "0") && !text_is(lease, "null"))
@@ -110,13 +140,37 @@ static void read_etcd_entry(json_t *entry, struct bytes text, json_t *put)
 }
 
 /* The server refuses members that it does not know. Revisions belong to the cluster that the key comes from. */
-static void read_holdfast_entry(json_t *entry, json_t *put)
+static bool read_holdfast_entry(json_t *entry, json_t *put, struct buf *why)
 {
-	json_object_update(put, entry);
+	for (void *at = json_object_iter(entry); at != NULL; at = json_object_iter_next(entry, at)) {
+		char *name = xstrdup(json_object_iter_key(at));
+
+		for (char *c = name; *c != '\0'; c++)
+			*c = (char)tolower((unsigned char)*c);
+		json_object_set(put, name, json_object_iter_value(at));
+		free(name);
+	}
+	if (json_object_size(put) != json_object_size(entry)) {
+		buf_append_text(why, " has two members whose names differ only in case");
+		return false;
+	}
 	json_object_del(put, "create");
 	json_object_del(put, "modify");
 	json_object_del(put, "version");
 	byline_remove(put);
+	return true;
+}
+
+static bool read_decoded_consul_entry(json_t *entry, struct bytes text, json_t *put, struct buf *why)
+{
+	json_t *value = find_entry_member(entry, "value");
+
+	if (!consul_entry_read(entry, text, put, why))
+		return false;
+	json_object_del(put, "value64");
+	if (value != NULL)
+		json_object_set_new(put, "value", make_plain_value(value, text));
+	return true;
 }
 
 static void set_base64(json_t *object, const char *name, struct bytes content)
@@ -173,10 +227,12 @@ static bool convert_entry(
 		good = read_plain_entry(entry, text, put, why);
 	else if (form == ENTRY_CONSUL)
 		good = consul_entry_read(entry, text, put, why);
+	else if (form == ENTRY_CONSUL_DECODED)
+		good = read_decoded_consul_entry(entry, text, put, why);
 	else if (form == ENTRY_ETCD)
 		read_etcd_entry(entry, text, put);
 	else
-		read_holdfast_entry(entry, put);
+		good = read_holdfast_entry(entry, put, why);
 	return good && recode_as_base64(put, "key", "key64", form, why) &&
 	       recode_as_base64(put, "value", "value64", form, why);
 }

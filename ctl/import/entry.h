@@ -10,12 +10,15 @@ enum entry_form {
 	ENTRY_BARE, /* only key and value, which could be any form */
 	ENTRY_PLAIN, /* a value that is no string stands for its JSON text, and null for the empty one */
 	ENTRY_CONSUL, /* the value is in base64 */
+	ENTRY_CONSUL_DECODED, /* Consul's members, with a value as in ENTRY_PLAIN */
 	ENTRY_ETCD, /* key and value are in base64 */
 	ENTRY_HOLDFAST, /* a record of `export` */
 };
 
 /* Tells the form by the members beyond key and value. The text may be malformed. */
 enum entry_form entry_form_of(struct bytes text);
+/* Does the entry have a value that is a string in base64, and not empty? */
+bool entry_may_be_encoded(struct bytes text);
 /* Has the object a member that no form knows? */
 bool entry_has_foreign_member(struct bytes text);
 

@@ -2,16 +2,16 @@
 
 #include <inttypes.h>
 
-/* A byte beyond ASCII cannot begin an entry. It belongs to a byte order mark, or to a space that an editor has put in. */
-static bool is_filler(uint8_t c)
+/* Each of the files that were appended to each other may begin with a byte order mark. */
+static bool is_filler(const struct entry_cutter *a, uint8_t c)
 {
-	return c == ' ' || c == '\t' || c == '\n' || c == '\r' || c == ',' || c >= 0x80;
+	return c != '\0' && strchr(a->place == CUTTER_OUTSIDE ? " \t\r\n,\ufeff" : " \t\r\n,", c) != NULL;
 }
 
 static bool scan_between_entries(struct entry_cutter *a, uint8_t c)
 {
 	if (c != (a->place == CUTTER_OUTSIDE ? '[' : ']'))
-		return is_filler(c);
+		return is_filler(a, c);
 	a->place = a->place == CUTTER_OUTSIDE ? CUTTER_IN_ARRAY : CUTTER_OUTSIDE;
 	return true;
 }
@@ -28,8 +28,7 @@ static bool scan_within_entry(struct entry_cutter *a, uint8_t c)
 
 static enum cut_result scan_array_byte(struct entry_cutter *a, uint8_t c, struct buf *why)
 {
-	a->line_ends += c == '\r' || (c == '\n' && a->previous != '\r');
-	a->previous = c;
+	a->line_ends += c == '\n';
 	if (a->place == CUTTER_IN_ARRAY && c == '{') {
 		buf_clear(&a->entry);
 		a->entry_line = a->line_ends + 1;
@@ -39,9 +38,10 @@ static enum cut_result scan_array_byte(struct entry_cutter *a, uint8_t c, struct
 	if (a->place != CUTTER_IN_ENTRY) {
 		if (scan_between_entries(a, c))
 			return CUT_INCOMPLETE;
-		buf_printf(why, "line %" PRIu64 " has %s", a->line_ends + 1,
+		buf_printf(why, "line %" PRIu64 " has %s (byte 0x%02X)", a->line_ends + 1,
 		    a->place == CUTTER_OUTSIDE ? "text after the end of the array"
-					       : "something in the array that is not an object");
+					       : "something in the array that is not an object",
+		    c);
 		return CUT_REFUSED;
 	}
 	if (scan_within_entry(a, c))

@@ -18,7 +18,6 @@ struct entry_cutter {
 	uint64_t line_ends;
 	enum { CUTTER_OUTSIDE, CUTTER_IN_ARRAY, CUTTER_IN_ENTRY } place;
 	struct json_scan scan; /* of the entry */
-	uint8_t previous;
 };
 
 enum cut_result {

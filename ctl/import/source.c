@@ -1,14 +1,13 @@
 #include "ctl/import/source.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <sys/stat.h>
 
 #include "common/format/file_format.h"
-#include "common/text/base64.h"
 #include "common/text/json_scan.h"
+#include "common/text/text.h"
 #include "common/text/unicode.h"
 #include "ctl/cli/options.h"
 #include "ctl/etcd/snapshot.h"
@@ -21,6 +20,9 @@
 #define WHAT_IMPORT_READS                                                                                    \
 	"import reads JSON: a Holdfast or Consul export, the output of etcdctl get -w json, an array of "    \
 	"objects with key and value, or an object of settings"
+#define SAY_THE_FORMAT                                                                                       \
+	"add --format plain to keep the values as they are, --format consul to decode them, or --format "    \
+	"etcd to decode keys and values"
 
 /* --- the format --- */
 
@@ -63,67 +65,74 @@ static struct bytes peek_first_line(struct source *s, struct bytes *line)
 	}
 }
 
-static void check_source_format(const struct source *s, struct bytes text)
+static void check_source_format(const struct source *s, struct bytes text, struct bytes line)
 {
 	const enum file_format format = file_format_of(buf_bytes(&s->in.ahead));
+	struct buf miscoded = { 0 };
 
-	if (format == FILE_FORMAT_JSON ||
-	    (format == FILE_FORMAT_EMPTY && (json_begins_with(text, '{') || json_begins_with(text, '['))))
-		return;
-	if (format == FILE_FORMAT_EMPTY && text.size == 0 && s->in.ended) {
+	if (format == FILE_FORMAT_BACKUP || format == FILE_FORMAT_AGE)
+		refuse_source(file_format_explain(format));
+	if (text.size == 0 && s->in.ended) {
 		remark_on_empty_input(s);
 		return;
 	}
+	if ((json_begins_with(text, '{') || json_begins_with(text, '[')) &&
+	    (text.size == 1 || text.data[1] != '\0'))
+		return;
 	remark(WHAT_IMPORT_READS);
-	refuse_source(file_format_explain(format == FILE_FORMAT_EMPTY ? FILE_FORMAT_TEXT : format));
+	if (text.size > 0 && json_usual_mistake(text, 0) != NULL)
+		refuse_source(xasprintf("it does not begin like JSON: %s", json_usual_mistake(text, 0)));
+	if (encoding_check(line, 1, &miscoded))
+		refuse_source("it does not begin like JSON; convert it first");
+	refuse_source(xasprintf(
+	    "it is not JSON; unpack it if it is compressed. If it is text, %s", buf_text(&miscoded)));
 }
 
-static void warn_of_kept_base64(const struct guess *g)
+/* What the first entries of an array say about those that have only key and value. */
+struct bare_survey {
+	bool has_encoded, has_plain; /* among the bare ones; an empty value is neither */
+	bool has_bare, has_own, has_foreign;
+};
+
+static void survey_entry(struct bare_survey *v, struct bytes entry, enum entry_form place)
 {
-	const size_t count = g->encoded + g->foreign + g->jumbles + g->short_texts + g->opaque;
+	const enum entry_form form = place != ENTRY_BARE ? place : entry_form_of(entry);
+	const struct bytes value = json_find_member(entry, "value");
 
-	if (count > 0)
-		remark("warning: %zu of %zu values may be base64, but are kept as they are written; name "
-		       "such a member value64 to decode it, or confirm with --format plain",
-		    count, g->entries);
+	v->has_own |= form == ENTRY_HOLDFAST;
+	v->has_foreign |= form == ENTRY_CONSUL || form == ENTRY_ETCD;
+	v->has_bare |= form == ENTRY_BARE;
+	if (form != ENTRY_BARE || value.size == 0 || text_is(value, "null") || text_is(value, "\"\""))
+		return;
+	*(entry_may_be_encoded(entry) ? &v->has_encoded : &v->has_plain) = true;
 }
 
-static void guess_source_form(struct source *s)
+/* Nothing is decoded that does not declare itself. But what could be base64 throughout is not stored without a word either. */
+static void settle_bare_form(struct source *s)
 {
 	struct bytes array = s->text.size > 0 ? bytes_text("") : input_text_peek(&s->in, HEAD_BYTES_MOST);
 	struct entry_cutter cutter = { 0 };
-	struct guess guess = { 0 };
+	struct bare_survey v = { 0 };
 	struct buf why = { 0 };
 
-	/* A mistake ends the guess, and the import reports it when it gets there. */
+	/* A mistake ends the survey, and the import reports it when it gets there. */
 	while (entry_cutter_next(&cutter, &array, false, &why) == CUT_ENTRY)
-		guess_add(&guess, buf_bytes(&cutter.entry));
+		survey_entry(&v, buf_bytes(&cutter.entry), ENTRY_BARE);
 	while (s->text.size > 0 && document_next(&s->document))
-		guess_add(&guess, buf_bytes(&s->document.entry));
+		survey_entry(&v, buf_bytes(&s->document.entry), s->document.form);
 	document_rewind(&s->document);
 	entry_cutter_fini(&cutter);
 	buf_free(&why);
-	s->form = guess_form(&guess);
-	if (s->form == ENTRY_BARE && guess_keys_are_encoded(&guess))
-		refuse_source("all keys and values look like base64; add --format etcd to decode them, or "
-			      "--format plain to keep them");
-	if (s->form == ENTRY_BARE)
-		refuse_source("it is not clear whether the values are in base64, as Consul writes them; add "
-			      "--format consul to decode "
-			      "them, or --format plain to keep them");
-	if (s->form == ENTRY_PLAIN && guess_has_two_readings(&guess))
-		remark("warning: the values are kept as they are written, although all are valid base64; "
-		       "--format "
-		       "consul decodes them");
-	if (s->form == ENTRY_CONSUL && guess_has_two_readings(&guess))
-		remark("warning: the entries have no flags, but their values are read as base64, as Consul "
-		       "does; "
-		       "--format plain keeps them");
-	if (s->form == ENTRY_ETCD && guess_has_two_readings(&guess))
-		remark("warning: the entries without revisions are read as base64 too, like the others from "
-		       "etcd");
-	if (s->form == ENTRY_HOLDFAST || (s->form == ENTRY_PLAIN && !guess_has_two_readings(&guess)))
-		warn_of_kept_base64(&guess);
+	if (v.has_foreign && v.has_bare)
+		refuse_source("only some entries say that they are in base64; " SAY_THE_FORMAT);
+	else if (v.has_foreign)
+		s->form = ENTRY_BARE;
+	else if (v.has_own)
+		s->form = ENTRY_HOLDFAST;
+	else if (v.has_encoded && !v.has_plain)
+		refuse_source("all values could be base64, but the entries do not say so; " SAY_THE_FORMAT);
+	else
+		s->form = v.has_plain || (s->in.ended && v.has_bare) ? ENTRY_PLAIN : ENTRY_BARE;
 }
 
 static void check_document_size(uint64_t size)
@@ -140,24 +149,24 @@ static void load_source_document(struct source *s)
 	check_document_size(s->size);
 	buf_reserve_exactly(&s->text, s->size + 1);
 	do {
-		if (!input_text_piece(&s->in))
-			refuse_source(
-			    xasprintf("it is not valid UTF-%d; save it as UTF-8", s->in.decoder.unit * 8));
-		check_document_size(s->text.size + s->in.line.size);
-		buf_append(&s->text, buf_bytes(&s->in.line));
+		const struct bytes piece = input_text_piece(&s->in);
+
+		check_document_size(s->text.size + piece.size);
+		buf_append(&s->text, piece);
 	} while (!s->in.ended);
 	buf_free(&s->in.ahead);
-	buf_free(&s->in.line);
-	s->document.form = s->form;
+	s->document.named = s->form;
 	if (!document_read(&s->document, buf_bytes(&s->text), &why))
 		refuse_source(buf_text(&why));
-	if (s->document.partial)
-		remark("etcd has more keys than this file; run etcdctl get without --limit to get all");
-	if (s->document.form == ENTRY_ETCD && !document_next(&s->document))
+	if (s->document.partial && !option_given(OPT_PARTIAL))
+		refuse_source(
+		    "etcd has more keys than this file; run etcdctl get without --limit to get all, or add "
+		    "--partial to import these");
+	if (s->document.has_etcd_answer && !document_next(&s->document))
 		remark("the etcd response has no keys; check the prefix, and that etcdctl get had --prefix");
 	document_rewind(&s->document);
-	s->may_be_settings = s->document.may_be_settings && s->document.form == s->form;
-	s->form = s->document.form;
+	s->may_be_settings =
+	    s->document.may_be_settings && !s->document.is_settings && !s->document.has_etcd_answer;
 	s->size = s->text.size;
 }
 
@@ -181,7 +190,6 @@ static void convert_etcd_snapshot(struct source *s)
 	*s = (struct source){ .in.file = etcd_snapshot_export(snapshot.file, buf_bytes(&snapshot.ahead)),
 		.form = ENTRY_BARE };
 	buf_free(&snapshot.ahead);
-	buf_free(&snapshot.line);
 }
 
 void source_open(struct source *s, const char *path)
@@ -191,13 +199,13 @@ void source_open(struct source *s, const char *path)
 
 	*s = (struct source){ .in.file = sealed_open(path), .form = read_format_option() };
 	if (fstat(fileno(s->in.file), &file) == 0 && S_ISDIR(file.st_mode))
-		refuse_source(
-		    "it is a directory; import one file at a time, or make a key of each file: "
-		    "cd DIRECTORY && find * -type f -exec sh -c 'holdfastctl put \"$0\" <\"$0\"' {} ';'");
+		refuse_source("it is a directory; import one file at a time, or make a key of each file: "
+			      "cd DIRECTORY && find . -type f -exec sh -c 'holdfastctl put -- \"${0#./}\" "
+			      "<\"$0\"' {} ';'");
 	convert_etcd_snapshot(s);
 	s->size = input_size(s->in.file);
 	text = peek_first_line(s, &line);
-	check_source_format(s, text);
+	check_source_format(s, text, line);
 	s->has_lines = text.size == 0 || (json_begins_with(text, '{') && is_line_of_entry(s, line, text));
 	s->may_be_settings = s->has_lines && s->in.ended && line.size == text.size && line.size > 0 &&
 			     document_may_be_settings(line);
@@ -208,23 +216,11 @@ void source_open(struct source *s, const char *path)
 	if (json_begins_with(text, '{'))
 		load_source_document(s);
 	if (s->form == ENTRY_BARE)
-		guess_source_form(s);
+		settle_bare_form(s);
 }
 
 void source_close(struct source *s)
 {
-	if (guess_keys_are_encoded(&s->lines))
-		remark("warning: all keys and values look like base64, but were imported as they are; if "
-		       "they come "
-		       "from etcd, delete these keys "
-		       "and add --format etcd, or name the members key64 and value64");
-	else if (guess_values_are_encoded(&s->lines))
-		remark(
-		    "warning: all values look like base64, but were imported as they are; if they come from "
-		    "Consul, repeat it with --format "
-		    "consul, or name the member value64");
-	else
-		warn_of_kept_base64(&s->lines);
 	if (s->has_etcd_entries && !s->has_etcd_values && !option_given(OPT_FORMAT))
 		remark("warning: all values were imported as empty; if etcdctl ran with --keys-only, undo "
 		       "this with holdfastctl revert");
@@ -249,11 +245,11 @@ void source_suggest_format(const struct source *s)
 
 static bool next_source_line(struct source *s, struct buf *why)
 {
-	const enum line_result result = input_text_line(&s->in, why);
+	const bool found = input_text_line(&s->in, why);
 
 	s->item = s->in.raw;
 	s->bytes += s->in.raw.size;
-	return result == LINE_READ;
+	return found;
 }
 
 static bool next_source_entry(struct source *s, struct buf *why)
@@ -264,18 +260,12 @@ static bool next_source_entry(struct source *s, struct buf *why)
 		    entry_cutter_next(&s->cutter, &s->piece, s->is_last_piece, why);
 
 		s->item = buf_bytes(&s->cutter.entry);
-		s->bytes += (before - s->piece.size) * s->in.decoder.unit;
+		s->bytes += before - s->piece.size;
 		s->entry_line = s->cutter.entry_line;
 		if (result != CUT_INCOMPLETE || s->is_last_piece)
 			return result == CUT_ENTRY;
-		if (s->miscoded) {
-			buf_printf(why, "line %" PRIu64 " is not valid UTF-%d; save it as UTF-8",
-			    s->cutter.line_ends + 1, s->in.decoder.unit * 8);
-			return false;
-		}
-		s->miscoded = !input_text_piece(&s->in);
-		s->piece = buf_bytes(&s->in.line);
-		s->is_last_piece = s->in.ended && !s->miscoded;
+		s->piece = input_text_piece(&s->in);
+		s->is_last_piece = s->in.ended;
 	}
 }
 
@@ -298,27 +288,44 @@ bool source_next(struct source *s, struct buf *why)
 
 /* --- puts --- */
 
+static bool has_own_members(struct bytes text)
+{
+	for (struct json_member m; json_next_member(&text, &m);)
+		if (text_is(m.name, "content_type") || text_is(m.name, "content_type64") ||
+		    text_is(m.name, "lease") || text_is(m.name, "version") || text_is(m.name, "previous"))
+			return true;
+	return false;
+}
+
 /* The members of an entry outrank --format, except flags: Holdfast has those too. Lines are Holdfast's own form. */
 static enum entry_form choose_item_form(const struct source *s, struct bytes text)
 {
 	const enum entry_form form = entry_form_of(text);
-	const bool is_plain = s->form == ENTRY_PLAIN || s->form == ENTRY_BARE;
+	const bool keeps_values = s->has_lines ? s->form == ENTRY_PLAIN || s->form == ENTRY_BARE
+					       : s->form == ENTRY_PLAIN && option_given(OPT_FORMAT);
 
 	if (form == ENTRY_ETCD || form == ENTRY_HOLDFAST)
 		return form;
-	if (is_plain && s->has_lines)
-		return ENTRY_HOLDFAST;
+	if (form == ENTRY_CONSUL && keeps_values)
+		return has_own_members(text) ? ENTRY_HOLDFAST : ENTRY_CONSUL_DECODED;
 	if (form == ENTRY_CONSUL)
-		return is_plain && option_given(OPT_FORMAT) ? ENTRY_HOLDFAST : ENTRY_CONSUL;
-	return s->form;
+		return form;
+	if (s->document.form == ENTRY_ETCD || s->form == ENTRY_BARE)
+		return s->has_lines ? ENTRY_HOLDFAST : s->document.form;
+	return s->has_lines && keeps_values ? ENTRY_HOLDFAST : s->form;
 }
 
 static json_t *read_source_item(struct source *s, struct bytes text, uint64_t line, struct buf *why)
 {
 	const enum entry_form form = choose_item_form(s, text);
-	/* Neither of these two decodes key or value. */
-	const enum entry_form coding = form == ENTRY_HOLDFAST ? ENTRY_PLAIN : form;
+	/* None of these decodes key or value. */
+	const enum entry_form coding =
+	    form == ENTRY_HOLDFAST || form == ENTRY_CONSUL_DECODED ? ENTRY_PLAIN : form;
 
+	if (form == ENTRY_BARE) {
+		buf_append_text(why, " does not say whether it is in base64; " SAY_THE_FORMAT);
+		return NULL;
+	}
 	s->has_etcd_entries |= form == ENTRY_ETCD;
 	if (form == ENTRY_ETCD && !s->has_etcd_values)
 		s->has_etcd_values = json_find_member(text, "value").size > 0;
@@ -329,15 +336,10 @@ static json_t *read_source_item(struct source *s, struct bytes text, uint64_t li
 /* Holdfast writes flags as a string. */
 static bool may_be_entry_of_consul(struct bytes text)
 {
-	const struct bytes flags = json_find_member(text, "flags"),
-			   value = json_unquoted(json_find_member(text, "value"));
-	struct buf decoded = { 0 };
-	bool alike = flags.size > 0 && isdigit(flags.data[0]) && value.size > 0 &&
-		     entry_form_of(text) == ENTRY_CONSUL && json_find_member(text, "type").size == 0 &&
-		     text_base64_decode(value, &decoded);
+	const struct bytes flags = json_find_member(text, "flags");
 
-	buf_free(&decoded);
-	return alike;
+	return entry_form_of(text) == ENTRY_CONSUL && !json_begins_with(flags, '"') &&
+	       entry_may_be_encoded(text);
 }
 
 /* This function and the next append what is wrong, as entry_read() does. */
@@ -346,8 +348,6 @@ static json_t *read_source_line(struct source *s, struct bytes text, long long n
 	struct buf hidden = { 0 };
 	json_t *put = NULL;
 
-	if (s->form == ENTRY_BARE)
-		guess_add(&s->lines, text);
 	if (json_begins_with(text, '['))
 		buf_append_text(why, " begins an array; write one object on each line");
 	else if (s->form == ENTRY_BARE && may_be_entry_of_consul(text))
@@ -376,7 +376,7 @@ static json_t *read_source_entry(struct source *s, struct buf *why)
 
 json_t *source_read(struct source *s, long long number, struct buf *why)
 {
-	const struct bytes line = unicode_trim(buf_bytes(&s->in.line));
+	const struct bytes line = unicode_trim(s->in.line);
 	struct buf mistake = { 0 };
 	json_t *put;
 

@@ -3,7 +3,6 @@
 
 #include "ctl/import/document.h"
 #include "ctl/import/entry_cutter.h"
-#include "ctl/import/guess.h"
 #include "ctl/io/input.h"
 
 /*
@@ -18,18 +17,17 @@ struct source {
 	bool may_be_settings; /* the input is one object, which --format plain would read as settings */
 
 	struct text_input in;
-	enum entry_form form; /* of bare entries; ENTRY_BARE for lines without --format */
-	struct guess lines; /* about the lines so far */
+	enum entry_form form; /* of bare entries; ENTRY_BARE if they need --format */
 	bool has_etcd_entries, has_etcd_values, overrules_format; /* so far */
 	struct buf text; /* of the document; empty if the input is none */
 	struct document document;
 	uint64_t entry_line;
 	struct entry_cutter cutter;
 	struct bytes piece; /* what the cutter has not taken yet */
-	bool is_last_piece, miscoded;
+	bool is_last_piece;
 };
 
-/* Finds the format by the beginning of the file and by --format. Ends the process if it cannot be imported, or is in doubt. */
+/* Finds the format by what the file declares, and by --format. Ends the process if it cannot be imported, or is in doubt. */
 void source_open(struct source *s, const char *path);
 /* Returns false at the end. After a mistake, it has also appended a sentence to *why. */
 bool source_next(struct source *s, struct buf *why);

@@ -72,64 +72,41 @@ static struct bytes read_input_ahead(struct text_input *in)
 	return bytes_of(piece, (size_t)got);
 }
 
-/* Reads until a line may have ended, so that a long line is not decoded again for each piece. */
-static void read_more_input(struct text_input *in)
+bool input_text_line(struct text_input *in, struct buf *why)
 {
-	struct bytes got;
+	struct bytes fresh = bytes_of(in->ahead.data + in->used, in->ahead.size - in->used);
+	const uint8_t *end;
 
-	do
-		got = read_input_ahead(in);
-	while (!in->ended && memchr(got.data, '\n', got.size) == NULL &&
-	       memchr(got.data, '\r', got.size) == NULL);
-}
-
-enum line_result input_text_line(struct text_input *in, struct buf *why)
-{
-	buf_clear(&in->line);
-	for (;;) {
-		struct bytes rest = in->raw = bytes_of(in->ahead.data + in->used, in->ahead.size - in->used);
-		enum line_result result = encoding_next_line(&in->decoder, &rest, in->ended, &in->line, why);
-
-		in->raw.size -= rest.size;
-		in->used += in->raw.size;
-		if (result != LINE_INCOMPLETE || in->ended)
-			return result;
-		read_more_input(in);
-	}
+	while ((end = fresh.size > 0 ? memchr(fresh.data, '\n', fresh.size) : NULL) == NULL && !in->ended)
+		fresh = read_input_ahead(in);
+	in->line = in->raw = bytes_of(in->ahead.data + in->used,
+	    (end != NULL ? (size_t)(end + 1 - in->ahead.data) : in->ahead.size) - in->used);
+	in->used += in->raw.size;
+	return in->raw.size > 0 && encoding_read_line(&in->line, ++in->number, why);
 }
 
 struct bytes input_text_peek(struct text_input *in, size_t least)
 {
-	struct bytes rest;
-
 	while (!in->ended && in->ahead.size < least)
 		read_input_ahead(in);
-	rest = buf_bytes(&in->ahead);
-	buf_clear(&in->line);
-	encoding_next_piece(&(struct line_decoder){ 0 }, &rest, in->ended, &in->line);
-	return buf_bytes(&in->line);
+	return buf_bytes(&in->ahead);
 }
 
-bool input_text_piece(struct text_input *in)
+struct bytes input_text_piece(struct text_input *in)
 {
-	struct bytes rest;
-	bool valid;
+	struct bytes piece;
 
 	if (!in->ended)
 		read_input_ahead(in);
-	rest = bytes_of(in->ahead.data + in->used, in->ahead.size - in->used);
-	buf_clear(&in->line);
-	valid = encoding_next_piece(&in->decoder, &rest, in->ended, &in->line);
-	in->raw = bytes_of(in->ahead.data + in->used, in->ahead.size - in->used - rest.size);
-	in->used += in->raw.size;
-	return valid;
+	piece = bytes_of(in->ahead.data + in->used, in->ahead.size - in->used);
+	in->used = in->ahead.size;
+	return piece;
 }
 
 void input_text_close(struct text_input *in)
 {
 	fclose(in->file);
 	buf_free(&in->ahead);
-	buf_free(&in->line);
 }
 
 void input_read(const char *path, size_t most, struct buf *to)
@@ -171,15 +148,12 @@ static json_t *load_small_json(struct bytes text, struct buf *why)
 
 json_t *input_json(const char *path, struct buf *why)
 {
-	struct buf raw = { 0 }, scratch = { 0 };
-	struct bytes text;
+	struct buf raw = { 0 };
 	json_t *loaded;
 
 	input_read(path, INPUT_BYTES_MOST, &raw);
-	loaded =
-	    encoding_read_document(buf_bytes(&raw), &scratch, &text, why) ? load_small_json(text, why) : NULL;
+	loaded = load_small_json(encoding_skip_mark(buf_bytes(&raw)), why);
 	buf_free(&raw);
-	buf_free(&scratch);
 	return loaded;
 }
 

@@ -17,23 +17,22 @@ FILE *input_open(const char *path);
 uint64_t input_size(FILE *f);
 /* Replaces *line by the next line, with its line feed. False at the end. */
 bool input_line(FILE *f, struct buf *line);
-/* Lines that a person may have saved, in any encoding. Set `file` and zero the rest. */
+/* Text that a person may have saved (encoding.h). Set `file` and zero the rest. What is borrowed is valid until the next call. */
 struct text_input {
 	FILE *file;
-	struct line_decoder decoder;
 	struct buf ahead;
 	size_t used; /* of `ahead` */
 	bool ended;
-	struct buf line; /* the last line as UTF-8, without its end */
-	struct bytes raw; /* the same as it is in the file, with its end */
+	uint64_t number; /* of the last line */
+	struct bytes line; /* the last line, without its end */
+	struct bytes raw; /* the same as it is in the file */
 };
-/* Reads the next line. LINE_INCOMPLETE at the end of the file; *why as in encoding.h. */
-enum line_result input_text_line(struct text_input *in, struct buf *why);
-/* Before anything is taken: reads `ahead` until it has `least` bytes or the file ends, and returns that as UTF-8, in `line`. */
+/* Reads the next line. False at the end of the file, or if it has appended a sentence to *why. */
+bool input_text_line(struct text_input *in, struct buf *why);
+/* Before anything is taken: reads `ahead` until it has `least` bytes or the file ends, and returns that. */
 struct bytes input_text_peek(struct text_input *in, size_t least);
-/* Instead of lines: replaces `line` by the next piece of the text, which may be empty. `ended` is set for the last one.
- * False if the text goes on with bytes that are not in its encoding. */
-bool input_text_piece(struct text_input *in);
+/* Instead of lines: returns the next bytes, which are not checked and may be none. `ended` is set for the last ones. */
+struct bytes input_text_piece(struct text_input *in);
 void input_text_close(struct text_input *in);
 /* Appends the whole file, which may have `most` bytes. */
 void input_read(const char *path, size_t most, struct buf *to);

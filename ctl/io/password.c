@@ -18,10 +18,10 @@ static json_t *read_password_line(const char *path)
 	struct buf why = { 0 };
 	json_t *password;
 
-	input_text_line(&in, &why);
-	if (why.size > 0 || (password = json_string(buf_text(&in.line))) == NULL)
-		quit(EXIT_USAGE, "%s is not valid text",
-		    path != NULL ? "the first line of --password-file" : "the password");
+	if (!input_text_line(&in, &why) && why.size > 0)
+		quit(EXIT_USAGE, "%s is not valid text: %s",
+		    path != NULL ? "--password-file" : "the password", buf_text(&why));
+	password = json_stringn((const char *)in.line.data, in.line.size);
 	input_text_close(&in);
 	return password;
 }

@@ -83,11 +83,11 @@ static bool on_edited_entry(void *arg, const struct ini_entry *e, struct buf *wh
 
 void conf_text_set(struct conf_text *t, const char *section, const char *name, const char *value)
 {
+	static const struct ini_syntax syntax = { .has_sections = true, .knows = is_known_option };
 	struct option_edit x = { section, name, buf_text(&t->text), .line = 1, .place = SIZE_MAX };
 	struct buf why = { 0 };
 
-	if (ini_file_parse(t->path.text, buf_bytes(&t->text), is_known_option, on_edited_entry, &x, &why) !=
-	    ERR_OK)
+	if (ini_file_parse(t->path.text, buf_bytes(&t->text), &syntax, on_edited_entry, &x, &why) != ERR_OK)
 		quit(EXIT_FAILED, "%s", buf_text(&why));
 	buf_append_text(&x.edited, x.rest);
 	if (x.place == SIZE_MAX && value != NULL)

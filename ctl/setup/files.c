@@ -130,8 +130,12 @@ struct buf files_read_pem(const char *folder, const char *name)
 	struct buf strict = { 0 };
 	struct buf why = { 0 };
 
-	if (!pem_read(buf_bytes(&raw), &strict, &why))
-		buf_clear(&strict);
+	/* A damaged key counts as lost, and can be replaced. A certificate has names that its successor must keep. */
+	if (!pem_read(buf_bytes(&raw), &strict, &why) && pem_is_meant(buf_bytes(&raw))) {
+		if (strstr(name, ".key") == NULL)
+			quit(EXIT_FAILED, "%s: %s", path_join(folder, name).text, buf_text(&why));
+		remark("%s: %s", path_join(folder, name).text, buf_text(&why));
+	}
 	buf_free(&raw);
 	buf_free(&why);
 	return strict;

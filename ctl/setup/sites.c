@@ -26,6 +26,8 @@ static char *take_site_value(enum option_id id, const char *section, const char 
 
 	if (value[0] == '\0')
 		quit(EXIT_USAGE, "--%s has an empty value", option_rows[id].name);
+	if (encoding_begins_with_curly_quote(bytes_text(value)))
+		quit(EXIT_USAGE, "--%s: %s " ENCODING_CURLY, option_rows[id].name, value);
 	if (conf_set(trial, section, option_rows[id].name, value, &why) != ERR_OK)
 		quit(EXIT_USAGE, "--%s: %s", option_rows[id].name, buf_text(&why));
 	conf_free(trial);

@@ -1,5 +1,5 @@
 /*
- * What holdfastctl imports, in any format and encoding. The first byte is the size of the pieces, which must not matter.
+ * What holdfastctl imports, in any format. The first byte is the size of the pieces, which must not matter.
  *
  * A refusal has a reason.
  */
@@ -7,21 +7,17 @@
 #include <sys/param.h>
 
 #include "common/text/base64.h"
-#include "common/text/encoding.h"
 #include "common/text/json_check.h"
 #include "common/format/file_format.h"
 #include "ctl/import/document.h"
 #include "ctl/import/entry_cutter.h"
-#include "ctl/import/guess.h"
 #include "tests/fuzz/common/fuzz.h"
 
 /* Appends the put of each form, or the cause of its refusal. */
 static void tell_entry(const struct entry_cutter *cutter, struct buf *story)
 {
-	struct guess guess = { 0 };
-
-	guess_add(&guess, buf_bytes(&cutter->entry));
-	buf_printf(story, "form %d\n", guess_form(&guess));
+	buf_printf(story, "form %d, %d\n", entry_form_of(buf_bytes(&cutter->entry)),
+	    entry_may_be_encoded(buf_bytes(&cutter->entry)));
 	for (enum entry_form form = ENTRY_PLAIN; form <= ENTRY_HOLDFAST; form++) {
 		const size_t before = story->size;
 		json_t *put = entry_read(buf_bytes(&cutter->entry), cutter->entry_line, form, story);
@@ -57,7 +53,7 @@ static void compare_with_jansson(struct bytes text)
 /* The entries of a document are valid JSON. */
 static void check_document(struct bytes text, enum entry_form named)
 {
-	struct document d = { .form = named };
+	struct document d = { .named = named };
 	struct buf why = { 0 };
 	const bool good = document_read(&d, text, &why);
 
@@ -70,27 +66,17 @@ static void check_document(struct bytes text, enum entry_form named)
 
 static void tell_export(struct bytes raw, size_t step, struct buf *story)
 {
-	struct line_decoder decoder = { 0 };
 	struct entry_cutter cutter = { 0 };
-	struct buf text = { 0 };
 	enum cut_result result = CUT_INCOMPLETE;
-	bool valid = true, last = false;
 
-	/* The marks at the beginning come in one piece. */
-	for (size_t at = 0, end = MIN(64, raw.size); valid && !last && result != CUT_REFUSED;
-	     end = MIN(end + step, raw.size)) {
-		struct bytes rest = bytes_of(raw.data + at, end - at), piece;
+	for (size_t at = 0; at <= raw.size && result != CUT_REFUSED; at += step) {
+		struct bytes piece = bytes_of(raw.data + at, MIN(step, raw.size - at));
 
-		last = end == raw.size;
-		buf_clear(&text);
-		valid = encoding_next_piece(&decoder, &rest, last, &text);
-		at = end - rest.size;
-		piece = buf_bytes(&text);
-		while ((result = entry_cutter_next(&cutter, &piece, last && valid, story)) == CUT_ENTRY)
+		while (
+		    (result = entry_cutter_next(&cutter, &piece, at + step > raw.size, story)) == CUT_ENTRY)
 			tell_entry(&cutter, story);
 	}
 	entry_cutter_fini(&cutter);
-	buf_free(&text);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

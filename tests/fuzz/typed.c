@@ -35,7 +35,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	const struct bytes in = bytes_of(data, size);
 	struct buf made = { 0 }, why = { 0 };
-	struct bytes text;
 	uint64_t value;
 
 	try_reader(encoding_read_lines, in);
@@ -45,8 +44,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	try_address(addr_input_peer, in);
 	quantity_parse_ms(in, &value);
 	quantity_parse_bytes(in, &value);
-	encoding_read_document(in, &made, &text, &why);
-	buf_clear(&made);
+	pem_is_meant(in);
 	escape_text(&made, in, "");
 	assert(encoding_check(buf_bytes(&made), 1, &why) && strchr(buf_text(&made), '\033') == NULL);
 	buf_free(&made);

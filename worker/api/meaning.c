@@ -408,15 +408,12 @@ static enum err check_unused_text(struct operation *op, struct bytes body, uint6
 
 enum err meaning_check_unused_body(struct operation *op, struct bytes body, uint64_t takes)
 {
-	struct buf converted = { 0 }, why = { 0 };
-	struct bytes text;
-	enum err e;
-
 	/* Each name costs a search. */
 	if (body.size > UNUSED_BODY_SEARCHED_MAX)
 		body.size = UNUSED_BODY_SEARCHED_MAX;
-	e = check_unused_text(op, encoding_read_document(body, &converted, &text, &why) ? text : body, takes);
-	buf_free(&converted);
-	buf_free(&why);
-	return e;
+	/* In UTF-16 the search would miss a condition. */
+	if (body.size > 0 && memchr(body.data, '\0', body.size) != NULL)
+		return operation_refuse(
+		    op, ERR_BAD_REQUEST, "this route takes no body, and this one is not UTF-8");
+	return check_unused_text(op, encoding_skip_mark(body), takes);
 }

@@ -103,6 +103,9 @@ static enum err refuse_foreign_backup(const struct backup_input *b)
 {
 	enum file_format format = file_format_of(buf_bytes(&b->buf));
 
+	if (format == FILE_FORMAT_OTHER)
+		log_warnx("%s does not begin like a Holdfast backup: %s", backup_input_name(b->name),
+		    file_format_explain(format));
 	if (!file_format_is_no_backup(format))
 		return ERR_OK;
 	log_errorx(

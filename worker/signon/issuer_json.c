@@ -90,9 +90,13 @@ static bool take_issuer_ca(struct issuer_draft *d)
 	const bool good =
 	    pem_read(jwt_text(d->object, "ca"), &d->ca, &damage) && keys_are_certificates(buf_bytes(&d->ca));
 
-	buf_free(&damage);
 	d->is.ca = buf_bytes(&d->ca);
-	return good || refuse_member(d, "ca", "must be a string with certificates in PEM format, and no key");
+	if (!good)
+		refuse_member(d, "ca", "must be a string with certificates in PEM format, and no key");
+	if (damage.size > 0)
+		buf_printf(d->why, "; %s", buf_text(&damage));
+	buf_free(&damage);
+	return good;
 }
 
 static bool take_key_source(struct issuer_draft *d)

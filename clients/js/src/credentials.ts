@@ -2,7 +2,8 @@
 
 import { statSync } from "node:fs";
 import { createSecureContext } from "node:tls";
-import { readText, type Settings } from "./settings.js";
+import { readText, strip } from "./client-conf.js";
+import type { Settings } from "./settings.js";
 
 export interface Credential {
   readonly token: string | undefined;
@@ -31,8 +32,8 @@ function tracking<T>(files: Record<string, string | undefined>, parse: (texts: (
 }
 
 function parseToken(text: string | undefined, origin: string): string | undefined {
-  const token = text?.trim().replace(/^(["'])(.*)\1$/, "$2");
-  if (token !== undefined && !/^[!-~]+$/.test(token)) throw new TypeError(`${origin} must hold the token as one word`);
+  const token = text && strip(text);
+  if (token !== undefined && !/^[!-~]+$/.test(token)) throw new TypeError(`${origin} must hold the token as one word of ASCII`);
   return token;
 }
 

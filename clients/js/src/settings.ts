@@ -1,15 +1,12 @@
 // Finds a client's settings as holdfastctl does: in the arguments, then in the variables, then in client.conf.
 
-import { existsSync, readFileSync, realpathSync, statSync } from "node:fs";
-import { dirname, join, resolve } from "node:path";
+import { existsSync, statSync } from "node:fs";
+import { join, resolve } from "node:path";
 import { checkDuration, checkNames, checkTimeout } from "./check.js";
+import { type Endpoint, type Found, parseEndpoints, parseFile, parseTimeout, readText, strip } from "./client-conf.js";
 import type { ClientOptions } from "./types.js";
 
-export interface Endpoint {
-  readonly url: string;
-  readonly tls: boolean;
-  readonly address: { host: string; port: number } | { socketPath: string };
-}
+export type { Endpoint };
 
 export interface Settings extends Pick<ClientOptions, "token" | "tokenFile" | "tlsCa" | "tlsCertificate" | "tlsKey"> {
   readonly endpoints: readonly Endpoint[];
@@ -17,53 +14,10 @@ export interface Settings extends Pick<ClientOptions, "token" | "tokenFile" | "t
   readonly outage: number;
 }
 
-/** A setting's text, and where it comes from. */
-interface Found {
-  readonly text: string;
-  readonly origin: string;
-}
-
 const TEXT_OPTIONS = ["config", "token", "tokenFile", "tlsCa", "tlsCertificate", "tlsKey"] as const;
-const FILE_SETTINGS = ["endpoints", "token_file", "tls_ca", "tls_certificate", "tls_key", "timeout", "output"];
-const UNIT_MS: Record<string, number> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
 const variable = (name: string): string | undefined => process.env[name] || undefined;
 const expandHome = (path: string): string => path.replace(/^~(?=\/)/, () => variable("HOME") ?? "~");
-
-/** Reads UTF-8, or the UTF-16 that Windows PowerShell writes. */
-export function readText(path: string, what: string): string {
-  try {
-    const bytes = readFileSync(path);
-    return bytes.toString(bytes[0] === 0xff && bytes[1] === 0xfe ? "utf16le" : "utf8").replace(/^\ufeff/, "");
-  } catch (cause) {
-    throw new TypeError(`cannot read ${what} ${path}: ${(cause as Error).message}`, { cause });
-  }
-}
-
-function parseValue(text: string): string {
-  const [, mark, quoted] = /^\s*(["'])((?:\1\1|(?!\1).)*)\1\s*(?:[#;].*)?$/.exec(text) ?? [];
-  return mark && quoted !== undefined ? quoted.replaceAll(mark + mark, mark) : text.replace(/\s(;|#(\s|$)).*/, "").trim();
-}
-
-function parseFile(path: string, text: string): Map<string, Found> {
-  const found = new Map<string, Found>();
-  let last = "";
-  for (const [index, line] of text.split(/\r\n?|\n/).entries()) {
-    if (/^\s*([#;]|$)/.test(line)) continue;
-    const list = found.get(last);
-    if (list?.text.endsWith(",") && /^\s[^=]*$/.test(line)) {
-      found.set(last, { ...list, text: list.text + parseValue(line) });
-      continue;
-    }
-    const [, name, value = ""] = /^\s*([\w-]+)\s*[=:](.*)$/.exec(line) ?? [];
-    if (!name) throw new TypeError(`${path}:${index + 1}: this line is not NAME = VALUE`);
-    last = name.toLowerCase().replaceAll("-", "_");
-    if (!FILE_SETTINGS.includes(last)) throw new TypeError(`${path}:${index + 1}: there is no setting "${name}"`);
-    const expanded = parseValue(value).replace(/^\$CONF_DIR(?=\/)/, () => dirname(realpathSync(path)));
-    found.set(last, { text: expanded, origin: `${path}:${index + 1}: ${last}` });
-  }
-  return found;
-}
 
 /** The strongest first. An unreadable file may name another cluster than the default, so only other endpoints make up for it. */
 function readFiles(config: string | undefined, hasEndpoints: boolean): Map<string, Found>[] {
@@ -78,36 +32,11 @@ function readFiles(config: string | undefined, hasEndpoints: boolean): Map<strin
     try {
       if (existsSync(path)) text = readText(path, "the config");
     } catch (error) {
-      if (!hasEndpoints && !files.some((file) => file.has("endpoints"))) throw error;
+      if (!(error as Error).cause || (!hasEndpoints && !files.some((file) => file.has("endpoints")))) throw error;
     }
     files.push(parseFile(path, text));
   }
   return files;
-}
-
-function parseEndpoint(text: string, origin: string, tlsByDefault: boolean): Endpoint {
-  if (/^unix:./.test(text)) return { url: text, tls: false, address: { socketPath: text.replace(/^unix:(\/\/(?=\/))?/, "") } };
-  const [, scheme, host, digits] = /^(?:(https?):\/\/)?(\[[\da-f:.]+\]|[\w.-]+)(?::(\d+))?\/?$/.exec(text.toLowerCase()) ?? [];
-  const tls = scheme ? scheme === "https" : tlsByDefault;
-  const port = Number(digits ?? (scheme ? (tls ? 443 : 80) : 8080));
-  if (!host || port < 1 || port > 65535) throw new TypeError(`${origin}: "${text}" is not HOST:PORT, https://HOST:PORT or unix:PATH`);
-  return { url: `${tls ? "https" : "http"}://${host}:${port}`, tls, address: { host: host.replace(/[[\]]/g, ""), port } };
-}
-
-function parseEndpoints({ text, origin }: Found, tlsByDefault: boolean): Endpoint[] {
-  const words = text.match(/[^\s,;]+/g);
-  if (!words) throw new TypeError(`${origin}: the list is empty`);
-  return words.map((word) => parseEndpoint(word, origin, tlsByDefault));
-}
-
-function parseTimeout({ text, origin }: Found): number {
-  let ms = 0;
-  const rest = text.replace(/(\d+(?:\.\d+)?)\s*(ms|s|m|h|d)/g, (_, amount: string, unit: string) => {
-    ms += Number(amount) * (UNIT_MS[unit] ?? NaN);
-    return "";
-  });
-  if (rest.trim() !== "" || ms < 1) throw new TypeError(`${origin}: "${text}" is not a time like 500ms, 10s or 1h30m`);
-  return ms;
 }
 
 function checkOptions(options: ClientOptions): void {
@@ -134,7 +63,7 @@ export function findSettings(options: ClientOptions): Settings {
   // The files are read again later, perhaps in another working directory.
   const path = (name: string, given?: string) => {
     const found = find(name, given);
-    return found && resolve(expandHome(found.text));
+    return found && resolve(expandHome(given ?? strip(found.text)));
   };
   const token = options.token ?? (options.tokenFile ? undefined : inherited("HOLDFAST_TOKEN"));
   const tlsCa = path("tls_ca", options.tlsCa);

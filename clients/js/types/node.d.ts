@@ -22,7 +22,8 @@ declare function setTimeout(callback: () => void, ms: number): object;
 declare function clearTimeout(timer: object | undefined): void;
 
 declare module "node:buffer" {
-  type Encoding = "utf8" | "utf16le" | "latin1" | "base64";
+  type Encoding = "utf8" | "latin1" | "base64";
+  function isUtf8(bytes: Uint8Array): boolean;
   interface Buffer extends Uint8Array {
     toString(encoding?: Encoding): string;
     equals(other: Uint8Array): boolean;

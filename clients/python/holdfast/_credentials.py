@@ -8,7 +8,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Generic, TypeVar
 
-from ._settings import Settings, read_text
+from ._client_conf import read_text, strip
+from ._settings import Settings
 
 T = TypeVar("T")
 
@@ -44,8 +45,8 @@ def _load_token(settings: Settings) -> str | None:
     source, text = "the token", settings.token
     if text is None and settings.token_file:
         source, text = f"the token in {settings.token_file}", read_text(settings.token_file)
-    if text is not None and not re.fullmatch("[!-~]+", text := text.strip()):
-        raise ValueError(f"{source} must be one word")
+    if text is not None and not re.fullmatch("[!-~]+", text := strip(text)):
+        raise ValueError(f"{source} must be one word of ASCII")
     return text
 
 

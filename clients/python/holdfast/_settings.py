@@ -2,17 +2,13 @@
 
 import math
 import os
-import re
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-File = str | os.PathLike[str]
+from ._client_conf import NAMES, Found, parse_duration, parse_endpoint, parse_file, split_endpoints, strip
 
-_NAMES = "endpoints", "token_file", "tls_ca", "tls_certificate", "tls_key", "timeout"
-_SECONDS = {"ms": 0.001, "msec": 0.001, "millisecond": 0.001, "s": 1, "sec": 1, "second": 1, "m": 60, "min": 60, "minute": 60}
-_SECONDS |= {"h": 3600, "hr": 3600, "hour": 3600, "d": 86400, "day": 86400}
-_AMOUNT = r"(\d+(?:\.\d+)?) *([a-z]+) *"
+File = str | os.PathLike[str]
 
 
 @dataclass(frozen=True)
@@ -27,57 +23,10 @@ class Settings:
     outage: float
 
 
-def read_text(path: Path) -> str:
-    """Editors on Windows add a byte order mark, and PowerShell writes UTF-16."""
-    raw = path.read_bytes()
-    return raw.decode("utf-16" if raw[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8-sig", "surrogateescape")
-
-
 def check_timeout(seconds: float) -> float:
     if not 0 < seconds < math.inf:
         raise ValueError(f"the timeout must be a positive number of seconds, not {seconds}")
     return seconds
-
-
-def _parse_duration(text: str) -> float:
-    amounts = [(float(number), _SECONDS.get(unit) or _SECONDS.get(unit.removesuffix("s"))) for number, unit in re.findall(_AMOUNT, text)]
-    if not re.fullmatch(f"({_AMOUNT})+", text) or not all(unit for _, unit in amounts):
-        raise ValueError(f'the timeout "{text}" is not a duration such as 10s or 500ms')
-    return sum(number * (unit or 0) for number, unit in amounts)
-
-
-def _parse_endpoint(text: str, secure: bool) -> str:
-    if re.fullmatch("unix:.+", text):
-        return text
-    match = re.fullmatch(r"(https?://)?((?:[\w.-]+|\[[\w:.%]+\])(?::(\d+))?)/?", text, re.IGNORECASE)
-    if not match or not (match[1] or match[3]) or int(match[3] or 0) > 65535:
-        raise ValueError(f'the endpoint "{text}" is not HOST:PORT, https://HOST:PORT or unix:PATH')
-    return (match[1] or ("https://" if secure else "http://")).lower() + match[2]
-
-
-def _parse_value(text: str) -> str:
-    if quoted := re.fullmatch(r"""(["'])((?:(?!\1).|\1\1)*)\1\s*(?:[#;].*)?""", text):
-        return quoted[2].replace(quoted[1] * 2, quoted[1])
-    return re.split(r"(?:^|\s)(?:;|#(?:\s|$))", text)[0].strip()
-
-
-def _parse_file(path: Path) -> dict[str, str]:
-    found: dict[str, str] = {}
-    name = ""
-    for number, line in enumerate(read_text(path).splitlines(), 1):
-        if line.strip()[:1] in ("", "#", ";"):
-            continue
-        if line[0].isspace() and found.get(name, "").endswith(",") and "=" not in line:
-            found[name] += _parse_value(line.strip())
-        elif match := re.fullmatch(r"([\w-]+)\s*[=:]\s*(.*)", line.strip()):
-            name, value = match[1].lower().replace("-", "_"), _parse_value(match[2])
-            # As for holdfastctl, a misspelt token_file or tls_ca must not go unnoticed.
-            if name not in (*_NAMES, "output"):
-                raise ValueError(f'{path}:{number}: there is no setting "{name}"')
-            found[name] = re.sub(r"^\$CONF_DIR(?=/)", lambda _: str(path.resolve().parent), value)
-        else:
-            raise ValueError(f"{path}:{number}: this line is not NAME = VALUE")
-    return found
 
 
 def _files(config: File | None) -> Iterator[Path]:
@@ -90,14 +39,15 @@ def _files(config: File | None) -> Iterator[Path]:
             yield path
 
 
-def _inherit(config: File | None, has_endpoints: bool) -> dict[str, str]:
+def _inherit(config: File | None, has_endpoints: bool) -> dict[str, Found]:
     """A program that names its file ignores the variables. They may be about another cluster, and the two must not be mixed."""
-    names = () if config else (*_NAMES, "token")
-    found = {name: value for name in names if (value := os.environ.get(f"HOLDFAST_{name.upper()}"))}
+    names = () if config else (*NAMES, "token")
+    variables = {name: f"HOLDFAST_{name.upper()}" for name in names}
+    found = {name: Found(value, variable) for name, variable in variables.items() if (value := os.environ.get(variable))}
     config = config or os.environ.get("HOLDFAST_CONFIG")
     for path in _files(config):
         try:
-            found = _parse_file(path) | found
+            found = parse_file(path) | found
         except OSError as error:
             if config or not (has_endpoints or "endpoints" in found):
                 raise ValueError(f"cannot read {path}: {error.strerror}") from None
@@ -109,20 +59,23 @@ def gather(
     **files: File | None,
 ) -> Settings:
     found = _inherit(config, endpoints is not None)
-    paths = {name: Path(file).expanduser().absolute() if (file := given or found.get(name)) else None for name, given in files.items()}
+    texts = {name: strip(setting.text) for name, setting in found.items()}
+    paths = {name: Path(file).expanduser().absolute() if (file := given or texts.get(name)) else None for name, given in files.items()}
     if token is None and not files["token_file"]:
-        token = found.get("token")
+        token = texts.get("token")
+    origin = "endpoints"
     if endpoints is None:
-        endpoints = found.get("endpoints", "127.0.0.1:8080")
-    words = re.findall(r"[^,;\s]+", endpoints) if isinstance(endpoints, str) else endpoints
+        listed = found.get("endpoints", Found("127.0.0.1:8080", origin))
+        endpoints, origin = listed.text, listed.origin
+    words = split_endpoints(endpoints) if isinstance(endpoints, str) else endpoints
     if not words:
-        raise ValueError("the list of endpoints is empty")
+        raise ValueError(f"{origin}: the list of endpoints is empty")
     if not outage >= 0:
         raise ValueError(f"the outage must be a number of seconds, not {outage}")
     return Settings(
-        endpoints=[_parse_endpoint(word, bool(paths["tls_ca"] or paths["tls_certificate"])) for word in words],
+        endpoints=[parse_endpoint(word, origin, bool(paths["tls_ca"] or paths["tls_certificate"])) for word in words],
         token=token,
-        timeout=check_timeout(_parse_duration(found.get("timeout", "10s").lower()) if timeout is None else timeout),
+        timeout=check_timeout(parse_duration(found.get("timeout", Found("10s", "timeout"))) if timeout is None else timeout),
         outage=outage,
         **paths,
     )

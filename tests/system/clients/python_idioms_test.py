@@ -39,7 +39,7 @@ def settings_of(*arguments, **options):
 
 def test_an_argument_beats_a_variable_which_beats_the_file(tmp_path, monkeypatch):
     text = '# ours\r\nendpoints = a:1, ; first\r\n  http://[::1]:2/\r\nToken-File = "$CONF_DIR/a ""#"" b" # quoted\r\ntimeout: 1m 30s\r\n'
-    (tmp_path / "client.conf").write_text(text + "output = json\r\n", encoding="utf-16")
+    (tmp_path / "client.conf").write_text(text + "output = json\r\n", encoding="utf-8-sig")
     (tmp_path / 'a "#" b').write_text("secret\n")
     found = settings_of(config=tmp_path)
     assert (found.endpoints, found.token_file, found.timeout) == (["http://a:1", "http://[::1]:2"], tmp_path / 'a "#" b', 90)

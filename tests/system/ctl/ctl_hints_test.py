@@ -1,6 +1,5 @@
 """What holdfastctl says to people who come from other tools, and where it must not alarm them."""
 
-import json
 import subprocess
 
 import pytest
@@ -23,12 +22,3 @@ def test_only_a_file_that_the_shell_may_have_emptied_gets_a_warning(nodes):
         done = subprocess.run(["sh", "-ec", f"holdfastctl access set app {redirection}"], env=ctl.env, cwd=ctl.directory,
                               capture_output=True, text=True, timeout=PATIENCE, check=True)
         assert ("erased" in done.stderr) == warns
-
-
-def test_an_import_warns_of_values_with_two_readings(nodes):
-    ctl, _ = ready(nodes)
-    for values in ["w6kx"], ["w7F1"], ["5pel"], ["a b", "c d", "c2VjcmV0"]:
-        entries = [{"key": f"k{i}", "value": value} for i, value in enumerate(values)]
-        for text in json.dumps(entries), "\n".join(map(json.dumps, entries)):
-            assert "warning" in ctl("import", stdin=text.encode()).err
-            assert "warning" not in ctl("import --format plain", stdin=text.encode()).err

@@ -119,14 +119,19 @@ def test_files_are_read_as_editors_save_them(nodes):
     ctl("put a 1")
     token = guarded([node])[0].admin
     own, right, other = (pathlib.Path(p).read_text() for p in (authority.issue("app"), authority.path, authority.issue("other")))
-    bundle = re.search("-+BEGIN CERT.*?END CERTIFICATE-+\n", other, re.S)[0] + "  " + right.replace("\n", "\n  ")
+    bundle = re.search("-+BEGIN CERT.*?END CERTIFICATE-+\n", other, re.S)[0] + right
     settings = f'# mine\nendpoints = "{node.https}"\ntoken_file = ~/token\ntls_ca = ca\n'
     settings += 'tls-certificate = own\ntls_key = own\noutput =\u00a0json\n'
     del ctl.env["HOLDFAST_ENDPOINTS"]
-    for encoding, end in (("utf-8-sig", "\r\n"), ("utf-16", "\r\n"), ("utf-16-le", "\n"), ("utf-8", "\r")):
-        for name, text in {"conf": settings, "token": f" {token} \n", "ca": bundle, "own": own}.items():
-            (place / name).write_bytes(text.replace("\n", end).encode(encoding))
-        assert json.loads(ctl("-c conf get a -t 1m30s").out)["value"] == "1"
+    for name, text in (files := {"conf": settings, "token": f" {token} \n", "ca": bundle, "own": own}).items():
+        (place / name).write_bytes(text.replace("\n", "\r\n").encode("utf-8-sig"))
+    assert json.loads(ctl("-c conf get a -t 1m30s").out)["value"] == "1"
+    for name, text in files.items():
+        mangled = [text.encode("utf-16"), text.encode("utf-16-le")] + [text.replace("\n", "\r").encode()] * (name != "token")
+        for saved in mangled + [text.replace("\n", "\n  ").encode()] * (name in ("ca", "own")):
+            (place / name).write_bytes(saved)
+            assert re.search(f"{name}.*line 1 ", ctl("-c conf get a", 2).err)
+        (place / name).write_text(text)
     assert ctl(f"get a -e {node.http}", HOLDFAST_TOKEN=f"\ufeff{token}\r").out == "1"
     assert ctl(f"get a -e {node.http} --token-file -", stdin=token.encode()).out == "1"
     write_private(str(place / "token"), "two words")

@@ -259,7 +259,7 @@ def test_an_export_does_not_make_expiring_keys_permanent(nodes):
     ctl("put session 1 --ttl 1h")
     revision = ctl.json("put stays 1")["revision"]
     ctl("del gone")
-    dump = ctl(f"export --revision {revision}").raw
+    dump = ctl(f"export --revision {revision} --unknown-ttl 1s").raw
     ctl("del -p '' --all")
     assert ctl.json("import", stdin=dump)["keys"] == 3
     session, stays = (ask(node, "", f"GET /v1/kv/{key}?ttl=1").headers for key in ("session", "stays"))

@@ -310,21 +310,16 @@ def test_the_configuration_is_checked_and_printed(nodes, fake):
     assert run(fake, "-c", path, "-T").stdout == printed
 
 
-def test_a_limit_over_what_a_node_takes_is_lowered_with_a_warning(nodes, fake):
+def test_a_limit_over_what_a_node_takes_is_refused(nodes, fake):
     path = os.path.join(nodes.directory, "some.conf")
     with open(path, "w") as f:
         f.write("[limits]\nvalue = 9MiB\n")
-    ran = run(fake, "-c", path, "--limits-key=16KiB", "-t")
-    assert (ran.returncode, ran.stdout) == (0, "the configuration is good\n")
-    *warnings, last = ran.stderr.splitlines()
-    assert last.endswith(f"info: read {path}")
-    said = [line.split("warning: ")[1] for line in warnings]
-    assert said == [
-        f"{path}:2: [limits] value: 9MiB is too large; 8MiB is used instead",
-        "--limits-key=16KiB: [limits] key: 16KiB is too large; 4KiB is used instead",
-    ]
-    printed = run(fake, "-c", path, "-T").stdout
-    assert "\nvalue = 8MiB\n" in printed
+    for words, said in [
+        (["-c", path], f"{path}:2: [limits] value: 9MiB is not between 1 and 8MiB"),
+        (["--limits-key=16KiB"], "[limits] key: 16KiB is not between 1 and 4KiB"),
+    ]:
+        ran = run(fake, *words, "-t")
+        assert ran.returncode == 78 and said in ran.stderr
 
 
 def test_flags_win_over_the_file(nodes, fake):

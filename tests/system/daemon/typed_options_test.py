@@ -9,10 +9,10 @@ import pytest
 from nodes import PATIENCE, ROOT, SUPERVISOR, read_text
 
 
-def printed(tmp_path, text, **variables):
+def printed(tmp_path, text, status=0, **variables):
     (tmp_path / "n.conf").write_text(text)
     done = subprocess.run([SUPERVISOR, "-T", "-c", "n.conf"], cwd=tmp_path, env=variables, capture_output=True, text=True, timeout=PATIENCE)
-    assert done.returncode == 0, done.stderr
+    assert done.returncode == status, done.stderr
     return done
 
 
@@ -22,7 +22,7 @@ def test_the_shipped_file_has_a_line_to_uncomment_for_every_option(tmp_path):
     assert "\nkeep = 30" in printed(tmp_path, re.sub(r"(?m)^#keep =.*", "keep = 30", shipped)).stdout
 
 
-@pytest.mark.parametrize("form", ['"A", "B"', '["A", "B"]', "[A, B]", "{A,B}", "['A','B']", "A B", '"A" "B"', "A,\u00a0B", "A,\n  B"])
+@pytest.mark.parametrize("form", ['"A", "B"', "A B", '"A" "B"', "A,\u00a0B", "A,\n  B"])
 def test_the_first_admins_are_read_from_any_usual_list(tmp_path, form):
     done = printed(tmp_path, f"[access]\nfirst_admin = {form.replace('A', 'urn:x:a').replace('B', 'b.example')}\n")
     assert re.search("first_admin = urn:x:a, ?b.example\n", done.stdout) and done.stderr == ""
@@ -34,9 +34,14 @@ def test_an_odd_name_stays_one_name_with_a_warning(tmp_path, typed):
     assert f"first_admin = {typed}\n" in done.stdout and "is one name" in done.stderr
 
 
-@pytest.mark.parametrize("typed, read", [('["a.b", "c.d"]', "a.b, c.d"), ("[a.b, c.d]", "a.b, c.d"), ("[::1], [::2]", "[::1], [::2]")])
-def test_only_the_brackets_of_a_list_are_dropped(tmp_path, typed, read):
-    assert f"hosts = {read}\n" in printed(tmp_path, f"[http]\nhosts = {typed}\n").stdout
+@pytest.mark.parametrize("option", ["[access]\nfirst_admin", "[http]\nhosts"])
+@pytest.mark.parametrize("form", ['["a.b", "c.d"]', "[a.b, c.d]", "{a.b,c.d}", "['a.b','c.d']"])
+def test_a_list_in_brackets_is_refused(tmp_path, option, form):
+    assert re.search("n.conf:2: .*without brackets", printed(tmp_path, f"{option} = {form}\n", 78).stderr)
+
+
+def test_the_brackets_of_addresses_stay(tmp_path):
+    assert "hosts = [::1], [::2]\n" in printed(tmp_path, "[http]\nhosts = [::1], [::2]\n").stdout
 
 
 @pytest.mark.parametrize("name, value, line", [("PORT", "3000", "[http] listen = 127.0.0.1:7001"), ("DATA_DIR", "/b", "[node] data = /a")])

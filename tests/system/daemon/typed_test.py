@@ -21,7 +21,7 @@ from nodes import BUILD, HTTP_WORKERS, PATIENCE, ROOT
 from offline import offline
 
 HOLDFASTD = os.path.join(BUILD, "holdfastd")
-ENCODINGS = ("utf-8-sig", "utf-16", "utf-16-le", "utf-16-be", "utf-32")
+WIDE_ENCODINGS = ("utf-16", "utf-16-le", "utf-16-be", "utf-32")
 
 
 def save(nodes, name, content):
@@ -58,10 +58,27 @@ def test_an_option_on_the_line_of_its_section_counts(nodes):
         get_over_tls(node, a)
 
 
-def test_a_comment_that_may_be_a_mistyped_member_is_named(nodes):
+def refusal(nodes, *words, **env):
+    """What a start says, if holdfastd -t says the same."""
+    (status, _, said), start = holdfastd(nodes, "-t", *words, **env), holdfastd(nodes, *words, **env)
+    assert status == start[0] == 78 and said.splitlines()[-1] == start[2].splitlines()[-1], said
+    return said
+
+
+def test_a_comment_that_may_be_a_mistyped_member_is_refused(nodes):
     text = "[node]\nid = n1\n[cluster]\nmembers = n1=127.0.0.1:9000 ; n2=127.0.0.2:900O\n"
-    out, err = printed(nodes, "-c", save(nodes, "typo.conf", text))
-    assert "members = n1=127.0.0.1:9000\n" in out and '"; n2=127.0.0.2:900O" is a comment' in err
+    assert "typo.conf:4: [cluster] members: a ; is ambiguous" in refusal(nodes, "-c", save(nodes, "typo.conf", text))
+
+
+def test_flags_and_variables_are_not_repaired(nodes):
+    for words, env, cause in [
+        (["--data", "\u201cd\u201d"], {}, "typographic"),
+        ([], {"IDENTIFIER": "\u201cn1\u201d"}, "typographic"),
+        ([], {"JOIN": "127.0.0.1:1;127.0.0.1:2"}, "put commas"),
+        (["--limits-key", "16KiB"], {}, "4KiB"),
+        (["--limits-value", "4MiB", "--http-body-max", "2MiB"], {}, "must not exceed"),
+    ]:
+        assert cause in refusal(nodes, *words, **env)
 
 
 def test_what_is_not_read_as_it_was_meant_is_named(nodes):
@@ -81,13 +98,31 @@ def test_what_is_not_read_as_it_was_meant_is_named(nodes):
         assert status == wanted and (words in err if words else err == ""), (text, err)
 
 
-def test_every_encoding_gives_the_same_configuration(nodes):
+def test_a_configuration_is_utf8_and_the_advice_converts_any_other(nodes):
     text = "# é\n[node]\nid = n1\ndata = /srv/é\n"
     wanted = printed(nodes, "-c", save(nodes, "clean.conf", text))
-    for encoding in ENCODINGS:
-        for end in ("\r\n", "\r"):
-            save(nodes, "etc/conf.d/a.conf", text.replace("\n", end).encode(encoding))
-            assert printed(nodes, "-c", "etc") == wanted, (encoding, end)
+    save(nodes, "etc/conf.d/a.conf", text.replace("\n", "\r\n").encode("utf-8-sig"))
+    assert printed(nodes, "-c", "etc") == wanted
+    for encoding in *WIDE_ENCODINGS, "cp1252":
+        save(nodes, "etc/conf.d/a.conf", text.encode(encoding))
+        assert "a.conf: line 1 is not UTF-8" in refusal(nodes, "-c", "etc")
+    for end in "\r", "\r\r\n":
+        assert re.search("line 1 has a CR.*mac2unix", refusal(nodes, "-c", save(nodes, "a.conf", text.replace("\n", end))))
+    saved = text.replace("\n", "\r\n").encode("utf-16")
+    advice = re.search("convert it with ([^,]*)", refusal(nodes, "-c", save(nodes, "a.conf", saved)))[1]
+    converted = subprocess.run(advice.split(), input=saved, capture_output=True, timeout=PATIENCE, check=True).stdout
+    assert printed(nodes, "-c", save(nodes, "a.conf", converted)) == wanted
+
+
+def test_data_under_a_name_in_typographic_quotes_stays_in_use(nodes):
+    conf = save(nodes, "a.conf", "[node]\nid = n1\ndata = \u201ca\u201d\n")
+    os.mkdir(os.path.join(nodes.directory, "\u201ca\u201d"))
+    assert "a.conf:3: [node] data" in refusal(nodes, "-c", conf)
+    old = nodes.node("n1").start()
+    old.stop()
+    os.rename(old.data, os.path.join(nodes.directory, "\u201ca\u201d"))
+    kept, said = printed(nodes, "-c", conf)
+    assert "\ndata = ./\u201ca\u201d\n" in kept and "exists under that literal name" in said
 
 
 @pytest.mark.parametrize("node_id, data", [('"n1"', '"/srv/a"'), ("\u00a0n1", "~/a")])
@@ -118,24 +153,38 @@ def rename_node(node, name):
 
 
 def test_each_authority_of_a_bundle_is_trusted(nodes):
-    first, indented, wide, glued, disabled = (Authority(nodes) for _ in range(5))
-    bundle = (first.pem + textwrap.indent(indented.pem, "    ")).encode() + wide.pem.replace("\n", "\r\n").encode("utf-16")
-    bundle += (first.pem.strip() + glued.pem + textwrap.indent(disabled.pem, "# ")).encode()
+    first, marked, disabled = (Authority(nodes) for _ in range(3))
+    bundle = first.pem.encode() + marked.pem.replace("\n", "\r\n").encode("utf-8-sig") + textwrap.indent(disabled.pem, "# ").encode()
     node = with_https(nodes.node(http_tls_clients="require", http_tls_client_ca=save(nodes, "bundle", bundle)), first).start()
-    for authority in (first, indented, wide, glued):
+    for authority in (first, marked):
         assert get_over_tls(node, first, authority.issue("client")) == 200
     with pytest.raises(requests.ConnectionError):
         get_over_tls(node, first, disabled.issue("client"))
 
 
-def test_secrets_and_tokens_are_read_in_every_encoding(nodes):
+def test_a_mangled_authority_is_refused_with_its_line(nodes):
+    first, second = Authority(nodes), Authority(nodes)
+    line = first.pem.count("\n") + 1
+    for bundle, wanted in [
+        ((first.pem + textwrap.indent(second.pem, "    ")).encode(), f"line {line} belongs to a damaged block"),
+        (first.pem.encode() + second.pem.encode("utf-16"), f"line {line} is not UTF-8"),
+        ((first.pem.strip() + second.pem).encode(), "line 1 belongs to a damaged block"),
+    ]:
+        for option in "--cluster-tls-ca", "--access-login-key-file":
+            assert wanted in refusal(nodes, option, save(nodes, "bundle", bundle))
+
+
+def test_secrets_and_tokens_are_utf8(nodes):
     secret = new_secret()
-    forms = [f"{secret}\r\n".encode(e) for e in ENCODINGS] + [f' "{secret}"\u00a0 \n\n'.encode()]
+    forms = [f"{secret}\r\n".encode("utf-8-sig"), f"\n{secret}".encode(), f' "{secret}"\u00a0 \n\n'.encode()]
+    for form in *(f"{secret}\r\n".encode(e) for e in WIDE_ENCODINGS), f"\u201c{secret}\u201d".encode():
+        for option in "--peer-secret-file", "--cluster-token-file":
+            assert re.search("line 1|typographic", said := refusal(nodes, option, save(nodes, "secret", form))) and secret[9:] not in said
     for form in forms:
         path = save(nodes, "secret", form)
         status, said = offline(nodes.node(), "-t", "--peer-secret-file", path, "--cluster-token-file", path)
         assert status == 0 and re.fullmatch(".*info: no configuration file was read.*\nthe configuration is good\n", said)
-    files = iter(forms[::2])
+    files = iter(forms)
 
     def with_next_file(node):
         node.options["peer-secret-file"] = save(nodes, node.id + ".secret", next(files))
@@ -209,13 +258,15 @@ def test_a_mounted_file_wins_over_the_defaults_of_the_image(nodes):
     assert settings(mounted) == [nodes.directory + "/n1", "127.0.0.1:81"]
 
 
-def test_an_import_is_read_in_every_encoding(nodes):
+def test_an_import_is_utf8(nodes):
     ctl, _ = ready(nodes)
-    for encoding in ENCODINGS:
-        records = [{"key": f"{encoding}/{n}", "value": "café 上\U0001f600" * 3000} for n in range(4)]
-        text = "".join(json.dumps(r, ensure_ascii=False) + end for r, end in zip(records, ("\r\n", "\r", "\u00a0\n\n", "")))
-        assert ctl.json("import", stdin=text.encode(encoding))["keys"] == 4
-        assert ctl(f"get {encoding}/3").out == records[3]["value"]
+    records = [{"key": f"k{n}", "value": "café 上\U0001f600" * 3000} for n in range(4)]
+    text = "".join(json.dumps(r, ensure_ascii=False) + end for r, end in zip(records, ("\r\n", "\n", "\u00a0\n\n", "")))
+    for encoding in WIDE_ENCODINGS:
+        assert "line 1 is not UTF-8" in ctl("import", 1, text.encode(encoding)).err
+    assert "line 1 has a CR without an LF" in ctl("import", 1, text.replace("\r\n", "\r").encode()).err
+    assert ctl.json("import", stdin=text.encode("utf-8-sig"))["keys"] == 4
+    assert ctl("get k3").out == records[3]["value"]
 
 
 def test_a_wrong_line_of_an_import_is_named_with_its_cause(nodes):
@@ -260,6 +311,13 @@ def test_a_node_keeps_the_place_that_it_got_while_a_line_was_ignored(nodes, line
     assert os.path.exists(former) and printed(nodes, "-c", conf) == (fresh, "")
 
 
-def test_an_item_behind_a_semicolon_is_a_comment_with_a_warning(nodes):
-    text, warnings = printed(nodes, "-c", save(nodes, "a.conf", "[http]\nlisten = 127.0.0.1:1 ; 127.0.0.1:2\n"))
-    assert "\nlisten = 127.0.0.1:1\n" in text and '"; 127.0.0.1:2" is a comment' in warnings
+def test_an_item_behind_a_semicolon_is_refused(nodes):
+    conf = save(nodes, "a.conf", "[http]\nlisten = 127.0.0.1:1 ; 127.0.0.1:2\n")
+    assert "a.conf:2: [http] listen: a ; is ambiguous" in refusal(nodes, "-c", conf)
+
+
+def test_a_body_in_utf16_is_not_ignored(nodes):
+    ctl, node = ready(nodes)
+    ctl("put a 1")
+    assert requests.delete(node.url + "/v1/kv/a", data='{"if": []}'.encode("utf-16"), timeout=PATIENCE).status_code == 400
+    assert ctl("get a").out == "1"

@@ -189,7 +189,8 @@ def test_each_handshake_follows_the_revocation_list(nodes, tmp_path, program):
              (crl_of(authority, encoding=der)[:-1], set()), (authority.pem.encode(), set())]
     if program == LAUNCHER:
         assert f"--client-crl-file: cannot use the revocation list {crl}" in node.log()
-        cases += [(crl_of(authority, one).decode().encode("utf-16"), {below}), (crl_of(authority) + crl_of(middle, below), {one}),
+        cases += [(crl_of(authority, one).decode().encode("utf-16"), set()), (crl_of(authority, one).decode().encode("utf-8-sig"), {below}),
+                  (crl_of(authority) + crl_of(middle, below), {one}),
                   (crl_of(middle, encoding=der) + crl_of(authority, one, encoding=der) + b"\n", {below}),
                   (crl_of(middle, encoding=der) + crl_of(authority, one, encoding=der)[:-1], set())]
     assert status(node.http, context=context_of(one)) is None

@@ -91,8 +91,12 @@ def test_yaml_as_people_save_it_reads_like_the_flags(tmp_path):
 
     wanted = run(tmp_path, "-name", "one", "--experimental-watch-progress-notify-interval=7s", "--holdfast-print").stdout
     assert "watch_progress = 7s" in wanted
-    for text in YAML, YAML.replace("\n", "\r\n"), YAML.replace("  ", "\t"), YAML.replace(" ", "\xa0"), YAML.replace("dir:", "dir: ~"):
-        assert [read(text.encode(encoding)).stdout for encoding in ("utf-8", "utf-8-sig", "utf-16")] == [wanted] * 3
+    for text in YAML, YAML.replace("\n", "\r\n"), YAML.replace("dir:", "dir: ~"), "# a\xa0b\n" + YAML:
+        assert [read(text.encode(encoding)).stdout for encoding in ("utf-8", "utf-8-sig")] == [wanted] * 2
+    mangled = YAML.replace("  ", "\t"), YAML.replace(" ", "\xa0"), YAML.replace("\n", "\r"), YAML + "data-dir: \u201cd\u201d"
+    for data in *map(str.encode, mangled), YAML.encode("utf-16"), b"# caf\xe9\n" + YAML.encode():
+        done = read(data)
+        assert done.returncode == 1 and re.search(r"c.yaml: line \d", done.stderr), data
     for wrong in "election-timeout: soon", "  trusted-ca: a", "a: b: c", "[a]: b":
         done = read((YAML + wrong).encode())
         assert done.returncode == 1 and "c.yaml: line 6: " in done.stderr

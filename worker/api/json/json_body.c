@@ -93,22 +93,16 @@ static json_t *load_with_large_flags(struct bytes text, size_t flags, json_error
 
 enum err json_body(struct bytes body, size_t flags, struct operation *op, json_t **out)
 {
-	struct buf converted = { 0 };
+	const struct bytes text = encoding_skip_mark(body);
 	json_error_t error;
-	struct bytes text;
 	enum err e;
 
 	*out = NULL;
 	buf_clear(&op->why);
-	if (!encoding_read_document(body, &converted, &text, &op->why)) {
-		e = refuse_encoding(op);
-	} else if ((e = check_extent(op, text)) == ERR_OK) {
-		*out = load_with_large_flags(text, flags, &error);
-		if (*out == NULL)
-			e = refuse_json(op, text, &error);
-	}
-	buf_free(&converted);
-	return e;
+	if ((e = check_extent(op, text)) != ERR_OK)
+		return e;
+	*out = load_with_large_flags(text, flags, &error);
+	return *out != NULL ? ERR_OK : refuse_json(op, text, &error);
 }
 
 void json_put(json_t *document, size_t flags, struct buf *to)

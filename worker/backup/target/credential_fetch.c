@@ -111,11 +111,10 @@ static enum err take_key_parts(
 enum err credential_take_json(struct credential_fetch *f, struct bytes output)
 {
 	const char *parts[KEY_PARTS];
-	struct buf scratch = { 0 }, why = { 0 };
 	json_t *object = NULL;
 	enum err e;
 
-	if (encoding_read_document(output, &scratch, &output, &why) && output.size > 0)
+	if ((output = encoding_skip_mark(output)).size > 0)
 		object = json_loadb((const char *)output.data, output.size, 0, NULL);
 	for (size_t i = 0; i < KEY_PARTS; i++) {
 		const json_t *part = json_object_get(object, key_part_names[i]);
@@ -131,8 +130,6 @@ enum err credential_take_json(struct credential_fetch *f, struct bytes output)
 	else
 		e = take_key_parts(f, "credential_process", parts);
 	json_decref(object);
-	credential_wipe(&scratch);
-	buf_free(&why);
 	return e;
 }
 

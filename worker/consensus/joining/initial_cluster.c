@@ -49,6 +49,8 @@ static bool add_initial_url(struct initial_members *all, struct bytes item, stru
 		    why, "needs NAME=http://HOST:PORT or https://, with a name of up to 512 bytes", item);
 	/* As [node] id was cleaned. */
 	name = encoding_strip(name);
+	if (encoding_begins_with_curly_quote(name))
+		return refuse_initial(why, "has a name in typographic quotation marks", item);
 	for (size_t i = 0; i < all->count; i++)
 		if (bytes_equal(all->list[i].peer, e.bare) ||
 		    member_urls_overlap(buf_bytes(&all->list[i].urls), url))

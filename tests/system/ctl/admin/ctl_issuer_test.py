@@ -26,7 +26,9 @@ def test_an_issuer_is_set_shown_listed_and_deleted(company):
     ctl, issuer = company.ctl(), company.issuer
     shown = ctl("issuer show corp").out
     assert json.loads(shown) == ctl.json("issuer show corp") == ctl.json("issuer list")["issuers"][0]
-    for encoding in "utf-8", "utf-8-sig", "utf-16":
+    assert "line 1 is not UTF-8" in ctl("issuer set corp -", 2, shown.encode("utf-16")).err
+    assert "line 1: JSON has no comments" in ctl("issuer set corp -", 2, b"// ours\n" + shown.encode()).err
+    for encoding in "utf-8", "utf-8-sig":
         assert ctl("issuer set corp -", stdin=shown.replace("\n", "\r\n").encode(encoding))[:2] == IS_SET
     assert ctl("issuer show corp").out == shown
     assert ctl("issuer list").out.splitlines()[1].split() == ["corp", issuer.url, "holdfast-test", "1", "1", "-"]
@@ -68,7 +70,8 @@ def test_a_private_ca_comes_from_a_file(nodes):
 
 def test_whois_says_whom_a_token_names(company):
     ctl, token = company.ctl(), company.issuer.token()
-    said = ctl("issuer whois", stdin=f"{token}\r\n".encode("utf-16")).out
+    assert "line 1 is not UTF-8" in ctl("issuer whois", 2, token.encode("utf-16")).err
+    said = ctl("issuer whois", stdin=f"{token}\r\n".encode("utf-8-sig")).out
     assert said.split()[:6] == ["principal", "operators", "person", "corp\\ann", "rule", "rules[0]"]
     company.save("old", company.issuer.token(exp=1))
     assert "expired" in ctl("issuer whois old", 7).err
@@ -80,7 +83,7 @@ def test_whois_says_whom_a_token_names(company):
 def test_a_token_file_may_have_16_kib(company):
     token = company.issuer.token(padding="x" * 11900)
     assert 16000 < len(token) <= 16384
-    for encoding in "utf-8", "utf-16":
+    for encoding in "utf-8", "utf-8-sig":
         company.save("token", f"{token}\r\n".encode(encoding))
         assert company.user.json("whoami --token-file token")["by"] == "ann"
     company.save("token", "x" * 16385)

@@ -284,7 +284,8 @@ def test_a_password_is_neither_shown_nor_stored(company):
     assert "--password-file" in ctl("login --user cat", 2).err
     assert "sesame" not in ctl("login --user cat:sesame", 2).err
     assert not company.file.exists()
-    assert ctl.json("login --user cat --password-file -", stdin="open sesame\r\n".encode("utf-16"))["name"] == "cat"
+    assert "line 1 is not UTF-8" in ctl("login --user cat --password-file -", 2, "open sesame\r\n".encode("utf-16")).err
+    assert ctl.json("login --user cat --password-file -", stdin="open sesame\r\n".encode("utf-8-sig"))["name"] == "cat"
     ctl("logout")
 
     master, slave = pty.openpty()

@@ -33,15 +33,17 @@ def check_saved_forms(ctl):
     for saved in (
         export.encode(),
         export.replace("\n", "\r\n").encode("utf-8-sig"),
-        ("\r\n" + export.replace("\n", "\r\n")).encode("utf-16"),
-        export_of(ENTRIES, indent=None, sort_keys=True).replace(str(SEMAPHORE), "16210313421097357000").encode("utf-16-be"),
+        ("\r\n" + export.replace("\n", "\r\n")).encode(),
+        export_of(ENTRIES, indent=None, sort_keys=True).replace(str(SEMAPHORE), "16210313421097357000").encode(),
         (export_of(ENTRIES[:2]) + "[]\n\ufeff" + export_of(ENTRIES[2:])).encode(),
         json.dumps(answer).encode(),
     ):
         assert ctl.json("import", stdin=saved) == {"keys": len(ENTRIES), "skipped": 0}
         assert take_all(ctl) == ENTRIES
     assert ctl.json("import", stdin=b"[]")["keys"] == 0
-    assert "read as base64" in ctl("import", stdin=b'[{"key":"a","value":"dGV4dA=="}]').err and take_all(ctl) == [("a", 0, b"text")]
+    for encoding in "utf-16", "utf-16-be", "utf-16-le", "utf-32":
+        assert re.search("line 1 is not UTF-8.*iconv", ctl("import", 1, export.encode(encoding)).err)
+    assert "line 2 has something in the array" in ctl("import", 1, export.replace("\t", "\u00a0").encode()).err
 
 
 def check_own_exports(ctl):
@@ -72,8 +74,9 @@ def check_mistakes(ctl):
         b"null]": "line 3 has something in the array that is not an object",
         b"] Error": "line 3 has text after the end",
     }.items():
-        assert re.search(wanted + ".*; 0 entries are imported", ctl("import", 1, b'[\r\n{"key":"good","value":""},\n' + rest).err)
-    assert "line 2 is not valid UTF-16" in ctl("import", 1, "[\n\udc00]".encode("utf-16", "surrogatepass")).err
+        said = ctl("import --format consul", 1, b'[\r\n{"key":"good","value":""},\n' + rest).err
+        assert re.search(wanted + ".*; 0 entries are imported", said)
+    assert "line 1 is not UTF-8" in ctl("import", 1, "[\n\udc00]".encode("utf-16", "surrogatepass")).err
     assert take_all(ctl) == []
 
 

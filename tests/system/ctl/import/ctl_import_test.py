@@ -7,11 +7,12 @@ import io
 import json
 import lzma
 import pathlib
+import re
 import tarfile
 import zipfile
 
 import pytest
-from ctl import ready
+from ctl import Relay, ready
 from ctl_consul_test import take_all
 
 
@@ -47,11 +48,13 @@ def test_plain_json_keeps_its_values(ctl):
         {"hash": "d41d8cd98f00b204e9800998ecf8427e", "empty": ""},
         {"name": "Zo\u00eb", "url": "http://a", "secret": b64("a secret")},
     ):
-        assert imported(ctl, pairs(keys)) == imported(ctl, keys) == keys
+        assert imported(ctl, pairs(keys), "--format plain") == imported(ctl, keys) == keys
+        assert imported(ctl, pairs(keys | {"z": "no base64"})) == keys | {"z": "no base64"}
     assert imported(ctl, b'[{"Key":"a","Value":1.10},{"key":"b","value":{"c": [1, "x y"]}}]') == {"a": "1.10", "b": '{"c":[1,"x y"]}'}
     nested = '{\r\n"db": {"id": 14776847366731570247, "on": true, "to": [1, 2], "a\\"": {"b": null}}, "c/": {"d": {}}\r\n}'
     wanted = {"db/id": "14776847366731570247", "db/on": "true", "db/to": "[1,2]", 'db/a"/b': "", "c/d": "{}"}
-    assert imported(ctl, nested.encode()) == imported(ctl, nested.encode("utf-16")) == wanted
+    assert imported(ctl, nested.encode()) == imported(ctl, nested.encode("utf-8-sig")) == wanted
+    assert "line 1 is not UTF-8" in refusal(ctl, nested.encode("utf-16"))
     many = {f"k{n}": "text" for n in range(1200)}
     assert imported(ctl, many) == many
 
@@ -68,7 +71,9 @@ def test_the_json_of_etcdctl_is_decoded(ctl):
         assert imported(ctl, form) == keys
     assert "--keys-only" in refusal(ctl, header | {"kvs": [empty]})
     assert "response without keys" in refusal(ctl, header | {"count": 2})
-    assert "--limit" in ctl("import", stdin=json.dumps(answer | {"more": True}).encode()).err
+    for partial in json.dumps(answer | {"more": True}), json.dumps(answer | {"more": True}) + json.dumps(header):
+        assert re.search("without --limit.*--partial", refusal(ctl, partial.encode()))
+        assert imported(ctl, partial.encode(), "--partial") == keys | {"empty": ""}
 
 
 def test_a_doubt_about_base64_is_settled_by_the_user(ctl):
@@ -77,46 +82,54 @@ def test_a_doubt_about_base64_is_settled_by_the_user(ctl):
     assert "--format etcd" in refusal(ctl, bare) and imported(ctl, bare, "--format etcd") == keys
     lines = "\n".join(map(json.dumps, bare)).encode()
     assert imported(ctl, lines, "--format etcd") == keys
-    assert "key64 and value64" in ctl("import", stdin=lines).err and take_all(ctl)[0][0] == b64("/config/a")
-
-    mixed = {"color": "light blue", "secret": b64("a secret")}
-    assert "--format plain" in refusal(ctl, pairs(mixed)) and imported(ctl, pairs(mixed), "--format plain") == mixed
-    assert "--format plain" in refusal(ctl, [{"key": "a", "flags": 0, "value": ""}, {"key": "b", "value": "light blue"}])
-    assert imported(ctl, pairs(keys, str, b64)) == imported(ctl, pairs(keys, str, b64), "--format consul") == keys
+    assert imported(ctl, lines) == {b64(key): b64(value) for key, value in keys.items()}
+    assert "--format consul" in refusal(ctl, "\n".join(json.dumps(entry, indent=1) for entry in pairs(keys, str, b64)).encode())
+    for value in "light blue", "blue":
+        assert "--format plain" in refusal(ctl, [{"key": "a", "flags": 0, "value": ""}, {"key": "b", "value": value}])
 
 
-def stored_with_remark(ctl, entries, options=""):
-    err = ctl("import " + options, stdin=json.dumps(entries).encode()).err
-    return [value for _, _, value in take_all(ctl)], err
+def stored(ctl, values, options=""):
+    assert ctl("import " + options, stdin=json.dumps([{"key": f"k{n}", "value": v} for n, v in enumerate(values)]).encode()).err == ""
+    return [value for _, _, value in take_all(ctl)]
 
 
-def test_an_array_of_consul_needs_no_flags(ctl):
-    word, token = base64.b64decode("blue"), bytes(range(130, 178))
-    for values in ([b"0.5"], [b"db.example.com", b"1.0"], [b"a b", b"", b"[]\n"], ["\u00e9t\u00e91".encode()],
-                   [token], [token, b"1.0"], [base64.b64decode("q8tZ"), b"\0\1\2", b"secret!"]):
-        entries = [{"key": f"k{n}", "value": base64.b64encode(value).decode()} for n, value in enumerate(values)]
-        stored, remark = stored_with_remark(ctl, entries)
-        assert stored == values and "read as base64" in remark and "--format plain" in remark
-        assert stored_with_remark(ctl, entries, "--format plain") == ([entry["value"].encode() for entry in entries], "")
-    stored, remark = stored_with_remark(ctl, [{"key": "a", "flags": 0, "value": ""}, {"key": "b", "value": "blue"}])
-    assert stored == [b"", word] and "--format plain" in remark
+def test_an_array_that_could_be_base64_needs_its_format(ctl):
+    token = base64.b64encode(bytes(range(130, 178))).decode()
+    encoded = [[b64("a secret")], ["MC41"], [b64("db.example.com"), "MS4w"], ["YSBi", "", "W10K"], ["w6l0w6kx"], [token], [token, "MS4w"],
+               ["q8tZ", "AAEC", b64("secret!")], ["w6kx"], ["w7F1"], ["5pel"], ["YSBi\nYSBi\n"]]
+    words = [[word] for word in ("blue", "file", "disk", "AAEC", "3600", "36003600", "ext4", "x509", "w500")]
+    words += [["true", "MC41"], ["1500", "2500"]]
+    mixed = [[word, b64("a secret")] for word in ("8080", "3600", "36003600", "blue", "ext4", "INFO", "ReadOnly", "/tmp")]
+    for values in encoded + words + mixed:
+        assert re.search("--format plain.*--format consul", refusal(ctl, pairs(dict(zip("abc", values))))), values
+        assert stored(ctl, values, "--format plain") == [value.encode() for value in values]
+        assert stored(ctl, values, "--format consul") == [base64.b64decode(value) for value in values]
 
 
-def test_words_that_are_valid_base64_are_kept_with_a_remark(ctl):
-    for values in (["blue"], ["file"], ["disk"], ["AAEC"], ["true", "MC41"],
-                   ["3600"], ["1500", "2500"], ["36003600"], ["ext4"], ["x509"], ["w500"]):
-        entries = [{"key": f"k{n}", "value": value} for n, value in enumerate(values)]
-        stored, remark = stored_with_remark(ctl, entries)
-        assert stored == [value.encode() for value in values] and "kept as they are written" in remark and "--format consul" in remark
-        assert stored_with_remark(ctl, entries, "--format consul") == ([base64.b64decode(value) for value in values], "")
-    stored, remark = stored_with_remark(ctl, pairs({"a": "MC41", "b": "no base64"}))
-    assert stored == [b"MC41", b"no base64"] and "1 of 2 values may be base64, but are kept" in remark
-    assert stored_with_remark(ctl, pairs({"a": "blue", "b": "no base64"})) == ([b"blue", b"no base64"], "")
+def test_an_array_that_cannot_be_base64_is_kept(ctl):
+    for values in ["MC41", "no base64"], ["blue", "no base64"], ["light blue", b64("a secret")], ["a b", "c d", "c2VjcmV0"], ["", ""]:
+        assert stored(ctl, values) == [value.encode() for value in values]
 
 
-def test_a_number_or_a_word_beside_an_encoded_value_is_refused(ctl):
-    for value in "8080", "3600", "36003600", "blue", "ext4", "INFO", "ReadOnly", "/tmp":
-        assert "--format plain" in refusal(ctl, pairs({"a": value, "b": b64("a secret")})), value
+def test_a_late_entry_without_flags_is_not_decoded(ctl):
+    """The beginning of the file does not show it."""
+    text = '[{"key":"a","flags":0,"value":"YQ=="},' + " " * 9 * 2**20 + '{"key":"b","value":"blue"}]'
+    pathlib.Path(ctl.directory, "file").write_text(text)
+    assert "entry 2, at line 1 does not say whether it is in base64" in ctl("import file", 1).err
+
+
+def test_the_names_of_consul_may_have_plain_values(ctl):
+    values = {"shop/debug": "true", "shop/port": 5432, "shop/": None}
+    entries = [{"LockIndex": 0, "Key": key, "Flags": 2**64 - 1, "Value": value, "CreateIndex": 7, "ModifyIndex": 7}
+               for key, value in values.items()]
+    for text in json.dumps(entries), "\n".join(map(json.dumps, entries)):
+        assert ctl("import --format plain", stdin=text.encode()).err == ""
+        assert take_all(ctl) == [("shop/", 2**64 - 1, b""), ("shop/debug", 2**64 - 1, b"true"), ("shop/port", 2**64 - 1, b"5432")]
+    assert imported(ctl, b'{"Key":"a","VALUE":"b"}\n{"Key64":"Yw==","Value":"d","TTL":"1h"}') == {"a": "b", "c": "d"}
+    assert "differ only in case" in ctl("import", 1, b'{"key":"a","Key":"b","value":"c"}').err
+    settings = {"Key": "abcd", "Issuer": "x"}
+    assert re.search("(?s)add --format plain.*neither value nor", ctl("import", 1, json.dumps(settings).encode()).err)
+    assert imported(ctl, settings, "--format plain") == settings
 
 
 def test_other_json_is_not_taken_for_settings(ctl):
@@ -168,34 +181,36 @@ def zip_of(name):
 
 CONSUL_SNAPSHOT = gzip.compress(tar_of("meta.json", "state.bin", "SHA256SUMS"))
 ETCD_SNAPSHOT = (bytes(8) + b"\4" + bytes(7) + bytes.fromhex("edda0ced02")).ljust(8192, b"\0")
-FOREIGN = {
-    CONSUL_SNAPSHOT: "a Consul snapshot",
-    ETCD_SNAPSHOT: "a snapshot of etcd",
-    gzip.compress(b"[]"): "gzip -dc",
-    bz2.compress(b"[]"): "bzip2",
-    lzma.compress(b"[]"): "xz",
-    tar_of("keys.json"): "a tar archive",
-    zip_of("keys.json"): "a zip archive",
-    b"; mine\n[db]\nhost = a\n": "INI",
-    "[db]\r\nhost = a\r\n".encode("utf-16"): "INI",
-    b'title = "x"\n\n[db]\nhost = "a"\n': "TOML",
-    b'"ClusterID" : 14841639068965178418\n"MemberID" : 1\n': "again with -w json",
-    b"db:\n  host: a\n": "YAML",
-    b"# app\nexport DB_HOST=a\n": ".env",
-    b"key;value\na;b\n": "CSV",
-    b"```json\n[]\n```": "Markdown",
-    b"<html>": "XML or HTML",
-    b'// mine\n{"a": 1}': "JSON with comments",
-    b"Error querying Consul agent: refused\n": "an error message",
-}
+FOREIGN = [
+    CONSUL_SNAPSHOT,
+    gzip.compress(b"[]"),
+    bz2.compress(b"[]"),
+    lzma.compress(b"[]"),
+    tar_of("keys.json"),
+    zip_of("keys.json"),
+    b"; mine\n[db]\nhost = a\n",
+    "[db]\r\nhost = a\r\n".encode("utf-16"),
+    b'title = "x"\n\n[db]\nhost = "a"\n',
+    b'"ClusterID" : 14841639068965178418\n"MemberID" : 1\n',
+    b"db:\n  host: a\n",
+    b"# app\nexport DB_HOST=a\n",
+    b"key;value\na;b\n",
+    b"```json\n[]\n```",
+    b"<html>",
+    b'// mine\n{"a": 1}',
+    b"Error querying Consul agent: refused\n",
+]
 
 
-def test_other_files_are_named(ctl):
+def test_other_files_are_refused(ctl):
     path = pathlib.Path(ctl.directory, "file")
-    for content, name in FOREIGN.items():
-        assert name in refusal(ctl, content)
+    for content in FOREIGN:
+        assert re.search("(?s)import reads JSON.*(it is not JSON; unpack it|does not begin like JSON)", refusal(ctl, content))
         path.write_bytes(content)
-        assert name in ctl("backup --verify file", 10).err
+        assert "a Holdfast backup: it has another format" in ctl("backup --verify file", 10).err
+    path.write_bytes(ETCD_SNAPSHOT)
+    assert "a snapshot of etcd" in refusal(ctl, ETCD_SNAPSHOT) and "a snapshot of etcd" in ctl("backup --verify file", 10).err
+    assert "line 1 has something in the array" in ctl("import", 1, b"[db]\nhost = a\n").err
     assert "-w json" in refusal(ctl, b"/config/a\nblue\n") and "a directory" in refusal(ctl, b"", ".")
     ctl("put a b")
     ctl("backup own")
@@ -214,8 +229,34 @@ def test_entries_of_etcd_that_jq_has_changed_are_not_misread_in_silence(ctl, sha
     assert said("", value=b64("v")) == said("--format etcd") == ""
 
 
-def test_an_export_of_the_past_names_the_ttls_that_it_cannot_know(ctl):
-    revision = [ctl.json(f"put --ttl 24h {key} v")["revision"] for key in ("kept", "deleted", "permanent")][-1]
-    assert ctl(f"export --revision {revision}").err == ""
-    ctl("del deleted"), ctl("put permanent v")
-    assert "2 keys had a TTL that is no longer known" in ctl(f"export --revision {revision}").err
+def test_an_export_of_the_past_invents_no_ttl(ctl):
+    def ttls(options):
+        records = map(json.loads, ctl(f"export --revision {revision} {options}").out.splitlines())
+        return {r["key"]: "ttl" in r and round(int(r["ttl"].removesuffix("ms")) / 3600000) for r in records}
+
+    changes = {"deleted": "del deleted", "permanent": "put permanent v", "shortened": "put --ttl 5m shortened w"}
+    revision = [ctl.json(f"put --ttl 24h {key} v")["revision"] for key in ("kept", *changes)][-1]
+    assert ttls("") == dict.fromkeys(("kept", *changes), 24)
+    for key, change in changes.items():
+        ctl(change)
+        assert re.search(f'"{key}" had a TTL.*--unknown-ttl', ctl(f"export {key} file --revision {revision}", 1).err)
+        assert not pathlib.Path(ctl.directory, "file").exists()
+    assert ttls("--unknown-ttl 2h") == {"kept": 24} | dict.fromkeys(changes, 2)
+    assert ttls("--unknown-ttl none") == {"kept": 24} | dict.fromkeys(changes, False)
+    assert ttls("--unknown-ttl skip") == {"kept": 24}
+    assert "not a time" in ctl("export --unknown-ttl never", 2).err
+
+
+def test_an_export_of_the_present_outlasts_changes_of_its_keys(nodes):
+    ctl, node = ready(nodes)
+    for key in "a", "gone", "permanent":
+        ctl(f"put --ttl 24h {key} v")
+
+    def change_keys_meanwhile(count, answer):
+        if count == 1:
+            ctl("del gone"), ctl("put permanent w")
+        return answer
+
+    with Relay(node, change_keys_meanwhile) as relay:
+        records = [json.loads(line) for line in ctl(f"export -e {relay.http}").out.splitlines()]
+    assert [(r["key"], r.get("ttl")) for r in records[1:]] == [("gone", "1000ms"), ("permanent", None)]

@@ -162,7 +162,7 @@ def test_shared_options_and_files_reach_every_node_and_leave_again(kit):
     shared = kit.path / "_shared"
     kit("init prod")
     private_file(shared / "audit.crt", "private")
-    (shared / "options.conf").write_bytes("[window]\r\nage = 2h ; short\r\n[http]\r\ndialects = all\r\n".encode("utf-16"))
+    (shared / "options.conf").write_bytes("[window]\r\nage = 2h ; short\r\n[http]\r\ndialects = all\r\n".encode("utf-8-sig"))
     assert "keeps its own [http] dialects" in kit("cert renew prod").err
     append(kit.path / "127.0.0.1/holdfast.conf", "[window]\nage = 3h\n")
     kit("init prod")

@@ -182,7 +182,10 @@ def test_the_printed_token_ends_with_a_short_certificate(kit):
 
 def test_edits_stay_while_the_lists_follow_the_folders(kit):
     conf, own = kit.path / "127.0.0.1/holdfast.conf", kit.path / "admin/client.conf"
-    conf.write_text(conf.read_text() + "[raft]\nelection = 1s\n", encoding="utf-16", newline="\r\n")
+    edited = conf.read_text() + "[raft]\nelection = 1s\n"
+    conf.write_text(edited, encoding="utf-16")
+    assert "holdfast.conf: line 1 is not UTF-8" in kit("cert node prod 127.0.0.4", 1).err
+    conf.write_text(edited, encoding="utf-8-sig", newline="\r\n")
     own.write_text("endpoints = https://balancer\n")
     shutil.copytree(kit.path / "127.0.0.2", kit.path / "127.0.0.2.old")
     told = kit("cert node prod 127.0.0.4").err

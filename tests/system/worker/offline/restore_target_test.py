@@ -128,7 +128,7 @@ def test_age_reads_our_files_and_we_read_its(nodes):
     assert "give the secret key with --identity" in target.restore(status=77)[1]
     assert "encrypted to another key" in target.restore("--identity", old, status=77)[1]
     Ctl(nodes)(f"backup --verify {target.url} --identity {old}", status=7)
-    new.write_bytes((old.read_text() + new.read_text()).replace("\n", "\r\n").encode("utf-16"))
+    new.write_bytes((old.read_text() + new.read_text()).replace("\n", "\r\n").encode("utf-8-sig"))
     assert target.point("--identity", new) == points[-1]
 
 

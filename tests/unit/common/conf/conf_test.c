@@ -19,6 +19,7 @@
 #include "worker/kv/kv.h"
 #include "worker/raft/quorum.h"
 
+#define AMBIGUOUS "a ; is ambiguous in this list"
 #define WRAP_HINT "; to wrap a list, end its line with a comma and indent the next"
 
 /* Sets one option of a fresh configuration; what is wrong with it, or "". The caller frees it. */
@@ -118,27 +119,19 @@ static void every_type_is_read(void **state)
 	buf_free(&why);
 }
 
-static void assert_lowered(const char *name, const char *value, const char *expected)
-{
-	struct conf *c = conf_new();
-	struct buf why = { 0 };
-
-	assert_int_equal(conf_set(c, "limits", name, value, &why), ERR_OK);
-	assert_string_equal(buf_text(&why), expected);
-	assert_int_equal(c->limits_key, KV_KEY_BYTES_MAX);
-	assert_int_equal(
-	    c->limits_value, strcmp(name, "value") == 0 ? KV_LARGE_VALUE_BYTES_MAX : KV_VALUE_BYTES_MAX);
-	conf_free(c);
-	buf_free(&why);
-}
-
-/* More could be set, and was refused all the same. Files that say so are still read. */
 static void key_and_value_are_not_larger_than_the_state_takes(void **state)
 {
+	struct conf *c = conf_new();
+
 	(void)state;
-	assert_lowered("key", "4KiB", "");
-	assert_lowered("key", "16KiB", "[limits] key: 16KiB is too large; 4KiB is used instead");
-	assert_lowered("value", "9MiB", "[limits] value: 9MiB is too large; 8MiB is used instead");
+	assert_int_equal(c->limits_key, KV_KEY_BYTES_MAX);
+	assert_int_equal(c->limits_value, KV_VALUE_BYTES_MAX);
+	assert_int_equal(KV_LARGE_VALUE_BYTES_MAX, 8 << 20);
+	assert_complaint("limits", "key", "4KiB", "");
+	assert_complaint("limits", "value", "8MiB", "");
+	assert_complaint("limits", "key", "16KiB", "[limits] key: 16KiB is not between 1 and 4KiB");
+	assert_complaint("limits", "value", "9MiB", "[limits] value: 9MiB is not between 1 and 8MiB");
+	conf_free(c);
 }
 
 static void what_is_wrong_is_said(void **state)
@@ -260,35 +253,12 @@ static void typed_files_read_like_clean_ones(void **state)
 		{ "[http] ui = no\n[log] level = warn\nslow = 2s",
 		    "[http]\nui = no\n[log]\nlevel = warn\nslow = 2s" },
 		{ "[ HTTP ] ; for clients\nIdle-Timeout = 5 s # short", "[http]\nidle_timeout = 5s" },
-		{ "# a\r[node]\rid =\u00a0n1\u200b\u00a0; b\r", "[node]\nid = n1" },
-		{ "[node]\nid = \"n1\" # a\ndata = \u201c/a b\u201d", "[node]\nid = n1\ndata = /a b" },
 		{ "[node]\ndata = ~/a\n[audit]\nfile = '~/b'",
 		    "[node]\ndata = /home/x/a\n[audit]\nfile = /home/x/b" },
 		{ "[audit]\nfile = '/a \"b\" #1 ;2'", "[audit]\nfile = \"/a \"\"b\"\" #1 ;2\"" },
-		{ "[node] id = a\n[cluster] members = a=x ; b=y:2 ; c=z:3 ; three",
-		    "[node]\nid = a\n[cluster]\nmembers = a=x:9000, b=y:2, c=z:3" },
-		{ "[node] id = a\n[cluster] members = a=x:9000 ; b=y:2 ;; c=z:3 # three; d=w:4",
-		    "[node]\nid = a\n[cluster]\nmembers = a=x:9000, b=y:2, c=z:3" },
-		{ "[node] id = a\n[cluster] members = a=x ; b=y ; c=z",
-		    "[node]\nid = a\n[cluster]\nmembers = a=x:9000, b=y:9000, c=z:9000" },
-		{ "[node] id = a\n[cluster] members = a=x:9000 ; was a=y:1",
-		    "[node]\nid = a\n[cluster]\nmembers = a=x:9000" },
-		{ "[node] id = a\n[cluster] members = a=x:9000 ; rack=y",
-		    "[node]\nid = a\n[cluster]\nmembers = a=x:9000" },
-		{ "[cluster]\njoin = 10.0.0.1 ; db2 ; both", "[cluster]\njoin = 10.0.0.1:8080, db2:8080" },
-		{ "[http]\nlisten = 127.0.0.1:1 ; 10.0.0.1:1", "[http]\nlisten = 127.0.0.1:1" },
-		{ "[http]\nlisten = 127.0.0.1 ; 10.0.0.1", "[http]\nlisten = 127.0.0.1" },
-		{ "[http]\norigins = http://a ; http://b # two", "[http]\norigins = http://a" },
-		{ "[http]\nhosts = 127.0.0.1,\u00a0localhost\u200b,\t\u201ca\u201d",
-		    "[http]\nhosts = 127.0.0.1, localhost, a" },
 		{ "[http]\ntls_ciphers = A\u00a0,\u202fB", "[http]\ntls_ciphers = A, B" },
 		{ "[http]\ndialects = m2 ; hraft", "[http]\ndialects = m2" },
-		{ "[consul]\nlisten = 127.0.0.1:1 ; 10.0.0.1:1", "[consul]\nlisten = 127.0.0.1:1" },
-		{ "[cluster]\njoin = a:1 ; db2", "[cluster]\njoin = a:1" },
 		{ "[cluster]\njoin = a:1 ; first", "[cluster]\njoin = a:1" },
-		{ "[cluster]\njoin = a:1, b:2 ; c:3", "[cluster]\njoin = a:1, b:2" },
-		{ "[cluster]\njoin = \"a:1\", \"b\"; http://c:3/",
-		    "[cluster]\njoin = a:1, b:8080, http://c:3" },
 		{ "[cluster]\njoin = a:1, # one\n# two\n  [::1]:2,\n  replace = yes",
 		    "[cluster]\njoin = a:1, [::1]:2\nreplace = yes" },
 		{ "[http]\norigins = HTTPS://a:443/ http://b:80, http://c:443",
@@ -298,6 +268,13 @@ static void typed_files_read_like_clean_ones(void **state)
 		    "b:91" },
 		{ "[backup]\nevery = 1d\n[state]\ncache = 1GB",
 		    "[backup]\nevery = 24h\n[state]\ncache = 1000000000" },
+		{ "# a\r\n[node]\r\nid =\u00a0n1\u200b\u00a0; b\r", "[node]\nid = n1" },
+		{ "\ufeff[node]\nid = \"n1\" # a\ndata = '/a b'", "[node]\nid = n1\ndata = /a b" },
+		{ "[node]\nzone = \"\u201ca\u201d\"", "[node]\nzone = '\u201ca\u201d'" },
+		{ "[http]\nhosts = 127.0.0.1,\u00a0localhost\u200b,\t'a'",
+		    "[http]\nhosts = 127.0.0.1, localhost, a" },
+		{ "[cluster]\njoin = \"a:1\", \"b\", http://c:3/ ; all 3",
+		    "[cluster]\njoin = a:1, b:8080, http://c:3" },
 	};
 	struct buf why = { 0 }, printed = { 0 };
 
@@ -356,11 +333,36 @@ static void lists_of_text_lose_only_what_stands_around_their_items(void **state)
 static void what_cannot_be_read_safely_names_its_cause(void **state)
 {
 	static const char *const pairs[][2] = {
+		{ "# a\r[node]\rid =\u00a0n1\u200b\u00a0; b\r", ": line 1 has a CR without an LF" },
+		{ "[node]\nid = \"n1\" # a\ndata = \u201c/a b\u201d",
+		    ":3: [node] data: \u201c/a b\u201d begins with a typographic" },
+		{ "[node] id = a\n[cluster] members = a=x ; b=y:2 ; c=z:3 ; three", AMBIGUOUS },
+		{ "[node] id = a\n[cluster] members = a=x:9000 ; b=y:2 ;; c=z:3 # three; d=w:4", AMBIGUOUS },
+		{ "[node] id = a\n[cluster] members = a=x ; b=y ; c=z", AMBIGUOUS },
+		{ "[node] id = a\n[cluster] members = a=x:9000 ; was a=y:1", AMBIGUOUS },
+		{ "[node] id = a\n[cluster] members = a=x:9000 ; rack=y", AMBIGUOUS },
+		{ "[cluster]\njoin = 10.0.0.1 ; db2 ; both", AMBIGUOUS },
+		{ "[http]\nlisten = 127.0.0.1:1 ; 10.0.0.1:1", AMBIGUOUS },
+		{ "[http]\nlisten = 127.0.0.1 ; 10.0.0.1", AMBIGUOUS },
+		{ "[http]\norigins = http://a ; http://b # two", AMBIGUOUS },
+		{ "[http]\nhosts = 127.0.0.1,\u00a0localhost\u200b,\t\u201ca\u201d",
+		    ":2: [http] hosts: an item begins with a typographic" },
+		{ "[consul]\nlisten = 127.0.0.1:1 ; 10.0.0.1:1", AMBIGUOUS },
+		{ "[cluster]\njoin = a:1 ; db2", AMBIGUOUS },
+		{ "[cluster]\njoin = a:1, b:2 ; c:3", AMBIGUOUS },
+		{ "[cluster]\njoin = \"a:1\", \"b\"; http://c:3/", AMBIGUOUS },
+		{ "[node]\nzone = \u201ea\u201c", ":2: [node] zone: the value begins with a typographic" },
+		{ "[node]\nid = \u2018n1\u2019", ":2: [node] id: \u2018n1\u2019 begins with a typographic" },
+		{ "[cluster]\nmembers = \u00aba\u00bb=x:1",
+		    ":2: [cluster] members: an item begins with a typographic" },
+		{ "[cluster]\njoin = \"a:1;b:2\"", ":2: [cluster] join: put commas between the items" },
+		{ "[cluster]\njoin = [\"a:1\", \"b:2\"]",
+		    ":2: [cluster] join: write the list without brackets" },
 		{ "[http] tls_clients require", ":1: this is neither" },
 		{ "[http] tls_client = require", "the nearest is [http] tls_clients" },
 		{ "[cluster]\nmembers = a=x:1,\nb=y:1", "to wrap a list" },
 		{ "[node]\ndata = /a; the disk", "put spaces around" },
-		{ "[http]\nlisten = a:1; public", "put spaces around" },
+		{ "[http]\nlisten = a:1; public", AMBIGUOUS },
 		{ "[node]\ndata = \"/a", "must be closed" },
 		{ "[node]\nid = \"n1", "must be closed" },
 		{ "[node]\ndata = $HOME/a", "variables are not expanded" },
@@ -427,7 +429,7 @@ static void a_nul_is_refused(void **state)
 	char *text = read_content(c, bytes_of("[node]\nid = n\0001\n", 16));
 
 	(void)state;
-	assert_string_equal(text, ": line 2 has a NUL, so it is binary, or UTF-16 in part; save it as UTF-8");
+	assert_non_null(strstr(text, ": line 2 is not UTF-8 (byte 0x00); convert it with iconv"));
 	free(text);
 	conf_free(c);
 }
@@ -629,6 +631,7 @@ static void larger_defaults_do_not_refuse_an_older_configuration(void **state)
 	assert_sizes(NULL, NULL, NULL, "1536 KiB in 3072 KiB");
 	assert_sizes(NULL, "1MiB", NULL, "1024 KiB in 1024 KiB");
 	assert_sizes(NULL, NULL, "4MiB", "1536 KiB in 2048 KiB");
+	assert_sizes("4MiB", "2MiB", NULL, "file: [limits] value: it must not exceed [http] body_max");
 	assert_sizes("1MiB", "512KiB", NULL, "file: [limits] value: it must not exceed [http] body_max");
 	assert_sizes(
 	    NULL, "3MiB", "4MiB", "file: [limits] request_bytes: it must be at least twice [http] body_max");

@@ -68,6 +68,8 @@ static void a_mistake_is_named_without_its_text(void **state)
 {
 	setup(state);
 	expect(KEYS "the rest of a secret", "line 3 is not NAME = VALUE");
+	expect(KEYS "region = \u201ca\u201d",
+	    "line 3 has typographic quotation marks; use straight ones, or none");
 	expect(KEYS "endpoint = 127.0.0.1", "line 3 has an address, so it must say endpoint_url");
 	expect(KEYS "endpont_url = https://127.0.0.1", "line 3 has an address, so it must say endpoint_url");
 	expect(KEYS "endpoint_url = http://id:secret@127.0.0.1",

@@ -1,5 +1,6 @@
 /* What people type: encodings, quantities, addresses, and how such text is printed.
  * links: @escape common/text/encoding.c common/net/pem.c common/text/quantity.c common/net/addr_input.c common/net/addr.c
+ *	-lcrypto
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -36,24 +37,28 @@ static void check_reading(const struct reading *r, bool good, struct buf *got, s
 	buf_free(why);
 }
 
+#define NOT_UTF8(line) "!line " #line " is not UTF-8"
+
 static const struct reading files[] = {
 	{ RAW(""), "" },
 	{ RAW("x\ny"), "x\ny\n" },
-	{ RAW("x\r\ny\r\r\nz\r\rw\r"), "x\ny\nz\n\nw\n" },
-	{ RAW("\xef\xbb\xbfx\n\xef\xbb\xbf\xef\xbb\xbfy\n"), "x\ny\n" },
-	{ RAW("\xff\xfex\0\r\0\n\0\x3d\xd8\x00\xde\n\0\0\x30y\0"), "x\n\U0001F600\n\u3000y\n" },
-	{ RAW("\xfe\xff\0x\0\n\0y"), "x\ny\n" },
-	{ RAW("x\0\n\0y\0\n\0"), "x\ny\n" },
-	{ RAW("\0x\0\n"), "x\n" },
-	{ RAW("\xff\xfe\0\0x\0\0\0\n\0\0\0"), "x\n" },
-	{ RAW("x\n\xff\xfey\0\r\0\n\0z=1\nw\0\n\0"), "x\ny\nz=1\nw\n" },
-	{ RAW("\xff\xfex\0\n"), "x\n" },
-	{ RAW("# caf\xe9\n"), "# caf\xe9\n" },
-	{ RAW("x\nyy\0z\n"), "!line 2 has a NUL" },
-	{ RAW("\xff\xfex\0\0\xd8y\0"), "!line 1 is not valid UTF-16" },
+	{ RAW("x\r\n\r\ny\r"), "x\n\ny\n" },
+	{ RAW("\xef\xbb\xbfx\n\xef\xbb\xbfy\n"), "x\ny\n" },
+	{ RAW("x\r\ny\r\r\nz"), "!line 2 has a CR without an LF; convert it with mac2unix" },
+	{ RAW("z\r\rw\r"), "!line 1 has a CR without an LF" },
+	{ RAW("\xff\xfex\0\r\0\n\0\x3d\xd8\x00\xde\n\0\0\x30y\0"), "!(byte 0xFF); convert it with iconv" },
+	{ RAW("\xfe\xff\0x\0\n\0y"), NOT_UTF8(1) },
+	{ RAW("x\0\n\0y\0\n\0"), NOT_UTF8(1) },
+	{ RAW("\0x\0\n"), NOT_UTF8(1) },
+	{ RAW("\xff\xfe\0\0x\0\0\0\n\0\0\0"), NOT_UTF8(1) },
+	{ RAW("x\n\xff\xfey\0\r\0\n\0z=1\nw\0\n\0"), NOT_UTF8(2) },
+	{ RAW("\xff\xfex\0\n"), NOT_UTF8(1) },
+	{ RAW("# caf\xe9\n"), NOT_UTF8(1) " (byte 0xE9)" },
+	{ RAW("x\nyy\0z\n"), NOT_UTF8(2) " (byte 0x00)" },
+	{ RAW("\xff\xfex\0\0\xd8y\0"), NOT_UTF8(1) },
 };
 
-static void files_become_utf8_lines(void **state)
+static void files_are_lines_of_utf8(void **state)
 {
 	struct buf got = { 0 }, why = { 0 };
 
@@ -62,47 +67,26 @@ static void files_become_utf8_lines(void **state)
 		check_reading(&files[i], encoding_read_lines(files[i].raw, &got, &why), &got, &why);
 }
 
-static void pieces_give_the_same_lines(void **state)
-{
-	struct buf got = { 0 }, why = { 0 };
-
-	(void)state;
-	for (size_t i = 0; i < COUNT(files); i++) {
-		struct bytes have = bytes_of(files[i].raw.data, 0);
-		enum line_result result = LINE_INCOMPLETE;
-		struct line_decoder d = { 0 };
-
-		for (size_t left = files[i].raw.size; left-- > 0 && result != LINE_REFUSED;) {
-			have.size++;
-			while ((result = encoding_next_line(&d, &have, left == 0, &got, &why)) == LINE_READ)
-				buf_append_text(&got, "\n");
-		}
-		check_reading(&files[i], result != LINE_REFUSED, &got, &why);
-	}
-}
-
-static void documents_become_utf8(void **state)
+static void documents_are_utf8(void **state)
 {
 	static const struct reading documents[] = {
 		{ RAW("\xef\xbb\xbf{\r}"), "{\r}" },
-		{ RAW("\xff\xfe{\0}\0"), "{}" },
-		{ RAW("\0[\0]"), "[]" },
-		{ RAW("{\0}\0x"), "!UTF-16" },
+		{ RAW("\xff\xfe{\0}\0"), NOT_UTF8(1) },
+		{ RAW("\0[\0]"), NOT_UTF8(1) },
+		{ RAW("{\0}\0x"), NOT_UTF8(1) },
 		{ RAW("{\n\"\xe9\"}"), "!line 2 is not UTF-8 (byte 0xE9)" },
 		{ RAW("\"\xed\xa0\x80\""), "!not UTF-8" },
 	};
-	struct buf got = { 0 }, why = { 0 }, scratch = { 0 };
-	struct bytes text;
+	struct buf got = { 0 }, why = { 0 };
 
 	(void)state;
 	for (size_t i = 0; i < COUNT(documents); i++) {
-		bool good = encoding_read_document(documents[i].raw, &scratch, &text, &why) &&
-			    encoding_check(text, 1, &why);
+		const struct bytes text = encoding_skip_mark(documents[i].raw);
+		const bool good = encoding_check(text, 1, &why);
 
 		buf_append(&got, text);
 		check_reading(&documents[i], good, &got, &why);
 	}
-	buf_free(&scratch);
 }
 
 static void words_lose_what_surrounds_them(void **state)
@@ -110,8 +94,9 @@ static void words_lose_what_surrounds_them(void **state)
 	static const struct reading words[] = {
 		{ RAW("\n  word \r\n\n"), "word" },
 		{ RAW("\xef\xbb\xbf\"word\"\u200b\u00a0"), "word" },
-		{ RAW("\u201cword\u201d"), "word" },
-		{ RAW("\xff\xfew\0x\0\r\0\n\0"), "wx" },
+		{ RAW("\u201cword\u201d"), "!typographic quotation mark" },
+		{ RAW("caf\u00e9"), "!beyond ASCII" },
+		{ RAW("\xff\xfew\0x\0\r\0\n\0"), NOT_UTF8(1) },
 		{ RAW(" \n"), "!empty" },
 		{ RAW("two words"), "!more than one word" },
 		{ RAW("two\nlines"), "!a line break" },
@@ -130,27 +115,40 @@ static void words_lose_what_surrounds_them(void **state)
 
 #define BEGIN "-----BEGIN CERTIFICATE-----"
 #define END "-----END CERTIFICATE-----"
+#define DAMAGED(line) "!line " #line " belongs to a damaged block"
 #define BLOCK BEGIN "\nQUJD\n" END "\n"
 
-static void pem_blocks_become_strict(void **state)
+static void a_mangled_pem_block_is_noticed(void **state)
 {
 	static const struct reading bundles[] = {
-		{ RAW("subject=a\n" BLOCK "  " BEGIN "\r\n\tQU\u00a0\r\n  JD\r\n  " END), BLOCK BLOCK },
-		{ RAW(BEGIN " QU JD " END "\xef\xbb\xbf" BLOCK), BLOCK BLOCK },
-		{ RAW("\"" BEGIN "\\nQUJD\\n" END "\\n\""), BLOCK },
-		{ RAW(BLOCK "# " BEGIN "\n# QUJD\n# " END "\n#" BLOCK), BLOCK },
-		{ RAW(BLOCK "\0"), BLOCK },
-		{ RAW(BLOCK "> " BLOCK), "!line 4 must begin with" },
-		{ RAW(BLOCK "\u2014BEGIN CERTIFICATE\u2014\n"), "!line 4 must begin with" },
-		{ RAW(BLOCK "QUJD\n" END), "!line 5 ends a block" },
-		{ RAW(BLOCK BEGIN "\nQU"), "!line 4 begins a block" },
-		{ RAW(BEGIN "\nQU\n" BLOCK), "!line 3 has a stray dash" },
+		{ RAW("subject=FRONT-END CA\n" BLOCK "\n\xef\xbb\xbf" BEGIN " \r\nQU\r\nJD\r\n" END),
+		    BLOCK BLOCK },
+		{ RAW("# " BEGIN "\n# QUJD\n# " END "\n" BLOCK "; " BEGIN "\n; QUJD\n; " END), BLOCK },
+		{ RAW("subject=a\n" BLOCK "  " BEGIN "\r\n\tQU\u00a0\r\n  JD\r\n  " END), DAMAGED(5) },
+		{ RAW("  " BEGIN "\n  QUJD\n  " END "\n" BLOCK), DAMAGED(1) },
+		{ RAW(BEGIN " QU JD " END "\xef\xbb\xbf" BLOCK), DAMAGED(1) },
+		{ RAW(BEGIN "\nQUJD\n" END BLOCK), DAMAGED(1) },
+		{ RAW(BLOCK BEGIN "\nQUJD\n\nQUJD\n" END), DAMAGED(4) },
+		{ RAW(BLOCK BEGIN "\nQU\u00a0JD\n" END), DAMAGED(4) },
+		{ RAW("\"" BEGIN "\\nQUJD\\n" END "\\n\""), DAMAGED(1) },
+		{ RAW(BLOCK "# " BEGIN "\n# QUJD\n# " END "\n#" BLOCK), DAMAGED(9) },
+		{ RAW(BLOCK "\0"), NOT_UTF8(4) },
+		{ RAW(BLOCK "> " BLOCK), DAMAGED(4) },
+		{ RAW(BLOCK "\u2014BEGIN CERTIFICATE\u2014\n"), DAMAGED(4) },
+		{ RAW(BLOCK "QUJD\n" END), DAMAGED(5) },
+		{ RAW(BLOCK BEGIN "\nQU"), DAMAGED(4) },
+		{ RAW(BEGIN "\nQU\n" BLOCK), DAMAGED(1) },
+		{ RAW(BEGIN "\nProc-Type: 4,ENCRYPTED\n\nQUJD\n" END),
+		    "!line 1 begins a key that needs a passphrase" },
 	};
 	struct buf got = { 0 }, why = { 0 };
 
 	(void)state;
 	for (size_t i = 0; i < COUNT(bundles); i++)
 		check_reading(&bundles[i], pem_read(bundles[i].raw, &got, &why), &got, &why);
+	assert_true(pem_is_meant(bytes_text("  " BLOCK)));
+	assert_true(pem_is_meant(bytes_of(u"" BLOCK, sizeof(u"" BLOCK))));
+	assert_false(pem_is_meant(bytes_text("\xff-BEGIN-a secret")));
 }
 
 static void unsafe_characters_are_escaped(void **state)
@@ -245,11 +243,10 @@ static void addresses_become_strict(void **state)
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
-		cmocka_unit_test(files_become_utf8_lines),
-		cmocka_unit_test(pieces_give_the_same_lines),
-		cmocka_unit_test(documents_become_utf8),
+		cmocka_unit_test(files_are_lines_of_utf8),
+		cmocka_unit_test(documents_are_utf8),
 		cmocka_unit_test(words_lose_what_surrounds_them),
-		cmocka_unit_test(pem_blocks_become_strict),
+		cmocka_unit_test(a_mangled_pem_block_is_noticed),
 		cmocka_unit_test(unsafe_characters_are_escaped),
 		cmocka_unit_test(durations_have_many_forms),
 		cmocka_unit_test(sizes_have_many_forms),

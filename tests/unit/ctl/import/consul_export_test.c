@@ -12,7 +12,6 @@
 #include <cmocka.h>
 
 #include "common/text/base64.h"
-#include "common/text/encoding.h"
 #include "ctl/import/entry.h"
 #include "ctl/import/entry_cutter.h"
 
@@ -37,22 +36,15 @@ static enum cut_result tell_entries(
 
 static void expect_entries(struct bytes raw, enum cut_result end, const char *expected)
 {
-	struct line_decoder decoder = { 0 };
 	struct entry_cutter cutter = { 0 };
-	struct buf text = { 0 }, story = { 0 };
-	struct bytes rest = bytes_of(raw.data, 0);
+	struct buf story = { 0 };
 	enum cut_result result = CUT_INCOMPLETE;
 
-	for (size_t taken = 1; taken <= raw.size; taken++) {
-		rest.size++;
-		buf_clear(&text);
-		assert_true(encoding_next_piece(&decoder, &rest, taken == raw.size, &text));
-		result = tell_entries(&cutter, buf_bytes(&text), taken == raw.size, &story);
-	}
+	for (size_t at = 0; at < raw.size && result != CUT_REFUSED; at++)
+		result = tell_entries(&cutter, bytes_of(raw.data + at, 1), at + 1 == raw.size, &story);
 	assert_string_equal(buf_text(&story), expected);
 	assert_int_equal(result, end);
 	entry_cutter_fini(&cutter);
-	buf_free(&text);
 	buf_free(&story);
 }
 
@@ -91,10 +83,10 @@ static void a_key_of_line_ends_is_empty(void **state)
 
 static void a_character_may_lie_in_two_pieces(void **state)
 {
-	static const uint16_t wide[] = u"\ufeff[{\"key\":\"\U0001f600\",\"flags\":0,\"value\":\"\"}]";
+	static const char text[] = "\ufeff[{\"key\":\"\U0001f600\",\"flags\":0,\"value\":\"\"}]";
 
 	(void)state;
-	expect_entries(bytes_of(wide, sizeof(wide) - sizeof(wide[0])), CUT_INCOMPLETE, "\U0001f600  -;");
+	expect_entries(bytes_text(text), CUT_INCOMPLETE, "\U0001f600  -;");
 }
 
 static void an_export_that_is_cut_off_between_entries_is_refused(void **state)

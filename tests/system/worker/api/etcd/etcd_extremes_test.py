@@ -153,11 +153,6 @@ def test_hash_follows_the_state_and_status_has_the_fields_of_3_6(nodes):
     assert client("Hash").hash != before
 
 
-def test_a_value_limit_that_earlier_versions_lowered_still_starts_a_node(nodes):
-    url = nodes.node(limits_value="4MiB", http_body_max="2MiB").start().url + "/v1/kv/k"
-    assert requests.put(url, bytes(2 << 20), timeout=PATIENCE).ok
-
-
 def test_a_large_value_is_exported_selected_and_returned_by_a_delete(nodes):
     node = nodes.node(etcd_max_request_bytes="8MiB").start()
     client, ctl = Client(node.http), Ctl(nodes, node)
