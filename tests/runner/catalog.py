@@ -5,6 +5,7 @@ import fnmatch
 import functools
 import glob
 import os
+import re
 import runpy
 import shlex
 
@@ -153,7 +154,7 @@ def threshold_jobs():
     return [
         pytest_job("thresholds", name + LOW, path, **how, **fields)
         for name, path in system_files().items()
-        for fields in system_fields(path, "thresholds", FULL if path.startswith("tests/system/worker/api/") else None)
+        for fields in system_fields(path, "thresholds", FULL if re.match("tests/system/worker/api/(?!ui/)", path) else None)
     ]
 
 
