@@ -45,7 +45,7 @@ void buf_grow(struct buf *b, size_t size)
 	cap = CAP_LEAST;
 	b->kept = 0;
 #endif
-	while (cap - b->size < size)
+	while (cap < b->size + size)
 		cap *= 2;
 	set_buf_cap(b, cap);
 }
