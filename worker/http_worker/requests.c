@@ -220,6 +220,8 @@ void request_begin(void *arg, struct exchange *x, const struct request *q)
 		parse_on_lane(h, x, &m, q);
 	else
 		serve_parsed(h, x, &m, q, parser_parse_now(&m, q, &h->operation));
+	/* It is borrowed from this exchange, and the next costly call of gRPC would copy it. */
+	h->operation.credential = (struct bytes){ 0 };
 }
 
 void request_input(void *arg, uint64_t tag, struct bytes piece, bool last)
