@@ -145,8 +145,10 @@ static void print_values(void)
 	    "A leading ~ or ~USER expands to a home directory. Variables are not expanded.\n"
 	    ".TP\n.B Lists\n"
 	    "Commas separate the items. After a comma, a list may continue on an indented line.\n"
-	    "Brackets around a list are refused, and so is a ; before what could be another item. Begin such "
-	    "a comment with #.\n"
+	    "Brackets around a list are refused.\n"
+	    "In a list without commas, a space and ; before what could be another item are ambiguous.\n"
+	    "In [cluster] and [node] they are refused. In [http], [peer] and [consul] they begin a comment, "
+	    "with a warning.\n"
 	    ".PP\n"
 	    "If a node already stores its data under a name with literal quotation marks or ~, it keeps that "
 	    "name and logs a warning.\n",

@@ -51,10 +51,28 @@ static bool may_be_further_item(const struct conf_option *o, const struct ini_en
 	return may;
 }
 
-/* Refuses a # or ; of which it is not clear whether it begins a comment. */
-static bool check_comment_marks(const struct conf_option *o, const struct ini_entry *e, struct buf *why)
+/* Would a further item in this list open the node to more clients or nodes? */
+static bool admits_others(const struct conf_option *o)
 {
-	if (may_be_further_item(o, e) ||
+	return strcmp(o->section, "http") == 0 || strcmp(o->section, "peer") == 0 ||
+	       strcmp(o->section, "consul") == 0;
+}
+
+/*
+ * Refuses a # or ; of which it is not clear whether it begins a comment. It does begin one after a list with commas, and where a
+ * missing item only keeps others out.
+ */
+static bool check_comment_marks(
+    const struct reading *r, const struct conf_option *o, const struct ini_entry *e, struct buf *why)
+{
+	const bool may_be_item = may_be_further_item(o, e);
+	const bool is_comment = admits_others(o) || strchr(e->value, ',') != NULL;
+
+	if (may_be_item && is_comment)
+		log_warnx(
+		    "%s:%u: [%s] %s: \"%s\" is a comment, not part of the list; separate items with commas",
+		    r->path, e->line, o->section, o->name, e->comment);
+	if ((may_be_item && !is_comment) ||
 	    (!e->quoted && conf_input_has_items(o) && strchr(e->value, ';') != NULL))
 		buf_printf(why,
 		    "[%s] %s: a ; is ambiguous in this list; put commas between items, and # before a "
@@ -124,7 +142,7 @@ static bool on_option(void *arg, const struct ini_entry *e, struct buf *why)
 		buf_printf(why, "[%s] %s was already set on line %u", o->section, o->name, *seen);
 		return false;
 	}
-	if (!check_comment_marks(o, e, why))
+	if (!check_comment_marks(r, o, e, why))
 		return false;
 	in.value = value = strcmp(o->type, "path") == 0 || conf_file_of(r->conf, o) != NULL
 			       ? ini_file_expand(r->path, e->value)

@@ -79,7 +79,7 @@ class Script:
         ctl, node = self.ctl, self.node
         pathlib.Path(node.root, "password").write_text("secret\n")
         ctl("import", stdin='{"u":{"a":{"port":5432,"on":true},"b":"x"}}')
-        ctl("import", stdin='[{"key":"u/c","value":"blue"}]')
+        ctl("import --format plain", stdin='[{"key":"u/c","value":"blue"}]')
         ctl("import --format consul", stdin='[{"key":"u/d","value":"cmVk"}]')
         ctl("import", stdin='{"header":{},"kvs":[{"key":"dS9l","value":"cmVk","create_revision":2,"mod_revision":2,"version":1}]}')
         ctl("import", stdin="a: 1\n")

@@ -311,9 +311,9 @@ def test_a_node_keeps_the_place_that_it_got_while_a_line_was_ignored(nodes, line
     assert os.path.exists(former) and printed(nodes, "-c", conf) == (fresh, "")
 
 
-def test_an_item_behind_a_semicolon_is_refused(nodes):
-    conf = save(nodes, "a.conf", "[http]\nlisten = 127.0.0.1:1 ; 127.0.0.1:2\n")
-    assert "a.conf:2: [http] listen: a ; is ambiguous" in refusal(nodes, "-c", conf)
+def test_an_item_behind_a_semicolon_is_a_comment_with_a_warning(nodes):
+    text, warnings = printed(nodes, "-c", save(nodes, "a.conf", "[http]\nlisten = 127.0.0.1:1 ; 127.0.0.1:2\n"))
+    assert "\nlisten = 127.0.0.1:1\n" in text and '"; 127.0.0.1:2" is a comment' in warnings
 
 
 def test_a_body_in_utf16_is_not_ignored(nodes):
