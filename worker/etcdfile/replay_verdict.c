@@ -87,7 +87,6 @@ static bool permits_logged_range(
 	const struct kv_grant asked = {
 		.prefix = field_bytes(key), .has_end = true, .end = field_bytes(end)
 	};
-	const struct coverage *granted;
 	struct buf room = { 0 };
 	bool covered;
 
@@ -96,11 +95,10 @@ static bool permits_logged_range(
 		return false;
 	if (v->user->admin)
 		return true;
-	granted = &(right == RIGHT_READ ? v->user->reads : v->user->writes)[REALM_KEYS];
 	if (end.len > 0 && !kv_end_is_open(asked.end) && bytes_compare(asked.end, asked.prefix) <= 0)
-		return coverage_has_key(granted, asked.prefix) &&
+		return reach_has_key(v->user->reach, REALM_KEYS, right, asked.prefix) &&
 		       permits_backward_range(v, right, asked.prefix, asked.end);
-	covered = coverage_has_all(granted, coverage_range_of(&asked, &room));
+	covered = reach_has_all(v->user->reach, REALM_KEYS, right, coverage_range_of(&asked, &room));
 	buf_free(&room);
 	return covered;
 }

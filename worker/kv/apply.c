@@ -45,8 +45,8 @@ static enum err check_command(const struct kv *kv, struct bytes encoded, struct 
 static enum err permit_repetition(
     const struct kv *kv, const struct permit *p, struct bytes txn, uint64_t first_index)
 {
-	if (p->limited == NULL ||
-	    (p->limited->written < first_index && principals_enforced(kv->principals) < first_index))
+	if (p->limited == NULL || (reach_written(p->limited->reach) < first_index &&
+				      principals_enforced(kv->principals) < first_index))
 		return ERR_OK;
 	return permit_txn(p, txn, true);
 }

@@ -114,7 +114,9 @@ uint64_t kv_take_misses(struct kv *kv)
 /* Changes with the grants that limit a caller, and with its right to see authors. */
 static uint64_t version_of_grants(const struct permit *permit)
 {
-	return permit->limited == NULL ? 0 : (2 * (permit->limited->written + 1)) + permit->hides_authors;
+	return permit->limited == NULL
+		   ? 0
+		   : (2 * (reach_written(permit->limited->reach) + 1)) + permit->hides_authors;
 }
 
 static bool has_begun(const struct kv_reading *reading)

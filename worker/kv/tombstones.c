@@ -208,12 +208,11 @@ static bool on_changed_key(void *arg, struct bytes key, struct bytes row)
 static void search_readable_keys(struct change_search *s, struct range all)
 {
 	struct run *r = s->run;
-	const struct coverage whole = { .ranges = &all, .count = 1 };
-	const struct coverage *c = r->permit.limited == NULL ? &whole : &r->permit.limited->reads[REALM_KEYS];
+	const struct coverage c = permit_readable_parts(&r->permit, REALM_KEYS, all);
 	struct range piece;
 
-	for (; s->piece < c->count; s->piece++)
-		if (range_intersect(c->ranges[s->piece], all, &piece) &&
+	for (; s->piece < c.count; s->piece++)
+		if (range_intersect(c.ranges[s->piece], all, &piece) &&
 		    !((slice_is_resuming(r) || run_ok(r, budget_visit(&r->budget, r->kv))) &&
 			run_ok(r, slice_scan(r, piece, false, on_changed_key, s))))
 			return;

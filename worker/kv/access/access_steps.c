@@ -350,6 +350,7 @@ enum err step_get_principal(struct run *r, const struct kv_step *s, struct kv_st
 enum err step_whoami(struct run *r, const struct kv_step *s, struct kv_step_result *said)
 {
 	const struct principal *p = principal_by_number(r->kv->principals, r->caller.principal);
+	struct buf grants = { 0 };
 	struct kv_principal caller;
 
 	(void)s;
@@ -357,10 +358,13 @@ enum err step_whoami(struct run *r, const struct kv_step *s, struct kv_step_resu
 		p = principal_by_number(r->kv->principals, 0);
 	caller = p->is;
 	caller.admin = p->admin;
-	caller.grants = principal_all_grants(p);
+	/* A longer result is refused anyway. */
+	reach_put_grants(p->reach, KV_LARGE_RESULT_BYTES_MAX, &grants);
+	caller.grants = buf_bytes(&grants);
 	said->enforced = principals_enforced(r->kv->principals) != 0;
 	said->hides_authors = r->permit.hides_authors;
 	tell_principal(r, caller);
+	buf_free(&grants);
 	return ERR_OK;
 }
 

@@ -89,13 +89,27 @@ static bool amend_grants(struct amendment *a, struct bytes old)
 	return is_possible;
 }
 
-static void change_amended_role(struct amendment *a, struct bytes role)
+/* Appends the holder's roles with or without those of the amendment. Both lists are in order. Returns false if the holder lacks one that is
+ * to be removed. */
+static bool amend_roles(struct amendment *a, struct bytes roles, bool drops_root)
 {
-	struct buf next = { 0 };
+	struct reader held = reader_of(roles), named = reader_of(a->rights.roles);
+	bool is_possible = true;
 
-	kv_roles_change(buf_bytes(&a->roles), role, a->adds, &next);
-	buf_free(&a->roles);
-	a->roles = next;
+	while ((held.left > 0 || named.left > 0) && !held.bad && !named.bad) {
+		struct reader held_rest = held, named_rest = named;
+		const struct bytes old = wire_get_bytes(&held_rest), given = wire_get_bytes(&named_rest);
+		const int order = named.left == 0 ? -1 : held.left == 0 ? 1 : bytes_compare(old, given);
+		const struct bytes role = order <= 0 ? old : given;
+		const bool is_root = bytes_equal(role, bytes_text(KV_ROOT));
+
+		if (a->adds || (order < 0 && !(is_root && drops_root)))
+			wire_put_bytes(&a->roles, role);
+		is_possible &= a->adds || order <= 0 || is_root;
+		held = order <= 0 ? held_rest : held;
+		named = order >= 0 ? named_rest : named;
+	}
+	return is_possible;
 }
 
 /* The flag and the role root both make an admin, so the removal of either takes both. */
@@ -106,15 +120,7 @@ enum err amend_holder(struct amendment *a, struct kv_principal *holder)
 	const bool demotes = !a->adds && (a->rights.admin != 0 || kv_roles_have(a->rights.roles, root));
 	bool is_possible = amend_grants(a, holder->grants) && (was_admin || !demotes);
 
-	buf_append(&a->roles, holder->roles);
-	for (struct reader r = reader_of(a->rights.roles); r.left > 0 && !r.bad;) {
-		const struct bytes role = wire_get_bytes(&r);
-
-		is_possible &= a->adds || bytes_equal(role, root) || kv_roles_have(holder->roles, role);
-		change_amended_role(a, role);
-	}
-	if (demotes)
-		change_amended_role(a, root);
+	is_possible &= amend_roles(a, holder->roles, demotes);
 	holder->admin = !demotes && (holder->admin != 0 || a->rights.admin != 0);
 	holder->grants = buf_bytes(&a->grants);
 	holder->roles = buf_bytes(&a->roles);

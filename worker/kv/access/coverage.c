@@ -12,17 +12,18 @@ static bool ends_no_later(struct range a, struct range b)
 	return b.to.size == 0 || (a.to.size > 0 && bytes_compare(a.to, b.to) <= 0);
 }
 
+/* The ranges are in order, and there is at least one. */
 static void join_neighbours(struct coverage *c)
 {
 	struct range *last = c->ranges;
 
-	qsort(c->ranges, c->count, sizeof(*c->ranges), compare_beginnings);
 	for (size_t i = 1; i < c->count; i++)
 		if (last->to.size > 0 && bytes_compare(last->to, c->ranges[i].from) < 0)
 			*++last = c->ranges[i];
 		else if (ends_no_later(*last, c->ranges[i]))
 			last->to = c->ranges[i].to;
 	c->count = (size_t)(last - c->ranges) + 1;
+	c->ranges = xreallocarray(c->ranges, c->count, sizeof(*c->ranges));
 }
 
 struct range coverage_range_of(const struct kv_grant *g, struct buf *room)
@@ -58,9 +59,30 @@ struct coverage coverage_of(struct bytes grants, enum kv_realm realm, unsigned r
 	r = reader_of(buf_bytes(&c.ends));
 	for (size_t i = 0; i < c.count; i++)
 		c.ranges[i].to = wire_get_bytes(&r);
-	if (c.count > 1)
+	if (c.count > 1) {
+		qsort(c.ranges, c.count, sizeof(*c.ranges), compare_beginnings);
 		join_neighbours(&c);
+	}
 	buf_free(&room);
+	return c;
+}
+
+struct coverage coverage_join(const struct coverage *a, const struct coverage *b)
+{
+	struct coverage c = { .count = a->count + b->count };
+
+	if (c.count == 0)
+		return c;
+	c.ranges = xreallocarray(NULL, c.count, sizeof(*c.ranges));
+	for (size_t i = 0, j = 0; i + j < c.count;) {
+		const bool takes_a =
+		    j == b->count || (i < a->count && compare_beginnings(&a->ranges[i], &b->ranges[j]) < 0);
+
+		c.ranges[i + j] = takes_a ? a->ranges[i] : b->ranges[j];
+		i += takes_a;
+		j += !takes_a;
+	}
+	join_neighbours(&c);
 	return c;
 }
 
@@ -70,7 +92,8 @@ void coverage_free(struct coverage *c)
 	buf_free(&c->ends);
 }
 
-static const struct range *find_covering(const struct coverage *c, struct bytes key)
+/* Returns the place of the last range that begins no later than the key, or else 0. */
+static size_t find_nearest_range(const struct coverage *c, struct bytes key)
 {
 	size_t low = 0, high = c->count;
 
@@ -82,7 +105,14 @@ static const struct range *find_covering(const struct coverage *c, struct bytes 
 		else
 			high = middle;
 	}
-	return c->count > 0 && range_has(c->ranges[low], key) ? &c->ranges[low] : NULL;
+	return low;
+}
+
+static const struct range *find_covering(const struct coverage *c, struct bytes key)
+{
+	const size_t at = find_nearest_range(c, key);
+
+	return c->count > 0 && range_has(c->ranges[at], key) ? &c->ranges[at] : NULL;
 }
 
 bool coverage_has_key(const struct coverage *c, struct bytes key)
@@ -97,12 +127,16 @@ bool coverage_has_all(const struct coverage *c, struct range range)
 	return around != NULL && ends_no_later(range, *around);
 }
 
-bool coverage_has_any(const struct coverage *c, struct range range)
+struct coverage coverage_within(const struct coverage *c, struct range range)
 {
-	struct range shared;
+	size_t first = find_nearest_range(c, range.from), end = c->count;
 
-	for (size_t i = 0; i < c->count; i++)
-		if (range_intersect(c->ranges[i], range, &shared))
-			return true;
-	return false;
+	if (c->count == 0 || !range_ends_after(range, range.from))
+		return (struct coverage){ 0 };
+	first += !range_ends_after(c->ranges[first], range.from);
+	if (range.to.size > 0) {
+		end = find_nearest_range(c, range.to);
+		end += range_ends_after(range, c->ranges[end].from);
+	}
+	return (struct coverage){ .ranges = c->ranges + first, .count = end - first };
 }

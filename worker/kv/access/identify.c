@@ -89,3 +89,29 @@ bool principals_identify(const struct principals *all, struct bytes credential, 
 	return p != NULL || (kind != CREDENTIAL_TOKEN && kind != CREDENTIAL_LOGIN &&
 				kind != CREDENTIAL_ENDED_LOGIN && kind != CREDENTIAL_JWT);
 }
+
+void principals_put_topics(const struct principals *all, struct bytes credential, struct buf *topics)
+{
+	struct reader r = reader_of(credential);
+	struct kv_caller caller;
+	struct kv_bearer bearer;
+	struct kv_person person;
+
+	if (!principals_identify(all, credential, &caller)) {
+		topic_put(topics, TOPIC_STRANGERS, bytes_of(NULL, 0));
+		return;
+	}
+	topic_put_principal(topics, caller.principal);
+	if (kv_credential_bearer(credential, &bearer, &person) && person.issuer.size == 0)
+		topic_put(topics, TOPIC_REVISION, bytes_of(NULL, 0));
+	if (wire_get_u8(&r) != CREDENTIAL_CERTIFICATE)
+		return;
+	/* The first known name counts, so only those before it can take its place. */
+	while (r.left > 0 && !r.bad) {
+		const struct bytes name = wire_get_bytes(&r);
+
+		if (principal_by_certificate(all, name) != NULL)
+			return;
+		topic_put(topics, TOPIC_CERTIFICATE, name);
+	}
+}

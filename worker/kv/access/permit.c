@@ -81,17 +81,17 @@ static enum err deny_keys(
 static enum err require_right(
     const struct permit *p, enum kv_realm realm, enum kv_right right, const struct kv_keys *k, bool whole)
 {
-	const struct coverage *c =
-	    right == RIGHT_READ ? &p->limited->reads[realm] : &p->limited->writes[realm];
+	struct reach *reach = p->limited->reach;
 	bool covered;
 
 	if (k->scope == SCOPE_KEY) {
-		covered = coverage_has_key(c, k->key);
+		covered = reach_has_key(reach, realm, right, k->key);
 	} else {
 		struct buf room = { 0 };
 		struct range range = range_of((enum kv_scope)k->scope, k->key, k->to, &room);
 
-		covered = coverage_has_all(c, range) || (!whole && coverage_has_any(c, range));
+		covered = (!whole && reach_has_any(reach, realm, right, range)) ||
+			  reach_has_all(reach, realm, right, range);
 		buf_free(&room);
 	}
 	return covered ? ERR_OK : deny_keys(p, realm, right, k);
@@ -109,20 +109,34 @@ enum err permit_watch(const struct permit *p, const struct kv_watch *watch)
 	return e;
 }
 
+bool permit_reads_all(const struct permit *p, enum kv_realm realm, struct range range)
+{
+	return p->limited == NULL || reach_has_all(p->limited->reach, realm, RIGHT_READ, range);
+}
+
+struct coverage permit_readable_parts(const struct permit *p, enum kv_realm realm, struct range range)
+{
+	static struct range all_keys;
+
+	return p->limited == NULL ? (struct coverage){ .ranges = &all_keys, .count = 1 }
+				  : reach_within(p->limited->reach, realm, RIGHT_READ, range);
+}
+
 void permit_readable(const struct permit *p, const struct kv_watch *watch, struct buf *parts)
 {
 	struct reader r = reader_of(watch->keys);
-	const struct coverage *c;
 	struct buf room = { 0 };
 	struct range all, part;
+	struct coverage c;
 	struct kv_keys k;
 
 	if (p->limited == NULL || !kv_keys_get(&r, &k))
 		return;
-	c = &p->limited->reads[(watch->flags & WATCH_LOCKS) != 0 ? REALM_LOCKS : REALM_KEYS];
 	all = range_of((enum kv_scope)k.scope, k.key, k.to, &room);
-	for (size_t i = 0; i < c->count; i++)
-		if (range_intersect(c->ranges[i], all, &part))
+	c = permit_readable_parts(p, (watch->flags & WATCH_LOCKS) != 0 ? REALM_LOCKS : REALM_KEYS, all);
+	/* One more than a watch may have is enough to refuse it. */
+	for (size_t i = 0; i < c.count && i <= KV_WATCH_RANGES_MAX; i++)
+		if (range_intersect(c.ranges[i], all, &part))
 			kv_keys_put(parts, &(struct kv_keys){ SCOPE_INTERVAL, part.from, part.to });
 	buf_free(&room);
 }
@@ -228,7 +242,8 @@ enum err permit_leases(const struct permit *p)
 	const struct principal *caller = p->limited;
 
 	return caller == NULL || principal_is_etcd_user(caller) ||
-		       caller->writes[REALM_KEYS].count + caller->writes[REALM_LOCKS].count > 0
+		       reach_has_some(caller->reach, REALM_KEYS, RIGHT_WRITE) ||
+		       reach_has_some(caller->reach, REALM_LOCKS, RIGHT_WRITE)
 		   ? ERR_OK
 		   : deny(p, "a grant to write");
 }
@@ -253,5 +268,5 @@ bool permit_keeps_waiter(const struct principals *all, struct kv_caller caller, 
 	struct permit p;
 
 	return permit_for(all, caller, &needs, &p) == ERR_OK &&
-	       (p.limited == NULL || coverage_has_key(&p.limited->writes[REALM_LOCKS], lock));
+	       (p.limited == NULL || reach_has_key(p.limited->reach, REALM_LOCKS, RIGHT_WRITE, lock));
 }

@@ -30,6 +30,9 @@ enum err permit_for_credential(
  * for all of it. */
 enum err permit_txn(const struct permit *p, struct bytes txn, bool whole);
 enum err permit_watch(const struct permit *p, const struct kv_watch *watch);
+bool permit_reads_all(const struct permit *p, enum kv_realm realm, struct range range);
+/* As reach_within(), for what the caller may read. */
+struct coverage permit_readable_parts(const struct permit *p, enum kv_realm realm, struct range range);
 /* Appends a kv_keys for each part of the watch's first range that the caller may read; nothing if the caller has no limits. */
 void permit_readable(const struct permit *p, const struct kv_watch *watch, struct buf *parts);
 enum err permit_admin(const struct permit *p);

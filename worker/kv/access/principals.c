@@ -16,106 +16,87 @@ struct role {
 	UT_hash_handle hh;
 };
 
-/* Principals with the same roles and grants share these. */
-struct merged_grants {
-	struct buf key; /* the roles as wire bytes, and then the own grants */
-	size_t holders;
-	uint64_t written; /* of the role that has changed last */
-	struct buf grants;
-	struct coverage reads[2], writes[2], either[2];
-	UT_hash_handle hh;
-};
-
 struct principals {
 	struct principal *by_name, *by_number, *by_digest, *by_certificate;
 	struct role *roles;
-	struct merged_grants *merged;
+	struct principal anonymous; /* stands in while none of that name is stored */
+	RB_HEAD(principal_expiries, principal) by_expiry;
+	LIST_HEAD(, principal) admin_list;
+	struct reaches *reaches;
 	struct issuers issuers;
 	uint64_t enforced, revision, settings;
 	uint64_t login_epoch, login_floor;
 	uint64_t backup_record;
 	struct buf hash_secret, first_names; /* their records */
-	size_t admins, expiring;
+	size_t admins;
 	uint64_t wall_ms; /* as last told */
 	uint64_t last_expiry, next_expiry; /* around that time; no token has its expiry between them */
+	bool notes_news;
+	struct buf news;
 };
 
-static const struct coverage nothing[2];
-static const struct principal anonymous = { .is.name = { (const uint8_t *)KV_ANONYMOUS,
-						sizeof(KV_ANONYMOUS) - 1 },
-	.reads = nothing,
-	.writes = nothing,
-	.either = nothing };
+static int compare_expiries(const struct principal *a, const struct principal *b)
+{
+	if (a->is.expires_ms != b->is.expires_ms)
+		return a->is.expires_ms < b->is.expires_ms ? -1 : 1;
+	return bytes_compare(a->is.name, b->is.name);
+}
+
+RB_GENERATE_INTERNAL(
+    principal_expiries, principal, by_expiry, compare_expiries, __attribute__((unused)) static)
+
+/* --- news --- */
+
+void topic_put(struct buf *topics, enum access_topic kind, struct bytes data)
+{
+	wire_put_u32(topics, (uint32_t)(1 + data.size));
+	wire_put_u8(topics, (uint8_t)kind);
+	buf_append(topics, data);
+}
+
+void topic_put_principal(struct buf *topics, uint64_t number)
+{
+	uint8_t encoded[sizeof(number)];
+
+	wire_store_u64(encoded, number);
+	topic_put(topics, TOPIC_PRINCIPAL, bytes_of(encoded, sizeof(encoded)));
+}
+
+static void note_topic(struct principals *all, enum access_topic kind, struct bytes data)
+{
+	if (all->notes_news)
+		topic_put(&all->news, kind, data);
+}
+
+static void note_principal(struct principals *all, const struct principal *p)
+{
+	struct buf name = { 0 };
+
+	if (!all->notes_news)
+		return;
+	topic_put_principal(&all->news, p->is.number);
+	if (p->is.certificate.size > 0)
+		topic_put(&all->news, TOPIC_CERTIFICATE, p->is.certificate);
+	if (principal_is_etcd_user(p)) {
+		wire_put_u8(&name, 0);
+		buf_append(&name, p->is.name);
+		topic_put(&all->news, TOPIC_CERTIFICATE, buf_bytes(&name));
+		buf_free(&name);
+	}
+}
+
+struct buf principals_take_news(struct principals *all)
+{
+	struct buf news = { 0 };
+
+	if (!all->notes_news || all->news.size > 0)
+		topic_put(&all->news, all->notes_news ? TOPIC_STRANGERS : TOPIC_EVERYBODY, bytes_of(NULL, 0));
+	all->notes_news = true;
+	buf_move(&news, &all->news);
+	return news;
+}
 
 /* --- changes --- */
-
-static void merge_grants(const struct principals *all, struct merged_grants *m)
-{
-	struct reader key = reader_of(buf_bytes(&m->key)), roles = reader_of(wire_get_bytes(&key));
-
-	m->written = 0;
-	buf_append(&m->grants, wire_get_raw(&key, key.left));
-	while (roles.left > 0 && !roles.bad) {
-		const struct kv_principal *role = role_by_name(all, wire_get_bytes(&roles));
-
-		if (role != NULL) {
-			buf_append(&m->grants, role->grants);
-			m->written = MAX(m->written, role->written);
-		}
-	}
-	for (enum kv_realm realm = REALM_KEYS; realm <= REALM_LOCKS; realm++) {
-		/* Whoever asks for a lock learns who holds it. */
-		const unsigned reading = realm == REALM_LOCKS ? RIGHT_READ | RIGHT_WRITE : RIGHT_READ;
-
-		m->reads[realm] = coverage_of(buf_bytes(&m->grants), realm, reading);
-		m->writes[realm] = coverage_of(buf_bytes(&m->grants), realm, RIGHT_WRITE);
-		m->either[realm] = coverage_of(buf_bytes(&m->grants), realm, RIGHT_READ | RIGHT_WRITE);
-	}
-}
-
-static void clear_merged_grants(struct merged_grants *m)
-{
-	for (int realm = REALM_KEYS; realm <= REALM_LOCKS; realm++) {
-		coverage_free(&m->reads[realm]);
-		coverage_free(&m->writes[realm]);
-		coverage_free(&m->either[realm]);
-	}
-	buf_free(&m->grants);
-}
-
-static void hold_merged_grants(struct principals *all, struct principal *p)
-{
-	struct merged_grants *m;
-	struct buf key = { 0 };
-
-	wire_put_bytes(&key, p->is.roles);
-	buf_append(&key, p->is.grants);
-	HASH_FIND(hh, all->merged, key.data, (unsigned)key.size, m);
-	if (m == NULL) {
-		m = xcalloc(1, sizeof(*m));
-		m->key = key;
-		merge_grants(all, m);
-		HASH_ADD_KEYPTR(hh, all->merged, key.data, (unsigned)key.size, m);
-	} else {
-		buf_free(&key);
-	}
-	m->holders++;
-	p->merged = m;
-	p->reads = m->reads;
-	p->writes = m->writes;
-	p->either = m->either;
-	p->written = MAX(p->is.written, m->written);
-}
-
-static void release_merged_grants(struct principals *all, struct merged_grants *m)
-{
-	if (--m->holders > 0)
-		return;
-	HASH_DELETE(hh, all->merged, m);
-	clear_merged_grants(m);
-	buf_free(&m->key);
-	free(m);
-}
 
 /* Each write looks its caller up several times, and uthash's own function would cost most of that. */
 static unsigned hash_number(uint64_t number)
@@ -147,7 +128,7 @@ static enum err add_principal(struct principals *all, struct blob *record)
 	p->record = record;
 	p->admin = is.admin || kv_roles_have(is.roles, bytes_text(KV_ROOT));
 	p->stamp = hash_bytes(is.password).low + is.generation;
-	hold_merged_grants(all, p);
+	p->reach = reach_new(all->reaches, &p->is);
 	HASH_ADD_KEYPTR(by_name, all->by_name, is.name.data, (unsigned)is.name.size, p);
 	HASH_ADD_BYHASHVALUE(
 	    by_number, all->by_number, is.number, sizeof(is.number), hash_number(is.number), p);
@@ -156,9 +137,13 @@ static enum err add_principal(struct principals *all, struct blob *record)
 	if (is.certificate.size > 0)
 		HASH_ADD_KEYPTR(by_certificate, all->by_certificate, is.certificate.data,
 		    (unsigned)is.certificate.size, p);
+	if (p->admin)
+		LIST_INSERT_HEAD(&all->admin_list, p, in_admins);
+	if (is.expires_ms != 0)
+		RB_INSERT(principal_expiries, &all->by_expiry, p);
 	all->admins += p->admin;
-	all->expiring += is.expires_ms != 0;
 	note_expiry(all, is.expires_ms);
+	note_principal(all, p);
 	return ERR_OK;
 }
 
@@ -170,10 +155,14 @@ static void remove_principal(struct principals *all, struct principal *p)
 		HASH_DELETE(by_digest, all->by_digest, p);
 	if (p->is.certificate.size > 0)
 		HASH_DELETE(by_certificate, all->by_certificate, p);
+	if (p->admin)
+		LIST_REMOVE(p, in_admins);
+	if (p->is.expires_ms != 0)
+		RB_REMOVE(principal_expiries, &all->by_expiry, p);
 	soft_assert(all->admins >= p->admin);
 	all->admins -= p->admin;
-	all->expiring -= p->is.expires_ms != 0;
-	release_merged_grants(all, p->merged);
+	note_principal(all, p);
+	reach_free(p->reach);
 	blob_unref(p->record);
 	free(p);
 }
@@ -202,12 +191,14 @@ static enum err add_stored_role(struct principals *all, struct blob *record)
 
 	role->record = record;
 	HASH_ADD_KEYPTR(hh, all->roles, role->is.name.data, (unsigned)role->is.name.size, role);
+	reaches_set_role(all->reaches, role->is.name, &role->is);
 	return e;
 }
 
 static void remove_stored_role(struct principals *all, struct role *role)
 {
 	HASH_DELETE(hh, all->roles, role);
+	reaches_set_role(all->reaches, role->is.name, NULL);
 	blob_unref(role->record);
 	free(role);
 }
@@ -215,22 +206,11 @@ static void remove_stored_role(struct principals *all, struct role *role)
 static enum err set_stored_role(struct principals *all, struct bytes name, struct bytes record)
 {
 	struct role *old = find_stored_role(all, name);
-	enum err e;
 
 	if (old != NULL)
 		remove_stored_role(all, old);
-	e = record.size == 0 ? ERR_OK : add_stored_role(all, blob_new(record));
-	for (struct merged_grants *m = all->merged; m != NULL; m = m->hh.next) {
-		struct reader key = reader_of(buf_bytes(&m->key));
-
-		if (kv_roles_have(wire_get_bytes(&key), name)) {
-			clear_merged_grants(m);
-			merge_grants(all, m);
-		}
-	}
-	for (struct principal *p = all->by_name; p != NULL; p = p->by_name.next)
-		p->written = MAX(p->is.written, p->merged->written);
-	return e;
+	note_topic(all, TOPIC_ROLE, name);
+	return record.size == 0 ? ERR_OK : add_stored_role(all, blob_new(record));
 }
 
 static enum err set_stored_number(uint64_t *number, struct bytes record)
@@ -251,20 +231,30 @@ static enum err set_stored_mark(struct buf *mark, struct bytes record)
 	return record.size == 0 ? ERR_OK : mark_record_get(record, &decoded);
 }
 
+static uint64_t *find_stored_setting(struct principals *all, struct bytes key)
+{
+	if (bytes_equal(key, bytes_text(ACCESS_SWITCH_KEY)))
+		return &all->enforced;
+	if (bytes_equal(key, bytes_text(ACCESS_LOGIN_EPOCH_KEY)))
+		return &all->login_epoch;
+	if (bytes_equal(key, bytes_text(ACCESS_LOGIN_FLOOR_KEY)))
+		return &all->login_floor;
+	return bytes_equal(key, bytes_text(ACCESS_SETTINGS_KEY)) ? &all->settings : NULL;
+}
+
 enum err principals_set(struct principals *all, struct bytes key, struct bytes record)
 {
 	struct principal *old = find_stored_principal(all, key);
+	uint64_t *setting = find_stored_setting(all, key);
 
-	if (bytes_equal(key, bytes_text(ACCESS_SWITCH_KEY)))
-		return set_stored_number(&all->enforced, record);
-	if (bytes_equal(key, bytes_text(ACCESS_REVISION_KEY)))
+	if (setting != NULL) {
+		note_topic(all, TOPIC_EVERYBODY, bytes_of(NULL, 0));
+		return set_stored_number(setting, record);
+	}
+	if (bytes_equal(key, bytes_text(ACCESS_REVISION_KEY))) {
+		note_topic(all, TOPIC_REVISION, bytes_of(NULL, 0));
 		return set_stored_number(&all->revision, record);
-	if (bytes_equal(key, bytes_text(ACCESS_LOGIN_EPOCH_KEY)))
-		return set_stored_number(&all->login_epoch, record);
-	if (bytes_equal(key, bytes_text(ACCESS_LOGIN_FLOOR_KEY)))
-		return set_stored_number(&all->login_floor, record);
-	if (bytes_equal(key, bytes_text(ACCESS_SETTINGS_KEY)))
-		return set_stored_number(&all->settings, record);
+	}
 	if (bytes_equal(key, bytes_text(ACCESS_BACKUP_KEY)))
 		return set_stored_number(&all->backup_record, record);
 	if (bytes_equal(key, bytes_text(ACCESS_HASH_SECRET_KEY)))
@@ -273,8 +263,10 @@ enum err principals_set(struct principals *all, struct bytes key, struct bytes r
 		return set_stored_mark(&all->first_names, record);
 	if (bytes_begins(key, bytes_text(ACCESS_ROLE_PREFIX)))
 		return set_stored_role(all, bytes_of(key.data + 1, key.size - 1), record);
-	if (bytes_begins(key, bytes_text(ACCESS_ISSUER_PREFIX)))
+	if (bytes_begins(key, bytes_text(ACCESS_ISSUER_PREFIX))) {
+		note_topic(all, TOPIC_EVERYBODY, bytes_of(NULL, 0));
 		return issuers_set(&all->issuers, bytes_of(key.data + 1, key.size - 1), record);
+	}
 	if (old != NULL)
 		remove_principal(all, old);
 	return record.size == 0 ? ERR_OK : add_principal(all, blob_new(record));
@@ -319,6 +311,9 @@ struct principals *principals_new(void)
 	struct principals *all = xcalloc(1, sizeof(*all));
 
 	all->next_expiry = UINT64_MAX;
+	all->reaches = reaches_new();
+	all->anonymous.is.name = bytes_text(KV_ANONYMOUS);
+	all->anonymous.reach = reach_new(all->reaches, &all->anonymous.is);
 	return all;
 }
 
@@ -344,16 +339,20 @@ struct principals *principals_copy(const struct principals *from)
 
 void principals_free(struct principals *all)
 {
-	while (all != NULL && all->by_name != NULL)
+	if (all == NULL)
+		return;
+	all->notes_news = false;
+	while (all->by_name != NULL)
 		remove_principal(all, all->by_name);
-	while (all != NULL && all->roles != NULL)
+	while (all->roles != NULL)
 		remove_stored_role(all, all->roles);
-	if (all != NULL) {
-		buf_free(&all->hash_secret);
-		buf_free(&all->first_names);
-		issuers_fini(&all->issuers);
-	}
-	soft_assert(all == NULL || (all->merged == NULL && all->admins == 0));
+	reach_free(all->anonymous.reach);
+	reaches_free(all->reaches);
+	buf_free(&all->hash_secret);
+	buf_free(&all->first_names);
+	buf_free(&all->news);
+	issuers_fini(&all->issuers);
+	soft_assert(all->admins == 0);
 	free(all);
 }
 
@@ -428,9 +427,14 @@ const struct issuers *principals_issuers(const struct principals *all)
 	return &all->issuers;
 }
 
-struct bytes principal_all_grants(const struct principal *p)
+const struct reaches *principals_reaches(const struct principals *all)
 {
-	return p->merged != NULL ? buf_bytes(&p->merged->grants) : p->is.grants;
+	return all->reaches;
+}
+
+const struct principal *principals_first_admin(const struct principals *all)
+{
+	return LIST_FIRST(&all->admin_list);
 }
 
 const struct principal *principals_first(const struct principals *all)
@@ -454,7 +458,7 @@ const struct principal *principal_by_name(const struct principals *all, struct b
 {
 	const struct principal *p = find_stored_principal(all, name);
 
-	return p == NULL && bytes_equal(name, anonymous.is.name) ? &anonymous : p;
+	return p == NULL && bytes_equal(name, all->anonymous.is.name) ? &all->anonymous : p;
 }
 
 const struct principal *principal_by_number(const struct principals *all, uint64_t number)
@@ -462,7 +466,7 @@ const struct principal *principal_by_number(const struct principals *all, uint64
 	const struct principal *p;
 
 	HASH_FIND_BYHASHVALUE(by_number, all->by_number, &number, sizeof(number), hash_number(number), p);
-	return p == NULL && number == 0 ? &anonymous : p;
+	return p == NULL && number == 0 ? &all->anonymous : p;
 }
 
 const struct principal *principal_by_digest(const struct principals *all, struct bytes digest)
@@ -491,15 +495,30 @@ const struct principal *principal_by_certificate(const struct principals *all, s
 
 /* --- time --- */
 
+/* Returns the principal whose expiry is the first after this time, or NULL. */
+static struct principal *find_next_expiry(struct principals *all, uint64_t wall_ms)
+{
+	struct principal wanted = { .is.expires_ms = wall_ms + 1 };
+
+	return wall_ms < UINT64_MAX ? RB_NFIND(principal_expiries, &all->by_expiry, &wanted) : NULL;
+}
+
 bool principals_tell_time(struct principals *all, uint64_t wall_ms)
 {
+	const uint64_t earlier = MIN(all->wall_ms, wall_ms), later = MAX(all->wall_ms, wall_ms);
+	struct principal *p;
+
 	all->wall_ms = wall_ms;
 	if (all->last_expiry <= wall_ms && wall_ms < all->next_expiry)
 		return false;
-	all->last_expiry = 0;
-	all->next_expiry = UINT64_MAX;
-	for (const struct principal *p = all->by_name; p != NULL; p = p->by_name.next)
-		note_expiry(all, p->is.expires_ms);
+	for (p = find_next_expiry(all, earlier); p != NULL && p->is.expires_ms <= later;
+	     p = RB_NEXT(principal_expiries, &all->by_expiry, p))
+		note_principal(all, p);
+	p = find_next_expiry(all, wall_ms);
+	all->next_expiry = p != NULL ? p->is.expires_ms : UINT64_MAX;
+	p = p != NULL ? RB_PREV(principal_expiries, &all->by_expiry, p)
+		      : RB_MAX(principal_expiries, &all->by_expiry);
+	all->last_expiry = p != NULL ? p->is.expires_ms : 0;
 	return true;
 }
 
@@ -510,11 +529,12 @@ uint64_t principals_time(const struct principals *all)
 
 bool principals_need_time(const struct principals *all)
 {
-	return all->expiring > 0 || all->issuers.count > 0 || (all->settings & CLUSTER_ETCD_JWTS) != 0;
+	return !RB_EMPTY(&all->by_expiry) || all->issuers.count > 0 ||
+	       (all->settings & CLUSTER_ETCD_JWTS) != 0;
 }
 
 uint64_t principals_time_left(const struct principals *all)
 {
-	return all->expiring > 0 && all->next_expiry != UINT64_MAX ? all->next_expiry - all->wall_ms
-								   : UINT64_MAX;
+	return !RB_EMPTY(&all->by_expiry) && all->next_expiry != UINT64_MAX ? all->next_expiry - all->wall_ms
+									    : UINT64_MAX;
 }

@@ -1,11 +1,13 @@
 #ifndef WORKER_KV_ACCESS_PRINCIPALS_H
 #define WORKER_KV_ACCESS_PRINCIPALS_H
 
+#include <bsd/sys/tree.h>
+#include <sys/queue.h>
 #include <uthash.h>
 
 #include "common/backup_record.h"
-#include "worker/kv/access/coverage.h"
 #include "worker/kv/access/issuers.h"
+#include "worker/kv/access/reach.h"
 #include "worker/kv/format/setting.h"
 
 /*
@@ -13,6 +15,7 @@
  * on, it has the index at which it was switched on under ACCESS_SWITCH_KEY.
  *
  * The state machine has one such list. A replica keeps a copy for its loop. Principals are borrowed until the list changes.
+ * Only one thread at a time may use a list, even to ask it (reach.h).
  */
 struct principals;
 
@@ -28,15 +31,15 @@ struct principals;
 #define ACCESS_ISSUER_PREFIX "\12" /* followed by the name */
 
 struct principal {
-	struct kv_principal is; /* borrows from `record` */
-	/* The next five include what its roles give it. */
+	struct kv_principal is; /* first; borrows from `record` */
+	/* The next two include what its roles give it. */
 	bool admin;
-	uint64_t written;
-	const struct coverage *reads, *writes, *either; /* each by enum kv_realm */
-	struct merged_grants *merged; /* has those three */
+	struct reach *reach;
 	uint64_t stamp; /* of its password and generation; a login counts only while it is the same */
 	struct blob *record;
 	UT_hash_handle by_name, by_number, by_digest, by_certificate;
+	RB_ENTRY(principal) by_expiry;
+	LIST_ENTRY(principal) in_admins;
 };
 
 struct principals *principals_new(void);
@@ -72,8 +75,12 @@ struct bytes principals_first_names(const struct principals *all);
 const struct issuers *principals_issuers(const struct principals *all);
 /* Begins a walk along `by_name.next`. Its order differs from node to node. */
 const struct principal *principals_first(const struct principals *all);
+/* Likewise for admins, along `in_admins`. */
+const struct principal *principals_first_admin(const struct principals *all);
 /* Likewise for roles: begin with NULL. */
 const struct kv_principal *role_next(const struct principals *all, const struct kv_principal *before);
+/* For the holders of roles. */
+const struct reaches *principals_reaches(const struct principals *all);
 
 /* Tokens expire by the time that the list was last told; that of the state machine is told none. Returns true if a token has
  * expired since the last call, or counts again because the clock was set back. */
@@ -83,6 +90,21 @@ uint64_t principals_time(const struct principals *all);
 bool principals_need_time(const struct principals *all);
 /* For this many milliseconds after the time that was told, no token expires. UINT64_MAX: none will. */
 uint64_t principals_time_left(const struct principals *all);
+
+/* What a change is about. A topic is one of these as a byte, and its data. A list of topics has each as wire bytes. */
+enum access_topic {
+	TOPIC_EVERYBODY, /* such as a setting or an issuer */
+	TOPIC_STRANGERS, /* a credential that was not valid may have become so */
+	TOPIC_REVISION, /* etcd's auth revision */
+	TOPIC_PRINCIPAL, /* its number as a wire u64; it was written, or the time has passed its expiry */
+	TOPIC_CERTIFICATE, /* a name of CREDENTIAL_CERTIFICATE that now stands for somebody */
+	TOPIC_ROLE, /* its name */
+};
+void topic_put(struct buf *topics, enum access_topic kind, struct bytes data);
+void topic_put_principal(struct buf *topics, uint64_t number);
+/* Returns the topics of all changes since the last call, which the caller frees. A list notes them only from the first call on, which
+ * returns TOPIC_EVERYBODY. */
+struct buf principals_take_news(struct principals *all);
 
 /* These return NULL if there is none. The anonymous principal always exists. */
 const struct principal *principal_by_name(const struct principals *all, struct bytes name);
@@ -96,8 +118,5 @@ static inline bool principal_is_etcd_user(const struct principal *p)
 {
 	return p != NULL && (p->is.traits & TRAIT_ETCD_USER) != 0;
 }
-
-/* Its own grants, and then those of its roles. Borrowed. */
-struct bytes principal_all_grants(const struct principal *p);
 
 #endif

@@ -83,8 +83,8 @@ bool users_can_sign_in(const struct principals *all, const struct kv_principal *
 
 bool users_keep_admin_under(const struct principals *all, uint64_t settings)
 {
-	for (const struct principal *p = principals_first(all); p != NULL; p = p->by_name.next)
-		if (p->admin && can_sign_in_under(settings, &p->is))
+	for (const struct principal *p = principals_first_admin(all); p != NULL; p = LIST_NEXT(p, in_admins))
+		if (can_sign_in_under(settings, &p->is))
 			return true;
 	return false;
 }
@@ -93,8 +93,8 @@ bool users_have_usable_admin(const struct principals *all, const struct principa
 {
 	if (level < FEATURE_LEVEL_REVOCATIONS)
 		return principals_admins(all) > (except != NULL && except->admin ? 1 : 0);
-	for (const struct principal *p = principals_first(all); p != NULL; p = p->by_name.next)
-		if (p != except && p->admin && users_can_sign_in(all, &p->is))
+	for (const struct principal *p = principals_first_admin(all); p != NULL; p = LIST_NEXT(p, in_admins))
+		if (p != except && users_can_sign_in(all, &p->is))
 			return true;
 	return false;
 }
@@ -304,15 +304,18 @@ static int compare_holders(const void *a, const void *b)
 	return bytes_compare(((const struct kv_principal *)a)->name, ((const struct kv_principal *)b)->name);
 }
 
+static void collect_holder(void *next, const struct kv_principal *holder)
+{
+	*(*(struct kv_principal **)next)++ = *holder;
+}
+
 /* In the order of their names, which is the same on every node. */
 static void take_role_from_all(struct user_edit *e)
 {
-	struct kv_principal *holders = xcalloc(principals_count(e->all) + 1, sizeof(*holders));
-	size_t count = 0;
+	const size_t count = reaches_count_holders(principals_reaches(e->all), e->step->key);
+	struct kv_principal *holders = xcalloc(count + 1, sizeof(*holders)), *next = holders;
 
-	for (const struct principal *p = principals_first(e->all); p != NULL; p = p->by_name.next)
-		if (kv_roles_have(p->is.roles, e->step->key))
-			holders[count++] = p->is;
+	reaches_visit_holders(principals_reaches(e->all), e->step->key, collect_holder, (void *)&next);
 	qsort(holders, count, sizeof(*holders), compare_holders);
 	for (size_t i = 0; i < count; i++)
 		change_roles(e, holders[i], e->step->key, false);

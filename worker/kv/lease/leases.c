@@ -89,15 +89,14 @@ uint64_t lease_count_ungranted(struct run *r, uint64_t lease, enum row_kind kind
 {
 	const struct principal *p = r->permit.limited;
 	const struct row row = { .kind = kind, .number = lease };
-	const struct coverage *granted;
+	struct coverage granted;
 	uint64_t count;
 
 	if (p == NULL || (count = rows_count(r, row)) == 0)
 		return 0;
-	granted = rights == RIGHT_WRITE ? p->writes : rights == RIGHT_READ ? p->reads : p->either;
-	granted += kind == ROW_CLAIM ? REALM_LOCKS : REALM_KEYS;
-	return granted->count == 0 ? count
-				   : count - count_rows_within(r, row, granted->ranges, granted->count);
+	granted =
+	    reach_within(p->reach, kind == ROW_CLAIM ? REALM_LOCKS : REALM_KEYS, rights, (struct range){ 0 });
+	return granted.count == 0 ? count : count - count_rows_within(r, row, granted.ranges, granted.count);
 }
 
 uint64_t lease_count_ungranted_holdings(struct run *r, uint64_t lease, unsigned rights)

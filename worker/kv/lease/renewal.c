@@ -132,7 +132,7 @@ static bool decode_renewal(struct bytes encoded, struct kv_step *out)
 static bool is_known_renewer(
     const struct hazards *b, uint64_t id, struct lease_renewer last, const struct principal *p)
 {
-	return last.is_known && last.number == p->is.number && last.written == p->written &&
+	return last.is_known && last.number == p->is.number && last.written == reach_written(p->reach) &&
 	       find_hazard(b, ~id) == NULL;
 }
 

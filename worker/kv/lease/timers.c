@@ -181,7 +181,7 @@ static void note_holding(struct lease_renewer *renewer, const struct principals 
 	const struct principal *p = renewer->is_known ? principal_by_number(all, renewer->number) : NULL;
 	const enum kv_realm realm = row.kind == ROW_CLAIM ? REALM_LOCKS : REALM_KEYS;
 
-	renewer->is_known = p != NULL && coverage_has_key(&p->writes[realm], row.name);
+	renewer->is_known = p != NULL && reach_has_key(p->reach, realm, RIGHT_WRITE, row.name);
 }
 
 static enum err note_lease_row(
@@ -260,7 +260,7 @@ void timers_note_renewer(struct timers *t, uint64_t id, const struct principal *
 
 	pthread_mutex_lock(&t->mutex);
 	if ((timer = find_lease_timer(t, id)) != NULL)
-		timer->renewer = (struct lease_renewer){ true, p->is.number, p->written };
+		timer->renewer = (struct lease_renewer){ true, p->is.number, reach_written(p->reach) };
 	pthread_mutex_unlock(&t->mutex);
 }
 

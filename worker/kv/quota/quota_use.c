@@ -178,8 +178,7 @@ bool quota_is_shown(struct kv *kv, const struct permit *permit, struct bytes pre
 {
 	const struct bytes no_end = { NULL, 0 };
 
-	return permit->limited == NULL || coverage_has_all(&permit->limited->reads[REALM_KEYS],
-					      range_of(SCOPE_PREFIX, prefix, no_end, &kv->range_end));
+	return permit_reads_all(permit, REALM_KEYS, range_of(SCOPE_PREFIX, prefix, no_end, &kv->range_end));
 }
 
 /* The alarm stops all clients. So one large write must neither raise it in a store that has room, nor keep it on there. */

@@ -79,7 +79,8 @@ static struct record record_after_set(const struct run *r, const struct kv_step 
 
 static bool may_read_key(const struct run *r, struct bytes key)
 {
-	return r->permit.limited == NULL || coverage_has_key(&r->permit.limited->reads[REALM_KEYS], key);
+	return r->permit.limited == NULL ||
+	       reach_has_key(r->permit.limited->reach, REALM_KEYS, RIGHT_READ, key);
 }
 
 /* A caller who may only write always makes a new version, because the revision would confirm a guess of the value. */

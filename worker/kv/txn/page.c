@@ -184,14 +184,6 @@ static bool on_page(void *arg, struct bytes key, struct bytes row)
 
 /* --- the range --- */
 
-const struct coverage *page_readable(const struct run *r, enum kv_realm realm)
-{
-	static struct range all_keys;
-	static const struct coverage everything = { .ranges = &all_keys, .count = 1 };
-
-	return r->permit.limited == NULL ? &everything : &r->permit.limited->reads[realm];
-}
-
 /* Each piece of a partial range costs a search, even if it is empty. */
 static enum err charge_piece(struct run *r, const struct kv_step_result *result)
 {
@@ -223,8 +215,9 @@ static bool list_piece(struct page *p, enum kv_table table, struct range granted
 enum err step_page(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	bool locks = s->kind == STEP_LIST_LOCKS, goes_on = true;
-	const struct coverage *c = page_readable(r, locks ? REALM_LOCKS : REALM_KEYS);
+	const enum kv_realm realm = locks ? REALM_LOCKS : REALM_KEYS;
 	struct range rest = range_of(step_scope(s), s->key, s->to, &r->kv->range_end);
+	const struct coverage c = permit_readable_parts(&r->permit, realm, rest);
 	struct page p = {
 		.run = r,
 		.step = s,
@@ -237,7 +230,7 @@ enum err step_page(struct run *r, const struct kv_step *s, struct kv_step_result
 	};
 	struct bytes after = s->after;
 
-	result->partial = !coverage_has_all(c, rest);
+	result->partial = !permit_reads_all(&r->permit, realm, rest);
 	if (slice_resume(r, &p.done, sizeof(p.done))) {
 		buf_append(&p.overdue, slice_resume_bytes(r));
 		after = slice_resume_bytes(r);
@@ -246,9 +239,9 @@ enum err step_page(struct run *r, const struct kv_step *s, struct kv_step_result
 		goes_on = pass_folder(&p, after, &rest);
 	else
 		rest = range_after(rest, after, p.reverse, &r->kv->page_start);
-	for (size_t i = 0; i < c->count && goes_on; i++)
+	for (size_t i = 0; i < c.count && goes_on; i++)
 		goes_on = list_piece(
-		    &p, locks ? TABLE_LOCKS : TABLE_KEYS, c->ranges[p.reverse ? c->count - 1 - i : i], &rest);
+		    &p, locks ? TABLE_LOCKS : TABLE_KEYS, c.ranges[p.reverse ? c.count - 1 - i : i], &rest);
 	buf_free(&p.listed);
 	buf_free(&p.overdue);
 	return p.e;
@@ -257,16 +250,16 @@ enum err step_page(struct run *r, const struct kv_step *s, struct kv_step_result
 enum err step_count(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
 	struct range all = range_of(step_scope(s), s->key, s->to, &r->kv->range_end), piece;
-	const struct coverage *c = page_readable(r, REALM_KEYS);
+	const struct coverage c = permit_readable_parts(&r->permit, REALM_KEYS, all);
 	bool is_resumed = false;
 	size_t i = 0;
 
-	result->partial = !coverage_has_all(c, all);
-	for (is_resumed = slice_resume(r, &i, sizeof(i)); i < c->count; i++, is_resumed = false) {
+	result->partial = !permit_reads_all(&r->permit, REALM_KEYS, all);
+	for (is_resumed = slice_resume(r, &i, sizeof(i)); i < c.count; i++, is_resumed = false) {
 		uint64_t count = 0;
 		enum err e = ERR_OK;
 
-		if (range_intersect(c->ranges[i], all, &piece) &&
+		if (range_intersect(c.ranges[i], all, &piece) &&
 		    (is_resumed || (e = charge_piece(r, result)) == ERR_OK))
 			e = slice_count(r, piece, &count);
 		if (e != ERR_OK)

@@ -12,7 +12,4 @@
 enum err step_page(struct run *r, const struct kv_step *s, struct kv_step_result *result);
 enum err step_count(struct run *r, const struct kv_step *s, struct kv_step_result *result);
 
-/* The keys, or names of locks, that the caller may read. Borrows. */
-const struct coverage *page_readable(const struct run *r, enum kv_realm realm);
-
 #endif

@@ -127,9 +127,9 @@ static bool count_usage_of_key(void *arg, struct bytes key, struct bytes row)
 
 enum err step_usage(struct run *r, const struct kv_step *s, struct kv_step_result *result)
 {
-	const struct coverage *readable = page_readable(r, REALM_KEYS);
 	const uint64_t scanned_before = r->view->scanned_bytes;
 	struct range rest = range_of(SCOPE_PREFIX, s->key, s->to, &r->kv->range_end), piece;
+	const struct coverage readable = permit_readable_parts(&r->permit, REALM_KEYS, rest);
 	struct usage_page p = {
 		.run = r,
 		.step = s,
@@ -140,10 +140,10 @@ enum err step_usage(struct run *r, const struct kv_step *s, struct kv_step_resul
 	};
 	enum err e = ERR_OK;
 
-	result->partial = !coverage_has_all(readable, rest);
+	result->partial = !permit_reads_all(&r->permit, REALM_KEYS, rest);
 	rest = range_after(rest, s->after, false, &r->kv->page_start);
-	for (size_t i = 0; i < readable->count && e == ERR_OK && p.e == ERR_OK && !result->more; i++)
-		if (range_intersect(readable->ranges[i], rest, &piece))
+	for (size_t i = 0; i < readable.count && e == ERR_OK && p.e == ERR_OK && !result->more; i++)
+		if (range_intersect(readable.ranges[i], rest, &piece))
 			e = view_scan(r->view, TABLE_KEYS, piece, false, count_usage_of_key, &p);
 	close_folders_before(&p, bytes_text(""));
 	put_open_folder(&p, buf_bytes(&p.last));

@@ -12,7 +12,7 @@ static bool reads_all_keys(const struct replica *r, struct kv_caller caller)
 	struct permit p;
 
 	return permit_for(r->principals, caller, &needs, &p) == ERR_OK &&
-	       (p.limited == NULL || coverage_has_all(&p.limited->reads[REALM_KEYS], all));
+	       permit_reads_all(&p, REALM_KEYS, all);
 }
 
 /* Without a secret the digest is 0. */

@@ -65,6 +65,8 @@ enum err watches_ask(struct replica *r, uint32_t client, const struct ipc_reques
 	w->unnarrowed = narrowed != NULL ? blob_new(q->operation) : NULL;
 	w->credential = q->credential.size > 0 ? blob_new(q->credential) : NULL;
 	w->hides_authors = gate_hides_authors(r, q->credential);
+	w->follower.owner = w;
+	watch_topics_follow(&all->topics, &w->follower, r->principals, q->credential);
 	w->flow = q->flow;
 	w->level = (enum read_level)q->level;
 	w->time_ms = q->time_ms;
@@ -111,6 +113,7 @@ void watches_fini(struct replica *r)
 		while ((w = TAILQ_FIRST(&r->watches->stages[i])) != NULL)
 			watch_free(r->watches, w);
 	watch_groups_fini(&r->watches->groups);
+	buf_free(&r->watches->topics.scratch);
 	buf_free(&r->watches->piece);
 	buf_free(&r->watches->large);
 }
@@ -175,6 +178,7 @@ static bool has_other_readable_part(struct replica *r, const struct watch *w)
 /* The watch gets no more events, and begins again with a linearizable read. That read ends it, unless this node only lags. */
 static void recheck_watch(struct replica *r, struct watch *w)
 {
+	watch_topics_follow(&r->watches->topics, &w->follower, r->principals, blob_bytes(w->credential));
 	w->hides_authors = gate_hides_authors(r, blob_bytes(w->credential));
 	if (w->unnarrowed != NULL && has_other_readable_part(r, w)) {
 		watch_end(r, w, ERR_RESTARTED, "the grants have changed");
@@ -191,7 +195,13 @@ static void recheck_watch(struct replica *r, struct watch *w)
 
 void watches_recheck(struct replica *r)
 {
-	watches_visit(r, recheck_watch);
+	const bool concerns_all = watch_topics_spread(&r->watches->topics, r->principals);
+	struct watch *w;
+
+	while ((w = watch_topics_next(&r->watches->topics)) != NULL)
+		recheck_watch(r, w);
+	if (concerns_all)
+		watches_visit(r, recheck_watch);
 }
 
 /* Events from a corrupt state may have been wrong, so the client must not build on them. */

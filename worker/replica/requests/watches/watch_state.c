@@ -94,6 +94,7 @@ void watch_free(struct watches *all, struct watch *w)
 	unlink_watch(all, w);
 	watch_leave_tree(all, w);
 	watch_group_leave(&w->member);
+	watch_topics_leave(&all->topics, &w->follower);
 	TAILQ_REMOVE(&all->by_sweep, w, in_sweep);
 	if (--all->count == 0)
 		piece_cache_clear(&all->cache);

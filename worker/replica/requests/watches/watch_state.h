@@ -4,6 +4,7 @@
 #include "worker/kv/history/range_tree.h"
 #include "worker/replica/requests/watches/watch_group.h"
 #include "worker/replica/requests/watches/watch_pieces.h"
+#include "worker/replica/requests/watches/watch_topics.h"
 
 /* The stages of a watch, its position, and what it sends. Only for watch.c, watch_window.c and watch_feed.c. */
 
@@ -39,6 +40,7 @@ struct watch {
 	STAILQ_ENTRY(watch) in_touched;
 	uint64_t flow; /* of its client's address */
 	struct blob *credential; /* NULL: it is empty */
+	struct topic_follower follower; /* of the topics of that */
 	struct blob *unnarrowed; /* the kv_watch of the request, if that has WATCH_READABLE; otherwise NULL */
 	struct blob *encoded; /* `wants` and the ranges borrow from it */
 	size_t range_count;
@@ -55,6 +57,7 @@ struct watches {
 	size_t count, reading;
 	size_t with_previous; /* those that want replaced records */
 	struct watch_groups groups;
+	struct watch_topics topics;
 	struct range_tree tree;
 	uint64_t revision; /* live watches have all events up to here */
 	uint64_t slowest; /* the lowest position that the last sweep saw */

@@ -1,7 +1,7 @@
 /*
  * The limits of watches, and answers that no honest node gives. The simulator checks their events.
  *
- * links: @replica_alone common/report/log.c
+ * links: @replica_alone common/report/log.c -Wl,--wrap=gate_permits_watch
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -635,6 +635,37 @@ static void a_cached_piece_is_not_for_a_watch_that_has_lost_its_grant(void **sta
 	assert_int_equal(seen[2].error, ERR_UNAUTHENTICATED);
 }
 
+static size_t verdicts;
+
+bool __real_gate_permits_watch(struct replica *r, struct bytes shown, const struct kv_watch *wants);
+bool __wrap_gate_permits_watch(struct replica *r, struct bytes shown, const struct kv_watch *wants);
+
+bool __wrap_gate_permits_watch(struct replica *r, struct bytes shown, const struct kv_watch *wants)
+{
+	verdicts++;
+	return __real_gate_permits_watch(r, shown, wants);
+}
+
+static void a_change_of_a_principal_costs_nothing_for_the_watches_of_others(void **state)
+{
+	static const uint8_t reader[1 + KV_DIGEST_BYTES] = { CREDENTIAL_TOKEN, 'r' };
+	static const uint8_t root[1 + KV_DIGEST_BYTES] = { CREDENTIAL_TOKEN, 'a' };
+
+	(void)state;
+	add_reader(bytes_of(reader + 1, KV_DIGEST_BYTES));
+	switch_access_on(bytes_of(root + 1, KV_DIGEST_BYTES));
+	for (uint64_t id = 1; id <= 100; id++) {
+		credential = bytes_of(id == 1 ? reader : root, sizeof(root));
+		watch(id, 10, "k", 1, PLENTY);
+	}
+	give_read_index();
+	verdicts = 0;
+	alone_replicate(a, LEADER, &(struct kv_step){ STEP_PUT_ROLE, .key = bytes_text("staff") });
+	assert_int_equal(verdicts, 0);
+	add_reader(bytes_of(reader + 1, KV_DIGEST_BYTES));
+	assert_int_equal(verdicts, 1);
+}
+
 static void replicate_compaction(uint64_t revision)
 {
 	alone_replicate(
@@ -849,6 +880,8 @@ int main(void)
 		    a_cached_piece_does_not_bring_back_what_was_compacted, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_cached_piece_is_not_for_a_watch_that_has_lost_its_grant, setup, teardown),
+		cmocka_unit_test_setup_teardown(
+		    a_change_of_a_principal_costs_nothing_for_the_watches_of_others, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_piece_from_beyond_this_nodes_revision_is_only_for_the_watch_that_asked, setup,
 		    teardown),
