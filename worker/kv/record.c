@@ -20,7 +20,7 @@ enum attribute {
 
 #define RECORD_NUMBERS 5 /* the varints before the attributes */
 
-enum claim_bit { CLAIM_OWN = 1 << 0, CLAIM_GENERATION = 1 << 1 };
+enum claim_bit { CLAIM_OWN = 1 << 0, CLAIM_GENERATION = 1 << 1, CLAIM_SIGN_ON = 1 << 2 };
 
 static inline struct bytes get_rest(struct reader *r)
 {
@@ -392,9 +392,14 @@ void claim_record_put(struct buf *b, const struct claim_record *r)
 	varint_put(b, r->delay_ms);
 	varint_put(b, r->caller.principal);
 	wire_put_u8(
-	    b, (uint8_t)((r->own ? CLAIM_OWN : 0) | (r->caller.generation != 0 ? CLAIM_GENERATION : 0)));
+	    b, (uint8_t)((r->own ? CLAIM_OWN : 0) | (r->caller.generation != 0 ? CLAIM_GENERATION : 0) |
+			 (r->sign_on.size > 0 ? CLAIM_SIGN_ON : 0)));
 	if (r->caller.generation != 0)
 		varint_put(b, r->caller.generation);
+	if (r->sign_on.size > 0) {
+		varint_put(b, r->sign_on.size);
+		buf_append(b, r->sign_on);
+	}
 	buf_append(b, r->value);
 }
 
@@ -414,6 +419,8 @@ enum err claim_record_get(struct bytes from, struct claim_record *out)
 	bits = wire_get_u8(&r);
 	out->own = (bits & CLAIM_OWN) != 0;
 	out->caller.generation = (bits & CLAIM_GENERATION) != 0 ? varint_get(&r) : 0;
+	if ((bits & CLAIM_SIGN_ON) != 0)
+		out->sign_on = get_counted(&r);
 	out->value = get_rest(&r);
 	return end_record(&r);
 }

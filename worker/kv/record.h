@@ -127,6 +127,7 @@ struct claim_record {
 	uint64_t ticket, delay_ms;
 	struct kv_caller caller; /* that asked last; its generation, unless 0, is written after `own` */
 	bool own; /* the lease was made for this lock */
+	struct bytes sign_on; /* of that caller, while it waits; written with its size, unless it is empty */
 	struct bytes value; /* while it waits */
 };
 void claim_record_put(struct buf *b, const struct claim_record *r);

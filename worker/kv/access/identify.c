@@ -1,8 +1,13 @@
 #include "worker/kv/access/identify.h"
 
+static bool has_token_expired_at(const struct principal *p, uint64_t wall_ms)
+{
+	return p != NULL && p->is.expires_ms != 0 && p->is.expires_ms <= wall_ms;
+}
+
 static bool has_expired_token(const struct principals *all, const struct principal *p)
 {
-	return p != NULL && p->is.expires_ms != 0 && p->is.expires_ms <= principals_time(all);
+	return has_token_expired_at(p, principals_time(all));
 }
 
 bool principals_know_expired(const struct principals *all, struct bytes credential)
@@ -27,14 +32,18 @@ static const struct principal *find_logged_in(const struct principals *all, stru
 		   : NULL;
 }
 
+static uint64_t read_login_epoch(struct reader login)
+{
+	wire_get_raw(&login, 2 * sizeof(uint64_t));
+	return wire_get_u64(&login);
+}
+
 static bool is_outdated_login(const struct principals *all, struct bytes credential)
 {
 	struct reader r = reader_of(credential);
 	const uint8_t kind = wire_get_u8(&r);
-	uint64_t epoch;
+	const uint64_t epoch = read_login_epoch(r);
 
-	wire_get_raw(&r, 2 * sizeof(uint64_t));
-	epoch = wire_get_u64(&r);
 	return (kind == CREDENTIAL_LOGIN && epoch < principals_login_epoch(all)) ||
 	       (kind == CREDENTIAL_ENDED_LOGIN && epoch < principals_login_floor(all));
 }
@@ -114,4 +123,44 @@ void principals_put_topics(const struct principals *all, struct bytes credential
 			return;
 		topic_put(topics, TOPIC_CERTIFICATE, name);
 	}
+}
+
+/* --- sign-ons --- */
+
+void sign_on_put(struct buf *to, struct bytes credential)
+{
+	struct reader r = reader_of(credential);
+	const uint8_t kind = wire_get_u8(&r);
+	struct kv_bearer bearer;
+	struct kv_person person;
+
+	if (kind == CREDENTIAL_TOKEN) {
+		wire_put_u8(to, kind);
+	} else if (kind == CREDENTIAL_LOGIN) {
+		wire_put_u8(to, kind);
+		wire_put_u64(to, read_login_epoch(r));
+	} else if (kv_credential_bearer(credential, &bearer, &person)) {
+		wire_put_u8(to, kind);
+		wire_put_u64(to, bearer.expires_ms);
+		kv_person_put(to, &(struct kv_person){ .issuer = person.issuer, .stamp = person.stamp });
+	}
+}
+
+bool sign_on_has_ended(
+    const struct principals *all, struct bytes sign_on, struct kv_caller caller, uint64_t wall_ms)
+{
+	struct reader r = reader_of(sign_on);
+	const uint8_t kind = wire_get_u8(&r);
+	const uint64_t number = wire_get_u64(&r);
+	struct kv_person person;
+
+	if (principals_enforced(all) == 0)
+		return false;
+	if (kind == CREDENTIAL_TOKEN)
+		return has_token_expired_at(principal_by_number(all, caller.principal), wall_ms);
+	if (kind == CREDENTIAL_LOGIN)
+		return number < principals_login_epoch(all) ||
+		       (principals_settings(all) & CLUSTER_REFUSE_PASSWORDS) != 0;
+	return kind == CREDENTIAL_JWT &&
+	       (number <= wall_ms || !kv_person_get(&r, &person) || !principals_accept_person(all, &person));
 }

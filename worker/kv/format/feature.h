@@ -49,6 +49,7 @@
 #define FEATURE_LEVEL_ISSUERS 17
 #define FEATURE_LEVEL_EARLIER_EXPIRY 17
 #define FEATURE_LEVEL_TERM_LEAPS 18 /* programs that know it also know RAFT_FIRST_TERM_MAX */
+#define FEATURE_LEVEL_WAITER_SIGN_ONS 18
 
 /* Describes what a level adds, as a phrase for operators. Static memory. */
 const char *feature_text(unsigned level);

@@ -65,6 +65,7 @@ static void make_claim(struct run *r, const struct kv_step *s)
 		.delay_ms = s->delay_ms,
 		.caller = r->caller,
 		.own = s->ttl_ms != 0,
+		.sign_on = s->after,
 		.value = s->value };
 	uint32_t waiters = count_waiters(r, s->key, 0);
 	bool granted = waiters == 0 && lock_is_vacant(r, s->key);
@@ -100,6 +101,8 @@ enum err step_lock(struct run *r, const struct kv_step *s, struct kv_step_result
 		/* This request takes the claim over, so a late withdrawal of the one before does nothing. */
 		claim.ticket = s->number;
 		claim.caller = r->caller;
+		if (claim.arrival != 0)
+			claim.sign_on = s->after;
 		claim_write(r, claim_row_of(s), &claim);
 		limit_wait(r, s, &claim);
 	}

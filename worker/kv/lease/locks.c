@@ -77,7 +77,7 @@ static struct claim_record make_holder(struct run *r, struct row at, struct clai
 	if (claim.arrival != 0)
 		leave_line(r, at, &claim);
 	claim.arrival = 0;
-	claim.value = (struct bytes){ NULL, 0 };
+	claim.sign_on = claim.value = (struct bytes){ NULL, 0 };
 	return claim;
 }
 
@@ -115,7 +115,9 @@ static void grant_to_first_waiter(struct run *r, struct bytes name)
 
 		/* A lease that ends in parts keeps its claims until the last part. */
 		if (lease_is_alive(r, at.number, &lease) && claim_read(r, at, &claim)) {
-			if (permit_keeps_waiter(r->kv->principals, claim.caller, name)) {
+			if (permit_keeps_waiter(r->kv->principals, claim.caller, name) &&
+			    !sign_on_has_ended(
+				r->kv->principals, claim.sign_on, claim.caller, r->kv->entry_wall_ms)) {
 				grant_from_line(r, at, claim, &lease);
 				return;
 			}

@@ -26,9 +26,8 @@ struct waiter {
 	struct instant wait_until, answer_until;
 	struct instant act_at; /* while it has no request under way */
 	uint8_t doing; /* the kind of the first step of that request; 0: there is none */
-	bool has_asked;
+	bool has_asked; /* for the lock, with an outcome that counts; so the wait may end */
 	bool in_line; /* as of the last result */
-	bool has_queued; /* as of any result */
 	bool
 	    confirms; /* that was a look, which found an unconfirmed grant; it counts as in line until then */
 	bool
@@ -193,16 +192,31 @@ static struct instant answer_waiter(struct replica *r, struct waiter *w, struct 
 	return r->now;
 }
 
+static struct instant retry_time(const struct replica *r)
+{
+	return instant_add(r->now, span_ms(RETRY_MS));
+}
+
+/* A refusal that passes by itself is no answer, even as the wait ends. Half of the time after the wait is left for the last request. */
+static bool has_time_to_retry(const struct replica *r, const struct waiter *w)
+{
+	const struct span spare = instant_between(w->wait_until, w->answer_until);
+
+	return !instant_passed(instant_add(w->wait_until, (struct span){ spare.ns / 2 }), retry_time(r));
+}
+
 static struct instant take_waiter_error(struct replica *r, struct waiter *w, struct ipc_answer a)
 {
-	bool over = instant_passed(w->wait_until, r->now);
-
 	w->may_have_claim |= a.applied == APPLIED_UNKNOWN;
 	/* By now the claim has ended by itself, or it has got the lock and ends with its lease. */
-	if (w->abandons && over)
+	if (w->abandons && instant_passed(w->wait_until, r->now))
 		w->may_have_claim = false;
-	if (!answer_stream_is_open(&w->stream) || (a.error == ERR_BUSY && w->in_line && !over))
-		return instant_add(r->now, span_ms(RETRY_MS));
+	if (!answer_stream_is_open(&w->stream))
+		return retry_time(r);
+	if (a.error == ERR_BUSY && w->ask.wait_ms > 0 && has_time_to_retry(r, w)) {
+		w->has_asked &= w->doing != STEP_LOCK;
+		return retry_time(r);
+	}
 	a.applied = w->may_have_claim ? APPLIED_UNKNOWN : APPLIED_NO;
 	return answer_waiter(r, w, a);
 }
@@ -217,12 +231,12 @@ static struct instant next_look(const struct replica *r, const struct waiter *w)
 	    instant_add(r->now, span_ms(third_ms > 0 && third_ms < LOOK_MS ? third_ms : LOOK_MS)));
 }
 
-/* A hand-over that drops a claim ends the lease that was made for it. Its id is free only once the leader has deleted it. */
-static bool must_outwait_own_lease(
-    const struct replica *r, const struct waiter *w, const struct kv_result *result)
+/* A lease that was made for the lock ends with its claim, and its id is free only once the leader has deleted it. The client has named no
+ * lease, so that is nothing to tell it. If it takes too long, the wait ends like any other. */
+static struct instant outwait_own_lease(const struct replica *r, struct waiter *w)
 {
-	return result->error == ERR_NO_LEASE && w->doing == STEP_LOCK && w->ask.ttl_ms != 0 &&
-	       w->has_queued && !instant_passed(w->wait_until, r->now);
+	w->has_asked = !has_time_to_retry(r, w);
+	return w->has_asked ? w->wait_until : retry_time(r);
 }
 
 /* A refusal has no step, and so reads as neither held nor in line. */
@@ -243,12 +257,11 @@ static struct instant take_waiter_result(struct replica *r, struct waiter *w, co
 	holds = step.holds > 0;
 	w->confirms = !holds && w->doing == STEP_GET_LOCK && lock.lease == w->ask.lease;
 	w->in_line = w->confirms || (lock.place > 0 && w->ask.wait_ms > 0 && w->doing != STEP_WITHDRAW);
-	w->has_queued |= w->in_line;
 	w->may_have_claim = !w->abandons && (holds || w->in_line);
 	if (!answer_stream_is_open(&w->stream))
 		return r->now;
-	if (must_outwait_own_lease(r, w, &result))
-		return instant_least(w->wait_until, instant_add(r->now, span_ms(RETRY_MS)));
+	if (result.error == ERR_NO_LEASE && w->doing == STEP_LOCK && w->ask.ttl_ms != 0)
+		return outwait_own_lease(r, w);
 	/* If a look or a confirmation shows that the claim is gone, asking again either mends that or tells why. */
 	if (!holds && (w->in_line || goes_on))
 		return next_look(r, w);
@@ -290,18 +303,22 @@ static struct kv_step next_waiter_step(const struct replica *r, const struct wai
 	return s;
 }
 
-static void put_waiter_txn(const struct waiter *w, const struct kv_step *s, struct buf *out)
+static void put_waiter_txn(const struct replica *r, const struct waiter *w, struct kv_step s, struct buf *out)
 {
+	struct buf steps = { 0 }, sign_on = { 0 };
 	struct kv_txn txn = { 0 };
-	struct buf steps = { 0 };
 
-	kv_step_put(&steps, s);
-	if (s->kind == STEP_LOCK)
+	if (s.kind == STEP_LOCK && s.wait_ms > 0 && r->meta.level >= FEATURE_LEVEL_WAITER_SIGN_ONS)
+		sign_on_put(&sign_on, blob_bytes(w->credential));
+	s.after = buf_bytes(&sign_on);
+	kv_step_put(&steps, &s);
+	buf_free(&sign_on);
+	if (s.kind == STEP_LOCK)
 		txn.guards = w->guards;
 	/* The look that finds the lock granted renews it too, so the client gets the whole time to live. */
-	if (s->kind == STEP_GET_LOCK && w->ask.ttl_ms != 0)
+	if (s.kind == STEP_GET_LOCK && w->ask.ttl_ms != 0)
 		kv_step_put(
-		    &steps, &(struct kv_step){ .kind = STEP_RENEW, .flags = KV_EXTENDED, .lease = s->lease });
+		    &steps, &(struct kv_step){ .kind = STEP_RENEW, .flags = KV_EXTENDED, .lease = s.lease });
 	txn.steps = buf_bytes(&steps);
 	kv_txn_put(out, &txn);
 	buf_free(&steps);
@@ -321,7 +338,7 @@ static void act_for_waiter(struct replica *r, struct waiter *w)
 	struct kv_caller client;
 
 	soft_assert(w->doing == 0);
-	put_waiter_txn(w, &s, &txn);
+	put_waiter_txn(r, w, s, &txn);
 	q.operation = buf_bytes(&txn);
 	/* A withdrawal in another flow could overtake a request for the lock that the leader still holds back. */
 	principals_identify(r->principals, blob_bytes(w->credential), &client);
@@ -354,7 +371,7 @@ static void refuse_overdue_waiters(struct replica *r)
 	};
 	struct waiter *w;
 
-	r->waiters->sweep_at = instant_add(r->now, span_ms(RETRY_MS));
+	r->waiters->sweep_at = retry_time(r);
 	RB_FOREACH (w, waiter_times, &r->waiters->idle)
 		if (answer_stream_is_open(&w->stream) && instant_passed(w->answer_until, r->now))
 			take_waiter_error(r, w, busy);

@@ -8,8 +8,8 @@
  * ordinary requests on their behalf. It asks for the lock, looks at it when it may have been granted, renews a lease that was
  * made for it, confirms the grant, and withdraws when the wait is over or the client has gone.
  *
- * The operation of a REQUEST_LOCK is a kv_txn with fences, if any, and one STEP_LOCK. This part sets its `wait_ms` and
- * `number`. For a lease of the lock's own, the requester chooses a random id. So it may send the request again to the next
+ * The operation of a REQUEST_LOCK is a kv_txn with fences, if any, and one STEP_LOCK. This part sets its `wait_ms`,
+ * `number` and `after`. For a lease of the lock's own, the requester chooses a random id. So it may send the request again to the next
  * consensus worker, and keeps its place. `wait_ms` must then be at least 1 if it was before.
  *
  * There is one answer, within `wait_ms` plus `time_ms`. Unless it is an error, its first step has a kv_lock, and a `count` of 1
@@ -24,7 +24,7 @@ enum err waiters_ask(struct replica *r, uint32_t client, const struct ipc_reques
 size_t waiters_count(const struct replica *r);
 /* Call it with the result of locks_list_affected() when entries have been applied. */
 void waiters_wake(struct replica *r, struct bytes leases);
-/* Those whose token has expired leave the line at once, because the state machine would still give them the lock. */
+/* Those whose token has expired leave the line at once, and are told so. */
 void waiters_wake_expired(struct replica *r);
 
 /* Call it once a turn, before requests are routed. */

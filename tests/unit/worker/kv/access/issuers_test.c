@@ -253,6 +253,120 @@ static void an_admin_remains_that_needs_no_issuer_and_no_refused_password(void *
 	assert_int_equal(switch_setting(CLUSTER_REFUSE_PASSWORDS, true), ERR_NO_ADMIN);
 }
 
+/* --- waiters --- */
+
+#define HOLDER 1
+#define WAITER 2
+#define NEXT 3
+#define EXPIRY_MS 5000
+
+static enum err wait_with(uint64_t lease, struct bytes credential)
+{
+	struct buf sign_on = { 0 };
+	enum err e;
+
+	sign_on_put(&sign_on, credential);
+	e = write_step(STEP(LOCK, .key = T("job"), .value = T("v"), .lease = lease, .wait_ms = 60000,
+	    .after = buf_bytes(&sign_on)));
+	buf_free(&sign_on);
+	return e;
+}
+
+static enum err wait_with_jwt(uint64_t expires_ms)
+{
+	struct buf person = { 0 }, credential = { 0 };
+	enum err e;
+
+	kv_person_put(&person, &(struct kv_person){ T("corp"), corp()->stamp, T("ann") });
+	wire_put_u8(&credential, CREDENTIAL_JWT);
+	kv_bearer_put(
+	    &credential, &(struct kv_bearer){ stored("ops")->number, expires_ms, 0, buf_bytes(&person) });
+	e = wait_with(WAITER, buf_bytes(&credential));
+	buf_free(&person);
+	buf_free(&credential);
+	return e;
+}
+
+/* The caller is ops, an admin whose token expires. It has three leases, of which one holds the lock. */
+static void hold_lock(unsigned level)
+{
+	lead_at_level(1, level);
+	protect();
+	enrol("ops", (struct kv_principal){ .admin = 1, .traits = TRAIT_EXPIRES, .expires_ms = EXPIRY_MS });
+	assert_int_equal(PUT_CORP("ops"), ERR_OK);
+	act_as("ops");
+	for (uint64_t lease = HOLDER; lease <= NEXT; lease++)
+		grant(lease, 600000);
+	assert_int_equal(wait_with(HOLDER, NONE), ERR_OK);
+}
+
+/* NEXT joins the line, and HOLDER lets go at this time. Returns who gets the lock. Then all is as after hold_lock(). */
+static uint64_t hand_over_at(uint64_t wall_ms)
+{
+	struct kv_lock lock;
+	struct reader r;
+
+	assert_int_equal(wait_with(NEXT, NONE), ERR_OK);
+	drive_reopen(&d);
+	d.wall_ms = wall_ms;
+	assert_int_equal(write_step(STEP(REVOKE, .lease = HOLDER)), ERR_OK);
+	assert_int_equal(read_step(STEP(GET_LOCK, .key = T("job"))), ERR_OK);
+	r = reader_of(drive_step(&d.result, 0).records);
+	assert_true(kv_lock_get(&r, &lock) && bytes_equal(lock.value, T("v")));
+	for (uint64_t lease = NEXT; lease >= HOLDER; lease--) {
+		write_step(STEP(REVOKE, .lease = lease));
+		grant(lease, 600000);
+	}
+	assert_int_equal(wait_with(HOLDER, NONE), ERR_OK);
+	return lock.lease;
+}
+
+static void a_waiter_loses_its_place_with_its_jwt(void **state)
+{
+	(void)state;
+	hold_lock(FEATURE_LEVEL_WAITER_SIGN_ONS - 1);
+	assert_int_equal(wait_with_jwt(100), ERR_BAD_REQUEST);
+	drive_raise(&d, FEATURE_LEVEL_WAITER_SIGN_ONS);
+	assert_int_equal(wait_with_jwt(100), ERR_OK);
+	assert_int_equal(hand_over_at(99), WAITER);
+	wait_with_jwt(100);
+	assert_int_equal(hand_over_at(100), NEXT);
+	/* The same request with a renewed token. */
+	wait_with_jwt(200);
+	wait_with_jwt(300);
+	assert_int_equal(hand_over_at(200), WAITER);
+	wait_with_jwt(UINT64_MAX);
+	assert_int_equal(PUT_CORP("ops", "ops"), ERR_OK);
+	assert_int_equal(hand_over_at(200), NEXT);
+	wait_with_jwt(UINT64_MAX);
+	assert_int_equal(write_step(PLAIN(DELETE_ISSUER, .key = T("corp"))), ERR_OK);
+	assert_int_equal(hand_over_at(200), NEXT);
+}
+
+static void a_waiter_loses_its_place_with_its_token_or_login_while_access_control_is_on(void **state)
+{
+	static const uint8_t login[1 + (3 * sizeof(uint64_t))] = { CREDENTIAL_LOGIN };
+
+	(void)state;
+	hold_lock(FEATURE_LEVEL_MOST);
+	wait_with(WAITER, credential_of("ops"));
+	assert_int_equal(hand_over_at(EXPIRY_MS - 1), WAITER);
+	wait_with(WAITER, credential_of("ops"));
+	assert_int_equal(hand_over_at(EXPIRY_MS), NEXT);
+	wait_with(WAITER, bytes_of(login, sizeof(login)));
+	assert_int_equal(hand_over_at(EXPIRY_MS), WAITER);
+	wait_with(WAITER, bytes_of(login, sizeof(login)));
+	assert_int_equal(switch_setting(CLUSTER_REFUSE_PASSWORDS, true), ERR_OK);
+	assert_int_equal(hand_over_at(EXPIRY_MS), NEXT);
+	assert_int_equal(switch_setting(CLUSTER_REFUSE_PASSWORDS, false), ERR_OK);
+	wait_with(WAITER, bytes_of(login, sizeof(login)));
+	assert_int_equal(write_step(PLAIN(REVOKE_LOGINS, .key = NONE)), ERR_OK);
+	assert_int_equal(hand_over_at(EXPIRY_MS), NEXT);
+	wait_with(WAITER, credential_of("ops"));
+	assert_int_equal(write_step(STEP(SET_ACCESS, .number = 0)), ERR_OK);
+	assert_int_equal(hand_over_at(EXPIRY_MS), WAITER);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -262,6 +376,8 @@ int main(void)
 		TEST(rules_refuse_once_their_principal_is_deleted_or_made_an_admin_by_force),
 		TEST(a_jwt_of_etcd_names_only_a_user_and_needs_the_setting_and_the_revision),
 		TEST(an_admin_remains_that_needs_no_issuer_and_no_refused_password),
+		TEST(a_waiter_loses_its_place_with_its_jwt),
+		TEST(a_waiter_loses_its_place_with_its_token_or_login_while_access_control_is_on),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

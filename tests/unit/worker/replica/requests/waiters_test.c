@@ -203,7 +203,7 @@ static struct kv_step_result expect_success(struct alone *a, uint64_t id)
 	return step;
 }
 
-static void ask_as(struct alone *a, const uint8_t *token, uint64_t id, struct kv_step step)
+static void send_as(struct alone *a, const uint8_t *token, uint64_t id, struct kv_step step, uint32_t wait_ms)
 {
 	struct buf txn = { 0 };
 
@@ -212,12 +212,17 @@ static void ask_as(struct alone *a, const uint8_t *token, uint64_t id, struct kv
 	    &(struct ipc_request){ .id = id,
 		.kind = step.kind == STEP_LOCK ? REQUEST_LOCK : REQUEST_WRITE,
 		.time_ms = 1000,
-		.wait_ms = step.kind == STEP_LOCK ? 60000 : 0,
+		.wait_ms = wait_ms,
 		.credential = bytes_of(token, sizeof(root_token)),
 		.operation = buf_bytes(&txn) },
 	    a->now);
-	pass_slowly(a, 10);
 	buf_free(&txn);
+}
+
+static void ask_as(struct alone *a, const uint8_t *token, uint64_t id, struct kv_step step)
+{
+	send_as(a, token, id, step, step.kind == STEP_LOCK ? 60000 : 0);
+	pass_slowly(a, 10);
 	if (step.kind != STEP_LOCK)
 		expect_success(a, id);
 }
@@ -236,28 +241,113 @@ static void put_admin(
 	buf_free(&principal);
 }
 
-/* The hand-over drops its claim and ends its lease, which the leader deletes only after a rest. */
-static void a_waiter_whose_principal_has_changed_asks_again_until_its_old_lease_is_gone(void **state)
+#define LOCK_FOR(id)                                                                                         \
+	((struct kv_step){                                                                                   \
+	    STEP_LOCK, bytes_text("job"), .flags = KV_EXTENDED, .lease = (id), .ttl_ms = 5000 })
+#define REVOKE(id) ((struct kv_step){ STEP_REVOKE, .flags = KV_EXTENDED, .lease = (id) })
+#define HOLDER 6
+#define WAITER 7 /* its lease, and the id of its request */
+
+/* Root holds the lock, and app waits for it. */
+static struct alone *begin_waiting(uint32_t wait_ms)
 {
-	struct kv_step lock = { STEP_LOCK, bytes_text("job"), .flags = KV_EXTENDED, .lease = 6,
-		.ttl_ms = 5000 };
 	struct alone *a = alone_new("n1=n1:1");
 
-	(void)state;
 	a->level_most = a->level_said = FEATURE_LEVEL_MOST;
 	alone_kill(a);
 	pass_slowly(a, 2 * ALONE_LISTEN_MS);
 	put_admin(a, 1, "root", root_token, 0);
 	put_admin(a, 2, "app", app_token, 0);
 	ask_as(a, root_token, 3, (struct kv_step){ STEP_SET_ACCESS, .flags = KV_EXTENDED, .number = 1 });
-	ask_as(a, root_token, 4, lock);
-	lock.lease = 7;
-	ask_as(a, app_token, 5, lock);
-	put_admin(a, 6, "app", app_token, UINT32_MAX);
-	assert_null(alone_answered(a, 5));
-	ask_as(a, root_token, 7, (struct kv_step){ STEP_REVOKE, .flags = KV_EXTENDED, .lease = 6 });
+	ask_as(a, root_token, 4, LOCK_FOR(HOLDER));
+	send_as(a, app_token, WAITER, LOCK_FOR(WAITER), wait_ms);
+	pass_slowly(a, 10);
+	return a;
+}
+
+/* The hand-over drops its claim and ends its lease, which the leader deletes only after a rest. */
+static void drop_waiter(struct alone *a)
+{
+	put_admin(a, 10, "app", app_token, UINT32_MAX);
+	assert_null(alone_answered(a, WAITER));
+	ask_as(a, root_token, 11, REVOKE(HOLDER));
+}
+
+static void a_waiter_whose_principal_has_changed_asks_again_until_its_old_lease_is_gone(void **state)
+{
+	struct alone *a = begin_waiting(60000);
+
+	(void)state;
+	drop_waiter(a);
 	pass_slowly(a, 300);
-	assert_int_not_equal(expect_success(a, 5).holds, 0);
+	assert_int_not_equal(expect_success(a, WAITER).holds, 0);
+	alone_free(a);
+}
+
+/* The wait ends while the state lane has the request that meets the ended lease. */
+static void a_waiter_is_not_told_of_its_ended_lease_at_its_deadline(void **state)
+{
+	struct alone *a = begin_waiting(200);
+
+	(void)state;
+	put_admin(a, 10, "app", app_token, UINT32_MAX);
+	a->state_waits = true;
+	send_as(a, root_token, 11, REVOKE(HOLDER), 0);
+	for (int i = 0; i < 2; i++) {
+		pass_slowly(a, 1);
+		alone_state_turn(a);
+	}
+	pass_slowly(a, 200);
+	a->state_waits = false;
+	pass_slowly(a, 1000);
+	expect_success(a, WAITER);
+	alone_free(a);
+}
+
+/* So the HTTP worker repeats it to the next consensus worker, and a client with an Idempotency-Key to any node. */
+static void a_repeated_request_is_not_told_of_its_ended_lease(void **state)
+{
+	(void)state;
+	for (uint32_t wait_ms = 0; wait_ms <= 60000; wait_ms += 60000) {
+		struct alone *a = begin_waiting(60000);
+
+		drop_waiter(a);
+		replica_cancel(a->replica, ALONE_CLIENT, WAITER);
+		send_as(a, app_token, 12, LOCK_FOR(WAITER), wait_ms);
+		pass_slowly(a, 400);
+		assert_int_not_equal(expect_success(a, 12).holds, 0);
+		alone_free(a);
+	}
+}
+
+static void a_refusal_for_load_does_not_end_a_wait(void **state)
+{
+	struct alone *a = begin_waiting(3000);
+	const uint32_t requests_max = a->replica->o.requests_max;
+
+	(void)state;
+	/* The look that finds the claim gone passes, and the request for the lock after it does not. */
+	drop_waiter(a);
+	a->replica->o.requests_max = 0;
+	pass_slowly(a, 1000);
+	assert_null(alone_answered(a, WAITER));
+	a->replica->o.requests_max = requests_max;
+	pass_slowly(a, 300);
+	assert_int_not_equal(expect_success(a, WAITER).holds, 0);
+	alone_free(a);
+}
+
+static void a_wait_that_is_refused_throughout_ends_in_time(void **state)
+{
+	struct alone *a = begin_waiting(500);
+
+	(void)state;
+	a->replica->o.requests_max = 0;
+	pass_slowly(a, 600);
+	assert_null(alone_answered(a, WAITER));
+	pass_slowly(a, 880);
+	assert_non_null(alone_answered(a, WAITER));
+	assert_int_equal(alone_answered(a, WAITER)->error, ERR_BUSY);
 	alone_free(a);
 }
 
@@ -268,6 +358,10 @@ int main(void)
 		cmocka_unit_test(a_hang_up_releases_the_lock_unless_the_request_may_be_repeated),
 		cmocka_unit_test(a_withdrawal_takes_the_turns_of_the_request_that_it_withdraws),
 		cmocka_unit_test(a_waiter_whose_principal_has_changed_asks_again_until_its_old_lease_is_gone),
+		cmocka_unit_test(a_waiter_is_not_told_of_its_ended_lease_at_its_deadline),
+		cmocka_unit_test(a_repeated_request_is_not_told_of_its_ended_lease),
+		cmocka_unit_test(a_refusal_for_load_does_not_end_a_wait),
+		cmocka_unit_test(a_wait_that_is_refused_throughout_ends_in_time),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);
