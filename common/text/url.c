@@ -82,3 +82,25 @@ void percent_encode(struct buf *to, struct bytes b)
 		else
 			buf_printf(to, "%%%02X", b.data[i]);
 }
+
+char *url_without_secrets(const char *url)
+{
+	const char *slashes = strstr(url, "://"), *end = url + strcspn(url, "?#");
+	const char *authority = slashes != NULL && slashes < end ? slashes + strlen("://") : url,
+		   *host = authority;
+
+	for (const char *c = authority; c < end && *c != '/'; c++)
+		if (*c == '@')
+			host = c + 1;
+	return xasprintf(
+	    "%.*s%.*s%s", (int)(authority - url), url, (int)(end - host), host, *end == '?' ? "?..." : "");
+}
+
+/* libcurl quotes a proxy only if it cannot use it. Such a URL may have any form, and the text may be cut off. So no part of it is safe. */
+const char *url_choose_problem(const char *text, const char *general)
+{
+	if (strstr(text, "Unsupported proxy") != NULL)
+		return "the proxy in https_proxy, http_proxy or all_proxy is no URL that libcurl can use; "
+		       "percent-encode the special characters of its password";
+	return text[0] != '\0' ? text : general;
+}

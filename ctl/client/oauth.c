@@ -45,7 +45,7 @@ static long send_form(
     const char *url, const char *ca, const char *form, struct span limit, struct buf *body, struct buf *why)
 {
 	struct curl_blob blob = { (void *)ca, strlen(ca), CURL_BLOB_COPY };
-	char problem[CURL_ERROR_SIZE] = "";
+	char problem[CURL_ERROR_SIZE] = "", *shown = url_without_secrets(url);
 	CURL *easy = curl_easy_init();
 	long status = 0;
 	CURLcode code;
@@ -69,12 +69,13 @@ static long send_form(
 	if ((code = curl_easy_perform(easy)) == CURLE_OK)
 		curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
 	else if (code == CURLE_WRITE_ERROR)
-		buf_printf(why, "%s: the answer has more than %u bytes", url, ISSUER_ANSWER_BYTES_MOST);
+		buf_printf(why, "%s: the answer has more than %u bytes", shown, ISSUER_ANSWER_BYTES_MOST);
 	else
-		buf_printf(why, "%s: %s%s", url, *problem != '\0' ? problem : curl_easy_strerror(code),
+		buf_printf(why, "%s: %s%s", shown, url_choose_problem(problem, curl_easy_strerror(code)),
 		    code == CURLE_PEER_FAILED_VERIFICATION ? "; for a private CA, log in with --issuer-ca"
 							   : "");
 	curl_easy_cleanup(easy);
+	free(shown);
 	return status;
 }
 
@@ -82,6 +83,7 @@ json_t *oauth_post(
     const json_t *sign_in, const char *url, const char *const fields[], struct span limit, struct buf *why)
 {
 	struct buf form = { 0 }, body = { 0 };
+	char *shown = url_without_secrets(url);
 	json_t *answer = NULL;
 	long status = 0;
 
@@ -95,16 +97,17 @@ json_t *oauth_post(
 	if (oauth_url_is_safe(url))
 		status = send_form(url, doc_text(sign_in, "issuer_ca"), buf_text(&form), limit, &body, why);
 	else
-		buf_printf(why, "%s is neither HTTPS nor on loopback", url);
+		buf_printf(why, "%s is neither HTTPS nor on loopback", shown);
 	if (status != 0)
 		answer = doc_parse(buf_bytes(&body));
 	if (doc_has(answer, "error"))
 		buf_printf(why, "the issuer says %s%s%s", doc_text(answer, "error"),
 		    doc_has(answer, "error_description") ? ": " : "", doc_text(answer, "error_description"));
 	else if (status != 0 && (status != 200 || !json_is_object(answer)))
-		buf_printf(why, "%s answers with HTTP %ld, which is not a valid response from an issuer", url,
-		    status);
+		buf_printf(why, "%s answers with HTTP %ld, which is not a valid response from an issuer",
+		    shown, status);
 	buf_free(&form);
 	buf_free(&body);
+	free(shown);
 	return answer;
 }

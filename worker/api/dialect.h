@@ -39,7 +39,7 @@ struct answer {
 	struct bytes text; /* a sentence about the error; empty: use err_text() */
 	struct bytes needs; /* of a denial (denial.h) */
 	bool unknown_user; /* as in struct ipc_answer */
-	bool token_expired; /* likewise */
+	bool token_expired, token_too_long; /* likewise */
 	enum etcd_jwt_fault etcd_jwt_fault; /* likewise */
 	struct bytes principal; /* as in struct ipc_answer */
 	uint64_t revision; /* of the node that answered */

@@ -156,9 +156,11 @@ struct answer dialect_decode(enum request_kind kind, const struct ipc_answer *fr
 		a.needs = a.text;
 		a.unknown_user = from->unknown_user != 0;
 		a.token_expired = from->token_expired != 0;
+		a.token_too_long = from->token_too_long != 0;
 		a.etcd_jwt_fault = (enum etcd_jwt_fault)from->etcd_jwt_fault;
 		denial_put_sentence(a.error, a.needs, why);
 		buf_append_text(why, a.token_expired ? "; this token has expired" : "");
+		buf_append_text(why, a.token_too_long ? "; " DENIAL_LONG_JWT : "");
 		a.text = buf_bytes(why);
 	}
 	return a;

@@ -6,6 +6,7 @@
 
 #include "common/report/log.h"
 #include "common/text/json_doc.h"
+#include "common/text/url.h"
 #include "config.h"
 #include "worker/signon/issuer_url.h"
 #include "worker/signon/jwt.h"
@@ -82,7 +83,7 @@ static const char *advise_on_status(long status)
 static json_t *fetch_document(
     const struct kv_issuer *is, const char *member, const char *url, struct fetched *out)
 {
-	char said[CURL_ERROR_SIZE] = "";
+	char said[CURL_ERROR_SIZE] = "", *shown = url_without_secrets(url);
 	CURL *handle = curl_easy_init();
 	struct buf body = { 0 };
 	json_t *document = NULL;
@@ -94,18 +95,19 @@ static json_t *fetch_document(
 	    (e = curl_easy_perform(handle)) == CURLE_OK)
 		curl_easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &status);
 	if (e == CURLE_WRITE_ERROR)
-		note_fetch_problem(out, "%s: %.300s sends more than 1 MiB, the limit", member, url);
+		note_fetch_problem(out, "%s: %.300s sends more than 1 MiB, the limit", member, shown);
 	else if (e != CURLE_OK)
 		note_fetch_problem(out, "%s: cannot get %.300s: %s",
-		    e == CURLE_PEER_FAILED_VERIFICATION ? "ca" : member, url,
-		    said[0] != '\0' ? said : curl_easy_strerror(e));
+		    e == CURLE_PEER_FAILED_VERIFICATION ? "ca" : member, shown,
+		    url_choose_problem(said, curl_easy_strerror(e)));
 	else if (status != 200)
-		note_fetch_problem(out, "%s: %.300s answers with status %ld%s", member, url, status,
+		note_fetch_problem(out, "%s: %.300s answers with status %ld%s", member, shown, status,
 		    advise_on_status(status));
 	else if ((document = jwt_parse_object(buf_bytes(&body))) == NULL)
-		note_fetch_problem(out, "%s: %.300s sends no JSON object", member, url);
+		note_fetch_problem(out, "%s: %.300s sends no JSON object", member, shown);
 	curl_easy_cleanup(handle);
 	buf_free(&body);
+	free(shown);
 	return document;
 }
 
@@ -159,7 +161,7 @@ static json_t *discover_issuer(const struct kv_issuer *is, struct fetched *out)
 static void fetch_key_set(
     const struct kv_issuer *is, const char *member, struct bytes where, struct fetched *out)
 {
-	char *url = bytes_dup_text(where);
+	char *url = bytes_dup_text(where), *shown = url_without_secrets(url);
 	json_t *set = fetch_document(is, member, url, out);
 	const char *problem = set != NULL ? keys_from_set(set, &out->keys, &out->key_count) : NULL;
 
@@ -167,8 +169,9 @@ static void fetch_key_set(
 	if (out->has_keys && out->key_count == 0)
 		problem = "has no supported signing key";
 	if (problem != NULL)
-		note_fetch_problem(out, "%s: %.300s %s", member, url, problem);
+		note_fetch_problem(out, "%s: %.300s %s", member, shown, problem);
 	json_decref(set);
+	free(shown);
 	free(url);
 }
 

@@ -69,6 +69,20 @@ const char *jwt_parse(struct bytes text, struct jwt *out)
 	return json_object_get(out->header, "crit") != NULL ? "its header has crit" : NULL;
 }
 
+bool jwt_has_form(struct bytes text, size_t header_bytes_most)
+{
+	struct bytes beginning =
+	    bytes_of(text.data, text.size < header_bytes_most ? text.size : header_bytes_most);
+	json_t *header = take_jwt_part(&beginning);
+	const bool has_header = header != NULL;
+	size_t dots = 0;
+
+	json_decref(header);
+	for (size_t i = 0; has_header && i < text.size; i++)
+		dots += text.data[i] == '.';
+	return dots == 2;
+}
+
 void jwt_fini(struct jwt *t)
 {
 	json_decref(t->header);

@@ -16,6 +16,8 @@ struct jwt {
 /* Returns NULL, or what is wrong as a static sentence. Call jwt_fini() either way. */
 const char *jwt_parse(struct bytes text, struct jwt *out);
 void jwt_fini(struct jwt *t);
+/* Has it three parts, of which the first is a JSON object of at most this size? No password that a person has chosen has. */
+bool jwt_has_form(struct bytes text, size_t header_bytes_most);
 
 /* Appends the decoded bytes. False unless the text is base64url without padding. */
 bool jwt_decode_base64(struct bytes text, struct buf *to);

@@ -17,6 +17,9 @@ struct trial {
 	struct kv_issuer issuer; /* without a name, the token is etcd's */
 	struct kv_bearer bearer;
 	struct kv_person person;
+	json_t *
+	    sets; /* by the address of an array among the claims: an object with its elements, by their spellings */
+	struct buf spelling;
 };
 
 /* Returns false. */
@@ -179,20 +182,73 @@ static bool is_wanted_value(const json_t *wanted, const json_t *claim, bool refu
 	       (refuses && (spells_value(wanted, claim) || spells_value(claim, wanted)));
 }
 
+static int add_to_spelling(const char *text, size_t size, void *to)
+{
+	buf_append(to, bytes_of(text, size));
+	return 0;
+}
+
+/* Equal values are spelt alike, and others differently: as JSON, but a string without its escapes and its closing quote. */
+static void spell_value(const json_t *value, struct buf *to)
+{
+	if (json_is_string(value)) {
+		buf_append_text(to, "\"");
+		buf_append(to, bytes_of(json_string_value(value), json_string_length(value)));
+	} else {
+		json_dump_callback(
+		    value, add_to_spelling, to, JSON_ENCODE_ANY | JSON_COMPACT | JSON_SORT_KEYS);
+	}
+}
+
+static const json_t *get_set_of_array(struct trial *t, const json_t *array)
+{
+	const uintptr_t address = (uintptr_t)array;
+	json_t *set = json_object_getn(t->sets, (const char *)&address, sizeof(address));
+
+	if (set != NULL)
+		return set;
+	set = json_object();
+	for (size_t i = 0; i < json_array_size(array); i++) {
+		buf_clear(&t->spelling);
+		spell_value(json_array_get(array, i), &t->spelling);
+		json_object_setn_nocheck(
+		    set, (const char *)t->spelling.data, t->spelling.size, json_array_get(array, i));
+	}
+	json_object_setn_new_nocheck(t->sets, (const char *)&address, sizeof(address), set);
+	return set;
+}
+
+/* An issuer may have thousands of rules, and a person as many groups. So the wanted value is looked up, as it is and with or without a
+ * quote before it. Only those two can match. */
+static bool has_wanted_element(struct trial *t, const json_t *wanted, const json_t *array, bool refuses)
+{
+	const json_t *set = get_set_of_array(t, array);
+
+	buf_clear(&t->spelling);
+	buf_append_text(&t->spelling, json_is_string(wanted) ? "" : "\"");
+	spell_value(wanted, &t->spelling);
+	for (size_t skipped = 0; skipped <= 1; skipped++)
+		if (is_wanted_value(wanted,
+			json_object_getn(
+			    set, (const char *)t->spelling.data + skipped, t->spelling.size - skipped),
+			refuses))
+			return true;
+	return false;
+}
+
 /* A rule that refuses matches in doubt too, since a later one may admit. The depth of a rule is limited (issuer_json.c). */
 /* NOLINTNEXTLINE(misc-no-recursion) */
-static bool do_claims_match(json_t *wanted, const json_t *claims, bool refuses)
+static bool do_claims_match(struct trial *t, json_t *wanted, const json_t *claims, bool refuses)
 {
 	for (void *i = json_object_iter(wanted); i != NULL; i = json_object_iter_next(wanted, i)) {
 		const char *name = json_object_iter_key(i);
 		const json_t *claim =
 		    refuses ? json_object_get(claims, name) : find_proven_claim(claims, name);
 		json_t *value = json_object_iter_value(i);
-		bool matches = json_is_object(value) ? do_claims_match(value, claim, refuses)
-						     : is_wanted_value(value, claim, refuses);
+		const bool matches = json_is_array(claim)    ? has_wanted_element(t, value, claim, refuses)
+				     : json_is_object(value) ? do_claims_match(t, value, claim, refuses)
+							     : is_wanted_value(value, claim, refuses);
 
-		for (size_t n = 0; !matches && n < json_array_size(claim); n++)
-			matches = is_wanted_value(value, json_array_get(claim, n), refuses);
 		if (!matches)
 			return false;
 	}
@@ -206,7 +262,7 @@ static bool apply_rules(struct trial *t)
 
 	for (size_t place = 1; rules.left > 0 && kv_rule_get(&rules, &rule); place++) {
 		json_t *wanted = jwt_parse_object(rule.claims);
-		const bool matches = do_claims_match(wanted, t->token.claims, rule.number == 0);
+		const bool matches = do_claims_match(t, wanted, t->token.claims, rule.number == 0);
 
 		json_decref(wanted);
 		if (!matches)
@@ -284,7 +340,7 @@ static void accept_trial(struct trial *t)
 
 void verdict_reach(struct verdict *v, struct bytes signers, struct bytes token, uint64_t wall_ms)
 {
-	struct trial t = { .verdict = v, .wall_ms = wall_ms };
+	struct trial t = { .verdict = v, .wall_ms = wall_ms, .sets = json_object() };
 	const char *problem = jwt_parse(token, &t.token);
 
 	if (problem != NULL)
@@ -294,6 +350,8 @@ void verdict_reach(struct verdict *v, struct bytes signers, struct bytes token, 
 		 (t.issuer.name.size > 0 ? read_person_name(&t, t.issuer.name_claim) && apply_rules(&t)
 					 : read_etcd_claims(&t)))
 		accept_trial(&t);
+	json_decref(t.sets);
+	buf_free(&t.spelling);
 	jwt_fini(&t.token);
 }
 

@@ -6,6 +6,7 @@
 enum verdict_kind {
 	JWT_REFUSED,
 	JWT_EXPIRED,
+	JWT_TOO_LONG, /* to be judged at all */
 	JWT_UNWANTED, /* its issuer has signed it, but it names no principal, or not yet */
 	JWT_NEEDS_KEYS, /* no known key of its issuer has signed it, but a new one may have */
 	JWT_ACCEPTED,

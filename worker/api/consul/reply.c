@@ -113,6 +113,10 @@ void consul_error(const struct answer *a, struct response *out)
 		render_refusal(a, out);
 		return;
 	}
+	if (a->token_too_long) {
+		consul_fail(out, 403, "ACL not found: %s", DENIAL_LONG_JWT);
+		return;
+	}
 	if (denial_is(a->error)) {
 		consul_fail(out, 403, "%s",
 		    a->error == ERR_UNAUTHENTICATED && a->needs.size == 0 ? "ACL not found"

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/text/encoding.h"
+#include "common/text/url.h"
 #include "worker/backup/target/credential_fetch.h"
 #include "worker/backup/target/xml.h"
 
@@ -139,7 +140,7 @@ static enum err attempt_sts_call(struct sts_call *c)
 	curl_easy_setopt(c->curl, CURLOPT_TIMEOUT_MS, MAX(left_ms / 2, 1L));
 	if ((c->may_repeat = (code = curl_easy_perform(c->curl)) != CURLE_OK))
 		return credential_fail(c->fetch, "cannot reach STS: %s",
-		    c->curl_text[0] != '\0' ? c->curl_text : curl_easy_strerror(code));
+		    url_choose_problem(c->curl_text, curl_easy_strerror(code)));
 	curl_easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &status);
 	return status == 200 ? credential_take_xml(c->fetch, buf_bytes(&c->answer))
 			     : explain_sts_error(c, status);

@@ -10,6 +10,7 @@
 #include "common/clock.h"
 #include "common/random.h"
 #include "common/report/log.h"
+#include "common/text/url.h"
 
 #define CONNECT_MS 5000L
 #define TURN_MS 200
@@ -235,8 +236,7 @@ void s3_exchange_fini(struct s3_exchange *x)
 
 static enum err explain_s3_transfer(struct s3_exchange *x, CURLcode code)
 {
-	const char *text =
-	    x->transfer->curl_text[0] != '\0' ? x->transfer->curl_text : curl_easy_strerror(code);
+	const char *text = url_choose_problem(x->transfer->curl_text, curl_easy_strerror(code));
 	struct s3_answer *a = &x->answer;
 
 	a->may_pass = code != CURLE_PEER_FAILED_VERIFICATION && code != CURLE_SSL_CACERT_BADFILE;

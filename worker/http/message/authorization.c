@@ -18,8 +18,7 @@ static struct bytes behind_mark(struct bytes text, char mark)
 /* "e" begins the base64 of "{". */
 bool authorization_looks_like_jwt(struct bytes token)
 {
-	return token.size > 0 && token.size <= JWT_BYTES_MAX && token.data[0] == 'e' &&
-	       memchr(token.data, '.', token.size) != NULL;
+	return token.size > 0 && token.data[0] == 'e' && memchr(token.data, '.', token.size) != NULL;
 }
 
 static void wipe_jwts(struct buf *jwts)

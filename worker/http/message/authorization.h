@@ -34,6 +34,7 @@ struct authorization authorization_take(struct request *q);
 struct authorization authorization_of_token(struct bytes token);
 /* Leaves it as that of a request without a token. */
 void authorization_wipe(struct authorization *a);
+/* It may have more than JWT_BYTES_MAX, so that its client can be told so. */
 bool authorization_looks_like_jwt(struct bytes token);
 /* Borrows the token that counts, if it looks like a JWT. Otherwise the result is empty. */
 struct bytes authorization_jwt(const struct authorization *a);

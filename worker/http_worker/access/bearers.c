@@ -249,6 +249,10 @@ bool bearers_hold(struct flight *f)
 
 	if (f->as_node || f->drops_token || f->jwt.edition == b->edition || authorization_jwt(a).size == 0)
 		return false;
+	if (authorization_jwt(a).size > JWT_BYTES_MAX) {
+		give_verdict(f, JWT_TOO_LONG, NULL);
+		return false;
+	}
 	if ((known = recall_verdict(b, a)) != NULL || b->signers->size == 0) {
 		give_verdict(f, known != NULL ? JWT_ACCEPTED : JWT_REFUSED, known);
 		return false;
@@ -298,7 +302,8 @@ bool bearers_end(struct flight *f, struct ipc_answer *out)
 void bearers_explain(const struct flight *f, struct ipc_answer *a)
 {
 	a->token_expired |= f->jwt.kind == JWT_EXPIRED;
-	if (f->jwt.edition == 0 || a->token_expired || a->text.size > 0)
+	a->token_too_long = f->jwt.kind == JWT_TOO_LONG;
+	if (f->jwt.edition == 0 || a->token_expired || a->token_too_long || a->text.size > 0)
 		return;
 	if (f->jwt.kind == JWT_NEEDS_KEYS)
 		a->text = bytes_text("this node cannot verify the token, because it cannot get its issuer's "

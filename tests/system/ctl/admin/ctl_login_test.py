@@ -122,6 +122,17 @@ def test_an_issuer_in_plain_text_must_be_on_loopback(nodes):
         assert "HTTPS verification_uri" in Ctl(nodes)(f"login -e {node.url}", 1).err
 
 
+def test_a_failed_login_shows_no_secret_of_the_proxy_or_the_url(nodes):
+    with DeviceIssuer() as issuer, pretender("1" * 16) as node:
+        # The first is no loopback URL for holdfastctl, so it goes to the proxy. It would not leave this machine either.
+        for url, problem in (("https://0.0.0.0:1/", "percent-encode"), (f"{issuer.url}/absent", "HTTP 404"),
+                             ("ftp://127.0.0.1/", "neither")):
+            secret = url.replace("://", "://svc:SECRET@") + "?key=SECRET"
+            node.answer["issuers"] = [{"name": "corp", "token_endpoint": secret, "device_authorization_endpoint": secret}]
+            said = Ctl(nodes)(f"login -e {node.url}", 1, https_proxy="http://svc:SECRET/SECRET@127.0.0.1:1", no_proxy="", NO_PROXY="").err
+            assert problem in said and f"{url}?..." in said and "SECRET" not in said
+
+
 def test_login_passes_over_a_node_that_has_not_reached_the_issuer(nodes):
     with DeviceIssuer() as issuer, pretender("1" * 16) as cut_off, pretender("1" * 16) as node:
         cut_off.answer["issuers"] = node.answer["issuers"] = [{"name": "corp", "client_id": AUDIENCE}]

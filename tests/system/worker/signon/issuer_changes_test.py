@@ -1,6 +1,7 @@
 """Issuers as data of the cluster, and what ends with an issuer, a key or a token's time."""
 
 import concurrent.futures
+import datetime
 import json
 import os
 import subprocess
@@ -158,6 +159,58 @@ def test_a_change_of_rules_asks_a_lock_waiter_to_try_again_if_the_refusal_comes_
         wait_until(lambda: not team.root("GET /v1/locks/job").get("waiters"), "the end of the claim")
         node.signal(18, "http 0")
         assert waiter.result()["code"] == "restarted"
+
+
+def block(team, issuer):
+    team.root("PUT /v1/issuers/corp", issuer.definition(({"sub": "ann"}, None), OPS))
+
+
+@pytest.mark.parametrize("end", [block, delete, expire, "token", None])
+def test_a_waiter_whose_sign_on_has_ended_does_not_get_the_lock_while_its_node_is_paused(nodes, issuer, end):
+    team = team_with(nodes, issuer, 3)
+    paused = next(node for node in team.cluster if Api(node, team.root.token)("GET /v1/status")["role"] == "follower")
+    team.root.node = team.node = next(node for node in team.cluster if node is not paused)
+    holder = team.root("POST /v1/locks/job", {"ttl": "10m"})["token"]
+    expiry = time.time() + (3 if end in (expire, "token") else 3600)
+    if end == "token":
+        ann = Api(paused, team.add("ann", expires=datetime.datetime.fromtimestamp(expiry, datetime.timezone.utc).isoformat()).token)
+    else:
+        ann = Api(paused, issuer.token(exp=expiry))
+    lease = ann.grant("10m")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        waiter = pool.submit(requests.post, f"{paused.url}/v1/locks/job", json={"lease": lease, "wait": "5m"}, headers=ann.headers,
+                             timeout=PATIENCE)
+        wait_until(lambda: team.root("GET /v1/locks/job").get("waiters"), "the waiter")
+        paused.freeze()
+        try:
+            if end in (expire, "token"):
+                wait_until(lambda: time.time() > expiry, "the expiry")
+            elif end:
+                end(team, issuer)
+            team.root(f"DELETE /v1/locks/job?token={holder}")
+            assert team.root("GET /v1/locks/job").get("lease") == (None if end else lease)
+        finally:
+            paused.thaw()
+        assert waiter.result().status_code in ((401, 503) if end else (200,))
+    assert team.root("GET /v1/locks/job")["held"] == (not end)
+
+
+def test_a_jwt_that_is_too_long_is_told_the_limit_on_every_api(nodes, issuer):
+    team = team_with(nodes, issuer, prepare=with_consul)
+    node, limit = team.node, "more than 16384 bytes, the limit"
+    Api(node, issuer.token(padding="x" * 11000))("GET /v1/whoami")
+    long = Api(node, issuer.token(padding="x" * 13000))
+    for line in "GET /v1/kv/k", "PUT /v1/kv/k", "GET /v1/whoami", "GET /v1/watch?prefix=k":
+        assert limit in long(line, status=401)["error"], line
+    consul = requests.get(f"http://{node.consul}/v1/kv/k", headers={"X-Consul-Token": long.token}, timeout=PATIENCE)
+    assert consul.status_code == 403 and consul.text.startswith("ACL not found") and limit in consul.text
+    user = User(node)
+    assert limit in user("auth/authenticate", name="operators", password=long.token)
+    user.headers = {"Authorization": long.token}
+    assert limit in user("kv/range", key=b64("k"))
+    etcdctl = subprocess.run(["etcdctl", f"--endpoints={node.url}", "--command-timeout=30s", "--dial-timeout=30s", "get", "k"],
+                             env=os.environ | {"ETCDCTL_USER": f"operators:{long.token}"}, capture_output=True, text=True, timeout=PATIENCE)
+    assert etcdctl.returncode != 0 and limit in etcdctl.stderr
 
 
 @pytest.mark.parametrize("rule, claims", [

@@ -16,6 +16,7 @@ from metric_text import scrape
 from nodes import PATIENCE, free_port, read_text, wait_until
 from people import Team
 from shipping import findings
+from under_load import wait_ready
 
 OPS = {"groups": "ops"}, "operators"
 
@@ -162,3 +163,20 @@ def test_a_private_ca_is_the_only_one_that_counts(nodes):
         # Keys from another source are not those of this one.
         assert issuer.register(team.root, *OPS, status=200, ca=authority.pem, keys_url=f"{issuer.url}/absent")["keys"] == 0
         Api(team.node, issuer.token())("GET /v1/whoami", status=503)
+
+
+@pytest.mark.parametrize("proxy", ["http://svc:SECRET/SECRET@127.0.0.1:1", "svc:SECRET/ 'SECRET@127.0.0.1:1",
+                                   "gopher://svc:SECRET@127.0.0.1:1", f"http://svc:{'SECRET/' * 50}@127.0.0.1:1"],
+                         ids=["slash", "no_scheme", "scheme", "cut_off"])
+def test_a_failed_fetch_shows_no_secret_of_the_proxy_or_the_url(nodes, issuer, proxy):
+    node = nodes.node().start(https_proxy=proxy, no_proxy="", NO_PROXY="")
+    root = Api(wait_ready([node])[0]).protect()
+    root.principal("operators")
+    issuer.routes["/empty"] = lambda asked: asked.reply({"keys": []})
+    # The first is no loopback URL for a node, so it goes to the proxy. It would not leave this machine either.
+    for number, (url, problem) in enumerate((("https://127.1:1/keys", "percent-encode"), (f"{issuer.url}/absent", "status 404"),
+                                             (f"{issuer.url}/empty", "no supported"), (f"http://127.0.0.1:{free_port()}/", "cannot get"))):
+        fetch = issuer.register(root, *OPS, name=f"corp{number}", audience=f"a{number}", keys_url=f"{url}?api_key=SECRET")
+        assert problem in fetch["problem"] and f"{url}?..." in fetch["problem"] and "SECRET" not in fetch["problem"]
+        node.wait_log(f"cannot fetch the keys of issuer corp{number}")
+    assert "SECRET" not in node.log() + root.ask("GET /v1/log").text + root.ask("GET /v1/status").text

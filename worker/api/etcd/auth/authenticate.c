@@ -2,6 +2,7 @@
 
 #include "worker/api/etcd/calls.h"
 #include "worker/http/message/authorization.h"
+#include "worker/signon/jwt.h"
 
 /* Auth.Authenticate. A password gets the token of a login. A principal's own token serves as a password too. The client gets that
  * one back, so it never ends. So does a JWT, which ends at its own time. */
@@ -71,7 +72,8 @@ static enum grpc_code parse_authenticate(struct unary_call *c, const void *reque
 	c->state = s;
 	c->free_state = free_sign_in;
 	/* Clients log in before a serializable read too. A token for an outdated password is worthless once the node catches up. */
-	s->may_be_jwt = authorization_looks_like_jwt(password_of(s));
+	s->may_be_jwt =
+	    authorization_looks_like_jwt(password_of(s)) && jwt_has_form(password_of(s), JWT_BYTES_MAX);
 	s->has_password = !s->may_be_jwt && ask_to_log_in(c, s, c->node->leaderless);
 	return s->has_password ? GRPC_OK : ask_to_sign_in(c);
 }
@@ -108,6 +110,10 @@ static enum grpc_code render_authenticate(struct unary_call *c, const struct ans
 		return s->is_stale && ask_to_log_in(c, s, false) ? GRPC_OK : etcd_fail_for(&c->op->why, a);
 	if (s->has_password && a->error == ERR_OK)
 		return render_login(c, a);
+	if (a->token_too_long) {
+		c->op->refusal = ERR_UNAUTHENTICATED;
+		return etcd_fail_for(&c->op->why, a);
+	}
 	if (s->may_be_jwt && a->error == ERR_UNAUTHENTICATED) {
 		s->may_be_jwt = false;
 		if ((s->has_password = ask_to_log_in(c, s, c->node->leaderless)))

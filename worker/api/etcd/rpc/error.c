@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "common/report/etcd_words.h"
+#include "worker/api/denial.h"
 #include "worker/api/quota_refusal.h"
 
 static const struct {
@@ -103,6 +104,8 @@ enum grpc_code etcd_fail_for(struct buf *why, const struct answer *a)
 
 	if (quota_refusal_is_of_state(&quota))
 		return etcd_fail(why, ETCD_NO_SPACE);
+	if (a->token_too_long)
+		return etcd_fail_with(why, GRPC_UNAUTHENTICATED, "%s", DENIAL_LONG_JWT);
 	if ((a->unknown_user && a->needs.size > 0) || a->etcd_jwt_fault == ETCD_JWT_UNKNOWN_USER)
 		return etcd_fail(why, ETCD_PERMISSION_DENIED);
 	if (a->etcd_jwt_fault != ETCD_JWT_NO_FAULT)

@@ -5,6 +5,7 @@ import json
 import subprocess
 import time
 
+import grpc
 import requests
 from etcd3.etcdrpc import rpc_pb2 as pb
 
@@ -46,6 +47,63 @@ def test_the_bypasses_that_etcd_has_had_are_closed(nodes):
     root.must("auth/role/revoke", role="app", **span("r", "t"))
     root.must("kv/put", key=b64("s"))
     assert next(stream).canceled
+
+
+def test_a_range_end_that_is_present_but_empty_grants_no_more_than_its_key(nodes):
+    node = nodes.node(access_bcrypt_cost=4).start()
+    root = enable_auth(node)
+    root.add("one")
+    channel = grpc.insecure_channel(node.http)
+
+    def send(user, method, message):
+        """No protobuf library would write an empty field."""
+        return channel.unary_unary(f"/etcdserverpb.{method}")(message, PATIENCE, [("token", user.headers["Authorization"])])
+
+    send(root, "Auth/RoleGrantPermission", b"\x0a\x03one" b"\x12\x07" b"\x08\x02" b"\x12\x01k" b"\x1a\x00")
+    root.must("auth/role/grant", name="one", perm={"permType": "READWRITE", "key": b64("m"), "range_end": ""})
+    keys = "k", "k\0", "k2", "m", "m2", "z"
+    for key in keys:
+        root.must("kv/put", key=b64(key))
+    one = User(node, "one")
+    for key in keys:
+        for path in "kv/range", "kv/put":
+            assert (one(path, key=b64(key)) == DENIED) == (key not in ("k", "m")), (path, key)
+    assert one("kv/range", **span("k", "\0")) == one("kv/deleterange", **span("m", "\0")) == DENIED
+    assert DENIED in next(watch(one, b"k", b"\0")).cancel_reason
+    assert [kv.key for kv in pb.RangeResponse.FromString(send(one, "KV/Range", b"\x0a\x01k\x12\x00")).kvs] == [b"k"]
+    assert pb.DeleteRangeResponse.FromString(send(one, "KV/DeleteRange", b"\x0a\x01k\x12\x00")).deleted == 1
+    assert one.must("kv/deleterange", key=b64("m"), range_end="")["deleted"] == "1"
+
+
+def test_the_gateway_never_acts_as_the_certificate_of_the_server(nodes):
+    authority, node, other = Authority(nodes), nodes.node(), nodes.node("other")
+    own = authority.issue("root", "127.0.0.1")
+    launch(node, f"--listen-client-urls={node.url},https://{other.http}", f"--cert-file={own}", f"--key-file={own}",
+           f"--trusted-ca-file={authority.path}", "--bcrypt-cost=4", "--client-cert-auth").wait_workers()
+    enable_auth(node)
+
+    def ask(url, certificate, path, **body):
+        return requests.post(f"{url}/v3/{path}", json=body, cert=certificate and str(certificate), verify=str(authority.path),
+                             timeout=PATIENCE)
+
+    secure = f"https://{other.http}"
+    assert ask(secure, own, "auth/user/list").status_code == 200  # so that certificate would be an admin's
+    for url, certificate in (node.url, None), (secure, authority.issue("stranger")), (secure, authority.issue("app")):
+        for answer in ask(url, certificate, "auth/user/list"), ask(url, certificate, "kv/put", key=b64("secret")):
+            assert answer.status_code in (400, 401, 403) and "header" not in answer.json(), (url, certificate)
+    assert "kvs" not in User(node, "root").must("kv/range", key=b64("secret"))
+
+
+def test_a_password_that_only_begins_like_a_jwt_is_no_failed_login(nodes):
+    node = nodes.node(access_bcrypt_cost=4).start()
+    root = enable_auth(node)
+    for password in "etcd.prod.2026", "e.x", "eyJ.a.b", "e30.a", "e30.a.b.c":
+        root.must("auth/user/changepw", name="app", password=password)
+        User(node, "app", password).must("kv/put", key=b64("w"))
+    metrics = requests.get(f"{node.url}/metrics", headers=bearer(root.headers["Authorization"]), timeout=PATIENCE).text
+    assert "\nholdfast_invalid_tokens_total 0\n" in metrics
+    root.must("auth/user/changepw", name="app", password="e30.a.b")  # it has the form of a JWT, and is tried as one first
+    User(node, "app", "e30.a.b").must("kv/put", key=b64("w"))
 
 
 def test_every_member_takes_a_token_until_its_password_changes(nodes):

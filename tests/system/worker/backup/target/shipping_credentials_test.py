@@ -317,6 +317,16 @@ def test_an_endpoint_is_used_or_refused(nodes, s3, elsewhere, more, variables, s
     assert cause in said.err
 
 
+@pytest.mark.parametrize("service", ["S3", "STS"])
+def test_the_password_of_a_proxy_that_cannot_be_used_is_not_logged(nodes, s3, sts, service):
+    token = replace(pathlib.Path(nodes.directory, "token"), WEB_TOKEN)
+    identity = {"AWS_ROLE_ARN": ROLE, "AWS_WEB_IDENTITY_TOKEN_FILE": str(token), "AWS_REGION": REGION, "AWS_ENDPOINT_URL_STS": sts.endpoint}
+    variables = (KEYS if service == "S3" else identity) | {"AWS_ENDPOINT_URL": s3.endpoint, "http_proxy": "http://svc:HID/DEN@127.0.0.1:1"}
+    node = nodes.node(backup_target=URL).start(**variables)
+    put(node, "k"), node.wait_log(f"cannot reach {service}")
+    assert "percent-encode" in node.log() and "HID" not in node.log()
+
+
 def test_the_lines_of_other_programs_do_not_stop_the_shipping(nodes, s3):
     target = Target(nodes, URL, s3.credentials(endpoint_url="") + "WALG_S3_PREFIX=s3://bucket/pg\nhost = db1\n")
     node = nodes.node(**target.options).start(AWS_ENDPOINT_URL=s3.endpoint)
