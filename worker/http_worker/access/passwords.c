@@ -242,8 +242,9 @@ void passwords_take(struct flight *f, struct operation *op, void (*dispatch)(str
 	explicit_bzero(op->plain, sizeof(op->plain));
 	if (h->passwords == NULL)
 		h->passwords = new_passwords(h);
-	if (f->head.kind == REQUEST_WRITE && h->env.node.level >= FEATURE_LEVEL_RENEWALS)
+	if (f->head.kind == REQUEST_WRITE)
 		read_stored_hash_first(f, op);
+	/* Unless that has made it a read. */
 	if (f->head.kind == REQUEST_WRITE)
 		begin_hashing(h->passwords, f);
 }

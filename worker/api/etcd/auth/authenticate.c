@@ -119,10 +119,6 @@ static enum grpc_code render_authenticate(struct unary_call *c, const struct ans
 		if ((s->has_password = ask_to_log_in(c, s, c->node->leaderless)))
 			return GRPC_OK;
 	}
-	if (s->has_password && a->error == ERR_VERSION) {
-		s->has_password = false;
-		return ask_to_sign_in(c);
-	}
 	if (a->error == ERR_OK && a->status.access == 0)
 		return etcd_fail(&c->op->why, ETCD_AUTH_NOT_ENABLED);
 	/* The node has learned of the principal while the request waited. */
@@ -139,4 +135,4 @@ static enum grpc_code render_authenticate(struct unary_call *c, const struct ans
 }
 
 const struct unary etcd_authenticate = { &etcd__authenticate_request__descriptor, parse_authenticate,
-	render_authenticate, { ERR_UNAUTHENTICATED, ERR_VERSION, ERR_NO_LEADER } };
+	render_authenticate, { ERR_UNAUTHENTICATED, ERR_NO_LEADER } };
