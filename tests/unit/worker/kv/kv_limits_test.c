@@ -258,6 +258,7 @@ static void every_level_keeps_its_limits(void **state)
 		{ 8 * MIB, 64 * MIB, 256 * MIB, 160 * KIB, 1000000, 256 * MIB, 129, 9000000000000, 100000 },
 		{ 8 * MIB, 64 * MIB, 256 * MIB, 160 * KIB, 1000000, 256 * MIB, 129, 9000000000000, 100000 },
 		{ 8 * MIB, 64 * MIB, 256 * MIB, 160 * KIB, 1000000, 256 * MIB, 129, 9000000000000, 100000 },
+		{ 8 * MIB, 64 * MIB, 256 * MIB, 160 * KIB, 1000000, 256 * MIB, 129, 9000000000000, 100000 },
 	};
 
 	(void)state;
