@@ -93,7 +93,7 @@ void coverage_free(struct coverage *c)
 }
 
 /* Returns the place of the last range that begins no later than the key, or else 0. */
-static size_t find_nearest_range(const struct coverage *c, struct bytes key)
+static inline size_t find_nearest_range(const struct coverage *c, struct bytes key)
 {
 	size_t low = 0, high = c->count;
 
@@ -108,11 +108,14 @@ static size_t find_nearest_range(const struct coverage *c, struct bytes key)
 	return low;
 }
 
-static const struct range *find_covering(const struct coverage *c, struct bytes key)
+/* Unless it has ended at the first range, the search has compared the beginning already. */
+static inline const struct range *find_covering(const struct coverage *c, struct bytes key)
 {
 	const size_t at = find_nearest_range(c, key);
 
-	return c->count > 0 && range_has(c->ranges[at], key) ? &c->ranges[at] : NULL;
+	if (c->count == 0 || (at == 0 && bytes_compare(c->ranges[0].from, key) > 0))
+		return NULL;
+	return c->ranges[at].to.size == 0 || bytes_compare(key, c->ranges[at].to) < 0 ? &c->ranges[at] : NULL;
 }
 
 bool coverage_has_key(const struct coverage *c, struct bytes key)

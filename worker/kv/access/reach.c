@@ -311,25 +311,35 @@ static const struct coverage *make_union(struct reach *reach, struct reach_quest
 	return &u->coverages.of[q.place];
 }
 
-/* Returns the coverage of all sources together, or NULL if the caller is to search each. A union is made once such searches have cost as
- * much as it does. So a busy principal needs one search for a question, however many roles it has, and a quiet one no memory. */
-static const struct coverage *find_whole_coverage(struct reach *reach, struct reach_question q)
+/* A union is made once the searches in single sources have cost as much as it does. So a busy principal needs one search for a question,
+ * however many roles it has, and a quiet one no memory. */
+__attribute__((noinline)) static const struct coverage *make_whole_coverage_if_due(
+    struct reach *reach, struct reach_question q)
 {
 	static const struct coverage nothing;
-	size_t grant_bytes = 0;
+	size_t grant_bytes = sizeof(struct reach_union);
 
 	if (reach->count <= 1)
 		return reach->count == 1 ? cover_source(reach, 0, q) : &nothing;
 	if (reach->joined != NULL && reach->joined->role_changes != reach->all->role_changes)
 		drop_union(reach);
-	if (reach->joined != NULL && is_coverage_made(&reach->joined->coverages, q))
-		return &reach->joined->coverages.of[q.place];
 	for (size_t i = 0; i < reach->count; i++)
 		grant_bytes += reach->links[i].source->grants.size;
 	reach->searches += reach->count;
-	return reach->searches * SEARCH_BYTES > grant_bytes + sizeof(struct reach_union)
-		   ? make_union(reach, q)
-		   : NULL;
+	return reach->searches * SEARCH_BYTES > grant_bytes ? make_union(reach, q) : NULL;
+}
+
+/* Returns the coverage of all sources together, or NULL if the caller is to search each. Nearly every check finds it made. */
+static inline const struct coverage *find_whole_coverage(struct reach *reach, struct reach_question q)
+{
+	const struct reach_union *u = reach->joined;
+	const struct coverages *c = NULL;
+
+	if (reach->count == 1)
+		c = &reach->links[0].source->coverages;
+	else if (u != NULL && u->role_changes == reach->all->role_changes)
+		c = &u->coverages;
+	return c != NULL && is_coverage_made(c, q) ? &c->of[q.place] : make_whole_coverage_if_due(reach, q);
 }
 
 /* --- questions --- */
@@ -339,17 +349,21 @@ bool reach_has_some(struct reach *reach, enum kv_realm realm, unsigned rights)
 	return reach_has_any(reach, realm, rights, (struct range){ 0 });
 }
 
+__attribute__((noinline)) static bool has_source_with_key(
+    struct reach *reach, struct reach_question q, struct bytes key)
+{
+	for (size_t i = 0; i < reach->count; i++)
+		if (coverage_has_key(cover_source(reach, i, q), key))
+			return true;
+	return false;
+}
+
 bool reach_has_key(struct reach *reach, enum kv_realm realm, unsigned rights, struct bytes key)
 {
 	const struct reach_question q = pose_question(realm, rights);
 	const struct coverage *whole = find_whole_coverage(reach, q);
 
-	if (whole != NULL)
-		return coverage_has_key(whole, key);
-	for (size_t i = 0; i < reach->count; i++)
-		if (coverage_has_key(cover_source(reach, i, q), key))
-			return true;
-	return false;
+	return whole != NULL ? coverage_has_key(whole, key) : has_source_with_key(reach, q, key);
 }
 
 bool reach_has_any(struct reach *reach, enum kv_realm realm, unsigned rights, struct range range)

@@ -15,7 +15,7 @@ struct reach;
 struct reaches;
 
 /* The unions take no more than this, unless those of a single principal do. */
-#define REACH_UNION_BYTES_MAX ((size_t)16 * 1024 * 1024)
+#define REACH_UNION_BYTES_MAX ((size_t)8 * 1024 * 1024)
 
 struct reaches *reaches_new(void);
 /* Every reach must be freed, and every role deleted. */
