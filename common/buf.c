@@ -22,8 +22,6 @@ static void set_buf_cap(struct buf *b, size_t cap)
 
 static bool must_buf_move(struct buf *b, size_t size)
 {
-	if (b->cap - b->size < size)
-		return true;
 	if (b->data == NULL || b->size + size <= b->kept)
 		return false;
 	b->large_calls = b->size + size <= LARGE_BYTES ? 0 : b->large_calls + 1;
@@ -31,36 +29,51 @@ static bool must_buf_move(struct buf *b, size_t size)
 	       b->large_calls % ((b->size + size) / COPIED_BYTES_EACH_CALL) == 0;
 }
 
+/* Unlike a real growth, this leaves no copy behind for the tests that search the memory for secrets. */
+static void move_buf(struct buf *b, size_t cap)
+{
+	const size_t copied = cap < b->cap ? cap : b->cap;
+	uint8_t *moved = memcpy(xmalloc(cap + 1), b->data, copied);
+
+	explicit_bzero(b->data, copied);
+	free(b->data);
+	b->data = moved;
+	b->cap = cap;
+}
+
 #endif
+
+static size_t double_cap_up_to(size_t cap, size_t needed)
+{
+	for (cap = cap < CAP_LEAST ? CAP_LEAST : cap; cap < needed;)
+		cap *= 2;
+	return cap;
+}
 
 void buf_grow(struct buf *b, size_t size)
 {
-	size_t cap = b->cap < CAP_LEAST ? CAP_LEAST : b->cap;
-
 	assert(size <= SIZE_MAX / 2 - b->size);
 #ifdef SANITIZED
-	/* The sanitizers' realloc() always moves. It gets no more than it must copy. */
-	if (!must_buf_move(b, size))
+	if (b->cap - b->size >= size) {
+		/* It shrinks too, so that a large buffer with little content is cheap to move. */
+		if (must_buf_move(b, size))
+			move_buf(b, double_cap_up_to(0, b->size + size));
 		return;
-	cap = CAP_LEAST;
-	b->kept = 0;
+	}
 #endif
-	while (cap < b->size + size)
-		cap *= 2;
-	set_buf_cap(b, cap);
+	set_buf_cap(b, double_cap_up_to(b->cap, b->size + size));
 }
 
 void buf_reserve_exactly(struct buf *b, size_t size)
 {
 	assert(size <= SIZE_MAX / 2 - b->size);
-#ifdef SANITIZED
-	if (b->data != NULL && b->cap - b->size >= size && b->size + size > b->kept)
-		set_buf_cap(b, b->size + size);
-	if (b->size + size > b->kept)
-		b->kept = b->size + size;
-#endif
 	if (b->cap - b->size < size)
 		set_buf_cap(b, b->size + size);
+#ifdef SANITIZED
+	else if (must_buf_move(b, size))
+		move_buf(b, b->size + size);
+	b->kept = b->kept > b->size + size ? b->kept : b->size + size;
+#endif
 }
 
 void buf_shrink(struct buf *b)

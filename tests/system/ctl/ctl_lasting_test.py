@@ -197,15 +197,13 @@ def test_commands_of_several_requests_stay_in_their_cluster(nodes):
     assert ctl.json(f"export '' file --resume mark -e {other.http},{node.http}")["keys"] == 1100
 
 
-def test_a_node_of_the_previous_version_is_asked_for_its_cluster(nodes):
-    """It names none in its answers, and refuses the header."""
+def test_a_node_that_names_no_cluster_is_asked_for_it(nodes):
+    """So it is if the node had none when the watch began."""
     status, asked = {"cluster": "1" * 16}, []
 
-    class Old(socketserver.StreamRequestHandler):
+    class Nameless(socketserver.StreamRequestHandler):
         def handle(self):
             head = b"".join(iter(self.rfile.readline, b"\r\n"))
-            if b"Holdfast-Cluster" in head:
-                return self.wfile.write(b"HTTP/1.0 400 No\r\nHoldfast-Revision: 1\r\n\r\n")
             asked.append(head.split()[1][:10])
             if len(asked) == 5:
                 status["cluster"] = "2" * 16
@@ -213,7 +211,7 @@ def test_a_node_of_the_previous_version_is_asked_for_its_cluster(nodes):
             body = json.dumps(status if b"status" in head else event).encode()
             self.wfile.write(b"HTTP/1.0 200 OK\r\nHoldfast-Revision: 1\r\n\r\n%s\n" % body)
 
-    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Old) as server:
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), Nameless) as server:
         threading.Thread(target=server.serve_forever, args=(0.02,), daemon=True).start()
         ran = Ctl(nodes)(f"watch -n 3 -e 127.0.0.1:{server.server_address[1]}", 8)
         server.shutdown()

@@ -151,11 +151,17 @@ void members_put_added(struct unary_call *c, const struct status_node *s, uint64
 	Etcd__Member *member;
 
 	unary_put_header(c, 0);
+	/* It comes before the list, because the gateway may encode in parts, and then needs a field's items in a row. */
+	for (struct reader r = reader_of(s->listings); r.left > 0 && status_listing_get(&r, &m);)
+		if (m.member_id == member_id) {
+			part.member = make_etcd_member(&message, m);
+			proto_pack(c->out, &part.base);
+		}
+	part.member = NULL;
 	part.n_members = 1;
 	part.members = &member;
 	for (struct reader r = reader_of(s->listings); r.left > 0 && status_listing_get(&r, &m);) {
 		member = make_etcd_member(&message, m);
-		part.member = m.member_id == member_id ? member : NULL;
 		proto_pack(c->out, &part.base);
 	}
 }

@@ -1,4 +1,5 @@
 """A costly body of Consul's API does not hold the loop of its HTTP worker."""
+# thresholds: ci
 
 import pathlib
 

@@ -1,4 +1,5 @@
 """Consul's API at sizes that take too long for CI."""
+# thresholds: none (its inputs are large already)
 # tier: full
 
 import contextlib

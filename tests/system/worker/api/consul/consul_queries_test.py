@@ -1,4 +1,5 @@
 """What Consul's blocking queries cost a node: while they wait, and when one write wakes a crowd."""
+# thresholds: none (its floods of queries would be refused for want of room in the parser)
 
 import concurrent.futures
 import contextlib

@@ -1,4 +1,5 @@
 """What today's Consul and its clients have beyond Consul 1.7.3."""
+# thresholds: ci
 
 import json
 

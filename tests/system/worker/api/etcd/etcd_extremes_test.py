@@ -1,4 +1,5 @@
 """etcd's API at its edges: requests of 8 MiB, long transactions, negative leases, RangeStream, Hash and the fields of 3.6."""
+# thresholds: none (its inputs are large already)
 # tier: full
 
 import base64

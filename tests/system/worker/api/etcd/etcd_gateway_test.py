@@ -1,4 +1,5 @@
 """etcd's JSON gateway: answers that were recorded from etcd, its streams, python3-etcd3gw, and what guards it."""
+# thresholds: ci
 
 import base64
 import json

@@ -2,6 +2,7 @@
 
 tests/compatibility/etcdctl35_test.py does the same with version 3.5 of both.
 """
+# thresholds: ci
 
 import os
 import re

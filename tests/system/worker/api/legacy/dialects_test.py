@@ -1,5 +1,6 @@
 """The five dialects on a cluster of three, as their users' commands ask for it: every byte of the body, on the leader and
 on a follower, redirects followed and not followed."""
+# thresholds: ci
 # tier: check
 
 import json
@@ -95,7 +96,8 @@ def test_hraft_and_raftdb(cluster):
         assert absent.headers["Holdfast-Found"] == "false"
         for wrong in ("", "null", "[]", '{"a":1}', '{"a":null}', '{"a":"1","a":"2"}', '{"a":"1"} 2'):
             expect(node, "POST", "/key", 400, b"", wrong)
-        expect(node, "POST", "/key", 400, b"the body: line 1 is not UTF-8 (byte 0xFF)\n", b'{"a":"\xff"}', kind=TEXT)
+        advice = b"convert it with iconv -f UTF-16 -t UTF-8, or with its own encoding after -f, such as WINDOWS-1252"
+        expect(node, "POST", "/key", 400, b"the body: line 1 is not UTF-8 (byte 0xFF); %s\n" % advice, b'{"a":"\xff"}', kind=TEXT)
         expect(node, "PUT", "/key", 405, b"", "{}")
         expect(node, "GET", "/key/", 400, b"")
     for level in ("default", "consistent", "%20Consistent", "unheard"):

@@ -1,4 +1,5 @@
 """Lists of ETags and the Idempotency-Key, through the followers of a cluster."""
+# thresholds: ci
 
 from api_client import Api, followers
 

@@ -1,4 +1,5 @@
 """GET /openapi.json: the document itself, and the real answers of every route against it. The tests share one node."""
+# thresholds: ci
 
 import concurrent.futures
 import re
