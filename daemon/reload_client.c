@@ -48,7 +48,7 @@ static bool is_holdfastd(pid_t pid)
 	return matches;
 }
 
-/* After an upgrade of the package, the earlier version runs until its restart, and has no socket. */
+/* The socket cannot be reached from another network namespace, and anybody may have taken its name first. */
 static int reload_by_signal(pid_t supervisor)
 {
 	if (!is_holdfastd(supervisor)) {
@@ -59,8 +59,8 @@ static int reload_by_signal(pid_t supervisor)
 	}
 	if (kill(supervisor, SIGHUP) == -1)
 		err(EX_UNAVAILABLE, "cannot signal process %d", (int)supervisor);
-	warnx("process %d got SIGHUP, but cannot report the outcome, perhaps because it runs an earlier "
-	      "version: see its log",
+	warnx("process %d got SIGHUP, but cannot report the outcome, perhaps because it runs in another "
+	      "network namespace: see its log",
 	    (int)supervisor);
 	return EX_OK;
 }

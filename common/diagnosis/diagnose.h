@@ -24,5 +24,7 @@ void diagnose_quotas(const struct evidence *x, json_t *found);
 
 /* Does another member have a connection to it, or is its peer port open? */
 bool diagnose_is_reached(const struct evidence *x, const struct patient *p);
+/* Does a node refuse members for their version? That explains broken links, and the usual advice about versions would be wrong. */
+bool diagnose_has_too_old(const struct evidence *x);
 
 #endif

@@ -26,9 +26,7 @@ static const char *doubt_leftover(const struct patient *p)
 		return NULL;
 	if (leftover_proof(p) == (double)PROOF_CONTRADICTED)
 		return "has files that contradict the import";
-	return leftover_proof(p) == (double)PROOF_NOT_COMPARABLE
-		   ? "cannot compare its files with the import"
-		   : "runs a version that does not compare its files";
+	return "cannot compare its files with the import";
 }
 
 /* Returns why the migration is not proven, which the caller frees; or NULL. */

@@ -36,6 +36,14 @@ bool diagnose_is_reached(const struct evidence *x, const struct patient *p)
 	return ask_witnesses(x, p).connected > 0 || is_port_open(p);
 }
 
+bool diagnose_has_too_old(const struct evidence *x)
+{
+	for (const struct patient *p = x->patients; p < x->patients + x->count; p++)
+		if (doc_has(p->status, "too_old"))
+			return true;
+	return false;
+}
+
 /* Members have no name between a restore by etcdutl and their first start, so one patient stands for them all. */
 static void diagnose_nameless(const struct evidence *x, json_t *found)
 {
@@ -213,8 +221,10 @@ void diagnose_links(const struct evidence *x, json_t *found)
 			findings_add(found, FINDING_NO_PLACE, p->name, "%s", doc_text(p->status, "problem"));
 		else if (p->member == NULL || (doc_has(x->view, "cluster") && !doc_has(p->status, "cluster")))
 			findings_add(found, FINDING_NO_PLACE, p->name, "has not joined the cluster");
-		else
+		else if (!diagnose_has_too_old(x))
 			diagnose_peer_port(x, p, found);
+		if (doc_has(p->status, "too_old"))
+			findings_add(found, FINDING_TOO_OLD, p->name, "%s", doc_text(p->status, "too_old"));
 		if (doc_has(p->status, "split_brain"))
 			findings_add(
 			    found, FINDING_SPLIT_BRAIN, p->name, "%s", doc_text(p->status, "split_brain"));

@@ -264,12 +264,14 @@ static void diagnose_state(const struct evidence *x, const struct patient *p, js
 	if (series_value(p->metrics, "holdfast_writes_slowed") > 0)
 		findings_add(found, FINDING_LAG, p->name,
 		    "is throttling writes, because its log is over [log] budget");
-	if (strcmp(doc_text(p->status, "version"), doc_text(view, "version")) != 0)
+	if (strcmp(doc_text(p->status, "version"), doc_text(view, "version")) != 0 &&
+	    !diagnose_has_too_old(x))
 		findings_add(found, FINDING_VERSION, p->name, "runs version %s, but %s runs %s",
 		    doc_text(p->status, "version"), doc_text(view, "node"), doc_text(view, "version"));
 	for (size_t i = 0;
 	     i < NODE_WARNINGS_MOST && json_is_string(warning = doc_at(p->status, "warnings", i)); i++)
-		if (strcmp(json_string_value(warning), doc_text(p->status, "split_brain")) != 0)
+		if (strcmp(json_string_value(warning), doc_text(p->status, "split_brain")) != 0 &&
+		    strcmp(json_string_value(warning), doc_text(p->status, "too_old")) != 0)
 			findings_add(found, FINDING_NODE_WARNING, p->name, "%s", json_string_value(warning));
 	if (doc_has(p->config, "refused"))
 		findings_add(found, FINDING_RELOAD_REFUSED, p->name, "refused its last reload: %s",

@@ -17,8 +17,6 @@ struct flow_name flow_name(uint64_t flow)
 		return (struct flow_name){ "unix" };
 	if (flow == FLOW_LOOPBACK6)
 		return (struct flow_name){ "::1" };
-	if ((flow & FLOW_KIND_MASK) == FLOW_KIND_NODE)
-		return (struct flow_name){ "another node" };
 	if (flow_principal(flow) != 0)
 		snprintf(name.text, sizeof(name.text), "principal %" PRIu64, flow_principal(flow));
 	else if ((flow & FLOW_KIND_MASK) == FLOW_KIND_IPV4)

@@ -15,14 +15,13 @@
  * A flow is a 64-bit number, from which its name can be read. An IPv6 network is itself. The other kinds lie in ff00::/8, where
  * no connection comes from. Flows travel between nodes, so these numbers must not change.
  */
-#define FLOW_NONE UINT64_C(0) /* the node's own work; in a message: not said */
+#define FLOW_NONE UINT64_C(0) /* a node's own work */
 #define FLOW_UNIX UINT64_C(0xff00000000000001) /* all clients of the Unix socket */
 #define FLOW_LOOPBACK6 UINT64_C(0xff00000000000002) /* ::1 */
 
 #define FLOW_KIND_MASK UINT64_C(0xfff0000000000000)
 #define FLOW_KIND_IPV4 UINT64_C(0xff10000000000000)
 #define FLOW_KIND_PRINCIPAL UINT64_C(0xff20000000000000)
-#define FLOW_KIND_NODE UINT64_C(0xff30000000000000)
 
 /* `ip` is as in struct source: IPv4 is mapped, and zeros stand for the Unix socket. */
 static inline uint64_t flow_of_address(const struct in6_addr *ip)
@@ -44,12 +43,6 @@ static inline uint64_t flow_of_principal(uint64_t number, uint64_t otherwise)
 						   : FLOW_KIND_PRINCIPAL | (number & ~FLOW_KIND_MASK);
 }
 
-/* All requests of another node that does not name their flows. */
-static inline uint64_t flow_of_node(uint64_t incarnation)
-{
-	return FLOW_KIND_NODE | (incarnation & ~FLOW_KIND_MASK);
-}
-
 /* Returns the number of the flow's principal; 0: it has none. */
 static inline uint64_t flow_principal(uint64_t flow)
 {
@@ -66,7 +59,7 @@ struct flow_name {
 	char text[64];
 };
 
-/* Returns "192.0.2.1", "2001:db8::/64", "::1", "unix", "principal 17", "another node" or "this node". */
+/* Returns "192.0.2.1", "2001:db8::/64", "::1", "unix", "principal 17" or "this node". */
 struct flow_name flow_name(uint64_t flow);
 
 #endif

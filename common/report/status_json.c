@@ -130,6 +130,8 @@ static void add_place(json_t *document, const struct status_node *n)
 		json_object_set_new(document, "restored_from", hex_json(n->parent, NULL));
 	if (n->split_brain.size > 0)
 		json_object_set_new(document, "split_brain", doc_sentence(n->split_brain));
+	if (n->too_old.size > 0)
+		json_object_set_new(document, "too_old", doc_sentence(n->too_old));
 }
 
 bool status_next_warning(struct bytes *left, struct bytes *sentence)

@@ -75,10 +75,9 @@ groups:
           runbook_url: file:///usr/share/doc/holdfast/docs/operate/RUNBOOKS.md#disk-full
 
       - alert: HoldfastDiskFilling
-        # Earlier versions do not show their mark.
         expr: >-
           predict_linear((holdfast_free_bytes > 0)[1h:1m], 4 * 3600)
-          < (holdfast_free_mark_bytes * 4 / 3 or holdfast_free_bytes * 0 + 256 * 1024 * 1024)
+          < holdfast_free_mark_bytes * 4 / 3
         for: 30m
         labels:
           severity: warning

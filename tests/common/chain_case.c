@@ -21,7 +21,7 @@ static struct entry make_entry(uint64_t index)
 	kv_step_put(&steps, &(struct kv_step){ .kind = STEP_PUT, .key = key, .value = key });
 	kv_txn_put(&txn, &(struct kv_txn){ .steps = buf_bytes(&steps) });
 	if (index == 1)
-		raft_config_begin(&data, FEATURE_LEVEL_SHIPPING);
+		raft_config_begin(&data, FEATURE_LEVEL_ROLES);
 	else
 		kv_command_put(&data, &(struct kv_command){ .flags = KV_WALL_TIME,
 					  .txn = buf_bytes(&txn),

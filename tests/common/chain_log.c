@@ -42,7 +42,7 @@ void chain_log_init(struct chain_log *l, struct target *t, uint64_t now_ms)
 		.shipped = 1 };
 	kv_open(&l->kv, l->table);
 	window_set_limit(kv_window(l->kv), (uint64_t)64 << 20);
-	raft_config_begin(&config, FEATURE_LEVEL_SHIPPING);
+	raft_config_begin(&config, FEATURE_LEVEL_ROLES);
 	add_log_entry(l, ENTRY_CONFIG, &config);
 }
 

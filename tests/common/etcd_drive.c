@@ -19,8 +19,7 @@ void etcd_drive_start(struct etcd_drive *d)
 	*d = (struct etcd_drive){ .table = mem_table_new(),
 		.changes = kv_changes_new(),
 		.op.limits = &etcd_limits,
-		.room = SIZE_MAX,
-		.read_level = FEATURE_LEVEL_MOST };
+		.room = SIZE_MAX };
 	require_ok(kv_open(&d->kv, d->table));
 	require_ok(kv_apply_members(d->kv, 1, bytes_text("members"), FEATURE_LEVEL_MOST, d->changes));
 	require_ok(kv_write_changes(d->kv, 1, 1, 0, d->changes));
@@ -57,8 +56,6 @@ static struct answer answer_operation(struct etcd_drive *d, struct buf *result)
 	if (d->op.kind != REQUEST_READ && d->op.kind != REQUEST_WRITE)
 		return a;
 	require_ok(kv_txn_check(txn, d->op.kind == REQUEST_WRITE, FEATURE_LEVEL_MOST));
-	if (d->op.kind == REQUEST_READ && kv_txn_check(txn, false, d->read_level) != ERR_OK)
-		return (struct answer){ .error = ERR_VERSION };
 	buf_clear(result);
 	if (d->op.kind == REQUEST_WRITE)
 		etcd_drive_write(d, txn, result);

@@ -19,7 +19,6 @@ struct etcd_drive {
 	struct status_node status;
 	struct bytes authority;
 	size_t room;
-	uint16_t read_level; /* a read that needs a higher feature level gets ERR_VERSION */
 	void (*between)(
 	    void); /* called before each operation of a call but the first; it may drive the same state */
 };

@@ -43,9 +43,9 @@ def frame(payload):
     return length + struct.pack("<I", crc32c(length + payload)) + payload
 
 
-def hello(name, cluster=0, incarnation=4711, start=1, level=None):
+def hello(name, cluster=0, incarnation=4711, start=1, level=17):
     texts = b"".join(struct.pack("<I", len(text)) + text for text in (name.encode(), b"127.0.0.1:1", b"http://127.0.0.1:1", b"forged"))
-    later = b"" if level is None else struct.pack("<IQBH", 0, 0, 0, level)
+    later = struct.pack("<IQBH", 0, 0, 0, level)
     return MAGIC + frame(struct.pack("<BHHQQQQQQ", 1, 1, 2, cluster, incarnation, start, 1, 0, 0) + texts + later)
 
 

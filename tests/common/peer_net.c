@@ -218,6 +218,7 @@ struct member *net_open_on(size_t n, int fd, const struct peer_options *o)
 	m->hello = (struct peer_hello){
 		.version_least = PEER_VERSION_LEAST,
 		.version_most = PEER_VERSION_MOST,
+		.level = FEATURE_LEVEL_MOST,
 		.cluster = 7,
 		.incarnation = 100 + n,
 		.start = 1,

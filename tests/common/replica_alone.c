@@ -408,8 +408,7 @@ void alone_hello_as(
 		.peer = address,
 		.http = bytes_text("http://there"),
 		.level = (uint16_t)a->level_said,
-		.keeps_disputes = !a->forget_disputes,
-		.priority_plus_one = a->priority_said,
+		.priority_plus_one = a->priority_said != 0 ? a->priority_said : PRIORITY_DEFAULT + 1,
 	};
 
 	replica_on_hello(a->replica, &hello, dialed ? &address : NULL, a->now);

@@ -54,8 +54,7 @@ struct alone {
 	unsigned load_lanes; /* 0: one; used from the next start on */
 	unsigned level_said; /* the level in the hellos of the other nodes */
 	unsigned priority; /* used from the next start on */
-	uint8_t priority_said; /* `priority_plus_one` in the hellos of the other nodes */
-	bool forget_disputes; /* their hellos are those of a version that does */
+	uint8_t priority_said; /* `priority_plus_one` in the hellos of the other nodes; 0: the default */
 	struct initial_cluster initial; /* borrowed; used from the next start on */
 	bool has_login_keys; /* and a time of day, ALONE_WALL_MS; used from the next start on */
 	uint64_t login_source; /* likewise */

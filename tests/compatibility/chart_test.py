@@ -296,7 +296,6 @@ def test_switching_access_control_on_restarts_no_pod(run):
     ([RESTORE, "--set=access.enabled=false"], [], [], ["wait"]),
 ])
 def test_who_switches_access_control_on(run, flags, by_variable, by_flag, steps):
-    """Holdfast 0.11 ignores the variable, and does not start with the flag."""
     objects = render(run, *flags)
     for way, names in ('HOLDFAST_FIRST_ADMIN"(, "value")?: "', by_variable), ("--access-first-admin=", by_flag):
         assert [made["metadata"]["name"] for made in objects if re.search(f'"{way}store-peers.shop.svc"', json.dumps(made))] == names

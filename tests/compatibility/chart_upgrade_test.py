@@ -65,7 +65,7 @@ def check_upgrade_in_place(release, old, new, *values, added=()):
     for flags in ["--reuse-values", *added], ["--reset-values", *values]:
         release.apply(new, *flags)
         assert (release.names(), release.lasting(), release.before_upgrade()) == (["shop"], before, [])
-        assert "--access-first-admin" not in json.dumps(release.objects("statefulsets")), "the image may be one of 0.11"
+        assert "--access-first-admin" not in json.dumps(release.objects("statefulsets")), "a change of it would restart the pods"
 
 
 def check_former_subchart(release, parent, with_alias):

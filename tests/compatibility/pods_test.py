@@ -7,7 +7,7 @@ It needs root, cgroup v1 and the git history. docs/develop/EVIDENCE.md "The Helm
   or scaling.
 * Scaling down is blocked until the member is removed, empty pods never form a cluster, and a restore recovers every write.
 * A reinstallation with user-supplied Secrets reuses the old volumes.
-* The 0.11 chart and then its image upgrade under load, keeping volumes, keys, principals and settings.
+* The first chart and then the previous release's image upgrade under load, keeping volumes, keys, principals and settings.
 * An unauthenticated client can never read or write a key, from before the first start. This covers installations with and without
   hooks, and a subchart restoring an open cluster's backup.
 * The plain manifests start a cluster, and apply over the earlier manifests under load.
@@ -24,6 +24,7 @@ import install
 from builds import built_tree
 from charts import CHART, FIRST_RELEASE, folder_at, parent_of
 from nodes import BUILD, ROOT
+from releases import NEWEST
 from scenario import SCENARIO_SECONDS, SCENARIOS
 from scenarios.kubeadm_images import SANDBOX, add_file, add_image
 
@@ -70,9 +71,9 @@ def test_the_chart_is_installed_upgraded_resized_and_restored(tmp_path):
 
 
 def test_the_first_chart_is_upgraded_and_new_clusters_are_never_open(tmp_path):
-    old = built_tree(FIRST_RELEASE)
-    image = write_holdfast_image(tmp_path / "old.tar", "trial.invalid/holdfast:old", f"{old}/build")
-    charts = {"CHART": CHART, "OLD": f"{old}/etc/helm/holdfast", "PARENT": parent_of(CHART, tmp_path / "shop")}
+    old = folder_at(FIRST_RELEASE, "etc/helm/holdfast", tmp_path)
+    image = write_holdfast_image(tmp_path / "old.tar", "trial.invalid/holdfast:old", f"{built_tree(NEWEST)}/build")
+    charts = {"CHART": CHART, "OLD": old, "PARENT": parent_of(CHART, tmp_path / "shop")}
     assert run_pods(tmp_path, "access", install.helm(), install.minio(), OLD_IMAGE=image, **charts) == 13
 
 

@@ -5,7 +5,7 @@ import re
 
 import pytest
 
-from packages import FIRST_RELEASE, Debian, packages_of  # first: it sets the path
+from packages import FROM, Debian, packages_of  # first: it sets the path
 
 import documents
 from nodes import wait_until
@@ -30,8 +30,8 @@ def debian(booted):
 
 @pytest.fixture
 def old(debian):
-    """With a node of the first release, which has a key."""
-    debian.install(FIRST_RELEASE)
+    """With a node of the previous release, which has a key."""
+    debian.install(FROM[0])
     debian.must(f"curl -fsS -X PUT -d red {KEY}")
     return debian
 
@@ -57,7 +57,7 @@ def test_an_upgrade_restarts_a_ready_node_in_order(old):
 
 def test_an_upgrade_leaves_a_node_that_is_not_ready(debian):
     debian.write(CONF, "[cluster]\njoin = 127.0.0.1:1\n")
-    debian.install(FIRST_RELEASE)
+    debian.install(FROM[0])
     before = debian.pid()
     assert "is not restarted, because /readyz" in debian.install("HEAD")
     assert debian.pid() == before != 0
@@ -66,7 +66,7 @@ def test_an_upgrade_leaves_a_node_that_is_not_ready(debian):
 def test_an_upgrade_leaves_a_node_that_would_not_start_again(old):
     old.write(CONF, "[log]\nlevle = info\n")
     assert "refuses its configuration" in old.install("HEAD")
-    assert old.runs(FIRST_RELEASE)
+    assert old.runs(FROM[0])
 
 
 def test_an_upgrade_starts_no_stopped_node(old):

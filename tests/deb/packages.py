@@ -1,20 +1,17 @@
 #!/usr/bin/python3 -B
-"""tests/deb/packages.py: builds the packages of HEAD, $FROM (the newest release) and 0.2.0 in a clean Debian, unless they are there.
+"""tests/deb/packages.py: builds the packages of HEAD and $FROM (the newest release) in a clean Debian, unless they are there.
 
 build/deb-check keeps what is made. Remove it to begin with a new debootstrap.
 
     clean/      debootstrap's minimum with systemd. apt has downloaded what the tests install
     builder/    the same with the Build-Depends and ccache
     debs/       the packages, by commit
-
-A commit without debian/ is packaged with the present one.
 """
 
 import contextlib
 import functools
 import os
 import pathlib
-import re
 import runpy
 import shutil
 import subprocess
@@ -28,9 +25,7 @@ from nodes import BUILD, ROOT  # noqa: E402
 
 PLACE = pathlib.Path(BUILD, "deb-check")
 DEBS = PLACE / "debs"
-FIRST_RELEASE = "95ea27a"  # 0.2.0
 FROM = os.environ.get("FROM", "").split() or [runpy.run_path(os.path.join(ROOT, "tests/promises/releases.py"))["NEWEST"]]
-EARLIER = [*FROM, FIRST_RELEASE]
 APT = "DEBIAN_FRONTEND=noninteractive apt-get -qq -o Dpkg::Use-Pty=0 --no-install-recommends"
 
 
@@ -70,22 +65,9 @@ def export(revision, to, *paths):
     subprocess.run(["tar", "-x", "-C", to], input=archive, check=True)
 
 
-def lend_packaging(source):
-    """A commit from before debian/ gets that of HEAD. It is version 0.2.0, has only a server, and needs inih."""
-    export("HEAD", source, "debian")
-    changelog = source / "debian/changelog"
-    entries = changelog.read_text()
-    changelog.write_text(entries[entries.index("holdfast (0.2.0)") :])
-    rules = source / "debian/rules"
-    rules.write_text(re.sub(r".* -pholdfast-etcd .*\n| -Nholdfast-etcd| all site", "", rules.read_text()).replace("kv/format/", "kv/"))
-    control = source / "debian/control"
-    text = control.read_text().replace("Build-Depends:", "Build-Depends: libinih-dev,")
-    control.write_text("\n\n".join(text.split("\n\n")[:2]) + "\n")
-
-
 def snapshot_of(revision):
     """What debian/build would learn from git."""
-    return "" if revision == FIRST_RELEASE else git("log", "-1", "--abbrev=7", "--format=SNAPSHOT='%ct %h'", revision)
+    return git("log", "-1", "--abbrev=7", "--format=SNAPSHOT='%ct %h'", revision)
 
 
 def build(revision, to):
@@ -94,8 +76,6 @@ def build(revision, to):
     source = root / "src"
     shutil.rmtree(source, ignore_errors=True)
     export(revision, source)
-    if not (source / "debian").exists():
-        lend_packaging(source)
     Machine(root, online=True).change(f"{APT} update; {APT} upgrade; {APT} install ccache; {APT} build-dep /src")
     Machine(root).change(f"cd /src; PATH=/usr/lib/ccache:$PATH {snapshot_of(revision)} debian/build")
     shutil.move(source / "build/deb", to)
@@ -136,9 +116,9 @@ class Debian(Machine):
 
     def runs(self, revision, unit="holdfast"):
         version = self.must(f"/proc/{self.pid(unit)}/exe --version").strip()
-        return version.endswith(" 0.2.0" if revision == FIRST_RELEASE else f"+{commit_of(revision)}")
+        return version.endswith(f"+{commit_of(revision)}")
 
 
 if __name__ == "__main__":
-    for wanted in ["HEAD", *EARLIER]:
+    for wanted in ["HEAD", *FROM]:
         print(packages_of(wanted))

@@ -10,7 +10,7 @@ import re
 
 import pytest
 
-from packages import EARLIER, Debian, commit_of, packages_of  # first: it sets the path
+from packages import FROM, Debian, commit_of, packages_of  # first: it sets the path
 
 from documents import scripts_of
 from nodes import Nodes, free_port, wait_until
@@ -86,7 +86,7 @@ def check_no_way_back(host, earlier):
     host.must("systemctl start holdfast")
 
 
-@pytest.mark.parametrize("earlier", EARLIER)
+@pytest.mark.parametrize("earlier", FROM)
 def test_no_request_fails(earlier, hosts, loads):
     old_level = status(hosts[0])["feature_level_most"]
     print(f"\nthree nodes run {commit_of(earlier)}")

@@ -83,6 +83,7 @@ static void on_hello(void *arg, struct channel *c, const struct peer_hello *hell
 {
 	const struct peer_hello mine = { .version_least = PEER_VERSION_LEAST,
 		.version_most = PEER_VERSION_MOST,
+		.level = FEATURE_LEVEL_MOST,
 		.cluster = 7,
 		.incarnation = 1,
 		.start = 1 };

@@ -300,14 +300,6 @@ static void fail_attempt(struct universe *u, uint64_t number, bool unsure)
 	finish(u, number);
 }
 
-static bool has_node_below(const struct universe *u, unsigned level)
-{
-	for (int i = 0; i < u->plan.nodes; i++)
-		if (u->nodes[i].level_most < level)
-			return true;
-	return false;
-}
-
 bool clients_may_get(const struct universe *u, const struct node *n, unsigned needs, enum err e)
 {
 	switch (e) {
@@ -320,8 +312,6 @@ bool clients_may_get(const struct universe *u, const struct node *n, unsigned ne
 		return true;
 	case ERR_FOREIGN:
 		return u->plan.faults[FAULT_WIPE] || joins_is_barred(n);
-	case ERR_UNVOUCHED: /* it is no member, and the members have left behind its version, or that of the node that it asked */
-		return node_is_outside(n) && has_node_below(u, FEATURE_LEVEL_BYLINES);
 	case ERR_FULL:
 		return u->plan.faults[FAULT_FULL];
 	case ERR_DISPUTED:

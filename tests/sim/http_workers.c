@@ -166,21 +166,6 @@ void ipc_send_mark(struct ipc *i, const struct ipc_mark *m)
 	post_to_replica(i, (struct message){ IPC_MARK, .mark = *m });
 }
 
-/* An older program is played by today's code. Its real HTTP worker would not ask for KV_SIZES, which its replica takes for
- * malformed. After ERR_VERSION today's worker asks as that one did. */
-static bool is_beyond_program(const struct node *n, const struct message *m)
-{
-	struct reader reader = reader_of(blob_bytes(m->data));
-	struct kv_step page;
-	struct kv_txn txn;
-
-	if (n->level_most >= FEATURE_LEVEL_QUOTAS || m->request.kind != REQUEST_READ ||
-	    !kv_txn_get(&reader, &txn))
-		return false;
-	reader = reader_of(txn.steps);
-	return kv_step_get(&reader, &page) && page.kind == STEP_RANGE && (page.flags & KV_SIZES) != 0;
-}
-
 /* Most of the time there seems to be a list that never ends. No other client may notice what is spared for it. */
 static uint64_t oldest_listed_revision(const struct sim_http *w, uint64_t request)
 {
@@ -191,9 +176,7 @@ static void give_to_replica(struct sim_http *w, struct message *m)
 {
 	struct node *n = w->node;
 
-	if (m->type == IPC_REQUEST && is_beyond_program(n, m)) {
-		sim_http_on_answer(n, &(struct ipc_answer){ .id = m->request.id, .error = ERR_VERSION });
-	} else if (m->type == IPC_REQUEST) {
+	if (m->type == IPC_REQUEST) {
 		m->request.operation = blob_bytes(m->data);
 		m->request.credential = users_admin_credential(n->universe);
 		replica_spare(n->replica, oldest_listed_revision(w, m->request.id));
@@ -324,7 +307,7 @@ static void on_dial(struct universe *u, const struct event *e)
 	struct node *n = &u->nodes[e->node];
 	struct sim_http *w = worker_of(n);
 
-	if (n->level_most < FEATURE_LEVEL_ETCD || w->connected)
+	if (n->level_most < FEATURE_LEVEL_PREVIOUS || w->connected)
 		return;
 	if (!node_serves(n)) {
 		sim_http_on_start(n);
@@ -376,7 +359,7 @@ void sim_http_reconnect(struct node *n)
 
 struct http *sim_http_of(struct node *n)
 {
-	return node_serves(n) && n->level_most >= FEATURE_LEVEL_ETCD ? &worker_of(n)->http : NULL;
+	return node_serves(n) && n->level_most >= FEATURE_LEVEL_PREVIOUS ? &worker_of(n)->http : NULL;
 }
 
 /* ---- time ---- */

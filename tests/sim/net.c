@@ -200,6 +200,15 @@ static void on_stall(struct universe *u, const struct event *e)
 	dial_later(u, from, to, span_ms(5), span_ms(200));
 }
 
+/* An old program refuses nobody for its version. */
+static enum hello_verdict check_hello_as_played(
+    const struct peer_hello *mine, struct peer_hello theirs, struct hello_known known)
+{
+	if (mine->level < FEATURE_LEVEL_MOST)
+		theirs.level = FEATURE_LEVEL_MOST;
+	return hello_check(mine, &theirs, known);
+}
+
 /* What `here` says to it is *reply, which borrows. */
 static enum hello_verdict judge(
     struct universe *u, int here, int there, const struct peer_hello *theirs, struct peer_hello *reply)
@@ -208,7 +217,8 @@ static enum hello_verdict judge(
 	enum hello_verdict v;
 
 	*reply = read_hello(buf_bytes(&u->nodes[here].transport.hello));
-	v = hello_check(reply, theirs, known);
+	v = check_hello_as_played(reply, *theirs, known);
+	u->deeds.cases[CASE_TOO_OLD] += v == HELLO_TOO_OLD;
 	known.connected = u->net.links[here][there].dialed_up || u->net.links[there][here].accepted_up;
 	if (hello_is_other_life(v, theirs, known) &&
 	    replica_has_forgotten(u->nodes[here].replica, theirs, reply))
@@ -240,6 +250,10 @@ static void on_hello(struct universe *u, const struct event *e)
 		replica_on_other_cluster(here->replica, &hello, NULL, node_now(here));
 		node_touch(here);
 	}
+	if (v == HELLO_TOO_OLD) {
+		replica_on_too_old(here->replica, &hello, NULL, node_now(here));
+		node_touch(here);
+	}
 	if (v != HELLO_WELCOME)
 		return;
 	if (l->accepted_up) /* it still believed in the one before */
@@ -267,6 +281,8 @@ static void on_hello_back(struct universe *u, const struct event *e)
 	address = bytes_text(u->nodes[to].address);
 	if ((v = judge(u, from, to, &hello, &unsaid)) != HELLO_WELCOME) {
 		replica_on_refused(here->replica, &address, hello_verdict_text(v), node_now(here));
+		if (v == HELLO_TOO_OLD)
+			replica_on_too_old(here->replica, &hello, &address, node_now(here));
 		node_touch(here);
 		return;
 	}

@@ -533,6 +533,8 @@ void plan_draw(struct plan *p, uint64_t seed, struct span length)
 	draw_access(p);
 	draw_values(p);
 	draw_revocations(p);
+	if (seed % 8 == 2)
+		p->old_level = FEATURE_LEVEL_PREVIOUS;
 	draw_first_admins(p);
 	draw_archive(p);
 	draw_delete_limits(p);

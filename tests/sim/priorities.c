@@ -15,8 +15,8 @@ static unsigned priority_of_node(const struct node *n)
 {
 	const struct plan *p = &n->universe->plan;
 
-	return p->priority_delay.ns > 0 && n->level_most == FEATURE_LEVEL_MOST ? p->priorities[n->number]
-									       : PRIORITY_DEFAULT;
+	return p->priority_delay.ns > 0 && n->level_most >= FEATURE_LEVEL_PREVIOUS ? p->priorities[n->number]
+										   : PRIORITY_DEFAULT;
 }
 
 void priorities_configure(struct node *n, struct replica_options *o)

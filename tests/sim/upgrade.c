@@ -11,7 +11,8 @@ static void replace_program(struct node *n, unsigned level_most)
 	node_restart_later(n, dice_span_skewed(&n->universe->nemesis.dice, span_ms(1), span_ms(1000)));
 }
 
-/* Not back once the level has risen: the old program would only stop. */
+/* A program from before the previous release is refused, so mostly all get the new one at once. Not back once the level has risen: the
+ * old program would only stop. */
 bool strike_upgrade(struct universe *u)
 {
 	struct node *n = nemesis_any_node(u);
@@ -19,7 +20,10 @@ bool strike_upgrade(struct universe *u)
 
 	if (back && (u->laws.level > u->plan.old_level || dice_chance(&u->nemesis.dice, 700000)))
 		return false;
-	replace_program(n, back ? u->plan.old_level : FEATURE_LEVEL_MOST);
+	if (!back && n->level_most < FEATURE_LEVEL_PREVIOUS && dice_chance(&u->nemesis.dice, 600000))
+		upgrade_heal(u);
+	else
+		replace_program(n, back ? u->plan.old_level : FEATURE_LEVEL_MOST);
 	return true;
 }
 

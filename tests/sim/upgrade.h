@@ -6,9 +6,10 @@
 #include "common/clock.h"
 
 /*
- * Versions that differ: nodes begin with a program that knows feature level 0, 1 or 2. Their operator gives them one
- * that knows the highest, one by one, and sometimes the old one back while the level has not risen. A program that stops
- * because it does not know what the cluster does is replaced, too.
+ * Versions that differ: nodes begin with a program that knows an old feature level, which today's code plays to get old data. Their
+ * operator gives them one that knows the highest, one by one or all at once, and sometimes the old one back while the level has not
+ * risen. The new program refuses those from before the previous release. A program that stops because it does not know what the
+ * cluster does is replaced, too.
  */
 struct universe;
 struct node;

@@ -46,9 +46,9 @@ static void put_excess(struct buf *why, const struct kv_result *r)
 		break;
 	case BOUND_TOKEN_RESULT:
 		buf_printf(why,
-		    "the answer would have more than %d bytes (65536 below feature level %d), the limit for "
+		    "the answer would have more than %d bytes, the limit for "
 		    "a request with an Idempotency-Key; ask for less at a time, or leave the header out",
-		    KV_TOKEN_RESULT_BYTES_MAX, FEATURE_LEVEL_SETS);
+		    KV_TOKEN_RESULT_BYTES_MAX);
 		break;
 	case BOUND_UNDOS:
 		buf_printf(why,

@@ -25,7 +25,6 @@ struct shape {
 	bool folders; /* a list has a separator */
 	bool count; /* a list has the number of keys in its range */
 	bool more; /* a delete tells whether keys remain */
-	bool lacks_bylines; /* a get has neither time nor author */
 	bool previous; /* a put or delete has the records that it replaced */
 };
 

@@ -111,16 +111,9 @@ bool pager_next_session(struct pager *p, struct kv_session *out)
 
 bool pager_next_lease(struct pager *p, struct kv_lease_end *out)
 {
-	struct kv_lease lease;
-
 	if (p->records.left == 0)
 		return false;
-	if ((p->step.flags & KV_KEYS_ONLY) != 0) {
-		kv_lease_end_get(&p->records, out);
-	} else {
-		kv_lease_get(&p->records, &lease);
-		*out = (struct kv_lease_end){ .id = lease.id, .deadline_ms = lease.left_ms };
-	}
+	kv_lease_end_get(&p->records, out);
 	p->after_lease = out->id;
 	return !p->records.bad && p->leases_read++ < p->page.count;
 }

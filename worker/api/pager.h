@@ -54,7 +54,7 @@ bool pager_has_lost_revision(const struct pager *p, const struct answer *a);
  * marks the end of a page. With KV_SIZES a value has its size, but no data. */
 bool pager_next_key(struct pager *p, struct kv_record *out);
 bool pager_next_session(struct pager *p, struct kv_session *out);
-/* For STEP_LIST_LEASES. Without KV_KEYS_ONLY the deadline is the time that is left. */
+/* For STEP_LIST_LEASES with KV_KEYS_ONLY. */
 bool pager_next_lease(struct pager *p, struct kv_lease_end *out);
 
 #endif

@@ -203,7 +203,6 @@ void http_client_request(struct http_client_answer *out, const struct http_clien
 	else if (!secure || (out->problem = tls_problem_of(e, said, out)) == NULL)
 		out->problem = problem_of(e);
 	out->failed_in_tls = out->problem == out->detail;
-	out->has_other_name = e == CURLE_PEER_FAILED_VERIFICATION && strstr(said, "subject name") != NULL;
 	out->denial = denial_of(out->status, keys->token);
 	curl_easy_cleanup(handle);
 	curl_slist_free_all(headers);

@@ -12,7 +12,6 @@ struct http_client_answer {
 	const char *problem; /* why there was no answer, valid until the next request; NULL: there was one */
 	const char *denial; /* if access control has refused the request: what to do; static. Else NULL */
 	bool failed_in_tls; /* `problem` is about the handshake or a certificate */
-	bool has_other_name; /* the certificate is trusted, but does not cover the address */
 	char detail[400]; /* memory for `problem` */
 	struct buf body; /* free it with buf_free() */
 };

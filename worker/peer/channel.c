@@ -32,7 +32,6 @@ struct channel {
 	enum phase phase;
 	struct frame_reader reader;
 	struct send_queues send_queues;
-	bool pieces; /* the far end accepts frames in pieces */
 	struct send_buffer out; /* frames taken from the queues, until the kernel has accepted them */
 	bool blocked; /* the kernel's buffer is full */
 	unsigned watched; /* the events that the loop watches for: enum byte_stream_event */
@@ -158,7 +157,6 @@ static void begin_frames(struct channel *c, const struct peer_hello *hello)
 {
 	loop_timer_set(c->timer, INSTANT_NEVER);
 	enter_channel_phase(c, PHASE_FRAMES);
-	c->pieces = hello->version_most >= PEER_VERSION_PIECES;
 	c->events->hello(c->arg, c, hello);
 }
 
@@ -307,7 +305,7 @@ static void on_channel_writable(void *arg)
 static bool make_ready(struct channel *c)
 {
 	while (c->send_queues.count > 0 && send_buffer_rest(&c->out).size < READY_BYTES)
-		send_queues_next(&c->send_queues, c->pieces, &c->out.all);
+		send_queues_next(&c->send_queues, &c->out.all);
 	return send_buffer_rest(&c->out).size > 0;
 }
 

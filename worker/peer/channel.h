@@ -12,7 +12,7 @@
  * carries frames, and reports its end. The owner decides which nodes to accept, and handles the frames.
  *
  * Each traffic class has a queue (enum traffic_class). Urgent frames go first. While log entries and bulk frames both
- * wait, log entries get four fifths of the bytes. Long frames go in pieces if the far end speaks version 2, so an
+ * wait, log entries get four fifths of the bytes. Long frames go in pieces, so an
  * urgent frame waits for one piece at most. The kernel has only one queue, so it gets little data at a time.
  *
  * The channel does not use libevent's bufferevent, which reads 4 KiB a turn and writes only in the next turn. Both

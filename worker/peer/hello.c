@@ -43,6 +43,9 @@ enum hello_verdict hello_check(
 		return theirs->boot == mine->boot ? HELLO_SELF : HELLO_COPY;
 	if (mine->cluster != 0 && theirs->cluster != 0 && mine->cluster != theirs->cluster)
 		return HELLO_FOREIGN;
+	/* A probe has no address and tells no level (probe.h). */
+	if (theirs->level < FEATURE_LEVEL_PREVIOUS && theirs->peer.size > 0)
+		return HELLO_TOO_OLD;
 	if (theirs->start < known.start)
 		return is_back(theirs, known) ? HELLO_WELCOME : HELLO_OLD;
 	/* Anybody can claim a later start. The claim is not believed while this node has dialed the known process. */
@@ -71,6 +74,8 @@ const char *hello_verdict_text(enum hello_verdict v)
 		return "has no protocol version in common with this node";
 	case HELLO_FOREIGN:
 		return "belongs to another cluster";
+	case HELLO_TOO_OLD:
+		return "is too old, because " PEER_TOO_OLD;
 	case HELLO_SELF:
 		return "is this node itself";
 	case HELLO_OLD:
@@ -99,7 +104,8 @@ const char *hello_verdict_text(enum hello_verdict v)
 
 bool hello_verdict_shared(enum hello_verdict v)
 {
-	return v == HELLO_VERSION || v == HELLO_FOREIGN || v == HELLO_SELF || v == HELLO_FORGOT;
+	return v == HELLO_VERSION || v == HELLO_FOREIGN || v == HELLO_TOO_OLD || v == HELLO_SELF ||
+	       v == HELLO_FORGOT;
 }
 
 bool hello_verdict_disbelieves(enum hello_verdict v)

@@ -12,6 +12,7 @@ enum hello_verdict {
 	HELLO_MALFORMED, /* it has no incarnation, no id, or a field beyond its limits */
 	HELLO_VERSION, /* the nodes have no protocol version in common */
 	HELLO_FOREIGN, /* the nodes belong to different clusters */
+	HELLO_TOO_OLD, /* its program is older than the previous release */
 	HELLO_SELF, /* this process has dialed its own address */
 	HELLO_OLD, /* a process with a later start is known: the data directory was copied */
 	HELLO_RIVAL, /* it claims a later start than the process that this node has dialed */
@@ -49,7 +50,7 @@ bool hello_is_other_life(enum hello_verdict v, const struct peer_hello *theirs, 
 const char *hello_verdict_text(enum hello_verdict v);
 
 /* Does this node answer the refused one with its hello? It does if the other side can find the reason from that
- * hello. A process on a copied directory can't, and gets no answer. */
+ * hello. A process on a copied directory can't, and gets no answer. One that is too old can't either, but must learn of the cluster. */
 bool hello_verdict_shared(enum hello_verdict v);
 
 /* Does this verdict mean that the hello says nothing about who is at the address? */

@@ -120,6 +120,8 @@ static void on_inbound_hello(void *arg, struct channel *c, const struct peer_hel
 		channel_greet(c, &reply);
 	if (v == HELLO_FOREIGN)
 		p->events->other_cluster(p->arg, hello, NULL);
+	if (v == HELLO_TOO_OLD && p->events->too_old != NULL)
+		p->events->too_old(p->arg, hello, NULL);
 	if (v == HELLO_WELCOME)
 		admit_inbound(g, hello);
 	else

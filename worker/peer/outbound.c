@@ -246,6 +246,8 @@ static void on_outbound_hello(void *arg, struct channel *c, const struct peer_he
 		p->events->refused(p->arg, &dialed, etcd_words_of(hello_verdict_text(v)).text);
 		if (v == HELLO_FOREIGN)
 			p->events->other_cluster(p->arg, hello, &dialed);
+		if (v == HELLO_TOO_OLD && p->events->too_old != NULL)
+			p->events->too_old(p->arg, hello, &dialed);
 		channel_fail(c, "refused");
 		return;
 	}

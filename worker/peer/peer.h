@@ -81,6 +81,8 @@ struct peer_events {
 	void (*unanswered)(void *arg, const struct bytes *dialed, const char *why);
 	/* This node refused a node of another cluster. `dialed` as above. */
 	void (*other_cluster)(void *arg, const struct peer_hello *hello, const struct bytes *dialed);
+	/* This node refused a node that is too old. `dialed` as above. May be NULL. */
+	void (*too_old)(void *arg, const struct peer_hello *hello, const struct bytes *dialed);
 	/* Appends `roll` of the hello with which this node greets a dialed one now. May be NULL. */
 	void (*roll)(void *arg, struct buf *out);
 	/* A frame from this incarnation, on the connection that it dialed; borrowed for the call. */

@@ -105,7 +105,7 @@ static void count_shares(struct send_queues *w, enum traffic_class class, size_t
 		w->ahead -= LOG_SHARE * size < w->ahead ? LOG_SHARE * size : w->ahead;
 }
 
-bool send_queues_next(struct send_queues *w, bool pieces, struct buf *out)
+bool send_queues_next(struct send_queues *w, struct buf *out)
 {
 	enum traffic_class class = pick(w);
 	struct class_queue *q = &w->of[class];
@@ -115,7 +115,7 @@ bool send_queues_next(struct send_queues *w, bool pieces, struct buf *out)
 		return false;
 	start = frame_begin(out);
 	size = whole = rope_size(first_of(q));
-	if (pieces && whole > SEND_QUEUES_PIECE_BYTES) {
+	if (whole > SEND_QUEUES_PIECE_BYTES) {
 		size = MIN(whole - q->sent, SEND_QUEUES_PIECE_BYTES);
 		wire_put_u8(out, PEER_PIECE);
 		peer_piece_put(out, &(struct peer_piece){ (uint8_t) class, q->sent + size == whole });

@@ -9,7 +9,7 @@
  * leave. The receiver puts the pieces of long frames together again (struct frame_parts).
  */
 
-/* Longer frames are sent in pieces of this size, if the far end supports that. */
+/* Longer frames are sent in pieces of this size. */
 #define SEND_QUEUES_PIECE_BYTES threshold((size_t)32 * 1024, 256)
 
 /* Bytes that are appended at the end, and taken from the front. */
@@ -45,9 +45,9 @@ void send_queues_free(struct send_queues *w);
 /* Copies the frame's text, and takes references of its loans. */
 void send_queues_put(struct send_queues *w, struct rope frame);
 size_t send_queues_unsent(const struct send_queues *w, enum traffic_class class);
-/* Appends the next frame to `out`, with its head. With `pieces`, appends only the next piece of a long frame. Returns
+/* Appends the next frame to `out`, with its head. Of a long frame it appends only the next piece. Returns
  * false if no frame waits. */
-bool send_queues_next(struct send_queues *w, bool pieces, struct buf *out);
+bool send_queues_next(struct send_queues *w, struct buf *out);
 
 /* Received frames of which some pieces are still missing. */
 struct frame_parts {

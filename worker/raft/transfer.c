@@ -79,7 +79,7 @@ void drive_transfer(struct raft *r)
 	if (r->transfer_told)
 		return;
 	r->transfer_told = true;
-	/* A pre-vote that nobody asked for marks an offer. Older releases ignore that, but would reject a new field. */
+	/* A pre-vote that nobody asked for marks an offer. */
 	if (r->transfer_is_offer)
 		send_now(r, RAFT_PREVOTE_ANSWER, p->id)->prevote_answer.granted = true;
 	send_now(r, RAFT_TIMEOUT_NOW, p->id);

@@ -68,15 +68,13 @@ static void set_disputed(struct replica *r, uint64_t index)
 	marks_dispute(r, index);
 }
 
-/* The leader's word begins a dispute here, but only a comparison of this node's own state ends it. There are two exceptions: a
- * quarantined state is never compared, and a leader of an earlier version forgets disputes. */
+/* The leader's word begins a dispute here, but only a comparison of this node's own state ends it. The exception is a
+ * quarantined state, which is never compared. */
 static void follow_dispute(struct replica *r)
 {
 	const struct agreement *a = r->agreement;
-	const struct node *leader = node_find(r, a->leader);
 
-	if (a->dispute > r->disputed || (a->leader != 0 && r->quarantined != NULL) ||
-	    (leader != NULL && !leader->keeps_disputes))
+	if (a->dispute > r->disputed || (a->leader != 0 && r->quarantined != NULL))
 		set_disputed(r, a->dispute);
 }
 

@@ -23,8 +23,7 @@ void replica_send_vitals(struct replica *r, struct bytes json)
 	const struct node *n;
 
 	for (size_t i = 0; (takes_part(r) || r->has_lost_writes) && (n = node_next(r, &i)) != NULL;)
-		if (n->takes_vitals && n->reachable && n->cluster == r->identity.cluster &&
-		    is_known_member(r, n->incarnation)) {
+		if (n->reachable && n->cluster == r->identity.cluster && is_known_member(r, n->incarnation)) {
 			wire_put_u8(&r->frame, PEER_VITALS);
 			peer_vitals_put(&r->frame, &(struct peer_vitals){ json });
 			send_frame(r, n->incarnation);
@@ -33,9 +32,7 @@ void replica_send_vitals(struct replica *r, struct bytes json)
 
 bool replica_expects_vitals(const struct replica *r, uint64_t incarnation)
 {
-	const struct node *n = node_find(r, incarnation);
-
-	return n != NULL && n->takes_vitals && takes_part(r);
+	return node_find(r, incarnation) != NULL && takes_part(r);
 }
 
 void on_vitals(struct replica *r, uint64_t from, const struct peer_vitals *m)

@@ -15,6 +15,7 @@
 #include "worker/replica/members/late_call.h"
 #include "worker/replica/members/login_key.h"
 #include "worker/replica/members/lost_config.h"
+#include "worker/replica/members/old_peers.h"
 #include "worker/replica/members/other_clusters.h"
 #include "worker/replica/members/outage.h"
 #include "worker/replica/members/removal.h"
@@ -41,6 +42,7 @@ void replica_on_hello(
     struct replica *r, const struct peer_hello *hello, const struct bytes *dialed, struct instant now)
 {
 	parts_begin_call(r, now, WAKE_ALL);
+	old_peers_forget(r, hello->id);
 	formation_hello(r, hello, dialed);
 	/* Frames are sent only on dialed connections, so only these make a peer reachable. */
 	if (dialed == NULL)
@@ -98,6 +100,14 @@ void replica_on_other_cluster(
 {
 	parts_begin_call(r, now, WAKE_ALL);
 	other_clusters_hello(r, hello, dialed);
+}
+
+void replica_on_too_old(
+    struct replica *r, const struct peer_hello *hello, const struct bytes *dialed, struct instant now)
+{
+	parts_begin_call(r, now, WAKE_ALL);
+	old_peers_note(r, hello);
+	formation_hear_refused(r, hello, dialed != NULL);
 }
 
 void replica_on_listed_node(

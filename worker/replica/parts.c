@@ -22,6 +22,7 @@
 #include "worker/replica/members/level_raise.h"
 #include "worker/replica/members/login_key.h"
 #include "worker/replica/members/membership.h"
+#include "worker/replica/members/old_peers.h"
 #include "worker/replica/members/other_clusters.h"
 #include "worker/replica/members/outage.h"
 #include "worker/replica/members/priority.h"

@@ -88,6 +88,9 @@ void replica_on_unanswered(
 /* A connection was refused because the far end belongs to another cluster. */
 void replica_on_other_cluster(
     struct replica *r, const struct peer_hello *hello, const struct bytes *dialed, struct instant now);
+/* A connection was refused because the far end's program is too old. */
+void replica_on_too_old(
+    struct replica *r, const struct peer_hello *hello, const struct bytes *dialed, struct instant now);
 /* A node of `cluster` has answered at a peer address that only this member's options name. 0: none has. */
 void replica_on_listed_node(
     struct replica *r, const char *address, uint64_t cluster, uint64_t parent, struct instant now);

@@ -12,6 +12,7 @@
 #include "worker/replica/members/formation.h"
 #include "worker/replica/members/listed_changes.h"
 #include "worker/replica/members/member_list.h"
+#include "worker/replica/members/old_peers.h"
 #include "worker/replica/members/other_clusters.h"
 #include "worker/replica/members/outage.h"
 #include "worker/replica/replica.h"
@@ -223,7 +224,7 @@ void status_put(struct replica *r, struct buf *out)
 {
 	char *waits = outage_describe_wait(r);
 	struct status_node s = { .role = ROLE_UNFORMED };
-	struct buf members = { 0 }, listings = { 0 }, placements = { 0 }, warnings = { 0 };
+	struct buf members = { 0 }, listings = { 0 }, placements = { 0 }, warnings = { 0 }, too_old = { 0 };
 	struct state_hash agreed = agreement_last(r);
 	struct kv_hash hash = kv_state_hash(&r->meta);
 	struct raft_view v;
@@ -281,6 +282,10 @@ void status_put(struct replica *r, struct buf *out)
 	s.remembers_backup = r->meta.level >= FEATURE_LEVEL_BACKUP_RECORD;
 	s.backup_record = (uint8_t)principals_backup_record(r->principals);
 	s.split_brain = bytes_text(other_clusters_split_brain(r));
+	old_peers_describe(r, &too_old);
+	s.too_old = buf_bytes(&too_old);
+	if (too_old.size > 0)
+		buf_printf(&warnings, "%.*s\n", (int)too_old.size, (const char *)too_old.data);
 	other_clusters_put_warnings(r, &warnings);
 	s.warnings = buf_bytes(&warnings);
 	status_node_put(out, &s);
@@ -288,6 +293,7 @@ void status_put(struct replica *r, struct buf *out)
 	buf_free(&listings);
 	buf_free(&placements);
 	buf_free(&warnings);
+	buf_free(&too_old);
 	free(waits);
 }
 

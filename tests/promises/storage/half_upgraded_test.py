@@ -1,8 +1,6 @@
 """Repairs and removed nodes in a half upgraded cluster."""
 
-import contextlib
 import glob
-import socket
 
 import pytest
 
@@ -51,31 +49,3 @@ def test_a_removed_node_passes_no_login_to_an_old_member(old, new, verdict):
     removed.wait_log("this node was removed")
     statuses = {removed.get("/v1/kv/first", login)[0] for _ in range(4)}
     verdict.probe("stored: a removed node beside old members answers a login with 503", unless(statuses == {503}, str(statuses)))
-
-
-def test_the_only_recent_state_is_kept_beside_an_old_voter_whose_log_is_long_but_wrong(old, new, verdict):
-    requires(old.complete)
-    stale, lost, damaged = by_holdfastd(old, 3, ["--log-segment", "64KiB", "--log-budget", "256KiB"])
-    wait_for(lambda: stale.status()["confirmed"] or not request(stale.http, "POST", "/v1/leader"), "its leadership")
-    committed = stale.status()["last"]
-    for node in lost, damaged:
-        node.freeze()
-    with contextlib.ExitStack() as connections:
-        for _ in range(60):
-            connection = connections.enter_context(socket.create_connection(stale.http.rsplit(":", 1)))
-            connection.sendall(b"PUT /v1/kv/unacknowledged HTTP/1.1\r\nHost: a\r\nContent-Length: 0\r\n\r\n")
-        wait_for(lambda: stale.status()["last"] >= committed + 60, "a tail that is not committed")
-        for node in stale, lost, damaged:
-            node.kill_all()
-    lost.start(new), damaged.start(new).ready()
-    while damaged.status()["first"] <= committed + 5:
-        wait_for(lambda: request(lost.http, "PUT", "/v1/kv/large", b"x" * 60000)[0] < 300, "a write")
-    assert damaged.status()["first"] < committed + 60
-    damaged.stop()
-    lost.kill_all()
-    with open(f"{damaged.data}/state/state.db", "r+b") as f:
-        f.write(b"U" * 600)
-    stale.start(old), damaged.start(new)
-    wait_for(lambda: not damaged.is_running() or glob.glob(f"{damaged.data}/*damaged-*"), "its verdict")
-    verdict.probe("stored: a damaged node keeps its state beside an old voter with a wrong tail",
-                  unless(not glob.glob(f"{damaged.data}/*damaged-*"), damaged.log()))

@@ -1,4 +1,4 @@
-"""The backup that init sets up and the cluster remembers, beside a release that knows neither."""
+"""The backup that init sets up and the cluster remembers, beside an earlier release."""
 
 import json
 import os
@@ -59,7 +59,7 @@ def backup_files():
 
 
 def test_the_old_commands_on_a_directory_with_a_backup(old, new, verdict, nodes):
-    requires(old.has("holdfastctl init"))
+    requires(old.complete)
     machine, target = machine_with(old), new_target(nodes)
     pathlib.Path("s3").touch(0o600)
     pathlib.Path("s3").write_text("aws_access_key_id = a\naws_secret_access_key = b\nendpoint_url = http://127.0.0.1:9\n")
@@ -138,16 +138,11 @@ def test_doctor_after_an_upgrade_without_a_backup(old, new, verdict):
         node.start(new).ready()
         if node is group[0]:
             probe("during the upgrade")
-    if not knows_the_record(old):
-        wait_for(lambda: level() > first_level, "the new feature level")
+    wait_for(lambda: level() > first_level, "the new feature level")
     codes = probe("after the upgrade")
     verdict.probe("no backup: today's doctor warns of it", unless("no_backup" in codes, f"it finds {codes}"))
     missing = [node.gauge("backup_missing") for node in group]
     verdict.probe("no backup: no node raises the alert", unless(not any(missing), f"the metrics are {missing}"))
-
-
-def knows_the_record(build):
-    return "backup --dismiss" in build.manual
 
 
 @pytest.mark.parametrize("encrypted", [False, True])

@@ -1,4 +1,4 @@
-"""Today's build opens the data directories of the old one, all at once or node by node, and takes its backups and exports."""
+"""Today's build opens the old one's data directories, backups and exports. From the previous release it also upgrades node by node."""
 
 import pathlib
 
@@ -13,11 +13,20 @@ WAYS = [(size, end, writes, by_holdfastd) for size in (1, 3) for end in ("TERM",
 WAYS += [(1, "TERM", 0, by_etcd), (3, "kill -9", 6000, by_etcd)]
 
 
+def wait_for_newest_level(group, stored):
+    def has_it(node):
+        status = node.json("GET", "/v1/status", None, stored.auth)
+        return status["feature_level"] == status["feature_level_most"]
+
+    wait_for(lambda: all(map(has_it, group)), "the newest feature level")
+
+
 def cluster_faults(stored, group, load):
     def states():
         statuses = (node.json("GET", "/v1/status", None, stored.auth) for node in group)
         return {(status["applied"], status["hash"], status["quarantined"]) for status in statuses}
 
+    wait_for_newest_level(group, stored)
     faults = [fault for node in group for fault in stored.faults(node.ready(), load=load)] + stored.past_faults(group)
     faults += stored.later_faults(group[0])
     wait_for(lambda: len(states()) == 1, "equal hashes")
@@ -71,19 +80,44 @@ def test_all_nodes_at_once(old, new, verdict, size, end, writes, form):
 
 @pytest.mark.parametrize("form", [by_holdfastd, by_etcd])
 def test_node_by_node(old, new, verdict, form):
-    requires(form is by_holdfastd or old.has_etcd)
-    group = form(old, 3, SMALL + storing(old))
-    stored, faults = Stored(group[0], old, 3000), []
+    """Two nodes get today's build, go back, and then all get it."""
+    requires(old.complete)
+    a, b, c = group = form(old, 3, SMALL + storing(old))
+    stored, faults = Stored(a, old, 3000), []
     with Load(group, stored.auth) as load:
         load.wait_more(50)
-        for node in reversed(group):
+        for node, build in (c, new), (b, new), (b, old), (c, old), (c, new), (b, new), (a, new):
             node.stop()
             load.wait_more(30)
-            faults += stored.faults(node.start(new).ready())
+            faults += stored.faults(node.start(build).ready())
             load.wait_more(100)
-        load.wait_more(100)  # meanwhile the feature level rises
-    title = f"stored: rolling upgrade under {len(load.acknowledged)} writes" + ", the program etcd" * (form is by_etcd)
+        wait_for_newest_level(group, stored)
+        load.wait_more(100)
+    title = f"stored: rolling upgrade with a step back under {len(load.acknowledged)} writes" + ", the program etcd" * (form is by_etcd)
     verdict.probe(title, faults + cluster_faults(stored, group, load))
+
+
+@pytest.mark.parametrize("form", [by_holdfastd, by_etcd])
+def test_a_dead_member_is_removed(old, new, verdict, form):
+    """It holds the level down until then."""
+    requires(form is by_holdfastd or old.has_etcd)
+    *group, dead = form(old, 3, SMALL + storing(old))
+    stored = Stored(group[0], old, 0)
+    with Load(group, stored.auth) as load:
+        load.wait_more(50)
+        for node in dead, *group:
+            node.kill_all()
+        for node in group:
+            node.start(new)
+        load.wait_more(50)
+        held = group[0].ready().json("GET", "/v1/status", None, stored.auth)
+        status, _, err = run([new.ctl, "-e", group[0].http, "remove", "--yes", dead.id], env={"HOLDFAST_TOKEN": stored.token})
+        assert status == 0, err
+        wait_for_newest_level(group, stored)
+        load.wait_more(50)
+    faults = unless(held["feature_level"] < held["feature_level_most"], "the level has risen without the dead member")
+    verdict.probe(f"stored: a dead member is removed at level {held['feature_level']}" + ", the program etcd" * (form is by_etcd),
+                  faults + cluster_faults(stored, group, load))
 
 
 def test_the_same_directory(old, new, verdict):

@@ -162,7 +162,7 @@ def advertise(node, url):
     write_private(node.data + ".conf", f"[http]\nadvertise = {url}\n" if url else "")
 
 
-def as_version_0_11(node):
+def advertise_uncovered(node):
     advertise(node, by_number(node))
 
 
@@ -191,7 +191,7 @@ def test_one_endpoint_leads_to_all_members(nodes, names):
 
 
 def test_members_with_uncovered_addresses_are_reached_and_reported(nodes, names):
-    cluster = Named(nodes, names, as_version_0_11)
+    cluster = Named(nodes, names, advertise_uncovered)
     for endpoints in cluster.all, cluster.all[:1]:
         found = cluster.findings(*endpoints)
         assert [(f["code"], f["node"]) for f in found] == [("address_uncovered", n.id) for n in cluster.all]
@@ -201,19 +201,10 @@ def test_members_with_uncovered_addresses_are_reached_and_reported(nodes, names)
     assert all(f"{WARNING} {by_number(node)}" in node.log() for node in cluster.all)
 
 
-def test_a_node_repairs_itself_among_members_with_uncovered_addresses(nodes, names):
-    cluster = Named(nodes, names, as_version_0_11)
-    node = cluster.all[2]
-    damage(node)
-    advertise(node, None)
-    cluster.expect_repair(node)
-    cluster.wait_listed(node, f"https://{node.https}")
-
-
 @pytest.mark.parametrize("file", ["log/*.log", "identity"])
 def test_a_damaged_node_learns_addresses_that_changed_while_it_was_down(nodes, names, file):
     """The new names are not those of the peer addresses, so only the members can tell them."""
-    cluster = Named(nodes, names, as_version_0_11)
+    cluster = Named(nodes, names, advertise_uncovered)
     damage(cluster.all[2], file)
     for node in cluster.all[:2]:
         name = f"{node.id}.clients.test"

@@ -117,15 +117,12 @@ void native_put_record(struct buf *to, const struct kv_record *r)
 	native_put_typed_record(to, r, r->version == 0);
 }
 
-static bool put_step_record(
-    struct buf *to, const struct kv_step_result *step, bool lacks_byline, struct reader *records)
+static bool put_step_record(struct buf *to, const struct kv_step_result *step, struct reader *records)
 {
 	struct kv_record record;
 
 	if (!kv_record_get(records, &record))
 		return false;
-	if (lacks_byline)
-		record.byline.size = 0;
 	native_put_typed_record(to, &record, record.version == 0 || step->compacted);
 	return true;
 }
@@ -139,7 +136,7 @@ static bool put_previous(struct buf *to, const struct kv_step_result *step)
 	buf_append_text(to, many ? ",\"previous\":[" : ",\"previous\":");
 	for (size_t i = 0; r.left > 0 && (many || i == 0); i++) {
 		buf_append_text(to, i == 0 ? "{" : ",{");
-		if (!put_step_record(to, step, false, &r))
+		if (!put_step_record(to, step, &r))
 			return false;
 		buf_append_text(to, "}");
 	}
@@ -161,14 +158,14 @@ static bool put_written(struct buf *to, const struct shape *shape, const struct 
 	return !shape->previous || put_previous(to, step);
 }
 
-static bool put_found(struct buf *to, const struct shape *shape, const struct kv_step_result *step)
+static bool put_found(struct buf *to, const struct kv_step_result *step)
 {
 	struct reader r = reader_of(step->records);
 
 	buf_append_text(to, step->count == 0 ? "\"found\":false" : "\"found\":true,");
 	if (step->expires != 0)
 		buf_append_text(to, "\"expires\":true,");
-	return step->count == 0 || put_step_record(to, step, shape->lacks_bylines, &r);
+	return step->count == 0 || put_step_record(to, step, &r);
 }
 
 /* Closes the array before, and begins that of the folders which are UTF-8, or that of the others if there are any. */
@@ -243,7 +240,7 @@ bool native_put_result(
 	if (step.compacted)
 		buf_append_text(to, "\"compacted\":true,");
 	if (kind == STEP_GET)
-		return put_found(to, shape, &step);
+		return put_found(to, &step);
 	if (kind == STEP_RANGE)
 		return put_key_page(to, shape, &step) && (!shape->count || put_key_count(to, results));
 	return put_written(to, shape, &step);

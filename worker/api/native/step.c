@@ -84,7 +84,6 @@ enum err native_take_get(struct operation *op, json_t *get, struct buf *steps, s
 	    (e = field_key(op, get)) != ERR_OK || (e = take_step_revision(op, get, &o->shape)) != ERR_OK)
 		return e;
 	o->kind = STEP_GET;
-	o->shape.lacks_bylines = op->note.shape.lacks_bylines;
 	native_add_get(steps, op, &o->shape);
 	return ERR_OK;
 }

@@ -9,7 +9,6 @@
 #include "worker/api/native/step.h"
 
 #define STEPS_MAX 1000 /* and as many compares; both branches and nested transactions count */
-#define CTL_MINOR_WITHOUT_BYLINES 14
 
 /* A transaction that is being parsed. */
 struct parser {
@@ -164,21 +163,6 @@ static void make_txn_read(struct operation *op)
 	op->note.write = false;
 }
 
-/* Up to 0.14, holdfastctl export writes every member of a get to its file. Clusters of those versions must be able to import that. */
-static bool is_from_earlier_ctl(const struct request *q)
-{
-	const struct bytes *agent = request_header(q, "user-agent"), name = bytes_text("holdfastctl/0.");
-	struct bytes minor;
-	uint64_t number = 0;
-
-	if (agent == NULL || !bytes_begins(*agent, name))
-		return false;
-	minor = bytes_of(agent->data + name.size, 0);
-	while (name.size + minor.size < agent->size && minor.data[minor.size] != '.')
-		minor.size++;
-	return text_number(minor, &number) && number <= CTL_MINOR_WITHOUT_BYLINES;
-}
-
 enum err native_parse_txn(const struct request *q, struct bytes rest, struct operation *op)
 {
 	json_t *document;
@@ -186,7 +170,6 @@ enum err native_parse_txn(const struct request *q, struct bytes rest, struct ope
 	enum err e;
 
 	(void)rest;
-	op->note.shape.lacks_bylines = is_from_earlier_ctl(q);
 	if ((e = json_body(q->body, JSON_ALLOW_NUL, op, &document)) != ERR_OK)
 		return e;
 	if ((e = take_txn(&p, document, &op->txn)) != ERR_OK)

@@ -105,7 +105,7 @@ static void admit_fellow(struct checkup *c, const json_t *member, struct patient
 	if (!doc_is(member, "connected"))
 		return;
 	p->silence = FINDING_UNREPORTED;
-	p->silence_text = "has not reported its health: it has just started, or runs an older version";
+	p->silence_text = "has not reported its health: it has just started";
 	if (f == NULL)
 		return;
 	if (f->vitals == NULL && f->heard.size > 0)

@@ -99,6 +99,13 @@ static void on_other_cluster(void *arg, const struct peer_hello *hello, const st
 	replica_on_other_cluster(n->replica, hello, dialed, loop_now(n->worker->loop));
 }
 
+static void on_too_old(void *arg, const struct peer_hello *hello, const struct bytes *dialed)
+{
+	struct network *n = arg;
+
+	replica_on_too_old(n->replica, hello, dialed, loop_now(n->worker->loop));
+}
+
 /* The turn's time will not do: the process may have been suspended since the turn began. */
 static void on_roll(void *arg, struct buf *out)
 {
@@ -138,6 +145,7 @@ static const struct peer_events network_events = {
 	.refused = on_peer_refused,
 	.unanswered = on_unanswered,
 	.other_cluster = on_other_cluster,
+	.too_old = on_too_old,
 	.roll = on_roll,
 	.frame = on_peer_frame,
 	.lost = on_lost,

@@ -24,8 +24,6 @@ struct spare_call {
 	struct instant until;
 	enum spare_outcome outcome;
 	struct buf *text;
-	uint64_t behind[RAFT_MEMBERS_MAX]; /* callers of an earlier version, whose grants do not count */
-	size_t behind_count;
 	spare_call_fn on_member;
 	void *arg;
 };
@@ -58,39 +56,16 @@ static bool may_caller_be_plain(void *arg)
 	return peer_routes_need_plain(c->q->conf, &c->known);
 }
 
-/* An earlier version grants a repair of the state however far behind it is. Only a confirmed leader has a roll.
- * Before version 0.12, which brought `keeps_disputes`, only leaders gave verdicts. */
-static bool gives_sound_verdict(const struct spare_check *q, const struct peer_hello *hello)
-{
-	if (hello->tells_spare != TELLS_SPARE_BY_URL)
-		return hello->tells_spare >= TELLS_SPARE_TO_ALL;
-	return q->conf->etcd_peer_urls[0] != '\0' &&
-	       (!hello->keeps_disputes || hello->roll.size > 0 ||
-		   (hello->last_term >= q->log_base.term && hello->last_index >= q->log_base.index));
-}
-
-static bool is_caller_behind(const struct spare_call *c, uint64_t incarnation)
-{
-	for (size_t i = 0; i < c->behind_count; i++)
-		if (c->behind[i] == incarnation)
-			return true;
-	return false;
-}
-
 static void on_caller_hello(void *arg, const struct peer_hello *hello, const struct bytes *dialed)
 {
 	struct spare_call *c = arg;
-	const bool tells = gives_sound_verdict(c->q, hello);
 
 	(void)dialed;
 	if (!is_own_cluster(c, hello->cluster))
 		return;
-	c->on_member(c->arg, hello->http, hello->peer);
-	if (!tells && hello->tells_spare == TELLS_SPARE_BY_URL && !is_caller_behind(c, hello->incarnation) &&
-	    c->behind_count < RAFT_MEMBERS_MAX)
-		c->behind[c->behind_count++] = hello->incarnation;
-	if (c->outcome == SPARE_NO_CALL || c->outcome == SPARE_NO_LEADER)
-		c->outcome = tells ? SPARE_NO_LEADER : SPARE_OLD_CALL;
+	c->on_member(c->arg, hello->http);
+	if (c->outcome == SPARE_NO_CALL)
+		c->outcome = SPARE_NO_LEADER;
 }
 
 static enum spare_outcome read_verdict(const struct peer_spare *m)
@@ -106,8 +81,9 @@ static void on_caller_frame(void *arg, uint64_t from, struct bytes frame)
 	struct reader reader = reader_of(frame);
 	struct peer_spare m;
 
+	(void)from;
 	/* The loop ends only after this turn, which may bring another voter's objection. */
-	if (c->outcome == SPARE_GRANTED || c->outcome == SPARE_REPLACED || is_caller_behind(c, from))
+	if (c->outcome == SPARE_GRANTED || c->outcome == SPARE_REPLACED)
 		return;
 	if (wire_get_u8(&reader) != PEER_SPARE || !peer_spare_get(&reader, &m) ||
 	    !is_own_cluster(c, m.cluster) || m.objection.size > OBJECTION_BYTES_MOST ||

@@ -9,15 +9,14 @@
  */
 enum spare_outcome {
 	SPARE_NO_CALL, /* no member has called */
-	SPARE_OLD_CALL, /* no leader has spoken, and a caller runs a version that gives no verdict */
 	SPARE_NO_LEADER, /* members have called, but none of them leads */
 	SPARE_NEEDED, /* the leader objects for now */
 	SPARE_REPLACED, /* this node is no longer the member at its address */
 	SPARE_GRANTED,
 };
 
-/* Gets the addresses that a calling member announces. */
-typedef void (*spare_call_fn)(void *arg, struct bytes http, struct bytes peer);
+/* Gets the address that a calling member announces. */
+typedef void (*spare_call_fn)(void *arg, struct bytes http);
 
 /* Blocks until a verdict is final, no leader has spoken for some seconds, or one still objects at `until`.
  * Replaces `text` with the peer addresses of the other members for SPARE_GRANTED, and otherwise with the last objection, if any. */

@@ -14,14 +14,15 @@ static bool joins_over_http(const struct spare_check *q)
 	return q->conf->etcd_peer_urls[0] == '\0';
 }
 
-/* `reason` says why a node with peer URLs asks there. */
 static enum spare_round ask_client_ports(
-    const struct spare_check *q, struct survey *o, const char *reason, struct spare_answer *out)
+    const struct spare_check *q, struct survey *o, struct spare_answer *out)
 {
 	enum repair_verdict verdict;
 
 	if (!joins_over_http(q))
-		buf_printf(&out->why, "%s, and ", reason);
+		buf_append_text(&out->why,
+		    "no member connected to its peer URL (the others are down, or it is the only member, or "
+		    "it was removed), and ");
 	if ((verdict = spare_survey_judge(o, out)) == REPAIR_GRANTED)
 		return SPARE_PASSES;
 	/* A node that keeps its log needs no HTTP once a member calls. */
@@ -62,14 +63,8 @@ static enum spare_round follow_call(const struct spare_check *q, struct survey *
 						   ? "no leader responded"
 						   : "members connected to its peer URL, but no leader did"));
 		break;
-	case SPARE_OLD_CALL:
-		return ask_client_ports(
-		    q, o, "a member running an older version can only be queried at its client URL", out);
 	case SPARE_NO_CALL:
-		return ask_client_ports(q, o,
-		    "no member connected to its peer URL (the others are down, or it is the only member, or "
-		    "it was removed)",
-		    out);
+		return ask_client_ports(q, o, out);
 	}
 	return SPARE_ASKS_AGAIN;
 }

@@ -15,8 +15,7 @@
 
 struct surveyed {
 	char *address;
-	char *by_peer; /* the same port at the host of the member's peer address; NULL: none */
-	const char *asked; /* the one of these two that the last round has used */
+	bool was_asked; /* in the last round */
 	json_t *said; /* its answer in the last round; NULL: none */
 	char *problem;
 	bool is_hearsay; /* only a caller has named it */
@@ -32,8 +31,7 @@ struct survey {
 
 /* --- the addresses --- */
 
-/* `peer` is the peer address of the same node, or empty. */
-static void add_survey_address(struct survey *o, struct bytes address, struct bytes peer, bool is_hearsay)
+static void add_survey_address(struct survey *o, struct bytes address, bool is_hearsay)
 {
 	struct surveyed *x = o->list;
 	struct bytes scheme = bytes_text("http://");
@@ -49,18 +47,16 @@ static void add_survey_address(struct survey *o, struct bytes address, struct by
 		o->list[o->count++] =
 		    (struct surveyed){ .address = bytes_dup_text(address), .is_hearsay = true };
 	x->is_hearsay &= is_hearsay;
-	if (x->by_peer == NULL)
-		x->by_peer = endpoint_at_peer_host(address, peer);
 }
 
-static void add_address(struct survey *o, struct bytes address, struct bytes peer)
+static void add_address(struct survey *o, struct bytes address)
 {
-	add_survey_address(o, address, peer, false);
+	add_survey_address(o, address, false);
 }
 
-void spare_survey_add_caller(void *arg, struct bytes http, struct bytes peer)
+void spare_survey_add_caller(void *arg, struct bytes http)
 {
-	add_survey_address(arg, http, peer, true);
+	add_survey_address(arg, http, true);
 }
 
 static void add_known(struct survey *o)
@@ -71,11 +67,11 @@ static void add_known(struct survey *o)
 
 	while (raft_members_next(&all, &m))
 		if ((m.roles & RAFT_GONE) == 0 && !bytes_equal(m.id, bytes_text(o->q->conf->node_id)))
-			add_address(o, m.http, m.peer);
+			add_address(o, m.http);
 	while (addr_next(&more, &address))
-		add_address(o, address, (struct bytes){ 0 });
+		add_address(o, address);
 	for (more = bytes_text(o->q->others); addr_next(&more, &address);)
-		add_address(o, address, (struct bytes){ 0 });
+		add_address(o, address);
 }
 
 static const char *text_in(const json_t *object, const char *name)
@@ -100,26 +96,14 @@ static bool is_hex(const json_t *object, const char *name, uint64_t wanted)
 
 /* --- a round of questions --- */
 
-/* A member of version 0.11 may advertise an address that its certificate does not cover. */
-static void request_status(const struct survey *o, struct surveyed *x, struct http_client_answer *asked)
-{
-	const char *path = "/v1/status?timeout=1s";
-
-	x->asked = x->address;
-	http_client_request(asked, &o->keys, x->asked, path, NULL);
-	if (!asked->has_other_name || x->by_peer == NULL)
-		return;
-	x->asked = x->by_peer;
-	http_client_request(asked, &o->keys, x->asked, path, NULL);
-}
-
 static void ask_one(struct survey *o, size_t i, struct http_client_answer *asked)
 {
 	struct surveyed *x = &o->list[i];
 	size_t n;
 	json_t *m;
 
-	request_status(o, x, asked);
+	x->was_asked = true;
+	http_client_request(asked, &o->keys, x->address, "/v1/status?timeout=1s", NULL);
 	x->said = asked->status != 200
 		      ? NULL
 		      : json_loadb((const char *)asked->body.data, asked->body.size, 0, NULL);
@@ -132,7 +116,7 @@ static void ask_one(struct survey *o, size_t i, struct http_client_answer *asked
 		? xstrdup(asked->problem)
 		: xasprintf("it responded with status %ld, but not as a Holdfast node", asked->status);
 	json_array_foreach(json_object_get(x->said, "members"), n, m)
-	    add_address(o, bytes_text(text_in(m, "http")), bytes_text(text_in(m, "peer")));
+	    add_address(o, bytes_text(text_in(m, "http")));
 }
 
 static bool is_of_cluster(const struct survey *o, const json_t *said)
@@ -156,7 +140,7 @@ static void ask_all(struct survey *o)
 	for (size_t i = 0; i < o->count; i++) {
 		json_decref(o->list[i].said);
 		o->list[i].said = NULL;
-		o->list[i].asked = NULL;
+		o->list[i].was_asked = false;
 	}
 	/* The list grows during the loop, because each answer may name further members. */
 	for (size_t i = 0; i < o->count; i++)
@@ -249,21 +233,13 @@ static void explain_answers(const struct survey *o, const char *summary, struct 
 			      : "it knows of no other node to ask";
 	buf_append_text(why, summary);
 	for (size_t i = 0; i < o->count; i++)
-		if (o->list[i].asked != NULL)
-			buf_printf(why, "%s %s: %s", i == 0 ? ";" : ",", o->list[i].asked,
+		if (o->list[i].was_asked)
+			buf_printf(why, "%s %s: %s", i == 0 ? ";" : ",", o->list[i].address,
 			    o->list[i].problem != NULL ? o->list[i].problem
 						       : text_in(o->list[i].said, "role"));
 }
 
-static const char *working_address(const struct survey *o, const char *address)
-{
-	for (size_t i = 0; i < o->count; i++)
-		if (o->list[i].said != NULL && strcmp(o->list[i].address, address) == 0)
-			return o->list[i].asked;
-	return address;
-}
-
-/* Under the program etcd a node joins through the peer port, whoever has given the verdict. Every version can add it there. */
+/* Under the program etcd a node joins through the peer port, whoever has given the verdict. */
 static void list_members(const struct survey *o, const json_t *said, struct spare_answer *out)
 {
 	const json_t *members = json_object_get(said, "members"), *m;
@@ -275,10 +251,10 @@ static void list_members(const struct survey *o, const json_t *said, struct spar
 
 	json_array_foreach(members, n, m)
 	{
-		const char *address = by_peers ? text_in(m, "peer") : working_address(o, text_in(m, "http"));
+		const char *address = text_in(m, by_peers ? "peer" : "http");
 
 		if (!is_text(m, "id", o->q->conf->node_id))
-			add_address(&found, bytes_text(address), (struct bytes){ 0 });
+			add_address(&found, bytes_text(address));
 	}
 	for (size_t i = 0; i < found.count; i++) {
 		buf_printf(list, "%s%s", i > 0 ? ", " : "", found.list[i].address);
@@ -335,7 +311,7 @@ enum repair_verdict spare_survey_judge(struct survey *o, struct spare_answer *ou
 		if (verdict == REPAIR_GRANTED)
 			return verdict;
 		if (verdict != REPAIR_NO_VERDICT)
-			buf_printf(&out->why, " (%s); ", x->asked);
+			buf_printf(&out->why, " (%s); ", x->address);
 	}
 	explain_answers(o, "no leader responded", &out->why);
 	return REPAIR_NO_VERDICT;
@@ -371,7 +347,6 @@ void spare_survey_free(struct survey *o)
 {
 	for (size_t i = 0; i < o->count; i++) {
 		free(o->list[i].address);
-		free(o->list[i].by_peer);
 		free(o->list[i].problem);
 		json_decref(o->list[i].said);
 	}

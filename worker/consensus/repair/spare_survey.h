@@ -11,7 +11,7 @@ struct survey;
 struct survey *spare_survey_new(const struct spare_check *q);
 void spare_survey_free(struct survey *o);
 /* A spare_call_fn. A caller is asked only if no known member answers. */
-void spare_survey_add_caller(void *arg, struct bytes http, struct bytes peer);
+void spare_survey_add_caller(void *arg, struct bytes http);
 
 /* Both ask all addresses once, and block. On success they fill in where the node joins again, and otherwise append to out->why. */
 enum repair_verdict spare_survey_judge(struct survey *o, struct spare_answer *out);

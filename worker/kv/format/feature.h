@@ -12,6 +12,9 @@
 
 /* The highest level that this program knows: the last row of the table. */
 #define FEATURE_LEVEL_MOST 18
+/* The highest level that the previous release knows, and its version. A node refuses peers that know less. */
+#define FEATURE_LEVEL_PREVIOUS 17
+#define VERSION_PREVIOUS "0.16"
 /* From this level on, the revision counts the entries that changed a key. Below it, the revision is the log index. */
 #define FEATURE_LEVEL_REVISIONS 2
 #define FEATURE_LEVEL_LEASES 3
@@ -36,7 +39,6 @@
 #define FEATURE_LEVEL_LARGE_VALUES 11
 #define FEATURE_LEVEL_NEGATIVE_LEASES 11
 #define FEATURE_LEVEL_ROLES 12
-#define FEATURE_LEVEL_SHIPPING 12 /* programs that know it also know PEER_SHIPPED and PEER_COMPACTED */
 #define FEATURE_LEVEL_RENEWALS 13
 #define FEATURE_LEVEL_LOGIN_EPOCHS 13
 #define FEATURE_LEVEL_HASH_SECRET 13

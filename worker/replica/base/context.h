@@ -204,6 +204,7 @@ struct replica {
 	struct change_queue *change_queue;
 	struct level_watch *level_watch;
 	struct other_clusters *other_clusters;
+	struct old_peers *old_peers;
 	struct late_call *late_call;
 	struct outage *outage;
 	struct priority *priority;

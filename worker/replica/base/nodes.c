@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "common/ipc/member.h"
 
@@ -179,9 +180,6 @@ void nodes_learn(struct replica *r, const struct peer_hello *hello, const struct
 	n->keeps_log = hello->damaged == DAMAGE_STATE;
 	n->log_base = (struct raft_pos){ hello->base_term, hello->base_index };
 	n->stands_for = hello->stands_for;
-	n->keeps_disputes = hello->keeps_disputes != 0;
-	n->refuses_unvouched = hello->refuses_unvouched != 0;
-	n->takes_vitals = hello->takes_vitals != 0;
 	set_node_text(&n->id, hello->id);
 	set_node_text(&n->peer, hello->peer);
 	set_node_text(&n->http, hello->http);
@@ -193,7 +191,7 @@ void nodes_learn(struct replica *r, const struct peer_hello *hello, const struct
 	/* What stands in for a damaged member tells neither. */
 	if (hello->damaged == DAMAGE_NONE) {
 		set_node_text(&n->zone, hello->zone);
-		n->priority = hello->priority_plus_one > 0 ? hello->priority_plus_one - 1U : PRIORITY_DEFAULT;
+		n->priority = MAX(hello->priority_plus_one, 1U) - 1;
 	}
 	n->listed_cluster = hello->listed_cluster;
 	n->visits = hello->visits;

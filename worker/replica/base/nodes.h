@@ -25,7 +25,6 @@ struct node {
 	char *dialed; /* the address at which this node dialed it; NULL: not dialed */
 	char *dialed_me; /* the address at which it says it dialed this node; NULL: not said */
 	uint64_t visits; /* the cluster to which it passes its requests without being a member; 0: none */
-	bool keeps_disputes, takes_vitals, refuses_unvouched; /* as in its hello */
 	bool
 	    has_called_roll; /* it has dialed this node as a leader that has it on its roll (members/formation.c) */
 	bool has_login_key; /* members/login_key.c */

@@ -4,6 +4,7 @@
 #include "common/clock.h"
 #include "common/rope.h"
 #include "common/wire.h"
+#include "worker/kv/format/feature.h"
 
 /*
  * The network as a replica sees it. In a real node peer/ implements this interface with TCP connections, and in tests
@@ -36,13 +37,6 @@ enum peer_damage {
 	DAMAGE_STATE = 2, /* it keeps its log and its identity */
 };
 
-/* `tells_spare` of a hello: to which damaged members its program sends SPARE. */
-enum peer_tells_spare {
-	TELLS_SPARE_TO_NONE = 0,
-	TELLS_SPARE_BY_URL = 1, /* to those with peer URLs, and without regard to `base_index` */
-	TELLS_SPARE_TO_ALL = 2,
-};
-
 /* The receiver's answer about an image. */
 enum image_state {
 	IMAGE_UNDER_WAY = 0,
@@ -50,14 +44,17 @@ enum image_state {
 	IMAGE_REFUSED = 2, /* the sender must start again */
 };
 
-/* Versions of the protocol. Since version 2 long frames may be sent in pieces, with other frames in between
- * (peer/channel.h). */
+/* Ends what is said about a peer that is refused for its `level`. */
+#define PEER_TOO_OLD                                                                                         \
+	"this version works only beside " VERSION_PREVIOUS                                                   \
+	" or later: upgrade every member to " VERSION_PREVIOUS                                               \
+	" first, or stop all members and start them all on this version"
+
+/* Versions of the protocol. Version 1 counts only so that such a node is refused for its age, and is evidence of its cluster. */
 #define PEER_VERSION_LEAST 1
-#define PEER_VERSION_PIECES 2
 #define PEER_VERSION_MOST 2
 
-/* A frame is a u8 of enum peer_type, followed by its message. Without large values, nodes send at most this much:
- * earlier versions close a connection on which a longer frame arrives. */
+/* A frame is a u8 of enum peer_type, followed by its message. Without large values, nodes send at most this much. */
 #define PEER_FRAME_BYTES_MAX (8 * 1024 * 1024)
 /* Frames with large values are longer. Also, the log of a single node of an earlier version may contain operations of
  * up to 16 MiB, which a node that is added later must receive. */

@@ -117,7 +117,7 @@ static void take_claim(
 	r->peers_due |= r->way == FORMATION_ETCD;
 	founding_record(r, evidence, cluster);
 	if (by != NULL)
-		founding_record_survivor(r, by);
+		founding_record_survivor(r, bytes_text(by->id), bytes_text(by->peer), by->incarnation);
 }
 
 /* Only an operator may add this node to a cluster that was formed with another list. */
@@ -202,6 +202,17 @@ void formation_hello(struct replica *r, const struct peer_hello *hello, const st
 	r->formation->again = r->now;
 }
 
+/* Its claim cannot arrive. But a member dials only members and newcomers, and this node dials only where its options point. */
+void formation_hear_refused(struct replica *r, const struct peer_hello *hello, bool is_dialed)
+{
+	if (!formation_is_open(r))
+		return;
+	founding_hear(r, hello, is_dialed);
+	take_claim(r, EVIDENCE_CLAIM, hello->cluster, NULL);
+	if (hello->cluster != 0)
+		founding_record_survivor(r, hello->id, hello->peer, hello->incarnation);
+}
+
 /* From here on this node belongs to the cluster. */
 static void form(struct replica *r, uint64_t cluster, struct bytes founding)
 {
@@ -265,21 +276,10 @@ static void log_misnamed(struct replica *r, const struct listed_member *l, const
 	log_warnx("the node at %s calls itself %s, not %s as [cluster] members says", l->peer, a->id, l->id);
 }
 
-/* Does this node decide for all? That is the node with the lowest id. But nodes that send no list may run an old
- * version, in which the first node of the list decides. Then this node must be the first as well, or two clusters
- * could be formed. */
+/* The node with the lowest id decides for all. */
 static bool is_founder(const struct replica *r)
 {
-	bool lists = true;
-
-	for (size_t i = 0; i < formation_list(r)->count; i++) {
-		const struct listed_member *l = &formation_list(r)->nodes[i];
-		const struct node *a = node_at(r, bytes_text(l->peer));
-
-		lists = lists && (is_me(r, l) || (a != NULL && a->list[0] != '\0'));
-	}
-	return is_me(r, &formation_list(r)->nodes[0]) &&
-	       (lists || strcmp(formation_list(r)->first, r->identity.id) == 0);
+	return is_me(r, &formation_list(r)->nodes[0]);
 }
 
 static void form_with_all(struct replica *r)

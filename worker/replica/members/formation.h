@@ -27,6 +27,8 @@ bool formation_holds(struct replica *r, enum request_kind kind);
 /* A write or a change of members needs a cluster. */
 void formation_want(struct replica *r);
 void formation_hello(struct replica *r, const struct peer_hello *hello, const struct bytes *dialed);
+/* A node that is refused for its version is still evidence of its cluster. */
+void formation_hear_refused(struct replica *r, const struct peer_hello *hello, bool is_dialed);
 /* A node has connected or left: compares the lists of the connected ones again. */
 void formation_compare(struct replica *r);
 void formation_tick(struct replica *r);

@@ -92,23 +92,18 @@ static void follow_survivors(struct replica *r)
 		    f->survivors[0].id);
 }
 
-static void add_survivor(struct replica *r, const struct node *n, uint64_t incarnation)
+void founding_record_survivor(struct replica *r, struct bytes id, struct bytes peer, uint64_t incarnation)
 {
 	struct founding *f = r->founding;
-	struct survivor *s = find_survivor(f, bytes_text(n->id));
+	struct survivor *s = find_survivor(f, id);
 
 	if (s != NULL) {
 		s->incarnation = incarnation != 0 ? incarnation : s->incarnation;
 	} else if (f->survivor_count < RAFT_MEMBERS_MAX) {
 		f->survivors[f->survivor_count++] =
-		    (struct survivor){ xstrdup(n->id), xstrdup(n->peer), incarnation };
+		    (struct survivor){ bytes_dup_text(id), bytes_dup_text(peer), incarnation };
 		follow_survivors(r);
 	}
-}
-
-void founding_record_survivor(struct replica *r, const struct node *n)
-{
-	add_survivor(r, n, n->incarnation);
 }
 
 void founding_hear(struct replica *r, const struct peer_hello *hello, bool is_dialed)
@@ -118,7 +113,7 @@ void founding_hear(struct replica *r, const struct peer_hello *hello, bool is_di
 
 	if (hello->damaged != DAMAGE_NONE) {
 		if (is_dialed)
-			add_survivor(r, node_find(r, hello->incarnation), 0);
+			founding_record_survivor(r, hello->id, hello->peer, 0);
 		return;
 	}
 	/* Under its own incarnation, it is a delayed hello from before the survivor had a cluster. */

@@ -23,9 +23,9 @@ void founding_record_other_list(struct replica *r, const char *explanation);
 /* Sets evidence that comes and goes. */
 void founding_observe(struct replica *r, enum founding_evidence evidence, bool holds);
 
-/* A survivor has claimed this node, or has answered as a damaged member. Among several founders, EVIDENCE_CLAIM holds until each one has
+/* A survivor has claimed this node, is too old to be heard, or has answered as a damaged member. Among several founders, EVIDENCE_CLAIM holds until each one has
  * said hello as an empty node. */
-void founding_record_survivor(struct replica *r, const struct node *n);
+void founding_record_survivor(struct replica *r, struct bytes id, struct bytes peer, uint64_t incarnation);
 void founding_hear(struct replica *r, const struct peer_hello *hello, bool is_dialed);
 /* Why survivors keep this node from founding; NULL: none does. */
 const char *founding_survivor_problem(const struct replica *r);

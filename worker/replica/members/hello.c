@@ -48,13 +48,13 @@ static void say_hello(struct replica *r)
 		.peer_urls = bytes_text(r->o.peer_urls),
 		.client_urls = bytes_text(r->o.client_urls),
 		.founds = r->o.initial.is_generic ? 0 : r->founds,
-		.tells_spare = TELLS_SPARE_TO_ALL,
+		.tells_spare = 2,
 		.parent = r->parent,
 		.refuses_unvouched = 1,
 		.keeps_disputes = 1,
 		.priority_plus_one = (uint8_t)(r->o.priority + 1),
 		.zone = bytes_text(r->o.zone),
-		.takes_vitals = r->env.vitals != NULL,
+		.takes_vitals = 1,
 		.listed_cluster = r->raft != NULL ? raft_config(r->raft)->cluster_id : 0,
 	};
 

@@ -55,8 +55,7 @@ struct bytes login_key_list(const struct replica *r)
 
 static bool shares_login_keys(const struct replica *r, const struct node *n)
 {
-	return n != NULL && n->level >= FEATURE_LEVEL_ROLES && takes_part(r) &&
-	       raft_config_has(raft_config(r->raft), n->incarnation);
+	return n != NULL && takes_part(r) && raft_config_has(raft_config(r->raft), n->incarnation);
 }
 
 /* --- this node's ring --- */
@@ -91,13 +90,12 @@ static bool is_from_other_key_file(const struct replica *r, const struct ipc_log
 	       be64toh(made_ms) < r->login_keys->started_ms;
 }
 
-/* A first key file replaces none, so no login need end. Version 0.11 took a file of plain text for none, and would outbid the result. */
+/* A first key file replaces none, so no login need end. */
 static void adopt_login_key(struct replica *r, struct ipc_login_key key)
 {
 	key.turn++;
 	key.source = r->o.login_source;
-	if (r->meta.level >= FEATURE_LEVEL_SETTINGS)
-		take_login_keys(r, &(struct login_ring){ 1, { key } });
+	take_login_keys(r, &(struct login_ring){ 1, { key } });
 }
 
 static void renew_login_key(struct replica *r)
@@ -127,17 +125,11 @@ static void renew_login_key(struct replica *r)
 
 static bool send_login_keys(struct replica *r, uint64_t to)
 {
-	const struct login_ring *ring = &r->login_keys->ring;
-	const struct ipc_login_key *present = &ring->keys[0];
-	struct peer_login_key m = { 0 };
 	struct buf encoded = { 0 };
 
-	if (present->epoch == 0 && present->turn == 0)
-		m.key = bytes_of(present->secret, sizeof(present->secret));
-	login_ring_put(&encoded, ring);
-	m.ring = buf_bytes(&encoded);
+	login_ring_put(&encoded, &r->login_keys->ring);
 	wire_put_u8(&r->frame, PEER_LOGIN_KEY);
-	peer_login_key_put(&r->frame, &m);
+	peer_login_key_put(&r->frame, &(struct peer_login_key){ .ring = buf_bytes(&encoded) });
 	buf_free(&encoded);
 	return send_frame(r, to);
 }
@@ -171,22 +163,13 @@ void login_key_turn(struct replica *r)
 			n->has_login_key = send_login_keys(r, n->incarnation);
 }
 
-static bool read_login_keys(const struct peer_login_key *m, struct login_ring *out)
-{
-	if (m->ring.size > 0 || m->key.size != IPC_LOGIN_KEY_BYTES)
-		return login_ring_get(m->ring, out);
-	*out = (struct login_ring){ .count = 1 };
-	memcpy(out->keys[0].secret, m->key.data, m->key.size);
-	return true;
-}
-
 void on_login_key(struct replica *r, uint64_t from, const struct peer_login_key *m)
 {
 	struct login_keys *k = r->login_keys;
 	struct node *n = node_find(r, from);
 	struct login_ring told;
 
-	if (r->env.make_secret == NULL || !shares_login_keys(r, n) || !read_login_keys(m, &told))
+	if (r->env.make_secret == NULL || !shares_login_keys(r, n) || !login_ring_get(m->ring, &told))
 		return;
 	take_login_keys(r, &told);
 	renew_login_key(r);

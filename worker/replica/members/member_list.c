@@ -29,8 +29,6 @@ static bool parse_item(struct member_list *l, struct bytes item)
 	peer = trim_item(bytes_of(equals + 1, item.size - (size_t)(equals - item.data) - 1));
 	if (id.size == 0 || peer.size == 0 || l->count == RAFT_MEMBERS_MAX)
 		return false;
-	if (l->first == NULL)
-		l->first = bytes_dup_text(id);
 	add_to_list(l, id, peer);
 	return true;
 }
@@ -70,7 +68,6 @@ void member_list_free(struct member_list *l)
 		free(l->nodes[i].peer);
 	}
 	free(l->nodes);
-	free(l->first);
 	*l = (struct member_list){ 0 };
 }
 

@@ -16,7 +16,6 @@ struct listed_member {
 struct member_list {
 	struct listed_member *nodes; /* sorted by id */
 	size_t count;
-	char *first; /* the id that was written first; NULL if the list is empty */
 };
 
 /* Returns false if the text is malformed. In both cases the caller must call member_list_free(). */

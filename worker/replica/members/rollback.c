@@ -42,10 +42,6 @@ bool rollback_has_forgotten(struct replica *r, const struct peer_hello *hello, s
 	}
 	if (r->raft == NULL || a == NULL || hello->boot == a->accepted_boot)
 		return false;
-	/* Nodes of earlier versions don't say it. A disk from before the cluster was formed has no log, so 0 is a
-	 * valid answer there. */
-	if (opened_at.term == 0 && hello->cluster != 0)
-		return false;
 	v = raft_view(r->raft);
 	/* Acknowledgements to earlier leaders prove nothing: the entries may have been overwritten since. */
 	if (v.role != RAFT_LEADER || v.term != a->accepted.term ||

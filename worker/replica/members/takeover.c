@@ -8,6 +8,7 @@
 #include "worker/replica/base/nodes.h"
 #include "worker/replica/base/takeover_proof.h"
 #include "worker/replica/members/formation.h"
+#include "worker/replica/members/old_peers.h"
 #include "worker/replica/members/outage.h"
 
 #define REPORT_COUNTS span_ms(1000)
@@ -187,7 +188,8 @@ static enum err decide_and_save(struct replica *r, const struct raft_member *mem
 	for (size_t i = 0; (n = node_next(r, &i)) != NULL;)
 		if (has_report(r, n) && can_take_over_with(r, n))
 			reports[heard++] = n->report;
-	if (t->listens_first && !founding_has_listened(r))
+	/* A node that is too old cannot report that it has taken over already. */
+	if ((t->listens_first && !founding_has_listened(r)) || old_peers_exist(r))
 		return ERR_OK;
 	if (t->listens_until.ns == 0)
 		t->listens_until = instant_add(r->now, LISTEN);

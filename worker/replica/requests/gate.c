@@ -439,17 +439,11 @@ static bool is_needless_credential(const struct replica *r, struct bytes credent
 	       (principals_identify(r->principals, credential, &caller) && caller.principal == 0);
 }
 
-bool gate_needs_vouching(const struct replica *r, struct bytes credential)
-{
-	return credential.size > 0 && credential.data[0] != CREDENTIAL_TOKEN &&
-	       !is_needless_credential(r, credential);
-}
-
 bool gate_admits_remote(struct replica *r, struct pending *p, bool relays)
 {
 	const bool is_needless = is_needless_credential(r, blob_bytes(p->unvouched));
 
-	/* This node may not know yet that access control is on, or that the certificate is linked. Earlier versions lack ERR_UNVOUCHED. */
+	/* This node may not know yet that access control is on, or that the certificate is linked. The asker makes it ERR_UNVOUCHED. */
 	if (!is_needless)
 		answer_error(r, p, ERR_FOREIGN, APPLIED_NO, err_text(ERR_UNVOUCHED));
 	else if (p->caught_up)

@@ -61,8 +61,6 @@ struct bytes gate_believe(const struct replica *r, uint64_t from, struct bytes c
 /* For a request whose credential was not believed: may it run without one? If not, it was answered or waits.
  * `relays`: this node cannot use its own state for it. */
 bool gate_admits_remote(struct replica *r, struct pending *p, bool relays);
-/* As far as this node knows, does the credential name a principal that only a member can vouch for? */
-bool gate_needs_vouching(const struct replica *r, struct bytes credential);
 /* The credential to send with a CHANGE or a TRANSFER; borrowed. */
 struct bytes gate_vouch(const struct replica *r, const struct pending *p);
 /* The leader's check of that credential. Errors: those of permit.h. */

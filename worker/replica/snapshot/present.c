@@ -4,7 +4,6 @@
 
 #include "worker/replica/base/read_barrier.h"
 
-#define CLOCK_WAIT_MS 1500 /* a leader of an earlier version never answers */
 #define APPLY_WAIT_MS 10000
 
 enum present_stage { PRESENT_UNWANTED, PRESENT_AWAITS_CLOCK, PRESENT_AWAITS_MAJORITY, PRESENT_AWAITS_STATE };
@@ -38,8 +37,8 @@ struct present present_take(struct replica *r, bool is_wanted)
 		return p->found;
 	} else if (p->stage == PRESENT_UNWANTED ||
 		   (p->stage != PRESENT_AWAITS_CLOCK && instant_passed(p->until, r->now))) {
-		p->found = (struct present){ 0 };
-		enter_present_stage(r, PRESENT_AWAITS_CLOCK, span_ms(CLOCK_WAIT_MS));
+		p->stage = PRESENT_AWAITS_CLOCK;
+		p->until = INSTANT_NEVER;
 	}
 	return (struct present){ 0 };
 }

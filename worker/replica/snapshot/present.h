@@ -9,8 +9,7 @@
  */
 struct present {
 	uint64_t index; /* this node has applied it; 0: the present is not known */
-	uint64_t
-	    wall_ms; /* no later entry was dated at or before it. 0: the leader is of an earlier version */
+	uint64_t wall_ms; /* no later entry was dated at or before it. */
 };
 
 void present_init(struct replica *r);
@@ -22,7 +21,7 @@ bool present_needs_clock(const struct replica *r);
 void present_tell_clock(struct replica *r, uint64_t to);
 void on_clock(struct replica *r, uint64_t from, const struct peer_clock *m);
 
-/* Call it before raft runs. Asks for a read index once the leader's clock has come, or the wait for it is over. */
+/* Call it before raft runs. Asks for a read index once the leader's clock has come. */
 void present_question(struct replica *r);
 void present_read_done(struct replica *r, const struct raft_read_done *done);
 

@@ -169,10 +169,7 @@ static void tell_other_shippers(struct replica *r, const struct peer_shipped *sh
 	const struct raft_config *c = raft_config(r->raft);
 
 	for (size_t i = 0; i < c->count; i++) {
-		const struct node *n = node_find(r, c->members[i]);
-
-		if (c->members[i] == r->identity.incarnation || n == NULL ||
-		    n->level < FEATURE_LEVEL_SHIPPING)
+		if (c->members[i] == r->identity.incarnation)
 			continue;
 		if (shipped != NULL) {
 			wire_put_u8(&r->frame, PEER_SHIPPED);

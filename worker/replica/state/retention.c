@@ -84,7 +84,6 @@ void retention_show(struct replica *r)
 
 	archiver_look(r->retention->archiver);
 	metric_set(r->metrics->window_bytes, roundup(extent.bytes, SHOWN_BYTES_STEP));
-	metric_set(r->metrics->window_memory_bytes, roundup(extent.bytes, SHOWN_BYTES_STEP));
 	metric_set(r->metrics->window_changes, extent.changes);
 	metric_set(r->metrics->window_floor, floor);
 	if (since_ms != 0)

@@ -9,6 +9,6 @@ data:
   BOOTSTRAP: "no"
   MEMBERS: ""
   {{- if and .Values.access.enabled .Values.hooks }}
-  # Closes a new cluster. Holdfast 0.11 ignores it, and is closed by the Job {{ $name }}-setup.
+  # Closes a new cluster. A change here restarts no pod.
   HOLDFAST_FIRST_ADMIN: {{ include "holdfast.adminName" . | quote }}
   {{- end }}

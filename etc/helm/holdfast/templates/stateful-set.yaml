@@ -76,7 +76,6 @@
             - --cluster-tls-key=/etc/holdfast-keys/tls/tls.key
             {{- end }}
             {{- if and .Values.access.enabled (not .Values.hooks) }}
-            # Holdfast 0.11 must fail on this flag, because no Job would close its cluster.
             - {{ print "--access-first-admin=" (include "holdfast.adminName" .) | quote }}
             {{- end }}
             {{- if (.Values.consul).enabled }}

@@ -76,7 +76,7 @@ CASES = [
     ("FrequentElections", {"elections_won_total": "0+1"}, {}),
     ("WorkerDied", {}, {"worker_restarts_total": "0+1"}),
     ("DiskFull", {}, {"full": "1+0"}),
-    ("DiskFilling", {}, {"free_bytes": "9e9-1e8"}),
+    ("DiskFilling", {}, {"free_bytes": "9e9-1e8", "free_mark_bytes": "192e6+0"}),
     ("DiskFilling", {}, {"free_bytes": "15e6+0", "free_mark_bytes": "12e6+0"}),
     ("", {}, {"free_bytes": "100e6+0", "free_mark_bytes": "12e6+0"}),
     ("QuotaAlarm", {"quota_alarm": "1+0"}, {}),

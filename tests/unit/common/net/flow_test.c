@@ -32,7 +32,6 @@ static void test_an_address_is_read_from_its_flow(void **state)
 	expect_name(flow_at("::1"), "::1");
 	expect_name(flow_at("::"), "unix");
 	expect_name(FLOW_NONE, "this node");
-	expect_name(flow_of_node(UINT64_MAX), "another node");
 }
 
 static void test_one_network_of_ipv6_is_one_flow(void **state)

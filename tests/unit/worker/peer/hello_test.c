@@ -54,6 +54,26 @@ static const struct row {
 	{ "d13: lower start, other boot", 3, 5, 7, 7, 222, 3, 23, { .start = 4, .boot = 22 }, HELLO_OLD },
 };
 
+static void only_the_previous_release_is_welcome_and_any_probe(void **state)
+{
+	const struct peer_hello mine = { 1, 2, .cluster = 7, .incarnation = MINE };
+	struct peer_hello theirs = { 1, 1, .cluster = 7, .incarnation = 222, .start = 1,
+		.id = bytes_text("n2") };
+	const struct hello_known unknown = { 0 };
+
+	(void)state;
+	assert_int_equal(hello_check(&mine, &theirs, unknown), HELLO_WELCOME);
+	theirs.peer = bytes_text("n2:1");
+	for (theirs.level = 0; theirs.level <= FEATURE_LEVEL_MOST + 1; theirs.level++)
+		assert_int_equal(hello_check(&mine, &theirs, unknown),
+		    theirs.level < FEATURE_LEVEL_PREVIOUS ? HELLO_TOO_OLD : HELLO_WELCOME);
+	assert_true(hello_verdict_shared(HELLO_TOO_OLD));
+	/* A lone founder must still hear the late call of its old cluster. */
+	theirs.level = 0;
+	theirs.cluster = 8;
+	assert_int_equal(hello_check(&mine, &theirs, unknown), HELLO_FOREIGN);
+}
+
 static void d13_m12_who_is_welcome(void **state)
 {
 	(void)state;
@@ -133,7 +153,9 @@ static void golden_bytes(void **state)
 static void texts_and_counters_have_limits(void **state)
 {
 	const struct peer_hello mine = { .incarnation = MINE };
-	const struct peer_hello good = { .incarnation = 222, .start = 1, .id = bytes_text("n2") };
+	const struct peer_hello good = {
+		.incarnation = 222, .start = 1, .id = bytes_text("n2"), .level = FEATURE_LEVEL_MOST
+	};
 	const struct hello_known unknown = { .start = 0 };
 	struct peer_hello h;
 	struct bytes *texts[] = { &h.id, &h.peer, &h.http, &h.build, &h.dialed, &h.peer_urls, &h.client_urls,
@@ -170,6 +192,7 @@ int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(d13_m12_who_is_welcome),
+		cmocka_unit_test(only_the_previous_release_is_welcome_and_any_probe),
 		cmocka_unit_test(golden_bytes),
 		cmocka_unit_test(texts_and_counters_have_limits),
 	};

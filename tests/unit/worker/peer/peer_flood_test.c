@@ -51,6 +51,7 @@ static void say_hello(int fd, uint64_t incarnation)
 	struct peer_hello hello = {
 		.version_least = PEER_VERSION_LEAST,
 		.version_most = PEER_VERSION_MOST,
+		.level = FEATURE_LEVEL_MOST,
 		.cluster = 7,
 		.incarnation = incarnation,
 		.start = 1,

@@ -100,24 +100,6 @@ static uint64_t bytes_sent_to_b(struct bytes frame)
 	return channel_traffic().sent - before;
 }
 
-/* A piece would be of a type that it does not know. */
-static void a_node_of_an_earlier_version_is_sent_no_pieces(void **state)
-{
-	struct buf frame = { 0 };
-
-	(void)state;
-	net_open(0);
-	net_open(1);
-	B->hello.version_most = PEER_VERSION_LEAST;
-	net_speak(A);
-	net_speak(B);
-	net_dial(A, B);
-	net_await(a_dialed_b);
-	memset(buf_extend(&frame, 1000000), PEER_TELL, 1000000);
-	assert_int_equal(bytes_sent_to_b(buf_bytes(&frame)), frame.size + FRAME_HEAD_BYTES);
-	buf_free(&frame);
-}
-
 #define ANSWERS 6
 #define ANSWER_BYTES ((size_t)2 * 1024 * 1024)
 
@@ -670,8 +652,6 @@ int main(void)
 		cmocka_unit_test_setup_teardown(both_sides_hear_a_hello, net_setup, net_teardown),
 		cmocka_unit_test_setup_teardown(frames_come_in_order_and_whole, net_setup, net_teardown),
 		cmocka_unit_test_setup_teardown(the_largest_frame_passes, net_setup, net_teardown),
-		cmocka_unit_test_setup_teardown(
-		    a_node_of_an_earlier_version_is_sent_no_pieces, net_setup, net_teardown),
 		cmocka_unit_test_setup_teardown(
 		    answers_find_room_and_a_heartbeat_does_not_wait_for_them, net_setup, net_teardown),
 		cmocka_unit_test_setup_teardown(

@@ -51,19 +51,19 @@ static void put_answer(struct ends *e, size_t size)
 }
 
 /* The next frame or piece. */
-static struct bytes next(struct ends *e, bool pieces)
+static struct bytes next(struct ends *e)
 {
 	struct bytes payload;
 
 	buf_clear(&e->wire);
-	assert_true(send_queues_next(&e->send_queues, pieces, &e->wire));
+	assert_true(send_queues_next(&e->send_queues, &e->wire));
 	assert_int_equal(frame_get(buf_bytes(&e->wire), PEER_FRAME_BYTES_TAKEN, &payload), FRAME_WHOLE);
 	return payload;
 }
 
 static void end(struct ends *e)
 {
-	assert_false(send_queues_next(&e->send_queues, true, &e->wire));
+	assert_false(send_queues_next(&e->send_queues, &e->wire));
 	send_queues_free(&e->send_queues);
 	parts_free(&e->parts);
 	buf_free(&e->wire);
@@ -77,13 +77,13 @@ static void a_heartbeat_waits_for_a_piece_and_not_for_what_is_long(void **state)
 	(void)state;
 	put_answer(&e, LONG_BYTES);
 	put_append(&e, LONG_BYTES);
-	assert_true(next(&e, true).size < SEND_QUEUES_PIECE_BYTES + 100);
+	assert_true(next(&e).size < SEND_QUEUES_PIECE_BYTES + 100);
 	put_heartbeat(&e);
-	assert_int_equal(next(&e, true).data[1], RAFT_HEARTBEAT);
+	assert_int_equal(next(&e).data[1], RAFT_HEARTBEAT);
 	while (send_queues_unsent(&e.send_queues, CLASS_ENTRIES) +
 		   send_queues_unsent(&e.send_queues, CLASS_BULK) >
 	       0) {
-		assert_true(parts_take(&e.parts, next(&e, true), &whole));
+		assert_true(parts_take(&e.parts, next(&e), &whole));
 		parts_drop(&e.parts, whole);
 	}
 	end(&e);
@@ -103,7 +103,7 @@ static void pieces_make_their_frames_again(void **state)
 	}
 	put_append(&e, 100);
 	while (answers + appends < 7) {
-		struct bytes frame = next(&e, true);
+		struct bytes frame = next(&e);
 
 		whole = frame;
 		if (frame.data[0] == PEER_PIECE)
@@ -134,7 +134,7 @@ static void bulk_and_the_log_both_get_on(void **state)
 		put_append(&e, 1000);
 	while (send_queues_unsent(&e.send_queues, CLASS_ENTRIES) > 0 &&
 	       send_queues_unsent(&e.send_queues, CLASS_BULK) > 0) {
-		struct bytes frame = next(&e, true);
+		struct bytes frame = next(&e);
 
 		*(frame.data[0] == PEER_PIECE ? &bulk : &entries) += frame.size;
 	}
@@ -142,26 +142,7 @@ static void bulk_and_the_log_both_get_on(void **state)
 	while (send_queues_unsent(&e.send_queues, CLASS_ENTRIES) +
 		   send_queues_unsent(&e.send_queues, CLASS_BULK) >
 	       0)
-		next(&e, true);
-	end(&e);
-}
-
-static void a_node_of_an_earlier_version_gets_whole_frames(void **state)
-{
-	struct ends e = { 0 };
-	struct bytes frame;
-
-	(void)state;
-	put_answer(&e, LONG_BYTES);
-	put_answer(&e, LONG_BYTES);
-	assert_int_equal(next(&e, false).size, LONG_BYTES);
-	put_append(&e, LONG_BYTES);
-	put_heartbeat(&e);
-	assert_int_equal(next(&e, false).data[1], RAFT_HEARTBEAT);
-	assert_int_equal(next(&e, false).data[1], RAFT_APPEND);
-	frame = next(&e, false);
-	assert_int_equal(frame.size, LONG_BYTES);
-	assert_int_equal(frame.data[0], PEER_TELL);
+		next(&e);
 	end(&e);
 }
 
@@ -219,11 +200,13 @@ static void lent_entries_arrive_as_if_they_were_copied_and_may_be_dropped_meanwh
 	for (int i = 0; i < 3; i++)
 		send_queues_put(&e.send_queues, rope_of(buf_bytes(&text), buf_bytes(&loans)));
 	raft_message_free(&m);
-	assert_true(bytes_equal(next(&e, false), buf_bytes(&copied)));
-	do
-		assert_true(parts_take(&e.parts, next(&e, true), &whole));
-	while (whole.size == 0);
-	assert_true(bytes_equal(whole, buf_bytes(&copied)));
+	for (int i = 0; i < 2; i++) {
+		do
+			assert_true(parts_take(&e.parts, next(&e), &whole));
+		while (whole.size == 0);
+		assert_true(bytes_equal(whole, buf_bytes(&copied)));
+		parts_drop(&e.parts, whole);
+	}
 	assert_int_equal(send_queues_unsent(&e.send_queues, CLASS_ENTRIES), 4 + copied.size);
 	send_queues_free(&e.send_queues);
 	end(&e);
@@ -239,7 +222,6 @@ int main(void)
 		cmocka_unit_test(a_heartbeat_waits_for_a_piece_and_not_for_what_is_long),
 		cmocka_unit_test(pieces_make_their_frames_again),
 		cmocka_unit_test(bulk_and_the_log_both_get_on),
-		cmocka_unit_test(a_node_of_an_earlier_version_gets_whole_frames),
 		cmocka_unit_test(pieces_of_no_frame_are_refused),
 	};
 

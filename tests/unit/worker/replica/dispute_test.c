@@ -109,26 +109,6 @@ static void agreement_before_a_dispute_does_not_end_it(void **state)
 	alone_free(a);
 }
 
-/* It would never ask for the comparison that ends the dispute. */
-static void word_of_a_leader_that_forgets_disputes_counts(void **state)
-{
-	struct alone *a = follower_in_dispute();
-
-	(void)state;
-	a->forget_disputes = true;
-	restart(a);
-	assert_int_equal(status_of(a).disputed, EVERY);
-	follow_n3(a);
-	assert_int_equal(status_of(a).disputed, 0);
-	assert_int_equal(alone_sent(a, PEER_DISPUTED), 0);
-	/* What another leader found is over. */
-	hear_agreed(a, 2, (struct peer_agreed){ .term = TERM, .disputed = EVERY });
-	assert_int_equal(status_of(a).disputed, 0);
-	hear_agreed(a, 3, (struct peer_agreed){ .term = TERM + 1, .disputed = EVERY });
-	assert_int_equal(status_of(a).disputed, EVERY);
-	alone_free(a);
-}
-
 static void read_under_way_is_refused_when_a_dispute_comes(void **state)
 {
 	struct alone *a = follower_at(EVERY);
@@ -386,7 +366,6 @@ int main(void)
 		cmocka_unit_test(dispute_outlives_the_process_and_so_does_its_end),
 		cmocka_unit_test(dispute_ends_only_when_its_own_state_was_compared),
 		cmocka_unit_test(agreement_before_a_dispute_does_not_end_it),
-		cmocka_unit_test(word_of_a_leader_that_forgets_disputes_counts),
 		cmocka_unit_test(read_under_way_is_refused_when_a_dispute_comes),
 		cmocka_unit_test(voters_without_a_majority_stop_writes),
 		cmocka_unit_test(forwarded_write_is_refused_in_a_dispute),

@@ -46,7 +46,7 @@ static enum grpc_code render_etcd_range(struct unary_call *c, const struct answe
 }
 
 const struct unary etcd_range = { &etcd__range_request__descriptor, parse_etcd_range, render_etcd_range,
-	{ ERR_COMPACTED, ERR_VERSION } };
+	{ ERR_COMPACTED } };
 
 /* Only the last chunk has the header, with the revision of the first. */
 static enum grpc_code render_range_chunk(struct unary_call *c, const struct answer *a)
@@ -67,4 +67,4 @@ static enum grpc_code render_range_chunk(struct unary_call *c, const struct answ
 }
 
 const struct unary etcd_range_stream = { &etcd__range_request__descriptor, parse_etcd_range,
-	render_range_chunk, { ERR_COMPACTED, ERR_VERSION } };
+	render_range_chunk, { ERR_COMPACTED } };

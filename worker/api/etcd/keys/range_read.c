@@ -414,12 +414,5 @@ static enum grpc_code send_answer(struct range_read *l, struct unary_call *c, co
 
 enum grpc_code range_read_receive(struct range_read *l, struct unary_call *c, const struct answer *a)
 {
-	if (l->phase == RANGE_SENDING)
-		return send_answer(l, c, a);
-	if (a->error != ERR_VERSION || (l->pager.step.flags & KV_SIZES) == 0)
-		return examine_page(l, c, a);
-	/* Below feature level 10 the first pass has to read the values. */
-	l->pager.step.flags &= (uint8_t)~KV_SIZES;
-	range_read_ask(l, c);
-	return GRPC_OK;
+	return l->phase == RANGE_SENDING ? send_answer(l, c, a) : examine_page(l, c, a);
 }

@@ -38,4 +38,4 @@ static enum grpc_code render_etcd_txn(struct unary_call *c, const struct answer 
 }
 
 const struct unary etcd_txn = { &etcd__txn_request__descriptor, parse_etcd_txn, render_etcd_txn,
-	{ ERR_CONDITION, ERR_TOO_LARGE, ERR_COMPACTED, ERR_VERSION } };
+	{ ERR_CONDITION, ERR_TOO_LARGE, ERR_COMPACTED } };

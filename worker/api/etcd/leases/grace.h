@@ -7,7 +7,7 @@
  * true if this node takes them with a login that has ended, and for a public lease with none (docs/decisions/0083). */
 static inline bool grace_is_given(const struct call_node *node)
 {
-	return call_mode_has(node, ETCD_MODE_RENEWAL_GRACE) && node->level >= FEATURE_LEVEL_RENEWALS;
+	return call_mode_has(node, ETCD_MODE_RENEWAL_GRACE);
 }
 
 #endif

@@ -123,7 +123,7 @@ static void answer_keep_alive(struct call *c, const struct call_answer *given)
 	k->stream.awaits_grace = false;
 	if (a.error == ERR_OK && r->id != 0 && !kv_lease_get(&records, &lease))
 		a.error = ERR_INTERNAL;
-	if (a.error == ERR_OK || a.error == ERR_NO_LEASE || (a.error == ERR_VERSION && r->id < 0)) {
+	if (a.error == ERR_OK || a.error == ERR_NO_LEASE) {
 		r->ttl_s = (int64_t)((lease.ttl_ms + 999) / 1000);
 		r->revision = a.result.revision != 0 ? a.result.revision : c->env->node.revision;
 		put_renewals(c);

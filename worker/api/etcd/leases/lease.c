@@ -109,7 +109,7 @@ static enum grpc_code parse_etcd_time_to_live(struct unary_call *c, const void *
 	struct lease_read *l;
 
 	step.limit = q->keys ? 0 : 1;
-	step.flags |= !q->keys && c->node->level >= FEATURE_LEVEL_ROLES ? KV_KEYS_ONLY : 0;
+	step.flags |= !q->keys ? KV_KEYS_ONLY : 0;
 	step.options = !q->keys && grace_is_given(c->node) ? KV_IF_PUBLIC : 0;
 	l = begin_lease_read(c, &step);
 	l->id = q->id;
@@ -148,8 +148,6 @@ static enum grpc_code render_etcd_time_to_live(struct unary_call *c, const struc
 	response.header = &header;
 	response.id = l->id;
 	pager_receive(&l->pager, &a->result);
-	if (a->error == ERR_VERSION && l->id > 0)
-		return etcd_fail_for(&c->op->why, a);
 	/* Each page begins with the lease itself. */
 	if (a->error != ERR_OK || !kv_lease_get(&l->pager.records, &lease)) {
 		c->out->size = start;
@@ -168,7 +166,7 @@ static enum grpc_code render_etcd_time_to_live(struct unary_call *c, const struc
 }
 
 const struct unary etcd_lease_time_to_live = { &etcd__lease_time_to_live_request__descriptor,
-	parse_etcd_time_to_live, render_etcd_time_to_live, { ERR_NO_LEASE, ERR_VERSION } };
+	parse_etcd_time_to_live, render_etcd_time_to_live, { ERR_NO_LEASE } };
 
 /* --- LeaseLeases: the pages come in the order of ids, but etcd lists the lease first that ends first --- */
 
@@ -216,15 +214,6 @@ static enum grpc_code render_etcd_leases(struct unary_call *c, const struct answ
 	struct lease_read *l = c->state;
 	struct kv_lease_end end;
 
-	/* Below feature level 9 the pages have no exact ends, only the times that are left. */
-	if (a->error == ERR_VERSION && (l->pager.step.flags & KV_KEYS_ONLY) != 0) {
-		l->pager.step.flags = KV_EXTENDED;
-		pager_rewind(&l->pager);
-		buf_clear(&l->ends);
-		return ask_lease_page(c, l);
-	}
-	if (a->error != ERR_OK)
-		return etcd_fail_for(&c->op->why, a);
 	pager_receive(&l->pager, &a->result);
 	while (pager_next_lease(&l->pager, &end))
 		buf_append(&l->ends, bytes_of(&end, sizeof(end)));
@@ -237,4 +226,4 @@ static enum grpc_code render_etcd_leases(struct unary_call *c, const struct answ
 }
 
 const struct unary etcd_lease_leases = { &etcd__empty__descriptor, parse_etcd_leases, render_etcd_leases,
-	{ ERR_VERSION } };
+	{ 0 } };

@@ -57,14 +57,12 @@ static void make_join(struct operation *op, const struct contender *w)
 }
 
 /* A look reads the lease too, because a key can outlive its lease for a moment. The user may be unable to read its other keys. */
-static void make_look(struct operation *op, const struct contender *w, unsigned level)
+static void make_look(struct operation *op, const struct contender *w)
 {
-	const bool skips_keys = !w->owns_lease && level >= FEATURE_LEVEL_ROLES;
-
 	op->kind = REQUEST_READ;
 	operation_begin_steps(op);
 	kv_step_put(&op->txn, &(struct kv_step){ .kind = w->owns_lease ? STEP_RENEW : STEP_GET_LEASE,
-				  .flags = KV_EXTENDED | (skips_keys ? KV_KEYS_ONLY : 0),
+				  .flags = KV_EXTENDED | (w->owns_lease ? 0 : KV_KEYS_ONLY),
 				  .lease = w->lease,
 				  .limit = w->owns_lease ? 0 : 1 });
 	kv_step_put(&op->txn, &(struct kv_step){ .kind = STEP_GET, .key = buf_bytes(&w->key) });
@@ -112,7 +110,7 @@ static void enter_stage(struct call *c, enum contender_stage stage)
 	else if (stage == CONTENDER_WITHDRAWS)
 		make_withdrawal(op, w);
 	else
-		make_look(op, w, c->env->node.level);
+		make_look(op, w);
 	w->stage = stage;
 	long_poll_ask(c, &w->poll);
 }

@@ -60,10 +60,6 @@ void relay_route(struct replica *r, struct pending *p, const struct raft_view *v
 
 	if (level_is_beyond(r, whom, p->needs))
 		refuse_for_level(r, p);
-	else if (whom != 0 && relay_is_outside(r) && !node_find(r, whom)->refuses_unvouched &&
-		 gate_needs_vouching(r, buf_bytes(&p->credential)))
-		answer_error(r, p, ERR_UNVOUCHED,
-		    p->kind == REQUEST_CHANGE && p->term != 0 ? APPLIED_UNKNOWN : APPLIED_NO, "");
 	else if (whom != 0)
 		forward_whole(r, p, whom, LEVEL_LINEARIZABLE, true);
 	else

@@ -74,12 +74,6 @@ static struct span time_here(const struct replica *r, uint32_t said_ms)
 	return (struct span){ said.ns / 10 * 9 };
 }
 
-/* The anonymous clients of an older node count as one. */
-static uint64_t flow_as_said(uint64_t from, uint64_t said)
-{
-	return said != FLOW_NONE ? said : flow_of_node(from);
-}
-
 /* Why the leader must not propose this write now; ERR_OK if it may. */
 static enum err check_proposal(const struct replica *r, const struct kv_command *c, struct span left)
 {
@@ -104,7 +98,6 @@ void on_forward(struct replica *r, uint64_t from, const struct peer_forward *m)
 
 	if (r->raft == NULL || !kv_command_get(&reader, &c))
 		return;
-	/* Nodes of earlier versions accept larger operations. */
 	if (c.txn.size > kv_limits(r->meta.level)->txn_bytes) {
 		send_refuse(r, from, m->term, m->number, ERR_TOO_LARGE);
 		return;
@@ -128,8 +121,7 @@ void on_forward(struct replica *r, uint64_t from, const struct peer_forward *m)
 		send_refuse(r, from, m->term, m->number, e);
 		return;
 	}
-	e = write_turns_take_forwarded(
-	    r, from, m, flow_of_principal(c.principal, flow_as_said(from, m->flow)), left);
+	e = write_turns_take_forwarded(r, from, m, flow_of_principal(c.principal, m->flow), left);
 	if (e != ERR_OK)
 		send_refuse(r, from, m->term, m->number, e);
 }
@@ -234,7 +226,7 @@ void on_ask(struct replica *r, uint64_t from, const struct peer_ask *m)
 		.level = m->level,
 		.time_ms = (uint32_t)span_to_ms(time_here(r, m->time_ms)),
 		.min_revision = m->min_revision,
-		.flow = flow_as_said(from, m->flow),
+		.flow = m->flow,
 		.credential = gate_believe(r, from, m->credential),
 		.token = m->token,
 		.operation = m->operation };
@@ -252,12 +244,6 @@ void on_ask(struct replica *r, uint64_t from, const struct peer_ask *m)
 	}
 	if (m->relayed != 0 && !takes_part(r)) {
 		refuse_ask(r, a, m, ERR_NOT_LEADER, "is no member of the cluster either");
-		return;
-	}
-	/* A removed node may still run the version that the members have left. It would misread records with bylines. */
-	if (r->meta.level >= FEATURE_LEVEL_BYLINES && a->level < FEATURE_LEVEL_BYLINES &&
-	    (m->kind == REQUEST_READ || m->kind == REQUEST_WRITE)) {
-		refuse_ask(r, a, m, ERR_FOREIGN, "has a later version, whose answers this node cannot read");
 		return;
 	}
 	token_clock_follow(r);

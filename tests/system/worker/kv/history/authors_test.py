@@ -182,7 +182,7 @@ def test_no_route_filter_error_or_size_tells_an_author_without_the_right(nodes, 
     for route in "/v1/history", "/v1/history/app/1":
         assert len({guest.ask(f"GET {route}?by={name}", status=401 if is_anonymous else 403).text for name in (SECRET, "nobody")}) == 1
     assert not guest("GET /v1/whoami")["sees_authors"] and SECRET not in guest.ask("GET /metrics").text
-    assert metric_of(team.node, "window_bytes") % 4096 == metric_of(team.node, "window_memory_bytes") % 4096 == 0
+    assert metric_of(team.node, "window_bytes") % 4096 == 0
 
 
 def test_open_watches_and_repeated_results_follow_the_setting(nodes):

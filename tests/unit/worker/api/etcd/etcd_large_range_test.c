@@ -149,8 +149,6 @@ static void a_large_range_holds_one_page(void **state)
 	q = range_of_all();
 	q.max_mod_revision = 6;
 	expect_streamed(&q, KEYS / 2, false, first_half_of_each_ten);
-	d.read_level = 9;
-	expect_streamed(&q, KEYS / 2, false, first_half_of_each_ten);
 }
 
 static void a_page_of_kubernetes_is_read_once(void **state)
@@ -172,9 +170,6 @@ static void a_sorted_range_keeps_no_values_but_those_that_it_sorts_by(void **sta
 	q.sort_order = ETCD__SORT_ORDER__DESCEND;
 	expect_streamed(&q, KEYS, false, newest_first);
 	q.limit = 3;
-	expect_records(&q, 3, true, newest_first);
-	assert_in_range(d.most_bytes, 1, 16 * 1024);
-	d.read_level = 9;
 	expect_records(&q, 3, true, newest_first);
 	assert_in_range(d.most_bytes, 1, 16 * 1024);
 	q.sort_target = ETCD__SORT_TARGET__BY_VALUE;

@@ -516,19 +516,6 @@ static void leases_that_end_together_are_listed_in_the_order_of_their_grants(voi
 	assert_int_equal(r->leases[1200]->id, 5000);
 }
 
-static void leases_are_listed_below_the_level_of_their_exact_ends(void **state)
-{
-	Etcd__LeaseLeasesResponse *r;
-
-	(void)state;
-	grant_alone(1, 9000);
-	grant_alone(2, 8000);
-	d.read_level = 8;
-	assert_int_equal(etcd_drive_call(&d, &etcd_lease_leases, bytes_text("")), GRPC_OK);
-	r = RESPONSE(lease_leases_response);
-	assert_true(d.operations == 2 && r->n_leases == 2 && r->leases[0]->id == 2 && r->leases[1]->id == 1);
-}
-
 static void a_member_has_a_url_that_the_client_can_use(void **state)
 {
 	static const char *const cases[][3] = {
@@ -626,7 +613,6 @@ int main(void)
 		TEST(the_longest_key_can_be_read_in_every_way),
 		TEST(leases_and_their_keys_come_whole),
 		TEST(leases_that_end_together_are_listed_in_the_order_of_their_grants),
-		TEST(leases_are_listed_below_the_level_of_their_exact_ends),
 		TEST(a_member_has_a_url_that_the_client_can_use),
 		TEST(a_full_disk_is_an_alarm_that_nobody_can_disarm),
 		TEST(a_removal_takes_only_the_member_that_it_names),

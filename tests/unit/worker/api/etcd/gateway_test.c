@@ -154,7 +154,7 @@ static void a_stream_is_cut_into_objects_wherever_its_pieces_end(void **state)
 	for (size_t i = 0; i < body.size; i++)
 		fake_call_ops(f)->input(&f->call, bytes_of(body.data + i, 1), i + 1 == body.size);
 	assert_int_equal(f->count, 2);
-	fake_call_answer(f, 0, &(struct ipc_answer){ .error = ERR_VERSION });
+	fake_call_answer(f, 0, &(struct ipc_answer){ .error = ERR_NO_LEASE });
 	assert_true(f->call.in_lines && f->env.input == 0);
 	fake_call_answer(f, 1, &(struct ipc_answer){ .error = ERR_FORBIDDEN });
 	expect_end(f, 200,

@@ -246,19 +246,6 @@ static void lowest_id_founds_whatever_the_order_of_the_list(void **state)
 	alone_free(a);
 }
 
-/* One of a version that says no list lets the first of its own found the cluster: both must not do so. */
-static void lowest_id_leaves_it_to_the_first_of_a_list_that_is_not_said(void **state)
-{
-	struct alone *a = among("n3=n3:1, n1=n1:1, n2=n2:1", "");
-
-	(void)state;
-	assert_false(has_formed(a));
-	alone_free(a);
-	a = among(LIST, "");
-	assert_true(has_formed(a));
-	alone_free(a);
-}
-
 static void lists_that_differ_form_nothing_until_they_are_corrected(void **state)
 {
 	struct alone *a = alone_new(LIST);
@@ -521,7 +508,6 @@ int main(void)
 		cmocka_unit_test(claim_that_comes_while_a_cluster_is_formed_is_too_late),
 		cmocka_unit_test(strangers_are_forgotten_and_neighbours_are_not),
 		cmocka_unit_test(lowest_id_founds_whatever_the_order_of_the_list),
-		cmocka_unit_test(lowest_id_leaves_it_to_the_first_of_a_list_that_is_not_said),
 		cmocka_unit_test(lists_that_differ_form_nothing_until_they_are_corrected),
 		cmocka_unit_test(node_that_is_not_listed_keeps_the_others_from_forming_while_it_is_there),
 		cmocka_unit_test(nobody_is_drawn_into_a_cluster_of_another_list),

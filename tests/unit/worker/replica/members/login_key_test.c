@@ -125,17 +125,14 @@ static size_t count_told(uint64_t to)
 	return count;
 }
 
-static void test_the_oldest_key_wins_also_from_a_program_without_epochs(void **state)
+static void test_the_oldest_key_wins(void **state)
 {
-	const struct ipc_login_key older = key_of(0, OLDER, 0);
-
 	(void)state;
 	join_at_level(FEATURE_LEVEL_ROLES);
 	receive_key(LEADER, key_of(0, NEWER, 0));
 	expect_key(0, 0, 0, OWN);
 	assert_int_equal(count_told(LEADER), 1);
-	receive_message(
-	    LEADER, (struct peer_login_key){ .key = bytes_of(older.secret, sizeof(older.secret)) });
+	receive_key(LEADER, key_of(0, OLDER, 0));
 	expect_key(0, 0, 0, OLDER);
 	assert_int_equal(count_told(OTHER), 1);
 }
@@ -347,12 +344,9 @@ static void test_a_stored_key_counts_only_in_its_cluster_and_undamaged(void **st
 static void test_a_first_key_file_takes_the_key_over(void **state)
 {
 	(void)state;
-	join_at_level(FEATURE_LEVEL_SETTINGS - 1);
-	a->level_most = a->level_said = FEATURE_LEVEL_SETTINGS;
+	join_at_level(FEATURE_LEVEL_MOST);
 	restart_with_source(7);
 	receive_key(LEADER, key_of(0, OLDER, 0));
-	expect_key(0, 0, 0, OLDER);
-	commit_members(FEATURE_LEVEL_SETTINGS, RAFT_VOTER, false);
 	expect_key(0, 0, 1, OLDER);
 	restart_with_source(8);
 	receive_key(LEADER, (struct ipc_login_key){ .turn = 1, .source = 7, .secret = { [7] = OLDER } });
@@ -414,8 +408,7 @@ int main(void)
 		    test_a_stored_key_counts_only_in_its_cluster_and_undamaged, end_alone),
 		cmocka_unit_test_teardown(
 		    test_a_stored_key_serves_and_spreads_only_after_catching_up, end_alone),
-		cmocka_unit_test_teardown(
-		    test_the_oldest_key_wins_also_from_a_program_without_epochs, end_alone),
+		cmocka_unit_test_teardown(test_the_oldest_key_wins, end_alone),
 		cmocka_unit_test_teardown(test_nothing_changes_the_key_below_the_level, end_alone),
 		cmocka_unit_test_teardown(
 		    test_a_removed_member_neither_gets_nor_gives_the_next_key, end_alone),

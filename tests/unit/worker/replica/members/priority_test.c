@@ -80,7 +80,7 @@ static void lead_for(struct alone *a, int64_t ms)
 	assert_int_equal(alone_view(a).role, RAFT_LEADER);
 }
 
-/* The played neighbours tell no priority, like those of an earlier version. */
+/* The played neighbours have the default. */
 static void only_a_priority_above_that_of_the_leader_asks(void **state)
 {
 	(void)state;

@@ -125,8 +125,6 @@ static void restart_with_all_that_was_acknowledged_counts(void **state)
 	(void)state;
 	expect_kept(all);
 	expect_kept((struct raft_pos){ all.term, all.index + 5 });
-	/* A node of the previous version does not say it. */
-	expect_kept((struct raft_pos){ 0, 0 });
 }
 
 /* The life that has acknowledged more since says hello once more: what it started with proves nothing. */

@@ -186,12 +186,6 @@ static void test_the_leader_tells_the_clients_of_a_follower_apart(void **state)
 	check_forwarded_flood(GREEDY, 2, MODEST);
 }
 
-static void test_an_older_follower_counts_as_one_client(void **state)
-{
-	(void)state;
-	check_forwarded_flood(FLOW_NONE, 3, FLOW_NONE);
-}
-
 /* The command is borrowed until alone_clear(). */
 static struct peer_forward last_forward(const struct alone *a)
 {
@@ -467,7 +461,6 @@ int main(void)
 		cmocka_unit_test(test_a_modest_write_passes_a_flood_that_keeps_its_order),
 		cmocka_unit_test(test_clients_that_wait_share_by_bytes),
 		cmocka_unit_test(test_the_leader_tells_the_clients_of_a_follower_apart),
-		cmocka_unit_test(test_an_older_follower_counts_as_one_client),
 		cmocka_unit_test(test_a_follower_holds_a_flood_back_and_its_numbers_rise),
 		cmocka_unit_test(test_a_quarantine_reroutes_the_held_writes_in_their_order),
 		cmocka_unit_test(test_an_unknown_token_buys_no_new_identity),

@@ -27,7 +27,7 @@ static int setup(void **state)
 	alone_elect(a);
 	for (int i = 0; i < 3; i++)
 		alone_accept_all(a);
-	assert_true(a->replica->meta.level >= FEATURE_LEVEL_SHIPPING);
+	assert_true(a->replica->meta.level >= FEATURE_LEVEL_BROWSING);
 	alone_clear(a);
 	return 0;
 }
@@ -114,23 +114,6 @@ static void a_leader_without_a_majority_finds_no_present(void **state)
 		assert_int_equal(want_present(*state).present_index, 0);
 		alone_pass(*state, 100);
 	}
-}
-
-static void under_a_leader_of_an_earlier_version_the_present_has_no_time(void **state)
-{
-	struct alone *a = *state;
-	struct ipc_duty duty;
-
-	follow(a);
-	want_present(a);
-	for (int i = 0; i < 16; i++) {
-		alone_pass(a, 100);
-		alone_raft(a,
-		    &(struct raft_message){ .type = RAFT_HEARTBEAT, .from = 2, .term = alone_view(a).term });
-	}
-	confirm_read(a, a->replica->meta.applied_index);
-	duty = want_present(a);
-	assert_true(duty.present_index == duty.applied && duty.present_ms == 0);
 }
 
 static void a_leader_tells_its_clock_only_to_a_shipper_that_asks(void **state)
@@ -254,8 +237,6 @@ int main(void)
 		    the_present_needs_a_majority_and_all_entries_that_the_leader_has_dated, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_leader_without_a_majority_finds_no_present, setup, teardown),
-		cmocka_unit_test_setup_teardown(
-		    under_a_leader_of_an_earlier_version_the_present_has_no_time, setup, teardown),
 		cmocka_unit_test_setup_teardown(
 		    a_leader_tells_its_clock_only_to_a_shipper_that_asks, setup, teardown),
 		cmocka_unit_test_setup_teardown(

@@ -1,4 +1,4 @@
-"""The feature level that records times and authors, beside a release that has neither."""
+"""The previous release beside today's authors, settings and continuous backup."""
 
 import glob
 import json
@@ -10,56 +10,39 @@ from nodes import bearer
 from steady_writer import Load
 from verdict import unless
 
-LEVEL = 16
 
+def test_an_upgrade_and_its_continuous_backup_across_the_level(old, new, verdict):
+    requires(old.complete)
+    target = tempfile.mkdtemp(dir=old.nodes.directory)
+    group = by_holdfastd(old, 3, ["--log-segment", "4MiB", "--backup-target", target, "--backup-interval", "200ms"])
+    root = bearer(guard(group[0])["root"])
 
-def upgrade_under_writes(group, new, root):
+    def bases():
+        return glob.glob(f"{target}/*/base/*")
+
+    def statuses():
+        return [node.json("GET", "/v1/status", None, root) for node in group]
+
+    def hashes():
+        states = statuses()
+        return all(state["revision"] == revision for state in states) and {state["hash"] for state in states}
+
+    group[0].wait_shipped(group[0].json("PUT", "/v1/kv/old", 1, root)["revision"])
+    old_bases = bases()
     with Load(group, root) as load:
         for node in reversed(group):
             load.wait_more(50)
             node.stop()
             node.start(new).ready()
-        wait_for(lambda: all(node.json("GET", "/v1/status", None, root)["feature_level"] >= LEVEL for node in group), "the level")
+        wait_for(lambda: all(state["feature_level"] == state["feature_level_most"] for state in statuses()), "the level")
         load.wait_more(50)
-
-
-def author_faults(node, root):
-    old, new = (node.json("GET", f"/v1/history/{key}", None, root)["versions"][0] for key in ("old", "new"))
-    headers = node.get("/v1/kv/old", root)[1]
-    return unless(old["by"] is None and new["by"] == "root" and "holdfast-by" not in headers, f"{old} {new} {headers}")
-
-
-def test_an_upgrade_and_its_continuous_backup_across_the_level(old, new, verdict):
-    requires(old.complete and "show_authors" not in old.manual)
-    target = tempfile.mkdtemp(dir=old.nodes.directory)
-
-    def bases():
-        return glob.glob(f"{target}/*/base/*")
-
-    group = by_holdfastd(old, 3, ["--log-segment", "4MiB", "--backup-target", target, "--backup-interval", "200ms"])
-    token = guard(group[0])["root"]
-    root, env = bearer(token), {"HOLDFAST_TOKEN": token}
-    group[0].wait_shipped(group[0].json("PUT", "/v1/kv/old", 1, root)["revision"])
-    old_bases = bases()
-    upgrade_under_writes(group, new, root)
-    wait_for(lambda: group[0].json("GET", "/v1/status", None, root)["backup"] == "continuous", "the backup's record")
     revision = group[0].json("PUT", "/v1/kv/new", 1, root)["revision"]
-
-    def hashes():
-        states = [node.json("GET", "/v1/status", None, root) for node in group]
-        return all(state["revision"] == revision for state in states) and {state["hash"] for state in states}
-
     seen = wait_for(hashes, "the last write on all nodes")
-    said = run([new.ctl, "-e", group[0].http, "history", "--long", "old"], env=env)[1]
-    verdict.probe("stored: after a rolling upgrade the hashes are equal, and only new keys have authors",
-                  unless(len(seen) == 1, str(seen)) + author_faults(group[0], root) + unless("(unknown)" in said, said))
     wait_for(lambda: any(node.gauge("backup_point_revision") == revision for node in group), "the continuous backup")
-    restored = Node(new.nodes, "restored", SMALL)
-    status, out, err = run(restored.command(new, "--restore", target))
+    status, out, err = run(Node(new.nodes, "restored", SMALL).command(new, "--restore", target))
     verdict.probe("stored: the old build's full backup and the later log replay to the same hash",
                   unless(status == 0 and set(re.findall(r"hash=(\w+)", out)) == seen, out + err)
                   + unless(old_bases and bases() == old_bases, "a later base"))
-    verdict.probe("stored: the restored keys have the same authors", author_faults(restored.start(new).ready(), root))
 
 
 def test_the_old_export_and_import_beside_authors(old, new, verdict):
