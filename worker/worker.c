@@ -345,9 +345,9 @@ void __gcov_dump(void) __attribute__((weak));
 void worker_exit(struct worker *w, int status)
 {
 	ipc_flush(w->supervisor);
-	/* After a failure the state stays open, so that nothing more is written to it. Berkeley DB links its cached pages by
-	 * offsets, which the leak checker cannot follow. */
-	if (status == EX_OK && __lsan_do_leak_check != NULL)
+	/* After a failure the state stays open, so that nothing more is written to it, and a standby never closes its own. Berkeley DB
+	 * links its cached pages by offsets, which the leak checker cannot follow. */
+	if (status == EX_OK && w->role->number != IPC_STANDBY && __lsan_do_leak_check != NULL)
 		__lsan_do_leak_check();
 	if (__gcov_dump != NULL)
 		__gcov_dump();

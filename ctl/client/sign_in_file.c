@@ -56,7 +56,8 @@ json_t *sign_in_file_read(void)
 		return json_array();
 	require_private(state_folder);
 	require_private(state_path);
-	if (json_is_array(all = json_load_file(state_path, 0, NULL)))
+	all = json_load_file(state_path, 0, NULL);
+	if (json_is_array(all))
 		return all;
 	if (!has_warned)
 		remark("warning: %s is corrupt, and is ignored; holdfastctl login replaces it", state_path);

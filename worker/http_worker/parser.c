@@ -264,6 +264,9 @@ bool parser_take(struct parser *p, struct exchange *x, const struct match *m, co
 		free_parse_job(j);
 		return false;
 	}
+	/* A route that gets a password wipes its body, which is now the copy. */
+	if (q->body.size > 0)
+		explicit_bzero((uint8_t *)q->body.data, q->body.size);
 	if (p->lane == NULL)
 		p->lane = lane_thread_new(
 		    p->http->worker->loop, "parser", (struct lane_work){ parse_jobs, on_job_parsed, p });

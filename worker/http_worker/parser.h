@@ -20,7 +20,7 @@ struct parsed {
 /* The thread starts with the first request. It lasts as long as the process. */
 struct parser *parser_new(struct http *h, void (*done)(struct http *h, const struct parsed *p));
 
-/* Takes a request, and sets the tag of its exchange. h->operation must have its credential. Returns false if there is no room. */
+/* Takes a request, wipes its body, and sets the tag of its exchange. h->operation must have its credential. Returns false if there is no room. */
 bool parser_take(struct parser *p, struct exchange *x, const struct match *m, const struct request *q);
 /* The client of an exchange is gone. Returns false if the tag is not the parser's. */
 bool parser_drop(struct parser *p, uint64_t tag);

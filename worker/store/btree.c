@@ -157,7 +157,7 @@ static int read_ahead(struct environment *s, DBC *cursor, uint32_t where, uint32
 		int error;
 
 		buf_clear(&s->found);
-		buf_reserve(&s->found, size);
+		buf_reserve_exactly(&s->found, size);
 		buf_append(&s->found, buf_bytes(&s->key));
 		key.data = s->found.data;
 		*data = dbt_behind(&s->bulk, size);
