@@ -116,7 +116,7 @@ def test_target(old, new, verdict, encrypted):
     verdict.probe(f"{title} serves revert --from, and its standby is promoted", shipped.promotion_faults())
 
 
-def copy_beside_writes(build, has_heartbeat):
+def copy_beside_writes(build):
     """A job copies a target in the order of its names, and so takes the heartbeat last."""
     def write():
         node.wait_shipped(node.json("PUT", "/v1/kv/a", 1)["revision"])
@@ -126,12 +126,12 @@ def copy_beside_writes(build, has_heartbeat):
 
     r, target = Record(), tempfile.mkdtemp(dir=build.nodes.directory)
     copy = target + ".copy"
-    (node,) = by_holdfastd(build, 1, ["--log-segment", "4MiB", "--backup-target", target] + ["--backup-heartbeat", "1s"] * has_heartbeat)
+    (node,) = by_holdfastd(build, 1, ["--log-segment", "4MiB", "--backup-target", target, "--backup-heartbeat", "1s"])
     write()
     write()
     shutil.copytree(target, copy, ignore=shutil.ignore_patterns("partial"))
     write()
-    for _ in range(2 * has_heartbeat):  # the first may have begun before the write
+    for _ in range(2):  # the first may have begun before the write
         before = heartbeats()
         wait_for(lambda: heartbeats() != before, "a heartbeat")
     node.stop()
@@ -143,5 +143,5 @@ def copy_beside_writes(build, has_heartbeat):
 
 
 def test_habits_with_a_target(old, new, verdict):
-    requires(old.has("[backup] retention"))
-    verdict.compare("habits with a target", copy_beside_writes(old, old.has("[backup] heartbeat")), copy_beside_writes(new, True))
+    requires(old.complete)
+    verdict.compare("habits with a target", copy_beside_writes(old), copy_beside_writes(new))
