@@ -3,7 +3,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/net/addr.h"
 #include "ctl/client/bearer.h"
 #include "ctl/client/endpoints.h"
 #include "ctl/client/sign_in.h"
@@ -25,21 +24,6 @@ bool site_is_foreign(const struct census *c, const struct site *s)
 	return status_is_foreign(s->status, c->view);
 }
 
-/* A member of version 0.11 may advertise an address that its certificate does not cover. */
-static void try_peer_host(struct site *s, struct query *q, struct span patience)
-{
-	struct trip *t = trip_start(s->by_peer, q, patience);
-
-	trip_finish(t);
-	if (t->status == 0) {
-		trip_free(t);
-		return;
-	}
-	trip_free(s->trip);
-	s->trip = t;
-	s->url = s->by_peer;
-}
-
 static void visit_sites(struct census *c, size_t from, struct span patience)
 {
 	struct query q = query_new("GET", "/v1/status");
@@ -48,8 +32,6 @@ static void visit_sites(struct census *c, size_t from, struct span patience)
 		s->trip = trip_start(s->url, &q, patience);
 	for (struct site *s = c->sites + from; s < c->sites + c->count; s++) {
 		trip_finish(s->trip);
-		if (s->by_peer != NULL && trip_is_misnamed(s->trip))
-			try_peer_host(s, &q, patience);
 		if (s->trip->status == 200 && doc_has(trip_json(s->trip), "incarnation"))
 			s->status = trip_json(s->trip);
 	}
@@ -94,14 +76,8 @@ static void extend_sign_in(const struct site *s)
 {
 	json_t *m;
 
-	for (size_t i = 0; (m = doc_at(s->status, "members", i)) != NULL; i++) {
-		char *by_peer =
-		    endpoint_at_peer_host(bytes_text(doc_text(m, "http")), bytes_text(doc_text(m, "peer")));
-
+	for (size_t i = 0; (m = doc_at(s->status, "members", i)) != NULL; i++)
 		sign_in_extend(s->url, doc_text(m, "http"));
-		sign_in_extend(s->url, by_peer);
-		free(by_peer);
-	}
 }
 
 /* Gives each member of the view a site. */
@@ -118,10 +94,8 @@ static void place_members(struct census *c)
 				found = true;
 			}
 		if (!found && c->count < SITES_MOST)
-			c->sites[c->count++] = (struct site){ .name = doc_text(m, "id"),
-				.url = doc_text(m, "http"),
-				.by_peer = endpoint_at_peer_host(
-				    bytes_text(doc_text(m, "http")), bytes_text(doc_text(m, "peer"))) };
+			c->sites[c->count++] =
+			    (struct site){ .name = doc_text(m, "id"), .url = doc_text(m, "http") };
 	}
 }
 
@@ -168,12 +142,6 @@ void census_take(struct census *c, struct span patience)
 	}
 }
 
-static void free_site(struct site *s)
-{
-	trip_free(s->trip);
-	free(s->by_peer);
-}
-
 void census_drop_standbys(struct census *c)
 {
 	size_t kept = 0;
@@ -182,7 +150,7 @@ void census_drop_standbys(struct census *c)
 		return;
 	for (size_t i = 0; i < c->count; i++)
 		if (c->sites[i].member == NULL && trip_has_met_standby(c->sites[i].trip))
-			free_site(&c->sites[i]);
+			trip_free(c->sites[i].trip);
 		else
 			c->sites[kept++] = c->sites[i];
 	c->count = kept;
@@ -191,7 +159,7 @@ void census_drop_standbys(struct census *c)
 void census_free(struct census *c)
 {
 	for (size_t i = 0; i < c->count; i++)
-		free_site(&c->sites[i]);
+		trip_free(c->sites[i].trip);
 }
 
 void census_fetch(const struct census *c, const char *path, struct trip *out[SITES_MOST])

@@ -12,8 +12,6 @@
 struct site {
 	const char *name; /* its id, or else its address */
 	const char *url;
-	/* The port of a member's address at the host of its peer address, or NULL. It may become `url`. */
-	char *by_peer;
 	struct trip *trip; /* for its status */
 	json_t *status; /* NULL: it gave none */
 	json_t *member; /* its row in the view; NULL: it is no member */
