@@ -161,7 +161,8 @@ static bool parse_age_file(struct bytes file, const char *prefix, struct age_key
 	}
 	if (good && out->count == 0)
 		buf_append_text(why, "it contains no key");
-	explicit_bzero(text.data, text.size);
+	if (text.size > 0)
+		explicit_bzero(text.data, text.size);
 	buf_free(&text);
 	return good && out->count > 0;
 }

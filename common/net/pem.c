@@ -108,7 +108,8 @@ bool pem_read(struct bytes raw, struct buf *to, struct buf *why)
 	}
 	BIO_free(in);
 	BIO_free(out);
-	explicit_bzero(text.data, text.size);
+	if (text.size > 0)
+		explicit_bzero(text.data, text.size);
 	buf_free(&text);
 	return good;
 }

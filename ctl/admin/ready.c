@@ -18,25 +18,20 @@ static struct span patience_until(struct instant deadline)
 	return span_ms(MAX(PATIENCE_MS_LEAST, MIN(left_ms, PATIENCE_MS_MOST)));
 }
 
-enum readiness { IS_READY, IS_NOT_READY, IS_STANDBY };
-
-static enum readiness probe_ready(const char *url, struct instant deadline, struct buf *why)
+static bool probe_ready(const char *url, struct instant deadline, struct buf *why)
 {
 	struct query q = query_new("GET", "/readyz");
 	struct trip *t = trip_start(url, &q, patience_until(deadline));
-	enum readiness found = IS_READY;
+	bool ready;
 
 	trip_finish(t);
 	if (trip_is_denied(t))
 		quit(EXIT_DENIED, "%s: %s; try --token-file", url, trip_problem(t));
-	if (t->status != 200) {
-		buf_clear(why);
+	if (!(ready = t->status == 200))
 		buf_printf(why, "%s: %s", url, trip_problem(t));
-		found = trip_has_met_standby(t) ? IS_STANDBY : IS_NOT_READY;
-	}
 	trip_free(t);
 	query_free(&q);
-	return found;
+	return ready;
 }
 
 static bool probe_members(struct instant deadline, struct buf *why)
@@ -45,31 +40,23 @@ static bool probe_members(struct instant deadline, struct buf *why)
 	bool ready = true;
 
 	census_take(&c, patience_until(deadline));
-	census_drop_standbys(&c);
 	for (const struct site *s = c.sites; ready && s < c.sites + c.count; s++) {
 		if (trip_is_denied(s->trip))
 			census_require(&c);
 		if (s->status == NULL)
 			buf_printf(why, "%s: %s", s->name, site_problem(s));
-		ready = s->status != NULL && probe_ready(s->url, deadline, why) == IS_READY;
+		ready = s->status != NULL && probe_ready(s->url, deadline, why);
 	}
 	census_free(&c);
 	return ready;
 }
 
-/* A standby beside the primary's nodes would never get ready. */
 static bool probe_endpoints(struct instant deadline, struct buf *why)
 {
-	bool is_any_ready = false;
-
-	for (size_t i = 0; i < endpoints_count(); i++) {
-		const enum readiness found = probe_ready(endpoints_at(i), deadline, why);
-
-		if (found == IS_NOT_READY)
+	for (size_t i = 0; i < endpoints_count(); i++)
+		if (!probe_ready(endpoints_at(i), deadline, why))
 			return false;
-		is_any_ready |= found == IS_READY;
-	}
-	return is_any_ready;
+	return true;
 }
 
 int command_wait_ready(const struct call *call)

@@ -142,20 +142,6 @@ void census_take(struct census *c, struct span patience)
 	}
 }
 
-void census_drop_standbys(struct census *c)
-{
-	size_t kept = 0;
-
-	if (c->view == NULL)
-		return;
-	for (size_t i = 0; i < c->count; i++)
-		if (c->sites[i].member == NULL && trip_has_met_standby(c->sites[i].trip))
-			trip_free(c->sites[i].trip);
-		else
-			c->sites[kept++] = c->sites[i];
-	c->count = kept;
-}
-
 void census_free(struct census *c)
 {
 	for (size_t i = 0; i < c->count; i++)
@@ -199,7 +185,6 @@ void census_demand(struct census *c)
 		census_take(c, census_patience());
 	}
 	census_require(c);
-	census_drop_standbys(c);
 }
 
 void census_require(const struct census *c)

@@ -25,8 +25,6 @@ struct census {
 
 /* Waits for a node as long as `patience`. */
 void census_take(struct census *c, struct span patience);
-/* A standby among the endpoints is no node of the cluster. It stays only if no node has given its status. */
-void census_drop_standbys(struct census *c);
 void census_free(struct census *c);
 /* GETs a path from each site that gave its status; the other trips are NULL. census_forget() frees them. */
 void census_fetch(const struct census *c, const char *path, struct trip *out[SITES_MOST]);
@@ -35,7 +33,7 @@ void census_forget(const struct census *c, struct trip *trips[SITES_MOST]);
 struct span census_patience(void);
 /* Ends the process with an explanation if no node gave its status. */
 void census_require(const struct census *c);
-/* Takes a census without standbys, and requires that a node answers. A single endpoint that is silent is asked again. */
+/* Takes a census and requires that a node answers. A single endpoint that is silent is asked again. */
 void census_demand(struct census *c);
 
 /* Why it gave no status. */

@@ -6,14 +6,16 @@
 #include "common/net/addr_input.h"
 #include "common/text/encoding.h"
 #include "ctl/cli/options.h"
+#include "ctl/client/trip.h"
 #include "ctl/io/output.h"
 
 #define SEPARATORS ",; \t\r\n"
 
 static char *urls[ENDPOINTS_MOST];
 static size_t count;
+static bool keeps_standby;
 
-static void take_endpoint(struct bytes text)
+static void take_endpoint(enum option_id id, struct bytes text)
 {
 	const struct bytes local = bytes_text("unix:");
 	char *strict;
@@ -29,7 +31,7 @@ static void take_endpoint(struct bytes text)
 	if (strict == NULL || !endpoint_parse(bytes_text(strict), &e) ||
 	    (e.kind == ENDPOINT_UNIX ? e.has_tls : e.addr.host[0] == '\0'))
 		quit(EXIT_USAGE, "%s: the endpoint \"%.*s\" is not HOST:PORT, https://HOST:PORT or unix:PATH",
-		    option_origin(OPT_ENDPOINTS), (int)text.size, text.data);
+		    option_origin(id), (int)text.size, text.data);
 	if (count == ENDPOINTS_MOST)
 		quit(EXIT_USAGE, "there are more than %d endpoints", ENDPOINTS_MOST);
 	/* A user who names an authority does not expect plain text. */
@@ -42,16 +44,48 @@ static void take_endpoint(struct bytes text)
 	free(strict);
 }
 
+static void take_endpoint_list(enum option_id id)
+{
+	const char *list = option_text(id);
+	const size_t before = count;
+
+	for (size_t size; (size = strcspn(list += strspn(list, SEPARATORS), SEPARATORS)) > 0; list += size)
+		take_endpoint(id, bytes_of(list, size));
+	if (count == before)
+		quit(EXIT_USAGE, "%s: the list of endpoints is empty", option_origin(id));
+}
+
+/* Only its own word counts. One that is silent may have been promoted, and then the old primary must get no request. */
+static bool is_endpoint_a_standby(const char *url)
+{
+	struct query q = query_new("GET", "/readyz");
+	struct trip *t;
+	bool is_standby;
+
+	q.anonymous = true;
+	t = trip_start(url, &q, (struct span){ q.timeout.ns / 2 });
+	trip_finish(t);
+	is_standby = trip_has_met_standby(t);
+	trip_free(t);
+	query_free(&q);
+	return is_standby;
+}
+
+void endpoints_keep_standby(void)
+{
+	keeps_standby = true;
+}
+
 size_t endpoints_count(void)
 {
-	const char *list = option_text(OPT_ENDPOINTS);
-
 	if (count > 0)
 		return count;
-	for (size_t size; (size = strcspn(list += strspn(list, SEPARATORS), SEPARATORS)) > 0; list += size)
-		take_endpoint(bytes_of(list, size));
-	if (count == 0)
-		quit(EXIT_USAGE, "%s: the list of endpoints is empty", option_origin(OPT_ENDPOINTS));
+	take_endpoint_list(OPT_ENDPOINTS);
+	if (count == 1 && option_given(OPT_PRIMARY) && is_endpoint_a_standby(urls[0])) {
+		if (!keeps_standby)
+			free(urls[--count]);
+		take_endpoint_list(OPT_PRIMARY);
+	}
 	return count;
 }
 

@@ -3,10 +3,15 @@
 
 #include "common/mem.h"
 
-/* The nodes of --endpoints, as http://HOST:PORT, https://HOST:PORT or unix:PATH. A wrong list ends the process. */
+/*
+ * The nodes of --endpoints, as http://HOST:PORT, https://HOST:PORT or unix:PATH. A wrong list ends the process. If the only one says that
+ * it is a standby, those of --primary take its place.
+ */
 
 #define ENDPOINTS_MOST 32
 
+/* Makes such a standby stay beside the primary's nodes. Call it before the others. */
+void endpoints_keep_standby(void);
 size_t endpoints_count(void);
 /* Counts round and round. Static memory. */
 const char *endpoints_at(size_t n);

@@ -23,6 +23,7 @@ struct query {
 	bool heartbeats; /* the node sends something at least once in each `wait` */
 	bool confined; /* an answer from another cluster (cluster.h) is a fault */
 	bool untimed; /* the route does not take the parameter timeout */
+	bool anonymous; /* without a token or a sign-in */
 	bool fresh; /* use a new connection */
 	/* Sees the head of a 200 before the sink gets anything. Returns why another node should be asked; NULL: it is fine. */
 	const char *(*screen)(void *arg, struct trip *t);

@@ -251,11 +251,11 @@ static struct trip *prepare_trip(const char *url, struct query *q, struct span l
 struct trip *trip_start(const char *url, struct query *q, struct span limit)
 {
 	static struct query scouting;
-	const bool has_sign_in = bearer_token() != NULL && !bearer_is_given();
+	const bool has_sign_in = !q->anonymous && bearer_token() != NULL && !bearer_is_given();
 	struct trip *t = prepare_trip(url, q, limit);
 
 	if (!has_sign_in || !sign_in_covers(url) || sign_in_has_checked(url)) {
-		launch_trip(t, !has_sign_in || sign_in_covers(url));
+		launch_trip(t, has_sign_in ? sign_in_covers(url) : !q->anonymous);
 		return t;
 	}
 	if (scouting.method == NULL)

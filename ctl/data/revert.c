@@ -97,7 +97,8 @@ static void find_revert_point(struct reverting *r, const char *text)
 	/* The oldest version of a key may have been written below the floor, and then a get still finds it. */
 	if (is_below_floor && (time.size > 0 || r->plan.is_prefix))
 		refuse_lost_point(r, trip_json(v.trip));
-	if (!is_below_floor)
+	/* The plan refuses a revision of the future, and names the latest. */
+	if (!is_below_floor && strcmp(doc_text(trip_json(v.trip), "code"), "future") != 0)
 		verdict_require(&v);
 	if (v.status == EXIT_OK && doc_number(trip_json(v.trip), "revision") < 1)
 		quit(EXIT_FAILED, "the response has no revision");

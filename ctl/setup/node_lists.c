@@ -6,6 +6,9 @@
 #include "common/text/unicode.h"
 #include "ctl/io/output.h"
 
+/* In a standby's client.conf, the list of the members has this name, and follows its own endpoint. */
+#define PRIMARY_NAME "primary"
+
 static const struct node_list {
 	const char *file, *name;
 	enum kit_list list;
@@ -70,6 +73,12 @@ static bool continues_node_list(
 	return before.data[before.size - 1] == ',' && depth > depth_of_line(head);
 }
 
+static bool is_primary_line(const struct node_list *l, const char *line)
+{
+	return strcmp(l->file, KIT_CLIENT_CONF) == 0 &&
+	       strncasecmp(line + depth_of_line(line), PRIMARY_NAME, strlen(PRIMARY_NAME)) == 0;
+}
+
 /* Returns the line after the list. */
 static const char *pass_node_list(const struct node_list *l, const char *head)
 {
@@ -79,7 +88,7 @@ static const char *pass_node_list(const struct node_list *l, const char *head)
 	     line = line_after(line)) {
 		if (content_of_line(line).size == 0)
 			continue;
-		if (!continues_node_list(l, head, last, line))
+		if (!continues_node_list(l, head, last, line) && !is_primary_line(l, line))
 			break;
 		last = line;
 	}
@@ -102,10 +111,9 @@ static void put_node_list(
 
 	buf_append(to, bytes_of(head, has_anchor ? value_at + strcspn(head + value_at, " \n") : name_end));
 	buf_append_text(to, l->list == KIT_TARGETS ? " [" : " ");
-	/* On a standby's machine, doctor examines both it and the primary. Once it is promoted, it answers before the primary can. */
 	if (h->is_standby && strcmp(l->file, KIT_CLIENT_CONF) == 0)
 		buf_printf(to, "https://%s%s", hosts_add_port(h->http.host, h->http.port).text,
-		    has_kit_members(k) ? ", " : "");
+		    has_kit_members(k) ? "\n" PRIMARY_NAME " = " : "");
 	kit_put_list(k, l->list, l->omits_holder ? h : NULL, to);
 	buf_append_text(to, l->list == KIT_TARGETS ? "]\n" : "\n");
 }

@@ -16,7 +16,7 @@ export interface Found {
   readonly origin: string;
 }
 
-const SETTINGS = ["endpoints", "token_file", "tls_ca", "tls_certificate", "tls_key", "timeout", "output"];
+const SETTINGS = ["endpoints", "primary", "token_file", "tls_ca", "tls_certificate", "tls_key", "timeout", "output"];
 const BLANKS = "[\\p{White_Space}\\p{Default_Ignorable_Code_Point}]*";
 const QUOTATION = new RegExp(`^${BLANKS}(["'])((?:\\1\\1|(?!\\1).)*)\\1${BLANKS}(?:[#;].*)?$`, "su");
 const IPV4 = /^((25[0-5]|(2[0-4]|1\d|[1-9])?\d)(\.(?!$)|$)){4}$/;

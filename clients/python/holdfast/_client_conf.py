@@ -115,7 +115,7 @@ def parse_file(path: Path) -> dict[str, Found]:
             raise ValueError(f"{path}: line {number} has a CR without an LF; convert it with mac2unix")
         if (text := _trim(line))[:1] in ("", "#", ";"):
             continue
-        indentation, is_setting = line.index(text), _fold(re.split("[=: \t]", text)[0]) in (*NAMES, "output")
+        indentation, is_setting = line.index(text), _fold(re.split("[=: \t]", text)[0]) in (*NAMES, "primary", "output")
         if name and found[name].text.endswith(",") and indentation > name_indentation and not is_setting:
             found[name] = Found(found[name].text + _parse_value(line), found[name].origin)
             continue
@@ -123,7 +123,7 @@ def parse_file(path: Path) -> dict[str, Found]:
             raise ValueError(f"{path}:{number}: this line is not NAME = VALUE")
         name, name_indentation = _fold(match[1]), indentation
         # A misspelt token_file or tls_ca must not go unnoticed.
-        if name not in (*NAMES, "output"):
+        if name not in (*NAMES, "primary", "output"):
             raise ValueError(f'{path}:{number}: there is no setting "{name}"')
         value = re.sub(r"^\$CONF_DIR(?=/)", lambda _: str(path.resolve().parent), _parse_value(match[2]))
         found[name] = Found(value, f"{path}:{number}: {name}")

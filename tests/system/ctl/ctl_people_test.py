@@ -213,6 +213,7 @@ def test_a_script_on_a_terminal_gets_the_output_of_a_pipe(ctl):
     sudo = pathlib.Path(ctl.directory, "sudo")
     sudo.write_text("#!/usr/bin/python3\nimport subprocess, sys\nsys.exit(subprocess.call(sys.argv[1:], process_group=0))\n")
     sudo.chmod(0o755)
+    sudo.with_name("tini").hardlink_to(sudo)
     script = """sh -c '"$@"; exit $?' sh"""
 
     def lines(text):
@@ -222,7 +223,7 @@ def test_a_script_on_a_terminal_gets_the_output_of_a_pipe(ctl):
     for line in ("get tty/only/a", "list tty/", "list tty/ --values", "list tty/only/ --folders", "history tty/only/a", "history -p tty/",
                  f"watch -p tty/ --since {revision} -n 1", "du tty", f"lease show {lease}"):
         piped = lines("".join(ctl(line, TERM="xterm")[:2]))
-        for wrapper in script, "setsid -w", f"setsid -w {script}", f"{script} sudo":
+        for wrapper in script, "setsid -w", f"setsid -w {script}", f"{script} sudo", "setsid -w tini", "holdfastctl run --":
             assert lines(ctl.on_terminal(line, wrapper=wrapper)) == piped, (wrapper, line)
         for wrapper in "", "sudo":
             assert lines(ctl.on_terminal(line, wrapper=wrapper)) != piped, (wrapper, line)

@@ -217,6 +217,27 @@ def test_a_standby_has_the_key_and_no_target_until_it_is_promoted(nodes, tmp_pat
     conf.write_text(re.sub(r"(?m)^follow = .*\n", "", conf.read_text()))
     kit("cert remove prod 127.0.0.1")
     assert options_of(kit, "127.0.0.2")["backup.target"] == str(tmp_path) and holders_of_secret_keys(kit) == {"backup.key"}
+    assert "primary" not in (kit.path / "127.0.0.2/client.conf").read_text()
+
+
+def test_a_promoted_standby_never_leads_to_the_old_primary(nodes, tmp_path):
+    kit, there = Kit(nodes, 1, f"--backup {tmp_path}"), "-c prod/127.0.0.2/client.conf "
+    kit("cert node prod 127.0.0.2 --standby")
+    kit("cert renew prod")
+    assert (kit.path / "127.0.0.2/client.conf").read_text().count("primary =") == 1
+    primary, standby = kit.up().running["127.0.0.1"], kit.node("127.0.0.2").start()
+    revision = kit.json("put a 1")["revision"]
+    wait_until(lambda: f"standby at revision {revision}".encode() in kit.start(there + "doctor").communicate(timeout=PATIENCE)[0])
+    primary.stop()
+    subprocess.run([SUPERVISOR, "--promote", "--force", standby.data], check=True, timeout=2 * PATIENCE)
+    for line in "wait-ready", "wait-ready --cluster", "status", "put a 2":
+        kit(there + line)
+    assert "127.0.0.1" not in kit.start(there + "doctor").communicate(timeout=PATIENCE)[0].decode()
+    standby.stop()
+    primary.start()
+    kit("wait-ready")
+    kit(there + "-t 1s put a lost", 5)
+    assert kit("get a").out == "1"
 
 
 def test_a_refresh_takes_no_key_from_a_standby(kit):
