@@ -17,7 +17,7 @@ static inline size_t grpc_message_bytes_max(const struct limits *limits)
 }
 
 /* The gateway encodes about this many bytes of a response in one turn. */
-#define GRPC_PART_BYTES threshold((size_t)256 * 1024, 64)
+#define GRPC_PART_BYTES threshold((size_t)256 * 1024, 128)
 
 /* The data of a route (method.def). */
 struct grpc_method {
