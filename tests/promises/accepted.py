@@ -9,6 +9,7 @@ from documents import read
 Accepted = collections.namedtuple("Accepted", "probe note")
 
 ACCEPTED = [
+    Accepted("holdfast_window_memory_bytes", "`holdfast_window_memory_bytes` is gone"),
     Accepted("size -> bytes", "it is no longer lowered for you"),
     Accepted("import of an array whose only value is the plain number", "add `--format plain` or `--format consul`"),
     Accepted("in Consul's form, without flags", "add `--format plain` or `--format consul`"),

@@ -91,15 +91,6 @@ static void the_largest_frame_passes(void **state)
 	buf_free(&frame);
 }
 
-static uint64_t bytes_sent_to_b(struct bytes frame)
-{
-	uint64_t before = channel_traffic().sent;
-
-	assert_true(transport_send(A->transport, B->hello.incarnation, (struct rope){ .text = frame }));
-	net_await(b_has_a_frame);
-	return channel_traffic().sent - before;
-}
-
 #define ANSWERS 6
 #define ANSWER_BYTES ((size_t)2 * 1024 * 1024)
 

@@ -75,15 +75,11 @@ static void on_watch_read(struct replica *r, void *arg, const struct ipc_answer 
 		fail_watch_read(r, w, e, a->text);
 }
 
-static void put_watch_read(const struct replica *r, const struct watch *w, uint32_t bytes, struct buf *txn)
+static void put_watch_read(const struct watch *w, uint32_t bytes, struct buf *txn)
 {
 	struct buf wants = { 0 }, steps = { 0 };
 	struct kv_watch asked = w->wants;
 
-	/* Below this level the read may go to a member that does not know the flag. From it on the flag always stays, because a
-	 * compaction may be applied before the read runs. */
-	if (r->meta.level < FEATURE_LEVEL_ETCD && asked.revision + 1 != r->meta.compacted)
-		asked.flags &= (uint8_t)~WATCH_AT_COMPACTION;
 	asked.flags &= (uint8_t)~WATCH_KEYS_ONLY;
 	kv_watch_put(&wants, &asked);
 	kv_step_put(
@@ -98,7 +94,7 @@ static void read_for_watch(struct replica *r, struct watch *w, struct ipc_reques
 {
 	struct buf txn = { 0 };
 
-	put_watch_read(r, w, bytes, &txn);
+	put_watch_read(w, bytes, &txn);
 	q.kind = REQUEST_READ;
 	q.flow = w->flow;
 	q.credential = blob_bytes(w->credential);
