@@ -8,10 +8,17 @@
 
 #include "common/mem.h"
 
+struct fair_place {
+	uint64_t time, serial;
+};
+
 struct fair_flow {
 	uint64_t key;
 	uint64_t time; /* virtual; must not change while the flow is in the tree */
 	uint64_t serial; /* orders flows of equal time: the one that has waited longer goes first */
+	struct fair_place left; /* where it stood before the items that were taken since its last charge */
+	bool may_return; /* there are such items */
+	bool is_newcomer; /* it owed nothing when it last began to wait */
 	TAILQ_HEAD(fair_items, fair_item) items; /* if it has any, the flow is in `waiting`, else in `idle` */
 	RB_ENTRY(fair_flow) in_waiting;
 	TAILQ_ENTRY(fair_flow) in_idle;
@@ -19,7 +26,7 @@ struct fair_flow {
 };
 
 struct fair_queue {
-	uint64_t time; /* virtual: at which the last item taken has started */
+	uint64_t time; /* virtual: at which the last item taken has started, or later (note_fair_work()) */
 	uint64_t serial;
 	struct fair_flow *by_key;
 	struct fair_flow *recent; /* spares a lone flow the hash table; may be NULL */
@@ -119,6 +126,14 @@ static struct fair_flow *find_or_add_fair_flow(struct fair_queue *q, uint64_t ke
 	return f;
 }
 
+/* Flows that come, take one turn and go all start at the queue's time, so their starts never move it. Their work does: by the
+ * share that each waiting flow would have got meanwhile. */
+static void note_fair_work(struct fair_queue *q, const struct fair_flow *f, uint64_t cost)
+{
+	if (f->is_newcomer && TAILQ_EMPTY(&f->items) && q->waiting_count > 0)
+		q->time += howmany(cost, q->waiting_count + 1);
+}
+
 void fair_queue_charge(struct fair_queue *q, uint64_t flow, uint64_t cost)
 {
 	struct fair_flow *f = find_or_add_fair_flow(q, flow);
@@ -128,10 +143,21 @@ void fair_queue_charge(struct fair_queue *q, uint64_t flow, uint64_t cost)
 		q->time = MAX(q->time, f->time);
 	detach_fair_flow(q, f);
 	f->time = MAX(f->time, q->time) + cost;
+	f->may_return = false;
+	note_fair_work(q, f, cost);
 	attach_fair_flow(q, f);
 }
 
 /* --- items --- */
+
+static void return_fair_flow(struct fair_queue *q, struct fair_flow *f)
+{
+	RB_REMOVE(fair_order, &q->waiting, f);
+	f->time = f->left.time;
+	f->serial = f->left.serial;
+	f->may_return = false;
+	RB_INSERT(fair_order, &q->waiting, f);
+}
 
 static void add_fair_item(struct fair_queue *q, uint64_t flow, struct fair_item *item, bool at_front)
 {
@@ -149,6 +175,10 @@ static void add_fair_item(struct fair_queue *q, uint64_t flow, struct fair_item 
 	q->item_count++;
 	if (was_idle)
 		attach_fair_flow(q, f);
+	if (at_front && f->may_return)
+		return_fair_flow(q, f);
+	else if (was_idle)
+		f->is_newcomer = f->time == q->time;
 }
 
 void fair_queue_push(struct fair_queue *q, uint64_t flow, struct fair_item *item)
@@ -174,9 +204,13 @@ void fair_queue_take(struct fair_queue *q, struct fair_item *item)
 
 	detach_fair_flow(q, f);
 	unlink_fair_item(q, item);
+	if (!f->may_return)
+		f->left = (struct fair_place){ f->time, f->serial };
+	f->may_return = true;
 	/* A flow that was skipped for a while has fallen behind the queue's time. It gets no burst for that. */
 	q->time = MAX(q->time, f->time);
 	f->time = q->time + item->cost;
+	note_fair_work(q, f, item->cost);
 	attach_fair_flow(q, f);
 }
 

@@ -11,7 +11,7 @@
  *
  * Each flow has a virtual time, which advances by the cost of what it has taken. The flow with the earliest time is next. A flow
  * that was idle begins at the time of the last item taken: it saves up nothing, and waits for at most one item of each other flow.
- *
+ * That time also advances with the work of such newcomers, so no stream of them starves a flow that is in debt.
  * The caller chooses the unit of cost. An operation takes O(log n) for n flows that wait. The queue allocates only for a flow
  * that it does not remember. It remembers those that wait, and at most FAIR_QUEUE_IDLE_MAX others.
  */
@@ -31,10 +31,10 @@ struct fair_queue *fair_queue_new(void);
 /* Accepts NULL. Items that still wait must not be used with any queue afterwards. */
 void fair_queue_free(struct fair_queue *q);
 
-/* Puts the item behind, or before, the others of its flow. Set `owner` and `cost` first. */
+/* Puts the item behind the others of its flow. Set `owner` and `cost` first. */
 void fair_queue_push(struct fair_queue *q, uint64_t flow, struct fair_item *item);
+/* Puts it before them. What the flow has taken since its last fair_queue_charge() counts as undone: it gets its place back. */
 void fair_queue_push_front(struct fair_queue *q, uint64_t flow, struct fair_item *item);
-
 /* Returns the item whose turn it is, and leaves it in the queue; NULL if that is empty. */
 struct fair_item *fair_queue_first(const struct fair_queue *q);
 /* Skips the flow of this item: returns the first item of the flow whose turn follows, or NULL. */

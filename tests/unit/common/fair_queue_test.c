@@ -142,6 +142,73 @@ static void test_idle_flows_are_forgotten(void **state)
 	expect_turns("babb");
 }
 
+/* As with reads: a job takes all that waits, but does only the first. Meanwhile a new flow arrives. */
+static void test_items_that_come_back_undone_keep_their_places(void **state)
+{
+	char done[8] = "";
+
+	(void)state;
+	push("abcd", 1);
+	for (size_t round = 0; round < sizeof(done) - 1; round++) {
+		struct fair_item *job[ITEMS] = { 0 };
+		size_t count = 0;
+
+		while ((job[count] = fair_queue_first(queue)) != NULL)
+			fair_queue_take(queue, job[count++]);
+		push((char[]){ (char)('e' + round), '\0' }, 1);
+		done[round] = *(const char *)job[0]->owner;
+		fair_queue_charge(queue, (uint64_t)done[round], 700);
+		while (--count > 0)
+			fair_queue_push_front(
+			    queue, (uint64_t) * (const char *)job[count]->owner, job[count]);
+	}
+	assert_string_equal(done, "abcdefg");
+}
+
+static void test_an_item_that_comes_back_after_a_charge_waits(void **state)
+{
+	struct fair_item *paused = push("a", 1);
+
+	(void)state;
+	push("bb", 1);
+	expect_turns("a");
+	fair_queue_charge(queue, 'a', 9);
+	fair_queue_push_front(queue, 'a', paused);
+	expect_turns("bba");
+}
+
+/* Nine new flows always wait, each with one item. Returns how many go before a flow that owes as much as five items cost. */
+static uint64_t count_overtakers(uint64_t cost_before, uint64_t cost_after)
+{
+	struct fair_item *debtor, *item;
+	uint64_t next = 1000, gone = 0;
+
+	fair_queue_charge(queue, 'a', 5 * (cost_before + cost_after));
+	debtor = push("a", 1);
+	for (; used < 10; used++) {
+		items[used] = (struct fair_item){ .cost = cost_before };
+		fair_queue_push(queue, next++, &items[used]);
+	}
+	for (; gone < 10000 && (item = fair_queue_first(queue)) != debtor; gone++) {
+		fair_queue_take(queue, item);
+		fair_queue_charge(queue, 1000 + gone, cost_after);
+		fair_queue_push(queue, next++, item);
+	}
+	return gone;
+}
+
+static void test_ever_new_flows_starve_nobody(void **state)
+{
+	(void)state;
+	assert_in_range(count_overtakers(700, 0), 5 * 9, 6 * 10);
+}
+
+static void test_nor_do_they_if_they_are_charged_afterwards(void **state)
+{
+	(void)state;
+	assert_in_range(count_overtakers(0, 700), 5 * 9, 6 * 10);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -154,6 +221,13 @@ int main(void)
 		cmocka_unit_test_setup_teardown(test_a_removed_item_costs_nothing, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(test_a_skipped_flow_gets_no_burst, set_up, tear_down),
 		cmocka_unit_test_setup_teardown(test_idle_flows_are_forgotten, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+		    test_items_that_come_back_undone_keep_their_places, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+		    test_an_item_that_comes_back_after_a_charge_waits, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(test_ever_new_flows_starve_nobody, set_up, tear_down),
+		cmocka_unit_test_setup_teardown(
+		    test_nor_do_they_if_they_are_charged_afterwards, set_up, tear_down),
 	};
 
 	return cmocka_run_group_tests(tests, NULL, NULL);

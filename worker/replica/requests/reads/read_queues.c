@@ -74,7 +74,8 @@ void read_queues_charge(struct replica *r, struct pending *p, uint32_t work_us)
 	struct read_account *a;
 
 	p->work_us += work_us;
-	if (!flow_accounts_compete(&r->pendings->accounts, r->now))
+	/* Even a charge of nothing would cost the client its place. */
+	if (work_us == 0 || !flow_accounts_compete(&r->pendings->accounts, r->now))
 		return;
 	a = read_queues_account(r, p);
 	fair_queue_charge(read_account_queue(a, (enum read_queue)p->queue), p->flow, work_us);

@@ -342,6 +342,32 @@ static void test_a_list_waits_for_one_job_of_another_client(void **state)
 	alone_free(a);
 }
 
+/* Each list fills a job, which takes all others back undone. During each job a new client comes. */
+static void test_lists_of_ever_new_clients_overtake_nobody(void **state)
+{
+	struct alone *a = alone_leader_of(LIST);
+	uint64_t id = 1;
+
+	(void)state;
+	put(a, MODEST, MODEST_ID, 1);
+	commit_all(a);
+	show_modest_client(a);
+	a->replica->o.slice_work = 1;
+	a->state_waits = true;
+	for (; id <= 10; id++)
+		list(a, FLOW_KIND_IPV4 | (100 + id), id);
+	for (; id <= 100; id++) {
+		list(a, FLOW_KIND_IPV4 | (100 + id), id);
+		alone_state_turn(a);
+		alone_pass(a, 0);
+	}
+	for (id = 1; id <= 10; id++)
+		assert_int_equal(place_of(a, id), id - 1);
+	a->state_waits = false;
+	alone_pass(a, 0);
+	alone_free(a);
+}
+
 static void test_a_get_passes_a_flood_of_gets(void **state)
 {
 	struct alone *a = alone_leader_of(LIST);
@@ -466,6 +492,7 @@ int main(void)
 		cmocka_unit_test(test_an_unknown_token_buys_no_new_identity),
 		cmocka_unit_test(test_the_limit_of_requests_hits_the_client_that_has_filled_it),
 		cmocka_unit_test(test_a_list_waits_for_one_job_of_another_client),
+		cmocka_unit_test(test_lists_of_ever_new_clients_overtake_nobody),
 		cmocka_unit_test(test_a_get_passes_a_flood_of_gets),
 		cmocka_unit_test(test_untaken_results_stop_only_their_own_client),
 		cmocka_unit_test(test_only_a_write_that_has_waited_for_the_pipeline_names_it),
