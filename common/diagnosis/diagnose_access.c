@@ -7,8 +7,6 @@
 #include "common/diagnosis/series.h"
 #include "common/text/timestamp.h"
 
-#define EXPIRY_NOTICE_MS (UINT64_C(7) * 24 * 60 * 60 * 1000)
-
 /* A snapshot for etcd leaves out a principal that has only a token. */
 static bool is_root_for_etcd(const struct roll_entry *p)
 {

@@ -35,6 +35,8 @@ struct patient {
 	double unsynced_s; /* for so long a write has waited for its sync; 0: its disk does not hang */
 };
 
+#define EXPIRY_NOTICE_MS (UINT64_C(7) * 24 * 60 * 60 * 1000)
+
 /* What the rules need to know of all principals, of which there may be very many. Begin with zeroed memory. */
 struct roll {
 	size_t spare_tokens;

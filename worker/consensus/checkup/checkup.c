@@ -181,7 +181,7 @@ static void examine_cluster(struct checkup *c, const struct replica_facts *facts
 	/* A token comes near its expiry without any change. */
 	if (c->roll_version != facts->principals_version ||
 	    (principals_need_time(facts->principals) && clock_wall_ms() - c->roll.now_ms > ROLL_AGE_MS_MAX))
-		state_facts_roll(facts->principals, &c->roll);
+		state_facts_roll(facts->principals, clock_wall_ms(), &c->roll);
 	c->roll_version = facts->principals_version;
 	admit_members(c, vitals, &x);
 	blame_broken_links(&x);

@@ -1,6 +1,5 @@
 #include "worker/consensus/checkup/state_facts.h"
 
-#include "common/clock.h"
 #include "worker/kv/access/principals.h"
 
 _Static_assert(KV_USER_NAME_BYTES_MAX <= ROLL_NAME_BYTES_MAX, "no name is cut");
@@ -32,15 +31,41 @@ json_t *state_facts_quotas(const struct quota_summary *summary, bool alarm)
 	return list;
 }
 
-void state_facts_roll(const struct principals *all, struct roll *roll)
+static void enrol_root(const struct principals *all, struct roll *roll)
 {
-	*roll = (struct roll){ .now_ms = clock_wall_ms() };
-	for (const struct principal *p = principals_first(all); p != NULL; p = p->by_name.next)
+	const struct principal *p = principal_by_name(all, bytes_text(KV_ROOT));
+
+	if (p != NULL)
 		roll_add(roll, &(struct roll_entry){ .name = p->is.name,
 				   .certificate = p->is.certificate,
 				   .is_admin = p->is.admin != 0,
 				   .has_role_root = p->admin,
-				   .is_user = principal_is_etcd_user(p) || p->is.password.size > 0,
-				   .has_token = p->is.digest.size > 0,
-				   .expires_ms = p->is.digest.size > 0 ? p->is.expires_ms : 0 });
+				   .is_user = principal_is_user(p) });
+}
+
+static void enrol_spare_tokens(const struct principals *all, struct roll *roll)
+{
+	for (const struct principal *p = principals_first_token_user(all);
+	     p != NULL && roll->spare_tokens < NAMED_PRINCIPALS_MAX; p = TAILQ_NEXT(p, in_token_users))
+		roll_add(
+		    roll, &(struct roll_entry){ .name = p->is.name, .is_user = true, .has_token = true });
+	roll->spare_tokens = principals_token_users(all);
+}
+
+static void enrol_expiring_tokens(const struct principals *all, struct roll *roll)
+{
+	const struct principal *p = principals_first_expiring(all, roll->now_ms);
+
+	for (size_t i = 0; p != NULL && i < NAMED_PRINCIPALS_MAX; i++, p = principal_next_expiring(p))
+		roll_add(roll, &(struct roll_entry){ .name = p->is.name, .expires_ms = p->is.expires_ms });
+	roll->expiring_tokens = principals_count_expiring(all, roll->now_ms, roll->now_ms + EXPIRY_NOTICE_MS);
+}
+
+void state_facts_roll(const struct principals *all, uint64_t now_ms, struct roll *roll)
+{
+	*roll = (struct roll){ .now_ms = now_ms,
+		.has_admin_by_certificate = principals_admins_by_certificate(all) > 0 };
+	enrol_root(all, roll);
+	enrol_spare_tokens(all, roll);
+	enrol_expiring_tokens(all, roll);
 }

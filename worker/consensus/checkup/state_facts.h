@@ -8,7 +8,7 @@
 
 /* For `quotas` of struct evidence. The caller owns it. */
 json_t *state_facts_quotas(const struct quota_summary *summary, bool alarm);
-/* Replaces *roll. It visits each principal. */
-void state_facts_roll(const struct principals *all, struct roll *roll);
+/* Replaces *roll. It visits only the few principals that findings name. */
+void state_facts_roll(const struct principals *all, uint64_t now_ms, struct roll *roll);
 
 #endif

@@ -16,19 +16,29 @@ struct role {
 	UT_hash_handle hh;
 };
 
+struct expiry_mark {
+	uint64_t at_ms;
+	size_t tokens; /* that expire at that time or earlier */
+};
+
 struct principals {
 	struct principal *by_name, *by_number, *by_digest, *by_certificate;
 	struct role *roles;
 	struct principal anonymous; /* stands in while none of that name is stored */
 	RB_HEAD(principal_expiries, principal) by_expiry;
+	RB_HEAD(token_expiries, principal) by_token_expiry; /* those of them that have a token */
+	struct expiry_period {
+		struct expiry_mark from, to;
+	} * counted; /* the period that was last asked about */
 	LIST_HEAD(, principal) admin_list;
+	TAILQ_HEAD(, principal) token_user_list;
 	struct reaches *reaches;
 	struct issuers issuers;
 	uint64_t enforced, revision, settings;
 	uint64_t login_epoch, login_floor;
 	uint64_t backup_record;
 	struct buf hash_secret, first_names; /* their records */
-	size_t admins;
+	size_t admins, admins_by_certificate, token_users;
 	uint64_t wall_ms; /* as last told */
 	uint64_t last_expiry, next_expiry; /* around that time; no token has its expiry between them */
 	bool notes_news;
@@ -44,6 +54,8 @@ static int compare_expiries(const struct principal *a, const struct principal *b
 
 RB_GENERATE_INTERNAL(
     principal_expiries, principal, by_expiry, compare_expiries, __attribute__((unused)) static)
+RB_GENERATE_INTERNAL(
+    token_expiries, principal, by_token_expiry, compare_expiries, __attribute__((unused)) static)
 
 /* --- news --- */
 
@@ -112,6 +124,29 @@ static void note_expiry(struct principals *all, uint64_t expires_ms)
 		all->next_expiry = MIN(all->next_expiry, expires_ms);
 }
 
+static bool is_token_user(const struct principal *p)
+{
+	return p->is.digest.size > 0 && principal_is_user(p);
+}
+
+static bool has_expiring_token(const struct principal *p)
+{
+	return p->is.digest.size > 0 && p->is.expires_ms != 0;
+}
+
+/* `change` is 1 or -1. */
+static void count_principal(struct principals *all, const struct principal *p, int change)
+{
+	if (p->is.admin && p->is.certificate.size > 0)
+		all->admins_by_certificate += (size_t)change;
+	if (is_token_user(p))
+		all->token_users += (size_t)change;
+	if (has_expiring_token(p) && p->is.expires_ms <= all->counted->from.at_ms)
+		all->counted->from.tokens += (size_t)change;
+	if (has_expiring_token(p) && p->is.expires_ms <= all->counted->to.at_ms)
+		all->counted->to.tokens += (size_t)change;
+}
+
 /* Takes the record. */
 static enum err add_principal(struct principals *all, struct blob *record)
 {
@@ -141,6 +176,11 @@ static enum err add_principal(struct principals *all, struct blob *record)
 		LIST_INSERT_HEAD(&all->admin_list, p, in_admins);
 	if (is.expires_ms != 0)
 		RB_INSERT(principal_expiries, &all->by_expiry, p);
+	if (has_expiring_token(p))
+		RB_INSERT(token_expiries, &all->by_token_expiry, p);
+	if (is_token_user(p))
+		TAILQ_INSERT_TAIL(&all->token_user_list, p, in_token_users);
+	count_principal(all, p, 1);
 	all->admins += p->admin;
 	note_expiry(all, is.expires_ms);
 	note_principal(all, p);
@@ -159,6 +199,11 @@ static void remove_principal(struct principals *all, struct principal *p)
 		LIST_REMOVE(p, in_admins);
 	if (p->is.expires_ms != 0)
 		RB_REMOVE(principal_expiries, &all->by_expiry, p);
+	if (has_expiring_token(p))
+		RB_REMOVE(token_expiries, &all->by_token_expiry, p);
+	if (is_token_user(p))
+		TAILQ_REMOVE(&all->token_user_list, p, in_token_users);
+	count_principal(all, p, -1);
 	soft_assert(all->admins >= p->admin);
 	all->admins -= p->admin;
 	note_principal(all, p);
@@ -311,6 +356,8 @@ struct principals *principals_new(void)
 	struct principals *all = xcalloc(1, sizeof(*all));
 
 	all->next_expiry = UINT64_MAX;
+	all->counted = xcalloc(1, sizeof(*all->counted));
+	TAILQ_INIT(&all->token_user_list);
 	all->reaches = reaches_new();
 	all->anonymous.is.name = bytes_text(KV_ANONYMOUS);
 	all->anonymous.reach = reach_new(all->reaches, &all->anonymous.is);
@@ -353,6 +400,7 @@ void principals_free(struct principals *all)
 	buf_free(&all->news);
 	issuers_fini(&all->issuers);
 	soft_assert(all->admins == 0);
+	free(all->counted);
 	free(all);
 }
 
@@ -392,6 +440,16 @@ size_t principals_count(const struct principals *all)
 size_t principals_admins(const struct principals *all)
 {
 	return all->admins;
+}
+
+size_t principals_admins_by_certificate(const struct principals *all)
+{
+	return all->admins_by_certificate;
+}
+
+size_t principals_token_users(const struct principals *all)
+{
+	return all->token_users;
 }
 
 size_t principals_roles(const struct principals *all)
@@ -435,6 +493,11 @@ const struct reaches *principals_reaches(const struct principals *all)
 const struct principal *principals_first_admin(const struct principals *all)
 {
 	return LIST_FIRST(&all->admin_list);
+}
+
+const struct principal *principals_first_token_user(const struct principals *all)
+{
+	return TAILQ_FIRST(&all->token_user_list);
 }
 
 const struct principal *principals_first(const struct principals *all)
@@ -537,4 +600,35 @@ uint64_t principals_time_left(const struct principals *all)
 {
 	return !RB_EMPTY(&all->by_expiry) && all->next_expiry != UINT64_MAX ? all->next_expiry - all->wall_ms
 									    : UINT64_MAX;
+}
+
+const struct principal *principals_first_expiring(const struct principals *all, uint64_t from_ms)
+{
+	struct token_expiries tree = all->by_token_expiry; /* the library takes no constant tree */
+	struct principal wanted = { .is.expires_ms = from_ms + 1 };
+
+	return from_ms < UINT64_MAX ? RB_NFIND(token_expiries, &tree, &wanted) : NULL;
+}
+
+const struct principal *principal_next_expiring(const struct principal *p)
+{
+	return RB_NEXT(token_expiries, NULL, (struct principal *)p);
+}
+
+static size_t move_expiry_mark(const struct principals *all, struct expiry_mark *mark, uint64_t to_ms)
+{
+	size_t passed = 0;
+
+	for (const struct principal *p = principals_first_expiring(all, MIN(mark->at_ms, to_ms));
+	     p != NULL && p->is.expires_ms <= MAX(mark->at_ms, to_ms); p = principal_next_expiring(p))
+		passed++;
+	mark->tokens = to_ms > mark->at_ms ? mark->tokens + passed : mark->tokens - passed;
+	mark->at_ms = to_ms;
+	return mark->tokens;
+}
+
+size_t principals_count_expiring(const struct principals *all, uint64_t from_ms, uint64_t to_ms)
+{
+	return move_expiry_mark(all, &all->counted->to, to_ms) -
+	       move_expiry_mark(all, &all->counted->from, from_ms);
 }

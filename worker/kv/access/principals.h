@@ -38,7 +38,8 @@ struct principal {
 	uint64_t stamp; /* of its password and generation; a login counts only while it is the same */
 	struct blob *record;
 	UT_hash_handle by_name, by_number, by_digest, by_certificate;
-	RB_ENTRY(principal) by_expiry;
+	RB_ENTRY(principal) by_expiry, by_token_expiry;
+	TAILQ_ENTRY(principal) in_token_users;
 	LIST_ENTRY(principal) in_admins;
 };
 
@@ -57,6 +58,9 @@ enum err principals_load(struct principals *all, struct table *t);
 uint64_t principals_enforced(const struct principals *all);
 size_t principals_count(const struct principals *all);
 size_t principals_admins(const struct principals *all);
+/* Leaves out those that are admins only by a role. */
+size_t principals_admins_by_certificate(const struct principals *all);
+size_t principals_token_users(const struct principals *all);
 size_t principals_roles(const struct principals *all);
 /* etcd's auth revision. It begins at 1, and counts the edits of users.h. */
 uint64_t principals_revision(const struct principals *all);
@@ -77,6 +81,8 @@ const struct issuers *principals_issuers(const struct principals *all);
 const struct principal *principals_first(const struct principals *all);
 /* Likewise for admins, along `in_admins`. */
 const struct principal *principals_first_admin(const struct principals *all);
+/* Likewise for users that also have a token, along `in_token_users`. */
+const struct principal *principals_first_token_user(const struct principals *all);
 /* Likewise for roles: begin with NULL. */
 const struct kv_principal *role_next(const struct principals *all, const struct kv_principal *before);
 /* For the holders of roles. */
@@ -90,6 +96,12 @@ uint64_t principals_time(const struct principals *all);
 bool principals_need_time(const struct principals *all);
 /* For this many milliseconds after the time that was told, no token expires. UINT64_MAX: none will. */
 uint64_t principals_time_left(const struct principals *all);
+/* Counts the tokens that expire after `from_ms`, up to and including `to_ms`. It visits only those that have entered or left that
+ * period since the last call. */
+size_t principals_count_expiring(const struct principals *all, uint64_t from_ms, uint64_t to_ms);
+/* Returns the principal whose token is the first to expire after this time, or NULL. Names decide a tie. */
+const struct principal *principals_first_expiring(const struct principals *all, uint64_t from_ms);
+const struct principal *principal_next_expiring(const struct principal *p);
 
 /* What a change is about. A topic is one of these as a byte, and its data. A list of topics has each as wire bytes. */
 enum access_topic {
@@ -117,6 +129,11 @@ const struct kv_principal *role_by_name(const struct principals *all, struct byt
 static inline bool principal_is_etcd_user(const struct principal *p)
 {
 	return p != NULL && (p->is.traits & TRAIT_ETCD_USER) != 0;
+}
+
+static inline bool principal_is_user(const struct principal *p)
+{
+	return principal_is_etcd_user(p) || p->is.password.size > 0;
 }
 
 #endif
