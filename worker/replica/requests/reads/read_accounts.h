@@ -32,6 +32,7 @@ struct read_account {
 	uint32_t client; /* an HTTP worker's number */
 	uint64_t remote; /* the node that asked instead; 0: an HTTP worker */
 	struct fair_queue *queues[QUEUE_COUNT]; /* NULL until they are needed */
+	uint64_t served[QUEUE_COUNT]; /* orders the accounts by when the lane last worked for that queue */
 	size_t share;
 	struct result_holders holders; /* of results above READ_SMALL_BYTES */
 	/* The remaining fields are as of the last read_account_judge(). */

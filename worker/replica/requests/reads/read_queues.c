@@ -149,6 +149,25 @@ struct pending *read_queues_next(struct replica *r, read_choice *choose)
 	return NULL;
 }
 
+void read_queues_begin_round(struct replica *r, read_choice *choose)
+{
+	struct read_account *a, *first = NULL;
+	uint64_t earliest = UINT64_MAX;
+
+	TAILQ_FOREACH (a, r->read_accounts, entry) {
+		const struct pending *p = choose(r, a);
+
+		if (p != NULL && a->served[p->queue] < earliest) {
+			earliest = a->served[p->queue];
+			first = a;
+		}
+	}
+	if (first == NULL)
+		return;
+	TAILQ_REMOVE(r->read_accounts, first, entry);
+	TAILQ_INSERT_HEAD(r->read_accounts, first, entry);
+}
+
 void read_queues_refuse(struct replica *r, struct pending *p)
 {
 	const struct read_account *a = read_queues_account(r, p);

@@ -38,5 +38,7 @@ struct pending *read_queues_trial(
 typedef struct pending *read_choice(const struct replica *r, const struct read_account *a);
 /* Asks the accounts in turns, so that a busy one can't delay the others. The read stays queued. NULL: none may go now. */
 struct pending *read_queues_next(struct replica *r, read_choice *choose);
+/* Begins the next round with the account whose choice is in the queue that was served longest ago. */
+void read_queues_begin_round(struct replica *r, read_choice *choose);
 
 #endif

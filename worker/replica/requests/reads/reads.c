@@ -24,6 +24,7 @@ struct reads {
 	bool out[JOB_KINDS]; /* one is on the lane; for the kinds that have one at a time */
 	size_t gets; /* in jobs of JOB_GETS */
 	size_t jobs; /* of all kinds */
+	uint64_t served; /* the latest read_account.served */
 	struct instant moved; /* when one came back last, or the first went */
 	atomic_size_t lane_bytes; /* read_batch.lane_bytes */
 };
@@ -130,8 +131,11 @@ static struct pending *find_reading(const struct replica *r, const struct read_o
 static void put_back(
     struct replica *r, const struct read_batch *w, const struct read_outcome *o, struct pending *p)
 {
-	read_queues_add(
-	    r, p, o->queue == QUEUE_GET ? QUEUE_GET_AGAIN : (enum read_queue)o->queue, w->job != JOB_TRIAL);
+	const enum read_queue queue = o->queue == QUEUE_GET ? QUEUE_GET_AGAIN : (enum read_queue)o->queue;
+	struct fair_queue *turns = read_account_queue(read_queues_account(r, p), queue);
+
+	/* Only at the head does it win its client's place back. */
+	read_queues_add(r, p, queue, w->job != JOB_TRIAL || fair_queue_newest(turns, p->flow) == NULL);
 }
 
 static void answer_read(struct replica *r, struct pending *p, struct bytes encoded)
@@ -184,6 +188,8 @@ static void on_reads(struct replica *r, struct read_batch *w)
 		if ((p = find_reading(r, o)) == NULL)
 			continue;
 		read_queues_charge(r, p, o->work_us);
+		if (w->job != JOB_GETS && o->work_us > 0)
+			read_queues_account(r, p)->served[p->queue] = ++r->reads->served;
 		p->progress = o->progress;
 		o->progress = NULL;
 		if (o->undone || o->fetch != NULL)
@@ -300,8 +306,11 @@ static struct pending *choose_trial(const struct replica *r, const struct read_a
 
 static void submit_one_job(struct replica *r, enum read_job job, read_choice *choose)
 {
-	if (!r->reads->out[job])
-		submit_reads(r, job, choose, JOB_READS_MAX);
+	if (r->reads->out[job])
+		return;
+	/* The lane may do only the first read of the job, so that one must not always be of the same account. */
+	read_queues_begin_round(r, choose);
+	submit_reads(r, job, choose, JOB_READS_MAX);
 }
 
 static size_t room_for_gets(const struct replica *r)

@@ -21,6 +21,8 @@
 #define MODEST (FLOW_KIND_IPV4 | 2)
 #define FLOOD 200
 #define MODEST_ID 9000
+/* A list of one key needs no pause, but fills its job. */
+#define SLICE_OF_ONE_LIST 2000
 /* So many small puts fill the pipeline at its lowest limit. */
 #define PUTS_IN_PIPELINE (PIPELINE_LIMIT_MIN_US / 25)
 
@@ -33,7 +35,7 @@ static void ask_step(struct alone *a, struct ipc_request q, const struct kv_step
 	alone_put_txn(&txn, step);
 	q.time_ms = 5000;
 	q.operation = buf_bytes(&txn);
-	replica_request(a->replica, ALONE_CLIENT, &q, a->now);
+	replica_request(a->replica, a->client != 0 ? a->client : ALONE_CLIENT, &q, a->now);
 	alone_pass(a, 0);
 	buf_free(&txn);
 }
@@ -352,7 +354,7 @@ static void test_lists_of_ever_new_clients_overtake_nobody(void **state)
 	put(a, MODEST, MODEST_ID, 1);
 	commit_all(a);
 	show_modest_client(a);
-	a->replica->o.slice_work = 1;
+	a->replica->o.slice_work = SLICE_OF_ONE_LIST;
 	a->state_waits = true;
 	for (; id <= 10; id++)
 		list(a, FLOW_KIND_IPV4 | (100 + id), id);
@@ -365,6 +367,28 @@ static void test_lists_of_ever_new_clients_overtake_nobody(void **state)
 		assert_int_equal(place_of(a, id), id - 1);
 	a->state_waits = false;
 	alone_pass(a, 0);
+	alone_free(a);
+}
+
+/* The second HTTP worker has more lists, so each job ends with one of them. */
+static void test_lists_of_one_http_worker_do_not_starve_those_of_another(void **state)
+{
+	struct alone *a = alone_leader_of(LIST);
+
+	(void)state;
+	put(a, MODEST, MODEST_ID, 1);
+	commit_all(a);
+	show_modest_client(a);
+	a->replica->o.slice_work = SLICE_OF_ONE_LIST;
+	a->state_waits = true;
+	for (uint64_t id = 1; id <= 40; id++) {
+		a->client = ALONE_CLIENT + (id > 3 && id <= 33);
+		list(a, FLOW_KIND_IPV4 | (100 + id), id);
+	}
+	a->state_waits = false;
+	alone_pass(a, 0);
+	for (uint64_t id = 4; id < 9; id++)
+		assert_in_range(place_of(a, id), 0, 2 * (id - 3));
 	alone_free(a);
 }
 
@@ -493,6 +517,7 @@ int main(void)
 		cmocka_unit_test(test_the_limit_of_requests_hits_the_client_that_has_filled_it),
 		cmocka_unit_test(test_a_list_waits_for_one_job_of_another_client),
 		cmocka_unit_test(test_lists_of_ever_new_clients_overtake_nobody),
+		cmocka_unit_test(test_lists_of_one_http_worker_do_not_starve_those_of_another),
 		cmocka_unit_test(test_a_get_passes_a_flood_of_gets),
 		cmocka_unit_test(test_untaken_results_stop_only_their_own_client),
 		cmocka_unit_test(test_only_a_write_that_has_waited_for_the_pipeline_names_it),
