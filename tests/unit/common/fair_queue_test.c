@@ -150,11 +150,13 @@ static void test_items_that_come_back_undone_keep_their_places(void **state)
 	(void)state;
 	push("abcd", 1);
 	for (size_t round = 0; round < sizeof(done) - 1; round++) {
-		struct fair_item *job[ITEMS] = { 0 };
+		struct fair_item *job[4];
 		size_t count = 0;
 
-		while ((job[count] = fair_queue_first(queue)) != NULL)
-			fair_queue_take(queue, job[count++]);
+		for (; count < 4; count++) {
+			job[count] = fair_queue_first(queue);
+			fair_queue_take(queue, job[count]);
+		}
 		push((char[]){ (char)('e' + round), '\0' }, 1);
 		done[round] = *(const char *)job[0]->owner;
 		fair_queue_charge(queue, (uint64_t)done[round], 700);
