@@ -37,15 +37,15 @@ def test_a_role_takes_its_memory_once_also_in_a_replay(nodes):
 
     made = ask_for_each(lambda call, n: call(team.root.token, "PUT", f"/v1/access/p{n}", grants(f"own/{n}/") | {"roles": ["staff"]}))
     team.root("PUT /v1/roles/staff", grants(*(f"all/{n}/" for n in range(GRANTS))))
-    for key in "all/0/a", "all/0/b", "own/7/k":
+    for key in "all/7/k", "own/7/k":
         team.root(f"PUT /v1/kv/{key}", "v", 201)
-    # Each list needs the union of the role's grants and the principal's own. Its page is full within the first of them.
+    # Each list needs the union of the role's grants and the principal's own.
     lists = ask_for_each(lambda call, n: call(made[n]["token"], "GET", "/v1/kv?limit=1"))
-    assert {page["keys"][0]["key"] for page in lists.values()} == {"all/0/a"}
+    assert {page["keys"][0]["key"] for page in lists.values()} == {"all/7/k"}
     assert sum(map(anonymous_bytes, team.node.pids())) < 100 << 20
     team.node.kill_all()
     team.node.start()
-    assert list(Api(team.node, made[7]["token"]).keys()) == ["all/0/a", "all/0/b", "own/7/k"]
+    assert list(Api(team.node, made[7]["token"]).keys()) == ["all/7/k", "own/7/k"]
     assert sum(map(anonymous_bytes, team.node.pids())) < 100 << 20
 
 
