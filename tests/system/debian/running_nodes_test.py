@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from documents import read
+from nodes import BUILD, SUPERVISOR
 
 OLD, NEW = (f"node n1 starts version={version} data=/a" for version in ("0.11.0", "0.12.0"))
 RAISED = "the feature level is 14 now (settings)"
@@ -61,6 +62,41 @@ def test_no_node_is_restarted_beside_members_that_are_too_old(tmp_path, unit, me
     done = run_script(tmp_path, [OLD, f"node n1 starts version={version} data=/a"] if version else [], programs, "restart")
     assert (done.returncode, done.stdout) == (0, f"restart {unit}\n" * restarts), done.stderr
     assert ("stop all members, and then start them all" in done.stderr) != restarts
+
+
+def stand_ins(unit, shown=""):
+    return {"systemctl": f"case $* in list-units*) echo {unit} ;; cat*|*is-failed*) exit 1 ;; {shown} esac", "systemd-run": "true",
+            "deb-systemd-invoke": 'echo "$@"', "curl": "true"}
+
+
+@pytest.mark.parametrize("before, restarts", [("0.12.0", False), ("0.16.0+git20270109.231106.1b7027b", True)])
+def test_the_replaced_package_stands_in_for_a_journal_without_a_version(tmp_path, before, restarts):
+    done = run_script(tmp_path, [], stand_ins("etcd.service"), "restart", before)
+    assert (done.returncode, done.stdout) == (0, "restart etcd.service\n" * restarts), done.stderr
+
+
+@pytest.mark.parametrize("is_indented", [False, True])
+def test_no_node_is_restarted_whose_certificate_this_version_refuses(tmp_path, is_indented):
+    subprocess.run("openssl req -x509 -newkey ed25519 -nodes -subj /CN=n1 -keyout key -out crt".split(), cwd=tmp_path, check=True)
+    (tmp_path / "crt").write_text(re.sub("(?m)^", "  " * is_indented, (tmp_path / "crt").read_text()))
+    (tmp_path / "holdfast.conf").write_text(
+        f"[node]\ndata = {tmp_path}/data\n[http]\nlisten = tls://127.0.0.1:1\ntls_certificate = {tmp_path}/crt\ntls_key = {tmp_path}/key\n")
+    programs = stand_ins("holdfast.service", f"*ConfigurationDirectory*) echo ..{tmp_path} ;;") | {"holdfastd": f'exec {SUPERVISOR} "$@"'}
+    done = run_script(tmp_path, [], programs, "restart", "0.16.0")
+    assert (done.returncode, done.stdout) == (0, "" if is_indented else "restart holdfast.service\n"), done.stderr
+    assert ("refuses one of its files" in done.stderr) == is_indented
+
+
+@pytest.mark.parametrize("line, restarts", [("name: a", True), ("“name”: a", False)])
+@pytest.mark.parametrize("variable", ["ETCD_CONFIG_FILE={}", "DAEMON_ARGS=--config-file {}"])
+def test_no_etcd_is_restarted_whose_file_this_version_refuses(tmp_path, variable, line, restarts):
+    (tmp_path / "etcd.yml").write_text(f"data-dir: {tmp_path}/data\n{line}\n")
+    with subprocess.Popen(["/usr/bin/cat"], stdin=subprocess.PIPE, env=dict([variable.format(tmp_path / "etcd.yml").split("=")])) as node:
+        command = f"{{ path={BUILD}/etcd ; argv[]={BUILD}/etcd $DAEMON_ARGS ; ignore_errors=no }}"
+        programs = stand_ins("etcd.service", f"*MainPID*) echo {node.pid} ;; *ExecStart*) echo '{command}' ;;")
+        done = run_script(tmp_path, [], programs, "restart", "0.16.0")
+    assert (done.returncode, done.stdout) == (0, "restart etcd.service\n" * restarts), done.stderr
+    assert ("line 2" in done.stderr) != restarts
 
 
 def test_the_package_and_the_program_agree_on_the_previous_release():
