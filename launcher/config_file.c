@@ -197,6 +197,10 @@ static bool read_mapping(
 		if ((text = text_of_node(yaml_document_get_node(&y->document, p->key))) == NULL ||
 		    ++y->keys > KEYS_MAX)
 			return refuse_node(y, value, "the keys", "words, and at most 1000");
+		/* As an unknown key it would be ignored, and the node would start without its data or its checks of clients. */
+		if (encoding_begins_with_curly_quote(encoding_strip(bytes_text(text))))
+			return refuse_node(y, yaml_document_get_node(&y->document, p->key), "the key",
+			    "without typographic quotation marks");
 		key = normalize_key(text);
 		valid = is_section_key(key, &inner) ? read_mapping(y, value, inner, depth + 1)
 						    : read_setting(y, section, key, value);

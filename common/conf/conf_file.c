@@ -9,6 +9,7 @@
 
 #include "common/conf/conf_input.h"
 #include "common/conf/conf_type.h"
+#include "common/text/encoding.h"
 #include "common/text/ini_file.h"
 #include "common/text/unicode.h"
 
@@ -37,15 +38,25 @@ static bool is_conf_option(const char *section, const char *name)
 
 static const struct ini_syntax conf_syntax = { .has_sections = true, .knows = is_conf_option };
 
+static bool looks_like_item(const struct conf_option *o, const char *list, const char *word)
+{
+	if (strcmp(o->type, "members") == 0)
+		return strchr(word, '=') != NULL;
+	if (word[0] == '\0' || strchr(word, ' ') != NULL)
+		return false;
+	if (strcmp(o->type, "cpus") == 0)
+		return word[strspn(word, "0123456789-")] == '\0';
+	/* After an address with a port, "db2" is a comment. */
+	return strpbrk(word, strchr(list, ':') != NULL ? ":" : "0123456789.:*") != NULL;
+}
+
 /* In "a:1 ; b:2" the semicolon may be meant to separate two items, or to comment one out. */
 static bool may_be_further_item(const struct conf_option *o, const struct ini_entry *e)
 {
 	const char *rest = e->comment + strspn(e->comment, "; \t");
-	char *first = bytes_dup_text(unicode_trim(bytes_of(rest, strcspn(rest, ",;#"))));
+	char *first = bytes_dup_text(encoding_strip(bytes_of(rest, strcspn(rest, ",;#"))));
 	const bool may = e->comment[0] == ';' && e->value[0] != '\0' && conf_input_has_items(o) &&
-			 (strcmp(o->type, "members") == 0
-				 ? strchr(first, '=') != NULL
-				 : strchr(first, ' ') == NULL && strpbrk(first, "0123456789.:*") != NULL);
+			 looks_like_item(o, e->value, first);
 
 	free(first);
 	return may;

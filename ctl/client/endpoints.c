@@ -23,7 +23,7 @@ static void take_endpoint(enum option_id id, struct bytes text)
 
 	if ((text = encoding_strip(text)).size == 0)
 		return;
-	if (text.size > 1 && text.data[text.size - 1] == '/')
+	if (text.size > 1 && text.data[text.size - 1] == '/' && text.data[text.size - 2] != '/')
 		text.size--;
 	strict = addr_input_http(text);
 	if (strict == NULL && text.size > local.size && bytes_begins(text, local))
