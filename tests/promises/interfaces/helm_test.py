@@ -26,6 +26,8 @@ USES = (
     "--set=certManager.enabled=true,certManager.issuerRef.name=ca",
     "--set=consul.enabled=true,metrics.enabled=true,metrics.podMonitor.enabled=true,metrics.prometheusRule.enabled=true",
     "--set=fullnameOverride=other,service.type=LoadBalancer",
+    "--set=serviceAccountIssuer.enabled=true,serviceAccountIssuer.bindDiscoveryRole=true",
+    '--set-json=nodes=[{"zone":"a","priority":5},{},{"priority":0}]',
 )
 FIXED_FIELDS = {"StatefulSet": ("serviceName", "selector", "podManagementPolicy", "volumeClaimTemplates"), "Service": ("clusterIP",)}
 

@@ -171,8 +171,8 @@ def revocations(r, node, _since):
 def authors_and_rights(r, node, _since):
     """Also tokens that expire, the settings of the cluster, and issuers."""
     grant = {"grants": [{"prefix": "w/", "allow": ["read", "write"]}]}
-    admin = bearer(node.json("PUT", "/v1/access/adm", {"admin": True, "token": "new"})["token"])
-    eve = bearer(node.json("PUT", "/v1/access/eve", {"expires": "2100-01-01T00:00:00Z"})["token"])
+    admin = bearer(node.json("PUT", "/v1/access/adm", {"token": "new"})["token"])
+    eve = bearer(node.json("PUT", "/v1/access/eve", {"grants": [], "expires": "2100-01-01T00:00:00Z"})["token"])
     node.json("PUT", "/v1/roles/staff", {"grants": []})
     node.json("PUT", "/v1/access", {"enabled": True})
     for who, headers, line, body in (
