@@ -2,6 +2,7 @@
 #include "common/report/log.h"
 #include "common/soft_assert.h"
 #include "ctl/cli/command_line.h"
+#include "ctl/client/primary.h"
 #include "ctl/client/sign_in.h"
 #include "ctl/io/output.h"
 #include "ctl/cli/settings.h"
@@ -27,6 +28,7 @@ int main(int argc, char **argv)
 		settings_gather();
 	if (catalog_works_on_folder(call.command))
 		sign_in_try(NULL);
+	primary_use_if_standby(functions[call.command - commands] == command_doctor);
 	status = functions[call.command - commands](&call);
 	output_flush(stdout);
 	return status;

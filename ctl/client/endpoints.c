@@ -6,14 +6,12 @@
 #include "common/net/addr_input.h"
 #include "common/text/encoding.h"
 #include "ctl/cli/options.h"
-#include "ctl/client/trip.h"
 #include "ctl/io/output.h"
 
 #define SEPARATORS ",; \t\r\n"
 
 static char *urls[ENDPOINTS_MOST];
 static size_t count;
-static bool keeps_standby;
 
 static void take_endpoint(enum option_id id, struct bytes text)
 {
@@ -55,38 +53,18 @@ static void take_endpoint_list(enum option_id id)
 		quit(EXIT_USAGE, "%s: the list of endpoints is empty", option_origin(id));
 }
 
-/* Only its own word counts. One that is silent may have been promoted, and then the old primary must get no request. */
-static bool is_endpoint_a_standby(const char *url)
-{
-	struct query q = query_new("GET", "/readyz");
-	struct trip *t;
-	bool is_standby;
-
-	q.anonymous = true;
-	t = trip_start(url, &q, (struct span){ q.timeout.ns / 2 });
-	trip_finish(t);
-	is_standby = trip_has_met_standby(t);
-	trip_free(t);
-	query_free(&q);
-	return is_standby;
-}
-
-void endpoints_keep_standby(void)
-{
-	keeps_standby = true;
-}
-
 size_t endpoints_count(void)
 {
-	if (count > 0)
-		return count;
-	take_endpoint_list(OPT_ENDPOINTS);
-	if (count == 1 && option_given(OPT_PRIMARY) && is_endpoint_a_standby(urls[0])) {
-		if (!keeps_standby)
-			free(urls[--count]);
-		take_endpoint_list(OPT_PRIMARY);
-	}
+	if (count == 0)
+		take_endpoint_list(OPT_ENDPOINTS);
 	return count;
+}
+
+void endpoints_take_primary(bool keeps_others)
+{
+	while (!keeps_others && count > 0)
+		free(urls[--count]);
+	take_endpoint_list(OPT_PRIMARY);
 }
 
 const char *endpoints_at(size_t n)

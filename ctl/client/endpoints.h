@@ -3,16 +3,13 @@
 
 #include "common/mem.h"
 
-/*
- * The nodes of --endpoints, as http://HOST:PORT, https://HOST:PORT or unix:PATH. A wrong list ends the process. If the only one says that
- * it is a standby, those of --primary take its place.
- */
+/* The nodes of --endpoints, as http://HOST:PORT, https://HOST:PORT or unix:PATH. A wrong list ends the process. */
 
 #define ENDPOINTS_MOST 32
 
-/* Makes such a standby stay beside the primary's nodes. Call it before the others. */
-void endpoints_keep_standby(void);
 size_t endpoints_count(void);
+/* Adds the nodes of --primary, or replaces the others by them. */
+void endpoints_take_primary(bool keeps_others);
 /* Counts round and round. Static memory. */
 const char *endpoints_at(size_t n);
 /* May this address get the token? Not in plain text, if the user has named only HTTPS endpoints and Unix sockets. */

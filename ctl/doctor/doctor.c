@@ -4,7 +4,6 @@
 
 #include "common/diagnosis/diagnose.h"
 #include "common/diagnosis/diagnose_shipping.h"
-#include "ctl/client/endpoints.h"
 #include "ctl/command.h"
 #include "ctl/doctor/diagnose_outside.h"
 #include "ctl/io/grid.h"
@@ -117,15 +116,11 @@ static void print_shipping_view(struct shipping_view v)
 
 int command_doctor(const struct call *call)
 {
-	struct exam *x;
-	json_t *report;
-	int status;
+	struct exam *x = exam_take(!option_given(OPT_READ_ONLY));
+	json_t *report = doctor_report(x);
+	int status = doc_is(report, "healthy") ? EXIT_OK : EXIT_UNHEALTHY;
 
 	(void)call;
-	endpoints_keep_standby();
-	x = exam_take(!option_given(OPT_READ_ONLY));
-	report = doctor_report(x);
-	status = doc_is(report, "healthy") ? EXIT_OK : EXIT_UNHEALTHY;
 	if (option_wants_json()) {
 		doc_print(stdout, report);
 	} else {

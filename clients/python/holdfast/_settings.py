@@ -60,7 +60,8 @@ def gather(
 ) -> Settings:
     found = _inherit(config, endpoints is not None)
     texts = {name: strip(setting.text) for name, setting in found.items()}
-    paths = {name: Path(os.path.expanduser(file)).absolute() if (file := given or texts.get(name)) else None for name, given in files.items()}
+    named = {name: given or texts.get(name) for name, given in files.items()}
+    paths = {name: Path(os.path.expanduser(file)).absolute() if file else None for name, file in named.items()}
     if token is None and not files["token_file"]:
         token = texts.get("token")
     origin = "endpoints"

@@ -4,14 +4,12 @@ import contextlib
 import json
 import os
 import pathlib
-import re
 import select
 import shutil
 import socket
 import socketserver
 import threading
 
-import pytest
 import requests
 
 from backup_file import read_backup

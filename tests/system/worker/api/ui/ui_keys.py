@@ -11,7 +11,6 @@ BIG = str(2**63 - 1)
 NAMES = "ul.rows code"
 
 
-
 def put(api, pairs):
     encoded = [[base64.b64encode(part).decode() for part in pair] for pair in pairs.items()]
     api("POST /v1/batch", [{"put": {"key64": key, "value64": value}} for key, value in encoded])
