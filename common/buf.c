@@ -18,21 +18,22 @@ static void set_buf_cap(struct buf *b, size_t cap)
 /* Moving at each call would make the filling of a large buffer quadratic. So after this many calls, it copies only that much for each. */
 #define LARGE_BYTES 4096
 #define LARGE_CALLS_MOVED 64
+#define HUGE_BYTES ((size_t)2 << 20) /* a call counts once more for each such part */
 #define COPIED_BYTES_EACH_CALL 256
 
 static bool must_buf_move(struct buf *b, size_t size)
 {
 	if (b->data == NULL || b->size + size <= b->kept)
 		return false;
-	b->large_calls = b->size + size <= LARGE_BYTES ? 0 : b->large_calls + 1;
+	b->large_calls =
+	    b->size + size <= LARGE_BYTES ? 0 : b->large_calls + 1 + ((b->size + size) / HUGE_BYTES);
 	return b->large_calls <= LARGE_CALLS_MOVED ||
 	       b->large_calls % ((b->size + size) / COPIED_BYTES_EACH_CALL) == 0;
 }
 
 /* Unlike a real growth, this leaves no copy behind for the tests that search the memory for secrets. */
-static void move_buf(struct buf *b, size_t cap)
+static void move_buf(struct buf *b, size_t cap, size_t copied)
 {
-	const size_t copied = cap < b->cap ? cap : b->cap;
 	uint8_t *moved = memcpy(xmalloc(cap + 1), b->data, copied);
 
 	explicit_bzero(b->data, copied);
@@ -57,7 +58,7 @@ void buf_grow(struct buf *b, size_t size)
 	if (b->cap - b->size >= size) {
 		/* It shrinks too, so that a large buffer with little content is cheap to move. */
 		if (must_buf_move(b, size))
-			move_buf(b, double_cap_up_to(0, b->size + size));
+			move_buf(b, double_cap_up_to(0, b->size + size), b->size + size);
 		return;
 	}
 #endif
@@ -71,7 +72,7 @@ void buf_reserve_exactly(struct buf *b, size_t size)
 		set_buf_cap(b, b->size + size);
 #ifdef SANITIZED
 	else if (must_buf_move(b, size))
-		move_buf(b, b->size + size);
+		move_buf(b, b->size + size, b->size + size);
 	b->kept = b->kept > b->size + size ? b->kept : b->size + size;
 #endif
 }
