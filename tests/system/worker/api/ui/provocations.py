@@ -18,6 +18,7 @@ import etcd_proof_test
 import etcd_rights_test
 import etcd_words_test
 import everyday_rights_test
+import forger
 import launcher_test
 import lost_writes_test
 import priority_test
@@ -197,6 +198,21 @@ def run_another_version(nodes):
     return ctl
 
 
+def call_as_an_old_member(nodes):
+    node = nodes.node("n1")
+    node.options["members"] = f"n1={node.peer}, n2={nodes.node('n2').peer}"
+    node.start()
+
+    def is_refused():
+        with forger.dial(node.peer) as s:
+            s.sendall(forger.hello("n2", cluster=77, level=14))
+            forger.read_to_end(s)
+        return "this version works only beside" in node.log()
+
+    wait_until(is_refused, "the refusal")
+    return Ctl(nodes, node)
+
+
 def refuse_a_reload(nodes):
     file = write_private(nodes.directory + "/holdfast.conf", "")
     ctl, _, _, c = ready(nodes, 3, config=file)
@@ -304,6 +320,7 @@ PROVOCATIONS = {
     "CERTIFICATE_ENDING": doctor.test_expired_certificate,
     "CLOCK": doctor.test_clock_off,
     "VERSION": run_another_version,
+    "TOO_OLD": call_as_an_old_member,
     "NODE_WARNING": meet_another_cluster,
     "RELOAD_REFUSED": refuse_a_reload,
     "TIE_BREAKER_LEADS": priority_test.test_a_tie_breaker_that_leads_for_long_is_found,

@@ -20,7 +20,7 @@ from ui_test import one_chromium, page_without_errors  # noqa: F401 (fixtures)
 Row = collections.namedtuple("Row", "name code severity known remedy")
 TABLE = read_text(ROOT + "/common/diagnosis/finding.def")
 ROWS = [Row(*row) for row in re.findall(r'^FINDING\((\w+), "(\w+)", (\w+), (NODE|SYMPTOM|DOCTOR),\s+"(.*)"\)$', TABLE, re.M)]
-# Doctor never has these. A test below has the first. The second takes an older build: tests/promises/interfaces/findings_test.py.
+# Doctor never has these. A test below has the first. The second lasts only until a member that has started sends its vitals.
 OF_NODES_ALONE = {"WITHHELD_PROBLEM", "UNREPORTED"}
 # These cut their node off, so only that node knows the cause. Any other finding is looked for at another member, if there is one.
 ISOLATING = {"CERTIFICATE_EXPIRED", "STOPPED", "REMOVED", "NODE_WARNING"}
