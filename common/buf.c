@@ -77,6 +77,12 @@ void buf_reserve_exactly(struct buf *b, size_t size)
 #endif
 }
 
+void buf_wipe(const struct buf *b)
+{
+	if (b->size > 0)
+		explicit_bzero(b->data, b->size);
+}
+
 void buf_shrink(struct buf *b)
 {
 	assert(b->size > 0);

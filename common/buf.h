@@ -28,6 +28,8 @@ static inline struct buf buf_over(uint8_t *memory, size_t size);
 /* Frees the memory. The buffer is empty and can be used again. */
 static inline void buf_free(struct buf *b);
 static inline void buf_clear(struct buf *b);
+/* Overwrites the content with zeros, because it may be secret. The size stays. */
+void buf_wipe(const struct buf *b);
 /* Makes space for `size` more bytes, and returns where they go. Doesn't change buf->size. */
 static inline uint8_t *buf_reserve(struct buf *b, size_t size);
 /* The same without doubling. Until the content outgrows that space, no call moves it. So pointers stay valid, and no copy of a secret

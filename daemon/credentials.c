@@ -162,8 +162,7 @@ static enum err clean_credential(struct conf *c, const struct conf_option *o, st
 	}
 	if (problem != NULL)
 		buf_printf(why, "%s %s: %s", f->path, problem, buf_text(&reason));
-	if (raw.size > 0)
-		explicit_bzero(raw.data, raw.size);
+	buf_wipe(&raw);
 	buf_free(&raw);
 	buf_free(&reason);
 	return problem == NULL ? ERR_OK : ERR_BAD_REQUEST;

@@ -589,8 +589,7 @@ struct s3_profile *s3_profile_read(struct bytes file, struct buf *why)
 		s3_profile_free(r.profile);
 		r.profile = NULL;
 	}
-	if (text.size > 0)
-		explicit_bzero(text.data, text.size);
+	buf_wipe(&text);
 	buf_free(&text);
 	buf_free(&r.problem);
 	return r.profile;

@@ -161,8 +161,7 @@ static bool parse_age_file(struct bytes file, const char *prefix, struct age_key
 	}
 	if (good && out->count == 0)
 		buf_append_text(why, "it contains no key");
-	if (text.size > 0)
-		explicit_bzero(text.data, text.size);
+	buf_wipe(&text);
 	buf_free(&text);
 	return good && out->count > 0;
 }

@@ -102,14 +102,11 @@ bool pem_read(struct bytes raw, struct buf *to, struct buf *why)
 	ERR_set_mark();
 	good = good && copy_pem_blocks(buf_bytes(&text), in, out, why);
 	ERR_pop_to_mark();
-	if (good && (size = BIO_get_mem_data(out, &blocks)) > 0) {
-		buf_reserve(to, (size_t)size + 1);
+	if (good && (size = BIO_get_mem_data(out, &blocks)) > 0)
 		buf_append(to, bytes_of(blocks, (size_t)size));
-	}
 	BIO_free(in);
 	BIO_free(out);
-	if (text.size > 0)
-		explicit_bzero(text.data, text.size);
+	buf_wipe(&text);
 	buf_free(&text);
 	return good;
 }

@@ -107,8 +107,6 @@ bool encoding_read_word(struct bytes raw, struct buf *to, struct buf *why)
 
 	if (!encoding_check(raw, 1, why) || !check_word(word, why))
 		return false;
-	/* Growing for a NUL would leave a copy of the word in freed memory. */
-	buf_reserve(to, word.size + 1);
 	buf_append(to, word);
 	return true;
 }

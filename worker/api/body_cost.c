@@ -21,8 +21,10 @@ bool body_is_costly(const struct match *m, struct bytes body)
 {
 	if (m->route == NULL || (m->route->flags & (ROUTE_VALUE | ROUTE_PLAIN | ROUTE_STREAM)) != 0)
 		return false;
-	if (thresholds_are_low() || body.size == 0)
-		return thresholds_are_low();
+	if (thresholds_are_low())
+		return true;
+	if (body.size == 0)
+		return false;
 	if (m->dialect->is_costly != NULL)
 		return m->dialect->is_costly(m->route, body);
 	return body.size > TEXT_BYTES_CHEAP || body_has_many_parts(body);

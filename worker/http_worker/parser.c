@@ -183,9 +183,8 @@ static struct parse_job *new_parse_job(
 static void free_parse_job(struct parse_job *j)
 {
 	memory_allotment_release(&j->allotment);
-	explicit_bzero(j->head.data, j->head.size);
-	if (j->body.size > 0)
-		explicit_bzero(j->body.data, j->body.size);
+	buf_wipe(&j->head);
+	buf_wipe(&j->body);
 	buf_free(&j->head);
 	buf_free(&j->body);
 	operation_free(&j->operation);
