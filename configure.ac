@@ -31,37 +31,22 @@ hf_missing=
 
 dnl Line numbers are enough for backtraces and profiles. Variables and types, which CFLAGS=-g adds, make the build a fifth slower.
 : ${CFLAGS=-g1}
-AC_PROG_CC
-
-dnl HF_DIALECT(flag, if the compiler lacks it). docs/decisions/0116 says which compilers must do.
-AC_DEFUN([HF_DIALECT], [
-	AC_MSG_CHECKING([whether $CC accepts $1])
-	hf_cflags=$CFLAGS
-	CFLAGS="$CFLAGS $1"
-	AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[
-		#if __STDC_VERSION__ <= 201710L
-		#error
-		#endif
-		]])], [hf_found=yes], [hf_found=no])
-	CFLAGS=$hf_cflags
-	AC_MSG_RESULT([$hf_found])
-	AS_IF([test $hf_found = yes], [C_DIALECT="$1"], [$2])
-])
-dnl Since version 15, GCC leaves the rest of a union undefined if one member is initialized. Before 14, it calls C23 gnu2x.
-HF_DIALECT([-std=gnu23 -fzero-init-padding-bits=unions],
-	[HF_DIALECT([-std=gnu2x], [AC_MSG_ERROR([Holdfast is written in C23, which $CC does not compile; use GCC 16])])])
+AC_PROG_CC([gcc-16 gcc])
+AC_MSG_CHECKING([whether $CC is GCC 16 or later])
+AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[
+	#if __GNUC__ < 16 || defined(__clang__)
+	#error
+	#endif
+	]])], [AC_MSG_RESULT([yes])], [AC_MSG_RESULT([no])
+	AC_MSG_ERROR([Holdfast needs GCC 16, but $CC is $($CC --version | head -n 1).
+  Debian testing has it as gcc-16, and conda-forge as gcc_impl_linux-64. Put it first in PATH, or name it: ./configure CC=PATH])])
+PROCESSOR=$($CC -dumpmachine | sed 's/-.*//')
 
 AC_ARG_ENABLE([pgo],
-	[AS_HELP_STRING([--enable-pgo], [build with link-time and profile-guided optimization, like the packages; takes GCC.
+	[AS_HELP_STRING([--enable-pgo], [build with link-time and profile-guided optimization, like the packages.
 		With =generate, the programs record a profile])],
 	[PGO=$enableval], [PGO=no])
-AS_CASE([$PGO], [no], [], [yes|generate],
-	[AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[
-		#if __GNUC__ < 10 || defined(__clang__)
-		#error
-		#endif
-		]])], [],
-		[AC_MSG_WARN([--enable-pgo has no effect, because $CC is not GCC 10 or later]); PGO=no])],
+AS_CASE([$PGO], [no|yes|generate], [],
 	[AC_MSG_ERROR([--enable-pgo is "$PGO"; it must be yes, no or generate])])
 dnl GCC reads only the profiles of its own version.
 AS_IF([test "$PGO" != no], [PROFILE=release/profiles/$($CC -dumpmachine)-gcc-$($CC -dumpfullversion).tar.xz], [PROFILE=])
@@ -77,15 +62,15 @@ AC_CHECK_PROGS([PROTOC_PLUGIN], [protoc-gen-c protoc-c], [no])
 AS_IF([test "$PROTOC_PLUGIN" = no], [HF_MISSING([protoc-gen-c], [protobuf-c-compiler])])
 AC_CHECK_PROGS([PROTOC], [protoc], [protoc-c])
 
-AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[_Static_assert(sizeof(void *) == 8 && sizeof(long) == 8, "");]])], [],
+AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[static_assert(sizeof(void *) == 8 && sizeof(long) == 8);]])], [],
 	[AC_MSG_ERROR([Holdfast needs a 64-bit system, and $CC does not compile for one])])
 
-hf_variables="CC C_DIALECT AR OBJCOPY PROTOC CFLAGS CPPFLAGS LDFLAGS ALL_LIBS WEB_UI PGO PROFILE cross_compiling PACKAGE_TARNAME HF_DIRECTORIES"
+hf_variables="CC PROCESSOR AR OBJCOPY PROTOC CFLAGS CPPFLAGS LDFLAGS ALL_LIBS WEB_UI PGO PROFILE cross_compiling PACKAGE_TARNAME HF_DIRECTORIES"
 
 ALL_LIBS=
 
 dnl HF_LIBRARY(NAME, header, function or macro that must be there, linker flags, Debian package)
-dnl The Makefile takes the names of the packages from the ends of these lines.
+dnl .ci/packages.mk takes the names of the packages from the ends of these lines.
 AC_DEFUN([HF_LIBRARY], [
 	AC_MSG_CHECKING([for $2 $4])
 	hf_libs=$LIBS

@@ -68,7 +68,7 @@ __attribute__((target("sse4.2,pclmul"))) static uint32_t update_by_instruction(
 	uint64_t wide = crc;
 
 	for (; size >= BLOCK_BYTES && __builtin_cpu_supports("pclmul");
-	     at += BLOCK_BYTES, size -= BLOCK_BYTES) {
+	    at += BLOCK_BYTES, size -= BLOCK_BYTES) {
 		const __m128i moved = _mm_clmulepi64_si128(
 		    _mm_cvtsi64_si128((long long)wide), _mm_cvtsi32_si128(BLOCK_SHIFT), 0);
 

@@ -4,9 +4,12 @@
 /*
  * The errors in err.def. A function that can fail for an outside reason returns an enum err; 0 (ERR_OK) is success.
  * For programming errors there is assert(), and for a process that can't go on, fatal() (log.h).
+ *
+ * A caller that drops an error casts the call to void, and a comment says why. That is needless for a function which only words an
+ * error and hands it back, such as target_fail().
  */
 
-enum err {
+enum [[nodiscard]] err {
 #define ERR(NAME, http, retry, text) ERR_##NAME,
 #include "common/err.def"
 #undef ERR

@@ -9,7 +9,7 @@ struct rope {
 	const struct rope_loan {
 		size_t at; /* the blob belongs before this offset of the text; ascending */
 		struct blob *blob;
-	} * loans;
+	} *loans;
 	size_t loan_count;
 };
 

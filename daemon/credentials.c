@@ -316,7 +316,7 @@ static enum err read_credentials(struct conf *c, unsigned kinds, bool is_lenient
 	for (size_t n = 0; e == ERR_OK && (o = conf_option(n)) != NULL; n++)
 		if (conf_file_of(c, o) != NULL && (kind_of_credential(c, o) & kinds) != 0 &&
 		    (e = load_credential(c, o, is_lenient, &reason)) != ERR_OK)
-			conf_refuse(c, why, o->section, o->name, "%s", buf_text(&reason));
+			(void)conf_refuse(c, why, o->section, o->name, "%s", buf_text(&reason));
 	buf_free(&reason);
 	return e;
 }

@@ -146,7 +146,7 @@ static bool is_companion_file(const char *name)
 		"README*", "*.md", "*.txt", /* notes */
 		"holdfast*", "*.conf", "conf.d", "*.ini", "*.env", "*.sh", /* configuration */
 		"*.pem", "*.crt", "*.key", "*secret", "*token", "tls", "certs", /* credentials */
-		"*.log", "logs", "nohup.out", "*.pid", "*.sock", "*.backup", "backups", /* output */
+		"*.log", "logs", "nohup.out", "*.pid", "*.sock", "*.backup", "backups" /* output */
 	};
 
 	for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++)

@@ -17,7 +17,7 @@
 static void await_promotion_reply(int fd)
 {
 	for (unsigned waits = 1; poll(&(struct pollfd){ .fd = fd, .events = POLLIN }, 1, WAIT_MS) == 0;
-	     waits++) {
+	    waits++) {
 		if (waits == WAITS_MOST)
 			errx(EX_TEMPFAIL, "the standby has not responded for ten minutes; see its log for "
 					  "what it is doing");

@@ -58,7 +58,7 @@ static bool flatten_node(struct yaml_reading *y, const yaml_node_t *node, struct
 	if (node->type != YAML_SEQUENCE_NODE)
 		return text != NULL;
 	for (const yaml_node_item_t *item = node->data.sequence.items.start;
-	     item < node->data.sequence.items.top; item++) {
+	    item < node->data.sequence.items.top; item++) {
 		if ((text = text_of_node(yaml_document_get_node(&y->document, *item))) == NULL ||
 		    out->size > CONFIG_FILE_BYTES_MAX)
 			return false;
@@ -73,7 +73,7 @@ static bool has_item_with_comma(struct yaml_reading *y, const yaml_node_t *node)
 	if (node->type != YAML_SEQUENCE_NODE)
 		return false;
 	for (const yaml_node_item_t *item = node->data.sequence.items.start;
-	     item < node->data.sequence.items.top; item++) {
+	    item < node->data.sequence.items.top; item++) {
 		const char *text = text_of_node(yaml_document_get_node(&y->document, *item));
 
 		if (text != NULL && strchr(text, ',') != NULL)
@@ -180,7 +180,7 @@ static bool read_mapping(
 	/* A merge may list several mappings, of which the first wins. */
 	if (node->type == YAML_SEQUENCE_NODE && depth > 0 && depth <= DEPTH_MAX && y->keys++ < KEYS_MAX) {
 		for (const yaml_node_item_t *item = node->data.sequence.items.top;
-		     valid && item > node->data.sequence.items.start;)
+		    valid && item > node->data.sequence.items.start;)
 			valid = read_mapping(
 			    y, yaml_document_get_node(&y->document, *--item), section, depth + 1);
 		return valid;
@@ -189,7 +189,7 @@ static bool read_mapping(
 		return refuse_node(
 		    y, node, "this", "lines of the form key: value, with a space after the colon");
 	for (const yaml_node_pair_t *p = node->data.mapping.pairs.start;
-	     valid && p < node->data.mapping.pairs.top; p++) {
+	    valid && p < node->data.mapping.pairs.top; p++) {
 		const yaml_node_t *value = yaml_document_get_node(&y->document, p->value);
 		enum yaml_section inner = section;
 		char *key;

@@ -59,7 +59,7 @@ static bool sets_local_address(const struct settings *s)
 	bool is_on = settings_is_on(s, FLAG_SET_MEMBER_LOCALADDR);
 
 	for (struct bytes rest = bytes_text(settings_text(s, FLAG_FEATURE_GATES)), gate;
-	     addr_next(&rest, &gate);)
+	    addr_next(&rest, &gate);)
 		if (bytes_begins(gate, wanted))
 			is_on = gate.size > wanted.size && strchr("tT1", gate.data[wanted.size]) != NULL;
 		else if (gate.size > 0)

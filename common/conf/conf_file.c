@@ -129,7 +129,7 @@ static void warn_of_second_option(
 
 static bool refuse_unknown_option(const struct reading *r, const struct ini_entry *e, struct buf *why)
 {
-	conf_set(r->conf, e->section, e->name, e->value, why);
+	(void)conf_set(r->conf, e->section, e->name, e->value, why);
 	if (r->after_list)
 		buf_append_text(why, "; to wrap a list, end its line with a comma and indent the next");
 	return false;

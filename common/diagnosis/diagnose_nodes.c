@@ -147,7 +147,7 @@ static bool find_exposed_listener(const struct patient *p, bool with_tls, struct
 		const char *listen = patient_option(p, sections[i], "listen");
 
 		for (struct bytes list = bytes_text(listen != NULL ? listen : ""), address;
-		     addr_next(&list, &address);)
+		    addr_next(&list, &address);)
 			if (endpoint_parse(address, out) &&
 			    (with_tls ? out->kind == ENDPOINT_TLS
 				      : out->kind == ENDPOINT_PLAIN && !addr_is_loopback(&out->addr)))
@@ -188,7 +188,7 @@ static void diagnose_certificates(const struct patient *p, json_t *found)
 		findings_add(found, FINDING_SELF_SIGNED, p->name,
 		    "its client port is not protected: a self-signed certificate authenticates nobody");
 	for (struct series s = { 0 };
-	     series_next(p->metrics, "holdfast_certificate_expiry_time_seconds", &s);) {
+	    series_next(p->metrics, "holdfast_certificate_expiry_time_seconds", &s);) {
 		double left = s.value - (double)time(NULL);
 
 		if (left <= 0)
@@ -269,7 +269,7 @@ static void diagnose_state(const struct evidence *x, const struct patient *p, js
 		findings_add(found, FINDING_VERSION, p->name, "runs version %s, but %s runs %s",
 		    doc_text(p->status, "version"), doc_text(view, "node"), doc_text(view, "version"));
 	for (size_t i = 0;
-	     i < NODE_WARNINGS_MOST && json_is_string(warning = doc_at(p->status, "warnings", i)); i++)
+	    i < NODE_WARNINGS_MOST && json_is_string(warning = doc_at(p->status, "warnings", i)); i++)
 		if (strcmp(json_string_value(warning), doc_text(p->status, "split_brain")) != 0 &&
 		    strcmp(json_string_value(warning), doc_text(p->status, "too_old")) != 0)
 			findings_add(found, FINDING_NODE_WARNING, p->name, "%s", json_string_value(warning));

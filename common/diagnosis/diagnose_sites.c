@@ -24,7 +24,7 @@ struct voters {
 static const json_t *find_placement(const struct evidence *x, const json_t *member)
 {
 	for (const struct patient *p = x->patients;
-	     p < x->patients + x->count && !doc_has(member, "priority"); p++) {
+	    p < x->patients + x->count && !doc_has(member, "priority"); p++) {
 		const json_t *row = status_find_member(p->status, doc_text(member, "id"));
 
 		if (strcmp(doc_text(row, "incarnation"), doc_text(member, "incarnation")) == 0)

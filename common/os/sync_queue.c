@@ -71,7 +71,7 @@ static bool join_waiting_syncs(struct sync_queue *q, struct queued_sync sync)
 static void add_queued_sync(struct sync_queue *q, struct queued_sync sync)
 {
 	while (!join_waiting_syncs(q, sync))
-		sync_queue_run(q);
+		(void)sync_queue_run(q);
 }
 
 void sync_queue_add_file(struct sync_queue *q, struct disk_file *file, enum sync_need need)

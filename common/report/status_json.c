@@ -49,7 +49,7 @@ static void add_placement(json_t *object, const struct status_node *n, uint64_t 
 	bool is_known = false;
 
 	for (struct reader r = reader_of(n->placements);
-	     !is_known && r.left > 0 && status_placement_get(&r, &p);)
+	    !is_known && r.left > 0 && status_placement_get(&r, &p);)
 		is_known = p.incarnation == incarnation;
 	json_object_set_new(object, "priority", is_known ? json_integer(p.priority) : json_null());
 	json_object_set_new(object, "zone", is_known && p.zone.size > 0 ? doc_sentence(p.zone) : json_null());

@@ -90,5 +90,5 @@ void text_put_hex64(struct buf *to, uint64_t value)
 	uint8_t *digits = buf_extend(to, 16);
 
 	for (size_t i = 16; i-- > 0; value >>= 4)
-		digits[i] = (uint8_t) "0123456789abcdef"[value & 15];
+		digits[i] = (uint8_t)"0123456789abcdef"[value & 15];
 }

@@ -36,7 +36,7 @@ static void warn_of_remaining_rights(const char *name, const json_t *revoked, co
 
 	warn_of_remaining_grants(name, revoked, holder, "");
 	for (size_t i = 0;
-	     json_is_string(role = doc_at(holder, "roles", i)) && doc_at(revoked, "grants", 0) != NULL; i++) {
+	    json_is_string(role = doc_at(holder, "roles", i)) && doc_at(revoked, "grants", 0) != NULL; i++) {
 		struct query q = query_new("GET", "/v1/roles/");
 		struct verdict v;
 

@@ -78,7 +78,7 @@ static const json_t *find_placement_of(const struct census *c, const struct site
 	const json_t *known = s->status;
 
 	for (const struct site *other = c->sites; other < c->sites + c->count && !doc_has(known, "priority");
-	     other++)
+	    other++)
 		known = site_is_foreign(c, other) ? NULL : status_find_member(other->status, s->name);
 	return known;
 }

@@ -180,7 +180,7 @@ void census_demand(struct census *c)
 	/* A single endpoint may be a proxy, which gives the next connection to another node. */
 	for (int tries = 1; tries < TRIES_MOST && c->view == NULL && c->count == 1 &&
 			    c->sites[0].trip->fault == FAULT_SILENCE;
-	     tries++) {
+	    tries++) {
 		census_free(c);
 		census_take(c, census_patience());
 	}

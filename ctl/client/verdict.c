@@ -106,7 +106,7 @@ void verdict_explain(const struct verdict *v)
 {
 	if (v->status == EXIT_UNAVAILABLE || v->status == EXIT_UNKNOWN || v->foreign)
 		for (void *at = json_object_iter(v->problems); at != NULL;
-		     at = json_object_iter_next(v->problems, at))
+		    at = json_object_iter_next(v->problems, at))
 			remark("%s: %s", json_object_iter_key(at),
 			    json_string_value(json_object_iter_value(at)));
 	if (verdict_judge_trip(v->trip) != EXIT_UNAVAILABLE || v->trip->fault == FAULT_STOPPED)

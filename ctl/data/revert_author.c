@@ -55,7 +55,7 @@ static void visit_change_page(struct change_search *s, const json_t *page)
 	const json_t *change = NULL;
 
 	for (size_t i = 0; (change = doc_at(page, s->plan->is_prefix ? "changes" : "versions", i)) != NULL;
-	     i++)
+	    i++)
 		if (doc_number(change, "revision") >= s->oldest) {
 			s->lowest = doc_number(change, "revision");
 			s->visit(s, change,

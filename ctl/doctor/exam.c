@@ -117,7 +117,7 @@ static bool must_have_synced(const struct exam *x, const json_t *status)
 		return false;
 	/* In a split brain, the write has reached only one side. */
 	for (const struct patient *p = x->evidence.patients; p < x->evidence.patients + x->evidence.count;
-	     p++)
+	    p++)
 		if (doc_has(p->status, "leader") &&
 		    doc_number(p->status, "term") == doc_number(status, "term") &&
 		    !json_equal(json_object_get(p->status, "leader"), json_object_get(status, "leader")))
@@ -249,7 +249,7 @@ static void check_empty_quotas(struct exam *x)
 
 	x->evidence.missed = x->missed = json_array();
 	for (size_t i = 0, asked = 0;
-	     asked < EMPTY_QUOTAS_MOST && (quota = doc_at(x->quotas, "quotas", i)) != NULL; i++) {
+	    asked < EMPTY_QUOTAS_MOST && (quota = doc_at(x->quotas, "quotas", i)) != NULL; i++) {
 		struct query q;
 		json_t *list, *missed;
 

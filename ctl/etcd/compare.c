@@ -73,7 +73,7 @@ static bool compare_records(struct comparison *c, const Etcd__KeyValue *theirs)
 static bool pass_own_keys(struct comparison *c, const struct bytes *below)
 {
 	for (; c->ours != NULL && (below == NULL || bytes_compare(buf_bytes(&c->key), *below) < 0);
-	     advance_comparison(c))
+	    advance_comparison(c))
 		if (!note_difference(c, buf_bytes(&c->key), "only in Holdfast"))
 			return false;
 	return true;

@@ -127,7 +127,7 @@ enum err etcd_leases_copy(struct etcd_client *client, struct copy *c)
 	    (e = list_missing_leases(c, &ids)) == ERR_OK)
 		e = copy_listed_leases(client, c, buf_bytes(&ids));
 	for (uint64_t id = 0;
-	     e == ERR_OK && (e = builder_next_missing_lease(c->builder, &id)) == ERR_OK && id != 0;)
+	    e == ERR_OK && (e = builder_next_missing_lease(c->builder, &id)) == ERR_OK && id != 0;)
 		e = settle_missing_lease(client, c, id);
 	buf_free(&ids);
 	return e;

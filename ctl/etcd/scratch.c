@@ -28,12 +28,19 @@ static void on_scratch_complaint(const DB_ENV *env, const char *prefix, const ch
 		buf_append_text(&s->complaint, text);
 }
 
-static enum err require_scratch(struct scratch *s, int error)
+static void require_scratch(struct scratch *s, int error)
 {
-	if (error != 0 && error != DB_NOTFOUND)
+	if (error != 0)
 		quit(EXIT_FAILED, "cannot use a temporary file in %s: %s", s->directory,
 		    s->complaint.size > 0 ? buf_text(&s->complaint) : db_strerror(error));
-	return error == 0 ? ERR_OK : ERR_NOT_FOUND;
+}
+
+static enum err result_of_scratch(struct scratch *s, int error)
+{
+	if (error == DB_NOTFOUND)
+		return ERR_NOT_FOUND;
+	require_scratch(s, error);
+	return ERR_OK;
 }
 
 static DBT make_scratch_key(struct scratch *s, enum kv_table table, struct bytes key)
@@ -48,7 +55,7 @@ static enum err get_scratch_record(struct table *t, enum kv_table table, struct 
 {
 	struct scratch *s = (struct scratch *)t;
 	DBT k = make_scratch_key(s, table, key), v = { 0 };
-	enum err e = require_scratch(s, s->db->get(s->db, NULL, &k, &v, 0));
+	enum err e = result_of_scratch(s, s->db->get(s->db, NULL, &k, &v, 0));
 
 	if (e == ERR_OK)
 		buf_append(record, bytes_of(v.data, v.size));
@@ -62,7 +69,7 @@ static enum err put_scratch_record(
 	DBT k = make_scratch_key(s, table, key),
 	    v = { .data = (void *)record.data, .size = (uint32_t)record.size };
 
-	return require_scratch(s, s->db->put(s->db, NULL, &k, &v, 0));
+	return result_of_scratch(s, s->db->put(s->db, NULL, &k, &v, 0));
 }
 
 static enum err remove_scratch_record(struct table *t, enum kv_table table, struct bytes key)
@@ -70,7 +77,7 @@ static enum err remove_scratch_record(struct table *t, enum kv_table table, stru
 	struct scratch *s = (struct scratch *)t;
 	DBT k = make_scratch_key(s, table, key);
 
-	return require_scratch(s, s->db->del(s->db, NULL, &k, 0));
+	return result_of_scratch(s, s->db->del(s->db, NULL, &k, 0));
 }
 
 static enum err scan_scratch_records(struct table *t, enum kv_table table, struct bytes from,
@@ -81,15 +88,15 @@ static enum err scan_scratch_records(struct table *t, enum kv_table table, struc
 	DBC *cursor;
 
 	require_scratch(s, s->db->cursor(s->db, NULL, &cursor, 0));
-	for (uint32_t step = DB_SET_RANGE; require_scratch(s, cursor->get(cursor, &k, &v, step)) == ERR_OK;
-	     step = DB_NEXT) {
+	for (uint32_t step = DB_SET_RANGE; result_of_scratch(s, cursor->get(cursor, &k, &v, step)) == ERR_OK;
+	    step = DB_NEXT) {
 		const uint8_t *found = k.data;
 
 		if (found[0] != table ||
 		    !visit(arg, bytes_of(found + 1, k.size - 1), bytes_of(v.data, v.size)))
 			break;
 	}
-	return require_scratch(s, cursor->close(cursor));
+	return result_of_scratch(s, cursor->close(cursor));
 }
 
 struct table *scratch_open(const char *directory)

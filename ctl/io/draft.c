@@ -64,7 +64,7 @@ static char *follow_links(const char *path)
 
 	for (int links = 0; links < LINKS_MOST && find_descriptor(at) == -1 &&
 			    (size = readlink(at, target, sizeof(target) - 1)) > 0;
-	     links++) {
+	    links++) {
 		char *link = at;
 
 		target[size] = '\0';

@@ -91,7 +91,7 @@ static json_t *print_history_page(struct history *h, struct query *q)
 	page = failover_ask(q);
 	output_live("");
 	for (size_t i = 0;
-	     h->left > 0 && (row = doc_at(page, h->is_prefix ? "changes" : "versions", i)) != NULL; i++) {
+	    h->left > 0 && (row = doc_at(page, h->is_prefix ? "changes" : "versions", i)) != NULL; i++) {
 		if (h->shown == 0 && !option_wants_json())
 			print_history_heading(h, row);
 		if (option_wants_json())

@@ -96,7 +96,7 @@ static void keep_recipients_of(struct age_keys *all, const struct conf *c)
 	struct buf why = { 0 };
 
 	if (!age_parse_recipients(c->backup_recipients, &keys, &problem)) {
-		conf_refuse(c, &why, "backup", "recipients", "%s", buf_text(&problem));
+		(void)conf_refuse(c, &why, "backup", "recipients", "%s", buf_text(&problem));
 		quit(EXIT_FAILED, "%s", buf_text(&why));
 	}
 	add_planned_recipients(all, &keys);

@@ -85,7 +85,7 @@ static const char *pass_node_list(const struct node_list *l, const char *head)
 	const char *last = head;
 
 	for (const char *line = line_after(head); *line != '\0' && !is_list_mark(line);
-	     line = line_after(line)) {
+	    line = line_after(line)) {
 		if (content_of_line(line).size == 0)
 			continue;
 		if (!continues_node_list(l, head, last, line) && !is_primary_line(l, line))

@@ -62,7 +62,7 @@ static const char prometheus_template[] =
 /* clang-format on */
 
 static const uint8_t alerts[] = {
-#include "build/alerts.def"
+#embed "etc/monitoring/alerts.yml"
 };
 
 /* The list grows with the cluster. Otherwise the first nodes could found a second cluster while a later one has the data. */

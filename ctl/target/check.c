@@ -285,7 +285,8 @@ static void await_overdue_heartbeat(struct target_check *c)
 	    instant_add(c->deadline, span_ms(OVERDUE_PERIODS * (int64_t)MIN(h->period_ms, INTERVAL_MS_MAX)));
 	for (bool may_wait = true; may_wait;) {
 		may_wait = pause_check(c, "waiting for the next heartbeat");
-		heartbeat_read(&c->reading.playback.inventory, &next);
+		/* After an error it is zeros, and the wait goes on. */
+		(void)heartbeat_read(&c->reading.playback.inventory, &next);
 		if (next.complete.index != 0 &&
 		    (next.sequence != h->sequence || next.written_ms != h->written_ms))
 			return;

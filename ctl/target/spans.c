@@ -105,7 +105,7 @@ static void print_spans_as_json(const struct span_report *r)
 					     problems, "verified", r->verifies, "heartbeats", r->heartbeats);
 
 	for (void *at = json_object_iter(r->problems); at != NULL;
-	     at = json_object_iter_next(r->problems, at))
+	    at = json_object_iter_next(r->problems, at))
 		json_array_append_new(problems, json_string(json_object_iter_key(at)));
 	doc_print(stdout, all);
 	json_decref(all);

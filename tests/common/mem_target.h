@@ -8,7 +8,7 @@ struct mem_files {
 	struct mem_file {
 		char *name;
 		struct blob *content;
-	} * list;
+	} *list;
 	size_t count;
 	size_t piece_bytes; /* in which they are read; 0: whole */
 	/* Unless it is NULL, it is called after a handle has written or removed a file. */

@@ -90,7 +90,7 @@ static void read_as_delta(struct chain_case *c, unsigned way, struct bytes input
 	chain_case_ship_base(c, 3);
 	delta_put_head(&head, c->playback.inventory.history, &f, c->points[2].tag, c->hashes[6]);
 	for (struct bytes payload = buf_bytes(&head); way == PAYLOADS && payload.size > 0;
-	     payload = fuzz_next(&input))
+	    payload = fuzz_next(&input))
 		delta_put_frame(&content, &crc, payload);
 	if (way <= ENCRYPTED_FILE)
 		mem_files_put(&c->files, chain_file_name(c->playback.inventory.history, &f).text, input);

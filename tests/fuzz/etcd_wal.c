@@ -29,7 +29,7 @@ static void read_log(struct importer *im, int fd)
 	snapshot.index &= INT64_MAX;
 	etcd_wal_begin_after(&wal, snapshot);
 	for (uint64_t index = snapshot.index + 1; index <= wal.last.index && im->work->error == ERR_OK;
-	     index++) {
+	    index++) {
 		Etcd__WalEntry *entry = etcd_wal_read(&wal, index);
 		Etcd__RaftRequest *q =
 		    entry != NULL ? etcd__raft_request__unpack(NULL, entry->data.len, entry->data.data)

@@ -63,7 +63,7 @@ static void apply(struct machine *m, struct bytes command, struct kv_result *res
 	check_result(bytes_of(m->results.data + at, m->results.size - at), result);
 	if (result->error != ERR_OK && result->error != ERR_CONDITION)
 		for (size_t i = 0; i < kv_changes_count(m->changes);
-		     i++) /* expired tokens may go, and the alarm come */
+		    i++) /* expired tokens may go, and the alarm come */
 			assert(kv_changes_at(m->changes, i).table ==
 			       (result->error == ERR_QUOTA ? TABLE_SETTINGS : TABLE_TOKENS));
 	assert(kv_write_changes(m->kv, 1, index, time_ms, m->changes) == ERR_OK);

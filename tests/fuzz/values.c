@@ -111,7 +111,7 @@ static void collect(struct kv *kv)
 	enum err e;
 
 	for (int steps = 0;
-	     (e = collector_step(kv, &limits, &removable, &progress)) == ERR_OK && progress.more; steps++)
+	    (e = collector_step(kv, &limits, &removable, &progress)) == ERR_OK && progress.more; steps++)
 		assert(steps < STEPS_MAX);
 	expect_ok_or_damage(e);
 	buf_free(&removable);

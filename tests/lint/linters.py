@@ -53,11 +53,12 @@ def findings_of(*command):
 def compiler_flags():
     """By source, the flags of the shipped build. The warnings are left to gcc."""
     calls = {entry["file"]: entry["arguments"] for entry in json.loads(read("compile_commands.json"))}
-    return {path: [word for word in words if word.startswith(("-std", "-I", "-D", "-U", "-pthread"))] for path, words in calls.items()}
+    kept = ("-std", "-I", "--embed-dir", "-D", "-U", "-pthread")
+    return {path: [word for word in words if word.startswith(kept) and "_FORTIFY_" not in word] for path, words in calls.items()}
 
 
 def analyse(path, flags, new):
-    status, output = call("clang-tidy", "--quiet", path, "--", "-xc", "-w", *ANALYSER_BUDGET, *flags)
+    status, output = call("clang-tidy-22", "--quiet", path, "--", "-xc", "-w", *ANALYSER_BUDGET, *flags)
     if status != 0:
         return [f"{path}: clang-tidy failed:\n{output.strip()}"]
     # A finding goes on with its source line and its notes.

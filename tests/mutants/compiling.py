@@ -28,7 +28,7 @@ def make_environment():
 @functools.cache
 def unit_links():
     """By unit test, the sources and folders that it links."""
-    make = ["make", "-s", "--no-print-directory", "-C", ROOT, "FULL_BUILDS=", "unit-links"]
+    make = ["make", "-s", "--no-print-directory", "-C", ROOT, "BUILDS=", "unit-links"]
     lines = subprocess.run(make, env=make_environment(), check=True, capture_output=True, text=True).stdout.splitlines()
     return dict(sorted((os.path.basename(own).removesuffix(".c"), set(links)) for own, *links in map(str.split, lines)))
 

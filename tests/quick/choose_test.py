@@ -101,7 +101,7 @@ def test_every_file_of_the_product_gets_a_test():
     chooser = runpy.run_path(str(ROOT / "tests/quick/choose"))
     files = chooser["checkout"].files()
     sources = [path for path in files if path.endswith(".c")]
-    lines = run(ROOT, "env", "-i", f"PATH={os.environ['PATH']}", "make", "-s", "FULL_BUILDS=", "unit-links").splitlines()
+    lines = run(ROOT, "env", "-i", f"PATH={os.environ['PATH']}", "make", "-s", "BUILDS=", "unit-links").splitlines()
     linked = set().union(*(chooser["inputs_of"](line.split(), sources) for line in lines))
     product = [path for path in files if "/" in path and not path.startswith(("tests/", ".ci/", ".github/"))]
     assert "worker/log/wal.c" in linked and "launcher/main.c" in product

@@ -209,7 +209,7 @@ void node_fetch(struct cluster *c, struct node *n)
 		size_t bytes = 0;
 
 		for (uint64_t at = n->fetches[i].index;
-		     at > n->base.index && at <= n->base.index + n->log.count; at++) {
+		    at > n->base.index && at <= n->base.index + n->log.count; at++) {
 			const struct entry *e = &n->log.data[at - n->base.index - 1];
 
 			bytes += entry_bytes(e);

@@ -32,7 +32,7 @@ def is_packages(target):
 def prepare(jobs):
     """Does what would disturb running jobs: it installs packages, and notes the commit that holdfastd names. True if all is well."""
     targets = sorted({"packages-test", *(target for job in jobs for target in job.all_targets if is_packages(target))})
-    command = [*MAKE, "FULL_BUILDS=", "deps", "build/commit", *targets]
+    command = [*MAKE, "BUILDS=", "deps", "build/commit", *targets]
     return subprocess.run(command, cwd=ROOT, env=os.environ | make_variables(), timeout=STEP_SECONDS, check=False).returncode == 0
 
 

@@ -69,8 +69,8 @@ def test_the_sum_needs_both_tiers_and_the_failed_jobs_run_again(tree):
     assert next(line for line in lines if line.startswith("unit ")).split()[-1] != "0:00", "the processor time"
     status, lines = tree.run("--sum")
     assert (status, lines[-1]) == (1, "1 passed, 1 failed") and "`make ci` has left no result" in lines
-    assert tree.run("--tier", "long")[0] == 1
-    assert tree.run("--tier", "long", "unit:bad*")[0] == 1
+    assert tree.run("--tier", "ci")[0] == 1
+    assert tree.run("--tier", "ci", "unit:bad*")[0] == 1
     status, lines = tree.run("--sum")
     assert (status, lines[-1]) == (1, "1 passed, 1 failed") and "tests/run 'unit:bad one'" in lines
     assert tree.run("--failed")[1][-1] == "0 passed, 1 failed"

@@ -11,7 +11,6 @@ RUNS = {
     CHECK: lambda job: job.tier == CHECK,
     CI: lambda job: job.tier == CI,
     FULL: lambda job: True,
-    "long": lambda job: job.tier == CI,
     "extra": lambda job: job.tier == FULL and job.kind not in ("promises", "compatibility", "deb", "release"),
 }
 QUICK_UNIVERSES = 10

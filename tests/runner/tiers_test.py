@@ -97,7 +97,7 @@ def titles(*selectors, tier=None):
 def test_a_selector_keeps_to_its_tier_where_it_can():
     assert {job.tier for job in tiers.select(CHECK, ["unit", "system", "worker/"])} == {CHECK}
     assert {job.title for job in tiers.select(CHECK, ["system:join"])} == {"system:join", "system:join (smoke)"}
-    assert "tsan:nodes" in titles("tsan", tier="extra") and titles("counts", tier="long") == {"counts:steady"}
+    assert "tsan:nodes" in titles("tsan", tier="extra") and titles("counts", tier=CI) == {"counts:steady"}
     assert {job.tier for job in tiers.select(CHECK, ["nemesis"])} == {CI}
 
 
@@ -174,6 +174,6 @@ def test_a_job_without_a_cost_counts_as_an_average_one_of_its_kind(monkeypatch):
 
 
 def test_help_describes_at_most_25_targets():
-    said = subprocess.check_output(["make", "-s", "FULL_BUILDS=", "help"], cwd=ROOT, env={"PATH": os.environ["PATH"]}, text=True)
+    said = subprocess.check_output(["make", "-s", "BUILDS=", "help"], cwd=ROOT, env={"PATH": os.environ["PATH"]}, text=True)
     texts = dict(re.findall(r"^  make (\S+) *(.*)", said, re.MULTILINE))
     assert "full" in texts and len(texts) <= 25 and all(texts.values())

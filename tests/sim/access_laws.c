@@ -30,7 +30,7 @@ static void count_login_cases(struct universe *u, const struct model_point *now)
 		cases[CASE_HASH_SECRET_LATE] += switched->level < FEATURE_LEVEL_HASH_SECRET;
 	}
 	for (const struct kv_principal *a = was->list, *b = is->list; b < is->list + MODEL_PRINCIPALS;
-	     a++, b++) {
+	    a++, b++) {
 		cases[CASE_TOKEN_REVOKED] += b->name.size > 0 && b->digest.size < a->digest.size;
 		/* The model borrows a password from the entry that has set it last. */
 		cases[CASE_SAME_PASSWORD] +=

@@ -157,7 +157,7 @@ static bool harm_files(struct universe *u)
 	if (c->file_count == 0)
 		return false;
 	for (size_t i = are_newest ? c->file_count : 1 + random_below(dice_of(u), c->file_count);
-	     count < most && i-- > 0;)
+	    count < most && i-- > 0;)
 		if (known_file_is_there(&c->files[i]) && !(c->files[i].is_heartbeat && spares_heartbeat)) {
 			harm_file(u, &c->files[i], fate);
 			count++;

@@ -243,7 +243,7 @@ static void check_newest_base(struct universe *u)
 	while (bases.count > 0 && chain_file_is_cut(&bases.list[bases.count - 1]))
 		bases.count--;
 	for (const struct written_run *r = beat.sizes.runs;
-	     bases.count > 0 && r < beat.sizes.runs + beat.sizes.count; r++) {
+	    bases.count > 0 && r < beat.sizes.runs + beat.sizes.count; r++) {
 		const struct chain_file *newest = &bases.list[bases.count - 1];
 
 		if (r->names == 0 && r->last == newest->end.index && r->time_ms == newest->end.time_ms &&

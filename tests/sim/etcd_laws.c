@@ -48,8 +48,8 @@ static size_t list_records(const struct model *m, ProtobufCBinaryData key, Proto
     uint64_t revision, struct buf *to)
 {
 	for (size_t i = model_seek(m, proto_bytes(key));
-	     i < m->key_count && etcd_laws_is_within(m->keys[i].name, proto_bytes(key), proto_bytes(end));
-	     i++) {
+	    i < m->key_count && etcd_laws_is_within(m->keys[i].name, proto_bytes(key), proto_bytes(end));
+	    i++) {
 		struct kv_record r = model_get(m, m->keys[i].name, revision);
 
 		if (r.version > 0)

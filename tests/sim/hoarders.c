@@ -57,7 +57,7 @@ struct hoard {
 };
 
 #define SOCKET_OF(pointer, member)                                                                           \
-	((struct hoard_socket *)((char *)(pointer)-offsetof(struct hoard_socket, member)))
+	((struct hoard_socket *)((char *)(pointer) - offsetof(struct hoard_socket, member)))
 
 /* --- what the clients hold --- */
 
@@ -443,7 +443,7 @@ static void check_body_waits(struct hoard *h)
 
 static void take_hoard_step(struct hoard *h)
 {
-	static void (*const deeds[])(struct hoard * h, struct hoard_socket * s) = { take_buffers, take_work,
+	static void (*const deeds[])(struct hoard *h, struct hoard_socket *s) = { take_buffers, take_work,
 		take_flight, take_stream, take_events, read_some_events, take_body_room };
 	const int client =
 	    (int)random_below(&h->dice, (uint64_t)(dice_chance(&h->dice, 500000) ? h->hoarders : h->clients));

@@ -154,7 +154,7 @@ static void read_join_status(struct universe *u, struct bytes data, struct join_
 	a->cluster = status.cluster;
 	a->peer = status.peer;
 	for (reader = reader_of(status.members); reader.left > 0 && status_member_get(&reader, &m);
-	     a->count++) {
+	    a->count++) {
 		a->incarnations[a->count] = m.incarnation;
 		a->peers[a->count] = m.peer;
 	}

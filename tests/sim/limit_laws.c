@@ -56,7 +56,7 @@ static struct limit_use add_up_requests(struct universe *u, const struct replica
 
 	for (int stage = 0; stage < STAGE_COUNT; stage++)
 		for (const struct pending *p = pending_first(r->pendings, (enum stage)stage); p != NULL;
-		     p = TAILQ_NEXT(p, in_stage)) {
+		    p = TAILQ_NEXT(p, in_stage)) {
 			requests.by_all++;
 			bytes.by_all += p->data->size;
 			if (p->flow != flow)

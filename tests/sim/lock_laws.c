@@ -64,7 +64,7 @@ void lock_laws_on_told(
 	bool held = false;
 
 	for (uint64_t index = s->committed; !held && (p = model_at_index(&u->model, index)) != NULL;
-	     index++) {
+	    index++) {
 		struct kv_record r = model_get(&u->model, name, p->revision);
 		const struct model_item *lease = model_live_lease(p, r.lease);
 

@@ -79,7 +79,7 @@ static uint64_t fault_set(char *list)
 	if (strcmp(list, "none") == 0)
 		return 0;
 	for (char *at = NULL, *name = strtok_r(list, ",", &at); name != NULL;
-	     name = strtok_r(NULL, ",", &at)) {
+	    name = strtok_r(NULL, ",", &at)) {
 		if (!fault_find(name, &f))
 			usage();
 		set |= UINT64_C(1) << f;

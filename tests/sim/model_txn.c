@@ -49,7 +49,7 @@ static struct found find(
 	struct found f = { 0 };
 
 	for (size_t i = model_seek(m, key);
-	     i < m->key_count && model_is_within(m->keys[i].name, scope, key, to); i++) {
+	    i < m->key_count && model_is_within(m->keys[i].name, scope, key, to); i++) {
 		const struct kv_record *r = version_at(&m->keys[i], revision);
 
 		if (r != NULL)

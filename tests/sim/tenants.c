@@ -80,7 +80,7 @@ enum err __wrap_kv_survey(
 
 	for (size_t i = 0; i < SURVEY_LISTS; i++)
 		for (struct reader reader = reader_of(buf_bytes(&steps[i]));
-		     kv_step_get(&reader, &s) && s.kind == STEP_REVOKE;)
+		    kv_step_get(&reader, &s) && s.kind == STEP_REVOKE;)
 			startle_tenant(universe_running, s.lease);
 	return e;
 }

@@ -29,10 +29,7 @@ static bool one_in(struct draft *d, uint64_t n)
 /* Keys that are prefixes and direct successors of each other, and prefixes that end in the highest byte. */
 struct bytes txns_key(struct random *dice)
 {
-#define KEY(text)                                                                                            \
-	{                                                                                                    \
-		(const uint8_t *)TXNS_PREFIX text, sizeof(TXNS_PREFIX text) - 1                              \
-	}
+#define KEY(text) { (const uint8_t *)TXNS_PREFIX text, sizeof(TXNS_PREFIX text) - 1 }
 	static const struct bytes keys[] = { KEY(""), KEY("a"), KEY("a\0"), KEY("aa"), KEY("ab"),
 		KEY("a\xff"), KEY("a\xff\xff"), KEY("b"), KEY("ba"), KEY("bb"), KEY("c"), KEY("\xff") };
 #undef KEY

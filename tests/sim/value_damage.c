@@ -78,7 +78,7 @@ static bool damage_past_value(struct node *n, struct random *dice)
 
 	for (uint64_t revision = kv_floor(kv); revision < window_extent(kv->window).newest; revision++)
 		for (struct reader r = reader_of(window_at(kv->window, revision + 1).changes);
-		     r.left > 0 && window_change_get(&r, &c);)
+		    r.left > 0 && window_change_get(&r, &c);)
 			if (is_stored_past_value(&kv->values, &c, &stub)) {
 				set_damage(n, stub.place.file,
 				    stub.place.offset + random_below(dice, stub.place.size), dice);

@@ -32,7 +32,7 @@ static const struct model_change *due_change(
     const struct model *m, const struct sim_watcher *w, struct watch_position at, uint64_t most)
 {
 	for (size_t i = model_changes_until(m, at.revision);
-	     i < m->change_count && m->changes[i].record.modify <= most; i++)
+	    i < m->change_count && m->changes[i].record.modify <= most; i++)
 		if (is_wanted(w, &m->changes[i].record) && at.part-- == 0)
 			return &m->changes[i];
 	return NULL;

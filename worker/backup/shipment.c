@@ -167,7 +167,8 @@ static void name_base_file(struct shipment *s, struct bytes first_frames)
 	struct image_load *load = image_load_begin(NULL, FEATURE_LEVEL_MOST);
 	struct image_head head;
 
-	image_load_frames(load, first_frames);
+	/* Only the head is needed, and this node has just written it. */
+	(void)image_load_frames(load, first_frames);
 	image_load_head(load, &head);
 	image_load_free(load);
 	assert(head.index != 0);

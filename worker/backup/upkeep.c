@@ -36,7 +36,8 @@ static bool has_encrypted_base(struct target *t, const char *folder)
 {
 	bool is_encrypted = false;
 
-	t->ops->list(t, &(struct target_listing){ folder, "", note_encrypted_name, .arg = &is_encrypted });
+	(void)t->ops->list(
+	    t, &(struct target_listing){ folder, "", note_encrypted_name, .arg = &is_encrypted });
 	return is_encrypted;
 }
 
@@ -131,7 +132,7 @@ static enum err inspect_history(struct target *t, uint32_t keys, struct target_i
 	struct chain_files files = { 0 };
 	enum err e;
 
-	heartbeat_read(&v, &out->heartbeat);
+	(void)heartbeat_read(&v, &out->heartbeat);
 	e = inventory_bases(&v, &files);
 	out->furthest = further_point(last_point_of(&files), out->heartbeat.complete);
 	drop_cut_files(&files);

@@ -89,7 +89,7 @@ static bool is_dialed_in_plain(const struct probe_plan *plan, const struct etcd_
 static void call_member(struct probe_plan plan, const struct raft_member *m, struct member_calls *calls)
 {
 	for (struct bytes rest = m->listing.peer_urls;
-	     calls->count < PEER_ROUTES_MOST && member_urls_next(&rest, &plan.url); calls->count++) {
+	    calls->count < PEER_ROUTES_MOST && member_urls_next(&rest, &plan.url); calls->count++) {
 		struct probe_result *result = &calls->results[calls->count];
 
 		calls->urls[calls->count] = plan.url;

@@ -104,7 +104,7 @@ static void await_hash(struct etcd_survey *s, struct asked_etcd *m, uint64_t rev
 	const struct instant deadline = instant_add(clock_now(), CATCH_UP);
 
 	for (useconds_t pause = CATCH_UP_PAUSE_US; m->outcome == HASH_KNOWN && m->revision < revision;
-	     pause += CATCH_UP_PAUSE_US) {
+	    pause += CATCH_UP_PAUSE_US) {
 		const bool is_last_try = instant_passed(deadline, clock_now());
 
 		usleep(pause);

@@ -69,7 +69,7 @@ bool bolt_live_search(const struct bolt *b, const char *bucket, bolt_visitor vis
 	while (run.is_full && visited <= run.file_bytes && b->work->error == ERR_OK &&
 	       read_live_run(b, bucket, buf_bytes(&last), visit != NULL, &run))
 		for (struct reader r = reader_of(buf_bytes(&run.rows));
-		     visit != NULL && r.left > 0 && b->work->error == ERR_OK;) {
+		    visit != NULL && r.left > 0 && b->work->error == ERR_OK;) {
 			const struct bytes key = wire_get_bytes(&r), value = wire_get_bytes(&r);
 
 			buf_clear(&last);

@@ -73,7 +73,7 @@ static bool check_bolt_digest(const struct bolt *b)
 
 	EVP_DigestInit(sha, EVP_sha256());
 	for (uint64_t at = 0; at < end && work_read(b->work, b->fd, at, MIN(end - at, HASHED_BYTES), &piece);
-	     at += HASHED_BYTES) {
+	    at += HASHED_BYTES) {
 		EVP_DigestUpdate(sha, piece.data, piece.size);
 		buf_clear(&piece);
 		work_tell(b->work, "checking the digest of etcd's snapshot", at, end);

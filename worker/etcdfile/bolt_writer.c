@@ -296,7 +296,7 @@ bool bolt_writer_read(struct bolt_writer *b, size_t bytes, struct buf *out)
 		put_bolt_metas(b, out);
 	}
 	for (; (more = next_bolt_node(b) != NULL) && !bolt_writer_waits(b) && out->size - start < bytes;
-	     b->nodes_read++)
+	    b->nodes_read++)
 		put_bolt_node(b, next_bolt_node(b), out);
 	EVP_DigestUpdate(b->sha, out->data + start, out->size - start);
 	if (!more)

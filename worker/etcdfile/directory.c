@@ -300,7 +300,7 @@ bool etcd_directory_import(struct etcd_directory *d, struct importer *im)
 	im->census = key_census_new(&d->db);
 	import_database(im, &d->db, !d->has_more);
 	for (uint64_t index = d->consistent_index + 1; index <= d->wal.last.index && d->work->error == ERR_OK;
-	     index++) {
+	    index++) {
 		Etcd__WalEntry *entry = etcd_wal_read(&d->wal, index);
 		Etcd__MemberEntry *head = unpack_request_head(d, entry);
 		Etcd__RaftRequest *q = unpack_missing_request(d, entry, head);

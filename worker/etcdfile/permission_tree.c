@@ -114,7 +114,7 @@ bool permission_tree_permits(const struct principals *all, const struct principa
 		struct kv_grant g;
 
 		for (struct reader r = reader_of(role != NULL ? role->grants : bytes_of(NULL, 0));
-		     kv_grant_get(&r, &g);)
+		    kv_grant_get(&r, &g);)
 			if ((g.rights & right) != 0) {
 				root = insert_permission(root, new_permission_node(&g), sorts_ends);
 				root->is_red = false;

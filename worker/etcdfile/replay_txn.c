@@ -203,7 +203,7 @@ static bool write_txn_path(struct txn_replay *t, const Etcd__TxnRequest *q)
 	const bool succeeds = t->path.data[t->passed++];
 
 	for (size_t i = 0; i < (succeeds ? q->n_success : q->n_failure) && t->im->work->error == ERR_OK;
-	     i++) {
+	    i++) {
 		const Etcd__RequestOp *op = (succeeds ? q->success : q->failure)[i];
 
 		if (op->request_case == ETCD__REQUEST_OP__REQUEST_PUT)

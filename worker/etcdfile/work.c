@@ -95,7 +95,7 @@ int work_open_input(struct file_work *w, FILE *in, struct bytes head, const char
 		return dup(fileno(in));
 	fd = work_open_temporary(w, directory);
 	for (; head.size > 0 && work_write(w, fd, head);
-	     head = bytes_of(piece, fread(piece, 1, sizeof(piece), in)))
+	    head = bytes_of(piece, fread(piece, 1, sizeof(piece), in)))
 		work_tell(w, "receiving etcd's snapshot", done += head.size, 0);
 	if (ferror(in))
 		work_fail_errno(w, "read it");

@@ -183,7 +183,7 @@ void server_flush(struct server *s)
 	struct connection *c;
 
 	for (size_t left = core->unflushed_count; left > 0 && (c = TAILQ_FIRST(&core->unflushed)) != NULL;
-	     left--) {
+	    left--) {
 		core_withdraw_flush(core, c);
 		if (slices_enter(&c->task)) {
 			c->ops->flush(c);

@@ -13,7 +13,7 @@ static enum err check_begins(const struct wal_options *o, struct bytes file, str
 		why = "it belongs to another incarnation of this node";
 	if (why == NULL)
 		return ERR_OK;
-	wal_file_damaged(WAL_BEGINS, 0, why);
+	(void)wal_file_damaged(WAL_BEGINS, 0, why);
 	return e != ERR_OK ? e : ERR_DAMAGED;
 }
 

@@ -60,7 +60,7 @@ static enum err read_head(const struct wal_options *o, uint64_t number, struct w
 	if (got < sizeof(block))
 		return wal_damaged(number, got, "the file ends within the head");
 	if ((why = wal_get_head(block, &s->head, &s->seed, &e)) != NULL) {
-		wal_damaged(number, 0, why);
+		(void)wal_damaged(number, 0, why);
 		return e;
 	}
 	return check_segment_head(o, number, &s->head);

@@ -133,7 +133,7 @@ static enum err load_frames(struct backup_input *b, struct image_load *load)
 		log_errorx("the backup %s was made by a later version: %s", backup_input_name(b->name),
 		    image_load_why(load));
 	else
-		report_backup_damage(b, image_load_why(load));
+		(void)report_backup_damage(b, image_load_why(load));
 	return e;
 }
 

@@ -75,7 +75,7 @@ static void look_up_caller(struct names *n, struct caller_check *c)
 		c->reverse =
 		    (struct caller_lookup){ c, names_ask_reverse(n, &c->from, on_caller_name, &c->reverse) };
 	for (struct caller_lookup *q = c->forward;
-	     q < c->forward + CALLER_NAMES_MOST && addr_next(&rest, &name); q++) {
+	    q < c->forward + CALLER_NAMES_MOST && addr_next(&rest, &name); q++) {
 		char *text = xasprintf("%.*s:1", (int)name.size, (const char *)name.data);
 
 		/* getaddrinfo() takes a name like 127.1 for an address, and Go does not. */

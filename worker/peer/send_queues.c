@@ -118,7 +118,7 @@ bool send_queues_next(struct send_queues *w, struct buf *out)
 	if (whole > SEND_QUEUES_PIECE_BYTES) {
 		size = MIN(whole - q->sent, SEND_QUEUES_PIECE_BYTES);
 		wire_put_u8(out, PEER_PIECE);
-		peer_piece_put(out, &(struct peer_piece){ (uint8_t) class, q->sent + size == whole });
+		peer_piece_put(out, &(struct peer_piece){ (uint8_t)class, q->sent + size == whole });
 	}
 	assert(q->sent + size <= whole);
 	rope_copy(first_of(q), q->sent, size, out);

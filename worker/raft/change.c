@@ -396,7 +396,7 @@ static void leave_joint(struct raft *r, struct instant now)
 	e = draft_leave(&d);
 	assert(e == ERR_OK);
 	/* If this is refused because of limits, the next input tries again. */
-	propose_draft(r, &d, now, &pos);
+	(void)propose_draft(r, &d, now, &pos);
 }
 
 /* A leader that is no longer a member leads until the change is committed. Then it steps down and asks the most

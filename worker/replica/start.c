@@ -132,7 +132,7 @@ static enum err check_agreement(const struct replica *r, const struct wal_found 
 		return ERR_OK;
 	/* If the log begins after the state's end, entries are missing that only the state had. Otherwise the log has
 	 * lost entries that it had confirmed as durable. */
-	say_damaged(r, index < found->base.index ? PART_STATE : PART_LOG, ERR_DAMAGED);
+	(void)say_damaged(r, index < found->base.index ? PART_STATE : PART_LOG, ERR_DAMAGED);
 	log_errorx("the log does not contain the last entry that the state has applied applied=%" PRIu64
 		   ".%" PRIu64 " log=%" PRIu64 ".%" PRIu64 "-%" PRIu64 ".%" PRIu64,
 	    term, index, found->base.term, found->base.index, found->last.term, found->last.index);

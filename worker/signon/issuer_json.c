@@ -153,7 +153,7 @@ static const char *check_rule_claims(json_t *claims, unsigned depth)
 		return "claims must be an object that is not empty, such as {\"groups\": \"ops\"}, and so "
 		       "must each object in it, up to 8 deep";
 	for (void *i = json_object_iter(claims); i != NULL && problem == NULL;
-	     i = json_object_iter_next(claims, i)) {
+	    i = json_object_iter_next(claims, i)) {
 		json_t *value = json_object_iter_value(i);
 
 		if (json_is_object(value))

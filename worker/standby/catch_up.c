@@ -237,7 +237,7 @@ static void take_short_cut(struct catch_up *c)
 
 	if (standby_state_is_usable(&c->state) && base != NULL &&
 	    base->size < standby_state_free_bytes(&c->state) && is_base_cheaper(c, base))
-		load_standby_base(c, base);
+		(void)load_standby_base(c, base);
 }
 
 static enum err reach_history_end(struct catch_up *c, bool lists_bases)
@@ -299,8 +299,8 @@ static void read_heartbeat_after_error(struct catch_up *c, enum err e)
 	struct target *t = c->playback.inventory.target;
 	char *why = xstrdup(buf_text(&t->why));
 
-	read_own_heartbeat(c);
-	target_fail(t, e, "%s", why);
+	(void)read_own_heartbeat(c);
+	(void)target_fail(t, e, "%s", why);
 	free(why);
 }
 

@@ -231,7 +231,7 @@ void rivals_get(struct rivals *r, struct backup_history own, struct bytes from)
 	r->own_ms = head.own_ms;
 	r->current_ms = head.current_ms;
 	for (record = reader_of(wire_get_bytes(&all)); sighting_row_get(&record, &row);
-	     record = reader_of(wire_get_bytes(&all)))
+	    record = reader_of(wire_get_bytes(&all)))
 		if (!backup_history_equal(history_of_sighting(&row), own))
 			add_rival(r,
 			    (struct rival){ history_of_sighting(&row), row.index, row.shipper, row.sequence,

@@ -61,7 +61,7 @@ void standby_directory_note_sightings(struct standby_directory *d, struct bytes 
 
 	buf_append(&record, sightings);
 	/* After an error the former ones stay, as after a longer absence. */
-	checked_file_save(d->offline.disk, SIGHTINGS, &record);
+	(void)checked_file_save(d->offline.disk, SIGHTINGS, &record);
 }
 
 void standby_directory_sightings(const struct standby_directory *d, struct buf *to)
@@ -81,8 +81,9 @@ static void finish_promotion(struct standby_directory *d, struct kv *kv, struct 
 	d->plan.parent = standby_directory_history(d).cluster;
 	standby_directory_must_keep(
 	    d, new_cluster_finish(&d->plan, d->offline.disk, d->offline.conf->log_segment));
-	disk_unlink(d->offline.disk, SIGHTINGS);
-	disk_unlink(d->offline.disk, PROMOTION_SOCKET);
+	/* A member reads neither file. */
+	(void)disk_unlink(d->offline.disk, SIGHTINGS);
+	(void)disk_unlink(d->offline.disk, PROMOTION_SOCKET);
 }
 
 /* What is wrong with an identity is for the consensus worker to find. */
@@ -121,9 +122,9 @@ bool standby_directory_open(struct standby_directory *d, const struct conf *c)
 	e = new_cluster_read(&d->plan, d->offline.disk);
 	if (e == ERR_NOT_FOUND ? has_standby_a_cluster(d->offline.disk) : d->plan.work != NEW_CLUSTER_RESTORE)
 		return false;
-	/* A round may have written them while the directory was being emptied. */
+	/* A round may have written them while the directory was being emptied. If they stay, the next check refuses it. */
 	if (e == ERR_NOT_FOUND)
-		disk_unlink(d->offline.disk, SIGHTINGS);
+		(void)disk_unlink(d->offline.disk, SIGHTINGS);
 	if (e == ERR_NOT_FOUND && (status = offline_check_empty(&d->offline, &has_node)) != EX_OK)
 		fatalx(status, "no standby can run in %s", c->node_data);
 	/* Before the first state is made, with which the directory would no longer be empty. */

@@ -366,7 +366,7 @@ void environment_discard(struct table *t)
 		s->env->set_flags(s->env, DB_NOPANIC, 1);
 	/* An abort would read back what is no longer written. So the commit must have nothing to insert, which could fail. */
 	late_rows_free(&s->late);
-	table_commit(t);
+	(void)table_commit(t); /* nothing of it is kept */
 }
 
 const char *environment_home(const struct table *t)

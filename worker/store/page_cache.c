@@ -53,9 +53,10 @@ void page_cache_mark(const char *home)
 	struct disk_file *f = NULL;
 	struct buf mark = { 0 };
 
+	/* Without a whole mark, the next start only distrusts the cache. */
 	if (d != NULL && describe_tables_file(home, &mark) &&
 	    disk_open(d, PAGE_CACHE_MARK, DISK_CREATE, &f) == ERR_OK)
-		disk_write(f, 0, buf_bytes(&mark));
+		(void)disk_write(f, 0, buf_bytes(&mark));
 	disk_close(&f);
 	disk_posix_free(d);
 	buf_free(&mark);

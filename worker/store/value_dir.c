@@ -69,7 +69,7 @@ static bool free_value_descriptors(struct value_dir *d)
 	bool has_queued = !sync_queue_is_empty(d->files.syncs);
 	bool has_closed = close_value_slots(d);
 
-	finish_value_syncs(&d->files);
+	(void)finish_value_syncs(&d->files);
 	return has_closed || has_queued;
 }
 
@@ -391,7 +391,7 @@ static struct value_fetch *plan_value_fetch(
 
 	/* An error stays in the queue, for the read that follows. */
 	for (size_t i = 0; load != NULL && load->access == VALUE_FROM_DEVICE && i < count; i++)
-		await_value_sync(d, places[i].file);
+		(void)await_value_sync(d, places[i].file);
 	return value_file_plan_fetch(d->disk, d->path, places, count, load);
 }
 

@@ -73,7 +73,8 @@ static bool open_fetched_file(const struct dir_fetch *f, uint64_t number, struct
 
 		disk_close(&opened->file);
 		opened->number = number;
-		f->disk->ops->open(f->disk, path, DISK_READ, &opened->file);
+		/* After an error the file is NULL. */
+		(void)f->disk->ops->open(f->disk, path, DISK_READ, &opened->file);
 		free(path);
 	}
 	return opened->file != NULL;
@@ -89,10 +90,10 @@ static void wait_for_value_bytes(struct value_fetch *fetch)
 	/* One at a time, each place would wait for the device. A client's read has announced its own, by missing them. */
 	if (f->load != NULL && f->count > 1)
 		for (const struct value_place *p = f->places;
-		     p < end && open_fetched_file(f, p->file, &opened); p++)
+		    p < end && open_fetched_file(f, p->file, &opened); p++)
 			disk_announce(opened.file, p->offset, p->size);
 	for (const struct value_place *p = f->places; p < end && open_fetched_file(f, p->file, &opened);
-	     p++) {
+	    p++) {
 		size_t got = 0;
 
 		if (value_file_read(

@@ -68,22 +68,22 @@ def test_a_path_that_cannot_work_is_refused(tree, argument, cause):
     assert done.returncode != 0 and cause in done.stderr
 
 
-def configure_without(tree, flags):
-    """With a compiler that refuses the flags which match this pattern."""
-    compiler = tree / "older-cc"
-    compiler.write_text(f'#!/bin/sh\nfor flag; do case $flag in {flags}) exit 1 ;; esac; done\nexec cc "$@"\n')
-    compiler.chmod(0o755)
-    return sh(tree, f"./configure CC={compiler} && make -n -W common/mem.c build/obj/common/mem.o")
+def fake_compiler(path, flags):
+    path.write_text(f'#!/bin/sh\nexec {shutil.which("gcc-16") or shutil.which("gcc")} {flags} "$@"\n')
+    path.chmod(0o755)
+    return path
 
 
-def test_an_older_compiler_gets_c23_by_its_former_name(tree):
-    done = configure_without(tree, "-std=gnu23")
-    assert done.returncode == 0 and f"{tree}/older-cc -std=gnu2x -Wall" in done.stdout
+@pytest.mark.parametrize("flags", ["-U__GNUC__ -D__GNUC__=15", "-D__clang__"])
+def test_another_compiler_than_gcc_16_is_refused(tree, tmp_path, flags):
+    done = sh(tree, f"./configure CC={fake_compiler(tmp_path / 'other', flags)}")
+    assert done.returncode != 0 and "Holdfast needs GCC 16" in done.stderr and "conda-forge" in done.stderr
 
 
-def test_a_compiler_without_c23_is_refused(tree):
-    done = configure_without(tree, "-std=gnu2?")
-    assert done.returncode != 0 and "written in C23" in done.stderr
+def test_gcc_16_is_found_beside_an_older_gcc(tree, tmp_path):
+    fake_compiler(tmp_path / "gcc", "-U__GNUC__ -D__GNUC__=12")
+    fake_compiler(tmp_path / "gcc-16", "")
+    assert "\nCC = gcc-16\n" in output_of(tree, f"PATH={tmp_path}:$PATH ./configure --quiet && cat config.mk")
 
 
 def optimizations_of(tree, arguments):
@@ -113,11 +113,6 @@ def test_a_profile_is_used_only_by_its_own_compiler(tree):
 def test_an_optimized_tree_refuses_the_tests_at_once(tree):
     done = sh(tree, "./configure --enable-pgo && make PACKAGES=: check")
     assert done.returncode != 0 and "need a tree without --enable-pgo" in done.stderr and "  CC " not in done.stdout
-
-
-def test_another_compiler_builds_without_pgo(tree):
-    flags, warnings = optimizations_of(tree, "--enable-pgo CPPFLAGS=-D__clang__")
-    assert flags == set() and "--enable-pgo has no effect" in warnings
 
 
 def test_the_packages_take_debians_compiler_although_another_comes_first(tree, tmp_path):

@@ -1,5 +1,6 @@
 """.ci/packages: `make` names the Debian packages that are missing, `make deps` installs them. Here on a Debian of scripts."""
 
+import glob
 import os
 import re
 import shutil
@@ -53,9 +54,9 @@ def test_nothing_is_said_or_done_when_all_are_there(packages):
 
 @pytest.mark.parametrize("words", ["release", "release ARCHITECTURES=amd64", "site", "deb", "format", "packages-nspawn", "packages-lint"])
 def test_the_advised_command_installs_what_was_missing(packages, tmp_path, words):
-    """In a tree that has only the Makefile, so that the target itself does nothing."""
+    """In a tree that has only the makefiles, so that the target itself does nothing."""
     tree = tmp_path / "tree"
-    for name in ("Makefile", "configure.ac", ".ci/packages", "tests/sets.mk"):
+    for name in ("Makefile", "configure.ac", ".ci/packages", *glob.glob("*/*.mk", root_dir=ROOT, include_hidden=True)):
         (tree / name).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(f"{ROOT}/{name}", tree / name)
     (tree / "config.mk").touch()

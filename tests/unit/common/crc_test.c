@@ -12,8 +12,8 @@
 /* RFC 3720 B.4, as numbers (the RFC prints the bytes in the order of transmission). */
 static void rfc_3720_examples(void **state)
 {
-	static const uint8_t read_command[48] = { 0x01,
-		0xc0, [16] = 0x14, [22] = 0x04, [27] = 0x14, [31] = 0x18, [32] = 0x28, [40] = 0x02 };
+	static const uint8_t read_command[48] = { 0x01, 0xc0, [16] = 0x14, [22] = 0x04, [27] = 0x14,
+		[31] = 0x18, [32] = 0x28, [40] = 0x02 };
 	uint8_t block[32];
 
 	(void)state;

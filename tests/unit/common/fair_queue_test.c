@@ -161,8 +161,7 @@ static void test_items_that_come_back_undone_keep_their_places(void **state)
 		done[round] = *(const char *)job[0]->owner;
 		fair_queue_charge(queue, (uint64_t)done[round], 700);
 		while (--count > 0)
-			fair_queue_push_front(
-			    queue, (uint64_t) * (const char *)job[count]->owner, job[count]);
+			fair_queue_push_front(queue, (uint64_t)*(const char *)job[count]->owner, job[count]);
 	}
 	assert_string_equal(done, "abcdefg");
 }

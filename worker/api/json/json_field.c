@@ -46,7 +46,7 @@ enum err field_take_body(struct operation *op, struct bytes body, const char *na
 	if (e != ERR_OK)
 		return e;
 	if ((e = field_check_names(op, object, names)) != ERR_OK || (e = take(op, object)) != ERR_OK)
-		operation_refuse(op, e, "the body: %s", buf_text(&op->why));
+		e = operation_refuse(op, e, "the body: %s", buf_text(&op->why));
 	json_decref(object);
 	return e;
 }

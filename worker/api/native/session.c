@@ -21,7 +21,7 @@ void native_render_list_sessions(const struct answer *a, struct response *out)
 	buf_append_text(&out->own, "{\"sessions\":[");
 	/* A page may end with a session of another principal, which has only its id. */
 	for (size_t shown = 0; records.left > 0 && kv_session_get(&records, &session) && session.create != 0;
-	     shown++) {
+	    shown++) {
 		native_put_lease_id(&out->own, shown == 0 ? "{\"lease\":" : ",{\"lease\":", session.lease);
 		buf_append_text(&out->own, ",");
 		native_put_bytes(&out->own, "name", session.name);

@@ -173,7 +173,7 @@ enum err native_parse_txn(const struct request *q, struct bytes rest, struct ope
 	if ((e = json_body(q->body, JSON_ALLOW_NUL, op, &document)) != ERR_OK)
 		return e;
 	if ((e = take_txn(&p, document, &op->txn)) != ERR_OK)
-		refuse_at(op, e, &p.place, buf_text(&op->why));
+		e = refuse_at(op, e, &p.place, buf_text(&op->why));
 	else if (p.writes)
 		e = make_txn_write(&p);
 	else

@@ -17,13 +17,13 @@ enum err restore_explain_gap(const struct inventory *v, const struct chain *c, c
 	struct target *t = v->target;
 
 	if (is_cut)
-		target_fail(t, ERR_NOT_FOUND, "there is a gap: %s was truncated to %" PRIu64 " bytes",
+		(void)target_fail(t, ERR_NOT_FOUND, "there is a gap: %s was truncated to %" PRIu64 " bytes",
 		    chain_file_name(v->history, &c->stray).text, c->stray.size);
 	else if (c->stray.entries != 0 && (next == NULL || missing != next->end.index))
-		target_fail(t, ERR_NOT_FOUND, "there is a gap: %s-* is missing",
+		(void)target_fail(t, ERR_NOT_FOUND, "there is a gap: %s-* is missing",
 		    chain_delta_bound(v->history, missing).text);
 	else
-		target_fail(t, ERR_NOT_FOUND,
+		(void)target_fail(t, ERR_NOT_FOUND,
 		    "there is a gap: the target lacks the entries after index %" PRIu64, c->end.index);
 	buf_printf(&t->why, "; the last good point is %s", chain_describe_point(c->end).text);
 	if (next != NULL)
@@ -91,10 +91,11 @@ bool gap_find_deleted(const struct inventory *v, uint64_t index, struct buf *tex
 	const struct buf why = t->why;
 
 	t->why = (struct buf){ 0 };
+	/* These lists only add a hint to an error, so their own errors are dropped. */
 	if (target_list_deleted(t,
 		&(struct target_listing){ deltas.text, delta.text, on_deleted_file, .arg = &s }) == ERR_OK &&
 	    s.found.end.index == 0)
-		target_list_deleted(
+		(void)target_list_deleted(
 		    t, &(struct target_listing){ bases.text, base.text, on_deleted_file, .arg = &s });
 	buf_free(&t->why);
 	t->why = why;

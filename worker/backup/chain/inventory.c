@@ -58,9 +58,9 @@ enum err inventory_tree(struct target *t, struct backup_history top, struct hist
 void inventory_add_hidden(struct target *t, struct backup_history top, struct history_list *all)
 {
 	if (top.timeline == 0)
-		list_histories_within(t, top, true, all);
+		(void)list_histories_within(t, top, true, all);
 	for (size_t i = 0; i < all->count; i++)
-		list_histories_within(t, all->list[i], true, all);
+		(void)list_histories_within(t, all->list[i], true, all);
 }
 
 static void add_chain_file(struct chain_files *files, const struct chain_file *f)

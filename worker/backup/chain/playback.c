@@ -320,7 +320,7 @@ static enum err play_delta(struct playing *f, struct chain_file file, uint64_t i
 			break;
 	}
 	if (e == ERR_OK && f->kv != NULL && p->on_remark != NULL) {
-		target_fail(t, e, "%s; using an overlapping incremental backup instead", damage);
+		(void)target_fail(t, e, "%s; using an overlapping incremental backup instead", damage);
 		p->on_remark(p, buf_text(&t->why));
 	} else if (e == ERR_NOT_FOUND) {
 		e = target_fail(t, first, "%s", damage);

@@ -35,7 +35,7 @@ char *restore_split_url(const char *url, struct backup_history *history)
 	char *root = xstrdup(url), *name;
 
 	for (size_t size = strlen(root);
-	     size > 1 && root[size - 1] == '/' && strstr(root, "://") != root + size - 3; size--)
+	    size > 1 && root[size - 1] == '/' && strstr(root, "://") != root + size - 3; size--)
 		root[size - 1] = '\0';
 	for (name = root; name != NULL && !chain_parse_history(name, history);)
 		name = strchr(name, '/') != NULL ? strchr(name, '/') + 1 : NULL;
@@ -127,7 +127,7 @@ enum err restore_enter_history(struct playback *p)
 	free(s.list);
 	if (e != ERR_OK || backup_history_equal(newest.history, v->history))
 		return e;
-	target_fail(v->target, e, "generation %s is nested in %s and is newer, so it is read instead",
+	(void)target_fail(v->target, e, "generation %s is nested in %s and is newer, so it is read instead",
 	    chain_history_name(newest.history).text, chain_history_name(v->history).text);
 	if (p->on_remark != NULL)
 		p->on_remark(p, buf_text(&v->target->why));
@@ -336,9 +336,9 @@ bool restore_plan_fall_back(struct restore_plan *plan, struct playback *p)
 	}
 	damage = xstrdup(buf_text(&t->why));
 	if ((e = plan_from_base(plan, p)) == ERR_OK)
-		target_fail(t, e, "%s; using an earlier full backup instead", damage);
+		(void)target_fail(t, e, "%s; using an earlier full backup instead", damage);
 	else
-		target_fail(t, e, "%s; and before it, %s", damage, buf_text(&t->why));
+		(void)target_fail(t, e, "%s; and before it, %s", damage, buf_text(&t->why));
 	free(damage);
 	return e == ERR_OK;
 }

@@ -30,7 +30,7 @@ static enum err date_history(struct target *t, struct surveyed *x)
 		x->oldest = files.list[0].end;
 		newest = files.list[files.count - 1].end;
 	}
-	heartbeat_read(&v, &beat);
+	(void)heartbeat_read(&v, &beat);
 	if (e == ERR_OK && !heartbeat_counts(&beat, newest) &&
 	    (e = inventory_deltas(&v, newest.index, &files)) == ERR_OK && files.count > 0)
 		newest = files.list[files.count - 1].end;
@@ -42,8 +42,9 @@ static enum err date_history(struct target *t, struct surveyed *x)
 		x->last_revision = MAX(x->last_revision, files.list[files.count - 1].end.revision);
 	/* A new cluster has revision 1 until its first write. */
 	x->is_empty = e == ERR_OK && x->oldest.index != 0 && x->last_revision <= 1;
+	/* Without this list, the history has no date. */
 	if (e == ERR_OK && x->last_ms == 0)
-		target_list_deleted(
+		(void)target_list_deleted(
 		    t, &(struct target_listing){ bases.text, "", note_deleted_base, .arg = x });
 	free(files.list);
 	return e == ERR_PERMISSION ? ERR_OK : e;

@@ -115,7 +115,7 @@ static enum err find_starting_leg(struct time_search *s, size_t *start)
 		/* The first early name usually ends the search, so nothing behind it is fetched. */
 		for (ahead = MAX(ahead, i); ahead < MIN(count, i + TARGET_AHEAD) &&
 					    !is_named_well_before(legs[probes[ahead]].file, time_ms);
-		     ahead++)
+		    ahead++)
 			playback_announce(s->playback, legs[probes[ahead]].file);
 		e = scan_leg(s, l, &j);
 		if (e == ERR_OK ? j.taken.index != 0 : is_named_well_before(l->file, time_ms))
@@ -292,7 +292,7 @@ static enum err pass_legs(struct time_search *s, size_t start, const struct hear
 		if (has_read_far_enough(s))
 			return ERR_OK;
 		for (; ahead < end && announced < TARGET_AHEAD && ahead - l < TARGET_AHEAD * TARGET_AHEAD;
-		     ahead++) {
+		    ahead++) {
 			if ((ahead->is_announced = is_leg_worth_reading(s, ahead)))
 				playback_announce(s->playback, ahead->file);
 			announced += ahead->is_announced;

@@ -169,8 +169,8 @@ static size_t check_span(struct history_check *c, size_t first)
 	for (size_t i = 0; i < deltas->count && deltas->list[i].end.index <= span.to.index; i++, span.files++)
 		span.bytes += deltas->list[i].size;
 	for (;
-	     c->failure == ERR_OK && next < c->bases.count && c->bases.list[next].end.index <= span.to.index;
-	     next++, span.files++) {
+	    c->failure == ERR_OK && next < c->bases.count && c->bases.list[next].end.index <= span.to.index;
+	    next++, span.files++) {
 		span.bytes += c->bases.list[next].size;
 		verify_base(c, &c->bases.list[next], NULL);
 	}
@@ -241,7 +241,7 @@ static void check_sizes_of_deltas(struct history_check *c)
 	const struct inventory *v = &c->playback->inventory;
 
 	for (const struct written_run *r = s->runs;
-	     c->verification->new_table == NULL && r < s->runs + s->count; r++) {
+	    c->verification->new_table == NULL && r < s->runs + s->count; r++) {
 		const uint64_t lack =
 		    c->end.index == 0 || r->last <= c->end.index ? sizes_lack_of_deltas(r, &c->deltas) : 0;
 

@@ -43,7 +43,7 @@ void backup_files_name(struct backup_files *f, struct bytes directory, uint64_t 
 
 static bool fail_backup_call(struct backup_files *f, const char *what)
 {
-	target_fail(&f->target, ERR_IO, "cannot %s: %s%s", what, strerror(errno),
+	(void)target_fail(&f->target, ERR_IO, "cannot %s: %s%s", what, strerror(errno),
 	    errno == EROFS ? " (under systemd, add the directory to ReadWritePaths=)" : "");
 	return false;
 }
@@ -185,7 +185,7 @@ static bool begin_backup_file(struct backup_files *f, uint64_t revision)
 	f->written = f->synced = 0;
 	buf_clear(&f->header);
 	if (f->recipients.count > 0 && !age_encrypt_begin(&f->age, &f->recipients, &f->header)) {
-		target_fail(&f->target, ERR_IO, "one of [backup] recipients is not a usable key");
+		(void)target_fail(&f->target, ERR_IO, "one of [backup] recipients is not a usable key");
 		return false;
 	}
 	f->fd = openat(f->dir, f->partial, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
@@ -208,7 +208,7 @@ static bool append_backup_frames(struct backup_files *f, struct bytes frames)
 	const enum err e = directory_append(&f->target, f->directory, f->fd, frames, &reserve);
 
 	if (e == ERR_FULL) {
-		target_fail(&f->target, ERR_IO,
+		(void)target_fail(&f->target, ERR_IO,
 		    "less than %" PRIu64 " bytes would stay free; free some space, or lower [backup] keep",
 		    reserve);
 		return false;
@@ -273,7 +273,7 @@ static bool read_backup_back(struct backup_files *f, struct image_head *head)
 		fail_backup_call(f, "read the file back");
 	else if (e != ERR_OK || image_load_frames(load, buf_bytes(&b)) != ERR_OK ||
 		 image_load_end(load) != ERR_OK)
-		target_fail(&f->target, ERR_IO, "the file is damaged when read back: %s",
+		(void)target_fail(&f->target, ERR_IO, "the file is damaged when read back: %s",
 		    image_load_why(load)[0] != '\0' ? image_load_why(load) : "it cannot be decrypted");
 	else
 		good = image_load_head(load, head);

@@ -54,7 +54,7 @@ static char *find_credential_program(const char *name)
 	const char *folders = variable != NULL ? variable : "/usr/local/bin:/usr/bin:/bin";
 
 	for (size_t size; strchr(name, '/') == NULL && *folders != '\0';
-	     folders += size + (folders[size] == ':')) {
+	    folders += size + (folders[size] == ':')) {
 		char *path = xasprintf("%.*s/%s", (int)(size = strcspn(folders, ":")), folders, name);
 
 		if (folders[0] == '/' && access(path, X_OK) == 0)

@@ -121,8 +121,8 @@ static enum err explain_sts_error(struct sts_call *c, long status)
 
 	c->may_repeat = status >= 500 || status == 429 || strcmp(code, "Throttling") == 0 ||
 			strcmp(code, "IDPCommunicationError") == 0;
-	credential_fail(c->fetch, "STS responded to the web identity token with %ld %.64s: %.300s", status,
-	    code, message);
+	(void)credential_fail(c->fetch, "STS responded to the web identity token with %ld %.64s: %.300s",
+	    status, code, message);
 	free(code);
 	free(message);
 	return is_refusal && !c->may_repeat ? ERR_PERMISSION : ERR_IO;
@@ -155,7 +155,7 @@ enum err credential_sts_ask(struct credential_fetch *f)
 		set_up_sts_call(&c);
 		for (unsigned n = 1; (e = attempt_sts_call(&c)) != ERR_OK && c.may_repeat &&
 				     n < STS_ATTEMPTS && !f->is_cancelled;
-		     n++)
+		    n++)
 			usleep(n * STS_PAUSE_US);
 	}
 	curl_easy_cleanup(c.curl);

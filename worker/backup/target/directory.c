@@ -175,7 +175,7 @@ static enum err make_parent_folders(struct directory_target *d, char *path)
 	enum err e = ERR_OK;
 
 	for (char *slash = strchr(path + strlen(d->root) + 1, '/'); e == ERR_OK && slash != NULL;
-	     slash = strchr(slash + 1, '/')) {
+	    slash = strchr(slash + 1, '/')) {
 		*slash = '\0';
 		if (mkdir(path, 0700) == 0 ? !sync_parent_folder(path) : errno != EEXIST)
 			e = fail_on_path(&d->target, "make", path);

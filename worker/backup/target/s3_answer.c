@@ -76,7 +76,7 @@ static void put_s3_remedy(
 static const char *blank_out_secret(struct buf *text, const char *secret)
 {
 	for (char *at = (char *)buf_text(text); secret != NULL && (at = strstr(at, secret)) != NULL;
-	     at += strlen(secret))
+	    at += strlen(secret))
 		memset(at, '*', strlen(secret));
 	return buf_text(text);
 }

@@ -187,7 +187,7 @@ static void address_s3_transfer(struct s3_transfer *t, const struct s3_exchange 
 
 	s3_request_spell(x->request, x->profile, x->client->bucket, x->delivered, time(NULL), &m);
 	for (const char *line = strtok_r((char *)buf_text(&m.headers), "\n", &rest); line != NULL;
-	     line = strtok_r(NULL, "\n", &rest))
+	    line = strtok_r(NULL, "\n", &rest))
 		t->headers = curl_slist_append(t->headers, line);
 	curl_easy_setopt(t->curl, CURLOPT_URL, buf_text(&m.url));
 	curl_easy_setopt(t->curl, CURLOPT_HTTPHEADER, t->headers);

@@ -12,8 +12,9 @@
 
 void s3_upload_abandon(struct s3_upload *u)
 {
+	/* Parts that stay are never read as a file. */
 	if (u->id.size > 0)
-		s3_send(u->client, &(struct s3_request){ "DELETE", u->key, .query = buf_text(&u->id) });
+		(void)s3_send(u->client, &(struct s3_request){ "DELETE", u->key, .query = buf_text(&u->id) });
 	free(u->key);
 	buf_free(&u->unsent);
 	buf_free(&u->id);

@@ -46,7 +46,7 @@ static void enrol_root(const struct principals *all, struct roll *roll)
 static void enrol_spare_tokens(const struct principals *all, struct roll *roll)
 {
 	for (const struct principal *p = principals_first_token_user(all);
-	     p != NULL && roll->spare_tokens < NAMED_PRINCIPALS_MAX; p = TAILQ_NEXT(p, in_token_users))
+	    p != NULL && roll->spare_tokens < NAMED_PRINCIPALS_MAX; p = TAILQ_NEXT(p, in_token_users))
 		roll_add(
 		    roll, &(struct roll_entry){ .name = p->is.name, .is_user = true, .has_token = true });
 	roll->spare_tokens = principals_token_users(all);

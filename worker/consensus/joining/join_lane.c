@@ -90,7 +90,7 @@ static char *explain_join_answer(const struct join_lane *j, const char *sentence
 	    strstr(why, "closed by the other side") != NULL)
 		return xstrdup(etcd_words_printf(
 		    "%s; does this node's [peer] tls_names cover the leader's certificate?", why)
-				   .text);
+			.text);
 	return xstrdup(why == a->denial ? etcd_words_of(why).text : why);
 }
 

@@ -87,7 +87,7 @@ struct listed_nodes *listed_nodes_watch(
 		if (raft_config_find(initial, initial->members[i], &m))
 			add_listed_node(l, m.id, m.peer);
 	for (struct bytes list = bytes_text(w->conf->cluster_members), id, peer;
-	     addr_next_member(&list, &id, &peer);)
+	    addr_next_member(&list, &id, &peer);)
 		add_listed_node(l, id, peer);
 	l->timer = loop_timer_new(w->loop, on_listed_nodes_due, l);
 	if (l->count > 0)

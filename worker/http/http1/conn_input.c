@@ -217,7 +217,8 @@ void conn_refuse_body(struct conn *c, enum err e, const char *text)
 	struct request *q = &c->server->request;
 	const char *why;
 
-	head_parse(buf_bytes(&c->head), q, &c->framing, &why);
+	/* This head was parsed before. */
+	(void)head_parse(buf_bytes(&c->head), q, &c->framing, &why);
 	conn_refuse(c, q, e, bytes_text(text));
 	release_body(c);
 }

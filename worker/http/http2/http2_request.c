@@ -405,7 +405,7 @@ bool http2_work(struct http2 *c)
 	c->working = true;
 	credit_connection(c);
 	for (bool first = true; (st = next_due_stream(c)) != NULL && (first || !must_yield(st));
-	     first = false) {
+	    first = false) {
 		calls |= (st->given || st->phase < HTTP2_AWAITING_ANSWER) && !has_only_flowed(st);
 		http2_stream_queue(st, NULL);
 		work_on_stream(st);

@@ -287,7 +287,7 @@ static void parse_lines(http_parser *parser, struct bytes rest)
 		return;
 	}
 	for (bool header = false; rest.size > 1 && (cr = memchr(rest.data + 1, '\r', rest.size - 1)) != NULL;
-	     header = true) {
+	    header = true) {
 		size_t size = (size_t)(cr - rest.data), end = size;
 
 		while (header && (rest.data[end - 1] == ' ' || rest.data[end - 1] == '\t'))

@@ -209,8 +209,9 @@ static void list_watched_keys(struct audited_keys *l, struct bytes operation)
 	struct kv_keys k;
 
 	kv_watch_get(&r, &watch);
+	/* The visitor never fails. */
 	for (r = reader_of(watch.keys); r.left > 0 && kv_keys_get(&r, &k);)
-		list_audit_part(
+		(void)list_audit_part(
 		    l, &(struct txn_part){ .access = ACCESS_READ,
 			   .subject = (watch.flags & WATCH_LOCKS) != 0 ? SUBJECT_LOCKS : SUBJECT_KEYS,
 			   .scope = (enum kv_scope)k.scope,
@@ -226,7 +227,7 @@ static void put_key_list(struct buf *to, enum request_kind kind, struct bytes op
 	if (kind == REQUEST_WATCH)
 		list_watched_keys(&l, operation);
 	else
-		txn_walk(operation, list_audit_part, &l);
+		(void)txn_walk(operation, list_audit_part, &l); /* as far as it is well-formed */
 	buf_append_text(to, "]");
 	if (l.omitted > 0)
 		buf_printf(to, ",\"omitted\":%zu", l.omitted);

@@ -50,7 +50,7 @@ static void deliver_refusals(struct served_call *s)
 {
 	/* The route may start further flights, which may be refused too. */
 	for (size_t at = 0; at < s->refusals.size && s->call.state == CALL_OPEN;
-	     at += sizeof(struct refusal)) {
+	    at += sizeof(struct refusal)) {
 		struct refusal r;
 		struct ipc_answer a;
 

@@ -81,9 +81,10 @@ void costs_measure(struct ipc *to, const struct flight *f)
 void costs_of_request(struct ipc *to, const struct flight *f, struct bytes operation)
 {
 	send_client_cost(to, f, (struct ipc_cost){ .requests = 1, .bytes = operation.size });
+	/* A malformed txn counts as far as it goes. */
 	if (are_keys_measured(f) &&
 	    (f->head.kind == REQUEST_READ || f->head.kind == REQUEST_WRITE || f->head.kind == REQUEST_LOCK))
-		txn_walk(operation, send_step_cost, &(struct cost_walk){ .to = to });
+		(void)txn_walk(operation, send_step_cost, &(struct cost_walk){ .to = to });
 }
 
 /* A read is held back until its client has taken the part before it, and that pause is the client's own. */
@@ -110,9 +111,10 @@ void costs_of_answer(struct ipc *to, const struct flight *f, const struct ipc_an
 	if (!are_keys_measured(f) || f->head.kind != REQUEST_READ || f->kept.size == 0)
 		return;
 	operation = flight_operation(f);
-	txn_walk(operation, send_step_cost, &count);
+	/* The same txn as in costs_of_request(). */
+	(void)txn_walk(operation, send_step_cost, &count);
 	if (count.parts > 0)
-		txn_walk(operation, send_step_cost,
+		(void)txn_walk(operation, send_step_cost,
 		    &(struct cost_walk){ .to = to, .answer = true, .share = a->result.size / count.parts });
 }
 

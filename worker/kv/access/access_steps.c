@@ -184,7 +184,8 @@ static void void_rules_of(struct run *r, const struct principal *p, enum princip
 	struct buf rows = { 0 };
 
 	issuers_void_rules(principals_issuers(r->kv->principals), p->is.number, fate, r->index, &rows);
-	access_write_rows(r, buf_bytes(&rows));
+	/* An error stays in the run. */
+	(void)access_write_rows(r, buf_bytes(&rows));
 	buf_free(&rows);
 }
 
@@ -384,7 +385,7 @@ enum err step_edit_users(struct run *r, const struct kv_step *s, struct kv_step_
 	enum err e = users_edit(r->kv->principals, s, r->index, r->kv->meta.level, &rows);
 
 	if (e == ERR_TOO_LARGE)
-		budget_exceed(&r->budget, s->kind == STEP_ADD_USER ? BOUND_PRINCIPALS : BOUND_ROLES);
+		(void)budget_exceed(&r->budget, s->kind == STEP_ADD_USER ? BOUND_PRINCIPALS : BOUND_ROLES);
 	/* etcd counts that edit too. */
 	if (e == ERR_OK && s->kind == STEP_SET_PASSWORD &&
 	    keeps_password(r, principal_by_name(r->kv->principals, s->key), s->value)) {

@@ -156,7 +156,8 @@ void first_admins_put_rows(
 
 		if (!is_left_out)
 			put_first_admin(so_far, stem, name, index, &row);
-		principals_take_rows(so_far, buf_bytes(&row));
+		/* The rows were just encoded, so they decode. */
+		(void)principals_take_rows(so_far, buf_bytes(&row));
 		if (first->report != NULL && (is_left_out || row.size > 0)) {
 			wire_put_bytes(first->report, name);
 			wire_put_bytes(first->report, is_left_out
@@ -183,9 +184,10 @@ enum err kv_add_first_admins(
 {
 	struct run r = { .kv = kv, .changes = changes };
 	struct buf rows = { 0 };
+	enum err e;
 
 	first_admins_put_rows(kv->principals, first, index, &rows);
-	access_write_rows(&r, buf_bytes(&rows));
+	e = access_write_rows(&r, buf_bytes(&rows));
 	buf_free(&rows);
-	return r.error;
+	return e;
 }

@@ -75,11 +75,12 @@ static bool is_same_issuer(const struct kv_issuer *old, struct kv_issuer next)
 static enum err write_issuer(struct run *r, struct bytes name, const struct kv_issuer *is)
 {
 	struct buf row = { 0 };
+	enum err e;
 
 	issuers_put_row(&row, name, is, r->index);
-	access_write_rows(r, buf_bytes(&row));
+	e = access_write_rows(r, buf_bytes(&row));
 	buf_free(&row);
-	return r->error;
+	return e;
 }
 
 /* Tools apply their configuration again and again, and that must end no watch. */

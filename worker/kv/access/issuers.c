@@ -60,8 +60,9 @@ enum err issuers_set(struct issuers *all, struct bytes name, struct bytes record
 
 void issuers_copy(struct issuers *to, const struct issuers *from)
 {
+	/* These records were decoded before. */
 	for (size_t i = 0; i < from->count; i++)
-		issuers_set(to, from->list[i].is.name, blob_bytes(from->list[i].record));
+		(void)issuers_set(to, from->list[i].is.name, blob_bytes(from->list[i].record));
 }
 
 void issuers_fini(struct issuers *all)

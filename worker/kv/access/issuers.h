@@ -10,7 +10,7 @@ struct issuers {
 		struct kv_issuer is; /* borrows from `record` */
 		uint64_t written; /* the index of the last entry that has written it, also without a change */
 		struct blob *record;
-	} * list;
+	} *list;
 };
 
 /* Takes a change of its row; an empty record deletes. Copies. Errors: those of decoding the record. */

@@ -29,7 +29,7 @@ struct principals {
 	RB_HEAD(token_expiries, principal) by_token_expiry; /* those of them that have a token */
 	struct expiry_period {
 		struct expiry_mark from, to;
-	} * counted; /* the period that was last asked about */
+	} *counted; /* the period that was last asked about */
 	LIST_HEAD(, principal) admin_list;
 	TAILQ_HEAD(, principal) token_user_list;
 	struct reaches *reaches;
@@ -377,10 +377,11 @@ struct principals *principals_copy(const struct principals *from)
 	buf_append(&all->hash_secret, buf_bytes(&from->hash_secret));
 	buf_append(&all->first_names, buf_bytes(&from->first_names));
 	issuers_copy(&all->issuers, &from->issuers);
+	/* These records were decoded before. */
 	for (const struct role *role = from->roles; role != NULL; role = role->hh.next)
-		add_stored_role(all, blob_ref(role->record));
+		(void)add_stored_role(all, blob_ref(role->record));
 	for (const struct principal *p = from->by_name; p != NULL; p = p->by_name.next)
-		add_principal(all, blob_ref(p->record));
+		(void)add_principal(all, blob_ref(p->record));
 	return all;
 }
 
@@ -575,7 +576,7 @@ bool principals_tell_time(struct principals *all, uint64_t wall_ms)
 	if (all->last_expiry <= wall_ms && wall_ms < all->next_expiry)
 		return false;
 	for (p = find_next_expiry(all, earlier); p != NULL && p->is.expires_ms <= later;
-	     p = RB_NEXT(principal_expiries, &all->by_expiry, p))
+	    p = RB_NEXT(principal_expiries, &all->by_expiry, p))
 		note_principal(all, p);
 	p = find_next_expiry(all, wall_ms);
 	all->next_expiry = p != NULL ? p->is.expires_ms : UINT64_MAX;
@@ -620,7 +621,7 @@ static size_t move_expiry_mark(const struct principals *all, struct expiry_mark 
 	size_t passed = 0;
 
 	for (const struct principal *p = principals_first_expiring(all, MIN(mark->at_ms, to_ms));
-	     p != NULL && p->is.expires_ms <= MAX(mark->at_ms, to_ms); p = principal_next_expiring(p))
+	    p != NULL && p->is.expires_ms <= MAX(mark->at_ms, to_ms); p = principal_next_expiring(p))
 		passed++;
 	mark->tokens = to_ms > mark->at_ms ? mark->tokens + passed : mark->tokens - passed;
 	mark->at_ms = to_ms;

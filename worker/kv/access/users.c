@@ -317,8 +317,9 @@ static void take_role_from_all(struct user_edit *e)
 
 	reaches_visit_holders(principals_reaches(e->all), e->step->key, collect_holder, (void *)&next);
 	qsort(holders, count, sizeof(*holders), compare_holders);
+	/* Only adding a role can exceed a limit. */
 	for (size_t i = 0; i < count; i++)
-		change_roles(e, holders[i], e->step->key, false);
+		(void)change_roles(e, holders[i], e->step->key, false);
 	free(holders);
 }
 

@@ -161,7 +161,7 @@ static enum err seek_deletion(
 	size_t next = segment_pages_before(s, SECTION_DELETIONS, (struct segment_position){ .key = from });
 
 	for (size_t i = next > 0 ? next - 1 : 0; key->size == 0 && i < s->page_count[SECTION_DELETIONS];
-	     i++) {
+	    i++) {
 		struct window_entry entry;
 		struct bytes page;
 		enum err e = archive_load(a, segment, SECTION_DELETIONS, i, &page);

@@ -237,7 +237,7 @@ enum err step_list_changes(struct run *r, const struct kv_step *s, struct kv_ste
 		kv_events_put(r->out, &(struct kv_events){ w.at.revision, w.at.part, buf_bytes(&w.listed) });
 	}
 	w.at.read_bytes = window_read_bytes(r->view->window) - w.read_before;
-	slice_pause(r, e, buf_bytes(&w.listed));
+	(void)slice_pause(r, e, buf_bytes(&w.listed));
 	buf_free(&w.listed);
 	return slice_pause(r, e, bytes_of(&w.at, sizeof(w.at)));
 }

@@ -194,7 +194,7 @@ void feed_read(const struct feed *f, size_t from, size_t to, const struct kv_wat
 		    (!deletes || (watch->flags & WATCH_PREVIOUS) != 0))
 			p.full = true;
 		else
-			piece_add(&p, &c);
+			(void)piece_add(&p, &c); /* an error makes the piece full */
 	}
 	piece_end(&p, f->last);
 }

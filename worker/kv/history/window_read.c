@@ -62,8 +62,9 @@ static struct window_revision find_stamp(const struct window *w, uint64_t revisi
 {
 	struct window_revision stamp = { 0 };
 
+	/* A lost revision has the time 0. */
 	if (revision > window_extent(w).base)
-		archive_stamp(w->archive, revision, &stamp);
+		(void)archive_stamp(w->archive, revision, &stamp);
 	return stamp;
 }
 

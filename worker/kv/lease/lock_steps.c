@@ -43,7 +43,7 @@ enum err lock_page_add_waiters(struct run *r, size_t start)
 	buf_append(&page, bytes_of(r->out->data + start, r->out->size - start));
 	r->out->size = start;
 	for (struct reader locks = reader_of(buf_bytes(&page));
-	     locks.left > 0 && kv_record_get(&locks, &lock);) {
+	    locks.left > 0 && kv_record_get(&locks, &lock);) {
 		kv_record_put(r->out, &lock);
 		wire_put_u32(r->out, count_waiters(r, lock.key, 0));
 	}

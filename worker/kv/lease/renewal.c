@@ -79,8 +79,9 @@ void hazards_add(struct hazards *b, uint64_t index, struct bytes command)
 	struct reader reader = reader_of(command);
 	struct kv_command c;
 
+	/* A malformed txn is never run. */
 	if (kv_command_get(&reader, &c))
-		txn_walk(c.txn, on_hazard_part, &(struct hazard_walk){ b, index });
+		(void)txn_walk(c.txn, on_hazard_part, &(struct hazard_walk){ b, index });
 }
 
 void hazards_drop(struct hazards *b, uint64_t applied)

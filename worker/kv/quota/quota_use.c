@@ -74,7 +74,7 @@ static void tally_change(struct run *r, struct quota_tally *tally, const struct 
 
 	tally->bytes += growth.bytes;
 	for (struct quota *quota = quota_around(r->kv->quotas, change->key); quota != NULL;
-	     quota = quota->outer) {
+	    quota = quota->outer) {
 		soft_assert(quota->is_touched || (quota->growth.bytes == 0 && quota->growth.keys == 0));
 		add_growth(&quota->growth, growth);
 		/* Counting will find a later key as it is then. */

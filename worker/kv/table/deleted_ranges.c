@@ -122,7 +122,7 @@ enum err deleted_ranges_count(const struct deleted_ranges *set, struct table *t,
 
 	*count = 0;
 	for (; e == ERR_OK && d != NULL && range_intersect(d->keys, keys, &common);
-	     d = next_of_same_table(d)) {
+	    d = next_of_same_table(d)) {
 		uint64_t rows = d->rows;
 
 		if (!bytes_equal(common.from, d->keys.from) || !bytes_equal(common.to, d->keys.to))

@@ -71,7 +71,8 @@ struct allowance_estimate allowance_estimate(struct bytes txn)
 {
 	struct estimator e = { .estimate.bytes = COMMAND_BYTES };
 
-	txn_walk(txn, estimate_part, &e);
+	/* A malformed txn is never run, so any estimate will do. */
+	(void)txn_walk(txn, estimate_part, &e);
 	return e.estimate;
 }
 

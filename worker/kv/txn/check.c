@@ -301,7 +301,8 @@ void kv_txn_excess(struct bytes txn, bool writes, unsigned level, struct buf *wh
 	struct check c = begin_check(writes, level);
 	const struct excess *x = &c.excess;
 
-	check_whole(&c, txn);
+	/* The caller has the error already, and asks for its details. */
+	(void)check_whole(&c, txn);
 	if (x->what == NULL)
 		return;
 	if (x->sent == 0)

@@ -164,8 +164,8 @@ static bool pause_page(struct page *p, struct bytes key)
 		return false;
 	p->done.is_after_folder = p->listed.size > 0;
 	p->e = slice_pause(p->run, ERR_BUSY, p->done.is_after_folder ? buf_bytes(&p->listed) : key);
-	slice_pause(p->run, p->e, buf_bytes(&p->overdue));
-	slice_pause(p->run, p->e, bytes_of(&p->done, sizeof(p->done)));
+	(void)slice_pause(p->run, p->e, buf_bytes(&p->overdue));
+	(void)slice_pause(p->run, p->e, bytes_of(&p->done, sizeof(p->done)));
 	return true;
 }
 

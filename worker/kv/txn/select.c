@@ -289,7 +289,7 @@ enum err step_select(struct run *r, const struct kv_step *s, struct kv_step_resu
 		buf_append(&w.runs, slice_resume_bytes(r));
 	e = select_in_phases(&w, range);
 	leave_spill(&w, e == ERR_BUSY);
-	slice_pause(r, e, buf_bytes(&w.runs));
+	(void)slice_pause(r, e, buf_bytes(&w.runs));
 	buf_free(&w.unsorted);
 	buf_free(&w.runs);
 	buf_free(&bytes);

@@ -190,7 +190,7 @@ static bool on_sliced_record(void *arg, struct bytes key, struct bytes record)
 		return false;
 	s->has_paused = slice_is_over(s->run);
 	if (s->has_paused)
-		slice_pause(s->run, ERR_BUSY, key);
+		(void)slice_pause(s->run, ERR_BUSY, key);
 	return !s->has_paused;
 }
 

@@ -196,7 +196,7 @@ static enum err salvage_rows(struct collector_slice *s, struct salvage_scan *sca
 	enum err e = ERR_OK;
 
 	for (struct reader rows = reader_of(buf_bytes(&scan->rows));
-	     rows.left > 0 && (e == ERR_OK || e == ERR_BUSY);) {
+	    rows.left > 0 && (e == ERR_OK || e == ERR_BUSY);) {
 		struct bytes key = wire_get_bytes(&rows);
 		struct bytes row = wire_get_bytes(&rows);
 
@@ -274,7 +274,7 @@ static enum err empty_victim(
 	if (f->damaged)
 		return salvage_values(&s, f->number, bytes);
 	if (c->cursor.offset == f->now.size) {
-		v->files->ops->report(v->files, (struct value_place){ .file = f->number },
+		(void)v->files->ops->report(v->files, (struct value_place){ .file = f->number },
 		    "its frames lack values that are counted as live");
 	} else {
 		e = value_frames_read(v, &c->cursor, f->now.size, bytes, VALUE_WAIT, move_if_live, &s);

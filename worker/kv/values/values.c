@@ -187,7 +187,7 @@ static enum err find_live_file(
 	if (f != NULL && (uint64_t)place.offset + place.size <= f->now.size &&
 	    value_frame_bytes(key.size, place.size) <= f->now.live)
 		return ERR_OK;
-	report_value(v, place, "a row points to a value that is not counted as live");
+	(void)report_value(v, place, "a row points to a value that is not counted as live");
 	return ERR_DAMAGED;
 }
 

@@ -281,7 +281,7 @@ char *join_describe_wait(const struct replica *r)
 	return xstrdup(etcd_words_printf(NOT_ADDED
 	    "no node in [cluster] join responds and has a leader; if there is no cluster yet, start the "
 	    "first node, and only that one, once with --bootstrap, or restore a backup on it")
-			   .text);
+		.text);
 }
 
 /* ---- step 3: comparing clusters ---- */

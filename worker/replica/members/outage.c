@@ -139,7 +139,7 @@ static char *describe_unformed(const struct replica *r)
 	if (count == 0)
 		text = xstrdup(etcd_words_printf(
 		    "the cluster has not formed yet, although all nodes in [cluster] members respond")
-				   .text);
+			.text);
 	else
 		text = xasprintf("the cluster has not formed yet: %s %s not respond", buf_text(&missing),
 		    count == 1 ? "does" : "do");

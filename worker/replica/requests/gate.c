@@ -69,7 +69,8 @@ void gate_take_changes(struct replica *r, struct bytes copy)
 {
 	bool was_on = is_enforced(r);
 
-	principals_take_rows(r->principals, copy);
+	/* The state machine has decoded these rows. */
+	(void)principals_take_rows(r->principals, copy);
 	note_principals(r, was_on);
 }
 

@@ -58,7 +58,7 @@ static enum err unlink_segments(struct disk *disk, struct bytes bases, const cha
 
 void segment_files_remove(struct disk *disk, struct bytes bases)
 {
-	unlink_segments(disk, bases, ADOPTED);
+	(void)unlink_segments(disk, bases, ADOPTED);
 }
 
 /* --- reading --- */
@@ -304,7 +304,8 @@ enum err segment_files_write(
 		e = disk_sync(output.file);
 	disk_close(&output.file);
 	if (e != ERR_OK) {
-		unlink_segment(disk, draft->base, UNFINISHED);
+		/* A file that stays is removed at the next start. */
+		(void)unlink_segment(disk, draft->base, UNFINISHED);
 		segment_free(*out);
 		*out = NULL;
 	}
@@ -332,7 +333,8 @@ enum err segment_files_rename(struct segment_files *f, struct segment *s)
 
 void segment_files_take_back(struct segment_files *f, struct segment *s)
 {
-	unlink_segment(f->disk, s->summary.base, ADOPTED);
+	/* A file that stays is found at the next start. */
+	(void)unlink_segment(f->disk, s->summary.base, ADOPTED);
 	segment_free(s);
 }
 
@@ -348,7 +350,8 @@ enum err segment_files_name(struct segment_files *f, struct segment *s)
 
 void segment_files_discard(struct segment_files *f, struct segment *s)
 {
-	unlink_segment(f->disk, s->summary.base, UNFINISHED);
+	/* A file that stays is removed at the next start. */
+	(void)unlink_segment(f->disk, s->summary.base, UNFINISHED);
 	segment_free(s);
 }
 

@@ -70,7 +70,7 @@ void state_stop(struct replica *r)
 {
 	/* If the commit fails, the next start applies the entries again. */
 	if (state_queue_end(r) && !r->failed && lanes_error(r) == ERR_OK)
-		write_behind_commit(r);
+		(void)write_behind_commit(r);
 }
 
 void state_drop_work(struct replica *r)

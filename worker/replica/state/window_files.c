@@ -298,7 +298,7 @@ enum err window_files_sync(struct window_files *f)
 
 	/* If the queue itself has failed, no commit follows, and the files stay good for the last one. */
 	if (queue != NULL)
-		sync_queue_run(queue);
+		(void)sync_queue_run(queue);
 	return e != ERR_OK ? e : take_window_failure(f);
 }
 
@@ -317,7 +317,8 @@ static enum err create_window_file(struct window_files *f, struct disk_file **ou
 	if ((e = d->ops->open(d, path_of_base(f->saved, &path), DISK_CREATE, out)) == ERR_OK &&
 	    (e = disk_sync_dir(d, WINDOW_DIR)) != ERR_OK) {
 		disk_close(out);
-		disk_unlink(d, path.text);
+		/* The first error is the one to report. */
+		(void)disk_unlink(d, path.text);
 	}
 	return e;
 }
@@ -479,8 +480,9 @@ static enum err write_window_file(
 	    (e = d->ops->write(draft.file, 0, buf_bytes(&draft.unwritten))) == ERR_OK &&
 	    (e = disk_sync(draft.file)) == ERR_OK)
 		e = d->ops->rename(d, DRAFT_PATH, path_of_base(base, &path));
+	/* The first error is the one to report. */
 	if (e != ERR_OK)
-		disk_unlink(d, DRAFT_PATH);
+		(void)disk_unlink(d, DRAFT_PATH);
 	disk_close(&draft.file);
 	buf_free(&draft.unwritten);
 	return e;

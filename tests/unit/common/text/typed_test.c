@@ -17,10 +17,7 @@
 #include "common/text/quantity.h"
 #include "common/text/unicode.h"
 
-#define RAW(literal)                                                                                         \
-	{                                                                                                    \
-		(const uint8_t *)(literal), sizeof(literal) - 1                                              \
-	}
+#define RAW(literal) { (const uint8_t *)(literal), sizeof(literal) - 1 }
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 struct reading {

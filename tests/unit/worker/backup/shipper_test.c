@@ -121,9 +121,9 @@ static void a_heartbeat_keeps_its_bytes_and_any_change_shows(void **state)
 
 static void a_heartbeat_of_version_0_12_has_no_sizes(void **state)
 {
-	static const uint8_t file[104] = { 0x60, 0, 0, 0, 0xbd, 0xf9, 0xea, 0x26,
-		0xc1, [16] = 1, [20] = 1, [28] = 2, [36] = 3, [44] = 4, [52] = 6, [56] = 5, [64] = 7,
-		[72] = 8, [80] = 9, [88] = 10, [96] = 11 };
+	static const uint8_t file[104] = { 0x60, 0, 0, 0, 0xbd, 0xf9, 0xea, 0x26, 0xc1, [16] = 1, [20] = 1,
+		[28] = 2, [36] = 3, [44] = 4, [52] = 6, [56] = 5, [64] = 7, [72] = 8, [80] = 9, [88] = 10,
+		[96] = 11 };
 	struct shipper_case *c = *state;
 
 	mem_files_put(&c->chain.files, "00000000000000c1-1/heartbeat", bytes_of(file, sizeof(file)));
@@ -133,10 +133,8 @@ static void a_heartbeat_of_version_0_12_has_no_sizes(void **state)
 
 static void a_heartbeat_of_version_0_11_has_no_promise(void **state)
 {
-	static const uint8_t file[80] = {
-		0x48, 0, 0, 0, 0x5f, 0x9b, 0x78, 0xc0,
-		0xc1, [16] = 1, [20] = 1, [28] = 2, [36] = 3, [44] = 4, [52] = 6, [56] = 5, [64] = 7, [72] = 8
-	};
+	static const uint8_t file[80] = { 0x48, 0, 0, 0, 0x5f, 0x9b, 0x78, 0xc0, 0xc1, [16] = 1, [20] = 1,
+		[28] = 2, [36] = 3, [44] = 4, [52] = 6, [56] = 5, [64] = 7, [72] = 8 };
 	struct shipper_case *c = *state;
 
 	mem_files_put(&c->chain.files, "00000000000000c1-1/heartbeat", bytes_of(file, sizeof(file)));

@@ -157,8 +157,8 @@ static void room_is_told_when_the_client_has_made_some(void **state)
 	exchange_finish(f->later);
 	/* The end of the answer waits for its last byte, although room was told before. */
 	for (int i = 0;
-	     i < 2000 && (heard.size < given || memcmp(heard.data + heard.size - 5, "0\r\n\r\n", 5) != 0);
-	     i++) {
+	    i < 2000 && (heard.size < given || memcmp(heard.data + heard.size - 5, "0\r\n\r\n", 5) != 0);
+	    i++) {
 		hear(fd, &heard);
 		turn(f);
 	}

@@ -110,7 +110,7 @@ static void a_long_head_behind_many_requests_was_not_read_to_its_end(void **stat
 	answer(f, f->later, 200, bytes_text("now"));
 	say(fd, bytes_of(all.data + first_bytes, all.size - first_bytes));
 	for (int i = 0; i < 2000 && (heard.size < 5 || memcmp(heard.data + heard.size - 5, "GET/z", 5) != 0);
-	     i++) {
+	    i++) {
 		hear(fd, &heard);
 		turn(f);
 	}

@@ -242,7 +242,7 @@ static void too_much_that_waits_for_the_consensus_worker_is_refused_without_a_nu
 		fds[i] = put_large(f);
 	/* Otherwise the next one could overtake a body that is still in the kernel. */
 	for (int i = 0; i < PATIENCE_TURNS && flights_kept(h->flights, REQUEST_WRITE) < WAITING_MOST << 20;
-	     i++)
+	    i++)
 		turn(f);
 	expect(f, put_large(f), "503 Service Unavailable", "the limit is 33554432; repeat it later");
 	for (size_t i = 0; i < WAITING_MOST; i++)

@@ -89,7 +89,7 @@ static size_t list_pages(struct kv_step s, struct buf *list)
 		assert_int_equal(read_step(s, &page), ERR_OK);
 		assert_true(pages < 1000 && (s.limit == 0 || page.count <= s.limit));
 		for (struct reader records = reader_of(page.records);
-		     records.left > 0 && kv_record_get(&records, &r);)
+		    records.left > 0 && kv_record_get(&records, &r);)
 			if (r.create != 0)
 				note_entry(list, r.key, kv_record_is_folder(&r));
 		buf_clear(&after);
@@ -224,7 +224,7 @@ static void a_principal_sees_only_folders_with_keys_that_it_may_read(void **stat
 	begin_browsing();
 	for (const char *const *k =
 		 (const char *const[]){ "a/x", "a/y", "a/z", "b/1", "c/c/1", "c/d/1", NULL };
-	     *k != NULL; k++)
+	    *k != NULL; k++)
 		drive_put(&d, *k, "");
 	become_reader_of((const char *const[]){ "a/x", "a/z", "b/none", "c/d/", NULL });
 	expect_entries("", "", 0, "a/* c/* ");

@@ -135,7 +135,7 @@ static void golden_bytes(void **state)
 		22, 0, 0, 0, 0, 0, 0, 0, /* parent */
 		1, /* refuses_unvouched */
 		8, /* priority_plus_one */
-		1, 0, 0, 0, 'z', /* zone */
+		1, 0, 0, 0, 'z' /* zone */
 	};
 	struct peer_hello h = { 1, 2, 3, 4, 5, 6, 7, 8, bytes_text("n1"), bytes_text("h:1"),
 		bytes_text("http"), bytes_text("1.0"), bytes_text("n1=h:1"), 9, 1, 10, bytes_text("g:2"), 11,

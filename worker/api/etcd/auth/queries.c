@@ -131,7 +131,7 @@ static enum grpc_code render_user_page(struct unary_call *c, const struct answer
 	struct kv_principal p = { 0 };
 
 	for (struct reader r = reader_of(unary_first_step(a).records);
-	     r.left > 0 && kv_principal_get(&r, &p);)
+	    r.left > 0 && kv_principal_get(&r, &p);)
 		if (kv_principal_is_user(&p))
 			put_listed_name(c->out, p.name);
 	return continue_name_list(c, a, p.name);
@@ -199,7 +199,7 @@ static enum grpc_code render_role_page(struct unary_call *c, const struct answer
 		return collect_role_owners(c, a);
 	for (struct reader r = reader_of(page.records); r.left > 0 && kv_principal_get(&r, &role);) {
 		for (; own->next.size > 0 && bytes_compare(buf_bytes(&own->next), role.name) < 0;
-		     take_next_owner(own))
+		    take_next_owner(own))
 			put_listed_name(c->out, buf_bytes(&own->next));
 		if (bytes_equal(buf_bytes(&own->next), role.name))
 			buf_append_text(&own->next, "+");

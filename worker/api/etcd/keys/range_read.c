@@ -283,7 +283,7 @@ static void ask_ranked_values(struct range_read *l, struct unary_call *c)
 	c->asks = true;
 	operation_begin_steps(c->op);
 	for (size_t i = 0; e != NULL && i < KV_PAGE_KEYS_MAX && bytes < RANGE_COLLECTED_BYTES;
-	     i++, e = ranked_next(e)) {
+	    i++, e = ranked_next(e)) {
 		struct kv_record record = ranked_record(&l->ranked, e);
 
 		bytes += record.key.size + record.content_type.size + record.value.size;

@@ -195,7 +195,7 @@ static bool decode_json_message(
 	const char *chosen = NULL; /* no message has two oneofs */
 
 	for (const ProtobufCFieldDescriptor *f = type->fields; f != NULL && f < type->fields + type->n_fields;
-	     f++) {
+	    f++) {
 		struct json_mapping m = json_mapping_of(type, f);
 		const json_t *value = find_json_member(object, m.name);
 

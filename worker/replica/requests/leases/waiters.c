@@ -168,7 +168,7 @@ void waiters_wake(struct replica *r, struct bytes leases)
 		struct waiter *w = RB_NFIND(waiter_leases, &r->waiters->all, &wanted);
 
 		for (; w != NULL && w->ask.lease == wanted.ask.lease;
-		     w = RB_NEXT(waiter_leases, &r->waiters->all, w))
+		    w = RB_NEXT(waiter_leases, &r->waiters->all, w))
 			wake_waiter(r, w);
 	}
 }

@@ -78,7 +78,7 @@ void watch_topics_leave(struct watch_topics *all, struct topic_follower *f)
 static void concern_followers(struct watch_topics *all, const struct watch_topic *t)
 {
 	for (const struct topic_link *link = t != NULL ? LIST_FIRST(&t->followers) : NULL; link != NULL;
-	     link = LIST_NEXT(link, in_topic)) {
+	    link = LIST_NEXT(link, in_topic)) {
 		if (!link->follower->is_concerned)
 			SLIST_INSERT_HEAD(&all->concerned, link->follower, in_concerned);
 		link->follower->is_concerned = true;

@@ -30,7 +30,7 @@
 
 #define await(condition)                                                                                     \
 	for (struct instant end = instant_add(clock_now(), span_ms(PATIENCE_MS)); !(condition);              \
-	     usleep(10000))                                                                                  \
+	    usleep(10000))                                                                                   \
 	assert_false(instant_passed(end, clock_now()))
 
 static char *folder;

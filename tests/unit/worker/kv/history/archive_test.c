@@ -323,7 +323,7 @@ static void check_versions(uint64_t revision, size_t k)
 	table_get(d.kv->table, TABLE_KEYS, key_of(k), &present);
 	e = window_version_at(window(), revision, key_of(k), buf_bytes(&present), &v, &undos);
 	for (const struct model_key *m = &model[revision][k]; m->value != 0 || m->changed > base;
-	     m = &model[m->changed - 1][k]) {
+	    m = &model[m->changed - 1][k]) {
 		assert_true(
 		    e == ERR_OK && v.revision == m->changed && (v.record.size == 0) == (m->value == 0));
 		if (m->value != 0)

@@ -310,7 +310,7 @@ static void fetch_with_later_times(void)
 	assert_int_equal(plan(), BACKFILL_EXCERPTS);
 	assert_int_equal(read_excerpts(&old.d, 2000), ERR_OK);
 	for (struct reader r = reader_of(drive_step(&old.d.result, 0).records);
-	     r.left > 0 && window_excerpt_get(&r, &x);) {
+	    r.left > 0 && window_excerpt_get(&r, &x);) {
 		x.wall_ms += 1000;
 		x.base_wall_ms += x.base_wall_ms != 0 ? 1000 : 0;
 		window_excerpt_put(&later, &x);
