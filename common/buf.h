@@ -22,6 +22,12 @@ struct buf {
 #endif
 };
 
+/*
+ * The type of a local buffer that is freed at the end of its block: SCOPED_BUF why = { 0 }. The rules of SCOPED_TEXT apply. It is not
+ * wiped, and buf_move() hands its content on.
+ */
+#define SCOPED_BUF [[gnu::cleanup(buf_free)]] struct buf
+
 /* An empty buffer in somebody else's memory. It must not outgrow that, be read as text, or be freed. */
 static inline struct buf buf_over(uint8_t *memory, size_t size);
 
@@ -48,6 +54,8 @@ void buf_move(struct buf *b, struct buf *from);
 void buf_consume(struct buf *b, size_t size);
 /* Borrows; valid until the buffer changes. */
 static inline struct bytes buf_bytes(const struct buf *b);
+/* The same without the first `at` bytes. */
+static inline struct bytes buf_bytes_from(const struct buf *b, size_t at);
 /* Adds a NUL that is not counted in `size`, and returns the text; valid until the buffer changes. Never moves the content. */
 const char *buf_text(const struct buf *b);
 
@@ -99,6 +107,11 @@ static inline void buf_append_text(struct buf *b, const char *text)
 static inline struct bytes buf_bytes(const struct buf *b)
 {
 	return bytes_of(b->data, b->size);
+}
+
+static inline struct bytes buf_bytes_from(const struct buf *b, size_t at)
+{
+	return bytes_from(buf_bytes(b), at);
 }
 
 static inline void buf_free(struct buf *b)

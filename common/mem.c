@@ -64,6 +64,12 @@ char *xasprintf(const char *format, ...)
 	return must_allocate(text);
 }
 
+bool bytes_contain(struct bytes whole, struct bytes part)
+{
+	return part.size == 0 ||
+	       (whole.size > 0 && memmem(whole.data, whole.size, part.data, part.size) != NULL);
+}
+
 char *bytes_dup_text(struct bytes b)
 {
 	char *text = xmalloc(b.size + 1);

@@ -1,4 +1,5 @@
 /* links: common/buf.c common/mem.c tests/common/child.c */
+#include <malloc.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -234,10 +235,34 @@ static void only_the_sanitizers_move_what_has_room(void **state)
 	}
 }
 
+/* Larger than what malloc keeps for the thread, so that it counts as free at once. */
+#define SCOPED_BYTES 50000
+
+static size_t fill_scoped_variables(void)
+{
+	SCOPED_BUF first = { 0 }, second = { 0 }, unused = { 0 };
+	SCOPED_TEXT text = xmalloc(SCOPED_BYTES), none = NULL;
+
+	buf_extend(&first, SCOPED_BYTES);
+	buf_extend(&second, SCOPED_BYTES);
+	return buf_bytes_from(&second, 1).size;
+}
+
+/* The sanitized build has its own allocator, and reports a leak at the end. */
+static void scoped_variables_free_themselves(void **state)
+{
+	const size_t before = mallinfo2().uordblks;
+
+	(void)state;
+	assert_int_equal(fill_scoped_variables(), SCOPED_BYTES - 1);
+	assert_true(mallinfo2().uordblks < before + SCOPED_BYTES);
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(zeroed_memory_is_an_empty_buffer),
+		cmocka_unit_test(scoped_variables_free_themselves),
 		cmocka_unit_test(reserve_gives_room_and_changes_no_size),
 		cmocka_unit_test(growth_is_by_doubling_so_appending_is_cheap),
 		cmocka_unit_test(extend_appends_zeros),

@@ -174,6 +174,50 @@ static void references_are_counted_across_threads(void **state)
 	blob_unref(b);
 }
 
+#define assert_bytes(b, text) assert_true(bytes_equal(b, bytes_text(text)))
+
+static void searches_stay_within_the_bytes(void **state)
+{
+	const struct bytes abc = bytes_of("abcd", 3), none = { 0 };
+
+	(void)state;
+	assert_true(bytes_ends(abc, bytes_text("bc")) && bytes_ends(abc, abc) && bytes_ends(none, none));
+	assert_false(bytes_ends(abc, bytes_text("ab")) || bytes_ends(abc, bytes_text("xabc")));
+	assert_true(bytes_has(abc, 'a') && bytes_has(abc, 'c') && bytes_has(bytes_of("a", 2), 0));
+	assert_false(bytes_has(abc, 'd') || bytes_has(abc, 0) || bytes_has(none, 0));
+	assert_true(bytes_contain(abc, bytes_text("bc")) && bytes_contain(none, none));
+	assert_false(bytes_contain(abc, bytes_text("cd")) || bytes_contain(none, abc));
+}
+
+static void slices_may_be_empty_at_either_end(void **state)
+{
+	struct bytes rest = bytes_text("abcde");
+
+	(void)state;
+	assert_bytes(bytes_from(rest, 2), "cde");
+	assert_bytes(bytes_from(rest, 5), "");
+	assert_bytes(bytes_between(rest, 1, 3), "bc");
+	assert_bytes(bytes_before(rest, 'a'), "");
+	assert_bytes(bytes_before(rest, 'x'), "abcde");
+	assert_bytes(bytes_take(&rest, 2), "ab");
+	assert_false(bytes_skip(&rest, bytes_text("cdef")));
+	assert_true(bytes_skip(&rest, bytes_text("cd")));
+	assert_bytes(rest, "e");
+}
+
+static void a_cut_takes_one_mark(void **state)
+{
+	struct bytes rest = bytes_text("a,,bc"), none = { 0 };
+
+	(void)state;
+	assert_bytes(bytes_cut(&rest, ','), "a");
+	assert_bytes(bytes_cut(&rest, ','), "");
+	assert_bytes(rest, "bc");
+	assert_bytes(bytes_cut(&rest, ','), "bc");
+	assert_int_equal(rest.size, 0);
+	assert_bytes(bytes_cut(&none, ','), "");
+}
+
 int main(void)
 {
 	const struct CMUnitTest tests[] = {
@@ -186,6 +230,9 @@ int main(void)
 		cmocka_unit_test(empty_bytes_need_no_address),
 		cmocka_unit_test(order_is_of_unsigned_bytes_and_a_prefix_comes_first),
 		cmocka_unit_test(begins_asks_for_the_whole_prefix),
+		cmocka_unit_test(searches_stay_within_the_bytes),
+		cmocka_unit_test(slices_may_be_empty_at_either_end),
+		cmocka_unit_test(a_cut_takes_one_mark),
 		cmocka_unit_test(dup_text_ends_with_nul),
 		cmocka_unit_test(a_blob_is_a_copy),
 		cmocka_unit_test(a_blob_lives_until_the_last_reference_goes),
