@@ -17,7 +17,7 @@ include .ci/packages.mk
 
 # --- configuration ---
 
-NOT_BUILDING = help clean distclean configure deb profile release release-sign site format unit-links
+NOT_BUILDING = help clean distclean configure deb profile release release-sign site format
 ifneq ($(filter-out $(NOT_BUILDING),$(or $(MAKECMDGOALS),all)),)
 include config.mk
 endif
@@ -69,10 +69,10 @@ BUILDS = build
 objects = $(patsubst %.c,$(1)/obj/%.o,$(2))
 link = @echo "  LD   $@"; mkdir -p $(@D); $(CC) -pthread $(if $(filter yes,$(PGO)),$(CFLAGS)) $(LDFLAGS) -Wl,--as-needed -o $@
 
-# $(call library,build,name,sources): of an archive a program gets what it refers to.
+# $(call library,build,name,sources): of an archive a program gets what it refers to. A thin one only names its objects.
 define library
 $(1)/$(2): $(call objects,$(1),$(3))
-	@echo "  AR   $$@"; rm -f $$@; $$(AR) rcs $$@ $$^
+	@echo "  AR   $$@"; rm -f $$@; $$(AR) rcs --thin $$@ $$^
 DEPENDENCIES += $(patsubst %.o,%.d,$(call objects,$(1),$(3)))
 endef
 

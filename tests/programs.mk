@@ -1,37 +1,27 @@
-# The programs of the tests, in each build.
-
-SOURCES_tests := $(wildcard tests/common/*.c)
-SOURCES_sim := $(wildcard tests/sim/*.c)
-SOURCES_raft := $(wildcard tests/raft/*.c)
-SOURCES_load := $(wildcard tests/load/*.c)
-SOURCES_linear := $(wildcard tests/linear/*.c)
-FUZZ := $(patsubst tests/fuzz/%.c,%,$(wildcard tests/fuzz/*.c))
-TEST_SOURCES := $(wildcard tests/*/*.c) $(call below,tests/unit)
-export T
-# T is a test's name, or a folder if it has a slash.
-UNIT_TESTS := $(if $(findstring /,$(T)),$(call below,tests/unit/$(T),*_test.c),$(call below,tests/unit,$(or $(T),*)_test.c))
+# The programs of the tests, in each build. They take the product's code from archives.
 
 FULL_BUILDS = $(filter-out build/fuzz,$(BUILDS))
+TEST_SOURCES := $(wildcard tests/*/*.c) $(call below,tests/unit)
+# Of two archives that define a function, the linker takes the first. So this replacement of the log lies in none.
+KEPT_LOG = tests/unit/kept_log.c
+SOURCES_tests := $(filter-out %_test.c $(KEPT_LOG) tests/linear/main.c tests/raft/script.c,$(call below,tests/unit) \
+	$(wildcard tests/common/*.c tests/linear/*.c tests/raft/*.c))
+SOURCES_sim := $(wildcard tests/sim/*.c)
 
-# The sets of sources, and the function `sources`.
-include tests/sets.mk
-
-# The calls that the simulator watches or changes.
-SIM_WRAPPED = wal_compact allowance_cost apply_entry collector_step image_scan_begin kv_limits kv_survey raft_propose \
-	raft_propose_from_reserve request_take room_admit scrub_step timers_renew
+# In a recipe: each function __wrap_NAME of its objects gets the calls of NAME.
+WRAPS = $$(nm -P $(filter %.o,$^) | sed -n 's/^__wrap_\([^ ]*\) T .*/-Wl,--wrap=\1/p')
 
 # $(call test_program,build,program,sources,archives of the build,libraries)
 test_program = $(call program,$(1),$(2),$(3),libtests.a $(4),$(or $(5),$$(ALL_LIBS)))
 
 define test_programs
-$(call library,$(1),libtests.a,$(SOURCES_tests))
-$(call library,$(1),libworker.a,$(filter-out worker/main.c worker/library_threads.c,$(SOURCES_worker)))
+$(foreach p,ctl daemon launcher sim tests worker,
+$(call library,$(1),lib$(p).a,$(filter-out $(p)/main.c worker/library_threads.c,$(SOURCES_$(p)))))
 # The simulator gets no event loop and no database.
-$(call test_program,$(1),tests/sim,$(SOURCES_sim) $(call sources,@sim),,$$(filter-out $$(EVENT_LIBS) $$(NNG_LIBS) $$(DB_LIBS),$$(ALL_LIBS)) \
-	$(foreach f,$(SIM_WRAPPED),-Xlinker --wrap=$(f)))
-$(call test_program,$(1),tests/raft-script,$(SOURCES_raft) $(call below,worker/raft))
-$(call test_program,$(1),holdfast-load,$(SOURCES_load),,-levent_openssl $$(ALL_LIBS))
-$(call test_program,$(1),linear,$(SOURCES_linear))
+$(call test_program,$(1),tests/sim,$(SOURCES_sim),libworker.a,$$(WRAPS) $$(filter-out $$(EVENT_LIBS) $$(NNG_LIBS) $$(DB_LIBS),$$(ALL_LIBS)))
+$(call test_program,$(1),tests/raft-script,tests/raft/script.c,libkv.a)
+$(call test_program,$(1),holdfast-load,$(wildcard tests/load/*.c),,-levent_openssl $$(ALL_LIBS))
+$(call test_program,$(1),linear,tests/linear/main.c)
 $(call test_program,$(1),tests/bench/ipc,tests/bench/ipc.c)
 $(call test_program,$(1),tests/bench/floor,tests/bench/floor/floor.c)
 $(call test_program,$(1),tests/bench/day,tests/bench/day.c,libworker.a)
@@ -45,6 +35,9 @@ $(call test_program,$(1),$(c:%.c=%),$(c) worker/worker.c))
 endef
 $(foreach b,$(BUILDS),$(eval $(call test_programs,$(b))))
 
+# --- fuzz targets ---
+
+FUZZ := $(patsubst tests/fuzz/%.c,%,$(wildcard tests/fuzz/*.c))
 # $(call fuzz,build,name,what drives it): the rule of one fuzz target.
 define fuzz
 $(1)/tests/fuzz/$(2): $(call objects,$(1),tests/fuzz/$(2).c $(filter %.c,$(3))) $(1)/libtests.a $(1)/libworker.a $(1)/libcommon.a
@@ -64,6 +57,8 @@ FUZZED_import = $(filter-out %/import.c %/source.c,$(wildcard ctl/import/*.c))
 $(foreach b,build build/asan build/cover,$(foreach t,$(FUZZ),$(eval $(call fuzz,$(b),$(t),$(FUZZ_COMMON) tests/fuzz/common/driver.c))))
 $(foreach t,$(FUZZ),$(eval $(call fuzz,build/fuzz,$(t),$(FUZZ_COMMON) -fsanitize=fuzzer)))
 
+# --- tools that are no programs of a build ---
+
 # What a test preloads into a node's processes.
 PRELOADS := $(patsubst %.c,build/%.so,$(wildcard tests/*/preload/*.c))
 build/%.so: %.c config.mk
@@ -77,26 +72,32 @@ build/obj/tests/power/real/volatile_disk.o: | packages-systems
 LOCKSTEP = build/tests/bench/preload/lockstep.so
 $(LOCKSTEP): | packages-valgrind
 
-# A unit test links what its comment "links:" names and nothing else; tests/sets.mk explains the names. Here is one word for
-# each test: its own source and those names, joined by |.
-UNIT_LINKS := $(shell awk ' \
-	FNR == 1 { on = 0; printf "%s%s", NR == 1 ? "" : "\n", FILENAME } \
-	/links:/ { on = 1; sub(/.*links:/, "") } \
-	on { for (i = 1; i <= NF; i++) if ($$i ~ /^[a-z].*(\.c|\/)$$|^[-@!]/) printf "|%s", $$i } \
-	/\*\// { on = 0 }' $(UNIT_TESTS) /dev/null)
-links_of = $(call expanded,$(subst |, ,$(1)))
-# $(call unit,build,name,sources,flags)
+# --- unit tests ---
+
+ALL_UNIT_TESTS := $(call below,tests/unit,*_test.c)
+export T
+# T is a test's name, or a folder if it has a slash.
+UNIT_TESTS := $(filter $(if $(findstring /,$(T)),tests/unit/$(T:/=)/%,$(if $(T),%/$(T)_test.c,%)),$(ALL_UNIT_TESTS))
+KEEPING_LOG := $(shell grep -l '"$(KEPT_LOG:.c=.h)"' $(ALL_UNIT_TESTS) /dev/null)
+# $(call unit_inputs,build,source). The programs have names in common, so a test gets the archive of its own folder beside the worker's.
+unit_inputs = $(call objects,$(1),$(2) $(if $(filter $(2),$(KEEPING_LOG)),$(KEPT_LOG))) \
+	$(patsubst %,$(1)/lib%.a,tests $(filter ctl daemon launcher sim,$(wordlist 3,4,$(subst /, ,$(2)))) worker common)
+
+# $(call unit,build,source)
 define unit
-$(1)/tests/unit/$(2): $(call objects,$(1),$(3)) tests/sets.mk
-	$$(link) $$(FLAGS_$(1)) $$(filter %.o,$$^) $(4) $$(NGHTTP2_LIBS) $$(PROTOBUF_LIBS) $$(ZLIB_LIBS) $$(CRYPT_LIBS) $$(OPENSSL_LIBS) -lcmocka
-UNIT_$(1) += $(1)/tests/unit/$(2)
+$(1)/tests/unit/$(basename $(notdir $(2))): $(call unit_inputs,$(1),$(2))
+	$$(link) $$(FLAGS_$(1)) $$^ $$(WRAPS) $$(ALL_LIBS) -lm -lcmocka
+UNIT_$(1) += $(1)/tests/unit/$(basename $(notdir $(2)))
+DEPENDENCIES += $(patsubst %.c,$(1)/obj/%.d,$(2) $(KEPT_LOG))
 endef
-# $(call units,name,sources,flags): its rules in all builds.
-units = $(foreach b,$(FULL_BUILDS),$(eval $(call unit,$(b),$(1),$(2),$(3))))
-units_of = $(call units,$(basename $(notdir $(firstword $(1)))),$(call sources,$(1)),$(filter -%,$(1)))
-$(foreach t,$(UNIT_LINKS),$(call units_of,$(call links_of,$(t))))
-# All else that they link belongs to a program, whose rule has added it.
-DEPENDENCIES += $(foreach b,$(FULL_BUILDS),$(patsubst %.c,$(b)/obj/%.d,$(call below,tests/unit)))
+$(foreach b,$(FULL_BUILDS),$(foreach t,$(UNIT_TESTS),$(eval $(call unit,$(b),$(t)))))
+
+# A line for each unit test, with its source and the sources that the linker adds.
+build/unit_links: tests/quick/links $(sort $(foreach t,$(ALL_UNIT_TESTS),$(call unit_inputs,build,$(t))))
+	$(file >$@.inputs,$(foreach t,$(ALL_UNIT_TESTS),$(call unit_inputs,build,$(t)) ;))
+	@$< <$@.inputs >$@
+
+# --- what must be there first ---
 
 $(foreach b,$(FULL_BUILDS),$(call objects,$(b),$(TEST_SOURCES))): | packages-test
 ALL_SOURCES = $(call below,common ctl daemon launcher tests worker) build/etcd.pb-c.c

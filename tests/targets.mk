@@ -39,7 +39,7 @@ sanitized-needs: system-needs $(call node_programs,build/asan)
 nemesis-needs: system-programs build/tests/nemesis/delay
 power-real-needs: all $(PRELOADS) $(VOLATILE_DISK)
 tidy-needs: build/etcd build/holdfastctl build/tools/print_conf build/tools/print_limits build/tools/print_man
-mutants-needs: system-needs $(SHIPPED) | packages-browser
+mutants-needs: system-needs build/unit_links $(SHIPPED) | packages-browser
 deb-check-needs: all build/holdfast-load build/linear $(LOCKSTEP) | packages-deb-check
 	@tests/deb/packages.py
 # A run that resumes keeps the release, if that is of the same commit and variables.
@@ -55,8 +55,7 @@ nightly: nightly-arguments $(PROGRAMS_build) $(PRELOADS) $(VOLATILE_DISK) $(NIGH
 	@$(NIGHTLY_RUN)
 
 .PHONY: quick
-quick: all build/tests/raft-script build/tests/sim | packages-test ## before a commit: runs the tests of what changed, the Raft scripts and a few seeds, in one build
-	@$(MAKE) -s --no-print-directory BUILDS= unit-links >build/unit_links
+quick: all build/unit_links build/tests/raft-script build/tests/sim | packages-test ## before a commit: runs the tests of what changed, the Raft scripts and a few seeds, in one build
 	@tests/quick/choose build/unit_links >build/quick
 	@$(MAKE) -s --no-print-directory PACKAGES='$(PACKAGES)' MAKE_WORDS=quick build/tests/sim \
 		$$(sed -n 's|^unit:|build/tests/unit/|p; s|^system:ui:.*|system-needs packages-browser|p; s|^system:.*|system-needs|p' build/quick)
@@ -65,10 +64,6 @@ quick: all build/tests/raft-script build/tests/sim | packages-test ## before a c
 .PHONY: unit
 unit: $(UNIT) | packages-test ## the unit tests, in both builds; T=wal for one, T=worker/log/ for those of a folder
 	@tests/run unit
-
-.PHONY: unit-links
-unit-links: ## a line for each unit test, with its source and what it links; T as for unit
-	@:$(foreach t,$(UNIT_LINKS),$(info $(strip $(call links_of,$(t)))))
 
 .PHONY: raft-scripts
 raft-scripts: $(filter %/raft-script,$(PROGRAMS_build) $(PROGRAMS_build/asan)) | packages-test ## the scripts of the Raft core, tests/raft/*.txt

@@ -67,7 +67,7 @@ void hear_hash(struct alone *a, uint64_t from, struct peer_hash m, uint64_t wron
 	alone_receive(a, from, &frame);
 }
 
-void expect(const struct alone *a, uint64_t id, enum err e, enum applied applied)
+void expect_outcome(const struct alone *a, uint64_t id, enum err e, enum applied applied)
 {
 	assert_non_null(alone_answered(a, id));
 	assert_int_equal(alone_answered(a, id)->error, e);

@@ -18,7 +18,7 @@ struct peer_agreed last_agreed(const struct alone *a, uint64_t to);
 void hear_agreed(struct alone *a, uint64_t from, struct peer_agreed m);
 /* `wrong` is what the sender's state differs by. */
 void hear_hash(struct alone *a, uint64_t from, struct peer_hash m, uint64_t wrong);
-void expect(const struct alone *a, uint64_t id, enum err e, enum applied applied);
+void expect_outcome(const struct alone *a, uint64_t id, enum err e, enum applied applied);
 struct told {
 	uint64_t agreed, disputed;
 	bool quarantined;

@@ -177,7 +177,7 @@ static bool move_bytes(struct client *c)
 
 	if (sent > 0)
 		buf_consume(&c->out, (size_t)sent);
-	turn(c->f);
+	served_turn(c->f);
 	return (!c->deaf && !c->closed && read_from_server(c)) || sent > 0;
 }
 

@@ -139,7 +139,7 @@ struct server_options calm(void)
 		64 * 1024 * 1024, 0, NULL };
 }
 
-struct fixture *open_fixture(const struct server_options *o)
+struct fixture *served_open(const struct server_options *o)
 {
 	struct fixture *f = xcalloc(1, sizeof(*f));
 
@@ -151,7 +151,7 @@ struct fixture *open_fixture(const struct server_options *o)
 	return f;
 }
 
-void close_fixture(struct fixture *f)
+void served_close(struct fixture *f)
 {
 	server_free(f->server);
 	loop_timer_free(f->tick);
@@ -163,7 +163,7 @@ void close_fixture(struct fixture *f)
 	free(f);
 }
 
-void turn(struct fixture *f)
+void served_turn(struct fixture *f)
 {
 	loop_timer_set(f->tick, instant_add(clock_now(), span_ms(1)));
 	loop_run(f->loop);
@@ -209,11 +209,11 @@ static void drop_dates(struct buf *heard)
 void expect_later(struct fixture *f)
 {
 	for (int i = 0; i < 2000 && f->later == NULL; i++)
-		turn(f);
+		served_turn(f);
 	assert_non_null(f->later);
 }
 
-void expect(struct fixture *f, int fd, const char *wanted)
+void served_expect(struct fixture *f, int fd, const char *wanted)
 {
 	struct buf heard = { 0 };
 
@@ -222,7 +222,7 @@ void expect(struct fixture *f, int fd, const char *wanted)
 		drop_dates(&heard);
 		if (strcmp(buf_text(&heard), wanted) == 0)
 			break;
-		turn(f);
+		served_turn(f);
 	}
 	assert_string_equal(buf_text(&heard), wanted);
 	buf_free(&heard);
@@ -234,7 +234,7 @@ void expect_end(struct fixture *f, int fd)
 	int i = 0;
 
 	while (hear(fd, &heard) && i++ < 5000)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(heard.size, 0);
 	assert_true(i < 5000);
 	buf_free(&heard);

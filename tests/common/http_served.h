@@ -36,10 +36,10 @@ void answer(struct fixture *f, struct exchange *x, int status, struct bytes body
 
 /* Options with which no timeout ends a connection. */
 struct server_options calm(void);
-struct fixture *open_fixture(const struct server_options *o);
-void close_fixture(struct fixture *f);
+struct fixture *served_open(const struct server_options *o);
+void served_close(struct fixture *f);
 /* Runs one turn of the loop, or several within a millisecond. */
-void turn(struct fixture *f);
+void served_turn(struct fixture *f);
 
 /* Returns the client's end of a connection to the server; the caller closes it. */
 int connect_client(struct fixture *f);
@@ -50,7 +50,7 @@ bool hear(int fd, struct buf *heard);
 void expect_later(struct fixture *f);
 /* Runs the loop until the client has received exactly this text, not counting the date, or until it is certain that
  * it never will. */
-void expect(struct fixture *f, int fd, const char *wanted);
+void served_expect(struct fixture *f, int fd, const char *wanted);
 /* Runs the loop until the server has closed the connection without sending more. Closes the socket. */
 void expect_end(struct fixture *f, int fd);
 

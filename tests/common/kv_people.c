@@ -17,7 +17,7 @@ struct bytes one_grant(uint8_t rights, const char *prefix)
 	return buf_bytes(&grant);
 }
 
-struct bytes credential_of(const char *name)
+struct bytes credential_for(const char *name)
 {
 	static uint8_t credential[1 + KV_DIGEST_BYTES];
 
@@ -42,13 +42,13 @@ enum err write_about(struct kv_step s, struct kv_principal p)
 
 enum err enrol(const char *name, struct kv_principal p)
 {
-	p.digest = bytes_of(credential_of(name).data + 1, KV_DIGEST_BYTES);
+	p.digest = bytes_of(credential_for(name).data + 1, KV_DIGEST_BYTES);
 	return write_about(STEP(PUT_PRINCIPAL, .key = T(name)), p);
 }
 
 void act_as(const char *name)
 {
-	assert_true(principals_identify(kv_principals(d.kv), credential_of(name), &d.caller));
+	assert_true(principals_identify(kv_principals(d.kv), credential_for(name), &d.caller));
 }
 
 void protect(void)

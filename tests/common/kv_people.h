@@ -12,7 +12,7 @@
 /* Returns a list of one grant on keys. It is valid until the next call. */
 struct bytes one_grant(uint8_t rights, const char *prefix);
 /* The same for the credential with this principal's token. */
-struct bytes credential_of(const char *name);
+struct bytes credential_for(const char *name);
 /* Applies a step whose value is `p`, as the present caller. */
 enum err write_about(struct kv_step s, struct kv_principal p);
 /* Puts a principal with its token, as the present caller. */

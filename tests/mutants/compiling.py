@@ -27,9 +27,9 @@ def make_environment():
 
 @functools.cache
 def unit_links():
-    """By unit test, the sources and folders that it links."""
-    make = ["make", "-s", "--no-print-directory", "-C", ROOT, "BUILDS=", "unit-links"]
-    lines = subprocess.run(make, env=make_environment(), check=True, capture_output=True, text=True).stdout.splitlines()
+    """By unit test, the sources that it links."""
+    subprocess.run(["make", "-s", "--no-print-directory", "-C", ROOT, "build/unit_links"], env=make_environment(), check=True)
+    lines = read_source("build/unit_links").splitlines()
     return dict(sorted((os.path.basename(own).removesuffix(".c"), set(links)) for own, *links in map(str.split, lines)))
 
 
@@ -59,7 +59,7 @@ def compile_error(mutant, commands):
                 f.write(text)
         for path in to_compile(mutant):
             source = os.path.join(top, path) if path in texts else path
-            command = [*commands[path], "-O0", "-g0", "-iquote", top, "-S", "-o", os.devnull, source]
+            command = [*commands[path], "-O0", "-g0", "-U_FORTIFY_SOURCE", "-Wno-unused-result", "-iquote", top, "-S", "-o", os.devnull, source]
             done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
             if done.returncode != 0:
                 return f"{mutant.name}: it does not compile:\n{done.stderr.replace(top + '/', '')}"

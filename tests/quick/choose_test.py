@@ -1,6 +1,5 @@
 """Which tests `make quick` chooses. Most tests have a small repository with a copy of tests/quick/choose."""
 
-import os
 import pathlib
 import runpy
 import shutil
@@ -13,7 +12,8 @@ from by_folder import ROWS
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SECONDS = 120
 FILES = {
-    "build/links": "tests/unit/a_test.c common/a.c -lm\ntests/unit/b_test.c worker/kv/\ntests/unit/store_test.c worker/store/ worker/kv/",
+    "build/links": "tests/unit/a_test.c common/a.c\ntests/unit/b_test.c worker/kv/lease/b.c worker/kv/untracked.c\n"
+    "tests/unit/store_test.c worker/store/store.c worker/kv/lease/b.c worker/kv/untracked.c",
     "Makefile": "",
     "README.md": "",
     "common/a.c": '#include "common/a.h"\n',
@@ -100,12 +100,20 @@ def test_a_change_that_no_unit_test_links_gets_the_system_tests_of_its_folder(to
 def test_every_file_of_the_product_gets_a_test():
     chooser = runpy.run_path(str(ROOT / "tests/quick/choose"))
     files = chooser["checkout"].files()
-    sources = [path for path in files if path.endswith(".c")]
-    lines = run(ROOT, "env", "-i", f"PATH={os.environ['PATH']}", "make", "-s", "BUILDS=", "unit-links").splitlines()
-    linked = set().union(*(chooser["inputs_of"](line.split(), sources) for line in lines))
+    lines = (ROOT / "build/unit_links").read_text().splitlines()
+    linked = set().union(*(chooser["inputs_of"](line.split()) for line in lines))
     product = [path for path in files if "/" in path and not path.startswith(("tests/", ".ci/", ".github/"))]
     assert "worker/log/wal.c" in linked and "launcher/main.c" in product
     assert [path for path in product if path not in linked and not chooser["by_folder"].tests_for(path)] == []
+
+
+@pytest.mark.parametrize("name", ["wal_test", "from_etcd_test", "watch_test", "log_test"])
+def test_the_links_are_those_of_the_linker(name):
+    """A program's debugging information names each source that went into it."""
+    (line,) = (line for line in (ROOT / "build/unit_links").read_text().splitlines() if line.split()[0].endswith(f"/{name}.c"))
+    units = run(ROOT, "readelf", "--debug-dump=info", "--dwarf-depth=1", f"build/tests/unit/{name}")
+    linked = {row.split()[-1] for row in units.splitlines() if "DW_AT_name" in row}
+    assert set(line.split()) == {path for path in linked if (ROOT / path).is_file()}
 
 
 def test_the_rows_name_folders_and_tests_that_are_there():

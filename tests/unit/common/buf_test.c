@@ -1,4 +1,3 @@
-/* links: common/buf.c common/mem.c tests/common/child.c */
 #include <malloc.h>
 #include <setjmp.h>
 #include <stdarg.h>

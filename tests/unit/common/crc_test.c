@@ -1,4 +1,3 @@
-/* links: common/crc.c common/mem.c common/random.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

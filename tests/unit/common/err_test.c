@@ -1,4 +1,3 @@
-/* links: common/err.c */
 #include <ctype.h>
 #include <errno.h>
 #include <setjmp.h>

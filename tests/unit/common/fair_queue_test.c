@@ -1,4 +1,3 @@
-/* links: common/fair_queue.c common/mem.c common/buf.c common/report/log.c common/clock.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,3 @@
-/* links: common/mem.c common/buf.c tests/common/child.c */
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>

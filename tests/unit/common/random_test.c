@@ -1,4 +1,3 @@
-/* links: common/random.c common/os/random_secret.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

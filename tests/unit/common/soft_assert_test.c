@@ -1,4 +1,3 @@
-/* links: common/soft_assert.c common/buf.c common/mem.c tests/common/child.c */
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>

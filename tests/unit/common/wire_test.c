@@ -1,4 +1,3 @@
-/* links: common/wire.c common/buf.c common/mem.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

@@ -1,4 +1,3 @@
-/* links: @conf_file daemon/args.c daemon/args_names.c */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <setjmp.h>

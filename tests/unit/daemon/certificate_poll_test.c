@@ -1,8 +1,3 @@
-/*
- * links: @tls @disk daemon/certificate_poll.c daemon/credentials.c daemon/user.c daemon/self_signed.c daemon/reload.c
- *	common/os/owner.c tests/common/tls_case.c tests/common/folder.c daemon/backup_check.c common/conf/s3_profile.c common/conf/target_url.c
- *	daemon/advertised.c common/format/age_keys.c common/os/random_secret.c common/report/metric.c common/crc.c
- */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

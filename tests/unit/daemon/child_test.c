@@ -1,4 +1,3 @@
-/* links: daemon/restart.c daemon/socket_shares.c common/clock.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

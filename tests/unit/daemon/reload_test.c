@@ -1,4 +1,3 @@
-/* links: @conf_file daemon/reload.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,3 @@
-/* links: worker/library_threads.c common/os/processors.c common/os/cgroup.c common/mem.c */
 #define _GNU_SOURCE
 #include <sched.h>
 #include <setjmp.h>

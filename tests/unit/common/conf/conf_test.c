@@ -1,4 +1,3 @@
-/* links: @conf_file */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>

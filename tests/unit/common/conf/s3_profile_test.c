@@ -1,8 +1,4 @@
-/*
- * The credentials for S3, as people keep them.
- *
- * links: @buf common/conf/s3_profile.c common/text/encoding.c common/text/unicode.c
- */
+/* The credentials for S3, as people keep them. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

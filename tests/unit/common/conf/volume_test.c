@@ -1,8 +1,4 @@
-/*
- * The defaults that follow a volume, and the space that a node needs with them.
- *
- * links: @replica tests/common/fake_disk.c common/conf/volume.c common/report/log.c
- */
+/* The defaults that follow a volume, and the space that a node needs with them. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * Laws of the table of a data directory, for all of its rows and all sets of proofs.
- *
- * links: @disk common/report/log.c
- */
+/* Laws of the table of a data directory, for all of its rows and all sets of proofs. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

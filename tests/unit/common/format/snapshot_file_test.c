@@ -1,4 +1,3 @@
-/* links: @log common/format/snapshot_file.c common/wire.c -lcrypto */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,3 @@
-/* links: @ipc tests/common/loop_wait.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

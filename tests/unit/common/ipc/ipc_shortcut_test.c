@@ -1,4 +1,3 @@
-/* links: @loop common/ipc/ipc_shortcut.c -lnng -Wl,--wrap=log_info */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,7 +1,3 @@
-/*
- * links: @ipc tests/common/loop_wait.c -Xlinker --wrap=nng_version -Xlinker --wrap=nng_stream_recv -Xlinker
- *	--wrap=nng_aio_cancel
- */
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>

@@ -1,4 +1,3 @@
-/* links: @lanes common/ipc/ipc.c common/ipc/ipc_pair.c tests/common/loop_wait.c common/wire.c common/buf.c common/err.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

@@ -1,4 +1,3 @@
-/* links: @lanes common/net/binding.c common/net/names.c common/net/addr.c common/buf.c common/err.c tests/common/child.c */
 #include <errno.h>
 #include <netdb.h>
 #include <netinet/in.h>

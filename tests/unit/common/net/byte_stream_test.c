@@ -1,7 +1,3 @@
-/*
- * links: @lanes common/net/byte_stream.c worker/http/conn_io.c worker/http/inbox.c worker/http/sharing/slices.c
- *	common/fair_queue.c common/err.c common/buf.c
- */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,3 @@
-/* links: common/net/flow.c common/buf.c common/mem.c common/report/log.c common/clock.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

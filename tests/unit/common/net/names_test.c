@@ -1,4 +1,3 @@
-/* links: @loop common/os/thread.c common/net/names.c common/net/addr.c common/buf.c common/err.c */
 #include <netdb.h>
 #include <netinet/in.h>
 #include <semaphore.h>

@@ -1,7 +1,3 @@
-/*
- * links: @buf common/os/ballast.c common/os/disk.c tests/common/fake_disk.c common/err.c common/report/log.c
- *	common/random.c
- */
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,3 @@
-/* links: common/os/cgroup.c common/os/processors.c common/os/memory.c common/mem.c common/report/log.c tests/common/folder.c */
 #define _GNU_SOURCE
 #include <sched.h>
 #include <setjmp.h>

@@ -1,4 +1,3 @@
-/* links: @lanes -Wl,--wrap=timerfd_settime -Wl,--wrap=clock_now */
 /* tsan: ci */
 #include <pthread.h>
 #include <stdatomic.h>

@@ -1,4 +1,3 @@
-/* links: @disk common/report/log.c tests/common/child.c tests/common/folder.c */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>

@@ -1,5 +1,4 @@
 #define _GNU_SOURCE /* pthread_getname_np */
-/* links: @lanes */
 /* tsan: ci */
 #include <errno.h>
 #include <pthread.h>

@@ -1,4 +1,3 @@
-/* links: @loop -Wl,--wrap=clock_now */
 #include <sched.h>
 #include <setjmp.h>
 #include <signal.h>

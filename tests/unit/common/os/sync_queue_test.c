@@ -1,6 +1,3 @@
-/*
- * links: @buf common/os/sync_queue.c common/os/disk.c common/err.c
- */
 #include <pthread.h>
 #include <sched.h>
 #include <semaphore.h>

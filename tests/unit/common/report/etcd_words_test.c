@@ -1,4 +1,3 @@
-/* links: common/report/etcd_words.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,8 +1,4 @@
-/*
- * A terminal refuses a line while another process writes to it, just as if it were full.
- *
- * links: common/report/log.c common/buf.c common/mem.c -Wl,--wrap=write,--wrap=nanosleep,--wrap=clock_gettime
- */
+/* A terminal refuses a line while another process writes to it, just as if it were full. */
 #include <errno.h>
 #include <limits.h>
 #include <pty.h>

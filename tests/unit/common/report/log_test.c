@@ -1,4 +1,3 @@
-/* links: common/report/log.c common/report/journal.c common/buf.c common/mem.c tests/common/child.c */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>

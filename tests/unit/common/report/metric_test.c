@@ -1,7 +1,3 @@
-/*
- * links: @wire common/report/metric.c common/report/metric_text.c common/report/process.c common/report/status.c
- *	common/clock.c
- */
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>

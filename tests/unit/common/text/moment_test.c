@@ -1,8 +1,4 @@
-/*
- * Points in time as people type them.
- *
- * links: @escape common/text/moment.c common/text/encoding.c common/text/quantity.c common/text/timestamp.c common/wire.c
- */
+/* Points in time as people type them. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

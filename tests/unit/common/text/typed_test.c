@@ -1,6 +1,4 @@
 /* What people type: encodings, quantities, addresses, and how such text is printed.
- * links: @escape common/text/encoding.c common/net/pem.c common/text/quantity.c common/net/addr_input.c common/net/addr.c
- *	-lcrypto
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,3 @@
-/* links: @tls */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,9 +1,4 @@
-/*
- * What holdfastctl reads from a person, and what it lets a shell type.
- *
- * links: @json_string ctl/io/confirm.c ctl/cli/typed_line.c ctl/cli/options.c ctl/cli/catalog.c ctl/io/output.c ctl/io/typed.c
- *	common/text/encoding.c common/os/home.c common/text/url.c common/clock.c
- */
+/* What holdfastctl reads from a person, and what it lets a shell type. */
 #include <pty.h>
 #include <setjmp.h>
 #include <stdarg.h>

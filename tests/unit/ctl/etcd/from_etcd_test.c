@@ -1,9 +1,4 @@
-/*
- * A copy of etcd is its state at one revision, whatever happens meanwhile.
- *
- * links: @kv @escape ctl/etcd/transfer.c ctl/etcd/keyspace.c ctl/etcd/leases.c ctl/etcd/copy.c ctl/etcd/pieces.c
- *	ctl/io/output.c ctl/io/typed.c tests/unit/ctl/etcd/fake_etcd.c tests/common/mem_table.c common/clock.c common/err.c common/random.c
- */
+/* A copy of etcd is its state at one revision, whatever happens meanwhile. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

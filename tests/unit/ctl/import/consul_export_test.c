@@ -1,8 +1,5 @@
 /*
  * The export of Consul, when it comes byte by byte. tests/system/ctl/import/ctl_consul_test.py has its other forms, and its mistakes.
- *
- * links: @json_string ctl/import/entry_cutter.c ctl/import/consul_entry.c ctl/import/entry.c common/text/json_scan.c
- *	common/text/json_check.c common/text/encoding.c common/text/url.c -ljansson
  */
 #include <setjmp.h>
 #include <stdarg.h>

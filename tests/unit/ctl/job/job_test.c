@@ -1,9 +1,6 @@
 /*
  * A job of holdfastctl ends as a whole. Each script leaves an orphan in a session of its own, which writes to a pipe if it
  * is allowed to live.
- *
- * links: @escape ctl/job/job.c ctl/job/guard.c ctl/job/offspring.c ctl/job/program.c ctl/job/signals.c ctl/io/output.c ctl/io/typed.c
- *	common/clock.c
  */
 #include <poll.h>
 #include <setjmp.h>

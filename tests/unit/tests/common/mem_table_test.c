@@ -1,4 +1,3 @@
-/* links: tests/common/mem_table.c worker/kv/table/table.c common/mem.c common/buf.c common/random.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <string.h>

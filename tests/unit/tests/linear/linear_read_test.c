@@ -1,9 +1,6 @@
 /*
  * Histories in files: the verdicts of others on histories of others (SHARED/vectors/histories), and what a line of
  * holdfast-load's says about revisions.
- *
- * links: @linear @buf tests/common/vectors.c tests/linear/read.c tests/linear/read_load.c tests/linear/read_jepsen.c
- *	tests/linear/words.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

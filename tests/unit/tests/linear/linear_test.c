@@ -1,8 +1,6 @@
 /*
  * The checker of histories: what it must flag and what it must not, against a search by brute force, and how large a
  * history may be.
- *
- * links: @linear @buf common/random.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,8 +1,4 @@
-/*
- * The simulator demands that every node serves soon after the healing. Its plans must leave a correct node the time for that.
- *
- * links: @buf tests/sim/plan.c tests/sim/disaster_plan.c tests/sim/founders_plan.c tests/sim/priorities_plan.c tests/sim/dice.c common/clock.c common/random.c -lm
- */
+/* The simulator demands that every node serves soon after the healing. Its plans must leave a correct node the time for that. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

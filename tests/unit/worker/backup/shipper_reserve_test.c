@@ -1,8 +1,4 @@
-/*
- * What a shipper promises of its oldest base, and what a node that does not ship makes of the heartbeats of the one that does.
- *
- * links: @chain_case @shipper tests/common/shipper_case.c common/os/lane.c common/report/log_limit.c common/report/metric.c
- */
+/* What a shipper promises of its oldest base, and what a node that does not ship makes of the heartbeats of the one that does. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,9 +1,4 @@
-/*
- * The shipper on a target in memory: its heartbeat, lost files, other timelines, wrong clocks, stops and troubles.
- *
- * links: @chain_case @shipper tests/common/shipper_case.c tests/common/hex.c common/os/lane.c common/report/log_limit.c
- *	common/report/metric.c
- */
+/* The shipper on a target in memory: its heartbeat, lost files, other timelines, wrong clocks, stops and troubles. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,9 +1,4 @@
-/*
- * etcd's database is read while etcd commits, at each single read in turn.
- *
- * links: @buf worker/etcdfile/bolt_live.c worker/etcdfile/bolt_reader.c worker/etcdfile/bolt_writer.c
- *	worker/etcdfile/spool.c worker/etcdfile/work.c common/clock.c common/err.c common/wire.c -lcrypto -Wl,--wrap=pread
- */
+/* etcd's database is read while etcd commits, at each single read in turn. */
 #define _GNU_SOURCE /* memfd_create */
 #include <setjmp.h>
 #include <stdarg.h>

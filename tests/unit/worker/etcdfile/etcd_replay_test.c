@@ -1,13 +1,4 @@
-/*
- * The verdicts of etcd's releases on entries of its log, the doubts between them, and what is read of its database.
- *
- * links: @text @kv worker/etcdfile/alarms.c worker/etcdfile/bolt_reader.c worker/etcdfile/bolt_writer.c
- *	worker/etcdfile/import.c worker/etcdfile/import_extras.c worker/etcdfile/import_users.c worker/etcdfile/key_census.c
- *	worker/etcdfile/members.c worker/etcdfile/permission_tree.c worker/etcdfile/release.c worker/etcdfile/replay.c
- *	worker/etcdfile/replay_auth.c worker/etcdfile/replay_txn.c worker/etcdfile/replay_verdict.c worker/etcdfile/schema.c
- *	worker/etcdfile/v2_keys.c worker/etcdfile/spool.c worker/etcdfile/work.c tests/common/mem_table.c common/clock.c
- *	common/err.c common/text/escape.c common/random.c common/ipc/member.c -ljansson -lcrypto
- */
+/* The verdicts of etcd's releases on entries of its log, the doubts between them, and what is read of its database. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

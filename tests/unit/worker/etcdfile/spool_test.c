@@ -1,8 +1,4 @@
-/*
- * The spool uses its file only while the reserve stays free, and gives back the same bytes either way.
- *
- * links: @buf worker/etcdfile/spool.c worker/etcdfile/work.c common/clock.c common/err.c common/wire.c -lcrypto -Wl,--wrap=statvfs
- */
+/* The spool uses its file only while the reserve stays free, and gives back the same bytes either way. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

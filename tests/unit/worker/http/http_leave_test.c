@@ -1,4 +1,3 @@
-/* links: @http_served */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -20,20 +19,20 @@ static void slow_clients_are_let_go(void **state)
 
 	(void)state;
 	o.header = o.silence = o.idle = span_ms(20);
-	f = open_fixture(&o);
+	f = served_open(&o);
 	fd = connect_client(f);
 	say(fd, bytes_text("GET /a HT"));
-	expect(f, fd, CLOSING("408 Request Timeout", "12", "slow_request"));
+	served_expect(f, fd, CLOSING("408 Request Timeout", "12", "slow_request"));
 	expect_end(f, fd);
 	fd = connect_client(f);
 	say(fd, bytes_text("PUT /a HTTP/1.1\r\nHost: h\r\nContent-Length: 10\r\n\r\nabc"));
-	expect(f, fd, CLOSING("408 Request Timeout", "12", "slow_request"));
+	served_expect(f, fd, CLOSING("408 Request Timeout", "12", "slow_request"));
 	expect_end(f, fd);
 	fd = connect_client(f);
 	say(fd, bytes_text("GET /a HTTP/1.1\r\nHost: h\r\n\r\n"));
-	expect(f, fd, OK("5", "GET/a"));
+	served_expect(f, fd, OK("5", "GET/a"));
 	expect_end(f, fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void a_slow_request_does_not_time_out_while_it_is_under_way(void **state)
@@ -44,21 +43,21 @@ static void a_slow_request_does_not_time_out_while_it_is_under_way(void **state)
 
 	(void)state;
 	o.header = o.silence = o.idle = span_ms(5);
-	f = open_fixture(&o);
+	f = served_open(&o);
 	fd = connect_client(f);
 	say(fd, bytes_text("GET /later HTTP/1.1\r\nHost: h\r\n\r\n"));
 	for (int i = 0; i < 50; i++)
-		turn(f);
+		served_turn(f);
 	answer(f, f->later, 200, bytes_text("now"));
-	expect(f, fd, OK("3", "now"));
+	served_expect(f, fd, OK("3", "now"));
 	close(fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void a_client_that_leaves_is_noticed(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = connect_client(f);
 
 	(void)state;
@@ -66,17 +65,17 @@ static void a_client_that_leaves_is_noticed(void **state)
 	expect_later(f);
 	close(fd);
 	for (int i = 0; i < 2000 && f->gone == 0; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(f->gone, LATER_TAG);
 	assert_int_equal(server_connections(f->server), 0);
-	close_fixture(f);
+	served_close(f);
 }
 
 /* `printf 'PUT /v1/kv/x HTTP/1.0\r\n\r\n' | nc -N` wrote its key and heard nothing. */
 static void the_end_behind_a_request_cost_it_its_answer(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = connect_client(f);
 
 	(void)state;
@@ -84,19 +83,19 @@ static void the_end_behind_a_request_cost_it_its_answer(void **state)
 	shutdown(fd, SHUT_WR);
 	expect_later(f);
 	for (int i = 0; i < 50; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(f->gone, 0);
 	answer(f, f->later, 200, bytes_text("now"));
-	expect(f, fd, CLOSING("200 OK", "3", "now"));
+	served_expect(f, fd, CLOSING("200 OK", "3", "now"));
 	expect_end(f, fd);
 	assert_int_equal(server_connections(f->server), 0);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void requests_pipelined_before_the_end_were_dropped(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = connect_client(f);
 
 	(void)state;
@@ -106,15 +105,15 @@ static void requests_pipelined_before_the_end_were_dropped(void **state)
 	shutdown(fd, SHUT_WR);
 	expect_later(f);
 	answer(f, f->later, 200, bytes_text("now"));
-	expect(f, fd, OK("3", "now") OK("6", "PUT/bx") OK("5", "GET/c"));
+	served_expect(f, fd, OK("3", "now") OK("6", "PUT/bx") OK("5", "GET/c"));
 	expect_end(f, fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void requests_behind_a_large_answer_were_dropped_at_the_end(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	struct buf heard = { 0 };
 	int fd = connect_client(f);
 
@@ -122,20 +121,20 @@ static void requests_behind_a_large_answer_were_dropped_at_the_end(void **state)
 	say(fd, bytes_text("GET /big HTTP/1.1\r\nHost: h\r\n\r\nGET /c HTTP/1.1\r\nHost: h\r\n\r\n"));
 	shutdown(fd, SHUT_WR);
 	for (int i = 0; i < 20; i++)
-		turn(f);
+		served_turn(f);
 	for (int i = 0; i < 2000 && hear(fd, &heard); i++)
-		turn(f);
+		served_turn(f);
 	assert_true(heard.size > BIG_BYTES + 100);
 	assert_memory_equal(heard.data + heard.size - 5, "GET/c", 5);
 	buf_free(&heard);
 	close(fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void half_a_request_behind_a_whole_one_is_refused(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = connect_client(f);
 
 	(void)state;
@@ -145,10 +144,10 @@ static void half_a_request_behind_a_whole_one_is_refused(void **state)
 	shutdown(fd, SHUT_WR);
 	expect_later(f);
 	answer(f, f->later, 200, bytes_text("now"));
-	expect(f, fd, OK("3", "now") CLOSING("408 Request Timeout", "12", "slow_request"));
+	served_expect(f, fd, OK("3", "now") CLOSING("408 Request Timeout", "12", "slow_request"));
 	expect_end(f, fd);
 	assert_string_equal(buf_text(&f->seen), "GET /later 0\n");
-	close_fixture(f);
+	served_close(f);
 }
 
 /* The loop watches no direction of such a connection. */
@@ -160,20 +159,20 @@ static void a_client_that_leaves_after_its_end_is_noticed(void **state)
 
 	(void)state;
 	o.idle = span_ms(20); /* so that connections are looked after that often */
-	f = open_fixture(&o);
+	f = served_open(&o);
 	fd = connect_client(f);
 	say(fd, bytes_text("GET /later HTTP/1.1\r\nHost: h\r\n\r\n"));
 	shutdown(fd, SHUT_WR);
 	expect_later(f);
 	for (int i = 0; i < 50; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(f->gone, 0);
 	close(fd);
 	for (int i = 0; i < 2000 && f->gone == 0; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(f->gone, LATER_TAG);
 	assert_int_equal(server_connections(f->server), 0);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void half_a_request_is_refused(void **state)
@@ -182,7 +181,7 @@ static void half_a_request_is_refused(void **state)
 		"PUT /a HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\n\r\nab",
 		"PUT /a HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n5\r\nab" };
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(halves) / sizeof(halves[0]); i++) {
@@ -190,12 +189,12 @@ static void half_a_request_is_refused(void **state)
 
 		say(fd, bytes_text(halves[i]));
 		shutdown(fd, SHUT_WR);
-		expect(f, fd, CLOSING("408 Request Timeout", "12", "slow_request"));
+		served_expect(f, fd, CLOSING("408 Request Timeout", "12", "slow_request"));
 		expect_end(f, fd);
 	}
 	assert_int_equal(f->seen.size, 0);
 	assert_int_equal(server_connections(f->server), 0);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void a_client_that_does_not_read_is_cut_off(void **state)
@@ -206,14 +205,14 @@ static void a_client_that_does_not_read_is_cut_off(void **state)
 
 	(void)state;
 	o.silence = span_ms(20);
-	f = open_fixture(&o);
+	f = served_open(&o);
 	fd = connect_client(f);
 	say(fd, bytes_text("GET /big HTTP/1.1\r\nHost: h\r\n\r\n"));
 	for (int i = 0; i < 2000 && (f->seen.size == 0 || server_connections(f->server) > 0); i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(server_connections(f->server), 0);
 	close(fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 /* A client that took a little now and then held its share of the budget for ever. */
@@ -227,17 +226,17 @@ static void a_client_that_takes_too_little_is_cut_off(void **state)
 	(void)state;
 	o.silence = span_ms(100);
 	o.rate = BIG_BYTES;
-	f = open_fixture(&o);
+	f = served_open(&o);
 	fd = connect_client(f);
 	say(fd, bytes_text("GET /big HTTP/1.1\r\nHost: h\r\n\r\n"));
 	for (int i = 0; i < 5000 && (f->seen.size == 0 || server_connections(f->server) > 0); i++) {
-		turn(f);
+		served_turn(f);
 		recv(fd, little, sizeof(little), MSG_DONTWAIT);
 	}
 	assert_int_equal(server_connections(f->server), 0);
 	assert_int_equal(server_traffic(f->server).cut_off, 1);
 	close(fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void a_body_that_trickles_in_is_refused(void **state)
@@ -249,17 +248,17 @@ static void a_body_that_trickles_in_is_refused(void **state)
 	(void)state;
 	o.silence = span_ms(50);
 	o.rate = 1000000;
-	f = open_fixture(&o);
+	f = served_open(&o);
 	fd = connect_client(f);
 	say(fd, bytes_text("PUT /a HTTP/1.1\r\nHost: h\r\nContent-Length: 1000\r\n\r\n"));
 	for (int i = 0; i < 900 && server_traffic(f->server).cut_off == 0; i++) {
 		say(fd, bytes_text("x"));
-		turn(f);
+		served_turn(f);
 	}
-	expect(f, fd, CLOSING("408 Request Timeout", "12", "slow_request"));
+	served_expect(f, fd, CLOSING("408 Request Timeout", "12", "slow_request"));
 	expect_end(f, fd);
 	assert_int_equal(f->seen.size, 0);
-	close_fixture(f);
+	served_close(f);
 }
 
 /* The whole body had to arrive within the time in which now some of it must. */
@@ -274,14 +273,14 @@ static void a_body_that_came_steadily_was_refused(void **state)
 	(void)state;
 	o.silence = span_ms(200);
 	o.rate = 1;
-	f = open_fixture(&o);
+	f = served_open(&o);
 	f->body_max = BIG_BYTES;
 	fd = connect_client(f);
 	say(fd, bytes_text("PUT /a HTTP/1.1\r\nHost: h\r\nContent-Length: 1000000\r\n\r\n"));
 	until = instant_add(clock_now(), span_times(o.silence, 5));
 	for (; sent < 999999 && !instant_passed(until, clock_now()); sent++) {
 		say(fd, bytes_text("x"));
-		turn(f);
+		served_turn(f);
 	}
 	assert_int_equal(server_traffic(f->server).cut_off, 0);
 	while (sent < 1000000) {
@@ -289,11 +288,11 @@ static void a_body_that_came_steadily_was_refused(void **state)
 
 		say(fd, bytes_of(f->big, size));
 		sent += size;
-		turn(f);
+		served_turn(f);
 	}
-	expect(f, fd, OK("5", "PUT/a"));
+	served_expect(f, fd, OK("5", "PUT/a"));
 	close(fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 /* The server has stopped reading, because its buffer is full of what follows the request. */
@@ -306,18 +305,18 @@ static void client_that_leaves_behind_a_full_buffer_is_noticed(void **state)
 
 	(void)state;
 	o.idle = span_ms(100); /* the server looks after its connections four times as often */
-	f = open_fixture(&o);
+	f = served_open(&o);
 	fd = connect_client(f);
 	say(fd, bytes_text("GET /later HTTP/1.1\r\nHost: h\r\n\r\n"));
 	expect_later(f);
 	say(fd, bytes_of(bytes, sizeof(bytes)));
 	for (int i = 0; i < 100; i++)
-		turn(f);
+		served_turn(f);
 	close(fd);
 	for (int i = 0; i < 1000 && f->gone == 0; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(f->gone, LATER_TAG);
-	close_fixture(f);
+	served_close(f);
 }
 
 int main(void)

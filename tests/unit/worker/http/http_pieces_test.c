@@ -1,4 +1,3 @@
-/* links: @http_served */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -55,58 +54,58 @@ static size_t fill(struct fixture *f)
 static void pieces_are_chunks(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = begin(f, ask);
 
 	(void)state;
-	expect(f, fd, CHUNKED "\r\n");
+	served_expect(f, fd, CHUNKED "\r\n");
 	give(f, "one");
-	expect(f, fd, "3\r\none");
+	served_expect(f, fd, "3\r\none");
 	say(fd, bytes_text("GET /b HTTP/1.1\r\nHost: h\r\n\r\n"));
 	give(f, "seventeen letters");
-	expect(f, fd, "\r\n11\r\nseventeen letters");
+	served_expect(f, fd, "\r\n11\r\nseventeen letters");
 	/* What is pipelined behind it waits. */
 	assert_string_equal(buf_text(&f->seen), "GET /later 0\n");
 	exchange_finish(f->later);
-	expect(f, fd, "\r\n0\r\n\r\n" OK("5", "GET/b"));
+	served_expect(f, fd, "\r\n0\r\n\r\n" OK("5", "GET/b"));
 	close(fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void there_may_be_no_piece_at_all(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = begin(f, ask);
 
 	(void)state;
 	exchange_finish(f->later);
-	expect(f, fd, CHUNKED "\r\n0\r\n\r\n");
+	served_expect(f, fd, CHUNKED "\r\n0\r\n\r\n");
 	say(fd, bytes_text("GET /b HTTP/1.1\r\nHost: h\r\n\r\n"));
-	expect(f, fd, OK("5", "GET/b"));
+	served_expect(f, fd, OK("5", "GET/b"));
 	close(fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void an_old_client_gets_them_up_to_the_end_of_its_connection(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = begin(f, "GET /later HTTP/1.0\r\nConnection: keep-alive\r\n\r\n");
 
 	(void)state;
 	give(f, "one");
 	give(f, "two");
 	exchange_finish(f->later);
-	expect(f, fd, "HTTP/1.1 200 OK\r\n" FIXED_HEADERS "Connection: close\r\n\r\nonetwo");
+	served_expect(f, fd, "HTTP/1.1 200 OK\r\n" FIXED_HEADERS "Connection: close\r\n\r\nonetwo");
 	expect_end(f, fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void head_is_answered_without_them(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = connect_client(f);
 
 	(void)state;
@@ -115,15 +114,15 @@ static void head_is_answered_without_them(void **state)
 	f->response.stream = true;
 	f->response.status = 200;
 	exchange_answer(f->later, &f->response);
-	expect(f, fd, CHUNKED "\r\n" OK("5", "GET/b"));
+	served_expect(f, fd, CHUNKED "\r\n" OK("5", "GET/b"));
 	close(fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void what_breaks_off_has_no_last_chunk(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = begin(f, ask);
 
 	(void)state;
@@ -131,26 +130,26 @@ static void what_breaks_off_has_no_last_chunk(void **state)
 	exchange_break(f->later);
 	assert_int_equal(server_connections(f->server), 0);
 	assert_int_equal(f->gone, 0);
-	expect(f, fd, CHUNKED "\r\n3\r\none");
+	served_expect(f, fd, CHUNKED "\r\n3\r\none");
 	expect_end(f, fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void room_is_told_when_the_client_has_made_some(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	struct buf heard = { 0 };
 	int fd = begin(f, ask);
 	size_t given = fill(f);
 
 	(void)state;
 	for (int i = 0; i < 20; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(f->flows, 0);
 	for (int i = 0; i < 2000 && f->flows == 0; i++) {
 		hear(fd, &heard);
-		turn(f);
+		served_turn(f);
 	}
 	assert_true(f->flows > 0);
 	assert_true(exchange_unsent(f->later) <= SERVER_PIECES_LOW);
@@ -160,14 +159,14 @@ static void room_is_told_when_the_client_has_made_some(void **state)
 	    i < 2000 && (heard.size < given || memcmp(heard.data + heard.size - 5, "0\r\n\r\n", 5) != 0);
 	    i++) {
 		hear(fd, &heard);
-		turn(f);
+		served_turn(f);
 	}
 	assert_memory_equal(heard.data + heard.size - 5, "0\r\n\r\n", 5);
 	say(fd, bytes_text("GET /b HTTP/1.1\r\nHost: h\r\n\r\n"));
-	expect(f, fd, OK("5", "GET/b"));
+	served_expect(f, fd, OK("5", "GET/b"));
 	buf_free(&heard);
 	close(fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void who_takes_nothing_more_is_cut_off(void **state)
@@ -178,19 +177,19 @@ static void who_takes_nothing_more_is_cut_off(void **state)
 
 	(void)state;
 	o.silence = span_ms(20);
-	f = open_fixture(&o);
+	f = served_open(&o);
 	fd = begin(f, ask);
 	/* There is nothing to take: nobody is late. */
 	for (int i = 0; i < 100; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(server_connections(f->server), 1);
 	fill(f);
 	for (int i = 0; i < 2000 && f->gone == 0; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(f->gone, LATER_TAG);
 	assert_int_equal(server_connections(f->server), 0);
 	close(fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void who_takes_too_little_is_cut_off(void **state)
@@ -203,11 +202,11 @@ static void who_takes_too_little_is_cut_off(void **state)
 	(void)state;
 	o.silence = span_ms(200);
 	o.rate = 1 << 30;
-	f = open_fixture(&o);
+	f = served_open(&o);
 	fd = begin(f, ask);
 	fill(f);
 	for (int i = 0; i < 5000 && f->gone == 0; i++) {
-		turn(f);
+		served_turn(f);
 		recv(fd, little, sizeof(little), MSG_DONTWAIT);
 		if (f->gone == 0 && exchange_unsent(f->later) < SERVER_PIECES_LOW)
 			fill(f);
@@ -215,7 +214,7 @@ static void who_takes_too_little_is_cut_off(void **state)
 	assert_int_equal(f->gone, LATER_TAG);
 	assert_int_equal(server_traffic(f->server).cut_off, 1);
 	close(fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void who_takes_little_is_not(void **state)
@@ -228,12 +227,12 @@ static void who_takes_little_is_not(void **state)
 
 	(void)state;
 	o.silence = span_ms(200);
-	f = open_fixture(&o);
+	f = served_open(&o);
 	fd = begin(f, ask);
 	fill(f);
 	until = instant_add(clock_now(), span_times(o.silence, 3));
 	while (!instant_passed(until, clock_now())) {
-		turn(f);
+		served_turn(f);
 		recv(fd, little, sizeof(little), MSG_DONTWAIT);
 		/* So that there is always something to take. */
 		if (exchange_unsent(f->later) < SERVER_PIECES_LOW)
@@ -242,29 +241,29 @@ static void who_takes_little_is_not(void **state)
 	assert_int_equal(f->gone, 0);
 	assert_int_equal(server_connections(f->server), 1);
 	close(fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void a_client_that_leaves_is_noticed_between_two(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = begin(f, ask);
 
 	(void)state;
 	give(f, "one");
 	close(fd);
 	for (int i = 0; i < 2000 && f->gone == 0; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(f->gone, LATER_TAG);
 	assert_int_equal(server_connections(f->server), 0);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void or_by_the_next(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = begin(f, ask);
 
 	(void)state;
@@ -272,26 +271,26 @@ static void or_by_the_next(void **state)
 	assert_false(exchange_piece(f->later, bytes_text("one")));
 	assert_int_equal(f->gone, 0);
 	assert_int_equal(server_connections(f->server), 0);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void a_stream_was_cancelled_by_the_end_behind_its_request(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = begin(f, ask);
 
 	(void)state;
 	give(f, "one");
 	shutdown(fd, SHUT_WR);
 	for (int i = 0; i < 50; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(f->gone, 0);
 	give(f, "two");
 	exchange_finish(f->later);
-	expect(f, fd, CHUNKED "\r\n3\r\none\r\n3\r\ntwo\r\n0\r\n\r\n");
+	served_expect(f, fd, CHUNKED "\r\n3\r\none\r\n3\r\ntwo\r\n0\r\n\r\n");
 	expect_end(f, fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void a_stream_whose_client_leaves_after_its_end_is_cancelled(void **state)
@@ -302,37 +301,37 @@ static void a_stream_whose_client_leaves_after_its_end_is_cancelled(void **state
 
 	(void)state;
 	o.idle = span_ms(20); /* so that connections are looked after that often */
-	f = open_fixture(&o);
+	f = served_open(&o);
 	fd = begin(f, ask);
 	shutdown(fd, SHUT_WR);
 	for (int i = 0; i < 50; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(f->gone, 0);
 	close(fd);
 	for (int i = 0; i < 2000 && f->gone == 0; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(f->gone, LATER_TAG);
 	assert_int_equal(server_connections(f->server), 0);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void a_stopping_server_closes_behind_the_last(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = begin(f, ask);
 
 	(void)state;
 	server_stop(f->server);
 	give(f, "one");
-	expect(f, fd, CHUNKED "\r\n3\r\none");
+	served_expect(f, fd, CHUNKED "\r\n3\r\none");
 	exchange_finish(f->later);
-	expect(f, fd, "\r\n0\r\n\r\n");
+	served_expect(f, fd, "\r\n0\r\n\r\n");
 	expect_end(f, fd);
 	for (int i = 0; i < 2000 && f->empties == 0; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(f->empties, 1);
-	close_fixture(f);
+	served_close(f);
 }
 
 int main(void)

@@ -1,4 +1,3 @@
-/* links: @http_served */
 #include <errno.h>
 #include <fcntl.h>
 #include <netinet/in.h>
@@ -16,37 +15,37 @@
 static void requests_are_answered_in_order(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = connect_client(f);
 
 	(void)state;
 	say(fd, bytes_text("GET /a HTTP/1.1\r\nHost: h\r\n\r\n"));
-	expect(f, fd, OK("5", "GET/a"));
+	served_expect(f, fd, OK("5", "GET/a"));
 	say(fd,
 	    bytes_text("\r\nGET /b HTTP/1.1\r\nHost: h\r\n\r\nPUT /c HTTP/1.1\r\nHost: h\r\nContent-Length: "
 		       "2\r\n\r\nxyGET /none HTTP/1.1\r\nHost: h\r\n\r\nGET /d HTTP/1.1\r\nHost: h\r\n\r\n"));
-	expect(f, fd,
+	served_expect(f, fd,
 	    OK("5", "GET/b") OK("7", "PUT/cxy") "HTTP/1.1 304 Not Modified\r\n" FIXED_HEADERS
 						"\r\n" OK("5", "GET/d"));
 	close(fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void what_is_pipelined_waits_for_the_answer_before(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = connect_client(f);
 
 	(void)state;
 	say(fd, bytes_text("GET /later HTTP/1.1\r\nHost: h\r\n\r\nGET /b HTTP/1.1\r\nHost: h\r\n\r\n"));
 	for (int i = 0; i < 5; i++)
-		turn(f);
+		served_turn(f);
 	assert_string_equal(buf_text(&f->seen), "GET /later 0\n");
 	answer(f, f->later, 200, bytes_text("now"));
-	expect(f, fd, OK("3", "now") OK("5", "GET/b"));
+	served_expect(f, fd, OK("3", "now") OK("5", "GET/b"));
 	close(fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 /* An earlier version used libevent's bufferevents, which call back endlessly while they are at their high watermark. A
@@ -57,7 +56,7 @@ static void a_client_that_pipelines_much_does_not_stop_the_loop(void **state)
 	static const char wanted[] = "Date: Sat, 21 Nov 2026 12:00:00 GMT\r\n" OK("5", "GET/a");
 	const size_t count = 10000, heard_bytes = (count + 1) * strlen(wanted);
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	struct buf all = { 0 }, heard = { 0 };
 	int fd = connect_client(f);
 	size_t sent = 0;
@@ -71,7 +70,7 @@ static void a_client_that_pipelines_much_does_not_stop_the_loop(void **state)
 		ssize_t n = send(fd, all.data + sent, all.size - sent, MSG_NOSIGNAL);
 
 		sent += n > 0 ? (size_t)n : 0;
-		turn(f);
+		served_turn(f);
 		if (i == 20)
 			answer(f, f->later, 200, bytes_text("GET/a"));
 		hear(fd, &heard);
@@ -81,7 +80,7 @@ static void a_client_that_pipelines_much_does_not_stop_the_loop(void **state)
 	buf_free(&all);
 	buf_free(&heard);
 	close(fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 /* Reading once stopped for good when requests before the head had filled the buffer, and more than 16 KiB of the head
@@ -91,7 +90,7 @@ static void a_long_head_behind_many_requests_was_not_read_to_its_end(void **stat
 	static const char request[] = "GET /a HTTP/1.1\r\nHost: h\r\n\r\n";
 	const size_t small_bytes = 40000, first_bytes = 66000, all_bytes = 70000;
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	struct buf all = { 0 }, heard = { 0 };
 	int fd = connect_client(f);
 
@@ -106,19 +105,19 @@ static void a_long_head_behind_many_requests_was_not_read_to_its_end(void **stat
 	buf_append_text(&all, "\r\n\r\n");
 	say(fd, bytes_of(all.data, first_bytes));
 	for (int i = 0; i < 20; i++)
-		turn(f);
+		served_turn(f);
 	answer(f, f->later, 200, bytes_text("now"));
 	say(fd, bytes_of(all.data + first_bytes, all.size - first_bytes));
 	for (int i = 0; i < 2000 && (heard.size < 5 || memcmp(heard.data + heard.size - 5, "GET/z", 5) != 0);
 	    i++) {
 		hear(fd, &heard);
-		turn(f);
+		served_turn(f);
 	}
 	assert_memory_equal(heard.data + heard.size - 5, "GET/z", 5);
 	buf_free(&all);
 	buf_free(&heard);
 	close(fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 /* Requests with every kind of body, one after the other. */
@@ -135,41 +134,41 @@ static const char stream_answers[] = OK("5", "GET/a") OK("8", "PUT/bxyz") OK("9"
 static void a_stream_may_be_cut_anywhere(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 
 	(void)state;
 	for (size_t at = 1; at < sizeof(stream) - 1; at++) {
 		int fd = connect_client(f);
 
 		say(fd, bytes_of(stream, at));
-		turn(f);
+		served_turn(f);
 		say(fd, bytes_of(stream + at, sizeof(stream) - 1 - at));
-		expect(f, fd, stream_answers);
+		served_expect(f, fd, stream_answers);
 		expect_end(f, fd);
 	}
-	close_fixture(f);
+	served_close(f);
 }
 
 static void a_stream_may_come_byte_by_byte(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = connect_client(f);
 
 	(void)state;
 	for (size_t at = 0; at < sizeof(stream) - 1; at++) {
 		say(fd, bytes_of(stream + at, 1));
-		turn(f);
+		served_turn(f);
 	}
-	expect(f, fd, stream_answers);
+	served_expect(f, fd, stream_answers);
 	expect_end(f, fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void large_bodies_arrive_whole(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = connect_client(f);
 	size_t sent = 0;
 
@@ -180,51 +179,51 @@ static void large_bodies_arrive_whole(void **state)
 		ssize_t n = send(fd, f->big + sent, BIG_BYTES - sent, MSG_NOSIGNAL);
 
 		sent += n > 0 ? (size_t)n : 0;
-		turn(f);
+		served_turn(f);
 	}
-	expect(f, fd, OK("5", "PUT/b"));
+	served_expect(f, fd, OK("5", "PUT/b"));
 	assert_string_equal(buf_text(&f->seen), "PUT /b 4194304\n");
 	close(fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void a_client_may_ask_before_it_sends_its_body(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = connect_client(f);
 
 	(void)state;
 	say(fd,
 	    bytes_text("PUT /a HTTP/1.1\r\nHost: h\r\nContent-Length: 1\r\nExpect: 100-continue\r\n\r\n"));
-	expect(f, fd, "HTTP/1.1 100 Continue\r\n\r\n");
+	served_expect(f, fd, "HTTP/1.1 100 Continue\r\n\r\n");
 	say(fd, bytes_text("x"));
-	expect(f, fd, OK("6", "PUT/ax"));
+	served_expect(f, fd, OK("6", "PUT/ax"));
 	say(fd,
 	    bytes_text("PUT /a HTTP/1.1\r\nHost: h\r\nContent-Length: 1001\r\nExpect: 100-continue\r\n\r\n"));
-	expect(f, fd, CLOSING("413 Content Too Large", "9", "too_large"));
+	served_expect(f, fd, CLOSING("413 Content Too Large", "9", "too_large"));
 	expect_end(f, fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void a_body_over_the_limit_is_refused_before_it_is_read(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = connect_client(f);
 
 	(void)state;
 	say(fd, bytes_text("PUT /a HTTP/1.1\r\nHost: h\r\nContent-Length: 1001\r\n\r\nxxx"));
-	expect(f, fd, CLOSING("413 Content Too Large", "9", "too_large"));
+	served_expect(f, fd, CLOSING("413 Content Too Large", "9", "too_large"));
 	/* The server still reads for a moment. A reset would make the client lose the answer. */
 	say(fd, bytes_text("xxx"));
 	expect_end(f, fd);
 	fd = connect_client(f);
 	say(fd, bytes_text("PUT /a HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n3e9\r\n"));
-	expect(f, fd, CLOSING("413 Content Too Large", "9", "too_large"));
+	served_expect(f, fd, CLOSING("413 Content Too Large", "9", "too_large"));
 	expect_end(f, fd);
 	assert_int_equal(f->seen.size, 0);
-	close_fixture(f);
+	served_close(f);
 }
 
 /* Without Cache-Control a cache may answer by itself. Reads would then be stale, and writes by GET would have no
@@ -239,7 +238,7 @@ static void no_answer_may_be_kept_by_a_cache(void **state)
 		"GET / HTTP/1.1\n\n",
 	};
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++) {
@@ -248,20 +247,20 @@ static void no_answer_may_be_kept_by_a_cache(void **state)
 
 		say(fd, bytes_text(requests[i]));
 		for (int n = 0; n < 2000 && strstr(buf_text(&heard), "\r\n\r\n") == NULL; n++) {
-			turn(f);
+			served_turn(f);
 			hear(fd, &heard);
 		}
 		assert_non_null(strstr(buf_text(&heard), "\r\nCache-Control: no-store\r\n"));
 		buf_free(&heard);
 		close(fd);
 	}
-	close_fixture(f);
+	served_close(f);
 }
 
 static void a_head_over_the_limit_is_refused(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	struct buf head = { 0 };
 	int fd = connect_client(f);
 
@@ -269,17 +268,17 @@ static void a_head_over_the_limit_is_refused(void **state)
 	buf_append_text(&head, "GET /a HTTP/1.1\r\nHost: h\r\nA: ");
 	memset(buf_extend(&head, SERVER_HEAD_BYTES_MAX), 'x', SERVER_HEAD_BYTES_MAX);
 	say(fd, buf_bytes(&head));
-	expect(f, fd, CLOSING("431 Request Header Fields Too Large", "16", "header_too_large"));
+	served_expect(f, fd, CLOSING("431 Request Header Fields Too Large", "16", "header_too_large"));
 	expect_end(f, fd);
 	fd = connect_client(f);
 	buf_clear(&head);
 	buf_append_text(&head, "GET /");
 	memset(buf_extend(&head, SERVER_HEAD_BYTES_MAX), 'x', SERVER_HEAD_BYTES_MAX);
 	say(fd, buf_bytes(&head));
-	expect(f, fd, CLOSING("414 URI Too Long", "12", "key_too_long"));
+	served_expect(f, fd, CLOSING("414 URI Too Long", "12", "key_too_long"));
 	expect_end(f, fd);
 	buf_free(&head);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void what_is_malformed_is_refused_and_ends_the_connection(void **state)
@@ -294,7 +293,7 @@ static void what_is_malformed_is_refused_and_ends_the_connection(void **state)
 		"PUT / HTTP/1.1\r\nHost: h\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nA b\r\n\r\n",
 	};
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 
 	(void)state;
 	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
@@ -302,37 +301,37 @@ static void what_is_malformed_is_refused_and_ends_the_connection(void **state)
 
 		say(fd, bytes_text(bad[i]));
 		say(fd, bytes_text("GET /smuggled HTTP/1.1\r\nHost: h\r\n\r\n"));
-		expect(f, fd, REFUSED);
+		served_expect(f, fd, REFUSED);
 		expect_end(f, fd);
 	}
 	assert_int_equal(f->seen.size, 0);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void a_client_decides_how_long_it_stays(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = connect_client(f);
 
 	(void)state;
 	say(fd, bytes_text("GET /a HTTP/1.0\r\nConnection: keep-alive\r\n\r\n"));
-	expect(f, fd,
+	served_expect(f, fd,
 	    "HTTP/1.1 200 OK\r\n" FIXED_HEADERS "Content-Length: 5\r\nConnection: keep-alive\r\n\r\nGET/a");
 	say(fd, bytes_text("GET /a HTTP/1.1\r\nHost: h\r\nConnection: close\r\n\r\n"));
-	expect(f, fd, CLOSING("200 OK", "5", "GET/a"));
+	served_expect(f, fd, CLOSING("200 OK", "5", "GET/a"));
 	expect_end(f, fd);
 	fd = connect_client(f);
 	say(fd, bytes_text("GET /a HTTP/1.0\r\n\r\n"));
-	expect(f, fd, CLOSING("200 OK", "5", "GET/a"));
+	served_expect(f, fd, CLOSING("200 OK", "5", "GET/a"));
 	expect_end(f, fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void an_answer_may_be_larger_than_the_socket(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	struct buf heard = { 0 };
 	int fd = connect_client(f);
 
@@ -341,19 +340,19 @@ static void an_answer_may_be_larger_than_the_socket(void **state)
 	/* The client sends nothing more, and still gets both answers. */
 	for (int i = 0; i < 2000 && heard.size < BIG_BYTES + 100; i++) {
 		hear(fd, &heard);
-		turn(f);
+		served_turn(f);
 	}
 	assert_true(heard.size > BIG_BYTES + 100);
 	assert_memory_equal(heard.data + heard.size - 5, "GET/a", 5);
 	buf_free(&heard);
 	close(fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void equal_answers_wait_as_one_and_outlive_their_first_client(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	static uint8_t part[64 * 1024];
 	size_t ones = 0;
 	int fds[3];
@@ -365,20 +364,20 @@ static void equal_answers_wait_as_one_and_outlive_their_first_client(void **stat
 		say(fds[i], bytes_text("GET /big HTTP/1.1\r\nHost: h\r\n\r\n"));
 	}
 	for (int i = 0; i < 2000 && server_traffic(f->server).sent < 3 * BIG_BYTES; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(server_unsent(f->server), BIG_BYTES);
 	memset(f->big, 2, BIG_BYTES);
 	close(fds[0]);
 	close(fds[1]);
 	for (int i = 0; i < 20000 && ones < BIG_BYTES; i++) {
-		turn(f);
+		served_turn(f);
 		for (ssize_t n = recv(fds[2], part, sizeof(part), MSG_DONTWAIT); n > 0; n--)
 			ones += part[n - 1] == 1;
 	}
 	assert_int_equal(ones, BIG_BYTES);
 	assert_int_equal(server_unsent(f->server), 0);
 	close(fds[2]);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void unsent_answers_are_bounded_in_all(void **state)
@@ -389,20 +388,20 @@ static void unsent_answers_are_bounded_in_all(void **state)
 
 	(void)state;
 	o.buffered_max = BIG_BYTES;
-	f = open_fixture(&o);
+	f = served_open(&o);
 	first = connect_client(f);
 	second = connect_client(f);
 	say(first, bytes_text("GET /big HTTP/1.1\r\nHost: h\r\n\r\n"));
 	for (int i = 0; i < 2000 && server_unsent(f->server) == 0; i++)
-		turn(f);
+		served_turn(f);
 	f->big[BIG_BYTES / 2]++;
 	say(second, bytes_text("GET /big HTTP/1.1\r\nHost: h\r\n\r\n"));
 	for (int i = 0; i < 2000 && server_connections(f->server) > 1; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(server_connections(f->server), 1);
 	close(first);
 	close(second);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void one_connection_too_many_is_told_so(void **state)
@@ -413,34 +412,34 @@ static void one_connection_too_many_is_told_so(void **state)
 
 	(void)state;
 	o.connections_max = 1;
-	f = open_fixture(&o);
+	f = served_open(&o);
 	first = connect_client(f);
 	second = connect_client(f);
-	expect(f, second, CLOSING("503 Service Unavailable", "4", "busy"));
+	served_expect(f, second, CLOSING("503 Service Unavailable", "4", "busy"));
 	expect_end(f, second);
 	say(first, bytes_text("GET /a HTTP/1.1\r\nHost: h\r\n\r\n"));
-	expect(f, first, OK("5", "GET/a"));
+	served_expect(f, first, OK("5", "GET/a"));
 	close(first);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void a_paused_server_begins_nothing_but_what_passes(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fd = connect_client(f), passing = connect_client(f);
 
 	(void)state;
 	server_pause(f->server, true);
 	say(fd, bytes_text("GET /a HTTP/1.1\r\nHost: h\r\n\r\nGET /b HTTP/1.1\r\nHost: h\r\n\r\n"));
 	say(passing, bytes_text("GET /pass HTTP/1.1\r\nHost: h\r\n\r\n"));
-	expect(f, passing, OK("8", "GET/pass"));
+	served_expect(f, passing, OK("8", "GET/pass"));
 	assert_string_equal(buf_text(&f->seen), "GET /pass 0\n");
 	server_pause(f->server, false);
-	expect(f, fd, OK("5", "GET/a") OK("5", "GET/b"));
+	served_expect(f, fd, OK("5", "GET/a") OK("5", "GET/b"));
 	close(fd);
 	close(passing);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void a_body_waits_while_the_server_is_paused(void **state)
@@ -451,19 +450,19 @@ static void a_body_waits_while_the_server_is_paused(void **state)
 
 	(void)state;
 	o.header = o.silence = span_ms(50);
-	f = open_fixture(&o);
+	f = served_open(&o);
 	fd = connect_client(f);
 	say(fd, bytes_text("PUT /a HTTP/1.1\r\nHost: h\r\nContent-Length: 3\r\n\r\nx"));
-	turn(f);
+	served_turn(f);
 	server_pause(f->server, true);
 	say(fd, bytes_text("yz"));
 	for (int i = 0; i < 100; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(f->seen.size, 0);
 	server_pause(f->server, false);
-	expect(f, fd, OK("8", "PUT/axyz"));
+	served_expect(f, fd, OK("8", "PUT/axyz"));
 	close(fd);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void a_small_request_passes_between_costly_bodies(void **state)
@@ -475,7 +474,7 @@ static void a_small_request_passes_between_costly_bodies(void **state)
 
 	(void)state;
 	o.buffered_max = BIG_BYTES;
-	f = open_fixture(&o);
+	f = served_open(&o);
 	f->body_max = BIG_BYTES;
 	small = connect_client(f);
 	for (int n = 0; n < 2; n++) {
@@ -483,26 +482,26 @@ static void a_small_request_passes_between_costly_bodies(void **state)
 		say(large[n], bytes_text("PUT /slow HTTP/1.1\r\nHost: h\r\nContent-Length: 65537\r\n\r\n"));
 		for (int i = 0; i < 64; i++) {
 			say(large[n], bytes_of(kibibyte, sizeof(kibibyte)));
-			turn(f);
+			served_turn(f);
 		}
 	}
-	turn(f);
+	served_turn(f);
 	for (int n = 0; n < 2; n++)
 		say(large[n], bytes_text("x"));
 	say(small, bytes_text("GET /a HTTP/1.1\r\nHost: h\r\n\r\n"));
 	for (int n = 0; n < 2; n++) {
-		expect(f, large[n], OK("8", "PUT/slow"));
+		served_expect(f, large[n], OK("8", "PUT/slow"));
 		close(large[n]);
 	}
 	assert_string_equal(buf_text(&f->seen), "PUT /slow 65537\nGET /a 0\nPUT /slow 65537\n");
 	close(small);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void a_stopping_server_answers_what_is_under_way(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int idle = connect_client(f), busy = connect_client(f);
 
 	(void)state;
@@ -512,34 +511,34 @@ static void a_stopping_server_answers_what_is_under_way(void **state)
 	expect_end(f, idle);
 	assert_int_equal(f->empties, 0);
 	answer(f, f->later, 200, bytes_text("now"));
-	expect(f, busy, CLOSING("200 OK", "3", "now"));
+	served_expect(f, busy, CLOSING("200 OK", "3", "now"));
 	expect_end(f, busy);
 	for (int i = 0; i < 2000 && f->empties == 0; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(f->empties, 1);
-	close_fixture(f);
+	served_close(f);
 }
 
 static void a_draining_server_lets_idle_clients_ask_once_more(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int asking = connect_client(f), silent = connect_client(f);
 
 	(void)state;
 	server_drain(f->server);
 	for (int i = 0; i < 50; i++)
-		turn(f);
+		served_turn(f);
 	say(asking, bytes_text("GET /a HTTP/1.1\r\nHost: h\r\n\r\n"));
-	expect(f, asking, CLOSING("200 OK", "5", "GET/a"));
+	served_expect(f, asking, CLOSING("200 OK", "5", "GET/a"));
 	expect_end(f, asking);
 	assert_int_equal(f->empties, 0);
 	server_stop(f->server);
 	expect_end(f, silent);
 	for (int i = 0; i < 2000 && f->empties == 0; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(f->empties, 1);
-	close_fixture(f);
+	served_close(f);
 }
 
 /* --- listening --- */
@@ -569,7 +568,7 @@ static int dial(const struct sockaddr_in *address)
 static void only_the_sockets_named_are_accepted_from(void **state)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	struct sockaddr_in addresses[2];
 	int sockets[2], first, second;
 
@@ -580,16 +579,16 @@ static void only_the_sockets_named_are_accepted_from(void **state)
 	first = dial(&addresses[0]);
 	second = dial(&addresses[1]);
 	for (int i = 0; i < 5; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(server_connections(f->server), 0);
 	server_accept(f->server, 2);
-	expect(f, second, OK("5", "GET/a"));
+	served_expect(f, second, OK("5", "GET/a"));
 	assert_int_equal(server_connections(f->server), 1);
 	server_accept(f->server, 1);
-	expect(f, first, OK("5", "GET/a"));
+	served_expect(f, first, OK("5", "GET/a"));
 	close(first);
 	close(second);
-	close_fixture(f);
+	served_close(f);
 	close(sockets[0]);
 	close(sockets[1]);
 }
@@ -599,7 +598,7 @@ static void an_exchange_names_the_service_of_its_listener(void **state)
 	static const char
 	    services[2]; /* only their addresses matter, because the server never reads a service */
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	struct sockaddr_in addresses[2];
 	int sockets[2], fd;
 
@@ -611,11 +610,11 @@ static void an_exchange_names_the_service_of_its_listener(void **state)
 	for (int i = 0; i < 2; i++) {
 		server_accept(f->server, 1u << i);
 		fd = dial(&addresses[i]);
-		expect(f, fd, OK("5", "GET/a"));
+		served_expect(f, fd, OK("5", "GET/a"));
 		assert_ptr_equal(f->service, &services[i]);
 		close(fd);
 	}
-	close_fixture(f);
+	served_close(f);
 	close(sockets[0]);
 	close(sockets[1]);
 }

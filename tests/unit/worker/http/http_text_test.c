@@ -1,7 +1,3 @@
-/*
- * links: @json_string common/text/url.c worker/api/route.c worker/http/message/message.c worker/http/message/head.c
- *	worker/http/http1/chunk.c common/err.c common/text/encoding.c -lhttp_parser
- */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

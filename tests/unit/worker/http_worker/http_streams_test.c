@@ -1,4 +1,3 @@
-/* links: @http_role */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

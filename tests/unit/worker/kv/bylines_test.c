@@ -1,8 +1,4 @@
-/*
- * The time and the author of each version, and what a reader without the right to see authors can tell.
- *
- * links: @kv_people
- */
+/* The time and the author of each version, and what a reader without the right to see authors can tell. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

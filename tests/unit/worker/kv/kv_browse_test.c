@@ -1,8 +1,4 @@
-/*
- * Folders, the versions of a key and the times of revisions, mostly against a model.
- *
- * links: @kv_case common/random.c
- */
+/* Folders, the versions of a key and the times of revisions, mostly against a model. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,6 +1,3 @@
-/*
- * links: @kv_leases
- */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

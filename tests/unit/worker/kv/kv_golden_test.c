@@ -1,4 +1,3 @@
-/* links: @kv tests/common/mem_table.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

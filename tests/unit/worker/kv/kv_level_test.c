@@ -1,6 +1,3 @@
-/*
- * links: @kv_case
- */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,6 +1,3 @@
-/*
- * links: @kv_apart tests/common/kv_random.c
- */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

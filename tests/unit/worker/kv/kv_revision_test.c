@@ -1,8 +1,4 @@
-/*
- * The revision, the limits that came with it, and the edges of the window. kv_model_test.c covers what lies between.
- *
- * links: @kv_case common/random.c tests/common/image_copy.c
- */
+/* The revision, the limits that came with it, and the edges of the window. kv_model_test.c covers what lies between. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,4 +1,3 @@
-/* links: @kv_case common/random.c */
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>

@@ -1,4 +1,3 @@
-/* links: @kv_drive */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

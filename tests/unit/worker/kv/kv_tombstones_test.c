@@ -1,8 +1,4 @@
-/*
- * When keys and prefixes last changed, against a model that forgets nothing.
- *
- * links: @kv_leases common/random.c
- */
+/* When keys and prefixes last changed, against a model that forgets nothing. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

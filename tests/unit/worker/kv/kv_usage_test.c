@@ -1,8 +1,4 @@
-/*
- * STEP_USAGE: the sums of folders against a model, and the bounds of a page.
- *
- * links: @kv_case common/random.c
- */
+/* STEP_USAGE: the sums of folders against a model, and the bounds of a page. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

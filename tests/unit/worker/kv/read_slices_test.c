@@ -1,8 +1,6 @@
 /*
  * Reads in slices: their results equal those of reads in one piece, whatever is written meanwhile, no slice is long, and none waits
  * for the device.
- *
- * links: @kv_apart worker/replica/state/segment_files.c worker/replica/state/window_dir.c tests/common/kv_random.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,3 @@
-/* links: @wal_model */
 #include <inttypes.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,3 @@
-/*
- * links: @disk @wire tests/unit/kept_log.c tests/common/folder.c worker/log/ worker/raft/entry.c common/clock.c
- *	common/random.c
- */
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>

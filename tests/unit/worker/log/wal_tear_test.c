@@ -1,8 +1,4 @@
-/*
- * In the last batch, a flipped bit is damage, and whatever a crash can leave is not.
- *
- * links: @wal_model
- */
+/* In the last batch, a flipped bit is damage, and whatever a crash can leave is not. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,3 @@
-/* links: @wal_model */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

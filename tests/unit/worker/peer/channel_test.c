@@ -1,4 +1,3 @@
-/* links: @peer_net */
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>

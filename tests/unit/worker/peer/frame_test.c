@@ -1,4 +1,3 @@
-/* links: worker/peer/frame.c common/wire.c common/buf.c common/mem.c common/crc.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>

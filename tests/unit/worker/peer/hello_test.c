@@ -1,4 +1,3 @@
-/* links: @buf worker/peer/hello.c worker/replica/base/transport.c common/wire.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>

@@ -1,4 +1,3 @@
-/* links: @peer_net */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>

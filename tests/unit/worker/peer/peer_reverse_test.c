@@ -1,4 +1,3 @@
-/* links: @peer_net tests/common/tls_case.c */
 #include <netinet/in.h>
 #include <setjmp.h>
 #include <stdarg.h>

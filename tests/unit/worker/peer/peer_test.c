@@ -1,4 +1,3 @@
-/* links: @peer_net */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,3 @@
-/* links: @peer_net tests/common/tls_case.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,7 +1,3 @@
-/*
- * links: @wire worker/peer/send_queues.c worker/peer/frame.c worker/raft/message.c worker/raft/entry.c
- *	worker/replica/base/transport.c
- */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>

@@ -1,9 +1,6 @@
 /*
  * What a change makes of a configuration, against vectors that others wrote (SHARED/vectors/raft-confchange), and what
  * is Holdfast's own: those that are gone.
- *
- * links: @buf tests/common/vectors.c worker/raft/draft.c worker/raft/config.c worker/raft/quorum.c common/wire.c
- *	tests/common/hex.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

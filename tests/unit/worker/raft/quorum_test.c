@@ -1,8 +1,4 @@
-/*
- * The arithmetic of quorums against vectors that others wrote (SHARED/vectors/raft-quorum), and its edges.
- *
- * links: tests/common/vectors.c worker/raft/quorum.c common/mem.c common/buf.c
- */
+/* The arithmetic of quorums against vectors that others wrote (SHARED/vectors/raft-quorum), and its edges. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

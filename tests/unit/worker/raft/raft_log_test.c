@@ -1,4 +1,3 @@
-/* links: worker/raft/raft_log.c worker/raft/entry.c common/mem.c common/buf.c common/wire.c */
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>

@@ -1,7 +1,3 @@
-/*
- * links: @buf tests/raft/cluster.c tests/raft/node.c tests/raft/tell.c worker/raft/ common/wire.c common/random.c
- *	common/clock.c common/err.c
- */
 #include <inttypes.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,8 +1,4 @@
-/*
- * One core that hears what no honest peer says, and what takes a thousand elections to see. All else is in tests/raft.
- *
- * links: @buf worker/raft/ common/wire.c common/random.c common/clock.c common/err.c
- */
+/* One core that hears what no honest peer says, and what takes a thousand elections to see. All else is in tests/raft. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,6 @@
 /*
  * States are compared: what a replica says of its own, what it makes of what others say of theirs, and how it serves when its
  * own must not be used.
- *
- * links: @replica_alone tests/common/agreement_case.c common/report/log.c
  */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -272,7 +270,7 @@ static void quarantined_node_passes_on_what_it_is_asked(void **state)
 		assert_int_equal(last_ask(a).level, LEVEL_LINEARIZABLE);
 		struct peer_ask asked = last_ask(a);
 		tell(a, &asked, ERR_OK);
-		expect(a, i, ERR_OK, APPLIED_NO);
+		expect_outcome(a, i, ERR_OK, APPLIED_NO);
 		assert_true(bytes_equal(blob_bytes(alone_answered(a, i)->result), bytes_text("it")));
 	}
 	alone_write(a, 3, "key");
@@ -311,7 +309,7 @@ static void what_waited_for_its_own_state_does_so_no_more(void **state)
 	alone_read(a, 3, LEVEL_STALE, "key"); /* with the lane */
 	alone_clear(a);
 	hear_agreed(a, 2, m);
-	expect(a, 1, ERR_LOST, APPLIED_UNKNOWN);
+	expect_outcome(a, 1, ERR_LOST, APPLIED_UNKNOWN);
 	assert_null(alone_answered(a, 2));
 	assert_int_equal(count_to(a, PEER_ASK, 2), 1);
 	a->state_waits = false;

@@ -1,8 +1,4 @@
-/*
- * No majority of the voters has the same state: how a dispute begins, what it outlasts, and how it ends.
- *
- * links: @replica_alone tests/common/agreement_case.c common/report/log.c
- */
+/* No majority of the voters has the same state: how a dispute begins, what it outlasts, and how it ends. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -45,17 +41,17 @@ static void dispute_is_told_by_the_leader_and_outlasts_it(void **state)
 
 	(void)state;
 	alone_write(a, 1, "key");
-	expect(a, 1, ERR_DISPUTED, APPLIED_NO);
+	expect_outcome(a, 1, ERR_DISPUTED, APPLIED_NO);
 	alone_read(a, 2, LEVEL_LINEARIZABLE, "key");
-	expect(a, 2, ERR_DISPUTED, APPLIED_NO);
+	expect_outcome(a, 2, ERR_DISPUTED, APPLIED_NO);
 	alone_read(a, 3, LEVEL_STALE, "key");
-	expect(a, 3, ERR_OK, APPLIED_NO);
+	expect_outcome(a, 3, ERR_OK, APPLIED_NO);
 	follow_n3(a);
 	assert_int_equal(count_to(a, PEER_DISPUTED, 3), 1);
 	/* The new leader has not heard of it yet. */
 	hear_agreed(a, 3, (struct peer_agreed){ .term = TERM + 1 });
 	alone_write(a, 4, "key");
-	expect(a, 4, ERR_DISPUTED, APPLIED_NO);
+	expect_outcome(a, 4, ERR_DISPUTED, APPLIED_NO);
 	alone_free(a);
 }
 
@@ -68,7 +64,7 @@ static void dispute_outlives_the_process_and_so_does_its_end(void **state)
 	restart(a);
 	assert_int_equal(status_of(a).disputed, EVERY);
 	alone_read(a, 1, LEVEL_LINEARIZABLE, "key");
-	expect(a, 1, ERR_DISPUTED, APPLIED_NO);
+	expect_outcome(a, 1, ERR_DISPUTED, APPLIED_NO);
 	apply(a, EVERY);
 	assert_true(count_to(a, PEER_DISPUTED, 2) > 0);
 	mine.index = 2 * EVERY;
@@ -120,7 +116,7 @@ static void read_under_way_is_refused_when_a_dispute_comes(void **state)
 	hear_agreed(a, 2, (struct peer_agreed){ .term = TERM, .disputed = EVERY });
 	alone_raft(a, &index);
 	alone_pass(a, 0);
-	expect(a, 1, ERR_DISPUTED, APPLIED_NO);
+	expect_outcome(a, 1, ERR_DISPUTED, APPLIED_NO);
 	alone_free(a);
 }
 
@@ -137,13 +133,13 @@ static void voters_without_a_majority_stop_writes(void **state)
 	for (uint64_t other = 2; other <= 3; other++)
 		assert_int_equal(last_agreed(a, other).disputed, EVERY);
 	alone_write(a, 1, "key");
-	expect(a, 1, ERR_DISPUTED, APPLIED_NO);
+	expect_outcome(a, 1, ERR_DISPUTED, APPLIED_NO);
 	alone_read(a, 2, LEVEL_LINEARIZABLE, "key");
-	expect(a, 2, ERR_DISPUTED, APPLIED_NO);
+	expect_outcome(a, 2, ERR_DISPUTED, APPLIED_NO);
 	alone_read(a, 3, LEVEL_LEADER, "key");
-	expect(a, 3, ERR_DISPUTED, APPLIED_NO);
+	expect_outcome(a, 3, ERR_DISPUTED, APPLIED_NO);
 	alone_read(a, 4, LEVEL_STALE, "key");
-	expect(a, 4, ERR_OK, APPLIED_NO);
+	expect_outcome(a, 4, ERR_OK, APPLIED_NO);
 	/* Who comes again hears it again. */
 	alone_clear(a);
 	hear_hash(a, 2, mine, 1);
@@ -154,7 +150,7 @@ static void voters_without_a_majority_stop_writes(void **state)
 	assert_int_equal(last_agreed(a, 3).disputed, 0);
 	alone_write(a, 5, "key");
 	alone_accept(a, 2);
-	expect(a, 5, ERR_OK, APPLIED_NO);
+	expect_outcome(a, 5, ERR_OK, APPLIED_NO);
 	alone_free(a);
 }
 
@@ -196,7 +192,7 @@ static void voters_that_differ_wait_for_the_others_for_a_while(void **state)
 	assert_int_equal(status_of(a).disputed, EVERY);
 	assert_true(replica_deadline(a->replica).ns > a->now.ns);
 	alone_write(a, 1, "key");
-	expect(a, 1, ERR_DISPUTED, APPLIED_NO);
+	expect_outcome(a, 1, ERR_DISPUTED, APPLIED_NO);
 	hear_hash(a, 3, mine, 0);
 	assert_int_equal(status_of(a).disputed, 0);
 	assert_int_equal(status_of(a).agreed, EVERY);

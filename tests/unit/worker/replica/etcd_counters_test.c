@@ -1,8 +1,4 @@
-/*
- * The events that a replica counts under etcd's names.
- *
- * links: @replica_alone common/report/log.c
- */
+/* The events that a replica counts under etcd's names. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,6 @@
 /*
  * What is over a limit is refused with a sentence that names the limit, its value and what was sent. Those of the
  * replica; the others are in tests/http/ and tests/system/worker/api/limits_test.py.
- *
- * links: @replica_alone common/report/log.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,8 +1,4 @@
-/*
- * Which parts a turn visits. tests/common/sleep_audit.h checks in all tests that none is missed.
- *
- * links: @replica_alone common/report/log.c
- */
+/* Which parts a turn visits. tests/common/sleep_audit.h checks in all tests that none is missed. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * A replica whose disk or state fails: what it must no longer say or do in the moment before its process ends.
- *
- * links: @replica_alone common/report/log.c
- */
+/* A replica whose disk or state fails: what it must no longer say or do in the moment before its process ends. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

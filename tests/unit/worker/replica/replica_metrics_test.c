@@ -1,8 +1,4 @@
-/*
- * What a replica measures of itself.
- *
- * links: @replica_alone common/report/log.c
- */
+/* What a replica measures of itself. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

@@ -1,8 +1,6 @@
 /*
  * A replica on a damaged disk. It names the damaged part. With an empty state in place of a lost one, it keeps its log
  * and votes, but neither leads nor serves. It leaves damage that it finds while it runs to the next start.
- *
- * links: @replica_alone common/report/log.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

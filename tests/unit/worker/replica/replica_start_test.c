@@ -1,8 +1,4 @@
-/*
- * A replica that restarts: it keeps its vote, and refuses logs, states and answers that do not belong to it.
- *
- * links: @replica_alone common/report/log.c
- */
+/* A replica that restarts: it keeps its vote, and refuses logs, states and answers that do not belong to it. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

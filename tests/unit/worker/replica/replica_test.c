@@ -1,8 +1,4 @@
-/*
- * Runs one replica and plays its peers: checks what it answers, sends and waits for.
- *
- * links: @replica_alone common/report/log.c
- */
+/* Runs one replica and plays its peers: checks what it answers, sends and waits for. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * A leader whose log takes its time.
- *
- * links: @replica_alone common/report/log.c
- */
+/* A leader whose log takes its time. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * Rules against the arrays among a token's claims. Every signature counts as valid here.
- *
- * links: @signon -Wl,--wrap=key_verifies,--wrap=json_equal
- */
+/* Rules against the arrays among a token's claims. Every signature counts as valid here. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

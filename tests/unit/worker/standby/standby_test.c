@@ -1,9 +1,4 @@
-/*
- * What a standby fetches, what it says of its lag, and how it judges a promotion.
- *
- * links: @chain_case @standby tests/common/standby_case.c tests/common/mem_tables.c common/os/lane.c
- *	common/report/log_limit.c common/report/metric.c
- */
+/* What a standby fetches, what it says of its lag, and how it judges a promotion. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

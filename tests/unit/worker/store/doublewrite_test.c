@@ -1,10 +1,4 @@
-/*
- * The doublewrite file on a disk in memory that tears writes at 512 bytes, and dies at each call in turn.
- *
- * links: @disk @log worker/store/dir.c worker/store/doublewrite.c worker/store/page_batch.c worker/store/page_format.c worker/store/synced.c
- *	worker/store/torn_pages.c tests/common/fake_disk.c tests/common/folder.c tests/common/hex.c common/crc.c common/random.c
- *	common/os/random_secret.c common/os/thread.c
- */
+/* The doublewrite file on a disk in memory that tears writes at 512 bytes, and dies at each call in turn. */
 /* tsan: ci */
 #include <setjmp.h>
 #include <stdarg.h>

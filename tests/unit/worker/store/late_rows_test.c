@@ -1,8 +1,4 @@
-/*
- * Keys that arrive in order fill their pages, and no call can tell that some of their rows are inserted late.
- *
- * links: @store_case
- */
+/* Keys that arrive in order fill their pages, and no call can tell that some of their rows are inserted late. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

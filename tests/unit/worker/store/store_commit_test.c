@@ -1,8 +1,4 @@
-/*
- * A commit reaches the store's log only after the queued syncs that it depends on.
- *
- * links: @store_case
- */
+/* A commit reaches the store's log only after the queued syncs that it depends on. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,8 +1,4 @@
-/*
- * Damages the files of a state. The store must report the damage, or return the right records all the same.
- *
- * links: @store_case @kv_drive
- */
+/* Damages the files of a state. The store must report the damage, or return the right records all the same. */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <setjmp.h>

@@ -1,8 +1,4 @@
-/*
- * A state on a device that fails or loses writes.
- *
- * links: @store_case
- */
+/* A state on a device that fails or loses writes. */
 #define _GNU_SOURCE
 #include <errno.h>
 #include <fcntl.h>

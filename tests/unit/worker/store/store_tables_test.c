@@ -1,8 +1,4 @@
-/*
- * States that are built, adopted, dropped and set aside.
- *
- * links: @store_case @kv_drive tests/common/kv_random.c tests/common/image_copy.c -Wl,--wrap=handles_fail
- */
+/* States that are built, adopted, dropped and set aside. */
 #define _GNU_SOURCE
 #include <dirent.h>
 #include <errno.h>

@@ -1,6 +1,3 @@
-/*
- * links: @store_case @kv_drive tests/common/kv_random.c -Wl,--wrap=fdatasync
- */
 #define _GNU_SOURCE
 #include <db.h>
 #include <errno.h>

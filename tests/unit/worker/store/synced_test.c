@@ -1,4 +1,3 @@
-/* links: @disk @log worker/store/dir.c worker/store/synced.c tests/common/folder.c common/crc.c common/os/random_secret.c */
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>

@@ -1,8 +1,4 @@
-/*
- * A state in Berkeley DB whose pages a power failure has torn.
- *
- * links: @store_case
- */
+/* A state in Berkeley DB whose pages a power failure has torn. */
 #define _GNU_SOURCE
 #include <fcntl.h>
 #include <setjmp.h>

@@ -1,4 +1,3 @@
-/* links: @tls tests/common/tls_case.c worker/tls/tls_stream.c common/net/byte_stream.c common/random.c */
 #include <errno.h>
 #include <openssl/ssl.h>
 #include <poll.h>

@@ -1,4 +1,3 @@
-/* links: @consul_call */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

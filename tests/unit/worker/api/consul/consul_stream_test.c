@@ -1,4 +1,3 @@
-/* links: @consul_call */
 #include <jansson.h>
 #include <setjmp.h>
 #include <stdarg.h>

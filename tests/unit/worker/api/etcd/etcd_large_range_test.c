@@ -1,7 +1,3 @@
-/*
- * links: @etcd_unary @json_string @kv tests/common/etcd_drive.c tests/common/mem_table.c worker/api/etcd/rpc/json_encode.c
- *	worker/api/etcd/rpc/json_mapping.c worker/api/json/json_writer.c common/text/encoding.c
- */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,7 +1,3 @@
-/*
- * links: @buf worker/api/etcd/keys/overlap.c worker/api/etcd/rpc/error.c worker/kv/txn/op.c common/random.c common/err.c
- *	common/wire.c
- */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

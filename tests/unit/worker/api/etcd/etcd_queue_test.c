@@ -1,4 +1,3 @@
-/* links: @api @kv tests/common/fake_call.c tests/common/etcd_drive.c tests/common/mem_table.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

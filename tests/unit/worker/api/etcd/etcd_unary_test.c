@@ -1,6 +1,3 @@
-/*
- * links: @etcd_unary @kv tests/common/etcd_drive.c tests/common/mem_table.c
- */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

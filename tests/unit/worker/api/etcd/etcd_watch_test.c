@@ -1,4 +1,3 @@
-/* links: @api tests/common/fake_call.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

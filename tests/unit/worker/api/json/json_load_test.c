@@ -1,4 +1,3 @@
-/* links: @json_string worker/api/json/json_load.c common/text/json_scan.c common/text/url.c common/random.c -ljansson */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

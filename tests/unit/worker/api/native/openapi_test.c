@@ -1,4 +1,3 @@
-/* links: @api worker/http/message/head.c -lhttp_parser */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * What a restore and a verification make of files that are missing, cut, denied or pruned, and how many requests they need.
- *
- * links: @chain tests/common/chain_log.c tests/common/chain_reader.c tests/common/mem_target.c tests/common/mem_table.c
- */
+/* What a restore and a verification make of files that are missing, cut, denied or pruned, and how many requests they need. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

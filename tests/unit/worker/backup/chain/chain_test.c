@@ -1,8 +1,4 @@
-/*
- * The files of a continuous backup: their format, which of them a restore takes, and which a shipper continues or removes.
- *
- * links: @chain_case tests/common/hex.c
- */
+/* The files of a continuous backup: their format, which of them a restore takes, and which a shipper continues or removes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * Which point of a continuous backup a time means, while clocks jump. The window of the cluster's own state is the measure.
- *
- * links: @chain tests/common/chain_log.c tests/common/chain_reader.c tests/common/mem_target.c tests/common/mem_table.c
- */
+/* Which point of a continuous backup a time means, while clocks jump. The window of the cluster's own state is the measure. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

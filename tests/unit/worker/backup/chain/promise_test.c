@@ -1,8 +1,4 @@
-/*
- * Whether the oldest base of a history is old enough, when the promised one has gone.
- *
- * links: @wire worker/backup/chain/promise.c worker/backup/chain/names.c common/text/timestamp.c
- */
+/* Whether the oldest base of a history is old enough, when the promised one has gone. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * The sizes of written files.
- *
- * links: @wire worker/backup/chain/sizes.c
- */
+/* The sizes of written files. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * Which history a reader takes if histories lie within each other, or behind delete markers.
- *
- * links: @chain tests/common/chain_log.c tests/common/chain_reader.c tests/common/mem_target.c tests/common/mem_table.c
- */
+/* Which history a reader takes if histories lie within each other, or behind delete markers. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

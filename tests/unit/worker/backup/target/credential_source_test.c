@@ -1,11 +1,4 @@
-/*
- * Keys for S3 from a command, and their renewal. tests/system/worker/backup/target/shipping_credentials_test.py has STS.
- *
- * links: @escape @log @wire worker/backup/target/credential_source.c worker/backup/target/credential_fetch.c
- *	worker/backup/target/credential_process.c worker/backup/target/credential_sts.c worker/backup/target/target.c
- *	worker/backup/target/xml.c tests/common/folder.c common/conf/s3_profile.c common/conf/target_url.c common/os/thread.c
- *	common/text/timestamp.c common/text/url.c common/text/encoding.c common/report/metric.c -lcurl -ljansson -lexpat
- */
+/* Keys for S3 from a command, and their renewal. tests/system/worker/backup/target/shipping_credentials_test.py has STS. */
 #include <pwd.h>
 #include <setjmp.h>
 #include <stdarg.h>

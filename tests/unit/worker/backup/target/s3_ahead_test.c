@@ -1,7 +1,5 @@
 /*
  * Fetching ahead. This file stands in for the client and its server, where each request takes one round. A file's key is its number.
- *
- * links: @log worker/backup/target/s3_ahead.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

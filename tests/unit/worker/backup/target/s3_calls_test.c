@@ -1,9 +1,4 @@
-/*
- * The requests that uploads and lists make of S3. This file stands in for s3_send().
- *
- * links: @log worker/backup/target/s3_upload.c worker/backup/target/s3_list.c worker/backup/target/s3_request.c
- *	worker/backup/target/xml.c worker/backup/target/target.c common/text/base64.c -lcrypto -lexpat
- */
+/* The requests that uploads and lists make of S3. This file stands in for s3_send(). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

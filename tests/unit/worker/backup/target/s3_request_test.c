@@ -1,9 +1,4 @@
-/*
- * How a request to S3 is spelled and signed, and what its answer means.
- *
- * links: @log worker/backup/target/s3_request.c worker/backup/target/s3_answer.c worker/backup/target/xml.c
- *	common/text/base64.c -lcrypto -lexpat
- */
+/* How a request to S3 is spelled and signed, and what its answer means. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * A target in a directory, whose heartbeat two nodes rewrite.
- *
- * links: @log worker/backup/target/directory.c worker/backup/target/target.c common/os/free_space.c
- */
+/* A target in a directory, whose heartbeat two nodes rewrite. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

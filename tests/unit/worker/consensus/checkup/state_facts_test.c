@@ -1,10 +1,5 @@
 /*
  * The roll that a node makes of its own principals is the one that doctor would make of their list, and needs no walk of them all.
- *
- * links: @kv @addr @text worker/consensus/checkup/state_facts.c common/diagnosis/diagnose_access.c
- *	common/diagnosis/evidence.c common/diagnosis/findings.c common/diagnosis/series.c common/report/etcd_words.c
- *	common/report/status.c common/report/status_json.c common/text/json_doc.c common/text/timestamp.c common/random.c
- *	-ljansson -lm
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,11 +1,4 @@
-/*
- * Which answers of the consensus worker carry a shared piece. The test plays the socket of one HTTP worker.
- *
- * links: @replica_alone @lanes worker/consensus/clients/http_workers.c worker/consensus/clients/measurements.c
- *	worker/consensus/clients/ranking.c worker/consensus/clients/rates.c worker/consensus/clients/etcd_snapshots.c
- *	worker/etcdfile/export.c worker/etcdfile/bolt_writer.c worker/etcdfile/schema.c worker/etcdfile/spool.c
- *	worker/etcdfile/work.c -lcrypto common/ipc/hot.c common/net/flow.c
- */
+/* Which answers of the consensus worker carry a shared piece. The test plays the socket of one HTTP worker. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

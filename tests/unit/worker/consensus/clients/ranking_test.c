@@ -1,4 +1,3 @@
-/* links: @buf worker/consensus/clients/ranking.c common/ipc/hot.c common/wire.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

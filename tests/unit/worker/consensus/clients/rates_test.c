@@ -1,4 +1,3 @@
-/* links: @log worker/consensus/clients/rates.c worker/kv/txn/op.c common/wire.c common/err.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

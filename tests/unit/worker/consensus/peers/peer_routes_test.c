@@ -1,4 +1,3 @@
-/* links: @conf worker/consensus/peers/peer_routes.c common/ipc/member.c worker/raft/config.c worker/raft/quorum.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

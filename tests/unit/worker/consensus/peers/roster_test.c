@@ -1,7 +1,3 @@
-/*
- * links: @tls worker/consensus/peers/roster.c common/ipc/member.c worker/raft/config.c worker/raft/quorum.c
- *	tests/common/tls_case.c worker/tls/tls_stream.c common/net/byte_stream.c
- */
 #include <openssl/x509.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,3 @@
-/* links: @http_served tests/common/http2_client.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -20,7 +19,7 @@ static struct client *c;
 
 static void open_with(struct server_options o, uint32_t window)
 {
-	f = open_fixture(&o);
+	f = served_open(&o);
 	c = client_open(f, window);
 }
 
@@ -44,20 +43,20 @@ static int close_all(void **state)
 {
 	(void)state;
 	client_close(c);
-	close_fixture(f);
+	served_close(f);
 	return 0;
 }
 
 static void run_for(int64_t ms)
 {
 	for (struct instant end = instant_add(clock_now(), span_ms(ms)); !instant_passed(end, clock_now());)
-		turn(f);
+		served_turn(f);
 }
 
 static void await_no_connection(void)
 {
 	for (int i = 0; i < 10000 && server_connections(f->server) > 0; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(server_connections(f->server), 0);
 }
 

@@ -1,4 +1,3 @@
-/* links: @http_served tests/common/http2_client.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>
@@ -24,7 +23,7 @@ static int open_both(void **state)
 	const struct server_options o = calm();
 
 	(void)state;
-	f = open_fixture(&o);
+	f = served_open(&o);
 	c = client_open(f, WIDE);
 	return 0;
 }
@@ -35,11 +34,11 @@ static int close_both(void **state)
 	(void)state;
 	client_close(c);
 	for (int i = 0; i < 1000 && server_connections(f->server) > 0; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(
 	    server_connections(f->server) + server_unsent(f->server) + server_backlog(f->server), 0);
 	assert_int_equal(server_traffic(f->server).http2.streams, 0);
-	close_fixture(f);
+	served_close(f);
 	return 0;
 }
 
@@ -88,15 +87,15 @@ static void the_preface_counts_in_pieces_but_only_at_the_beginning(void **state)
 	for (const char *at = NGHTTP2_CLIENT_MAGIC; *at != '\0'; at++) {
 		assert_int_equal(server_traffic(f->server).http2.connections, 1);
 		say(slow, bytes_of(at, 1));
-		turn(f);
+		served_turn(f);
 	}
 	assert_int_equal(server_traffic(f->server).http2.connections, 2);
 	assert_int_equal(server_connections(f->server), 3);
 	close(slow);
 	say(late, bytes_text("P"));
-	turn(f);
+	served_turn(f);
 	say(late, bytes_text("UT /a HTTP/1.1\r\nHost: h\r\n\r\n" NGHTTP2_CLIENT_MAGIC));
-	expect(f, late, OK("5", "PUT/a") REFUSED);
+	served_expect(f, late, OK("5", "PUT/a") REFUSED);
 	expect_end(f, late);
 }
 
@@ -411,7 +410,7 @@ static void a_stop_closes_an_idle_connection_at_once(void **state)
 	client_get(c, 1, "/a");
 	client_expect(c, GOT_A("1"));
 	server_stop(f->server);
-	turn(f);
+	served_turn(f);
 	assert_int_equal(f->empties, 1);
 	client_expect(c, "0 GOAWAY last=2147483647 code=0\n0 GOAWAY last=1 code=0\nCLOSED\n");
 }

@@ -1,7 +1,3 @@
-/*
- * links: @addr @json_string @log worker/http/message/authorization.c worker/http/message/origin.c
- *	worker/http/message/head.c worker/http/message/message.c common/text/url.c worker/tls/digest.c -lhttp_parser -lcrypto
- */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,4 +1,3 @@
-/* links: @text worker/http/message/message.c */
 #include <ctype.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,3 @@
-/* links: worker/http/sharing/accounts.c common/mem.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

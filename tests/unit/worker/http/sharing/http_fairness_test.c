@@ -1,4 +1,3 @@
-/* links: @http_served tests/common/http2_client.c */
 #include <arpa/inet.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -35,7 +34,7 @@ static void open_with_crowd(struct server_options o)
 {
 	const struct sockaddr_in any = { .sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK) };
 
-	f = open_fixture(&o);
+	f = served_open(&o);
 	listener = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 	assert_int_equal(bind(listener, (const struct sockaddr *)&any, sizeof(any)), 0);
 	assert_int_equal(listen(listener, CROWD), 0);
@@ -45,14 +44,14 @@ static void open_with_crowd(struct server_options o)
 		crowd[i] = connect_client(f);
 	modest = connect_modest();
 	say(modest, GET("/a"));
-	expect(f, modest, OK("5", "GET/a"));
+	served_expect(f, modest, OK("5", "GET/a"));
 	buf_clear(&f->seen);
 }
 
 static int close_all(void **state)
 {
 	(void)state;
-	close_fixture(f);
+	served_close(f);
 	close(listener);
 	close(modest);
 	for (size_t i = 0; i < CROWD; i++)
@@ -65,7 +64,7 @@ static int close_all(void **state)
 static void expect_modest_among_the_first(void)
 {
 	say(modest, GET("/a"));
-	expect(f, modest, OK("5", "GET/a"));
+	served_expect(f, modest, OK("5", "GET/a"));
 	assert_in_range(
 	    strstr(buf_text(&f->seen), "GET /a") - buf_text(&f->seen), 0, 3 * strlen("GET /slow 0\n"));
 }
@@ -78,7 +77,7 @@ static void a_request_does_not_wait_for_all_ready_connections_of_another_client(
 		say(crowd[i], GET("/slow"));
 	expect_modest_among_the_first();
 	for (size_t i = 0; i < CROWD; i++)
-		expect(f, crowd[i], OK("8", "GET/slow"));
+		served_expect(f, crowd[i], OK("8", "GET/slow"));
 }
 
 static void nor_for_its_pipeline(void **state)
@@ -92,7 +91,7 @@ static void nor_for_its_pipeline(void **state)
 		buf_append_text(&answers, OK("8", "GET/slow"));
 	}
 	expect_modest_among_the_first();
-	expect(f, crowd[0], buf_text(&answers));
+	served_expect(f, crowd[0], buf_text(&answers));
 	buf_free(&answers);
 }
 
@@ -122,11 +121,11 @@ static void an_answer_is_written_in_the_turn_of_its_client(void **state)
 	expect_later(f);
 	for (size_t i = 1; i < CROWD; i++)
 		say(crowd[i], GET("/slow"));
-	turn(f);
+	served_turn(f);
 	answer(f, f->later, 200, bytes_text("late"));
 	assert_true(server_unsent(f->server) > 0);
 	say(crowd[0], GET("/a"));
-	expect(f, crowd[0], OK("4", "late") OK("5", "GET/a"));
+	served_expect(f, crowd[0], OK("4", "late") OK("5", "GET/a"));
 	assert_int_equal(server_unsent(f->server), 0);
 }
 
@@ -141,12 +140,12 @@ static void a_few_small_requests_of_each_client_pass_a_pause(void **state)
 	for (size_t i = 0; i < 100; i++)
 		say(crowd[1], GET("/a"));
 	for (size_t i = 0; i < 100; i++)
-		turn(f);
+		served_turn(f);
 	assert_int_equal(f->seen.size, 64 * strlen("GET /a 0\n"));
 	say(modest, GET("/b"));
-	expect(f, modest, OK("5", "GET/b"));
+	served_expect(f, modest, OK("5", "GET/b"));
 	server_pause(f->server, false);
-	expect(f, crowd[0], OK("9", "PUT/large"));
+	served_expect(f, crowd[0], OK("9", "PUT/large"));
 }
 
 /* --- limits --- */
@@ -160,9 +159,9 @@ static void the_client_with_most_connections_loses_one_to_a_newcomer(void **stat
 	open_with_crowd(o);
 	expect_end(f, crowd[CROWD - 1]);
 	crowd[CROWD - 1] = connect_client(f);
-	expect(f, crowd[CROWD - 1], CLOSING("503 Service Unavailable", "4", "busy"));
+	served_expect(f, crowd[CROWD - 1], CLOSING("503 Service Unavailable", "4", "busy"));
 	say(crowd[0], GET("/a"));
-	expect(f, crowd[0], OK("5", "GET/a"));
+	served_expect(f, crowd[0], OK("5", "GET/a"));
 	assert_int_equal(server_traffic(f->server).displaced, 1);
 }
 
@@ -184,9 +183,9 @@ static void a_small_body_has_room_beside_the_unread_answers_of_another_client(vo
 	say(modest, bytes_text("PUT /a HTTP/1.1\r\nHost: h\r\nContent-Length: 4000\r\n\r\n"));
 	say(modest, bytes_of(f->big, 2000));
 	for (size_t i = 0; i < 5; i++)
-		turn(f);
+		served_turn(f);
 	say(modest, bytes_of(f->big, 2000));
-	expect(f, modest, OK("5", "PUT/a"));
+	served_expect(f, modest, OK("5", "PUT/a"));
 }
 
 /* Begins an endless answer, of which at least this much stays unsent. */
@@ -222,7 +221,7 @@ static void the_client_with_most_unread_events_gives_way_if_another_one_watches(
 	assert_false(hear(crowd[CROWD - 1], &f->pieces));
 	/* The rest has a second. */
 	while (server_backlog(f->server) > most) {
-		turn(f);
+		served_turn(f);
 		server_shed(f->server, most);
 	}
 	assert_true(exchange_unsent(watch) > 0);

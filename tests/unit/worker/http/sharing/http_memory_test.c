@@ -1,4 +1,3 @@
-/* links: @http_served */
 #include <malloc.h>
 #include <setjmp.h>
 #include <stdarg.h>
@@ -15,25 +14,25 @@
 static size_t bytes_for(const char *part, size_t parts)
 {
 	struct server_options o = calm();
-	struct fixture *f = open_fixture(&o);
+	struct fixture *f = served_open(&o);
 	int fds[CLIENTS];
 	size_t before, bytes;
 
 	for (size_t i = 0; i < CLIENTS; i++)
 		fds[i] = connect_client(f);
-	turn(f);
+	served_turn(f);
 	before = mallinfo2().uordblks;
 	for (; parts > 0; parts--) {
 		for (size_t i = 0; i < CLIENTS; i++)
 			say(fds[i], bytes_text(part));
 		for (int i = 0; i < 10; i++)
-			turn(f);
+			served_turn(f);
 	}
 	/* With the address sanitizer both are 0. */
 	bytes = mallinfo2().uordblks - before;
 	for (size_t i = 0; i < CLIENTS; i++)
 		close(fds[i]);
-	close_fixture(f);
+	served_close(f);
 	return bytes / CLIENTS;
 }
 

@@ -1,4 +1,3 @@
-/* links: @buf worker/http/sharing/memory_pool.c common/fair_queue.c common/report/metric.c common/crc.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,3 @@
-/* links: @log worker/http/sharing/accounts.c worker/http_worker/access/guesses.c common/wire.c common/err.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

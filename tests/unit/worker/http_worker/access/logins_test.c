@@ -1,8 +1,4 @@
-/*
- * The times of tokens, at two HTTP workers of one member.
- *
- * links: @log worker/http_worker/access/logins.c worker/tls/digest.c common/recent.c common/wire.c -lcrypto
- */
+/* The times of tokens, at two HTTP workers of one member. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,9 +1,4 @@
-/*
- * Which logins pause, and which wrong passwords are no new guesses.
- *
- * links: @log worker/http_worker/access/wrong_passwords.c worker/tls/digest.c common/recent.c common/wire.c common/err.c
- *	-lcrypto
- */
+/* Which logins pause, and which wrong passwords are no new guesses. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

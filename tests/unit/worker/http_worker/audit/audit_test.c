@@ -1,8 +1,3 @@
-/*
- * links: @json_string @log worker/kv/format/principal.c worker/http_worker/audit/audit_file.c
- *	worker/http_worker/audit/audit_line.c common/text/url.c worker/kv/txn/txn_walk.c worker/kv/txn/op.c common/ipc/member.c
- *	common/wire.c common/text/encoding.c common/text/timestamp.c common/err.c
- */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

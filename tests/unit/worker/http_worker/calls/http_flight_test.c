@@ -1,4 +1,3 @@
-/* links: @buf worker/http/sharing/accounts.c worker/http_worker/calls/flight.c worker/http_worker/calls/credit.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

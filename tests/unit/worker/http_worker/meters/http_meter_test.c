@@ -1,4 +1,3 @@
-/* links: @api worker/http_worker/meters/meter.c tests/common/child.c @limit_lines */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdlib.h>

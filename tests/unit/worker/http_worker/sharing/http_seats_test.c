@@ -1,7 +1,3 @@
-/*
- * links: tests/unit/kept_log.c common/clock.c worker/http_worker/sharing/seats.c worker/http/sharing/accounts.c @limit_lines common/net/addr.c
- *	common/report/log_limit.c common/text/text.c common/text/quantity.c common/text/unicode.c common/wire.c
- */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,3 @@
-/* links: @http_role common/random.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

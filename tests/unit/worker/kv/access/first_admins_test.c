@@ -1,8 +1,4 @@
-/*
- * What [access] first_admin does to an empty state, and to a restored one that has principals already.
- *
- * links: @kv_case tests/common/hex.c
- */
+/* What [access] first_admin does to an empty state, and to a restored one that has principals already. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

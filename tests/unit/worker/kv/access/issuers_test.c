@@ -1,8 +1,4 @@
-/*
- * Issuers in the state machine, and the credentials of JWTs.
- *
- * links: @kv_people
- */
+/* Issuers in the state machine, and the credentials of JWTs. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -349,9 +345,9 @@ static void a_waiter_loses_its_place_with_its_token_or_login_while_access_contro
 
 	(void)state;
 	hold_lock(FEATURE_LEVEL_MOST);
-	wait_with(WAITER, credential_of("ops"));
+	wait_with(WAITER, credential_for("ops"));
 	assert_int_equal(hand_over_at(EXPIRY_MS - 1), WAITER);
-	wait_with(WAITER, credential_of("ops"));
+	wait_with(WAITER, credential_for("ops"));
 	assert_int_equal(hand_over_at(EXPIRY_MS), NEXT);
 	wait_with(WAITER, bytes_of(login, sizeof(login)));
 	assert_int_equal(hand_over_at(EXPIRY_MS), WAITER);
@@ -362,7 +358,7 @@ static void a_waiter_loses_its_place_with_its_token_or_login_while_access_contro
 	wait_with(WAITER, bytes_of(login, sizeof(login)));
 	assert_int_equal(write_step(PLAIN(REVOKE_LOGINS, .key = NONE)), ERR_OK);
 	assert_int_equal(hand_over_at(EXPIRY_MS), NEXT);
-	wait_with(WAITER, credential_of("ops"));
+	wait_with(WAITER, credential_for("ops"));
 	assert_int_equal(write_step(STEP(SET_ACCESS, .number = 0)), ERR_OK);
 	assert_int_equal(hand_over_at(EXPIRY_MS), WAITER);
 }

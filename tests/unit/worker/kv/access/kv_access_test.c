@@ -1,8 +1,4 @@
-/*
- * Principals, and what their grants allow in the state machine.
- *
- * links: @kv_leases
- */
+/* Principals, and what their grants allow in the state machine. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,8 +1,4 @@
-/*
- * What a principal's own grants and its roles cover together, and what that costs beside many principals.
- *
- * links: @kv common/random.c
- */
+/* What a principal's own grants and its roles cover together, and what that costs beside many principals. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * Rights that are added and removed singly, and tokens that expire.
- *
- * links: @kv_people
- */
+/* Rights that are added and removed singly, and tokens that expire. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
@@ -110,15 +106,15 @@ static void a_token_counts_until_its_expiry_by_the_clock_of_each_node(void **sta
 	seen = principals_copy(kv_principals(d.kv));
 	assert_false(principals_tell_time(seen, 4999));
 	assert_int_equal(principals_time_left(seen), 1);
-	assert_true(principals_identify(seen, credential_of("app"), &caller));
+	assert_true(principals_identify(seen, credential_for("app"), &caller));
 	assert_true(principals_tell_time(seen, 5000));
 	assert_int_equal(principals_time_left(seen), 2000);
-	assert_false(principals_identify(seen, credential_of("app"), &caller));
-	assert_true(principals_know_expired(seen, credential_of("app")));
-	assert_false(principals_know_expired(seen, credential_of("nobody")));
-	assert_true(principals_identify(seen, credential_of("job"), &caller));
+	assert_false(principals_identify(seen, credential_for("app"), &caller));
+	assert_true(principals_know_expired(seen, credential_for("app")));
+	assert_false(principals_know_expired(seen, credential_for("nobody")));
+	assert_true(principals_identify(seen, credential_for("job"), &caller));
 	assert_true(
-	    principals_tell_time(seen, 10) && principals_identify(seen, credential_of("app"), &caller));
+	    principals_tell_time(seen, 10) && principals_identify(seen, credential_for("app"), &caller));
 	principals_free(seen);
 }
 

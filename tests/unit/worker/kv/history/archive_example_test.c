@@ -1,8 +1,4 @@
-/*
- * The example in archive.h.
- *
- * links: @kv_case
- */
+/* The example in archive.h. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,10 +1,6 @@
 /*
  * The window's archive and times of day. Random writes go to a state whose past lies mostly in segments, to a twin that has it all
  * in memory, and to a model that has every key at every revision.
- *
- * links: @kv_drive worker/replica/state/segment_files.c worker/replica/state/window_files.c
- *	worker/replica/state/window_dir.c tests/common/few_descriptors.c tests/common/fake_disk.c tests/unit/kept_log.c
- *	common/os/disk.c common/os/sync_queue.c common/err.c common/random.c
  */
 #include <inttypes.h>
 #include <setjmp.h>

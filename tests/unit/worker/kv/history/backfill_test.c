@@ -1,9 +1,4 @@
-/*
- * A state that came by an image fetches the past of the one that has made it. The two put different values into files.
- *
- * links: @kv_apart worker/replica/state/segment_files.c worker/replica/state/window_dir.c tests/common/image_copy.c
- *	tests/common/kv_random.c
- */
+/* A state that came by an image fetches the past of the one that has made it. The two put different values into files. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,8 +1,4 @@
-/*
- * The list of the changes under a prefix, from a window in memory. archive_test.c compares that with one in files.
- *
- * links: @kv_case common/random.c
- */
+/* The list of the changes under a prefix, from a window in memory. archive_test.c compares that with one in files. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,6 +1,3 @@
-/*
- * links: @kv_drive common/random.c tests/common/kv_random.c
- */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

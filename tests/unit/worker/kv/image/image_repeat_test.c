@@ -1,8 +1,4 @@
-/*
- * A held scan gives the records of its image a second time, whatever was written since.
- *
- * links: @kv_apart
- */
+/* A held scan gives the records of its image a second time, whatever was written since. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,6 +1,3 @@
-/*
- * links: @kv_drive common/random.c tests/common/kv_random.c tests/common/image_copy.c
- */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,8 +1,4 @@
-/*
- * The estimate of a table's size, whichever keys come first.
- *
- * links: @buf worker/kv/image/row_estimate.c worker/kv/table/table.c tests/common/mem_table.c common/wire.c
- */
+/* The estimate of a table's size, whichever keys come first. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,8 +1,4 @@
-/*
- * Leases, their timers, and keys with a time to live.
- *
- * links: @kv_leases
- */
+/* Leases, their timers, and keys with a time to live. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

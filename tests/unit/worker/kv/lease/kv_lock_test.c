@@ -1,8 +1,4 @@
-/*
- * Locks, their waiters, fences and events.
- *
- * links: @kv_leases
- */
+/* Locks, their waiters, fences and events. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,8 +1,4 @@
-/*
- * Who may renew a lease or attach to it, and which passwords end a login (docs/decisions/0083).
- *
- * links: @kv_leases
- */
+/* Who may renew a lease or attach to it, and which passwords end a login (docs/decisions/0083). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * Flags, steps with a condition, and sessions.
- *
- * links: @kv_leases
- */
+/* Flags, steps with a condition, and sessions. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

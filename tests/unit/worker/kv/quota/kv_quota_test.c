@@ -1,8 +1,4 @@
-/*
- * Quotas in the state machine.
- *
- * links: @kv_leases tests/common/quota_recount.c
- */
+/* Quotas in the state machine. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

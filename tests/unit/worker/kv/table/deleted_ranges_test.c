@@ -1,8 +1,6 @@
 /*
  * A state machine that deletes by ranges and removes in steps, beside one that lists every key and removes it at once. Nobody may
  * be able to tell them apart. And what a large delete costs.
- *
- * links: @kv_apart tests/common/image_copy.c
  */
 #include <malloc.h>
 #include <setjmp.h>

@@ -1,8 +1,4 @@
-/*
- * Deletes of ranges from the feature level on at which they may be large.
- *
- * links: @kv_apart tests/common/image_copy.c
- */
+/* Deletes of ranges from the feature level on at which they may be large. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

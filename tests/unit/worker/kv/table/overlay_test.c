@@ -1,7 +1,3 @@
-/*
- * links: @buf common/soft_assert.c worker/kv/table/overlay.c worker/kv/table/table.c worker/kv/table/range.c tests/common/mem_table.c
- *	common/wire.c common/random.c -lxxhash
- */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

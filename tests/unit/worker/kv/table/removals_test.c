@@ -1,9 +1,4 @@
-/*
- * The table that removes the rows of large deletes in steps.
- *
- * links: @buf common/soft_assert.c worker/kv/table/removals.c worker/kv/table/deleted_ranges.c worker/kv/table/table.c worker/kv/table/range.c
- *	tests/common/mem_table.c common/wire.c common/random.c
- */
+/* The table that removes the rows of large deletes in steps. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

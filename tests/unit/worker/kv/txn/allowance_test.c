@@ -1,8 +1,4 @@
-/*
- * What a write may cost, and how much of what ends at one time shares a revision.
- *
- * links: @kv_leases
- */
+/* What a write may cost, and how much of what ends at one time shares a revision. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

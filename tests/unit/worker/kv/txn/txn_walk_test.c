@@ -1,4 +1,3 @@
-/* links: worker/kv/txn/txn_walk.c worker/kv/txn/op.c common/wire.c common/buf.c common/mem.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <string.h>

@@ -1,8 +1,4 @@
-/*
- * Which files the collector empties, how fast, and when they may go.
- *
- * links: @kv_apart tests/common/image_copy.c
- */
+/* Which files the collector empties, how fast, and when they may go. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,8 +1,4 @@
-/*
- * A purge takes the compacted values out of the value files and out of the log, and no others.
- *
- * links: @kv_apart @wal_model tests/common/image_copy.c
- */
+/* A purge takes the compacted values out of the value files and out of the log, and no others. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <string.h>

@@ -1,8 +1,4 @@
-/*
- * The bytes of stubs, frames and the ledger. States on disk have them, so they must stay as they are.
- *
- * links: @kv_apart tests/common/hex.c
- */
+/* The bytes of stubs, frames and the ledger. States on disk have them, so they must stay as they are. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,8 +1,4 @@
-/*
- * A state with value files survives a failure in every call to its disk.
- *
- * links: @kv_apart
- */
+/* A state with value files survives a failure in every call to its disk. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,7 +1,5 @@
 /*
  * Whoever reads a damaged value file says so, and never passes on a wrong value. The state fails only if a key has lost its value.
- *
- * links: @kv_apart tests/common/image_copy.c
  */
 #include <limits.h>
 #include <setjmp.h>

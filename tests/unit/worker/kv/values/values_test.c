@@ -1,8 +1,4 @@
-/*
- * Which values go to files, and which reads and writes touch them there.
- *
- * links: @kv_apart
- */
+/* Which values go to files, and which reads and writes touch them there. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,8 +1,4 @@
-/*
- * Two states get the same entries. One has value files, and nobody must be able to tell which.
- *
- * links: @kv_apart tests/common/image_copy.c tests/common/kv_random.c
- */
+/* Two states get the same entries. One has value files, and nobody must be able to tell which. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

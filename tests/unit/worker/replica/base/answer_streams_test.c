@@ -1,8 +1,4 @@
-/*
- * Answers that are streams: many at a time, each of which sends only as far as its client has given credit.
- *
- * links: worker/replica/base/answer_streams.c common/buf.c common/err.c common/mem.c
- */
+/* Answers that are streams: many at a time, each of which sends only as far as its client has given credit. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

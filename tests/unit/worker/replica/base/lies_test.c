@@ -1,8 +1,4 @@
-/*
- * What a connected node can say that no honest one does, and what the receiver makes of it (docs/decisions/0027).
- *
- * links: @replica_alone common/report/log.c
- */
+/* What a connected node can say that no honest one does, and what the receiver makes of it (docs/decisions/0027). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * Which answers a read barrier takes, and when it asks again.
- *
- * links: @replica_alone common/report/log.c
- */
+/* Which answers a read barrier takes, and when it asks again. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

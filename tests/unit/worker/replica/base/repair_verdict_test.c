@@ -1,8 +1,4 @@
-/*
- * Laws of the verdict on a repair, for all facts with up to seven voters.
- *
- * links: @buf worker/replica/base/repair_verdict.c
- */
+/* Laws of the verdict on a repair, for all facts with up to seven voters. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

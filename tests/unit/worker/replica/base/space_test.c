@@ -1,8 +1,4 @@
-/*
- * A replica on a filesystem that others fill: when it is full, when no more, and what it does meanwhile.
- *
- * links: @replica_alone common/report/log.c
- */
+/* A replica on a filesystem that others fill: when it is full, when no more, and what it does meanwhile. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

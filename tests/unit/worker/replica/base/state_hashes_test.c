@@ -1,8 +1,4 @@
-/*
- * Points of agreement: whose state is right is told by a majority of all voters, whoever speaks when.
- *
- * links: worker/replica/base/state_hashes.c worker/raft/quorum.c
- */
+/* Points of agreement: whose state is right is told by a majority of all voters, whoever speaks when. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

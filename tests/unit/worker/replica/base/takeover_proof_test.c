@@ -1,4 +1,3 @@
-/* links: @buf worker/replica/base/takeover_proof.c worker/kv/origin.c common/wire.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,4 +1,3 @@
-/* links: @buf worker/replica/base/takeover_rule.c worker/replica/base/takeover_proof.c worker/kv/origin.c common/wire.c common/random.c */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * DATA/identity: kept over starts, refused when damaged or foreign.
- *
- * links: @identity tests/common/disk_case.c tests/common/folder.c
- */
+/* DATA/identity: kept over starts, refused when damaged or foreign. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

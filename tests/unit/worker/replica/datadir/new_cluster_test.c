@@ -1,8 +1,4 @@
-/*
- * A cluster that begins anew with one node: what is noted before, what is refused meanwhile, what is there in the end.
- *
- * links: @new_cluster @kv_drive tests/common/disk_case.c tests/common/folder.c
- */
+/* A cluster that begins anew with one node: what is noted before, what is refused meanwhile, what is there in the end. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * What is noted of damage, what is set aside, and what a node still knows of its cluster without the part that is damaged.
- *
- * links: @new_cluster @kv_drive worker/replica/datadir/repair_note.c tests/common/folder.c tests/common/mem_tables.c
- */
+/* What is noted of damage, what is set aside, and what a node still knows of its cluster without the part that is damaged. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

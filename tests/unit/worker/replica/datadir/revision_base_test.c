@@ -1,8 +1,4 @@
-/*
- * Where the revisions of a restored or recovered cluster begin.
- *
- * links: worker/replica/datadir/revision_base.c
- */
+/* Where the revisions of a restored or recovered cluster begin. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

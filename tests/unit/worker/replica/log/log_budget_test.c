@@ -1,8 +1,4 @@
-/*
- * A replica whose log has a budget: compaction, restarts with a compacted log, and throttled writes.
- *
- * links: @replica_alone tests/unit/kept_log.c
- */
+/* A replica whose log has a budget: compaction, restarts with a compacted log, and throttled writes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

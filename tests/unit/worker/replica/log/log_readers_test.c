@@ -1,8 +1,4 @@
-/*
- * Readers of the committed log: what they receive, and how far they hold compaction back.
- *
- * links: @replica_alone tests/unit/kept_log.c
- */
+/* Readers of the committed log: what they receive, and how far they hold compaction back. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

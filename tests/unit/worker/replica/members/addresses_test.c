@@ -1,8 +1,4 @@
-/*
- * Where members are: what the leader takes over of what they say, and whom a node dials that has lost the others.
- *
- * links: @replica_alone common/report/log.c
- */
+/* Where members are: what the leader takes over of what they say, and whom a node dials that has lost the others. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

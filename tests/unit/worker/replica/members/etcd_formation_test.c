@@ -1,8 +1,4 @@
-/*
- * Members in etcd's way: the founding by a majority, places for nodes that join later, and etcd's rules for changes.
- *
- * links: @replica_alone common/report/log.c
- */
+/* Members in etcd's way: the founding by a majority, places for nodes that join later, and etcd's rules for changes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

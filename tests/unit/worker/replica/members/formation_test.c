@@ -1,8 +1,4 @@
-/*
- * How a node without a cluster gets one: alone, from others that have formed it, or not at all.
- *
- * links: @replica_alone common/report/log.c
- */
+/* How a node without a cluster gets one: alone, from others that have formed it, or not at all. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

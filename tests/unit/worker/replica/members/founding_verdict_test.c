@@ -1,8 +1,4 @@
-/*
- * Laws of the verdict on founding a cluster, for all facts.
- *
- * links: worker/replica/members/founding_verdict.c
- */
+/* Laws of the verdict on founding a cluster, for all facts. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * What a node asks the addresses in [cluster] join, and what it makes of their answers.
- *
- * links: @replica_alone common/report/log.c
- */
+/* What a node asks the addresses in [cluster] join, and what it makes of their answers. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * A node that founds a cluster alone: it listens first, and stops if the leader of its old cluster calls later.
- *
- * links: @replica_alone common/report/log.c
- */
+/* A node that founds a cluster alone: it listens first, and stops if the leader of its old cluster calls later. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,6 @@
 /*
  * Feature levels in a replica: what founds a cluster at which level, what raises it, and what a node does that meets what
  * it does not know.
- *
- * links: @replica_alone common/report/log.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

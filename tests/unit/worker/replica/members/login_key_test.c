@@ -1,8 +1,4 @@
-/*
- * The keys of logins on a follower (docs/decisions/0082).
- *
- * links: @replica_alone common/report/log.c
- */
+/* The keys of logins on a follower (docs/decisions/0082). */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * A node that has lost its state, and the members with it, while the leader is lost too.
- *
- * links: @replica_alone common/report/log.c
- */
+/* A node that has lost its state, and the members with it, while the leader is lost too. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

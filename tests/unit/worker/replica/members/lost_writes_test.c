@@ -1,8 +1,4 @@
-/*
- * A node whose committed log its leader contradicts.
- *
- * links: @replica_alone common/report/log.c
- */
+/* A node whose committed log its leader contradicts. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * Members come and go: what a node that is asked for it sends, and what it answers when.
- *
- * links: @replica_alone common/report/log.c
- */
+/* Members come and go: what a node that is asked for it sends, and what it answers when. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

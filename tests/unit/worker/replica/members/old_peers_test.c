@@ -1,8 +1,4 @@
-/*
- * What a node makes of peers that it refuses because their program is too old.
- *
- * links: @replica_alone common/report/log.c
- */
+/* What a node makes of peers that it refuses because their program is too old. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * Two clusters by accident: what a node says of another cluster's nodes that it meets where it expects its own.
- *
- * links: @replica_alone common/report/log.c
- */
+/* Two clusters by accident: what a node says of another cluster's nodes that it meets where it expects its own. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

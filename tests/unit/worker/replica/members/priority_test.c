@@ -1,8 +1,4 @@
-/*
- * When a follower of a higher priority asks for the leadership, through a replica whose neighbours are played.
- *
- * links: @replica_alone common/report/log.c
- */
+/* When a follower of a higher priority asks for the leadership, through a replica whose neighbours are played. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

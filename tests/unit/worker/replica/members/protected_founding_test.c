@@ -1,7 +1,5 @@
 /*
  * A node with [access] first_admin must serve no stranger: without a cluster, with a log of which nothing is applied, and afterwards.
- *
- * links: @replica_alone common/report/log.c tests/common/hex.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,8 +1,4 @@
-/*
- * Who may take the place of a member, and what a node that is none does with what it is asked.
- *
- * links: @replica_alone common/report/log.c
- */
+/* Who may take the place of a member, and what a node that is none does with what it is asked. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

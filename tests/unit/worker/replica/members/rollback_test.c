@@ -1,8 +1,6 @@
 /*
  * A member whose disk was set back to an earlier copy: what a leader concludes from its hello, and what the member does
  * when it is told.
- *
- * links: @replica_alone common/report/log.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

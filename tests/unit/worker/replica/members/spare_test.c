@@ -1,8 +1,4 @@
-/*
- * The leader's verdict for a damaged member with peer URLs.
- *
- * links: @replica_alone common/report/log.c
- */
+/* The leader's verdict for a damaged member with peer URLs. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * Leadership is handed over by request, through a replica whose neighbours are played.
- *
- * links: @replica_alone common/report/log.c
- */
+/* Leadership is handed over by request, through a replica whose neighbours are played. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

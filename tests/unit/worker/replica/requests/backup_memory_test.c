@@ -1,8 +1,4 @@
-/*
- * When the leader records that the cluster has a backup.
- *
- * links: @replica_alone common/report/log.c
- */
+/* When the leader records that the cluster has a backup. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

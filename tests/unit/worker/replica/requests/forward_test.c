@@ -1,8 +1,4 @@
-/*
- * What nodes ask of each other, and what is answered without any of them.
- *
- * links: @replica_alone common/report/log.c
- */
+/* What nodes ask of each other, and what is answered without any of them. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

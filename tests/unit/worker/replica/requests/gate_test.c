@@ -1,8 +1,4 @@
-/*
- * Access control on a follower that lags or is cut off.
- *
- * links: @replica_alone common/report/log.c
- */
+/* Access control on a follower that lags or is cut off. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * Who gets the state hash, and who a digest of it.
- *
- * links: @replica_alone common/report/log.c
- */
+/* Who gets the state hash, and who a digest of it. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * What a replica says of its health is what a client would get.
- *
- * links: @replica_alone common/report/log.c
- */
+/* What a replica says of its health is what a client would get. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * Reads of revisions that a node does not have.
- *
- * links: @replica_alone common/report/log.c
- */
+/* Reads of revisions that a node does not have. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,9 +1,4 @@
-/*
- * The requests that wait in a replica: stages, numbers and deadlines.
- *
- * links: @buf worker/replica/requests/pending.c worker/replica/requests/flow_accounts.c
- *	worker/replica/requests/writes/pipeline.c common/fair_queue.c common/clock.c
- */
+/* The requests that wait in a replica: stages, numbers and deadlines. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

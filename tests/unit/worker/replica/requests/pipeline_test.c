@@ -1,9 +1,4 @@
-/*
- * The limit of the pipeline of writes, their costs, and the accounts of their clients.
- *
- * links: @kv @log worker/replica/requests/writes/pipeline.c worker/replica/requests/flow_accounts.c
- *	worker/replica/requests/writes/write_cost.c worker/replica/base/slow_entries.c common/err.c common/random.c
- */
+/* The limit of the pipeline of writes, their costs, and the accounts of their clients. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

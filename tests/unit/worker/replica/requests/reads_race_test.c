@@ -1,8 +1,6 @@
 /*
  * Reads that the state lane leaves undone while the loop makes room for results. The lane's thread and the loop's meet
  * at a fixed point, so read_batch.c is compiled into this file.
- *
- * links: @replica_alone !worker/replica/state/read_batch.c common/report/log.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

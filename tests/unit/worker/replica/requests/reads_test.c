@@ -1,8 +1,4 @@
-/*
- * Which reads are done next, and that results take no more memory than they may.
- *
- * links: @replica_alone common/report/log.c
- */
+/* Which reads are done next, and that results take no more memory than they may. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * Renewals while the state lane is busy: which are answered at once, and which wait for the entries before them.
- *
- * links: @replica_alone tests/unit/kept_log.c
- */
+/* Renewals while the state lane is busy: which are answered at once, and which wait for the entries before them. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * Which writes a leader admits beside the room of its members, what it sends to a full one, and what a full one does.
- *
- * links: @replica_alone common/report/log.c
- */
+/* Which writes a leader admits beside the room of its members, what it sends to a full one, and what a full one does. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * Clients take turns in a replica: at writes on the leader and on a follower, at reads, and at the limits of requests.
- *
- * links: @replica_alone common/report/log.c
- */
+/* Clients take turns in a replica: at writes on the leader and on a follower, at reads, and at the limits of requests. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * Clients that ask a node for a lock: in a crowd, with a hang-up, and while their principal changes.
- *
- * links: @replica_alone common/report/log.c
- */
+/* Clients that ask a node for a lock: in a crowd, with a hang-up, and while their principal changes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * The limits of watches, and answers that no honest node gives. The simulator checks their events.
- *
- * links: @replica_alone common/report/log.c -Wl,--wrap=gate_permits_watch
- */
+/* The limits of watches, and answers that no honest node gives. The simulator checks their events. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,8 +1,4 @@
-/*
- * A change of the principals finds every watch whose verdict it alters.
- *
- * links: @kv common/random.c worker/replica/requests/watches/watch_topics.c
- */
+/* A change of the principals finds every watch whose verdict it alters. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * Backups, and the scan that there is one of: a replica whose client asks for one.
- *
- * links: @replica_alone common/report/log.c
- */
+/* Backups, and the scan that there is one of: a replica whose client asks for one. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

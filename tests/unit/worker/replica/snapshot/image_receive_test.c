@@ -1,8 +1,4 @@
-/*
- * A follower that is sent an image of the state: what it takes, what it says, and what is left when something breaks.
- *
- * links: @replica_alone tests/common/kv_drive.c common/report/log.c
- */
+/* A follower that is sent an image of the state: what it takes, what it says, and what is left when something breaks. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * A leader whose log does not reach back to a follower: what it sends, how much at a time, and what it keeps meanwhile.
- *
- * links: @replica_alone tests/unit/kept_log.c
- */
+/* A leader whose log does not reach back to a follower: what it sends, how much at a time, and what it keeps meanwhile. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * What the replica does for its shipper: the present for a heartbeat, the turn at a stop, and the base that a quarantine owes.
- *
- * links: @replica_alone common/report/log.c
- */
+/* What the replica does for its shipper: the present for a heartbeat, the turn at a stop, and the base that a quarantine owes. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * Which syncs a single node makes for its writes, on which lane, and what is left if one of them is never made or fails.
- *
- * links: @replica_alone @value_dir common/report/log.c
- */
+/* Which syncs a single node makes for its writes, on which lane, and what is left if one of them is never made or fails. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

@@ -1,8 +1,4 @@
-/*
- * A single node purges its files. purge_test.c has the value files and the log.
- *
- * links: @replica_alone tests/common/kv_drive.c common/report/log.c
- */
+/* A single node purges its files. purge_test.c has the value files and the log. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>

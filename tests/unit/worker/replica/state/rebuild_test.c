@@ -1,8 +1,4 @@
-/*
- * A node whose state has no record numbers. image_receive_test.c and backup_test.c have images and backups meanwhile.
- *
- * links: @replica_alone tests/common/kv_drive.c common/report/log.c
- */
+/* A node whose state has no record numbers. image_receive_test.c and backup_test.c have images and backups meanwhile. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdint.h>

@@ -1,8 +1,5 @@
 /*
  * Logs that the releases themselves have written replay to the hash that they reported. tests/promises/write_released_log.py adds one.
- *
- * links: @kv @log worker/log/ worker/raft/ worker/replica/state/apply_entry.c tests/common/mem_table.c tests/common/fake_disk.c
- *	common/os/disk.c common/random.c
  */
 #include <glob.h>
 #include <inttypes.h>

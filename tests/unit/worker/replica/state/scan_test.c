@@ -1,8 +1,4 @@
-/*
- * Scans of the state, one after the other.
- *
- * links: @replica_alone tests/unit/kept_log.c
- */
+/* Scans of the state, one after the other. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

@@ -1,8 +1,4 @@
-/*
- * When a replica scrubs its state, and what it does about damage.
- *
- * links: @replica_alone common/report/log.c
- */
+/* When a replica scrubs its state, and what it does about damage. */
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,8 +1,4 @@
-/*
- * The queue to the state lane: which class work has, and that the classes keep their order.
- *
- * links: @replica_alone tests/unit/kept_log.c
- */
+/* The queue to the state lane: which class work has, and that the classes keep their order. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

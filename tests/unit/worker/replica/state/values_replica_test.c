@@ -1,8 +1,6 @@
 /*
  * A single node whose state has value files: their collection, the floor, reads and background work that miss the cache, and the
  * rebuild.
- *
- * links: @replica_alone @value_dir tests/common/kv_drive.c common/report/log.c
  */
 #include <setjmp.h>
 #include <stdarg.h>

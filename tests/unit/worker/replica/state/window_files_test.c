@@ -1,7 +1,3 @@
-/*
- * links: @kv worker/replica/state/window_files.c worker/replica/state/window_dir.c tests/common/few_descriptors.c
- *	tests/common/fake_disk.c common/random.c common/os/disk.c common/os/sync_queue.c common/err.c tests/unit/kept_log.c
- */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>

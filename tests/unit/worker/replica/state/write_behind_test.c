@@ -1,8 +1,4 @@
-/*
- * When the state of a replica commits.
- *
- * links: @replica_alone tests/unit/kept_log.c
- */
+/* When the state of a replica commits. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
