@@ -36,7 +36,7 @@ static inline void rope_copy(struct rope r, size_t skip, size_t size, struct buf
 		const size_t i = n / 2, from = i > 0 ? r.loans[i - 1].at : 0;
 		const size_t to = i < r.loan_count ? r.loans[i].at : r.text.size;
 		const struct bytes part =
-		    n % 2 == 0 ? bytes_of(r.text.data + from, to - from) : blob_bytes(r.loans[i].blob);
+		    n % 2 == 0 ? bytes_between(r.text, from, to) : blob_bytes(r.loans[i].blob);
 		const size_t skipped = skip < part.size ? skip : part.size;
 		const size_t taken = size < part.size - skipped ? size : part.size - skipped;
 

@@ -176,7 +176,7 @@ enum err credentials_check_size(const struct conf *c, struct buf *why)
 
 	conf_encode(c, NULL, &message);
 	size = message.size;
-	explicit_bzero(message.data, size);
+	buf_wipe(&message);
 	buf_free(&message);
 	if (size <= CONFIGURATION_BYTES_MAX)
 		return ERR_OK;

@@ -45,14 +45,12 @@ static int choose_word(const struct settings *s, enum flag_id id, const char *wo
 
 static void redirect_log(const struct settings *s)
 {
-	const struct bytes scheme = bytes_text("file://");
 	struct bytes rest = bytes_text(settings_text(s, FLAG_LOG_OUTPUTS)), first;
 	char *path;
 	int fd;
 
 	addr_next(&rest, &first);
-	if (bytes_begins(first, scheme))
-		first = bytes_of(first.data + scheme.size, first.size - scheme.size);
+	bytes_skip(&first, bytes_text("file://"));
 	path = bytes_dup_text(first);
 	if (rest.size > 0)
 		log_warnx("of --log-outputs, only %s is used", path);

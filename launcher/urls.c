@@ -20,8 +20,7 @@ static bool parse_unix_url(struct bytes text, struct endpoint *out)
 
 	if (!bytes_begins(text, scheme) || text.size == scheme.size)
 		return false;
-	*out = (struct endpoint){ ENDPOINT_UNIX,
-		.bare = bytes_of(text.data + scheme.size, text.size - scheme.size), .has_tls = has_tls };
+	*out = (struct endpoint){ ENDPOINT_UNIX, .bare = bytes_from(text, scheme.size), .has_tls = has_tls };
 	return true;
 }
 
@@ -143,7 +142,7 @@ void urls_widen_wildcard(const struct settings *s, struct endpoint *e)
 	    urls_listen_on_ipv6(s, FLAG_LISTEN_CLIENT_HTTP_URLS, e->addr.port) ||
 	    urls_listen_on_ipv6(s, FLAG_LISTEN_METRICS_URLS, e->addr.port))
 		return;
-	e->bare = bytes_of(e->bare.data + size, e->bare.size - size);
+	e->bare = bytes_from(e->bare, size);
 	e->addr.host[0] = '\0';
 }
 

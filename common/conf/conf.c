@@ -401,7 +401,7 @@ struct conf *conf_copy(const struct conf *c)
 	conf_encode(c, NULL, &message);
 	e = conf_decode(buf_bytes(&message), &copy);
 	assert(e == ERR_OK);
-	explicit_bzero(message.data, message.size);
+	buf_wipe(&message);
 	buf_free(&message);
 	return copy;
 }

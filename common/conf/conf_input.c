@@ -51,15 +51,11 @@ bool conf_input_has_items(const struct conf_option *o)
 
 static void put_clean_item(struct buf *to, struct bytes item, bool member)
 {
-	const uint8_t *equals = member ? memchr(item.data, '=', item.size) : NULL;
-
 	buf_append_text(to, to->size > 0 ? ", " : "");
-	if (equals != NULL) {
-		size_t size = (size_t)(equals - item.data);
-
-		buf_append(to, encoding_strip(bytes_of(item.data, size)));
+	if (member && bytes_has(item, '=')) {
+		buf_append(to, encoding_strip(bytes_cut(&item, '=')));
 		buf_append_text(to, "=");
-		item = encoding_strip(bytes_of(equals + 1, item.size - size - 1));
+		item = encoding_strip(item);
 	}
 	buf_append(to, item);
 }

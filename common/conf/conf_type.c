@@ -327,8 +327,7 @@ static bool put_origin(struct bytes origin, struct buf *to)
 		return false;
 	if (host.size > 0 && host.data[host.size - 1] == '/')
 		host.size--;
-	if (host.size > port.size &&
-	    bytes_equal(bytes_of(host.data + host.size - port.size, port.size), port))
+	if (host.size > port.size && bytes_ends(host, port))
 		host.size -= port.size;
 	buf_printf(to, "%s%s://%.*s", to->size > 0 ? ", " : "", scheme == 7 ? "http" : "https",
 	    (int)host.size, host.data);

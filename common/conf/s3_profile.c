@@ -131,7 +131,7 @@ static bool skip_leading_word(struct bytes *text, const char *word)
 	const bool is_there =
 	    bytes_begins(*text, bytes_text(word)) && (text->size == size || isblank(text->data[size]));
 
-	*text = encoding_strip(is_there ? bytes_of(text->data + size, text->size - size) : *text);
+	*text = encoding_strip(is_there ? bytes_from(*text, size) : *text);
 	return is_there;
 }
 
@@ -167,7 +167,7 @@ static void split_profile_line(struct profile_line *l, size_t indent)
 		return;
 	l->name = bytes_of(l->text.data, size);
 	skip_leading_word(&l->name, "export");
-	l->value = encoding_strip(bytes_of(l->text.data + size + 1, l->text.size - size - 1));
+	l->value = encoding_strip(bytes_from(l->text, size + 1));
 	/* In [services] every setting belongs to a service, even if it has lost its indentation. */
 	if (l->kind != SECTION_SERVICES && indent <= l->service_indent)
 		l->service = (struct bytes){ 0 };
@@ -409,7 +409,7 @@ static struct bytes server_of_address(struct bytes address)
 static bool is_address_in_use(const struct s3_profile *p, struct bytes address)
 {
 	if (p->endpoint == NULL)
-		return memmem(address.data, address.size, AMAZON, strlen(AMAZON)) != NULL;
+		return bytes_contain(address, bytes_text(AMAZON));
 	return bytes_equal(server_of_address(bytes_text(p->endpoint)), server_of_address(address));
 }
 

@@ -13,7 +13,7 @@
 
 static bool has_magic_at(struct bytes head, size_t at, const char *magic)
 {
-	return head.size > at && bytes_begins(bytes_of(head.data + at, head.size - at), bytes_text(magic));
+	return head.size > at && bytes_begins(bytes_from(head, at), bytes_text(magic));
 }
 
 /* A backup has no magic. Its first frame is short, and begins with its size and checksum (worker/kv/image/image.h). */

@@ -8,13 +8,9 @@
 
 bool member_urls_next(struct bytes *urls, struct bytes *url)
 {
-	const uint8_t *comma;
-
 	if (urls->size == 0)
 		return false;
-	comma = memchr(urls->data, ',', urls->size);
-	*url = comma == NULL ? *urls : bytes_of(urls->data, (size_t)(comma - urls->data));
-	*urls = comma == NULL ? (struct bytes){ 0 } : bytes_of(comma + 1, urls->size - url->size - 1);
+	*url = bytes_cut(urls, ',');
 	return true;
 }
 

@@ -237,22 +237,10 @@ char *addr_reachable(const char *text)
 static struct bytes trim_address(struct bytes b)
 {
 	while (b.size > 0 && b.data[0] == ' ')
-		b = bytes_of(b.data + 1, b.size - 1);
+		b = bytes_from(b, 1);
 	while (b.size > 0 && b.data[b.size - 1] == ' ')
 		b.size--;
 	return b;
-}
-
-/* Returns the part of *rest before the first `mark`, and moves *rest behind it. */
-static struct bytes split(struct bytes *rest, char mark)
-{
-	const uint8_t *at = memchr(rest->data, mark, rest->size);
-	size_t size = at == NULL ? rest->size : (size_t)(at - rest->data);
-	size_t used = at == NULL ? size : size + 1;
-	struct bytes first = bytes_of(rest->data, size);
-
-	*rest = bytes_of(rest->data + used, rest->size - used);
-	return trim_address(first);
 }
 
 bool addr_next(struct bytes *list, struct bytes *address)
@@ -260,7 +248,7 @@ bool addr_next(struct bytes *list, struct bytes *address)
 	*list = trim_address(*list);
 	if (list->size == 0)
 		return false;
-	*address = split(list, ',');
+	*address = trim_address(bytes_cut(list, ','));
 	return true;
 }
 
@@ -274,7 +262,7 @@ bool addr_next_member(struct bytes *list, struct bytes *id, struct bytes *addres
 		*id = *address = member;
 		return true;
 	}
-	*id = split(&member, '=');
+	*id = trim_address(bytes_cut(&member, '='));
 	*address = trim_address(member);
 	return true;
 }
@@ -305,7 +293,7 @@ bool endpoint_parse(struct bytes text, struct endpoint *out)
 		out->kind = schemes[i].kind;
 		out->has_scheme = true;
 		out->has_tls = schemes[i].has_tls;
-		out->bare = bytes_of(text.data + prefix.size, text.size - prefix.size);
+		out->bare = bytes_from(text, prefix.size);
 		return out->kind == ENDPOINT_UNIX ? bytes_begins(out->bare, bytes_text("/")) ||
 							bytes_begins(out->bare, bytes_text("./"))
 						  : addr_parse(out->bare, &out->addr);

@@ -50,7 +50,7 @@ char *addr_input_http(struct bytes text)
 	size_t i = 0, size;
 
 	text = unicode_trim(text);
-	if (text.size == 0 || memchr(text.data, '\0', text.size) != NULL)
+	if (text.size == 0 || bytes_has(text, '\0'))
 		return NULL;
 	if (endpoint_parse(text, &e))
 		return bytes_dup_text(text);
@@ -59,5 +59,5 @@ char *addr_input_http(struct bytes text)
 	while ((size = strlen(forms[i].scheme)) > text.size ||
 	       strncasecmp((const char *)text.data, forms[i].scheme, size) != 0)
 		i++;
-	return complete_address(forms[i].scheme, bytes_of(text.data + size, text.size - size), forms[i].port);
+	return complete_address(forms[i].scheme, bytes_from(text, size), forms[i].port);
 }

@@ -1,4 +1,3 @@
-#define _GNU_SOURCE /* memmem */
 #include "common/net/pem.h"
 
 #include <limits.h>
@@ -12,19 +11,14 @@ struct pem_boundaries {
 	unsigned count, first_line;
 };
 
-static bool has_pem_words(struct bytes text, const char *words)
-{
-	return text.size > 0 && memmem(text.data, text.size, words, strlen(words)) != NULL;
-}
-
 static bool looks_like_pem_boundary(struct bytes line)
 {
 	line = unicode_trim(line);
 	if (line.size == 0 || line.data[0] == '#' || line.data[0] == ';' ||
 	    bytes_begins(line, bytes_text("//")))
 		return false;
-	return has_pem_words(line, "--BEGIN") || has_pem_words(line, "--END") ||
-	       has_pem_words(line, "BEGIN CERTIFICATE");
+	return bytes_contain(line, bytes_text("--BEGIN")) || bytes_contain(line, bytes_text("--END")) ||
+	       bytes_contain(line, bytes_text("BEGIN CERTIFICATE"));
 }
 
 /* *line is the number of the last line before the text, and moves on. */
@@ -32,13 +26,10 @@ static struct pem_boundaries count_pem_boundaries(struct bytes text, unsigned *l
 {
 	struct pem_boundaries found = { 0 };
 
-	for (const uint8_t *end; text.size > 0 && (end = memchr(text.data, '\n', text.size)) != NULL;) {
-		const size_t size = (size_t)(end - text.data);
-
+	while (bytes_has(text, '\n')) {
 		++*line;
-		if (looks_like_pem_boundary(bytes_of(text.data, size)) && found.count++ == 0)
+		if (looks_like_pem_boundary(bytes_cut(&text, '\n')) && found.count++ == 0)
 			found.first_line = *line;
-		text = bytes_of(end + 1, text.size - size - 1);
 	}
 	return found;
 }
@@ -70,12 +61,12 @@ static bool copy_pem_blocks(struct bytes text, BIO *in, BIO *out, struct buf *wh
 
 		if ((copied = copy_pem_block(in, out)))
 			passed.size -= BIO_ctrl_pending(in);
-		text = bytes_of(text.data + passed.size, text.size - passed.size);
+		text = bytes_from(text, passed.size);
 		found = count_pem_boundaries(passed, &line);
 		if (found.count == (copied ? 2 : 0))
 			continue;
 		buf_printf(why,
-		    has_pem_words(passed, "Proc-Type:")
+		    bytes_contain(passed, bytes_text("Proc-Type:"))
 			? "line %u " PEM_NEEDS_PASSPHRASE
 			: "line %u belongs to a damaged block; -----BEGIN and -----END need lines of their "
 			  "own, "

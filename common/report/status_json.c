@@ -136,14 +136,9 @@ static void add_place(json_t *document, const struct status_node *n)
 
 bool status_next_warning(struct bytes *left, struct bytes *sentence)
 {
-	const uint8_t *end = left->size == 0 ? NULL : memchr(left->data, '\n', left->size);
-	size_t size;
-
-	if (end == NULL)
+	if (!bytes_has(*left, '\n'))
 		return false;
-	size = (size_t)(end - left->data);
-	*sentence = bytes_of(left->data, size);
-	*left = bytes_of(end + 1, left->size - size - 1);
+	*sentence = bytes_cut(left, '\n');
 	return true;
 }
 

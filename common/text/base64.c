@@ -84,8 +84,7 @@ bool text_base64_decode(struct bytes text, struct buf *to)
 	while (padding < 2 && last[3 - padding] == '=')
 		last[3 - padding++] = 'A';
 	at = buf_reserve(to, text.size / 4 * 3 - padding);
-	for (; text.size > 4 && (group = read_base64_group(text.data)) >= 0;
-	    text = bytes_of(text.data + 4, text.size - 4)) {
+	for (; text.size > 4 && (group = read_base64_group(text.data)) >= 0; text = bytes_from(text, 4)) {
 		*at++ = (uint8_t)(group >> 16);
 		*at++ = (uint8_t)(group >> 8);
 		*at++ = (uint8_t)group;

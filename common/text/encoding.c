@@ -6,9 +6,8 @@
 
 struct bytes encoding_skip_mark(struct bytes text)
 {
-	const struct bytes mark = bytes_text("\ufeff");
-
-	return bytes_begins(text, mark) ? bytes_of(text.data + mark.size, text.size - mark.size) : text;
+	bytes_skip(&text, bytes_text("\ufeff"));
+	return text;
 }
 
 bool encoding_check(struct bytes text, uint64_t line, struct buf *why)
@@ -16,7 +15,7 @@ bool encoding_check(struct bytes text, uint64_t line, struct buf *why)
 	for (size_t at = 0, size; at < text.size; at += size) {
 		uint32_t c;
 
-		if ((size = unicode_read(bytes_of(text.data + at, text.size - at), &c)) == 0 || c == 0) {
+		if ((size = unicode_read(bytes_from(text, at), &c)) == 0 || c == 0) {
 			buf_printf(why,
 			    "line %" PRIu64
 			    " is not UTF-8 (byte 0x%02X); convert it with iconv -f UTF-16 -t UTF-8, "
@@ -36,7 +35,7 @@ bool encoding_read_line(struct bytes *line, uint64_t number, struct buf *why)
 	*line = encoding_skip_mark(*line);
 	line->size -= line->size > 0 && line->data[line->size - 1] == '\n';
 	line->size -= line->size > 0 && line->data[line->size - 1] == '\r';
-	if (line->size == 0 || memchr(line->data, '\r', line->size) == NULL)
+	if (!bytes_has(*line, '\r'))
 		return true;
 	buf_printf(why, "line %" PRIu64 " has a CR without an LF; convert it with mac2unix", number);
 	return false;
@@ -48,7 +47,7 @@ bool encoding_read_lines(struct bytes raw, struct buf *to, struct buf *why)
 		const uint8_t *end = memchr(raw.data, '\n', raw.size);
 		struct bytes line = bytes_of(raw.data, end != NULL ? (size_t)(end - raw.data) + 1 : raw.size);
 
-		raw = bytes_of(raw.data + line.size, raw.size - line.size);
+		raw = bytes_from(raw, line.size);
 		if (!encoding_read_line(&line, number, why))
 			return false;
 		buf_append(to, line);

@@ -20,7 +20,7 @@ void escape_text(struct buf *to, struct bytes text, const char *kept)
 		uint32_t c;
 		bool plain;
 
-		size = unicode_read(bytes_of(text.data + at, text.size - at), &c);
+		size = unicode_read(bytes_from(text, at), &c);
 		plain = size > 0 && c != '\\' && !escape_is_needed(c);
 		if (plain || (size == 1 && c != 0 && strchr(kept, (int)c) != NULL)) {
 			buf_append(to, bytes_of(text.data + at, size));
@@ -35,12 +35,9 @@ void escape_text(struct buf *to, struct bytes text, const char *kept)
 void escape_quoted(struct buf *to, struct bytes text)
 {
 	buf_append_text(to, "\"");
-	for (const uint8_t *quote; text.size > 0 && (quote = memchr(text.data, '"', text.size)) != NULL;) {
-		const size_t before = (size_t)(quote - text.data);
-
-		escape_text(to, bytes_of(text.data, before), "");
+	while (bytes_has(text, '"')) {
+		escape_text(to, bytes_cut(&text, '"'), "");
 		buf_append_text(to, "\\x22");
-		text = bytes_of(quote + 1, text.size - before - 1);
 	}
 	escape_text(to, text, "");
 	buf_append_text(to, "\"");
@@ -61,12 +58,12 @@ void escape_json(struct buf *to, struct bytes json)
 	for (size_t at = 0, size; at < json.size; at += size + (size == 0)) {
 		uint32_t c;
 
-		size = unicode_read(bytes_of(json.data + at, json.size - at), &c);
+		size = unicode_read(bytes_from(json, at), &c);
 		if (size == 0 || c < 0x7f || !escape_is_needed(c))
 			continue;
-		buf_append(to, bytes_of(json.data + from, at - from));
+		buf_append(to, bytes_between(json, from, at));
 		from = at + size;
 		escape_json_character(to, c);
 	}
-	buf_append(to, bytes_of(json.data + from, json.size - from));
+	buf_append(to, bytes_from(json, from));
 }

@@ -19,11 +19,6 @@ struct ini_reader {
 	struct buf section, name, value, literal, comment;
 };
 
-static struct bytes text_from(struct bytes text, size_t at)
-{
-	return bytes_of(text.data + at, text.size - at);
-}
-
 /* Returns the position of the first of these characters, or else the size. */
 static size_t find_any(struct bytes text, const char *marks)
 {
@@ -48,7 +43,7 @@ static struct bytes next_ini_line(struct ini_reader *r)
 {
 	struct bytes line = peek_ini_line(r);
 
-	r->rest = text_from(r->rest, line.size + 1);
+	r->rest = bytes_from(r->rest, line.size + 1);
 	r->line++;
 	return line;
 }
@@ -86,7 +81,7 @@ static size_t find_comment(struct bytes text)
 	for (size_t at = 0, size; at < text.size; at += size + (size == 0)) {
 		uint32_t c;
 
-		size = unicode_read(text_from(text, at), &c);
+		size = unicode_read(bytes_from(text, at), &c);
 		if (after_space &&
 		    (c == ';' || (c == '#' && (at + 1 == text.size || isspace(text.data[at + 1])))))
 			return at;
@@ -100,11 +95,11 @@ static size_t parse_quotation(struct bytes text, struct buf *to)
 {
 	const size_t start = indentation_of(text), before = to->size;
 
-	if (!encoding_begins_with_quote(text_from(text, start)))
+	if (!encoding_begins_with_quote(bytes_from(text, start)))
 		return 0;
 	for (size_t at = start + 1; at < text.size; at++) {
 		if (text.data[at] == text.data[start]) {
-			if (is_blank_or_comment(text_from(text, ++at)))
+			if (is_blank_or_comment(bytes_from(text, ++at)))
 				return at;
 			if (text.data[at] != text.data[start])
 				break;
@@ -124,11 +119,11 @@ static bool parse_ini_value(struct ini_reader *r, struct bytes text)
 	if (quotation == 0)
 		buf_append(&r->value, unicode_trim(bytes_of(text.data, end)));
 	buf_clear(&r->comment);
-	buf_append(&r->comment, unicode_trim(text_from(text, end)));
+	buf_append(&r->comment, unicode_trim(bytes_from(text, end)));
 	for (text.size = end; text.size > 0 && isspace(text.data[text.size - 1]);)
 		text.size--;
 	while (text.size > 0 && isspace(text.data[0]))
-		text = text_from(text, 1);
+		text = bytes_from(text, 1);
 	buf_append(&r->literal, text);
 	return quotation > 0;
 }
@@ -175,7 +170,7 @@ static bool parse_ini_entry(struct ini_reader *r, struct bytes line, struct byte
 	e.name = fold_name(&r->name, bytes_of(text.data, mark));
 	buf_clear(&r->value);
 	buf_clear(&r->literal);
-	e.quoted = parse_ini_value(r, text_from(text, mark + 1));
+	e.quoted = parse_ini_value(r, bytes_from(text, mark + 1));
 	parse_wrapped_lines(r, indentation);
 	e.last_line = r->line;
 	e.value = buf_text(&r->value);
@@ -186,7 +181,7 @@ static bool parse_ini_entry(struct ini_reader *r, struct bytes line, struct byte
 
 static bool parse_ini_line(struct ini_reader *r, struct bytes line, struct buf *why)
 {
-	struct bytes text = text_from(line, indentation_of(line));
+	struct bytes text = bytes_from(line, indentation_of(line));
 	size_t end = find_any(text, "]");
 
 	if (is_blank_or_comment(text))
@@ -200,9 +195,9 @@ static bool parse_ini_line(struct ini_reader *r, struct bytes line, struct buf *
 		    why, "this file has no sections, so remove %.*s", (int)end + 1, (const char *)text.data);
 		return false;
 	}
-	fold_name(&r->section, bytes_of(text.data + 1, end - 1));
-	text = text_from(text, end + 1);
-	text = text_from(text, indentation_of(text));
+	fold_name(&r->section, bytes_between(text, 1, end));
+	text = bytes_from(text, end + 1);
+	text = bytes_from(text, indentation_of(text));
 	if (is_blank_or_comment(text))
 		return true;
 	if (find_any(text, "=[") < text.size || begins_with_option(r, text))
@@ -217,8 +212,8 @@ static void mention_hidden(struct bytes line, struct buf *why)
 {
 	struct buf name = { 0 };
 
-	for (size_t at = 0; at < line.size && name.size == 0; at += find_any(text_from(line, at), "\t") + 1)
-		unicode_find_hidden(bytes_of(line.data + at, find_any(text_from(line, at), "\t")), &name);
+	for (size_t at = 0; at < line.size && name.size == 0; at += find_any(bytes_from(line, at), "\t") + 1)
+		unicode_find_hidden(bytes_of(line.data + at, find_any(bytes_from(line, at), "\t")), &name);
 	if (name.size > 0 && strstr(buf_text(why), buf_text(&name)) == NULL)
 		buf_printf(why, "; the line has %s", buf_text(&name));
 	buf_free(&name);

@@ -22,15 +22,10 @@ struct json_checker {
 	} open[JSON_DEPTH_MOST];
 };
 
-static struct bytes json_from(struct bytes text, size_t at)
-{
-	return bytes_of(text.data + at, text.size - at);
-}
-
 /* Moves to the next token, and returns the text from there on. */
 static struct bytes reach_json_token(struct json_checker *c)
 {
-	const struct bytes rest = json_skip_blanks(json_from(c->text, c->result.end));
+	const struct bytes rest = json_skip_blanks(bytes_from(c->text, c->result.end));
 
 	c->result.end = c->text.size - rest.size;
 	return rest;
@@ -58,7 +53,7 @@ static bool check_json_scalar(struct json_checker *c)
 	const struct bytes rest = reach_json_token(c);
 	const size_t size = rest.size > 0 ? json_token_size(rest) : 0;
 	const bool is_literal_string = size >= 2 && rest.data[0] == '"' && rest.data[size - 1] == '"' &&
-				       text_literal_bytes(json_from(rest, 1)) == size - 2;
+				       text_literal_bytes(bytes_from(rest, 1)) == size - 2;
 	json_error_t error;
 
 	if (size == 0)
@@ -89,7 +84,7 @@ static bool check_json_name(struct json_checker *c)
 
 static struct bytes json_name_at(const struct bytes *text, uint32_t at)
 {
-	return bytes_of(text->data + at, json_token_size(json_from(*text, at)));
+	return bytes_of(text->data + at, json_token_size(bytes_from(*text, at)));
 }
 
 static int compare_json_names(const void *a, const void *b, void *text)

@@ -15,7 +15,7 @@
 struct bytes json_skip_blanks(struct bytes text)
 {
 	while (text.size > 0 && text.data[0] != '\0' && strchr(BLANKS, text.data[0]) != NULL)
-		text = bytes_of(text.data + 1, text.size - 1);
+		text = bytes_from(text, 1);
 	return text;
 }
 
@@ -26,8 +26,7 @@ bool json_begins_with(struct bytes text, char c)
 
 size_t json_string_end(struct bytes text, size_t at)
 {
-	while (at < text.size &&
-	       (at += text_literal_bytes(bytes_of(text.data + at, text.size - at))) < text.size &&
+	while (at < text.size && (at += text_literal_bytes(bytes_from(text, at))) < text.size &&
 	       text.data[at] != '"')
 		at += text.data[at] == '\\' ? 2 : 1;
 	return at;
@@ -75,9 +74,9 @@ const char *json_usual_mistake(struct bytes text, size_t at)
 /* Removes `size` bytes and the white space behind them from *rest, and returns those bytes. */
 static struct bytes cut_json_bytes(struct bytes *rest, size_t size)
 {
-	const struct bytes first = bytes_of(rest->data, MIN(size, rest->size));
+	const struct bytes first = bytes_take(rest, MIN(size, rest->size));
 
-	*rest = json_skip_blanks(bytes_of(rest->data + first.size, rest->size - first.size));
+	*rest = json_skip_blanks(*rest);
 	return first;
 }
 

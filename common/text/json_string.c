@@ -25,22 +25,22 @@ bool text_put_json(struct buf *to, struct bytes text)
 		uint32_t c = text.data[at];
 
 		if (c < ' ' || c == '"' || c == '\\') {
-			buf_append(to, bytes_of(text.data + from, at - from));
+			buf_append(to, bytes_between(text, from, at));
 			put_json_escape(to, (uint8_t)c);
 			from = ++at;
 		} else if (c < 0x7f) {
-			at += text_literal_bytes(bytes_of(text.data + at, text.size - at));
-		} else if ((size = unicode_read(bytes_of(text.data + at, text.size - at), &c)) == 0) {
+			at += text_literal_bytes(bytes_from(text, at));
+		} else if ((size = unicode_read(bytes_from(text, at), &c)) == 0) {
 			to->size = before;
 			return false;
 		} else if (escape_is_needed(c)) {
-			buf_append(to, bytes_of(text.data + from, at - from));
+			buf_append(to, bytes_between(text, from, at));
 			escape_json_character(to, c);
 			from = at += size;
 		} else
 			at += size;
 	}
-	buf_append(to, bytes_of(text.data + from, at - from));
+	buf_append(to, bytes_between(text, from, at));
 	buf_append_text(to, "\"");
 	return true;
 }

@@ -50,8 +50,7 @@ static struct bytes cut_run(struct bytes *text, bool digits)
 
 	while (run.size < text->size && (run.data[run.size] >= '0' && run.data[run.size] <= '9') == digits)
 		run.size++;
-	*text = bytes_of(text->data + run.size, text->size - run.size);
-	return run;
+	return bytes_take(text, run.size);
 }
 
 bool quantity_parse_count(struct bytes text, uint64_t *out)
@@ -75,7 +74,7 @@ static bool parse_amount(struct bytes *text, struct amount *out)
 	if (!quantity_parse_count(cut_run(text, true), &out->whole))
 		return false;
 	if (bytes_begins(*text, bytes_text("."))) {
-		*text = bytes_of(text->data + 1, text->size - 1);
+		*text = bytes_from(*text, 1);
 		if ((out->fraction = cut_run(text, true)).size == 0)
 			return false;
 	}

@@ -39,7 +39,7 @@ bool text_signed_number(struct bytes text, uint64_t *out)
 {
 	if (text.size == 0 || text.data[0] != '-')
 		return text_number(text, out) && *out <= INT64_MAX;
-	if (!text_number(bytes_of(text.data + 1, text.size - 1), out))
+	if (!text_number(bytes_from(text, 1), out))
 		return false;
 	*out = -*out;
 	return *out > INT64_MAX;
@@ -70,7 +70,7 @@ bool text_is_utf8(struct bytes text)
 	uint32_t c;
 
 	for (size_t at = 0; at < text.size; at += size)
-		if ((size = unicode_read(bytes_of(text.data + at, text.size - at), &c)) == 0)
+		if ((size = unicode_read(bytes_from(text, at), &c)) == 0)
 			return false;
 	return true;
 }

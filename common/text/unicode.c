@@ -51,7 +51,7 @@ struct bytes unicode_trim(struct bytes text)
 	struct bytes rest = text;
 
 	for (size_t size; (size = blank_size(rest)) > 0;)
-		rest = bytes_of(rest.data + size, rest.size - size);
+		rest = bytes_from(rest, size);
 	/* The last character has one to four bytes. */
 	for (size_t size = 1; size <= 4 && size <= rest.size; size++)
 		if (blank_size(bytes_of(rest.data + rest.size - size, size)) == size) {
@@ -93,7 +93,7 @@ bool unicode_find_hidden(struct bytes text, struct buf *name)
 	for (size_t at = 0, size; at < text.size; at += size + (size == 0)) {
 		uint32_t c;
 
-		size = unicode_read(bytes_of(text.data + at, text.size - at), &c);
+		size = unicode_read(bytes_from(text, at), &c);
 		if (size > 0 && name_hidden(c) != NULL) {
 			buf_printf(name, "%s (U+%04X)", name_hidden(c), c);
 			return true;

@@ -16,16 +16,11 @@ static int hex_digit(uint8_t c)
 	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
-static bool has_byte(struct bytes text, uint8_t byte)
-{
-	return text.size > 0 && memchr(text.data, byte, text.size) != NULL;
-}
-
 bool text_percent_decode(struct bytes text, bool query, struct buf *to)
 {
 	uint8_t *at = buf_reserve(to, text.size);
 
-	if (!has_byte(text, '%') && !(query && has_byte(text, '+'))) {
+	if (!bytes_has(text, '%') && !(query && bytes_has(text, '+'))) {
 		buf_append(to, text);
 		return true;
 	}
@@ -46,28 +41,13 @@ bool text_percent_decode(struct bytes text, bool query, struct buf *to)
 	return true;
 }
 
-/* Removes and returns the text before the first `mark`, or all of it if there is none. The mark is removed too. */
-static struct bytes cut(struct bytes *text, uint8_t mark)
-{
-	const uint8_t *found = text->size > 0 ? memchr(text->data, mark, text->size) : NULL;
-	struct bytes first = *text;
-
-	if (found == NULL) {
-		*text = bytes_of(text->data + text->size, 0);
-		return first;
-	}
-	first.size = (size_t)(found - text->data);
-	*text = bytes_of(found + 1, text->size - first.size - 1);
-	return first;
-}
-
 bool text_query_next(struct bytes *query, struct bytes *name, struct bytes *value)
 {
 	while (query->size > 0) {
-		*value = cut(query, '&');
+		*value = bytes_cut(query, '&');
 		if (value->size == 0)
 			continue;
-		*name = cut(value, '=');
+		*name = bytes_cut(value, '=');
 		return true;
 	}
 	return false;

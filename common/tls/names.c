@@ -35,7 +35,7 @@ bool tls_names_any(struct x509_st *certificate, const char *names)
 
 	while (addr_next(&list, &name)) {
 		if (bytes_begins(name, bytes_text("*.")))
-			name = bytes_of(name.data + 1, name.size - 1);
+			name = bytes_from(name, 1);
 		if (bytes_equal(name, bytes_text("*")) || has_alternative_name(certificate, name))
 			return true;
 	}

@@ -1,4 +1,3 @@
-#define _GNU_SOURCE /* memmem */
 #include <openssl/err.h>
 #include <string.h>
 
@@ -18,7 +17,7 @@ bool tls_is_self_made(const struct conf_file *f)
 	X509_NAME *name = tls_new_subject(ORGANIZATION, NULL);
 	const bool is_made = x != NULL && X509_NAME_cmp(X509_get_subject_name(x), name) == 0 &&
 			     X509_NAME_cmp(X509_get_issuer_name(x), name) == 0 &&
-			     memmem(f->content.data, f->content.size, KEY_LABEL, strlen(KEY_LABEL)) == NULL;
+			     !bytes_contain(buf_bytes(&f->content), bytes_text(KEY_LABEL));
 
 	X509_NAME_free(name);
 	X509_free(x);

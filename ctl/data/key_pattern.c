@@ -57,8 +57,7 @@ static bool matches_key_pattern(const struct key_pattern *p, struct bytes key)
 			return false;
 		at = (size_t)(found - key.data) + p->parts[i].size;
 	}
-	return key.size - at >= last.size &&
-	       bytes_equal(bytes_of(key.data + key.size - last.size, last.size), last);
+	return bytes_ends(bytes_from(key, at), last);
 }
 
 bool key_patterns_match(const struct key_patterns *p, struct bytes key)

@@ -1,4 +1,3 @@
-#define _GNU_SOURCE /* memmem */
 #include "ctl/data/kubernetes_object.h"
 
 #include <string.h>
@@ -97,10 +96,9 @@ struct kubernetes_object kubernetes_object_read(struct bytes value)
 	const struct bytes magic = bytes_of(PROTOBUF_MAGIC, sizeof(PROTOBUF_MAGIC));
 	struct kubernetes_object o = { 0 };
 
-	if (bytes_begins(value, magic))
-		return read_protobuf_object(bytes_of(value.data + magic.size, value.size - magic.size));
-	if (bytes_begins(value, bytes_text("{")) &&
-	    memmem(value.data, value.size, JSON_MEMBER, strlen(JSON_MEMBER)) != NULL)
+	if (bytes_skip(&value, magic))
+		return read_protobuf_object(value);
+	if (bytes_begins(value, bytes_text("{")) && bytes_contain(value, bytes_text(JSON_MEMBER)))
 		return read_json_object(value);
 	if (bytes_begins(value, bytes_text(ENCRYPTED_MAGIC)))
 		buf_append_text(&o.title, "encrypted");

@@ -162,8 +162,7 @@ static void show_comparison(long long keys)
 static bool select_key(struct revert_plan *p, struct bytes key)
 {
 	const bool is_selected =
-	    p->namespace.size == 0 ||
-	    kubernetes_key_is_in(bytes_of(key.data + p->key.size, key.size - p->key.size), p->namespace);
+	    p->namespace.size == 0 || kubernetes_key_is_in(bytes_from(key, p->key.size), p->namespace);
 
 	p->matches += is_selected;
 	return is_selected;

@@ -38,7 +38,7 @@ static void show_excerpt(FILE *to, struct bytes text, size_t start, size_t least
 	while (is_inside_character(text, end))
 		end++;
 	fputc('"', to);
-	output_escaped(to, bytes_of(text.data + start, end - start));
+	output_escaped(to, bytes_between(text, start, end));
 	fputs(end < text.size && text.data[end] != '\n' ? "\"..." : "\"", to);
 }
 

@@ -72,7 +72,7 @@ static enum err copy_some_leases(struct etcd_client *client, struct copy *c, str
 	for (size_t i = 0; e == ERR_OK && i < count && receive_granted_ttl(calls[i], &ttl_s); i++) {
 		if (ttl_s != 0)
 			e = copy_lease(c, (int64_t)wire_load_u64(ids->data), ttl_s);
-		*ids = bytes_of(ids->data + ID_BYTES, ids->size - ID_BYTES);
+		*ids = bytes_from(*ids, ID_BYTES);
 	}
 	for (size_t i = 0; i < count; i++)
 		etcd_call_end(calls[i]);

@@ -176,9 +176,9 @@ static bool read_settings(struct document_reader *r, struct bytes object, bool i
 
 static struct bytes cut_document_object(struct bytes *text, size_t size)
 {
-	const struct bytes object = bytes_of(text->data, size);
+	const struct bytes object = bytes_take(text, size);
 
-	*text = unicode_trim(bytes_of(text->data + size, text->size - size));
+	*text = unicode_trim(*text);
 	return object;
 }
 

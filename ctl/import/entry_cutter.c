@@ -59,7 +59,7 @@ enum cut_result entry_cutter_next(struct entry_cutter *a, struct bytes *piece, b
 
 	while (result == CUT_INCOMPLETE && piece->size > 0) {
 		result = scan_array_byte(a, piece->data[0], why);
-		*piece = bytes_of(piece->data + 1, piece->size - 1);
+		*piece = bytes_from(*piece, 1);
 	}
 	if (result != CUT_INCOMPLETE || !last || a->place == CUTTER_OUTSIDE)
 		return result;

@@ -26,7 +26,7 @@ static struct bytes take_settings_token(struct settings_walk *w)
 {
 	const struct bytes token = bytes_of(w->rest.data, json_token_size(w->rest));
 
-	w->rest = json_skip_blanks(bytes_of(token.data + token.size, w->rest.size - token.size));
+	w->rest = json_skip_blanks(bytes_from(w->rest, token.size));
 	return token;
 }
 
@@ -52,8 +52,7 @@ static void name_setting(struct settings_walk *w, struct bytes name)
 
 static bool begins_with_member(struct bytes value)
 {
-	return json_begins_with(value, '{') &&
-	       json_begins_with(json_skip_blanks(bytes_of(value.data + 1, value.size - 1)), '"');
+	return json_begins_with(value, '{') && json_begins_with(json_skip_blanks(bytes_from(value, 1)), '"');
 }
 
 bool settings_walk_next(struct settings_walk *w)

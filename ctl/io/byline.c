@@ -20,7 +20,7 @@ static void put_author_name(struct buf *to, const char *issuer, struct bytes nam
 	if (*issuer != '\0' && name.size > 2 && name.data[0] == 'x' && isxdigit(name.data[1]) &&
 	    isxdigit(name.data[2])) {
 		buf_append_text(to, "\\x78");
-		name = bytes_of(name.data + 1, name.size - 1);
+		name = bytes_from(name, 1);
 	}
 	escape_text(to, name, "");
 }

@@ -74,7 +74,7 @@ static struct bytes read_input_ahead(struct text_input *in)
 
 bool input_text_line(struct text_input *in, struct buf *why)
 {
-	struct bytes fresh = bytes_of(in->ahead.data + in->used, in->ahead.size - in->used);
+	struct bytes fresh = buf_bytes_from(&in->ahead, in->used);
 	const uint8_t *end;
 
 	while ((end = fresh.size > 0 ? memchr(fresh.data, '\n', fresh.size) : NULL) == NULL && !in->ended)
@@ -98,7 +98,7 @@ struct bytes input_text_piece(struct text_input *in)
 
 	if (!in->ended)
 		read_input_ahead(in);
-	piece = bytes_of(in->ahead.data + in->used, in->ahead.size - in->used);
+	piece = buf_bytes_from(&in->ahead, in->used);
 	in->used = in->ahead.size;
 	return piece;
 }

@@ -8,7 +8,7 @@ bool slash_hint_choose(struct bytes prefix, struct buf *similar)
 	if (prefix.size == 0)
 		return false;
 	if (prefix.data[0] == '/') {
-		buf_append(similar, bytes_of(prefix.data + 1, prefix.size - 1));
+		buf_append(similar, bytes_from(prefix, 1));
 	} else {
 		buf_append_text(similar, "/");
 		buf_append(similar, prefix);

@@ -95,8 +95,7 @@ static void draw_tree_folder(struct tree *t, struct bytes prefix, size_t known, 
 		if (option_wants_json())
 			doc_print(stdout, entry);
 		else
-			draw_tree_entry(
-			    t, entry, bytes_of(name.data + known, name.size - known), next == NULL);
+			draw_tree_entry(t, entry, buf_bytes_from(&name, known), next == NULL);
 		if (--t->left > 0 && folder && depth < t->depth_most) {
 			buf_append_text(&t->margin, t->lines->below[next == NULL]);
 			draw_tree_folder(t, buf_bytes(&name), name.size, depth + 1);

@@ -10,12 +10,12 @@ static unsigned weight_of(struct bytes parameters)
 	unsigned weight = 0, unit = WEIGHT_MOST;
 	struct bytes q;
 
-	for (; parameters.size > 0; parameters = bytes_of(parameters.data + 1, parameters.size - 1))
+	for (; parameters.size > 0; parameters = bytes_from(parameters, 1))
 		if (parameters.size >= 3 && text_is(bytes_of(parameters.data, 2), "q="))
 			break;
 	if (parameters.size == 0)
 		return WEIGHT_MOST;
-	q = bytes_of(parameters.data + 2, parameters.size - 2);
+	q = bytes_from(parameters, 2);
 	for (size_t i = 0; i < q.size && unit > 0; i++) {
 		if (q.data[i] >= '0' && q.data[i] <= '9') {
 			weight += unit * (unsigned)(q.data[i] - '0');
@@ -38,10 +38,10 @@ static bool take_media_range(struct bytes *list, struct bytes *type, struct byte
 	for (semicolon = 0; semicolon < size && list->data[semicolon] != ';';)
 		semicolon++;
 	*type = text_trim(bytes_of(list->data, semicolon));
-	*parameters = bytes_of(list->data + semicolon, size - semicolon);
+	*parameters = bytes_between(*list, semicolon, size);
 	if (size < list->size)
 		size++;
-	*list = bytes_of(list->data + size, list->size - size);
+	*list = bytes_from(*list, size);
 	return true;
 }
 

@@ -14,7 +14,7 @@ struct tags {
 
 static struct bytes skip_tag_bytes(struct bytes text, size_t size)
 {
-	return text_trim(bytes_of(text.data + size, text.size - size));
+	return text_trim(bytes_from(text, size));
 }
 
 /* Removes one element from the front of the list. A tag may contain commas. */
@@ -34,8 +34,8 @@ static bool parse_entity_tag(struct bytes *list, bool weak_matches, struct tags 
 		close++;
 	if (close >= list->size || list->data[open] != '"' || list->data[close] != '"')
 		return false;
-	if ((!weak || weak_matches) &&
-	    text_number(bytes_of(list->data + open + 1, close - open - 1), &revision) && revision > 0)
+	if ((!weak || weak_matches) && text_number(bytes_between(*list, open + 1, close), &revision) &&
+	    revision > 0)
 		wire_put_u64(&to->revisions, revision);
 	*list = skip_tag_bytes(*list, close + 1);
 	return true;

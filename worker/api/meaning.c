@@ -1,4 +1,3 @@
-#define _GNU_SOURCE /* memmem */
 #include "worker/api/meaning.h"
 
 #include <stdio.h>
@@ -381,8 +380,7 @@ static bool body_has_name(struct bytes body, const char *name)
 
 	snprintf(member, sizeof(member), "\"%s\"", name);
 	snprintf(field, sizeof(field), "&%s=", name);
-	return memmem(body.data, body.size, member, strlen(member)) != NULL ||
-	       memmem(body.data, body.size, field, strlen(field)) != NULL ||
+	return bytes_contain(body, bytes_text(member)) || bytes_contain(body, bytes_text(field)) ||
 	       bytes_begins(body, bytes_text(field + 1));
 }
 
@@ -412,7 +410,7 @@ enum err meaning_check_unused_body(struct operation *op, struct bytes body, uint
 	if (body.size > UNUSED_BODY_SEARCHED_MAX)
 		body.size = UNUSED_BODY_SEARCHED_MAX;
 	/* In UTF-16 the search would miss a condition. */
-	if (body.size > 0 && memchr(body.data, '\0', body.size) != NULL)
+	if (bytes_has(body, '\0'))
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "this route takes no body, and this one is not UTF-8");
 	return check_unused_text(op, encoding_skip_mark(body), takes);

@@ -118,7 +118,7 @@ static bool parse_fence(struct bytes text, struct buf *name, uint64_t *token)
 	while (at > 0 && text.data[at - 1] != '=')
 		at--;
 	return at > 0 && text_percent_decode(bytes_of(text.data, at - 1), false, name) &&
-	       text_number(bytes_of(text.data + at, text.size - at), token) && *token > 0;
+	       text_number(bytes_from(text, at), token) && *token > 0;
 }
 
 enum err meaning_add_fence(struct operation *op, const struct request *q)

@@ -15,10 +15,9 @@ static bool fits(const char *pattern, struct bytes path, struct bytes *rest)
 
 	if (*star == '*' ? path.size < before + after : path.size != before)
 		return false;
-	if (!bytes_begins(path, bytes_of(pattern, before)) ||
-	    !bytes_equal(bytes_of(path.data + path.size - after, after), bytes_of(behind, after)))
+	if (!bytes_begins(path, bytes_of(pattern, before)) || !bytes_ends(path, bytes_of(behind, after)))
 		return false;
-	*rest = bytes_of(path.data + before, path.size - before - after);
+	*rest = bytes_between(path, before, path.size - after);
 	return true;
 }
 

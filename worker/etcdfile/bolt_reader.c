@@ -241,7 +241,7 @@ static void on_listed_bucket(void *arg, struct bytes name, struct bytes value)
 	if (bucket.root != 0)
 		walk_bolt_page(&s->rows, bucket.root);
 	else if (value.size >= sizeof(bucket) + sizeof(struct bolt_head))
-		walk_bolt_node(&s->rows, bytes_of(value.data + sizeof(bucket), value.size - sizeof(bucket)));
+		walk_bolt_node(&s->rows, bytes_from(value, sizeof(bucket)));
 	else
 		work_fail(s->rows.bolt->work, ERR_DAMAGED, "its bucket %s is truncated", s->name);
 }

@@ -21,7 +21,7 @@ static bool read_person(const struct kv_command *command, struct kv_person *out)
 
 	kv_person_get(&r, out);
 	return reader_done(&r) && out->issuer.size <= KV_NAME_BYTES_MAX && out->name.size > 0 &&
-	       out->name.size <= KV_USER_NAME_BYTES_MAX && memchr(out->name.data, 0, out->name.size) == NULL;
+	       out->name.size <= KV_USER_NAME_BYTES_MAX && !bytes_has(out->name, 0);
 }
 
 static enum err check_command(const struct kv *kv, struct bytes encoded, struct kv_command *out)
@@ -95,7 +95,7 @@ static enum err apply_once(struct kv *kv, struct token_use *use, struct bytes tx
 	e = run_txn(kv, txn, entry, result, &done);
 	if (e != ERR_OK || !done)
 		return e;
-	return tokens_remember(kv, use, bytes_of(result->data + start, result->size - start), changes);
+	return tokens_remember(kv, use, buf_bytes_from(result, start), changes);
 }
 
 /* The name is stored, because the number of a deleted principal means nothing. A node and the anonymous principal are no authors. */

@@ -70,7 +70,7 @@ static struct kv_hash hash_record(enum kv_table table, struct bytes key, struct 
 	end = (size_t)(byline.data - head.data) + byline.size;
 	return hash_parts(table,
 	    (const struct bytes[]){ key, bytes_of(head.data, at + 1), bytes_of(nameless, sizeof(nameless)),
-		bytes_of(head.data + end, head.size - end), rest },
+		bytes_from(head, end), rest },
 	    5);
 }
 

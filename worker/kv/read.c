@@ -145,7 +145,7 @@ static void move_result(struct buf *from, size_t start, struct buf *to)
 	if (start == 0) {
 		buf_move(to, from);
 	} else {
-		buf_append(to, bytes_of(from->data + start, from->size - start));
+		buf_append(to, buf_bytes_from(from, start));
 		from->size = start;
 	}
 }

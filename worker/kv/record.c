@@ -171,7 +171,7 @@ struct bytes record_find_byline(struct bytes record, size_t *tag_at)
 		left -= record.data[at] < 0x80;
 	if (at >= record.size || record.data[at] != ATTRIBUTE_BYLINE)
 		return (struct bytes){ NULL, 0 };
-	r = reader_of(bytes_of(record.data + at + 1, record.size - at - 1));
+	r = reader_of(bytes_from(record, at + 1));
 	byline = get_counted(&r);
 	*tag_at = at;
 	return r.bad ? (struct bytes){ NULL, 0 } : byline;

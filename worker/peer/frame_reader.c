@@ -86,7 +86,7 @@ static enum frame_input_kind parse_next_frame(struct frame_reader *f, union fram
 	const size_t most = f->has_hello ? PEER_FRAME_BYTES_TAKEN : HELLO_BYTES_MOST;
 
 	while (f->joined.size == 0) {
-		struct bytes in = bytes_of(f->in.data + f->parsed, f->in.size - f->parsed), frame;
+		struct bytes in = buf_bytes_from(&f->in, f->parsed), frame;
 
 		switch (frame_get(in, most, &frame)) {
 		case FRAME_WHOLE:

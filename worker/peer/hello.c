@@ -13,8 +13,7 @@ static bool malformed(const struct peer_hello *h)
 
 	/* Texts are kept as strings, so one with a NUL would later pass for a shorter one. */
 	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
-		if (texts[i].size > PEER_TEXT_BYTES_MAX ||
-		    (texts[i].size > 0 && memchr(texts[i].data, '\0', texts[i].size) != NULL))
+		if (texts[i].size > PEER_TEXT_BYTES_MAX || bytes_has(texts[i], '\0'))
 			return true;
 	for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++)
 		if (counters[i] > RAFT_COUNTER_MAX)

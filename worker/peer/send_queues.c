@@ -151,7 +151,7 @@ void parts_drop(struct frame_parts *p, struct bytes whole)
 
 bool parts_take(struct frame_parts *p, struct bytes piece, struct bytes *whole)
 {
-	struct reader r = reader_of(bytes_of(piece.data + 1, piece.size - 1));
+	struct reader r = reader_of(bytes_from(piece, 1));
 	struct peer_piece m;
 	struct buf *b;
 

@@ -21,7 +21,7 @@ struct send_buffer {
 /* Borrows the bytes that were not taken yet. */
 static inline struct bytes send_buffer_rest(const struct send_buffer *f)
 {
-	return bytes_of(f->all.data + f->from, f->all.size - f->from);
+	return buf_bytes_from(&f->all, f->from);
 }
 
 /* Takes this many from the front. */

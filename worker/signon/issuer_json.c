@@ -110,7 +110,7 @@ static bool take_key_source(struct issuer_draft *d)
 		return refuse_member(
 		    d, "keys_url", "must be an https URL, or an http URL of a loopback address");
 	if ((is->client_id.size > 0 || (!has_keys && is->keys_url.size == 0)) &&
-	    (issuer_url_judge(is->url) == URL_UNSAFE || memchr(is->url.data, '?', is->url.size) != NULL))
+	    (issuer_url_judge(is->url) == URL_UNSAFE || bytes_has(is->url, '?')))
 		return refuse_member(d, "issuer",
 		    "must be an https URL without a query, or an http URL of a loopback address; any "
 		    "other needs keys or keys_url, and no client_id");
@@ -130,7 +130,7 @@ static bool take_scopes(struct issuer_draft *d)
 		const json_t *scope = json_array_get(list, i);
 		const struct bytes text = bytes_of(json_string_value(scope), json_string_length(scope));
 
-		if (!is_clean_text(text) || memchr(text.data, ' ', text.size) != NULL)
+		if (!is_clean_text(text) || bytes_has(text, ' '))
 			return refuse_member(
 			    d, "scopes", "must have each scope as a string of its own, without blanks");
 		has_openid |= bytes_equal(text, bytes_text("openid"));

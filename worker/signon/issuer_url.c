@@ -46,7 +46,7 @@ enum url_safety issuer_url_judge(struct bytes url)
 	for (size_t i = origin; i < url.size; i++)
 		if (url.data[i] <= ' ' || url.data[i] > '~' || url.data[i] == '\\' || url.data[i] == '#')
 			return URL_UNSAFE;
-	if (is_loopback_authority(bytes_of(url.data + scheme, origin - scheme)))
+	if (is_loopback_authority(bytes_between(url, scheme, origin)))
 		return URL_LOOPBACK;
 	return scheme == strlen("https://") ? URL_HTTPS : URL_UNSAFE;
 }

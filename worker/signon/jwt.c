@@ -38,17 +38,11 @@ struct bytes jwt_text(const json_t *object, const char *name)
 /* Takes the text up to the next dot, and that dot, off *rest. NULL: there is none, or the part is no object. */
 static json_t *take_jwt_part(struct bytes *rest)
 {
-	const uint8_t *dot = rest->size > 0 ? memchr(rest->data, '.', rest->size) : NULL;
 	struct buf decoded = { 0 };
 	json_t *object = NULL;
-	size_t size;
 
-	if (dot == NULL)
-		return NULL;
-	size = (size_t)(dot - rest->data);
-	if (jwt_decode_base64(bytes_of(rest->data, size), &decoded))
+	if (bytes_has(*rest, '.') && jwt_decode_base64(bytes_cut(rest, '.'), &decoded))
 		object = jwt_parse_object(buf_bytes(&decoded));
-	*rest = bytes_of(dot + 1, rest->size - size - 1);
 	buf_free(&decoded);
 	return object;
 }

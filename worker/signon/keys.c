@@ -164,7 +164,7 @@ static bool take_key_number(const json_t *jwk, const char *name, size_t size, st
 		text.size--;
 	good = text.size > 0 && jwt_decode_base64(text, &decoded);
 	for (number = buf_bytes(&decoded); number.size > size && number.data[0] == 0;)
-		number = bytes_of(number.data + 1, number.size - 1);
+		number = bytes_from(number, 1);
 	good = good && (size == 0 || number.size <= size);
 	if (good && size > number.size)
 		buf_extend(to, size - number.size);
@@ -297,7 +297,7 @@ bool keys_are_certificates(struct bytes pem)
 	size_t blocks = 0, certificates = 0;
 
 	for (size_t at = 0; at < pem.size; at++)
-		blocks += bytes_begins(bytes_of(pem.data + at, pem.size - at), begin);
+		blocks += bytes_begins(bytes_from(pem, at), begin);
 	for (X509 *one; text != NULL && (one = read_next_certificate(text)) != NULL; certificates++)
 		X509_free(one);
 	BIO_free(text);

@@ -44,7 +44,7 @@ static struct bytes find_unexpected(struct bytes text, const json_error_t *error
 
 	if (size == 0 || size > end || end > text.size || !isprint(text.data[end - size]))
 		return bytes_of(NULL, 0);
-	return bytes_of(text.data + end - size, text.size - end + size);
+	return bytes_from(text, end - size);
 }
 
 /* Go reads a word that begins like a literal as far as it fits. `rest` is the text from that word on. */

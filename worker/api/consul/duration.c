@@ -18,7 +18,7 @@ static int64_t parse_duration_unit(struct bytes text, size_t *at)
 	while (*at < text.size && text.data[*at] != '.' && !is_digit_at(text, *at))
 		++*at;
 	for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
-		if (bytes_equal(bytes_of(text.data + begin, *at - begin), bytes_text(units[i].name)))
+		if (bytes_equal(bytes_between(text, begin, *at), bytes_text(units[i].name)))
 			return units[i].ns;
 	return 0;
 }

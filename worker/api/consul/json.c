@@ -51,17 +51,17 @@ void consul_put_string(struct buf *to, struct bytes text)
 	buf_append_text(to, "\"");
 	for (size_t at = 0; at < text.size;) {
 		uint32_t c;
-		size_t size = unicode_read(bytes_of(text.data + at, text.size - at), &c);
+		size_t size = unicode_read(bytes_from(text, at), &c);
 
 		if (size == 0 || !is_literal_in_json(c)) {
-			buf_append(to, bytes_of(text.data + written, at - written));
+			buf_append(to, bytes_between(text, written, at));
 			put_go_escape(to, size == 0 ? 0xfffd : c);
 			written = at + MAX(size, 1);
 		}
 		at += MAX(size, 1);
 	}
 	if (written < text.size)
-		buf_append(to, bytes_of(text.data + written, text.size - written));
+		buf_append(to, bytes_from(text, written));
 	buf_append_text(to, "\"");
 }
 
@@ -119,7 +119,7 @@ void consul_put_indented(struct buf *to, struct bytes json, unsigned *depth)
 			begin_indented_line(to, *depth);
 		else if (mark == ':')
 			buf_append_text(to, " ");
-		json = bytes_of(json.data + size, json.size - size);
+		json = bytes_from(json, size);
 	}
 }
 
@@ -143,7 +143,7 @@ bool consul_is_printable(struct bytes text)
 {
 	for (size_t at = 0; at < text.size;) {
 		uint32_t c;
-		size_t size = unicode_read(bytes_of(text.data + at, text.size - at), &c);
+		size_t size = unicode_read(bytes_from(text, at), &c);
 
 		if (size > 0 && !is_printable_character(c))
 			return false;
@@ -157,7 +157,7 @@ void consul_put_quoted(struct buf *to, struct bytes text)
 	buf_append_text(to, "\"");
 	for (size_t at = 0; at < MIN(text.size, QUOTED_BYTES_MAX);) {
 		uint32_t c;
-		size_t size = unicode_read(bytes_of(text.data + at, text.size - at), &c);
+		size_t size = unicode_read(bytes_from(text, at), &c);
 
 		if (c == '"' || c == '\\')
 			buf_printf(to, "\\%c", (char)c);

@@ -44,7 +44,7 @@ static void put_clean_path(struct buf *to, struct bytes path)
 
 		for (end = at; end < path.size && path.data[end] != '/';)
 			end++;
-		name = bytes_of(path.data + at, end - at);
+		name = bytes_between(path, at, end);
 		if (bytes_equal(name, bytes_text(".."))) {
 			while (to->size > 0 && to->data[--to->size] != '/')
 				continue;

@@ -42,7 +42,7 @@ static struct bytes decode_part(struct query_pairs *p, const uint8_t *from, cons
 	size_t before = decoded.size;
 
 	p->malformed |= !text_percent_decode(bytes_of(from, (size_t)(to - from)), true, &decoded);
-	return bytes_of(decoded.data + before, decoded.size - before);
+	return buf_bytes_from(&decoded, before);
 }
 
 /* Skips the token, so that it is neither copied nor shown. */
@@ -103,7 +103,7 @@ static enum err check_tenant(const struct request *q, struct operation *op, cons
 /* Consul's early versions split a query at a semicolon, and later ones do not. Either guess could drop a `cas` or add a `recurse`. */
 enum err consul_check_separators(const struct request *q, struct operation *op)
 {
-	if (q->query.size == 0 || memchr(q->query.data, ';', q->query.size) == NULL)
+	if (!bytes_has(q->query, ';'))
 		return ERR_OK;
 	return consul_refuse(
 	    op, 500, "invalid semicolon separator in query; separate parameters with &, or write %%3B");

@@ -43,15 +43,14 @@ static struct bytes split_duration_part(struct bytes *text, bool number)
 	while (part.size < text->size &&
 	       (isdigit(text->data[part.size]) || text->data[part.size] == '.') == number)
 		part.size++;
-	*text = bytes_of(text->data + part.size, text->size - part.size);
-	return part;
+	return bytes_take(text, part.size);
 }
 
 /* Appends Go's sentence about a text that is no duration. */
 static void put_duration_mistake(struct buf *to, struct bytes text)
 {
 	bool sign = text.size > 0 && (text.data[0] == '-' || text.data[0] == '+');
-	struct bytes rest = bytes_of(text.data + sign, text.size - sign);
+	struct bytes rest = bytes_from(text, sign);
 	struct buf one = { 0 };
 	size_t start = to->size;
 	int64_t ns;

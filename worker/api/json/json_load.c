@@ -34,7 +34,7 @@ void json_load_init(void)
 
 static bool is_member_name(struct bytes text, size_t behind)
 {
-	return json_begins_with(json_skip_blanks(bytes_of(text.data + behind, text.size - behind)), ':');
+	return json_begins_with(json_skip_blanks(bytes_from(text, behind)), ':');
 }
 
 /* Returns false if there is nothing to lift. */
@@ -48,19 +48,19 @@ static bool lift_literals(struct json_lift *l)
 
 		if (text.data[at] != '"')
 			continue;
-		s.size = text_literal_bytes(bytes_of(text.data + s.at, text.size - s.at));
+		s.size = text_literal_bytes(bytes_from(text, s.at));
 		if ((at = json_string_end(text, s.at + s.size)) >= text.size || is_member_name(text, at + 1))
 			continue;
 		if (at != s.at + s.size || s.size < LIFTED_BYTES_LEAST) {
 			s.size = 0;
 		} else {
-			buf_append(&l->rest, bytes_of(text.data + copied, s.at - copied));
+			buf_append(&l->rest, bytes_between(text, copied, s.at));
 			copied = at;
 		}
 		buf_append(&l->literals, bytes_of(&s, sizeof(s)));
 	}
 	if (copied > 0)
-		buf_append(&l->rest, bytes_of(text.data + copied, text.size - copied));
+		buf_append(&l->rest, bytes_from(text, copied));
 	return copied > 0;
 }
 

@@ -17,7 +17,7 @@ void key_error(const struct answer *a, struct response *out)
 
 enum err key_take_segment(struct bytes rest, struct operation *op)
 {
-	if (memchr(rest.data, '/', rest.size) != NULL || !text_percent_decode(rest, false, &op->key))
+	if (bytes_has(rest, '/') || !text_percent_decode(rest, false, &op->key))
 		return operation_refuse(op, ERR_BAD_REQUEST, "the key must be one segment of the path");
 	return ERR_OK;
 }

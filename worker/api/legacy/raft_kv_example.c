@@ -30,7 +30,7 @@ static void error(const struct answer *a, struct response *out)
 /* The key is one segment of the path. */
 static enum err take_example_key(struct bytes rest, struct operation *op)
 {
-	if (memchr(rest.data, '/', rest.size) != NULL)
+	if (bytes_has(rest, '/'))
 		return operation_refuse(op, ERR_NOT_FOUND, "there is no such path");
 	if (!text_percent_decode(rest, false, &op->key))
 		return operation_refuse(

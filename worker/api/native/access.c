@@ -26,7 +26,7 @@ static enum err take_principal_name(struct operation *op, struct bytes rest)
 static enum err take_certificate_name(struct operation *op, json_t *member, struct bytes *name)
 {
 	*name = field_text(member);
-	if (member != NULL && (name->size == 0 || memchr(name->data, '\0', name->size) != NULL))
+	if (member != NULL && (name->size == 0 || bytes_has(*name, '\0')))
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "certificate must be a name in a client certificate");
 	if (name->size > KV_CERTIFICATE_BYTES_MAX)

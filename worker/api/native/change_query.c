@@ -14,8 +14,8 @@ bool change_query_parse_id(struct bytes id, uint64_t *revision, uint32_t *part)
 	if (!text_number(bytes_of(id.data, dot), revision) || *revision > INT64_MAX)
 		return false;
 	/* The first change has revision 2. */
-	if (dot < id.size && (!text_number(bytes_of(id.data + dot + 1, id.size - dot - 1), &number) ||
-				 number == 0 || number > UINT32_MAX || *revision < 2))
+	if (dot < id.size && (!text_number(bytes_from(id, dot + 1), &number) || number == 0 ||
+				 number > UINT32_MAX || *revision < 2))
 		return false;
 	*part = (uint32_t)number;
 	return true;

@@ -47,7 +47,7 @@ static enum err take_wanted_author(struct operation *op)
 	if ((p->seen & (PARAMETER_BY | PARAMETER_BY_ISSUER)) == 0)
 		return ERR_OK;
 	if (!text_percent_decode(p->by, true, &name) || name.size == 0 ||
-	    name.size > KV_USER_NAME_BYTES_MAX || memchr(name.data, 0, name.size) != NULL)
+	    name.size > KV_USER_NAME_BYTES_MAX || bytes_has(buf_bytes(&name), 0))
 		e = operation_refuse(op, ERR_BAD_REQUEST,
 		    "by must be the name of a principal, of 1 to %d bytes", KV_USER_NAME_BYTES_MAX);
 	else if ((p->seen & PARAMETER_BY_ISSUER) != 0 &&

@@ -130,7 +130,7 @@ static enum err take_whois_body(struct operation *op, json_t *body)
 {
 	const struct bytes token = jwt_text(body, "token");
 
-	if (token.size == 0 || token.size > JWT_BYTES_MAX || memchr(token.data, 0, token.size) != NULL)
+	if (token.size == 0 || token.size > JWT_BYTES_MAX || bytes_has(token, 0))
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "token must be a JWT of up to %zu bytes", JWT_BYTES_MAX);
 	op->note.new_token = bytes_dup_text(token);

@@ -45,7 +45,7 @@ static enum err ask_about_lease(
 {
 	enum err e = life_parse_lease(op, id, "the lease", &step.lease);
 
-	if (id.size > 0 && memchr(id.data, '/', id.size) != NULL)
+	if (bytes_has(id, '/'))
 		return operation_refuse(
 		    op, ERR_BAD_REQUEST, "to renew a lease, send POST /v1/leases/ID/renew");
 	step.flags = KV_EXTENDED;

@@ -43,7 +43,7 @@ static bool next_range_is(struct bytes *query, const char *kind, struct bytes *k
 
 		if (value.size >= end &&
 		    text_is(bytes_of(value.data + strlen(kind), strlen(colons[i])), colons[i])) {
-			*key = bytes_of(value.data + end, value.size - end);
+			*key = bytes_from(value, end);
 			*query = rest;
 			return true;
 		}

@@ -192,7 +192,7 @@ bool age_encrypt_begin(struct age_stream *s, const struct age_keys *recipients, 
 		if (!put_age_stanza(out, recipients->keys[i], file_key))
 			return false;
 	buf_append_text(out, &MAC_START[1]);
-	sign_age_header(file_key, bytes_of(out->data + start, out->size - start), mac);
+	sign_age_header(file_key, buf_bytes_from(out, start), mac);
 	buf_append_text(out, " ");
 	put_age_field(out, mac);
 	nonce = buf_extend(out, NONCE_BYTES);

@@ -54,8 +54,7 @@ bool credential_read_file(const char *path, struct buf *to, uint32_t *writer)
 
 void credential_wipe(struct buf *b)
 {
-	if (b->size > 0)
-		explicit_bzero(b->data, b->size);
+	buf_wipe(b);
 	buf_free(b);
 }
 

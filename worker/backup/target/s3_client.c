@@ -107,8 +107,7 @@ static enum err deliver_s3_data(struct s3_exchange *x, struct bytes data)
 	}
 	x->transfer->received += data.size;
 	x->delivered += data.size - known;
-	return known < data.size ? sink.put(sink.arg, bytes_of(data.data + known, data.size - known))
-				 : ERR_OK;
+	return known < data.size ? sink.put(sink.arg, bytes_from(data, known)) : ERR_OK;
 }
 
 static size_t on_s3_data(char *data, size_t unit, size_t count, void *arg)

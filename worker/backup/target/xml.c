@@ -54,7 +54,7 @@ bool xml_walk(struct bytes document, void (*visit)(void *arg, const char *path, 
 
 	/* S3 sends blanks while it works, perhaps before the declaration. */
 	while (document.size > 0 && isspace(document.data[0]))
-		document = bytes_of(document.data + 1, document.size - 1);
+		document = bytes_from(document, 1);
 	XML_SetUserData(w.parser, &w);
 	XML_SetElementHandler(w.parser, on_xml_start, on_xml_end);
 	XML_SetCharacterDataHandler(w.parser, on_xml_text);

@@ -64,8 +64,7 @@ static bool has_known_name(const struct roster *r, struct x509_st *certificate, 
 /* Go matches no certificate with an address that has a zone. */
 static bool names_host_of(struct x509_st *certificate, struct bytes address)
 {
-	return memchr(address.data, '%', address.size) == NULL &&
-	       tls_names_node(certificate, (struct bytes){ 0 }, address);
+	return !bytes_has(address, '%') && tls_names_node(certificate, (struct bytes){ 0 }, address);
 }
 
 static bool names_by_dns(struct x509_st *certificate, struct bytes address)

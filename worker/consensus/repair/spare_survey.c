@@ -34,10 +34,7 @@ struct survey {
 static void add_survey_address(struct survey *o, struct bytes address, bool is_hearsay)
 {
 	struct surveyed *x = o->list;
-	struct bytes scheme = bytes_text("http://");
-
-	if (bytes_begins(address, scheme))
-		address = bytes_of(address.data + scheme.size, address.size - scheme.size);
+	bytes_skip(&address, bytes_text("http://"));
 	if (address.size == 0 || o->count == ADDRESSES_MAX ||
 	    endpoint_same(address, bytes_text(o->q->conf->http_advertise)))
 		return;

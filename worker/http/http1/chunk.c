@@ -141,7 +141,7 @@ enum chunk_result chunks_decode(struct chunks *c, struct bytes in, size_t *used,
 	*used = 0;
 	while (*used < in.size && result == CHUNK_MORE) {
 		if (c->state == CHUNK_DATA) {
-			*used += take_chunk_data(c, bytes_of(in.data + *used, in.size - *used), body);
+			*used += take_chunk_data(c, bytes_from(in, *used), body);
 			continue;
 		}
 		result = take_byte(c, in.data[(*used)++]);

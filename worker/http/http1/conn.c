@@ -161,7 +161,7 @@ void conn_give_answer(struct conn *c, const struct response *r)
 		conn_end_answer(c);
 	/* The caller cannot do this: the next request may reuse the response before exchange_answer() returns. */
 	if (r->secret)
-		explicit_bzero(r->own.data, r->own.size);
+		buf_wipe(&r->own);
 }
 
 void conn_refuse(struct conn *c, const struct request *q, enum err e, struct bytes why)

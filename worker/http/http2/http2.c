@@ -183,7 +183,7 @@ static void write_frames(struct http2 *c)
 		count = frames_list(&c->server->frames, parts);
 		good = good && (count == 0 || core_send(&c->connection, &c->io, parts, count));
 		if (c->io.secret)
-			explicit_bzero(frames->data, frames->size);
+			buf_wipe(frames);
 		if (!good)
 			http2_die(c);
 		if (frames->size < HTTP2_WRITE_BYTES)

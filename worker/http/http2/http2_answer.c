@@ -188,7 +188,7 @@ static void answer_http2(struct exchange *x, const struct response *r)
 		http2_answer_whole(st, r);
 	}
 	if (r->secret)
-		explicit_bzero(r->own.data, r->own.size);
+		buf_wipe(&r->own);
 }
 
 static bool begin_http2(struct exchange *x, const struct response *r)

@@ -45,8 +45,7 @@ static bool refuse_field(struct http2_head *h, const char *why)
 
 void http2_head_release(struct http2_head *h)
 {
-	if (h->fields.size > 0)
-		explicit_bzero(h->fields.data, h->fields.size);
+	buf_wipe(&h->fields);
 	buf_free(&h->fields);
 }
 
@@ -104,9 +103,9 @@ static bool check_path(struct http2_head *h, struct bytes path)
 {
 	if (path.size == 0 || path.data[0] != '/')
 		return refuse_field(h, HEAD_BAD_PATH_TEXT);
-	if (memchr(path.data, '#', path.size) != NULL)
+	if (bytes_has(path, '#'))
 		return refuse_field(h, HEAD_FRAGMENT_TEXT);
-	if (memchr(path.data, ' ', path.size) != NULL || memchr(path.data, '\t', path.size) != NULL)
+	if (bytes_has(path, ' ') || bytes_has(path, '\t'))
 		return refuse_field(h, "the target of the request contains a blank; write it as %20");
 	return true;
 }
@@ -178,7 +177,7 @@ static bool is_about_connection(struct bytes name, struct bytes value)
 static bool parse_length_field(struct http2_head *h, struct bytes value)
 {
 	while (value.size > 1 && value.data[0] == '0')
-		value = bytes_of(value.data + 1, value.size - 1);
+		value = bytes_from(value, 1);
 	if (h->has_length || !text_number(value, &h->length))
 		return refuse_field(h, "Content-Length must be one number");
 	h->has_length = true;

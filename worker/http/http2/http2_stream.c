@@ -119,7 +119,7 @@ struct bytes http2_stream_unsent(const struct http2_stream *st)
 {
 	struct bytes all = st->shared != NULL ? shared_body_bytes(st->shared) : buf_bytes(&st->out);
 
-	return all.size > 0 ? bytes_of(all.data + st->out_at, all.size - st->out_at) : all;
+	return all.size > 0 ? bytes_from(all, st->out_at) : all;
 }
 
 void http2_stream_add_body(struct http2_stream *st, struct bytes more)
@@ -131,8 +131,8 @@ void http2_stream_add_body(struct http2_stream *st, struct bytes more)
 
 void http2_stream_drop_body(struct http2_stream *st)
 {
-	if (st->body.size > 0 && st->body.size <= SECRET_BODY_BYTES)
-		explicit_bzero(st->body.data, st->body.size);
+	if (st->body.size <= SECRET_BODY_BYTES)
+		buf_wipe(&st->body);
 	buf_free(&st->body);
 }
 
@@ -147,8 +147,8 @@ void http2_stream_release_output(struct http2_stream *st)
 {
 	if (st->out_at > 0)
 		frames_recall(&st->conn->server->frames);
-	if (st->secret && st->out.size > 0)
-		explicit_bzero(st->out.data, st->out.size);
+	if (st->secret)
+		buf_wipe(&st->out);
 	buf_free(&st->out);
 	if (st->shared != NULL)
 		core_unshare(st->conn->server, &st->shared);

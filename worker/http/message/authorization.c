@@ -8,23 +8,21 @@
 #include "common/wire.h"
 
 /* Returns the bytes after the first `mark`; empty if there is none. */
-static struct bytes behind_mark(struct bytes text, char mark)
+static struct bytes behind_mark(struct bytes text, uint8_t mark)
 {
-	const uint8_t *at = text.size > 0 ? memchr(text.data, mark, text.size) : NULL;
-
-	return at != NULL ? bytes_of(at + 1, text.size - (size_t)(at + 1 - text.data)) : (struct bytes){ 0 };
+	bytes_cut(&text, mark);
+	return text;
 }
 
 /* "e" begins the base64 of "{". */
 bool authorization_looks_like_jwt(struct bytes token)
 {
-	return token.size > 0 && token.data[0] == 'e' && memchr(token.data, '.', token.size) != NULL;
+	return token.size > 0 && token.data[0] == 'e' && bytes_has(token, '.');
 }
 
 static void wipe_jwts(struct buf *jwts)
 {
-	if (jwts->size > 0)
-		explicit_bzero(jwts->data, jwts->size);
+	buf_wipe(jwts);
 	buf_free(jwts);
 }
 

@@ -115,7 +115,7 @@ static bool skip_target_scheme(struct bytes *target, const char *scheme)
 
 	if (target->size <= size || !text_is(bytes_of(target->data, size), scheme))
 		return false;
-	*target = bytes_of(target->data + size, target->size - size);
+	*target = bytes_from(*target, size);
 	return true;
 }
 
@@ -129,8 +129,8 @@ static void take_authority(struct request *q, struct bytes *target)
 			host = end + 1;
 	for (size_t i = 0; i < q->header_count; i++)
 		if (text_is(q->headers[i].name, "host"))
-			q->headers[i].value = bytes_of(target->data + host, end - host);
-	*target = bytes_of(target->data + end, target->size - end);
+			q->headers[i].value = bytes_between(*target, host, end);
+	*target = bytes_from(*target, end);
 }
 
 void head_split_target(struct bytes target, struct request *q)
@@ -153,7 +153,7 @@ static int split_target(struct parse *p)
 
 	if (target.size == 0)
 		return refuse_parse(p, ERR_BAD_REQUEST, "the request line is not like GET /path HTTP/1.1");
-	if (memchr(target.data, '#', target.size) != NULL)
+	if (bytes_has(target, '#'))
 		return refuse_parse(p, ERR_BAD_REQUEST, HEAD_FRAGMENT_TEXT);
 	if (skip_target_scheme(&target, "http://") || skip_target_scheme(&target, "https://"))
 		take_authority(p->q, &target);
@@ -271,7 +271,7 @@ static void parse_past_long_tokens(http_parser *parser, struct bytes rest)
 		if (HTTP_PARSER_ERRNO(parser) != HPE_OK ||
 		    on_header_value(parser, (const char *)rest.data + at + start, end - at - start) != 0)
 			return;
-		rest = bytes_of(rest.data + end, rest.size - end);
+		rest = bytes_from(rest, end);
 		at = 2;
 	}
 	parse_part(parser, rest);
@@ -282,7 +282,7 @@ static void parse_lines(http_parser *parser, struct bytes rest)
 {
 	const uint8_t *cr;
 
-	if (memchr(rest.data, '\t', rest.size) == NULL) {
+	if (!bytes_has(rest, '\t')) {
 		parse_past_long_tokens(parser, rest);
 		return;
 	}
@@ -306,7 +306,7 @@ static void parse_request(http_parser *parser, struct parse *p, struct bytes hea
 	const uint8_t *blank = memchr(head.data, ' ', head.size);
 
 	while (head.size > 0 && (head.data[0] == '\r' || head.data[0] == '\n'))
-		head = bytes_of(head.data + 1, head.size - 1);
+		head = bytes_from(head, 1);
 	p->method = bytes_of(head.data, blank != NULL ? (size_t)(blank - head.data) : 0);
 	p->q->method = head_method(p->method);
 	if (p->q->method == METHOD_OTHER && field_is_token(p->method)) {

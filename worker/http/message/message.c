@@ -134,12 +134,7 @@ static bool find_list_header(struct field_list *l)
 bool field_list_next(struct field_list *l, struct bytes *element)
 {
 	while (find_list_header(l)) {
-		const uint8_t *comma = memchr(l->rest.data, ',', l->rest.size);
-		size_t size = comma != NULL ? (size_t)(comma - l->rest.data) : l->rest.size;
-		size_t used = size + (comma != NULL);
-
-		*element = text_trim(bytes_of(l->rest.data, size));
-		l->rest = bytes_of(l->rest.data + used, l->rest.size - used);
+		*element = text_trim(bytes_cut(&l->rest, ','));
 		if (element->size > 0)
 			return true;
 	}

@@ -11,21 +11,14 @@ static bool is_same_name(struct bytes a, struct bytes b)
 	       strncasecmp((const char *)a.data, (const char *)b.data, a.size) == 0;
 }
 
-static struct bytes before_mark(struct bytes text, char mark)
-{
-	const uint8_t *at = text.size > 0 ? memchr(text.data, mark, text.size) : NULL;
-
-	return at != NULL ? bytes_of(text.data, (size_t)(at - text.data)) : text;
-}
-
 /* Returns HOST:PORT of a URL, whose scheme is optional. */
 static struct bytes authority_of(struct bytes url)
 {
-	size_t skip = before_mark(url, ':').size + 3;
+	size_t skip = bytes_before(url, ':').size + 3;
 
 	if (skip <= url.size && memcmp(url.data + skip - 3, "://", 3) == 0)
-		url = bytes_of(url.data + skip, url.size - skip);
-	return before_mark(url, '/');
+		url = bytes_from(url, skip);
+	return bytes_before(url, '/');
 }
 
 static bool is_listed_origin(struct bytes origin, const char *trusted)
@@ -63,7 +56,7 @@ bool origin_is_foreign(const struct request *q, const char *trusted)
 struct bytes origin_public_host(const struct request *q)
 {
 	const struct bytes *host = request_header(q, "host"), none = { 0 };
-	struct bytes name = host != NULL ? before_mark(*host, ':') : none, last;
+	struct bytes name = host != NULL ? bytes_before(*host, ':') : none, last;
 	size_t at = name.size;
 	uint64_t number;
 
@@ -71,14 +64,14 @@ struct bytes origin_public_host(const struct request *q)
 		at--;
 	if (at == 0)
 		return none;
-	last = bytes_of(name.data + at, name.size - at);
+	last = bytes_from(name, at);
 	return text_number(last, &number) || text_is(last, "localhost") ? none : name;
 }
 
 bool origin_has_host(const char *list, struct bytes name)
 {
 	for (struct bytes left = bytes_text(list), one; addr_next(&left, &one);)
-		if (is_same_name(before_mark(authority_of(one), ':'), name))
+		if (is_same_name(bytes_before(authority_of(one), ':'), name))
 			return true;
 	return false;
 }
@@ -87,13 +80,12 @@ bool origin_has_host(const char *list, struct bytes name)
 static struct bytes without_host_port(struct bytes host)
 {
 	const bool has_brackets = bytes_begins(host, bytes_text("["));
-	const struct bytes name = before_mark(host, has_brackets ? ']' : ':');
+	const struct bytes name = bytes_before(host, has_brackets ? ']' : ':');
 	const size_t colon = name.size + has_brackets;
 
-	if (colon >= host.size || host.data[colon] != ':' ||
-	    memchr(host.data + colon + 1, ':', host.size - colon - 1) != NULL)
+	if (colon >= host.size || host.data[colon] != ':' || bytes_has(bytes_from(host, colon + 1), ':'))
 		return host;
-	return bytes_of(name.data + has_brackets, name.size - has_brackets);
+	return bytes_from(name, has_brackets);
 }
 
 bool origin_is_host_listed(const struct request *q, const char *hosts)

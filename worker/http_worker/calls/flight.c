@@ -193,7 +193,7 @@ void flight_drop_kept(struct flights *t, struct flight *f)
 
 struct bytes flight_operation(const struct flight *f)
 {
-	return bytes_of(f->kept.data + f->token_bytes, f->kept.size - f->token_bytes);
+	return buf_bytes_from(&f->kept, f->token_bytes);
 }
 
 size_t flights_kept(const struct flights *t, enum request_kind kind)

@@ -54,7 +54,7 @@ static bool write_in_pieces(struct served_call *s, struct bytes rest)
 			served_call_close(s);
 			return false;
 		}
-		rest = bytes_of(rest.data + size, rest.size - size);
+		rest = bytes_from(rest, size);
 	}
 	return true;
 }
@@ -97,7 +97,7 @@ void writing_send_collected(struct served_call *s, const struct ipc_answer *a)
 static void move_secret_body(struct response *r, struct buf *body)
 {
 	buf_append(&r->own, buf_bytes(body));
-	explicit_bzero(body->data, body->size);
+	buf_wipe(body);
 	response_own_body(r);
 	r->secret = true;
 }

@@ -12,13 +12,13 @@
 static bool take_admin_name(struct bytes *list, struct bytes *name)
 {
 	while (list->size > 0 && (list->data[0] == ',' || list->data[0] == ' ' || list->data[0] == '\0'))
-		*list = bytes_of(list->data + 1, list->size - 1);
+		*list = bytes_from(*list, 1);
 	*name = bytes_of(list->data, 0);
 	while (name->size < list->size && list->data[name->size] != ',')
 		name->size++;
 	if (name->size == 0)
 		return false;
-	*list = bytes_of(list->data + name->size, list->size - name->size);
+	*list = bytes_from(*list, name->size);
 	while (name->data[name->size - 1] == ' ')
 		name->size--;
 	return true;

@@ -307,10 +307,10 @@ enum err principals_set(struct principals *all, struct bytes key, struct bytes r
 	if (bytes_equal(key, bytes_text(ACCESS_FIRST_NAMES_KEY)))
 		return set_stored_mark(&all->first_names, record);
 	if (bytes_begins(key, bytes_text(ACCESS_ROLE_PREFIX)))
-		return set_stored_role(all, bytes_of(key.data + 1, key.size - 1), record);
+		return set_stored_role(all, bytes_from(key, 1), record);
 	if (bytes_begins(key, bytes_text(ACCESS_ISSUER_PREFIX))) {
 		note_topic(all, TOPIC_EVERYBODY, bytes_of(NULL, 0));
-		return issuers_set(&all->issuers, bytes_of(key.data + 1, key.size - 1), record);
+		return issuers_set(&all->issuers, bytes_from(key, 1), record);
 	}
 	if (old != NULL)
 		remove_principal(all, old);
@@ -550,7 +550,7 @@ const struct principal *principal_by_certificate(const struct principals *all, s
 	const struct principal *p;
 
 	if (name.size > 0 && name.data[0] == 0) {
-		p = find_stored_principal(all, bytes_of(name.data + 1, name.size - 1));
+		p = find_stored_principal(all, bytes_from(name, 1));
 		return principal_is_etcd_user(p) ? p : NULL;
 	}
 	HASH_FIND(by_certificate, all->by_certificate, name.data, (unsigned)name.size, p);

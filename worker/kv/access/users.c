@@ -158,7 +158,7 @@ const struct principal *users_find_role_owner(const struct principals *all, stru
 
 	if (!bytes_begins(role, prefix))
 		return NULL;
-	name = bytes_of(role.data + prefix.size, role.size - prefix.size);
+	name = bytes_from(role, prefix.size);
 	while (name.size > 0 && name.data[name.size - 1] == '+')
 		name.size--;
 	p = principal_by_name(all, name);

@@ -39,7 +39,7 @@ static inline struct byline byline_of(struct bytes encoded)
 	for (size_t i = BYLINE_HEAD_BYTES; i-- > 0;)
 		head = (head << 8U) | encoded.data[i];
 	return (struct byline){ head & ~BYLINE_EXPIRY, (head & BYLINE_EXPIRY) != 0,
-		bytes_of(encoded.data + BYLINE_HEAD_BYTES, encoded.size - BYLINE_HEAD_BYTES) };
+		bytes_from(encoded, BYLINE_HEAD_BYTES) };
 }
 
 struct author {

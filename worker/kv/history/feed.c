@@ -139,8 +139,7 @@ static struct fed_change read_shared_change(const struct feed *f, struct feed_pl
 {
 	struct bytes revision = blob_bytes(shared_at(f, (size_t)place.shared - 1)),
 		     all = window_revision_changes(revision);
-	struct window_change c =
-	    window_first_change(bytes_of(all.data + place.offset, all.size - place.offset));
+	struct window_change c = window_first_change(bytes_from(all, place.offset));
 
 	return (struct fed_change){
 		.change = { .table = TABLE_KEYS, .key = c.key, .old_record = c.old_record },
@@ -158,7 +157,7 @@ static struct fed_change read_fed_change(const struct feed *f, size_t i)
 
 	if (place.shared != 0)
 		return read_shared_change(f, place);
-	r = reader_of(bytes_of(f->changes.data + place.offset, f->changes.size - place.offset));
+	r = reader_of(buf_bytes_from(&f->changes, place.offset));
 	fed.change.key = wire_get_bytes(&r);
 	fed.revision = wire_get_u64(&r);
 	fed.change.table = (enum kv_table)wire_get_u8(&r);

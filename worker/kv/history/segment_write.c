@@ -143,7 +143,7 @@ static size_t end_entry_page(
     struct segment_writer *w, enum segment_section section, struct window_page *page, size_t begin)
 {
 	if (w->unwritten.size > begin)
-		note_page(w, section, page, bytes_of(w->unwritten.data + begin, w->unwritten.size - begin));
+		note_page(w, section, page, buf_bytes_from(&w->unwritten, begin));
 	if (w->unwritten.size >= WRITE_BYTES) {
 		give_to_sink(w, buf_bytes(&w->unwritten));
 		buf_clear(&w->unwritten);

@@ -239,8 +239,7 @@ static void walk_recent_growth(
 
 	while (walk->revision < newest && *undos < undos_most) {
 		struct bytes changes = recent_at(w->recent, walk->revision + 1).changes;
-		struct reader r =
-		    reader_of(bytes_of(changes.data + walk->offset, changes.size - walk->offset));
+		struct reader r = reader_of(bytes_from(changes, walk->offset));
 		struct window_change c;
 
 		for (; *undos < undos_most && r.left > 0 && window_change_get(&r, &c); ++*undos)

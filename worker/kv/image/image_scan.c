@@ -270,7 +270,7 @@ static bool peek_aside(const struct pass *p, struct bytes *key)
 static bool take_aside(struct pass *p)
 {
 	struct bytes key = wire_get_bytes(&p->aside), what = wire_get_bytes(&p->aside);
-	struct bytes row = bytes_of(what.data + 1, what.size - 1);
+	struct bytes row = bytes_from(what, 1);
 
 	p->s->kv->values.damaged.file = 0;
 	if (what.data[0] == WAS_THERE)
@@ -368,7 +368,7 @@ static bool on_row_ahead(void *arg, struct bytes key, struct bytes row)
 
 static bool on_old_row_ahead(void *arg, struct bytes key, struct bytes what)
 {
-	return on_row_ahead(arg, key, bytes_of(what.data + 1, what.size - 1));
+	return on_row_ahead(arg, key, bytes_from(what, 1));
 }
 
 /* Values do not lie in the order of their keys. One at a time, each would wait for the device. */
@@ -410,7 +410,7 @@ static enum err find_scanned_row(struct image_scan *s, struct bytes key, struct 
 	else if (e == ERR_OK && s->record.data[0] == WAS_ABSENT)
 		e = ERR_NOT_FOUND;
 	if (e == ERR_OK)
-		*row = bytes_of(s->record.data + *is_old, s->record.size - *is_old);
+		*row = buf_bytes_from(&s->record, *is_old);
 	else if (*is_old || e == ERR_NOT_FOUND)
 		s->aside_error = e;
 	return e;

@@ -40,7 +40,7 @@ enum err lock_page_add_waiters(struct run *r, size_t start)
 	struct buf page = { 0 };
 	struct kv_record lock;
 
-	buf_append(&page, bytes_of(r->out->data + start, r->out->size - start));
+	buf_append(&page, buf_bytes_from(r->out, start));
 	r->out->size = start;
 	for (struct reader locks = reader_of(buf_bytes(&page));
 	    locks.left > 0 && kv_record_get(&locks, &lock);) {

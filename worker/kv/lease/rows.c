@@ -143,7 +143,7 @@ bool rows_next(struct row_list *list, struct row *out)
 
 	if (list->at == list->keys.size)
 		return false;
-	r = reader_of(bytes_of(list->keys.data + list->at, list->keys.size - list->at));
+	r = reader_of(buf_bytes_from(&list->keys, list->at));
 	*out = row_of_key(wire_get_bytes(&r));
 	list->at = list->keys.size - r.left;
 	return true;

@@ -151,7 +151,7 @@ static enum err set_quota_row(struct quotas *all, struct bytes key, struct bytes
 	}
 	if (!is_state && !bytes_begins(key, bytes_text(QUOTA_ROW_PREFIX)))
 		return ERR_DAMAGED;
-	prefix = bytes_of(key.data + head, key.size - head);
+	prefix = bytes_from(key, head);
 	quota = is_state ? all->state : quota_of_prefix(all, prefix);
 	if (quota == NULL)
 		quota = add_quota(all, key, prefix, is_state);

@@ -301,7 +301,7 @@ static enum err get_overlaid(struct table *t, enum kv_table table, struct bytes 
 	if ((c = find_cached(o, table, key)) != NULL)
 		buf_append(record, record_of_cached(c));
 	else if ((e = table_get(o->below, table, key, record)) == ERR_OK)
-		add_cached(o, key, bytes_of(record->data + from, record->size - from), 0);
+		add_cached(o, key, buf_bytes_from(record, from), 0);
 	return e == ERR_NOT_FOUND ? note_absent_key(o, key) : e;
 }
 

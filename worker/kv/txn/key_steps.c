@@ -203,7 +203,7 @@ enum err step_lookup(struct run *r, const struct kv_step *s, struct kv_step_resu
 
 	if (e != ERR_OK)
 		return e;
-	appended = reader_of(bytes_of(r->out->data + start, r->out->size - start));
+	appended = reader_of(buf_bytes_from(r->out, start));
 	result->last_change =
 	    kv_record_get(&appended, &record) ? record.modify : tombstones_of_key(r, s->key);
 	result->last_change = MAX(result->last_change, r->kv->meta.moved);

@@ -298,7 +298,7 @@ static enum err do_txn(struct run *r, struct bytes encoded)
 /* Sets the revision of the encoded result at this offset, and of all nested ones. */
 static void correct_revision(struct buf *out, size_t at, uint64_t revision)
 {
-	struct reader reader = reader_of(bytes_of(out->data + at, out->size - at));
+	struct reader reader = reader_of(buf_bytes_from(out, at));
 	struct kv_step_result step;
 	struct kv_result result;
 

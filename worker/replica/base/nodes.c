@@ -66,8 +66,7 @@ bool node_address_is_of(const struct raft_member *m, const char *address)
 	for (struct bytes rest = m->listing.peer_urls, url; member_urls_next(&rest, &url);) {
 		size_t scheme = strlen(bytes_begins(url, bytes_text("https")) ? "https://" : "http://");
 
-		if (url.size > scheme &&
-		    bytes_equal(bytes_of(url.data + scheme, url.size - scheme), bytes_text(address)))
+		if (url.size > scheme && bytes_equal(bytes_from(url, scheme), bytes_text(address)))
 			return true;
 	}
 	return false;

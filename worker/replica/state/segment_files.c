@@ -281,7 +281,7 @@ static bool append_to_segment(void *arg, struct bytes more)
 
 		out->e = out->file->disk->ops->write(out->file, out->size, bytes_of(more.data, size));
 		out->size += size;
-		more = bytes_of(more.data + size, more.size - size);
+		more = bytes_from(more, size);
 		if (out->e == ERR_OK && out->size % SYNC_STEP_BYTES == 0)
 			out->e = disk_sync(out->file);
 	}

@@ -370,7 +370,7 @@ static void put_revision(struct window_files *f, struct window_revision revision
 	else
 		window_untimed_put(&f->unwritten,
 		    &(struct window_untimed){ revision.number, revision.time_ms, revision.changes });
-	f->crc = crc32c(f->crc, bytes_of(f->unwritten.data + begin, f->unwritten.size - begin));
+	f->crc = crc32c(f->crc, buf_bytes_from(&f->unwritten, begin));
 	wire_put_u32(&f->unwritten, f->crc);
 }
 
@@ -393,8 +393,7 @@ static enum err write_large_revision(struct window_files *f, struct window_revis
 	enum err e;
 
 	window_revision_put_before(&f->unwritten, &revision, revision.changes.size);
-	f->crc = crc32c(
-	    crc32c(f->crc, bytes_of(f->unwritten.data + begin, f->unwritten.size - begin)), revision.changes);
+	f->crc = crc32c(crc32c(f->crc, buf_bytes_from(&f->unwritten, begin)), revision.changes);
 	if ((e = append_to_window_file(f, buf_bytes(&f->unwritten))) != ERR_OK ||
 	    (e = append_to_window_file(f, revision.changes)) != ERR_OK)
 		return e;

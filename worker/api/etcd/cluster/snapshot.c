@@ -36,7 +36,7 @@ static void put_snapshot_blobs(struct call *c, struct bytes file, size_t later_b
 		Etcd__Header header = grpc_header(c, s->revision);
 		struct bytes blob = bytes_of(file.data, MIN(file.size, BLOB_BYTES_MAX));
 
-		file = bytes_of(file.data + blob.size, file.size - blob.size);
+		file = bytes_from(file, blob.size);
 		response.header = &header;
 		response.remaining_bytes = file.size + later_bytes;
 		response.blob = proto_data(blob);
@@ -60,7 +60,7 @@ static void put_backup_piece(struct call *c, struct bytes piece, bool last)
 	size = s->file.size - (last ? SNAPSHOT_DIGEST_BYTES : 0);
 	put_snapshot_blobs(c, bytes_of(s->file.data, size), SNAPSHOT_DIGEST_BYTES);
 	/* As in etcd, the digest is a message of its own. */
-	put_snapshot_blobs(c, bytes_of(s->file.data + size, s->file.size - size), 0);
+	put_snapshot_blobs(c, buf_bytes_from(&s->file, size), 0);
 	if (last)
 		grpc_finish(c, GRPC_OK);
 }

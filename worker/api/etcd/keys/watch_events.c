@@ -107,7 +107,7 @@ bool watch_events_receive(struct call *c, struct watch_events *w, struct kv_even
 	} else {
 		put_whole_revisions(c, w, (struct kv_events){ piece.revision, 0, whole });
 	}
-	buf_append(&w->partial, bytes_of(whole.data + whole.size, piece.events.size - whole.size));
+	buf_append(&w->partial, bytes_from(piece.events, whole.size));
 	c->held += w->partial.size;
 	w->revision = piece.revision;
 	return true;

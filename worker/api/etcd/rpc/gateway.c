@@ -201,14 +201,13 @@ static bool read_gateway_message(struct call *c, struct bytes *input, size_t mos
 	g->has_turn = false;
 	if (g->is_put_off)
 		return false;
-	*input = bytes_of(text.data + text.size, input->size - text.size);
+	*input = bytes_from(*input, text.size);
 	return decode_gateway_message(c, text, most, message);
 }
 
 static void end_gateway_message(struct call *c, size_t start, const ProtobufCMessageDescriptor *type)
 {
-	struct bytes encoded =
-	    bytes_of(c->out.data + start + GRPC_PREFIX_BYTES, c->out.size - start - GRPC_PREFIX_BYTES);
+	struct bytes encoded = buf_bytes_from(&c->out, start + GRPC_PREFIX_BYTES);
 	struct buf text = { 0 };
 	struct json_writer w = { .to = &text };
 
@@ -243,7 +242,7 @@ static void begin_gateway_parts(struct call *c, const ProtobufCMessageDescriptor
 
 static size_t put_gateway_part(struct call *c, struct buf *all, size_t from)
 {
-	const struct bytes more = bytes_of(all->data + from, all->size - from);
+	const struct bytes more = buf_bytes_from(all, from);
 
 	return json_encoder_put(((struct grpc_call *)c->data)->encoder, more, GRPC_PART_BYTES);
 }

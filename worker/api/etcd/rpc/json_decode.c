@@ -73,7 +73,7 @@ static bool read_json_integer(const json_t *value, ProtobufCType type, uint64_t 
 
 	if (is_number)
 		size = negative ? 0 - size : size;
-	else if (text.size == 0 || !text_number(bytes_of(text.data + negative, text.size - negative), &size))
+	else if (text.size == 0 || !text_number(bytes_from(text, negative), &size))
 		return false;
 	*out = negative ? 0 - size : size;
 	return negative ? most != UINT64_MAX && size <= most + 1 : size <= most;

@@ -56,7 +56,6 @@ bool message_is_costly(const struct route *route, struct bytes body)
 		return body.size > COMPRESSED_BYTES_CHEAP;
 	if (body.size <= PLAIN_BYTES_CHEAP || method->unary == NULL)
 		return body.size > PLAIN_BYTES_CHEAP;
-	count_message_parts(method->unary->type,
-	    bytes_of(body.data + GRPC_PREFIX_BYTES, body.size - GRPC_PREFIX_BYTES), &parts);
+	count_message_parts(method->unary->type, bytes_from(body, GRPC_PREFIX_BYTES), &parts);
 	return parts > BODY_PARTS_CHEAP;
 }

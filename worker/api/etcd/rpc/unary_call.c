@@ -84,8 +84,7 @@ static bool has_chunk(const struct call *c)
 static void send_response_chunk(struct call *c)
 {
 	struct unary_run *u = c->data;
-	const struct bytes chunk =
-	    bytes_of(u->response.data + GRPC_PREFIX_BYTES, u->response.size - GRPC_PREFIX_BYTES);
+	const struct bytes chunk = buf_bytes_from(&u->response, GRPC_PREFIX_BYTES);
 	const size_t start = grpc_begin_message(c);
 
 	proto_begin_field(&c->out, 1, chunk.size);
@@ -169,8 +168,8 @@ static void begin_unary(struct call *c, const struct request *q)
 		buf_append(&u->request, message);
 	has_secret = method == &etcd_authenticate || c->env->operation->has_plain;
 	continue_unary(c, code);
-	if (has_secret && u->grpc.decoded.size > 0)
-		explicit_bzero(u->grpc.decoded.data, u->grpc.decoded.size);
+	if (has_secret)
+		buf_wipe(&u->grpc.decoded);
 	buf_free(&u->grpc.decoded);
 }
 
