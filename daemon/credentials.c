@@ -14,6 +14,7 @@
 
 #include "common/conf/conf_type.h"
 #include "common/conf/etcd_mode.h"
+#include "common/os/file.h"
 #include "common/text/encoding.h"
 #include "common/ipc/ipc.h"
 #include "common/net/pem.h"
@@ -55,40 +56,29 @@ static const char *date_text(time_t t, char out[static DATE_BYTES])
 
 /* --- reading --- */
 
-/* Reads one byte more than `most` if there is one. Returns false and sets errno on errors. */
-static bool read_content(int fd, size_t most, struct buf *to)
-{
-	uint8_t *room = buf_reserve(to, most + 1);
-	ssize_t n;
-
-	while ((n = read(fd, room + to->size, most + 1 - to->size)) > 0)
-		to->size += (size_t)n;
-	return n == 0;
-}
-
 /* A lenient reader lets others read a key, as they can in a mounted Secret of Kubernetes, but not change it. */
 static enum err read_credential(
     struct conf *c, const struct conf_option *o, size_t most, bool is_lenient, struct buf *reason)
 {
 	struct conf_file *f = conf_file_of(c, o);
-	/* Without O_NONBLOCK a named pipe would stop the supervisor. */
-	int fd = open(f->path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
-	enum err e = ERR_BAD_REQUEST;
 	struct stat st;
+	/* A named pipe would stop the supervisor. */
+	const enum file_result result =
+	    file_read(f->path, most, FILE_REGULAR | FILE_SECRET, &f->content, &st);
+	enum err e = ERR_BAD_REQUEST;
 
-	if (fd == -1 || fstat(fd, &st) == -1 ||
-	    (S_ISREG(st.st_mode) && !read_content(fd, most, &f->content))) {
+	if (result == FILE_NOT_OPENED || result == FILE_FAILED) {
 		if (errno == EACCES)
 			e = ERR_PERMISSION;
 		buf_printf(reason, "cannot read %s: %s", f->path, strerror(errno));
-	} else if (!S_ISREG(st.st_mode)) {
+	} else if (result == FILE_IRREGULAR) {
 		buf_printf(reason, "%s is not a regular file", f->path);
 	} else if (strcmp(o->type, "key") == 0 && !etcd_mode_has(c, ETCD_MODE_READABLE_KEYS) &&
 		   (is_lenient ? conf_file_writer(&st) == CONF_FILE_ANYBODY : !conf_file_is_private(&st))) {
 		e = ERR_PERMISSION;
 		buf_printf(reason, "other users have access to %s (mode %04o); run chmod 600 on it", f->path,
 		    st.st_mode & 07777);
-	} else if (f->content.size > most) {
+	} else if (result == FILE_TOO_LARGE) {
 		buf_printf(reason,
 		    "%s is too large: the limit for all keys and certificates together is %zu KiB", f->path,
 		    CREDENTIALS_BYTES_MAX / 1024);
@@ -96,8 +86,6 @@ static enum err read_credential(
 		f->writer = conf_file_writer(&st);
 		e = ERR_OK;
 	}
-	if (fd != -1)
-		close(fd);
 	return e;
 }
 
@@ -416,22 +404,21 @@ void credentials_report(const struct conf *c, struct metrics *m)
 
 void credentials_make_secret(const char *path)
 {
-	int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 	uint8_t secret[TLS_SECRET_BYTES];
-	struct buf line = { 0 };
+	SCOPED_BUF line = { 0 };
+	enum file_result result;
 
-	if (fd == -1 && errno == EEXIST)
-		errx(EX_CANTCREAT, "%s already exists and was not overwritten; choose another file", path);
-	if (fd == -1)
-		err(EX_CANTCREAT, "cannot create %s", path);
 	random_secret_bytes(secret, sizeof(secret));
 	for (size_t i = 0; i < sizeof(secret); i++)
 		buf_printf(&line, "%02x", secret[i]);
 	buf_append_text(&line, "\n");
-	if (write(fd, line.data, line.size) != (ssize_t)line.size || fsync(fd) == -1) {
+	result = file_write(path, FILE_NEW, buf_bytes(&line));
+	if (result == FILE_NOT_OPENED && errno == EEXIST)
+		errx(EX_CANTCREAT, "%s already exists and was not overwritten; choose another file", path);
+	if (result != FILE_OK)
+		err(EX_CANTCREAT, "cannot %s %s", result == FILE_NOT_OPENED ? "create" : "write", path);
+	if (file_sync_name(path, FILE_ANY_FILESYSTEM | FILE_DROP_BOX) != FILE_OK) {
 		unlink(path);
 		err(EX_CANTCREAT, "cannot write %s", path);
 	}
-	close(fd);
-	buf_free(&line);
 }

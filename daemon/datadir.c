@@ -16,6 +16,7 @@
 #include "common/conf/conf_input.h"
 #include "common/format/data_dir.h"
 #include "common/net/addr.h"
+#include "common/os/file.h"
 #include "common/report/log.h"
 #include "common/mem.h"
 #include "common/text/shell.h"
@@ -49,15 +50,11 @@ static bool controls(const char *path, const struct user *u)
  * be readable. */
 static void sync_name(const char *path, bool must)
 {
-	char *copy = xstrdup(path);
+	SCOPED_TEXT copy = xstrdup(path);
 	const char *parent = dirname(copy);
-	int fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
-	if ((fd == -1 || fsync(fd) == -1) && must)
+	if (file_sync_directory(parent, 0) != FILE_OK && must)
 		fatal(EX_IOERR, "cannot sync the directory %s, which holds %s", parent, path);
-	if (fd != -1)
-		close(fd);
-	free(copy);
 }
 
 /* Like mkdir -p. Directories that root creates must be accessible for the node's user, whatever root's umask is. */

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include "common/buf.h"
+#include "common/os/file.h"
 #include "common/text/escape.h"
 #include "daemon/reload_client.h"
 #include "daemon/reload_socket.h"
@@ -36,16 +37,10 @@ static int connect_to_supervisor(pid_t supervisor)
 
 static bool is_holdfastd(pid_t pid)
 {
-	char path[32], name[32] = "";
-	FILE *f;
-	bool matches;
+	SCOPED_TEXT path = xasprintf("/proc/%d/comm", (int)pid);
+	SCOPED_BUF name = { 0 };
 
-	snprintf(path, sizeof(path), "/proc/%d/comm", (int)pid);
-	if ((f = fopen(path, "re")) == NULL)
-		return false;
-	matches = fgets(name, sizeof(name), f) != NULL && strcmp(name, "holdfastd\n") == 0;
-	fclose(f);
-	return matches;
+	return file_read(path, 32, 0, &name, NULL) == FILE_OK && strcmp(buf_text(&name), "holdfastd\n") == 0;
 }
 
 /* The socket cannot be reached from another network namespace, and anybody may have taken its name first. */

@@ -1,7 +1,6 @@
 #include "daemon/volume_fit.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <libgen.h>
 #include <stdlib.h>
@@ -12,6 +11,7 @@
 
 #include "common/conf/conf_input.h"
 #include "common/conf/conf_type.h"
+#include "common/os/file.h"
 #include "common/text/quantity.h"
 
 /* A directory that does not exist will lie on the volume of its parent. */
@@ -35,16 +35,13 @@ static uint64_t measure_filesystem(const char *path)
 /* Returns 0 if there is none, or only the beginning of one. */
 static uint64_t read_volume_note(const char *data)
 {
-	char *path = xasprintf("%s/" VOLUME_NOTE, data), text[32];
-	const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOFOLLOW);
-	const ssize_t size = fd == -1 ? -1 : read(fd, text, sizeof(text));
+	SCOPED_TEXT path = xasprintf("%s/" VOLUME_NOTE, data);
+	SCOPED_BUF text = { 0 };
 	uint64_t bytes;
 
-	if (fd != -1)
-		close(fd);
-	free(path);
-	if (size < 1 || text[size - 1] != '\n' ||
-	    !quantity_parse_count(bytes_of(text, (size_t)size - 1), &bytes))
+	if (file_read(path, 32, FILE_REGULAR | FILE_NO_LINK, &text, NULL) != FILE_OK ||
+	    !bytes_ends(buf_bytes(&text), bytes_text("\n")) ||
+	    !quantity_parse_count(bytes_of(text.data, text.size - 1), &bytes))
 		return 0;
 	return MIN(bytes, VOLUME_LARGE_BYTES);
 }
@@ -81,12 +78,9 @@ void volume_fit(struct conf *c, struct volume v)
 
 static bool write_volume_note(const char *path, uint64_t bytes)
 {
-	const int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK, 0600);
-	const bool done = fd != -1 && dprintf(fd, "%" PRIu64 "\n", bytes) > 0 && fsync(fd) == 0;
+	SCOPED_TEXT text = xasprintf("%" PRIu64 "\n", bytes);
 
-	if (fd != -1)
-		close(fd);
-	return done;
+	return file_write(path, FILE_NO_LINK | FILE_NO_WAIT, bytes_text(text)) == FILE_OK;
 }
 
 /* The name of a new note becomes durable with that of the identity. */

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/os/file.h"
 #include "common/report/log.h"
 #include "common/text/escape.h"
 #include "launcher/config_file.h"
@@ -112,14 +113,11 @@ static void read_variable(struct settings *s, const char *variable, bool own_onl
 static void read_config_file(struct settings *s, const char *path)
 {
 	struct buf text = { 0 }, why = { 0 };
-	FILE *f = fopen(path, "re");
+	const enum file_result result = file_read(path, CONFIG_FILE_BYTES_MAX, 0, &text, NULL);
 
-	if (f == NULL)
-		fatal(EXIT_FAILURE, "cannot open %s", path);
-	text.size = fread(buf_reserve(&text, CONFIG_FILE_BYTES_MAX + 1), 1, CONFIG_FILE_BYTES_MAX + 1, f);
-	if (ferror(f))
-		fatal(EXIT_FAILURE, "cannot read %s", path);
-	fclose(f);
+	/* The parser refuses a text that is too large. */
+	if (result != FILE_OK && result != FILE_TOO_LARGE)
+		fatal(EXIT_FAILURE, "cannot %s %s", result == FILE_NOT_OPENED ? "open" : "read", path);
 	if (!config_file_parse(s, buf_bytes(&text), &why))
 		fatalx(EXIT_FAILURE, "%s: %s", path, buf_text(&why));
 	buf_free(&text);

@@ -11,6 +11,7 @@
 
 #include "common/format/data_dir.h"
 #include "common/format/etcd_guard.h"
+#include "common/os/file.h"
 #include "common/report/log.h"
 
 /* With `for_owner`, what root creates belongs to the owner of its parent. */
@@ -19,7 +20,6 @@ static void make_directories(const char *path, bool for_owner)
 	char *copy = xstrdup(path);
 	const char *parent = dirname(copy);
 	struct stat st;
-	int fd;
 
 	if (access(path, F_OK) == -1) {
 		if (errno == ENOENT && strcmp(parent, path) != 0)
@@ -27,16 +27,11 @@ static void make_directories(const char *path, bool for_owner)
 		/* Another member may have made it meanwhile, and "d/." is there as soon as d is. */
 		if (mkdir(path, 0700) == -1 && errno != EEXIST)
 			fatal(EXIT_FAILURE, "cannot create the directory %s", path);
-		/* A parent may let others write, but not read. */
-		if ((fd = open(parent, O_RDONLY | O_CLOEXEC)) == -1)
-			sync();
-		else if (fsync(fd) == -1)
+		if (file_sync_directory(parent, FILE_DROP_BOX) != FILE_OK)
 			fatal(EXIT_FAILURE, "cannot sync the directory %s", parent);
 		if (for_owner && geteuid() == 0 && stat(parent, &st) == 0 && st.st_uid != 0 &&
 		    lchown(path, st.st_uid, st.st_gid) == -1)
 			log_warn("cannot chown %s to the owner of %s", path, parent);
-		if (fd != -1)
-			close(fd);
 	}
 	free(copy);
 }

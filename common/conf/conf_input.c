@@ -9,6 +9,7 @@
 #include "common/net/addr.h"
 #include "common/conf/conf_type.h"
 #include "common/crc.h"
+#include "common/os/file.h"
 #include "common/text/encoding.h"
 #include "common/os/home.h"
 #include "common/text/unicode.h"
@@ -274,20 +275,19 @@ bool conf_input_has_identity(const char *data)
 /* The file begins with its format and the id, and ends with a checksum (worker/replica/datadir/identity.def). */
 char *conf_input_stored_id(const char *data)
 {
-	char *path = xasprintf("%s/%s", data, data_name(DATA_IDENTITY)), *id = NULL;
-	int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOFOLLOW);
-	uint8_t *file = xmalloc(IDENTITY_BYTES_MOST);
-	ssize_t size = fd == -1 ? -1 : read(fd, file, IDENTITY_BYTES_MOST);
-	struct bytes record = bytes_of(file, size > 4 ? (size_t)size - 4 : 0);
-	struct reader r = reader_of(record);
+	SCOPED_TEXT path = xasprintf("%s/%s", data, data_name(DATA_IDENTITY));
+	SCOPED_BUF file = { 0 };
+	struct bytes record;
+	struct reader r;
 
-	if (wire_get_u32(&r) == 1 && crc32c(0, record) == wire_load_u32(file + record.size))
-		id = bytes_dup_text(wire_get_bytes(&r));
-	if (fd != -1)
-		close(fd);
-	free(file);
-	free(path);
-	return id;
+	if (file_read(path, IDENTITY_BYTES_MOST, FILE_REGULAR | FILE_NO_LINK, &file, NULL) != FILE_OK ||
+	    file.size < 4)
+		return NULL;
+	record = bytes_of(file.data, file.size - 4);
+	r = reader_of(record);
+	if (wire_get_u32(&r) != 1 || crc32c(0, record) != wire_load_u32(file.data + record.size))
+		return NULL;
+	return bytes_dup_text(wire_get_bytes(&r));
 }
 
 static bool has_stored_id(const struct conf *c, const char *id)

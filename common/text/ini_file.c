@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/os/file.h"
 #include "common/text/encoding.h"
 #include "common/report/log.h"
 #include "common/text/unicode.h"
@@ -253,33 +254,18 @@ enum err ini_file_parse(const char *path, struct bytes text, const struct ini_sy
 	return parse_ini_lines(&r, why);
 }
 
-/* Stops soon after the limit. Returns 0 or an errno. */
-static int load_ini_file(const char *path, struct buf *to)
-{
-	FILE *f = fopen(path, "re");
-	int error = errno;
-	size_t got;
-
-	if (f == NULL)
-		return error;
-	while (to->size <= INI_FILE_BYTES_MAX && (got = fread(buf_reserve(to, BUFSIZ), 1, BUFSIZ, f)) > 0)
-		to->size += got;
-	error = ferror(f) ? errno : 0;
-	fclose(f);
-	return error;
-}
-
 enum err ini_file_read(
     const char *path, const struct ini_syntax *syntax, ini_handler *on_entry, void *arg, struct buf *why)
 {
 	struct buf raw = { 0 }, text = { 0 }, reason = { 0 };
-	int error = load_ini_file(path, &raw);
+	const enum file_result result = file_read(path, INI_FILE_BYTES_MAX, 0, &raw, NULL);
+	const int error = result == FILE_OK || result == FILE_TOO_LARGE ? 0 : errno;
 	enum err e = ERR_BAD_REQUEST;
 
 	if (error != 0) {
 		e = err_from_errno(error);
 		buf_printf(why, "%s: %s", path, strerror(error));
-	} else if (raw.size > INI_FILE_BYTES_MAX) {
+	} else if (result == FILE_TOO_LARGE) {
 		buf_printf(why, "%s: the file is larger than %u MiB", path, INI_FILE_BYTES_MAX >> 20);
 	} else if (!encoding_read_lines(buf_bytes(&raw), &text, &reason)) {
 		buf_printf(why, "%s: %s", path, buf_text(&reason));

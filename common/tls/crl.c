@@ -1,17 +1,14 @@
 #include "common/tls/crl.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <openssl/err.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "common/net/pem.h"
+#include "common/os/file.h"
 #include "common/text/encoding.h"
 #include "common/tls/context.h"
-
-#define READ_BYTES ((size_t)64 * 1024)
 
 struct crl {
 	STACK_OF(X509_CRL) * lists;
@@ -70,35 +67,27 @@ struct crl *crl_parse(struct bytes file, struct buf *why)
 }
 
 /* Returns NULL, or what is wrong. */
-static const char *read_crl_file(int fd, struct buf *to)
+static const char *read_crl_file(const char *path, struct buf *to)
 {
-	struct stat st;
-	ssize_t n = 0;
+	/* A named pipe would stop all handshakes. */
+	const enum file_result result = file_read(path, CRL_BYTES_MAX, FILE_REGULAR, to, NULL);
 
-	if (fd == -1 || fstat(fd, &st) == -1)
-		return strerror(errno);
-	if (!S_ISREG(st.st_mode))
+	if (result == FILE_IRREGULAR)
 		return "it is not a regular file";
-	while (to->size <= CRL_BYTES_MAX && (n = read(fd, buf_reserve(to, READ_BYTES), READ_BYTES)) > 0)
-		to->size += (size_t)n;
-	if (n == -1)
-		return strerror(errno);
-	return to->size > CRL_BYTES_MAX ? "it is larger than 32 MiB" : NULL;
+	if (result == FILE_TOO_LARGE)
+		return "it is larger than 32 MiB";
+	return result == FILE_OK ? NULL : strerror(errno);
 }
 
 struct crl *crl_read(const char *path, struct buf *why)
 {
-	/* Without O_NONBLOCK a named pipe would stop all handshakes. */
-	const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
 	struct buf file = { 0 }, reason = { 0 };
-	const char *problem = read_crl_file(fd, &file);
+	const char *problem = read_crl_file(path, &file);
 	struct crl *crl = problem == NULL ? crl_parse(buf_bytes(&file), &reason) : NULL;
 
 	if (crl == NULL)
 		buf_printf(why, "cannot use the revocation list %s: %s", path,
 		    problem != NULL ? problem : buf_text(&reason));
-	if (fd != -1)
-		close(fd);
 	buf_free(&file);
 	buf_free(&reason);
 	return crl;

@@ -1,11 +1,10 @@
 #include "ctl/client/credentials.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <string.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/os/file.h"
 #include "common/text/encoding.h"
 #include "common/net/pem.h"
 #include "ctl/io/input.h"
@@ -29,23 +28,19 @@ static struct credential credentials[OPTIONS];
 static bool read_credential_file(
     struct credential *c, const char *path, size_t most, struct buf *raw, struct buf *why)
 {
-	bool standard = path_is_standard(path);
-	int fd =
-	    standard ? dup(STDIN_FILENO) : open(path, O_RDONLY | O_CLOEXEC | (c->tried ? O_NONBLOCK : 0));
-	ssize_t got = -1;
-	struct stat s;
+	const bool standard = path_is_standard(path);
+	struct stat s = { 0 };
+	const enum file_result result = standard
+					    ? file_read_open(STDIN_FILENO, most, 0, raw, NULL)
+					    : file_read(path, most, c->tried ? FILE_NO_WAIT : 0, raw, &s);
 
 	if (!c->tried)
-		c->rotates = !standard && fd != -1 && fstat(fd, &s) == 0 && S_ISREG(s.st_mode);
-	while (fd != -1 && raw->size <= most && (got = read(fd, buf_reserve(raw, BUFSIZ), BUFSIZ)) > 0)
-		raw->size += (size_t)got;
-	if (got == -1)
-		buf_append_text(why, strerror(errno));
-	else if (got > 0)
+		c->rotates = S_ISREG(s.st_mode);
+	if (result == FILE_TOO_LARGE)
 		buf_printf(why, "it has more than %zu bytes", most);
-	if (fd != -1)
-		close(fd);
-	return got == 0;
+	else if (result != FILE_OK)
+		buf_append_text(why, strerror(errno));
+	return result == FILE_OK;
 }
 
 static void renew_content(struct credential *c, const struct buf *content)

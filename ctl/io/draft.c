@@ -10,6 +10,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/os/file.h"
 #include "common/text/quantity.h"
 #include "ctl/io/input.h"
 #include "ctl/io/output.h"
@@ -174,14 +175,10 @@ void draft_sync(struct draft *d)
 void draft_publish(struct draft *d)
 {
 	draft_sync(d);
-	if (d->partial != NULL) {
-		int directory;
-
-		require_written(rename(d->partial, d->path) == 0, d->path);
-		directory = open(dirname(d->partial), O_RDONLY | O_CLOEXEC);
-		require_written(directory != -1 && fsync(directory) == 0, d->path);
-		close(directory);
-	}
+	if (d->partial != NULL)
+		require_written(rename(d->partial, d->path) == 0 &&
+				    file_sync_name(d->path, FILE_ANY_FILESYSTEM | FILE_DROP_BOX) == FILE_OK,
+		    d->path);
 	close_draft(d);
 }
 

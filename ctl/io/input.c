@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "common/net/pem.h"
+#include "common/os/file.h"
 #include "common/text/json_check.h"
 #include "common/text/json_scan.h"
 #include "ctl/cli/options.h"
@@ -111,16 +112,15 @@ void input_text_close(struct text_input *in)
 
 void input_read(const char *path, size_t most, struct buf *to)
 {
-	FILE *f = input_open(path);
-	const char *name = f == stdin ? "standard input" : path;
+	const bool standard = path_is_standard(path);
+	const char *name = standard ? "standard input" : path;
+	const enum file_result result =
+	    standard ? file_read_open(STDIN_FILENO, most, 0, to, NULL) : file_read(path, most, 0, to, NULL);
 
-	for (size_t got; (got = fread(buf_reserve(to, BUFSIZ), 1, BUFSIZ, f)) > 0;)
-		if ((to->size += got) > most)
-			quit(EXIT_FAILED, "%s has more than %zu bytes", name, most);
-	if (ferror(f))
+	if (result == FILE_TOO_LARGE)
+		quit(EXIT_FAILED, "%s has more than %zu bytes", name, most);
+	if (result != FILE_OK)
 		quit(EXIT_FAILED, "cannot read %s: %s", name, strerror(errno));
-	if (f != stdin)
-		fclose(f);
 }
 
 static json_t *load_small_json(struct bytes text, struct buf *why)

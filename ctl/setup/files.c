@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "common/net/pem.h"
+#include "common/os/file.h"
 #include "common/text/shell.h"
 #include "ctl/io/input.h"
 #include "ctl/io/output.h"
@@ -155,28 +156,15 @@ struct conf *files_read_conf(const char *path)
 
 static void make_name_durable(const char *path)
 {
-	const int fd = open(find_parent_folder(path).text, O_RDONLY | O_CLOEXEC);
-
-	files_require(fd != -1 && fsync(fd) == 0, "write", path);
-	close(fd);
+	files_require(file_sync_name(path, 0) == FILE_OK, "write", path);
 }
 
 void files_write(const char *folder, const char *name, struct bytes content)
 {
 	const struct path p = path_join(folder, name);
-	struct path partial = path_join(folder, ".partial-XXXXXX");
-	FILE *f = NULL;
-	const int fd = mkstemp(partial.text);
-	const bool done = fd != -1 && (f = fdopen(fd, "w")) != NULL &&
-			  (content.size == 0 || fwrite(content.data, content.size, 1, f) == 1) &&
-			  fflush(f) == 0 && (fnmatch("*.crt", name, 0) != 0 || fchmod(fd, 0644) == 0) &&
-			  fsync(fd) == 0 && rename(partial.text, p.text) == 0;
+	const mode_t mode = fnmatch("*.crt", name, 0) == 0 ? 0644 : 0600;
 
-	if (!done && fd != -1)
-		unlink(partial.text);
-	files_require(done, "write", p.text);
-	fclose(f);
-	make_name_durable(p.text);
+	files_require(file_replace(p.text, mode, content) == FILE_OK, "write", p.text);
 }
 
 void files_make_folder(const char *path)

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "common/os/disk.h"
+#include "common/os/file.h"
 #include "common/report/log.h"
 #include "worker/store/dir.h"
 
@@ -18,15 +19,9 @@ enum err dir_fail(const char *doing, const char *path)
 
 enum err dir_sync(const char *dir)
 {
-	int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC), bad;
-	enum err e;
+	const enum file_result result = file_sync_directory(dir, 0);
 
-	if (fd == -1)
-		return dir_fail("open", dir);
-	bad = fsync(fd);
-	e = bad == 0 ? ERR_OK : dir_fail("sync", dir);
-	close(fd);
-	return e;
+	return result == FILE_OK ? ERR_OK : dir_fail(result == FILE_NOT_OPENED ? "open" : "sync", dir);
 }
 
 enum err dir_read(const char *home, const char *name, uint64_t offset, void *to, size_t size)

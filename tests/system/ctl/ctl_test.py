@@ -379,3 +379,14 @@ def test_the_examples_of_the_readme_work(nodes):
     for command, expected in shown:
         words = re.findall("[A-Za-z]+", expected.split("\n")[0])
         assert re.findall("[A-Za-z]+", ctl(command.split(" ", 1)[1]).out.split("\n")[0]) == words
+
+
+def test_a_backup_goes_into_a_directory_that_it_may_not_read(nodes):
+    ctl, drop_box = ready(nodes)[0], pathlib.Path(nodes.directory, "drop-box")
+    drop_box.mkdir(0o300)
+    like_a_user = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] if os.geteuid() == 0 else []
+    try:
+        subprocess.run([*like_a_user, "holdfastctl", "backup", drop_box / "file"], env=ctl.env, check=True, timeout=PATIENCE)
+    finally:
+        drop_box.chmod(0o700)
+    ctl(f"backup --verify {drop_box}/file")

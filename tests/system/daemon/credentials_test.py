@@ -14,6 +14,7 @@ from cryptography import x509
 
 import documents
 from credentials import Authority, new_secret, with_certificate, with_https, with_secrets, write_private
+from failing_call import Fault
 from metric_text import scrape
 from nodes import BUILD, PATIENCE, free_port, is_alive, read_text, wait_until
 from offline import offline
@@ -30,6 +31,19 @@ def test_make_secret_writes_a_private_file_once(nodes):
     assert code == 73 and "was not overwritten" in said and read_text(one) == first
     code, said = offline(node, "--peer-secret-file", one, "-T")
     assert code == 0 and one in said and first.strip() not in said
+
+
+def test_make_secret_fails_unless_the_file_and_its_name_are_durable(nodes):
+    folder, node, failed = nodes.directory + "/secrets", nodes.node(), []
+    os.mkdir(folder)
+    while True:
+        fault = Fault(folder, len(failed))
+        code, _ = offline(node, "--make-secret", folder + "/one", **fault.variables)
+        if not fault.call():
+            break
+        assert code == 73 and os.listdir(folder) == [], fault.call()
+        failed.append(fault.call())
+    assert code == 0 and [call.split()[1].rstrip("/") for call in failed if call.startswith("fsync")] == [folder + "/one", folder]
 
 
 @pytest.mark.parametrize("option", ["peer-secret-file", "http-tls-key"])

@@ -2,12 +2,12 @@
 
 #include <ctype.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <jansson.h>
 #include <stdlib.h>
 #include <unistd.h>
 
 #include "common/conf/conf.h"
+#include "common/os/file.h"
 #include "common/text/encoding.h"
 #include "common/text/timestamp.h"
 #include "worker/backup/target/xml.h"
@@ -31,25 +31,15 @@ enum err credential_fail(struct credential_fetch *f, const char *format, ...)
 
 bool credential_read_file(const char *path, struct buf *to, uint32_t *writer)
 {
-	/* Without O_NONBLOCK a named pipe would stop the thread. */
-	const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
 	struct stat st;
-	ssize_t n = -1;
-	int error;
 
-	if (fd == -1)
+	/* A named pipe would stop the thread. */
+	if (file_read(path, FETCHED_BYTES_MAX, FILE_REGULAR | FILE_SECRET, to, &st) != FILE_OK) {
+		credential_wipe(to);
 		return false;
-	if (fstat(fd, &st) == 0) {
-		errno = S_ISDIR(st.st_mode) ? EISDIR : S_ISREG(st.st_mode) ? EFBIG : ESPIPE;
-		if (S_ISREG(st.st_mode) && (size_t)st.st_size <= FETCHED_BYTES_MAX)
-			n = read(fd, buf_reserve(to, FETCHED_BYTES_MAX), FETCHED_BYTES_MAX);
-		*writer = conf_file_writer(&st);
 	}
-	error = errno;
-	close(fd);
-	errno = error;
-	to->size += n > 0 ? (size_t)n : 0;
-	return n >= 0;
+	*writer = conf_file_writer(&st);
+	return true;
 }
 
 void credential_wipe(struct buf *b)

@@ -29,7 +29,7 @@ enum err credential_sts_ask(struct credential_fetch *f);
 /* Appends a sentence to f->why, and returns ERR_IO. */
 enum err credential_fail(struct credential_fetch *f, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* Appends a regular file, and fills in *writer. On failure it returns false, and sets errno. */
+/* Reads a regular file into an empty buffer, and fills in *writer. On failure it returns false, and sets errno. */
 bool credential_read_file(const char *path, struct buf *to, uint32_t *writer);
 /* Overwrites the buffer, and frees it. */
 void credential_wipe(struct buf *b);

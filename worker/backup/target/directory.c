@@ -12,6 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "common/os/file.h"
 #include "common/os/free_space.h"
 
 #define READ_BYTES ((size_t)256 * 1024)
@@ -159,15 +160,7 @@ static enum err read_in_directory(struct target *t, const char *name, struct sin
 
 static bool sync_parent_folder(const char *path)
 {
-	char *parent = xasprintf("%.*s/", (int)(strrchr(path, '/') - path), path);
-	const int fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-	/* Some network filesystems cannot sync a directory. */
-	const bool good = fd != -1 && (fsync(fd) == 0 || errno == EINVAL);
-
-	if (fd != -1)
-		close(fd);
-	free(parent);
-	return good;
+	return file_sync_name(path, FILE_ANY_FILESYSTEM) == FILE_OK;
 }
 
 static enum err make_parent_folders(struct directory_target *d, char *path)
