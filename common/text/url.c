@@ -75,12 +75,3 @@ char *url_without_secrets(const char *url)
 	return xasprintf(
 	    "%.*s%.*s%s", (int)(authority - url), url, (int)(end - host), host, *end == '?' ? "?..." : "");
 }
-
-/* libcurl quotes a proxy only if it cannot use it. Such a URL may have any form, and the text may be cut off. So no part of it is safe. */
-const char *url_choose_problem(const char *text, const char *general)
-{
-	if (strstr(text, "Unsupported proxy") != NULL)
-		return "the proxy in https_proxy, http_proxy or all_proxy is no URL that libcurl can use; "
-		       "percent-encode the special characters of its password";
-	return text[0] != '\0' ? text : general;
-}

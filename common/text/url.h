@@ -17,7 +17,5 @@ bool text_query_next(struct bytes *query, struct bytes *name, struct bytes *valu
 
 /* Returns the URL for a message: without its user part, and with "?..." for its query, because both may have secrets. The caller frees it. */
 char *url_without_secrets(const char *url);
-/* Returns libcurl's text for an error, or else its `general` one. In place of one that quotes a proxy's URL, it returns a static sentence. */
-const char *url_choose_problem(const char *text, const char *general);
 
 #endif

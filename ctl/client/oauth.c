@@ -1,12 +1,11 @@
 #include "ctl/client/oauth.h"
 
 #include <arpa/inet.h>
-#include <curl/curl.h>
 #include <string.h>
 
+#include "common/net/web_client.h"
 #include "common/text/url.h"
 #include "config.h"
-#include "ctl/io/output.h"
 
 #define ISSUER_ANSWER_BYTES_MOST (1u << 20)
 
@@ -32,46 +31,27 @@ bool oauth_url_is_safe(const char *url)
 	       (bytes_begins(bytes_text(url), bytes_text("http://")) && has_loopback_host(url));
 }
 
-static size_t on_issuer_data(char *data, size_t one, size_t size, void *arg)
-{
-	struct buf *body = arg;
-
-	buf_append(body, bytes_of(data, one * size));
-	return body->size <= ISSUER_ANSWER_BYTES_MOST ? size : 0;
-}
-
 /* Returns the status, or 0 with the reason in *why. */
 static long send_form(
     const char *url, const char *ca, const char *form, struct span limit, struct buf *body, struct buf *why)
 {
-	struct curl_blob blob = { (void *)ca, strlen(ca), CURL_BLOB_COPY };
+	struct web_body answer = { body, ISSUER_ANSWER_BYTES_MOST };
 	char problem[CURL_ERROR_SIZE] = "", *shown = url_without_secrets(url);
-	CURL *easy = curl_easy_init();
+	CURL *easy = web_client_new(url, WEB_SIGNALS | (has_loopback_host(url) ? 0 : WEB_PROXY), problem);
 	long status = 0;
 	CURLcode code;
 
-	if (easy == NULL)
-		quit(EXIT_FAILED, "cannot start libcurl");
-	curl_easy_setopt(easy, CURLOPT_URL, url);
 	curl_easy_setopt(easy, CURLOPT_POSTFIELDS, form);
 	curl_easy_setopt(easy, CURLOPT_USERAGENT, "holdfastctl/" PACKAGE_VERSION);
 	curl_easy_setopt(easy, CURLOPT_TIMEOUT_MS, (long)span_to_ms(limit) + 1);
-	curl_easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L);
-	curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, problem);
-	curl_easy_setopt(easy, CURLOPT_WRITEFUNCTION, on_issuer_data);
-	curl_easy_setopt(easy, CURLOPT_WRITEDATA, body);
-	if (has_loopback_host(url))
-		curl_easy_setopt(easy, CURLOPT_PROXY, "");
-	if (blob.len > 0) {
-		curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
-		curl_easy_setopt(easy, CURLOPT_CAINFO_BLOB, &blob);
-	}
+	web_client_collect(easy, &answer);
+	web_client_trust_text(easy, bytes_text(ca));
 	if ((code = curl_easy_perform(easy)) == CURLE_OK)
 		curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
 	else if (code == CURLE_WRITE_ERROR)
 		buf_printf(why, "%s: the answer has more than %u bytes", shown, ISSUER_ANSWER_BYTES_MOST);
 	else
-		buf_printf(why, "%s: %s%s", shown, url_choose_problem(problem, curl_easy_strerror(code)),
+		buf_printf(why, "%s: %s%s", shown, web_client_explain(code, problem),
 		    code == CURLE_PEER_FAILED_VERIFICATION ? "; for a private CA, log in with --issuer-ca"
 							   : "");
 	curl_easy_cleanup(easy);

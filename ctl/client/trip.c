@@ -1,6 +1,5 @@
 #include "ctl/client/trip.h"
 
-#include <curl/curl.h>
 #include <fcntl.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
@@ -11,6 +10,7 @@
 #include <unistd.h>
 
 #include "common/ipc/promotion.h"
+#include "common/net/web_client.h"
 #include "common/tls/policy.h"
 #include "config.h"
 #include "ctl/client/bearer.h"
@@ -116,24 +116,17 @@ static int reset_trip_socket(void *arg, curl_socket_t fd)
 static struct trip *new_trip(const char *base, const char *rest, struct span limit)
 {
 	struct trip *t = xcalloc(1, sizeof(*t));
-	char *url = xasprintf("%s%s", base, rest);
-	CURL *easy = curl_easy_init();
+	SCOPED_TEXT url = xasprintf("%s%s", base, rest);
+	CURL *easy;
 
-	if (easy == NULL || (multi == NULL && (multi = curl_multi_init()) == NULL))
-		quit(EXIT_FAILED, "cannot start libcurl");
 	t->inside = xcalloc(1, sizeof(*t->inside));
-	t->inside->easy = easy;
+	t->inside->easy = easy = web_client_new(url, WEB_SIGNALS, t->inside->problem);
+	if (multi == NULL && (multi = curl_multi_init()) == NULL)
+		quit(EXIT_FAILED, "cannot start libcurl");
 	t->began = t->inside->heard = clock_now();
-	curl_easy_setopt(easy, CURLOPT_URL, url);
 	curl_easy_setopt(easy, CURLOPT_PRIVATE, t);
-	curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, t->inside->problem);
-	curl_easy_setopt(easy, CURLOPT_PROTOCOLS_STR, "http,https");
 	curl_easy_setopt(easy, CURLOPT_SOCKOPTFUNCTION, on_trip_socket);
-	curl_easy_setopt(easy, CURLOPT_PROXY, "");
-	/* Otherwise a timeout waits for a resolver that hangs. */
-	curl_easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L);
 	curl_easy_setopt(easy, CURLOPT_CONNECTTIMEOUT_MS, (long)MIN(span_to_ms(limit) + 1, CONNECT_MS_MOST));
-	free(url);
 	return t;
 }
 

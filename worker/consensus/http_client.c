@@ -1,10 +1,10 @@
-#include <curl/curl.h>
 #include <openssl/ssl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sysexits.h>
 
 #include "common/net/addr.h"
+#include "common/net/web_client.h"
 #include "common/report/etcd_words.h"
 #include "common/report/log.h"
 #include "common/tls/policy.h"
@@ -16,46 +16,14 @@
 #define ANSWER_MS 8000
 #define ANSWER_BYTES_MAX 65536
 
-static size_t take_body_part(char *data, size_t size, size_t count, void *arg)
+static void set_up(CURL *handle, struct curl_slist *headers, const char *body)
 {
-	struct buf *answer = arg;
-
-	if (size * count > ANSWER_BYTES_MAX - answer->size)
-		return 0; /* libcurl then aborts the request */
-	buf_append(answer, bytes_of(data, size * count));
-	return size * count;
-}
-
-/* Setting an option fails only if this version of libcurl lacks it. */
-#define SET(handle, option, value) must_curl(curl_easy_setopt(handle, option, value))
-
-static void must_curl(CURLcode e)
-{
-	if (e != CURLE_OK)
-		fatalx(EX_SOFTWARE, "libcurl: %s", curl_easy_strerror(e));
-}
-
-void http_client_init(void)
-{
-	must_curl(curl_global_init(CURL_GLOBAL_SSL));
-}
-
-static void set_up(
-    CURL *handle, const char *url, struct curl_slist *headers, const char *body, struct buf *answer)
-{
-	SET(handle, CURLOPT_URL, url);
-	SET(handle, CURLOPT_PROTOCOLS_STR, "http,https");
-	SET(handle, CURLOPT_PROXY, ""); /* ignore proxies in the environment */
-	SET(handle, CURLOPT_NOSIGNAL, 1L); /* signals are unsafe in a process with several threads */
-	SET(handle, CURLOPT_QUICK_EXIT, 1L); /* otherwise libcurl waits for a lookup beyond the timeout */
-	SET(handle, CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_MS);
-	SET(handle, CURLOPT_TIMEOUT_MS, (long)ANSWER_MS);
+	WEB_SET(handle, CURLOPT_CONNECTTIMEOUT_MS, (long)CONNECT_MS);
+	WEB_SET(handle, CURLOPT_TIMEOUT_MS, (long)ANSWER_MS);
 	if (body != NULL) {
-		SET(handle, CURLOPT_HTTPHEADER, headers);
-		SET(handle, CURLOPT_POSTFIELDS, body);
+		WEB_SET(handle, CURLOPT_HTTPHEADER, headers);
+		WEB_SET(handle, CURLOPT_POSTFIELDS, body);
 	}
-	SET(handle, CURLOPT_WRITEFUNCTION, take_body_part);
-	SET(handle, CURLOPT_WRITEDATA, answer);
 }
 
 struct http_client_keys http_client_keys_of(const struct conf *c)
@@ -92,7 +60,7 @@ static void set_pem(CURL *handle, CURLoption option, struct blob *pem)
 	struct curl_blob borrowed = { pem->data, pem->size, CURL_BLOB_NOCOPY };
 
 	if (pem->size > 0)
-		SET(handle, option, &borrowed);
+		WEB_SET(handle, option, &borrowed);
 }
 
 static CURLcode set_up_trust(CURL *handle, void *context, void *arg)
@@ -110,13 +78,12 @@ static CURLcode set_up_trust(CURL *handle, void *context, void *arg)
 
 static void set_up_tls(CURL *handle, const struct http_client_keys *t)
 {
-	SET(handle, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
 	set_pem(handle, CURLOPT_CAINFO_BLOB, t->authorities);
 	if (!t->trusts_system)
-		SET(handle, CURLOPT_CAPATH, NULL);
+		WEB_SET(handle, CURLOPT_CAPATH, NULL);
 	if (t->like_go || (t->trusts_system && t->authorities->size > 0)) {
-		SET(handle, CURLOPT_SSL_CTX_FUNCTION, set_up_trust);
-		SET(handle, CURLOPT_SSL_CTX_DATA, t);
+		WEB_SET(handle, CURLOPT_SSL_CTX_FUNCTION, set_up_trust);
+		WEB_SET(handle, CURLOPT_SSL_CTX_DATA, t);
 	}
 	set_pem(handle, CURLOPT_SSLCERT_BLOB, t->certificate);
 	set_pem(handle, CURLOPT_SSLKEY_BLOB, t->key);
@@ -126,8 +93,8 @@ static void set_up_token(CURL *handle, const char *token)
 {
 	if (token[0] == '\0')
 		return;
-	SET(handle, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
-	SET(handle, CURLOPT_XOAUTH2_BEARER, token);
+	WEB_SET(handle, CURLOPT_HTTPAUTH, CURLAUTH_BEARER);
+	WEB_SET(handle, CURLOPT_XOAUTH2_BEARER, token);
 }
 
 static struct curl_slist *make_node_headers(void)
@@ -183,21 +150,22 @@ void http_client_request(struct http_client_answer *out, const struct http_clien
     const char *address, const char *path, const char *body)
 {
 	struct curl_slist *headers = make_node_headers();
-	CURL *handle = curl_easy_init();
 	char *origin = endpoint_url(address), *url = xasprintf("%s%s", origin, path);
 	bool secure = bytes_begins(bytes_text(url), bytes_text("https:"));
 	char said[CURL_ERROR_SIZE] = "";
+	CURL *handle = web_client_new(url, 0, said);
+	struct web_body answer = { &out->body, ANSWER_BYTES_MAX };
 	CURLcode e;
 
-	if (handle == NULL || headers == NULL)
+	if (headers == NULL)
 		fatalx(EX_OSERR, "cannot initialize libcurl");
 	out->status = 0;
 	out->problem = NULL;
 	buf_clear(&out->body);
-	set_up(handle, url, headers, body, &out->body);
+	set_up(handle, headers, body);
+	web_client_collect(handle, &answer);
 	set_up_tls(handle, keys);
 	set_up_token(handle, keys->token);
-	SET(handle, CURLOPT_ERRORBUFFER, said);
 	if ((e = curl_easy_perform(handle)) == CURLE_OK)
 		curl_easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &out->status);
 	else if (!secure || (out->problem = tls_problem_of(e, said, out)) == NULL)

@@ -27,8 +27,6 @@ struct http_client_keys http_client_keys_of(const struct conf *c);
 /* Accepts zeroed memory. */
 void http_client_keys_free(struct http_client_keys *t);
 
-/* Call it before the first request, and never on two threads at once. */
-void http_client_init(void);
 /* Sends GET or, with a JSON body, POST. `address` is HOST:PORT, perhaps with a scheme, and `path` begins with a slash.
  * Sets all fields of *out, and reuses the memory of its body. */
 void http_client_request(struct http_client_answer *out, const struct http_client_keys *keys,

@@ -1,10 +1,8 @@
 #include "worker/signon/fetch.h"
 
-#include <curl/curl.h>
 #include <stdio.h>
-#include <sysexits.h>
 
-#include "common/report/log.h"
+#include "common/net/web_client.h"
 #include "common/text/json_doc.h"
 #include "common/text/url.h"
 #include "config.h"
@@ -36,40 +34,18 @@ __attribute__((format(printf, 2, 3))) static void note_fetch_problem(
 
 /* --- HTTP --- */
 
-void fetch_init(void)
+static CURL *prepare_fetch(const char *url, struct bytes ca, struct web_body *body, char *said)
 {
-	if (curl_global_init(CURL_GLOBAL_SSL) != CURLE_OK)
-		fatalx(EX_OSERR, "libcurl cannot start");
-}
+	/* The proxy of the environment must not answer in place of this machine. */
+	CURL *handle =
+	    web_client_new(url, issuer_url_judge(bytes_text(url)) == URL_LOOPBACK ? 0 : WEB_PROXY, said);
 
-static size_t take_document_part(char *data, size_t size, size_t count, void *arg)
-{
-	struct buf *body = arg;
-
-	if (size * count > ANSWER_BYTES_MAX - body->size)
-		return 0;
-	buf_append(body, bytes_of(data, size * count));
-	return size * count;
-}
-
-static bool prepare_fetch(CURL *handle, const char *url, struct bytes ca, struct buf *body)
-{
-	struct curl_blob authorities = { (void *)ca.data, ca.size, CURL_BLOB_NOCOPY };
-
-	return curl_easy_setopt(handle, CURLOPT_URL, url) == CURLE_OK &&
-	       curl_easy_setopt(handle, CURLOPT_PROTOCOLS_STR, "http,https") == CURLE_OK &&
-	       curl_easy_setopt(handle, CURLOPT_USERAGENT, "holdfast/" PACKAGE_VERSION) == CURLE_OK &&
-	       curl_easy_setopt(handle, CURLOPT_NOSIGNAL, 1L) == CURLE_OK &&
-	       curl_easy_setopt(handle, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS) == CURLE_OK &&
-	       curl_easy_setopt(handle, CURLOPT_TIMEOUT_MS, ANSWER_MS) == CURLE_OK &&
-	       curl_easy_setopt(handle, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) == CURLE_OK &&
-	       curl_easy_setopt(handle, CURLOPT_WRITEFUNCTION, take_document_part) == CURLE_OK &&
-	       curl_easy_setopt(handle, CURLOPT_WRITEDATA, body) == CURLE_OK &&
-	       /* The proxy of the environment must not answer in place of this machine. */
-	       (issuer_url_judge(bytes_text(url)) != URL_LOOPBACK ||
-		   curl_easy_setopt(handle, CURLOPT_PROXY, "") == CURLE_OK) &&
-	       (ca.size == 0 || (curl_easy_setopt(handle, CURLOPT_CAINFO_BLOB, &authorities) == CURLE_OK &&
-				    curl_easy_setopt(handle, CURLOPT_CAPATH, NULL) == CURLE_OK));
+	WEB_SET(handle, CURLOPT_USERAGENT, "holdfast/" PACKAGE_VERSION);
+	WEB_SET(handle, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS);
+	WEB_SET(handle, CURLOPT_TIMEOUT_MS, ANSWER_MS);
+	web_client_collect(handle, body);
+	web_client_trust_text(handle, ca);
+	return handle;
 }
 
 static const char *advise_on_status(long status)
@@ -84,22 +60,19 @@ static json_t *fetch_document(
     const struct kv_issuer *is, const char *member, const char *url, struct fetched *out)
 {
 	char said[CURL_ERROR_SIZE] = "", *shown = url_without_secrets(url);
-	CURL *handle = curl_easy_init();
 	struct buf body = { 0 };
+	CURL *handle = prepare_fetch(url, is->ca, &(struct web_body){ &body, ANSWER_BYTES_MAX }, said);
+	const CURLcode e = curl_easy_perform(handle);
 	json_t *document = NULL;
-	CURLcode e = CURLE_FAILED_INIT;
 	long status = 0;
 
-	if (handle != NULL && prepare_fetch(handle, url, is->ca, &body) &&
-	    curl_easy_setopt(handle, CURLOPT_ERRORBUFFER, said) == CURLE_OK &&
-	    (e = curl_easy_perform(handle)) == CURLE_OK)
+	if (e == CURLE_OK)
 		curl_easy_getinfo(handle, CURLINFO_RESPONSE_CODE, &status);
 	if (e == CURLE_WRITE_ERROR)
 		note_fetch_problem(out, "%s: %.300s sends more than 1 MiB, the limit", member, shown);
 	else if (e != CURLE_OK)
 		note_fetch_problem(out, "%s: cannot get %.300s: %s",
-		    e == CURLE_PEER_FAILED_VERIFICATION ? "ca" : member, shown,
-		    url_choose_problem(said, curl_easy_strerror(e)));
+		    e == CURLE_PEER_FAILED_VERIFICATION ? "ca" : member, shown, web_client_explain(e, said));
 	else if (status != 200)
 		note_fetch_problem(out, "%s: %.300s answers with status %ld%s", member, shown, status,
 		    advise_on_status(status));

@@ -15,11 +15,9 @@ struct fetched {
 	    problem; /* printable ASCII that begins with the member of the issuer to look at; empty: none */
 };
 
-/* Call it before the first fetch, and never on two threads at once. */
-void fetch_init(void);
 /* Has the issuer anything to fetch? */
 bool fetch_is_needed(const struct kv_issuer *is);
-/* Blocks for up to 20 seconds, so call it on a lane. */
+/* Blocks for up to 20 seconds, so call it on a lane. It needs web_client_init(). */
 void fetch_run(const struct kv_issuer *is, struct fetched *out);
 void fetched_fini(struct fetched *f);
 

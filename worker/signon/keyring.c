@@ -2,6 +2,7 @@
 
 #include <sys/param.h>
 
+#include "common/net/web_client.h"
 #include "common/os/lane_thread.h"
 #include "common/report/log.h"
 #include "worker/signon/fetch.h"
@@ -209,7 +210,7 @@ static void begin_fetch(struct keyring *k, struct key_source *s)
 		if (++f == k->fetchers + FETCHERS_MAX)
 			return;
 	if (k->fetchers[0].lane == NULL)
-		fetch_init();
+		web_client_init();
 	if (f->lane == NULL) {
 		f->lane = lane_thread_new(
 		    k->worker->loop, "keys", (struct lane_work){ run_fetcher, on_fetch_over, k });

@@ -1,10 +1,10 @@
 #include "worker/standby/member_probe.h"
 
-#include <curl/curl.h>
 #include <stdlib.h>
 #include <sysexits.h>
 
 #include "common/net/addr.h"
+#include "common/net/web_client.h"
 #include "common/report/log.h"
 #include "worker/raft/config.h"
 
@@ -19,21 +19,13 @@ static CURL *begin_member_call(CURLM *all, struct bytes address, bool only_conne
 {
 	char *text = bytes_dup_text(address), *origin = endpoint_url(text);
 	char *url = xasprintf("%s/v1/status", origin);
-	CURL *call = curl_easy_init();
+	CURL *call = web_client_new(url, 0, NULL);
 
-	if (call == NULL)
-		fatalx(EX_OSERR, "cannot initialize libcurl");
-	curl_easy_setopt(call, CURLOPT_URL, url);
-	curl_easy_setopt(call, CURLOPT_PROTOCOLS_STR, "http,https");
-	curl_easy_setopt(call, CURLOPT_PROXY, "");
-	curl_easy_setopt(call, CURLOPT_NOSIGNAL, 1L);
 	curl_easy_setopt(call, CURLOPT_NOBODY, 1L);
 	curl_easy_setopt(call, CURLOPT_CONNECT_ONLY, (long)only_connects);
 	curl_easy_setopt(call, CURLOPT_SSL_VERIFYPEER, 0L);
 	curl_easy_setopt(call, CURLOPT_SSL_VERIFYHOST, 0L);
 	curl_easy_setopt(call, CURLOPT_TIMEOUT_MS, PROBE_MS);
-	/* The name server may have been lost with the primary, so a timeout must not wait for the lookup. */
-	curl_easy_setopt(call, CURLOPT_QUICK_EXIT, 1L);
 	curl_multi_add_handle(all, call);
 	free(url);
 	free(origin);

@@ -7,8 +7,10 @@ import json
 import os
 import pathlib
 import re
+import ssl
 import subprocess
 import tarfile
+import threading
 
 import pytest
 
@@ -390,3 +392,29 @@ def test_a_backup_goes_into_a_directory_that_it_may_not_read(nodes):
     finally:
         drop_box.chmod(0o700)
     ctl(f"backup --verify {drop_box}/file")
+
+
+@pytest.mark.filterwarnings("ignore:ssl.TLSVersion.TLSv1:DeprecationWarning")
+@pytest.mark.parametrize("version", ["TLSv1_1", "TLSv1_2"])
+def test_it_needs_tls_1_2_even_where_the_system_allows_less(nodes, version):
+    authority, context, requests = Authority(nodes), ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER), []
+    context.set_ciphers("DEFAULT:@SECLEVEL=0")
+    context.minimum_version = context.maximum_version = ssl.TLSVersion[version]
+    context.load_cert_chain(authority.issue("127.0.0.1"))
+    lenient = write_private(f"{nodes.directory}/openssl.cnf", "openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n"
+                            "[c]\nMinProtocol = TLSv1\nCipherString = DEFAULT:@SECLEVEL=0\n")
+    ca = write_private(f"{nodes.directory}/ca.pem", authority.pem)
+
+    class Handler(http.server.BaseHTTPRequestHandler):
+        def do_GET(self):
+            requests.append(self.path)
+            self.send_error(400)
+
+    with http.server.HTTPServer(("127.0.0.1", free_port()), Handler) as server:
+        server.socket = context.wrap_socket(server.socket, server_side=True)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        process = Ctl(nodes).start(f"--endpoints https://127.0.0.1:{server.server_port} --tls-ca {ca} --timeout 3s get k",
+                                   {"OPENSSL_CONF": lenient})
+        said = process.communicate(timeout=PATIENCE)[1]
+        server.shutdown()
+    assert process.returncode != 0 and bool(requests) == (version == "TLSv1_2"), said

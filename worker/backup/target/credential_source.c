@@ -1,13 +1,13 @@
 #define _GNU_SOURCE /* pthread_cond_clockwait */
 #include "worker/backup/target/credential_source.h"
 
-#include <curl/curl.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <sysexits.h>
 #include <unistd.h>
 
 #include "common/conf/target_url.h"
+#include "common/net/web_client.h"
 #include "common/os/thread.h"
 #include "worker/backup/target/credential_fetch.h"
 
@@ -254,8 +254,7 @@ struct credential_source *credential_source_new(const char *url, const struct co
 
 	if (!target_url_is_s3(url))
 		return NULL;
-	if (curl_global_init(CURL_GLOBAL_SSL) != CURLE_OK)
-		fatalx(EX_OSERR, "cannot initialize libcurl");
+	web_client_init();
 	s = xcalloc(1, sizeof(*s));
 	thread_must(pthread_mutex_init(&s->lock, NULL));
 	thread_must(pthread_cond_init(&s->changed, NULL));

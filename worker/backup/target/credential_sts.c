@@ -1,9 +1,9 @@
 /* The call AssumeRoleWithWebIdentity of AWS's Security Token Service. It needs no signature. */
-#include <curl/curl.h>
 #include <stdlib.h>
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "common/net/web_client.h"
 #include "common/text/encoding.h"
 #include "common/text/url.h"
 #include "worker/backup/target/credential_fetch.h"
@@ -19,17 +19,10 @@ struct sts_call {
 	struct credential_fetch *fetch;
 	CURL *curl;
 	struct buf token, form, answer;
+	struct web_body body;
 	bool may_repeat;
 	char curl_text[CURL_ERROR_SIZE];
 };
-
-static size_t on_sts_data(char *data, size_t unit, size_t count, void *arg)
-{
-	struct sts_call *c = arg;
-
-	buf_append(&c->answer, bytes_of(data, unit * count));
-	return c->answer.size <= FETCHED_BYTES_MAX ? unit * count : 0;
-}
 
 static int on_sts_progress(
     void *arg, curl_off_t down_total, curl_off_t down, curl_off_t up_total, curl_off_t up)
@@ -43,10 +36,8 @@ static int on_sts_progress(
 
 static void put_sts_parameter(struct sts_call *c, const char *name, const char *value)
 {
-	char *encoded = curl_easy_escape(c->curl, value, 0);
-
-	buf_printf(&c->form, "&%s=%s", name, encoded);
-	curl_free(encoded);
+	buf_printf(&c->form, "&%s=", name);
+	percent_encode(&c->form, bytes_text(value));
 }
 
 /* The token is read each time, because its issuer replaces the file. */
@@ -77,22 +68,15 @@ static void set_up_sts_call(struct sts_call *c)
 	char *amazon = xasprintf(
 	    "https://sts.%s.amazonaws.com%s", p->region, strncmp(p->region, "cn-", 3) == 0 ? ".cn" : "");
 
-	curl_easy_setopt(c->curl, CURLOPT_URL, p->sts_endpoint != NULL ? p->sts_endpoint : amazon);
+	c->curl = web_client_new(p->sts_endpoint != NULL ? p->sts_endpoint : amazon, WEB_PROXY, c->curl_text);
+	c->body = (struct web_body){ &c->answer, FETCHED_BYTES_MAX };
+	web_client_collect(c->curl, &c->body);
+	web_client_trust_file(c->curl, p->ca_bundle);
 	curl_easy_setopt(c->curl, CURLOPT_POSTFIELDS, buf_text(&c->form));
-	curl_easy_setopt(c->curl, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
-	curl_easy_setopt(c->curl, CURLOPT_NOSIGNAL, 1L);
-	curl_easy_setopt(c->curl, CURLOPT_QUICK_EXIT, 1L); /* do not wait for a lookup that hangs */
 	curl_easy_setopt(c->curl, CURLOPT_CONNECTTIMEOUT_MS, STS_CONNECT_MS);
-	curl_easy_setopt(c->curl, CURLOPT_ERRORBUFFER, c->curl_text);
-	curl_easy_setopt(c->curl, CURLOPT_WRITEFUNCTION, on_sts_data);
-	curl_easy_setopt(c->curl, CURLOPT_WRITEDATA, c);
 	curl_easy_setopt(c->curl, CURLOPT_XFERINFOFUNCTION, on_sts_progress);
 	curl_easy_setopt(c->curl, CURLOPT_XFERINFODATA, c);
 	curl_easy_setopt(c->curl, CURLOPT_NOPROGRESS, 0L);
-	if (p->ca_bundle != NULL) {
-		curl_easy_setopt(c->curl, CURLOPT_CAINFO, p->ca_bundle);
-		curl_easy_setopt(c->curl, CURLOPT_CAPATH, NULL);
-	}
 	free(amazon);
 }
 
@@ -139,8 +123,8 @@ static enum err attempt_sts_call(struct sts_call *c)
 	/* A silent server must leave time for another attempt. */
 	curl_easy_setopt(c->curl, CURLOPT_TIMEOUT_MS, MAX(left_ms / 2, 1L));
 	if ((c->may_repeat = (code = curl_easy_perform(c->curl)) != CURLE_OK))
-		return credential_fail(c->fetch, "cannot reach STS: %s",
-		    url_choose_problem(c->curl_text, curl_easy_strerror(code)));
+		return credential_fail(
+		    c->fetch, "cannot reach STS: %s", web_client_explain(code, c->curl_text));
 	curl_easy_getinfo(c->curl, CURLINFO_RESPONSE_CODE, &status);
 	return status == 200 ? credential_take_xml(c->fetch, buf_bytes(&c->answer))
 			     : explain_sts_error(c, status);
@@ -148,7 +132,7 @@ static enum err attempt_sts_call(struct sts_call *c)
 
 enum err credential_sts_ask(struct credential_fetch *f)
 {
-	struct sts_call c = { .fetch = f, .curl = curl_easy_init() };
+	struct sts_call c = { .fetch = f };
 	enum err e = make_sts_form(&c);
 
 	if (e == ERR_OK) {

@@ -1,6 +1,5 @@
 #include "worker/backup/target/s3_client.h"
 
-#include <curl/curl.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <sys/param.h>
@@ -8,9 +7,9 @@
 #include <unistd.h>
 
 #include "common/clock.h"
+#include "common/net/web_client.h"
 #include "common/random.h"
 #include "common/report/log.h"
-#include "common/text/url.h"
 
 #define CONNECT_MS 5000L
 #define TURN_MS 200
@@ -47,7 +46,8 @@ void s3_client_init(
     struct s3_client *c, struct target *t, struct bytes bucket, struct credential_source *credentials)
 {
 	*c = (struct s3_client){ .target = t, .bucket = bytes_dup_text(bucket), .credentials = credentials };
-	if (curl_global_init(CURL_GLOBAL_SSL) != CURLE_OK || (c->multi = curl_multi_init()) == NULL)
+	web_client_init();
+	if ((c->multi = curl_multi_init()) == NULL)
 		fatalx(EX_OSERR, "cannot initialize libcurl");
 	curl_multi_setopt(c->multi, CURLMOPT_MAXCONNECTS, TARGET_AHEAD + 1L);
 }
@@ -150,28 +150,20 @@ static int on_s3_progress(
 
 static void set_up_s3_transfer(CURL *curl, struct s3_exchange *x)
 {
-	const struct s3_profile *p = x->profile;
 	const struct s3_request *q = x->request;
 
 	curl_easy_setopt(curl, CURLOPT_PRIVATE, x);
 	curl_easy_setopt(curl, CURLOPT_CUSTOMREQUEST, q->method);
 	curl_easy_setopt(curl, CURLOPT_PATH_AS_IS, 1L);
 	curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
-	curl_easy_setopt(curl, CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
-	curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-	curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L); /* do not wait for a lookup that hangs */
 	curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS);
 	curl_easy_setopt(curl, CURLOPT_BUFFERSIZE, 256L * 1024);
-	curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, x->transfer->curl_text);
 	curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, on_s3_data);
 	curl_easy_setopt(curl, CURLOPT_WRITEDATA, x);
 	curl_easy_setopt(curl, CURLOPT_XFERINFOFUNCTION, on_s3_progress);
 	curl_easy_setopt(curl, CURLOPT_XFERINFODATA, x);
 	curl_easy_setopt(curl, CURLOPT_NOPROGRESS, 0L);
-	if (p->ca_bundle != NULL) {
-		curl_easy_setopt(curl, CURLOPT_CAINFO, p->ca_bundle);
-		curl_easy_setopt(curl, CURLOPT_CAPATH, NULL);
-	}
+	web_client_trust_file(curl, x->profile->ca_bundle);
 	if (s3_request_has_body(q)) {
 		curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)q->body.size);
 		curl_easy_setopt(
@@ -188,7 +180,7 @@ static void address_s3_transfer(struct s3_transfer *t, const struct s3_exchange 
 	for (const char *line = strtok_r((char *)buf_text(&m.headers), "\n", &rest); line != NULL;
 	    line = strtok_r(NULL, "\n", &rest))
 		t->headers = curl_slist_append(t->headers, line);
-	curl_easy_setopt(t->curl, CURLOPT_URL, buf_text(&m.url));
+	t->curl = web_client_new(buf_text(&m.url), WEB_PROXY, t->curl_text);
 	curl_easy_setopt(t->curl, CURLOPT_HTTPHEADER, t->headers);
 	buf_free(&m.url);
 	buf_free(&m.headers);
@@ -206,9 +198,9 @@ void s3_exchange_begin(struct s3_exchange *x)
 		return;
 	}
 	x->transfer = t = xmalloc(sizeof(*t));
-	*t = (struct s3_transfer){ .curl = curl_easy_init(), .moved_at_ns = c->waited_ns };
-	set_up_s3_transfer(t->curl, x);
+	*t = (struct s3_transfer){ .moved_at_ns = c->waited_ns };
 	address_s3_transfer(t, x);
+	set_up_s3_transfer(t->curl, x);
 	if (curl_multi_add_handle(c->multi, t->curl) != CURLM_OK)
 		fatalx(EX_OSERR, "libcurl cannot start a request");
 }
@@ -235,7 +227,7 @@ void s3_exchange_fini(struct s3_exchange *x)
 
 static enum err explain_s3_transfer(struct s3_exchange *x, CURLcode code)
 {
-	const char *text = url_choose_problem(x->transfer->curl_text, curl_easy_strerror(code));
+	const char *text = web_client_explain(code, x->transfer->curl_text);
 	struct s3_answer *a = &x->answer;
 
 	a->may_pass = code != CURLE_PEER_FAILED_VERIFICATION && code != CURLE_SSL_CACERT_BADFILE;

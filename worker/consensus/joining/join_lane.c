@@ -7,6 +7,7 @@
 #include <sysexits.h>
 
 #include "common/net/addr.h"
+#include "common/net/web_client.h"
 #include "common/os/lane_thread.h"
 #include "common/random.h"
 #include "common/report/etcd_words.h"
@@ -243,7 +244,7 @@ struct join_lane *join_lane_start(const struct worker *w, struct replica *r, con
 	if (!replica_join(r, &j->client, loop_now(w->loop)))
 		fatalx(EX_CONFIG, "[cluster] join lists only this node; list members of the cluster, or "
 				  "start its first node once with --bootstrap");
-	http_client_init();
+	web_client_init();
 	j->lane = lane_thread_new(w->loop, "join", (struct lane_work){ send_join_request, on_join_done, j });
 	lane_thread_waits_outside(j->lane);
 	if (v.cluster == 0)

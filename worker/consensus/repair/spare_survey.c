@@ -5,6 +5,7 @@
 
 #include "common/conf/etcd_mode.h"
 #include "common/net/addr.h"
+#include "common/net/web_client.h"
 #include "common/report/etcd_words.h"
 #include "common/wire.h"
 #include "worker/consensus/http_client.h"
@@ -333,7 +334,7 @@ struct survey *spare_survey_new(const struct spare_check *q)
 {
 	struct survey *o = xcalloc(1, sizeof(*o));
 
-	http_client_init();
+	web_client_init();
 	o->q = q;
 	o->keys = http_client_keys_of(q->conf);
 	add_known(o);

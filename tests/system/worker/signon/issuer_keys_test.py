@@ -120,6 +120,15 @@ def test_no_request_waits_for_keys_after_a_fetch_has_failed(nodes, issuer):
     assert "cannot get its issuer's keys" in Api(team.node, issuer.token())("GET /v1/kv/k?timeout=3s", status=503)["error"]
 
 
+def test_a_lookup_that_hangs_ends_with_the_timeout(nodes, names, issuer):
+    names.hang("keys.test")
+    node = nodes.node().start(no_proxy="*")
+    root = Api(wait_ready([node])[0]).protect()
+    root.principal("operators")
+    assert "timed out" in issuer.register(root, *OPS, keys_url="https://keys.test/keys")["problem"]
+    assert names.is_awaited("keys.test")
+
+
 def test_an_issuer_with_given_keys_is_not_down_after_its_discovery(nodes, issuer):
     team, old = team_of(nodes), issuer.token()
     issuer.keys = [Key()]
