@@ -8,6 +8,7 @@
 
 #include "common/text/encoding.h"
 #include "common/text/text.h"
+#include "common/text/url.h"
 
 #define REGION_BYTES_MAX 64 /* libcurl's limit */
 #define AMAZON ".amazonaws.com"
@@ -528,7 +529,8 @@ static bool choose_key_source(struct profile_reader *r)
 
 static bool is_endpoint_url(const char *url)
 {
-	return url == NULL || (is_word_without(url, "@?#") && is_http_url(url));
+	return url == NULL ||
+	       (is_word_without(url, "@?#") && is_http_url(url) && url_authority(bytes_text(url)).size > 0);
 }
 
 static const char *find_web_identity_problem(const struct s3_profile *p)

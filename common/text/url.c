@@ -63,6 +63,14 @@ void percent_encode(struct buf *to, struct bytes b)
 			buf_printf(to, "%%%02X", b.data[i]);
 }
 
+struct bytes url_authority(struct bytes url)
+{
+	struct bytes rest = url;
+
+	bytes_cut(&rest, ':');
+	return bytes_before(bytes_skip(&rest, bytes_text("//")) ? rest : url, '/');
+}
+
 char *url_without_secrets(const char *url)
 {
 	const char *slashes = strstr(url, "://"), *end = url + strcspn(url, "?#");

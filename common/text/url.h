@@ -15,6 +15,8 @@ void percent_encode(struct buf *to, struct bytes b);
  * false at the end of the query. */
 bool text_query_next(struct bytes *query, struct bytes *name, struct bytes *value);
 
+/* Returns HOST[:PORT] as it is written, with a user if there is one: all between "://", or else the beginning, and the next '/'. Borrows. */
+struct bytes url_authority(struct bytes url);
 /* Returns the URL for a message: without its user part, and with "?..." for its query, because both may have secrets. The caller frees it. */
 char *url_without_secrets(const char *url);
 

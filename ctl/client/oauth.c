@@ -1,34 +1,18 @@
 #include "ctl/client/oauth.h"
 
-#include <arpa/inet.h>
 #include <string.h>
 
 #include "common/net/web_client.h"
+#include "common/net/web_url.h"
 #include "common/text/url.h"
 #include "config.h"
 
 #define ISSUER_ANSWER_BYTES_MOST (1u << 20)
 
-static bool has_loopback_host(const char *url)
-{
-	CURLU *parts = curl_url();
-	struct in_addr address;
-	char *host = NULL;
-	const bool has = curl_url_set(parts, CURLUPART_URL, url, 0) == CURLUE_OK &&
-			 curl_url_get(parts, CURLUPART_HOST, &host, 0) == CURLUE_OK &&
-			 (strcmp(host, "localhost") == 0 || strcmp(host, "[::1]") == 0 ||
-			     (inet_pton(AF_INET, host, &address) == 1 &&
-				 ntohl(address.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET));
-
-	curl_free(host);
-	curl_url_cleanup(parts);
-	return has;
-}
-
 bool oauth_url_is_safe(const char *url)
 {
 	return bytes_begins(bytes_text(url), bytes_text("https://")) ||
-	       (bytes_begins(bytes_text(url), bytes_text("http://")) && has_loopback_host(url));
+	       (bytes_begins(bytes_text(url), bytes_text("http://")) && web_url_is_loopback(url));
 }
 
 /* Returns the status, or 0 with the reason in *why. */
@@ -37,7 +21,7 @@ static long send_form(
 {
 	struct web_body answer = { body, ISSUER_ANSWER_BYTES_MOST };
 	char problem[CURL_ERROR_SIZE] = "", *shown = url_without_secrets(url);
-	CURL *easy = web_client_new(url, WEB_SIGNALS | (has_loopback_host(url) ? 0 : WEB_PROXY), problem);
+	CURL *easy = web_client_new(url, WEB_SIGNALS | (web_url_is_loopback(url) ? 0 : WEB_PROXY), problem);
 	long status = 0;
 	CURLcode code;
 

@@ -1,9 +1,9 @@
 #include "worker/signon/issuer_url.h"
 
-#include <arpa/inet.h>
 #include <ctype.h>
 
-#define LOOPBACK_NETWORK 127
+#include "common/net/web_url.h"
+#include "common/text/url.h"
 
 static size_t count_scheme_bytes(struct bytes url)
 {
@@ -22,23 +22,20 @@ struct bytes issuer_url_origin(struct bytes url)
 	return bytes_of(url.data, end);
 }
 
-static bool is_loopback_authority(struct bytes authority)
+/* libcurl reads 127.1 as an address, but another parser may take it for a name. */
+static bool has_usual_host(const char *origin)
 {
-	char *host = bytes_dup_text(authority), *colon = strrchr(host, ':');
-	uint8_t address[4];
-	bool is;
+	SCOPED_TEXT host = web_url_host(origin);
+	struct bytes rest = url_authority(bytes_text(origin));
 
-	if (colon != NULL && colon[1 + strspn(colon + 1, "0123456789")] == '\0')
-		*colon = '\0';
-	is = strcmp(host, "localhost") == 0 || strcmp(host, "[::1]") == 0 ||
-	     (inet_pton(AF_INET, host, address) == 1 && address[0] == LOOPBACK_NETWORK);
-	free(host);
-	return is;
+	return bytes_skip(&rest, bytes_text(host)) && (rest.size == 0 || rest.data[0] == ':');
 }
 
 enum url_safety issuer_url_judge(struct bytes url)
 {
 	const size_t scheme = count_scheme_bytes(url), origin = issuer_url_origin(url).size;
+	const bool is_tls = scheme == strlen("https://");
+	SCOPED_TEXT text = bytes_dup_text(bytes_of(url.data, origin));
 
 	if (scheme == 0 || origin == scheme || url.size > ISSUER_URL_BYTES_MAX ||
 	    (origin < url.size && url.data[origin] != '/' && url.data[origin] != '?'))
@@ -46,7 +43,7 @@ enum url_safety issuer_url_judge(struct bytes url)
 	for (size_t i = origin; i < url.size; i++)
 		if (url.data[i] <= ' ' || url.data[i] > '~' || url.data[i] == '\\' || url.data[i] == '#')
 			return URL_UNSAFE;
-	if (is_loopback_authority(bytes_between(url, scheme, origin)))
-		return URL_LOOPBACK;
-	return scheme == strlen("https://") ? URL_HTTPS : URL_UNSAFE;
+	if (web_url_is_loopback(text))
+		return is_tls || has_usual_host(text) ? URL_LOOPBACK : URL_UNSAFE;
+	return is_tls ? URL_HTTPS : URL_UNSAFE;
 }

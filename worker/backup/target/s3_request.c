@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "common/text/base64.h"
+#include "common/text/url.h"
 
 void s3_encode(struct buf *to, const char *text, const char *kept)
 {
@@ -39,15 +40,15 @@ static bool has_bucket_in_host(const struct s3_profile *p, const char *bucket)
 
 static void put_s3_endpoint(struct s3_place *to, const char *endpoint)
 {
-	const char *host = strstr(endpoint, "://") + strlen("://"), *path = host + strcspn(host, "/");
-	const char *usual_port = to->is_tls ? ":443" : ":80", *port;
+	const struct bytes host = url_authority(bytes_text(endpoint)),
+			   usual_port = bytes_text(to->is_tls ? ":443" : ":80");
+	const struct bytes path = bytes_text((const char *)host.data + host.size);
 
-	buf_append(&to->host, bytes_of(host, (size_t)(path - host)));
+	buf_append(&to->host, host);
 	/* A proxy may drop it, which would break the signature. */
-	if ((port = strrchr(buf_text(&to->host), ':')) != NULL && strcmp(port, usual_port) == 0)
-		to->host.size -= strlen(usual_port);
-	buf_append_text(&to->path, path);
-	to->path.size -= path[0] != '\0' && path[strlen(path) - 1] == '/';
+	if (bytes_ends(host, usual_port))
+		to->host.size -= usual_port.size;
+	buf_append(&to->path, bytes_of(path.data, path.size - bytes_ends(path, bytes_text("/"))));
 }
 
 static struct s3_place find_s3_place(const struct s3_profile *p, const char *bucket, const char *key)

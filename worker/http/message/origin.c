@@ -4,21 +4,12 @@
 
 #include "common/net/addr.h"
 #include "common/text/text.h"
+#include "common/text/url.h"
 
 static bool is_same_name(struct bytes a, struct bytes b)
 {
 	return a.size > 0 && a.size == b.size &&
 	       strncasecmp((const char *)a.data, (const char *)b.data, a.size) == 0;
-}
-
-/* Returns HOST:PORT of a URL, whose scheme is optional. */
-static struct bytes authority_of(struct bytes url)
-{
-	size_t skip = bytes_before(url, ':').size + 3;
-
-	if (skip <= url.size && memcmp(url.data + skip - 3, "://", 3) == 0)
-		url = bytes_from(url, skip);
-	return bytes_before(url, '/');
 }
 
 static bool is_listed_origin(struct bytes origin, const char *trusted)
@@ -50,7 +41,7 @@ bool origin_is_foreign(const struct request *q, const char *trusted)
 	if (page == NULL)
 		page = request_header(q, "referer");
 	return page != NULL &&
-	       ((host = request_header(q, "host")) == NULL || !is_same_name(authority_of(*page), *host));
+	       ((host = request_header(q, "host")) == NULL || !is_same_name(url_authority(*page), *host));
 }
 
 struct bytes origin_public_host(const struct request *q)
@@ -71,7 +62,7 @@ struct bytes origin_public_host(const struct request *q)
 bool origin_has_host(const char *list, struct bytes name)
 {
 	for (struct bytes left = bytes_text(list), one; addr_next(&left, &one);)
-		if (is_same_name(bytes_before(authority_of(one), ':'), name))
+		if (is_same_name(bytes_before(url_authority(one), ':'), name))
 			return true;
 	return false;
 }

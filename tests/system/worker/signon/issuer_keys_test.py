@@ -159,6 +159,17 @@ def test_a_flood_of_unknown_keys_causes_few_fetches_and_keeps_no_other_client_wa
     assert status(100) == 401
 
 
+def test_no_spelling_of_a_loopback_address_goes_to_the_proxy(nodes):
+    authority = Authority(nodes)
+    node = nodes.node().start(https_proxy=f"http://127.0.0.1:{free_port()}", no_proxy="", NO_PROXY="")
+    root = Api(wait_ready([node])[0]).protect()
+    root.principal("operators")
+    with Issuer(certificate=[authority.issue("127.0.0.1")]) as issuer:
+        for number, host in enumerate(("127.0.0.1", "127.1", "2130706433", "0x7f.0.0.1")):
+            assert issuer.register(root, *OPS, name=f"corp{number}", audience=f"a{number}", ca=authority.pem,
+                                   keys_url=f"https://{host}:{issuer.server_port}/keys") == {"pending": False, "keys": 1}
+
+
 def test_a_private_ca_is_the_only_one_that_counts(nodes):
     team, authority = team_of(nodes), Authority(nodes)
     with Issuer(certificate=[authority.issue("127.0.0.1")]) as issuer:
@@ -183,7 +194,7 @@ def test_a_failed_fetch_shows_no_secret_of_the_proxy_or_the_url(nodes, issuer, p
     root.principal("operators")
     issuer.routes["/empty"] = lambda asked: asked.reply({"keys": []})
     # The first is no loopback URL for a node, so it goes to the proxy. It would not leave this machine either.
-    for number, (url, problem) in enumerate((("https://127.1:1/keys", "percent-encode"), (f"{issuer.url}/absent", "status 404"),
+    for number, (url, problem) in enumerate((("https://keys.localhost:1/keys", "percent-encode"), (f"{issuer.url}/absent", "status 404"),
                                              (f"{issuer.url}/empty", "no supported"), (f"http://127.0.0.1:{free_port()}/", "cannot get"))):
         fetch = issuer.register(root, *OPS, name=f"corp{number}", audience=f"a{number}", keys_url=f"{url}?api_key=SECRET")
         assert problem in fetch["problem"] and f"{url}?..." in fetch["problem"] and "SECRET" not in fetch["problem"]

@@ -70,6 +70,10 @@ static void a_mistake_is_named_without_its_text(void **state)
 	expect(KEYS "endpont_url = https://127.0.0.1", "line 3 has an address, so it must say endpoint_url");
 	expect(KEYS "endpoint_url = http://id:secret@127.0.0.1",
 	    "endpoint_url must be https://HOST[:PORT] or http://HOST[:PORT]");
+	expect(
+	    KEYS "endpoint_url = https://", "endpoint_url must be https://HOST[:PORT] or http://HOST[:PORT]");
+	expect(KEYS "endpoint_url = http:///a",
+	    "endpoint_url must be https://HOST[:PORT] or http://HOST[:PORT]");
 	expect("aws_access_key_id = id", "there is a key id, but no aws_secret_access_key");
 }
 
