@@ -19,6 +19,7 @@
 #include "common/ipc/ipc.h"
 #include "common/net/pem.h"
 #include "common/random.h"
+#include "common/text/hex.h"
 #include "common/tls/tls.h"
 #include "daemon/advertised.h"
 #include "daemon/backup_check.h"
@@ -409,8 +410,7 @@ void credentials_make_secret(const char *path)
 	enum file_result result;
 
 	random_secret_bytes(secret, sizeof(secret));
-	for (size_t i = 0; i < sizeof(secret); i++)
-		buf_printf(&line, "%02x", secret[i]);
+	hex_put(&line, bytes_of(secret, sizeof(secret)));
 	buf_append_text(&line, "\n");
 	result = file_write(path, FILE_NEW, buf_bytes(&line));
 	if (result == FILE_NOT_OPENED && errno == EEXIST)

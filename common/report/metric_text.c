@@ -7,6 +7,7 @@
 #include "common/report/metric_inside.h"
 #include "common/report/metric_text.h"
 #include "common/report/status.h"
+#include "common/text/url.h"
 
 #define NS_IN_SECOND 1000000000
 
@@ -347,7 +348,7 @@ static void put_quota_labels(
 	for (size_t i = 0; i < size && i < METRIC_PREFIX_BYTES_MAX; i++) {
 		const uint8_t c = name->prefix[i];
 
-		buf_printf(to, c <= ' ' || c > '~' || strchr("%\"\\<>&", c) != NULL ? "%%%02X" : "%c", c);
+		percent_escape(to, bytes_of(&c, 1), " %\"\\<>&");
 	}
 	buf_append_text(to, size > METRIC_PREFIX_BYTES_MAX ? "...\"" : "\"");
 }

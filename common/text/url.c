@@ -3,18 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
-static uint8_t lower(uint8_t c)
-{
-	return c >= 'A' && c <= 'Z' ? (uint8_t)(c + 'a' - 'A') : c;
-}
-
-static int hex_digit(uint8_t c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	c = lower(c);
-	return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
+#include "common/text/hex.h"
 
 bool text_percent_decode(struct bytes text, bool query, struct buf *to)
 {
@@ -53,14 +42,35 @@ bool text_query_next(struct bytes *query, struct bytes *name, struct bytes *valu
 	return false;
 }
 
+static void put_url_byte(struct buf *to, uint8_t c, bool is_plain)
+{
+	if (is_plain)
+		buf_append(to, bytes_of(&c, 1));
+	else
+		buf_printf(to, "%%%02X", c);
+}
+
+void percent_encode_except(struct buf *to, struct bytes b, const char *kept)
+{
+	for (size_t i = 0; i < b.size; i++) {
+		const uint8_t c = b.data[i];
+
+		put_url_byte(to, c,
+		    (c < 0x80 && isalnum(c)) || bytes_has(bytes_text("-._~"), c) ||
+			bytes_has(bytes_text(kept), c));
+	}
+}
+
 void percent_encode(struct buf *to, struct bytes b)
 {
+	percent_encode_except(to, b, "");
+}
+
+void percent_escape(struct buf *to, struct bytes b, const char *marks)
+{
 	for (size_t i = 0; i < b.size; i++)
-		if ((b.data[i] < 0x80 && isalnum(b.data[i])) ||
-		    (b.data[i] != 0 && strchr("-._~", b.data[i]) != NULL))
-			buf_append(to, bytes_of(b.data + i, 1));
-		else
-			buf_printf(to, "%%%02X", b.data[i]);
+		put_url_byte(
+		    to, b.data[i], b.data[i] >= ' ' && b.data[i] <= '~' && strchr(marks, b.data[i]) == NULL);
 }
 
 struct bytes url_authority(struct bytes url)

@@ -10,6 +10,10 @@
 bool text_percent_decode(struct bytes text, bool query, struct buf *to);
 /* Appends the bytes, with all but letters, digits and "-._~" encoded. */
 void percent_encode(struct buf *to, struct bytes b);
+/* The same, but the characters of `kept` stay too. */
+void percent_encode_except(struct buf *to, struct bytes b, const char *kept);
+/* Appends the bytes, and encodes only the `marks` and those that are not printable ASCII. */
+void percent_escape(struct buf *to, struct bytes b, const char *marks);
 
 /* Removes the next "name=value" or "name" from the front of a query. Borrows; both parts are still encoded. Returns
  * false at the end of the query. */

@@ -6,6 +6,7 @@
 #include <sysexits.h>
 
 #include "common/text/encoding.h"
+#include "common/text/hex.h"
 #include "common/text/unicode.h"
 
 /* Nodes of all versions must derive the same identity. */
@@ -18,8 +19,8 @@ static void derive_identity(struct tls_secret *s)
 
 	if (HMAC(EVP_sha256(), s->key, sizeof(s->key), label.data, label.size, hash, NULL) == NULL)
 		fatalx(EX_SOFTWARE, "OpenSSL cannot compute an HMAC");
-	for (size_t i = 0; i < sizeof(s->identity) / 2; i++)
-		snprintf(&s->identity[2 * i], 3, "%02x", hash[i]);
+	hex_write(s->identity, bytes_of(hash, sizeof(s->identity) / 2));
+	s->identity[sizeof(s->identity) - 1] = '\0';
 }
 
 /* Returns the line without the spaces, invisible characters and quotation marks around it. */

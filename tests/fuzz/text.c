@@ -74,6 +74,17 @@ static void try_query(struct bytes in)
 	buf_free(&decoded);
 }
 
+static void try_percent(struct bytes in)
+{
+	SCOPED_BUF made = { 0 }, decoded = { 0 };
+
+	percent_encode_except(&made, in, "/");
+	percent_escape(&made, in, "%");
+	assert(text_percent_decode(buf_bytes(&made), false, &decoded) && decoded.size == 2 * in.size);
+	assert(bytes_begins(buf_bytes(&decoded), in) && bytes_ends(buf_bytes(&decoded), in));
+	assert(bytes_contain(in, url_authority(in)) && !bytes_has(url_authority(in), '/'));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct bytes in = bytes_of(data, size), trimmed = text_trim(in);
@@ -84,5 +95,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	if (size > 0)
 		try_json(in);
 	try_query(in);
+	try_percent(in);
 	return 0;
 }

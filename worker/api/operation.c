@@ -8,6 +8,7 @@
 
 #include "common/net/addr_input.h"
 #include "common/ipc/member.h"
+#include "common/text/url.h"
 
 #define ID_BYTES_MAX 255
 
@@ -80,22 +81,13 @@ enum err operation_refuse(struct operation *op, enum err e, const char *format, 
 	return e;
 }
 
-static void put_url_part(struct buf *to, struct bytes part)
-{
-	for (size_t i = 0; i < part.size; i++)
-		if (part.data[i] > ' ' && part.data[i] < 0x7f)
-			buf_append(to, bytes_of(part.data + i, 1));
-		else
-			buf_printf(to, "%%%02X", part.data[i]);
-}
-
 void operation_put_target(struct buf *to, const struct request *q, const char *suffix)
 {
-	put_url_part(to, q->path);
+	percent_escape(to, q->path, " ");
 	buf_append_text(to, suffix);
 	if (q->query.size > 0)
 		buf_append_text(to, "?");
-	put_url_part(to, q->query);
+	percent_escape(to, q->query, " ");
 }
 
 static enum err check_key_size(struct operation *op, const char *what, struct bytes key, bool in_path)

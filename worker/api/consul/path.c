@@ -4,24 +4,11 @@
 #include "worker/api/consul/json.h"
 #include "worker/api/consul/reply.h"
 
-void consul_put_encoded(struct buf *to, struct bytes text, const char *kept)
-{
-	for (size_t i = 0; i < text.size; i++) {
-		uint8_t c = text.data[i];
-
-		if ((c >= '0' && c <= '9') || ((c | 0x20) >= 'a' && (c | 0x20) <= 'z') ||
-		    (c != 0 && (strchr("-._~", c) != NULL || strchr(kept, c) != NULL)))
-			buf_append(to, bytes_of(&c, 1));
-		else
-			buf_printf(to, "%%%02X", c);
-	}
-}
-
 enum err consul_redirect(const struct request *q, struct operation *op, struct bytes path)
 {
 	struct buf target = { 0 };
 
-	consul_put_encoded(&target, path, "/$&+,:;=@");
+	percent_encode_except(&target, path, "/$&+,:;=@");
 	operation_put_target(&target, &(struct request){ .query = q->query }, "");
 	op->note.target = blob_new(buf_bytes(&target));
 	buf_free(&target);

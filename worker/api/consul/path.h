@@ -9,7 +9,4 @@ enum err consul_check_path(const struct request *q, struct operation *op);
 /* Redirects the request to this path, which is not encoded yet. */
 enum err consul_redirect(const struct request *q, struct operation *op, struct bytes path);
 
-/* Appends the text with percent-encoding for all but letters, digits, "-._~" and the characters in `kept`. */
-void consul_put_encoded(struct buf *to, struct bytes text, const char *kept);
-
 #endif

@@ -226,7 +226,7 @@ static void put_query_part(struct buf *to, struct bytes text)
 {
 	size_t at = to->size;
 
-	consul_put_encoded(to, text, " ");
+	percent_encode_except(to, text, " ");
 	for (; at < to->size; at++)
 		if (to->data[at] == ' ')
 			to->data[at] = '+';

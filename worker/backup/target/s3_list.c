@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "common/text/url.h"
 #include "worker/backup/target/xml.h"
 
 #define EMPTY_PAGES_MAX 1000 /* in a row */
@@ -25,8 +26,8 @@ static void replace_s3_text(struct buf *b, const char *text)
 static void put_s3_key_parameter(struct s3_list *l, const char *lead, const char *name)
 {
 	buf_append_text(&l->query, lead);
-	s3_encode(&l->query, l->prefix, "");
-	s3_encode(&l->query, name, "");
+	percent_encode(&l->query, bytes_text(l->prefix));
+	percent_encode(&l->query, bytes_text(name));
 }
 
 /* Returns the name of the key that was just read. */
@@ -91,7 +92,7 @@ static const char *make_s3_list_query(struct s3_list *l)
 	buf_clear(&l->query);
 	if (l->token.size > 0) {
 		buf_append_text(&l->query, "continuation-token=");
-		s3_encode(&l->query, buf_text(&l->token), "");
+		percent_encode(&l->query, buf_bytes(&l->token));
 		buf_append_text(&l->query, "&");
 	}
 	put_s3_key_parameter(

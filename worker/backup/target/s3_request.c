@@ -7,16 +7,8 @@
 #include <stdlib.h>
 
 #include "common/text/base64.h"
+#include "common/text/hex.h"
 #include "common/text/url.h"
-
-void s3_encode(struct buf *to, const char *text, const char *kept)
-{
-	for (const uint8_t *c = (const uint8_t *)text; *c != '\0'; c++)
-		if ((isascii(*c) && isalnum(*c)) || strchr("-._~", *c) != NULL || strchr(kept, *c) != NULL)
-			buf_append(to, bytes_of(c, 1));
-		else
-			buf_printf(to, "%%%02X", *c);
-}
 
 bool s3_request_has_body(const struct s3_request *q)
 {
@@ -68,7 +60,7 @@ static struct s3_place find_s3_place(const struct s3_profile *p, const char *buc
 		buf_printf(&place.path, "/%s", bucket);
 	if (is_virtual || key[0] != '\0')
 		buf_append_text(&place.path, "/");
-	s3_encode(&place.path, key, "/");
+	percent_encode_except(&place.path, bytes_text(key), "/");
 	return place;
 }
 
@@ -84,8 +76,7 @@ struct s3_signing {
 
 static void put_digest_as_hex(struct buf *to, const uint8_t digest[SHA256_DIGEST_LENGTH])
 {
-	for (size_t i = 0; i < SHA256_DIGEST_LENGTH; i++)
-		buf_printf(to, "%02x", digest[i]);
+	hex_put(to, bytes_of(digest, SHA256_DIGEST_LENGTH));
 }
 
 static void put_sha256_of(struct buf *to, struct bytes content)

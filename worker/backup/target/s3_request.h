@@ -11,7 +11,7 @@ struct s3_request {
 	const char *method;
 	/* Not encoded. "" is the bucket. */
 	const char *key;
-	/* NULL, or canonical: encoded by s3_encode(), with its parameters in the order of their names, each with a '='. */
+	/* NULL, or canonical: encoded by percent_encode(), with its parameters in the order of their names, each with a '='. */
 	const char *query;
 	struct bytes body;
 	/* If any is given, the answer must have an element at one of these paths of xml_path_is(). */
@@ -34,7 +34,5 @@ struct s3_message {
 void s3_request_spell(const struct s3_request *q, const struct s3_profile *p, const char *bucket,
     uint64_t offset, time_t now, struct s3_message *out);
 bool s3_request_has_body(const struct s3_request *q);
-/* Appends the text, and percent-encodes all but unreserved characters and those of `kept`. */
-void s3_encode(struct buf *to, const char *text, const char *kept);
 
 #endif

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/text/url.h"
 #include "worker/backup/target/xml.h"
 
 #define PART_GROWTH 8
@@ -39,7 +40,7 @@ static enum err begin_multipart(struct s3_upload *u)
 		return e;
 	id = xml_find(buf_bytes(&u->client->answer.body), q.results[0]);
 	buf_append_text(&u->id, "uploadId=");
-	s3_encode(&u->id, id, "");
+	percent_encode(&u->id, bytes_text(id));
 	buf_append_text(
 	    &u->parts, "<CompleteMultipartUpload xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">");
 	free(id);
@@ -107,7 +108,7 @@ static bool was_upload_completed(struct s3_upload *u, uint64_t size)
 		return false;
 	snprintf(digits, sizeof(digits), "%" PRIu64, size);
 	buf_append_text(&query, "list-type=2&max-keys=1&prefix=");
-	s3_encode(&query, u->key, "");
+	percent_encode(&query, bytes_text(u->key));
 	e = s3_send(u->client, &(struct s3_request){ "GET", "", .query = buf_text(&query) });
 	buf_free(&query);
 	return e == ERR_OK && has_s3_element(u->client, "*/Contents/Key", u->key) &&

@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "common/text/hex.h"
 #include "worker/http/message/message.h"
 #include "common/text/text.h"
 
@@ -9,15 +10,6 @@ static enum chunk_result refuse_chunks(struct chunks *c, const char *why)
 {
 	c->why = why;
 	return CHUNK_BAD;
-}
-
-static int hex_value(uint8_t c)
-{
-	if (c >= '0' && c <= '9')
-		return c - '0';
-	if (c >= 'a' && c <= 'f')
-		return c - 'a' + 10;
-	return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
 }
 
 static enum chunk_result take_blank(struct chunks *c, uint8_t byte)
@@ -31,7 +23,7 @@ static enum chunk_result take_blank(struct chunks *c, uint8_t byte)
 
 static enum chunk_result take_size(struct chunks *c, uint8_t byte)
 {
-	int value = hex_value(byte);
+	int value = hex_digit(byte);
 
 	if (value != -1 && c->left > UINT64_MAX >> 4)
 		return CHUNK_TOO_LARGE;

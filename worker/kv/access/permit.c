@@ -1,5 +1,6 @@
 #include "worker/kv/access/permit.h"
 
+#include "common/text/url.h"
 #include "worker/kv/txn/txn_walk.h"
 
 enum err permit_for(
@@ -57,11 +58,7 @@ static enum err deny(const struct permit *p, const char *needs)
 
 static void put_printable_key(struct buf *out, struct bytes key)
 {
-	for (size_t i = 0; i < key.size; i++)
-		if (key.data[i] <= ' ' || key.data[i] > '~' || key.data[i] == '%' || key.data[i] == '*')
-			buf_printf(out, "%%%02X", key.data[i]);
-		else
-			wire_put_u8(out, key.data[i]);
+	percent_escape(out, key, " %*");
 }
 
 static enum err deny_keys(

@@ -3,6 +3,7 @@
 #include <sys/param.h>
 
 #include "common/text/text.h"
+#include "common/text/url.h"
 #include "worker/api/etcd/rpc/gzip.h"
 #include "worker/api/etcd/rpc/transport.h"
 
@@ -25,15 +26,8 @@ static void put_grpc_status(struct buf *lines, enum grpc_code code, struct bytes
 		return;
 	buf_append_text(lines, "grpc-message: ");
 	why.size = MIN(why.size, STATUS_TEXT_BYTES_MAX);
-	for (size_t i = 0; i < why.size; i++) {
-		uint8_t byte = why.data[i];
-		bool at_edge = i == 0 || i + 1 == why.size;
-
-		if (byte < ' ' || byte > '~' || byte == '%' || (byte == ' ' && at_edge))
-			buf_printf(lines, "%%%02X", byte);
-		else
-			buf_append(lines, bytes_of(&byte, 1));
-	}
+	for (size_t i = 0; i < why.size; i++)
+		percent_escape(lines, bytes_between(why, i, i + 1), i == 0 || i + 1 == why.size ? "% " : "%");
 	buf_append_text(lines, "\r\n");
 }
 
