@@ -1,12 +1,10 @@
 #include "launcher/go_values.h"
 
 #include <ctype.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "common/text/go_duration.h"
 #include "common/text/quantity.h"
-
-#define DIGITS "0123456789"
 
 /* Moves *text behind a prefix that names the base. Go refuses 08 and 09, which can only be decimal. */
 static unsigned take_base(const char **text)
@@ -22,7 +20,7 @@ static unsigned take_base(const char **text)
 
 bool go_parse_integer(const char *text, int64_t *out)
 {
-	static const char digits[] = DIGITS "abcdef";
+	static const char digits[] = "0123456789abcdef";
 	const char *at = text + (text[0] == '-' || text[0] == '+');
 	const unsigned base = take_base(&at);
 	int64_t n = 0;
@@ -41,39 +39,15 @@ bool go_parse_integer(const char *text, int64_t *out)
 	return true;
 }
 
-/* Adds one number with its unit, and moves *text behind it. */
-static bool add_duration_part(const char **text, double *ns)
-{
-	static const struct {
-		const char *name;
-		double ns;
-	} units[] = { { "ns", 1 }, { "us", 1e3 }, { "\xc2\xb5s", 1e3 }, { "\xce\xbcs", 1e3 }, { "ms", 1e6 },
-		{ "s", 1e9 }, { "m", 60e9 }, { "h", 3600e9 } };
-	const char *unit = *text + strspn(*text, DIGITS ".");
-	const struct bytes name = bytes_of(unit, strcspn(unit, DIGITS "."));
-	char *end;
-	const double n = strtod(*text, &end);
-
-	for (size_t i = 0; end == unit && unit > *text && i < sizeof(units) / sizeof(units[0]); i++)
-		if (bytes_equal(name, bytes_text(units[i].name))) {
-			*ns += n * units[i].ns;
-			*text = unit + name.size;
-			return true;
-		}
-	return false;
-}
-
 bool go_parse_duration(const char *text, uint64_t *ns)
 {
 	const char *at = text + (text[0] == '-' || text[0] == '+');
-	double sum = 0;
+	int64_t as_go;
 
 	if (!quantity_parse_ns(bytes_text(at), ns)) {
-		do {
-			if (!add_duration_part(&at, &sum))
-				return false;
-		} while (*at != '\0');
-		*ns = sum < (double)INT64_MAX ? (uint64_t)(sum + 0.5) : INT64_MAX;
+		if (go_duration_parse(bytes_text(text), &as_go) == GO_DURATION_MALFORMED)
+			return false;
+		*ns = (uint64_t)as_go;
 	}
 	if (text[0] == '-')
 		*ns = 0;

@@ -2,6 +2,7 @@
 #include <jansson.h>
 
 #include "common/text/base64.h"
+#include "common/text/go_duration.h"
 #include "common/text/json_string.h"
 #include "common/text/url.h"
 #include "tests/fuzz/common/fuzz.h"
@@ -29,6 +30,7 @@ static void try_number(struct bytes in)
 {
 	struct buf again = { 0 };
 	uint64_t value;
+	int64_t ns;
 
 	if (text_number(in, &value)) {
 		text_put_number(&again, value);
@@ -36,6 +38,8 @@ static void try_number(struct bytes in)
 	}
 	if (text_span_ms(in, &value))
 		assert(value > 0);
+	if (go_duration_parse(in, &ns) != GO_DURATION_MALFORMED)
+		assert(in.data[0] == '-' ? ns <= 0 : ns >= 0);
 	buf_free(&again);
 }
 

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <sys/param.h>
 
+#include "common/text/go_duration.h"
 #include "common/text/text.h"
 #include "common/text/url.h"
 #include "worker/api/consul/json.h"
@@ -166,6 +167,12 @@ enum err consul_parse_number(
 		return ERR_OK;
 	return consul_refuse(
 	    op, 500, "strconv.ParseUint: parsing %s: %s", quote_value(op, query->values[p]), problem);
+}
+
+bool consul_parse_duration(struct bytes text, int64_t *ns)
+{
+	*ns = 0;
+	return text.size <= CONSUL_DURATION_BYTES_MAX && go_duration_parse(text, ns) == GO_DURATION_OK;
 }
 
 /* `max_stale` only permits a stale answer, so a fresh one is always right. */

@@ -1,4 +1,6 @@
-#include "worker/api/consul/query.h"
+#include "common/text/go_duration.h"
+
+#include <stdckdint.h>
 
 static bool is_digit_at(struct bytes text, size_t at)
 {
@@ -23,43 +25,39 @@ static int64_t parse_duration_unit(struct bytes text, size_t *at)
 	return 0;
 }
 
-/* Parses a number with its unit, such as "1.5s". */
-static bool parse_duration_term(struct bytes text, size_t *at, int64_t *ns)
+/* Adds a number with its unit, such as "1.5s", to *ns. Returns false if it is malformed. */
+static bool add_duration_term(struct bytes text, size_t *at, int64_t *ns, bool *overflows)
 {
 	int64_t whole = 0, fraction = 0, unit;
 	double scale = 1;
 	size_t digits = 0;
 
 	for (; is_digit_at(text, *at); ++*at, digits++)
-		if (__builtin_mul_overflow(whole, 10, &whole) ||
-		    __builtin_add_overflow(whole, text.data[*at] - '0', &whole))
-			return false;
+		*overflows |= ckd_mul(&whole, whole, 10) || ckd_add(&whole, whole, text.data[*at] - '0');
 	if (*at < text.size && text.data[*at] == '.')
 		for (++*at; is_digit_at(text, *at); ++*at, digits++)
 			if (scale < 1e18) {
-				fraction = fraction * 10 + (text.data[*at] - '0');
+				fraction = (fraction * 10) + (text.data[*at] - '0');
 				scale *= 10;
 			}
 	unit = parse_duration_unit(text, at);
-	return digits > 0 && unit > 0 && !__builtin_mul_overflow(whole, unit, ns) &&
-	       !__builtin_add_overflow(*ns, (int64_t)((double)fraction * ((double)unit / scale)), ns);
+	*overflows |= ckd_mul(&whole, whole, unit) || ckd_add(ns, *ns, whole) ||
+		      ckd_add(ns, *ns, (int64_t)((double)fraction * ((double)unit / scale)));
+	return digits > 0 && unit > 0;
 }
 
-bool consul_parse_duration(struct bytes text, int64_t *ns)
+enum go_duration go_duration_parse(struct bytes text, int64_t *ns)
 {
 	size_t at = text.size > 0 && (text.data[0] == '-' || text.data[0] == '+');
-	int64_t term;
+	bool overflows = false;
 
 	*ns = 0;
-	if (text.size == 0 || text.size > CONSUL_DURATION_BYTES_MAX)
-		return false;
 	if (text.size == at + 1 && text.data[at] == '0')
-		return true;
+		return GO_DURATION_OK;
 	do {
-		if (!parse_duration_term(text, &at, &term) || __builtin_add_overflow(*ns, term, ns))
-			return false;
+		if (!add_duration_term(text, &at, ns, &overflows))
+			return GO_DURATION_MALFORMED;
 	} while (at < text.size);
-	if (text.data[0] == '-')
-		*ns = -*ns;
-	return true;
+	*ns = (overflows ? INT64_MAX : *ns) * (text.data[0] == '-' ? -1 : 1);
+	return overflows ? GO_DURATION_TOO_LARGE : GO_DURATION_OK;
 }
