@@ -1,3 +1,4 @@
+#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -5,6 +6,48 @@
 #include "worker/replica/state/state.h"
 
 #define SLOTS_LEAST 64
+
+/* --- the life of a request --- */
+
+#define KIND(NAME) (1U << REQUEST_##NAME)
+#define ANY_KIND (~0U)
+#define TO(NAME) (1U << STAGE_##NAME)
+
+/*
+ * The kinds of request that may be in each stage, and the stages that may follow it. A move to NEW begins another attempt at once,
+ * and one to ROUTE after a pause. Only routing decides where a request is executed.
+ */
+static const struct {
+	unsigned kinds, successors;
+} stage_rules[STAGE_COUNT] = {
+	/* route_one() chooses the path. It starts again if the caller has changed, or if a search for the past ends here. */
+	[STAGE_NEW] = { ANY_KIND, TO(NEW) | TO(ROUTE) | TO(GATED) | TO(HELD) | TO(WRITTEN) | TO(INDEX) |
+				      TO(APPLIED) | TO(QUEUED) | TO(ASKED) | TO(TRANSFER) | TO(CHANGING) |
+				      TO(PASSED) },
+	[STAGE_ROUTE] = { ANY_KIND, TO(NEW) },
+	[STAGE_GATED] = { ANY_KIND, TO(NEW) },
+
+	/* A write. Once it is written, it goes back only if that attempt can have no effect. */
+	[STAGE_HELD] = { KIND(WRITE), TO(WRITTEN) | TO(NEW) | TO(ROUTE) },
+	[STAGE_WRITTEN] = { KIND(WRITE), TO(NEW) | TO(ROUTE) },
+
+	/* A read of this node's state. A lost question is asked again, and a read that the lanes have not finished is queued again. */
+	[STAGE_INDEX] = { KIND(READ), TO(INDEXING) | TO(NEW) },
+	[STAGE_INDEXING] = { KIND(READ), TO(APPLIED) | TO(INDEX) | TO(NEW) },
+	[STAGE_APPLIED] = { KIND(READ), TO(QUEUED) | TO(NEW) },
+	[STAGE_QUEUED] = { KIND(READ), TO(READING) | TO(NEW) },
+	[STAGE_READING] = { KIND(READ), TO(QUEUED) | TO(APPLIED) | TO(NEW) | TO(ROUTE) },
+
+	/* A read of another node's state. If the result finds no room here, the read waits for that, and asks again. */
+	[STAGE_ASKED] = { KIND(READ), TO(QUEUED) | TO(NEW) | TO(ROUTE) },
+
+	/* The leader carries these out. They go to NEW only when this node is removed. */
+	[STAGE_TRANSFER] = { KIND(TRANSFER), TO(NEW) | TO(ROUTE) },
+	[STAGE_CHANGING] = { KIND(CHANGE), TO(NEW) | TO(ROUTE) },
+
+	/* The member may have executed it, so only that member's refusal lets it go on. */
+	[STAGE_PASSED] = { KIND(WRITE) | KIND(TRANSFER) | KIND(CHANGE), TO(ROUTE) },
+};
 
 /* --- the hash tables. uthash would build and free them for each lone request. --- */
 
@@ -168,6 +211,8 @@ static void leave_stage(struct pendings *s, struct pending *p)
 
 void pending_move(struct pendings *s, struct pending *p, enum stage stage)
 {
+	assert(stage_rules[p->stage].successors & (1U << stage));
+	assert(stage_rules[stage].kinds & (1U << p->kind));
 	leave_stage(s, p);
 	s->written += stage == STAGE_WRITTEN;
 	s->big_asked += p->big && stage == STAGE_ASKED;

@@ -13,12 +13,13 @@
 #include "worker/replica/requests/writes/write_cost.h"
 
 /*
- * The requests that wait in a replica. Each one is in exactly one stage and gets exactly one answer.
+ * The requests that wait in a replica. Each one is in exactly one stage and gets exactly one answer, which may come in any stage.
+ * These are the usual paths. The table in pending.c has all legal moves.
  *
  * 	a write			NEW -> WRITTEN, answered when this node applies its entry; HELD before that until its turn (write_turns.h)
- * 	a read	stale:		APPLIED -> QUEUED -> READING
- * 		leader:		NEW -> APPLIED -> QUEUED -> READING on the leader; on others ASKED, sometimes QUEUED before that
- * 		linearizable:	INDEX -> INDEXING -> APPLIED -> QUEUED -> READING
+ * 	a read	stale:		NEW -> APPLIED -> QUEUED -> READING
+ * 		leader:		the same on the leader; on others ASKED, sometimes after a wait in QUEUED
+ * 		linearizable:	NEW -> INDEX -> INDEXING -> APPLIED -> QUEUED -> READING
  * 		timed:		like linearizable on the leader; on others ASKED
  * 	a leadership transfer	NEW -> TRANSFER, answered when another node leads
  * 	a change of members	NEW -> CHANGING, answered when this node knows that it is committed
@@ -166,6 +167,7 @@ void pending_renumber(struct pendings *s, struct pending *p);
 /* Takes `data`, and drops the former. */
 void pending_set_data(struct pendings *s, struct pending *p, struct blob *data);
 void pending_set_deadline(struct pendings *s, struct pending *p, struct deadline deadline);
+/* Asserts that the request's kind and its present stage allow the move. */
 void pending_move(struct pendings *s, struct pending *p, enum stage stage);
 /* Moves it to a stage in which it waits in `queue`: behind the other requests of its flow or, with `first`, before them. */
 void pending_queue(

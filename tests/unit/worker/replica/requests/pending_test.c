@@ -6,6 +6,7 @@
 
 #include <cmocka.h>
 
+#include "tests/common/aborts.h"
 #include "worker/replica/requests/pending.h"
 
 static const struct instant start = { 1000000000000 };
@@ -64,6 +65,63 @@ static void stages_keep_the_order_of_arrival(void **state)
 	assert_ptr_equal(pending_first(&s, STAGE_ROUTE), a);
 	assert_ptr_equal(TAILQ_NEXT(a, in_stage), b);
 	pendings_fini(&s);
+}
+
+/* The stages of a request after STAGE_NEW, up to STAGE_COUNT. */
+struct life {
+	enum request_kind kind;
+	enum stage stages[10];
+};
+
+#define LIFE(KIND, ...) (&(struct life){ REQUEST_##KIND, { __VA_ARGS__, STAGE_COUNT } })
+
+static void live(void *arg)
+{
+	const struct life *life = arg;
+	struct pendings s;
+	struct pending *p;
+
+	pendings_init(&s, &next_number, start);
+	p = add(&s, 1, 1, 100);
+	p->kind = life->kind;
+	for (const enum stage *stage = life->stages; *stage != STAGE_COUNT; stage++) {
+		pending_move(&s, p, *stage);
+		assert_ptr_equal(pending_first(&s, *stage), p);
+	}
+	pendings_fini(&s);
+}
+
+static void a_request_may_need_several_attempts(void **)
+{
+	live(LIFE(
+	    WRITE, STAGE_GATED, STAGE_NEW, STAGE_HELD, STAGE_WRITTEN, STAGE_ROUTE, STAGE_NEW, STAGE_PASSED));
+	live(LIFE(READ, STAGE_INDEX, STAGE_INDEXING, STAGE_INDEX, STAGE_INDEXING, STAGE_APPLIED, STAGE_QUEUED,
+	    STAGE_READING, STAGE_QUEUED));
+	live(LIFE(READ, STAGE_ASKED, STAGE_QUEUED, STAGE_NEW, STAGE_ASKED));
+	live(LIFE(CHANGE, STAGE_CHANGING, STAGE_ROUTE, STAGE_NEW, STAGE_CHANGING, STAGE_NEW, STAGE_PASSED));
+}
+
+static void a_read_skips_no_stage(void **)
+{
+	assert_true(aborts(live, LIFE(READ, STAGE_INDEX, STAGE_APPLIED)));
+	assert_true(aborts(live, LIFE(READ, STAGE_INDEXING)));
+	assert_true(aborts(live, LIFE(READ, STAGE_APPLIED, STAGE_READING)));
+}
+
+static void only_routing_begins_an_attempt(void **)
+{
+	assert_true(aborts(live, LIFE(WRITE, STAGE_GATED, STAGE_WRITTEN)));
+	assert_true(aborts(live, LIFE(WRITE, STAGE_WRITTEN, STAGE_HELD)));
+	assert_true(aborts(live, LIFE(WRITE, STAGE_PASSED, STAGE_NEW)));
+	assert_true(aborts(live, LIFE(READ, STAGE_ROUTE, STAGE_APPLIED)));
+}
+
+/* A write in STAGE_ASKED would be sent again after a silence, and so be applied twice. */
+static void a_request_keeps_to_the_stages_of_its_kind(void **)
+{
+	assert_true(aborts(live, LIFE(WRITE, STAGE_ASKED)));
+	assert_true(aborts(live, LIFE(READ, STAGE_PASSED)));
+	assert_true(aborts(live, LIFE(STATUS, STAGE_APPLIED)));
 }
 
 static void nothing_expires_early_and_everything_expires(void **state)
@@ -125,6 +183,10 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(found_by_number_and_by_client),
 		cmocka_unit_test(stages_keep_the_order_of_arrival),
+		cmocka_unit_test(a_request_may_need_several_attempts),
+		cmocka_unit_test(a_read_skips_no_stage),
+		cmocka_unit_test(only_routing_begins_an_attempt),
+		cmocka_unit_test(a_request_keeps_to_the_stages_of_its_kind),
 		cmocka_unit_test(nothing_expires_early_and_everything_expires),
 		cmocka_unit_test(a_long_pause_expires_all_at_once),
 		cmocka_unit_test(looks_again_before_the_first_deadline_is_long_past),
