@@ -73,7 +73,7 @@ struct ipc_cluster replica_standing(const struct replica *r)
 		.sessions_index = relays || lag_is_stuck(r) ? UINT64_MAX : r->meta.sessions_index,
 		.outside = formation_passes_on(r),
 		.stuck = lag_is_stuck(r),
-		.leaderless = r->raft != NULL ? r->barred != NULL || (v.leader == 0 && !elects_itself(r))
+		.leaderless = r->raft != NULL ? formation_is_barred(r) || (v.leader == 0 && !elects_itself(r))
 					      : formation_needs_others(r) };
 }
 

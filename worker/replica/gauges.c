@@ -72,7 +72,7 @@ void gauges_show_node(struct replica *r)
 	struct metrics *m = r->metrics;
 	struct raft_view v = { 0 };
 
-	if (r->raft != NULL && r->barred == NULL) {
+	if (r->raft != NULL && !formation_is_barred(r)) {
 		v = raft_view(r->raft);
 		count_elections(r, &v);
 	}

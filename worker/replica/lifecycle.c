@@ -108,6 +108,7 @@ enum err replica_open(
 	if (env->damaged != NULL)
 		*env->damaged = PART_NONE;
 	r->env = *env;
+	r->formation_state = FORMATION_OPENING;
 	r->put_status = status_put;
 	r->describe_wait = status_describe_wait;
 	r->opened = r->backfill_since = r->now = now;
@@ -157,7 +158,7 @@ void replica_close(struct replica *r)
 	raft_free(r->raft);
 	log_close(r);
 	free(atomic_load(&r->lane_failure));
-	free(r->removed);
+	free(r->formation_why);
 	identity_free(&r->identity);
 	free_options(r);
 	buf_free(&r->quota_summary.fullest);

@@ -73,7 +73,7 @@ static void route_unformed(struct replica *r, struct pending *p)
 		answer_error(
 		    r, p, ERR_CONFLICT, APPLIED_NO, "this node has not formed or joined a cluster yet");
 	} else if (state == FORMATION_BARRED) {
-		answer_error(r, p, ERR_FOREIGN, APPLIED_NO, r->barred);
+		answer_error(r, p, ERR_FOREIGN, APPLIED_NO, r->formation_why);
 	} else if (founds && p->kind == REQUEST_WRITE && space_of(r)->left != RAFT_SPACE_ENOUGH) {
 		refuse_for_space(r, p);
 	} else if (founds && (p->kind == REQUEST_WRITE || p->kind == REQUEST_CHANGE)) {
@@ -134,8 +134,8 @@ static void route_one(struct replica *r, struct pending *p, const struct raft_vi
 		route_local(r, p);
 		return;
 	}
-	if (r->raft != NULL && r->barred != NULL) {
-		answer_error(r, p, ERR_FOREIGN, APPLIED_NO, r->barred);
+	if (formation_state(r) == FORMATION_BARRED_MEMBER) {
+		answer_error(r, p, ERR_FOREIGN, APPLIED_NO, r->formation_why);
 		return;
 	}
 	if (p->unvouched != NULL && !gate_admits_remote(r, p, relay_is_due(r, p)))

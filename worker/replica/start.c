@@ -182,6 +182,8 @@ static enum err start_raft(struct replica *r, const struct wal_found *found)
 	    (e = level_check_log(r, &configs)) == ERR_OK)
 		e = raft_new(&r->raft, &o, &s, r->now);
 	if (e == ERR_OK) {
+		if (formation_state(r) != FORMATION_REMOVED)
+			formation_move(r, FORMATION_MEMBER, NULL);
 		/* Before the first turn: until it is told, raft believes that there is enough space. */
 		raft_set_space(r->raft, space_of(r)->left, r->now);
 		raft_started(r->raft, r->now);

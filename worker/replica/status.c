@@ -24,9 +24,9 @@
 
 enum node_role status_role(const struct replica *r, const struct raft_view *v)
 {
-	if (r->raft == NULL || r->barred != NULL)
+	if (r->raft == NULL || formation_is_barred(r))
 		return ROLE_UNFORMED;
-	if (r->removed != NULL)
+	if (formation_state(r) == FORMATION_REMOVED)
 		return ROLE_REMOVED;
 	if (!quorum_has(&raft_config(r->raft)->quorum, r->identity.incarnation))
 		return ROLE_LEARNER;
@@ -107,7 +107,7 @@ static void put_listings(const struct replica *r, struct buf *out)
 	for (size_t i = 0; r->raft != NULL && i < all.count; i++)
 		addresses_anticipate(r, &all.list[i]);
 	for (size_t i = 0; i < all.count; i++)
-		if (r->removed == NULL || all.list[i].incarnation != self.incarnation)
+		if (formation_state(r) != FORMATION_REMOVED || all.list[i].incarnation != self.incarnation)
 			put_listing(out, &all.list[i]);
 }
 
@@ -130,12 +130,9 @@ static void put_placements(const struct replica *r, struct buf *out)
 /* Returns what prevents this node from being a member, or an empty text. */
 static const char *find_problem(const struct replica *r)
 {
-	const char *all[] = { r->removed, r->visits_why, r->barred, formation_problem(r) };
+	const char *problem = r->formation_why != NULL ? r->formation_why : formation_problem(r);
 
-	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
-		if (all[i] != NULL)
-			return all[i];
-	return "";
+	return problem != NULL ? problem : "";
 }
 
 static void put_myself(struct replica *r, struct buf *out)
@@ -175,7 +172,7 @@ static void put_log(struct replica *r, const struct raft_view *v, struct status_
 	const struct raft_config *c = raft_config(r->raft);
 
 	for (size_t i = 0; i < c->count; i++)
-		if (r->removed == NULL || c->members[i] != r->identity.incarnation)
+		if (formation_state(r) != FORMATION_REMOVED || c->members[i] != r->identity.incarnation)
 			put_member(r, members, c->members[i], v);
 	s->config = c->index;
 	s->base_term = v->first > 1 ? raft_term_at(r->raft, v->first - 1) : 0;
@@ -301,7 +298,7 @@ char *status_describe_wait(const struct replica *r)
 {
 	char *waits = outage_describe_wait(r);
 
-	if (waits == NULL && r->raft == NULL && r->barred == NULL && !formation_needs_others(r) &&
+	if (waits == NULL && r->raft == NULL && !formation_is_barred(r) && !formation_needs_others(r) &&
 	    !founding_has_listened(r))
 		return xstrdup(FORMATION_LISTENS);
 	if (waits == NULL && formation_problem(r) != NULL)

@@ -85,8 +85,8 @@ struct replica {
 	/* As of the collector's last step; zeros before its first (state/collector_driver.c). */
 	struct state_size state_size;
 	struct quota_summary quota_summary; /* state/quota_gauges.c */
-	/* Why this node is no longer a member; NULL: it is one, or never was (members/removal.c). */
-	char *removed;
+	enum formation_state formation_state; /* formation_move() */
+	char *formation_why; /* explains that state to people; may be NULL; likewise */
 	/* Why its own state must not be used; NULL: it may be used (replica/agreement.c). */
 	char *quarantined;
 	/* No majority has the same state at this index; 0: there is no dispute (replica/agreement.c). */
@@ -95,10 +95,7 @@ struct replica {
 	    is_unconfirmed; /* the others have ended that dispute, but this state has not been compared yet; likewise */
 	/* The cluster that this node passes its requests to without being a member; 0: none (members/visit.c). */
 	uint64_t visits;
-	char *visits_why; /* why it does so; NULL: it does not */
-	/* Why this node must not form a cluster, or serve the one that it has formed; NULL: it may (members/founding.c, late_call.c, lost_writes.c). */
-	char *barred;
-	bool has_lost_writes; /* that is the reason (members/lost_writes.c) */
+	bool has_lost_writes; /* that has barred this member (members/lost_writes.c) */
 	size_t founder_count; /* that its options name; may be 0 (members/formation.c, etcd_formation.c) */
 	uint64_t parent; /* as in this node's hello (replica/start.c) */
 	uint64_t founds; /* as in this node's hello (members/etcd_formation.c) */
@@ -251,7 +248,7 @@ uint64_t unused_number(struct replica *r);
 /* Does this node take part in raft? A removed or barred node keeps its log, but stays silent. */
 static inline bool takes_part(const struct replica *r)
 {
-	return r->raft != NULL && r->removed == NULL && r->barred == NULL;
+	return r->formation_state == FORMATION_MEMBER;
 }
 
 /* Is it a member of the newest or the committed configuration? Another node may be one that this node does not know

@@ -7,16 +7,7 @@
  * Has this node a cluster, and what does it do until it has one? Routing, the gate, the status and the warnings all ask here.
  *
  * The first four states are the ways to a cluster. The options choose one at the start (formation_open()). Each way has its own
- * protocol, in the file of members/ that is named below.
- *
- *	JOINING -> ALONE, LISTED	[cluster] bootstrap is set, and no address in [cluster] join has a cluster
- *	JOINING -> VISITING		the cluster refuses this node, because a member has its id
- *	ALONE, LISTED, JOINING -> BARRED	a cluster knows this node's id from lost data, or was formed with another list;
- *					with [cluster] join, the node asks to be added meanwhile
- *	any of these -> MEMBER		the node founds a cluster, or a member says that it was added (on_adopt())
- *	MEMBER -> BARRED		it has founded its cluster alone, and the leader of its old one calls (members/late_call.h)
- *					or its leader contradicts its committed log (members/lost_writes.h)
- *	MEMBER -> REMOVED		its removal is committed
+ * protocol, in the file of members/ that is named below. The table in formation_state.c has the legal moves.
  *
  * A node enters only one cluster, always through form() in members/formation.c. It stays in its state until its log is on disk.
  */
@@ -31,20 +22,27 @@ enum formation_state {
 	FORMATION_JOINING,
 	/* It has an initial cluster, which it joins, founds or takes over from etcd (etcd_formation.h). Requests wait. */
 	FORMATION_ETCD,
-	/* It must neither found a cluster nor serve one, and waits for an operator (formation.h). Requests are refused with the reason. */
+	/* It has no cluster and must not found one, but a leader may add it (founding.h). Requests are refused with the reason. */
 	FORMATION_BARRED,
-	/* It still asks to be added, and passes requests on to the members (visit.h). That holds even if it is barred. */
+	/* It still asks to be added, and passes requests on to the members (visit.h). Nor does it found a cluster. */
 	FORMATION_VISITING,
 	/* It has a log and a Raft core. */
 	FORMATION_MEMBER,
+	/* It keeps its log, stays silent, and waits for an operator (late_call.h, lost_writes.h). Requests are refused with the reason. */
+	FORMATION_BARRED_MEMBER,
 	/* It keeps its log, and passes requests on to the members that it knows (removal.h). */
 	FORMATION_REMOVED,
+	/* replica_open() is still reading the data directory. */
+	FORMATION_OPENING,
 };
 
 struct replica;
 
-/* Derives the state from the facts in struct replica. */
 enum formation_state formation_state(const struct replica *r);
+/* Asserts that the move is legal. Takes `why`, which tells people why the node is barred, visits or was removed; otherwise it is NULL. */
+void formation_move(struct replica *r, enum formation_state to, char *why);
+/* Does it refuse all requests, with or without a log? */
+bool formation_is_barred(const struct replica *r);
 /* Has it no cluster, and does its way to one lead through other nodes? That remains so while it is barred or visits. */
 bool formation_needs_others(const struct replica *r);
 /* Does it pass all requests on to a cluster of which it is no member? */

@@ -43,9 +43,19 @@ static bool is_me(const struct replica *r, const struct listed_member *l)
 	return strcmp(l->id, r->identity.id) == 0;
 }
 
+/* A node that starts with a cluster skips the state of its way. */
+static void take_way(struct replica *r, enum formation_state way)
+{
+	const bool is_list_of_one = way == FORMATION_ALONE && r->o.first_admins[0] != '\0';
+
+	r->way = way;
+	if (r->identity.phase == IDENTITY_UNFORMED)
+		formation_move(r, is_list_of_one ? FORMATION_LISTED : way, NULL);
+}
+
 void formation_allow_founding(struct replica *r)
 {
-	r->way = formation_list(r)->count > 1 ? FORMATION_LISTED : FORMATION_ALONE;
+	take_way(r, formation_list(r)->count > 1 ? FORMATION_LISTED : FORMATION_ALONE);
 	r->formation->wanted |= r->o.first_admins[0] != '\0';
 	founding_judge(r, FOUNDERS_TOO_FEW);
 }
@@ -64,9 +74,9 @@ enum err formation_open(struct replica *r)
 	if (r->o.initial.members == NULL)
 		r->founder_count = formation_list(r)->count;
 	if (r->o.initial.members != NULL)
-		r->way = FORMATION_ETCD;
+		take_way(r, FORMATION_ETCD);
 	else if (r->o.joins)
-		r->way = FORMATION_JOINING;
+		take_way(r, FORMATION_JOINING);
 	else
 		formation_allow_founding(r);
 	r->formation->again = r->identity.phase == IDENTITY_UNFORMED ? r->opened : INSTANT_NEVER;
@@ -78,7 +88,6 @@ void formation_fini(struct replica *r)
 	static_list_free(&r->formation->listed);
 	first_log_free(&r->formation->log);
 	free(r->formation->unanswered);
-	free(r->barred);
 }
 
 bool formation_is_open(const struct replica *r)
@@ -346,11 +355,11 @@ static void form_alone(struct replica *r)
 
 void formation_tick(struct replica *r)
 {
-	if (r->formation->awaited && (founding_has_listened(r) || r->barred != NULL)) {
+	if (r->formation->awaited && (founding_has_listened(r) || founding_has_barred(r))) {
 		r->formation->awaited = false;
 		attempt_all(r, STAGE_ROUTE, STAGE_NEW);
 	}
-	if (!formation_is_open(r) || r->barred != NULL || !instant_passed(r->formation->again, r->now))
+	if (!formation_is_open(r) || founding_has_barred(r) || !instant_passed(r->formation->again, r->now))
 		return;
 	r->formation->again = instant_add(r->now, span_ms(ASK_MS));
 	if (r->way == FORMATION_ETCD)
@@ -489,11 +498,7 @@ void on_form(struct replica *r, uint64_t from, const struct peer_form *m)
 
 bool formation_take_log(struct replica *r, struct wal_found *found)
 {
-	if (!first_log_take(&r->formation->log, found))
-		return false;
-	free(r->barred);
-	r->barred = NULL;
-	return true;
+	return first_log_take(&r->formation->log, found);
 }
 
 void formation_over(struct replica *r)
@@ -549,7 +554,8 @@ struct instant formation_deadline(const struct replica *r)
 	const struct formation *f = r->formation;
 	bool waits = f->listed.members.count > 0 || f->wanted ||
 		     (r->raft == NULL && r->way != FORMATION_ETCD && founding_claimant(r) != 0);
-	struct instant at = r->raft == NULL && r->barred == NULL && waits ? f->again : INSTANT_NEVER;
+	struct instant at = r->raft == NULL && !founding_has_barred(r) && waits ? f->again : INSTANT_NEVER;
 
-	return f->awaited ? instant_least(at, r->barred != NULL ? r->now : founding_listens_until(r)) : at;
+	return f->awaited ? instant_least(at, founding_has_barred(r) ? r->now : founding_listens_until(r))
+			  : at;
 }

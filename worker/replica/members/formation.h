@@ -18,7 +18,7 @@ void formation_init(struct replica *r);
 void formation_fini(struct replica *r);
 /* Call it when the identity is known. Chooses the way. ERR_BAD_REQUEST (logged) if [cluster] members is malformed. */
 enum err formation_open(struct replica *r);
-/* Gives the node the way that it would have without [cluster] join. */
+/* Gives a node in FORMATION_JOINING the way that it would have without [cluster] join. */
 void formation_allow_founding(struct replica *r);
 
 /* Must a request of this kind wait in STAGE_ROUTE, because the node is alone and still listens? It is routed again afterwards. */

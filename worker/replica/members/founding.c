@@ -22,6 +22,7 @@ struct survivor {
 
 struct founding {
 	unsigned evidence;
+	bool has_barred;
 	struct survivor survivors[RAFT_MEMBERS_MAX];
 	size_t survivor_count;
 	char *survivor_problem; /* names the first one */
@@ -232,16 +233,26 @@ enum founding_verdict founding_judge(struct replica *r, enum founders founders)
 {
 	const struct founding_facts facts = gather_founding_facts(r, founders);
 	const enum founding_verdict verdict = founding_verdict_of(&facts);
+	char *why = founding_has_barred(r) ? NULL : explain_bar(r, verdict);
 
-	assert(r->barred == NULL || verdict != FOUNDING_FOUNDS);
-	if (r->barred != NULL || (r->barred = explain_bar(r, verdict)) == NULL)
+	assert(!founding_has_barred(r) || verdict != FOUNDING_FOUNDS);
+	if (why == NULL)
 		return verdict;
-	assert(r->raft == NULL);
-	log_warnx("%s", r->barred);
+	r->founding->has_barred = true;
+	log_warnx("%s", why);
+	if (formation_state(r) == FORMATION_VISITING)
+		free(why);
+	else
+		formation_move(r, FORMATION_BARRED, why);
 	/* The addresses in [cluster] join were down when this node looked for a cluster. join_tick() asks them again. */
 	if (r->o.joins && r->way != FORMATION_ETCD && verdict != FOUNDING_IS_UNPROTECTED)
 		r->way = FORMATION_JOINING;
 	return verdict;
+}
+
+bool founding_has_barred(const struct replica *r)
+{
+	return r->founding->has_barred;
 }
 
 void founding_record(struct replica *r, enum founding_evidence evidence, uint64_t cluster)

@@ -38,7 +38,9 @@ bool founding_has(const struct replica *r, unsigned evidence);
 /* The cluster that knows this node's id from lost data; 0: none counts. */
 uint64_t founding_claimant(const struct replica *r);
 
-/* Sets r->barred if the verdict bars the node. */
+/* Moves the node to FORMATION_BARRED if the verdict bars it, unless it visits. */
 enum founding_verdict founding_judge(struct replica *r, enum founders founders);
+/* Has a verdict barred it? That remains so when it visits, or is added to a cluster. */
+bool founding_has_barred(const struct replica *r);
 
 #endif

@@ -41,7 +41,7 @@ static void say_hello(struct replica *r)
 		.build = bytes_text(r->o.build),
 		.list = bytes_text(list),
 		.visits = r->visits,
-		.removed = r->removed != NULL,
+		.removed = formation_state(r) == FORMATION_REMOVED,
 		.level = (uint16_t)r->o.level_most,
 		.opened_term = r->opened_at.term,
 		.opened_index = r->opened_at.index,

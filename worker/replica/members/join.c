@@ -144,9 +144,12 @@ void join_tick(struct replica *r)
 		j->client->ask(j->client->arg, j->seeds[j->next].address,
 		    j->stage == JOIN_ADDING ? JOIN_POST_MEMBER : JOIN_GET_STATUS);
 	} else if (j->stage == JOIN_LOOKING) {
+		j->stage = JOIN_IDLE;
+		/* A cluster may have barred it meanwhile. Then the next tick asks to be added. */
+		if (formation_state(r) != FORMATION_JOINING)
+			return;
 		log_info("no address in [cluster] join belongs to a cluster: this node may form a new one, "
 			 "because bootstrap is set");
-		j->stage = JOIN_IDLE;
 		formation_allow_founding(r);
 	}
 }

@@ -71,7 +71,7 @@ static bool has_taken_over(const struct replica *r)
 
 static void bar_for_late_call(struct replica *r)
 {
-	r->barred =
+	char *why =
 	    xasprintf("this node has stopped serving: it founded the cluster %016" PRIx64
 		      " on %s, but it is a member of the running cluster %016" PRIx64
 		      ". To return there, stop it, empty its data directory (what was written to it is "
@@ -79,7 +79,9 @@ static void bar_for_late_call(struct replica *r)
 		r->identity.cluster, has_taken_over(r) ? "etcd's files" : "an empty data directory",
 		r->late_call->note.caller, r->o.peer_urls[0] != '\0' ? "again" : "with --join",
 		new_cluster_flag(r));
-	log_errorx("%s", r->barred);
+
+	log_errorx("%s", why);
+	formation_move(r, FORMATION_BARRED_MEMBER, why);
 }
 
 enum err late_call_open(struct replica *r)
@@ -100,7 +102,7 @@ enum err late_call_open(struct replica *r)
 		*note = (struct alone_note){ 0 };
 		return alone_note_forget(r->env.disk);
 	}
-	if (note->caller != 0)
+	if (note->caller != 0 && takes_part(r))
 		bar_for_late_call(r);
 	return ERR_OK;
 }
@@ -147,7 +149,7 @@ bool late_call_hear(struct replica *r, const struct peer_hello *hello)
 		return false;
 	r->late_call->note.caller = hello->cluster;
 	bar_for_late_call(r);
-	request_lose_state(r, r->barred);
+	request_lose_state(r, r->formation_why);
 	w = xcalloc(1, sizeof(*w));
 	w->note = r->late_call->note;
 	work_submit(r->log_lane, &call_kind, &w->work);

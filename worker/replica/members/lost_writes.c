@@ -1,6 +1,5 @@
 #include "worker/replica/members/lost_writes.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,13 +11,14 @@
 
 static void bar_for_lost_writes(struct replica *r)
 {
-	assert(takes_part(r));
-	r->has_lost_writes = true;
-	r->barred = xstrdup(
+	char *why = xstrdup(
 	    "this node has stopped serving: it holds acknowledged writes that the cluster has lost. The "
 	    "leader's log contradicts its committed entries, probably because another voter's disk was "
 	    "rolled back. Keep its data directory, and see \"Lost writes\" in docs/operate/STORAGE.md");
-	log_errorx("%s", r->barred);
+
+	log_errorx("%s", why);
+	formation_move(r, FORMATION_BARRED_MEMBER, why);
+	r->has_lost_writes = true;
 }
 
 enum err lost_writes_open(struct replica *r)
@@ -63,7 +63,7 @@ void lost_writes_hear(struct replica *r, uint64_t from, uint64_t term, const cha
 		return;
 	raft_withdraw(r->raft, r->now);
 	bar_for_lost_writes(r);
-	request_lose_state(r, r->barred);
+	request_lose_state(r, r->formation_why);
 	wake_parts(r, WAKE_ALL);
 	work_submit(r->log_lane, &lost_writes_kind, xcalloc(1, sizeof(struct work)));
 }

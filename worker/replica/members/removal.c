@@ -68,13 +68,15 @@ void removal_tick(struct replica *r)
 
 void removal_note(struct replica *r, uint64_t index)
 {
-	r->removed = xasprintf("this node was removed from its cluster %016" PRIx64
-			       ", or replaced by another node named %s: to add it again, stop it, empty its "
-			       "data directory and start it with %s",
+	char *why = xasprintf("this node was removed from its cluster %016" PRIx64
+			      ", or replaced by another node named %s: to add it again, stop it, empty its "
+			      "data directory and start it with %s",
 	    r->identity.cluster, r->identity.id,
 	    r->o.peer_urls[0] != '\0' ? "--initial-cluster-state=existing, after etcdctl member add"
 				      : "--join; until then it forwards requests to the members it knows");
-	log_errorx("%s index=%" PRIu64, r->removed, index);
+
+	log_errorx("%s index=%" PRIu64, why, index);
+	formation_move(r, FORMATION_REMOVED, why);
 }
 
 /* Answers clients that asked this node for its own removal: it is done. */
@@ -123,7 +125,7 @@ void removal_leave(struct replica *r, uint64_t index)
 {
 	struct leave_work *w;
 
-	if (r->removed != NULL)
+	if (formation_state(r) == FORMATION_REMOVED)
 		return;
 	removal_note(r, index);
 	w = xcalloc(1, sizeof(*w));

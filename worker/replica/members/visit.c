@@ -19,8 +19,6 @@ void visit_end(struct replica *r)
 {
 	while (r->visit->count > 0)
 		free(r->visit->peers[--r->visit->count]);
-	free(r->visits_why);
-	r->visits_why = NULL;
 	r->visits = 0;
 }
 
@@ -43,8 +41,9 @@ void visit_begin(struct replica *r, const struct join_answer *status, const char
 		return;
 	visit_end(r);
 	r->visits = status->cluster;
-	r->visits_why = xasprintf(
-	    "this node was not added to the cluster, and forwards requests to its members: %s", why);
+	formation_move(r, FORMATION_VISITING,
+	    xasprintf(
+		"this node was not added to the cluster, and forwards requests to its members: %s", why));
 	for (; v->count < status->count; v->count++)
 		v->peers[v->count] = bytes_dup_text(status->peers[v->count]);
 	r->hello_due = r->peers_due = true;

@@ -13,7 +13,7 @@ void visit_fini(struct replica *r);
 
 /* `status` is that of a member, and `why` the sentence with which it has refused this node. Copies. */
 void visit_begin(struct replica *r, const struct join_answer *status, const char *why);
-/* Does nothing if this node visits no cluster. */
+/* Forgets the cluster that this node has visited, if any. The caller moves it to its next state. */
 void visit_end(struct replica *r);
 /* The peer addresses of the members; borrowed. */
 char *const *visit_peers(const struct replica *r, size_t *count);

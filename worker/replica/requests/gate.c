@@ -100,7 +100,7 @@ static bool holds_own_admission(const struct replica *r)
 		return false;
 	return (raft_config_has(c, r->identity.incarnation) &&
 		   (c->index == 1 || c->index <= r->meta.applied_index)) ||
-	       (r->removed != NULL && r->meta.applied_index > 0);
+	       (formation_state(r) == FORMATION_REMOVED && r->meta.applied_index > 0);
 }
 
 /* A node that is to form a cluster alone knows that it is off. */

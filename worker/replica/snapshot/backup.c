@@ -140,10 +140,10 @@ void backup_fini(struct replica *r)
 static enum err check_backup_source(const struct replica *r, bool alone, const char **why)
 {
 	*why = "this node was removed from its cluster: ask a member for a backup";
-	if (r->removed != NULL)
+	if (formation_state(r) == FORMATION_REMOVED)
 		return ERR_FOREIGN;
-	*why = r->barred;
-	if (r->raft != NULL && r->barred != NULL)
+	*why = r->formation_why;
+	if (formation_state(r) == FORMATION_BARRED_MEMBER)
 		return ERR_FOREIGN;
 	*why = "this node belongs to no cluster yet, so there is nothing to back up";
 	if (r->raft == NULL && !alone)

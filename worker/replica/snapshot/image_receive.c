@@ -402,7 +402,7 @@ static void install_image(struct replica *r)
 	struct incoming *in = g->in;
 	const char *lie = lies_in_image(r, &in->image);
 
-	if (lie != NULL || r->barred != NULL) {
+	if (lie != NULL || !takes_part(r)) {
 		if (lie != NULL)
 			lies_refuse(r, g->from, "IMAGE", lie);
 		refuse_image(r, g->from, g->number);

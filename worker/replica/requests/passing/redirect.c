@@ -44,7 +44,7 @@ bool redirect_may_go_on(struct replica *r, struct pending *p, const struct raft_
 {
 	struct bytes http;
 
-	if (r->raft != NULL && r->removed == NULL && v->role != RAFT_LEADER) {
+	if (takes_part(r) && v->role != RAFT_LEADER) {
 		if (v->leader == 0) {
 			pending_move(r->pendings, p, STAGE_ROUTE);
 			return false;

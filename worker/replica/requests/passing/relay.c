@@ -11,7 +11,7 @@
 
 bool relay_is_outside(const struct replica *r)
 {
-	return r->raft == NULL || r->removed != NULL;
+	return r->raft == NULL || formation_state(r) == FORMATION_REMOVED;
 }
 
 /* A follower that lacks the room for an entry would never learn the result of a write that it had forwarded. */

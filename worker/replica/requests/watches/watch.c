@@ -315,7 +315,7 @@ void watches_turn(struct replica *r)
 
 	if (r->quarantined != NULL)
 		watches_visit(r, end_quarantined);
-	if (formation_passes_on(r) || r->barred != NULL)
+	if (formation_passes_on(r) || formation_is_barred(r))
 		watches_visit(r, end_outside);
 	if (lag_lasting(r) != LAG_NONE)
 		watches_visit(r, end_lagging);

@@ -94,6 +94,29 @@ static void node_that_has_seen_a_cluster_founds_none(void **state)
 	}
 }
 
+/* A member of its old cluster calls, while the addresses in [cluster] join are slow to fail. */
+static void node_that_is_barred_while_it_looks_asks_to_be_added(void **)
+{
+	struct alone *a = joiner_with("", (struct join_client){ .bootstrap = true });
+	struct buf frame = { 0 };
+
+	for (int i = 0; i < 2; i++) {
+		wire_put_u8(&frame, PEER_CLAIM);
+		peer_claim_put(&frame, &(struct peer_claim){ SOME_CLUSTER });
+		alone_receive(a, 2, &frame);
+		alone_pass(a, ALONE_LISTEN_MS);
+	}
+	assert_int_equal(formation_state(a->replica), FORMATION_BARRED);
+	answer(a, "GET a", (struct join_answer){ .outcome = JOIN_NO_ANSWER });
+	answer(a, "GET b", (struct join_answer){ .outcome = JOIN_NO_ANSWER });
+	assert_string_equal(asked, "POST a");
+	assert_int_equal(formation_state(a->replica), FORMATION_BARRED);
+	answer(a, "POST a", (struct join_answer){ .outcome = JOIN_ID_IN_USE });
+	answer(a, "GET a", (struct join_answer){ .cluster = SOME_CLUSTER });
+	assert_int_equal(formation_state(a->replica), FORMATION_VISITING);
+	alone_free(a);
+}
+
 static void only_the_last_address_is_followed_by_a_pause(void **state)
 {
 	const struct join_answer silence = { .outcome = JOIN_NO_ANSWER, .why = "the reason" };
@@ -185,6 +208,7 @@ int main(void)
 	const struct CMUnitTest tests[] = {
 		cmocka_unit_test(bootstrap_allows_a_cluster_only_after_the_last_address),
 		cmocka_unit_test(node_that_has_seen_a_cluster_founds_none),
+		cmocka_unit_test(node_that_is_barred_while_it_looks_asks_to_be_added),
 		cmocka_unit_test(only_the_last_address_is_followed_by_a_pause),
 		cmocka_unit_test(repair_ignores_bootstrap),
 		cmocka_unit_test(success_that_names_another_node_leads_to_a_visit),

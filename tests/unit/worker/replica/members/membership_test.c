@@ -11,6 +11,7 @@
 #include "common/report/log.h"
 #include "common/ipc/member.h"
 #include "tests/common/replica_alone.h"
+#include "worker/replica/base/formation_state.h"
 
 #define LIST "n1=n1:1, n2=n2:1, n3=n3:1"
 
@@ -343,6 +344,42 @@ static void node_that_is_out_passes_on_what_it_is_asked(void **state)
 	alone_free(a);
 }
 
+static void removed_node_passes_on_what_it_had_asked_of_the_leader(void **)
+{
+	struct alone *a = alone_follower_of(LIST, 2);
+	const struct ipc_request transfer = {
+		.id = 2, .kind = REQUEST_TRANSFER, .time_ms = 2000, .operation = bytes_text("n3")
+	};
+
+	alone_hello(a, 2, replica_view(a->replica).cluster, true);
+	change(a, 1, MEMBER_REMOVE, "n3", "");
+	replica_request(a->replica, ALONE_CLIENT, &transfer, a->now);
+	alone_pass(a, 0);
+	assert_int_equal(alone_sent(a, PEER_CHANGE), 1);
+	assert_int_equal(alone_sent(a, PEER_TRANSFER), 1);
+	/* The leader repeats the news, but the requests are passed on only once. */
+	for (int i = 0; i < 2; i++) {
+		say_gone(a, 2);
+		assert_int_equal(alone_sent(a, PEER_ASK), 2);
+	}
+	alone_free(a);
+}
+
+static void barred_member_that_is_removed_passes_requests_on(void **)
+{
+	struct alone *a = alone_follower_of(LIST, 2);
+
+	formation_move(a->replica, FORMATION_BARRED_MEMBER, xstrdup("it has stopped serving"));
+	alone_write(a, 1, "before");
+	assert_int_equal(alone_answered(a, 1)->error, ERR_FOREIGN);
+	alone_hello(a, 2, replica_view(a->replica).cluster, true);
+	say_gone(a, 2);
+	assert_non_null(strstr(alone_problem(a), "was removed"));
+	alone_write(a, 2, "after");
+	assert_int_equal(alone_sent(a, PEER_ASK), 1);
+	alone_free(a);
+}
+
 /* A stranger, or a node of another cluster, has no say in it. */
 static void only_the_own_cluster_says_who_is_out(void **state)
 {
@@ -424,6 +461,8 @@ int main(void)
 		cmocka_unit_test(d12_m12_member_is_not_adopted),
 		cmocka_unit_test(m10_each_empty_disk_makes_another_incarnation),
 		cmocka_unit_test(node_that_is_out_passes_on_what_it_is_asked),
+		cmocka_unit_test(removed_node_passes_on_what_it_had_asked_of_the_leader),
+		cmocka_unit_test(barred_member_that_is_removed_passes_requests_on),
 		cmocka_unit_test(only_the_own_cluster_says_who_is_out),
 		cmocka_unit_test(t3_write_that_is_passed_on_twice_is_done_once),
 		cmocka_unit_test(member_that_moved_is_found_again),

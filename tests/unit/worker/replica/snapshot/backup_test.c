@@ -314,7 +314,7 @@ static void a_node_without_a_state_has_none(void **state)
 	expect_refused(a, 1, ERR_CONFLICT);
 	alone_free(a);
 	a = with_state(0);
-	a->replica->removed = xstrdup("this node was removed");
+	formation_move(a->replica, FORMATION_REMOVED, xstrdup("this node was removed"));
 	expect_refused(a, 2, ERR_FOREIGN);
 	alone_free(a);
 	a = with_state(0);
