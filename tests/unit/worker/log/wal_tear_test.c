@@ -7,6 +7,7 @@
 
 #include <cmocka.h>
 
+#include "tests/unit/kept_log.h" /* or each torn log would be reported */
 #include "tests/unit/worker/log/wal_model.h"
 #include "worker/log/wal_segment.h"
 
