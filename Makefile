@@ -51,8 +51,9 @@ export WERROR ?= $(if $(filter $(TIERS),$(MAKECMDGOALS)),-Werror)
 # Without the second flag, GCC leaves the rest of a union undefined if one member is initialized.
 C_DIALECT = -std=gnu23 -fzero-init-padding-bits=unions
 STRICT = $(C_DIALECT) -Wall -Wextra -Wshadow $(WERROR) -pthread -I. --embed-dir=.
-# For x86, gcc would clear and copy structs by string instructions, which are slow to start. The other two flags guard jumps and returns.
-FLAGS_x86_64 = -mstringop-strategy=libcall -fcf-protection
+# For x86, gcc would clear and copy structs by string instructions, which are slow to start. The other two flags guard returns.
+# Linux does not check the indirect jumps of x86 programs, so marking their targets would cost 2.5 % of the instructions for nothing.
+FLAGS_x86_64 = -mstringop-strategy=libcall -fcf-protection=return
 FLAGS_aarch64 = -mbranch-protection=standard
 # The hardening of Debian's packages. The flags of a packager come later, and win.
 HARDENING = $(if $(findstring _FORTIFY_SOURCE,$(CPPFLAGS) $(CFLAGS)),,-D_FORTIFY_SOURCE=2) -fstack-protector-strong -fstack-clash-protection \
