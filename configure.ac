@@ -39,7 +39,8 @@ AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[
 	#endif
 	]])], [AC_MSG_RESULT([yes])], [AC_MSG_RESULT([no])
 	AC_MSG_ERROR([Holdfast needs GCC 16, but $CC is $($CC --version | head -n 1).
-  Debian testing has it as gcc-16, and conda-forge as gcc_impl_linux-64. Put it first in PATH, or name it: ./configure CC=PATH])])
+  On Debian 12 or 13, run .ci/install-gcc as root. Debian testing has it as gcc-16, and conda-forge as gcc_impl_linux-64.
+  Put it first in PATH, or name it: ./configure CC=PATH])])
 PROCESSOR=$($CC -dumpmachine | sed 's/-.*//')
 
 AC_ARG_ENABLE([pgo],
@@ -48,21 +49,21 @@ AC_ARG_ENABLE([pgo],
 	[PGO=$enableval], [PGO=no])
 AS_CASE([$PGO], [no|yes|generate], [],
 	[AC_MSG_ERROR([--enable-pgo is "$PGO"; it must be yes, no or generate])])
-dnl GCC reads only the profiles of its own version.
-AS_IF([test "$PGO" != no], [PROFILE=release/profiles/$($CC -dumpmachine)-gcc-$($CC -dumpfullversion).tar.xz], [PROFILE=])
+dnl GCC reads only a profile of its own version.
+PROFILE=release/profiles/gcc-$($CC -dumpfullversion).tar.xz
 AS_IF([test "$PGO" = yes && test ! -e "$PROFILE"],
 	[AC_MSG_WARN([there is no $PROFILE, so only link-time optimization is used; docs/develop/RELEASES.md says how to record one])],
 	[test "$PGO" = yes], [AC_MSG_NOTICE([optimizing by $PROFILE])])
-dnl Only gcc-ar is sure to find the symbols in objects for link-time optimization.
-AS_IF([test "$PGO" = yes], [AC_CHECK_TOOL([AR], [gcc-ar], [no])], [AC_CHECK_TOOL([AR], [ar], [no])])
-AS_IF([test "$AR" = no], [HF_MISSING([ar], [binutils])])
-AC_CHECK_TOOL([OBJCOPY], [objcopy], [objcopy])
+dnl The compiler knows the binutils that fit it. Its plugin finds the symbols in objects for link-time optimization.
+: ${AR="$($CC -print-prog-name=ar) --plugin $($CC -print-file-name=liblto_plugin.so)"}
+: ${OBJCOPY=$($CC -print-prog-name=objcopy)}
 dnl protobuf-c has deprecated protoc-c for a plugin of protoc, but does not always bring protoc along.
 AC_CHECK_PROGS([PROTOC_PLUGIN], [protoc-gen-c protoc-c], [no])
 AS_IF([test "$PROTOC_PLUGIN" = no], [HF_MISSING([protoc-gen-c], [protobuf-c-compiler])])
 AC_CHECK_PROGS([PROTOC], [protoc], [protoc-c])
 
-AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[static_assert(sizeof(void *) == 8 && sizeof(long) == 8);]])], [],
+dnl With some CFLAGS, such as -Werror, autoconf makes its own tests C11.
+AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[_Static_assert(sizeof(void *) == 8 && sizeof(long) == 8, "");]])], [],
 	[AC_MSG_ERROR([Holdfast needs a 64-bit system, and $CC does not compile for one])])
 
 hf_variables="CC PROCESSOR AR OBJCOPY PROTOC CFLAGS CPPFLAGS LDFLAGS ALL_LIBS WEB_UI PGO PROFILE cross_compiling PACKAGE_TARNAME HF_DIRECTORIES"

@@ -2,9 +2,10 @@
 
 FROM debian:12 AS build
 WORKDIR /src
-# Only this file names the packages, so Docker keeps the layer while it stays the same.
+# Only these files name the packages, so Docker keeps the layer while they stay the same.
 COPY debian/control debian/
-RUN apt-get update && apt-get build-dep -y --no-install-recommends .
+COPY .ci/install-gcc .ci/unpack .ci/
+RUN apt-get update && apt-get build-dep -y --no-install-recommends -P pkg.holdfast.local-gcc . && .ci/install-gcc
 COPY . .
 RUN make deb
 

@@ -3,8 +3,11 @@
 # --- optimization by a profile ---
 
 # For ./configure --enable-pgo (docs/decisions/0115). No sanitizer finds a breach of the rules of aliasing, and across files it could do harm.
-PGO_generate = -fno-strict-aliasing -fprofile-generate -fprofile-update=atomic -Wl,--undefined=__gcov_dump
-PGO_yes = -fno-strict-aliasing -flto=auto $(if $(wildcard $(PROFILE)),$(PGO_USE) $(PGO_INLINING))
+# Only branches are counted. GCC checks that their counters fit a function, and else ignores them. It does not check how many counters of
+# values there are, and crashes if a function has gained one, by an edit or by other flags.
+PGO_FLAGS = -fno-strict-aliasing -fno-profile-values -fno-vpt
+PGO_generate = $(PGO_FLAGS) -fprofile-generate -fprofile-update=atomic -Wl,--undefined=__gcov_dump
+PGO_yes = $(PGO_FLAGS) -flto=auto $(if $(wildcard $(PROFILE)),$(PGO_USE) $(PGO_INLINING))
 # Nothing is optimized for size: neither what the training ran seldom or never, nor a function that has changed since.
 PGO_USE = -fprofile-use -fprofile-correction -fprofile-partial-training --param=hot-bb-count-ws-permille=1000 \
 	-Wno-missing-profile -Wno-coverage-mismatch
@@ -63,8 +66,8 @@ release: ## the static program of the last commit in tarballs and images, and th
 	@release/build
 
 .PHONY: profile
-profile: | packages-bench ## records the profiles by which the packages and the release are optimized, in release/profiles; takes root and the network
-	@$(PACKAGES) $(PACKAGES_release) $(PACKAGES_build) dpkg-dev xz-utils
+profile: | packages-bench ## records the profile by which the packages and the release are optimized, in release/profiles; takes root and the network
+	@$(PACKAGES) $(PACKAGES_release) xz-utils
 	@release/profile
 
 .PHONY: release-sign

@@ -32,7 +32,7 @@ jobs:
         with:
           fetch-depth: 0 # the tests build earlier releases
           persist-credentials: false
-      # The compiler here is Debian's, like that of the packages. So the counts of instructions, which are GCC 16's, are skipped.
+      - run: .ci/install-gcc
       - uses: actions/setup-node@v6
         with:
           node-version: 26

@@ -4,7 +4,7 @@
 build/deb-check keeps what is made. Remove it to begin with a new debootstrap.
 
     clean/      debootstrap's minimum with systemd. apt has downloaded what the tests install
-    builder/    the same with the Build-Depends and ccache
+    builder/    the same with the Build-Depends, GCC 16 and ccache
     debs/       the packages, by commit
 """
 
@@ -51,6 +51,8 @@ def clean_root():
     if not (root := PLACE / "clean").exists():
         with making(root) as new:
             subprocess.run(debootstrap_command(release(), ["systemd", "procps"], new), check=True)
+            # As in release/root, for a mirror that is a snapshot.
+            (new / "etc/apt/apt.conf.d/as-outside").write_text(output_of("apt-config", "dump", "Acquire::Check-Valid-Until"))
     return root
 
 
@@ -76,8 +78,10 @@ def build(revision, to):
     source = root / "src"
     shutil.rmtree(source, ignore_errors=True)
     export(revision, source)
-    Machine(root, online=True).change(f"{APT} update; {APT} upgrade; {APT} install ccache; {APT} build-dep /src")
-    Machine(root).change(f"cd /src; PATH=/usr/lib/ccache:$PATH {snapshot_of(revision)} debian/build")
+    equip = f"{APT} update; {APT} upgrade; {APT} install ccache; {APT} build-dep -P pkg.holdfast.local-gcc /src"
+    equip += "; /ci/install-gcc; ln -sf /usr/bin/ccache /usr/lib/ccache/gcc-16"
+    Machine(root, online=True, shared={f"{ROOT}/.ci": "/ci"}).change(equip)
+    Machine(root).change(f"cd /src; PATH=/usr/lib/ccache:$PATH {snapshot_of(revision)} make deb")
     shutil.move(source / "build/deb", to)
 
 

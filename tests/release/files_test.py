@@ -98,12 +98,12 @@ def test_installers_find_the_packagers_tools_and_their_notices(architecture, tmp
 def test_the_objects_link_to_the_same_program_and_take_a_changed_library(tmp_path):
     with tempfile.TemporaryDirectory(dir=ROOTS / NATIVE / "tmp") as place:
         objects = unpack(f"*-{NATIVE}-objects.tar.gz", place)
-        link = [f"{ROOT}/release/enter", ROOTS / NATIVE, f"/tmp/{objects.name}/link", "-s"]
-        output_of(*link)
+        enter, link = [f"{ROOT}/release/enter", ROOTS / NATIVE], [f"/tmp/{objects.name}/link", "-s"]
+        output_of(*enter, "CC=gcc-16", *link)
         assert filecmp.cmp(objects / "holdfastd", tree_of(NATIVE, tmp_path) / "sbin/holdfastd", shallow=False)
         library = objects / "lib/libsystemd.a"
         library.write_bytes(library.read_bytes().replace(b"LISTEN_FDNAMES", b"LISTEN_CHANGED"))
-        output_of(*link)
+        output_of(*enter, *link)  # by Debian 13's own compiler
         assert b"LISTEN_CHANGED" in (objects / "holdfastd").read_bytes()
         assert output_of(objects / "holdfastd", "--version").startswith("holdfast ")
 
@@ -138,10 +138,9 @@ def test_the_image_of_etcd_serves(nodes):
     assert call(node.start(), "kv/put", key="YQ==")["header"]["revision"] == "2"
 
 
-def test_the_program_for_amd64_was_optimized_by_a_profile(tmp_path):
-    """GCC has functions that it knows to be hot only then. A new version of it in Debian 13 needs `make profile`."""
-    if "amd64" not in ARCHITECTURES:
-        pytest.skip("not applicable: only amd64 has a profile")
-    objects = unpack("holdfast-*-linux-amd64-objects.tar.gz", tmp_path)
+@each_architecture
+def test_the_program_was_optimized_by_a_profile(architecture, tmp_path):
+    """GCC has functions that it knows to be hot only then. A new version of it needs `make profile`."""
+    objects = unpack(f"holdfast-*-linux-{architecture}-objects.tar.gz", tmp_path)
     sections = dict(re.findall(r"(?m)^(\.text\S*) +(\d+)", output_of("size", "-A", objects / "holdfast.o")))
     assert int(sections.get(".text.hot", 0)) > int(sections[".text"]) / 10

@@ -1,4 +1,7 @@
-"""./configure, debian/build, and where the installed programs look. A copy of the tree is configured; nothing in it is built."""
+"""./configure, the profile, debian/build, and where the installed programs look.
+
+A copy of the tree is configured, and a few of its files are compiled.
+"""
 # tier: full
 # needs: documents
 
@@ -77,7 +80,7 @@ def fake_compiler(path, flags):
 @pytest.mark.parametrize("flags", ["-U__GNUC__ -D__GNUC__=15", "-D__clang__"])
 def test_another_compiler_than_gcc_16_is_refused(tree, tmp_path, flags):
     done = sh(tree, f"./configure CC={fake_compiler(tmp_path / 'other', flags)}")
-    assert done.returncode != 0 and "Holdfast needs GCC 16" in done.stderr and "conda-forge" in done.stderr
+    assert done.returncode != 0 and "Holdfast needs GCC 16" in done.stderr and ".ci/install-gcc" in done.stderr and "conda-forge" in done.stderr
 
 
 def test_gcc_16_is_found_beside_an_older_gcc(tree, tmp_path):
@@ -100,30 +103,61 @@ def test_only_enable_pgo_makes_the_build_slow(tree):
     assert done.returncode != 0 and "it must be yes, no or generate" in done.stderr
 
 
-def test_a_profile_is_used_only_by_its_own_compiler(tree):
-    profile = output_of(tree, "echo release/profiles/$(gcc -dumpmachine)-gcc-$(gcc -dumpfullversion).tar.xz").strip()
-    output_of(tree, f"rm -f {profile}")
-    flags, warnings = optimizations_of(tree, "--enable-pgo")
-    assert flags == {"-flto"} and f"there is no {profile}" in warnings
-    output_of(tree, f"mkdir -p build/obj && touch new.gcda build/obj/old.gcda && tar -cJf {profile} new.gcda")
+def test_the_one_profile_is_found_and_unpacked_over_earlier_counts(tree):
+    (profile,) = (tree / "release/profiles").iterdir()
     assert optimizations_of(tree, "--enable-pgo") == ({"-flto", "-fprofile-use"}, "")
-    assert output_of(tree, "make -s build/profile.unpacked && find build/obj -name '*.gcda'") == "build/obj/new.gcda\n"
+    output_of(tree, "mkdir -p build/obj && touch build/obj/old.gcda && make build/profile.unpacked")
+    assert f"PROFILE = release/profiles/{profile.name}\n" in (tree / "config.mk").read_text()
+    assert (tree / "build/obj/common/mem.gcda").exists() and not (tree / "build/obj/old.gcda").exists()
+
+
+def test_another_version_of_gcc_does_without_the_profile(tree, tmp_path):
+    compiler = fake_compiler(tmp_path / "later", "")
+    compiler.write_text(compiler.read_text().replace("exec", '[ "$1" != -dumpfullversion ] || exec echo 16.99.0\nexec'))
+    flags, warnings = optimizations_of(tree, f"--enable-pgo CC={compiler}")
+    assert flags == {"-flto"} and "there is no release/profiles/gcc-16.99.0.tar.xz" in warnings
+
+
+TRAINED = """
+volatile unsigned divisor = 7, sum;
+int main(void)
+{
+    for (unsigned i = 0; i < 100000; i++) {
+        sum += i / divisor;
+        CHANGE
+    }
+}
+"""
+
+
+def test_a_function_that_has_changed_since_the_training_is_compiled(tree, tmp_path):
+    source, made, dump = tree / "trained.c", "build/obj/trained", tmp_path / "dump"
+
+    def gets_its_counts(change):
+        source.write_text(TRAINED.replace("CHANGE", change))
+        # Any file will do as PROFILE, since the counts are in place.
+        output_of(tree, f"make {made}.o PGO=yes PROFILE=trained.c CFLAGS='-Werror -fdump-ipa-profile={dump}'")
+        return "100000" in re.findall(r"count: (\d+)", dump.read_text())
+
+    source.write_text(TRAINED.replace("CHANGE", ""))
+    output_of(tree, f"./configure --enable-pgo=generate && make {made}.o")
+    output_of(tree, f"$(sed -n 's/^CC = //p' config.mk) -fprofile-generate -o {made} {made}.o && {made}")
+    assert gets_its_counts("")
+    # GCC knows a function by its branches. If it counted the divisors too, it would now read beyond their counters, and crash.
+    assert gets_its_counts("sum += i / divisor;" * 100)
+    assert not gets_its_counts("if (sum == 3) sum++;")
+
+
+def test_the_profile_does_no_harm_under_other_flags(tree):
+    """The first file once crashed the compiler."""
+    objects = " ".join(f"build/obj/{name}.o" for name in ("worker/consensus/clients/ranking", "common/mem", "common/rope", "common/wire"))
+    for flags in "-g0", "-O1 -D_FORTIFY_SOURCE=0", "-O3 -D_FORTIFY_SOURCE=3 -fno-builtin":
+        output_of(tree, f"./configure --enable-pgo CFLAGS='{flags} -ffat-lto-objects' && make {objects}")
 
 
 def test_an_optimized_tree_refuses_the_tests_at_once(tree):
     done = sh(tree, "./configure --enable-pgo && make PACKAGES=: check")
     assert done.returncode != 0 and "need a tree without --enable-pgo" in done.stderr and "  CC " not in done.stdout
-
-
-def test_the_packages_take_debians_compiler_although_another_comes_first(tree, tmp_path):
-    """Only Debian's has a profile."""
-    for name in "gcc", "cc", "gcc-ar":
-        (tmp_path / name).symlink_to("/bin/false")
-    write_options = output_of(tree, "debian/rules -n override_dh_auto_build | grep config.options").strip()
-    output_of(tree, f"{write_options} && rm -f config.mk && PATH={tmp_path}:$PATH make config.mk")
-    version = output_of(tree, "/usr/bin/gcc -dumpfullversion").strip()
-    configured = (tree / "config.mk").read_text()
-    assert f"-gcc-{version}.tar.xz\n" in configured and "-linux-gnu-gcc-ar\n" in configured
 
 
 def test_the_packages_are_built_in_a_checkout_without_git(tmp_path):

@@ -77,3 +77,40 @@ def test_make_deps_is_not_advised_to_a_user_who_cannot_install(packages, tmp_pat
     done, told = packages(*arguments)
     assert (done.returncode, told) == (1, "")
     assert "apt-get install libdb-dev\n" in done.stderr and "make deps" not in done.stderr
+
+
+@pytest.fixture
+def compilers(packages, tmp_path):
+    """Runs a copy of .ci/packages with compilers of these versions, beside a script in place of .ci/install-gcc."""
+    shutil.copy(f"{ROOT}/.ci/packages", tmp_path)
+    for name in "sh", "flock", "sed", "grep", "dirname", "env":
+        (tmp_path / name).symlink_to(shutil.which(name))
+
+    def run(versions, *arguments):
+        for name, line in {"install-gcc": f"echo install-gcc >>{tmp_path}/told", **{cc: f"echo {v}" for cc, v in versions.items()}}.items():
+            (tmp_path / name).write_text(f"#!/bin/sh\n{line}\n")
+            (tmp_path / name).chmod(0o755)
+        (tmp_path / "told").touch()
+        done = subprocess.run([tmp_path / "packages", *arguments], env={"PATH": tmp_path}, capture_output=True, text=True, check=False)
+        return done, (tmp_path / "told").read_text()
+
+    return run
+
+
+@pytest.mark.parametrize("versions", [{"gcc": "16.2.0"}, {"gcc": "17.1.0"}, {"gcc": "12.2.0", "gcc-16": "16.1.0"}])
+def test_any_gcc_16_will_do(compilers, versions):
+    done, told = compilers(versions, "--install", "gcc-16")
+    assert (done.returncode, done.stderr, told) == (0, "", "")
+
+
+@pytest.mark.parametrize("versions", [{}, {"gcc": "12.2.0"}])
+def test_a_missing_gcc_16_is_named_and_installed_when_asked_for(compilers, versions):
+    done, told = compilers(versions, "gcc-16")
+    assert (done.returncode, told) == (1, "") and "/install-gcc " in done.stderr and "apt-get" not in done.stderr
+    done, told = compilers(versions, "--install", "gcc-16", "libdb-dev")
+    assert done.returncode == 0 and told.startswith("install-gcc\n") and told.endswith("install libdb-dev\n")
+
+
+def test_an_unknown_architecture_gets_no_compiler():
+    done = subprocess.run([f"{ROOT}/.ci/install-gcc", "aarch64"], capture_output=True, text=True, check=False)
+    assert done.returncode == 1 and "it must be amd64, arm64" in done.stderr
