@@ -80,7 +80,7 @@ def fake_compiler(path, flags):
 @pytest.mark.parametrize("flags", ["-U__GNUC__ -D__GNUC__=15", "-D__clang__"])
 def test_another_compiler_than_gcc_16_is_refused(tree, tmp_path, flags):
     done = sh(tree, f"./configure CC={fake_compiler(tmp_path / 'other', flags)}")
-    assert done.returncode != 0 and "Holdfast needs GCC 16" in done.stderr and ".ci/install-gcc" in done.stderr and "conda-forge" in done.stderr
+    assert done.returncode != 0 and all(words in done.stderr for words in ("Holdfast needs GCC 16", ".ci/install-gcc", "conda-forge"))
 
 
 def test_gcc_16_is_found_beside_an_older_gcc(tree, tmp_path):
