@@ -176,14 +176,6 @@ static void report_earlier_takeover(const struct member_check *m)
 	disk_posix_free(node);
 }
 
-static void look_for_guard_in_wal(struct member_check *m, struct disk *wal)
-{
-	const enum err e = etcd_guard_find_in_wal(wal, &m->is_locked);
-
-	if (e != ERR_OK)
-		log_errorx("cannot list %s: %s", m->wal_path, err_text(e));
-}
-
 /* Returns false if there is nothing to take over. */
 static bool look_for_guard(struct member_check *m, struct disk *etcd)
 {
@@ -192,8 +184,9 @@ static bool look_for_guard(struct member_check *m, struct disk *etcd)
 	const enum err e = etcd_guard_read(&guard, etcd);
 
 	m->is_locked = e == ERR_OK;
+	/* If the WAL cannot be listed, read_etcd_files() reports that. */
 	if (e == ERR_NOT_FOUND && wal != NULL)
-		look_for_guard_in_wal(m, wal);
+		(void)etcd_guard_find_in_wal(wal, &m->is_locked);
 	else if (e != ERR_OK && e != ERR_NOT_FOUND)
 		log_errorx("cannot read %s/" ETCD_GUARD_PATH ": %s", m->path, err_text(e));
 	if (guard.done)

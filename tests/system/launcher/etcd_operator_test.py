@@ -5,6 +5,7 @@ import contextlib
 import json
 import os
 import pwd
+import select
 import shutil
 import socket
 import socketserver
@@ -210,6 +211,20 @@ def test_a_copy_of_etcd_counts_the_users_that_it_lacks(nodes):
     for words in ("role add reader", "role grant-permission reader read  --prefix", "user grant-role guest reader"):
         subprocess.run(["etcdctl", "--endpoints", etcd.http, "--user", "root:se:cret", *words.split(" ")], check=True, timeout=PATIENCE)
     assert "only root may count" in ctl(f"{line} --user guest:se:cret").err
+
+
+def test_a_snapshot_that_breaks_off_is_not_called_damaged(nodes):
+    etcd, bolt_magic = Etcd(nodes), bytes.fromhex("edda0ced")
+    enable_auth(etcd)
+
+    def relay_until_the_snapshot(client):
+        with contextlib.suppress(OSError), socket.create_connection(etcd.http.removeprefix("http://").split(":")) as server:
+            while (source := select.select([client, server], [], [])[0][0]) and (data := source.recv(65536)) and bolt_magic not in data:
+                (server if source is client else client).sendall(data)
+
+    with serving(relay_until_the_snapshot) as address:
+        said = Ctl(nodes)(f"backup file --from-etcd {address} --user root:se:cret").err
+    assert "from its snapshot: etcd did not send all of it" in said
 
 
 def test_a_grant_takes_etcds_word_for_both_rights(nodes):
