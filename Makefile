@@ -241,8 +241,8 @@ clean: ## removes the build output; the arguments of ./configure are kept
 	rm -rf build compile_commands.json config.mk config.h config.log config.status configure configure~ autom4te.cache
 
 .PHONY: distclean
-distclean: clean ## forgets the arguments of ./configure, too, and which tests have passed
-	rm -f config.options .passes
+distclean: clean ## forgets the arguments of ./configure, too, which tests have passed, and node_modules
+	rm -rf config.options .passes node_modules
 
 include release/release.mk
 -include tests/programs.mk tests/targets.mk

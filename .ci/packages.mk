@@ -14,9 +14,9 @@ PACKAGES_deb = $(PACKAGES_build) $(PACKAGES_site) $(PACKAGES_wheel) build-essent
 PACKAGES_test = gcc libarchive-dev libcmocka-dev zsh fish nftables python3 python3-pytest python3-requests curl systemd valgrind man-db \
 	iproute2 iptables libfaketime libnetfilter-queue-dev util-linux openssl python3-cryptography python3-yaml python3-fusepy e2fsprogs \
 	python3-etcd3 python3-etcd3gw etcd-client python3-h2 python3-consul python3-jsonschema python3-dnslib python3-seccomp \
-	strace openapi-specification age zstd jq gpg gpg-agent gpgv python3-aiohttp nodejs node-typescript
-# For installing the client libraries as a user does. Other builds of Node.js than Debian's bring their own npm, and conflict with its package.
-PACKAGES_clients = $(PACKAGES_test) $(PACKAGES_wheel) python3-pip python3-venv git mypy $(if $(shell command -v npm),,npm)
+	strace openapi-specification age zstd jq gpg gpg-agent gpgv python3-aiohttp
+# For installing the client libraries as a user does.
+PACKAGES_clients = $(PACKAGES_test) $(PACKAGES_wheel) python3-pip python3-venv git mypy
 PACKAGES_nspawn = $(PACKAGES_test) debootstrap systemd-container
 PACKAGES_deb-check = $(PACKAGES_nspawn) $(PACKAGES_patroni) git lintian
 # For real filesystems, and gVisor.
@@ -24,8 +24,8 @@ PACKAGES_systems = $(PACKAGES_test) libfuse3-dev mount xfsprogs btrfs-progs fscr
 # The oldest releases need libinih.
 PACKAGES_promises = $(PACKAGES_test) git libinih-dev
 PACKAGES_tidy = python3 clang-format-22
-PACKAGES_lint = python3 python3-pytest libcmocka-dev git clang-tidy-22 flake8 mypy shellcheck eslint golang-go \
-	golang-etcd-server-dev node-typescript valgrind libfuse3-dev python3-aiohttp
+PACKAGES_lint = python3 python3-pytest libcmocka-dev git clang-tidy-22 flake8 mypy shellcheck golang-go \
+	golang-etcd-server-dev valgrind libfuse3-dev python3-aiohttp
 PACKAGES_browser = $(PACKAGES_test) $(PACKAGES_site) chromium chromium-driver python3-selenium
 PACKAGES_bench = gcc libarchive-dev python3 python3-pytest python3-requests python3-cryptography wrk git golang-go golang-etcd-server-dev \
 	linux-perf strace libdevel-nytprof-perl time age valgrind python3-h2 e2fsprogs iproute2 iptables libnetfilter-queue-dev

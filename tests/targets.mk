@@ -98,7 +98,7 @@ soak: $(filter build/tests/sim,$(PROGRAMS_build)) | packages-test ## the simulat
 	@tests/soak $(or $(MINUTES),30) $(SEED)
 
 .PHONY: system
-system: system-needs | packages-browser packages-clients ## the tests with real processes
+system: system-needs | packages-browser packages-clients js-tools ## the tests with real processes
 	@tests/run system
 
 .PHONY: browser
@@ -159,8 +159,12 @@ deb-check: deb-check-needs ## the packages of the last commit in a clean Debian;
 tidy: tidy-needs | packages-tidy ## layering, dead prototypes, generated files, formatting, and the tiers' budgets
 	@tests/run tidy
 
+.PHONY: js-tools
+js-tools: ## installs TypeScript and ESLint from npm into node_modules, as package-lock.json says
+	@tools/need_node && tools/install_js_tools
+
 .PHONY: lint
-lint: compile_commands.json | packages-lint ## clang-tidy, flake8, mypy, shellcheck, eslint, gofmt, go vet and tsc on what has changed since the previous release; FILES='a b' for some files or folders
+lint: compile_commands.json | packages-lint js-tools ## clang-tidy, flake8, mypy, shellcheck, eslint, gofmt, go vet and tsc on what has changed since the previous release; FILES='a b' for some files or folders
 	@tests/run lint:changed
 
 compile_commands.json: always $(GENERATED) ## how each source is compiled, for clangd and clang-tidy; it compiles nothing

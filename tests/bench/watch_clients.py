@@ -54,7 +54,8 @@ def wait_printed(outputs, text):
 
 
 def show_clients():
-    need_packages("curl", "nodejs", "chromium")
+    need_packages("curl", "chromium")
+    subprocess.run([os.path.join(ROOT, "tools", "need_node")], check=True)
     with Cluster() as cluster, contextlib.ExitStack() as stack:
         node = leader_of(cluster.all)
         others, url, written = [n for n in cluster.all if n is not node], f"{node.url}/v1/watch?prefix=app/", []

@@ -1,5 +1,6 @@
 """That `make lint` would say it if something were wrong. Each test has a small tree with copies of the linters' files."""
 
+import json
 import pathlib
 import re
 import shutil
@@ -8,7 +9,7 @@ import subprocess
 import pytest
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-COPIED = [".clang-tidy", ".eslintrc.json", ".flake8", ".gitignore", ".mypy.ini", "tests/common/checkout.py"]
+COPIED = [".clang-tidy", ".flake8", ".gitignore", ".mypy.ini", "eslint.config.mjs", "tests/common/checkout.py"]
 COPIED += ["tests/lint/imports.d.ts", "tests/lint/linters.py", "tests/lint/older.py", "tests/lint/run"]
 SECONDS = 600
 
@@ -25,6 +26,8 @@ MISTAKES = {
     "tests/planted.sh": ("#!/bin/sh\nls $1\n", "shellcheck", "SC2086"),
     "debian/planted.postinst": ("#!/bin/sh\nls $1\n", "shellcheck", "SC2086"),
     "worker/api/ui/planted.js": ("export const a = unknown?.b ?? 1;\n", "eslint", "no-undef"),
+    "worker/api/ui/for_node.js": ("process.exit();\n", "eslint", "no-undef"),
+    "tests/for_browser.mjs": ("document.close();\n", "eslint", "no-undef"),
     "tests/unformatted.go": ("package main\n\nfunc main() {\n  println()\n}\n", "gofmt", "not formatted"),
     "tests/planted.go": ('package main\n\nimport "fmt"\n\nfunc main() {\n\tfmt.Printf("%d", "one")\n}\n', "go-vet", "wrong type"),
     "tests/planted.ts": ('import { a } from "./generated";\nexport const b: number = `${a}`;\n', "tsc", "TS2322"),
@@ -39,6 +42,7 @@ class Tree:
             (top / path).parent.mkdir(parents=True, exist_ok=True)
             shutil.copy(ROOT / path, top / path)
         shutil.copy(ROOT / "compile_commands.json", top)
+        (top / "node_modules").symlink_to(ROOT / "node_modules")
         self.list_as_older(*COPIED)
 
     def write(self, path, text):
@@ -97,6 +101,7 @@ def test_a_mistake_in_a_new_file_fails(tree, path):
 @pytest.mark.parametrize("path, text, rule", [
     ("clients/python/holdfast/planted.py", "from ._encoding import quote\n\nquote(1)\n", "arg-type"),
     ("clients/js/src/planted.ts", "export function untyped(x) { return x; }\n", "TS7006"),
+    ("clients/js/src/planted.ts", "export enum NotErasable { A }\n", "TS1294"),
     ("clients/js/src/planted.ts", "debugger;\nexport {};\n", "no-debugger"),
 ])
 def test_a_mistake_in_a_client_library_fails(tree, path, text, rule):
@@ -131,6 +136,11 @@ def test_an_older_header_is_left_alone_in_a_new_source(tree):
 def test_a_source_that_does_not_compile_fails(tree):
     tree.write("common/new.c", '#include "common/missing.h"\n')
     tree.assert_fails("file not found")
+
+
+def test_the_lock_file_has_hashes_and_names_no_registry():
+    packages = json.loads((ROOT / "package-lock.json").read_text())["packages"]
+    assert [name for name, package in packages.items() if name and ("resolved" in package or "integrity" not in package)] == []
 
 
 def test_tests_need_no_annotations(tree):

@@ -15,6 +15,7 @@ import subprocess
 from checkout import ROOT, read
 
 CALL_SECONDS = 300
+JS_TOOLS = "node_modules/.bin/"
 PYTHON_CLIENT, JS_CLIENT = "clients/python/", "clients/js/"
 # The analyser's steps for each function. Its default of 225,000 takes three times as long, and minutes on some files.
 ANALYSER_BUDGET = ["-Xclang", "-analyzer-config", "-Xclang", "max-nodes=40000"]
@@ -96,8 +97,12 @@ def shellcheck(paths, _new):
 
 
 def eslint(paths, _new):
-    """Only Debian's own build of Node.js looks for modules where Debian puts them."""
-    return findings_of("env", "NODE_PATH=/usr/share/nodejs", "eslint", "--format=unix", "--max-warnings=0", "--no-ignore", *paths)
+    """Its status is 1 if it has findings, and 2 if it could not run."""
+    status, output = call(JS_TOOLS + "eslint", "--format=json", "--max-warnings=0", *paths)
+    if status not in (0, 1):
+        return [output.strip()]
+    files = json.loads(output.partition("\n")[0])
+    return [f"{f['filePath']}:{m.get('line', 1)}: {m['message']} [{m['ruleId']}]" for f in files for m in f["messages"]]
 
 
 def gofmt(paths, _new):
@@ -116,8 +121,8 @@ def go_vet(paths, _new):
 def tsc(paths, _new):
     """The imports have no types here, so a parameter may have none either. `make compatibility` checks against the real ones."""
     checks = ["--strict", "--noImplicitAny", "false", "--noUnusedLocals", "--noUnusedParameters", "--noImplicitReturns"]
-    setting = ["--target", "es2022", "--module", "node16", "--typeRoots", "tests/lint/no-types", "--skipDefaultLibCheck"]
-    return findings_of("tsc", "--noEmit", *checks, *setting, "tests/lint/imports.d.ts", *paths)
+    setting = ["--target", "esnext", "--module", "nodenext", "--types", "node", "--skipLibCheck"]
+    return findings_of(JS_TOOLS + "tsc", "--noEmit", *checks, *setting, "tests/lint/imports.d.ts", *paths)
 
 
 def js_client(paths, _new):

@@ -24,7 +24,7 @@ NEEDS = {
     "documents": (),  # it reads them, so its pass ends when one changes
     "commit": (),  # it tests the last commit, so it is skipped if the tree differs from that
     "browser": ("packages-browser",),
-    "clients": ("packages-clients",),  # the tools that pack and install the client libraries
+    "clients": ("packages-clients", "js-tools"),  # the tools that pack and install the client libraries
     "systems": ("packages-systems",),  # real filesystems and gVisor
     "etcd": ("etcd-server",),  # only for `make check`; the other tiers always have it
 }

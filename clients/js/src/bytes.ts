@@ -2,7 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import { types } from "node:util";
-import type { Bytes } from "./types.js";
+import type { Bytes } from "./types.ts";
 
 const ESCAPE = 0xdc00;
 const LONE_SURROGATE = /(\p{Surrogate})/u;

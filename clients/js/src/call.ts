@@ -1,7 +1,7 @@
 // Deadlines and cancellation. Every time here is on the monotonic clock.
 
 import { uptime } from "node:os";
-import { AbortError, ClosedError, type HoldfastError } from "./errors.js";
+import { AbortError, ClosedError, type HoldfastError } from "./errors.ts";
 
 const TIMER_MS_MOST = 2 ** 31 - 1;
 const PAUSE_MS = 100;
@@ -57,7 +57,15 @@ export function signalsOf({ signal }: { signal?: AbortSignal }): AbortSignal[] {
 
 /** The limits of one call: its deadline, and the signals that end it sooner. */
 export class Call {
-  constructor(readonly timeout: number, readonly signals: readonly AbortSignal[], readonly deadline = now() + timeout) {}
+  readonly timeout: number;
+  readonly signals: readonly AbortSignal[];
+  readonly deadline: number;
+
+  constructor(timeout: number, signals: readonly AbortSignal[], deadline = now() + timeout) {
+    this.timeout = timeout;
+    this.signals = signals;
+    this.deadline = deadline;
+  }
 
   /** The same call with a new deadline, as for the next page. */
   again(deadline?: number): Call {

@@ -1,23 +1,23 @@
 // The client: checks the arguments of each call, and hands it to the module that does the work.
 
 import type { Buffer } from "node:buffer";
-import { toBytes, toKey } from "./bytes.js";
-import { Call, CLOSED, now, signalsOf } from "./call.js";
-import { checkDuration, checkInteger, checkNames, checkTimeout, checkTtl } from "./check.js";
-import { KeptLease, type Leases } from "./lease.js";
-import { acquire } from "./lock.js";
-import { LiveMirror } from "./mirror.js";
-import * as reads from "./reads.js";
-import { entryOf, leaderOf } from "./records.js";
-import { findSettings } from "./settings.js";
-import { Transport } from "./transport.js";
+import { toBytes, toKey } from "./bytes.ts";
+import { Call, CLOSED, now, signalsOf } from "./call.ts";
+import { checkDuration, checkInteger, checkNames, checkTimeout, checkTtl } from "./check.ts";
+import { KeptLease, type Leases } from "./lease.ts";
+import { acquire } from "./lock.ts";
+import { LiveMirror } from "./mirror.ts";
+import * as reads from "./reads.ts";
+import { entryOf, leaderOf } from "./records.ts";
+import { findSettings } from "./settings.ts";
+import { Transport } from "./transport.ts";
 import type {
   Batch, Bytes, CallOptions, Change, ClientOptions, DeleteOptions, ElectionOptions, Entry, Leader, Lease, LeaseOptions, Lock, LockOptions,
   Mirror, PutOptions, ReadOptions, Txn, TxnResult, UpdateOptions, WatchOptions, WriteOptions,
-} from "./types.js";
-import { Updater } from "./update.js";
-import { batchOf, follow, keySubject, leaders, lockSubject, prefixSubject } from "./watch.js";
-import * as writes from "./writes.js";
+} from "./types.ts";
+import { Updater } from "./update.ts";
+import { batchOf, follow, keySubject, leaders, lockSubject, prefixSubject } from "./watch.ts";
+import * as writes from "./writes.ts";
 
 const TTL_MS = 15_000;
 const LOCK_WAIT_MS = 60_000;

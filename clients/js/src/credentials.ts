@@ -2,8 +2,8 @@
 
 import { statSync } from "node:fs";
 import { createSecureContext } from "node:tls";
-import { readText, strip } from "./client-conf.js";
-import type { Settings } from "./settings.js";
+import { readText, strip } from "./client-conf.ts";
+import type { Settings } from "./settings.ts";
 
 export interface Credential {
   readonly token: string | undefined;

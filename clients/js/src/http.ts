@@ -4,9 +4,9 @@ import { Buffer } from "node:buffer";
 import * as http from "node:http";
 import * as https from "node:https";
 import * as net from "node:net";
-import { alarm, now, type Call } from "./call.js";
-import type { Credential } from "./credentials.js";
-import type { Endpoint } from "./settings.js";
+import { alarm, now, type Call } from "./call.ts";
+import type { Credential } from "./credentials.ts";
+import type { Endpoint } from "./settings.ts";
 
 export interface Message {
   readonly method: string;

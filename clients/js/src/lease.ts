@@ -1,9 +1,9 @@
 // A lease that renews itself, and tells its holder before the cluster can expire it.
 
-import { alarm, Call, now } from "./call.js";
-import { CompactedError, LostError, UnavailableError } from "./errors.js";
-import { duration, json, jsonBody, type Request, type Transport } from "./transport.js";
-import type { Lease } from "./types.js";
+import { alarm, Call, now } from "./call.ts";
+import { CompactedError, LostError, UnavailableError } from "./errors.ts";
+import { duration, json, jsonBody, type Request, type Transport } from "./transport.ts";
+import type { Lease } from "./types.ts";
 
 /** The leases of a client that are not yet revoked, for its `close`. */
 export type Leases = Set<KeptLease>;

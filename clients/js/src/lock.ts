@@ -1,14 +1,14 @@
 // Acquires a lock with a lease of its own, and notices when the lock is taken away.
 
 import type { Buffer } from "node:buffer";
-import { percentEncode, toText } from "./bytes.js";
-import { Call, now } from "./call.js";
-import { CompactedError, LockHeldError, LostError, UnavailableError } from "./errors.js";
-import { KeptLease, type Leases } from "./lease.js";
-import { exact } from "./records.js";
-import { duration, json, jsonBody, type Transport } from "./transport.js";
-import type { Lock } from "./types.js";
-import { follow, lockPath, lockSubject } from "./watch.js";
+import { percentEncode, toText } from "./bytes.ts";
+import { Call, now } from "./call.ts";
+import { CompactedError, LockHeldError, LostError, UnavailableError } from "./errors.ts";
+import { KeptLease, type Leases } from "./lease.ts";
+import { exact } from "./records.ts";
+import { duration, json, jsonBody, type Transport } from "./transport.ts";
+import type { Lock } from "./types.ts";
+import { follow, lockPath, lockSubject } from "./watch.ts";
 
 export interface Claim {
   readonly name: Buffer;
@@ -22,11 +22,15 @@ const ROUND_MS = 60_000;
 const BACKOFF_MS = 1000;
 
 export class HeldLock implements Lock {
+  readonly token: number;
+  readonly kept: KeptLease;
   readonly name: string;
   readonly fence: string;
   readonly lease: bigint;
 
-  constructor(name: Buffer, readonly token: number, readonly kept: KeptLease) {
+  constructor(name: Buffer, token: number, kept: KeptLease) {
+    this.token = token;
+    this.kept = kept;
     this.name = toText(name);
     this.fence = `${percentEncode(name)}=${token}`;
     this.lease = kept.id;

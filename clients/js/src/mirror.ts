@@ -1,12 +1,12 @@
 // A live map of the keys under a prefix.
 
 import type { Buffer } from "node:buffer";
-import { Call, now, signalsOf } from "./call.js";
-import { checkInteger, checkNames, checkTimeout } from "./check.js";
-import { ClosedError, UnavailableError } from "./errors.js";
-import type { Transport } from "./transport.js";
-import type { CallOptions, Entry, Mirror } from "./types.js";
-import { batchOf, follow, prefixSubject, type News } from "./watch.js";
+import { Call, now, signalsOf } from "./call.ts";
+import { checkInteger, checkNames, checkTimeout } from "./check.ts";
+import { ClosedError, UnavailableError } from "./errors.ts";
+import type { Transport } from "./transport.ts";
+import type { CallOptions, Entry, Mirror } from "./types.ts";
+import { batchOf, follow, prefixSubject, type News } from "./watch.ts";
 
 export class LiveMirror implements Mirror {
   readonly #entries = new Map<string, Entry>();

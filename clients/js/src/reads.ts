@@ -1,12 +1,12 @@
 // Reads of keys: one key, a prefix, and a key's history.
 
 import type { Buffer } from "node:buffer";
-import { percentEncode, toText } from "./bytes.js";
-import type { Call } from "./call.js";
-import { AccessError, HoldfastError } from "./errors.js";
-import { bytesOf, changeOf, entryOfResponse, exact, type WireRecord } from "./records.js";
-import { json, type Transport } from "./transport.js";
-import type { Change, Entry } from "./types.js";
+import { percentEncode, toText } from "./bytes.ts";
+import type { Call } from "./call.ts";
+import { AccessError, HoldfastError } from "./errors.ts";
+import { bytesOf, changeOf, entryOfResponse, exact, type WireRecord } from "./records.ts";
+import { json, type Transport } from "./transport.ts";
+import type { Change, Entry } from "./types.ts";
 
 /** A revision has meaning only in its cluster. */
 export interface Page {

@@ -1,9 +1,9 @@
 // Turns the API's records into entries, changes and leaders.
 
 import { Buffer } from "node:buffer";
-import { toText } from "./bytes.js";
-import type { Exchange } from "./http.js";
-import type { Byline, Change, Entry, Leader } from "./types.js";
+import { toText } from "./bytes.ts";
+import type { Exchange } from "./http.ts";
+import type { Byline, Change, Entry, Leader } from "./types.ts";
 
 /** A key, a deletion or a lock, as JSON. Bytes that are not UTF-8 come as base64, and 64-bit numbers as strings. */
 export interface WireRecord {

@@ -2,9 +2,9 @@
 
 import { existsSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { checkDuration, checkNames, checkTimeout } from "./check.js";
-import { type Endpoint, type Found, parseEndpoints, parseFile, parseTimeout, readText, strip } from "./client-conf.js";
-import type { ClientOptions } from "./types.js";
+import { checkDuration, checkNames, checkTimeout } from "./check.ts";
+import { type Endpoint, type Found, parseEndpoints, parseFile, parseTimeout, readText, strip } from "./client-conf.ts";
+import type { ClientOptions } from "./types.ts";
 
 export type { Endpoint };
 

@@ -2,12 +2,12 @@
 
 import { Buffer } from "node:buffer";
 import { randomUUID } from "node:crypto";
-import { percentEncode } from "./bytes.js";
-import { now, type Call } from "./call.js";
-import { trackCredential, type Credential } from "./credentials.js";
-import { AccessError, CompactedError, ConflictError, HoldfastError, LockHeldError, LostError, UnavailableError } from "./errors.js";
-import { Exchange, Pool, type Message } from "./http.js";
-import type { Endpoint, Settings } from "./settings.js";
+import { percentEncode } from "./bytes.ts";
+import { now, type Call } from "./call.ts";
+import { trackCredential, type Credential } from "./credentials.ts";
+import { AccessError, CompactedError, ConflictError, HoldfastError, LockHeldError, LostError, UnavailableError } from "./errors.ts";
+import { Exchange, Pool, type Message } from "./http.ts";
+import type { Endpoint, Settings } from "./settings.ts";
 
 /** How often other clusters have answered since the request's own last did. */
 export interface Tally {
@@ -75,13 +75,15 @@ function describe(error: unknown): string {
 
 /** What the calls of a client share: the connections, the credentials, and the choice of a node. */
 export class Transport {
+  readonly settings: Settings;
   readonly pool = new Pool();
   readonly credential: () => Credential;
   /** It only rises. The endpoint in use is this modulo their number. */
   position = 0;
   #moved = new AbortController();
 
-  constructor(readonly settings: Settings) {
+  constructor(settings: Settings) {
+    this.settings = settings;
     this.credential = trackCredential(settings);
   }
 
@@ -110,6 +112,9 @@ export class Transport {
 
 /** All attempts of one request. */
 class Delivery {
+  readonly transport: Transport;
+  readonly request: Request;
+  readonly call: Call;
   readonly #problems = new Map<Endpoint, string>();
   readonly #untrusted = new Set<Endpoint>();
   readonly #foreign: Tally;
@@ -119,7 +124,10 @@ class Delivery {
   #doubt = false;
   #failures = 0;
 
-  constructor(readonly transport: Transport, readonly request: Request, readonly call: Call) {
+  constructor(transport: Transport, request: Request, call: Call) {
+    this.transport = transport;
+    this.request = request;
+    this.call = call;
     this.#credential = transport.credential();
     this.#key = request.once ? randomUUID() : undefined;
     this.#foreign = request.foreign ?? { answers: 0 };

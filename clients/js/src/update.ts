@@ -1,13 +1,13 @@
 // Read-modify-write of one key.
 
 import type { Buffer } from "node:buffer";
-import { toBytes, toText } from "./bytes.js";
-import type { Call } from "./call.js";
-import { ConflictError, LostError } from "./errors.js";
-import { get } from "./reads.js";
-import type { Transport } from "./transport.js";
-import type { Bytes, UpdateOptions } from "./types.js";
-import { put } from "./writes.js";
+import { toBytes, toText } from "./bytes.ts";
+import type { Call } from "./call.ts";
+import { ConflictError, LostError } from "./errors.ts";
+import { get } from "./reads.ts";
+import type { Transport } from "./transport.ts";
+import type { Bytes, UpdateOptions } from "./types.ts";
+import { put } from "./writes.ts";
 
 type Changer = (old: Buffer | undefined) => Bytes | Promise<Bytes>;
 
@@ -17,10 +17,13 @@ function isConflict(error: unknown): error is Error {
 }
 
 export class Updater {
+  readonly transport: Transport;
   /** By key, a signal that aborts when the last update in the line is over. */
   readonly #lines = new Map<string, AbortSignal>();
 
-  constructor(readonly transport: Transport) {}
+  constructor(transport: Transport) {
+    this.transport = transport;
+  }
 
   async update(call: Call, key: Buffer, change: Changer, options: UpdateOptions): Promise<Buffer> {
     const name = toText(key);

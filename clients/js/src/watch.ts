@@ -1,13 +1,13 @@
 // Follows keys or a lock: reads the present state, streams the changes, resumes on any node, and starts over if it must.
 
 import type { Buffer } from "node:buffer";
-import { percentEncode } from "./bytes.js";
-import { now, type Call } from "./call.js";
-import { CompactedError, UnavailableError } from "./errors.js";
-import { pages, type Page } from "./reads.js";
-import { changeOf, exact, leaderOf, type WireRecord } from "./records.js";
-import { duration, json, jsonBody, type Answer, type Request, type Transport } from "./transport.js";
-import type { Batch, Leader } from "./types.js";
+import { percentEncode } from "./bytes.ts";
+import { now, type Call } from "./call.ts";
+import { CompactedError, UnavailableError } from "./errors.ts";
+import { pages, type Page } from "./reads.ts";
+import { changeOf, exact, leaderOf, type WireRecord } from "./records.ts";
+import { duration, json, jsonBody, type Answer, type Request, type Transport } from "./transport.ts";
+import type { Batch, Leader } from "./types.ts";
 
 type WireEvent = WireRecord & { type?: string; revision?: number; present?: number; last?: boolean };
 type Origin = Pick<Request, "cluster" | "foreign">;

@@ -1,16 +1,16 @@
 // Writes to keys: puts, deletes and transactions.
 
 import type { Buffer } from "node:buffer";
-import { toBytes, toKey } from "./bytes.js";
-import type { Call } from "./call.js";
-import { checkBigint, checkHeader, checkInteger, checkNames, checkTtl } from "./check.js";
-import { CompactedError, LostError } from "./errors.js";
-import { KeptLease } from "./lease.js";
-import { HeldLock } from "./lock.js";
-import { keyPath } from "./reads.js";
-import { entryOf, exact, type WireRecord } from "./records.js";
-import { duration, json, jsonBody, type Request, type Transport } from "./transport.js";
-import type { Attributes, Compare, DeleteOptions, Lease, PutOptions, Step, Txn, TxnResult, WriteOptions } from "./types.js";
+import { toBytes, toKey } from "./bytes.ts";
+import type { Call } from "./call.ts";
+import { checkBigint, checkHeader, checkInteger, checkNames, checkTtl } from "./check.ts";
+import { CompactedError, LostError } from "./errors.ts";
+import { KeptLease } from "./lease.ts";
+import { HeldLock } from "./lock.ts";
+import { keyPath } from "./reads.ts";
+import { entryOf, exact, type WireRecord } from "./records.ts";
+import { duration, json, jsonBody, type Request, type Transport } from "./transport.ts";
+import type { Attributes, Compare, DeleteOptions, Lease, PutOptions, Step, Txn, TxnResult, WriteOptions } from "./types.ts";
 
 export const ATTRIBUTES = ["ttl", "lease", "flags", "contentType"];
 const FIELDS = new Map(Object.entries({ value: "value64", revision: "modify", createRevision: "create", version: "version", lease: "lease" }));

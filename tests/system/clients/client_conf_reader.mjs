@@ -1,8 +1,8 @@
 // client_conf_reader.mjs INDEX.JS FOLDER...: prints what the JavaScript library reads in each folder, for client_conf_test.py.
 
 const [index, ...folders] = process.argv.slice(2);
-const { findSettings } = await import(index.replace(/index.js$/, "settings.js"));
-const { trackCredential } = await import(index.replace(/index.js$/, "credentials.js"));
+const { findSettings } = await import(index.replace(/index.ts$/, "settings.ts"));
+const { trackCredential } = await import(index.replace(/index.ts$/, "credentials.ts"));
 
 function read(folder) {
   process.env.HOLDFAST_CONFIG = folder;

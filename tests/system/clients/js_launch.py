@@ -1,32 +1,21 @@
-"""Builds the JavaScript library, and says how to start its driver for the scenarios."""
+"""Says how to start the JavaScript library's driver for the scenarios. Node.js strips the types, so the sources run as they are."""
 
-import fcntl
 import functools
-import hashlib
 import pathlib
-import shutil
 import subprocess
 
-from nodes import BUILD, ROOT
+from nodes import PATIENCE, ROOT
 
 HERE = pathlib.Path(__file__).resolve().parent
 SOURCES = pathlib.Path(ROOT, "clients/js")
-BUILD_SECONDS = 300
 
 
 @functools.cache
 def library() -> str:
-    """The path of the compiled index.js. Parallel jobs share one build, which lasts until a source changes."""
-    inputs = sorted([*SOURCES.glob("src/*.ts"), *SOURCES.glob("types/*.ts"), *SOURCES.glob("*.json")])
-    digest = hashlib.sha256(b"\0".join(path.read_bytes() for path in inputs)).hexdigest()
-    package = pathlib.Path(BUILD, "js", digest[:16])
-    package.mkdir(parents=True, exist_ok=True)
-    with open(package / "lock", "wb") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if not (package / "package.json").exists():
-            subprocess.run(["tsc", "--project", SOURCES, "--outDir", package / "dist"], timeout=BUILD_SECONDS, check=True)
-            shutil.copy(SOURCES / "package.json", package)
-    return str(package / "dist/index.js")
+    """The path to import. Fails if this Node.js is too old for it."""
+    done = subprocess.run([f"{ROOT}/tools/need_node"], capture_output=True, text=True, timeout=PATIENCE, check=False)
+    assert done.returncode == 0, done.stderr
+    return str(SOURCES / "src/index.ts")
 
 
 def commands() -> dict[str, list[str]]:

@@ -65,7 +65,7 @@ export async function askToRevert(signal, { prefix, author, to }, origin) {
       await carryOut(wanted);
     } catch (error) {
       const done = wanted.filter((change) => change.done).length;
-      throw new Error(`${error.message} ${done} of ${count(wanted.length, "key")} are known to be reverted.`);
+      throw new Error(`${error.message} ${done} of ${count(wanted.length, "key")} are known to be reverted.`, { cause: error });
     }
     toast(`Reverted ${count(wanted.length, "key")}`);
     replaceView(folderAddress(prefix, { tab: "history" }));

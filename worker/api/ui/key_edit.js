@@ -62,7 +62,7 @@ async function editing(signal, address, loaded, name, exit) {
       await putRecord(base, changesTo(base));
     } catch (error) {
       if (error.code !== "condition") throw error;
-      if (!exists(record)) throw new Error("This key exists already. Nothing was written.");
+      if (!exists(record)) throw new Error("This key exists already. Nothing was written.", { cause: error });
       const theirs = await readRecord(base.key);
       askToOverwrite(theirs, changesTo(theirs), () => write(theirs));
       return;
