@@ -70,16 +70,15 @@ static size_t find_option(const char *section, const char *name)
 /* The origin is the flag or variable as written, up to the '='. */
 static void note_flag_origin(const struct scan *s, struct conf *c, size_t option)
 {
-	char *origin = xasprintf("%.*s", (int)strcspn(s->flag, "="), s->flag);
+	SCOPED_TEXT origin = xasprintf("%.*s", (int)strcspn(s->flag, "="), s->flag);
 
 	conf_set_origin(c, conf_option(option), origin);
-	free(origin);
 }
 
 /* Puts the flag before *why, which begins with the name of the option. The program etcd has respelled the value, so that is left out. */
 static const char *explain_flag(const struct scan *s, struct buf *why)
 {
-	char *said = xstrdup(buf_text(why));
+	SCOPED_TEXT said = xstrdup(buf_text(why));
 
 	buf_clear(why);
 	if (etcd_words_apply() && s->flag[0] == '-' && said[0] == '[')
@@ -88,7 +87,6 @@ static const char *explain_flag(const struct scan *s, struct buf *why)
 			.text);
 	else
 		buf_printf(why, "%s: %s", s->flag, said);
-	free(said);
 	return buf_text(why);
 }
 
@@ -244,7 +242,7 @@ __attribute__((noreturn)) static void refuse_unknown(const struct scan *s)
 /* A first argument like "status" is meant as a command. It must not create a directory and start a node there. */
 static void refuse_command_word(const struct scan *s)
 {
-	char *plain = names_plain(s->flag);
+	SCOPED_TEXT plain = names_plain(s->flag);
 	const struct command *c = names_find_command(plain);
 
 	if (c != NULL && strcmp(c->word, plain) == 0)
@@ -253,7 +251,6 @@ static void refuse_command_word(const struct scan *s)
 	if (strcmp(plain, "status") == 0)
 		refuse(EX_USAGE, "there is no command \"status\": ask the running node with curl "
 				 "http://HOST:PORT/v1/status");
-	free(plain);
 }
 
 static void take_data_directory(struct scan *s, struct conf *c)
@@ -306,9 +303,9 @@ static void scan(struct scan *s, char **argv, struct conf *c)
 static void set_by_variable(struct scan *s, struct conf *c, const struct other_name *v, const char *value)
 {
 	const struct conf_option *o = conf_option(find_option(v->section, v->option));
-	char *origin = xstrdup(conf_origin(c, o) != NULL ? conf_origin(c, o) : "");
+	SCOPED_TEXT origin = xstrdup(conf_origin(c, o) != NULL ? conf_origin(c, o) : "");
 	const bool is_from_file = strchr(origin, ':') != NULL;
-	struct buf before = { 0 }, after = { 0 };
+	SCOPED_BUF before = { 0 }, after = { 0 };
 
 	conf_put_value(c, o, &before);
 	set_by(s, c, v, value);
@@ -318,9 +315,6 @@ static void set_by_variable(struct scan *s, struct conf *c, const struct other_n
 		log_warnx("the environment variable %s overrides %s, and changes [%s] %s from %s to %s; "
 			  "unset it if it is meant for another program",
 		    s->flag, origin, o->section, o->name, buf_text(&before), buf_text(&after));
-	buf_free(&before);
-	buf_free(&after);
-	free(origin);
 }
 
 static void take_variables(struct scan *s, struct conf *c, const char *prefix)
@@ -328,25 +322,21 @@ static void take_variables(struct scan *s, struct conf *c, const char *prefix)
 	const struct other_name *v;
 
 	for (size_t i = 0; (v = names_variable(i)) != NULL; i++) {
-		char *name = xasprintf("%s%s", prefix, v->name);
+		SCOPED_TEXT name = xasprintf("%s%s", prefix, v->name);
 		const char *value = getenv(s->flag = name);
-		char *clean = conf_input_clean(value != NULL ? value : "");
+		SCOPED_TEXT clean = conf_input_clean(value != NULL ? value : "");
 
 		if (value != NULL && clean[0] != '\0')
 			set_by_variable(s, c, v, value);
-		free(clean);
-		free(name);
 	}
 	s->flag = NULL;
 }
 
 static bool holds_node(const char *data)
 {
-	char *id = conf_input_stored_id(data);
-	bool holds = id != NULL;
+	SCOPED_TEXT id = conf_input_stored_id(data);
 
-	free(id);
-	return holds;
+	return id != NULL;
 }
 
 /* A container may have its data in the image's default directory, although its file names another: an older image sets
@@ -374,26 +364,22 @@ static enum err read_files(const struct scan *s, struct conf *c, struct buf *why
 /* As in raft-kv-example, whose nodes are named after the address that they bind. */
 static enum err name_after_peer(struct conf *c, struct buf *why)
 {
-	char *address = addr_reachable(c->peer_listen);
-	enum err e = conf_set(c, "node", "id", address, why);
+	SCOPED_TEXT address = addr_reachable(c->peer_listen);
 
-	free(address);
-	return e;
+	return conf_set(c, "node", "id", address, why);
 }
 
 /* --restore TARGET --follow is another way to write [backup] follow. */
 static void take_followed_target(struct scan *s, struct conf *c)
 {
 	const char *url = s->offline.file;
-	char *here = url[0] == '/' || strstr(url, "://") != NULL ? NULL : getcwd(NULL, 0);
-	char *before = here != NULL ? xasprintf("%s/", here) : xstrdup("");
+	SCOPED_TEXT here = url[0] == '/' || strstr(url, "://") != NULL ? NULL : getcwd(NULL, 0);
+	SCOPED_TEXT before = here != NULL ? xasprintf("%s/", here) : xstrdup("");
 
 	s->flag = "--restore";
 	set_from_flag(s, c, "backup", "follow", before, url);
 	if (s->what == ARGS_RESTORE)
 		s->what = ARGS_RUN;
-	free(before);
-	free(here);
 }
 
 static bool needs_conf(enum args_what what)

@@ -170,24 +170,22 @@ static void print_wrapped(FILE *to, const char *text)
 
 static void print_option(FILE *to, const struct conf_option *o)
 {
-	char *flag = flag_of(o);
+	SCOPED_TEXT flag = flag_of(o);
 
 	fprintf(to, "  --%s %s", flag, o->type);
 	if (o->preset[0] != '\0')
 		fprintf(to, " (%s)", o->preset);
 	fputc('\n', to);
 	print_wrapped(to, o->doc);
-	free(flag);
 }
 
 static void print_command(FILE *to, const struct command *c)
 {
-	char *flag = xasprintf("%s%s%s%s%s%s%s", c->letter[0] != '\0' ? "-" : "", c->letter,
+	SCOPED_TEXT flag = xasprintf("%s%s%s%s%s%s%s", c->letter[0] != '\0' ? "-" : "", c->letter,
 	    c->letter[0] != '\0' && c->word[0] != '\0' ? ", " : "", c->word[0] != '\0' ? "--" : "", c->word,
 	    c->value != NULL ? " " : "", c->value != NULL ? c->value : "");
 
 	fprintf(to, "  %-19s %s\n", flag, c->doc);
-	free(flag);
 }
 
 static void print_other_name(FILE *to, const char *dashes, const struct other_name *n)

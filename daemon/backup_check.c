@@ -35,7 +35,7 @@ static const char *find_wrong_backup_option(const struct conf *c, struct buf *pr
 
 enum err backup_check_options(const struct conf *c, struct buf *why)
 {
-	struct buf problem = { 0 };
+	SCOPED_BUF problem = { 0 };
 	const char *name = find_wrong_backup_option(c, &problem);
 	const enum err e =
 	    name == NULL ? ERR_OK : conf_refuse(c, why, "backup", name, "%s", buf_text(&problem));
@@ -43,7 +43,6 @@ enum err backup_check_options(const struct conf *c, struct buf *why)
 	if (e == ERR_OK && target_url_names_history(c->backup_target))
 		log_warnx("[backup] target ends with the name of a history, so this cluster's files are "
 			  "stored inside that generation and would be deleted with it; remove the name");
-	buf_free(&problem);
 	return e;
 }
 
@@ -83,20 +82,19 @@ bool backup_check_file(const struct conf *c, const struct conf_file *f, const ch
 static void warn_of_open_program(const char *command)
 {
 	const char *word = command + strspn(command, " \t");
-	char *program = bytes_dup_text(bytes_of(word, strcspn(word, " \t")));
+	SCOPED_TEXT program = bytes_dup_text(bytes_of(word, strcspn(word, " \t")));
 	struct stat st;
 
 	if (program[0] == '/' && stat(program, &st) == 0 && conf_file_writer(&st) == CONF_FILE_ANYBODY)
 		log_warnx("credential_process will not be run, because other users can change %s; run chmod "
 			  "go-w on it",
 		    program);
-	free(program);
 }
 
 void backup_check_warn(const struct conf *c, const struct conf_file *f, const char *url)
 {
 	struct s3_profile *p = NULL;
-	struct buf why = { 0 };
+	SCOPED_BUF why = { 0 };
 	struct stat st;
 
 	if (!etcd_mode_has(c, ETCD_MODE_READABLE_KEYS) && stat(f->path, &st) == 0 &&
@@ -110,12 +108,11 @@ void backup_check_warn(const struct conf *c, const struct conf_file *f, const ch
 	if (p != NULL && p->process != NULL)
 		warn_of_open_program(p->process);
 	s3_profile_free(p);
-	buf_free(&why);
 }
 
 enum err backup_check_files(const struct conf *c, const char *url, struct buf *why)
 {
-	struct buf reason = { 0 };
+	SCOPED_BUF reason = { 0 };
 	enum err e = ERR_OK;
 
 	if (!backup_check_file(c, &c->backup_identity_file, url, &reason))
@@ -124,6 +121,5 @@ enum err backup_check_files(const struct conf *c, const char *url, struct buf *w
 		e = conf_refuse(c, why, "backup", "credentials_file", "%s", buf_text(&reason));
 	backup_check_warn(c, &c->backup_identity_file, url);
 	backup_check_warn(c, &c->backup_credentials_file, url);
-	buf_free(&reason);
 	return e;
 }

@@ -39,7 +39,7 @@ static void load_backup_key(struct conf *c, const struct conf_option *o, const s
 static void read_backup_key(struct conf *c, const struct conf_option *o, const struct conf *running)
 {
 	struct conf_file *f = conf_file_of(c, o);
-	struct buf why = { 0 };
+	SCOPED_BUF why = { 0 };
 
 	load_backup_key(c, o, running);
 	if (f->path[0] != '\0' && credentials_check_size(c, &why) != ERR_OK) {
@@ -47,7 +47,6 @@ static void read_backup_key(struct conf *c, const struct conf_option *o, const s
 		buf_clear(&f->problem);
 		buf_move(&f->problem, &why);
 	}
-	buf_free(&why);
 }
 
 static void log_backup_key(const struct conf *c, const struct conf_option *o)

@@ -30,7 +30,7 @@ static void refuse_certificates(struct certificate_poll *p, struct buf *why)
 bool certificate_poll_run(struct certificate_poll *p, struct conf *running, struct reload *plan)
 {
 	struct conf *found = conf_copy(running);
-	struct buf message = { 0 };
+	SCOPED_BUF message = { 0 };
 	bool readable = credentials_reread_pem(found, &message) == ERR_OK;
 	bool loaded = false;
 
@@ -53,7 +53,6 @@ bool certificate_poll_run(struct certificate_poll *p, struct conf *running, stru
 		loaded = true;
 	}
 	conf_free(found);
-	buf_free(&message);
 	return loaded;
 }
 

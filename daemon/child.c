@@ -116,7 +116,7 @@ static struct bytes ticket_key_of(const struct child *c)
 
 static void send_config(struct child *c)
 {
-	struct buf options = { 0 };
+	SCOPED_BUF options = { 0 };
 	struct ipc_config m = {
 		.generation = c->generation,
 		.role = (uint8_t)c->role,
@@ -134,7 +134,6 @@ static void send_config(struct child *c)
 	m.options = buf_bytes(&options);
 	ipc_send_config(c->ipc, &m);
 	child_report_conf(c);
-	buf_free(&options);
 }
 
 static pid_t spawn(struct child *c, int channel)
@@ -233,14 +232,13 @@ void child_report_conf(struct child *c)
 
 void child_reload(struct child *c)
 {
-	struct buf options = { 0 };
+	SCOPED_BUF options = { 0 };
 
 	if (c->ipc == NULL)
 		return;
 	encode_conf_for(c, &options);
 	ipc_send_reload(
 	    c->ipc, &(struct ipc_reload){ .options = buf_bytes(&options), .ticket_key = ticket_key_of(c) });
-	buf_free(&options);
 }
 
 void child_check(struct child *c, struct span silence)

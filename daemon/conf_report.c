@@ -6,7 +6,7 @@ static void report_option(
     const struct conf *running, const struct conf *wanted, const struct conf_option *o, struct buf *to)
 {
 	const char *origin = conf_origin(running, o);
-	struct buf value = { 0 }, next = { 0 };
+	SCOPED_BUF value = { 0 }, next = { 0 };
 
 	conf_put_value(running, o, &value);
 	conf_put_value(wanted, o, &next);
@@ -15,24 +15,21 @@ static void report_option(
 				  .value = buf_bytes(&value),
 				  .wanted = buf_bytes(&next),
 				  .origin = bytes_text(origin != NULL ? origin : "") });
-	buf_free(&value);
-	buf_free(&next);
 }
 
 void conf_report(const struct conf *running, const struct conf *wanted, const char *refused, struct buf *to)
 {
-	struct buf options = { 0 };
+	SCOPED_BUF options = { 0 };
 
 	for (size_t n = 0; n < CONF_OPTIONS; n++)
 		report_option(running, wanted != NULL ? wanted : running, conf_option(n), &options);
 	buf_clear(to);
 	status_config_put(to, &(struct status_config){ bytes_text(refused), buf_bytes(&options) });
-	buf_free(&options);
 }
 
 void conf_report_amend(struct buf *report, const char *section, const char *name, const char *value)
 {
-	struct buf old = *report, options = { 0 };
+	SCOPED_BUF old = *report, options = { 0 };
 	struct reader r = reader_of(buf_bytes(&old));
 	struct status_config config = { 0 };
 	struct status_option o;
@@ -45,6 +42,4 @@ void conf_report_amend(struct buf *report, const char *section, const char *name
 	}
 	*report = (struct buf){ 0 };
 	status_config_put(report, &(struct status_config){ config.refused, buf_bytes(&options) });
-	buf_free(&options);
-	buf_free(&old);
 }

@@ -129,7 +129,7 @@ static bool read_node_token(struct bytes raw, struct buf *to, struct buf *why)
 static enum err clean_credential(struct conf *c, const struct conf_option *o, struct buf *why)
 {
 	struct conf_file *f = conf_file_of(c, o);
-	struct buf raw = f->content, reason = { 0 };
+	SCOPED_BUF raw = f->content, reason = { 0 };
 	/* The secret of an HMAC may be any bytes. */
 	const bool may_be_secret = f == &c->access_login_key_file || f == &c->etcd_jwt_key_file;
 	const char *problem = NULL;
@@ -152,8 +152,6 @@ static enum err clean_credential(struct conf *c, const struct conf_option *o, st
 	if (problem != NULL)
 		buf_printf(why, "%s %s: %s", f->path, problem, buf_text(&reason));
 	buf_wipe(&raw);
-	buf_free(&raw);
-	buf_free(&reason);
 	return problem == NULL ? ERR_OK : ERR_BAD_REQUEST;
 }
 
@@ -203,7 +201,7 @@ static enum err check_authorities(const struct conf *c, const struct conf *runni
  * off a node that works. */
 static enum err check_own_certificates(const struct conf *c, const struct conf *running, struct buf *why)
 {
-	struct buf reason = { 0 }, before = { 0 };
+	SCOPED_BUF reason = { 0 }, before = { 0 };
 	enum err e = tls_check_own_certificates(c, &reason);
 
 	if (e != ERR_OK && etcd_mode_has(c, ETCD_MODE_DOUBTFUL_OWN_CERTIFICATE) &&
@@ -214,8 +212,6 @@ static enum err check_own_certificates(const struct conf *c, const struct conf *
 	} else {
 		buf_append(why, buf_bytes(&reason));
 	}
-	buf_free(&reason);
-	buf_free(&before);
 	return e;
 }
 
@@ -299,14 +295,13 @@ static enum credential_kind kind_of_credential(struct conf *c, const struct conf
 static enum err read_credentials(struct conf *c, unsigned kinds, bool is_lenient, struct buf *why)
 {
 	const struct conf_option *o;
-	struct buf reason = { 0 };
+	SCOPED_BUF reason = { 0 };
 	enum err e = ERR_OK;
 
 	for (size_t n = 0; e == ERR_OK && (o = conf_option(n)) != NULL; n++)
 		if (conf_file_of(c, o) != NULL && (kind_of_credential(c, o) & kinds) != 0 &&
 		    (e = load_credential(c, o, is_lenient, &reason)) != ERR_OK)
 			(void)conf_refuse(c, why, o->section, o->name, "%s", buf_text(&reason));
-	buf_free(&reason);
 	return e;
 }
 
@@ -361,12 +356,11 @@ enum err credentials_test(struct conf *c, struct buf *why)
 void credentials_settle_address(struct conf *c)
 {
 	const struct conf_type *type;
-	struct buf reason = { 0 };
+	SCOPED_BUF reason = { 0 };
 
 	if (credentials_read_file(c, conf_find("http", "tls_certificate", &type), &reason) == ERR_OK)
 		advertised_settle(c);
 	buf_free(&c->http_tls_certificate.content);
-	buf_free(&reason);
 }
 
 /* --- expiry --- */

@@ -35,13 +35,12 @@ static bool may_access(const char *path, int mode)
 /* Can the user replace the file at this path by another one, such as a link? */
 static bool controls(const char *path, const struct user *u)
 {
-	char *copy = xstrdup(path);
+	SCOPED_TEXT copy = xstrdup(path);
 	bool may;
 
 	user_become(u);
 	may = may_access(dirname(copy), W_OK);
 	user_return(u);
-	free(copy);
 	return may;
 }
 
@@ -60,7 +59,7 @@ static void sync_name(const char *path, bool must)
 /* Like mkdir -p. Directories that root creates must be accessible for the node's user, whatever root's umask is. */
 static void make_parents(const char *path, const char *what, const struct user *u)
 {
-	char *copy = xstrdup(path);
+	SCOPED_TEXT copy = xstrdup(path);
 	const char *parent = dirname(copy);
 
 	if (access(parent, F_OK) == -1 && errno == ENOENT) {
@@ -78,7 +77,6 @@ static void make_parents(const char *path, const char *what, const struct user *
 			user_return(u);
 		sync_name(parent, true);
 	}
-	free(copy);
 }
 
 /* Returns true if the directory did not exist. */
@@ -241,7 +239,7 @@ __attribute__((noreturn)) static void refuse_unusable(
 /* etcd starts wherever it can read and write, and leaves owners and modes as they are. */
 static void warn_of_sharing(const char *path, const struct stat *st, const struct user *u)
 {
-	char *theirs = user_name(st->st_uid), *mine = user_name(u->uid);
+	SCOPED_TEXT theirs = user_name(st->st_uid), mine = user_name(u->uid);
 
 	if (st->st_uid != u->uid)
 		log_warnx(
@@ -249,8 +247,6 @@ static void warn_of_sharing(const char *path, const struct stat *st, const struc
 	if ((st->st_mode & 077) != 0)
 		log_warnx("other users have access to the directory %s (mode %04o); 0700 is recommended",
 		    path, st->st_mode & 07777);
-	free(theirs);
-	free(mine);
 }
 
 /* Other users must not read clients' data or connect to the sockets. Returns true if the directory did not exist. */
@@ -321,13 +317,12 @@ static void warn_of_nested_data(const char *path)
 	const struct dirent *e;
 
 	while (d != NULL && (e = readdir(d)) != NULL) {
-		char *below = xasprintf("%s/%s", path, e->d_name);
+		SCOPED_TEXT below = xasprintf("%s/%s", path, e->d_name);
 
 		if (e->d_name[0] != '.' && conf_input_has_identity(below))
 			log_warnx("%s contains no node data, but %s does; if that belongs to this node, stop "
 				  "the node and use it as the data directory",
 			    path, below);
-		free(below);
 	}
 	if (d != NULL)
 		closedir(d);
@@ -380,12 +375,11 @@ static void remove_worker_sockets(const struct conf *c, bool only_copied, const 
 {
 	user_become(u);
 	for (unsigned i = 0; i <= WORKERS_HTTP_MAX; i++) {
-		char *path = i < WORKERS_HTTP_MAX ? conf_socket_path(c, i) : conf_backup_socket_path(c);
+		SCOPED_TEXT path = i < WORKERS_HTTP_MAX ? conf_socket_path(c, i) : conf_backup_socket_path(c);
 		struct stat st;
 
 		if (!only_copied || (lstat(path, &st) == 0 && S_ISREG(st.st_mode) && st.st_size == 0))
 			unlink(path);
-		free(path);
 	}
 	user_return(u);
 }

@@ -82,10 +82,9 @@ static bool is_listed_with_tls(int unix_socket, struct bytes list)
 	bool is_listed = false;
 
 	for (struct endpoint e; !is_listed && endpoint_next(&list, &e);) {
-		char *path = bytes_dup_text(e.bare);
+		SCOPED_TEXT path = bytes_dup_text(e.bare);
 
 		is_listed = e.has_tls && sd_is_socket_unix(unix_socket, SOCK_STREAM, 1, path, 0) > 0;
-		free(path);
 	}
 	return is_listed;
 }

@@ -70,23 +70,21 @@ static char **take_launcher_arguments(char **argv)
 	log_open("supervisor");
 	log_set_json(strcmp(format, "json") == 0);
 	do {
-		char *name = xasprintf(LAUNCHER_ARGUMENT_VARIABLE, count);
+		SCOPED_TEXT name = xasprintf(LAUNCHER_ARGUMENT_VARIABLE, count);
 
 		arguments = xreallocarray(arguments, count + 1, sizeof(*arguments));
 		arguments[count] = getenv(name);
 		unsetenv(name);
-		free(name);
 	} while (arguments[count++] != NULL);
 	return count > 1 ? arguments : argv;
 }
 
 static void print_conf(const struct conf *c)
 {
-	struct buf text = { 0 };
+	SCOPED_BUF text = { 0 };
 
 	conf_print(c, &text);
 	fputs(buf_text(&text), stdout);
-	buf_free(&text);
 }
 
 static void name_files_read(struct conf *c)

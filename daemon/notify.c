@@ -74,7 +74,7 @@ static bool is_quiet(void)
 
 void notify_flush(void)
 {
-	struct buf text = { 0 };
+	SCOPED_BUF text = { 0 };
 
 	if (is_quiet())
 		return;
@@ -86,7 +86,6 @@ void notify_flush(void)
 		replace(&state, NULL);
 		replace(&status, NULL);
 	}
-	buf_free(&text);
 }
 
 void notify_ready(const char *line)
@@ -128,11 +127,10 @@ static void say_once(const char *line)
 
 void notify_extend(struct span s)
 {
-	char *line = xasprintf("EXTEND_TIMEOUT_USEC=%" PRIi64, s.ns / 1000);
+	SCOPED_TEXT line = xasprintf("EXTEND_TIMEOUT_USEC=%" PRIi64, s.ns / 1000);
 
 	if (!is_quiet())
 		say_once(line);
-	free(line);
 }
 
 bool notify_watchdog(struct span *every)

@@ -37,14 +37,13 @@ static void open_backup(const char *file)
 static void read_file_key(struct conf *c)
 {
 	const struct conf_type *type;
-	struct buf why = { 0 };
+	SCOPED_BUF why = { 0 };
 
 	if (credentials_read_file(c, conf_find("backup", "identity_file", &type), &why) != ERR_OK) {
 		log_warnx(
 		    "an encrypted backup cannot be restored: [backup] identity_file: %s", buf_text(&why));
 		buf_clear(&c->backup_identity_file.content);
 	}
-	buf_free(&why);
 }
 
 static void read_target_keys(struct conf *c, const char *url)
@@ -59,13 +58,12 @@ static void read_target_keys(struct conf *c, const char *url)
 
 static int write_conf(const struct conf *c)
 {
-	struct buf options = { 0 };
+	SCOPED_BUF options = { 0 };
 	int fd = memfd_create("holdfast-conf", MFD_CLOEXEC);
 
 	conf_encode(c, NULL, &options);
 	if (fd == -1 || write(fd, options.data, options.size) != (ssize_t)options.size)
 		fatal(EX_OSERR, "cannot pass the configuration to the worker");
-	buf_free(&options);
 	return fd;
 }
 

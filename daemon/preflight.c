@@ -59,7 +59,7 @@ static void check_socket_places(const struct conf *c, const char *listeners, con
 	struct endpoint e;
 
 	for (struct bytes list = bytes_text(listeners); endpoint_next(&list, &e);) {
-		char *path = bytes_dup_text(e.bare), *parent = parent_of_path(path);
+		SCOPED_TEXT path = bytes_dup_text(e.bare), parent = parent_of_path(path);
 		struct stat st;
 
 		if (e.kind == ENDPOINT_UNIX && lstat(path, &st) == 0 && !S_ISSOCK(st.st_mode))
@@ -69,8 +69,6 @@ static void check_socket_places(const struct conf *c, const char *listeners, con
 		    strcmp(parent, c->node_run) != 0 && strcmp(parent, c->node_data) != 0)
 			log_warn("startup would fail unless systemd creates %s for %s", parent,
 			    etcd_words_of(option).text);
-		free(parent);
-		free(path);
 	}
 }
 
@@ -85,7 +83,7 @@ static void check_output_directory(const char *path, const char *option, const c
 
 static void check_output_places(const struct conf *c)
 {
-	char *parent = parent_of_path(c->audit_file);
+	SCOPED_TEXT parent = parent_of_path(c->audit_file);
 
 	if (c->audit_file[0] != '\0' && strcmp(parent, c->node_run) != 0 && strcmp(parent, c->node_data) != 0)
 		check_output_directory(parent, "[audit] file",
@@ -96,7 +94,6 @@ static void check_output_places(const struct conf *c)
 	if (c->backup_target[0] == '/')
 		check_output_directory(
 		    c->backup_target, "[backup] target", "the continuous backup would fail");
-	free(parent);
 }
 
 static bool is_own_endpoint(const struct conf *c, struct bytes address)
@@ -126,14 +123,13 @@ static void check_joining(const struct conf *c)
 
 static void check_stored_node(const struct conf *c)
 {
-	char *id = conf_input_stored_id(c->node_data);
+	SCOPED_TEXT id = conf_input_stored_id(c->node_data);
 
 	if (id != NULL && strcmp(id, c->node_id) != 0 && c->etcd_peer_urls[0] == '\0')
 		fatalx(EX_CONFIG, "the data directory %s belongs to node %s, not to %s", c->node_data, id,
 		    c->node_id);
 	if (!conf_input_has_identity(c->node_data) && errno == ENOENT)
 		check_joining(c);
-	free(id);
 }
 
 /* Without [node] user, the service most likely runs as the owner of its data, whoever runs this test. */
@@ -144,11 +140,10 @@ static struct user likely_user(const struct conf *c)
 
 	if (!u.drop && !etcd_mode_has(c, ETCD_MODE_SHARED_DIRECTORY) && stat(c->node_data, &st) == 0 &&
 	    st.st_uid != u.uid) {
-		char *owner = user_name(u.uid = st.st_uid);
+		SCOPED_TEXT owner = user_name(u.uid = st.st_uid);
 
 		log_warnx("the data directory %s belongs to user %s, so the node must run as that user",
 		    c->node_data, owner);
-		free(owner);
 	}
 	return u;
 }

@@ -44,7 +44,7 @@ int promote_standby(const char *data, bool forces)
 {
 	const int fd = promotion_open(data, false);
 	const uint8_t request[] = { forces, 1 };
-	struct buf text = { 0 };
+	SCOPED_BUF text = { 0 };
 	int status;
 
 	if (fd == -1 && (errno == ENOENT || errno == ECONNREFUSED))
@@ -62,6 +62,5 @@ int promote_standby(const char *data, bool forces)
 		puts(buf_text(&text));
 	else
 		warnx("the standby was not promoted: %s", buf_text(&text));
-	buf_free(&text);
 	return status;
 }

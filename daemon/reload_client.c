@@ -62,14 +62,13 @@ static int reload_by_signal(pid_t supervisor)
 
 static int print_reload_reply(const char *text, int status)
 {
-	struct buf shown = { 0 };
+	SCOPED_BUF shown = { 0 };
 
 	escape_text(&shown, bytes_text(text), "\\");
 	if (status == EX_OK)
 		puts(buf_text(&shown));
 	else
 		warnx("%s", buf_text(&shown));
-	buf_free(&shown);
 	return status;
 }
 

@@ -21,7 +21,7 @@ bool self_signed_has(const struct conf *c, const struct conf_file *f)
 /* Without content it makes a directory. What root makes belongs to the owner of its parent, who may run etcd there again. */
 static enum err save_in_parent(const char *path, const struct buf *content)
 {
-	char *for_parent = xstrdup(path), *for_name = xstrdup(path);
+	SCOPED_TEXT for_parent = xstrdup(path), for_name = xstrdup(path);
 	const char *parent = dirname(for_parent), *name = basename(for_name);
 	struct disk *d = NULL;
 	enum err e = ERR_OK;
@@ -33,8 +33,6 @@ static enum err save_in_parent(const char *path, const struct buf *content)
 	if (e == ERR_OK)
 		e = content == NULL ? disk_make_dir(d, name) : disk_replace(d, "", name, buf_bytes(content));
 	disk_posix_free(d);
-	free(for_parent);
-	free(for_name);
 	return e;
 }
 

@@ -290,28 +290,26 @@ static void go_over(struct supervisor *s, struct conf *conf, const struct reload
 
 static void refuse_reload(struct supervisor *s, struct buf *why)
 {
-	char *status = xasprintf("the configuration was not reloaded: %s", buf_text(why));
+	SCOPED_TEXT status = xasprintf("the configuration was not reloaded: %s", buf_text(why));
 
 	log_errorx("%s", status);
 	if (!s->starting)
 		notify_ready(status);
 	reload_socket_reply(s->reloads, RELOAD_REFUSED, status);
-	free(status);
 }
 
 static void accept_reload(struct supervisor *s, const struct reload *plan, struct buf *changes)
 {
-	char *text =
+	SCOPED_TEXT text =
 	    xasprintf("the configuration was reloaded changes=%u: %s", plan->changes, buf_text(changes));
 
 	log_info("%s", text);
 	reload_socket_reply(s->reloads, RELOAD_ACCEPTED, text);
-	free(text);
 }
 
 static void reload_conf(struct supervisor *s)
 {
-	struct buf told = { 0 };
+	SCOPED_BUF told = { 0 };
 	struct reload plan;
 	struct conf *conf;
 	bool valid;
@@ -335,7 +333,6 @@ static void reload_conf(struct supervisor *s)
 		accept_reload(s, &plan, &told);
 		go_over(s, conf, &plan);
 	}
-	buf_free(&told);
 }
 
 static void on_reload_request(void *arg)

@@ -17,7 +17,7 @@
 /* A directory that does not exist will lie on the volume of its parent. */
 static uint64_t measure_filesystem(const char *path)
 {
-	char *copy = xstrdup(path);
+	SCOPED_TEXT copy = xstrdup(path);
 	const char *parent = dirname(copy);
 	uint64_t bytes = VOLUME_LARGE_BYTES;
 	struct statvfs fs;
@@ -28,7 +28,6 @@ static uint64_t measure_filesystem(const char *path)
 	} else if (fs.f_blocks > 0) {
 		bytes = MIN((uint64_t)fs.f_blocks * fs.f_frsize, bytes);
 	}
-	free(copy);
 	return bytes;
 }
 
@@ -87,7 +86,7 @@ static bool write_volume_note(const char *path, uint64_t bytes)
 void volume_note(const struct conf *c, const struct user *u)
 {
 	const uint64_t largest = c->volume.largest_bytes;
-	char *path = xasprintf("%s/" VOLUME_NOTE, c->node_data);
+	SCOPED_TEXT path = xasprintf("%s/" VOLUME_NOTE, c->node_data);
 
 	user_become(u);
 	if (largest == VOLUME_LARGE_BYTES)
@@ -95,5 +94,4 @@ void volume_note(const struct conf *c, const struct user *u)
 	else if (read_volume_note(c->node_data) != largest && !write_volume_note(path, largest))
 		log_warn("cannot write %s", path);
 	user_return(u);
-	free(path);
 }

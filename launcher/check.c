@@ -97,14 +97,13 @@ static unsigned report_log(int fd)
 {
 	struct report r = { .problems = 0 };
 	FILE *log = fdopen(fd, "r");
-	char *line = NULL;
+	SCOPED_TEXT line = NULL;
 	size_t room = 0;
 
 	if (log == NULL)
 		fatal(EXIT_FAILURE, "cannot read the findings");
 	while (getline(&line, &room, log) > 0)
 		report_line(&r, line);
-	free(line);
 	fclose(log);
 	buf_free(&r.said);
 	return r.problems;

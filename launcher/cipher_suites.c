@@ -15,7 +15,7 @@
 void cipher_suites_judge(const struct settings *s, struct arguments *out)
 {
 	const char *flag = settings_text(s, FLAG_CIPHER_SUITES);
-	struct buf unknown = { 0 };
+	SCOPED_BUF unknown = { 0 };
 	bool keeps_1_2 = false;
 
 	(void)out;
@@ -29,5 +29,4 @@ void cipher_suites_judge(const struct settings *s, struct arguments *out)
 		    buf_text(&unknown));
 	if (flag[0] != '\0' && !keeps_1_2)
 		log_warnx("--cipher-suites leaves no suite for TLS 1.2, so clients need TLS 1.3");
-	buf_free(&unknown);
 }

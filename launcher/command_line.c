@@ -112,7 +112,7 @@ static void read_variable(struct settings *s, const char *variable, bool own_onl
 
 static void read_config_file(struct settings *s, const char *path)
 {
-	struct buf text = { 0 }, why = { 0 };
+	SCOPED_BUF text = { 0 }, why = { 0 };
 	const enum file_result result = file_read(path, CONFIG_FILE_BYTES_MAX, 0, &text, NULL);
 
 	/* The parser refuses a text that is too large. */
@@ -120,8 +120,6 @@ static void read_config_file(struct settings *s, const char *path)
 		fatal(EXIT_FAILURE, "cannot %s %s", result == FILE_NOT_OPENED ? "open" : "read", path);
 	if (!config_file_parse(s, buf_bytes(&text), &why))
 		fatalx(EXIT_FAILURE, "%s: %s", path, buf_text(&why));
-	buf_free(&text);
-	buf_free(&why);
 }
 
 static const char *find_config_file(const struct settings *s, char **environment)

@@ -128,7 +128,7 @@ static bool read_setting(
     struct yaml_reading *y, enum yaml_section section, const char *key, const yaml_node_t *node)
 {
 	const enum flag_id id = find_flag_of_key(section, key);
-	struct buf value = { 0 };
+	SCOPED_BUF value = { 0 };
 	const bool is_flat = flatten_node(y, node, &value);
 	const char *expected = NULL;
 
@@ -142,7 +142,6 @@ static bool read_setting(
 		log_warnx("line %zu of the configuration file has the unknown key %s",
 		    node->start_mark.line + 1, key);
 	}
-	buf_free(&value);
 	return expected == NULL || refuse_node(y, node, key, expected);
 }
 
@@ -257,7 +256,7 @@ static bool check_yaml_size(struct bytes file, struct buf *why)
 bool config_file_parse(struct settings *s, struct bytes file, struct buf *why)
 {
 	struct yaml_reading y = { .settings = s, .why = why };
-	struct buf text = { 0 };
+	SCOPED_BUF text = { 0 };
 	bool valid = check_yaml_size(file, why) && encoding_read_lines(file, &text, why) &&
 		     check_yaml_spaces(buf_text(&text), why);
 	yaml_parser_t parser;
@@ -267,6 +266,5 @@ bool config_file_parse(struct settings *s, struct bytes file, struct buf *why)
 	yaml_parser_set_input_string(&parser, (const unsigned char *)buf_text(&text), text.size);
 	valid = valid && read_documents(&y, &parser);
 	yaml_parser_delete(&parser);
-	buf_free(&text);
 	return valid;
 }

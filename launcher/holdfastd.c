@@ -29,11 +29,10 @@ static char *find_holdfastd(void)
 void holdfastd_become(const struct arguments *a, char *const *command_line)
 {
 	for (size_t i = 0; i <= a->count; i++) {
-		char *name = xasprintf(LAUNCHER_ARGUMENT_VARIABLE, i);
+		SCOPED_TEXT name = xasprintf(LAUNCHER_ARGUMENT_VARIABLE, i);
 
 		if ((i < a->count ? setenv(name, a->list[i], 1) : unsetenv(name)) == -1)
 			fatal(EXIT_FAILURE, "cannot set %s", name);
-		free(name);
 	}
 	execv(a->list[0], command_line);
 	fatal(EXIT_FAILURE, "cannot run %s", a->list[0]);
@@ -78,14 +77,13 @@ struct member_paths holdfastd_paths(const struct settings *s)
 struct arguments holdfastd_begin(const struct member_paths *paths)
 {
 	struct arguments a = { 0 };
-	char *program = one_program_path != NULL ? one_program_path() : find_holdfastd();
+	SCOPED_TEXT program = one_program_path != NULL ? one_program_path() : find_holdfastd();
 
 	arguments_add(&a, "%s", program);
 	arguments_add(&a, "--config=/dev/null");
 	arguments_add(&a, "--node-data=%s", paths->node);
 	if (paths->wal != NULL)
 		arguments_add(&a, "--etcd-wal-dir=%s", paths->wal);
-	free(program);
 	return a;
 }
 

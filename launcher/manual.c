@@ -47,7 +47,7 @@ static void print_marked_up(const struct markup *m, const char *before, const ch
 
 static void print_flag_table(const struct markup *m)
 {
-	struct buf usage = { 0 };
+	SCOPED_BUF usage = { 0 };
 
 	fputs(m->head, stdout);
 	for (size_t i = 0; i < sizeof(paragraphs) / sizeof(paragraphs[0]); i++)
@@ -63,7 +63,6 @@ static void print_flag_table(const struct markup *m)
 		if (id + 1 == FLAG_COUNT || f[1].doc != NULL)
 			print_marked_up(m, m->doc, flag_doc(id));
 	}
-	buf_free(&usage);
 }
 
 bool manual_print_for_flag(const char *name)

@@ -17,7 +17,7 @@
 /* With `for_owner`, what root creates belongs to the owner of its parent. */
 static void make_directories(const char *path, bool for_owner)
 {
-	char *copy = xstrdup(path);
+	SCOPED_TEXT copy = xstrdup(path);
 	const char *parent = dirname(copy);
 	struct stat st;
 
@@ -33,7 +33,6 @@ static void make_directories(const char *path, bool for_owner)
 		    lchown(path, st.st_uid, st.st_gid) == -1)
 			log_warn("cannot chown %s to the owner of %s", path, parent);
 	}
-	free(copy);
 }
 
 static void count_etcd_file(void *arg, const char *name)
@@ -54,7 +53,7 @@ static size_t count_etcd_files(struct disk *d, const char *path, const char *bel
 /* A directory that root has restored is the usual cause. */
 static void need_permission(const char *flag, const char *path, const char *below)
 {
-	char *directory = xasprintf("%s%s", path, below), *inside = xasprintf("%s/.", directory);
+	SCOPED_TEXT directory = xasprintf("%s%s", path, below), inside = xasprintf("%s/.", directory);
 	const int fd = open(inside, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 	struct stat st;
 
@@ -66,8 +65,6 @@ static void need_permission(const char *flag, const char *path, const char *belo
 		    "mode %03o, "
 		    "and this process runs as user %u; see chown -R and chmod",
 		    flag, directory, st.st_uid, st.st_mode & 0777, geteuid());
-	free(inside);
-	free(directory);
 }
 
 static struct disk *open_directory(const char *flag, const char *path)
@@ -91,13 +88,11 @@ struct member_dirs {
 
 static bool is_usual_wal_dir(const char *path, const char *wal_path)
 {
-	char *usual = xasprintf("%s/" ETCD_WAL_DIR, path);
+	SCOPED_TEXT usual = xasprintf("%s/" ETCD_WAL_DIR, path);
 	struct stat a, b;
-	const bool same =
-	    stat(usual, &a) == 0 && stat(wal_path, &b) == 0 && a.st_dev == b.st_dev && a.st_ino == b.st_ino;
 
-	free(usual);
-	return same;
+	return stat(usual, &a) == 0 && stat(wal_path, &b) == 0 && a.st_dev == b.st_dev &&
+	       a.st_ino == b.st_ino;
 }
 
 static void open_wal_dir(struct member_dirs *m)
@@ -135,7 +130,7 @@ static bool has_node_dir(const struct member_dirs *m)
 
 static void guard_new_directory(const struct member_dirs *m, bool joins)
 {
-	char *identity = xasprintf("%s/%s", m->path, data_name(DATA_IDENTITY));
+	SCOPED_TEXT identity = xasprintf("%s/%s", m->path, data_name(DATA_IDENTITY));
 	enum err e;
 
 	/* A guard that says "no data" must never hide a takeover. */
@@ -161,7 +156,6 @@ static void guard_new_directory(const struct member_dirs *m, bool joins)
 	if ((e = etcd_guard_write(&(struct etcd_guard){ .done = true, .had_none = true }, m->disk, m->wal)) !=
 	    ERR_OK)
 		fatalx(EXIT_FAILURE, "cannot write to %s/" ETCD_WAL_DIR ": %s", m->path, err_text(e));
-	free(identity);
 }
 
 static bool has_node_files(const struct member_dirs *m)

@@ -26,7 +26,7 @@ static bool overlaps_earlier(const struct url_list *urls, size_t n)
 static void add_peer_listeners(
     const struct settings *s, struct url_list urls, const struct endpoint *dialed, struct arguments *out)
 {
-	struct buf first = { 0 }, more = { 0 };
+	SCOPED_BUF first = { 0 }, more = { 0 };
 
 	for (size_t i = 0; i < urls.count; i++) {
 		urls_widen_wildcard(s, &urls.list[i].endpoint);
@@ -49,8 +49,6 @@ static void add_peer_listeners(
 	arguments_add(out, "--peer-listen=%s", buf_text(&first));
 	if (more.size > 0)
 		arguments_add(out, "--etcd-more-peer-listen=%s", buf_text(&more));
-	buf_free(&first);
-	buf_free(&more);
 }
 
 static bool sets_local_address(const struct settings *s)

@@ -14,7 +14,7 @@
 /* As in etcd, a URL may be repeated. */
 static void put_listeners(const struct settings *s, struct buf *list, const struct url_list *urls)
 {
-	struct buf one = { 0 };
+	SCOPED_BUF one = { 0 };
 
 	for (size_t i = 0; i < urls->count; i++) {
 		struct endpoint e = urls->list[i].endpoint;
@@ -30,7 +30,6 @@ static void put_listeners(const struct settings *s, struct buf *list, const stru
 		if (!settings_is_listed(buf_bytes(&one), buf_text(list)))
 			buf_printf(list, "%s%s", list->size > 0 ? "," : "", buf_text(&one));
 	}
-	buf_free(&one);
 }
 
 static bool differs_from_preset(const struct settings *s, enum flag_id id)
@@ -159,7 +158,7 @@ static void translate_advertised(const struct settings *s, struct arguments *out
 static bool add_listeners(
     const struct settings *s, const enum flag_id *flags, const char *section, struct arguments *out)
 {
-	struct buf list = { 0 };
+	SCOPED_BUF list = { 0 };
 	bool has_tls = false;
 
 	for (; *flags != FLAG_COUNT; flags++) {
@@ -175,7 +174,6 @@ static bool add_listeners(
 	}
 	if (list.size > 0)
 		arguments_add(out, "--%s-listen=%s", section, buf_text(&list));
-	buf_free(&list);
 	return has_tls;
 }
 

@@ -11,7 +11,7 @@
 
 static void read_process_words(const char *pid, const char *name, struct arguments *out)
 {
-	char *path = xasprintf("/proc/%s/%s", pid, name), *word = NULL;
+	SCOPED_TEXT path = xasprintf("/proc/%s/%s", pid, name), word = NULL;
 	FILE *f = fopen(path, "re");
 	size_t room = 0;
 
@@ -23,8 +23,6 @@ static void read_process_words(const char *pid, const char *name, struct argumen
 		    "--" OWN_PREFIX "check needs the pid of etcd, and its user or root: cannot read %s",
 		    path);
 	fclose(f);
-	free(word);
-	free(path);
 }
 
 static bool has_launcher_variable(const struct arguments *environment)
@@ -37,7 +35,7 @@ static bool has_launcher_variable(const struct arguments *environment)
 
 void running_etcd_read(const char *pid, struct arguments *command_line, struct arguments *environment)
 {
-	char *directory = xasprintf("/proc/%s/cwd", pid);
+	SCOPED_TEXT directory = xasprintf("/proc/%s/cwd", pid);
 
 	if (strcmp(pid, "0") == 0)
 		fatalx(EXIT_FAILURE, "the pid 0 means that etcd is stopped; give --" OWN_PREFIX
@@ -53,5 +51,4 @@ void running_etcd_read(const char *pid, struct arguments *command_line, struct a
 		fatalx(EXIT_FAILURE, "process %s is not etcd, but %s", pid, command_line->list[0]);
 	if (chdir(directory) == -1)
 		fatal(EXIT_FAILURE, "cannot change into %s", directory);
-	free(directory);
 }

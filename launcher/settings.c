@@ -99,16 +99,13 @@ const char *settings_set(struct settings *s, enum flag_id id, const char *value)
 	static const char *const forms[] = { [FLAG_IS_BOOL] = "true or false",
 		[FLAG_IS_NUMBER] = "a whole number",
 		[FLAG_IS_DURATION] = "a duration such as 5s" };
-	char *clean = bytes_dup_text(encoding_strip(bytes_text(value)));
+	SCOPED_TEXT clean = bytes_dup_text(encoding_strip(bytes_text(value)));
 	const bool is_empty = clean[0] == '\0';
 
-	if (encoding_begins_with_curly_quote(bytes_text(clean))) {
-		free(clean);
+	if (encoding_begins_with_curly_quote(bytes_text(clean)))
 		return "a value without typographic quotation marks";
-	}
 	free(s->values[id]);
 	s->values[id] = is_empty ? NULL : normalize_value(etcd_flags[id].type, clean);
-	free(clean);
 	return is_empty || s->values[id] != NULL ? NULL : forms[etcd_flags[id].type];
 }
 

@@ -220,12 +220,11 @@ static void translate_auth(const struct settings *s, struct arguments *out)
 
 static void add_option(struct arguments *out, const char *name, const char *value)
 {
-	char *flag = xstrdup(name);
+	SCOPED_TEXT flag = xstrdup(name);
 
 	for (char *c = flag; (c = strchr(c, '_')) != NULL;)
 		*c = '-';
 	arguments_add(out, "--%s=%s", flag, value);
-	free(flag);
 }
 
 static void add_constant_options(const struct settings *s, struct arguments *out)

@@ -28,7 +28,7 @@ static bool parse_unix_url(struct bytes text, struct endpoint *out)
 static bool parse_tcp_url(struct bytes text, struct endpoint *out)
 {
 	const bool has_port_0 = text.size > 2 && memcmp(text.data + text.size - 2, ":0", 2) == 0;
-	char *copy = bytes_dup_text(text);
+	SCOPED_TEXT copy = bytes_dup_text(text);
 	bool is_valid;
 
 	if (has_port_0)
@@ -37,7 +37,6 @@ static bool parse_tcp_url(struct bytes text, struct endpoint *out)
 	out->bare.data = text.data + text.size - out->bare.size;
 	if (has_port_0)
 		out->addr.port[0] = '0';
-	free(copy);
 	return is_valid;
 }
 
@@ -80,7 +79,7 @@ struct url_list urls_parse(const struct settings *s, enum flag_id id)
 
 void urls_add_option(struct arguments *out, const char *option, const struct url_list *urls, const char *name)
 {
-	struct buf text = { 0 };
+	SCOPED_BUF text = { 0 };
 
 	for (size_t i = 0; i < urls->count; i++) {
 		buf_append_text(&text, i > 0 ? "," : "");
@@ -89,7 +88,6 @@ void urls_add_option(struct arguments *out, const char *option, const struct url
 		buf_append(&text, urls->list[i].text);
 	}
 	arguments_add(out, "--%s=%s", option, buf_text(&text));
-	buf_free(&text);
 }
 
 /* A connection that the listener closes first lingers for a minute. Meanwhile the kernel gives its port to nobody else, and

@@ -72,14 +72,14 @@ static void print_principals(const json_t *principals)
 	    tokens || has_any_principal(principals, "roles") || has_any_principal(principals, "has_password");
 	const bool expiry =
 	    byline_is_wanted() && (option_given(OPT_LONG) || has_any_principal(principals, "expires"));
-	char *headings = xasprintf("NAME ADMIN CERTIFICATE %s%s%s%sGRANTS", wide ? "PASSWORD " : "",
+	SCOPED_TEXT headings = xasprintf("NAME ADMIN CERTIFICATE %s%s%s%sGRANTS", wide ? "PASSWORD " : "",
 	    tokens ? "TOKEN " : "", wide ? "ROLES " : "", expiry ? "EXPIRES " : "");
 	struct grid g = grid_new(headings);
 	json_t *p, *role;
 
 	for (size_t i = 0; (p = json_array_get(principals, i)) != NULL; i++) {
 		bool admin = doc_is(p, "admin");
-		struct buf roles = { 0 };
+		SCOPED_BUF roles = { 0 };
 
 		grant_words_put_roles(p, &roles);
 		for (size_t k = 0; json_is_string(role = doc_at(p, "roles", k)); k++)
@@ -96,10 +96,8 @@ static void print_principals(const json_t *principals)
 		if (expiry)
 			add_expiry_cell(&g, p);
 		grant_words_add_cell(&g, p);
-		buf_free(&roles);
 	}
 	grid_finish(&g);
-	free(headings);
 }
 
 static int report_access_switch(json_t *answer)
@@ -190,9 +188,8 @@ static json_t *expiry_of_option(void)
 {
 	const char *text = option_text(OPT_EXPIRES);
 	const int64_t now_ms = (int64_t)clock_wall_ms();
-	struct buf time = { 0 };
+	SCOPED_BUF time = { 0 };
 	uint64_t span_ms;
-	json_t *expiry;
 	int64_t ms;
 
 	if (text == NULL || strcasecmp(text, "never") == 0)
@@ -210,9 +207,7 @@ static json_t *expiry_of_option(void)
 		    "NAME --revoke",
 		    text);
 	timestamp_put(&time, (uint64_t)ms);
-	expiry = json_string(buf_text(&time));
-	buf_free(&time);
-	return expiry;
+	return json_string(buf_text(&time));
 }
 
 /* Returns NULL if it is new, or cannot be read. */

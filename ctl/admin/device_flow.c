@@ -16,7 +16,7 @@
 
 static json_t *request_device_code(const json_t *issuer, const json_t *sign_in)
 {
-	struct buf scopes = { 0 }, why = { 0 };
+	SCOPED_BUF scopes = { 0 }, why = { 0 };
 	json_t *scope, *code;
 
 	for (size_t i = 0; json_is_string(scope = doc_at(issuer, "scopes", i)); i++)
@@ -29,8 +29,6 @@ static json_t *request_device_code(const json_t *issuer, const json_t *sign_in)
 	    !oauth_url_is_safe(doc_text(code, "verification_uri")))
 		quit(EXIT_FAILED,
 		    "the issuer's response lacks a device_code, a user_code or an HTTPS verification_uri");
-	buf_free(&scopes);
-	buf_free(&why);
 	return code;
 }
 

@@ -66,13 +66,12 @@ json_t *grant_words_parse(char **words)
 
 static void put_grant_bound(const json_t *grant, const char *before, const char *name, struct buf *to)
 {
-	struct buf bound = { 0 };
+	SCOPED_BUF bound = { 0 };
 
 	doc_bytes(grant, name, &bound);
 	buf_printf(to, "%s%s", before, buf_text(&bound));
 	if (strlen(buf_text(&bound)) < bound.size)
 		buf_append_text(to, "(binary)");
-	buf_free(&bound);
 }
 
 void grant_words_put(const json_t *grant, struct buf *to)
@@ -109,11 +108,10 @@ void grant_words_put_roles(const json_t *principal, struct buf *to)
 
 void grant_words_add_cell(struct grid *g, const json_t *holder)
 {
-	struct buf words = { 0 };
+	SCOPED_BUF words = { 0 };
 
 	grant_words_put_all(holder, &words);
 	grid_add_text(g, buf_text(&words));
-	buf_free(&words);
 }
 
 static bool allows_right(const json_t *grant, const char *right)
@@ -130,7 +128,7 @@ static bool allows_right(const json_t *grant, const char *right)
 static bool encloses_names(const json_t *outer, const json_t *inner)
 {
 	static const char *const bounds[] = { "prefix", "key", "from", "to" };
-	struct buf prefix = { 0 }, ours = { 0 }, theirs = { 0 };
+	SCOPED_BUF prefix = { 0 }, ours = { 0 }, theirs = { 0 };
 	bool is_within = doc_bytes(outer, "prefix", &prefix), is_same = true;
 
 	for (size_t i = 0; i < sizeof(bounds) / sizeof(bounds[0]); i++) {
@@ -140,9 +138,6 @@ static bool encloses_names(const json_t *outer, const json_t *inner)
 		is_same &= has == doc_bytes(outer, bounds[i], &ours) &&
 			   (!has || bytes_equal(buf_bytes(&ours), buf_bytes(&theirs)));
 	}
-	buf_free(&prefix);
-	buf_free(&ours);
-	buf_free(&theirs);
 	return is_within || is_same;
 }
 

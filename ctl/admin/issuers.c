@@ -149,7 +149,7 @@ int command_issuer_delete(const struct call *call)
 
 static void print_bearer(const json_t *answer)
 {
-	struct buf person = { 0 };
+	SCOPED_BUF person = { 0 };
 
 	byline_name_author(answer, &person);
 	output_fact("principal", doc_text(answer, "principal"));
@@ -157,13 +157,12 @@ static void print_bearer(const json_t *answer)
 		printf("%-*s %s\n%-*s rules[%lld]\n", OUTPUT_LABEL_COLUMNS, "person", buf_text(&person),
 		    OUTPUT_LABEL_COLUMNS, "rule", doc_number(answer, "rule"));
 	output_fact("expires", doc_has(answer, "expires") ? doc_text(answer, "expires") : "never");
-	buf_free(&person);
 }
 
 int command_issuer_whois(const struct call *call)
 {
 	struct query q = query_new("POST", "/v1/whois");
-	struct buf raw = { 0 }, token = { 0 }, why = { 0 };
+	SCOPED_BUF raw = { 0 }, token = { 0 }, why = { 0 };
 	json_t *answer;
 	bool accepted;
 
@@ -184,7 +183,5 @@ int command_issuer_whois(const struct call *call)
 	else if (accepted)
 		print_bearer(answer);
 	json_decref(answer);
-	buf_free(&raw);
-	buf_free(&token);
 	return accepted ? EXIT_OK : EXIT_DENIED;
 }

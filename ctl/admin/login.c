@@ -18,7 +18,7 @@
 
 static void print_caller(const json_t *me)
 {
-	struct buf name = { 0 }, roles = { 0 }, grants = { 0 };
+	SCOPED_BUF name = { 0 }, roles = { 0 }, grants = { 0 };
 
 	doc_bytes(me, "name", &name);
 	grant_words_put_roles(me, &roles);
@@ -39,9 +39,6 @@ static void print_caller(const json_t *me)
 	output_flush(stdout);
 	if (!doc_is(me, "access_control"))
 		remark("access control is off, so every client may do everything");
-	buf_free(&name);
-	buf_free(&roles);
-	buf_free(&grants);
 }
 
 static json_t *fetch_caller(void)

@@ -8,19 +8,17 @@
 
 static void put_command_word(struct buf *to, const char *before, const char *text)
 {
-	char *word = shell_word(text);
+	SCOPED_TEXT word = shell_word(text);
 
 	buf_printf(to, " %s%s", before, word);
-	free(word);
 }
 
 static void put_grant_word(struct buf *to, const json_t *grant)
 {
-	struct buf text = { 0 };
+	SCOPED_BUF text = { 0 };
 
 	grant_words_put(grant, &text);
 	put_command_word(to, "", buf_text(&text));
-	buf_free(&text);
 }
 
 static bool is_grant_lost(const json_t *grant, const json_t *after)
@@ -53,7 +51,7 @@ static bool put_all_roles(struct buf *to, const json_t *before, const json_t *af
 {
 	json_t *all = json_object();
 	const json_t *role = NULL;
-	struct buf names = { 0 };
+	SCOPED_BUF names = { 0 };
 	size_t kept = 0;
 	bool has_lost = false;
 
@@ -67,7 +65,6 @@ static bool put_all_roles(struct buf *to, const json_t *before, const json_t *af
 	if (names.size > 0)
 		put_command_word(to, "--roles ", buf_text(&names));
 	has_lost = json_object_size(all) > kept;
-	buf_free(&names);
 	json_decref(all);
 	return has_lost;
 }
@@ -88,7 +85,7 @@ static void name_losses(const char *name, const json_t *before, const json_t *af
 void losses_warn(const char *name, const json_t *before, const json_t *after)
 {
 	const json_t *linked = doc_has(after, "certificate") ? after : before;
-	struct buf command = { 0 };
+	SCOPED_BUF command = { 0 };
 	bool has_lost = doc_is(before, "admin") && !doc_is(after, "admin");
 
 	name_losses(name, before, after);
@@ -104,5 +101,4 @@ void losses_warn(const char *name, const json_t *before, const json_t *after)
 		    name);
 		remark("%s", buf_text(&command) + 1);
 	}
-	buf_free(&command);
 }

@@ -59,8 +59,8 @@ int command_add(const struct call *call)
 {
 	struct query q =
 	    query_new("POST", option_given(OPT_VOTER) ? "/v1/members?wait=voter" : "/v1/members");
-	char *peer = addr_input_peer(bytes_text(call->words[1]));
-	char *http = option_given(OPT_HTTP) ? addr_input_http(bytes_text(option_text(OPT_HTTP))) : NULL;
+	SCOPED_TEXT peer = addr_input_peer(bytes_text(call->words[1]));
+	SCOPED_TEXT http = option_given(OPT_HTTP) ? addr_input_http(bytes_text(option_text(OPT_HTTP))) : NULL;
 
 	if (option_given(OPT_REPLACE))
 		confirm_ask(
@@ -70,8 +70,6 @@ int command_add(const struct call *call)
 	    json_pack("{ssssss*sbso*}", "id", call->words[0], "peer", peer != NULL ? peer : call->words[1],
 		"http", http != NULL ? http : option_text(OPT_HTTP), "replace", option_given(OPT_REPLACE),
 		"learner", option_given(OPT_LEARNER) ? json_true() : NULL));
-	free(peer);
-	free(http);
 	return ask_for_members(&q);
 }
 

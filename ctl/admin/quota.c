@@ -24,19 +24,18 @@ static bool has_outer_blank(struct bytes prefix)
 static void add_prefix_cell(struct grid *grid, struct bytes prefix)
 {
 	const char *mark = prefix.size == 0 || has_outer_blank(prefix) ? "\"" : "";
-	struct buf cell = { 0 };
+	SCOPED_BUF cell = { 0 };
 
 	buf_append_text(&cell, mark);
 	buf_append(&cell, prefix);
 	buf_append_text(&cell, mark);
 	grid_add_bytes(grid, buf_bytes(&cell));
-	buf_free(&cell);
 }
 
 static void add_quota_row(struct grid *grid, const json_t *quota)
 {
 	const double share = quota_share(quota);
-	struct buf prefix = { 0 };
+	SCOPED_BUF prefix = { 0 };
 
 	if (!doc_bytes(quota, "prefix", &prefix))
 		grid_add_text(grid, "[state] quota");
@@ -61,18 +60,16 @@ static void add_quota_row(struct grid *grid, const json_t *quota)
 		grid_add(grid, COLOUR_NONE, "%lld", doc_number(quota, "number"));
 	else
 		grid_add_text(grid, "");
-	buf_free(&prefix);
 }
 
 static void remark_on_alarm(const json_t *list)
 {
-	struct buf text = { 0 };
+	SCOPED_BUF text = { 0 };
 
 	quota_put_alarm(list, &text);
 	remark("%s", buf_text(&text));
 	remark("%s", quota_alarm_is_by_admin(list) ? "an admin can clear it with: holdfastctl quota disarm"
 						   : "delete keys (holdfastctl du), or raise [state] quota");
-	buf_free(&text);
 }
 
 static void print_quota_list(const json_t *list)
@@ -140,7 +137,7 @@ static json_t *poll_quota(json_t *quota, const char *prefix)
 static json_t *await_quota_count(json_t *quota, const char *prefix)
 {
 	struct instant deadline = INSTANT_NEVER;
-	struct buf line = { 0 };
+	SCOPED_BUF line = { 0 };
 	long long counted = -1;
 
 	while (doc_is(quota, "counting") && !instant_passed(deadline, clock_now())) {
@@ -154,7 +151,6 @@ static json_t *await_quota_count(json_t *quota, const char *prefix)
 		quota = poll_quota(quota, prefix);
 	}
 	output_live("");
-	buf_free(&line);
 	return quota;
 }
 
@@ -181,11 +177,10 @@ static json_t *fetch_present_quota(const char *prefix)
 {
 	json_t *list = fetch_quotas(prefix);
 	json_t *first = doc_at(list, "quotas", 0);
-	struct buf name = { 0 };
+	SCOPED_BUF name = { 0 };
 	const bool is_same = doc_bytes(first, "prefix", &name) && name.size == strlen(prefix);
 	json_t *quota = is_same ? json_incref(first) : NULL;
 
-	buf_free(&name);
 	json_decref(list);
 	return quota;
 }
@@ -214,7 +209,7 @@ static json_t *choose_limits(const char *prefix)
 int command_quota_set(const struct call *call)
 {
 	const char *prefix = choose_quota_prefix(call);
-	struct buf line = { 0 };
+	SCOPED_BUF line = { 0 };
 	struct query q;
 	json_t *quota;
 
@@ -234,7 +229,6 @@ int command_quota_set(const struct call *call)
 		slash_hint_give(bytes_text(prefix));
 	quota_put_use(quota, &line);
 	doc_report(quota, "\"%s\": %s", prefix, buf_text(&line));
-	buf_free(&line);
 	return EXIT_OK;
 }
 
@@ -242,14 +236,13 @@ int command_quota_set(const struct call *call)
 static void remark_on_similar_quota(const char *prefix)
 {
 	const size_t size = strlen(prefix);
-	char *similar = size > 0 && prefix[size - 1] == '/' ? bytes_dup_text(bytes_of(prefix, size - 1))
-							    : xasprintf("%s/", prefix);
+	SCOPED_TEXT similar = size > 0 && prefix[size - 1] == '/' ? bytes_dup_text(bytes_of(prefix, size - 1))
+								  : xasprintf("%s/", prefix);
 	json_t *quota = fetch_present_quota(similar);
 
 	if (quota != NULL)
 		remark("did you mean \"%s\"? It has a quota", similar);
 	json_decref(quota);
-	free(similar);
 }
 
 int command_quota_remove(const struct call *call)

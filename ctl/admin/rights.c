@@ -10,7 +10,7 @@ static void warn_of_remaining_grants(
     const char *name, const json_t *revoked, const json_t *holder, const char *through)
 {
 	const json_t *grant = NULL, *right = NULL, *cover = NULL;
-	struct buf gone = { 0 }, left = { 0 };
+	SCOPED_BUF gone = { 0 }, left = { 0 };
 
 	for (size_t i = 0; (grant = doc_at(revoked, "grants", i)) != NULL; i++) {
 		cover = NULL;
@@ -25,8 +25,6 @@ static void warn_of_remaining_grants(
 		remark("warning: %s has lost %s, but still has %s%s%s", name, buf_text(&gone),
 		    buf_text(&left), *through != '\0' ? " through the role " : "", through);
 	}
-	buf_free(&gone);
-	buf_free(&left);
 }
 
 static void warn_of_remaining_rights(const char *name, const json_t *revoked, const json_t *holder)
@@ -52,7 +50,7 @@ static void warn_of_remaining_rights(const char *name, const json_t *revoked, co
 
 static int report_rights(json_t *holder)
 {
-	struct buf has = { 0 };
+	SCOPED_BUF has = { 0 };
 	int status = EXIT_OK;
 
 	grant_words_put_all(holder, &has);
@@ -63,7 +61,6 @@ static int report_rights(json_t *holder)
 	status = doc_report(holder, "%s %shas %s", doc_text(holder, "name"),
 	    doc_is(holder, "admin") ? "is an admin, and " : "",
 	    has.size > 0 ? buf_text(&has) : "no permissions of its own");
-	buf_free(&has);
 	return status;
 }
 

@@ -9,7 +9,7 @@
 static void add_setting(json_t *body, const char *word)
 {
 	const char *value = strchr(word, '=');
-	char *name = xstrdup(word);
+	SCOPED_TEXT name = xstrdup(word);
 
 	name[strcspn(name, "=")] = '\0';
 	for (char *c = name; (c = strchr(c, '-')) != NULL;)
@@ -17,16 +17,14 @@ static void add_setting(json_t *body, const char *word)
 	if (value == NULL || (strcmp(value, "=yes") != 0 && strcmp(value, "=no") != 0) ||
 	    json_object_set_new(body, name, json_boolean(value[1] == 'y')) != 0)
 		quit(EXIT_USAGE, "write a setting as NAME=yes or NAME=no, such as strict_rights=yes");
-	free(name);
 }
 
 int command_access_settings(const struct call *call)
 {
 	struct query q = query_new(call->words[0] != NULL ? "PUT" : "GET", "/v1/settings");
 	json_t *body = call->words[0] != NULL ? json_object() : NULL, *answer, *value;
-	struct buf lines = { 0 };
+	SCOPED_BUF lines = { 0 };
 	const char *name;
-	int status;
 
 	for (char **word = call->words; *word != NULL; word++)
 		add_setting(body, *word);
@@ -35,7 +33,5 @@ int command_access_settings(const struct call *call)
 	answer = failover_ask(&q);
 	json_object_foreach(answer, name, value) buf_printf(
 	    &lines, "%s%s=%s", lines.size > 0 ? " " : "", name, json_is_true(value) ? "yes" : "no");
-	status = doc_report(answer, "%s", buf_text(&lines));
-	buf_free(&lines);
-	return status;
+	return doc_report(answer, "%s", buf_text(&lines));
 }

@@ -15,13 +15,12 @@
 /* In "--max-bytes 10 GiB", the unit would become the prefix. */
 static void refuse_loose_unit(const char *number, const char *next)
 {
-	char *joined = xasprintf("%s %s", number, next);
+	SCOPED_TEXT joined = xasprintf("%s %s", number, next);
 	uint64_t bytes;
 
 	if (*next != '\0' && quantity_parse_bytes(bytes_text(joined), &bytes))
 		quit(EXIT_USAGE, "--max-bytes: write %s%s as one word; if \"%s\" is the prefix, put it first",
 		    number, next, next);
-	free(joined);
 }
 
 /* An abbreviation is as near as a slip of one letter. */
@@ -160,21 +159,18 @@ static void refuse_known_guess(const char *word)
 
 static void remark_on_subcommand(const char *group, const char *word)
 {
-	char *name = xasprintf("%s %s", group, word);
+	SCOPED_TEXT name = xasprintf("%s %s", group, word);
 
 	refuse_known_guess(name);
 	remark("there is no command \"%s\"", name);
-	free(name);
 }
 
 /* Only the first word of a name counts, so that a slip can find a group of commands. */
 static unsigned distance_to_command(const char *word, const struct command *c)
 {
-	char *first = bytes_dup_text(bytes_of(c->name, strcspn(c->name, " ")));
-	const unsigned distance = conf_distance(word, first);
+	SCOPED_TEXT first = bytes_dup_text(bytes_of(c->name, strcspn(c->name, " ")));
 
-	free(first);
-	return distance;
+	return conf_distance(word, first);
 }
 
 static void refuse_guess(const char *word)

@@ -7,14 +7,13 @@
 static void list_options(FILE *to, const struct command *c)
 {
 	for (const struct option_row *o = NULL; catalog_next_option(c, &o);) {
-		struct buf form = { 0 };
+		SCOPED_BUF form = { 0 };
 
 		catalog_put_option(c, o, &form);
 		fprintf(to, "  %-24s %s", buf_text(&form), catalog_meaning(c, o));
 		if (o->preset != NULL)
 			fprintf(to, " (%s)", o->preset);
 		fputc('\n', to);
-		buf_free(&form);
 	}
 }
 

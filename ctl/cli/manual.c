@@ -91,14 +91,13 @@ static void print_roff(const char *before, const char *text, const char *after)
 static void print_roff_options(const struct command *c)
 {
 	for (const struct option_row *o = NULL; catalog_next_option(c, &o);) {
-		struct buf form = { 0 };
+		SCOPED_BUF form = { 0 };
 
 		catalog_put_option(c, o, &form);
 		print_roff(".TP\n.B ", buf_text(&form), "\n");
 		print_roff("", catalog_meaning(c, o), ".\n");
 		if (o->preset != NULL)
 			print_roff("The default is ", o->preset, ".\n");
-		buf_free(&form);
 	}
 }
 

@@ -145,7 +145,7 @@ static void on_unreadable_settings(const char *path, int error, bool required)
 static void take_settings_file(const char *path, bool required)
 {
 	struct settings_file file = { .path = path };
-	struct buf why = { 0 };
+	SCOPED_BUF why = { 0 };
 	enum err e;
 
 	for (enum option_id id = 0; id < OPT_CONFIG; id++)
@@ -156,18 +156,16 @@ static void take_settings_file(const char *path, bool required)
 		quit(EXIT_USAGE, "%s", buf_text(&why));
 	if (e != ERR_OK)
 		on_unreadable_settings(path, errno, required);
-	buf_free(&why);
 }
 
 /* init makes a folder for each client, which may stand for its file. */
 static void take_named_file(const char *named)
 {
 	struct stat s;
-	char *path =
+	SCOPED_TEXT path =
 	    xasprintf("%s%s", named, stat(named, &s) == 0 && S_ISDIR(s.st_mode) ? "/client.conf" : "");
 
 	take_settings_file(path, true);
-	free(path);
 }
 
 /* On the machine of a node from init, root acts with that node's certificate. Whoever names a CA or a certificate has other plans. */
@@ -189,11 +187,10 @@ static void take_usual_files(void)
 	const char *base = find_variable("XDG_CONFIG_HOME"), *home = find_variable("HOME");
 
 	if (base != NULL || home != NULL) {
-		char *path = base != NULL ? xasprintf("%s/holdfast/client.conf", base)
-					  : xasprintf("%s/.config/holdfast/client.conf", home);
+		SCOPED_TEXT path = base != NULL ? xasprintf("%s/holdfast/client.conf", base)
+						: xasprintf("%s/.config/holdfast/client.conf", home);
 
 		take_settings_file(path, false);
-		free(path);
 	}
 	take_settings_file(SYSTEM_FILE, false);
 	take_node_file();
@@ -241,11 +238,9 @@ const char *settings_token_variable(void)
 /* Links stay, because a secret is often rotated by pointing a link elsewhere. The caller frees the result. */
 static char *make_path_absolute(const char *path)
 {
-	char *directory = *path == '/' || path_is_standard(path) ? NULL : get_current_dir_name();
-	char *absolute = directory != NULL ? xasprintf("%s/%s", directory, path) : xstrdup(path);
+	SCOPED_TEXT directory = *path == '/' || path_is_standard(path) ? NULL : get_current_dir_name();
 
-	free(directory);
-	return absolute;
+	return directory != NULL ? xasprintf("%s/%s", directory, path) : xstrdup(path);
 }
 
 void settings_export(void)
@@ -258,9 +253,9 @@ void settings_export(void)
 	for (enum option_id id = 0; id <= OPT_CONFIG; id++) {
 		if (id == OPT_OUTPUT || !option_given(id))
 			continue;
-		char *path = option_rows[id].kind == KIND_PATH ? make_path_absolute(option_text(id)) : NULL;
+		SCOPED_TEXT path =
+		    option_rows[id].kind == KIND_PATH ? make_path_absolute(option_text(id)) : NULL;
 
 		setenv(spell_setting(id, true, name), path != NULL ? path : option_text(id), 1);
-		free(path);
 	}
 }

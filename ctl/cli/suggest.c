@@ -86,20 +86,17 @@ static const struct name_list *study_typed_line(const struct typed_line *line)
 
 static bool is_safe_to_offer(struct bytes name)
 {
-	struct buf shown = { 0 };
-	bool safe;
+	SCOPED_BUF shown = { 0 };
 
 	escape_text(&shown, name, "\\");
 	/* A key named --all would be an option. */
-	safe = name.size > 0 && name.data[0] != '-' && bytes_equal(buf_bytes(&shown), name);
-	buf_free(&shown);
-	return safe;
+	return name.size > 0 && name.data[0] != '-' && bytes_equal(buf_bytes(&shown), name);
 }
 
 static void offer_name(struct suggesting *s, struct bytes name)
 {
 	const struct bytes typed = buf_bytes(&s->line.current);
-	struct buf quoted = { 0 };
+	SCOPED_BUF quoted = { 0 };
 
 	if (!bytes_begins(name, typed))
 		return;
@@ -111,7 +108,6 @@ static void offer_name(struct suggesting *s, struct bytes name)
 		printf("%s%s\n", s->lead, buf_text(&s->last));
 	else if (typed_line_continue(&s->line, buf_text(&s->last) + typed.size, &quoted))
 		puts(buf_text(&quoted));
-	buf_free(&quoted);
 }
 
 static struct verdict ask_for_names(const struct suggesting *s, const struct name_list *l)
@@ -129,7 +125,7 @@ static void offer_names(struct suggesting *s, const struct name_list *l)
 {
 	struct verdict v = ask_for_names(s, l);
 	const json_t *page, *entry;
-	struct buf name = { 0 };
+	SCOPED_BUF name = { 0 };
 
 	page = v.status == EXIT_OK ? trip_json(v.trip) : NULL;
 	for (size_t i = 0; (entry = doc_at(page, l->array, i)) != NULL; i++)
@@ -144,7 +140,6 @@ static void offer_names(struct suggesting *s, const struct name_list *l)
 		else
 			offer_name(s, buf_bytes(&s->line.current));
 	}
-	buf_free(&name);
 	verdict_free(&v);
 }
 
@@ -164,7 +159,7 @@ int command_suggest(const struct call *call)
 {
 	struct suggesting s = { .quotes = strcmp(call->words[0], "bash") == 0 };
 	const struct name_list *l;
-	struct buf text = { 0 };
+	SCOPED_BUF text = { 0 };
 
 	if (!s.quotes && strcmp(call->words[0], "zsh") != 0 && strcmp(call->words[0], "fish") != 0)
 		quit(EXIT_USAGE, "there is no completion for \"%s\"; try bash, zsh or fish", call->words[0]);
@@ -184,6 +179,5 @@ int command_suggest(const struct call *call)
 	}
 	typed_line_free(&s.line);
 	buf_free(&s.last);
-	buf_free(&text);
 	return EXIT_OK;
 }

@@ -62,7 +62,7 @@ static bool read_token_word(struct bytes raw, struct buf *to, struct buf *why)
 static void refresh_credential(enum option_id id)
 {
 	struct credential *c = &credentials[id];
-	struct buf raw = { 0 }, clean = { 0 }, why = { 0 };
+	SCOPED_BUF raw = { 0 }, clean = { 0 }, why = { 0 };
 	bool token = id == OPT_TOKEN_FILE, read;
 	const char *path = option_text(id);
 
@@ -85,9 +85,6 @@ static void refresh_credential(enum option_id id)
 		remark("--%s: %s: %s", option_rows[id].name, path, buf_text(&why));
 	c->tried = true;
 	c->read_at = clock_now();
-	buf_free(&raw);
-	buf_free(&clean);
-	buf_free(&why);
 }
 
 const char *credentials_token(void)

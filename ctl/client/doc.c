@@ -5,12 +5,11 @@
 
 void doc_show_bytes(const json_t *object, const char *name, char end)
 {
-	struct buf b = { 0 };
+	SCOPED_BUF b = { 0 };
 
 	doc_bytes(object, name, &b);
 	(option_given(OPT_ZERO) ? output_text : output_escaped)(stdout, buf_bytes(&b));
 	putchar(option_given(OPT_ZERO) ? '\0' : end);
-	buf_free(&b);
 }
 
 bool doc_drop_unprintable_type(json_t *record)

@@ -20,7 +20,8 @@ static long send_form(
     const char *url, const char *ca, const char *form, struct span limit, struct buf *body, struct buf *why)
 {
 	struct web_body answer = { body, ISSUER_ANSWER_BYTES_MOST };
-	char problem[CURL_ERROR_SIZE] = "", *shown = url_without_secrets(url);
+	char problem[CURL_ERROR_SIZE] = "";
+	SCOPED_TEXT shown = url_without_secrets(url);
 	CURL *easy = web_client_new(url, WEB_SIGNALS | (web_url_is_loopback(url) ? 0 : WEB_PROXY), problem);
 	long status = 0;
 	CURLcode code;
@@ -39,15 +40,14 @@ static long send_form(
 		    code == CURLE_PEER_FAILED_VERIFICATION ? "; for a private CA, log in with --issuer-ca"
 							   : "");
 	curl_easy_cleanup(easy);
-	free(shown);
 	return status;
 }
 
 json_t *oauth_post(
     const json_t *sign_in, const char *url, const char *const fields[], struct span limit, struct buf *why)
 {
-	struct buf form = { 0 }, body = { 0 };
-	char *shown = url_without_secrets(url);
+	SCOPED_BUF form = { 0 }, body = { 0 };
+	SCOPED_TEXT shown = url_without_secrets(url);
 	json_t *answer = NULL;
 	long status = 0;
 
@@ -70,8 +70,5 @@ json_t *oauth_post(
 	else if (status != 0 && (status != 200 || !json_is_object(answer)))
 		buf_printf(why, "%s answers with HTTP %ld, which is not a valid response from an issuer",
 		    shown, status);
-	buf_free(&form);
-	buf_free(&body);
-	free(shown);
 	return answer;
 }

@@ -163,16 +163,13 @@ void sign_in_extend(const char *witness, const char *url)
 static json_t *read_claims(const char *token)
 {
 	const char *dot = strchr(token, '.');
-	struct buf text = { 0 };
-	json_t *claims;
+	SCOPED_BUF text = { 0 };
 	size_t bad;
 
 	if (dot == NULL)
 		return NULL;
 	text_base64_decode_leniently(bytes_of(dot + 1, strcspn(dot + 1, ".")), BASE64_LOOSE, &text, &bad);
-	claims = doc_parse(buf_bytes(&text));
-	buf_free(&text);
-	return claims;
+	return doc_parse(buf_bytes(&text));
 }
 
 /* The issuer's clock may differ from ours, so the lifetime counts and not the time of expiry. */
@@ -224,7 +221,7 @@ static bool spend_refresh_token(json_t *sign_in)
 {
 	const char *const fields[] = { "grant_type", "refresh_token", "refresh_token",
 		doc_text(sign_in, "refresh_token"), NULL };
-	struct buf why = { 0 };
+	SCOPED_BUF why = { 0 };
 	json_t *answer = oauth_post(
 	    sign_in, doc_text(sign_in, "token_endpoint"), fields, span_ms(RENEWAL_ANSWER_MS), &why);
 	const bool is_decided = why.size == 0 || strcmp(doc_text(answer, "error"), "invalid_grant") == 0;
@@ -236,7 +233,6 @@ static bool spend_refresh_token(json_t *sign_in)
 	if (why.size > 0 && !current.has_warned)
 		remark("cannot renew your sign-in: %s", buf_text(&why));
 	json_decref(answer);
-	buf_free(&why);
 	return is_decided;
 }
 

@@ -31,7 +31,7 @@ struct exporting {
 static void resume_export(struct exporting *x)
 {
 	json_t *mark = bookmark_load("export");
-	struct buf prefix = { 0 };
+	SCOPED_BUF prefix = { 0 };
 
 	if (mark == NULL)
 		return;
@@ -47,7 +47,6 @@ static void resume_export(struct exporting *x)
 	x->revision = doc_number(mark, "revision");
 	x->keys = doc_number(mark, "export");
 	x->bytes = doc_number(mark, "bytes");
-	buf_free(&prefix);
 	json_decref(mark);
 }
 
@@ -135,7 +134,7 @@ static bool settle_unknown_ttl(const struct exporting *x, json_t *record, const 
 static bool add_remaining_ttl(const struct exporting *x, json_t *record)
 {
 	struct query q = query_new("GET", "/v1/kv/");
-	struct buf key = { 0 };
+	SCOPED_BUF key = { 0 };
 	const char *left, *tag;
 	struct verdict v;
 	bool is_kept = true;
@@ -154,14 +153,13 @@ static bool add_remaining_ttl(const struct exporting *x, json_t *record)
 	else if (*left != '\0' || v.status == EXIT_ABSENT)
 		set_record_ttl(record, strtoll(left, NULL, 10));
 	verdict_free(&v);
-	buf_free(&key);
 	return is_kept;
 }
 
 static void export_records(struct exporting *x, const json_t *page)
 {
 	json_t *answer = read_whole_records(x->revision, page), *record;
-	struct buf lines = { 0 };
+	SCOPED_BUF lines = { 0 };
 
 	for (size_t i = 0; (record = doc_at(answer, "results", i)) != NULL; i++) {
 		json_object_del(record, "revision");
@@ -176,7 +174,6 @@ static void export_records(struct exporting *x, const json_t *page)
 	output_text(x->draft.file, buf_bytes(&lines));
 	draft_flush(&x->draft);
 	x->bytes += (long long)lines.size;
-	buf_free(&lines);
 	json_decref(answer);
 }
 

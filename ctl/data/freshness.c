@@ -84,7 +84,7 @@ static long long find_newest_revision(const struct freshness *f, const char *clu
 
 bool freshness_report(const struct freshness *f, json_t *report)
 {
-	struct buf text = { 0 };
+	SCOPED_BUF text = { 0 };
 	long long newest;
 
 	json_object_set_new(report, "stale", json_boolean(!f->current));
@@ -104,6 +104,5 @@ bool freshness_report(const struct freshness *f, json_t *report)
 		    quantity_seconds((double)f->age_ms / 1000).text);
 	}
 	remark("the backup is stale: %s", buf_text(&text));
-	buf_free(&text);
 	return false;
 }

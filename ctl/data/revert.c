@@ -78,7 +78,7 @@ __attribute__((noreturn)) static void refuse_lost_point(const struct reverting *
 static void find_revert_point(struct reverting *r, const char *text)
 {
 	struct query q = query_new("GET", "/v1/revision");
-	struct buf time = { 0 };
+	SCOPED_BUF time = { 0 };
 	struct verdict v;
 	uint64_t number;
 	bool is_below_floor;
@@ -107,7 +107,6 @@ static void find_revert_point(struct reverting *r, const char *text)
 	if (v.status == EXIT_OK && doc_has(trip_json(v.trip), "time"))
 		r->time = xstrdup(doc_text(trip_json(v.trip), "time"));
 	verdict_free(&v);
-	buf_free(&time);
 }
 
 /* --- The preview --- */
@@ -350,12 +349,11 @@ static void plan_from_target(struct reverting *r, char **words)
 	if (option_given(OPT_NAMESPACE))
 		key_patterns_add(&patterns, r->plan.key, true);
 	for (; !option_given(OPT_NAMESPACE) && *words != NULL; words++) {
-		struct buf text = input_key(*words);
+		SCOPED_BUF text = input_key(*words);
 
 		if (!key_patterns_add(&patterns, buf_bytes(&text), r->plan.is_prefix) &&
 		    !option_given(OPT_ALL))
 			quit(EXIT_USAGE, "\"%s\" would revert every key; add --all if you mean that", *words);
-		buf_free(&text);
 	}
 	past_state_load(&past, option_text(OPT_FROM), option_text(OPT_TO));
 	if (playback_caveat(&past.playback) != NULL)

@@ -51,7 +51,7 @@ static long long revision_of_next_page(const json_t *page)
 
 static void visit_change_page(struct change_search *s, const json_t *page)
 {
-	struct buf key = { 0 };
+	SCOPED_BUF key = { 0 };
 	const json_t *change = NULL;
 
 	for (size_t i = 0; (change = doc_at(page, s->plan->is_prefix ? "changes" : "versions", i)) != NULL;
@@ -62,7 +62,6 @@ static void visit_change_page(struct change_search *s, const json_t *page)
 			    s->plan->is_prefix && doc_bytes(change, "key", &key) ? buf_bytes(&key)
 										 : s->plan->key);
 		}
-	buf_free(&key);
 }
 
 static void search_changes(struct change_search *s)
@@ -127,7 +126,7 @@ static char *describe_overwriter(const json_t *change)
 static void follow_authored_key(struct change_search *s, const json_t *change, struct bytes key)
 {
 	struct authored_key *k = find_authored_key(s->keys, key);
-	struct buf author = { 0 };
+	SCOPED_BUF author = { 0 };
 
 	if (k == NULL || k->is_run_over)
 		return;
@@ -139,7 +138,6 @@ static void follow_authored_key(struct change_search *s, const json_t *change, s
 		k->is_run_over = true;
 	else if (k->overwriter == NULL)
 		k->overwriter = describe_overwriter(change);
-	buf_free(&author);
 }
 
 static int compare_authored_keys(const struct authored_key *a, const struct authored_key *b)

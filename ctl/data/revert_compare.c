@@ -65,13 +65,12 @@ static void plan_candidate(struct planning *g, struct candidate *s, const json_t
 {
 	const json_t *present = s->gets_present ? found_record(answer, (*step)++) : s->listed;
 	json_t *old = s->gets_old ? json_incref(found_record(answer, (*step)++)) : NULL;
-	struct buf key = { 0 };
+	SCOPED_BUF key = { 0 };
 
 	if (g->past != NULL && doc_bytes(s->name, "key", &key))
 		old = past_state_get(g->past, buf_bytes(&key));
 	revert_plan_key(g->plan, s->name, old, present, s->authored != NULL ? s->authored->overwriter : NULL);
 	json_decref(old);
-	buf_free(&key);
 	json_decref(s->name);
 	json_decref(s->listed);
 }
@@ -203,7 +202,7 @@ static void compare_with_past_state(
     struct planning *g, struct bytes prefix, const struct key_patterns *patterns)
 {
 	struct key_cursor present = open_key_cursor(prefix, g->plan->from, false);
-	struct buf old = { 0 };
+	SCOPED_BUF old = { 0 };
 	bool has_old;
 
 	buf_append(&old, prefix);
@@ -232,7 +231,6 @@ static void compare_with_past_state(
 			advance_key_cursor(&present);
 	}
 	close_key_cursor(&present);
-	buf_free(&old);
 }
 
 /* An empty transaction is a linearizable read that needs no grant. */

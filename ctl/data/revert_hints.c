@@ -21,7 +21,7 @@ struct past_keys {
 static struct past_keys find_past_keys(const struct revert_plan *p)
 {
 	struct query q = query_new("GET", "/v1/kv");
-	struct buf first = { 0 };
+	SCOPED_BUF first = { 0 };
 	json_t *page;
 	struct past_keys past;
 
@@ -34,7 +34,6 @@ static struct past_keys find_past_keys(const struct revert_plan *p)
 		     (page != NULL && json_is_null(json_object_get(page, "next")));
 	past.itself = first.size > 0 && first.size == p->key.size;
 	past.longer = doc_at(page, "keys", past.itself ? 1 : 0) != NULL;
-	buf_free(&first);
 	json_decref(page);
 	return past;
 }

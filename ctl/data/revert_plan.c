@@ -16,14 +16,13 @@
 static FILE *open_spool(void)
 {
 	const char *directory = draft_temporary_directory();
-	char *path = xasprintf("%s/holdfast-revert-XXXXXX", directory);
+	SCOPED_TEXT path = xasprintf("%s/holdfast-revert-XXXXXX", directory);
 	int fd = mkostemp(path, O_CLOEXEC);
 	FILE *f = fd >= 0 && unlink(path) == 0 ? fdopen(fd, "w+") : NULL;
 
 	if (f == NULL)
 		quit(EXIT_FAILED, "cannot create a temporary file in %s: %s; set TMPDIR to another directory",
 		    directory, strerror(errno));
-	free(path);
 	return f;
 }
 
@@ -95,14 +94,13 @@ static void rewind_queue(struct revert_queue *q)
 
 static json_t *take_transaction(struct revert_queue *q)
 {
-	struct buf line = { 0 };
+	SCOPED_BUF line = { 0 };
 	json_t *next = q->last;
 
 	if (q->earlier == NULL || !input_line(q->earlier, &line))
 		q->last = NULL;
 	else if ((next = doc_parse(buf_bytes(&line))) == NULL)
 		quit(EXIT_FAILED, "the temporary file is corrupt");
-	buf_free(&line);
 	return next;
 }
 
@@ -137,11 +135,9 @@ static json_t *make_restoring_put(const json_t *old)
 
 static size_t size_of_record_value(const json_t *record)
 {
-	struct buf value = { 0 };
-	const size_t size = doc_bytes(record, "value", &value) ? value.size : 0;
+	SCOPED_BUF value = { 0 };
 
-	buf_free(&value);
-	return size;
+	return doc_bytes(record, "value", &value) ? value.size : 0;
 }
 
 static bool is_shrinking(const struct revert_change *c)

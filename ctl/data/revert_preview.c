@@ -110,7 +110,7 @@ static bool has_text(const json_t *record)
 
 static void show_replacement(FILE *to, const struct revert_change *c, bool hides)
 {
-	struct buf present = { 0 }, old = { 0 };
+	SCOPED_BUF present = { 0 }, old = { 0 };
 
 	doc_bytes(c->present, "value", &present);
 	doc_bytes(c->old, "value", &old);
@@ -120,13 +120,11 @@ static void show_replacement(FILE *to, const struct revert_change *c, bool hides
 	if (MIN(present.size, old.size) > WHOLE_VALUE_BYTES_MOST)
 		show_difference(to, buf_bytes(&present), buf_bytes(&old),
 		    !hides && has_text(c->present) && has_text(c->old));
-	buf_free(&present);
-	buf_free(&old);
 }
 
 static void show_lone_value(FILE *to, const json_t *record, bool hides)
 {
-	struct buf value = { 0 };
+	SCOPED_BUF value = { 0 };
 
 	if (doc_bytes(record, "value", &value))
 		show_size_or_value(to, buf_bytes(&value), hides);
@@ -134,7 +132,6 @@ static void show_lone_value(FILE *to, const json_t *record, bool hides)
 		fputc(' ', to);
 		show_excerpt(to, buf_bytes(&value), 0, WHOLE_VALUE_BYTES_MOST);
 	}
-	buf_free(&value);
 }
 
 static void show_other_differences(FILE *to, const struct revert_change *c)
@@ -149,13 +146,10 @@ static void show_other_differences(FILE *to, const struct revert_change *c)
 
 static struct kubernetes_object read_object_of_record(const json_t *record)
 {
-	struct buf value = { 0 };
-	struct kubernetes_object o;
+	SCOPED_BUF value = { 0 };
 
 	doc_bytes(record, "value", &value);
-	o = kubernetes_object_read(buf_bytes(&value));
-	buf_free(&value);
-	return o;
+	return kubernetes_object_read(buf_bytes(&value));
 }
 
 /* Names the object of Kubernetes that the key would hold, or else the one that it holds. Returns whether either is a Secret. */

@@ -73,7 +73,7 @@ void diagnose_units(const struct exam *x, json_t *found)
 {
 	FILE *shown = popen(SHOW_UNITS, "re");
 	json_t *unit = json_object();
-	struct buf line = { 0 };
+	SCOPED_BUF line = { 0 };
 
 	while (shown != NULL && input_line(shown, &line)) {
 		const char *text = buf_text(&line), *equals = strchr(text, '=');
@@ -90,5 +90,4 @@ void diagnose_units(const struct exam *x, json_t *found)
 	if (shown != NULL)
 		pclose(shown);
 	json_decref(unit);
-	buf_free(&line);
 }

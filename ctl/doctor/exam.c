@@ -244,7 +244,7 @@ static void check_admins(struct exam *x)
 
 static void check_empty_quotas(struct exam *x)
 {
-	struct buf prefix = { 0 }, similar = { 0 };
+	SCOPED_BUF prefix = { 0 }, similar = { 0 };
 	const json_t *quota;
 
 	x->evidence.missed = x->missed = json_array();
@@ -268,8 +268,6 @@ static void check_empty_quotas(struct exam *x)
 		json_decref(list);
 		query_free(&q);
 	}
-	buf_free(&prefix);
-	buf_free(&similar);
 }
 
 struct exam *exam_take(bool writes)

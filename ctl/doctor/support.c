@@ -71,7 +71,7 @@ static void fill_bundle(struct bundle *b)
 	struct exam *x = exam_take(false);
 	const struct census *c = &x->census;
 	json_t *report = doctor_report(x);
-	struct buf text = { 0 };
+	SCOPED_BUF text = { 0 };
 
 	doc_put(report, &text);
 	add_to_bundle(b, NULL, "doctor.json", buf_bytes(&text));
@@ -84,7 +84,6 @@ static void fill_bundle(struct bundle *b)
 	if (b->missing.size > 0)
 		add_to_bundle(b, NULL, "missing.txt", buf_bytes(&b->missing));
 	buf_free(&b->missing);
-	buf_free(&text);
 	json_decref(report);
 	exam_free(x);
 }

@@ -276,7 +276,7 @@ struct etcd_call *etcd_call_start(
     struct etcd_client *client, enum etcd_method method, const ProtobufCMessage *request)
 {
 	while (client->channel == NULL) {
-		struct buf why = { 0 };
+		SCOPED_BUF why = { 0 };
 		struct endpoint *e;
 
 		if (client->failures == 0)
@@ -288,7 +288,6 @@ struct etcd_call *etcd_call_start(
 			etcd_client_note_failure(client, buf_text(&why));
 		else if (option_given(OPT_USER))
 			sign_in_to_etcd(client);
-		buf_free(&why);
 	}
 	return start_etcd_call(client, method, request);
 }

@@ -50,9 +50,8 @@ static void compare_field(struct buf *difference, const char *name, int64_t thei
 
 static bool compare_records(struct comparison *c, const Etcd__KeyValue *theirs)
 {
-	struct buf difference = { 0 };
+	SCOPED_BUF difference = { 0 };
 	uint64_t lease = 0;
-	bool goes_on;
 
 	if (!bytes_equal(bytes_of(theirs->value.data, theirs->value.len), buf_bytes(&c->value)))
 		buf_printf(&difference, "another value: %zu bytes in etcd, %zu in Holdfast",
@@ -64,9 +63,7 @@ static bool compare_records(struct comparison *c, const Etcd__KeyValue *theirs)
 		compare_field(&difference, "version", theirs->version, doc_number(c->ours, "version"));
 		compare_field(&difference, "lease", theirs->lease, (int64_t)lease);
 	}
-	goes_on = difference.size == 0 || note_difference(c, buf_bytes(&c->key), buf_text(&difference));
-	buf_free(&difference);
-	return goes_on;
+	return difference.size == 0 || note_difference(c, buf_bytes(&c->key), buf_text(&difference));
 }
 
 /* Passes Holdfast's keys below this one, or with NULL all that are left. */
@@ -123,7 +120,7 @@ static void report_comparison(const struct comparison *c, int64_t revision, bool
 	json_t *report = json_pack("{sbsbsIsIsIsO}", "equal", count == 0, "complete", whole, "keys",
 	    (json_int_t)c->bar.total, "etcd_revision", (json_int_t)revision, "revision",
 	    (json_int_t)c->pages.revision, "differences", c->differences);
-	struct buf verdict = { 0 };
+	SCOPED_BUF verdict = { 0 };
 
 	output_live("");
 	for (size_t i = 0; i < count && !option_wants_json(); i++) {
@@ -137,7 +134,6 @@ static void report_comparison(const struct comparison *c, int64_t revision, bool
 		    count == 1 ? "key differs" : "keys differ");
 	doc_report(report, "%s: etcd at revision %" PRId64 ", Holdfast at revision %lld", buf_text(&verdict),
 	    revision, c->pages.revision);
-	buf_free(&verdict);
 }
 
 int command_compare(const struct call *call)

@@ -339,7 +339,7 @@ ssize_t connection_read(struct connection *c, void *to, size_t size, struct inst
 static bool answers_in_plain_text(const struct endpoint *e, struct span limit)
 {
 	static const char preface[] = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\4\0\0\0\0\0";
-	struct buf why = { 0 };
+	SCOPED_BUF why = { 0 };
 	struct connection *c = connect_without_tls(e, limit, &why);
 	uint8_t head[FRAME_TYPE_AT + 1] = { 0 };
 	bool answers = c != NULL && connection_write(c, bytes_of(preface, sizeof(preface) - 1), &why) &&
@@ -347,7 +347,6 @@ static bool answers_in_plain_text(const struct endpoint *e, struct span limit)
 		       head[0] == 0 && head[FRAME_TYPE_AT] == FRAME_TYPE_SETTINGS;
 
 	connection_close(c);
-	buf_free(&why);
 	return answers;
 }
 

@@ -36,11 +36,9 @@ static enum err list_etcd_leases(struct etcd_client *client, struct copy *c, str
 
 enum err etcd_leases_check(struct etcd_client *client, struct copy *c)
 {
-	struct buf ids = { 0 };
-	enum err e = list_etcd_leases(client, c, &ids);
+	SCOPED_BUF ids = { 0 };
 
-	buf_free(&ids);
-	return e;
+	return list_etcd_leases(client, c, &ids);
 }
 
 /* False after a failure. *ttl_s is 0 for a lease that has ended. */
@@ -118,7 +116,7 @@ static enum err settle_missing_lease(struct etcd_client *client, struct copy *c,
 
 enum err etcd_leases_copy(struct etcd_client *client, struct copy *c)
 {
-	struct buf ids = { 0 };
+	SCOPED_BUF ids = { 0 };
 	enum err e;
 
 	/* The list is that of one member, which may lag. The time to live comes from the leader. */
@@ -129,6 +127,5 @@ enum err etcd_leases_copy(struct etcd_client *client, struct copy *c)
 	for (uint64_t id = 0;
 	    e == ERR_OK && (e = builder_next_missing_lease(c->builder, &id)) == ERR_OK && id != 0;)
 		e = settle_missing_lease(client, c, id);
-	buf_free(&ids);
 	return e;
 }

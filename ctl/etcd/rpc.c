@@ -209,7 +209,7 @@ void rpc_channel_close(struct rpc_channel *c)
 static bool turn_rpc_channel(struct rpc_channel *c, struct instant deadline)
 {
 	uint8_t in[READ_BYTES];
-	struct buf why = { 0 }, unsent = { 0 };
+	SCOPED_BUF why = { 0 }, unsent = { 0 };
 	const uint8_t *frame;
 	ssize_t size, used;
 	bool sent;
@@ -230,8 +230,6 @@ static bool turn_rpc_channel(struct rpc_channel *c, struct instant deadline)
 		buf_printf(&why, "it does not speak HTTP/2: %s", nghttp2_strerror((int)used));
 	if (why.size > 0 || !sent)
 		fail_rpc_channel(c, buf_text(why.size > 0 ? &why : &unsent));
-	buf_free(&why);
-	buf_free(&unsent);
 	return size != 0 || !sent;
 }
 

@@ -30,14 +30,13 @@ static void on_snapshot_progress(void *arg, const char *doing, uint64_t done, ui
 
 static void remark_on_alarms(const struct etcd_alarms *alarms)
 {
-	struct buf names = { 0 };
+	SCOPED_BUF names = { 0 };
 
 	etcd_alarms_describe(alarms, ETCD__ALARM_TYPE__ANY, NULL, &names);
 	if (names.size > 0)
 		remark(IMPORT_ALARMS, buf_text(&names));
 	if (etcd_alarms_have(alarms, ETCD__ALARM_TYPE__CORRUPT))
 		remark(IMPORT_CORRUPT);
-	buf_free(&names);
 }
 
 static bool read_etcd_snapshot(struct read_snapshot *s, FILE *in, struct bytes head)
@@ -93,7 +92,7 @@ static void put_base64_member(struct buf *line, const char *name, struct bytes c
 
 static bool export_snapshot_key(struct importer *im, const void *fd, struct bytes key)
 {
-	struct buf line = { 0 };
+	SCOPED_BUF line = { 0 };
 	struct kv_record r;
 
 	if (!work_ok(im->work, builder_get(im->builder, key, &r)))
@@ -106,7 +105,6 @@ static bool export_snapshot_key(struct importer *im, const void *fd, struct byte
 		buf_printf(&line, ",\"flags\":\"%" PRIu64 "\"", r.flags);
 	buf_append_text(&line, r.lease != 0 ? ",\"lease\":true}\n" : "}\n");
 	work_write(im->work, *(const int *)fd, buf_bytes(&line));
-	buf_free(&line);
 	return im->work->error == ERR_OK;
 }
 

@@ -72,7 +72,7 @@ bool entry_may_be_encoded(struct bytes text)
 	json_t *value = json_begins_with(literal, '"')
 			    ? json_loadb((const char *)literal.data, literal.size, JSON_DECODE_ANY, NULL)
 			    : NULL;
-	struct buf decoded = { 0 };
+	SCOPED_BUF decoded = { 0 };
 	size_t bad;
 	const bool may =
 	    value != NULL &&
@@ -80,21 +80,19 @@ bool entry_may_be_encoded(struct bytes text)
 		BASE64_WRAPPED, &decoded, &bad) &&
 	    decoded.size > 0;
 
-	buf_free(&decoded);
 	json_decref(value);
 	return may;
 }
 
 static json_t *make_plain_value(json_t *value, struct bytes text)
 {
-	struct buf compact = { 0 };
+	SCOPED_BUF compact = { 0 };
 
 	if (json_is_string(value))
 		return json_incref(value);
 	if (!json_is_null(value))
 		json_put_compact(&compact, json_find_member(text, "value"));
 	value = json_stringn(buf_text(&compact), compact.size);
-	buf_free(&compact);
 	return value;
 }
 
@@ -143,12 +141,11 @@ static void read_etcd_entry(json_t *entry, struct bytes text, json_t *put)
 static bool read_holdfast_entry(json_t *entry, json_t *put, struct buf *why)
 {
 	for (void *at = json_object_iter(entry); at != NULL; at = json_object_iter_next(entry, at)) {
-		char *name = xstrdup(json_object_iter_key(at));
+		SCOPED_TEXT name = xstrdup(json_object_iter_key(at));
 
 		for (char *c = name; *c != '\0'; c++)
 			*c = (char)tolower((unsigned char)*c);
 		json_object_set(put, name, json_object_iter_value(at));
-		free(name);
 	}
 	if (json_object_size(put) != json_object_size(entry)) {
 		buf_append_text(why, " has two members whose names differ only in case");
@@ -175,11 +172,10 @@ static bool read_decoded_consul_entry(json_t *entry, struct bytes text, json_t *
 
 static void set_base64(json_t *object, const char *name, struct bytes content)
 {
-	struct buf encoded = { 0 };
+	SCOPED_BUF encoded = { 0 };
 
 	text_put_base64(&encoded, content);
 	json_object_set_new(object, name, json_string(buf_text(&encoded)));
-	buf_free(&encoded);
 }
 
 /* With JSON's escapes, a large value could exceed the limit of a body. So all is sent in base64. */
@@ -192,7 +188,7 @@ static bool recode_as_base64(
 	const json_t *given = has_encoded ? encoded : plain;
 	const struct bytes text = bytes_of(json_string_value(given), json_string_length(given));
 	const size_t before = why->size;
-	struct buf decoded = { 0 };
+	SCOPED_BUF decoded = { 0 };
 	size_t bad;
 
 	if (has_plain && has_encoded)
@@ -213,7 +209,6 @@ static bool recode_as_base64(
 	if (why->size == before && (!has_encoded || text.size > (decoded.size + 2) / 3 * 4))
 		set_base64(put, name64, has_encoded ? buf_bytes(&decoded) : text);
 	json_object_del(put, name);
-	buf_free(&decoded);
 	return why->size == before;
 }
 
@@ -239,13 +234,12 @@ static bool convert_entry(
 
 static void explain_entry_syntax(struct bytes text, uint64_t line, const char *mistake, struct buf *why)
 {
-	struct buf miscoded = { 0 };
+	SCOPED_BUF miscoded = { 0 };
 
 	if (encoding_check(text, line, &miscoded))
 		buf_printf(why, " is not JSON with key and value: %s", mistake);
 	else
 		buf_printf(why, ": %s", buf_text(&miscoded));
-	buf_free(&miscoded);
 }
 
 static json_t *load_small_entry(struct bytes text, uint64_t line, enum entry_form form, struct buf *why)
@@ -272,8 +266,7 @@ static json_t *load_entry(struct bytes text, uint64_t line, enum entry_form form
 {
 	const struct bytes value = json_find_member(text, "value");
 	struct json_checked checked;
-	struct buf rest = { 0 };
-	json_t *entry;
+	SCOPED_BUF rest = { 0 };
 
 	if (!json_begins_with(value, '{') && !json_begins_with(value, '['))
 		return load_small_entry(text, line, form, why);
@@ -284,9 +277,7 @@ static json_t *load_entry(struct bytes text, uint64_t line, enum entry_form form
 	buf_append(&rest, bytes_of(text.data, (size_t)(value.data - text.data)));
 	buf_append_text(&rest, "[]");
 	buf_append(&rest, bytes_of(value.data + value.size, text.size - (rest.size - 2) - value.size));
-	entry = load_small_entry(buf_bytes(&rest), line, form, why);
-	buf_free(&rest);
-	return entry;
+	return load_small_entry(buf_bytes(&rest), line, form, why);
 }
 
 json_t *entry_read(struct bytes text, uint64_t line, enum entry_form form, struct buf *why)

@@ -113,7 +113,7 @@ static bool find_repeated_key_of_hash(struct bytes object, uint64_t hash, struct
 bool settings_find_repeated_key(struct bytes object, struct buf *key)
 {
 	struct settings_walk w = { .rest = object };
-	struct buf all = { 0 };
+	SCOPED_BUF all = { 0 };
 	uint64_t *hashes;
 	size_t count = 0;
 	bool found = false;
@@ -126,6 +126,5 @@ bool settings_find_repeated_key(struct bytes object, struct buf *key)
 		qsort(hashes, count, sizeof(*hashes), compare_key_hashes);
 	for (size_t i = 1; !found && i < count; i++)
 		found = hashes[i] == hashes[i - 1] && find_repeated_key_of_hash(object, hashes[i], key);
-	buf_free(&all);
 	return found;
 }

@@ -345,7 +345,7 @@ static bool may_be_entry_of_consul(struct bytes text)
 /* This function and the next append what is wrong, as entry_read() does. */
 static json_t *read_source_line(struct source *s, struct bytes text, long long number, struct buf *why)
 {
-	struct buf hidden = { 0 };
+	SCOPED_BUF hidden = { 0 };
 	json_t *put = NULL;
 
 	if (json_begins_with(text, '['))
@@ -359,7 +359,6 @@ static json_t *read_source_line(struct source *s, struct bytes text, long long n
 		buf_append_text(why, "; an object must end on the line where it begins");
 	else if (put == NULL && unicode_find_hidden(text, &hidden))
 		buf_printf(why, "; the line has %s", buf_text(&hidden));
-	buf_free(&hidden);
 	return put;
 }
 
@@ -377,7 +376,7 @@ static json_t *read_source_entry(struct source *s, struct buf *why)
 json_t *source_read(struct source *s, long long number, struct buf *why)
 {
 	const struct bytes line = unicode_trim(s->in.line);
-	struct buf mistake = { 0 };
+	SCOPED_BUF mistake = { 0 };
 	json_t *put;
 
 	if (s->has_lines && line.size == 0)
@@ -388,6 +387,5 @@ json_t *source_read(struct source *s, long long number, struct buf *why)
 	else if (put == NULL)
 		buf_printf(
 		    why, "entry %lld, at line %" PRIu64 "%s", number, s->entry_line, buf_text(&mistake));
-	buf_free(&mistake);
 	return put;
 }

@@ -29,7 +29,7 @@ static void put_author_name(struct buf *to, const char *issuer, struct bytes nam
 void byline_name_author(const json_t *record, struct buf *to)
 {
 	const bool is_key = doc_has(record, "modify");
-	struct buf name = { 0 };
+	SCOPED_BUF name = { 0 };
 
 	buf_clear(to);
 	if (doc_bytes(record, "by", &name))
@@ -40,7 +40,6 @@ void byline_name_author(const json_t *record, struct buf *to)
 		buf_append_text(to, "(unknown)");
 	else
 		buf_append_text(to, "-");
-	buf_free(&name);
 }
 
 const char *byline_time(const json_t *record)
@@ -68,12 +67,11 @@ static void print_byline_field(struct bytes text, size_t columns)
 
 void byline_print(const json_t *record)
 {
-	struct buf author = { 0 };
+	SCOPED_BUF author = { 0 };
 
 	byline_name_author(record, &author);
 	print_byline_field(bytes_text(byline_time(record)), BYLINE_TIME_COLUMNS);
 	print_byline_field(buf_bytes(&author), BYLINE_AUTHOR_COLUMNS);
-	buf_free(&author);
 }
 
 const char *byline_chosen_issuer(void)

@@ -34,7 +34,7 @@ bool confirm_is_due(void)
 
 static void show_question(const char *question)
 {
-	struct buf line = { 0 };
+	SCOPED_BUF line = { 0 };
 
 	escape_text(&line, bytes_text(question), "");
 	buf_append_text(&line, " [y/N] ");
@@ -44,7 +44,6 @@ static void show_question(const char *question)
 	/* Nobody can answer a question that has only gone into a file. */
 	if (!isatty(STDERR_FILENO) && write(STDIN_FILENO, line.data, line.size) == -1)
 		remark("cannot show the question on the terminal");
-	buf_free(&line);
 }
 
 /* Reads single bytes, so that the lines after the answer stay for the shell. */

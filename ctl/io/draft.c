@@ -43,17 +43,14 @@ static FILE *open_partial(const char *path, uint64_t keep)
 /* The number that a path like /dev/fd/3 ends with; -1 for any other path. */
 static int find_descriptor(const char *path)
 {
-	char *copy = xstrdup(path), *directory = realpath(dirname(copy), NULL),
-	     *own = realpath("/proc/self/fd", NULL);
+	SCOPED_TEXT copy = xstrdup(path), directory = realpath(dirname(copy), NULL),
+		    own = realpath("/proc/self/fd", NULL);
 	const char *slash = strrchr(path, '/');
 	uint64_t number;
 	bool found = directory != NULL && own != NULL && strcmp(directory, own) == 0 &&
 		     quantity_parse_count(bytes_text(slash != NULL ? slash + 1 : path), &number) &&
 		     number <= INT_MAX;
 
-	free(copy);
-	free(directory);
-	free(own);
 	return found ? (int)number : -1;
 }
 
@@ -66,28 +63,22 @@ static char *follow_links(const char *path)
 	for (int links = 0; links < LINKS_MOST && find_descriptor(at) == -1 &&
 			    (size = readlink(at, target, sizeof(target) - 1)) > 0;
 	    links++) {
-		char *link = at;
+		SCOPED_TEXT link = at;
 
 		target[size] = '\0';
 		at = *target == '/' ? xstrdup(target) : xasprintf("%s/%s", dirname(link), target);
-		free(link);
 	}
 	return at;
 }
 
 bool draft_is_file(const char *path)
 {
+	SCOPED_TEXT target = path_is_standard(path) ? NULL : follow_links(path);
 	struct stat s;
-	char *target;
-	bool file;
 
-	if (path_is_standard(path))
-		return false;
-	target = follow_links(path);
 	/* The kernel may forbid us to follow somebody else's link. */
-	file = find_descriptor(target) == -1 && (stat(path, &s) == 0 ? S_ISREG(s.st_mode) : errno == ENOENT);
-	free(target);
-	return file;
+	return target != NULL && find_descriptor(target) == -1 &&
+	       (stat(path, &s) == 0 ? S_ISREG(s.st_mode) : errno == ENOENT);
 }
 
 /* A descriptor is used as it is. Opened again, a file would lose what it has, and a socket would refuse. */
@@ -184,11 +175,10 @@ void draft_publish(struct draft *d)
 
 void draft_remove(const char *path)
 {
-	char *target = follow_links(path);
+	SCOPED_TEXT target = follow_links(path);
 
 	if (unlink(target) == -1 && errno != ENOENT)
 		quit(EXIT_FAILED, "cannot remove %s: %s", path, strerror(errno));
-	free(target);
 }
 
 const char *draft_temporary_directory(void)

@@ -25,13 +25,12 @@ struct grid grid_new(const char *headings)
 /* Characters on the screen, after escaping. */
 static size_t measure_cell(struct bytes text)
 {
-	struct buf shown = { 0 };
+	SCOPED_BUF shown = { 0 };
 	size_t width = 0;
 
 	escape_text(&shown, text, "");
 	for (size_t i = 0; i < shown.size; i++)
 		width += (shown.data[i] & 0xc0) != 0x80;
-	buf_free(&shown);
 	return width;
 }
 

@@ -148,19 +148,15 @@ static json_t *load_small_json(struct bytes text, struct buf *why)
 
 json_t *input_json(const char *path, struct buf *why)
 {
-	struct buf raw = { 0 };
-	json_t *loaded;
+	SCOPED_BUF raw = { 0 };
 
 	input_read(path, INPUT_BYTES_MOST, &raw);
-	loaded = load_small_json(encoding_skip_mark(buf_bytes(&raw)), why);
-	buf_free(&raw);
-	return loaded;
+	return load_small_json(encoding_skip_mark(buf_bytes(&raw)), why);
 }
 
 json_t *input_authorities(const char *path)
 {
-	struct buf raw = { 0 }, pem = { 0 }, why = { 0 };
-	json_t *text;
+	SCOPED_BUF raw = { 0 }, pem = { 0 }, why = { 0 };
 
 	if (path == NULL)
 		return NULL;
@@ -170,10 +166,7 @@ json_t *input_authorities(const char *path)
 	if (strstr(buf_text(&pem), "CERTIFICATE-----") == NULL ||
 	    strstr(buf_text(&pem), "PRIVATE KEY") != NULL)
 		quit(EXIT_USAGE, "%s must hold the CA's certificates as PEM, and no private key", path);
-	text = json_string(buf_text(&pem));
-	buf_free(&raw);
-	buf_free(&pem);
-	return text;
+	return json_string(buf_text(&pem));
 }
 
 struct buf input_key(const char *word)

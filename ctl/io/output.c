@@ -99,11 +99,10 @@ void output_bytes(FILE *to, struct bytes b)
 
 static void escape_except(FILE *to, struct bytes b, const char *kept)
 {
-	struct buf safe = { 0 };
+	SCOPED_BUF safe = { 0 };
 
 	escape_text(&safe, b, kept);
 	output_bytes(to, buf_bytes(&safe));
-	buf_free(&safe);
 }
 
 void output_escaped(FILE *to, struct bytes b)

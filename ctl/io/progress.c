@@ -10,7 +10,7 @@
 void progress_bar_show(struct progress_bar *p, uint64_t done, uint64_t bytes)
 {
 	struct instant now = clock_now();
-	struct buf line = { 0 };
+	SCOPED_BUF line = { 0 };
 	int width = sizeof(BAR) - 1;
 
 	if (!instant_passed(p->due, now))
@@ -26,5 +26,4 @@ void progress_bar_show(struct progress_bar *p, uint64_t done, uint64_t bytes)
 	buf_printf(&line, "%s  %s", quantity_bytes((double)bytes).text,
 	    quantity_duration((uint64_t)span_to_ms(instant_between(p->began, now))).text);
 	output_live(buf_text(&line));
-	buf_free(&line);
 }

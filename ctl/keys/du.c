@@ -73,14 +73,13 @@ static size_t enter_sole_subfolder(struct buf *folder)
 /* Returns the first depth at which there are several folders, such as 3 for /registry/pods/. If there is none, it is 1. */
 static uint64_t find_branching_depth(struct bytes prefix)
 {
-	struct buf folder = { 0 };
+	SCOPED_BUF folder = { 0 };
 	uint64_t depth = 1;
 	size_t count;
 
 	buf_append(&folder, prefix);
 	while ((count = enter_sole_subfolder(&folder)) == 1 && depth < DEPTH_MOST)
 		depth++;
-	buf_free(&folder);
 	return count > 1 ? depth : 1;
 }
 
@@ -112,7 +111,7 @@ static void rank_large_key(json_t *largest, json_t *key)
 
 static void add_usage_page(struct usage *u, struct bytes prefix, const json_t *page)
 {
-	struct buf name = { 0 };
+	SCOPED_BUF name = { 0 };
 	const json_t *folder;
 
 	add_usage_row(u, prefix, 0, page);
@@ -127,7 +126,6 @@ static void add_usage_page(struct usage *u, struct bytes prefix, const json_t *p
 	for (size_t i = 0; doc_at(page, "largest", i) != NULL; i++)
 		rank_large_key(u->largest, doc_at(page, "largest", i));
 	u->partial |= doc_is(page, "partial");
-	buf_free(&name);
 }
 
 static json_t *ask_usage_page(struct bytes prefix, uint64_t depth, struct bytes after)
@@ -150,7 +148,7 @@ static void scan_usage(struct usage *u, struct bytes prefix)
 	const struct instant began = clock_now();
 	struct progress_bar bar = { .began = began, .due = instant_add(began, span_ms(QUIET_MS)) };
 	struct sums done = { 0 };
-	struct buf after = { 0 };
+	SCOPED_BUF after = { 0 };
 
 	for (bool more = true; more;) {
 		json_t *page = ask_usage_page(prefix, u->depth, buf_bytes(&after));
@@ -164,7 +162,6 @@ static void scan_usage(struct usage *u, struct bytes prefix)
 		json_decref(page);
 	}
 	output_live("");
-	buf_free(&after);
 }
 
 /* --- adding up --- */
@@ -324,7 +321,7 @@ static void print_usage_heading(const struct usage *u)
 
 static void print_largest_keys(const struct usage *u)
 {
-	struct buf name = { 0 };
+	SCOPED_BUF name = { 0 };
 	const json_t *key;
 
 	putchar('\n');
@@ -337,7 +334,6 @@ static void print_largest_keys(const struct usage *u)
 		output_escaped(stdout, buf_bytes(&name));
 		putchar('\n');
 	}
-	buf_free(&name);
 }
 
 /* A pipe gets one level unless it asks for more, because scripts read it. So it gets a hint where a terminal gets more levels. */

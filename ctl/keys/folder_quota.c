@@ -54,7 +54,7 @@ struct folder_quotas folder_quotas_fetch(struct bytes prefix)
 	struct verdict v = failover_try(&query);
 	struct folder_quotas q = { .by_prefix = json_object() };
 	const json_t *all = v.status == EXIT_OK ? trip_json(v.trip) : NULL;
-	struct buf name = { 0 };
+	SCOPED_BUF name = { 0 };
 	json_t *quota;
 
 	if (all == NULL)
@@ -64,7 +64,6 @@ struct folder_quotas folder_quotas_fetch(struct bytes prefix)
 	for (size_t i = 0; (quota = doc_at(all, "quotas", i)) != NULL; i++)
 		if (doc_bytes(quota, "prefix", &name) && bytes_begins(buf_bytes(&name), prefix))
 			keep_folder_quota(&q, buf_bytes(&name), quota);
-	buf_free(&name);
 	verdict_free(&v);
 	return q;
 }

@@ -39,7 +39,7 @@ static void print_history_heading(struct history *h, const json_t *newest)
 
 static void print_version_columns(const json_t *version)
 {
-	struct buf value = { 0 };
+	SCOPED_BUF value = { 0 };
 
 	if (doc_is(version, "deleted")) {
 		fputs("delete", stdout);
@@ -48,17 +48,15 @@ static void print_version_columns(const json_t *version)
 	doc_bytes(version, "value", &value);
 	printf("put     %-*s  ", SIZE_COLUMNS, quantity_bytes((double)value.size).text);
 	(option_given(OPT_VALUES) ? output_escaped : output_brief)(stdout, buf_bytes(&value));
-	buf_free(&value);
 }
 
 static void print_change_columns(const json_t *change)
 {
-	struct buf key = { 0 };
+	SCOPED_BUF key = { 0 };
 
 	printf("%-6s  ", doc_is(change, "deleted") ? "delete" : doc_is(change, "created") ? "create" : "put");
 	doc_bytes(change, "key", &key);
 	output_escaped(stdout, buf_bytes(&key));
-	buf_free(&key);
 }
 
 static void print_history_row(const struct history *h, const json_t *row)

@@ -20,7 +20,7 @@ static json_t *describe_value(struct trip *t, json_t *record)
 {
 	static const char *const numbers[][2] = { { "create", "Holdfast-Create-Revision" },
 		{ "modify", "ETag" }, { "version", "Holdfast-Version" } };
-	struct buf author = { 0 };
+	SCOPED_BUF author = { 0 };
 
 	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
 		const char *text = trip_header(t, numbers[i][1]);
@@ -41,7 +41,6 @@ static json_t *describe_value(struct trip *t, json_t *record)
 	if (text_percent_decode(bytes_text(trip_header(t, "Holdfast-By-Issuer")), false, &author) &&
 	    author.size > 0)
 		doc_set_bytes(record, "by_issuer", buf_bytes(&author));
-	buf_free(&author);
 	return record;
 }
 
@@ -60,7 +59,7 @@ static void print_value(struct trip *t)
 {
 	const struct bytes value = buf_bytes(&t->body);
 	json_t *record = describe_value(t, json_object());
-	struct buf written = { 0 }, author = { 0 };
+	SCOPED_BUF written = { 0 }, author = { 0 };
 
 	buf_printf(&written, "revision %lld, ", doc_number(record, "modify"));
 	buf_append_text(&written, doc_has(record, "time") ? byline_time(record) : "time and author unknown");
@@ -76,8 +75,6 @@ static void print_value(struct trip *t)
 		output_flush(stdout);
 		fprintf(stderr, "holdfastctl: %s\n", buf_text(&written));
 	}
-	buf_free(&written);
-	buf_free(&author);
 	json_decref(record);
 }
 
@@ -100,7 +97,7 @@ static bool has_keys_below(struct bytes key)
 
 int command_get(const struct call *call)
 {
-	struct buf key = input_key(call->words[0]);
+	SCOPED_BUF key = input_key(call->words[0]);
 	struct query q = query_new("GET", "/v1/kv/");
 	struct verdict v;
 
@@ -118,14 +115,13 @@ int command_get(const struct call *call)
 	else
 		print_value(v.trip);
 	verdict_free(&v);
-	buf_free(&key);
 	return EXIT_OK;
 }
 
 static struct query begin_key_write(const char *method, const char *word)
 {
 	struct query q = query_new_keyed(method, "/v1/kv/");
-	struct buf key = input_key(word);
+	SCOPED_BUF key = input_key(word);
 	char tag[32];
 
 	percent_encode(&q.target, buf_bytes(&key));
@@ -137,7 +133,6 @@ static struct query begin_key_write(const char *method, const char *word)
 		snprintf(tag, sizeof(tag), "\"%s\"", option_text(OPT_IF_REVISION));
 		query_header(&q, "If-Match", tag);
 	}
-	buf_free(&key);
 	return q;
 }
 

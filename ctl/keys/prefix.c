@@ -115,7 +115,7 @@ static json_t *run_deletion(struct bytes prefix, bool at_once, long long keys)
 
 static void confirm_deletion(struct bytes prefix, long long keys)
 {
-	struct buf which = { 0 };
+	SCOPED_BUF which = { 0 };
 
 	if (keys == UNKNOWN_KEYS)
 		buf_append_text(&which, "all keys");
@@ -124,7 +124,6 @@ static void confirm_deletion(struct bytes prefix, long long keys)
 	if (prefix.size > 0)
 		buf_printf(&which, " with the prefix \"%.*s\"", (int)prefix.size, prefix.data);
 	confirm_ask("Delete %s%s?", buf_text(&which), prefix.size == 0 ? ", the whole store" : "");
-	buf_free(&which);
 }
 
 json_t *prefix_delete(struct bytes prefix)

@@ -52,7 +52,7 @@ static bool is_access_control_off(void)
 
 void slash_hint_give(struct bytes prefix)
 {
-	struct buf similar = { 0 };
+	SCOPED_BUF similar = { 0 };
 	long long keys = 0;
 
 	if (slash_hint_choose(prefix, &similar) && (output_is_for_person(stderr) || is_access_control_off()))
@@ -60,7 +60,6 @@ void slash_hint_give(struct bytes prefix)
 	if (keys > 0)
 		remark(
 		    "did you mean \"%s\"? It has %lld key%s", buf_text(&similar), keys, keys == 1 ? "" : "s");
-	buf_free(&similar);
 }
 
 void slash_hint_give_on_terminal(struct bytes prefix)

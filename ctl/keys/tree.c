@@ -42,7 +42,7 @@ static const struct tree_lines *choose_tree_lines(void)
 
 static void draw_tree_entry(const struct tree *t, const json_t *entry, struct bytes name, bool last)
 {
-	struct buf value = { 0 };
+	SCOPED_BUF value = { 0 };
 
 	output_bytes(stdout, buf_bytes(&t->margin));
 	fputs(t->lines->branch[last], stdout);
@@ -52,7 +52,6 @@ static void draw_tree_entry(const struct tree *t, const json_t *entry, struct by
 		output_brief(stdout, buf_bytes(&value));
 	}
 	putchar('\n');
-	buf_free(&value);
 }
 
 static struct pages open_tree_folder(const struct tree *t, struct bytes prefix, uint64_t depth)
@@ -76,7 +75,7 @@ static void draw_tree_folder(struct tree *t, struct bytes prefix, size_t known, 
 	struct pages p = open_tree_folder(t, prefix, depth);
 	json_t *entry = json_incref(pages_next(&p));
 	const size_t margin = t->margin.size;
-	struct buf name = { 0 };
+	SCOPED_BUF name = { 0 };
 
 	t->revision = p.revision;
 	if (depth == 1 && entry == NULL)
@@ -105,7 +104,6 @@ static void draw_tree_folder(struct tree *t, struct bytes prefix, size_t known, 
 		entry = next;
 	}
 	json_decref(entry);
-	buf_free(&name);
 	pages_free(&p);
 }
 

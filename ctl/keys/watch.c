@@ -40,7 +40,7 @@ struct following {
 
 static void export_bytes(const char *name, const char *name64, struct buf *b)
 {
-	struct buf encoded = { 0 };
+	SCOPED_BUF encoded = { 0 };
 
 	unsetenv(name);
 	unsetenv(name64);
@@ -52,7 +52,6 @@ static void export_bytes(const char *name, const char *name64, struct buf *b)
 	}
 	text_put_base64(&encoded, buf_bytes(b));
 	setenv(name64, buf_text(&encoded), 1);
-	buf_free(&encoded);
 }
 
 static int run_for_change(char **program, const json_t *event)

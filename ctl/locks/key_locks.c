@@ -22,7 +22,7 @@ struct lock_search {
 /* A list that may be refused, or unknown to the node. Returns the page, which the caller owns, or NULL. Takes the query. */
 static json_t *try_list_page(struct lock_search *s, struct query *q, int limit, const json_t *previous)
 {
-	struct buf after = { 0 };
+	SCOPED_BUF after = { 0 };
 	struct verdict v;
 	json_t *page;
 
@@ -34,7 +34,6 @@ static json_t *try_list_page(struct lock_search *s, struct query *q, int limit, 
 	page = v.status == EXIT_OK ? json_incref(trip_json(v.trip)) : NULL;
 	s->unavailable |= v.status == EXIT_UNAVAILABLE;
 	verdict_free(&v);
-	buf_free(&after);
 	return page;
 }
 
@@ -91,7 +90,7 @@ static json_t *describe_key_lock(const json_t *record, size_t name_size, bool of
 static void add_key_lock(struct lock_search *s, json_t *lock)
 {
 	const bool of_etcd = strcmp(doc_text(lock, "api"), "etcd") == 0;
-	char *id = xasprintf("%s %s", doc_text(lock, "api"), doc_text(lock, of_etcd ? "lock" : "key"));
+	SCOPED_TEXT id = xasprintf("%s %s", doc_text(lock, "api"), doc_text(lock, of_etcd ? "lock" : "key"));
 	json_t *other = json_object_get(s->locks, id);
 	const long long waiters = other == NULL ? 0 : doc_number(other, "waiters") + 1;
 
@@ -99,7 +98,6 @@ static void add_key_lock(struct lock_search *s, json_t *lock)
 		json_object_set(s->locks, id, lock);
 	json_object_set_new(json_object_get(s->locks, id), "waiters", json_integer(waiters));
 	json_decref(lock);
-	free(id);
 }
 
 static void note_leased_key(struct lock_search *s, const json_t *record)
@@ -176,7 +174,7 @@ json_t *key_locks_find(const char *name)
 {
 	struct lock_search s = { .locks = json_object(),
 		.timeout = { MIN(option_span(OPT_TIMEOUT).ns, span_ms(HINT_TIMEOUT_MS).ns) } };
-	char *folder = xasprintf("%s/", name);
+	SCOPED_TEXT folder = xasprintf("%s/", name);
 	json_t *locks, *lock;
 
 	/* Keys such as NAME-old lie between the two places. */
@@ -186,6 +184,5 @@ json_t *key_locks_find(const char *name)
 	locks = end_lock_search(&s, name, true);
 	lock = json_incref(json_array_get(locks, 0));
 	json_decref(locks);
-	free(folder);
 	return lock;
 }

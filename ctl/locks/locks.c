@@ -29,11 +29,10 @@ static json_t *read_lock_state(const char *name)
 
 static void add_bytes_cell(struct grid *g, const json_t *lock, const char *member)
 {
-	struct buf b = { 0 };
+	SCOPED_BUF b = { 0 };
 
 	doc_bytes(lock, member, &b);
 	grid_add_bytes(g, buf_bytes(&b));
-	buf_free(&b);
 }
 
 /* Adds all cells but the holder, which is free text and so comes last. */

@@ -26,8 +26,8 @@ static struct buf issue_until(struct tls_order order, time_t until)
 /* Some verifiers try only the first CA with the issuer's name, so no two CAs have the same. */
 static void create_authority(const char *folder, const struct pair_names *ca, const char *whose, time_t until)
 {
-	char *name = xasprintf("Holdfast %s CA %016" PRIx64, whose, random_secret());
-	struct buf key = { 0 };
+	SCOPED_TEXT name = xasprintf("Holdfast %s CA %016" PRIx64, whose, random_secret());
+	SCOPED_BUF key = { 0 };
 	struct buf certificate;
 
 	tls_make_key(&key);
@@ -36,8 +36,6 @@ static void create_authority(const char *folder, const struct pair_names *ca, co
 	files_write(folder, ca->key, buf_bytes(&key));
 	files_write(folder, ca->certificate, buf_bytes(&certificate));
 	buf_free(&certificate);
-	buf_free(&key);
-	free(name);
 }
 
 void authorities_create(const char *dir, const char *generation)
@@ -66,8 +64,8 @@ static struct buf read_authority(const char *folder, const struct pair_names *ca
 void authorities_require(const char *dir, const char *generation, const struct pair_names *ca)
 {
 	const struct path folder = path_join(dir, generation);
-	struct buf certificate = read_authority(folder.text, ca);
-	struct buf key = files_read_pem(folder.text, ca->key);
+	SCOPED_BUF certificate = read_authority(folder.text, ca);
+	SCOPED_BUF key = files_read_pem(folder.text, ca->key);
 
 	if (!tls_is_key_of(buf_bytes(&key), buf_bytes(&certificate)))
 		quit(EXIT_FAILED,
@@ -81,8 +79,6 @@ void authorities_require(const char *dir, const char *generation, const struct p
 		    "the CA %s has expired; check the clock, or replace the CA: holdfastctl cert replace-ca "
 		    "--help",
 		    path_join(folder.text, ca->certificate).text);
-	buf_free(&key);
-	buf_free(&certificate);
 }
 
 struct buf authorities_sign(const char *dir, const char *generation, const struct pair_names *ca,
@@ -91,9 +87,8 @@ struct buf authorities_sign(const char *dir, const char *generation, const struc
 	const struct path folder = path_join(dir, generation);
 	const time_t ca_end = certificate_end(folder.text, ca->certificate);
 	const time_t wanted_end = time(NULL) + (time_t)days * TLS_DAY_S;
-	struct buf issuer = read_authority(folder.text, ca);
-	struct buf key = files_read_pem(folder.text, ca->key);
-	struct buf certificate;
+	SCOPED_BUF issuer = read_authority(folder.text, ca);
+	SCOPED_BUF key = files_read_pem(folder.text, ca->key);
 
 	if (wanted_end > ca_end && days < CA_DAYS)
 		remark("the certificate of %s expires early, with its CA; see: holdfastctl cert replace-ca "
@@ -101,10 +96,7 @@ struct buf authorities_sign(const char *dir, const char *generation, const struc
 		    order.common_name);
 	order.issuer = buf_bytes(&issuer);
 	order.issuer_key = buf_bytes(&key);
-	certificate = issue_until(order, MIN(wanted_end, ca_end));
-	buf_free(&key);
-	buf_free(&issuer);
-	return certificate;
+	return issue_until(order, MIN(wanted_end, ca_end));
 }
 
 struct buf authorities_bundle(const char *dir, const struct pair_names *ca)
@@ -113,10 +105,9 @@ struct buf authorities_bundle(const char *dir, const struct pair_names *ca)
 	struct buf bundle = read_authority(path_join(dir, CA_CURRENT).text, ca);
 
 	if (files_exist(dir, other)) {
-		struct buf second = read_authority(path_join(dir, other).text, ca);
+		SCOPED_BUF second = read_authority(path_join(dir, other).text, ca);
 
 		buf_append(&bundle, buf_bytes(&second));
-		buf_free(&second);
 	}
 	return bundle;
 }
@@ -124,13 +115,10 @@ struct buf authorities_bundle(const char *dir, const struct pair_names *ca)
 bool certificate_is_signed(
     const char *folder, const char *name, const char *ca_folder, const struct pair_names *ca)
 {
-	struct buf certificate = files_read_pem(folder, name);
-	struct buf trusted = files_read_pem(ca_folder, ca->certificate);
-	const bool is_signed = tls_is_signed_by(buf_bytes(&certificate), buf_bytes(&trusted));
+	SCOPED_BUF certificate = files_read_pem(folder, name);
+	SCOPED_BUF trusted = files_read_pem(ca_folder, ca->certificate);
 
-	buf_free(&trusted);
-	buf_free(&certificate);
-	return is_signed;
+	return tls_is_signed_by(buf_bytes(&certificate), buf_bytes(&trusted));
 }
 
 time_t certificate_end(const char *folder, const char *name)

@@ -21,7 +21,7 @@ static struct buf credentials;
 static void check_planned_target(const char *url)
 {
 	struct conf *c = conf_new();
-	struct buf why = { 0 };
+	SCOPED_BUF why = { 0 };
 
 	if (target_url_problem(url) != NULL)
 		quit(EXIT_USAGE, "--backup: %s", target_url_problem(url));
@@ -35,7 +35,6 @@ static void check_planned_target(const char *url)
 		quit(EXIT_USAGE, "--backup: the target has %s", buf_text(&why));
 	if (conf_set(c, "backup", "target", url, &why) != ERR_OK)
 		quit(EXIT_USAGE, "--backup: %s", buf_text(&why));
-	buf_free(&why);
 	conf_free(c);
 }
 
@@ -180,7 +179,7 @@ static void drop_own_backup_options(const struct holder *h, const char *folder)
 
 static void set_shared_backup_options(struct conf_text *options, const struct age_keys *recipients)
 {
-	struct buf list = { 0 };
+	SCOPED_BUF list = { 0 };
 
 	for (size_t i = 0; i < recipients->count; i++) {
 		buf_append_text(&list, i > 0 ? ", " : "");
@@ -190,7 +189,6 @@ static void set_shared_backup_options(struct conf_text *options, const struct ag
 	conf_text_set(options, "backup", "recipients", buf_text(&list));
 	if (option_given(OPT_CREDENTIALS))
 		conf_text_set(options, "backup", "credentials_file", "$CONF_DIR/" CREDENTIALS);
-	buf_free(&list);
 }
 
 /* All is read before anything is written. The key comes before its recipient, and the nodes lose their own options last. So an

@@ -8,23 +8,21 @@
 struct conf_text conf_text_read(const char *folder, const char *name)
 {
 	struct conf_text t = { .path = path_join(folder, name) };
-	struct buf raw = files_exist(folder, name) ? files_read(folder, name) : (struct buf){ 0 };
+	SCOPED_BUF raw = files_exist(folder, name) ? files_read(folder, name) : (struct buf){ 0 };
 	struct buf why = { 0 };
 
 	if (!encoding_read_lines(buf_bytes(&raw), &t.text, &why))
 		quit(EXIT_FAILED, "%s: %s", t.path.text, buf_text(&why));
-	buf_free(&raw);
 	return t;
 }
 
 struct conf *conf_text_parse(const struct conf_text *t)
 {
 	struct conf *c = conf_new();
-	struct buf why = { 0 };
+	SCOPED_BUF why = { 0 };
 
 	if (conf_read_text(c, t->path.text, buf_bytes(&t->text), &why) != ERR_OK)
 		quit(EXIT_FAILED, "%s", buf_text(&why));
-	buf_free(&why);
 	return c;
 }
 

@@ -43,11 +43,9 @@ struct path path_join(const char *folder, const char *name)
 
 struct path path_quote(const char *text)
 {
-	char *word = shell_word(text);
-	const struct path p = format_path("%s", word);
+	SCOPED_TEXT word = shell_word(text);
 
-	free(word);
-	return p;
+	return format_path("%s", word);
 }
 
 struct path path_date(const char *path)
@@ -127,9 +125,9 @@ struct buf files_read(const char *folder, const char *name)
 
 struct buf files_read_pem(const char *folder, const char *name)
 {
-	struct buf raw = files_exist(folder, name) ? files_read(folder, name) : (struct buf){ 0 };
+	SCOPED_BUF raw = files_exist(folder, name) ? files_read(folder, name) : (struct buf){ 0 };
 	struct buf strict = { 0 };
-	struct buf why = { 0 };
+	SCOPED_BUF why = { 0 };
 
 	/* A damaged key counts as lost, and can be replaced. A certificate has names that its successor must keep. */
 	if (!pem_read(buf_bytes(&raw), &strict, &why) && pem_is_meant(buf_bytes(&raw))) {
@@ -137,20 +135,17 @@ struct buf files_read_pem(const char *folder, const char *name)
 			quit(EXIT_FAILED, "%s: %s", path_join(folder, name).text, buf_text(&why));
 		remark("%s: %s", path_join(folder, name).text, buf_text(&why));
 	}
-	buf_free(&raw);
-	buf_free(&why);
 	return strict;
 }
 
 struct conf *files_read_conf(const char *path)
 {
 	struct conf *c = conf_new();
-	struct buf why = { 0 };
+	SCOPED_BUF why = { 0 };
 	const enum err e = conf_read(c, path, &why);
 
 	if (e != ERR_OK && e != ERR_NOT_FOUND)
 		quit(EXIT_FAILED, "%s", buf_text(&why));
-	buf_free(&why);
 	return c;
 }
 

@@ -38,11 +38,10 @@ static uint64_t recall_days(const struct holder *h, const char *folder)
 	uint64_t days = h->is_node ? NODE_DAYS : CA_DAYS;
 
 	if (files_exist(folder, KIT_DAYS)) {
-		struct buf saved = files_read(folder, KIT_DAYS);
+		SCOPED_BUF saved = files_read(folder, KIT_DAYS);
 
 		if (!text_number(encoding_strip(buf_bytes(&saved)), &days))
 			days = 0;
-		buf_free(&saved);
 	}
 	return MIN(days, CA_DAYS);
 }
@@ -65,10 +64,9 @@ static struct buf sign_for_holder(const struct kit *k, const struct holder *h, c
     const char *generation, struct bytes key, uint64_t days)
 {
 	char name[COMMON_NAME_BYTES_MOST + 1];
-	char *uris = uris_choose(k, h, folder);
+	SCOPED_TEXT uris = uris_choose(k, h, folder);
 	struct tls_order order = { .purpose = PURPOSE_CLIENT, .common_name = name, .uris = uris, .key = key };
-	struct buf hosts = { 0 };
-	struct buf certificate;
+	SCOPED_BUF hosts = { 0 };
 
 	snprintf(name, sizeof(name), "Holdfast %s %s", h->is_node ? "node" : "client", h->name);
 	if (h->is_node) {
@@ -76,10 +74,7 @@ static struct buf sign_for_holder(const struct kit *k, const struct holder *h, c
 		order.purpose = PURPOSE_NODE;
 		order.hosts = buf_text(&hosts);
 	}
-	certificate = authorities_sign(k->dir, generation, holder_ca(h), order, days);
-	buf_free(&hosts);
-	free(uris);
-	return certificate;
+	return authorities_sign(k->dir, generation, holder_ca(h), order, days);
 }
 
 /* A renewal changes one file, so no reader sees a key beside the wrong certificate. A new CA may be the answer to a theft, so it
@@ -88,7 +83,7 @@ void folder_certify(const struct kit *k, const struct holder *h, const char *fol
 {
 	const struct pair_names *own = holder_pair(h);
 	const uint64_t days = settle_days(h, folder);
-	struct buf key = files_read_pem(folder, own->key);
+	SCOPED_BUF key = files_read_pem(folder, own->key);
 	struct buf certificate = files_read_pem(folder, own->certificate);
 
 	if (!tls_is_key_of(buf_bytes(&key), buf_bytes(&certificate)) ||
@@ -101,7 +96,6 @@ void folder_certify(const struct kit *k, const struct holder *h, const char *fol
 	certificate = sign_for_holder(k, h, folder, generation, buf_bytes(&key), days);
 	files_write(folder, own->certificate, buf_bytes(&certificate));
 	buf_free(&certificate);
-	buf_free(&key);
 }
 
 static void report_lifetime(const char *name, uint64_t before, uint64_t after)
@@ -139,8 +133,8 @@ bool folder_is_current(const struct kit *k, const struct holder *h)
  * lets an operator go on who has lost the folder of the CAs. */
 static void refresh_folder(const struct kit *k, const struct holder *h, const char *folder)
 {
-	struct buf trusted = authorities_bundle(k->dir, &nodes_ca);
-	struct buf clients = authorities_bundle(k->dir, &clients_ca);
+	SCOPED_BUF trusted = authorities_bundle(k->dir, &nodes_ca);
+	SCOPED_BUF clients = authorities_bundle(k->dir, &clients_ca);
 
 	files_write(folder, nodes_ca.certificate, buf_bytes(&trusted));
 	if (h->is_node) {
@@ -153,8 +147,6 @@ static void refresh_folder(const struct kit *k, const struct holder *h, const ch
 	}
 	node_lists_update(k, h, folder);
 	templates_add_alerts(h, folder);
-	buf_free(&clients);
-	buf_free(&trusted);
 }
 
 void folders_refresh(const struct kit *k)

@@ -89,10 +89,9 @@ static void refuse_existing(const char *path, const char *advice)
 
 static struct path name_admin_conf(const char *dir)
 {
-	char *absolute = realpath(dir, NULL);
+	SCOPED_TEXT absolute = realpath(dir, NULL);
 	const struct path p = path_join(absolute != NULL ? absolute : dir, KIT_ADMIN "/" KIT_CLIENT_CONF);
 
-	free(absolute);
 	return path_quote(p.text);
 }
 
@@ -210,14 +209,13 @@ int command_init(const struct call *call)
 
 static void require_shared_target(const struct kit *k)
 {
-	char *target = backup_plan_target(k);
+	SCOPED_TEXT target = backup_plan_target(k);
 
 	if (target[0] == '\0')
 		quit(EXIT_FAILED,
 		    "a standby follows the continuous backup, so first run: holdfastctl init %s --backup "
 		    "TARGET",
 		    path_quote(k->dir).text);
-	free(target);
 }
 
 /* Otherwise the node would found an empty cluster, and ship that to the shared target. */
@@ -295,7 +293,7 @@ static void print_token_expiry(const struct kit *k, const char *name)
 static void print_client_steps(const struct kit *k, const char *name)
 {
 	const struct path folder = path_quote(path_join(k->dir, name).text);
-	char *uri = uris_first(k, name);
+	SCOPED_TEXT uri = uris_first(k, name);
 
 	printf("Wrote %s. The client has no permissions until you grant some, for example:\n", folder.text);
 	printf("  holdfastctl --config %s access set %s read,write:%s/ locks,write:%s/ ",
@@ -308,7 +306,6 @@ static void print_client_steps(const struct kit *k, const char *name)
 	puts("That also saves a token, for programs that cannot present a certificate.\n"
 	     "Then copy the directory to the client. holdfastctl takes --config client.conf, and\n"
 	     "curl and etcdctl take --cacert ca.crt --cert client.crt --key client.key.");
-	free(uri);
 }
 
 int command_cert_client(const struct call *call)

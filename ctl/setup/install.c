@@ -52,11 +52,9 @@ static bool is_update_of_node(const struct installation *in)
 
 static bool is_option_among(const struct conf_option *o, const char *names)
 {
-	char *word = xasprintf(" %s.%s ", o->section, o->name);
-	const bool is_among = strstr(names, word) != NULL;
+	SCOPED_TEXT word = xasprintf(" %s.%s ", o->section, o->name);
 
-	free(word);
-	return is_among;
+	return strstr(names, word) != NULL;
 }
 
 static bool is_origin_below(const char *origin, const char *place)
@@ -148,7 +146,7 @@ static void warn_of_overridden_backup(const struct conf *folder, const struct co
 static void warn_of_changed_backup(const struct conf *before, const struct conf *after)
 {
 	struct age_keys former, keys;
-	struct buf text = { 0 };
+	SCOPED_BUF text = { 0 };
 
 	if (before->backup_target[0] == '\0' || after->backup_target[0] == '\0')
 		return;
@@ -166,7 +164,6 @@ static void warn_of_changed_backup(const struct conf *before, const struct conf 
 			       "only older files",
 			    buf_text(&text));
 		}
-	buf_free(&text);
 }
 
 static void refuse_abandoned_data(const struct installation *in)

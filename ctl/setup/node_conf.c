@@ -32,7 +32,7 @@ static const char *pass_marked_line(const char *line)
 static struct node_conf split_node_conf(const char *folder, bool keeps_lines)
 {
 	struct node_conf n = { .own = conf_text_read(folder, KIT_NODE_CONF) };
-	struct buf whole = { 0 };
+	SCOPED_BUF whole = { 0 };
 	const char *begin = find_marked_line(buf_text(&n.own.text), BEGIN_MARK);
 	const char *end = begin != NULL ? find_marked_line(begin, END_MARK) : NULL;
 	char *expected;
@@ -54,7 +54,6 @@ static struct node_conf split_node_conf(const char *folder, bool keeps_lines)
 	expected = xasprintf(END_LINE, crc32c(0, buf_bytes(&n.block)));
 	n.is_edited = strncmp(end, expected, strlen(expected)) != 0;
 	free(expected);
-	buf_free(&whole);
 	return n;
 }
 
@@ -82,8 +81,8 @@ struct conf *node_conf_own_options(const char *folder)
 void node_conf_write(const struct node_conf *n, const char *folder)
 {
 	struct conf_text old = conf_text_read(folder, KIT_NODE_CONF);
-	struct buf own = { 0 };
-	struct buf text = { 0 };
+	SCOPED_BUF own = { 0 };
+	SCOPED_BUF text = { 0 };
 	const char *section;
 
 	buf_append(&own, buf_bytes(&n->own.text));
@@ -99,8 +98,6 @@ void node_conf_write(const struct node_conf *n, const char *folder)
 	if (!bytes_equal(buf_bytes(&text), buf_bytes(&old.text)))
 		files_write(folder, KIT_NODE_CONF, buf_bytes(&text));
 	buf_free(&old.text);
-	buf_free(&own);
-	buf_free(&text);
 }
 
 void node_conf_put_file(struct buf *block, const char *name)
@@ -110,11 +107,8 @@ void node_conf_put_file(struct buf *block, const char *name)
 
 bool node_conf_has_file(const struct buf *block, const char *name)
 {
-	char *text = bytes_dup_text(buf_bytes(block));
-	char *line = xasprintf(FILE_LINE, name);
-	const bool has_file = find_marked_line(text, line) != NULL;
+	SCOPED_TEXT text = bytes_dup_text(buf_bytes(block));
+	SCOPED_TEXT line = xasprintf(FILE_LINE, name);
 
-	free(line);
-	free(text);
-	return has_file;
+	return find_marked_line(text, line) != NULL;
 }

@@ -143,7 +143,8 @@ static bool rewrite_node_lists(
 static void update_lists_of_file(
     const struct kit *k, const struct holder *h, const char *folder, const char *file)
 {
-	struct buf raw = files_read(folder, file), old = { 0 }, new = { 0 }, why = { 0 };
+	SCOPED_BUF raw = files_read(folder, file);
+	SCOPED_BUF old = { 0 }, new = { 0 }, why = { 0 };
 	const bool is_text = encoding_read_lines(buf_bytes(&raw), &old, &why);
 
 	if (!is_text || !rewrite_node_lists(k, h, file, buf_text(&old), &new))
@@ -155,10 +156,6 @@ static void update_lists_of_file(
 		    path_join(folder, file).text);
 	if (is_text && !bytes_equal(buf_bytes(&new), buf_bytes(&old)))
 		files_write(folder, file, buf_bytes(&new));
-	buf_free(&why);
-	buf_free(&new);
-	buf_free(&old);
-	buf_free(&raw);
 }
 
 void node_lists_update(const struct kit *k, const struct holder *h, const char *folder)

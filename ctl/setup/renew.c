@@ -17,17 +17,16 @@ static void list_certificate(
 	const struct path file = path_join(folder, name);
 	const time_t end = certificate_end(k->dir, file.text);
 	const long long days = (end - time(NULL)) / TLS_DAY_S;
-	struct buf date = { 0 };
+	SCOPED_BUF date = { 0 };
 
 	timestamp_put(&date, (uint64_t)end * 1000);
 	if (g == NULL) {
-		char *uri = uris_first(k, folder);
+		SCOPED_TEXT uri = uris_first(k, folder);
 		json_t *row = json_pack("{ss ss ss? ss*}", "file", file.text, "kind", kind, "expires",
 		    end != 0 ? buf_text(&date) : NULL, "certificate_name", uri[0] != '\0' ? uri : NULL);
 
 		doc_print(stdout, row);
 		json_decref(row);
-		free(uri);
 	} else {
 		grid_add_text(g, file.text);
 		grid_add_text(g, kind);
@@ -39,7 +38,6 @@ static void list_certificate(
 			grid_add(g, days < WARNING_DAYS ? COLOUR_YELLOW : COLOUR_NONE, "%.*s, in %lld days",
 			    DATE_BYTES, buf_text(&date), days);
 	}
-	buf_free(&date);
 }
 
 static void list_certificates(struct grid *g, const struct kit *k)

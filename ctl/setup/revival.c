@@ -19,7 +19,7 @@ static int key_fd = -1;
 /* The key may come through a pipe, and must reach no disk of this machine. holdfastd inherits the descriptor. */
 static void take_revival_key(const char *path)
 {
-	struct buf file = { 0 };
+	SCOPED_BUF file = { 0 };
 	struct buf why = { 0 };
 	struct age_keys keys;
 
@@ -30,7 +30,6 @@ static void take_revival_key(const char *path)
 	files_require(key_fd != -1 && fchmod(key_fd, 0600) == 0 &&
 			  write(key_fd, file.data, file.size) == (ssize_t)file.size,
 	    "pass on", path);
-	buf_free(&file);
 }
 
 void revival_prepare(const char *folder, const struct conf *node, const char *target)
@@ -60,7 +59,7 @@ void revival_prepare(const char *folder, const struct conf *node, const char *ta
 void revival_run(const char *data)
 {
 	struct conf *c = files_read_conf(SETTINGS_FOLDER);
-	struct buf arguments = { 0 };
+	SCOPED_BUF arguments = { 0 };
 
 	buf_printf(&arguments, "--restore %s",
 	    path_quote(option_given(OPT_FROM) ? option_text(OPT_FROM) : c->backup_target).text);
@@ -75,6 +74,5 @@ void revival_run(const char *data)
 				  "any other node. To name a generation, add --from TARGET/GENERATION");
 	if (key_fd != -1)
 		close(key_fd);
-	buf_free(&arguments);
 	conf_free(c);
 }

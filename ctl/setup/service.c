@@ -22,13 +22,11 @@ static bool run_shell_script(const char *script)
 /* Shows the command's output only if it fails. */
 static bool run_quietly(const char *command)
 {
-	char *script = xasprintf(WIDER_PATH "said=$({ %s; } 2>&1 </dev/null) && exit; "
-					    "[ -z \"$said\" ] || printf '%%s\\n' \"$said\" >&2; exit 1",
+	SCOPED_TEXT script = xasprintf(WIDER_PATH "said=$({ %s; } 2>&1 </dev/null) && exit; "
+						  "[ -z \"$said\" ] || printf '%%s\\n' \"$said\" >&2; exit 1",
 	    command);
-	const bool is_done = run_shell_script(script);
 
-	free(script);
-	return is_done;
+	return run_shell_script(script);
 }
 
 gid_t service_prepare(void)
@@ -56,12 +54,10 @@ gid_t service_prepare(void)
 /* The real data directory may still belong to another node, so the check gets one that does not exist. */
 bool service_accepts(const char *folder)
 {
-	char *command = xasprintf("holdfastd -t -c %s --data %s", path_quote(folder).text,
+	SCOPED_TEXT command = xasprintf("holdfastd -t -c %s --data %s", path_quote(folder).text,
 	    path_quote(path_join(folder, ".data").text).text);
-	const bool accepts = run_quietly(command);
 
-	free(command);
-	return accepts;
+	return run_quietly(command);
 }
 
 bool service_is_running(void)
@@ -106,42 +102,37 @@ static char *word_readiness_check(const char *client_conf, const char *url, cons
 
 bool service_is_ready(const char *client_conf, const char *url)
 {
-	char *command = word_readiness_check(client_conf, url, "3s");
-	const bool is_ready = run_quietly(command);
+	SCOPED_TEXT command = word_readiness_check(client_conf, url, "3s");
 
-	free(command);
-	return is_ready;
+	return run_quietly(command);
 }
 
 void service_wait_ready(const char *client_conf, const char *url)
 {
-	char *command = word_readiness_check(client_conf, url, "1m");
+	SCOPED_TEXT command = word_readiness_check(client_conf, url, "1m");
 
 	command_service(command, "the directory is installed, but the node is not ready after its restart; "
 				 "do not update another node until it is");
-	free(command);
 }
 
 bool service_has_cluster(const char *client_conf, const char *urls)
 {
-	char *command = xasprintf("env -u HOLDFAST_TOKEN holdfastctl list --count / --timeout 3s --config %s "
-				  "--endpoints %s >/dev/null 2>&1",
-	    path_quote(client_conf).text, path_quote(urls).text);
-	const bool has_cluster = run_quietly(command);
+	SCOPED_TEXT command =
+	    xasprintf("env -u HOLDFAST_TOKEN holdfastctl list --count / --timeout 3s --config %s "
+		      "--endpoints %s >/dev/null 2>&1",
+		path_quote(client_conf).text, path_quote(urls).text);
 
-	free(command);
-	return has_cluster;
+	return run_quietly(command);
 }
 
 static bool is_writable_for_service(const char *directory)
 {
-	char *command = xasprintf("set -f; for p in $(systemctl show --value -p ReadWritePaths holdfast); do "
-				  "case %s/ in \"${p#-}\"/*) exit 0 ;; esac; done; false",
-	    path_quote(directory).text);
-	const bool is_writable = run_quietly(command);
+	SCOPED_TEXT command =
+	    xasprintf("set -f; for p in $(systemctl show --value -p ReadWritePaths holdfast); do "
+		      "case %s/ in \"${p#-}\"/*) exit 0 ;; esac; done; false",
+		path_quote(directory).text);
 
-	free(command);
-	return is_writable;
+	return run_quietly(command);
 }
 
 bool service_allow_writes(const char *directory)
@@ -171,11 +162,9 @@ bool service_allow_writes(const char *directory)
 
 bool service_run_offline(const char *arguments)
 {
-	char *script = xasprintf(WIDER_PATH "holdfastd -c " SETTINGS_FOLDER " --node-user " SERVICE_USER
-					    " %s </dev/null",
+	SCOPED_TEXT script = xasprintf(WIDER_PATH "holdfastd -c " SETTINGS_FOLDER " --node-user " SERVICE_USER
+						  " %s </dev/null",
 	    arguments);
-	const bool is_done = run_shell_script(script);
 
-	free(script);
-	return is_done;
+	return run_shell_script(script);
 }

@@ -56,9 +56,9 @@ static bool is_name_of_own_file(const char *name)
 static void share_file(struct sharing *s, const char *from, const char *name)
 {
 	const struct path copy = path_join(s->folder, name);
-	struct buf content = files_read(from, name);
+	SCOPED_BUF content = files_read(from, name);
 	const bool exists = files_exist(s->folder, name);
-	struct buf old = exists ? files_read(s->folder, name) : (struct buf){ 0 };
+	SCOPED_BUF old = exists ? files_read(s->folder, name) : (struct buf){ 0 };
 	const bool is_current = exists && bytes_equal(buf_bytes(&old), buf_bytes(&content));
 	struct stat st;
 
@@ -72,8 +72,6 @@ static void share_file(struct sharing *s, const char *from, const char *name)
 		if (stat(path_join(from, name).text, &st) == -1 || (st.st_mode & S_IROTH) == 0)
 			files_require(chmod(copy.text, 0600) == 0, "write", copy.text);
 	}
-	buf_free(&old);
-	buf_free(&content);
 }
 
 static void on_shared_file(void *arg, const char *name)
@@ -140,7 +138,7 @@ static void put_shared_options(struct conf_text *options, struct buf *block)
 static struct age_keys read_secret_keys(const char *folder)
 {
 	struct age_keys keys = { 0 };
-	struct buf why = { 0 };
+	SCOPED_BUF why = { 0 };
 	struct buf file;
 
 	if (!files_exist(folder, KIT_BACKUP_KEY))
@@ -149,7 +147,6 @@ static struct age_keys read_secret_keys(const char *folder)
 	if (!age_parse_identities(buf_bytes(&file), &keys, &why))
 		keys.count = 0;
 	buf_free(&file);
-	buf_free(&why);
 	return keys;
 }
 

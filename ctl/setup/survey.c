@@ -8,7 +8,7 @@
 void survey_nodes(const struct kit *k, const char *generation, struct census *out)
 {
 	const struct path probe = files_stage(path_join(k->dir, KIT_ADMIN).text);
-	struct buf endpoints = { 0 };
+	SCOPED_BUF endpoints = { 0 };
 
 	folder_certify(k, &(struct holder){ .name = KIT_ADMIN }, probe.text, generation);
 	kit_put_list(k, KIT_URLS, NULL, &endpoints);
@@ -19,7 +19,6 @@ void survey_nodes(const struct kit *k, const char *generation, struct census *ou
 	option_set(OPT_TLS_KEY, path_join(probe.text, client_pair.key).text, k->dir);
 	census_take(out, option_span(OPT_TIMEOUT));
 	files_remove(probe.text);
-	buf_free(&endpoints);
 }
 
 /* A node tells when the first certificate in each of its files expires. That also betrays an old CA, which expires before the new one. */
@@ -33,11 +32,9 @@ static bool runs_with_file(struct trip *metrics, const char *option, const char 
 /* The expiry alone would not do: all certificates that end with their CA have the same. */
 static bool presents_certificate_of(const struct trip *t, const char *folder)
 {
-	struct buf pem = files_read_pem(folder, node_pair.certificate);
-	const bool is_presented = trip_has_met_certificate(t, buf_bytes(&pem));
+	SCOPED_BUF pem = files_read_pem(folder, node_pair.certificate);
 
-	buf_free(&pem);
-	return is_presented;
+	return trip_has_met_certificate(t, buf_bytes(&pem));
 }
 
 static const char *find_stale_file(struct trip *metrics, const char *dir, const char *name)

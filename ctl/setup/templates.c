@@ -80,7 +80,7 @@ static void put_founding_members(const struct kit *k, struct buf *to)
 static void put_node_conf(const struct holder *h, struct buf *to)
 {
 	const char *listens = addr_is_loopback(&h->peer) ? h->name : "";
-	struct buf site = { 0 };
+	SCOPED_BUF site = { 0 };
 
 	if (h->zone != NULL) {
 		buf_append_text(&site, "zone = ");
@@ -92,23 +92,21 @@ static void put_node_conf(const struct holder *h, struct buf *to)
 	buf_printf(to, NODE_TEMPLATE, CONF_ID_BYTES_MAX, h->name, buf_text(&site),
 	    hosts_add_port(listens, h->http.port).text, hosts_add_port(h->name, h->http.port).text,
 	    hosts_add_port(listens, h->peer.port).text, hosts_add_port(h->name, h->peer.port).text);
-	buf_free(&site);
 }
 
 static void put_followed_target(const struct kit *k, struct buf *to)
 {
-	char *target = backup_plan_target(k);
+	SCOPED_TEXT target = backup_plan_target(k);
 
 	buf_append_text(to,
 	    "\n[backup]\n# After a promotion, remove this line, and run: holdfastctl init DIR\nfollow = ");
 	ini_file_put_value(to, target);
 	buf_append_text(to, "\n");
-	free(target);
 }
 
 void templates_write(const struct kit *k, const struct holder *h, const char *folder, bool founds)
 {
-	struct buf text = { 0 };
+	SCOPED_BUF text = { 0 };
 
 	if (h->is_node) {
 		put_node_conf(h, &text);
@@ -123,7 +121,6 @@ void templates_write(const struct kit *k, const struct holder *h, const char *fo
 		files_write(folder, PROMETHEUS_CONF, bytes_text(prometheus_template));
 	buf_printf(&text, CLIENT_TEMPLATE, holder_pair(h)->certificate, holder_pair(h)->key);
 	files_write(folder, KIT_CLIENT_CONF, buf_bytes(&text));
-	buf_free(&text);
 }
 
 void templates_add_alerts(const struct holder *h, const char *folder)

@@ -13,15 +13,11 @@ struct uri_search {
 
 static char *read_client_uris(const char *folder)
 {
-	struct buf certificate = files_read_pem(folder, client_pair.certificate);
-	struct buf list = { 0 };
-	char *uris;
+	SCOPED_BUF certificate = files_read_pem(folder, client_pair.certificate);
+	SCOPED_BUF list = { 0 };
 
 	tls_put_uris(buf_bytes(&certificate), &list);
-	uris = xstrdup(buf_text(&list));
-	buf_free(&list);
-	buf_free(&certificate);
-	return uris;
+	return xstrdup(buf_text(&list));
 }
 
 static const char *find_plain_uri(const char *uris)
@@ -34,10 +30,9 @@ static const char *find_plain_uri(const char *uris)
 static void on_searched_folder(void *arg, const char *name)
 {
 	struct uri_search *s = arg;
-	char *uris = read_client_uris(path_join(s->parent.text, name).text);
+	SCOPED_TEXT uris = read_client_uris(path_join(s->parent.text, name).text);
 
 	s->is_found |= strcmp(find_plain_uri(uris), s->plain) == 0;
-	free(uris);
 }
 
 /* Dates do not count, because a copy from before a renewal may outlast the certificate that is found here. */

@@ -118,7 +118,7 @@ static void tell_of_other_histories(struct target_check *c)
 					   "it; [backup] target should not end with the name of a generation",
 				     name.text));
 	for (const struct surveyed *x = c->survey.list; x < c->survey.list + c->survey.count; x++) {
-		struct buf text = { 0 };
+		SCOPED_BUF text = { 0 };
 
 		if (backup_history_equal(x->history, own.history))
 			continue;
@@ -129,7 +129,6 @@ static void tell_of_other_histories(struct target_check *c)
 			warn_in_check(c, xstrdup(buf_text(&text)));
 		else
 			add_check_line(c->notes, NULL, xstrdup(buf_text(&text)));
-		buf_free(&text);
 	}
 }
 

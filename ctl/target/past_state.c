@@ -53,15 +53,13 @@ bool past_state_seek(struct target_reading *r, struct buf *key)
 /* A temporary table has no value files, so its rows have the values. */
 json_t *past_state_get(struct target_reading *r, struct bytes key)
 {
-	struct buf row = { 0 };
+	SCOPED_BUF row = { 0 };
 	const enum err e = table_get(r->table, TABLE_KEYS, key, &row);
 	struct record record = { 0 };
 	json_t *doc;
 
-	if (e == ERR_NOT_FOUND) {
-		buf_free(&row);
+	if (e == ERR_NOT_FOUND)
 		return NULL;
-	}
 	require_past_state(e != ERR_OK ? e : record_get(buf_bytes(&row), &record));
 	doc = json_pack("{so*so*so*}", "lease",
 	    record.lease != 0 ? json_sprintf("%" PRId64, (int64_t)record.lease) : NULL, "flags",
@@ -71,6 +69,5 @@ json_t *past_state_get(struct target_reading *r, struct bytes key)
 	doc_set_bytes(doc, "value", record.value);
 	if (record.content_type.size > 0)
 		doc_set_bytes(doc, "content_type", record.content_type);
-	buf_free(&row);
 	return doc;
 }

@@ -87,7 +87,7 @@ static struct credential_source *open_credentials(const char *root)
 
 void reading_open(struct target_reading *r, const char *url)
 {
-	struct buf why = { 0 };
+	SCOPED_BUF why = { 0 };
 	struct inventory v = { 0 };
 	char *root = restore_split_url(url, &v.history);
 	struct credential_source *credentials = open_credentials(root);
@@ -103,7 +103,6 @@ void reading_open(struct target_reading *r, const char *url)
 	r->credentials = credentials;
 	sealed_read_identities(&r->playback.identities);
 	r->tables = store_new(&(struct store_options){ .data_dir = draft_temporary_directory() });
-	buf_free(&why);
 }
 
 void reading_close(struct target_reading *r)

@@ -17,7 +17,7 @@ static struct age_keys recipients;
 
 void sealed_read_identities(struct age_keys *out)
 {
-	struct buf file = { 0 };
+	SCOPED_BUF file = { 0 };
 	struct buf why = { 0 };
 
 	out->count = 0;
@@ -26,7 +26,6 @@ void sealed_read_identities(struct age_keys *out)
 	input_read(option_text(OPT_IDENTITY), KEY_FILE_BYTES_MOST, &file);
 	if (!age_parse_identities(buf_bytes(&file), out, &why))
 		quit(EXIT_USAGE, "--identity: %s", buf_text(&why));
-	buf_free(&file);
 }
 
 static void on_sealed_failure(struct age_input *in, enum err e, const char *why)
@@ -70,8 +69,8 @@ static bool is_list_of_keys(const char *text)
 /* The file of the secret keys will do too, as for age -e -i. */
 static bool read_recipients_file(const char *path, struct buf *why)
 {
-	struct buf file = { 0 };
-	struct buf ignored = { 0 };
+	SCOPED_BUF file = { 0 };
+	SCOPED_BUF ignored = { 0 };
 	bool is_good;
 
 	input_read(path, KEY_FILE_BYTES_MOST, &file);
@@ -80,8 +79,6 @@ static bool read_recipients_file(const char *path, struct buf *why)
 		age_recipients_of(&recipients, &recipients);
 	else
 		is_good = age_parse_recipients_file(buf_bytes(&file), &recipients, why);
-	buf_free(&ignored);
-	buf_free(&file);
 	return is_good;
 }
 
@@ -89,7 +86,7 @@ void sealed_read_recipients(void)
 {
 	const char *text = option_given(OPT_RECIPIENTS) ? option_text(OPT_RECIPIENTS) : NULL;
 	struct age_stream trial = { 0 };
-	struct buf header = { 0 };
+	SCOPED_BUF header = { 0 };
 	struct buf why = { 0 };
 
 	if (text == NULL)
@@ -105,7 +102,6 @@ void sealed_read_recipients(void)
 		quit(
 		    EXIT_USAGE, "--recipients: one of the keys is insecure and would not protect the backup");
 	age_stream_fini(&trial);
-	buf_free(&header);
 }
 
 static void write_sealed_piece(struct sealed_output *s, struct draft *d, struct bytes piece, bool is_last)

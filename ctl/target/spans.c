@@ -18,7 +18,7 @@ struct span_report {
 /* The name of a file need not be UTF-8. */
 static void note_span_problem(struct span_report *r, const char *text)
 {
-	char *ascii = xstrdup(text);
+	SCOPED_TEXT ascii = xstrdup(text);
 
 	for (char *c = ascii; *c != '\0'; c++)
 		if (*c < ' ' || *c > '~')
@@ -26,15 +26,13 @@ static void note_span_problem(struct span_report *r, const char *text)
 	if (json_object_get(r->problems, ascii) == NULL)
 		remark("%s", ascii);
 	json_object_set(r->problems, ascii, json_true());
-	free(ascii);
 }
 
 static void note_foreign_target_file(void *arg, const char *name)
 {
-	char *text = xasprintf("%s: ignored, because it does not belong to this backup", name);
+	SCOPED_TEXT text = xasprintf("%s: ignored, because it does not belong to this backup", name);
 
 	note_span_problem(arg, text);
-	free(text);
 }
 
 static void on_span_remark(struct playback *p, const char *text)
