@@ -206,7 +206,7 @@ static enum err posix_write(struct disk_file *f, uint64_t offset, struct bytes f
 		if (n == -1)
 			return fail_file_call("write", f);
 		offset += (uint64_t)n;
-		from = bytes_of(from.data + n, from.size - (size_t)n);
+		from = bytes_from(from, (size_t)n);
 	}
 	return ERR_OK;
 }

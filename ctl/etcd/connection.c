@@ -310,7 +310,7 @@ bool connection_write(struct connection *c, struct bytes data, struct buf *why)
 		n = c->ssl != NULL ? SSL_write(c->ssl, data.data, (int)data.size)
 				   : write(c->fd, data.data, data.size);
 		if (n > 0)
-			data = bytes_of(data.data + n, data.size - (size_t)n);
+			data = bytes_from(data, (size_t)n);
 		else if (!await_transfer(c, n, deadline, why))
 			return false;
 	}

@@ -65,7 +65,7 @@ static int read_for_openssl(BIO *bio, char *to, int size)
 	} else {
 		n = in->size < (size_t)size ? (ssize_t)in->size : size;
 		memcpy(to, in->data, (size_t)n);
-		*in = bytes_of(in->data + n, in->size - (size_t)n);
+		*in = bytes_from(*in, (size_t)n);
 	}
 	BIO_clear_retry_flags(bio);
 	if (n == -1 && (errno == EAGAIN || errno == EINTR))

@@ -3,14 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-static struct bytes trim_item(struct bytes b)
-{
-	while (b.size > 0 && strchr(" \t", b.data[0]) != NULL)
-		b = bytes_of(b.data + 1, b.size - 1);
-	while (b.size > 0 && strchr(" \t", b.data[b.size - 1]) != NULL)
-		b.size--;
-	return b;
-}
+#include "common/text/text.h"
 
 static void add_to_list(struct member_list *l, struct bytes id, struct bytes peer)
 {
@@ -20,13 +13,8 @@ static void add_to_list(struct member_list *l, struct bytes id, struct bytes pee
 
 static bool parse_item(struct member_list *l, struct bytes item)
 {
-	const uint8_t *equals = memchr(item.data, '=', item.size);
-	struct bytes id, peer;
+	const struct bytes id = text_trim(bytes_cut(&item, '=')), peer = text_trim(item);
 
-	if (equals == NULL)
-		return false;
-	id = trim_item(bytes_of(item.data, (size_t)(equals - item.data)));
-	peer = trim_item(bytes_of(equals + 1, item.size - (size_t)(equals - item.data) - 1));
 	if (id.size == 0 || peer.size == 0 || l->count == RAFT_MEMBERS_MAX)
 		return false;
 	add_to_list(l, id, peer);
@@ -46,17 +34,12 @@ static void sort_nodes(struct member_list *l)
 
 bool member_list_parse(struct member_list *out, struct bytes text)
 {
-	struct bytes left = trim_item(text);
+	struct bytes left = text_trim(text);
 
 	*out = (struct member_list){ 0 };
-	while (left.size > 0) {
-		const uint8_t *comma = memchr(left.data, ',', left.size);
-		size_t size = comma == NULL ? left.size : (size_t)(comma - left.data);
-
-		if (!parse_item(out, bytes_of(left.data, size)))
+	while (left.size > 0)
+		if (!parse_item(out, bytes_cut(&left, ',')))
 			return false;
-		left = comma == NULL ? (struct bytes){ NULL, 0 } : bytes_of(comma + 1, left.size - size - 1);
-	}
 	sort_nodes(out);
 	return true;
 }
