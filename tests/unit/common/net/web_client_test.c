@@ -31,8 +31,8 @@ static int start_server(void **)
 
 	web_client_init();
 	listener = socket(AF_INET, SOCK_STREAM, 0);
-	if (bind(listener, (struct sockaddr *)&address, size) == -1 || listen(listener, 8) == -1 ||
-	    getsockname(listener, (struct sockaddr *)&address, &size) == -1)
+	if (listener == -1 || bind(listener, (struct sockaddr *)&address, size) == -1 ||
+	    listen(listener, 8) == -1 || getsockname(listener, (struct sockaddr *)&address, &size) == -1)
 		return -1;
 	server_url = xasprintf("http://127.0.0.1:%u/", ntohs(address.sin_port));
 	setenv("no_proxy", "", 1);
