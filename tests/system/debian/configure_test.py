@@ -150,7 +150,7 @@ def test_a_function_that_has_changed_since_the_training_is_compiled(tree, tmp_pa
 
 def test_the_profile_does_no_harm_under_other_flags(tree):
     """The first file once crashed the compiler."""
-    objects = " ".join(f"build/obj/{name}.o" for name in ("worker/consensus/clients/ranking", "common/mem", "common/rope", "common/wire"))
+    objects = " ".join(f"build/obj/{name}.o" for name in ("worker/consensus/clients/ranking", "common/mem", "common/buf", "common/wire"))
     for flags in "-g0", "-O1 -D_FORTIFY_SOURCE=0", "-O3 -D_FORTIFY_SOURCE=3 -fno-builtin":
         output_of(tree, f"./configure --enable-pgo CFLAGS='{flags} -ffat-lto-objects' && make {objects}")
 
