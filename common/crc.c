@@ -1,5 +1,4 @@
 #include <pthread.h>
-#include <stdbool.h>
 #include <string.h>
 #if defined(__aarch64__)
 #include <sys/auxv.h>

@@ -29,7 +29,7 @@ void *xcalloc(size_t count, size_t size)
 	size_t bytes;
 	void *p;
 
-	if (__builtin_mul_overflow(count, size, &bytes) || bytes > THREAD_CACHE_BYTES_MAX)
+	if (ckd_mul(&bytes, count, size) || bytes > THREAD_CACHE_BYTES_MAX)
 		return must_allocate(calloc(count, size));
 	p = xmalloc(bytes);
 	/* Without this the compiler turns the two calls into calloc(). */

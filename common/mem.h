@@ -2,7 +2,8 @@
 #define COMMON_MEM_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
+#include <stdckdint.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>

@@ -1,7 +1,6 @@
 #ifndef COMMON_THRESHOLD_H
 #define COMMON_THRESHOLD_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdlib.h>
 

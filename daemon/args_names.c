@@ -20,8 +20,8 @@ static const struct other_name variables[] = {
 #undef VARIABLE
 };
 
-#define FLAG_COUNT (sizeof(flags) / sizeof(flags[0]))
-#define VARIABLE_COUNT (sizeof(variables) / sizeof(variables[0]))
+#define FLAG_COUNT countof(flags)
+#define VARIABLE_COUNT countof(variables)
 
 static const struct command commands[] = {
 	{ "c", "config", "PATH", ARGS_RUN,
@@ -62,7 +62,7 @@ static const struct command commands[] = {
 	{ "V", "", NULL, ARGS_BUILD, "print the version and build details" },
 };
 
-#define COMMAND_COUNT (sizeof(commands) / sizeof(commands[0]))
+#define COMMAND_COUNT countof(commands)
 
 char *names_plain(const char *text)
 {

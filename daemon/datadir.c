@@ -144,7 +144,7 @@ static bool is_companion_file(const char *name)
 		"*.log", "logs", "nohup.out", "*.pid", "*.sock", "*.backup", "backups" /* output */
 	};
 
-	for (size_t i = 0; i < sizeof(patterns) / sizeof(patterns[0]); i++)
+	for (size_t i = 0; i < countof(patterns); i++)
 		if (fnmatch(patterns[i], name, FNM_CASEFOLD) == 0)
 			return true;
 	return false;
@@ -156,7 +156,7 @@ static bool is_foreign_login_file(const char *path, const char *name, const stru
 	static const char *const names[] = { ".ssh", ".profile", ".bashrc", ".bash_profile", ".zshrc" };
 	struct stat st;
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if (strcmp(name, names[i]) == 0)
 			return stat(path, &st) == 0 && st.st_uid != u->uid;
 	return false;

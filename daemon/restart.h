@@ -1,8 +1,6 @@
 #ifndef DAEMON_RESTART_H
 #define DAEMON_RESTART_H
 
-#include <stdbool.h>
-
 #include "common/clock.h"
 
 /*

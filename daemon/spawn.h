@@ -1,7 +1,6 @@
 #ifndef DAEMON_SPAWN_H
 #define DAEMON_SPAWN_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

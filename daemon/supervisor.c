@@ -358,7 +358,7 @@ static bool is_permanent(int status)
 {
 	static const int codes[] = { EX_CANTCREAT, EX_IOERR, EX_TEMPFAIL, EX_NOPERM, EX_CONFIG };
 
-	for (size_t i = 0; i < sizeof(codes) / sizeof(codes[0]); i++)
+	for (size_t i = 0; i < countof(codes); i++)
 		if (WIFEXITED(status) && WEXITSTATUS(status) == codes[i])
 			return true;
 	return false;
@@ -580,7 +580,7 @@ int supervise(struct conf *conf, char **argv)
 	close_node(&s);
 	loop_timer_free(s.check);
 	key_upkeep_fini(&s.keys);
-	for (size_t i = 0; i < sizeof(signals) / sizeof(signals[0]); i++)
+	for (size_t i = 0; i < countof(signals); i++)
 		loop_signal_free(signals[i]);
 	loop_free(s.loop);
 	if (s.lingers)

@@ -1,7 +1,6 @@
 #ifndef DAEMON_USER_H
 #define DAEMON_USER_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 /*

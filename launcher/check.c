@@ -77,7 +77,7 @@ static void report_line(struct report *r, const char *line)
 	const char *bracket = strchr(line, ']'), *kind = "problem", *text = line;
 	char *finding;
 
-	for (size_t i = 0; text == line && bracket != NULL && i < sizeof(marks) / sizeof(marks[0]); i++)
+	for (size_t i = 0; text == line && bracket != NULL && i < countof(marks); i++)
 		if (bytes_begins(bytes_text(bracket), bytes_text(marks[i].mark))) {
 			kind = marks[i].kind;
 			text = bracket + strlen(marks[i].mark);

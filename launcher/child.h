@@ -1,7 +1,6 @@
 #ifndef LAUNCHER_CHILD_H
 #define LAUNCHER_CHILD_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* As fork(), but the child ends with this process, and a failure ends this process. */

@@ -30,7 +30,7 @@ bool go_parse_integer(const char *text, int64_t *out)
 
 		if (digit == NULL)
 			return false;
-		if (__builtin_mul_overflow(n, base, &n) || __builtin_add_overflow(n, digit - digits, &n))
+		if (ckd_mul(&n, n, base) || ckd_add(&n, n, digit - digits))
 			n = INT64_MAX;
 		if (at[1] == '\0')
 			break;

@@ -1,7 +1,6 @@
 #ifndef LAUNCHER_GO_VALUES_H
 #define LAUNCHER_GO_VALUES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Values as Go's package flag reads them. What is too large counts as the largest. */

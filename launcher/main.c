@@ -37,7 +37,7 @@ static bool only_asks(const struct settings *s)
 {
 	static const char *const questions[] = { "--print", "--T", "--test", "--t", "--help", "--version" };
 
-	for (size_t q = 0; q < sizeof(questions) / sizeof(questions[0]); q++)
+	for (size_t q = 0; q < countof(questions); q++)
 		if (has_own_flag(s, questions[q]))
 			return true;
 	return false;

@@ -50,7 +50,7 @@ static void print_flag_table(const struct markup *m)
 	SCOPED_BUF usage = { 0 };
 
 	fputs(m->head, stdout);
-	for (size_t i = 0; i < sizeof(paragraphs) / sizeof(paragraphs[0]); i++)
+	for (size_t i = 0; i < countof(paragraphs); i++)
 		print_marked_up(m, m->paragraph, paragraphs[i]);
 	for (enum flag_id id = 0; id < FLAG_COUNT; id++) {
 		const struct etcd_flag *f = &etcd_flags[id];

@@ -1,8 +1,6 @@
 #ifndef LAUNCHER_MANUAL_H
 #define LAUNCHER_MANUAL_H
 
-#include <stdbool.h>
-
 /* Prints what the flag h, help, version or manual asks for. Returns false for any other name. */
 bool manual_print_for_flag(const char *name);
 

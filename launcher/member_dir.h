@@ -1,8 +1,6 @@
 #ifndef LAUNCHER_MEMBER_DIR_H
 #define LAUNCHER_MEMBER_DIR_H
 
-#include <stdbool.h>
-
 /* etcd's data directory. The node's own lies below member/, because installers copy and remove only that. */
 #define MEMBER_DIR_NODE "member/holdfast"
 

@@ -89,7 +89,7 @@ static const struct peer_check {
 	{ FLAG_PEER_CERT_ALLOWED_CN, "peer-tls-allowed-cn" },
 	{ FLAG_PEER_CERT_ALLOWED_HOSTNAME, "peer-tls-allowed-hostname" },
 };
-#define PEER_CHECKS_END (peer_checks + sizeof(peer_checks) / sizeof(peer_checks[0]))
+#define PEER_CHECKS_END (peer_checks + countof(peer_checks))
 
 /* NULL if none is given. */
 static const char *find_peer_check(const struct settings *s)

@@ -69,7 +69,7 @@ static const char *normalize_bool(const char *value)
 	static const char *const words[] = { "false", "true", "f", "t", "0", "1", "no", "yes", "n", "y",
 		"off", "on" };
 
-	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+	for (size_t i = 0; i < countof(words); i++)
 		if (strcasecmp(value, words[i]) == 0)
 			return words[i % 2];
 	return NULL;

@@ -69,7 +69,7 @@ static void refuse_host_modules(void)
 /* OpenSSL knows only the path of the system that has built it. */
 static void find_host_authorities(void)
 {
-	for (size_t i = 0; i < sizeof(authority_bundles) / sizeof(authority_bundles[0]); i++)
+	for (size_t i = 0; i < countof(authority_bundles); i++)
 		if (access(authority_bundles[i], R_OK) == 0) {
 			setenv("SSL_CERT_FILE", authority_bundles[i], 0);
 			return;
@@ -91,7 +91,7 @@ int main(int argc, char **argv)
 	/* The program etcd keeps its command line when it becomes holdfastd. */
 	if (getenv(LAUNCHER_VARIABLE "_0") != NULL)
 		return daemon_main(argc, argv);
-	for (size_t i = 0; i < sizeof(programs) / sizeof(programs[0]); i++)
+	for (size_t i = 0; i < countof(programs); i++)
 		if (is_called(programs[i].name))
 			return programs[i].run(argc, argv);
 	errx(EX_USAGE, "this file acts by its name; call it etcd, holdfastd or holdfastctl, or make a link "

@@ -3,6 +3,7 @@
  * result back.
  */
 #include <inttypes.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -72,7 +73,7 @@ static void print_limit_row(const struct limit_row *row)
 
 static void print_limit_tables(void)
 {
-	for (size_t i = 0; i < sizeof(limit_rows) / sizeof(limit_rows[0]); i++) {
+	for (size_t i = 0; i < countof(limit_rows); i++) {
 		if (limit_rows[i].heading == NULL)
 			print_limit_row(&limit_rows[i]);
 		else

@@ -79,7 +79,7 @@ static const char *type_text(const char *type)
 		{ "follower", "One of as-documented, forward, redirect" },
 	};
 
-	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+	for (size_t i = 0; i < countof(texts); i++)
 		if (strcmp(texts[i][0], type) == 0)
 			return texts[i][1];
 	return type;
@@ -241,7 +241,7 @@ static void print_other_names(bool wanted_flags)
 #undef VARIABLE
 	};
 
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+	for (size_t i = 0; i < countof(rows); i++)
 		if (rows[i].flag == wanted_flags)
 			print_other_name(&rows[i].name, wanted_flags);
 }

@@ -373,7 +373,7 @@ int worker_status(enum err e)
 
 	if (e == ERR_DAMAGED && disk_in_doubt())
 		return EX_OSERR;
-	for (size_t i = 0; i < sizeof(lasting) / sizeof(lasting[0]); i++) {
+	for (size_t i = 0; i < countof(lasting); i++) {
 		if (lasting[i].err == e)
 			return lasting[i].status;
 	}

@@ -171,7 +171,7 @@ void conf_free(struct conf *c)
 unsigned conf_distance(const char *a, const char *b)
 {
 	unsigned lines[3][128]; /* of the last three letters of a */
-	size_t size = strnlen(b, sizeof(lines[0]) / sizeof(lines[0][0]) - 1), i;
+	size_t size = strnlen(b, countof(lines[0]) - 1), i;
 
 	for (unsigned j = 0; j <= size; j++)
 		lines[0][j] = j;

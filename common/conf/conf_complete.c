@@ -525,7 +525,7 @@ static enum err check_tls_options(const struct conf *c, struct buf *why)
 		    "set it together with [cluster] tls_key" },
 	};
 
-	for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
+	for (size_t i = 0; i < countof(rules); i++)
 		if (rules[i].wrong)
 			return conf_refuse(
 			    c, why, rules[i].section, rules[i].name, "%s", etcd_words_of(rules[i].why).text);

@@ -57,7 +57,7 @@ bool conf_means_off(const char *text)
 	static const char *const words[] = { "off", "no", "none", NEVER, "false", "disable", "disabled",
 		"unlimited" };
 
-	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+	for (size_t i = 0; i < countof(words); i++)
 		if (strcasecmp(text, words[i]) == 0)
 			return true;
 	return false;

@@ -25,7 +25,7 @@ static const struct s3_setting {
 #include "common/conf/s3_profile.def"
 #undef SETTING
 };
-#define SETTINGS (sizeof(s3_settings) / sizeof(s3_settings[0]))
+#define SETTINGS countof(s3_settings)
 
 /* The ways to keys that only AWS's own tools know. */
 static const char *const unserved_settings[] = { "sso_session", "sso_start_url", "sso_account_id",
@@ -379,7 +379,7 @@ static void choose_encryption(struct s3_profile *p)
 		{ "", "" } };
 	const char *chosen = NULL;
 
-	for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+	for (size_t i = 0; i < countof(words); i++)
 		if (text_is(bytes_of_setting(p->encryption), words[i][0]))
 			chosen = words[i][1];
 	if (chosen == NULL)

@@ -143,7 +143,7 @@ static bool find_exposed_listener(const struct patient *p, bool with_tls, struct
 {
 	static const char *const sections[] = { "http", "consul" };
 
-	for (size_t i = 0; i < sizeof(sections) / sizeof(sections[0]); i++) {
+	for (size_t i = 0; i < countof(sections); i++) {
 		const char *listen = patient_option(p, sections[i], "listen");
 
 		for (struct bytes list = bytes_text(listen != NULL ? listen : ""), address;

@@ -24,7 +24,7 @@ static const char *const needed_options[][2] = { { "audit", "required" }, { "bac
 
 bool evidence_needs_option(struct bytes section, struct bytes name)
 {
-	for (size_t i = 0; i < sizeof(needed_options) / sizeof(needed_options[0]); i++)
+	for (size_t i = 0; i < countof(needed_options); i++)
 		if (bytes_equal(section, bytes_text(needed_options[i][0])) &&
 		    bytes_equal(name, bytes_text(needed_options[i][1])))
 			return true;

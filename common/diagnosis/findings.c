@@ -25,7 +25,7 @@ static enum finding kind_of_finding(const json_t *finding)
 {
 	enum finding kind = 0;
 
-	while (kind < sizeof(kinds) / sizeof(kinds[0]) && !finding_is(finding, kind))
+	while (kind < countof(kinds) && !finding_is(finding, kind))
 		kind++;
 	return kind;
 }

@@ -1,8 +1,6 @@
 #ifndef COMMON_DIAGNOSIS_SERIES_H
 #define COMMON_DIAGNOSIS_SERIES_H
 
-#include <stdbool.h>
-
 /* Reads an answer of /metrics. The text may be NULL. */
 
 /* The value of a series, named with its labels as the node writes them. NAN if there is none, so comparisons are false. */

@@ -25,7 +25,7 @@ struct ipc_shortcut {
 
 bool ipc_shortcut_is_tested(const char *version)
 {
-	for (size_t i = 0; i < sizeof(tested_versions) / sizeof(tested_versions[0]); i++)
+	for (size_t i = 0; i < countof(tested_versions); i++)
 		if (strcmp(version, tested_versions[i]) == 0)
 			return true;
 	return false;

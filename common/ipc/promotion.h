@@ -1,8 +1,6 @@
 #ifndef COMMON_IPC_PROMOTION_H
 #define COMMON_IPC_PROMOTION_H
 
-#include <stdbool.h>
-
 /*
  * Where `holdfastd --promote` meets the standby: a socket in the data directory, which only its user and root can enter. The
  * client sends a byte that is 1 for --force, and may add one that is 1 if it understands news. A reply is a byte and a text. That byte is

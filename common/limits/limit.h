@@ -1,7 +1,6 @@
 #ifndef COMMON_LIMITS_LIMIT_H
 #define COMMON_LIMITS_LIMIT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/param.h>
 

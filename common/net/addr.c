@@ -285,7 +285,7 @@ bool endpoint_parse(struct bytes text, struct endpoint *out)
 	/* First, because "unix:8080" is a host with a port. */
 	if (addr_parse(text, &out->addr))
 		return true;
-	for (size_t i = 0; i < sizeof(schemes) / sizeof(schemes[0]); i++) {
+	for (size_t i = 0; i < countof(schemes); i++) {
 		struct bytes prefix = bytes_text(schemes[i].prefix);
 
 		if (!bytes_begins(text, prefix))

@@ -1,7 +1,6 @@
 #ifndef COMMON_NET_BYTE_STREAM_H
 #define COMMON_NET_BYTE_STREAM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 #include <sys/uio.h>

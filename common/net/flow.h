@@ -3,7 +3,6 @@
 
 #include <endian.h>
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

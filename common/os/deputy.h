@@ -1,8 +1,6 @@
 #ifndef COMMON_OS_DEPUTY_H
 #define COMMON_OS_DEPUTY_H
 
-#include <stdbool.h>
-
 #include "common/os/loop.h"
 
 /*

@@ -2,7 +2,6 @@
 #define COMMON_OS_DISK_H
 
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #include "common/err.h"
 #include "common/buf.h"

@@ -1,7 +1,6 @@
 #ifndef COMMON_OS_LANE_H
 #define COMMON_OS_LANE_H
 
-#include <stdbool.h>
 #include <sys/queue.h>
 
 #include "common/clock.h"

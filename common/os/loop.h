@@ -1,8 +1,6 @@
 #ifndef COMMON_OS_LOOP_H
 #define COMMON_OS_LOOP_H
 
-#include <stdbool.h>
-
 #include "common/clock.h"
 
 /*

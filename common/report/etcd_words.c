@@ -1,13 +1,14 @@
 #include "common/report/etcd_words.h"
 
 #include <ctype.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
 
 #define FLAG_BYTES_MAX 128
-#define END_OF(table) ((table) + sizeof(table) / sizeof((table)[0]))
+#define END_OF(table) ((table) + countof(table))
 
 static const struct option_name {
 	const char *section, *name, *flags;

@@ -2,7 +2,6 @@
 #define COMMON_REPORT_ETCD_WORDS_H
 
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Whoever has started the program etcd knows its flags and its unit, and not holdfastd's. */

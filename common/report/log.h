@@ -1,7 +1,6 @@
 #ifndef COMMON_REPORT_LOG_H
 #define COMMON_REPORT_LOG_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

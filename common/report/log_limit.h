@@ -1,8 +1,6 @@
 #ifndef COMMON_REPORT_LOG_LIMIT_H
 #define COMMON_REPORT_LOG_LIMIT_H
 
-#include <stdbool.h>
-
 #include "common/clock.h"
 
 /* Limits one kind of log line, so that it can't fill the log. */

@@ -64,7 +64,7 @@ static const struct metric_row rows[] = {
 #undef METRIC
 };
 
-#define ROW_COUNT (sizeof(rows) / sizeof(rows[0]))
+#define ROW_COUNT countof(rows)
 #define US ((uint64_t)1000)
 #define MS (1000 * US)
 
@@ -263,7 +263,7 @@ void metric_slot_name(struct metric_board *b, unsigned slot, enum metric_process
 static void clear_memory_slot(struct memory_slot *a)
 {
 	a->total = 0;
-	for (size_t i = 0; i < sizeof(a->clients) / sizeof(a->clients[0]); i++)
+	for (size_t i = 0; i < countof(a->clients); i++)
 		a->clients[i] = 0;
 }
 

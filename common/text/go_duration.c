@@ -19,7 +19,7 @@ static int64_t parse_duration_unit(struct bytes text, size_t *at)
 
 	while (*at < text.size && text.data[*at] != '.' && !is_digit_at(text, *at))
 		++*at;
-	for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
+	for (size_t i = 0; i < countof(units); i++)
 		if (bytes_equal(bytes_between(text, begin, *at), bytes_text(units[i].name)))
 			return units[i].ns;
 	return 0;

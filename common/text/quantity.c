@@ -61,8 +61,7 @@ bool quantity_parse_count(struct bytes text, uint64_t *out)
 	if (digits.size == 0 || text.size > 0)
 		return false;
 	for (size_t i = 0; i < digits.size; i++)
-		if (__builtin_mul_overflow(value, 10, &value) ||
-		    __builtin_add_overflow(value, digits.data[i] - '0', &value))
+		if (ckd_mul(&value, value, 10) || ckd_add(&value, value, digits.data[i] - '0'))
 			return false;
 	*out = value;
 	return true;
@@ -101,8 +100,7 @@ static bool add_amount(const struct amount *a, uint64_t factor, uint64_t *sum)
 	/* From the last digit to the first, which is exact without floating point. */
 	for (size_t i = a->fraction.size; i-- > 0;)
 		part = (part + (uint64_t)(a->fraction.data[i] - '0') * factor) / 10;
-	return !__builtin_mul_overflow(a->whole, factor, &whole) &&
-	       !__builtin_add_overflow(*sum, whole, sum) && !__builtin_add_overflow(*sum, part, sum);
+	return !ckd_mul(&whole, a->whole, factor) && !ckd_add(sum, *sum, whole) && !ckd_add(sum, *sum, part);
 }
 
 bool quantity_parse_ns(struct bytes text, uint64_t *out)

@@ -27,8 +27,7 @@ bool text_number(struct bytes text, uint64_t *out)
 	for (size_t i = 0; i < text.size; i++) {
 		unsigned digit = (unsigned)text.data[i] - '0';
 
-		if (digit > 9 || __builtin_mul_overflow(value, 10, &value) ||
-		    __builtin_add_overflow(value, digit, &value))
+		if (digit > 9 || ckd_mul(&value, value, 10) || ckd_add(&value, value, digit))
 			return false;
 	}
 	*out = value;

@@ -32,7 +32,7 @@ struct chain_search {
 
 static bool is_relaxed(int verdict)
 {
-	for (size_t i = 0; i < sizeof(relaxations) / sizeof(relaxations[0]); i++)
+	for (size_t i = 0; i < countof(relaxations); i++)
 		if (relaxations[i] == verdict)
 			return true;
 	return false;

@@ -2,7 +2,6 @@
 #define COMMON_TLS_CHAIN_H
 
 #include <openssl/x509.h>
-#include <stdbool.h>
 
 /*
  * Common recipes make certificates that etcd accepts and OpenSSL refuses, and their holders would be locked out after a

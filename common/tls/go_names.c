@@ -2,7 +2,6 @@
 
 #include <ctype.h>
 #include <openssl/x509v3.h>
-#include <stdbool.h>
 #include <string.h>
 #include <strings.h>
 

@@ -2,7 +2,6 @@
 #define COMMON_TLS_GO_RULES_H
 
 #include <openssl/x509.h>
-#include <stdbool.h>
 
 /*
  * Where etcd mode takes a chain that OpenSSL refuses (chain.h), it must not take one that etcd refuses too. So these are the

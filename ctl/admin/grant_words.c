@@ -131,7 +131,7 @@ static bool encloses_names(const json_t *outer, const json_t *inner)
 	SCOPED_BUF prefix = { 0 }, ours = { 0 }, theirs = { 0 };
 	bool is_within = doc_bytes(outer, "prefix", &prefix), is_same = true;
 
-	for (size_t i = 0; i < sizeof(bounds) / sizeof(bounds[0]); i++) {
+	for (size_t i = 0; i < countof(bounds); i++) {
 		const bool has = doc_bytes(inner, bounds[i], &theirs);
 
 		is_within &= !has || bytes_begins(buf_bytes(&theirs), buf_bytes(&prefix));

@@ -53,7 +53,7 @@ static void measure_sites(const struct census *c, long long seconds, struct trip
 /* The figures that add up. The longest wait does not. */
 static const char *const client_sums[] = { "work_us", "requests", "bytes", "answers", "wait_us",
 	"held_bytes" };
-#define CLIENT_SUMS (sizeof(client_sums) / sizeof(client_sums[0]))
+#define CLIENT_SUMS countof(client_sums)
 
 static void add_client_figures(json_t *to, const json_t *more)
 {

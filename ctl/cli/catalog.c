@@ -27,7 +27,7 @@ const struct command *catalog_find_command(char ***words)
 
 	if (first == NULL)
 		return NULL;
-	for (size_t i = 0; i < sizeof(aliases) / sizeof(aliases[0]); i++)
+	for (size_t i = 0; i < countof(aliases); i++)
 		if (strcmp(first, aliases[i].word) == 0)
 			name = aliases[i].command;
 	for (const struct command *c = commands; c->name != NULL; c++) {

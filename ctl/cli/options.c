@@ -97,7 +97,7 @@ static char *spell_time(const char *text, const char *origin)
 
 	if (ms == 0)
 		return xstrdup("0s");
-	for (size_t n = 0; n < sizeof(units) / sizeof(units[0]); n++)
+	for (size_t n = 0; n < countof(units); n++)
 		if (text[0] != '0' && strcmp(unit, units[n].name) == 0)
 			return xstrdup(text);
 	while (ms % units[i].ms != 0)

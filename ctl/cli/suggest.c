@@ -66,7 +66,7 @@ static const struct name_list *study_typed_line(const struct typed_line *line)
 		enum option_id id;
 
 		if (word[0] != '-' || word[1] == '\0') {
-			if (count == sizeof(plain) / sizeof(plain[0]) - 1)
+			if (count == countof(plain) - 1)
 				return NULL;
 			plain[count++] = line->words[i];
 			continue;

@@ -1,8 +1,6 @@
 #ifndef CTL_CLIENT_BEARER_H
 #define CTL_CLIENT_BEARER_H
 
-#include <stdbool.h>
-
 /* The token of this command: the one that a flag, a variable or a file gives (credentials.h), or else that of sign_in.h. */
 
 bool bearer_is_given(void);

@@ -1,8 +1,6 @@
 #ifndef CTL_CLIENT_CLUSTER_H
 #define CTL_CLIENT_CLUSTER_H
 
-#include <stdbool.h>
-
 /* The cluster in which the command began. Revisions, leases and tokens mean nothing in any other. */
 
 #define CLUSTER_HEADER "Holdfast-Cluster"

@@ -242,7 +242,7 @@ static json_t *find_current_sign_in(const json_t *all)
 	static const char *const binding[] = { "endpoints", "ca", "cluster" };
 	json_t *stored = find_bound_sign_in(all);
 
-	for (size_t i = 0; i < sizeof(binding) / sizeof(binding[0]); i++)
+	for (size_t i = 0; i < countof(binding); i++)
 		if (!json_equal(
 			json_object_get(stored, binding[i]), json_object_get(current.sign_in, binding[i])))
 			return NULL;

@@ -204,7 +204,7 @@ static void set_message(struct trip_inside *in, struct query *q)
 
 	for (size_t at = 0; at < q->headers.size; at += strlen(headers + at) + 1)
 		in->headers = curl_slist_append(in->headers, headers + at);
-	for (size_t i = 0; i < sizeof(always) / sizeof(always[0]); i++)
+	for (size_t i = 0; i < countof(always); i++)
 		in->headers = curl_slist_append(in->headers, always[i]);
 	curl_easy_setopt(in->easy, CURLOPT_HTTPHEADER, in->headers);
 	curl_easy_setopt(in->easy, CURLOPT_USERAGENT, "holdfastctl/" PACKAGE_VERSION);

@@ -219,7 +219,7 @@ static int run_backup_dismissal(const char *path)
 	static const enum option_id others[] = { OPT_CHECK, OPT_VERIFY, OPT_LIST, OPT_FROM_ETCD,
 		OPT_RECIPIENTS };
 
-	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+	for (size_t i = 0; i < countof(others); i++)
 		option_exclude(OPT_DISMISS, others[i]);
 	if (path != NULL)
 		quit(EXIT_USAGE, "--dismiss takes no FILE");

@@ -1,8 +1,6 @@
 #ifndef CTL_DATA_EXPORT_TARGET_H
 #define CTL_DATA_EXPORT_TARGET_H
 
-#include <stdbool.h>
-
 /* What the arguments of export mean. Borrows them. */
 struct export_target {
 	const char *prefix;

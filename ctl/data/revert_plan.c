@@ -127,7 +127,7 @@ static json_t *make_restoring_put(const json_t *old)
 	doc_bytes(old, "value", &value);
 	doc_set_base64(put, "value", buf_bytes(&value));
 	buf_free(&value);
-	for (size_t i = 0; i < sizeof(kept) / sizeof(kept[0]); i++)
+	for (size_t i = 0; i < countof(kept); i++)
 		if (doc_has(old, kept[i]))
 			json_object_set(put, kept[i], json_object_get(old, kept[i]));
 	return json_pack("{so}", "put", put);
@@ -189,7 +189,7 @@ static bool are_records_alike(const json_t *a, const json_t *b)
 
 	if (a == NULL || b == NULL)
 		return a == b;
-	for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++) {
+	for (size_t i = 0; i < countof(members); i++) {
 		const json_t *ours = json_object_get(a, members[i]), *theirs = json_object_get(b, members[i]);
 
 		if (ours != theirs && !json_equal(ours, theirs))

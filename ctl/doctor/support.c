@@ -79,7 +79,7 @@ static void fill_bundle(struct bundle *b)
 	for (const struct site *s = c->sites; s < c->sites + c->count; s++)
 		if (s->status == NULL)
 			note_missing(b, s->name, "everything", site_problem(s));
-	for (size_t i = 0; i < sizeof(exhibits) / sizeof(exhibits[0]); i++)
+	for (size_t i = 0; i < countof(exhibits); i++)
 		collect_exhibit(b, c, exhibits[i].path, exhibits[i].file);
 	if (b->missing.size > 0)
 		add_to_bundle(b, NULL, "missing.txt", buf_bytes(&b->missing));

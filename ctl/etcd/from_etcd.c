@@ -39,7 +39,7 @@ void from_etcd_check_options(void)
 
 	option_exclude(OPT_FROM_ETCD, OPT_VERIFY);
 	option_exclude(OPT_FROM_ETCD, OPT_LEVEL);
-	for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++)
+	for (size_t i = 0; i < countof(own); i++)
 		if (option_given(own[i]) && !option_given(OPT_FROM_ETCD))
 			quit(EXIT_USAGE, "--%s needs --from-etcd", option_rows[own[i]].name);
 }

@@ -256,7 +256,7 @@ struct rpc *rpc_start(
 		make_rpc_header("token", token),
 	};
 	const nghttp2_data_provider body = { .read_callback = on_rpc_request_wanted };
-	size_t count = sizeof(headers) / sizeof(headers[0]) - (token.size == 0);
+	size_t count = countof(headers) - (token.size == 0);
 	struct rpc *r = xcalloc(1, sizeof(*r));
 
 	r->stream = stream;

@@ -24,7 +24,7 @@ static bool note_entry_member(struct entry_members *m, const char *name, json_t 
 		*place = value;
 		return true;
 	}
-	for (size_t i = 0; i < sizeof(left_out) / sizeof(left_out[0]); i++)
+	for (size_t i = 0; i < countof(left_out); i++)
 		if (text_is(word, left_out[i]))
 			return true;
 	if (!text_is(word, "namespace") && !text_is(word, "partition")) {
@@ -60,7 +60,7 @@ static uint64_t undo_rounding(uint64_t flags)
 		{ 16210313421097357000U, 16210313421097356768U },
 	};
 
-	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
+	for (size_t i = 0; i < countof(known); i++)
 		if (flags == known[i].rounded)
 			return known[i].exact;
 	return flags;

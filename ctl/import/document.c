@@ -110,7 +110,7 @@ static bool check_is_no_answer(struct document_reader *r, struct bytes object)
 		{ "action", "node", "an etcd v2 response, but import reads only v3" },
 	};
 
-	for (size_t i = 0; r->named == ENTRY_BARE && i < sizeof(answers) / sizeof(answers[0]); i++)
+	for (size_t i = 0; r->named == ENTRY_BARE && i < countof(answers); i++)
 		if (has_json_member(object, answers[i][0]) && has_json_member(object, answers[i][1])) {
 			buf_printf(r->why, "it seems to be %s: %.*s" OR_AS_SETTINGS, answers[i][2],
 			    shown_size(object), (const char *)object.data);

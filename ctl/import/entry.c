@@ -34,7 +34,7 @@ static const struct {
 
 enum entry_form entry_form_of(struct bytes text)
 {
-	const size_t count = sizeof(distinctive_members) / sizeof(distinctive_members[0]);
+	const size_t count = countof(distinctive_members);
 	size_t first = count;
 
 	for (struct json_member m; json_next_member(&text, &m);)
@@ -49,10 +49,10 @@ static bool is_member_of_entries(struct bytes name)
 	static const char *const others[] = { "key", "value", "content_type", "content_type64", "lease",
 		"previous", "version", "Session", "namespace", "partition" };
 
-	for (size_t i = 0; i < sizeof(distinctive_members) / sizeof(distinctive_members[0]); i++)
+	for (size_t i = 0; i < countof(distinctive_members); i++)
 		if (text_is(name, distinctive_members[i].member))
 			return true;
-	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++)
+	for (size_t i = 0; i < countof(others); i++)
 		if (text_is(name, others[i]))
 			return true;
 	return false;

@@ -1,8 +1,6 @@
 #ifndef CTL_IO_CONFIRM_H
 #define CTL_IO_CONFIRM_H
 
-#include <stdbool.h>
-
 /*
  * The question before a step that cannot be taken back. Only a person is asked: standard input must be a terminal, and this
  * process must neither run in its background nor be part of a job of lock or run. The command must also have

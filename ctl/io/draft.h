@@ -1,7 +1,6 @@
 #ifndef CTL_IO_DRAFT_H
 #define CTL_IO_DRAFT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 

@@ -207,7 +207,7 @@ struct quantity quantity_duration(uint64_t ms)
 		    ms < 1000 ? (double)ms : (double)(ms - ms % 100) / 1000);
 		return q;
 	}
-	for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); ms %= units[i++].ms)
+	for (size_t i = 0; i < countof(units); ms %= units[i++].ms)
 		if (ms >= units[i].ms)
 			snprintf(q.text + strlen(q.text), sizeof(q.text) - strlen(q.text), "%" PRIu64 "%c",
 			    ms / units[i].ms, units[i].name);

@@ -1,5 +1,6 @@
 #include "ctl/io/typed.h"
 
+#include <stdcountof.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,7 +22,7 @@ static bool find_parent_of_wrapper(pid_t pid, pid_t *parent)
 		return false;
 	is_read = fgets(line, sizeof(line), f) != NULL;
 	(void)fclose(f);
-	for (size_t i = 0; is_read && i < sizeof(wrappers) / sizeof(wrappers[0]); i++) {
+	for (size_t i = 0; is_read && i < countof(wrappers); i++) {
 		const char *name = strstr(line, wrappers[i]);
 
 		if (name != NULL) {

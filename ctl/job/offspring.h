@@ -1,7 +1,6 @@
 #ifndef CTL_JOB_OFFSPRING_H
 #define CTL_JOB_OFFSPRING_H
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 /* The descendants of this process, in whatever group or session. Without /proc, none are found. */

@@ -2,7 +2,6 @@
 #define CTL_JOB_PROGRAM_H
 
 #include <signal.h>
-#include <stdbool.h>
 
 /* The user's CMD as a child process. It is killed if its parent dies. */
 struct program {

@@ -2,7 +2,6 @@
 #define CTL_JOB_SIGNALS_H
 
 #include <signal.h>
-#include <stdbool.h>
 
 /* The signals that would end holdfastctl, and that it can pass on instead. Ignored ones stay ignored, as under nohup. */
 

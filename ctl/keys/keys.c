@@ -22,7 +22,7 @@ static json_t *describe_value(struct trip *t, json_t *record)
 		{ "modify", "ETag" }, { "version", "Holdfast-Version" } };
 	SCOPED_BUF author = { 0 };
 
-	for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++) {
+	for (size_t i = 0; i < countof(numbers); i++) {
 		const char *text = trip_header(t, numbers[i][1]);
 
 		json_object_set_new(

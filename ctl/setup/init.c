@@ -131,7 +131,7 @@ static int update_existing_kit(const char *dir)
 	if (!files_exist(dir, CA_FOLDER))
 		quit(EXIT_USAGE, "usage: holdfastctl init [OPTION...] DIR HOST...; without hosts, DIR must "
 				 "be one that init created");
-	for (size_t i = 0; i < sizeof(for_new_kits) / sizeof(for_new_kits[0]); i++)
+	for (size_t i = 0; i < countof(for_new_kits); i++)
 		if (option_given(for_new_kits[i]))
 			quit(EXIT_USAGE, "--%s is for a new DIR; for this one, see holdfastctl cert",
 			    option_rows[for_new_kits[i]].name);

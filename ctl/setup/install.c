@@ -414,7 +414,7 @@ static void check_install_options(void)
 
 	option_exclude(OPT_SET_ASIDE, OPT_KEEP_DATA);
 	option_exclude(OPT_RESTORE, OPT_KEEP_DATA);
-	for (size_t i = 0; i < sizeof(of_restore) / sizeof(of_restore[0]); i++)
+	for (size_t i = 0; i < countof(of_restore); i++)
 		if (option_given(of_restore[i]) && !option_given(OPT_RESTORE))
 			quit(EXIT_USAGE, "--%s needs --restore", option_rows[of_restore[i]].name);
 }

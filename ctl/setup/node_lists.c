@@ -51,7 +51,7 @@ static const struct node_list *find_node_list(const char *file, const char *line
 	const size_t size = strcspn(text, "=:\n");
 	const struct bytes name = encoding_strip(bytes_of(text, size));
 
-	for (size_t i = 0; text[size] != '\n' && i < sizeof(node_lists) / sizeof(node_lists[0]); i++) {
+	for (size_t i = 0; text[size] != '\n' && i < countof(node_lists); i++) {
 		const struct node_list *l = &node_lists[i];
 
 		if (strcmp(l->file, file) == 0 && name.size == strlen(l->name) &&
@@ -162,7 +162,7 @@ void node_lists_update(const struct kit *k, const struct holder *h, const char *
 {
 	static const char *const files[] = { KIT_NODE_CONF, KIT_CLIENT_CONF, PROMETHEUS_CONF };
 
-	for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
+	for (size_t i = 0; i < countof(files); i++)
 		if (files_exist(folder, files[i]))
 			update_lists_of_file(k, h, folder, files[i]);
 }

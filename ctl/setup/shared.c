@@ -47,7 +47,7 @@ static bool is_name_of_own_file(const char *name)
 		KIT_BACKUP_KEY, node_pair.certificate, node_pair.key, nodes_ca.certificate,
 		clients_ca.certificate };
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if (strcmp(name, names[i]) == 0)
 			return true;
 	return false;

@@ -61,7 +61,7 @@ static struct workload workload_of(const struct replica *r)
 	struct workload w = { state_work_count(r), r->pendings->count, 0,
 		pending_first(r->pendings, STAGE_NEW) };
 
-	for (size_t i = 0; i < sizeof(lanes) / sizeof(lanes[0]); i++)
+	for (size_t i = 0; i < countof(lanes); i++)
 		w.works += lanes[i] != NULL ? work_count(lanes[i]) : 0;
 	if (r->raft != NULL)
 		w.last_index = raft_view(r->raft).last.index;

@@ -84,8 +84,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
 	struct bytes input = bytes_of(data, size);
 	const uint8_t first = fuzz_byte(&input);
-	const struct http_client_answer *ask =
-	    &asked[(first & ~ONLY_RESULT) % (sizeof(asked) / sizeof(asked[0]))];
+	const struct http_client_answer *ask = &asked[(first & ~ONLY_RESULT) % countof(asked)];
 	static struct request q;
 	struct operation op = { .limits = &limits, .spoken = DIALECTS_ALL, .scheme = "http" };
 	struct response out = { 0 };

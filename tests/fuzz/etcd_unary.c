@@ -59,7 +59,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
 	etcd_drive_start(&d);
 	while (input.size > 0) {
-		size_t which = fuzz_byte(&input) % (sizeof(methods) / sizeof(methods[0]));
+		size_t which = fuzz_byte(&input) % countof(methods);
 
 		try_etcd_request(&d, which, fuzz_next(&input));
 	}

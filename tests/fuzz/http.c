@@ -40,7 +40,7 @@ static bool is_framing(struct bytes name)
 {
 	static const char *const names[] = { "host", "content-length", "transfer-encoding" };
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+	for (size_t i = 0; i < countof(names); i++) {
 		if (name.size != strlen(names[i]))
 			continue;
 		for (size_t at = 0; (name.data[at] | 0x20) == names[i][at]; at++)

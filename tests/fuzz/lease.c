@@ -54,9 +54,8 @@ static void add_step(struct bytes *input, struct buf *steps)
 		{ STEP_SET, key, .value = key },
 		{ STEP_REVOKE, .lease = sessions[bits % 2], .options = KV_SESSION },
 	};
-	struct kv_step s = what < SESSION_STEPS
-			       ? all[what % (sizeof(all) / sizeof(all[0]))]
-			       : on_sessions[what % (sizeof(on_sessions) / sizeof(on_sessions[0]))];
+	struct kv_step s =
+	    what < SESSION_STEPS ? all[what % countof(all)] : on_sessions[what % countof(on_sessions)];
 
 	s.flags = s.kind == STEP_DELETE_RANGE ? 0 : KV_EXTENDED;
 	kv_step_put(steps, &s);
@@ -169,7 +168,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	/* The end of a lease may begin a delay. */
 	let_pass(KV_TTL_MS_MAX);
 	let_pass(KV_TTL_MS_MAX);
-	for (size_t i = 0; i < sizeof(tables) / sizeof(tables[0]); i++)
+	for (size_t i = 0; i < countof(tables); i++)
 		table_scan(nodes[1].table, tables[i], bytes_text(""), check_permanent, &tables[i]);
 	for (struct node *n = nodes; n < nodes + 2; n++) {
 		kv_close(n->kv);

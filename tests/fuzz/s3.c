@@ -18,7 +18,7 @@ enum err s3_send(struct s3_client *c, const struct s3_request *q)
 	enum err e;
 
 	s3_answer_fini(a);
-	a->status = statuses[fuzz_byte(&answers) % (sizeof(statuses) / sizeof(statuses[0]))];
+	a->status = statuses[fuzz_byte(&answers) % countof(statuses)];
 	buf_append(&a->body, fuzz_next(&answers));
 	buf_append_text(&a->etag, "e");
 	e = s3_answer_judge(a, q, &p, "b");

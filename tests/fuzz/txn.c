@@ -31,7 +31,7 @@ static void check_results(json_t *txn, json_t *answer)
 		json_t *step = json_array_get(steps, i), *result = json_array_get(results, i);
 		json_t *inside = json_object_iter_value(json_object_iter(step));
 
-		for (size_t m = 0; m < sizeof(marks) / sizeof(marks[0]); m++)
+		for (size_t m = 0; m < countof(marks); m++)
 			assert(!json_object_get(step, marks[m][0]) == !json_object_get(result, marks[m][1]));
 		assert(!json_is_true(json_object_get(inside, "count")) == !json_object_get(result, "count"));
 		assert(!json_is_true(json_object_get(inside, "previous")) ==
@@ -128,7 +128,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 	window_set_limit(kv_window(kv), 1024 * 1024);
 	assert(kv_apply_members(kv, 1, bytes_text("members"), FEATURE_LEVEL_MOST, changes) == ERR_OK);
 	assert(kv_write_changes(kv, 1, 1, 0, changes) == ERR_OK);
-	for (size_t i = 0; i < sizeof(past) / sizeof(past[0]); i++)
+	for (size_t i = 0; i < countof(past); i++)
 		assert(post(kv, changes, bytes_text(past[i])) == ERR_OK);
 	post(kv, changes, bytes_of(data, size));
 	kv_close(kv);

@@ -1,7 +1,6 @@
 #ifndef TESTS_LINEAR_MEMO_H
 #define TESTS_LINEAR_MEMO_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

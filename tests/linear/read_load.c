@@ -24,7 +24,7 @@ static bool kind_of(const char *word, enum linear_kind *kind)
 {
 	static const char *const names[] = { "get", "put", "delete", "cas" };
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(*names); i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if (strcmp(word, names[i]) == 0) {
 			*kind = (enum linear_kind)i;
 			return true;

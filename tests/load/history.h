@@ -1,7 +1,6 @@
 #ifndef TESTS_LOAD_HISTORY_H
 #define TESTS_LOAD_HISTORY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /*

@@ -1,7 +1,6 @@
 #ifndef TESTS_LOAD_OPTIONS_H
 #define TESTS_LOAD_OPTIONS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 typedef const char *option_text;

@@ -626,7 +626,7 @@ static void run_line(struct cluster *c, const char *line)
 	struct words w;
 
 	split(copy, &w);
-	for (size_t i = 0; i < sizeof(commands) / sizeof(commands[0]); i++)
+	for (size_t i = 0; i < countof(commands); i++)
 		if (w.count > 0 && strcmp(w.at[0], commands[i].name) == 0) {
 			commands[i].run(c, &w);
 			if (quiet)

@@ -154,7 +154,7 @@ static void check_refusal(struct universe *u, const struct user *user)
 		const struct model_point *p = &u->model.points[i];
 		const struct kv_principal *who = principal_at(p, user);
 
-		if (has_expired(user, who, (int)(sizeof(u->nodes) / sizeof(u->nodes[0])), u->now))
+		if (has_expired(user, who, (int)countof(u->nodes), u->now))
 			who = NULL;
 		lacked =
 		    is_denied_to(p, who, user) || (may_be_anybody && is_denied_to(p, p->access->list, user));

@@ -1,8 +1,6 @@
 #ifndef TESTS_SIM_COLLECTOR_LAWS_H
 #define TESTS_SIM_COLLECTOR_LAWS_H
 
-#include <stdbool.h>
-
 /*
  * The laws of each node's collector, seen before and after each of its steps.
  *

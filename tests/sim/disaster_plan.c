@@ -10,7 +10,7 @@ void disaster_draw(struct plan *p)
 
 	p->is_disaster = p->ships = p->idle = p->in_order = true;
 	p->nodes = p->members = dice_chance(&own, 400000) ? 1 : 3;
-	for (size_t i = 0; i < sizeof(faults) / sizeof(faults[0]); i++)
+	for (size_t i = 0; i < countof(faults); i++)
 		p->faults[faults[i]] = dice_chance(&own, in_million);
 	p->faults[FAULT_ISOLATE_ANY] &= p->nodes > 1;
 	p->faults[FAULT_NEW_HISTORY] = succession == 0;

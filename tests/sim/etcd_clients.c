@@ -138,7 +138,7 @@ static enum etcd_method draw_method(struct universe *u, struct etcd_client *c)
 		return COMPACT;
 	if (u->plan.tenants > 0 && one_in(c, 8))
 		return c->lease == 0 ? GRANT : one_in(c, 8) ? REVOKE : KEEP_ALIVE;
-	return usual[random_below(&c->dice, sizeof(usual) / sizeof(usual[0]))];
+	return usual[random_below(&c->dice, countof(usual))];
 }
 
 static void begin_etcd_call(struct universe *u, struct etcd_client *c, struct node *n)

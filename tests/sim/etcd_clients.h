@@ -1,8 +1,6 @@
 #ifndef TESTS_SIM_ETCD_CLIENTS_H
 #define TESTS_SIM_ETCD_CLIENTS_H
 
-#include <stdbool.h>
-
 /*
  * Clients of etcd's API, through the HTTP workers of http_workers.h. They begin when the cluster has the feature level for it,
  * and the admin of users.h if it is to have one.

@@ -1,7 +1,6 @@
 #ifndef TESTS_SIM_ETCD_WATCHERS_H
 #define TESTS_SIM_ETCD_WATCHERS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /*

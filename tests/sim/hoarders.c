@@ -452,7 +452,7 @@ static void take_hoard_step(struct hoard *h)
 	if (s == NULL || dice_chance(&h->dice, 200000))
 		connect_client(h, client);
 	else if (!dice_chance(&h->dice, s->client < h->hoarders ? 10000 : 300000))
-		deeds[random_below(&h->dice, sizeof(deeds) / sizeof(deeds[0]))](h, s);
+		deeds[random_below(&h->dice, countof(deeds))](h, s);
 	else if (dice_chance(&h->dice, 500000))
 		close_socket(s);
 	else if (!memory_allotment_waits(&s->room.allotment))

@@ -132,7 +132,7 @@ static bool perform(struct universe *u, const struct scene *s)
 
 int long_times(void)
 {
-	size_t count = sizeof(scenes) / sizeof(scenes[0]);
+	size_t count = countof(scenes);
 	struct universe *u = xcalloc(1, sizeof(*u));
 	int failed = 0;
 	bool good;

@@ -181,7 +181,7 @@ static void wait_for_next(struct universe *u)
 	static const enum moment moments[] = { MOMENT_LED, MOMENT_APPENDED, MOMENT_APPENDED, MOMENT_ACKED };
 
 	u->nemesis.relay = true;
-	u->nemesis.relay_moment = moments[random_below(dice(u), sizeof(moments) / sizeof(moments[0]))];
+	u->nemesis.relay_moment = moments[random_below(dice(u), countof(moments))];
 }
 
 static void on_switch(struct universe *u, const struct event *e)

@@ -50,7 +50,7 @@ static int draw_nodes(struct random *r)
 {
 	static const int sizes[] = { 1, 1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 4, 4, 5, 5, 5, 6, 7 };
 
-	return sizes[random_below(r, sizeof(sizes) / sizeof(sizes[0]))];
+	return sizes[random_below(r, countof(sizes))];
 }
 
 /* A swarm (Groce and others, "Swarm testing", 2012): each universe has some of the faults, and many have few, because
@@ -58,7 +58,7 @@ static int draw_nodes(struct random *r)
 static void draw_faults(struct plan *p, struct random *r)
 {
 	static const uint64_t parts[] = { 250, 500, 1000 };
-	uint64_t part = parts[random_below(r, sizeof(parts) / sizeof(parts[0]))];
+	uint64_t part = parts[random_below(r, countof(parts))];
 	bool any = false;
 
 	/* One universe in twenty is a quiet one: its elections and its latency must be as well. */
@@ -572,7 +572,7 @@ void plan_restore(struct plan *p)
 	static const enum fault unfit[] = { FAULT_WIPE, FAULT_COPY, FAULT_ROT, FAULT_LOST, FAULT_CLONE,
 		FAULT_SET_BACK, FAULT_UPGRADE, FAULT_MOVE, FAULT_RESTORE };
 
-	for (size_t i = 0; i < sizeof(unfit) / sizeof(unfit[0]); i++)
+	for (size_t i = 0; i < countof(unfit); i++)
 		p->faults[unfit[i]] = false;
 	p->faults[FAULT_MEMBERS] = p->nodes > 1;
 	p->restored = true;

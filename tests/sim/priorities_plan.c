@@ -18,5 +18,5 @@ void priorities_draw(struct plan *p)
 		return;
 	p->priority_delay = dice_span(&own, p->election, span_times(p->election, 4));
 	for (int n = 0; n < p->nodes; n++)
-		p->priorities[n] = values[random_below(&own, sizeof(values) / sizeof(values[0]))];
+		p->priorities[n] = values[random_below(&own, countof(values))];
 }

@@ -1,8 +1,6 @@
 #ifndef TESTS_SIM_PURGE_LAWS_H
 #define TESTS_SIM_PURGE_LAWS_H
 
-#include <stdbool.h>
-
 /*
  * The laws of a purge, seen in the turn in which a node says that it is done.
  *

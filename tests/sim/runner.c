@@ -60,7 +60,7 @@ static void run_in_child(const struct run *r, int out)
 	const char *idle;
 
 	setrlimit(RLIMIT_CORE, &no_core);
-	for (size_t i = 0; i < sizeof(deadly) / sizeof(deadly[0]); i++)
+	for (size_t i = 0; i < countof(deadly); i++)
 		signal(deadly[i], on_death);
 	if (r->mute)
 		be_quiet();

@@ -1,8 +1,6 @@
 #ifndef TESTS_SIM_SICK_FAVOURITE_H
 #define TESTS_SIM_SICK_FAVOURITE_H
 
-#include <stdbool.h>
-
 struct universe;
 
 /* Plays a day with the default timing, in which the disk of the preferred node hangs whenever that leads. Then the disk is mended.

@@ -111,7 +111,7 @@ static struct bytes draw_leased_key(struct universe *u)
 
 	if (tenants_one_in(u, 2))
 		return txns_key(&u->tenants.dice);
-	return bytes_text(keys[random_below(&u->tenants.dice, sizeof(keys) / sizeof(keys[0]))]);
+	return bytes_text(keys[random_below(&u->tenants.dice, countof(keys))]);
 }
 
 static struct bytes draw_refreshed_key(struct universe *u)

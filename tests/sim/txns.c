@@ -34,7 +34,7 @@ struct bytes txns_key(struct random *dice)
 		KEY("a\xff"), KEY("a\xff\xff"), KEY("b"), KEY("ba"), KEY("bb"), KEY("c"), KEY("\xff") };
 #undef KEY
 
-	return keys[random_below(dice, sizeof(keys) / sizeof(keys[0]))];
+	return keys[random_below(dice, countof(keys))];
 }
 
 static struct bytes draw_start(struct draft *d)

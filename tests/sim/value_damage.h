@@ -1,8 +1,6 @@
 #ifndef TESTS_SIM_VALUE_DAMAGE_H
 #define TESTS_SIM_VALUE_DAMAGE_H
 
-#include <stdbool.h>
-
 #include "common/random.h"
 
 /*

@@ -41,7 +41,7 @@ static enum err check_own_header(struct operation *op, struct bytes name)
 		"holdfast-create-revision", "holdfast-version", "holdfast-age", "holdfast-applied",
 		"holdfast-replayed", "holdfast-found", "holdfast-time", "holdfast-by", "holdfast-by-issuer" };
 
-	for (size_t i = 0; i < sizeof(known) / sizeof(known[0]); i++)
+	for (size_t i = 0; i < countof(known); i++)
 		if (text_is(name, known[i]))
 			return ERR_OK;
 	if (text_is(name, "holdfast-flags"))

@@ -1,7 +1,6 @@
 #ifndef WORKER_BACKUP_STAGES_H
 #define WORKER_BACKUP_STAGES_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The stages that a shipper is in. Only stages_take() changes them. They begin as zeros. */

@@ -1,7 +1,6 @@
 #ifndef WORKER_ETCDFILE_RELEASE_H
 #define WORKER_ETCDFILE_RELEASE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* What the releases of etcd do differently when they apply an entry. No file of etcd tells its patch level. */

@@ -12,10 +12,10 @@ static bool malformed(const struct peer_hello *h)
 		h->forgot_term, h->forgot_index };
 
 	/* Texts are kept as strings, so one with a NUL would later pass for a shorter one. */
-	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+	for (size_t i = 0; i < countof(texts); i++)
 		if (texts[i].size > PEER_TEXT_BYTES_MAX || bytes_has(texts[i], '\0'))
 			return true;
-	for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++)
+	for (size_t i = 0; i < countof(counters); i++)
 		if (counters[i] > RAFT_COUNTER_MAX)
 			return true;
 	if (h->roll.size % sizeof(uint32_t) != 0 || h->roll.size > PEER_TEXT_BYTES_MAX)

@@ -8,7 +8,7 @@
  * The members of the cluster (§4). A configuration is an entry of the log, and is in force as soon as it is appended.
  * Raft itself never uses the addresses. It uses the operator's names only to replace an old incarnation by a new one.
  */
-enum raft_roles {
+enum raft_roles : uint8_t {
 	RAFT_VOTER = 1, /* votes in the (incoming) configuration */
 	RAFT_OUTGOING = 2, /* votes in the configuration that a joint change leaves (§4.3) */
 	RAFT_LEARNER = 4, /* receives the log, has no vote (§4.2.1) */

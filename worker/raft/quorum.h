@@ -1,7 +1,6 @@
 #ifndef WORKER_RAFT_QUORUM_H
 #define WORKER_RAFT_QUORUM_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -135,7 +135,7 @@ static void end_lanes(struct replica *r)
 {
 	struct work_lane *lanes[] = { r->log_lane, r->image_lane, r->maintenance_lane, r->fetch_lane,
 		r->space_lane, r->prefetch_lane };
-	size_t count = sizeof(lanes) / sizeof(lanes[0]);
+	size_t count = countof(lanes);
 
 	for (size_t i = 0; i < count; i++)
 		work_lane_end(lanes[i]);

@@ -100,7 +100,7 @@ static void take_endpoints(const struct kv_issuer *is, const json_t *discovered,
 		"device_authorization_endpoint" };
 	json_t *endpoints = json_object();
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if (is_discovered_url_safe(is, jwt_text(discovered, names[i])))
 			doc_set_bytes(endpoints, names[i], jwt_text(discovered, names[i]));
 	if (!doc_has(endpoints, "token_endpoint"))

@@ -45,7 +45,7 @@ static const struct key_kind {
 
 const struct algorithm *algorithm_find(struct bytes name)
 {
-	for (size_t i = 0; i < sizeof(algorithms) / sizeof(algorithms[0]); i++)
+	for (size_t i = 0; i < countof(algorithms); i++)
 		if (bytes_equal(name, bytes_text(algorithms[i].name)))
 			return &algorithms[i];
 	return NULL;

@@ -396,7 +396,7 @@ struct backup_point catch_up_horizon(const struct catch_up *c)
 		c->heartbeat.complete };
 	struct backup_point newest = c->playback.reached;
 
-	for (size_t i = 0; i < sizeof(points) / sizeof(points[0]); i++)
+	for (size_t i = 0; i < countof(points); i++)
 		if (points[i].index > newest.index ||
 		    (points[i].index == newest.index && points[i].time_ms > newest.time_ms))
 			newest = points[i];

@@ -310,7 +310,7 @@ static void date_standby_state(struct standby *s)
 
 	s->inspected_at = INSTANT_NEVER;
 	s->current_at = s->started_at;
-	for (size_t i = 0; i < sizeof(dates) / sizeof(dates[0]); i++)
+	for (size_t i = 0; i < countof(dates); i++)
 		if (dates[i] != 0 && dates[i] < now_ms)
 			s->current_at = instant_least(
 			    s->current_at, instant_add(now, span_ms(-(int64_t)(now_ms - dates[i]))));

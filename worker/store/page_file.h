@@ -1,7 +1,6 @@
 #ifndef WORKER_STORE_PAGE_FILE_H
 #define WORKER_STORE_PAGE_FILE_H
 
-#include <stdbool.h>
 #include <sys/queue.h>
 #include <sys/stat.h>
 

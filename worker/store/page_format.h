@@ -1,7 +1,6 @@
 #ifndef WORKER_STORE_PAGE_FORMAT_H
 #define WORKER_STORE_PAGE_FORMAT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #define WORKER_STORE_ROW_CURSOR_H
 
 #include <db.h>
-#include <stdbool.h>
 
 #include "common/buf.h"
 

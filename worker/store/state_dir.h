@@ -1,7 +1,6 @@
 #ifndef WORKER_STORE_STATE_DIR_H
 #define WORKER_STORE_STATE_DIR_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "common/err.h"

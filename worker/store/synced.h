@@ -1,7 +1,6 @@
 #ifndef WORKER_STORE_SYNCED_H
 #define WORKER_STORE_SYNCED_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

@@ -62,7 +62,7 @@ struct dir_fetch {
 	const char *path; /* of the directory; it lies behind the places */
 	struct value_load *load; /* NULL: nothing is kept */
 	size_t count;
-	struct value_place places[];
+	struct value_place places[] __attribute__((counted_by(count)));
 };
 
 /* A fetch opens the files by itself, because their owner may close or remove them meanwhile. False: this one cannot be opened. */

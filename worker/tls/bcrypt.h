@@ -1,8 +1,6 @@
 #ifndef WORKER_TLS_BCRYPT_H
 #define WORKER_TLS_BCRYPT_H
 
-#include <stdbool.h>
-
 /* Hashes of passwords, by libcrypt. Both take tens of milliseconds, so call them on a lane. Only the first 72 bytes count. */
 
 #define BCRYPT_HASH_BYTES 60

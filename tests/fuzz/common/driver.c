@@ -134,7 +134,7 @@ static void put_edge(struct random *r, struct buf *b, size_t at)
 {
 	static const uint64_t edges[] = { 0, 1, 0x7f, 0x80, 0xff, 0xffff, 0x7fffffff, 0x80000000, 0xffffffff,
 		INT64_MAX, UINT64_MAX - 1, UINT64_MAX };
-	uint64_t edge = edges[random_below(r, sizeof(edges) / sizeof(edges[0]))];
+	uint64_t edge = edges[random_below(r, countof(edges))];
 	size_t size = (size_t)1 << random_below(r, 4);
 
 	if (size > b->size - at)

@@ -4,7 +4,6 @@
 #include <errno.h>
 #include <fuse3/fuse.h>
 #include <pthread.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -2,7 +2,7 @@
 #include <errno.h>
 #include <setjmp.h>
 #include <stdarg.h>
-#include <stdbool.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
@@ -89,7 +89,7 @@ static void errno_values_find_the_nearest_error(void **state)
 	};
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+	for (size_t i = 0; i < countof(rows); i++)
 		assert_int_equal(err_from_errno(rows[i].error), rows[i].expected);
 }
 
@@ -135,7 +135,7 @@ static void numbers_are_those_of_the_first_version(void **state)
 	};
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(first) / sizeof(first[0]); i++)
+	for (size_t i = 0; i < countof(first); i++)
 		assert_int_equal(first[i], i);
 }
 

@@ -15,7 +15,7 @@ static void nothing_asked_for_is_still_memory(void **state)
 		xreallocarray(NULL, 0, 8) };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+	for (size_t i = 0; i < countof(all); i++) {
 		assert_non_null(all[i]);
 		free(all[i]);
 	}

@@ -1,5 +1,6 @@
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -15,7 +16,7 @@ static void a_seed_gives_the_published_sequence_of_splitmix64(void **state)
 	struct random r = { 1234567 };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(expected) / sizeof(expected[0]); i++)
+	for (size_t i = 0; i < countof(expected); i++)
 		assert_true(random_next(&r) == expected[i]);
 }
 

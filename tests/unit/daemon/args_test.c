@@ -111,7 +111,7 @@ static void every_spelling_means_its_option(void **state)
 	};
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(groups) / sizeof(groups[0]); i++) {
+	for (size_t i = 0; i < countof(groups); i++) {
 		struct conf *a = conf_of(groups[i][0]), *b = conf_of(groups[i][1]);
 
 		if (!conf_equal(a, b))
@@ -205,7 +205,7 @@ static void commands_have_their_letters_and_words(void **state)
 	};
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
+	for (size_t i = 0; i < countof(lines); i++) {
 		struct conf *c;
 		struct line l;
 
@@ -297,7 +297,7 @@ static void what_is_wrong_is_said_and_ends_it(void **state)
 	};
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
+	for (size_t i = 0; i < countof(lines); i++) {
 		int status;
 		char *said = complaint(lines[i].line, &status);
 

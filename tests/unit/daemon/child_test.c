@@ -1,5 +1,6 @@
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -26,7 +27,7 @@ static void the_first_restart_is_at_once_and_then_it_waits_longer(void **state)
 	struct restart r = { 0 };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(expected) / sizeof(expected[0]); i++)
+	for (size_t i = 0; i < countof(expected); i++)
 		assert_int_equal(next_wait(&r, 0, true, (int64_t)i), expected[i]);
 }
 

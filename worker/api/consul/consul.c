@@ -18,7 +18,7 @@ static bool is_other_part_of_consul(struct bytes path)
 		"/v1/connect/", "/v1/coordinate/", "/v1/discovery-chain/", "/v1/event/", "/v1/health/",
 		"/v1/internal/", "/v1/operator/", "/v1/query", "/v1/snapshot" };
 
-	for (size_t i = 0; i < sizeof(parts) / sizeof(parts[0]); i++)
+	for (size_t i = 0; i < countof(parts); i++)
 		if (bytes_begins(path, bytes_text(parts[i])))
 			return true;
 	return false;

@@ -52,7 +52,7 @@ static void fail_within_literal(struct decoder *d, struct bytes rest)
 {
 	static const char *const literals[] = { "null", "true", "false" };
 
-	for (size_t i = 0; i < sizeof(literals) / sizeof(literals[0]); i++) {
+	for (size_t i = 0; i < countof(literals); i++) {
 		const char *word = literals[i];
 		size_t fit = 0;
 
@@ -179,7 +179,7 @@ void decode_tenant(struct decoder *d, json_t *object)
 {
 	static const char *const members[] = { "Namespace", "Partition" };
 
-	for (size_t i = 0; i < sizeof(members) / sizeof(members[0]); i++) {
+	for (size_t i = 0; i < countof(members); i++) {
 		struct bytes name = { NULL, 0 };
 
 		decode_string(d, object, members[i], &name);

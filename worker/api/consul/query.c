@@ -144,8 +144,7 @@ static const char *parse_unsigned(struct bytes text, uint64_t *out)
 	for (size_t i = 0; i < text.size; i++) {
 		if (text.data[i] < '0' || text.data[i] > '9')
 			return "invalid syntax";
-		if (__builtin_mul_overflow(*out, 10, out) ||
-		    __builtin_add_overflow(*out, text.data[i] - '0', out))
+		if (ckd_mul(out, *out, 10) || ckd_add(out, *out, text.data[i] - '0'))
 			return "value out of range";
 	}
 	return text.size == 0 ? "invalid syntax" : NULL;

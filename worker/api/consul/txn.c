@@ -50,7 +50,7 @@ static void parse_txn_operation(struct txn_parser *p, json_t *object)
 		parse_key_operation(p, on_key);
 		return;
 	}
-	for (size_t i = 0; i < sizeof(others) / sizeof(others[0]); i++) {
+	for (size_t i = 0; i < countof(others); i++) {
 		json_t *other = decode_member(object, others[i]);
 
 		if (other != NULL && !json_is_null(other))

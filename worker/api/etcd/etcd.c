@@ -46,8 +46,7 @@ static const struct route etcd_routes[] = {
 	{ .pattern = NULL },
 };
 
-_Static_assert(
-    sizeof(etcd_routes) / sizeof(etcd_routes[0]) <= METRIC_CELLS_GRPC_METHOD, "each method has a cell");
+_Static_assert(countof(etcd_routes) <= METRIC_CELLS_GRPC_METHOD, "each method has a cell");
 
 const struct dialect etcd = { .name = "etcd",
 	.routes = etcd_routes,

@@ -14,7 +14,7 @@ static const char *const known_paths[] = {
 	"/grpc.health.v1.Health/Check",
 };
 
-#define KNOWN_PATHS (sizeof(known_paths) / sizeof(known_paths[0]))
+#define KNOWN_PATHS countof(known_paths)
 
 static void explain_unknown(struct buf *why, struct bytes path)
 {

@@ -115,7 +115,7 @@ const char *json_go_context(const json_error_t *error, char *unexpected)
 		{ "unexpected token near '", JSON_GO_BEFORE_VALUE },
 	};
 
-	for (size_t i = 0; i < sizeof(contexts) / sizeof(contexts[0]); i++) {
+	for (size_t i = 0; i < countof(contexts); i++) {
 		size_t size = strlen(contexts[i].jansson);
 
 		if (strncmp(error->text, contexts[i].jansson, size) == 0 &&

@@ -25,7 +25,7 @@ static const struct target *find_compare_target(json_t *compare)
 {
 	const struct target *found = NULL;
 
-	for (size_t i = 0; i < sizeof(targets) / sizeof(targets[0]); i++) {
+	for (size_t i = 0; i < countof(targets); i++) {
 		if (json_object_get(compare, targets[i].name) == NULL)
 			continue;
 		if (found != NULL)

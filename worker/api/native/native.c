@@ -218,7 +218,7 @@ static enum err refuse_consul_client(const struct request *q, struct operation *
 
 	if (agent == NULL || !bytes_begins(*agent, bytes_text("Go-http-client/")))
 		return ERR_OK;
-	for (size_t i = 0; i < sizeof(headers) / sizeof(headers[0]); i++)
+	for (size_t i = 0; i < countof(headers); i++)
 		if (request_header(q, headers[i]) != NULL)
 			return operation_refuse(op, ERR_BAD_REQUEST,
 			    "this is the port of [http] listen; Consul's clients need the port of [consul] "

@@ -206,7 +206,7 @@ static json_t *new_openapi_document(const struct about *about)
 	json_object_set_new(source, "paths", paths);
 	json_object_set_new(json_object_get(source, "info"), "version", json_string(about->version));
 	complete_components(source);
-	for (size_t i = 0; i < sizeof(published) / sizeof(published[0]); i++)
+	for (size_t i = 0; i < countof(published); i++)
 		json_object_set(document, published[i], json_object_get(source, published[i]));
 	json_decref(source);
 	return document;

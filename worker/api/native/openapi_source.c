@@ -1,5 +1,6 @@
 #include "worker/api/native/openapi_source.h"
 
+#include <stdcountof.h>
 #include <sysexits.h>
 
 #include "common/report/log.h"
@@ -51,7 +52,7 @@ json_t *openapi_source_load(void)
 	const char *name;
 	void *next;
 
-	for (size_t i = 0; i < sizeof(openapi_parts) / sizeof(openapi_parts[0]); i++) {
+	for (size_t i = 0; i < countof(openapi_parts); i++) {
 		json_t *part = load_openapi_part(&openapi_parts[i]);
 
 		json_object_update_recursive(source, part);

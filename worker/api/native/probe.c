@@ -88,7 +88,7 @@ static const struct probe_check checks[] = {
 	    "the filesystem is full: no writes are accepted", has_space, NULL },
 };
 
-#define CHECK_COUNT (sizeof(checks) / sizeof(checks[0]))
+#define CHECK_COUNT countof(checks)
 
 /* The names of etcd's alarms and checks, and the checks that stand for them here. */
 static const struct {
@@ -111,7 +111,7 @@ static bool add_named_checks(struct bytes name, unsigned *set)
 			*set |= checks[i].bit;
 			return true;
 		}
-	for (size_t i = 0; i < sizeof(etcd_checks) / sizeof(etcd_checks[0]); i++)
+	for (size_t i = 0; i < countof(etcd_checks); i++)
 		if (bytes_equal(name, bytes_text(etcd_checks[i].name))) {
 			*set |= etcd_checks[i].checks;
 			return true;

@@ -30,7 +30,7 @@ int probe_etcd_readyz(const struct answer *a, struct buf *body)
 	};
 	bool ready = true;
 
-	for (size_t i = 0; i < sizeof(results) / sizeof(results[0]); i++) {
+	for (size_t i = 0; i < countof(results); i++) {
 		if (!results[i].asked)
 			continue;
 		ready &= results[i].failure == NULL;

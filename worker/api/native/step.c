@@ -25,7 +25,7 @@ void native_drop_byline(json_t *put)
 {
 	static const char *const ignored[] = { "time", "by", "by64", "by_issuer", "expired" };
 
-	for (size_t i = 0; i < sizeof(ignored) / sizeof(ignored[0]); i++)
+	for (size_t i = 0; i < countof(ignored); i++)
 		json_object_del(put, ignored[i]);
 }
 

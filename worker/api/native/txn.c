@@ -85,7 +85,7 @@ static enum err take_txn_step(struct parser *p, json_t *step, struct buf *steps)
 		return e;
 	if (strcmp(name, "txn") == 0)
 		return take_nested_txn(p, inside, steps);
-	for (size_t i = 0; i < sizeof(step_forms) / sizeof(step_forms[0]); i++)
+	for (size_t i = 0; i < countof(step_forms); i++)
 		if (strcmp(name, step_forms[i].name) == 0)
 			return take_key_step(p, &step_forms[i], inside, steps);
 	return operation_refuse(p->op, ERR_BAD_REQUEST,

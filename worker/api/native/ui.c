@@ -30,7 +30,7 @@ static const struct ui_file *find_ui_file(struct bytes name)
 {
 	if (name.size == 0)
 		name = bytes_text("index.html");
-	for (size_t i = 0; i < sizeof(ui_files) / sizeof(ui_files[0]); i++)
+	for (size_t i = 0; i < countof(ui_files); i++)
 		if (bytes_equal(name, bytes_text(ui_files[i].name)))
 			return &ui_files[i];
 	return NULL;

@@ -31,7 +31,7 @@ static void on_s3_answer_element(void *arg, const char *path, const char *text)
 
 static bool is_passing_s3_code(const char *code)
 {
-	for (size_t i = 0; i < sizeof(passing_s3_codes) / sizeof(passing_s3_codes[0]); i++)
+	for (size_t i = 0; i < countof(passing_s3_codes); i++)
 		if (strstr(code, passing_s3_codes[i]) != NULL)
 			return true;
 	return false;

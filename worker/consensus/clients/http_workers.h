@@ -1,8 +1,6 @@
 #ifndef WORKER_CONSENSUS_CLIENTS_HTTP_WORKERS_H
 #define WORKER_CONSENSUS_CLIENTS_HTTP_WORKERS_H
 
-#include <stdbool.h>
-
 #include "worker/replica/replica.h"
 #include "worker/worker.h"
 

@@ -52,7 +52,7 @@ static bool has_etcd_data(int fd)
 	struct bolt db;
 	bool is_empty = fd != -1 && bolt_open(&db, &work, fd);
 
-	for (size_t i = 0; is_empty && i < sizeof(buckets) / sizeof(buckets[0]); i++)
+	for (size_t i = 0; is_empty && i < countof(buckets); i++)
 		is_empty = bolt_walk(&db, bucket_names[buckets[i]], stop_at_first_row, &work);
 	buf_free(&work.why);
 	return !is_empty;

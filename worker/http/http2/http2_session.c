@@ -288,8 +288,7 @@ void http2_session_open(struct http2 *c)
 	http2_must(nghttp2_session_server_new3(&c->session, callbacks, c, options, &memory));
 	nghttp2_session_callbacks_del(callbacks);
 	nghttp2_option_del(options);
-	http2_must(nghttp2_submit_settings(
-	    c->session, NGHTTP2_FLAG_NONE, settings, sizeof(settings) / sizeof(settings[0])));
+	http2_must(nghttp2_submit_settings(c->session, NGHTTP2_FLAG_NONE, settings, countof(settings)));
 	http2_must(
 	    nghttp2_session_set_local_window_size(c->session, NGHTTP2_FLAG_NONE, 0, HTTP2_CONNECTION_WINDOW));
 }

@@ -114,7 +114,7 @@ bool field_is_header_only(struct bytes name)
 	static const char *const names[] = { "authorization", "content-encoding", "content-length",
 		"content-range", "content-type", "host", "idempotency-key", "transfer-encoding" };
 
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+	for (size_t i = 0; i < countof(names); i++)
 		if (text_is(name, names[i]))
 			return true;
 	return name_begins(name, "if-") || name_begins(name, "holdfast-");

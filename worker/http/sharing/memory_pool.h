@@ -1,8 +1,6 @@
 #ifndef WORKER_HTTP_SHARING_MEMORY_POOL_H
 #define WORKER_HTTP_SHARING_MEMORY_POOL_H
 
-#include <stdbool.h>
-
 #include "common/fair_queue.h"
 #include "common/limits/memory_board.h"
 

@@ -63,8 +63,7 @@ static bool is_signed_with(const uint8_t *key, const struct authorization *a)
 /* Returns NULL if no key has signed the token. */
 static const struct ipc_login_key *find_signing_key(struct logins *l, const struct authorization *a)
 {
-	struct checked_token *c =
-	    &l->checked[wire_load_u64(a->digest) % (sizeof(l->checked) / sizeof(l->checked[0]))];
+	struct checked_token *c = &l->checked[wire_load_u64(a->digest) % countof(l->checked)];
 
 	if (memcmp(c->digest, a->digest, sizeof(c->digest)) == 0 &&
 	    memcmp(c->payload, a->payload, sizeof(c->payload)) == 0)

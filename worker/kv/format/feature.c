@@ -9,8 +9,7 @@ static const char *const texts[] = {
 #undef FEATURE
 };
 
-_Static_assert(
-    sizeof(texts) / sizeof(texts[0]) == FEATURE_LEVEL_MOST + 1, "the last row is the highest level");
+_Static_assert(countof(texts) == FEATURE_LEVEL_MOST + 1, "the last row is the highest level");
 
 const char *feature_text(unsigned level)
 {

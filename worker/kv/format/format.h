@@ -48,7 +48,7 @@ enum kv_step_kind {
 #define STEP_KIND(NAME, number, access, subject, reach, clock, function) STEP_##NAME = (number),
 #include "worker/kv/format/steps.def"
 };
-enum kv_command_flag {
+enum kv_command_flag : uint8_t {
 	KV_GENERATION = 1 << 0,
 	KV_ROOM = 1 << 1,
 	KV_WALL_TIME = 1 << 2,
@@ -89,7 +89,7 @@ enum kv_verdict {
 	VERDICT_DELAYED = 7, /* the lock delay of its last holder has not passed */
 };
 enum kv_order { ORDER_KEY = 0, ORDER_VERSION = 1, ORDER_CREATE = 2, ORDER_MODIFY = 3, ORDER_VALUE = 4 };
-enum kv_watch_flag {
+enum kv_watch_flag : uint8_t {
 	WATCH_PUTS = 1 << 0,
 	WATCH_DELETES = 1 << 1,
 	WATCH_PREVIOUS = 1 << 2, /* with the replaced records */
@@ -103,10 +103,13 @@ enum kv_watch_flag {
 	/* It watches only the part of its one range that the caller may read, and ends when that part changes. */
 	WATCH_READABLE = 1 << 7,
 };
-enum kv_listed_flag { LISTED_EXISTED = 1 << 0 /* the key, before the change */, LISTED_BYLINE = 1 << 1 };
+enum kv_listed_flag : uint8_t {
+	LISTED_EXISTED = 1 << 0 /* the key, before the change */,
+	LISTED_BYLINE = 1 << 1
+};
 /* Whose rights an ADD_RIGHTS or a REMOVE_RIGHTS changes. */
 enum kv_holder { HOLDER_PRINCIPAL = 0, HOLDER_ROLE = 1 };
-enum kv_step_flag {
+enum kv_step_flag : uint8_t {
 	KV_KEYS_ONLY = 1 << 0, /* RANGE, SELECT: leave values out */
 	KV_PREVIOUS = 1 << 1, /* PUT, DELETE, DELETE_RANGE: return the records that were replaced */
 	KV_REVERSE = 1 << 2, /* RANGE: the highest key first */

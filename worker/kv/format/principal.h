@@ -10,7 +10,7 @@
 #define FEATURE_LEVEL_REVOCATIONS 13
 
 enum kv_realm { REALM_KEYS = 0, REALM_LOCKS = 1 };
-enum kv_right { RIGHT_READ = 1 << 0, RIGHT_WRITE = 1 << 1 };
+enum kv_right : uint8_t { RIGHT_READ = 1 << 0, RIGHT_WRITE = 1 << 1 };
 
 struct kv_grant {
 	uint8_t realm; /* enum kv_realm */
@@ -30,7 +30,7 @@ static inline bool kv_end_is_open(struct bytes end)
 	return end.size == 1 && end.data[0] == 0;
 }
 
-enum kv_trait {
+enum kv_trait : uint8_t {
 	TRAIT_ETCD_USER = 1 << 0, /* it gets etcd's verdicts (docs/decisions/0078) */
 	TRAIT_NO_PASSWORD = 1 << 1, /* etcd's option of that name: STEP_SET_PASSWORD gives it none */
 	TRAIT_HAS_PASSWORD = 1 << 2, /* in results, in place of the hash */

@@ -21,7 +21,7 @@ struct kept {
 	uint32_t is_shared : 1;
 	uint32_t count; /* of those of keys */
 	uint32_t creations, deletions; /* among them */
-	struct locator locators[]; /* `count` of them */
+	struct locator locators[] __attribute__((counted_by(count)));
 };
 
 /* Fills in the numbers of a revision with these encoded changes. False if they are malformed. */

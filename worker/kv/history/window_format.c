@@ -74,7 +74,7 @@ bool window_change_is_valid(const struct window_change *c)
 	       (c->kind == WINDOW_PUT || c->old_record.size > 0 || c->new_record.size > 0);
 }
 
-int window_change_growth(uint8_t kind, struct bytes old_record)
+int window_change_growth(enum window_change_kind kind, struct bytes old_record)
 {
 	return (old_record.size == 0) - (kind == WINDOW_DELETE);
 }

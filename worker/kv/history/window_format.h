@@ -6,7 +6,7 @@
 /* The revisions and changes of the window, as window.def encodes them. */
 
 /* Numbers are on disk: never reused. */
-enum window_change_kind { WINDOW_PUT = 0, WINDOW_DELETE = 1, WINDOW_LOCK = 2 };
+enum window_change_kind : uint8_t { WINDOW_PUT = 0, WINDOW_DELETE = 1, WINDOW_LOCK = 2 };
 
 #define WIRE_TABLE "worker/kv/history/window.def"
 #define WIRE_PREFIX window
@@ -14,7 +14,7 @@ enum window_change_kind { WINDOW_PUT = 0, WINDOW_DELETE = 1, WINDOW_LOCK = 2 };
 
 /* A change of one key or lock. Its codec is like those of window.def. It is written by hand, because the byline came later. */
 struct window_change {
-	uint8_t kind; /* enum window_change_kind */
+	enum window_change_kind kind;
 	struct bytes key;
 	struct bytes old_record; /* empty: the key was absent */
 	struct bytes new_record; /* only of a lock */
@@ -41,7 +41,7 @@ struct window_owner {
 /* Could a revision have made this change? Does not look into its records. */
 bool window_change_is_valid(const struct window_change *c);
 /* Returns 1 if a change of a key creates it, -1 if it deletes it, else 0. */
-int window_change_growth(uint8_t kind, struct bytes old_record);
+int window_change_growth(enum window_change_kind kind, struct bytes old_record);
 /* Was the key of this record created at or before a revision? False for empty bytes. True for a malformed record, so that whoever
  * reads it meets the error. */
 bool window_was_created_by(struct bytes record, uint64_t revision);

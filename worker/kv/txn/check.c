@@ -136,7 +136,7 @@ static unsigned fields_said(const struct kv_step *s)
 
 static const struct step_rule *find_rule(uint8_t kind, unsigned level)
 {
-	if (kind >= sizeof(rules) / sizeof(rules[0]))
+	if (kind >= countof(rules))
 		return NULL;
 	level = MIN(level, FEATURE_LEVEL_MOST);
 	while (level > 0 && rules[kind][level] == NULL)

@@ -150,7 +150,7 @@ static enum err do_kind(struct run *r, const struct kv_step *s, struct kv_step_r
 #include "worker/kv/format/steps.def"
 	};
 
-	assert(s->kind < sizeof(functions) / sizeof(functions[0]) && functions[s->kind] != NULL);
+	assert(s->kind < countof(functions) && functions[s->kind] != NULL);
 	return functions[s->kind](r, s, said);
 }
 

@@ -52,7 +52,7 @@ static const struct step_nature {
 
 static const struct step_nature *nature_of(const struct kv_step *s)
 {
-	return &natures[s->kind < sizeof(natures) / sizeof(natures[0]) ? s->kind : 0];
+	return &natures[s->kind < countof(natures) ? s->kind : 0];
 }
 
 enum kv_scope step_scope(const struct kv_step *s)

@@ -128,7 +128,7 @@ static enum err append_value(
 		f = ledger_add(&v->ledger);
 	*file = f->number;
 	value_frame_head(head, key, value);
-	for (size_t i = 0; e == ERR_OK && i < sizeof(parts) / sizeof(parts[0]); i++) {
+	for (size_t i = 0; e == ERR_OK && i < countof(parts); i++) {
 		e = v->files->ops->append(v->files, f->number, (uint32_t)f->now.size, parts[i]);
 		f->now.size += parts[i].size;
 		f->now.live += parts[i].size;

@@ -33,7 +33,7 @@ struct load_lane {
  * Why a turn visits a part (replica/parts.def). Reads and writes bring only the named reasons, and most parts sleep through them.
  * Anything else is WAKE_ALL.
  */
-enum wake {
+enum wake : uint8_t {
 	WAKE_TURN = 1 << 0, /* every turn has it */
 	WAKE_LOG = 1 << 1, /* the log lane has made entries durable */
 	WAKE_STATE = 1 << 2, /* the state lane has returned work, or slow work waits for it */

@@ -1,8 +1,6 @@
 #ifndef WORKER_REPLICA_BASE_FORMATION_STATE_H
 #define WORKER_REPLICA_BASE_FORMATION_STATE_H
 
-#include <stdbool.h>
-
 /*
  * Has this node a cluster, and what does it do until it has one? Routing, the gate, the status and the warnings all ask here.
  *

@@ -1,7 +1,6 @@
 #ifndef WORKER_REPLICA_BASE_PURGE_REPORT_H
 #define WORKER_REPLICA_BASE_PURGE_REPORT_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* How far one phase of a purge has come (purger.h). */

@@ -72,7 +72,7 @@ struct instant requests_deadline(const struct replica *r)
 	if (indexing != NULL)
 		at = instant_least(at, (struct instant){ MAX(r->requests->again_at.ns,
 					   instant_add(indexing->asked, r->o.election).ns) });
-	for (size_t i = 0; i < sizeof(waiting) / sizeof(waiting[0]); i++)
+	for (size_t i = 0; i < countof(waiting); i++)
 		if (pending_first(r->pendings, waiting[i]) != NULL)
 			at = instant_least(at, r->requests->again_at);
 	return at;

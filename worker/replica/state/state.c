@@ -125,7 +125,7 @@ struct instant state_deadline(const struct replica *r)
 		collector_driver_deadline, purger_deadline, state_queue_deadline };
 	struct instant at = INSTANT_NEVER;
 
-	for (size_t i = 0; i < sizeof(deadlines) / sizeof(deadlines[0]); i++)
+	for (size_t i = 0; i < countof(deadlines); i++)
 		at = instant_least(at, deadlines[i](r));
 	return at;
 }

@@ -287,7 +287,7 @@ static void typed_files_read_like_clean_ones(void **state)
 
 	(void)state;
 	setenv("HOME", "/home/x", 1);
-	for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
+	for (size_t i = 0; i < countof(pairs); i++) {
 		struct conf *typed = completed(pairs[i][0], &why), *clean = completed(pairs[i][1], &why),
 			    *again;
 
@@ -319,7 +319,7 @@ static void lists_of_text_lose_only_what_stands_around_their_items(void **state)
 	};
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		const char *const *is = cases[i];
 		const struct conf_input typed = { .value = is[2], .literal = is[2] };
 		const struct conf_type *type;
@@ -377,7 +377,7 @@ static void what_cannot_be_read_safely_names_its_cause(void **state)
 	struct buf why = { 0 }, many = { 0 };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
+	for (size_t i = 0; i < countof(pairs); i++) {
 		buf_clear(&why);
 		conf_free(completed(pairs[i][0], &why));
 		if (strstr(buf_text(&why), pairs[i][1]) == NULL)
@@ -614,7 +614,7 @@ static void assert_sizes(
 	struct conf *c = conf_new();
 	struct buf said = { 0 };
 
-	for (size_t i = 0; i < sizeof(options) / sizeof(options[0]); i++) {
+	for (size_t i = 0; i < countof(options); i++) {
 		if (options[i][2] == NULL)
 			continue;
 		assert_int_equal(conf_set(c, options[i][0], options[i][1], options[i][2], &said), ERR_OK);

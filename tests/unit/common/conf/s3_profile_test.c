@@ -42,7 +42,7 @@ static void files_of_aws_of_shells_and_of_windows_read_alike(void **state)
 		"# keys\nexport AWS_ACCESS_KEY_ID=\"id\"\nAWS_SECRET_ACCESS_KEY='s/e#c='\n" };
 
 	setup(state);
-	for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
+	for (size_t i = 0; i < countof(files); i++)
 		expect(files[i], "id s/e#c= - us-east-1");
 	setenv("AWS_PROFILE", "b", 1);
 	expect("[default]\nregion = x\n[profile b]\n" KEYS, "id s/e#c= - us-east-1");
@@ -147,7 +147,7 @@ static void the_endpoint_of_a_service_wins(void **state)
 
 	setup(state);
 	setenv("AWS_ENDPOINT_URL_S3", "http://variable", 1);
-	for (size_t i = 0; i < sizeof(files) / sizeof(files[0]); i++)
+	for (size_t i = 0; i < countof(files); i++)
 		expect_way(files[i], "keys http://a");
 }
 
@@ -159,7 +159,7 @@ static void an_address_that_would_be_passed_over_is_refused(void **state)
 
 	setup(state);
 	for (int has_fallback = 0; has_fallback < 2; has_fallback++) {
-		for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
+		for (size_t i = 0; i < countof(lines); i++) {
 			char *file = xasprintf(KEYS "%s", lines[i]);
 
 			expect_way(file, "line 3 " MISNAMED);
@@ -208,11 +208,11 @@ static void the_lines_of_other_programs_do_not_stop_the_shipping(void **state)
 	char file[256];
 
 	setup(state);
-	for (size_t i = 0; i < sizeof(urls) / sizeof(urls[0]); i++) {
+	for (size_t i = 0; i < countof(urls); i++) {
 		snprintf(file, sizeof(file), KEYS "%s", urls[i]);
 		expect_way(file, "keys Amazon");
 	}
-	for (size_t i = 0; i < sizeof(servers) / sizeof(servers[0]); i++) {
+	for (size_t i = 0; i < countof(servers); i++) {
 		snprintf(file, sizeof(file), KEYS "%s", servers[i]);
 		expect_way(file, "keys Amazon; line 3" IGNORED_ADDRESS);
 	}

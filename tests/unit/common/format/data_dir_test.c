@@ -29,7 +29,7 @@ static void other_peoples_files_are_unknown_and_safe(void **state)
 		"set", "*" };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+	for (size_t i = 0; i < countof(names); i++) {
 		assert_false(data_name_is_own(names[i]));
 		assert_int_equal(data_row_of(names[i]), DATA_UNKNOWN);
 	}

@@ -1,5 +1,6 @@
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -31,7 +32,7 @@ static void the_cases_of_the_manual(void **state)
 	};
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+	for (size_t i = 0; i < countof(rows); i++) {
 		const struct span timeout =
 		    rows[i].timeout != 0 ? span_ms(rows[i].timeout) : DEADLINE_NO_TIMEOUT;
 		struct deadline d =

@@ -1,5 +1,6 @@
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 
 #include <cmocka.h>
@@ -19,7 +20,7 @@ static void a_lone_client_uses_a_limit_up_and_a_newcomer_still_gets_in(void **st
 		LIMIT_FORWARDED_WRITES, LIMIT_FORWARDED_BYTES };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+	for (size_t i = 0; i < countof(rows); i++) {
 		uint64_t first = 0, second = 0;
 
 		while (admits(rows[i], first, first, 1))

@@ -127,7 +127,7 @@ static void a_cpu_quota_is_rounded_up(void **state)
 		{ "100000\n", 96 }, { "100000 0\n", 96 }, { "0 100000\n", 96 } };
 
 	put(*state, "proc/self/cgroup", "0::/\n");
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		put(*state, "sys/fs/cgroup/cpu.max", cases[i].max);
 		assert_int_equal(processors_count_below(*state, 96), cases[i].count);
 	}

@@ -6,6 +6,7 @@
 #include <unistd.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -235,7 +236,7 @@ static void work_that_follows_closely_shares_the_timer(void **state)
 
 	(void)state;
 	timer_is_dead = true;
-	for (size_t i = 0; i < sizeof(covers) / sizeof(covers[0]); i++) {
+	for (size_t i = 0; i < countof(covers); i++) {
 		timer_calls = 0;
 		deputy_cover(
 		    d, do_nothing, NULL, instant_add(began, span_us(covers[i].us)), covers[i].more_follows);

@@ -371,7 +371,7 @@ static void the_cache_is_dropped_only_where_it_would_answer_a_direct_read(void *
 	const off_t page = sysconf(_SC_PAGESIZE);
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(kernels) / sizeof(kernels[0]); i++) {
+	for (size_t i = 0; i < countof(kernels); i++) {
 		file_facts = (struct statx){ .stx_mask = kernels[i].mask,
 			.stx_dio_offset_align = kernels[i].alignment,
 			.stx_attributes = kernels[i].attributes };

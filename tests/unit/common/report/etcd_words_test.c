@@ -1,5 +1,6 @@
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdcountof.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -30,7 +31,7 @@ static void messages_name_the_flags_of_etcd(void **state)
 	};
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+	for (size_t i = 0; i < countof(rows); i++)
 		assert_string_equal(etcd_words_translate(rows[i][0]).text, rows[i][rows[i][1] != NULL]);
 }
 

@@ -64,7 +64,7 @@ static void what_is_no_moment(void **state)
 		"2026-01-02 03", "2026-01-02T03:04:05.Z", "2026-01-02T03:04:05Zx", "03/01/2026" };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++)
+	for (size_t i = 0; i < countof(texts); i++)
 		expect_moment(texts[i], "");
 }
 

@@ -16,7 +16,6 @@
 #include "common/text/unicode.h"
 
 #define RAW(literal) { (const uint8_t *)(literal), sizeof(literal) - 1 }
-#define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
 struct reading {
 	struct bytes raw;
@@ -58,7 +57,7 @@ static void files_are_lines_of_utf8(void **state)
 	struct buf got = { 0 }, why = { 0 };
 
 	(void)state;
-	for (size_t i = 0; i < COUNT(files); i++)
+	for (size_t i = 0; i < countof(files); i++)
 		check_reading(&files[i], encoding_read_lines(files[i].raw, &got, &why), &got, &why);
 }
 
@@ -75,7 +74,7 @@ static void documents_are_utf8(void **state)
 	struct buf got = { 0 }, why = { 0 };
 
 	(void)state;
-	for (size_t i = 0; i < COUNT(documents); i++) {
+	for (size_t i = 0; i < countof(documents); i++) {
 		const struct bytes text = encoding_skip_mark(documents[i].raw);
 		const bool good = encoding_check(text, 1, &why);
 
@@ -100,7 +99,7 @@ static void words_lose_what_surrounds_them(void **state)
 	struct buf got = { 0 }, why = { 0 };
 
 	(void)state;
-	for (size_t i = 0; i < COUNT(words); i++)
+	for (size_t i = 0; i < countof(words); i++)
 		check_reading(&words[i], encoding_read_word(words[i].raw, &got, &why), &got, &why);
 	/* Callers need not free `why` after a success. */
 	assert_true(encoding_read_word(bytes_text("word"), &got, &why));
@@ -139,7 +138,7 @@ static void a_mangled_pem_block_is_noticed(void **state)
 	struct buf got = { 0 }, why = { 0 };
 
 	(void)state;
-	for (size_t i = 0; i < COUNT(bundles); i++)
+	for (size_t i = 0; i < countof(bundles); i++)
 		check_reading(&bundles[i], pem_read(bundles[i].raw, &got, &why), &got, &why);
 	assert_true(pem_is_meant(bytes_text("  " BLOCK)));
 	assert_true(pem_is_meant(bytes_of(u"" BLOCK, sizeof(u"" BLOCK))));
@@ -175,10 +174,10 @@ static void durations_have_many_forms(void **state)
 	uint64_t ms;
 
 	(void)state;
-	for (size_t i = 0; i < COUNT(good); i++)
+	for (size_t i = 0; i < countof(good); i++)
 		if (!quantity_parse_ms(bytes_text(good[i].text), &ms) || ms != good[i].value)
 			fail_msg("%s", good[i].text);
-	for (size_t i = 0; i < COUNT(bad); i++)
+	for (size_t i = 0; i < countof(bad); i++)
 		if (quantity_parse_ms(bytes_text(bad[i]), &ms))
 			fail_msg("%s", bad[i]);
 }
@@ -193,10 +192,10 @@ static void sizes_have_many_forms(void **state)
 	uint64_t bytes;
 
 	(void)state;
-	for (size_t i = 0; i < COUNT(good); i++)
+	for (size_t i = 0; i < countof(good); i++)
 		if (!quantity_parse_bytes(bytes_text(good[i].text), &bytes) || bytes != good[i].value)
 			fail_msg("%s", good[i].text);
-	for (size_t i = 0; i < COUNT(bad); i++)
+	for (size_t i = 0; i < countof(bad); i++)
 		if (quantity_parse_bytes(bytes_text(bad[i]), &bytes))
 			fail_msg("%s", bad[i]);
 }
@@ -224,7 +223,7 @@ static void addresses_become_strict(void **state)
 	};
 
 	(void)state;
-	for (size_t i = 0; i < COUNT(forms); i++) {
+	for (size_t i = 0; i < countof(forms); i++) {
 		char *http = addr_input_http(bytes_text(forms[i][0])),
 		     *peer = addr_input_peer(bytes_text(forms[i][0]));
 

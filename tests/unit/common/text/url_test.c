@@ -47,7 +47,7 @@ static void the_authority_needs_no_scheme(void **)
 	static const char *const rows[][2] = { { "https://a:1/b://c", "a:1" }, { "a:1/b", "a:1" },
 		{ "http://[::1]", "[::1]" }, { "http:///a", "" }, { "", "" } };
 
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+	for (size_t i = 0; i < countof(rows); i++)
 		assert_true(bytes_equal(url_authority(bytes_text(rows[i][0])), bytes_text(rows[i][1])));
 }
 

@@ -118,7 +118,7 @@ static int verify_row(const struct row *r, bool like_go, EVP_PKEY *forger)
 static void each_chain_gets_the_verdict_of_go_with_its_true_cause(void **state)
 {
 	(void)state;
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+	for (size_t i = 0; i < countof(rows); i++) {
 		const int verdict = verify_row(&rows[i], true, NULL);
 
 		if (verdict != rows[i].verdict)
@@ -129,14 +129,14 @@ static void each_chain_gets_the_verdict_of_go_with_its_true_cause(void **state)
 static void outside_etcd_mode_all_are_refused(void **state)
 {
 	(void)state;
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++)
+	for (size_t i = 0; i < countof(rows); i++)
 		assert_int_not_equal(verify_row(&rows[i], false, NULL), X509_V_OK);
 }
 
 static void no_forged_twin_is_accepted(void **state)
 {
 	(void)state;
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+	for (size_t i = 0; i < countof(rows); i++) {
 		assert_int_not_equal(
 		    verify_row(&rows[i], true, keys[rows[i].path[2] != NULL ? 2 : 1]), X509_V_OK);
 		assert_int_not_equal(verify_row(&rows[i], true, keys[LEVELS]), X509_V_OK);
@@ -155,7 +155,7 @@ static void a_wildcard_stands_for_one_label_of_a_name(void **state)
 		{ "*.0.0.1", "127.0.0.1", false } };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		char *spelled = xasprintf("a subjectAltName=DNS:%s", cases[i].pattern);
 		X509 *x = make_certificate(spelled, keys[0], NULL, keys[0]);
 

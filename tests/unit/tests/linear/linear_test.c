@@ -16,7 +16,6 @@
 #include "common/random.h"
 #include "tests/linear/linear.h"
 
-#define COUNT(list) (sizeof(list) / sizeof(*(list)))
 #define NEVER LINEAR_NEVER
 
 /* ---- rows of a history ---- */
@@ -63,8 +62,8 @@ static enum linear_answer judge(const struct linear_op *ops, size_t count)
 	return v.answer;
 }
 
-#define assert_yes(list) assert_int_equal(judge(list, COUNT(list)), LINEAR_YES)
-#define assert_no(list) assert_int_equal(judge(list, COUNT(list)), LINEAR_NO)
+#define assert_yes(list) assert_int_equal(judge(list, countof(list)), LINEAR_YES)
+#define assert_no(list) assert_int_equal(judge(list, countof(list)), LINEAR_NO)
 
 /* ---- controls ---- */
 
@@ -154,9 +153,9 @@ static void the_smallest_key_that_offends_is_named(void **state)
 	size_t order[] = { 4, 5 };
 
 	(void)state;
-	for (size_t i = 0; i < COUNT(ops); i++)
+	for (size_t i = 0; i < countof(ops); i++)
 		ops[i].key = i < 4 ? 9 : i < 8 ? 7 : 3;
-	linear_check(ops, COUNT(ops), NULL, &v);
+	linear_check(ops, countof(ops), NULL, &v);
 	assert_int_equal(v.answer, LINEAR_NO);
 	assert_int_equal(v.keys, 3);
 	assert_int_equal(v.key, 7);
@@ -181,8 +180,8 @@ static void a_counter_example_can_be_read(void **state)
 	struct buf text = { 0 };
 
 	(void)state;
-	linear_check(ops, COUNT(ops), NULL, &v);
-	linear_explain(ops, COUNT(ops), &v, &names, &text);
+	linear_check(ops, countof(ops), NULL, &v);
+	linear_explain(ops, countof(ops), &v, &names, &text);
 	assert_string_equal(buf_text(&text),
 	    "not linearizable: key k/a\n"
 	    "  no order has room for this answer:\n"
@@ -451,14 +450,14 @@ static void a_limit_that_is_hit_gives_no_verdict(void **state)
 	for (size_t i = 20; i < 30; i++)
 		ops[i] = cas((int64_t)i, 100, i - 19, i - 18);
 	ops[30] = get(101, 102, 77);
-	linear_check(ops, COUNT(ops), &(struct linear_limits){ .steps = 100000 }, &v);
+	linear_check(ops, countof(ops), &(struct linear_limits){ .steps = 100000 }, &v);
 	assert_int_equal(v.answer, LINEAR_UNDECIDED);
 	assert_in_range(v.steps, 100000, 101000);
 	linear_fini(&v);
-	linear_check(ops, COUNT(ops), &(struct linear_limits){ .bytes = 1 << 20 }, &v);
+	linear_check(ops, countof(ops), &(struct linear_limits){ .bytes = 1 << 20 }, &v);
 	assert_int_equal(v.answer, LINEAR_UNDECIDED);
 	assert_in_range(v.bytes, 1 << 20, 4 << 20);
-	linear_explain(ops, COUNT(ops), &v, NULL, &text);
+	linear_explain(ops, countof(ops), &v, NULL, &text);
 	assert_memory_equal(buf_text(&text), "undecided: a limit was hit at key 1 after ", 42);
 	linear_fini(&v);
 	buf_free(&text);

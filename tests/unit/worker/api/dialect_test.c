@@ -358,7 +358,7 @@ static struct bytes take_bytes(struct golden *g, const char *line, const char *n
 	at += strlen(wanted);
 	end = *at == '"' ? strchr(++at, '"') : at + strcspn(at, " ");
 	buf_append(&b, bytes_of(at, (size_t)(end - at)));
-	assert_true(g->text_count < sizeof(g->texts) / sizeof(g->texts[0]));
+	assert_true(g->text_count < countof(g->texts));
 	g->texts[g->text_count] = xstrdup(buf_text(&b));
 	buf_clear(&b);
 	put_unescaped(&b, g->texts[g->text_count]);

@@ -82,7 +82,7 @@ static const char *const headers[][2] = {
 	{ "X-Method-Override", "DELETE" },
 	{ "Holdfast-Fence", "lock=1" },
 };
-#define HEADERS (sizeof(headers) / sizeof(headers[0]))
+#define HEADERS countof(headers)
 
 static const char *const parameters[][2] = {
 	{ "level", "stale" },
@@ -116,7 +116,7 @@ static const char *const parameters[][2] = {
 	{ "Prefix", "q" },
 	{ "", "1" },
 };
-#define PARAMETERS (sizeof(parameters) / sizeof(parameters[0]))
+#define PARAMETERS countof(parameters)
 
 /* What a request became, as text that can be compared. */
 struct outcome {
@@ -204,7 +204,7 @@ static bool is_sample_of(const struct sample *s, const struct route *row)
 
 static struct sample sample_of(const struct route *row)
 {
-	for (size_t i = 0; i < sizeof(samples) / sizeof(samples[0]); i++)
+	for (size_t i = 0; i < countof(samples); i++)
 		if (is_sample_of(&samples[i], row))
 			return samples[i];
 	return (struct sample){ "", "", "", "" };
@@ -361,7 +361,7 @@ static void check_parameter(struct http_client_answer a, const char *name, const
 	char once[128], twice[256];
 	const char *rest;
 
-	for (size_t i = 0; i < sizeof(other_samples) / sizeof(other_samples[0]); i++)
+	for (size_t i = 0; i < countof(other_samples); i++)
 		if (is_sample_of(&other_samples[i].sample, a.row) &&
 		    strstr(other_samples[i].parameters, name) != NULL)
 			a.sample = other_samples[i].sample;

@@ -401,7 +401,7 @@ static void a_file_of_a_copy_between_its_own_is_a_gap_and_brings_a_base(void **s
 		uint64_t end, entries;
 	} files[] = { { 3, 1 }, { 4, 2 }, { 6, 4 }, { 5, 0 } };
 
-	for (size_t i = 0; i < sizeof(files) / sizeof(*files); i++) {
+	for (size_t i = 0; i < countof(files); i++) {
 		struct shipper_case *c = start_at(state, 2);
 		struct chain_file f = { .end = c->chain.points[files[i].end], .entries = files[i].entries };
 

@@ -350,7 +350,7 @@ static void test_each_release_has_its_verdict(void **state)
 	};
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(cases) / sizeof(*cases); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		expect_doubt(cases[i].write, cases[i].words);
 		assert_int_equal(is_accepted_by(cases[i].write, NULL), cases[i].by_default);
 		for (const char *const *version = cases[i].accepting; *version != NULL; version++)
@@ -371,9 +371,9 @@ static void test_versions_are_read_as_people_type_them(void **state)
 
 	(void)state;
 	assert_true(release_parse("3.5.28", &wanted));
-	for (size_t i = 0; i < sizeof(same) / sizeof(*same); i++)
+	for (size_t i = 0; i < countof(same); i++)
 		assert_true(release_parse(same[i], &checks) && checks == wanted);
-	for (size_t i = 0; i < sizeof(nonsense) / sizeof(*nonsense); i++)
+	for (size_t i = 0; i < countof(nonsense); i++)
 		assert_false(release_parse(nonsense[i], &checks));
 }
 

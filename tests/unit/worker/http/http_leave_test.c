@@ -184,7 +184,7 @@ static void half_a_request_is_refused(void **state)
 	struct fixture *f = served_open(&o);
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(halves) / sizeof(halves[0]); i++) {
+	for (size_t i = 0; i < countof(halves); i++) {
 		int fd = connect_client(f);
 
 		say(fd, bytes_text(halves[i]));

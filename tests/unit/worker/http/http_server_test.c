@@ -241,7 +241,7 @@ static void no_answer_may_be_kept_by_a_cache(void **state)
 	struct fixture *f = served_open(&o);
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(requests) / sizeof(requests[0]); i++) {
+	for (size_t i = 0; i < countof(requests); i++) {
 		int fd = connect_client(f);
 		struct buf heard = { 0 };
 
@@ -296,7 +296,7 @@ static void what_is_malformed_is_refused_and_ends_the_connection(void **state)
 	struct fixture *f = served_open(&o);
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+	for (size_t i = 0; i < countof(bad); i++) {
 		int fd = connect_client(f);
 
 		say(fd, bytes_text(bad[i]));

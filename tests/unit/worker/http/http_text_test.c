@@ -30,7 +30,7 @@ static void numbers_have_one_form(void **state)
 	(void)state;
 	assert_true(text_number(text("0"), &n) && n == 0);
 	assert_true(text_number(text("18446744073709551615"), &n) && n == UINT64_MAX);
-	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
+	for (size_t i = 0; i < countof(bad); i++)
 		assert_false(text_number(text(bad[i]), &n));
 }
 
@@ -67,7 +67,7 @@ static void spans_have_a_unit(void **state)
 	assert_true(text_span_ms(text("3m"), &ms) && ms == 180000);
 	assert_true(text_span_ms(text("2h"), &ms) && ms == 7200000);
 	assert_true(text_span_ms(text("366d"), &ms) && ms == 31622400000);
-	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
+	for (size_t i = 0; i < countof(bad); i++)
 		assert_false(text_span_ms(text(bad[i]), &ms));
 }
 
@@ -92,7 +92,7 @@ static void json_strings_are_utf8(void **state)
 	struct buf b = { 0 };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++) {
+	for (size_t i = 0; i < countof(good); i++) {
 		buf_clear(&b);
 		assert_true(text_put_json(&b, text(good[i].text)));
 		assert_string_equal(buf_text(&b), good[i].wanted);
@@ -100,7 +100,7 @@ static void json_strings_are_utf8(void **state)
 	buf_clear(&b);
 	assert_true(text_put_json(&b, bytes_of("\0", 1)));
 	assert_string_equal(buf_text(&b), "\"\\u0000\"");
-	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+	for (size_t i = 0; i < countof(bad); i++) {
 		assert_false(text_put_json(&b, text(bad[i])));
 		assert_string_equal(buf_text(&b), "\"\\u0000\"");
 	}
@@ -120,7 +120,7 @@ static void percent_encoding_is_strict(void **state)
 	assert_string_equal(buf_text(&b), "a +");
 	assert_true(text_percent_decode(text("b+"), true, &b) && text_percent_decode(text("c+"), false, &b));
 	assert_string_equal(buf_text(&b), "a +b c+");
-	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
+	for (size_t i = 0; i < countof(bad); i++)
 		assert_false(text_percent_decode(text(bad[i]), false, &b));
 	buf_free(&b);
 }
@@ -154,7 +154,7 @@ static void base64_goes_both_ways(void **state)
 	struct buf b = { 0 };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
+	for (size_t i = 0; i < countof(pairs); i++) {
 		buf_clear(&b);
 		text_put_base64(&b, text(pairs[i][0]));
 		assert_string_equal(buf_text(&b), pairs[i][1]);
@@ -162,7 +162,7 @@ static void base64_goes_both_ways(void **state)
 		assert_true(text_base64_decode(text(pairs[i][1]), &b));
 		assert_string_equal(buf_text(&b), pairs[i][0]);
 	}
-	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
+	for (size_t i = 0; i < countof(bad); i++)
 		assert_false(text_base64_decode(text(bad[i]), &b));
 	buf_free(&b);
 }
@@ -228,7 +228,7 @@ static void base64_has_two_degrees_of_leniency(void **state)
 	};
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+	for (size_t i = 0; i < countof(rows); i++) {
 		expect_lenient_base64(rows[i][0], BASE64_WRAPPED, rows[i][1]);
 		expect_lenient_base64(rows[i][0], BASE64_LOOSE, rows[i][2]);
 	}
@@ -480,7 +480,7 @@ static void ambiguous_heads_are_refused(void **state)
 	struct framing f;
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
+	for (size_t i = 0; i < countof(bad); i++)
 		if (parse(bad[i].head, bad[i].size, &q, &f) == ERR_OK)
 			fail_msg("taken: %s", bad[i].head);
 }
@@ -570,7 +570,7 @@ static void ambiguous_chunks_are_refused(void **state)
 	struct buf body = { 0 };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
+	for (size_t i = 0; i < countof(bad); i++)
 		if (decode(bad[i].text, bad[i].size, 99, &body, 1000) != CHUNK_BAD)
 			fail_msg("taken: %s", bad[i].text);
 	buf_free(&body);

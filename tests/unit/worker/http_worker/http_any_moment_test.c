@@ -204,7 +204,7 @@ static void connect_client(struct client *c)
 
 static void speak(struct client *c)
 {
-	size_t count = sizeof(requests) / sizeof(requests[0]);
+	size_t count = countof(requests);
 
 	for (size_t n = random_below(&w.r, 4) + 1; n > 0; n--) {
 		size_t which = random_below(&w.r, chance(2) ? PLAIN : count);

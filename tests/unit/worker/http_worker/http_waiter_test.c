@@ -175,7 +175,7 @@ static int put_by_grpc(struct fixture *f, const char *timeout)
 	int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
 	struct buf head = { 0 }, all = { 0 };
 
-	for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
+	for (size_t i = 0; i < countof(fields); i++)
 		buf_printf(&head, "%c%c%s%c%s", 0, (int)strlen(fields[i][0]), fields[i][0],
 		    (int)strlen(fields[i][1]), fields[i][1]);
 	buf_append_text(&all, HTTP2_PREFACE);

@@ -234,7 +234,7 @@ static int open_series(struct fixture *f)
 	buf_clear(&heard);
 	*metric_board_watch_revision(f->worker.board) = 7;
 	start_consensus(f);
-	for (size_t i = 0; i < sizeof(seen) / sizeof(seen[0]); i++) {
+	for (size_t i = 0; i < countof(seen); i++) {
 		expect_seen(f, seen[i]);
 		assert_int_equal(f->begun_at, 0);
 		give_piece(f, (struct kv_events){ .revision = 5 });

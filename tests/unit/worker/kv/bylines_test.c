@@ -184,7 +184,7 @@ static void ask_near_the_limits(const char *writer, struct buf *told)
 		attach(0, 1000, 4300);
 	attach(0, 500, 280);
 	act_as("guest");
-	for (size_t i = 0; i < sizeof(reads) / sizeof(reads[0]); i++) {
+	for (size_t i = 0; i < countof(reads); i++) {
 		assert_int_equal(read_step(reads[i]), ERR_OK);
 		buf_append(told, buf_bytes(&d.out));
 	}
@@ -224,8 +224,8 @@ static void the_state_hash_covers_all_of_a_record_but_its_author(void **state)
 	struct kv_hash shares[4];
 
 	(void)state;
-	for (size_t v = 0; v < sizeof(sizes) / sizeof(sizes[0]); v++)
-		for (size_t n = 1; n < sizeof(sizes) / sizeof(sizes[0]); n++) {
+	for (size_t v = 0; v < countof(sizes); v++)
+		for (size_t n = 1; n < countof(sizes); n++) {
 			for (size_t i = 0; i < 4; i++) {
 				buf_clear(&byline);
 				buf_clear(&row);

@@ -403,10 +403,10 @@ static void the_window_is_for_reads_from_its_level_on(void **state)
 
 	(void)state;
 	drive_raise(&d, FEATURE_LEVEL_BROWSING - 1);
-	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+	for (size_t i = 0; i < countof(all); i++)
 		assert_int_equal(read_step(all[i], &said), ERR_VERSION);
 	begin_browsing();
-	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+	for (size_t i = 0; i < countof(all); i++) {
 		kv_step_put(&steps, &all[i]);
 		assert_int_equal(write_steps()->error, i == 0 ? ERR_OK : ERR_BAD_REQUEST);
 	}

@@ -79,7 +79,7 @@ static void a_repeated_compaction_says_so(void **state)
 	lead(1);
 	drive_put(&d, "a", "1");
 	drive_put(&d, "a", "2");
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		write_step((struct kv_step){
 		    .kind = STEP_COMPACT, .flags = KV_REVISION, .revision = cases[i].revision });
 		assert_int_equal(drive_step(&d.result, 0).more, cases[i].repeated);
@@ -130,7 +130,7 @@ static void a_put_cannot_keep_what_it_brings(void **state)
 	(void)state;
 	lead(1);
 	drive_put(&d, "k", "v");
-	for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++)
+	for (size_t i = 0; i < countof(wrong); i++)
 		assert_int_equal(write_step(wrong[i]), ERR_BAD_REQUEST);
 	add_select("k", (struct kv_selection){ .order = ORDER_VALUE + 1 }, 0);
 	assert_int_equal(write_steps()->error, ERR_BAD_REQUEST);

@@ -179,7 +179,7 @@ static void what_a_step_does_not_take_is_refused(void **state)
 	};
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
+	for (size_t i = 0; i < countof(bad); i++) {
 		put("k", "v");
 		kv_step_put(&steps, &bad[i]);
 		assert_int_equal(write_steps()->error, ERR_BAD_REQUEST);

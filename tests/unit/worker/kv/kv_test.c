@@ -131,7 +131,7 @@ static void each_kind_of_guard_holds_and_fails(void **state)
 
 	(void)state;
 	drive_put(&d, "k", "v");
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		bool exists = strcmp(cases[i].key, "k") == 0;
 
 		kv_guard(&guards, GUARD_EXISTS, T("k"), 0);

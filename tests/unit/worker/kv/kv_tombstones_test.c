@@ -8,7 +8,7 @@
 #include "common/random.h"
 #include "tests/common/kv_leases.h"
 
-#define NAMES (sizeof(names) / sizeof(names[0]))
+#define NAMES countof(names)
 #define FEW_KEYS 3
 
 /* Each is a key, and a prefix. */
@@ -34,7 +34,7 @@ static void change_something(struct random *dice)
 
 	let_pass(100);
 	if (!survey())
-		kv_step_put(&steps, &choices[random_below(dice, sizeof(choices) / sizeof(choices[0]))]);
+		kv_step_put(&steps, &choices[random_below(dice, countof(choices))]);
 	write_steps();
 }
 

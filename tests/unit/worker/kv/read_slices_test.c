@@ -58,7 +58,7 @@ static int teardown(void **state)
 	struct buf *all[] = { &guards, &steps, &txn, &whole, &sliced, &room };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++)
+	for (size_t i = 0; i < countof(all); i++)
 		buf_free(all[i]);
 	segment_files_close(&segments);
 	apart_stop(&a);

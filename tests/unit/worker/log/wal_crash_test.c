@@ -192,7 +192,7 @@ static void die_at_every_call(story *told)
 
 	assert_in_range(calls, 50, 200);
 	for (uint64_t call = 0; call < calls; call++)
-		for (size_t b = 0; b < sizeof(bytes) / sizeof(bytes[0]); b++)
+		for (size_t b = 0; b < countof(bytes); b++)
 			for (enum revival how = 0; how < REVIVALS; how++)
 				die_in_story(told, call, bytes[b], how);
 }

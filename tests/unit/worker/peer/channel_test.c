@@ -72,7 +72,7 @@ static void garbage_before_the_hello_ends_it(void **state)
 	(void)state;
 	net_open(0);
 	net_speak(A);
-	for (size_t i = 0; i < sizeof(garbage) / sizeof(garbage[0]); i++) {
+	for (size_t i = 0; i < countof(garbage); i++) {
 		fd = stranger(A);
 		say(fd, bytes_text(garbage[i]));
 		await_cut(fd);

@@ -83,7 +83,7 @@ static void a_length_beyond_the_limit_is_refused_before_its_bytes_come(void **st
 	struct bytes payload;
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(lengths) / sizeof(lengths[0]); i++) {
+	for (size_t i = 0; i < countof(lengths); i++) {
 		wire_store_u32(head, lengths[i]);
 		assert_int_equal(frame_get(bytes_of(head, sizeof(head)), MOST, &payload), FRAME_LENGTH);
 	}

@@ -76,7 +76,7 @@ static void only_the_previous_release_is_welcome_and_any_probe(void **state)
 static void d13_m12_who_is_welcome(void **state)
 {
 	(void)state;
-	for (const struct row *r = rows; r < rows + sizeof(rows) / sizeof(rows[0]); r++) {
+	for (const struct row *r = rows; r < rows + countof(rows); r++) {
 		struct peer_hello mine = {
 			.version_least = 3,
 			.version_most = 5,
@@ -165,7 +165,7 @@ static void texts_and_counters_have_limits(void **state)
 
 	(void)state;
 	memset(text, 'x', sizeof(text));
-	for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
+	for (size_t i = 0; i < countof(texts); i++) {
 		h = good;
 		*texts[i] = bytes_of(text, PEER_TEXT_BYTES_MAX);
 		assert_int_equal(hello_check(&mine, &h, unknown), HELLO_WELCOME);
@@ -180,7 +180,7 @@ static void texts_and_counters_have_limits(void **state)
 		    hello_check(&mine, &h, unknown), h.roll.size % 4 == 0 ? HELLO_WELCOME : HELLO_MALFORMED);
 	h.roll.size = PEER_TEXT_BYTES_MAX + 4;
 	assert_int_equal(hello_check(&mine, &h, unknown), HELLO_MALFORMED);
-	for (size_t i = 0; i < sizeof(counters) / sizeof(counters[0]); i++) {
+	for (size_t i = 0; i < countof(counters); i++) {
 		h = good;
 		*counters[i] = UINT64_MAX - 1;
 		assert_int_equal(hello_check(&mine, &h, unknown), HELLO_MALFORMED);

@@ -55,7 +55,7 @@ static void who_connects_to_whom(void **state)
 	};
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		meet(cases[i].a, cases[i].a_optional, cases[i].b, cases[i].b_optional);
 		assert_int_equal(peer_connections(A->transport).plain, cases[i].plain);
 		assert_int_equal(peer_connections(A->transport).tls, cases[i].tls);

@@ -179,7 +179,7 @@ static void lent_entries_arrive_as_if_they_were_copied_and_may_be_dropped_meanwh
 	struct bytes whole;
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+	for (size_t i = 0; i < countof(sizes); i++) {
 		struct entry entry = { .pos = { 3, i + 1 }, .data = blob_alloc(sizes[i]) };
 
 		for (size_t j = 0; j < sizes[i]; j++)

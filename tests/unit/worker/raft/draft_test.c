@@ -175,7 +175,7 @@ static void vectors_of_others(void **state)
 		skip(); /* SHARED is absent */
 		return;
 	}
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++)
+	for (size_t i = 0; i < countof(names); i++)
 		cases += check_file(shared, names[i]);
 	print_message("# %zu cases\n", cases);
 	assert_true(cases > 40);

@@ -117,7 +117,7 @@ static void a_log_that_lost_its_beginning_knows_the_terms_behind_it(void **state
 	static const struct raft_pos bases[] = { { 3, 8 }, { 3, 9 }, { 5, 10 }, { 6, 12 } };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(bases) / sizeof(bases[0]); i++) {
+	for (size_t i = 0; i < countof(bases); i++) {
 		struct raft_log l = new_log(), whole = new_log();
 
 		l.handed = l.durable = l.commit = 12;

@@ -119,7 +119,7 @@ static void c8_entries_that_do_not_follow_each_other_are_not_taken(void **state)
 	struct raft *r = new_core(1, NODES, 3, 1, at_ms(1000));
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+	for (size_t i = 0; i < countof(wrong); i++) {
 		struct raft_message m = { .type = RAFT_APPEND, .from = 2, .to = 1, .term = 2 };
 
 		m.append.prev_term = 1;
@@ -190,7 +190,7 @@ static void d8_log_time_knows_no_clock(void **state)
 	static const int64_t clocks_ms[] = { 1000, 3600 * 1000 + 1000, INT64_C(1) << 40 };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(clocks_ms) / sizeof(clocks_ms[0]); i++) {
+	for (size_t i = 0; i < countof(clocks_ms); i++) {
 		struct instant now = at_ms(clocks_ms[i]), later = at_ms(clocks_ms[i] + 7);
 		struct raft *r = new_core(1, 1, 3, 1, now);
 		struct blob *data = blob_new(bytes_text("data"));

@@ -134,7 +134,7 @@ static void what_is_too_large_is_refused_without_its_limit(void **state)
 	(void)state;
 	a->request_bytes_max = 64 << 20;
 	alone_kill(a);
-	for (size_t row = 0; row < sizeof(large) / sizeof(large[0]); row++) {
+	for (size_t row = 0; row < countof(large); row++) {
 		ask(a, row + 1, row);
 		assert_string_equal(refused(a, row + 1, large[row].error)->text, large[row].sentence);
 	}

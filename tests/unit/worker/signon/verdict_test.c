@@ -105,7 +105,7 @@ static void an_element_admits_if_it_is_equal_and_refuses_if_it_is_spelt_alike(vo
 	struct buf rules = { 0 };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		add_rule(&rules, cases[i].wanted, 7);
 		assert_int_equal(judge(&rules, cases[i].groups), cases[i].admits);
 		add_rule(&rules, cases[i].wanted, 0);

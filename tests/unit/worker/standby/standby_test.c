@@ -27,7 +27,6 @@ static const struct successor {
 	uint64_t index;
 } successors[] = { { { 0xc1, 2, "" }, 2 }, { { 0xa0, 1, "" }, RESTORED }, { { 0xf0, 1, "" }, 2 } };
 static const int64_t skews_ms[] = { 0, 2 * MINUTE, -2 * MINUTE, 400 * DAY, -400 * DAY };
-#define COUNT(list) (sizeof(list) / sizeof((list)[0]))
 
 static struct standby_case c;
 
@@ -127,7 +126,7 @@ static void without_a_heartbeat_five_quiet_seconds_are_enough(void **state)
 static void an_idle_primary_is_not_taken_for_dead_whatever_its_clock_says(void **state)
 {
 	(void)state;
-	for (size_t i = 0; i < COUNT(skews_ms); i++, begin_again()) {
+	for (size_t i = 0; i < countof(skews_ms); i++, begin_again()) {
 		beat(3, skews_ms[i]);
 		follow();
 		assert_int_equal(standby_case_promote(&c, false, 27 * SECOND), WAITS);
@@ -328,9 +327,9 @@ static void overtake(struct successor next, int64_t own_skew_ms, int64_t skew_ms
 static void a_history_that_began_after_the_own_ended_forbids_a_promotion(void **state)
 {
 	(void)state;
-	for (size_t i = 0; i < COUNT(successors); i++)
-		for (size_t a = 0; a < COUNT(skews_ms); a++)
-			for (size_t b = 0; b < 2 * COUNT(skews_ms); b++, begin_again())
+	for (size_t i = 0; i < countof(successors); i++)
+		for (size_t a = 0; a < countof(skews_ms); a++)
+			for (size_t b = 0; b < 2 * countof(skews_ms); b++, begin_again())
 				overtake(successors[i], skews_ms[a], skews_ms[b / 2], b % 2 == 1);
 }
 
@@ -354,8 +353,8 @@ static void each_kind_of_growth_of_an_old_history_forbids_a_promotion(void **sta
 static void a_history_that_the_own_has_outlived_does_not_count(void **state)
 {
 	(void)state;
-	for (size_t i = 1; i < COUNT(successors); i++) {
-		for (size_t k = 0; k < COUNT(skews_ms); k++, begin_again()) {
+	for (size_t i = 1; i < countof(successors); i++) {
+		for (size_t k = 0; k < countof(skews_ms); k++, begin_again()) {
 			follow();
 			ship_other(successors[i].history, successors[i].index, 0, skews_ms[k]);
 			standby_case_pass(&c, 10 * SECOND);
@@ -413,7 +412,7 @@ static int judge_by_dates(struct successor other, int64_t skew_ms, int64_t own_s
 static void where_it_has_not_seen_the_order_only_consistent_dates_count(void **state)
 {
 	(void)state;
-	for (size_t i = 0; i < COUNT(successors); i++) {
+	for (size_t i = 0; i < countof(successors); i++) {
 		assert_int_equal(judge_by_dates(successors[i], -MINUTE, 0), i == 0 ? EX_TEMPFAIL : EX_OK);
 		expect_text(&c.reply, i == 0 ? "is newer than" : "only judging by its dates");
 		assert_int_equal(judge_by_dates(successors[i], SECOND, 0), EX_TEMPFAIL);
@@ -543,7 +542,7 @@ static void a_target_that_goes_on_below_the_state_forbids_a_promotion(void **sta
 static void a_restart_does_not_forget_the_lag(void **state)
 {
 	(void)state;
-	for (size_t i = 0; i < COUNT(skews_ms); i++, begin_again()) {
+	for (size_t i = 0; i < countof(skews_ms); i++, begin_again()) {
 		c.chain.points[4].time_ms = skewed_ms(skews_ms[i]);
 		chain_case_ship_base(&c.chain, 4);
 		follow();

@@ -15,7 +15,7 @@ struct ranked_entry {
 	uint32_t size;
 	bool descending;
 	bool is_loose; /* it lies in no block */
-	uint8_t encoded[];
+	uint8_t encoded[] __attribute__((counted_by(size)));
 };
 
 /* `added` is not in the tree yet, and follows its equals. */

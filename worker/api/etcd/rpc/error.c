@@ -117,7 +117,7 @@ enum grpc_code etcd_fail_for(struct buf *why, const struct answer *a)
 	/* With this error in its result, the request was small enough, but asked for too much. */
 	if (a->error == ERR_TOO_LARGE && a->result.error != ERR_TOO_LARGE)
 		return etcd_fail(why, ETCD_TOO_LARGE);
-	for (size_t i = 0; i < sizeof(equivalents) / sizeof(equivalents[0]); i++)
+	for (size_t i = 0; i < countof(equivalents); i++)
 		if (equivalents[i].ours == a->error)
 			return etcd_fail(why, equivalents[i].theirs);
 	return etcd_fail_with_text(why, choose_grpc_code(a->error), a->error, text);

@@ -29,7 +29,7 @@ struct bytes gateway_path(struct bytes path)
 	/* This test comes first, because every request of the other dialects passes through this function. */
 	if (!bytes_begins(path, bytes_text("/v3")))
 		return bytes_text("");
-	for (size_t i = 0; i < sizeof(path_prefixes) / sizeof(path_prefixes[0]); i++) {
+	for (size_t i = 0; i < countof(path_prefixes); i++) {
 		struct bytes given = bytes_text(path_prefixes[i].given),
 			     meant = bytes_text(path_prefixes[i].meant);
 		size_t rest = path.size - given.size;

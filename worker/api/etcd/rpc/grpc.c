@@ -163,7 +163,7 @@ static bool parse_grpc_timeout(struct bytes text, uint64_t *ms)
 	if (text.size < 2 || text.size > TIMEOUT_DIGITS_MAX + 1 ||
 	    !text_number(bytes_of(text.data, text.size - 1), &number))
 		return false;
-	for (size_t i = 0; i < sizeof(units) / sizeof(units[0]); i++)
+	for (size_t i = 0; i < countof(units); i++)
 		if (text.data[text.size - 1] == units[i].letter) {
 			*ms = number * units[i].times / units[i].by;
 			return true;

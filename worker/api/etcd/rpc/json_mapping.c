@@ -94,7 +94,7 @@ struct json_mapping json_mapping_of(
 {
 	struct json_mapping m = { .text = field->type == PROTOBUF_C_TYPE_STRING };
 
-	for (size_t i = 0; i < sizeof(json_exceptions) / sizeof(json_exceptions[0]); i++)
+	for (size_t i = 0; i < countof(json_exceptions); i++)
 		if (json_exceptions[i].type == type && strcmp(json_exceptions[i].field, field->name) == 0)
 			m = json_exceptions[i].mapping;
 	if (m.name == NULL)

@@ -33,7 +33,7 @@ enum grpc_code unary_parse(const struct unary *method, struct unary_call *c, str
 
 static bool is_expected_error(const struct unary *method, enum err e)
 {
-	for (size_t i = 0; i < sizeof(method->expected) / sizeof(method->expected[0]); i++)
+	for (size_t i = 0; i < countof(method->expected); i++)
 		if (e == method->expected[i])
 			return true;
 	return false;

@@ -164,7 +164,7 @@ static void mistakes_change_nothing(void **state)
 	(void)state;
 	assert_string_equal(buf_text(&c->head), "Location: /v1/kv/a/b%20/?x=1\r\n");
 	expect_end(c, 301, "");
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+	for (size_t i = 0; i < countof(cases); i++)
 		expect_answer(cases[i].line, cases[i].status, cases[i].text);
 	assert_int_equal(kv_meta(store.kv)->revision, 1);
 }
@@ -180,7 +180,7 @@ static void durations_are_those_of_go(void **state)
 	assert_true(consul_parse_duration(bytes_text("-1h.5m1\xc2\xb5s"), &ns));
 	assert_int_equal(ns, -3630000001000);
 	assert_true(consul_parse_duration(bytes_text("+0"), &ns));
-	for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++)
+	for (size_t i = 0; i < countof(wrong); i++)
 		assert_false(consul_parse_duration(bytes_text(wrong[i]), &ns));
 }
 

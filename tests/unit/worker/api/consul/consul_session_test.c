@@ -464,7 +464,7 @@ static void bad_input_gets_consuls_status_and_text(void **state)
 	struct buf many = { 0 };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+	for (size_t i = 0; i < countof(cases); i++)
 		expect(cases[i].line, cases[i].status, cases[i].text);
 	for (int i = 0; i < 129; i++)
 		buf_printf(&many, "%s{`KV`:{`Verb`:`set`,`Key`:`a`}}", i == 0 ? "PUT txn [" : ",");

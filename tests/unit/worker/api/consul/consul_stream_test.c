@@ -238,8 +238,8 @@ static void only_equal_queries_share(void **state)
 {
 	static const char *const paths[] = { "a?recurse", "a?recurse&pretty", "a?keys", "a?keys&separator=/",
 		"a/?keys", "a?raw", "a?pretty", "a?x" };
-	struct consul_call *all[sizeof(paths) / sizeof(paths[0])];
-	const size_t count = sizeof(all) / sizeof(all[0]);
+	struct consul_call *all[countof(paths)];
+	const size_t count = countof(all);
 	struct operation op = { 0 };
 
 	(void)state;

@@ -406,7 +406,7 @@ static void unknown_groups_are_skipped(void **state)
 	assert_int_equal(
 	    etcd_drive_call(&d, &etcd_txn, bytes_text("\x12\x0e\x12\x0c\x0a\x01l" GROUP)), GRPC_OK);
 	expect_range(range_of_all(), 2, 2, false, "l");
-	for (size_t i = 0; i < sizeof(malformed) / sizeof(malformed[0]); i++)
+	for (size_t i = 0; i < countof(malformed); i++)
 		expect_failure(
 		    etcd_drive_call(&d, &etcd_put, bytes_text(malformed[i])), GRPC_INTERNAL, "unmarshalling");
 }
@@ -526,7 +526,7 @@ static void a_member_has_a_url_that_the_client_can_use(void **state)
 
 	(void)state;
 	d.status.member_id = 2;
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		Etcd__MemberListResponse *r;
 
 		buf_clear(&steps);

@@ -205,7 +205,7 @@ static void only_three_prefixes_are_the_gateways(void **state)
 		{ "/v3/a-path-that-is-longer-than-that-of-any-method-of-the-whole-api", "/v3/" } };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]); i++)
+	for (size_t i = 0; i < countof(paths); i++)
 		assert_true(bytes_equal(gateway_path(bytes_text(paths[i][0])), bytes_text(paths[i][1])));
 }
 

@@ -241,7 +241,7 @@ static void age_streams_of_any_length_come_back_unless_they_were_cut_or_changed(
 	const struct chain_case *c = *state;
 	struct buf file = { 0 }, plain = { 0 };
 
-	for (size_t i = 0; i < sizeof(sizes) / sizeof(sizes[0]); i++) {
+	for (size_t i = 0; i < countof(sizes); i++) {
 		struct age_stream s = { 0 };
 		size_t header;
 

@@ -60,7 +60,7 @@ struct past {
 static int64_t draw_lead(struct random *dice)
 {
 	static const int64_t leads[] = { 0, 0, 0, 0, 1500, 4000, 7000, 2 * MINUTE, 2 * DAY, YEAR };
-	const int64_t lead = leads[random_below(dice, sizeof(leads) / sizeof(leads[0]))];
+	const int64_t lead = leads[random_below(dice, countof(leads))];
 
 	return random_below(dice, 2) == 0 ? lead : -lead;
 }

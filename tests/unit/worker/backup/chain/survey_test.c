@@ -53,7 +53,7 @@ static void a_url_may_end_with_histories_within_each_other(void **state)
 	struct backup_history h;
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		char *root = restore_split_url(cases[i][0], &h);
 
 		assert_string_equal(root, cases[i][1]);

@@ -191,7 +191,7 @@ static void times_of_expiry_are_read_in_their_usual_forms(void **state)
 	struct credential_fetch f = { .profile = profile = xcalloc(1, sizeof(*profile)) };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(times) / sizeof(times[0]); i++) {
+	for (size_t i = 0; i < countof(times); i++) {
 		char *output =
 		    xasprintf(OBJECT(", \"SessionToken\": null, \"Expiration\": \"%s\""), times[i]);
 

@@ -58,7 +58,7 @@ static void the_url_follows_from_region_and_endpoint(void **state)
 	};
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+	for (size_t i = 0; i < countof(cases); i++)
 		expect_spelling(&(struct s3_request){ "GET", .key = "a/b c" },
 		    profile_of(cases[i][0], cases[i][1], cases[i][2]), cases[i][3], cases[i][4]);
 }
@@ -85,7 +85,7 @@ static void only_an_answer_of_s3_is_a_result(void **state)
 	const struct s3_profile p = profile_of("r", NULL, NULL);
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		const struct s3_request q = { "POST", "k", .results = { cases[i].wanted } };
 		struct s3_answer a = { .status = 200 };
 
@@ -121,7 +121,7 @@ static void errors_that_pass_are_told_from_those_that_stay(void **state)
 	const struct s3_profile p = profile_of("r", NULL, NULL);
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		struct s3_answer a = { .status = cases[i].status };
 
 		buf_printf(&a.body, "<Error><Code>%s</Code></Error>", cases[i].code);
@@ -151,7 +151,7 @@ static void a_failed_list_names_a_bucket_in_the_endpoint(void **state)
 	};
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		const struct s3_profile p = profile_of("r", cases[i].endpoint, NULL);
 		struct s3_answer a = { .status = cases[i].status };
 

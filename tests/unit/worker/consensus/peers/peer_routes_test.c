@@ -25,7 +25,7 @@ static void only_an_http_url_is_dialed_in_plain_text_and_only_in_etcds_way(void 
 
 	(void)state;
 	c->peer_tls_by_address = true;
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		c->etcd_process = cases[i].is_etcd;
 		c->peer_protect = cases[i].protect;
 		assert_int_equal(peer_routes_of(c, &m, &routes), 3);

@@ -122,7 +122,7 @@ static void every_flood_ends_its_connection(void **state)
 
 	(void)state;
 	open_with(calm(), WIDE);
-	for (size_t i = 0; i < sizeof(floods) / sizeof(floods[0]); i++) {
+	for (size_t i = 0; i < countof(floods); i++) {
 		client_ask(c, 1, false, "PUT", "/a", "");
 		for (int32_t id = 3; id < 200000; id += 2)
 			floods[i](id);

@@ -319,9 +319,9 @@ static void a_malformed_request_is_refused_alone(void **state)
 	int32_t id = 1;
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++, id += 2)
+	for (size_t i = 0; i < countof(bad); i++, id += 2)
 		expect_status(id, bad[i], 400);
-	for (size_t i = 0; i < sizeof(good) / sizeof(good[0]); i++, id += 2)
+	for (size_t i = 0; i < countof(good); i++, id += 2)
 		expect_status(id, good[i], 200);
 	client_ask(c, id, false, "PUT", "/a", "");
 	client_fields(c, id, true, "if-match=1");

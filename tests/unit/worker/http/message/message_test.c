@@ -27,7 +27,7 @@ static void a_header_is_found_in_any_case_and_until_it_is_cleared(void **state)
 	struct request q;
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(names) / sizeof(names[0]); i++) {
+	for (size_t i = 0; i < countof(names); i++) {
 		request_clear(&q);
 		assert_false(request_may_have(&q, names[i][1]));
 		assert_null(request_header(&q, names[i][1]));

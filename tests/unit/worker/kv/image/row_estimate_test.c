@@ -26,7 +26,7 @@ static void large_rows_count_wherever_they_lie(void **state)
 	const char *const places[] = { "", "a/", "k/05", "m/", "z/" };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(places) / sizeof(places[0]); i++) {
+	for (size_t i = 0; i < countof(places); i++) {
 		struct table *t = mem_table_new();
 		uint64_t bytes = put_rows(t, places[i], 32, 2000) + put_rows(t, "k/", 10000, 5) +
 				 put_rows(t, "y/", 3000, 30);

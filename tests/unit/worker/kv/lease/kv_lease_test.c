@@ -285,7 +285,7 @@ static void impossible_steps_are_refused(void **state)
 
 	(void)state;
 	lead(1);
-	for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++)
+	for (size_t i = 0; i < countof(bad); i++)
 		assert_int_equal(write_step(bad[i]), ERR_BAD_REQUEST);
 	grant(7, 1000);
 	assert_int_equal(kv_txn_level(buf_bytes(&d.txn), true, 0, FEATURE_LEVEL_MOST), FEATURE_LEVEL_LEASES);

@@ -304,7 +304,7 @@ static void the_loop_forgets_a_renewer_that_loses_a_grant(void **state)
 	lead_with_a_lease_of_ann(true);
 	attach(1, 1, 1);
 	kv_grant_put(&grants, &(struct kv_grant){ REALM_KEYS, RIGHT_WRITE, .prefix = T("") });
-	for (size_t i = 0; i < sizeof(losses) / sizeof(*losses); i++) {
+	for (size_t i = 0; i < countof(losses); i++) {
 		administer(PLAIN(PUT_ROLE, .key = T("more"), .value = buf_bytes(&grants)));
 		administer(PLAIN(GRANT_ROLE, .key = T("own"), .value = T("more")));
 		expect_own_renewal(1, ERR_OK, true);

@@ -145,7 +145,7 @@ static void a_failed_step_undoes_all_and_hides_no_other(void **state)
 	kv_step_put(&steps, &STEP(DELETE_IF, .key = T("old"), .number = 1));
 	kv_step_put(&steps, &STEP(CHECK, .key = T("new")));
 	assert_int_equal(drive_write(&d, T("once"), NULL, &steps, NULL)->error, ERR_CONFLICT);
-	for (size_t i = 0; i < sizeof(expected) / sizeof(expected[0]); i++)
+	for (size_t i = 0; i < countof(expected); i++)
 		assert_int_equal(drive_step(&d.result, i).count, expected[i]);
 	assert_true(d.result.revision == before && present() == before);
 	assert_int_equal(count_records(TABLE_TOKENS) + count_records(TABLE_TOMBSTONES), 0);
@@ -297,7 +297,7 @@ static void an_outcome_needs_the_right_to_read(void **state)
 	(void)state;
 	lead(1);
 	become_limited();
-	for (size_t i = 0; i < sizeof(refused) / sizeof(refused[0]); i++)
+	for (size_t i = 0; i < countof(refused); i++)
 		assert_int_equal(write_step(refused[i]), ERR_FORBIDDEN);
 	assert_int_equal(
 	    read_step((struct kv_step){ .kind = STEP_LOOKUP, .key = T("write/k") }), ERR_FORBIDDEN);

@@ -94,10 +94,10 @@ static void only_a_txn_that_adds_nothing_may_use_the_reserve(void **state)
 		STEP_OPEN_SESSION, STEP_PUT_PRINCIPAL };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(removing) / sizeof(removing[0]); i++)
+	for (size_t i = 0; i < countof(removing); i++)
 		kv_step_put(&steps, &(struct kv_step){ .kind = (uint8_t)removing[i] });
 	assert_false(estimate_steps().adds);
-	for (size_t i = 0; i < sizeof(adding) / sizeof(adding[0]); i++) {
+	for (size_t i = 0; i < countof(adding); i++) {
 		buf_clear(&otherwise);
 		kv_step_put(&otherwise, &(struct kv_step){ .kind = (uint8_t)adding[i] });
 		assert_true(estimate_steps().adds);

@@ -29,7 +29,7 @@ static int setup(void **state)
 	(void)state;
 	apart_start(&a, VALUE, 4 * FRAME);
 	window_set_limit(kv_window(a.d.kv), UINT64_MAX);
-	for (uint64_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+	for (uint64_t i = 0; i < countof(keys); i++)
 		assert_int_equal(apart_put(&a.d, keys[i], i + 2, VALUE), i + 2);
 	apart_write(
 	    &a.d, (struct kv_step){ .kind = STEP_COMPACT, .flags = KV_REVISION, .revision = COMPACTED });

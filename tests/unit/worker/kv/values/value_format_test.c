@@ -120,7 +120,7 @@ static void an_impossible_ledger_does_not_open(void **state)
 	};
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		uint8_t key[14] = "values";
 		struct ledger l = { 0 };
 

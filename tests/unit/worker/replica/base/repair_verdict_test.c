@@ -75,7 +75,7 @@ static void check_better_facts(struct repair_facts f)
 	better[3].reaches_log = true;
 	better[4].voters_change = false;
 	better[5].sound_voters = f.voters;
-	for (size_t i = 0; grants(f) && i < sizeof(better) / sizeof(better[0]); i++)
+	for (size_t i = 0; grants(f) && i < countof(better); i++)
 		assert_true(grants(better[i]));
 }
 

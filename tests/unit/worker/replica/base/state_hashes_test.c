@@ -66,7 +66,7 @@ static void last_points_are_kept_by_index(void **state)
 
 	(void)state;
 	assert_int_equal(state_hashes_last(&s).index, 0);
-	for (size_t i = 0; i < sizeof(come) / sizeof(come[0]); i++)
+	for (size_t i = 0; i < countof(come); i++)
 		state_hashes_add(&s, point(come[i], i));
 	assert_int_equal(s.count, STATE_HASHES_KEPT);
 	for (size_t i = 0; i < s.count; i++)

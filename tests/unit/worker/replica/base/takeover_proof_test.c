@@ -76,7 +76,7 @@ static void files_are_judged_by_the_record(void **state)
 	};
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+	for (size_t i = 0; i < countof(cases); i++) {
 		const struct kv_point p = cases[i].database;
 
 		/* A recovery has moved the state since. */

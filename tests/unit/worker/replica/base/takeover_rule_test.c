@@ -168,10 +168,10 @@ static void a_committed_entry_must_be_in_the_log_of_the_source(void **state)
 		.outline = OUTLINE(&b, 0, 0, 0, 0, 2, 10, 2, 15, 5, 20) };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(has) / sizeof(has[0]); i++)
+	for (size_t i = 0; i < countof(has); i++)
 		assert_int_equal(
 		    doubt_of((struct takeover){ .committed = has[i] }, source), TAKEOVER_NO_DOUBT);
-	for (size_t i = 0; i < sizeof(lacks) / sizeof(lacks[0]); i++) {
+	for (size_t i = 0; i < countof(lacks); i++) {
 		const struct takeover t = { .committed = lacks[i] };
 
 		assert_int_equal(doubt_of(t, source), TAKEOVER_ETCD_WENT_ON);

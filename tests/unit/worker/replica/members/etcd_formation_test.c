@@ -311,7 +311,7 @@ static void an_addition_needs_a_majority_that_does_without_the_new_member(void *
 		{ 5, 3, false }, { 6, 4, true }, { 7, 5, true }, { 7, 4, false } };
 
 	(void)state;
-	for (size_t i = 0; i < 2 * sizeof(cases) / sizeof(cases[0]); i++) {
+	for (size_t i = 0; i < 2 * countof(cases); i++) {
 		const struct member_change change = { MEMBER_RESERVE, .peer = bytes_text("n9:1"),
 			.peer_urls = bytes_text("n9:1"), .learner = i % 2, .member_id = 900 };
 		struct alone *a = lead_with_silent_voters(cases[i / 2].voters, cases[i / 2].answering);

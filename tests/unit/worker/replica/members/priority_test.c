@@ -97,7 +97,7 @@ static void the_pause_doubles_after_each_vain_claim_up_to_its_limit(void **state
 	struct alone *a = with_priority(alone_new(LIST), 2);
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(pauses) / sizeof(pauses[0]); i++)
+	for (size_t i = 0; i < countof(pauses); i++)
 		assert_int_equal(delays_until_claim(a, CURRENT, 99), pauses[i]);
 	alone_free(a);
 }

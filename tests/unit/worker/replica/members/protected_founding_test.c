@@ -23,7 +23,7 @@
 
 static const enum request_kind kinds[] = { REQUEST_WRITE, REQUEST_READ, REQUEST_WATCH, REQUEST_CHANGE,
 	REQUEST_TRANSFER, REQUEST_BACKUP, REQUEST_INSPECT, REQUEST_HOT, REQUEST_PURGE, REQUEST_DEFRAGMENT };
-#define KINDS (sizeof(kinds) / sizeof(kinds[0]))
+#define KINDS countof(kinds)
 
 static struct alone *a;
 

@@ -127,7 +127,7 @@ static void a_request_keeps_to_the_stages_of_its_kind(void **)
 static void nothing_expires_early_and_everything_expires(void **state)
 {
 	static const int64_t times[] = { 0, 1, 63, 64, 65, 1000, 16383, 16384, 16385, 40000 };
-	size_t count = sizeof(times) / sizeof(times[0]), expired = 0;
+	size_t count = countof(times), expired = 0;
 	struct pendings s;
 	struct pending *p;
 

@@ -22,7 +22,7 @@ static void run_rounds(struct pipeline *p, int rounds, int64_t way_ms)
 		size_t count = 0;
 
 		while (pipeline_has_room(p, 500)) {
-			assert_true(count < sizeof(inside) / sizeof(inside[0]));
+			assert_true(count < countof(inside));
 			inside[count++] = pipeline_enter(p, &a, 500, now);
 		}
 		now = instant_add(now, span_us(way_ms * 1000 + (int64_t)p->used_us));

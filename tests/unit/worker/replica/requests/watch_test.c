@@ -402,7 +402,7 @@ static void a_malformed_piece_from_the_leader_ends_the_watch(void **state)
 		{ { .revision = 5, .events = bytes_text("no event") }, 0 } };
 
 	(void)state;
-	for (size_t i = 0; i < sizeof(wrong) / sizeof(wrong[0]); i++) {
+	for (size_t i = 0; i < countof(wrong); i++) {
 		watch(1, 3, "k", 1, PLENTY);
 		leader_tells(ERR_OK, wrong[i].piece, wrong[i].cut);
 		assert_int_equal(seen[1].error, ERR_INTERNAL);

@@ -113,7 +113,7 @@ static void each_released_level_replays_to_its_hash(void **state)
 	for (size_t i = 0; i < found.gl_pathc; i++)
 		seen[check_released_log(found.gl_pathv[i])] = true;
 	globfree(&found);
-	for (size_t i = 0; i < sizeof(released) / sizeof(released[0]); i++)
+	for (size_t i = 0; i < countof(released); i++)
 		assert_true(seen[released[i]]);
 }
 

@@ -203,7 +203,7 @@ static void a_checkpoint_comes_after_as_many_rows_as_the_table_holds(void **stat
 	ops.facts = tell_table_bytes;
 	a->replica->table->ops = &ops;
 	a->replica->o.segment_bytes = 64 * mib;
-	for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
+	for (size_t i = 0; i < countof(rows); i++) {
 		table_bytes = tables[i] * mib;
 		assert_true(do_rows_bring_checkpoint(a, 64 * mib));
 		assert_false(do_rows_bring_checkpoint(a, (rows[i] - 1) * mib));
