@@ -2,8 +2,9 @@
 
 FULL_BUILDS = $(filter-out build/fuzz,$(BUILDS))
 TEST_SOURCES := $(wildcard tests/*/*.c) $(call below,tests/unit)
-# Of two archives that define a function, the linker takes the first. So this replacement of the log lies in none.
+# Of two archives that define a function, the linker takes the first. So these replacements of the log and of sysconf() lie in none.
 KEPT_LOG = tests/unit/kept_log.c
+OWN_SYSCONF = worker/library_threads.c
 SOURCES_tests := $(filter-out %_test.c $(KEPT_LOG) tests/linear/main.c tests/raft/script.c,$(call below,tests/unit) \
 	$(wildcard tests/common/*.c tests/linear/*.c tests/raft/*.c))
 SOURCES_sim := $(wildcard tests/sim/*.c)
@@ -16,7 +17,7 @@ test_program = $(call program,$(1),$(2),$(3),libtests.a $(4),$(or $(5),$$(ALL_LI
 
 define test_programs
 $(foreach p,ctl daemon launcher sim tests worker,
-$(call library,$(1),lib$(p).a,$(filter-out $(p)/main.c worker/library_threads.c,$(SOURCES_$(p)))))
+$(call library,$(1),lib$(p).a,$(filter-out $(p)/main.c $(OWN_SYSCONF),$(SOURCES_$(p)))))
 # The simulator gets no event loop and no database.
 $(call test_program,$(1),tests/sim,$(SOURCES_sim),libworker.a,$$(WRAPS) $$(filter-out $$(EVENT_LIBS) $$(NNG_LIBS) $$(DB_LIBS),$$(ALL_LIBS)))
 $(call test_program,$(1),tests/raft-script,tests/raft/script.c,libkv.a)
@@ -80,7 +81,7 @@ export T
 UNIT_TESTS := $(filter $(if $(findstring /,$(T)),tests/unit/$(T:/=)/%,$(if $(T),%/$(T)_test.c,%)),$(ALL_UNIT_TESTS))
 KEEPING_LOG := $(shell grep -l '"$(KEPT_LOG:.c=.h)"' $(ALL_UNIT_TESTS) /dev/null)
 # $(call unit_inputs,build,source). The programs have names in common, so a test gets the archive of its own folder beside the worker's.
-unit_inputs = $(call objects,$(1),$(2) $(if $(filter $(2),$(KEEPING_LOG)),$(KEPT_LOG))) \
+unit_inputs = $(call objects,$(1),$(2) $(if $(filter $(2),$(KEEPING_LOG)),$(KEPT_LOG)) $(filter $(OWN_SYSCONF),$(2:tests/unit/%_test.c=%.c))) \
 	$(patsubst %,$(1)/lib%.a,tests $(filter ctl daemon launcher sim,$(wordlist 3,4,$(subst /, ,$(2)))) worker common)
 
 # $(call unit,build,source)

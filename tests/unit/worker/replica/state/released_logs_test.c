@@ -11,6 +11,7 @@
 /* cmocka wants these before it. */
 #include <cmocka.h>
 
+#include "common/os/file.h"
 #include "tests/common/fake_disk.h"
 #include "tests/common/mem_table.h"
 #include "worker/kv/hash.h"
@@ -21,14 +22,9 @@
 
 static struct buf read_whole_file(const char *path)
 {
-	FILE *f = fopen(path, "re");
 	struct buf all = { 0 };
-	uint8_t piece[4096];
 
-	assert_non_null(f);
-	while (!feof(f) && !ferror(f))
-		buf_append(&all, bytes_of(piece, fread(piece, 1, sizeof(piece), f)));
-	fclose(f);
+	assert_int_equal(file_read(path, INT32_MAX, 0, &all, NULL), FILE_OK);
 	return all;
 }
 
