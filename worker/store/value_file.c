@@ -112,13 +112,14 @@ static void wait_for_value_bytes(struct value_fetch *fetch)
 struct value_fetch *value_file_plan_fetch(struct disk *disk, const char *directory,
     const struct value_place *places, size_t count, struct value_load *load)
 {
-	size_t path_bytes = strlen(directory) + 1;
-	struct dir_fetch *f = xmalloc(sizeof(*f) + count * sizeof(*places) + path_bytes);
+	size_t path_at = sizeof(struct dir_fetch) + count * sizeof(*places),
+	       path_bytes = strlen(directory) + 1;
+	struct dir_fetch *f = xmalloc(path_at + path_bytes);
 
 	*f = (struct dir_fetch){
 		.fetch.wait = wait_for_value_bytes, .disk = disk, .load = load, .count = count
 	};
 	memcpy(f->places, places, count * sizeof(*places));
-	f->path = memcpy(f->places + count, directory, path_bytes);
+	f->path = memcpy((char *)f + path_at, directory, path_bytes);
 	return &f->fetch;
 }

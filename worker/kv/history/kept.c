@@ -14,10 +14,15 @@ void kept_set_shared(struct kept *head, size_t size)
 	head->is_shared = 1;
 }
 
+/* What follows is not reached through k->locators, whose bounds the compiler knows. */
+static size_t end_of_locators(const struct kept *k)
+{
+	return sizeof(*k) + k->count * sizeof(struct locator);
+}
+
 size_t kept_size(const struct kept *k)
 {
-	return sizeof(*k) + k->count * sizeof(struct locator) +
-	       (k->is_shared ? sizeof(struct blob *) : k->size);
+	return end_of_locators(k) + (k->is_shared ? sizeof(struct blob *) : k->size);
 }
 
 struct blob *kept_shared(const struct kept *k)
@@ -26,7 +31,7 @@ struct blob *kept_shared(const struct kept *k)
 
 	/* The pointer is not aligned. */
 	if (k->is_shared)
-		memcpy(&shared, k->locators + k->count, sizeof(shared));
+		memcpy(&shared, (const uint8_t *)k + end_of_locators(k), sizeof(shared));
 	return shared;
 }
 
@@ -35,7 +40,7 @@ static uint8_t *changes_of(struct kept *k)
 	struct blob *shared = kept_shared(k);
 
 	if (shared == NULL)
-		return (uint8_t *)(k->locators + k->count);
+		return (uint8_t *)k + end_of_locators(k);
 	return shared->data + (window_revision_changes(blob_bytes(shared)).data - shared->data);
 }
 
@@ -143,7 +148,7 @@ struct kept *kept_fill_shared(void *memory, const struct kept *head, struct blob
 
 	*k = *head;
 	blob_ref(revision);
-	memcpy(k->locators + k->count, &revision, sizeof(revision));
+	memcpy((uint8_t *)k + end_of_locators(k), &revision, sizeof(revision));
 	return fill_locators(k);
 }
 
