@@ -27,5 +27,5 @@ bool web_url_is_loopback(const char *url)
 		return false;
 	if (inet_pton(AF_INET, host, address) == 1)
 		return address[0] == IN_LOOPBACKNET;
-	return strcmp(host, "localhost") == 0 || strcmp(host, "[::1]") == 0;
+	return strcasecmp(host, "localhost") == 0 || strcmp(host, "[::1]") == 0;
 }

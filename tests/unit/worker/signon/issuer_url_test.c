@@ -19,7 +19,7 @@ static void expect(const char *rest, bool is_loopback, enum url_safety plain, en
 static void loopback_needs_no_tls(void **)
 {
 	static const char *const urls[] = { "localhost", "localhost:", "localhost:5556/dex", "127.0.0.1?a",
-		"127.255.0.9:65535/", "[::1]", "[::1]:80/a", NULL };
+		"127.255.0.9:65535/", "[::1]", "[::1]:80/a", "LocalHost", NULL };
 
 	for (const char *const *url = urls; *url != NULL; url++)
 		expect(*url, true, URL_LOOPBACK, URL_LOOPBACK);
