@@ -40,7 +40,7 @@ AC_COMPILE_IFELSE([AC_LANG_PROGRAM([[
 	]])], [AC_MSG_RESULT([yes])], [AC_MSG_RESULT([no])
 	AC_MSG_ERROR([Holdfast needs GCC 16, but $CC is $($CC --version | head -n 1).
   On Debian 12 or 13, run .ci/install-gcc as root. Debian testing has it as gcc-16, and conda-forge as gcc_impl_linux-64.
-  Put it first in PATH, or name it: ./configure CC=PATH])])
+  Put it first in PATH, or name it: ./configure CC='PATH --sysroot=/'])])
 PROCESSOR=$($CC -dumpmachine | sed 's/-.*//')
 
 AC_ARG_ENABLE([pgo],

@@ -107,6 +107,7 @@ def test_any_gcc_16_will_do(compilers, versions):
 def test_a_missing_gcc_16_is_named_and_installed_when_asked_for(compilers, versions):
     done, told = compilers(versions, "gcc-16")
     assert (done.returncode, told) == (1, "") and "/install-gcc " in done.stderr and "apt-get" not in done.stderr
+    assert "Without root" in done.stderr
     done, told = compilers(versions, "--install", "gcc-16", "libdb-dev")
     assert done.returncode == 0 and told.startswith("install-gcc\n") and told.endswith("install libdb-dev\n")
 
