@@ -55,7 +55,7 @@ AS_IF([test "$PGO" = yes && test ! -e "$PROFILE"],
 	[AC_MSG_WARN([there is no $PROFILE, so only link-time optimization is used; docs/develop/RELEASES.md says how to record one])],
 	[test "$PGO" = yes], [AC_MSG_NOTICE([optimizing by $PROFILE])])
 dnl The compiler knows the binutils that fit it. Its plugin finds the symbols in objects for link-time optimization.
-: ${AR="$($CC -print-prog-name=ar) --plugin $($CC -print-file-name=liblto_plugin.so)"}
+: ${AR="$($CC -print-prog-name=ar) --plugin $($CC -print-prog-name=liblto_plugin.so)"}
 : ${OBJCOPY=$($CC -print-prog-name=objcopy)}
 dnl protobuf-c has deprecated protoc-c for a plugin of protoc, but does not always bring protoc along.
 AC_CHECK_PROGS([PROTOC_PLUGIN], [protoc-gen-c protoc-c], [no])

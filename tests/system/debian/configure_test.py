@@ -155,6 +155,11 @@ def test_the_profile_does_no_harm_under_other_flags(tree):
         output_of(tree, f"./configure --enable-pgo CFLAGS='{flags} -ffat-lto-objects' && make {objects}")
 
 
+def test_an_archive_of_objects_for_link_time_optimization_has_their_symbols(tree):
+    output_of(tree, "./configure --enable-pgo && make build/libcommon.a SOURCES_common=common/mem.c")
+    assert re.search(r"(?m)^xmalloc in \S*mem\.o$", output_of(tree, "nm --print-armap build/libcommon.a"))
+
+
 def test_an_optimized_tree_refuses_the_tests_at_once(tree):
     done = sh(tree, "./configure --enable-pgo && make PACKAGES=: check")
     assert done.returncode != 0 and "need a tree without --enable-pgo" in done.stderr and "  CC " not in done.stdout
