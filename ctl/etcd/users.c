@@ -63,8 +63,10 @@ struct etcd_users *etcd_users_fetch(struct etcd_client *client, const char *dire
 	u = xcalloc(1, sizeof(*u));
 	u->im.work = &u->work;
 	u->fd = work_open_temporary(&u->work, directory);
-	if ((e = etcd_client_ask_once(client, METHOD_SNAPSHOT, on_snapshot_blob, u)) != ERR_OK)
-		work_fail(&u->work, e, "etcd did not send all of it");
+	/* The end of a stream always counts as a failure (rpc.h). Each response says how much remains. */
+	(void)etcd_client_ask_once(client, METHOD_SNAPSHOT, on_snapshot_blob, u);
+	if (u->bytes == 0 || u->bytes < u->bar.total)
+		work_fail(&u->work, ERR_IO, "etcd did not send all of it");
 	else if (bolt_open(&db, &u->work, u->fd))
 		import_users(&u->im, &db);
 	close(u->fd);
