@@ -18,6 +18,7 @@ static void read_process_words(const char *pid, const char *name, struct argumen
 	out->list = xcalloc(1, sizeof(*out->list));
 	while (f != NULL && getdelim(&word, &room, '\0', f) > 0)
 		arguments_add(out, "%s", word);
+	/* NOLINTNEXTLINE(clang-analyzer-unix.Malloc): the analyser does not know that `word` frees itself */
 	if (f == NULL || ferror(f))
 		fatal(EXIT_FAILURE,
 		    "--" OWN_PREFIX "check needs the pid of etcd, and its user or root: cannot read %s",

@@ -87,8 +87,8 @@ void node_conf_write(const struct node_conf *n, const char *folder)
 
 	buf_append(&own, buf_bytes(&n->own.text));
 	section = find_marked_line(buf_text(&own), "[");
-	buf_append(&text,
-	    bytes_of(own.data, section != NULL ? (size_t)(section - (const char *)own.data) : own.size));
+	buf_append(
+	    &text, bytes_of(own.data, section != NULL ? (size_t)(section - buf_text(&own)) : own.size));
 	if (n->block.size > 0) {
 		buf_append_text(&text, BEGIN_LINE);
 		buf_append(&text, buf_bytes(&n->block));

@@ -15,7 +15,7 @@
 static bool run_shell_script(const char *script)
 {
 	output_flush(stdout);
-	/* NOLINTNEXTLINE(cert-env33-c): the commands are constants, or have quoted paths */
+	/* NOLINTNEXTLINE(cert-env33-c,bugprone-command-processor): the commands are constants, or have quoted paths */
 	return system(script) == 0;
 }
 

@@ -11,6 +11,8 @@ import tempfile
 from diffs import ROOT, mutate, read_source
 
 CORES = len(os.sched_getaffinity(0))
+# Fortification needs the optimiser, and many mutants drop an error on purpose.
+QUICKLY = ["-O0", "-g0", "-U_FORTIFY_SOURCE", "-Wno-unused-result"]
 
 
 def object_of(path):
@@ -59,7 +61,7 @@ def compile_error(mutant, commands):
                 f.write(text)
         for path in to_compile(mutant):
             source = os.path.join(top, path) if path in texts else path
-            command = [*commands[path], "-O0", "-g0", "-U_FORTIFY_SOURCE", "-Wno-unused-result", "-iquote", top, "-S", "-o", os.devnull, source]
+            command = [*commands[path], *QUICKLY, "-iquote", top, "-S", "-o", os.devnull, source]
             done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=False)
             if done.returncode != 0:
                 return f"{mutant.name}: it does not compile:\n{done.stderr.replace(top + '/', '')}"

@@ -78,7 +78,7 @@ static void note_removals(struct universe *u, const struct raft_config *now)
 
 static struct known_key *find_known_key(struct login_laws *l, const struct ipc_login_key *key)
 {
-	return (struct known_key *)(void *)l->keys.data + wire_load_u64(key->secret + NUMBER_AT);
+	return (struct known_key *)l->keys.data + wire_load_u64(key->secret + NUMBER_AT);
 }
 
 static void judge_present_key(struct node *n, const struct ipc_login_key *present)

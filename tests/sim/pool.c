@@ -35,7 +35,7 @@ static void start_task(const struct pool *p, uint64_t task, struct slot *s)
 
 static void print_output(FILE *output)
 {
-	rewind(output);
+	fseek(output, 0, SEEK_SET);
 	for (int c; (c = getc(output)) != EOF;)
 		putchar(c);
 }

@@ -76,8 +76,10 @@ static void show_chain(SSL_CTX *other, const char *path)
 
 	assert(SSL_CTX_use_certificate_chain_file(other, path) == 1);
 	while (
-	    keys[i] != NULL && EVP_PKEY_eq(keys[i], X509_get0_pubkey(SSL_CTX_get0_certificate(other))) != 1)
-		assert(++i < KEYS_MOST);
+	    keys[i] != NULL && EVP_PKEY_eq(keys[i], X509_get0_pubkey(SSL_CTX_get0_certificate(other))) != 1) {
+		i++;
+		assert(i < KEYS_MOST);
+	}
 	if (keys[i] == NULL) {
 		BIO *in = BIO_new_file(path, "r");
 

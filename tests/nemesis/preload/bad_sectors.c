@@ -34,7 +34,7 @@ static size_t readable(int fd, size_t size, uint64_t offset)
 	close(list);
 	if (got <= 0 || fstat(fd, &st) == -1)
 		return size;
-	for (const struct sector *s = sectors; s < sectors + (size_t)got / sizeof(*s); s++)
+	for (const struct sector *s = sectors; got >= (ssize_t)sizeof(*s); s++, got -= (ssize_t)sizeof(*s))
 		if (s->device == st.st_dev && s->inode == st.st_ino && s->offset < offset + size &&
 		    offset < s->offset + SECTOR_BYTES)
 			size = s->offset > offset ? s->offset - offset : 0;

@@ -120,6 +120,7 @@ void writing_send_whole(struct served_call *s, const struct ipc_answer *a)
 	s->call.out = (struct buf){ 0 };
 	pacing_hand_over(s, r->body.size);
 	exchange_answer(served_call_close(s), r);
+	r->movable = NULL;
 	buf_free(&body);
 }
 

@@ -92,7 +92,7 @@ _Static_assert(RAFT_MEMBERS_MAX == 32 && NEWCOMERS_MAX == 16, "explain_refusal()
 
 static const char *explain_refusal(enum err e, enum member_kind kind)
 {
-	switch ((int)e) {
+	switch (e) {
 	case ERR_NOT_FOUND:
 		return "the cluster has no member of this id";
 	case ERR_CONFLICT:
@@ -106,8 +106,9 @@ static const char *explain_refusal(enum err e, enum member_kind kind)
 		       "later";
 	case ERR_UNREACHABLE:
 		return "the node to be added does not answer at its peer address";
+	default:
+		return "";
 	}
-	return "";
 }
 
 void on_change(struct replica *r, uint64_t from, const struct peer_change *m)
