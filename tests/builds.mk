@@ -17,8 +17,9 @@ FLAGS_build/tsan = -Og -fsanitize=thread
 build/asan/% build/tsan/%: CFLAGS += -g1
 # The tests' own code needs no speed, and gold links their several hundred programs in less than half the time.
 build/obj/tests/unit/%: CFLAGS += -O1
-# A test arranges a state by many calls, and judges it by the results that follow.
+# A test arranges a state by many calls, and judges it by the results that follow. clang has another name for that warning.
 $(addsuffix /obj/tests/%,build build/asan build/tsan build/cover build/fuzz): CFLAGS += -Wno-unused-result
+build/fuzz/obj/tests/%: CFLAGS += -Wno-unused-value
 # The fuzz targets are written for the sanitizers' builds, which have no -Wconversion.
 build/obj/tests/fuzz/%: CFLAGS += -O1 -Wno-conversion
 FAST_LINKER := $(if $(shell command -v ld.gold),-fuse-ld=gold)
