@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "common/text/go_duration.h"
+#include "common/text/hex.h"
 #include "common/text/quantity.h"
 
 /* Moves *text behind a prefix that names the base. Go refuses 08 and 09, which can only be decimal. */
@@ -20,17 +21,16 @@ static unsigned take_base(const char **text)
 
 bool go_parse_integer(const char *text, int64_t *out)
 {
-	static const char digits[] = "0123456789abcdef";
 	const char *at = text + (text[0] == '-' || text[0] == '+');
 	const unsigned base = take_base(&at);
 	int64_t n = 0;
 
 	for (;; at += 1 + (at[1] == '_')) {
-		const char *digit = memchr(digits, tolower((unsigned char)*at), base);
+		const int digit = hex_digit((uint8_t)*at);
 
-		if (digit == NULL)
+		if (digit < 0 || (unsigned)digit >= base)
 			return false;
-		if (ckd_mul(&n, n, base) || ckd_add(&n, n, digit - digits))
+		if (ckd_mul(&n, n, base) || ckd_add(&n, n, digit))
 			n = INT64_MAX;
 		if (at[1] == '\0')
 			break;

@@ -1,7 +1,5 @@
 #include "common/text/go_duration.h"
 
-#include <stdckdint.h>
-
 static bool is_digit_at(struct bytes text, size_t at)
 {
 	return at < text.size && text.data[at] >= '0' && text.data[at] <= '9';
